@@ -304,7 +304,7 @@ func (h *Handler) statements(ctx context.Context, r *http.Request, s *session.Se
 }
 
 // scopeOf returns the scope of a request's implicit transaction.
-func scopeOf(stmts []session.Statement) session.Scope {
+func scopeOf(stmts []sql.Statement) session.Scope {
 	if len(stmts) > 1 {
 		return session.ScriptScope
 	}
@@ -312,7 +312,7 @@ func scopeOf(stmts []session.Statement) session.Scope {
 }
 
 // begin runs a statement whose rows are streamed up to its first rows.
-func (h *Handler) begin(ctx context.Context, s *session.Session, a *applied, stmt *session.Statement, given []json.RawMessage) (*session.Result, error) {
+func (h *Handler) begin(ctx context.Context, s *session.Session, a *applied, stmt *sql.Statement, given []json.RawMessage) (*session.Result, error) {
 	p, params, err := h.prepare(ctx, s, a, stmt, given)
 	if err != nil {
 		return nil, err
@@ -324,7 +324,7 @@ func (h *Handler) begin(ctx context.Context, s *session.Session, a *applied, stm
 }
 
 // prepare plans a statement and reads its parameters.
-func (h *Handler) prepare(ctx context.Context, s *session.Session, a *applied, stmt *session.Statement, given []json.RawMessage) (*session.Prepared, []column.Value, error) {
+func (h *Handler) prepare(ctx context.Context, s *session.Session, a *applied, stmt *sql.Statement, given []json.RawMessage) (*session.Prepared, []column.Value, error) {
 	if err := a.apply(s, stmt.Options); err != nil {
 		return nil, nil, err
 	}

@@ -124,7 +124,7 @@ func (c *conn) execute(m *pgproto3.Execute) (string, error) {
 	if c.session.TxStatus() == 'I' && c.in.syncFollows() {
 		scope = session.StatementScope
 	}
-	c.session.BeginImplicit(po.prepared.Statement(), scope)
+	c.session.BeginImplicit(po.prepared.Parsed, scope)
 	switch {
 	case po.name != "":
 		po.close()

@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // simpleQuery runs every statement of a Query message; an error skips the rest.
@@ -41,7 +42,7 @@ func (c *conn) simpleQuery(text string) {
 	}
 }
 
-func (c *conn) simpleStatement(stmt *session.Statement, last bool) error {
+func (c *conn) simpleStatement(stmt *sql.Statement, last bool) error {
 	p, err := c.session.Prepare(c.ctx, stmt, nil)
 	if err != nil {
 		return err

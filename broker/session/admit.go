@@ -12,17 +12,17 @@ import (
 
 // bound puts parameters into the plan of a statement. Where servers of an older release
 // are among the others, or the session does not want it, no leaf joins.
-func (s *Session) bound(r *Result, p *Prepared, params []column.Value) (plan.Node, error) {
-	root, err := s.joined(r, p, params)
-	if err != nil || !s.mayExchange(p) {
+func (env *Env) bound(r *Execution, p *Prepared, params []column.Value) (plan.Node, error) {
+	root, err := env.joined(r, p, params)
+	if err != nil || !env.mayExchange(p) {
 		return root, err
 	}
-	return s.exchanged(r, root), nil
+	return env.exchanged(r, root), nil
 }
 
 // joined is bound without exchanges.
-func (s *Session) joined(r *Result, p *Prepared, params []column.Value) (plan.Node, error) {
-	if err := s.watch(r, p.query); err != nil {
+func (env *Env) joined(r *Execution, p *Prepared, params []column.Value) (plan.Node, error) {
+	if err := env.watch(r, p.query); err != nil {
 		return nil, err
 	}
 	if len(p.query.Repeated) > 0 {
@@ -32,7 +32,7 @@ func (s *Session) joined(r *Result, p *Prepared, params []column.Value) (plan.No
 	if err != nil || len(p.query.JoinsInLeaves()) == 0 {
 		return root, err
 	}
-	if s.settings.known().leafJoins && plan.LeavesJoin(r.runner.FragmentVersion(p.query.JoinsInLeaves())) {
+	if env.settings.known().leafJoins && plan.LeavesJoin(r.runner.FragmentVersion(p.query.JoinsInLeaves())) {
 		return root, nil
 	}
 	return plan.WithoutLeafJoins(root), nil
@@ -41,20 +41,20 @@ func (s *Session) joined(r *Result, p *Prepared, params []column.Value) (plan.No
 // bind asks the cluster's rules about a statement, puts its parameters into its plan,
 // and waits until it may run. A lane may depend on what the plan costs; a blocked
 // statement gets no further than here.
-func (s *Session) bind(r *Result, p *Prepared, params []column.Value) (plan.Node, error) {
-	rules := s.eng.cfg.Rules()
+func (env *Env) bind(r *Execution, p *Prepared, params []column.Value) (plan.Node, error) {
+	rules := env.Rules()
 	if rules.None() {
-		root, err := s.bound(r, p, params)
+		root, err := env.bound(r, p, params)
 		if err != nil {
 			return nil, err
 		}
 		return root, r.enter()
 	}
-	st := resource.Statement{User: s.opt.User, Application: r.query.app, Text: r.query.text, Shape: p.Shape}
+	st := resource.Statement{User: env.authz.User, Application: r.query.app, Text: r.query.text, Shape: p.Shape}
 	if err := rules.Blocked(st); err != nil {
 		return nil, err
 	}
-	root, err := s.bound(r, p, params)
+	root, err := env.bound(r, p, params)
 	if err != nil {
 		return nil, err
 	}
@@ -64,7 +64,7 @@ func (s *Session) bind(r *Result, p *Prepared, params []column.Value) (plan.Node
 }
 
 // estimate returns how many rows the leaves below a node will look at.
-func (r *Result) estimate(n plan.Node) (rows int64) {
+func (r *Execution) estimate(n plan.Node) (rows int64) {
 	if leaf, ok := n.(*plan.Leaf); ok {
 		rows = r.runner.Rows(leaf)
 	}
@@ -75,24 +75,24 @@ func (r *Result) estimate(n plan.Node) (rows int64) {
 }
 
 // enter takes a place among the running statements; one that runs several queries has one.
-func (r *Result) enter() (err error) {
+func (r *Execution) enter() (err error) {
 	r.query.slot.Lock()
 	defer r.query.slot.Unlock()
-	if r.leave != nil {
+	if r.admitted() {
 		return nil
 	}
-	r.leave, err = r.session.eng.gate.Enter(r.ctx, r.lane)
+	r.leave, err = r.env.gate.Enter(r.ctx, r.lane)
 	return err
 }
 
 // leaveGate gives the place to another statement, and reports whether the statement had one.
-func (r *Result) leaveGate() bool {
+func (r *Execution) leaveGate() bool {
 	if r.query == nil {
 		return false
 	}
 	r.query.slot.Lock()
 	defer r.query.slot.Unlock()
-	if r.leave == nil {
+	if !r.admitted() {
 		return false
 	}
 	r.leave()
@@ -102,16 +102,16 @@ func (r *Result) leaveGate() bool {
 
 // payer returns to whom the statements of the session are charged. SET ROLE adds roles and takes none away: it is no
 // way around a quota.
-func (s *Session) payer() resource.Payer {
-	a := s.acts()
+func (az *Checker) payer() resource.Payer {
+	a := az.acts()
 	roles := a.session.Roles()
-	if len(roles) > 0 && roles[0] == s.opt.User {
+	if len(roles) > 0 && roles[0] == az.User {
 		roles = roles[1:]
 	}
 	if a.current != a.session {
 		roles = slices.Concat(roles, a.current.Roles())
 	}
-	return resource.Payer{User: s.opt.User, Roles: roles}
+	return resource.Payer{User: az.User, Roles: roles}
 }
 
 // openTab returns what charges a statement to quotas, nil where there are none for it.
@@ -120,10 +120,10 @@ func (s *Session) openTab() *resource.Tab {
 	if rules == nil || len(rules.Quotas) == 0 || s.eng.cfg.Budgets == nil {
 		return nil
 	}
-	return s.eng.cfg.Budgets.Open(rules, s.payer())
+	return s.eng.cfg.Budgets.Open(rules, s.authz.payer())
 }
 
 // SeesUsageOf implements fn.Session.
 func (f sessionFuncs) SeesUsageOf(user string) bool {
-	return user == f.s.opt.User || f.s.rights().Can(access.Monitor)
+	return user == f.s.opt.User || f.s.authz.rights().Can(access.Monitor)
 }

@@ -16,17 +16,17 @@ func (s *Session) acquire(wait bool, request func(*locks.Holder, *locks.Wait) (b
 	if s.eng.cfg.Locks == nil {
 		return false, sqlerr.Unsupported("locking on this server")
 	}
-	if err := s.mayChange(); err != nil {
+	if err := s.authz.mayChange(); err != nil {
 		return false, err
 	}
-	if s.locks.Load() == nil {
-		s.locks.CompareAndSwap(nil, s.eng.cfg.Locks.NewHolder(s.terminate))
+	if s.txn.locks.Load() == nil {
+		s.txn.locks.CompareAndSwap(nil, s.eng.cfg.Locks.NewHolder(s.terminate))
 	}
 	if !wait {
-		return request(s.locks.Load(), nil)
+		return request(s.txn.locks.Load(), nil)
 	}
-	var suspended *Result
-	granted, err := request(s.locks.Load(), &locks.Wait{Timeout: s.settings.duration("lock_timeout"), Begin: func() {
+	var suspended *Execution
+	granted, err := request(s.txn.locks.Load(), &locks.Wait{Timeout: s.settings.duration("lock_timeout"), Begin: func() {
 		if q := s.running.Load(); q != nil && q.result != nil && q.result.leaveGate() {
 			suspended = q.result
 		}
@@ -54,8 +54,8 @@ func (f sessionFuncs) AdvisoryLock(ctx context.Context, l fn.AdvisoryLock, wait 
 
 // AdvisoryUnlock implements fn.AdvisoryLocker.
 func (f sessionFuncs) AdvisoryUnlock(l fn.AdvisoryLock) bool {
-	return f.s.locks.Load().Unlock(advisoryOf(l))
+	return f.s.txn.locks.Load().Unlock(advisoryOf(l))
 }
 
 // AdvisoryUnlockAll implements fn.AdvisoryLocker.
-func (f sessionFuncs) AdvisoryUnlockAll() { f.s.locks.Load().UnlockAll() }
+func (f sessionFuncs) AdvisoryUnlockAll() { f.s.txn.locks.Load().UnlockAll() }

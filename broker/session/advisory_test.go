@@ -13,7 +13,7 @@ import (
 // Waiters that kept their admission slots could keep the lock's holder from releasing it.
 func TestLockWaitReleasesAdmissionSlot(t *testing.T) {
 	s := newSession(t, nil)
-	r := &Result{session: s, prepared: &Prepared{}}
+	r := s.newResult(&Prepared{})
 	requests := 0
 	propose := func(_ context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
 		if len(cmd.GetUpdateLocks().GetSession().GetWanted()) == 0 {
@@ -23,22 +23,22 @@ func TestLockWaitReleasesAdmissionSlot(t *testing.T) {
 			busy, err := proto.Marshal(&pb.UpdateLocksResult{Outcome: pb.LockOutcome_LOCK_BUSY})
 			return &pb.ApplyResponse{Result: busy}, err
 		}
-		if r.leave != nil {
+		if r.exec.admitted() {
 			t.Error("the waiting statement still has its slot")
 		}
 		return &pb.ApplyResponse{}, nil
 	}
 	s.eng.cfg.Locks = locks.NewManager(locks.Config{Propose: propose, AwaitIndex: func(context.Context, uint64) error { return nil }})
 	defer s.eng.cfg.Locks.Close()
-	s.limit(t.Context(), r, "")
+	s.limit(t.Context(), &r.exec, "")
 	defer r.Close()
-	if err := r.enter(); err != nil {
+	if err := r.exec.enter(); err != nil {
 		t.Fatal(err)
 	}
 	granted, err := s.acquire(true, func(h *locks.Holder, w *locks.Wait) (bool, error) {
-		return h.LockAdvisory(r.ctx, locks.Advisory{Key: 1}, false, w)
+		return h.LockAdvisory(r.exec.ctx, locks.Advisory{Key: 1}, false, w)
 	})
-	if !granted || err != nil || r.leave == nil {
-		t.Errorf("granted %v, error %v, has a slot %v", granted, err, r.leave != nil)
+	if !granted || err != nil || !r.exec.admitted() {
+		t.Errorf("granted %v, error %v, has a slot %v", granted, err, r.exec.admitted())
 	}
 }

@@ -15,7 +15,7 @@ import (
 // alike returns the statement of a text that was seen before with other constants in
 // its conditions, as dashboards and Pinot's clients send them: parsing and planning are
 // then those of the first one. It returns nil for a text that must be parsed by itself.
-func (s *Session) alike(key textKey) []Statement {
+func (s *Session) alike(key textKey) []sql.Statement {
 	text := key.text
 	if len(text) > maxParsedText || s.eng.latest.again(text) {
 		return nil
@@ -27,7 +27,7 @@ func (s *Session) alike(key textKey) []Statement {
 	key.text = p.Text
 	known := s.eng.texts.get(key)
 	if known == nil {
-		known = []Statement{} // what has no common tree isn't tried again
+		known = []sql.Statement{} // what has no common tree isn't tried again
 		if st, ok := sql.ParsePattern(text, key.pinot, &p); ok {
 			st.Shape = shapeOf(text)
 			known = append(known, st)
@@ -37,7 +37,7 @@ func (s *Session) alike(key textKey) []Statement {
 	if len(known) == 0 {
 		return nil
 	}
-	return []Statement{known[0].With(text, &p)}
+	return []sql.Statement{known[0].With(text, &p)}
 }
 
 // latestTexts are the hashes of some of the latest texts. One that comes again soon is
@@ -55,35 +55,35 @@ func (l *latestTexts) again(text string) bool {
 // planAlike fills p from the plan that all statements of a pattern share. Where there
 // is none the text is parsed by itself: errors then speak of it, and constants whose
 // meaning depends on more than their type are read as they are written.
-func (s *Session) planAlike(ctx context.Context, p *Prepared, stmt *Statement) error {
-	if len(p.given) == 0 && s.planPattern(ctx, p, stmt) == nil {
+func (s *Session) planAlike(ctx context.Context, p *Prepared, parsed *sql.Statement) error {
+	if len(p.given) == 0 && s.planPattern(ctx, p, parsed) == nil {
 		return nil
 	}
-	pinot := s.dialect() == fn.Pinot
-	stmts, err := s.parse(stmt.Text, pinot)
+	pinot := s.settings.dialect() == fn.Pinot
+	stmts, err := s.parse(parsed.Text, pinot)
 	if err != nil {
 		return err
 	}
-	p.stmt, p.constants = &stmts[0], nil
-	if err := s.planCached(ctx, p, p.stmt, s.planKey(p.stmt, p.given)); err != nil {
+	p.Parsed, p.constants = &stmts[0], nil
+	if err := s.planCached(ctx, p, p.Parsed, s.planKey(p.Parsed, p.given)); err != nil {
 		return err
 	}
 	if len(p.given) == 0 {
-		s.eng.texts.put(textKey{stmt.Pattern, pinot}, []Statement{})
+		s.eng.texts.put(textKey{parsed.Pattern, pinot}, []sql.Statement{})
 	}
 	return nil
 }
 
-func (s *Session) planPattern(ctx context.Context, p *Prepared, stmt *Statement) error {
-	key := s.planKey(stmt, nil)
-	key.text = stmt.Pattern
-	if err := s.planCached(ctx, p, stmt, key); err != nil {
+func (s *Session) planPattern(ctx context.Context, p *Prepared, parsed *sql.Statement) error {
+	key := s.planKey(parsed, nil)
+	key.text = parsed.Pattern
+	if err := s.planCached(ctx, p, parsed, key); err != nil {
 		return err
 	}
 	types := p.ParamTypes
 	p.ParamTypes = nil // the client gave no parameters
 	var err error
-	p.constants, err = s.constants(ctx, stmt.Constants, types)
+	p.constants, err = s.constants(ctx, parsed.Constants, types)
 	return err
 }
 

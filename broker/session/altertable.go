@@ -16,21 +16,21 @@ import (
 
 // alterTable executes ALTER TABLE. Outside a transaction it retries after a conflict with a
 // concurrent writer.
-func (s *Session) alterTable(ctx context.Context, r *Result, p *Prepared) (string, error) {
+func alterTable(ctx context.Context, env *Env, r *Execution, p *Prepared) (string, error) {
 	notices := len(r.notices)
 	for attempt := 1; ; attempt++ {
-		tag, err := s.alterTableOnce(ctx, r, p)
-		if sqlerr.Code(err) != sqlerr.SerializationFailure || s.gathers() || attempt == maxInserts {
+		tag, err := alterTableOnce(ctx, env, r, p)
+		if sqlerr.Code(err) != sqlerr.SerializationFailure || env.txn.gathers() || attempt == maxInserts {
 			return tag, err
 		}
-		r.notices, r.runner = r.notices[:notices], s.newRunner(r, false)
+		r.notices, r.runner = r.notices[:notices], env.newRunner(r, false)
 	}
 }
 
-func (s *Session) alterTableOnce(ctx context.Context, r *Result, p *Prepared) (string, error) {
-	a := p.stmt.Node.GetAlterTableStmt()
+func alterTableOnce(ctx context.Context, env *Env, r *Execution, p *Prepared) (string, error) {
+	a := p.Parsed.Node.GetAlterTableStmt()
 	tag := "ALTER " + objectName(a.Objtype)
-	k, err := s.knownOr(ctx, r, a.Relation, a.MissingOk)
+	k, err := findOrSkip(ctx, env, r, a.Relation, a.MissingOk)
 	if k == nil && err == nil {
 		return tag, nil
 	}
@@ -38,9 +38,9 @@ func (s *Session) alterTableOnce(ctx context.Context, r *Result, p *Prepared) (s
 	case err != nil:
 		return tag, err
 	case aboutAccess(a):
-		return tag, s.alterAccess(ctx, r, k, a)
+		return tag, alterAccess(ctx, env, r, k, a)
 	case k.Temporary:
-		return tag, s.alterTemporary(ctx, r, k, a)
+		return tag, alterTemporary(ctx, env, r, k, a)
 	case k.Store != nil && a.Objtype == pg.ObjectType_OBJECT_MATVIEW:
 		k = &catalog.Known{ID: k.Store.ID, Raw: k.Store.Name, Table: k.Store}
 	case k.Object != nil:
@@ -48,71 +48,71 @@ func (s *Session) alterTableOnce(ctx context.Context, r *Result, p *Prepared) (s
 	}
 	var t *ddl.Table
 	var lost []*pb.Command
-	cmd, err := s.edit(r, k, func(next *ddl.Table) error {
+	cmd, err := editCommand(env, r, k, func(next *ddl.Table) error {
 		t = next
 		for _, n := range a.Cmds {
 			if err := t.Alter(n.GetAlterTableCmd()); err != nil {
 				return err
 			}
 		}
-		lost = s.dropLost(k, t)
+		lost = dropOrphanedIndexes(env, k, t)
 		space, name := schema.SplitSchema(k.Raw)
 		if space == "" {
 			space = schema.PublicSchema
 		}
-		if err := s.nameSequences(ctx, t, place{raw: k.Raw, space: space, name: name}); err != nil {
+		if err := nameSequences(ctx, env, t, place{raw: k.Raw, space: space, name: name}); err != nil {
 			return err
 		}
-		if err := s.settleReferences(ctx, t, k.Raw); err != nil {
+		if err := resolveForeignKeys(ctx, env, t, k.Raw); err != nil {
 			return err
 		}
-		return s.bindDefinition(ctx, t, k.Table)
+		return bindDefinition(ctx, env, t, k.Table)
 	})
-	unchanged := s.requireUnchanged(k.Table) // before anybody looks at the rows
+	unchanged := env.txn.requireUnchanged(k.Table) // before anybody looks at the rows
 	if err == nil {
-		err = s.prove(ctx, k, t.Prove)
+		err = validateRows(ctx, env, k, t.Prove)
 	}
 	if err == nil {
-		err = s.keepsReferences(k, t)
+		err = checkKeysRemain(env, k, t)
 	}
 	if err != nil || cmd == nil {
 		return tag, err
 	}
 	cmd.GetChangeTable().Proved = len(t.Prove)+len(t.Fill)+len(t.Rewrites) > 0
-	if users := s.catalog().Dependents(k.ID); len(users) > 0 && len(t.Rewrites) > 0 {
+	if users := env.catalog().Dependents(k.ID); len(users) > 0 && len(t.Rewrites) > 0 {
 		return tag, sqlerr.New(sqlerr.FeatureNotSupported, "cannot alter type of a column used by a view or rule").
 			WithDetail("%s %s depends on table %s", users[0].Kind, users[0].Name, k.Raw)
 	}
-	if err := s.keepsPolicies(k, t.Rewrites); err != nil {
+	if err := checkPolicyColumns(env, k, t.Rewrites); err != nil {
 		return tag, err
 	}
 	rewrites := len(t.Fill)+len(t.Rewrites)+len(t.Rechecks()) > 0
 	addsKeys := len(newKeysIn(t, k.Table))+len(t.References) > 0
 	if rewrites || addsKeys || len(t.Prove) > 0 {
-		if err := s.checkSeesAllRows(ctx, k, "ALTER TABLE"); err != nil {
+		if err := checkSeesAllRows(ctx, env, k, "ALTER TABLE"); err != nil {
 			return tag, err
 		}
 	}
-	cmds, err := s.withReaders(ctx, r, k, a, cmd)
+	cmds, err := withDependentDrops(ctx, env, r, k, a, cmd)
 	if err != nil {
 		return tag, err
 	}
-	cmds = append(append(cmds, s.idleSequences(k, t)...), lost...)
+	cmds = append(append(cmds, dropUnusedSequences(env, k, t)...), lost...)
 	carryOut := func() error {
 		if rewrites || len(t.Numbered) > 0 {
-			return s.alterAndFill(ctx, r, k, t, cmds)
+			return alterAndRewrite(ctx, env, r, k, t, cmds)
 		}
-		return s.define(ctx, r, sqlerr.SerializationFailure, cmds...)
+		return applyCommands(ctx, env, r, sqlerr.SerializationFailure, cmds...)
 	}
 	switch {
 	case addsKeys:
-		return tag, s.addKeys(ctx, r, k.Table, unchanged, t, carryOut)
-	case rewrites || len(t.Prove) > 0 && s.gathers():
+		return tag, addKeys(ctx, env, r, k.Table, unchanged, t, carryOut)
+	case rewrites || len(t.Prove) > 0 && env.txn.gathers():
 		// A row that a transaction or a file load commits before this transaction was neither
 		// converted nor validated, so the log must reject this commit. A later transaction is
 		// rejected because of its schema version, and this commit aborts the loads that are open.
-		return tag, s.asOne(ctx, func() error {
-			if err := s.change(ctx, unchanged); err != nil {
+		return tag, env.txn.asOne(ctx, func() error {
+			if err := env.txn.change(ctx, unchanged); err != nil {
 				return err
 			}
 			return carryOut()
@@ -123,16 +123,16 @@ func (s *Session) alterTableOnce(ctx context.Context, r *Result, p *Prepared) (s
 	if err := carryOut(); err != nil {
 		return tag, err
 	}
-	return tag, s.proveAgain(ctx, r, k, t.Prove)
+	return tag, revalidateRows(ctx, env, r, k, t.Prove)
 }
 
 // requireUnchanged returns a change that makes the commit fail if the table gains rows that the
 // session's next query may not see. Under REPEATABLE READ those include the rows that were committed
 // since the snapshot was taken.
-func (s *Session) requireUnchanged(t *schema.Table) Change {
-	read := s.tableVersion(t.ID)
-	if s.tx.reading != nil {
-		if index, written, fixed := s.tx.reading.Version(t.ID); fixed {
+func (tx *Txn) requireUnchanged(t *schema.Table) Change {
+	read := tx.tableVersion(t.ID)
+	if tx.snapshot != nil {
+		if index, written, fixed := tx.snapshot.Version(t.ID); fixed {
 			read.Index, read.Written = min(read.Index, index), min(read.Written, written)
 		}
 	}
@@ -146,42 +146,42 @@ func (s *Session) requireUnchanged(t *schema.Table) Change {
 
 // checkSeesAllRows rejects a statement that must convert or validate every row of a table when the
 // session's queries would skip some rows.
-func (s *Session) checkSeesAllRows(ctx context.Context, k *catalog.Known, verb string) error {
-	if err := s.mayReplace(verb); err != nil {
+func checkSeesAllRows(ctx context.Context, env *Env, k *catalog.Known, verb string) error {
+	if err := env.txn.mayReplace(verb); err != nil {
 		return err
 	}
-	o, ok := s.catalog().Protected(catalog.OID(k.ID))
+	o, ok := env.catalog().Protected(catalog.OID(k.ID))
 	if !ok {
 		return nil
 	}
-	filters, err := s.filtersOf(ctx, o)
+	filters, err := env.authz.filtersOf(ctx, o)
 	if err != nil {
 		return err
 	}
-	if len(filters) == 0 && s.rights().Rows(o, access.Select) == nil && s.rights().Rows(o, access.Update) == nil {
+	if len(filters) == 0 && env.authz.rights().Rows(o, access.Select) == nil && env.authz.rights().Rows(o, access.Update) == nil {
 		return nil
 	}
 	return sqlerr.New(sqlerr.InsufficientPrivilege, "%s would be affected by row-level security policy for table %q", verb, nameIn(k.Raw)).
 		WithHint("To disable the policy for the table's owner, use ALTER TABLE NO FORCE ROW LEVEL SECURITY.")
 }
 
-// idleSequences drops the sequences of columns that do not take their values from them any more.
-func (s *Session) idleSequences(k *catalog.Known, t *ddl.Table) (cmds []*pb.Command) {
+// dropUnusedSequences drops the sequences of columns that do not take their values from them any more.
+func dropUnusedSequences(env *Env, k *catalog.Known, t *ddl.Table) (cmds []*pb.Command) {
 	for i := range k.Table.Schema.Fields {
 		f := &k.Table.Schema.Fields[i]
 		at := t.Schema.IndexID(f.ID)
 		if at >= 0 && (f.Identity == "" || t.Schema.Fields[at].Identity != "") {
 			continue
 		}
-		if q := s.catalog().Sequence(s.catalog().SequenceOf(k.ID, f.ID)); q != nil {
+		if q := env.catalog().Sequence(env.catalog().SequenceOf(k.ID, f.ID)); q != nil {
 			cmds = append(cmds, dropObject(q.Object))
 		}
 	}
 	return cmds
 }
 
-// prove refuses a change that rows of the table break.
-func (s *Session) prove(ctx context.Context, k *catalog.Known, list []ddl.Proof) error {
+// validateRows refuses a change that rows of the table break.
+func validateRows(ctx context.Context, env *Env, k *catalog.Known, list []ddl.Proof) error {
 	for _, p := range list {
 		var b sql.Builder
 		q := sql.Select{Columns: []*pg.Node{sql.Int(1)}, From: sql.From(permanentTableRef(k.Raw, "")), Limit: sql.Int(1)}
@@ -195,7 +195,7 @@ func (s *Session) prove(ctx context.Context, k *catalog.Known, list []ddl.Proof)
 			}
 			q.Where = append(q.Where, sql.Not(check))
 		}
-		n, err := s.count(ctx, &b, q.Node())
+		n, err := env.RunNested(ctx, &b, q.Node())
 		if err != nil {
 			return err
 		}
@@ -206,15 +206,15 @@ func (s *Session) prove(ctx context.Context, k *catalog.Known, list []ddl.Proof)
 	return nil
 }
 
-// proveAgain looks at rows that came before everybody knew of the change: since then none comes
+// revalidateRows looks at rows that came before everybody knew of the change: since then none comes
 // that breaks it. If there are some, the change is taken back.
-func (s *Session) proveAgain(ctx context.Context, r *Result, k *catalog.Known, list []ddl.Proof) error {
-	failed := s.prove(ctx, k, list)
-	now := s.catalog().ByID(k.ID)
+func revalidateRows(ctx context.Context, env *Env, r *Execution, k *catalog.Known, list []ddl.Proof) error {
+	failed := validateRows(ctx, env, k, list)
+	now := env.catalog().ByID(k.ID)
 	if failed == nil || now == nil || now.Table == nil {
 		return failed
 	}
-	err := s.editTable(ctx, r, now, func(t *ddl.Table) error {
+	err := editTable(ctx, env, r, now, func(t *ddl.Table) error {
 		t.Schema.Checks = k.Table.Schema.Checks
 		for i := range t.Schema.Fields {
 			if at := k.Table.Schema.IndexID(t.Schema.Fields[i].ID); at >= 0 {
@@ -229,9 +229,9 @@ func (s *Session) proveAgain(ctx context.Context, r *Result, k *catalog.Known, l
 	return failed
 }
 
-// alterAndFill changes a table and writes its rows anew, with the defaults of new columns and
+// alterAndRewrite changes a table and writes its rows anew, with the defaults of new columns and
 // with other types, in one step.
-func (s *Session) alterAndFill(ctx context.Context, r *Result, k *catalog.Known, t *ddl.Table, cmds []*pb.Command) error {
+func alterAndRewrite(ctx context.Context, env *Env, r *Execution, k *catalog.Known, t *ddl.Table, cmds []*pb.Command) error {
 	fill := func() error {
 		var b sql.Builder
 		var set []*pg.Node
@@ -248,64 +248,64 @@ func (s *Session) alterAndFill(ctx context.Context, r *Result, k *catalog.Known,
 		if len(set) == 0 {
 			return nil
 		}
-		_, err := s.count(ctx, &b, sql.Update(permanentTableRef(k.Raw, ""), set))
+		_, err := env.RunNested(ctx, &b, sql.Update(permanentTableRef(k.Raw, ""), set))
 		return err
 	}
-	return s.asOne(ctx, func() error {
-		if err := s.define(ctx, r, sqlerr.SerializationFailure, cmds...); err != nil {
+	return env.txn.asOne(ctx, func() error {
+		if err := applyCommands(ctx, env, r, sqlerr.SerializationFailure, cmds...); err != nil {
 			return err
 		}
-		now := s.catalog().ByID(k.ID)
+		now := env.catalog().ByID(k.ID)
 		if now == nil || now.Table == nil {
 			return sqlerr.New(sqlerr.InternalError, "could not find table %q after altering it", k.Raw)
 		}
-		if err := s.makeSequences(ctx, r, t, now); err != nil {
+		if err := createSequences(ctx, env, r, t, now); err != nil {
 			return err
 		}
 		if err := fill(); err != nil {
 			return err
 		}
-		if err := s.replaceColumns(ctx, r, now, t); err != nil {
+		if err := replaceColumns(ctx, env, r, now, t); err != nil {
 			return err
 		}
-		return s.prove(ctx, k, t.Rechecks())
+		return validateRows(ctx, env, k, t.Rechecks())
 	})
 }
 
 // replaceColumns puts the converted columns of t.Rewrites in the place of the original ones.
-func (s *Session) replaceColumns(ctx context.Context, r *Result, k *catalog.Known, t *ddl.Table) error {
+func replaceColumns(ctx context.Context, env *Env, r *Execution, k *catalog.Known, t *ddl.Table) error {
 	if len(t.Rewrites) == 0 {
 		return nil
 	}
-	err := s.editTable(ctx, r, k, func(next *ddl.Table) error {
+	err := editTable(ctx, env, r, k, func(next *ddl.Table) error {
 		for _, x := range t.Rewrites {
 			next.Replace(x)
 		}
-		return s.bindDefinition(ctx, next, k.Table)
+		return bindDefinition(ctx, env, next, k.Table)
 	})
 	if err != nil {
 		return err
 	}
-	return s.renewIndexes(ctx, r, k.ID, t)
+	return remapIndexes(ctx, env, r, k.ID, t)
 }
 
 // count runs a statement within another one and returns how many rows it has or writes.
 func (s *Session) count(ctx context.Context, b *sql.Builder, root *pg.Node) (int64, error) {
-	stmt, err := b.PrintedStatement(root) // The audit log and pg_stat_activity show the text.
+	parsed, err := b.PrintedStatement(root) // The audit log and pg_stat_activity show the text.
 	if err != nil {
 		return 0, err
 	}
-	p, err := s.prepare(ctx, stmt, nil)
+	p, err := s.prepare(ctx, parsed, nil)
 	if err != nil {
 		return 0, err
 	}
-	r := &Result{session: s, prepared: p, columns: p.Columns, start: s.eng.now()}
+	r := s.newResult(p)
 	defer r.Close()
 	if err := s.run(ctx, r, p, nil); err != nil {
 		return 0, err
 	}
 	n := int64(0)
-	for p.writing == nil {
+	for !p.isWrite() {
 		b, err := r.Next()
 		if err != nil || b == nil {
 			return n, err

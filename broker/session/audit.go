@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/alluviumdb/alluvium/internal/access"
 	"github.com/alluviumdb/alluvium/internal/audit"
@@ -14,6 +15,29 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
+// auditLogger writes the audit entries of one session. It is used by the session's goroutine.
+type auditLogger struct {
+	// audited is the kind under which the end of the open transaction is logged, or "" if none of its
+	// changes was logged. The session clears it between transactions.
+	audited audit.Kind
+
+	rec    *audit.Recorder
+	env    *Env
+	remote string
+	pid    int32
+}
+
+// newAuditLogger returns the logger of a session. rec is nil if there is no audit log.
+func newAuditLogger(rec *audit.Recorder, env *Env, remote string, pid int32) *auditLogger {
+	return &auditLogger{rec: rec, env: env, remote: remote, pid: pid}
+}
+
+// copiesOut reports whether p is a COPY TO.
+func copiesOut(p *Prepared) bool {
+	c := p.Parsed.Node.GetCopyStmt()
+	return c != nil && !c.IsFrom
+}
+
 // witness makes the entries of one statement in the audit trail.
 //
 // Where the policy has a statement wait, nothing of it gets out before an entry is safe. What changes something
@@ -21,43 +45,44 @@ import (
 // a single entry, with its hash, and a long one has one before its first row and one behind its last.
 type witness struct {
 	rec   *audit.Recorder
+	r     *Execution
 	entry audit.Entry
+	now   func() time.Time
 	waits bool
 	ended bool // the outcome was recorded
 }
 
 // auditBegin is called before a statement runs; after an error it must not.
-func (s *Session) auditBegin(r *Result, p *Prepared, params []column.Value) error {
-	policy := s.eng.cfg.Audit.Policy()
+func (l *auditLogger) auditBegin(r *Execution, p *Prepared, params []column.Value) (*witness, error) {
+	policy := l.rec.Policy()
 	if policy == nil {
-		return nil
+		return nil, nil
 	}
-	kind := kindOf(p.stmt)
-	if endsFailedBlock(p.stmt.Node) { // COMMIT or ROLLBACK
-		kind = s.tx.audited
+	kind := kindOf(p.Parsed)
+	if endsFailedBlock(p.Parsed.Node) { // COMMIT or ROLLBACK
+		kind = l.audited
 	}
-	if kind == "" || !policy.Records(kind, s.opt.User) {
-		return nil
+	if kind == "" || !policy.Records(kind, l.env.authz.User) {
+		return nil, nil
 	}
-	w := &witness{rec: s.eng.cfg.Audit, entry: s.entryOf(policy, kind, p.stmt), waits: policy.Waits(kind)}
-	r.witness = w
-	if p.writing == nil && p.Reads() || p.copy != nil && p.writing == nil && kind == audit.Query {
-		s.noteContext(&w.entry, p, params)
-		return nil
+	w := &witness{r: r, now: l.env.now, rec: l.rec, entry: l.entryOf(policy, kind, p.Parsed), waits: policy.Waits(kind)}
+	if !p.isWrite() && p.Reads() || copiesOut(p) && !p.isWrite() && kind == audit.Query {
+		l.noteContext(&w.entry, p, params)
+		return w, nil
 	}
-	if s.tx.open && kind != audit.Query && kind != audit.Login && (s.tx.audited == "" || s.tx.audited == audit.Write) {
-		s.tx.audited = kind
+	if l.env.txn.isOpen() && kind != audit.Query && kind != audit.Login && (l.audited == "" || l.audited == audit.Write) {
+		l.audited = kind
 	}
-	if w.entry.Tables = tablesNamed(p.stmt); !w.waits || p.stmt.Node.GetVariableSetStmt() != nil || rollsBack(p.stmt.Node) {
-		return nil
+	if w.entry.Tables = tablesNamed(p.Parsed); !w.waits || p.Parsed.Node.GetVariableSetStmt() != nil || rollsBack(p.Parsed.Node) {
+		return w, nil
 	}
-	return w.announce()
+	return w, w.announce()
 }
 
 // entryOf returns what all entries of a statement say.
-func (s *Session) entryOf(policy *audit.Policy, kind audit.Kind, stmt *Statement) audit.Entry {
-	e := s.newEntry(kind, actionOf(stmt))
-	text := stmt.Text[stmt.Offset:stmt.End]
+func (l *auditLogger) entryOf(policy *audit.Policy, kind audit.Kind, parsed *sql.Statement) audit.Entry {
+	e := l.newEntry(kind, actionOf(parsed))
+	text := parsed.Text[parsed.Offset:parsed.End]
 	// Rows that are written belong in their table alone, and who is erased is not to be found here. A long text is
 	// shaped before it is cut, so that comments cannot push it out of sight.
 	if kind == audit.Write || kind == audit.Erasure || kind == audit.Query && policy.KeepsShapes() || len(text) > audit.MaxText {
@@ -67,9 +92,9 @@ func (s *Session) entryOf(policy *audit.Policy, kind audit.Kind, stmt *Statement
 	return e
 }
 
-func (s *Session) newEntry(kind audit.Kind, action string) audit.Entry {
-	e := audit.Entry{Kind: kind, Action: action, User: s.opt.User, Client: s.opt.Remote, Application: s.settings.known().application, Session: s.pid}
-	if role, _ := s.settings.get("role"); role != "none" {
+func (l *auditLogger) newEntry(kind audit.Kind, action string) audit.Entry {
+	e := audit.Entry{Kind: kind, Action: action, User: l.env.authz.User, Client: l.remote, Application: l.env.settings.known().application, Session: l.pid}
+	if role, _ := l.env.settings.get("role"); role != "none" {
 		e.Role = role
 	}
 	return e
@@ -79,11 +104,11 @@ func (s *Session) newEntry(kind audit.Kind, action string) audit.Entry {
 var answerSettings = append([]string{"dialect", "float_sum", "search_path", "system_time", "timezone", "transform_null_equals", "valid_time"}, fn.StyleSettings...)
 
 // noteContext notes what it takes to run a query again, if its entry has it as it was written.
-func (s *Session) noteContext(e *audit.Entry, p *Prepared, params []column.Value) {
-	if p.copy != nil || e.Statement != p.stmt.Text[p.stmt.Offset:p.stmt.End] || len(params) > maxParameters || len(params) > 0 && s.eng.cfg.Audit.Policy().KeepsShapes() {
+func (l *auditLogger) noteContext(e *audit.Entry, p *Prepared, params []column.Value) {
+	if copiesOut(p) || e.Statement != p.Parsed.Text[p.Parsed.Offset:p.Parsed.End] || len(params) > maxParameters || len(params) > 0 && l.rec.Policy().KeepsShapes() {
 		return
 	}
-	c := &audit.Context{Limit: s.defaultLimit(), Defaults: s.pinot.Defaults, SingleStage: !s.pinot.Multistage, Settings: s.settings.forAnswers()}
+	c := &audit.Context{Limit: l.env.defaultLimit(), Defaults: l.env.pinot.Defaults, SingleStage: !l.env.pinot.Multistage, Settings: l.env.settings.forAnswers()}
 	size := 0
 	for _, v := range params {
 		x := audit.Parameter{Type: v.Type.String()}
@@ -116,11 +141,11 @@ func (s *settings) forAnswers() map[string]string {
 	return k.answers
 }
 
-// An entry has at most so many bytes of a setting, and so many parameters.
-const (
-	maxSettingShown = 1 << 10
-	maxParameters   = 1000
-)
+// maxSettingShown bounds the bytes of a setting in an audit entry.
+const maxSettingShown = 1 << 10
+
+// maxParameters bounds the parameters in an audit entry.
+const maxParameters = 1000
 
 // announce makes an entry safe that says that the statement has begun.
 func (w *witness) announce() error {
@@ -139,23 +164,22 @@ func unrecorded(err error) error {
 }
 
 // auditStarted is called when a statement has been carried out, or has begun to give or take rows.
-func (r *Result) auditStarted() {
-	switch w := r.witness; {
-	case w == nil || r.copyIn != nil:
-	case r.rows != nil:
-		r.rows = &witnessedRows{Rows: r.rows, r: r}
+func (w *witness) started() {
+	switch {
+	case w == nil:
+	case w.r.rows != nil:
+		w.r.rows = &witnessedRows{Rows: w.r.rows, of: w}
 	default:
-		r.auditDone()
+		w.succeeded()
 	}
 }
 
 // auditDone records that a command has succeeded.
-func (r *Result) auditDone() {
-	w := r.witness
+func (w *witness) succeeded() {
 	if w == nil || w.ended {
 		return
 	}
-	e := r.outcome(audit.OK)
+	r, e := w.r, w.outcome(audit.OK)
 	if at := strings.LastIndexByte(r.tag, ' '); at >= 0 {
 		if n, err := strconv.ParseInt(r.tag[at+1:], 10, 64); err == nil {
 			e.Rows = &n
@@ -170,11 +194,11 @@ func (r *Result) auditDone() {
 }
 
 // outcome returns the last entry of a statement.
-func (r *Result) outcome(o audit.Outcome) audit.Entry {
-	w := r.witness
+func (w *witness) outcome(o audit.Outcome) audit.Entry {
+	r := w.r
 	w.ended = true
 	e := w.entry
-	e.Outcome, e.Micros = o, r.session.eng.now().Sub(r.start).Microseconds()
+	e.Outcome, e.Micros = o, w.now().Sub(r.start).Microseconds()
 	if o != audit.OK {
 		e.Context = nil
 	}
@@ -202,41 +226,38 @@ func (w *witness) record(e audit.Entry) error {
 }
 
 // auditEnd is called when a statement is closed. It records those that have not come to their end.
-func (s *Session) auditEnd(r *Result) {
-	w := r.witness
-	switch {
-	case w == nil && r.failed != nil && r.cursor == nil:
-		s.auditFailure(r.prepared.stmt, r.failed, false)
-	case w != nil && !w.ended:
-		e := r.outcome(audit.Abandoned)
-		if r.failed != nil {
-			blame(&e, r.failed)
-		}
-		if r.n > 0 {
-			e.Rows = &r.n
-		}
-		if len(e.Tables) == 0 {
-			e.Tables = tablesNamed(r.prepared.stmt)
-		}
-		_ = w.record(e) // the client is told of a failure anyway
+func (w *witness) close() {
+	if w.ended {
+		return
 	}
+	r, e := w.r, w.outcome(audit.Abandoned)
+	if r.failed != nil {
+		blame(&e, r.failed)
+	}
+	if r.n > 0 {
+		e.Rows = &r.n
+	}
+	if len(e.Tables) == 0 {
+		e.Tables = tablesNamed(r.prepared.Parsed)
+	}
+	_ = w.record(e) // the client is told of a failure anyway
 }
 
 // auditFailure records a statement without a witness: any that was refused, and one that could not be prepared if
 // those of its kind are recorded.
-func (s *Session) auditFailure(stmt *Statement, err error, unprepared bool) {
-	policy := s.eng.cfg.Audit.Policy()
-	if policy == nil || stmt == nil {
+func (l *auditLogger) auditFailure(parsed *sql.Statement, err error, unprepared bool) {
+	policy := l.rec.Policy()
+	if policy == nil || parsed == nil {
 		return
 	}
-	kind := cmp.Or(kindOf(stmt), audit.Query)
-	if sqlerr.Code(err) != sqlerr.InsufficientPrivilege && !(unprepared && policy.Records(kind, s.opt.User)) {
+	kind := cmp.Or(kindOf(parsed), audit.Query)
+	if sqlerr.Code(err) != sqlerr.InsufficientPrivilege && !(unprepared && policy.Records(kind, l.env.authz.User)) {
 		return
 	}
-	e := s.entryOf(policy, kind, stmt)
-	e.Tables = tablesNamed(stmt)
+	e := l.entryOf(policy, kind, parsed)
+	e.Tables = tablesNamed(parsed)
 	blame(&e, err)
-	w := witness{rec: s.eng.cfg.Audit, waits: policy.Waits(kind)}
+	w := witness{rec: l.rec, waits: policy.Waits(kind)}
 	_ = w.record(e) // the client is told of a failure anyway
 }
 
@@ -249,17 +270,19 @@ func blame(e *audit.Entry, err error) {
 }
 
 // ReadsAudit implements fn.Session.
-func (f sessionFuncs) ReadsAudit() error {
-	s := f.s
-	if err := s.require(access.Audit); err != nil {
+func (f sessionFuncs) ReadsAudit() error { return f.s.audit.authorizeRead(f.s.running.Load()) }
+
+// authorizeRead checks that the session may read the audit log, and logs the read. q may be nil.
+func (l *auditLogger) authorizeRead(q *runningQuery) error {
+	if err := l.env.authz.require(access.Audit); err != nil {
 		return err
 	}
-	if s.eng.cfg.Audit.Policy() != nil {
-		e := s.newEntry(audit.Trail, "read")
-		if e.Outcome = audit.OK; s.running.Load() != nil {
-			e.Statement = sql.Hide(s.running.Load().text, true, audit.IsSecret)
+	if l.rec.Policy() != nil {
+		e := l.newEntry(audit.Trail, "read")
+		if e.Outcome = audit.OK; q != nil {
+			e.Statement = sql.Hide(q.text, true, audit.IsSecret)
 		}
-		s.eng.cfg.Audit.Add(e) // a trail that takes no entries must be readable
+		l.rec.Add(e) // a trail that takes no entries must be readable
 	}
 	return nil
 }

@@ -23,7 +23,7 @@ const (
 // witnessedRows are the rows of an answer whose hash goes into the audit trail.
 type witnessedRows struct {
 	rel.Rows
-	r       *Result
+	of      *witness
 	digest  answerDigest
 	started bool
 	ahead   []*column.Batch // were read and not given yet
@@ -31,7 +31,7 @@ type witnessedRows struct {
 
 // Next implements rel.Rows.
 func (w *witnessedRows) Next() (*column.Batch, error) {
-	if !w.started && w.r.witness.waits {
+	if !w.started && w.of.waits {
 		if err := w.holdBack(); err != nil {
 			w.ahead = nil
 			return nil, err
@@ -48,7 +48,7 @@ func (w *witnessedRows) Next() (*column.Batch, error) {
 
 // holdBack reads ahead until an entry is safe: that of the whole answer, or one that announces it.
 func (w *witnessedRows) holdBack() error {
-	for size := int64(0); !w.r.paused && w.digest.rows <= shortRows && size <= shortBytes; {
+	for size := int64(0); !w.of.r.paused && w.digest.rows <= shortRows && size <= shortBytes; {
 		b, err := w.pull()
 		if b == nil || err != nil {
 			return err
@@ -59,13 +59,13 @@ func (w *witnessedRows) holdBack() error {
 		}
 		w.ahead = append(w.ahead, b)
 	}
-	w.r.witness.entry.Tables = w.r.runner.Stats().Tables
-	return w.r.witness.announce()
+	w.of.entry.Tables = w.of.r.runner.Stats().Tables
+	return w.of.announce()
 }
 
 // pull reads a batch, and records the answer behind the last.
 func (w *witnessedRows) pull() (*column.Batch, error) {
-	of := w.r.witness
+	of := w.of
 	if of.ended {
 		return nil, nil
 	}
@@ -76,7 +76,7 @@ func (w *witnessedRows) pull() (*column.Batch, error) {
 	if b != nil || err != nil {
 		return b, err
 	}
-	e := w.r.outcome(audit.OK)
+	e := of.outcome(audit.OK)
 	e.Rows, e.AnswerHash = &w.digest.rows, w.digest.String()
 	if !of.waits || e.ID != "" { // the client has rows already
 		return nil, unrecorded(of.record(e))

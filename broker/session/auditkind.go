@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/alluviumdb/alluvium/internal/audit"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // commandKinds are those of commands beside PostgreSQL's grammar that are no definitions.
@@ -18,11 +19,11 @@ var commandKinds = map[string]audit.Kind{
 
 // kindOf returns what the audit calls a statement, "" for one that concerns the session alone. What it does not
 // know is a definition, so that no new statement goes unrecorded.
-func kindOf(stmt *Statement) audit.Kind {
-	if stmt.Command == nil {
-		return kindOfNode(stmt.Node)
+func kindOf(parsed *sql.Statement) audit.Kind {
+	if parsed.Command == nil {
+		return kindOfNode(parsed.Node)
 	}
-	if kind, ok := commandKinds[stmt.Command.Name]; ok {
+	if kind, ok := commandKinds[parsed.Command.Name]; ok {
 		return kind
 	}
 	return audit.DDL
@@ -93,14 +94,14 @@ func rollsBack(n *pg.Node) bool {
 }
 
 // actionOf names a statement by its first words: SELECT, CREATE TABLE.
-func actionOf(stmt *Statement) string {
+func actionOf(parsed *sql.Statement) string {
 	switch {
-	case stmt.Command != nil:
-		return stmt.Command.Name
-	case stmt.Node.GetSelectStmt() != nil:
+	case parsed.Command != nil:
+		return parsed.Command.Name
+	case parsed.Node.GetSelectStmt() != nil:
 		return "SELECT"
 	}
-	text := stmt.Text[stmt.Offset:stmt.End]
+	text := parsed.Text[parsed.Offset:parsed.End]
 	words := strings.Fields(strings.ToUpper(shapeOf(text)))
 	if len(words) == 0 {
 		return ""
@@ -119,8 +120,8 @@ func actionOf(stmt *Statement) string {
 const maxNamed = 100
 
 // tablesNamed returns the relations that a statement names, as it writes them.
-func tablesNamed(stmt *Statement) (names []string) {
-	if stmt == nil {
+func tablesNamed(parsed *sql.Statement) (names []string) {
+	if parsed == nil {
 		return nil
 	}
 	add := func(space, name string) {
@@ -151,10 +152,10 @@ func tablesNamed(stmt *Statement) (names []string) {
 		}
 		eachChild(m, visit)
 	}
-	if c := stmt.Command; c != nil && c.Table != nil {
+	if c := parsed.Command; c != nil && c.Table != nil {
 		add(c.Table.Schemaname, c.Table.Relname)
 	}
-	visit(stmt.Node.ProtoReflect())
+	visit(parsed.Node.ProtoReflect())
 	return names
 }
 

@@ -18,7 +18,10 @@ import (
 // repetition is a prepared REPEAT AUDIT: it gives the rows of an answer that the audit trail tells of, and fails
 // behind them if they are others. The query runs with the rights of who asks, in a session of its own that has the
 // settings and the time of the first one.
-type repetition struct{ *audit.Line }
+type repetition struct {
+	*audit.Line
+	session *Session
+}
 
 func (s *Session) prepareRepeat(ctx context.Context, p *Prepared, seq uint64) error {
 	if err := (sessionFuncs{s}).ReadsAudit(); err != nil {
@@ -37,7 +40,7 @@ func (s *Session) prepareRepeat(ctx context.Context, p *Prepared, seq uint64) er
 		return sqlerr.New(sqlerr.ObjectNotInState, "cannot repeat the statement of audit log entry %d", seq).
 			WithHint("The statement must be a SELECT that read at least one table, and its original text must have been logged.")
 	}
-	x := repetition{line}
+	x := repetition{line, s}
 	then, query, err := x.open(ctx, s)
 	if err != nil {
 		return err
@@ -68,19 +71,19 @@ func (x repetition) prepare(ctx context.Context, then *Session) (*Prepared, erro
 	for _, name := range answerSettings {
 		v, ok := c.Settings[name]
 		if !ok {
-			v = settingByName[canonicalSetting(name)].def
+			v = defaultOf(name)
 		}
 		if err := then.set(name, v); err != nil {
 			return nil, err
 		}
 	}
 	// Temporal tables know their past for longer than a snapshot lasts.
-	if then.present = x.Commit; !c.Temporal {
+	if then.env.present = x.Commit; !c.Temporal {
 		if err := then.set("snapshot", x.Snapshot); err != nil {
 			return nil, err
 		}
 	}
-	then.pinot = plan.PinotRules{Defaults: c.Defaults, Multistage: !c.SingleStage}
+	then.env.pinot = plan.PinotRules{Defaults: c.Defaults, Multistage: !c.SingleStage}
 	then.openBlock()
 	then.tx.start = c.NowMicros
 	params, err := x.parameters(then.FnContext(ctx))
@@ -122,7 +125,8 @@ func (x repetition) parameters(ctx *fn.Context) (out []column.Value, err error) 
 }
 
 // write implements writing.
-func (x repetition) write(ctx context.Context, s *Session, r *Result, p *Prepared, _ []column.Value) error {
+func (x repetition) write(ctx context.Context, _ *Env, r *Execution, p *Prepared, _ []column.Value) error {
+	s := x.session
 	if err := (sessionFuncs{s}).ReadsAudit(); err != nil { // the right may be gone since
 		return err
 	}
@@ -149,9 +153,10 @@ func (x repetition) write(ctx context.Context, s *Session, r *Result, p *Prepare
 
 // repeatedRows are those of a repetition.
 type repeatedRows struct {
-	of        repetition
-	r, answer *Result
-	digest    answerDigest
+	of     repetition
+	r      *Execution
+	answer *Result
+	digest answerDigest
 }
 
 var _ rel.Rows = (*repeatedRows)(nil)

@@ -20,13 +20,13 @@ import (
 
 // authorsOf returns the rights of the untrusted authors of the session's statement and of the
 // objects with the given ids.
-func (s *Session) authorsOf(objects []uint32) (authors []*access.Rights) {
-	rights := s.rights()
+func (az *Checker) authorsOf(objects []uint32) (authors []*access.Rights) {
+	rights := az.rights()
 	if author := rights.Author(); author != nil {
 		authors = append(authors, author)
 	}
 	for _, oid := range objects {
-		o, ok := s.catalog().Protected(oid)
+		o, ok := az.catalog().Protected(oid)
 		if !ok { // a temporary object, which this session created
 			continue
 		}
@@ -50,7 +50,7 @@ func (g *guard) limitToAuthor(x *plan.Restriction, o access.Object, author *acce
 	}
 	var masks map[uint32]*access.Policy
 	if !author.Owns(o) { // an owner can lift FORCE ROW LEVEL SECURITY
-		from, _, err := g.s.catalog().MadeOf(catalog.OID(o.ID))
+		from, _, err := g.az.catalog().MadeOf(catalog.OID(o.ID))
 		if err != nil {
 			return err
 		}
@@ -58,7 +58,7 @@ func (g *guard) limitToAuthor(x *plan.Restriction, o access.Object, author *acce
 			return rejected
 		}
 		masks = author.Masks(o)
-		shared := g.s.rights().Masks(o)
+		shared := g.az.rights().Masks(o)
 		maps.DeleteFunc(masks, func(id uint32, mask *access.Policy) bool { return shared[id] == mask })
 	}
 	allColumns := inView || author.On(o, 0).Has(access.Select)
@@ -82,8 +82,8 @@ var sequencePrivileges = map[string]access.Privileges{
 // SideEffect implements plan.Guard.
 func (g *guard) SideEffect(call *plan.Call, within []uint32) error {
 	need, ofSequence := sequencePrivileges[call.Fn.Name]
-	for _, author := range g.s.authorsOf(within) {
-		if !ofSequence || !g.s.mayUseSequence(author, call.Args[0], need) {
+	for _, author := range g.az.authorsOf(within) {
+		if !ofSequence || !g.az.mayUseSequence(author, call.Args[0], need) {
 			return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for function %s", call.Fn.Name).
 				WithDetail("SQL written by another user cannot modify data, except to advance a sequence that its author is allowed to use.")
 		}
@@ -93,7 +93,7 @@ func (g *guard) SideEffect(call *plan.Call, within []uint32) error {
 
 // mayUseSequence reports whether arg is a constant that names a sequence on which author has one of
 // some privileges.
-func (s *Session) mayUseSequence(author *access.Rights, arg plan.Expr, some access.Privileges) bool {
+func (az *Checker) mayUseSequence(author *access.Rights, arg plan.Expr, some access.Privileges) bool {
 	for {
 		cast, ok := arg.(*plan.Cast)
 		if !ok || !cast.Typ.IsText() && cast.Typ.ID != schema.TypeRegclass {
@@ -107,17 +107,17 @@ func (s *Session) mayUseSequence(author *access.Rights, arg plan.Expr, some acce
 	}
 	oid := uint32(name.Value.I)
 	if len(name.Value.B) > 0 {
-		if oid, ok = s.funcs().LookupRegclass(string(name.Value.B)); !ok {
+		if oid, ok = az.catalog().LookupRegclass(az.settings.searchPath(), string(name.Value.B)); !ok {
 			return false
 		}
 	}
-	_, err := s.sequenceFor(author, oid, some)
+	_, err := az.sequenceFor(author, oid, some)
 	return err == nil
 }
 
 // checkSideEffects applies guard.SideEffect to the defaults and CHECK constraints of a table. They
 // are planned once for all sessions, without a guard.
-func (s *Session) checkSideEffects(r *rules, t *schema.Table) error {
+func checkSideEffects(env *Env, r *rules, t *schema.Table) error {
 	var effects []plan.SideEffect
 	for _, q := range r.defaults {
 		effects = append(effects, q.Unchecked...)
@@ -125,7 +125,13 @@ func (s *Session) checkSideEffects(r *rules, t *schema.Table) error {
 	for i := range r.checks {
 		effects = append(effects, r.checks[i].sideEffects...)
 	}
-	g := guard{s: s}
+	return env.authz.checkTableSideEffects(t, effects)
+}
+
+// checkTableSideEffects rejects side effects of stored expressions that the owner of their table
+// may not cause.
+func (az *Checker) checkTableSideEffects(t *schema.Table, effects []plan.SideEffect) error {
+	g := guard{az: az}
 	for _, e := range effects {
 		if err := g.SideEffect(e.Call, append([]uint32{catalog.OID(t.ID)}, e.Within...)); err != nil {
 			return err
@@ -136,10 +142,10 @@ func (s *Session) checkSideEffects(r *rules, t *schema.Table) error {
 
 // limitToOwner treats the session's statements as written by the owner of an object, until restore
 // is called. It also limits system tables and functions, which check privileges as they run.
-func (s *Session) limitToOwner(id uint32) (restore func()) {
-	rights := s.rights()
+func (az *Checker) limitToOwner(id uint32) (restore func()) {
+	rights := az.rights()
 	if owner := rights.Model().Owner(id); !rights.Trusts(rights.Model().OfRole(owner)) {
-		s.authorRole = owner
+		az.authorRole = owner
 	}
-	return func() { s.authorRole = "" }
+	return func() { az.authorRole = "" }
 }

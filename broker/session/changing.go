@@ -19,11 +19,11 @@ type changing struct {
 	excluded *column.Batch
 }
 
-func (s *Session) prepareChanging(ctx context.Context, p *Prepared, t *schema.Table, to *pg.RangeVar, c *pg.OnConflictClause) (*changing, error) {
-	if _, err := s.target(ctx, p, to, access.Update, c.TargetList); err != nil {
+func prepareVersionedConflict(ctx context.Context, env *Env, p *Prepared, t *schema.Table, to *pg.RangeVar, c *pg.OnConflictClause) (*changing, error) {
+	if _, err := resolveTarget(ctx, env, p, to, access.Update, c.TargetList); err != nil {
 		return nil, err
 	}
-	values, err := revisedValues(p.stmt, t, c.TargetList)
+	values, err := revisedValues(p.Parsed, t, c.TargetList)
 	if err != nil {
 		return nil, err
 	}
@@ -47,18 +47,18 @@ func (s *Session) prepareChanging(ctx context.Context, p *Prepared, t *schema.Ta
 	}
 	sel := fromExcluded(where)
 	sel.FromClause = append(sel.FromClause, &pg.Node{Node: &pg.Node_RangeVar{RangeVar: to}})
-	if err := x.known.plan(ctx, s, p, t, name, sel, values, p.ParamTypes); err != nil {
+	if err := x.known.plan(ctx, env, p, t, name, sel, values, p.ParamTypes); err != nil {
 		return nil, err
 	}
 	for i, t := range x.known.rows.query.ParamTypes {
 		setParam(&p.ParamTypes, i+1, t)
 	}
-	x.known.rows.rules, err = s.rulesOf(ctx, t)
+	x.known.rows.rules, err = rulesOf(ctx, env, t)
 	return x, err
 }
 
 // write gives k what is to be written for rows; met is when something is known of the key of each.
-func (x *changing) write(s *Session, r *Result, k *intake, rows *column.Batch, met []spans, params []column.Value) error {
+func (x *changing) write(env *Env, r *Execution, k *intake, rows *column.Batch, met []spans, params []column.Value) error {
 	times := newTimesOf(k.table, rows)
 	for i := range rows.N {
 		if times.meet(i) {
@@ -69,7 +69,7 @@ func (x *changing) write(s *Session, r *Result, k *intake, rows *column.Batch, m
 	x.excluded = rows.Where(func(i int) bool { return len(met[i]) > 0 })
 	defer func() { x.excluded = nil }()
 	if x.excluded.N > 0 {
-		if err := x.known.rows.takeQuery(s, r, k, params); err != nil {
+		if err := x.known.rows.takeQuery(env, r, k, params); err != nil {
 			return err
 		}
 	}

@@ -63,13 +63,13 @@ func writesInWith(n *pg.Node) bool {
 	})
 }
 
-func (s *Session) prepareCombined(ctx context.Context, p *Prepared) (err error) {
-	p.shared, p.catalog = s.sharedVersion(), s.version()
-	if p.stmt, err = s.ownTree(p.stmt); err != nil {
+func prepareWithCTEs(ctx context.Context, env *Env, p *Prepared) (err error) {
+	p.shared, p.catalog = env.txn.sharedVersion(), env.txn.version()
+	if p.Parsed, err = env.Reparse(p.Parsed); err != nil {
 		return err
 	}
-	c, last := &combined{}, proto.Clone(p.stmt.Node).(*pg.Node)
-	defer s.combine(c)()
+	c, last := &combined{}, proto.Clone(p.Parsed.Node).(*pg.Node)
+	defer exposeCTEs(env, c)()
 	with := cmp.Or(*withOf(last), &pg.WithClause{})
 	*withOf(last) = nil
 	with.Ctes = hoistLockingSubqueries(with.Ctes, last)
@@ -94,7 +94,7 @@ func (s *Session) prepareCombined(ctx context.Context, p *Prepared) (err error) 
 				known, part, names = append(known, n), selectAll(cte.Ctename), nil
 			}
 		}
-		if err := c.add(ctx, s, p, cte.Ctename, part, known, with.Recursive, &types); err != nil {
+		if err := c.add(ctx, env, p, cte.Ctename, part, known, with.Recursive, &types); err != nil {
 			return err
 		}
 		if part != cte.Ctequery {
@@ -107,7 +107,7 @@ func (s *Session) prepareCombined(ctx context.Context, p *Prepared) (err error) 
 	if hasLockingClause(last) {
 		return sqlerr.Unsupported("FOR UPDATE combined with data-modifying statements")
 	}
-	if err := c.add(ctx, s, p, "", last, known, with.Recursive, &types); err != nil {
+	if err := c.add(ctx, env, p, "", last, known, with.Recursive, &types); err != nil {
 		return err
 	}
 	p.Columns, p.ParamTypes, p.writing = c.parts[len(c.parts)-1].Columns, settleParams(types), c
@@ -143,7 +143,7 @@ func readOf(n *pg.Node, known []*pg.Node) (out []*pg.Node) {
 
 // add prepares a part, which may read some queries of WITH. types are those of the parameters, as far as parts
 // tell them.
-func (c *combined) add(ctx context.Context, s *Session, p *Prepared, name string, n *pg.Node, known []*pg.Node, recursive bool, types *[]schema.Type) error {
+func (c *combined) add(ctx context.Context, env *Env, p *Prepared, name string, n *pg.Node, known []*pg.Node, recursive bool, types *[]schema.Type) error {
 	if read := readOf(n, known); len(read) > 0 {
 		with := withOf(n)
 		*with = &pg.WithClause{Ctes: append(read, (*with).GetCtes()...), Recursive: recursive || (*with).GetRecursive(), Location: -1}
@@ -154,14 +154,14 @@ func (c *combined) add(ctx context.Context, s *Session, p *Prepared, name string
 			setParam(&given, i+1, schema.Text)
 		}
 	}
-	stmt := *p.stmt
-	stmt.Node = n
-	own, err := s.preparePart(ctx, &stmt, given)
+	parsed := *p.Parsed
+	parsed.Node = n
+	own, err := preparePart(ctx, env, &parsed, given)
 	if err != nil {
 		return err
 	}
-	if t := own.writes(); t != nil {
-		if err := c.mayWrite(s, t); err != nil {
+	if t := writtenTable(own); t != nil {
+		if err := c.mayWrite(env, t); err != nil {
 			return err
 		}
 	}
@@ -173,27 +173,27 @@ func (c *combined) add(ctx context.Context, s *Session, p *Prepared, name string
 	return nil
 }
 
-func (s *Session) preparePart(ctx context.Context, stmt *Statement, given []schema.Type) (*Prepared, error) {
-	sel := stmt.Node.GetSelectStmt()
+func preparePart(ctx context.Context, env *Env, parsed *sql.Statement, given []schema.Type) (*Prepared, error) {
+	sel := parsed.Node.GetSelectStmt()
 	switch {
-	case stmt.Node.GetMergeStmt() != nil:
+	case parsed.Node.GetMergeStmt() != nil:
 		return nil, sqlerr.Unsupported("MERGE combined with other data-modifying statements")
-	case sel == nil && writesInWith(stmt.Node):
+	case sel == nil && writesInWith(parsed.Node):
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "WITH clause containing a data-modifying statement must be at the top level")
 	case sel == nil:
-		return s.prepare(ctx, stmt, given)
+		return env.Prepare(ctx, parsed, given)
 	case len(sel.LockingClause) > 0:
-		return s.prepareLockingPart(ctx, stmt, given)
+		return env.prepareLockingPart(ctx, parsed, given)
 	}
-	q, err := s.plan(ctx, stmt, given, s.settings.known().keepSubqueries)
+	q, err := env.plan(ctx, parsed, given, env.settings.known().keepSubqueries)
 	if err != nil {
 		return nil, err
 	}
-	return &Prepared{stmt: stmt, query: q, Columns: q.Columns, ParamTypes: q.ParamTypes, given: given}, nil
+	return &Prepared{Parsed: parsed, query: q, Columns: q.Columns, ParamTypes: q.ParamTypes, given: given}, nil
 }
 
-// writes returns the table that a statement writes to, nil for a query.
-func (p *Prepared) writes() *schema.Table {
+// writtenTable returns the table that a statement writes to, nil for a query.
+func writtenTable(p *Prepared) *schema.Table {
 	switch w := p.writing.(type) {
 	case *insertion:
 		return w.table
@@ -206,11 +206,11 @@ func (p *Prepared) writes() *schema.Table {
 }
 
 // mayWrite refuses tables of which parts cannot see what there was before the first of them.
-func (c *combined) mayWrite(s *Session, t *schema.Table) error {
-	if s.temps.of(t) != nil {
+func (c *combined) mayWrite(env *Env, t *schema.Table) error {
+	if env.txn.temps.of(t) != nil {
 		return sqlerr.Unsupported("writing to temporary table " + t.Name + " together with other data-modifying statements")
 	}
-	if t.Temporal() != nil && slices.ContainsFunc(c.parts, func(x *withPart) bool { o := x.writes(); return o != nil && o.ID == t.ID }) {
+	if t.Temporal() != nil && slices.ContainsFunc(c.parts, func(x *withPart) bool { o := writtenTable(x.Prepared); return o != nil && o.ID == t.ID }) {
 		return sqlerr.Unsupported("writing twice to temporal table " + nameIn(t.Name) + " in one statement")
 	}
 	return nil
@@ -229,57 +229,61 @@ func (x *withPart) relation() *plan.Relation {
 	return r
 }
 
-// combine has names mean the rows of parts, until the function that it returns is called.
-func (s *Session) combine(c *combined) (back func()) {
-	old := s.combined
-	s.combined = c
-	return func() { s.combined = old }
+// exposeCTEs has names mean the rows of parts, until the function that it returns is called.
+func exposeCTEs(env *Env, c *combined) (back func()) {
+	old := env.combined
+	env.combined = c.relations
+	return func() { env.combined = old }
 }
 
 // names returns what names mean to the statement at hand.
-func (s *Session) names() plan.Catalog {
-	all := s.catalog().In(s.searchPath())
-	if s.combined == nil {
+func (env *Env) names() plan.Catalog {
+	all := env.catalog().In(env.settings.searchPath())
+	if env.combined == nil {
 		return all
 	}
+	return plan.Overlay{Base: all, Relations: env.combined()}
+}
+
+func (c *combined) relations() map[string]*plan.Relation {
 	parts := map[string]*plan.Relation{}
-	for i, x := range s.combined.parts {
+	for i, x := range c.parts {
 		parts[partName(i)] = x.relation()
 	}
-	return plan.Overlay{Base: all, Relations: parts}
+	return parts
 }
 
 // write implements writing. Where others were faster, a statement outside of a block does all anew.
-func (c *combined) write(ctx context.Context, s *Session, r *Result, p *Prepared, params []column.Value) error {
-	if err := s.readsPresent("a data-modifying statement in WITH"); err != nil {
+func (c *combined) write(ctx context.Context, env *Env, r *Execution, p *Prepared, params []column.Value) error {
+	if err := env.txn.readsPresent("a data-modifying statement in WITH"); err != nil {
 		return err
 	}
-	s.arm(ctx, r, p.Text(), false)
-	if p.catalog != s.version() {
-		if err := s.prepareAgain(r.ctx, p); err != nil {
+	env.arm(ctx, r, p.Text(), false)
+	if p.catalog != env.txn.version() {
+		if err := env.prepareAgain(r.ctx, p); err != nil {
 			return err
 		}
 	}
-	return s.retry(r, p, maxReplacements, func(w writing) error {
-		return s.asOne(r.ctx, func() error { return w.(*combined).once(s, r, params) })
+	return env.retry(r, p, maxReplacements, func(w writing) error {
+		return env.txn.asOne(r.ctx, func() error { return w.(*combined).once(env, r, params) })
 	})
 }
 
-func (c *combined) once(s *Session, r *Result, params []column.Value) error {
-	if err := s.stageLoose(r.ctx); err != nil {
+func (c *combined) once(env *Env, r *Execution, params []column.Value) error {
+	if err := env.txn.stageLoose(r.ctx); err != nil {
 		return err
 	}
-	defer s.lookOnce()()
-	defer s.combine(c)()
+	defer env.txn.lookOnce()()
+	defer exposeCTEs(env, c)()
 	defer func() {
 		for _, x := range c.parts {
 			x.rows = nil
 		}
 	}()
-	r.runner = s.newRunner(r, false)
+	r.runner = env.newRunner(r, false)
 	for _, x := range c.parts {
 		r.batches = nil
-		if err := x.run(s, r, params[:len(x.ParamTypes)]); err != nil {
+		if err := x.run(env, r, params[:len(x.ParamTypes)]); err != nil {
 			return err
 		}
 		if x.name != "" && x.Columns != nil {
@@ -299,16 +303,16 @@ func (c *combined) once(s *Session, r *Result, params []column.Value) error {
 // statement in WITH.
 type mutation interface {
 	// once executes the statement without retrying it.
-	once(s *Session, r *Result, params []column.Value) error
+	once(env *Env, r *Execution, params []column.Value) error
 }
 
 // run carries a part out; the result has its rows.
-func (x *withPart) run(s *Session, r *Result, params []column.Value) error {
-	if x.writing != nil {
-		return x.writing.(mutation).once(s, r, params)
+func (x *withPart) run(env *Env, r *Execution, params []column.Value) error {
+	if x.isWrite() {
+		return x.writing.(mutation).once(env, r, params)
 	}
 	r.tag = "SELECT"
-	return s.each(r, x.Prepared, params, func(b *column.Batch) error {
+	return env.each(r, x.Prepared, params, func(b *column.Batch) error {
 		if err := r.fnCtx.Memory.Take(2 * batchSize(b)); err != nil { // until the result is closed
 			return err
 		}
@@ -326,14 +330,14 @@ type statementView struct {
 }
 
 // lookOnce has the queries of a statement see what there is now, until the function that it returns is called.
-func (s *Session) lookOnce() (back func()) {
-	v := &statementView{writes: Transaction{slices.Clip(s.tx.writes.changes)}, reading: s.reading(false), gone: map[uint32]*goneRows{}}
+func (tx *Txn) lookOnce() (back func()) {
+	v := &statementView{writes: Transaction{slices.Clip(tx.writes.changes)}, reading: tx.reading(false), gone: map[uint32]*goneRows{}}
 	if v.reading == nil {
 		v.reading = &snapshot.Reading{Whole: true}
 	}
-	v.head = s.base()
-	s.tx.view = v
-	return func() { s.tx.view = nil }
+	v.head = tx.base()
+	tx.view = v
+	return func() { tx.view = nil }
 }
 
 // take returns the rows of a batch, which its first two columns name, that no part has changed or taken away yet: of two

@@ -24,12 +24,12 @@ func versioned(w *pb.CommitWrites) bool {
 }
 
 // inform puts what is known of a commit into its commands.
-func (s *Session) inform(t *Transaction, cmds []*pb.Command) error {
-	info, err := s.commitInfo()
+func (tx *Txn) inform(t *Transaction, cmds []*pb.Command) error {
+	info, err := tx.commitInfo()
 	if err != nil {
 		return err
 	}
-	for _, c := range slices.Concat(t.changes, s.tx.looked) {
+	for _, c := range slices.Concat(t.changes, tx.looked) {
 		if !c.Looked {
 			continue
 		}
@@ -52,25 +52,25 @@ func (s *Session) inform(t *Transaction, cmds []*pb.Command) error {
 			w.Info = &pb.CommitInfo{Base: info.Base, Reads: info.Reads}
 		}
 	}
-	if c := s.tx.clause; !found && c != nil {
+	if c := tx.clause; !found && c != nil {
 		return sqlerr.New(sqlerr.ObjectNotInState, "COMMIT with MESSAGE, TOKEN or IF HEAD requires a transaction that has written to a temporal table").
 			WithHint("Use a plain COMMIT instead.")
 	}
 	return nil
 }
 
-func (s *Session) commitInfo() (*pb.CommitInfo, error) {
-	info := &pb.CommitInfo{Author: s.opt.User}
-	info.Message, _ = s.settings.get("commit_message")
-	info.Token, _ = s.settings.get("commit_token")
-	if v, _ := s.settings.get("commit_if_head"); v != "" {
+func (tx *Txn) commitInfo() (*pb.CommitInfo, error) {
+	info := &pb.CommitInfo{Author: tx.User}
+	info.Message, _ = tx.settings.get("commit_message")
+	info.Token, _ = tx.settings.get("commit_token")
+	if v, _ := tx.settings.get("commit_if_head"); v != "" {
 		n, err := strconv.ParseUint(v, 10, 63)
 		if err != nil {
 			return nil, sqlerr.New(sqlerr.InvalidParameter, "invalid value for parameter %q: %q", "commit_if_head", v).WithHint("The value must be a commit number or an empty string.")
 		}
 		info.HasHead, info.IfHead = true, n
 	}
-	if c := s.tx.clause; c != nil {
+	if c := tx.clause; c != nil {
 		if c.Message != "" {
 			info.Message = c.Message
 		}
@@ -86,8 +86,8 @@ func (s *Session) commitInfo() (*pb.CommitInfo, error) {
 
 // clauseOf returns what a COMMIT says of its commit, nil for nothing.
 func clauseOf(r *Result) *sql.CommitClause {
-	if r.prepared == nil || r.prepared.stmt == nil {
+	if r.exec.prepared == nil || r.exec.prepared.Parsed == nil {
 		return nil
 	}
-	return r.prepared.stmt.CommitClause()
+	return r.exec.prepared.Parsed.CommitClause()
 }

@@ -38,7 +38,7 @@ func (c *onConflict) known() uint64 {
 const excluded = "excluded"
 
 // prepareConflict reads ON CONFLICT. It is nil where no row can have the key of another.
-func (s *Session) prepareConflict(ctx context.Context, p *Prepared, t *schema.Table, to *pg.RangeVar, c *pg.OnConflictClause) (*onConflict, error) {
+func prepareConflict(ctx context.Context, env *Env, p *Prepared, t *schema.Table, to *pg.RangeVar, c *pg.OnConflictClause) (*onConflict, error) {
 	keys, index, err := arbiters(t, c)
 	if err != nil || len(keys) == 0 {
 		return nil, err
@@ -66,8 +66,8 @@ func (s *Session) prepareConflict(ctx context.Context, p *Prepared, t *schema.Ta
 		where = append(where, c.WhereClause)
 	}
 	out.update = &replacement{verb: "UPDATE", beside: excludedRows(t, &out.excluded)}
-	own := &Prepared{stmt: p.stmt, given: p.ParamTypes, catalog: p.catalog}
-	if err := out.update.prepare(ctx, s, own, to, fromExcluded(where), c.TargetList, nil); err != nil {
+	own := &Prepared{Parsed: p.Parsed, given: p.ParamTypes, catalog: p.catalog}
+	if err := out.update.prepare(ctx, env, own, to, fromExcluded(where), c.TargetList, nil); err != nil {
 		return nil, err
 	}
 	for i, t := range own.ParamTypes {
@@ -159,22 +159,22 @@ func arbiters(t *schema.Table, c *pg.OnConflictClause) ([]schema.Unique, *schema
 // settle divides the rows of k, which holds all that are to be inserted: those whose key is new
 // stay, the others are left out or change the rows that are there. It returns which of these
 // go.
-func (c *onConflict) settle(s *Session, r *Result, k *intake, params []column.Value) (*goneRows, error) {
+func (c *onConflict) settle(env *Env, r *Execution, k *intake, params []column.Value) (*goneRows, error) {
 	rows, keys := k.rows, k.keys
 	k.rows, k.holds = nil, false
 	defer func() { keys.drop() }()
-	if k.keys = s.newKeysOf(r, k.table, nil); rows == nil {
+	if k.keys = newKeyChecker(env, r, k.table, nil); rows == nil {
 		return nil, nil
 	}
 	k.keys.written = keys.written
-	if k.refs = s.newRefsOf(r, k.table, nil); k.refs != nil {
+	if k.refs = newForeignKeyChecker(env, r, k.table, nil); k.refs != nil {
 		k.refs.written = keys.written
 	}
 	if err := keys.present(); err != nil {
 		return nil, err
 	}
 	if one := c.own.latest(rows); one != rows {
-		again := s.newKeysOf(r, k.table, nil)
+		again := newKeyChecker(env, r, k.table, nil)
 		again.written = keys.written
 		keys.drop()
 		rows, keys = one, again
@@ -182,7 +182,7 @@ func (c *onConflict) settle(s *Session, r *Result, k *intake, params []column.Va
 			return nil, err
 		}
 	}
-	taken, twin, err := c.divide(s, r, keys)
+	taken, twin, err := c.divide(env, r, keys)
 	if err != nil {
 		return nil, err
 	}
@@ -195,7 +195,7 @@ func (c *onConflict) settle(s *Session, r *Result, k *intake, params []column.Va
 	k.keys.fresh = fresh.N
 	var gone *goneRows
 	if c.update != nil {
-		if gone, err = c.replace(s, r, k, params, rows.Where(func(i int) bool { return taken[i] })); err != nil {
+		if gone, err = c.replace(env, r, k, params, rows.Where(func(i int) bool { return taken[i] })); err != nil {
 			return nil, err
 		}
 	}
@@ -208,17 +208,17 @@ func (c *onConflict) settle(s *Session, r *Result, k *intake, params []column.Va
 }
 
 // divide tells which rows have a key that is in the table, and which the key of an earlier one of them.
-func (c *onConflict) divide(s *Session, r *Result, keys *newKeys) (taken, twin []bool, err error) {
+func (c *onConflict) divide(env *Env, r *Execution, keys *newKeys) (taken, twin []bool, err error) {
 	keys.keys = slices.DeleteFunc(keys.keys, func(key uniqueKey) bool {
 		return !slices.ContainsFunc(c.keys, func(u schema.Unique) bool { return u.Name == key.Name })
 	})
 	taken, twin = make([]bool, keys.rows.N), make([]bool, keys.rows.N)
 	var skipped map[int]bool // rows that are skipped because of committed rows, if there is a snapshot
-	if c.update == nil && s.repeatable() {
+	if c.update == nil && env.txn.repeatable() {
 		skipped = map[int]bool{}
 	}
 	for i := range keys.keys {
-		err := keys.find(s, r, &keys.keys[i], nil, func(row int, segment []byte) error {
+		err := keys.find(env, r, &keys.keys[i], nil, func(row int, segment []byte) error {
 			taken[row] = true
 			if skipped != nil && !strings.HasPrefix(string(segment), api.PrivateSegment("")) {
 				skipped[row] = true
@@ -229,7 +229,7 @@ func (c *onConflict) divide(s *Session, r *Result, keys *newKeys) (taken, twin [
 			return nil, nil, err
 		}
 	}
-	if err := keys.requireInSnapshot(s, r, skipped); err != nil {
+	if err := keys.requireInSnapshot(env, r, skipped); err != nil {
 		return nil, nil, err
 	}
 	if c.update != nil {
@@ -242,9 +242,9 @@ func (c *onConflict) divide(s *Session, r *Result, keys *newKeys) (taken, twin [
 
 // requireInSnapshot fails unless the transaction's snapshot has a key of each of the given rows.
 // Otherwise the transaction would skip a row and then not find its key. It modifies rows.
-func (k *newKeys) requireInSnapshot(s *Session, r *Result, rows map[int]bool) error {
+func (k *newKeys) requireInSnapshot(env *Env, r *Execution, rows map[int]bool) error {
 	for i := 0; i < len(k.keys) && len(rows) > 0; i++ {
-		if err := k.findSeen(s, r, &k.keys[i], nil, func(row int, _ []byte) error { delete(rows, row); return nil }); err != nil {
+		if err := k.findSeen(env, r, &k.keys[i], nil, func(row int, _ []byte) error { delete(rows, row); return nil }); err != nil {
 			return err
 		}
 	}
@@ -259,44 +259,44 @@ func concurrentUpdate() error {
 }
 
 // replace changes the rows that have the keys of others.
-func (c *onConflict) replace(s *Session, r *Result, k *intake, params []column.Value, others *column.Batch) (*goneRows, error) {
+func (c *onConflict) replace(env *Env, r *Execution, k *intake, params []column.Value, others *column.Batch) (*goneRows, error) {
 	if others.N == 0 {
 		return nil, nil
 	}
 	c.excluded = others
 	defer func() { c.excluded = nil }()
-	if err := c.seen(s, r, k.table); err != nil {
+	if err := c.seen(env, r, k.table); err != nil {
 		return nil, err
 	}
-	frees := c.update.newFreed(s)
+	frees := c.update.newFreed(env)
 	if frees != nil { // its first look comes behind the count of rows
-		r.runner = s.newRunner(r, false)
+		r.runner = env.newRunner(r, false)
 	}
-	gone, err := c.update.take(s, r, k, params[:len(c.update.query.ParamTypes)], frees)
+	gone, err := c.update.take(env, r, k, params[:len(c.update.query.ParamTypes)], frees)
 	if err != nil {
 		return nil, err
 	}
-	if k.more, err = frees.settle(s, r, c.update, gone, k.keys); err == nil && frees != nil && len(frees.later) > 0 {
+	if k.more, err = frees.settle(env, r, c.update, gone, k.keys); err == nil && frees != nil && len(frees.later) > 0 {
 		err = sqlerr.Unsupported("using ON CONFLICT DO UPDATE to change a key that is referenced by a foreign key with an ON UPDATE action").WithHint("Use UPDATE instead.")
 	}
 	return gone, err
 }
 
 // seen refuses to change rows that a transaction with a snapshot of its own cannot see.
-func (c *onConflict) seen(s *Session, r *Result, t *schema.Table) error {
-	if !s.readsPast() {
+func (c *onConflict) seen(env *Env, r *Execution, t *schema.Table) error {
+	if !env.txn.readsPast() {
 		return nil
 	}
-	if err := s.mayReplace("INSERT … ON CONFLICT DO UPDATE"); err != nil {
+	if err := env.txn.mayReplace("INSERT … ON CONFLICT DO UPDATE"); err != nil {
 		return err
 	}
-	keys, n := s.newKeysOf(r, t, nil), 0
+	keys, n := newKeyChecker(env, r, t, nil), 0
 	defer keys.drop()
 	if err := keys.add(c.excluded); err != nil {
 		return err
 	}
 	at := slices.IndexFunc(keys.keys, func(key uniqueKey) bool { return key.Name == c.keys[0].Name })
-	if err := keys.findSeen(s, r, &keys.keys[at], nil, func(int, []byte) error { n++; return nil }); err != nil {
+	if err := keys.findSeen(env, r, &keys.keys[at], nil, func(int, []byte) error { n++; return nil }); err != nil {
 		return err
 	}
 	if n < c.excluded.N {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // A broker hears of what others commit a moment after their clients do. Behind a balancer a client may be one
@@ -37,22 +38,22 @@ const (
 )
 
 // catchUp is LeafOptions.CatchUp for a statement.
-func (s *Session) catchUp(r *Result) func() error {
-	if s.eng.cfg.CatchUp == nil || r.heard {
+func (env *Env) catchUp(r *Execution) func() error {
+	if env.CatchUp == nil || r.heard {
 		return nil
 	}
-	switch s.settings.known().consistency {
+	switch env.settings.known().consistency {
 	case readLinearizable:
-		return func() error { return s.eng.cfg.CatchUp(CatchUpStrict) }
+		return func() error { return env.CatchUp(CatchUpStrict) }
 	case readLatest:
-		if r.prepared.define != nil {
-			return func() error { return s.eng.cfg.CatchUp(CatchUpDefinitions) }
+		if r.prepared.kind == KindDDL {
+			return func() error { return env.CatchUp(CatchUpDefinitions) }
 		}
-		if r.prepared.writing != nil {
-			return func() error { return s.eng.cfg.CatchUp(CatchUpBeforeWrite) }
+		if r.prepared.isWrite() {
+			return func() error { return env.CatchUp(CatchUpBeforeWrite) }
 		}
 		if r.prepared.readsWritten() {
-			return func() error { return s.eng.cfg.CatchUp(CatchUpWrites) }
+			return func() error { return env.CatchUp(CatchUpWrites) }
 		}
 	}
 	return nil
@@ -60,11 +61,11 @@ func (s *Session) catchUp(r *Result) func() error {
 
 // hear waits for all definitions before a query is planned again that was prepared earlier, where the session
 // wants to see them. What a transaction reads is as of its first statement.
-func (s *Session) hear(r *Result) error {
-	if s.eng.cfg.CatchUp == nil || r.heard || s.settings.known().consistency != readLinearizable || s.repeatable() && s.tx.reading != nil {
+func (env *Env) hear(r *Execution) error {
+	if env.CatchUp == nil || r.heard || env.settings.known().consistency != readLinearizable || env.txn.repeatable() && env.txn.snapshot != nil {
 		return nil
 	}
-	err := s.eng.cfg.CatchUp(CatchUpStrict)
+	err := env.CatchUp(CatchUpStrict)
 	r.heard = err == nil
 	return err
 }
@@ -78,30 +79,30 @@ func (p *Prepared) readsWritten() bool {
 	case p.query != nil:
 		return p.query.Written
 	}
-	return p.writing != nil
+	return p.isWrite()
 }
 
 // prepareKnown prepares a statement by the definitions of this broker. One with a name that it does not know may
 // be about what another one has defined a moment ago.
-func (s *Session) prepareKnown(ctx context.Context, stmt *Statement, types []schema.Type) (*Prepared, error) {
+func (s *Session) prepareKnown(ctx context.Context, parsed *sql.Statement, types []schema.Type) (*Prepared, error) {
 	wait, level := s.eng.cfg.CatchUp, s.settings.known().consistency
 	if wait == nil {
-		return s.prepare(ctx, stmt, types)
+		return s.prepare(ctx, parsed, types)
 	}
 	if level == readLinearizable {
 		if err := wait(CatchUpStrict); err != nil {
 			return nil, err
 		}
 	}
-	known := s.catalog().Version()
-	p, err := s.prepare(ctx, stmt, types)
+	known := s.txn.catalog().Version()
+	p, err := s.prepare(ctx, parsed, types)
 	switch sqlerr.Code(err) {
 	case sqlerr.UndefinedColumn, sqlerr.UndefinedTable, sqlerr.UndefinedFunction, sqlerr.UndefinedObject, sqlerr.InvalidSchemaName, sqlerr.InsufficientPrivilege:
 	default:
 		return p, err
 	}
-	if level != readLatest || wait(CatchUpDefinitions) != nil || s.catalog().Version() == known {
+	if level != readLatest || wait(CatchUpDefinitions) != nil || s.txn.catalog().Version() == known {
 		return p, err
 	}
-	return s.prepare(ctx, stmt, types)
+	return s.prepare(ctx, parsed, types)
 }

@@ -42,8 +42,8 @@ const (
 // successMark is the object that tells others that all files of a prefix are there.
 const successMark = "_SUCCESS"
 
-// mayCopyFiles refuses an address that COPY does not reach, or not for this user.
-func (s *Session) mayCopyFiles(c *pg.CopyStmt) error {
+// checkFileAccess refuses an address that COPY does not reach, or not for this user.
+func checkFileAccess(env *Env, c *pg.CopyStmt) error {
 	direction := "to"
 	if c.IsFrom {
 		direction = "from"
@@ -52,10 +52,10 @@ func (s *Session) mayCopyFiles(c *pg.CopyStmt) error {
 	case !strings.HasPrefix(c.Filename, "s3://") && !strings.HasPrefix(c.Filename, "file://"):
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "COPY %s a file on the server is not allowed", direction).
 			WithHint("%s", "Use COPY … "+strings.ToUpper(direction)+` 's3://bucket/prefix/' for S3. For files on the client, use psql's \copy, or STDIN and STDOUT.`)
-	case !s.rights().Can(access.Administer):
+	case !env.authz.rights().Can(access.Administer):
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to COPY %s %s", direction, c.Filename).
 			WithHint("Only administrators can COPY to or from files. Anyone can COPY to STDOUT.")
-	case s.eng.cfg.Files == nil:
+	case env.Files == nil:
 		return sqlerr.Unsupported("COPY " + direction + " files on this server")
 	}
 	return nil

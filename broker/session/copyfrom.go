@@ -26,46 +26,46 @@ type copyIn struct {
 	address string
 }
 
-func (s *Session) prepareCopyFrom(ctx context.Context, p *Prepared, c *pg.CopyStmt) (err error) {
+func prepareCopyFrom(ctx context.Context, env *Env, p *Prepared, c *pg.CopyStmt) (err error) {
 	switch {
 	case c.IsProgram:
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "COPY from a program is not allowed").
 			WithHint("Use COPY … FROM STDIN to send rows from the client.")
-	case c.Relation != nil && p.stmt.TimesOf(int(c.Relation.Location)) != nil:
-		return sqlerr.New(sqlerr.SyntaxError, "COPY FROM does not accept a FOR SYSTEM_TIME or FOR VALID_TIME clause").At(p.stmt.TimesOf(int(c.Relation.Location)).At)
+	case c.Relation != nil && p.Parsed.TimesOf(int(c.Relation.Location)) != nil:
+		return sqlerr.New(sqlerr.SyntaxError, "COPY FROM does not accept a FOR SYSTEM_TIME or FOR VALID_TIME clause").At(p.Parsed.TimesOf(int(c.Relation.Location)).At)
 	}
 	k := &copyIn{address: c.Filename}
 	if k.opt, err = copyOptions(c); err != nil {
 		return err
 	}
 	if c.Filename != "" {
-		if err := s.mayCopyFiles(c); err != nil {
+		if err := checkFileAccess(env, c); err != nil {
 			return err
 		}
 		if k.opt.Format == "binary" {
 			return sqlerr.Unsupported("COPY from files in binary format")
 		}
 	}
-	if k.ins.table, err = s.target(ctx, p, c.Relation, access.Insert, c.Attlist); err != nil {
+	if k.ins.table, err = resolveTarget(ctx, env, p, c.Relation, access.Insert, c.Attlist); err != nil {
 		return err
 	}
-	if k.cols, err = columnsOf(p.stmt, k.ins.table, c.Attlist); err != nil {
+	if k.cols, err = columnsOf(p.Parsed, k.ins.table, c.Attlist); err != nil {
 		return err
 	}
 	if k.cols, err = copiedColumns(k.ins.table, k.cols, len(c.Attlist) > 0); err != nil {
 		return err
 	}
-	if k.ins.rules, err = s.rulesFor(ctx, p, k.ins.table, access.Insert); err != nil {
+	if k.ins.rules, err = rulesWithPolicies(ctx, env, p, k.ins.table, access.Insert); err != nil {
 		return err
 	}
-	if err = k.readWhere(ctx, s, c.WhereClause); err != nil {
+	if err = k.readWhere(ctx, env, c.WhereClause); err != nil {
 		return err
 	}
 	for i := range k.ins.table.Schema.Fields {
 		k.ins.from = append(k.ins.from, slices.Index(k.cols, i))
 	}
 	k.ins.lacks()
-	if k.ins.conflict, err = s.prepareOverwriting(ctx, p, k.ins.table, c.Relation, k.ins.from); err != nil {
+	if k.ins.conflict, err = prepareImplicitUpsert(ctx, env, p, k.ins.table, c.Relation, k.ins.from); err != nil {
 		return err
 	}
 	for _, name := range slices.Concat(k.opt.ForceNotNull, k.opt.ForceNull) {
@@ -91,32 +91,35 @@ func copiedColumns(t *schema.Table, cols []int, named bool) ([]int, error) {
 }
 
 // write implements writing: the rows come through Result.CopyIn.
-func (k *copyIn) write(ctx context.Context, s *Session, r *Result, p *Prepared, _ []column.Value) error {
-	if err := s.mayWrite(); err != nil {
+func (k *copyIn) write(ctx context.Context, env *Env, r *Execution, p *Prepared, _ []column.Value) error {
+	if err := env.txn.mayWrite(); err != nil {
 		return err
 	}
-	s.arm(ctx, r, p.Text(), false)
-	in := &CopyIn{copyIn: k, r: r, intake: s.newIntake(r.ctx, k.ins.table)}
-	in.intake.keys, in.intake.holds = s.newKeysOf(r, k.ins.table, nil), k.ins.conflict != nil
+	env.arm(ctx, r, p.Text(), false)
+	in := &CopyIn{copyIn: k, r: r, intake: newTableWriter(r.ctx, env, k.ins.table)}
+	in.intake.keys, in.intake.holds = newKeyChecker(env, r, k.ins.table, nil), k.ins.conflict != nil
 	if !in.intake.holds {
-		in.intake.refs = s.newRefsOf(r, k.ins.table, nil)
+		in.intake.refs = newForeignKeyChecker(env, r, k.ins.table, nil)
 	}
 	in.begin()
 	if k.address != "" {
-		return in.load(s.eng.cfg.Files)
+		return in.load(env.Files)
 	}
-	r.copyIn = in
+	r.transfer = in
 	return nil
 }
 
 // CopyIn returns what takes the rows of a COPY … FROM STDIN, nil for other statements.
-func (r *Result) CopyIn() *CopyIn { return r.copyIn }
+func (r *Result) CopyIn() *CopyIn {
+	in, _ := r.exec.transfer.(*CopyIn)
+	return in
+}
 
 // CopyIn takes the input of a COPY in pieces of any length. After an error, and when the client
 // gives up, Close leaves nothing of it.
 type CopyIn struct {
 	*copyIn
-	r      *Result
+	r      *Execution
 	intake *intake
 	// Binary decodes values of the binary format; it must be set for that.
 	Binary func(raw []byte, t schema.Type) (column.Value, error)
@@ -209,7 +212,7 @@ func (c *CopyIn) settle() error {
 		}
 		return c.intake.finish()
 	}
-	gone, err := own.settle(c.intake.s, c.r, c.intake, nil)
+	gone, err := own.settle(c.intake.env, c.r, c.intake, nil)
 	if err != nil {
 		return err
 	}

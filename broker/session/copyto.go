@@ -16,55 +16,56 @@ import (
 )
 
 // prepareCopyTo prepares COPY … TO STDOUT, whose rows go to the client.
-func (s *Session) prepareCopyTo(ctx context.Context, p *Prepared, c *pg.CopyStmt) (err error) {
+func prepareCopyTo(ctx context.Context, env *Env, p *Prepared, c *pg.CopyStmt) (err error) {
 	switch {
 	case c.IsProgram:
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "COPY to a program is not allowed").
 			WithHint("Use COPY … TO STDOUT to send the rows to the client.")
 	case c.Filename != "":
-		if err := s.mayCopyFiles(c); err != nil {
+		if err := checkFileAccess(env, c); err != nil {
 			return err
 		}
 	}
-	if p.copy, err = copyOptions(c); err != nil {
+	opt, err := copyOptions(c)
+	if err != nil {
 		return err
 	}
 	query, behind := c.Query, "("
 	if c.Relation != nil {
-		columns, err := s.columnsToCopy(ctx, c)
+		columns, err := columnsToCopy(ctx, env, c)
 		if err != nil {
 			return err
 		}
 		query, behind = selectOf(c.Relation, columns), "copy"
 	}
-	if err := s.prepareInner(ctx, p, query, behind); err != nil {
+	if err := env.prepareInner(ctx, p, query, behind); err != nil {
 		return err
 	}
 	switch {
 	case p.inner.Columns == nil:
 		return sqlerr.New(sqlerr.FeatureNotSupported, "COPY query must have a RETURNING clause")
-	case p.inner.writing != nil && c.Filename != "":
+	case p.inner.isWrite() && c.Filename != "":
 		return sqlerr.Unsupported("copying the result of a data-modifying statement to files").WithHint("Use COPY … TO STDOUT to send the rows to the client.")
 	}
-	for _, name := range p.copy.ForceQuote {
+	for _, name := range opt.ForceQuote {
 		if name != "*" && !slices.ContainsFunc(p.inner.Columns, func(c plan.OutCol) bool { return c.Name == name }) {
 			return sqlerr.New(sqlerr.UndefinedColumn, "column %q does not exist", name)
 		}
 	}
 	switch {
 	case c.Filename == "":
-		return nil
-	case p.copy.Format == "iceberg":
-		p.writing, err = s.newCopyToIceberg(ctx, p, c)
+		p.writing, p.kind = copyToClient{opt}, KindRead
+	case opt.Format == "iceberg":
+		p.writing, err = newCopyToIceberg(ctx, env, p, c, opt)
 	default:
-		p.writing, err = newCopyToFiles(c.Filename, p.copy, p.inner)
+		p.writing, err = newCopyToFiles(c.Filename, opt, p.inner)
 	}
 	return err
 }
 
 // columnsToCopy returns the columns that a COPY of a table names, or those that it has if some are generated.
-func (s *Session) columnsToCopy(ctx context.Context, c *pg.CopyStmt) ([]*pg.Node, error) {
-	k, err := s.catalog().Find(ctx, s.searchPath(), c.Relation.Schemaname, c.Relation.Relname)
+func columnsToCopy(ctx context.Context, env *Env, c *pg.CopyStmt) ([]*pg.Node, error) {
+	k, err := env.catalog().Find(ctx, env.settings.searchPath(), c.Relation.Schemaname, c.Relation.Relname)
 	if err != nil || k == nil || k.Table == nil || !slices.ContainsFunc(k.Table.Schema.Fields, func(f schema.Field) bool { return ddl.Generated(&f) }) {
 		return c.Attlist, nil // who reads the table says what is wrong
 	}
@@ -95,19 +96,22 @@ func selectOf(r *pg.RangeVar, columns []*pg.Node) *pg.Node {
 	return &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: sel}}
 }
 
-// copyTo runs the query of a COPY TO.
-func (s *Session) copyTo(ctx context.Context, r *Result, p *Prepared, params []column.Value) error {
+// copyToClient is a prepared COPY … TO STDOUT.
+type copyToClient struct{ opt *CopyOptions }
+
+// write implements writing.
+func (k copyToClient) write(ctx context.Context, env *Env, r *Execution, p *Prepared, params []column.Value) error {
 	var err error
-	if w := p.inner.writing; w != nil {
+	if p.inner.isWrite() {
 		r.prepared = p.inner
-		err = w.write(ctx, s, r, p.inner, params)
+		err = p.inner.writing.write(ctx, env, r, p.inner, params)
 	} else {
-		err = s.runQuery(ctx, r, p.inner, params)
+		err = env.runQuery(ctx, r, p.inner, params)
 	}
 	if err != nil {
 		return err
 	}
-	r.tag, r.copy, r.columns = "COPY", p.copy, p.inner.Columns
+	r.tag, r.transfer, r.columns = "COPY", k.opt, p.inner.Columns
 	return nil
 }
 

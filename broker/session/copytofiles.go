@@ -55,11 +55,11 @@ func newCopyToFiles(address string, o *CopyOptions, query *Prepared) (*copyToFil
 }
 
 // write implements writing.
-func (k *copyToFiles) write(ctx context.Context, s *Session, r *Result, _ *Prepared, params []column.Value) error {
-	if err := s.runQuery(ctx, r, k.query, params); err != nil {
+func (k *copyToFiles) write(ctx context.Context, env *Env, r *Execution, _ *Prepared, params []column.Value) error {
+	if err := env.runQuery(ctx, r, k.query, params); err != nil {
 		return err
 	}
-	store, prefix, err := s.eng.cfg.Files.Open(r.ctx, k.address)
+	store, prefix, err := env.Files.Open(r.ctx, k.address)
 	if err != nil {
 		return fileError(k.address, err)
 	}
@@ -112,7 +112,7 @@ type fileOut struct {
 }
 
 // all writes the rows of a result, and behind them the mark that all are there.
-func (o *filesOut) all(r *Result) (n int64, err error) {
+func (o *filesOut) all(r *Execution) (n int64, err error) {
 	err = o.store.List(o.ctx, o.prefix, func(i objstore.Info) error {
 		return sqlerr.New(duplicateFile, "%s is not empty: found %s", o.address, i.Key).WithHint("Use a different prefix, or delete the existing files.")
 	})

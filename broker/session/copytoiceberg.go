@@ -31,10 +31,10 @@ type copyToIceberg struct {
 	known   sql.TimePoint // of a temporal table: as of which commit; the latest without a Node
 }
 
-func (s *Session) newCopyToIceberg(ctx context.Context, p *Prepared, c *pg.CopyStmt) (*copyToIceberg, error) {
-	k := &copyToIceberg{address: c.Filename, query: p.inner, by: p.copy.PartitionBy}
+func newCopyToIceberg(ctx context.Context, env *Env, p *Prepared, c *pg.CopyStmt, opt *CopyOptions) (*copyToIceberg, error) {
+	k := &copyToIceberg{address: c.Filename, query: p.inner, by: opt.PartitionBy}
 	if c.Relation != nil {
-		known, err := s.mustKnow(ctx, c.Relation)
+		known, err := requireRelation(ctx, env, c.Relation)
 		if err != nil {
 			return nil, err
 		}
@@ -42,7 +42,7 @@ func (s *Session) newCopyToIceberg(ctx context.Context, p *Prepared, c *pg.CopyS
 			k.table = known.Table
 		}
 		if k.table.Temporal() != nil {
-			if k.known, err = s.copiedCommit(p.stmt, c.Relation); err != nil {
+			if k.known, err = copiedCommit(env, p.Parsed, c.Relation); err != nil {
 				return nil, err
 			}
 		}
@@ -116,12 +116,12 @@ func namesOf(s *iceberg.Shape) []string {
 const validTo = "_valid_to"
 
 // copiedCommit returns the moment as of which a temporal table is copied.
-func (s *Session) copiedCommit(stmt *Statement, r *pg.RangeVar) (sql.TimePoint, error) {
-	if k := s.settings.known(); k.systemTime != nil || k.validTime != nil {
+func copiedCommit(env *Env, parsed *sql.Statement, r *pg.RangeVar) (sql.TimePoint, error) {
+	if k := env.settings.known(); k.systemTime != nil || k.validTime != nil {
 		return sql.TimePoint{}, sqlerr.New(sqlerr.ObjectNotInState, "cannot copy a temporal table to Iceberg while system_time or valid_time is set").
 			WithHint("Reset both settings. Use COPY %s FOR SYSTEM_TIME AS OF … to choose a commit.", r.Relname)
 	}
-	t := stmt.TimesOf(int(r.Location))
+	t := parsed.TimesOf(int(r.Location))
 	switch {
 	case t == nil:
 		return sql.TimePoint{}, nil
@@ -133,12 +133,12 @@ func (s *Session) copiedCommit(stmt *Statement, r *pg.RangeVar) (sql.TimePoint, 
 }
 
 // write implements writing.
-func (k *copyToIceberg) write(ctx context.Context, s *Session, r *Result, p *Prepared, params []column.Value) error {
-	if err := s.replan(ctx, k.query); err != nil {
+func (k *copyToIceberg) write(ctx context.Context, env *Env, r *Execution, p *Prepared, params []column.Value) error {
+	if err := env.replan(ctx, k.query); err != nil {
 		return err
 	}
-	s.arm(ctx, r, p.Text(), false)
-	store, prefix, err := s.eng.cfg.Files.Open(r.ctx, k.address)
+	env.arm(ctx, r, p.Text(), false)
+	store, prefix, err := env.Files.Open(r.ctx, k.address)
 	if err != nil {
 		return fileError(k.address, err)
 	}
@@ -147,7 +147,7 @@ func (k *copyToIceberg) write(ctx context.Context, s *Session, r *Result, p *Pre
 	if err != nil {
 		return r.explain(fileError(k.address, err))
 	}
-	n, err := k.snapshot(s, r, t, params)
+	n, err := k.snapshot(env, r, t, params)
 	if err != nil {
 		return r.explain(fileError(k.address, err))
 	}
@@ -156,10 +156,10 @@ func (k *copyToIceberg) write(ctx context.Context, s *Session, r *Result, p *Pre
 }
 
 // snapshot brings the rows to a table, and returns how many they are.
-func (k *copyToIceberg) snapshot(s *Session, r *Result, t *iceberg.Table, params []column.Value) (n int64, err error) {
-	state, then := &iceberg.Snapshot{At: s.eng.now()}, k.table
+func (k *copyToIceberg) snapshot(env *Env, r *Execution, t *iceberg.Table, params []column.Value) (n int64, err error) {
+	state, then := &iceberg.Snapshot{At: env.now()}, k.table
 	if k.table.Temporal() != nil {
-		if state, then, err = k.commit(s, r); err != nil {
+		if state, then, err = k.commit(env, r); err != nil {
 			return 0, err
 		}
 	}
@@ -176,7 +176,7 @@ func (k *copyToIceberg) snapshot(s *Session, r *Result, t *iceberg.Table, params
 	}
 	rows := k.query
 	if k.table != nil {
-		if rows, err = s.prepare(r.ctx, k.tableQuery(s, shape, w.Partitions(), state.ID), nil); err != nil {
+		if rows, err = env.Prepare(r.ctx, k.tableQuery(env, shape, w.Partitions(), state.ID), nil); err != nil {
 			return 0, err
 		}
 		params = nil
@@ -184,7 +184,7 @@ func (k *copyToIceberg) snapshot(s *Session, r *Result, t *iceberg.Table, params
 		params = rows.constants
 	}
 	held := resource.Share{Account: r.memory}
-	err = s.each(r, rows, params, func(b *column.Batch) error {
+	err = env.each(r, rows, params, func(b *column.Batch) error {
 		n += int64(b.N)
 		if err := w.Add(r.ctx, b); err != nil {
 			return err
@@ -199,13 +199,13 @@ func (k *copyToIceberg) snapshot(s *Session, r *Result, t *iceberg.Table, params
 
 // tableQuery returns the rows of the table as of a commit, ordered by partition and sort key. The
 // caller has checked that the session may read all of them.
-func (k *copyToIceberg) tableQuery(s *Session, shape *iceberg.Shape, by []iceberg.Partition, commit int64) *Statement {
+func (k *copyToIceberg) tableQuery(env *Env, shape *iceberg.Shape, by []iceberg.Partition, commit int64) *sql.Statement {
 	var b sql.Builder
 	var q sql.Select
 	for _, name := range namesOf(shape) {
 		q.Columns = append(q.Columns, sql.Column(name))
 	}
-	table := s.tableRef(k.table, "")
+	table := env.tableRef(k.table, "")
 	switch {
 	case k.table.Temporal() == nil:
 	case commit == 0: // No commit has written to the table.
@@ -235,19 +235,19 @@ func (k *copyToIceberg) tableQuery(s *Session, shape *iceberg.Shape, by []iceber
 
 // commit finds the commit that made the state that is to be copied, and the table with the columns of then. It is
 // the latest one of the table up to the moment that was named; none if there is none yet.
-func (k *copyToIceberg) commit(s *Session, r *Result) (*iceberg.Snapshot, *schema.Table, error) {
-	log := s.eng.cfg.Writer
+func (k *copyToIceberg) commit(env *Env, r *Execution) (*iceberg.Snapshot, *schema.Table, error) {
+	log := env.txn.Writer
 	if log == nil {
 		return nil, nil, sqlerr.Unsupported("COPY of a temporal table to Iceberg on this server")
 	}
-	to := s.base()
+	to := env.txn.base()
 	if k.known.Node != nil {
 		var err error
-		if to, err = s.commitAt(r, k.known); err != nil {
+		if to, err = commitAt(env, r, k.known); err != nil {
 			return nil, nil, err
 		}
 	}
-	state := &iceberg.Snapshot{At: s.eng.now(), Tags: map[string]int64{}}
+	state := &iceberg.Snapshot{At: env.now(), Tags: map[string]int64{}}
 	var numbers []uint64
 	own := log.OwnCommits(k.table.ID)
 	for c, err := range log.Commits(r.ctx) {
@@ -266,7 +266,7 @@ func (k *copyToIceberg) commit(s *Session, r *Result) (*iceberg.Snapshot, *schem
 			"alluvium.author": c.Author, "alluvium.message": c.Message,
 		}
 	}
-	for _, o := range s.catalog().Objects() {
+	for _, o := range env.catalog().Objects() {
 		if o.Kind != catalog.KindTag {
 			continue
 		}

@@ -14,7 +14,7 @@ import (
 )
 
 // readWhere reads the WHERE of COPY … FROM, nil for none.
-func (k *copyIn) readWhere(ctx context.Context, s *Session, where *pg.Node) error {
+func (k *copyIn) readWhere(ctx context.Context, env *Env, where *pg.Node) error {
 	if where == nil {
 		return nil
 	}
@@ -22,7 +22,7 @@ func (k *copyIn) readWhere(ctx context.Context, s *Session, where *pg.Node) erro
 	if err != nil {
 		return err
 	}
-	if k.where, err = s.readCheck(ctx, k.ins.table, schema.Check{Expression: text}); err != nil {
+	if k.where, err = compileCheck(ctx, env, k.ins.table, schema.Check{Expression: text}); err != nil {
 		return err
 	}
 	for _, f := range k.where.fields {

@@ -13,38 +13,38 @@ import (
 )
 
 // createAs carries out CREATE TABLE … AS.
-func (s *Session) createAs(ctx context.Context, r *Result, p *Prepared) (string, error) {
-	c := p.stmt.Node.GetCreateTableAsStmt()
+func createAs(ctx context.Context, env *Env, r *Execution, p *Prepared) (string, error) {
+	c := p.Parsed.Node.GetCreateTableAsStmt()
 	if c.Objtype == pg.ObjectType_OBJECT_MATVIEW {
-		return s.createMaterialized(ctx, r, p, c)
+		return createMaterialized(ctx, env, r, p, c)
 	}
 	if c.Query.GetSelectStmt() == nil {
 		return "", sqlerr.Unsupported("CREATE TABLE AS EXECUTE")
 	}
-	return s.tableFrom(ctx, r, c.Into, c.IfNotExists, p.stmt.Inner(c.Query, "as"))
+	return createFromQuery(ctx, env, r, c.Into, c.IfNotExists, p.Parsed.Inner(c.Query, "as"))
 }
 
 // selectInto carries out SELECT … INTO.
-func (s *Session) selectInto(ctx context.Context, r *Result, p *Prepared) (string, error) {
-	sel := p.stmt.Node.GetSelectStmt()
+func selectInto(ctx context.Context, env *Env, r *Execution, p *Prepared) (string, error) {
+	sel := p.Parsed.Node.GetSelectStmt()
 	own := &pg.SelectStmt{}
 	copySelect(own, sel)
 	own.IntoClause = nil
-	stmt := *p.stmt
-	stmt.Node = &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: own}}
-	return s.tableFrom(ctx, r, sel.IntoClause, false, &stmt)
+	parsed := *p.Parsed
+	parsed.Node = &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: own}}
+	return createFromQuery(ctx, env, r, sel.IntoClause, false, &parsed)
 }
 
-// tableFrom makes a table with the columns and rows of a query: both, or neither.
-func (s *Session) tableFrom(ctx context.Context, r *Result, into *pg.IntoClause, ifNot bool, query *sql.Statement) (string, error) {
-	q, err := s.plan(ctx, query, nil, s.settings.known().keepSubqueries)
+// createFromQuery makes a table with the columns and rows of a query: both, or neither.
+func createFromQuery(ctx context.Context, env *Env, r *Execution, into *pg.IntoClause, ifNot bool, query *sql.Statement) (string, error) {
+	q, err := env.plan(ctx, query, nil, env.settings.known().keepSubqueries)
 	if err != nil {
 		return "", err
 	}
 	if len(q.ParamTypes) > 0 {
 		return "", sqlerr.New(sqlerr.UndefinedParameter, "there is no parameter $1")
 	}
-	source := &Prepared{stmt: query, query: q, Columns: q.Columns, catalog: s.version()}
+	source := &Prepared{Parsed: query, query: q, Columns: q.Columns, catalog: env.txn.version()}
 	cols, err := namedColumns(q.Columns, texts(into.ColNames))
 	if err != nil {
 		return "", err
@@ -62,26 +62,26 @@ func (s *Session) tableFrom(ctx context.Context, r *Result, into *pg.IntoClause,
 		return t.Set(into.Options)
 	}
 	if isTemporary(into.Rel) {
-		if taken, err := s.tempTaken(r, into.Rel, ifNot); taken || err != nil {
+		if taken, err := tempNameTaken(env, r, into.Rel, ifNot); taken || err != nil {
 			return "CREATE TABLE AS", err
 		}
 		t := ddl.New(into.Rel.Relname)
 		if err := fill(t); err != nil {
 			return "", err
 		}
-		if into.OnCommit == pg.OnCommitAction_ONCOMMIT_DROP && !s.tx.open {
+		if into.OnCommit == pg.OnCommitAction_ONCOMMIT_DROP && !env.txn.isOpen() {
 			return "SELECT 0", nil
 		}
-		if err := s.makeTemporary(t, into.OnCommit); err != nil {
+		if err := makeTemporary(env, t, into.OnCommit); err != nil {
 			return "", err
 		}
-		n, err := s.load(r, s.temps.find(into.Rel.Relname).table, source, into.SkipData)
-		if err != nil && !s.tx.open {
-			s.temps.drop(into.Rel.Relname)
+		n, err := fillTable(env, r, env.txn.temps.find(into.Rel.Relname).table, source, into.SkipData)
+		if err != nil && !env.txn.isOpen() {
+			env.txn.temps.drop(into.Rel.Relname)
 		}
 		return n, err
 	}
-	at, taken, err := s.freePlace(ctx, r, into.Rel, ifNot)
+	at, taken, err := resolveUnusedName(ctx, env, r, into.Rel, ifNot)
 	if taken || err != nil {
 		return "CREATE TABLE AS", err
 	}
@@ -90,22 +90,22 @@ func (s *Session) tableFrom(ctx context.Context, r *Result, into *pg.IntoClause,
 		return "", err
 	}
 	tag := ""
-	err = s.asOne(ctx, func() error {
-		if err := s.makeTable(ctx, r, t, at); err != nil {
+	err = env.txn.asOne(ctx, func() error {
+		if err := addTable(ctx, env, r, t, at); err != nil {
 			return err
 		}
-		k, err := s.catalog().Find(ctx, nil, at.space, at.name)
+		k, err := env.catalog().Find(ctx, nil, at.space, at.name)
 		if err != nil || k == nil || k.Table == nil {
 			return sqlerr.New(sqlerr.InternalError, "could not find table %q after creating it: %v", at.name, err)
 		}
-		tag, err = s.load(r, k.Table, source, into.SkipData)
+		tag, err = fillTable(env, r, k.Table, source, into.SkipData)
 		return err
 	})
 	return tag, err
 }
 
-// load writes the rows of a query to a new table, and returns the tag that tells how many.
-func (s *Session) load(r *Result, t *schema.Table, source *Prepared, none bool) (string, error) {
+// fillTable writes the rows of a query to a new table, and returns the tag that tells how many.
+func fillTable(env *Env, r *Execution, t *schema.Table, source *Prepared, none bool) (string, error) {
 	if none {
 		return "CREATE TABLE AS", nil
 	}
@@ -113,10 +113,10 @@ func (s *Session) load(r *Result, t *schema.Table, source *Prepared, none bool) 
 	for i := range ins.from {
 		ins.from[i] = i
 	}
-	k := s.newIntake(r.ctx, t)
+	k := newTableWriter(r.ctx, env, t)
 	defer k.drop()
-	k.keys = s.newKeysOf(r, t, nil)
-	if err := ins.takeQuery(s, r, k, nil); err != nil {
+	k.keys = newKeyChecker(env, r, t, nil)
+	if err := ins.takeQuery(env, r, k, nil); err != nil {
 		return "", err
 	}
 	if err := k.settle(r, nil); err != nil {
@@ -127,33 +127,27 @@ func (s *Session) load(r *Result, t *schema.Table, source *Prepared, none bool) 
 
 // asOne has what a statement does published in one step: with the open block, or at the end
 // of the statement.
-func (s *Session) asOne(ctx context.Context, f func() error) error {
-	if s.gathers() {
+func (tx *Txn) asOne(ctx context.Context, f func() error) error {
+	if tx.gathers() {
 		return f()
 	}
-	s.tx.implicit = true
+	tx.implicit = true
 	err := f()
 	if err == nil {
-		err = s.stageLoose(ctx)
+		err = tx.commitWrites(ctx)
 	}
-	if err == nil {
-		err = s.holdRows()
-	}
-	if err == nil {
-		err = s.publish(ctx, &s.tx.writes)
-	}
-	s.tx.writes.cut(0, s.eng.cfg.Writer)
-	s.tx.loose, s.tx.held, s.tx.implicit = nil, nil, false
+	tx.writes.cut(0, tx.Writer)
+	tx.loose, tx.held, tx.implicit = nil, nil, false
 	return err
 }
 
 // ownTree returns a statement whose tree is that of its own text: the trees of texts that are
 // alike have parameters in the places of constants.
-func (s *Session) ownTree(stmt *Statement) (*Statement, error) {
-	if stmt.Pattern == "" {
-		return stmt, nil
+func (s *Session) ownTree(parsed *sql.Statement) (*sql.Statement, error) {
+	if parsed.Pattern == "" {
+		return parsed, nil
 	}
-	list, err := s.parse(stmt.Text, false)
+	list, err := s.parse(parsed.Text, false)
 	if err != nil {
 		return nil, err
 	}

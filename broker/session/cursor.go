@@ -8,10 +8,21 @@ import (
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
+
+// Source is the running query of a cursor. *session.Result implements it.
+type Source interface {
+	Next() (*column.Batch, error)
+	Finish() error
+	Stats() LeafStats
+	Notices() []Notice
+	Suspend()
+	Resume()
+	Close()
+}
 
 // cursor is a query whose rows the client takes with FETCH. Its rows are numbered from 1;
 // it stands on one of them, before the first, or behind the last.
@@ -26,9 +37,9 @@ type cursor struct {
 	options int32
 	columns []plan.OutCol
 	// start runs the query of a portal when rows are asked for; nil once it did.
-	start func() (*Result, error)
+	start func() (Source, *watched, error)
 	// query gives the rows that were not read yet; nil once all were.
-	query *Result
+	query Source
 	// watched is that of the query, for the rows that are kept.
 	watched *watched
 	// broken tells that the query failed: there is nothing to go on with.
@@ -64,51 +75,17 @@ const maxCursors = 1000
 
 func (c *cursor) is(option int32) bool { return c.options&option != 0 }
 
-// Cursors implements fn.SessionObjects.
-func (f sessionFuncs) Cursors() []fn.Cursor {
-	out := make([]fn.Cursor, 0, len(f.s.cursors))
-	for _, c := range f.s.cursors {
-		out = append(out, fn.Cursor{
-			Name: c.name, Text: c.text, Hold: c.is(cursorHold), Binary: c.is(cursorBinary), Scroll: c.is(cursorScroll), Opened: c.opened,
-		})
-	}
-	return out
-}
-
 // declare opens a cursor over the query of p.
 func (s *Session) declare(ctx context.Context, r *Result, p *Prepared, d *pg.DeclareCursorStmt, params []column.Value) error {
-	hold := d.Options&cursorHold != 0
-	switch {
-	case !hold && !s.inBlock():
+	if d.Options&cursorHold == 0 && !s.txn.inBlock() {
 		return sqlerr.New(sqlerr.NoActiveTransaction, "DECLARE CURSOR can only be used in transaction blocks").
 			WithHint("Start a transaction block first, or declare the cursor WITH HOLD.")
-	case s.cursors[d.Portalname] != nil:
-		return sqlerr.New(sqlerr.DuplicateCursor, "cursor %q already exists", d.Portalname)
-	case len(s.cursors) >= maxCursors:
-		return sqlerr.New(sqlerr.ConfigLimitExceeded, "too many open cursors: the limit is %d per session", maxCursors).
-			WithHint("Use CLOSE or CLOSE ALL to close cursors.")
 	}
-	query, err := s.Execute(ctx, p.inner, params, ExecuteOptions{Paused: true})
-	if err != nil {
+	spec := s.cursorSpec(ctx, d.Portalname, p.Text(), p.inner, params)
+	if err := s.cursors.declare(spec, d.Options, s.txn.isOpen()); err != nil {
 		return err
 	}
-	c := &cursor{
-		name: d.Portalname, text: p.Text(), opened: s.eng.now(), options: d.Options, columns: p.inner.Columns,
-		query: query, watched: query.watched, saves: len(s.tx.saves), first: 1,
-	}
-	if !c.is(cursorNoScroll) {
-		c.kept = &keptRows{spill: s.eng.cfg.Spill, inMemory: !c.is(cursorScroll)}
-	}
-	if hold && !s.tx.open {
-		if err := c.hold(s); err != nil {
-			c.close()
-			return err
-		}
-		c.held = true
-	}
-	c.suspend()
-	s.cursors[c.name] = c
-	r.tag = "DECLARE CURSOR"
+	r.exec.tag = "DECLARE CURSOR"
 	return nil
 }
 
@@ -122,67 +99,12 @@ func (c *cursor) close() {
 	c.broken = true
 }
 
-// cursor returns an open cursor.
-func (s *Session) cursor(name string) (*cursor, error) {
-	if c := s.cursors[name]; c != nil {
-		return c, nil
-	}
-	return nil, sqlerr.New(sqlerr.InvalidCursorName, "cursor %q does not exist", name)
-}
-
-// closeCursor carries out CLOSE; "" means all.
-func (s *Session) closeCursor(name string) (tag string, err error) {
-	if name == "" {
-		s.closeCursors(func(*cursor) bool { return true })
-		return "CLOSE CURSOR ALL", nil
-	}
-	c, err := s.cursor(name)
-	if err != nil {
-		return "", err
-	}
-	c.close()
-	delete(s.cursors, name)
-	return "CLOSE CURSOR", nil
-}
-
-func (s *Session) closeCursors(which func(*cursor) bool) {
-	for name, c := range s.cursors {
-		if which(c) {
-			c.close()
-			delete(s.cursors, name)
-		}
-	}
-}
-
-// holdCursors reads what cursors WITH HOLD have left to give, before their transaction
-// commits.
-func (s *Session) holdCursors() error {
-	for _, c := range s.cursors {
-		if c.is(cursorHold) && !c.held {
-			if err := c.hold(s); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-// keepCursors has cursors WITH HOLD outlive their transaction, which is committed.
-func (s *Session) keepCursors() {
-	for _, c := range s.cursors {
-		c.held = c.held || c.is(cursorHold)
-	}
-}
-
-// endCursors closes the cursors that end with a transaction.
-func (s *Session) endCursors() { s.closeCursors(func(c *cursor) bool { return !c.held }) }
-
 // hold reads the cursor's query to its end and keeps the rows.
-func (c *cursor) hold(s *Session) error {
+func (c *cursor) hold(spill *resource.Spill) error {
 	if c.broken {
 		return c.unusable()
 	}
-	if err := c.keepRest(s); err != nil {
+	if err := c.keepRest(spill); err != nil {
 		return err
 	}
 	c.resume()
@@ -197,12 +119,12 @@ func (c *cursor) hold(s *Session) error {
 
 // keepRest has rows kept from now on; of those that were read, the ones from where the
 // cursor stands.
-func (c *cursor) keepRest(s *Session) error {
+func (c *cursor) keepRest(spill *resource.Spill) error {
 	if c.kept != nil {
 		c.kept.inMemory = false
 		return nil
 	}
-	c.kept = &keptRows{spill: s.eng.cfg.Spill}
+	c.kept = &keptRows{spill: spill}
 	from := max(c.pos, c.first)
 	if c.batch == nil || from > c.seen {
 		return nil
@@ -223,12 +145,11 @@ func (c *cursor) begin() (err error) {
 		c.resume()
 		return nil
 	}
-	c.query, err = c.start()
+	c.query, c.watched, err = c.start()
 	if c.start = nil; err != nil {
 		c.broken = true
 		return err
 	}
-	c.watched = c.query.watched
 	return nil
 }
 

@@ -13,15 +13,16 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
 // SQLSTATEs of definitions.
 const (
-	dependentObjects  = "2BP01"
-	duplicateSchema   = "42P06"
-	duplicateObject   = "42710"
+	dependentObjects = "2BP01"
+	duplicateSchema  = "42P06"
+
 	duplicateFunction = "42723"
 	invalidDefinition = "42P16"
 	invalidFunction   = "42P13"
@@ -30,125 +31,131 @@ const (
 )
 
 // definition carries out a statement that changes definitions, and returns its tag.
-type definition func(s *Session, ctx context.Context, r *Result, p *Prepared) (string, error)
+type definition func(ctx context.Context, env *Env, r *Execution, p *Prepared) (string, error)
 
 // definitionOf returns what carries out a statement, nil for one that defines nothing.
 func definitionOf(n *pg.Node) definition {
 	switch v := n.Node.(type) {
 	case *pg.Node_CreateStmt:
-		return (*Session).createTable
+		return createTable
 	case *pg.Node_AlterTableStmt:
-		return (*Session).alterTable
+		return alterTable
 	case *pg.Node_RenameStmt:
-		return (*Session).rename
+		return renameObject
 	case *pg.Node_AlterObjectSchemaStmt:
-		return (*Session).moveToSchema
+		return moveToSchema
 	case *pg.Node_DropStmt:
-		return (*Session).drop
+		return dropObjects
 	case *pg.Node_IndexStmt:
-		return (*Session).createIndex
+		return createIndex
 	case *pg.Node_ViewStmt:
-		return (*Session).createView
+		return createView
 	case *pg.Node_CreateSchemaStmt:
-		return (*Session).createSchema
+		return createSchema
 	case *pg.Node_CreateFunctionStmt:
-		return (*Session).createFunction
+		return createFunction
 	case *pg.Node_CreateSeqStmt:
-		return (*Session).createSequence
+		return createSequence
 	case *pg.Node_AlterSeqStmt:
-		return (*Session).alterSequence
+		return alterSequence
 	case *pg.Node_AlterRoleSetStmt, *pg.Node_AlterDatabaseSetStmt:
-		return (*Session).settingsOf
+		return alterSettings
 	case *pg.Node_CommentStmt:
-		return (*Session).comment
+		return setComment
 	case *pg.Node_CreateTableAsStmt:
-		return (*Session).createAs
+		return createAs
 	case *pg.Node_RefreshMatViewStmt:
-		return (*Session).refresh
+		return refreshMaterialized
 	case *pg.Node_SelectStmt:
 		if v.SelectStmt.IntoClause != nil {
-			return (*Session).selectInto
+			return selectInto
 		}
 	case *pg.Node_AlterOwnerStmt:
-		return (*Session).alterOwner
+		return alterOwner
 	case *pg.Node_GrantStmt:
-		return (*Session).grant
+		return grantPrivileges
 	case *pg.Node_GrantRoleStmt:
-		return (*Session).grantRole
+		return grantRole
 	case *pg.Node_AlterDefaultPrivilegesStmt:
-		return (*Session).alterDefaults
+		return alterDefaultPrivileges
 	case *pg.Node_CreateRoleStmt:
-		return (*Session).createRole
+		return createRole
 	case *pg.Node_AlterRoleStmt:
-		return (*Session).alterRole
+		return alterRole
 	case *pg.Node_DropRoleStmt:
-		return (*Session).dropRole
+		return dropRole
 	case *pg.Node_DropOwnedStmt:
-		return (*Session).dropOwned
+		return dropOwned
 	case *pg.Node_ReassignOwnedStmt:
-		return (*Session).reassignOwned
+		return reassignOwned
 	case *pg.Node_CreatePolicyStmt:
-		return (*Session).createPolicy
+		return createPolicy
 	case *pg.Node_AlterPolicyStmt:
-		return (*Session).alterPolicy
+		return alterPolicy
 	}
 	return nil
 }
 
 // runDefinition carries out a statement that changes definitions.
-func (s *Session) runDefinition(ctx context.Context, r *Result, p *Prepared) error {
-	if s.eng.cfg.Definer == nil {
+func (d definition) write(ctx context.Context, env *Env, r *Execution, p *Prepared, _ []column.Value) error {
+	if env.txn.Definer == nil {
 		return sqlerr.Unsupported("DDL on this server")
 	}
-	s.arm(ctx, r, p.Text(), false)
-	if wait := s.catchUp(r); wait != nil { // what others have defined
+	env.arm(ctx, r, p.Text(), false)
+	if wait := env.catchUp(r); wait != nil { // what others have defined
 		if err := wait(); err != nil {
 			return err
 		}
 	}
-	if err := s.mayAlter(r.ctx, p.stmt.Node); err != nil {
+	if err := env.authz.mayAlter(r.ctx, p.Parsed.Node); err != nil {
 		return err
 	}
-	tag, err := p.define(s, r.ctx, r, p)
+	tag, err := d(r.ctx, env, r, p)
 	r.tag = tag
 	return err
 }
 
 // mayDefine refuses changes of the cluster's definitions, and some commands among them; temporary tables are anybody's.
-func (s *Session) mayDefine(cmds ...*pb.Command) error {
-	if s.settings.known().readOnly {
+func (az *Checker) mayDefine(cmds ...*pb.Command) error {
+	if az.settings.known().readOnly {
 		return sqlerr.New(sqlerr.ReadOnlyTransaction, "cannot execute DDL in a read-only transaction")
 	}
-	return s.authorize(cmds)
+	return az.authorize(cmds)
 }
 
-// define carries out commands, or makes them part of the open transaction. whenTaken is the
+// applyCommands carries out commands, or makes them part of the open transaction. whenTaken is the
 // SQLSTATE of a conflict, such as a name that somebody else has taken meanwhile.
-func (s *Session) define(ctx context.Context, r *Result, whenTaken string, cmds ...*pb.Command) error {
-	if cmds = s.defineOwn(cmds); len(cmds) == 0 {
+func applyCommands(ctx context.Context, env *Env, r *Execution, whenTaken string, cmds ...*pb.Command) error {
+	if cmds = env.txn.defineOwn(cmds); len(cmds) == 0 {
 		return nil
 	}
-	if err := s.mayDefine(cmds...); err != nil {
+	if err := env.authz.mayDefine(cmds...); err != nil {
 		return err
 	}
-	req := &pb.DefineRequest{User: s.opt.User, Key: s.newID() + "-" + randomText(), Commands: cmds}
-	if s.gathers() {
-		if err := s.reserveIDs(ctx, cmds); err != nil {
+	return env.txn.applyDDL(ctx, whenTaken, cmds, func(w string) { r.notice("NOTICE", sqlerr.SuccessfulCompletion, w) })
+}
+
+// applyDDL executes commands, or validates them and adds them to the open transaction. The caller
+// must have authorized them. warn receives the controller's warnings.
+func (tx *Txn) applyDDL(ctx context.Context, whenTaken string, cmds []*pb.Command, warn func(string)) error {
+	req := tx.defineRequest(cmds...)
+	if tx.gathers() {
+		if err := tx.reserveIDs(ctx, cmds); err != nil {
 			return err
 		}
-		req.Check, req.Before = true, s.tx.writes.definitions()
+		req.Check, req.Before = true, tx.writes.definitions()
 	}
-	res, err := s.eng.cfg.Definer.Define(ctx, req)
+	res, err := tx.Definer.Define(ctx, req)
 	if err != nil {
 		return definitionError(err, whenTaken)
 	}
 	for _, w := range res.Warnings {
-		r.notice("NOTICE", sqlerr.SuccessfulCompletion, w)
+		warn(w)
 	}
-	if !s.gathers() {
+	if !tx.gathers() {
 		return nil
 	}
-	if err := s.stageLoose(ctx); err != nil {
+	if err := tx.stageLoose(ctx); err != nil {
 		return err
 	}
 	changes := make([]Change, len(res.Commands))
@@ -159,16 +166,16 @@ func (s *Session) define(ctx context.Context, r *Result, whenTaken string, cmds 
 		return nil
 	}
 	changes[len(changes)-1].Effects = res.Changes
-	s.tx.writes.changes = append(s.tx.writes.changes, changes...)
+	tx.writes.changes = append(tx.writes.changes, changes...)
 	return nil
 }
 
 // reserveIDs gives objects that the transaction makes the ids that they will have: others of the
 // same transaction name them by those, and tables are made meanwhile.
-func (s *Session) reserveIDs(ctx context.Context, cmds []*pb.Command) error {
+func (tx *Txn) reserveIDs(ctx context.Context, cmds []*pb.Command) error {
 	for _, c := range cmds {
 		if o := c.GetPutObject().GetObject(); o != nil && o.Id == 0 {
-			reserved, err := s.eng.cfg.Definer.Draw(ctx, 0, 1)
+			reserved, err := tx.Definer.Draw(ctx, 0, 1)
 			if err != nil {
 				return definitionError(err, sqlerr.SerializationFailure)
 			}
@@ -179,15 +186,15 @@ func (s *Session) reserveIDs(ctx context.Context, cmds []*pb.Command) error {
 }
 
 // publishAll brings a transaction to the controllers. One without rows is checked once more.
-func (s *Session) publishAll(ctx context.Context, t *Transaction) error {
+func (tx *Txn) publishAll(ctx context.Context, t *Transaction) error {
 	cmds := t.commands()
 	if len(cmds) == 0 {
 		return nil
 	}
-	if err := s.inform(t, cmds); err != nil {
+	if err := tx.inform(t, cmds); err != nil {
 		return err
 	}
-	holder := s.locks.Load()
+	holder := tx.locks.Load()
 	if err := holder.Check(); err != nil {
 		return err
 	}
@@ -198,17 +205,17 @@ func (s *Session) publishAll(ctx context.Context, t *Transaction) error {
 			}
 		}
 	}
-	if validation := s.readValidation(t); validation != nil {
+	if validation := tx.readValidation(t); validation != nil {
 		cmds = slices.Insert(cmds, 0, validation)
 	}
 	if len(cmds) > len(t.definitions()) {
-		err := s.eng.cfg.Writer.Publish(ctx, cmds)
+		err := tx.Writer.Publish(ctx, cmds)
 		if err == nil && slices.ContainsFunc(cmds, func(c *pb.Command) bool { return c.GetCommitWrites().GetInfo() != nil }) {
-			s.settings.commit = s.head()
+			tx.settings.commit = tx.head()
 		}
 		return err
 	}
-	_, err := s.eng.cfg.Definer.Define(ctx, &pb.DefineRequest{User: s.opt.User, Key: s.newID() + "-" + randomText(), Commands: cmds})
+	_, err := tx.Definer.Define(ctx, tx.defineRequest(cmds...))
 	if errors.Is(err, api.ErrUnavailable) {
 		return sqlerr.New(sqlerr.TransactionUnknown, "the transaction may have been committed: %w", err)
 	}
@@ -216,7 +223,7 @@ func (s *Session) publishAll(ctx context.Context, t *Transaction) error {
 }
 
 // gathers tells whether what the session does is published later.
-func (s *Session) gathers() bool { return s.tx.open || s.tx.implicit }
+func (tx *Txn) gathers() bool { return tx.open || tx.implicit }
 
 func randomText() string {
 	b := make([]byte, 8)
@@ -258,18 +265,18 @@ type place struct {
 
 func (p place) String() string { return p.name }
 
-// newPlace resolves the name of what is to be made.
-func (s *Session) newPlace(schemaName, name string, loc int) (place, error) {
+// resolveNewName resolves the name of what is to be made.
+func resolveNewName(env *Env, schemaName, name string, loc int) (place, error) {
 	if schemaName == "" {
 		schemaName = schema.PublicSchema
-		for _, p := range s.searchPath() {
-			if _, ok := s.catalog().LookupRegnamespace(quoteIdent(p)); ok && p != "pg_catalog" {
+		for _, p := range env.settings.searchPath() {
+			if _, ok := env.catalog().LookupRegnamespace(quoteIdent(p)); ok && p != "pg_catalog" {
 				schemaName = p
 				break
 			}
 		}
 	}
-	switch _, known := s.catalog().LookupRegnamespace(quoteIdent(schemaName)); {
+	switch _, known := env.catalog().LookupRegnamespace(quoteIdent(schemaName)); {
 	case schemaName == "pg_temp":
 		return place{}, sqlerr.Unsupported("creating this kind of object in schema pg_temp").At(loc)
 	case !known:

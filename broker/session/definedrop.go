@@ -14,12 +14,12 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// drop carries out DROP: all that it names, or nothing.
-func (s *Session) drop(ctx context.Context, r *Result, p *Prepared) (string, error) {
-	d := p.stmt.Node.GetDropStmt()
+// dropObjects carries out DROP: all that it names, or nothing.
+func dropObjects(ctx context.Context, env *Env, r *Execution, p *Prepared) (string, error) {
+	d := p.Parsed.Node.GetDropStmt()
 	what := objectName(d.RemoveType)
 	tag := "DROP " + what
-	x := dropping{s: s, r: r, yes: d.Behavior == pg.DropBehavior_DROP_CASCADE, missingOk: d.MissingOk, seen: map[uint32]bool{}}
+	x := dropping{env: env, r: r, yes: d.Behavior == pg.DropBehavior_DROP_CASCADE, missingOk: d.MissingOk, seen: map[uint32]bool{}}
 	for _, n := range d.Objects {
 		var err error
 		switch d.RemoveType {
@@ -34,7 +34,7 @@ func (s *Session) drop(ctx context.Context, r *Result, p *Prepared) (string, err
 		case pg.ObjectType_OBJECT_POLICY:
 			parts := nameParts(n)
 			var cmd *pb.Command
-			if cmd, err = s.policyToDrop(ctx, r, rangeVarOf(parts[:len(parts)-1]), "policy", parts[len(parts)-1], d.MissingOk); cmd != nil {
+			if cmd, err = policyToDrop(ctx, env, r, rangeVarOf(parts[:len(parts)-1]), "policy", parts[len(parts)-1], d.MissingOk); cmd != nil {
 				x.cmds = append(x.cmds, cmd)
 			}
 		default:
@@ -54,23 +54,23 @@ func (s *Session) drop(ctx context.Context, r *Result, p *Prepared) (string, err
 		return tag, err
 	}
 	if len(x.temporary) > 0 {
-		s.rememberTemps()
+		env.txn.rememberTemps()
 	}
 	for _, name := range x.temporary {
-		s.temps.drop(name)
+		env.txn.temps.drop(name)
 	}
 	x.rollups = slices.DeleteFunc(x.rollups, func(d *catalog.Defined) bool { return x.seen[d.Rollup] }) // the table goes itself
-	trees, err := s.rollupCommands(ctx, r, false, x.rollups...)
+	trees, err := rollupCommands(ctx, env, r, false, x.rollups...)
 	if err != nil {
 		return tag, err
 	}
-	return tag, s.define(ctx, r, dependentObjects, append(x.cmds, trees...)...)
+	return tag, applyCommands(ctx, env, r, dependentObjects, append(x.cmds, trees...)...)
 }
 
 // dropping gathers what a DROP does.
 type dropping struct {
-	s              *Session
-	r              *Result
+	env            *Env
+	r              *Execution
 	yes, missingOk bool // CASCADE, IF EXISTS
 	cmds           []*pb.Command
 	tables         []string // that go, by their raw names
@@ -85,7 +85,7 @@ var relationKinds = map[pg.ObjectType]string{
 
 func (x *dropping) relation(ctx context.Context, name []string, typ pg.ObjectType) error {
 	v, want := rangeVarOf(name), relationKinds[typ]
-	k, err := x.s.known(ctx, v)
+	k, err := findRelation(ctx, x.env, v)
 	switch {
 	case err != nil:
 		return err
@@ -125,12 +125,12 @@ func (x *dropping) table(id uint32, raw string, o *pb.SQLObject) error {
 	}
 	x.seen[id] = true
 	for _, gone := range append(dependents, o) {
-		if d, err := x.s.catalog().Defined(gone.GetId()); err == nil && d != nil && d.Rollup != 0 && !d.Empty {
+		if d, err := x.env.catalog().Defined(gone.GetId()); err == nil && d != nil && d.Rollup != 0 && !d.Empty {
 			x.rollups = append(x.rollups, d)
 		}
 	}
 	if o != nil {
-		x.cmds = append(x.cmds, x.s.dropView(o)...)
+		x.cmds = append(x.cmds, dropView(x.env, o)...)
 		return nil
 	}
 	x.cmds, x.tables = append(x.cmds, DropTable(raw)...), append(x.tables, raw)
@@ -140,7 +140,7 @@ func (x *dropping) table(id uint32, raw string, o *pb.SQLObject) error {
 // dependents drops what cannot be without a table or an object, and returns it.
 func (x *dropping) dependents(id uint32, what string) ([]*pb.SQLObject, error) {
 	var list []*pb.SQLObject
-	for _, d := range x.s.catalog().Dependents(id) {
+	for _, d := range x.env.catalog().Dependents(id) {
 		if d.Kind == catalog.KindHold {
 			return nil, held(d, what)
 		}
@@ -149,13 +149,13 @@ func (x *dropping) dependents(id uint32, what string) ([]*pb.SQLObject, error) {
 			x.seen[d.Id] = true
 		}
 	}
-	cmds, err := x.s.cascade(x.r, what, list, x.yes)
+	cmds, err := dropDependents(x.env, x.r, what, list, x.yes)
 	x.cmds = append(x.cmds, cmds...)
 	return list, err
 }
 
 func (x *dropping) schema(name string) error {
-	c := x.s.catalog()
+	c := x.env.catalog()
 	if _, known := c.LookupRegnamespace(quoteIdent(name)); !known {
 		if x.missingOk {
 			x.r.skipping("schema", name, false)
@@ -200,7 +200,7 @@ func (x *dropping) schema(name string) error {
 }
 
 func (x *dropping) function(f *pg.ObjectWithArgs) error {
-	o, err := x.s.functionOf(f)
+	o, err := findFunction(x.env, f)
 	if err != nil && x.missingOk && sqlerr.Code(err) == sqlerr.UndefinedFunction {
 		x.r.skipping("function", strings.Join(texts(f.Objname), "."), false)
 		return nil
@@ -213,13 +213,13 @@ func (x *dropping) function(f *pg.ObjectWithArgs) error {
 
 func (x *dropping) index(ctx context.Context, name []string) error {
 	v := rangeVarOf(name)
-	if x.s.dropTemporaryIndex(v) {
+	if x.env.txn.dropTemporaryIndex(v) {
 		return nil
 	}
-	o := x.s.indexNamed(v.Schemaname, v.Relname)
+	o := indexNamed(x.env, v.Schemaname, v.Relname)
 	switch {
 	case o != nil:
-		return x.s.dropIndex(ctx, x.r, o)
+		return dropIndex(ctx, x.env, x.r, o)
 	case x.missingOk:
 		x.r.skipping("index", v.Relname, false)
 		return nil

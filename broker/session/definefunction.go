@@ -23,13 +23,13 @@ import (
 func itoa(n uint32) string { return strconv.FormatUint(uint64(n), 10) }
 
 // createFunction carries out CREATE FUNCTION … LANGUAGE sql.
-func (s *Session) createFunction(ctx context.Context, r *Result, p *Prepared) (string, error) {
+func createFunction(ctx context.Context, env *Env, r *Execution, p *Prepared) (string, error) {
 	const tag = "CREATE FUNCTION"
-	c := p.stmt.Node.GetCreateFunctionStmt()
+	c := p.Parsed.Node.GetCreateFunctionStmt()
 	if c.IsProcedure {
 		return tag, sqlerr.Unsupported("CREATE PROCEDURE")
 	}
-	def, err := s.functionDefinition(c)
+	def, err := functionDefinition(env, c)
 	if err != nil {
 		return tag, err
 	}
@@ -37,32 +37,32 @@ func (s *Session) createFunction(ctx context.Context, r *Result, p *Prepared) (s
 	if low := strings.ToLower(name.Relname); fn.Exists(low, fn.Postgres) || agg.Exists(low) || window.Exists(low) {
 		return tag, sqlerr.New(duplicateFunction, "%q is a built-in function", name.Relname)
 	}
-	at, err := s.newPlace(name.Schemaname, name.Relname, -1)
+	at, err := resolveNewName(env, name.Schemaname, name.Relname, -1)
 	if err != nil {
 		return tag, err
 	}
 	at.raw = signature(at.raw, def.Args)
-	stmt, err := readSelect(def.SQL)
+	parsed, err := readSelect(def.SQL)
 	if err != nil {
 		return tag, err
 	}
-	rec := s.recorder()
-	if err := s.tryFunction(ctx, catalog.FunctionOf(at.name, def, stmt, rec)); err != nil {
+	rec := newRecorder(env)
+	if err := validateFunction(ctx, env, catalog.FunctionOf(at.name, def, parsed, rec)); err != nil {
 		return tag, err
 	}
 	if err := rec.lasting(); err != nil {
 		return tag, err
 	}
 	def.Refs = rec.refs
-	old := s.catalog().ObjectNamed(catalog.KindFunction, at.raw)
+	old := env.catalog().ObjectNamed(catalog.KindFunction, at.raw)
 	if old != nil && !c.Replace {
 		return tag, sqlerr.New(duplicateFunction, "function %q already exists with same argument types", at.name)
 	}
 	if old != nil && slices.Contains(uses(rec.refs), old.Id) {
 		return tag, sqlerr.Unsupported("a recursive function")
 	}
-	next := &pb.SQLObject{Id: old.GetId(), Version: old.GetVersion(), Kind: catalog.KindFunction, Name: at.raw, Uses: uses(rec.refs), Owner: s.opt.User}
-	return tag, s.replaceObject(ctx, r, next, def, duplicateFunction)
+	next := &pb.SQLObject{Id: old.GetId(), Version: old.GetVersion(), Kind: catalog.KindFunction, Name: at.raw, Uses: uses(rec.refs), Owner: env.authz.User}
+	return tag, replaceObject(ctx, env, r, next, def, duplicateFunction)
 }
 
 // signature is the name of a function with the types of its parameters, which tell those of
@@ -75,7 +75,7 @@ func signature(raw string, args []catalog.Column) string {
 	return raw + "(" + strings.Join(types, ",") + ")"
 }
 
-func (s *Session) functionDefinition(c *pg.CreateFunctionStmt) (*catalog.Definition, error) {
+func functionDefinition(env *Env, c *pg.CreateFunctionStmt) (*catalog.Definition, error) {
 	def := &catalog.Definition{Language: "sql"}
 	if err := functionOptions(c, def); err != nil {
 		return nil, err
@@ -152,20 +152,20 @@ func functionOptions(c *pg.CreateFunctionStmt, def *catalog.Definition) error {
 	return nil
 }
 
-// tryFunction plans a call of a function, to find out whether it can be called: with all
+// validateFunction plans a call of a function, to find out whether it can be called: with all
 // arguments, and with none but those that it needs.
-func (s *Session) tryFunction(ctx context.Context, f *plan.Function) error {
+func validateFunction(ctx context.Context, env *Env, f *plan.Function) error {
 	needed := slices.IndexFunc(f.Args, func(a plan.FunctionArg) bool { return a.Default != nil })
 	if needed >= 0 {
-		if err := s.tryCall(ctx, f, needed); err != nil {
+		if err := planCall(ctx, env, f, needed); err != nil {
 			return err
 		}
 	}
-	return s.tryCall(ctx, f, len(f.Args))
+	return planCall(ctx, env, f, len(f.Args))
 }
 
-// tryCall plans a call with the first n arguments.
-func (s *Session) tryCall(ctx context.Context, f *plan.Function, n int) error {
+// planCall plans a call with the first n arguments.
+func planCall(ctx context.Context, env *Env, f *plan.Function, n int) error {
 	args := make([]*pg.Node, n)
 	for i, a := range f.Args[:n] {
 		args[i] = castNode(sql.Null(), a.Type)
@@ -175,7 +175,7 @@ func (s *Session) tryCall(ctx context.Context, f *plan.Function, n int) error {
 	if f.Set {
 		q = sql.Select{Columns: []*pg.Node{sql.Star()}, From: sql.FromCall(call)}
 	}
-	_, err := s.lookAt(ctx, new(sql.Builder).Statement(q.Node()), &oneFunction{s.catalog().In(nil), f})
+	_, err := env.lookAt(ctx, new(sql.Builder).Statement(q.Node()), &oneFunction{env.catalog().In(nil), f})
 	return err
 }
 
@@ -188,11 +188,11 @@ type oneFunction struct {
 // Functions implements plan.Catalog.
 func (c *oneFunction) Functions(string, string) []*plan.Function { return []*plan.Function{c.f} }
 
-// functionOf finds the function that DROP and COMMENT name.
-func (s *Session) functionOf(f *pg.ObjectWithArgs) (*pb.SQLObject, error) {
+// findFunction finds the function that DROP and COMMENT name.
+func findFunction(env *Env, f *pg.ObjectWithArgs) (*pb.SQLObject, error) {
 	name := rangeVarOf(texts(f.Objname))
 	var found []*pb.SQLObject
-	for _, o := range s.catalog().Objects() {
+	for _, o := range env.catalog().Objects() {
 		space, local := schema.SplitSchema(o.Name)
 		if space == "" {
 			space = schema.PublicSchema

@@ -22,21 +22,21 @@ func newKeysIn(t *ddl.Table, old *schema.Table) []schema.Unique {
 
 // addKeys gives a table that may have rows further unique and foreign keys, if its rows allow it. unchanged is
 // the result of requireUnchanged.
-func (s *Session) addKeys(ctx context.Context, r *Result, old *schema.Table, unchanged Change, t *ddl.Table, carryOut func() error) error {
-	return s.asOne(ctx, func() error {
+func addKeys(ctx context.Context, env *Env, r *Execution, old *schema.Table, unchanged Change, t *ddl.Table, carryOut func() error) error {
+	return env.txn.asOne(ctx, func() error {
 		for _, u := range newKeysIn(t, old) {
-			if err := s.noTwins(r, old, u); err != nil {
+			if err := validateUnique(env, r, old, u); err != nil {
 				return err
 			}
 		}
 		for _, x := range newIndexesIn(t, old) {
-			if err := s.noTwinsOf(r, old, &x); err != nil {
+			if err := validateUniqueIndex(env, r, old, &x); err != nil {
 				return err
 			}
 		}
 		var held heldOf
 		for _, ref := range t.References {
-			if err := s.noOrphans(r, old, t.Foreign(ref.Name), &held); err != nil {
+			if err := validateForeignKey(env, r, old, t.Foreign(ref.Name), &held); err != nil {
 				return err
 			}
 		}
@@ -44,16 +44,16 @@ func (s *Session) addKeys(ctx context.Context, r *Result, old *schema.Table, unc
 		if err != nil {
 			return err
 		}
-		if err := s.change(ctx, append(changes, unchanged)...); err != nil {
+		if err := env.txn.change(ctx, append(changes, unchanged)...); err != nil {
 			return err
 		}
 		return carryOut()
 	})
 }
 
-// noTwins refuses a unique key that two rows of a table have. One with a new column is looked at when that
+// validateUnique refuses a unique key that two rows of a table have. One with a new column is looked at when that
 // is filled.
-func (s *Session) noTwins(r *Result, t *schema.Table, u schema.Unique) error {
+func validateUnique(env *Env, r *Execution, t *schema.Table, u schema.Unique) error {
 	key := make([]*pg.Node, len(u.Columns))
 	for i, k := range u.Columns {
 		if t.Schema.Index(k) < 0 {
@@ -61,14 +61,14 @@ func (s *Session) noTwins(r *Result, t *schema.Table, u schema.Unique) error {
 		}
 		key[i] = sql.Column(k)
 	}
-	return s.noneTwice(r, new(sql.Builder).Statement(s.duplicateKey(t, key, nil)), u.Name, u.Columns)
+	return rejectDuplicates(env, r, new(sql.Builder).Statement(duplicateKey(env, t, key, nil)), u.Name, u.Columns)
 }
 
 // duplicateKey returns a query for one value of a key that several rows have. It ignores keys with
 // a NULL, and rows that do not satisfy where, which may be nil.
-func (s *Session) duplicateKey(t *schema.Table, key []*pg.Node, where *pg.Node) *pg.Node {
+func duplicateKey(env *Env, t *schema.Table, key []*pg.Node, where *pg.Node) *pg.Node {
 	q := sql.Select{
-		Columns: key, From: sql.From(s.tableRef(t, "")), GroupBy: key,
+		Columns: key, From: sql.From(env.tableRef(t, "")), GroupBy: key,
 		Having: sql.Op(sql.CountAll(), ">", sql.Int(1)), Limit: sql.Int(1),
 	}
 	for _, part := range key {
@@ -78,10 +78,10 @@ func (s *Session) duplicateKey(t *schema.Table, key []*pg.Node, where *pg.Node) 
 	return q.Node()
 }
 
-// noneTwice rejects a unique index if its duplicateKey query returns a row. names label the key's
+// rejectDuplicates rejects a unique index if its duplicateKey query returns a row. names label the key's
 // values in the error.
-func (s *Session) noneTwice(r *Result, duplicates *Statement, index string, names []string) error {
-	twin, err := s.first(r, duplicates)
+func rejectDuplicates(env *Env, r *Execution, duplicates *sql.Statement, index string, names []string) error {
+	twin, err := env.first(r, duplicates)
 	if err != nil || twin == nil {
 		return err
 	}

@@ -17,17 +17,17 @@ import (
 )
 
 // putObject makes an object of the cluster's state.
-func (s *Session) putObject(ctx context.Context, r *Result, kind string, at place, definition any, uses []uint32, whenTaken string) error {
-	return s.replaceObject(ctx, r, &pb.SQLObject{Kind: kind, Name: at.raw, Uses: uses, Owner: s.opt.User}, definition, whenTaken)
+func putObject(ctx context.Context, env *Env, r *Execution, kind string, at place, definition any, uses []uint32, whenTaken string) error {
+	return replaceObject(ctx, env, r, &pb.SQLObject{Kind: kind, Name: at.raw, Uses: uses, Owner: env.authz.User}, definition, whenTaken)
 }
 
 // replaceObject makes an object, or changes the one with its id and version.
-func (s *Session) replaceObject(ctx context.Context, r *Result, o *pb.SQLObject, definition any, whenTaken string) error {
+func replaceObject(ctx context.Context, env *Env, r *Execution, o *pb.SQLObject, definition any, whenTaken string) error {
 	cmd, err := putCommand(o, definition)
 	if err != nil {
 		return err
 	}
-	return s.define(ctx, r, whenTaken, cmd)
+	return applyCommands(ctx, env, r, whenTaken, cmd)
 }
 
 // putCommand makes an object, or changes the one with its id and version.
@@ -43,9 +43,9 @@ func sameObject(o *pb.SQLObject, name string) *pb.SQLObject {
 }
 
 // createSchema carries out CREATE SCHEMA.
-func (s *Session) createSchema(ctx context.Context, r *Result, p *Prepared) (string, error) {
+func createSchema(ctx context.Context, env *Env, r *Execution, p *Prepared) (string, error) {
 	const tag = "CREATE SCHEMA"
-	c := p.stmt.Node.GetCreateSchemaStmt()
+	c := p.Parsed.Node.GetCreateSchemaStmt()
 	name := c.Schemaname
 	if name == "" {
 		name = c.Authrole.GetRolename()
@@ -53,7 +53,7 @@ func (s *Session) createSchema(ctx context.Context, r *Result, p *Prepared) (str
 	if len(c.SchemaElts) > 0 {
 		return tag, sqlerr.Unsupported("CREATE SCHEMA with schema elements")
 	}
-	if _, known := s.catalog().LookupRegnamespace(quoteIdent(name)); known {
+	if _, known := env.catalog().LookupRegnamespace(quoteIdent(name)); known {
 		if c.IfNotExists {
 			r.notice("NOTICE", duplicateSchema, `schema "`+name+`" already exists, skipping`)
 			return tag, nil
@@ -64,22 +64,22 @@ func (s *Session) createSchema(ctx context.Context, r *Result, p *Prepared) (str
 		return tag, sqlerr.New("42939", "unacceptable schema name %q", name)
 	}
 	create := func() error {
-		return s.putObject(ctx, r, catalog.KindSchema, place{raw: name}, catalog.Definition{}, nil, duplicateSchema)
+		return putObject(ctx, env, r, catalog.KindSchema, place{raw: name}, catalog.Definition{}, nil, duplicateSchema)
 	}
 	if c.Authrole == nil {
 		return tag, create()
 	}
-	return tag, s.asOne(ctx, func() error {
+	return tag, env.txn.asOne(ctx, func() error {
 		if err := create(); err != nil {
 			return err
 		}
-		return s.changeOwner(ctx, r, s.rights().Model().Schema(name), c.Authrole)
+		return changeOwner(ctx, env, r, env.authz.rights().Model().Schema(name), c.Authrole)
 	})
 }
 
-// rename carries out ALTER … RENAME.
-func (s *Session) rename(ctx context.Context, r *Result, p *Prepared) (string, error) {
-	n := p.stmt.Node.GetRenameStmt()
+// renameObject carries out ALTER … RENAME.
+func renameObject(ctx context.Context, env *Env, r *Execution, p *Prepared) (string, error) {
+	n := p.Parsed.Node.GetRenameStmt()
 	tag := "ALTER " + objectName(n.RenameType)
 	if n.RenameType == pg.ObjectType_OBJECT_COLUMN {
 		tag = "ALTER " + objectName(n.RelationType)
@@ -87,15 +87,15 @@ func (s *Session) rename(ctx context.Context, r *Result, p *Prepared) (string, e
 	switch n.RenameType {
 	case pg.ObjectType_OBJECT_TABLE, pg.ObjectType_OBJECT_VIEW, pg.ObjectType_OBJECT_MATVIEW, pg.ObjectType_OBJECT_COLUMN, pg.ObjectType_OBJECT_SEQUENCE:
 	case pg.ObjectType_OBJECT_TABCONSTRAINT:
-		return tag, s.renameConstraint(ctx, r, n)
+		return tag, renameConstraint(ctx, env, r, n)
 	case pg.ObjectType_OBJECT_INDEX:
-		return tag, s.renameIndex(ctx, r, n)
+		return tag, renameIndex(ctx, env, r, n)
 	case pg.ObjectType_OBJECT_POLICY:
-		return tag, s.renamePolicy(ctx, r, n)
+		return tag, renamePolicy(ctx, env, r, n)
 	default:
 		return tag, sqlerr.Unsupported("renaming this kind of object")
 	}
-	k, err := s.knownOr(ctx, r, n.Relation, n.MissingOk)
+	k, err := findOrSkip(ctx, env, r, n.Relation, n.MissingOk)
 	if k == nil && err == nil {
 		return tag, nil
 	}
@@ -103,18 +103,18 @@ func (s *Session) rename(ctx context.Context, r *Result, p *Prepared) (string, e
 	case err != nil:
 		return tag, err
 	case k.Temporary:
-		return tag, s.renameTemporary(k.Raw, n)
+		return tag, renameTemporary(env, k.Raw, n)
 	case n.RenameType != pg.ObjectType_OBJECT_COLUMN:
 		space, _ := schema.SplitSchema(k.Raw)
-		return tag, s.move(ctx, r, k, schema.JoinSchema(space, n.Newname), n.Newname)
+		return tag, renameRelation(ctx, env, r, k, schema.JoinSchema(space, n.Newname), n.Newname)
 	case k.Object != nil:
-		return tag, s.renameViewColumn(ctx, r, k, n)
+		return tag, renameViewColumn(ctx, env, r, k, n)
 	}
-	cmd, err := s.edit(r, k, func(t *ddl.Table) error { return t.RenameColumn(n.Subname, n.Newname) })
+	cmd, err := editCommand(env, r, k, func(t *ddl.Table) error { return t.RenameColumn(n.Subname, n.Newname) })
 	if err != nil || cmd == nil {
 		return tag, err
 	}
-	others, err := s.referTo(r, k.Raw, func(f *schema.ForeignKey) {
+	others, err := editReferencingKeys(env, r, k.Raw, func(f *schema.ForeignKey) {
 		f.Keys = slices.Clone(f.Keys)
 		if i := slices.Index(f.Keys, n.Subname); i >= 0 {
 			f.Keys[i] = n.Newname
@@ -123,19 +123,19 @@ func (s *Session) rename(ctx context.Context, r *Result, p *Prepared) (string, e
 	if err != nil {
 		return tag, err
 	}
-	return tag, s.define(ctx, r, sqlerr.SerializationFailure, append(others, cmd)...)
+	return tag, applyCommands(ctx, env, r, sqlerr.SerializationFailure, append(others, cmd)...)
 }
 
 // renameConstraint gives a constraint another name.
-func (s *Session) renameConstraint(ctx context.Context, r *Result, n *pg.RenameStmt) error {
-	k, err := s.knownOr(ctx, r, n.Relation, n.MissingOk)
+func renameConstraint(ctx context.Context, env *Env, r *Execution, n *pg.RenameStmt) error {
+	k, err := findOrSkip(ctx, env, r, n.Relation, n.MissingOk)
 	if k == nil || err != nil {
 		return err
 	}
 	if k.Table == nil {
 		return sqlerr.New(sqlerr.WrongObjectType, "%q is not a table", n.Relation.Relname)
 	}
-	return s.editTable(ctx, r, k, func(t *ddl.Table) error {
+	return editTable(ctx, env, r, k, func(t *ddl.Table) error {
 		if ok, err := t.RenameConstraint(n.Subname, n.Newname); ok || err != nil {
 			return err
 		}
@@ -156,8 +156,8 @@ func objectName(t pg.ObjectType) string {
 
 // renameViewColumn gives a column of a view another name, which what depends on the view does
 // not know.
-func (s *Session) renameViewColumn(ctx context.Context, r *Result, k *catalog.Known, n *pg.RenameStmt) error {
-	d, err := s.catalog().Defined(k.ID)
+func renameViewColumn(ctx context.Context, env *Env, r *Execution, k *catalog.Known, n *pg.RenameStmt) error {
+	d, err := env.catalog().Defined(k.ID)
 	if err != nil {
 		return err
 	}
@@ -176,7 +176,7 @@ func (s *Session) renameViewColumn(ctx context.Context, r *Result, k *catalog.Kn
 		return sqlerr.New(sqlerr.UndefinedColumn, "column %q does not exist", n.Subname)
 	}
 	var details []string
-	for _, o := range s.catalog().Dependents(k.ID) {
+	for _, o := range env.catalog().Dependents(k.ID) {
 		details = append(details, o.Kind+" "+o.Name+" depends on view "+k.Raw)
 	}
 	if len(details) > 0 {
@@ -186,23 +186,23 @@ func (s *Session) renameViewColumn(ctx context.Context, r *Result, k *catalog.Kn
 	next.Columns[at].Name = n.Newname
 	put, err := putCommand(sameObject(k.Object, k.Object.Name), next)
 	if err != nil || k.Store == nil {
-		return errors.Join(err, s.define(ctx, r, sqlerr.SerializationFailure, put))
+		return errors.Join(err, applyCommands(ctx, env, r, sqlerr.SerializationFailure, put))
 	}
-	store, err := s.edit(r, &catalog.Known{ID: k.Store.ID, Table: k.Store}, func(t *ddl.Table) error { return t.RenameColumn(n.Subname, n.Newname) })
+	store, err := editCommand(env, r, &catalog.Known{ID: k.Store.ID, Table: k.Store}, func(t *ddl.Table) error { return t.RenameColumn(n.Subname, n.Newname) })
 	if err != nil {
 		return err
 	}
-	return s.define(ctx, r, sqlerr.SerializationFailure, store, put)
+	return applyCommands(ctx, env, r, sqlerr.SerializationFailure, store, put)
 }
 
 // moveToSchema carries out ALTER … SET SCHEMA.
-func (s *Session) moveToSchema(ctx context.Context, r *Result, p *Prepared) (string, error) {
-	n := p.stmt.Node.GetAlterObjectSchemaStmt()
+func moveToSchema(ctx context.Context, env *Env, r *Execution, p *Prepared) (string, error) {
+	n := p.Parsed.Node.GetAlterObjectSchemaStmt()
 	tag := "ALTER " + objectName(n.ObjectType)
 	if n.Relation == nil {
 		return tag, sqlerr.Unsupported("SET SCHEMA for this kind of object")
 	}
-	k, err := s.knownOr(ctx, r, n.Relation, n.MissingOk)
+	k, err := findOrSkip(ctx, env, r, n.Relation, n.MissingOk)
 	if k == nil && err == nil {
 		return tag, nil
 	}
@@ -213,15 +213,15 @@ func (s *Session) moveToSchema(ctx context.Context, r *Result, p *Prepared) (str
 		return tag, sqlerr.Unsupported("moving a temporary relation to another schema")
 	}
 	_, name := schema.SplitSchema(k.Raw)
-	at, err := s.newPlace(n.Newschema, name, -1)
+	at, err := resolveNewName(env, n.Newschema, name, -1)
 	if err != nil {
 		return tag, err
 	}
-	return tag, s.move(ctx, r, k, at.raw, name)
+	return tag, renameRelation(ctx, env, r, k, at.raw, name)
 }
 
-// move gives a table or view another raw name.
-func (s *Session) move(ctx context.Context, r *Result, k *catalog.Known, raw, name string) error {
+// renameRelation gives a table or view another raw name.
+func renameRelation(ctx context.Context, env *Env, r *Execution, k *catalog.Known, raw, name string) error {
 	if err := schema.CheckTableName(raw); err != nil || strings.Contains(name, ".") {
 		return sqlerr.New(invalidTableName, "invalid name %q: %v", name, err)
 	}
@@ -232,26 +232,26 @@ func (s *Session) move(ctx context.Context, r *Result, k *catalog.Known, raw, na
 	if space == "" {
 		space = schema.PublicSchema
 	}
-	if other, err := s.catalog().Find(ctx, nil, space, name); err != nil {
+	if other, err := env.catalog().Find(ctx, nil, space, name); err != nil {
 		return err
 	} else if other != nil && other.ID != k.ID {
 		return sqlerr.New(sqlerr.DuplicateTable, "relation %q already exists", name)
 	}
 	if k.Object != nil {
-		if err := s.checkRenamable(k.Object); err != nil {
+		if err := checkRenamable(env, k.Object); err != nil {
 			return err
 		}
-		return s.replaceObject(ctx, r, sameObject(k.Object, raw), json.RawMessage(k.Object.Definition), sqlerr.DuplicateTable)
+		return replaceObject(ctx, env, r, sameObject(k.Object, raw), json.RawMessage(k.Object.Definition), sqlerr.DuplicateTable)
 	}
-	others, err := s.referTo(r, k.Raw, func(f *schema.ForeignKey) { f.Table = raw })
+	others, err := editReferencingKeys(env, r, k.Raw, func(f *schema.ForeignKey) { f.Table = raw })
 	if err != nil {
 		return err
 	}
-	return s.define(ctx, r, sqlerr.DuplicateTable, append(others, renameCommand(k.ID, k.Table.Version, raw))...)
+	return applyCommands(ctx, env, r, sqlerr.DuplicateTable, append(others, renameCommand(k.ID, k.Table.Version, raw))...)
 }
 
-func (s *Session) renameIndex(ctx context.Context, r *Result, n *pg.RenameStmt) error {
-	o := s.indexNamed(n.Relation.Schemaname, n.Relation.Relname)
+func renameIndex(ctx context.Context, env *Env, r *Execution, n *pg.RenameStmt) error {
+	o := indexNamed(env, n.Relation.Schemaname, n.Relation.Relname)
 	if o == nil {
 		if n.MissingOk {
 			r.skipping("relation", n.Relation.Relname, false)
@@ -260,36 +260,36 @@ func (s *Session) renameIndex(ctx context.Context, r *Result, n *pg.RenameStmt) 
 		return sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", n.Relation.Relname)
 	}
 	space, old := schema.SplitSchema(o.Name)
-	return s.asOne(ctx, func() error {
-		if k := s.catalog().ByID(o.Uses[0]); k != nil && k.Table != nil { // a unique one is a key of the table
-			err := s.editTable(ctx, r, k, func(t *ddl.Table) error { _, err := t.RenameConstraint(old, n.Newname); return err })
+	return env.txn.asOne(ctx, func() error {
+		if k := env.catalog().ByID(o.Uses[0]); k != nil && k.Table != nil { // a unique one is a key of the table
+			err := editTable(ctx, env, r, k, func(t *ddl.Table) error { _, err := t.RenameConstraint(old, n.Newname); return err })
 			if err != nil {
 				return err
 			}
 		}
-		return s.replaceObject(ctx, r, sameObject(o, schema.JoinSchema(space, n.Newname)), json.RawMessage(o.Definition), sqlerr.DuplicateTable)
+		return replaceObject(ctx, env, r, sameObject(o, schema.JoinSchema(space, n.Newname)), json.RawMessage(o.Definition), sqlerr.DuplicateTable)
 	})
 }
 
 // indexNamed finds an index by its name.
-func (s *Session) indexNamed(schemaName, name string) *pb.SQLObject {
+func indexNamed(env *Env, schemaName, name string) *pb.SQLObject {
 	spaces := []string{schemaName}
 	if schemaName == "" {
-		spaces = append(s.searchPath(), schema.PublicSchema)
+		spaces = append(env.settings.searchPath(), schema.PublicSchema)
 	}
 	for _, space := range spaces {
-		if o := s.catalog().ObjectNamed(catalog.KindIndex, schema.JoinSchema(space, name)); o != nil {
+		if o := env.catalog().ObjectNamed(catalog.KindIndex, schema.JoinSchema(space, name)); o != nil {
 			return o
 		}
 	}
 	return nil
 }
 
-// comment carries out COMMENT ON.
-func (s *Session) comment(ctx context.Context, r *Result, p *Prepared) (string, error) {
+// setComment carries out COMMENT ON.
+func setComment(ctx context.Context, env *Env, r *Execution, p *Prepared) (string, error) {
 	const tag = "COMMENT"
-	c := p.stmt.Node.GetCommentStmt()
-	about, column, err := s.commented(ctx, c)
+	c := p.Parsed.Node.GetCommentStmt()
+	about, column, err := commentTarget(ctx, env, c)
 	if err != nil {
 		return tag, err
 	}
@@ -298,35 +298,35 @@ func (s *Session) comment(ctx context.Context, r *Result, p *Prepared) (string, 
 		return tag, nil
 	}
 	raw := itoa(about) + "." + itoa(column)
-	old := s.catalog().ObjectNamed(catalog.KindComment, raw)
+	old := env.catalog().ObjectNamed(catalog.KindComment, raw)
 	if c.Comment == "" {
 		if old == nil {
 			return tag, nil
 		}
-		return tag, s.define(ctx, r, sqlerr.SerializationFailure, dropObject(old))
+		return tag, applyCommands(ctx, env, r, sqlerr.SerializationFailure, dropObject(old))
 	}
-	next := &pb.SQLObject{Id: old.GetId(), Version: old.GetVersion(), Kind: catalog.KindComment, Name: raw, Uses: []uint32{about}, Owner: s.opt.User}
-	return tag, s.replaceObject(ctx, r, next, catalog.Definition{Table: about, Column: column, Text: c.Comment}, sqlerr.SerializationFailure)
+	next := &pb.SQLObject{Id: old.GetId(), Version: old.GetVersion(), Kind: catalog.KindComment, Name: raw, Uses: []uint32{about}, Owner: env.authz.User}
+	return tag, replaceObject(ctx, env, r, next, catalog.Definition{Table: about, Column: column, Text: c.Comment}, sqlerr.SerializationFailure)
 }
 
-// commented returns what a comment is about: the id of a table or object, 0 for what keeps
+// commentTarget returns what a comment is about: the id of a table or object, 0 for what keeps
 // none, and that of a column.
-func (s *Session) commented(ctx context.Context, c *pg.CommentStmt) (about, column uint32, err error) {
+func commentTarget(ctx context.Context, env *Env, c *pg.CommentStmt) (about, column uint32, err error) {
 	parts := nameParts(c.Object)
 	switch c.Objtype {
 	case pg.ObjectType_OBJECT_TABLE, pg.ObjectType_OBJECT_VIEW, pg.ObjectType_OBJECT_MATVIEW, pg.ObjectType_OBJECT_SEQUENCE:
-		k, err := s.mustKnow(ctx, rangeVarOf(parts))
+		k, err := requireRelation(ctx, env, rangeVarOf(parts))
 		if err != nil || k.ID >= firstTempID {
 			return 0, 0, err
 		}
 		return k.ID, 0, nil
 	case pg.ObjectType_OBJECT_COLUMN:
-		k, err := s.mustKnow(ctx, rangeVarOf(parts[:len(parts)-1]))
+		k, err := requireRelation(ctx, env, rangeVarOf(parts[:len(parts)-1]))
 		if err != nil || k.ID >= firstTempID {
 			return 0, 0, err
 		}
 		name := parts[len(parts)-1]
-		t := s.catalog().Columns(k)
+		t := env.catalog().Columns(k)
 		i := t.Schema.Index(name)
 		if i < 0 {
 			i, _ = t.Schema.Lookup(name, false)
@@ -337,15 +337,15 @@ func (s *Session) commented(ctx context.Context, c *pg.CommentStmt) (about, colu
 		return k.ID, t.Schema.Fields[i].ID, nil
 	case pg.ObjectType_OBJECT_SCHEMA:
 		name := parts[len(parts)-1]
-		if _, ok := s.catalog().LookupRegnamespace(quoteIdent(name)); !ok {
+		if _, ok := env.catalog().LookupRegnamespace(quoteIdent(name)); !ok {
 			return 0, 0, sqlerr.New(sqlerr.InvalidSchemaName, "schema %q does not exist", name)
 		}
-		return s.catalog().ObjectNamed(catalog.KindSchema, name).GetId(), 0, nil
+		return env.catalog().ObjectNamed(catalog.KindSchema, name).GetId(), 0, nil
 	case pg.ObjectType_OBJECT_FUNCTION:
-		o, err := s.functionOf(c.Object.GetObjectWithArgs())
+		o, err := findFunction(env, c.Object.GetObjectWithArgs())
 		return o.GetId(), 0, err
 	case pg.ObjectType_OBJECT_INDEX:
-		o := s.indexNamed("", parts[len(parts)-1])
+		o := indexNamed(env, "", parts[len(parts)-1])
 		if o == nil {
 			return 0, 0, sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", parts[len(parts)-1])
 		}

@@ -20,21 +20,21 @@ import (
 )
 
 // createSequence carries out CREATE SEQUENCE.
-func (s *Session) createSequence(ctx context.Context, r *Result, p *Prepared) (string, error) {
+func createSequence(ctx context.Context, env *Env, r *Execution, p *Prepared) (string, error) {
 	const tag = "CREATE SEQUENCE"
-	c := p.stmt.Node.GetCreateSeqStmt()
+	c := p.Parsed.Node.GetCreateSeqStmt()
 	if isTemporary(c.Sequence) {
 		return tag, sqlerr.Unsupported("a temporary sequence")
 	}
-	at, taken, err := s.freePlace(ctx, r, c.Sequence, c.IfNotExists)
+	at, taken, err := resolveUnusedName(ctx, env, r, c.Sequence, c.IfNotExists)
 	if err != nil || taken {
 		return tag, err
 	}
 	q := &catalog.Sequence{Type: schema.Int64.String(), Increment: 1, Cache: 1}
-	if err := s.sequenceOptions(ctx, q, c.Options, true); err != nil {
+	if err := sequenceOptions(ctx, env, q, c.Options, true); err != nil {
 		return tag, err
 	}
-	return tag, s.putObject(ctx, r, catalog.KindSequence, at, catalog.Definition{Sequence: q}, ownerOf(q), sqlerr.DuplicateTable)
+	return tag, putObject(ctx, env, r, catalog.KindSequence, at, catalog.Definition{Sequence: q}, ownerOf(q), sqlerr.DuplicateTable)
 }
 
 // ownerOf is the table that a sequence goes with.
@@ -46,36 +46,36 @@ func ownerOf(q *catalog.Sequence) []uint32 {
 }
 
 // alterSequence carries out ALTER SEQUENCE. Numbers that were drawn stay drawn.
-func (s *Session) alterSequence(ctx context.Context, r *Result, p *Prepared) (string, error) {
+func alterSequence(ctx context.Context, env *Env, r *Execution, p *Prepared) (string, error) {
 	const tag = "ALTER SEQUENCE"
-	a := p.stmt.Node.GetAlterSeqStmt()
+	a := p.Parsed.Node.GetAlterSeqStmt()
 	for attempt := 1; ; attempt++ {
-		k, err := s.knownOr(ctx, r, a.Sequence, a.MissingOk)
+		k, err := findOrSkip(ctx, env, r, a.Sequence, a.MissingOk)
 		if k == nil || err != nil {
 			return tag, err
 		}
 		if k.Object == nil || k.Object.Kind != catalog.KindSequence {
 			return tag, sqlerr.New(sqlerr.WrongObjectType, "%q is not a sequence", a.Sequence.Relname)
 		}
-		cmd, err := s.changedSequence(ctx, k.Object, a.Options)
+		cmd, err := changedSequence(ctx, env, k.Object, a.Options)
 		if err != nil {
 			return tag, err
 		}
-		err = s.define(ctx, r, sqlerr.SerializationFailure, cmd)
-		if sqlerr.Code(err) != sqlerr.SerializationFailure || s.gathers() || attempt == maxInserts {
+		err = applyCommands(ctx, env, r, sqlerr.SerializationFailure, cmd)
+		if sqlerr.Code(err) != sqlerr.SerializationFailure || env.txn.gathers() || attempt == maxInserts {
 			return tag, err
 		}
 	}
 }
 
-func (s *Session) changedSequence(ctx context.Context, o *pb.SQLObject, options []*pg.Node) (*pb.Command, error) {
+func changedSequence(ctx context.Context, env *Env, o *pb.SQLObject, options []*pg.Node) (*pb.Command, error) {
 	next := sameObject(o, o.Name)
 	def, err := catalog.ReadSequence(o)
 	if err != nil {
 		return nil, err
 	}
-	if s.madeHere(&catalog.KnownSequence{Sequence: def, Object: o}) == nil {
-		now, err := s.eng.cfg.Definer.Draw(ctx, o.Id, 1)
+	if env.txn.madeHere(&catalog.KnownSequence{Sequence: def, Object: o}) == nil {
+		now, err := env.txn.Definer.Draw(ctx, o.Id, 1)
 		if err != nil {
 			return nil, drawError(err)
 		}
@@ -88,7 +88,7 @@ func (s *Session) changedSequence(ctx context.Context, o *pb.SQLObject, options 
 		}
 	}
 	before := *def
-	if err := s.sequenceOptions(ctx, def, options, false); err != nil {
+	if err := sequenceOptions(ctx, env, def, options, false); err != nil {
 		return nil, err
 	}
 	if *def == before {
@@ -99,7 +99,7 @@ func (s *Session) changedSequence(ctx context.Context, o *pb.SQLObject, options 
 }
 
 // sequenceOptions applies the options of CREATE and ALTER SEQUENCE.
-func (s *Session) sequenceOptions(ctx context.Context, q *catalog.Sequence, list []*pg.Node, isNew bool) error {
+func sequenceOptions(ctx context.Context, env *Env, q *catalog.Sequence, list []*pg.Node, isNew bool) error {
 	given := map[string]*pg.DefElem{}
 	for _, n := range list {
 		d := n.GetDefElem()
@@ -182,13 +182,13 @@ func (s *Session) sequenceOptions(ctx context.Context, q *catalog.Sequence, list
 		return sqlerr.New(sqlerr.InvalidParameter, "RESTART value (%d) must be between MINVALUE (%d) and MAXVALUE (%d)", q.Last, q.Min, q.Max)
 	}
 	if d := given["owned_by"]; d != nil {
-		return s.ownSequence(ctx, q, nameParts(d.Arg))
+		return ownSequence(ctx, env, q, nameParts(d.Arg))
 	}
 	return nil
 }
 
 // ownSequence has a sequence go with a column; NONE ends that.
-func (s *Session) ownSequence(ctx context.Context, q *catalog.Sequence, name []string) error {
+func ownSequence(ctx context.Context, env *Env, q *catalog.Sequence, name []string) error {
 	if len(name) == 1 && strings.EqualFold(name[0], "none") {
 		q.Table, q.Column = 0, 0
 		return nil
@@ -196,14 +196,14 @@ func (s *Session) ownSequence(ctx context.Context, q *catalog.Sequence, name []s
 	if len(name) < 2 {
 		return sqlerr.New(sqlerr.SyntaxError, "invalid OWNED BY option").WithHint("Specify OWNED BY table.column or OWNED BY NONE.")
 	}
-	k, err := s.mustKnow(ctx, rangeVarOf(name[:len(name)-1]))
+	k, err := requireRelation(ctx, env, rangeVarOf(name[:len(name)-1]))
 	if err != nil {
 		return err
 	}
 	if k.Table == nil || k.Temporary {
 		return sqlerr.New(sqlerr.WrongObjectType, "sequence cannot be owned by relation %q", name[len(name)-2])
 	}
-	if err := s.mustOwn(k.ID, k.Raw); err != nil {
+	if err := env.authz.mustOwn(k.ID, k.Raw); err != nil {
 		return err
 	}
 	i := k.Table.Schema.Index(name[len(name)-1])
@@ -215,7 +215,7 @@ func (s *Session) ownSequence(ctx context.Context, q *catalog.Sequence, name []s
 }
 
 // nameSequences names the sequences that a table needs, as PostgreSQL does.
-func (s *Session) nameSequences(ctx context.Context, t *ddl.Table, at place) error {
+func nameSequences(ctx context.Context, env *Env, t *ddl.Table, at place) error {
 	for i := range t.Numbered {
 		n := &t.Numbered[i]
 		v := &pg.RangeVar{Schemaname: at.space, Relname: at.name + "_" + n.Column + "_seq"}
@@ -225,11 +225,11 @@ func (s *Session) nameSequences(ctx context.Context, t *ddl.Table, at place) err
 			n.Options = slices.DeleteFunc(slices.Clone(n.Options), own)
 		}
 		for base, k := v.Relname, 1; ; k++ {
-			p, err := s.newPlace(v.Schemaname, v.Relname, -1)
+			p, err := resolveNewName(env, v.Schemaname, v.Relname, -1)
 			if err != nil {
 				return err
 			}
-			other, err := s.catalog().Find(ctx, nil, p.space, p.name)
+			other, err := env.catalog().Find(ctx, nil, p.space, p.name)
 			if err != nil {
 				return err
 			}
@@ -244,40 +244,40 @@ func (s *Session) nameSequences(ctx context.Context, t *ddl.Table, at place) err
 	return nil
 }
 
-// makeSequences makes the sequences of a table that is there.
-func (s *Session) makeSequences(ctx context.Context, r *Result, t *ddl.Table, k *catalog.Known) error {
+// createSequences makes the sequences of a table that is there.
+func createSequences(ctx context.Context, env *Env, r *Execution, t *ddl.Table, k *catalog.Known) error {
 	for _, n := range t.Numbered {
 		q := &catalog.Sequence{Type: n.Type.String(), Increment: 1, Cache: 1}
-		if err := s.sequenceOptions(ctx, q, n.Options, true); err != nil {
+		if err := sequenceOptions(ctx, env, q, n.Options, true); err != nil {
 			return err
 		}
 		q.Table, q.Column = k.ID, k.Table.Schema.Fields[k.Table.Schema.Index(n.Column)].ID
-		if err := s.putObject(ctx, r, catalog.KindSequence, place{raw: n.Sequence}, catalog.Definition{Sequence: q}, []uint32{k.ID}, sqlerr.DuplicateTable); err != nil {
+		if err := putObject(ctx, env, r, catalog.KindSequence, place{raw: n.Sequence}, catalog.Definition{Sequence: q}, []uint32{k.ID}, sqlerr.DuplicateTable); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// makeNumbered makes a table with its sequences.
-func (s *Session) makeNumbered(ctx context.Context, r *Result, t *ddl.Table, at place) error {
-	if err := s.nameSequences(ctx, t, at); err != nil {
+// createWithSequences makes a table with its sequences.
+func createWithSequences(ctx context.Context, env *Env, r *Execution, t *ddl.Table, at place) error {
+	if err := nameSequences(ctx, env, t, at); err != nil {
 		return err
 	}
-	if err := s.bindDefinition(ctx, t, nil); err != nil {
+	if err := bindDefinition(ctx, env, t, nil); err != nil {
 		return err
 	}
 	if len(t.Numbered) == 0 {
-		return s.makeTable(ctx, r, t, at)
+		return addTable(ctx, env, r, t, at)
 	}
-	return s.asOne(ctx, func() error {
-		if err := s.makeTable(ctx, r, t, at); err != nil {
+	return env.txn.asOne(ctx, func() error {
+		if err := addTable(ctx, env, r, t, at); err != nil {
 			return err
 		}
-		k, err := s.catalog().Find(ctx, nil, at.space, at.name)
+		k, err := env.catalog().Find(ctx, nil, at.space, at.name)
 		if err != nil || k == nil || k.Table == nil {
 			return sqlerr.New(sqlerr.InternalError, "could not find table %q after creating it: %v", at.name, err)
 		}
-		return s.makeSequences(ctx, r, t, k)
+		return createSequences(ctx, env, r, t, k)
 	})
 }

@@ -18,9 +18,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// known returns the relation that a statement is about, nil for none.
-func (s *Session) known(ctx context.Context, r *pg.RangeVar) (*catalog.Known, error) {
-	k, err := s.catalog().Find(ctx, s.searchPath(), r.Schemaname, r.Relname)
+// findRelation returns the relation that a statement is about, nil for none.
+func findRelation(ctx context.Context, env *Env, r *pg.RangeVar) (*catalog.Known, error) {
+	k, err := env.catalog().Find(ctx, env.settings.searchPath(), r.Schemaname, r.Relname)
 	if err != nil {
 		return nil, err
 	}
@@ -30,12 +30,12 @@ func (s *Session) known(ctx context.Context, r *pg.RangeVar) (*catalog.Known, er
 	return k, nil
 }
 
-// mustKnow is known for a relation that has to be there.
-func (s *Session) mustKnow(ctx context.Context, r *pg.RangeVar) (*catalog.Known, error) {
-	k, err := s.known(ctx, r)
+// requireRelation is known for a relation that has to be there.
+func requireRelation(ctx context.Context, env *Env, r *pg.RangeVar) (*catalog.Known, error) {
+	k, err := findRelation(ctx, env, r)
 	if k == nil && err == nil {
 		e := sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", r.Relname).At(int(r.Location))
-		if near, ok := sqlerr.Nearest(r.Relname, s.catalog().RelationNames()); ok {
+		if near, ok := sqlerr.Nearest(r.Relname, env.catalog().RelationNames()); ok {
 			e = e.WithHint("Did you mean %q?", near)
 		}
 		err = e
@@ -43,19 +43,19 @@ func (s *Session) mustKnow(ctx context.Context, r *pg.RangeVar) (*catalog.Known,
 	return k, err
 }
 
-// knownOr is mustKnow for ALTER … IF EXISTS, which leaves out what is not there: nil.
-func (s *Session) knownOr(ctx context.Context, r *Result, rel *pg.RangeVar, missingOK bool) (*catalog.Known, error) {
+// findOrSkip is requireRelation for ALTER … IF EXISTS, which leaves out what is not there: nil.
+func findOrSkip(ctx context.Context, env *Env, r *Execution, rel *pg.RangeVar, missingOK bool) (*catalog.Known, error) {
 	if !missingOK {
-		return s.mustKnow(ctx, rel)
+		return requireRelation(ctx, env, rel)
 	}
-	k, err := s.known(ctx, rel)
+	k, err := findRelation(ctx, env, rel)
 	if k == nil && err == nil {
 		r.skipping("relation", rel.Relname, false)
 	}
 	return k, err
 }
 
-func (r *Result) skipping(what, name string, exists bool) {
+func (r *Execution) skipping(what, name string, exists bool) {
 	if exists {
 		r.notice("NOTICE", sqlerr.DuplicateTable, what+` "`+name+`" already exists, skipping`)
 		return
@@ -63,13 +63,13 @@ func (r *Result) skipping(what, name string, exists bool) {
 	r.notice("NOTICE", sqlerr.SuccessfulCompletion, what+` "`+name+`" does not exist, skipping`)
 }
 
-// freePlace resolves the name of a new relation. taken tells that IF NOT EXISTS has nothing to
+// resolveUnusedName resolves the name of a new relation. taken tells that IF NOT EXISTS has nothing to
 // do.
-func (s *Session) freePlace(ctx context.Context, r *Result, v *pg.RangeVar, ifNot bool) (at place, taken bool, err error) {
-	if at, err = s.newPlace(v.Schemaname, v.Relname, int(v.Location)); err != nil {
+func resolveUnusedName(ctx context.Context, env *Env, r *Execution, v *pg.RangeVar, ifNot bool) (at place, taken bool, err error) {
+	if at, err = resolveNewName(env, v.Schemaname, v.Relname, int(v.Location)); err != nil {
 		return at, false, err
 	}
-	k, err := s.catalog().Find(ctx, nil, at.space, at.name)
+	k, err := env.catalog().Find(ctx, nil, at.space, at.name)
 	switch {
 	case err != nil || k == nil:
 		return at, false, err
@@ -85,65 +85,65 @@ func isTemporary(v *pg.RangeVar) bool {
 }
 
 // createTable carries out CREATE TABLE.
-func (s *Session) createTable(ctx context.Context, r *Result, p *Prepared) (string, error) {
+func createTable(ctx context.Context, env *Env, r *Execution, p *Prepared) (string, error) {
 	const tag = "CREATE TABLE"
-	c := p.stmt.Node.GetCreateStmt()
+	c := p.Parsed.Node.GetCreateStmt()
 	like := func(v *pg.RangeVar) (*schema.Table, error) {
-		k, err := s.mustKnow(ctx, v)
+		k, err := requireRelation(ctx, env, v)
 		if err != nil {
 			return nil, err
 		}
-		return s.catalog().Columns(k), nil
+		return env.catalog().Columns(k), nil
 	}
 	if isTemporary(c.Relation) {
-		return tag, s.createTemporary(ctx, r, c, like)
+		return tag, createTemporary(ctx, env, r, c, like)
 	}
 	if c.Relation.Relpersistence == "u" {
 		r.notice("NOTICE", sqlerr.SuccessfulCompletion, "UNLOGGED has no effect: the table is as durable as any other")
 	}
-	at, taken, err := s.freePlace(ctx, r, c.Relation, c.IfNotExists)
+	at, taken, err := resolveUnusedName(ctx, env, r, c.Relation, c.IfNotExists)
 	if err != nil || taken {
 		return tag, err
 	}
 	t := ddl.New(at.raw)
-	t.LooseKeys = !s.settings.bool("enforce_constraints")
+	t.LooseKeys = !env.settings.bool("enforce_constraints")
 	if err := t.Create(c, like); err != nil {
 		return tag, err
 	}
-	if err := t.Version(p.stmt.Versioning()); err != nil {
+	if err := t.Version(p.Parsed.Versioning()); err != nil {
 		return tag, err
 	}
-	if err := s.settleReferences(ctx, t, at.raw); err != nil {
+	if err := resolveForeignKeys(ctx, env, t, at.raw); err != nil {
 		return tag, err
 	}
-	return tag, s.makeNumbered(ctx, r, t, at)
+	return tag, createWithSequences(ctx, env, r, t, at)
 }
 
-func (r *Result) tell(t *ddl.Table) {
+func tell(r *Execution, t *ddl.Table) {
 	for _, n := range t.Notices {
 		r.notice("NOTICE", sqlerr.SuccessfulCompletion, n)
 	}
 	t.Notices = nil
 }
 
-// makeTable makes a table. In a block it is there at once, since rows may be written to it,
+// addTable makes a table. In a block it is there at once, since rows may be written to it,
 // but under a name that nobody asks for: the end of the transaction gives it its own.
-func (s *Session) makeTable(ctx context.Context, r *Result, t *ddl.Table, at place) error {
-	if s.gathers() {
-		return s.makePending(ctx, r, t, at, nil)
+func addTable(ctx context.Context, env *Env, r *Execution, t *ddl.Table, at place) error {
+	if env.txn.gathers() {
+		return addPendingTable(ctx, env, r, t, at, nil)
 	}
-	r.tell(t)
+	tell(r, t)
 	tab, err := tableOf(t)
 	if err != nil {
 		return err
 	}
-	return s.define(ctx, r, sqlerr.DuplicateTable, createCommand(tab))
+	return applyCommands(ctx, env, r, sqlerr.DuplicateTable, createCommand(tab))
 }
 
-// makePending is makeTable in a transaction. keyed, if not nil, is a table that the rows are made of: the new one gets
+// addPendingTable is addTable in a transaction. keyed, if not nil, is a table that the rows are made of: the new one gets
 // its key unless it names another, whether or not the session may give keys.
-func (s *Session) makePending(ctx context.Context, r *Result, t *ddl.Table, at place, keyed *schema.Table) error {
-	r.tell(t)
+func addPendingTable(ctx context.Context, env *Env, r *Execution, t *ddl.Table, at place, keyed *schema.Table) error {
+	tell(r, t)
 	hidden := at.raw + "~" + randomText()
 	if err := t.Rename(hidden); err != nil {
 		return err
@@ -152,9 +152,9 @@ func (s *Session) makePending(ctx context.Context, r *Result, t *ddl.Table, at p
 	if err != nil {
 		return err
 	}
-	tab.Pending = &pb.PendingTable{Broker: s.eng.cfg.Definer.Broker(), TimeMicros: time.Now().UnixMicro()}
+	tab.Pending = &pb.PendingTable{Broker: env.txn.Definer.Broker(), TimeMicros: time.Now().UnixMicro()}
 	create := createCommand(tab)
-	if err := s.mayDefine(create); err != nil {
+	if err := env.authz.mayDefine(create); err != nil {
 		return err
 	}
 	if err := t.InheritKey(keyed); err != nil {
@@ -163,7 +163,7 @@ func (s *Session) makePending(ctx context.Context, r *Result, t *ddl.Table, at p
 	if _, tab.ConfigJson, err = t.Documents(); err != nil {
 		return err
 	}
-	res, err := s.eng.cfg.Definer.Define(ctx, &pb.DefineRequest{User: s.opt.User, Key: s.newID() + "-" + randomText(), Commands: []*pb.Command{create}})
+	res, err := env.txn.Definer.Define(ctx, env.txn.defineRequest(create))
 	if err != nil {
 		return definitionError(err, sqlerr.DuplicateTable)
 	}
@@ -171,13 +171,13 @@ func (s *Session) makePending(ctx context.Context, r *Result, t *ddl.Table, at p
 	if made == nil {
 		return sqlerr.New(sqlerr.InternalError, "the controller did not return the ID of the new table")
 	}
-	before := len(s.tx.writes.changes)
-	err = s.renameTable(ctx, r, made.Id, made.Version, at.raw)
-	if err != nil || len(s.tx.writes.changes) == before {
-		s.eng.cfg.Definer.Abandon(hidden)
+	before := env.txn.savepoint()
+	err = renameTable(ctx, env, r, made.Id, made.Version, at.raw)
+	if err != nil || env.txn.savepoint() == before {
+		env.txn.Definer.Abandon(hidden)
 		return err
 	}
-	s.tx.writes.changes[before].Undo = func() { s.eng.cfg.Definer.Abandon(hidden) }
+	env.txn.onRollback(before, func() { env.txn.Definer.Abandon(hidden) })
 	return nil
 }
 
@@ -200,27 +200,27 @@ func createCommand(t *pb.Table) *pb.Command {
 }
 
 // renameTable gives a table another raw name.
-func (s *Session) renameTable(ctx context.Context, r *Result, id, version uint32, raw string) error {
-	return s.define(ctx, r, sqlerr.DuplicateTable, renameCommand(id, version, raw))
+func renameTable(ctx context.Context, env *Env, r *Execution, id, version uint32, raw string) error {
+	return applyCommands(ctx, env, r, sqlerr.DuplicateTable, renameCommand(id, version, raw))
 }
 
 func renameCommand(id, version uint32, raw string) *pb.Command {
 	return &pb.Command{Body: &pb.Command_ChangeTable{ChangeTable: &pb.ChangeTable{TableId: id, ExpectedVersion: version, Name: raw}}}
 }
 
-// edit returns the command that changes the definition of a table, nil when nothing changes.
+// editCommand returns the command that changes the definition of a table, nil when nothing changes.
 // A document that stays as it is is not sent: a new schema would begin new segments.
-func (s *Session) edit(r *Result, k *catalog.Known, change func(*ddl.Table) error) (*pb.Command, error) {
+func editCommand(env *Env, r *Execution, k *catalog.Known, change func(*ddl.Table) error) (*pb.Command, error) {
 	t, err := ddl.Open(k.Table)
 	if err != nil {
 		return nil, err
 	}
-	t.LooseKeys = !s.settings.bool("enforce_constraints")
+	t.LooseKeys = !env.settings.bool("enforce_constraints")
 	schemaBefore, configBefore, err := t.Documents()
 	if err == nil {
 		err = change(t)
 	}
-	r.tell(t)
+	tell(r, t)
 	if err != nil {
 		return nil, err
 	}
@@ -241,50 +241,48 @@ func (s *Session) edit(r *Result, k *catalog.Known, change func(*ddl.Table) erro
 }
 
 // editTable changes the definition of a table.
-func (s *Session) editTable(ctx context.Context, r *Result, k *catalog.Known, change func(*ddl.Table) error) error {
-	cmd, err := s.edit(r, k, change)
+func editTable(ctx context.Context, env *Env, r *Execution, k *catalog.Known, change func(*ddl.Table) error) error {
+	cmd, err := editCommand(env, r, k, change)
 	if err != nil || cmd == nil {
 		return err
 	}
-	return s.define(ctx, r, sqlerr.SerializationFailure, cmd)
+	return applyCommands(ctx, env, r, sqlerr.SerializationFailure, cmd)
 }
 
-// withReaders adds the drops of views that cannot be without the columns that go, or refuses.
-func (s *Session) withReaders(ctx context.Context, r *Result, k *catalog.Known, a *pg.AlterTableStmt, cmd *pb.Command) ([]*pb.Command, error) {
+// withDependentDrops adds the drops of views that cannot be without the columns that go, or refuses.
+func withDependentDrops(ctx context.Context, env *Env, r *Execution, k *catalog.Known, a *pg.AlterTableStmt, cmd *pb.Command) ([]*pb.Command, error) {
 	column, yes := "", false
 	for _, n := range a.Cmds {
 		if c := n.GetAlterTableCmd(); c.Subtype == pg.AlterTableType_AT_DropColumn {
 			column, yes = c.Name, yes || c.Behavior == pg.DropBehavior_DROP_CASCADE
 		}
 	}
-	policies, err := s.policiesOfLost(r, k, a, yes)
+	policies, err := dropColumnPolicies(env, r, k, a, yes)
 	// A policy of another table that reads the column lets nothing through afterwards, and says why.
-	dependents := slices.DeleteFunc(s.catalog().Dependents(k.ID), func(o *pb.SQLObject) bool { return o.Kind == access.KindPolicy })
+	dependents := slices.DeleteFunc(env.catalog().Dependents(k.ID), func(o *pb.SQLObject) bool { return o.Kind == access.KindPolicy })
 	if column == "" || len(dependents) == 0 || err != nil {
 		return append(policies, cmd), err
 	}
-	res, err := s.eng.cfg.Definer.Define(ctx, &pb.DefineRequest{User: s.opt.User, Check: true, Before: s.tx.writes.definitions(), Commands: []*pb.Command{cmd}})
+	then, err := env.txn.previewDDL(ctx, cmd)
 	if err != nil {
-		return nil, definitionError(err, sqlerr.SerializationFailure)
+		return nil, err
 	}
-	_, effects := s.tx.writes.effects()
-	then := s.eng.cfg.Definer.With(append(slices.Clone(effects), res.Changes...), nil)
 	var broken []*pb.SQLObject
 	for _, o := range dependents {
-		if !s.works(ctx, then, o) {
+		if !stillValid(ctx, env, then, o) {
 			broken = append(broken, o)
 		}
 	}
-	drops, err := s.cascade(r, "column "+column+" of table "+k.Raw, broken, yes)
+	drops, err := dropDependents(env, r, "column "+column+" of table "+k.Raw, broken, yes)
 	return append(append(policies, drops...), cmd), err
 }
 
-// cascade returns the commands that drop dependent objects, or refuses to.
-func (s *Session) cascade(r *Result, what string, dependents []*pb.SQLObject, yes bool) ([]*pb.Command, error) {
+// dropDependents returns the commands that drop dependent objects, or refuses to.
+func dropDependents(env *Env, r *Execution, what string, dependents []*pb.SQLObject, yes bool) ([]*pb.Command, error) {
 	var cmds []*pb.Command
 	var names string
 	for _, o := range dependents {
-		cmds = append(cmds, s.dropView(o)...)
+		cmds = append(cmds, dropView(env, o)...)
 		names += o.Kind + " " + o.Name + " depends on " + what + "\n"
 		if yes {
 			r.notice("NOTICE", sqlerr.SuccessfulCompletion, "drop cascades to "+o.Kind+" "+o.Name)
@@ -298,9 +296,9 @@ func (s *Session) cascade(r *Result, what string, dependents []*pb.SQLObject, ye
 }
 
 // dropView returns the commands that drop an object with the table that has its rows.
-func (s *Session) dropView(o *pb.SQLObject) []*pb.Command {
+func dropView(env *Env, o *pb.SQLObject) []*pb.Command {
 	cmds := []*pb.Command{dropObject(o)}
-	if k := s.catalog().ByID(o.Id); k != nil && k.Store != nil {
+	if k := env.catalog().ByID(o.Id); k != nil && k.Store != nil {
 		cmds = append(cmds, DropTable(k.Store.Name)...)
 	}
 	return cmds
@@ -311,15 +309,15 @@ func dropObject(o *pb.SQLObject) *pb.Command {
 }
 
 // createIndex carries out CREATE INDEX.
-func (s *Session) createIndex(ctx context.Context, r *Result, p *Prepared) (string, error) {
+func createIndex(ctx context.Context, env *Env, r *Execution, p *Prepared) (string, error) {
 	const tag = "CREATE INDEX"
-	x := p.stmt.Node.GetIndexStmt()
-	k, err := s.mustKnow(ctx, x.Relation)
+	x := p.Parsed.Node.GetIndexStmt()
+	k, err := requireRelation(ctx, env, x.Relation)
 	switch {
 	case err != nil:
 		return tag, err
 	case k.Temporary:
-		return tag, s.createTemporaryIndex(r, k, x)
+		return tag, createTemporaryIndex(env, r, k, x)
 	case k.Store != nil:
 		k = &catalog.Known{ID: k.Store.ID, Raw: k.Raw, Table: k.Store}
 	case k.Object != nil && k.Object.Kind == catalog.KindMaterialized:
@@ -334,14 +332,14 @@ func (s *Session) createIndex(ctx context.Context, r *Result, p *Prepared) (stri
 	}
 	name := x.Idxname
 	if name == "" {
-		name = s.indexName(k, x)
+		name = indexName(env, k, x)
 	}
 	space, _ := schema.SplitSchema(k.Raw)
-	at, err := s.newPlace(space, name, -1)
+	at, err := resolveNewName(env, space, name, -1)
 	if err != nil {
 		return tag, err
 	}
-	if s.catalog().ObjectNamed(catalog.KindIndex, at.raw) != nil {
+	if env.catalog().ObjectNamed(catalog.KindIndex, at.raw) != nil {
 		if x.IfNotExists {
 			r.skipping("relation", name, true)
 			return tag, nil
@@ -350,40 +348,40 @@ func (s *Session) createIndex(ctx context.Context, r *Result, p *Prepared) (stri
 	}
 	var index *ddl.Index
 	var t *ddl.Table
-	cmd, err := s.edit(r, k, func(next *ddl.Table) error {
+	cmd, err := editCommand(env, r, k, func(next *ddl.Table) error {
 		t = next
 		if index, err = t.CreateIndex(x, name); err != nil {
 			return err
 		}
 		if x.Unique {
-			return s.bindUniqueIndexes(ctx, t, k.Table)
+			return bindUniqueIndexes(ctx, env, t, k.Table)
 		}
-		return s.readIndexParts(ctx, k, index)
+		return checkIndexExpressions(ctx, env, k, index)
 	})
 	if err != nil {
 		return tag, err
 	}
 	carryOut := func() error {
 		if cmd != nil {
-			if err := s.define(ctx, r, sqlerr.SerializationFailure, cmd); err != nil {
+			if err := applyCommands(ctx, env, r, sqlerr.SerializationFailure, cmd); err != nil {
 				return err
 			}
 		}
-		return s.putObject(ctx, r, catalog.KindIndex, at, index, []uint32{k.ID}, duplicateObject)
+		return putObject(ctx, env, r, catalog.KindIndex, at, index, []uint32{k.ID}, sqlerr.DuplicateObject)
 	}
 	if !x.Unique {
 		return tag, carryOut()
 	}
-	if err := s.checkSeesAllRows(ctx, k, "CREATE UNIQUE INDEX"); err != nil {
+	if err := checkSeesAllRows(ctx, env, k, "CREATE UNIQUE INDEX"); err != nil {
 		return tag, err
 	}
-	return tag, s.addKeys(ctx, r, k.Table, s.requireUnchanged(k.Table), t, carryOut)
+	return tag, addKeys(ctx, env, r, k.Table, env.txn.requireUnchanged(k.Table), t, carryOut)
 }
 
-// readIndexParts refuses an index of what is no expression over a row.
-func (s *Session) readIndexParts(ctx context.Context, k *catalog.Known, x *ddl.Index) error {
+// checkIndexExpressions refuses an index of what is no expression over a row.
+func checkIndexExpressions(ctx context.Context, env *Env, k *catalog.Known, x *ddl.Index) error {
 	for _, part := range x.Parts {
-		e, err := s.readRowExpr(ctx, k.Table, part, "an index")
+		e, err := compileRowExpr(ctx, env, k.Table, part, "an index")
 		if err != nil {
 			return err
 		}
@@ -394,7 +392,7 @@ func (s *Session) readIndexParts(ctx context.Context, k *catalog.Known, x *ddl.I
 	if x.Where == "" {
 		return nil
 	}
-	where, err := s.readRowExpr(ctx, k.Table, x.Where, "an index")
+	where, err := compileRowExpr(ctx, env, k.Table, x.Where, "an index")
 	if err == nil && where.expr.Type() != schema.Bool {
 		err = sqlerr.New(sqlerr.DatatypeMismatch, "argument of WHERE must be type boolean, not type %s", where.expr.Type())
 	}
@@ -402,7 +400,7 @@ func (s *Session) readIndexParts(ctx context.Context, k *catalog.Known, x *ddl.I
 }
 
 // indexName makes up a name as PostgreSQL does.
-func (s *Session) indexName(k *catalog.Known, x *pg.IndexStmt) string {
+func indexName(env *Env, k *catalog.Known, x *pg.IndexStmt) string {
 	_, name := schema.SplitSchema(k.Raw)
 	for _, n := range slices.Concat(x.IndexParams, x.IndexIncludingParams) {
 		part := n.GetIndexElem().Name
@@ -414,7 +412,7 @@ func (s *Session) indexName(k *catalog.Known, x *pg.IndexStmt) string {
 	base := name + "_idx"
 	for name, i := base, 1; ; i++ {
 		space, _ := schema.SplitSchema(k.Raw)
-		if s.catalog().ObjectNamed(catalog.KindIndex, schema.JoinSchema(space, name)) == nil {
+		if env.catalog().ObjectNamed(catalog.KindIndex, schema.JoinSchema(space, name)) == nil {
 			return name
 		}
 		name = base + string(rune('0'+i%10))
@@ -422,26 +420,26 @@ func (s *Session) indexName(k *catalog.Known, x *pg.IndexStmt) string {
 }
 
 // dropIndex takes an index out of its table's config.
-func (s *Session) dropIndex(ctx context.Context, r *Result, o *pb.SQLObject) error {
+func dropIndex(ctx context.Context, env *Env, r *Execution, o *pb.SQLObject) error {
 	var own ddl.Index
 	if err := json.Unmarshal(o.Definition, &own); err != nil {
 		return err
 	}
 	var others []*ddl.Index
-	for other, x := range s.indexesOf(o.Uses[0]) {
+	for other, x := range indexesOf(env, o.Uses[0]) {
 		if other.Id != o.Id {
 			others = append(others, x)
 		}
 	}
-	k := s.catalog().ByID(o.Uses[0])
+	k := env.catalog().ByID(o.Uses[0])
 	if k == nil {
 		return sqlerr.New(sqlerr.UndefinedTable, "the table of index %q does not exist", o.Name)
 	}
-	if err := s.keepsKey(k, nameIn(o.Name)); err != nil {
+	if err := checkIndexUnreferenced(env, k, nameIn(o.Name)); err != nil {
 		return err
 	}
-	if err := s.editTable(ctx, r, k, func(t *ddl.Table) error { t.DropIndex(&own, nameIn(o.Name), others); return nil }); err != nil {
+	if err := editTable(ctx, env, r, k, func(t *ddl.Table) error { t.DropIndex(&own, nameIn(o.Name), others); return nil }); err != nil {
 		return err
 	}
-	return s.define(ctx, r, dependentObjects, dropObject(o))
+	return applyCommands(ctx, env, r, dependentObjects, dropObject(o))
 }

@@ -83,14 +83,14 @@ func uses(refs []catalog.Ref) (out []uint32) {
 	return out
 }
 
-func (s *Session) recorder() *recorder {
-	c := s.catalog()
-	return &recorder{Catalog: c.In(s.searchPath()), known: func(oid uint32) *catalog.Known { return c.ByID(catalog.ObjectID(oid)) }}
+func newRecorder(env *Env) *recorder {
+	c := env.catalog()
+	return &recorder{Catalog: c.In(env.settings.searchPath()), known: func(oid uint32) *catalog.Known { return c.ByID(catalog.ObjectID(oid)) }}
 }
 
 // lookAt plans a query to learn its columns, in a catalog.
-func (s *Session) lookAt(ctx context.Context, stmt *sql.Statement, c plan.Catalog) (*plan.Query, error) {
-	return s.compile(ctx, stmt, plan.Options{Catalog: c, Dialect: fn.Postgres})
+func (env *Env) lookAt(ctx context.Context, parsed *sql.Statement, c plan.Catalog) (*plan.Query, error) {
+	return env.compile(ctx, parsed, plan.Options{Catalog: c, Dialect: fn.Postgres})
 }
 
 // readSelect parses the text of a definition, which is one query.
@@ -106,9 +106,9 @@ func readSelect(text string) (*sql.Statement, error) {
 }
 
 // createView carries out CREATE VIEW.
-func (s *Session) createView(ctx context.Context, r *Result, p *Prepared) (string, error) {
+func createView(ctx context.Context, env *Env, r *Execution, p *Prepared) (string, error) {
 	const tag = "CREATE VIEW"
-	v := p.stmt.Node.GetViewStmt()
+	v := p.Parsed.Node.GetViewStmt()
 	if v.WithCheckOption > pg.ViewCheckOption_NO_CHECK_OPTION {
 		return tag, sqlerr.Unsupported("WITH CHECK OPTION")
 	}
@@ -116,8 +116,8 @@ func (s *Session) createView(ctx context.Context, r *Result, p *Prepared) (strin
 	if ctes := v.Query.GetSelectStmt().GetWithClause().GetCtes(); len(ctes) > 0 && ctes[0].GetCommonTableExpr().GetLocation() < 0 {
 		return tag, sqlerr.Unsupported("CREATE RECURSIVE VIEW").WithHint("Use WITH RECURSIVE in the query of the view.")
 	}
-	inner := p.stmt.Inner(v.Query, "as")
-	defined, err := s.defineView(ctx, inner.Text[inner.Offset:inner.End], texts(v.Aliases))
+	inner := p.Parsed.Inner(v.Query, "as")
+	defined, err := defineView(ctx, env, inner.Text[inner.Offset:inner.End], texts(v.Aliases))
 	if err != nil {
 		return tag, err
 	}
@@ -125,65 +125,65 @@ func (s *Session) createView(ctx context.Context, r *Result, p *Prepared) (strin
 		return tag, err
 	}
 	def, refs := defined.def, uses(defined.def.Refs)
-	at, err := s.placeOfView(r, v.View, defined.reads.own != "")
+	at, err := resolveViewName(env, r, v.View, defined.reads.own != "")
 	if err != nil {
 		return tag, err
 	}
-	old, err := s.catalog().Find(ctx, nil, at.space, at.name)
+	old, err := env.catalog().Find(ctx, nil, at.space, at.name)
 	switch {
 	case err != nil:
 		return tag, err
 	case old == nil:
-		return tag, s.putObject(ctx, r, catalog.KindView, at, def, refs, sqlerr.DuplicateTable)
+		return tag, putObject(ctx, env, r, catalog.KindView, at, def, refs, sqlerr.DuplicateTable)
 	case !v.Replace:
 		return tag, sqlerr.New(sqlerr.DuplicateTable, "relation %q already exists", at.name).At(int(v.View.Location))
 	case old.Object == nil || old.Object.Kind != catalog.KindView:
 		return tag, sqlerr.New(sqlerr.WrongObjectType, "%q is not a view", at.name)
 	}
-	if slices.Contains(refs, old.ID) || slices.ContainsFunc(s.catalog().Dependents(old.ID), func(o *pb.SQLObject) bool { return slices.Contains(refs, o.Id) }) {
+	if slices.Contains(refs, old.ID) || slices.ContainsFunc(env.catalog().Dependents(old.ID), func(o *pb.SQLObject) bool { return slices.Contains(refs, o.Id) }) {
 		return tag, sqlerr.New(invalidDefinition, "infinite recursion detected in view %q", at.name)
 	}
-	if err := keepsColumns(s.catalog().Columns(old), def.Columns); err != nil {
+	if err := keepsColumns(env.catalog().Columns(old), def.Columns); err != nil {
 		return tag, err
 	}
 	next := sameObject(old.Object, old.Object.Name)
-	next.Uses, next.Owner = refs, s.opt.User
-	return tag, s.replaceObject(ctx, r, next, def, sqlerr.SerializationFailure)
+	next.Uses, next.Owner = refs, env.authz.User
+	return tag, replaceObject(ctx, env, r, next, def, sqlerr.SerializationFailure)
 }
 
 // viewDefinition is a view that is to be made.
 type viewDefinition struct {
-	def   catalog.Definition
-	stmt  *sql.Statement
-	query *plan.Query
-	reads *recorder
+	def    catalog.Definition
+	parsed *sql.Statement
+	query  *plan.Query
+	reads  *recorder
 }
 
 // viewSource is the query of a view as a statement that can run, with the privileges of the view's owner, or for 0 the session's.
-func (s *Session) viewSource(ctx context.Context, stmt *sql.Statement, names plan.Catalog, view uint32) (*Prepared, error) {
-	q, err := s.compile(ctx, stmt, plan.Options{Catalog: names, Dialect: fn.Postgres, Guard: &guard{s, ctx, stmt, view}})
+func viewSource(ctx context.Context, env *Env, parsed *sql.Statement, names plan.Catalog, view uint32) (*Prepared, error) {
+	q, err := env.compile(ctx, parsed, plan.Options{Catalog: names, Dialect: fn.Postgres, Guard: env.authz.viewGuard(ctx, parsed, view)})
 	if err != nil {
 		return nil, err
 	}
-	return &Prepared{stmt: stmt, query: q, Columns: q.Columns, catalog: s.version()}, nil
+	return &Prepared{Parsed: parsed, query: q, Columns: q.Columns, catalog: env.txn.version()}, nil
 }
 
 // defineView reads the query of a view.
-func (s *Session) defineView(ctx context.Context, text string, names []string) (*viewDefinition, error) {
+func defineView(ctx context.Context, env *Env, text string, names []string) (*viewDefinition, error) {
 	text = strings.TrimSpace(text)
-	stmt, err := readSelect(text)
+	parsed, err := readSelect(text)
 	if err != nil {
 		return nil, err
 	}
-	rec := s.recorder()
-	q, err := s.lookAt(ctx, stmt, rec)
+	rec := newRecorder(env)
+	q, err := env.lookAt(ctx, parsed, rec)
 	switch {
 	case err != nil:
 		return nil, err
 	case len(q.ParamTypes) > 0:
 		return nil, sqlerr.New(sqlerr.UndefinedParameter, "there is no parameter $1")
 	}
-	out := &viewDefinition{stmt: stmt, query: q, reads: rec, def: catalog.Definition{SQL: text, Refs: rec.refs, Named: len(names) > 0}}
+	out := &viewDefinition{parsed: parsed, query: q, reads: rec, def: catalog.Definition{SQL: text, Refs: rec.refs, Named: len(names) > 0}}
 	out.def.Columns, err = namedColumns(q.Columns, names)
 	return out, err
 }
@@ -228,17 +228,17 @@ func keepsColumns(old *schema.Table, next []catalog.Column) error {
 	return nil
 }
 
-// works tells whether a view or function still means something in a changed catalog, with the
+// stillValid tells whether a view or function still means something in a changed catalog, with the
 // columns that it had.
-func (s *Session) works(ctx context.Context, c Catalog, o *pb.SQLObject) bool {
+func stillValid(ctx context.Context, env *Env, c Catalog, o *pb.SQLObject) bool {
 	if o.Kind == catalog.KindFunction {
 		f := c.FunctionByID(o.Id)
-		return f != nil && s.tryFunction(ctx, f) == nil
+		return f != nil && validateFunction(ctx, env, f) == nil
 	}
 	d, err := c.Defined(o.Id)
 	if d == nil || err != nil {
 		return false
 	}
-	q, err := s.lookAt(ctx, d.Stmt, d.Catalog)
+	q, err := env.lookAt(ctx, d.Stmt, d.Catalog)
 	return err == nil && len(q.Columns) == len(d.Columns)
 }

@@ -27,6 +27,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
@@ -224,20 +225,19 @@ type Engine struct {
 	cfg      Config
 	now      func() time.Time
 	plans    *planCache
-	gate     *resource.Gate
+	services *Services
 	texts    *textCache
 	latest   latestTexts
 	metrics  *metrics
 	log      queryLog
 	nextID   atomic.Uint64
-	rules    knownRules
 	draws    draws
 	notifier notifier
 
 	mu       sync.Mutex // guards the fields below
 	lastPID  int32
 	sessions map[int32]*Session
-	queries  map[string]*runningQuery
+	queries  map[string]sessionQuery
 }
 
 // New returns an engine.
@@ -255,10 +255,14 @@ func New(cfg Config) *Engine {
 		cfg.Now = time.Now
 	}
 	e := &Engine{
-		gate: resource.NewGate(),
-		cfg:  cfg, now: cfg.Now, plans: newRecent[planKey, *plan.Query](cfg.PlanCacheSize),
-		texts: newRecent[textKey, []Statement](min(cfg.PlanCacheSize, maxTexts)), metrics: newMetrics(cfg.Registerer, cfg.Spill),
-		sessions: map[int32]*Session{}, queries: map[string]*runningQuery{}, lastPID: 1000,
+		cfg: cfg, now: cfg.Now, plans: newRecent[planKey, *plan.Query](cfg.PlanCacheSize),
+		texts: newRecent[textKey, []sql.Statement](min(cfg.PlanCacheSize, maxTexts)), metrics: newMetrics(cfg.Registerer, cfg.Spill),
+		sessions: map[int32]*Session{}, queries: map[string]sessionQuery{}, lastPID: 1000,
+	}
+	e.services = &Services{
+		Statistics: cfg.Statistics, NewRunner: cfg.NewRunner, TableAt: cfg.TableAt, Files: cfg.Files,
+		KnowsStreamProperty: cfg.KnowsStreamProperty, CatchUp: cfg.CatchUp, Spill: cfg.Spill, Rules: cfg.Rules,
+		gate: resource.NewGate(), now: cfg.Now, planSeconds: e.metrics.plan,
 	}
 	return e
 }
@@ -269,15 +273,17 @@ func (e *Engine) Open(o Options) (*Session, error) {
 	rand.Read(b[:]) // never fails (crypto/rand)
 	s := &Session{
 		eng: e, opt: o, secret: binary.BigEndian.Uint32(b[:]), opened: e.now(),
-		settings: newSettings(), stored: map[string]*Prepared{}, cursors: map[string]*cursor{}, changed: map[string]bool{},
+		settings: newSettings(), stored: map[string]*Prepared{}, cursors: newCursorSet(e.cfg.Spill, e.now), changed: map[string]bool{},
 	}
+	s.assemble()
 	s.applyStored()
-	if err := cmp.Or(s.applyLogin(o.Params), s.mayConnect()); err != nil {
+	if err := cmp.Or(s.applyLogin(o.Params), s.authz.mayConnect()); err != nil {
 		return nil, err
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	s.pid = e.newPID()
+	s.audit = newAuditLogger(e.cfg.Audit, s.env, o.Remote, s.pid)
 	e.sessions[s.pid] = s
 	return s, nil
 }
@@ -290,21 +296,27 @@ func (e *Engine) forget(s *Session) {
 
 var (
 	errSessionClosed = sqlerr.New(sqlerr.QueryCanceled, "canceling statement because its session is terminating")
-	errCanceled      = sqlerr.New(sqlerr.QueryCanceled, "canceling statement due to user request")
 	errTimeout       = sqlerr.New(sqlerr.QueryCanceled, "canceling statement due to statement timeout")
 )
 
+// errCanceled is the error of a statement that a user canceled.
+var errCanceled = sqlerr.New(sqlerr.QueryCanceled, "canceling statement due to user request")
+
+type sessionQuery struct {
+	*runningQuery
+	session *Session
+}
+
 // runningQuery is a statement in execution.
 type runningQuery struct {
-	id      string
-	session *Session
-	app     string
-	client  string // the id that the client gave it, "" for none
-	text    string
-	start   time.Time
-	cancel  context.CancelCauseFunc
-	result  *Result    // nil while a long text is parsed or planned
-	slot    sync.Mutex // guards result.leave, which a lock wait changes from an operator's goroutine
+	id     string
+	app    string
+	client string // the id that the client gave it, "" for none
+	text   string
+	start  time.Time
+	cancel context.CancelCauseFunc
+	result *Execution // nil while a long text is parsed or planned
+	slot   sync.Mutex // guards result.leave, which a lock wait changes from an operator's goroutine
 }
 
 // RunningQuery describes a statement in execution.
@@ -319,19 +331,19 @@ type RunningQuery struct {
 	Start    time.Time
 }
 
-func (e *Engine) begin(q *runningQuery) {
+func (e *Engine) begin(s *Session, q *runningQuery) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.queries[q.id] = q
-	q.session.running.Store(q)
+	e.queries[q.id] = sessionQuery{q, s}
+	s.running.Store(q)
 }
 
-func (e *Engine) end(q *runningQuery) {
+func (e *Engine) end(s *Session, q *runningQuery) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	delete(e.queries, q.id)
-	if q.session.running.CompareAndSwap(q, nil) {
-		r := &q.session.rests
+	if s.running.CompareAndSwap(q, nil) {
+		r := &s.rests
 		r.query, r.app, r.began = clip(q.text), q.app, q.start
 	}
 }
@@ -355,9 +367,9 @@ func (e *Engine) Running() []RunningQuery {
 // limits it to the statements of one user, "" to none.
 func (e *Engine) Cancel(id, by string) bool {
 	e.mu.Lock()
-	q := e.queries[id]
+	q, ok := e.queries[id]
 	e.mu.Unlock()
-	if q == nil || by != "" && q.session.opt.User != by {
+	if !ok || by != "" && q.session.opt.User != by {
 		return false
 	}
 	q.cancel(errCanceled)
@@ -384,14 +396,14 @@ type sessionFuncs struct{ s *Session }
 func (s *Session) funcs() fn.Session { return sessionFuncs{s} }
 
 func (f sessionFuncs) Database() string                   { return f.s.opt.Database }
-func (f sessionFuncs) SearchPath() []string               { return f.s.searchPath() }
+func (f sessionFuncs) SearchPath() []string               { return f.s.settings.searchPath() }
 func (f sessionFuncs) Setting(name string) (string, bool) { return f.s.settings.get(name) }
 func (f sessionFuncs) BackendPID() int32                  { return f.s.pid }
 func (f sessionFuncs) EndBackend(pid int32, session bool) bool {
-	if f.s.mayChange() != nil { // a token with filters has the name of its maker, whose sessions are not its own
+	if f.s.authz.mayChange() != nil { // a token with filters has the name of its maker, whose sessions are not its own
 		return false
 	}
-	return f.s.eng.CancelAnywhere(context.Background(), CancelRequest{PID: pid, Session: session, User: f.s.opt.User, All: f.s.rights().Can(access.Operate)})
+	return f.s.eng.CancelAnywhere(context.Background(), CancelRequest{PID: pid, Session: session, User: f.s.opt.User, All: f.s.authz.rights().Can(access.Operate)})
 }
 func (f sessionFuncs) SetSetting(name, value string, local bool) error {
 	if f.s.opt.ReadsOnly { // other users can read some settings, such as application_name
@@ -403,58 +415,58 @@ func (f sessionFuncs) SetSetting(name, value string, local bool) error {
 	return f.s.setFrom(name, value, local)
 }
 func (f sessionFuncs) LookupRegclass(name string) (uint32, bool) {
-	return f.s.catalog().LookupRegclass(f.s.searchPath(), name)
+	return f.s.txn.catalog().LookupRegclass(f.s.settings.searchPath(), name)
 }
 func (f sessionFuncs) RegclassName(oid uint32) (string, bool) {
-	return f.s.catalog().RegclassName(oid)
+	return f.s.txn.catalog().RegclassName(oid)
 }
 func (f sessionFuncs) LookupRegtype(name string) (uint32, bool) {
-	return f.s.catalog().LookupRegtype(name)
+	return f.s.txn.catalog().LookupRegtype(name)
 }
 func (f sessionFuncs) LookupRegproc(name string) (uint32, bool) {
-	return f.s.catalog().LookupRegproc(name)
+	return f.s.txn.catalog().LookupRegproc(name)
 }
 func (f sessionFuncs) RegprocName(oid uint32) (string, bool) {
-	return f.s.catalog().RegprocName(oid)
+	return f.s.txn.catalog().RegprocName(oid)
 }
 func (f sessionFuncs) LookupRegnamespace(name string) (uint32, bool) {
-	return f.s.catalog().LookupRegnamespace(name)
+	return f.s.txn.catalog().LookupRegnamespace(name)
 }
 func (f sessionFuncs) RegnamespaceName(oid uint32) (string, bool) {
-	return f.s.catalog().RegnamespaceName(oid)
+	return f.s.txn.catalog().RegnamespaceName(oid)
 }
 func (f sessionFuncs) TableVisible(oid uint32) bool {
-	return f.s.catalog().TableVisible(f.s.searchPath(), oid)
+	return f.s.txn.catalog().TableVisible(f.s.settings.searchPath(), oid)
 }
-func (f sessionFuncs) RoleName(oid uint32) (string, bool) { return f.s.catalog().RoleName(oid) }
+func (f sessionFuncs) RoleName(oid uint32) (string, bool) { return f.s.txn.catalog().RoleName(oid) }
 func (f sessionFuncs) LookupRole(name string) (uint32, bool) {
-	return f.s.catalog().LookupRole(name)
+	return f.s.txn.catalog().LookupRole(name)
 }
 func (f sessionFuncs) RegtypeName(oid uint32) (string, bool) {
-	return f.s.catalog().RegtypeName(oid)
+	return f.s.txn.catalog().RegtypeName(oid)
 }
 func (f sessionFuncs) IndexDef(oid uint32, n int) (string, bool) {
-	return f.s.catalog().IndexDef(oid, n)
+	return f.s.txn.catalog().IndexDef(oid, n)
 }
 func (f sessionFuncs) ConstraintDef(oid uint32) (string, bool) {
-	return f.s.catalog().ConstraintDefIn(f.s.searchPath(), oid)
+	return f.s.txn.catalog().ConstraintDefIn(f.s.settings.searchPath(), oid)
 }
 func (f sessionFuncs) ViewDef(oid uint32) (string, bool) {
-	return f.s.catalog().ViewDefIn(f.s.searchPath(), oid)
+	return f.s.txn.catalog().ViewDefIn(f.s.settings.searchPath(), oid)
 }
 func (f sessionFuncs) FunctionText(oid uint32, part fn.FunctionPart) (string, bool) {
-	return f.s.catalog().FunctionText(oid, part)
+	return f.s.txn.catalog().FunctionText(oid, part)
 }
 func (f sessionFuncs) Description(oid uint32, sub int32) (string, bool) {
-	return f.s.catalog().Description(oid, sub)
+	return f.s.txn.catalog().Description(oid, sub)
 }
 func (f sessionFuncs) Notify(channel, payload string) error { return f.s.Notify(channel, payload) }
 func (f sessionFuncs) ListeningChannels() []string          { return f.s.ListeningChannels() }
-func (f sessionFuncs) TakesWrites(oid uint32) bool          { return f.s.catalog().TakesWrites(oid) }
+func (f sessionFuncs) TakesWrites(oid uint32) bool          { return f.s.txn.catalog().TakesWrites(oid) }
 func (f sessionFuncs) RelationBytes(oid uint32) int64 {
-	if !f.s.catalog().SeesFigures(f.s.rights(), oid) {
+	if !f.s.txn.catalog().SeesFigures(f.s.authz.rights(), oid) {
 		return 0
 	}
-	return f.s.catalog().RelationBytes(oid)
+	return f.s.txn.catalog().RelationBytes(oid)
 }
-func (f sessionFuncs) DatabaseBytes() int64 { return f.s.catalog().DatabaseBytes() }
+func (f sessionFuncs) DatabaseBytes() int64 { return f.s.txn.catalog().DatabaseBytes() }

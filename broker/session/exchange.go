@@ -18,15 +18,15 @@ type Exchanger interface {
 }
 
 // mayExchange tells at little cost that a statement has no use for exchanges, as most.
-func (s *Session) mayExchange(p *Prepared) bool {
-	k := s.settings.known()
+func (env *Env) mayExchange(p *Prepared) bool {
+	k := env.settings.known()
 	return p.query.Exchanges || k.exchange == "on" || !k.leafJoins && len(p.query.JoinsInLeaves()) > 0
 }
 
 // exchanged has servers do what the broker would do with many rows. Where a part of the
 // answer will do, the broker does it: it knows what is missing.
-func (s *Session) exchanged(r *Result, root plan.Node) plan.Node {
-	k := s.settings.known()
+func (env *Env) exchanged(r *Execution, root plan.Node) plan.Node {
+	k := env.settings.known()
 	e := r.runner
 	if k.exchange == "off" || k.allowPartial {
 		return root
@@ -35,5 +35,5 @@ func (s *Session) exchanged(r *Result, root plan.Node) plan.Node {
 	if n := e.Exchanging(plan.TablesBelow(root)); n == 0 || n == 1 && !always {
 		return root
 	}
-	return plan.Distribute(root, plan.ExchangeOptions{Statistics: s.eng.cfg.Statistics, Dialect: k.dialect, Always: always, Finished: e.Finished})
+	return plan.Distribute(root, plan.ExchangeOptions{Statistics: env.Statistics, Dialect: k.dialect, Always: always, Finished: e.Finished})
 }

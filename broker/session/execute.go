@@ -30,28 +30,31 @@ type ExecuteOptions struct {
 // Execute begins a prepared statement with its parameters. For a query the
 // rows are then pulled from the result; a command is carried out at once.
 func (s *Session) Execute(ctx context.Context, p *Prepared, params []column.Value, opt ExecuteOptions) (*Result, error) {
-	r := &Result{session: s, prepared: p, columns: p.Columns, start: s.eng.now(), paused: opt.Paused}
-	if p.stmt == nil {
+	r := s.newResult(p)
+	r.exec.paused = opt.Paused
+	if p.Parsed == nil {
 		r.empty = true
 		return r, nil
 	}
-	if s.tx.failed && !endsFailedBlock(p.stmt.Node) {
+	if s.tx.failed && !endsFailedBlock(p.Parsed.Node) {
 		return nil, inFailedBlock()
 	}
-	if err := s.locks.Load().Check(); err != nil {
+	if err := s.txn.locks.Load().Check(); err != nil {
 		return nil, err
 	}
 	err := s.shape(ctx, &p, params)
 	if err == nil {
-		r.prepared, r.columns = p, p.Columns
+		r.exec.prepared, r.exec.columns = p, p.Columns
 		err = s.run(ctx, r, p, params)
 	}
 	if err != nil {
-		r.failed = r.explain(s.explainRowType(ctx, err))
+		r.exec.failed = r.exec.explain(s.explainRowType(ctx, err))
 		r.Close()
-		return nil, r.failed
+		return nil, r.exec.failed
 	}
-	r.auditStarted()
+	if r.CopyIn() == nil {
+		r.witness.started()
+	}
 	return r, nil
 }
 
@@ -70,7 +73,7 @@ func (s *Session) shape(ctx context.Context, p **Prepared, params []column.Value
 	if types == nil {
 		return nil
 	}
-	next, err := s.prepare(ctx, (*p).stmt, types)
+	next, err := s.prepare(ctx, (*p).Parsed, types)
 	if err == nil {
 		*p = next
 	}
@@ -78,67 +81,66 @@ func (s *Session) shape(ctx context.Context, p **Prepared, params []column.Value
 }
 
 func (s *Session) run(ctx context.Context, r *Result, p *Prepared, params []column.Value) error {
-	if err := s.auditBegin(r, p, params); err != nil {
+	w, err := s.audit.auditBegin(&r.exec, p, params)
+	if w != nil {
+		r.witness = w
+	}
+	if err != nil {
 		return err
 	}
-	if s.opt.ReadsOnly && (p.writing != nil || p.define != nil) { // whatever the user's privileges
+	if s.opt.ReadsOnly && (p.isWrite() || p.kind == KindDDL) { // whatever the user's privileges
 		return errReadsOnly
 	}
+	if p.isWrite() {
+		s.txn.writeIndex = s.txn.knows()
+	}
 	if p.writing != nil {
-		s.writeIndex = s.knows()
-		return p.writing.write(ctx, s, r, p, params)
+		return p.writing.write(ctx, s.env, &r.exec, p, params)
 	}
-	if p.define != nil {
-		return s.runDefinition(ctx, r, p)
-	}
-	switch n := p.stmt.Node.Node.(type) {
+	switch n := p.Parsed.Node.Node.(type) {
 	case *pg.Node_SelectStmt:
-		return s.runQuery(ctx, r, p, params)
-	case *pg.Node_ExplainStmt:
-		return s.runExplain(ctx, r, p, params)
+		return s.env.runQuery(ctx, &r.exec, p, params)
 	case *pg.Node_VariableShowStmt:
 		return s.show(r, n.VariableShowStmt.Name)
 	case *pg.Node_ExecuteStmt:
 		return s.executeNamed(ctx, r, p, n.ExecuteStmt)
 	case *pg.Node_PrepareStmt:
-		r.tag = "PREPARE"
+		r.exec.tag = "PREPARE"
 		return s.storeNamed(ctx, p, n.PrepareStmt)
 	case *pg.Node_DeclareCursorStmt:
 		return s.declare(ctx, r, p, n.DeclareCursorStmt, params)
 	case *pg.Node_FetchStmt:
 		return s.fetch(r, n.FetchStmt)
-	case *pg.Node_CopyStmt:
-		return s.copyTo(ctx, r, p, params)
 	}
-	return s.command(ctx, r, p.stmt.Node)
+	return s.command(ctx, r, p.Parsed.Node)
 }
 
 // runQuery binds the parameters and starts the operators.
-func (s *Session) runQuery(ctx context.Context, r *Result, p *Prepared, params []column.Value) error {
-	if err := s.hear(r); err != nil {
+func (env *Env) runQuery(ctx context.Context, r *Execution, p *Prepared, params []column.Value) error {
+	if err := env.hear(r); err != nil {
 		return err
 	}
-	if err := s.replan(ctx, p); err != nil {
+	if err := env.replan(ctx, p); err != nil {
 		return err
 	}
 	if p.constants != nil {
 		params = p.constants
 	}
-	if err := s.checkLockable(p); err != nil {
+	if err := env.checkLockable(p); err != nil {
 		return err
 	}
-	s.arm(ctx, r, p.Text(), false)
+	env.arm(ctx, r, p.Text(), false)
 	if p.holding != nil {
-		if err := p.holding.look(s, r); err != nil {
+		if err := p.holding.look(env, r); err != nil {
 			return err
 		}
 	}
-	root, err := s.bind(r, p, params)
+	root, err := env.bind(r, p, params)
 	if err != nil {
 		return err
 	}
 	r.tag = "SELECT"
-	if r.rows, err = s.start(ctx, r, p, root, params); err != nil {
+	if r.rows, err = env.start(ctx, r, p, root, params); err != nil {
 		return err
 	}
 	if p.holding != nil {
@@ -151,26 +153,24 @@ func (s *Session) runQuery(ctx context.Context, r *Result, p *Prepared, params [
 // replan plans a stored statement again when names may resolve differently
 // since, tables have grown, or temporal ones are read as of another time, when they had other columns. The client knows the types of its parameters and the shape of its
 // result: they must stay.
-func (s *Session) replan(ctx context.Context, p *Prepared) error {
-	moved := p.past != s.settings.known().past || p.query.Moving && !p.storedAt.IsZero()
-	if p.catalog == s.version() && !moved && !p.query.Outgrown(s.eng.cfg.Statistics) {
+func (env *Env) replan(ctx context.Context, p *Prepared) error {
+	return env.replanWith(p, func(next *Prepared) error { return env.PlanQuery(ctx, next, p.Parsed) })
+}
+
+// replanWith is Replan for a statement whose query is planned by planInto.
+func (env *Env) replanWith(p *Prepared, planInto func(next *Prepared) error) error {
+	moved := p.past != env.settings.known().past || p.query.Moving && !p.storedAt.IsZero()
+	if p.catalog == env.txn.version() && !moved && !p.query.Outgrown(env.Statistics) {
 		return nil
 	}
-	next := &Prepared{stmt: p.stmt, given: p.ParamTypes}
-	var err error
-	if p.explain != nil {
-		err = s.planExplained(ctx, next, p.explain.inner)
-		next.Columns = p.Columns
-	} else {
-		err = s.planQuery(ctx, next, p.stmt)
-	}
-	if err != nil {
+	next := &Prepared{Parsed: p.Parsed, given: p.ParamTypes}
+	if err := planInto(next); err != nil {
 		return err
 	}
 	if !sameShape(p, next) {
 		return sqlerr.New(sqlerr.FeatureNotSupported, "cached plan must not change result type")
 	}
-	p.stmt, p.query, p.catalog, p.past, p.constants, p.holding = next.stmt, next.query, next.catalog, next.past, next.constants, next.holding
+	p.Parsed, p.query, p.catalog, p.past, p.constants, p.holding = next.Parsed, next.query, next.catalog, next.past, next.constants, next.holding
 	return nil
 }
 
@@ -196,33 +196,30 @@ func PIDOf(queryID string) int32 {
 }
 
 // arm gives a statement its id, deadline, cancel switch and leaf runner.
-func (s *Session) arm(ctx context.Context, r *Result, text string, trace bool) {
-	s.limit(ctx, r, text)
-	r.runner = s.newRunner(r, trace)
+func (env *Env) arm(ctx context.Context, r *Execution, text string, trace bool) {
+	env.Begin(ctx, r, text)
+	r.runner = env.newRunner(r, trace)
 }
 
 // newRunner returns what runs the leaves of a statement, which all look at one state.
-func (s *Session) newRunner(r *Result, trace bool) LeafRunner {
-	return s.newRunnerOf(r, trace, s.settings.known().snapshot, s.reading(r.paused))
+func (env *Env) newRunner(r *Execution, trace bool) LeafRunner {
+	return env.newRunnerOf(r, trace, env.settings.known().snapshot, env.txn.reading(r.paused))
 }
 
 // newRunnerOf is newRunner for tables as of a snapshot, or as the transaction sees them.
-func (s *Session) newRunnerOf(r *Result, trace bool, name string, reading *snapshot.Reading) LeafRunner {
-	k, writes := s.settings.known(), &s.tx.writes
-	if v := s.tx.view; v != nil && reading == v.reading {
-		writes = &v.writes
-	}
-	return s.eng.cfg.NewRunner(LeafOptions{
-		QueryID: r.query.id, User: s.opt.User, AllowPartial: k.allowPartial && r.prepared.writing == nil && r.prepared.define == nil && !r.prepared.policyReads(),
+func (env *Env) newRunnerOf(r *Execution, trace bool, name string, reading *snapshot.Reading) LeafRunner {
+	k, writes := env.settings.known(), env.txn.visibleWrites(reading)
+	return env.NewRunner(LeafOptions{
+		QueryID: r.query.id, User: env.authz.User, AllowPartial: k.allowPartial && !r.prepared.isWrite() && r.prepared.kind != KindDDL && !r.prepared.policyReads(),
 		NoExchange:  k.exchange == "off",
 		MemoryLimit: k.memoryLimit, Trace: trace, Settings: k.servers,
-		Writes: writes, CheckConflicts: s.conflictCheck(writes), Snapshot: name, Reading: reading, CatchUp: s.catchUp(r), SystemTime: k.systemTime, ValidTime: k.validTime,
-		Present: s.present, Roles: s.payer().Roles, Tab: r.tab,
+		Writes: writes, CheckConflicts: env.txn.conflictCheck(writes), Snapshot: name, Reading: reading, CatchUp: env.catchUp(r), SystemTime: k.systemTime, ValidTime: k.validTime,
+		Present: env.present, Roles: env.authz.payer().Roles, Tab: r.tab,
 	})
 }
 
 // limit is arm for a statement that asks no server for rows.
-func (s *Session) limit(ctx context.Context, r *Result, text string) {
+func (s *Session) limit(ctx context.Context, r *Execution, text string) {
 	cctx, cancel := context.WithCancelCause(ctx)
 	k := s.settings.known()
 	limit, timeout := s.eng.cfg.MaxStatementTime, k.timeout
@@ -233,10 +230,10 @@ func (s *Session) limit(ctx context.Context, r *Result, text string) {
 	if timeout > 0 && r.paused {
 		r.turn, r.turnTime = time.AfterFunc(timeout, func() { cancel(errTimeout) }), timeout
 	}
-	s.tx.queried = s.tx.open
+	s.tx.queried = s.txn.isOpen()
 	id := s.newID()
-	r.query = &runningQuery{id: id, session: s, result: r, app: k.application, client: s.clientID, text: text, start: r.start, cancel: cancel}
-	s.eng.begin(r.query)
+	r.query = &runningQuery{id: id, result: r, app: k.application, client: s.clientID, text: text, start: r.start, cancel: cancel}
+	s.eng.begin(s, r.query)
 	r.ctx, r.stop = dctx, stop
 	r.tab = s.openTab()
 	r.memory = s.eng.cfg.Memory.Open(dctx.Done(), r.tab.Memory(k.memoryLimit), cancel)
@@ -246,30 +243,34 @@ func (s *Session) limit(ctx context.Context, r *Result, text string) {
 
 // record counts a finished statement and logs slow or failed ones.
 func (s *Session) record(r *Result) {
-	s.auditEnd(r)
-	m, log := s.eng.metrics, s.eng.cfg.Logger
-	if r.failed != nil {
-		m.failed(r.failed)
+	if r.witness != nil {
+		r.witness.close()
+	} else if r.exec.failed != nil && r.cursor == nil {
+		s.audit.auditFailure(r.exec.prepared.Parsed, r.exec.failed, false)
 	}
-	if r.query == nil {
+	m, log := s.eng.metrics, s.eng.cfg.Logger
+	if r.exec.failed != nil {
+		m.failed(r.exec.failed)
+	}
+	if r.exec.query == nil {
 		return
 	}
-	took := s.eng.now().Sub(r.start)
+	took := s.eng.now().Sub(r.exec.start)
 	m.total.Observe(took.Seconds())
-	m.rows.Add(float64(r.n))
+	m.rows.Add(float64(r.exec.n))
 	var st LeafStats
-	if r.stats != nil {
-		st = *r.stats
-	} else if r.runner != nil { // it ended before its time
-		st = r.runner.Stats()
+	if r.exec.stats != nil {
+		st = *r.exec.stats
+	} else if r.exec.runner != nil { // it ended before its time
+		st = r.exec.runner.Stats()
 	}
-	if r.hides { // system.query_stats would tell how many hidden rows there are
+	if r.exec.hides { // system.query_stats would tell how many hidden rows there are
 		st = LeafStats{}
 	}
-	s.eng.log.add(r.prepared.Shape(), r.start, took, r.n, &st, r.failed != nil)
-	if r.failed != nil {
-		log.Info("query failed", "query_id", r.query.id, "user", s.opt.User,
-			"sqlstate", sqlerr.Code(r.failed), "err", s.eng.loggedError(r.failed), "took", took, "sql", s.eng.LoggedSQL(r.query.text))
+	s.eng.log.add(r.exec.prepared.Shape(), r.exec.start, took, r.exec.n, &st, r.exec.failed != nil)
+	if r.exec.failed != nil {
+		log.Info("query failed", "query_id", r.exec.query.id, "user", s.opt.User,
+			"sqlstate", sqlerr.Code(r.exec.failed), "err", s.eng.loggedError(r.exec.failed), "took", took, "sql", s.eng.LoggedSQL(r.exec.query.text))
 		return
 	}
 	m.ok.Inc()
@@ -278,8 +279,8 @@ func (s *Session) record(r *Result) {
 		level, message = slog.LevelWarn, "slow query"
 	}
 	if log.Enabled(context.Background(), level) {
-		log.Log(context.Background(), level, message, "query_id", r.query.id, "user", s.opt.User,
-			"rows", r.n, "took", took, "sql", s.eng.LoggedSQL(r.query.text))
+		log.Log(context.Background(), level, message, "query_id", r.exec.query.id, "user", s.opt.User,
+			"rows", r.exec.n, "took", took, "sql", s.eng.LoggedSQL(r.exec.query.text))
 	}
 }
 
@@ -294,34 +295,34 @@ func clip(s string) string {
 func (s *Session) command(ctx context.Context, r *Result, n *pg.Node) (err error) {
 	switch st := n.Node.(type) {
 	case *pg.Node_TransactionStmt:
-		r.tag, err = s.transaction(ctx, st.TransactionStmt, r)
+		r.exec.tag, err = s.transaction(ctx, st.TransactionStmt, r)
 	case *pg.Node_LockStmt:
-		r.tag, err = "LOCK TABLE", s.lockTables(st.LockStmt)
+		r.exec.tag, err = "LOCK TABLE", s.lockTables(st.LockStmt)
 	case *pg.Node_VacuumStmt:
-		r.tag, err = s.maintain(ctx, st.VacuumStmt)
+		r.exec.tag, err = s.maintain(ctx, st.VacuumStmt)
 	case *pg.Node_ReindexStmt:
-		r.tag = "REINDEX"
+		r.exec.tag = "REINDEX"
 		if st.ReindexStmt.Kind == pg.ReindexObjectType_REINDEX_OBJECT_TABLE {
 			err = s.mustExist(ctx, st.ReindexStmt.Relation)
 		}
 	case *pg.Node_ClusterStmt:
-		r.tag, err = "CLUSTER", s.mustExist(ctx, st.ClusterStmt.Relation)
+		r.exec.tag, err = "CLUSTER", s.mustExist(ctx, st.ClusterStmt.Relation)
 	case *pg.Node_CheckPointStmt: // what was acknowledged is on disk
-		r.tag = "CHECKPOINT"
+		r.exec.tag = "CHECKPOINT"
 	case *pg.Node_CreateExtensionStmt:
-		r.tag, err = "CREATE EXTENSION", createExtension(r, st.CreateExtensionStmt)
+		r.exec.tag, err = "CREATE EXTENSION", createExtension(r, st.CreateExtensionStmt)
 	case *pg.Node_VariableSetStmt:
-		r.tag, err = s.variableSet(st.VariableSetStmt, r)
+		r.exec.tag, err = s.variableSet(st.VariableSetStmt, r)
 	case *pg.Node_DiscardStmt:
-		r.tag, err = s.discard(st.DiscardStmt)
+		r.exec.tag, err = s.discard(st.DiscardStmt)
 	case *pg.Node_DeallocateStmt:
-		r.tag, err = s.deallocate(st.DeallocateStmt)
+		r.exec.tag, err = s.deallocate(st.DeallocateStmt)
 	case *pg.Node_ListenStmt, *pg.Node_UnlistenStmt, *pg.Node_NotifyStmt:
-		r.tag, err = s.notification(n)
+		r.exec.tag, err = s.notification(n)
 	case *pg.Node_ConstraintsSetStmt: // each statement checks them anyway
-		r.tag = "SET CONSTRAINTS"
+		r.exec.tag = "SET CONSTRAINTS"
 	case *pg.Node_ClosePortalStmt:
-		r.tag, err = s.closeCursor(st.ClosePortalStmt.Portalname)
+		r.exec.tag, err = s.cursors.closeCursor(st.ClosePortalStmt.Portalname)
 	default:
 		return sqlerr.Unsupported(statementName(n))
 	}
@@ -333,7 +334,7 @@ func (s *Session) command(ctx context.Context, r *Result, n *pg.Node) (err error
 func (s *Session) maintain(ctx context.Context, v *pg.VacuumStmt) (string, error) {
 	tag := "ANALYZE"
 	if v.IsVacuumcmd {
-		if tag = "VACUUM"; s.tx.open {
+		if tag = "VACUUM"; s.txn.isOpen() {
 			return "", sqlerr.New(sqlerr.ActiveTransaction, "VACUUM cannot run inside a transaction block")
 		}
 	}
@@ -350,7 +351,7 @@ func (s *Session) mustExist(ctx context.Context, name *pg.RangeVar) error {
 	if name == nil {
 		return nil
 	}
-	k, err := s.catalog().Find(ctx, s.searchPath(), name.Schemaname, name.Relname)
+	k, err := s.txn.catalog().Find(ctx, s.settings.searchPath(), name.Schemaname, name.Relname)
 	if err == nil && k == nil {
 		err = sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", name.Relname).At(int(name.Location))
 	}
@@ -366,7 +367,7 @@ func createExtension(r *Result, n *pg.CreateExtensionStmt) error {
 		return sqlerr.New(sqlerr.FeatureNotSupported, "extension %q is not available", n.Extname).
 			WithHint("gen_random_uuid, sha256 and many other extension functions are built in. See docs/reference/functions.md.")
 	}
-	r.notice("NOTICE", sqlerr.DuplicateObject, fmt.Sprintf("extension %q already exists, skipping", n.Extname))
+	r.exec.notice("NOTICE", sqlerr.DuplicateObject, fmt.Sprintf("extension %q already exists, skipping", n.Extname))
 	return nil
 }
 
@@ -385,31 +386,26 @@ func (s *Session) deallocate(d *pg.DeallocateStmt) (string, error) {
 func (s *Session) discard(d *pg.DiscardStmt) (string, error) {
 	switch d.Target {
 	case pg.DiscardMode_DISCARD_ALL:
-		if s.tx.open {
+		if s.txn.isOpen() {
 			return "", sqlerr.New(sqlerr.ActiveTransaction, "DISCARD ALL cannot run inside a transaction block")
 		}
 		clear(s.stored)
-		s.closeCursor("")
+		s.cursors.closeCursor("")
 		s.resetAll()
-		s.temps.close()
-		s.numbers.forget()
+		s.txn.temps.close()
+		s.sequences.discard()
 		s.listen("", false)
-		s.locks.Load().UnlockAll()
+		s.txn.locks.Load().UnlockAll()
 		return "DISCARD ALL", nil
 	case pg.DiscardMode_DISCARD_PLANS:
 		return "DISCARD PLANS", nil
 	case pg.DiscardMode_DISCARD_SEQUENCES:
-		s.numbers.forget()
+		s.sequences.discard()
 		return "DISCARD SEQUENCES", nil
 	}
-	s.rememberTemps()
-	for len(s.temps.tables) > 0 {
-		s.temps.drop(s.temps.tables[0].table.Name)
-	}
-	s.temps.views = nil
-	s.temps.version++
+	s.txn.discardTemps()
 	return "DISCARD TEMP", nil
 }
 
 // textColumn describes a column of text made by a utility statement.
-func textColumn(name string) plan.OutCol { return plan.OutCol{Name: name, Type: textType} }
+func textColumn(name string) plan.OutCol { return plan.OutCol{Name: name, Type: schema.Text} }

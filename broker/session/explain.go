@@ -15,55 +15,56 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/rel"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
+
+// ExecuteResolver returns the prepared statement that an EXECUTE names, and its arguments.
+type ExecuteResolver func(context.Context, *sql.Statement, *pg.ExecuteStmt) (*Prepared, []column.Value, error)
 
 // explainOptions are the options of EXPLAIN and the statement that it is about.
 type explainOptions struct {
-	analyze bool
-	noCosts bool   // what is expected is left out
-	format  string // text, json, yaml or xml
-	inner   *Statement
-	write   *Prepared      // inner, if it writes
-	args    []column.Value // of EXPLAIN EXECUTE
+	analyze  bool
+	noCosts  bool   // what is expected is left out
+	format   string // text, json, yaml or xml
+	inner    *sql.Statement
+	mutation *Prepared      // inner, if it writes
+	args     []column.Value // of EXPLAIN EXECUTE
 }
 
-func (s *Session) prepareExplain(ctx context.Context, p *Prepared, e *pg.ExplainStmt) error {
+func prepareExplain(ctx context.Context, env *Env, p *Prepared, e *pg.ExplainStmt, resolve ExecuteResolver) error {
 	opt, err := parseExplain(e)
 	if err != nil {
 		return err
 	}
-	defer s.explains(opt)()
-	inner := *p.stmt
+	defer enterExplain(env, opt)()
+	inner := *p.Parsed
 	inner.Node = e.Query
 	switch n := e.Query.Node.(type) {
 	case *pg.Node_DeclareCursorStmt:
 		inner.Node = n.DeclareCursorStmt.Query
 	case *pg.Node_ExecuteStmt:
-		named, err := s.executed(n.ExecuteStmt)
+		named, args, err := resolve(ctx, p.Parsed, n.ExecuteStmt)
 		if err != nil {
 			return err
 		}
-		if opt.args, err = s.arguments(ctx, p.stmt, n.ExecuteStmt, named); err != nil {
-			return err
-		}
-		if opt.args != nil {
+		if opt.args = args; args != nil {
 			p.given = named.ParamTypes
 		}
-		inner = *named.stmt
+		inner = *named.Parsed
 	}
 	if c := inner.Node.GetCreateTableAsStmt(); c != nil && !opt.analyze {
 		inner.Node = c.Query
 	}
 	opt.inner = &inner
 	if inner.Node.GetSelectStmt() == nil || writesInWith(inner.Node) {
-		err = s.prepareExplainWrite(ctx, p, opt)
+		err = prepareExplainWrite(ctx, env, p, opt)
 	} else {
-		err = s.planExplained(ctx, p, &inner)
+		err = planExplained(ctx, env, p, &inner)
 	}
 	if err != nil {
 		return err
 	}
-	if p.explain = opt; opt.args != nil {
+	if p.writing, p.kind = opt, KindRead; opt.args != nil {
 		p.ParamTypes = nil // the client gives none
 	}
 	p.Columns = []plan.OutCol{textColumn("QUERY PLAN")}
@@ -73,23 +74,23 @@ func (s *Session) prepareExplain(ctx context.Context, p *Prepared, e *pg.Explain
 	return nil
 }
 
-// explains notes that what is planned will be shown, until the result is called.
-func (s *Session) explains(o *explainOptions) (done func()) {
-	before := s.explaining
-	if s.explaining = explainedOnly; o.analyze {
-		s.explaining = explainedAndRun
+// enterExplain notes that what is planned will be shown, until the result is called.
+func enterExplain(env *Env, o *explainOptions) (done func()) {
+	before := env.authz.explaining
+	if env.authz.explaining = explainedOnly; o.analyze {
+		env.authz.explaining = explainedAndRun
 	}
-	return func() { s.explaining = before }
+	return func() { env.authz.explaining = before }
 }
 
 // planExplained plans the inner statement without the cache, whose key is the
 // text of the whole statement.
-func (s *Session) planExplained(ctx context.Context, p *Prepared, inner *Statement) error {
-	q, err := s.plan(ctx, inner, p.given, s.settings.known().keepSubqueries)
+func planExplained(ctx context.Context, env *Env, p *Prepared, inner *sql.Statement) error {
+	q, err := env.plan(ctx, inner, p.given, env.settings.known().keepSubqueries)
 	if err != nil {
 		return err
 	}
-	p.query, p.ParamTypes, p.catalog, p.past = q, q.ParamTypes, s.version(), s.settings.known().past
+	p.query, p.ParamTypes, p.catalog, p.past = q, q.ParamTypes, env.txn.version(), env.settings.known().past
 	return nil
 }
 
@@ -141,21 +142,25 @@ func defValue(d *pg.DefElem) string {
 
 // runExplain prints the plan; with ANALYZE it runs the statement and adds what
 // was chosen, pruned and scanned, and how long it took.
-func (s *Session) runExplain(ctx context.Context, r *Result, p *Prepared, params []column.Value) error {
-	defer s.explains(p.explain)()
-	if p.explain.args != nil {
-		params = p.explain.args
+func (o *explainOptions) write(ctx context.Context, env *Env, r *Execution, p *Prepared, params []column.Value) error {
+	defer enterExplain(env, o)()
+	if o.args != nil {
+		params = o.args
 	}
-	if p.explain.write != nil {
-		return s.explainWrite(ctx, r, p, params)
+	if o.mutation != nil {
+		return o.explainWrite(ctx, env, r, p, params)
 	}
-	if err := s.replan(ctx, p); err != nil {
+	replan := func(next *Prepared) error {
+		next.Columns = p.Columns
+		return planExplained(ctx, env, next, o.inner)
+	}
+	if err := env.replanWith(p, replan); err != nil {
 		return err
 	}
-	s.arm(ctx, r, p.Text(), p.explain.analyze)
-	bind := func() (plan.Node, error) { return s.bound(r, p, params) }
-	if p.explain.analyze {
-		bind = func() (plan.Node, error) { return s.bind(r, p, params) }
+	env.arm(ctx, r, p.Text(), o.analyze)
+	bind := func() (plan.Node, error) { return env.bound(r, p, params) }
+	if o.analyze {
+		bind = func() (plan.Node, error) { return env.bind(r, p, params) }
 	}
 	root, err := bind()
 	if err != nil {
@@ -163,21 +168,21 @@ func (s *Session) runExplain(ctx context.Context, r *Result, p *Prepared, params
 	}
 	var extra plan.ExplainOptions
 	var tail []string
-	if p.explain.analyze {
-		if extra, tail, err = s.analyze(r, p, root); err != nil {
+	if o.analyze {
+		if extra, tail, err = analyze(env, r, p, root); err != nil {
 			return err
 		}
 	}
-	return r.explained(p, plan.ExplainTree(root, s.explainedWith(r, p.explain, extra)), tail)
+	return o.setResult(r, p, plan.ExplainTree(root, addPlanDetails(env, r, o, extra)), tail)
 }
 
-// explainedWith completes what is told of plans beside what ANALYZE has learnt.
-func (s *Session) explainedWith(r *Result, o *explainOptions, extra plan.ExplainOptions) plan.ExplainOptions {
-	if r.hides || o.write != nil && s.rights().Key() != "" { // estimates and pruning go by all rows
+// addPlanDetails completes what is told of plans beside what ANALYZE has learnt.
+func addPlanDetails(env *Env, r *Execution, o *explainOptions, extra plan.ExplainOptions) plan.ExplainOptions {
+	if r.hides || o.mutation != nil && env.authz.rights().Key() != "" { // estimates and pruning go by all rows
 		return extra
 	}
 	if !o.noCosts {
-		extra.Costs, extra.Statistics = true, s.eng.cfg.Statistics
+		extra.Costs, extra.Statistics = true, env.Statistics
 		if extra.Statistics == nil {
 			extra.Statistics = func(uint32) plan.Statistics { return nil }
 		}
@@ -190,7 +195,7 @@ func (s *Session) explainedWith(r *Result, o *explainOptions, extra plan.Explain
 	}
 	learnt := extra.LeafLines
 	extra.LeafLines = func(l *plan.Leaf) []string {
-		lines := slices.Concat(s.rollupsOf(r.ctx, l), s.vectorIndexesOf(r.ctx, l), r.runner.Explain(l))
+		lines := slices.Concat(rollupsOf(r.ctx, env, l), vectorIndexesOf(r.ctx, env, l), r.runner.Explain(l))
 		if learnt != nil {
 			lines = append(lines, learnt(l)...)
 		}
@@ -200,9 +205,9 @@ func (s *Session) explainedWith(r *Result, o *explainOptions, extra plan.Explain
 }
 
 // explained makes a description the rows of the result.
-func (r *Result) explained(p *Prepared, tree *plan.Explained, tail []string) error {
+func (o *explainOptions) setResult(r *Execution, p *Prepared, tree *plan.Explained, tail []string) error {
 	r.tag, r.columns = "EXPLAIN", p.Columns
-	text, err := p.explain.print(tree, tail)
+	text, err := o.print(tree, tail)
 	if err != nil {
 		return err
 	}
@@ -231,10 +236,10 @@ func (o *explainOptions) print(tree *plan.Explained, tail []string) ([]string, e
 }
 
 // analyze runs a plan to its end and returns the lines per leaf and at the end.
-func (s *Session) analyze(r *Result, p *Prepared, root plan.Node) (plan.ExplainOptions, []string, error) {
-	start := s.eng.now()
+func analyze(env *Env, r *Execution, p *Prepared, root plan.Node) (plan.ExplainOptions, []string, error) {
+	start := env.now()
 	var done actual
-	rows, err := s.runPlan(r, p, root, rel.Env{OnDone: done.add})
+	rows, err := env.runPlan(r, p, root, rel.Env{OnDone: done.add})
 	if err != nil {
 		return plan.ExplainOptions{}, nil, err
 	}
@@ -250,7 +255,7 @@ func (s *Session) analyze(r *Result, p *Prepared, root plan.Node) (plan.ExplainO
 		}
 		n += b.N
 	}
-	took := s.eng.now().Sub(start)
+	took := env.now().Sub(start)
 	st := r.runner.Stats()
 	tail := []string{
 		fmt.Sprintf("Rows: %d", n),

@@ -9,8 +9,8 @@ import (
 
 // vectorIndexesOf names the vector index that finds the first rows of a leaf, for EXPLAIN: the answer is then
 // approximate.
-func (s *Session) vectorIndexesOf(ctx context.Context, l *plan.Leaf) []string {
-	n := plan.VectorsOf(l, s.FnContext(ctx).Dialect, s.settings.forServers()).First
+func vectorIndexesOf(ctx context.Context, env *Env, l *plan.Leaf) []string {
+	n := plan.VectorsOf(l, env.FnContext(ctx).Dialect, env.settings.forServers()).First
 	if n == nil {
 		return nil
 	}

@@ -13,51 +13,55 @@ import (
 )
 
 // prepareExplainWrite prepares EXPLAIN of a statement that writes. Only with ANALYZE it is carried out.
-func (s *Session) prepareExplainWrite(ctx context.Context, p *Prepared, opt *explainOptions) error {
-	own, err := s.prepare(ctx, opt.inner, p.given)
+func prepareExplainWrite(ctx context.Context, env *Env, p *Prepared, opt *explainOptions) error {
+	own, err := env.Prepare(ctx, opt.inner, p.given)
 	if err != nil {
 		return err
 	}
-	if own.writing == nil {
+	if !own.isWrite() {
 		return sqlerr.Unsupported("EXPLAIN " + statementName(opt.inner.Node))
 	}
-	p.ParamTypes, opt.write = own.ParamTypes, own
+	p.ParamTypes, opt.mutation = own.ParamTypes, own
 	return nil
 }
 
 // explainWrite prints what a statement that writes would do, with ANALYZE after doing it.
-func (s *Session) explainWrite(ctx context.Context, r *Result, p *Prepared, params []column.Value) error {
-	w := p.explain.write
-	if w.catalog != s.version() {
+func (o *explainOptions) explainWrite(ctx context.Context, env *Env, r *Execution, p *Prepared, params []column.Value) error {
+	w := o.mutation
+	if w.catalog != env.txn.version() {
 		var err error
-		if w, err = s.prepare(ctx, p.explain.inner, w.ParamTypes); err != nil {
+		if w, err = env.Prepare(ctx, o.inner, w.ParamTypes); err != nil {
 			return err
 		}
 	}
 	var tail []string
-	if p.explain.analyze {
-		start := s.eng.now()
+	if o.analyze {
+		start := env.now()
 		r.prepared = w
-		if err := w.writing.write(ctx, s, r, w, params); err != nil {
+		if err := w.writing.write(ctx, env, r, w, params); err != nil {
 			return err
 		}
 		tail = []string{"Rows: " + r.tag[strings.LastIndexByte(r.tag, ' ')+1:],
-			fmt.Sprintf("Execution Time: %.3f ms", float64(s.eng.now().Sub(start))/float64(time.Millisecond))}
+			fmt.Sprintf("Execution Time: %.3f ms", float64(env.now().Sub(start))/float64(time.Millisecond))}
 	} else {
-		s.arm(ctx, r, p.Text(), false)
+		env.arm(ctx, r, p.Text(), false)
 	}
-	t := writeTree{s: s, r: r, params: params, opt: s.explainedWith(r, p.explain, plan.ExplainOptions{})}
-	root, err := t.of(w)
+	root, err := explainMutation(env, r, w, params, addPlanDetails(env, r, o, plan.ExplainOptions{}))
 	if err != nil {
 		return err
 	}
-	return r.explained(p, root, tail)
+	return o.setResult(r, p, root, tail)
+}
+
+// explainMutation describes a data-modifying statement and the plans of its queries.
+func explainMutation(env *Env, r *Execution, p *Prepared, params []column.Value, opt plan.ExplainOptions) (*plan.Explained, error) {
+	return (&writeTree{env: env, r: r, params: params, opt: opt}).of(p)
 }
 
 // writeTree describes statements that write, over the plans of the queries that they run.
 type writeTree struct {
-	s      *Session
-	r      *Result
+	env    *Env
+	r      *Execution
 	params []column.Value
 	opt    plan.ExplainOptions
 }
@@ -66,7 +70,7 @@ type writeTree struct {
 func (t *writeTree) of(p *Prepared) (*plan.Explained, error) {
 	switch w := p.writing.(type) {
 	case nil:
-		root, err := t.s.bound(t.r, p, t.params[:min(len(p.ParamTypes), len(t.params))])
+		root, err := t.env.bound(t.r, p, t.params[:min(len(p.ParamTypes), len(t.params))])
 		if err != nil {
 			return nil, err
 		}
@@ -92,7 +96,7 @@ func (t *writeTree) of(p *Prepared) (*plan.Explained, error) {
 	case *combined:
 		return t.parts(w)
 	}
-	return nil, sqlerr.Unsupported("EXPLAIN " + statementName(p.stmt.Node))
+	return nil, sqlerr.Unsupported("EXPLAIN " + statementName(p.Parsed.Node))
 }
 
 // nameWith names the rows of other parts of a statement as its WITH does.

@@ -16,7 +16,7 @@ const fetchAll = math.MaxInt64
 
 // fetch carries out FETCH, whose rows are then read from the result, and MOVE.
 func (s *Session) fetch(r *Result, f *pg.FetchStmt) error {
-	c, err := s.cursor(f.Portalname)
+	c, err := s.cursors.cursor(f.Portalname)
 	if err != nil {
 		return err
 	}
@@ -24,6 +24,11 @@ func (s *Session) fetch(r *Result, f *pg.FetchStmt) error {
 		return err
 	}
 	r.cursor = c
+	return c.fetch(&r.exec, f)
+}
+
+// fetch executes FETCH or MOVE, and sets the result of r. Begin must have been called.
+func (c *cursor) fetch(r *Execution, f *pg.FetchStmt) error {
 	rows := &fetchedRows{c: c, r: r, turn: c.turn}
 	if err := rows.seek(f.Direction, f.HowMany); err != nil {
 		c.suspend()
@@ -43,7 +48,7 @@ func (s *Session) fetch(r *Result, f *pg.FetchStmt) error {
 // takes them.
 type fetchedRows struct {
 	c    *cursor
-	r    *Result
+	r    *Execution
 	turn int
 	left int64 // rows to give
 	back bool
@@ -199,5 +204,18 @@ func (f *fetchedRows) Next() (*column.Batch, error) {
 func (f *fetchedRows) Close() {
 	if f.turn == f.c.turn {
 		f.c.suspend()
+	}
+}
+
+// fetchRest makes the remaining rows the result of r. Begin must have been called.
+func (c *cursor) fetchRest(r *Execution) {
+	r.tag, r.columns, r.rows = "SELECT", c.columns, &fetchedRows{c: c, r: r, turn: c.turn, left: fetchAll}
+}
+
+// unread moves the cursor that r reads, if any, back over the last rows of the latest batch.
+func unread(r *Execution, rows int) {
+	if f, ok := r.rows.(*fetchedRows); ok && rows > 0 {
+		f.c.pos -= int64(rows)
+		f.left += int64(rows)
 	}
 }

@@ -39,8 +39,8 @@ type Forgetter interface {
 	Erased(ctx context.Context, job uint64) (rows uint64, err error)
 }
 
-func (s *Session) forgetter(what string) (Forgetter, error) {
-	f := s.eng.cfg.Writer
+func (tx *Txn) forgetter(what string) (Forgetter, error) {
+	f := tx.Writer
 	if f == nil {
 		return nil, sqlerr.Unsupported(what + " on this server")
 	}
@@ -48,15 +48,15 @@ func (s *Session) forgetter(what string) (Forgetter, error) {
 }
 
 // alterTemporal carries out ALTER TABLE … RETAIN and ALTER TABLE … PARTITION BY.
-func (s *Session) alterTemporal(r *Result, c *sql.Command) error {
-	k, err := s.mustKnow(r.ctx, c.Table)
+func alterTemporal(env *Env, r *Execution, c *sql.Command) error {
+	k, err := requireRelation(r.ctx, env, c.Table)
 	if err != nil {
 		return err
 	}
 	if k.Table.Temporal() == nil || k.Object != nil {
 		return sqlerr.New(sqlerr.WrongObjectType, "%q is not a temporal table", c.Table.Relname).At(int(c.Table.Location))
 	}
-	return s.editTable(r.ctx, r, k, func(t *ddl.Table) error {
+	return editTable(r.ctx, env, r, k, func(t *ddl.Table) error {
 		if err := t.PartitionBy(c.PartitionBy); err != nil {
 			return err
 		}
@@ -70,12 +70,12 @@ var expireColumns = []plan.OutCol{
 }
 
 // expireTable carries out EXPIRE: the table forgets what its RETAIN does not ask for. The rows go in the background.
-func (s *Session) expireTable(r *Result, c *sql.Command) error {
-	t, err := s.temporalTable(r, c.Table)
+func expireTable(env *Env, r *Execution, c *sql.Command) error {
+	t, err := temporalTable(env, r, c.Table)
 	if err != nil {
 		return err
 	}
-	f, err := s.forgetter("EXPIRE")
+	f, err := env.txn.forgetter("EXPIRE")
 	if err != nil {
 		return err
 	}
@@ -87,12 +87,12 @@ func (s *Session) expireTable(r *Result, c *sql.Command) error {
 	if next == nil {
 		next = old
 	}
-	rows, bytes, err := s.forgettable(r, t, due)
+	rows, bytes, err := countExpirable(env, r, t, due)
 	if err != nil {
 		return err
 	}
 	if !c.DryRun {
-		if err := s.expire(r, t, due); err != nil {
+		if err := expire(env, r, t, due); err != nil {
 			return err
 		}
 	}
@@ -117,16 +117,16 @@ func (s *Session) expireTable(r *Result, c *sql.Command) error {
 }
 
 // expire moves the horizon of a table, which is a commit.
-func (s *Session) expire(r *Result, t *schema.Table, to *pb.Horizon) error {
-	if s.gathers() {
+func expire(env *Env, r *Execution, t *schema.Table, to *pb.Horizon) error {
+	if env.txn.gathers() {
 		return sqlerr.New(sqlerr.ActiveTransaction, "EXPIRE cannot run inside a transaction block")
 	}
-	if err := s.mayDefine(); err != nil {
+	if err := env.authz.mayDefine(); err != nil {
 		return err
 	}
-	s.tx.clause = &sql.CommitClause{Message: "EXPIRE"}
-	defer func() { s.tx.clause = nil }()
-	return s.change(r.ctx, Change{Table: t.ID, Horizon: to})
+	env.txn.clause = &sql.CommitClause{Message: "EXPIRE"}
+	defer func() { env.txn.clause = nil }()
+	return env.txn.change(r.ctx, Change{Table: t.ID, Horizon: to})
 }
 
 // keepers names the tags and holds because of which a table keeps more than its horizon says.
@@ -145,8 +145,8 @@ func keepers(h *pb.Horizon, objects iter.Seq[*pb.SQLObject], table uint32) strin
 	return strings.Join(names, ", ")
 }
 
-// forgettable counts the rows that a table would lose with a horizon, and about how many bytes these take.
-func (s *Session) forgettable(r *Result, t *schema.Table, h *pb.Horizon) (rows, bytes int64, err error) {
+// countExpirable counts the rows that a table would lose with a horizon, and about how many bytes these take.
+func countExpirable(env *Env, r *Execution, t *schema.Table, h *pb.Horizon) (rows, bytes int64, err error) {
 	times := sql.Times{System: &sql.TimeClause{Kind: sql.TimeForgotten, From: sql.Version(h.Commit), Current: true}}
 	if h.HasValid {
 		from := fn.FormatValue(&fn.Context{Context: r.ctx}, column.IntValue(t.ValidType(), h.Valid))
@@ -160,14 +160,14 @@ func (s *Session) forgettable(r *Result, t *schema.Table, h *pb.Horizon) (rows, 
 	expired, segments, name, count := b.Alias("expired"), b.Alias("segments"), b.Alias("name"), b.Alias("count")
 	perSegment := sql.Select{
 		Columns: []*pg.Node{sql.As(sql.Column("_segment"), name), sql.As(sql.CountAll(), count)},
-		From:    sql.From(b.WithTimes(s.tableRef(t, ""), times)),
+		From:    sql.From(b.WithTimes(env.tableRef(t, ""), times)),
 		GroupBy: []*pg.Node{sql.Column("_segment")},
 	}
 	total := func(x *pg.Node) *pg.Node { return castNode(sql.Coalesce(sql.Call("sum", x), sql.Int(0)), schema.Int64) }
 	n := sql.Column(expired, count)
 	size := sql.Op(sql.Op(n, "*", sql.Column(segments, "bytes")), "/", sql.Greatest(sql.Column(segments, "rows"), sql.Int(1)))
 	sameSegment := sql.Equal(sql.Column(segments, "segment_name"), sql.Column(expired, name))
-	row, err := s.first(r, b.Statement(sql.Select{
+	row, err := env.first(r, b.Statement(sql.Select{
 		Columns: []*pg.Node{total(n), total(size)},
 		From:    sql.LeftJoin(perSegment.As(expired), sql.Table("system", "segments", segments), sameSegment),
 	}.Node()))
@@ -177,9 +177,9 @@ func (s *Session) forgettable(r *Result, t *schema.Table, h *pb.Horizon) (rows, 
 	return row.Cols[0].Value(0).I, row.Cols[1].Value(0).I, nil
 }
 
-// keyCondition checks a condition of keys: which ones it means must not depend on what else their rows say, nor on when and in
+// checkKeyCondition checks a condition of keys: which ones it means must not depend on what else their rows say, nor on when and in
 // which session it is read. Servers read it later on, and so do sessions in which a hold gets in the way.
-func (s *Session) keyCondition(r *Result, t *schema.Table, where string) error {
+func checkKeyCondition(env *Env, r *Execution, t *schema.Table, where string) error {
 	var words []string
 	now, foreign := r.fnCtx.NowMicros, false
 	for _, ctx := range []fn.Context{
@@ -214,25 +214,25 @@ func (s *Session) keyCondition(r *Result, t *schema.Table, where string) error {
 }
 
 // eraseFrom carries out ERASE FROM: the rows of some keys go from everywhere, whatever is retained.
-func (s *Session) eraseFrom(r *Result, c *sql.Command) error {
-	if s.gathers() {
+func eraseFrom(env *Env, r *Execution, c *sql.Command) error {
+	if env.txn.gathers() {
 		return sqlerr.New(sqlerr.ActiveTransaction, "ERASE cannot run inside a transaction block")
 	}
-	t, err := s.temporalTable(r, c.Table)
+	t, err := temporalTable(env, r, c.Table)
 	if err != nil {
 		return err
 	}
-	f, err := s.forgetter("ERASE")
+	f, err := env.txn.forgetter("ERASE")
 	if err != nil {
 		return err
 	}
-	written := s.written(t.ID)
-	if err := s.keyCondition(r, t, c.Where); err != nil {
+	written := env.txn.written(t.ID)
+	if err := checkKeyCondition(env, r, t, c.Where); err != nil {
 		return err
 	}
 	for o := range f.Objects() {
 		if _, hold := api.Names(o); hold != nil && hold.Table == t.ID {
-			if err := s.checkHeld(r, t, c.Where, o, hold); err != nil {
+			if err := checkLegalHold(env, r, t, c.Where, o, hold); err != nil {
 				return err
 			}
 		}
@@ -245,7 +245,7 @@ func (s *Session) eraseFrom(r *Result, c *sql.Command) error {
 		return err
 	}
 	job := &pb.Command{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: &pb.Job{TableId: t.ID, Parameters: params}}}}
-	res, err := s.eng.cfg.Definer.Define(r.ctx, &pb.DefineRequest{User: s.opt.User, Commands: []*pb.Command{job}})
+	res, err := env.txn.Definer.Define(r.ctx, &pb.DefineRequest{User: env.authz.User, Commands: []*pb.Command{job}})
 	if err != nil {
 		return definitionError(err, "55006")
 	}
@@ -257,14 +257,14 @@ func (s *Session) eraseFrom(r *Result, c *sql.Command) error {
 	return nil
 }
 
-// checkHeld refuses to erase keys of which a hold keeps some.
-func (s *Session) checkHeld(r *Result, t *schema.Table, where string, o *pb.SQLObject, hold *api.Hold) error {
+// checkLegalHold refuses to erase keys of which a hold keeps some.
+func checkLegalHold(env *Env, r *Execution, t *schema.Table, where string, o *pb.SQLObject, hold *api.Hold) error {
 	var b sql.Builder
 	// events returns the sequence numbers of the rows that satisfy a condition, in which columns have
 	// the names that they had at a point in time.
 	events := func(condition string, names sql.TimePoint) (sql.Select, error) {
 		x, err := b.Expression(condition)
-		table := b.WithTimes(s.tableRef(t, ""), sql.Times{System: &sql.TimeClause{Kind: sql.TimeEvents, From: names}})
+		table := b.WithTimes(env.tableRef(t, ""), sql.Times{System: &sql.TimeClause{Kind: sql.TimeEvents, From: names}})
 		return sql.Select{Columns: []*pg.Node{sql.Column("_seq")}, From: sql.From(table), Where: []*pg.Node{x}}, err
 	}
 	q, err := events(where, sql.TimePoint{})
@@ -284,7 +284,7 @@ func (s *Session) checkHeld(r *Result, t *schema.Table, where string, o *pb.SQLO
 		}
 	}
 	q.Limit = sql.Int(1)
-	row, err := s.first(r, b.Statement(q.Node()))
+	row, err := env.first(r, b.Statement(q.Node()))
 	if err == nil && row != nil {
 		return held(o, "some of the keys")
 	}

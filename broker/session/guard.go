@@ -18,15 +18,16 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // guard tells the planner what a statement of a session may see. Every query is planned with one, also those inside of
 // other statements, unless the statement is marked as the session's own (sql.Statement.Unguarded).
 type guard struct {
-	s    *Session
-	ctx  context.Context
-	stmt *Statement
-	view uint32 // object id of the materialized view whose query the statement is, else 0
+	az     *Checker
+	ctx    context.Context
+	parsed *sql.Statement
+	view   uint32 // object id of the materialized view whose query the statement is, else 0
 }
 
 // explaining says whether what is planned will be shown.
@@ -40,20 +41,20 @@ const (
 
 // guardOf returns the guard of a statement, nil for one of the session's own. Administrators have a
 // guard too, because their statements can use the views and functions of other users.
-func (s *Session) guardOf(ctx context.Context, stmt *Statement) plan.Guard {
-	if stmt.Unguarded || s.eng.cfg.Catalog == nil {
+func (az *Checker) guardOf(ctx context.Context, parsed *sql.Statement) plan.Guard {
+	if parsed.Unguarded || az.shared == nil {
 		return nil
 	}
-	return &guard{s: s, ctx: ctx, stmt: stmt}
+	return &guard{az: az, ctx: ctx, parsed: parsed}
 }
 
 // Function implements plan.Guard.
 func (g *guard) Function(f *plan.Function, within []uint32) error {
-	o, ok := g.s.catalog().Protected(f.OID)
+	o, ok := g.az.catalog().Protected(f.OID)
 	if !ok {
 		return nil
 	}
-	for _, rights := range append(g.s.authorsOf(within), g.s.rights()) {
+	for _, rights := range append(g.az.authorsOf(within), g.az.rights()) {
 		if !rights.On(o, 0).Has(access.Execute) {
 			return denied(o)
 		}
@@ -66,13 +67,13 @@ func (g *guard) Function(f *plan.Function, within []uint32) error {
 
 // Barrier implements plan.Guard.
 func (g *guard) Barrier(v *plan.View) (bool, error) {
-	rights := g.s.rights()
+	rights := g.az.rights()
 	if rights.Key() == "" {
 		return false, nil
 	}
-	o, ok := g.s.catalog().Protected(v.OID)
+	o, ok := g.az.catalog().Protected(v.OID)
 	owns := rights.Owns(o) && rights.Author() == nil && len(rights.Filters()) == 0
-	if ok && !owns && g.s.explaining == explainedAndRun {
+	if ok && !owns && g.az.explaining == explainedAndRun {
 		return true, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for EXPLAIN ANALYZE of view %s", o.Name).
 			WithHint("Its statistics would reveal the rows that the view hides. Use EXPLAIN without ANALYZE to see the plan.")
 	}
@@ -82,22 +83,22 @@ func (g *guard) Barrier(v *plan.View) (bool, error) {
 // Relation implements plan.Guard. What a view reads takes the privileges of its owner, as in PostgreSQL; policies are
 // always those of who asks. SQL that another user wrote is also limited to what that user may read.
 func (g *guard) Relation(r *plan.Relation, use plan.Use) (*plan.Restriction, error) {
-	c, authors := g.s.catalog(), g.s.authorsOf(use.Within)
-	if len(authors) == 0 && g.view == 0 && g.s.rights().Key() == "" {
+	c, authors := g.az.catalog(), g.az.authorsOf(use.Within)
+	if len(authors) == 0 && g.view == 0 && g.az.rights().Key() == "" {
 		return nil, nil
 	}
 	o, ok := c.Protected(r.OID)
 	if !ok {
 		return nil, g.unprotected(r)
 	}
-	rights := g.s.rights() // which are as new as the name, which may have been waited for
+	rights := g.az.rights() // which are as new as the name, which may have been waited for
 	view, inView := c.Protected(cmp.Or(use.View, g.view))
 	if inView {
 		rights = rights.Model().OfRole(rights.Model().Owner(view.ID))
 	} else if err := mayUse(rights, o); err != nil {
 		return nil, err
 	}
-	x, target := &plan.Restriction{Denied: denied(o)}, use.Name == g.stmt.Target
+	x, target := &plan.Restriction{Denied: denied(o)}, use.Name == g.parsed.Target
 	if !rights.On(o, 0).Has(access.Select) {
 		if !target && !rights.OnAnyColumn(o).Has(access.Select) {
 			return nil, x.Denied
@@ -123,7 +124,7 @@ func (g *guard) Relation(r *plan.Relation, use plan.Use) (*plan.Restriction, err
 	case dividesLogical(r, use, x):
 		return nil, sqlerr.Unsupported("querying a logical table whose time boundary depends on hidden data").
 			WithDetail("The time boundary is computed from table %q, in which a policy hides rows or masks the time column.", o.Name)
-	case hides && g.s.explaining == explainedAndRun:
+	case hides && g.az.explaining == explainedAndRun:
 		return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for EXPLAIN ANALYZE of table %s", o.Name).
 			WithHint("Its statistics would reveal rows and values that policies hide from you. Use EXPLAIN without ANALYZE to see the plan.")
 	case !hides && x.Column == nil && x.Instead == nil:
@@ -143,16 +144,16 @@ func (g *guard) unprotected(r *plan.Relation) error {
 // instead returns the query of a materialized view whose rows are made of some that the session does not see, else nil.
 // One of Pinot's has no such query and is refused, unless x, its own restriction, stands for those of its tables.
 func (g *guard) instead(oid uint32, x *plan.Restriction) (*plan.Relation, error) {
-	from, query, err := g.s.catalog().MadeOf(oid)
+	from, query, err := g.az.catalog().MadeOf(oid)
 	if err != nil {
 		return nil, err
 	}
 	for _, o := range from {
-		filters, err := g.s.filtersOf(g.ctx, o)
+		filters, err := g.az.filtersOf(g.ctx, o)
 		if err != nil {
 			return nil, err
 		}
-		if (len(filters) > 0 || g.s.rights().Restricted(o)) && (query.Refused == nil || !g.standsFor(x, o, len(filters) > 0)) {
+		if (len(filters) > 0 || g.az.rights().Restricted(o)) && (query.Refused == nil || !g.standsFor(x, o, len(filters) > 0)) {
 			return query, nil
 		}
 	}
@@ -163,7 +164,7 @@ func (g *guard) instead(oid uint32, x *plan.Restriction) (*plan.Relation, error)
 // view, and masks one or a mask. A user's own filter only stands for another such filter.
 func (g *guard) standsFor(view *plan.Restriction, table access.Object, filtered bool) bool {
 	given := slices.ContainsFunc(view.Rows, func(rules []*plan.RowRule) bool { return len(rules) != 1 || !rules[0].Own })
-	switch rights := g.s.rights(); {
+	switch rights := g.az.rights(); {
 	case rights.Rows(table, access.Select) != nil:
 		return given
 	case filtered && len(view.Rows) == 0:
@@ -184,9 +185,9 @@ func dividesLogical(r *plan.Relation, use plan.Use, x *plan.Restriction) bool {
 
 // policies adds the conditions and masks of a table. Rows that the statement has written itself are only masked.
 func (g *guard) policies(x *plan.Restriction, o access.Object, t *schema.Table, target, written bool) error {
-	rights := g.s.rights()
+	rights := g.az.rights()
 	for id, p := range rights.Masks(o) {
-		rule, err := g.s.catalog().Rule(p, maskText(p, t, g.s.explaining != notExplained), t)
+		rule, err := g.az.catalog().Rule(p, maskText(p, t, g.az.explaining != notExplained), t)
 		if err != nil {
 			return err
 		}
@@ -200,16 +201,16 @@ func (g *guard) policies(x *plan.Restriction, o access.Object, t *schema.Table, 
 	}
 	commands := access.Select
 	if target {
-		commands |= access.Privileges(g.stmt.TargetFor)
+		commands |= access.Privileges(g.parsed.TargetFor)
 	}
 	for _, command := range commands.Each() {
-		rows, err := g.s.rowRules(rights.Rows(o, command), t, func(p *access.Policy) string { return p.Using })
+		rows, err := g.az.rowRules(rights.Rows(o, command), t, func(p *access.Policy) string { return p.Using })
 		if err != nil {
 			return err
 		}
 		x.Rows = append(x.Rows, rows...)
 	}
-	if g.s.settings.known().allRows && len(x.Rows) > 0 { // pg_dump would rather fail than miss rows
+	if g.az.settings.known().allRows && len(x.Rows) > 0 { // pg_dump would rather fail than miss rows
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "query would be affected by row-level security policy for table %q", o.Name)
 	}
 	return g.filters(x, o, t)
@@ -217,13 +218,13 @@ func (g *guard) policies(x *plan.Restriction, o access.Object, t *schema.Table, 
 
 // filters adds the conditions of the login's token.
 func (g *guard) filters(x *plan.Restriction, o access.Object, t *schema.Table) error {
-	filters, err := g.s.filtersOf(g.ctx, o)
+	filters, err := g.az.filtersOf(g.ctx, o)
 	for _, text := range filters {
 		rule, simple, err := plan.ReadRule(text, t)
 		if err == nil && !simple {
 			err = sqlerr.Unsupported("a subquery")
 		}
-		if err == nil && g.s.rights().OwnFilters() {
+		if err == nil && g.az.rights().OwnFilters() {
 			rule.Own, err = true, g.seesColumns(x, o, rule)
 		}
 		if err != nil {
@@ -238,7 +239,7 @@ func (g *guard) filters(x *plan.Restriction, o access.Object, t *schema.Table) e
 // seesColumns refuses a rule over columns whose stored values are not for the session. What the owner of a view may read does not count.
 func (g *guard) seesColumns(x *plan.Restriction, o access.Object, rule *plan.RowRule) error {
 	for _, id := range slices.Sorted(maps.Keys(rule.Reads)) {
-		if x.Masks[id] != nil || !g.s.rights().On(o, id).Has(access.Select) {
+		if x.Masks[id] != nil || !g.az.rights().On(o, id).Has(access.Select) {
 			return fmt.Errorf("the token's creator cannot read unmasked values of column %s", rule.Reads[id])
 		}
 	}
@@ -246,7 +247,7 @@ func (g *guard) seesColumns(x *plan.Restriction, o access.Object, rule *plan.Row
 }
 
 // rowRules returns policies as plan.Restriction has them; text picks the condition of each, "" for none.
-func (s *Session) rowRules(policies *access.RowPolicies, t *schema.Table, text func(*access.Policy) string) ([][]*plan.RowRule, error) {
+func (az *Checker) rowRules(policies *access.RowPolicies, t *schema.Table, text func(*access.Policy) string) ([][]*plan.RowRule, error) {
 	if policies == nil {
 		return nil, nil
 	}
@@ -255,7 +256,7 @@ func (s *Session) rowRules(policies *access.RowPolicies, t *schema.Table, text f
 		if text(p) == "" {
 			continue
 		}
-		rule, err := s.catalog().Rule(p, text(p), t)
+		rule, err := az.catalog().Rule(p, text(p), t)
 		switch {
 		case err != nil:
 			return nil, err
@@ -318,25 +319,25 @@ func hashNumber(bytes string, n int) string {
 
 // watched is what a statement was allowed to read when it began.
 type watched struct {
-	session *Session
-	rights  *access.Rights
-	shared  *access.Model
-	reads   []uint32 // object ids
+	az     *Checker
+	rights *access.Rights
+	shared *access.Model
+	reads  []uint32 // object ids
 	// authorization and role are those settings then: a cursor goes on as who has opened it.
 	authorization, role string
 	ended               error
 }
 
 // watch lets a result end when what it reads may not be seen any more.
-func (s *Session) watch(r *Result, q *plan.Query) error {
-	a, k := s.acts(), s.settings.known()
+func (env *Env) watch(r *Execution, q *plan.Query) error {
+	k := env.settings.known()
 	if q.PolicyReads && (k.snapshot != "" || k.systemTime != nil || k.validTime != nil) {
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: snapshot, system_time or valid_time is set, and this query is subject to a policy that reads other tables").
 			WithHint("Reset the setting, and put AS OF SNAPSHOT or FOR SYSTEM_TIME after the table names in the statement instead.")
 	}
 	r.hides = r.hides || q.Hides
-	if r.watched == nil && s.eng.cfg.Catalog != nil && r.prepared.writing == nil && r.prepared.define == nil {
-		r.watched = &watched{session: s, rights: a.current, shared: s.eng.cfg.Catalog.Access(), reads: q.Reads, authorization: a.authorization, role: a.role}
+	if r.watched == nil && env.txn.Shared != nil && !r.prepared.isWrite() && r.prepared.kind != KindDDL {
+		r.watched = env.authz.newWatch(q.Reads)
 	}
 	return nil
 }
@@ -346,15 +347,15 @@ func (w *watched) stillAllowed() error {
 	if w == nil {
 		return nil
 	}
-	s := w.session
-	if w.ended != nil || s.eng.cfg.Catalog.Access() == w.shared {
+	az := w.az
+	if w.ended != nil || az.shared.Access() == w.shared {
 		return w.ended
 	}
-	w.shared = s.eng.cfg.Catalog.Access()
-	now := s.actingAs(s.catalog().Access(), w.authorization, w.role).current
+	w.shared = az.shared.Access()
+	now := az.actingAs(az.catalog().Access(), w.authorization, w.role).current
 	changed := w.rights.Superuser() != now.Superuser()
 	for _, oid := range w.reads {
-		o, ok := s.catalog().Protected(oid)
+		o, ok := az.catalog().Protected(oid)
 		changed = changed || ok && !now.Superuser() && w.rights.Fingerprint(o) != now.Fingerprint(o)
 	}
 	if changed {
@@ -363,24 +364,24 @@ func (w *watched) stillAllowed() error {
 	return w.ended
 }
 
-// mayWriteTo refuses a statement that writes to a table: to some columns, or for nil to all.
-func (s *Session) mayWriteTo(p *Prepared, rel *plan.Relation, need access.Privileges, columns []*pg.Node) error {
-	rights := s.rights()
-	if p.stmt.Unguarded || rights.Key() == "" {
+// authorizeWrite refuses a statement that writes to a table: to some columns, or for nil to all.
+func authorizeWrite(env *Env, p *Prepared, rel *plan.Relation, need access.Privileges, columns []*pg.Node) error {
+	rights := env.authz.rights()
+	if p.Parsed.Unguarded || rights.Key() == "" {
 		return nil
 	}
-	o, ok := s.catalog().Protected(rel.OID)
+	o, ok := env.catalog().Protected(rel.OID)
 	if !ok {
-		return s.require(access.Administer)
+		return env.authz.require(access.Administer)
 	}
-	if err := cmp.Or(s.mayChange(), mayUse(rights, o)); err != nil {
+	if err := cmp.Or(env.authz.mayChange(), mayUse(rights, o)); err != nil {
 		return err
 	}
 	p.secretive = p.secretive || !rights.ReadsWholly(o)
-	if p.stmt.SkipsUnchanged() && !rights.ReadsWholly(o) {
+	if p.Parsed.SkipsUnchanged() && !rights.ReadsWholly(o) {
 		return denied(o).WithHint("SKIP UNCHANGED compares with the stored values, so it requires SELECT on all columns, without masks.")
 	}
-	if rights.Rows(o, access.Select) != nil && !heedsPolicies(p.stmt, rel.Table) {
+	if rights.Rows(o, access.Select) != nil && !heedsPolicies(p.Parsed, rel.Table) {
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for table %s: this statement could change rows that its policies hide", o.Name).
 			WithHint("With row-level security, the only supported writes are INSERT (without ON CONFLICT DO UPDATE), COPY, UPDATE and DELETE. Temporal and upsert tables cannot be written.")
 	}
@@ -390,7 +391,7 @@ func (s *Session) mayWriteTo(p *Prepared, rel *plan.Relation, need access.Privil
 	if !access.OnColumns.Has(need) || !rights.OnAnyColumn(o).Has(need) {
 		return denied(o)
 	}
-	cols, err := columnsOf(p.stmt, rel.Table, columns)
+	cols, err := columnsOf(p.Parsed, rel.Table, columns)
 	for _, i := range cols {
 		if !rights.On(o, rel.Table.Schema.Fields[i].ID).Has(need) {
 			return denied(o)
@@ -400,11 +401,11 @@ func (s *Session) mayWriteTo(p *Prepared, rel *plan.Relation, need access.Privil
 }
 
 // heedsPolicies tells that a statement changes no rows but those that its own query finds.
-func heedsPolicies(stmt *Statement, t *schema.Table) bool {
+func heedsPolicies(parsed *sql.Statement, t *schema.Table) bool {
 	if onlyAdded(t) || t.Config.Overwrites() {
 		return false
 	}
-	switch n := stmt.Node.Node.(type) {
+	switch n := parsed.Node.Node.(type) {
 	case *pg.Node_InsertStmt:
 		return n.InsertStmt.OnConflictClause.GetAction() != pg.OnConflictAction_ONCONFLICT_UPDATE
 	case *pg.Node_UpdateStmt, *pg.Node_DeleteStmt, *pg.Node_CopyStmt:
@@ -413,15 +414,15 @@ func heedsPolicies(stmt *Statement, t *schema.Table) bool {
 	return false
 }
 
-// rulesFor returns the rules of a table with what its policies ask of rows that a statement writes.
-func (s *Session) rulesFor(ctx context.Context, p *Prepared, t *schema.Table, command access.Privileges) (*rules, error) {
-	shared, err := s.rulesOf(ctx, t)
-	o, ok := s.catalog().Protected(catalog.OID(t.ID))
-	if err != nil || !ok || p.stmt.Unguarded || s.temps.of(t) != nil {
+// rulesWithPolicies returns the rules of a table with what its policies ask of rows that a statement writes.
+func rulesWithPolicies(ctx context.Context, env *Env, p *Prepared, t *schema.Table, command access.Privileges) (*rules, error) {
+	shared, err := rulesOf(ctx, env, t)
+	o, ok := env.catalog().Protected(catalog.OID(t.ID))
+	if err != nil || !ok || p.Parsed.Unguarded || env.txn.temps.of(t) != nil {
 		return shared, err
 	}
 	x := &plan.Restriction{}
-	x.Rows, err = s.rowRules(s.rights().Rows(o, command), t, func(p *access.Policy) string { return cmp.Or(p.Check, p.Using) })
+	x.Rows, err = env.authz.rowRules(env.authz.rights().Rows(o, command), t, func(p *access.Policy) string { return cmp.Or(p.Check, p.Using) })
 	if err != nil || x.Rows == nil {
 		return shared, err
 	}
@@ -429,7 +430,7 @@ func (s *Session) rulesFor(ctx context.Context, p *Prepared, t *schema.Table, co
 	if shared != nil {
 		own = *shared
 	}
-	own.policy, err = plan.PrepareRule(s.FnContext(ctx), &plan.Relation{Table: t, OID: catalog.OID(t.ID)}, x, 0, s.guardOf(ctx, p.stmt))
+	own.policy, err = plan.PrepareRule(env.FnContext(ctx), &plan.Relation{Table: t, OID: catalog.OID(t.ID)}, x, 0, env.authz.guardOf(ctx, p.Parsed))
 	return &own, err
 }
 
@@ -465,4 +466,16 @@ func dropRowOf(err error) {
 // policyReads tells that a policy of a statement reads tables. Where rows of these are missing it may let more through.
 func (p *Prepared) policyReads() bool {
 	return p != nil && (p.query != nil && p.query.PolicyReads || p.inner.policyReads())
+}
+
+// newWatch records the current privileges on the relations with the given OIDs.
+func (az *Checker) newWatch(reads []uint32) *watched {
+	a := az.acts()
+	return &watched{az: az, rights: a.current, shared: az.shared.Access(), reads: reads, authorization: a.authorization, role: a.role}
+}
+
+// viewGuard returns the guard for the query of the materialized view with the given OID, which
+// reads with its owner's privileges. With OID 0, the query has the session's privileges.
+func (az *Checker) viewGuard(ctx context.Context, parsed *sql.Statement, view uint32) plan.Guard {
+	return &guard{az, ctx, parsed, view}
 }

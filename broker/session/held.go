@@ -19,6 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/rel"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // In a transaction, SELECT … FOR UPDATE locks each batch of rows before it returns the batch. A
@@ -30,7 +31,7 @@ import (
 // holding is what makes a query with a locking clause find out which rows it reads: behind its own
 // columns it has two for each table, with the segments and numbers of rows.
 type holding struct {
-	stmt   *Statement // with these columns
+	parsed *sql.Statement // with these columns
 	tables []lockedTable
 	width  int           // columns without them
 	looked []lockedTable // temporal tables
@@ -46,9 +47,9 @@ type lockedTable struct {
 }
 
 // checkLockable rejects a query in a transaction block whose locking clauses would lock nothing.
-func (s *Session) checkLockable(p *Prepared) error {
+func (env *Env) checkLockable(p *Prepared) error {
 	switch {
-	case !s.inBlock():
+	case !env.txn.inBlock():
 	case p.query.NestedLocking:
 		return sqlerr.Unsupported("FOR UPDATE or FOR SHARE in a subquery of a SELECT").WithHint("Move the clause to the outermost query.")
 	case p.holding != nil && p.holding.unlockable != "":
@@ -60,23 +61,23 @@ func (s *Session) checkLockable(p *Prepared) error {
 // look locks the temporal tables that a query is about to read. Their rows have no stable
 // positions, so each table is locked as a whole. The lock only excludes other locking clauses; a
 // write by another session makes this transaction's commit fail.
-func (h *holding) look(s *Session, r *Result) error {
-	if !s.tx.open {
+func (h *holding) look(env *Env, r *Execution) error {
+	if !env.txn.isOpen() {
 		return nil
 	}
 	for _, t := range h.looked {
-		if err := s.lockRows(r, t, []locks.Rows{{Table: t.ID, Mode: t.mode}}); err != nil {
+		if err := env.lockRows(r, t, []locks.Rows{{Table: t.ID, Mode: t.mode}}); err != nil {
 			return err
 		}
-		s.tx.looked = append(s.tx.looked, Change{Table: t.ID, Looked: true, Base: s.base()})
+		env.txn.looked = append(env.txn.looked, Change{Table: t.ID, Looked: true, Base: env.txn.base()})
 	}
 	return nil
 }
 
 // lockRows locks rows of one table until the transaction ends.
-func (s *Session) lockRows(r *Result, t lockedTable, rows []locks.Rows) error {
+func (env *Env) lockRows(r *Execution, t lockedTable, rows []locks.Rows) error {
 	wait := t.policy != pg.LockWaitPolicy_LockWaitError && t.policy != pg.LockWaitPolicy_LockWaitSkip
-	granted, err := s.acquire(wait, func(h *locks.Holder, w *locks.Wait) (bool, error) { return h.LockRows(r.ctx, rows, w) })
+	granted, err := env.AcquireLock(wait, func(h *locks.Holder, w *locks.Wait) (bool, error) { return h.LockRows(r.ctx, rows, w) })
 	switch {
 	case err != nil || granted:
 		return err
@@ -89,18 +90,18 @@ func (s *Session) lockRows(r *Result, t lockedTable, rows []locks.Rows) error {
 }
 
 // planHolding plans a query with a locking clause.
-func (s *Session) planHolding(ctx context.Context, p *Prepared, stmt *Statement) error {
-	stmt, err := s.ownTree(stmt)
+func (env *Env) planHolding(ctx context.Context, p *Prepared, parsed *sql.Statement) error {
+	parsed, err := env.Reparse(parsed)
 	if err != nil {
 		return err
 	}
-	p.catalog, p.past = s.version(), s.settings.known().past
+	p.catalog, p.past = env.txn.version(), env.settings.known().past
 	own := &pg.SelectStmt{}
-	copySelect(own, stmt.Node.GetSelectStmt())
+	copySelect(own, parsed.Node.GetSelectStmt())
 	h := &holding{}
 	var more []*pg.Node
 	for _, r := range lockedTables(own, h) {
-		table, err := s.holdable(ctx, own, stmt, r, h)
+		table, err := env.holdable(ctx, own, parsed, r, h)
 		if err != nil {
 			return err
 		}
@@ -124,10 +125,10 @@ func (s *Session) planHolding(ctx context.Context, p *Prepared, stmt *Statement)
 	if len(own.DistinctClause)+len(own.GroupClause)+len(own.ValuesLists) > 0 || own.HavingClause != nil || own.Larg != nil {
 		more = nil // which the planner refuses
 	}
-	next := *stmt
+	next := *parsed
 	next.Node = &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: own}}
-	h.stmt = &next
-	if p.query, err = s.plan(ctx, h.stmt, p.given, s.settings.known().keepSubqueries); err != nil {
+	h.parsed = &next
+	if p.query, err = env.plan(ctx, h.parsed, p.given, env.settings.known().keepSubqueries); err != nil {
 		if sqlerr.Code(err) == sqlerr.GroupingError && len(more) > 0 {
 			return sqlerr.Unsupported("FOR UPDATE or FOR SHARE with aggregate functions")
 		}
@@ -191,13 +192,13 @@ func lockingOf(sel *pg.SelectStmt, r *pg.RangeVar) (mode locks.RowMode, policy p
 
 // holdable returns the table that a relation is if its rows can be locked, else nil. It notes in h
 // if the relation would need a lock and cannot have one.
-func (s *Session) holdable(ctx context.Context, sel *pg.SelectStmt, stmt *Statement, r *pg.RangeVar, h *holding) (*schema.Table, error) {
+func (env *Env) holdable(ctx context.Context, sel *pg.SelectStmt, parsed *sql.Statement, r *pg.RangeVar, h *holding) (*schema.Table, error) {
 	for _, n := range sel.WithClause.GetCtes() {
 		if r.Schemaname == "" && n.GetCommonTableExpr().GetCtename() == r.Relname {
 			return nil, nil
 		}
 	}
-	found, err := s.resolve(ctx, stmt, r)
+	found, err := env.resolve(ctx, parsed, r)
 	switch {
 	case err != nil || found == nil || found.Virtual != nil:
 	case found.Table == nil || found.View != nil:
@@ -206,7 +207,7 @@ func (s *Session) holdable(ctx context.Context, sel *pg.SelectStmt, stmt *Statem
 		h.unlockable = "a stream table"
 	default:
 		// A lock makes writers fail, so it takes the UPDATE privilege, as in PostgreSQL.
-		if o, ok := s.catalog().Protected(found.OID); ok && !s.rights().OnAnyColumn(o).Has(access.Update) {
+		if o, ok := env.catalog().Protected(found.OID); ok && !env.authz.rights().OnAnyColumn(o).Has(access.Update) {
 			return nil, denied(o)
 		}
 		return found.Table, nil
@@ -215,18 +216,18 @@ func (s *Session) holdable(ctx context.Context, sel *pg.SelectStmt, stmt *Statem
 }
 
 // resolve returns the relation that a name in a statement refers to, nil if there is none.
-func (s *Session) resolve(ctx context.Context, stmt *Statement, r *pg.RangeVar) (*plan.Relation, error) {
+func (env *Env) resolve(ctx context.Context, parsed *sql.Statement, r *pg.RangeVar) (*plan.Relation, error) {
 	name, quoted := r.Relname, true
-	if ids := stmt.Idents(int(r.Location)); len(ids) > 0 {
-		name, quoted = ids[len(ids)-1].Name, ids[len(ids)-1].Quoted && s.dialect() != fn.Pinot
+	if ids := parsed.Idents(int(r.Location)); len(ids) > 0 {
+		name, quoted = ids[len(ids)-1].Name, ids[len(ids)-1].Quoted && env.settings.dialect() != fn.Pinot
 	}
-	return s.catalog().In(s.searchPath()).Relation(s.FnContext(ctx), r.Schemaname, name, quoted)
+	return env.catalog().In(env.settings.searchPath()).Relation(env.FnContext(ctx), r.Schemaname, name, quoted)
 }
 
 // heldRows are the rows of a query with a locking clause, without the columns that say which they are.
 type heldRows struct {
 	rel.Rows
-	r  *Result
+	r  *Execution
 	of *holding
 }
 
@@ -246,8 +247,8 @@ func (h *heldRows) Next() (*column.Batch, error) {
 
 // lock locks the rows of one table in a batch.
 func (h *heldRows) lock(t lockedTable, segments, numbers *column.Vector) error {
-	s := h.r.session
-	if !s.gathers() {
+	env := h.r.env
+	if !env.txn.gathers() {
 		return nil
 	}
 	var batch heldOf
@@ -266,12 +267,12 @@ func (h *heldRows) lock(t lockedTable, segments, numbers *column.Vector) error {
 	// An autocommit statement that would not wait needs no lock: its commit fails, and is retried, if
 	// the rows have changed or another session has locked them FOR UPDATE. With locks, competing
 	// queue workers would use up their retries while one of them commits.
-	if s.tx.open || t.policy != pg.LockWaitPolicy_LockWaitSkip {
-		if err := s.lockRows(h.r, t, rows); err != nil {
+	if env.txn.isOpen() || t.policy != pg.LockWaitPolicy_LockWaitSkip {
+		if err := env.lockRows(h.r, t, rows); err != nil {
 			return err
 		}
 	}
-	s.tx.held.merge(batch)
+	env.txn.held.merge(batch)
 	return nil
 }
 
@@ -329,11 +330,11 @@ func (h heldOf) changes() (out []Change, err error) {
 
 // holdRows makes the rows that a transaction holds a part of what it commits, before all else: it may
 // have changed or dropped their tables since.
-func (s *Session) holdRows() error {
-	if s.tx.writes.Empty() || len(s.tx.held) == 0 {
+func (tx *Txn) holdRows() error {
+	if tx.writes.Empty() || len(tx.held) == 0 {
 		return nil
 	}
-	held, err := s.tx.held.changes()
-	s.tx.writes.changes = append(held, s.tx.writes.changes...)
+	held, err := tx.held.changes()
+	tx.writes.changes = append(held, tx.writes.changes...)
 	return err
 }

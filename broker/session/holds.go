@@ -10,17 +10,17 @@ import (
 )
 
 // createHold carries out CREATE HOLD: rows of a table stay, whatever else is said.
-func (s *Session) createHold(r *Result, c *sql.Command) error {
-	t, err := s.temporalTable(r, c.Table)
+func createHold(env *Env, r *Execution, c *sql.Command) error {
+	t, err := temporalTable(env, r, c.Table)
 	if err != nil {
 		return err
 	}
-	f, err := s.forgetter("CREATE HOLD")
+	f, err := env.txn.forgetter("CREATE HOLD")
 	if err != nil {
 		return err
 	}
 	now, _ := f.Horizons(t)
-	h := &api.Hold{Table: t.ID, Where: c.Where, Made: s.head(), From: c.From, To: c.To, Reason: c.Message}
+	h := &api.Hold{Table: t.ID, Where: c.Where, Made: env.txn.head(), From: c.From, To: c.To, Reason: c.Message}
 	if h.From == 0 {
 		h.From = now.GetCommit()
 	}
@@ -28,21 +28,21 @@ func (s *Session) createHold(r *Result, c *sql.Command) error {
 		return sqlerr.New(sqlerr.InvalidPeriod, "the legal hold cannot end at commit %d because it starts at a later commit", h.To)
 	}
 	if h.Where != "" {
-		if err := s.keyCondition(r, t, h.Where); err != nil {
+		if err := checkKeyCondition(env, r, t, h.Where); err != nil {
 			return err
 		}
 	}
-	if err := s.heldTime(r, c, t, h); err != nil {
+	if err := setHoldPeriod(env, r, c, t, h); err != nil {
 		return err
 	}
-	if s.catalog().ObjectNamed(catalog.KindHold, c.Tag) != nil {
-		return sqlerr.New(duplicateObject, "hold %q already exists", c.Tag)
+	if env.catalog().ObjectNamed(catalog.KindHold, c.Tag) != nil {
+		return sqlerr.New(sqlerr.DuplicateObject, "hold %q already exists", c.Tag)
 	}
-	return s.putObject(r.ctx, r, catalog.KindHold, place{raw: c.Tag}, catalog.Definition{Hold: h}, []uint32{t.ID}, duplicateObject)
+	return putObject(r.ctx, env, r, catalog.KindHold, place{raw: c.Tag}, catalog.Definition{Hold: h}, []uint32{t.ID}, sqlerr.DuplicateObject)
 }
 
-// heldTime notes the valid time that a hold is about.
-func (s *Session) heldTime(r *Result, c *sql.Command, t *schema.Table, h *api.Hold) error {
+// setHoldPeriod notes the valid time that a hold is about.
+func setHoldPeriod(env *Env, r *Execution, c *sql.Command, t *schema.Table, h *api.Hold) error {
 	if c.Valid.Node == nil {
 		return nil
 	}
@@ -51,7 +51,7 @@ func (s *Session) heldTime(r *Result, c *sql.Command, t *schema.Table, h *api.Ho
 		if p.Node == nil || p.Kind != sql.PointTime {
 			return sqlerr.New(sqlerr.SyntaxError, "the valid time of a legal hold must have the form FROM a TO b, where a and b are dates or timestamps")
 		}
-		v, err := s.valueOf(r, castNode(p.Node, t.ValidType()))
+		v, err := env.valueOf(r, castNode(p.Node, t.ValidType()))
 		if err != nil {
 			return err
 		}
@@ -62,7 +62,7 @@ func (s *Session) heldTime(r *Result, c *sql.Command, t *schema.Table, h *api.Ho
 		if i > 0 {
 			h.Valid += " to "
 		}
-		text, err := s.validTimeOf(r, p.Node, t.ValidType())
+		text, err := validTimeOf(env, r, p.Node, t.ValidType())
 		if err != nil {
 			return err
 		}
@@ -75,34 +75,34 @@ func (s *Session) heldTime(r *Result, c *sql.Command, t *schema.Table, h *api.Ho
 	return nil
 }
 
-// holdTag makes a tag together with a hold of its name, which keeps its state.
-func (s *Session) holdTag(r *Result, c *sql.Command, tag *api.Tag) error {
+// createHeldTag makes a tag together with a hold of its name, which keeps its state.
+func createHeldTag(env *Env, r *Execution, c *sql.Command, tag *api.Tag) error {
 	if tag.Table == 0 {
 		return sqlerr.New(sqlerr.SyntaxError, "CREATE TAG … HOLD requires ON and a table name")
 	}
-	if s.catalog().ObjectNamed(catalog.KindHold, c.Tag) != nil {
-		return sqlerr.New(duplicateObject, "hold %q already exists", c.Tag)
+	if env.catalog().ObjectNamed(catalog.KindHold, c.Tag) != nil {
+		return sqlerr.New(sqlerr.DuplicateObject, "hold %q already exists", c.Tag)
 	}
-	hold := &api.Hold{Table: tag.Table, Made: s.head(), From: tag.Commit, To: tag.Commit, Reason: "tag " + c.Tag}
+	hold := &api.Hold{Table: tag.Table, Made: env.txn.head(), From: tag.Commit, To: tag.Commit, Reason: "tag " + c.Tag}
 	var cmds []*pb.Command
 	for _, o := range []struct {
 		kind string
 		uses []uint32
 		def  catalog.Definition
 	}{{catalog.KindTag, nil, catalog.Definition{Tag: tag}}, {catalog.KindHold, []uint32{tag.Table}, catalog.Definition{Hold: hold}}} {
-		cmd, err := putCommand(&pb.SQLObject{Kind: o.kind, Name: c.Tag, Uses: o.uses, Owner: s.opt.User}, o.def)
+		cmd, err := putCommand(&pb.SQLObject{Kind: o.kind, Name: c.Tag, Uses: o.uses, Owner: env.authz.User}, o.def)
 		if err != nil {
 			return err
 		}
 		cmds = append(cmds, cmd)
 	}
-	return s.define(r.ctx, r, duplicateObject, cmds...)
+	return applyCommands(r.ctx, env, r, sqlerr.DuplicateObject, cmds...)
 }
 
-func (s *Session) dropHold(r *Result, c *sql.Command) error {
-	o := s.catalog().ObjectNamed(catalog.KindHold, c.Tag)
+func dropHold(env *Env, r *Execution, c *sql.Command) error {
+	o := env.catalog().ObjectNamed(catalog.KindHold, c.Tag)
 	if o == nil || o.Name != c.Tag {
 		return sqlerr.New(sqlerr.UndefinedObject, "hold %q does not exist", c.Tag).WithHint("Query system.holds to list the existing holds.")
 	}
-	return s.define(r.ctx, r, dependentObjects, dropObject(o))
+	return applyCommands(r.ctx, env, r, dependentObjects, dropObject(o))
 }

@@ -7,6 +7,7 @@ import (
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // Outside BEGIN and COMMIT, the statements of one Query message, one HTTP request or one pipeline
@@ -30,46 +31,40 @@ const (
 	explicitScope
 )
 
-// explicit reports whether a transaction is open that began with BEGIN.
-func (s *Session) explicit() bool { return s.tx.scope == explicitScope }
-
-// inBlock reports whether an explicit or implicit transaction block is open.
-func (s *Session) inBlock() bool { return s.tx.scope >= ScriptScope }
-
 // BeginImplicit opens an implicit transaction for a statement, unless a transaction is open or the
 // statement needs none. stmt is nil for an empty statement.
-func (s *Session) BeginImplicit(stmt *Statement, scope Scope) {
+func (s *Session) BeginImplicit(parsed *sql.Statement, scope Scope) {
 	switch {
-	case s.tx.open:
-		s.tx.scope = max(s.tx.scope, scope)
+	case s.txn.isOpen():
+		s.txn.scope = max(s.txn.scope, scope)
 	case scope == StatementScope && !s.settings.known().serializable: // else its reads need validation
-	case scope != ScriptScope && (stmt == nil || runsAlone(stmt)):
+	case scope != ScriptScope && (parsed == nil || runsAlone(parsed)):
 	default:
 		s.endStatement(s.tx.kept)
 		s.openBlock()
-		s.tx.scope = scope
+		s.txn.scope = scope
 	}
 }
 
 // runsAlone reports whether a statement cannot run in a transaction. At the start of a pipeline,
 // such a statement takes effect immediately.
-func runsAlone(stmt *Statement) bool {
-	if stmt.Command != nil {
-		return slices.Contains([]string{"EXPIRE", "ERASE", "ROLLBACK TABLE"}, stmt.Command.Name)
+func runsAlone(parsed *sql.Statement) bool {
+	if parsed.Command != nil {
+		return slices.Contains([]string{"EXPIRE", "ERASE", "ROLLBACK TABLE"}, parsed.Command.Name)
 	}
-	return stmt.Node.GetVacuumStmt().GetIsVacuumcmd() || stmt.Node.GetDiscardStmt().GetTarget() == pg.DiscardMode_DISCARD_ALL
+	return parsed.Node.GetVacuumStmt().GetIsVacuumcmd() || parsed.Node.GetDiscardStmt().GetTarget() == pg.DiscardMode_DISCARD_ALL
 }
 
 // CommitImplicit commits the implicit transaction, if there is one. After an error, the
 // transaction has ended. The results of its statements must be closed.
 func (s *Session) CommitImplicit(ctx context.Context) error {
 	switch {
-	case s.explicit():
+	case s.txn.explicit():
 		return nil
-	case !s.tx.open:
+	case !s.txn.isOpen():
 		s.endStatement(s.tx.kept)
 		return nil
-	case s.tx.audited == "":
+	case s.audit.audited == "":
 		return s.commitBlock(ctx, false)
 	}
 	err := s.endAudited(ctx, "COMMIT")
@@ -80,10 +75,10 @@ func (s *Session) CommitImplicit(ctx context.Context) error {
 }
 
 func (s *Session) rollbackImplicit() {
-	if s.tx.open && s.tx.audited != "" {
+	if s.txn.isOpen() && s.audit.audited != "" {
 		_ = s.endAudited(context.Background(), "ROLLBACK") // the transaction ends below in any case
 	}
-	if s.tx.open {
+	if s.txn.isOpen() {
 		s.endBlock(s.tx.before, false)
 	} else {
 		s.endStatement(s.tx.before)
@@ -97,7 +92,7 @@ func (s *Session) endAudited(ctx context.Context, text string) error {
 	if err != nil {
 		return err
 	}
-	r, err := s.Execute(ctx, &Prepared{stmt: &stmts[0]}, nil, ExecuteOptions{})
+	r, err := s.Execute(ctx, &Prepared{Parsed: &stmts[0]}, nil, ExecuteOptions{})
 	if err != nil {
 		return err
 	}
@@ -112,15 +107,15 @@ func (s *Session) endStatement(next *settings) {
 		s.restore(next)
 		s.tx.before, s.tx.kept = nil, nil
 	}
-	s.locks.Load().EndTransaction()
+	s.txn.locks.Load().EndTransaction()
 }
 
 // CheckRequest rejects the statements of a single-request session if they depend on an earlier
 // request or could only affect a later one. It is called before any of them runs.
-func CheckRequest(stmts []Statement) error {
+func CheckRequest(stmts []sql.Statement) error {
 	const hint = "Each HTTP request is a separate session. Send all statements in one request, or use the PostgreSQL protocol."
 	open := false
-	var last *Statement // ignoring transaction control
+	var last *sql.Statement // ignoring transaction control
 	for i := range stmts {
 		t := stmts[i].Node.GetTransactionStmt()
 		switch t.GetKind() {

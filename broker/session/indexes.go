@@ -14,9 +14,9 @@ import (
 )
 
 // indexesOf yields the indexes that CREATE INDEX made for a table, with their definitions.
-func (s *Session) indexesOf(table uint32) iter.Seq2[*pb.SQLObject, *ddl.Index] {
+func indexesOf(env *Env, table uint32) iter.Seq2[*pb.SQLObject, *ddl.Index] {
 	return func(yield func(*pb.SQLObject, *ddl.Index) bool) {
-		for _, o := range s.catalog().Objects() {
+		for _, o := range env.catalog().Objects() {
 			x := &ddl.Index{}
 			if o.Kind == catalog.KindIndex && len(o.Uses) > 0 && o.Uses[0] == table && json.Unmarshal(o.Definition, x) == nil && !yield(o, x) {
 				return
@@ -25,10 +25,10 @@ func (s *Session) indexesOf(table uint32) iter.Seq2[*pb.SQLObject, *ddl.Index] {
 	}
 }
 
-// dropLost returns the commands that drop the indexes of which a changed table has lost a column, and takes
+// dropOrphanedIndexes returns the commands that drop the indexes of which a changed table has lost a column, and takes
 // their other columns out of its config.
-func (s *Session) dropLost(k *catalog.Known, t *ddl.Table) (cmds []*pb.Command) {
-	all := maps.Collect(s.indexesOf(k.ID))
+func dropOrphanedIndexes(env *Env, k *catalog.Known, t *ddl.Table) (cmds []*pb.Command) {
+	all := maps.Collect(indexesOf(env, k.ID))
 	for o, x := range all {
 		if !x.Lost(t.Schema) || x.Lost(k.Table.Schema) { // only what this change takes away
 			continue
@@ -40,9 +40,9 @@ func (s *Session) dropLost(k *catalog.Known, t *ddl.Table) (cmds []*pb.Command) 
 	return cmds
 }
 
-// renewIndexes tells the indexes of a table of the columns that took the place of others.
-func (s *Session) renewIndexes(ctx context.Context, r *Result, table uint32, t *ddl.Table) error {
-	k := s.catalog().ByID(table)
+// remapIndexes tells the indexes of a table of the columns that took the place of others.
+func remapIndexes(ctx context.Context, env *Env, r *Execution, table uint32, t *ddl.Table) error {
+	k := env.catalog().ByID(table)
 	if k == nil || k.Table == nil {
 		return nil
 	}
@@ -52,11 +52,11 @@ func (s *Session) renewIndexes(ctx context.Context, r *Result, table uint32, t *
 			now[t.Schema.Fields[was].ID] = k.Table.Schema.Fields[at].ID
 		}
 	}
-	for o, x := range s.indexesOf(table) {
+	for o, x := range indexesOf(env, table) {
 		if !x.Renumber(now) {
 			continue
 		}
-		if err := s.replaceObject(ctx, r, sameObject(o, o.Name), x, sqlerr.SerializationFailure); err != nil {
+		if err := replaceObject(ctx, env, r, sameObject(o, o.Name), x, sqlerr.SerializationFailure); err != nil {
 			return err
 		}
 	}

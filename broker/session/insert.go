@@ -21,7 +21,7 @@ import (
 // writing is a prepared statement that writes rows.
 type writing interface {
 	// write carries the statement out, and sets the result's tag and rows.
-	write(ctx context.Context, s *Session, r *Result, p *Prepared, params []column.Value) error
+	write(ctx context.Context, env *Env, r *Execution, p *Prepared, params []column.Value) error
 }
 
 // insertion is a prepared INSERT.
@@ -46,20 +46,20 @@ type insertion struct {
 	changed *changing
 }
 
-// target finds the table that a statement is to change, with the privileges that it needs: on some columns, or for nil on all.
-func (s *Session) target(ctx context.Context, p *Prepared, r *pg.RangeVar, need access.Privileges, columns []*pg.Node) (*schema.Table, error) {
-	if s.eng.cfg.Writer == nil {
+// resolveTarget finds the table that a statement is to change, with the privileges that it needs: on some columns, or for nil on all.
+func resolveTarget(ctx context.Context, env *Env, p *Prepared, r *pg.RangeVar, need access.Privileges, columns []*pg.Node) (*schema.Table, error) {
+	if env.txn.Writer == nil {
 		return nil, sqlerr.Unsupported("writing to this server").At(int(r.Location))
 	}
-	p.shared = s.sharedVersion()
-	p.catalog, p.past = s.version(), s.settings.known().past
-	own := *p.stmt // others have the same
-	own.Target, own.TargetFor, p.stmt = r, uint32(need), &own
+	p.shared = env.txn.sharedVersion()
+	p.catalog, p.past = env.txn.version(), env.settings.known().past
+	own := *p.Parsed // others have the same
+	own.Target, own.TargetFor, p.Parsed = r, uint32(need), &own
 	id, schemaName := sql.Ident{Name: r.Relname, Quoted: true}, r.Schemaname
-	if ids := p.stmt.Idents(int(r.Location)); len(ids) > 0 {
+	if ids := p.Parsed.Idents(int(r.Location)); len(ids) > 0 {
 		id = ids[len(ids)-1]
 	}
-	rel, err := s.catalog().In(s.searchPath()).Relation(s.FnContext(ctx), schemaName, id.Name, id.Quoted)
+	rel, err := env.catalog().In(env.settings.searchPath()).Relation(env.FnContext(ctx), schemaName, id.Name, id.Quoted)
 	loc := int(r.Location)
 	switch {
 	case err != nil:
@@ -67,8 +67,8 @@ func (s *Session) target(ctx context.Context, p *Prepared, r *pg.RangeVar, need 
 	case rel == nil:
 		return nil, sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", r.Relname).At(loc)
 	case rel.Virtual != nil && rel.Virtual.Schema == tempSchema:
-		return s.temps.find(rel.Virtual.Name).table, nil
-	case isMaterialized(s.catalog(), rel):
+		return env.txn.temps.find(rel.Virtual.Name).table, nil
+	case isMaterialized(env.catalog(), rel):
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "cannot change materialized view %q", r.Relname).At(loc).WithHint("Write to its underlying tables instead.")
 	case rel.View != nil:
 		return nil, sqlerr.Unsupported("writing to view " + strconv.Quote(r.Relname)).At(loc).WithHint("Write to its underlying table instead.")
@@ -77,7 +77,7 @@ func (s *Session) target(ctx context.Context, p *Prepared, r *pg.RangeVar, need 
 	case rel.Table == nil:
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "cannot write to relation %q because it is a virtual table", r.Relname).At(loc)
 	}
-	if err := s.mayWriteTo(p, rel, need, columns); err != nil {
+	if err := authorizeWrite(env, p, rel, need, columns); err != nil {
 		return nil, err
 	}
 	if rel.Offline != nil || rel.Table.Config.Consumes() {
@@ -105,7 +105,7 @@ func isMaterialized(c Catalog, rel *plan.Relation) bool {
 }
 
 // columnsOf resolves the column list of INSERT and COPY; none means all in their order.
-func columnsOf(stmt *Statement, t *schema.Table, list []*pg.Node) ([]int, error) {
+func columnsOf(parsed *sql.Statement, t *schema.Table, list []*pg.Node) ([]int, error) {
 	var out []int
 	if len(list) == 0 {
 		for i := range t.Schema.Fields {
@@ -120,7 +120,7 @@ func columnsOf(stmt *Statement, t *schema.Table, list []*pg.Node) ([]int, error)
 			if len(c.Indirection) > 0 {
 				return nil, sqlerr.Unsupported("assigning to an element or field of a column").At(loc)
 			}
-			if ids := stmt.Idents(loc); len(ids) > 0 {
+			if ids := parsed.Idents(loc); len(ids) > 0 {
 				id = ids[0]
 			}
 		}
@@ -138,25 +138,25 @@ func columnsOf(stmt *Statement, t *schema.Table, list []*pg.Node) ([]int, error)
 	return out, nil
 }
 
-func (s *Session) prepareInsert(ctx context.Context, p *Prepared, n *pg.InsertStmt) error {
+func prepareInsert(ctx context.Context, env *Env, p *Prepared, n *pg.InsertStmt) error {
 	need := access.Insert
-	if p.stmt.Puts() {
+	if p.Parsed.Puts() {
 		need |= access.Update
 	}
-	t, err := s.target(ctx, p, n.Relation, need, n.Cols)
+	t, err := resolveTarget(ctx, env, p, n.Relation, need, n.Cols)
 	if err != nil {
 		return err
 	}
-	cols, err := columnsOf(p.stmt, t, n.Cols)
+	cols, err := columnsOf(p.Parsed, t, n.Cols)
 	if err != nil {
 		return err
 	}
 	ins := &insertion{table: t}
-	if err := checkPut(p.stmt, t, n); err != nil {
+	if err := checkPut(p.Parsed, t, n); err != nil {
 		return err
 	}
 	if onlyAdded(t) {
-		if err := ins.meets(p.stmt, n); err != nil {
+		if err := ins.meets(p.Parsed, n); err != nil {
 			return err
 		}
 	}
@@ -178,11 +178,11 @@ func (s *Session) prepareInsert(ctx context.Context, p *Prepared, n *pg.InsertSt
 		if slices.ContainsFunc(sel.ValuesLists[0].GetList().GetItems(), func(v *pg.Node) bool { return v.GetSetToDefault() != nil }) {
 			return sqlerr.Unsupported("DEFAULT in VALUES with a set-returning function")
 		}
-		given, err = ins.prepareQuery(ctx, s, p, cols, len(n.Cols) > 0, valuesAsSelect(sel.ValuesLists[0]), n.WithClause)
+		given, err = ins.prepareQuery(ctx, env, p, cols, len(n.Cols) > 0, valuesAsSelect(sel.ValuesLists[0]), n.WithClause)
 	case plainValues(sel) && n.WithClause == nil:
-		given, err = ins.prepareValues(ctx, s, p, cols, len(n.Cols) > 0, sel)
+		given, err = ins.prepareValues(ctx, env, p, cols, len(n.Cols) > 0, sel)
 	default:
-		given, err = ins.prepareQuery(ctx, s, p, cols, len(n.Cols) > 0, sel, n.WithClause)
+		given, err = ins.prepareQuery(ctx, env, p, cols, len(n.Cols) > 0, sel, n.WithClause)
 	}
 	if err != nil {
 		return err
@@ -195,24 +195,24 @@ func (s *Session) prepareInsert(ctx context.Context, p *Prepared, n *pg.InsertSt
 		}
 	}
 	ins.lacks()
-	if ins.rules, err = s.rulesFor(ctx, p, t, access.Insert); err != nil {
+	if ins.rules, err = rulesWithPolicies(ctx, env, p, t, access.Insert); err != nil {
 		return err
 	}
 	p.writing = ins
 	switch {
 	case ins.leaves == leaveChanged:
-		ins.changed, err = s.prepareChanging(ctx, p, t, n.Relation, n.OnConflictClause)
+		ins.changed, err = prepareVersionedConflict(ctx, env, p, t, n.Relation, n.OnConflictClause)
 	case onlyAdded(t): // see meets
 	case n.OnConflictClause != nil:
-		ins.conflict, err = s.prepareConflict(ctx, p, t, n.Relation, n.OnConflictClause)
+		ins.conflict, err = prepareConflict(ctx, env, p, t, n.Relation, n.OnConflictClause)
 	default:
-		ins.conflict, err = s.prepareOverwriting(ctx, p, t, n.Relation, ins.from)
+		ins.conflict, err = prepareImplicitUpsert(ctx, env, p, t, n.Relation, ins.from)
 	}
 	if err != nil {
 		return err
 	}
 	if exprs := n.ReturningClause.GetExprs(); len(exprs) > 0 {
-		ins.returning, err = s.prepareReturning(ctx, p, t, n.Relation, exprs)
+		ins.returning, err = prepareReturning(ctx, env, p, t, n.Relation, exprs)
 	}
 	return err
 }
@@ -253,7 +253,7 @@ func checkCount(values, columns int, named bool, loc int) error {
 }
 
 // prepareQuery plans the query whose rows are inserted.
-func (ins *insertion) prepareQuery(ctx context.Context, s *Session, p *Prepared, cols []int, named bool, sel *pg.SelectStmt, with *pg.WithClause) (int, error) {
+func (ins *insertion) prepareQuery(ctx context.Context, env *Env, p *Prepared, cols []int, named bool, sel *pg.SelectStmt, with *pg.WithClause) (int, error) {
 	own := &pg.SelectStmt{}
 	copySelect(own, sel)
 	if with != nil && own.WithClause != nil {
@@ -263,9 +263,9 @@ func (ins *insertion) prepareQuery(ctx context.Context, s *Session, p *Prepared,
 	}
 	types := slices.Clone(p.given)
 	ins.typeTargets(own, cols, &types)
-	stmt := *p.stmt
-	stmt.Node = &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: own}}
-	q, err := s.plan(ctx, &stmt, types, s.settings.known().keepSubqueries)
+	parsed := *p.Parsed
+	parsed.Node = &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: own}}
+	q, err := env.plan(ctx, &parsed, types, env.settings.known().keepSubqueries)
 	if err != nil {
 		return 0, err
 	}
@@ -277,7 +277,7 @@ func (ins *insertion) prepareQuery(ctx context.Context, s *Session, p *Prepared,
 			return 0, err
 		}
 	}
-	ins.query = &Prepared{stmt: &stmt, query: q, Columns: q.Columns, ParamTypes: q.ParamTypes, given: types, catalog: p.catalog}
+	ins.query = &Prepared{Parsed: &parsed, query: q, Columns: q.Columns, ParamTypes: q.ParamTypes, given: types, catalog: p.catalog}
 	p.ParamTypes = q.ParamTypes
 	return len(q.Columns), nil
 }
@@ -328,17 +328,17 @@ func setParam(types *[]schema.Type, number int, t schema.Type) {
 
 // write implements writing. A statement outside of a block that met a change of the table is
 // prepared and carried out again: nothing of it was kept.
-func (ins *insertion) write(ctx context.Context, s *Session, r *Result, p *Prepared, params []column.Value) error {
-	if err := s.mayWrite(); err != nil {
+func (ins *insertion) write(ctx context.Context, env *Env, r *Execution, p *Prepared, params []column.Value) error {
+	if err := env.txn.mayWrite(); err != nil {
 		return err
 	}
 	if ins.values != nil && ins.values.exprs == nil && ins.returning == nil {
-		s.limit(ctx, r, p.Text())
+		env.Begin(ctx, r, p.Text())
 	} else {
-		s.arm(ctx, r, p.Text(), false)
+		env.arm(ctx, r, p.Text(), false)
 	}
-	if ins.table.ID == 0 && s.temps.of(ins.table) == nil { // the temporary table is another by now
-		if err := s.prepareInsert(r.ctx, p, p.stmt.Node.GetInsertStmt()); err != nil {
+	if ins.table.ID == 0 && env.txn.temps.of(ins.table) == nil { // the temporary table is another by now
+		if err := prepareInsert(r.ctx, env, p, p.Parsed.Node.GetInsertStmt()); err != nil {
 			return err
 		}
 	}
@@ -346,7 +346,7 @@ func (ins *insertion) write(ctx context.Context, s *Session, r *Result, p *Prepa
 	if ins.conflict != nil { // others may write the same keys all the time
 		times = maxReplacements
 	}
-	return s.retry(r, p, times, func(w writing) error { return w.(*insertion).once(s, r, params) })
+	return env.retry(r, p, times, func(w writing) error { return w.(*insertion).once(env, r, params) })
 }
 
 // maxInserts is how often an INSERT outside of a block is tried when its table changes.
@@ -354,17 +354,17 @@ const maxInserts = 4
 
 // retry carries out a statement that writes. Outside of a block it is prepared and tried
 // again, some times in all, when others were faster: nothing of it was kept.
-func (s *Session) retry(r *Result, p *Prepared, times int, once func(writing) error) error {
-	if err := s.renew(r.ctx, p); err != nil {
+func (env *Env) retry(r *Execution, p *Prepared, times int, once func(writing) error) error {
+	if err := env.renew(r.ctx, p); err != nil {
 		return err
 	}
 	for attempt := 1; ; attempt++ {
 		err := once(p.writing)
-		if sqlerr.Code(err) != sqlerr.SerializationFailure || s.gathers() || attempt == times {
+		if sqlerr.Code(err) != sqlerr.SerializationFailure || env.txn.gathers() || attempt == times {
 			return err
 		}
-		r.runner = s.newRunner(r, false) // one looks at one state all the time
-		if err := s.prepareAgain(r.ctx, p); err != nil {
+		r.runner = env.newRunner(r, false) // one looks at one state all the time
+		if err := env.prepareAgain(r.ctx, p); err != nil {
 			return err
 		}
 	}
@@ -372,15 +372,15 @@ func (s *Session) retry(r *Result, p *Prepared, times int, once func(writing) er
 
 // renew prepares a statement again that was prepared before others changed definitions: a table may have other
 // columns by now, and others may refer to its rows. So may a table that is read as of another time.
-func (s *Session) renew(ctx context.Context, p *Prepared) error {
-	if p.shared == s.sharedVersion() && p.past == s.settings.known().past {
+func (env *Env) renew(ctx context.Context, p *Prepared) error {
+	if p.shared == env.txn.sharedVersion() && p.past == env.settings.known().past {
 		return nil
 	}
-	return s.prepareAgain(ctx, p)
+	return env.prepareAgain(ctx, p)
 }
 
-func (s *Session) prepareAgain(ctx context.Context, p *Prepared) error {
-	next, err := s.prepare(ctx, p.stmt, p.ParamTypes)
+func (env *Env) prepareAgain(ctx context.Context, p *Prepared) error {
+	next, err := env.Prepare(ctx, p.Parsed, p.ParamTypes)
 	if err != nil {
 		return err
 	}
@@ -391,40 +391,40 @@ func (s *Session) prepareAgain(ctx context.Context, p *Prepared) error {
 	return nil
 }
 
-func (ins *insertion) once(s *Session, r *Result, params []column.Value) error {
-	k := s.newIntake(r.ctx, ins.table)
+func (ins *insertion) once(env *Env, r *Execution, params []column.Value) error {
+	k := newTableWriter(r.ctx, env, ins.table)
 	defer k.drop()
 	if ins.checked || ins.leaves != leaveNone {
-		if err := s.readsPresent("INSERT"); err != nil {
+		if err := env.txn.readsPresent("INSERT"); err != nil {
 			return err
 		}
-		k.looked, k.base = ins.table.Temporal() != nil, s.base()
+		k.looked, k.base = ins.table.Temporal() != nil, env.txn.base()
 	}
 	if ins.returning != nil || ins.checked {
 		k.kept = emptyRows(ins.table)
 	}
-	k.keys, k.holds = s.newKeysOf(r, ins.table, nil), ins.conflict != nil || ins.leaves != leaveNone
+	k.keys, k.holds = newKeyChecker(env, r, ins.table, nil), ins.conflict != nil || ins.leaves != leaveNone
 	if ins.leaves != leaveNone { // it counts the memory of the rows
 		k.keys = &newKeys{table: ins.table, rows: &column.Batch{}, memory: r.fnCtx.Memory}
 	}
 	if !k.holds {
-		k.refs = s.newRefsOf(r, ins.table, nil)
+		k.refs = newForeignKeyChecker(env, r, ins.table, nil)
 	}
 	var err error
 	if ins.values != nil {
-		err = ins.takeValues(s, r, k, params)
+		err = ins.takeValues(env, r, k, params)
 	} else {
-		err = ins.takeQuery(s, r, k, params)
+		err = ins.takeQuery(env, r, k, params)
 	}
 	var gone *goneRows
 	switch {
 	case err != nil:
 	case ins.checked:
-		err = s.checkFree(r, ins.table, k.kept)
+		err = checkNoOverlap(env, r, ins.table, k.kept)
 	case ins.leaves != leaveNone:
-		err = ins.leaveOut(s, r, k, params)
+		err = ins.leaveOut(env, r, k, params)
 	case ins.conflict != nil:
-		gone, err = ins.conflict.settle(s, r, k, params)
+		gone, err = ins.conflict.settle(env, r, k, params)
 	default:
 		err = k.settle(r, nil)
 	}
@@ -433,7 +433,7 @@ func (ins *insertion) once(s *Session, r *Result, params []column.Value) error {
 		if ins.conflict != nil {
 			fresh = k.keys.fresh
 		}
-		r.batches, err = ins.returning.compute(s, r, k.kept, fresh, params)
+		r.batches, err = ins.returning.compute(env, r, k.kept, fresh, params)
 	}
 	if err != nil {
 		return err
@@ -442,15 +442,15 @@ func (ins *insertion) once(s *Session, r *Result, params []column.Value) error {
 		return err
 	}
 	if k.spare != nil && k.spare.N < 1000 {
-		s.spare = spareRows{ins, k.spare}
+		env.spare.put(ins, k.spare)
 	}
 	r.tag = "INSERT 0 " + strconv.FormatInt(k.n, 10)
 	return nil
 }
 
 // takeQuery inserts the rows of a query.
-func (ins *insertion) takeQuery(s *Session, r *Result, k *intake, params []column.Value) error {
-	return s.each(r, ins.query, params[:min(len(params), len(ins.query.ParamTypes))], func(b *column.Batch) error {
+func (ins *insertion) takeQuery(env *Env, r *Execution, k *intake, params []column.Value) error {
+	return env.each(r, ins.query, params[:min(len(params), len(ins.query.ParamTypes))], func(b *column.Batch) error {
 		out, err := ins.columns(r.fnCtx, b)
 		if err != nil {
 			return err
@@ -501,3 +501,14 @@ func (ins *insertion) columns(ctx *fn.Context, src *column.Batch) (*column.Batch
 	}
 	return out, ins.rules.check(ctx, ins.table, out)
 }
+
+// Kind classifies a Statement. It decides whether a read-only session may run the statement, how
+// far the broker catches up first, and whether partial results are acceptable.
+type Kind uint8
+
+// The zero value is KindWrite, so a statement is treated as a write unless it declares otherwise.
+const (
+	KindWrite Kind = iota // DML, COPY FROM, COPY TO files, and commands outside PostgreSQL's grammar
+	KindDDL
+	KindRead // EXPLAIN and COPY TO STDOUT; the statement inside has its own kind
+)

@@ -69,8 +69,8 @@ func copySelect(dst, src *pg.SelectStmt) {
 	dst.WithClause, dst.Op, dst.All, dst.Larg, dst.Rarg = src.WithClause, src.Op, src.All, src.Larg, src.Rarg
 }
 
-func (ins *insertion) prepareValues(ctx context.Context, s *Session, p *Prepared, cols []int, named bool, sel *pg.SelectStmt) (int, error) {
-	x := valueBinder{ctx: s.FnContext(ctx), types: slices.Clone(p.given)}
+func (ins *insertion) prepareValues(ctx context.Context, env *Env, p *Prepared, cols []int, named bool, sel *pg.SelectStmt) (int, error) {
+	x := valueBinder{ctx: env.FnContext(ctx), types: slices.Clone(p.given)}
 	out := &valueRows{rows: make([][]cell, len(sel.ValuesLists))}
 	width := len(sel.ValuesLists[0].GetList().GetItems())
 	for i, list := range sel.ValuesLists {
@@ -95,9 +95,9 @@ func (ins *insertion) prepareValues(ctx context.Context, s *Session, p *Prepared
 		p.ParamTypes = settleParams(x.types)
 		return width, nil
 	}
-	stmt := *p.stmt
-	stmt.Node = &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: &pg.SelectStmt{TargetList: x.exprs}}}
-	q, err := s.plan(ctx, &stmt, x.types, false)
+	parsed := *p.Parsed
+	parsed.Node = &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: &pg.SelectStmt{TargetList: x.exprs}}}
+	q, err := env.plan(ctx, &parsed, x.types, false)
 	if err != nil {
 		return 0, err
 	}
@@ -111,7 +111,7 @@ func (ins *insertion) prepareValues(ctx context.Context, s *Session, p *Prepared
 		setParam(&types, i+1, t)
 	}
 	p.ParamTypes = settleParams(types)
-	out.exprs = &Prepared{stmt: &stmt, query: q, ParamTypes: q.ParamTypes, given: x.types, catalog: p.catalog}
+	out.exprs = &Prepared{Parsed: &parsed, query: q, ParamTypes: q.ParamTypes, given: x.types, catalog: p.catalog}
 	return width, nil
 }
 
@@ -193,12 +193,12 @@ func placed(err error, loc int) error {
 }
 
 // takeValues inserts the rows of VALUES.
-func (ins *insertion) takeValues(s *Session, r *Result, k *intake, params []column.Value) error {
-	computed, err := ins.values.compute(s, r, params)
+func (ins *insertion) takeValues(env *Env, r *Execution, k *intake, params []column.Value) error {
+	computed, err := ins.values.compute(env, r, params)
 	if err != nil {
 		return err
 	}
-	spare := s.spare.of(ins)
+	spare := env.spare.of(ins)
 	for from := 0; from < len(ins.values.rows); from += blockRows {
 		rows := ins.values.rows[from:min(from+blockRows, len(ins.values.rows))]
 		src := &column.Batch{N: len(rows), Cols: make([]*column.Vector, len(rows[0]))}
@@ -256,11 +256,11 @@ func (ins *insertion) gatherCells(ctx *fn.Context, out *column.Vector, field int
 }
 
 // compute returns the values of the expressions.
-func (v *valueRows) compute(s *Session, r *Result, params []column.Value) ([]column.Value, error) {
+func (v *valueRows) compute(env *Env, r *Execution, params []column.Value) ([]column.Value, error) {
 	if v.exprs == nil {
 		return nil, nil
 	}
-	rows, err := s.within(r, v.exprs, params[:len(v.exprs.ParamTypes)])
+	rows, err := env.within(r, v.exprs, params[:len(v.exprs.ParamTypes)])
 	if err != nil {
 		return nil, err
 	}

@@ -20,11 +20,11 @@ import (
 // inspections are the statements that show definitions, by name. All of their columns are text.
 var inspections = map[string]struct {
 	columns []string
-	rows    func(s *Session, ctx context.Context, table *pg.RangeVar) ([][]string, error)
+	rows    func(ctx context.Context, env *Env, table *pg.RangeVar) ([][]string, error)
 }{
-	"SHOW TABLES":       {[]string{"table_schema", "table_name", "table_type"}, (*Session).showTables},
-	"SHOW CREATE TABLE": {[]string{"create_statement"}, (*Session).showCreateTable},
-	"DESCRIBE":          {[]string{"column_name", "data_type", "is_nullable", "column_default", "comment"}, (*Session).describeTable},
+	"SHOW TABLES":       {[]string{"table_schema", "table_name", "table_type"}, showTables},
+	"SHOW CREATE TABLE": {[]string{"create_statement"}, showCreateTable},
+	"DESCRIBE":          {[]string{"column_name", "data_type", "is_nullable", "column_default", "comment"}, describeTable},
 }
 
 // inspection is a prepared statement from inspections.
@@ -38,10 +38,10 @@ func (x inspection) columns() (out []plan.OutCol) {
 }
 
 // write implements writing. Empty strings are returned as NULL.
-func (x inspection) write(ctx context.Context, s *Session, r *Result, p *Prepared, _ []column.Value) error {
-	s.arm(ctx, r, p.Text(), false)
+func (x inspection) write(ctx context.Context, env *Env, r *Execution, p *Prepared, _ []column.Value) error {
+	env.arm(ctx, r, p.Text(), false)
 	r.tag = "SHOW"
-	rows, err := inspections[x.Name].rows(s, r.ctx, x.Table)
+	rows, err := inspections[x.Name].rows(r.ctx, env, x.Table)
 	if err != nil || len(rows) == 0 {
 		return err
 	}
@@ -59,12 +59,12 @@ func (x inspection) write(ctx context.Context, s *Session, r *Result, p *Prepare
 
 // mayInspect returns an error unless the session has USAGE on the relation's schema and some
 // privilege on the relation or on one of its columns.
-func (s *Session) mayInspect(oid uint32) error {
-	o, protected := s.catalog().Protected(oid)
+func (az *Checker) mayInspect(oid uint32) error {
+	o, protected := az.catalog().Protected(oid)
 	if !protected { // a system relation or a temporary table
 		return nil
 	}
-	rights := s.rights()
+	rights := az.rights()
 	if space := rights.Model().Schema(o.Schema); !rights.On(space, 0).Has(access.Usage) {
 		return denied(space)
 	}
@@ -75,46 +75,46 @@ func (s *Session) mayInspect(oid uint32) error {
 }
 
 // inspectedOID resolves the relation that DESCRIBE or SHOW CREATE TABLE names and checks privileges.
-func (s *Session) inspectedOID(ctx context.Context, table *pg.RangeVar) (uint32, error) {
+func inspectedOID(ctx context.Context, env *Env, table *pg.RangeVar) (uint32, error) {
 	quoted := table.Relname != strings.ToLower(table.Relname)
-	rel, err := s.catalog().In(s.searchPath()).Relation(ctx, table.Schemaname, table.Relname, quoted)
+	rel, err := env.catalog().In(env.settings.searchPath()).Relation(ctx, table.Schemaname, table.Relname, quoted)
 	if err != nil {
 		return 0, err
 	}
 	if rel == nil {
 		return 0, sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", table.Relname).At(int(table.Location))
 	}
-	return rel.OID, s.mayInspect(rel.OID)
+	return rel.OID, env.authz.mayInspect(rel.OID)
 }
 
-func (s *Session) showTables(context.Context, *pg.RangeVar) (rows [][]string, _ error) {
-	tables := s.catalog().TableSummaries()
+func showTables(_ context.Context, env *Env, _ *pg.RangeVar) (rows [][]string, _ error) {
+	tables := env.catalog().TableSummaries()
 	slices.SortFunc(tables, func(a, b catalog.TableSummary) int {
 		return cmp.Or(cmp.Compare(a.Schema, b.Schema), cmp.Compare(a.Name, b.Name))
 	})
 	for _, t := range tables {
-		if s.mayInspect(t.OID) == nil {
+		if env.authz.mayInspect(t.OID) == nil {
 			rows = append(rows, []string{t.Schema, t.Name, t.Kind})
 		}
 	}
 	return rows, nil
 }
 
-func (s *Session) showCreateTable(ctx context.Context, table *pg.RangeVar) ([][]string, error) {
-	oid, err := s.inspectedOID(ctx, table)
+func showCreateTable(ctx context.Context, env *Env, table *pg.RangeVar) ([][]string, error) {
+	oid, err := inspectedOID(ctx, env, table)
 	if err != nil {
 		return nil, err
 	}
-	text, err := s.catalog().CreateTableSQL(oid)
+	text, err := env.catalog().CreateTableSQL(oid)
 	return [][]string{{text}}, err
 }
 
-func (s *Session) describeTable(ctx context.Context, table *pg.RangeVar) (rows [][]string, _ error) {
-	oid, err := s.inspectedOID(ctx, table)
+func describeTable(ctx context.Context, env *Env, table *pg.RangeVar) (rows [][]string, _ error) {
+	oid, err := inspectedOID(ctx, env, table)
 	if err != nil {
 		return nil, err
 	}
-	for _, c := range s.catalog().ColumnSummaries(oid) {
+	for _, c := range env.catalog().ColumnSummaries(oid) {
 		nullable := "YES"
 		if c.NotNull {
 			nullable = "NO"
@@ -122,4 +122,14 @@ func (s *Session) describeTable(ctx context.Context, table *pg.RangeVar) (rows [
 		rows = append(rows, []string{c.Name, c.Type, nullable, c.Default, c.Comment})
 	}
 	return rows, nil
+}
+
+// prepareInspection prepares c if it is a statement of this package, and reports whether it is.
+func prepareInspection(p *Prepared, c *sql.Command) bool {
+	x := inspection{c}
+	if x.columns() == nil {
+		return false
+	}
+	p.writing, p.Columns = x, x.columns()
+	return true
 }

@@ -24,7 +24,7 @@ const (
 // intake takes the rows that one statement writes to a table. A block is staged while the next
 // one gathers. Whoever begins one calls finish, or drop after a fault.
 type intake struct {
-	s     *Session
+	env   *Env
 	temp  *temporary // that the rows are for, nil for a table of the cluster
 	ctx   context.Context
 	table *schema.Table
@@ -65,9 +65,9 @@ type stagedBlock struct {
 	err   error
 }
 
-func (s *Session) newIntake(ctx context.Context, t *schema.Table) *intake {
-	k := &intake{s: s, ctx: ctx, table: t}
-	if x := s.temps.of(t); x != nil { // until it is finished, nobody sees what is added
+func newTableWriter(ctx context.Context, env *Env, t *schema.Table) *intake {
+	k := &intake{env: env, ctx: ctx, table: t}
+	if x := env.txn.temps.of(t); x != nil { // until it is finished, nobody sees what is added
 		own := *x
 		k.temp = &own
 	}
@@ -187,11 +187,11 @@ func (k *intake) pass(b *column.Batch) error {
 
 // spareRows are the rows of an earlier run of a prepared INSERT, whose memory the next run takes.
 type spareRows struct {
-	ins  *insertion
+	ins  writing
 	rows *column.Batch
 }
 
-func (s *spareRows) of(ins *insertion) *column.Batch {
+func (s *spareRows) of(ins writing) *column.Batch {
 	if s.ins != ins {
 		return nil
 	}
@@ -221,17 +221,17 @@ func (k *intake) stage() error {
 	}
 	k.rows, k.lent = nil, false
 	if k.temp != nil {
-		return k.s.temps.add(k.s.eng.cfg.Spill, k.temp, rows)
+		return k.env.txn.temps.add(k.env.Spill, k.temp, rows)
 	}
 	if k.op != schema.OpPut {
 		rows.Cols = append(rows.Cols, column.NewConst(column.IntValue(schema.Int32, int64(k.op)), rows.N))
 	}
 	flight := make(chan stagedBlock, 1)
 	k.flight = flight
-	carry := k.s.tx.writes.room()
+	carry := k.env.txn.writes.room()
 	var b *pb.WriteBlock
 	safego.Go(nil, func() (err error) {
-		b, err = k.s.eng.cfg.Writer.Stage(k.ctx, k.table, rows, carry)
+		b, err = k.env.txn.Writer.Stage(k.ctx, k.table, rows, carry)
 		return err
 	}, func(err error) { flight <- stagedBlock{b, spare, err} })
 	return nil
@@ -255,7 +255,7 @@ func (k *intake) finish() error {
 	if k.temp != nil {
 		err := k.stage()
 		if err == nil {
-			k.s.setTemporary(k.table, k.temp.blocks)
+			k.env.txn.setTemporary(k.table, k.temp.blocks)
 		}
 		return err
 	}
@@ -263,11 +263,11 @@ func (k *intake) finish() error {
 		switch {
 		case k.rows == nil || k.rows.N == 0:
 			return nil
-		case k.s.gathers() && k.rows.N < looseMost:
-			return k.s.gather(k.ctx, k.table, k.rows, k.keys, k.claim)
-		case !k.s.gathers() && k.claim == nil:
+		case k.env.txn.gathers() && k.rows.N < looseMost:
+			return k.env.txn.gather(k.ctx, k.table, k.rows, k.keys.eachEncoded, k.claim)
+		case !k.env.txn.gathers() && k.claim == nil:
 			k.spare = k.rows
-			return k.s.eng.cfg.Writer.Insert(k.ctx, k.table, k.rows)
+			return k.env.txn.Writer.Insert(k.ctx, k.table, k.rows)
 		}
 	}
 	if err := k.stage(); err != nil {
@@ -276,29 +276,29 @@ func (k *intake) finish() error {
 	if err := k.land(); err != nil {
 		return err
 	}
-	return k.s.change(k.ctx, k.given()...)
+	return k.env.txn.change(k.ctx, k.given()...)
 }
 
 // ownCommit tells that the rows must not be published together with those of other clients: commits
 // of temporal tables have authors.
 func (k *intake) ownCommit() bool {
-	return k.looked || k.table.Temporal() != nil && !k.s.gathers()
+	return k.looked || k.table.Temporal() != nil && !k.env.txn.gathers()
 }
 
 // settle looks for the keys of the rows and for what they refer to, but for rows that the statement takes
 // away; gone may be nil.
-func (k *intake) settle(r *Result, gone *goneRows) error {
-	claim, err := k.keys.check(k.s, r, gone)
+func (k *intake) settle(r *Execution, gone *goneRows) error {
+	claim, err := k.keys.check(k.env, r, gone)
 	if err != nil {
 		return err
 	}
-	refs, held, err := k.refs.check(k.s, r, k.keys)
+	refs, held, err := k.refs.check(k.env, r, k.keys)
 	if err != nil {
 		return err
 	}
 	k.claim = mergeKeys(claim, refs)
-	if k.s.tx.open {
-		k.s.tx.held.merge(held)
+	if k.env.txn.isOpen() {
+		k.env.txn.held.merge(held)
 		return nil
 	}
 	changes, err := held.changes()
@@ -328,7 +328,7 @@ func (k *intake) publish(gone *goneRows, known uint64) error {
 	case k.temp != nil:
 		return k.replaceTemporary(gone)
 	}
-	dead, err := gone.dead(k.s.tx.writes.Of(k.table.ID).Blocks)
+	dead, err := gone.dead(k.env.txn.writes.Of(k.table.ID).Blocks)
 	if err != nil {
 		return err
 	}
@@ -343,8 +343,7 @@ func (k *intake) drop() {
 	}
 	k.land() // the fault is known
 	if len(k.staged) > 0 {
-		t := Transaction{changes: k.staged}
-		t.cut(0, k.s.eng.cfg.Writer)
+		k.env.txn.discard(k.staged)
 		k.staged = nil
 	}
 }
@@ -358,5 +357,8 @@ func (k *intake) replace(dead []*pb.DeadRows, known uint64) error {
 	if err := k.land(); err != nil {
 		return err
 	}
-	return k.s.change(k.ctx, append([]Change{{Table: k.table.ID, Dead: dead, Known: known}}, k.given()...)...)
+	return k.env.txn.change(k.ctx, append([]Change{{Table: k.table.ID, Dead: dead, Known: known}}, k.given()...)...)
 }
+
+// put keeps rows for the next run of a statement.
+func (s *spareRows) put(ins writing, rows *column.Batch) { *s = spareRows{ins, rows} }

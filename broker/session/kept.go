@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -26,10 +27,15 @@ func (s *Session) Keep(ctx context.Context, p *Prepared, params []column.Value) 
 	if err != nil {
 		return nil, err
 	}
-	k := &Kept{ctx: s.FnContext(context.WithoutCancel(ctx)), id: query.QueryID(), cursor: &cursor{
-		columns: p.Columns, query: query, watched: query.watched, first: 1, kept: &keptRows{spill: s.eng.cfg.Spill},
+	return storeResult(s.FnContext(context.WithoutCancel(ctx)), query.QueryID(), p.Columns, query, query.exec.watched, s.eng.cfg.Spill)
+}
+
+// storeResult reads a query to its end and spools its rows. It takes ownership of the query.
+func storeResult(ctx *fn.Context, id string, columns []plan.OutCol, query Source, watch *watched, spill *resource.Spill) (*Kept, error) {
+	k := &Kept{ctx: ctx, id: id, cursor: &cursor{
+		columns: columns, query: query, watched: watch, first: 1, kept: &keptRows{spill: spill},
 	}}
-	if err := k.cursor.hold(s); err != nil {
+	if err := k.cursor.hold(spill); err != nil {
 		k.Close()
 		return nil, err
 	}

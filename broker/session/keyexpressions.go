@@ -25,10 +25,10 @@ type keyRule struct {
 	where *rowExpr // nil for all rows
 }
 
-func (s *Session) readKeyRule(ctx context.Context, t *schema.Table, x *schema.UniqueIndex) (*keyRule, error) {
+func compileIndexKey(ctx context.Context, env *Env, t *schema.Table, x *schema.UniqueIndex) (*keyRule, error) {
 	out := &keyRule{}
 	for _, part := range x.Parts {
-		e, err := s.readRowExpr(ctx, t, part, "a unique index")
+		e, err := compileRowExpr(ctx, env, t, part, "a unique index")
 		if err != nil {
 			return nil, err
 		}
@@ -44,7 +44,7 @@ func (s *Session) readKeyRule(ctx context.Context, t *schema.Table, x *schema.Un
 		return out, nil
 	}
 	var err error
-	if out.where, err = s.readRowExpr(ctx, t, x.Where, "a unique index"); err != nil {
+	if out.where, err = compileRowExpr(ctx, env, t, x.Where, "a unique index"); err != nil {
 		return nil, err
 	}
 	if typ := out.where.expr.Type(); typ != schema.Bool {
@@ -85,7 +85,7 @@ func (k *newKeys) addIndex(x *schema.UniqueIndex) {
 
 // compute adds the values that rows have for a unique index.
 func (k *newKeys) compute(key *uniqueKey, rows *column.Batch) error {
-	rules, err := k.session.rulesOf(k.ctx, k.table)
+	rules, err := rulesOf(k.ctx, k.env, k.table)
 	if err != nil {
 		return err
 	}
@@ -111,9 +111,9 @@ func textBytes(cols []*column.Vector) (n int64) {
 }
 
 // lookupByIndex is lookupBy for the values of a unique index.
-func (s *Session) lookupByIndex(r *Result, t *schema.Table, key *uniqueKey) (*keyLookup, error) {
+func lookupByIndex(env *Env, r *Execution, t *schema.Table, key *uniqueKey) (*keyLookup, error) {
 	of := lookupOf{t, "\x01" + key.Name}
-	if l := s.knownLookup(of); l != nil {
+	if l := env.knownLookup(of); l != nil {
 		return l, nil
 	}
 	l := &keyLookup{}
@@ -125,7 +125,7 @@ func (s *Session) lookupByIndex(r *Result, t *schema.Table, key *uniqueKey) (*ke
 	v, table, segment, row := batchRelation(&b, &l.keys), b.Alias("table"), b.Alias("segment"), b.Alias("row")
 	indexed := sql.Select{
 		Columns: []*pg.Node{sql.As(sql.Column("_segment"), segment), sql.As(sql.Column("_row"), row)},
-		From:    sql.From(s.tableRef(t, "")),
+		From:    sql.From(env.tableRef(t, "")),
 		Where:   []*pg.Node{where},
 	}
 	var q sql.Select
@@ -136,7 +136,7 @@ func (s *Session) lookupByIndex(r *Result, t *schema.Table, key *uniqueKey) (*ke
 	}
 	q.Columns = []*pg.Node{sql.Column(table, segment), sql.Column(table, row), addColumn(&b, v, schema.Int64)}
 	q.From = append([]*pg.Node{indexed.As(table)}, sql.From(virtualRef(v.Name))...)
-	return s.keepLookup(r, of, l, b.Statement(q.Node()), v)
+	return env.keepLookup(r, of, l, b.Statement(q.Node()), v)
 }
 
 // indexExpressions parses the key of a unique index and its predicate, which is nil if it has none.
@@ -153,14 +153,14 @@ func indexExpressions(b *sql.Builder, x *schema.UniqueIndex) (parts []*pg.Node, 
 	return parts, where, err
 }
 
-// noTwinsOf refuses a unique index by which two rows of a table are alike.
-func (s *Session) noTwinsOf(r *Result, t *schema.Table, x *schema.UniqueIndex) error {
+// validateUniqueIndex refuses a unique index by which two rows of a table are alike.
+func validateUniqueIndex(env *Env, r *Execution, t *schema.Table, x *schema.UniqueIndex) error {
 	var b sql.Builder
 	parts, where, err := indexExpressions(&b, x)
 	if err != nil {
 		return err
 	}
-	return s.noneTwice(r, b.Statement(s.duplicateKey(t, parts, where)), x.Name, x.Parts)
+	return rejectDuplicates(env, r, b.Statement(duplicateKey(env, t, parts, where)), x.Name, x.Parts)
 }
 
 // newIndexesIn returns the unique indexes that a definition has and the table before it has not.

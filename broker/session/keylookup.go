@@ -30,9 +30,9 @@ type lookupOf struct {
 const maxLookups = 64
 
 // lookupBy returns the lookup by some columns, which the session keeps while the table stays as it is.
-func (s *Session) lookupBy(r *Result, t *schema.Table, columns []string) (*keyLookup, error) {
+func (env *Env) lookupBy(r *Execution, t *schema.Table, columns []string) (*keyLookup, error) {
 	of := lookupOf{t, strings.Join(columns, "\x00")}
-	if l := s.knownLookup(of); l != nil {
+	if l := env.knownLookup(of); l != nil {
 		return l, nil
 	}
 	l := &keyLookup{}
@@ -41,34 +41,34 @@ func (s *Session) lookupBy(r *Result, t *schema.Table, columns []string) (*keyLo
 	v, where := wantedKeys(&b, t, table, columns, &l.keys)
 	q := sql.Select{
 		Columns: []*pg.Node{columnRef(table, "_segment"), columnRef(table, "_row"), addColumn(&b, v, schema.Int64)},
-		From:    sql.From(s.tableRef(t, table), virtualRef(v.Name)),
+		From:    sql.From(env.tableRef(t, table), virtualRef(v.Name)),
 		Where:   where,
 	}
-	return s.keepLookup(r, of, l, b.Statement(q.Node()), v)
+	return env.keepLookup(r, of, l, b.Statement(q.Node()), v)
 }
 
 // knownLookup returns a lookup that the session has, nil if it has none or definitions have changed.
-func (s *Session) knownLookup(of lookupOf) *keyLookup {
-	if l := s.lookups[of]; l != nil && l.query.catalog == s.version() {
+func (env *Env) knownLookup(of lookupOf) *keyLookup {
+	if l := env.lookups[of]; l != nil && l.query.catalog == env.txn.version() {
 		return l
 	}
 	return nil
 }
 
 // keepLookup prepares the query of a lookup, in which v has the keys, and keeps it.
-func (s *Session) keepLookup(r *Result, of lookupOf, l *keyLookup, stmt *Statement, v *plan.Virtual) (*keyLookup, error) {
-	q, err := s.planIn(r.ctx, unguarded(stmt), nil, true, withVirtual(s.catalog().In(s.searchPath()), v))
+func (env *Env) keepLookup(r *Execution, of lookupOf, l *keyLookup, parsed *sql.Statement, v *plan.Virtual) (*keyLookup, error) {
+	q, err := env.planIn(r.ctx, unguarded(parsed), nil, true, withVirtual(env.catalog().In(env.settings.searchPath()), v))
 	if err != nil {
 		return nil, err
 	}
-	l.query = &Prepared{stmt: stmt, query: q, Columns: q.Columns, catalog: s.version(), keyLookup: true}
-	if len(s.lookups) >= maxLookups {
-		clear(s.lookups)
+	l.query = &Prepared{Parsed: parsed, query: q, Columns: q.Columns, catalog: env.txn.version(), keyLookup: true}
+	if len(env.lookups) >= maxLookups {
+		clear(env.lookups)
 	}
-	if s.lookups == nil {
-		s.lookups = map[lookupOf]*keyLookup{}
+	if env.lookups == nil {
+		env.lookups = map[lookupOf]*keyLookup{}
 	}
-	s.lookups[of] = l
+	env.lookups[of] = l
 	return l, nil
 }
 
@@ -112,36 +112,36 @@ type keyMatch func(row int, segment []byte) error
 
 // find calls f with each row that has the key of one in the table. gone are rows that the statement
 // takes away, nil for none.
-func (k *newKeys) find(s *Session, r *Result, key *uniqueKey, gone *goneRows, f keyMatch) error {
-	defer s.inPresent(r)()
-	return k.findSeen(s, r, key, gone, f)
+func (k *newKeys) find(env *Env, r *Execution, key *uniqueKey, gone *goneRows, f keyMatch) error {
+	defer env.inPresent(r)()
+	return k.findSeen(env, r, key, gone, f)
 }
 
 // inPresent has queries of a statement see the rows that there are, also where the transaction reads a
 // snapshot, until the function that it returns is called: keys are about these.
-func (s *Session) inPresent(r *Result) (back func()) {
-	if !s.readsPast() {
+func (env *Env) inPresent(r *Execution) (back func()) {
+	if !env.txn.readsPast() {
 		return func() {}
 	}
 	old := r.runner
-	r.runner = s.newRunnerOf(r, false, "", nil)
+	r.runner = env.newRunnerOf(r, false, "", nil)
 	return func() { r.runner = old }
 }
 
 // findSeen is find among the rows that the statement sees.
-func (k *newKeys) findSeen(s *Session, r *Result, key *uniqueKey, gone *goneRows, f keyMatch) error {
-	if s.looseMeets(k) { // else nobody need see them for this
-		if err := s.stageLoose(r.ctx); err != nil {
+func (k *newKeys) findSeen(env *Env, r *Execution, key *uniqueKey, gone *goneRows, f keyMatch) error {
+	if env.txn.looseMeets(k.table, k.eachEncoded) { // else nobody need see them for this
+		if err := env.txn.stageLoose(r.ctx); err != nil {
 			return err
 		}
 	}
 	var version *pb.TableRead
-	if s.serializable() && s.temps.of(k.table) == nil {
-		version = s.tableVersion(k.table.ID)
+	if env.txn.serializable() && env.txn.temps.of(k.table) == nil {
+		version = env.txn.tableVersion(k.table.ID)
 	}
 	found := func(segment []byte, row int64, place int) error {
 		if version != nil {
-			s.noteKeyRead(version)
+			env.txn.noteKeyRead(version)
 		}
 		if gone.has(segment, row) {
 			return nil
@@ -149,35 +149,35 @@ func (k *newKeys) findSeen(s *Session, r *Result, key *uniqueKey, gone *goneRows
 		return f(place, segment)
 	}
 	if key.index == nil {
-		return s.lookUp(r, k.table, key.Columns, key.cols, k.rows.N, found)
+		return env.lookUp(r, k.table, key.Columns, key.cols, k.rows.N, found)
 	}
-	l, err := s.lookupByIndex(r, k.table, key)
+	l, err := lookupByIndex(env, r, k.table, key)
 	if err != nil {
 		return err
 	}
-	return s.lookWith(r, l, key.cols, k.rows.N, found)
+	return env.lookWith(r, l, key.cols, k.rows.N, found)
 }
 
 // lookUp calls f with each row of a table that has, in some columns, the values of one of n rows: with
 // where it is, and the number of that one. What the transaction has gathered and not staged is not
 // looked at.
-func (s *Session) lookUp(r *Result, t *schema.Table, columns []string, values []*column.Vector, n int, f func(segment []byte, row int64, place int) error) error {
-	l, err := s.lookupBy(r, t, columns)
+func (env *Env) lookUp(r *Execution, t *schema.Table, columns []string, values []*column.Vector, n int, f func(segment []byte, row int64, place int) error) error {
+	l, err := env.lookupBy(r, t, columns)
 	if err != nil {
 		return err
 	}
-	return s.lookWith(r, l, values, n, f)
+	return env.lookWith(r, l, values, n, f)
 }
 
 // lookWith runs a lookup for the values of n rows.
-func (s *Session) lookWith(r *Result, l *keyLookup, values []*column.Vector, n int, f func(segment []byte, row int64, place int) error) error {
+func (env *Env) lookWith(r *Execution, l *keyLookup, values []*column.Vector, n int, f func(segment []byte, row int64, place int) error) error {
 	places := column.New(schema.Int64, n)
 	for i := range n {
 		places.Append(column.IntValue(schema.Int64, int64(i)))
 	}
 	l.keys = &column.Batch{N: n, Cols: append(slices.Clone(values), places)}
 	defer func() { l.keys = nil }()
-	rows, err := s.within(r, l.query, nil)
+	rows, err := env.within(r, l.query, nil)
 	if err != nil {
 		return err
 	}

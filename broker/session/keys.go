@@ -31,8 +31,8 @@ type newKeys struct {
 	cols  []int         // the fields that are in some key
 	rows  *column.Batch // these columns
 	// session and ctx compute the values of unique indexes.
-	session *Session
-	ctx     *fn.Context
+	env *Env
+	ctx *fn.Context
 	// written is how many rows of the table were committed before the statement looked at
 	// anything: all of its queries see these at least.
 	written uint64
@@ -52,14 +52,14 @@ type uniqueKey struct {
 	index  *schema.UniqueIndex // whose values cols has then, nil for a key of columns
 }
 
-// newKeysOf returns nil for a table without unique keys. An UPDATE that sets some columns needs only
+// newKeyChecker returns nil for a table without unique keys. An UPDATE that sets some columns needs only
 // the keys with one of them; nil are all.
-func (s *Session) newKeysOf(r *Result, t *schema.Table, set []string) *newKeys {
+func newKeyChecker(env *Env, r *Execution, t *schema.Table, set []string) *newKeys {
 	all := t.Keys()
 	if len(all)+len(t.Schema.UniqueIndexes) == 0 {
 		return nil
 	}
-	k := &newKeys{table: t, rows: &column.Batch{}, memory: r.fnCtx.Memory, session: s, ctx: r.fnCtx}
+	k := &newKeys{table: t, rows: &column.Batch{}, memory: r.fnCtx.Memory, env: env, ctx: r.fnCtx}
 	for _, u := range all {
 		if set == nil || slices.ContainsFunc(u.Columns, func(c string) bool { return slices.Contains(set, c) }) {
 			k.addKey(u)
@@ -74,7 +74,7 @@ func (s *Session) newKeysOf(r *Result, t *schema.Table, set []string) *newKeys {
 	if len(k.keys) == 0 {
 		return nil
 	}
-	k.written = s.eng.cfg.Writer.Written(t.ID)
+	k.written = env.txn.Writer.Written(t.ID)
 	return k
 }
 
@@ -306,7 +306,7 @@ func mergeHashes(list []*pb.KeyWrites, of func(*pb.KeyWrites) []byte) []byte {
 
 // check refuses rows that have a key which is there, but for those that the statement takes away, and
 // returns what the commit has to tell.
-func (k *newKeys) check(s *Session, r *Result, gone *goneRows) (*pb.KeyWrites, error) {
+func (k *newKeys) check(env *Env, r *Execution, gone *goneRows) (*pb.KeyWrites, error) {
 	if k == nil || k.rows.N == 0 {
 		return nil, nil
 	}
@@ -322,9 +322,16 @@ func (k *newKeys) check(s *Session, r *Result, gone *goneRows) (*pb.KeyWrites, e
 		if slices.Contains(k.known, key.Name) {
 			continue
 		}
-		if err := k.find(s, r, key, gone, func(row int, _ []byte) error { return taken(key, row) }); err != nil {
+		if err := k.find(env, r, key, gone, func(row int, _ []byte) error { return taken(key, row) }); err != nil {
 			return nil, err
 		}
 	}
 	return k.claim(), nil
+}
+
+// eachEncoded calls f with every encoded key, which is valid during the call. k may be nil.
+func (k *newKeys) eachEncoded(f func([]byte)) {
+	if k != nil {
+		k.each(func(_ *uniqueKey, _ int, text []byte) { f(text) })
+	}
 }

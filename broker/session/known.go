@@ -59,7 +59,7 @@ func (s *settings) known() *known {
 		k.systemTime, k.validTime = s.moment("system_time"), s.moment("valid_time")
 		k.authorization, _ = s.get("session_authorization")
 		if k.role, _ = s.get("role"); k.role != noRole || k.authorization != s.base["session_authorization"] {
-			k.actor = maphash.Comparable(textSeed, [2]string{k.authorization, k.role})
+			k.actor = maphash.Comparable(actorSeed, [2]string{k.authorization, k.role})
 		}
 		k.past, _ = s.get("system_time")
 		k.searchPath, _ = s.get("search_path")
@@ -97,3 +97,5 @@ func (s *settings) forServers() map[string]string {
 	}
 	return out
 }
+
+var actorSeed = maphash.MakeSeed()

@@ -15,7 +15,7 @@ const rowExclusive = 3
 // under a transaction; what it reads holds still anyway, so there is nothing to do. The
 // others would keep writers away, which nothing here does.
 func (s *Session) lockTables(n *pg.LockStmt) error {
-	if !s.inBlock() {
+	if !s.txn.inBlock() {
 		return sqlerr.New(sqlerr.NoActiveTransaction, "LOCK TABLE can only be used in transaction blocks")
 	}
 	if n.Mode > rowExclusive {

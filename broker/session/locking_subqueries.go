@@ -9,6 +9,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // Only the outermost query of a plan can lock rows. A subquery of INSERT, UPDATE or DELETE that has
@@ -23,7 +24,7 @@ func hasLockingClause(n *pg.Node) bool { return len(n.GetSelectStmt().GetLocking
 
 // lockingSubqueries returns the subqueries with a locking clause in the FROM, USING and WHERE
 // clauses of an UPDATE or DELETE. It does not search inside other subqueries.
-func lockingSubqueries(stmt *pg.Node) (found []*pg.Node) {
+func lockingSubqueries(parsed *pg.Node) (found []*pg.Node) {
 	var visit func(nodes ...*pg.Node)
 	visit = func(nodes ...*pg.Node) {
 		for _, n := range nodes {
@@ -45,13 +46,13 @@ func lockingSubqueries(stmt *pg.Node) (found []*pg.Node) {
 			case *pg.Node_SubLink:
 				visit(x.SubLink.Subselect)
 			case *pg.Node_SelectStmt:
-				if n != stmt && hasLockingClause(n) {
+				if n != parsed && hasLockingClause(n) {
 					found = append(found, n)
 				}
 			}
 		}
 	}
-	visit(stmt)
+	visit(parsed)
 	return found
 }
 
@@ -69,11 +70,11 @@ func locksForWrite(n *pg.Node) bool {
 // hoistLockingSubqueries moves the locking subqueries of last, and of the data-modifying statements
 // in ctes, into new queries of WITH. It modifies the statements and returns the extended list.
 func hoistLockingSubqueries(ctes []*pg.Node, last *pg.Node) (out []*pg.Node) {
-	hoist := func(stmt *pg.Node) {
-		if with := withOf(stmt); with == nil || *with != nil {
+	hoist := func(parsed *pg.Node) {
+		if with := withOf(parsed); with == nil || *with != nil {
 			return // The subquery could refer to the statement's own WITH.
 		}
-		for _, sub := range lockingSubqueries(stmt) {
+		for _, sub := range lockingSubqueries(parsed) {
 			cte := &pg.CommonTableExpr{Ctename: lockingPrefix + strconv.Itoa(len(out)), Ctequery: &pg.Node{Node: sub.Node}, Location: -1}
 			out = append(out, &pg.Node{Node: &pg.Node_CommonTableExpr{CommonTableExpr: cte}})
 			sub.Node = selectAll(cte.Ctename).Node
@@ -88,9 +89,9 @@ func hoistLockingSubqueries(ctes []*pg.Node, last *pg.Node) (out []*pg.Node) {
 }
 
 // prepareLockingPart prepares a query of WITH that has a locking clause.
-func (s *Session) prepareLockingPart(ctx context.Context, stmt *Statement, given []schema.Type) (*Prepared, error) {
-	p := &Prepared{stmt: stmt, given: given}
-	switch err := s.planHolding(ctx, p, stmt); {
+func (env *Env) prepareLockingPart(ctx context.Context, parsed *sql.Statement, given []schema.Type) (*Prepared, error) {
+	p := &Prepared{Parsed: parsed, given: given}
+	switch err := env.planHolding(ctx, p, parsed); {
 	case err != nil:
 		return nil, err
 	case p.holding.unlockable != "":
@@ -103,7 +104,7 @@ func (s *Session) prepareLockingPart(ctx context.Context, stmt *Statement, given
 
 // checkLocksTaken rejects a query of a data-modifying statement if it would ignore a locking clause.
 func (p *Prepared) checkLocksTaken() error {
-	if !p.query.NestedLocking && (p.holding != nil || p.stmt == nil || !hasLockingClause(p.stmt.Node)) {
+	if !p.query.NestedLocking && (p.holding != nil || p.Parsed == nil || !hasLockingClause(p.Parsed.Node)) {
 		return nil
 	}
 	return sqlerr.Unsupported("FOR UPDATE or FOR SHARE at this position in a data-modifying statement").

@@ -14,16 +14,16 @@ const longText = 64 << 10
 // treeFactor is what a text's tree and plan take for each of its bytes.
 const treeFactor = 64
 
-// parsed is the outcome of parsing a text.
-type parsed struct {
-	stmts []Statement
+// parseResult is the outcome of parsing a text.
+type parseResult struct {
+	stmts []sql.Statement
 	err   error
 }
 
 // parse parses a text. The grammar can't be interrupted: when the time of a long
 // text is over the client has its answer, and the parser ends by itself a moment
 // later, since texts are bounded.
-func (s *Session) parse(text string, pinot bool) ([]Statement, error) {
+func (s *Session) parse(text string, pinot bool) ([]sql.Statement, error) {
 	if len(text) < longText {
 		return sql.Parse(text, pinot)
 	}
@@ -31,13 +31,13 @@ func (s *Session) parse(text string, pinot bool) ([]Statement, error) {
 	if err != nil {
 		return nil, err
 	}
-	result := make(chan parsed, 1)
-	var stmts []Statement
+	result := make(chan parseResult, 1)
+	var stmts []sql.Statement
 	safego.Go(nil, func() (err error) {
 		stmts, err = sql.Parse(text, pinot)
 		return err
 	}, func(err error) {
-		result <- parsed{stmts, err}
+		result <- parseResult{stmts, err}
 		done()
 	})
 	select {
@@ -66,13 +66,13 @@ func (s *Session) prepares(ctx context.Context, text string) (_ context.Context,
 		}, nil
 	}
 	memory := s.eng.cfg.Memory.Open(ctx.Done(), s.MemoryLimit(), cancel)
-	q := &runningQuery{id: s.newID(), session: s, text: text, start: s.eng.now(), cancel: cancel}
-	s.eng.begin(q)
+	q := &runningQuery{id: s.newID(), text: text, start: s.eng.now(), cancel: cancel}
+	s.eng.begin(s, q)
 	done = func() {
 		stop()
 		cancel(nil)
 		memory.Close()
-		s.eng.end(q)
+		s.eng.end(s, q)
 	}
 	if err := memory.Take(int64(len(text)) * treeFactor); err != nil {
 		done()

@@ -20,46 +20,45 @@ type looseRows struct {
 }
 
 // gather keeps a few rows with the transaction. keys are theirs, nil for a table without any.
-func (s *Session) gather(ctx context.Context, t *schema.Table, rows *column.Batch, keys *newKeys, claim *pb.KeyWrites) error {
-	at := slices.IndexFunc(s.tx.loose, func(l *looseRows) bool { return l.table == t })
+func (tx *Txn) gather(ctx context.Context, t *schema.Table, rows *column.Batch, eachKey func(func([]byte)), claim *pb.KeyWrites) error {
+	at := slices.IndexFunc(tx.loose, func(l *looseRows) bool { return l.table == t })
 	if at >= 0 {
-		if l := s.tx.loose[at]; l.rows.N+rows.N > looseMost || batchSize(l.rows) > blockBytes {
-			if err := s.stageLoose(ctx); err != nil {
+		if l := tx.loose[at]; l.rows.N+rows.N > looseMost || batchSize(l.rows) > blockBytes {
+			if err := tx.stageLoose(ctx); err != nil {
 				return err
 			}
 			at = -1
 		}
 	}
 	if at < 0 {
-		s.tx.loose = append(s.tx.loose, &looseRows{table: t, rows: rows})
-		at = len(s.tx.loose) - 1
+		tx.loose = append(tx.loose, &looseRows{table: t, rows: rows})
+		at = len(tx.loose) - 1
 	} else {
-		s.tx.loose[at].rows.Extend(rows)
+		tx.loose[at].rows.Extend(rows)
 	}
-	l := s.tx.loose[at]
+	l := tx.loose[at]
 	if claim != nil { // also of what the rows refer to
 		l.claims = append(l.claims, claim)
 	}
-	if keys == nil {
-		return nil
-	}
-	if l.keys == nil {
-		l.keys = map[string]struct{}{}
-	}
-	keys.each(func(_ *uniqueKey, _ int, text []byte) { l.keys[string(text)] = struct{}{} })
+	eachKey(func(text []byte) {
+		if l.keys == nil {
+			l.keys = map[string]struct{}{}
+		}
+		l.keys[string(text)] = struct{}{}
+	})
 	return nil
 }
 
 // looseMeets tells whether a row that was gathered may have one of some keys.
-func (s *Session) looseMeets(k *newKeys) (found bool) {
-	for _, l := range s.tx.loose {
-		if l.table.ID != k.table.ID {
+func (tx *Txn) looseMeets(t *schema.Table, eachKey func(func([]byte))) (found bool) {
+	for _, l := range tx.loose {
+		if l.table.ID != t.ID {
 			continue
 		}
-		if l.table != k.table { // its keys may be others
+		if l.table != t { // its keys may be others
 			return true
 		}
-		k.each(func(_ *uniqueKey, _ int, text []byte) {
+		eachKey(func(text []byte) {
 			_, known := l.keys[string(text)]
 			found = found || known
 		})
@@ -69,15 +68,28 @@ func (s *Session) looseMeets(k *newKeys) (found bool) {
 
 // stageLoose brings gathered rows to servers: before anybody reads them, and before whatever
 // the transaction does next.
-func (s *Session) stageLoose(ctx context.Context) error {
-	for len(s.tx.loose) > 0 {
-		l := s.tx.loose[0]
-		b, err := s.eng.cfg.Writer.Stage(ctx, l.table, l.rows, s.tx.writes.room())
+func (tx *Txn) stageLoose(ctx context.Context) error {
+	for len(tx.loose) > 0 {
+		l := tx.loose[0]
+		b, err := tx.Writer.Stage(ctx, l.table, l.rows, tx.writes.room())
 		if err != nil {
 			return err
 		}
-		s.tx.loose = s.tx.loose[1:]
-		s.tx.writes.add(s.writeIndex, Change{Table: l.table.ID, Block: b, Keys: mergeKeys(l.claims...)})
+		tx.loose = tx.loose[1:]
+		tx.writes.add(tx.writeIndex, Change{Table: l.table.ID, Block: b, Keys: mergeKeys(l.claims...)})
 	}
 	return nil
+}
+
+// hasBufferedRows reports whether the write buffer needs a flush.
+func (tx *Txn) hasBufferedRows() bool { return len(tx.loose) > 0 }
+
+// bufferHasKey reports whether a buffered row of a table has an encoded unique key.
+func (tx *Txn) bufferHasKey(table uint32, key string) bool {
+	for _, l := range tx.loose {
+		if _, has := l.keys[key]; has && l.table.ID == table {
+			return true
+		}
+	}
+	return false
 }

@@ -23,13 +23,13 @@ import (
 //   - All others have a table with their rows, which REFRESH writes anew.
 
 // createMaterialized carries out CREATE MATERIALIZED VIEW.
-func (s *Session) createMaterialized(ctx context.Context, r *Result, p *Prepared, c *pg.CreateTableAsStmt) (string, error) {
+func createMaterialized(ctx context.Context, env *Env, r *Execution, p *Prepared, c *pg.CreateTableAsStmt) (string, error) {
 	const tag = "CREATE MATERIALIZED VIEW"
-	at, taken, err := s.freePlace(ctx, r, c.Into.Rel, c.IfNotExists)
+	at, taken, err := resolveUnusedName(ctx, env, r, c.Into.Rel, c.IfNotExists)
 	if taken || err != nil {
 		return tag, err
 	}
-	v, err := s.defineView(ctx, p.stmt.DefiningQuery(), texts(c.Into.ColNames))
+	v, err := defineView(ctx, env, p.Parsed.DefiningQuery(), texts(c.Into.ColNames))
 	if err == nil {
 		err = v.reads.lasting()
 	}
@@ -42,10 +42,10 @@ func (s *Session) createMaterialized(ctx context.Context, r *Result, p *Prepared
 		return tag, err
 	}
 	if kind != "manual" {
-		table, tree, why := startree.Rollup(s.FnContext(ctx), v.query.Root)
-		if why == nil && s.catalog().ByID(table.ID) != nil && len(options) == 0 {
+		table, tree, why := startree.Rollup(env.FnContext(ctx), v.query.Root)
+		if why == nil && env.catalog().ByID(table.ID) != nil && len(options) == 0 {
 			v.def.Rollup = table.ID
-			return tag, s.createRollup(ctx, r, at, v, tree)
+			return tag, createRollup(ctx, env, r, at, v, tree)
 		}
 		if kind == "live" {
 			return tag, sqlerr.New(sqlerr.FeatureNotSupported, "materialized view %q cannot be maintained incrementally: %v", at.name, why).
@@ -55,7 +55,7 @@ func (s *Session) createMaterialized(ctx context.Context, r *Result, p *Prepared
 			r.notice("NOTICE", sqlerr.SuccessfulCompletion, "the view will be updated only by REFRESH MATERIALIZED VIEW: "+why.Error())
 		}
 	}
-	return s.createStored(ctx, r, at, v, options)
+	return createStored(ctx, env, r, at, v, options)
 }
 
 // rollupOption takes the option refresh out of those of a materialized view.
@@ -74,23 +74,23 @@ func rollupOption(list []*pg.Node) (kind string, others []*pg.Node, err error) {
 }
 
 // createRollup makes a view that segments of a table answer.
-func (s *Session) createRollup(ctx context.Context, r *Result, at place, v *viewDefinition, tree *schema.StarTreeConfig) error {
-	put, err := putCommand(&pb.SQLObject{Kind: catalog.KindMaterialized, Name: at.raw, Uses: uses(v.def.Refs), Owner: s.opt.User}, v.def)
+func createRollup(ctx context.Context, env *Env, r *Execution, at place, v *viewDefinition, tree *schema.StarTreeConfig) error {
+	put, err := putCommand(&pb.SQLObject{Kind: catalog.KindMaterialized, Name: at.raw, Uses: uses(v.def.Refs), Owner: env.authz.User}, v.def)
 	if err != nil {
 		return err
 	}
 	var cmds []*pb.Command
 	if !v.def.Empty {
-		if cmds, err = s.editHalves(r, v.def.Rollup, func(t *ddl.Table) error { return t.AddRollup(tree) }); err != nil {
+		if cmds, err = editHybrid(env, r, v.def.Rollup, func(t *ddl.Table) error { return t.AddRollup(tree) }); err != nil {
 			return err
 		}
 	}
-	return s.define(ctx, r, sqlerr.DuplicateTable, append(cmds, put)...)
+	return applyCommands(ctx, env, r, sqlerr.DuplicateTable, append(cmds, put)...)
 }
 
-// editHalves returns the commands that change a table, of a hybrid one both halves.
-func (s *Session) editHalves(r *Result, table uint32, change func(*ddl.Table) error) (cmds []*pb.Command, err error) {
-	k := s.catalog().ByID(table)
+// editHybrid returns the commands that change a table, of a hybrid one both halves.
+func editHybrid(env *Env, r *Execution, table uint32, change func(*ddl.Table) error) (cmds []*pb.Command, err error) {
+	k := env.catalog().ByID(table)
 	if k == nil {
 		return nil, sqlerr.New(sqlerr.UndefinedTable, "the storage table of the materialized view does not exist")
 	}
@@ -98,7 +98,7 @@ func (s *Session) editHalves(r *Result, table uint32, change func(*ddl.Table) er
 		if half == nil {
 			continue
 		}
-		cmd, err := s.edit(r, &catalog.Known{ID: half.ID, Raw: k.Raw, Table: half}, change)
+		cmd, err := editCommand(env, r, &catalog.Known{ID: half.ID, Raw: k.Raw, Table: half}, change)
 		if err != nil {
 			return nil, err
 		}
@@ -110,7 +110,7 @@ func (s *Session) editHalves(r *Result, table uint32, change func(*ddl.Table) er
 }
 
 // createStored makes a view whose rows are those of a table of its own: all of it, or nothing.
-func (s *Session) createStored(ctx context.Context, r *Result, at place, v *viewDefinition, options []*pg.Node) (tag string, err error) {
+func createStored(ctx context.Context, env *Env, r *Execution, at place, v *viewDefinition, options []*pg.Node) (tag string, err error) {
 	own := place{raw: at.raw + "~" + randomText(), space: at.space}
 	_, own.name = schema.SplitSchema(own.raw)
 	t := ddl.New(own.raw)
@@ -126,23 +126,23 @@ func (s *Session) createStored(ctx context.Context, r *Result, at place, v *view
 	if err := t.Set(options); err != nil {
 		return "", err
 	}
-	err = s.asOne(ctx, func() error {
-		if err := s.makePending(ctx, r, t, own, s.catalog().KeyedBelow(uses(v.def.Refs))); err != nil {
+	err = env.txn.asOne(ctx, func() error {
+		if err := addPendingTable(ctx, env, r, t, own, env.catalog().KeyedBelow(uses(v.def.Refs))); err != nil {
 			return err
 		}
-		k, err := s.catalog().Find(ctx, nil, own.space, own.name)
+		k, err := env.catalog().Find(ctx, nil, own.space, own.name)
 		if err != nil || k == nil || k.Table == nil {
 			return sqlerr.New(sqlerr.InternalError, "could not find the storage table of materialized view %q: %v", at.name, err)
 		}
-		source, err := s.viewSource(ctx, v.stmt, v.reads, 0)
+		source, err := viewSource(ctx, env, v.parsed, v.reads, 0)
 		if err != nil {
 			return err
 		}
-		if tag, err = s.load(r, k.Table, source, v.def.Empty); err != nil {
+		if tag, err = fillTable(env, r, k.Table, source, v.def.Empty); err != nil {
 			return err
 		}
 		v.def.Store = k.ID
-		return s.putObject(ctx, r, catalog.KindMaterialized, at, v.def, append(uses(v.def.Refs), k.ID), sqlerr.DuplicateTable)
+		return putObject(ctx, env, r, catalog.KindMaterialized, at, v.def, append(uses(v.def.Refs), k.ID), sqlerr.DuplicateTable)
 	})
 	if v.def.Empty {
 		tag = "CREATE MATERIALIZED VIEW"
@@ -150,12 +150,12 @@ func (s *Session) createStored(ctx context.Context, r *Result, at place, v *view
 	return tag, err
 }
 
-// refresh carries out REFRESH MATERIALIZED VIEW. Others read the rows of before until it is
+// refreshMaterialized carries out REFRESH MATERIALIZED VIEW. Others read the rows of before until it is
 // done, whether or not CONCURRENTLY asks for that.
-func (s *Session) refresh(ctx context.Context, r *Result, p *Prepared) (string, error) {
+func refreshMaterialized(ctx context.Context, env *Env, r *Execution, p *Prepared) (string, error) {
 	const tag = "REFRESH MATERIALIZED VIEW"
-	n := p.stmt.Node.GetRefreshMatViewStmt()
-	k, err := s.mustKnow(ctx, n.Relation)
+	n := p.Parsed.Node.GetRefreshMatViewStmt()
+	k, err := requireRelation(ctx, env, n.Relation)
 	switch {
 	case err != nil:
 		return tag, err
@@ -164,10 +164,10 @@ func (s *Session) refresh(ctx context.Context, r *Result, p *Prepared) (string, 
 	case n.Concurrent && n.SkipData:
 		return tag, sqlerr.New(sqlerr.SyntaxError, "REFRESH options CONCURRENTLY and WITH NO DATA cannot be used together")
 	}
-	if err := s.mayDefine(); err != nil {
+	if err := env.authz.mayDefine(); err != nil {
 		return tag, err
 	}
-	d, err := s.catalog().Defined(k.ID)
+	d, err := env.catalog().Defined(k.ID)
 	switch {
 	case err != nil:
 		return tag, err
@@ -186,63 +186,63 @@ func (s *Session) refresh(ctx context.Context, r *Result, p *Prepared) (string, 
 	}
 	if d.Rollup != 0 {
 		if len(cmds) > 0 {
-			trees, err := s.rollupCommands(ctx, r, !n.SkipData, d)
+			trees, err := rollupCommands(ctx, env, r, !n.SkipData, d)
 			if err != nil {
 				return tag, err
 			}
 			cmds = append(cmds, trees...)
 		}
-		return tag, s.define(ctx, r, sqlerr.SerializationFailure, cmds...)
+		return tag, applyCommands(ctx, env, r, sqlerr.SerializationFailure, cmds...)
 	}
-	return tag, s.refill(ctx, r, k.Store, d, n.SkipData, cmds)
+	return tag, refill(ctx, env, r, k.Store, d, n.SkipData, cmds)
 }
 
 // refill writes the rows of a view anew.
-func (s *Session) refill(ctx context.Context, r *Result, store *schema.Table, d *catalog.Defined, none bool, cmds []*pb.Command) error {
+func refill(ctx context.Context, env *Env, r *Execution, store *schema.Table, d *catalog.Defined, none bool, cmds []*pb.Command) error {
 	if store == nil {
 		return sqlerr.New(sqlerr.InternalError, "materialized view %s has no storage table", d.Name)
 	}
-	if err := s.mayRefill(d); err != nil && !none {
+	if err := env.authz.mayRefill(d); err != nil && !none {
 		return err
 	}
-	restore := s.limitToOwner(d.ID)
+	restore := env.authz.limitToOwner(d.ID)
 	defer restore()
-	source, err := s.viewSource(ctx, d.Stmt, d.Catalog, catalog.OID(d.ID))
+	source, err := viewSource(ctx, env, d.Stmt, d.Catalog, catalog.OID(d.ID))
 	if err != nil {
 		return err
 	}
-	return s.asOne(ctx, func() error {
-		if err := s.change(ctx, Change{Table: store.ID, Truncate: true, Known: s.knows()}); err != nil {
+	return env.txn.asOne(ctx, func() error {
+		if err := env.txn.change(ctx, Change{Table: store.ID, Truncate: true, Known: env.txn.knows()}); err != nil {
 			return err
 		}
-		if _, err := s.load(r, store, source, none); err != nil {
+		if _, err := fillTable(env, r, store, source, none); err != nil {
 			return err
 		}
 		restore()
-		return s.define(ctx, r, sqlerr.SerializationFailure, cmds...)
+		return applyCommands(ctx, env, r, sqlerr.SerializationFailure, cmds...)
 	})
 }
 
-// rollup returns the star-tree that a view needs, as its columns are called today.
-func (s *Session) rollup(ctx context.Context, d *catalog.Defined) (*schema.StarTreeConfig, error) {
-	q, err := s.lookAt(ctx, d.Stmt, d.Catalog)
+// rollupTree returns the star-tree that a view needs, as its columns are called today.
+func rollupTree(ctx context.Context, env *Env, d *catalog.Defined) (*schema.StarTreeConfig, error) {
+	q, err := env.lookAt(ctx, d.Stmt, d.Catalog)
 	if err != nil {
 		return nil, err
 	}
-	_, tree, err := startree.Rollup(s.FnContext(ctx), q.Root)
+	_, tree, err := startree.Rollup(env.FnContext(ctx), q.Root)
 	return tree, err
 }
 
 // rollupCommands has segments keep what views need, or not any more. Views of one table share
 // equal trees.
-func (s *Session) rollupCommands(ctx context.Context, r *Result, keep bool, views ...*catalog.Defined) ([]*pb.Command, error) {
+func rollupCommands(ctx context.Context, env *Env, r *Execution, keep bool, views ...*catalog.Defined) ([]*pb.Command, error) {
 	var cmds []*pb.Command
 	for len(views) > 0 {
 		table := views[0].Rollup
 		var trees, shared []*schema.StarTreeConfig
-		for _, d := range s.catalog().Rollups(table) {
+		for _, d := range env.catalog().Rollups(table) {
 			if !keep && !slices.ContainsFunc(views, func(v *catalog.Defined) bool { return v.ID == d.ID }) {
-				if tree, err := s.rollup(ctx, d); err == nil {
+				if tree, err := rollupTree(ctx, env, d); err == nil {
 					shared = append(shared, tree)
 				}
 			}
@@ -251,7 +251,7 @@ func (s *Session) rollupCommands(ctx context.Context, r *Result, keep bool, view
 			if d.Rollup != table {
 				continue
 			}
-			tree, err := s.rollup(ctx, d)
+			tree, err := rollupTree(ctx, env, d)
 			switch {
 			case err == nil:
 				trees = append(trees, tree)
@@ -260,7 +260,7 @@ func (s *Session) rollupCommands(ctx context.Context, r *Result, keep bool, view
 			} // else the config has lost it with a column
 		}
 		views = slices.DeleteFunc(slices.Clone(views), func(d *catalog.Defined) bool { return d.Rollup == table })
-		some, err := s.editHalves(r, table, func(t *ddl.Table) error {
+		some, err := editHybrid(env, r, table, func(t *ddl.Table) error {
 			for _, tree := range trees {
 				change := t.DropRollup
 				if keep {
@@ -286,12 +286,12 @@ func (s *Session) rollupCommands(ctx context.Context, r *Result, keep bool, view
 }
 
 // rollupsOf names the materialized views whose aggregations answer a leaf, for EXPLAIN.
-func (s *Session) rollupsOf(ctx context.Context, l *plan.Leaf) (lines []string) {
-	if on, _ := s.settings.get("star_tree"); on == "off" || !l.Aggregate {
+func rollupsOf(ctx context.Context, env *Env, l *plan.Leaf) (lines []string) {
+	if on, _ := env.settings.get("star_tree"); on == "off" || !l.Aggregate {
 		return nil
 	}
-	for _, d := range s.catalog().Rollups(l.Table.ID) {
-		if tree, err := s.rollup(ctx, d); err == nil && startree.Answers(s.FnContext(ctx), tree, l) {
+	for _, d := range env.catalog().Rollups(l.Table.ID) {
+		if tree, err := rollupTree(ctx, env, d); err == nil && startree.Answers(env.FnContext(ctx), tree, l) {
 			lines = append(lines, "Materialized View: "+d.Name)
 		}
 	}

@@ -26,16 +26,16 @@ const (
 )
 
 // meets reads what a statement says of rows that meet others in a table whose rows are only added.
-func (ins *insertion) meets(stmt *Statement, n *pg.InsertStmt) error {
+func (ins *insertion) meets(parsed *sql.Statement, n *pg.InsertStmt) error {
 	c, t := n.OnConflictClause, ins.table
-	ins.checked = !stmt.Puts() && t.Temporal() != nil
-	if stmt.SkipsUnchanged() {
+	ins.checked = !parsed.Puts() && t.Temporal() != nil
+	if parsed.SkipsUnchanged() {
 		ins.leaves = leaveKnown
 	}
 	if c == nil {
 		return nil
 	}
-	if stmt.Puts() {
+	if parsed.Puts() {
 		return sqlerr.New(sqlerr.SyntaxError, "PUT INTO does not accept ON CONFLICT").At(int(c.Location)).
 			WithDetail("PUT INTO always replaces the existing values for the given key and valid time.")
 	}
@@ -58,7 +58,7 @@ func (ins *insertion) meets(stmt *Statement, n *pg.InsertStmt) error {
 	if c.Infer == nil {
 		return noArbiter(c)
 	}
-	if c.WhereClause != nil || !ins.allExcluded(stmt, c.TargetList) {
+	if c.WhereClause != nil || !ins.allExcluded(parsed, c.TargetList) {
 		ins.leaves = leaveChanged
 	}
 	return nil // else it is PUT INTO
@@ -66,8 +66,8 @@ func (ins *insertion) meets(stmt *Statement, n *pg.InsertStmt) error {
 
 // allExcluded tells whether SET gives all columns that are neither of the key nor valid time the values of the new
 // row.
-func (ins *insertion) allExcluded(stmt *Statement, set []*pg.Node) bool {
-	cols, err := columnsOf(stmt, ins.table, set)
+func (ins *insertion) allExcluded(parsed *sql.Statement, set []*pg.Node) bool {
+	cols, err := columnsOf(parsed, ins.table, set)
 	if err != nil {
 		return false
 	}
@@ -90,7 +90,7 @@ func (ins *insertion) allExcluded(stmt *Statement, set []*pg.Node) bool {
 }
 
 // leaveOut has k write, of the rows that it holds, those that are not to be left out.
-func (ins *insertion) leaveOut(s *Session, r *Result, k *intake, params []column.Value) error {
+func (ins *insertion) leaveOut(env *Env, r *Execution, k *intake, params []column.Value) error {
 	rows := k.rows
 	k.keys.drop()
 	k.rows, k.keys, k.holds = nil, nil, false
@@ -98,7 +98,7 @@ func (ins *insertion) leaveOut(s *Session, r *Result, k *intake, params []column
 		return nil
 	}
 	met := make([]spans, rows.N)
-	err := s.eachMet(r, ins.table, rows, ins.leaves == leaveKnown, nil, func(b *column.Batch) error {
+	err := eachConflict(env, r, ins.table, rows, ins.leaves == leaveKnown, nil, func(b *column.Batch) error {
 		for i := range b.N {
 			met[b.Cols[0].Value(i).I].add(b.Cols[1].Value(i).I, b.Cols[2].Value(i).I)
 		}
@@ -108,7 +108,7 @@ func (ins *insertion) leaveOut(s *Session, r *Result, k *intake, params []column
 		return err
 	}
 	if ins.leaves == leaveChanged {
-		return ins.changed.write(s, r, k, rows, met, params)
+		return ins.changed.write(env, r, k, rows, met, params)
 	}
 	earlier := newTimesOf(ins.table, rows)
 	fresh := rows.Where(func(i int) bool {
@@ -128,12 +128,12 @@ func (ins *insertion) leaveOut(s *Session, r *Result, k *intake, params []column
 	return k.add(fresh)
 }
 
-// eachMet calls f with what a table knows at the time of some rows, of their keys: the place of the row
+// eachConflict calls f with what a table knows at the time of some rows, of their keys: the place of the row
 // among them, and when what is known begins and ends; 0 and 1 where rows have no time. With same that is only what says the same as the row. limit
 // may be nil.
-func (s *Session) eachMet(r *Result, t *schema.Table, rows *column.Batch, same bool, limit *pg.Node, f func(*column.Batch) error) error {
+func eachConflict(env *Env, r *Execution, t *schema.Table, rows *column.Batch, same bool, limit *pg.Node, f func(*column.Batch) error) error {
 	if r.runner == nil {
-		r.runner = s.newRunner(r, false)
+		r.runner = env.newRunner(r, false)
 	}
 	places := column.New(schema.Int64, rows.N)
 	for i := range rows.N {
@@ -148,7 +148,7 @@ func (s *Session) eachMet(r *Result, t *schema.Table, rows *column.Batch, same b
 	}
 	sel := sql.Select{
 		Columns: []*pg.Node{addColumn(&b, v, schema.Int64), stored("_valid_from"), stored("_valid_to")},
-		From:    sql.From(s.tableRef(t, table), virtualRef(v.Name)),
+		From:    sql.From(env.tableRef(t, table), virtualRef(v.Name)),
 		Limit:   limit,
 	}
 	switch from, to := t.Schema.Index(x.from), t.Schema.Index(x.to); {
@@ -167,12 +167,12 @@ func (s *Session) eachMet(r *Result, t *schema.Table, rows *column.Batch, same b
 			sel.Where = append(sel.Where, sql.NotDistinct(stored(field), given[i]))
 		}
 	}
-	stmt := unguarded(b.Statement(sel.Node()))
-	q, err := s.planIn(r.ctx, stmt, nil, true, withVirtual(s.catalog().In(s.searchPath()), v))
+	parsed := unguarded(b.Statement(sel.Node()))
+	q, err := env.planIn(r.ctx, parsed, nil, true, withVirtual(env.catalog().In(env.settings.searchPath()), v))
 	if err != nil {
 		return err
 	}
-	return s.each(r, &Prepared{stmt: stmt, query: q, Columns: q.Columns, catalog: s.version()}, nil, f)
+	return env.each(r, &Prepared{Parsed: parsed, query: q, Columns: q.Columns, catalog: env.txn.version()}, nil, f)
 }
 
 // spans are stretches of time, ascending and apart from each other.

@@ -33,20 +33,20 @@ type mergeClause struct {
 	op   schema.Op  // of that row in a temporal table
 }
 
-func (s *Session) prepareMerge(ctx context.Context, p *Prepared, n *pg.MergeStmt) error {
+func prepareMerge(ctx context.Context, env *Env, p *Prepared, n *pg.MergeStmt) error {
 	if len(n.ReturningClause.GetExprs()) > 0 {
 		return sqlerr.Unsupported("MERGE with RETURNING")
 	}
-	if err := changesPresent(p.stmt, n.Relation, "MERGE"); err != nil {
+	if err := changesPresent(p.Parsed, n.Relation, "MERGE"); err != nil {
 		return err
 	}
-	known := s.knows()
+	known := env.txn.knows()
 	needs := map[pg.CmdType]access.Privileges{pg.CmdType_CMD_INSERT: access.Insert, pg.CmdType_CMD_UPDATE: access.Update, pg.CmdType_CMD_DELETE: access.Delete}
 	var need access.Privileges
 	for _, w := range n.MergeWhenClauses {
 		need |= needs[w.GetMergeWhenClause().CommandType]
 	}
-	t, err := s.target(ctx, p, n.Relation, cmp.Or(need, access.Select), nil)
+	t, err := resolveTarget(ctx, env, p, n.Relation, cmp.Or(need, access.Select), nil)
 	if err != nil {
 		return err
 	}
@@ -63,7 +63,7 @@ func (s *Session) prepareMerge(ctx context.Context, p *Prepared, n *pg.MergeStmt
 			return err
 		}
 		which.Args = append(which.Args, caseWhen(cond, sql.Int(int64(i+1))))
-		list, err := m.clause(ctx, s, p, name, c, &types)
+		list, err := m.clause(ctx, env, p, name, c, &types)
 		if err != nil {
 			return err
 		}
@@ -85,9 +85,9 @@ func (s *Session) prepareMerge(ctx context.Context, p *Prepared, n *pg.MergeStmt
 	sel.FromClause = []*pg.Node{{Node: &pg.Node_JoinExpr{JoinExpr: &pg.JoinExpr{
 		Jointype: pg.JoinType_JOIN_LEFT, Larg: n.SourceRelation, Rarg: &pg.Node{Node: &pg.Node_RangeVar{RangeVar: n.Relation}}, Quals: n.JoinCondition,
 	}}}}
-	stmt := *p.stmt
-	stmt.Node = &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: sel}}
-	q, err := s.plan(ctx, &stmt, types, s.settings.known().keepSubqueries)
+	parsed := *p.Parsed
+	parsed.Node = &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: sel}}
+	q, err := env.plan(ctx, &parsed, types, env.settings.known().keepSubqueries)
 	if err != nil {
 		return err
 	}
@@ -100,7 +100,7 @@ func (s *Session) prepareMerge(ctx context.Context, p *Prepared, n *pg.MergeStmt
 			}
 		}
 	}
-	m.query = &Prepared{stmt: &stmt, query: q, Columns: q.Columns, ParamTypes: q.ParamTypes, given: types, catalog: p.catalog}
+	m.query = &Prepared{Parsed: &parsed, query: q, Columns: q.Columns, ParamTypes: q.ParamTypes, given: types, catalog: p.catalog}
 	p.ParamTypes, p.writing = q.ParamTypes, m
 	return nil
 }
@@ -174,7 +174,7 @@ func caseWhen(cond, then *pg.Node) *pg.Node {
 }
 
 // clause reads what a clause does, and returns the values that it needs of the query.
-func (m *merging) clause(ctx context.Context, s *Session, p *Prepared, name string, c *pg.MergeWhenClause, types *[]schema.Type) ([]*pg.Node, error) {
+func (m *merging) clause(ctx context.Context, env *Env, p *Prepared, name string, c *pg.MergeWhenClause, types *[]schema.Type) ([]*pg.Node, error) {
 	x, sel := &replacement{verb: "UPDATE", table: m.table}, &pg.SelectStmt{}
 	switch c.CommandType {
 	case pg.CmdType_CMD_NOTHING:
@@ -195,25 +195,25 @@ func (m *merging) clause(ctx context.Context, s *Session, p *Prepared, name stri
 			}
 			break
 		}
-		if err := x.mayMerge(s); err != nil {
+		if err := x.mayMerge(env); err != nil {
 			return nil, err
 		}
 		m.clauses = append(m.clauses, mergeClause{old: true})
 		return nil, nil
 	case pg.CmdType_CMD_UPDATE:
 		if onlyAdded(m.table) {
-			if _, err := revisedValues(p.stmt, m.table, c.TargetList); err != nil {
+			if _, err := revisedValues(p.Parsed, m.table, c.TargetList); err != nil {
 				return nil, err
 			}
 		}
 		if err := x.assign(p, name, sel, c.TargetList); err != nil {
 			return nil, err
 		}
-		if err := x.mayMerge(s); err != nil {
+		if err := x.mayMerge(env); err != nil {
 			return nil, err
 		}
 	default:
-		cols, err := columnsOf(p.stmt, m.table, c.TargetList)
+		cols, err := columnsOf(p.Parsed, m.table, c.TargetList)
 		if err != nil {
 			return nil, err
 		}
@@ -255,7 +255,7 @@ func (m *merging) clause(ctx context.Context, s *Session, p *Prepared, name stri
 		}
 	} else {
 		var err error
-		if x.rows.rules, err = s.rulesOf(ctx, m.table); err != nil {
+		if x.rows.rules, err = rulesOf(ctx, env, m.table); err != nil {
 			return nil, err
 		}
 	}
@@ -268,23 +268,23 @@ func (m *merging) clause(ctx context.Context, s *Session, p *Prepared, name stri
 }
 
 // write implements writing.
-func (m *merging) write(ctx context.Context, s *Session, r *Result, p *Prepared, params []column.Value) error {
-	may, once := s.mayReplace, (*merging).once
+func (m *merging) write(ctx context.Context, env *Env, r *Execution, p *Prepared, params []column.Value) error {
+	may, once := env.txn.mayReplace, (*merging).once
 	if onlyAdded(m.table) {
-		may, once = s.readsPresent, (*merging).revise
+		may, once = env.txn.readsPresent, (*merging).revise
 	}
 	if err := may("MERGE"); err != nil {
 		return err
 	}
-	s.arm(ctx, r, p.Text(), false)
-	return s.retry(r, p, maxReplacements, func(w writing) error { return once(w.(*merging), s, r, params) })
+	env.arm(ctx, r, p.Text(), false)
+	return env.retry(r, p, maxReplacements, func(w writing) error { return once(w.(*merging), env, r, params) })
 }
 
-func (m *merging) once(s *Session, r *Result, params []column.Value) error {
-	k := s.newIntake(r.ctx, m.table)
+func (m *merging) once(env *Env, r *Execution, params []column.Value) error {
+	k := newTableWriter(r.ctx, env, m.table)
 	defer k.drop()
-	k.keys, k.refs = s.newKeysOf(r, m.table, nil), s.newRefsOf(r, m.table, nil)
-	gone, n, err := m.take(s, r, k, params)
+	k.keys, k.refs = newKeyChecker(env, r, m.table, nil), newForeignKeyChecker(env, r, m.table, nil)
+	gone, n, err := m.take(env, r, k, params)
 	if err == nil {
 		err = k.settle(r, gone)
 	}
@@ -311,8 +311,8 @@ func clausesOf(b *column.Batch) []int {
 
 // take runs the query, gives new rows to k, and returns which old ones go and how many rows
 // were changed in all.
-func (m *merging) take(s *Session, r *Result, k *intake, params []column.Value) (*goneRows, int64, error) {
-	rows, err := s.within(r, m.query, params)
+func (m *merging) take(env *Env, r *Execution, k *intake, params []column.Value) (*goneRows, int64, error) {
+	rows, err := env.within(r, m.query, params)
 	if err != nil {
 		return nil, 0, err
 	}

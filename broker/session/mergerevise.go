@@ -9,9 +9,9 @@ import (
 
 // revise carries out a MERGE into a table whose rows are only added. What it finds there gets rows that say otherwise, as by
 // UPDATE and DELETE; those that it inserts into a temporal one must not meet what is known, as by INSERT. All of them are one commit.
-func (m *merging) revise(s *Session, r *Result, params []column.Value) error {
-	base, n := s.base(), int64(0)
-	gone, put := s.newIntake(r.ctx, m.table), s.newIntake(r.ctx, m.table)
+func (m *merging) revise(env *Env, r *Execution, params []column.Value) error {
+	base, n := env.txn.base(), int64(0)
+	gone, put := newTableWriter(r.ctx, env, m.table), newTableWriter(r.ctx, env, m.table)
 	defer gone.drop()
 	defer put.drop()
 	gone.op = schema.OpDelete
@@ -19,7 +19,7 @@ func (m *merging) revise(s *Session, r *Result, params []column.Value) error {
 		k.revise(r, base)
 	}
 	fresh, met := emptyRows(m.table), newTimesOf(m.table, emptyRows(m.table))
-	err := s.each(r, m.query, params, func(b *column.Batch) error {
+	err := env.each(r, m.query, params, func(b *column.Batch) error {
 		clause := clausesOf(b)
 		for c, does := range m.clauses {
 			of := b.Where(func(i int) bool { return clause[i] == c+1 })
@@ -52,7 +52,7 @@ func (m *merging) revise(s *Session, r *Result, params []column.Value) error {
 		return nil
 	})
 	if err == nil && m.table.Temporal() != nil {
-		err = s.checkFree(r, m.table, fresh)
+		err = checkNoOverlap(env, r, m.table, fresh)
 	}
 	if err != nil {
 		return err
@@ -71,7 +71,7 @@ func (m *merging) revise(s *Session, r *Result, params []column.Value) error {
 	if len(changes) == 0 {
 		return nil
 	}
-	return s.change(r.ctx, changes...)
+	return env.txn.change(r.ctx, changes...)
 }
 
 // addAll adds rows that others follow, and returns false if one meets an earlier one.

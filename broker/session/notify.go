@@ -138,7 +138,7 @@ func (s *Session) OnNotification(f func()) {
 // Notifications returns those that the client is to be sent now, and how many were lost:
 // none within a transaction.
 func (s *Session) Notifications() (list []Notification, lost int) {
-	if s.tx.open {
+	if s.txn.isOpen() {
 		return nil, 0
 	}
 	s.inbox.mu.Lock()
@@ -162,7 +162,7 @@ func (s *Session) Notify(channel, payload string) error {
 		return sqlerr.New(sqlerr.InvalidParameter, "payload string too long")
 	}
 	note := Notification{s.pid, channel, payload}
-	if !s.tx.open {
+	if !s.txn.isOpen() {
 		s.eng.notifier.send([]Notification{note})
 		return nil
 	}
@@ -178,7 +178,7 @@ func (s *Session) ListeningChannels() []string { return s.eng.notifier.listensTo
 // listen carries out LISTEN and UNLISTEN.
 func (s *Session) listen(channel string, on bool) {
 	c := listenChange{channel, on}
-	if s.tx.open {
+	if s.txn.isOpen() {
 		s.tx.on = append(s.tx.on, c)
 		return
 	}

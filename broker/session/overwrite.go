@@ -25,20 +25,20 @@ type overwriting struct {
 	groupOf  map[string]int
 }
 
-// prepareOverwriting returns what becomes of rows with keys that are there by the rule of the table, nil
+// prepareImplicitUpsert returns what becomes of rows with keys that are there by the rule of the table, nil
 // where it has none. from tells which columns the statement gives: others keep their values where rows
 // are merged.
-func (s *Session) prepareOverwriting(ctx context.Context, p *Prepared, t *schema.Table, to *pg.RangeVar, from []int) (*onConflict, error) {
+func prepareImplicitUpsert(ctx context.Context, env *Env, p *Prepared, t *schema.Table, to *pg.RangeVar, from []int) (*onConflict, error) {
 	if !t.Config.Overwrites() {
 		return nil, nil
 	}
 	clause := &pg.OnConflictClause{Action: pg.OnConflictAction_ONCONFLICT_NOTHING, Infer: &pg.InferClause{Conname: schema.PrimaryKeyName(t.Name), Location: -1}, Location: -1}
 	u := t.Config.Upsert
 	if u == nil { // dedup: the first row of a key stays
-		return s.prepareConflict(ctx, p, t, to, clause)
+		return prepareConflict(ctx, env, p, t, to, clause)
 	}
 	clause.Action = pg.OnConflictAction_ONCONFLICT_UPDATE
-	c, err := s.prepareConflict(ctx, p, t, to, clause)
+	c, err := prepareConflict(ctx, env, p, t, to, clause)
 	if err != nil {
 		return nil, err
 	}

@@ -22,12 +22,12 @@ import (
 // cascade of one, can be forgotten.
 
 // authorize refuses commands that the session may not give, and notes in those that make something whose it will be.
-func (s *Session) authorize(cmds []*pb.Command) error {
-	rights := s.rights()
+func (az *Checker) authorize(cmds []*pb.Command) error {
+	rights := az.rights()
 	if rights.Can(access.Administer) {
 		return nil
 	}
-	if err := s.mayChange(); err != nil {
+	if err := az.mayChange(); err != nil {
 		return err
 	}
 	for _, cmd := range cmds {
@@ -35,22 +35,22 @@ func (s *Session) authorize(cmds []*pb.Command) error {
 		switch c := cmd.Body.(type) {
 		case *pb.Command_CreateTable:
 			t := c.CreateTable.Table
-			err = cmp.Or(s.mayMake(cmd, t.Name), s.mayConfigure(nil, t.ConfigJson))
+			err = cmp.Or(az.mayMake(cmd, t.Name), az.mayConfigure(nil, t.ConfigJson))
 		case *pb.Command_ChangeTable:
-			err = s.mayChangeTable(c.ChangeTable)
+			err = az.mayChangeTable(c.ChangeTable)
 		case *pb.Command_DeleteTable:
-			err = s.mustOwn(s.catalog().TableID(c.DeleteTable.Name), c.DeleteTable.Name)
+			err = az.mustOwn(az.catalog().TableID(c.DeleteTable.Name), c.DeleteTable.Name)
 		case *pb.Command_DeleteSchema:
-			err = s.mustOwn(s.catalog().TableID(c.DeleteSchema.Name), c.DeleteSchema.Name)
+			err = az.mustOwn(az.catalog().TableID(c.DeleteSchema.Name), c.DeleteSchema.Name)
 		case *pb.Command_PutObject:
-			err = s.mayPut(cmd, c.PutObject.Object)
+			err = az.mayPut(cmd, c.PutObject.Object)
 		case *pb.Command_DeleteObject:
-			err = s.mayDrop(s.catalog().Object(c.DeleteObject.Id))
+			err = az.mayDrop(az.catalog().Object(c.DeleteObject.Id))
 		case *pb.Command_PutUser: // see roles.go
 		case *pb.Command_BeginJob:
-			err = s.require(access.Erase)
+			err = az.require(access.Erase)
 		default:
-			err = s.require(access.Administer)
+			err = az.require(access.Administer)
 		}
 		if err != nil {
 			return err
@@ -60,51 +60,51 @@ func (s *Session) authorize(cmds []*pb.Command) error {
 }
 
 // mayMake refuses a new relation or function with a raw name.
-func (s *Session) mayMake(cmd *pb.Command, raw string) error {
+func (az *Checker) mayMake(cmd *pb.Command, raw string) error {
 	raw, _, _ = strings.Cut(raw, "(")
 	space, _ := schema.SplitSchema(raw)
-	return s.mayMakeIn(cmd, s.rights().Model().Schema(cmp.Or(space, schema.PublicSchema)))
+	return az.mayMakeIn(cmd, az.rights().Model().Schema(cmp.Or(space, schema.PublicSchema)))
 }
 
-func (s *Session) mayMakeIn(cmd *pb.Command, in access.Object) error {
-	rights := s.rights()
+func (az *Checker) mayMakeIn(cmd *pb.Command, in access.Object) error {
+	rights := az.rights()
 	switch cmd.Owner = rights.Name(); {
 	case !rights.On(in, 0).Has(access.Create):
 		return denied(in)
 	case cmd.Owner == "":
-		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: %s is not a role in this cluster and cannot own objects", s.opt.User).
+		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: %s is not a role in this cluster and cannot own objects", az.User).
 			WithHint("Use SET ROLE to switch to one of your roles first.")
 	}
 	return nil
 }
 
 // mustOwn refuses who is not the owner of a table or object.
-func (s *Session) mustOwn(id uint32, raw string) error {
-	o, ok := s.catalog().Protected(catalog.OID(id))
+func (az *Checker) mustOwn(id uint32, raw string) error {
+	o, ok := az.catalog().Protected(catalog.OID(id))
 	if !ok {
 		o = access.Object{Kind: access.Table, ID: id, Name: nameIn(raw)}
 	}
-	if !s.rights().Owns(o) {
+	if !az.rights().Owns(o) {
 		return notOwner(o)
 	}
-	return s.mayChange()
+	return az.mayChange()
 }
 
-func (s *Session) mayChangeTable(c *pb.ChangeTable) error {
-	if err := s.mustOwn(c.TableId, c.Name); err != nil {
+func (az *Checker) mayChangeTable(c *pb.ChangeTable) error {
+	if err := az.mustOwn(c.TableId, c.Name); err != nil {
 		return err
 	}
 	if c.Name != "" {
-		return s.mayMake(&pb.Command{}, c.Name)
+		return az.mayMake(&pb.Command{}, c.Name)
 	}
 	if len(c.ConfigJson) == 0 {
 		return nil
 	}
 	var before json.RawMessage
-	if k := s.catalog().ByID(c.TableId); k != nil && k.Table != nil {
+	if k := az.catalog().ByID(c.TableId); k != nil && k.Table != nil {
 		before = k.Table.Config.Raw
 	}
-	return s.mayConfigure(before, c.ConfigJson)
+	return az.mayConfigure(before, c.ConfigJson)
 }
 
 // ownersOptions are the parts of a table's config that say how its rows are kept, and reach nothing outside of it.
@@ -115,7 +115,7 @@ var ownersOptions = map[string]bool{
 
 // mayConfigure refuses a config that has servers read streams and buckets, use secrets, or take the room of other
 // tenants, unless the session operates the cluster or these parts stay as they are.
-func (s *Session) mayConfigure(before, after []byte) error {
+func (az *Checker) mayConfigure(before, after []byte) error {
 	old, next := reachingParts(before), reachingParts(after)
 	for _, parts := range []map[string]any{next, old} {
 		for name := range parts {
@@ -126,7 +126,7 @@ func (s *Session) mayConfigure(before, after []byte) error {
 			if name == "encryption" {
 				need = access.Keys
 			}
-			if !s.rights().Can(need) {
+			if !az.rights().Can(need) {
 				return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to set table option %s", name).WithHint("This requires the %s privilege on the database.", need)
 			}
 		}
@@ -156,54 +156,54 @@ func reachingParts(config []byte) map[string]any {
 }
 
 // mayPut refuses an object that is made or changed.
-func (s *Session) mayPut(cmd *pb.Command, o *pb.SQLObject) error {
-	old := s.catalog().Object(o.Id)
+func (az *Checker) mayPut(cmd *pb.Command, o *pb.SQLObject) error {
+	old := az.catalog().Object(o.Id)
 	if old != nil {
-		if err := s.mayDrop(old); err != nil || old.Name == o.Name {
+		if err := az.mayDrop(old); err != nil || old.Name == o.Name {
 			return err
 		}
 	}
 	switch o.Kind {
 	case catalog.KindSchema:
-		return s.mayMakeIn(cmd, access.Object{Kind: access.Database, Name: s.opt.Database})
+		return az.mayMakeIn(cmd, access.Object{Kind: access.Database, Name: az.Database})
 	case catalog.KindView, catalog.KindMaterialized, catalog.KindFunction, catalog.KindSequence:
-		return s.mayMake(cmd, o.Name)
+		return az.mayMake(cmd, o.Name)
 	}
-	return s.mayDrop(o)
+	return az.mayDrop(o)
 }
 
 // mayDrop refuses who must not change or drop an object.
-func (s *Session) mayDrop(o *pb.SQLObject) error {
+func (az *Checker) mayDrop(o *pb.SQLObject) error {
 	switch o.GetKind() {
 	case "":
 		return sqlerr.New(sqlerr.SerializationFailure, "an object was concurrently dropped")
 	case access.KindACL, catalog.KindSettings: // see grant.go and rolesettings.go
 		return nil
 	case catalog.KindTag, catalog.KindHold:
-		return s.require(access.Operate)
+		return az.require(access.Operate)
 	case catalog.KindComment, catalog.KindIndex, access.KindPolicy:
 		if len(o.Uses) == 0 {
-			return s.require(access.Administer)
+			return az.require(access.Administer)
 		}
-		return s.mustOwn(o.Uses[0], o.Name)
+		return az.mustOwn(o.Uses[0], o.Name)
 	}
-	return s.mustOwn(o.Id, o.Name)
+	return az.mustOwn(o.Id, o.Name)
 }
 
 // mayAlter refuses statements that look at the rows of a table, or draw from a sequence, before they have commands. They must see all.
-func (s *Session) mayAlter(ctx context.Context, n *pg.Node) error {
+func (az *Checker) mayAlter(ctx context.Context, n *pg.Node) error {
 	name := cmp.Or(n.GetAlterTableStmt().GetRelation(), n.GetIndexStmt().GetRelation(), n.GetRefreshMatViewStmt().GetRelation(), n.GetAlterSeqStmt().GetSequence())
-	if name == nil || s.rights().Can(access.Administer) {
+	if name == nil || az.rights().Can(access.Administer) {
 		return nil
 	}
-	k, err := s.catalog().Find(ctx, s.searchPath(), name.Schemaname, name.Relname)
+	k, err := az.catalog().Find(ctx, az.settings.searchPath(), name.Schemaname, name.Relname)
 	if err != nil || k == nil || k.Temporary || k.System || k.ID >= firstTempID {
 		return err
 	}
-	if err := s.mustOwn(k.ID, k.Raw); err != nil {
+	if err := az.mustOwn(k.ID, k.Raw); err != nil {
 		return err
 	}
-	if o, _ := s.catalog().Protected(catalog.OID(k.ID)); s.rights().Restricted(o) && !aboutAccess(n.GetAlterTableStmt()) {
+	if o, _ := az.catalog().Protected(catalog.OID(k.ID)); az.rights().Restricted(o) && !aboutAccess(n.GetAlterTableStmt()) {
 		return denied(o).WithHint("Policies hide rows or values of the table from its owner. Use ALTER TABLE … NO FORCE ROW LEVEL SECURITY first.")
 	}
 	return nil
@@ -211,11 +211,11 @@ func (s *Session) mayAlter(ctx context.Context, n *pg.Node) error {
 
 // mayRefill refuses to fill a materialized view with rows that policies keep from its owner. Its query has the policies of who
 // asks, and the owner gets at the rows by replacing a view that it reads.
-func (s *Session) mayRefill(d *catalog.Defined) error {
-	m := s.rights().Model()
+func (az *Checker) mayRefill(d *catalog.Defined) error {
+	m := az.rights().Model()
 	owner := m.Owner(d.ID)
-	from, _, err := s.catalog().MadeOf(catalog.OID(d.ID))
-	if owner == s.rights().Name() || !slices.ContainsFunc(from, m.OfRole(owner).Restricted) {
+	from, _, err := az.catalog().MadeOf(catalog.OID(d.ID))
+	if owner == az.rights().Name() || !slices.ContainsFunc(from, m.OfRole(owner).Restricted) {
 		return err
 	}
 	return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to refresh materialized view %s: policies hide some of the source data from the view's owner", nameIn(d.Name)).
@@ -229,24 +229,24 @@ var commandNeeds = map[string]access.Privileges{
 }
 
 // mayCommand refuses a command that the grammar does not know. Those about the rows of a table are for who sees them all.
-func (s *Session) mayCommand(ctx context.Context, c *sql.Command) error {
-	rights := s.rights()
+func mayCommand(ctx context.Context, env *Env, c *sql.Command) error {
+	rights := env.authz.rights()
 	if c.Mask != nil || rights.Can(access.Administer) {
 		return nil
 	}
 	if need := commandNeeds[c.Name]; need != 0 && !(c.Name == "EXPIRE" && c.DryRun) {
-		if err := s.require(need); err != nil {
+		if err := env.authz.require(need); err != nil {
 			return err
 		}
 	}
 	if c.Table == nil || c.Name == "ALTER TABLE" || c.Name == "CREATE TAG" {
 		return nil
 	}
-	k, err := s.mustKnow(ctx, c.Table)
+	k, err := requireRelation(ctx, env, c.Table)
 	if err != nil {
 		return err
 	}
-	o, ok := s.catalog().Protected(catalog.OID(k.ID))
+	o, ok := env.catalog().Protected(catalog.OID(k.ID))
 	switch {
 	case !ok, c.Name == "VERIFY" && rights.Can(access.Audit):
 	case !rights.ReadsWholly(o), c.Name == "ROLLBACK TABLE" && !rights.On(o, 0).Has(access.AllCommands):
@@ -256,9 +256,9 @@ func (s *Session) mayCommand(ctx context.Context, c *sql.Command) error {
 }
 
 // changeOwner gives a table or object to a role.
-func (s *Session) changeOwner(ctx context.Context, r *Result, o access.Object, spec *pg.RoleSpec) error {
-	rights := s.rights()
-	owner, err := s.roleNamed(spec, false)
+func changeOwner(ctx context.Context, env *Env, r *Execution, o access.Object, spec *pg.RoleSpec) error {
+	rights := env.authz.rights()
+	owner, err := roleNamed(env, spec, false)
 	switch {
 	case err != nil && spec.Rolename == "postgres" && rights.Superuser(): // as dumps of PostgreSQL name its administrator
 		r.notice("NOTICE", sqlerr.SuccessfulCompletion, `role "postgres" does not exist, so the owner is unchanged`)
@@ -272,35 +272,35 @@ func (s *Session) changeOwner(ctx context.Context, r *Result, o access.Object, s
 	case !rights.Superuser() && o.Schema != "" && !rights.Model().OfRole(owner).On(rights.Model().Schema(o.Schema), 0).Has(access.Create):
 		return denied(rights.Model().Schema(o.Schema))
 	}
-	edits := s.newACLEdits()
+	edits := newACLEdits(env)
 	if u := rights.Model().Role(owner); rights.Model().Owner(o.ID) == "" && o.ID != 0 && (u == nil && !access.Predefined(owner) || u.GetAdmin()) {
 		return nil // it is the administrators' already, and a dump that says so is to change nothing
 	}
 	edits.of(o).GiveTo(owner)
-	for _, part := range s.catalog().Objects() { // the sequences that number its rows
+	for _, part := range env.catalog().Objects() { // the sequences that number its rows
 		if part.Kind == catalog.KindSequence && len(part.Uses) > 0 && part.Uses[0] == o.ID {
 			edits.of(access.Object{Kind: access.Sequence, ID: part.Id}).GiveTo(owner)
 		}
 	}
-	if k := s.catalog().ByID(o.ID); k != nil && k.Store != nil {
+	if k := env.catalog().ByID(o.ID); k != nil && k.Store != nil {
 		edits.of(access.Object{Kind: access.Table, ID: k.Store.ID}).GiveTo(owner)
 	}
 	return edits.apply(ctx, r)
 }
 
 // alterOwner carries out ALTER FUNCTION and ALTER SCHEMA … OWNER TO.
-func (s *Session) alterOwner(ctx context.Context, r *Result, p *Prepared) (string, error) {
-	a := p.stmt.Node.GetAlterOwnerStmt()
+func alterOwner(ctx context.Context, env *Env, r *Execution, p *Prepared) (string, error) {
+	a := p.Parsed.Node.GetAlterOwnerStmt()
 	tag := "ALTER " + objectName(a.ObjectType)
-	list, err := s.objectsNamed(ctx, a.ObjectType, []*pg.Node{a.Object})
+	list, err := objectsNamed(ctx, env, a.ObjectType, []*pg.Node{a.Object})
 	switch {
 	case err != nil:
 		return tag, err
 	case list[0].Kind == access.Database:
 		r.notice("NOTICE", sqlerr.SuccessfulCompletion, "changing the owner of the database has no effect: it always belongs to the administrators")
-		return tag, s.require(access.Administer)
+		return tag, env.authz.require(access.Administer)
 	}
-	return tag, s.changeOwner(ctx, r, list[0], a.Newowner)
+	return tag, changeOwner(ctx, env, r, list[0], a.Newowner)
 }
 
 // aboutAccess tells that an ALTER TABLE says no more than whose the table is, or whether its policies count.
@@ -321,9 +321,9 @@ var rowSecurityChanges = map[pg.AlterTableType]func(*access.ACL){
 }
 
 // alterAccess carries out an ALTER TABLE of which all parts are about access.
-func (s *Session) alterAccess(ctx context.Context, r *Result, k *catalog.Known, a *pg.AlterTableStmt) error {
-	o, ok := s.catalog().Protected(catalog.OID(k.ID))
-	edits := s.newACLEdits()
+func alterAccess(ctx context.Context, env *Env, r *Execution, k *catalog.Known, a *pg.AlterTableStmt) error {
+	o, ok := env.catalog().Protected(catalog.OID(k.ID))
+	edits := newACLEdits(env)
 	var owner *pg.RoleSpec
 	for _, n := range a.Cmds {
 		switch c := n.GetAlterTableCmd(); {
@@ -338,5 +338,5 @@ func (s *Session) alterAccess(ctx context.Context, r *Result, k *catalog.Known, 
 	if err := edits.apply(ctx, r); err != nil || owner == nil || !ok {
 		return err
 	}
-	return s.changeOwner(ctx, r, o, owner)
+	return changeOwner(ctx, env, r, o, owner)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // planKey is everything that a plan depends on.
@@ -67,7 +68,7 @@ type textKey struct {
 }
 
 // textCache keeps the statements of the texts parsed last: they are read-only.
-type textCache = recent[textKey, []Statement]
+type textCache = recent[textKey, []sql.Statement]
 
 // maxTexts bounds the number of texts whose statements are kept.
 const maxTexts = 256

@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 func TestPlanCacheKeepsTheLatest(t *testing.T) {
@@ -38,7 +39,7 @@ func TestPlanCacheKeepsTheLatest(t *testing.T) {
 // and with texts that are not kept.
 func TestTextsAreParsedOnce(t *testing.T) {
 	s := newSession(t, nil)
-	parse := func(text string) []Statement {
+	parse := func(text string) []sql.Statement {
 		t.Helper()
 		stmts, err := s.Parse(text)
 		if err != nil {

@@ -26,21 +26,21 @@ type policyTable struct {
 	table *schema.Table
 }
 
-func (s *Session) policyTable(ctx context.Context, v *pg.RangeVar) (policyTable, error) {
-	o, err := s.protectedRelation(ctx, v, false)
+func findPolicyTable(ctx context.Context, env *Env, v *pg.RangeVar) (policyTable, error) {
+	o, err := protectedRelation(ctx, env, v, false)
 	if err != nil {
 		return policyTable{}, err
 	}
-	k := s.catalog().ByID(o.ID)
+	k := env.catalog().ByID(o.ID)
 	if k == nil || k.Table == nil {
 		return policyTable{}, sqlerr.New(sqlerr.WrongObjectType, "%q is not a table", v.Relname).WithHint("The policies of the underlying tables also apply when they are read through a view.")
 	}
-	return policyTable{o, k.Table}, s.mustOwn(o.ID, k.Raw)
+	return policyTable{o, k.Table}, env.authz.mustOwn(o.ID, k.Raw)
 }
 
 // policyNamed returns a policy or mask of a table, nil if it has none of that name.
-func (s *Session) policyNamed(t policyTable, name string) *access.Policy {
-	for _, p := range s.rights().Model().Policies(t.ID) {
+func policyNamed(env *Env, t policyTable, name string) *access.Policy {
+	for _, p := range env.authz.rights().Model().Policies(t.ID) {
 		if strings.EqualFold(p.Name, name) {
 			return p
 		}
@@ -49,85 +49,85 @@ func (s *Session) policyNamed(t policyTable, name string) *access.Policy {
 }
 
 // createPolicy carries out CREATE POLICY.
-func (s *Session) createPolicy(ctx context.Context, r *Result, p *Prepared) (string, error) {
+func createPolicy(ctx context.Context, env *Env, r *Execution, p *Prepared) (string, error) {
 	const tag = "CREATE POLICY"
-	c := p.stmt.Node.GetCreatePolicyStmt()
-	t, err := s.policyTable(ctx, c.Table)
+	c := p.Parsed.Node.GetCreatePolicyStmt()
+	t, err := findPolicyTable(ctx, env, c.Table)
 	if err != nil {
 		return tag, err
 	}
-	policy := access.Policy{Name: c.PolicyName, Commands: access.AllCommands, Restrictive: !c.Permissive, Using: p.stmt.Clause("using"), Check: p.stmt.Clause("check")}
+	policy := access.Policy{Name: c.PolicyName, Commands: access.AllCommands, Restrictive: !c.Permissive, Using: p.Parsed.Clause("using"), Check: p.Parsed.Clause("check")}
 	if command, ok := access.Named(c.CmdName); ok {
 		policy.Commands = command
 	}
-	if policy.Roles, err = s.rolesNamed(c.Roles, true); err != nil {
+	if policy.Roles, err = rolesNamed(env, c.Roles, true); err != nil {
 		return tag, err
 	}
-	if err := s.putPolicy(ctx, r, t, nil, &catalog.PolicyDefinition{Policy: policy}, policy.Using, policy.Check); err != nil {
+	if err := putPolicy(ctx, env, r, t, nil, &catalog.PolicyDefinition{Policy: policy}, policy.Using, policy.Check); err != nil {
 		return tag, err
 	}
-	if acl, _ := s.rights().Model().ACL(t.Object); !acl.RowSecurity {
+	if acl, _ := env.authz.rights().Model().ACL(t.Object); !acl.RowSecurity {
 		r.notice("NOTICE", sqlerr.SuccessfulCompletion, fmt.Sprintf("the policy has no effect until you run ALTER TABLE %s ENABLE ROW LEVEL SECURITY", c.Table.Relname))
 	}
 	return tag, nil
 }
 
 // storedPolicy returns a policy that is to be changed.
-func (s *Session) storedPolicy(ctx context.Context, table *pg.RangeVar, name string) (policyTable, *pb.SQLObject, *catalog.PolicyDefinition, error) {
-	t, err := s.policyTable(ctx, table)
+func storedPolicy(ctx context.Context, env *Env, table *pg.RangeVar, name string) (policyTable, *pb.SQLObject, *catalog.PolicyDefinition, error) {
+	t, err := findPolicyTable(ctx, env, table)
 	if err != nil {
 		return t, nil, nil, err
 	}
-	p := s.policyNamed(t, name)
+	p := policyNamed(env, t, name)
 	if p == nil || p.Mask != nil {
 		return t, nil, nil, sqlerr.New(sqlerr.UndefinedObject, "policy %q for table %q does not exist", name, t.Name)
 	}
-	o, def, err := s.catalog().Policy(p.ID)
+	o, def, err := env.catalog().Policy(p.ID)
 	return t, o, def, err
 }
 
 // alterPolicy carries out ALTER POLICY.
-func (s *Session) alterPolicy(ctx context.Context, r *Result, p *Prepared) (string, error) {
+func alterPolicy(ctx context.Context, env *Env, r *Execution, p *Prepared) (string, error) {
 	const tag = "ALTER POLICY"
-	a := p.stmt.Node.GetAlterPolicyStmt()
-	t, old, def, err := s.storedPolicy(ctx, a.Table, a.PolicyName)
+	a := p.Parsed.Node.GetAlterPolicyStmt()
+	t, old, def, err := storedPolicy(ctx, env, a.Table, a.PolicyName)
 	if err == nil && len(a.Roles) > 0 {
-		def.Roles, err = s.rolesNamed(a.Roles, true)
+		def.Roles, err = rolesNamed(env, a.Roles, true)
 	}
 	if err != nil {
 		return tag, err
 	}
-	using, check := p.stmt.Clause("using"), p.stmt.Clause("check")
+	using, check := p.Parsed.Clause("using"), p.Parsed.Clause("check")
 	if using+check == "" {
-		return tag, s.putPolicy(ctx, r, t, old, def)
+		return tag, putPolicy(ctx, env, r, t, old, def)
 	}
 	def.Using, def.Check, def.Reads, def.Refs = cmp.Or(using, def.Using), cmp.Or(check, def.Check), nil, nil
-	return tag, s.putPolicy(ctx, r, t, old, def, def.Using, def.Check)
+	return tag, putPolicy(ctx, env, r, t, old, def, def.Using, def.Check)
 }
 
 // renamePolicy carries out ALTER POLICY … RENAME.
-func (s *Session) renamePolicy(ctx context.Context, r *Result, n *pg.RenameStmt) error {
-	t, old, def, err := s.storedPolicy(ctx, n.Relation, n.Subname)
+func renamePolicy(ctx context.Context, env *Env, r *Execution, n *pg.RenameStmt) error {
+	t, old, def, err := storedPolicy(ctx, env, n.Relation, n.Subname)
 	if err != nil {
 		return err
 	}
 	def.Name = n.Newname
-	return s.putPolicy(ctx, r, t, old, def)
+	return putPolicy(ctx, env, r, t, old, def)
 }
 
 // putPolicy makes a policy, or with old changes one. texts are the expressions that are new.
-func (s *Session) putPolicy(ctx context.Context, r *Result, t policyTable, old *pb.SQLObject, def *catalog.PolicyDefinition, texts ...string) error {
-	switch other := s.policyNamed(t, def.Name); {
+func putPolicy(ctx context.Context, env *Env, r *Execution, t policyTable, old *pb.SQLObject, def *catalog.PolicyDefinition, texts ...string) error {
+	switch other := policyNamed(env, t, def.Name); {
 	case other != nil && other.ID != old.GetId():
-		return sqlerr.New(duplicateObject, "%s for table %q already exists", catalog.PolicyTitle(other), t.Name)
+		return sqlerr.New(sqlerr.DuplicateObject, "%s for table %q already exists", catalog.PolicyTitle(other), t.Name)
 	case def.Check != "" && (def.Commands == access.Select || def.Commands == access.Delete):
 		return sqlerr.New(sqlerr.SyntaxError, "WITH CHECK cannot be applied to SELECT or DELETE")
 	case def.Using != "" && def.Commands == access.Insert:
 		return sqlerr.New(sqlerr.SyntaxError, "only WITH CHECK expression allowed for INSERT")
 	}
-	rec := s.recorder()
+	rec := newRecorder(env)
 	for _, text := range slices.DeleteFunc(texts, func(text string) bool { return text == "" }) {
-		if err := s.tryRule(ctx, t.table, &def.Policy, text, rec); err != nil {
+		if err := validateRule(ctx, env, t.table, &def.Policy, text, rec); err != nil {
 			return err
 		}
 	}
@@ -138,13 +138,13 @@ func (s *Session) putPolicy(ctx context.Context, r *Result, t policyTable, old *
 	others := slices.DeleteFunc(uses(def.Refs), func(id uint32) bool { return id == t.ID })
 	next := &pb.SQLObject{
 		Id: old.GetId(), Version: old.GetVersion(), Kind: access.KindPolicy, Name: access.PolicyName(t.ID, def.Name),
-		Uses: append([]uint32{t.ID}, others...), Owner: s.opt.User,
+		Uses: append([]uint32{t.ID}, others...), Owner: env.authz.User,
 	}
-	return s.replaceObject(ctx, r, next, def, duplicateObject)
+	return replaceObject(ctx, env, r, next, def, sqlerr.DuplicateObject)
 }
 
-// tryRule plans an expression of a policy, and notes the columns that it reads.
-func (s *Session) tryRule(ctx context.Context, t *schema.Table, p *access.Policy, text string, names plan.Catalog) error {
+// validateRule plans an expression of a policy, and notes the columns that it reads.
+func validateRule(ctx context.Context, env *Env, t *schema.Table, p *access.Policy, text string, names plan.Catalog) error {
 	rule, simple, err := plan.ReadRule(text, t)
 	if err != nil {
 		return err
@@ -161,13 +161,13 @@ func (s *Session) tryRule(ctx context.Context, t *schema.Table, p *access.Policy
 		}
 		x = &plan.Restriction{Masks: map[uint32]*plan.RowRule{masked: rule}}
 	}
-	_, err = plan.PrepareRule(s.FnContext(ctx), &plan.Relation{Table: t}, x, masked, nil)
+	_, err = plan.PrepareRule(env.FnContext(ctx), &plan.Relation{Table: t}, x, masked, nil)
 	return err
 }
 
 // createMask carries out CREATE MASK.
-func (s *Session) createMask(r *Result, c *sql.Command) error {
-	t, err := s.policyTable(r.ctx, c.Table)
+func createMask(env *Env, r *Execution, c *sql.Command) error {
+	t, err := findPolicyTable(r.ctx, env, c.Table)
 	if err != nil {
 		return err
 	}
@@ -182,7 +182,7 @@ func (s *Session) createMask(r *Result, c *sql.Command) error {
 		p.Roles = []string{access.Public}
 	}
 	for _, name := range slices.Concat(p.Roles, p.Except) {
-		if _, err := s.roleNamed(&pg.RoleSpec{Rolename: name}, true); err != nil {
+		if _, err := roleNamed(env, &pg.RoleSpec{Rolename: name}, true); err != nil {
 			return err
 		}
 	}
@@ -190,16 +190,16 @@ func (s *Session) createMask(r *Result, c *sql.Command) error {
 		return err
 	}
 	if p.Mask.Kind == access.MaskHash {
-		p.Mask.Salt = s.salt()
+		p.Mask.Salt = newSalt(env)
 	}
-	return s.putPolicy(r.ctx, r, t, nil, &catalog.PolicyDefinition{Policy: p}, maskText(&p, t.table, true))
+	return putPolicy(r.ctx, env, r, t, nil, &catalog.PolicyDefinition{Policy: p}, maskText(&p, t.table, true))
 }
 
-// salt returns the secret of a new mask. All have the same, so that hashed columns of several tables can be joined.
-func (s *Session) salt() string {
-	if s.rights().Superuser() { // others could hash whatever they like with it, in a table of their own
-		for _, p := range s.rights().Model().Policies(0) {
-			if p.Mask != nil && strings.HasPrefix(p.Mask.Salt, sharedSalt) && s.rights().Model().Owner(p.Table) == "" {
+// newSalt returns the secret of a new mask. All have the same, so that hashed columns of several tables can be joined.
+func newSalt(env *Env) string {
+	if env.authz.rights().Superuser() { // others could hash whatever they like with it, in a table of their own
+		for _, p := range env.authz.rights().Model().Policies(0) {
+			if p.Mask != nil && strings.HasPrefix(p.Mask.Salt, sharedSalt) && env.authz.rights().Model().Owner(p.Table) == "" {
 				return p.Mask.Salt
 			}
 		}
@@ -224,21 +224,21 @@ func mayMask(t *schema.Table, f *schema.Field, kind access.MaskKind) error {
 }
 
 // dropMask carries out DROP MASK.
-func (s *Session) dropMask(r *Result, c *sql.Command) error {
-	cmd, err := s.policyToDrop(r.ctx, r, c.Table, "mask", c.Mask.Name, c.Mask.MissingOk)
+func dropMask(env *Env, r *Execution, c *sql.Command) error {
+	cmd, err := policyToDrop(r.ctx, env, r, c.Table, "mask", c.Mask.Name, c.Mask.MissingOk)
 	if cmd == nil {
 		return err
 	}
-	return s.define(r.ctx, r, dependentObjects, cmd)
+	return applyCommands(r.ctx, env, r, dependentObjects, cmd)
 }
 
 // policyToDrop returns the command that drops a policy or a mask, as what says; nil if there is nothing to do.
-func (s *Session) policyToDrop(ctx context.Context, r *Result, table *pg.RangeVar, what, name string, missingOk bool) (*pb.Command, error) {
-	t, err := s.policyTable(ctx, table)
+func policyToDrop(ctx context.Context, env *Env, r *Execution, table *pg.RangeVar, what, name string, missingOk bool) (*pb.Command, error) {
+	t, err := findPolicyTable(ctx, env, table)
 	if err != nil && !(missingOk && sqlerr.Code(err) == sqlerr.UndefinedTable) {
 		return nil, err
 	}
-	if p := s.policyNamed(t, name); err == nil && p != nil && (p.Mask != nil) == (what == "mask") {
+	if p := policyNamed(env, t, name); err == nil && p != nil && (p.Mask != nil) == (what == "mask") {
 		return dropObject(&pb.SQLObject{Id: p.ID}), nil
 	}
 	if !missingOk {
@@ -249,13 +249,13 @@ func (s *Session) policyToDrop(ctx context.Context, r *Result, table *pg.RangeVa
 }
 
 // policiesWithout returns the commands that take roles out of all policies. One that is for nobody then is dropped.
-func (s *Session) policiesWithout(roles []string) (out []*pb.Command, err error) {
+func policiesWithout(env *Env, roles []string) (out []*pb.Command, err error) {
 	named := func(role string) bool { return slices.Contains(roles, role) }
-	for _, p := range s.rights().Model().Policies(0) {
+	for _, p := range env.authz.rights().Model().Policies(0) {
 		if !slices.ContainsFunc(slices.Concat(p.Roles, p.Except), named) {
 			continue
 		}
-		o, def, err := s.catalog().Policy(p.ID)
+		o, def, err := env.catalog().Policy(p.ID)
 		if err != nil {
 			return nil, err
 		}
@@ -270,11 +270,11 @@ func (s *Session) policiesWithout(roles []string) (out []*pb.Command, err error)
 	return out, nil
 }
 
-// keepsPolicies refuses to write a column anew that a policy reads. It would be another column then, which no mask hides.
-func (s *Session) keepsPolicies(k *catalog.Known, rewrites []ddl.Rewrite) error {
+// checkPolicyColumns refuses to write a column anew that a policy reads. It would be another column then, which no mask hides.
+func checkPolicyColumns(env *Env, k *catalog.Known, rewrites []ddl.Rewrite) error {
 	for _, x := range rewrites {
 		i := k.Table.Schema.Index(x.Column)
-		for _, p := range s.rights().Model().Policies(k.ID) {
+		for _, p := range env.authz.rights().Model().Policies(k.ID) {
 			if i >= 0 && p.Reads[k.Table.Schema.Fields[i].ID] != "" {
 				return sqlerr.New(sqlerr.FeatureNotSupported, "cannot alter type of a column used in a policy definition").
 					WithDetail("%s of table %s depends on column %q.", catalog.PolicyTitle(p), k.Raw, x.Column).WithHint("Drop it, then create it again for the new type.")
@@ -284,10 +284,10 @@ func (s *Session) keepsPolicies(k *catalog.Known, rewrites []ddl.Rewrite) error 
 	return nil
 }
 
-// policiesOfLost returns the commands that drop the policies which read a column that is dropped, or without cascade
+// dropColumnPolicies returns the commands that drop the policies which read a column that is dropped, or without cascade
 // refuses that. The mask of the column itself stays: the past of the table may still have it.
-func (s *Session) policiesOfLost(r *Result, k *catalog.Known, a *pg.AlterTableStmt, cascade bool) (out []*pb.Command, err error) {
-	policies := s.rights().Model().Policies(k.ID)
+func dropColumnPolicies(env *Env, r *Execution, k *catalog.Known, a *pg.AlterTableStmt, cascade bool) (out []*pb.Command, err error) {
+	policies := env.authz.rights().Model().Policies(k.ID)
 	for _, n := range a.Cmds {
 		c := n.GetAlterTableCmd()
 		f, err := fieldNamed(k.Table, c.Name)

@@ -9,25 +9,29 @@ import (
 
 // Reads tells that a statement is a query: it can be bound to a portal that has a name.
 func (p *Prepared) Reads() bool {
-	return p.stmt != nil && p.stmt.Node.GetSelectStmt() != nil && p.stmt.Node.GetSelectStmt().IntoClause == nil
+	return p.Parsed != nil && p.Parsed.Node.GetSelectStmt() != nil && p.Parsed.Node.GetSelectStmt().IntoClause == nil
 }
 
 // Bind makes a portal of a query with its parameters. It is a cursor like those of DECLARE,
 // so that FETCH and MOVE work on it, and runs once there is a need for rows.
 func (s *Session) Bind(ctx context.Context, name string, p *Prepared, params []column.Value) error {
-	if s.cursors[name] != nil {
-		return sqlerr.New(sqlerr.DuplicateCursor, "portal %q already exists", name)
+	return s.cursors.bind(s.cursorSpec(ctx, name, p.Text(), p, params))
+}
+
+func (s *Session) cursorSpec(ctx context.Context, name, text string, query *Prepared, params []column.Value) Spec {
+	start := func() (Source, *watched, error) {
+		r, err := s.Execute(ctx, query, params, ExecuteOptions{Paused: true})
+		if err != nil {
+			return nil, nil, err
+		}
+		return r, r.exec.watched, nil
 	}
-	s.cursors[name] = &cursor{
-		name: name, text: p.Text(), opened: s.eng.now(), options: cursorNoScroll, columns: p.Columns, saves: len(s.tx.saves), first: 1,
-		start: func() (*Result, error) { return s.Execute(ctx, p, params, ExecuteOptions{Paused: true}) },
-	}
-	return nil
+	return Spec{Name: name, Text: text, Columns: query.Columns, Savepoints: len(s.tx.saves), Start: start}
 }
 
 // Declared returns the description of an open cursor, nil if there is none of that name.
 func (s *Session) Declared(name string) *Prepared {
-	if c := s.cursors[name]; c != nil && name != "" {
+	if c := s.cursors.find(name); c != nil && name != "" {
 		return &Prepared{Columns: c.columns}
 	}
 	return nil
@@ -35,34 +39,29 @@ func (s *Session) Declared(name string) *Prepared {
 
 // ReadPortal returns the rows of a portal from where it stands.
 func (s *Session) ReadPortal(name string) (*Result, error) {
-	c := s.cursors[name]
+	c := s.cursors.find(name)
 	switch {
 	case s.tx.failed:
 		return nil, inFailedBlock()
 	case c == nil:
 		return nil, sqlerr.New(sqlerr.InvalidCursorName, "portal %q does not exist", name)
 	}
-	r := &Result{session: s, prepared: &Prepared{}, start: s.eng.now(), tag: "SELECT", columns: c.columns, cursor: c}
+	r := s.newResult(&Prepared{})
+	r.cursor = c
 	if err := c.begin(); err != nil {
 		return nil, err
 	}
-	r.rows = &fetchedRows{c: c, r: r, turn: c.turn, left: fetchAll}
+	c.fetchRest(&r.exec)
 	return r, nil
 }
 
 // ClosePortal closes a portal; an unknown name is no error.
 func (s *Session) ClosePortal(name string) {
-	if c := s.cursors[name]; c != nil {
-		c.close()
-		delete(s.cursors, name)
-	}
+	s.cursors.remove(name)
 }
 
 // Return gives back the last rows of the latest batch, which the client did not take: the
 // portal then stands before them.
 func (r *Result) Return(rows int) {
-	if f, ok := r.rows.(*fetchedRows); ok && rows > 0 {
-		f.c.pos -= int64(rows)
-		f.left += int64(rows)
-	}
+	unread(&r.exec, rows)
 }

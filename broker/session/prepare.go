@@ -18,32 +18,31 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// Statement is one parsed statement.
-type Statement = sql.Statement
-
 // Prepared is a statement that is ready to run.
 type Prepared struct {
-	stmt *Statement
+	Parsed *sql.Statement
 	// Columns describes the rows; nil for statements that return none.
 	Columns    []plan.OutCol
 	ParamTypes []schema.Type
 	query      *plan.Query  // SELECT and EXPLAIN
 	names      plan.Catalog // that query was planned in, if it is not the session's
-	explain    *explainOptions
-	define     definition // of a statement that changes definitions, else nil
-	catalog    uint64     // version that query was planned against
-	shared     uint64     // of a statement that writes: version of what all sessions know then
-	past       string     // the setting system_time then
-	given      []schema.Type
+
+	catalog uint64 // version that query was planned against
+	shared  uint64 // of a statement that writes: version of what all sessions know then
+	past    string // the setting system_time then
+	given   []schema.Type
 	// constants are the values of the plan's parameters where these stand for
 	// constants of the text, see alike.
 	constants []column.Value
 	holding   *holding // of a query with a locking clause, else nil
 	shape     string   // the text without constants, once it was asked for
-	writing   writing  // of a statement that writes rows, else nil
+	// writing executes the statement. It is nil for a query, and for a utility statement that the
+	// session executes itself.
+	writing writing
+	kind    Kind
 	// inner is the statement within this one: the query of a cursor or of a COPY.
-	inner    *Prepared
-	copy     *CopyOptions
+	inner *Prepared
+
 	storedAt time.Time
 	fromSQL  bool // it was stored by PREPARE
 	// keyLookup is true for a query that need not see the write buffer; see runPlan.
@@ -55,21 +54,18 @@ type Prepared struct {
 // Text returns the statement's text, "" for an empty statement.
 func (p *Prepared) Text() string {
 	switch {
-	case p.stmt == nil:
+	case p.Parsed == nil:
 		return ""
-	case p.stmt.Secret:
-		return shapeOf(p.stmt.Text)
+	case p.Parsed.Secret:
+		return shapeOf(p.Parsed.Text)
 	}
-	return p.stmt.Text
+	return p.Parsed.Text
 }
-
-// Statement returns the parsed statement, nil for an empty one.
-func (p *Prepared) Statement() *Statement { return p.stmt }
 
 // Shape returns the statement without its constants, by which its costs are known.
 func (p *Prepared) Shape() string {
-	if p.shape == "" && p.stmt != nil && p.stmt.Pattern != "" {
-		p.shape = p.stmt.Shape
+	if p.shape == "" && p.Parsed != nil && p.Parsed.Pattern != "" {
+		p.shape = p.Parsed.Shape
 	}
 	if p.shape == "" {
 		p.shape = shapeOf(p.Text())
@@ -79,11 +75,11 @@ func (p *Prepared) Shape() string {
 
 // Parse splits and parses a text of any number of statements, which are
 // read-only.
-func (s *Session) Parse(text string) ([]Statement, error) {
+func (s *Session) Parse(text string) ([]sql.Statement, error) {
 	if s.settings.known().escapes {
 		text = sql.Unescape(text)
 	}
-	key := textKey{text, s.dialect() == fn.Pinot}
+	key := textKey{text, s.settings.dialect() == fn.Pinot}
 	if stmts := s.eng.texts.get(key); stmts != nil {
 		return stmts, nil
 	}
@@ -103,61 +99,64 @@ func (s *Session) Parse(text string) ([]Statement, error) {
 
 // Prepare resolves a statement; types gives the types of parameters that the
 // client declared, an invalid type (or a missing one) means: infer.
-func (s *Session) Prepare(ctx context.Context, stmt *Statement, types []schema.Type) (*Prepared, error) {
+func (s *Session) Prepare(ctx context.Context, parsed *sql.Statement, types []schema.Type) (*Prepared, error) {
 	start := s.eng.now()
-	p, err := s.prepareKnown(ctx, stmt, types)
+	p, err := s.prepareKnown(ctx, parsed, types)
 	if err != nil {
 		err = s.explainRowType(ctx, err)
 		s.eng.metrics.failed(err)
-		s.eng.log.add(shapeOf(stmt.Text), start, s.eng.now().Sub(start), 0, &LeafStats{}, true)
-		s.auditFailure(stmt, err, true)
+		s.eng.log.add(shapeOf(parsed.Text), start, s.eng.now().Sub(start), 0, &LeafStats{}, true)
+		s.audit.auditFailure(parsed, err, true)
 		return nil, err
 	}
 	return p, nil
 }
 
-func (s *Session) prepare(ctx context.Context, stmt *Statement, types []schema.Type) (_ *Prepared, err error) {
-	if s.tx.failed && !endsFailedBlock(stmt.Node) {
+func (s *Session) prepare(ctx context.Context, parsed *sql.Statement, types []schema.Type) (_ *Prepared, err error) {
+	if s.tx.failed && !endsFailedBlock(parsed.Node) {
 		return nil, inFailedBlock()
 	}
-	p := &Prepared{stmt: stmt, given: types, define: definitionOf(stmt.Node)}
-	if stmt.Command != nil {
-		return p, s.prepareCommand(ctx, p, stmt.Command)
+	p := &Prepared{Parsed: parsed, given: types}
+	if d := definitionOf(parsed.Node); d != nil {
+		p.writing, p.kind = d, KindDDL
 	}
-	if p.define != nil {
-		p.stmt, err = s.ownTree(stmt)
+	if parsed.Command != nil {
+		return p, s.prepareCommand(ctx, p, parsed.Command)
+	}
+	if p.kind == KindDDL {
+		p.Parsed, err = s.ownTree(parsed)
 		return p, err
 	}
-	if stmt.Node.GetLockStmt() != nil {
+	if parsed.Node.GetLockStmt() != nil {
 		return p, nil
 	}
-	if writesInWith(stmt.Node) {
-		return p, s.prepareCombined(ctx, p)
+	if writesInWith(parsed.Node) {
+		return p, prepareWithCTEs(ctx, s.env, p)
 	}
-	if s.combined == nil && locksForWrite(stmt.Node) {
+	if s.env.combined == nil && locksForWrite(parsed.Node) {
 		// A correlated subquery cannot be resolved by itself. Preparing the statement as written
 		// distinguishes that case, which checkLocksTaken rejects, from a misspelled name.
 		combined := *p
-		err := s.prepareCombined(ctx, &combined)
+		err := prepareWithCTEs(ctx, s.env, &combined)
 		if code := sqlerr.Code(err); err == nil || code != sqlerr.UndefinedColumn && code != sqlerr.UndefinedTable {
 			return &combined, err
 		}
 	}
-	switch n := stmt.Node.Node.(type) {
+	switch n := parsed.Node.Node.(type) {
 	case *pg.Node_SelectStmt:
-		return p, s.planQuery(ctx, p, stmt)
+		return p, s.planQuery(ctx, p, parsed)
 	case *pg.Node_ExplainStmt:
-		return p, s.prepareExplain(ctx, p, n.ExplainStmt)
+		return p, prepareExplain(ctx, s.env, p, n.ExplainStmt, s.resolveExecute)
 	case *pg.Node_InsertStmt:
-		return p, s.prepareInsert(ctx, p, n.InsertStmt)
+		return p, prepareInsert(ctx, s.env, p, n.InsertStmt)
 	case *pg.Node_DeleteStmt:
-		return p, s.prepareDelete(ctx, p, n.DeleteStmt)
+		return p, prepareDelete(ctx, s.env, p, n.DeleteStmt)
 	case *pg.Node_UpdateStmt:
-		return p, s.prepareUpdate(ctx, p, n.UpdateStmt)
+		return p, prepareUpdate(ctx, s.env, p, n.UpdateStmt)
 	case *pg.Node_MergeStmt:
-		return p, s.prepareMerge(ctx, p, n.MergeStmt)
+		return p, prepareMerge(ctx, s.env, p, n.MergeStmt)
 	case *pg.Node_TruncateStmt:
-		return p, s.prepareTruncate(ctx, p, n.TruncateStmt)
+		return p, prepareTruncate(ctx, s.env, p, n.TruncateStmt)
 	case *pg.Node_VariableShowStmt:
 		cols, err := s.showColumns(n.VariableShowStmt.Name)
 		p.Columns = cols
@@ -166,12 +165,12 @@ func (s *Session) prepare(ctx context.Context, stmt *Statement, types []schema.T
 		if writesInWith(n.DeclareCursorStmt.Query) {
 			return nil, sqlerr.New(sqlerr.FeatureNotSupported, "DECLARE CURSOR must not contain data-modifying statements in WITH")
 		}
-		return p, s.prepareInner(ctx, p, n.DeclareCursorStmt.Query, "for")
+		return p, s.env.prepareInner(ctx, p, n.DeclareCursorStmt.Query, "for")
 	case *pg.Node_CopyStmt:
 		if n.CopyStmt.IsFrom {
-			return p, s.prepareCopyFrom(ctx, p, n.CopyStmt)
+			return p, prepareCopyFrom(ctx, s.env, p, n.CopyStmt)
 		}
-		return p, s.prepareCopyTo(ctx, p, n.CopyStmt)
+		return p, prepareCopyTo(ctx, s.env, p, n.CopyStmt)
 	case *pg.Node_ExecuteStmt, *pg.Node_FetchStmt:
 		s.describe(p)
 		return p, nil
@@ -181,8 +180,8 @@ func (s *Session) prepare(ctx context.Context, stmt *Statement, types []schema.T
 		*pg.Node_CreateExtensionStmt:
 		return p, nil
 	}
-	refused := sqlerr.Unsupported(writtenName(stmt)).At(stmt.Offset)
-	if stmt.Node.GetCreateEnumStmt() != nil || stmt.Node.GetCreateDomainStmt() != nil {
+	refused := sqlerr.Unsupported(writtenName(parsed)).At(parsed.Offset)
+	if parsed.Node.GetCreateEnumStmt() != nil || parsed.Node.GetCreateDomainStmt() != nil {
 		refused = refused.WithHint("Use a text column with a CHECK constraint instead, such as CHECK (state IN ('new', 'done')).")
 	}
 	return nil, refused
@@ -191,10 +190,10 @@ func (s *Session) prepare(ctx context.Context, stmt *Statement, types []schema.T
 // describe finds out which columns a statement returns that depend on what the session has
 // at the moment: those of a cursor or a prepared statement.
 func (s *Session) describe(p *Prepared) {
-	if p.stmt == nil {
+	if p.Parsed == nil {
 		return
 	}
-	switch n := p.stmt.Node.Node.(type) {
+	switch n := p.Parsed.Node.Node.(type) {
 	case *pg.Node_ExecuteStmt:
 		p.Columns = nil
 		if named := s.stored[n.ExecuteStmt.Name]; named != nil {
@@ -202,43 +201,43 @@ func (s *Session) describe(p *Prepared) {
 		}
 	case *pg.Node_FetchStmt:
 		p.Columns = nil
-		if c := s.cursors[n.FetchStmt.Portalname]; c != nil && !n.FetchStmt.Ismove {
+		if c := s.cursors.find(n.FetchStmt.Portalname); c != nil && !n.FetchStmt.Ismove {
 			p.Columns = c.columns
 		}
 	}
 }
 
 // planQuery fills p from the plan cache or the planner.
-func (s *Session) planQuery(ctx context.Context, p *Prepared, stmt *Statement) error {
-	if len(stmt.Node.GetSelectStmt().GetLockingClause()) > 0 {
-		return s.planHolding(ctx, p, stmt)
+func (s *Session) planQuery(ctx context.Context, p *Prepared, parsed *sql.Statement) error {
+	if len(parsed.Node.GetSelectStmt().GetLockingClause()) > 0 {
+		return s.env.planHolding(ctx, p, parsed)
 	}
-	if stmt.Built { // The plan cache is keyed by text.
-		q, err := s.plan(ctx, stmt, nil, s.settings.known().keepSubqueries)
+	if parsed.Built { // The plan cache is keyed by text.
+		q, err := s.env.plan(ctx, parsed, nil, s.settings.known().keepSubqueries)
 		if err != nil {
 			return err
 		}
-		p.query, p.Columns, p.catalog, p.past = q, q.Columns, s.version(), s.settings.known().past
+		p.query, p.Columns, p.catalog, p.past = q, q.Columns, s.txn.version(), s.settings.known().past
 		return nil
 	}
-	if stmt.Pattern != "" {
-		return s.planAlike(ctx, p, stmt)
+	if parsed.Pattern != "" {
+		return s.planAlike(ctx, p, parsed)
 	}
-	return s.planCached(ctx, p, stmt, s.planKey(stmt, p.given))
+	return s.planCached(ctx, p, parsed, s.planKey(parsed, p.given))
 }
 
-func (s *Session) planCached(ctx context.Context, p *Prepared, stmt *Statement, key planKey) error {
+func (s *Session) planCached(ctx context.Context, p *Prepared, parsed *sql.Statement, key planKey) error {
 	p.catalog, p.past = key.catalog, key.past
 	if q := s.eng.plans.get(key); q != nil && !q.Outgrown(s.eng.cfg.Statistics) {
 		s.eng.metrics.planHits.Inc()
 		p.query = q
 	} else {
 		s.eng.metrics.planMiss.Inc()
-		q, err := s.plan(ctx, stmt, paramTypes(p, stmt), key.keepSubqueries)
+		q, err := s.env.plan(ctx, parsed, paramTypes(p, parsed), key.keepSubqueries)
 		if err != nil {
 			return err
 		}
-		if s.own.catalog == nil && !q.Moving { // else nobody asks for it again, and it may hold rows
+		if !s.txn.hasLocalCatalog() && !q.Moving { // else nobody asks for it again, and it may hold rows
 			putPlan(s.eng.plans, key, q)
 		}
 		p.query = q
@@ -251,48 +250,48 @@ func (s *Session) planCached(ctx context.Context, p *Prepared, stmt *Statement, 
 }
 
 // paramTypes returns the types of a statement's parameters as far as they are given.
-func paramTypes(p *Prepared, stmt *Statement) []schema.Type {
-	if stmt.Pattern != "" {
-		return constantTypes(stmt.Constants)
+func paramTypes(p *Prepared, parsed *sql.Statement) []schema.Type {
+	if parsed.Pattern != "" {
+		return constantTypes(parsed.Constants)
 	}
 	return p.given
 }
 
-func (s *Session) planKey(stmt *Statement, types []schema.Type) planKey {
-	k, version, rights := s.settings.known(), s.version(), s.rights().Key()
-	if stmt.Unguarded {
+func (s *Session) planKey(parsed *sql.Statement, types []schema.Type) planKey {
+	k, version, rights := s.settings.known(), s.txn.version(), s.authz.rights().Key()
+	if parsed.Unguarded {
 		rights = ""
 	} else if k.allRows && rights != "" {
 		rights += " all rows"
 	}
 	return planKey{
-		text: stmt.Text[stmt.Offset:stmt.End], types: packTypes(types), dialect: k.dialect, searchPath: k.searchPath, zone: k.zone, styles: k.styles,
-		limit: s.defaultLimit(), catalog: version, rights: rights, explaining: s.explaining, keepSubqueries: k.keepSubqueries,
-		past: k.past, pinot: s.pinot, disabledRules: k.disabledRules,
+		text: parsed.Text[parsed.Offset:parsed.End], types: packTypes(types), dialect: k.dialect, searchPath: k.searchPath, zone: k.zone, styles: k.styles,
+		limit: s.env.defaultLimit(), catalog: version, rights: rights, explaining: s.authz.explaining, keepSubqueries: k.keepSubqueries,
+		past: k.past, pinot: s.env.pinot, disabledRules: k.disabledRules,
 	}
 }
 
-func (s *Session) plan(ctx context.Context, stmt *Statement, types []schema.Type, keepSubqueries bool) (*plan.Query, error) {
-	return s.planIn(ctx, stmt, types, keepSubqueries, s.names())
+func (env *Env) plan(ctx context.Context, parsed *sql.Statement, types []schema.Type, keepSubqueries bool) (*plan.Query, error) {
+	return env.planIn(ctx, parsed, types, keepSubqueries, env.names())
 }
 
 // planIn is plan for names that a catalog resolves.
-func (s *Session) planIn(ctx context.Context, stmt *Statement, types []schema.Type, keepSubqueries bool, names plan.Catalog) (*plan.Query, error) {
-	start := s.eng.now()
-	ctx, done, err := s.prepares(ctx, stmt.Text[stmt.Offset:stmt.End])
+func (env *Env) planIn(ctx context.Context, parsed *sql.Statement, types []schema.Type, keepSubqueries bool, names plan.Catalog) (*plan.Query, error) {
+	start := env.now()
+	ctx, done, err := env.BeginPlanning(ctx, parsed.Text[parsed.Offset:parsed.End])
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-	q, err := s.compile(ctx, stmt, plan.Options{
-		Catalog: names, Dialect: s.dialect(), SearchPath: s.searchPath(),
-		ParamTypes: types, DefaultLimit: s.defaultLimit(), Statistics: s.eng.cfg.Statistics, KeepSubqueries: keepSubqueries,
-		SystemTime: s.settings.known().systemTime, TableAt: s.eng.cfg.TableAt, Pinot: s.pinot, Guard: s.guardOf(ctx, stmt),
-		DisabledRules: s.settings.known().disabledRules,
+	q, err := env.compile(ctx, parsed, plan.Options{
+		Catalog: names, Dialect: env.settings.dialect(), SearchPath: env.settings.searchPath(),
+		ParamTypes: types, DefaultLimit: env.defaultLimit(), Statistics: env.Statistics, KeepSubqueries: keepSubqueries,
+		SystemTime: env.settings.known().systemTime, TableAt: env.TableAt, Pinot: env.pinot, Guard: env.authz.guardOf(ctx, parsed),
+		DisabledRules: env.settings.known().disabledRules,
 	})
-	s.eng.metrics.plan.Observe(s.eng.now().Sub(start).Seconds())
+	env.planSeconds.Observe(env.now().Sub(start).Seconds())
 	if ctx.Err() != nil { // constant folding ignores errors, including this one
-		return nil, s.FnContext(ctx).Canceled()
+		return nil, env.FnContext(ctx).Canceled()
 	}
 	return q, err
 }
@@ -301,11 +300,11 @@ func (s *Session) planIn(ctx context.Context, stmt *Statement, types []schema.Ty
 const maxStored = 10_000
 
 // Store prepares a statement under a name ("" is the unnamed one).
-func (s *Session) Store(ctx context.Context, name string, stmt *Statement, types []schema.Type) error {
+func (s *Session) Store(ctx context.Context, name string, parsed *sql.Statement, types []schema.Type) error {
 	if err := s.makeRoom(name); err != nil {
 		return err
 	}
-	p, err := s.Prepare(ctx, stmt, types)
+	p, err := s.Prepare(ctx, parsed, types)
 	if err != nil {
 		return err
 	}
@@ -349,7 +348,7 @@ func (s *Session) Stored(name string) (*Prepared, error) {
 		}
 		return nil, sqlerr.New(sqlerr.InvalidStatementName, "prepared statement %q does not exist", name)
 	}
-	if s.tx.failed && p.stmt != nil && !endsFailedBlock(p.stmt.Node) {
+	if s.tx.failed && p.Parsed != nil && !endsFailedBlock(p.Parsed.Node) {
 		return nil, inFailedBlock()
 	}
 	s.describe(p)
@@ -388,9 +387,9 @@ var statementNames = map[string]string{
 }
 
 // writtenName is statementName by the words of a statement where it has no better name: CREATE TRIGGER.
-func writtenName(stmt *Statement) string {
-	name := statementName(stmt.Node)
-	words := strings.FieldsFunc(stmt.Text[stmt.Offset:stmt.End], func(r rune) bool { return !unicode.IsLetter(r) && r != '_' })
+func writtenName(parsed *sql.Statement) string {
+	name := statementName(parsed.Node)
+	words := strings.FieldsFunc(parsed.Text[parsed.Offset:parsed.End], func(r rune) bool { return !unicode.IsLetter(r) && r != '_' })
 	if slices.Contains(slices.Collect(maps.Values(statementNames)), name) || len(words) == 0 {
 		return name
 	}
@@ -417,3 +416,6 @@ func statementName(n *pg.Node) string {
 	}
 	return strings.TrimSuffix(kind, "Stmt")
 }
+
+// isWrite reports whether p has a Statement of KindWrite.
+func (p *Prepared) isWrite() bool { return p.writing != nil && p.kind == KindWrite }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -33,16 +34,16 @@ type private struct {
 
 // catalog returns what names mean to the session: what they mean to everybody, but for the
 // changes of its open transaction, its temporary tables and views.
-func (s *Session) catalog() Catalog {
-	last, effects := s.tx.writes.effects()
-	if last == nil && len(s.temps.tables) == 0 && len(s.temps.views) == 0 {
-		s.own = private{}
-		return s.eng.cfg.Catalog
+func (tx *Txn) catalog() Catalog {
+	last, effects := tx.writes.effects()
+	if last == nil && len(tx.temps.tables) == 0 && len(tx.temps.views) == 0 {
+		tx.own = private{}
+		return tx.Shared
 	}
-	if s.own.catalog == nil || s.own.last != last || s.own.temps != s.temps.version {
-		s.own = private{s.eng.cfg.Definer.With(append(slices.Clip(effects), s.temps.viewChanges()...), s.temps.relations()), last, s.temps.version}
+	if tx.own.catalog == nil || tx.own.last != last || tx.own.temps != tx.temps.version {
+		tx.own = private{tx.Definer.With(append(slices.Clip(effects), tx.temps.viewChanges()...), tx.temps.relations()), last, tx.temps.version}
 	}
-	return s.own.catalog
+	return tx.own.catalog
 }
 
 // effects returns what the definitions of a transaction change, and the last of them.
@@ -63,4 +64,22 @@ func (t *Transaction) definitions() (out []*pb.Command) {
 		}
 	}
 	return out
+}
+
+// previewDDL returns the catalog as it would be after a command, without executing the command.
+func (tx *Txn) previewDDL(ctx context.Context, cmd *pb.Command) (Catalog, error) {
+	res, err := tx.Definer.Define(ctx, &pb.DefineRequest{User: tx.User, Check: true, Before: tx.writes.definitions(), Commands: []*pb.Command{cmd}})
+	if err != nil {
+		return nil, definitionError(err, sqlerr.SerializationFailure)
+	}
+	_, effects := tx.writes.effects()
+	return tx.Definer.With(append(slices.Clone(effects), res.Changes...), nil), nil
+}
+
+// hasLocalCatalog reports whether the last call of Catalog returned a session-local catalog.
+func (tx *Txn) hasLocalCatalog() bool { return tx.own.catalog != nil }
+
+// defineRequest returns a request for commands, with a new idempotency key.
+func (tx *Txn) defineRequest(cmds ...*pb.Command) *pb.DefineRequest {
+	return &pb.DefineRequest{User: tx.User, Key: tx.NewID() + "-" + randomText(), Commands: cmds}
 }

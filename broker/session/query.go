@@ -19,8 +19,8 @@ import (
 // internal/importrules enforce both rules.
 
 // compile plans a query.
-func (s *Session) compile(ctx context.Context, stmt *Statement, opt plan.Options) (*plan.Query, error) {
-	return plan.Prepare(s.FnContext(ctx), stmt, opt)
+func (env *Env) compile(ctx context.Context, parsed *sql.Statement, opt plan.Options) (*plan.Query, error) {
+	return plan.Prepare(env.FnContext(ctx), parsed, opt)
 }
 
 // runPlan starts the operators of root, which is a bound plan of p. It supplies env.Leaves and
@@ -29,27 +29,27 @@ func (s *Session) compile(ctx context.Context, stmt *Statement, opt plan.Options
 // INVARIANT: servers cannot see the rows in the transaction's write buffer, so the buffer is
 // flushed before any query that reads a table. Key lookups are exempt, because their callers search
 // the buffer themselves.
-func (s *Session) runPlan(r *Result, p *Prepared, root plan.Node, env rel.Env) (rel.Rows, error) {
-	if outer := r.prepared; outer != nil && (outer.writing != nil || outer.define != nil) {
+func (env *Env) runPlan(r *Execution, p *Prepared, root plan.Node, opts rel.Env) (rel.Rows, error) {
+	if outer := r.prepared; outer != nil && (outer.isWrite() || outer.kind == KindDDL) {
 		if err := p.checkLocksTaken(); err != nil {
 			return nil, err
 		}
 	}
-	if len(s.tx.loose) > 0 && !p.keyLookup && p.query.ReadsTables() {
-		if err := s.stageLoose(r.ctx); err != nil {
+	if env.txn.hasBufferedRows() && !p.keyLookup && p.query.ReadsTables() {
+		if err := env.txn.stageLoose(r.ctx); err != nil {
 			return nil, err
 		}
 	}
-	env.Leaves, env.Spill = r.runner, s.eng.cfg.Spill
-	return rel.Run(r.fnCtx, root, env)
+	opts.Leaves, opts.Spill = r.runner, env.Spill
+	return rel.Run(r.fnCtx, root, opts)
 }
 
 // within runs a query as a part of a statement, which continues when the rows are closed.
-func (s *Session) within(r *Result, p *Prepared, params []column.Value) (rel.Rows, error) {
+func (env *Env) within(r *Execution, p *Prepared, params []column.Value) (rel.Rows, error) {
 	if r.runner == nil {
-		r.runner = s.newRunner(r, false)
+		r.runner = env.newRunner(r, false)
 	}
-	root, err := s.bind(r, p, params)
+	root, err := env.bind(r, p, params)
 	if err != nil {
 		return nil, err
 	}
@@ -57,7 +57,7 @@ func (s *Session) within(r *Result, p *Prepared, params []column.Value) (rel.Row
 	inner.ctx, inner.stop = context.WithCancel(r.ctx)
 	ctx.Context = inner.ctx
 	inner.fnCtx = &ctx
-	rows, err := s.start(inner.ctx, &inner, p, root, params)
+	rows, err := env.start(inner.ctx, &inner, p, root, params)
 	if err != nil {
 		inner.stop()
 	} else if p.holding != nil {
@@ -67,8 +67,8 @@ func (s *Session) within(r *Result, p *Prepared, params []column.Value) (rel.Row
 }
 
 // each runs a query as a part of a statement and calls f with its rows.
-func (s *Session) each(r *Result, p *Prepared, params []column.Value, f func(*column.Batch) error) error {
-	rows, err := s.within(r, p, params)
+func (env *Env) each(r *Execution, p *Prepared, params []column.Value, f func(*column.Batch) error) error {
+	rows, err := env.within(r, p, params)
 	if err != nil {
 		return err
 	}
@@ -88,17 +88,17 @@ func (s *Session) each(r *Result, p *Prepared, params []column.Value, f func(*co
 }
 
 // first runs an internal query as a part of a statement and returns its first row, or nil.
-func (s *Session) first(r *Result, stmt *Statement) (*column.Batch, error) {
-	q, err := s.prepare(r.ctx, stmt, nil)
+func (env *Env) first(r *Execution, parsed *sql.Statement) (*column.Batch, error) {
+	q, err := env.Prepare(r.ctx, parsed, nil)
 	if err != nil {
 		return nil, err
 	}
-	return s.firstOf(r, q)
+	return env.firstOf(r, q)
 }
 
 // scalar returns the first value of an internal query, or NULL if it has no row.
-func (s *Session) scalar(r *Result, q sql.Select) (column.Value, error) {
-	row, err := s.first(r, new(sql.Builder).Statement(q.Node()))
+func (env *Env) scalar(r *Execution, q sql.Select) (column.Value, error) {
+	row, err := env.first(r, new(sql.Builder).Statement(q.Node()))
 	if err != nil || row == nil {
 		return column.Value{Null: true}, err
 	}
@@ -106,20 +106,20 @@ func (s *Session) scalar(r *Result, q sql.Select) (column.Value, error) {
 }
 
 // valueOf returns the value of an expression without columns.
-func (s *Session) valueOf(r *Result, x *pg.Node) (column.Value, error) {
-	return s.scalar(r, sql.Select{Columns: []*pg.Node{x}})
+func (env *Env) valueOf(r *Execution, x *pg.Node) (column.Value, error) {
+	return env.scalar(r, sql.Select{Columns: []*pg.Node{x}})
 }
 
 // unguarded exempts an internal query from privileges, row policies and masks. The client must have
 // written no part of the query except names.
-func unguarded(stmt *Statement) *Statement {
-	stmt.Unguarded = true
-	return stmt
+func unguarded(parsed *sql.Statement) *sql.Statement {
+	parsed.Unguarded = true
+	return parsed
 }
 
 // tableRef names a table in an internal query, whatever the search path is. alias may be empty.
-func (s *Session) tableRef(t *schema.Table, alias string) *pg.RangeVar {
-	if s.temps.of(t) != nil {
+func (env *Env) tableRef(t *schema.Table, alias string) *pg.RangeVar {
+	if env.txn.temps.of(t) != nil {
 		return sql.Table(tempSchema, nameIn(t.Name), alias)
 	}
 	return permanentTableRef(t.Name, alias)

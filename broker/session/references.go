@@ -35,16 +35,16 @@ type newRefs struct {
 	of []schema.ForeignKey
 }
 
-// newRefsOf returns nil for a table without foreign keys. An UPDATE that sets some columns needs only
+// newForeignKeyChecker returns nil for a table without foreign keys. An UPDATE that sets some columns needs only
 // the constraints with one of them; nil are all.
-func (s *Session) newRefsOf(r *Result, t *schema.Table, set []string) *newRefs {
+func newForeignKeyChecker(env *Env, r *Execution, t *schema.Table, set []string) *newRefs {
 	var k *newRefs
 	for _, f := range t.Schema.ForeignKeys {
 		if set != nil && !slices.ContainsFunc(f.Columns, func(c string) bool { return slices.Contains(set, c) }) {
 			continue
 		}
 		if k == nil {
-			k = &newRefs{newKeys: newKeys{table: t, rows: &column.Batch{}, memory: r.fnCtx.Memory, written: s.eng.cfg.Writer.Written(t.ID)}}
+			k = &newRefs{newKeys: newKeys{table: t, rows: &column.Batch{}, memory: r.fnCtx.Memory, written: env.txn.Writer.Written(t.ID)}}
 		}
 		k.addKey(schema.Unique{Name: f.Name, Columns: f.Columns})
 		k.of = append(k.of, f)
@@ -107,16 +107,16 @@ func castTo(ctx *fn.Context, cols []*column.Vector, t *schema.Table, names []str
 
 // check refuses rows that refer to none, holds the rows that they refer to, and returns what the commit has
 // to tell. own are the unique keys of the same rows, nil for none: they may refer to each other.
-func (k *newRefs) check(s *Session, r *Result, own *newKeys) (*pb.KeyWrites, heldOf, error) {
+func (k *newRefs) check(env *Env, r *Execution, own *newKeys) (*pb.KeyWrites, heldOf, error) {
 	if k == nil || k.rows.N == 0 {
 		return nil, nil, nil
 	}
-	defer s.inPresent(r)()
+	defer env.inPresent(r)()
 	var held heldOf
 	var hashes []uint64
 	for i := range k.of {
 		f := &k.of[i]
-		to, err := s.referredTable(r.ctx, k.table, f)
+		to, err := referencedTable(r.ctx, env, k.table, f)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -125,8 +125,8 @@ func (k *newRefs) check(s *Session, r *Result, own *newKeys) (*pb.KeyWrites, hel
 			return nil, nil, err
 		}
 		found := make([]bool, values.n)
-		s.looseHave(to, f.Keys, values, found, own)
-		err = s.lookUp(r, to, f.Keys, values.cols, values.n, func(segment []byte, row int64, place int) error {
+		markPendingKeys(env, to, f.Keys, values, found, own)
+		err = env.lookUp(r, to, f.Keys, values.cols, values.n, func(segment []byte, row int64, place int) error {
 			found[place] = true
 			held.row(to.ID, segment, row)
 			return nil
@@ -154,26 +154,22 @@ func referenceHash(f *schema.ForeignKey, text string) uint64 {
 	return xxhash.Sum64String(f.Name + "\x00" + text)
 }
 
-// looseHave notes which values are keys of rows that the transaction has gathered for a table, or that the
+// markPendingKeys notes which values are keys of rows that the transaction has gathered for a table, or that the
 // statement brings itself.
-func (s *Session) looseHave(t *schema.Table, columns []string, values *keyRows, found []bool, own *newKeys) {
+func markPendingKeys(env *Env, t *schema.Table, columns []string, values *keyRows, found []bool, own *newKeys) {
 	prefix := keyPrefixOf(t, columns)
 	here := map[string]struct{}{}
 	if own != nil && own.table.ID == t.ID {
 		own.each(func(_ *uniqueKey, _ int, text []byte) { here[string(text)] = struct{}{} })
 	}
 	for i, text := range values.texts {
-		_, found[i] = here[prefix+text]
-		for _, l := range s.tx.loose {
-			if _, has := l.keys[prefix+text]; has && l.table.ID == t.ID {
-				found[i] = true
-			}
-		}
+		_, inStatement := here[prefix+text]
+		found[i] = inStatement || env.txn.hasBufferedRows() && env.txn.bufferHasKey(t.ID, prefix+text)
 	}
 }
 
-// referredTable returns the table that a foreign key refers to.
-func (s *Session) referredTable(ctx context.Context, of *schema.Table, f *schema.ForeignKey) (*schema.Table, error) {
+// referencedTable returns the table that a foreign key refers to.
+func referencedTable(ctx context.Context, env *Env, of *schema.Table, f *schema.ForeignKey) (*schema.Table, error) {
 	if f.Table == "" {
 		return of, nil
 	}
@@ -181,7 +177,7 @@ func (s *Session) referredTable(ctx context.Context, of *schema.Table, f *schema
 	if space == "" {
 		space = schema.PublicSchema
 	}
-	k, err := s.catalog().Find(ctx, nil, space, name)
+	k, err := env.catalog().Find(ctx, nil, space, name)
 	if err == nil && (k == nil || k.Table == nil) {
 		err = sqlerr.New(sqlerr.UndefinedTable, "relation %q referenced by foreign key %q does not exist", f.Table, f.Name)
 	}
@@ -191,12 +187,12 @@ func (s *Session) referredTable(ctx context.Context, of *schema.Table, f *schema
 	return k.Table, nil
 }
 
-// settleReferences finds out what the new foreign keys of a table refer to. raw is the table's own name.
-func (s *Session) settleReferences(ctx context.Context, t *ddl.Table, raw string) error {
+// resolveForeignKeys finds out what the new foreign keys of a table refer to. raw is the table's own name.
+func resolveForeignKeys(ctx context.Context, env *Env, t *ddl.Table, raw string) error {
 	for _, ref := range t.References {
 		f, loc := t.Foreign(ref.Name), int(ref.To.Location)
 		keys, other := t.Keys(), t.Schema
-		k, err := s.known(ctx, ref.To)
+		k, err := findRelation(ctx, env, ref.To)
 		if err != nil {
 			return err
 		}
@@ -213,7 +209,7 @@ func (s *Session) settleReferences(ctx context.Context, t *ddl.Table, raw string
 			return err
 		}
 		if f.Table != "" {
-			if err := s.mayRefer(k, f.Keys); err != nil {
+			if err := env.authz.mayRefer(k, f.Keys); err != nil {
 				return err
 			}
 		}
@@ -222,10 +218,10 @@ func (s *Session) settleReferences(ctx context.Context, t *ddl.Table, raw string
 }
 
 // mayRefer refuses a foreign key to columns whose values it would tell of.
-func (s *Session) mayRefer(k *catalog.Known, columns []string) error {
-	o, ok := s.catalog().Protected(catalog.OID(k.ID))
+func (az *Checker) mayRefer(k *catalog.Known, columns []string) error {
+	o, ok := az.catalog().Protected(catalog.OID(k.ID))
 	for _, name := range columns {
-		if ok && !s.rights().On(o, k.Table.Schema.Fields[k.Table.Schema.Index(name)].ID).Has(access.References) {
+		if ok && !az.rights().On(o, k.Table.Schema.Fields[k.Table.Schema.Index(name)].ID).Has(access.References) {
 			return denied(o)
 		}
 	}
@@ -259,9 +255,9 @@ func matchKey(f *schema.ForeignKey, keys []schema.Unique, other, own *schema.Sch
 	return sqlerr.New(invalidForeignKey, "there is no unique constraint matching given keys for referenced table %q", nameIn(other.Name))
 }
 
-// noOrphans refuses a foreign key that a row of a table breaks, and holds the rows that others refer to. One with a
+// validateForeignKey refuses a foreign key that a row of a table breaks, and holds the rows that others refer to. One with a
 // new column is looked at when that is filled.
-func (s *Session) noOrphans(r *Result, t *schema.Table, f *schema.ForeignKey, held *heldOf) error {
+func validateForeignKey(env *Env, r *Execution, t *schema.Table, f *schema.ForeignKey, held *heldOf) error {
 	to := cmp.Or(f.Table, t.Name)
 	var b sql.Builder
 	child, parent := b.Alias("child"), b.Alias("parent")
@@ -280,7 +276,7 @@ func (s *Session) noOrphans(r *Result, t *schema.Table, f *schema.ForeignKey, he
 		return sql.Select{Columns: []*pg.Node{sql.Int(1)}, From: from, Where: same}.Exists()
 	}
 	orphans.Where = append(orphans.Where, sql.Not(matchIn(parents)))
-	orphan, err := s.first(r, unguarded(b.Statement(orphans.Node())))
+	orphan, err := env.first(r, unguarded(b.Statement(orphans.Node())))
 	if err != nil {
 		return err
 	}
@@ -289,48 +285,48 @@ func (s *Session) noOrphans(r *Result, t *schema.Table, f *schema.ForeignKey, he
 			Columns: []*pg.Node{sql.Column(parent, "_segment"), sql.Column(parent, "_row")},
 			From:    parents, Where: []*pg.Node{matchIn(children)},
 		}
-		return s.holdReferred(r, t, f, unguarded(b.Statement(referred.Node())), held)
+		return addReferencedRows(env, r, t, f, unguarded(b.Statement(referred.Node())), held)
 	}
 	return sqlerr.New(foreignKeyViolation, "insert or update on table %q violates foreign key constraint %q", nameIn(t.Name), f.Name).
 		WithDetail("%s is not present in table %q.", describeKey(r.fnCtx, f.Columns, orphan.Cols, 0), nameIn(to))
 }
 
-// holdReferred holds the rows that a query gives, of the table that a foreign key refers to.
-func (s *Session) holdReferred(r *Result, t *schema.Table, f *schema.ForeignKey, query *Statement, held *heldOf) error {
-	to, err := s.referredTable(r.ctx, t, f)
+// addReferencedRows holds the rows that a query gives, of the table that a foreign key refers to.
+func addReferencedRows(env *Env, r *Execution, t *schema.Table, f *schema.ForeignKey, query *sql.Statement, held *heldOf) error {
+	to, err := referencedTable(r.ctx, env, t, f)
 	if err != nil {
 		return err
 	}
-	q, err := s.prepare(r.ctx, query, nil)
+	q, err := env.Prepare(r.ctx, query, nil)
 	if err != nil {
 		return err
 	}
-	return s.each(r, q, nil, func(b *column.Batch) error {
+	return env.each(r, q, nil, func(b *column.Batch) error {
 		held.add(to.ID, b.Cols[0], b.Cols[1])
 		return nil
 	})
 }
 
-// keepsReferences refuses the end of a key that foreign keys refer to.
-func (s *Session) keepsReferences(k *catalog.Known, t *ddl.Table) error {
+// checkKeysRemain refuses the end of a key that foreign keys refer to.
+func checkKeysRemain(env *Env, k *catalog.Known, t *ddl.Table) error {
 	keys := t.Keys()
-	return s.referredKeys(k, func(columns []string) bool {
+	return checkReferencedKeys(env, k, func(columns []string) bool {
 		return slices.ContainsFunc(keys, func(u schema.Unique) bool { return slices.Equal(u.Columns, columns) })
 	})
 }
 
-// keepsKey refuses to drop a unique index that foreign keys refer to.
-func (s *Session) keepsKey(k *catalog.Known, index string) error {
+// checkIndexUnreferenced refuses to drop a unique index that foreign keys refer to.
+func checkIndexUnreferenced(env *Env, k *catalog.Known, index string) error {
 	if k.Table == nil {
 		return nil
 	}
-	return s.referredKeys(k, func(columns []string) bool {
+	return checkReferencedKeys(env, k, func(columns []string) bool {
 		return slices.ContainsFunc(k.Table.Keys(), func(u schema.Unique) bool { return slices.Equal(u.Columns, columns) && !(u.Index && u.Name == index) })
 	})
 }
 
-func (s *Session) referredKeys(k *catalog.Known, stays func(columns []string) bool) error {
-	for _, ref := range s.catalog().Referring(k.Raw) {
+func checkReferencedKeys(env *Env, k *catalog.Known, stays func(columns []string) bool) error {
+	for _, ref := range env.catalog().Referring(k.Raw) {
 		if !stays(ref.Key.Keys) {
 			return sqlerr.New(dependentObjects, "cannot drop a key of table %s because other objects depend on it", k.Raw).
 				WithDetail("constraint %s on table %s depends on it", ref.Key.Name, ref.Table.Name).WithHint("Drop that constraint first.")
@@ -343,7 +339,7 @@ func (s *Session) referredKeys(k *catalog.Known, stays func(columns []string) bo
 func (x *dropping) references() error {
 	edited := map[uint32]bool{}
 	for _, raw := range x.tables {
-		for _, ref := range x.s.catalog().Referring(raw) {
+		for _, ref := range x.env.catalog().Referring(raw) {
 			if slices.Contains(x.tables, ref.Table.Name) || edited[ref.Table.ID] {
 				continue
 			}
@@ -354,7 +350,7 @@ func (x *dropping) references() error {
 			}
 			x.r.notice("NOTICE", sqlerr.SuccessfulCompletion, "drop cascades to "+what)
 			edited[ref.Table.ID] = true
-			cmd, err := x.s.edit(x.r, x.s.catalog().ByID(ref.Table.ID), func(t *ddl.Table) error {
+			cmd, err := editCommand(x.env, x.r, x.env.catalog().ByID(ref.Table.ID), func(t *ddl.Table) error {
 				t.Schema.ForeignKeys = slices.DeleteFunc(t.Schema.ForeignKeys, func(f schema.ForeignKey) bool { return slices.Contains(x.tables, f.Table) })
 				return nil
 			})
@@ -367,15 +363,15 @@ func (x *dropping) references() error {
 	return nil
 }
 
-// referTo returns the commands that change the foreign keys which other tables have to a table.
-func (s *Session) referTo(r *Result, raw string, change func(*schema.ForeignKey)) (cmds []*pb.Command, err error) {
+// editReferencingKeys returns the commands that change the foreign keys which other tables have to a table.
+func editReferencingKeys(env *Env, r *Execution, raw string, change func(*schema.ForeignKey)) (cmds []*pb.Command, err error) {
 	seen := map[uint32]bool{}
-	for _, ref := range s.catalog().Referring(raw) {
+	for _, ref := range env.catalog().Referring(raw) {
 		if ref.Table.Name == raw || seen[ref.Table.ID] {
 			continue
 		}
 		seen[ref.Table.ID] = true
-		cmd, err := s.edit(r, s.catalog().ByID(ref.Table.ID), func(t *ddl.Table) error {
+		cmd, err := editCommand(env, r, env.catalog().ByID(ref.Table.ID), func(t *ddl.Table) error {
 			for i := range t.Schema.ForeignKeys {
 				if f := &t.Schema.ForeignKeys[i]; f.Table == raw {
 					change(f)

@@ -32,11 +32,11 @@ type freedKeys struct {
 
 // endsKeys has the query of a DELETE or UPDATE give the keys that others may refer to: name is what the
 // query calls the table.
-func (x *replacement) endsKeys(s *Session, name string, sel *pg.SelectStmt) {
-	if s.temps.of(x.table) != nil {
+func (x *replacement) endsKeys(env *Env, name string, sel *pg.SelectStmt) {
+	if env.txn.temps.of(x.table) != nil {
 		return
 	}
-	for _, ref := range s.catalog().Referring(x.table.Name) {
+	for _, ref := range env.catalog().Referring(x.table.Name) {
 		if x.verb == "UPDATE" && !slices.ContainsFunc(ref.Key.Keys, func(c string) bool { return slices.Contains(x.set, c) }) {
 			continue
 		}
@@ -48,15 +48,15 @@ func (x *replacement) endsKeys(s *Session, name string, sel *pg.SelectStmt) {
 }
 
 // mayMerge refuses clauses of MERGE that end keys which others may refer to.
-func (x *replacement) mayMerge(s *Session) error {
-	if x.endsKeys(s, "", &pg.SelectStmt{}); len(x.frees) > 0 {
+func (x *replacement) mayMerge(env *Env) error {
+	if x.endsKeys(env, "", &pg.SelectStmt{}); len(x.frees) > 0 {
 		return sqlerr.Unsupported("MERGE that deletes or updates keys referenced by a foreign key").WithHint("Use DELETE or UPDATE instead.")
 	}
 	return nil
 }
 
 // newFreed begins to gather the keys; nil where nobody refers to any.
-func (x *replacement) newFreed(s *Session) *freedKeys {
+func (x *replacement) newFreed(env *Env) *freedKeys {
 	if len(x.frees) == 0 {
 		return nil
 	}
@@ -71,7 +71,7 @@ func (x *replacement) newFreed(s *Session) *freedKeys {
 			next.Cols = append(next.Cols, column.New(v.Type, 0))
 		}
 		f.next = append(f.next, next)
-		f.rows, f.written = append(f.rows, rows), append(f.written, s.eng.cfg.Writer.Written(key.Table.ID))
+		f.rows, f.written = append(f.rows, rows), append(f.written, env.txn.Writer.Written(key.Table.ID))
 	}
 	return f
 }
@@ -130,14 +130,12 @@ func (f *freedKeys) act() error {
 // settle refuses the end of keys that rows refer to, or does with these what the constraint says, and
 // returns what the commit has to tell. again are the keys of the rows that come in the place of those
 // that go.
-func (f *freedKeys) settle(s *Session, r *Result, x *replacement, gone *goneRows, again *newKeys) (changes []Change, err error) {
+func (f *freedKeys) settle(env *Env, r *Execution, x *replacement, gone *goneRows, again *newKeys) (changes []Change, err error) {
 	if f == nil {
 		return nil, nil
 	}
 	stay := map[string]struct{}{}
-	if again != nil {
-		again.each(func(_ *uniqueKey, _ int, text []byte) { stay[string(text)] = struct{}{} })
-	}
+	again.eachEncoded(func(text []byte) { stay[string(text)] = struct{}{} })
 	for i := range f.of {
 		ref := &f.of[i]
 		values, err := different(r.fnCtx, f.rows[i].Cols, f.rows[i].N, x.table, ref.Key.Keys)
@@ -158,7 +156,7 @@ func (f *freedKeys) settle(s *Session, r *Result, x *replacement, gone *goneRows
 		if x.verb == "UPDATE" && !slices.ContainsFunc(ref.Key.Columns, func(c string) bool { return slices.Contains(x.set, c) }) {
 			others = nil // rows of the same table refer to the keys still
 		}
-		found, err := s.referrers(r, ref, values, x.table, others)
+		found, err := findReferencedKey(env, r, ref, values, x.table, others)
 		if err != nil {
 			return nil, err
 		}
@@ -168,11 +166,11 @@ func (f *freedKeys) settle(s *Session, r *Result, x *replacement, gone *goneRows
 			return nil, f.stillReferred(r, x.table, ref, values, found)
 		case x.verb == "UPDATE":
 			next := f.nextOf(i, values)
-			f.later = append(f.later, func() error { return s.follow(r, ref, action, values, next, nil) })
+			f.later = append(f.later, func() error { return runAction(env, r, ref, action, values, next, nil) })
 		case action == setDefault: // to a row that may be gone
-			f.later = append(f.later, func() error { return s.follow(r, ref, action, values, nil, nil) })
+			f.later = append(f.later, func() error { return runAction(env, r, ref, action, values, nil, nil) })
 		default:
-			if err := s.follow(r, ref, action, values, nil, gone); err != nil {
+			if err := runAction(env, r, ref, action, values, nil, gone); err != nil {
 				return nil, err
 			}
 		}
@@ -205,11 +203,11 @@ func (k *keyRows) where(keep func(i int) bool) *keyRows {
 	return out
 }
 
-// referrers looks for rows that refer to one of some keys, and returns the number of such a key, -1 for none.
+// findReferencedKey looks for rows that refer to one of some keys, and returns the number of such a key, -1 for none.
 // Rows of the same table may go with them, which gone has; nil for none.
-func (s *Session) referrers(r *Result, ref *freedKey, values *keyRows, t *schema.Table, gone *goneRows) (found int, err error) {
-	defer s.inPresent(r)()
-	if err := s.stageLoose(r.ctx); err != nil {
+func findReferencedKey(env *Env, r *Execution, ref *freedKey, values *keyRows, t *schema.Table, gone *goneRows) (found int, err error) {
+	defer env.inPresent(r)()
+	if err := env.txn.stageLoose(r.ctx); err != nil {
 		return -1, err
 	}
 	cols, err := castTo(r.fnCtx, values.cols, ref.Table, ref.Key.Columns)
@@ -217,7 +215,7 @@ func (s *Session) referrers(r *Result, ref *freedKey, values *keyRows, t *schema
 		return -1, nil // a value that the other column cannot have
 	}
 	found = -1
-	return found, s.lookUp(r, ref.Table, ref.Key.Columns, cols, values.n, func(segment []byte, row int64, place int) error {
+	return found, env.lookUp(r, ref.Table, ref.Key.Columns, cols, values.n, func(segment []byte, row int64, place int) error {
 		if ref.Table.ID != t.ID || gone == nil || !gone.has(segment, row) {
 			found = place
 		}
@@ -225,7 +223,7 @@ func (s *Session) referrers(r *Result, ref *freedKey, values *keyRows, t *schema
 	})
 }
 
-func (f *freedKeys) stillReferred(r *Result, t *schema.Table, ref *freedKey, values *keyRows, at int) error {
+func (f *freedKeys) stillReferred(r *Execution, t *schema.Table, ref *freedKey, values *keyRows, at int) error {
 	other := nameIn(ref.Table.Name)
 	return sqlerr.New(foreignKeyViolation, "update or delete on table %q violates foreign key constraint %q on table %q", nameIn(t.Name), ref.Key.Name, other).
 		WithDetail("%s is still referenced from table %q.", describeKey(r.fnCtx, ref.Key.Keys, values.cols, at), other).On(about(ref.Table, "", ref.Key.Name))
@@ -245,9 +243,9 @@ func (x *replacement) action(ref *freedKey) string {
 	return ref.Key.OnUpdate
 }
 
-// follow carries out the action of a foreign key for the rows that refer to some keys, as a statement of its
+// runAction carries out the action of a foreign key for the rows that refer to some keys, as a statement of its
 // own. next are what the keys become, nil if their rows go. gone are rows that go anyway.
-func (s *Session) follow(r *Result, ref *freedKey, action string, values *keyRows, next []*column.Vector, gone *goneRows) error {
+func runAction(env *Env, r *Execution, ref *freedKey, action string, values *keyRows, next []*column.Vector, gone *goneRows) error {
 	cols, err := castTo(r.fnCtx, values.cols, ref.Table, ref.Key.Columns)
 	if err != nil {
 		return err
@@ -277,13 +275,13 @@ func (s *Session) follow(r *Result, ref *freedKey, action string, values *keyRow
 	}
 	old := r.runner
 	defer func() { r.runner = old }()
-	r.runner = s.newRunnerOf(r, false, "", nil) // its first look comes behind the count of rows
-	own := &Prepared{stmt: unguarded(b.Statement(query)), catalog: s.version()}
-	if err := x.prepare(r.ctx, s, own, s.tableRef(ref.Table, table), query.GetSelectStmt(), set, nil); err != nil {
+	r.runner = env.newRunnerOf(r, false, "", nil) // its first look comes behind the count of rows
+	own := &Prepared{Parsed: unguarded(b.Statement(query)), catalog: env.txn.version()}
+	if err := x.prepare(r.ctx, env, own, env.tableRef(ref.Table, table), query.GetSelectStmt(), set, nil); err != nil {
 		return err
 	}
-	err = x.once(s, r, nil)
-	if o, ok := s.catalog().Protected(catalog.OID(ref.Table.ID)); ok && !s.rights().ReadsWholly(o) {
+	err = x.once(env, r, nil)
+	if o, ok := env.catalog().Protected(catalog.OID(ref.Table.ID)); ok && !env.authz.rights().ReadsWholly(o) {
 		dropRowOf(err)
 	}
 	return err
@@ -294,11 +292,11 @@ func (x *replacement) follows() bool {
 	return slices.ContainsFunc(x.frees, func(f freedKey) bool { return x.action(&f) != "" })
 }
 
-// withReferring adds the tables that refer to others of a list.
-func (s *Session) withReferring(tables []*schema.Table) []*schema.Table {
+// withReferencing adds the tables that refer to others of a list.
+func withReferencing(env *Env, tables []*schema.Table) []*schema.Table {
 	for i := 0; i < len(tables); i++ {
-		for _, ref := range s.catalog().Referring(tables[i].Name) {
-			if s.temps.of(tables[i]) == nil && !slices.ContainsFunc(tables, func(o *schema.Table) bool { return o.ID == ref.Table.ID }) {
+		for _, ref := range env.catalog().Referring(tables[i].Name) {
+			if env.txn.temps.of(tables[i]) == nil && !slices.ContainsFunc(tables, func(o *schema.Table) bool { return o.ID == ref.Table.ID }) {
 				tables = append(tables, ref.Table)
 			}
 		}
@@ -306,11 +304,11 @@ func (s *Session) withReferring(tables []*schema.Table) []*schema.Table {
 	return tables
 }
 
-// mayTruncate refuses to empty a table that others refer to, unless they are emptied with it.
-func (s *Session) mayTruncate(tables []*schema.Table) error {
+// checkTruncatable refuses to empty a table that others refer to, unless they are emptied with it.
+func checkTruncatable(env *Env, tables []*schema.Table) error {
 	for _, t := range tables {
-		for _, ref := range s.catalog().Referring(t.Name) {
-			if s.temps.of(t) == nil && !slices.ContainsFunc(tables, func(o *schema.Table) bool { return o.ID == ref.Table.ID }) {
+		for _, ref := range env.catalog().Referring(t.Name) {
+			if env.txn.temps.of(t) == nil && !slices.ContainsFunc(tables, func(o *schema.Table) bool { return o.ID == ref.Table.ID }) {
 				return sqlerr.New(sqlerr.FeatureNotSupported, "cannot truncate a table referenced in a foreign key constraint").
 					WithDetail("Table %q references %q.", nameIn(ref.Table.Name), nameIn(t.Name)).
 					WithHint("Truncate table %q at the same time.", nameIn(ref.Table.Name))

@@ -20,31 +20,31 @@ import (
 // onlyAdded tells that SQL changes a table by adding rows.
 func onlyAdded(t *schema.Table) bool { return t.Temporal() != nil || t.Config.Replaces() }
 
-// prepareRenewal plans a DELETE or UPDATE of an upsert table with a stream; sel and set are as for prepareRevision.
-func (s *Session) prepareRenewal(ctx context.Context, p *Prepared, verb string, t *schema.Table, r *pg.RangeVar, sel *pg.SelectStmt, set, returning []*pg.Node) error {
-	if err := changesPresent(p.stmt, r, verb); err != nil {
+// prepareUpsertUpdate plans a DELETE or UPDATE of an upsert table with a stream; sel and set are as for prepareTemporalUpdate.
+func prepareUpsertUpdate(ctx context.Context, env *Env, p *Prepared, verb string, t *schema.Table, r *pg.RangeVar, sel *pg.SelectStmt, set, returning []*pg.Node) error {
+	if err := changesPresent(p.Parsed, r, verb); err != nil {
 		return err
 	}
 	if t.Config.Upsert.Partial && len(returning) > 0 {
 		return sqlerr.Unsupported(verb + " with RETURNING on a partial upsert table").WithHint("Partial rows are merged after they are written. Use SELECT to read the merged rows.")
 	}
-	values, err := renewedValues(p.stmt, verb, t, set)
+	values, err := renewedValues(p.Parsed, verb, t, set)
 	if err != nil {
 		return err
 	}
 	x := &revision{verb: verb, table: t}
 	sel.FromClause = append(sql.From(r), sel.FromClause...)
-	if err := x.pieces.plan(ctx, s, p, t, calledAs(r), sel, values, p.given); err != nil {
+	if err := x.pieces.plan(ctx, env, p, t, calledAs(r), sel, values, p.given); err != nil {
 		return err
 	}
 	if verb == "UPDATE" {
-		if x.pieces.rows.rules, err = s.rulesOf(ctx, t); err != nil {
+		if x.pieces.rows.rules, err = rulesOf(ctx, env, t); err != nil {
 			return err
 		}
 	}
 	p.ParamTypes, p.writing = x.pieces.rows.query.ParamTypes, x
 	if len(returning) > 0 {
-		x.returning, err = s.prepareReturning(ctx, p, t, r, returning)
+		x.returning, err = prepareReturning(ctx, env, p, t, r, returning)
 	}
 	return err
 }
@@ -52,17 +52,17 @@ func (s *Session) prepareRenewal(ctx context.Context, p *Prepared, verb string, 
 // revise tells that a statement makes its rows of others, which it is about to look for. Of two statements that change the same at
 // the same time, one looks again: the log finds them by the commit base of a temporal table, and by the keys of other rows.
 // What a stream says meanwhile of such is held against them by the columns of comparison.
-func (k *intake) revise(r *Result, base uint64) {
+func (k *intake) revise(r *Execution, base uint64) {
 	if k.looked, k.base = k.table.Temporal() != nil, base; k.looked {
 		return
 	}
 	k.revises = true
-	k.keys = &newKeys{table: k.table, rows: &column.Batch{}, memory: r.fnCtx.Memory, session: k.s, ctx: r.fnCtx, written: k.s.eng.cfg.Writer.Written(k.table.ID)}
+	k.keys = &newKeys{table: k.table, rows: &column.Batch{}, memory: r.fnCtx.Memory, env: k.env, ctx: r.fnCtx, written: k.env.txn.Writer.Written(k.table.ID)}
 	k.keys.addKey(schema.Unique{Name: schema.PrimaryKeyName(k.table.Name), Columns: k.table.Schema.PrimaryKey})
 }
 
 // renewedValues returns what the rows say that a DELETE or UPDATE writes, by field; nil for what stays as it is.
-func renewedValues(stmt *Statement, verb string, t *schema.Table, set []*pg.Node) ([]*pg.Node, error) {
+func renewedValues(parsed *sql.Statement, verb string, t *schema.Table, set []*pg.Node) ([]*pg.Node, error) {
 	u, how, values := t.Config.Upsert, t.MergedBy(), make([]*pg.Node, len(t.Schema.Fields))
 	for i, by := range how { // NULL leaves the value of the row before
 		if by != "" && by != schema.ForceOverwrite && !t.Schema.Fields[i].NotNull && u.Partial {
@@ -77,7 +77,7 @@ func renewedValues(stmt *Statement, verb string, t *schema.Table, set []*pg.Node
 		values[gone] = sql.True()
 		return values, nil
 	}
-	cols, err := columnsOf(stmt, t, set)
+	cols, err := columnsOf(parsed, t, set)
 	if err != nil {
 		return nil, err
 	}

@@ -40,45 +40,45 @@ type replacement struct {
 // were faster.
 const maxReplacements = 10
 
-func (s *Session) prepareDelete(ctx context.Context, p *Prepared, n *pg.DeleteStmt) error {
+func prepareDelete(ctx context.Context, env *Env, p *Prepared, n *pg.DeleteStmt) error {
 	x := &replacement{verb: "DELETE"}
 	sel := &pg.SelectStmt{WithClause: n.WithClause, WhereClause: n.WhereClause, FromClause: n.UsingClause}
-	t, err := s.target(ctx, p, n.Relation, access.Delete, nil)
+	t, err := resolveTarget(ctx, env, p, n.Relation, access.Delete, nil)
 	switch {
 	case err != nil:
 		return err
 	case t.Temporal() != nil:
-		return s.prepareRevision(ctx, p, x.verb, t, n.Relation, sel, nil, n.ReturningClause.GetExprs())
+		return prepareTemporalUpdate(ctx, env, p, x.verb, t, n.Relation, sel, nil, n.ReturningClause.GetExprs())
 	case onlyAdded(t):
-		return s.prepareRenewal(ctx, p, x.verb, t, n.Relation, sel, nil, n.ReturningClause.GetExprs())
+		return prepareUpsertUpdate(ctx, env, p, x.verb, t, n.Relation, sel, nil, n.ReturningClause.GetExprs())
 	}
-	return x.prepare(ctx, s, p, n.Relation, sel, nil, n.ReturningClause.GetExprs())
+	return x.prepare(ctx, env, p, n.Relation, sel, nil, n.ReturningClause.GetExprs())
 }
 
-func (s *Session) prepareUpdate(ctx context.Context, p *Prepared, n *pg.UpdateStmt) error {
+func prepareUpdate(ctx context.Context, env *Env, p *Prepared, n *pg.UpdateStmt) error {
 	x := &replacement{verb: "UPDATE"}
 	sel := &pg.SelectStmt{WithClause: n.WithClause, WhereClause: n.WhereClause, FromClause: n.FromClause}
-	t, err := s.target(ctx, p, n.Relation, access.Update, n.TargetList)
+	t, err := resolveTarget(ctx, env, p, n.Relation, access.Update, n.TargetList)
 	switch {
 	case err != nil:
 		return err
 	case t.Temporal() != nil:
-		return s.prepareRevision(ctx, p, x.verb, t, n.Relation, sel, n.TargetList, n.ReturningClause.GetExprs())
+		return prepareTemporalUpdate(ctx, env, p, x.verb, t, n.Relation, sel, n.TargetList, n.ReturningClause.GetExprs())
 	case onlyAdded(t):
-		return s.prepareRenewal(ctx, p, x.verb, t, n.Relation, sel, n.TargetList, n.ReturningClause.GetExprs())
+		return prepareUpsertUpdate(ctx, env, p, x.verb, t, n.Relation, sel, n.TargetList, n.ReturningClause.GetExprs())
 	}
-	return x.prepare(ctx, s, p, n.Relation, sel, n.TargetList, n.ReturningClause.GetExprs())
+	return x.prepare(ctx, env, p, n.Relation, sel, n.TargetList, n.ReturningClause.GetExprs())
 }
 
 // prepare plans the query: sel has its conditions and further tables, set what an UPDATE
 // assigns.
-func (x *replacement) prepare(ctx context.Context, s *Session, p *Prepared, r *pg.RangeVar, sel *pg.SelectStmt, set, returning []*pg.Node) (err error) {
-	if err := changesPresent(p.stmt, r, x.verb); err != nil {
+func (x *replacement) prepare(ctx context.Context, env *Env, p *Prepared, r *pg.RangeVar, sel *pg.SelectStmt, set, returning []*pg.Node) (err error) {
+	if err := changesPresent(p.Parsed, r, x.verb); err != nil {
 		return err
 	}
-	x.known = s.knows()
+	x.known = env.txn.knows()
 	need, _ := access.Named(x.verb)
-	if x.table, err = s.target(ctx, p, r, need, set); err != nil {
+	if x.table, err = resolveTarget(ctx, env, p, r, need, set); err != nil {
 		return err
 	}
 	sel.FromClause = append(sql.From(r), sel.FromClause...)
@@ -88,17 +88,17 @@ func (x *replacement) prepare(ctx context.Context, s *Session, p *Prepared, r *p
 			return err
 		}
 		if x.verb == "UPDATE" {
-			if x.rows.rules, err = s.rulesFor(ctx, p, x.table, access.Update); err != nil {
+			if x.rows.rules, err = rulesWithPolicies(ctx, env, p, x.table, access.Update); err != nil {
 				return err
 			}
 		}
 	}
-	if err := x.plan(ctx, s, p, name, sel); err != nil {
+	if err := x.plan(ctx, env, p, name, sel); err != nil {
 		return err
 	}
 	p.writing = x
 	if len(returning) > 0 {
-		x.returning, err = s.prepareReturning(ctx, p, x.table, r, returning)
+		x.returning, err = prepareReturning(ctx, env, p, x.table, r, returning)
 	}
 	return err
 }
@@ -108,7 +108,7 @@ func (x *replacement) assign(p *Prepared, name string, sel *pg.SelectStmt, set [
 	cols := []int{}
 	if len(set) > 0 {
 		var err error
-		if cols, err = columnsOf(p.stmt, x.table, set); err != nil {
+		if cols, err = columnsOf(p.Parsed, x.table, set); err != nil {
 			return err
 		}
 	}
@@ -176,7 +176,7 @@ func columnRef(parts ...string) *pg.Node {
 func resTarget(v *pg.Node) *pg.Node { return sql.As(v, "") }
 
 // plan plans the query behind the names of its rows.
-func (x *replacement) plan(ctx context.Context, s *Session, p *Prepared, name string, sel *pg.SelectStmt) error {
+func (x *replacement) plan(ctx context.Context, env *Env, p *Prepared, name string, sel *pg.SelectStmt) error {
 	types := append([]schema.Type(nil), p.given...)
 	var cols []int
 	if x.rows != nil {
@@ -188,15 +188,15 @@ func (x *replacement) plan(ctx context.Context, s *Session, p *Prepared, name st
 		}
 		x.rows.typeTargets(sel, cols, &types)
 	}
-	x.endsKeys(s, name, sel)
+	x.endsKeys(env, name, sel)
 	sel.TargetList = append([]*pg.Node{resTarget(columnRef(name, "_segment")), resTarget(columnRef(name, "_row"))}, sel.TargetList...)
-	stmt := *p.stmt
-	stmt.Node = &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: sel}}
-	names, keep := s.names(), s.settings.known().keepSubqueries
+	parsed := *p.Parsed
+	parsed.Node = &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: sel}}
+	names, keep := env.names(), env.settings.known().keepSubqueries
 	if x.beside != nil {
 		names, keep = withVirtual(names, x.beside), true
 	}
-	q, err := s.planIn(ctx, &stmt, types, keep, names)
+	q, err := env.planIn(ctx, &parsed, types, keep, names)
 	if err != nil {
 		return err
 	}
@@ -205,51 +205,51 @@ func (x *replacement) plan(ctx context.Context, s *Session, p *Prepared, name st
 			return err
 		}
 	}
-	x.query = &Prepared{stmt: &stmt, query: q, Columns: q.Columns, ParamTypes: q.ParamTypes, given: types, catalog: p.catalog}
+	x.query = &Prepared{Parsed: &parsed, query: q, Columns: q.Columns, ParamTypes: q.ParamTypes, given: types, catalog: p.catalog}
 	p.ParamTypes = q.ParamTypes
 	return nil
 }
 
 // write implements writing. Where others took rows away that were chosen, a statement outside
 // of a block chooses again.
-func (x *replacement) write(ctx context.Context, s *Session, r *Result, p *Prepared, params []column.Value) error {
-	if err := s.mayReplace(x.verb); err != nil {
+func (x *replacement) write(ctx context.Context, env *Env, r *Execution, p *Prepared, params []column.Value) error {
+	if err := env.txn.mayReplace(x.verb); err != nil {
 		return err
 	}
-	s.arm(ctx, r, p.Text(), false)
-	return s.retry(r, p, maxReplacements, func(w writing) error {
+	env.arm(ctx, r, p.Text(), false)
+	return env.retry(r, p, maxReplacements, func(w writing) error {
 		x := w.(*replacement)
 		if !x.follows() {
-			return x.once(s, r, params)
+			return x.once(env, r, params)
 		}
-		return s.asOne(r.ctx, func() error { return x.once(s, r, params) })
+		return env.txn.asOne(r.ctx, func() error { return x.once(env, r, params) })
 	})
 }
 
-func (x *replacement) once(s *Session, r *Result, params []column.Value) error {
-	k := s.newIntake(r.ctx, x.table)
+func (x *replacement) once(env *Env, r *Execution, params []column.Value) error {
+	k := newTableWriter(r.ctx, env, x.table)
 	defer k.drop()
 	if x.returning != nil {
 		k.kept = emptyRows(x.table)
 	}
 	if x.verb == "UPDATE" {
-		k.keys, k.refs = s.newKeysOf(r, x.table, x.set), s.newRefsOf(r, x.table, x.set)
+		k.keys, k.refs = newKeyChecker(env, r, x.table, x.set), newForeignKeyChecker(env, r, x.table, x.set)
 	}
-	frees := x.newFreed(s)
-	gone, err := x.take(s, r, k, params, frees)
+	frees := x.newFreed(env)
+	gone, err := x.take(env, r, k, params, frees)
 	if err == nil {
 		err = k.settle(r, gone)
 	}
 	if err != nil {
 		return err
 	}
-	changes, err := frees.settle(s, r, x, gone, k.keys)
+	changes, err := frees.settle(env, r, x, gone, k.keys)
 	if err != nil {
 		return err
 	}
 	k.more = append(k.more, changes...)
 	if x.returning != nil { // it may fail, and then nothing is written
-		if r.batches, err = x.returning.compute(s, r, k.kept, k.kept.N, params); err != nil {
+		if r.batches, err = x.returning.compute(env, r, k.kept, k.kept.N, params); err != nil {
 			return err
 		}
 	}
@@ -263,8 +263,8 @@ func (x *replacement) once(s *Session, r *Result, params []column.Value) error {
 }
 
 // take runs the query, gives new rows to k, and returns which old ones go.
-func (x *replacement) take(s *Session, r *Result, k *intake, params []column.Value, frees *freedKeys) (*goneRows, error) {
-	rows, err := s.within(r, x.query, params)
+func (x *replacement) take(env *Env, r *Execution, k *intake, params []column.Value, frees *freedKeys) (*goneRows, error) {
+	rows, err := env.within(r, x.query, params)
 	if err != nil {
 		return nil, err
 	}
@@ -278,7 +278,7 @@ func (x *replacement) take(s *Session, r *Result, k *intake, params []column.Val
 		if x.except != nil {
 			b = b.Where(func(i int) bool { return !x.except.has(b.Cols[0].Value(i).B, b.Cols[1].Value(i).I) })
 		}
-		b = s.tx.view.take(x.table, b)
+		b = env.txn.view.take(x.table, b)
 		if x.over != nil {
 			b = x.over(b)
 		}

@@ -6,14 +6,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/rel"
 )
 
 // Notice is a message beside a result.
@@ -22,53 +19,30 @@ type Notice struct{ Severity, Code, Message string }
 // Result is a statement in execution: rows to be pulled, or a command that is
 // already done. It must be closed.
 type Result struct {
-	session  *Session
-	prepared *Prepared
-	columns  []plan.OutCol
-	tag      string // without a row count
-	empty    bool
-	rows     rel.Rows
-	// batches are rows that are already there (SHOW, EXPLAIN).
-	batches []*column.Batch
-	notices []Notice
-	copyIn  *CopyIn // of a COPY … FROM STDIN
-	runner  LeafRunner
-	witness *witness   // nil for a statement that the audit does not record
-	heard   bool       // this broker knows what the statement is to see, see Session.hear
-	stats   *LeafStats // set by Finish
-	query   *runningQuery
-	cursor  *cursor // of a FETCH
-	copy    *CopyOptions
-	fnCtx   *fn.Context
-	memory  *resource.Account
-	lane    *resource.Rule
-	tab     *resource.Tab
-	leave   func() // gives back the place among the running statements; nil without one
-	ctx     context.Context
-	stop    context.CancelFunc // of ctx
-	start   time.Time
-	n       int64
+	exec    Execution
+	session *Session
+	witness *witness // nil if the statement is not audited
+	cursor  *cursor  // the cursor that a FETCH reads
+	empty   bool
 	closed  bool
-	failed  error
-	// turn cancels a statement whose turn takes longer than turnTime; nil
-	// without a timeout.
-	paused   bool
-	told     bool // the session knows the snapshot
-	turn     *time.Timer
-	turnTime time.Duration
-	watched  *watched
-	hides    bool // policies keep rows or values from it
 }
 
+func (s *Session) newResult(p *Prepared) *Result {
+	return &Result{session: s, exec: s.env.newExecution(p)}
+}
+
+// Next returns the next batch of rows, or nil at the end. The batch is valid until the next call.
+func (r *Result) Next() (*column.Batch, error) { return r.exec.Next() }
+
 // Columns describes the rows; nil for a command.
-func (r *Result) Columns() []plan.OutCol { return r.columns }
+func (r *Result) Columns() []plan.OutCol { return r.exec.columns }
 
 // FnContext is the context in which values are printed (time zone).
 func (r *Result) FnContext() *fn.Context {
-	if r.fnCtx == nil {
-		r.fnCtx = r.session.FnContext(context.Background())
+	if r.exec.fnCtx == nil {
+		r.exec.fnCtx = r.session.FnContext(context.Background())
 	}
-	return r.fnCtx
+	return r.exec.fnCtx
 }
 
 // Suspend ends a turn of a paused result: its time stands still, and a
@@ -78,12 +52,12 @@ func (r *Result) Suspend() {
 		r.cursor.suspend()
 		return
 	}
-	r.leaveGate()
-	if r.turn != nil {
-		r.turn.Stop()
+	r.exec.leaveGate()
+	if r.exec.turn != nil {
+		r.exec.turn.Stop()
 	}
-	if r.query != nil {
-		r.session.running.CompareAndSwap(r.query, nil)
+	if r.exec.query != nil {
+		r.session.running.CompareAndSwap(r.exec.query, nil)
 	}
 }
 
@@ -93,15 +67,15 @@ func (r *Result) Resume() {
 		r.cursor.resume()
 		return
 	}
-	if r.query == nil || r.closed {
+	if r.exec.query == nil || r.closed {
 		return
 	}
-	if r.turn != nil {
-		r.turn.Reset(r.turnTime)
+	if r.exec.turn != nil {
+		r.exec.turn.Reset(r.exec.turnTime)
 	}
-	r.session.running.Store(r.query)
-	if err := r.enter(); err != nil {
-		r.query.cancel(err)
+	r.session.running.Store(r.exec.query)
+	if err := r.exec.enter(); err != nil {
+		r.exec.query.cancel(err)
 	}
 }
 
@@ -110,14 +84,17 @@ func (r *Result) Resume() {
 func (r *Result) Binary() bool { return r.cursor != nil && r.cursor.is(cursorBinary) }
 
 // Copy returns how the rows are to be sent as a copy; nil where they are a result.
-func (r *Result) Copy() *CopyOptions { return r.copy }
+func (r *Result) Copy() *CopyOptions {
+	opt, _ := r.exec.transfer.(*CopyOptions)
+	return opt
+}
 
 // QueryID names the execution for cancellation; "" for commands.
 func (r *Result) QueryID() string {
-	if r.query == nil {
+	if r.exec.query == nil {
 		return ""
 	}
-	return r.query.id
+	return r.exec.query.id
 }
 
 // Empty tells that the statement was empty.
@@ -125,7 +102,7 @@ func (r *Result) Empty() bool { return r.empty }
 
 // Next returns the next rows, nil at the end. The batch is valid until the
 // following call.
-func (r *Result) Next() (*column.Batch, error) {
+func (r *Execution) Next() (*column.Batch, error) {
 	if len(r.batches) > 0 {
 		b := r.batches[0]
 		r.batches = r.batches[1:]
@@ -155,18 +132,18 @@ func (r *Result) Next() (*column.Batch, error) {
 }
 
 // tellSnapshot has the session know the snapshot of rows that are taken a few at a time.
-func (r *Result) tellSnapshot() {
+func (r *Execution) tellSnapshot() {
 	if !r.paused || r.told || r.runner == nil {
 		return
 	}
 	r.told = true
 	if at := r.runner.Stats().Snapshot; at != nil {
-		r.session.settings.last = at
+		r.env.settings.last = at
 	}
 }
 
 // explain turns the error of a cancelled context into the reason for it.
-func (r *Result) explain(err error) error {
+func (r *Execution) explain(err error) error {
 	if r.prepared.hidesRows() {
 		dropRowOf(err)
 	}
@@ -187,62 +164,62 @@ func (r *Result) explain(err error) error {
 // Finish is called when all rows were pulled: it checks that the answer is
 // whole and adds the notice of a partial one.
 func (r *Result) Finish() error {
-	if r.copyIn != nil {
-		r.auditDone()
+	if r.CopyIn() != nil {
+		r.witness.succeeded()
 	}
-	if r.runner == nil { // a cursor's query has its own
+	if r.exec.runner == nil { // a cursor's query has its own
 		return nil
 	}
-	st := r.runner.Stats()
-	r.stats = &st
+	st := r.exec.runner.Stats()
+	r.exec.stats = &st
 	if st.Snapshot != nil {
 		r.session.settings.last = st.Snapshot
 	}
 	if len(st.Missing) > 0 {
-		r.notice("WARNING", sqlerr.PartialResult, "partial result: missing "+joinLimited(st.Missing, 10))
+		r.exec.notice("WARNING", sqlerr.PartialResult, "partial result: missing "+joinLimited(st.Missing, 10))
 	}
 	for _, s := range st.Stopped {
-		r.notice("NOTICE", sqlerr.StoppedPartition, s)
+		r.exec.notice("NOTICE", sqlerr.StoppedPartition, s)
 	}
 	for _, s := range st.Erased {
-		r.notice("WARNING", sqlerr.PastErased, s)
+		r.exec.notice("WARNING", sqlerr.PastErased, s)
 	}
 	return nil
 }
 
 // Stats returns what the servers did for the statement, up to Finish.
 func (r *Result) Stats() LeafStats {
-	if r.stats == nil {
+	if r.exec.stats == nil {
 		return LeafStats{}
 	}
-	if st := r.stats; r.hides { // how many rows were looked at would tell of those that are hidden
+	if st := r.exec.stats; r.exec.hides { // how many rows were looked at would tell of those that are hidden
 		return LeafStats{ServersQueried: st.ServersQueried, ServersResponded: st.ServersResponded, Missing: st.Missing, Stopped: st.Stopped, Erased: st.Erased, Snapshot: st.Snapshot}
 	}
-	return *r.stats
+	return *r.exec.stats
 }
 
 // Notices returns the notices since the last call, as far as client_min_messages lets the
 // client have them.
 func (r *Result) Notices() []Notice {
-	n := r.notices
-	r.notices = nil
+	n := r.exec.notices
+	r.exec.notices = nil
 	if least := r.session.settings.known().notices; n != nil {
 		n = slices.DeleteFunc(n, func(n Notice) bool { return slices.Index(severities, strings.ToLower(n.Severity)) < least })
 	}
 	return n
 }
 
-func (r *Result) notice(severity, code, message string) {
+func (r *Execution) notice(severity, code, message string) {
 	r.notices = append(r.notices, Notice{severity, code, message})
 }
 
 // ParamChanges returns reported settings that the statement changed, once.
 func (r *Result) ParamChanges() []ParamStatus {
 	ch := r.session.ParamChanges()
-	if r.stats == nil {
+	if r.exec.stats == nil {
 		return ch
 	}
-	if partial := len(r.stats.Missing) > 0; partial != r.session.partial {
+	if partial := len(r.exec.stats.Missing) > 0; partial != r.session.partial {
 		r.session.partial = partial
 		ch = append(ch, ParamStatus{"alluvium.partial", onOff(partial)})
 	}
@@ -251,11 +228,11 @@ func (r *Result) ParamChanges() []ParamStatus {
 
 // Tag returns the command tag for a number of rows sent.
 func (r *Result) Tag(rows int64) string {
-	switch r.tag {
+	switch r.exec.tag {
 	case "SELECT", "FETCH", "COPY":
-		return r.tag + " " + strconv.FormatInt(rows, 10)
+		return r.exec.tag + " " + strconv.FormatInt(rows, 10)
 	}
-	return r.tag
+	return r.exec.tag
 }
 
 // Close releases what the statement holds and records its outcome. It may be
@@ -265,18 +242,18 @@ func (r *Result) Close() {
 		return
 	}
 	r.closed = true
-	if r.rows != nil {
-		r.rows.Close()
+	if r.exec.rows != nil {
+		r.exec.rows.Close()
 	}
-	if r.turn != nil {
-		r.turn.Stop()
+	if r.exec.turn != nil {
+		r.exec.turn.Stop()
 	}
-	if r.query != nil {
-		r.stop()
-		r.query.cancel(nil)
-		r.memory.Close()
-		r.leaveGate()
-		r.session.eng.end(r.query)
+	if r.exec.query != nil {
+		r.exec.stop()
+		r.exec.query.cancel(nil)
+		r.exec.memory.Close()
+		r.exec.leaveGate()
+		r.session.eng.end(r.session, r.exec.query)
 	}
 	r.session.record(r)
 }

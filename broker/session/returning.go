@@ -26,30 +26,30 @@ type returning struct {
 var writtenRows = sql.HiddenName("written")
 
 // prepareReturning plans a RETURNING clause; the statement gives its columns.
-func (s *Session) prepareReturning(ctx context.Context, p *Prepared, t *schema.Table, of *pg.RangeVar, exprs []*pg.Node) (*returning, error) {
+func prepareReturning(ctx context.Context, env *Env, p *Prepared, t *schema.Table, of *pg.RangeVar, exprs []*pg.Node) (*returning, error) {
 	ret := &returning{}
-	table, err := s.resolve(ctx, p.stmt, of)
+	table, err := env.resolve(ctx, p.Parsed, of)
 	if err != nil {
 		return nil, err
 	}
 	if table == nil {
 		return nil, sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", of.Relname).At(int(of.Location))
 	}
-	name := s.tableRef(t, "")
+	name := env.tableRef(t, "")
 	v := &plan.Virtual{Schema: name.Schemaname, Name: name.Relname, Replacing: true, Scan: func(*fn.Context, []int) (*column.Batch, error) { return ret.rows, nil }}
 	for i := range t.Schema.Fields {
 		v.Cols = append(v.Cols, plan.OutCol{Name: t.Schema.Fields[i].Name, Type: t.Schema.Fields[i].Type})
 	}
 	from := &pg.RangeVar{Relname: writtenRows, Alias: of.Alias, Inh: true, Location: -1}
-	stmt := *p.stmt
-	if stmt.Target == of {
-		stmt.Target = from
+	parsed := *p.Parsed
+	if parsed.Target == of {
+		parsed.Target = from
 	}
-	stmt.Node = &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: &pg.SelectStmt{
+	parsed.Node = &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: &pg.SelectStmt{
 		TargetList: exprs, FromClause: []*pg.Node{{Node: &pg.Node_RangeVar{RangeVar: from}}},
 	}}}
-	names := plan.Overlay{Base: s.names(), Relations: map[string]*plan.Relation{writtenRows: {Virtual: v, OID: table.OID, Of: t}}}
-	q, err := s.planIn(ctx, &stmt, p.ParamTypes, s.settings.known().keepSubqueries, names)
+	names := plan.Overlay{Base: env.names(), Relations: map[string]*plan.Relation{writtenRows: {Virtual: v, OID: table.OID, Of: t}}}
+	q, err := env.planIn(ctx, &parsed, p.ParamTypes, env.settings.known().keepSubqueries, names)
 	if err != nil {
 		return nil, err
 	}
@@ -58,13 +58,13 @@ func (s *Session) prepareReturning(ctx context.Context, p *Prepared, t *schema.T
 		setParam(&types, i+1, t)
 	}
 	p.ParamTypes, p.Columns = types, q.Columns
-	ret.query = &Prepared{stmt: &stmt, query: q, ParamTypes: q.ParamTypes, given: q.ParamTypes, names: names}
+	ret.query = &Prepared{Parsed: &parsed, query: q, ParamTypes: q.ParamTypes, given: q.ParamTypes, names: names}
 	return ret, nil
 }
 
 // compute returns the answer for the rows that were written. The first fresh ones of an INSERT stand for themselves, the
 // others have taken the place of rows with their keys: clients tell them by xmax, which is 0 of the former alone.
-func (ret *returning) compute(s *Session, r *Result, rows *column.Batch, fresh int, params []column.Value) ([]*column.Batch, error) {
+func (ret *returning) compute(env *Env, r *Execution, rows *column.Batch, fresh int, params []column.Value) ([]*column.Batch, error) {
 	xmax := &column.Vector{Type: schema.Type{ID: schema.TypeXID}, N: rows.N, Int64s: make([]int64, rows.N)}
 	for i := fresh; i < rows.N; i++ {
 		xmax.Int64s[i] = 2
@@ -72,7 +72,7 @@ func (ret *returning) compute(s *Session, r *Result, rows *column.Batch, fresh i
 	ret.rows = &column.Batch{N: rows.N, Cols: append(slices.Clip(rows.Cols), xmax)}
 	defer func() { ret.rows = nil }()
 	var all []*column.Batch
-	err := s.each(r, ret.query, params[:len(ret.query.ParamTypes)], func(b *column.Batch) error {
+	err := env.each(r, ret.query, params[:len(ret.query.ParamTypes)], func(b *column.Batch) error {
 		all = append(all, copyRows(b))
 		return nil
 	})

@@ -36,14 +36,14 @@ type revisedRows struct {
 	beside *plan.Virtual
 }
 
-// prepareRevision plans a DELETE or UPDATE. sel has its conditions and further tables, set what an
+// prepareTemporalUpdate plans a DELETE or UPDATE. sel has its conditions and further tables, set what an
 // UPDATE assigns.
-func (s *Session) prepareRevision(ctx context.Context, p *Prepared, verb string, t *schema.Table, r *pg.RangeVar, sel *pg.SelectStmt, set, returning []*pg.Node) error {
-	times, valid := p.stmt.TimesOf(int(r.Location)), t.Temporal()
+func prepareTemporalUpdate(ctx context.Context, env *Env, p *Prepared, verb string, t *schema.Table, r *pg.RangeVar, sel *pg.SelectStmt, set, returning []*pg.Node) error {
+	times, valid := p.Parsed.TimesOf(int(r.Location)), t.Temporal()
 	if times != nil && (!times.Portion || times.System != nil) {
 		return sqlerr.New(sqlerr.SyntaxError, "the only time clause allowed in %s is FOR PORTION OF VALID_TIME", verb).At(times.At).WithHint("Use FOR PORTION OF VALID_TIME FROM a TO b to choose the period to change.")
 	}
-	values, err := revisedValues(p.stmt, t, set)
+	values, err := revisedValues(p.Parsed, t, set)
 	if err != nil {
 		return err
 	}
@@ -59,18 +59,18 @@ func (s *Session) prepareRevision(ctx context.Context, p *Prepared, verb string,
 	}
 	sel.FromClause = append(sql.From(r), sel.FromClause...)
 	resume := &pg.SelectStmt{WithClause: sel.WithClause, FromClause: sel.FromClause, WhereClause: sel.WhereClause}
-	if err := x.pieces.plan(ctx, s, p, t, name, sel, values, p.given); err != nil {
+	if err := x.pieces.plan(ctx, env, p, t, name, sel, values, p.given); err != nil {
 		return err
 	}
 	if verb == "UPDATE" {
-		if x.pieces.rows.rules, err = s.rulesOf(ctx, t); err != nil {
+		if x.pieces.rows.rules, err = rulesOf(ctx, env, t); err != nil {
 			return err
 		}
 	}
 	p.ParamTypes, p.writing = x.pieces.rows.query.ParamTypes, x
 	if len(returning) > 0 {
 		written := &pg.RangeVar{Schemaname: r.Schemaname, Relname: r.Relname, Alias: r.Alias, Inh: true, Location: -1} // without a portion
-		if x.returning, err = s.prepareReturning(ctx, p, t, written, returning); err != nil {
+		if x.returning, err = prepareReturning(ctx, env, p, t, written, returning); err != nil {
 			return err
 		}
 	}
@@ -78,19 +78,19 @@ func (s *Session) prepareRevision(ctx context.Context, p *Prepared, verb string,
 		return nil
 	}
 	resume.WhereClause = sql.And(resume.WhereClause, sql.Op(columnRef(name, "_valid_to"), ">", times.Valid.To.Node))
-	return x.resumed.plan(ctx, s, p, t, name, resume, old, p.ParamTypes)
+	return x.resumed.plan(ctx, env, p, t, name, resume, old, p.ParamTypes)
 }
 
 // revisedValues returns what an UPDATE sets, by field; nil for what stays as it is.
-func revisedValues(stmt *Statement, t *schema.Table, set []*pg.Node) ([]*pg.Node, error) {
+func revisedValues(parsed *sql.Statement, t *schema.Table, set []*pg.Node) ([]*pg.Node, error) {
 	if t.Temporal() == nil {
-		return renewedValues(stmt, "UPDATE", t, set)
+		return renewedValues(parsed, "UPDATE", t, set)
 	}
 	values, valid := make([]*pg.Node, len(t.Schema.Fields)), t.Temporal()
 	if len(set) == 0 {
 		return values, nil
 	}
-	cols, err := columnsOf(stmt, t, set)
+	cols, err := columnsOf(parsed, t, set)
 	if err != nil {
 		return nil, err
 	}
@@ -121,7 +121,7 @@ func (x *revision) cut(c *sql.TimeClause, name string, values, resumed []*pg.Nod
 }
 
 // plan plans the query: each column of the table gets its value, or stays.
-func (x *revisedRows) plan(ctx context.Context, s *Session, p *Prepared, t *schema.Table, name string, sel *pg.SelectStmt, values []*pg.Node, given []schema.Type) error {
+func (x *revisedRows) plan(ctx context.Context, env *Env, p *Prepared, t *schema.Table, name string, sel *pg.SelectStmt, values []*pg.Node, given []schema.Type) error {
 	x.rows = &insertion{table: t, from: make([]int, len(values))}
 	var cols []int
 	for i, v := range values {
@@ -137,13 +137,13 @@ func (x *revisedRows) plan(ctx context.Context, s *Session, p *Prepared, t *sche
 	}
 	types := slices.Clone(given)
 	x.rows.typeTargets(sel, cols, &types)
-	stmt := *p.stmt
-	stmt.Node = &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: sel}}
-	names, keep := s.names(), s.settings.known().keepSubqueries
+	parsed := *p.Parsed
+	parsed.Node = &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: sel}}
+	names, keep := env.names(), env.settings.known().keepSubqueries
 	if x.beside != nil {
 		names, keep = withVirtual(names, x.beside), true
 	}
-	q, err := s.planIn(ctx, &stmt, types, keep, names)
+	q, err := env.planIn(ctx, &parsed, types, keep, names)
 	if err != nil {
 		return err
 	}
@@ -152,35 +152,35 @@ func (x *revisedRows) plan(ctx context.Context, s *Session, p *Prepared, t *sche
 			return err
 		}
 	}
-	x.rows.query = &Prepared{stmt: &stmt, query: q, Columns: q.Columns, ParamTypes: q.ParamTypes, given: types, catalog: p.catalog}
+	x.rows.query = &Prepared{Parsed: &parsed, query: q, Columns: q.Columns, ParamTypes: q.ParamTypes, given: types, catalog: p.catalog}
 	return nil
 }
 
 // write implements writing. Where others committed to the table meanwhile, a statement outside of a
 // block looks again.
-func (x *revision) write(ctx context.Context, s *Session, r *Result, p *Prepared, params []column.Value) error {
-	if err := s.readsPresent(x.verb); err != nil {
+func (x *revision) write(ctx context.Context, env *Env, r *Execution, p *Prepared, params []column.Value) error {
+	if err := env.txn.readsPresent(x.verb); err != nil {
 		return err
 	}
-	s.arm(ctx, r, p.Text(), false)
-	return s.retry(r, p, maxReplacements, func(w writing) error { return w.(*revision).once(s, r, params) })
+	env.arm(ctx, r, p.Text(), false)
+	return env.retry(r, p, maxReplacements, func(w writing) error { return w.(*revision).once(env, r, params) })
 }
 
-func (x *revision) once(s *Session, r *Result, params []column.Value) error {
+func (x *revision) once(env *Env, r *Execution, params []column.Value) error {
 	var changes []Change
-	base, n := s.base(), int64(0)
+	base, n := env.txn.base(), int64(0)
 	for _, part := range []*revisedRows{&x.pieces, &x.resumed} {
 		if part.rows == nil {
 			continue
 		}
-		k := s.newIntake(r.ctx, x.table)
+		k := newTableWriter(r.ctx, env, x.table)
 		defer k.drop()
 		k.op = part.op
 		k.revise(r, base)
 		if x.returning != nil && part == &x.pieces {
 			k.kept = emptyRows(x.table)
 		}
-		if err := part.take(s, r, k, params); err != nil {
+		if err := part.take(env, r, k, params); err != nil {
 			return err
 		}
 		changes = append(changes, k.given()...)
@@ -189,7 +189,7 @@ func (x *revision) once(s *Session, r *Result, params []column.Value) error {
 		}
 		if n = k.n; x.returning != nil {
 			var err error
-			if r.batches, err = x.returning.compute(s, r, k.kept, k.kept.N, params); err != nil {
+			if r.batches, err = x.returning.compute(env, r, k.kept, k.kept.N, params); err != nil {
 				return err
 			}
 		}
@@ -198,12 +198,12 @@ func (x *revision) once(s *Session, r *Result, params []column.Value) error {
 	if len(changes) == 0 {
 		return nil
 	}
-	return s.change(r.ctx, changes...)
+	return env.txn.change(r.ctx, changes...)
 }
 
 // take runs the query and stages its rows.
-func (x *revisedRows) take(s *Session, r *Result, k *intake, params []column.Value) error {
-	if err := x.rows.takeQuery(s, r, k, params); err != nil {
+func (x *revisedRows) take(env *Env, r *Execution, k *intake, params []column.Value) error {
+	if err := x.rows.takeQuery(env, r, k, params); err != nil {
 		return err
 	}
 	if err := k.stage(); err != nil {

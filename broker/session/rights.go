@@ -29,26 +29,26 @@ type acting struct {
 var noRoles = access.New(slices.Values([]*pb.User{}), slices.Values([]*pb.SQLObject{}), nil)
 
 // acts returns who the session is. It is asked anew for each statement, so that what is granted and revoked counts at once.
-func (s *Session) acts() *acting {
-	m, k := noRoles, s.settings.known()
-	if s.eng.cfg.Catalog != nil {
-		m = s.catalog().Access()
+func (az *Checker) acts() *acting {
+	m, k := noRoles, az.settings.known()
+	if az.shared != nil {
+		m = az.catalog().Access()
 	}
-	if a := s.acting.Load(); a != nil && a.model == m && a.authorization == k.authorization && a.role == k.role && a.authorRole == s.authorRole {
+	if a := az.acting.Load(); a != nil && a.model == m && a.authorization == k.authorization && a.role == k.role && a.authorRole == az.authorRole {
 		return a
 	}
-	a := s.actingAs(m, k.authorization, k.role)
-	s.acting.Store(a)
+	a := az.actingAs(m, k.authorization, k.role)
+	az.acting.Store(a)
 	return a
 }
 
 // actingAs returns who the session is with some settings.
-func (s *Session) actingAs(m *access.Model, authorization, role string) *acting {
-	a := &acting{model: m, authorization: authorization, role: role, authorRole: s.authorRole, session: s.loginRights(m), sessionUser: s.opt.User}
+func (az *Checker) actingAs(m *access.Model, authorization, role string) *acting {
+	a := &acting{model: m, authorization: authorization, role: role, authorRole: az.authorRole, session: az.loginRights(m), sessionUser: az.User}
 	// Settings come by more ways than SET, and what was allowed then may not be any more.
 	nobody := m.Of(&auth.Principal{})
 	switch {
-	case authorization == s.opt.User || authorization == "":
+	case authorization == az.User || authorization == "":
 	case a.session.Superuser() && m.Exists(authorization):
 		a.session, a.sessionUser = a.session.As(authorization), authorization
 	default:
@@ -62,10 +62,10 @@ func (s *Session) actingAs(m *access.Model, authorization, role string) *acting 
 		a.current = nobody
 	}
 	switch {
-	case s.authorRole != "":
-		a.current = a.current.LimitedTo(m.OfRole(s.authorRole))
-	case s.opt.Author != nil && !s.loginRights(m).Trusts(m.Of(s.opt.Author)):
-		a.current = a.current.LimitedTo(m.Of(s.opt.Author))
+	case az.authorRole != "":
+		a.current = a.current.LimitedTo(m.OfRole(az.authorRole))
+	case az.Author != nil && !az.loginRights(m).Trusts(m.Of(az.Author)):
+		a.current = a.current.LimitedTo(m.Of(az.Author))
 	}
 	return a
 }
@@ -74,36 +74,36 @@ func (s *Session) actingAs(m *access.Model, authorization, role string) *acting 
 const noRole = "none"
 
 // loginRights are those of who has logged in. Where the cluster has no users, or no login tells of one, Options.Reader decides.
-func (s *Session) loginRights(m *access.Model) *access.Rights {
-	switch p := s.opt.Principal; {
+func (az *Checker) loginRights(m *access.Model) *access.Rights {
+	switch p := az.Principal; {
 	case p != nil && (p.External || p.Trusted || len(p.Filters) > 0 || !m.Empty()):
 		return m.Of(p)
-	case s.opt.Reader:
+	case az.Reader:
 		return m.OfRole(access.Analyst)
 	}
 	return m.OfRole("")
 }
 
 // rights returns what the session may do now.
-func (s *Session) rights() *access.Rights { return s.acts().current }
+func (az *Checker) rights() *access.Rights { return az.acts().current }
 
 // Rights implements catalog.Viewer.
-func (f sessionFuncs) Rights() *access.Rights { return f.s.rights() }
+func (f sessionFuncs) Rights() *access.Rights { return f.s.authz.rights() }
 
 // version changes whenever a statement may mean something else to the session: by definitions, or by who it is.
-func (s *Session) version() uint64 { return s.catalog().Version() ^ s.settings.known().actor }
+func (tx *Txn) version() uint64 { return tx.catalog().Version() ^ tx.settings.known().actor }
 
 // sharedVersion is version without the session's own definitions.
-func (s *Session) sharedVersion() uint64 {
-	return s.eng.cfg.Catalog.Version() ^ s.settings.known().actor
+func (tx *Txn) sharedVersion() uint64 {
+	return tx.Shared.Version() ^ tx.settings.known().actor
 }
 
 // require refuses who may not do something to the cluster.
-func (s *Session) require(a access.Action) error {
-	if s.rights().Can(a) {
+func (az *Checker) require(a access.Action) error {
+	if az.rights().Can(a) {
 		return nil
 	}
-	err := sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for %s", s.acts().user)
+	err := sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for %s", az.acts().user)
 	if a == access.Administer {
 		return err.WithHint("Only administrators can perform this operation.")
 	}
@@ -129,34 +129,34 @@ func mayUse(rights *access.Rights, o access.Object) error {
 var errReadsOnly = sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: the request is read-only")
 
 // mayChange refuses sessions that only read whatever they are granted: those of tokens with filters, and of dashboards.
-func (s *Session) mayChange() error {
-	if s.opt.ReadsOnly {
+func (az *Checker) mayChange() error {
+	if az.ReadsOnly {
 		return errReadsOnly
 	}
-	if len(s.rights().Filters()) > 0 {
+	if len(az.rights().Filters()) > 0 {
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: a token with row filters is read-only")
 	}
 	return nil
 }
 
 // mayConnect refuses who has no privilege CONNECT.
-func (s *Session) mayConnect() error {
-	if !s.acts().session.On(access.Cluster, 0).Has(access.Connect) {
-		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for database %q", s.opt.Database).WithDetail("User does not have CONNECT privilege.")
+func (az *Checker) mayConnect() error {
+	if !az.acts().session.On(access.Cluster, 0).Has(access.Connect) {
+		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for database %q", az.Database).WithDetail("User does not have CONNECT privilege.")
 	}
 	return nil
 }
 
 // mayBecome checks SET ROLE and SET SESSION AUTHORIZATION.
-func (s *Session) mayBecome(setting, name string) error {
-	a := s.acts()
+func (az *Checker) mayBecome(setting, name string) error {
+	a := az.acts()
 	switch {
-	case setting == "role" && name == noRole, setting != "role" && name == s.opt.User:
+	case setting == "role" && name == noRole, setting != "role" && name == az.User:
 	case !a.model.Exists(name):
 		return sqlerr.New(sqlerr.InvalidParameter, "role %q does not exist", name)
 	case setting == "role" && !a.session.MayBecome(name):
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to set role %q", name)
-	case setting != "role" && !s.loginRights(a.model).Superuser():
+	case setting != "role" && !az.loginRights(a.model).Superuser():
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to set session authorization %q", name)
 	}
 	return nil
@@ -165,44 +165,44 @@ func (s *Session) mayBecome(setting, name string) error {
 var _ catalog.Viewer = sessionFuncs{}
 
 // rightsOf returns those of a role, for "" the session's own.
-func (s *Session) rightsOf(user string) *access.Rights {
-	if a := s.acts(); user != "" && user != a.user {
+func (az *Checker) rightsOf(user string) *access.Rights {
+	if a := az.acts(); user != "" && user != a.user {
 		return a.model.OfRole(user)
 	}
-	return s.rights()
+	return az.rights()
 }
 
 // Allowed implements fn.Privileged.
 func (f sessionFuncs) Allowed(q fn.PrivilegeQuestion) (allowed, known bool) {
-	return f.s.catalog().Allowed(f.s.rightsOf(q.User), q)
+	return f.s.txn.catalog().Allowed(f.s.authz.rightsOf(q.User), q)
 }
 
 // HasRole implements fn.Privileged.
 func (f sessionFuncs) HasRole(user, role, how string) bool {
-	r := f.s.rightsOf(user)
+	r := f.s.authz.rightsOf(user)
 	return map[string]func(string) bool{"member": r.Member, "usage": r.Has, "set": r.MayBecome, "admin": r.Administers}[how](role)
 }
 
 // RowSecurity implements fn.Privileged.
 func (f sessionFuncs) RowSecurity(table uint32) bool {
-	o, ok := f.s.catalog().Protected(table)
-	return ok && f.s.rights().Rows(o, access.Select) != nil
+	o, ok := f.s.txn.catalog().Protected(table)
+	return ok && f.s.authz.rights().Rows(o, access.Select) != nil
 }
 
 // Attribute implements fn.Privileged.
 func (f sessionFuncs) Attribute(name string) (string, bool) {
-	return f.s.rights().Attribute(strings.ToLower(name))
+	return f.s.authz.rights().Attribute(strings.ToLower(name))
 }
 
 // SessionUser implements fn.Privileged.
-func (f sessionFuncs) SessionUser() string { return f.s.acts().sessionUser }
+func (f sessionFuncs) SessionUser() string { return f.s.authz.acts().sessionUser }
 
 // filtersOf returns the conditions that the token of the login has for a table. One for a name that is no table's makes
 // the token useless: the table may have been renamed.
-func (s *Session) filtersOf(ctx context.Context, o access.Object) (out []string, err error) {
-	for name, cond := range s.rights().Filters() {
+func (az *Checker) filtersOf(ctx context.Context, o access.Object) (out []string, err error) {
+	for name, cond := range az.rights().Filters() {
 		v := rangeVarOf(strings.SplitN(name, ".", 2))
-		k, err := s.eng.cfg.Catalog.Find(ctx, []string{"public"}, v.Schemaname, v.Relname)
+		k, err := az.shared.Find(ctx, []string{"public"}, v.Schemaname, v.Relname)
 		switch {
 		case err != nil:
 			return nil, err

@@ -21,14 +21,14 @@ import (
 
 // roleEdits are the roles that a statement changes.
 type roleEdits struct {
-	s     *Session
-	r     *Result
+	env   *Env
+	r     *Execution
 	model *access.Model
 	list  []*pb.User
 }
 
-func (s *Session) newRoleEdits(r *Result) *roleEdits {
-	return &roleEdits{s: s, r: r, model: s.rights().Model()}
+func newRoleEdits(env *Env, r *Execution) *roleEdits {
+	return &roleEdits{env: env, r: r, model: env.authz.rights().Model()}
 }
 
 // find returns a role as it is to be, nil if there is none.
@@ -59,7 +59,7 @@ func (e *roleEdits) apply(ctx context.Context) error {
 	for _, u := range e.list {
 		cmds = append(cmds, access.PutRole(e.model.Role(u.Name), u))
 	}
-	return e.s.define(ctx, e.r, sqlerr.ObjectNotInState, cmds...)
+	return applyCommands(ctx, e.env, e.r, sqlerr.ObjectNotInState, cmds...)
 }
 
 // join makes a role a member of another.
@@ -69,7 +69,7 @@ func (e *roleEdits) join(member string, m *pb.Membership) error {
 	switch {
 	case err != nil:
 		return err
-	case !made && !e.s.rights().Administers(m.Role):
+	case !made && !e.env.authz.rights().Administers(m.Role):
 		return mustAdminister(m.Role)
 	case slices.Contains(access.Reach(e.find, []string{m.Role}, access.AnyMembership), member):
 		return sqlerr.New(invalidGrant, "role %q is a member of role %q", m.Role, member).WithHint("Role memberships cannot be circular.")
@@ -91,7 +91,7 @@ func (e *roleEdits) leave(member, role string, options []*pg.Node) error {
 	switch {
 	case err != nil:
 		return err
-	case !e.s.rights().Administers(role):
+	case !e.env.authz.rights().Administers(role):
 		return mustAdminister(role)
 	case m == nil:
 		e.r.notice("WARNING", warning, fmt.Sprintf("role %q is not a member of role %q", member, role))
@@ -121,10 +121,10 @@ func membershipOptions(m *pb.Membership, options []*pg.Node) error {
 }
 
 // grantRole carries out GRANT and REVOKE of roles.
-func (s *Session) grantRole(ctx context.Context, r *Result, p *Prepared) (string, error) {
-	g := p.stmt.Node.GetGrantRoleStmt()
-	tag, e := grantTag(g.IsGrant)+" ROLE", s.newRoleEdits(r)
-	members, err := s.rolesNamed(g.GranteeRoles, false)
+func grantRole(ctx context.Context, env *Env, r *Execution, p *Prepared) (string, error) {
+	g := p.Parsed.Node.GetGrantRoleStmt()
+	tag, e := grantTag(g.IsGrant)+" ROLE", newRoleEdits(env, r)
+	members, err := rolesNamed(env, g.GranteeRoles, false)
 	if err != nil {
 		return tag, err
 	}
@@ -150,9 +150,9 @@ func (s *Session) grantRole(ctx context.Context, r *Result, p *Prepared) (string
 }
 
 // createRole carries out CREATE ROLE and CREATE USER.
-func (s *Session) createRole(ctx context.Context, r *Result, p *Prepared) (string, error) {
+func createRole(ctx context.Context, env *Env, r *Execution, p *Prepared) (string, error) {
 	const tag = "CREATE ROLE"
-	c, e, rights := p.stmt.Node.GetCreateRoleStmt(), s.newRoleEdits(r), s.rights()
+	c, e, rights := p.Parsed.Node.GetCreateRoleStmt(), newRoleEdits(env, r), env.authz.rights()
 	u := &pb.User{Name: c.Role, Limited: true, NoLogin: c.StmtType != pg.RoleStmtType_ROLESTMT_USER}
 	if err := rights.MayChangeRole(nil, u); err != nil {
 		return tag, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to create role: %w", err)
@@ -161,7 +161,7 @@ func (s *Session) createRole(ctx context.Context, r *Result, p *Prepared) (strin
 		return tag, sqlerr.New(reservedName, "%w", err)
 	}
 	if e.model.Exists(c.Role) {
-		return tag, sqlerr.New(duplicateObject, "role %q already exists", c.Role)
+		return tag, sqlerr.New(sqlerr.DuplicateObject, "role %q already exists", c.Role)
 	}
 	e.list = append(e.list, u)
 	if err := e.options(ctx, u, c.Options, true); err != nil {
@@ -179,10 +179,10 @@ func (s *Session) createRole(ctx context.Context, r *Result, p *Prepared) (strin
 }
 
 // alterRole carries out ALTER ROLE. Everybody may change the own password.
-func (s *Session) alterRole(ctx context.Context, r *Result, p *Prepared) (string, error) {
+func alterRole(ctx context.Context, env *Env, r *Execution, p *Prepared) (string, error) {
 	const tag = "ALTER ROLE"
-	a, e := p.stmt.Node.GetAlterRoleStmt(), s.newRoleEdits(r)
-	name, err := s.roleNamed(a.Role, false)
+	a, e := p.Parsed.Node.GetAlterRoleStmt(), newRoleEdits(env, r)
+	name, err := roleNamed(env, a.Role, false)
 	if err != nil {
 		return tag, err
 	}
@@ -194,8 +194,8 @@ func (s *Session) alterRole(ctx context.Context, r *Result, p *Prepared) (string
 		return tag, err
 	}
 	only := func(option string) bool { return len(a.Options) == 1 && a.Options[0].GetDefElem().Defname == option }
-	own := only("password") && name == s.acts().session.Name() && s.mayChange() == nil && (s.opt.Principal == nil || !s.opt.Principal.Token)
-	if err := s.rights().MayChangeRole(e.model.Role(name), u); err != nil && !own && !only("rolemembers") {
+	own := only("password") && name == env.authz.acts().session.Name() && env.authz.mayChange() == nil && (env.authz.Principal == nil || !env.authz.Principal.Token)
+	if err := env.authz.rights().MayChangeRole(e.model.Role(name), u); err != nil && !own && !only("rolemembers") {
 		return tag, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to alter role: %w", err)
 	}
 	return tag, e.apply(ctx)
@@ -219,7 +219,7 @@ func (e *roleEdits) options(ctx context.Context, u *pb.User, options []*pg.Node,
 		case "password":
 			u.ScramVerifier, err = verifierOf(d.Arg.GetString_().GetSval())
 		case "validUntil":
-			u.ValidUntilMicros, err = e.s.validUntil(ctx, d.Arg.GetString_().GetSval())
+			u.ValidUntilMicros, err = validUntil(ctx, e.env, d.Arg.GetString_().GetSval())
 		case "addroleto", "rolemembers", "adminmembers":
 			err = e.members(u, d, add)
 		case "createdb", "isreplication":
@@ -244,7 +244,7 @@ func (e *roleEdits) options(ctx context.Context, u *pb.User, options []*pg.Node,
 
 // members applies IN ROLE, ROLE and ADMIN.
 func (e *roleEdits) members(u *pb.User, d *pg.DefElem, add bool) error {
-	names, err := e.s.rolesNamed(d.Arg.GetList().GetItems(), false)
+	names, err := rolesNamed(e.env, d.Arg.GetList().GetItems(), false)
 	for i := 0; err == nil && i < len(names); i++ {
 		switch {
 		case d.Defname == "addroleto":
@@ -274,8 +274,8 @@ func verifierOf(password string) (string, error) {
 }
 
 // validUntil reads the end of a role's validity in µs, 0 for none.
-func (s *Session) validUntil(ctx context.Context, text string) (int64, error) {
-	v, err := fn.ParseText(s.FnContext(ctx), []byte(text), schema.TimestampTZ)
+func validUntil(ctx context.Context, env *Env, text string) (int64, error) {
+	v, err := fn.ParseText(env.FnContext(ctx), []byte(text), schema.TimestampTZ)
 	if err != nil || v.I == math.MaxInt64 {
 		return 0, err
 	}
@@ -286,10 +286,10 @@ func (s *Session) validUntil(ctx context.Context, text string) (int64, error) {
 const attributePrefix = "attribute."
 
 // setAttribute carries out ALTER ROLE … SET attribute.name and RESET attribute.name.
-func (s *Session) setAttribute(ctx context.Context, r *Result, role, name string, v *pg.VariableSetStmt) error {
-	e := s.newRoleEdits(r)
+func setAttribute(ctx context.Context, env *Env, r *Execution, role, name string, v *pg.VariableSetStmt) error {
+	e := newRoleEdits(env, r)
 	u, err := e.of(role)
-	if err = cmp.Or(s.require(access.Administer), err); err != nil {
+	if err = cmp.Or(env.authz.require(access.Administer), err); err != nil {
 		return err
 	}
 	attributes := map[string]string{}
@@ -307,9 +307,9 @@ func (s *Session) setAttribute(ctx context.Context, r *Result, role, name string
 }
 
 // dropRole carries out DROP ROLE.
-func (s *Session) dropRole(ctx context.Context, r *Result, p *Prepared) (string, error) {
+func dropRole(ctx context.Context, env *Env, r *Execution, p *Prepared) (string, error) {
 	const tag = "DROP ROLE"
-	d, a := p.stmt.Node.GetDropRoleStmt(), s.acts()
+	d, a := p.Parsed.Node.GetDropRoleStmt(), env.authz.acts()
 	var cmds []*pb.Command
 	for _, n := range d.Roles {
 		name := n.GetRoleSpec().GetRolename()
@@ -328,8 +328,8 @@ func (s *Session) dropRole(ctx context.Context, r *Result, p *Prepared) (string,
 		case name == a.user || name == a.sessionUser:
 			return tag, sqlerr.New(objectInUse, "current user cannot be dropped")
 		}
-		for _, o := range s.catalog().Objects() {
-			if o.Kind == catalog.KindSettings && (o.Name == name+"@" || o.Name == name+"@"+s.opt.Database) {
+		for _, o := range env.catalog().Objects() {
+			if o.Kind == catalog.KindSettings && (o.Name == name+"@" || o.Name == name+"@"+env.authz.Database) {
 				cmds = append(cmds, dropObject(o))
 			}
 		}
@@ -337,5 +337,5 @@ func (s *Session) dropRole(ctx context.Context, r *Result, p *Prepared) (string,
 		drop.GetPutUser().Checked = false // the drop of a role before it may end one of its memberships
 		cmds = append(cmds, drop)
 	}
-	return tag, s.define(ctx, r, dependentObjects, cmds...)
+	return tag, applyCommands(ctx, env, r, dependentObjects, cmds...)
 }

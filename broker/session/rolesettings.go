@@ -14,34 +14,34 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// settingsOf carries out ALTER ROLE … SET and ALTER DATABASE … SET: what sessions of a user, or
+// alterSettings carries out ALTER ROLE … SET and ALTER DATABASE … SET: what sessions of a user, or
 // all of a database, begin with.
-func (s *Session) settingsOf(ctx context.Context, r *Result, p *Prepared) (string, error) {
+func alterSettings(ctx context.Context, env *Env, r *Execution, p *Prepared) (string, error) {
 	tag, def, change := "ALTER ROLE", catalog.Definition{}, (*pg.VariableSetStmt)(nil)
-	if a := p.stmt.Node.GetAlterRoleSetStmt(); a != nil {
+	if a := p.Parsed.Node.GetAlterRoleSetStmt(); a != nil {
 		def.Role, def.Database, change = a.Role.GetRolename(), a.Database, a.Setstmt
 		switch a.Role.GetRoletype() {
 		case pg.RoleSpecType_ROLESPEC_CURRENT_USER, pg.RoleSpecType_ROLESPEC_CURRENT_ROLE, pg.RoleSpecType_ROLESPEC_SESSION_USER:
-			def.Role = s.acts().user
+			def.Role = env.authz.acts().user
 		}
-		if _, ok := s.catalog().LookupRole(def.Role); def.Role != "" && !ok {
+		if _, ok := env.catalog().LookupRole(def.Role); def.Role != "" && !ok {
 			return tag, sqlerr.New(sqlerr.UndefinedObject, "role %q does not exist", def.Role)
 		}
 	} else {
-		a := p.stmt.Node.GetAlterDatabaseSetStmt()
+		a := p.Parsed.Node.GetAlterDatabaseSetStmt()
 		tag, def.Database, change = "ALTER DATABASE", a.Dbname, a.Setstmt
 	}
 	if name, ok := strings.CutPrefix(strings.ToLower(change.Name), attributePrefix); ok && def.Role != "" && def.Database == "" {
-		return tag, s.setAttribute(ctx, r, def.Role, name, change)
+		return tag, setAttribute(ctx, env, r, def.Role, name, change)
 	}
-	if err := s.require(access.Administer); err != nil {
+	if err := env.authz.require(access.Administer); err != nil {
 		return tag, err
 	}
-	if def.Database != "" && def.Database != s.opt.Database {
+	if def.Database != "" && def.Database != env.authz.Database {
 		return tag, sqlerr.New(sqlerr.InvalidCatalogName, "database %q does not exist", def.Database)
 	}
 	name := def.Role + "@" + def.Database
-	old := s.catalog().ObjectNamed(catalog.KindSettings, name)
+	old := env.catalog().ObjectNamed(catalog.KindSettings, name)
 	if old != nil {
 		if err := json.Unmarshal(old.Definition, &def); err != nil {
 			return tag, err
@@ -51,22 +51,22 @@ func (s *Session) settingsOf(ctx context.Context, r *Result, p *Prepared) (strin
 	if def.Settings == nil {
 		def.Settings = map[string]string{}
 	}
-	if err := s.changeSettings(def.Settings, change); err != nil {
+	if err := changeSettings(env, def.Settings, change); err != nil {
 		return tag, err
 	}
 	if len(def.Settings) == 0 {
 		if old == nil {
 			return tag, nil
 		}
-		return tag, s.define(ctx, r, sqlerr.SerializationFailure, dropObject(old))
+		return tag, applyCommands(ctx, env, r, sqlerr.SerializationFailure, dropObject(old))
 	}
-	next := &pb.SQLObject{Id: old.GetId(), Version: old.GetVersion(), Kind: catalog.KindSettings, Name: name, Owner: s.opt.User}
-	return tag, s.replaceObject(ctx, r, next, def, sqlerr.SerializationFailure)
+	next := &pb.SQLObject{Id: old.GetId(), Version: old.GetVersion(), Kind: catalog.KindSettings, Name: name, Owner: env.authz.User}
+	return tag, replaceObject(ctx, env, r, next, def, sqlerr.SerializationFailure)
 }
 
 // changeSettings applies SET or RESET to a list of settings, after it tried whether a session
 // would take the value.
-func (s *Session) changeSettings(list map[string]string, v *pg.VariableSetStmt) error {
+func changeSettings(env *Env, list map[string]string, v *pg.VariableSetStmt) error {
 	name := canonicalSetting(v.Name)
 	switch v.Kind {
 	case pg.VariableSetKind_VAR_RESET_ALL:
@@ -76,7 +76,7 @@ func (s *Session) changeSettings(list map[string]string, v *pg.VariableSetStmt) 
 		delete(list, name)
 		return nil
 	case pg.VariableSetKind_VAR_SET_CURRENT:
-		value, ok := s.settings.get(v.Name)
+		value, ok := env.settings.get(v.Name)
 		if !ok {
 			return unknownSetting(v.Name)
 		}
@@ -85,7 +85,7 @@ func (s *Session) changeSettings(list map[string]string, v *pg.VariableSetStmt) 
 	case pg.VariableSetKind_VAR_SET_VALUE:
 		value, err := settingValue(v.Args)
 		if err == nil {
-			err = s.settings.clone().set(v.Name, value, "session")
+			err = env.settings.clone().set(v.Name, value, "session")
 		}
 		list[name] = value
 		return err

@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"sync"
 
 	pg "github.com/sqlc-dev/oliphant"
 
@@ -42,7 +41,7 @@ type rowCheck struct {
 type rowExpr struct {
 	expr   plan.Expr
 	fields []int // of the columns that expr refers to
-	// mutable names a function of the expression that is not immutable, or is "". Only readRowExpr
+	// mutable names a function of the expression that is not immutable, or is "". Only compileRowExpr
 	// sets it.
 	mutable string
 
@@ -62,38 +61,23 @@ func (x *rowExpr) eval(ctx *fn.Context, rows *column.Batch) (*column.Vector, err
 	return p.Eval(ctx, in, nil)
 }
 
-// knownRules are the rules of tables by their definitions.
-type knownRules struct {
-	mu sync.Mutex
-	of map[*schema.Table]*rules
-}
-
-// maxRules bounds the definitions whose rules are kept.
-const maxRules = 1000
-
 // rulesOf returns the rules of a table, nil for none.
-func (s *Session) rulesOf(ctx context.Context, t *schema.Table) (*rules, error) {
+func rulesOf(ctx context.Context, env *Env, t *schema.Table) (*rules, error) {
 	if !hasRules(t.Schema) {
 		return nil, nil
 	}
-	k, version, path := &s.eng.rules, s.catalog().Version(), s.settings.known().searchPath
-	k.mu.Lock()
-	r := k.of[t]
-	k.mu.Unlock()
+	k, version, path := &env.constraints, env.catalog().Version(), env.settings.known().searchPath
+	r, _ := k.Get(t).(*rules)
 	if r != nil && r.catalog == version && r.path == path {
-		return r, s.checkSideEffects(r, t)
+		return r, checkSideEffects(env, r, t)
 	}
-	r, err := s.readRules(ctx, t)
+	r, err := compileRules(ctx, env, t)
 	if err != nil {
 		return nil, err
 	}
-	k.mu.Lock()
-	if k.of == nil || len(k.of) >= maxRules {
-		k.of = map[*schema.Table]*rules{}
-	}
-	r.catalog, r.path, k.of[t] = version, path, r
-	k.mu.Unlock()
-	return r, s.checkSideEffects(r, t)
+	r.catalog, r.path = version, path
+	k.Put(t, r)
+	return r, checkSideEffects(env, r, t)
 }
 
 func hasRules(s *schema.Schema) bool {
@@ -105,7 +89,7 @@ func hasRules(s *schema.Schema) bool {
 	return len(s.Checks)+len(s.UniqueIndexes) > 0
 }
 
-func (s *Session) readRules(ctx context.Context, t *schema.Table) (*rules, error) {
+func compileRules(ctx context.Context, env *Env, t *schema.Table) (*rules, error) {
 	r := &rules{defaults: map[int]*plan.Query{}}
 	for i := range t.Schema.Fields {
 		f := &t.Schema.Fields[i]
@@ -113,16 +97,16 @@ func (s *Session) readRules(ctx context.Context, t *schema.Table) (*rules, error
 			continue
 		}
 		if ddl.Generated(f) {
-			if err := r.readGenerated(ctx, s, t, i); err != nil {
+			if err := r.readGenerated(ctx, env, t, i); err != nil {
 				return nil, err
 			}
 			continue
 		}
-		stmt, err := selectExpression(f.Computed, nil)
+		parsed, err := selectExpression(f.Computed, nil)
 		if err != nil {
 			return nil, err
 		}
-		q, err := s.lookAt(ctx, stmt, s.catalog().In(s.searchPath()))
+		q, err := env.lookAt(ctx, parsed, env.catalog().In(env.settings.searchPath()))
 		if err == nil {
 			_, err = onlyExpression(q.Root)
 		}
@@ -135,14 +119,14 @@ func (s *Session) readRules(ctx context.Context, t *schema.Table) (*rules, error
 		r.defaults[i] = q
 	}
 	for _, c := range t.Schema.Checks {
-		k, err := s.readCheck(ctx, t, c)
+		k, err := compileCheck(ctx, env, t, c)
 		if err != nil {
 			return nil, err
 		}
 		r.checks = append(r.checks, *k)
 	}
 	for i := range t.Schema.UniqueIndexes {
-		k, err := s.readKeyRule(ctx, t, &t.Schema.UniqueIndexes[i])
+		k, err := compileIndexKey(ctx, env, t, &t.Schema.UniqueIndexes[i])
 		if err != nil {
 			return nil, err
 		}
@@ -155,7 +139,7 @@ func (s *Session) readRules(ctx context.Context, t *schema.Table) (*rules, error
 }
 
 // selectExpression returns a query whose only output is a stored expression.
-func selectExpression(text string, from []*pg.Node) (*Statement, error) {
+func selectExpression(text string, from []*pg.Node) (*sql.Statement, error) {
 	var b sql.Builder
 	x, err := b.Expression(text)
 	if err != nil {
@@ -165,9 +149,9 @@ func selectExpression(text string, from []*pg.Node) (*Statement, error) {
 }
 
 // readGenerated reads the expression of a generated column.
-func (r *rules) readGenerated(ctx context.Context, s *Session, t *schema.Table, i int) error {
+func (r *rules) readGenerated(ctx context.Context, env *Env, t *schema.Table, i int) error {
 	f := &t.Schema.Fields[i]
-	x, err := s.readRowExpr(ctx, t, f.Computed, "a generated column")
+	x, err := compileRowExpr(ctx, env, t, f.Computed, "a generated column")
 	if err == nil {
 		err = mayStore(f, x.expr.Type(), -1)
 	}
@@ -218,9 +202,9 @@ func onlyExpression(n plan.Node) (plan.Expr, error) {
 	return nil, sqlerr.Unsupported("a DEFAULT that is not a simple expression")
 }
 
-// readCheck reads a CHECK constraint.
-func (s *Session) readCheck(ctx context.Context, t *schema.Table, c schema.Check) (*rowCheck, error) {
-	x, err := s.readRowExpr(ctx, t, c.Expression, "a CHECK constraint")
+// compileCheck reads a CHECK constraint.
+func compileCheck(ctx context.Context, env *Env, t *schema.Table, c schema.Check) (*rowCheck, error) {
+	x, err := compileRowExpr(ctx, env, t, c.Expression, "a CHECK constraint")
 	if err != nil {
 		return nil, err
 	}
@@ -230,10 +214,10 @@ func (s *Session) readCheck(ctx context.Context, t *schema.Table, c schema.Check
 	return &rowCheck{name: c.Name, rowExpr: *x}, nil
 }
 
-// readRowExpr plans an expression as an output column of the table. what is its place in errors.
-func (s *Session) readRowExpr(ctx context.Context, t *schema.Table, text, what string) (*rowExpr, error) {
+// compileRowExpr plans an expression as an output column of the table. what is its place in errors.
+func compileRowExpr(ctx context.Context, env *Env, t *schema.Table, text, what string) (*rowExpr, error) {
 	const table = "t"
-	stmt, err := selectExpression(text, sql.From(sql.Table("", table, "")))
+	parsed, err := selectExpression(text, sql.From(sql.Table("", table, "")))
 	if err != nil {
 		return nil, err
 	}
@@ -242,11 +226,11 @@ func (s *Session) readRowExpr(ctx context.Context, t *schema.Table, text, what s
 	for i := range own.Fields {
 		own.Fields[i].ID = uint32(i + 1)
 	}
-	q, err := s.lookAt(ctx, stmt, plan.Overlay{Base: s.catalog(), Relations: map[string]*plan.Relation{table: {Table: &numbered}}})
+	q, err := env.lookAt(ctx, parsed, plan.Overlay{Base: env.catalog(), Relations: map[string]*plan.Relation{table: {Table: &numbered}}})
 	if err != nil {
 		return nil, err
 	}
-	root, err := q.Bind(s.FnContext(ctx), nil)
+	root, err := q.Bind(env.FnContext(ctx), nil)
 	if err != nil {
 		return nil, err
 	}

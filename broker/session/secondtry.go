@@ -12,11 +12,11 @@ import (
 )
 
 // start starts the operators of a bound plan.
-func (s *Session) start(ctx context.Context, r *Result, p *Prepared, root plan.Node, params []column.Value) (rel.Rows, error) {
-	var env rel.Env
+func (env *Env) start(ctx context.Context, r *Execution, p *Prepared, root plan.Node, params []column.Value) (rel.Rows, error) {
+	var opts rel.Env
 	if !p.query.Unnested && len(p.query.JoinsInLeaves()) == 0 {
-		env.Stop = r.stop
-		return s.runPlan(r, p, root, env)
+		opts.Stop = r.stop
+		return env.runPlan(r, p, root, opts)
 	}
 	again := func(why error) (rel.Rows, error) {
 		if errors.Is(why, plan.ErrSideTooLarge) {
@@ -24,32 +24,32 @@ func (s *Session) start(ctx context.Context, r *Result, p *Prepared, root plan.N
 			if err != nil {
 				return nil, err
 			}
-			return s.runPlan(r, p, s.exchanged(r, plan.WithoutLeafJoins(root)), env)
+			return env.runPlan(r, p, env.exchanged(r, plan.WithoutLeafJoins(root)), opts)
 		}
 		if !p.query.Unnested || !aboutValues(why) {
 			return nil, why
 		}
-		stmt := p.stmt
+		parsed := p.Parsed
 		if p.holding != nil {
-			stmt = p.holding.stmt
+			parsed = p.holding.parsed
 		}
 		names := p.names
 		if names == nil {
-			names = s.names()
+			names = env.names()
 		}
-		q, err := s.planIn(ctx, stmt, paramTypes(p, stmt), true, names)
+		q, err := env.planIn(ctx, parsed, paramTypes(p, parsed), true, names)
 		if err != nil {
 			return nil, err
 		}
 		next := *p
 		next.query = q
-		root, err := s.bound(r, &next, params)
+		root, err := env.bound(r, &next, params)
 		if err != nil {
 			return nil, err
 		}
-		return s.runPlan(r, p, root, env)
+		return env.runPlan(r, p, root, opts)
 	}
-	rows, err := s.runPlan(r, p, root, env)
+	rows, err := env.runPlan(r, p, root, opts)
 	if err != nil {
 		return again(err)
 	}

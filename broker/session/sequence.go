@@ -36,6 +36,9 @@ type draw struct {
 const (
 	firstDraw = 32
 	maxDraw   = 1 << 16
+
+	// maxSetAttempts bounds the attempts of a setval that conflicts with other changes.
+	maxSetAttempts = 4
 )
 
 func (d *draws) get(id uint32) *draw {
@@ -101,8 +104,23 @@ type lastNumbers struct {
 	last string
 }
 
-// forget is DISCARD SEQUENCES.
-func (l *lastNumbers) forget() {
+// Sequences executes the sequence functions of one session.
+type Sequences struct {
+	draws    *draws
+	settings *settings
+	txn      *Txn
+	authz    *Checker
+	numbers  lastNumbers
+}
+
+// newSequences returns the sequence functions of a session. All sessions of a broker share cache.
+func newSequences(cache *draws, values *settings, tx *Txn, az *Checker) *Sequences {
+	return &Sequences{draws: cache, settings: values, txn: tx, authz: az}
+}
+
+// discard clears currval and lastval, as DISCARD SEQUENCES does.
+func (s *Sequences) discard() {
+	l := &s.numbers
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.of, l.last = nil, ""
@@ -119,29 +137,29 @@ func (l *lastNumbers) set(name string, v int64) {
 
 // sequence returns a sequence on which the session has one of some privileges. One that numbers the rows of a table is also
 // for who may add them.
-func (s *Session) sequence(oid uint32, some access.Privileges) (*catalog.KnownSequence, error) {
-	rights := s.rights()
+func (az *Checker) sequence(oid uint32, some access.Privileges) (*catalog.KnownSequence, error) {
+	rights := az.rights()
 	if author := rights.Author(); author != nil {
-		if _, err := s.sequenceFor(author, oid, some); err != nil {
+		if _, err := az.sequenceFor(author, oid, some); err != nil {
 			return nil, err
 		}
 	}
-	return s.sequenceFor(rights, oid, some)
+	return az.sequenceFor(rights, oid, some)
 }
 
 // sequenceFor is sequence for the given rights.
-func (s *Session) sequenceFor(rights *access.Rights, oid uint32, some access.Privileges) (*catalog.KnownSequence, error) {
-	q := s.catalog().Sequence(oid)
+func (az *Checker) sequenceFor(rights *access.Rights, oid uint32, some access.Privileges) (*catalog.KnownSequence, error) {
+	q := az.catalog().Sequence(oid)
 	if q == nil {
-		name, _ := s.catalog().RegclassName(oid)
+		name, _ := az.catalog().RegclassName(oid)
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "%q is not a sequence", name)
 	}
-	o, ok := s.catalog().Protected(oid)
+	o, ok := az.catalog().Protected(oid)
 	if !ok || rights.On(o, 0)&some != 0 {
 		return q, nil
 	}
 	for _, id := range q.Object.Uses {
-		if t, ok := s.catalog().Protected(catalog.OID(id)); ok && some.Has(access.Usage) && rights.OnAnyColumn(t).Has(access.Insert) {
+		if t, ok := az.catalog().Protected(catalog.OID(id)); ok && some.Has(access.Usage) && rights.OnAnyColumn(t).Has(access.Insert) {
 			return q, nil
 		}
 	}
@@ -149,144 +167,28 @@ func (s *Session) sequenceFor(rights *access.Rights, oid uint32, some access.Pri
 }
 
 // mayDraw refuses to change a sequence where the session may only read.
-func (s *Session) mayDraw(function string) error {
+func (s *Sequences) mayDraw(function string) error {
 	switch on, _ := s.settings.get("transaction_read_only"); {
-	case s.opt.ReadsOnly:
+	case s.authz.ReadsOnly:
 		return errReadsOnly
 	case on == "on":
 		return sqlerr.New(sqlerr.ReadOnlyTransaction, "cannot execute %s() in a read-only transaction", function)
-	case s.eng.cfg.Definer == nil:
+	case s.txn.Definer == nil:
 		return sqlerr.Unsupported("using sequences on this server")
 	}
-	return s.mayChange()
+	return s.authz.mayChange()
 }
 
 // madeHere returns the command of the open transaction that makes a sequence, nil for one that
 // others know. Its numbers are counted in the command.
-func (s *Session) madeHere(q *catalog.KnownSequence) *pb.SQLObject {
-	for i := range s.tx.writes.changes {
-		put := s.tx.writes.changes[i].Command.GetPutObject()
+func (tx *Txn) madeHere(q *catalog.KnownSequence) *pb.SQLObject {
+	for i := range tx.writes.changes {
+		put := tx.writes.changes[i].Command.GetPutObject()
 		if put != nil && put.ExpectedVersion == 0 && put.Object.Id == q.Object.Id {
 			return put.Object
 		}
 	}
 	return nil
-}
-
-// NextValue implements fn.Sequences.
-func (f sessionFuncs) NextValue(ctx *fn.Context, oid uint32) (v int64, err error) {
-	if err := f.s.mayDraw("nextval"); err != nil {
-		return 0, err
-	}
-	q, err := f.s.sequence(oid, access.Usage|access.Update)
-	if err != nil {
-		return 0, err
-	}
-	if o := f.s.madeHere(q); o != nil {
-		f.s.numbers.mu.Lock()
-		o.Drawn++
-		n := o.Drawn - 1
-		f.s.numbers.mu.Unlock()
-		def, err := catalog.ReadSequence(o)
-		if err != nil {
-			return 0, err
-		}
-		v, err = numberOf(o.Name, def, n)
-		if err != nil {
-			return 0, err
-		}
-	} else if v, err = f.s.eng.draws.get(q.Object.Id).take(ctx, f.s.eng.cfg.Definer, q); err != nil {
-		return 0, err
-	}
-	f.s.numbers.set(q.Object.Name, v)
-	return v, nil
-}
-
-// CurrentValue implements fn.Sequences.
-func (f sessionFuncs) CurrentValue(oid uint32) (int64, error) {
-	l, name := &f.s.numbers, ""
-	if oid != 0 {
-		q, err := f.s.sequence(oid, access.Usage|access.Select)
-		if err != nil {
-			return 0, err
-		}
-		name = q.Object.Name
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if oid == 0 {
-		name = l.last
-	}
-	v, ok := l.of[name]
-	switch {
-	case !ok && oid == 0:
-		return 0, sqlerr.New(sqlerr.ObjectNotInState, "lastval is not yet defined in this session")
-	case !ok:
-		return 0, sqlerr.New(sqlerr.ObjectNotInState, "currval of sequence %q is not yet defined in this session", nameIn(name))
-	}
-	return v, nil
-}
-
-// SetValue implements fn.Sequences. Like nextval it cannot be rolled back.
-func (f sessionFuncs) SetValue(ctx *fn.Context, oid uint32, value int64, called bool) error {
-	if err := f.s.mayDraw("setval"); err != nil {
-		return err
-	}
-	for attempt := 1; ; attempt++ {
-		q, err := f.s.sequence(oid, access.Update)
-		if err != nil {
-			return err
-		}
-		if value < q.Min || value > q.Max {
-			return sqlerr.New(sqlerr.NumericOutOfRange, "setval: value %d is out of bounds for sequence %q (%d..%d)", value, nameIn(q.Object.Name), q.Min, q.Max)
-		}
-		next := *q.Sequence
-		next.Last, next.Called, next.Set = value, called, next.Set+1
-		if called {
-			f.s.numbers.set(q.Object.Name, value)
-		}
-		put, err := putCommand(sameObject(q.Object, q.Object.Name), catalog.Definition{Sequence: &next})
-		if err != nil {
-			return err
-		}
-		if o := f.s.madeHere(q); o != nil {
-			o.Definition, o.Drawn = put.GetPutObject().Object.Definition, 0
-			return nil
-		}
-		_, err = f.s.eng.cfg.Definer.Define(ctx, &pb.DefineRequest{User: f.s.opt.User, Key: f.s.newID() + "-" + randomText(), Commands: []*pb.Command{put}})
-		if attempt < maxInserts && errors.Is(err, api.ErrConflict) {
-			continue
-		}
-		return definitionError(err, sqlerr.SerializationFailure)
-	}
-}
-
-// SequenceState implements fn.Sequences.
-func (f sessionFuncs) SequenceState(ctx *fn.Context, oid uint32) (last int64, called bool, err error) {
-	q, err := f.s.sequence(oid, access.Usage|access.Select)
-	if err != nil {
-		return 0, false, err
-	}
-	o := f.s.madeHere(q)
-	if o == nil {
-		if o, err = f.s.eng.cfg.Definer.Draw(ctx, q.Object.Id, 0); err != nil {
-			return 0, false, drawError(err)
-		}
-	}
-	def, err := catalog.ReadSequence(o)
-	if err != nil {
-		return 0, false, err
-	}
-	drawn := o.Drawn
-	if d := f.s.eng.draws.get(q.Object.Id); o.Id != 0 { // what lies here was not given out
-		d.mu.Lock()
-		if d.end == drawn && d.version == o.Version {
-			drawn = d.next
-		}
-		d.mu.Unlock()
-	}
-	last, called = def.LastOf(drawn)
-	return last, called, nil
 }
 
 // SequenceOf implements fn.Sequences.
@@ -295,7 +197,7 @@ func (f sessionFuncs) SequenceOf(table, name string) (string, error) {
 	if !ok {
 		return "", sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", table)
 	}
-	k := f.s.catalog().ByID(catalog.ObjectID(oid))
+	k := f.s.txn.catalog().ByID(catalog.ObjectID(oid))
 	if k == nil || k.Table == nil {
 		return "", nil
 	}
@@ -303,7 +205,7 @@ func (f sessionFuncs) SequenceOf(table, name string) (string, error) {
 	if i < 0 {
 		return "", sqlerr.New(sqlerr.UndefinedColumn, "column %q of relation %q does not exist", name, table)
 	}
-	found := f.s.catalog().Sequence(f.s.catalog().SequenceOf(k.ID, k.Table.Schema.Fields[i].ID))
+	found := f.s.txn.catalog().Sequence(f.s.txn.catalog().SequenceOf(k.ID, k.Table.Schema.Fields[i].ID))
 	if found == nil {
 		return "", nil
 	}
@@ -328,4 +230,120 @@ func boundsOf(t schema.Type) (least, most int64) {
 		return math.MinInt32, math.MaxInt32
 	}
 	return math.MinInt64, math.MaxInt64
+}
+
+// NextValue implements fn.Sequences.
+func (s *Sequences) NextValue(ctx *fn.Context, oid uint32) (v int64, err error) {
+	if err := s.mayDraw("nextval"); err != nil {
+		return 0, err
+	}
+	q, err := s.authz.sequence(oid, access.Usage|access.Update)
+	if err != nil {
+		return 0, err
+	}
+	if o := s.txn.madeHere(q); o != nil {
+		s.numbers.mu.Lock()
+		o.Drawn++
+		n := o.Drawn - 1
+		s.numbers.mu.Unlock()
+		def, err := catalog.ReadSequence(o)
+		if err != nil {
+			return 0, err
+		}
+		v, err = numberOf(o.Name, def, n)
+		if err != nil {
+			return 0, err
+		}
+	} else if v, err = s.draws.get(q.Object.Id).take(ctx, s.txn.Definer, q); err != nil {
+		return 0, err
+	}
+	s.numbers.set(q.Object.Name, v)
+	return v, nil
+}
+
+// CurrentValue implements fn.Sequences.
+func (s *Sequences) CurrentValue(oid uint32) (int64, error) {
+	l, name := &s.numbers, ""
+	if oid != 0 {
+		q, err := s.authz.sequence(oid, access.Usage|access.Select)
+		if err != nil {
+			return 0, err
+		}
+		name = q.Object.Name
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if oid == 0 {
+		name = l.last
+	}
+	v, ok := l.of[name]
+	switch {
+	case !ok && oid == 0:
+		return 0, sqlerr.New(sqlerr.ObjectNotInState, "lastval is not yet defined in this session")
+	case !ok:
+		return 0, sqlerr.New(sqlerr.ObjectNotInState, "currval of sequence %q is not yet defined in this session", nameIn(name))
+	}
+	return v, nil
+}
+
+// SetValue implements fn.Sequences. Like nextval it cannot be rolled back.
+func (s *Sequences) SetValue(ctx *fn.Context, oid uint32, value int64, called bool) error {
+	if err := s.mayDraw("setval"); err != nil {
+		return err
+	}
+	for attempt := 1; ; attempt++ {
+		q, err := s.authz.sequence(oid, access.Update)
+		if err != nil {
+			return err
+		}
+		if value < q.Min || value > q.Max {
+			return sqlerr.New(sqlerr.NumericOutOfRange, "setval: value %d is out of bounds for sequence %q (%d..%d)", value, nameIn(q.Object.Name), q.Min, q.Max)
+		}
+		next := *q.Sequence
+		next.Last, next.Called, next.Set = value, called, next.Set+1
+		if called {
+			s.numbers.set(q.Object.Name, value)
+		}
+		put, err := putCommand(sameObject(q.Object, q.Object.Name), catalog.Definition{Sequence: &next})
+		if err != nil {
+			return err
+		}
+		if o := s.txn.madeHere(q); o != nil {
+			o.Definition, o.Drawn = put.GetPutObject().Object.Definition, 0
+			return nil
+		}
+		_, err = s.txn.Definer.Define(ctx, s.txn.defineRequest(put))
+		if attempt < maxSetAttempts && errors.Is(err, api.ErrConflict) {
+			continue
+		}
+		return definitionError(err, sqlerr.SerializationFailure)
+	}
+}
+
+// SequenceState implements fn.Sequences.
+func (s *Sequences) SequenceState(ctx *fn.Context, oid uint32) (last int64, called bool, err error) {
+	q, err := s.authz.sequence(oid, access.Usage|access.Select)
+	if err != nil {
+		return 0, false, err
+	}
+	o := s.txn.madeHere(q)
+	if o == nil {
+		if o, err = s.txn.Definer.Draw(ctx, q.Object.Id, 0); err != nil {
+			return 0, false, drawError(err)
+		}
+	}
+	def, err := catalog.ReadSequence(o)
+	if err != nil {
+		return 0, false, err
+	}
+	drawn := o.Drawn
+	if d := s.draws.get(q.Object.Id); o.Id != 0 { // what lies here was not given out
+		d.mu.Lock()
+		if d.end == drawn && d.version == o.Version {
+			drawn = d.next
+		}
+		d.mu.Unlock()
+	}
+	last, called = def.LastOf(drawn)
+	return last, called, nil
 }

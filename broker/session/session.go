@@ -8,11 +8,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/alluviumdb/alluvium/broker/locks"
 	"github.com/alluviumdb/alluvium/internal/auth"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // Options opens a session.
@@ -44,44 +44,34 @@ type Options struct {
 // Session is the state of one client: settings, transaction, prepared
 // statements. It is used by one goroutine; only cancellation comes from others.
 type Session struct {
-	pinot    plan.PinotRules // of the statement at hand
-	eng      *Engine
-	opt      Options
-	pid      int32
-	secret   uint32
-	opened   time.Time
-	settings *settings
-	tx       txState
-	temps    temporaries
-	spare    spareRows
-	lookups  map[lookupOf]*keyLookup // for rows of unique keys
-	own      private                 // the catalog that only this session sees
-	// writeIndex is a log index that all reads of the current data-modifying statement have reached.
-	writeIndex uint64
+	eng       *Engine
+	opt       Options
+	pid       int32
+	secret    uint32
+	opened    time.Time
+	settings  *settings
+	txn       *Txn
+	authz     *Checker
+	env       *Env
+	sequences *Sequences
+	audit     *auditLogger
 
-	combined *combined // the statement at hand that has others in its WITH which write, else nil
-	stored   map[string]*Prepared
-	cursors  map[string]*cursor
-	inbox    inbox
-	changed  map[string]bool // reported settings that changed since last asked
-	running  atomic.Pointer[runningQuery]
+	tx      txState
+	stored  map[string]*Prepared
+	cursors *cursorSet
+	inbox   inbox
+	changed map[string]bool // reported settings that changed since last asked
+	running atomic.Pointer[runningQuery]
 	// cancelPlanning is set while a statement is planned that is not listed as running.
 	cancelPlanning atomic.Pointer[context.CancelCauseFunc]
 	hangUp         atomic.Pointer[func()] // ends the client's connection
 	rests          resting
-	numbers        lastNumbers
+
 	// partial is what the client was told last: whether its latest answer was
 	// incomplete.
 	partial bool
 	// clientID is the id that the client gives its next statements.
 	clientID string
-	// present is LeafOptions.Present.
-	present    uint64
-	acting     atomic.Pointer[acting]
-	authorRole string     // see limitToOwner
-	explaining explaining // of what is being planned
-	// locks is nil until the session requests a lock. Expressions can do so from other goroutines.
-	locks atomic.Pointer[locks.Holder]
 }
 
 // NameQueries lets the client cancel the session's next statements by an id of its own.
@@ -98,13 +88,11 @@ func (s *Session) Close() {
 	if q := s.running.Load(); q != nil {
 		q.cancel(errSessionClosed)
 	}
-	s.closeCursors(func(*cursor) bool { return true })
-	if !s.explicit() {
+	s.cursors.closeCursor("")
+	if !s.txn.explicit() {
 		s.rollbackImplicit()
 	}
-	s.tx.writes.cut(0, s.eng.cfg.Writer)
-	s.locks.Load().Close()
-	s.temps.close()
+	s.txn.close()
 	s.eng.notifier.listen(s, listenChange{})
 	s.eng.forget(s)
 }
@@ -126,22 +114,17 @@ func (s *Session) applyLogin(params map[string]string) error {
 			return err
 		}
 	}
-	s.settings.base["session_authorization"] = s.opt.User
-	s.settings.changed()
-	if !s.rights().Superuser() {
-		s.settings.base["is_superuser"] = "off"
+	s.settings.setDefault("session_authorization", s.opt.User)
+	if !s.authz.rights().Superuser() {
+		s.settings.setDefault("is_superuser", "off")
 	}
 	if s.opt.Dialect == fn.Pinot {
-		s.settings.base["dialect"] = "pinot"
+		s.settings.setDefault("dialect", "pinot")
 	} else {
 		// Nobody calls FollowPinot after SET dialect, and what is written must not be computed as DOUBLE.
-		s.pinot.Multistage = true
+		s.env.pinot.Multistage = true
 	}
-	for k, v := range s.settings.values {
-		s.settings.base[k] = v
-	}
-	clear(s.settings.values)
-	s.settings.changed()
+	s.settings.endLogin()
 	return nil
 }
 
@@ -213,14 +196,7 @@ type ParamStatus struct{ Name, Value string }
 
 // ReportedParams returns all settings that clients are told at login.
 func (s *Session) ReportedParams() []ParamStatus {
-	var out []ParamStatus
-	for i := range settingList {
-		if d := &settingList[i]; d.report {
-			v, _ := s.settings.get(d.name)
-			out = append(out, ParamStatus{d.name, v})
-		}
-	}
-	return out
+	return s.settings.reported()
 }
 
 // set changes a setting and notes that reported ones changed.
@@ -236,8 +212,8 @@ func (s *Session) set(name, value string) error {
 }
 
 func (s *Session) noteChange(name string) {
-	if d := settingByName[canonicalSetting(name)]; d != nil && d.report {
-		s.changed[d.name] = true
+	if name, ok := reportedName(name); ok {
+		s.changed[name] = true
 	}
 }
 
@@ -257,27 +233,27 @@ func (s *Session) ParamChanges() []ParamStatus {
 
 // FollowPinot says by which of Pinot's options a statement is to be prepared and run. One that is no
 // plain query sees values as they are stored, and computes with their types: it may write them.
-func (s *Session) FollowPinot(stmt *Statement, rules plan.PinotRules) {
-	n := stmt.Node
+func (s *Session) FollowPinot(parsed *sql.Statement, rules plan.PinotRules) {
+	n := parsed.Node
 	if e := n.GetExplainStmt(); e != nil {
 		n = e.Query
 	}
 	if sel := n.GetSelectStmt(); sel == nil || sel.IntoClause != nil || len(sel.LockingClause) > 0 || writesInWith(n) {
 		rules = plan.PinotRules{Multistage: true}
 	}
-	s.pinot = rules
+	s.env.pinot = rules
 }
 
 // dialect returns the dialect in force.
-func (s *Session) dialect() fn.Dialect { return s.settings.known().dialect }
+func (s *settings) dialect() fn.Dialect { return s.known().dialect }
 
 // defaultLimit returns the LIMIT of a query without one, 0 for none. The default limit is part of
 // Pinot's dialect, so it ends when a session switches to PostgreSQL's.
-func (s *Session) defaultLimit() int64 {
-	if s.opt.Dialect == fn.Pinot && s.dialect() != fn.Pinot {
+func (env *Env) defaultLimit() int64 {
+	if env.loginDialect == fn.Pinot && env.settings.dialect() != fn.Pinot {
 		return 0
 	}
-	return s.opt.DefaultLimit
+	return env.loginLimit
 }
 
 // FnContext returns the context in which expressions of a statement that
@@ -290,14 +266,14 @@ func (s *Session) FnContext(ctx context.Context) *fn.Context {
 	}
 	return &fn.Context{
 		Context: ctx, NowMicros: s.tx.now(s.eng.now), Zone: zone, Styles: k.styles,
-		Dialect: k.dialect, User: s.acts().user, Session: s.funcs(),
+		Dialect: k.dialect, User: s.authz.acts().user, Session: s.funcs(),
 	}
 }
 
 // searchPath returns the schemas of the search path, "$user" left out.
-func (s *Session) searchPath() []string {
+func (s *settings) searchPath() []string {
 	out := []string{}
-	for _, p := range strings.Split(s.settings.known().searchPath, ",") {
+	for _, p := range strings.Split(s.known().searchPath, ",") {
 		p = strings.Trim(strings.TrimSpace(p), `"'`)
 		if p != "" && p != "$user" {
 			out = append(out, p)

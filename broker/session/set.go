@@ -15,12 +15,10 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-var textType = schema.Text
-
 // variableSet carries out SET and RESET.
 func (s *Session) variableSet(v *pg.VariableSetStmt, r *Result) (string, error) {
-	if v.IsLocal && !s.inBlock() {
-		r.notice("WARNING", sqlerr.NoActiveTransaction, "SET LOCAL can only be used in transaction blocks")
+	if v.IsLocal && !s.txn.inBlock() {
+		r.exec.notice("WARNING", sqlerr.NoActiveTransaction, "SET LOCAL can only be used in transaction blocks")
 	}
 	switch v.Kind {
 	case pg.VariableSetKind_VAR_RESET_ALL:
@@ -37,8 +35,8 @@ func (s *Session) variableSet(v *pg.VariableSetStmt, r *Result) (string, error) 
 		if err != nil {
 			return "", err
 		}
-		if r.prepared != nil && r.prepared.stmt != nil && r.prepared.stmt.TimeSetting() != "" {
-			value = r.prepared.stmt.TimeSetting()
+		if r.exec.prepared != nil && r.exec.prepared.Parsed != nil && r.exec.prepared.Parsed.TimeSetting() != "" {
+			value = r.exec.prepared.Parsed.TimeSetting()
 		}
 		return "SET", s.setFrom(v.Name, value, v.IsLocal)
 	}
@@ -50,11 +48,11 @@ func (s *Session) setFrom(name, value string, local bool) error {
 	if local = local || isTransactionSetting(name); local && s.tx.kept == nil {
 		return nil
 	}
-	if d := settingByName[canonicalSetting(name)]; d != nil && d.context == "superuser" && !s.rights().Can(access.Administer) {
-		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to set parameter %q", d.name)
+	if superuserOnly(name) && !s.authz.rights().Can(access.Administer) {
+		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to set parameter %q", displayName(name))
 	}
 	if name := canonicalSetting(name); name == "role" || name == "session_authorization" {
-		if err := s.mayBecome(name, value); err != nil {
+		if err := s.authz.mayBecome(name, value); err != nil {
 			return err
 		}
 	}
@@ -68,7 +66,7 @@ func (s *Session) setFrom(name, value string, local bool) error {
 }
 
 func (s *Session) resetSetting(name string, local bool) error {
-	if local && !s.tx.open {
+	if local && !s.txn.isOpen() {
 		return nil
 	}
 	if isTransactionSetting(name) {
@@ -78,7 +76,7 @@ func (s *Session) resetSetting(name string, local bool) error {
 	if err := s.settings.reset(name); err != nil {
 		return err
 	}
-	if s.tx.open && !local {
+	if s.txn.isOpen() && !local {
 		s.tx.kept.reset(name)
 	}
 	s.noteChange(name)
@@ -87,13 +85,10 @@ func (s *Session) resetSetting(name string, local bool) error {
 
 // resetAll returns all settings to their values at login.
 func (s *Session) resetAll() {
-	next := newSettings()
-	next.base = s.settings.base
-	if s.tx.open {
+	next := s.settings.atLogin()
+	if s.txn.isOpen() {
 		s.tx.kept = next.clone()
-		for _, name := range transactionSettings {
-			next.values[name], _ = s.settings.get(name)
-		}
+		next.copyModes(s.settings)
 	}
 	s.restore(next)
 }
@@ -102,10 +97,10 @@ func (s *Session) resetAll() {
 func (s *Session) setMulti(v *pg.VariableSetStmt, r *Result) error {
 	switch v.Name {
 	case "TRANSACTION":
-		if !s.inBlock() {
-			r.notice("WARNING", sqlerr.NoActiveTransaction, "SET TRANSACTION can only be used in transaction blocks")
+		if !s.txn.inBlock() {
+			r.exec.notice("WARNING", sqlerr.NoActiveTransaction, "SET TRANSACTION can only be used in transaction blocks")
 		}
-		if !s.tx.open {
+		if !s.txn.isOpen() {
 			return nil
 		}
 		return s.setTransactionOptions(v.Args)
@@ -169,27 +164,24 @@ func (s *Session) showColumns(name string) ([]plan.OutCol, error) {
 		return []plan.OutCol{textColumn("name"), textColumn("setting"), textColumn("description"),
 			textColumn("default"), textColumn("source")}, nil
 	}
-	if d := settingByName[canonicalSetting(name)]; d != nil {
-		return []plan.OutCol{textColumn(d.name)}, nil
-	}
 	if _, ok := s.settings.get(name); ok {
-		return []plan.OutCol{textColumn(name)}, nil
+		return []plan.OutCol{textColumn(displayName(name))}, nil
 	}
 	return nil, unknownSetting(name)
 }
 
 // show carries out SHOW.
 func (s *Session) show(r *Result, name string) error {
-	r.tag = "SHOW"
+	r.exec.tag = "SHOW"
 	if strings.EqualFold(name, "all") {
-		r.batches = []*column.Batch{s.allSettings()}
+		r.exec.batches = []*column.Batch{s.allSettings()}
 		return nil
 	}
 	v, ok := s.settings.get(name)
 	if !ok {
 		return unknownSetting(name)
 	}
-	r.batches = []*column.Batch{textRows([][]string{{v}}, 1)}
+	r.exec.batches = []*column.Batch{textRows([][]string{{v}}, 1)}
 	return nil
 }
 
@@ -218,12 +210,17 @@ type SettingInfo struct {
 
 // Settings lists all settings with their values.
 func (s *Session) Settings() []SettingInfo {
+	return s.settings.list()
+}
+
+// list returns all settings with their current values.
+func (s *settings) list() []SettingInfo {
 	out := make([]SettingInfo, 0, len(settingList))
 	for i := range settingList {
 		d := &settingList[i]
-		v, _ := s.settings.get(d.name)
+		v, _ := s.get(d.name)
 		src := "default"
-		if x, ok := s.settings.source[strings.ToLower(d.name)]; ok {
+		if x, ok := s.source[strings.ToLower(d.name)]; ok {
 			src = x
 		}
 		info := SettingInfo{Name: d.name, Value: v, Default: d.def, Source: src, Doc: d.doc, Type: d.kind.String(), Context: d.contextName(), Enum: d.enum, Base: d.base, CompatibilityOnly: d.foreign}
@@ -246,15 +243,14 @@ func (i *SettingInfo) limits(d *setting) {
 
 // DefaultSettings lists all settings with their defaults.
 func DefaultSettings() []SettingInfo {
-	s := &Session{settings: newSettings()}
-	return s.Settings()
+	return newSettings().list()
 }
 
 // textRows makes a batch of text columns.
 func textRows(rows [][]string, cols int) *column.Batch {
 	b := &column.Batch{N: len(rows)}
 	for range cols {
-		b.Cols = append(b.Cols, column.New(textType, len(rows)))
+		b.Cols = append(b.Cols, column.New(schema.Text, len(rows)))
 	}
 	for _, row := range rows {
 		for i, v := range row {

@@ -427,3 +427,26 @@ func onOff(b bool) string {
 	}
 	return "off"
 }
+
+// displayName returns a setting's name as SHOW spells it. An unknown name is returned unchanged.
+func displayName(name string) string {
+	if d := settingByName[canonicalSetting(name)]; d != nil {
+		return d.name
+	}
+	return name
+}
+
+// reportedName returns a setting's display name, and whether clients are notified of its changes.
+func reportedName(name string) (string, bool) {
+	d := settingByName[canonicalSetting(name)]
+	return displayName(name), d != nil && d.report
+}
+
+// superuserOnly reports whether only administrators may change a setting.
+func superuserOnly(name string) bool {
+	d := settingByName[canonicalSetting(name)]
+	return d != nil && d.context == "superuser"
+}
+
+// defaultOf returns the built-in default of a setting, which must exist.
+func defaultOf(name string) string { return settingByName[canonicalSetting(name)].def }

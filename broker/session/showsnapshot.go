@@ -15,28 +15,28 @@ var snapshotColumns = []plan.OutCol{
 }
 
 // showSnapshot carries out SHOW SNAPSHOT.
-func (s *Session) showSnapshot(r *Result, _ *sql.Command) error {
+func showSnapshot(env *Env, r *Execution, _ *sql.Command) error {
 	out := &column.Batch{N: 1}
 	for _, c := range snapshotColumns {
 		out.Cols = append(out.Cols, column.New(c.Type, 1))
 	}
 	text := func(i int, name string) {
-		v, _ := s.settings.get(name)
+		v, _ := env.settings.get(name)
 		out.Cols[i].Append(column.Value{Type: schema.Text, B: []byte(v), Null: v == ""})
 	}
 	text(0, "snapshot")
 	text(3, "valid_time")
 	commit, at := column.NullValue(schema.Int64), column.NullValue(schema.TimestampTZ)
-	if k := s.settings.known(); k.snapshot == "" { // which is of all tables, and names no commit
-		n := s.base()
+	if k := env.settings.known(); k.snapshot == "" { // which is of all tables, and names no commit
+		n := env.txn.base()
 		if t := k.systemTime; t != nil {
 			var err error
-			if n, err = s.commitAt(r, sql.TimePoint{Kind: t.From.Kind, Node: literalOf(t.From.Expr)}); err != nil {
+			if n, err = commitAt(env, r, sql.TimePoint{Kind: t.From.Kind, Node: literalOf(t.From.Expr)}); err != nil {
 				return err
 			}
 		}
 		var err error
-		if at, err = s.scalar(r, sql.Select{
+		if at, err = env.scalar(r, sql.Select{
 			Columns: []*pg.Node{sql.Call("max", sql.Column("committed_at"))},
 			From:    sql.From(sql.Table("system", "commits", "")),
 			Where:   []*pg.Node{sql.Equal(sql.Column("commit"), sql.Int(int64(n)))},

@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/rel"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // Statements implements fn.SessionObjects.
@@ -31,8 +32,8 @@ func (f sessionFuncs) Statements() []fn.PreparedStatement {
 
 // prepareInner prepares the statement within the one of p, such as the query of a cursor.
 // It begins behind a word.
-func (s *Session) prepareInner(ctx context.Context, p *Prepared, n *pg.Node, behind string) error {
-	inner, err := s.prepare(ctx, p.stmt.Inner(n, behind), p.given)
+func (env *Env) prepareInner(ctx context.Context, p *Prepared, n *pg.Node, behind string) error {
+	inner, err := env.Prepare(ctx, p.Parsed.Inner(n, behind), p.given)
 	if err != nil {
 		return err
 	}
@@ -44,7 +45,7 @@ func (s *Session) prepareInner(ctx context.Context, p *Prepared, n *pg.Node, beh
 func (s *Session) storeNamed(ctx context.Context, p *Prepared, n *pg.PrepareStmt) error {
 	types := make([]schema.Type, len(n.Argtypes))
 	for i, a := range n.Argtypes {
-		t, err := plan.TypeOf(a.GetTypeName(), s.dialect())
+		t, err := plan.TypeOf(a.GetTypeName(), s.settings.dialect())
 		if err != nil {
 			return err
 		}
@@ -52,7 +53,7 @@ func (s *Session) storeNamed(ctx context.Context, p *Prepared, n *pg.PrepareStmt
 			types[i] = t
 		}
 	}
-	if err := s.Store(ctx, n.Name, p.stmt.Inner(n.Query, "as"), types); err != nil {
+	if err := s.Store(ctx, n.Name, p.Parsed.Inner(n.Query, "as"), types); err != nil {
 		return err
 	}
 	s.stored[n.Name].fromSQL = true
@@ -62,7 +63,7 @@ func (s *Session) storeNamed(ctx context.Context, p *Prepared, n *pg.PrepareStmt
 // executed returns the prepared statement that EXECUTE names.
 func (s *Session) executed(e *pg.ExecuteStmt) (*Prepared, error) {
 	p, err := s.Stored(e.Name)
-	if err == nil && p.stmt != nil && p.stmt.Node.GetExecuteStmt() != nil {
+	if err == nil && p.Parsed != nil && p.Parsed.Node.GetExecuteStmt() != nil {
 		return nil, sqlerr.Unsupported("EXECUTE of a prepared EXECUTE") // it could name itself
 	}
 	return p, err
@@ -74,20 +75,20 @@ func (s *Session) executeNamed(ctx context.Context, r *Result, p *Prepared, e *p
 	if err != nil {
 		return err
 	}
-	if named.stmt == nil {
+	if named.Parsed == nil {
 		r.empty = true
 		return nil
 	}
-	args, err := s.arguments(ctx, p.stmt, e, named)
+	args, err := s.arguments(ctx, p.Parsed, e, named)
 	if err != nil {
 		return err
 	}
-	r.prepared, r.columns = named, named.Columns
+	r.exec.prepared, r.exec.columns = named, named.Columns
 	return s.run(ctx, r, named, args)
 }
 
 // arguments computes what EXECUTE gives to a prepared statement.
-func (s *Session) arguments(ctx context.Context, stmt *Statement, e *pg.ExecuteStmt, named *Prepared) ([]column.Value, error) {
+func (s *Session) arguments(ctx context.Context, parsed *sql.Statement, e *pg.ExecuteStmt, named *Prepared) ([]column.Value, error) {
 	if n := len(named.ParamTypes); n != len(e.Params) {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "wrong number of parameters for prepared statement %q", e.Name).
 			WithDetail("Expected %d parameters but got %d.", n, len(e.Params))
@@ -95,7 +96,7 @@ func (s *Session) arguments(ctx context.Context, stmt *Statement, e *pg.ExecuteS
 	if len(e.Params) == 0 {
 		return nil, nil
 	}
-	values, err := s.evaluate(ctx, stmt, e.Params)
+	values, err := s.env.evaluate(ctx, parsed, e.Params)
 	if err != nil {
 		return nil, err
 	}
@@ -109,14 +110,14 @@ func (s *Session) arguments(ctx context.Context, stmt *Statement, e *pg.ExecuteS
 }
 
 // evaluate computes expressions of a statement that refer to no rows.
-func (s *Session) evaluate(ctx context.Context, stmt *Statement, exprs []*pg.Node) ([]column.Value, error) {
+func (env *Env) evaluate(ctx context.Context, parsed *sql.Statement, exprs []*pg.Node) ([]column.Value, error) {
 	sel := &pg.SelectStmt{}
 	for _, e := range exprs {
 		sel.TargetList = append(sel.TargetList, &pg.Node{Node: &pg.Node_ResTarget{ResTarget: &pg.ResTarget{Val: e}}})
 	}
-	alone := *stmt
+	alone := *parsed
 	alone.Node = &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: sel}}
-	q, err := s.plan(ctx, &alone, nil, true)
+	q, err := env.plan(ctx, &alone, nil, true)
 	if err != nil {
 		return nil, err
 	}
@@ -126,12 +127,12 @@ func (s *Session) evaluate(ctx context.Context, stmt *Statement, exprs []*pg.Nod
 	if q.ReadsTables() {
 		return nil, sqlerr.Unsupported("an EXECUTE parameter whose subquery reads a table")
 	}
-	r := &Result{ctx: ctx, fnCtx: s.FnContext(ctx)}
+	r := &Execution{ctx: ctx, fnCtx: env.FnContext(ctx)}
 	root, err := q.Bind(r.fnCtx, nil)
 	if err != nil {
 		return nil, err
 	}
-	rows, err := s.runPlan(r, &Prepared{query: q}, root, rel.Env{})
+	rows, err := env.runPlan(r, &Prepared{query: q}, root, rel.Env{})
 	if err != nil {
 		return nil, err
 	}
@@ -148,4 +149,14 @@ func (s *Session) evaluate(ctx context.Context, stmt *Statement, exprs []*pg.Nod
 		}
 	}
 	return out, nil
+}
+
+// resolveExecute implements explain.ExecuteResolver.
+func (s *Session) resolveExecute(ctx context.Context, parsed *sql.Statement, e *pg.ExecuteStmt) (*Prepared, []column.Value, error) {
+	named, err := s.executed(e)
+	if err != nil {
+		return nil, nil, err
+	}
+	args, err := s.arguments(ctx, parsed, e, named)
+	return named, args, err
 }

@@ -18,8 +18,8 @@ import (
 //
 // The stricter checks apply only to expressions that the statement adds, so that a table which an
 // earlier release accepted can still be written to and altered.
-func (s *Session) bindDefinition(ctx context.Context, t *ddl.Table, old *schema.Table) error {
-	if known := s.eng.cfg.KnowsStreamProperty; known != nil {
+func bindDefinition(ctx context.Context, env *Env, t *ddl.Table, old *schema.Table) error {
+	if known := env.KnowsStreamProperty; known != nil {
 		if err := t.CheckStreamOptions(known); err != nil {
 			return err
 		}
@@ -37,11 +37,11 @@ func (s *Session) bindDefinition(ctx context.Context, t *ddl.Table, old *schema.
 		}
 		added = append(added, i)
 		var err error
-		if f.Computed, err = plan.BindSequences(f.Computed, func(name string) (string, error) { return s.qualifySequence(ctx, t, name) }); err != nil {
+		if f.Computed, err = plan.BindSequences(f.Computed, func(name string) (string, error) { return qualifySequence(ctx, env, t, name) }); err != nil {
 			return err
 		}
 	}
-	bound, err := s.readRules(ctx, next)
+	bound, err := compileRules(ctx, env, next)
 	if err != nil {
 		return err
 	}
@@ -55,13 +55,13 @@ func (s *Session) bindDefinition(ctx context.Context, t *ddl.Table, old *schema.
 
 // qualifySequence resolves the name of a sequence and returns it with its schema, so that the
 // expression means the same sequence under every search path.
-func (s *Session) qualifySequence(ctx context.Context, t *ddl.Table, name string) (string, error) {
+func qualifySequence(ctx context.Context, env *Env, t *ddl.Table, name string) (string, error) {
 	parts, ok := fn.SplitName(name)
 	if !ok || len(parts) == 0 {
 		return "", sqlerr.New(invalidTableName, "invalid name syntax")
 	}
 	v := rangeVarOf(parts)
-	k, err := s.known(ctx, v)
+	k, err := findRelation(ctx, env, v)
 	switch {
 	case err != nil:
 		return "", err
@@ -80,10 +80,10 @@ func (s *Session) qualifySequence(ctx context.Context, t *ddl.Table, name string
 
 // bindUniqueIndexes binds the new unique indexes of a table. An index whose values depend on the
 // time or on the session would not keep rows unique.
-func (s *Session) bindUniqueIndexes(ctx context.Context, t *ddl.Table, old *schema.Table) error {
+func bindUniqueIndexes(ctx context.Context, env *Env, t *ddl.Table, old *schema.Table) error {
 	for _, index := range newIndexesIn(t, old) {
 		for _, text := range index.Expressions() {
-			x, err := s.readRowExpr(ctx, old, text, "a unique index")
+			x, err := compileRowExpr(ctx, env, old, text, "a unique index")
 			switch {
 			case err != nil:
 				return err
@@ -93,7 +93,7 @@ func (s *Session) bindUniqueIndexes(ctx context.Context, t *ddl.Table, old *sche
 				return ddl.MutableIndex(text)
 			}
 		}
-		if _, err := s.readKeyRule(ctx, old, &index); err != nil {
+		if _, err := compileIndexKey(ctx, env, old, &index); err != nil {
 			return err
 		}
 	}
@@ -117,12 +117,12 @@ func sameExpression(a, b string) bool {
 // a table that remains.
 func (x *dropping) checkUnreferenced() error {
 	var uses map[uint32][]catalog.ExpressionUse
-	for _, o := range x.s.catalog().Objects() {
+	for _, o := range x.env.catalog().Objects() {
 		if !x.drops(o) {
 			continue
 		}
 		if uses == nil {
-			uses = x.s.catalog().ExpressionUses()
+			uses = x.env.catalog().ExpressionUses()
 		}
 		for _, use := range uses[catalog.OID(o.Id)] {
 			if !slices.Contains(x.tables, use.Table) {
@@ -146,8 +146,8 @@ func (x *dropping) drops(o *pb.SQLObject) bool {
 }
 
 // checkRenamable rejects renaming or moving an object that a stored expression names.
-func (s *Session) checkRenamable(o *pb.SQLObject) error {
-	if uses := s.catalog().ExpressionUses()[catalog.OID(o.Id)]; len(uses) > 0 {
+func checkRenamable(env *Env, o *pb.SQLObject) error {
+	if uses := env.catalog().ExpressionUses()[catalog.OID(o.Id)]; len(uses) > 0 {
 		return referencedError("change", o, uses[0])
 	}
 	return nil

@@ -15,7 +15,7 @@ import (
 
 // Rows of temporal tables are only ever added. PUT INTO and COPY read nothing: a row says what is
 // true in its time, whatever was known before. INSERT looks first whether something is known there
-// (checkFree), DELETE and UPDATE turn what they find into such rows (revise.go). Both tell the log as
+// (checkNoOverlap), DELETE and UPDATE turn what they find into such rows (revise.go). Both tell the log as
 // of which commit they looked, and are carried out again when there is a later one.
 
 // Historian is the part of Writer that knows commits of temporal tables.
@@ -25,8 +25,8 @@ type Historian interface {
 }
 
 // head returns the number of the latest commit.
-func (s *Session) head() uint64 {
-	if w := s.eng.cfg.Writer; w != nil {
+func (tx *Txn) head() uint64 {
+	if w := tx.Writer; w != nil {
 		return w.Head()
 	}
 	return 0
@@ -34,23 +34,23 @@ func (s *Session) head() uint64 {
 
 // base returns the commit as of which a statement that is about to read sees temporal tables, or an
 // earlier one.
-func (s *Session) base() uint64 {
-	if s.tx.view != nil {
-		return s.tx.view.head
+func (tx *Txn) base() uint64 {
+	if tx.view != nil {
+		return tx.view.head
 	}
-	if s.repeatable() && s.tx.reading != nil {
-		return s.tx.head
+	if tx.repeatable() && tx.snapshot != nil {
+		return tx.snapshotHead
 	}
-	return s.head()
+	return tx.head()
 }
 
 // readsPresent refuses statements that look at a temporal table to change it where the session looks
 // at its past.
-func (s *Session) readsPresent(verb string) error {
-	if err := s.mayReplace(verb); err != nil {
+func (tx *Txn) readsPresent(verb string) error {
+	if err := tx.mayReplace(verb); err != nil {
 		return err
 	}
-	if k := s.settings.known(); k.systemTime == nil && k.validTime == nil {
+	if k := tx.settings.known(); k.systemTime == nil && k.validTime == nil {
 		return nil
 	}
 	return sqlerr.New(sqlerr.ReadOnlyTransaction, "cannot execute %s while system_time or valid_time is set", verb).
@@ -58,8 +58,8 @@ func (s *Session) readsPresent(verb string) error {
 }
 
 // checkPut refuses PUT INTO for tables that keep no history.
-func checkPut(stmt *Statement, t *schema.Table, n *pg.InsertStmt) error {
-	if t.Temporal() == nil && stmt.Puts() {
+func checkPut(parsed *sql.Statement, t *schema.Table, n *pg.InsertStmt) error {
+	if t.Temporal() == nil && parsed.Puts() {
 		return sqlerr.New(sqlerr.WrongObjectType, "cannot use PUT INTO because %q is not a temporal table", nameIn(t.Name)).At(int(n.Relation.Location)).WithHint("Use INSERT instead.")
 	}
 	return nil
@@ -126,9 +126,9 @@ func endless(v *column.Vector) *column.Vector {
 	return out
 }
 
-// checkFree refuses rows of an INSERT into a temporal table whose key has a value at their time, in
+// checkNoOverlap refuses rows of an INSERT into a temporal table whose key has a value at their time, in
 // the table or among themselves.
-func (s *Session) checkFree(r *Result, t *schema.Table, rows *column.Batch) error {
+func checkNoOverlap(env *Env, r *Execution, t *schema.Table, rows *column.Batch) error {
 	if rows.N == 0 {
 		return nil
 	}
@@ -159,12 +159,12 @@ func (s *Session) checkFree(r *Result, t *schema.Table, rows *column.Batch) erro
 		}
 		earlier.add(i)
 	}
-	return s.eachMet(r, t, rows, false, sql.Int(1), func(b *column.Batch) error { return taken(int(b.Cols[0].Value(0).I)) })
+	return eachConflict(env, r, t, rows, false, sql.Int(1), func(b *column.Batch) error { return taken(int(b.Cols[0].Value(0).I)) })
 }
 
 // firstOf returns the first row of a prepared query as a part of a statement, nil for none.
-func (s *Session) firstOf(r *Result, q *Prepared) (*column.Batch, error) {
-	rows, err := s.within(r, q, nil)
+func (env *Env) firstOf(r *Execution, q *Prepared) (*column.Batch, error) {
+	rows, err := env.within(r, q, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -78,38 +78,38 @@ func (t *temporaries) of(def *schema.Table) *temporary {
 }
 
 // setTemporary gives a temporary table other rows.
-func (s *Session) setTemporary(def *schema.Table, blocks []tempBlock) {
-	s.rememberTemps()
-	x := s.temps.of(def)
+func (tx *Txn) setTemporary(def *schema.Table, blocks []tempBlock) {
+	tx.rememberTemps()
+	x := tx.temps.of(def)
 	x.blocks = blocks
-	if !s.tx.open && x.onCommit == pg.OnCommitAction_ONCOMMIT_DELETE_ROWS {
+	if !tx.open && x.onCommit == pg.OnCommitAction_ONCOMMIT_DELETE_ROWS {
 		x.blocks = nil // the statement was a transaction of its own
 	}
-	s.temps.count()
+	tx.temps.count()
 }
 
 // createTemporaryIndex accepts an index that would only affect performance, and remembers its name
 // for DROP INDEX.
-func (s *Session) createTemporaryIndex(r *Result, k *catalog.Known, x *pg.IndexStmt) error {
+func createTemporaryIndex(env *Env, r *Execution, k *catalog.Known, x *pg.IndexStmt) error {
 	if x.Unique {
 		return sqlerr.Unsupported("a unique index on a temporary table").WithHint("Declare a UNIQUE constraint in CREATE TEMPORARY TABLE.")
 	}
 	r.notice("NOTICE", sqlerr.SuccessfulCompletion, "indexes on temporary tables have no effect")
-	if t := s.temps.find(x.Relation.Relname); t != nil {
-		s.rememberTemps()
-		t.indexes = append(slices.Clip(t.indexes), cmp.Or(x.Idxname, s.indexName(k, x)))
+	if t := env.txn.temps.find(x.Relation.Relname); t != nil {
+		env.txn.rememberTemps()
+		t.indexes = append(slices.Clip(t.indexes), cmp.Or(x.Idxname, indexName(env, k, x)))
 	}
 	return nil
 }
 
 // dropTemporaryIndex drops the index of a temporary table, and reports whether it existed.
-func (s *Session) dropTemporaryIndex(name *pg.RangeVar) bool {
+func (tx *Txn) dropTemporaryIndex(name *pg.RangeVar) bool {
 	if name.Schemaname != "" && name.Schemaname != tempSchema {
 		return false
 	}
-	for _, t := range s.temps.tables {
+	for _, t := range tx.temps.tables {
 		if i := slices.Index(t.indexes, name.Relname); i >= 0 {
-			s.rememberTemps()
+			tx.rememberTemps()
 			t.indexes = slices.Delete(slices.Clone(t.indexes), i, i+1)
 			return true
 		}
@@ -215,25 +215,7 @@ func (k *intake) replaceTemporary(gone *goneRows) error {
 	if err := k.stage(); err != nil {
 		return err
 	}
-	old := k.s.temps.of(k.table)
-	next, numbers := temporary{table: k.table}, gone.of[""]
-	read, row := k.s.temps.rows(old), 0
-	for {
-		b, err := read()
-		if err != nil {
-			return err
-		}
-		if b == nil {
-			break
-		}
-		kept := b.Where(func(i int) bool { return !numbers.ContainsInt(row + i) })
-		row += b.N
-		if err := k.s.temps.add(k.s.eng.cfg.Spill, &next, kept); err != nil {
-			return err
-		}
-	}
-	k.s.setTemporary(k.table, append(next.blocks, k.temp.blocks[len(old.blocks):]...))
-	return nil
+	return k.env.txn.deleteTempRows(k.temp, gone)
 }
 
 // close forgets all tables.
@@ -270,45 +252,45 @@ func (t *temporaries) count() {
 }
 
 // remember puts the temporary tables back as they are when the change at hand is undone.
-func (s *Session) rememberTemps() {
-	if !s.tx.open {
+func (tx *Txn) rememberTemps() {
+	if !tx.open {
 		return
 	}
-	before := make([]temporary, len(s.temps.tables))
-	tables, views := slices.Clone(s.temps.tables), s.temps.views
+	before := make([]temporary, len(tx.temps.tables))
+	tables, views := slices.Clone(tx.temps.tables), tx.temps.views
 	for i, x := range tables {
 		before[i] = *x
 	}
-	s.tx.writes.changes = append(s.tx.writes.changes, Change{Undo: func() {
+	tx.writes.changes = append(tx.writes.changes, Change{Undo: func() {
 		for i, x := range tables {
 			*x = before[i]
 		}
-		s.temps.tables, s.temps.views = tables, views
-		s.temps.version++
-		s.temps.count()
+		tx.temps.tables, tx.temps.views = tables, views
+		tx.temps.version++
+		tx.temps.count()
 	}})
 }
 
 // endTemps does what ON COMMIT says.
-func (s *Session) endTemps() {
-	for _, x := range slices.Clone(s.temps.tables) {
+func (tx *Txn) endTemps() {
+	for _, x := range slices.Clone(tx.temps.tables) {
 		switch x.onCommit {
 		case pg.OnCommitAction_ONCOMMIT_DROP:
-			s.temps.drop(x.table.Name)
+			tx.temps.drop(x.table.Name)
 		case pg.OnCommitAction_ONCOMMIT_DELETE_ROWS:
 			x.blocks = nil
-			s.temps.count()
+			tx.temps.count()
 		}
 	}
 }
 
 // createTemporary carries out CREATE TEMPORARY TABLE.
-func (s *Session) createTemporary(ctx context.Context, r *Result, c *pg.CreateStmt, like func(*pg.RangeVar) (*schema.Table, error)) error {
-	if taken, err := s.tempTaken(r, c.Relation, c.IfNotExists); taken || err != nil {
+func createTemporary(ctx context.Context, env *Env, r *Execution, c *pg.CreateStmt, like func(*pg.RangeVar) (*schema.Table, error)) error {
+	if taken, err := tempNameTaken(env, r, c.Relation, c.IfNotExists); taken || err != nil {
 		return err
 	}
 	t := ddl.New(c.Relation.Relname)
-	t.LooseKeys = !s.settings.bool("enforce_constraints")
+	t.LooseKeys = !env.settings.bool("enforce_constraints")
 	if err := t.Create(c, like); err != nil {
 		return err
 	}
@@ -318,19 +300,19 @@ func (s *Session) createTemporary(ctx context.Context, r *Result, c *pg.CreateSt
 	if len(t.Numbered) > 0 {
 		return sqlerr.Unsupported("a serial or identity column in a temporary table").WithHint("Use row_number() to number the rows when you insert them.")
 	}
-	if err := s.bindDefinition(ctx, t, nil); err != nil {
+	if err := bindDefinition(ctx, env, t, nil); err != nil {
 		return err
 	}
-	r.tell(t)
-	return s.makeTemporary(t, c.Oncommit)
+	tell(r, t)
+	return makeTemporary(env, t, c.Oncommit)
 }
 
-func (s *Session) tempTaken(r *Result, v *pg.RangeVar, ifNot bool) (bool, error) {
+func tempNameTaken(env *Env, r *Execution, v *pg.RangeVar, ifNot bool) (bool, error) {
 	if v.Schemaname != "" && v.Schemaname != tempSchema {
 		return false, sqlerr.New("42P16", "cannot create temporary relation in non-temporary schema").At(int(v.Location))
 	}
 	switch {
-	case s.temps.find(v.Relname) == nil:
+	case env.txn.temps.find(v.Relname) == nil:
 		return false, nil
 	case ifNot:
 		r.skipping("relation", v.Relname, true)
@@ -341,62 +323,67 @@ func (s *Session) tempTaken(r *Result, v *pg.RangeVar, ifNot bool) (bool, error)
 
 // makeTemporary adds an empty table. ON COMMIT DROP outside of a block drops it at once, as in
 // PostgreSQL.
-func (s *Session) makeTemporary(t *ddl.Table, onCommit pg.OnCommitAction) error {
-	if !s.rights().On(access.Cluster, 0).Has(access.Temporary) {
-		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to create temporary tables in database %q", s.opt.Database)
+func makeTemporary(env *Env, t *ddl.Table, onCommit pg.OnCommitAction) error {
+	if !env.authz.rights().On(access.Cluster, 0).Has(access.Temporary) {
+		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to create temporary tables in database %q", env.authz.Database)
 	}
-	if onCommit == pg.OnCommitAction_ONCOMMIT_DROP && !s.tx.open {
+	if onCommit == pg.OnCommitAction_ONCOMMIT_DROP && !env.txn.isOpen() {
 		return nil
 	}
 	if len(t.Schema.Fields) == 0 {
 		return sqlerr.Unsupported("a table without columns")
 	}
-	s.rememberTemps()
+	env.txn.addTempTable(t, onCommit)
+	return nil
+}
+
+// addTempTable creates an empty temporary table.
+func (tx *Txn) addTempTable(t *ddl.Table, onCommit pg.OnCommitAction) {
+	tx.rememberTemps()
 	fields := slices.Clone(t.Schema.Fields)
 	for i := range fields {
 		fields[i].ID = uint32(i + 1)
 	}
 	own := *t.Schema
 	own.Fields = fields
-	s.temps.made++
-	x := &temporary{oid: firstTempOID + 8*s.temps.made, onCommit: onCommit,
+	tx.temps.made++
+	x := &temporary{oid: firstTempOID + 8*tx.temps.made, onCommit: onCommit,
 		table: &schema.Table{Name: t.Schema.Name, Type: schema.Offline, Schema: &own, Config: &schema.TableConfig{UniqueKey: t.UniqueKey()}}}
-	s.temps.tables = append(slices.Clone(s.temps.tables), x)
-	s.temps.version++
-	return nil
+	tx.temps.tables = append(slices.Clone(tx.temps.tables), x)
+	tx.temps.version++
 }
 
 // redefineTemporary gives a temporary table another definition and the rows that go with it.
-func (s *Session) redefineTemporary(x *temporary, t *ddl.Table, blocks []tempBlock) {
-	s.rememberTemps()
+func (tx *Txn) redefineTemporary(x *temporary, t *ddl.Table, blocks []tempBlock) {
+	tx.rememberTemps()
 	table := *x.table
 	table.Name, table.Schema, table.Config = t.Schema.Name, t.Schema, &schema.TableConfig{UniqueKey: t.UniqueKey()}
 	x.table, x.blocks = &table, blocks
-	s.temps.version++
+	tx.temps.version++
 }
 
 // renameTemporary carries out ALTER TABLE … RENAME for a temporary table.
-func (s *Session) renameTemporary(raw string, n *pg.RenameStmt) error {
-	x := s.temps.find(nameIn(raw))
+func renameTemporary(env *Env, raw string, n *pg.RenameStmt) error {
+	x := env.txn.temps.find(nameIn(raw))
 	t, err := ddl.Open(x.table)
 	if err != nil {
 		return err
 	}
 	if n.RenameType != pg.ObjectType_OBJECT_COLUMN {
-		if s.temps.find(n.Newname) != nil {
+		if env.txn.temps.find(n.Newname) != nil {
 			return sqlerr.New(sqlerr.DuplicateTable, "relation %q already exists", n.Newname)
 		}
 		t.Schema.Name = n.Newname
-		s.redefineTemporary(x, t, x.blocks)
+		env.txn.redefineTemporary(x, t, x.blocks)
 		return nil
 	}
-	if err := s.temps.unread(x); err != nil {
+	if err := env.txn.temps.unread(x); err != nil {
 		return err
 	}
 	if err := t.RenameColumn(n.Subname, n.Newname); err != nil {
 		return err
 	}
-	s.redefineTemporary(x, t, x.blocks)
+	env.txn.redefineTemporary(x, t, x.blocks)
 	return nil
 }
 
@@ -406,9 +393,9 @@ func nameIn(raw string) string {
 }
 
 // alterTemporary adds and drops columns of a temporary table.
-func (s *Session) alterTemporary(ctx context.Context, r *Result, k *catalog.Known, a *pg.AlterTableStmt) error {
-	x := s.temps.find(nameIn(k.Raw))
-	if err := s.temps.unread(x); err != nil {
+func alterTemporary(ctx context.Context, env *Env, r *Execution, k *catalog.Known, a *pg.AlterTableStmt) error {
+	x := env.txn.temps.find(nameIn(k.Raw))
+	if err := env.txn.temps.unread(x); err != nil {
 		return err
 	}
 	t, err := ddl.Open(x.table)
@@ -433,29 +420,29 @@ func (s *Session) alterTemporary(ctx context.Context, r *Result, k *catalog.Know
 	if len(x.blocks) > 0 && (computed || len(t.Rechecks()) > 0) {
 		return sqlerr.Unsupported("adding a column with a non-constant default or a CHECK constraint to a non-empty temporary table")
 	}
-	if err := s.bindDefinition(ctx, t, x.table); err != nil {
+	if err := bindDefinition(ctx, env, t, x.table); err != nil {
 		return err
 	}
-	if err := s.prove(ctx, &catalog.Known{Raw: schema.JoinSchema(tempSchema, x.table.Name)}, t.Prove); err != nil {
+	if err := validateRows(ctx, env, &catalog.Known{Raw: schema.JoinSchema(tempSchema, x.table.Name)}, t.Prove); err != nil {
 		return err
 	}
-	r.tell(t)
-	blocks, err := s.reshape(x, fields)
+	tell(r, t)
+	blocks, err := reshape(env, x, fields)
 	if err != nil {
 		return err
 	}
 	for i := range fields {
 		fields[i].ID = uint32(i + 1)
 	}
-	s.redefineTemporary(x, t, blocks)
+	env.txn.redefineTemporary(x, t, blocks)
 	return nil
 }
 
 // reshape returns the rows of a table with other columns: those that stay are told by their
 // ids, new ones have their default.
-func (s *Session) reshape(x *temporary, fields []schema.Field) ([]tempBlock, error) {
+func reshape(env *Env, x *temporary, fields []schema.Field) ([]tempBlock, error) {
 	next := temporary{table: x.table}
-	read := s.temps.rows(x)
+	read := env.txn.temps.rows(x)
 	for {
 		b, err := read()
 		if b == nil || err != nil {
@@ -470,19 +457,53 @@ func (s *Session) reshape(x *temporary, fields []schema.Field) ([]tempBlock, err
 			}
 			v := column.NullValue(f.Type)
 			if f.HasDefault {
-				if v, err = fn.ParseText(s.FnContext(context.Background()), []byte(f.Default), f.Type); err != nil {
+				if v, err = fn.ParseText(env.FnContext(context.Background()), []byte(f.Default), f.Type); err != nil {
 					return nil, err
 				}
 				v.Type = f.Type
 			}
-			filled, err := stored(s.FnContext(context.Background()), x.table, f, column.NewConst(v, b.N).Flatten())
+			filled, err := stored(env.FnContext(context.Background()), x.table, f, column.NewConst(v, b.N).Flatten())
 			if err != nil {
 				return nil, err
 			}
 			out.Cols = append(out.Cols, filled)
 		}
-		if err := s.temps.add(s.eng.cfg.Spill, &next, out); err != nil {
+		if err := env.txn.temps.add(env.Spill, &next, out); err != nil {
 			return nil, err
 		}
 	}
+}
+
+// discardTemps drops all temporary tables and views, as DISCARD TEMP does.
+func (tx *Txn) discardTemps() {
+	tx.rememberTemps()
+	for len(tx.temps.tables) > 0 {
+		tx.temps.drop(tx.temps.tables[0].table.Name)
+	}
+	tx.temps.views = nil
+	tx.temps.version++
+}
+
+// deleteTempRows deletes rows from a temporary table, and adds the blocks that were appended to
+// draft, a copy of the table.
+func (tx *Txn) deleteTempRows(draft *temporary, gone *goneRows) error {
+	old := tx.temps.of(draft.table)
+	next, numbers := temporary{table: draft.table}, gone.of[""]
+	read, row := tx.temps.rows(old), 0
+	for {
+		b, err := read()
+		if err != nil {
+			return err
+		}
+		if b == nil {
+			break
+		}
+		kept := b.Where(func(i int) bool { return !numbers.ContainsInt(row + i) })
+		row += b.N
+		if err := tx.temps.add(tx.Spill, &next, kept); err != nil {
+			return err
+		}
+	}
+	tx.setTemporary(draft.table, append(next.blocks, draft.blocks[len(old.blocks):]...))
+	return nil
 }

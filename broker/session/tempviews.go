@@ -18,11 +18,11 @@ import (
 // firstTempID is where the ids of what only a session has begin.
 var firstTempID = catalog.ObjectID(firstTempOID)
 
-// placeOfView is where a new view is to be: among what only the session has, if it is
+// resolveViewName is where a new view is to be: among what only the session has, if it is
 // temporary or reads anything temporary.
-func (s *Session) placeOfView(r *Result, v *pg.RangeVar, readsOwn bool) (place, error) {
+func resolveViewName(env *Env, r *Execution, v *pg.RangeVar, readsOwn bool) (place, error) {
 	if !isTemporary(v) && !readsOwn {
-		return s.newPlace(v.Schemaname, v.Relname, int(v.Location))
+		return resolveNewName(env, v.Schemaname, v.Relname, int(v.Location))
 	}
 	if v.Schemaname != "" && v.Schemaname != tempSchema {
 		return place{}, sqlerr.New(invalidDefinition, "cannot create temporary relation in non-temporary schema").At(int(v.Location))
@@ -35,18 +35,18 @@ func (s *Session) placeOfView(r *Result, v *pg.RangeVar, readsOwn bool) (place, 
 
 // defineOwn carries out the commands that are about what only the session has, and returns
 // the others.
-func (s *Session) defineOwn(cmds []*pb.Command) []*pb.Command {
+func (tx *Txn) defineOwn(cmds []*pb.Command) []*pb.Command {
 	var others []*pb.Command
 	for _, c := range cmds {
 		o := c.GetPutObject().GetObject()
 		space, _ := schema.SplitSchema(o.GetName())
 		switch id := c.GetDeleteObject().GetId(); {
 		case space == tempSchema:
-			s.rememberTemps()
-			s.temps.putView(o)
+			tx.rememberTemps()
+			tx.temps.putView(o)
 		case id >= firstTempID:
-			s.rememberTemps()
-			s.temps.dropView(id)
+			tx.rememberTemps()
+			tx.temps.dropView(id)
 		default:
 			others = append(others, c)
 		}

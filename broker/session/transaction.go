@@ -7,18 +7,12 @@ import (
 
 	pg "github.com/sqlc-dev/oliphant"
 
-	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/broker/snapshot"
-	"github.com/alluviumdb/alluvium/internal/audit"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // txState is the transaction of a session: its time (now()), the settings, of which
 // ROLLBACK undoes SET and COMMIT undoes SET LOCAL, and what it has written.
 type txState struct {
-	open   bool
-	scope  Scope // of the open transaction
 	failed bool
 	// queried is true once a statement has run that fixes the isolation level.
 	queried bool
@@ -28,25 +22,8 @@ type txState struct {
 	before *settings
 	kept   *settings
 	saves  []savepoint
-	writes Transaction
+
 	listening
-	loose []*looseRows // written after writes, by table
-	held  heldOf       // rows that were read to be changed
-	// looked are temporal tables that were read to be changed.
-	looked []Change
-	// implicit tells that a statement outside of a block does several things that are
-	// published together.
-	implicit bool
-	// reading is what its statements see, nil where each sees what is there. head is the latest commit
-	// of temporal tables when the first of them began.
-	reading *snapshot.Reading
-	head    uint64
-	// keyReads are the tables in which a serializable transaction has found a unique key.
-	keyReads []*pb.TableRead
-	view     *statementView    // of a statement that has others in its WITH which write, else nil
-	clause   *sql.CommitClause // what COMMIT says of the commit, nil for nothing
-	// audited is the kind of what the audit has recorded of it, "" for nothing: its end is recorded as well.
-	audited audit.Kind
 }
 
 type savepoint struct {
@@ -61,7 +38,7 @@ type savepoint struct {
 
 // now returns the time of the transaction, or outside one the present.
 func (t *txState) now(clock func() time.Time) int64 {
-	if t.open && t.start != 0 {
+	if t.start != 0 {
 		return t.start
 	}
 	return clock().UnixMicro()
@@ -73,7 +50,7 @@ func (s *Session) TxStatus() byte {
 	switch {
 	case s.tx.failed:
 		return 'E'
-	case s.explicit():
+	case s.txn.explicit():
 		return 'T'
 	}
 	return 'I'
@@ -83,21 +60,21 @@ func (s *Session) TxStatus() byte {
 // implicit one.
 func (s *Session) Fail() {
 	switch n := len(s.tx.saves); {
-	case !s.explicit():
+	case !s.txn.explicit():
 		s.rollbackImplicit()
 	case n > 0:
 		s.tx.failed = true
-		s.locks.Load().RollbackTo(s.tx.saves[n-1].locks)
+		s.txn.locks.Load().RollbackTo(s.tx.saves[n-1].locks)
 	default:
 		s.tx.failed = true
-		s.locks.Load().EndTransaction()
+		s.txn.locks.Load().EndTransaction()
 	}
 }
 
 // IdleLimit is how long the client may send nothing, in an open transaction or outside of
 // one; 0 means without limit.
 func (s *Session) IdleLimit() time.Duration {
-	if !s.tx.open {
+	if !s.txn.isOpen() {
 		return s.settings.known().idle
 	}
 	return s.settings.duration("idle_in_transaction_session_timeout")
@@ -105,7 +82,7 @@ func (s *Session) IdleLimit() time.Duration {
 
 // transaction carries out a transaction statement and returns its tag.
 func (s *Session) transaction(ctx context.Context, t *pg.TransactionStmt, r *Result) (tag string, err error) {
-	if t.Chain && !s.explicit() {
+	if t.Chain && !s.txn.explicit() {
 		return "", sqlerr.New(sqlerr.NoActiveTransaction, "AND CHAIN can only be used in transaction blocks")
 	}
 	switch t.Kind {
@@ -130,68 +107,62 @@ func (s *Session) begin(t *pg.TransactionStmt, r *Result) (string, error) {
 	if t.Kind == pg.TransactionStmtKind_TRANS_STMT_START {
 		tag = "START TRANSACTION"
 	}
-	if s.explicit() {
-		r.notice("WARNING", sqlerr.ActiveTransaction, "there is already a transaction in progress")
+	if s.txn.explicit() {
+		r.exec.notice("WARNING", sqlerr.ActiveTransaction, "there is already a transaction in progress")
 		return tag, nil
 	}
-	if !s.tx.open {
+	if !s.txn.isOpen() {
 		s.openBlock()
 	}
-	s.tx.scope = explicitScope // the earlier statements of an implicit transaction become part of it
+	s.txn.scope = explicitScope // the earlier statements of an implicit transaction become part of it
 	return tag, s.setTransactionOptions(t.Options)
 }
 
 func (s *Session) openBlock() {
-	s.tx = txState{open: true, scope: explicitScope, start: s.eng.now().UnixMicro(), before: s.settings.clone(), kept: s.settings.clone()}
-	for _, name := range transactionSettings {
-		s.settings.values[name], _ = s.settings.get("default_" + name)
-	}
+	s.txn.begin()
+	s.audit.audited = ""
+	s.tx = txState{start: s.eng.now().UnixMicro(), before: s.settings.clone(), kept: s.settings.clone()}
+	s.settings.beginTransaction()
 }
 
 // commit ends the block. One that cannot be published has not been.
 func (s *Session) commit(ctx context.Context, t *pg.TransactionStmt, r *Result) (string, error) {
-	if !s.explicit() {
-		r.notice("WARNING", sqlerr.NoActiveTransaction, "there is no transaction in progress")
+	if !s.txn.explicit() {
+		r.exec.notice("WARNING", sqlerr.NoActiveTransaction, "there is no transaction in progress")
 	}
-	if !s.tx.open {
+	if !s.txn.isOpen() {
 		return "COMMIT", nil
 	}
 	if s.tx.failed {
 		s.endBlock(s.tx.before, t.Chain)
 		return "ROLLBACK", nil
 	}
-	s.tx.clause = clauseOf(r)
+	s.txn.clause = clauseOf(r)
 	return "COMMIT", s.commitBlock(ctx, t.Chain)
 }
 
 // commitBlock publishes the open transaction, or rolls it back if that fails.
 func (s *Session) commitBlock(ctx context.Context, chain bool) error {
-	err := s.holdCursors()
+	err := s.cursors.holdCursors()
 	if err == nil {
-		err = s.stageLoose(ctx)
-	}
-	if err == nil {
-		err = s.holdRows()
-	}
-	if err == nil {
-		err = s.publish(ctx, &s.tx.writes)
+		err = s.txn.commitWrites(ctx)
 	}
 	if err != nil {
 		s.endBlock(s.tx.before, false)
 		return err
 	}
-	s.keepCursors()
-	s.endTemps()
+	s.cursors.keepCursors()
+	s.txn.endTemps()
 	s.settleListening()
 	s.endBlock(s.tx.kept, chain)
 	return nil
 }
 
 func (s *Session) rollback(t *pg.TransactionStmt, r *Result) string {
-	if !s.explicit() {
-		r.notice("WARNING", sqlerr.NoActiveTransaction, "there is no transaction in progress")
+	if !s.txn.explicit() {
+		r.exec.notice("WARNING", sqlerr.NoActiveTransaction, "there is no transaction in progress")
 	}
-	if s.tx.open {
+	if s.txn.isOpen() {
 		s.endBlock(s.tx.before, t.Chain)
 	}
 	return "ROLLBACK"
@@ -200,49 +171,37 @@ func (s *Session) rollback(t *pg.TransactionStmt, r *Result) string {
 // endBlock restores settings and reports those whose value clients follow. What was written
 // and not published is undone.
 func (s *Session) endBlock(next *settings, chain bool) {
-	s.endCursors()
-	s.tx.writes.cut(0, s.eng.cfg.Writer)
-	s.locks.Load().EndTransaction()
-	ended := s.settings
+	s.cursors.endCursors()
+	s.txn.rollbackTo(0)
+	s.txn.locks.Load().EndTransaction()
+	ended := *s.settings
 	s.restore(next)
+	s.txn.end()
+	s.audit.audited = ""
 	s.tx = txState{}
 	if chain {
 		s.openBlock()
-		for _, name := range transactionSettings {
-			s.settings.values[name], _ = ended.get(name)
-		}
-		s.settings.changed()
+		s.settings.copyModes(&ended)
 	}
 }
 
 func (s *Session) restore(next *settings) {
-	next.last, next.commit = s.settings.last, s.settings.commit
-	for i := range settingList {
-		d := &settingList[i]
-		if !d.report {
-			continue
-		}
-		before, _ := s.settings.get(d.name)
-		if after, _ := next.get(d.name); after != before {
-			s.changed[d.name] = true
-		}
-	}
-	s.settings = next
+	s.settings.restore(next, s.changed)
 }
 
 func (s *Session) savepoint(ctx context.Context, name string) error {
-	if !s.explicit() {
+	if !s.txn.explicit() {
 		return sqlerr.New(sqlerr.NoActiveTransaction, "SAVEPOINT can only be used in transaction blocks")
 	}
-	if err := s.stageLoose(ctx); err != nil {
+	if err := s.txn.stageLoose(ctx); err != nil {
 		return err
 	}
-	s.tx.saves = append(s.tx.saves, savepoint{name, s.settings.clone(), s.tx.kept.clone(), len(s.tx.writes.changes), len(s.tx.notes), len(s.tx.on), s.locks.Load().Savepoint()})
+	s.tx.saves = append(s.tx.saves, savepoint{name, s.settings.clone(), s.tx.kept.clone(), s.txn.savepoint(), len(s.tx.notes), len(s.tx.on), s.txn.locks.Load().Savepoint()})
 	return nil
 }
 
 func (s *Session) findSavepoint(name string) (int, error) {
-	if !s.explicit() {
+	if !s.txn.explicit() {
 		return 0, sqlerr.New(sqlerr.NoActiveTransaction, "savepoints can only be used in transaction blocks")
 	}
 	for i := len(s.tx.saves) - 1; i >= 0; i-- {
@@ -259,9 +218,7 @@ func (s *Session) release(name string) error {
 		return err
 	}
 	s.tx.saves = s.tx.saves[:i]
-	for _, c := range s.cursors {
-		c.saves = min(c.saves, i)
-	}
+	s.cursors.releaseSavepoint(i)
 	return nil
 }
 
@@ -272,13 +229,12 @@ func (s *Session) rollbackTo(name string) error {
 	}
 	sp := s.tx.saves[i]
 	s.tx.saves = s.tx.saves[:i+1]
-	s.closeCursors(func(c *cursor) bool { return !c.held && c.saves > i })
+	s.cursors.rollbackTo(i)
 	s.restore(sp.settings.clone())
 	s.tx.kept = sp.kept.clone()
-	s.tx.writes.cut(sp.writes, s.eng.cfg.Writer)
+	s.txn.rollbackTo(sp.writes)
 	s.tx.notes, s.tx.on = s.tx.notes[:sp.notes], s.tx.on[:sp.listens]
-	s.locks.Load().RollbackTo(sp.locks)
-	s.tx.loose = nil
+	s.txn.locks.Load().RollbackTo(sp.locks)
 	s.tx.failed = false
 	return nil
 }
@@ -297,17 +253,7 @@ func (s *Session) checkTransactionMode(name, value string) error {
 	if !s.tx.queried || !isTransactionSetting(name) {
 		return nil
 	}
-	name = canonicalSetting(name)
-	next, err := settingByName[name].normalise(value)
-	switch current, _ := s.settings.get(name); {
-	case err != nil || next == current:
-		return err
-	case name == "transaction_isolation":
-		return sqlerr.New(sqlerr.ActiveTransaction, "SET TRANSACTION ISOLATION LEVEL must be called before any query")
-	case next == "off":
-		return sqlerr.New(sqlerr.ActiveTransaction, "transaction read-write mode must be set before any query")
-	}
-	return nil
+	return s.settings.checkModeChange(name, value)
 }
 
 // setTransactionOptions applies the options of BEGIN and SET TRANSACTION.

@@ -22,11 +22,11 @@ type truncation struct {
 	restart bool
 }
 
-func (s *Session) prepareTruncate(ctx context.Context, p *Prepared, n *pg.TruncateStmt) error {
-	known := s.knows()
+func prepareTruncate(ctx context.Context, env *Env, p *Prepared, n *pg.TruncateStmt) error {
+	known := env.txn.knows()
 	var tables []*schema.Table
 	for _, r := range n.Relations {
-		t, err := s.target(ctx, p, r.GetRangeVar(), access.Truncate, nil)
+		t, err := resolveTarget(ctx, env, p, r.GetRangeVar(), access.Truncate, nil)
 		if err != nil {
 			return err
 		}
@@ -37,27 +37,27 @@ func (s *Session) prepareTruncate(ctx context.Context, p *Prepared, n *pg.Trunca
 	}
 	if n.Behavior == pg.DropBehavior_DROP_CASCADE {
 		named := len(tables)
-		tables = s.withReferring(tables)
+		tables = withReferencing(env, tables)
 		for _, t := range tables[named:] {
-			if err := s.mayWriteTo(p, &plan.Relation{Table: t, OID: catalog.OID(t.ID)}, access.Truncate, nil); err != nil {
+			if err := authorizeWrite(env, p, &plan.Relation{Table: t, OID: catalog.OID(t.ID)}, access.Truncate, nil); err != nil {
 				return err
 			}
 		}
 	}
 	p.writing = truncation{tables, known, n.RestartSeqs}
-	return s.mayTruncate(tables)
+	return checkTruncatable(env, tables)
 }
 
 // write implements writing.
-func (t truncation) write(ctx context.Context, s *Session, r *Result, p *Prepared, _ []column.Value) error {
-	if err := s.renew(ctx, p); err != nil {
+func (t truncation) write(ctx context.Context, env *Env, r *Execution, p *Prepared, _ []column.Value) error {
+	if err := env.renew(ctx, p); err != nil {
 		return err
 	}
 	t = p.writing.(truncation)
 	var changes []Change
 	for _, tab := range t.tables {
-		if s.temps.of(tab) != nil {
-			s.setTemporary(tab, nil)
+		if env.txn.temps.of(tab) != nil {
+			env.txn.setTemporary(tab, nil)
 			continue
 		}
 		c := Change{Table: tab.ID, Truncate: true, Known: t.known}
@@ -71,33 +71,33 @@ func (t truncation) write(ctx context.Context, s *Session, r *Result, p *Prepare
 		return nil
 	}
 	if !t.restart {
-		return s.change(ctx, changes...)
+		return env.txn.change(ctx, changes...)
 	}
 	for attempt := 1; ; attempt++ {
-		err := s.asOne(ctx, func() error {
-			if err := s.change(ctx, changes...); err != nil {
+		err := env.txn.asOne(ctx, func() error {
+			if err := env.txn.change(ctx, changes...); err != nil {
 				return err
 			}
-			return s.renumber(ctx, r, t.tables)
+			return restartSequences(ctx, env, r, t.tables)
 		})
-		if sqlerr.Code(err) != sqlerr.SerializationFailure || s.gathers() || attempt == maxInserts { // somebody drew numbers
+		if sqlerr.Code(err) != sqlerr.SerializationFailure || env.txn.gathers() || attempt == maxInserts { // somebody drew numbers
 			return err
 		}
 	}
 }
 
-// renumber has the sequences of tables' columns begin anew.
-func (s *Session) renumber(ctx context.Context, r *Result, tables []*schema.Table) error {
+// restartSequences has the sequences of tables' columns begin anew.
+func restartSequences(ctx context.Context, env *Env, r *Execution, tables []*schema.Table) error {
 	restart := []*pg.Node{{Node: &pg.Node_DefElem{DefElem: &pg.DefElem{Defname: "restart", Location: -1}}}}
 	for _, t := range tables {
 		for i := range t.Schema.Fields {
-			q := s.catalog().Sequence(s.catalog().SequenceOf(t.ID, t.Schema.Fields[i].ID))
+			q := env.catalog().Sequence(env.catalog().SequenceOf(t.ID, t.Schema.Fields[i].ID))
 			if q == nil {
 				continue
 			}
-			cmd, err := s.changedSequence(ctx, q.Object, restart)
+			cmd, err := changedSequence(ctx, env, q.Object, restart)
 			if err == nil {
-				err = s.define(ctx, r, sqlerr.SerializationFailure, cmd)
+				err = applyCommands(ctx, env, r, sqlerr.SerializationFailure, cmd)
 			}
 			if err != nil {
 				return err

@@ -47,17 +47,17 @@ const (
 
 // verifyTable carries out VERIFY: it makes the chain of hashes of all commits anew, and compares the rows
 // of the table with the digests in it.
-func (s *Session) verifyTable(r *Result, c *sql.Command) error {
-	t, err := s.temporalTable(r, c.Table)
+func verifyTable(env *Env, r *Execution, c *sql.Command) error {
+	t, err := temporalTable(env, r, c.Table)
 	if err != nil {
 		return err
 	}
-	log := s.eng.cfg.Writer
+	log := env.txn.Writer
 	if log == nil {
 		return sqlerr.Unsupported("VERIFY on this server")
 	}
 	for attempt := 1; ; attempt++ {
-		v, err := s.verify(r, t, c, log)
+		v, err := verify(env, r, t, c, log)
 		if err != nil {
 			return err
 		}
@@ -72,7 +72,7 @@ func (s *Session) verifyTable(r *Result, c *sql.Command) error {
 const verifyAttempts = 3
 
 // verify checks the commits that a command names.
-func (s *Session) verify(r *Result, t *schema.Table, c *sql.Command, log Chronicler) (*verification, error) {
+func verify(env *Env, r *Execution, t *schema.Table, c *sql.Command, log Chronicler) (*verification, error) {
 	v := &verification{table: t, out: &column.Batch{}}
 	for _, c := range verifyColumns {
 		v.out.Cols = append(v.out.Cols, column.New(c.Type, 0))
@@ -99,7 +99,7 @@ func (s *Session) verify(r *Result, t *schema.Table, c *sql.Command, log Chronic
 		}
 	}
 	for len(v.todo) > 0 {
-		if err := v.read(s, r, log); err != nil {
+		if err := v.read(env, r, log); err != nil {
 			return nil, err
 		}
 	}
@@ -140,7 +140,7 @@ type verification struct {
 }
 
 // read checks the commits up to the next one whose rows were written with other columns.
-func (v *verification) read(s *Session, r *Result, log Chronicler) error {
+func (v *verification) read(env *Env, r *Execution, log Chronicler) error {
 	version := v.todo[0].SchemaVersion
 	n := slices.IndexFunc(v.todo, func(c checkedCommit) bool { return c.SchemaVersion != version })
 	if n < 0 {
@@ -153,15 +153,15 @@ func (v *verification) read(s *Session, r *Result, log Chronicler) error {
 		v.reach(math.MaxUint64)
 		return nil
 	}
-	stmt, err := v.query(s, log)
+	parsed, err := v.query(env, log)
 	if err != nil {
 		return err
 	}
-	q, err := s.prepare(r.ctx, stmt, nil)
+	q, err := env.Prepare(r.ctx, parsed, nil)
 	if err != nil {
 		return err
 	}
-	err = s.each(r, q, nil, func(b *column.Batch) error {
+	err = env.each(r, q, nil, func(b *column.Batch) error {
 		for from := 0; from < b.N; {
 			from += v.take(b, from)
 		}
@@ -176,7 +176,7 @@ func (v *verification) read(s *Session, r *Result, log Chronicler) error {
 
 // query reads the rows of the commits as they were written: with the columns of then. Their numbers stand
 // behind.
-func (v *verification) query(s *Session, log Chronicler) (*Statement, error) {
+func (v *verification) query(env *Env, log Chronicler) (*sql.Statement, error) {
 	then, err := log.TableThen(v.table.ID, v.todo[0].number)
 	if err != nil {
 		return nil, err
@@ -185,7 +185,7 @@ func (v *verification) query(s *Session, log Chronicler) (*Statement, error) {
 	events := sql.Times{System: &sql.TimeClause{Kind: sql.TimeEvents, From: sql.Version(v.todo[0].number)}}
 	seq, end := sql.Column("_seq"), v.todo[len(v.todo)-1].EndSeq
 	q := sql.Select{
-		From:    sql.From(b.WithTimes(s.tableRef(v.table, ""), events)),
+		From:    sql.From(b.WithTimes(env.tableRef(v.table, ""), events)),
 		Where:   []*pg.Node{sql.Op(seq, ">=", sql.Int(int64(v.first))), sql.Op(seq, "<", sql.Int(int64(end)))},
 		OrderBy: []*pg.Node{seq},
 	}

@@ -20,19 +20,19 @@ import (
 type versionCommand struct{ *sql.Command }
 
 // versionCommands carry them out, by name.
-var versionCommands = map[string]func(s *Session, r *Result, c *sql.Command) error{
-	"ALTER TABLE":    (*Session).alterTemporal,
-	"CREATE HOLD":    (*Session).createHold,
-	"CREATE MASK":    (*Session).createMask,
-	"DROP MASK":      (*Session).dropMask,
-	"DROP HOLD":      (*Session).dropHold,
-	"EXPIRE":         (*Session).expireTable,
-	"ERASE":          (*Session).eraseFrom,
-	"CREATE TAG":     (*Session).createTag,
-	"DROP TAG":       (*Session).dropTag,
-	"ROLLBACK TABLE": (*Session).rollbackTable,
-	"VERIFY":         (*Session).verifyTable,
-	"SHOW SNAPSHOT":  (*Session).showSnapshot,
+var versionCommands = map[string]func(env *Env, r *Execution, c *sql.Command) error{
+	"ALTER TABLE":    alterTemporal,
+	"CREATE HOLD":    createHold,
+	"CREATE MASK":    createMask,
+	"DROP MASK":      dropMask,
+	"DROP HOLD":      dropHold,
+	"EXPIRE":         expireTable,
+	"ERASE":          eraseFrom,
+	"CREATE TAG":     createTag,
+	"DROP TAG":       dropTag,
+	"ROLLBACK TABLE": rollbackTable,
+	"VERIFY":         verifyTable,
+	"SHOW SNAPSHOT":  showSnapshot,
 }
 
 // versionColumns are those of the commands that only tell something.
@@ -42,8 +42,7 @@ func (s *Session) prepareCommand(ctx context.Context, p *Prepared, c *sql.Comman
 	if c.Name == "REPEAT AUDIT" {
 		return s.prepareRepeat(ctx, p, c.From)
 	}
-	if x := (inspection{c}); x.columns() != nil {
-		p.writing, p.Columns = x, x.columns()
+	if prepareInspection(p, c) {
 		return nil
 	}
 	p.writing, p.Columns = versionCommand{c}, versionColumns[c.Name]
@@ -51,23 +50,23 @@ func (s *Session) prepareCommand(ctx context.Context, p *Prepared, c *sql.Comman
 }
 
 // write implements writing.
-func (v versionCommand) write(ctx context.Context, s *Session, r *Result, p *Prepared, _ []column.Value) error {
-	if err := s.mayCommand(ctx, v.Command); err != nil {
+func (v versionCommand) write(ctx context.Context, env *Env, r *Execution, p *Prepared, _ []column.Value) error {
+	if err := mayCommand(ctx, env, v.Command); err != nil {
 		return err
 	}
 	if versionColumns[v.Name] == nil {
-		if err := s.mayDefine(); err != nil {
+		if err := env.authz.mayDefine(); err != nil {
 			return err
 		}
 	}
-	s.arm(ctx, r, p.Text(), false)
+	env.arm(ctx, r, p.Text(), false)
 	r.tag = v.Name
-	return versionCommands[v.Name](s, r, v.Command)
+	return versionCommands[v.Name](env, r, v.Command)
 }
 
 // temporalTable finds the table of a command.
-func (s *Session) temporalTable(r *Result, v *pg.RangeVar) (*schema.Table, error) {
-	k, err := s.mustKnow(r.ctx, v)
+func temporalTable(env *Env, r *Execution, v *pg.RangeVar) (*schema.Table, error) {
+	k, err := requireRelation(r.ctx, env, v)
 	switch {
 	case err != nil:
 		return nil, err
@@ -78,9 +77,9 @@ func (s *Session) temporalTable(r *Result, v *pg.RangeVar) (*schema.Table, error
 }
 
 // commitAt returns the number of the commit that a moment names; the latest for none.
-func (s *Session) commitAt(r *Result, p sql.TimePoint) (uint64, error) {
+func commitAt(env *Env, r *Execution, p sql.TimePoint) (uint64, error) {
 	if p.Node == nil {
-		return s.head(), nil
+		return env.txn.head(), nil
 	}
 	table, condition := "commits", sql.Equal(sql.Column("commit"), castNode(p.Node, schema.Int64))
 	switch p.Kind {
@@ -89,7 +88,7 @@ func (s *Session) commitAt(r *Result, p sql.TimePoint) (uint64, error) {
 	case sql.PointTime:
 		condition = sql.Op(sql.Column("committed_at"), "<=", castNode(p.Node, schema.TimestampTZ))
 	}
-	v, err := s.scalar(r, sql.Select{
+	v, err := env.scalar(r, sql.Select{
 		Columns: []*pg.Node{castNode(sql.Call("max", sql.Column("commit")), schema.Int64)},
 		From:    sql.From(sql.Table("system", table, "")),
 		Where:   []*pg.Node{condition},
@@ -104,49 +103,49 @@ func (s *Session) commitAt(r *Result, p sql.TimePoint) (uint64, error) {
 }
 
 // createTag names a state of the database, with a valid time or without.
-func (s *Session) createTag(r *Result, c *sql.Command) error {
+func createTag(env *Env, r *Execution, c *sql.Command) error {
 	tag := &api.Tag{Note: c.Message}
 	var err error
 	typ := schema.Unknown
 	if c.Table != nil {
-		t, err := s.temporalTable(r, c.Table)
+		t, err := temporalTable(env, r, c.Table)
 		if err != nil {
 			return err
 		}
 		tag.Table, typ = t.ID, t.ValidType()
 	}
 	if c.At.Node == nil {
-		if err := s.checkNoPendingCommit(r.ctx); err != nil {
+		if err := env.txn.checkNoPendingCommit(r.ctx); err != nil {
 			return err
 		}
 	}
-	if tag.Commit, err = s.commitAt(r, c.At); err != nil {
+	if tag.Commit, err = commitAt(env, r, c.At); err != nil {
 		return err
 	}
 	if c.Valid.Node != nil {
 		if c.Valid.Kind != sql.PointTime {
 			return sqlerr.New(sqlerr.SyntaxError, "the valid time of a tag must be a date or timestamp").At(int(c.Valid.Node.GetAConst().GetLocation()))
 		}
-		if tag.Valid, err = s.validTimeOf(r, c.Valid.Node, typ); err != nil {
+		if tag.Valid, err = validTimeOf(env, r, c.Valid.Node, typ); err != nil {
 			return err
 		}
 	}
-	if s.catalog().ObjectNamed(catalog.KindTag, c.Tag) != nil {
-		return sqlerr.New(duplicateObject, "tag %q already exists", c.Tag).WithHint("A tag cannot be moved. Use DROP TAG first to reuse its name.")
+	if env.catalog().ObjectNamed(catalog.KindTag, c.Tag) != nil {
+		return sqlerr.New(sqlerr.DuplicateObject, "tag %q already exists", c.Tag).WithHint("A tag cannot be moved. Use DROP TAG first to reuse its name.")
 	}
 	if c.Hold {
-		return s.holdTag(r, c, tag)
+		return createHeldTag(env, r, c, tag)
 	}
-	return s.putObject(r.ctx, r, catalog.KindTag, place{raw: c.Tag}, catalog.Definition{Tag: tag}, nil, duplicateObject)
+	return putObject(r.ctx, env, r, catalog.KindTag, place{raw: c.Tag}, catalog.Definition{Tag: tag}, nil, sqlerr.DuplicateObject)
 }
 
 // checkNoPendingCommit rejects a tag of the present state if the transaction has written to a
 // temporal table. These writes have no commit number yet, so the tag would omit them.
-func (s *Session) checkNoPendingCommit(ctx context.Context) error {
-	if err := s.stageLoose(ctx); err != nil {
+func (tx *Txn) checkNoPendingCommit(ctx context.Context) error {
+	if err := tx.stageLoose(ctx); err != nil {
 		return err
 	}
-	for _, cmd := range s.tx.writes.commands() {
+	for _, cmd := range tx.writes.commands() {
 		if versioned(cmd.GetCommitWrites()) {
 			return sqlerr.New(sqlerr.ActiveTransaction, "cannot tag the uncommitted changes of a transaction").
 				WithHint("Run COMMIT first, or name an earlier commit with AT VERSION.")
@@ -157,14 +156,14 @@ func (s *Session) checkNoPendingCommit(ctx context.Context) error {
 
 // validTimeOf returns the valid time of a tag as text that means the same in all sessions. One that is
 // made on no table keeps the type that its time has: a date is the same day everywhere.
-func (s *Session) validTimeOf(r *Result, x *pg.Node, typ schema.Type) (string, error) {
+func validTimeOf(env *Env, r *Execution, x *pg.Node, typ schema.Type) (string, error) {
 	typed := x
 	if typ != schema.Unknown {
 		typed = castNode(x, typ)
 	}
-	v, err := s.valueOf(r, typed)
+	v, err := env.valueOf(r, typed)
 	if err == nil && !v.Null && (!v.Type.IsTime() || v.Type.ID == schema.TypeTime) {
-		v, err = s.valueOf(r, castNode(x, schema.Timestamp))
+		v, err = env.valueOf(r, castNode(x, schema.Timestamp))
 	}
 	switch {
 	case err != nil:
@@ -175,29 +174,29 @@ func (s *Session) validTimeOf(r *Result, x *pg.Node, typ schema.Type) (string, e
 	return fn.FormatValue(&fn.Context{Context: r.ctx}, v), nil
 }
 
-func (s *Session) dropTag(r *Result, c *sql.Command) error {
-	o := s.catalog().ObjectNamed(catalog.KindTag, c.Tag)
+func dropTag(env *Env, r *Execution, c *sql.Command) error {
+	o := env.catalog().ObjectNamed(catalog.KindTag, c.Tag)
 	if o == nil || o.Name != c.Tag {
 		return sqlerr.New(sqlerr.UnknownCommit, "tag %q does not exist", c.Tag)
 	}
-	return s.define(r.ctx, r, dependentObjects, dropObject(o))
+	return applyCommands(r.ctx, env, r, dependentObjects, dropObject(o))
 }
 
 // rollbackTable makes a commit after which the table shows what it did at another one. What came
 // between stays, and can be read as of its own time.
-func (s *Session) rollbackTable(r *Result, c *sql.Command) error {
-	if s.gathers() {
+func rollbackTable(env *Env, r *Execution, c *sql.Command) error {
+	if env.txn.gathers() {
 		return sqlerr.New(sqlerr.ActiveTransaction, "ROLLBACK TABLE cannot run inside a transaction block")
 	}
-	t, err := s.temporalTable(r, c.Table)
+	t, err := temporalTable(env, r, c.Table)
 	if err != nil {
 		return err
 	}
-	to, err := s.commitAt(r, c.At)
+	to, err := commitAt(env, r, c.At)
 	if err != nil {
 		return err
 	}
-	s.tx.clause = &sql.CommitClause{Message: c.Message}
-	defer func() { s.tx.clause = nil }()
-	return s.change(r.ctx, Change{Table: t.ID, Rollback: to})
+	env.txn.clause = &sql.CommitClause{Message: c.Message}
+	defer func() { env.txn.clause = nil }()
+	return env.txn.change(r.ctx, Change{Table: t.ID, Rollback: to})
 }

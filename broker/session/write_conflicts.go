@@ -89,11 +89,11 @@ func (t *Transaction) checkConflicts(ctx context.Context, controller Definer, ta
 
 // conflictCheck returns LeafOptions.CheckConflicts for a statement that sees writes. A transaction
 // with a snapshot needs none, because it sees no later commits.
-func (s *Session) conflictCheck(writes *Transaction) func(context.Context, uint32, WriteVersion) error {
-	if !s.tx.open || s.repeatable() || s.eng.cfg.Definer == nil {
+func (tx *Txn) conflictCheck(writes *Transaction) func(context.Context, uint32, WriteVersion) error {
+	if !tx.open || tx.repeatable() || tx.Definer == nil {
 		return nil
 	}
 	return func(ctx context.Context, table uint32, v WriteVersion) error {
-		return writes.checkConflicts(ctx, s.eng.cfg.Definer, table, v)
+		return writes.checkConflicts(ctx, tx.Definer, table, v)
 	}
 }

@@ -225,65 +225,65 @@ func (t *Transaction) cut(n int, w Writer) {
 }
 
 // change makes changes part of the open transaction, or publishes them where there is none.
-func (s *Session) change(ctx context.Context, changes ...Change) error {
-	if err := s.mayWrite(); err != nil {
+func (tx *Txn) change(ctx context.Context, changes ...Change) error {
+	if err := tx.mayWrite(); err != nil {
 		return err
 	}
-	if s.gathers() {
-		if err := s.stageLoose(ctx); err != nil {
+	if tx.gathers() {
+		if err := tx.stageLoose(ctx); err != nil {
 			return err
 		}
-		s.tx.writes.add(s.writeIndex, changes...)
+		tx.writes.add(tx.writeIndex, changes...)
 		return nil
 	}
 	alone := Transaction{changes}
-	return s.publish(ctx, &alone)
+	return tx.publish(ctx, &alone)
 }
 
 // written returns how many rows of a table are committed.
-func (s *Session) written(table uint32) uint64 {
-	if s.eng.cfg.Writer == nil {
+func (tx *Txn) written(table uint32) uint64 {
+	if tx.Writer == nil {
 		return 0
 	}
-	return s.eng.cfg.Writer.Written(table)
+	return tx.Writer.Written(table)
 }
 
 // knows returns the entry of the log up to which the session knows all definitions. Who is about to take rows
 // away asks before looking who refers to them.
-func (s *Session) knows() uint64 {
-	if s.eng.cfg.Writer == nil {
+func (tx *Txn) knows() uint64 {
+	if tx.Writer == nil {
 		return 0
 	}
-	return s.eng.cfg.Writer.Known()
+	return tx.Writer.Known()
 }
 
 // mayWrite refuses writes where the session cannot make any.
-func (s *Session) mayWrite() error {
-	if s.opt.ReadsOnly {
+func (tx *Txn) mayWrite() error {
+	if tx.ReadsOnly {
 		return errReadsOnly
 	}
-	if s.settings.known().readOnly {
+	if tx.settings.known().readOnly {
 		return sqlerr.New(sqlerr.ReadOnlyTransaction, "cannot write in a read-only transaction")
 	}
-	if s.eng.cfg.Writer == nil {
+	if tx.Writer == nil {
 		return sqlerr.New(sqlerr.ReadOnlyTransaction, "this server does not accept writes")
 	}
 	return nil
 }
 
 // publish makes a transaction visible in one step, or undoes it.
-func (s *Session) publish(ctx context.Context, t *Transaction) error {
+func (tx *Txn) publish(ctx context.Context, t *Transaction) error {
 	if t.Empty() {
 		return nil
 	}
-	err := s.publishAll(ctx, t)
+	err := tx.publishAll(ctx, t)
 	switch {
 	case err == nil:
 		t.changes = nil
 	case sqlerr.Code(err) == sqlerr.TransactionUnknown:
 		t.changes = nil // it may have been done: nothing may be taken away
 	default:
-		t.cut(0, s.eng.cfg.Writer)
+		t.cut(0, tx.Writer)
 	}
 	return err
 }

@@ -1,0 +1,58 @@
+package session
+
+import (
+	"context"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/broker/locks"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// assemble creates the session's components. Each one depends only on those created before it.
+func (s *Session) assemble() {
+	cfg, o := &s.eng.cfg, &s.opt
+	s.txn = newTxn(TxnConfig{
+		Writer: cfg.Writer, Definer: cfg.Definer, Shared: cfg.Catalog, Spill: cfg.Spill,
+		User: o.User, ReadsOnly: o.ReadsOnly, NewID: s.newID,
+	}, s.settings)
+	s.authz = newChecker(Login{
+		User: o.User, Database: o.Database, Principal: o.Principal, Author: o.Author, Reader: o.Reader, ReadsOnly: o.ReadsOnly,
+	}, s.settings, cfg.Catalog, s.txn.catalog)
+	s.sequences = newSequences(&s.eng.draws, s.settings, s.txn, s.authz)
+	s.env = &Env{
+		Services: s.eng.services, Host: host{s}, settings: s.settings, txn: s.txn, authz: s.authz,
+		loginDialect: o.Dialect, loginLimit: o.DefaultLimit,
+	}
+}
+
+// host implements stmt.Host, without adding its methods to the API that front ends see.
+type host struct{ s *Session }
+
+func (h host) Prepare(ctx context.Context, parsed *sql.Statement, types []schema.Type) (*Prepared, error) {
+	return h.s.prepare(ctx, parsed, types)
+}
+
+func (h host) PlanQuery(ctx context.Context, p *Prepared, parsed *sql.Statement) error {
+	return h.s.planQuery(ctx, p, parsed)
+}
+
+func (h host) Reparse(parsed *sql.Statement) (*sql.Statement, error) { return h.s.ownTree(parsed) }
+
+func (h host) RunNested(ctx context.Context, b *sql.Builder, root *pg.Node) (int64, error) {
+	return h.s.count(ctx, b, root)
+}
+
+func (h host) Begin(ctx context.Context, r *Execution, text string) { h.s.limit(ctx, r, text) }
+
+func (h host) BeginPlanning(ctx context.Context, text string) (_ context.Context, done func(), err error) {
+	return h.s.prepares(ctx, text)
+}
+
+func (h host) AcquireLock(wait bool, request func(*locks.Holder, *locks.Wait) (bool, error)) (bool, error) {
+	return h.s.acquire(wait, request)
+}
+
+func (h host) FnContext(ctx context.Context) *fn.Context { return h.s.FnContext(ctx) }

@@ -38,7 +38,7 @@ type definer struct {
 	made atomic.Uint64 // private catalogs so far
 }
 
-var _ session.Definer = (*definer)(nil)
+var _ session.DDLApplier = (*definer)(nil)
 
 // Define implements session.Definer.
 func (d *definer) Define(ctx context.Context, r *pb.DefineRequest) (*pb.DefineResponse, error) {
@@ -81,7 +81,7 @@ func (d *definer) Abandon(table string) {
 func (d *definer) Broker() string { return d.src.b.cfg.Instance.Id }
 
 // With implements session.Definer.
-func (d *definer) With(changes []*pb.Change, temps []*plan.Virtual) session.Catalog {
+func (d *definer) With(changes []*pb.Change, temps []*plan.Virtual) session.Reader {
 	return catalog.New(&privateSource{source: d.src, changes: changes, temps: temps, id: d.made.Add(1)})
 }
 

@@ -45,7 +45,7 @@ type keptResponse struct {
 	timer *time.Timer // ends it
 
 	mu     sync.Mutex // guards the fields below; never locked before that of the store
-	answer *session.Kept
+	answer *session.StoredResult
 	resp   response // without rows
 }
 
@@ -94,7 +94,7 @@ func (h *Handler) keep(ctx context.Context, r *http.Request, s *session.Session,
 	}
 	rows = cmp.Or(a.pageRows, rows)
 	start := time.Now()
-	answer, err := s.Keep(ctx, p, params)
+	answer, err := s.StoreResult(ctx, p, params)
 	if err != nil {
 		return nil, err
 	}

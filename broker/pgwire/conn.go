@@ -409,7 +409,7 @@ func (c *conn) ready() error {
 		c.out.parameterStatus(ps.Name, ps.Value)
 	}
 	c.notifications()
-	c.session.Rest()
+	c.session.MarkIdle()
 	c.out.readyForQuery(c.session.TxStatus())
 	err := c.out.flush()
 	c.busy.Store(false)

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// resting is what others see of a session whose client has its answer.
-type resting struct {
+// idleState is what others see of a session whose client has its answer.
+type idleState struct {
 	since  atomic.Int64  // µs; 0 before the first answer
 	status atomic.Uint32 // as TxStatus has it
 	// The rest is about the latest statement; the engine's lock guards it.
@@ -16,10 +16,10 @@ type resting struct {
 	began      time.Time
 }
 
-// Rest notes that the client has its answer. The session's goroutine calls it.
-func (s *Session) Rest() {
-	s.rests.status.Store(uint32(s.TxStatus()))
-	s.rests.since.Store(s.eng.now().UnixMicro())
+// MarkIdle notes that the client has its answer. The session's goroutine calls it.
+func (s *Session) MarkIdle() {
+	s.idle.status.Store(uint32(s.TxStatus()))
+	s.idle.since.Store(s.eng.now().UnixMicro())
 }
 
 // Activity is what a session does, as pg_stat_activity shows it. Brokers send it to each other
@@ -47,16 +47,16 @@ func (e *Engine) Activities() []Activity {
 
 // activity describes the session. The caller holds the engine's lock.
 func (s *Session) activity() Activity {
-	a := Activity{PID: s.pid, User: s.opt.User, Remote: s.opt.Remote, App: cmp.Or(s.rests.app, s.opt.Params["application_name"]), Opened: s.opened,
-		Query: s.rests.query, Started: s.rests.began, Change: s.opened, State: "idle"}
+	a := Activity{PID: s.pid, User: s.opt.User, Remote: s.opt.Remote, App: cmp.Or(s.idle.app, s.opt.Params["application_name"]), Opened: s.opened,
+		Query: s.idle.query, Started: s.idle.began, Change: s.opened, State: "idle"}
 	if q := s.running.Load(); q != nil {
 		a.App, a.Query, a.Started, a.Change, a.State = q.app, clip(q.text), q.start, q.start, "active"
 		return a
 	}
-	if since := s.rests.since.Load(); since != 0 {
+	if since := s.idle.since.Load(); since != 0 {
 		a.Change = time.UnixMicro(since)
 	}
-	switch s.rests.status.Load() {
+	switch s.idle.status.Load() {
 	case 'T':
 		a.State = "idle in transaction"
 	case 'E':

@@ -10,19 +10,19 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// bound puts parameters into the plan of a statement. Where servers of an older release
+// bindPlan puts parameters into the plan of a statement. Where servers of an older release
 // are among the others, or the session does not want it, no leaf joins.
-func (env *Env) bound(r *Execution, p *Prepared, params []column.Value) (plan.Node, error) {
-	root, err := env.joined(r, p, params)
+func (env *Env) bindPlan(r *Execution, p *Prepared, params []column.Value) (plan.Node, error) {
+	root, err := env.bindParams(r, p, params)
 	if err != nil || !env.mayExchange(p) {
 		return root, err
 	}
-	return env.exchanged(r, root), nil
+	return env.addExchanges(r, root), nil
 }
 
-// joined is bound without exchanges.
-func (env *Env) joined(r *Execution, p *Prepared, params []column.Value) (plan.Node, error) {
-	if err := env.watch(r, p.query); err != nil {
+// bindParams is bound without exchanges.
+func (env *Env) bindParams(r *Execution, p *Prepared, params []column.Value) (plan.Node, error) {
+	if err := env.watchPrivileges(r, p.query); err != nil {
 		return nil, err
 	}
 	if len(p.query.Repeated) > 0 {
@@ -32,35 +32,35 @@ func (env *Env) joined(r *Execution, p *Prepared, params []column.Value) (plan.N
 	if err != nil || len(p.query.JoinsInLeaves()) == 0 {
 		return root, err
 	}
-	if env.settings.known().leafJoins && plan.LeavesJoin(r.runner.FragmentVersion(p.query.JoinsInLeaves())) {
+	if env.settings.parsed().leafJoins && plan.LeavesJoin(r.runner.FragmentVersion(p.query.JoinsInLeaves())) {
 		return root, nil
 	}
 	return plan.WithoutLeafJoins(root), nil
 }
 
-// bind asks the cluster's rules about a statement, puts its parameters into its plan,
+// bindAndAdmit asks the cluster's rules about a statement, puts its parameters into its plan,
 // and waits until it may run. A lane may depend on what the plan costs; a blocked
 // statement gets no further than here.
-func (env *Env) bind(r *Execution, p *Prepared, params []column.Value) (plan.Node, error) {
+func (env *Env) bindAndAdmit(r *Execution, p *Prepared, params []column.Value) (plan.Node, error) {
 	rules := env.Rules()
 	if rules.None() {
-		root, err := env.bound(r, p, params)
+		root, err := env.bindPlan(r, p, params)
 		if err != nil {
 			return nil, err
 		}
-		return root, r.enter()
+		return root, r.admit()
 	}
-	st := resource.Statement{User: env.authz.User, Application: r.query.app, Text: r.query.text, Shape: p.Shape}
+	st := resource.Statement{User: env.authz.User, Application: r.running.app, Text: r.running.text, Shape: p.Shape}
 	if err := rules.Blocked(st); err != nil {
 		return nil, err
 	}
-	root, err := env.bound(r, p, params)
+	root, err := env.bindPlan(r, p, params)
 	if err != nil {
 		return nil, err
 	}
 	st.Rows = sync.OnceValue(func() int64 { return r.estimate(root) })
 	r.lane = rules.Lane(st)
-	return root, r.enter()
+	return root, r.admit()
 }
 
 // estimate returns how many rows the leaves below a node will look at.
@@ -74,36 +74,36 @@ func (r *Execution) estimate(n plan.Node) (rows int64) {
 	return rows
 }
 
-// enter takes a place among the running statements; one that runs several queries has one.
-func (r *Execution) enter() (err error) {
-	r.query.slot.Lock()
-	defer r.query.slot.Unlock()
+// admit takes a place among the running statements; one that runs several queries has one.
+func (r *Execution) admit() (err error) {
+	r.running.slot.Lock()
+	defer r.running.slot.Unlock()
 	if r.admitted() {
 		return nil
 	}
-	r.leave, err = r.env.gate.Enter(r.ctx, r.lane)
+	r.releaseSlot, err = r.env.gate.Enter(r.ctx, r.lane)
 	return err
 }
 
-// leaveGate gives the place to another statement, and reports whether the statement had one.
-func (r *Execution) leaveGate() bool {
-	if r.query == nil {
+// leaveAdmission gives the place to another statement, and reports whether the statement had one.
+func (r *Execution) leaveAdmission() bool {
+	if r.running == nil {
 		return false
 	}
-	r.query.slot.Lock()
-	defer r.query.slot.Unlock()
+	r.running.slot.Lock()
+	defer r.running.slot.Unlock()
 	if !r.admitted() {
 		return false
 	}
-	r.leave()
-	r.leave = nil
+	r.releaseSlot()
+	r.releaseSlot = nil
 	return true
 }
 
 // payer returns to whom the statements of the session are charged. SET ROLE adds roles and takes none away: it is no
 // way around a quota.
 func (az *Checker) payer() resource.Payer {
-	a := az.acts()
+	a := az.identity()
 	roles := a.session.Roles()
 	if len(roles) > 0 && roles[0] == az.User {
 		roles = roles[1:]
@@ -114,8 +114,8 @@ func (az *Checker) payer() resource.Payer {
 	return resource.Payer{User: az.User, Roles: roles}
 }
 
-// openTab returns what charges a statement to quotas, nil where there are none for it.
-func (s *Session) openTab() *resource.Tab {
+// openQuotaCharge returns what charges a statement to quotas, nil where there are none for it.
+func (s *Session) openQuotaCharge() *resource.Tab {
 	rules := s.eng.cfg.Rules()
 	if rules == nil || len(rules.Quotas) == 0 || s.eng.cfg.Budgets == nil {
 		return nil

@@ -8,15 +8,15 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// acquire calls request with the session's lock holder, and with a Wait if wait is true.
+// acquireLock calls request with the session's lock holder, and with a Wait if wait is true.
 //
 // A statement gives up its admission slot while it waits. Otherwise waiters could occupy all slots
 // and keep the lock's holder from running the statement that releases it.
-func (s *Session) acquire(wait bool, request func(*locks.Holder, *locks.Wait) (bool, error)) (bool, error) {
+func (s *Session) acquireLock(wait bool, request func(*locks.Holder, *locks.Wait) (bool, error)) (bool, error) {
 	if s.eng.cfg.Locks == nil {
 		return false, sqlerr.Unsupported("locking on this server")
 	}
-	if err := s.authz.mayChange(); err != nil {
+	if err := s.authz.checkNotReadOnly(); err != nil {
 		return false, err
 	}
 	if s.txn.locks.Load() == nil {
@@ -27,12 +27,12 @@ func (s *Session) acquire(wait bool, request func(*locks.Holder, *locks.Wait) (b
 	}
 	var suspended *Execution
 	granted, err := request(s.txn.locks.Load(), &locks.Wait{Timeout: s.settings.duration("lock_timeout"), Begin: func() {
-		if q := s.running.Load(); q != nil && q.result != nil && q.result.leaveGate() {
-			suspended = q.result
+		if q := s.running.Load(); q != nil && q.execution != nil && q.execution.leaveAdmission() {
+			suspended = q.execution
 		}
 	}})
 	if err == nil && suspended != nil {
-		err = suspended.enter()
+		err = suspended.admit()
 	}
 	return granted, err
 }
@@ -47,7 +47,7 @@ func (f sessionFuncs) AdvisoryLock(ctx context.Context, l fn.AdvisoryLock, wait 
 		return false, sqlerr.Unsupported("a session-level advisory lock over HTTP").
 			WithHint("An HTTP session ends with its request. Use pg_advisory_xact_lock, or connect with the PostgreSQL protocol.")
 	}
-	return f.s.acquire(wait, func(h *locks.Holder, w *locks.Wait) (bool, error) {
+	return f.s.acquireLock(wait, func(h *locks.Holder, w *locks.Wait) (bool, error) {
 		return h.LockAdvisory(ctx, advisoryOf(l), l.Transaction, w)
 	})
 }

@@ -30,12 +30,12 @@ func TestLockWaitReleasesAdmissionSlot(t *testing.T) {
 	}
 	s.eng.cfg.Locks = locks.NewManager(locks.Config{Propose: propose, AwaitIndex: func(context.Context, uint64) error { return nil }})
 	defer s.eng.cfg.Locks.Close()
-	s.limit(t.Context(), &r.exec, "")
+	s.beginStatement(t.Context(), &r.exec, "")
 	defer r.Close()
-	if err := r.exec.enter(); err != nil {
+	if err := r.exec.admit(); err != nil {
 		t.Fatal(err)
 	}
-	granted, err := s.acquire(true, func(h *locks.Holder, w *locks.Wait) (bool, error) {
+	granted, err := s.acquireLock(true, func(h *locks.Holder, w *locks.Wait) (bool, error) {
 		return h.LockAdvisory(r.exec.ctx, locks.Advisory{Key: 1}, false, w)
 	})
 	if !granted || err != nil || !r.exec.admitted() {

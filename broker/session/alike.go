@@ -12,12 +12,12 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// alike returns the statement of a text that was seen before with other constants in
+// parameterized returns the statement of a text that was seen before with other constants in
 // its conditions, as dashboards and Pinot's clients send them: parsing and planning are
 // then those of the first one. It returns nil for a text that must be parsed by itself.
-func (s *Session) alike(key textKey) []sql.Statement {
+func (s *Session) parameterized(key textKey) []sql.Statement {
 	text := key.text
-	if len(text) > maxParsedText || s.eng.latest.again(text) {
+	if len(text) > maxParsedText || s.eng.latest.seen(text) {
 		return nil
 	}
 	p, ok := sql.PatternOf(text)
@@ -40,23 +40,23 @@ func (s *Session) alike(key textKey) []sql.Statement {
 	return []sql.Statement{known[0].With(text, &p)}
 }
 
-// latestTexts are the hashes of some of the latest texts. One that comes again soon is
+// recentTexts are the hashes of some of the latest texts. One that comes again soon is
 // worth a plan of its own, which needs no constants put in.
-type latestTexts [64]atomic.Uint64
+type recentTexts [64]atomic.Uint64
 
 var textSeed = maphash.MakeSeed()
 
-// again notes a text and reports whether it was among the latest.
-func (l *latestTexts) again(text string) bool {
+// seen notes a text and reports whether it was among the latest.
+func (l *recentTexts) seen(text string) bool {
 	h := maphash.String(textSeed, text) | 1
 	return l[h>>58].Swap(h) == h
 }
 
-// planAlike fills p from the plan that all statements of a pattern share. Where there
+// planParameterized fills p from the plan that all statements of a pattern share. Where there
 // is none the text is parsed by itself: errors then speak of it, and constants whose
 // meaning depends on more than their type are read as they are written.
-func (s *Session) planAlike(ctx context.Context, p *Prepared, parsed *sql.Statement) error {
-	if len(p.given) == 0 && s.planPattern(ctx, p, parsed) == nil {
+func (s *Session) planParameterized(ctx context.Context, p *Prepared, parsed *sql.Statement) error {
+	if len(p.declaredTypes) == 0 && s.planPattern(ctx, p, parsed) == nil {
 		return nil
 	}
 	pinot := s.settings.dialect() == fn.Pinot
@@ -65,10 +65,10 @@ func (s *Session) planAlike(ctx context.Context, p *Prepared, parsed *sql.Statem
 		return err
 	}
 	p.Parsed, p.constants = &stmts[0], nil
-	if err := s.planCached(ctx, p, p.Parsed, s.planKey(p.Parsed, p.given)); err != nil {
+	if err := s.planCached(ctx, p, p.Parsed, s.planKey(p.Parsed, p.declaredTypes)); err != nil {
 		return err
 	}
-	if len(p.given) == 0 {
+	if len(p.declaredTypes) == 0 {
 		s.eng.texts.put(textKey{parsed.Pattern, pinot}, []sql.Statement{})
 	}
 	return nil
@@ -101,13 +101,13 @@ func constantTypes(list []sql.Constant) []schema.Type {
 	return types
 }
 
-// errOwnPlan tells that a constant has no fixed value as a parameter.
-var errOwnPlan = errors.New("session: the constant requires a custom plan")
+// errCustomPlan tells that a constant has no fixed value as a parameter.
+var errCustomPlan = errors.New("session: the constant requires a custom plan")
 
 // constants returns constants as values of the parameters that stand for them.
 func (s *Session) constants(ctx context.Context, list []sql.Constant, types []schema.Type) ([]column.Value, error) {
 	if len(types) != len(list) {
-		return nil, errOwnPlan
+		return nil, errCustomPlan
 	}
 	var fctx *fn.Context
 	out := make([]column.Value, len(list))
@@ -117,8 +117,8 @@ func (s *Session) constants(ctx context.Context, list []sql.Constant, types []sc
 			out[i] = column.IntValue(t, c.Int)
 			continue
 		}
-		if !readAlike(c.Text, t) {
-			return nil, errOwnPlan
+		if !parsesStably(c.Text, t) {
+			return nil, errCustomPlan
 		}
 		if fctx == nil {
 			fctx = s.FnContext(ctx)
@@ -133,9 +133,9 @@ func (s *Session) constants(ctx context.Context, list []sql.Constant, types []sc
 	return out, nil
 }
 
-// readAlike reports whether a text is read as a value of a type at any time and in any
+// parsesStably reports whether a text is read as a value of a type at any time and in any
 // zone alike, as long as the settings stay that are part of a plan's key.
-func readAlike(text string, t schema.Type) bool {
+func parsesStably(text string, t schema.Type) bool {
 	switch {
 	case t.List:
 		return false

@@ -13,10 +13,10 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// TestAlikeStatementsShareAPlan asks the same with constants that are exchanged in a
+// TestAutoParameterizedStatementsShareAPlan asks the same with constants that are exchanged in a
 // shared plan, and with the constants in parentheses, which have a plan of their own:
 // plans and answers must be equal.
-func TestAlikeStatementsShareAPlan(t *testing.T) {
+func TestAutoParameterizedStatementsShareAPlan(t *testing.T) {
 	for _, dialect := range []fn.Dialect{fn.Postgres, fn.Pinot} {
 		e := testengine.New(t).Engine(session.Config{})
 		s := openSession(t, e, session.Options{Dialect: dialect, DefaultLimit: 10})
@@ -95,8 +95,8 @@ func run(t *testing.T, s *session.Session, text string) (o outcome) {
 	return o
 }
 
-// TestTextsThatComeAgain have plans of their own from the second time on.
-func TestTextsThatComeAgain(t *testing.T) {
+// TestRepeatedTextsGetCustomPlans have plans of their own from the second time on.
+func TestRepeatedTextsGetCustomPlans(t *testing.T) {
 	s := openSession(t, testengine.New(t).Engine(session.Config{}), session.Options{})
 	for i := range 3 {
 		if o := run(t, s, "SELECT n FROM numbers WHERE n = 77"); o.shared != (i == 0) || o.rows != "77" {
@@ -105,9 +105,9 @@ func TestTextsThatComeAgain(t *testing.T) {
 	}
 }
 
-// TestErrorsOfAlikeStatements has each error speak of its own text, and the next
+// TestAutoParameterizedErrorPositions has each error speak of its own text, and the next
 // statement of the pattern answered.
-func TestErrorsOfAlikeStatements(t *testing.T) {
+func TestAutoParameterizedErrorPositions(t *testing.T) {
 	s := openSession(t, testengine.New(t).Engine(session.Config{}), session.Options{})
 	f := func(text, code, at string) {
 		t.Helper()
@@ -130,8 +130,8 @@ func TestErrorsOfAlikeStatements(t *testing.T) {
 	f("SELECT id FROM events WHERE qty = 10 AND day = '2024-01-03'", "", "")
 }
 
-// TestShapesOfAlikeStatements looks at how they are counted.
-func TestShapesOfAlikeStatements(t *testing.T) {
+// TestAutoParameterizedQueryStats looks at how they are counted.
+func TestAutoParameterizedQueryStats(t *testing.T) {
 	e := testengine.New(t).Engine(session.Config{})
 	s := openSession(t, e, session.Options{})
 	for _, c := range []string{"1", "22", "333"} {

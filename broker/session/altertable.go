@@ -20,16 +20,16 @@ func alterTable(ctx context.Context, env *Env, r *Execution, p *Prepared) (strin
 	notices := len(r.notices)
 	for attempt := 1; ; attempt++ {
 		tag, err := alterTableOnce(ctx, env, r, p)
-		if sqlerr.Code(err) != sqlerr.SerializationFailure || env.txn.gathers() || attempt == maxInserts {
+		if sqlerr.Code(err) != sqlerr.SerializationFailure || env.txn.defersCommit() || attempt == maxAttempts {
 			return tag, err
 		}
-		r.notices, r.runner = r.notices[:notices], env.newRunner(r, false)
+		r.notices, r.runner = r.notices[:notices], env.openRunner(r, false)
 	}
 }
 
 func alterTableOnce(ctx context.Context, env *Env, r *Execution, p *Prepared) (string, error) {
 	a := p.Parsed.Node.GetAlterTableStmt()
-	tag := "ALTER " + objectName(a.Objtype)
+	tag := "ALTER " + objectTypeName(a.Objtype)
 	k, err := findOrSkip(ctx, env, r, a.Relation, a.MissingOk)
 	if k == nil && err == nil {
 		return tag, nil
@@ -37,7 +37,7 @@ func alterTableOnce(ctx context.Context, env *Env, r *Execution, p *Prepared) (s
 	switch {
 	case err != nil:
 		return tag, err
-	case aboutAccess(a):
+	case onlyChangesAccess(a):
 		return tag, alterAccess(ctx, env, r, k, a)
 	case k.Temporary:
 		return tag, alterTemporary(ctx, env, r, k, a)
@@ -60,7 +60,7 @@ func alterTableOnce(ctx context.Context, env *Env, r *Execution, p *Prepared) (s
 		if space == "" {
 			space = schema.PublicSchema
 		}
-		if err := nameSequences(ctx, env, t, place{raw: k.Raw, space: space, name: name}); err != nil {
+		if err := nameSequences(ctx, env, t, Name{raw: k.Raw, schema: space, base: name}); err != nil {
 			return err
 		}
 		if err := resolveForeignKeys(ctx, env, t, k.Raw); err != nil {
@@ -107,12 +107,12 @@ func alterTableOnce(ctx context.Context, env *Env, r *Execution, p *Prepared) (s
 	switch {
 	case addsKeys:
 		return tag, addKeys(ctx, env, r, k.Table, unchanged, t, carryOut)
-	case rewrites || len(t.Prove) > 0 && env.txn.gathers():
+	case rewrites || len(t.Prove) > 0 && env.txn.defersCommit():
 		// A row that a transaction or a file load commits before this transaction was neither
 		// converted nor validated, so the log must reject this commit. A later transaction is
 		// rejected because of its schema version, and this commit aborts the loads that are open.
-		return tag, env.txn.asOne(ctx, func() error {
-			if err := env.txn.change(ctx, unchanged); err != nil {
+		return tag, env.txn.atomically(ctx, func() error {
+			if err := env.txn.apply(ctx, unchanged); err != nil {
 				return err
 			}
 			return carryOut()
@@ -147,21 +147,21 @@ func (tx *Txn) requireUnchanged(t *schema.Table) Change {
 // checkSeesAllRows rejects a statement that must convert or validate every row of a table when the
 // session's queries would skip some rows.
 func checkSeesAllRows(ctx context.Context, env *Env, k *catalog.Known, verb string) error {
-	if err := env.txn.mayReplace(verb); err != nil {
+	if err := env.txn.checkNoSnapshot(verb); err != nil {
 		return err
 	}
 	o, ok := env.catalog().Protected(catalog.OID(k.ID))
 	if !ok {
 		return nil
 	}
-	filters, err := env.authz.filtersOf(ctx, o)
+	filters, err := env.authz.tokenFilters(ctx, o)
 	if err != nil {
 		return err
 	}
 	if len(filters) == 0 && env.authz.rights().Rows(o, access.Select) == nil && env.authz.rights().Rows(o, access.Update) == nil {
 		return nil
 	}
-	return sqlerr.New(sqlerr.InsufficientPrivilege, "%s would be affected by row-level security policy for table %q", verb, nameIn(k.Raw)).
+	return sqlerr.New(sqlerr.InsufficientPrivilege, "%s would be affected by row-level security policy for table %q", verb, baseName(k.Raw)).
 		WithHint("To disable the policy for the table's owner, use ALTER TABLE NO FORCE ROW LEVEL SECURITY.")
 }
 
@@ -251,7 +251,7 @@ func alterAndRewrite(ctx context.Context, env *Env, r *Execution, k *catalog.Kno
 		_, err := env.RunNested(ctx, &b, sql.Update(permanentTableRef(k.Raw, ""), set))
 		return err
 	}
-	return env.txn.asOne(ctx, func() error {
+	return env.txn.atomically(ctx, func() error {
 		if err := applyCommands(ctx, env, r, sqlerr.SerializationFailure, cmds...); err != nil {
 			return err
 		}
@@ -289,8 +289,8 @@ func replaceColumns(ctx context.Context, env *Env, r *Execution, k *catalog.Know
 	return remapIndexes(ctx, env, r, k.ID, t)
 }
 
-// count runs a statement within another one and returns how many rows it has or writes.
-func (s *Session) count(ctx context.Context, b *sql.Builder, root *pg.Node) (int64, error) {
+// runNested runs a statement within another one and returns how many rows it has or writes.
+func (s *Session) runNested(ctx context.Context, b *sql.Builder, root *pg.Node) (int64, error) {
 	parsed, err := b.PrintedStatement(root) // The audit log and pg_stat_activity show the text.
 	if err != nil {
 		return 0, err

@@ -12,9 +12,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// looseType is the type that values of a column are converted to before their length is
+// unboundedType is the type that values of a column are converted to before their length is
 // checked: a conversion to varchar(n) or bit(n) would cut them.
-func looseType(t schema.Type) schema.Type {
+func unboundedType(t schema.Type) schema.Type {
 	switch t.ID {
 	case schema.TypeVarchar, schema.TypeChar, schema.TypeSymbol:
 		return schema.Type{ID: schema.TypeText, List: t.List}
@@ -29,26 +29,26 @@ func paramType(t schema.Type) schema.Type {
 	if array, ok := t.Array(); ok {
 		return array
 	}
-	t = looseType(t)
+	t = unboundedType(t)
 	return schema.Type{ID: t.ID, List: t.List}
 }
 
-// mayStore refuses an expression whose values a column does not take without a CAST.
-func mayStore(f *schema.Field, from schema.Type, loc int) error {
+// checkAssignable refuses an expression whose values a column does not take without a CAST.
+func checkAssignable(f *schema.Field, from schema.Type, loc int) error {
 	if from.List && f.Type.List && from.More != f.Type.More {
 		return fn.ErrDimensions()
 	}
-	if to := looseType(f.Type); from == to || from.ID == schema.TypeUnknown || fn.CanAssign(from, to) {
+	if to := unboundedType(f.Type); from == to || from.ID == schema.TypeUnknown || fn.CanAssign(from, to) {
 		return nil
 	}
 	return sqlerr.New(sqlerr.DatatypeMismatch, "column %q is of type %s but expression is of type %s", f.Name, f.Type, from).
 		WithHint("You will need to rewrite or cast the expression.").At(loc)
 }
 
-// stored turns values into those that a column keeps: converted as an assignment does, within
+// coerce turns values into those that a column keeps: converted as an assignment does, within
 // the column's length, and not NULL where it takes none. What comes in may be changed.
-func stored(ctx *fn.Context, t *schema.Table, f *schema.Field, v *column.Vector) (*column.Vector, error) {
-	if to := looseType(f.Type); v.Type != to {
+func coerce(ctx *fn.Context, t *schema.Table, f *schema.Field, v *column.Vector) (*column.Vector, error) {
+	if to := unboundedType(f.Type); v.Type != to {
 		out := &column.Vector{}
 		if err := fn.Cast(ctx, v, to, nil, out); err != nil {
 			return nil, inColumn(err, f)
@@ -57,18 +57,18 @@ func stored(ctx *fn.Context, t *schema.Table, f *schema.Field, v *column.Vector)
 	}
 	if f.NotNull || t.Config != nil && t.Config.TimeColumn == f.Name {
 		if v.HasNulls() && v.N > 0 {
-			return nil, nullIn(t, f)
+			return nil, notNullError(t, f)
 		}
 	}
 	if f.RoundsTimes() {
 		v = fn.RoundTimes(v, f.TimeDigits())
 	}
 	if v.Type == f.Type {
-		return v, fit(f, v)
+		return v, checkLength(f, v)
 	}
 	own := *v
 	own.Type = f.Type
-	return &own, fit(f, &own)
+	return &own, checkLength(f, &own)
 }
 
 // inColumn says of which column an error is.
@@ -81,8 +81,8 @@ func inColumn(err error, f *schema.Field) error {
 	return own.WithDetail("Column %s.", f.Name)
 }
 
-// fit checks the length of texts. Blanks behind it are cut off, as PostgreSQL does.
-func fit(f *schema.Field, v *column.Vector) error {
+// checkLength checks the length of texts. Blanks behind it are cut off, as PostgreSQL does.
+func checkLength(f *schema.Field, v *column.Vector) error {
 	limit := f.MaxLength
 	if f.Type.ID == schema.TypeVarchar || f.Type.ID == schema.TypeChar || f.Type.Elem().IsBits() {
 		limit = int(f.Type.Length)
@@ -98,7 +98,7 @@ func fit(f *schema.Field, v *column.Vector) error {
 		return nil
 	}
 	if texts.Type.IsBits() {
-		return fitBits(f, texts)
+		return checkBitLength(f, texts)
 	}
 	exact := true
 	for i := range len(texts.Offsets) - 1 {
@@ -121,8 +121,8 @@ func fit(f *schema.Field, v *column.Vector) error {
 	return nil
 }
 
-// fitBits refuses strings of bits that are too long, and of bit(n) those that are too short.
-func fitBits(f *schema.Field, v *column.Vector) error {
+// checkBitLength refuses strings of bits that are too long, and of bit(n) those that are too short.
+func checkBitLength(f *schema.Field, v *column.Vector) error {
 	for i := range v.N {
 		n := int32(len(v.Bytes(i)))
 		switch {
@@ -165,7 +165,7 @@ func resize(f *schema.Field, v *column.Vector, limit int) {
 
 // defaultValue returns what a column gets that a statement does not name.
 func defaultValue(ctx *fn.Context, f *schema.Field) (column.Value, error) {
-	to := looseType(f.Type)
+	to := unboundedType(f.Type)
 	if !f.HasDefault {
 		return column.NullValue(to), nil
 	}
@@ -181,23 +181,23 @@ func defaultValue(ctx *fn.Context, f *schema.Field) (column.Value, error) {
 	return v, nil
 }
 
-// nullIn is the error for a NULL where a value must be.
-func nullIn(t *schema.Table, f *schema.Field) error {
-	return sqlerr.New(sqlerr.NotNullViolation, "null value in column %q of relation %q violates not-null constraint", f.Name, nameIn(t.Name)).On(about(t, f.Name, ""))
+// notNullError is the error for a NULL where a value must be.
+func notNullError(t *schema.Table, f *schema.Field) error {
+	return sqlerr.New(sqlerr.NotNullViolation, "null value in column %q of relation %q violates not-null constraint", f.Name, baseName(t.Name)).On(errorFields(t, f.Name, ""))
 }
 
-// about is what an error about a column or a constraint of a table tells programs.
-func about(t *schema.Table, column, constraint string) sqlerr.About {
+// errorFields is what an error about a column or a constraint of a table tells programs.
+func errorFields(t *schema.Table, column, constraint string) sqlerr.About {
 	space, name := schema.SplitSchema(t.Name)
 	return sqlerr.About{Schema: cmp.Or(space, schema.PublicSchema), Table: name, Column: column, Constraint: constraint}
 }
 
-// insertedGenerated refuses a value for a generated column of a new row.
-func insertedGenerated(f *schema.Field) error {
+// generatedInsertError refuses a value for a generated column of a new row.
+func generatedInsertError(f *schema.Field) error {
 	return sqlerr.New(sqlerr.GeneratedAlways, "cannot insert a non-DEFAULT value into column %q", f.Name).WithDetail("Column %q is a generated column.", f.Name)
 }
 
-// updatedGenerated refuses another value for a generated column.
-func updatedGenerated(f *schema.Field) error {
+// generatedUpdateError refuses another value for a generated column.
+func generatedUpdateError(f *schema.Field) error {
 	return sqlerr.New(sqlerr.GeneratedAlways, "column %q can only be updated to DEFAULT", f.Name).WithDetail("Column %q is a generated column.", f.Name)
 }

@@ -15,11 +15,11 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// auditLogger writes the audit entries of one session. It is used by the session's goroutine.
-type auditLogger struct {
-	// audited is the kind under which the end of the open transaction is logged, or "" if none of its
+// Logger writes the audit entries of one session. It is used by the session's goroutine.
+type Logger struct {
+	// txnKind is the kind under which the end of the open transaction is logged, or "" if none of its
 	// changes was logged. The session clears it between transactions.
-	audited audit.Kind
+	txnKind audit.Kind
 
 	rec    *audit.Recorder
 	env    *Env
@@ -27,9 +27,9 @@ type auditLogger struct {
 	pid    int32
 }
 
-// newAuditLogger returns the logger of a session. rec is nil if there is no audit log.
-func newAuditLogger(rec *audit.Recorder, env *Env, remote string, pid int32) *auditLogger {
-	return &auditLogger{rec: rec, env: env, remote: remote, pid: pid}
+// newLogger returns the logger of a session. rec is nil if there is no audit log.
+func newLogger(rec *audit.Recorder, env *Env, remote string, pid int32) *Logger {
+	return &Logger{rec: rec, env: env, remote: remote, pid: pid}
 }
 
 // copiesOut reports whether p is a COPY TO.
@@ -38,49 +38,49 @@ func copiesOut(p *Prepared) bool {
 	return c != nil && !c.IsFrom
 }
 
-// witness makes the entries of one statement in the audit trail.
+// Auditor makes the entries of one statement in the audit trail.
 //
 // Where the policy has a statement wait, nothing of it gets out before an entry is safe. What changes something
 // has one before it begins, and another with its outcome. The first rows of an answer are held back: a short one has
 // a single entry, with its hash, and a long one has one before its first row and one behind its last.
-type witness struct {
-	rec   *audit.Recorder
-	r     *Execution
-	entry audit.Entry
-	now   func() time.Time
-	waits bool
-	ended bool // the outcome was recorded
+type Auditor struct {
+	rec         *audit.Recorder
+	r           *Execution
+	entry       audit.Entry
+	now         func() time.Time
+	synchronous bool
+	ended       bool // the outcome was recorded
 }
 
-// auditBegin is called before a statement runs; after an error it must not.
-func (l *auditLogger) auditBegin(r *Execution, p *Prepared, params []column.Value) (*witness, error) {
+// begin is called before a statement runs; after an error it must not.
+func (l *Logger) begin(r *Execution, p *Prepared, params []column.Value) (*Auditor, error) {
 	policy := l.rec.Policy()
 	if policy == nil {
 		return nil, nil
 	}
 	kind := kindOf(p.Parsed)
 	if endsFailedBlock(p.Parsed.Node) { // COMMIT or ROLLBACK
-		kind = l.audited
+		kind = l.txnKind
 	}
 	if kind == "" || !policy.Records(kind, l.env.authz.User) {
 		return nil, nil
 	}
-	w := &witness{r: r, now: l.env.now, rec: l.rec, entry: l.entryOf(policy, kind, p.Parsed), waits: policy.Waits(kind)}
+	w := &Auditor{r: r, now: l.env.now, rec: l.rec, entry: l.entryOf(policy, kind, p.Parsed), synchronous: policy.Waits(kind)}
 	if !p.isWrite() && p.Reads() || copiesOut(p) && !p.isWrite() && kind == audit.Query {
-		l.noteContext(&w.entry, p, params)
+		l.addContext(&w.entry, p, params)
 		return w, nil
 	}
-	if l.env.txn.isOpen() && kind != audit.Query && kind != audit.Login && (l.audited == "" || l.audited == audit.Write) {
-		l.audited = kind
+	if l.env.txn.isOpen() && kind != audit.Query && kind != audit.Login && (l.txnKind == "" || l.txnKind == audit.Write) {
+		l.txnKind = kind
 	}
-	if w.entry.Tables = tablesNamed(p.Parsed); !w.waits || p.Parsed.Node.GetVariableSetStmt() != nil || rollsBack(p.Parsed.Node) {
+	if w.entry.Tables = tablesNamed(p.Parsed); !w.synchronous || p.Parsed.Node.GetVariableSetStmt() != nil || rollsBack(p.Parsed.Node) {
 		return w, nil
 	}
 	return w, w.announce()
 }
 
 // entryOf returns what all entries of a statement say.
-func (l *auditLogger) entryOf(policy *audit.Policy, kind audit.Kind, parsed *sql.Statement) audit.Entry {
+func (l *Logger) entryOf(policy *audit.Policy, kind audit.Kind, parsed *sql.Statement) audit.Entry {
 	e := l.newEntry(kind, actionOf(parsed))
 	text := parsed.Text[parsed.Offset:parsed.End]
 	// Rows that are written belong in their table alone, and who is erased is not to be found here. A long text is
@@ -92,23 +92,23 @@ func (l *auditLogger) entryOf(policy *audit.Policy, kind audit.Kind, parsed *sql
 	return e
 }
 
-func (l *auditLogger) newEntry(kind audit.Kind, action string) audit.Entry {
-	e := audit.Entry{Kind: kind, Action: action, User: l.env.authz.User, Client: l.remote, Application: l.env.settings.known().application, Session: l.pid}
+func (l *Logger) newEntry(kind audit.Kind, action string) audit.Entry {
+	e := audit.Entry{Kind: kind, Action: action, User: l.env.authz.User, Client: l.remote, Application: l.env.settings.parsed().application, Session: l.pid}
 	if role, _ := l.env.settings.get("role"); role != "none" {
 		e.Role = role
 	}
 	return e
 }
 
-// answerSettings are those that change what a query answers.
-var answerSettings = append([]string{"dialect", "float_sum", "search_path", "system_time", "timezone", "transform_null_equals", "valid_time"}, fn.StyleSettings...)
+// resultSettings are those that change what a query answers.
+var resultSettings = append([]string{"dialect", "float_sum", "search_path", "system_time", "timezone", "transform_null_equals", "valid_time"}, fn.StyleSettings...)
 
-// noteContext notes what it takes to run a query again, if its entry has it as it was written.
-func (l *auditLogger) noteContext(e *audit.Entry, p *Prepared, params []column.Value) {
+// addContext notes what it takes to run a query again, if its entry has it as it was written.
+func (l *Logger) addContext(e *audit.Entry, p *Prepared, params []column.Value) {
 	if copiesOut(p) || e.Statement != p.Parsed.Text[p.Parsed.Offset:p.Parsed.End] || len(params) > maxParameters || len(params) > 0 && l.rec.Policy().KeepsShapes() {
 		return
 	}
-	c := &audit.Context{Limit: l.env.defaultLimit(), Defaults: l.env.pinot.Defaults, SingleStage: !l.env.pinot.Multistage, Settings: l.env.settings.forAnswers()}
+	c := &audit.Context{Limit: l.env.defaultLimit(), Defaults: l.env.pinot.Defaults, SingleStage: !l.env.pinot.Multistage, Settings: l.env.settings.forAudit()}
 	size := 0
 	for _, v := range params {
 		x := audit.Parameter{Type: v.Type.String()}
@@ -127,18 +127,18 @@ func (l *auditLogger) noteContext(e *audit.Entry, p *Prepared, params []column.V
 	e.Context = c
 }
 
-// forAnswers returns the answerSettings that differ from their defaults. Nobody writes to the result.
-func (s *settings) forAnswers() map[string]string {
-	k := s.known()
-	if k.answers == nil {
-		k.answers = map[string]string{}
-		for _, name := range answerSettings {
-			if v, _ := s.get(name); v != settingByName[canonicalSetting(name)].def {
-				k.answers[name] = audit.Clip(v, maxSettingShown)
+// forAudit returns the resultSettings that differ from their defaults. Nobody writes to the result.
+func (s *Values) forAudit() map[string]string {
+	k := s.parsed()
+	if k.audited == nil {
+		k.audited = map[string]string{}
+		for _, name := range resultSettings {
+			if v, _ := s.get(name); v != settingByName[canonicalName(name)].def {
+				k.audited[name] = audit.Clip(v, maxSettingShown)
 			}
 		}
 	}
-	return k.answers
+	return k.audited
 }
 
 // maxSettingShown bounds the bytes of a setting in an audit entry.
@@ -148,7 +148,7 @@ const maxSettingShown = 1 << 10
 const maxParameters = 1000
 
 // announce makes an entry safe that says that the statement has begun.
-func (w *witness) announce() error {
+func (w *Auditor) announce() error {
 	w.entry.ID = w.rec.NewID()
 	e := w.entry
 	e.Outcome, e.Context = audit.Begun, nil
@@ -164,18 +164,18 @@ func unrecorded(err error) error {
 }
 
 // auditStarted is called when a statement has been carried out, or has begun to give or take rows.
-func (w *witness) started() {
+func (w *Auditor) started() {
 	switch {
 	case w == nil:
 	case w.r.rows != nil:
-		w.r.rows = &witnessedRows{Rows: w.r.rows, of: w}
+		w.r.rows = &auditedRows{Rows: w.r.rows, auditor: w}
 	default:
 		w.succeeded()
 	}
 }
 
 // auditDone records that a command has succeeded.
-func (w *witness) succeeded() {
+func (w *Auditor) succeeded() {
 	if w == nil || w.ended {
 		return
 	}
@@ -194,7 +194,7 @@ func (w *witness) succeeded() {
 }
 
 // outcome returns the last entry of a statement.
-func (w *witness) outcome(o audit.Outcome) audit.Entry {
+func (w *Auditor) outcome(o audit.Outcome) audit.Entry {
 	r := w.r
 	w.ended = true
 	e := w.entry
@@ -217,8 +217,8 @@ func (w *witness) outcome(o audit.Outcome) audit.Entry {
 	return e
 }
 
-func (w *witness) record(e audit.Entry) error {
-	if w.waits {
+func (w *Auditor) record(e audit.Entry) error {
+	if w.synchronous {
 		return w.rec.Keep(e)
 	}
 	w.rec.Add(e)
@@ -226,16 +226,16 @@ func (w *witness) record(e audit.Entry) error {
 }
 
 // auditEnd is called when a statement is closed. It records those that have not come to their end.
-func (w *witness) close() {
+func (w *Auditor) close() {
 	if w.ended {
 		return
 	}
 	r, e := w.r, w.outcome(audit.Abandoned)
-	if r.failed != nil {
-		blame(&e, r.failed)
+	if r.err != nil {
+		setFailure(&e, r.err)
 	}
-	if r.n > 0 {
-		e.Rows = &r.n
+	if r.rowCount > 0 {
+		e.Rows = &r.rowCount
 	}
 	if len(e.Tables) == 0 {
 		e.Tables = tablesNamed(r.prepared.Parsed)
@@ -243,9 +243,9 @@ func (w *witness) close() {
 	_ = w.record(e) // the client is told of a failure anyway
 }
 
-// auditFailure records a statement without a witness: any that was refused, and one that could not be prepared if
+// logFailure records a statement without a witness: any that was refused, and one that could not be prepared if
 // those of its kind are recorded.
-func (l *auditLogger) auditFailure(parsed *sql.Statement, err error, unprepared bool) {
+func (l *Logger) logFailure(parsed *sql.Statement, err error, unprepared bool) {
 	policy := l.rec.Policy()
 	if policy == nil || parsed == nil {
 		return
@@ -256,13 +256,13 @@ func (l *auditLogger) auditFailure(parsed *sql.Statement, err error, unprepared 
 	}
 	e := l.entryOf(policy, kind, parsed)
 	e.Tables = tablesNamed(parsed)
-	blame(&e, err)
-	w := witness{rec: l.rec, waits: policy.Waits(kind)}
+	setFailure(&e, err)
+	w := Auditor{rec: l.rec, synchronous: policy.Waits(kind)}
 	_ = w.record(e) // the client is told of a failure anyway
 }
 
-// blame notes why a statement has failed. Only the message of a refusal is kept: others may show values of rows.
-func blame(e *audit.Entry, err error) {
+// setFailure notes why a statement has failed. Only the message of a refusal is kept: others may show values of rows.
+func setFailure(e *audit.Entry, err error) {
 	e.Outcome, e.Code = audit.Failed, sqlerr.Code(err)
 	if e.Code == sqlerr.InsufficientPrivilege {
 		e.Outcome, e.Detail = audit.Refused, err.Error()
@@ -273,7 +273,7 @@ func blame(e *audit.Entry, err error) {
 func (f sessionFuncs) ReadsAudit() error { return f.s.audit.authorizeRead(f.s.running.Load()) }
 
 // authorizeRead checks that the session may read the audit log, and logs the read. q may be nil.
-func (l *auditLogger) authorizeRead(q *runningQuery) error {
+func (l *Logger) authorizeRead(q *Running) error {
 	if err := l.env.authz.require(access.Audit); err != nil {
 		return err
 	}

@@ -20,18 +20,18 @@ const (
 	shortBytes = 1 << 20
 )
 
-// witnessedRows are the rows of an answer whose hash goes into the audit trail.
-type witnessedRows struct {
+// auditedRows are the rows of an answer whose hash goes into the audit trail.
+type auditedRows struct {
 	rel.Rows
-	of      *witness
-	digest  answerDigest
+	auditor *Auditor
+	digest  ResultHash
 	started bool
 	ahead   []*column.Batch // were read and not given yet
 }
 
 // Next implements rel.Rows.
-func (w *witnessedRows) Next() (*column.Batch, error) {
-	if !w.started && w.of.waits {
+func (w *auditedRows) Next() (*column.Batch, error) {
+	if !w.started && w.auditor.synchronous {
 		if err := w.holdBack(); err != nil {
 			w.ahead = nil
 			return nil, err
@@ -47,8 +47,8 @@ func (w *witnessedRows) Next() (*column.Batch, error) {
 }
 
 // holdBack reads ahead until an entry is safe: that of the whole answer, or one that announces it.
-func (w *witnessedRows) holdBack() error {
-	for size := int64(0); !w.of.r.paused && w.digest.rows <= shortRows && size <= shortBytes; {
+func (w *auditedRows) holdBack() error {
+	for size := int64(0); !w.auditor.r.paused && w.digest.rows <= shortRows && size <= shortBytes; {
 		b, err := w.pull()
 		if b == nil || err != nil {
 			return err
@@ -59,13 +59,13 @@ func (w *witnessedRows) holdBack() error {
 		}
 		w.ahead = append(w.ahead, b)
 	}
-	w.of.entry.Tables = w.of.r.runner.Stats().Tables
-	return w.of.announce()
+	w.auditor.entry.Tables = w.auditor.r.runner.Stats().Tables
+	return w.auditor.announce()
 }
 
 // pull reads a batch, and records the answer behind the last.
-func (w *witnessedRows) pull() (*column.Batch, error) {
-	of := w.of
+func (w *auditedRows) pull() (*column.Batch, error) {
+	of := w.auditor
 	if of.ended {
 		return nil, nil
 	}
@@ -78,7 +78,7 @@ func (w *witnessedRows) pull() (*column.Batch, error) {
 	}
 	e := of.outcome(audit.OK)
 	e.Rows, e.AnswerHash = &w.digest.rows, w.digest.String()
-	if !of.waits || e.ID != "" { // the client has rows already
+	if !of.synchronous || e.ID != "" { // the client has rows already
 		return nil, unrecorded(of.record(e))
 	}
 	err = of.rec.Require(e)
@@ -86,15 +86,15 @@ func (w *witnessedRows) pull() (*column.Batch, error) {
 	return nil, unrecorded(err)
 }
 
-// answerDigest is the hash of an answer: of the sum of the SHA-256 of its rows, since SQL does not fix their
+// ResultHash is the hash of an answer: of the sum of the SHA-256 of its rows, since SQL does not fix their
 // order, and their number. Entries keep it for years, so that it must not change.
-type answerDigest struct {
+type ResultHash struct {
 	sum  [4]uint64
 	rows int64
 	buf  []byte
 }
 
-func (d *answerDigest) add(b *column.Batch) {
+func (d *ResultHash) add(b *column.Batch) {
 	for i := range b.N {
 		d.buf = d.buf[:0]
 		for _, v := range b.Cols {
@@ -109,7 +109,7 @@ func (d *answerDigest) add(b *column.Batch) {
 }
 
 // String returns the hash: 128 bits in hexadecimal.
-func (d *answerDigest) String() string {
+func (d *ResultHash) String() string {
 	b := binary.LittleEndian.AppendUint64(d.buf[:0], uint64(d.rows))
 	for _, part := range d.sum {
 		b = binary.LittleEndian.AppendUint64(b, part)

@@ -15,10 +15,10 @@ import (
 	"github.com/alluviumdb/alluvium/query/rel"
 )
 
-// repetition is a prepared REPEAT AUDIT: it gives the rows of an answer that the audit trail tells of, and fails
+// repeatAudit is a prepared REPEAT AUDIT: it gives the rows of an answer that the audit trail tells of, and fails
 // behind them if they are others. The query runs with the rights of who asks, in a session of its own that has the
 // settings and the time of the first one.
-type repetition struct {
+type repeatAudit struct {
 	*audit.Line
 	session *Session
 }
@@ -40,18 +40,18 @@ func (s *Session) prepareRepeat(ctx context.Context, p *Prepared, seq uint64) er
 		return sqlerr.New(sqlerr.ObjectNotInState, "cannot repeat the statement of audit log entry %d", seq).
 			WithHint("The statement must be a SELECT that read at least one table, and its original text must have been logged.")
 	}
-	x := repetition{line, s}
+	x := repeatAudit{line, s}
 	then, query, err := x.open(ctx, s)
 	if err != nil {
 		return err
 	}
 	then.Close()
-	p.writing, p.Columns = x, query.Columns
+	p.statement, p.Columns = x, query.Columns
 	return nil
 }
 
 // open returns a session like the one of then, and the query.
-func (x repetition) open(ctx context.Context, s *Session) (*Session, *Prepared, error) {
+func (x repeatAudit) open(ctx context.Context, s *Session) (*Session, *Prepared, error) {
 	opt := s.opt
 	opt.Params, opt.Dialect, opt.DefaultLimit = map[string]string{"application_name": fmt.Sprint("REPEAT AUDIT ", x.Seq)}, fn.Postgres, x.Context.Limit
 	then, err := s.eng.Open(opt)
@@ -66,9 +66,9 @@ func (x repetition) open(ctx context.Context, s *Session) (*Session, *Prepared, 
 	return then, query, nil
 }
 
-func (x repetition) prepare(ctx context.Context, then *Session) (*Prepared, error) {
+func (x repeatAudit) prepare(ctx context.Context, then *Session) (*Prepared, error) {
 	c := x.Context
-	for _, name := range answerSettings {
+	for _, name := range resultSettings {
 		v, ok := c.Settings[name]
 		if !ok {
 			v = defaultOf(name)
@@ -85,7 +85,7 @@ func (x repetition) prepare(ctx context.Context, then *Session) (*Prepared, erro
 	}
 	then.env.pinot = plan.PinotRules{Defaults: c.Defaults, Multistage: !c.SingleStage}
 	then.openBlock()
-	then.tx.start = c.NowMicros
+	then.block.start = c.NowMicros
 	params, err := x.parameters(then.FnContext(ctx))
 	if err != nil {
 		return nil, err
@@ -107,7 +107,7 @@ func (x repetition) prepare(ctx context.Context, then *Session) (*Prepared, erro
 	return then.Prepare(ctx, &stmts[0], types)
 }
 
-func (x repetition) parameters(ctx *fn.Context) (out []column.Value, err error) {
+func (x repeatAudit) parameters(ctx *fn.Context) (out []column.Value, err error) {
 	for i, p := range x.Context.Parameters {
 		t, ok := fn.ParseTypeName(p.Type)
 		if !ok {
@@ -124,13 +124,13 @@ func (x repetition) parameters(ctx *fn.Context) (out []column.Value, err error) 
 	return out, nil
 }
 
-// write implements writing.
-func (x repetition) write(ctx context.Context, _ *Env, r *Execution, p *Prepared, _ []column.Value) error {
+// Execute implements writing.
+func (x repeatAudit) Execute(ctx context.Context, _ *Env, r *Execution, p *Prepared, _ []column.Value) error {
 	s := x.session
 	if err := (sessionFuncs{s}).ReadsAudit(); err != nil { // the right may be gone since
 		return err
 	}
-	s.limit(ctx, r, p.Text())
+	s.beginStatement(ctx, r, p.Text())
 	then, query, err := x.open(r.ctx, s)
 	if err != nil {
 		return err
@@ -153,10 +153,10 @@ func (x repetition) write(ctx context.Context, _ *Env, r *Execution, p *Prepared
 
 // repeatedRows are those of a repetition.
 type repeatedRows struct {
-	of     repetition
+	of     repeatAudit
 	r      *Execution
 	answer *Result
-	digest answerDigest
+	digest ResultHash
 }
 
 var _ rel.Rows = (*repeatedRows)(nil)

@@ -45,7 +45,7 @@ func (az *Checker) authorsOf(objects []uint32) (authors []*access.Rights) {
 // for an author who is not logged in. The table is rejected instead.
 func (g *guard) limitToAuthor(x *plan.Restriction, o access.Object, author *access.Rights, inView bool) error {
 	rejected := denied(o).WithDetail("The statement runs SQL written by another user, who is not allowed to read this data.")
-	if !inView && (mayUse(author, o) != nil || !author.OnAnyColumn(o).Has(access.Select)) {
+	if !inView && (checkSchemaUsage(author, o) != nil || !author.OnAnyColumn(o).Has(access.Select)) {
 		return rejected
 	}
 	var masks map[uint32]*access.Policy

@@ -11,29 +11,29 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// changing is ON CONFLICT DO UPDATE of an INSERT into a table whose rows are only added. Where something is known of a new
+// versionedConflict is ON CONFLICT DO UPDATE of an INSERT into a table whose rows are only added. Where something is known of a new
 // row's key at its time, that says what SET makes of it from now on; for the rest of its time the row is written as it is.
-type changing struct {
-	known revisedRows // what was known, changed and cut to the time of the new row
+type versionedConflict struct {
+	known versionRows // what was known, changed and cut to the time of the new row
 	// excluded are the new rows that meet something, as SET sees them.
 	excluded *column.Batch
 }
 
-func prepareVersionedConflict(ctx context.Context, env *Env, p *Prepared, t *schema.Table, to *pg.RangeVar, c *pg.OnConflictClause) (*changing, error) {
+func prepareVersionedConflict(ctx context.Context, env *Env, p *Prepared, t *schema.Table, to *pg.RangeVar, c *pg.OnConflictClause) (*versionedConflict, error) {
 	if _, err := resolveTarget(ctx, env, p, to, access.Update, c.TargetList); err != nil {
 		return nil, err
 	}
-	values, err := revisedValues(p.Parsed, t, c.TargetList)
+	values, err := versionAssignments(p.Parsed, t, c.TargetList)
 	if err != nil {
 		return nil, err
 	}
-	x, name, by := &changing{}, calledAs(to), identityOf(t)
-	x.known.beside = excludedRows(t, &x.excluded)
+	x, name, by := &versionedConflict{}, aliasOrName(to), conflictKeyOf(t)
+	x.known.extra = excludedRows(t, &x.excluded)
 	var where []*pg.Node
 	for _, k := range by.key {
-		where = append(where, sql.Equal(columnRef(name, k), columnRef(excluded, k)))
+		where = append(where, sql.Equal(internalColumn(name, k), internalColumn(excluded, k)))
 	}
-	from, end := []*pg.Node{columnRef(name, by.from), columnRef(excluded, by.from)}, []*pg.Node{columnRef(name, by.to), columnRef(excluded, by.to)}
+	from, end := []*pg.Node{internalColumn(name, by.from), internalColumn(excluded, by.from)}, []*pg.Node{internalColumn(name, by.to), internalColumn(excluded, by.to)}
 	switch {
 	case by.from == "":
 	case by.to == "":
@@ -58,10 +58,10 @@ func prepareVersionedConflict(ctx context.Context, env *Env, p *Prepared, t *sch
 }
 
 // write gives k what is to be written for rows; met is when something is known of the key of each.
-func (x *changing) write(env *Env, r *Execution, k *intake, rows *column.Batch, met []spans, params []column.Value) error {
-	times := newTimesOf(k.table, rows)
+func (x *versionedConflict) write(env *Env, r *Execution, k *tableWriter, rows *column.Batch, met []spans, params []column.Value) error {
+	times := newPeriodIndex(k.table, rows)
 	for i := range rows.N {
-		if times.meet(i) {
+		if times.overlaps(i) {
 			return errUpdatedTwice
 		}
 		times.add(i)
@@ -69,7 +69,7 @@ func (x *changing) write(env *Env, r *Execution, k *intake, rows *column.Batch, 
 	x.excluded = rows.Where(func(i int) bool { return len(met[i]) > 0 })
 	defer func() { x.excluded = nil }()
 	if x.excluded.N > 0 {
-		if err := x.known.rows.takeQuery(env, r, k, params); err != nil {
+		if err := x.known.rows.writeQuery(env, r, k, params); err != nil {
 			return err
 		}
 	}
@@ -87,8 +87,8 @@ func (x *changing) write(env *Env, r *Execution, k *intake, rows *column.Batch, 
 }
 
 // appendCut appends a row for a part of its time.
-func (t *timesOf) appendCut(table *schema.Table, dst, rows *column.Batch, row int, part [2]int64) {
-	by := identityOf(table)
+func (t *periodIndex) appendCut(table *schema.Table, dst, rows *column.Batch, row int, part [2]int64) {
+	by := conflictKeyOf(table)
 	for c, v := range rows.Cols {
 		switch table.Schema.Fields[c].Name {
 		case by.from:

@@ -17,17 +17,17 @@ type Login struct {
 // and the catalog on every check, so SET ROLE, GRANT and REVOKE take effect immediately.
 type Checker struct {
 	Login
-	explaining explaining // whether the plan that is being built will be shown
+	explaining ExplainMode // whether the plan that is being built will be shown
 
-	settings   *settings
-	shared     Catalog
-	catalog    func() Catalog
-	acting     atomic.Pointer[acting] // cache; expressions read it from other goroutines
-	authorRole string                 // see limitToOwner
+	settings   *Values
+	shared     Reader
+	catalog    func() Reader
+	cached     atomic.Pointer[Identity] // cache; expressions read it from other goroutines
+	authorRole string                   // see limitToOwner
 }
 
 // newChecker returns a Checker. shared is the committed catalog, and local returns the session's view,
 // which includes its uncommitted DDL.
-func newChecker(login Login, values *settings, shared Catalog, local func() Catalog) *Checker {
+func newChecker(login Login, values *Values, shared Reader, local func() Reader) *Checker {
 	return &Checker{Login: login, settings: values, shared: shared, catalog: local}
 }

@@ -22,11 +22,11 @@ import (
 // which they are written down, and the statement behind WITH is the last one. All see what there was before
 // the first of them, and the rows that those before them return. What they write is published in one step.
 
-// combined is a prepared statement that has others in its WITH which write or lock rows.
-type combined struct{ parts []*withPart }
+// ctePlan is a prepared statement that has others in its WITH which write or lock rows.
+type ctePlan struct{ parts []*ctePart }
 
-// withPart is one of these statements, or a query of WITH that several of them read.
-type withPart struct {
+// ctePart is one of these statements, or a query of WITH that several of them read.
+type ctePart struct {
 	*Prepared
 	name string        // in WITH, "" for the last one
 	rows *column.Batch // that it gave in the execution at hand
@@ -64,16 +64,16 @@ func writesInWith(n *pg.Node) bool {
 }
 
 func prepareWithCTEs(ctx context.Context, env *Env, p *Prepared) (err error) {
-	p.shared, p.catalog = env.txn.sharedVersion(), env.txn.version()
+	p.sharedVersion, p.catalogVersion = env.txn.sharedVersion(), env.txn.catalogVersion()
 	if p.Parsed, err = env.Reparse(p.Parsed); err != nil {
 		return err
 	}
-	c, last := &combined{}, proto.Clone(p.Parsed.Node).(*pg.Node)
+	c, last := &ctePlan{}, proto.Clone(p.Parsed.Node).(*pg.Node)
 	defer exposeCTEs(env, c)()
 	with := cmp.Or(*withOf(last), &pg.WithClause{})
 	*withOf(last) = nil
 	with.Ctes = hoistLockingSubqueries(with.Ctes, last)
-	types := slices.Clone(p.given)
+	types := slices.Clone(p.declaredTypes)
 	var known []*pg.Node // what the next part may read
 	for i, n := range with.Ctes {
 		cte := n.GetCommonTableExpr()
@@ -110,7 +110,7 @@ func prepareWithCTEs(ctx context.Context, env *Env, p *Prepared) (err error) {
 	if err := c.add(ctx, env, p, "", last, known, with.Recursive, &types); err != nil {
 		return err
 	}
-	p.Columns, p.ParamTypes, p.writing = c.parts[len(c.parts)-1].Columns, settleParams(types), c
+	p.Columns, p.ParamTypes, p.statement = c.parts[len(c.parts)-1].Columns, defaultParamTypes(types), c
 	return nil
 }
 
@@ -143,7 +143,7 @@ func readOf(n *pg.Node, known []*pg.Node) (out []*pg.Node) {
 
 // add prepares a part, which may read some queries of WITH. types are those of the parameters, as far as parts
 // tell them.
-func (c *combined) add(ctx context.Context, env *Env, p *Prepared, name string, n *pg.Node, known []*pg.Node, recursive bool, types *[]schema.Type) error {
+func (c *ctePlan) add(ctx context.Context, env *Env, p *Prepared, name string, n *pg.Node, known []*pg.Node, recursive bool, types *[]schema.Type) error {
 	if read := readOf(n, known); len(read) > 0 {
 		with := withOf(n)
 		*with = &pg.WithClause{Ctes: append(read, (*with).GetCtes()...), Recursive: recursive || (*with).GetRecursive(), Location: -1}
@@ -161,15 +161,15 @@ func (c *combined) add(ctx context.Context, env *Env, p *Prepared, name string, 
 		return err
 	}
 	if t := writtenTable(own); t != nil {
-		if err := c.mayWrite(env, t); err != nil {
+		if err := c.checkTarget(env, t); err != nil {
 			return err
 		}
 	}
 	for _, i := range params {
 		setParam(types, i, own.ParamTypes[i-1])
 	}
-	p.secretive = p.secretive || own.secretive
-	c.parts = append(c.parts, &withPart{Prepared: own, name: name})
+	p.redactsRows = p.redactsRows || own.redactsRows
+	c.parts = append(c.parts, &ctePart{Prepared: own, name: name})
 	return nil
 }
 
@@ -185,39 +185,39 @@ func preparePart(ctx context.Context, env *Env, parsed *sql.Statement, given []s
 	case len(sel.LockingClause) > 0:
 		return env.prepareLockingPart(ctx, parsed, given)
 	}
-	q, err := env.plan(ctx, parsed, given, env.settings.known().keepSubqueries)
+	q, err := env.plan(ctx, parsed, given, env.settings.parsed().keepSubqueries)
 	if err != nil {
 		return nil, err
 	}
-	return &Prepared{Parsed: parsed, query: q, Columns: q.Columns, ParamTypes: q.ParamTypes, given: given}, nil
+	return &Prepared{Parsed: parsed, query: q, Columns: q.Columns, ParamTypes: q.ParamTypes, declaredTypes: given}, nil
 }
 
 // writtenTable returns the table that a statement writes to, nil for a query.
 func writtenTable(p *Prepared) *schema.Table {
-	switch w := p.writing.(type) {
-	case *insertion:
+	switch w := p.statement.(type) {
+	case *insertPlan:
 		return w.table
-	case *replacement:
+	case *updatePlan:
 		return w.table
-	case *revision:
+	case *versionedUpdate:
 		return w.table
 	}
 	return nil
 }
 
-// mayWrite refuses tables of which parts cannot see what there was before the first of them.
-func (c *combined) mayWrite(env *Env, t *schema.Table) error {
+// checkTarget refuses tables of which parts cannot see what there was before the first of them.
+func (c *ctePlan) checkTarget(env *Env, t *schema.Table) error {
 	if env.txn.temps.of(t) != nil {
 		return sqlerr.Unsupported("writing to temporary table " + t.Name + " together with other data-modifying statements")
 	}
-	if t.Temporal() != nil && slices.ContainsFunc(c.parts, func(x *withPart) bool { o := writtenTable(x.Prepared); return o != nil && o.ID == t.ID }) {
-		return sqlerr.Unsupported("writing twice to temporal table " + nameIn(t.Name) + " in one statement")
+	if t.Temporal() != nil && slices.ContainsFunc(c.parts, func(x *ctePart) bool { o := writtenTable(x.Prepared); return o != nil && o.ID == t.ID }) {
+		return sqlerr.Unsupported("writing twice to temporal table " + baseName(t.Name) + " in one statement")
 	}
 	return nil
 }
 
 // relation returns the rows of a part as a relation.
-func (x *withPart) relation() *plan.Relation {
+func (x *ctePart) relation() *plan.Relation {
 	v := &plan.Virtual{Schema: partPrefix, Name: x.name, Scan: func(*fn.Context, []int) (*column.Batch, error) { return x.rows, nil }}
 	for _, c := range x.Columns {
 		v.Cols = append(v.Cols, plan.OutCol{Name: c.Name, Type: c.Type})
@@ -230,22 +230,22 @@ func (x *withPart) relation() *plan.Relation {
 }
 
 // exposeCTEs has names mean the rows of parts, until the function that it returns is called.
-func exposeCTEs(env *Env, c *combined) (back func()) {
-	old := env.combined
-	env.combined = c.relations
-	return func() { env.combined = old }
+func exposeCTEs(env *Env, c *ctePlan) (back func()) {
+	old := env.cteRelations
+	env.cteRelations = c.relations
+	return func() { env.cteRelations = old }
 }
 
-// names returns what names mean to the statement at hand.
-func (env *Env) names() plan.Catalog {
+// planCatalog returns what names mean to the statement at hand.
+func (env *Env) planCatalog() plan.Catalog {
 	all := env.catalog().In(env.settings.searchPath())
-	if env.combined == nil {
+	if env.cteRelations == nil {
 		return all
 	}
-	return plan.Overlay{Base: all, Relations: env.combined()}
+	return plan.Overlay{Base: all, Relations: env.cteRelations()}
 }
 
-func (c *combined) relations() map[string]*plan.Relation {
+func (c *ctePlan) relations() map[string]*plan.Relation {
 	parts := map[string]*plan.Relation{}
 	for i, x := range c.parts {
 		parts[partName(i)] = x.relation()
@@ -253,34 +253,34 @@ func (c *combined) relations() map[string]*plan.Relation {
 	return parts
 }
 
-// write implements writing. Where others were faster, a statement outside of a block does all anew.
-func (c *combined) write(ctx context.Context, env *Env, r *Execution, p *Prepared, params []column.Value) error {
-	if err := env.txn.readsPresent("a data-modifying statement in WITH"); err != nil {
+// Execute implements writing. Where others were faster, a statement outside of a block does all anew.
+func (c *ctePlan) Execute(ctx context.Context, env *Env, r *Execution, p *Prepared, params []column.Value) error {
+	if err := env.txn.checkNoTimeTravel("a data-modifying statement in WITH"); err != nil {
 		return err
 	}
-	env.arm(ctx, r, p.Text(), false)
-	if p.catalog != env.txn.version() {
-		if err := env.prepareAgain(r.ctx, p); err != nil {
+	env.beginWithRunner(ctx, r, p.Text(), false)
+	if p.catalogVersion != env.txn.catalogVersion() {
+		if err := env.reprepare(r.ctx, p); err != nil {
 			return err
 		}
 	}
-	return env.retry(r, p, maxReplacements, func(w writing) error {
-		return env.txn.asOne(r.ctx, func() error { return w.(*combined).once(env, r, params) })
+	return env.retry(r, p, maxConflictAttempts, func(w Statement) error {
+		return env.txn.atomically(r.ctx, func() error { return w.(*ctePlan).once(env, r, params) })
 	})
 }
 
-func (c *combined) once(env *Env, r *Execution, params []column.Value) error {
-	if err := env.txn.stageLoose(r.ctx); err != nil {
+func (c *ctePlan) once(env *Env, r *Execution, params []column.Value) error {
+	if err := env.txn.flushWrites(r.ctx); err != nil {
 		return err
 	}
-	defer env.txn.lookOnce()()
+	defer env.txn.pinStatementView()()
 	defer exposeCTEs(env, c)()
 	defer func() {
 		for _, x := range c.parts {
 			x.rows = nil
 		}
 	}()
-	r.runner = env.newRunner(r, false)
+	r.runner = env.openRunner(r, false)
 	for _, x := range c.parts {
 		r.batches = nil
 		if err := x.run(env, r, params[:len(x.ParamTypes)]); err != nil {
@@ -307,12 +307,12 @@ type mutation interface {
 }
 
 // run carries a part out; the result has its rows.
-func (x *withPart) run(env *Env, r *Execution, params []column.Value) error {
+func (x *ctePart) run(env *Env, r *Execution, params []column.Value) error {
 	if x.isWrite() {
-		return x.writing.(mutation).once(env, r, params)
+		return x.statement.(mutation).once(env, r, params)
 	}
 	r.tag = "SELECT"
-	return env.each(r, x.Prepared, params, func(b *column.Batch) error {
+	return env.forEachBatch(r, x.Prepared, params, func(b *column.Batch) error {
 		if err := r.fnCtx.Memory.Take(2 * batchSize(b)); err != nil { // until the result is closed
 			return err
 		}
@@ -323,31 +323,31 @@ func (x *withPart) run(env *Env, r *Execution, params []column.Value) error {
 
 // statementView is what all parts of a statement see.
 type statementView struct {
-	writes  Transaction // what the open transaction wrote before
-	reading *snapshot.Reading
-	head    uint64 // the latest commit of temporal tables then, or an earlier one
-	gone    map[uint32]*goneRows
+	writes   WriteSet // what the open transaction wrote before
+	reading  *snapshot.Reading
+	head     uint64 // the latest commit of temporal tables then, or an earlier one
+	modified map[uint32]*RowSet
 }
 
-// lookOnce has the queries of a statement see what there is now, until the function that it returns is called.
-func (tx *Txn) lookOnce() (back func()) {
-	v := &statementView{writes: Transaction{slices.Clip(tx.writes.changes)}, reading: tx.reading(false), gone: map[uint32]*goneRows{}}
+// pinStatementView has the queries of a statement see what there is now, until the function that it returns is called.
+func (tx *Txn) pinStatementView() (back func()) {
+	v := &statementView{writes: WriteSet{slices.Clip(tx.writes.changes)}, reading: tx.readSnapshot(false), modified: map[uint32]*RowSet{}}
 	if v.reading == nil {
 		v.reading = &snapshot.Reading{Whole: true}
 	}
-	v.head = tx.base()
+	v.head = tx.baseCommit()
 	tx.view = v
 	return func() { tx.view = nil }
 }
 
-// take returns the rows of a batch, which its first two columns name, that no part has changed or taken away yet: of two
+// claimRows returns the rows of a batch, which its first two columns name, that no part has changed or taken away yet: of two
 // that would, the first one does, as in PostgreSQL.
-func (v *statementView) take(t *schema.Table, b *column.Batch) *column.Batch {
+func (v *statementView) claimRows(t *schema.Table, b *column.Batch) *column.Batch {
 	if v == nil {
 		return b
 	}
-	if v.gone[t.ID] == nil {
-		v.gone[t.ID] = &goneRows{}
+	if v.modified[t.ID] == nil {
+		v.modified[t.ID] = &RowSet{}
 	}
-	return v.gone[t.ID].add(b)
+	return v.modified[t.ID].add(b)
 }

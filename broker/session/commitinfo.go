@@ -13,8 +13,8 @@ import (
 // says so, or the settings commit_message, commit_token and commit_if_head, because most drivers send
 // COMMIT by themselves.
 
-// versioned tells whether a command writes to a temporal table.
-func versioned(w *pb.CommitWrites) bool {
+// writesTemporal tells whether a command writes to a temporal table.
+func writesTemporal(w *pb.CommitWrites) bool {
 	for _, t := range w.GetTables() {
 		if t.Rollback > 0 || t.Horizon != nil || slices.ContainsFunc(t.Blocks, func(b *pb.WriteBlock) bool { return len(b.Digest) > 0 }) {
 			return true
@@ -23,14 +23,14 @@ func versioned(w *pb.CommitWrites) bool {
 	return false
 }
 
-// inform puts what is known of a commit into its commands.
-func (tx *Txn) inform(t *Transaction, cmds []*pb.Command) error {
+// addCommitInfo puts what is known of a commit into its commands.
+func (tx *Txn) addCommitInfo(t *WriteSet, cmds []*pb.Command) error {
 	info, err := tx.commitInfo()
 	if err != nil {
 		return err
 	}
-	for _, c := range slices.Concat(t.changes, tx.looked) {
-		if !c.Looked {
+	for _, c := range slices.Concat(t.changes, tx.temporalReads) {
+		if !c.HasBase {
 			continue
 		}
 		if len(info.Reads) == 0 || c.Base < info.Base {
@@ -43,7 +43,7 @@ func (tx *Txn) inform(t *Transaction, cmds []*pb.Command) error {
 	found := false
 	for _, cmd := range cmds {
 		switch w := cmd.GetCommitWrites(); {
-		case versioned(w):
+		case writesTemporal(w):
 			w.Info, found = info, true
 			if slices.ContainsFunc(w.Tables, func(t *pb.TableWrites) bool { return t.Horizon != nil }) { // the token is for rows
 				w.Info = &pb.CommitInfo{Author: info.Author, Message: info.Message}
@@ -52,7 +52,7 @@ func (tx *Txn) inform(t *Transaction, cmds []*pb.Command) error {
 			w.Info = &pb.CommitInfo{Base: info.Base, Reads: info.Reads}
 		}
 	}
-	if c := tx.clause; !found && c != nil {
+	if c := tx.commitClause; !found && c != nil {
 		return sqlerr.New(sqlerr.ObjectNotInState, "COMMIT with MESSAGE, TOKEN or IF HEAD requires a transaction that has written to a temporal table").
 			WithHint("Use a plain COMMIT instead.")
 	}
@@ -70,7 +70,7 @@ func (tx *Txn) commitInfo() (*pb.CommitInfo, error) {
 		}
 		info.HasHead, info.IfHead = true, n
 	}
-	if c := tx.clause; c != nil {
+	if c := tx.commitClause; c != nil {
 		if c.Message != "" {
 			info.Message = c.Message
 		}

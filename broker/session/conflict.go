@@ -19,19 +19,19 @@ import (
 type onConflict struct {
 	keys   []schema.Unique     // by which rows are found; those with another key of theirs there are refused
 	index  *schema.UniqueIndex // the only one of these keys, if it is one
-	update *replacement        // nil: such rows are left out
+	update *updatePlan         // nil: such rows are left out
 	// excluded are the rows that the update sees under this name.
 	excluded *column.Batch
-	// own is the table's rule where the statement has none, else nil.
-	own *overwriting
+	// implicit is the table's rule where the statement has none, else nil.
+	implicit *implicitUpsert
 }
 
-// known is Change.Known of the rows that are changed.
-func (c *onConflict) known() uint64 {
+// catalogIndex is Change.Known of the rows that are changed.
+func (c *onConflict) catalogIndex() uint64 {
 	if c == nil || c.update == nil {
 		return 0
 	}
-	return c.update.known
+	return c.update.catalogIndex
 }
 
 // excluded is the name of the rows that were to be inserted.
@@ -50,7 +50,7 @@ func prepareConflict(ctx context.Context, env *Env, p *Prepared, t *schema.Table
 	if to.Relname == excluded {
 		return nil, sqlerr.Unsupported(`ON CONFLICT DO UPDATE on a table named "excluded"`).At(int(c.Location))
 	}
-	target := calledAs(to)
+	target := aliasOrName(to)
 	var where []*pg.Node
 	if index != nil {
 		if where, err = sameByIndex(t, index, target, excluded); err != nil {
@@ -59,14 +59,14 @@ func prepareConflict(ctx context.Context, env *Env, p *Prepared, t *schema.Table
 	}
 	for _, name := range keys[0].Columns {
 		if index == nil {
-			where = append(where, sql.Equal(columnRef(target, name), columnRef(excluded, name)))
+			where = append(where, sql.Equal(internalColumn(target, name), internalColumn(excluded, name)))
 		}
 	}
 	if c.WhereClause != nil {
 		where = append(where, c.WhereClause)
 	}
-	out.update = &replacement{verb: "UPDATE", beside: excludedRows(t, &out.excluded)}
-	own := &Prepared{Parsed: p.Parsed, given: p.ParamTypes, catalog: p.catalog}
+	out.update = &updatePlan{verb: "UPDATE", extra: excludedRows(t, &out.excluded)}
+	own := &Prepared{Parsed: p.Parsed, declaredTypes: p.ParamTypes, catalogVersion: p.catalogVersion}
 	if err := out.update.prepare(ctx, env, own, to, fromExcluded(where), c.TargetList, nil); err != nil {
 		return nil, err
 	}
@@ -76,8 +76,8 @@ func prepareConflict(ctx context.Context, env *Env, p *Prepared, t *schema.Table
 	return out, nil
 }
 
-// calledAs returns the name by which a statement knows the table that it writes to.
-func calledAs(r *pg.RangeVar) string {
+// aliasOrName returns the name by which a statement knows the table that it writes to.
+func aliasOrName(r *pg.RangeVar) string {
 	if r.Alias != nil {
 		return r.Alias.Aliasname
 	}
@@ -151,18 +151,18 @@ func arbiters(t *schema.Table, c *pg.OnConflictClause) ([]schema.Unique, *schema
 		}
 	}
 	if c.Infer.Conname != "" {
-		return nil, nil, sqlerr.New(sqlerr.UndefinedObject, "constraint %q for table %q does not exist", c.Infer.Conname, nameIn(t.Name)).At(loc)
+		return nil, nil, sqlerr.New(sqlerr.UndefinedObject, "constraint %q for table %q does not exist", c.Infer.Conname, baseName(t.Name)).At(loc)
 	}
 	return nil, nil, sqlerr.New("42P10", "there is no unique or exclusion constraint matching the ON CONFLICT specification").At(loc)
 }
 
-// settle divides the rows of k, which holds all that are to be inserted: those whose key is new
+// resolve divides the rows of k, which holds all that are to be inserted: those whose key is new
 // stay, the others are left out or change the rows that are there. It returns which of these
 // go.
-func (c *onConflict) settle(env *Env, r *Execution, k *intake, params []column.Value) (*goneRows, error) {
+func (c *onConflict) resolve(env *Env, r *Execution, k *tableWriter, params []column.Value) (*RowSet, error) {
 	rows, keys := k.rows, k.keys
-	k.rows, k.holds = nil, false
-	defer func() { keys.drop() }()
+	k.rows, k.bufferOnly = nil, false
+	defer func() { keys.release() }()
 	if k.keys = newKeyChecker(env, r, k.table, nil); rows == nil {
 		return nil, nil
 	}
@@ -170,19 +170,19 @@ func (c *onConflict) settle(env *Env, r *Execution, k *intake, params []column.V
 	if k.refs = newForeignKeyChecker(env, r, k.table, nil); k.refs != nil {
 		k.refs.written = keys.written
 	}
-	if err := keys.present(); err != nil {
+	if err := keys.checkNotNull(); err != nil {
 		return nil, err
 	}
-	if one := c.own.latest(rows); one != rows {
+	if one := c.implicit.latest(rows); one != rows {
 		again := newKeyChecker(env, r, k.table, nil)
 		again.written = keys.written
-		keys.drop()
+		keys.release()
 		rows, keys = one, again
 		if err := keys.add(rows); err != nil {
 			return nil, err
 		}
 	}
-	taken, twin, err := c.divide(env, r, keys)
+	taken, twin, err := c.classify(env, r, keys)
 	if err != nil {
 		return nil, err
 	}
@@ -193,7 +193,7 @@ func (c *onConflict) settle(env *Env, r *Execution, k *intake, params []column.V
 		}
 	}
 	k.keys.fresh = fresh.N
-	var gone *goneRows
+	var gone *RowSet
 	if c.update != nil {
 		if gone, err = c.replace(env, r, k, params, rows.Where(func(i int) bool { return taken[i] })); err != nil {
 			return nil, err
@@ -201,14 +201,14 @@ func (c *onConflict) settle(env *Env, r *Execution, k *intake, params []column.V
 	}
 	for _, u := range c.keys {
 		if c.update == nil || c.index == nil && !slices.ContainsFunc(u.Columns, func(name string) bool { return slices.Contains(c.update.set, name) }) {
-			k.keys.known = append(k.keys.known, u.Name)
+			k.keys.checked = append(k.keys.checked, u.Name)
 		}
 	}
-	return gone, k.settle(r, gone)
+	return gone, k.checkKeys(r, gone)
 }
 
-// divide tells which rows have a key that is in the table, and which the key of an earlier one of them.
-func (c *onConflict) divide(env *Env, r *Execution, keys *newKeys) (taken, twin []bool, err error) {
+// classify tells which rows have a key that is in the table, and which the key of an earlier one of them.
+func (c *onConflict) classify(env *Env, r *Execution, keys *KeyChecker) (taken, twin []bool, err error) {
 	keys.keys = slices.DeleteFunc(keys.keys, func(key uniqueKey) bool {
 		return !slices.ContainsFunc(c.keys, func(u schema.Unique) bool { return u.Name == key.Name })
 	})
@@ -233,18 +233,18 @@ func (c *onConflict) divide(env *Env, r *Execution, keys *newKeys) (taken, twin 
 		return nil, nil, err
 	}
 	if c.update != nil {
-		return taken, twin, keys.twins(nil, func(*uniqueKey, int) error {
+		return taken, twin, keys.eachDuplicate(nil, func(*uniqueKey, int) error {
 			return errUpdatedTwice
 		})
 	}
-	return taken, twin, keys.twins(func(row int) bool { return taken[row] }, func(_ *uniqueKey, row int) error { twin[row] = true; return nil })
+	return taken, twin, keys.eachDuplicate(func(row int) bool { return taken[row] }, func(_ *uniqueKey, row int) error { twin[row] = true; return nil })
 }
 
 // requireInSnapshot fails unless the transaction's snapshot has a key of each of the given rows.
 // Otherwise the transaction would skip a row and then not find its key. It modifies rows.
-func (k *newKeys) requireInSnapshot(env *Env, r *Execution, rows map[int]bool) error {
+func (k *KeyChecker) requireInSnapshot(env *Env, r *Execution, rows map[int]bool) error {
 	for i := 0; i < len(k.keys) && len(rows) > 0; i++ {
-		if err := k.findSeen(env, r, &k.keys[i], nil, func(row int, _ []byte) error { delete(rows, row); return nil }); err != nil {
+		if err := k.findVisible(env, r, &k.keys[i], nil, func(row int, _ []byte) error { delete(rows, row); return nil }); err != nil {
 			return err
 		}
 	}
@@ -259,44 +259,44 @@ func concurrentUpdate() error {
 }
 
 // replace changes the rows that have the keys of others.
-func (c *onConflict) replace(env *Env, r *Execution, k *intake, params []column.Value, others *column.Batch) (*goneRows, error) {
+func (c *onConflict) replace(env *Env, r *Execution, k *tableWriter, params []column.Value, others *column.Batch) (*RowSet, error) {
 	if others.N == 0 {
 		return nil, nil
 	}
 	c.excluded = others
 	defer func() { c.excluded = nil }()
-	if err := c.seen(env, r, k.table); err != nil {
+	if err := c.checkVisible(env, r, k.table); err != nil {
 		return nil, err
 	}
 	frees := c.update.newFreed(env)
 	if frees != nil { // its first look comes behind the count of rows
-		r.runner = env.newRunner(r, false)
+		r.runner = env.openRunner(r, false)
 	}
-	gone, err := c.update.take(env, r, k, params[:len(c.update.query.ParamTypes)], frees)
+	gone, err := c.update.collect(env, r, k, params[:len(c.update.query.ParamTypes)], frees)
 	if err != nil {
 		return nil, err
 	}
-	if k.more, err = frees.settle(env, r, c.update, gone, k.keys); err == nil && frees != nil && len(frees.later) > 0 {
+	if k.more, err = frees.enforce(env, r, c.update, gone, k.keys); err == nil && frees != nil && len(frees.deferred) > 0 {
 		err = sqlerr.Unsupported("using ON CONFLICT DO UPDATE to change a key that is referenced by a foreign key with an ON UPDATE action").WithHint("Use UPDATE instead.")
 	}
 	return gone, err
 }
 
-// seen refuses to change rows that a transaction with a snapshot of its own cannot see.
-func (c *onConflict) seen(env *Env, r *Execution, t *schema.Table) error {
-	if !env.txn.readsPast() {
+// checkVisible refuses to change rows that a transaction with a snapshot of its own cannot see.
+func (c *onConflict) checkVisible(env *Env, r *Execution, t *schema.Table) error {
+	if !env.txn.readsSnapshot() {
 		return nil
 	}
-	if err := env.txn.mayReplace("INSERT … ON CONFLICT DO UPDATE"); err != nil {
+	if err := env.txn.checkNoSnapshot("INSERT … ON CONFLICT DO UPDATE"); err != nil {
 		return err
 	}
 	keys, n := newKeyChecker(env, r, t, nil), 0
-	defer keys.drop()
+	defer keys.release()
 	if err := keys.add(c.excluded); err != nil {
 		return err
 	}
 	at := slices.IndexFunc(keys.keys, func(key uniqueKey) bool { return key.Name == c.keys[0].Name })
-	if err := keys.findSeen(env, r, &keys.keys[at], nil, func(int, []byte) error { n++; return nil }); err != nil {
+	if err := keys.findVisible(env, r, &keys.keys[at], nil, func(int, []byte) error { n++; return nil }); err != nil {
 		return err
 	}
 	if n < c.excluded.N {

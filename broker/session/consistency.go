@@ -39,10 +39,10 @@ const (
 
 // catchUp is LeafOptions.CatchUp for a statement.
 func (env *Env) catchUp(r *Execution) func() error {
-	if env.CatchUp == nil || r.heard {
+	if env.CatchUp == nil || r.caughtUp {
 		return nil
 	}
-	switch env.settings.known().consistency {
+	switch env.settings.parsed().consistency {
 	case readLinearizable:
 		return func() error { return env.CatchUp(CatchUpStrict) }
 	case readLatest:
@@ -59,14 +59,14 @@ func (env *Env) catchUp(r *Execution) func() error {
 	return nil
 }
 
-// hear waits for all definitions before a query is planned again that was prepared earlier, where the session
+// catchUpBeforeReplan waits for all definitions before a query is planned again that was prepared earlier, where the session
 // wants to see them. What a transaction reads is as of its first statement.
-func (env *Env) hear(r *Execution) error {
-	if env.CatchUp == nil || r.heard || env.settings.known().consistency != readLinearizable || env.txn.repeatable() && env.txn.snapshot != nil {
+func (env *Env) catchUpBeforeReplan(r *Execution) error {
+	if env.CatchUp == nil || r.caughtUp || env.settings.parsed().consistency != readLinearizable || env.txn.repeatable() && env.txn.snapshot != nil {
 		return nil
 	}
 	err := env.CatchUp(CatchUpStrict)
-	r.heard = err == nil
+	r.caughtUp = err == nil
 	return err
 }
 
@@ -82,10 +82,10 @@ func (p *Prepared) readsWritten() bool {
 	return p.isWrite()
 }
 
-// prepareKnown prepares a statement by the definitions of this broker. One with a name that it does not know may
+// prepareWithCatchUp prepares a statement by the definitions of this broker. One with a name that it does not know may
 // be about what another one has defined a moment ago.
-func (s *Session) prepareKnown(ctx context.Context, parsed *sql.Statement, types []schema.Type) (*Prepared, error) {
-	wait, level := s.eng.cfg.CatchUp, s.settings.known().consistency
+func (s *Session) prepareWithCatchUp(ctx context.Context, parsed *sql.Statement, types []schema.Type) (*Prepared, error) {
+	wait, level := s.eng.cfg.CatchUp, s.settings.parsed().consistency
 	if wait == nil {
 		return s.prepare(ctx, parsed, types)
 	}

@@ -23,7 +23,7 @@ type copyField struct {
 
 func newCopyField(f *schema.Field, o *CopyOptions) copyField {
 	named := func(list []string) bool { return slices.Contains(list, "*") || slices.Contains(list, f.Name) }
-	return copyField{field: f, v: column.New(looseType(f.Type), 1024), forceNull: named(o.ForceNull), forceNotNull: named(o.ForceNotNull)}
+	return copyField{field: f, v: column.New(unboundedType(f.Type), 1024), forceNull: named(o.ForceNull), forceNotNull: named(o.ForceNotNull)}
 }
 
 // add appends a value in its text form.
@@ -182,7 +182,7 @@ func (c *CopyIn) takeBinary(data []byte, last bool) (used int, err error) {
 		return len(data), nil
 	}
 	if last && used < len(data) {
-		return 0, c.wrong("22P04", "unexpected EOF in COPY data")
+		return 0, c.inputError("22P04", "unexpected EOF in COPY data")
 	}
 	return used, nil
 }
@@ -190,14 +190,14 @@ func (c *CopyIn) takeBinary(data []byte, last bool) (used int, err error) {
 func (c *CopyIn) takeBinaryHead(data []byte, last bool) (int, error) {
 	n := len(binaryHead)
 	if m := min(n, len(data)); string(data[:m]) != binaryHead[:m] || last && len(data) < n+8 {
-		return 0, c.wrong("22P04", "COPY file signature not recognized")
+		return 0, c.inputError("22P04", "COPY file signature not recognized")
 	}
 	if len(data) < n+8 {
 		return 0, nil
 	}
 	more := binary.BigEndian.Uint32(data[n+4:])
 	if more > maxCopyLine {
-		return 0, c.wrong("22P04", "invalid COPY file header (wrong length)")
+		return 0, c.inputError("22P04", "invalid COPY file header (wrong length)")
 	}
 	if len(data) < n+8+int(more) {
 		return 0, nil
@@ -218,7 +218,7 @@ func (c *CopyIn) takeTuple(data []byte) (int, error) {
 	}
 	if int(count) != len(c.fields) {
 		c.line++
-		return 0, c.wrong("22P04", "row field count is %d, expected %d", count, len(c.fields))
+		return 0, c.inputError("22P04", "row field count is %d, expected %d", count, len(c.fields))
 	}
 	at := 2
 	c.parts = c.parts[:0]
@@ -229,16 +229,16 @@ func (c *CopyIn) takeTuple(data []byte) (int, error) {
 		n := int32(binary.BigEndian.Uint32(data[at:]))
 		at += 4
 		if n == -1 {
-			c.parts = append(c.parts, part{quoted: true})
+			c.parts = append(c.parts, rawField{quoted: true})
 			continue
 		}
 		if n < 0 || n > maxCopyLine {
-			return 0, c.wrong("22P04", "invalid field size")
+			return 0, c.inputError("22P04", "invalid field size")
 		}
 		if len(data) < at+int(n) {
 			return 0, nil
 		}
-		c.parts = append(c.parts, part{text: data[at : at+int(n)]})
+		c.parts = append(c.parts, rawField{text: data[at : at+int(n)]})
 		at += int(n)
 	}
 	c.line++

@@ -15,9 +15,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// copyIn is a prepared COPY … FROM STDIN.
-type copyIn struct {
-	ins  insertion
+// copyFromPlan is a prepared COPY … FROM STDIN.
+type copyFromPlan struct {
+	ins  insertPlan
 	cols []int // fields of the table, in the order of the input
 	opt  *CopyOptions
 	// where is the condition of the rows that are taken, nil for all.
@@ -34,7 +34,7 @@ func prepareCopyFrom(ctx context.Context, env *Env, p *Prepared, c *pg.CopyStmt)
 	case c.Relation != nil && p.Parsed.TimesOf(int(c.Relation.Location)) != nil:
 		return sqlerr.New(sqlerr.SyntaxError, "COPY FROM does not accept a FOR SYSTEM_TIME or FOR VALID_TIME clause").At(p.Parsed.TimesOf(int(c.Relation.Location)).At)
 	}
-	k := &copyIn{address: c.Filename}
+	k := &copyFromPlan{address: c.Filename}
 	if k.opt, err = copyOptions(c); err != nil {
 		return err
 	}
@@ -64,7 +64,7 @@ func prepareCopyFrom(ctx context.Context, env *Env, p *Prepared, c *pg.CopyStmt)
 	for i := range k.ins.table.Schema.Fields {
 		k.ins.from = append(k.ins.from, slices.Index(k.cols, i))
 	}
-	k.ins.lacks()
+	k.ins.nullOmittedColumns()
 	if k.ins.conflict, err = prepareImplicitUpsert(ctx, env, p, k.ins.table, c.Relation, k.ins.from); err != nil {
 		return err
 	}
@@ -73,7 +73,7 @@ func prepareCopyFrom(ctx context.Context, env *Env, p *Prepared, c *pg.CopyStmt)
 			return sqlerr.New(sqlerr.InvalidColumnReference, "FORCE column %q not referenced by COPY", name)
 		}
 	}
-	p.writing = k
+	p.statement = k
 	return nil
 }
 
@@ -90,16 +90,16 @@ func copiedColumns(t *schema.Table, cols []int, named bool) ([]int, error) {
 	return slices.DeleteFunc(cols, func(i int) bool { return ddl.Generated(&t.Schema.Fields[i]) }), nil
 }
 
-// write implements writing: the rows come through Result.CopyIn.
-func (k *copyIn) write(ctx context.Context, env *Env, r *Execution, p *Prepared, _ []column.Value) error {
-	if err := env.txn.mayWrite(); err != nil {
+// Execute implements writing: the rows come through Result.CopyIn.
+func (k *copyFromPlan) Execute(ctx context.Context, env *Env, r *Execution, p *Prepared, _ []column.Value) error {
+	if err := env.txn.checkWritable(); err != nil {
 		return err
 	}
-	env.arm(ctx, r, p.Text(), false)
-	in := &CopyIn{copyIn: k, r: r, intake: newTableWriter(r.ctx, env, k.ins.table)}
-	in.intake.keys, in.intake.holds = newKeyChecker(env, r, k.ins.table, nil), k.ins.conflict != nil
-	if !in.intake.holds {
-		in.intake.refs = newForeignKeyChecker(env, r, k.ins.table, nil)
+	env.beginWithRunner(ctx, r, p.Text(), false)
+	in := &CopyIn{copyFromPlan: k, r: r, writer: newTableWriter(r.ctx, env, k.ins.table)}
+	in.writer.keys, in.writer.bufferOnly = newKeyChecker(env, r, k.ins.table, nil), k.ins.conflict != nil
+	if !in.writer.bufferOnly {
+		in.writer.refs = newForeignKeyChecker(env, r, k.ins.table, nil)
 	}
 	in.begin()
 	if k.address != "" {
@@ -118,9 +118,9 @@ func (r *Result) CopyIn() *CopyIn {
 // CopyIn takes the input of a COPY in pieces of any length. After an error, and when the client
 // gives up, Close leaves nothing of it.
 type CopyIn struct {
-	*copyIn
+	*copyFromPlan
 	r      *Execution
-	intake *intake
+	writer *tableWriter
 	// Binary decodes values of the binary format; it must be set for that.
 	Binary func(raw []byte, t schema.Type) (column.Value, error)
 
@@ -132,7 +132,7 @@ type CopyIn struct {
 	line   int32       // the last that was read
 	begun  bool        // the head was read
 	ended  bool        // the end of the data was marked
-	parts  []part      // of the row at hand
+	parts  []rawField  // of the row at hand
 	valid  bool        // the lines at hand are known to be UTF-8
 	file   string      // that is read, "" for the client's input
 
@@ -153,13 +153,13 @@ func (c *CopyIn) begin() {
 		f := &c.ins.table.Schema.Fields[at]
 		c.fields[i] = newCopyField(f, c.opt)
 	}
-	c.parts = make([]part, 0, len(c.cols)+1)
+	c.parts = make([]rawField, 0, len(c.cols)+1)
 }
 
 // Write takes the next piece of the input.
 func (c *CopyIn) Write(data []byte) error {
 	if err := context.Cause(c.r.ctx); err != nil {
-		return c.r.explain(err)
+		return c.r.clientError(err)
 	}
 	if len(c.rest) > 0 {
 		c.rest = append(c.rest, data...)
@@ -199,7 +199,7 @@ func (c *CopyIn) Finish() error {
 	if err := c.settle(); err != nil {
 		return err
 	}
-	c.r.tag = "COPY " + strconv.FormatInt(c.intake.n, 10)
+	c.r.tag = "COPY " + strconv.FormatInt(c.writer.n, 10)
 	return nil
 }
 
@@ -207,20 +207,20 @@ func (c *CopyIn) Finish() error {
 func (c *CopyIn) settle() error {
 	own := c.ins.conflict
 	if own == nil {
-		if err := c.intake.settle(c.r, nil); err != nil {
+		if err := c.writer.checkKeys(c.r, nil); err != nil {
 			return err
 		}
-		return c.intake.finish()
+		return c.writer.finish()
 	}
-	gone, err := own.settle(c.intake.env, c.r, c.intake, nil)
+	gone, err := own.resolve(c.writer.env, c.r, c.writer, nil)
 	if err != nil {
 		return err
 	}
-	return c.intake.publish(gone, own.known())
+	return c.writer.finishWithDeletes(gone, own.catalogIndex())
 }
 
 // Close drops what was not finished.
-func (c *CopyIn) Close() { c.intake.drop() }
+func (c *CopyIn) Close() { c.writer.close() }
 
 // row notes that a row is whole.
 func (c *CopyIn) row() error {
@@ -251,36 +251,36 @@ func (c *CopyIn) flush() error {
 	for i := range c.fields {
 		src.Cols[i] = c.fields[i].v
 	}
-	src, err := c.chosen(src)
+	src, err := c.filter(src)
 	if err != nil {
 		return err
 	}
 	if src.N > 0 {
-		rows, err := c.ins.columns(c.r.fnCtx, src)
+		rows, err := c.ins.buildRows(c.r.fnCtx, src)
 		if err != nil {
-			return c.blame(src, err)
+			return c.locateError(src, err)
 		}
-		if err := c.intake.own(rows); err != nil {
+		if err := c.writer.addOwned(rows); err != nil {
 			return err
 		}
 	}
 	for i, at := range c.cols {
-		c.fields[i].v = vectorFor(c.intake.spare, at, looseType(c.fields[i].field.Type), c.n)
+		c.fields[i].v = vectorFor(c.writer.spare, at, unboundedType(c.fields[i].field.Type), c.n)
 	}
-	c.intake.spare = nil
+	c.writer.spare = nil
 	c.n, c.lines = 0, c.lines[:0]
 	return nil
 }
 
-// blame finds the row that an error is of.
-func (c *CopyIn) blame(src *column.Batch, err error) error {
+// locateError finds the row that an error is of.
+func (c *CopyIn) locateError(src *column.Batch, err error) error {
 	for i := range src.N {
 		one := &column.Batch{N: 1, Cols: make([]*column.Vector, len(src.Cols))}
 		for k, v := range src.Cols {
 			one.Cols[k] = column.New(v.Type, 1)
 			one.Cols[k].AppendFrom(v, i)
 		}
-		if _, e := c.ins.columns(c.r.fnCtx, one); e != nil {
+		if _, e := c.ins.buildRows(c.r.fnCtx, one); e != nil {
 			return c.at(e, c.lines[i], nil, nil)
 		}
 	}
@@ -307,6 +307,6 @@ func (c *CopyIn) at(err error, line int32, f *copyField, value []byte) error {
 	return &own
 }
 
-func (c *CopyIn) wrong(code, format string, args ...any) error {
+func (c *CopyIn) inputError(code, format string, args ...any) error {
 	return c.at(sqlerr.New(code, format, args...), c.line, nil, nil)
 }

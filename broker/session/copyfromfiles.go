@@ -34,9 +34,9 @@ func (c *CopyIn) load(files Files) error {
 	if len(objects) == 0 {
 		return sqlerr.New(undefinedFile, "no files found at %s", c.address)
 	}
-	whole := c.copyIn
+	whole := c.copyFromPlan
 	for _, object := range objects {
-		c.copyIn, c.file = whole, store.URI(object.Key)
+		c.copyFromPlan, c.file = whole, store.URI(object.Key)
 		c.partitions, c.partitionErr = hive.Parse(prefix, object.Key), nil
 		if c.opt.Format == "parquet" {
 			err = c.loadParquet(files, store, object)
@@ -44,7 +44,7 @@ func (c *CopyIn) load(files Files) error {
 			err = c.loadLines(store, object)
 		}
 		if err != nil {
-			return c.r.explain(fileError(c.file, err))
+			return c.r.clientError(fileError(c.file, err))
 		}
 	}
 	return c.Finish()
@@ -71,7 +71,7 @@ func findFiles(ctx context.Context, store objstore.Store, prefix string) (out []
 // applyPartitions takes the columns that the current file lacks from its partition directories.
 // inFile reports whether the file has the i-th column of the COPY.
 func (c *CopyIn) applyPartitions(inFile func(i int) bool) {
-	own := *c.copyIn
+	own := *c.copyFromPlan
 	own.cols, own.ins.from, own.ins.fixed = nil, slices.Clone(c.ins.from), map[int]column.Value{}
 	maps.Copy(own.ins.fixed, c.ins.fixed)
 	for i, at := range c.cols {
@@ -81,7 +81,7 @@ func (c *CopyIn) applyPartitions(inFile func(i int) bool) {
 			own.cols = append(own.cols, at)
 			continue
 		}
-		v := column.NullValue(looseType(f.Type))
+		v := column.NullValue(unboundedType(f.Type))
 		if p.Value != nil {
 			var err error
 			if v, err = fn.ParseText(c.r.fnCtx, p.Value, v.Type); err != nil {
@@ -93,7 +93,7 @@ func (c *CopyIn) applyPartitions(inFile func(i int) bool) {
 	for i := range own.ins.from {
 		own.ins.from[i] = slices.Index(own.cols, i)
 	}
-	c.copyIn = &own
+	c.copyFromPlan = &own
 }
 
 // applyLinePartitions calls applyPartitions for a text or CSV file whose first line is in c.parts.
@@ -106,7 +106,7 @@ func (c *CopyIn) applyLinePartitions() {
 			return complete
 		}
 		want := c.fields[i].field.Name
-		return slices.ContainsFunc(first, func(p part) bool {
+		return slices.ContainsFunc(first, func(p rawField) bool {
 			name := string(bytes.TrimSpace(p.text))
 			return name == want || strings.ToLower(name) == want
 		})
@@ -157,7 +157,7 @@ func (c *CopyIn) loadLines(store objstore.Store, object objstore.Info) error {
 }
 
 // inputSchema returns the columns that are read from the input.
-func (k *copyIn) inputSchema() *schema.Schema {
+func (k *copyFromPlan) inputSchema() *schema.Schema {
 	table := k.ins.table.Schema
 	s := &schema.Schema{Name: table.Name, Version: table.Version}
 	for _, at := range k.cols {
@@ -190,17 +190,17 @@ func (c *CopyIn) loadParquet(files Files, store objstore.Store, object objstore.
 		if c.partitionErr != nil {
 			return c.partitionErr
 		}
-		if b, err = c.chosen(b); err != nil {
+		if b, err = c.filter(b); err != nil {
 			return err
 		}
 		if b.N == 0 {
 			continue
 		}
-		out, err := c.ins.columns(c.r.fnCtx, b)
+		out, err := c.ins.buildRows(c.r.fnCtx, b)
 		if err != nil {
 			return err
 		}
-		if err := c.intake.pass(out); err != nil {
+		if err := c.writer.addBorrowed(out); err != nil {
 			return err
 		}
 	}

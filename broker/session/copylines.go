@@ -8,9 +8,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// part is a field of a line; quoted tells that it stood in quotes, so that it is no NULL, escaped
+// rawField is a field of a line; quoted tells that it stood in quotes, so that it is no NULL, escaped
 // that it has backslashes (of the text format).
-type part struct {
+type rawField struct {
 	text            []byte
 	quoted, escaped bool
 }
@@ -34,7 +34,7 @@ func (c *CopyIn) takeLines(data []byte, last bool) (used int, err error) {
 		if end < 0 {
 			if !last {
 				if len(rest) > maxCopyLine {
-					return 0, c.wrong(sqlerr.ConfigLimitExceeded, "line is longer than %d bytes", maxCopyLine)
+					return 0, c.inputError(sqlerr.ConfigLimitExceeded, "line is longer than %d bytes", maxCopyLine)
 				}
 				return used, nil
 			}
@@ -102,7 +102,7 @@ func (c *CopyIn) takeLine(line []byte, csv bool) error {
 		return nil
 	}
 	if !c.valid && !utf8.Valid(line) {
-		return c.wrong("22021", "invalid byte sequence for encoding \"UTF8\"")
+		return c.inputError("22021", "invalid byte sequence for encoding \"UTF8\"")
 	}
 	var err error
 	if csv {
@@ -124,9 +124,9 @@ func (c *CopyIn) takeLine(line []byte, csv bool) error {
 	}
 	switch {
 	case len(c.parts) > len(c.fields):
-		return c.wrong("22P04", "extra data after last expected column")
+		return c.inputError("22P04", "extra data after last expected column")
 	case len(c.parts) < len(c.fields):
-		return c.wrong("22P04", "missing data for column %q", c.fields[len(c.parts)].field.Name)
+		return c.inputError("22P04", "missing data for column %q", c.fields[len(c.parts)].field.Name)
 	}
 	for i := range c.fields {
 		f, p := &c.fields[i], &c.parts[i]
@@ -150,11 +150,11 @@ func (c *CopyIn) checkHeader() error {
 		return nil
 	}
 	if len(c.parts) != len(c.fields) {
-		return c.wrong("22P04", "wrong number of fields in header line: got %d, expected %d", len(c.parts), len(c.fields))
+		return c.inputError("22P04", "wrong number of fields in header line: got %d, expected %d", len(c.parts), len(c.fields))
 	}
 	for i := range c.fields {
 		if got, want := string(c.parts[i].text), c.fields[i].field.Name; got != want {
-			return c.wrong("22P04", "column name mismatch in header line field %d: got %q, expected %q", i+1, got, want)
+			return c.inputError("22P04", "column name mismatch in header line field %d: got %q, expected %q", i+1, got, want)
 		}
 	}
 	return nil
@@ -184,10 +184,10 @@ func (c *CopyIn) split(line []byte) {
 	for {
 		end := bytes.IndexByte(line, c.opt.Delimiter)
 		if end < 0 {
-			c.parts = append(c.parts, part{text: line})
+			c.parts = append(c.parts, rawField{text: line})
 			return
 		}
-		c.parts = append(c.parts, part{text: line[:end]})
+		c.parts = append(c.parts, rawField{text: line[:end]})
 		line = line[end+1:]
 	}
 }
@@ -305,14 +305,14 @@ func (c *CopyIn) splitCSV(line []byte) error {
 }
 
 // csvField reads the field that begins at start and returns where it ends.
-func (c *CopyIn) csvField(line []byte, start int) (p part, end int, err error) {
+func (c *CopyIn) csvField(line []byte, start int) (p rawField, end int, err error) {
 	o := c.opt
 	end = start
 	for end < len(line) && line[end] != o.Delimiter && line[end] != o.Quote {
 		end++
 	}
 	if end == len(line) || line[end] == o.Delimiter {
-		return part{text: line[start:end]}, end, nil
+		return rawField{text: line[start:end]}, end, nil
 	}
 	text, quoted := slices.Clone(line[start:end]), false
 	for i := end; i < len(line); i++ {
@@ -323,13 +323,13 @@ func (c *CopyIn) csvField(line []byte, start int) (p part, end int, err error) {
 		case b == o.Quote:
 			quoted = !quoted
 		case b == o.Delimiter && !quoted:
-			return part{text: text, quoted: true}, i, nil
+			return rawField{text: text, quoted: true}, i, nil
 		default:
 			text = append(text, b)
 		}
 	}
 	if quoted {
-		return p, 0, c.wrong("22P04", "unterminated CSV quoted field")
+		return p, 0, c.inputError("22P04", "unterminated CSV quoted field")
 	}
-	return part{text: text, quoted: true}, len(line), nil
+	return rawField{text: text, quoted: true}, len(line), nil
 }

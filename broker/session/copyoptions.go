@@ -26,7 +26,7 @@ type CopyOptions struct {
 
 // copyOptions reads the options of a COPY.
 func copyOptions(c *pg.CopyStmt) (*CopyOptions, error) {
-	r := copyReader{from: c.IsFrom, files: c.Filename != "", seen: map[string]string{}}
+	r := optionParser{from: c.IsFrom, files: c.Filename != "", seen: map[string]string{}}
 	for _, n := range c.Options {
 		if err := r.option(n.GetDefElem()); err != nil {
 			return nil, err
@@ -35,8 +35,8 @@ func copyOptions(c *pg.CopyStmt) (*CopyOptions, error) {
 	return r.finish()
 }
 
-// copyReader collects options, which may come in any order.
-type copyReader struct {
+// optionParser collects options, which may come in any order.
+type optionParser struct {
 	from  bool
 	files bool // it is of an address, not of the client
 	seen  map[string]string
@@ -45,7 +45,7 @@ type copyReader struct {
 
 var listOptions = []string{"force_quote", "force_not_null", "force_null", "partition_by"}
 
-func (r *copyReader) option(d *pg.DefElem) error {
+func (r *optionParser) option(d *pg.DefElem) error {
 	name := strings.ToLower(d.Defname)
 	if _, twice := r.seen[name]; twice {
 		return sqlerr.New(sqlerr.SyntaxError, "conflicting or redundant options").At(int(d.Location))
@@ -99,7 +99,7 @@ func listedColumns(d *pg.DefElem) []string {
 }
 
 // finish checks the options against each other and adds what was left out.
-func (r *copyReader) finish() (*CopyOptions, error) {
+func (r *optionParser) finish() (*CopyOptions, error) {
 	o := &CopyOptions{Format: r.seen["format"], ForceQuote: r.lists[0], ForceNotNull: r.lists[1], ForceNull: r.lists[2], PartitionBy: r.lists[3]}
 	if o.Format == "" {
 		o.Format = "text"
@@ -127,7 +127,7 @@ func (r *copyReader) finish() (*CopyOptions, error) {
 	return o, r.characters(o)
 }
 
-func (r *copyReader) header(o *CopyOptions) error {
+func (r *optionParser) header(o *CopyOptions) error {
 	v, given := r.seen["header"]
 	if !given {
 		return nil
@@ -148,7 +148,7 @@ func (r *copyReader) header(o *CopyOptions) error {
 }
 
 // direction refuses options that only the other direction has.
-func (r *copyReader) direction(o *CopyOptions) error {
+func (r *optionParser) direction(o *CopyOptions) error {
 	only := func(name, to string) error {
 		return sqlerr.New(sqlerr.InvalidParameter, "COPY %s only available using COPY %s", name, to)
 	}
@@ -164,7 +164,7 @@ func (r *copyReader) direction(o *CopyOptions) error {
 }
 
 // characters reads the options that are a character, and sees to it that they differ.
-func (r *copyReader) characters(o *CopyOptions) (err error) {
+func (r *optionParser) characters(o *CopyOptions) (err error) {
 	csv := o.Format == "csv"
 	delimiter, null := byte('\t'), `\N`
 	if csv {
@@ -203,7 +203,7 @@ func (r *copyReader) characters(o *CopyOptions) (err error) {
 	return nil
 }
 
-func (r *copyReader) character(name string, otherwise byte) (byte, error) {
+func (r *optionParser) character(name string, otherwise byte) (byte, error) {
 	v, ok := r.seen[name]
 	if !ok {
 		return otherwise, nil

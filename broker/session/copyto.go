@@ -54,11 +54,11 @@ func prepareCopyTo(ctx context.Context, env *Env, p *Prepared, c *pg.CopyStmt) (
 	}
 	switch {
 	case c.Filename == "":
-		p.writing, p.kind = copyToClient{opt}, KindRead
+		p.statement, p.kind = copyToClient{opt}, KindRead
 	case opt.Format == "iceberg":
-		p.writing, err = newCopyToIceberg(ctx, env, p, c, opt)
+		p.statement, err = newCopyToIceberg(ctx, env, p, c, opt)
 	default:
-		p.writing, err = newCopyToFiles(c.Filename, opt, p.inner)
+		p.statement, err = newCopyToFiles(c.Filename, opt, p.inner)
 	}
 	return err
 }
@@ -99,12 +99,12 @@ func selectOf(r *pg.RangeVar, columns []*pg.Node) *pg.Node {
 // copyToClient is a prepared COPY … TO STDOUT.
 type copyToClient struct{ opt *CopyOptions }
 
-// write implements writing.
-func (k copyToClient) write(ctx context.Context, env *Env, r *Execution, p *Prepared, params []column.Value) error {
+// Execute implements writing.
+func (k copyToClient) Execute(ctx context.Context, env *Env, r *Execution, p *Prepared, params []column.Value) error {
 	var err error
 	if p.inner.isWrite() {
 		r.prepared = p.inner
-		err = p.inner.writing.write(ctx, env, r, p.inner, params)
+		err = p.inner.statement.Execute(ctx, env, r, p.inner, params)
 	} else {
 		err = env.runQuery(ctx, r, p.inner, params)
 	}

@@ -54,8 +54,8 @@ func newCopyToFiles(address string, o *CopyOptions, query *Prepared) (*copyToFil
 	return k, nil
 }
 
-// write implements writing.
-func (k *copyToFiles) write(ctx context.Context, env *Env, r *Execution, _ *Prepared, params []column.Value) error {
+// Execute implements writing.
+func (k *copyToFiles) Execute(ctx context.Context, env *Env, r *Execution, _ *Prepared, params []column.Value) error {
 	if err := env.runQuery(ctx, r, k.query, params); err != nil {
 		return err
 	}
@@ -64,7 +64,7 @@ func (k *copyToFiles) write(ctx context.Context, env *Env, r *Execution, _ *Prep
 		return fileError(k.address, err)
 	}
 	defer store.Close()
-	out := &filesOut{copyToFiles: k, ctx: r.ctx, fn: r.fnCtx, store: store, prefix: prefix, open: map[string]*fileOut{}, held: resource.Share{Account: r.memory}}
+	out := &fileSetWriter{copyToFiles: k, ctx: r.ctx, fn: r.fnCtx, store: store, prefix: prefix, open: map[string]*outputFile{}, memory: resource.Share{Account: r.memory}}
 	n, err := out.all(r)
 	if err != nil {
 		out.undo()
@@ -86,24 +86,24 @@ func fileError(address string, err error) error {
 	return sqlerr.New(code, "%s: %w", address, err)
 }
 
-// filesOut are the files that a COPY writes: prefix/part-00000.csv, or one or several for each
+// fileSetWriter are the files that a COPY writes: prefix/part-00000.csv, or one or several for each
 // value of the columns that divide them, in folders column=value.
-type filesOut struct {
+type fileSetWriter struct {
 	*copyToFiles
 	ctx     context.Context
 	fn      *fn.Context
 	store   objstore.Store
 	prefix  string
-	open    map[string]*fileOut // by folder
-	size    int64               // of the rows in open files
-	held    resource.Share
+	open    map[string]*outputFile // by folder
+	size    int64                  // of the rows in open files
+	memory  resource.Share
 	written []string // keys
 	text    []byte
 }
 
-// fileOut is a file under way.
-type fileOut struct {
-	folder  string
+// outputFile is a file under way.
+type outputFile struct {
+	dir     string
 	size    int64 // of the rows in it, as they were
 	data    bytes.Buffer
 	line    []byte
@@ -112,7 +112,7 @@ type fileOut struct {
 }
 
 // all writes the rows of a result, and behind them the mark that all are there.
-func (o *filesOut) all(r *Execution) (n int64, err error) {
+func (o *fileSetWriter) all(r *Execution) (n int64, err error) {
 	err = o.store.List(o.ctx, o.prefix, func(i objstore.Info) error {
 		return sqlerr.New(duplicateFile, "%s is not empty: found %s", o.address, i.Key).WithHint("Use a different prefix, or delete the existing files.")
 	})
@@ -129,7 +129,7 @@ func (o *filesOut) all(r *Execution) (n int64, err error) {
 		}
 		n += int64(b.N)
 		if err := o.add(b); err != nil {
-			return 0, r.explain(err)
+			return 0, r.clientError(err)
 		}
 	}
 	if n == 0 && len(o.by) == 0 { // a file without rows tells the columns
@@ -139,19 +139,19 @@ func (o *filesOut) all(r *Execution) (n int64, err error) {
 	}
 	for _, f := range o.open {
 		if err := o.end(f); err != nil {
-			return 0, r.explain(err)
+			return 0, r.clientError(err)
 		}
 	}
-	return n, r.explain(o.put(o.prefix+successMark, nil))
+	return n, r.clientError(o.put(o.prefix+successMark, nil))
 }
 
-func (o *filesOut) add(b *column.Batch) error {
+func (o *fileSetWriter) add(b *column.Batch) error {
 	if len(o.by) == 0 {
 		return o.append("", b)
 	}
 	rows := map[string][]int{}
 	for i := range b.N {
-		folder := o.folder(b, i)
+		folder := o.dirOf(b, i)
 		rows[folder] = append(rows[folder], i)
 	}
 	for folder, list := range rows {
@@ -173,8 +173,8 @@ func (o *filesOut) add(b *column.Batch) error {
 	return nil
 }
 
-// folder returns the folder of a row.
-func (o *filesOut) folder(b *column.Batch, i int) (out string) {
+// dirOf returns the folder of a row.
+func (o *fileSetWriter) dirOf(b *column.Batch, i int) (out string) {
 	for _, k := range o.by {
 		o.text = o.text[:0]
 		if !b.Cols[k].IsNull(i) {
@@ -186,7 +186,7 @@ func (o *filesOut) folder(b *column.Batch, i int) (out string) {
 }
 
 // append adds rows to the file of a folder.
-func (o *filesOut) append(folder string, b *column.Batch) error {
+func (o *fileSetWriter) append(folder string, b *column.Batch) error {
 	f, err := o.file(folder)
 	if err != nil {
 		return err
@@ -219,15 +219,15 @@ func (o *filesOut) append(folder string, b *column.Batch) error {
 		}
 		return o.end(largest)
 	}
-	return o.held.Set(o.size)
+	return o.memory.Set(o.size)
 }
 
 // file returns the open file of a folder.
-func (o *filesOut) file(folder string) (*fileOut, error) {
+func (o *fileSetWriter) file(folder string) (*outputFile, error) {
 	if f := o.open[folder]; f != nil {
 		return f, nil
 	}
-	f := &fileOut{folder: folder}
+	f := &outputFile{dir: folder}
 	var cols []plan.OutCol
 	for i, c := range o.query.Columns {
 		if !slices.Contains(o.by, i) {
@@ -254,8 +254,8 @@ func (o *filesOut) file(folder string) (*fileOut, error) {
 }
 
 // end brings a file to its place.
-func (o *filesOut) end(f *fileOut) error {
-	delete(o.open, f.folder)
+func (o *fileSetWriter) end(f *outputFile) error {
+	delete(o.open, f.dir)
 	ending := o.opt.Format
 	if ending == "text" {
 		ending = "txt"
@@ -265,14 +265,14 @@ func (o *filesOut) end(f *fileOut) error {
 			return err
 		}
 	}
-	if err := o.put(fmt.Sprintf("%s%spart-%05d.%s", o.prefix, f.folder, len(o.written), ending), f.data.Bytes()); err != nil {
+	if err := o.put(fmt.Sprintf("%s%spart-%05d.%s", o.prefix, f.dir, len(o.written), ending), f.data.Bytes()); err != nil {
 		return err
 	}
 	o.size -= f.size
-	return o.held.Set(o.size)
+	return o.memory.Set(o.size)
 }
 
-func (o *filesOut) put(key string, data []byte) error {
+func (o *fileSetWriter) put(key string, data []byte) error {
 	if err := o.store.PutIfAbsent(o.ctx, key, bytes.NewReader(data), int64(len(data))); err != nil {
 		return fileError(o.store.URI(key), err)
 	}
@@ -281,7 +281,7 @@ func (o *filesOut) put(key string, data []byte) error {
 }
 
 // undo removes what was written.
-func (o *filesOut) undo() {
+func (o *fileSetWriter) undo() {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(o.ctx), undoTime)
 	defer cancel()
 	for _, key := range o.written {

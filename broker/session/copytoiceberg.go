@@ -28,7 +28,7 @@ type copyToIceberg struct {
 	by      []string      // partition_by
 	table   *schema.Table // that is copied, nil for a query
 	columns []string      // that were named, nil for all of the table
-	known   sql.TimePoint // of a temporal table: as of which commit; the latest without a Node
+	asOf    sql.TimePoint // of a temporal table: as of which commit; the latest without a Node
 }
 
 func newCopyToIceberg(ctx context.Context, env *Env, p *Prepared, c *pg.CopyStmt, opt *CopyOptions) (*copyToIceberg, error) {
@@ -42,7 +42,7 @@ func newCopyToIceberg(ctx context.Context, env *Env, p *Prepared, c *pg.CopyStmt
 			k.table = known.Table
 		}
 		if k.table.Temporal() != nil {
-			if k.known, err = copiedCommit(env, p.Parsed, c.Relation); err != nil {
+			if k.asOf, err = copiedCommit(env, p.Parsed, c.Relation); err != nil {
 				return nil, err
 			}
 		}
@@ -52,7 +52,7 @@ func newCopyToIceberg(ctx context.Context, env *Env, p *Prepared, c *pg.CopyStmt
 			}
 		}
 	}
-	if k.known.Node != nil { // then it may have had other columns
+	if k.asOf.Node != nil { // then it may have had other columns
 		return k, nil
 	}
 	_, err := k.shape(k.table)
@@ -117,7 +117,7 @@ const validTo = "_valid_to"
 
 // copiedCommit returns the moment as of which a temporal table is copied.
 func copiedCommit(env *Env, parsed *sql.Statement, r *pg.RangeVar) (sql.TimePoint, error) {
-	if k := env.settings.known(); k.systemTime != nil || k.validTime != nil {
+	if k := env.settings.parsed(); k.systemTime != nil || k.validTime != nil {
 		return sql.TimePoint{}, sqlerr.New(sqlerr.ObjectNotInState, "cannot copy a temporal table to Iceberg while system_time or valid_time is set").
 			WithHint("Reset both settings. Use COPY %s FOR SYSTEM_TIME AS OF … to choose a commit.", r.Relname)
 	}
@@ -132,12 +132,12 @@ func copiedCommit(env *Env, parsed *sql.Statement, r *pg.RangeVar) (sql.TimePoin
 	return t.System.From, nil
 }
 
-// write implements writing.
-func (k *copyToIceberg) write(ctx context.Context, env *Env, r *Execution, p *Prepared, params []column.Value) error {
+// Execute implements writing.
+func (k *copyToIceberg) Execute(ctx context.Context, env *Env, r *Execution, p *Prepared, params []column.Value) error {
 	if err := env.replan(ctx, k.query); err != nil {
 		return err
 	}
-	env.arm(ctx, r, p.Text(), false)
+	env.beginWithRunner(ctx, r, p.Text(), false)
 	store, prefix, err := env.Files.Open(r.ctx, k.address)
 	if err != nil {
 		return fileError(k.address, err)
@@ -145,11 +145,11 @@ func (k *copyToIceberg) write(ctx context.Context, env *Env, r *Execution, p *Pr
 	defer store.Close()
 	t, err := iceberg.Open(r.ctx, store, prefix)
 	if err != nil {
-		return r.explain(fileError(k.address, err))
+		return r.clientError(fileError(k.address, err))
 	}
 	n, err := k.snapshot(env, r, t, params)
 	if err != nil {
-		return r.explain(fileError(k.address, err))
+		return r.clientError(fileError(k.address, err))
 	}
 	r.tag = "COPY " + strconv.FormatInt(n, 10)
 	return nil
@@ -184,7 +184,7 @@ func (k *copyToIceberg) snapshot(env *Env, r *Execution, t *iceberg.Table, param
 		params = rows.constants
 	}
 	held := resource.Share{Account: r.memory}
-	err = env.each(r, rows, params, func(b *column.Batch) error {
+	err = env.forEachBatch(r, rows, params, func(b *column.Batch) error {
 		n += int64(b.N)
 		if err := w.Add(r.ctx, b); err != nil {
 			return err
@@ -240,10 +240,10 @@ func (k *copyToIceberg) commit(env *Env, r *Execution) (*iceberg.Snapshot, *sche
 	if log == nil {
 		return nil, nil, sqlerr.Unsupported("COPY of a temporal table to Iceberg on this server")
 	}
-	to := env.txn.base()
-	if k.known.Node != nil {
+	to := env.txn.baseCommit()
+	if k.asOf.Node != nil {
 		var err error
-		if to, err = commitAt(env, r, k.known); err != nil {
+		if to, err = commitAt(env, r, k.asOf); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -281,8 +281,8 @@ func (k *copyToIceberg) commit(env *Env, r *Execution) (*iceberg.Snapshot, *sche
 		}
 	}
 	switch {
-	case state.ID == 0 && k.known.Node != nil:
-		return nil, nil, sqlerr.New(sqlerr.UnknownCommit, "table %q has no commit at or before commit %d", nameIn(k.table.Name), to)
+	case state.ID == 0 && k.asOf.Node != nil:
+		return nil, nil, sqlerr.New(sqlerr.UnknownCommit, "table %q has no commit at or before commit %d", baseName(k.table.Name), to)
 	case state.ID == 0:
 		return state, k.table, nil
 	}

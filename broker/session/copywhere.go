@@ -14,7 +14,7 @@ import (
 )
 
 // readWhere reads the WHERE of COPY … FROM, nil for none.
-func (k *copyIn) readWhere(ctx context.Context, env *Env, where *pg.Node) error {
+func (k *copyFromPlan) readWhere(ctx context.Context, env *Env, where *pg.Node) error {
 	if where == nil {
 		return nil
 	}
@@ -33,8 +33,8 @@ func (k *copyIn) readWhere(ctx context.Context, env *Env, where *pg.Node) error 
 	return nil
 }
 
-// chosen returns the rows that the WHERE is true for. Others need not fulfil the table's constraints.
-func (c *CopyIn) chosen(src *column.Batch) (*column.Batch, error) {
+// filter returns the rows that the WHERE is true for. Others need not fulfil the table's constraints.
+func (c *CopyIn) filter(src *column.Batch) (*column.Batch, error) {
 	if c.where == nil {
 		return src, nil
 	}

@@ -37,15 +37,15 @@ func selectInto(ctx context.Context, env *Env, r *Execution, p *Prepared) (strin
 
 // createFromQuery makes a table with the columns and rows of a query: both, or neither.
 func createFromQuery(ctx context.Context, env *Env, r *Execution, into *pg.IntoClause, ifNot bool, query *sql.Statement) (string, error) {
-	q, err := env.plan(ctx, query, nil, env.settings.known().keepSubqueries)
+	q, err := env.plan(ctx, query, nil, env.settings.parsed().keepSubqueries)
 	if err != nil {
 		return "", err
 	}
 	if len(q.ParamTypes) > 0 {
 		return "", sqlerr.New(sqlerr.UndefinedParameter, "there is no parameter $1")
 	}
-	source := &Prepared{Parsed: query, query: q, Columns: q.Columns, catalog: env.txn.version()}
-	cols, err := namedColumns(q.Columns, texts(into.ColNames))
+	source := &Prepared{Parsed: query, query: q, Columns: q.Columns, catalogVersion: env.txn.catalogVersion()}
+	cols, err := namedColumns(q.Columns, stringValues(into.ColNames))
 	if err != nil {
 		return "", err
 	}
@@ -90,13 +90,13 @@ func createFromQuery(ctx context.Context, env *Env, r *Execution, into *pg.IntoC
 		return "", err
 	}
 	tag := ""
-	err = env.txn.asOne(ctx, func() error {
+	err = env.txn.atomically(ctx, func() error {
 		if err := addTable(ctx, env, r, t, at); err != nil {
 			return err
 		}
-		k, err := env.catalog().Find(ctx, nil, at.space, at.name)
+		k, err := env.catalog().Find(ctx, nil, at.schema, at.base)
 		if err != nil || k == nil || k.Table == nil {
-			return sqlerr.New(sqlerr.InternalError, "could not find table %q after creating it: %v", at.name, err)
+			return sqlerr.New(sqlerr.InternalError, "could not find table %q after creating it: %v", at.base, err)
 		}
 		tag, err = fillTable(env, r, k.Table, source, into.SkipData)
 		return err
@@ -109,41 +109,41 @@ func fillTable(env *Env, r *Execution, t *schema.Table, source *Prepared, none b
 	if none {
 		return "CREATE TABLE AS", nil
 	}
-	ins := &insertion{table: t, query: source, from: make([]int, len(t.Schema.Fields))}
+	ins := &insertPlan{table: t, query: source, from: make([]int, len(t.Schema.Fields))}
 	for i := range ins.from {
 		ins.from[i] = i
 	}
 	k := newTableWriter(r.ctx, env, t)
-	defer k.drop()
+	defer k.close()
 	k.keys = newKeyChecker(env, r, t, nil)
-	if err := ins.takeQuery(env, r, k, nil); err != nil {
+	if err := ins.writeQuery(env, r, k, nil); err != nil {
 		return "", err
 	}
-	if err := k.settle(r, nil); err != nil {
+	if err := k.checkKeys(r, nil); err != nil {
 		return "", err
 	}
 	return "SELECT " + strconv.FormatInt(k.n, 10), k.finish()
 }
 
-// asOne has what a statement does published in one step: with the open block, or at the end
+// atomically has what a statement does published in one step: with the open block, or at the end
 // of the statement.
-func (tx *Txn) asOne(ctx context.Context, f func() error) error {
-	if tx.gathers() {
+func (tx *Txn) atomically(ctx context.Context, f func() error) error {
+	if tx.defersCommit() {
 		return f()
 	}
-	tx.implicit = true
+	tx.inAtomic = true
 	err := f()
 	if err == nil {
 		err = tx.commitWrites(ctx)
 	}
-	tx.writes.cut(0, tx.Writer)
-	tx.loose, tx.held, tx.implicit = nil, nil, false
+	tx.writes.rollbackTo(0, tx.Writer)
+	tx.buffers, tx.readSet, tx.inAtomic = nil, nil, false
 	return err
 }
 
-// ownTree returns a statement whose tree is that of its own text: the trees of texts that are
+// reparse returns a statement whose tree is that of its own text: the trees of texts that are
 // alike have parameters in the places of constants.
-func (s *Session) ownTree(parsed *sql.Statement) (*sql.Statement, error) {
+func (s *Session) reparse(parsed *sql.Statement) (*sql.Statement, error) {
 	if parsed.Pattern == "" {
 		return parsed, nil
 	}

@@ -24,24 +24,24 @@ type Source interface {
 	Close()
 }
 
-// cursor is a query whose rows the client takes with FETCH. Its rows are numbered from 1;
+// Cursor is a query whose rows the client takes with FETCH. Its rows are numbered from 1;
 // it stands on one of them, before the first, or behind the last.
 //
 // A query runs once, forwards. What a cursor may go back to is kept: all rows with SCROLL,
 // and without a word about it as many as fit into memory, since PostgreSQL, too, lets plain
 // cursors go back where that costs nothing. NO SCROLL keeps none but the batch at hand.
-type cursor struct {
+type Cursor struct {
 	name    string
 	text    string
 	opened  time.Time
 	options int32
 	columns []plan.OutCol
 	// start runs the query of a portal when rows are asked for; nil once it did.
-	start func() (Source, *watched, error)
+	start func() (Source, *Watch, error)
 	// query gives the rows that were not read yet; nil once all were.
 	query Source
-	// watched is that of the query, for the rows that are kept.
-	watched *watched
+	// watch is that of the query, for the rows that are kept.
+	watch *Watch
 	// broken tells that the query failed: there is nothing to go on with.
 	broken bool
 	// held tells that the cursor has outlived its transaction.
@@ -49,14 +49,14 @@ type cursor struct {
 	// saves is how many savepoints there were when it was declared.
 	saves int
 
-	kept *keptRows // nil: only batch is at hand
+	spool *spool // nil: only batch is at hand
 	// batch is the latest of the query; its first row has the number first.
 	batch *column.Batch
 	first int64
 	pos   int64 // 0 before the first row, seen+1 behind the last
 	seen  int64 // rows that were read
-	// turn counts FETCHes: an earlier one that is still read has lost its place.
-	turn int
+	// generation counts FETCHes: an earlier one that is still read has lost its place.
+	generation int
 	// notices and stats are what the query left behind that no FETCH has told yet.
 	notices []Notice
 	stats   *LeafStats
@@ -64,20 +64,20 @@ type cursor struct {
 
 // Options of DECLARE, as the tree has them.
 const (
-	cursorBinary   = 1 << 0
-	cursorScroll   = 1 << 1
-	cursorNoScroll = 1 << 2
-	cursorHold     = 1 << 5
+	optionBinary   = 1 << 0
+	optionScroll   = 1 << 1
+	optionNoScroll = 1 << 2
+	optionHold     = 1 << 5
 )
 
 // maxCursors bounds the cursors of a session.
 const maxCursors = 1000
 
-func (c *cursor) is(option int32) bool { return c.options&option != 0 }
+func (c *Cursor) is(option int32) bool { return c.options&option != 0 }
 
 // declare opens a cursor over the query of p.
 func (s *Session) declare(ctx context.Context, r *Result, p *Prepared, d *pg.DeclareCursorStmt, params []column.Value) error {
-	if d.Options&cursorHold == 0 && !s.txn.inBlock() {
+	if d.Options&optionHold == 0 && !s.txn.inBlock() {
 		return sqlerr.New(sqlerr.NoActiveTransaction, "DECLARE CURSOR can only be used in transaction blocks").
 			WithHint("Start a transaction block first, or declare the cursor WITH HOLD.")
 	}
@@ -89,9 +89,9 @@ func (s *Session) declare(ctx context.Context, r *Result, p *Prepared, d *pg.Dec
 	return nil
 }
 
-func (c *cursor) close() {
-	c.turn++
-	c.kept.close()
+func (c *Cursor) close() {
+	c.generation++
+	c.spool.close()
 	if c.query != nil {
 		c.query.Close()
 		c.query = nil
@@ -99,12 +99,12 @@ func (c *cursor) close() {
 	c.broken = true
 }
 
-// hold reads the cursor's query to its end and keeps the rows.
-func (c *cursor) hold(spill *resource.Spill) error {
+// materialize reads the cursor's query to its end and keeps the rows.
+func (c *Cursor) materialize(spill *resource.Spill) error {
 	if c.broken {
 		return c.unusable()
 	}
-	if err := c.keepRest(spill); err != nil {
+	if err := c.spoolRest(spill); err != nil {
 		return err
 	}
 	c.resume()
@@ -117,35 +117,35 @@ func (c *cursor) hold(spill *resource.Spill) error {
 	return nil
 }
 
-// keepRest has rows kept from now on; of those that were read, the ones from where the
+// spoolRest has rows kept from now on; of those that were read, the ones from where the
 // cursor stands.
-func (c *cursor) keepRest(spill *resource.Spill) error {
-	if c.kept != nil {
-		c.kept.inMemory = false
+func (c *Cursor) spoolRest(spill *resource.Spill) error {
+	if c.spool != nil {
+		c.spool.inMemory = false
 		return nil
 	}
-	c.kept = &keptRows{spill: spill}
+	c.spool = &spool{spill: spill}
 	from := max(c.pos, c.first)
 	if c.batch == nil || from > c.seen {
 		return nil
 	}
-	return c.kept.add(c.batch.Slice(int(from-c.first), c.batch.N), from)
+	return c.spool.add(c.batch.Slice(int(from-c.first), c.batch.N), from)
 }
 
 // begin starts a turn of FETCH: earlier ones have lost their place.
-func (c *cursor) begin() (err error) {
+func (c *Cursor) begin() (err error) {
 	if c.broken {
 		return c.unusable()
 	}
-	if err := c.watched.stillAllowed(); err != nil {
+	if err := c.watch.check(); err != nil {
 		return err
 	}
-	c.turn++
+	c.generation++
 	if c.start == nil {
 		c.resume()
 		return nil
 	}
-	c.query, c.watched, err = c.start()
+	c.query, c.watch, err = c.start()
 	if c.start = nil; err != nil {
 		c.broken = true
 		return err
@@ -154,24 +154,24 @@ func (c *cursor) begin() (err error) {
 }
 
 // resume and suspend begin and end a turn of the cursor's query.
-func (c *cursor) resume() {
+func (c *Cursor) resume() {
 	if c.query != nil {
 		c.query.Resume()
 	}
 }
 
-func (c *cursor) suspend() {
+func (c *Cursor) suspend() {
 	if c.query != nil {
 		c.query.Suspend()
 	}
 }
 
-func (c *cursor) unusable() error {
+func (c *Cursor) unusable() error {
 	return sqlerr.New(sqlerr.ObjectNotInState, "cannot use cursor %q because its query failed", c.name)
 }
 
 // pull reads the next batch of the query, or ends it.
-func (c *cursor) pull() error {
+func (c *Cursor) pull() error {
 	b, err := c.query.Next()
 	if err == nil && b == nil {
 		err = c.query.Finish()
@@ -189,23 +189,23 @@ func (c *cursor) pull() error {
 	}
 	first := c.seen + 1
 	c.seen += int64(b.N)
-	if c.kept != nil {
-		if err = c.kept.add(b, first); err == nil {
+	if c.spool != nil {
+		if err = c.spool.add(b, first); err == nil {
 			return nil
 		}
-		c.kept.close()
-		if !errors.Is(err, errNotKept) {
+		c.spool.close()
+		if !errors.Is(err, errSpoolFull) {
 			c.close()
 			return err
 		}
-		c.kept = nil // from here on the cursor goes forwards only
+		c.spool = nil // from here on the cursor goes forwards only
 	}
 	c.batch, c.first = b, first
 	return nil
 }
 
 // at returns the batch that has row n and its place there; nil behind the last row.
-func (c *cursor) at(n int64) (*column.Batch, int, error) {
+func (c *Cursor) at(n int64) (*column.Batch, int, error) {
 	for n > c.seen {
 		if c.query == nil {
 			return nil, 0, nil
@@ -215,15 +215,15 @@ func (c *cursor) at(n int64) (*column.Batch, int, error) {
 		}
 	}
 	switch {
-	case c.kept != nil && len(c.kept.blocks) > 0 && n >= c.kept.blocks[0].first:
-		return c.kept.at(n)
-	case c.kept == nil && n >= c.first:
+	case c.spool != nil && len(c.spool.blocks) > 0 && n >= c.spool.blocks[0].first:
+		return c.spool.at(n)
+	case c.spool == nil && n >= c.first:
 		return c.batch, int(n - c.first), nil
 	}
 	return nil, 0, c.forwardOnly()
 }
 
-func (c *cursor) forwardOnly() error {
+func (c *Cursor) forwardOnly() error {
 	return sqlerr.New(sqlerr.ObjectNotInState, "cursor can only scan forward").
 		WithHint("Declare it with SCROLL option to enable backward scan.")
 }

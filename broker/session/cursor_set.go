@@ -9,16 +9,16 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// cursorSet holds the open cursors and portals of a session, which share one namespace.
-type cursorSet struct {
-	byName map[string]*cursor
+// Set holds the open cursors and portals of a session, which share one namespace.
+type Set struct {
+	byName map[string]*Cursor
 	spill  *resource.Spill
 	now    func() time.Time
 }
 
-// newCursorSet returns an empty set. If spill is nil, cursors can only spool to memory.
-func newCursorSet(spill *resource.Spill, now func() time.Time) *cursorSet {
-	return &cursorSet{byName: map[string]*cursor{}, spill: spill, now: now}
+// newSet returns an empty set. If spill is nil, cursors can only spool to memory.
+func newSet(spill *resource.Spill, now func() time.Time) *Set {
+	return &Set{byName: map[string]*Cursor{}, spill: spill, now: now}
 }
 
 // Spec describes a new cursor or portal.
@@ -27,16 +27,16 @@ type Spec struct {
 	Columns    []plan.OutCol
 	Savepoints int // number of savepoints in the transaction
 	// Start runs the query. After an error, the Source must be nil.
-	Start func() (Source, *watched, error)
+	Start func() (Source, *Watch, error)
 }
 
-func (s *cursorSet) newCursor(spec Spec, options int32) *cursor {
-	return &cursor{name: spec.Name, text: spec.Text, opened: s.now(), options: options, columns: spec.Columns, saves: spec.Savepoints, first: 1}
+func (s *Set) newCursor(spec Spec, options int32) *Cursor {
+	return &Cursor{name: spec.Name, text: spec.Text, opened: s.now(), options: options, columns: spec.Columns, saves: spec.Savepoints, first: 1}
 }
 
 // declare opens a cursor and starts its query. Outside a transaction, a WITH HOLD cursor spools its
 // whole result immediately.
-func (s *cursorSet) declare(spec Spec, options int32, inTransaction bool) error {
+func (s *Set) declare(spec Spec, options int32, inTransaction bool) error {
 	switch {
 	case s.byName[spec.Name] != nil:
 		return sqlerr.New(sqlerr.DuplicateCursor, "cursor %q already exists", spec.Name)
@@ -49,12 +49,12 @@ func (s *cursorSet) declare(spec Spec, options int32, inTransaction bool) error 
 		return err
 	}
 	c := s.newCursor(spec, options)
-	c.query, c.watched = query, watch
-	if !c.is(cursorNoScroll) {
-		c.kept = &keptRows{spill: s.spill, inMemory: !c.is(cursorScroll)}
+	c.query, c.watch = query, watch
+	if !c.is(optionNoScroll) {
+		c.spool = &spool{spill: s.spill, inMemory: !c.is(optionScroll)}
 	}
-	if c.is(cursorHold) && !inTransaction {
-		if err := c.hold(s.spill); err != nil {
+	if c.is(optionHold) && !inTransaction {
+		if err := c.materialize(s.spill); err != nil {
 			c.close()
 			return err
 		}
@@ -66,20 +66,20 @@ func (s *cursorSet) declare(spec Spec, options int32, inTransaction bool) error 
 }
 
 // bind opens a portal, whose query starts with the first fetch.
-func (s *cursorSet) bind(spec Spec) error {
+func (s *Set) bind(spec Spec) error {
 	if s.byName[spec.Name] != nil {
 		return sqlerr.New(sqlerr.DuplicateCursor, "portal %q already exists", spec.Name)
 	}
-	c := s.newCursor(spec, cursorNoScroll)
+	c := s.newCursor(spec, optionNoScroll)
 	c.start, s.byName[spec.Name] = spec.Start, c
 	return nil
 }
 
 // find returns an open cursor, or nil.
-func (s *cursorSet) find(name string) *cursor { return s.byName[name] }
+func (s *Set) find(name string) *Cursor { return s.byName[name] }
 
 // remove closes a cursor if it exists.
-func (s *cursorSet) remove(name string) {
+func (s *Set) remove(name string) {
 	if c := s.byName[name]; c != nil {
 		c.close()
 		delete(s.byName, name)
@@ -87,43 +87,43 @@ func (s *cursorSet) remove(name string) {
 }
 
 // releaseSavepoint moves the cursors of savepoint i and later ones to the enclosing level.
-func (s *cursorSet) releaseSavepoint(i int) {
+func (s *Set) releaseSavepoint(i int) {
 	for _, c := range s.byName {
 		c.saves = min(c.saves, i)
 	}
 }
 
 // rollbackTo closes the cursors that were declared after savepoint i.
-func (s *cursorSet) rollbackTo(i int) {
-	s.closeCursors(func(c *cursor) bool { return !c.held && c.saves > i })
+func (s *Set) rollbackTo(i int) {
+	s.closeIf(func(c *Cursor) bool { return !c.held && c.saves > i })
 }
 
-// listCursors describes the open cursors for pg_cursors.
-func (s *cursorSet) listCursors() []fn.Cursor {
+// list describes the open cursors for pg_cursors.
+func (s *Set) list() []fn.Cursor {
 	out := make([]fn.Cursor, 0, len(s.byName))
 	for _, c := range s.byName {
 		out = append(out, fn.Cursor{
-			Name: c.name, Text: c.text, Hold: c.is(cursorHold), Binary: c.is(cursorBinary), Scroll: c.is(cursorScroll), Opened: c.opened,
+			Name: c.name, Text: c.text, Hold: c.is(optionHold), Binary: c.is(optionBinary), Scroll: c.is(optionScroll), Opened: c.opened,
 		})
 	}
 	return out
 }
 
-// cursor returns an open cursor.
-func (s *cursorSet) cursor(name string) (*cursor, error) {
+// get returns an open cursor.
+func (s *Set) get(name string) (*Cursor, error) {
 	if c := s.byName[name]; c != nil {
 		return c, nil
 	}
 	return nil, sqlerr.New(sqlerr.InvalidCursorName, "cursor %q does not exist", name)
 }
 
-// closeCursor carries out CLOSE; "" means all.
-func (s *cursorSet) closeCursor(name string) (tag string, err error) {
+// close carries out CLOSE; "" means all.
+func (s *Set) close(name string) (tag string, err error) {
 	if name == "" {
-		s.closeCursors(func(*cursor) bool { return true })
+		s.closeIf(func(*Cursor) bool { return true })
 		return "CLOSE CURSOR ALL", nil
 	}
-	c, err := s.cursor(name)
+	c, err := s.get(name)
 	if err != nil {
 		return "", err
 	}
@@ -132,7 +132,7 @@ func (s *cursorSet) closeCursor(name string) (tag string, err error) {
 	return "CLOSE CURSOR", nil
 }
 
-func (s *cursorSet) closeCursors(which func(*cursor) bool) {
+func (s *Set) closeIf(which func(*Cursor) bool) {
 	for name, c := range s.byName {
 		if which(c) {
 			c.close()
@@ -141,12 +141,12 @@ func (s *cursorSet) closeCursors(which func(*cursor) bool) {
 	}
 }
 
-// holdCursors reads what cursors WITH HOLD have left to give, before their transaction
+// prepareCommit reads what cursors WITH HOLD have left to give, before their transaction
 // commits.
-func (s *cursorSet) holdCursors() error {
+func (s *Set) prepareCommit() error {
 	for _, c := range s.byName {
-		if c.is(cursorHold) && !c.held {
-			if err := c.hold(s.spill); err != nil {
+		if c.is(optionHold) && !c.held {
+			if err := c.materialize(s.spill); err != nil {
 				return err
 			}
 		}
@@ -154,12 +154,12 @@ func (s *cursorSet) holdCursors() error {
 	return nil
 }
 
-// keepCursors has cursors WITH HOLD outlive their transaction, which is committed.
-func (s *cursorSet) keepCursors() {
+// committed has cursors WITH HOLD outlive their transaction, which is committed.
+func (s *Set) committed() {
 	for _, c := range s.byName {
-		c.held = c.held || c.is(cursorHold)
+		c.held = c.held || c.is(optionHold)
 	}
 }
 
-// endCursors closes the cursors that end with a transaction.
-func (s *cursorSet) endCursors() { s.closeCursors(func(c *cursor) bool { return !c.held }) }
+// endTransaction closes the cursors that end with a transaction.
+func (s *Set) endTransaction() { s.closeIf(func(c *Cursor) bool { return !c.held }) }

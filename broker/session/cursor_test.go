@@ -11,9 +11,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
-// said runs a statement as a client does: an error ends an open block. It returns the
+// outcomeOf runs a statement as a client does: an error ends an open block. It returns the
 // rows, or the command tag without any, or the SQLSTATE.
-func said(s *session.Session, text string) string {
+func outcomeOf(s *session.Session, text string) string {
 	stmts, err := s.Parse(text)
 	if err == nil {
 		var p *session.Prepared
@@ -36,7 +36,7 @@ func play(t *testing.T, s *session.Session, script string) {
 	for _, line := range strings.Split(strings.TrimSpace(script), "\n") {
 		text, want, _ := strings.Cut(line, "=>")
 		text, want = strings.TrimSpace(text), strings.TrimSpace(want)
-		if got := said(s, text); got != want {
+		if got := outcomeOf(s, text); got != want {
 			t.Errorf("%s: %q, want %q", text, got, want)
 		}
 	}
@@ -139,8 +139,8 @@ func TestCursorsAndTransactions(t *testing.T) {
 	`)
 }
 
-// TestHeldCursorIsKeptInAFile reads more rows than a cursor keeps in memory.
-func TestHeldCursorIsKeptInAFile(t *testing.T) {
+// TestHoldCursorSpills reads more rows than a cursor keeps in memory.
+func TestHoldCursorSpills(t *testing.T) {
 	s := openSession(t, spillEngine(t), session.Options{})
 	play(t, s, `
 		declare h scroll cursor with hold for select g, repeat('x', 20) from generate_series(1, 100000) g => DECLARE CURSOR

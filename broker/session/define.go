@@ -30,11 +30,11 @@ const (
 	invalidForeignKey = "42830"
 )
 
-// definition carries out a statement that changes definitions, and returns its tag.
-type definition func(ctx context.Context, env *Env, r *Execution, p *Prepared) (string, error)
+// handler carries out a statement that changes definitions, and returns its tag.
+type handler func(ctx context.Context, env *Env, r *Execution, p *Prepared) (string, error)
 
-// definitionOf returns what carries out a statement, nil for one that defines nothing.
-func definitionOf(n *pg.Node) definition {
+// handlerOf returns what carries out a statement, nil for one that defines nothing.
+func handlerOf(n *pg.Node) handler {
 	switch v := n.Node.(type) {
 	case *pg.Node_CreateStmt:
 		return createTable
@@ -97,17 +97,17 @@ func definitionOf(n *pg.Node) definition {
 }
 
 // runDefinition carries out a statement that changes definitions.
-func (d definition) write(ctx context.Context, env *Env, r *Execution, p *Prepared, _ []column.Value) error {
+func (d handler) Execute(ctx context.Context, env *Env, r *Execution, p *Prepared, _ []column.Value) error {
 	if env.txn.Definer == nil {
 		return sqlerr.Unsupported("DDL on this server")
 	}
-	env.arm(ctx, r, p.Text(), false)
+	env.beginWithRunner(ctx, r, p.Text(), false)
 	if wait := env.catchUp(r); wait != nil { // what others have defined
 		if err := wait(); err != nil {
 			return err
 		}
 	}
-	if err := env.authz.mayAlter(r.ctx, p.Parsed.Node); err != nil {
+	if err := env.authz.checkAlter(r.ctx, p.Parsed.Node); err != nil {
 		return err
 	}
 	tag, err := d(r.ctx, env, r, p)
@@ -115,9 +115,9 @@ func (d definition) write(ctx context.Context, env *Env, r *Execution, p *Prepar
 	return err
 }
 
-// mayDefine refuses changes of the cluster's definitions, and some commands among them; temporary tables are anybody's.
-func (az *Checker) mayDefine(cmds ...*pb.Command) error {
-	if az.settings.known().readOnly {
+// checkDDL refuses changes of the cluster's definitions, and some commands among them; temporary tables are anybody's.
+func (az *Checker) checkDDL(cmds ...*pb.Command) error {
+	if az.settings.parsed().readOnly {
 		return sqlerr.New(sqlerr.ReadOnlyTransaction, "cannot execute DDL in a read-only transaction")
 	}
 	return az.authorize(cmds)
@@ -126,10 +126,10 @@ func (az *Checker) mayDefine(cmds ...*pb.Command) error {
 // applyCommands carries out commands, or makes them part of the open transaction. whenTaken is the
 // SQLSTATE of a conflict, such as a name that somebody else has taken meanwhile.
 func applyCommands(ctx context.Context, env *Env, r *Execution, whenTaken string, cmds ...*pb.Command) error {
-	if cmds = env.txn.defineOwn(cmds); len(cmds) == 0 {
+	if cmds = env.txn.applyTempViewDDL(cmds); len(cmds) == 0 {
 		return nil
 	}
-	if err := env.authz.mayDefine(cmds...); err != nil {
+	if err := env.authz.checkDDL(cmds...); err != nil {
 		return err
 	}
 	return env.txn.applyDDL(ctx, whenTaken, cmds, func(w string) { r.notice("NOTICE", sqlerr.SuccessfulCompletion, w) })
@@ -139,7 +139,7 @@ func applyCommands(ctx context.Context, env *Env, r *Execution, whenTaken string
 // must have authorized them. warn receives the controller's warnings.
 func (tx *Txn) applyDDL(ctx context.Context, whenTaken string, cmds []*pb.Command, warn func(string)) error {
 	req := tx.defineRequest(cmds...)
-	if tx.gathers() {
+	if tx.defersCommit() {
 		if err := tx.reserveIDs(ctx, cmds); err != nil {
 			return err
 		}
@@ -147,15 +147,15 @@ func (tx *Txn) applyDDL(ctx context.Context, whenTaken string, cmds []*pb.Comman
 	}
 	res, err := tx.Definer.Define(ctx, req)
 	if err != nil {
-		return definitionError(err, whenTaken)
+		return ddlError(err, whenTaken)
 	}
 	for _, w := range res.Warnings {
 		warn(w)
 	}
-	if !tx.gathers() {
+	if !tx.defersCommit() {
 		return nil
 	}
-	if err := tx.stageLoose(ctx); err != nil {
+	if err := tx.flushWrites(ctx); err != nil {
 		return err
 	}
 	changes := make([]Change, len(res.Commands))
@@ -177,7 +177,7 @@ func (tx *Txn) reserveIDs(ctx context.Context, cmds []*pb.Command) error {
 		if o := c.GetPutObject().GetObject(); o != nil && o.Id == 0 {
 			reserved, err := tx.Definer.Draw(ctx, 0, 1)
 			if err != nil {
-				return definitionError(err, sqlerr.SerializationFailure)
+				return ddlError(err, sqlerr.SerializationFailure)
 			}
 			o.Id = reserved.Id
 		}
@@ -185,13 +185,13 @@ func (tx *Txn) reserveIDs(ctx context.Context, cmds []*pb.Command) error {
 	return nil
 }
 
-// publishAll brings a transaction to the controllers. One without rows is checked once more.
-func (tx *Txn) publishAll(ctx context.Context, t *Transaction) error {
+// sendCommit brings a transaction to the controllers. One without rows is checked once more.
+func (tx *Txn) sendCommit(ctx context.Context, t *WriteSet) error {
 	cmds := t.commands()
 	if len(cmds) == 0 {
 		return nil
 	}
-	if err := tx.inform(t, cmds); err != nil {
+	if err := tx.addCommitInfo(t, cmds); err != nil {
 		return err
 	}
 	holder := tx.locks.Load()
@@ -211,7 +211,7 @@ func (tx *Txn) publishAll(ctx context.Context, t *Transaction) error {
 	if len(cmds) > len(t.definitions()) {
 		err := tx.Writer.Publish(ctx, cmds)
 		if err == nil && slices.ContainsFunc(cmds, func(c *pb.Command) bool { return c.GetCommitWrites().GetInfo() != nil }) {
-			tx.settings.commit = tx.head()
+			tx.settings.lastCommit = tx.head()
 		}
 		return err
 	}
@@ -219,11 +219,11 @@ func (tx *Txn) publishAll(ctx context.Context, t *Transaction) error {
 	if errors.Is(err, api.ErrUnavailable) {
 		return sqlerr.New(sqlerr.TransactionUnknown, "the transaction may have been committed: %w", err)
 	}
-	return definitionError(err, sqlerr.SerializationFailure)
+	return ddlError(err, sqlerr.SerializationFailure)
 }
 
-// gathers tells whether what the session does is published later.
-func (tx *Txn) gathers() bool { return tx.open || tx.implicit }
+// defersCommit tells whether what the session does is published later.
+func (tx *Txn) defersCommit() bool { return tx.open || tx.inAtomic }
 
 func randomText() string {
 	b := make([]byte, 8)
@@ -231,8 +231,8 @@ func randomText() string {
 	return hex.EncodeToString(b)
 }
 
-// definitionError gives the refusal of a controller its SQLSTATE.
-func definitionError(err error, whenTaken string) error {
+// ddlError gives the refusal of a controller its SQLSTATE.
+func ddlError(err error, whenTaken string) error {
 	var e *api.Error
 	if err == nil || !errors.As(err, &e) {
 		return err
@@ -256,17 +256,17 @@ func definitionError(err error, whenTaken string) error {
 	return out
 }
 
-// place is where a new relation, function or other object is to be.
-type place struct {
-	raw   string // name with the schema, as the state has it
-	name  string
-	space string
+// Name is where a new relation, function or other object is to be.
+type Name struct {
+	raw    string // name with the schema, as the state has it
+	base   string
+	schema string
 }
 
-func (p place) String() string { return p.name }
+func (p Name) String() string { return p.base }
 
 // resolveNewName resolves the name of what is to be made.
-func resolveNewName(env *Env, schemaName, name string, loc int) (place, error) {
+func resolveNewName(env *Env, schemaName, name string, loc int) (Name, error) {
 	if schemaName == "" {
 		schemaName = schema.PublicSchema
 		for _, p := range env.settings.searchPath() {
@@ -278,14 +278,14 @@ func resolveNewName(env *Env, schemaName, name string, loc int) (place, error) {
 	}
 	switch _, known := env.catalog().LookupRegnamespace(quoteIdent(schemaName)); {
 	case schemaName == "pg_temp":
-		return place{}, sqlerr.Unsupported("creating this kind of object in schema pg_temp").At(loc)
+		return Name{}, sqlerr.Unsupported("creating this kind of object in schema pg_temp").At(loc)
 	case !known:
-		return place{}, sqlerr.New(sqlerr.InvalidSchemaName, "schema %q does not exist", schemaName).At(loc)
+		return Name{}, sqlerr.New(sqlerr.InvalidSchemaName, "schema %q does not exist", schemaName).At(loc)
 	case isSystemSchema(schemaName):
-		return place{}, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to create %q", schemaName+"."+name).At(loc).
+		return Name{}, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to create %q", schemaName+"."+name).At(loc).
 			WithDetail("System catalog modifications are currently disallowed.")
 	}
-	p := place{raw: schema.JoinSchema(schemaName, name), name: name, space: schemaName}
+	p := Name{raw: schema.JoinSchema(schemaName, name), base: name, schema: schemaName}
 	if err := schema.CheckTableName(p.raw); err != nil || strings.Contains(name, ".") {
 		return p, sqlerr.New(invalidTableName, "invalid name %q: %v", name, err).At(loc)
 	}

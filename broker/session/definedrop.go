@@ -17,9 +17,9 @@ import (
 // dropObjects carries out DROP: all that it names, or nothing.
 func dropObjects(ctx context.Context, env *Env, r *Execution, p *Prepared) (string, error) {
 	d := p.Parsed.Node.GetDropStmt()
-	what := objectName(d.RemoveType)
+	what := objectTypeName(d.RemoveType)
 	tag := "DROP " + what
-	x := dropping{env: env, r: r, yes: d.Behavior == pg.DropBehavior_DROP_CASCADE, missingOk: d.MissingOk, seen: map[uint32]bool{}}
+	x := dropPlan{env: env, r: r, cascade: d.Behavior == pg.DropBehavior_DROP_CASCADE, missingOk: d.MissingOk, seen: map[uint32]bool{}}
 	for _, n := range d.Objects {
 		var err error
 		switch d.RemoveType {
@@ -41,7 +41,7 @@ func dropObjects(ctx context.Context, env *Env, r *Execution, p *Prepared) (stri
 			if !d.MissingOk {
 				return tag, sqlerr.New(sqlerr.UndefinedObject, "%s %q does not exist", strings.ToLower(what), strings.Join(nameParts(n), "."))
 			}
-			r.skipping(strings.ToLower(what), strings.Join(nameParts(n), "."), false)
+			r.noticeSkipped(strings.ToLower(what), strings.Join(nameParts(n), "."), false)
 		}
 		if err != nil {
 			return tag, err
@@ -54,7 +54,7 @@ func dropObjects(ctx context.Context, env *Env, r *Execution, p *Prepared) (stri
 		return tag, err
 	}
 	if len(x.temporary) > 0 {
-		env.txn.rememberTemps()
+		env.txn.saveTemps()
 	}
 	for _, name := range x.temporary {
 		env.txn.temps.drop(name)
@@ -67,30 +67,30 @@ func dropObjects(ctx context.Context, env *Env, r *Execution, p *Prepared) (stri
 	return tag, applyCommands(ctx, env, r, dependentObjects, append(x.cmds, trees...)...)
 }
 
-// dropping gathers what a DROP does.
-type dropping struct {
-	env            *Env
-	r              *Execution
-	yes, missingOk bool // CASCADE, IF EXISTS
-	cmds           []*pb.Command
-	tables         []string // that go, by their raw names
-	temporary      []string
-	seen           map[uint32]bool
-	rollups        []*catalog.Defined // whose trees segments need not keep any more
+// dropPlan gathers what a DROP does.
+type dropPlan struct {
+	env                *Env
+	r                  *Execution
+	cascade, missingOk bool // CASCADE, IF EXISTS
+	cmds               []*pb.Command
+	tables             []string // that go, by their raw names
+	temporary          []string
+	seen               map[uint32]bool
+	rollups            []*catalog.Defined // whose trees segments need not keep any more
 }
 
 var relationKinds = map[pg.ObjectType]string{
 	pg.ObjectType_OBJECT_SEQUENCE: "sequence", pg.ObjectType_OBJECT_TABLE: "table", pg.ObjectType_OBJECT_VIEW: "view", pg.ObjectType_OBJECT_MATVIEW: "materialized view",
 }
 
-func (x *dropping) relation(ctx context.Context, name []string, typ pg.ObjectType) error {
+func (x *dropPlan) relation(ctx context.Context, name []string, typ pg.ObjectType) error {
 	v, want := rangeVarOf(name), relationKinds[typ]
 	k, err := findRelation(ctx, x.env, v)
 	switch {
 	case err != nil:
 		return err
 	case k == nil && x.missingOk:
-		x.r.skipping(want, v.Relname, false)
+		x.r.noticeSkipped(want, v.Relname, false)
 		return nil
 	case k == nil:
 		return sqlerr.New(sqlerr.UndefinedTable, "%s %q does not exist", want, v.Relname)
@@ -103,15 +103,15 @@ func (x *dropping) relation(ctx context.Context, name []string, typ pg.ObjectTyp
 		return sqlerr.New(sqlerr.WrongObjectType, "%q is not a %s", v.Relname, want).WithHint("Use DROP %s to remove a %s.", strings.ToUpper(is), is)
 	}
 	if k.Temporary {
-		x.temporary = append(x.temporary, nameIn(k.Raw))
-		_, err := x.dependents(k.ID, "table "+nameIn(k.Raw))
+		x.temporary = append(x.temporary, baseName(k.Raw))
+		_, err := x.dependents(k.ID, "table "+baseName(k.Raw))
 		return err
 	}
 	return x.table(k.ID, k.Raw, k.Object)
 }
 
 // table drops a table or an object with all that depends on it.
-func (x *dropping) table(id uint32, raw string, o *pb.SQLObject) error {
+func (x *dropPlan) table(id uint32, raw string, o *pb.SQLObject) error {
 	if x.seen[id] {
 		return nil
 	}
@@ -138,27 +138,27 @@ func (x *dropping) table(id uint32, raw string, o *pb.SQLObject) error {
 }
 
 // dependents drops what cannot be without a table or an object, and returns it.
-func (x *dropping) dependents(id uint32, what string) ([]*pb.SQLObject, error) {
+func (x *dropPlan) dependents(id uint32, what string) ([]*pb.SQLObject, error) {
 	var list []*pb.SQLObject
 	for _, d := range x.env.catalog().Dependents(id) {
 		if d.Kind == catalog.KindHold {
-			return nil, held(d, what)
+			return nil, legalHoldError(d, what)
 		}
 		if !x.seen[d.Id] {
 			list = append(list, d)
 			x.seen[d.Id] = true
 		}
 	}
-	cmds, err := dropDependents(x.env, x.r, what, list, x.yes)
+	cmds, err := dropDependents(x.env, x.r, what, list, x.cascade)
 	x.cmds = append(x.cmds, cmds...)
 	return list, err
 }
 
-func (x *dropping) schema(name string) error {
+func (x *dropPlan) schema(name string) error {
 	c := x.env.catalog()
 	if _, known := c.LookupRegnamespace(quoteIdent(name)); !known {
 		if x.missingOk {
-			x.r.skipping("schema", name, false)
+			x.r.noticeSkipped("schema", name, false)
 			return nil
 		}
 		return sqlerr.New(sqlerr.InvalidSchemaName, "schema %q does not exist", name)
@@ -173,7 +173,7 @@ func (x *dropping) schema(name string) error {
 			objects = append(objects, o)
 		}
 	}
-	if n := len(tables) + len(objects); n > 0 && !x.yes {
+	if n := len(tables) + len(objects); n > 0 && !x.cascade {
 		return sqlerr.New(dependentObjects, "cannot drop schema %s because other objects depend on it", name).
 			WithDetail("The schema contains %d tables, views or functions.", n).WithHint("Use DROP ... CASCADE to drop the dependent objects too.")
 	}
@@ -199,10 +199,10 @@ func (x *dropping) schema(name string) error {
 	return nil
 }
 
-func (x *dropping) function(f *pg.ObjectWithArgs) error {
+func (x *dropPlan) function(f *pg.ObjectWithArgs) error {
 	o, err := findFunction(x.env, f)
 	if err != nil && x.missingOk && sqlerr.Code(err) == sqlerr.UndefinedFunction {
-		x.r.skipping("function", strings.Join(texts(f.Objname), "."), false)
+		x.r.noticeSkipped("function", strings.Join(stringValues(f.Objname), "."), false)
 		return nil
 	}
 	if err != nil {
@@ -211,7 +211,7 @@ func (x *dropping) function(f *pg.ObjectWithArgs) error {
 	return x.table(o.Id, o.Name, o)
 }
 
-func (x *dropping) index(ctx context.Context, name []string) error {
+func (x *dropPlan) index(ctx context.Context, name []string) error {
 	v := rangeVarOf(name)
 	if x.env.txn.dropTemporaryIndex(v) {
 		return nil
@@ -221,7 +221,7 @@ func (x *dropping) index(ctx context.Context, name []string) error {
 	case o != nil:
 		return dropIndex(ctx, x.env, x.r, o)
 	case x.missingOk:
-		x.r.skipping("index", v.Relname, false)
+		x.r.noticeSkipped("index", v.Relname, false)
 		return nil
 	}
 	return sqlerr.New(sqlerr.UndefinedObject, "index %q does not exist", v.Relname).

@@ -33,7 +33,7 @@ func createFunction(ctx context.Context, env *Env, r *Execution, p *Prepared) (s
 	if err != nil {
 		return tag, err
 	}
-	name := rangeVarOf(texts(c.Funcname))
+	name := rangeVarOf(stringValues(c.Funcname))
 	if low := strings.ToLower(name.Relname); fn.Exists(low, fn.Postgres) || agg.Exists(low) || window.Exists(low) {
 		return tag, sqlerr.New(duplicateFunction, "%q is a built-in function", name.Relname)
 	}
@@ -47,16 +47,16 @@ func createFunction(ctx context.Context, env *Env, r *Execution, p *Prepared) (s
 		return tag, err
 	}
 	rec := newRecorder(env)
-	if err := validateFunction(ctx, env, catalog.FunctionOf(at.name, def, parsed, rec)); err != nil {
+	if err := validateFunction(ctx, env, catalog.FunctionOf(at.base, def, parsed, rec)); err != nil {
 		return tag, err
 	}
-	if err := rec.lasting(); err != nil {
+	if err := rec.checkPermanent(); err != nil {
 		return tag, err
 	}
 	def.Refs = rec.refs
 	old := env.catalog().ObjectNamed(catalog.KindFunction, at.raw)
 	if old != nil && !c.Replace {
-		return tag, sqlerr.New(duplicateFunction, "function %q already exists with same argument types", at.name)
+		return tag, sqlerr.New(duplicateFunction, "function %q already exists with same argument types", at.base)
 	}
 	if old != nil && slices.Contains(uses(rec.refs), old.Id) {
 		return tag, sqlerr.Unsupported("a recursive function")
@@ -175,7 +175,7 @@ func planCall(ctx context.Context, env *Env, f *plan.Function, n int) error {
 	if f.Set {
 		q = sql.Select{Columns: []*pg.Node{sql.Star()}, From: sql.FromCall(call)}
 	}
-	_, err := env.lookAt(ctx, new(sql.Builder).Statement(q.Node()), &oneFunction{env.catalog().In(nil), f})
+	_, err := env.analyzeQuery(ctx, new(sql.Builder).Statement(q.Node()), &oneFunction{env.catalog().In(nil), f})
 	return err
 }
 
@@ -190,7 +190,7 @@ func (c *oneFunction) Functions(string, string) []*plan.Function { return []*pla
 
 // findFunction finds the function that DROP and COMMENT name.
 func findFunction(env *Env, f *pg.ObjectWithArgs) (*pb.SQLObject, error) {
-	name := rangeVarOf(texts(f.Objname))
+	name := rangeVarOf(stringValues(f.Objname))
 	var found []*pb.SQLObject
 	for _, o := range env.catalog().Objects() {
 		space, local := schema.SplitSchema(o.Name)

@@ -23,7 +23,7 @@ func newKeysIn(t *ddl.Table, old *schema.Table) []schema.Unique {
 // addKeys gives a table that may have rows further unique and foreign keys, if its rows allow it. unchanged is
 // the result of requireUnchanged.
 func addKeys(ctx context.Context, env *Env, r *Execution, old *schema.Table, unchanged Change, t *ddl.Table, carryOut func() error) error {
-	return env.txn.asOne(ctx, func() error {
+	return env.txn.atomically(ctx, func() error {
 		for _, u := range newKeysIn(t, old) {
 			if err := validateUnique(env, r, old, u); err != nil {
 				return err
@@ -34,7 +34,7 @@ func addKeys(ctx context.Context, env *Env, r *Execution, old *schema.Table, unc
 				return err
 			}
 		}
-		var held heldOf
+		var held ReadSet
 		for _, ref := range t.References {
 			if err := validateForeignKey(env, r, old, t.Foreign(ref.Name), &held); err != nil {
 				return err
@@ -44,7 +44,7 @@ func addKeys(ctx context.Context, env *Env, r *Execution, old *schema.Table, unc
 		if err != nil {
 			return err
 		}
-		if err := env.txn.change(ctx, append(changes, unchanged)...); err != nil {
+		if err := env.txn.apply(ctx, append(changes, unchanged)...); err != nil {
 			return err
 		}
 		return carryOut()
@@ -81,7 +81,7 @@ func duplicateKey(env *Env, t *schema.Table, key []*pg.Node, where *pg.Node) *pg
 // rejectDuplicates rejects a unique index if its duplicateKey query returns a row. names label the key's
 // values in the error.
 func rejectDuplicates(env *Env, r *Execution, duplicates *sql.Statement, index string, names []string) error {
-	twin, err := env.first(r, duplicates)
+	twin, err := env.firstRow(r, duplicates)
 	if err != nil || twin == nil {
 		return err
 	}

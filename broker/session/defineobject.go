@@ -17,28 +17,28 @@ import (
 )
 
 // putObject makes an object of the cluster's state.
-func putObject(ctx context.Context, env *Env, r *Execution, kind string, at place, definition any, uses []uint32, whenTaken string) error {
+func putObject(ctx context.Context, env *Env, r *Execution, kind string, at Name, definition any, uses []uint32, whenTaken string) error {
 	return replaceObject(ctx, env, r, &pb.SQLObject{Kind: kind, Name: at.raw, Uses: uses, Owner: env.authz.User}, definition, whenTaken)
 }
 
 // replaceObject makes an object, or changes the one with its id and version.
 func replaceObject(ctx context.Context, env *Env, r *Execution, o *pb.SQLObject, definition any, whenTaken string) error {
-	cmd, err := putCommand(o, definition)
+	cmd, err := putObjectCommand(o, definition)
 	if err != nil {
 		return err
 	}
 	return applyCommands(ctx, env, r, whenTaken, cmd)
 }
 
-// putCommand makes an object, or changes the one with its id and version.
-func putCommand(o *pb.SQLObject, definition any) (*pb.Command, error) {
+// putObjectCommand makes an object, or changes the one with its id and version.
+func putObjectCommand(o *pb.SQLObject, definition any) (*pb.Command, error) {
 	b, err := json.Marshal(definition)
 	o.Definition = b
 	return &pb.Command{Body: &pb.Command_PutObject{PutObject: &pb.PutObject{Object: o, ExpectedVersion: o.Version}}}, err
 }
 
-// sameObject is an object under a name, to be changed.
-func sameObject(o *pb.SQLObject, name string) *pb.SQLObject {
+// copyObject is an object under a name, to be changed.
+func copyObject(o *pb.SQLObject, name string) *pb.SQLObject {
 	return &pb.SQLObject{Id: o.Id, Version: o.Version, Kind: o.Kind, Name: name, Uses: o.Uses, Owner: o.Owner, CreatedMicros: o.CreatedMicros}
 }
 
@@ -64,12 +64,12 @@ func createSchema(ctx context.Context, env *Env, r *Execution, p *Prepared) (str
 		return tag, sqlerr.New("42939", "unacceptable schema name %q", name)
 	}
 	create := func() error {
-		return putObject(ctx, env, r, catalog.KindSchema, place{raw: name}, catalog.Definition{}, nil, duplicateSchema)
+		return putObject(ctx, env, r, catalog.KindSchema, Name{raw: name}, catalog.Definition{}, nil, duplicateSchema)
 	}
 	if c.Authrole == nil {
 		return tag, create()
 	}
-	return tag, env.txn.asOne(ctx, func() error {
+	return tag, env.txn.atomically(ctx, func() error {
 		if err := create(); err != nil {
 			return err
 		}
@@ -80,9 +80,9 @@ func createSchema(ctx context.Context, env *Env, r *Execution, p *Prepared) (str
 // renameObject carries out ALTER … RENAME.
 func renameObject(ctx context.Context, env *Env, r *Execution, p *Prepared) (string, error) {
 	n := p.Parsed.Node.GetRenameStmt()
-	tag := "ALTER " + objectName(n.RenameType)
+	tag := "ALTER " + objectTypeName(n.RenameType)
 	if n.RenameType == pg.ObjectType_OBJECT_COLUMN {
-		tag = "ALTER " + objectName(n.RelationType)
+		tag = "ALTER " + objectTypeName(n.RelationType)
 	}
 	switch n.RenameType {
 	case pg.ObjectType_OBJECT_TABLE, pg.ObjectType_OBJECT_VIEW, pg.ObjectType_OBJECT_MATVIEW, pg.ObjectType_OBJECT_COLUMN, pg.ObjectType_OBJECT_SEQUENCE:
@@ -143,8 +143,8 @@ func renameConstraint(ctx context.Context, env *Env, r *Execution, n *pg.RenameS
 	})
 }
 
-// objectName is how statements call a kind of object.
-func objectName(t pg.ObjectType) string {
+// objectTypeName is how statements call a kind of object.
+func objectTypeName(t pg.ObjectType) string {
 	switch t {
 	case pg.ObjectType_OBJECT_MATVIEW:
 		return "MATERIALIZED VIEW"
@@ -184,7 +184,7 @@ func renameViewColumn(ctx context.Context, env *Env, r *Execution, k *catalog.Kn
 			WithDetail("%s", strings.Join(details, "\n")).WithHint("Drop the dependent objects, rename the column, and recreate them.")
 	}
 	next.Columns[at].Name = n.Newname
-	put, err := putCommand(sameObject(k.Object, k.Object.Name), next)
+	put, err := putObjectCommand(copyObject(k.Object, k.Object.Name), next)
 	if err != nil || k.Store == nil {
 		return errors.Join(err, applyCommands(ctx, env, r, sqlerr.SerializationFailure, put))
 	}
@@ -198,7 +198,7 @@ func renameViewColumn(ctx context.Context, env *Env, r *Execution, k *catalog.Kn
 // moveToSchema carries out ALTER … SET SCHEMA.
 func moveToSchema(ctx context.Context, env *Env, r *Execution, p *Prepared) (string, error) {
 	n := p.Parsed.Node.GetAlterObjectSchemaStmt()
-	tag := "ALTER " + objectName(n.ObjectType)
+	tag := "ALTER " + objectTypeName(n.ObjectType)
 	if n.Relation == nil {
 		return tag, sqlerr.Unsupported("SET SCHEMA for this kind of object")
 	}
@@ -241,33 +241,33 @@ func renameRelation(ctx context.Context, env *Env, r *Execution, k *catalog.Know
 		if err := checkRenamable(env, k.Object); err != nil {
 			return err
 		}
-		return replaceObject(ctx, env, r, sameObject(k.Object, raw), json.RawMessage(k.Object.Definition), sqlerr.DuplicateTable)
+		return replaceObject(ctx, env, r, copyObject(k.Object, raw), json.RawMessage(k.Object.Definition), sqlerr.DuplicateTable)
 	}
 	others, err := editReferencingKeys(env, r, k.Raw, func(f *schema.ForeignKey) { f.Table = raw })
 	if err != nil {
 		return err
 	}
-	return applyCommands(ctx, env, r, sqlerr.DuplicateTable, append(others, renameCommand(k.ID, k.Table.Version, raw))...)
+	return applyCommands(ctx, env, r, sqlerr.DuplicateTable, append(others, renameTableCommand(k.ID, k.Table.Version, raw))...)
 }
 
 func renameIndex(ctx context.Context, env *Env, r *Execution, n *pg.RenameStmt) error {
 	o := indexNamed(env, n.Relation.Schemaname, n.Relation.Relname)
 	if o == nil {
 		if n.MissingOk {
-			r.skipping("relation", n.Relation.Relname, false)
+			r.noticeSkipped("relation", n.Relation.Relname, false)
 			return nil
 		}
 		return sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", n.Relation.Relname)
 	}
 	space, old := schema.SplitSchema(o.Name)
-	return env.txn.asOne(ctx, func() error {
+	return env.txn.atomically(ctx, func() error {
 		if k := env.catalog().ByID(o.Uses[0]); k != nil && k.Table != nil { // a unique one is a key of the table
 			err := editTable(ctx, env, r, k, func(t *ddl.Table) error { _, err := t.RenameConstraint(old, n.Newname); return err })
 			if err != nil {
 				return err
 			}
 		}
-		return replaceObject(ctx, env, r, sameObject(o, schema.JoinSchema(space, n.Newname)), json.RawMessage(o.Definition), sqlerr.DuplicateTable)
+		return replaceObject(ctx, env, r, copyObject(o, schema.JoinSchema(space, n.Newname)), json.RawMessage(o.Definition), sqlerr.DuplicateTable)
 	})
 }
 
@@ -360,12 +360,12 @@ func nameParts(n *pg.Node) []string {
 		return []string{s.Sval}
 	}
 	if t := n.GetTypeName(); t != nil {
-		return texts(t.Names)
+		return stringValues(t.Names)
 	}
-	return texts(n.GetList().GetItems())
+	return stringValues(n.GetList().GetItems())
 }
 
-func texts(list []*pg.Node) []string {
+func stringValues(list []*pg.Node) []string {
 	out := make([]string, len(list))
 	for i, n := range list {
 		out[i] = n.GetString_().GetSval()

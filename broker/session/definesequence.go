@@ -62,25 +62,25 @@ func alterSequence(ctx context.Context, env *Env, r *Execution, p *Prepared) (st
 			return tag, err
 		}
 		err = applyCommands(ctx, env, r, sqlerr.SerializationFailure, cmd)
-		if sqlerr.Code(err) != sqlerr.SerializationFailure || env.txn.gathers() || attempt == maxInserts {
+		if sqlerr.Code(err) != sqlerr.SerializationFailure || env.txn.defersCommit() || attempt == maxAttempts {
 			return tag, err
 		}
 	}
 }
 
 func changedSequence(ctx context.Context, env *Env, o *pb.SQLObject, options []*pg.Node) (*pb.Command, error) {
-	next := sameObject(o, o.Name)
+	next := copyObject(o, o.Name)
 	def, err := catalog.ReadSequence(o)
 	if err != nil {
 		return nil, err
 	}
-	if env.txn.madeHere(&catalog.KnownSequence{Sequence: def, Object: o}) == nil {
+	if env.txn.uncommittedSequence(&catalog.KnownSequence{Sequence: def, Object: o}) == nil {
 		now, err := env.txn.Definer.Draw(ctx, o.Id, 1)
 		if err != nil {
-			return nil, drawError(err)
+			return nil, allocationError(err)
 		}
 		if now.Version != o.Version {
-			return nil, definitionError(api.ErrConflict, sqlerr.SerializationFailure)
+			return nil, ddlError(api.ErrConflict, sqlerr.SerializationFailure)
 		}
 		next.Drawn = now.Drawn // refused when somebody draws more meanwhile
 		if now.Drawn > 1 || def.Called {
@@ -95,7 +95,7 @@ func changedSequence(ctx context.Context, env *Env, o *pb.SQLObject, options []*
 		def.Set++ // a new definition counts anew
 	}
 	next.Uses = ownerOf(def)
-	return putCommand(next, catalog.Definition{Sequence: def})
+	return putObjectCommand(next, catalog.Definition{Sequence: def})
 }
 
 // sequenceOptions applies the options of CREATE and ALTER SEQUENCE.
@@ -203,7 +203,7 @@ func ownSequence(ctx context.Context, env *Env, q *catalog.Sequence, name []stri
 	if k.Table == nil || k.Temporary {
 		return sqlerr.New(sqlerr.WrongObjectType, "sequence cannot be owned by relation %q", name[len(name)-2])
 	}
-	if err := env.authz.mustOwn(k.ID, k.Raw); err != nil {
+	if err := env.authz.checkOwner(k.ID, k.Raw); err != nil {
 		return err
 	}
 	i := k.Table.Schema.Index(name[len(name)-1])
@@ -215,10 +215,10 @@ func ownSequence(ctx context.Context, env *Env, q *catalog.Sequence, name []stri
 }
 
 // nameSequences names the sequences that a table needs, as PostgreSQL does.
-func nameSequences(ctx context.Context, env *Env, t *ddl.Table, at place) error {
+func nameSequences(ctx context.Context, env *Env, t *ddl.Table, at Name) error {
 	for i := range t.Numbered {
 		n := &t.Numbered[i]
-		v := &pg.RangeVar{Schemaname: at.space, Relname: at.name + "_" + n.Column + "_seq"}
+		v := &pg.RangeVar{Schemaname: at.schema, Relname: at.base + "_" + n.Column + "_seq"}
 		own := func(o *pg.Node) bool { return o.GetDefElem().Defname == "sequence_name" }
 		if k := slices.IndexFunc(n.Options, own); k >= 0 {
 			v = rangeVarOf(nameParts(n.Options[k].GetDefElem().Arg))
@@ -229,7 +229,7 @@ func nameSequences(ctx context.Context, env *Env, t *ddl.Table, at place) error 
 			if err != nil {
 				return err
 			}
-			other, err := env.catalog().Find(ctx, nil, p.space, p.name)
+			other, err := env.catalog().Find(ctx, nil, p.schema, p.base)
 			if err != nil {
 				return err
 			}
@@ -239,7 +239,7 @@ func nameSequences(ctx context.Context, env *Env, t *ddl.Table, at place) error 
 			}
 			v.Relname = base + strconv.Itoa(k)
 		}
-		t.TakeNumbers(n.Column, sqlName(n.Sequence))
+		t.TakeNumbers(n.Column, qualifiedName(n.Sequence))
 	}
 	return nil
 }
@@ -252,7 +252,7 @@ func createSequences(ctx context.Context, env *Env, r *Execution, t *ddl.Table, 
 			return err
 		}
 		q.Table, q.Column = k.ID, k.Table.Schema.Fields[k.Table.Schema.Index(n.Column)].ID
-		if err := putObject(ctx, env, r, catalog.KindSequence, place{raw: n.Sequence}, catalog.Definition{Sequence: q}, []uint32{k.ID}, sqlerr.DuplicateTable); err != nil {
+		if err := putObject(ctx, env, r, catalog.KindSequence, Name{raw: n.Sequence}, catalog.Definition{Sequence: q}, []uint32{k.ID}, sqlerr.DuplicateTable); err != nil {
 			return err
 		}
 	}
@@ -260,7 +260,7 @@ func createSequences(ctx context.Context, env *Env, r *Execution, t *ddl.Table, 
 }
 
 // createWithSequences makes a table with its sequences.
-func createWithSequences(ctx context.Context, env *Env, r *Execution, t *ddl.Table, at place) error {
+func createWithSequences(ctx context.Context, env *Env, r *Execution, t *ddl.Table, at Name) error {
 	if err := nameSequences(ctx, env, t, at); err != nil {
 		return err
 	}
@@ -270,13 +270,13 @@ func createWithSequences(ctx context.Context, env *Env, r *Execution, t *ddl.Tab
 	if len(t.Numbered) == 0 {
 		return addTable(ctx, env, r, t, at)
 	}
-	return env.txn.asOne(ctx, func() error {
+	return env.txn.atomically(ctx, func() error {
 		if err := addTable(ctx, env, r, t, at); err != nil {
 			return err
 		}
-		k, err := env.catalog().Find(ctx, nil, at.space, at.name)
+		k, err := env.catalog().Find(ctx, nil, at.schema, at.base)
 		if err != nil || k == nil || k.Table == nil {
-			return sqlerr.New(sqlerr.InternalError, "could not find table %q after creating it: %v", at.name, err)
+			return sqlerr.New(sqlerr.InternalError, "could not find table %q after creating it: %v", at.base, err)
 		}
 		return createSequences(ctx, env, r, t, k)
 	})

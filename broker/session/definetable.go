@@ -50,12 +50,12 @@ func findOrSkip(ctx context.Context, env *Env, r *Execution, rel *pg.RangeVar, m
 	}
 	k, err := findRelation(ctx, env, rel)
 	if k == nil && err == nil {
-		r.skipping("relation", rel.Relname, false)
+		r.noticeSkipped("relation", rel.Relname, false)
 	}
 	return k, err
 }
 
-func (r *Execution) skipping(what, name string, exists bool) {
+func (r *Execution) noticeSkipped(what, name string, exists bool) {
 	if exists {
 		r.notice("NOTICE", sqlerr.DuplicateTable, what+` "`+name+`" already exists, skipping`)
 		return
@@ -65,19 +65,19 @@ func (r *Execution) skipping(what, name string, exists bool) {
 
 // resolveUnusedName resolves the name of a new relation. taken tells that IF NOT EXISTS has nothing to
 // do.
-func resolveUnusedName(ctx context.Context, env *Env, r *Execution, v *pg.RangeVar, ifNot bool) (at place, taken bool, err error) {
+func resolveUnusedName(ctx context.Context, env *Env, r *Execution, v *pg.RangeVar, ifNot bool) (at Name, taken bool, err error) {
 	if at, err = resolveNewName(env, v.Schemaname, v.Relname, int(v.Location)); err != nil {
 		return at, false, err
 	}
-	k, err := env.catalog().Find(ctx, nil, at.space, at.name)
+	k, err := env.catalog().Find(ctx, nil, at.schema, at.base)
 	switch {
 	case err != nil || k == nil:
 		return at, false, err
 	case ifNot:
-		r.skipping("relation", at.name, true)
+		r.noticeSkipped("relation", at.base, true)
 		return at, true, nil
 	}
-	return at, false, sqlerr.New(sqlerr.DuplicateTable, "relation %q already exists", at.name).At(int(v.Location))
+	return at, false, sqlerr.New(sqlerr.DuplicateTable, "relation %q already exists", at.base).At(int(v.Location))
 }
 
 func isTemporary(v *pg.RangeVar) bool {
@@ -119,7 +119,7 @@ func createTable(ctx context.Context, env *Env, r *Execution, p *Prepared) (stri
 	return tag, createWithSequences(ctx, env, r, t, at)
 }
 
-func tell(r *Execution, t *ddl.Table) {
+func reportNotices(r *Execution, t *ddl.Table) {
 	for _, n := range t.Notices {
 		r.notice("NOTICE", sqlerr.SuccessfulCompletion, n)
 	}
@@ -128,22 +128,22 @@ func tell(r *Execution, t *ddl.Table) {
 
 // addTable makes a table. In a block it is there at once, since rows may be written to it,
 // but under a name that nobody asks for: the end of the transaction gives it its own.
-func addTable(ctx context.Context, env *Env, r *Execution, t *ddl.Table, at place) error {
-	if env.txn.gathers() {
+func addTable(ctx context.Context, env *Env, r *Execution, t *ddl.Table, at Name) error {
+	if env.txn.defersCommit() {
 		return addPendingTable(ctx, env, r, t, at, nil)
 	}
-	tell(r, t)
+	reportNotices(r, t)
 	tab, err := tableOf(t)
 	if err != nil {
 		return err
 	}
-	return applyCommands(ctx, env, r, sqlerr.DuplicateTable, createCommand(tab))
+	return applyCommands(ctx, env, r, sqlerr.DuplicateTable, createTableCommand(tab))
 }
 
 // addPendingTable is addTable in a transaction. keyed, if not nil, is a table that the rows are made of: the new one gets
 // its key unless it names another, whether or not the session may give keys.
-func addPendingTable(ctx context.Context, env *Env, r *Execution, t *ddl.Table, at place, keyed *schema.Table) error {
-	tell(r, t)
+func addPendingTable(ctx context.Context, env *Env, r *Execution, t *ddl.Table, at Name, keyed *schema.Table) error {
+	reportNotices(r, t)
 	hidden := at.raw + "~" + randomText()
 	if err := t.Rename(hidden); err != nil {
 		return err
@@ -153,8 +153,8 @@ func addPendingTable(ctx context.Context, env *Env, r *Execution, t *ddl.Table, 
 		return err
 	}
 	tab.Pending = &pb.PendingTable{Broker: env.txn.Definer.Broker(), TimeMicros: time.Now().UnixMicro()}
-	create := createCommand(tab)
-	if err := env.authz.mayDefine(create); err != nil {
+	create := createTableCommand(tab)
+	if err := env.authz.checkDDL(create); err != nil {
 		return err
 	}
 	if err := t.InheritKey(keyed); err != nil {
@@ -165,7 +165,7 @@ func addPendingTable(ctx context.Context, env *Env, r *Execution, t *ddl.Table, 
 	}
 	res, err := env.txn.Definer.Define(ctx, env.txn.defineRequest(create))
 	if err != nil {
-		return definitionError(err, sqlerr.DuplicateTable)
+		return ddlError(err, sqlerr.DuplicateTable)
 	}
 	made := madeTable(res, hidden)
 	if made == nil {
@@ -195,16 +195,16 @@ func tableOf(t *ddl.Table) (*pb.Table, error) {
 	return &pb.Table{Name: t.Schema.Name, Type: string(t.Type), SchemaJson: schemaJSON, ConfigJson: configJSON}, err
 }
 
-func createCommand(t *pb.Table) *pb.Command {
+func createTableCommand(t *pb.Table) *pb.Command {
 	return &pb.Command{Body: &pb.Command_CreateTable{CreateTable: &pb.CreateTable{Table: t}}}
 }
 
 // renameTable gives a table another raw name.
 func renameTable(ctx context.Context, env *Env, r *Execution, id, version uint32, raw string) error {
-	return applyCommands(ctx, env, r, sqlerr.DuplicateTable, renameCommand(id, version, raw))
+	return applyCommands(ctx, env, r, sqlerr.DuplicateTable, renameTableCommand(id, version, raw))
 }
 
-func renameCommand(id, version uint32, raw string) *pb.Command {
+func renameTableCommand(id, version uint32, raw string) *pb.Command {
 	return &pb.Command{Body: &pb.Command_ChangeTable{ChangeTable: &pb.ChangeTable{TableId: id, ExpectedVersion: version, Name: raw}}}
 }
 
@@ -220,7 +220,7 @@ func editCommand(env *Env, r *Execution, k *catalog.Known, change func(*ddl.Tabl
 	if err == nil {
 		err = change(t)
 	}
-	tell(r, t)
+	reportNotices(r, t)
 	if err != nil {
 		return nil, err
 	}
@@ -341,7 +341,7 @@ func createIndex(ctx context.Context, env *Env, r *Execution, p *Prepared) (stri
 	}
 	if env.catalog().ObjectNamed(catalog.KindIndex, at.raw) != nil {
 		if x.IfNotExists {
-			r.skipping("relation", name, true)
+			r.noticeSkipped("relation", name, true)
 			return tag, nil
 		}
 		return tag, sqlerr.New(sqlerr.DuplicateTable, "relation %q already exists", name)
@@ -435,10 +435,10 @@ func dropIndex(ctx context.Context, env *Env, r *Execution, o *pb.SQLObject) err
 	if k == nil {
 		return sqlerr.New(sqlerr.UndefinedTable, "the table of index %q does not exist", o.Name)
 	}
-	if err := checkIndexUnreferenced(env, k, nameIn(o.Name)); err != nil {
+	if err := checkIndexUnreferenced(env, k, baseName(o.Name)); err != nil {
 		return err
 	}
-	if err := editTable(ctx, env, r, k, func(t *ddl.Table) error { t.DropIndex(&own, nameIn(o.Name), others); return nil }); err != nil {
+	if err := editTable(ctx, env, r, k, func(t *ddl.Table) error { t.DropIndex(&own, baseName(o.Name), others); return nil }); err != nil {
 		return err
 	}
 	return applyCommands(ctx, env, r, dependentObjects, dropObject(o))

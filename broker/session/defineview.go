@@ -20,17 +20,17 @@ import (
 // then goes on to mean it, whatever is renamed.
 type recorder struct {
 	plan.Catalog
-	known func(oid uint32) *catalog.Known
-	refs  []catalog.Ref
-	own   string // a relation that only this session has, "" for none
+	known        func(oid uint32) *catalog.Known
+	refs         []catalog.Ref
+	tempRelation string // a relation that only this session has, "" for none
 }
 
-// lasting refuses definitions that others could not read.
-func (c *recorder) lasting() error {
-	if c.own == "" {
+// checkPermanent refuses definitions that others could not read.
+func (c *recorder) checkPermanent() error {
+	if c.tempRelation == "" {
 		return nil
 	}
-	return sqlerr.Unsupported("a permanent view, function or policy that references temporary relation " + c.own)
+	return sqlerr.Unsupported("a permanent view, function or policy that references temporary relation " + c.tempRelation)
 }
 
 // Relation implements plan.Catalog.
@@ -42,7 +42,7 @@ func (c *recorder) Relation(ctx context.Context, schemaName, name string, quoted
 	ref := catalog.Ref{Schema: schemaName, Name: name}
 	if k := c.known(rel.OID); k != nil {
 		if k.ID >= firstTempID {
-			c.own = name
+			c.tempRelation = name
 		}
 		ref.ID = k.ID
 		if k.Table != nil {
@@ -88,8 +88,8 @@ func newRecorder(env *Env) *recorder {
 	return &recorder{Catalog: c.In(env.settings.searchPath()), known: func(oid uint32) *catalog.Known { return c.ByID(catalog.ObjectID(oid)) }}
 }
 
-// lookAt plans a query to learn its columns, in a catalog.
-func (env *Env) lookAt(ctx context.Context, parsed *sql.Statement, c plan.Catalog) (*plan.Query, error) {
+// analyzeQuery plans a query to learn its columns, in a catalog.
+func (env *Env) analyzeQuery(ctx context.Context, parsed *sql.Statement, c plan.Catalog) (*plan.Query, error) {
 	return env.compile(ctx, parsed, plan.Options{Catalog: c, Dialect: fn.Postgres})
 }
 
@@ -117,7 +117,7 @@ func createView(ctx context.Context, env *Env, r *Execution, p *Prepared) (strin
 		return tag, sqlerr.Unsupported("CREATE RECURSIVE VIEW").WithHint("Use WITH RECURSIVE in the query of the view.")
 	}
 	inner := p.Parsed.Inner(v.Query, "as")
-	defined, err := defineView(ctx, env, inner.Text[inner.Offset:inner.End], texts(v.Aliases))
+	defined, err := defineView(ctx, env, inner.Text[inner.Offset:inner.End], stringValues(v.Aliases))
 	if err != nil {
 		return tag, err
 	}
@@ -125,28 +125,28 @@ func createView(ctx context.Context, env *Env, r *Execution, p *Prepared) (strin
 		return tag, err
 	}
 	def, refs := defined.def, uses(defined.def.Refs)
-	at, err := resolveViewName(env, r, v.View, defined.reads.own != "")
+	at, err := resolveViewName(env, r, v.View, defined.reads.tempRelation != "")
 	if err != nil {
 		return tag, err
 	}
-	old, err := env.catalog().Find(ctx, nil, at.space, at.name)
+	old, err := env.catalog().Find(ctx, nil, at.schema, at.base)
 	switch {
 	case err != nil:
 		return tag, err
 	case old == nil:
 		return tag, putObject(ctx, env, r, catalog.KindView, at, def, refs, sqlerr.DuplicateTable)
 	case !v.Replace:
-		return tag, sqlerr.New(sqlerr.DuplicateTable, "relation %q already exists", at.name).At(int(v.View.Location))
+		return tag, sqlerr.New(sqlerr.DuplicateTable, "relation %q already exists", at.base).At(int(v.View.Location))
 	case old.Object == nil || old.Object.Kind != catalog.KindView:
-		return tag, sqlerr.New(sqlerr.WrongObjectType, "%q is not a view", at.name)
+		return tag, sqlerr.New(sqlerr.WrongObjectType, "%q is not a view", at.base)
 	}
 	if slices.Contains(refs, old.ID) || slices.ContainsFunc(env.catalog().Dependents(old.ID), func(o *pb.SQLObject) bool { return slices.Contains(refs, o.Id) }) {
-		return tag, sqlerr.New(invalidDefinition, "infinite recursion detected in view %q", at.name)
+		return tag, sqlerr.New(invalidDefinition, "infinite recursion detected in view %q", at.base)
 	}
-	if err := keepsColumns(env.catalog().Columns(old), def.Columns); err != nil {
+	if err := checkViewColumns(env.catalog().Columns(old), def.Columns); err != nil {
 		return tag, err
 	}
-	next := sameObject(old.Object, old.Object.Name)
+	next := copyObject(old.Object, old.Object.Name)
 	next.Uses, next.Owner = refs, env.authz.User
 	return tag, replaceObject(ctx, env, r, next, def, sqlerr.SerializationFailure)
 }
@@ -165,7 +165,7 @@ func viewSource(ctx context.Context, env *Env, parsed *sql.Statement, names plan
 	if err != nil {
 		return nil, err
 	}
-	return &Prepared{Parsed: parsed, query: q, Columns: q.Columns, catalog: env.txn.version()}, nil
+	return &Prepared{Parsed: parsed, query: q, Columns: q.Columns, catalogVersion: env.txn.catalogVersion()}, nil
 }
 
 // defineView reads the query of a view.
@@ -176,7 +176,7 @@ func defineView(ctx context.Context, env *Env, text string, names []string) (*vi
 		return nil, err
 	}
 	rec := newRecorder(env)
-	q, err := env.lookAt(ctx, parsed, rec)
+	q, err := env.analyzeQuery(ctx, parsed, rec)
 	switch {
 	case err != nil:
 		return nil, err
@@ -211,8 +211,8 @@ func namedColumns(cols []plan.OutCol, names []string) ([]catalog.Column, error) 
 	return out, nil
 }
 
-// keepsColumns refuses another definition of a view that would change what others see of it.
-func keepsColumns(old *schema.Table, next []catalog.Column) error {
+// checkViewColumns refuses another definition of a view that would change what others see of it.
+func checkViewColumns(old *schema.Table, next []catalog.Column) error {
 	if len(next) < len(old.Schema.Fields) {
 		return sqlerr.New(invalidDefinition, "cannot drop columns from view")
 	}
@@ -230,7 +230,7 @@ func keepsColumns(old *schema.Table, next []catalog.Column) error {
 
 // stillValid tells whether a view or function still means something in a changed catalog, with the
 // columns that it had.
-func stillValid(ctx context.Context, env *Env, c Catalog, o *pb.SQLObject) bool {
+func stillValid(ctx context.Context, env *Env, c Reader, o *pb.SQLObject) bool {
 	if o.Kind == catalog.KindFunction {
 		f := c.FunctionByID(o.Id)
 		return f != nil && validateFunction(ctx, env, f) == nil
@@ -239,6 +239,6 @@ func stillValid(ctx context.Context, env *Env, c Catalog, o *pb.SQLObject) bool 
 	if d == nil || err != nil {
 		return false
 	}
-	q, err := env.lookAt(ctx, d.Stmt, d.Catalog)
+	q, err := env.analyzeQuery(ctx, d.Stmt, d.Catalog)
 	return err == nil && len(q.Columns) == len(d.Columns)
 }

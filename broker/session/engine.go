@@ -31,13 +31,13 @@ import (
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
-// Catalog resolves names for the planner and answers the catalog functions of
+// Reader resolves names for the planner and answers the catalog functions of
 // SQL for a session.
-type Catalog interface {
+type Reader interface {
 	plan.Catalog
 	fn.Describer
 	fn.ObjectNames
-	Privileges
+	PrivilegeReader
 	// Version changes whenever a name may resolve differently; it keys cached
 	// plans.
 	Version() uint64
@@ -55,11 +55,11 @@ type Catalog interface {
 	RoleName(oid uint32) (string, bool)
 	// In returns the catalog for a search path.
 	In(path []string) plan.Catalog
-	Definitions
+	DefinitionReader
 }
 
-// Privileges is what a catalog tells of who may do what.
-type Privileges interface {
+// PrivilegeReader is what a catalog tells of who may do what.
+type PrivilegeReader interface {
 	Access() *access.Model
 	Protected(oid uint32) (access.Object, bool)
 	ProtectedIn(space string, kind access.Kind) []access.Object
@@ -71,8 +71,8 @@ type Privileges interface {
 	Rule(p *access.Policy, text string, t *schema.Table) (*plan.RowRule, error)
 }
 
-// Definitions is what statements that change definitions ask of a catalog.
-type Definitions interface {
+// DefinitionReader is what statements that change definitions ask of a catalog.
+type DefinitionReader interface {
 	Find(ctx context.Context, path []string, schemaName, name string) (*catalog.Known, error)
 	ByID(id uint32) *catalog.Known
 	Columns(k *catalog.Known) *schema.Table
@@ -107,7 +107,7 @@ type LeafOptions struct {
 	MemoryLimit int64
 	Trace       bool
 	// Writes are those of the open transaction, which its own statements see.
-	Writes *Transaction
+	Writes *WriteSet
 	// CheckConflicts, when not nil, must be called before a version of a table is read together with
 	// Writes. It fails if the two conflict.
 	CheckConflicts func(ctx context.Context, table uint32, v WriteVersion) error
@@ -169,7 +169,7 @@ type LeafStats struct {
 
 // Config configures an Engine.
 type Config struct {
-	Catalog Catalog
+	Catalog Reader
 	// Statistics tell the planner of the rows of tables; nil means that nothing is known.
 	Statistics plan.StatisticsOf
 	// NewRunner begins a query on the servers.
@@ -189,7 +189,7 @@ type Config struct {
 	// It is nil if nothing else changes the cluster.
 	CatchUp func(CatchUpMode) error
 	// Definer changes definitions; nil: they are read-only.
-	Definer Definer
+	Definer DDLApplier
 	// MaxStatementTime bounds every statement, whatever the client asks; 0
 	// means 10 minutes.
 	MaxStatementTime time.Duration
@@ -222,17 +222,17 @@ type Config struct {
 // Engine opens sessions and keeps what they share: the plan cache and the list
 // of running queries. It is safe for concurrent use.
 type Engine struct {
-	cfg      Config
-	now      func() time.Time
-	plans    *planCache
-	services *Services
-	texts    *textCache
-	latest   latestTexts
-	metrics  *metrics
-	log      queryLog
-	nextID   atomic.Uint64
-	draws    draws
-	notifier notifier
+	cfg       Config
+	now       func() time.Time
+	plans     *planCache
+	services  *Services
+	texts     *textCache
+	latest    recentTexts
+	metrics   *metrics
+	log       queryLog
+	nextID    atomic.Uint64
+	sequences Cache
+	notifier  notifier
 
 	mu       sync.Mutex // guards the fields below
 	lastPID  int32
@@ -255,8 +255,8 @@ func New(cfg Config) *Engine {
 		cfg.Now = time.Now
 	}
 	e := &Engine{
-		cfg: cfg, now: cfg.Now, plans: newRecent[planKey, *plan.Query](cfg.PlanCacheSize),
-		texts: newRecent[textKey, []sql.Statement](min(cfg.PlanCacheSize, maxTexts)), metrics: newMetrics(cfg.Registerer, cfg.Spill),
+		cfg: cfg, now: cfg.Now, plans: newLRU[planKey, *plan.Query](cfg.PlanCacheSize),
+		texts: newLRU[textKey, []sql.Statement](min(cfg.PlanCacheSize, maxTexts)), metrics: newMetrics(cfg.Registerer, cfg.Spill),
 		sessions: map[int32]*Session{}, queries: map[string]sessionQuery{}, lastPID: 1000,
 	}
 	e.services = &Services{
@@ -273,22 +273,22 @@ func (e *Engine) Open(o Options) (*Session, error) {
 	rand.Read(b[:]) // never fails (crypto/rand)
 	s := &Session{
 		eng: e, opt: o, secret: binary.BigEndian.Uint32(b[:]), opened: e.now(),
-		settings: newSettings(), stored: map[string]*Prepared{}, cursors: newCursorSet(e.cfg.Spill, e.now), changed: map[string]bool{},
+		settings: newValues(), stored: map[string]*Prepared{}, cursors: newSet(e.cfg.Spill, e.now), changed: map[string]bool{},
 	}
 	s.assemble()
 	s.applyStored()
-	if err := cmp.Or(s.applyLogin(o.Params), s.authz.mayConnect()); err != nil {
+	if err := cmp.Or(s.applyLogin(o.Params), s.authz.checkConnect()); err != nil {
 		return nil, err
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	s.pid = e.newPID()
-	s.audit = newAuditLogger(e.cfg.Audit, s.env, o.Remote, s.pid)
+	s.audit = newLogger(e.cfg.Audit, s.env, o.Remote, s.pid)
 	e.sessions[s.pid] = s
 	return s, nil
 }
 
-func (e *Engine) forget(s *Session) {
+func (e *Engine) unregister(s *Session) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	delete(e.sessions, s.pid)
@@ -303,20 +303,20 @@ var (
 var errCanceled = sqlerr.New(sqlerr.QueryCanceled, "canceling statement due to user request")
 
 type sessionQuery struct {
-	*runningQuery
+	*Running
 	session *Session
 }
 
-// runningQuery is a statement in execution.
-type runningQuery struct {
-	id     string
-	app    string
-	client string // the id that the client gave it, "" for none
-	text   string
-	start  time.Time
-	cancel context.CancelCauseFunc
-	result *Execution // nil while a long text is parsed or planned
-	slot   sync.Mutex // guards result.leave, which a lock wait changes from an operator's goroutine
+// Running is a statement in execution.
+type Running struct {
+	id        string
+	app       string
+	client    string // the id that the client gave it, "" for none
+	text      string
+	start     time.Time
+	cancel    context.CancelCauseFunc
+	execution *Execution // nil while a long text is parsed or planned
+	slot      sync.Mutex // guards result.leave, which a lock wait changes from an operator's goroutine
 }
 
 // RunningQuery describes a statement in execution.
@@ -331,19 +331,19 @@ type RunningQuery struct {
 	Start    time.Time
 }
 
-func (e *Engine) begin(s *Session, q *runningQuery) {
+func (e *Engine) begin(s *Session, q *Running) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.queries[q.id] = sessionQuery{q, s}
 	s.running.Store(q)
 }
 
-func (e *Engine) end(s *Session, q *runningQuery) {
+func (e *Engine) end(s *Session, q *Running) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	delete(e.queries, q.id)
 	if s.running.CompareAndSwap(q, nil) {
-		r := &s.rests
+		r := &s.idle
 		r.query, r.app, r.began = clip(q.text), q.app, q.start
 	}
 }
@@ -400,19 +400,19 @@ func (f sessionFuncs) SearchPath() []string               { return f.s.settings.
 func (f sessionFuncs) Setting(name string) (string, bool) { return f.s.settings.get(name) }
 func (f sessionFuncs) BackendPID() int32                  { return f.s.pid }
 func (f sessionFuncs) EndBackend(pid int32, session bool) bool {
-	if f.s.authz.mayChange() != nil { // a token with filters has the name of its maker, whose sessions are not its own
+	if f.s.authz.checkNotReadOnly() != nil { // a token with filters has the name of its maker, whose sessions are not its own
 		return false
 	}
 	return f.s.eng.CancelAnywhere(context.Background(), CancelRequest{PID: pid, Session: session, User: f.s.opt.User, All: f.s.authz.rights().Can(access.Operate)})
 }
 func (f sessionFuncs) SetSetting(name, value string, local bool) error {
 	if f.s.opt.ReadsOnly { // other users can read some settings, such as application_name
-		return errReadsOnly
+		return errReadOnlyRequest
 	}
-	if tx := &f.s.tx; tx.kept == nil { // the statement is its own transaction; see endStatement
-		tx.before, tx.kept = f.s.settings.clone(), f.s.settings.clone()
+	if tx := &f.s.block; tx.onCommit == nil { // the statement is its own transaction; see endStatement
+		tx.before, tx.onCommit = f.s.settings.clone(), f.s.settings.clone()
 	}
-	return f.s.setFrom(name, value, local)
+	return f.s.setScoped(name, value, local)
 }
 func (f sessionFuncs) LookupRegclass(name string) (uint32, bool) {
 	return f.s.txn.catalog().LookupRegclass(f.s.settings.searchPath(), name)

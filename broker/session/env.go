@@ -20,7 +20,7 @@ import (
 type Env struct {
 	*Services
 	Host
-	settings *settings
+	settings *Values
 	txn      *Txn
 	authz    *Checker
 
@@ -28,16 +28,16 @@ type Env struct {
 	loginLimit   int64           // LIMIT of queries that have none; 0 means no limit
 	pinot        plan.PinotRules // Pinot's options for the current statement
 	present      uint64          // see leaf.Options.Present
-	// combined returns the results of the current statement's data-modifying CTEs by their hidden
+	// cteRelations returns the results of the current statement's data-modifying CTEs by their hidden
 	// names. It is nil outside such a statement.
-	combined func() map[string]*plan.Relation
-	spare    spareRows
+	cteRelations func() map[string]*plan.Relation
+	spare        ReusableBatch
 
-	lookups map[lookupOf]*keyLookup
+	lookups map[lookupID]*keyLookup
 }
 
 // catalog returns the session's view of the catalog.
-func (env *Env) catalog() Catalog { return env.txn.catalog() }
+func (env *Env) catalog() Reader { return env.txn.catalog() }
 
 // Host is what statements need from the layer above them, which dispatches, caches and cancels
 // statements. Package session implements it.

@@ -19,14 +19,14 @@ type Exchanger interface {
 
 // mayExchange tells at little cost that a statement has no use for exchanges, as most.
 func (env *Env) mayExchange(p *Prepared) bool {
-	k := env.settings.known()
+	k := env.settings.parsed()
 	return p.query.Exchanges || k.exchange == "on" || !k.leafJoins && len(p.query.JoinsInLeaves()) > 0
 }
 
-// exchanged has servers do what the broker would do with many rows. Where a part of the
+// addExchanges has servers do what the broker would do with many rows. Where a part of the
 // answer will do, the broker does it: it knows what is missing.
-func (env *Env) exchanged(r *Execution, root plan.Node) plan.Node {
-	k := env.settings.known()
+func (env *Env) addExchanges(r *Execution, root plan.Node) plan.Node {
+	k := env.settings.parsed()
 	e := r.runner
 	if k.exchange == "off" || k.allowPartial {
 		return root

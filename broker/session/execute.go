@@ -36,31 +36,31 @@ func (s *Session) Execute(ctx context.Context, p *Prepared, params []column.Valu
 		r.empty = true
 		return r, nil
 	}
-	if s.tx.failed && !endsFailedBlock(p.Parsed.Node) {
+	if s.block.failed && !endsFailedBlock(p.Parsed.Node) {
 		return nil, inFailedBlock()
 	}
 	if err := s.txn.locks.Load().Check(); err != nil {
 		return nil, err
 	}
-	err := s.shape(ctx, &p, params)
+	err := s.matchArrayDimensions(ctx, &p, params)
 	if err == nil {
 		r.exec.prepared, r.exec.columns = p, p.Columns
 		err = s.run(ctx, r, p, params)
 	}
 	if err != nil {
-		r.exec.failed = r.exec.explain(s.explainRowType(ctx, err))
+		r.exec.err = r.exec.clientError(s.explainRowType(ctx, err))
 		r.Close()
-		return nil, r.exec.failed
+		return nil, r.exec.err
 	}
 	if r.CopyIn() == nil {
-		r.witness.started()
+		r.auditor.started()
 	}
 	return r, nil
 }
 
-// shape prepares a statement anew if a parameter is an array of other dimensions than it was planned for: clients
+// matchArrayDimensions prepares a statement anew if a parameter is an array of other dimensions than it was planned for: clients
 // know one type for all of them.
-func (s *Session) shape(ctx context.Context, p **Prepared, params []column.Value) error {
+func (s *Session) matchArrayDimensions(ctx context.Context, p **Prepared, params []column.Value) error {
 	var types []schema.Type
 	for i, v := range params {
 		if i < len((*p).ParamTypes) && v.Type.List && v.Type.More != (*p).ParamTypes[i].More && v.List != nil && v.List.N > 0 {
@@ -81,21 +81,21 @@ func (s *Session) shape(ctx context.Context, p **Prepared, params []column.Value
 }
 
 func (s *Session) run(ctx context.Context, r *Result, p *Prepared, params []column.Value) error {
-	w, err := s.audit.auditBegin(&r.exec, p, params)
+	w, err := s.audit.begin(&r.exec, p, params)
 	if w != nil {
-		r.witness = w
+		r.auditor = w
 	}
 	if err != nil {
 		return err
 	}
 	if s.opt.ReadsOnly && (p.isWrite() || p.kind == KindDDL) { // whatever the user's privileges
-		return errReadsOnly
+		return errReadOnlyRequest
 	}
 	if p.isWrite() {
-		s.txn.writeIndex = s.txn.knows()
+		s.txn.writeIndex = s.txn.catalogIndex()
 	}
-	if p.writing != nil {
-		return p.writing.write(ctx, s.env, &r.exec, p, params)
+	if p.statement != nil {
+		return p.statement.Execute(ctx, s.env, &r.exec, p, params)
 	}
 	switch n := p.Parsed.Node.Node.(type) {
 	case *pg.Node_SelectStmt:
@@ -117,7 +117,7 @@ func (s *Session) run(ctx context.Context, r *Result, p *Prepared, params []colu
 
 // runQuery binds the parameters and starts the operators.
 func (env *Env) runQuery(ctx context.Context, r *Execution, p *Prepared, params []column.Value) error {
-	if err := env.hear(r); err != nil {
+	if err := env.catchUpBeforeReplan(r); err != nil {
 		return err
 	}
 	if err := env.replan(ctx, p); err != nil {
@@ -129,22 +129,22 @@ func (env *Env) runQuery(ctx context.Context, r *Execution, p *Prepared, params 
 	if err := env.checkLockable(p); err != nil {
 		return err
 	}
-	env.arm(ctx, r, p.Text(), false)
-	if p.holding != nil {
-		if err := p.holding.look(env, r); err != nil {
+	env.beginWithRunner(ctx, r, p.Text(), false)
+	if p.locking != nil {
+		if err := p.locking.lockTemporal(env, r); err != nil {
 			return err
 		}
 	}
-	root, err := env.bind(r, p, params)
+	root, err := env.bindAndAdmit(r, p, params)
 	if err != nil {
 		return err
 	}
 	r.tag = "SELECT"
-	if r.rows, err = env.start(ctx, r, p, root, params); err != nil {
+	if r.rows, err = env.startWithFallback(ctx, r, p, root, params); err != nil {
 		return err
 	}
-	if p.holding != nil {
-		r.rows = &heldRows{r.rows, r, p.holding}
+	if p.locking != nil {
+		r.rows = &lockingRows{r.rows, r, p.locking}
 	}
 	r.rows = &outputRows{Rows: r.rows, ctx: r.fnCtx, memory: resource.Share{Account: r.memory}}
 	return nil
@@ -159,18 +159,18 @@ func (env *Env) replan(ctx context.Context, p *Prepared) error {
 
 // replanWith is Replan for a statement whose query is planned by planInto.
 func (env *Env) replanWith(p *Prepared, planInto func(next *Prepared) error) error {
-	moved := p.past != env.settings.known().past || p.query.Moving && !p.storedAt.IsZero()
-	if p.catalog == env.txn.version() && !moved && !p.query.Outgrown(env.Statistics) {
+	moved := p.systemTime != env.settings.parsed().systemTimeText || p.query.Moving && !p.storedAt.IsZero()
+	if p.catalogVersion == env.txn.catalogVersion() && !moved && !p.query.Outgrown(env.Statistics) {
 		return nil
 	}
-	next := &Prepared{Parsed: p.Parsed, given: p.ParamTypes}
+	next := &Prepared{Parsed: p.Parsed, declaredTypes: p.ParamTypes}
 	if err := planInto(next); err != nil {
 		return err
 	}
 	if !sameShape(p, next) {
 		return sqlerr.New(sqlerr.FeatureNotSupported, "cached plan must not change result type")
 	}
-	p.Parsed, p.query, p.catalog, p.past, p.constants, p.holding = next.Parsed, next.query, next.catalog, next.past, next.constants, next.holding
+	p.Parsed, p.query, p.catalogVersion, p.systemTime, p.constants, p.locking = next.Parsed, next.query, next.catalogVersion, next.systemTime, next.constants, next.locking
 	return nil
 }
 
@@ -195,69 +195,69 @@ func PIDOf(queryID string) int32 {
 	return int32(n)
 }
 
-// arm gives a statement its id, deadline, cancel switch and leaf runner.
-func (env *Env) arm(ctx context.Context, r *Execution, text string, trace bool) {
+// beginWithRunner gives a statement its id, deadline, cancel switch and leaf runner.
+func (env *Env) beginWithRunner(ctx context.Context, r *Execution, text string, trace bool) {
 	env.Begin(ctx, r, text)
-	r.runner = env.newRunner(r, trace)
+	r.runner = env.openRunner(r, trace)
 }
 
-// newRunner returns what runs the leaves of a statement, which all look at one state.
-func (env *Env) newRunner(r *Execution, trace bool) LeafRunner {
-	return env.newRunnerOf(r, trace, env.settings.known().snapshot, env.txn.reading(r.paused))
+// openRunner returns what runs the leaves of a statement, which all look at one state.
+func (env *Env) openRunner(r *Execution, trace bool) LeafRunner {
+	return env.newRunnerAt(r, trace, env.settings.parsed().snapshot, env.txn.readSnapshot(r.paused))
 }
 
-// newRunnerOf is newRunner for tables as of a snapshot, or as the transaction sees them.
-func (env *Env) newRunnerOf(r *Execution, trace bool, name string, reading *snapshot.Reading) LeafRunner {
-	k, writes := env.settings.known(), env.txn.visibleWrites(reading)
+// newRunnerAt is openRunner for tables as of a snapshot, or as the transaction sees them.
+func (env *Env) newRunnerAt(r *Execution, trace bool, name string, reading *snapshot.Reading) LeafRunner {
+	k, writes := env.settings.parsed(), env.txn.visibleWrites(reading)
 	return env.NewRunner(LeafOptions{
-		QueryID: r.query.id, User: env.authz.User, AllowPartial: k.allowPartial && !r.prepared.isWrite() && r.prepared.kind != KindDDL && !r.prepared.policyReads(),
+		QueryID: r.running.id, User: env.authz.User, AllowPartial: k.allowPartial && !r.prepared.isWrite() && r.prepared.kind != KindDDL && !r.prepared.policyReads(),
 		NoExchange:  k.exchange == "off",
 		MemoryLimit: k.memoryLimit, Trace: trace, Settings: k.servers,
 		Writes: writes, CheckConflicts: env.txn.conflictCheck(writes), Snapshot: name, Reading: reading, CatchUp: env.catchUp(r), SystemTime: k.systemTime, ValidTime: k.validTime,
-		Present: env.present, Roles: env.authz.payer().Roles, Tab: r.tab,
+		Present: env.present, Roles: env.authz.payer().Roles, Tab: r.charge,
 	})
 }
 
-// limit is arm for a statement that asks no server for rows.
-func (s *Session) limit(ctx context.Context, r *Execution, text string) {
+// beginStatement is arm for a statement that asks no server for rows.
+func (s *Session) beginStatement(ctx context.Context, r *Execution, text string) {
 	cctx, cancel := context.WithCancelCause(ctx)
-	k := s.settings.known()
+	k := s.settings.parsed()
 	limit, timeout := s.eng.cfg.MaxStatementTime, k.timeout
 	if timeout > 0 && !r.paused {
 		limit = min(limit, timeout)
 	}
 	dctx, stop := context.WithTimeoutCause(cctx, limit, errTimeout)
 	if timeout > 0 && r.paused {
-		r.turn, r.turnTime = time.AfterFunc(timeout, func() { cancel(errTimeout) }), timeout
+		r.fetchTimer, r.fetchTimeout = time.AfterFunc(timeout, func() { cancel(errTimeout) }), timeout
 	}
-	s.tx.queried = s.txn.isOpen()
+	s.block.queried = s.txn.isOpen()
 	id := s.newID()
-	r.query = &runningQuery{id: id, result: r, app: k.application, client: s.clientID, text: text, start: r.start, cancel: cancel}
-	s.eng.begin(s, r.query)
+	r.running = &Running{id: id, execution: r, app: k.application, client: s.clientID, text: text, start: r.start, cancel: cancel}
+	s.eng.begin(s, r.running)
 	r.ctx, r.stop = dctx, stop
-	r.tab = s.openTab()
-	r.memory = s.eng.cfg.Memory.Open(dctx.Done(), r.tab.Memory(k.memoryLimit), cancel)
+	r.charge = s.openQuotaCharge()
+	r.memory = s.eng.cfg.Memory.Open(dctx.Done(), r.charge.Memory(k.memoryLimit), cancel)
 	r.fnCtx = s.FnContext(dctx)
 	r.fnCtx.Memory = r.memory
 }
 
 // record counts a finished statement and logs slow or failed ones.
 func (s *Session) record(r *Result) {
-	if r.witness != nil {
-		r.witness.close()
-	} else if r.exec.failed != nil && r.cursor == nil {
-		s.audit.auditFailure(r.exec.prepared.Parsed, r.exec.failed, false)
+	if r.auditor != nil {
+		r.auditor.close()
+	} else if r.exec.err != nil && r.cursor == nil {
+		s.audit.logFailure(r.exec.prepared.Parsed, r.exec.err, false)
 	}
 	m, log := s.eng.metrics, s.eng.cfg.Logger
-	if r.exec.failed != nil {
-		m.failed(r.exec.failed)
+	if r.exec.err != nil {
+		m.failed(r.exec.err)
 	}
-	if r.exec.query == nil {
+	if r.exec.running == nil {
 		return
 	}
 	took := s.eng.now().Sub(r.exec.start)
 	m.total.Observe(took.Seconds())
-	m.rows.Add(float64(r.exec.n))
+	m.rows.Add(float64(r.exec.rowCount))
 	var st LeafStats
 	if r.exec.stats != nil {
 		st = *r.exec.stats
@@ -267,10 +267,10 @@ func (s *Session) record(r *Result) {
 	if r.exec.hides { // system.query_stats would tell how many hidden rows there are
 		st = LeafStats{}
 	}
-	s.eng.log.add(r.exec.prepared.Shape(), r.exec.start, took, r.exec.n, &st, r.exec.failed != nil)
-	if r.exec.failed != nil {
-		log.Info("query failed", "query_id", r.exec.query.id, "user", s.opt.User,
-			"sqlstate", sqlerr.Code(r.exec.failed), "err", s.eng.loggedError(r.exec.failed), "took", took, "sql", s.eng.LoggedSQL(r.exec.query.text))
+	s.eng.log.add(r.exec.prepared.Shape(), r.exec.start, took, r.exec.rowCount, &st, r.exec.err != nil)
+	if r.exec.err != nil {
+		log.Info("query failed", "query_id", r.exec.running.id, "user", s.opt.User,
+			"sqlstate", sqlerr.Code(r.exec.err), "err", s.eng.loggedError(r.exec.err), "took", took, "sql", s.eng.LoggedSQL(r.exec.running.text))
 		return
 	}
 	m.ok.Inc()
@@ -279,8 +279,8 @@ func (s *Session) record(r *Result) {
 		level, message = slog.LevelWarn, "slow query"
 	}
 	if log.Enabled(context.Background(), level) {
-		log.Log(context.Background(), level, message, "query_id", r.exec.query.id, "user", s.opt.User,
-			"rows", r.exec.n, "took", took, "sql", s.eng.LoggedSQL(r.exec.query.text))
+		log.Log(context.Background(), level, message, "query_id", r.exec.running.id, "user", s.opt.User,
+			"rows", r.exec.rowCount, "took", took, "sql", s.eng.LoggedSQL(r.exec.running.text))
 	}
 }
 
@@ -322,7 +322,7 @@ func (s *Session) command(ctx context.Context, r *Result, n *pg.Node) (err error
 	case *pg.Node_ConstraintsSetStmt: // each statement checks them anyway
 		r.exec.tag = "SET CONSTRAINTS"
 	case *pg.Node_ClosePortalStmt:
-		r.exec.tag, err = s.cursors.closeCursor(st.ClosePortalStmt.Portalname)
+		r.exec.tag, err = s.cursors.close(st.ClosePortalStmt.Portalname)
 	default:
 		return sqlerr.Unsupported(statementName(n))
 	}
@@ -390,7 +390,7 @@ func (s *Session) discard(d *pg.DiscardStmt) (string, error) {
 			return "", sqlerr.New(sqlerr.ActiveTransaction, "DISCARD ALL cannot run inside a transaction block")
 		}
 		clear(s.stored)
-		s.cursors.closeCursor("")
+		s.cursors.close("")
 		s.resetAll()
 		s.txn.temps.close()
 		s.sequences.discard()

@@ -20,15 +20,15 @@ type Execution struct {
 	paused   bool // the client fetches a few rows at a time
 
 	// Host.Begin sets the following fields. They stay zero for most utility statements.
-	query  *runningQuery
-	ctx    context.Context
-	stop   context.CancelFunc // cancels Ctx
-	fnCtx  *fn.Context
-	memory *resource.Account
-	tab    *resource.Tab
-	// turn cancels a paused statement if one fetch exceeds FetchTimeout. It is nil without a timeout.
-	turn     *time.Timer
-	turnTime time.Duration
+	running *Running
+	ctx     context.Context
+	stop    context.CancelFunc // cancels Ctx
+	fnCtx   *fn.Context
+	memory  *resource.Account
+	charge  *resource.Tab
+	// fetchTimer cancels a paused statement if one fetch exceeds FetchTimeout. It is nil without a timeout.
+	fetchTimer   *time.Timer
+	fetchTimeout time.Duration
 
 	// The statement sets its output.
 	columns []plan.OutCol
@@ -39,17 +39,17 @@ type Execution struct {
 	// transfer is a *bulk.CopyIn for COPY FROM STDIN, and a *bulk.CopyOptions for COPY TO STDOUT.
 	transfer any
 
-	runner  LeafRunner
-	stats   *LeafStats // set when all rows have been read
-	n       int64      // rows returned so far
-	failed  error
-	watched *watched
-	hides   bool // a policy hides rows or values from the statement
+	runner   LeafRunner
+	stats    *LeafStats // set when all rows have been read
+	rowCount int64      // rows returned so far
+	err      error
+	watch    *Watch
+	hides    bool // a policy hides rows or values from the statement
 
-	lane  *resource.Rule
-	leave func() // releases the admission slot; nil without one
-	heard bool   // the broker has caught up with the log for this statement
-	told  bool   // last_snapshot has been set
+	lane          *resource.Rule
+	releaseSlot   func() // releases the admission slot; nil without one
+	caughtUp      bool   // the broker has caught up with the log for this statement
+	snapshotSaved bool   // last_snapshot has been set
 }
 
 // newExecution returns the initial state of a run of p.
@@ -58,4 +58,4 @@ func (env *Env) newExecution(p *Prepared) Execution {
 }
 
 // admitted reports whether the statement holds an admission slot.
-func (r *Execution) admitted() bool { return r.leave != nil }
+func (r *Execution) admitted() bool { return r.releaseSlot != nil }

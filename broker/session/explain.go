@@ -21,8 +21,8 @@ import (
 // ExecuteResolver returns the prepared statement that an EXECUTE names, and its arguments.
 type ExecuteResolver func(context.Context, *sql.Statement, *pg.ExecuteStmt) (*Prepared, []column.Value, error)
 
-// explainOptions are the options of EXPLAIN and the statement that it is about.
-type explainOptions struct {
+// explainPlan are the options of EXPLAIN and the statement that it is about.
+type explainPlan struct {
 	analyze  bool
 	noCosts  bool   // what is expected is left out
 	format   string // text, json, yaml or xml
@@ -48,7 +48,7 @@ func prepareExplain(ctx context.Context, env *Env, p *Prepared, e *pg.ExplainStm
 			return err
 		}
 		if opt.args = args; args != nil {
-			p.given = named.ParamTypes
+			p.declaredTypes = named.ParamTypes
 		}
 		inner = *named.Parsed
 	}
@@ -64,7 +64,7 @@ func prepareExplain(ctx context.Context, env *Env, p *Prepared, e *pg.ExplainStm
 	if err != nil {
 		return err
 	}
-	if p.writing, p.kind = opt, KindRead; opt.args != nil {
+	if p.statement, p.kind = opt, KindRead; opt.args != nil {
 		p.ParamTypes = nil // the client gives none
 	}
 	p.Columns = []plan.OutCol{textColumn("QUERY PLAN")}
@@ -75,7 +75,7 @@ func prepareExplain(ctx context.Context, env *Env, p *Prepared, e *pg.ExplainStm
 }
 
 // enterExplain notes that what is planned will be shown, until the result is called.
-func enterExplain(env *Env, o *explainOptions) (done func()) {
+func enterExplain(env *Env, o *explainPlan) (done func()) {
 	before := env.authz.explaining
 	if env.authz.explaining = explainedOnly; o.analyze {
 		env.authz.explaining = explainedAndRun
@@ -86,16 +86,16 @@ func enterExplain(env *Env, o *explainOptions) (done func()) {
 // planExplained plans the inner statement without the cache, whose key is the
 // text of the whole statement.
 func planExplained(ctx context.Context, env *Env, p *Prepared, inner *sql.Statement) error {
-	q, err := env.plan(ctx, inner, p.given, env.settings.known().keepSubqueries)
+	q, err := env.plan(ctx, inner, p.declaredTypes, env.settings.parsed().keepSubqueries)
 	if err != nil {
 		return err
 	}
-	p.query, p.ParamTypes, p.catalog, p.past = q, q.ParamTypes, env.txn.version(), env.settings.known().past
+	p.query, p.ParamTypes, p.catalogVersion, p.systemTime = q, q.ParamTypes, env.txn.catalogVersion(), env.settings.parsed().systemTimeText
 	return nil
 }
 
-func parseExplain(e *pg.ExplainStmt) (*explainOptions, error) {
-	opt := &explainOptions{format: "text"}
+func parseExplain(e *pg.ExplainStmt) (*explainPlan, error) {
+	opt := &explainPlan{format: "text"}
 	for _, o := range e.Options {
 		d := o.GetDefElem()
 		value := defValue(d)
@@ -142,7 +142,7 @@ func defValue(d *pg.DefElem) string {
 
 // runExplain prints the plan; with ANALYZE it runs the statement and adds what
 // was chosen, pruned and scanned, and how long it took.
-func (o *explainOptions) write(ctx context.Context, env *Env, r *Execution, p *Prepared, params []column.Value) error {
+func (o *explainPlan) Execute(ctx context.Context, env *Env, r *Execution, p *Prepared, params []column.Value) error {
 	defer enterExplain(env, o)()
 	if o.args != nil {
 		params = o.args
@@ -157,10 +157,10 @@ func (o *explainOptions) write(ctx context.Context, env *Env, r *Execution, p *P
 	if err := env.replanWith(p, replan); err != nil {
 		return err
 	}
-	env.arm(ctx, r, p.Text(), o.analyze)
-	bind := func() (plan.Node, error) { return env.bound(r, p, params) }
+	env.beginWithRunner(ctx, r, p.Text(), o.analyze)
+	bind := func() (plan.Node, error) { return env.bindPlan(r, p, params) }
 	if o.analyze {
-		bind = func() (plan.Node, error) { return env.bind(r, p, params) }
+		bind = func() (plan.Node, error) { return env.bindAndAdmit(r, p, params) }
 	}
 	root, err := bind()
 	if err != nil {
@@ -177,7 +177,7 @@ func (o *explainOptions) write(ctx context.Context, env *Env, r *Execution, p *P
 }
 
 // addPlanDetails completes what is told of plans beside what ANALYZE has learnt.
-func addPlanDetails(env *Env, r *Execution, o *explainOptions, extra plan.ExplainOptions) plan.ExplainOptions {
+func addPlanDetails(env *Env, r *Execution, o *explainPlan, extra plan.ExplainOptions) plan.ExplainOptions {
 	if r.hides || o.mutation != nil && env.authz.rights().Key() != "" { // estimates and pruning go by all rows
 		return extra
 	}
@@ -205,7 +205,7 @@ func addPlanDetails(env *Env, r *Execution, o *explainOptions, extra plan.Explai
 }
 
 // explained makes a description the rows of the result.
-func (o *explainOptions) setResult(r *Execution, p *Prepared, tree *plan.Explained, tail []string) error {
+func (o *explainPlan) setResult(r *Execution, p *Prepared, tree *plan.Explained, tail []string) error {
 	r.tag, r.columns = "EXPLAIN", p.Columns
 	text, err := o.print(tree, tail)
 	if err != nil {
@@ -220,7 +220,7 @@ func (o *explainOptions) setResult(r *Execution, p *Prepared, tree *plan.Explain
 }
 
 // print returns the rows of EXPLAIN: a plan, and lines about the execution as a whole.
-func (o *explainOptions) print(tree *plan.Explained, tail []string) ([]string, error) {
+func (o *explainPlan) print(tree *plan.Explained, tail []string) ([]string, error) {
 	if o.format == "text" {
 		return append(tree.Text(), tail...), nil
 	}
@@ -238,7 +238,7 @@ func (o *explainOptions) print(tree *plan.Explained, tail []string) ([]string, e
 // analyze runs a plan to its end and returns the lines per leaf and at the end.
 func analyze(env *Env, r *Execution, p *Prepared, root plan.Node) (plan.ExplainOptions, []string, error) {
 	start := env.now()
-	var done actual
+	var done operatorStats
 	rows, err := env.runPlan(r, p, root, rel.Env{OnDone: done.add})
 	if err != nil {
 		return plan.ExplainOptions{}, nil, err
@@ -273,14 +273,14 @@ func analyze(env *Env, r *Execution, p *Prepared, root plan.Node) (plan.ExplainO
 	return plan.ExplainOptions{LeafLines: func(l *plan.Leaf) []string { return st.Leaves[l] }, Actual: done.of}, tail, nil
 }
 
-// actual is what the operators of a plan did.
-type actual struct {
+// operatorStats is what the operators of a plan did.
+type operatorStats struct {
 	mu sync.Mutex
 	m  map[plan.Node]rel.Stats
 }
 
 // add implements rel.Env.OnDone. An operator of a subquery is done several times.
-func (a *actual) add(n plan.Node, s rel.Stats) {
+func (a *operatorStats) add(n plan.Node, s rel.Stats) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.m == nil {
@@ -291,7 +291,7 @@ func (a *actual) add(n plan.Node, s rel.Stats) {
 }
 
 // of returns what an operator did.
-func (a *actual) of(n plan.Node) (plan.Actual, bool) {
+func (a *operatorStats) of(n plan.Node) (plan.Actual, bool) {
 	s, ok := a.m[n]
 	return plan.Actual{Rows: s.Rows, Time: s.Time, PeakBytes: s.PeakBytes}, ok
 }

@@ -13,8 +13,8 @@ import (
 )
 
 // prepareExplainWrite prepares EXPLAIN of a statement that writes. Only with ANALYZE it is carried out.
-func prepareExplainWrite(ctx context.Context, env *Env, p *Prepared, opt *explainOptions) error {
-	own, err := env.Prepare(ctx, opt.inner, p.given)
+func prepareExplainWrite(ctx context.Context, env *Env, p *Prepared, opt *explainPlan) error {
+	own, err := env.Prepare(ctx, opt.inner, p.declaredTypes)
 	if err != nil {
 		return err
 	}
@@ -26,9 +26,9 @@ func prepareExplainWrite(ctx context.Context, env *Env, p *Prepared, opt *explai
 }
 
 // explainWrite prints what a statement that writes would do, with ANALYZE after doing it.
-func (o *explainOptions) explainWrite(ctx context.Context, env *Env, r *Execution, p *Prepared, params []column.Value) error {
+func (o *explainPlan) explainWrite(ctx context.Context, env *Env, r *Execution, p *Prepared, params []column.Value) error {
 	w := o.mutation
-	if w.catalog != env.txn.version() {
+	if w.catalogVersion != env.txn.catalogVersion() {
 		var err error
 		if w, err = env.Prepare(ctx, o.inner, w.ParamTypes); err != nil {
 			return err
@@ -38,13 +38,13 @@ func (o *explainOptions) explainWrite(ctx context.Context, env *Env, r *Executio
 	if o.analyze {
 		start := env.now()
 		r.prepared = w
-		if err := w.writing.write(ctx, env, r, w, params); err != nil {
+		if err := w.statement.Execute(ctx, env, r, w, params); err != nil {
 			return err
 		}
 		tail = []string{"Rows: " + r.tag[strings.LastIndexByte(r.tag, ' ')+1:],
 			fmt.Sprintf("Execution Time: %.3f ms", float64(env.now().Sub(start))/float64(time.Millisecond))}
 	} else {
-		env.arm(ctx, r, p.Text(), false)
+		env.beginWithRunner(ctx, r, p.Text(), false)
 	}
 	root, err := explainMutation(env, r, w, params, addPlanDetails(env, r, o, plan.ExplainOptions{}))
 	if err != nil {
@@ -68,16 +68,16 @@ type writeTree struct {
 
 // of describes a statement, or a query.
 func (t *writeTree) of(p *Prepared) (*plan.Explained, error) {
-	switch w := p.writing.(type) {
+	switch w := p.statement.(type) {
 	case nil:
-		root, err := t.env.bound(t.r, p, t.params[:min(len(p.ParamTypes), len(t.params))])
+		root, err := t.env.bindPlan(t.r, p, t.params[:min(len(p.ParamTypes), len(t.params))])
 		if err != nil {
 			return nil, err
 		}
 		e := plan.ExplainTree(root, t.opt)
 		nameWith(e)
 		return e, nil
-	case *insertion:
+	case *insertPlan:
 		out, err := t.change("Insert", w.table, w.query)
 		if err == nil && w.conflict != nil {
 			resolution := "NOTHING"
@@ -87,13 +87,13 @@ func (t *writeTree) of(p *Prepared) (*plan.Explained, error) {
 			out.Details = append(out.Details, "Conflict Resolution: "+resolution)
 		}
 		return out, err
-	case *replacement:
+	case *updatePlan:
 		return t.change(map[string]string{"UPDATE": "Update", "DELETE": "Delete"}[w.verb], w.table, w.query)
-	case *revision:
+	case *versionedUpdate:
 		return t.change(map[string]string{"UPDATE": "Update", "DELETE": "Delete"}[w.verb], w.table, w.pieces.rows.query)
-	case *merging:
+	case *mergePlan:
 		return t.change("Merge", w.table, w.query)
-	case *combined:
+	case *ctePlan:
 		return t.parts(w)
 	}
 	return nil, sqlerr.Unsupported("EXPLAIN " + statementName(p.Parsed.Node))
@@ -118,7 +118,7 @@ func (t *writeTree) change(verb string, table *schema.Table, query *Prepared) (*
 			return nil, err
 		}
 	}
-	out := &plan.Explained{Title: verb + " on " + nameIn(table.Name), Inputs: []*plan.Explained{input}}
+	out := &plan.Explained{Title: verb + " on " + baseName(table.Name), Inputs: []*plan.Explained{input}}
 	if t.opt.Costs {
 		if input.Cost == nil {
 			input.Cost = &plan.Cost{Total: 0.01, Rows: 1}
@@ -129,7 +129,7 @@ func (t *writeTree) change(verb string, table *schema.Table, query *Prepared) (*
 }
 
 // parts describes a statement over those in its WITH.
-func (t *writeTree) parts(c *combined) (*plan.Explained, error) {
+func (t *writeTree) parts(c *ctePlan) (*plan.Explained, error) {
 	var out *plan.Explained
 	var with []*plan.Explained
 	for _, x := range c.parts {

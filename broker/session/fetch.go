@@ -16,7 +16,7 @@ const fetchAll = math.MaxInt64
 
 // fetch carries out FETCH, whose rows are then read from the result, and MOVE.
 func (s *Session) fetch(r *Result, f *pg.FetchStmt) error {
-	c, err := s.cursors.cursor(f.Portalname)
+	c, err := s.cursors.get(f.Portalname)
 	if err != nil {
 		return err
 	}
@@ -28,8 +28,8 @@ func (s *Session) fetch(r *Result, f *pg.FetchStmt) error {
 }
 
 // fetch executes FETCH or MOVE, and sets the result of r. Begin must have been called.
-func (c *cursor) fetch(r *Execution, f *pg.FetchStmt) error {
-	rows := &fetchedRows{c: c, r: r, turn: c.turn}
+func (c *Cursor) fetch(r *Execution, f *pg.FetchStmt) error {
+	rows := &fetchedRows{c: c, r: r, generation: c.generation}
 	if err := rows.seek(f.Direction, f.HowMany); err != nil {
 		c.suspend()
 		return err
@@ -47,11 +47,11 @@ func (c *cursor) fetch(r *Execution, f *pg.FetchStmt) error {
 // fetchedRows are the rows that a FETCH gives. They are read from the cursor as the client
 // takes them.
 type fetchedRows struct {
-	c    *cursor
-	r    *Execution
-	turn int
-	left int64 // rows to give
-	back bool
+	c          *Cursor
+	r          *Execution
+	generation int
+	left       int64 // rows to give
+	back       bool
 	// again gives the row on which the cursor stands.
 	again bool
 }
@@ -81,7 +81,7 @@ func (f *fetchedRows) seek(dir pg.FetchDirection, n int64) error {
 	if f.again {
 		f.left = 1
 	}
-	if f.back && !f.again && n > 0 && c.kept == nil {
+	if f.back && !f.again && n > 0 && c.spool == nil {
 		return c.forwardOnly()
 	}
 	return nil
@@ -109,7 +109,7 @@ func (f *fetchedRows) absolute(n int64) error {
 	n = max(n-1, 0) // the row before is where the cursor has to stand
 	switch {
 	case n < c.pos:
-		if c.kept == nil {
+		if c.spool == nil {
 			return c.forwardOnly()
 		}
 		c.pos = n
@@ -176,7 +176,7 @@ func (f *fetchedRows) Columns() []plan.OutCol { return f.c.columns }
 
 // Next implements rel.Rows.
 func (f *fetchedRows) Next() (*column.Batch, error) {
-	if f.turn != f.c.turn {
+	if f.generation != f.c.generation {
 		return nil, sqlerr.New(sqlerr.ObjectNotInState, "cannot continue this FETCH: another statement has used cursor %q since the FETCH began", f.c.name)
 	}
 	k, b, i, err := f.step()
@@ -202,14 +202,14 @@ func (f *fetchedRows) Next() (*column.Batch, error) {
 
 // Close implements rel.Rows: the cursor waits for its next turn.
 func (f *fetchedRows) Close() {
-	if f.turn == f.c.turn {
+	if f.generation == f.c.generation {
 		f.c.suspend()
 	}
 }
 
 // fetchRest makes the remaining rows the result of r. Begin must have been called.
-func (c *cursor) fetchRest(r *Execution) {
-	r.tag, r.columns, r.rows = "SELECT", c.columns, &fetchedRows{c: c, r: r, turn: c.turn, left: fetchAll}
+func (c *Cursor) fetchRest(r *Execution) {
+	r.tag, r.columns, r.rows = "SELECT", c.columns, &fetchedRows{c: c, r: r, generation: c.generation, left: fetchAll}
 }
 
 // unread moves the cursor that r reads, if any, back over the last rows of the latest batch.

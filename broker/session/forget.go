@@ -22,8 +22,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// Forgetter is the part of Writer that has temporal tables forget.
-type Forgetter interface {
+// HistoryPruner is the part of Writer that has temporal tables forget.
+type HistoryPruner interface {
 	// Horizons returns how far back a table knows its past, nil for all of it, and how far its RETAIN asks for
 	// now, nil if it asks for nothing.
 	Horizons(t *schema.Table) (now, due *pb.Horizon)
@@ -39,7 +39,7 @@ type Forgetter interface {
 	Erased(ctx context.Context, job uint64) (rows uint64, err error)
 }
 
-func (tx *Txn) forgetter(what string) (Forgetter, error) {
+func (tx *Txn) historyPruner(what string) (HistoryPruner, error) {
 	f := tx.Writer
 	if f == nil {
 		return nil, sqlerr.Unsupported(what + " on this server")
@@ -75,13 +75,13 @@ func expireTable(env *Env, r *Execution, c *sql.Command) error {
 	if err != nil {
 		return err
 	}
-	f, err := env.txn.forgetter("EXPIRE")
+	f, err := env.txn.historyPruner("EXPIRE")
 	if err != nil {
 		return err
 	}
 	old, due := f.Horizons(t)
 	if due == nil {
-		return sqlerr.New(sqlerr.ObjectNotInState, "table %q has no history retention period", nameIn(t.Name)).WithHint("Set one with, for example, ALTER TABLE … RETAIN SYSTEM_TIME '7 years'.")
+		return sqlerr.New(sqlerr.ObjectNotInState, "table %q has no history retention period", baseName(t.Name)).WithHint("Set one with, for example, ALTER TABLE … RETAIN SYSTEM_TIME '7 years'.")
 	}
 	next := api.NextHorizon(old, due, t.ID, f.Objects())
 	if next == nil {
@@ -111,26 +111,26 @@ func expireTable(env *Env, r *Execution, c *sql.Command) error {
 	text(1, from)
 	out.Cols[2].Append(column.IntValue(schema.Int64, rows))
 	out.Cols[3].Append(column.IntValue(schema.Int64, bytes))
-	text(4, keepers(next, f.Objects(), t.ID))
+	text(4, pinningObjects(next, f.Objects(), t.ID))
 	r.batches = []*column.Batch{out}
 	return nil
 }
 
 // expire moves the horizon of a table, which is a commit.
 func expire(env *Env, r *Execution, t *schema.Table, to *pb.Horizon) error {
-	if env.txn.gathers() {
+	if env.txn.defersCommit() {
 		return sqlerr.New(sqlerr.ActiveTransaction, "EXPIRE cannot run inside a transaction block")
 	}
-	if err := env.authz.mayDefine(); err != nil {
+	if err := env.authz.checkDDL(); err != nil {
 		return err
 	}
-	env.txn.clause = &sql.CommitClause{Message: "EXPIRE"}
-	defer func() { env.txn.clause = nil }()
-	return env.txn.change(r.ctx, Change{Table: t.ID, Horizon: to})
+	env.txn.commitClause = &sql.CommitClause{Message: "EXPIRE"}
+	defer func() { env.txn.commitClause = nil }()
+	return env.txn.apply(r.ctx, Change{Table: t.ID, Horizon: to})
 }
 
-// keepers names the tags and holds because of which a table keeps more than its horizon says.
-func keepers(h *pb.Horizon, objects iter.Seq[*pb.SQLObject], table uint32) string {
+// pinningObjects names the tags and holds because of which a table keeps more than its horizon says.
+func pinningObjects(h *pb.Horizon, objects iter.Seq[*pb.SQLObject], table uint32) string {
 	var names []string
 	for o := range objects {
 		tag, hold := api.Names(o)
@@ -167,7 +167,7 @@ func countExpirable(env *Env, r *Execution, t *schema.Table, h *pb.Horizon) (row
 	n := sql.Column(expired, count)
 	size := sql.Op(sql.Op(n, "*", sql.Column(segments, "bytes")), "/", sql.Greatest(sql.Column(segments, "rows"), sql.Int(1)))
 	sameSegment := sql.Equal(sql.Column(segments, "segment_name"), sql.Column(expired, name))
-	row, err := env.first(r, b.Statement(sql.Select{
+	row, err := env.firstRow(r, b.Statement(sql.Select{
 		Columns: []*pg.Node{total(n), total(size)},
 		From:    sql.LeftJoin(perSegment.As(expired), sql.Table("system", "segments", segments), sameSegment),
 	}.Node()))
@@ -192,11 +192,11 @@ func checkKeyCondition(env *Env, r *Execution, t *schema.Table, where string) er
 			return err
 		}
 		if leaf == nil || leaf.Filter == nil || len(leaf.Joins) > 0 {
-			return sqlerr.New(sqlerr.InvalidParameter, "the condition must filter on the key columns of table %q", nameIn(t.Name))
+			return sqlerr.New(sqlerr.InvalidParameter, "the condition must filter on the key columns of table %q", baseName(t.Name))
 		}
 		for _, c := range leaf.Cols {
 			if !t.Temporal().InKey(c.Name) {
-				return sqlerr.New(sqlerr.InvalidParameter, "the condition references %s, which is not a key column of table %q", c.Name, nameIn(t.Name)).
+				return sqlerr.New(sqlerr.InvalidParameter, "the condition references %s, which is not a key column of table %q", c.Name, baseName(t.Name)).
 					WithHint("The key is %s.", strings.Join(t.Temporal().Key, ", "))
 			}
 		}
@@ -215,18 +215,18 @@ func checkKeyCondition(env *Env, r *Execution, t *schema.Table, where string) er
 
 // eraseFrom carries out ERASE FROM: the rows of some keys go from everywhere, whatever is retained.
 func eraseFrom(env *Env, r *Execution, c *sql.Command) error {
-	if env.txn.gathers() {
+	if env.txn.defersCommit() {
 		return sqlerr.New(sqlerr.ActiveTransaction, "ERASE cannot run inside a transaction block")
 	}
 	t, err := temporalTable(env, r, c.Table)
 	if err != nil {
 		return err
 	}
-	f, err := env.txn.forgetter("ERASE")
+	f, err := env.txn.historyPruner("ERASE")
 	if err != nil {
 		return err
 	}
-	written := env.txn.written(t.ID)
+	written := env.txn.committedRows(t.ID)
 	if err := checkKeyCondition(env, r, t, c.Where); err != nil {
 		return err
 	}
@@ -247,7 +247,7 @@ func eraseFrom(env *Env, r *Execution, c *sql.Command) error {
 	job := &pb.Command{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: &pb.Job{TableId: t.ID, Parameters: params}}}}
 	res, err := env.txn.Definer.Define(r.ctx, &pb.DefineRequest{User: env.authz.User, Commands: []*pb.Command{job}})
 	if err != nil {
-		return definitionError(err, "55006")
+		return ddlError(err, "55006")
 	}
 	rows, err := f.Erased(r.ctx, res.Index)
 	if err != nil {
@@ -284,15 +284,15 @@ func checkLegalHold(env *Env, r *Execution, t *schema.Table, where string, o *pb
 		}
 	}
 	q.Limit = sql.Int(1)
-	row, err := env.first(r, b.Statement(q.Node()))
+	row, err := env.firstRow(r, b.Statement(q.Node()))
 	if err == nil && row != nil {
-		return held(o, "some of the keys")
+		return legalHoldError(o, "some of the keys")
 	}
 	return err
 }
 
-// held is the error of who wants to take away what a hold keeps.
-func held(o *pb.SQLObject, what string) error {
+// legalHoldError is the error of who wants to take away what a hold keeps.
+func legalHoldError(o *pb.SQLObject, what string) error {
 	_, hold := api.Names(o)
 	reason := ""
 	if hold != nil {

@@ -11,17 +11,17 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// goneRows are rows that a statement takes away, by their segments.
-type goneRows struct {
-	n    int64
-	of   map[string]*roaring.Bitmap
-	last string // the segment of the latest row, and its rows
-	rows *roaring.Bitmap
+// RowSet are rows that a statement takes away, by their segments.
+type RowSet struct {
+	n         int64
+	bySegment map[string]*roaring.Bitmap
+	last      string // the segment of the latest row, and its rows
+	rows      *roaring.Bitmap
 }
 
 // add takes the rows of a batch, which are named by its first two columns. It returns those
 // that were not there yet: a join may find a row several times, and it counts once.
-func (g *goneRows) add(b *column.Batch) *column.Batch {
+func (g *RowSet) add(b *column.Batch) *column.Batch {
 	var again []int
 	for i := range b.N {
 		if !g.addRow(b.Cols[0].Value(i).B, b.Cols[1].Value(i).I) {
@@ -41,38 +41,38 @@ func (g *goneRows) add(b *column.Batch) *column.Batch {
 	})
 }
 
-func (g *goneRows) addRow(segment []byte, row int64) bool {
+func (g *RowSet) addRow(segment []byte, row int64) bool {
 	if g.rows == nil || string(segment) != g.last {
 		g.last = string(segment)
-		if g.rows = g.of[g.last]; g.rows == nil {
-			if g.of == nil {
-				g.of = map[string]*roaring.Bitmap{}
+		if g.rows = g.bySegment[g.last]; g.rows == nil {
+			if g.bySegment == nil {
+				g.bySegment = map[string]*roaring.Bitmap{}
 			}
 			g.rows = roaring.New()
-			g.of[g.last] = g.rows
+			g.bySegment[g.last] = g.rows
 		}
 	}
 	return row <= math.MaxUint32 && g.rows.CheckedAdd(uint32(row))
 }
 
 // has tells whether a row goes; nil has none.
-func (g *goneRows) has(segment []byte, row int64) bool {
+func (g *RowSet) has(segment []byte, row int64) bool {
 	if g == nil || row > math.MaxUint32 {
 		return false
 	}
-	rows := g.of[string(segment)]
+	rows := g.bySegment[string(segment)]
 	return rows != nil && rows.Contains(uint32(row))
 }
 
-// dead returns the rows as a commit names them. blocks are those that the transaction has
+// encode returns the rows as a commit names them. blocks are those that the transaction has
 // written to the table: servers show them as segments named after the first of a run.
-func (g *goneRows) dead(blocks []*pb.WriteBlock) (out []*pb.DeadRows, err error) {
+func (g *RowSet) encode(blocks []*pb.WriteBlock) (out []*pb.DeadRows, err error) {
 	for i, b := range blocks {
-		rows := g.of[api.PrivateSegment(b.Id)]
+		rows := g.bySegment[api.PrivateSegment(b.Id)]
 		if rows == nil {
 			continue
 		}
-		delete(g.of, api.PrivateSegment(b.Id))
+		delete(g.bySegment, api.PrivateSegment(b.Id))
 		for _, b := range blocks[i:] {
 			if out, err = appendDead(out, b.Id, below(rows, b.Rows)); err != nil {
 				return nil, err
@@ -82,7 +82,7 @@ func (g *goneRows) dead(blocks []*pb.WriteBlock) (out []*pb.DeadRows, err error)
 			}
 		}
 	}
-	for name, rows := range g.of {
+	for name, rows := range g.bySegment {
 		if out, err = appendDead(out, name, rows); err != nil {
 			return nil, err
 		}

@@ -44,7 +44,7 @@ func (e aclEdits) apply(ctx context.Context, r *Execution, more ...*pb.Command) 
 
 // roleNamed returns the role that a statement names; public tells that PUBLIC may be one.
 func roleNamed(env *Env, spec *pg.RoleSpec, public bool) (string, error) {
-	a, name := env.authz.acts(), spec.GetRolename()
+	a, name := env.authz.identity(), spec.GetRolename()
 	switch spec.GetRoletype() {
 	case pg.RoleSpecType_ROLESPEC_PUBLIC:
 		name = access.Public
@@ -92,7 +92,7 @@ func objectsNamed(ctx context.Context, env *Env, typ pg.ObjectType, names []*pg.
 				err = sqlerr.New(sqlerr.InvalidCatalogName, "database %q does not exist", name)
 			}
 		default:
-			err = sqlerr.Unsupported("setting the owner or privileges of a " + strings.ToLower(objectName(typ)))
+			err = sqlerr.Unsupported("setting the owner or privileges of a " + strings.ToLower(objectTypeName(typ)))
 		}
 		if err != nil {
 			return nil, err
@@ -114,7 +114,7 @@ func protectedRelation(ctx context.Context, env *Env, v *pg.RangeVar, sequence b
 	case sequence && o.Kind != access.Sequence:
 		return o, sqlerr.New(sqlerr.WrongObjectType, "%q is not a sequence", v.Relname)
 	}
-	return o, mayUse(env.authz.rights(), o)
+	return o, checkSchemaUsage(env.authz.rights(), o)
 }
 
 func protectedFunction(env *Env, f *pg.ObjectWithArgs) (access.Object, error) {
@@ -137,14 +137,14 @@ func protectedSchema(env *Env, name string) (access.Object, error) {
 func grantObjects(ctx context.Context, env *Env, parsed *sql.Statement, g *pg.GrantStmt) (out []access.Object, err error) {
 	switch {
 	case parsed.OnTenants():
-		for _, name := range texts(g.Objects) {
+		for _, name := range stringValues(g.Objects) {
 			out = append(out, access.TenantNamed(name))
 		}
 		return out, nil
 	case g.Targtype != pg.GrantTargetType_ACL_TARGET_ALL_IN_SCHEMA:
 		return objectsNamed(ctx, env, g.Objtype, g.Objects)
 	}
-	for _, name := range texts(g.Objects) {
+	for _, name := range stringValues(g.Objects) {
 		if _, err := protectedSchema(env, name); err != nil {
 			return nil, err
 		}
@@ -179,7 +179,7 @@ func privilegesOf(env *Env, list []*pg.Node, o access.Object) ([]access.Grant, e
 			return nil, sqlerr.New(invalidGrant, "invalid privilege type %s for column", p)
 		}
 		t := env.catalog().Columns(k)
-		for _, name := range texts(a.Cols) {
+		for _, name := range stringValues(a.Cols) {
 			f, err := fieldNamed(t, name)
 			if err != nil {
 				return nil, err
@@ -195,7 +195,7 @@ func fieldNamed(t *schema.Table, name string) (*schema.Field, error) {
 	if i, _ := t.Schema.Lookup(name, name != strings.ToLower(name)); i >= 0 {
 		return &t.Schema.Fields[i], nil
 	}
-	return nil, sqlerr.New(sqlerr.UndefinedColumn, "column %q of relation %q does not exist", name, nameIn(t.Name))
+	return nil, sqlerr.New(sqlerr.UndefinedColumn, "column %q of relation %q does not exist", name, baseName(t.Name))
 }
 
 func grantTag(isGrant bool) string {
@@ -213,7 +213,7 @@ func grantPrivileges(ctx context.Context, env *Env, r *Execution, p *Prepared) (
 	if err != nil {
 		return tag, err
 	}
-	if by, err := roleNamed(env, g.Grantor, false); g.Grantor != nil && (err != nil || by != env.authz.acts().user) {
+	if by, err := roleNamed(env, g.Grantor, false); g.Grantor != nil && (err != nil || by != env.authz.identity().user) {
 		return tag, cmp.Or(err, error(sqlerr.New(sqlerr.FeatureNotSupported, "grantor must be current user")))
 	}
 	edits := newACLEdits(env)
@@ -325,7 +325,7 @@ func alterDefaultPrivileges(ctx context.Context, env *Env, r *Execution, p *Prep
 
 // defaultsScope returns whose future objects an ALTER DEFAULT PRIVILEGES is about, and in which schemas; "" is any.
 func defaultsScope(env *Env, a *pg.AlterDefaultPrivilegesStmt, kind access.Kind) (roles, spaces []string, err error) {
-	roles, spaces = []string{env.authz.acts().user}, []string{""}
+	roles, spaces = []string{env.authz.identity().user}, []string{""}
 	for _, n := range a.Options {
 		d := n.GetDefElem()
 		if d.Defname == "roles" {
@@ -334,7 +334,7 @@ func defaultsScope(env *Env, a *pg.AlterDefaultPrivilegesStmt, kind access.Kind)
 			}
 			continue
 		}
-		if spaces = texts(d.Arg.GetList().GetItems()); kind == access.Schema {
+		if spaces = stringValues(d.Arg.GetList().GetItems()); kind == access.Schema {
 			return nil, nil, sqlerr.New(invalidGrant, "cannot use IN SCHEMA clause when using GRANT/REVOKE ON SCHEMAS")
 		}
 		for _, name := range spaces {
@@ -386,7 +386,7 @@ func dropOwned(ctx context.Context, env *Env, r *Execution, p *Prepared) (string
 	if err = cmp.Or(err, env.authz.require(access.Administer)); err != nil {
 		return tag, err
 	}
-	x := dropping{env: env, r: r, yes: n.Behavior == pg.DropBehavior_DROP_CASCADE, seen: map[uint32]bool{}}
+	x := dropPlan{env: env, r: r, cascade: n.Behavior == pg.DropBehavior_DROP_CASCADE, seen: map[uint32]bool{}}
 	edits := newACLEdits(env)
 	var owned []uint32
 	for o, acl := range env.authz.rights().Model().ACLs() {
@@ -416,7 +416,7 @@ func dropOwned(ctx context.Context, env *Env, r *Execution, p *Prepared) (string
 }
 
 // object drops what has an id, unless that goes with something else.
-func (x *dropping) object(id uint32) error {
+func (x *dropPlan) object(id uint32) error {
 	o, k := x.env.catalog().Object(id), x.env.catalog().ByID(id)
 	switch {
 	case o.GetKind() == catalog.KindSequence && len(o.Uses) > 0:

@@ -30,18 +30,18 @@ type guard struct {
 	view   uint32 // object id of the materialized view whose query the statement is, else 0
 }
 
-// explaining says whether what is planned will be shown.
-type explaining uint8
+// ExplainMode says whether what is planned will be shown.
+type ExplainMode uint8
 
 const (
-	notExplained explaining = iota
+	notExplained ExplainMode = iota
 	explainedOnly
 	explainedAndRun
 )
 
-// guardOf returns the guard of a statement, nil for one of the session's own. Administrators have a
+// guard returns the guard of a statement, nil for one of the session's own. Administrators have a
 // guard too, because their statements can use the views and functions of other users.
-func (az *Checker) guardOf(ctx context.Context, parsed *sql.Statement) plan.Guard {
+func (az *Checker) guard(ctx context.Context, parsed *sql.Statement) plan.Guard {
 	if parsed.Unguarded || az.shared == nil {
 		return nil
 	}
@@ -58,7 +58,7 @@ func (g *guard) Function(f *plan.Function, within []uint32) error {
 		if !rights.On(o, 0).Has(access.Execute) {
 			return denied(o)
 		}
-		if err := mayUse(rights, o); err != nil {
+		if err := checkSchemaUsage(rights, o); err != nil {
 			return err
 		}
 	}
@@ -95,7 +95,7 @@ func (g *guard) Relation(r *plan.Relation, use plan.Use) (*plan.Restriction, err
 	view, inView := c.Protected(cmp.Or(use.View, g.view))
 	if inView {
 		rights = rights.Model().OfRole(rights.Model().Owner(view.ID))
-	} else if err := mayUse(rights, o); err != nil {
+	} else if err := checkSchemaUsage(rights, o); err != nil {
 		return nil, err
 	}
 	x, target := &plan.Restriction{Denied: denied(o)}, use.Name == g.parsed.Target
@@ -115,13 +115,13 @@ func (g *guard) Relation(r *plan.Relation, use plan.Use) (*plan.Restriction, err
 		err = g.policies(x, o, t, target, r.Table == nil)
 	}
 	if err == nil {
-		x.Instead, err = g.instead(r.OID, x)
+		x.Instead, err = g.substituteQuery(r.OID, x)
 	}
 	hides := len(x.Rows)+len(x.Masks) > 0
 	switch {
 	case err != nil:
 		return nil, err
-	case dividesLogical(r, use, x):
+	case hidesTimeBoundary(r, use, x):
 		return nil, sqlerr.Unsupported("querying a logical table whose time boundary depends on hidden data").
 			WithDetail("The time boundary is computed from table %q, in which a policy hides rows or masks the time column.", o.Name)
 	case hides && g.az.explaining == explainedAndRun:
@@ -141,28 +141,28 @@ func (g *guard) unprotected(r *plan.Relation) error {
 	return nil
 }
 
-// instead returns the query of a materialized view whose rows are made of some that the session does not see, else nil.
+// substituteQuery returns the query of a materialized view whose rows are made of some that the session does not see, else nil.
 // One of Pinot's has no such query and is refused, unless x, its own restriction, stands for those of its tables.
-func (g *guard) instead(oid uint32, x *plan.Restriction) (*plan.Relation, error) {
+func (g *guard) substituteQuery(oid uint32, x *plan.Restriction) (*plan.Relation, error) {
 	from, query, err := g.az.catalog().MadeOf(oid)
 	if err != nil {
 		return nil, err
 	}
 	for _, o := range from {
-		filters, err := g.az.filtersOf(g.ctx, o)
+		filters, err := g.az.tokenFilters(g.ctx, o)
 		if err != nil {
 			return nil, err
 		}
-		if (len(filters) > 0 || g.az.rights().Restricted(o)) && (query.Refused == nil || !g.standsFor(x, o, len(filters) > 0)) {
+		if (len(filters) > 0 || g.az.rights().Restricted(o)) && (query.Refused == nil || !g.coversRestriction(x, o, len(filters) > 0)) {
 			return query, nil
 		}
 	}
 	return nil, nil
 }
 
-// standsFor tells that somebody who may has seen to what a view shows of a table: hidden rows take a condition on the
+// coversRestriction tells that somebody who may has seen to what a view shows of a table: hidden rows take a condition on the
 // view, and masks one or a mask. A user's own filter only stands for another such filter.
-func (g *guard) standsFor(view *plan.Restriction, table access.Object, filtered bool) bool {
+func (g *guard) coversRestriction(view *plan.Restriction, table access.Object, filtered bool) bool {
 	given := slices.ContainsFunc(view.Rows, func(rules []*plan.RowRule) bool { return len(rules) != 1 || !rules[0].Own })
 	switch rights := g.az.rights(); {
 	case rights.Rows(table, access.Select) != nil:
@@ -174,8 +174,8 @@ func (g *guard) standsFor(view *plan.Restriction, table access.Object, filtered 
 	}
 }
 
-// dividesLogical tells that a logical table would take its time boundary from the rows that the session sees, and so lose some.
-func dividesLogical(r *plan.Relation, use plan.Use, x *plan.Restriction) bool {
+// hidesTimeBoundary tells that a logical table would take its time boundary from the rows that the session sees, and so lose some.
+func hidesTimeBoundary(r *plan.Relation, use plan.Use, x *plan.Restriction) bool {
 	if r.Table == nil || use.Name.GetAlias().GetAliasname() != schema.BoundaryAlias {
 		return false
 	}
@@ -210,7 +210,7 @@ func (g *guard) policies(x *plan.Restriction, o access.Object, t *schema.Table, 
 		}
 		x.Rows = append(x.Rows, rows...)
 	}
-	if g.az.settings.known().allRows && len(x.Rows) > 0 { // pg_dump would rather fail than miss rows
+	if g.az.settings.parsed().rowSecurityOff && len(x.Rows) > 0 { // pg_dump would rather fail than miss rows
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "query would be affected by row-level security policy for table %q", o.Name)
 	}
 	return g.filters(x, o, t)
@@ -218,7 +218,7 @@ func (g *guard) policies(x *plan.Restriction, o access.Object, t *schema.Table, 
 
 // filters adds the conditions of the login's token.
 func (g *guard) filters(x *plan.Restriction, o access.Object, t *schema.Table) error {
-	filters, err := g.az.filtersOf(g.ctx, o)
+	filters, err := g.az.tokenFilters(g.ctx, o)
 	for _, text := range filters {
 		rule, simple, err := plan.ReadRule(text, t)
 		if err == nil && !simple {
@@ -317,8 +317,8 @@ func hashNumber(bytes string, n int) string {
 	return "(" + strings.Join(parts, " | ") + ")"
 }
 
-// watched is what a statement was allowed to read when it began.
-type watched struct {
+// Watch is what a statement was allowed to read when it began.
+type Watch struct {
 	az     *Checker
 	rights *access.Rights
 	shared *access.Model
@@ -328,22 +328,22 @@ type watched struct {
 	ended               error
 }
 
-// watch lets a result end when what it reads may not be seen any more.
-func (env *Env) watch(r *Execution, q *plan.Query) error {
-	k := env.settings.known()
+// watchPrivileges lets a result end when what it reads may not be seen any more.
+func (env *Env) watchPrivileges(r *Execution, q *plan.Query) error {
+	k := env.settings.parsed()
 	if q.PolicyReads && (k.snapshot != "" || k.systemTime != nil || k.validTime != nil) {
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: snapshot, system_time or valid_time is set, and this query is subject to a policy that reads other tables").
 			WithHint("Reset the setting, and put AS OF SNAPSHOT or FOR SYSTEM_TIME after the table names in the statement instead.")
 	}
 	r.hides = r.hides || q.Hides
-	if r.watched == nil && env.txn.Shared != nil && !r.prepared.isWrite() && r.prepared.kind != KindDDL {
-		r.watched = env.authz.newWatch(q.Reads)
+	if r.watch == nil && env.txn.Shared != nil && !r.prepared.isWrite() && r.prepared.kind != KindDDL {
+		r.watch = env.authz.newWatch(q.Reads)
 	}
 	return nil
 }
 
-// stillAllowed fails when privileges or policies have changed in a way that matters to a statement whose rows are still being taken.
-func (w *watched) stillAllowed() error {
+// check fails when privileges or policies have changed in a way that matters to a statement whose rows are still being taken.
+func (w *Watch) check() error {
 	if w == nil {
 		return nil
 	}
@@ -352,7 +352,7 @@ func (w *watched) stillAllowed() error {
 		return w.ended
 	}
 	w.shared = az.shared.Access()
-	now := az.actingAs(az.catalog().Access(), w.authorization, w.role).current
+	now := az.identityFor(az.catalog().Access(), w.authorization, w.role).current
 	changed := w.rights.Superuser() != now.Superuser()
 	for _, oid := range w.reads {
 		o, ok := az.catalog().Protected(oid)
@@ -374,14 +374,14 @@ func authorizeWrite(env *Env, p *Prepared, rel *plan.Relation, need access.Privi
 	if !ok {
 		return env.authz.require(access.Administer)
 	}
-	if err := cmp.Or(env.authz.mayChange(), mayUse(rights, o)); err != nil {
+	if err := cmp.Or(env.authz.checkNotReadOnly(), checkSchemaUsage(rights, o)); err != nil {
 		return err
 	}
-	p.secretive = p.secretive || !rights.ReadsWholly(o)
+	p.redactsRows = p.redactsRows || !rights.ReadsWholly(o)
 	if p.Parsed.SkipsUnchanged() && !rights.ReadsWholly(o) {
 		return denied(o).WithHint("SKIP UNCHANGED compares with the stored values, so it requires SELECT on all columns, without masks.")
 	}
-	if rights.Rows(o, access.Select) != nil && !heedsPolicies(p.Parsed, rel.Table) {
+	if rights.Rows(o, access.Select) != nil && !supportsRowSecurity(p.Parsed, rel.Table) {
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for table %s: this statement could change rows that its policies hide", o.Name).
 			WithHint("With row-level security, the only supported writes are INSERT (without ON CONFLICT DO UPDATE), COPY, UPDATE and DELETE. Temporal and upsert tables cannot be written.")
 	}
@@ -400,9 +400,9 @@ func authorizeWrite(env *Env, p *Prepared, rel *plan.Relation, need access.Privi
 	return err
 }
 
-// heedsPolicies tells that a statement changes no rows but those that its own query finds.
-func heedsPolicies(parsed *sql.Statement, t *schema.Table) bool {
-	if onlyAdded(t) || t.Config.Overwrites() {
+// supportsRowSecurity tells that a statement changes no rows but those that its own query finds.
+func supportsRowSecurity(parsed *sql.Statement, t *schema.Table) bool {
+	if isVersioned(t) || t.Config.Overwrites() {
 		return false
 	}
 	switch n := parsed.Node.Node.(type) {
@@ -430,7 +430,7 @@ func rulesWithPolicies(ctx context.Context, env *Env, p *Prepared, t *schema.Tab
 	if shared != nil {
 		own = *shared
 	}
-	own.policy, err = plan.PrepareRule(env.FnContext(ctx), &plan.Relation{Table: t, OID: catalog.OID(t.ID)}, x, 0, env.authz.guardOf(ctx, p.Parsed))
+	own.policy, err = plan.PrepareRule(env.FnContext(ctx), &plan.Relation{Table: t, OID: catalog.OID(t.ID)}, x, 0, env.authz.guard(ctx, p.Parsed))
 	return &own, err
 }
 
@@ -447,17 +447,17 @@ func checkPolicy(ctx *fn.Context, policy *plan.Query, t *schema.Table, rows *col
 	v, err := x.eval(ctx, rows)
 	for row := 0; err == nil && row < rows.N; row++ {
 		if x := v.Value(row); x.Null || x.I == 0 {
-			err = sqlerr.New(sqlerr.InsufficientPrivilege, "new row violates row-level security policy for table %q", nameIn(t.Name))
+			err = sqlerr.New(sqlerr.InsufficientPrivilege, "new row violates row-level security policy for table %q", baseName(t.Name))
 		}
 	}
 	return err
 }
 
 // hidesRows tells that errors of a statement must not show rows.
-func (p *Prepared) hidesRows() bool { return p != nil && (p.secretive || p.inner.hidesRows()) }
+func (p *Prepared) hidesRows() bool { return p != nil && (p.redactsRows || p.inner.hidesRows()) }
 
-// dropRowOf takes the row that breaks a constraint out of an error.
-func dropRowOf(err error) {
+// redactRow takes the row that breaks a constraint out of an error.
+func redactRow(err error) {
 	if e := (*sqlerr.Error)(nil); errors.As(err, &e) && strings.HasPrefix(e.Code, "23") {
 		e.Detail = ""
 	}
@@ -469,9 +469,9 @@ func (p *Prepared) policyReads() bool {
 }
 
 // newWatch records the current privileges on the relations with the given OIDs.
-func (az *Checker) newWatch(reads []uint32) *watched {
-	a := az.acts()
-	return &watched{az: az, rights: a.current, shared: az.shared.Access(), reads: reads, authorization: a.authorization, role: a.role}
+func (az *Checker) newWatch(reads []uint32) *Watch {
+	a := az.identity()
+	return &Watch{az: az, rights: a.current, shared: az.shared.Access(), reads: reads, authorization: a.authorization, role: a.role}
 }
 
 // viewGuard returns the guard for the query of the materialized view with the given OID, which

@@ -28,13 +28,13 @@ import (
 // A lock names rows by their positions in a segment, which a merge changes. The commit therefore
 // also lists the rows, and fails if one of them is no longer where it was locked.
 
-// holding is what makes a query with a locking clause find out which rows it reads: behind its own
+// lockingPlan is what makes a query with a locking clause find out which rows it reads: behind its own
 // columns it has two for each table, with the segments and numbers of rows.
-type holding struct {
-	parsed *sql.Statement // with these columns
-	tables []lockedTable
-	width  int           // columns without them
-	looked []lockedTable // temporal tables
+type lockingPlan struct {
+	parsed   *sql.Statement // with these columns
+	tables   []lockedTable
+	width    int           // columns without them
+	temporal []lockedTable // temporal tables
 	// unlockable describes a locked relation whose rows cannot be locked, "" if there is none.
 	unlockable string
 }
@@ -52,24 +52,24 @@ func (env *Env) checkLockable(p *Prepared) error {
 	case !env.txn.inBlock():
 	case p.query.NestedLocking:
 		return sqlerr.Unsupported("FOR UPDATE or FOR SHARE in a subquery of a SELECT").WithHint("Move the clause to the outermost query.")
-	case p.holding != nil && p.holding.unlockable != "":
-		return sqlerr.Unsupported("FOR UPDATE or FOR SHARE of " + p.holding.unlockable)
+	case p.locking != nil && p.locking.unlockable != "":
+		return sqlerr.Unsupported("FOR UPDATE or FOR SHARE of " + p.locking.unlockable)
 	}
 	return nil
 }
 
-// look locks the temporal tables that a query is about to read. Their rows have no stable
+// lockTemporal locks the temporal tables that a query is about to read. Their rows have no stable
 // positions, so each table is locked as a whole. The lock only excludes other locking clauses; a
 // write by another session makes this transaction's commit fail.
-func (h *holding) look(env *Env, r *Execution) error {
+func (h *lockingPlan) lockTemporal(env *Env, r *Execution) error {
 	if !env.txn.isOpen() {
 		return nil
 	}
-	for _, t := range h.looked {
+	for _, t := range h.temporal {
 		if err := env.lockRows(r, t, []locks.Rows{{Table: t.ID, Mode: t.mode}}); err != nil {
 			return err
 		}
-		env.txn.looked = append(env.txn.looked, Change{Table: t.ID, Looked: true, Base: env.txn.base()})
+		env.txn.temporalReads = append(env.txn.temporalReads, Change{Table: t.ID, HasBase: true, Base: env.txn.baseCommit()})
 	}
 	return nil
 }
@@ -82,26 +82,26 @@ func (env *Env) lockRows(r *Execution, t lockedTable, rows []locks.Rows) error {
 	case err != nil || granted:
 		return err
 	case t.policy == pg.LockWaitPolicy_LockWaitError:
-		return sqlerr.New(locks.NotAvailable, "could not obtain lock on row in relation %q", nameIn(t.Name))
+		return sqlerr.New(locks.NotAvailable, "could not obtain lock on row in relation %q", baseName(t.Name))
 	}
 	// LIMIT has already been applied, so skipping the row could return too few rows.
-	return sqlerr.New(sqlerr.SerializationFailure, "could not serialize access: SKIP LOCKED could not skip a locked row of relation %q", nameIn(t.Name)).
+	return sqlerr.New(sqlerr.SerializationFailure, "could not serialize access: SKIP LOCKED could not skip a locked row of relation %q", baseName(t.Name)).
 		WithHint("The transaction might succeed if retried.")
 }
 
-// planHolding plans a query with a locking clause.
-func (env *Env) planHolding(ctx context.Context, p *Prepared, parsed *sql.Statement) error {
+// planLocking plans a query with a locking clause.
+func (env *Env) planLocking(ctx context.Context, p *Prepared, parsed *sql.Statement) error {
 	parsed, err := env.Reparse(parsed)
 	if err != nil {
 		return err
 	}
-	p.catalog, p.past = env.txn.version(), env.settings.known().past
+	p.catalogVersion, p.systemTime = env.txn.catalogVersion(), env.settings.parsed().systemTimeText
 	own := &pg.SelectStmt{}
 	copySelect(own, parsed.Node.GetSelectStmt())
-	h := &holding{}
+	h := &lockingPlan{}
 	var more []*pg.Node
 	for _, r := range lockedTables(own, h) {
-		table, err := env.holdable(ctx, own, parsed, r, h)
+		table, err := env.lockableTable(ctx, own, parsed, r, h)
 		if err != nil {
 			return err
 		}
@@ -111,7 +111,7 @@ func (env *Env) planHolding(ctx context.Context, p *Prepared, parsed *sql.Statem
 		t := lockedTable{Table: table}
 		t.mode, t.policy = lockingOf(own, r)
 		if t.Temporal() != nil { // whose rows do not go: it is held as a whole
-			h.looked = append(h.looked, t)
+			h.temporal = append(h.temporal, t)
 			continue
 		}
 		name := r.Relname
@@ -119,7 +119,7 @@ func (env *Env) planHolding(ctx context.Context, p *Prepared, parsed *sql.Statem
 			name = r.Alias.Aliasname
 		}
 		h.tables = append(h.tables, t)
-		more = append(more, resTarget(columnRef(name, "_segment")), resTarget(columnRef(name, "_row")))
+		more = append(more, resTarget(internalColumn(name, "_segment")), resTarget(internalColumn(name, "_row")))
 	}
 	own.TargetList = append(slices.Clone(own.TargetList), more...)
 	if len(own.DistinctClause)+len(own.GroupClause)+len(own.ValuesLists) > 0 || own.HavingClause != nil || own.Larg != nil {
@@ -128,20 +128,20 @@ func (env *Env) planHolding(ctx context.Context, p *Prepared, parsed *sql.Statem
 	next := *parsed
 	next.Node = &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: own}}
 	h.parsed = &next
-	if p.query, err = env.plan(ctx, h.parsed, p.given, env.settings.known().keepSubqueries); err != nil {
+	if p.query, err = env.plan(ctx, h.parsed, p.declaredTypes, env.settings.parsed().keepSubqueries); err != nil {
 		if sqlerr.Code(err) == sqlerr.GroupingError && len(more) > 0 {
 			return sqlerr.Unsupported("FOR UPDATE or FOR SHARE with aggregate functions")
 		}
 		return err
 	}
 	h.width = len(p.query.Columns) - len(more)
-	p.holding, p.Columns, p.ParamTypes = h, p.query.Columns[:h.width:h.width], p.query.ParamTypes
+	p.locking, p.Columns, p.ParamTypes = h, p.query.Columns[:h.width:h.width], p.query.ParamTypes
 	return nil
 }
 
 // lockedTables returns the relations of a FROM clause that its locking clauses are about. It
 // notes in h if these include a subquery.
-func lockedTables(sel *pg.SelectStmt, h *holding) (out []*pg.RangeVar) {
+func lockedTables(sel *pg.SelectStmt, h *lockingPlan) (out []*pg.RangeVar) {
 	named := map[string]bool{}
 	all := false
 	for _, n := range sel.LockingClause {
@@ -190,9 +190,9 @@ func lockingOf(sel *pg.SelectStmt, r *pg.RangeVar) (mode locks.RowMode, policy p
 	return mode, policy
 }
 
-// holdable returns the table that a relation is if its rows can be locked, else nil. It notes in h
+// lockableTable returns the table that a relation is if its rows can be locked, else nil. It notes in h
 // if the relation would need a lock and cannot have one.
-func (env *Env) holdable(ctx context.Context, sel *pg.SelectStmt, parsed *sql.Statement, r *pg.RangeVar, h *holding) (*schema.Table, error) {
+func (env *Env) lockableTable(ctx context.Context, sel *pg.SelectStmt, parsed *sql.Statement, r *pg.RangeVar, h *lockingPlan) (*schema.Table, error) {
 	for _, n := range sel.WithClause.GetCtes() {
 		if r.Schemaname == "" && n.GetCommonTableExpr().GetCtename() == r.Relname {
 			return nil, nil
@@ -224,15 +224,15 @@ func (env *Env) resolve(ctx context.Context, parsed *sql.Statement, r *pg.RangeV
 	return env.catalog().In(env.settings.searchPath()).Relation(env.FnContext(ctx), r.Schemaname, name, quoted)
 }
 
-// heldRows are the rows of a query with a locking clause, without the columns that say which they are.
-type heldRows struct {
+// lockingRows are the rows of a query with a locking clause, without the columns that say which they are.
+type lockingRows struct {
 	rel.Rows
 	r  *Execution
-	of *holding
+	of *lockingPlan
 }
 
 // Next implements rel.Rows.
-func (h *heldRows) Next() (*column.Batch, error) {
+func (h *lockingRows) Next() (*column.Batch, error) {
 	b, err := h.Rows.Next()
 	if err != nil || b == nil {
 		return b, err
@@ -246,17 +246,17 @@ func (h *heldRows) Next() (*column.Batch, error) {
 }
 
 // lock locks the rows of one table in a batch.
-func (h *heldRows) lock(t lockedTable, segments, numbers *column.Vector) error {
+func (h *lockingRows) lock(t lockedTable, segments, numbers *column.Vector) error {
 	env := h.r.env
-	if !env.txn.gathers() {
+	if !env.txn.defersCommit() {
 		return nil
 	}
-	var batch heldOf
+	var batch ReadSet
 	if batch.add(t.ID, segments, numbers); batch == nil {
 		return nil
 	}
 	var rows []locks.Rows
-	for segment, numbers := range batch[t.ID].of {
+	for segment, numbers := range batch[t.ID].bySegment {
 		if !strings.HasPrefix(segment, api.PrivateSegment("")) { // other sessions cannot see these
 			rows = append(rows, locks.Rows{Table: t.ID, Segment: segment, Mode: t.mode, Numbers: numbers})
 		}
@@ -272,52 +272,52 @@ func (h *heldRows) lock(t lockedTable, segments, numbers *column.Vector) error {
 			return err
 		}
 	}
-	env.txn.held.merge(batch)
+	env.txn.readSet.merge(batch)
 	return nil
 }
 
-// heldOf are rows that a transaction counts on, by table.
-type heldOf map[uint32]*goneRows
+// ReadSet are rows that a transaction counts on, by table.
+type ReadSet map[uint32]*RowSet
 
 // add notes rows by their segments and numbers; NULL is a row that an outer join did not find.
-func (h *heldOf) add(table uint32, segments, rows *column.Vector) {
+func (h *ReadSet) add(table uint32, segments, rows *column.Vector) {
 	for i := range segments.N {
 		if !segments.IsNull(i) {
-			h.row(table, segments.Value(i).B, rows.Value(i).I)
+			h.addRow(table, segments.Value(i).B, rows.Value(i).I)
 		}
 	}
 }
 
-func (h *heldOf) row(table uint32, segment []byte, row int64) {
+func (h *ReadSet) addRow(table uint32, segment []byte, row int64) {
 	if *h == nil {
-		*h = heldOf{}
+		*h = ReadSet{}
 	}
 	if (*h)[table] == nil {
-		(*h)[table] = &goneRows{}
+		(*h)[table] = &RowSet{}
 	}
 	(*h)[table].addRow(segment, row)
 }
 
 // merge adds the rows of others.
-func (h *heldOf) merge(others heldOf) {
+func (h *ReadSet) merge(others ReadSet) {
 	for table, rows := range others {
-		for segment, list := range rows.of {
+		for segment, list := range rows.bySegment {
 			for _, row := range list.ToArray() {
-				h.row(table, []byte(segment), int64(row))
+				h.addRow(table, []byte(segment), int64(row))
 			}
 		}
 	}
 }
 
 // changes tell a commit which rows are held. Those that the transaction wrote itself are its own.
-func (h heldOf) changes() (out []Change, err error) {
+func (h ReadSet) changes() (out []Change, err error) {
 	for _, table := range slices.Sorted(maps.Keys(h)) {
 		var held []*pb.DeadRows
-		for _, segment := range slices.Sorted(maps.Keys(h[table].of)) {
+		for _, segment := range slices.Sorted(maps.Keys(h[table].bySegment)) {
 			if strings.HasPrefix(segment, api.PrivateSegment("")) {
 				continue
 			}
-			if held, err = appendDead(held, segment, h[table].of[segment]); err != nil {
+			if held, err = appendDead(held, segment, h[table].bySegment[segment]); err != nil {
 				return nil, err
 			}
 		}
@@ -328,13 +328,13 @@ func (h heldOf) changes() (out []Change, err error) {
 	return out, nil
 }
 
-// holdRows makes the rows that a transaction holds a part of what it commits, before all else: it may
+// addReadSet makes the rows that a transaction holds a part of what it commits, before all else: it may
 // have changed or dropped their tables since.
-func (tx *Txn) holdRows() error {
-	if tx.writes.Empty() || len(tx.held) == 0 {
+func (tx *Txn) addReadSet() error {
+	if tx.writes.Empty() || len(tx.readSet) == 0 {
 		return nil
 	}
-	held, err := tx.held.changes()
+	held, err := tx.readSet.changes()
 	tx.writes.changes = append(held, tx.writes.changes...)
 	return err
 }

@@ -17,7 +17,7 @@ func (f sessionFuncs) KnownSince(table uint32) (commit uint64, micros int64) {
 
 // ErasuresSinceTag implements fn.Historian.
 func (f sessionFuncs) ErasuresSinceTag(name string) ([]uint64, error) {
-	w, err := f.s.txn.forgetter("erasures_since_tag")
+	w, err := f.s.txn.historyPruner("erasures_since_tag")
 	if err != nil {
 		return nil, err
 	}
@@ -42,4 +42,4 @@ func (f sessionFuncs) SequenceState(ctx *fn.Context, oid uint32) (last int64, ca
 	return f.s.sequences.SequenceState(ctx, oid)
 }
 
-func (f sessionFuncs) Cursors() []fn.Cursor { return f.s.cursors.listCursors() }
+func (f sessionFuncs) Cursors() []fn.Cursor { return f.s.cursors.list() }

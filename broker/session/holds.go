@@ -15,7 +15,7 @@ func createHold(env *Env, r *Execution, c *sql.Command) error {
 	if err != nil {
 		return err
 	}
-	f, err := env.txn.forgetter("CREATE HOLD")
+	f, err := env.txn.historyPruner("CREATE HOLD")
 	if err != nil {
 		return err
 	}
@@ -38,7 +38,7 @@ func createHold(env *Env, r *Execution, c *sql.Command) error {
 	if env.catalog().ObjectNamed(catalog.KindHold, c.Tag) != nil {
 		return sqlerr.New(sqlerr.DuplicateObject, "hold %q already exists", c.Tag)
 	}
-	return putObject(r.ctx, env, r, catalog.KindHold, place{raw: c.Tag}, catalog.Definition{Hold: h}, []uint32{t.ID}, sqlerr.DuplicateObject)
+	return putObject(r.ctx, env, r, catalog.KindHold, Name{raw: c.Tag}, catalog.Definition{Hold: h}, []uint32{t.ID}, sqlerr.DuplicateObject)
 }
 
 // setHoldPeriod notes the valid time that a hold is about.
@@ -90,7 +90,7 @@ func createHeldTag(env *Env, r *Execution, c *sql.Command, tag *api.Tag) error {
 		uses []uint32
 		def  catalog.Definition
 	}{{catalog.KindTag, nil, catalog.Definition{Tag: tag}}, {catalog.KindHold, []uint32{tag.Table}, catalog.Definition{Hold: hold}}} {
-		cmd, err := putCommand(&pb.SQLObject{Kind: o.kind, Name: c.Tag, Uses: o.uses, Owner: env.authz.User}, o.def)
+		cmd, err := putObjectCommand(&pb.SQLObject{Kind: o.kind, Name: c.Tag, Uses: o.uses, Owner: env.authz.User}, o.def)
 		if err != nil {
 			return err
 		}

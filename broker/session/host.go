@@ -21,7 +21,7 @@ func (s *Session) assemble() {
 	s.authz = newChecker(Login{
 		User: o.User, Database: o.Database, Principal: o.Principal, Author: o.Author, Reader: o.Reader, ReadsOnly: o.ReadsOnly,
 	}, s.settings, cfg.Catalog, s.txn.catalog)
-	s.sequences = newSequences(&s.eng.draws, s.settings, s.txn, s.authz)
+	s.sequences = newSequences(&s.eng.sequences, s.settings, s.txn, s.authz)
 	s.env = &Env{
 		Services: s.eng.services, Host: host{s}, settings: s.settings, txn: s.txn, authz: s.authz,
 		loginDialect: o.Dialect, loginLimit: o.DefaultLimit,
@@ -39,20 +39,20 @@ func (h host) PlanQuery(ctx context.Context, p *Prepared, parsed *sql.Statement)
 	return h.s.planQuery(ctx, p, parsed)
 }
 
-func (h host) Reparse(parsed *sql.Statement) (*sql.Statement, error) { return h.s.ownTree(parsed) }
+func (h host) Reparse(parsed *sql.Statement) (*sql.Statement, error) { return h.s.reparse(parsed) }
 
 func (h host) RunNested(ctx context.Context, b *sql.Builder, root *pg.Node) (int64, error) {
-	return h.s.count(ctx, b, root)
+	return h.s.runNested(ctx, b, root)
 }
 
-func (h host) Begin(ctx context.Context, r *Execution, text string) { h.s.limit(ctx, r, text) }
+func (h host) Begin(ctx context.Context, r *Execution, text string) { h.s.beginStatement(ctx, r, text) }
 
 func (h host) BeginPlanning(ctx context.Context, text string) (_ context.Context, done func(), err error) {
-	return h.s.prepares(ctx, text)
+	return h.s.beginPlanning(ctx, text)
 }
 
 func (h host) AcquireLock(wait bool, request func(*locks.Holder, *locks.Wait) (bool, error)) (bool, error) {
-	return h.s.acquire(wait, request)
+	return h.s.acquireLock(wait, request)
 }
 
 func (h host) FnContext(ctx context.Context) *fn.Context { return h.s.FnContext(ctx) }

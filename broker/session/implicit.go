@@ -37,10 +37,10 @@ func (s *Session) BeginImplicit(parsed *sql.Statement, scope Scope) {
 	switch {
 	case s.txn.isOpen():
 		s.txn.scope = max(s.txn.scope, scope)
-	case scope == StatementScope && !s.settings.known().serializable: // else its reads need validation
+	case scope == StatementScope && !s.settings.parsed().serializable: // else its reads need validation
 	case scope != ScriptScope && (parsed == nil || runsAlone(parsed)):
 	default:
-		s.endStatement(s.tx.kept)
+		s.endStatement(s.block.onCommit)
 		s.openBlock()
 		s.txn.scope = scope
 	}
@@ -62,9 +62,9 @@ func (s *Session) CommitImplicit(ctx context.Context) error {
 	case s.txn.explicit():
 		return nil
 	case !s.txn.isOpen():
-		s.endStatement(s.tx.kept)
+		s.endStatement(s.block.onCommit)
 		return nil
-	case s.audit.audited == "":
+	case s.audit.txnKind == "":
 		return s.commitBlock(ctx, false)
 	}
 	err := s.endAudited(ctx, "COMMIT")
@@ -75,13 +75,13 @@ func (s *Session) CommitImplicit(ctx context.Context) error {
 }
 
 func (s *Session) rollbackImplicit() {
-	if s.txn.isOpen() && s.audit.audited != "" {
+	if s.txn.isOpen() && s.audit.txnKind != "" {
 		_ = s.endAudited(context.Background(), "ROLLBACK") // the transaction ends below in any case
 	}
 	if s.txn.isOpen() {
-		s.endBlock(s.tx.before, false)
+		s.endBlock(s.block.before, false)
 	} else {
-		s.endStatement(s.tx.before)
+		s.endStatement(s.block.before)
 	}
 }
 
@@ -102,10 +102,10 @@ func (s *Session) endAudited(ctx context.Context, text string) error {
 
 // endStatement releases what a statement that opened no transaction held for its own duration.
 // next are the settings to continue with, nil if the statement did not call set_config.
-func (s *Session) endStatement(next *settings) {
+func (s *Session) endStatement(next *Values) {
 	if next != nil {
 		s.restore(next)
-		s.tx.before, s.tx.kept = nil, nil
+		s.block.before, s.block.onCommit = nil, nil
 	}
 	s.txn.locks.Load().EndTransaction()
 }

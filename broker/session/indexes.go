@@ -34,7 +34,7 @@ func dropOrphanedIndexes(env *Env, k *catalog.Known, t *ddl.Table) (cmds []*pb.C
 			continue
 		}
 		delete(all, o)
-		t.DropIndex(x, nameIn(o.Name), slices.Collect(maps.Values(all)))
+		t.DropIndex(x, baseName(o.Name), slices.Collect(maps.Values(all)))
 		cmds = append(cmds, dropObject(o))
 	}
 	return cmds
@@ -56,7 +56,7 @@ func remapIndexes(ctx context.Context, env *Env, r *Execution, table uint32, t *
 		if !x.Renumber(now) {
 			continue
 		}
-		if err := replaceObject(ctx, env, r, sameObject(o, o.Name), x, sqlerr.SerializationFailure); err != nil {
+		if err := replaceObject(ctx, env, r, copyObject(o, o.Name), x, sqlerr.SerializationFailure); err != nil {
 			return err
 		}
 	}

@@ -18,14 +18,14 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// writing is a prepared statement that writes rows.
-type writing interface {
-	// write carries the statement out, and sets the result's tag and rows.
-	write(ctx context.Context, env *Env, r *Execution, p *Prepared, params []column.Value) error
+// Statement is a prepared statement that writes rows.
+type Statement interface {
+	// Execute carries the statement out, and sets the result's tag and rows.
+	Execute(ctx context.Context, env *Env, r *Execution, p *Prepared, params []column.Value) error
 }
 
-// insertion is a prepared INSERT.
-type insertion struct {
+// insertPlan is a prepared INSERT.
+type insertPlan struct {
 	table *schema.Table
 	// from has for each column of the table which value of the source it gets, -1 for its
 	// default.
@@ -37,13 +37,13 @@ type insertion struct {
 	query     *Prepared  // of a query, nil for VALUES
 	returning *returning // nil without
 	conflict  *onConflict
-	// checked tells that the rows are for a temporal table, which must know nothing of their keys at
+	// rejectOverlaps tells that the rows are for a temporal table, which must know nothing of their keys at
 	// their times.
-	checked bool
-	// leaves are rows for a temporal table that are not written. changed is what is written in their place with
-	// leaveChanged.
-	leaves  leaving
-	changed *changing
+	rejectOverlaps bool
+	// action are rows for a temporal table that are not written. changed is what is written in their place with
+	// doUpdate.
+	action  conflictAction
+	changed *versionedConflict
 }
 
 // resolveTarget finds the table that a statement is to change, with the privileges that it needs: on some columns, or for nil on all.
@@ -51,8 +51,8 @@ func resolveTarget(ctx context.Context, env *Env, p *Prepared, r *pg.RangeVar, n
 	if env.txn.Writer == nil {
 		return nil, sqlerr.Unsupported("writing to this server").At(int(r.Location))
 	}
-	p.shared = env.txn.sharedVersion()
-	p.catalog, p.past = env.txn.version(), env.settings.known().past
+	p.sharedVersion = env.txn.sharedVersion()
+	p.catalogVersion, p.systemTime = env.txn.catalogVersion(), env.settings.parsed().systemTimeText
 	own := *p.Parsed // others have the same
 	own.Target, own.TargetFor, p.Parsed = r, uint32(need), &own
 	id, schemaName := sql.Ident{Name: r.Relname, Quoted: true}, r.Schemaname
@@ -99,7 +99,7 @@ func streamHint(t *schema.Table) string {
 	return "A stream record replaces the row with the same primary key" + gone + ". Tables created WITH (stream.writable = true) also accept SQL writes."
 }
 
-func isMaterialized(c Catalog, rel *plan.Relation) bool {
+func isMaterialized(c Reader, rel *plan.Relation) bool {
 	k := c.ByID(catalog.ObjectID(rel.OID))
 	return k != nil && k.Object != nil && k.Object.Kind == catalog.KindMaterialized
 }
@@ -151,12 +151,12 @@ func prepareInsert(ctx context.Context, env *Env, p *Prepared, n *pg.InsertStmt)
 	if err != nil {
 		return err
 	}
-	ins := &insertion{table: t}
+	ins := &insertPlan{table: t}
 	if err := checkPut(p.Parsed, t, n); err != nil {
 		return err
 	}
-	if onlyAdded(t) {
-		if err := ins.meets(p.Parsed, n); err != nil {
+	if isVersioned(t) {
+		if err := ins.resolveConflictAction(p.Parsed, n); err != nil {
 			return err
 		}
 	}
@@ -194,15 +194,15 @@ func prepareInsert(ctx context.Context, env *Env, p *Prepared, n *pg.InsertStmt)
 			return err
 		}
 	}
-	ins.lacks()
+	ins.nullOmittedColumns()
 	if ins.rules, err = rulesWithPolicies(ctx, env, p, t, access.Insert); err != nil {
 		return err
 	}
-	p.writing = ins
+	p.statement = ins
 	switch {
-	case ins.leaves == leaveChanged:
+	case ins.action == doUpdate:
 		ins.changed, err = prepareVersionedConflict(ctx, env, p, t, n.Relation, n.OnConflictClause)
-	case onlyAdded(t): // see meets
+	case isVersioned(t): // see meets
 	case n.OnConflictClause != nil:
 		ins.conflict, err = prepareConflict(ctx, env, p, t, n.Relation, n.OnConflictClause)
 	default:
@@ -218,7 +218,7 @@ func prepareInsert(ctx context.Context, env *Env, p *Prepared, n *pg.InsertStmt)
 }
 
 // identity does what OVERRIDING says of a column that numbers rows, which else takes no values.
-func (ins *insertion) identity(i int, override pg.OverridingKind) error {
+func (ins *insertPlan) identity(i int, override pg.OverridingKind) error {
 	f, at := &ins.table.Schema.Fields[i], ins.from[i]
 	if f.Identity == "" || at < 0 {
 		return nil
@@ -232,7 +232,7 @@ func (ins *insertion) identity(i int, override pg.OverridingKind) error {
 		if ins.values != nil && !slices.ContainsFunc(ins.values.rows, given) {
 			return nil
 		}
-		return insertedGenerated(f)
+		return generatedInsertError(f)
 	}
 	if f.Identity != "always" || override == pg.OverridingKind_OVERRIDING_SYSTEM_VALUE || ins.values != nil && !slices.ContainsFunc(ins.values.rows, given) {
 		return nil
@@ -253,7 +253,7 @@ func checkCount(values, columns int, named bool, loc int) error {
 }
 
 // prepareQuery plans the query whose rows are inserted.
-func (ins *insertion) prepareQuery(ctx context.Context, env *Env, p *Prepared, cols []int, named bool, sel *pg.SelectStmt, with *pg.WithClause) (int, error) {
+func (ins *insertPlan) prepareQuery(ctx context.Context, env *Env, p *Prepared, cols []int, named bool, sel *pg.SelectStmt, with *pg.WithClause) (int, error) {
 	own := &pg.SelectStmt{}
 	copySelect(own, sel)
 	if with != nil && own.WithClause != nil {
@@ -261,11 +261,11 @@ func (ins *insertion) prepareQuery(ctx context.Context, env *Env, p *Prepared, c
 	} else if with != nil {
 		own.WithClause = with
 	}
-	types := slices.Clone(p.given)
+	types := slices.Clone(p.declaredTypes)
 	ins.typeTargets(own, cols, &types)
 	parsed := *p.Parsed
 	parsed.Node = &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: own}}
-	q, err := env.plan(ctx, &parsed, types, env.settings.known().keepSubqueries)
+	q, err := env.plan(ctx, &parsed, types, env.settings.parsed().keepSubqueries)
 	if err != nil {
 		return 0, err
 	}
@@ -273,18 +273,18 @@ func (ins *insertion) prepareQuery(ctx context.Context, env *Env, p *Prepared, c
 		return 0, err
 	}
 	for i, c := range q.Columns {
-		if err := mayStore(&ins.table.Schema.Fields[cols[i]], c.Type, -1); err != nil {
+		if err := checkAssignable(&ins.table.Schema.Fields[cols[i]], c.Type, -1); err != nil {
 			return 0, err
 		}
 	}
-	ins.query = &Prepared{Parsed: &parsed, query: q, Columns: q.Columns, ParamTypes: q.ParamTypes, given: types, catalog: p.catalog}
+	ins.query = &Prepared{Parsed: &parsed, query: q, Columns: q.Columns, ParamTypes: q.ParamTypes, declaredTypes: types, catalogVersion: p.catalogVersion}
 	p.ParamTypes = q.ParamTypes
 	return len(q.Columns), nil
 }
 
 // typeTargets gives texts and parameters that are output columns by themselves the type of the
 // column that takes them.
-func (ins *insertion) typeTargets(sel *pg.SelectStmt, cols []int, types *[]schema.Type) {
+func (ins *insertPlan) typeTargets(sel *pg.SelectStmt, cols []int, types *[]schema.Type) {
 	if len(sel.TargetList) > len(cols) {
 		return // there is an error to report, or a star
 	}
@@ -326,60 +326,60 @@ func setParam(types *[]schema.Type, number int, t schema.Type) {
 	}
 }
 
-// write implements writing. A statement outside of a block that met a change of the table is
+// Execute implements writing. A statement outside of a block that met a change of the table is
 // prepared and carried out again: nothing of it was kept.
-func (ins *insertion) write(ctx context.Context, env *Env, r *Execution, p *Prepared, params []column.Value) error {
-	if err := env.txn.mayWrite(); err != nil {
+func (ins *insertPlan) Execute(ctx context.Context, env *Env, r *Execution, p *Prepared, params []column.Value) error {
+	if err := env.txn.checkWritable(); err != nil {
 		return err
 	}
 	if ins.values != nil && ins.values.exprs == nil && ins.returning == nil {
 		env.Begin(ctx, r, p.Text())
 	} else {
-		env.arm(ctx, r, p.Text(), false)
+		env.beginWithRunner(ctx, r, p.Text(), false)
 	}
 	if ins.table.ID == 0 && env.txn.temps.of(ins.table) == nil { // the temporary table is another by now
 		if err := prepareInsert(r.ctx, env, p, p.Parsed.Node.GetInsertStmt()); err != nil {
 			return err
 		}
 	}
-	times := maxInserts
+	times := maxAttempts
 	if ins.conflict != nil { // others may write the same keys all the time
-		times = maxReplacements
+		times = maxConflictAttempts
 	}
-	return env.retry(r, p, times, func(w writing) error { return w.(*insertion).once(env, r, params) })
+	return env.retry(r, p, times, func(w Statement) error { return w.(*insertPlan).once(env, r, params) })
 }
 
-// maxInserts is how often an INSERT outside of a block is tried when its table changes.
-const maxInserts = 4
+// maxAttempts is how often an INSERT outside of a block is tried when its table changes.
+const maxAttempts = 4
 
 // retry carries out a statement that writes. Outside of a block it is prepared and tried
 // again, some times in all, when others were faster: nothing of it was kept.
-func (env *Env) retry(r *Execution, p *Prepared, times int, once func(writing) error) error {
-	if err := env.renew(r.ctx, p); err != nil {
+func (env *Env) retry(r *Execution, p *Prepared, times int, once func(Statement) error) error {
+	if err := env.reprepareIfStale(r.ctx, p); err != nil {
 		return err
 	}
 	for attempt := 1; ; attempt++ {
-		err := once(p.writing)
-		if sqlerr.Code(err) != sqlerr.SerializationFailure || env.txn.gathers() || attempt == times {
+		err := once(p.statement)
+		if sqlerr.Code(err) != sqlerr.SerializationFailure || env.txn.defersCommit() || attempt == times {
 			return err
 		}
-		r.runner = env.newRunner(r, false) // one looks at one state all the time
-		if err := env.prepareAgain(r.ctx, p); err != nil {
+		r.runner = env.openRunner(r, false) // one looks at one state all the time
+		if err := env.reprepare(r.ctx, p); err != nil {
 			return err
 		}
 	}
 }
 
-// renew prepares a statement again that was prepared before others changed definitions: a table may have other
+// reprepareIfStale prepares a statement again that was prepared before others changed definitions: a table may have other
 // columns by now, and others may refer to its rows. So may a table that is read as of another time.
-func (env *Env) renew(ctx context.Context, p *Prepared) error {
-	if p.shared == env.txn.sharedVersion() && p.past == env.settings.known().past {
+func (env *Env) reprepareIfStale(ctx context.Context, p *Prepared) error {
+	if p.sharedVersion == env.txn.sharedVersion() && p.systemTime == env.settings.parsed().systemTimeText {
 		return nil
 	}
-	return env.prepareAgain(ctx, p)
+	return env.reprepare(ctx, p)
 }
 
-func (env *Env) prepareAgain(ctx context.Context, p *Prepared) error {
+func (env *Env) reprepare(ctx context.Context, p *Prepared) error {
 	next, err := env.Prepare(ctx, p.Parsed, p.ParamTypes)
 	if err != nil {
 		return err
@@ -391,54 +391,54 @@ func (env *Env) prepareAgain(ctx context.Context, p *Prepared) error {
 	return nil
 }
 
-func (ins *insertion) once(env *Env, r *Execution, params []column.Value) error {
+func (ins *insertPlan) once(env *Env, r *Execution, params []column.Value) error {
 	k := newTableWriter(r.ctx, env, ins.table)
-	defer k.drop()
-	if ins.checked || ins.leaves != leaveNone {
-		if err := env.txn.readsPresent("INSERT"); err != nil {
+	defer k.close()
+	if ins.rejectOverlaps || ins.action != noConflictAction {
+		if err := env.txn.checkNoTimeTravel("INSERT"); err != nil {
 			return err
 		}
-		k.looked, k.base = ins.table.Temporal() != nil, env.txn.base()
+		k.hasBase, k.base = ins.table.Temporal() != nil, env.txn.baseCommit()
 	}
-	if ins.returning != nil || ins.checked {
-		k.kept = emptyRows(ins.table)
+	if ins.returning != nil || ins.rejectOverlaps {
+		k.retained = emptyRows(ins.table)
 	}
-	k.keys, k.holds = newKeyChecker(env, r, ins.table, nil), ins.conflict != nil || ins.leaves != leaveNone
-	if ins.leaves != leaveNone { // it counts the memory of the rows
-		k.keys = &newKeys{table: ins.table, rows: &column.Batch{}, memory: r.fnCtx.Memory}
+	k.keys, k.bufferOnly = newKeyChecker(env, r, ins.table, nil), ins.conflict != nil || ins.action != noConflictAction
+	if ins.action != noConflictAction { // it counts the memory of the rows
+		k.keys = &KeyChecker{table: ins.table, rows: &column.Batch{}, memory: r.fnCtx.Memory}
 	}
-	if !k.holds {
+	if !k.bufferOnly {
 		k.refs = newForeignKeyChecker(env, r, ins.table, nil)
 	}
 	var err error
 	if ins.values != nil {
-		err = ins.takeValues(env, r, k, params)
+		err = ins.writeValues(env, r, k, params)
 	} else {
-		err = ins.takeQuery(env, r, k, params)
+		err = ins.writeQuery(env, r, k, params)
 	}
-	var gone *goneRows
+	var gone *RowSet
 	switch {
 	case err != nil:
-	case ins.checked:
-		err = checkNoOverlap(env, r, ins.table, k.kept)
-	case ins.leaves != leaveNone:
-		err = ins.leaveOut(env, r, k, params)
+	case ins.rejectOverlaps:
+		err = checkNoOverlap(env, r, ins.table, k.retained)
+	case ins.action != noConflictAction:
+		err = ins.applyConflictAction(env, r, k, params)
 	case ins.conflict != nil:
-		gone, err = ins.conflict.settle(env, r, k, params)
+		gone, err = ins.conflict.resolve(env, r, k, params)
 	default:
-		err = k.settle(r, nil)
+		err = k.checkKeys(r, nil)
 	}
 	if err == nil && ins.returning != nil { // it may fail, and then nothing is written
-		fresh := k.kept.N
+		fresh := k.retained.N
 		if ins.conflict != nil {
 			fresh = k.keys.fresh
 		}
-		r.batches, err = ins.returning.compute(env, r, k.kept, fresh, params)
+		r.batches, err = ins.returning.compute(env, r, k.retained, fresh, params)
 	}
 	if err != nil {
 		return err
 	}
-	if err := k.publish(gone, ins.conflict.known()); err != nil {
+	if err := k.finishWithDeletes(gone, ins.conflict.catalogIndex()); err != nil {
 		return err
 	}
 	if k.spare != nil && k.spare.N < 1000 {
@@ -448,10 +448,10 @@ func (ins *insertion) once(env *Env, r *Execution, params []column.Value) error 
 	return nil
 }
 
-// takeQuery inserts the rows of a query.
-func (ins *insertion) takeQuery(env *Env, r *Execution, k *intake, params []column.Value) error {
-	return env.each(r, ins.query, params[:min(len(params), len(ins.query.ParamTypes))], func(b *column.Batch) error {
-		out, err := ins.columns(r.fnCtx, b)
+// writeQuery inserts the rows of a query.
+func (ins *insertPlan) writeQuery(env *Env, r *Execution, k *tableWriter, params []column.Value) error {
+	return env.forEachBatch(r, ins.query, params[:min(len(params), len(ins.query.ParamTypes))], func(b *column.Batch) error {
+		out, err := ins.buildRows(r.fnCtx, b)
 		if err != nil {
 			return err
 		}
@@ -460,19 +460,19 @@ func (ins *insertion) takeQuery(env *Env, r *Execution, k *intake, params []colu
 }
 
 // missing returns what a column gets that the source does not give.
-func (ins *insertion) missing(ctx *fn.Context, i, n int) (*column.Vector, error) {
+func (ins *insertPlan) missing(ctx *fn.Context, i, n int) (*column.Vector, error) {
 	if x, ok := ins.fixed[i]; ok {
 		return column.NewConst(x, n), nil
 	}
-	if v, ok, err := ins.rules.value(ctx, i, n); ok {
+	if v, ok, err := ins.rules.evalDefault(ctx, i, n); ok {
 		return v, err
 	}
 	x, err := defaultValue(ctx, &ins.table.Schema.Fields[i])
 	return column.NewConst(x, n), err
 }
 
-// columns makes the columns of the table of those that the source gives.
-func (ins *insertion) columns(ctx *fn.Context, src *column.Batch) (*column.Batch, error) {
+// buildRows makes the columns of the table of those that the source gives.
+func (ins *insertPlan) buildRows(ctx *fn.Context, src *column.Batch) (*column.Batch, error) {
 	out := &column.Batch{N: src.N, Cols: make([]*column.Vector, len(ins.from))}
 	for i, from := range ins.from {
 		f := &ins.table.Schema.Fields[i]
@@ -489,14 +489,14 @@ func (ins *insertion) columns(ctx *fn.Context, src *column.Batch) (*column.Batch
 			}
 		}
 		var err error
-		if out.Cols[i], err = stored(ctx, ins.table, f, v); err != nil {
+		if out.Cols[i], err = coerce(ctx, ins.table, f, v); err != nil {
 			return nil, err
 		}
 	}
 	if err := ins.rules.generate(ctx, ins.table, out); err != nil {
 		return nil, err
 	}
-	if err := periodsOf(ctx, ins.table, out); err != nil {
+	if err := normalizePeriods(ctx, ins.table, out); err != nil {
 		return nil, err
 	}
 	return out, ins.rules.check(ctx, ins.table, out)

@@ -69,8 +69,8 @@ func copySelect(dst, src *pg.SelectStmt) {
 	dst.WithClause, dst.Op, dst.All, dst.Larg, dst.Rarg = src.WithClause, src.Op, src.All, src.Larg, src.Rarg
 }
 
-func (ins *insertion) prepareValues(ctx context.Context, env *Env, p *Prepared, cols []int, named bool, sel *pg.SelectStmt) (int, error) {
-	x := valueBinder{ctx: env.FnContext(ctx), types: slices.Clone(p.given)}
+func (ins *insertPlan) prepareValues(ctx context.Context, env *Env, p *Prepared, cols []int, named bool, sel *pg.SelectStmt) (int, error) {
+	x := valueBinder{ctx: env.FnContext(ctx), types: slices.Clone(p.declaredTypes)}
 	out := &valueRows{rows: make([][]cell, len(sel.ValuesLists))}
 	width := len(sel.ValuesLists[0].GetList().GetItems())
 	for i, list := range sel.ValuesLists {
@@ -92,7 +92,7 @@ func (ins *insertion) prepareValues(ctx context.Context, env *Env, p *Prepared, 
 	}
 	ins.values = out
 	if len(x.exprs) == 0 {
-		p.ParamTypes = settleParams(x.types)
+		p.ParamTypes = defaultParamTypes(x.types)
 		return width, nil
 	}
 	parsed := *p.Parsed
@@ -102,7 +102,7 @@ func (ins *insertion) prepareValues(ctx context.Context, env *Env, p *Prepared, 
 		return 0, err
 	}
 	for i, c := range q.Columns {
-		if err := mayStore(x.fields[i], c.Type, int(x.exprs[i].GetResTarget().Location)); err != nil {
+		if err := checkAssignable(x.fields[i], c.Type, int(x.exprs[i].GetResTarget().Location)); err != nil {
 			return 0, err
 		}
 	}
@@ -110,13 +110,13 @@ func (ins *insertion) prepareValues(ctx context.Context, env *Env, p *Prepared, 
 	for i, t := range q.ParamTypes {
 		setParam(&types, i+1, t)
 	}
-	p.ParamTypes = settleParams(types)
-	out.exprs = &Prepared{Parsed: &parsed, query: q, ParamTypes: q.ParamTypes, given: x.types, catalog: p.catalog}
+	p.ParamTypes = defaultParamTypes(types)
+	out.exprs = &Prepared{Parsed: &parsed, query: q, ParamTypes: q.ParamTypes, declaredTypes: x.types, catalogVersion: p.catalogVersion}
 	return width, nil
 }
 
-// settleParams makes texts of parameters that nothing says a type of.
-func settleParams(types []schema.Type) []schema.Type {
+// defaultParamTypes makes texts of parameters that nothing says a type of.
+func defaultParamTypes(types []schema.Type) []schema.Type {
 	for i := range types {
 		if types[i].ID == schema.TypeInvalid || types[i].ID == schema.TypeUnknown {
 			types[i] = schema.Text
@@ -140,7 +140,7 @@ func (x *valueBinder) cell(f *schema.Field, n *pg.Node) (cell, error) {
 	case *pg.Node_ParamRef:
 		setParam(&x.types, int(e.ParamRef.Number), paramType(f.Type))
 		k := int(e.ParamRef.Number) - 1
-		return cell{kind: cellParam, n: k}, mayStore(f, x.types[k], int(e.ParamRef.Location))
+		return cell{kind: cellParam, n: k}, checkAssignable(f, x.types[k], int(e.ParamRef.Location))
 	case *pg.Node_AConst:
 		v, ok, err := x.constant(f, e.AConst)
 		if ok || err != nil {
@@ -155,14 +155,14 @@ func (x *valueBinder) cell(f *schema.Field, n *pg.Node) (cell, error) {
 // constant returns a constant as a value of the column; ok is false for one that the planner
 // has to read.
 func (x *valueBinder) constant(f *schema.Field, c *pg.A_Const) (v column.Value, ok bool, err error) {
-	to, loc := looseType(f.Type), int(c.Location)
+	to, loc := unboundedType(f.Type), int(c.Location)
 	if c.Isnull {
 		return column.NullValue(to), true, nil
 	}
 	switch e := c.Val.(type) {
 	case *pg.A_Const_Sval:
 		v, err = fn.ParseText(x.ctx, []byte(e.Sval.Sval), to)
-		return v, true, placed(err, loc)
+		return v, true, withPosition(err, loc)
 	case *pg.A_Const_Ival:
 		v = column.IntValue(schema.Int32, int64(e.Ival.Ival))
 	case *pg.A_Const_Boolval:
@@ -171,20 +171,20 @@ func (x *valueBinder) constant(f *schema.Field, c *pg.A_Const) (v column.Value, 
 		if n, err := strconv.ParseInt(e.Fval.Fval, 10, 64); err == nil {
 			v = column.IntValue(schema.Int64, n)
 		} else if v, err = fn.ParseText(x.ctx, []byte(e.Fval.Fval), schema.Numeric); err != nil {
-			return v, true, placed(err, loc)
+			return v, true, withPosition(err, loc)
 		}
 	default:
 		return v, false, nil
 	}
-	if err := mayStore(f, v.Type, loc); err != nil {
+	if err := checkAssignable(f, v.Type, loc); err != nil {
 		return v, true, err
 	}
 	v, err = fn.CastValue(x.ctx, v, to)
-	return v, true, placed(err, loc)
+	return v, true, withPosition(err, loc)
 }
 
-// placed says where in the statement an error is.
-func placed(err error, loc int) error {
+// withPosition says where in the statement an error is.
+func withPosition(err error, loc int) error {
 	if e, ok := err.(*sqlerr.Error); ok && e.Position == 0 { //nolint:errorlint // annotating a wrapped error would drop its wrapper
 		own := *e
 		return own.At(loc)
@@ -192,13 +192,13 @@ func placed(err error, loc int) error {
 	return err
 }
 
-// takeValues inserts the rows of VALUES.
-func (ins *insertion) takeValues(env *Env, r *Execution, k *intake, params []column.Value) error {
+// writeValues inserts the rows of VALUES.
+func (ins *insertPlan) writeValues(env *Env, r *Execution, k *tableWriter, params []column.Value) error {
 	computed, err := ins.values.compute(env, r, params)
 	if err != nil {
 		return err
 	}
-	spare := env.spare.of(ins)
+	spare := env.spare.take(ins)
 	for from := 0; from < len(ins.values.rows); from += blockRows {
 		rows := ins.values.rows[from:min(from+blockRows, len(ins.values.rows))]
 		src := &column.Batch{N: len(rows), Cols: make([]*column.Vector, len(rows[0]))}
@@ -207,16 +207,16 @@ func (ins *insertion) takeValues(env *Env, r *Execution, k *intake, params []col
 				continue
 			}
 			f := &ins.table.Schema.Fields[i]
-			src.Cols[c] = vectorFor(spare, i, looseType(f.Type), len(rows))
+			src.Cols[c] = vectorFor(spare, i, unboundedType(f.Type), len(rows))
 			if err = ins.gatherCells(r.fnCtx, src.Cols[c], i, rows, c, computed, params); err != nil {
 				return err
 			}
 		}
-		out, err := ins.columns(r.fnCtx, src)
+		out, err := ins.buildRows(r.fnCtx, src)
 		if err != nil {
 			return err
 		}
-		if err := k.own(out); err != nil {
+		if err := k.addOwned(out); err != nil {
 			return err
 		}
 		spare = nil
@@ -225,7 +225,7 @@ func (ins *insertion) takeValues(env *Env, r *Execution, k *intake, params []col
 }
 
 // gatherCells appends the values that a column gets to out.
-func (ins *insertion) gatherCells(ctx *fn.Context, out *column.Vector, field int, rows [][]cell, at int, computed, params []column.Value) error {
+func (ins *insertPlan) gatherCells(ctx *fn.Context, out *column.Vector, field int, rows [][]cell, at int, computed, params []column.Value) error {
 	f := &ins.table.Schema.Fields[field]
 	to := out.Type
 	for _, row := range rows {
@@ -260,7 +260,7 @@ func (v *valueRows) compute(env *Env, r *Execution, params []column.Value) ([]co
 	if v.exprs == nil {
 		return nil, nil
 	}
-	rows, err := env.within(r, v.exprs, params[:len(v.exprs.ParamTypes)])
+	rows, err := env.query(r, v.exprs, params[:len(v.exprs.ParamTypes)])
 	if err != nil {
 		return nil, err
 	}

@@ -37,9 +37,9 @@ func (x inspection) columns() (out []plan.OutCol) {
 	return out
 }
 
-// write implements writing. Empty strings are returned as NULL.
-func (x inspection) write(ctx context.Context, env *Env, r *Execution, p *Prepared, _ []column.Value) error {
-	env.arm(ctx, r, p.Text(), false)
+// Execute implements writing. Empty strings are returned as NULL.
+func (x inspection) Execute(ctx context.Context, env *Env, r *Execution, p *Prepared, _ []column.Value) error {
+	env.beginWithRunner(ctx, r, p.Text(), false)
 	r.tag = "SHOW"
 	rows, err := inspections[x.Name].rows(r.ctx, env, x.Table)
 	if err != nil || len(rows) == 0 {
@@ -57,9 +57,9 @@ func (x inspection) write(ctx context.Context, env *Env, r *Execution, p *Prepar
 	return nil
 }
 
-// mayInspect returns an error unless the session has USAGE on the relation's schema and some
+// checkInspect returns an error unless the session has USAGE on the relation's schema and some
 // privilege on the relation or on one of its columns.
-func (az *Checker) mayInspect(oid uint32) error {
+func (az *Checker) checkInspect(oid uint32) error {
 	o, protected := az.catalog().Protected(oid)
 	if !protected { // a system relation or a temporary table
 		return nil
@@ -84,7 +84,7 @@ func inspectedOID(ctx context.Context, env *Env, table *pg.RangeVar) (uint32, er
 	if rel == nil {
 		return 0, sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", table.Relname).At(int(table.Location))
 	}
-	return rel.OID, env.authz.mayInspect(rel.OID)
+	return rel.OID, env.authz.checkInspect(rel.OID)
 }
 
 func showTables(_ context.Context, env *Env, _ *pg.RangeVar) (rows [][]string, _ error) {
@@ -93,7 +93,7 @@ func showTables(_ context.Context, env *Env, _ *pg.RangeVar) (rows [][]string, _
 		return cmp.Or(cmp.Compare(a.Schema, b.Schema), cmp.Compare(a.Name, b.Name))
 	})
 	for _, t := range tables {
-		if env.authz.mayInspect(t.OID) == nil {
+		if env.authz.checkInspect(t.OID) == nil {
 			rows = append(rows, []string{t.Schema, t.Name, t.Kind})
 		}
 	}
@@ -130,6 +130,6 @@ func prepareInspection(p *Prepared, c *sql.Command) bool {
 	if x.columns() == nil {
 		return false
 	}
-	p.writing, p.Columns = x, x.columns()
+	p.statement, p.Columns = x, x.columns()
 	return true
 }

@@ -16,47 +16,47 @@ const (
 	// blockRows and blockBytes are where a block ends and the next one begins.
 	blockRows  = 64 << 10
 	blockBytes = 16 << 20
-	// looseMost is how many rows of small statements a transaction gathers before they are
+	// maxBufferedRows is how many rows of small statements a transaction gathers before they are
 	// staged.
-	looseMost = 10_000
+	maxBufferedRows = 10_000
 )
 
-// intake takes the rows that one statement writes to a table. A block is staged while the next
+// tableWriter takes the rows that one statement writes to a table. A block is staged while the next
 // one gathers. Whoever begins one calls finish, or drop after a fault.
-type intake struct {
+type tableWriter struct {
 	env   *Env
-	temp  *temporary // that the rows are for, nil for a table of the cluster
+	temp  *TempTable // that the rows are for, nil for a table of the cluster
 	ctx   context.Context
 	table *schema.Table
-	// private are the columns with privacyConfigs, once rows have come.
-	private []*privacy.Column
-	rows    *column.Batch // that gather, nil for none
-	// lent tells that the memory of rows is not to be written to.
-	lent bool
+	// privacyColumns are the columns with privacyConfigs, once rows have come.
+	privacyColumns []*privacy.Column
+	rows           *column.Batch // that gather, nil for none
+	// borrowed tells that the memory of rows is not to be written to.
+	borrowed bool
 	// spare are rows that were taken over and have arrived: their memory may be used again.
-	spare  *column.Batch
-	staged []Change
-	flight chan stagedBlock // the block that is on its way, nil for none
-	n      int64
-	// kept are all rows, for RETURNING; nil where nobody wants them.
-	kept *column.Batch
+	spare    *column.Batch
+	staged   []Change
+	inFlight chan stagedBlock // the block that is on its way, nil for none
+	n        int64
+	// retained are all rows, for RETURNING; nil where nobody wants them.
+	retained *column.Batch
 	// keys are those of the rows where the table has unique keys, else nil. claim is what the
 	// commit tells of them, once they were looked for.
-	keys  *newKeys
-	claim *pb.KeyWrites
+	keys      *KeyChecker
+	keyWrites *pb.KeyWrites
 	// refs are what the rows refer to, nil where the table has no foreign keys.
-	refs *newRefs
+	refs *ForeignKeyChecker
 	// more is what the statement changes beside the rows.
 	more []Change
-	// holds tells that rows are only gathered: what becomes of them is decided later.
-	holds bool
+	// bufferOnly tells that rows are only gathered: what becomes of them is decided later.
+	bufferOnly bool
 	// op is what rows of a temporal table do. looked tells that the statement has looked at the
 	// table to make them, as of the commit base.
-	op     schema.Op
-	looked bool
-	base   uint64
-	// revises tells of another table that the keys of its rows are for the commit alone: it has them already.
-	revises bool
+	op      schema.Op
+	hasBase bool
+	base    uint64
+	// keysUnchecked tells of another table that the keys of its rows are for the commit alone: it has them already.
+	keysUnchecked bool
 }
 
 type stagedBlock struct {
@@ -65,8 +65,8 @@ type stagedBlock struct {
 	err   error
 }
 
-func newTableWriter(ctx context.Context, env *Env, t *schema.Table) *intake {
-	k := &intake{env: env, ctx: ctx, table: t}
+func newTableWriter(ctx context.Context, env *Env, t *schema.Table) *tableWriter {
+	k := &tableWriter{env: env, ctx: ctx, table: t}
 	if x := env.txn.temps.of(t); x != nil { // until it is finished, nobody sees what is added
 		own := *x
 		k.temp = &own
@@ -84,8 +84,8 @@ func emptyRows(t *schema.Table) *column.Batch {
 }
 
 // add takes rows with the columns of the table; they remain the caller's.
-func (k *intake) add(b *column.Batch) error {
-	b, err := k.admit(b)
+func (k *tableWriter) add(b *column.Batch) error {
+	b, err := k.applyPrivacy(b)
 	if err != nil {
 		return err
 	}
@@ -97,7 +97,7 @@ func (k *intake) add(b *column.Batch) error {
 		k.spare = nil
 	}
 	k.rows.Extend(b)
-	if k.keys != nil && !(k.revises && k.keys.rows.N > maxListedKeys) { // so many are not told one by one
+	if k.keys != nil && !(k.keysUnchecked && k.keys.rows.N > maxListedKeys) { // so many are not told one by one
 		if err := k.keys.add(b); err != nil {
 			return err
 		}
@@ -107,11 +107,11 @@ func (k *intake) add(b *column.Batch) error {
 			return err
 		}
 	}
-	if k.holds { // the rows, and those of them that are new or not
-		return k.keys.take(2 * batchSize(b))
+	if k.bufferOnly { // the rows, and those of them that are new or not
+		return k.keys.reserve(2 * batchSize(b))
 	}
-	if k.kept != nil {
-		k.kept.Extend(b)
+	if k.retained != nil {
+		k.retained.Extend(b)
 	}
 	k.n += int64(b.N)
 	if k.rows.N < blockRows && batchSize(k.rows) < blockBytes {
@@ -120,17 +120,17 @@ func (k *intake) add(b *column.Batch) error {
 	return k.stage()
 }
 
-// admit returns rows as the table stores them, by its privacyConfigs. Keys and RETURNING see them so.
-func (k *intake) admit(b *column.Batch) (_ *column.Batch, err error) {
-	if k.private == nil {
-		if k.private, err = privacy.Columns(k.table.Config, k.table.Schema); err != nil {
+// applyPrivacy returns rows as the table stores them, by its privacyConfigs. Keys and RETURNING see them so.
+func (k *tableWriter) applyPrivacy(b *column.Batch) (_ *column.Batch, err error) {
+	if k.privacyColumns == nil {
+		if k.privacyColumns, err = privacy.Columns(k.table.Config, k.table.Schema); err != nil {
 			return nil, sqlerr.New(sqlerr.ObjectNotInState, "%w", err).WithHint("Brokers need access to the encryption keys of the tables that are written with SQL.")
 		}
 	}
-	if len(k.private) > 0 {
+	if len(k.privacyColumns) > 0 {
 		b = &column.Batch{N: b.N, Cols: slices.Clone(b.Cols)}
 	}
-	for _, c := range k.private {
+	for _, c := range k.privacyColumns {
 		if from := b.Cols[c.Index]; c.Treats() {
 			b.Cols[c.Index] = &column.Vector{}
 			c.Treat(b.Cols[c.Index], from)
@@ -140,7 +140,7 @@ func (k *intake) admit(b *column.Batch) (_ *column.Batch, err error) {
 }
 
 // check refuses values that segments do not hold, before rows of other statements are with them.
-func (k *intake) check(b *column.Batch) error {
+func (k *tableWriter) check(b *column.Batch) error {
 	for i, v := range b.Cols {
 		if k.temp == nil && (v.Wide() || v.Kind() == schema.KindList && v.Elems.Wide()) {
 			return sqlerr.Unsupported("storing a numeric of more than 38 digits").WithDetail("The value is in column %q.", k.table.Schema.Fields[i].Name)
@@ -149,20 +149,20 @@ func (k *intake) check(b *column.Batch) error {
 	return nil
 }
 
-// own is add for rows that the caller gives away.
-func (k *intake) own(b *column.Batch) error {
-	if k.temp != nil || k.rows != nil || k.keys != nil || k.refs != nil || k.kept != nil {
+// addOwned is add for rows that the caller gives away.
+func (k *tableWriter) addOwned(b *column.Batch) error {
+	if k.temp != nil || k.rows != nil || k.keys != nil || k.refs != nil || k.retained != nil {
 		err := k.add(b)
 		k.spare = b
 		return err
 	}
-	b, err := k.admit(b)
+	b, err := k.applyPrivacy(b)
 	if err != nil {
 		return err
 	}
 	k.rows = b
 	k.n += int64(b.N)
-	if b.N >= looseMost || batchSize(b) >= blockBytes {
+	if b.N >= maxBufferedRows || batchSize(b) >= blockBytes {
 		return k.stage()
 	}
 	for i, v := range b.Cols { // others may be appended
@@ -171,32 +171,32 @@ func (k *intake) own(b *column.Batch) error {
 	return nil
 }
 
-// pass is add for rows that nobody changes any more, but that others may read. Many are sent without being copied.
-func (k *intake) pass(b *column.Batch) error {
-	if b.N < looseMost || k.temp != nil || k.rows != nil || k.keys != nil || k.refs != nil || k.kept != nil {
+// addBorrowed is add for rows that nobody changes any more, but that others may read. Many are sent without being copied.
+func (k *tableWriter) addBorrowed(b *column.Batch) error {
+	if b.N < maxBufferedRows || k.temp != nil || k.rows != nil || k.keys != nil || k.refs != nil || k.retained != nil {
 		return k.add(b)
 	}
-	b, err := k.admit(b)
+	b, err := k.applyPrivacy(b)
 	if err != nil {
 		return err
 	}
-	k.rows, k.lent = b, true
+	k.rows, k.borrowed = b, true
 	k.n += int64(b.N)
 	return k.stage()
 }
 
-// spareRows are the rows of an earlier run of a prepared INSERT, whose memory the next run takes.
-type spareRows struct {
-	ins  writing
-	rows *column.Batch
+// ReusableBatch are the rows of an earlier run of a prepared INSERT, whose memory the next run takes.
+type ReusableBatch struct {
+	owner Statement
+	rows  *column.Batch
 }
 
-func (s *spareRows) of(ins writing) *column.Batch {
-	if s.ins != ins {
+func (s *ReusableBatch) take(ins Statement) *column.Batch {
+	if s.owner != ins {
 		return nil
 	}
 	rows := s.rows
-	*s = spareRows{}
+	*s = ReusableBatch{}
 	return rows
 }
 
@@ -211,15 +211,15 @@ func vectorFor(spare *column.Batch, i int, t schema.Type, capacity int) *column.
 }
 
 // stage sends the gathered rows to servers, after those before them have arrived.
-func (k *intake) stage() error {
-	if err := k.land(); err != nil || k.rows == nil || k.rows.N == 0 {
+func (k *tableWriter) stage() error {
+	if err := k.awaitStaged(); err != nil || k.rows == nil || k.rows.N == 0 {
 		return err
 	}
 	rows, spare := k.rows, k.rows
-	if k.lent {
+	if k.borrowed {
 		spare = nil
 	}
-	k.rows, k.lent = nil, false
+	k.rows, k.borrowed = nil, false
 	if k.temp != nil {
 		return k.env.txn.temps.add(k.env.Spill, k.temp, rows)
 	}
@@ -227,8 +227,8 @@ func (k *intake) stage() error {
 		rows.Cols = append(rows.Cols, column.NewConst(column.IntValue(schema.Int32, int64(k.op)), rows.N))
 	}
 	flight := make(chan stagedBlock, 1)
-	k.flight = flight
-	carry := k.env.txn.writes.room()
+	k.inFlight = flight
+	carry := k.env.txn.writes.inlineBudget()
 	var b *pb.WriteBlock
 	safego.Go(nil, func() (err error) {
 		b, err = k.env.txn.Writer.Stage(k.ctx, k.table, rows, carry)
@@ -237,13 +237,13 @@ func (k *intake) stage() error {
 	return nil
 }
 
-// land waits for the block that is on its way.
-func (k *intake) land() error {
-	if k.flight == nil {
+// awaitStaged waits for the block that is on its way.
+func (k *tableWriter) awaitStaged() error {
+	if k.inFlight == nil {
 		return nil
 	}
-	r := <-k.flight
-	k.flight, k.spare = nil, r.spare
+	r := <-k.inFlight
+	k.inFlight, k.spare = nil, r.spare
 	if r.err == nil {
 		k.staged = append(k.staged, Change{Table: k.table.ID, Block: r.block})
 	}
@@ -251,21 +251,21 @@ func (k *intake) land() error {
 }
 
 // finish makes the rows part of the open transaction, or publishes them.
-func (k *intake) finish() error {
+func (k *tableWriter) finish() error {
 	if k.temp != nil {
 		err := k.stage()
 		if err == nil {
-			k.env.txn.setTemporary(k.table, k.temp.blocks)
+			k.env.txn.setTempRows(k.table, k.temp.blocks)
 		}
 		return err
 	}
-	if k.flight == nil && len(k.staged) == 0 && len(k.more) == 0 && !k.ownCommit() {
+	if k.inFlight == nil && len(k.staged) == 0 && len(k.more) == 0 && !k.ownCommit() {
 		switch {
 		case k.rows == nil || k.rows.N == 0:
 			return nil
-		case k.env.txn.gathers() && k.rows.N < looseMost:
-			return k.env.txn.gather(k.ctx, k.table, k.rows, k.keys.eachEncoded, k.claim)
-		case !k.env.txn.gathers() && k.claim == nil:
+		case k.env.txn.defersCommit() && k.rows.N < maxBufferedRows:
+			return k.env.txn.bufferRows(k.ctx, k.table, k.rows, k.keys.eachEncoded, k.keyWrites)
+		case !k.env.txn.defersCommit() && k.keyWrites == nil:
 			k.spare = k.rows
 			return k.env.txn.Writer.Insert(k.ctx, k.table, k.rows)
 		}
@@ -273,21 +273,21 @@ func (k *intake) finish() error {
 	if err := k.stage(); err != nil {
 		return err
 	}
-	if err := k.land(); err != nil {
+	if err := k.awaitStaged(); err != nil {
 		return err
 	}
-	return k.env.txn.change(k.ctx, k.given()...)
+	return k.env.txn.apply(k.ctx, k.takeChanges()...)
 }
 
 // ownCommit tells that the rows must not be published together with those of other clients: commits
 // of temporal tables have authors.
-func (k *intake) ownCommit() bool {
-	return k.looked || k.table.Temporal() != nil && !k.env.txn.gathers()
+func (k *tableWriter) ownCommit() bool {
+	return k.hasBase || k.table.Temporal() != nil && !k.env.txn.defersCommit()
 }
 
-// settle looks for the keys of the rows and for what they refer to, but for rows that the statement takes
+// checkKeys looks for the keys of the rows and for what they refer to, but for rows that the statement takes
 // away; gone may be nil.
-func (k *intake) settle(r *Execution, gone *goneRows) error {
+func (k *tableWriter) checkKeys(r *Execution, gone *RowSet) error {
 	claim, err := k.keys.check(k.env, r, gone)
 	if err != nil {
 		return err
@@ -296,9 +296,9 @@ func (k *intake) settle(r *Execution, gone *goneRows) error {
 	if err != nil {
 		return err
 	}
-	k.claim = mergeKeys(claim, refs)
+	k.keyWrites = mergeKeys(claim, refs)
 	if k.env.txn.isOpen() {
-		k.env.txn.held.merge(held)
+		k.env.txn.readSet.merge(held)
 		return nil
 	}
 	changes, err := held.changes()
@@ -306,42 +306,42 @@ func (k *intake) settle(r *Execution, gone *goneRows) error {
 	return err
 }
 
-// given returns the staged blocks: whatever becomes of them is the business of whoever takes
+// takeChanges returns the staged blocks: whatever becomes of them is the business of whoever takes
 // them.
-func (k *intake) given() []Change {
+func (k *tableWriter) takeChanges() []Change {
 	staged := k.staged
 	k.staged = nil
-	if k.revises {
-		k.claim = k.keys.claim()
+	if k.keysUnchecked {
+		k.keyWrites = k.keys.keyWrites()
 	}
 	if len(staged) > 0 {
-		staged[0].Keys, staged[0].Looked, staged[0].Base = k.claim, k.looked, k.base
+		staged[0].Keys, staged[0].HasBase, staged[0].Base = k.keyWrites, k.hasBase, k.base
 	}
 	return append(staged, k.more...)
 }
 
-// publish is finish for rows that come in the place of others; gone may be nil. known is as in Change.
-func (k *intake) publish(gone *goneRows, known uint64) error {
+// finishWithDeletes is finish for rows that come in the place of others; gone may be nil. known is as in Change.
+func (k *tableWriter) finishWithDeletes(gone *RowSet, known uint64) error {
 	switch {
 	case gone == nil || gone.n == 0:
 		return k.finish()
 	case k.temp != nil:
 		return k.replaceTemporary(gone)
 	}
-	dead, err := gone.dead(k.env.txn.writes.Of(k.table.ID).Blocks)
+	dead, err := gone.encode(k.env.txn.writes.Of(k.table.ID).Blocks)
 	if err != nil {
 		return err
 	}
 	return k.replace(dead, known)
 }
 
-// drop gives up what was not finished.
-func (k *intake) drop() {
-	k.keys.drop()
+// close gives up what was not finished.
+func (k *tableWriter) close() {
+	k.keys.release()
 	if k.refs != nil {
-		k.refs.drop()
+		k.refs.release()
 	}
-	k.land() // the fault is known
+	k.awaitStaged() // the fault is known
 	if len(k.staged) > 0 {
 		k.env.txn.discard(k.staged)
 		k.staged = nil
@@ -350,15 +350,15 @@ func (k *intake) drop() {
 
 // replace makes the rows part of the open transaction, or publishes them, in one step with
 // the end of others.
-func (k *intake) replace(dead []*pb.DeadRows, known uint64) error {
+func (k *tableWriter) replace(dead []*pb.DeadRows, known uint64) error {
 	if err := k.stage(); err != nil {
 		return err
 	}
-	if err := k.land(); err != nil {
+	if err := k.awaitStaged(); err != nil {
 		return err
 	}
-	return k.env.txn.change(k.ctx, append([]Change{{Table: k.table.ID, Dead: dead, Known: known}}, k.given()...)...)
+	return k.env.txn.apply(k.ctx, append([]Change{{Table: k.table.ID, Dead: dead, CatalogIndex: known}}, k.takeChanges()...)...)
 }
 
 // put keeps rows for the next run of a statement.
-func (s *spareRows) put(ins writing, rows *column.Batch) { *s = spareRows{ins, rows} }
+func (s *ReusableBatch) put(ins Statement, rows *column.Batch) { *s = ReusableBatch{ins, rows} }

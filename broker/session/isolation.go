@@ -12,11 +12,11 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// reading returns what the statements of the open transaction have in common: from REPEATABLE
+// readSnapshot returns what the statements of the open transaction have in common: from REPEATABLE
 // READ on they see the same rows, beside what they write themselves. Elsewhere a statement whose
 // rows are taken a few at a time has its snapshot fixed at its begin, so that it can be told from
 // the first rows on, and another session go on where this one ended.
-func (tx *Txn) reading(paused bool) *snapshot.Reading {
+func (tx *Txn) readSnapshot(paused bool) *snapshot.Reading {
 	switch {
 	case tx.view != nil:
 		return tx.view.reading
@@ -42,11 +42,11 @@ func (tx *Txn) repeatable() bool {
 }
 
 // serializable reports whether the open transaction must validate its reads when it commits.
-func (tx *Txn) serializable() bool { return tx.open && tx.settings.known().serializable }
+func (tx *Txn) serializable() bool { return tx.open && tx.settings.parsed().serializable }
 
 // tableVersion returns the current version of a table, for a read that bypasses the snapshot.
 func (tx *Txn) tableVersion(table uint32) *pb.TableRead {
-	return &pb.TableRead{TableId: table, Index: tx.knows(), Written: tx.written(table), Commit: tx.head()}
+	return &pb.TableRead{TableId: table, Index: tx.catalogIndex(), Written: tx.committedRows(table), Commit: tx.head()}
 }
 
 // noteKeyRead adds a table to the read set because the transaction found a key in it. A key that
@@ -59,7 +59,7 @@ func (tx *Txn) noteKeyRead(read *pb.TableRead) {
 
 // readValidation returns the command that validates the reads of a transaction, or nil if none is
 // needed. Schema changes that depend on all rows of a table need it at every isolation level.
-func (tx *Txn) readValidation(t *Transaction) *pb.Command {
+func (tx *Txn) readValidation(t *WriteSet) *pb.Command {
 	reads := tx.serializableReads()
 	for i := range t.changes {
 		if read := t.changes[i].Read; read != nil {
@@ -100,32 +100,32 @@ func (s *Session) importSnapshot(args []*pg.Node) error {
 	case s.txn.snapshot != nil:
 		return sqlerr.New(sqlerr.ActiveTransaction, "SET TRANSACTION SNAPSHOT must be called before any query")
 	}
-	name, err := settingValue(args)
+	name, err := joinArguments(args)
 	if err != nil {
 		return err
 	}
-	return s.setFrom("snapshot", name, true)
+	return s.setScoped("snapshot", name, true)
 }
 
-// readsPast tells whether statements may see other rows than there are.
-func (tx *Txn) readsPast() bool {
-	return tx.settings.known().snapshot != "" || tx.repeatable() || tx.view != nil
+// readsSnapshot tells whether statements may see other rows than there are.
+func (tx *Txn) readsSnapshot() bool {
+	return tx.settings.parsed().snapshot != "" || tx.repeatable() || tx.view != nil
 }
 
-// mayReplace refuses statements that change rows where others are read than there are.
-func (tx *Txn) mayReplace(verb string) error {
-	if err := tx.mayWrite(); err != nil {
+// checkNoSnapshot refuses statements that change rows where others are read than there are.
+func (tx *Txn) checkNoSnapshot(verb string) error {
+	if err := tx.checkWritable(); err != nil {
 		return err
 	}
-	if tx.settings.known().snapshot == "" {
+	if tx.settings.parsed().snapshot == "" {
 		return nil
 	}
 	return sqlerr.New(sqlerr.ReadOnlyTransaction, "cannot execute %s while a snapshot is set", verb).
 		WithHint("Use RESET snapshot to return to the current data.")
 }
 
-// changesPresent refuses the change of a table that is named as of a snapshot.
-func changesPresent(parsed *sql.Statement, r *pg.RangeVar, verb string) error {
+// rejectSnapshotTarget refuses the change of a table that is named as of a snapshot.
+func rejectSnapshotTarget(parsed *sql.Statement, r *pg.RangeVar, verb string) error {
 	if parsed.SnapshotOf(int(r.Location)) == "" && parsed.SnapshotOf(-1) == "" {
 		return nil
 	}
@@ -133,7 +133,7 @@ func changesPresent(parsed *sql.Statement, r *pg.RangeVar, verb string) error {
 }
 
 // visibleWrites returns the transaction's writes that a query with the given snapshot sees.
-func (tx *Txn) visibleWrites(reading *snapshot.Reading) *Transaction {
+func (tx *Txn) visibleWrites(reading *snapshot.Reading) *WriteSet {
 	if v := tx.view; v != nil && reading == v.reading {
 		return &v.writes
 	}

@@ -10,16 +10,16 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// Kept is the answer of a query that is kept for a client who takes rows by their numbers. It
+// StoredResult is the answer of a query that is kept for a client who takes rows by their numbers. It
 // outlives its session and is used by one goroutine at a time.
-type Kept struct {
-	cursor *cursor
+type StoredResult struct {
+	cursor *Cursor
 	ctx    *fn.Context
 	id     string
 }
 
-// Keep runs a query to its end and keeps the rows: the first in memory, the others in a file.
-func (s *Session) Keep(ctx context.Context, p *Prepared, params []column.Value) (*Kept, error) {
+// StoreResult runs a query to its end and keeps the rows: the first in memory, the others in a file.
+func (s *Session) StoreResult(ctx context.Context, p *Prepared, params []column.Value) (*StoredResult, error) {
 	if !p.Reads() {
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "only the results of read-only queries can be stored")
 	}
@@ -27,15 +27,15 @@ func (s *Session) Keep(ctx context.Context, p *Prepared, params []column.Value) 
 	if err != nil {
 		return nil, err
 	}
-	return storeResult(s.FnContext(context.WithoutCancel(ctx)), query.QueryID(), p.Columns, query, query.exec.watched, s.eng.cfg.Spill)
+	return storeResult(s.FnContext(context.WithoutCancel(ctx)), query.QueryID(), p.Columns, query, query.exec.watch, s.eng.cfg.Spill)
 }
 
 // storeResult reads a query to its end and spools its rows. It takes ownership of the query.
-func storeResult(ctx *fn.Context, id string, columns []plan.OutCol, query Source, watch *watched, spill *resource.Spill) (*Kept, error) {
-	k := &Kept{ctx: ctx, id: id, cursor: &cursor{
-		columns: columns, query: query, watched: watch, first: 1, kept: &keptRows{spill: spill},
+func storeResult(ctx *fn.Context, id string, columns []plan.OutCol, query Source, watch *Watch, spill *resource.Spill) (*StoredResult, error) {
+	k := &StoredResult{ctx: ctx, id: id, cursor: &Cursor{
+		columns: columns, query: query, watch: watch, first: 1, spool: &spool{spill: spill},
 	}}
-	if err := k.cursor.hold(spill); err != nil {
+	if err := k.cursor.materialize(spill); err != nil {
 		k.Close()
 		return nil, err
 	}
@@ -43,28 +43,28 @@ func storeResult(ctx *fn.Context, id string, columns []plan.OutCol, query Source
 }
 
 // QueryID is the id that the query had.
-func (k *Kept) QueryID() string { return k.id }
+func (k *StoredResult) QueryID() string { return k.id }
 
 // Columns describes the rows.
-func (k *Kept) Columns() []plan.OutCol { return k.cursor.columns }
+func (k *StoredResult) Columns() []plan.OutCol { return k.cursor.columns }
 
 // FnContext is the context in which values are printed.
-func (k *Kept) FnContext() *fn.Context { return k.ctx }
+func (k *StoredResult) FnContext() *fn.Context { return k.ctx }
 
 // Count is the number of rows.
-func (k *Kept) Count() int64 { return k.cursor.seen }
+func (k *StoredResult) Count() int64 { return k.cursor.seen }
 
 // Bytes is how much the rows take.
-func (k *Kept) Bytes() int64 {
+func (k *StoredResult) Bytes() int64 {
 	n := int64(0)
-	for i := range k.cursor.kept.blocks {
-		n += int64(k.cursor.kept.blocks[i].size)
+	for i := range k.cursor.spool.blocks {
+		n += int64(k.cursor.spool.blocks[i].size)
 	}
 	return n
 }
 
 // Stats returns what the servers did for the query.
-func (k *Kept) Stats() LeafStats {
+func (k *StoredResult) Stats() LeafStats {
 	if k.cursor.stats == nil {
 		return LeafStats{}
 	}
@@ -72,12 +72,12 @@ func (k *Kept) Stats() LeafStats {
 }
 
 // Page gives up to n rows behind the first skip to f, in batches that are valid during the call.
-func (k *Kept) Page(skip, n int64, f func(*column.Batch) error) error {
-	if err := k.cursor.watched.stillAllowed(); err != nil {
+func (k *StoredResult) Page(skip, n int64, f func(*column.Batch) error) error {
+	if err := k.cursor.watch.check(); err != nil {
 		return err
 	}
 	for n > 0 && skip < k.Count() {
-		b, i, err := k.cursor.kept.at(skip + 1)
+		b, i, err := k.cursor.spool.at(skip + 1)
 		if err != nil {
 			return err
 		}
@@ -91,4 +91,4 @@ func (k *Kept) Page(skip, n int64, f func(*column.Batch) error) error {
 }
 
 // Close forgets the rows.
-func (k *Kept) Close() { k.cursor.close() }
+func (k *StoredResult) Close() { k.cursor.close() }

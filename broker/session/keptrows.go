@@ -10,22 +10,22 @@ import (
 	"github.com/alluviumdb/alluvium/query/batchcodec"
 )
 
-// keptRows are the rows of a cursor by their numbers: the first of them encoded in
+// spool are the rows of a cursor by their numbers: the first of them encoded in
 // memory, the others in a temporary file.
-type keptRows struct {
+type spool struct {
 	spill *resource.Spill
 	// inMemory tells that rows are kept only while memory is enough for all of them.
-	inMemory bool
-	blocks   []keptBlock
-	held     int // bytes in memory
-	file     *resource.SpillFile
+	inMemory    bool
+	blocks      []spoolBlock
+	memoryBytes int // bytes in memory
+	file        *resource.SpillFile
 	// latest is a block that was read last, since a client reads a few rows at a time.
 	latest int
 	batch  *column.Batch
 }
 
-// keptBlock is a batch of rows.
-type keptBlock struct {
+// spoolBlock is a batch of rows.
+type spoolBlock struct {
 	first int64 // number of its first row
 	rows  int
 	data  []byte // nil for a block in the file
@@ -33,14 +33,14 @@ type keptBlock struct {
 	size  int
 }
 
-// memoryOfKept is what a cursor keeps in memory, in bytes.
-const memoryOfKept = 256 << 10
+// spoolMemoryBytes is what a cursor keeps in memory, in bytes.
+const spoolMemoryBytes = 256 << 10
 
-// errNotKept tells that memory is not enough for rows that are kept only there.
-var errNotKept = errors.New("session: the rows of the cursor have been released")
+// errSpoolFull tells that memory is not enough for rows that are kept only there.
+var errSpoolFull = errors.New("session: the rows of the cursor have been released")
 
 // add keeps the rows of a batch, the first of which has the number first.
-func (k *keptRows) add(b *column.Batch, first int64) error {
+func (k *spool) add(b *column.Batch, first int64) error {
 	if b.N == 0 {
 		return nil
 	}
@@ -48,12 +48,12 @@ func (k *keptRows) add(b *column.Batch, first int64) error {
 	if err != nil {
 		return err
 	}
-	block := keptBlock{first: first, rows: b.N, size: len(data)}
-	if k.file == nil && k.held+len(data) <= memoryOfKept {
+	block := spoolBlock{first: first, rows: b.N, size: len(data)}
+	if k.file == nil && k.memoryBytes+len(data) <= spoolMemoryBytes {
 		block.data = data
-		k.held += len(data)
+		k.memoryBytes += len(data)
 	} else if k.inMemory {
-		return errNotKept
+		return errSpoolFull
 	} else if block.at, err = k.write(data); err != nil {
 		return err
 	}
@@ -61,7 +61,7 @@ func (k *keptRows) add(b *column.Batch, first int64) error {
 	return nil
 }
 
-func (k *keptRows) write(data []byte) (at int64, err error) {
+func (k *spool) write(data []byte) (at int64, err error) {
 	if k.file == nil {
 		if k.spill == nil {
 			return 0, sqlerr.New(sqlerr.DiskFull, "cannot store the rows of the cursor because no directory for temporary files is configured").
@@ -77,7 +77,7 @@ func (k *keptRows) write(data []byte) (at int64, err error) {
 }
 
 // at returns the batch that has row n and its place there. The row must be there.
-func (k *keptRows) at(n int64) (*column.Batch, int, error) {
+func (k *spool) at(n int64) (*column.Batch, int, error) {
 	i := sort.Search(len(k.blocks), func(i int) bool { return k.blocks[i].first > n }) - 1
 	b := &k.blocks[i]
 	if k.batch == nil || k.latest != i {
@@ -98,7 +98,7 @@ func (k *keptRows) at(n int64) (*column.Batch, int, error) {
 }
 
 // close forgets the rows; nil is fine.
-func (k *keptRows) close() {
+func (k *spool) close() {
 	if k != nil {
 		k.file.Close()
 		k.blocks, k.batch = nil, nil

@@ -19,14 +19,14 @@ import (
 // written here, and in those of the table by the query that looks for them. Rows that the index is not about have
 // NULL for a value, and so are like none.
 
-// keyRule is a unique index that is ready to be computed.
-type keyRule struct {
+// indexKey is a unique index that is ready to be computed.
+type indexKey struct {
 	parts []rowExpr
 	where *rowExpr // nil for all rows
 }
 
-func compileIndexKey(ctx context.Context, env *Env, t *schema.Table, x *schema.UniqueIndex) (*keyRule, error) {
-	out := &keyRule{}
+func compileIndexKey(ctx context.Context, env *Env, t *schema.Table, x *schema.UniqueIndex) (*indexKey, error) {
+	out := &indexKey{}
 	for _, part := range x.Parts {
 		e, err := compileRowExpr(ctx, env, t, part, "a unique index")
 		if err != nil {
@@ -54,7 +54,7 @@ func compileIndexKey(ctx context.Context, env *Env, t *schema.Table, x *schema.U
 }
 
 // values appends the key's values of rows with the columns of the table.
-func (k *keyRule) values(ctx *fn.Context, rows *column.Batch, dst []*column.Vector) error {
+func (k *indexKey) values(ctx *fn.Context, rows *column.Batch, dst []*column.Vector) error {
 	var within *column.Vector
 	if k.where != nil {
 		var err error
@@ -79,12 +79,12 @@ func (k *keyRule) values(ctx *fn.Context, rows *column.Batch, dst []*column.Vect
 }
 
 // addIndex adds the key of a unique index. Its values are computed when rows come.
-func (k *newKeys) addIndex(x *schema.UniqueIndex) {
+func (k *KeyChecker) addIndex(x *schema.UniqueIndex) {
 	k.keys = append(k.keys, uniqueKey{Unique: schema.Unique{Name: x.Name, Columns: x.Parts, Index: true}, index: x, prefix: x.Name + "\x00"})
 }
 
 // compute adds the values that rows have for a unique index.
-func (k *newKeys) compute(key *uniqueKey, rows *column.Batch) error {
+func (k *KeyChecker) compute(key *uniqueKey, rows *column.Batch) error {
 	rules, err := rulesOf(k.ctx, k.env, k.table)
 	if err != nil {
 		return err
@@ -99,7 +99,7 @@ func (k *newKeys) compute(key *uniqueKey, rows *column.Batch) error {
 	if err := rule.values(k.ctx, rows, key.cols); err != nil {
 		return err
 	}
-	return k.take(2 * (textBytes(key.cols) - before))
+	return k.reserve(2 * (textBytes(key.cols) - before))
 }
 
 // textBytes is what the texts of columns take.
@@ -112,8 +112,8 @@ func textBytes(cols []*column.Vector) (n int64) {
 
 // lookupByIndex is lookupBy for the values of a unique index.
 func lookupByIndex(env *Env, r *Execution, t *schema.Table, key *uniqueKey) (*keyLookup, error) {
-	of := lookupOf{t, "\x01" + key.Name}
-	if l := env.knownLookup(of); l != nil {
+	of := lookupID{t, "\x01" + key.Name}
+	if l := env.cachedLookup(of); l != nil {
 		return l, nil
 	}
 	l := &keyLookup{}
@@ -136,7 +136,7 @@ func lookupByIndex(env *Env, r *Execution, t *schema.Table, key *uniqueKey) (*ke
 	}
 	q.Columns = []*pg.Node{sql.Column(table, segment), sql.Column(table, row), addColumn(&b, v, schema.Int64)}
 	q.From = append([]*pg.Node{indexed.As(table)}, sql.From(virtualRef(v.Name))...)
-	return env.keepLookup(r, of, l, b.Statement(q.Node()), v)
+	return env.prepareLookup(r, of, l, b.Statement(q.Node()), v)
 }
 
 // indexExpressions parses the key of a unique index and its predicate, which is nil if it has none.

@@ -20,8 +20,8 @@ type keyLookup struct {
 	keys  *column.Batch // of the execution at hand, and their places
 }
 
-// lookupOf names the lookup of rows by some columns of a table.
-type lookupOf struct {
+// lookupID names the lookup of rows by some columns of a table.
+type lookupID struct {
 	table   *schema.Table
 	columns string
 }
@@ -31,53 +31,53 @@ const maxLookups = 64
 
 // lookupBy returns the lookup by some columns, which the session keeps while the table stays as it is.
 func (env *Env) lookupBy(r *Execution, t *schema.Table, columns []string) (*keyLookup, error) {
-	of := lookupOf{t, strings.Join(columns, "\x00")}
-	if l := env.knownLookup(of); l != nil {
+	of := lookupID{t, strings.Join(columns, "\x00")}
+	if l := env.cachedLookup(of); l != nil {
 		return l, nil
 	}
 	l := &keyLookup{}
 	var b sql.Builder
 	table := b.Alias("table")
-	v, where := wantedKeys(&b, t, table, columns, &l.keys)
+	v, where := keyRelation(&b, t, table, columns, &l.keys)
 	q := sql.Select{
-		Columns: []*pg.Node{columnRef(table, "_segment"), columnRef(table, "_row"), addColumn(&b, v, schema.Int64)},
+		Columns: []*pg.Node{internalColumn(table, "_segment"), internalColumn(table, "_row"), addColumn(&b, v, schema.Int64)},
 		From:    sql.From(env.tableRef(t, table), virtualRef(v.Name)),
 		Where:   where,
 	}
-	return env.keepLookup(r, of, l, b.Statement(q.Node()), v)
+	return env.prepareLookup(r, of, l, b.Statement(q.Node()), v)
 }
 
-// knownLookup returns a lookup that the session has, nil if it has none or definitions have changed.
-func (env *Env) knownLookup(of lookupOf) *keyLookup {
-	if l := env.lookups[of]; l != nil && l.query.catalog == env.txn.version() {
+// cachedLookup returns a lookup that the session has, nil if it has none or definitions have changed.
+func (env *Env) cachedLookup(of lookupID) *keyLookup {
+	if l := env.lookups[of]; l != nil && l.query.catalogVersion == env.txn.catalogVersion() {
 		return l
 	}
 	return nil
 }
 
-// keepLookup prepares the query of a lookup, in which v has the keys, and keeps it.
-func (env *Env) keepLookup(r *Execution, of lookupOf, l *keyLookup, parsed *sql.Statement, v *plan.Virtual) (*keyLookup, error) {
+// prepareLookup prepares the query of a lookup, in which v has the keys, and keeps it.
+func (env *Env) prepareLookup(r *Execution, of lookupID, l *keyLookup, parsed *sql.Statement, v *plan.Virtual) (*keyLookup, error) {
 	q, err := env.planIn(r.ctx, unguarded(parsed), nil, true, withVirtual(env.catalog().In(env.settings.searchPath()), v))
 	if err != nil {
 		return nil, err
 	}
-	l.query = &Prepared{Parsed: parsed, query: q, Columns: q.Columns, catalog: env.txn.version(), keyLookup: true}
+	l.query = &Prepared{Parsed: parsed, query: q, Columns: q.Columns, catalogVersion: env.txn.catalogVersion(), keyLookup: true}
 	if len(env.lookups) >= maxLookups {
 		clear(env.lookups)
 	}
 	if env.lookups == nil {
-		env.lookups = map[lookupOf]*keyLookup{}
+		env.lookups = map[lookupID]*keyLookup{}
 	}
 	env.lookups[of] = l
 	return l, nil
 }
 
-// wantedKeys returns a relation of the rows that keys points to, which are values of some columns of
+// keyRelation returns a relation of the rows that keys points to, which are values of some columns of
 // a table, and the conditions that join it to the table under its alias.
-func wantedKeys(b *sql.Builder, t *schema.Table, alias string, columns []string, keys **column.Batch) (*plan.Virtual, []*pg.Node) {
+func keyRelation(b *sql.Builder, t *schema.Table, alias string, columns []string, keys **column.Batch) (*plan.Virtual, []*pg.Node) {
 	v, where := batchRelation(b, keys), make([]*pg.Node, len(columns))
 	for i, c := range columns {
-		where[i] = sql.Equal(columnRef(alias, c), addColumn(b, v, t.Schema.Fields[t.Schema.Index(c)].Type))
+		where[i] = sql.Equal(internalColumn(alias, c), addColumn(b, v, t.Schema.Fields[t.Schema.Index(c)].Type))
 	}
 	return v, where
 }
@@ -92,7 +92,7 @@ func batchRelation(b *sql.Builder, rows **column.Batch) *plan.Virtual {
 func addColumn(b *sql.Builder, v *plan.Virtual, typ schema.Type) *pg.Node {
 	name := b.Alias("column")
 	v.Cols = append(v.Cols, plan.OutCol{Name: name, Type: typ})
-	return columnRef(v.Name, name)
+	return internalColumn(v.Name, name)
 }
 
 // oneBatch gives the rows that b points to when they are asked for.
@@ -112,26 +112,26 @@ type keyMatch func(row int, segment []byte) error
 
 // find calls f with each row that has the key of one in the table. gone are rows that the statement
 // takes away, nil for none.
-func (k *newKeys) find(env *Env, r *Execution, key *uniqueKey, gone *goneRows, f keyMatch) error {
-	defer env.inPresent(r)()
-	return k.findSeen(env, r, key, gone, f)
+func (k *KeyChecker) find(env *Env, r *Execution, key *uniqueKey, gone *RowSet, f keyMatch) error {
+	defer env.readLatest(r)()
+	return k.findVisible(env, r, key, gone, f)
 }
 
-// inPresent has queries of a statement see the rows that there are, also where the transaction reads a
+// readLatest has queries of a statement see the rows that there are, also where the transaction reads a
 // snapshot, until the function that it returns is called: keys are about these.
-func (env *Env) inPresent(r *Execution) (back func()) {
-	if !env.txn.readsPast() {
+func (env *Env) readLatest(r *Execution) (back func()) {
+	if !env.txn.readsSnapshot() {
 		return func() {}
 	}
 	old := r.runner
-	r.runner = env.newRunnerOf(r, false, "", nil)
+	r.runner = env.newRunnerAt(r, false, "", nil)
 	return func() { r.runner = old }
 }
 
-// findSeen is find among the rows that the statement sees.
-func (k *newKeys) findSeen(env *Env, r *Execution, key *uniqueKey, gone *goneRows, f keyMatch) error {
-	if env.txn.looseMeets(k.table, k.eachEncoded) { // else nobody need see them for this
-		if err := env.txn.stageLoose(r.ctx); err != nil {
+// findVisible is find among the rows that the statement sees.
+func (k *KeyChecker) findVisible(env *Env, r *Execution, key *uniqueKey, gone *RowSet, f keyMatch) error {
+	if env.txn.bufferMayConflict(k.table, k.eachEncoded) { // else nobody need see them for this
+		if err := env.txn.flushWrites(r.ctx); err != nil {
 			return err
 		}
 	}
@@ -149,35 +149,35 @@ func (k *newKeys) findSeen(env *Env, r *Execution, key *uniqueKey, gone *goneRow
 		return f(place, segment)
 	}
 	if key.index == nil {
-		return env.lookUp(r, k.table, key.Columns, key.cols, k.rows.N, found)
+		return env.lookUpKeys(r, k.table, key.Columns, key.cols, k.rows.N, found)
 	}
 	l, err := lookupByIndex(env, r, k.table, key)
 	if err != nil {
 		return err
 	}
-	return env.lookWith(r, l, key.cols, k.rows.N, found)
+	return env.runLookup(r, l, key.cols, k.rows.N, found)
 }
 
-// lookUp calls f with each row of a table that has, in some columns, the values of one of n rows: with
+// lookUpKeys calls f with each row of a table that has, in some columns, the values of one of n rows: with
 // where it is, and the number of that one. What the transaction has gathered and not staged is not
 // looked at.
-func (env *Env) lookUp(r *Execution, t *schema.Table, columns []string, values []*column.Vector, n int, f func(segment []byte, row int64, place int) error) error {
+func (env *Env) lookUpKeys(r *Execution, t *schema.Table, columns []string, values []*column.Vector, n int, f func(segment []byte, row int64, place int) error) error {
 	l, err := env.lookupBy(r, t, columns)
 	if err != nil {
 		return err
 	}
-	return env.lookWith(r, l, values, n, f)
+	return env.runLookup(r, l, values, n, f)
 }
 
-// lookWith runs a lookup for the values of n rows.
-func (env *Env) lookWith(r *Execution, l *keyLookup, values []*column.Vector, n int, f func(segment []byte, row int64, place int) error) error {
+// runLookup runs a lookup for the values of n rows.
+func (env *Env) runLookup(r *Execution, l *keyLookup, values []*column.Vector, n int, f func(segment []byte, row int64, place int) error) error {
 	places := column.New(schema.Int64, n)
 	for i := range n {
 		places.Append(column.IntValue(schema.Int64, int64(i)))
 	}
 	l.keys = &column.Batch{N: n, Cols: append(slices.Clone(values), places)}
 	defer func() { l.keys = nil }()
-	rows, err := env.within(r, l.query, nil)
+	rows, err := env.query(r, l.query, nil)
 	if err != nil {
 		return err
 	}

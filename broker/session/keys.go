@@ -24,8 +24,8 @@ import (
 // other that brings rows.
 const maxListedKeys = 100_000
 
-// newKeys are the keys of rows that a statement writes to a table with unique keys.
-type newKeys struct {
+// KeyChecker are the keys of rows that a statement writes to a table with unique keys.
+type KeyChecker struct {
 	table *schema.Table
 	keys  []uniqueKey
 	cols  []int         // the fields that are in some key
@@ -36,30 +36,30 @@ type newKeys struct {
 	// written is how many rows of the table were committed before the statement looked at
 	// anything: all of its queries see these at least.
 	written uint64
-	// known are keys that were looked for already. Of the rows behind the first fresh ones, rows that
+	// checked are keys that were looked for already. Of the rows behind the first fresh ones, rows that
 	// they replace have had them.
-	known  []string
-	fresh  int
-	memory *resource.Account
-	held   int64 // of it, in bytes
+	checked  []string
+	fresh    int
+	memory   *resource.Account
+	reserved int64 // of it, in bytes
 }
 
 // uniqueKey is one by which no two rows are alike.
 type uniqueKey struct {
 	schema.Unique
-	cols   []*column.Vector    // its columns, of newKeys.rows
+	cols   []*column.Vector    // its columns, of KeyChecker.rows
 	prefix string              // of what tells its values from those of other keys
 	index  *schema.UniqueIndex // whose values cols has then, nil for a key of columns
 }
 
 // newKeyChecker returns nil for a table without unique keys. An UPDATE that sets some columns needs only
 // the keys with one of them; nil are all.
-func newKeyChecker(env *Env, r *Execution, t *schema.Table, set []string) *newKeys {
+func newKeyChecker(env *Env, r *Execution, t *schema.Table, set []string) *KeyChecker {
 	all := t.Keys()
 	if len(all)+len(t.Schema.UniqueIndexes) == 0 {
 		return nil
 	}
-	k := &newKeys{table: t, rows: &column.Batch{}, memory: r.fnCtx.Memory, env: env, ctx: r.fnCtx}
+	k := &KeyChecker{table: t, rows: &column.Batch{}, memory: r.fnCtx.Memory, env: env, ctx: r.fnCtx}
 	for _, u := range all {
 		if set == nil || slices.ContainsFunc(u.Columns, func(c string) bool { return slices.Contains(set, c) }) {
 			k.addKey(u)
@@ -78,7 +78,7 @@ func newKeyChecker(env *Env, r *Execution, t *schema.Table, set []string) *newKe
 	return k
 }
 
-func (k *newKeys) addKey(u schema.Unique) {
+func (k *KeyChecker) addKey(u schema.Unique) {
 	key := uniqueKey{Unique: u, prefix: keyPrefix(k.table, u.Name)}
 	for _, name := range u.Columns {
 		field := k.table.Schema.Index(name)
@@ -97,12 +97,12 @@ func (k *newKeys) addKey(u schema.Unique) {
 const keyBytes = 100
 
 // add notes the keys of rows with the columns of the table.
-func (k *newKeys) add(b *column.Batch) error {
+func (k *KeyChecker) add(b *column.Batch) error {
 	n := keyBytes * int64(b.N*len(k.keys))
 	for _, c := range k.cols {
 		n += 2 * int64(len(b.Cols[c].Data))
 	}
-	if err := k.take(n); err != nil {
+	if err := k.reserve(n); err != nil {
 		return err
 	}
 	for i, c := range k.cols {
@@ -119,20 +119,20 @@ func (k *newKeys) add(b *column.Batch) error {
 	return nil
 }
 
-// take counts memory that is held until the rows are written.
-func (k *newKeys) take(n int64) error {
+// reserve counts memory that is held until the rows are written.
+func (k *KeyChecker) reserve(n int64) error {
 	if err := k.memory.Take(n); err != nil {
 		return err
 	}
-	k.held += n
+	k.reserved += n
 	return nil
 }
 
-// drop gives the memory back; nil is fine.
-func (k *newKeys) drop() {
+// release gives the memory back; nil is fine.
+func (k *KeyChecker) release() {
 	if k != nil {
-		k.memory.Give(k.held)
-		k.held = 0
+		k.memory.Give(k.reserved)
+		k.reserved = 0
 	}
 }
 
@@ -154,8 +154,8 @@ func keyPrefixOf(t *schema.Table, columns []string) string {
 	return ""
 }
 
-// present refuses rows that lack a part of their primary key.
-func (k *newKeys) present() error {
+// checkNotNull refuses rows that lack a part of their primary key.
+func (k *KeyChecker) checkNotNull() error {
 	for i := range k.keys {
 		if k.keys[i].prefix != "" {
 			continue
@@ -163,7 +163,7 @@ func (k *newKeys) present() error {
 		for c, v := range k.keys[i].cols {
 			for row := range k.rows.N {
 				if v.IsNull(row) {
-					return nullIn(k.table, &k.table.Schema.Fields[k.table.Schema.Index(k.keys[i].Columns[c])])
+					return notNullError(k.table, &k.table.Schema.Fields[k.table.Schema.Index(k.keys[i].Columns[c])])
 				}
 			}
 		}
@@ -171,9 +171,9 @@ func (k *newKeys) present() error {
 	return nil
 }
 
-// text appends what tells the key of a row from others, of this key or another one. ok is false for a
+// encode appends what tells the key of a row from others, of this key or another one. ok is false for a
 // row that is like none, since a part of it is NULL.
-func (k *newKeys) text(dst []byte, key *uniqueKey, row int) (_ []byte, ok bool) {
+func (k *KeyChecker) encode(dst []byte, key *uniqueKey, row int) (_ []byte, ok bool) {
 	for _, v := range key.cols {
 		if v.IsNull(row) {
 			return dst, false
@@ -182,9 +182,9 @@ func (k *newKeys) text(dst []byte, key *uniqueKey, row int) (_ []byte, ok bool) 
 	return rel.AppendRowKey(append(dst, key.prefix...), key.cols, row), true
 }
 
-// twins calls f with each row that has a key of an earlier one. Rows that left has, or for which f
+// eachDuplicate calls f with each row that has a key of an earlier one. Rows that left has, or for which f
 // returns nil, are as if they were not there.
-func (k *newKeys) twins(left func(row int) bool, f func(key *uniqueKey, row int) error) error {
+func (k *KeyChecker) eachDuplicate(left func(row int) bool, f func(key *uniqueKey, row int) error) error {
 	seen := make(map[string]struct{}, k.rows.N)
 	var buf []byte
 rows:
@@ -196,7 +196,7 @@ rows:
 		for i := range k.keys {
 			from := len(buf)
 			var ok bool
-			if buf, ok = k.text(buf, &k.keys[i], row); !ok {
+			if buf, ok = k.encode(buf, &k.keys[i], row); !ok {
 				continue
 			}
 			text := buf[from:]
@@ -218,25 +218,25 @@ rows:
 }
 
 // each calls f with all keys of all rows.
-func (k *newKeys) each(f func(key *uniqueKey, row int, text []byte)) {
+func (k *KeyChecker) each(f func(key *uniqueKey, row int, text []byte)) {
 	var buf []byte
 	for i := range k.keys {
 		for row := range k.rows.N {
 			var ok bool
-			if buf, ok = k.text(buf[:0], &k.keys[i], row); ok {
+			if buf, ok = k.encode(buf[:0], &k.keys[i], row); ok {
 				f(&k.keys[i], row, buf)
 			}
 		}
 	}
 }
 
-// claim is what the commit of the rows has to tell.
-func (k *newKeys) claim() *pb.KeyWrites {
+// keyWrites is what the commit of the rows has to tell.
+func (k *KeyChecker) keyWrites() *pb.KeyWrites {
 	out := &pb.KeyWrites{Written: k.written, Any: k.rows.N*len(k.keys) > maxListedKeys}
 	if !out.Any {
 		var hashes []uint64
 		k.each(func(key *uniqueKey, row int, text []byte) {
-			if row < k.fresh || !slices.Contains(k.known, key.Name) {
+			if row < k.fresh || !slices.Contains(k.checked, key.Name) {
 				hashes = append(hashes, xxhash.Sum64(text))
 			}
 		})
@@ -268,10 +268,10 @@ func describeKey(ctx *fn.Context, columns []string, cols []*column.Vector, row i
 	return "Key (" + names + ")=(" + values + ")"
 }
 
-// taken is the error for a row whose key is there.
-func (k *newKeys) taken(ctx *fn.Context, key *uniqueKey, row int) error {
+// duplicateError is the error for a row whose key is there.
+func (k *KeyChecker) duplicateError(ctx *fn.Context, key *uniqueKey, row int) error {
 	return sqlerr.New(sqlerr.UniqueViolation, "duplicate key value violates unique constraint %q", key.Name).
-		WithDetail("%s already exists.", describeKey(ctx, key.Columns, key.cols, row)).On(about(k.table, "", key.Name))
+		WithDetail("%s already exists.", describeKey(ctx, key.Columns, key.cols, row)).On(errorFields(k.table, "", key.Name))
 }
 
 // mergeKeys returns what a commit tells of the keys of several statements, of which some may be nil.
@@ -306,31 +306,31 @@ func mergeHashes(list []*pb.KeyWrites, of func(*pb.KeyWrites) []byte) []byte {
 
 // check refuses rows that have a key which is there, but for those that the statement takes away, and
 // returns what the commit has to tell.
-func (k *newKeys) check(env *Env, r *Execution, gone *goneRows) (*pb.KeyWrites, error) {
+func (k *KeyChecker) check(env *Env, r *Execution, gone *RowSet) (*pb.KeyWrites, error) {
 	if k == nil || k.rows.N == 0 {
 		return nil, nil
 	}
-	taken := func(key *uniqueKey, row int) error { return k.taken(r.fnCtx, key, row) }
-	if err := k.present(); err != nil {
+	taken := func(key *uniqueKey, row int) error { return k.duplicateError(r.fnCtx, key, row) }
+	if err := k.checkNotNull(); err != nil {
 		return nil, err
 	}
-	if err := k.twins(nil, taken); err != nil {
+	if err := k.eachDuplicate(nil, taken); err != nil {
 		return nil, err
 	}
 	for i := range k.keys {
 		key := &k.keys[i]
-		if slices.Contains(k.known, key.Name) {
+		if slices.Contains(k.checked, key.Name) {
 			continue
 		}
 		if err := k.find(env, r, key, gone, func(row int, _ []byte) error { return taken(key, row) }); err != nil {
 			return nil, err
 		}
 	}
-	return k.claim(), nil
+	return k.keyWrites(), nil
 }
 
 // eachEncoded calls f with every encoded key, which is valid during the call. k may be nil.
-func (k *newKeys) eachEncoded(f func([]byte)) {
+func (k *KeyChecker) eachEncoded(f func([]byte)) {
 	if k != nil {
 		k.each(func(_ *uniqueKey, _ int, text []byte) { f(text) })
 	}

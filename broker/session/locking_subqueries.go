@@ -90,13 +90,13 @@ func hoistLockingSubqueries(ctes []*pg.Node, last *pg.Node) (out []*pg.Node) {
 
 // prepareLockingPart prepares a query of WITH that has a locking clause.
 func (env *Env) prepareLockingPart(ctx context.Context, parsed *sql.Statement, given []schema.Type) (*Prepared, error) {
-	p := &Prepared{Parsed: parsed, given: given}
-	switch err := env.planHolding(ctx, p, parsed); {
+	p := &Prepared{Parsed: parsed, declaredTypes: given}
+	switch err := env.planLocking(ctx, p, parsed); {
 	case err != nil:
 		return nil, err
-	case p.holding.unlockable != "":
-		return nil, sqlerr.Unsupported("FOR UPDATE or FOR SHARE of " + p.holding.unlockable)
-	case len(p.holding.looked) > 0:
+	case p.locking.unlockable != "":
+		return nil, sqlerr.Unsupported("FOR UPDATE or FOR SHARE of " + p.locking.unlockable)
+	case len(p.locking.temporal) > 0:
 		return nil, sqlerr.Unsupported("FOR UPDATE or FOR SHARE of a temporal table in a data-modifying statement")
 	}
 	return p, nil
@@ -104,7 +104,7 @@ func (env *Env) prepareLockingPart(ctx context.Context, parsed *sql.Statement, g
 
 // checkLocksTaken rejects a query of a data-modifying statement if it would ignore a locking clause.
 func (p *Prepared) checkLocksTaken() error {
-	if !p.query.NestedLocking && (p.holding != nil || p.Parsed == nil || !hasLockingClause(p.Parsed.Node)) {
+	if !p.query.NestedLocking && (p.locking != nil || p.Parsed == nil || !hasLockingClause(p.Parsed.Node)) {
 		return nil
 	}
 	return sqlerr.Unsupported("FOR UPDATE or FOR SHARE at this position in a data-modifying statement").

@@ -27,7 +27,7 @@ func (s *Session) parse(text string, pinot bool) ([]sql.Statement, error) {
 	if len(text) < longText {
 		return sql.Parse(text, pinot)
 	}
-	ctx, done, err := s.prepares(context.Background(), text)
+	ctx, done, err := s.beginPlanning(context.Background(), text)
 	if err != nil {
 		return nil, err
 	}
@@ -48,12 +48,12 @@ func (s *Session) parse(text string, pinot bool) ([]sql.Statement, error) {
 	}
 }
 
-// prepares begins parsing or planning a text. The work ends with statement_timeout, because even
+// beginPlanning begins parsing or planning a text. The work ends with statement_timeout, because even
 // a short text can fold an expensive constant, and with a cancel request. Work on a long text is
 // also listed as a running statement and charged to the statement's memory. done ends it.
-func (s *Session) prepares(ctx context.Context, text string) (_ context.Context, done func(), err error) {
+func (s *Session) beginPlanning(ctx context.Context, text string) (_ context.Context, done func(), err error) {
 	limit := s.eng.cfg.MaxStatementTime
-	if t := s.settings.known().timeout; t > 0 {
+	if t := s.settings.parsed().timeout; t > 0 {
 		limit = min(limit, t)
 	}
 	ctx, stop := context.WithTimeoutCause(ctx, limit, errTimeout)
@@ -66,7 +66,7 @@ func (s *Session) prepares(ctx context.Context, text string) (_ context.Context,
 		}, nil
 	}
 	memory := s.eng.cfg.Memory.Open(ctx.Done(), s.MemoryLimit(), cancel)
-	q := &runningQuery{id: s.newID(), text: text, start: s.eng.now(), cancel: cancel}
+	q := &Running{id: s.newID(), text: text, start: s.eng.now(), cancel: cancel}
 	s.eng.begin(s, q)
 	done = func() {
 		stop()

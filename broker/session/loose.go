@@ -9,9 +9,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// looseRows are those that small statements of a block have written to one table. They are staged
+// writeBuffer are those that small statements of a block have written to one table. They are staged
 // together, when somebody reads them or the transaction does something else.
-type looseRows struct {
+type writeBuffer struct {
 	table *schema.Table
 	rows  *column.Batch
 	// keys are the unique keys of the rows, and claims what the commit has to tell of them.
@@ -19,24 +19,24 @@ type looseRows struct {
 	claims []*pb.KeyWrites
 }
 
-// gather keeps a few rows with the transaction. keys are theirs, nil for a table without any.
-func (tx *Txn) gather(ctx context.Context, t *schema.Table, rows *column.Batch, eachKey func(func([]byte)), claim *pb.KeyWrites) error {
-	at := slices.IndexFunc(tx.loose, func(l *looseRows) bool { return l.table == t })
+// bufferRows keeps a few rows with the transaction. keys are theirs, nil for a table without any.
+func (tx *Txn) bufferRows(ctx context.Context, t *schema.Table, rows *column.Batch, eachKey func(func([]byte)), claim *pb.KeyWrites) error {
+	at := slices.IndexFunc(tx.buffers, func(l *writeBuffer) bool { return l.table == t })
 	if at >= 0 {
-		if l := tx.loose[at]; l.rows.N+rows.N > looseMost || batchSize(l.rows) > blockBytes {
-			if err := tx.stageLoose(ctx); err != nil {
+		if l := tx.buffers[at]; l.rows.N+rows.N > maxBufferedRows || batchSize(l.rows) > blockBytes {
+			if err := tx.flushWrites(ctx); err != nil {
 				return err
 			}
 			at = -1
 		}
 	}
 	if at < 0 {
-		tx.loose = append(tx.loose, &looseRows{table: t, rows: rows})
-		at = len(tx.loose) - 1
+		tx.buffers = append(tx.buffers, &writeBuffer{table: t, rows: rows})
+		at = len(tx.buffers) - 1
 	} else {
-		tx.loose[at].rows.Extend(rows)
+		tx.buffers[at].rows.Extend(rows)
 	}
-	l := tx.loose[at]
+	l := tx.buffers[at]
 	if claim != nil { // also of what the rows refer to
 		l.claims = append(l.claims, claim)
 	}
@@ -49,9 +49,9 @@ func (tx *Txn) gather(ctx context.Context, t *schema.Table, rows *column.Batch, 
 	return nil
 }
 
-// looseMeets tells whether a row that was gathered may have one of some keys.
-func (tx *Txn) looseMeets(t *schema.Table, eachKey func(func([]byte))) (found bool) {
-	for _, l := range tx.loose {
+// bufferMayConflict tells whether a row that was gathered may have one of some keys.
+func (tx *Txn) bufferMayConflict(t *schema.Table, eachKey func(func([]byte))) (found bool) {
+	for _, l := range tx.buffers {
 		if l.table.ID != t.ID {
 			continue
 		}
@@ -66,27 +66,27 @@ func (tx *Txn) looseMeets(t *schema.Table, eachKey func(func([]byte))) (found bo
 	return found
 }
 
-// stageLoose brings gathered rows to servers: before anybody reads them, and before whatever
+// flushWrites brings gathered rows to servers: before anybody reads them, and before whatever
 // the transaction does next.
-func (tx *Txn) stageLoose(ctx context.Context) error {
-	for len(tx.loose) > 0 {
-		l := tx.loose[0]
-		b, err := tx.Writer.Stage(ctx, l.table, l.rows, tx.writes.room())
+func (tx *Txn) flushWrites(ctx context.Context) error {
+	for len(tx.buffers) > 0 {
+		l := tx.buffers[0]
+		b, err := tx.Writer.Stage(ctx, l.table, l.rows, tx.writes.inlineBudget())
 		if err != nil {
 			return err
 		}
-		tx.loose = tx.loose[1:]
+		tx.buffers = tx.buffers[1:]
 		tx.writes.add(tx.writeIndex, Change{Table: l.table.ID, Block: b, Keys: mergeKeys(l.claims...)})
 	}
 	return nil
 }
 
 // hasBufferedRows reports whether the write buffer needs a flush.
-func (tx *Txn) hasBufferedRows() bool { return len(tx.loose) > 0 }
+func (tx *Txn) hasBufferedRows() bool { return len(tx.buffers) > 0 }
 
 // bufferHasKey reports whether a buffered row of a table has an encoded unique key.
 func (tx *Txn) bufferHasKey(table uint32, key string) bool {
-	for _, l := range tx.loose {
+	for _, l := range tx.buffers {
 		if _, has := l.keys[key]; has && l.table.ID == table {
 			return true
 		}

@@ -29,9 +29,9 @@ func createMaterialized(ctx context.Context, env *Env, r *Execution, p *Prepared
 	if taken || err != nil {
 		return tag, err
 	}
-	v, err := defineView(ctx, env, p.Parsed.DefiningQuery(), texts(c.Into.ColNames))
+	v, err := defineView(ctx, env, p.Parsed.DefiningQuery(), stringValues(c.Into.ColNames))
 	if err == nil {
-		err = v.reads.lasting()
+		err = v.reads.checkPermanent()
 	}
 	if err != nil {
 		return tag, err
@@ -48,7 +48,7 @@ func createMaterialized(ctx context.Context, env *Env, r *Execution, p *Prepared
 			return tag, createRollup(ctx, env, r, at, v, tree)
 		}
 		if kind == "live" {
-			return tag, sqlerr.New(sqlerr.FeatureNotSupported, "materialized view %q cannot be maintained incrementally: %v", at.name, why).
+			return tag, sqlerr.New(sqlerr.FeatureNotSupported, "materialized view %q cannot be maintained incrementally: %v", at.base, why).
 				WithHint("Use WITH (refresh = manual) and update the view with REFRESH MATERIALIZED VIEW.")
 		}
 		if why != nil {
@@ -74,8 +74,8 @@ func rollupOption(list []*pg.Node) (kind string, others []*pg.Node, err error) {
 }
 
 // createRollup makes a view that segments of a table answer.
-func createRollup(ctx context.Context, env *Env, r *Execution, at place, v *viewDefinition, tree *schema.StarTreeConfig) error {
-	put, err := putCommand(&pb.SQLObject{Kind: catalog.KindMaterialized, Name: at.raw, Uses: uses(v.def.Refs), Owner: env.authz.User}, v.def)
+func createRollup(ctx context.Context, env *Env, r *Execution, at Name, v *viewDefinition, tree *schema.StarTreeConfig) error {
+	put, err := putObjectCommand(&pb.SQLObject{Kind: catalog.KindMaterialized, Name: at.raw, Uses: uses(v.def.Refs), Owner: env.authz.User}, v.def)
 	if err != nil {
 		return err
 	}
@@ -110,9 +110,9 @@ func editHybrid(env *Env, r *Execution, table uint32, change func(*ddl.Table) er
 }
 
 // createStored makes a view whose rows are those of a table of its own: all of it, or nothing.
-func createStored(ctx context.Context, env *Env, r *Execution, at place, v *viewDefinition, options []*pg.Node) (tag string, err error) {
-	own := place{raw: at.raw + "~" + randomText(), space: at.space}
-	_, own.name = schema.SplitSchema(own.raw)
+func createStored(ctx context.Context, env *Env, r *Execution, at Name, v *viewDefinition, options []*pg.Node) (tag string, err error) {
+	own := Name{raw: at.raw + "~" + randomText(), schema: at.schema}
+	_, own.base = schema.SplitSchema(own.raw)
 	t := ddl.New(own.raw)
 	for i, c := range v.def.Columns {
 		typ := v.query.Columns[i].Type
@@ -126,13 +126,13 @@ func createStored(ctx context.Context, env *Env, r *Execution, at place, v *view
 	if err := t.Set(options); err != nil {
 		return "", err
 	}
-	err = env.txn.asOne(ctx, func() error {
+	err = env.txn.atomically(ctx, func() error {
 		if err := addPendingTable(ctx, env, r, t, own, env.catalog().KeyedBelow(uses(v.def.Refs))); err != nil {
 			return err
 		}
-		k, err := env.catalog().Find(ctx, nil, own.space, own.name)
+		k, err := env.catalog().Find(ctx, nil, own.schema, own.base)
 		if err != nil || k == nil || k.Table == nil {
-			return sqlerr.New(sqlerr.InternalError, "could not find the storage table of materialized view %q: %v", at.name, err)
+			return sqlerr.New(sqlerr.InternalError, "could not find the storage table of materialized view %q: %v", at.base, err)
 		}
 		source, err := viewSource(ctx, env, v.parsed, v.reads, 0)
 		if err != nil {
@@ -164,7 +164,7 @@ func refreshMaterialized(ctx context.Context, env *Env, r *Execution, p *Prepare
 	case n.Concurrent && n.SkipData:
 		return tag, sqlerr.New(sqlerr.SyntaxError, "REFRESH options CONCURRENTLY and WITH NO DATA cannot be used together")
 	}
-	if err := env.authz.mayDefine(); err != nil {
+	if err := env.authz.checkDDL(); err != nil {
 		return tag, err
 	}
 	d, err := env.catalog().Defined(k.ID)
@@ -178,7 +178,7 @@ func refreshMaterialized(ctx context.Context, env *Env, r *Execution, p *Prepare
 	if d.Empty != n.SkipData {
 		next := d.Definition
 		next.Empty = n.SkipData
-		put, err := putCommand(sameObject(k.Object, k.Object.Name), next)
+		put, err := putObjectCommand(copyObject(k.Object, k.Object.Name), next)
 		if err != nil {
 			return tag, err
 		}
@@ -202,7 +202,7 @@ func refill(ctx context.Context, env *Env, r *Execution, store *schema.Table, d 
 	if store == nil {
 		return sqlerr.New(sqlerr.InternalError, "materialized view %s has no storage table", d.Name)
 	}
-	if err := env.authz.mayRefill(d); err != nil && !none {
+	if err := env.authz.checkRefresh(d); err != nil && !none {
 		return err
 	}
 	restore := env.authz.limitToOwner(d.ID)
@@ -211,8 +211,8 @@ func refill(ctx context.Context, env *Env, r *Execution, store *schema.Table, d 
 	if err != nil {
 		return err
 	}
-	return env.txn.asOne(ctx, func() error {
-		if err := env.txn.change(ctx, Change{Table: store.ID, Truncate: true, Known: env.txn.knows()}); err != nil {
+	return env.txn.atomically(ctx, func() error {
+		if err := env.txn.apply(ctx, Change{Table: store.ID, Truncate: true, CatalogIndex: env.txn.catalogIndex()}); err != nil {
 			return err
 		}
 		if _, err := fillTable(env, r, store, source, none); err != nil {
@@ -225,7 +225,7 @@ func refill(ctx context.Context, env *Env, r *Execution, store *schema.Table, d 
 
 // rollupTree returns the star-tree that a view needs, as its columns are called today.
 func rollupTree(ctx context.Context, env *Env, d *catalog.Defined) (*schema.StarTreeConfig, error) {
-	q, err := env.lookAt(ctx, d.Stmt, d.Catalog)
+	q, err := env.analyzeQuery(ctx, d.Stmt, d.Catalog)
 	if err != nil {
 		return nil, err
 	}

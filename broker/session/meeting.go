@@ -13,24 +13,24 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// leaving says which rows a statement does not write to a table whose rows are only added.
-type leaving uint8
+// conflictAction says which rows a statement does not write to a table whose rows are only added.
+type conflictAction uint8
 
 const (
-	leaveNone  leaving = iota
-	leaveTaken         // INSERT … ON CONFLICT DO NOTHING: those at whose time the key has a value
-	leaveKnown         // PUT … SKIP UNCHANGED: those that say what is known already
-	// leaveChanged: INSERT … ON CONFLICT DO UPDATE. What is known of a key at the time of a row changes, and the
+	noConflictAction conflictAction = iota
+	doNothing                       // INSERT … ON CONFLICT DO NOTHING: those at whose time the key has a value
+	skipUnchanged                   // PUT … SKIP UNCHANGED: those that say what is known already
+	// doUpdate: INSERT … ON CONFLICT DO UPDATE. What is known of a key at the time of a row changes, and the
 	// row is written for the rest of its time.
-	leaveChanged
+	doUpdate
 )
 
-// meets reads what a statement says of rows that meet others in a table whose rows are only added.
-func (ins *insertion) meets(parsed *sql.Statement, n *pg.InsertStmt) error {
+// resolveConflictAction reads what a statement says of rows that meet others in a table whose rows are only added.
+func (ins *insertPlan) resolveConflictAction(parsed *sql.Statement, n *pg.InsertStmt) error {
 	c, t := n.OnConflictClause, ins.table
-	ins.checked = !parsed.Puts() && t.Temporal() != nil
+	ins.rejectOverlaps = !parsed.Puts() && t.Temporal() != nil
 	if parsed.SkipsUnchanged() {
-		ins.leaves = leaveKnown
+		ins.action = skipUnchanged
 	}
 	if c == nil {
 		return nil
@@ -46,32 +46,32 @@ func (ins *insertion) meets(parsed *sql.Statement, n *pg.InsertStmt) error {
 				key = append(key, t.Schema.Fields[i].Name)
 			}
 		}
-		if slices.Sort(key); !slices.Equal(key, slices.Sorted(slices.Values(identityOf(t).key))) {
-			return sqlerr.New("42P10", "the ON CONFLICT target must be the key of table %q", nameIn(t.Name)).At(int(c.Location))
+		if slices.Sort(key); !slices.Equal(key, slices.Sorted(slices.Values(conflictKeyOf(t).key))) {
+			return sqlerr.New("42P10", "the ON CONFLICT target must be the key of table %q", baseName(t.Name)).At(int(c.Location))
 		}
 	}
-	ins.checked = false
+	ins.rejectOverlaps = false
 	if c.Action != pg.OnConflictAction_ONCONFLICT_UPDATE {
-		ins.leaves = leaveTaken
+		ins.action = doNothing
 		return nil
 	}
 	if c.Infer == nil {
 		return noArbiter(c)
 	}
 	if c.WhereClause != nil || !ins.allExcluded(parsed, c.TargetList) {
-		ins.leaves = leaveChanged
+		ins.action = doUpdate
 	}
 	return nil // else it is PUT INTO
 }
 
 // allExcluded tells whether SET gives all columns that are neither of the key nor valid time the values of the new
 // row.
-func (ins *insertion) allExcluded(parsed *sql.Statement, set []*pg.Node) bool {
+func (ins *insertPlan) allExcluded(parsed *sql.Statement, set []*pg.Node) bool {
 	cols, err := columnsOf(parsed, ins.table, set)
 	if err != nil {
 		return false
 	}
-	x := identityOf(ins.table)
+	x := conflictKeyOf(ins.table)
 	for i := range ins.table.Schema.Fields {
 		name := ins.table.Schema.Fields[i].Name
 		at := slices.Index(cols, i)
@@ -89,16 +89,16 @@ func (ins *insertion) allExcluded(parsed *sql.Statement, set []*pg.Node) bool {
 	return true
 }
 
-// leaveOut has k write, of the rows that it holds, those that are not to be left out.
-func (ins *insertion) leaveOut(env *Env, r *Execution, k *intake, params []column.Value) error {
+// applyConflictAction has k write, of the rows that it holds, those that are not to be left out.
+func (ins *insertPlan) applyConflictAction(env *Env, r *Execution, k *tableWriter, params []column.Value) error {
 	rows := k.rows
-	k.keys.drop()
-	k.rows, k.keys, k.holds = nil, nil, false
+	k.keys.release()
+	k.rows, k.keys, k.bufferOnly = nil, nil, false
 	if rows == nil {
 		return nil
 	}
 	met := make([]spans, rows.N)
-	err := eachConflict(env, r, ins.table, rows, ins.leaves == leaveKnown, nil, func(b *column.Batch) error {
+	err := eachConflict(env, r, ins.table, rows, ins.action == skipUnchanged, nil, func(b *column.Batch) error {
 		for i := range b.N {
 			met[b.Cols[0].Value(i).I].add(b.Cols[1].Value(i).I, b.Cols[2].Value(i).I)
 		}
@@ -107,15 +107,15 @@ func (ins *insertion) leaveOut(env *Env, r *Execution, k *intake, params []colum
 	if err != nil {
 		return err
 	}
-	if ins.leaves == leaveChanged {
+	if ins.action == doUpdate {
 		return ins.changed.write(env, r, k, rows, met, params)
 	}
-	earlier := newTimesOf(ins.table, rows)
+	earlier := newPeriodIndex(ins.table, rows)
 	fresh := rows.Where(func(i int) bool {
 		from, to := earlier.of(i)
-		out := len(met[i]) > 0 || earlier.meet(i)
-		if ins.leaves == leaveKnown {
-			out = met[i].cover(from, to) && !earlier.meet(i)
+		out := len(met[i]) > 0 || earlier.overlaps(i)
+		if ins.action == skipUnchanged {
+			out = met[i].cover(from, to) && !earlier.overlaps(i)
 		}
 		if !out {
 			earlier.add(i)
@@ -133,7 +133,7 @@ func (ins *insertion) leaveOut(env *Env, r *Execution, k *intake, params []colum
 // may be nil.
 func eachConflict(env *Env, r *Execution, t *schema.Table, rows *column.Batch, same bool, limit *pg.Node, f func(*column.Batch) error) error {
 	if r.runner == nil {
-		r.runner = env.newRunner(r, false)
+		r.runner = env.openRunner(r, false)
 	}
 	places := column.New(schema.Int64, rows.N)
 	for i := range rows.N {
@@ -141,7 +141,7 @@ func eachConflict(env *Env, r *Execution, t *schema.Table, rows *column.Batch, s
 	}
 	all := &column.Batch{N: rows.N, Cols: append(slices.Clone(rows.Cols), places)}
 	var b sql.Builder
-	x, table, v := identityOf(t), b.Alias("table"), batchRelation(&b, &all)
+	x, table, v := conflictKeyOf(t), b.Alias("table"), batchRelation(&b, &all)
 	stored, given := func(name string) *pg.Node { return sql.Column(table, name) }, make([]*pg.Node, len(t.Schema.Fields))
 	for i := range given {
 		given[i] = addColumn(&b, v, rows.Cols[i].Type)
@@ -172,30 +172,30 @@ func eachConflict(env *Env, r *Execution, t *schema.Table, rows *column.Batch, s
 	if err != nil {
 		return err
 	}
-	return env.each(r, &Prepared{Parsed: parsed, query: q, Columns: q.Columns, catalog: env.txn.version()}, nil, f)
+	return env.forEachBatch(r, &Prepared{Parsed: parsed, query: q, Columns: q.Columns, catalogVersion: env.txn.catalogVersion()}, nil, f)
 }
 
 // spans are stretches of time, ascending and apart from each other.
 type spans [][2]int64
 
-// behind returns the first of them that ends behind a moment.
-func (s spans) behind(at int64) int {
+// firstEndingAfter returns the first of them that ends behind a moment.
+func (s spans) firstEndingAfter(at int64) int {
 	return sort.Search(len(s), func(i int) bool { return s[i][1] > at })
 }
 
-func (s spans) meet(from, to int64) bool {
-	i := s.behind(from)
+func (s spans) overlaps(from, to int64) bool {
+	i := s.firstEndingAfter(from)
 	return i < len(s) && s[i][0] < to
 }
 
 func (s spans) cover(from, to int64) bool {
-	i := s.behind(from)
+	i := s.firstEndingAfter(from)
 	return i < len(s) && s[i][0] <= from && s[i][1] >= to
 }
 
 // gaps returns the parts of a stretch of time that are in none of them.
 func (s spans) gaps(from, to int64) (out spans) {
-	for _, x := range s[s.behind(from):] {
+	for _, x := range s[s.firstEndingAfter(from):] {
 		if x[0] >= to {
 			break
 		}
@@ -219,8 +219,8 @@ func (s *spans) add(from, to int64) {
 	*s = slices.Replace(*s, lo, hi, [2]int64{from, to})
 }
 
-// timesOf tells when rows are true, and which of them meet earlier ones of their key.
-type timesOf struct {
+// periodIndex tells when rows are true, and which of them meet earlier ones of their key.
+type periodIndex struct {
 	keys []*column.Vector
 	// from is nil for a table without valid time, to where a row says something of one moment.
 	from, to *column.Vector
@@ -228,9 +228,9 @@ type timesOf struct {
 	buf      []byte
 }
 
-func newTimesOf(t *schema.Table, rows *column.Batch) *timesOf {
-	x := identityOf(t)
-	out := &timesOf{added: map[string]*spans{}}
+func newPeriodIndex(t *schema.Table, rows *column.Batch) *periodIndex {
+	x := conflictKeyOf(t)
+	out := &periodIndex{added: map[string]*spans{}}
 	if x.from != "" {
 		out.from = rows.Cols[t.Schema.Index(x.from)]
 	}
@@ -243,7 +243,7 @@ func newTimesOf(t *schema.Table, rows *column.Batch) *timesOf {
 	return out
 }
 
-func (t *timesOf) of(row int) (from, to int64) {
+func (t *periodIndex) of(row int) (from, to int64) {
 	if t.from == nil {
 		return 0, 1
 	}
@@ -253,15 +253,15 @@ func (t *timesOf) of(row int) (from, to int64) {
 	return from, t.to.Value(row).I
 }
 
-// meet tells whether a row that was added is of the same key and has a part of the time of this one.
-func (t *timesOf) meet(row int) bool {
+// overlaps tells whether a row that was added is of the same key and has a part of the time of this one.
+func (t *periodIndex) overlaps(row int) bool {
 	t.buf = rel.AppendRowKey(t.buf[:0], t.keys, row)
 	s := t.added[string(t.buf)]
 	from, to := t.of(row)
-	return s != nil && s.meet(from, to)
+	return s != nil && s.overlaps(from, to)
 }
 
-func (t *timesOf) add(row int) {
+func (t *periodIndex) add(row int) {
 	t.buf = rel.AppendRowKey(t.buf[:0], t.keys, row)
 	s := t.added[string(t.buf)]
 	if s == nil {

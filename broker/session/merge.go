@@ -17,30 +17,30 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// merging is a prepared MERGE. One query joins the source to the table and tells for each pair
+// mergePlan is a prepared MERGE. One query joins the source to the table and tells for each pair
 // which WHEN clause it is of, and the values of that clause.
-type merging struct {
-	table   *schema.Table
-	known   uint64    // Session.knows when it was prepared
-	query   *Prepared // _segment, _row, the number of the clause, and the values of all
-	clauses []mergeClause
+type mergePlan struct {
+	table        *schema.Table
+	catalogIndex uint64    // Session.knows when it was prepared
+	query        *Prepared // _segment, _row, the number of the clause, and the values of all
+	clauses      []mergeClause
 }
 
 // mergeClause is what WHEN … THEN does.
 type mergeClause struct {
-	old  bool       // the row of the table goes, or says something else from now on where rows are only added
-	rows *insertion // makes the row that comes, nil for none
-	op   schema.Op  // of that row in a temporal table
+	old  bool        // the row of the table goes, or says something else from now on where rows are only added
+	rows *insertPlan // makes the row that comes, nil for none
+	op   schema.Op   // of that row in a temporal table
 }
 
 func prepareMerge(ctx context.Context, env *Env, p *Prepared, n *pg.MergeStmt) error {
 	if len(n.ReturningClause.GetExprs()) > 0 {
 		return sqlerr.Unsupported("MERGE with RETURNING")
 	}
-	if err := changesPresent(p.Parsed, n.Relation, "MERGE"); err != nil {
+	if err := rejectSnapshotTarget(p.Parsed, n.Relation, "MERGE"); err != nil {
 		return err
 	}
-	known := env.txn.knows()
+	known := env.txn.catalogIndex()
 	needs := map[pg.CmdType]access.Privileges{pg.CmdType_CMD_INSERT: access.Insert, pg.CmdType_CMD_UPDATE: access.Update, pg.CmdType_CMD_DELETE: access.Delete}
 	var need access.Privileges
 	for _, w := range n.MergeWhenClauses {
@@ -53,12 +53,12 @@ func prepareMerge(ctx context.Context, env *Env, p *Prepared, n *pg.MergeStmt) e
 	if err := checkMerge(t); err != nil {
 		return err
 	}
-	m, name := &merging{table: t, known: known}, calledAs(n.Relation)
-	types, which := slices.Clone(p.given), &pg.CaseExpr{Location: -1}
+	m, name := &mergePlan{table: t, catalogIndex: known}, aliasOrName(n.Relation)
+	types, which := slices.Clone(p.declaredTypes), &pg.CaseExpr{Location: -1}
 	var values [][]*pg.Node
 	for i, w := range n.MergeWhenClauses {
 		c := ofSource(w.GetMergeWhenClause(), n.SourceRelation, t.Schema)
-		cond, err := whenOf(c, columnRef(name, m.present()))
+		cond, err := whenOf(c, internalColumn(name, m.present()))
 		if err != nil {
 			return err
 		}
@@ -71,7 +71,7 @@ func prepareMerge(ctx context.Context, env *Env, p *Prepared, n *pg.MergeStmt) e
 	}
 	clause := &pg.Node{Node: &pg.Node_CaseExpr{CaseExpr: which}}
 	sel := &pg.SelectStmt{WithClause: n.WithClause, TargetList: []*pg.Node{
-		resTarget(columnRef(name, "_segment")), resTarget(columnRef(name, "_row")), resTarget(clause),
+		resTarget(internalColumn(name, "_segment")), resTarget(internalColumn(name, "_row")), resTarget(clause),
 	}}
 	if t.Temporal() != nil { // none of its rows goes
 		sel.TargetList[0], sel.TargetList[1] = resTarget(sql.Int(0)), resTarget(sql.Int(0))
@@ -87,26 +87,26 @@ func prepareMerge(ctx context.Context, env *Env, p *Prepared, n *pg.MergeStmt) e
 	}}}}
 	parsed := *p.Parsed
 	parsed.Node = &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: sel}}
-	q, err := env.plan(ctx, &parsed, types, env.settings.known().keepSubqueries)
+	q, err := env.plan(ctx, &parsed, types, env.settings.parsed().keepSubqueries)
 	if err != nil {
 		return err
 	}
 	for _, c := range m.clauses {
 		for i, from := range c.rows.sources() {
 			if from >= 0 {
-				if err := mayStore(&t.Schema.Fields[i], q.Columns[from].Type, -1); err != nil {
+				if err := checkAssignable(&t.Schema.Fields[i], q.Columns[from].Type, -1); err != nil {
 					return err
 				}
 			}
 		}
 	}
-	m.query = &Prepared{Parsed: &parsed, query: q, Columns: q.Columns, ParamTypes: q.ParamTypes, given: types, catalog: p.catalog}
-	p.ParamTypes, p.writing = q.ParamTypes, m
+	m.query = &Prepared{Parsed: &parsed, query: q, Columns: q.Columns, ParamTypes: q.ParamTypes, declaredTypes: types, catalogVersion: p.catalogVersion}
+	p.ParamTypes, p.statement = q.ParamTypes, m
 	return nil
 }
 
 // sources returns which value each column gets; nil inserts nothing.
-func (ins *insertion) sources() []int {
+func (ins *insertPlan) sources() []int {
 	if ins == nil {
 		return nil
 	}
@@ -135,7 +135,7 @@ func ofSource(c *pg.MergeWhenClause, source *pg.Node, table *schema.Schema) *pg.
 func aliasOf(n *pg.Node) string {
 	switch f := n.Node.(type) {
 	case *pg.Node_RangeVar:
-		return calledAs(f.RangeVar)
+		return aliasOrName(f.RangeVar)
 	case *pg.Node_RangeSubselect:
 		return f.RangeSubselect.Alias.GetAliasname()
 	case *pg.Node_RangeFunction:
@@ -145,7 +145,7 @@ func aliasOf(n *pg.Node) string {
 }
 
 // present names a column that is NULL where the source has no partner.
-func (m *merging) present() string {
+func (m *mergePlan) present() string {
 	if m.table.Temporal() != nil {
 		return "_valid_from"
 	}
@@ -174,17 +174,17 @@ func caseWhen(cond, then *pg.Node) *pg.Node {
 }
 
 // clause reads what a clause does, and returns the values that it needs of the query.
-func (m *merging) clause(ctx context.Context, env *Env, p *Prepared, name string, c *pg.MergeWhenClause, types *[]schema.Type) ([]*pg.Node, error) {
-	x, sel := &replacement{verb: "UPDATE", table: m.table}, &pg.SelectStmt{}
+func (m *mergePlan) clause(ctx context.Context, env *Env, p *Prepared, name string, c *pg.MergeWhenClause, types *[]schema.Type) ([]*pg.Node, error) {
+	x, sel := &updatePlan{verb: "UPDATE", table: m.table}, &pg.SelectStmt{}
 	switch c.CommandType {
 	case pg.CmdType_CMD_NOTHING:
 		m.clauses = append(m.clauses, mergeClause{})
 		return nil, nil
 	case pg.CmdType_CMD_DELETE:
-		if x.verb = "DELETE"; onlyAdded(m.table) { // a row that takes back what there is
+		if x.verb = "DELETE"; isVersioned(m.table) { // a row that takes back what there is
 			var set []*pg.Node
 			if m.table.Temporal() == nil {
-				gone, err := goneColumn(m.table)
+				gone, err := tombstoneColumn(m.table)
 				if err != nil {
 					return nil, err
 				}
@@ -195,21 +195,21 @@ func (m *merging) clause(ctx context.Context, env *Env, p *Prepared, name string
 			}
 			break
 		}
-		if err := x.mayMerge(env); err != nil {
+		if err := x.checkMergeable(env); err != nil {
 			return nil, err
 		}
 		m.clauses = append(m.clauses, mergeClause{old: true})
 		return nil, nil
 	case pg.CmdType_CMD_UPDATE:
-		if onlyAdded(m.table) {
-			if _, err := revisedValues(p.Parsed, m.table, c.TargetList); err != nil {
+		if isVersioned(m.table) {
+			if _, err := versionAssignments(p.Parsed, m.table, c.TargetList); err != nil {
 				return nil, err
 			}
 		}
 		if err := x.assign(p, name, sel, c.TargetList); err != nil {
 			return nil, err
 		}
-		if err := x.mayMerge(env); err != nil {
+		if err := x.checkMergeable(env); err != nil {
 			return nil, err
 		}
 	default:
@@ -220,12 +220,12 @@ func (m *merging) clause(ctx context.Context, env *Env, p *Prepared, name string
 		if err := checkCount(len(c.Values), len(cols), len(c.TargetList) > 0 && len(c.Values) > 0, -1); err != nil {
 			return nil, err
 		}
-		x.rows = &insertion{table: m.table, from: make([]int, len(m.table.Schema.Fields))}
+		x.rows = &insertPlan{table: m.table, from: make([]int, len(m.table.Schema.Fields))}
 		for i := range x.rows.from {
 			at := slices.Index(cols[:len(c.Values)], i)
 			if x.rows.from[i] = -1; at >= 0 && c.Values[at].GetSetToDefault() == nil {
 				if f := &m.table.Schema.Fields[i]; ddl.Generated(f) {
-					return nil, insertedGenerated(f)
+					return nil, generatedInsertError(f)
 				}
 				x.rows.from[i] = len(sel.TargetList)
 				sel.TargetList = append(sel.TargetList, resTarget(c.Values[at]))
@@ -267,32 +267,32 @@ func (m *merging) clause(ctx context.Context, env *Env, p *Prepared, name string
 	return values, nil
 }
 
-// write implements writing.
-func (m *merging) write(ctx context.Context, env *Env, r *Execution, p *Prepared, params []column.Value) error {
-	may, once := env.txn.mayReplace, (*merging).once
-	if onlyAdded(m.table) {
-		may, once = env.txn.readsPresent, (*merging).revise
+// Execute implements writing.
+func (m *mergePlan) Execute(ctx context.Context, env *Env, r *Execution, p *Prepared, params []column.Value) error {
+	may, once := env.txn.checkNoSnapshot, (*mergePlan).once
+	if isVersioned(m.table) {
+		may, once = env.txn.checkNoTimeTravel, (*mergePlan).onceVersioned
 	}
 	if err := may("MERGE"); err != nil {
 		return err
 	}
-	env.arm(ctx, r, p.Text(), false)
-	return env.retry(r, p, maxReplacements, func(w writing) error { return once(w.(*merging), env, r, params) })
+	env.beginWithRunner(ctx, r, p.Text(), false)
+	return env.retry(r, p, maxConflictAttempts, func(w Statement) error { return once(w.(*mergePlan), env, r, params) })
 }
 
-func (m *merging) once(env *Env, r *Execution, params []column.Value) error {
+func (m *mergePlan) once(env *Env, r *Execution, params []column.Value) error {
 	k := newTableWriter(r.ctx, env, m.table)
-	defer k.drop()
+	defer k.close()
 	k.keys, k.refs = newKeyChecker(env, r, m.table, nil), newForeignKeyChecker(env, r, m.table, nil)
-	gone, n, err := m.take(env, r, k, params)
+	gone, n, err := m.collect(env, r, k, params)
 	if err == nil {
-		err = k.settle(r, gone)
+		err = k.checkKeys(r, gone)
 	}
 	if err != nil {
 		return err
 	}
 	r.tag = "MERGE " + strconv.FormatInt(n, 10)
-	return k.publish(gone, m.known)
+	return k.finishWithDeletes(gone, m.catalogIndex)
 }
 
 var errMergedTwice = sqlerr.New(sqlerr.CardinalityViolation, "MERGE command cannot affect row a second time").
@@ -309,15 +309,15 @@ func clausesOf(b *column.Batch) []int {
 	return clause
 }
 
-// take runs the query, gives new rows to k, and returns which old ones go and how many rows
+// collect runs the query, gives new rows to k, and returns which old ones go and how many rows
 // were changed in all.
-func (m *merging) take(env *Env, r *Execution, k *intake, params []column.Value) (*goneRows, int64, error) {
-	rows, err := env.within(r, m.query, params)
+func (m *mergePlan) collect(env *Env, r *Execution, k *tableWriter, params []column.Value) (*RowSet, int64, error) {
+	rows, err := env.query(r, m.query, params)
 	if err != nil {
 		return nil, 0, err
 	}
 	defer rows.Close()
-	gone, n := &goneRows{}, int64(0)
+	gone, n := &RowSet{}, int64(0)
 	for {
 		b, err := rows.Next()
 		if err != nil || b == nil {
@@ -341,7 +341,7 @@ func (m *merging) take(env *Env, r *Execution, k *intake, params []column.Value)
 			if m.clauses[c].rows == nil || of.N == 0 {
 				continue
 			}
-			out, err := m.clauses[c].rows.columns(r.fnCtx, of)
+			out, err := m.clauses[c].rows.buildRows(r.fnCtx, of)
 			if err == nil {
 				err = k.add(out)
 			}

@@ -7,19 +7,19 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// revise carries out a MERGE into a table whose rows are only added. What it finds there gets rows that say otherwise, as by
+// onceVersioned carries out a MERGE into a table whose rows are only added. What it finds there gets rows that say otherwise, as by
 // UPDATE and DELETE; those that it inserts into a temporal one must not meet what is known, as by INSERT. All of them are one commit.
-func (m *merging) revise(env *Env, r *Execution, params []column.Value) error {
-	base, n := env.txn.base(), int64(0)
+func (m *mergePlan) onceVersioned(env *Env, r *Execution, params []column.Value) error {
+	base, n := env.txn.baseCommit(), int64(0)
 	gone, put := newTableWriter(r.ctx, env, m.table), newTableWriter(r.ctx, env, m.table)
-	defer gone.drop()
-	defer put.drop()
+	defer gone.close()
+	defer put.close()
 	gone.op = schema.OpDelete
-	for _, k := range []*intake{gone, put} {
-		k.revise(r, base)
+	for _, k := range []*tableWriter{gone, put} {
+		k.trackConflicts(r, base)
 	}
-	fresh, met := emptyRows(m.table), newTimesOf(m.table, emptyRows(m.table))
-	err := env.each(r, m.query, params, func(b *column.Batch) error {
+	fresh, met := emptyRows(m.table), newPeriodIndex(m.table, emptyRows(m.table))
+	err := env.forEachBatch(r, m.query, params, func(b *column.Batch) error {
 		clause := clausesOf(b)
 		for c, does := range m.clauses {
 			of := b.Where(func(i int) bool { return clause[i] == c+1 })
@@ -27,7 +27,7 @@ func (m *merging) revise(env *Env, r *Execution, params []column.Value) error {
 				continue
 			}
 			n += int64(of.N)
-			rows, err := does.rows.columns(r.fnCtx, of)
+			rows, err := does.rows.buildRows(r.fnCtx, of)
 			if err != nil {
 				return err
 			}
@@ -40,7 +40,7 @@ func (m *merging) revise(env *Env, r *Execution, params []column.Value) error {
 					return errMergedTwice
 				}
 			} else {
-				if rows, err = k.admit(rows); err != nil { // their keys are looked for as they are stored
+				if rows, err = k.applyPrivacy(rows); err != nil { // their keys are looked for as they are stored
 					return err
 				}
 				fresh.Extend(rows)
@@ -59,27 +59,27 @@ func (m *merging) revise(env *Env, r *Execution, params []column.Value) error {
 	}
 	r.tag = "MERGE " + strconv.FormatInt(n, 10)
 	var changes []Change
-	for _, k := range []*intake{gone, put} {
+	for _, k := range []*tableWriter{gone, put} {
 		if err := k.stage(); err != nil {
 			return err
 		}
-		if err := k.land(); err != nil {
+		if err := k.awaitStaged(); err != nil {
 			return err
 		}
-		changes = append(changes, k.given()...)
+		changes = append(changes, k.takeChanges()...)
 	}
 	if len(changes) == 0 {
 		return nil
 	}
-	return env.txn.change(r.ctx, changes...)
+	return env.txn.apply(r.ctx, changes...)
 }
 
 // addAll adds rows that others follow, and returns false if one meets an earlier one.
-func (t *timesOf) addAll(table *schema.Table, rows *column.Batch) bool {
-	next := newTimesOf(table, rows)
+func (t *periodIndex) addAll(table *schema.Table, rows *column.Batch) bool {
+	next := newPeriodIndex(table, rows)
 	next.added = t.added
 	for i := range rows.N {
-		if next.meet(i) {
+		if next.overlaps(i) {
 			return false
 		}
 		next.add(i)

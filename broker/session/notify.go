@@ -38,8 +38,8 @@ type inbox struct {
 	wake func()
 }
 
-// listening is what LISTEN and NOTIFY did in a transaction, which its end makes true.
-type listening struct {
+// pendingNotifications is what LISTEN and NOTIFY did in a transaction, which its end makes true.
+type pendingNotifications struct {
 	notes []Notification
 	// on has the channels that LISTEN (true) and UNLISTEN (false) named; "" is *.
 	on []listenChange
@@ -104,7 +104,7 @@ func (n *notifier) send(notes []Notification) {
 		}
 	}
 	for s := range woken {
-		s.inbox.ring()
+		s.inbox.notify()
 	}
 }
 
@@ -118,7 +118,7 @@ func (b *inbox) add(n Notification) {
 	b.list = append(b.list, n)
 }
 
-func (b *inbox) ring() {
+func (b *inbox) notify() {
 	b.mu.Lock()
 	wake := b.wake
 	b.mu.Unlock()
@@ -153,7 +153,7 @@ func (s *Session) Notifications() (list []Notification, lost int) {
 func (s *Session) Notify(channel, payload string) error {
 	switch {
 	case s.opt.ReadsOnly:
-		return errReadsOnly
+		return errReadOnlyRequest
 	case channel == "":
 		return sqlerr.New(sqlerr.InvalidParameter, "channel name cannot be empty")
 	case len(channel) > maxChannelBytes:
@@ -166,8 +166,8 @@ func (s *Session) Notify(channel, payload string) error {
 		s.eng.notifier.send([]Notification{note})
 		return nil
 	}
-	if !slices.Contains(s.tx.notes, note) {
-		s.tx.notes = append(s.tx.notes, note)
+	if !slices.Contains(s.block.notes, note) {
+		s.block.notes = append(s.block.notes, note)
 	}
 	return nil
 }
@@ -179,18 +179,18 @@ func (s *Session) ListeningChannels() []string { return s.eng.notifier.listensTo
 func (s *Session) listen(channel string, on bool) {
 	c := listenChange{channel, on}
 	if s.txn.isOpen() {
-		s.tx.on = append(s.tx.on, c)
+		s.block.on = append(s.block.on, c)
 		return
 	}
 	s.eng.notifier.listen(s, c)
 }
 
-// settleListening does what a committed transaction had of LISTEN and NOTIFY.
-func (s *Session) settleListening() {
-	for _, c := range s.tx.on {
+// commitNotifications does what a committed transaction had of LISTEN and NOTIFY.
+func (s *Session) commitNotifications() {
+	for _, c := range s.block.on {
 		s.eng.notifier.listen(s, c)
 	}
-	s.eng.notifier.send(s.tx.notes)
+	s.eng.notifier.send(s.block.notes)
 }
 
 func (s *Session) notification(n *pg.Node) (tag string, err error) {

@@ -11,10 +11,10 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// overwriting is the rule of a table without a stream whose rows take the place of others with their
+// implicitUpsert is the rule of a table without a stream whose rows take the place of others with their
 // primary key (mode = upsert, partial_upsert). An INSERT that does not say itself what it does on a
 // conflict does what the rows would do if they came by a stream.
-type overwriting struct {
+type implicitUpsert struct {
 	how     []schema.Strategy // by column; "" takes the new value
 	keys    []int
 	compare []int // columns that tell which row is newer; none for the order of arrival
@@ -42,7 +42,7 @@ func prepareImplicitUpsert(ctx context.Context, env *Env, p *Prepared, t *schema
 	if err != nil {
 		return nil, err
 	}
-	own := &overwriting{how: t.MergedBy()}
+	own := &implicitUpsert{how: t.MergedBy()}
 	for i := range own.how {
 		switch name := t.Schema.Fields[i].Name; {
 		case u.ComparedBy(name):
@@ -54,12 +54,12 @@ func prepareImplicitUpsert(ctx context.Context, env *Env, p *Prepared, t *schema
 	for _, name := range t.Schema.PrimaryKey {
 		own.keys = append(own.keys, t.Schema.Index(name))
 	}
-	c.own, c.update.over = own, own.over
+	c.implicit, c.update.over = own, own.over
 	return c, nil
 }
 
 // values returns by what a row is compared with others.
-func (o *overwriting) values(b *column.Batch, row int) []column.Value {
+func (o *implicitUpsert) values(b *column.Batch, row int) []column.Value {
 	out := make([]column.Value, len(o.compare))
 	for i, c := range o.compare {
 		out[i] = b.Cols[c].Value(row)
@@ -67,7 +67,7 @@ func (o *overwriting) values(b *column.Batch, row int) []column.Value {
 	return out
 }
 
-func (o *overwriting) key(dst []byte, b *column.Batch, row int) []byte {
+func (o *implicitUpsert) key(dst []byte, b *column.Batch, row int) []byte {
 	cols := make([]*column.Vector, len(o.keys))
 	for i, c := range o.keys {
 		cols[i] = b.Cols[c]
@@ -77,7 +77,7 @@ func (o *overwriting) key(dst []byte, b *column.Batch, row int) []byte {
 
 // latest combines the rows of each key into the row to insert if the key is new. It returns rows
 // itself if o is nil or no key occurs twice.
-func (o *overwriting) latest(rows *column.Batch) *column.Batch {
+func (o *implicitUpsert) latest(rows *column.Batch) *column.Batch {
 	if o == nil {
 		return rows
 	}
@@ -111,7 +111,7 @@ func (o *overwriting) latest(rows *column.Batch) *column.Batch {
 
 // withoutLate returns the incoming rows that take effect when they are applied, in their order, to
 // a row with the given comparison values.
-func (o *overwriting) withoutLate(values []column.Value, rows []int) (newer []int) {
+func (o *implicitUpsert) withoutLate(values []column.Value, rows []int) (newer []int) {
 	for _, i := range rows {
 		if now, ok := segment.Newer(values, o.values(o.incoming, i)); ok {
 			newer, values = append(newer, i), now
@@ -121,14 +121,14 @@ func (o *overwriting) withoutLate(values []column.Value, rows []int) (newer []in
 }
 
 // mergeAll returns the value of column c after the incoming rows have been merged into old.
-func (o *overwriting) mergeAll(c int, old column.Value, rows []int) column.Value {
+func (o *implicitUpsert) mergeAll(c int, old column.Value, rows []int) column.Value {
 	for _, i := range rows {
 		old = o.merged(c, old, o.incoming.Cols[c].Value(i))
 	}
 	return old
 }
 
-func (o *overwriting) merged(c int, old, fresh column.Value) column.Value {
+func (o *implicitUpsert) merged(c int, old, fresh column.Value) column.Value {
 	if o.how[c] == "" {
 		return fresh
 	}
@@ -138,7 +138,7 @@ func (o *overwriting) merged(c int, old, fresh column.Value) column.Value {
 // over implements replacement.over: found has the segment and number of rows of the table, and their
 // columns. It applies the incoming rows one by one instead of their combination, because a row that is
 // older than the stored one must not contribute any value. A row that has only late rows stays.
-func (o *overwriting) over(found *column.Batch) *column.Batch {
+func (o *implicitUpsert) over(found *column.Batch) *column.Batch {
 	old := &column.Batch{N: found.N, Cols: found.Cols[2:]}
 	newer := make([][]int, found.N)
 	var buf []byte

@@ -27,7 +27,7 @@ func (az *Checker) authorize(cmds []*pb.Command) error {
 	if rights.Can(access.Administer) {
 		return nil
 	}
-	if err := az.mayChange(); err != nil {
+	if err := az.checkNotReadOnly(); err != nil {
 		return err
 	}
 	for _, cmd := range cmds {
@@ -35,17 +35,17 @@ func (az *Checker) authorize(cmds []*pb.Command) error {
 		switch c := cmd.Body.(type) {
 		case *pb.Command_CreateTable:
 			t := c.CreateTable.Table
-			err = cmp.Or(az.mayMake(cmd, t.Name), az.mayConfigure(nil, t.ConfigJson))
+			err = cmp.Or(az.checkCreate(cmd, t.Name), az.checkConfig(nil, t.ConfigJson))
 		case *pb.Command_ChangeTable:
-			err = az.mayChangeTable(c.ChangeTable)
+			err = az.checkChangeTable(c.ChangeTable)
 		case *pb.Command_DeleteTable:
-			err = az.mustOwn(az.catalog().TableID(c.DeleteTable.Name), c.DeleteTable.Name)
+			err = az.checkOwner(az.catalog().TableID(c.DeleteTable.Name), c.DeleteTable.Name)
 		case *pb.Command_DeleteSchema:
-			err = az.mustOwn(az.catalog().TableID(c.DeleteSchema.Name), c.DeleteSchema.Name)
+			err = az.checkOwner(az.catalog().TableID(c.DeleteSchema.Name), c.DeleteSchema.Name)
 		case *pb.Command_PutObject:
-			err = az.mayPut(cmd, c.PutObject.Object)
+			err = az.checkPutObject(cmd, c.PutObject.Object)
 		case *pb.Command_DeleteObject:
-			err = az.mayDrop(az.catalog().Object(c.DeleteObject.Id))
+			err = az.checkModify(az.catalog().Object(c.DeleteObject.Id))
 		case *pb.Command_PutUser: // see roles.go
 		case *pb.Command_BeginJob:
 			err = az.require(access.Erase)
@@ -59,14 +59,14 @@ func (az *Checker) authorize(cmds []*pb.Command) error {
 	return nil
 }
 
-// mayMake refuses a new relation or function with a raw name.
-func (az *Checker) mayMake(cmd *pb.Command, raw string) error {
+// checkCreate refuses a new relation or function with a raw name.
+func (az *Checker) checkCreate(cmd *pb.Command, raw string) error {
 	raw, _, _ = strings.Cut(raw, "(")
 	space, _ := schema.SplitSchema(raw)
-	return az.mayMakeIn(cmd, az.rights().Model().Schema(cmp.Or(space, schema.PublicSchema)))
+	return az.checkCreateIn(cmd, az.rights().Model().Schema(cmp.Or(space, schema.PublicSchema)))
 }
 
-func (az *Checker) mayMakeIn(cmd *pb.Command, in access.Object) error {
+func (az *Checker) checkCreateIn(cmd *pb.Command, in access.Object) error {
 	rights := az.rights()
 	switch cmd.Owner = rights.Name(); {
 	case !rights.On(in, 0).Has(access.Create):
@@ -78,24 +78,24 @@ func (az *Checker) mayMakeIn(cmd *pb.Command, in access.Object) error {
 	return nil
 }
 
-// mustOwn refuses who is not the owner of a table or object.
-func (az *Checker) mustOwn(id uint32, raw string) error {
+// checkOwner refuses who is not the owner of a table or object.
+func (az *Checker) checkOwner(id uint32, raw string) error {
 	o, ok := az.catalog().Protected(catalog.OID(id))
 	if !ok {
-		o = access.Object{Kind: access.Table, ID: id, Name: nameIn(raw)}
+		o = access.Object{Kind: access.Table, ID: id, Name: baseName(raw)}
 	}
 	if !az.rights().Owns(o) {
 		return notOwner(o)
 	}
-	return az.mayChange()
+	return az.checkNotReadOnly()
 }
 
-func (az *Checker) mayChangeTable(c *pb.ChangeTable) error {
-	if err := az.mustOwn(c.TableId, c.Name); err != nil {
+func (az *Checker) checkChangeTable(c *pb.ChangeTable) error {
+	if err := az.checkOwner(c.TableId, c.Name); err != nil {
 		return err
 	}
 	if c.Name != "" {
-		return az.mayMake(&pb.Command{}, c.Name)
+		return az.checkCreate(&pb.Command{}, c.Name)
 	}
 	if len(c.ConfigJson) == 0 {
 		return nil
@@ -104,7 +104,7 @@ func (az *Checker) mayChangeTable(c *pb.ChangeTable) error {
 	if k := az.catalog().ByID(c.TableId); k != nil && k.Table != nil {
 		before = k.Table.Config.Raw
 	}
-	return az.mayConfigure(before, c.ConfigJson)
+	return az.checkConfig(before, c.ConfigJson)
 }
 
 // ownersOptions are the parts of a table's config that say how its rows are kept, and reach nothing outside of it.
@@ -113,10 +113,10 @@ var ownersOptions = map[string]bool{
 	"upsertConfig": true, "dedupConfig": true, "temporalConfig": true, "isDimTable": true, "routing": true, "uniqueKey": true,
 }
 
-// mayConfigure refuses a config that has servers read streams and buckets, use secrets, or take the room of other
+// checkConfig refuses a config that has servers read streams and buckets, use secrets, or take the room of other
 // tenants, unless the session operates the cluster or these parts stay as they are.
-func (az *Checker) mayConfigure(before, after []byte) error {
-	old, next := reachingParts(before), reachingParts(after)
+func (az *Checker) checkConfig(before, after []byte) error {
+	old, next := privilegedOptions(before), privilegedOptions(after)
 	for _, parts := range []map[string]any{next, old} {
 		for name := range parts {
 			if reflect.DeepEqual(old[name], next[name]) {
@@ -134,8 +134,8 @@ func (az *Checker) mayConfigure(before, after []byte) error {
 	return nil
 }
 
-// reachingParts returns what a config has beside ownersOptions.
-func reachingParts(config []byte) map[string]any {
+// privilegedOptions returns what a config has beside ownersOptions.
+func privilegedOptions(config []byte) map[string]any {
 	var all map[string]any
 	json.Unmarshal(config, &all) // the controller refuses what is no config
 	out := map[string]any{}
@@ -155,25 +155,25 @@ func reachingParts(config []byte) map[string]any {
 	return out
 }
 
-// mayPut refuses an object that is made or changed.
-func (az *Checker) mayPut(cmd *pb.Command, o *pb.SQLObject) error {
+// checkPutObject refuses an object that is made or changed.
+func (az *Checker) checkPutObject(cmd *pb.Command, o *pb.SQLObject) error {
 	old := az.catalog().Object(o.Id)
 	if old != nil {
-		if err := az.mayDrop(old); err != nil || old.Name == o.Name {
+		if err := az.checkModify(old); err != nil || old.Name == o.Name {
 			return err
 		}
 	}
 	switch o.Kind {
 	case catalog.KindSchema:
-		return az.mayMakeIn(cmd, access.Object{Kind: access.Database, Name: az.Database})
+		return az.checkCreateIn(cmd, access.Object{Kind: access.Database, Name: az.Database})
 	case catalog.KindView, catalog.KindMaterialized, catalog.KindFunction, catalog.KindSequence:
-		return az.mayMake(cmd, o.Name)
+		return az.checkCreate(cmd, o.Name)
 	}
-	return az.mayDrop(o)
+	return az.checkModify(o)
 }
 
-// mayDrop refuses who must not change or drop an object.
-func (az *Checker) mayDrop(o *pb.SQLObject) error {
+// checkModify refuses who must not change or drop an object.
+func (az *Checker) checkModify(o *pb.SQLObject) error {
 	switch o.GetKind() {
 	case "":
 		return sqlerr.New(sqlerr.SerializationFailure, "an object was concurrently dropped")
@@ -185,13 +185,13 @@ func (az *Checker) mayDrop(o *pb.SQLObject) error {
 		if len(o.Uses) == 0 {
 			return az.require(access.Administer)
 		}
-		return az.mustOwn(o.Uses[0], o.Name)
+		return az.checkOwner(o.Uses[0], o.Name)
 	}
-	return az.mustOwn(o.Id, o.Name)
+	return az.checkOwner(o.Id, o.Name)
 }
 
-// mayAlter refuses statements that look at the rows of a table, or draw from a sequence, before they have commands. They must see all.
-func (az *Checker) mayAlter(ctx context.Context, n *pg.Node) error {
+// checkAlter refuses statements that look at the rows of a table, or draw from a sequence, before they have commands. They must see all.
+func (az *Checker) checkAlter(ctx context.Context, n *pg.Node) error {
 	name := cmp.Or(n.GetAlterTableStmt().GetRelation(), n.GetIndexStmt().GetRelation(), n.GetRefreshMatViewStmt().GetRelation(), n.GetAlterSeqStmt().GetSequence())
 	if name == nil || az.rights().Can(access.Administer) {
 		return nil
@@ -200,25 +200,25 @@ func (az *Checker) mayAlter(ctx context.Context, n *pg.Node) error {
 	if err != nil || k == nil || k.Temporary || k.System || k.ID >= firstTempID {
 		return err
 	}
-	if err := az.mustOwn(k.ID, k.Raw); err != nil {
+	if err := az.checkOwner(k.ID, k.Raw); err != nil {
 		return err
 	}
-	if o, _ := az.catalog().Protected(catalog.OID(k.ID)); az.rights().Restricted(o) && !aboutAccess(n.GetAlterTableStmt()) {
+	if o, _ := az.catalog().Protected(catalog.OID(k.ID)); az.rights().Restricted(o) && !onlyChangesAccess(n.GetAlterTableStmt()) {
 		return denied(o).WithHint("Policies hide rows or values of the table from its owner. Use ALTER TABLE … NO FORCE ROW LEVEL SECURITY first.")
 	}
 	return nil
 }
 
-// mayRefill refuses to fill a materialized view with rows that policies keep from its owner. Its query has the policies of who
+// checkRefresh refuses to fill a materialized view with rows that policies keep from its owner. Its query has the policies of who
 // asks, and the owner gets at the rows by replacing a view that it reads.
-func (az *Checker) mayRefill(d *catalog.Defined) error {
+func (az *Checker) checkRefresh(d *catalog.Defined) error {
 	m := az.rights().Model()
 	owner := m.Owner(d.ID)
 	from, _, err := az.catalog().MadeOf(catalog.OID(d.ID))
 	if owner == az.rights().Name() || !slices.ContainsFunc(from, m.OfRole(owner).Restricted) {
 		return err
 	}
-	return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to refresh materialized view %s: policies hide some of the source data from the view's owner", nameIn(d.Name)).
+	return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to refresh materialized view %s: policies hide some of the source data from the view's owner", baseName(d.Name)).
 		WithHint("Run SET ROLE %s first.", quoteIdent(owner))
 }
 
@@ -228,8 +228,8 @@ var commandNeeds = map[string]access.Privileges{
 	"EXPIRE": access.Erase, "ERASE": access.Erase, "ROLLBACK TABLE": access.Operate,
 }
 
-// mayCommand refuses a command that the grammar does not know. Those about the rows of a table are for who sees them all.
-func mayCommand(ctx context.Context, env *Env, c *sql.Command) error {
+// authorizeCommand refuses a command that the grammar does not know. Those about the rows of a table are for who sees them all.
+func authorizeCommand(ctx context.Context, env *Env, c *sql.Command) error {
 	rights := env.authz.rights()
 	if c.Mask != nil || rights.Can(access.Administer) {
 		return nil
@@ -291,7 +291,7 @@ func changeOwner(ctx context.Context, env *Env, r *Execution, o access.Object, s
 // alterOwner carries out ALTER FUNCTION and ALTER SCHEMA … OWNER TO.
 func alterOwner(ctx context.Context, env *Env, r *Execution, p *Prepared) (string, error) {
 	a := p.Parsed.Node.GetAlterOwnerStmt()
-	tag := "ALTER " + objectName(a.ObjectType)
+	tag := "ALTER " + objectTypeName(a.ObjectType)
 	list, err := objectsNamed(ctx, env, a.ObjectType, []*pg.Node{a.Object})
 	switch {
 	case err != nil:
@@ -303,8 +303,8 @@ func alterOwner(ctx context.Context, env *Env, r *Execution, p *Prepared) (strin
 	return tag, changeOwner(ctx, env, r, list[0], a.Newowner)
 }
 
-// aboutAccess tells that an ALTER TABLE says no more than whose the table is, or whether its policies count.
-func aboutAccess(a *pg.AlterTableStmt) bool {
+// onlyChangesAccess tells that an ALTER TABLE says no more than whose the table is, or whether its policies count.
+func onlyChangesAccess(a *pg.AlterTableStmt) bool {
 	for _, n := range a.GetCmds() {
 		if t := n.GetAlterTableCmd().GetSubtype(); t != pg.AlterTableType_AT_ChangeOwner && rowSecurityChanges[t] == nil {
 			return false

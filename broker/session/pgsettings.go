@@ -9,21 +9,21 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// foreignList has the settings of PostgreSQL that mean nothing here.
+// compatList has the settings of PostgreSQL that mean nothing here.
 //
 //go:embed data/pgsettings.txt
-var foreignList string
+var compatList string
 
-// foreignSettings are the settings of foreignList: clients read them, and set them as they
+// compatSettings are the settings of compatList: clients read them, and set them as they
 // may in PostgreSQL, with the same checks.
-func foreignSettings() []setting {
+func compatSettings() []setting {
 	var out []setting
-	for line := range strings.Lines(foreignList) {
+	for line := range strings.Lines(compatList) {
 		f := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
 		if len(f) != 8 || line[0] == '#' {
 			continue
 		}
-		d := setting{name: f[0], context: f[1], kind: foreignKinds[f[2]], def: f[7], foreign: true, doc: "Reported for compatibility with PostgreSQL."}
+		d := setting{name: f[0], context: f[1], kind: compatKinds[f[2]], def: f[7], compatOnly: true, doc: "Reported for compatibility with PostgreSQL."}
 		if f[3] != "-" {
 			d.unit = f[3]
 		}
@@ -44,7 +44,7 @@ func foreignSettings() []setting {
 	return out
 }
 
-var foreignKinds = map[string]settingKind{
+var compatKinds = map[string]settingKind{
 	"bool": settingBool, "integer": settingNumber, "real": settingReal, "string": settingText, "enum": settingEnum,
 }
 

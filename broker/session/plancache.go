@@ -24,7 +24,7 @@ type planKey struct {
 	catalog    uint64
 	// rights are those that it was planned by, "" where nothing is kept from it. Plans that are only shown lack secrets.
 	rights     string
-	explaining explaining
+	explaining ExplainMode
 	// keepSubqueries is plan.Options.KeepSubqueries.
 	keepSubqueries bool
 	disabledRules  plan.Rules
@@ -46,7 +46,7 @@ func packTypes(types []schema.Type) string {
 
 // planCache keeps the plans used last; plans are shared and never changed
 // (plan.Query.Bind copies).
-type planCache = recent[planKey, *plan.Query]
+type planCache = lruCache[planKey, *plan.Query]
 
 // maxCachedText bounds the text of a cached statement, in bytes: longer ones are
 // generated, and hardly come again.
@@ -68,7 +68,7 @@ type textKey struct {
 }
 
 // textCache keeps the statements of the texts parsed last: they are read-only.
-type textCache = recent[textKey, []sql.Statement]
+type textCache = lruCache[textKey, []sql.Statement]
 
 // maxTexts bounds the number of texts whose statements are kept.
 const maxTexts = 256
@@ -77,25 +77,25 @@ const maxTexts = 256
 // takes many times the memory of its text.
 const maxParsedText = 4 << 10
 
-// recent keeps the values used last. It is safe for concurrent use.
-type recent[K comparable, V any] struct {
+// lruCache keeps the values used last. It is safe for concurrent use.
+type lruCache[K comparable, V any] struct {
 	mu    sync.Mutex
 	limit int
-	order *list.List // of *recentEntry, most recent first
+	order *list.List // of *lruEntry, most recent first
 	byKey map[K]*list.Element
 }
 
-type recentEntry[K comparable, V any] struct {
+type lruEntry[K comparable, V any] struct {
 	key   K
 	value V
 }
 
-func newRecent[K comparable, V any](limit int) *recent[K, V] {
-	return &recent[K, V]{limit: limit, order: list.New(), byKey: map[K]*list.Element{}}
+func newLRU[K comparable, V any](limit int) *lruCache[K, V] {
+	return &lruCache[K, V]{limit: limit, order: list.New(), byKey: map[K]*list.Element{}}
 }
 
 // get returns the value of a key, the zero value when there is none.
-func (c *recent[K, V]) get(k K) (v V) {
+func (c *lruCache[K, V]) get(k K) (v V) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	el := c.byKey[k]
@@ -103,20 +103,20 @@ func (c *recent[K, V]) get(k K) (v V) {
 		return v
 	}
 	c.order.MoveToFront(el)
-	return el.Value.(*recentEntry[K, V]).value
+	return el.Value.(*lruEntry[K, V]).value
 }
 
-func (c *recent[K, V]) put(k K, v V) {
+func (c *lruCache[K, V]) put(k K, v V) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if el := c.byKey[k]; el != nil {
-		el.Value.(*recentEntry[K, V]).value = v
+		el.Value.(*lruEntry[K, V]).value = v
 		return
 	}
-	c.byKey[k] = c.order.PushFront(&recentEntry[K, V]{k, v})
+	c.byKey[k] = c.order.PushFront(&lruEntry[K, V]{k, v})
 	if c.order.Len() > c.limit {
 		last := c.order.Back()
-		delete(c.byKey, last.Value.(*recentEntry[K, V]).key)
+		delete(c.byKey, last.Value.(*lruEntry[K, V]).key)
 		c.order.Remove(last)
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-func TestPlanCacheKeepsTheLatest(t *testing.T) {
-	c := newRecent[planKey, *plan.Query](2)
+func TestPlanCacheEvictsLRU(t *testing.T) {
+	c := newLRU[planKey, *plan.Query](2)
 	key := func(text string) planKey { return planKey{text: text} }
 	a, b := &plan.Query{}, &plan.Query{}
 	c.put(key("a"), a)

@@ -35,7 +35,7 @@ func findPolicyTable(ctx context.Context, env *Env, v *pg.RangeVar) (policyTable
 	if k == nil || k.Table == nil {
 		return policyTable{}, sqlerr.New(sqlerr.WrongObjectType, "%q is not a table", v.Relname).WithHint("The policies of the underlying tables also apply when they are read through a view.")
 	}
-	return policyTable{o, k.Table}, env.authz.mustOwn(o.ID, k.Raw)
+	return policyTable{o, k.Table}, env.authz.checkOwner(o.ID, k.Raw)
 }
 
 // policyNamed returns a policy or mask of a table, nil if it has none of that name.
@@ -131,7 +131,7 @@ func putPolicy(ctx context.Context, env *Env, r *Execution, t policyTable, old *
 			return err
 		}
 	}
-	if err := rec.lasting(); err != nil {
+	if err := rec.checkPermanent(); err != nil {
 		return err
 	}
 	def.Refs = append(def.Refs, rec.refs...)
@@ -186,7 +186,7 @@ func createMask(env *Env, r *Execution, c *sql.Command) error {
 			return err
 		}
 	}
-	if err := mayMask(t.table, f, p.Mask.Kind); err != nil {
+	if err := checkMaskable(t.table, f, p.Mask.Kind); err != nil {
 		return err
 	}
 	if p.Mask.Kind == access.MaskHash {
@@ -211,8 +211,8 @@ func newSalt(env *Env) string {
 // sharedSalt begins the secret of the masks that administrators make.
 const sharedSalt = "all"
 
-// mayMask refuses a mask that cannot be one of a column.
-func mayMask(t *schema.Table, f *schema.Field, kind access.MaskKind) error {
+// checkMaskable refuses a mask that cannot be one of a column.
+func checkMaskable(t *schema.Table, f *schema.Field, kind access.MaskKind) error {
 	switch x := t.Temporal(); {
 	case x != nil && (f.Name == x.ValidFrom || f.Name == x.ValidTo):
 		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot mask a valid time column because FOR VALID_TIME would reveal its values")
@@ -244,7 +244,7 @@ func policyToDrop(ctx context.Context, env *Env, r *Execution, table *pg.RangeVa
 	if !missingOk {
 		return nil, sqlerr.New(sqlerr.UndefinedObject, "%s %q for table %q does not exist", what, name, table.Relname)
 	}
-	r.skipping(what, name, false)
+	r.noticeSkipped(what, name, false)
 	return nil, nil
 }
 
@@ -261,7 +261,7 @@ func policiesWithout(env *Env, roles []string) (out []*pb.Command, err error) {
 		}
 		cmd := dropObject(o)
 		if def.Roles, def.Except = slices.DeleteFunc(def.Roles, named), slices.DeleteFunc(def.Except, named); len(def.Roles) > 0 {
-			if cmd, err = putCommand(sameObject(o, o.Name), def); err != nil {
+			if cmd, err = putObjectCommand(copyObject(o, o.Name), def); err != nil {
 				return nil, err
 			}
 		}

@@ -19,14 +19,14 @@ func (s *Session) Bind(ctx context.Context, name string, p *Prepared, params []c
 }
 
 func (s *Session) cursorSpec(ctx context.Context, name, text string, query *Prepared, params []column.Value) Spec {
-	start := func() (Source, *watched, error) {
+	start := func() (Source, *Watch, error) {
 		r, err := s.Execute(ctx, query, params, ExecuteOptions{Paused: true})
 		if err != nil {
 			return nil, nil, err
 		}
-		return r, r.exec.watched, nil
+		return r, r.exec.watch, nil
 	}
-	return Spec{Name: name, Text: text, Columns: query.Columns, Savepoints: len(s.tx.saves), Start: start}
+	return Spec{Name: name, Text: text, Columns: query.Columns, Savepoints: len(s.block.saves), Start: start}
 }
 
 // Declared returns the description of an open cursor, nil if there is none of that name.
@@ -41,7 +41,7 @@ func (s *Session) Declared(name string) *Prepared {
 func (s *Session) ReadPortal(name string) (*Result, error) {
 	c := s.cursors.find(name)
 	switch {
-	case s.tx.failed:
+	case s.block.failed:
 		return nil, inFailedBlock()
 	case c == nil:
 		return nil, sqlerr.New(sqlerr.InvalidCursorName, "portal %q does not exist", name)

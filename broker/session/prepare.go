@@ -27,19 +27,19 @@ type Prepared struct {
 	query      *plan.Query  // SELECT and EXPLAIN
 	names      plan.Catalog // that query was planned in, if it is not the session's
 
-	catalog uint64 // version that query was planned against
-	shared  uint64 // of a statement that writes: version of what all sessions know then
-	past    string // the setting system_time then
-	given   []schema.Type
+	catalogVersion uint64 // version that query was planned against
+	sharedVersion  uint64 // of a statement that writes: version of what all sessions know then
+	systemTime     string // the setting system_time then
+	declaredTypes  []schema.Type
 	// constants are the values of the plan's parameters where these stand for
 	// constants of the text, see alike.
 	constants []column.Value
-	holding   *holding // of a query with a locking clause, else nil
-	shape     string   // the text without constants, once it was asked for
-	// writing executes the statement. It is nil for a query, and for a utility statement that the
+	locking   *lockingPlan // of a query with a locking clause, else nil
+	shape     string       // the text without constants, once it was asked for
+	// statement executes the statement. It is nil for a query, and for a utility statement that the
 	// session executes itself.
-	writing writing
-	kind    Kind
+	statement Statement
+	kind      Kind
 	// inner is the statement within this one: the query of a cursor or of a COPY.
 	inner *Prepared
 
@@ -47,8 +47,8 @@ type Prepared struct {
 	fromSQL  bool // it was stored by PREPARE
 	// keyLookup is true for a query that need not see the write buffer; see runPlan.
 	keyLookup bool
-	// secretive tells that it writes to a table of which the session does not see everything: errors must not show rows.
-	secretive bool
+	// redactsRows tells that it writes to a table of which the session does not see everything: errors must not show rows.
+	redactsRows bool
 }
 
 // Text returns the statement's text, "" for an empty statement.
@@ -76,14 +76,14 @@ func (p *Prepared) Shape() string {
 // Parse splits and parses a text of any number of statements, which are
 // read-only.
 func (s *Session) Parse(text string) ([]sql.Statement, error) {
-	if s.settings.known().escapes {
+	if s.settings.parsed().escapes {
 		text = sql.Unescape(text)
 	}
 	key := textKey{text, s.settings.dialect() == fn.Pinot}
 	if stmts := s.eng.texts.get(key); stmts != nil {
 		return stmts, nil
 	}
-	if stmts := s.alike(key); stmts != nil {
+	if stmts := s.parameterized(key); stmts != nil {
 		return stmts, nil
 	}
 	stmts, err := s.parse(text, key.pinot)
@@ -101,30 +101,30 @@ func (s *Session) Parse(text string) ([]sql.Statement, error) {
 // client declared, an invalid type (or a missing one) means: infer.
 func (s *Session) Prepare(ctx context.Context, parsed *sql.Statement, types []schema.Type) (*Prepared, error) {
 	start := s.eng.now()
-	p, err := s.prepareKnown(ctx, parsed, types)
+	p, err := s.prepareWithCatchUp(ctx, parsed, types)
 	if err != nil {
 		err = s.explainRowType(ctx, err)
 		s.eng.metrics.failed(err)
 		s.eng.log.add(shapeOf(parsed.Text), start, s.eng.now().Sub(start), 0, &LeafStats{}, true)
-		s.audit.auditFailure(parsed, err, true)
+		s.audit.logFailure(parsed, err, true)
 		return nil, err
 	}
 	return p, nil
 }
 
 func (s *Session) prepare(ctx context.Context, parsed *sql.Statement, types []schema.Type) (_ *Prepared, err error) {
-	if s.tx.failed && !endsFailedBlock(parsed.Node) {
+	if s.block.failed && !endsFailedBlock(parsed.Node) {
 		return nil, inFailedBlock()
 	}
-	p := &Prepared{Parsed: parsed, given: types}
-	if d := definitionOf(parsed.Node); d != nil {
-		p.writing, p.kind = d, KindDDL
+	p := &Prepared{Parsed: parsed, declaredTypes: types}
+	if d := handlerOf(parsed.Node); d != nil {
+		p.statement, p.kind = d, KindDDL
 	}
 	if parsed.Command != nil {
 		return p, s.prepareCommand(ctx, p, parsed.Command)
 	}
 	if p.kind == KindDDL {
-		p.Parsed, err = s.ownTree(parsed)
+		p.Parsed, err = s.reparse(parsed)
 		return p, err
 	}
 	if parsed.Node.GetLockStmt() != nil {
@@ -133,7 +133,7 @@ func (s *Session) prepare(ctx context.Context, parsed *sql.Statement, types []sc
 	if writesInWith(parsed.Node) {
 		return p, prepareWithCTEs(ctx, s.env, p)
 	}
-	if s.env.combined == nil && locksForWrite(parsed.Node) {
+	if s.env.cteRelations == nil && locksForWrite(parsed.Node) {
 		// A correlated subquery cannot be resolved by itself. Preparing the statement as written
 		// distinguishes that case, which checkLocksTaken rejects, from a misspelled name.
 		combined := *p
@@ -210,24 +210,24 @@ func (s *Session) describe(p *Prepared) {
 // planQuery fills p from the plan cache or the planner.
 func (s *Session) planQuery(ctx context.Context, p *Prepared, parsed *sql.Statement) error {
 	if len(parsed.Node.GetSelectStmt().GetLockingClause()) > 0 {
-		return s.env.planHolding(ctx, p, parsed)
+		return s.env.planLocking(ctx, p, parsed)
 	}
 	if parsed.Built { // The plan cache is keyed by text.
-		q, err := s.env.plan(ctx, parsed, nil, s.settings.known().keepSubqueries)
+		q, err := s.env.plan(ctx, parsed, nil, s.settings.parsed().keepSubqueries)
 		if err != nil {
 			return err
 		}
-		p.query, p.Columns, p.catalog, p.past = q, q.Columns, s.txn.version(), s.settings.known().past
+		p.query, p.Columns, p.catalogVersion, p.systemTime = q, q.Columns, s.txn.catalogVersion(), s.settings.parsed().systemTimeText
 		return nil
 	}
 	if parsed.Pattern != "" {
-		return s.planAlike(ctx, p, parsed)
+		return s.planParameterized(ctx, p, parsed)
 	}
-	return s.planCached(ctx, p, parsed, s.planKey(parsed, p.given))
+	return s.planCached(ctx, p, parsed, s.planKey(parsed, p.declaredTypes))
 }
 
 func (s *Session) planCached(ctx context.Context, p *Prepared, parsed *sql.Statement, key planKey) error {
-	p.catalog, p.past = key.catalog, key.past
+	p.catalogVersion, p.systemTime = key.catalog, key.past
 	if q := s.eng.plans.get(key); q != nil && !q.Outgrown(s.eng.cfg.Statistics) {
 		s.eng.metrics.planHits.Inc()
 		p.query = q
@@ -254,25 +254,25 @@ func paramTypes(p *Prepared, parsed *sql.Statement) []schema.Type {
 	if parsed.Pattern != "" {
 		return constantTypes(parsed.Constants)
 	}
-	return p.given
+	return p.declaredTypes
 }
 
 func (s *Session) planKey(parsed *sql.Statement, types []schema.Type) planKey {
-	k, version, rights := s.settings.known(), s.txn.version(), s.authz.rights().Key()
+	k, version, rights := s.settings.parsed(), s.txn.catalogVersion(), s.authz.rights().Key()
 	if parsed.Unguarded {
 		rights = ""
-	} else if k.allRows && rights != "" {
+	} else if k.rowSecurityOff && rights != "" {
 		rights += " all rows"
 	}
 	return planKey{
 		text: parsed.Text[parsed.Offset:parsed.End], types: packTypes(types), dialect: k.dialect, searchPath: k.searchPath, zone: k.zone, styles: k.styles,
 		limit: s.env.defaultLimit(), catalog: version, rights: rights, explaining: s.authz.explaining, keepSubqueries: k.keepSubqueries,
-		past: k.past, pinot: s.env.pinot, disabledRules: k.disabledRules,
+		past: k.systemTimeText, pinot: s.env.pinot, disabledRules: k.disabledRules,
 	}
 }
 
 func (env *Env) plan(ctx context.Context, parsed *sql.Statement, types []schema.Type, keepSubqueries bool) (*plan.Query, error) {
-	return env.planIn(ctx, parsed, types, keepSubqueries, env.names())
+	return env.planIn(ctx, parsed, types, keepSubqueries, env.planCatalog())
 }
 
 // planIn is plan for names that a catalog resolves.
@@ -286,8 +286,8 @@ func (env *Env) planIn(ctx context.Context, parsed *sql.Statement, types []schem
 	q, err := env.compile(ctx, parsed, plan.Options{
 		Catalog: names, Dialect: env.settings.dialect(), SearchPath: env.settings.searchPath(),
 		ParamTypes: types, DefaultLimit: env.defaultLimit(), Statistics: env.Statistics, KeepSubqueries: keepSubqueries,
-		SystemTime: env.settings.known().systemTime, TableAt: env.TableAt, Pinot: env.pinot, Guard: env.authz.guardOf(ctx, parsed),
-		DisabledRules: env.settings.known().disabledRules,
+		SystemTime: env.settings.parsed().systemTime, TableAt: env.TableAt, Pinot: env.pinot, Guard: env.authz.guard(ctx, parsed),
+		DisabledRules: env.settings.parsed().disabledRules,
 	})
 	env.planSeconds.Observe(env.now().Sub(start).Seconds())
 	if ctx.Err() != nil { // constant folding ignores errors, including this one
@@ -301,7 +301,7 @@ const maxStored = 10_000
 
 // Store prepares a statement under a name ("" is the unnamed one).
 func (s *Session) Store(ctx context.Context, name string, parsed *sql.Statement, types []schema.Type) error {
-	if err := s.makeRoom(name); err != nil {
+	if err := s.checkCanStore(name); err != nil {
 		return err
 	}
 	p, err := s.Prepare(ctx, parsed, types)
@@ -315,16 +315,16 @@ func (s *Session) Store(ctx context.Context, name string, parsed *sql.Statement,
 
 // StoreEmpty stores the empty statement under a name.
 func (s *Session) StoreEmpty(name string) error {
-	if err := s.makeRoom(name); err != nil {
+	if err := s.checkCanStore(name); err != nil {
 		return err
 	}
 	s.stored[name] = &Prepared{storedAt: s.eng.now()}
 	return nil
 }
 
-// makeRoom checks that a statement of that name can be stored; an unnamed one
+// checkCanStore checks that a statement of that name can be stored; an unnamed one
 // makes way.
-func (s *Session) makeRoom(name string) error {
+func (s *Session) checkCanStore(name string) error {
 	if name == "" {
 		delete(s.stored, "")
 		return nil
@@ -348,7 +348,7 @@ func (s *Session) Stored(name string) (*Prepared, error) {
 		}
 		return nil, sqlerr.New(sqlerr.InvalidStatementName, "prepared statement %q does not exist", name)
 	}
-	if s.tx.failed && p.Parsed != nil && !endsFailedBlock(p.Parsed.Node) {
+	if s.block.failed && p.Parsed != nil && !endsFailedBlock(p.Parsed.Node) {
 		return nil, inFailedBlock()
 	}
 	s.describe(p)
@@ -418,4 +418,4 @@ func statementName(n *pg.Node) string {
 }
 
 // isWrite reports whether p has a Statement of KindWrite.
-func (p *Prepared) isWrite() bool { return p.writing != nil && p.kind == KindWrite }
+func (p *Prepared) isWrite() bool { return p.statement != nil && p.kind == KindWrite }

@@ -9,8 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// Definer brings changes of definitions to the controllers. It is safe for concurrent use.
-type Definer interface {
+// DDLApplier brings changes of definitions to the controllers. It is safe for concurrent use.
+type DDLApplier interface {
 	// Define has commands checked and carried out, or only checked. When it returns, the
 	// statements of this broker see the change.
 	Define(ctx context.Context, r *pb.DefineRequest) (*pb.DefineResponse, error)
@@ -22,32 +22,32 @@ type Definer interface {
 	Broker() string
 	// With returns the catalog with what only one session sees: changes that are not
 	// published yet, and its temporary tables.
-	With(changes []*pb.Change, temps []*plan.Virtual) Catalog
+	With(changes []*pb.Change, temps []*plan.Virtual) Reader
 }
 
-// private is what a session's own catalog was made of.
-type private struct {
-	catalog Catalog
+// localCatalog is what a session's own catalog was made of.
+type localCatalog struct {
+	catalog Reader
 	last    *pb.Command // of the transaction's definitions
 	temps   int         // version of the temporary tables and views
 }
 
 // catalog returns what names mean to the session: what they mean to everybody, but for the
 // changes of its open transaction, its temporary tables and views.
-func (tx *Txn) catalog() Catalog {
+func (tx *Txn) catalog() Reader {
 	last, effects := tx.writes.effects()
 	if last == nil && len(tx.temps.tables) == 0 && len(tx.temps.views) == 0 {
-		tx.own = private{}
+		tx.local = localCatalog{}
 		return tx.Shared
 	}
-	if tx.own.catalog == nil || tx.own.last != last || tx.own.temps != tx.temps.version {
-		tx.own = private{tx.Definer.With(append(slices.Clip(effects), tx.temps.viewChanges()...), tx.temps.relations()), last, tx.temps.version}
+	if tx.local.catalog == nil || tx.local.last != last || tx.local.temps != tx.temps.version {
+		tx.local = localCatalog{tx.Definer.With(append(slices.Clip(effects), tx.temps.viewChanges()...), tx.temps.relations()), last, tx.temps.version}
 	}
-	return tx.own.catalog
+	return tx.local.catalog
 }
 
 // effects returns what the definitions of a transaction change, and the last of them.
-func (t *Transaction) effects() (last *pb.Command, effects []*pb.Change) {
+func (t *WriteSet) effects() (last *pb.Command, effects []*pb.Change) {
 	for i := range t.changes {
 		if c := &t.changes[i]; len(c.Effects) > 0 {
 			last, effects = c.Command, append(effects, c.Effects...)
@@ -57,7 +57,7 @@ func (t *Transaction) effects() (last *pb.Command, effects []*pb.Change) {
 }
 
 // definitions returns the commands of a transaction that change definitions.
-func (t *Transaction) definitions() (out []*pb.Command) {
+func (t *WriteSet) definitions() (out []*pb.Command) {
 	for i := range t.changes {
 		if c := t.changes[i].Command; c != nil {
 			out = append(out, c)
@@ -67,17 +67,17 @@ func (t *Transaction) definitions() (out []*pb.Command) {
 }
 
 // previewDDL returns the catalog as it would be after a command, without executing the command.
-func (tx *Txn) previewDDL(ctx context.Context, cmd *pb.Command) (Catalog, error) {
+func (tx *Txn) previewDDL(ctx context.Context, cmd *pb.Command) (Reader, error) {
 	res, err := tx.Definer.Define(ctx, &pb.DefineRequest{User: tx.User, Check: true, Before: tx.writes.definitions(), Commands: []*pb.Command{cmd}})
 	if err != nil {
-		return nil, definitionError(err, sqlerr.SerializationFailure)
+		return nil, ddlError(err, sqlerr.SerializationFailure)
 	}
 	_, effects := tx.writes.effects()
 	return tx.Definer.With(append(slices.Clone(effects), res.Changes...), nil), nil
 }
 
 // hasLocalCatalog reports whether the last call of Catalog returned a session-local catalog.
-func (tx *Txn) hasLocalCatalog() bool { return tx.own.catalog != nil }
+func (tx *Txn) hasLocalCatalog() bool { return tx.local.catalog != nil }
 
 // defineRequest returns a request for commands, with a new idempotency key.
 func (tx *Txn) defineRequest(cmds ...*pb.Command) *pb.DefineRequest {

@@ -36,7 +36,7 @@ func (env *Env) runPlan(r *Execution, p *Prepared, root plan.Node, opts rel.Env)
 		}
 	}
 	if env.txn.hasBufferedRows() && !p.keyLookup && p.query.ReadsTables() {
-		if err := env.txn.stageLoose(r.ctx); err != nil {
+		if err := env.txn.flushWrites(r.ctx); err != nil {
 			return nil, err
 		}
 	}
@@ -44,12 +44,12 @@ func (env *Env) runPlan(r *Execution, p *Prepared, root plan.Node, opts rel.Env)
 	return rel.Run(r.fnCtx, root, opts)
 }
 
-// within runs a query as a part of a statement, which continues when the rows are closed.
-func (env *Env) within(r *Execution, p *Prepared, params []column.Value) (rel.Rows, error) {
+// query runs a query as a part of a statement, which continues when the rows are closed.
+func (env *Env) query(r *Execution, p *Prepared, params []column.Value) (rel.Rows, error) {
 	if r.runner == nil {
-		r.runner = env.newRunner(r, false)
+		r.runner = env.openRunner(r, false)
 	}
-	root, err := env.bind(r, p, params)
+	root, err := env.bindAndAdmit(r, p, params)
 	if err != nil {
 		return nil, err
 	}
@@ -57,18 +57,18 @@ func (env *Env) within(r *Execution, p *Prepared, params []column.Value) (rel.Ro
 	inner.ctx, inner.stop = context.WithCancel(r.ctx)
 	ctx.Context = inner.ctx
 	inner.fnCtx = &ctx
-	rows, err := env.start(inner.ctx, &inner, p, root, params)
+	rows, err := env.startWithFallback(inner.ctx, &inner, p, root, params)
 	if err != nil {
 		inner.stop()
-	} else if p.holding != nil {
-		rows = &heldRows{rows, r, p.holding}
+	} else if p.locking != nil {
+		rows = &lockingRows{rows, r, p.locking}
 	}
 	return rows, err
 }
 
-// each runs a query as a part of a statement and calls f with its rows.
-func (env *Env) each(r *Execution, p *Prepared, params []column.Value, f func(*column.Batch) error) error {
-	rows, err := env.within(r, p, params)
+// forEachBatch runs a query as a part of a statement and calls f with its rows.
+func (env *Env) forEachBatch(r *Execution, p *Prepared, params []column.Value, f func(*column.Batch) error) error {
+	rows, err := env.query(r, p, params)
 	if err != nil {
 		return err
 	}
@@ -87,18 +87,18 @@ func (env *Env) each(r *Execution, p *Prepared, params []column.Value, f func(*c
 	}
 }
 
-// first runs an internal query as a part of a statement and returns its first row, or nil.
-func (env *Env) first(r *Execution, parsed *sql.Statement) (*column.Batch, error) {
+// firstRow runs an internal query as a part of a statement and returns its first row, or nil.
+func (env *Env) firstRow(r *Execution, parsed *sql.Statement) (*column.Batch, error) {
 	q, err := env.Prepare(r.ctx, parsed, nil)
 	if err != nil {
 		return nil, err
 	}
-	return env.firstOf(r, q)
+	return env.firstRowOf(r, q)
 }
 
 // scalar returns the first value of an internal query, or NULL if it has no row.
 func (env *Env) scalar(r *Execution, q sql.Select) (column.Value, error) {
-	row, err := env.first(r, new(sql.Builder).Statement(q.Node()))
+	row, err := env.firstRow(r, new(sql.Builder).Statement(q.Node()))
 	if err != nil || row == nil {
 		return column.Value{Null: true}, err
 	}
@@ -120,7 +120,7 @@ func unguarded(parsed *sql.Statement) *sql.Statement {
 // tableRef names a table in an internal query, whatever the search path is. alias may be empty.
 func (env *Env) tableRef(t *schema.Table, alias string) *pg.RangeVar {
 	if env.txn.temps.of(t) != nil {
-		return sql.Table(tempSchema, nameIn(t.Name), alias)
+		return sql.Table(tempSchema, baseName(t.Name), alias)
 	}
 	return permanentTableRef(t.Name, alias)
 }

@@ -60,7 +60,7 @@ func (l *queryLog) add(shape string, now time.Time, took time.Duration, rows int
 	s := l.shapes[shape]
 	if s == nil {
 		if len(l.shapes) >= maxShapes {
-			l.forgetOldest()
+			l.evictOldest()
 		}
 		s = &loggedShape{QueryStat: QueryStat{Shape: shape, First: now}}
 		if l.shapes == nil {
@@ -81,9 +81,9 @@ func (l *queryLog) add(shape string, now time.Time, took time.Duration, rows int
 	s.times.add(took)
 }
 
-// forgetOldest drops a tenth of the shapes, those that were last asked for long
+// evictOldest drops a tenth of the shapes, those that were last asked for long
 // ago.
-func (l *queryLog) forgetOldest() {
+func (l *queryLog) evictOldest() {
 	all := make([]*loggedShape, 0, len(l.shapes))
 	for _, s := range l.shapes {
 		all = append(all, s)

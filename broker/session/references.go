@@ -28,23 +28,23 @@ import (
 // foreignKeyViolation is the SQLSTATE of both sides.
 const foreignKeyViolation = "23503"
 
-// newRefs are the rows of other tables that new rows of a statement refer to: newKeys has the columns,
+// ForeignKeyChecker are the rows of other tables that new rows of a statement refer to: KeyChecker has the columns,
 // one key for each constraint.
-type newRefs struct {
-	newKeys
+type ForeignKeyChecker struct {
+	KeyChecker
 	of []schema.ForeignKey
 }
 
 // newForeignKeyChecker returns nil for a table without foreign keys. An UPDATE that sets some columns needs only
 // the constraints with one of them; nil are all.
-func newForeignKeyChecker(env *Env, r *Execution, t *schema.Table, set []string) *newRefs {
-	var k *newRefs
+func newForeignKeyChecker(env *Env, r *Execution, t *schema.Table, set []string) *ForeignKeyChecker {
+	var k *ForeignKeyChecker
 	for _, f := range t.Schema.ForeignKeys {
 		if set != nil && !slices.ContainsFunc(f.Columns, func(c string) bool { return slices.Contains(set, c) }) {
 			continue
 		}
 		if k == nil {
-			k = &newRefs{newKeys: newKeys{table: t, rows: &column.Batch{}, memory: r.fnCtx.Memory, written: env.txn.Writer.Written(t.ID)}}
+			k = &ForeignKeyChecker{KeyChecker: KeyChecker{table: t, rows: &column.Batch{}, memory: r.fnCtx.Memory, written: env.txn.Writer.Written(t.ID)}}
 		}
 		k.addKey(schema.Unique{Name: f.Name, Columns: f.Columns})
 		k.of = append(k.of, f)
@@ -54,14 +54,14 @@ func newForeignKeyChecker(env *Env, r *Execution, t *schema.Table, set []string)
 
 // keyRows are the different values that the rows of a statement have in some columns.
 type keyRows struct {
-	cols  []*column.Vector // of the types of the table that is referred to
-	n     int
-	first []int    // for each the first row that has it
-	texts []string // which tell them apart
+	cols    []*column.Vector // of the types of the table that is referred to
+	n       int
+	first   []int    // for each the first row that has it
+	encoded []string // which tell them apart
 }
 
-// different returns the values of columns that have no NULL, as the types of other columns.
-func different(ctx *fn.Context, cols []*column.Vector, n int, to *schema.Table, names []string) (*keyRows, error) {
+// distinctKeys returns the values of columns that have no NULL, as the types of other columns.
+func distinctKeys(ctx *fn.Context, cols []*column.Vector, n int, to *schema.Table, names []string) (*keyRows, error) {
 	as, err := castTo(ctx, cols, to, names)
 	if err != nil {
 		return nil, err
@@ -84,7 +84,7 @@ func different(ctx *fn.Context, cols []*column.Vector, n int, to *schema.Table, 
 			out.cols[i].AppendFrom(v, row)
 		}
 		out.n++
-		out.first, out.texts = append(out.first, row), append(out.texts, string(buf))
+		out.first, out.encoded = append(out.first, row), append(out.encoded, string(buf))
 	}
 	return out, nil
 }
@@ -107,12 +107,12 @@ func castTo(ctx *fn.Context, cols []*column.Vector, t *schema.Table, names []str
 
 // check refuses rows that refer to none, holds the rows that they refer to, and returns what the commit has
 // to tell. own are the unique keys of the same rows, nil for none: they may refer to each other.
-func (k *newRefs) check(env *Env, r *Execution, own *newKeys) (*pb.KeyWrites, heldOf, error) {
+func (k *ForeignKeyChecker) check(env *Env, r *Execution, own *KeyChecker) (*pb.KeyWrites, ReadSet, error) {
 	if k == nil || k.rows.N == 0 {
 		return nil, nil, nil
 	}
-	defer env.inPresent(r)()
-	var held heldOf
+	defer env.readLatest(r)()
+	var held ReadSet
 	var hashes []uint64
 	for i := range k.of {
 		f := &k.of[i]
@@ -120,25 +120,25 @@ func (k *newRefs) check(env *Env, r *Execution, own *newKeys) (*pb.KeyWrites, he
 		if err != nil {
 			return nil, nil, err
 		}
-		values, err := different(r.fnCtx, k.keys[i].cols, k.rows.N, to, f.Keys)
+		values, err := distinctKeys(r.fnCtx, k.keys[i].cols, k.rows.N, to, f.Keys)
 		if err != nil {
 			return nil, nil, err
 		}
 		found := make([]bool, values.n)
 		markPendingKeys(env, to, f.Keys, values, found, own)
-		err = env.lookUp(r, to, f.Keys, values.cols, values.n, func(segment []byte, row int64, place int) error {
+		err = env.lookUpKeys(r, to, f.Keys, values.cols, values.n, func(segment []byte, row int64, place int) error {
 			found[place] = true
-			held.row(to.ID, segment, row)
+			held.addRow(to.ID, segment, row)
 			return nil
 		})
 		if err != nil {
 			return nil, nil, err
 		}
 		if at := slices.Index(found, false); at >= 0 {
-			return nil, nil, sqlerr.New(foreignKeyViolation, "insert or update on table %q violates foreign key constraint %q", nameIn(k.table.Name), f.Name).
-				WithDetail("%s is not present in table %q.", describeKey(r.fnCtx, f.Columns, k.keys[i].cols, values.first[at]), nameIn(to.Name)).On(about(k.table, "", f.Name))
+			return nil, nil, sqlerr.New(foreignKeyViolation, "insert or update on table %q violates foreign key constraint %q", baseName(k.table.Name), f.Name).
+				WithDetail("%s is not present in table %q.", describeKey(r.fnCtx, f.Columns, k.keys[i].cols, values.first[at]), baseName(to.Name)).On(errorFields(k.table, "", f.Name))
 		}
-		for _, text := range values.texts {
+		for _, text := range values.encoded {
 			hashes = append(hashes, referenceHash(f, text))
 		}
 	}
@@ -156,13 +156,13 @@ func referenceHash(f *schema.ForeignKey, text string) uint64 {
 
 // markPendingKeys notes which values are keys of rows that the transaction has gathered for a table, or that the
 // statement brings itself.
-func markPendingKeys(env *Env, t *schema.Table, columns []string, values *keyRows, found []bool, own *newKeys) {
+func markPendingKeys(env *Env, t *schema.Table, columns []string, values *keyRows, found []bool, own *KeyChecker) {
 	prefix := keyPrefixOf(t, columns)
 	here := map[string]struct{}{}
 	if own != nil && own.table.ID == t.ID {
 		own.each(func(_ *uniqueKey, _ int, text []byte) { here[string(text)] = struct{}{} })
 	}
-	for i, text := range values.texts {
+	for i, text := range values.encoded {
 		_, inStatement := here[prefix+text]
 		found[i] = inStatement || env.txn.hasBufferedRows() && env.txn.bufferHasKey(t.ID, prefix+text)
 	}
@@ -197,7 +197,7 @@ func resolveForeignKeys(ctx context.Context, env *Env, t *ddl.Table, raw string)
 			return err
 		}
 		switch {
-		case k != nil && k.Raw == raw, k == nil && ref.To.Relname == nameIn(raw):
+		case k != nil && k.Raw == raw, k == nil && ref.To.Relname == baseName(raw):
 		case k == nil:
 			return sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", ref.To.Relname).At(loc)
 		case k.Temporary || k.Table == nil || k.Offline != nil || k.Table.Config.Stream != nil:
@@ -209,7 +209,7 @@ func resolveForeignKeys(ctx context.Context, env *Env, t *ddl.Table, raw string)
 			return err
 		}
 		if f.Table != "" {
-			if err := env.authz.mayRefer(k, f.Keys); err != nil {
+			if err := env.authz.checkReferences(k, f.Keys); err != nil {
 				return err
 			}
 		}
@@ -217,8 +217,8 @@ func resolveForeignKeys(ctx context.Context, env *Env, t *ddl.Table, raw string)
 	return nil
 }
 
-// mayRefer refuses a foreign key to columns whose values it would tell of.
-func (az *Checker) mayRefer(k *catalog.Known, columns []string) error {
+// checkReferences refuses a foreign key to columns whose values it would tell of.
+func (az *Checker) checkReferences(k *catalog.Known, columns []string) error {
 	o, ok := az.catalog().Protected(catalog.OID(k.ID))
 	for _, name := range columns {
 		if ok && !az.rights().On(o, k.Table.Schema.Fields[k.Table.Schema.Index(name)].ID).Has(access.References) {
@@ -252,12 +252,12 @@ func matchKey(f *schema.ForeignKey, keys []schema.Unique, other, own *schema.Sch
 		f.Columns, f.Keys = columns, u.Columns
 		return nil
 	}
-	return sqlerr.New(invalidForeignKey, "there is no unique constraint matching given keys for referenced table %q", nameIn(other.Name))
+	return sqlerr.New(invalidForeignKey, "there is no unique constraint matching given keys for referenced table %q", baseName(other.Name))
 }
 
 // validateForeignKey refuses a foreign key that a row of a table breaks, and holds the rows that others refer to. One with a
 // new column is looked at when that is filled.
-func validateForeignKey(env *Env, r *Execution, t *schema.Table, f *schema.ForeignKey, held *heldOf) error {
+func validateForeignKey(env *Env, r *Execution, t *schema.Table, f *schema.ForeignKey, held *ReadSet) error {
 	to := cmp.Or(f.Table, t.Name)
 	var b sql.Builder
 	child, parent := b.Alias("child"), b.Alias("parent")
@@ -276,7 +276,7 @@ func validateForeignKey(env *Env, r *Execution, t *schema.Table, f *schema.Forei
 		return sql.Select{Columns: []*pg.Node{sql.Int(1)}, From: from, Where: same}.Exists()
 	}
 	orphans.Where = append(orphans.Where, sql.Not(matchIn(parents)))
-	orphan, err := env.first(r, unguarded(b.Statement(orphans.Node())))
+	orphan, err := env.firstRow(r, unguarded(b.Statement(orphans.Node())))
 	if err != nil {
 		return err
 	}
@@ -287,12 +287,12 @@ func validateForeignKey(env *Env, r *Execution, t *schema.Table, f *schema.Forei
 		}
 		return addReferencedRows(env, r, t, f, unguarded(b.Statement(referred.Node())), held)
 	}
-	return sqlerr.New(foreignKeyViolation, "insert or update on table %q violates foreign key constraint %q", nameIn(t.Name), f.Name).
-		WithDetail("%s is not present in table %q.", describeKey(r.fnCtx, f.Columns, orphan.Cols, 0), nameIn(to))
+	return sqlerr.New(foreignKeyViolation, "insert or update on table %q violates foreign key constraint %q", baseName(t.Name), f.Name).
+		WithDetail("%s is not present in table %q.", describeKey(r.fnCtx, f.Columns, orphan.Cols, 0), baseName(to))
 }
 
 // addReferencedRows holds the rows that a query gives, of the table that a foreign key refers to.
-func addReferencedRows(env *Env, r *Execution, t *schema.Table, f *schema.ForeignKey, query *sql.Statement, held *heldOf) error {
+func addReferencedRows(env *Env, r *Execution, t *schema.Table, f *schema.ForeignKey, query *sql.Statement, held *ReadSet) error {
 	to, err := referencedTable(r.ctx, env, t, f)
 	if err != nil {
 		return err
@@ -301,7 +301,7 @@ func addReferencedRows(env *Env, r *Execution, t *schema.Table, f *schema.Foreig
 	if err != nil {
 		return err
 	}
-	return env.each(r, q, nil, func(b *column.Batch) error {
+	return env.forEachBatch(r, q, nil, func(b *column.Batch) error {
 		held.add(to.ID, b.Cols[0], b.Cols[1])
 		return nil
 	})
@@ -336,7 +336,7 @@ func checkReferencedKeys(env *Env, k *catalog.Known, stays func(columns []string
 }
 
 // references drops the foreign keys that refer to tables which go, or refuses to.
-func (x *dropping) references() error {
+func (x *dropPlan) references() error {
 	edited := map[uint32]bool{}
 	for _, raw := range x.tables {
 		for _, ref := range x.env.catalog().Referring(raw) {
@@ -344,7 +344,7 @@ func (x *dropping) references() error {
 				continue
 			}
 			what := "constraint " + ref.Key.Name + " on table " + ref.Table.Name
-			if !x.yes {
+			if !x.cascade {
 				return sqlerr.New(dependentObjects, "cannot drop table %s because other objects depend on it", raw).
 					WithDetail("%s depends on table %s", what, raw).WithHint("Use DROP ... CASCADE to drop the dependent objects too.")
 			}

@@ -26,13 +26,13 @@ type freedKeys struct {
 	rows    []*column.Batch // for each, the keys
 	written []uint64        // for each, how many rows of the other table were committed before
 	next    []*column.Batch // for each, the keys that an UPDATE puts in their places
-	// later are actions that need the new rows to be there.
-	later []func() error
+	// deferred are actions that need the new rows to be there.
+	deferred []func() error
 }
 
-// endsKeys has the query of a DELETE or UPDATE give the keys that others may refer to: name is what the
+// selectReferencedKeys has the query of a DELETE or UPDATE give the keys that others may refer to: name is what the
 // query calls the table.
-func (x *replacement) endsKeys(env *Env, name string, sel *pg.SelectStmt) {
+func (x *updatePlan) selectReferencedKeys(env *Env, name string, sel *pg.SelectStmt) {
 	if env.txn.temps.of(x.table) != nil {
 		return
 	}
@@ -42,21 +42,21 @@ func (x *replacement) endsKeys(env *Env, name string, sel *pg.SelectStmt) {
 		}
 		x.frees = append(x.frees, freedKey{ref, len(sel.TargetList) + 2})
 		for _, c := range ref.Key.Keys {
-			sel.TargetList = append(sel.TargetList, resTarget(columnRef(name, c)))
+			sel.TargetList = append(sel.TargetList, resTarget(internalColumn(name, c)))
 		}
 	}
 }
 
-// mayMerge refuses clauses of MERGE that end keys which others may refer to.
-func (x *replacement) mayMerge(env *Env) error {
-	if x.endsKeys(env, "", &pg.SelectStmt{}); len(x.frees) > 0 {
+// checkMergeable refuses clauses of MERGE that end keys which others may refer to.
+func (x *updatePlan) checkMergeable(env *Env) error {
+	if x.selectReferencedKeys(env, "", &pg.SelectStmt{}); len(x.frees) > 0 {
 		return sqlerr.Unsupported("MERGE that deletes or updates keys referenced by a foreign key").WithHint("Use DELETE or UPDATE instead.")
 	}
 	return nil
 }
 
 // newFreed begins to gather the keys; nil where nobody refers to any.
-func (x *replacement) newFreed(env *Env) *freedKeys {
+func (x *updatePlan) newFreed(env *Env) *freedKeys {
 	if len(x.frees) == 0 {
 		return nil
 	}
@@ -89,8 +89,8 @@ func (f *freedKeys) add(b *column.Batch) {
 	}
 }
 
-// become notes the rows of the table that come in the place of those that were added last.
-func (f *freedKeys) become(t *schema.Table, rows *column.Batch) {
+// addNew notes the rows of the table that come in the place of those that were added last.
+func (f *freedKeys) addNew(t *schema.Table, rows *column.Batch) {
 	if f == nil {
 		return
 	}
@@ -114,12 +114,12 @@ func (f *freedKeys) nextOf(i int, values *keyRows) (out []*column.Vector) {
 	return out
 }
 
-// act carries out the actions that were put off until the new rows are there.
-func (f *freedKeys) act() error {
+// runDeferred carries out the actions that were put off until the new rows are there.
+func (f *freedKeys) runDeferred() error {
 	if f == nil {
 		return nil
 	}
-	for _, do := range f.later {
+	for _, do := range f.deferred {
 		if err := do(); err != nil {
 			return err
 		}
@@ -127,10 +127,10 @@ func (f *freedKeys) act() error {
 	return nil
 }
 
-// settle refuses the end of keys that rows refer to, or does with these what the constraint says, and
+// enforce refuses the end of keys that rows refer to, or does with these what the constraint says, and
 // returns what the commit has to tell. again are the keys of the rows that come in the place of those
 // that go.
-func (f *freedKeys) settle(env *Env, r *Execution, x *replacement, gone *goneRows, again *newKeys) (changes []Change, err error) {
+func (f *freedKeys) enforce(env *Env, r *Execution, x *updatePlan, gone *RowSet, again *KeyChecker) (changes []Change, err error) {
 	if f == nil {
 		return nil, nil
 	}
@@ -138,12 +138,12 @@ func (f *freedKeys) settle(env *Env, r *Execution, x *replacement, gone *goneRow
 	again.eachEncoded(func(text []byte) { stay[string(text)] = struct{}{} })
 	for i := range f.of {
 		ref := &f.of[i]
-		values, err := different(r.fnCtx, f.rows[i].Cols, f.rows[i].N, x.table, ref.Key.Keys)
+		values, err := distinctKeys(r.fnCtx, f.rows[i].Cols, f.rows[i].N, x.table, ref.Key.Keys)
 		if err != nil {
 			return nil, err
 		}
 		action, prefix := x.action(ref), keyPrefixOf(x.table, ref.Key.Keys)
-		ended := values.where(func(k int) bool { _, stays := stay[prefix+values.texts[k]]; return !stays })
+		ended := values.where(func(k int) bool { _, stays := stay[prefix+values.encoded[k]]; return !stays })
 		if x.verb != "UPDATE" || action == "" {
 			values = ended
 		} else { // a row that gets the key of another one takes along those that refer to it
@@ -166,9 +166,9 @@ func (f *freedKeys) settle(env *Env, r *Execution, x *replacement, gone *goneRow
 			return nil, f.stillReferred(r, x.table, ref, values, found)
 		case x.verb == "UPDATE":
 			next := f.nextOf(i, values)
-			f.later = append(f.later, func() error { return runAction(env, r, ref, action, values, next, nil) })
+			f.deferred = append(f.deferred, func() error { return runAction(env, r, ref, action, values, next, nil) })
 		case action == setDefault: // to a row that may be gone
-			f.later = append(f.later, func() error { return runAction(env, r, ref, action, values, nil, nil) })
+			f.deferred = append(f.deferred, func() error { return runAction(env, r, ref, action, values, nil, nil) })
 		default:
 			if err := runAction(env, r, ref, action, values, nil, gone); err != nil {
 				return nil, err
@@ -178,7 +178,7 @@ func (f *freedKeys) settle(env *Env, r *Execution, x *replacement, gone *goneRow
 			continue
 		}
 		hashes := make([]uint64, ended.n)
-		for k, text := range ended.texts {
+		for k, text := range ended.encoded {
 			hashes[k] = referenceHash(&ref.Key, text)
 		}
 		changes = append(changes, Change{Table: ref.Table.ID, Keys: &pb.KeyWrites{Written: f.written[i], Freed: sortedHashes(hashes)}})
@@ -197,7 +197,7 @@ func (k *keyRows) where(keep func(i int) bool) *keyRows {
 	out := &keyRows{cols: rest.Cols, n: rest.N}
 	for i := range k.n {
 		if keep(i) {
-			out.first, out.texts = append(out.first, k.first[i]), append(out.texts, k.texts[i])
+			out.first, out.encoded = append(out.first, k.first[i]), append(out.encoded, k.encoded[i])
 		}
 	}
 	return out
@@ -205,9 +205,9 @@ func (k *keyRows) where(keep func(i int) bool) *keyRows {
 
 // findReferencedKey looks for rows that refer to one of some keys, and returns the number of such a key, -1 for none.
 // Rows of the same table may go with them, which gone has; nil for none.
-func findReferencedKey(env *Env, r *Execution, ref *freedKey, values *keyRows, t *schema.Table, gone *goneRows) (found int, err error) {
-	defer env.inPresent(r)()
-	if err := env.txn.stageLoose(r.ctx); err != nil {
+func findReferencedKey(env *Env, r *Execution, ref *freedKey, values *keyRows, t *schema.Table, gone *RowSet) (found int, err error) {
+	defer env.readLatest(r)()
+	if err := env.txn.flushWrites(r.ctx); err != nil {
 		return -1, err
 	}
 	cols, err := castTo(r.fnCtx, values.cols, ref.Table, ref.Key.Columns)
@@ -215,7 +215,7 @@ func findReferencedKey(env *Env, r *Execution, ref *freedKey, values *keyRows, t
 		return -1, nil // a value that the other column cannot have
 	}
 	found = -1
-	return found, env.lookUp(r, ref.Table, ref.Key.Columns, cols, values.n, func(segment []byte, row int64, place int) error {
+	return found, env.lookUpKeys(r, ref.Table, ref.Key.Columns, cols, values.n, func(segment []byte, row int64, place int) error {
 		if ref.Table.ID != t.ID || gone == nil || !gone.has(segment, row) {
 			found = place
 		}
@@ -224,9 +224,9 @@ func findReferencedKey(env *Env, r *Execution, ref *freedKey, values *keyRows, t
 }
 
 func (f *freedKeys) stillReferred(r *Execution, t *schema.Table, ref *freedKey, values *keyRows, at int) error {
-	other := nameIn(ref.Table.Name)
-	return sqlerr.New(foreignKeyViolation, "update or delete on table %q violates foreign key constraint %q on table %q", nameIn(t.Name), ref.Key.Name, other).
-		WithDetail("%s is still referenced from table %q.", describeKey(r.fnCtx, ref.Key.Keys, values.cols, at), other).On(about(ref.Table, "", ref.Key.Name))
+	other := baseName(ref.Table.Name)
+	return sqlerr.New(foreignKeyViolation, "update or delete on table %q violates foreign key constraint %q on table %q", baseName(t.Name), ref.Key.Name, other).
+		WithDetail("%s is still referenced from table %q.", describeKey(r.fnCtx, ref.Key.Keys, values.cols, at), other).On(errorFields(ref.Table, "", ref.Key.Name))
 }
 
 // Actions of foreign keys, beside "" that refuses.
@@ -236,7 +236,7 @@ const (
 )
 
 // action returns what becomes of the rows that refer to a key which the statement ends.
-func (x *replacement) action(ref *freedKey) string {
+func (x *updatePlan) action(ref *freedKey) string {
 	if x.verb == "DELETE" {
 		return ref.Key.OnDelete
 	}
@@ -245,7 +245,7 @@ func (x *replacement) action(ref *freedKey) string {
 
 // runAction carries out the action of a foreign key for the rows that refer to some keys, as a statement of its
 // own. next are what the keys become, nil if their rows go. gone are rows that go anyway.
-func runAction(env *Env, r *Execution, ref *freedKey, action string, values *keyRows, next []*column.Vector, gone *goneRows) error {
+func runAction(env *Env, r *Execution, ref *freedKey, action string, values *keyRows, next []*column.Vector, gone *RowSet) error {
 	cols, err := castTo(r.fnCtx, values.cols, ref.Table, ref.Key.Columns)
 	if err != nil {
 		return err
@@ -253,7 +253,7 @@ func runAction(env *Env, r *Execution, ref *freedKey, action string, values *key
 	keys := &column.Batch{N: values.n, Cols: cols}
 	var b sql.Builder
 	table := b.Alias("table")
-	v, where := wantedKeys(&b, ref.Table, table, ref.Key.Columns, &keys)
+	v, where := keyRelation(&b, ref.Table, table, ref.Key.Columns, &keys)
 	if next, err = castTo(r.fnCtx, next, ref.Table, ref.Key.Columns); err != nil {
 		return err
 	}
@@ -269,26 +269,26 @@ func runAction(env *Env, r *Execution, ref *freedKey, action string, values *key
 		set = append(set, sql.As(to, c))
 	}
 	query := sql.Select{From: sql.From(virtualRef(v.Name)), Where: where}.Node()
-	x := &replacement{verb: "UPDATE", beside: v, except: gone}
+	x := &updatePlan{verb: "UPDATE", extra: v, except: gone}
 	if action == cascade && next == nil {
 		x.verb, set = "DELETE", nil
 	}
 	old := r.runner
 	defer func() { r.runner = old }()
-	r.runner = env.newRunnerOf(r, false, "", nil) // its first look comes behind the count of rows
-	own := &Prepared{Parsed: unguarded(b.Statement(query)), catalog: env.txn.version()}
+	r.runner = env.newRunnerAt(r, false, "", nil) // its first look comes behind the count of rows
+	own := &Prepared{Parsed: unguarded(b.Statement(query)), catalogVersion: env.txn.catalogVersion()}
 	if err := x.prepare(r.ctx, env, own, env.tableRef(ref.Table, table), query.GetSelectStmt(), set, nil); err != nil {
 		return err
 	}
 	err = x.once(env, r, nil)
 	if o, ok := env.catalog().Protected(catalog.OID(ref.Table.ID)); ok && !env.authz.rights().ReadsWholly(o) {
-		dropRowOf(err)
+		redactRow(err)
 	}
 	return err
 }
 
-// follows tells whether the end of rows may be that of others, which is one step.
-func (x *replacement) follows() bool {
+// hasActions tells whether the end of rows may be that of others, which is one step.
+func (x *updatePlan) hasActions() bool {
 	return slices.ContainsFunc(x.frees, func(f freedKey) bool { return x.action(&f) != "" })
 }
 
@@ -310,8 +310,8 @@ func checkTruncatable(env *Env, tables []*schema.Table) error {
 		for _, ref := range env.catalog().Referring(t.Name) {
 			if env.txn.temps.of(t) == nil && !slices.ContainsFunc(tables, func(o *schema.Table) bool { return o.ID == ref.Table.ID }) {
 				return sqlerr.New(sqlerr.FeatureNotSupported, "cannot truncate a table referenced in a foreign key constraint").
-					WithDetail("Table %q references %q.", nameIn(ref.Table.Name), nameIn(t.Name)).
-					WithHint("Truncate table %q at the same time.", nameIn(ref.Table.Name))
+					WithDetail("Table %q references %q.", baseName(ref.Table.Name), baseName(t.Name)).
+					WithHint("Truncate table %q at the same time.", baseName(ref.Table.Name))
 			}
 		}
 	}

@@ -17,24 +17,24 @@ import (
 // such that say that their key is gone. In a partial upsert table they have the columns that change, and no others: so
 // what the stream says of these at the same time stays.
 
-// onlyAdded tells that SQL changes a table by adding rows.
-func onlyAdded(t *schema.Table) bool { return t.Temporal() != nil || t.Config.Replaces() }
+// isVersioned tells that SQL changes a table by adding rows.
+func isVersioned(t *schema.Table) bool { return t.Temporal() != nil || t.Config.Replaces() }
 
 // prepareUpsertUpdate plans a DELETE or UPDATE of an upsert table with a stream; sel and set are as for prepareTemporalUpdate.
 func prepareUpsertUpdate(ctx context.Context, env *Env, p *Prepared, verb string, t *schema.Table, r *pg.RangeVar, sel *pg.SelectStmt, set, returning []*pg.Node) error {
-	if err := changesPresent(p.Parsed, r, verb); err != nil {
+	if err := rejectSnapshotTarget(p.Parsed, r, verb); err != nil {
 		return err
 	}
 	if t.Config.Upsert.Partial && len(returning) > 0 {
 		return sqlerr.Unsupported(verb + " with RETURNING on a partial upsert table").WithHint("Partial rows are merged after they are written. Use SELECT to read the merged rows.")
 	}
-	values, err := renewedValues(p.Parsed, verb, t, set)
+	values, err := upsertAssignments(p.Parsed, verb, t, set)
 	if err != nil {
 		return err
 	}
-	x := &revision{verb: verb, table: t}
+	x := &versionedUpdate{verb: verb, table: t}
 	sel.FromClause = append(sql.From(r), sel.FromClause...)
-	if err := x.pieces.plan(ctx, env, p, t, calledAs(r), sel, values, p.given); err != nil {
+	if err := x.pieces.plan(ctx, env, p, t, aliasOrName(r), sel, values, p.declaredTypes); err != nil {
 		return err
 	}
 	if verb == "UPDATE" {
@@ -42,27 +42,27 @@ func prepareUpsertUpdate(ctx context.Context, env *Env, p *Prepared, verb string
 			return err
 		}
 	}
-	p.ParamTypes, p.writing = x.pieces.rows.query.ParamTypes, x
+	p.ParamTypes, p.statement = x.pieces.rows.query.ParamTypes, x
 	if len(returning) > 0 {
 		x.returning, err = prepareReturning(ctx, env, p, t, r, returning)
 	}
 	return err
 }
 
-// revise tells that a statement makes its rows of others, which it is about to look for. Of two statements that change the same at
+// trackConflicts tells that a statement makes its rows of others, which it is about to look for. Of two statements that change the same at
 // the same time, one looks again: the log finds them by the commit base of a temporal table, and by the keys of other rows.
 // What a stream says meanwhile of such is held against them by the columns of comparison.
-func (k *intake) revise(r *Execution, base uint64) {
-	if k.looked, k.base = k.table.Temporal() != nil, base; k.looked {
+func (k *tableWriter) trackConflicts(r *Execution, base uint64) {
+	if k.hasBase, k.base = k.table.Temporal() != nil, base; k.hasBase {
 		return
 	}
-	k.revises = true
-	k.keys = &newKeys{table: k.table, rows: &column.Batch{}, memory: r.fnCtx.Memory, env: k.env, ctx: r.fnCtx, written: k.env.txn.Writer.Written(k.table.ID)}
+	k.keysUnchecked = true
+	k.keys = &KeyChecker{table: k.table, rows: &column.Batch{}, memory: r.fnCtx.Memory, env: k.env, ctx: r.fnCtx, written: k.env.txn.Writer.Written(k.table.ID)}
 	k.keys.addKey(schema.Unique{Name: schema.PrimaryKeyName(k.table.Name), Columns: k.table.Schema.PrimaryKey})
 }
 
-// renewedValues returns what the rows say that a DELETE or UPDATE writes, by field; nil for what stays as it is.
-func renewedValues(parsed *sql.Statement, verb string, t *schema.Table, set []*pg.Node) ([]*pg.Node, error) {
+// upsertAssignments returns what the rows say that a DELETE or UPDATE writes, by field; nil for what stays as it is.
+func upsertAssignments(parsed *sql.Statement, verb string, t *schema.Table, set []*pg.Node) ([]*pg.Node, error) {
 	u, how, values := t.Config.Upsert, t.MergedBy(), make([]*pg.Node, len(t.Schema.Fields))
 	for i, by := range how { // NULL leaves the value of the row before
 		if by != "" && by != schema.ForceOverwrite && !t.Schema.Fields[i].NotNull && u.Partial {
@@ -70,7 +70,7 @@ func renewedValues(parsed *sql.Statement, verb string, t *schema.Table, set []*p
 		}
 	}
 	if verb == "DELETE" {
-		gone, err := goneColumn(t)
+		gone, err := tombstoneColumn(t)
 		if err != nil {
 			return nil, err
 		}
@@ -98,8 +98,8 @@ func renewedValues(parsed *sql.Statement, verb string, t *schema.Table, set []*p
 	return values, nil
 }
 
-// goneColumn returns the column that says that a row takes its key away.
-func goneColumn(t *schema.Table) (int, error) {
+// tombstoneColumn returns the column that says that a row takes its key away.
+func tombstoneColumn(t *schema.Table) (int, error) {
 	name := t.Config.Upsert.Deleted
 	if name == "" {
 		return 0, sqlerr.Unsupported("DELETE from a stream table without the deleted_by option").
@@ -108,9 +108,9 @@ func goneColumn(t *schema.Table) (int, error) {
 	return t.Schema.Index(name), nil
 }
 
-// lacks has the rows of an INSERT or COPY into a partial upsert table with a stream lack the columns that it does not
+// nullOmittedColumns has the rows of an INSERT or COPY into a partial upsert table with a stream lack the columns that it does not
 // name, in the place of their defaults: what is there stays.
-func (ins *insertion) lacks() {
+func (ins *insertPlan) nullOmittedColumns() {
 	if c := ins.table.Config; !c.Replaces() || c.Upsert == nil || !c.Upsert.Partial {
 		return
 	}
@@ -132,24 +132,24 @@ func checkMerge(t *schema.Table) error {
 	return nil
 }
 
-// identity says which rows of a table that are only added meet: those with the same key, and in a temporal table a part of
+// conflictKey says which rows of a table that are only added meet: those with the same key, and in a temporal table a part of
 // their valid time in common.
-type identity struct {
+type conflictKey struct {
 	key      []string
 	from, to string // columns of valid time, "" for none
 }
 
-func identityOf(t *schema.Table) identity {
+func conflictKeyOf(t *schema.Table) conflictKey {
 	x := t.Temporal()
 	switch {
 	case x == nil:
-		return identity{key: t.Schema.PrimaryKey}
+		return conflictKey{key: t.Schema.PrimaryKey}
 	case x.Forward:
-		return identity{key: x.Key, from: x.ValidFrom}
+		return conflictKey{key: x.Key, from: x.ValidFrom}
 	}
-	return identity{key: x.Key, from: x.ValidFrom, to: x.ValidTo}
+	return conflictKey{key: x.Key, from: x.ValidFrom, to: x.ValidTo}
 }
 
-func (x *identity) has(column string) bool {
+func (x *conflictKey) has(column string) bool {
 	return slices.Contains(x.key, column) || column == x.from || column == x.to
 }

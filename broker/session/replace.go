@@ -16,32 +16,32 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// replacement is a prepared DELETE or UPDATE. A query finds the rows, by segment and number,
+// updatePlan is a prepared DELETE or UPDATE. A query finds the rows, by segment and number,
 // and computes what takes their place. Both are published in one step, so that nobody sees a
 // row twice or not at all.
-type replacement struct {
+type updatePlan struct {
 	verb  string // DELETE or UPDATE
 	table *schema.Table
 	query *Prepared
 	// rows makes rows of the table from the columns of the query behind the first two: for an
 	// UPDATE the new ones, for a DELETE with RETURNING those that go, else nil.
-	rows      *insertion
+	rows      *insertPlan
 	returning *returning
 	set       []string      // the columns that an UPDATE sets
-	beside    *plan.Virtual // what else the query may name, nil for nothing
+	extra     *plan.Virtual // what else the query may name, nil for nothing
 	frees     []freedKey    // keys of the rows that others may refer to
-	except    *goneRows     // rows that go by another statement, nil for none
+	except    *RowSet       // rows that go by another statement, nil for none
 	// over makes the rows that come of those that the query finds, nil to leave them as they are.
-	over  func(found *column.Batch) *column.Batch
-	known uint64 // Session.knows when it was prepared
+	over         func(found *column.Batch) *column.Batch
+	catalogIndex uint64 // Session.knows when it was prepared
 }
 
-// maxReplacements is how often a statement outside of a block chooses its rows when others
+// maxConflictAttempts is how often a statement outside of a block chooses its rows when others
 // were faster.
-const maxReplacements = 10
+const maxConflictAttempts = 10
 
 func prepareDelete(ctx context.Context, env *Env, p *Prepared, n *pg.DeleteStmt) error {
-	x := &replacement{verb: "DELETE"}
+	x := &updatePlan{verb: "DELETE"}
 	sel := &pg.SelectStmt{WithClause: n.WithClause, WhereClause: n.WhereClause, FromClause: n.UsingClause}
 	t, err := resolveTarget(ctx, env, p, n.Relation, access.Delete, nil)
 	switch {
@@ -49,14 +49,14 @@ func prepareDelete(ctx context.Context, env *Env, p *Prepared, n *pg.DeleteStmt)
 		return err
 	case t.Temporal() != nil:
 		return prepareTemporalUpdate(ctx, env, p, x.verb, t, n.Relation, sel, nil, n.ReturningClause.GetExprs())
-	case onlyAdded(t):
+	case isVersioned(t):
 		return prepareUpsertUpdate(ctx, env, p, x.verb, t, n.Relation, sel, nil, n.ReturningClause.GetExprs())
 	}
 	return x.prepare(ctx, env, p, n.Relation, sel, nil, n.ReturningClause.GetExprs())
 }
 
 func prepareUpdate(ctx context.Context, env *Env, p *Prepared, n *pg.UpdateStmt) error {
-	x := &replacement{verb: "UPDATE"}
+	x := &updatePlan{verb: "UPDATE"}
 	sel := &pg.SelectStmt{WithClause: n.WithClause, WhereClause: n.WhereClause, FromClause: n.FromClause}
 	t, err := resolveTarget(ctx, env, p, n.Relation, access.Update, n.TargetList)
 	switch {
@@ -64,7 +64,7 @@ func prepareUpdate(ctx context.Context, env *Env, p *Prepared, n *pg.UpdateStmt)
 		return err
 	case t.Temporal() != nil:
 		return prepareTemporalUpdate(ctx, env, p, x.verb, t, n.Relation, sel, n.TargetList, n.ReturningClause.GetExprs())
-	case onlyAdded(t):
+	case isVersioned(t):
 		return prepareUpsertUpdate(ctx, env, p, x.verb, t, n.Relation, sel, n.TargetList, n.ReturningClause.GetExprs())
 	}
 	return x.prepare(ctx, env, p, n.Relation, sel, n.TargetList, n.ReturningClause.GetExprs())
@@ -72,17 +72,17 @@ func prepareUpdate(ctx context.Context, env *Env, p *Prepared, n *pg.UpdateStmt)
 
 // prepare plans the query: sel has its conditions and further tables, set what an UPDATE
 // assigns.
-func (x *replacement) prepare(ctx context.Context, env *Env, p *Prepared, r *pg.RangeVar, sel *pg.SelectStmt, set, returning []*pg.Node) (err error) {
-	if err := changesPresent(p.Parsed, r, x.verb); err != nil {
+func (x *updatePlan) prepare(ctx context.Context, env *Env, p *Prepared, r *pg.RangeVar, sel *pg.SelectStmt, set, returning []*pg.Node) (err error) {
+	if err := rejectSnapshotTarget(p.Parsed, r, x.verb); err != nil {
 		return err
 	}
-	x.known = env.txn.knows()
+	x.catalogIndex = env.txn.catalogIndex()
 	need, _ := access.Named(x.verb)
 	if x.table, err = resolveTarget(ctx, env, p, r, need, set); err != nil {
 		return err
 	}
 	sel.FromClause = append(sql.From(r), sel.FromClause...)
-	name := calledAs(r)
+	name := aliasOrName(r)
 	if x.verb == "UPDATE" || len(returning) > 0 {
 		if err := x.assign(p, name, sel, set); err != nil {
 			return err
@@ -96,7 +96,7 @@ func (x *replacement) prepare(ctx context.Context, env *Env, p *Prepared, r *pg.
 	if err := x.plan(ctx, env, p, name, sel); err != nil {
 		return err
 	}
-	p.writing = x
+	p.statement = x
 	if len(returning) > 0 {
 		x.returning, err = prepareReturning(ctx, env, p, x.table, r, returning)
 	}
@@ -104,7 +104,7 @@ func (x *replacement) prepare(ctx context.Context, env *Env, p *Prepared, r *pg.
 }
 
 // assign makes the columns of the table: those that are set, and the others as they are.
-func (x *replacement) assign(p *Prepared, name string, sel *pg.SelectStmt, set []*pg.Node) error {
+func (x *updatePlan) assign(p *Prepared, name string, sel *pg.SelectStmt, set []*pg.Node) error {
 	cols := []int{}
 	if len(set) > 0 {
 		var err error
@@ -112,7 +112,7 @@ func (x *replacement) assign(p *Prepared, name string, sel *pg.SelectStmt, set [
 			return err
 		}
 	}
-	x.rows = &insertion{table: x.table, from: make([]int, len(x.table.Schema.Fields))}
+	x.rows = &insertPlan{table: x.table, from: make([]int, len(x.table.Schema.Fields))}
 	values := make([]*pg.Node, len(x.rows.from))
 	for i, c := range cols {
 		x.set = append(x.set, x.table.Schema.Fields[c].Name)
@@ -138,10 +138,10 @@ func (x *replacement) assign(p *Prepared, name string, sel *pg.SelectStmt, set [
 				WithDetail("Column %q is an identity column defined as GENERATED ALWAYS.", f.Name)
 		}
 		if f := &x.table.Schema.Fields[i]; values[i] != nil && ddl.Generated(f) {
-			return updatedGenerated(f)
+			return generatedUpdateError(f)
 		}
 		if values[i] == nil {
-			values[i] = columnRef(name, x.table.Schema.Fields[i].Name)
+			values[i] = internalColumn(name, x.table.Schema.Fields[i].Name)
 		}
 		x.rows.from[i] = len(sel.TargetList)
 		sel.TargetList = append(sel.TargetList, resTarget(values[i]))
@@ -165,8 +165,8 @@ func assigned(n *pg.Node) (*pg.Node, error) {
 	return row.Args[m.Colno-1], nil
 }
 
-// columnRef names a column for the session itself: the client must not get its value.
-func columnRef(parts ...string) *pg.Node {
+// internalColumn names a column for the session itself: the client must not get its value.
+func internalColumn(parts ...string) *pg.Node {
 	c := sql.Column(parts...)
 	c.GetColumnRef().Location = plan.OwnLocation
 	return c
@@ -176,8 +176,8 @@ func columnRef(parts ...string) *pg.Node {
 func resTarget(v *pg.Node) *pg.Node { return sql.As(v, "") }
 
 // plan plans the query behind the names of its rows.
-func (x *replacement) plan(ctx context.Context, env *Env, p *Prepared, name string, sel *pg.SelectStmt) error {
-	types := append([]schema.Type(nil), p.given...)
+func (x *updatePlan) plan(ctx context.Context, env *Env, p *Prepared, name string, sel *pg.SelectStmt) error {
+	types := append([]schema.Type(nil), p.declaredTypes...)
 	var cols []int
 	if x.rows != nil {
 		for i, from := range x.rows.from {
@@ -188,88 +188,88 @@ func (x *replacement) plan(ctx context.Context, env *Env, p *Prepared, name stri
 		}
 		x.rows.typeTargets(sel, cols, &types)
 	}
-	x.endsKeys(env, name, sel)
-	sel.TargetList = append([]*pg.Node{resTarget(columnRef(name, "_segment")), resTarget(columnRef(name, "_row"))}, sel.TargetList...)
+	x.selectReferencedKeys(env, name, sel)
+	sel.TargetList = append([]*pg.Node{resTarget(internalColumn(name, "_segment")), resTarget(internalColumn(name, "_row"))}, sel.TargetList...)
 	parsed := *p.Parsed
 	parsed.Node = &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: sel}}
-	names, keep := env.names(), env.settings.known().keepSubqueries
-	if x.beside != nil {
-		names, keep = withVirtual(names, x.beside), true
+	names, keep := env.planCatalog(), env.settings.parsed().keepSubqueries
+	if x.extra != nil {
+		names, keep = withVirtual(names, x.extra), true
 	}
 	q, err := env.planIn(ctx, &parsed, types, keep, names)
 	if err != nil {
 		return err
 	}
 	for i, c := range cols {
-		if err := mayStore(&x.table.Schema.Fields[c], q.Columns[i+2].Type, -1); err != nil {
+		if err := checkAssignable(&x.table.Schema.Fields[c], q.Columns[i+2].Type, -1); err != nil {
 			return err
 		}
 	}
-	x.query = &Prepared{Parsed: &parsed, query: q, Columns: q.Columns, ParamTypes: q.ParamTypes, given: types, catalog: p.catalog}
+	x.query = &Prepared{Parsed: &parsed, query: q, Columns: q.Columns, ParamTypes: q.ParamTypes, declaredTypes: types, catalogVersion: p.catalogVersion}
 	p.ParamTypes = q.ParamTypes
 	return nil
 }
 
-// write implements writing. Where others took rows away that were chosen, a statement outside
+// Execute implements writing. Where others took rows away that were chosen, a statement outside
 // of a block chooses again.
-func (x *replacement) write(ctx context.Context, env *Env, r *Execution, p *Prepared, params []column.Value) error {
-	if err := env.txn.mayReplace(x.verb); err != nil {
+func (x *updatePlan) Execute(ctx context.Context, env *Env, r *Execution, p *Prepared, params []column.Value) error {
+	if err := env.txn.checkNoSnapshot(x.verb); err != nil {
 		return err
 	}
-	env.arm(ctx, r, p.Text(), false)
-	return env.retry(r, p, maxReplacements, func(w writing) error {
-		x := w.(*replacement)
-		if !x.follows() {
+	env.beginWithRunner(ctx, r, p.Text(), false)
+	return env.retry(r, p, maxConflictAttempts, func(w Statement) error {
+		x := w.(*updatePlan)
+		if !x.hasActions() {
 			return x.once(env, r, params)
 		}
-		return env.txn.asOne(r.ctx, func() error { return x.once(env, r, params) })
+		return env.txn.atomically(r.ctx, func() error { return x.once(env, r, params) })
 	})
 }
 
-func (x *replacement) once(env *Env, r *Execution, params []column.Value) error {
+func (x *updatePlan) once(env *Env, r *Execution, params []column.Value) error {
 	k := newTableWriter(r.ctx, env, x.table)
-	defer k.drop()
+	defer k.close()
 	if x.returning != nil {
-		k.kept = emptyRows(x.table)
+		k.retained = emptyRows(x.table)
 	}
 	if x.verb == "UPDATE" {
 		k.keys, k.refs = newKeyChecker(env, r, x.table, x.set), newForeignKeyChecker(env, r, x.table, x.set)
 	}
 	frees := x.newFreed(env)
-	gone, err := x.take(env, r, k, params, frees)
+	gone, err := x.collect(env, r, k, params, frees)
 	if err == nil {
-		err = k.settle(r, gone)
+		err = k.checkKeys(r, gone)
 	}
 	if err != nil {
 		return err
 	}
-	changes, err := frees.settle(env, r, x, gone, k.keys)
+	changes, err := frees.enforce(env, r, x, gone, k.keys)
 	if err != nil {
 		return err
 	}
 	k.more = append(k.more, changes...)
 	if x.returning != nil { // it may fail, and then nothing is written
-		if r.batches, err = x.returning.compute(env, r, k.kept, k.kept.N, params); err != nil {
+		if r.batches, err = x.returning.compute(env, r, k.retained, k.retained.N, params); err != nil {
 			return err
 		}
 	}
 	if gone.n > 0 {
-		if err = k.publish(gone, x.known); err == nil {
-			err = frees.act()
+		if err = k.finishWithDeletes(gone, x.catalogIndex); err == nil {
+			err = frees.runDeferred()
 		}
 	}
 	r.tag = x.verb + " " + strconv.FormatInt(gone.n, 10)
 	return err
 }
 
-// take runs the query, gives new rows to k, and returns which old ones go.
-func (x *replacement) take(env *Env, r *Execution, k *intake, params []column.Value, frees *freedKeys) (*goneRows, error) {
-	rows, err := env.within(r, x.query, params)
+// collect runs the query, gives new rows to k, and returns which old ones go.
+func (x *updatePlan) collect(env *Env, r *Execution, k *tableWriter, params []column.Value, frees *freedKeys) (*RowSet, error) {
+	rows, err := env.query(r, x.query, params)
 	if err != nil {
 		return nil, err
 	}
 	defer rows.Close()
-	gone := &goneRows{}
+	gone := &RowSet{}
 	for {
 		b, err := rows.Next()
 		if err != nil || b == nil {
@@ -278,7 +278,7 @@ func (x *replacement) take(env *Env, r *Execution, k *intake, params []column.Va
 		if x.except != nil {
 			b = b.Where(func(i int) bool { return !x.except.has(b.Cols[0].Value(i).B, b.Cols[1].Value(i).I) })
 		}
-		b = env.txn.view.take(x.table, b)
+		b = env.txn.view.claimRows(x.table, b)
 		if x.over != nil {
 			b = x.over(b)
 		}
@@ -287,15 +287,15 @@ func (x *replacement) take(env *Env, r *Execution, k *intake, params []column.Va
 		if b.N == 0 || x.rows == nil {
 			continue
 		}
-		out, err := x.rows.columns(r.fnCtx, b)
+		out, err := x.rows.buildRows(r.fnCtx, b)
 		if err != nil {
 			return nil, err
 		}
 		if x.verb == "DELETE" {
-			k.kept.Extend(out)
+			k.retained.Extend(out)
 			continue
 		}
-		frees.become(x.table, out)
+		frees.addNew(x.table, out)
 		if err := k.add(out); err != nil {
 			return nil, err
 		}

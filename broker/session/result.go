@@ -21,8 +21,8 @@ type Notice struct{ Severity, Code, Message string }
 type Result struct {
 	exec    Execution
 	session *Session
-	witness *witness // nil if the statement is not audited
-	cursor  *cursor  // the cursor that a FETCH reads
+	auditor *Auditor // nil if the statement is not audited
+	cursor  *Cursor  // the cursor that a FETCH reads
 	empty   bool
 	closed  bool
 }
@@ -52,12 +52,12 @@ func (r *Result) Suspend() {
 		r.cursor.suspend()
 		return
 	}
-	r.exec.leaveGate()
-	if r.exec.turn != nil {
-		r.exec.turn.Stop()
+	r.exec.leaveAdmission()
+	if r.exec.fetchTimer != nil {
+		r.exec.fetchTimer.Stop()
 	}
-	if r.exec.query != nil {
-		r.session.running.CompareAndSwap(r.exec.query, nil)
+	if r.exec.running != nil {
+		r.session.running.CompareAndSwap(r.exec.running, nil)
 	}
 }
 
@@ -67,21 +67,21 @@ func (r *Result) Resume() {
 		r.cursor.resume()
 		return
 	}
-	if r.exec.query == nil || r.closed {
+	if r.exec.running == nil || r.closed {
 		return
 	}
-	if r.exec.turn != nil {
-		r.exec.turn.Reset(r.exec.turnTime)
+	if r.exec.fetchTimer != nil {
+		r.exec.fetchTimer.Reset(r.exec.fetchTimeout)
 	}
-	r.session.running.Store(r.exec.query)
-	if err := r.exec.enter(); err != nil {
-		r.exec.query.cancel(err)
+	r.session.running.Store(r.exec.running)
+	if err := r.exec.admit(); err != nil {
+		r.exec.running.cancel(err)
 	}
 }
 
 // Binary tells that a simple query is to be answered in binary form: it fetches from a
 // cursor that was declared so.
-func (r *Result) Binary() bool { return r.cursor != nil && r.cursor.is(cursorBinary) }
+func (r *Result) Binary() bool { return r.cursor != nil && r.cursor.is(optionBinary) }
 
 // Copy returns how the rows are to be sent as a copy; nil where they are a result.
 func (r *Result) Copy() *CopyOptions {
@@ -91,10 +91,10 @@ func (r *Result) Copy() *CopyOptions {
 
 // QueryID names the execution for cancellation; "" for commands.
 func (r *Result) QueryID() string {
-	if r.exec.query == nil {
+	if r.exec.running == nil {
 		return ""
 	}
-	return r.exec.query.id
+	return r.exec.running.id
 }
 
 // Empty tells that the statement was empty.
@@ -106,7 +106,7 @@ func (r *Execution) Next() (*column.Batch, error) {
 	if len(r.batches) > 0 {
 		b := r.batches[0]
 		r.batches = r.batches[1:]
-		r.n += int64(b.N)
+		r.rowCount += int64(b.N)
 		return b, nil
 	}
 	if r.rows == nil {
@@ -115,37 +115,37 @@ func (r *Execution) Next() (*column.Batch, error) {
 	for {
 		b, err := r.rows.Next()
 		if err == nil && b != nil {
-			err = r.watched.stillAllowed()
+			err = r.watch.check()
 		}
 		if err != nil {
-			r.failed = r.explain(err)
-			return nil, r.failed
+			r.err = r.clientError(err)
+			return nil, r.err
 		}
 		if b == nil || b.N > 0 {
 			if b != nil {
-				r.n += int64(b.N)
-				r.tellSnapshot()
+				r.rowCount += int64(b.N)
+				r.saveSnapshot()
 			}
 			return b, nil
 		}
 	}
 }
 
-// tellSnapshot has the session know the snapshot of rows that are taken a few at a time.
-func (r *Execution) tellSnapshot() {
-	if !r.paused || r.told || r.runner == nil {
+// saveSnapshot has the session know the snapshot of rows that are taken a few at a time.
+func (r *Execution) saveSnapshot() {
+	if !r.paused || r.snapshotSaved || r.runner == nil {
 		return
 	}
-	r.told = true
+	r.snapshotSaved = true
 	if at := r.runner.Stats().Snapshot; at != nil {
-		r.env.settings.last = at
+		r.env.settings.lastSnapshot = at
 	}
 }
 
-// explain turns the error of a cancelled context into the reason for it.
-func (r *Execution) explain(err error) error {
+// clientError turns the error of a cancelled context into the reason for it.
+func (r *Execution) clientError(err error) error {
 	if r.prepared.hidesRows() {
-		dropRowOf(err)
+		redactRow(err)
 	}
 	if r.ctx == nil || r.ctx.Err() == nil {
 		return err
@@ -165,7 +165,7 @@ func (r *Execution) explain(err error) error {
 // whole and adds the notice of a partial one.
 func (r *Result) Finish() error {
 	if r.CopyIn() != nil {
-		r.witness.succeeded()
+		r.auditor.succeeded()
 	}
 	if r.exec.runner == nil { // a cursor's query has its own
 		return nil
@@ -173,7 +173,7 @@ func (r *Result) Finish() error {
 	st := r.exec.runner.Stats()
 	r.exec.stats = &st
 	if st.Snapshot != nil {
-		r.session.settings.last = st.Snapshot
+		r.session.settings.lastSnapshot = st.Snapshot
 	}
 	if len(st.Missing) > 0 {
 		r.exec.notice("WARNING", sqlerr.PartialResult, "partial result: missing "+joinLimited(st.Missing, 10))
@@ -203,7 +203,7 @@ func (r *Result) Stats() LeafStats {
 func (r *Result) Notices() []Notice {
 	n := r.exec.notices
 	r.exec.notices = nil
-	if least := r.session.settings.known().notices; n != nil {
+	if least := r.session.settings.parsed().minSeverity; n != nil {
 		n = slices.DeleteFunc(n, func(n Notice) bool { return slices.Index(severities, strings.ToLower(n.Severity)) < least })
 	}
 	return n
@@ -245,15 +245,15 @@ func (r *Result) Close() {
 	if r.exec.rows != nil {
 		r.exec.rows.Close()
 	}
-	if r.exec.turn != nil {
-		r.exec.turn.Stop()
+	if r.exec.fetchTimer != nil {
+		r.exec.fetchTimer.Stop()
 	}
-	if r.exec.query != nil {
+	if r.exec.running != nil {
 		r.exec.stop()
-		r.exec.query.cancel(nil)
+		r.exec.running.cancel(nil)
 		r.exec.memory.Close()
-		r.exec.leaveGate()
-		r.session.eng.end(r.session, r.exec.query)
+		r.exec.leaveAdmission()
+		r.session.eng.end(r.session, r.exec.running)
 	}
 	r.session.record(r)
 }

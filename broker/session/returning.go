@@ -48,8 +48,8 @@ func prepareReturning(ctx context.Context, env *Env, p *Prepared, t *schema.Tabl
 	parsed.Node = &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: &pg.SelectStmt{
 		TargetList: exprs, FromClause: []*pg.Node{{Node: &pg.Node_RangeVar{RangeVar: from}}},
 	}}}
-	names := plan.Overlay{Base: env.names(), Relations: map[string]*plan.Relation{writtenRows: {Virtual: v, OID: table.OID, Of: t}}}
-	q, err := env.planIn(ctx, &parsed, p.ParamTypes, env.settings.known().keepSubqueries, names)
+	names := plan.Overlay{Base: env.planCatalog(), Relations: map[string]*plan.Relation{writtenRows: {Virtual: v, OID: table.OID, Of: t}}}
+	q, err := env.planIn(ctx, &parsed, p.ParamTypes, env.settings.parsed().keepSubqueries, names)
 	if err != nil {
 		return nil, err
 	}
@@ -58,7 +58,7 @@ func prepareReturning(ctx context.Context, env *Env, p *Prepared, t *schema.Tabl
 		setParam(&types, i+1, t)
 	}
 	p.ParamTypes, p.Columns = types, q.Columns
-	ret.query = &Prepared{Parsed: &parsed, query: q, ParamTypes: q.ParamTypes, given: q.ParamTypes, names: names}
+	ret.query = &Prepared{Parsed: &parsed, query: q, ParamTypes: q.ParamTypes, declaredTypes: q.ParamTypes, names: names}
 	return ret, nil
 }
 
@@ -72,7 +72,7 @@ func (ret *returning) compute(env *Env, r *Execution, rows *column.Batch, fresh 
 	ret.rows = &column.Batch{N: rows.N, Cols: append(slices.Clip(rows.Cols), xmax)}
 	defer func() { ret.rows = nil }()
 	var all []*column.Batch
-	err := env.each(r, ret.query, params[:len(ret.query.ParamTypes)], func(b *column.Batch) error {
+	err := env.forEachBatch(r, ret.query, params[:len(ret.query.ParamTypes)], func(b *column.Batch) error {
 		all = append(all, copyRows(b))
 		return nil
 	})

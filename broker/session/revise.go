@@ -15,25 +15,25 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// revision is a prepared DELETE or UPDATE of a table whose rows are only added, such as a temporal one. A query finds what is known of its rows
+// versionedUpdate is a prepared DELETE or UPDATE of a table whose rows are only added, such as a temporal one. A query finds what is known of its rows
 // in the wanted valid time; for each piece of that a row is added which says otherwise.
-type revision struct {
+type versionedUpdate struct {
 	verb   string
 	table  *schema.Table
-	pieces revisedRows
+	pieces versionRows
 	// resumed are, in a FORWARD table, the rows by which what was true before goes on where the
 	// wanted time ends. Without a query there are none.
-	resumed revisedRows
+	resumed versionRows
 	// returning is about the pieces, as they are written; nil without.
 	returning *returning
 }
 
-// revisedRows are the rows of a query as they are written.
-type revisedRows struct {
-	rows *insertion // with the query; nil for none
+// versionRows are the rows of a query as they are written.
+type versionRows struct {
+	rows *insertPlan // with the query; nil for none
 	op   schema.Op
-	// beside is what else the query may name, nil for nothing.
-	beside *plan.Virtual
+	// extra is what else the query may name, nil for nothing.
+	extra *plan.Virtual
 }
 
 // prepareTemporalUpdate plans a DELETE or UPDATE. sel has its conditions and further tables, set what an
@@ -43,12 +43,12 @@ func prepareTemporalUpdate(ctx context.Context, env *Env, p *Prepared, verb stri
 	if times != nil && (!times.Portion || times.System != nil) {
 		return sqlerr.New(sqlerr.SyntaxError, "the only time clause allowed in %s is FOR PORTION OF VALID_TIME", verb).At(times.At).WithHint("Use FOR PORTION OF VALID_TIME FROM a TO b to choose the period to change.")
 	}
-	values, err := revisedValues(p.Parsed, t, set)
+	values, err := versionAssignments(p.Parsed, t, set)
 	if err != nil {
 		return err
 	}
-	name := calledAs(r)
-	x, old := &revision{verb: verb, table: t}, make([]*pg.Node, len(values))
+	name := aliasOrName(r)
+	x, old := &versionedUpdate{verb: verb, table: t}, make([]*pg.Node, len(values))
 	if times != nil {
 		x.cut(times.Valid, name, values, old)
 	}
@@ -59,7 +59,7 @@ func prepareTemporalUpdate(ctx context.Context, env *Env, p *Prepared, verb stri
 	}
 	sel.FromClause = append(sql.From(r), sel.FromClause...)
 	resume := &pg.SelectStmt{WithClause: sel.WithClause, FromClause: sel.FromClause, WhereClause: sel.WhereClause}
-	if err := x.pieces.plan(ctx, env, p, t, name, sel, values, p.given); err != nil {
+	if err := x.pieces.plan(ctx, env, p, t, name, sel, values, p.declaredTypes); err != nil {
 		return err
 	}
 	if verb == "UPDATE" {
@@ -67,7 +67,7 @@ func prepareTemporalUpdate(ctx context.Context, env *Env, p *Prepared, verb stri
 			return err
 		}
 	}
-	p.ParamTypes, p.writing = x.pieces.rows.query.ParamTypes, x
+	p.ParamTypes, p.statement = x.pieces.rows.query.ParamTypes, x
 	if len(returning) > 0 {
 		written := &pg.RangeVar{Schemaname: r.Schemaname, Relname: r.Relname, Alias: r.Alias, Inh: true, Location: -1} // without a portion
 		if x.returning, err = prepareReturning(ctx, env, p, t, written, returning); err != nil {
@@ -77,14 +77,14 @@ func prepareTemporalUpdate(ctx context.Context, env *Env, p *Prepared, verb stri
 	if times == nil || !valid.Forward {
 		return nil
 	}
-	resume.WhereClause = sql.And(resume.WhereClause, sql.Op(columnRef(name, "_valid_to"), ">", times.Valid.To.Node))
+	resume.WhereClause = sql.And(resume.WhereClause, sql.Op(internalColumn(name, "_valid_to"), ">", times.Valid.To.Node))
 	return x.resumed.plan(ctx, env, p, t, name, resume, old, p.ParamTypes)
 }
 
-// revisedValues returns what an UPDATE sets, by field; nil for what stays as it is.
-func revisedValues(parsed *sql.Statement, t *schema.Table, set []*pg.Node) ([]*pg.Node, error) {
+// versionAssignments returns what an UPDATE sets, by field; nil for what stays as it is.
+func versionAssignments(parsed *sql.Statement, t *schema.Table, set []*pg.Node) ([]*pg.Node, error) {
 	if t.Temporal() == nil {
-		return renewedValues(parsed, "UPDATE", t, set)
+		return upsertAssignments(parsed, "UPDATE", t, set)
 	}
 	values, valid := make([]*pg.Node, len(t.Schema.Fields)), t.Temporal()
 	if len(set) == 0 {
@@ -103,26 +103,26 @@ func revisedValues(parsed *sql.Statement, t *schema.Table, set []*pg.Node) ([]*p
 			return nil, err
 		}
 		if f := &t.Schema.Fields[c]; ddl.Generated(f) && values[c].GetSetToDefault() == nil {
-			return nil, updatedGenerated(f)
+			return nil, generatedUpdateError(f)
 		}
 	}
 	return values, nil
 }
 
 // cut has pieces begin and end where the wanted time does, and what goes on behind it begin there.
-func (x *revision) cut(c *sql.TimeClause, name string, values, resumed []*pg.Node) {
+func (x *versionedUpdate) cut(c *sql.TimeClause, name string, values, resumed []*pg.Node) {
 	valid := x.table.Temporal()
 	from := x.table.Schema.Index(valid.ValidFrom)
-	values[from] = sql.Greatest(columnRef(name, valid.ValidFrom), c.From.Node)
+	values[from] = sql.Greatest(internalColumn(name, valid.ValidFrom), c.From.Node)
 	resumed[from] = c.To.Node
 	if !valid.Forward {
-		values[x.table.Schema.Index(valid.ValidTo)] = sql.Least(columnRef(name, valid.ValidTo), c.To.Node)
+		values[x.table.Schema.Index(valid.ValidTo)] = sql.Least(internalColumn(name, valid.ValidTo), c.To.Node)
 	}
 }
 
 // plan plans the query: each column of the table gets its value, or stays.
-func (x *revisedRows) plan(ctx context.Context, env *Env, p *Prepared, t *schema.Table, name string, sel *pg.SelectStmt, values []*pg.Node, given []schema.Type) error {
-	x.rows = &insertion{table: t, from: make([]int, len(values))}
+func (x *versionRows) plan(ctx context.Context, env *Env, p *Prepared, t *schema.Table, name string, sel *pg.SelectStmt, values []*pg.Node, given []schema.Type) error {
+	x.rows = &insertPlan{table: t, from: make([]int, len(values))}
 	var cols []int
 	for i, v := range values {
 		if v.GetSetToDefault() != nil {
@@ -130,7 +130,7 @@ func (x *revisedRows) plan(ctx context.Context, env *Env, p *Prepared, t *schema
 			continue
 		}
 		if v == nil {
-			v = columnRef(name, t.Schema.Fields[i].Name)
+			v = internalColumn(name, t.Schema.Fields[i].Name)
 		}
 		x.rows.from[i] = len(cols)
 		cols, sel.TargetList = append(cols, i), append(sel.TargetList, resTarget(v))
@@ -139,57 +139,57 @@ func (x *revisedRows) plan(ctx context.Context, env *Env, p *Prepared, t *schema
 	x.rows.typeTargets(sel, cols, &types)
 	parsed := *p.Parsed
 	parsed.Node = &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: sel}}
-	names, keep := env.names(), env.settings.known().keepSubqueries
-	if x.beside != nil {
-		names, keep = withVirtual(names, x.beside), true
+	names, keep := env.planCatalog(), env.settings.parsed().keepSubqueries
+	if x.extra != nil {
+		names, keep = withVirtual(names, x.extra), true
 	}
 	q, err := env.planIn(ctx, &parsed, types, keep, names)
 	if err != nil {
 		return err
 	}
 	for i, c := range cols {
-		if err := mayStore(&t.Schema.Fields[c], q.Columns[i].Type, -1); err != nil {
+		if err := checkAssignable(&t.Schema.Fields[c], q.Columns[i].Type, -1); err != nil {
 			return err
 		}
 	}
-	x.rows.query = &Prepared{Parsed: &parsed, query: q, Columns: q.Columns, ParamTypes: q.ParamTypes, given: types, catalog: p.catalog}
+	x.rows.query = &Prepared{Parsed: &parsed, query: q, Columns: q.Columns, ParamTypes: q.ParamTypes, declaredTypes: types, catalogVersion: p.catalogVersion}
 	return nil
 }
 
-// write implements writing. Where others committed to the table meanwhile, a statement outside of a
+// Execute implements writing. Where others committed to the table meanwhile, a statement outside of a
 // block looks again.
-func (x *revision) write(ctx context.Context, env *Env, r *Execution, p *Prepared, params []column.Value) error {
-	if err := env.txn.readsPresent(x.verb); err != nil {
+func (x *versionedUpdate) Execute(ctx context.Context, env *Env, r *Execution, p *Prepared, params []column.Value) error {
+	if err := env.txn.checkNoTimeTravel(x.verb); err != nil {
 		return err
 	}
-	env.arm(ctx, r, p.Text(), false)
-	return env.retry(r, p, maxReplacements, func(w writing) error { return w.(*revision).once(env, r, params) })
+	env.beginWithRunner(ctx, r, p.Text(), false)
+	return env.retry(r, p, maxConflictAttempts, func(w Statement) error { return w.(*versionedUpdate).once(env, r, params) })
 }
 
-func (x *revision) once(env *Env, r *Execution, params []column.Value) error {
+func (x *versionedUpdate) once(env *Env, r *Execution, params []column.Value) error {
 	var changes []Change
-	base, n := env.txn.base(), int64(0)
-	for _, part := range []*revisedRows{&x.pieces, &x.resumed} {
+	base, n := env.txn.baseCommit(), int64(0)
+	for _, part := range []*versionRows{&x.pieces, &x.resumed} {
 		if part.rows == nil {
 			continue
 		}
 		k := newTableWriter(r.ctx, env, x.table)
-		defer k.drop()
+		defer k.close()
 		k.op = part.op
-		k.revise(r, base)
+		k.trackConflicts(r, base)
 		if x.returning != nil && part == &x.pieces {
-			k.kept = emptyRows(x.table)
+			k.retained = emptyRows(x.table)
 		}
 		if err := part.take(env, r, k, params); err != nil {
 			return err
 		}
-		changes = append(changes, k.given()...)
+		changes = append(changes, k.takeChanges()...)
 		if part != &x.pieces {
 			continue
 		}
 		if n = k.n; x.returning != nil {
 			var err error
-			if r.batches, err = x.returning.compute(env, r, k.kept, k.kept.N, params); err != nil {
+			if r.batches, err = x.returning.compute(env, r, k.retained, k.retained.N, params); err != nil {
 				return err
 			}
 		}
@@ -198,16 +198,16 @@ func (x *revision) once(env *Env, r *Execution, params []column.Value) error {
 	if len(changes) == 0 {
 		return nil
 	}
-	return env.txn.change(r.ctx, changes...)
+	return env.txn.apply(r.ctx, changes...)
 }
 
 // take runs the query and stages its rows.
-func (x *revisedRows) take(env *Env, r *Execution, k *intake, params []column.Value) error {
-	if err := x.rows.takeQuery(env, r, k, params); err != nil {
+func (x *versionRows) take(env *Env, r *Execution, k *tableWriter, params []column.Value) error {
+	if err := x.rows.writeQuery(env, r, k, params); err != nil {
 		return err
 	}
 	if err := k.stage(); err != nil {
 		return err
 	}
-	return k.land()
+	return k.awaitStaged()
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// acting is who a session is at the moment, and what that follows from.
-type acting struct {
+// Identity is who a session is at the moment, and what that follows from.
+type Identity struct {
 	model *access.Model
 	// authorization and role are the settings session_authorization and role.
 	authorization, role string
@@ -28,23 +28,23 @@ type acting struct {
 // noRoles is the model of an engine without a catalog.
 var noRoles = access.New(slices.Values([]*pb.User{}), slices.Values([]*pb.SQLObject{}), nil)
 
-// acts returns who the session is. It is asked anew for each statement, so that what is granted and revoked counts at once.
-func (az *Checker) acts() *acting {
-	m, k := noRoles, az.settings.known()
+// identity returns who the session is. It is asked anew for each statement, so that what is granted and revoked counts at once.
+func (az *Checker) identity() *Identity {
+	m, k := noRoles, az.settings.parsed()
 	if az.shared != nil {
 		m = az.catalog().Access()
 	}
-	if a := az.acting.Load(); a != nil && a.model == m && a.authorization == k.authorization && a.role == k.role && a.authorRole == az.authorRole {
+	if a := az.cached.Load(); a != nil && a.model == m && a.authorization == k.authorization && a.role == k.role && a.authorRole == az.authorRole {
 		return a
 	}
-	a := az.actingAs(m, k.authorization, k.role)
-	az.acting.Store(a)
+	a := az.identityFor(m, k.authorization, k.role)
+	az.cached.Store(a)
 	return a
 }
 
-// actingAs returns who the session is with some settings.
-func (az *Checker) actingAs(m *access.Model, authorization, role string) *acting {
-	a := &acting{model: m, authorization: authorization, role: role, authorRole: az.authorRole, session: az.loginRights(m), sessionUser: az.User}
+// identityFor returns who the session is with some settings.
+func (az *Checker) identityFor(m *access.Model, authorization, role string) *Identity {
+	a := &Identity{model: m, authorization: authorization, role: role, authorRole: az.authorRole, session: az.loginRights(m), sessionUser: az.User}
 	// Settings come by more ways than SET, and what was allowed then may not be any more.
 	nobody := m.Of(&auth.Principal{})
 	switch {
@@ -85,17 +85,17 @@ func (az *Checker) loginRights(m *access.Model) *access.Rights {
 }
 
 // rights returns what the session may do now.
-func (az *Checker) rights() *access.Rights { return az.acts().current }
+func (az *Checker) rights() *access.Rights { return az.identity().current }
 
 // Rights implements catalog.Viewer.
 func (f sessionFuncs) Rights() *access.Rights { return f.s.authz.rights() }
 
-// version changes whenever a statement may mean something else to the session: by definitions, or by who it is.
-func (tx *Txn) version() uint64 { return tx.catalog().Version() ^ tx.settings.known().actor }
+// catalogVersion changes whenever a statement may mean something else to the session: by definitions, or by who it is.
+func (tx *Txn) catalogVersion() uint64 { return tx.catalog().Version() ^ tx.settings.parsed().roleHash }
 
 // sharedVersion is version without the session's own definitions.
 func (tx *Txn) sharedVersion() uint64 {
-	return tx.Shared.Version() ^ tx.settings.known().actor
+	return tx.Shared.Version() ^ tx.settings.parsed().roleHash
 }
 
 // require refuses who may not do something to the cluster.
@@ -103,7 +103,7 @@ func (az *Checker) require(a access.Action) error {
 	if az.rights().Can(a) {
 		return nil
 	}
-	err := sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for %s", az.acts().user)
+	err := sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for %s", az.identity().user)
 	if a == access.Administer {
 		return err.WithHint("Only administrators can perform this operation.")
 	}
@@ -118,20 +118,20 @@ func notOwner(o access.Object) *sqlerr.Error {
 	return sqlerr.New(sqlerr.InsufficientPrivilege, "must be owner of %s %s", o.Kind, o.Name)
 }
 
-// mayUse refuses an object in a schema that the session may not look into.
-func mayUse(rights *access.Rights, o access.Object) error {
+// checkSchemaUsage refuses an object in a schema that the session may not look into.
+func checkSchemaUsage(rights *access.Rights, o access.Object) error {
 	if space := rights.Model().Schema(o.Schema); !rights.On(space, 0).Has(access.Usage) {
 		return denied(space)
 	}
 	return nil
 }
 
-var errReadsOnly = sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: the request is read-only")
+var errReadOnlyRequest = sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: the request is read-only")
 
-// mayChange refuses sessions that only read whatever they are granted: those of tokens with filters, and of dashboards.
-func (az *Checker) mayChange() error {
+// checkNotReadOnly refuses sessions that only read whatever they are granted: those of tokens with filters, and of dashboards.
+func (az *Checker) checkNotReadOnly() error {
 	if az.ReadsOnly {
-		return errReadsOnly
+		return errReadOnlyRequest
 	}
 	if len(az.rights().Filters()) > 0 {
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: a token with row filters is read-only")
@@ -139,17 +139,17 @@ func (az *Checker) mayChange() error {
 	return nil
 }
 
-// mayConnect refuses who has no privilege CONNECT.
-func (az *Checker) mayConnect() error {
-	if !az.acts().session.On(access.Cluster, 0).Has(access.Connect) {
+// checkConnect refuses who has no privilege CONNECT.
+func (az *Checker) checkConnect() error {
+	if !az.identity().session.On(access.Cluster, 0).Has(access.Connect) {
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for database %q", az.Database).WithDetail("User does not have CONNECT privilege.")
 	}
 	return nil
 }
 
-// mayBecome checks SET ROLE and SET SESSION AUTHORIZATION.
-func (az *Checker) mayBecome(setting, name string) error {
-	a := az.acts()
+// checkSetRole checks SET ROLE and SET SESSION AUTHORIZATION.
+func (az *Checker) checkSetRole(setting, name string) error {
+	a := az.identity()
 	switch {
 	case setting == "role" && name == noRole, setting != "role" && name == az.User:
 	case !a.model.Exists(name):
@@ -166,7 +166,7 @@ var _ catalog.Viewer = sessionFuncs{}
 
 // rightsOf returns those of a role, for "" the session's own.
 func (az *Checker) rightsOf(user string) *access.Rights {
-	if a := az.acts(); user != "" && user != a.user {
+	if a := az.identity(); user != "" && user != a.user {
 		return a.model.OfRole(user)
 	}
 	return az.rights()
@@ -195,11 +195,11 @@ func (f sessionFuncs) Attribute(name string) (string, bool) {
 }
 
 // SessionUser implements fn.Privileged.
-func (f sessionFuncs) SessionUser() string { return f.s.authz.acts().sessionUser }
+func (f sessionFuncs) SessionUser() string { return f.s.authz.identity().sessionUser }
 
-// filtersOf returns the conditions that the token of the login has for a table. One for a name that is no table's makes
+// tokenFilters returns the conditions that the token of the login has for a table. One for a name that is no table's makes
 // the token useless: the table may have been renamed.
-func (az *Checker) filtersOf(ctx context.Context, o access.Object) (out []string, err error) {
+func (az *Checker) tokenFilters(ctx context.Context, o access.Object) (out []string, err error) {
 	for name, cond := range az.rights().Filters() {
 		v := rangeVarOf(strings.SplitN(name, ".", 2))
 		k, err := az.shared.Find(ctx, []string{"public"}, v.Schemaname, v.Relname)

@@ -194,7 +194,7 @@ func alterRole(ctx context.Context, env *Env, r *Execution, p *Prepared) (string
 		return tag, err
 	}
 	only := func(option string) bool { return len(a.Options) == 1 && a.Options[0].GetDefElem().Defname == option }
-	own := only("password") && name == env.authz.acts().session.Name() && env.authz.mayChange() == nil && (env.authz.Principal == nil || !env.authz.Principal.Token)
+	own := only("password") && name == env.authz.identity().session.Name() && env.authz.checkNotReadOnly() == nil && (env.authz.Principal == nil || !env.authz.Principal.Token)
 	if err := env.authz.rights().MayChangeRole(e.model.Role(name), u); err != nil && !own && !only("rolemembers") {
 		return tag, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to alter role: %w", err)
 	}
@@ -295,7 +295,7 @@ func setAttribute(ctx context.Context, env *Env, r *Execution, role, name string
 	attributes := map[string]string{}
 	maps.Copy(attributes, u.Attributes)
 	if delete(attributes, name); v.Kind == pg.VariableSetKind_VAR_SET_VALUE {
-		if attributes[name], err = settingValue(v.Args); err != nil {
+		if attributes[name], err = joinArguments(v.Args); err != nil {
 			return err
 		}
 	}
@@ -309,7 +309,7 @@ func setAttribute(ctx context.Context, env *Env, r *Execution, role, name string
 // dropRole carries out DROP ROLE.
 func dropRole(ctx context.Context, env *Env, r *Execution, p *Prepared) (string, error) {
 	const tag = "DROP ROLE"
-	d, a := p.Parsed.Node.GetDropRoleStmt(), env.authz.acts()
+	d, a := p.Parsed.Node.GetDropRoleStmt(), env.authz.identity()
 	var cmds []*pb.Command
 	for _, n := range d.Roles {
 		name := n.GetRoleSpec().GetRolename()
@@ -321,7 +321,7 @@ func dropRole(ctx context.Context, env *Env, r *Execution, p *Prepared) (string,
 		case access.Predefined(name):
 			return tag, sqlerr.New(dependentObjects, "cannot drop role %s because it is required by the database system", name)
 		case u == nil && d.MissingOk:
-			r.skipping("role", name, false)
+			r.noticeSkipped("role", name, false)
 			continue
 		case u == nil:
 			return tag, sqlerr.New(sqlerr.UndefinedObject, "role %q does not exist", name)

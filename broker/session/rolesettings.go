@@ -22,7 +22,7 @@ func alterSettings(ctx context.Context, env *Env, r *Execution, p *Prepared) (st
 		def.Role, def.Database, change = a.Role.GetRolename(), a.Database, a.Setstmt
 		switch a.Role.GetRoletype() {
 		case pg.RoleSpecType_ROLESPEC_CURRENT_USER, pg.RoleSpecType_ROLESPEC_CURRENT_ROLE, pg.RoleSpecType_ROLESPEC_SESSION_USER:
-			def.Role = env.authz.acts().user
+			def.Role = env.authz.identity().user
 		}
 		if _, ok := env.catalog().LookupRole(def.Role); def.Role != "" && !ok {
 			return tag, sqlerr.New(sqlerr.UndefinedObject, "role %q does not exist", def.Role)
@@ -67,7 +67,7 @@ func alterSettings(ctx context.Context, env *Env, r *Execution, p *Prepared) (st
 // changeSettings applies SET or RESET to a list of settings, after it tried whether a session
 // would take the value.
 func changeSettings(env *Env, list map[string]string, v *pg.VariableSetStmt) error {
-	name := canonicalSetting(v.Name)
+	name := canonicalName(v.Name)
 	switch v.Kind {
 	case pg.VariableSetKind_VAR_RESET_ALL:
 		clear(list)
@@ -78,12 +78,12 @@ func changeSettings(env *Env, list map[string]string, v *pg.VariableSetStmt) err
 	case pg.VariableSetKind_VAR_SET_CURRENT:
 		value, ok := env.settings.get(v.Name)
 		if !ok {
-			return unknownSetting(v.Name)
+			return unknownError(v.Name)
 		}
 		list[name] = value
 		return nil
 	case pg.VariableSetKind_VAR_SET_VALUE:
-		value, err := settingValue(v.Args)
+		value, err := joinArguments(v.Args)
 		if err == nil {
 			err = env.settings.clone().set(v.Name, value, "session")
 		}

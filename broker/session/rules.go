@@ -26,7 +26,7 @@ type rules struct {
 	checks   []rowCheck
 	// generated are the expressions of generated columns, by field.
 	generated map[int]*rowExpr
-	keys      map[string]*keyRule // of unique indexes by their names
+	keys      map[string]*indexKey // of unique indexes by their names
 	// policy is what the policies of one session ask of a row, nil for nothing. Rules with one are not shared.
 	policy *plan.Query
 }
@@ -66,7 +66,7 @@ func rulesOf(ctx context.Context, env *Env, t *schema.Table) (*rules, error) {
 	if !hasRules(t.Schema) {
 		return nil, nil
 	}
-	k, version, path := &env.constraints, env.catalog().Version(), env.settings.known().searchPath
+	k, version, path := &env.constraints, env.catalog().Version(), env.settings.parsed().searchPath
 	r, _ := k.Get(t).(*rules)
 	if r != nil && r.catalog == version && r.path == path {
 		return r, checkSideEffects(env, r, t)
@@ -106,12 +106,12 @@ func compileRules(ctx context.Context, env *Env, t *schema.Table) (*rules, error
 		if err != nil {
 			return nil, err
 		}
-		q, err := env.lookAt(ctx, parsed, env.catalog().In(env.settings.searchPath()))
+		q, err := env.analyzeQuery(ctx, parsed, env.catalog().In(env.settings.searchPath()))
 		if err == nil {
 			_, err = onlyExpression(q.Root)
 		}
 		if err == nil {
-			err = mayStore(f, q.Columns[0].Type, -1)
+			err = checkAssignable(f, q.Columns[0].Type, -1)
 		}
 		if err != nil {
 			return nil, inColumn(err, f)
@@ -131,7 +131,7 @@ func compileRules(ctx context.Context, env *Env, t *schema.Table) (*rules, error
 			return nil, err
 		}
 		if r.keys == nil {
-			r.keys = map[string]*keyRule{}
+			r.keys = map[string]*indexKey{}
 		}
 		r.keys[t.Schema.UniqueIndexes[i].Name] = k
 	}
@@ -153,7 +153,7 @@ func (r *rules) readGenerated(ctx context.Context, env *Env, t *schema.Table, i 
 	f := &t.Schema.Fields[i]
 	x, err := compileRowExpr(ctx, env, t, f.Computed, "a generated column")
 	if err == nil {
-		err = mayStore(f, x.expr.Type(), -1)
+		err = checkAssignable(f, x.expr.Type(), -1)
 	}
 	if err == nil && plan.AsSessionSays(&plan.Cast{Arg: x.expr, Typ: f.Type}) {
 		err = sqlerr.New("42P17", "generation expression is not immutable").WithDetail("The expression depends on session settings, such as the time zone.")
@@ -181,7 +181,7 @@ func (r *rules) generate(ctx *fn.Context, t *schema.Table, rows *column.Batch) e
 			v = own
 		}
 		if err == nil {
-			rows.Cols[i], err = stored(ctx, t, &t.Schema.Fields[i], v)
+			rows.Cols[i], err = coerce(ctx, t, &t.Schema.Fields[i], v)
 		}
 		if err != nil {
 			return err
@@ -226,7 +226,7 @@ func compileRowExpr(ctx context.Context, env *Env, t *schema.Table, text, what s
 	for i := range own.Fields {
 		own.Fields[i].ID = uint32(i + 1)
 	}
-	q, err := env.lookAt(ctx, parsed, plan.Overlay{Base: env.catalog(), Relations: map[string]*plan.Relation{table: {Table: &numbered}}})
+	q, err := env.analyzeQuery(ctx, parsed, plan.Overlay{Base: env.catalog(), Relations: map[string]*plan.Relation{table: {Table: &numbered}}})
 	if err != nil {
 		return nil, err
 	}
@@ -259,8 +259,8 @@ func rowExprOf(root plan.Node, what, text string, place func(id uint32) int) (*r
 	return out, nil
 }
 
-// value computes the default of field i for n rows. ok is false for one without such a default.
-func (r *rules) value(ctx *fn.Context, i, n int) (v *column.Vector, ok bool, err error) {
+// evalDefault computes the default of field i for n rows. ok is false for one without such a default.
+func (r *rules) evalDefault(ctx *fn.Context, i, n int) (v *column.Vector, ok bool, err error) {
 	if r == nil || r.defaults[i] == nil {
 		return nil, false, nil
 	}
@@ -298,8 +298,8 @@ func (r *rules) check(ctx *fn.Context, t *schema.Table, rows *column.Batch) erro
 		}
 		for row := range rows.N {
 			if x := v.Value(row); !x.Null && x.I == 0 {
-				return sqlerr.New(sqlerr.CheckViolation, "new row for relation %q violates check constraint %q", nameIn(t.Name), c.name).
-					WithDetail("Failing row contains (%s).", rowText(ctx, rows, row)).On(about(t, "", c.name))
+				return sqlerr.New(sqlerr.CheckViolation, "new row for relation %q violates check constraint %q", baseName(t.Name), c.name).
+					WithDetail("Failing row contains (%s).", rowText(ctx, rows, row)).On(errorFields(t, "", c.name))
 			}
 		}
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/rel"
 )
 
-// start starts the operators of a bound plan.
-func (env *Env) start(ctx context.Context, r *Execution, p *Prepared, root plan.Node, params []column.Value) (rel.Rows, error) {
+// startWithFallback starts the operators of a bound plan.
+func (env *Env) startWithFallback(ctx context.Context, r *Execution, p *Prepared, root plan.Node, params []column.Value) (rel.Rows, error) {
 	var opts rel.Env
 	if !p.query.Unnested && len(p.query.JoinsInLeaves()) == 0 {
 		opts.Stop = r.stop
@@ -24,18 +24,18 @@ func (env *Env) start(ctx context.Context, r *Execution, p *Prepared, root plan.
 			if err != nil {
 				return nil, err
 			}
-			return env.runPlan(r, p, env.exchanged(r, plan.WithoutLeafJoins(root)), opts)
+			return env.runPlan(r, p, env.addExchanges(r, plan.WithoutLeafJoins(root)), opts)
 		}
-		if !p.query.Unnested || !aboutValues(why) {
+		if !p.query.Unnested || !isDataError(why) {
 			return nil, why
 		}
 		parsed := p.Parsed
-		if p.holding != nil {
-			parsed = p.holding.parsed
+		if p.locking != nil {
+			parsed = p.locking.parsed
 		}
 		names := p.names
 		if names == nil {
-			names = env.names()
+			names = env.planCatalog()
 		}
 		q, err := env.planIn(ctx, parsed, paramTypes(p, parsed), true, names)
 		if err != nil {
@@ -43,7 +43,7 @@ func (env *Env) start(ctx context.Context, r *Execution, p *Prepared, root plan.
 		}
 		next := *p
 		next.query = q
-		root, err := env.bound(r, &next, params)
+		root, err := env.bindPlan(r, &next, params)
 		if err != nil {
 			return nil, err
 		}
@@ -53,26 +53,26 @@ func (env *Env) start(ctx context.Context, r *Execution, p *Prepared, root plan.
 	if err != nil {
 		return again(err)
 	}
-	return &secondTry{Rows: rows, again: again}, nil
+	return &fallbackRows{Rows: rows, fallback: again}, nil
 }
 
-// secondTry are the rows of a plan for which there is another one, should it fail before
+// fallbackRows are the rows of a plan for which there is another one, should it fail before
 // there is a row. It may compute more than the statement asks for (plan.Query.Unnested):
 // the statement is then run as it is written, since the error may be of a row that nobody
 // wants. Or it may have joins for servers that turn out too large to be sent: brokers do
 // them then.
-type secondTry struct {
+type fallbackRows struct {
 	rel.Rows
-	// again returns the rows of the other plan, or the error if that is of no use; nil
+	// fallback returns the rows of the other plan, or the error if that is of no use; nil
 	// once it is too late or was done.
-	again func(error) (rel.Rows, error)
+	fallback func(error) (rel.Rows, error)
 }
 
 // Next implements rel.Rows.
-func (t *secondTry) Next() (*column.Batch, error) {
+func (t *fallbackRows) Next() (*column.Batch, error) {
 	b, err := t.Rows.Next()
-	again := t.again
-	t.again = nil
+	again := t.fallback
+	t.fallback = nil
 	if again == nil || err == nil {
 		return b, err
 	}
@@ -85,9 +85,9 @@ func (t *secondTry) Next() (*column.Batch, error) {
 	return rows.Next()
 }
 
-// aboutValues reports whether an error is of a value that an expression met: of the
+// isDataError reports whether an error is of a value that an expression met: of the
 // classes 21 (more rows than one) and 22 (data exceptions).
-func aboutValues(err error) bool {
+func isDataError(err error) bool {
 	code := sqlerr.Code(err)
 	return err != nil && (strings.HasPrefix(code, "21") || strings.HasPrefix(code, "22"))
 }

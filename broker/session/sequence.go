@@ -18,14 +18,14 @@ import (
 // Numbers of sequences are drawn from the cluster's log many at a time, and given out here. No
 // other broker gets them: what a broker does not give out is a gap.
 
-// draws are the numbers that a broker has drawn of each sequence, by its id.
-type draws struct {
+// Cache are the numbers that a broker has drawn of each sequence, by its id.
+type Cache struct {
 	mu sync.Mutex
-	of map[uint32]*draw
+	of map[uint32]*cachedRange
 }
 
-// draw is a range of numbers that are not given out yet.
-type draw struct {
+// cachedRange is a range of numbers that are not given out yet.
+type cachedRange struct {
 	mu        sync.Mutex // held while more are drawn
 	version   uint32     // of the sequence
 	def       *catalog.Sequence
@@ -34,39 +34,39 @@ type draw struct {
 }
 
 const (
-	firstDraw = 32
-	maxDraw   = 1 << 16
+	minAllocation = 32
+	maxAllocation = 1 << 16
 
 	// maxSetAttempts bounds the attempts of a setval that conflicts with other changes.
 	maxSetAttempts = 4
 )
 
-func (d *draws) get(id uint32) *draw {
+func (d *Cache) get(id uint32) *cachedRange {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.of == nil {
-		d.of = map[uint32]*draw{}
+		d.of = map[uint32]*cachedRange{}
 	}
 	if d.of[id] == nil {
-		d.of[id] = &draw{}
+		d.of[id] = &cachedRange{}
 	}
 	return d.of[id]
 }
 
-// take returns the next number. A sequence that was changed since the numbers were drawn has
+// nextValue returns the next number. A sequence that was changed since the numbers were drawn has
 // others.
-func (d *draw) take(ctx context.Context, def Definer, q *catalog.KnownSequence) (int64, error) {
+func (d *cachedRange) nextValue(ctx context.Context, def DDLApplier, q *catalog.KnownSequence) (int64, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.version < q.Object.Version && d.def != nil && *d.def == *q.Sequence { // it has another name
 		d.version = q.Object.Version
 	}
 	if d.next == d.end || d.version < q.Object.Version {
-		count := min(max(2*d.size, firstDraw), maxDraw, q.Few())
-		count = max(count, min(uint64(q.Cache), maxDraw))
+		count := min(max(2*d.size, minAllocation), maxAllocation, q.Few())
+		count = max(count, min(uint64(q.Cache), maxAllocation))
 		o, err := def.Draw(ctx, q.Object.Id, count)
 		if err != nil {
-			return 0, drawError(err)
+			return 0, allocationError(err)
 		}
 		read, err := catalog.ReadSequence(o)
 		if err != nil {
@@ -75,30 +75,30 @@ func (d *draw) take(ctx context.Context, def Definer, q *catalog.KnownSequence) 
 		d.def, d.version, d.next, d.end, d.size = read, o.Version, o.Drawn-count, o.Drawn, count
 	}
 	d.next++
-	return numberOf(q.Object.Name, d.def, d.next-1)
+	return valueAt(q.Object.Name, d.def, d.next-1)
 }
 
-func drawError(err error) error {
+func allocationError(err error) error {
 	var e *api.Error
 	if errors.As(err, &e) {
-		return definitionError(err, sqlerr.SequenceLimit)
+		return ddlError(err, sqlerr.SequenceLimit)
 	}
 	return sqlerr.New(sqlerr.CannotConnectNow, "could not allocate sequence values from any controller: %w", err)
 }
 
-func numberOf(name string, q *catalog.Sequence, n uint64) (int64, error) {
+func valueAt(name string, q *catalog.Sequence, n uint64) (int64, error) {
 	v, ok := q.Value(n)
 	if ok {
 		return v, nil
 	}
 	if q.Increment < 0 {
-		return 0, sqlerr.New(sqlerr.SequenceLimit, "nextval: reached minimum value of sequence %q (%d)", nameIn(name), q.Min)
+		return 0, sqlerr.New(sqlerr.SequenceLimit, "nextval: reached minimum value of sequence %q (%d)", baseName(name), q.Min)
 	}
-	return 0, sqlerr.New(sqlerr.SequenceLimit, "nextval: reached maximum value of sequence %q (%d)", nameIn(name), q.Max)
+	return 0, sqlerr.New(sqlerr.SequenceLimit, "nextval: reached maximum value of sequence %q (%d)", baseName(name), q.Max)
 }
 
-// lastNumbers are what a session drew last, by the raw names of the sequences.
-type lastNumbers struct {
+// lastValues are what a session drew last, by the raw names of the sequences.
+type lastValues struct {
 	mu   sync.Mutex
 	of   map[string]int64
 	last string
@@ -106,16 +106,16 @@ type lastNumbers struct {
 
 // Sequences executes the sequence functions of one session.
 type Sequences struct {
-	draws    *draws
-	settings *settings
+	cache    *Cache
+	settings *Values
 	txn      *Txn
 	authz    *Checker
-	numbers  lastNumbers
+	numbers  lastValues
 }
 
 // newSequences returns the sequence functions of a session. All sessions of a broker share cache.
-func newSequences(cache *draws, values *settings, tx *Txn, az *Checker) *Sequences {
-	return &Sequences{draws: cache, settings: values, txn: tx, authz: az}
+func newSequences(cache *Cache, values *Values, tx *Txn, az *Checker) *Sequences {
+	return &Sequences{cache: cache, settings: values, txn: tx, authz: az}
 }
 
 // discard clears currval and lastval, as DISCARD SEQUENCES does.
@@ -126,7 +126,7 @@ func (s *Sequences) discard() {
 	l.of, l.last = nil, ""
 }
 
-func (l *lastNumbers) set(name string, v int64) {
+func (l *lastValues) set(name string, v int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.of == nil {
@@ -166,22 +166,22 @@ func (az *Checker) sequenceFor(rights *access.Rights, oid uint32, some access.Pr
 	return nil, denied(o)
 }
 
-// mayDraw refuses to change a sequence where the session may only read.
-func (s *Sequences) mayDraw(function string) error {
+// checkWritable refuses to change a sequence where the session may only read.
+func (s *Sequences) checkWritable(function string) error {
 	switch on, _ := s.settings.get("transaction_read_only"); {
 	case s.authz.ReadsOnly:
-		return errReadsOnly
+		return errReadOnlyRequest
 	case on == "on":
 		return sqlerr.New(sqlerr.ReadOnlyTransaction, "cannot execute %s() in a read-only transaction", function)
 	case s.txn.Definer == nil:
 		return sqlerr.Unsupported("using sequences on this server")
 	}
-	return s.authz.mayChange()
+	return s.authz.checkNotReadOnly()
 }
 
-// madeHere returns the command of the open transaction that makes a sequence, nil for one that
+// uncommittedSequence returns the command of the open transaction that makes a sequence, nil for one that
 // others know. Its numbers are counted in the command.
-func (tx *Txn) madeHere(q *catalog.KnownSequence) *pb.SQLObject {
+func (tx *Txn) uncommittedSequence(q *catalog.KnownSequence) *pb.SQLObject {
 	for i := range tx.writes.changes {
 		put := tx.writes.changes[i].Command.GetPutObject()
 		if put != nil && put.ExpectedVersion == 0 && put.Object.Id == q.Object.Id {
@@ -209,11 +209,11 @@ func (f sessionFuncs) SequenceOf(table, name string) (string, error) {
 	if found == nil {
 		return "", nil
 	}
-	return sqlName(found.Object.Name), nil
+	return qualifiedName(found.Object.Name), nil
 }
 
-// sqlName writes a raw name with its schema, quoted where SQL needs it.
-func sqlName(raw string) string {
+// qualifiedName writes a raw name with its schema, quoted where SQL needs it.
+func qualifiedName(raw string) string {
 	space, name := schema.SplitSchema(raw)
 	if space == "" {
 		space = schema.PublicSchema
@@ -234,14 +234,14 @@ func boundsOf(t schema.Type) (least, most int64) {
 
 // NextValue implements fn.Sequences.
 func (s *Sequences) NextValue(ctx *fn.Context, oid uint32) (v int64, err error) {
-	if err := s.mayDraw("nextval"); err != nil {
+	if err := s.checkWritable("nextval"); err != nil {
 		return 0, err
 	}
 	q, err := s.authz.sequence(oid, access.Usage|access.Update)
 	if err != nil {
 		return 0, err
 	}
-	if o := s.txn.madeHere(q); o != nil {
+	if o := s.txn.uncommittedSequence(q); o != nil {
 		s.numbers.mu.Lock()
 		o.Drawn++
 		n := o.Drawn - 1
@@ -250,11 +250,11 @@ func (s *Sequences) NextValue(ctx *fn.Context, oid uint32) (v int64, err error) 
 		if err != nil {
 			return 0, err
 		}
-		v, err = numberOf(o.Name, def, n)
+		v, err = valueAt(o.Name, def, n)
 		if err != nil {
 			return 0, err
 		}
-	} else if v, err = s.draws.get(q.Object.Id).take(ctx, s.txn.Definer, q); err != nil {
+	} else if v, err = s.cache.get(q.Object.Id).nextValue(ctx, s.txn.Definer, q); err != nil {
 		return 0, err
 	}
 	s.numbers.set(q.Object.Name, v)
@@ -281,14 +281,14 @@ func (s *Sequences) CurrentValue(oid uint32) (int64, error) {
 	case !ok && oid == 0:
 		return 0, sqlerr.New(sqlerr.ObjectNotInState, "lastval is not yet defined in this session")
 	case !ok:
-		return 0, sqlerr.New(sqlerr.ObjectNotInState, "currval of sequence %q is not yet defined in this session", nameIn(name))
+		return 0, sqlerr.New(sqlerr.ObjectNotInState, "currval of sequence %q is not yet defined in this session", baseName(name))
 	}
 	return v, nil
 }
 
 // SetValue implements fn.Sequences. Like nextval it cannot be rolled back.
 func (s *Sequences) SetValue(ctx *fn.Context, oid uint32, value int64, called bool) error {
-	if err := s.mayDraw("setval"); err != nil {
+	if err := s.checkWritable("setval"); err != nil {
 		return err
 	}
 	for attempt := 1; ; attempt++ {
@@ -297,18 +297,18 @@ func (s *Sequences) SetValue(ctx *fn.Context, oid uint32, value int64, called bo
 			return err
 		}
 		if value < q.Min || value > q.Max {
-			return sqlerr.New(sqlerr.NumericOutOfRange, "setval: value %d is out of bounds for sequence %q (%d..%d)", value, nameIn(q.Object.Name), q.Min, q.Max)
+			return sqlerr.New(sqlerr.NumericOutOfRange, "setval: value %d is out of bounds for sequence %q (%d..%d)", value, baseName(q.Object.Name), q.Min, q.Max)
 		}
 		next := *q.Sequence
 		next.Last, next.Called, next.Set = value, called, next.Set+1
 		if called {
 			s.numbers.set(q.Object.Name, value)
 		}
-		put, err := putCommand(sameObject(q.Object, q.Object.Name), catalog.Definition{Sequence: &next})
+		put, err := putObjectCommand(copyObject(q.Object, q.Object.Name), catalog.Definition{Sequence: &next})
 		if err != nil {
 			return err
 		}
-		if o := s.txn.madeHere(q); o != nil {
+		if o := s.txn.uncommittedSequence(q); o != nil {
 			o.Definition, o.Drawn = put.GetPutObject().Object.Definition, 0
 			return nil
 		}
@@ -316,7 +316,7 @@ func (s *Sequences) SetValue(ctx *fn.Context, oid uint32, value int64, called bo
 		if attempt < maxSetAttempts && errors.Is(err, api.ErrConflict) {
 			continue
 		}
-		return definitionError(err, sqlerr.SerializationFailure)
+		return ddlError(err, sqlerr.SerializationFailure)
 	}
 }
 
@@ -326,10 +326,10 @@ func (s *Sequences) SequenceState(ctx *fn.Context, oid uint32) (last int64, call
 	if err != nil {
 		return 0, false, err
 	}
-	o := s.txn.madeHere(q)
+	o := s.txn.uncommittedSequence(q)
 	if o == nil {
 		if o, err = s.txn.Definer.Draw(ctx, q.Object.Id, 0); err != nil {
-			return 0, false, drawError(err)
+			return 0, false, allocationError(err)
 		}
 	}
 	def, err := catalog.ReadSequence(o)
@@ -337,7 +337,7 @@ func (s *Sequences) SequenceState(ctx *fn.Context, oid uint32) (last int64, call
 		return 0, false, err
 	}
 	drawn := o.Drawn
-	if d := s.draws.get(q.Object.Id); o.Id != 0 { // what lies here was not given out
+	if d := s.cache.get(q.Object.Id); o.Id != 0 { // what lies here was not given out
 		d.mu.Lock()
 		if d.end == drawn && d.version == o.Version {
 			drawn = d.next

@@ -49,23 +49,23 @@ type Session struct {
 	pid       int32
 	secret    uint32
 	opened    time.Time
-	settings  *settings
+	settings  *Values
 	txn       *Txn
 	authz     *Checker
 	env       *Env
 	sequences *Sequences
-	audit     *auditLogger
+	audit     *Logger
 
-	tx      txState
+	block   blockState
 	stored  map[string]*Prepared
-	cursors *cursorSet
+	cursors *Set
 	inbox   inbox
 	changed map[string]bool // reported settings that changed since last asked
-	running atomic.Pointer[runningQuery]
+	running atomic.Pointer[Running]
 	// cancelPlanning is set while a statement is planned that is not listed as running.
 	cancelPlanning atomic.Pointer[context.CancelCauseFunc]
 	hangUp         atomic.Pointer[func()] // ends the client's connection
-	rests          resting
+	idle           idleState
 
 	// partial is what the client was told last: whether its latest answer was
 	// incomplete.
@@ -88,13 +88,13 @@ func (s *Session) Close() {
 	if q := s.running.Load(); q != nil {
 		q.cancel(errSessionClosed)
 	}
-	s.cursors.closeCursor("")
+	s.cursors.close("")
 	if !s.txn.explicit() {
 		s.rollbackImplicit()
 	}
 	s.txn.close()
 	s.eng.notifier.listen(s, listenChange{})
-	s.eng.forget(s)
+	s.eng.unregister(s)
 }
 
 // applyLogin takes over the settings of the startup message: known names by
@@ -245,7 +245,7 @@ func (s *Session) FollowPinot(parsed *sql.Statement, rules plan.PinotRules) {
 }
 
 // dialect returns the dialect in force.
-func (s *settings) dialect() fn.Dialect { return s.known().dialect }
+func (s *Values) dialect() fn.Dialect { return s.parsed().dialect }
 
 // defaultLimit returns the LIMIT of a query without one, 0 for none. The default limit is part of
 // Pinot's dialect, so it ends when a session switches to PostgreSQL's.
@@ -259,21 +259,21 @@ func (env *Env) defaultLimit() int64 {
 // FnContext returns the context in which expressions of a statement that
 // begins now are evaluated.
 func (s *Session) FnContext(ctx context.Context) *fn.Context {
-	k := s.settings.known()
+	k := s.settings.parsed()
 	zone := k.zone
 	if zone == "UTC" {
 		zone = ""
 	}
 	return &fn.Context{
-		Context: ctx, NowMicros: s.tx.now(s.eng.now), Zone: zone, Styles: k.styles,
-		Dialect: k.dialect, User: s.authz.acts().user, Session: s.funcs(),
+		Context: ctx, NowMicros: s.block.now(s.eng.now), Zone: zone, Styles: k.styles,
+		Dialect: k.dialect, User: s.authz.identity().user, Session: s.funcs(),
 	}
 }
 
 // searchPath returns the schemas of the search path, "$user" left out.
-func (s *settings) searchPath() []string {
+func (s *Values) searchPath() []string {
 	out := []string{}
-	for _, p := range strings.Split(s.known().searchPath, ",") {
+	for _, p := range strings.Split(s.parsed().searchPath, ",") {
 		p = strings.Trim(strings.TrimSpace(p), `"'`)
 		if p != "" && p != "$user" {
 			out = append(out, p)
@@ -284,4 +284,4 @@ func (s *settings) searchPath() []string {
 
 // MemoryLimit is the memory that one statement may use on each node, in bytes; 0
 // means no bound.
-func (s *Session) MemoryLimit() int64 { return s.settings.known().memoryLimit }
+func (s *Session) MemoryLimit() int64 { return s.settings.parsed().memoryLimit }

@@ -31,36 +31,36 @@ func (s *Session) variableSet(v *pg.VariableSetStmt, r *Result) (string, error) 
 	case pg.VariableSetKind_VAR_SET_MULTI:
 		return "SET", s.setMulti(v, r)
 	case pg.VariableSetKind_VAR_SET_VALUE:
-		value, err := settingValue(v.Args)
+		value, err := joinArguments(v.Args)
 		if err != nil {
 			return "", err
 		}
 		if r.exec.prepared != nil && r.exec.prepared.Parsed != nil && r.exec.prepared.Parsed.TimeSetting() != "" {
 			value = r.exec.prepared.Parsed.TimeSetting()
 		}
-		return "SET", s.setFrom(v.Name, value, v.IsLocal)
+		return "SET", s.setScoped(v.Name, value, v.IsLocal)
 	}
 	return "SET", nil // FROM CURRENT
 }
 
-// setFrom sets a value; a local one ends with the transaction.
-func (s *Session) setFrom(name, value string, local bool) error {
-	if local = local || isTransactionSetting(name); local && s.tx.kept == nil {
+// setScoped sets a value; a local one ends with the transaction.
+func (s *Session) setScoped(name, value string, local bool) error {
+	if local = local || isTransactionMode(name); local && s.block.onCommit == nil {
 		return nil
 	}
 	if superuserOnly(name) && !s.authz.rights().Can(access.Administer) {
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to set parameter %q", displayName(name))
 	}
-	if name := canonicalSetting(name); name == "role" || name == "session_authorization" {
-		if err := s.authz.mayBecome(name, value); err != nil {
+	if name := canonicalName(name); name == "role" || name == "session_authorization" {
+		if err := s.authz.checkSetRole(name, value); err != nil {
 			return err
 		}
 	}
 	if err := s.set(name, value); err != nil {
 		return err
 	}
-	if s.tx.kept != nil && !local {
-		return s.tx.kept.set(name, value, "session")
+	if s.block.onCommit != nil && !local {
+		return s.block.onCommit.set(name, value, "session")
 	}
 	return nil
 }
@@ -69,15 +69,15 @@ func (s *Session) resetSetting(name string, local bool) error {
 	if local && !s.txn.isOpen() {
 		return nil
 	}
-	if isTransactionSetting(name) {
-		value, _ := s.settings.get("default_" + canonicalSetting(name))
-		return s.setFrom(name, value, true)
+	if isTransactionMode(name) {
+		value, _ := s.settings.get("default_" + canonicalName(name))
+		return s.setScoped(name, value, true)
 	}
 	if err := s.settings.reset(name); err != nil {
 		return err
 	}
 	if s.txn.isOpen() && !local {
-		s.tx.kept.reset(name)
+		s.block.onCommit.reset(name)
 	}
 	s.noteChange(name)
 	return nil
@@ -87,7 +87,7 @@ func (s *Session) resetSetting(name string, local bool) error {
 func (s *Session) resetAll() {
 	next := s.settings.atLogin()
 	if s.txn.isOpen() {
-		s.tx.kept = next.clone()
+		s.block.onCommit = next.clone()
 		next.copyModes(s.settings)
 	}
 	s.restore(next)
@@ -107,13 +107,13 @@ func (s *Session) setMulti(v *pg.VariableSetStmt, r *Result) error {
 	case "TRANSACTION SNAPSHOT":
 		return s.importSnapshot(v.Args)
 	case "SESSION CHARACTERISTICS":
-		return s.eachTransactionOption(v.Args, func(name, value string) error { return s.setFrom("default_"+name, value, false) })
+		return s.eachTransactionOption(v.Args, func(name, value string) error { return s.setScoped("default_"+name, value, false) })
 	}
 	return sqlerr.Unsupported("SET " + v.Name)
 }
 
-// settingValue joins the arguments of SET as PostgreSQL does.
-func settingValue(args []*pg.Node) (string, error) {
+// joinArguments joins the arguments of SET as PostgreSQL does.
+func joinArguments(args []*pg.Node) (string, error) {
 	var parts []string
 	for _, a := range args {
 		v, err := settingArg(a)
@@ -167,7 +167,7 @@ func (s *Session) showColumns(name string) ([]plan.OutCol, error) {
 	if _, ok := s.settings.get(name); ok {
 		return []plan.OutCol{textColumn(displayName(name))}, nil
 	}
-	return nil, unknownSetting(name)
+	return nil, unknownError(name)
 }
 
 // show carries out SHOW.
@@ -179,7 +179,7 @@ func (s *Session) show(r *Result, name string) error {
 	}
 	v, ok := s.settings.get(name)
 	if !ok {
-		return unknownSetting(name)
+		return unknownError(name)
 	}
 	r.exec.batches = []*column.Batch{textRows([][]string{{v}}, 1)}
 	return nil
@@ -214,7 +214,7 @@ func (s *Session) Settings() []SettingInfo {
 }
 
 // list returns all settings with their current values.
-func (s *settings) list() []SettingInfo {
+func (s *Values) list() []SettingInfo {
 	out := make([]SettingInfo, 0, len(settingList))
 	for i := range settingList {
 		d := &settingList[i]
@@ -223,7 +223,7 @@ func (s *settings) list() []SettingInfo {
 		if x, ok := s.source[strings.ToLower(d.name)]; ok {
 			src = x
 		}
-		info := SettingInfo{Name: d.name, Value: v, Default: d.def, Source: src, Doc: d.doc, Type: d.kind.String(), Context: d.contextName(), Enum: d.enum, Base: d.base, CompatibilityOnly: d.foreign}
+		info := SettingInfo{Name: d.name, Value: v, Default: d.def, Source: src, Doc: d.doc, Type: d.kind.String(), Context: d.contextName(), Enum: d.enum, Base: d.base, CompatibilityOnly: d.compatOnly}
 		info.limits(d)
 		out = append(out, info)
 	}
@@ -243,7 +243,7 @@ func (i *SettingInfo) limits(d *setting) {
 
 // DefaultSettings lists all settings with their defaults.
 func DefaultSettings() []SettingInfo {
-	return newSettings().list()
+	return newValues().list()
 }
 
 // textRows makes a batch of text columns.
@@ -261,4 +261,4 @@ func textRows(rows [][]string, cols int) *column.Batch {
 }
 
 // SetSetting changes a setting of the session, as SET does.
-func (s *Session) SetSetting(name, value string) error { return s.setFrom(name, value, false) }
+func (s *Session) SetSetting(name, value string) error { return s.setScoped(name, value, false) }

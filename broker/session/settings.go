@@ -32,9 +32,9 @@ const (
 	// Numbers with a range, and a unit if the setting has one.
 	settingNumber
 	settingReal
-	settingSnapshot // the name of a snapshot, or nothing
-	settingMoment   // see readMoment
-	settingRules    // a list of planner rules
+	settingSnapshot  // the name of a snapshot, or nothing
+	settingTimePoint // see parseTimePoint
+	settingRules     // a list of planner rules
 )
 
 // String returns the type as pg_settings names it.
@@ -68,9 +68,9 @@ type setting struct {
 	// only lists the values that are taken, where others would be known but not done.
 	only []string
 
-	// foreign tells that the setting is PostgreSQL's and means nothing here. context says
+	// compatOnly tells that the setting is PostgreSQL's and means nothing here. context says
 	// who may change it when, "" is user; unit, least and most are as in pg_settings.
-	foreign     bool
+	compatOnly  bool
 	context     string
 	unit        string
 	least, most float64
@@ -84,7 +84,7 @@ const (
 
 // settingList is every setting that exists. Unknown names are refused, except
 // names with a dot, which are free for applications as in PostgreSQL.
-var settingList = append(ownSettings, foreignSettings()...)
+var settingList = append(ownSettings, compatSettings()...)
 
 // ownSettings are those that mean something here.
 var ownSettings = []setting{
@@ -142,12 +142,12 @@ var ownSettings = []setting{
 	{name: "statement_timeout", kind: settingMillis, def: "0", doc: "Cancels a statement that runs for this long. 0 uses the broker's limit."},
 	{name: "subquery_joins", kind: settingBool, def: "on", doc: "Whether correlated subqueries can be rewritten as joins. If off, they run once per row."},
 	{name: "synchronous_commit", kind: settingEnum, enum: []string{"on", "off", "local", "remote_write", "remote_apply"}, def: "on", doc: "Accepted for compatibility and has no effect."},
-	{name: "system_time", kind: settingMoment, doc: "System time at which bitemporal tables are read: VERSION n, TAG 'name' or a timestamp. If empty, the latest commit is read."},
+	{name: "system_time", kind: settingTimePoint, doc: "System time at which bitemporal tables are read: VERSION n, TAG 'name' or a timestamp. If empty, the latest commit is read."},
 	{name: "TimeZone", kind: settingZone, def: "UTC", report: true, doc: "Time zone in which timestamptz values are displayed and parsed."},
 	{name: "transaction_isolation", kind: settingEnum, enum: []string{"read committed", "repeatable read", "serializable", "read uncommitted"}, def: "read committed", follows: "default_transaction_isolation", doc: "Isolation level of the current transaction."},
 	{name: "transform_null_equals", kind: settingFixed, def: "off", doc: "Whether x = NULL means x IS NULL. Always off."},
 	{name: "transaction_read_only", kind: settingBool, def: "off", follows: "default_transaction_read_only", doc: "Whether the current transaction is read-only."},
-	{name: "valid_time", kind: settingMoment, doc: "Valid time at which bitemporal tables are read: a date, a timestamp or TAG 'name'. If empty, all valid time is read."},
+	{name: "valid_time", kind: settingTimePoint, doc: "Valid time at which bitemporal tables are read: a date, a timestamp or TAG 'name'. If empty, all valid time is read."},
 	{name: "vector_ef_search", kind: settingNumber, def: "0", most: 100000, doc: "Number of candidates that a vector index search tracks. Higher values improve recall and take longer. 0 uses the index's default."},
 	{name: "vector_index", kind: settingBool, def: "on", doc: "Whether nearest-neighbor queries can use vector indexes, whose results are approximate."},
 }
@@ -163,29 +163,29 @@ var settingByName = func() map[string]*setting {
 // settingAliases are other spellings that clients use.
 var settingAliases = map[string]string{"time zone": "timezone", "transaction isolation level": "transaction_isolation"}
 
-// settings holds the values of a session that differ from the defaults, and
+// Values holds the values of a session that differ from the defaults, and
 // where they came from ("client", "session").
-type settings struct {
+type Values struct {
 	values map[string]string
 	source map[string]string
 	// base holds what RESET returns to: the values given at login.
-	base map[string]string
-	read *known // nil after a change
-	// last is what the latest answer was read from, nil if no table was.
-	last *snapshot.Snapshot
-	// commit has all that the session wrote to temporal tables, 0 for nothing.
-	commit uint64
+	base  map[string]string
+	cache *Parsed // nil after a change
+	// lastSnapshot is what the latest answer was read from, nil if no table was.
+	lastSnapshot *snapshot.Snapshot
+	// lastCommit has all that the session wrote to temporal tables, 0 for nothing.
+	lastCommit uint64
 }
 
-func newSettings() *settings {
-	return &settings{values: map[string]string{}, source: map[string]string{}, base: map[string]string{}}
+func newValues() *Values {
+	return &Values{values: map[string]string{}, source: map[string]string{}, base: map[string]string{}}
 }
 
-func (s *settings) clone() *settings {
-	return &settings{values: maps.Clone(s.values), source: maps.Clone(s.source), base: s.base, last: s.last, commit: s.commit}
+func (s *Values) clone() *Values {
+	return &Values{values: maps.Clone(s.values), source: maps.Clone(s.source), base: s.base, lastSnapshot: s.lastSnapshot, lastCommit: s.lastCommit}
 }
 
-func canonicalSetting(name string) string {
+func canonicalName(name string) string {
 	low := strings.ToLower(name)
 	if a, ok := settingAliases[low]; ok {
 		return a
@@ -194,13 +194,13 @@ func canonicalSetting(name string) string {
 }
 
 // get returns the value of a setting as SHOW prints it.
-func (s *settings) get(name string) (string, bool) {
-	low := canonicalSetting(name)
+func (s *Values) get(name string) (string, bool) {
+	low := canonicalName(name)
 	switch {
 	case low == "last_snapshot":
-		return s.last.String(), true
-	case low == "last_commit" && s.commit > 0:
-		return strconv.FormatUint(s.commit, 10), true
+		return s.lastSnapshot.String(), true
+	case low == "last_commit" && s.lastCommit > 0:
+		return strconv.FormatUint(s.lastCommit, 10), true
 	}
 	if v, ok := s.values[low]; ok {
 		return v, true
@@ -219,15 +219,15 @@ func (s *settings) get(name string) (string, bool) {
 }
 
 // set validates and stores a value; source is "client" at login, else "session".
-func (s *settings) set(name, value, source string) error {
-	low := canonicalSetting(name)
+func (s *Values) set(name, value, source string) error {
+	low := canonicalName(name)
 	d := settingByName[low]
 	if d == nil {
 		if strings.Contains(low, ".") {
 			s.values[low], s.source[low] = value, source
 			return nil
 		}
-		return unknownSetting(name)
+		return unknownError(name)
 	}
 	if err := d.mayChange(source); err != nil {
 		return err
@@ -240,13 +240,13 @@ func (s *settings) set(name, value, source string) error {
 		return err
 	}
 	s.values[low], s.source[low] = norm, source
-	s.changed()
+	s.invalidate()
 	return nil
 }
 
 // style checks a value of a settingStyle: a DateStyle may say a part of it, and
 // the rest stays.
-func (s *settings) style(d *setting, value string) (string, error) {
+func (s *Values) style(d *setting, value string) (string, error) {
 	low := strings.ToLower(d.name)
 	st := s.styles()
 	if !st.Set(low, strings.TrimSpace(value)) {
@@ -259,7 +259,7 @@ func (s *settings) style(d *setting, value string) (string, error) {
 }
 
 // styles are the forms in which values are read and written.
-func (s *settings) styles() fn.Styles {
+func (s *Values) styles() fn.Styles {
 	var st fn.Styles
 	for _, name := range fn.StyleSettings {
 		if v, _ := s.get(name); v != settingByName[name].def {
@@ -270,18 +270,18 @@ func (s *settings) styles() fn.Styles {
 }
 
 // reset returns a setting to its value at login.
-func (s *settings) reset(name string) error {
-	low := canonicalSetting(name)
+func (s *Values) reset(name string) error {
+	low := canonicalName(name)
 	if settingByName[low] == nil && s.values[low] == "" {
-		return unknownSetting(name)
+		return unknownError(name)
 	}
 	delete(s.values, low)
 	delete(s.source, low)
-	s.changed()
+	s.invalidate()
 	return nil
 }
 
-func unknownSetting(name string) error {
+func unknownError(name string) error {
 	err := sqlerr.New(sqlerr.UndefinedObject, "unrecognized configuration parameter %q", name)
 	names := make([]string, len(settingList))
 	for i := range settingList {
@@ -350,8 +350,8 @@ func (d *setting) read(v string) (string, error) {
 	case settingRules:
 		rules, err := plan.ParseRules(v)
 		return rules.String(), err
-	case settingMoment:
-		_, err := readMoment(v)
+	case settingTimePoint:
+		_, err := parseTimePoint(v)
 		return v, err
 	case settingSnapshot:
 		if v == "" {
@@ -430,7 +430,7 @@ func onOff(b bool) string {
 
 // displayName returns a setting's name as SHOW spells it. An unknown name is returned unchanged.
 func displayName(name string) string {
-	if d := settingByName[canonicalSetting(name)]; d != nil {
+	if d := settingByName[canonicalName(name)]; d != nil {
 		return d.name
 	}
 	return name
@@ -438,15 +438,15 @@ func displayName(name string) string {
 
 // reportedName returns a setting's display name, and whether clients are notified of its changes.
 func reportedName(name string) (string, bool) {
-	d := settingByName[canonicalSetting(name)]
+	d := settingByName[canonicalName(name)]
 	return displayName(name), d != nil && d.report
 }
 
 // superuserOnly reports whether only administrators may change a setting.
 func superuserOnly(name string) bool {
-	d := settingByName[canonicalSetting(name)]
+	d := settingByName[canonicalName(name)]
 	return d != nil && d.context == "superuser"
 }
 
 // defaultOf returns the built-in default of a setting, which must exist.
-func defaultOf(name string) string { return settingByName[canonicalSetting(name)].def }
+func defaultOf(name string) string { return settingByName[canonicalName(name)].def }

@@ -7,43 +7,43 @@ import (
 )
 
 // setDefault sets, without validation, the value that RESET returns to.
-func (s *settings) setDefault(name, value string) {
+func (s *Values) setDefault(name, value string) {
 	s.base[name] = value
-	s.changed()
+	s.invalidate()
 }
 
 // endLogin makes the current values those that RESET returns to.
-func (s *settings) endLogin() {
+func (s *Values) endLogin() {
 	maps.Copy(s.base, s.values)
 	clear(s.values)
-	s.changed()
+	s.invalidate()
 }
 
 // atLogin returns a copy of the values as they were at login.
-func (s *settings) atLogin() *settings {
-	next := newSettings()
+func (s *Values) atLogin() *Values {
+	next := newValues()
 	next.base = s.base
 	return next
 }
 
 // beginTransaction fixes the transaction modes at their current defaults.
-func (s *settings) beginTransaction() {
+func (s *Values) beginTransaction() {
 	for _, name := range transactionSettings {
 		s.values[name], _ = s.get("default_" + name)
 	}
 }
 
 // copyModes copies the isolation level and the read-only mode from other values.
-func (s *settings) copyModes(from *settings) {
+func (s *Values) copyModes(from *Values) {
 	for _, name := range transactionSettings {
 		s.values[name], _ = from.get(name)
 	}
-	s.changed()
+	s.invalidate()
 }
 
 // checkModeChange validates a change of a transaction mode after the transaction's first query.
-func (s *settings) checkModeChange(name, value string) error {
-	name = canonicalSetting(name)
+func (s *Values) checkModeChange(name, value string) error {
+	name = canonicalName(name)
 	next, err := settingByName[name].normalise(value)
 	switch current, _ := s.get(name); {
 	case err != nil || next == current:
@@ -58,8 +58,8 @@ func (s *settings) checkModeChange(name, value string) error {
 
 // restore replaces the values in place, so that every component of the session sees the change. It
 // takes ownership of next, and adds the reported settings whose value differs to changed.
-func (s *settings) restore(next *settings, changed map[string]bool) {
-	next.last, next.commit = s.last, s.commit
+func (s *Values) restore(next *Values, changed map[string]bool) {
+	next.lastSnapshot, next.lastCommit = s.lastSnapshot, s.lastCommit
 	for i := range settingList {
 		d := &settingList[i]
 		if !d.report {
@@ -74,7 +74,7 @@ func (s *settings) restore(next *settings, changed map[string]bool) {
 }
 
 // reported returns the settings that clients receive in ParameterStatus messages.
-func (s *settings) reported() []ParamStatus {
+func (s *Values) reported() []ParamStatus {
 	var out []ParamStatus
 	for i := range settingList {
 		if d := &settingList[i]; d.report {

@@ -10,7 +10,7 @@ import (
 func TestSettingValues(t *testing.T) {
 	f := func(name, value, want string) {
 		t.Helper()
-		s := newSettings()
+		s := newValues()
 		if err := s.set(name, value, "session"); err != nil {
 			t.Errorf("SET %s = %q: %v", name, value, err)
 			return
@@ -38,10 +38,10 @@ func TestSettingValues(t *testing.T) {
 	f("standard_conforming_strings", "true", "on")
 }
 
-func TestSettingRefusals(t *testing.T) {
+func TestInvalidSettings(t *testing.T) {
 	f := func(name, value, code string) {
 		t.Helper()
-		if err := newSettings().set(name, value, "session"); sqlerr.Code(err) != code {
+		if err := newValues().set(name, value, "session"); sqlerr.Code(err) != code {
 			t.Errorf("SET %s = %q: %v, want SQLSTATE %s", name, value, err, code)
 		}
 	}
@@ -60,7 +60,7 @@ func TestSettingRefusals(t *testing.T) {
 }
 
 func TestSettingUnits(t *testing.T) {
-	s := newSettings()
+	s := newValues()
 	s.set("statement_timeout", "1.5s", "session")
 	if got := s.duration("statement_timeout"); got != 1500*time.Millisecond {
 		t.Errorf("statement_timeout = %v", got)
@@ -72,7 +72,7 @@ func TestSettingUnits(t *testing.T) {
 }
 
 func TestUnknownSettingSuggests(t *testing.T) {
-	err := newSettings().set("statment_timeout", "1", "session")
+	err := newValues().set("statment_timeout", "1", "session")
 	if e := err.(*sqlerr.Error); e.Hint == "" {
 		t.Error("no hint at statement_timeout")
 	}

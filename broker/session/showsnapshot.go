@@ -27,8 +27,8 @@ func showSnapshot(env *Env, r *Execution, _ *sql.Command) error {
 	text(0, "snapshot")
 	text(3, "valid_time")
 	commit, at := column.NullValue(schema.Int64), column.NullValue(schema.TimestampTZ)
-	if k := env.settings.known(); k.snapshot == "" { // which is of all tables, and names no commit
-		n := env.txn.base()
+	if k := env.settings.parsed(); k.snapshot == "" { // which is of all tables, and names no commit
+		n := env.txn.baseCommit()
 		if t := k.systemTime; t != nil {
 			var err error
 			if n, err = commitAt(env, r, sql.TimePoint{Kind: t.From.Kind, Node: literalOf(t.From.Expr)}); err != nil {

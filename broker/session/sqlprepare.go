@@ -33,7 +33,7 @@ func (f sessionFuncs) Statements() []fn.PreparedStatement {
 // prepareInner prepares the statement within the one of p, such as the query of a cursor.
 // It begins behind a word.
 func (env *Env) prepareInner(ctx context.Context, p *Prepared, n *pg.Node, behind string) error {
-	inner, err := env.Prepare(ctx, p.Parsed.Inner(n, behind), p.given)
+	inner, err := env.Prepare(ctx, p.Parsed.Inner(n, behind), p.declaredTypes)
 	if err != nil {
 		return err
 	}

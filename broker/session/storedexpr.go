@@ -68,11 +68,11 @@ func qualifySequence(ctx context.Context, env *Env, t *ddl.Table, name string) (
 	case k != nil && k.Object.GetKind() != catalog.KindSequence:
 		return "", sqlerr.New(sqlerr.WrongObjectType, "%q is not a sequence", v.Relname)
 	case k != nil:
-		return sqlName(k.Raw), nil
+		return qualifiedName(k.Raw), nil
 	}
 	for _, n := range t.Numbered { // The statement itself creates these sequences.
-		if nameIn(n.Sequence) == v.Relname && (v.Schemaname == "" || schema.JoinSchema(v.Schemaname, v.Relname) == n.Sequence) {
-			return sqlName(n.Sequence), nil
+		if baseName(n.Sequence) == v.Relname && (v.Schemaname == "" || schema.JoinSchema(v.Schemaname, v.Relname) == n.Sequence) {
+			return qualifiedName(n.Sequence), nil
 		}
 	}
 	return "", sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", name)
@@ -115,7 +115,7 @@ func sameExpression(a, b string) bool {
 
 // checkUnreferenced rejects a DROP that takes a sequence or a function away from an expression of
 // a table that remains.
-func (x *dropping) checkUnreferenced() error {
+func (x *dropPlan) checkUnreferenced() error {
 	var uses map[uint32][]catalog.ExpressionUse
 	for _, o := range x.env.catalog().Objects() {
 		if !x.drops(o) {
@@ -135,7 +135,7 @@ func (x *dropping) checkUnreferenced() error {
 
 // drops reports whether the statement drops an object that expressions can use. A sequence is also
 // dropped with the table that owns it.
-func (x *dropping) drops(o *pb.SQLObject) bool {
+func (x *dropPlan) drops(o *pb.SQLObject) bool {
 	switch o.Kind {
 	case catalog.KindFunction:
 		return x.seen[o.Id]

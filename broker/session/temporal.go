@@ -18,8 +18,8 @@ import (
 // (checkNoOverlap), DELETE and UPDATE turn what they find into such rows (revise.go). Both tell the log as
 // of which commit they looked, and are carried out again when there is a later one.
 
-// Historian is the part of Writer that knows commits of temporal tables.
-type Historian interface {
+// CommitIndex is the part of Writer that knows commits of temporal tables.
+type CommitIndex interface {
 	// Head returns the number of the latest commit that statements of this broker see.
 	Head() uint64
 }
@@ -32,9 +32,9 @@ func (tx *Txn) head() uint64 {
 	return 0
 }
 
-// base returns the commit as of which a statement that is about to read sees temporal tables, or an
+// baseCommit returns the commit as of which a statement that is about to read sees temporal tables, or an
 // earlier one.
-func (tx *Txn) base() uint64 {
+func (tx *Txn) baseCommit() uint64 {
 	if tx.view != nil {
 		return tx.view.head
 	}
@@ -44,13 +44,13 @@ func (tx *Txn) base() uint64 {
 	return tx.head()
 }
 
-// readsPresent refuses statements that look at a temporal table to change it where the session looks
+// checkNoTimeTravel refuses statements that look at a temporal table to change it where the session looks
 // at its past.
-func (tx *Txn) readsPresent(verb string) error {
-	if err := tx.mayReplace(verb); err != nil {
+func (tx *Txn) checkNoTimeTravel(verb string) error {
+	if err := tx.checkNoSnapshot(verb); err != nil {
 		return err
 	}
-	if k := tx.settings.known(); k.systemTime == nil && k.validTime == nil {
+	if k := tx.settings.parsed(); k.systemTime == nil && k.validTime == nil {
 		return nil
 	}
 	return sqlerr.New(sqlerr.ReadOnlyTransaction, "cannot execute %s while system_time or valid_time is set", verb).
@@ -60,21 +60,21 @@ func (tx *Txn) readsPresent(verb string) error {
 // checkPut refuses PUT INTO for tables that keep no history.
 func checkPut(parsed *sql.Statement, t *schema.Table, n *pg.InsertStmt) error {
 	if t.Temporal() == nil && parsed.Puts() {
-		return sqlerr.New(sqlerr.WrongObjectType, "cannot use PUT INTO because %q is not a temporal table", nameIn(t.Name)).At(int(n.Relation.Location)).WithHint("Use INSERT instead.")
+		return sqlerr.New(sqlerr.WrongObjectType, "cannot use PUT INTO because %q is not a temporal table", baseName(t.Name)).At(int(n.Relation.Location)).WithHint("Use INSERT instead.")
 	}
 	return nil
 }
 
-// periodsOf completes and checks the valid time of rows of a temporal table: one without an end has
+// normalizePeriods completes and checks the valid time of rows of a temporal table: one without an end has
 // none, and one that is empty is an error.
-func periodsOf(ctx *fn.Context, t *schema.Table, rows *column.Batch) error {
+func normalizePeriods(ctx *fn.Context, t *schema.Table, rows *column.Batch) error {
 	x := t.Temporal()
 	if x == nil {
 		return nil
 	}
 	for _, name := range append(slices.Clone(x.Key), x.ValidFrom) {
 		if i := t.Schema.Index(name); rows.Cols[i].HasNulls() {
-			return nullIn(t, &t.Schema.Fields[i])
+			return notNullError(t, &t.Schema.Fields[i])
 		}
 	}
 	if x.Forward {
@@ -82,11 +82,11 @@ func periodsOf(ctx *fn.Context, t *schema.Table, rows *column.Batch) error {
 	}
 	from, at := rows.Cols[t.Schema.Index(x.ValidFrom)], t.Schema.Index(x.ValidTo)
 	if rows.Cols[at].HasNulls() {
-		rows.Cols[at] = endless(rows.Cols[at])
+		rows.Cols[at] = nullToInfinity(rows.Cols[at])
 	}
 	to := rows.Cols[at]
 	if row := firstEmpty(from.Flatten(), to.Flatten()); row >= 0 {
-		return sqlerr.New(sqlerr.InvalidPeriod, "invalid valid time period for table %q: end %s is not after start %s", nameIn(t.Name),
+		return sqlerr.New(sqlerr.InvalidPeriod, "invalid valid time period for table %q: end %s is not after start %s", baseName(t.Name),
 			fn.FormatValue(ctx, to.Value(row)), fn.FormatValue(ctx, from.Value(row))).WithHint("The end of a period is exclusive. A row without an end is valid until another row supersedes it.")
 	}
 	return nil
@@ -109,8 +109,8 @@ func firstNotLess[T int32 | int64](a, b []T) int {
 	return -1
 }
 
-// endless returns ends of valid time with infinity in the place of NULL.
-func endless(v *column.Vector) *column.Vector {
+// nullToInfinity returns ends of valid time with infinity in the place of NULL.
+func nullToInfinity(v *column.Vector) *column.Vector {
 	forever := int64(math.MaxInt64)
 	if v.Kind() == schema.KindInt32 {
 		forever = math.MaxInt32
@@ -133,7 +133,7 @@ func checkNoOverlap(env *Env, r *Execution, t *schema.Table, rows *column.Batch)
 		return nil
 	}
 	x := t.Temporal()
-	key := &newKeys{table: t, rows: &column.Batch{N: rows.N}}
+	key := &KeyChecker{table: t, rows: &column.Batch{N: rows.N}}
 	key.addKey(schema.Unique{Columns: x.Key})
 	for i, c := range key.cols {
 		key.rows.Cols[i].Extend(rows.Cols[c])
@@ -152,9 +152,9 @@ func checkNoOverlap(env *Env, r *Execution, t *schema.Table, rows *column.Batch)
 		}
 		return e.WithDetail("The row is valid from %s to %s.", fn.FormatValue(r.fnCtx, from.Value(row)), fn.FormatValue(r.fnCtx, to.Value(row)))
 	}
-	earlier := newTimesOf(t, rows)
+	earlier := newPeriodIndex(t, rows)
 	for i := range rows.N {
-		if earlier.meet(i) {
+		if earlier.overlaps(i) {
 			return taken(i)
 		}
 		earlier.add(i)
@@ -162,9 +162,9 @@ func checkNoOverlap(env *Env, r *Execution, t *schema.Table, rows *column.Batch)
 	return eachConflict(env, r, t, rows, false, sql.Int(1), func(b *column.Batch) error { return taken(int(b.Cols[0].Value(0).I)) })
 }
 
-// firstOf returns the first row of a prepared query as a part of a statement, nil for none.
-func (env *Env) firstOf(r *Execution, q *Prepared) (*column.Batch, error) {
-	rows, err := env.within(r, q, nil)
+// firstRowOf returns the first row of a prepared query as a part of a statement, nil for none.
+func (env *Env) firstRowOf(r *Execution, q *Prepared) (*column.Batch, error) {
+	rows, err := env.query(r, q, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -26,20 +26,20 @@ const tempSchema = "pg_temp"
 // firstTempOID is where the object ids of temporary tables begin, above those of tables.
 const firstTempOID = 3 << 30
 
-// temporaries are the temporary tables of a session. Their rows are in the broker, and go with
+// TempSpace are the temporary tables of a session. Their rows are in the broker, and go with
 // the session.
-type temporaries struct {
-	tables  []*temporary
-	views   []*pb.SQLObject // never changed but replaced, as is the list
-	version int             // rises with each change but of rows
-	made    uint32
-	held    int64 // bytes in memory, of all tables
-	file    *resource.SpillFile
+type TempSpace struct {
+	tables      []*TempTable
+	views       []*pb.SQLObject // never changed but replaced, as is the list
+	version     int             // rises with each change but of rows
+	made        uint32
+	memoryBytes int64 // bytes in memory, of all tables
+	file        *resource.SpillFile
 }
 
-// temporary is a temporary table. Its definition and its list of blocks are never changed but
+// TempTable is a temporary table. Its definition and its list of blocks are never changed but
 // replaced, so that a transaction can put the old ones back.
-type temporary struct {
+type TempTable struct {
 	table    *schema.Table
 	oid      uint32
 	blocks   []tempBlock
@@ -54,11 +54,11 @@ type tempBlock struct {
 	at, size int64
 }
 
-// memoryOfTemps is what the temporary tables of a session keep in memory, in bytes, while there
+// tempMemoryBytes is what the temporary tables of a session keep in memory, in bytes, while there
 // is a folder for the rest.
-const memoryOfTemps = 16 << 20
+const tempMemoryBytes = 16 << 20
 
-func (t *temporaries) find(name string) *temporary {
+func (t *TempSpace) find(name string) *TempTable {
 	for _, x := range t.tables {
 		if x.table.Name == name {
 			return x
@@ -68,7 +68,7 @@ func (t *temporaries) find(name string) *temporary {
 }
 
 // of returns the temporary table that a definition is of, nil for one of the cluster.
-func (t *temporaries) of(def *schema.Table) *temporary {
+func (t *TempSpace) of(def *schema.Table) *TempTable {
 	for _, x := range t.tables {
 		if x.table == def {
 			return x
@@ -77,15 +77,15 @@ func (t *temporaries) of(def *schema.Table) *temporary {
 	return nil
 }
 
-// setTemporary gives a temporary table other rows.
-func (tx *Txn) setTemporary(def *schema.Table, blocks []tempBlock) {
-	tx.rememberTemps()
+// setTempRows gives a temporary table other rows.
+func (tx *Txn) setTempRows(def *schema.Table, blocks []tempBlock) {
+	tx.saveTemps()
 	x := tx.temps.of(def)
 	x.blocks = blocks
 	if !tx.open && x.onCommit == pg.OnCommitAction_ONCOMMIT_DELETE_ROWS {
 		x.blocks = nil // the statement was a transaction of its own
 	}
-	tx.temps.count()
+	tx.temps.recountMemory()
 }
 
 // createTemporaryIndex accepts an index that would only affect performance, and remembers its name
@@ -96,7 +96,7 @@ func createTemporaryIndex(env *Env, r *Execution, k *catalog.Known, x *pg.IndexS
 	}
 	r.notice("NOTICE", sqlerr.SuccessfulCompletion, "indexes on temporary tables have no effect")
 	if t := env.txn.temps.find(x.Relation.Relname); t != nil {
-		env.txn.rememberTemps()
+		env.txn.saveTemps()
 		t.indexes = append(slices.Clip(t.indexes), cmp.Or(x.Idxname, indexName(env, k, x)))
 	}
 	return nil
@@ -109,7 +109,7 @@ func (tx *Txn) dropTemporaryIndex(name *pg.RangeVar) bool {
 	}
 	for _, t := range tx.temps.tables {
 		if i := slices.Index(t.indexes, name.Relname); i >= 0 {
-			tx.rememberTemps()
+			tx.saveTemps()
 			t.indexes = slices.Delete(slices.Clone(t.indexes), i, i+1)
 			return true
 		}
@@ -118,7 +118,7 @@ func (tx *Txn) dropTemporaryIndex(name *pg.RangeVar) bool {
 }
 
 // relations returns the tables as the catalog takes them.
-func (t *temporaries) relations() []*plan.Virtual {
+func (t *TempSpace) relations() []*plan.Virtual {
 	out := make([]*plan.Virtual, len(t.tables))
 	for i, x := range t.tables {
 		v := &plan.Virtual{Schema: tempSchema, Name: x.table.Name, OID: x.oid, Numbered: true}
@@ -134,7 +134,7 @@ func (t *temporaries) relations() []*plan.Virtual {
 
 // reader returns what gives the rows that a table has at this moment, each with the columns
 // by which DELETE and UPDATE name rows: the segment, which is none, and the number.
-func (t *temporaries) reader(x *temporary) func() (*column.Batch, error) {
+func (t *TempSpace) reader(x *TempTable) func() (*column.Batch, error) {
 	next, row := t.rows(x), int64(0)
 	return func() (*column.Batch, error) {
 		b, err := next()
@@ -152,7 +152,7 @@ func (t *temporaries) reader(x *temporary) func() (*column.Batch, error) {
 }
 
 // rows returns what gives the rows that a table has at this moment.
-func (t *temporaries) rows(x *temporary) func() (*column.Batch, error) {
+func (t *TempSpace) rows(x *TempTable) func() (*column.Batch, error) {
 	blocks, i := x.blocks, 0
 	return func() (*column.Batch, error) {
 		if i == len(blocks) {
@@ -172,13 +172,13 @@ func (t *temporaries) rows(x *temporary) func() (*column.Batch, error) {
 }
 
 // add appends rows, which are the table's from then on.
-func (t *temporaries) add(spill *resource.Spill, x *temporary, rows *column.Batch) error {
+func (t *TempSpace) add(spill *resource.Spill, x *TempTable, rows *column.Batch) error {
 	if rows.N == 0 {
 		return nil
 	}
 	size := batchSize(rows)
 	b := tempBlock{rows: rows, n: rows.N, size: size}
-	if spill != nil && t.held+size > memoryOfTemps {
+	if spill != nil && t.memoryBytes+size > tempMemoryBytes {
 		data, err := batchcodec.Encode(rows)
 		if err != nil {
 			return err
@@ -193,7 +193,7 @@ func (t *temporaries) add(spill *resource.Spill, x *temporary, rows *column.Batc
 			return err
 		}
 	} else {
-		t.held += size
+		t.memoryBytes += size
 	}
 	x.blocks = append(x.blocks[:len(x.blocks):len(x.blocks)], b)
 	return nil
@@ -211,7 +211,7 @@ func batchSize(b *column.Batch) (n int64) {
 }
 
 // replaceTemporary takes rows out of a temporary table and adds those that k has taken.
-func (k *intake) replaceTemporary(gone *goneRows) error {
+func (k *tableWriter) replaceTemporary(gone *RowSet) error {
 	if err := k.stage(); err != nil {
 		return err
 	}
@@ -219,44 +219,44 @@ func (k *intake) replaceTemporary(gone *goneRows) error {
 }
 
 // close forgets all tables.
-func (t *temporaries) close() {
+func (t *TempSpace) close() {
 	if t.file != nil {
 		t.file.Close()
 	}
 	for _, x := range t.tables {
 		x.blocks = nil // a prepared statement may know the table
 	}
-	*t = temporaries{version: t.version + 1, made: t.made}
+	*t = TempSpace{version: t.version + 1, made: t.made}
 }
 
 // drop forgets a table. Its rows in the file stay there until the session ends.
-func (t *temporaries) drop(name string) {
+func (t *TempSpace) drop(name string) {
 	if x := t.find(name); x != nil {
 		t.dropReaders(catalog.ObjectID(x.oid))
 	}
-	t.tables = slices.DeleteFunc(slices.Clone(t.tables), func(x *temporary) bool { return x.table.Name == name })
+	t.tables = slices.DeleteFunc(slices.Clone(t.tables), func(x *TempTable) bool { return x.table.Name == name })
 	t.version++
-	t.count()
+	t.recountMemory()
 }
 
-// count sums up what lies in memory.
-func (t *temporaries) count() {
-	t.held = 0
+// recountMemory sums up what lies in memory.
+func (t *TempSpace) recountMemory() {
+	t.memoryBytes = 0
 	for _, x := range t.tables {
 		for _, b := range x.blocks {
 			if b.rows != nil {
-				t.held += b.size
+				t.memoryBytes += b.size
 			}
 		}
 	}
 }
 
 // remember puts the temporary tables back as they are when the change at hand is undone.
-func (tx *Txn) rememberTemps() {
+func (tx *Txn) saveTemps() {
 	if !tx.open {
 		return
 	}
-	before := make([]temporary, len(tx.temps.tables))
+	before := make([]TempTable, len(tx.temps.tables))
 	tables, views := slices.Clone(tx.temps.tables), tx.temps.views
 	for i, x := range tables {
 		before[i] = *x
@@ -267,19 +267,19 @@ func (tx *Txn) rememberTemps() {
 		}
 		tx.temps.tables, tx.temps.views = tables, views
 		tx.temps.version++
-		tx.temps.count()
+		tx.temps.recountMemory()
 	}})
 }
 
-// endTemps does what ON COMMIT says.
-func (tx *Txn) endTemps() {
+// runOnCommitActions does what ON COMMIT says.
+func (tx *Txn) runOnCommitActions() {
 	for _, x := range slices.Clone(tx.temps.tables) {
 		switch x.onCommit {
 		case pg.OnCommitAction_ONCOMMIT_DROP:
 			tx.temps.drop(x.table.Name)
 		case pg.OnCommitAction_ONCOMMIT_DELETE_ROWS:
 			x.blocks = nil
-			tx.temps.count()
+			tx.temps.recountMemory()
 		}
 	}
 }
@@ -303,7 +303,7 @@ func createTemporary(ctx context.Context, env *Env, r *Execution, c *pg.CreateSt
 	if err := bindDefinition(ctx, env, t, nil); err != nil {
 		return err
 	}
-	tell(r, t)
+	reportNotices(r, t)
 	return makeTemporary(env, t, c.Oncommit)
 }
 
@@ -315,7 +315,7 @@ func tempNameTaken(env *Env, r *Execution, v *pg.RangeVar, ifNot bool) (bool, er
 	case env.txn.temps.find(v.Relname) == nil:
 		return false, nil
 	case ifNot:
-		r.skipping("relation", v.Relname, true)
+		r.noticeSkipped("relation", v.Relname, true)
 		return true, nil
 	}
 	return false, sqlerr.New(sqlerr.DuplicateTable, "relation %q already exists", v.Relname).At(int(v.Location))
@@ -339,7 +339,7 @@ func makeTemporary(env *Env, t *ddl.Table, onCommit pg.OnCommitAction) error {
 
 // addTempTable creates an empty temporary table.
 func (tx *Txn) addTempTable(t *ddl.Table, onCommit pg.OnCommitAction) {
-	tx.rememberTemps()
+	tx.saveTemps()
 	fields := slices.Clone(t.Schema.Fields)
 	for i := range fields {
 		fields[i].ID = uint32(i + 1)
@@ -347,15 +347,15 @@ func (tx *Txn) addTempTable(t *ddl.Table, onCommit pg.OnCommitAction) {
 	own := *t.Schema
 	own.Fields = fields
 	tx.temps.made++
-	x := &temporary{oid: firstTempOID + 8*tx.temps.made, onCommit: onCommit,
+	x := &TempTable{oid: firstTempOID + 8*tx.temps.made, onCommit: onCommit,
 		table: &schema.Table{Name: t.Schema.Name, Type: schema.Offline, Schema: &own, Config: &schema.TableConfig{UniqueKey: t.UniqueKey()}}}
 	tx.temps.tables = append(slices.Clone(tx.temps.tables), x)
 	tx.temps.version++
 }
 
 // redefineTemporary gives a temporary table another definition and the rows that go with it.
-func (tx *Txn) redefineTemporary(x *temporary, t *ddl.Table, blocks []tempBlock) {
-	tx.rememberTemps()
+func (tx *Txn) redefineTemporary(x *TempTable, t *ddl.Table, blocks []tempBlock) {
+	tx.saveTemps()
 	table := *x.table
 	table.Name, table.Schema, table.Config = t.Schema.Name, t.Schema, &schema.TableConfig{UniqueKey: t.UniqueKey()}
 	x.table, x.blocks = &table, blocks
@@ -364,7 +364,7 @@ func (tx *Txn) redefineTemporary(x *temporary, t *ddl.Table, blocks []tempBlock)
 
 // renameTemporary carries out ALTER TABLE … RENAME for a temporary table.
 func renameTemporary(env *Env, raw string, n *pg.RenameStmt) error {
-	x := env.txn.temps.find(nameIn(raw))
+	x := env.txn.temps.find(baseName(raw))
 	t, err := ddl.Open(x.table)
 	if err != nil {
 		return err
@@ -377,7 +377,7 @@ func renameTemporary(env *Env, raw string, n *pg.RenameStmt) error {
 		env.txn.redefineTemporary(x, t, x.blocks)
 		return nil
 	}
-	if err := env.txn.temps.unread(x); err != nil {
+	if err := env.txn.temps.checkNoViews(x); err != nil {
 		return err
 	}
 	if err := t.RenameColumn(n.Subname, n.Newname); err != nil {
@@ -387,15 +387,15 @@ func renameTemporary(env *Env, raw string, n *pg.RenameStmt) error {
 	return nil
 }
 
-func nameIn(raw string) string {
+func baseName(raw string) string {
 	_, name := schema.SplitSchema(raw)
 	return name
 }
 
 // alterTemporary adds and drops columns of a temporary table.
 func alterTemporary(ctx context.Context, env *Env, r *Execution, k *catalog.Known, a *pg.AlterTableStmt) error {
-	x := env.txn.temps.find(nameIn(k.Raw))
-	if err := env.txn.temps.unread(x); err != nil {
+	x := env.txn.temps.find(baseName(k.Raw))
+	if err := env.txn.temps.checkNoViews(x); err != nil {
 		return err
 	}
 	t, err := ddl.Open(x.table)
@@ -426,7 +426,7 @@ func alterTemporary(ctx context.Context, env *Env, r *Execution, k *catalog.Know
 	if err := validateRows(ctx, env, &catalog.Known{Raw: schema.JoinSchema(tempSchema, x.table.Name)}, t.Prove); err != nil {
 		return err
 	}
-	tell(r, t)
+	reportNotices(r, t)
 	blocks, err := reshape(env, x, fields)
 	if err != nil {
 		return err
@@ -440,8 +440,8 @@ func alterTemporary(ctx context.Context, env *Env, r *Execution, k *catalog.Know
 
 // reshape returns the rows of a table with other columns: those that stay are told by their
 // ids, new ones have their default.
-func reshape(env *Env, x *temporary, fields []schema.Field) ([]tempBlock, error) {
-	next := temporary{table: x.table}
+func reshape(env *Env, x *TempTable, fields []schema.Field) ([]tempBlock, error) {
+	next := TempTable{table: x.table}
 	read := env.txn.temps.rows(x)
 	for {
 		b, err := read()
@@ -462,7 +462,7 @@ func reshape(env *Env, x *temporary, fields []schema.Field) ([]tempBlock, error)
 				}
 				v.Type = f.Type
 			}
-			filled, err := stored(env.FnContext(context.Background()), x.table, f, column.NewConst(v, b.N).Flatten())
+			filled, err := coerce(env.FnContext(context.Background()), x.table, f, column.NewConst(v, b.N).Flatten())
 			if err != nil {
 				return nil, err
 			}
@@ -476,7 +476,7 @@ func reshape(env *Env, x *temporary, fields []schema.Field) ([]tempBlock, error)
 
 // discardTemps drops all temporary tables and views, as DISCARD TEMP does.
 func (tx *Txn) discardTemps() {
-	tx.rememberTemps()
+	tx.saveTemps()
 	for len(tx.temps.tables) > 0 {
 		tx.temps.drop(tx.temps.tables[0].table.Name)
 	}
@@ -486,9 +486,9 @@ func (tx *Txn) discardTemps() {
 
 // deleteTempRows deletes rows from a temporary table, and adds the blocks that were appended to
 // draft, a copy of the table.
-func (tx *Txn) deleteTempRows(draft *temporary, gone *goneRows) error {
+func (tx *Txn) deleteTempRows(draft *TempTable, gone *RowSet) error {
 	old := tx.temps.of(draft.table)
-	next, numbers := temporary{table: draft.table}, gone.of[""]
+	next, numbers := TempTable{table: draft.table}, gone.bySegment[""]
 	read, row := tx.temps.rows(old), 0
 	for {
 		b, err := read()
@@ -504,6 +504,6 @@ func (tx *Txn) deleteTempRows(draft *temporary, gone *goneRows) error {
 			return err
 		}
 	}
-	tx.setTemporary(draft.table, append(next.blocks, draft.blocks[len(old.blocks):]...))
+	tx.setTempRows(draft.table, append(next.blocks, draft.blocks[len(old.blocks):]...))
 	return nil
 }

@@ -20,32 +20,32 @@ var firstTempID = catalog.ObjectID(firstTempOID)
 
 // resolveViewName is where a new view is to be: among what only the session has, if it is
 // temporary or reads anything temporary.
-func resolveViewName(env *Env, r *Execution, v *pg.RangeVar, readsOwn bool) (place, error) {
+func resolveViewName(env *Env, r *Execution, v *pg.RangeVar, readsOwn bool) (Name, error) {
 	if !isTemporary(v) && !readsOwn {
 		return resolveNewName(env, v.Schemaname, v.Relname, int(v.Location))
 	}
 	if v.Schemaname != "" && v.Schemaname != tempSchema {
-		return place{}, sqlerr.New(invalidDefinition, "cannot create temporary relation in non-temporary schema").At(int(v.Location))
+		return Name{}, sqlerr.New(invalidDefinition, "cannot create temporary relation in non-temporary schema").At(int(v.Location))
 	}
 	if !isTemporary(v) {
 		r.notice("NOTICE", sqlerr.SuccessfulCompletion, `view "`+v.Relname+`" will be a temporary view`)
 	}
-	return place{raw: schema.JoinSchema(tempSchema, v.Relname), name: v.Relname, space: tempSchema}, nil
+	return Name{raw: schema.JoinSchema(tempSchema, v.Relname), base: v.Relname, schema: tempSchema}, nil
 }
 
-// defineOwn carries out the commands that are about what only the session has, and returns
+// applyTempViewDDL carries out the commands that are about what only the session has, and returns
 // the others.
-func (tx *Txn) defineOwn(cmds []*pb.Command) []*pb.Command {
+func (tx *Txn) applyTempViewDDL(cmds []*pb.Command) []*pb.Command {
 	var others []*pb.Command
 	for _, c := range cmds {
 		o := c.GetPutObject().GetObject()
 		space, _ := schema.SplitSchema(o.GetName())
 		switch id := c.GetDeleteObject().GetId(); {
 		case space == tempSchema:
-			tx.rememberTemps()
+			tx.saveTemps()
 			tx.temps.putView(o)
 		case id >= firstTempID:
-			tx.rememberTemps()
+			tx.saveTemps()
 			tx.temps.dropView(id)
 		default:
 			others = append(others, c)
@@ -55,7 +55,7 @@ func (tx *Txn) defineOwn(cmds []*pb.Command) []*pb.Command {
 }
 
 // putView adds a view, or replaces the one with its id.
-func (t *temporaries) putView(o *pb.SQLObject) {
+func (t *TempSpace) putView(o *pb.SQLObject) {
 	if o.Id == 0 {
 		t.made++
 		o.Id = catalog.ObjectID(firstTempOID + 8*t.made)
@@ -66,7 +66,7 @@ func (t *temporaries) putView(o *pb.SQLObject) {
 }
 
 // dropView forgets a view and those that read it.
-func (t *temporaries) dropView(id uint32) {
+func (t *TempSpace) dropView(id uint32) {
 	t.views = without(t.views, id)
 	t.version++
 	t.dropReaders(id)
@@ -77,7 +77,7 @@ func without(views []*pb.SQLObject, id uint32) []*pb.SQLObject {
 }
 
 // dropReaders forgets the views that read a relation of the session.
-func (t *temporaries) dropReaders(id uint32) {
+func (t *TempSpace) dropReaders(id uint32) {
 	for _, o := range t.views {
 		if slices.Contains(o.Uses, id) {
 			t.dropView(o.Id)
@@ -85,11 +85,11 @@ func (t *temporaries) dropReaders(id uint32) {
 	}
 }
 
-// unread refuses to change the columns of a table that views read.
-func (t *temporaries) unread(x *temporary) error {
+// checkNoViews refuses to change the columns of a table that views read.
+func (t *TempSpace) checkNoViews(x *TempTable) error {
 	for _, o := range t.views {
 		if slices.Contains(o.Uses, catalog.ObjectID(x.oid)) {
-			return sqlerr.New(dependentObjects, "cannot alter the columns of temporary table %q because view %q depends on them", x.table.Name, nameIn(o.Name)).
+			return sqlerr.New(dependentObjects, "cannot alter the columns of temporary table %q because view %q depends on them", x.table.Name, baseName(o.Name)).
 				WithHint("Drop the view first, and create it again afterwards.")
 		}
 	}
@@ -97,7 +97,7 @@ func (t *temporaries) unread(x *temporary) error {
 }
 
 // viewChanges are what the views change in the cluster's state for the session.
-func (t *temporaries) viewChanges() []*pb.Change {
+func (t *TempSpace) viewChanges() []*pb.Change {
 	out := make([]*pb.Change, len(t.views))
 	for i, o := range t.views {
 		out[i] = &pb.Change{Entity: &pb.Change_Object{Object: o}}

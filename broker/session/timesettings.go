@@ -14,9 +14,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// readMoment reads a value of system_time or valid_time: VERSION n, TAG 'name', or a date or time
+// parseTimePoint reads a value of system_time or valid_time: VERSION n, TAG 'name', or a date or time
 // with or without its type; nil for none.
-func readMoment(v string) (*plan.TimeClause, error) {
+func parseTimePoint(v string) (*plan.TimeClause, error) {
 	v = strings.TrimSpace(v)
 	if v == "" || strings.EqualFold(v, "default") {
 		return nil, nil
@@ -59,9 +59,9 @@ func unquoted(s string) string {
 	return s
 }
 
-// moment returns a setting that was checked when it was set.
-func (s *settings) moment(name string) *plan.TimeClause {
+// timePoint returns a setting that was checked when it was set.
+func (s *Values) timePoint(name string) *plan.TimeClause {
 	v, _ := s.get(name)
-	c, _ := readMoment(v)
+	c, _ := parseTimePoint(v)
 	return c
 }

@@ -10,26 +10,26 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// txState is the transaction of a session: its time (now()), the settings, of which
+// blockState is the transaction of a session: its time (now()), the settings, of which
 // ROLLBACK undoes SET and COMMIT undoes SET LOCAL, and what it has written.
-type txState struct {
+type blockState struct {
 	failed bool
 	// queried is true once a statement has run that fixes the isolation level.
 	queried bool
 	start   int64 // µs; 0 outside a block
 	// before are the settings at BEGIN, kept are those with SET but without
 	// SET LOCAL applied. Outside a transaction, both are nil until a statement calls set_config.
-	before *settings
-	kept   *settings
-	saves  []savepoint
+	before   *Values
+	onCommit *Values
+	saves    []savepoint
 
-	listening
+	pendingNotifications
 }
 
 type savepoint struct {
 	name     string
-	settings *settings
-	kept     *settings
+	settings *Values
+	onCommit *Values
 	writes   int // changes before it
 	notes    int // notifications before it
 	listens  int // of LISTEN and UNLISTEN
@@ -37,7 +37,7 @@ type savepoint struct {
 }
 
 // now returns the time of the transaction, or outside one the present.
-func (t *txState) now(clock func() time.Time) int64 {
+func (t *blockState) now(clock func() time.Time) int64 {
 	if t.start != 0 {
 		return t.start
 	}
@@ -48,7 +48,7 @@ func (t *txState) now(clock func() time.Time) int64 {
 // one, and otherwise 'I'.
 func (s *Session) TxStatus() byte {
 	switch {
-	case s.tx.failed:
+	case s.block.failed:
 		return 'E'
 	case s.txn.explicit():
 		return 'T'
@@ -59,14 +59,14 @@ func (s *Session) TxStatus() byte {
 // Fail is called after an error. It marks an explicit transaction as failed, and rolls back an
 // implicit one.
 func (s *Session) Fail() {
-	switch n := len(s.tx.saves); {
+	switch n := len(s.block.saves); {
 	case !s.txn.explicit():
 		s.rollbackImplicit()
 	case n > 0:
-		s.tx.failed = true
-		s.txn.locks.Load().RollbackTo(s.tx.saves[n-1].locks)
+		s.block.failed = true
+		s.txn.locks.Load().RollbackTo(s.block.saves[n-1].locks)
 	default:
-		s.tx.failed = true
+		s.block.failed = true
 		s.txn.locks.Load().EndTransaction()
 	}
 }
@@ -75,7 +75,7 @@ func (s *Session) Fail() {
 // one; 0 means without limit.
 func (s *Session) IdleLimit() time.Duration {
 	if !s.txn.isOpen() {
-		return s.settings.known().idle
+		return s.settings.parsed().idle
 	}
 	return s.settings.duration("idle_in_transaction_session_timeout")
 }
@@ -120,8 +120,8 @@ func (s *Session) begin(t *pg.TransactionStmt, r *Result) (string, error) {
 
 func (s *Session) openBlock() {
 	s.txn.begin()
-	s.audit.audited = ""
-	s.tx = txState{start: s.eng.now().UnixMicro(), before: s.settings.clone(), kept: s.settings.clone()}
+	s.audit.txnKind = ""
+	s.block = blockState{start: s.eng.now().UnixMicro(), before: s.settings.clone(), onCommit: s.settings.clone()}
 	s.settings.beginTransaction()
 }
 
@@ -133,28 +133,28 @@ func (s *Session) commit(ctx context.Context, t *pg.TransactionStmt, r *Result) 
 	if !s.txn.isOpen() {
 		return "COMMIT", nil
 	}
-	if s.tx.failed {
-		s.endBlock(s.tx.before, t.Chain)
+	if s.block.failed {
+		s.endBlock(s.block.before, t.Chain)
 		return "ROLLBACK", nil
 	}
-	s.txn.clause = clauseOf(r)
+	s.txn.commitClause = clauseOf(r)
 	return "COMMIT", s.commitBlock(ctx, t.Chain)
 }
 
 // commitBlock publishes the open transaction, or rolls it back if that fails.
 func (s *Session) commitBlock(ctx context.Context, chain bool) error {
-	err := s.cursors.holdCursors()
+	err := s.cursors.prepareCommit()
 	if err == nil {
 		err = s.txn.commitWrites(ctx)
 	}
 	if err != nil {
-		s.endBlock(s.tx.before, false)
+		s.endBlock(s.block.before, false)
 		return err
 	}
-	s.cursors.keepCursors()
-	s.txn.endTemps()
-	s.settleListening()
-	s.endBlock(s.tx.kept, chain)
+	s.cursors.committed()
+	s.txn.runOnCommitActions()
+	s.commitNotifications()
+	s.endBlock(s.block.onCommit, chain)
 	return nil
 }
 
@@ -163,29 +163,29 @@ func (s *Session) rollback(t *pg.TransactionStmt, r *Result) string {
 		r.exec.notice("WARNING", sqlerr.NoActiveTransaction, "there is no transaction in progress")
 	}
 	if s.txn.isOpen() {
-		s.endBlock(s.tx.before, t.Chain)
+		s.endBlock(s.block.before, t.Chain)
 	}
 	return "ROLLBACK"
 }
 
 // endBlock restores settings and reports those whose value clients follow. What was written
 // and not published is undone.
-func (s *Session) endBlock(next *settings, chain bool) {
-	s.cursors.endCursors()
+func (s *Session) endBlock(next *Values, chain bool) {
+	s.cursors.endTransaction()
 	s.txn.rollbackTo(0)
 	s.txn.locks.Load().EndTransaction()
 	ended := *s.settings
 	s.restore(next)
 	s.txn.end()
-	s.audit.audited = ""
-	s.tx = txState{}
+	s.audit.txnKind = ""
+	s.block = blockState{}
 	if chain {
 		s.openBlock()
 		s.settings.copyModes(&ended)
 	}
 }
 
-func (s *Session) restore(next *settings) {
+func (s *Session) restore(next *Values) {
 	s.settings.restore(next, s.changed)
 }
 
@@ -193,10 +193,10 @@ func (s *Session) savepoint(ctx context.Context, name string) error {
 	if !s.txn.explicit() {
 		return sqlerr.New(sqlerr.NoActiveTransaction, "SAVEPOINT can only be used in transaction blocks")
 	}
-	if err := s.txn.stageLoose(ctx); err != nil {
+	if err := s.txn.flushWrites(ctx); err != nil {
 		return err
 	}
-	s.tx.saves = append(s.tx.saves, savepoint{name, s.settings.clone(), s.tx.kept.clone(), s.txn.savepoint(), len(s.tx.notes), len(s.tx.on), s.txn.locks.Load().Savepoint()})
+	s.block.saves = append(s.block.saves, savepoint{name, s.settings.clone(), s.block.onCommit.clone(), s.txn.savepoint(), len(s.block.notes), len(s.block.on), s.txn.locks.Load().Savepoint()})
 	return nil
 }
 
@@ -204,8 +204,8 @@ func (s *Session) findSavepoint(name string) (int, error) {
 	if !s.txn.explicit() {
 		return 0, sqlerr.New(sqlerr.NoActiveTransaction, "savepoints can only be used in transaction blocks")
 	}
-	for i := len(s.tx.saves) - 1; i >= 0; i-- {
-		if s.tx.saves[i].name == name {
+	for i := len(s.block.saves) - 1; i >= 0; i-- {
+		if s.block.saves[i].name == name {
 			return i, nil
 		}
 	}
@@ -217,7 +217,7 @@ func (s *Session) release(name string) error {
 	if err != nil {
 		return err
 	}
-	s.tx.saves = s.tx.saves[:i]
+	s.block.saves = s.block.saves[:i]
 	s.cursors.releaseSavepoint(i)
 	return nil
 }
@@ -227,15 +227,15 @@ func (s *Session) rollbackTo(name string) error {
 	if err != nil {
 		return err
 	}
-	sp := s.tx.saves[i]
-	s.tx.saves = s.tx.saves[:i+1]
+	sp := s.block.saves[i]
+	s.block.saves = s.block.saves[:i+1]
 	s.cursors.rollbackTo(i)
 	s.restore(sp.settings.clone())
-	s.tx.kept = sp.kept.clone()
+	s.block.onCommit = sp.onCommit.clone()
 	s.txn.rollbackTo(sp.writes)
-	s.tx.notes, s.tx.on = s.tx.notes[:sp.notes], s.tx.on[:sp.listens]
+	s.block.notes, s.block.on = s.block.notes[:sp.notes], s.block.on[:sp.listens]
 	s.txn.locks.Load().RollbackTo(sp.locks)
-	s.tx.failed = false
+	s.block.failed = false
 	return nil
 }
 
@@ -243,14 +243,14 @@ func (s *Session) rollbackTo(name string) error {
 // default_… one beside it.
 var transactionSettings = []string{"transaction_isolation", "transaction_read_only"}
 
-func isTransactionSetting(name string) bool {
-	return slices.Contains(transactionSettings, canonicalSetting(name))
+func isTransactionMode(name string) bool {
+	return slices.Contains(transactionSettings, canonicalName(name))
 }
 
 // checkTransactionMode rejects a change of the isolation level, or to READ WRITE, after the
 // transaction's first query.
 func (s *Session) checkTransactionMode(name, value string) error {
-	if !s.tx.queried || !isTransactionSetting(name) {
+	if !s.block.queried || !isTransactionMode(name) {
 		return nil
 	}
 	return s.settings.checkModeChange(name, value)

@@ -151,7 +151,7 @@ func TestFailedTransaction(t *testing.T) {
 	}
 }
 
-func TestRefusedStatements(t *testing.T) {
+func TestRejectedStatements(t *testing.T) {
 	s := newSession(t, nil)
 	f := func(sql, code string) {
 		t.Helper()

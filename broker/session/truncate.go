@@ -14,16 +14,16 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// truncation is a prepared TRUNCATE.
-type truncation struct {
-	tables []*schema.Table
-	known  uint64 // Session.knows when it was prepared
+// truncatePlan is a prepared TRUNCATE.
+type truncatePlan struct {
+	tables       []*schema.Table
+	catalogIndex uint64 // Session.knows when it was prepared
 	// restart tells that columns that number rows begin anew.
 	restart bool
 }
 
 func prepareTruncate(ctx context.Context, env *Env, p *Prepared, n *pg.TruncateStmt) error {
-	known := env.txn.knows()
+	known := env.txn.catalogIndex()
 	var tables []*schema.Table
 	for _, r := range n.Relations {
 		t, err := resolveTarget(ctx, env, p, r.GetRangeVar(), access.Truncate, nil)
@@ -44,23 +44,23 @@ func prepareTruncate(ctx context.Context, env *Env, p *Prepared, n *pg.TruncateS
 			}
 		}
 	}
-	p.writing = truncation{tables, known, n.RestartSeqs}
+	p.statement = truncatePlan{tables, known, n.RestartSeqs}
 	return checkTruncatable(env, tables)
 }
 
-// write implements writing.
-func (t truncation) write(ctx context.Context, env *Env, r *Execution, p *Prepared, _ []column.Value) error {
-	if err := env.renew(ctx, p); err != nil {
+// Execute implements writing.
+func (t truncatePlan) Execute(ctx context.Context, env *Env, r *Execution, p *Prepared, _ []column.Value) error {
+	if err := env.reprepareIfStale(ctx, p); err != nil {
 		return err
 	}
-	t = p.writing.(truncation)
+	t = p.statement.(truncatePlan)
 	var changes []Change
 	for _, tab := range t.tables {
 		if env.txn.temps.of(tab) != nil {
-			env.txn.setTemporary(tab, nil)
+			env.txn.setTempRows(tab, nil)
 			continue
 		}
-		c := Change{Table: tab.ID, Truncate: true, Known: t.known}
+		c := Change{Table: tab.ID, Truncate: true, CatalogIndex: t.catalogIndex}
 		if tab.Temporal() != nil { // nothing is true any more, and what was known stays
 			c.Rollback = api.BackToNothing
 		}
@@ -71,16 +71,16 @@ func (t truncation) write(ctx context.Context, env *Env, r *Execution, p *Prepar
 		return nil
 	}
 	if !t.restart {
-		return env.txn.change(ctx, changes...)
+		return env.txn.apply(ctx, changes...)
 	}
 	for attempt := 1; ; attempt++ {
-		err := env.txn.asOne(ctx, func() error {
-			if err := env.txn.change(ctx, changes...); err != nil {
+		err := env.txn.atomically(ctx, func() error {
+			if err := env.txn.apply(ctx, changes...); err != nil {
 				return err
 			}
 			return restartSequences(ctx, env, r, t.tables)
 		})
-		if sqlerr.Code(err) != sqlerr.SerializationFailure || env.txn.gathers() || attempt == maxInserts { // somebody drew numbers
+		if sqlerr.Code(err) != sqlerr.SerializationFailure || env.txn.defersCommit() || attempt == maxAttempts { // somebody drew numbers
 			return err
 		}
 	}

@@ -82,21 +82,21 @@ func (u *units) format(n int64) string {
 }
 
 // duration returns a settingMillis value.
-func (s *settings) duration(name string) time.Duration {
+func (s *Values) duration(name string) time.Duration {
 	v, _ := s.get(name)
 	n, _ := timeUnits.parse(v) // checked when it was set
 	return time.Duration(n) * time.Microsecond
 }
 
 // bytes returns a settingBytes value.
-func (s *settings) bytes(name string) int64 {
+func (s *Values) bytes(name string) int64 {
 	v, _ := s.get(name)
 	n, _ := sizeUnits.parse(v)
 	return n
 }
 
 // bool returns a settingBool value.
-func (s *settings) bool(name string) bool {
+func (s *Values) bool(name string) bool {
 	v, _ := s.get(name)
 	b, _ := parseBool(v)
 	return b

@@ -20,8 +20,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// Chronicler is the part of Writer that has the records of commits.
-type Chronicler interface {
+// CommitLog is the part of Writer that has the records of commits.
+type CommitLog interface {
 	// Commits iterates over all commits, until one cannot be read.
 	Commits(ctx context.Context) iter.Seq2[*pb.Commit, error]
 	// OwnCommits returns a function that tells whether what a commit did to the table of an id is a part of
@@ -61,7 +61,7 @@ func verifyTable(env *Env, r *Execution, c *sql.Command) error {
 		if err != nil {
 			return err
 		}
-		if v.proven && !v.lacks || attempt == verifyAttempts {
+		if v.proven && !v.missing || attempt == verifyAttempts {
 			r.batches = []*column.Batch{v.out}
 			return nil
 		}
@@ -72,7 +72,7 @@ func verifyTable(env *Env, r *Execution, c *sql.Command) error {
 const verifyAttempts = 3
 
 // verify checks the commits that a command names.
-func verify(env *Env, r *Execution, t *schema.Table, c *sql.Command, log Chronicler) (*verification, error) {
+func verify(env *Env, r *Execution, t *schema.Table, c *sql.Command, log CommitLog) (*verification, error) {
 	v := &verification{table: t, out: &column.Batch{}}
 	for _, c := range verifyColumns {
 		v.out.Cols = append(v.out.Cols, column.New(c.Type, 0))
@@ -94,7 +94,7 @@ func verify(env *Env, r *Execution, t *schema.Table, c *sql.Command, log Chronic
 			}
 			version = tc.SchemaVersion
 			if tc.Removal.GetRows() > 0 {
-				v.removal, v.looked = tc.Removal, max(v.looked, tc.Removal.End)
+				v.removal, v.removedEnd = tc.Removal, max(v.removedEnd, tc.Removal.End)
 			}
 		}
 	}
@@ -119,28 +119,28 @@ type verification struct {
 	table *schema.Table
 	todo  []checkedCommit
 	// block is the one at hand, of the first of todo, and first the number of its first row.
-	block int
-	first uint64
-	rows  *column.Batch // of that block, so far
-	wrong bool          // an earlier block of the commit
-	gone  uint64        // rows of the commit, so far
-	out   *column.Batch
+	block   int
+	first   uint64
+	rows    *column.Batch // of that block, so far
+	wrong   bool          // an earlier block of the commit
+	removed uint64        // rows of the commit, so far
+	out     *column.Batch
 
 	// removal tells of the latest rows that have gone, nil for none. left is the digest of what is left of the
 	// commit at hand, rest that of all commits of which rows have gone: of how many, partly has by row of out.
 	removal *pb.Removal
-	// looked is the number from which on no row has ever gone, and after how many rows of the block at hand have
+	// removedEnd is the number from which on no row has ever gone, and after how many rows of the block at hand have
 	// such numbers.
-	looked, after uint64
-	left          rowblock.Leftover
-	rest          []byte
-	partly        map[int]uint64
-	proven        bool // the rest is what was told
-	lacks         bool // rows are missing that have not gone, or had not when the commits were read
+	removedEnd, after uint64
+	left              rowblock.Leftover
+	rest              []byte
+	partly            map[int]uint64
+	proven            bool // the rest is what was told
+	missing           bool // rows are missing that have not gone, or had not when the commits were read
 }
 
 // read checks the commits up to the next one whose rows were written with other columns.
-func (v *verification) read(env *Env, r *Execution, log Chronicler) error {
+func (v *verification) read(env *Env, r *Execution, log CommitLog) error {
 	version := v.todo[0].SchemaVersion
 	n := slices.IndexFunc(v.todo, func(c checkedCommit) bool { return c.SchemaVersion != version })
 	if n < 0 {
@@ -161,7 +161,7 @@ func (v *verification) read(env *Env, r *Execution, log Chronicler) error {
 	if err != nil {
 		return err
 	}
-	err = env.each(r, q, nil, func(b *column.Batch) error {
+	err = env.forEachBatch(r, q, nil, func(b *column.Batch) error {
 		for from := 0; from < b.N; {
 			from += v.take(b, from)
 		}
@@ -176,7 +176,7 @@ func (v *verification) read(env *Env, r *Execution, log Chronicler) error {
 
 // query reads the rows of the commits as they were written: with the columns of then. Their numbers stand
 // behind.
-func (v *verification) query(env *Env, log Chronicler) (*sql.Statement, error) {
+func (v *verification) query(env *Env, log CommitLog) (*sql.Statement, error) {
 	then, err := log.TableThen(v.table.ID, v.todo[0].number)
 	if err != nil {
 		return nil, err
@@ -224,11 +224,11 @@ func (v *verification) compare(b *pb.CommitBlock) {
 	case there == b.Rows:
 		v.wrong = v.wrong || b.Rows > 0 && !rowblock.HasDigest(v.rows, b.Digest)
 	case v.removal == nil:
-		v.wrong, v.lacks = true, true
-	case v.first+b.Rows > v.looked && v.after < v.first+b.Rows-max(v.first, v.looked):
-		v.wrong, v.lacks = true, true // nobody has told that these rows went
+		v.wrong, v.missing = true, true
+	case v.first+b.Rows > v.removedEnd && v.after < v.first+b.Rows-max(v.first, v.removedEnd):
+		v.wrong, v.missing = true, true // nobody has told that these rows went
 	default:
-		v.gone += b.Rows - there
+		v.removed += b.Rows - there
 	}
 }
 
@@ -277,7 +277,7 @@ func (v *verification) take(b *column.Batch, from int) int {
 	written := &column.Batch{N: b.N, Cols: b.Cols[:values]}
 	part := written.Slice(from, to)
 	v.rows.Extend(part)
-	for i := part.N - 1; v.removal != nil && i >= 0 && seq(from+i) >= v.looked; i-- {
+	for i := part.N - 1; v.removal != nil && i >= 0 && seq(from+i) >= v.removedEnd; i-- {
 		v.after++
 	}
 	below := 0
@@ -294,7 +294,7 @@ func (v *verification) take(b *column.Batch, from int) int {
 // end notes what is found of the first commit.
 func (v *verification) end() {
 	c := v.todo[0]
-	if v.gone > 0 {
+	if v.removed > 0 {
 		v.rest = rowblock.Join(v.rest, v.left.Sum())
 	}
 	v.left = rowblock.Leftover{}
@@ -308,17 +308,17 @@ func (v *verification) end() {
 		state = changedColumns
 	case v.wrong:
 		state = otherRows
-	case v.gone > 0:
+	case v.removed > 0:
 		if v.partly == nil {
 			v.partly = map[int]uint64{}
 		}
-		v.partly[v.out.N] = v.gone
+		v.partly[v.out.N] = v.removed
 	}
 	v.out.Cols[0].Append(column.IntValue(schema.Int64, int64(c.number)))
 	v.out.Cols[1].Append(column.IntValue(schema.Int64, int64(c.EndSeq-c.FirstSeq)))
 	v.out.Cols[2].AppendString(state)
 	v.out.N++
-	v.todo, v.block, v.rows, v.after, v.wrong, v.gone = v.todo[1:], 0, nil, 0, false, 0
+	v.todo, v.block, v.rows, v.after, v.wrong, v.removed = v.todo[1:], 0, nil, 0, false, 0
 	if len(v.todo) > 0 {
 		v.first = v.todo[0].FirstSeq
 	}

@@ -25,7 +25,7 @@ func TestVerificationNamesTheCommit(t *testing.T) {
 	var removal *pb.Removal
 	f := func(found *column.Batch, want ...string) {
 		t.Helper()
-		v := verification{out: &column.Batch{}, removal: removal, looked: removal.GetEnd()}
+		v := verification{out: &column.Batch{}, removal: removal, removedEnd: removal.GetEnd()}
 		for _, c := range verifyColumns {
 			v.out.Cols = append(v.out.Cols, column.New(c.Type, 0))
 		}

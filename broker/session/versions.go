@@ -15,12 +15,12 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// versionCommand is a prepared statement about versions of temporal tables, which PostgreSQL's grammar
+// extensionCommand is a prepared statement about versions of temporal tables, which PostgreSQL's grammar
 // does not know.
-type versionCommand struct{ *sql.Command }
+type extensionCommand struct{ *sql.Command }
 
-// versionCommands carry them out, by name.
-var versionCommands = map[string]func(env *Env, r *Execution, c *sql.Command) error{
+// extensionCommands carry them out, by name.
+var extensionCommands = map[string]func(env *Env, r *Execution, c *sql.Command) error{
 	"ALTER TABLE":    alterTemporal,
 	"CREATE HOLD":    createHold,
 	"CREATE MASK":    createMask,
@@ -35,8 +35,8 @@ var versionCommands = map[string]func(env *Env, r *Execution, c *sql.Command) er
 	"SHOW SNAPSHOT":  showSnapshot,
 }
 
-// versionColumns are those of the commands that only tell something.
-var versionColumns = map[string][]plan.OutCol{"VERIFY": verifyColumns, "SHOW SNAPSHOT": snapshotColumns, "EXPIRE": expireColumns}
+// extensionColumns are those of the commands that only tell something.
+var extensionColumns = map[string][]plan.OutCol{"VERIFY": verifyColumns, "SHOW SNAPSHOT": snapshotColumns, "EXPIRE": expireColumns}
 
 func (s *Session) prepareCommand(ctx context.Context, p *Prepared, c *sql.Command) error {
 	if c.Name == "REPEAT AUDIT" {
@@ -45,23 +45,23 @@ func (s *Session) prepareCommand(ctx context.Context, p *Prepared, c *sql.Comman
 	if prepareInspection(p, c) {
 		return nil
 	}
-	p.writing, p.Columns = versionCommand{c}, versionColumns[c.Name]
+	p.statement, p.Columns = extensionCommand{c}, extensionColumns[c.Name]
 	return nil
 }
 
-// write implements writing.
-func (v versionCommand) write(ctx context.Context, env *Env, r *Execution, p *Prepared, _ []column.Value) error {
-	if err := mayCommand(ctx, env, v.Command); err != nil {
+// Execute implements writing.
+func (v extensionCommand) Execute(ctx context.Context, env *Env, r *Execution, p *Prepared, _ []column.Value) error {
+	if err := authorizeCommand(ctx, env, v.Command); err != nil {
 		return err
 	}
-	if versionColumns[v.Name] == nil {
-		if err := env.authz.mayDefine(); err != nil {
+	if extensionColumns[v.Name] == nil {
+		if err := env.authz.checkDDL(); err != nil {
 			return err
 		}
 	}
-	env.arm(ctx, r, p.Text(), false)
+	env.beginWithRunner(ctx, r, p.Text(), false)
 	r.tag = v.Name
-	return versionCommands[v.Name](env, r, v.Command)
+	return extensionCommands[v.Name](env, r, v.Command)
 }
 
 // temporalTable finds the table of a command.
@@ -136,17 +136,17 @@ func createTag(env *Env, r *Execution, c *sql.Command) error {
 	if c.Hold {
 		return createHeldTag(env, r, c, tag)
 	}
-	return putObject(r.ctx, env, r, catalog.KindTag, place{raw: c.Tag}, catalog.Definition{Tag: tag}, nil, sqlerr.DuplicateObject)
+	return putObject(r.ctx, env, r, catalog.KindTag, Name{raw: c.Tag}, catalog.Definition{Tag: tag}, nil, sqlerr.DuplicateObject)
 }
 
 // checkNoPendingCommit rejects a tag of the present state if the transaction has written to a
 // temporal table. These writes have no commit number yet, so the tag would omit them.
 func (tx *Txn) checkNoPendingCommit(ctx context.Context) error {
-	if err := tx.stageLoose(ctx); err != nil {
+	if err := tx.flushWrites(ctx); err != nil {
 		return err
 	}
 	for _, cmd := range tx.writes.commands() {
-		if versioned(cmd.GetCommitWrites()) {
+		if writesTemporal(cmd.GetCommitWrites()) {
 			return sqlerr.New(sqlerr.ActiveTransaction, "cannot tag the uncommitted changes of a transaction").
 				WithHint("Run COMMIT first, or name an earlier commit with AT VERSION.")
 		}
@@ -185,7 +185,7 @@ func dropTag(env *Env, r *Execution, c *sql.Command) error {
 // rollbackTable makes a commit after which the table shows what it did at another one. What came
 // between stays, and can be read as of its own time.
 func rollbackTable(env *Env, r *Execution, c *sql.Command) error {
-	if env.txn.gathers() {
+	if env.txn.defersCommit() {
 		return sqlerr.New(sqlerr.ActiveTransaction, "ROLLBACK TABLE cannot run inside a transaction block")
 	}
 	t, err := temporalTable(env, r, c.Table)
@@ -196,7 +196,7 @@ func rollbackTable(env *Env, r *Execution, c *sql.Command) error {
 	if err != nil {
 		return err
 	}
-	env.txn.clause = &sql.CommitClause{Message: c.Message}
-	defer func() { env.txn.clause = nil }()
-	return env.txn.change(r.ctx, Change{Table: t.ID, Rollback: to})
+	env.txn.commitClause = &sql.CommitClause{Message: c.Message}
+	defer func() { env.txn.commitClause = nil }()
+	return env.txn.apply(r.ctx, Change{Table: t.ID, Rollback: to})
 }

@@ -29,7 +29,7 @@ type WriteVersion struct {
 type checkedVersion struct{ deadIndex, written atomic.Uint64 }
 
 // add appends changes that a statement made after it had seen all deletes up to a log index.
-func (t *Transaction) add(index uint64, changes ...Change) {
+func (t *WriteSet) add(index uint64, changes ...Change) {
 	for _, c := range changes {
 		if len(c.Dead) > 0 || c.Keys != nil {
 			c.checked = &checkedVersion{}
@@ -42,7 +42,7 @@ func (t *Transaction) add(index uint64, changes ...Change) {
 
 // checkConflicts fails with 40001 if the transaction's writes to a table conflict with a version of
 // that table. It contacts no controller unless the table has changed since the last check.
-func (t *Transaction) checkConflicts(ctx context.Context, controller Definer, table uint32, v WriteVersion) error {
+func (t *WriteSet) checkConflicts(ctx context.Context, controller DDLApplier, table uint32, v WriteVersion) error {
 	w := &pb.TableWrites{TableId: table}
 	var keys []*pb.KeyWrites
 	var checked []*checkedVersion
@@ -78,7 +78,7 @@ func (t *Transaction) checkConflicts(ctx context.Context, controller Definer, ta
 	}
 	// The controller's state is at least as new as v.
 	if _, err := controller.Define(ctx, &pb.DefineRequest{Check: true, Uncommitted: []*pb.TableWrites{w}}); err != nil {
-		return definitionError(err, sqlerr.SerializationFailure)
+		return ddlError(err, sqlerr.SerializationFailure)
 	}
 	for _, c := range checked {
 		c.deadIndex.Store(max(c.deadIndex.Load(), v.DeadIndex))
@@ -89,7 +89,7 @@ func (t *Transaction) checkConflicts(ctx context.Context, controller Definer, ta
 
 // conflictCheck returns LeafOptions.CheckConflicts for a statement that sees writes. A transaction
 // with a snapshot needs none, because it sees no later commits.
-func (tx *Txn) conflictCheck(writes *Transaction) func(context.Context, uint32, WriteVersion) error {
+func (tx *Txn) conflictCheck(writes *WriteSet) func(context.Context, uint32, WriteVersion) error {
 	if !tx.open || tx.repeatable() || tx.Definer == nil {
 		return nil
 	}

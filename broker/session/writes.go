@@ -14,9 +14,9 @@ import (
 // Writer brings what statements write to servers and controllers. It is safe for concurrent
 // use. Its errors have the SQLSTATE that the client is to see.
 type Writer interface {
-	Historian
-	Chronicler
-	Forgetter
+	CommitIndex
+	CommitLog
+	HistoryPruner
 	// Stage puts rows of a table into files of servers, where nobody sees them until their
 	// block is published. The columns of rows are those of the table's schema, in order. A block of
 	// at most carry bytes may instead hold its rows itself, which costs no time until it is published.
@@ -39,19 +39,19 @@ type Writer interface {
 type Change struct {
 	Command *pb.Command
 
-	Table    uint32 // of the fields below, of which one is set
-	Truncate bool
-	Dead     []*pb.DeadRows
-	Known    uint64         // beside Truncate and Dead: Writer.Known before it was looked who refers to the table
-	Held     []*pb.DeadRows // rows that the transaction counts on
-	Block    *pb.WriteBlock
-	Keys     *pb.KeyWrites // beside Block: of its rows, and of others of the statement; or alone
-	Read     *pb.TableRead // with Keys: the commit fails if the table has changed since this version
+	Table        uint32 // of the fields below, of which one is set
+	Truncate     bool
+	Dead         []*pb.DeadRows
+	CatalogIndex uint64         // beside Truncate and Dead: Writer.Known before it was looked who refers to the table
+	Held         []*pb.DeadRows // rows that the transaction counts on
+	Block        *pb.WriteBlock
+	Keys         *pb.KeyWrites // beside Block: of its rows, and of others of the statement; or alone
+	Read         *pb.TableRead // with Keys: the commit fails if the table has changed since this version
 
 	// Of a temporal table: Looked tells that the statement has looked at it as of the commit Base to
 	// make the rows of Block. Rollback is the commit that the table is to be as of again; beside Truncate it
 	// is api.BackToNothing.
-	Looked   bool
+	HasBase  bool
 	Base     uint64
 	Rollback uint64
 	// Horizon is how far back the table is to know its past from now on.
@@ -67,17 +67,17 @@ type Change struct {
 	checked *checkedVersion // of Dead and Keys; see checkConflicts
 }
 
-// Transaction is what a session has written since BEGIN, in order: nobody else sees it until
+// WriteSet is what a session has written since BEGIN, in order: nobody else sees it until
 // COMMIT publishes it in one step. Its own statements do.
-type Transaction struct{ changes []Change }
+type WriteSet struct{ changes []Change }
 
-// carryMost is how many bytes of rows a transaction carries itself: its statements send them to
+// maxInlineBytes is how many bytes of rows a transaction carries itself: its statements send them to
 // servers each time when they read what it has written.
-const carryMost = 256 << 10
+const maxInlineBytes = 256 << 10
 
-// room returns how many bytes of rows the transaction may still carry.
-func (t *Transaction) room() int {
-	n := carryMost
+// inlineBudget returns how many bytes of rows the transaction may still carry.
+func (t *WriteSet) inlineBudget() int {
+	n := maxInlineBytes
 	for i := range t.changes {
 		n -= len(t.changes[i].Block.GetData())
 	}
@@ -85,7 +85,7 @@ func (t *Transaction) room() int {
 }
 
 // Empty tells whether nothing was written.
-func (t *Transaction) Empty() bool { return t == nil || len(t.changes) == 0 }
+func (t *WriteSet) Empty() bool { return t == nil || len(t.changes) == 0 }
 
 // TableChanges are what a transaction has written to one table.
 type TableChanges struct {
@@ -95,7 +95,7 @@ type TableChanges struct {
 }
 
 // Of returns what the transaction has written to a table.
-func (t *Transaction) Of(table uint32) (out TableChanges) {
+func (t *WriteSet) Of(table uint32) (out TableChanges) {
 	if t == nil {
 		return out
 	}
@@ -115,7 +115,7 @@ func (t *Transaction) Of(table uint32) (out TableChanges) {
 }
 
 // Renames reports whether the transaction has created or renamed a table.
-func (t *Transaction) Renames(table uint32) bool {
+func (t *WriteSet) Renames(table uint32) bool {
 	if t == nil {
 		return false
 	}
@@ -129,7 +129,7 @@ func (t *Transaction) Renames(table uint32) bool {
 
 // commands returns what publishes the transaction: the commands in their order, and between
 // them what was written to tables.
-func (t *Transaction) commands() (out []*pb.Command) {
+func (t *WriteSet) commands() (out []*pb.Command) {
 	for i := range t.changes {
 		c := &t.changes[i]
 		if c.Command != nil {
@@ -148,15 +148,15 @@ func (t *Transaction) commands() (out []*pb.Command) {
 			out = append(out, &pb.Command{Body: &pb.Command_CommitWrites{CommitWrites: w}})
 		}
 		if c.Truncate && c.Rollback > 0 {
-			forgetRows(out, c.Table)
+			removeWrites(out, c.Table)
 		}
 		c.addTo(w)
 	}
 	return out
 }
 
-// forgetRows takes what commands write to a temporal table out of them: no commit is to have it.
-func forgetRows(cmds []*pb.Command, table uint32) {
+// removeWrites takes what commands write to a temporal table out of them: no commit is to have it.
+func removeWrites(cmds []*pb.Command, table uint32) {
 	for _, cmd := range cmds {
 		for _, w := range cmd.GetCommitWrites().GetTables() {
 			if w.TableId == table {
@@ -179,8 +179,8 @@ func (c *Change) addTo(w *pb.CommitWrites) {
 		of = &pb.TableWrites{TableId: c.Table}
 		w.Tables = append(w.Tables, of)
 	}
-	if (c.Truncate || len(c.Dead) > 0) && (of.KnownIndex == 0 || c.Known < of.KnownIndex) {
-		of.KnownIndex = c.Known
+	if (c.Truncate || len(c.Dead) > 0) && (of.KnownIndex == 0 || c.CatalogIndex < of.KnownIndex) {
+		of.KnownIndex = c.CatalogIndex
 	}
 	switch {
 	case c.Truncate:
@@ -205,8 +205,8 @@ func committed(b *pb.WriteBlock) *pb.WriteBlock {
 	return b
 }
 
-// cut undoes all changes behind the first n, the last one first.
-func (t *Transaction) cut(n int, w Writer) {
+// rollbackTo undoes all changes behind the first n, the last one first.
+func (t *WriteSet) rollbackTo(n int, w Writer) {
 	var blocks []*pb.WriteBlock
 	for i := len(t.changes) - 1; i >= n; i-- {
 		c := &t.changes[i]
@@ -224,45 +224,45 @@ func (t *Transaction) cut(n int, w Writer) {
 	}
 }
 
-// change makes changes part of the open transaction, or publishes them where there is none.
-func (tx *Txn) change(ctx context.Context, changes ...Change) error {
-	if err := tx.mayWrite(); err != nil {
+// apply makes changes part of the open transaction, or publishes them where there is none.
+func (tx *Txn) apply(ctx context.Context, changes ...Change) error {
+	if err := tx.checkWritable(); err != nil {
 		return err
 	}
-	if tx.gathers() {
-		if err := tx.stageLoose(ctx); err != nil {
+	if tx.defersCommit() {
+		if err := tx.flushWrites(ctx); err != nil {
 			return err
 		}
 		tx.writes.add(tx.writeIndex, changes...)
 		return nil
 	}
-	alone := Transaction{changes}
-	return tx.publish(ctx, &alone)
+	alone := WriteSet{changes}
+	return tx.commit(ctx, &alone)
 }
 
-// written returns how many rows of a table are committed.
-func (tx *Txn) written(table uint32) uint64 {
+// committedRows returns how many rows of a table are committed.
+func (tx *Txn) committedRows(table uint32) uint64 {
 	if tx.Writer == nil {
 		return 0
 	}
 	return tx.Writer.Written(table)
 }
 
-// knows returns the entry of the log up to which the session knows all definitions. Who is about to take rows
+// catalogIndex returns the entry of the log up to which the session knows all definitions. Who is about to take rows
 // away asks before looking who refers to them.
-func (tx *Txn) knows() uint64 {
+func (tx *Txn) catalogIndex() uint64 {
 	if tx.Writer == nil {
 		return 0
 	}
 	return tx.Writer.Known()
 }
 
-// mayWrite refuses writes where the session cannot make any.
-func (tx *Txn) mayWrite() error {
+// checkWritable refuses writes where the session cannot make any.
+func (tx *Txn) checkWritable() error {
 	if tx.ReadsOnly {
-		return errReadsOnly
+		return errReadOnlyRequest
 	}
-	if tx.settings.known().readOnly {
+	if tx.settings.parsed().readOnly {
 		return sqlerr.New(sqlerr.ReadOnlyTransaction, "cannot write in a read-only transaction")
 	}
 	if tx.Writer == nil {
@@ -271,19 +271,19 @@ func (tx *Txn) mayWrite() error {
 	return nil
 }
 
-// publish makes a transaction visible in one step, or undoes it.
-func (tx *Txn) publish(ctx context.Context, t *Transaction) error {
+// commit makes a transaction visible in one step, or undoes it.
+func (tx *Txn) commit(ctx context.Context, t *WriteSet) error {
 	if t.Empty() {
 		return nil
 	}
-	err := tx.publishAll(ctx, t)
+	err := tx.sendCommit(ctx, t)
 	switch {
 	case err == nil:
 		t.changes = nil
 	case sqlerr.Code(err) == sqlerr.TransactionUnknown:
 		t.changes = nil // it may have been done: nothing may be taken away
 	default:
-		t.cut(0, tx.Writer)
+		t.rollbackTo(0, tx.Writer)
 	}
 	return err
 }

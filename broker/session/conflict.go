@@ -212,7 +212,7 @@ func (c *onConflict) classify(env *Env, r *Execution, keys *KeyChecker) (taken, 
 	keys.keys = slices.DeleteFunc(keys.keys, func(key uniqueKey) bool {
 		return !slices.ContainsFunc(c.keys, func(u schema.Unique) bool { return u.Name == key.Name })
 	})
-	taken, twin = make([]bool, keys.rows.N), make([]bool, keys.rows.N)
+	taken, twin = make([]bool, keys.Len()), make([]bool, keys.Len())
 	var skipped map[int]bool // rows that are skipped because of committed rows, if there is a snapshot
 	if c.update == nil && env.txn.repeatable() {
 		skipped = map[int]bool{}

@@ -37,8 +37,8 @@ const (
 	CatchUpStrict
 )
 
-// catchUp is LeafOptions.CatchUp for a statement.
-func (env *Env) catchUp(r *Execution) func() error {
+// catchUpFunc is LeafOptions.CatchUp for a statement.
+func (env *Env) catchUpFunc(r *Execution) func() error {
 	if env.CatchUp == nil || r.caughtUp {
 		return nil
 	}

@@ -17,9 +17,10 @@ import (
 
 // copyFromPlan is a prepared COPY … FROM STDIN.
 type copyFromPlan struct {
-	ins  insertPlan
-	cols []int // fields of the table, in the order of the input
-	opt  *CopyOptions
+	table  *schema.Table
+	loader Loader
+	cols   []int // fields of the table, in the order of the input
+	opt    *CopyOptions
 	// where is the condition of the rows that are taken, nil for all.
 	where *rowCheck
 	// address is where the files are, "" for rows that the client sends.
@@ -46,30 +47,26 @@ func prepareCopyFrom(ctx context.Context, env *Env, p *Prepared, c *pg.CopyStmt)
 			return sqlerr.Unsupported("COPY from files in binary format")
 		}
 	}
-	if k.ins.table, err = resolveTarget(ctx, env, p, c.Relation, access.Insert, c.Attlist); err != nil {
+	if k.table, err = resolveTarget(ctx, env, p, c.Relation, access.Insert, c.Attlist); err != nil {
 		return err
 	}
-	if k.cols, err = columnsOf(p.Parsed, k.ins.table, c.Attlist); err != nil {
+	if k.cols, err = columnsOf(p.Parsed, k.table, c.Attlist); err != nil {
 		return err
 	}
-	if k.cols, err = copiedColumns(k.ins.table, k.cols, len(c.Attlist) > 0); err != nil {
+	if k.cols, err = copiedColumns(k.table, k.cols, len(c.Attlist) > 0); err != nil {
 		return err
 	}
-	if k.ins.rules, err = rulesWithPolicies(ctx, env, p, k.ins.table, access.Insert); err != nil {
+	if k.loader, err = NewLoader(ctx, env, p, k.table); err != nil {
 		return err
 	}
 	if err = k.readWhere(ctx, env, c.WhereClause); err != nil {
 		return err
 	}
-	for i := range k.ins.table.Schema.Fields {
-		k.ins.from = append(k.ins.from, slices.Index(k.cols, i))
-	}
-	k.ins.nullOmittedColumns()
-	if k.ins.conflict, err = prepareImplicitUpsert(ctx, env, p, k.ins.table, c.Relation, k.ins.from); err != nil {
+	if err = k.loader.SetColumns(ctx, env, p, c.Relation, k.cols); err != nil {
 		return err
 	}
 	for _, name := range slices.Concat(k.opt.ForceNotNull, k.opt.ForceNull) {
-		if name != "*" && !slices.ContainsFunc(k.cols, func(i int) bool { return k.ins.table.Schema.Fields[i].Name == name }) {
+		if name != "*" && !slices.ContainsFunc(k.cols, func(i int) bool { return k.table.Schema.Fields[i].Name == name }) {
 			return sqlerr.New(sqlerr.InvalidColumnReference, "FORCE column %q not referenced by COPY", name)
 		}
 	}
@@ -96,11 +93,7 @@ func (k *copyFromPlan) Execute(ctx context.Context, env *Env, r *Execution, p *P
 		return err
 	}
 	env.beginWithRunner(ctx, r, p.Text(), false)
-	in := &CopyIn{copyFromPlan: k, r: r, writer: newTableWriter(r.ctx, env, k.ins.table)}
-	in.writer.keys, in.writer.bufferOnly = newKeyChecker(env, r, k.ins.table, nil), k.ins.conflict != nil
-	if !in.writer.bufferOnly {
-		in.writer.refs = newForeignKeyChecker(env, r, k.ins.table, nil)
-	}
+	in := &CopyIn{copyFromPlan: k, r: r, writer: k.loader.Begin(env, r)}
 	in.begin()
 	if k.address != "" {
 		return in.load(env.Files)
@@ -120,7 +113,7 @@ func (r *Result) CopyIn() *CopyIn {
 type CopyIn struct {
 	*copyFromPlan
 	r      *Execution
-	writer *tableWriter
+	writer *Load
 	// Binary decodes values of the binary format; it must be set for that.
 	Binary func(raw []byte, t schema.Type) (column.Value, error)
 
@@ -150,7 +143,7 @@ func (c *CopyIn) IsBinary() bool { return c.opt.Format == "binary" }
 func (c *CopyIn) begin() {
 	c.fields = make([]copyField, len(c.cols))
 	for i, at := range c.cols {
-		f := &c.ins.table.Schema.Fields[at]
+		f := &c.table.Schema.Fields[at]
 		c.fields[i] = newCopyField(f, c.opt)
 	}
 	c.parts = make([]rawField, 0, len(c.cols)+1)
@@ -196,31 +189,16 @@ func (c *CopyIn) Finish() error {
 	if err := c.flush(); err != nil {
 		return err
 	}
-	if err := c.settle(); err != nil {
-		return err
-	}
-	c.r.tag = "COPY " + strconv.FormatInt(c.writer.n, 10)
-	return nil
-}
-
-// settle looks for the keys of the rows and writes them.
-func (c *CopyIn) settle() error {
-	own := c.ins.conflict
-	if own == nil {
-		if err := c.writer.checkKeys(c.r, nil); err != nil {
-			return err
-		}
-		return c.writer.finish()
-	}
-	gone, err := own.resolve(c.writer.env, c.r, c.writer, nil)
+	n, err := c.writer.Finish()
 	if err != nil {
 		return err
 	}
-	return c.writer.finishWithDeletes(gone, own.catalogIndex())
+	c.r.tag = "COPY " + strconv.FormatInt(n, 10)
+	return nil
 }
 
 // Close drops what was not finished.
-func (c *CopyIn) Close() { c.writer.close() }
+func (c *CopyIn) Close() { c.writer.Close() }
 
 // row notes that a row is whole.
 func (c *CopyIn) row() error {
@@ -256,18 +234,18 @@ func (c *CopyIn) flush() error {
 		return err
 	}
 	if src.N > 0 {
-		rows, err := c.ins.buildRows(c.r.fnCtx, src)
+		rows, err := c.loader.BuildRows(c.r.fnCtx, src)
 		if err != nil {
 			return c.locateError(src, err)
 		}
-		if err := c.writer.addOwned(rows); err != nil {
+		if err := c.writer.AddOwned(rows); err != nil {
 			return err
 		}
 	}
+	spare := c.writer.TakeSpare()
 	for i, at := range c.cols {
-		c.fields[i].v = vectorFor(c.writer.spare, at, unboundedType(c.fields[i].field.Type), c.n)
+		c.fields[i].v = vectorFor(spare, at, unboundedType(c.fields[i].field.Type), c.n)
 	}
-	c.writer.spare = nil
 	c.n, c.lines = 0, c.lines[:0]
 	return nil
 }
@@ -280,7 +258,7 @@ func (c *CopyIn) locateError(src *column.Batch, err error) error {
 			one.Cols[k] = column.New(v.Type, 1)
 			one.Cols[k].AppendFrom(v, i)
 		}
-		if _, e := c.ins.buildRows(c.r.fnCtx, one); e != nil {
+		if _, e := c.loader.BuildRows(c.r.fnCtx, one); e != nil {
 			return c.at(e, c.lines[i], nil, nil)
 		}
 	}
@@ -294,7 +272,7 @@ func (c *CopyIn) at(err error, line int32, f *copyField, value []byte) error {
 		return err
 	}
 	own := *e
-	own.Where = "COPY " + c.ins.table.Name + ", line " + strconv.Itoa(int(line))
+	own.Where = "COPY " + c.table.Name + ", line " + strconv.Itoa(int(line))
 	if c.file != "" {
 		own.Where += " of " + c.file
 	}

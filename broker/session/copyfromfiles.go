@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"maps"
 	"slices"
 	"strings"
 
@@ -72,10 +71,10 @@ func findFiles(ctx context.Context, store objstore.Store, prefix string) (out []
 // inFile reports whether the file has the i-th column of the COPY.
 func (c *CopyIn) applyPartitions(inFile func(i int) bool) {
 	own := *c.copyFromPlan
-	own.cols, own.ins.from, own.ins.fixed = nil, slices.Clone(c.ins.from), map[int]column.Value{}
-	maps.Copy(own.ins.fixed, c.ins.fixed)
+	own.cols = nil
+	constants := map[int]column.Value{}
 	for i, at := range c.cols {
-		f := &c.ins.table.Schema.Fields[at]
+		f := &c.table.Schema.Fields[at]
 		p, ok := hive.Lookup(c.partitions, f.Name)
 		if !ok || inFile(i) {
 			own.cols = append(own.cols, at)
@@ -88,11 +87,9 @@ func (c *CopyIn) applyPartitions(inFile func(i int) bool) {
 				c.partitionErr = inColumn(err, f)
 			}
 		}
-		own.ins.fixed[at] = v
+		constants[at] = v
 	}
-	for i := range own.ins.from {
-		own.ins.from[i] = slices.Index(own.cols, i)
-	}
+	own.loader = c.loader.WithConstants(own.cols, constants)
 	c.copyFromPlan = &own
 }
 
@@ -158,7 +155,7 @@ func (c *CopyIn) loadLines(store objstore.Store, object objstore.Info) error {
 
 // inputSchema returns the columns that are read from the input.
 func (k *copyFromPlan) inputSchema() *schema.Schema {
-	table := k.ins.table.Schema
+	table := k.table.Schema
 	s := &schema.Schema{Name: table.Name, Version: table.Version}
 	for _, at := range k.cols {
 		s.Fields = append(s.Fields, table.Fields[at])
@@ -196,11 +193,11 @@ func (c *CopyIn) loadParquet(files Files, store objstore.Store, object objstore.
 		if b.N == 0 {
 			continue
 		}
-		out, err := c.ins.buildRows(c.r.fnCtx, b)
+		out, err := c.loader.BuildRows(c.r.fnCtx, b)
 		if err != nil {
 			return err
 		}
-		if err := c.writer.addBorrowed(out); err != nil {
+		if err := c.writer.AddBorrowed(out); err != nil {
 			return err
 		}
 	}

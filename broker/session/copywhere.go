@@ -22,12 +22,12 @@ func (k *copyFromPlan) readWhere(ctx context.Context, env *Env, where *pg.Node) 
 	if err != nil {
 		return err
 	}
-	if k.where, err = compileCheck(ctx, env, k.ins.table, schema.Check{Expression: text}); err != nil {
+	if k.where, err = compileCheck(ctx, env, k.table, schema.Check{Expression: text}); err != nil {
 		return err
 	}
 	for _, f := range k.where.fields {
 		if !slices.Contains(k.cols, f) {
-			return sqlerr.Unsupported("a COPY FROM WHERE condition on column " + k.ins.table.Schema.Fields[f].Name + ", which is not in the column list,")
+			return sqlerr.Unsupported("a COPY FROM WHERE condition on column " + k.table.Schema.Fields[f].Name + ", which is not in the column list,")
 		}
 	}
 	return nil
@@ -44,9 +44,9 @@ func (c *CopyIn) filter(src *column.Batch) (*column.Batch, error) {
 		if i := slices.Index(c.cols, f); i >= 0 {
 			v = *src.Cols[i]
 		} else { // A partition directory supplies the column.
-			v = *column.NewConst(c.ins.fixed[f], src.N)
+			v = *column.NewConst(c.loader.Constant(f), src.N)
 		}
-		v.Type = c.ins.table.Schema.Fields[f].Type
+		v.Type = c.table.Schema.Fields[f].Type
 		in.Cols = append(in.Cols, &v)
 	}
 	p, err := eval.Compile(c.where.expr, nil)

@@ -102,7 +102,7 @@ func (d handler) Execute(ctx context.Context, env *Env, r *Execution, p *Prepare
 		return sqlerr.Unsupported("DDL on this server")
 	}
 	env.beginWithRunner(ctx, r, p.Text(), false)
-	if wait := env.catchUp(r); wait != nil { // what others have defined
+	if wait := env.catchUpFunc(r); wait != nil { // what others have defined
 		if err := wait(); err != nil {
 			return err
 		}

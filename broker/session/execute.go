@@ -213,7 +213,7 @@ func (env *Env) newRunnerAt(r *Execution, trace bool, name string, reading *snap
 		QueryID: r.running.id, User: env.authz.User, AllowPartial: k.allowPartial && !r.prepared.isWrite() && r.prepared.kind != KindDDL && !r.prepared.policyReads(),
 		NoExchange:  k.exchange == "off",
 		MemoryLimit: k.memoryLimit, Trace: trace, Settings: k.servers,
-		Writes: writes, CheckConflicts: env.txn.conflictCheck(writes), Snapshot: name, Reading: reading, CatchUp: env.catchUp(r), SystemTime: k.systemTime, ValidTime: k.validTime,
+		Writes: writes, CheckConflicts: env.txn.conflictCheck(writes), Snapshot: name, Reading: reading, CatchUp: env.catchUpFunc(r), SystemTime: k.systemTime, ValidTime: k.validTime,
 		Present: env.present, Roles: env.authz.payer().Roles, Tab: r.charge,
 	})
 }

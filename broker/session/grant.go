@@ -35,8 +35,6 @@ type aclEdits struct {
 
 func newACLEdits(env *Env) aclEdits { return aclEdits{env, env.authz.rights().Model().Edit()} }
 
-func (e aclEdits) of(o access.Object) *access.ACL { return e.Of(o) }
-
 // apply carries out further commands and the changes in one step.
 func (e aclEdits) apply(ctx context.Context, r *Execution, more ...*pb.Command) error {
 	return applyCommands(ctx, e.env, r, sqlerr.SerializationFailure, append(e.Commands(), more...)...)
@@ -223,7 +221,7 @@ func grantPrivileges(ctx context.Context, env *Env, r *Execution, p *Prepared) (
 			list, err = grantable(env, r, g, o, list)
 		}
 		if err == nil {
-			err = changeACL(env, edits.of(o), g, list)
+			err = changeACL(env, edits.Of(o), g, list)
 		}
 		if err != nil {
 			return tag, err
@@ -313,7 +311,7 @@ func alterDefaultPrivileges(ctx context.Context, env *Env, r *Execution, p *Prep
 	edits := newACLEdits(env)
 	for _, role := range roles {
 		for _, space := range spaces {
-			acl := edits.of(access.Defaults(role, space, kind))
+			acl := edits.Of(access.Defaults(role, space, kind))
 			acl.For = role
 			if err := changeACL(env, acl, a.Action, list); err != nil {
 				return tag, err
@@ -372,7 +370,7 @@ func reassignOwned(ctx context.Context, env *Env, r *Execution, p *Prepared) (st
 	}
 	for o, acl := range env.authz.rights().Model().ACLs() {
 		if slices.Contains(roles[:len(roles)-1], acl.Owner) {
-			edits.of(o).GiveTo(heir)
+			edits.Of(o).GiveTo(heir)
 		}
 	}
 	return tag, edits.apply(ctx, r)
@@ -395,7 +393,7 @@ func dropOwned(ctx context.Context, env *Env, r *Execution, p *Prepared) (string
 			owned = append(owned, o.ID)
 		case slices.ContainsFunc(acl.Roles(), func(role string) bool { return slices.Contains(roles, role) }):
 			for _, role := range roles {
-				edits.of(o).Forget(role)
+				edits.Of(o).Forget(role)
 			}
 		}
 	}

@@ -43,3 +43,5 @@ func (f sessionFuncs) SequenceState(ctx *fn.Context, oid uint32) (last int64, ca
 }
 
 func (f sessionFuncs) Cursors() []fn.Cursor { return f.s.cursors.list() }
+
+var _ catalog.Viewer = sessionFuncs{}

@@ -405,7 +405,7 @@ func (ins *insertPlan) once(env *Env, r *Execution, params []column.Value) error
 	}
 	k.keys, k.bufferOnly = newKeyChecker(env, r, ins.table, nil), ins.conflict != nil || ins.action != noConflictAction
 	if ins.action != noConflictAction { // it counts the memory of the rows
-		k.keys = &KeyChecker{table: ins.table, rows: &column.Batch{}, memory: r.fnCtx.Memory}
+		k.keys = newKeyCollector(ins.table, r.fnCtx.Memory)
 	}
 	if !k.bufferOnly {
 		k.refs = newForeignKeyChecker(env, r, ins.table, nil)

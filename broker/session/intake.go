@@ -97,7 +97,7 @@ func (k *tableWriter) add(b *column.Batch) error {
 		k.spare = nil
 	}
 	k.rows.Extend(b)
-	if k.keys != nil && !(k.keysUnchecked && k.keys.rows.N > maxListedKeys) { // so many are not told one by one
+	if k.keys != nil && !(k.keysUnchecked && k.keys.Len() > maxListedKeys) { // so many are not told one by one
 		if err := k.keys.add(b); err != nil {
 			return err
 		}

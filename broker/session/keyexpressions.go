@@ -112,8 +112,8 @@ func textBytes(cols []*column.Vector) (n int64) {
 
 // lookupByIndex is lookupBy for the values of a unique index.
 func lookupByIndex(env *Env, r *Execution, t *schema.Table, key *uniqueKey) (*keyLookup, error) {
-	of := lookupID{t, "\x01" + key.Name}
-	if l := env.cachedLookup(of); l != nil {
+	id := "\x01" + key.Name
+	if l := env.cachedLookup(t, id); l != nil {
 		return l, nil
 	}
 	l := &keyLookup{}
@@ -136,7 +136,7 @@ func lookupByIndex(env *Env, r *Execution, t *schema.Table, key *uniqueKey) (*ke
 	}
 	q.Columns = []*pg.Node{sql.Column(table, segment), sql.Column(table, row), addColumn(&b, v, schema.Int64)}
 	q.From = append([]*pg.Node{indexed.As(table)}, sql.From(virtualRef(v.Name))...)
-	return env.prepareLookup(r, of, l, b.Statement(q.Node()), v)
+	return env.prepareLookup(r, t, id, l, b.Statement(q.Node()), v)
 }
 
 // indexExpressions parses the key of a unique index and its predicate, which is nil if it has none.

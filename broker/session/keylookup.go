@@ -31,8 +31,8 @@ const maxLookups = 64
 
 // lookupBy returns the lookup by some columns, which the session keeps while the table stays as it is.
 func (env *Env) lookupBy(r *Execution, t *schema.Table, columns []string) (*keyLookup, error) {
-	of := lookupID{t, strings.Join(columns, "\x00")}
-	if l := env.cachedLookup(of); l != nil {
+	id := strings.Join(columns, "\x00")
+	if l := env.cachedLookup(t, id); l != nil {
 		return l, nil
 	}
 	l := &keyLookup{}
@@ -44,19 +44,19 @@ func (env *Env) lookupBy(r *Execution, t *schema.Table, columns []string) (*keyL
 		From:    sql.From(env.tableRef(t, table), virtualRef(v.Name)),
 		Where:   where,
 	}
-	return env.prepareLookup(r, of, l, b.Statement(q.Node()), v)
+	return env.prepareLookup(r, t, id, l, b.Statement(q.Node()), v)
 }
 
 // cachedLookup returns a lookup that the session has, nil if it has none or definitions have changed.
-func (env *Env) cachedLookup(of lookupID) *keyLookup {
-	if l := env.lookups[of]; l != nil && l.query.catalogVersion == env.txn.catalogVersion() {
+func (env *Env) cachedLookup(t *schema.Table, id string) *keyLookup {
+	if l := env.lookups[lookupID{t, id}]; l != nil && l.query.catalogVersion == env.txn.catalogVersion() {
 		return l
 	}
 	return nil
 }
 
 // prepareLookup prepares the query of a lookup, in which v has the keys, and keeps it.
-func (env *Env) prepareLookup(r *Execution, of lookupID, l *keyLookup, parsed *sql.Statement, v *plan.Virtual) (*keyLookup, error) {
+func (env *Env) prepareLookup(r *Execution, t *schema.Table, id string, l *keyLookup, parsed *sql.Statement, v *plan.Virtual) (*keyLookup, error) {
 	q, err := env.planIn(r.ctx, unguarded(parsed), nil, true, withVirtual(env.catalog().In(env.settings.searchPath()), v))
 	if err != nil {
 		return nil, err
@@ -68,7 +68,7 @@ func (env *Env) prepareLookup(r *Execution, of lookupID, l *keyLookup, parsed *s
 	if env.lookups == nil {
 		env.lookups = map[lookupID]*keyLookup{}
 	}
-	env.lookups[of] = l
+	env.lookups[lookupID{t, id}] = l
 	return l, nil
 }
 

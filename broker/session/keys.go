@@ -335,3 +335,11 @@ func (k *KeyChecker) eachEncoded(f func([]byte)) {
 		k.each(func(_ *uniqueKey, _ int, text []byte) { f(text) })
 	}
 }
+
+// newKeyCollector returns a KeyChecker without keys, which charges its memory to an account.
+func newKeyCollector(t *schema.Table, memory *resource.Account) *KeyChecker {
+	return &KeyChecker{table: t, rows: &column.Batch{}, memory: memory}
+}
+
+// Len returns the number of rows that have been added.
+func (k *KeyChecker) Len() int { return k.rows.N }

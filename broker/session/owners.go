@@ -231,7 +231,7 @@ var commandNeeds = map[string]access.Privileges{
 // authorizeCommand refuses a command that the grammar does not know. Those about the rows of a table are for who sees them all.
 func authorizeCommand(ctx context.Context, env *Env, c *sql.Command) error {
 	rights := env.authz.rights()
-	if c.Mask != nil || rights.Can(access.Administer) {
+	if rights.Can(access.Administer) {
 		return nil
 	}
 	if need := commandNeeds[c.Name]; need != 0 && !(c.Name == "EXPIRE" && c.DryRun) {
@@ -276,14 +276,14 @@ func changeOwner(ctx context.Context, env *Env, r *Execution, o access.Object, s
 	if u := rights.Model().Role(owner); rights.Model().Owner(o.ID) == "" && o.ID != 0 && (u == nil && !access.Predefined(owner) || u.GetAdmin()) {
 		return nil // it is the administrators' already, and a dump that says so is to change nothing
 	}
-	edits.of(o).GiveTo(owner)
+	edits.Of(o).GiveTo(owner)
 	for _, part := range env.catalog().Objects() { // the sequences that number its rows
 		if part.Kind == catalog.KindSequence && len(part.Uses) > 0 && part.Uses[0] == o.ID {
-			edits.of(access.Object{Kind: access.Sequence, ID: part.Id}).GiveTo(owner)
+			edits.Of(access.Object{Kind: access.Sequence, ID: part.Id}).GiveTo(owner)
 		}
 	}
 	if k := env.catalog().ByID(o.ID); k != nil && k.Store != nil {
-		edits.of(access.Object{Kind: access.Table, ID: k.Store.ID}).GiveTo(owner)
+		edits.Of(access.Object{Kind: access.Table, ID: k.Store.ID}).GiveTo(owner)
 	}
 	return edits.apply(ctx, r)
 }
@@ -332,7 +332,7 @@ func alterAccess(ctx context.Context, env *Env, r *Execution, k *catalog.Known, 
 		case !ok || k.Table == nil:
 			return sqlerr.New(sqlerr.WrongObjectType, "cannot use row-level security on %q because it is not a regular table", a.Relation.Relname)
 		default:
-			rowSecurityChanges[c.Subtype](edits.of(o))
+			rowSecurityChanges[c.Subtype](edits.Of(o))
 		}
 	}
 	if err := edits.apply(ctx, r); err != nil || owner == nil || !ok {

@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/internal/access"
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -307,4 +308,22 @@ func dropColumnPolicies(env *Env, r *Execution, k *catalog.Known, a *pg.AlterTab
 		}
 	}
 	return out, nil
+}
+
+// maskCommand is a prepared CREATE MASK or DROP MASK.
+type maskCommand struct{ *sql.Command }
+
+// prepareMask prepares CREATE MASK or DROP MASK.
+func prepareMask(p *Prepared, c *sql.Command) { p.statement = maskCommand{c} }
+
+// Execute implements stmt.Statement.
+func (m maskCommand) Execute(ctx context.Context, env *Env, r *Execution, p *Prepared, _ []column.Value) error {
+	if err := env.authz.checkDDL(); err != nil {
+		return err
+	}
+	env.beginWithRunner(ctx, r, p.Text(), false)
+	if r.tag = m.Name; m.Name == "DROP MASK" {
+		return dropMask(env, r, m.Command)
+	}
+	return createMask(env, r, m.Command)
 }

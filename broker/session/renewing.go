@@ -57,7 +57,8 @@ func (k *tableWriter) trackConflicts(r *Execution, base uint64) {
 		return
 	}
 	k.keysUnchecked = true
-	k.keys = &KeyChecker{table: k.table, rows: &column.Batch{}, memory: r.fnCtx.Memory, env: k.env, ctx: r.fnCtx, written: k.env.txn.Writer.Written(k.table.ID)}
+	k.keys = newKeyCollector(k.table, r.fnCtx.Memory)
+	k.keys.written = k.env.txn.Writer.Written(k.table.ID)
 	k.keys.addKey(schema.Unique{Name: schema.PrimaryKeyName(k.table.Name), Columns: k.table.Schema.PrimaryKey})
 }
 

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/internal/access"
 	"github.com/alluviumdb/alluvium/internal/auth"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -161,8 +160,6 @@ func (az *Checker) checkSetRole(setting, name string) error {
 	}
 	return nil
 }
-
-var _ catalog.Viewer = sessionFuncs{}
 
 // rightsOf returns those of a role, for "" the session's own.
 func (az *Checker) rightsOf(user string) *access.Rights {

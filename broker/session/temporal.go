@@ -133,11 +133,7 @@ func checkNoOverlap(env *Env, r *Execution, t *schema.Table, rows *column.Batch)
 		return nil
 	}
 	x := t.Temporal()
-	key := &KeyChecker{table: t, rows: &column.Batch{N: rows.N}}
-	key.addKey(schema.Unique{Columns: x.Key})
-	for i, c := range key.cols {
-		key.rows.Cols[i].Extend(rows.Cols[c])
-	}
+	earlier := newPeriodIndex(t, rows)
 	from := rows.Cols[t.Schema.Index(x.ValidFrom)]
 	to := from
 	if !x.Forward {
@@ -145,14 +141,13 @@ func checkNoOverlap(env *Env, r *Execution, t *schema.Table, rows *column.Batch)
 	}
 	taken := func(row int) error {
 		_, name := schema.SplitSchema(t.Name)
-		e := sqlerr.New(sqlerr.PeriodTaken, "%s of table %q already has a value for that valid time", describeKey(r.fnCtx, key.keys[0].Columns, key.keys[0].cols, row), name).
+		e := sqlerr.New(sqlerr.PeriodTaken, "%s of table %q already has a value for that valid time", describeKey(r.fnCtx, x.Key, earlier.keys, row), name).
 			WithHint("Use PUT INTO to replace the value. The previous value remains in the history.")
 		if x.Forward {
 			return e.WithDetail("The row is valid from %s.", fn.FormatValue(r.fnCtx, from.Value(row)))
 		}
 		return e.WithDetail("The row is valid from %s to %s.", fn.FormatValue(r.fnCtx, from.Value(row)), fn.FormatValue(r.fnCtx, to.Value(row)))
 	}
-	earlier := newPeriodIndex(t, rows)
 	for i := range rows.N {
 		if earlier.overlaps(i) {
 			return taken(i)

@@ -23,8 +23,6 @@ type extensionCommand struct{ *sql.Command }
 var extensionCommands = map[string]func(env *Env, r *Execution, c *sql.Command) error{
 	"ALTER TABLE":    alterTemporal,
 	"CREATE HOLD":    createHold,
-	"CREATE MASK":    createMask,
-	"DROP MASK":      dropMask,
 	"DROP HOLD":      dropHold,
 	"EXPIRE":         expireTable,
 	"ERASE":          eraseFrom,
@@ -39,14 +37,20 @@ var extensionCommands = map[string]func(env *Env, r *Execution, c *sql.Command) 
 var extensionColumns = map[string][]plan.OutCol{"VERIFY": verifyColumns, "SHOW SNAPSHOT": snapshotColumns, "EXPIRE": expireColumns}
 
 func (s *Session) prepareCommand(ctx context.Context, p *Prepared, c *sql.Command) error {
-	if c.Name == "REPEAT AUDIT" {
+	switch {
+	case c.Name == "REPEAT AUDIT":
 		return s.prepareRepeat(ctx, p, c.From)
+	case c.Mask != nil:
+		prepareMask(p, c)
+	case !prepareInspection(p, c):
+		prepareHistory(p, c)
 	}
-	if prepareInspection(p, c) {
-		return nil
-	}
-	p.statement, p.Columns = extensionCommand{c}, extensionColumns[c.Name]
 	return nil
+}
+
+// prepareHistory prepares one of the commands that the package comment lists.
+func prepareHistory(p *Prepared, c *sql.Command) {
+	p.statement, p.Columns = extensionCommand{c}, extensionColumns[c.Name]
 }
 
 // Execute implements writing.

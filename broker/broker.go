@@ -30,6 +30,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/pgwire"
 	"github.com/alluviumdb/alluvium/broker/scatter"
 	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/write"
 	"github.com/alluviumdb/alluvium/internal/access"
 	"github.com/alluviumdb/alluvium/internal/audit"
@@ -78,7 +79,7 @@ type Config struct {
 	// SlowQueryThreshold is the duration from which a statement is logged as slow; 0 disables the log.
 	SlowQueryThreshold time.Duration
 	// Files are those that COPY reads and writes beside the client's.
-	Files session.Files
+	Files stmt.Files
 	// KnowsStreamProperty is session.Config.KnowsStreamProperty.
 	KnowsStreamProperty func(cfg *schema.StreamConfig, key string) bool
 	// Meter counts the queries of tables; nil counts nothing.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
@@ -23,16 +23,16 @@ const (
 )
 
 // catchUp implements session.Config.CatchUp.
-func (b *Broker) catchUp(mode session.CatchUpMode) error {
-	limit, must := mustCatchUpTime, mode == session.CatchUpStrict || mode == session.CatchUpBeforeWrite
-	if mode == session.CatchUpBeforeWrite {
+func (b *Broker) catchUp(mode stmt.CatchUpMode) error {
+	limit, must := mustCatchUpTime, mode == stmt.CatchUpStrict || mode == stmt.CatchUpBeforeWrite
+	if mode == stmt.CatchUpBeforeWrite {
 		if b.alone() && b.view.Stale() == 0 {
 			return nil
 		}
 		limit = writeCatchUpTime
 	}
 	if !must {
-		if time.Now().UnixNano() < b.quiet.Load() || mode == session.CatchUpWrites && b.alone() {
+		if time.Now().UnixNano() < b.quiet.Load() || mode == stmt.CatchUpWrites && b.alone() {
 			return nil
 		}
 		limit = catchUpTime
@@ -48,7 +48,7 @@ func (b *Broker) catchUp(mode session.CatchUpMode) error {
 	switch {
 	case known:
 		return nil
-	case mode == session.CatchUpBeforeWrite:
+	case mode == stmt.CatchUpBeforeWrite:
 		return sqlerr.New(sqlerr.CannotConnectNow, "cannot write because no controller is reachable").
 			WithHint("Nothing was written. Retry the statement, or use another broker.")
 	case must:
@@ -65,7 +65,7 @@ func (b *Broker) closeTime(ctx context.Context, micros int64) error {
 	defer cancel()
 	_, err := b.cfg.Controller.Propose(wait, api.TimeBarrier(micros))
 	if err == nil {
-		err = b.catchUp(session.CatchUpStrict)
+		err = b.catchUp(stmt.CatchUpStrict)
 	}
 	if err == nil || ctx.Err() != nil {
 		return ctx.Err()

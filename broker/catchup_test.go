@@ -9,7 +9,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
@@ -31,14 +31,14 @@ func TestSingleBrokerCatchesUpWithDefinitions(t *testing.T) {
 		defer b.scatter.Close()
 		go b.view.Run(t.Context(), laggingWatch{})
 		synctest.Wait()
-		f := func(mode session.CatchUpMode, want uint64) {
+		f := func(mode stmt.CatchUpMode, want uint64) {
 			t.Helper()
 			if err := b.catchUp(mode); err != nil || b.view.State().Index != want {
 				t.Errorf("mode %d: index %d, %v; want index %d", mode, b.view.State().Index, err, want)
 			}
 		}
-		f(session.CatchUpWrites, 5)
-		f(session.CatchUpDefinitions, 7)
+		f(stmt.CatchUpWrites, 5)
+		f(stmt.CatchUpDefinitions, 7)
 	})
 }
 
@@ -62,10 +62,10 @@ func TestCutOffBrokerRejectsWrites(t *testing.T) {
 		defer b.cancel()
 		go b.view.Run(t.Context(), unreachable{})
 		time.Sleep(time.Second)
-		if err := b.catchUp(session.CatchUpWrites); err != nil {
+		if err := b.catchUp(stmt.CatchUpWrites); err != nil {
 			t.Errorf("a read: %v", err)
 		}
-		if err := b.catchUp(session.CatchUpBeforeWrite); sqlerr.Code(err) != sqlerr.CannotConnectNow {
+		if err := b.catchUp(stmt.CatchUpBeforeWrite); sqlerr.Code(err) != sqlerr.CannotConnectNow {
 			t.Errorf("a write: got %v, want SQLSTATE %s", err, sqlerr.CannotConnectNow)
 		}
 	})

@@ -14,7 +14,8 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
-	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/ddl"
+	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -38,7 +39,7 @@ type definer struct {
 	made atomic.Uint64 // private catalogs so far
 }
 
-var _ session.DDLApplier = (*definer)(nil)
+var _ txn.DDLApplier = (*definer)(nil)
 
 // Define implements session.Definer.
 func (d *definer) Define(ctx context.Context, r *pb.DefineRequest) (*pb.DefineResponse, error) {
@@ -70,7 +71,7 @@ func (d *definer) Draw(ctx context.Context, sequence uint32, count uint64) (*pb.
 func (d *definer) Abandon(table string) {
 	b := d.src.b
 	safego.BestEffort(&b.wg, func() {
-		_, err := b.cfg.Controller.Define(b.ctx, &pb.DefineRequest{ProtocolVersion: api.ProtocolVersion, Commands: session.DropTable(table)})
+		_, err := b.cfg.Controller.Define(b.ctx, &pb.DefineRequest{ProtocolVersion: api.ProtocolVersion, Commands: ddl.DropTable(table)})
 		if err != nil && !errors.Is(err, api.ErrNotFound) && b.ctx.Err() == nil {
 			b.cfg.Logger.Warn("could not drop table created by a rolled-back transaction", "table", table, "err", err)
 		}
@@ -81,7 +82,7 @@ func (d *definer) Abandon(table string) {
 func (d *definer) Broker() string { return d.src.b.cfg.Instance.Id }
 
 // With implements session.Definer.
-func (d *definer) With(changes []*pb.Change, temps []*plan.Virtual) session.Reader {
+func (d *definer) With(changes []*pb.Change, temps []*plan.Virtual) catalog.Reader {
 	return catalog.New(&privateSource{source: d.src, changes: changes, temps: temps, id: d.made.Add(1)})
 }
 
@@ -128,7 +129,7 @@ func (b *Broker) dropOwnPending() {
 	var cmds []*pb.Command
 	for _, t := range st.Tables {
 		if p := t.Pending(); p != nil && p.Broker == b.cfg.Instance.Id && p.TimeMicros < b.started.UnixMicro() {
-			cmds = append(cmds, session.DropTable(t.Name)...)
+			cmds = append(cmds, ddl.DropTable(t.Name)...)
 		}
 	}
 	for len(cmds) > 0 {

@@ -20,7 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/scatter"
-	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/settings"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
@@ -313,7 +313,7 @@ func (s *source) Sessions(ctx context.Context) []catalog.Session {
 // Settings implements catalog.Source.
 func (s *source) Settings() []catalog.Setting {
 	var out []catalog.Setting
-	for _, x := range session.DefaultSettings() {
+	for _, x := range settings.Defaults() {
 		out = append(out, catalog.Setting{Name: x.Name, Default: x.Default, Type: x.Type, Description: x.Doc, Context: x.Context, Enum: x.Enum,
 			Unit: x.Unit, Least: x.Least, Most: x.Most, Base: x.Base})
 	}

@@ -17,6 +17,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/auth"
 	"github.com/alluviumdb/alluvium/internal/certs"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -304,11 +306,11 @@ func (h *Handler) statements(ctx context.Context, r *http.Request, s *session.Se
 }
 
 // scopeOf returns the scope of a request's implicit transaction.
-func scopeOf(stmts []sql.Statement) session.Scope {
+func scopeOf(stmts []sql.Statement) txn.Scope {
 	if len(stmts) > 1 {
-		return session.ScriptScope
+		return txn.ScriptScope
 	}
-	return session.StatementScope
+	return txn.StatementScope
 }
 
 // begin runs a statement whose rows are streamed up to its first rows.
@@ -324,7 +326,7 @@ func (h *Handler) begin(ctx context.Context, s *session.Session, a *applied, stm
 }
 
 // prepare plans a statement and reads its parameters.
-func (h *Handler) prepare(ctx context.Context, s *session.Session, a *applied, stmt *sql.Statement, given []json.RawMessage) (*session.Prepared, []column.Value, error) {
+func (h *Handler) prepare(ctx context.Context, s *session.Session, a *applied, stmt *sql.Statement, given []json.RawMessage) (*stmt.Prepared, []column.Value, error) {
 	if err := a.apply(s, stmt.Options); err != nil {
 		return nil, nil, err
 	}
@@ -337,7 +339,7 @@ func (h *Handler) prepare(ctx context.Context, s *session.Session, a *applied, s
 	return p, params, err
 }
 
-func (h *Handler) statement(ctx context.Context, s *session.Session, p *session.Prepared, params []column.Value) (*response, error) {
+func (h *Handler) statement(ctx context.Context, s *session.Session, p *stmt.Prepared, params []column.Value) (*response, error) {
 	res, err := s.Execute(ctx, p, params, session.ExecuteOptions{})
 	if err != nil {
 		return nil, err

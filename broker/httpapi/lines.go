@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -122,7 +123,7 @@ func (h *Handler) sendLines(out *streamed, res *session.Result, a *applied, sql 
 }
 
 // addNotice reports a statement's notice to the client as a warning.
-func (a *applied) addNotice(n session.Notice) { a.warn("%s: %s", n.Severity, n.Message) }
+func (a *applied) addNotice(n stmt.Notice) { a.warn("%s: %s", n.Severity, n.Message) }
 
 // mostRows reads the parameter rows of the media type.
 func mostRows(params map[string]string) int64 {

@@ -7,6 +7,7 @@ import (
 	"math"
 	"strconv"
 
+	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -113,7 +114,7 @@ func describe(cols []plan.OutCol) dataSchema {
 	return d
 }
 
-func (r *response) addStats(st session.LeafStats) {
+func (r *response) addStats(st leaf.Stats) {
 	r.NumDocsScanned = st.DocsScanned
 	r.TotalDocs = st.TotalDocs
 	r.NumEntriesScannedInFilter = st.EntriesScannedInFilter

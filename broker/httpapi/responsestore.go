@@ -13,7 +13,9 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/broker/cursor"
 	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/auth"
 	"github.com/alluviumdb/alluvium/internal/certs"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -45,7 +47,7 @@ type keptResponse struct {
 	timer *time.Timer // ends it
 
 	mu     sync.Mutex // guards the fields below; never locked before that of the store
-	answer *session.StoredResult
+	answer *cursor.StoredResult
 	resp   response // without rows
 }
 
@@ -87,7 +89,7 @@ func wantsCursor(r *http.Request) bool {
 }
 
 // keep runs the last statement of a request, keeps its answer and returns the first page.
-func (h *Handler) keep(ctx context.Context, r *http.Request, s *session.Session, a *applied, p *session.Prepared, params []column.Value) (*response, error) {
+func (h *Handler) keep(ctx context.Context, r *http.Request, s *session.Session, a *applied, p *stmt.Prepared, params []column.Value) (*response, error) {
 	_, rows, err := pageWanted(r)
 	if err != nil {
 		return nil, err

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/bulk"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/columnar"
@@ -143,13 +145,13 @@ func (c columnarWriter) end() error { return c.w.Close() }
 // csvLines writes CSV as COPY does: NULL is nothing, an empty text is "".
 type csvLines struct {
 	w    io.Writer
-	rows *session.CopyWriter
+	rows *bulk.CopyWriter
 	buf  []byte
 }
 
 func newCSVLines(w io.Writer, ctx *fn.Context, cols []plan.OutCol, header bool) (*csvLines, error) {
-	o := &session.CopyOptions{Format: "csv", Delimiter: ',', Quote: '"', Escape: '"'}
-	c := &csvLines{w: w, rows: session.NewCopyWriter(o, ctx, cols)}
+	o := &bulk.Options{Format: "csv", Delimiter: ',', Quote: '"', Escape: '"'}
+	c := &csvLines{w: w, rows: bulk.NewCopyWriter(o, ctx, cols)}
 	if !header {
 		return c, nil
 	}
@@ -377,7 +379,7 @@ func statusOf(err error) int {
 
 // parameters turns what a request gives for $1, $2, … into values of the types that the
 // statement has for them.
-func parameters(ctx *fn.Context, p *session.Prepared, given []json.RawMessage) ([]column.Value, error) {
+func parameters(ctx *fn.Context, p *stmt.Prepared, given []json.RawMessage) ([]column.Value, error) {
 	if len(given) != len(p.ParamTypes) {
 		return nil, sqlerr.New(sqlerr.UndefinedParameter, "the statement requires %d parameters, but the request supplies %d", len(p.ParamTypes), len(given))
 	}

@@ -5,7 +5,7 @@ import (
 
 	"github.com/jackc/pgproto3/v2"
 
-	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/stmt/bulk"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -13,7 +13,7 @@ import (
 
 // copyIn takes the rows of a COPY … FROM STDIN. What the client still sends after an error is
 // passed over by dispatch.
-func (c *conn) copyIn(p *portal, in *session.CopyIn) error {
+func (c *conn) copyIn(p *portal, in *bulk.CopyIn) error {
 	defer in.Close()
 	in.Binary = decodeCopied
 	format := byte(formatText)

@@ -1,7 +1,7 @@
 package pgwire
 
 import (
-	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/stmt/bulk"
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
@@ -17,7 +17,7 @@ func (c *conn) copyOut(p *portal) error {
 	if binary {
 		e.formats, e.head = []int16{formatBinary}, binaryCopyHead
 	} else {
-		e.lines = session.NewCopyWriter(opt, e.ctx, cols)
+		e.lines = bulk.NewCopyWriter(opt, e.ctx, cols)
 		if opt.Header {
 			e.begin()
 			e.buf = opt.AppendHeader(e.buf, cols)
@@ -66,7 +66,7 @@ func (c *conn) copyOutResponse(cols int, binary bool) {
 // copyEncoder writes rows as CopyData messages, one for each row as PostgreSQL does.
 type copyEncoder struct {
 	encoder
-	lines *session.CopyWriter // nil for the binary format
+	lines *bulk.CopyWriter // nil for the binary format
 	// head is what the first message begins with, as PostgreSQL's does: clients cut it off.
 	head  string
 	buf   []byte

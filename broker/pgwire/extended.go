@@ -3,7 +3,7 @@ package pgwire
 import (
 	"github.com/jackc/pgproto3/v2"
 
-	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
@@ -120,9 +120,9 @@ func (c *conn) execute(m *pgproto3.Execute) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	scope := session.PipelineScope
+	scope := txn.PipelineScope
 	if c.session.TxStatus() == 'I' && c.in.syncFollows() {
-		scope = session.StatementScope
+		scope = txn.StatementScope
 	}
 	c.session.BeginImplicit(po.prepared.Parsed, scope)
 	switch {

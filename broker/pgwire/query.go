@@ -8,6 +8,8 @@ import (
 	"github.com/jackc/pgproto3/v2"
 
 	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -29,9 +31,9 @@ func (c *conn) simpleQuery(text string) {
 		c.out.send(&pgproto3.EmptyQueryResponse{})
 		return
 	}
-	scope := session.StatementScope
+	scope := txn.StatementScope
 	if len(stmts) > 1 {
-		scope = session.ScriptScope
+		scope = txn.ScriptScope
 	}
 	for i := range stmts {
 		c.session.BeginImplicit(&stmts[i], scope)
@@ -74,7 +76,7 @@ func (c *conn) simpleStatement(stmt *sql.Statement, last bool) error {
 type portal struct {
 	// name is that of the session's cursor which has the rows; "" if result has them.
 	name     string
-	prepared *session.Prepared
+	prepared *stmt.Prepared
 	params   []column.Value
 	formats  []int16
 	result   *session.Result

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/broker/routing"
-	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -56,7 +56,7 @@ func (g *rig) seal(name, replica string, lo, hi int64, partitions ...uint32) {
 // one has rows of them.
 func TestServersFinishTheirGroups(t *testing.T) {
 	key := &plan.ColRef{Typ: schema.Int64, Name: "k"}
-	leaf := &plan.Leaf{Table: &schema.Table{ID: 1, Name: "t"}, Cols: []plan.LeafCol{{ID: 1, Name: "k", Type: schema.Int64}},
+	node := &plan.Leaf{Table: &schema.Table{ID: 1, Name: "t"}, Cols: []plan.LeafCol{{ID: 1, Name: "k", Type: schema.Int64}},
 		Aggregate: true, GroupBy: []plan.Expr{key}, Limit: -1}
 	f := func(name string, place func(g *rig), want ...string) {
 		t.Run(name, func(t *testing.T) {
@@ -81,8 +81,8 @@ func TestServersFinishTheirGroups(t *testing.T) {
 					}
 				}
 				finished := 0
-				r := g.sc.NewRunner(session.LeafOptions{})
-				err := r.RunGroups(&fn.Context{Context: t.Context()}, leaf, &plan.Wanted{Limit: 5}, func(_ *column.Batch, done bool) error {
+				r := g.sc.NewRunner(leaf.Options{})
+				err := r.RunGroups(&fn.Context{Context: t.Context()}, node, &plan.Wanted{Limit: 5}, func(_ *column.Batch, done bool) error {
 					if done {
 						finished++
 					}
@@ -134,10 +134,10 @@ func TestServerShortOfMemoryGivesParts(t *testing.T) {
 			}
 			return answer(f, emit)
 		}
-		leaf := &plan.Leaf{Table: &schema.Table{ID: 1, Name: "t"}, Cols: []plan.LeafCol{{ID: 1, Name: "k", Type: schema.Int64}},
+		node := &plan.Leaf{Table: &schema.Table{ID: 1, Name: "t"}, Cols: []plan.LeafCol{{ID: 1, Name: "k", Type: schema.Int64}},
 			Aggregate: true, GroupBy: []plan.Expr{&plan.ColRef{Typ: schema.Int64, Name: "k"}}, Limit: -1}
 		got := map[string]bool{}
-		err := g.sc.NewRunner(session.LeafOptions{}).RunGroups(&fn.Context{Context: t.Context()}, leaf, &plan.Wanted{Limit: 5}, func(b *column.Batch, done bool) error {
+		err := g.sc.NewRunner(leaf.Options{}).RunGroups(&fn.Context{Context: t.Context()}, node, &plan.Wanted{Limit: 5}, func(b *column.Batch, done bool) error {
 			got[string(b.Cols[0].Bytes(0))] = done
 			return nil
 		})

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/broker/snapshot"
 )
 
@@ -16,7 +16,7 @@ func TestBehind(t *testing.T) {
 		g, all := twoReplicas(t)
 		g.exchangers()
 		behind := errors.New("nobody answers")
-		o := session.LeafOptions{Reading: &snapshot.Reading{}, CatchUp: func() error { return behind }}
+		o := leaf.Options{Reading: &snapshot.Reading{}, CatchUp: func() error { return behind }}
 		if _, _, err := g.run(t.Context(), o); !errors.Is(err, behind) {
 			t.Errorf("a leaf: %v", err)
 		}

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -33,7 +33,7 @@ func TestOutrunPartsAreCharged(t *testing.T) {
 		}
 		rules, budgets := &resource.Rules{Quotas: []*resource.Quota{q}}, &resource.Budgets{Now: func() time.Time { return time.Unix(0, 0) }}
 		for g.servers["a"].calls.Load() == 0 {
-			if got, _, err := g.run(t.Context(), session.LeafOptions{Tab: budgets.Open(rules, resource.Payer{User: "u"})}); err != nil || got != all {
+			if got, _, err := g.run(t.Context(), leaf.Options{Tab: budgets.Open(rules, resource.Payer{User: "u"})}); err != nil || got != all {
 				t.Fatalf("got %q, %v", got, err)
 			}
 		}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
@@ -21,7 +21,7 @@ func TestDisabledTable(t *testing.T) {
 			tab := &pb.Table{Id: 1, Name: "t", Disabled: disabled}
 			g.feed.events <- &pb.WatchEvent{Index: g.index.Add(1), Changes: []*pb.Change{{Entity: &pb.Change_Table{Table: tab}}}}
 			synctest.Wait()
-			_, _, err := g.run(t.Context(), session.LeafOptions{})
+			_, _, err := g.run(t.Context(), leaf.Options{})
 			return err
 		}
 		err := f(&pb.TablePause{User: "ann", Reason: "wrong rows", Code: api.TableDisabled})

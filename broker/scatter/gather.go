@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/broker/peers"
-	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -18,7 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/rel"
 )
 
-var _ session.Exchanger = (*runner)(nil)
+var _ leaf.Exchanger = (*runner)(nil)
 
 // Exchanging implements session.Exchanger.
 func (r *runner) Exchanging(tables []uint32) int {

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -54,7 +54,7 @@ func (g *rig) exchangers() map[string]*exchange.Hub {
 }
 
 // gather has servers send each other the names of their segments, twice.
-func (g *rig) gather(ctx context.Context, o session.LeafOptions) (string, session.LeafStats, error) {
+func (g *rig) gather(ctx context.Context, o leaf.Options) (string, leaf.Stats, error) {
 	name := &plan.ColRef{Typ: schema.Text}
 	out := []plan.OutCol{{Name: "name", Type: schema.Text}}
 	leaf := &plan.Leaf{Table: &schema.Table{ID: 1, Name: "t"}, Limit: -1, Out: out}
@@ -78,7 +78,7 @@ func TestGather(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, all := twoReplicas(t)
 		hubs := g.exchangers()
-		got, st, err := g.gather(t.Context(), session.LeafOptions{})
+		got, st, err := g.gather(t.Context(), leaf.Options{})
 		if err != nil || got != all || st.TotalDocs != 10 || st.ServersResponded != 2 {
 			t.Errorf("got %q, %v, %+v", got, err, st)
 		}
@@ -96,7 +96,7 @@ func TestGatherWithoutAServer(t *testing.T) {
 	dead := func(context.Context, *plan.Fragment, func(*column.Batch) error) (stats.Leaf, error) {
 		return stats.Leaf{}, errors.New("connection refused")
 	}
-	f := func(name string, stage, leaf execute, ping func(context.Context) error) {
+	f := func(name string, stage, node execute, ping func(context.Context) error) {
 		for _, replicas := range [][]string{{"a", "b"}, {"a"}} {
 			t.Run(name+" of "+strings.Join(replicas, ""), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
@@ -108,13 +108,13 @@ func TestGatherWithoutAServer(t *testing.T) {
 					well := g.servers["a"].execute
 					g.servers["a"].setPing(ping)
 					g.servers["a"].execute = func(ctx context.Context, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
-						if next := map[bool]execute{true: stage, false: leaf}[f.Stage != nil]; next != nil {
+						if next := map[bool]execute{true: stage, false: node}[f.Stage != nil]; next != nil {
 							return next(ctx, f, emit)
 						}
 						return well(ctx, f, emit)
 					}
 					start := time.Now()
-					got, _, err := g.gather(t.Context(), session.LeafOptions{})
+					got, _, err := g.gather(t.Context(), leaf.Options{})
 					if len(replicas) == 2 && (err != nil || got != "s1 s2 s3") {
 						t.Errorf("got %q, %v", got, err)
 					}
@@ -156,7 +156,7 @@ func TestGatherTellsTheReason(t *testing.T) {
 				return stats.Leaf{}, err
 			}
 		}
-		if _, _, err := g.gather(t.Context(), session.LeafOptions{}); sqlerr.Code(err) != sqlerr.OutOfMemory {
+		if _, _, err := g.gather(t.Context(), leaf.Options{}); sqlerr.Code(err) != sqlerr.OutOfMemory {
 			t.Errorf("got %v", err)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -164,7 +164,7 @@ func TestGatherTellsTheReason(t *testing.T) {
 		g.exchangers()
 		g.servers["b"].execute = frozen
 		var se *sqlerr.Error
-		if _, _, err := g.gather(ctx, session.LeafOptions{}); !errors.As(err, &se) || se.Code != sqlerr.QueryCanceled || !strings.Contains(se.Detail, "b") {
+		if _, _, err := g.gather(ctx, leaf.Options{}); !errors.As(err, &se) || se.Code != sqlerr.QueryCanceled || !strings.Contains(se.Detail, "b") {
 			t.Errorf("got %v", err)
 		}
 	})
@@ -199,7 +199,7 @@ func TestGatherOfNothing(t *testing.T) {
 		join := &plan.Join{Kind: plan.JoinSemi, Left: send(&plan.Distinct{Input: send(&none, 0)}, 0), Right: send(all, 1), LeftKeys: []plan.Expr{key}, RightKeys: []plan.Expr{key}, Out: out}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		r := g.sc.NewRunner(session.LeafOptions{QueryID: "q"})
+		r := g.sc.NewRunner(leaf.Options{QueryID: "q"})
 		err := r.RunGather(&fn.Context{Context: ctx}, &rel.Gathering{Node: &plan.Gather{Input: join}, Leaves: map[*plan.Leaf]*plan.Leaf{all: all, &none: &none}},
 			func(*column.Batch) error { return errors.New("a row came") })
 		if err != nil {

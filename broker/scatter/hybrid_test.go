@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -67,7 +67,7 @@ func boundaryAt(at int64) *pb.Change {
 }
 
 // ask runs the leaf and returns the segments that answered.
-func (g *hybridRig) ask(ctx context.Context, r session.LeafRunner) (string, error) {
+func (g *hybridRig) ask(ctx context.Context, r leaf.Runner) (string, error) {
 	var got []string
 	err := r.RunLeaf(&fn.Context{Context: ctx}, g.leaf, func(b *column.Batch) error {
 		got = append(got, string(b.Cols[0].Bytes(0))) // the race detector finds concurrent calls
@@ -80,7 +80,7 @@ func (g *hybridRig) ask(ctx context.Context, r session.LeafRunner) (string, erro
 func TestHalvesAreAskedByOneBoundary(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newHybridRig(t)
-		f := func(r session.LeafRunner, segments string, asked ...string) {
+		f := func(r leaf.Runner, segments string, asked ...string) {
 			t.Helper()
 			synctest.Wait()
 			g.asked = nil
@@ -90,10 +90,10 @@ func TestHalvesAreAskedByOneBoundary(t *testing.T) {
 				t.Errorf("got %q, %v by %q, want %q by %q", got, err, g.asked, segments, asked)
 			}
 		}
-		f(g.sc.NewRunner(session.LeafOptions{}), "r1", "REALTIME")
+		f(g.sc.NewRunner(leaf.Options{}), "r1", "REALTIME")
 		g.change(boundaryAt(50))
 		synctest.Wait()
-		r := g.sc.NewRunner(session.LeafOptions{Trace: true})
+		r := g.sc.NewRunner(leaf.Options{Trace: true})
 		at50 := []string{"OFFLINE (at <= 50)", "REALTIME ((at > 50) OR (at IS NULL))"}
 		f(r, "o1 r1", at50...)
 		g.change(boundaryAt(80))
@@ -101,9 +101,9 @@ func TestHalvesAreAskedByOneBoundary(t *testing.T) {
 		if st := r.Stats(); len(st.Leaves) != 1 || st.ServersQueried != 2 || len(r.Explain(g.leaf)) != 2 {
 			t.Errorf("stats %+v", st)
 		}
-		f(g.sc.NewRunner(session.LeafOptions{}), "o1 r1", "OFFLINE (at <= 80)", "REALTIME ((at > 80) OR (at IS NULL))")
+		f(g.sc.NewRunner(leaf.Options{}), "o1 r1", "OFFLINE (at <= 80)", "REALTIME ((at > 80) OR (at IS NULL))")
 		g.change(&pb.Change{Deleted: true, Entity: &pb.Change_Table{Table: &pb.Table{Id: 1, Name: "t"}}})
-		f(g.sc.NewRunner(session.LeafOptions{}), "o1", "OFFLINE") // its plan is from before
+		f(g.sc.NewRunner(leaf.Options{}), "o1", "OFFLINE") // its plan is from before
 	})
 }
 
@@ -128,7 +128,7 @@ func TestBoundaryMovesUnderAQuery(t *testing.T) {
 					}
 					return answer(fr, emit)
 				}
-				got, err := g.ask(t.Context(), g.sc.NewRunner(session.LeafOptions{}))
+				got, err := g.ask(t.Context(), g.sc.NewRunner(leaf.Options{}))
 				if err != nil {
 					got = sqlerr.Code(err)
 				}
@@ -155,7 +155,7 @@ func TestHalfThatFailsEndsTheOther(t *testing.T) {
 		g.servers["b"].execute = func(context.Context, *plan.Fragment, func(*column.Batch) error) (stats.Leaf, error) {
 			return stats.Leaf{}, sqlerr.New(sqlerr.DivisionByZero, "division by zero")
 		}
-		if _, err := g.ask(t.Context(), g.sc.NewRunner(session.LeafOptions{})); sqlerr.Code(err) != sqlerr.DivisionByZero {
+		if _, err := g.ask(t.Context(), g.sc.NewRunner(leaf.Options{})); sqlerr.Code(err) != sqlerr.DivisionByZero {
 			t.Errorf("error %v", err)
 		}
 	})

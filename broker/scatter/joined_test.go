@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -18,7 +18,7 @@ import (
 )
 
 // join has servers send each other the names of their segments as a build side.
-func (g *rig) join(ctx context.Context, o session.LeafOptions) (string, error) {
+func (g *rig) join(ctx context.Context, o leaf.Options) (string, error) {
 	name := &plan.ColRef{Typ: schema.Text}
 	from := &plan.Leaf{Table: &schema.Table{ID: 1, Name: "t"}, Limit: -1, Out: []plan.OutCol{{Name: "name", Type: schema.Text}}}
 	leaf := *from
@@ -58,7 +58,7 @@ func TestSidesWithoutAServer(t *testing.T) {
 						return well(ctx, f, emit)
 					}
 					start := time.Now()
-					got, err := g.join(t.Context(), session.LeafOptions{})
+					got, err := g.join(t.Context(), leaf.Options{})
 					if len(replicas) == 2 && (err != nil || got != "s1 s2 s3") {
 						t.Errorf("got %q, %v", got, err)
 					}

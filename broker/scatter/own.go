@@ -7,7 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/routing"
-	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -18,7 +18,7 @@ import (
 
 // own returns what the transaction has written to the leaf's table. A snapshot that was named has
 // nothing of it.
-func (l *leafRun) own() (none session.TableChanges) {
+func (l *leafRun) own() (none txn.TableChanges) {
 	if l.src.named || l.leaf.Temporal != nil && l.leaf.Temporal.Past {
 		return none
 	}
@@ -85,7 +85,7 @@ func (l *leafRun) checkOwnConflicts(ctx context.Context) error {
 	if check == nil || l.src.named {
 		return nil
 	}
-	return check(ctx, id, session.WriteVersion{DeadIndex: l.src.dead, Written: l.src.st.Tables[id].Written()})
+	return check(ctx, id, txn.WriteVersion{DeadIndex: l.src.dead, Written: l.src.st.Tables[id].Written()})
 }
 
 // ownBlocks names blocks that the transaction has written, as fragments do.

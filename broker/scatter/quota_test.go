@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -23,12 +23,12 @@ func TestQuota(t *testing.T) {
 			g := newRig(t, "a")
 			g.place("s1", "a")
 			g.sc.ShareQuotas(func() int { return brokers })
-			leaf := &plan.Leaf{Limit: -1, Table: &schema.Table{ID: 1, Name: "t", Config: &schema.TableConfig{Quota: schema.Quota{QueriesPerSecond: limit}}}}
+			node := &plan.Leaf{Limit: -1, Table: &schema.Table{ID: 1, Name: "t", Config: &schema.TableConfig{Quota: schema.Quota{QueriesPerSecond: limit}}}}
 			passed := 0
 			for range 100 * seconds {
-				r := g.sc.NewRunner(session.LeafOptions{})
+				r := g.sc.NewRunner(leaf.Options{})
 				for range 2 {
-					err := r.RunLeaf(&fn.Context{Context: t.Context()}, leaf, func(*column.Batch) error { return nil })
+					err := r.RunLeaf(&fn.Context{Context: t.Context()}, node, func(*column.Batch) error { return nil })
 					if err == nil {
 						passed++
 						continue

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/broker/routing"
-	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -36,7 +36,7 @@ func TestOtherReplicaIsAskedAtOnce(t *testing.T) {
 		start := time.Now()
 		ask := func(wantCalls int32) {
 			t.Helper()
-			got, st, err := g.run(t.Context(), session.LeafOptions{})
+			got, st, err := g.run(t.Context(), leaf.Options{})
 			if err != nil || got != all || len(st.Missing) > 0 {
 				t.Fatalf("got %q, missing %v, %v", got, st.Missing, err)
 			}
@@ -68,7 +68,7 @@ func TestPartialAnswersUseOtherReplicas(t *testing.T) {
 		g.place("s2", "a", "b")
 		g.place("s3", "b", "a")
 		g.servers["a"].execute = refusing
-		got, st, err := g.run(t.Context(), session.LeafOptions{AllowPartial: true})
+		got, st, err := g.run(t.Context(), leaf.Options{AllowPartial: true})
 		if err != nil || got != "s2 s3" || strings.Join(st.Missing, " ") != "s1" {
 			t.Errorf("got %q, missing %v, %v", got, st.Missing, err)
 		}
@@ -82,7 +82,7 @@ func TestAllReplicasAway(t *testing.T) {
 		g.place("s1", "a", "b")
 		g.servers["a"].execute, g.servers["b"].execute = refusing, refusing
 		start := time.Now()
-		if _, _, err := g.run(t.Context(), session.LeafOptions{}); sqlerr.Code(err) != sqlerr.ConnectionFailure {
+		if _, _, err := g.run(t.Context(), leaf.Options{}); sqlerr.Code(err) != sqlerr.ConnectionFailure {
 			t.Errorf("error %v", err)
 		}
 		a, b := g.servers["a"].calls.Load(), g.servers["b"].calls.Load()
@@ -92,7 +92,7 @@ func TestAllReplicasAway(t *testing.T) {
 		// The only replica is asked although it is suspected.
 		g.servers["a"].execute = nil
 		g.place("s1", "a")
-		if got, _, err := g.run(t.Context(), session.LeafOptions{}); err != nil || got != "s1" {
+		if got, _, err := g.run(t.Context(), leaf.Options{}); err != nil || got != "s1" {
 			t.Errorf("got %q, %v", got, err)
 		}
 	})
@@ -104,8 +104,8 @@ func TestReceiverErrorsArePassedOn(t *testing.T) {
 		g := newRig(t, "a")
 		g.place("s1", "a")
 		gone := errors.New("client is gone")
-		leaf := &plan.Leaf{Table: &schema.Table{ID: 1, Name: "t"}, Limit: -1}
-		err := g.sc.NewRunner(session.LeafOptions{}).RunLeaf(&fn.Context{Context: t.Context()}, leaf, func(*column.Batch) error { return gone })
+		node := &plan.Leaf{Table: &schema.Table{ID: 1, Name: "t"}, Limit: -1}
+		err := g.sc.NewRunner(leaf.Options{}).RunLeaf(&fn.Context{Context: t.Context()}, node, func(*column.Batch) error { return gone })
 		if !errors.Is(err, gone) || sqlerr.Code(err) == sqlerr.ConnectionFailure {
 			t.Errorf("error %v", err)
 		}
@@ -127,7 +127,7 @@ func TestServerReachesTheDeadlineFirst(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		_, _, err := g.run(ctx, session.LeafOptions{})
+		_, _, err := g.run(ctx, leaf.Options{})
 		var se *sqlerr.Error
 		if !errors.As(err, &se) || se.Code != sqlerr.QueryCanceled || !strings.Contains(se.Detail, "slow") {
 			t.Errorf("error %v", err)
@@ -152,11 +152,11 @@ func TestFencedServersAreAskedAgain(t *testing.T) {
 			}
 			return answer(f, emit)
 		}
-		if got, _, err := g.run(t.Context(), session.LeafOptions{}); err != nil || got != "s1 s2" {
+		if got, _, err := g.run(t.Context(), leaf.Options{}); err != nil || got != "s1 s2" {
 			t.Errorf("got %q, %v", got, err)
 		}
 		behind = 1000
-		if _, _, err := g.run(t.Context(), session.LeafOptions{}); !errors.Is(err, plan.ErrFenced) {
+		if _, _, err := g.run(t.Context(), leaf.Options{}); !errors.Is(err, plan.ErrFenced) {
 			t.Errorf("error %v", err)
 		}
 	})

@@ -16,9 +16,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/broker/peers"
 	"github.com/alluviumdb/alluvium/broker/routing"
-	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/broker/snapshot"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -133,7 +133,7 @@ func (s *Scatter) ping(ctx context.Context, instance string) error {
 }
 
 // NewRunner begins a query.
-func (s *Scatter) NewRunner(o session.LeafOptions) session.LeafRunner {
+func (s *Scatter) NewRunner(o leaf.Options) leaf.Runner {
 	r := &runner{s: s, opt: o, reading: o.Reading}
 	r.charged = r.chargedRoom[:0]
 	if r.reading == nil {
@@ -146,7 +146,7 @@ func (s *Scatter) NewRunner(o session.LeafOptions) session.LeafRunner {
 // runner runs the leaves of one query.
 type runner struct {
 	s   *Scatter
-	opt session.LeafOptions
+	opt leaf.Options
 	// reading is what was read so far, by the whole transaction where it is to see the same.
 	reading *snapshot.Reading
 	// repeated are tables that several leaves read, which are to see the same rows.
@@ -187,10 +187,10 @@ func (r *runner) pinned() *clusterview.State {
 func (r *runner) Repeats(tables []uint32) { r.repeated = tables }
 
 // Stats implements session.LeafRunner.
-func (r *runner) Stats() session.LeafStats {
+func (r *runner) Stats() leaf.Stats {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	out := session.LeafStats{
+	out := leaf.Stats{
 		Leaf: r.stats, ServersQueried: len(r.servers), ServersResponded: len(r.responded), PrunedByBroker: r.pruned,
 		Missing: slices.Clone(r.missing), Stopped: r.stopped, Erased: r.erased, Leaves: maps.Clone(r.lines),
 		Tables: slices.Clip(r.charged), Commit: r.commit, AllTemporal: r.commit > 0 && !r.timeless,

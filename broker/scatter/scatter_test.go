@@ -17,7 +17,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -147,7 +147,7 @@ func (g *rig) send(name string, replicas ...string) {
 }
 
 // run runs a leaf and returns the names of the segments that answered, sorted.
-func (g *rig) run(ctx context.Context, o session.LeafOptions) (string, session.LeafStats, error) {
+func (g *rig) run(ctx context.Context, o leaf.Options) (string, leaf.Stats, error) {
 	leaf := &plan.Leaf{Table: &schema.Table{ID: 1, Name: "t"}, Limit: -1}
 	var got []string
 	var busy atomic.Bool
@@ -170,7 +170,7 @@ func TestAllPartsAreGathered(t *testing.T) {
 		g.place("s1", "a")
 		g.place("s2", "b")
 		g.place("s3", "b")
-		got, st, err := g.run(t.Context(), session.LeafOptions{Trace: true})
+		got, st, err := g.run(t.Context(), leaf.Options{Trace: true})
 		if err != nil || got != "s1 s2 s3" {
 			t.Errorf("got %q, %v", got, err)
 		}
@@ -201,7 +201,7 @@ func TestMovedSegmentIsFollowed(t *testing.T) {
 			go g.send("s2", "c")
 			return stats.Leaf{}, lacks(f.Segments)
 		}
-		got, _, err := g.run(t.Context(), session.LeafOptions{})
+		got, _, err := g.run(t.Context(), leaf.Options{})
 		if err != nil || got != "s1 s2" {
 			t.Errorf("got %q, %v", got, err)
 		}
@@ -223,7 +223,7 @@ func TestRestartingServerIsWaitedFor(t *testing.T) {
 			}
 			return answer(f, emit)
 		}
-		got, _, err := g.run(t.Context(), session.LeafOptions{})
+		got, _, err := g.run(t.Context(), leaf.Options{})
 		if err != nil || got != "s1 s2" {
 			t.Errorf("got %q, %v", got, err)
 		}
@@ -241,7 +241,7 @@ func TestOutageIsNamed(t *testing.T) {
 					return stats.Leaf{}, fault
 				}
 				start := time.Now()
-				_, _, err := g.run(t.Context(), session.LeafOptions{})
+				_, _, err := g.run(t.Context(), leaf.Options{})
 				if sqlerr.Code(err) != code || !strings.Contains(err.Error(), want) {
 					t.Errorf("error %v (%s), want %s with %q", err, sqlerr.Code(err), code, want)
 				}
@@ -278,7 +278,7 @@ func TestBrokenOffAnswers(t *testing.T) {
 					return stats.Leaf{}, errors.New("connection reset")
 				}
 				g.servers["a"].execute, g.servers["b"].execute = breakOff, breakOff
-				got, _, err := g.run(t.Context(), session.LeafOptions{})
+				got, _, err := g.run(t.Context(), leaf.Options{})
 				if (err == nil) != ok || got != want || !ok && sqlerr.Code(err) != sqlerr.ConnectionFailure {
 					t.Errorf("got %.20q, %v", got, err)
 				}
@@ -297,12 +297,12 @@ func TestUnplacedSegmentIsWaitedFor(t *testing.T) {
 			time.Sleep(time.Second)
 			g.send("s1", "a")
 		}()
-		got, _, err := g.run(t.Context(), session.LeafOptions{})
+		got, _, err := g.run(t.Context(), leaf.Options{})
 		if err != nil || got != "s1" {
 			t.Errorf("got %q, %v", got, err)
 		}
 		g.place("s2", "nobody")
-		if _, _, err = g.run(t.Context(), session.LeafOptions{}); sqlerr.Code(err) != sqlerr.IOError || !strings.Contains(err.Error(), "s2") {
+		if _, _, err = g.run(t.Context(), leaf.Options{}); sqlerr.Code(err) != sqlerr.IOError || !strings.Contains(err.Error(), "s2") {
 			t.Errorf("error %v", err)
 		}
 	})
@@ -322,7 +322,7 @@ func TestDeletedSegmentIsRoutedAnew(t *testing.T) {
 			}
 			return answer(f, emit)
 		}
-		got, _, err := g.run(t.Context(), session.LeafOptions{})
+		got, _, err := g.run(t.Context(), leaf.Options{})
 		if err != nil || got != "s2" {
 			t.Errorf("got %q, %v", got, err)
 		}
@@ -342,7 +342,7 @@ func TestTimeoutNamesTheSlowServer(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		defer cancel()
-		_, _, err := g.run(ctx, session.LeafOptions{})
+		_, _, err := g.run(ctx, leaf.Options{})
 		var se *sqlerr.Error
 		if !errors.As(err, &se) || se.Code != sqlerr.QueryCanceled || !strings.Contains(se.Detail, "slow") || strings.Contains(se.Detail, "a,") {
 			t.Errorf("error %v, detail %q", err, se.Detail)
@@ -368,14 +368,14 @@ func TestErrorAndCancelReachAllServers(t *testing.T) {
 		g.servers["b"].execute = func(context.Context, *plan.Fragment, func(*column.Batch) error) (stats.Leaf, error) {
 			return stats.Leaf{}, sqlerr.New(sqlerr.DivisionByZero, "division by zero")
 		}
-		if _, _, err := g.run(t.Context(), session.LeafOptions{}); sqlerr.Code(err) != sqlerr.DivisionByZero {
+		if _, _, err := g.run(t.Context(), leaf.Options{}); sqlerr.Code(err) != sqlerr.DivisionByZero {
 			t.Errorf("error %v", err)
 		}
 		<-ended
 		g.servers["b"].execute = g.servers["a"].execute
 		ctx, cancel := context.WithCancel(t.Context())
 		go func() { time.Sleep(time.Second); cancel() }()
-		if _, _, err := g.run(ctx, session.LeafOptions{}); !errors.Is(err, context.Canceled) {
+		if _, _, err := g.run(ctx, leaf.Options{}); !errors.Is(err, context.Canceled) {
 			t.Errorf("error %v", err)
 		}
 		<-ended
@@ -392,7 +392,7 @@ func TestPartialAnswersNameWhatIsMissing(t *testing.T) {
 		g.servers["b"].execute = func(context.Context, *plan.Fragment, func(*column.Batch) error) (stats.Leaf, error) {
 			return stats.Leaf{}, errors.New("connection refused")
 		}
-		got, st, err := g.run(t.Context(), session.LeafOptions{AllowPartial: true})
+		got, st, err := g.run(t.Context(), leaf.Options{AllowPartial: true})
 		slices.Sort(st.Missing)
 		if err != nil || got != "s1" || !slices.Equal(st.Missing, []string{"s2", "s3"}) {
 			t.Errorf("got %q, missing %v, %v", got, st.Missing, err)
@@ -403,8 +403,8 @@ func TestPartialAnswersNameWhatIsMissing(t *testing.T) {
 func TestUnknownTable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t)
-		leaf := &plan.Leaf{Table: &schema.Table{ID: 9, Name: "nine"}}
-		err := g.sc.NewRunner(session.LeafOptions{}).RunLeaf(&fn.Context{Context: t.Context()}, leaf, nil)
+		node := &plan.Leaf{Table: &schema.Table{ID: 9, Name: "nine"}}
+		err := g.sc.NewRunner(leaf.Options{}).RunLeaf(&fn.Context{Context: t.Context()}, node, nil)
 		if sqlerr.Code(err) != sqlerr.UndefinedTable {
 			t.Errorf("error %v", err)
 		}
@@ -422,13 +422,13 @@ func TestOlderServerIsSpared(t *testing.T) {
 		}
 		g.place("s1", "old", "new")
 		for range 4 { // whichever is asked first
-			if got, _, err := g.run(t.Context(), session.LeafOptions{}); err != nil || got != "s1" {
+			if got, _, err := g.run(t.Context(), leaf.Options{}); err != nil || got != "s1" {
 				t.Errorf("got %q, %v", got, err)
 			}
 		}
 		g.place("s2", "old")
 		start := time.Now()
-		_, _, err := g.run(t.Context(), session.LeafOptions{AllowPartial: true})
+		_, _, err := g.run(t.Context(), leaf.Options{AllowPartial: true})
 		if sqlerr.Code(err) != sqlerr.FeatureNotSupported || !strings.Contains(err.Error(), "release 0.1") || time.Since(start) > 0 {
 			t.Errorf("error %v after %v", err, time.Since(start))
 		}

@@ -12,8 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/broker/routing"
-	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -51,9 +51,9 @@ func twoReplicas(t *testing.T) (g *rig, all string) {
 	return g, strings.Join(names, " ")
 }
 
-func (g *rig) must(want string) session.LeafStats {
+func (g *rig) must(want string) leaf.Stats {
 	g.t.Helper()
-	got, st, err := g.run(g.t.Context(), session.LeafOptions{})
+	got, st, err := g.run(g.t.Context(), leaf.Options{})
 	if err != nil || got != want {
 		g.t.Fatalf("got %q, %v; want %q", got, err, want)
 	}
@@ -71,7 +71,7 @@ func TestFrozenServer(t *testing.T) {
 		var wg sync.WaitGroup
 		for range 50 { // more than any budget of hedges
 			wg.Go(func() {
-				if got, _, err := g.run(t.Context(), session.LeafOptions{}); err != nil || got != all {
+				if got, _, err := g.run(t.Context(), leaf.Options{}); err != nil || got != all {
 					t.Errorf("got %q, %v", got, err)
 				}
 			})
@@ -248,7 +248,7 @@ func TestCompleteOrError(t *testing.T) {
 				wg.Go(func() {
 					ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 					defer cancel()
-					got, _, err := g.run(ctx, session.LeafOptions{})
+					got, _, err := g.run(ctx, leaf.Options{})
 					if err != nil {
 						return
 					}
@@ -275,7 +275,7 @@ func TestTraceNamesReplicas(t *testing.T) {
 		g.servers["a"].execute = frozen
 		g.servers["a"].setPing(frozenPing)
 		for _, want := range []string{"queried because a is s", "other replicas: a silent"} {
-			_, st, err := g.run(t.Context(), session.LeafOptions{Trace: true})
+			_, st, err := g.run(t.Context(), leaf.Options{Trace: true})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/leaf"
 )
 
 // A table that lacks new rows says so with every answer, until it is read again.
@@ -19,7 +19,7 @@ func TestStoppedPartitionIsNamed(t *testing.T) {
 			g.feed.events <- &pb.WatchEvent{Index: g.index.Add(1), Changes: []*pb.Change{{
 				Entity: &pb.Change_Partition{Partition: &pb.Partition{TableId: 1, Id: 3, Name: "3", Stop: stop}}}}}
 			synctest.Wait()
-			_, st, err := g.run(t.Context(), session.LeafOptions{})
+			_, st, err := g.run(t.Context(), leaf.Options{})
 			if err != nil || strings.Join(st.Stopped, " ") != want {
 				t.Errorf("stopped %q, %v", st.Stopped, err)
 			}

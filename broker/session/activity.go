@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
 )
 
 // idleState is what others see of a session whose client has its answer.
@@ -50,7 +52,7 @@ func (s *Session) activity() Activity {
 	a := Activity{PID: s.pid, User: s.opt.User, Remote: s.opt.Remote, App: cmp.Or(s.idle.app, s.opt.Params["application_name"]), Opened: s.opened,
 		Query: s.idle.query, Started: s.idle.began, Change: s.opened, State: "idle"}
 	if q := s.running.Load(); q != nil {
-		a.App, a.Query, a.Started, a.Change, a.State = q.app, clip(q.text), q.start, q.start, "active"
+		a.App, a.Query, a.Started, a.Change, a.State = q.App, syntax.Clip(q.Text), q.Start, q.Start, "active"
 		return a
 	}
 	if since := s.idle.since.Load(); since != 0 {

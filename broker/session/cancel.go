@@ -5,6 +5,7 @@ import (
 	"crypto/subtle"
 	"encoding/binary"
 
+	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
@@ -47,13 +48,13 @@ func (e *Engine) CancelHere(r CancelRequest) bool {
 	if s == nil || !r.mayEnd(s) {
 		return false
 	}
-	why := errCanceled
+	why := stmt.ErrCanceled
 	if r.Session {
 		why = ErrTerminated
 		s.terminate()
 	}
 	if q := s.running.Load(); q != nil {
-		q.cancel(why)
+		q.Cancel(why)
 	}
 	if cancel := s.cancelPlanning.Load(); cancel != nil {
 		(*cancel)(why)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/internal/testengine"
 	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -14,7 +15,7 @@ func TestLinearizableDefinitions(t *testing.T) {
 	put := func(n string) { c.Put(t, "mine", []schema.Field{{ID: 1, Name: "n", Type: schema.Int64}}, []string{n}) }
 	put("1")
 	hear := func() {}
-	s := openSession(t, c.Engine(session.Config{CatchUp: func(session.CatchUpMode) error { hear(); return nil }}), session.Options{})
+	s := openSession(t, c.Engine(session.Config{CatchUp: func(stmt.CatchUpMode) error { hear(); return nil }}), session.Options{})
 	mustAsk(t, s, "SET read_consistency = linearizable")
 	stmts, err := s.Parse("SELECT n FROM mine")
 	if err != nil {

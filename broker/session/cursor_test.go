@@ -6,6 +6,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/internal/testengine"
 	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/vfs"
@@ -16,7 +17,7 @@ import (
 func outcomeOf(s *session.Session, text string) string {
 	stmts, err := s.Parse(text)
 	if err == nil {
-		var p *session.Prepared
+		var p *stmt.Prepared
 		if p, err = s.Prepare(ctx, &stmts[0], nil); err == nil {
 			var a *answer
 			if a, err = execute(ctx, s, p); err == nil && a.columns {

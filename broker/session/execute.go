@@ -11,12 +11,15 @@ import (
 
 	pg "github.com/sqlc-dev/oliphant"
 
-	"github.com/alluviumdb/alluvium/broker/snapshot"
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/broker/leaf"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // ExecuteOptions say how a client takes a result.
@@ -29,38 +32,38 @@ type ExecuteOptions struct {
 
 // Execute begins a prepared statement with its parameters. For a query the
 // rows are then pulled from the result; a command is carried out at once.
-func (s *Session) Execute(ctx context.Context, p *Prepared, params []column.Value, opt ExecuteOptions) (*Result, error) {
+func (s *Session) Execute(ctx context.Context, p *stmt.Prepared, params []column.Value, opt ExecuteOptions) (*Result, error) {
 	r := s.newResult(p)
-	r.exec.paused = opt.Paused
+	r.exec.Paused = opt.Paused
 	if p.Parsed == nil {
 		r.empty = true
 		return r, nil
 	}
-	if s.block.failed && !endsFailedBlock(p.Parsed.Node) {
+	if s.block.failed && !syntax.EndsFailedBlock(p.Parsed.Node) {
 		return nil, inFailedBlock()
 	}
-	if err := s.txn.locks.Load().Check(); err != nil {
+	if err := s.txn.Locks.Load().Check(); err != nil {
 		return nil, err
 	}
 	err := s.matchArrayDimensions(ctx, &p, params)
 	if err == nil {
-		r.exec.prepared, r.exec.columns = p, p.Columns
+		r.exec.Prepared, r.exec.Columns = p, p.Columns
 		err = s.run(ctx, r, p, params)
 	}
 	if err != nil {
-		r.exec.err = r.exec.clientError(s.explainRowType(ctx, err))
+		r.exec.Err = r.exec.ClientError(s.explainRowType(ctx, err))
 		r.Close()
-		return nil, r.exec.err
+		return nil, r.exec.Err
 	}
 	if r.CopyIn() == nil {
-		r.auditor.started()
+		r.auditor.Started()
 	}
 	return r, nil
 }
 
 // matchArrayDimensions prepares a statement anew if a parameter is an array of other dimensions than it was planned for: clients
 // know one type for all of them.
-func (s *Session) matchArrayDimensions(ctx context.Context, p **Prepared, params []column.Value) error {
+func (s *Session) matchArrayDimensions(ctx context.Context, p **stmt.Prepared, params []column.Value) error {
 	var types []schema.Type
 	for i, v := range params {
 		if i < len((*p).ParamTypes) && v.Type.List && v.Type.More != (*p).ParamTypes[i].More && v.List != nil && v.List.N > 0 {
@@ -80,32 +83,32 @@ func (s *Session) matchArrayDimensions(ctx context.Context, p **Prepared, params
 	return err
 }
 
-func (s *Session) run(ctx context.Context, r *Result, p *Prepared, params []column.Value) error {
-	w, err := s.audit.begin(&r.exec, p, params)
+func (s *Session) run(ctx context.Context, r *Result, p *stmt.Prepared, params []column.Value) error {
+	w, err := s.audit.Begin(&r.exec, p, params)
 	if w != nil {
 		r.auditor = w
 	}
 	if err != nil {
 		return err
 	}
-	if s.opt.ReadsOnly && (p.isWrite() || p.kind == KindDDL) { // whatever the user's privileges
-		return errReadOnlyRequest
+	if s.opt.ReadsOnly && (p.IsWrite() || p.Kind == stmt.KindDDL) { // whatever the user's privileges
+		return txn.ErrReadOnlyRequest
 	}
-	if p.isWrite() {
-		s.txn.writeIndex = s.txn.catalogIndex()
+	if p.IsWrite() {
+		s.txn.WriteIndex = s.txn.CatalogIndex()
 	}
-	if p.statement != nil {
-		return p.statement.Execute(ctx, s.env, &r.exec, p, params)
+	if p.Statement != nil {
+		return p.Statement.Execute(ctx, s.env, &r.exec, p, params)
 	}
 	switch n := p.Parsed.Node.Node.(type) {
 	case *pg.Node_SelectStmt:
-		return s.env.runQuery(ctx, &r.exec, p, params)
+		return s.env.RunQuery(ctx, &r.exec, p, params)
 	case *pg.Node_VariableShowStmt:
 		return s.show(r, n.VariableShowStmt.Name)
 	case *pg.Node_ExecuteStmt:
 		return s.executeNamed(ctx, r, p, n.ExecuteStmt)
 	case *pg.Node_PrepareStmt:
-		r.exec.tag = "PREPARE"
+		r.exec.Tag = "PREPARE"
 		return s.storeNamed(ctx, p, n.PrepareStmt)
 	case *pg.Node_DeclareCursorStmt:
 		return s.declare(ctx, r, p, n.DeclareCursorStmt, params)
@@ -113,70 +116,6 @@ func (s *Session) run(ctx context.Context, r *Result, p *Prepared, params []colu
 		return s.fetch(r, n.FetchStmt)
 	}
 	return s.command(ctx, r, p.Parsed.Node)
-}
-
-// runQuery binds the parameters and starts the operators.
-func (env *Env) runQuery(ctx context.Context, r *Execution, p *Prepared, params []column.Value) error {
-	if err := env.catchUpBeforeReplan(r); err != nil {
-		return err
-	}
-	if err := env.replan(ctx, p); err != nil {
-		return err
-	}
-	if p.constants != nil {
-		params = p.constants
-	}
-	if err := env.checkLockable(p); err != nil {
-		return err
-	}
-	env.beginWithRunner(ctx, r, p.Text(), false)
-	if p.locking != nil {
-		if err := p.locking.lockTemporal(env, r); err != nil {
-			return err
-		}
-	}
-	root, err := env.bindAndAdmit(r, p, params)
-	if err != nil {
-		return err
-	}
-	r.tag = "SELECT"
-	if r.rows, err = env.startWithFallback(ctx, r, p, root, params); err != nil {
-		return err
-	}
-	if p.locking != nil {
-		r.rows = &lockingRows{r.rows, r, p.locking}
-	}
-	r.rows = &outputRows{Rows: r.rows, ctx: r.fnCtx, memory: resource.Share{Account: r.memory}}
-	return nil
-}
-
-// replan plans a stored statement again when names may resolve differently
-// since, tables have grown, or temporal ones are read as of another time, when they had other columns. The client knows the types of its parameters and the shape of its
-// result: they must stay.
-func (env *Env) replan(ctx context.Context, p *Prepared) error {
-	return env.replanWith(p, func(next *Prepared) error { return env.PlanQuery(ctx, next, p.Parsed) })
-}
-
-// replanWith is Replan for a statement whose query is planned by planInto.
-func (env *Env) replanWith(p *Prepared, planInto func(next *Prepared) error) error {
-	moved := p.systemTime != env.settings.parsed().systemTimeText || p.query.Moving && !p.storedAt.IsZero()
-	if p.catalogVersion == env.txn.catalogVersion() && !moved && !p.query.Outgrown(env.Statistics) {
-		return nil
-	}
-	next := &Prepared{Parsed: p.Parsed, declaredTypes: p.ParamTypes}
-	if err := planInto(next); err != nil {
-		return err
-	}
-	if !sameShape(p, next) {
-		return sqlerr.New(sqlerr.FeatureNotSupported, "cached plan must not change result type")
-	}
-	p.Parsed, p.query, p.catalogVersion, p.systemTime, p.constants, p.locking = next.Parsed, next.query, next.catalogVersion, next.systemTime, next.constants, next.locking
-	return nil
-}
-
-func sameShape(a, b *Prepared) bool {
-	return slices.Equal(a.ParamTypes, b.ParamTypes) &&
-		slices.EqualFunc(a.Columns, b.Columns, func(x, y plan.OutCol) bool { return x.Type == y.Type && x.Name == y.Name })
 }
 
 // newID names an execution.
@@ -195,82 +134,59 @@ func PIDOf(queryID string) int32 {
 	return int32(n)
 }
 
-// beginWithRunner gives a statement its id, deadline, cancel switch and leaf runner.
-func (env *Env) beginWithRunner(ctx context.Context, r *Execution, text string, trace bool) {
-	env.Begin(ctx, r, text)
-	r.runner = env.openRunner(r, trace)
-}
-
-// openRunner returns what runs the leaves of a statement, which all look at one state.
-func (env *Env) openRunner(r *Execution, trace bool) LeafRunner {
-	return env.newRunnerAt(r, trace, env.settings.parsed().snapshot, env.txn.readSnapshot(r.paused))
-}
-
-// newRunnerAt is openRunner for tables as of a snapshot, or as the transaction sees them.
-func (env *Env) newRunnerAt(r *Execution, trace bool, name string, reading *snapshot.Reading) LeafRunner {
-	k, writes := env.settings.parsed(), env.txn.visibleWrites(reading)
-	return env.NewRunner(LeafOptions{
-		QueryID: r.running.id, User: env.authz.User, AllowPartial: k.allowPartial && !r.prepared.isWrite() && r.prepared.kind != KindDDL && !r.prepared.policyReads(),
-		NoExchange:  k.exchange == "off",
-		MemoryLimit: k.memoryLimit, Trace: trace, Settings: k.servers,
-		Writes: writes, CheckConflicts: env.txn.conflictCheck(writes), Snapshot: name, Reading: reading, CatchUp: env.catchUpFunc(r), SystemTime: k.systemTime, ValidTime: k.validTime,
-		Present: env.present, Roles: env.authz.payer().Roles, Tab: r.charge,
-	})
-}
-
 // beginStatement is arm for a statement that asks no server for rows.
-func (s *Session) beginStatement(ctx context.Context, r *Execution, text string) {
+func (s *Session) beginStatement(ctx context.Context, r *stmt.Execution, text string) {
 	cctx, cancel := context.WithCancelCause(ctx)
-	k := s.settings.parsed()
-	limit, timeout := s.eng.cfg.MaxStatementTime, k.timeout
-	if timeout > 0 && !r.paused {
+	k := s.settings.Parsed()
+	limit, timeout := s.eng.cfg.MaxStatementTime, k.Timeout
+	if timeout > 0 && !r.Paused {
 		limit = min(limit, timeout)
 	}
 	dctx, stop := context.WithTimeoutCause(cctx, limit, errTimeout)
-	if timeout > 0 && r.paused {
-		r.fetchTimer, r.fetchTimeout = time.AfterFunc(timeout, func() { cancel(errTimeout) }), timeout
+	if timeout > 0 && r.Paused {
+		r.FetchTimer, r.FetchTimeout = time.AfterFunc(timeout, func() { cancel(errTimeout) }), timeout
 	}
-	s.block.queried = s.txn.isOpen()
+	s.block.queried = s.txn.IsOpen()
 	id := s.newID()
-	r.running = &Running{id: id, execution: r, app: k.application, client: s.clientID, text: text, start: r.start, cancel: cancel}
-	s.eng.begin(s, r.running)
-	r.ctx, r.stop = dctx, stop
-	r.charge = s.openQuotaCharge()
-	r.memory = s.eng.cfg.Memory.Open(dctx.Done(), r.charge.Memory(k.memoryLimit), cancel)
-	r.fnCtx = s.FnContext(dctx)
-	r.fnCtx.Memory = r.memory
+	r.Running = &stmt.Running{ID: id, Execution: r, App: k.Application, Client: s.clientID, Text: text, Start: r.Start, Cancel: cancel}
+	s.eng.begin(s, r.Running)
+	r.Ctx, r.Stop = dctx, stop
+	r.Charge = s.openQuotaCharge()
+	r.Memory = s.eng.cfg.Memory.Open(dctx.Done(), r.Charge.Memory(k.MemoryLimit), cancel)
+	r.FnCtx = s.FnContext(dctx)
+	r.FnCtx.Memory = r.Memory
 }
 
 // record counts a finished statement and logs slow or failed ones.
 func (s *Session) record(r *Result) {
 	if r.auditor != nil {
-		r.auditor.close()
-	} else if r.exec.err != nil && r.cursor == nil {
-		s.audit.logFailure(r.exec.prepared.Parsed, r.exec.err, false)
+		r.auditor.Close()
+	} else if r.exec.Err != nil && r.cursor == nil {
+		s.audit.LogFailure(r.exec.Prepared.Parsed, r.exec.Err, false)
 	}
 	m, log := s.eng.metrics, s.eng.cfg.Logger
-	if r.exec.err != nil {
-		m.failed(r.exec.err)
+	if r.exec.Err != nil {
+		m.failed(r.exec.Err)
 	}
-	if r.exec.running == nil {
+	if r.exec.Running == nil {
 		return
 	}
-	took := s.eng.now().Sub(r.exec.start)
+	took := s.eng.now().Sub(r.exec.Start)
 	m.total.Observe(took.Seconds())
-	m.rows.Add(float64(r.exec.rowCount))
-	var st LeafStats
-	if r.exec.stats != nil {
-		st = *r.exec.stats
-	} else if r.exec.runner != nil { // it ended before its time
-		st = r.exec.runner.Stats()
+	m.rows.Add(float64(r.exec.RowCount))
+	var st leaf.Stats
+	if r.exec.Stats != nil {
+		st = *r.exec.Stats
+	} else if r.exec.Runner != nil { // it ended before its time
+		st = r.exec.Runner.Stats()
 	}
-	if r.exec.hides { // system.query_stats would tell how many hidden rows there are
-		st = LeafStats{}
+	if r.exec.Hides { // system.query_stats would tell how many hidden rows there are
+		st = leaf.Stats{}
 	}
-	s.eng.log.add(r.exec.prepared.Shape(), r.exec.start, took, r.exec.rowCount, &st, r.exec.err != nil)
-	if r.exec.err != nil {
-		log.Info("query failed", "query_id", r.exec.running.id, "user", s.opt.User,
-			"sqlstate", sqlerr.Code(r.exec.err), "err", s.eng.loggedError(r.exec.err), "took", took, "sql", s.eng.LoggedSQL(r.exec.running.text))
+	s.eng.log.add(r.exec.Prepared.Shape(), r.exec.Start, took, r.exec.RowCount, &st, r.exec.Err != nil)
+	if r.exec.Err != nil {
+		log.Info("query failed", "query_id", r.exec.Running.ID, "user", s.opt.User,
+			"sqlstate", sqlerr.Code(r.exec.Err), "err", s.eng.loggedError(r.exec.Err), "took", took, "sql", s.eng.LoggedSQL(r.exec.Running.Text))
 		return
 	}
 	m.ok.Inc()
@@ -279,52 +195,45 @@ func (s *Session) record(r *Result) {
 		level, message = slog.LevelWarn, "slow query"
 	}
 	if log.Enabled(context.Background(), level) {
-		log.Log(context.Background(), level, message, "query_id", r.exec.running.id, "user", s.opt.User,
-			"rows", r.exec.rowCount, "took", took, "sql", s.eng.LoggedSQL(r.exec.running.text))
+		log.Log(context.Background(), level, message, "query_id", r.exec.Running.ID, "user", s.opt.User,
+			"rows", r.exec.RowCount, "took", took, "sql", s.eng.LoggedSQL(r.exec.Running.Text))
 	}
-}
-
-func clip(s string) string {
-	if len(s) > 500 {
-		return strings.ToValidUTF8(s[:500], "") + "…"
-	}
-	return s
 }
 
 // command carries out a statement that returns no rows.
 func (s *Session) command(ctx context.Context, r *Result, n *pg.Node) (err error) {
 	switch st := n.Node.(type) {
 	case *pg.Node_TransactionStmt:
-		r.exec.tag, err = s.transaction(ctx, st.TransactionStmt, r)
+		r.exec.Tag, err = s.transaction(ctx, st.TransactionStmt, r)
 	case *pg.Node_LockStmt:
-		r.exec.tag, err = "LOCK TABLE", s.lockTables(st.LockStmt)
+		r.exec.Tag, err = "LOCK TABLE", s.lockTables(st.LockStmt)
 	case *pg.Node_VacuumStmt:
-		r.exec.tag, err = s.maintain(ctx, st.VacuumStmt)
+		r.exec.Tag, err = s.maintain(ctx, st.VacuumStmt)
 	case *pg.Node_ReindexStmt:
-		r.exec.tag = "REINDEX"
+		r.exec.Tag = "REINDEX"
 		if st.ReindexStmt.Kind == pg.ReindexObjectType_REINDEX_OBJECT_TABLE {
 			err = s.mustExist(ctx, st.ReindexStmt.Relation)
 		}
 	case *pg.Node_ClusterStmt:
-		r.exec.tag, err = "CLUSTER", s.mustExist(ctx, st.ClusterStmt.Relation)
+		r.exec.Tag, err = "CLUSTER", s.mustExist(ctx, st.ClusterStmt.Relation)
 	case *pg.Node_CheckPointStmt: // what was acknowledged is on disk
-		r.exec.tag = "CHECKPOINT"
+		r.exec.Tag = "CHECKPOINT"
 	case *pg.Node_CreateExtensionStmt:
-		r.exec.tag, err = "CREATE EXTENSION", createExtension(r, st.CreateExtensionStmt)
+		r.exec.Tag, err = "CREATE EXTENSION", createExtension(r, st.CreateExtensionStmt)
 	case *pg.Node_VariableSetStmt:
-		r.exec.tag, err = s.variableSet(st.VariableSetStmt, r)
+		r.exec.Tag, err = s.variableSet(st.VariableSetStmt, r)
 	case *pg.Node_DiscardStmt:
-		r.exec.tag, err = s.discard(st.DiscardStmt)
+		r.exec.Tag, err = s.discard(st.DiscardStmt)
 	case *pg.Node_DeallocateStmt:
-		r.exec.tag, err = s.deallocate(st.DeallocateStmt)
+		r.exec.Tag, err = s.deallocate(st.DeallocateStmt)
 	case *pg.Node_ListenStmt, *pg.Node_UnlistenStmt, *pg.Node_NotifyStmt:
-		r.exec.tag, err = s.notification(n)
+		r.exec.Tag, err = s.notification(n)
 	case *pg.Node_ConstraintsSetStmt: // each statement checks them anyway
-		r.exec.tag = "SET CONSTRAINTS"
+		r.exec.Tag = "SET CONSTRAINTS"
 	case *pg.Node_ClosePortalStmt:
-		r.exec.tag, err = s.cursors.close(st.ClosePortalStmt.Portalname)
+		r.exec.Tag, err = s.cursors.Close(st.ClosePortalStmt.Portalname)
 	default:
-		return sqlerr.Unsupported(statementName(n))
+		return sqlerr.Unsupported(syntax.StatementName(n))
 	}
 	return err
 }
@@ -334,7 +243,7 @@ func (s *Session) command(ctx context.Context, r *Result, n *pg.Node) (err error
 func (s *Session) maintain(ctx context.Context, v *pg.VacuumStmt) (string, error) {
 	tag := "ANALYZE"
 	if v.IsVacuumcmd {
-		if tag = "VACUUM"; s.txn.isOpen() {
+		if tag = "VACUUM"; s.txn.IsOpen() {
 			return "", sqlerr.New(sqlerr.ActiveTransaction, "VACUUM cannot run inside a transaction block")
 		}
 	}
@@ -351,7 +260,7 @@ func (s *Session) mustExist(ctx context.Context, name *pg.RangeVar) error {
 	if name == nil {
 		return nil
 	}
-	k, err := s.txn.catalog().Find(ctx, s.settings.searchPath(), name.Schemaname, name.Relname)
+	k, err := s.txn.Catalog().Find(ctx, s.settings.SearchPath(), name.Schemaname, name.Relname)
 	if err == nil && k == nil {
 		err = sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", name.Relname).At(int(name.Location))
 	}
@@ -367,7 +276,7 @@ func createExtension(r *Result, n *pg.CreateExtensionStmt) error {
 		return sqlerr.New(sqlerr.FeatureNotSupported, "extension %q is not available", n.Extname).
 			WithHint("gen_random_uuid, sha256 and many other extension functions are built in. See docs/reference/functions.md.")
 	}
-	r.exec.notice("NOTICE", sqlerr.DuplicateObject, fmt.Sprintf("extension %q already exists, skipping", n.Extname))
+	r.exec.Notice("NOTICE", sqlerr.DuplicateObject, fmt.Sprintf("extension %q already exists, skipping", n.Extname))
 	return nil
 }
 
@@ -386,26 +295,58 @@ func (s *Session) deallocate(d *pg.DeallocateStmt) (string, error) {
 func (s *Session) discard(d *pg.DiscardStmt) (string, error) {
 	switch d.Target {
 	case pg.DiscardMode_DISCARD_ALL:
-		if s.txn.isOpen() {
+		if s.txn.IsOpen() {
 			return "", sqlerr.New(sqlerr.ActiveTransaction, "DISCARD ALL cannot run inside a transaction block")
 		}
 		clear(s.stored)
-		s.cursors.close("")
+		s.cursors.Close("")
 		s.resetAll()
-		s.txn.temps.close()
-		s.sequences.discard()
+		s.txn.Temps.Close()
+		s.sequences.Discard()
 		s.listen("", false)
-		s.txn.locks.Load().UnlockAll()
+		s.txn.Locks.Load().UnlockAll()
 		return "DISCARD ALL", nil
 	case pg.DiscardMode_DISCARD_PLANS:
 		return "DISCARD PLANS", nil
 	case pg.DiscardMode_DISCARD_SEQUENCES:
-		s.sequences.discard()
+		s.sequences.Discard()
 		return "DISCARD SEQUENCES", nil
 	}
-	s.txn.discardTemps()
+	s.txn.DiscardTemps()
 	return "DISCARD TEMP", nil
 }
 
-// textColumn describes a column of text made by a utility statement.
-func textColumn(name string) plan.OutCol { return plan.OutCol{Name: name, Type: schema.Text} }
+// openQuotaCharge returns what charges a statement to quotas, nil where there are none for it.
+func (s *Session) openQuotaCharge() *resource.Tab {
+	rules := s.eng.cfg.Rules()
+	if rules == nil || len(rules.Quotas) == 0 || s.eng.cfg.Budgets == nil {
+		return nil
+	}
+	return s.eng.cfg.Budgets.Open(rules, s.authz.Payer())
+}
+
+// runNested runs a statement within another one and returns how many rows it has or writes.
+func (s *Session) runNested(ctx context.Context, b *sql.Builder, root *pg.Node) (int64, error) {
+	parsed, err := b.PrintedStatement(root) // The audit log and pg_stat_activity show the text.
+	if err != nil {
+		return 0, err
+	}
+	p, err := s.prepare(ctx, parsed, nil)
+	if err != nil {
+		return 0, err
+	}
+	r := s.newResult(p)
+	defer r.Close()
+	if err := s.run(ctx, r, p, nil); err != nil {
+		return 0, err
+	}
+	n := int64(0)
+	for !p.IsWrite() {
+		b, err := r.Next()
+		if err != nil || b == nil {
+			return n, err
+		}
+		n += int64(b.N)
+	}
+	return n, nil
+}

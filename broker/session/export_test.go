@@ -4,15 +4,16 @@ import (
 	"context"
 	"strings"
 
+	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
 // PlanOf returns the plan with which a statement without parameters runs, and whether
 // it is that of all statements that differ in constants.
-func PlanOf(s *Session, p *Prepared) (text string, shared bool, err error) {
-	root, err := p.query.Bind(s.FnContext(context.Background()), p.constants)
+func PlanOf(s *Session, p *stmt.Prepared) (text string, shared bool, err error) {
+	root, err := p.Query.Bind(s.FnContext(context.Background()), p.Constants)
 	if err != nil {
 		return "", false, err
 	}
-	return strings.Join(plan.Explain(root, plan.ExplainOptions{}), "\n"), p.constants != nil, nil
+	return strings.Join(plan.Explain(root, plan.ExplainOptions{}), "\n"), p.Constants != nil, nil
 }

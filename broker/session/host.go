@@ -5,7 +5,11 @@ import (
 
 	pg "github.com/sqlc-dev/oliphant"
 
+	"github.com/alluviumdb/alluvium/broker/authz"
 	"github.com/alluviumdb/alluvium/broker/locks"
+	"github.com/alluviumdb/alluvium/broker/sequence"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/sql"
@@ -14,28 +18,28 @@ import (
 // assemble creates the session's components. Each one depends only on those created before it.
 func (s *Session) assemble() {
 	cfg, o := &s.eng.cfg, &s.opt
-	s.txn = newTxn(TxnConfig{
+	s.txn = txn.New(txn.Config{
 		Writer: cfg.Writer, Definer: cfg.Definer, Shared: cfg.Catalog, Spill: cfg.Spill,
 		User: o.User, ReadsOnly: o.ReadsOnly, NewID: s.newID,
 	}, s.settings)
-	s.authz = newChecker(Login{
+	s.authz = authz.NewChecker(authz.Login{
 		User: o.User, Database: o.Database, Principal: o.Principal, Author: o.Author, Reader: o.Reader, ReadsOnly: o.ReadsOnly,
-	}, s.settings, cfg.Catalog, s.txn.catalog)
-	s.sequences = newSequences(&s.eng.sequences, s.settings, s.txn, s.authz)
-	s.env = &Env{
-		Services: s.eng.services, Host: host{s}, settings: s.settings, txn: s.txn, authz: s.authz,
-		loginDialect: o.Dialect, loginLimit: o.DefaultLimit,
+	}, s.settings, cfg.Catalog, s.txn.Catalog)
+	s.sequences = sequence.New(&s.eng.sequences, s.settings, s.txn, s.authz)
+	s.env = &stmt.Env{
+		Services: s.eng.services, Host: host{s}, Settings: s.settings, Txn: s.txn, Authz: s.authz,
+		LoginDialect: o.Dialect, LoginLimit: o.DefaultLimit,
 	}
 }
 
 // host implements stmt.Host, without adding its methods to the API that front ends see.
 type host struct{ s *Session }
 
-func (h host) Prepare(ctx context.Context, parsed *sql.Statement, types []schema.Type) (*Prepared, error) {
+func (h host) Prepare(ctx context.Context, parsed *sql.Statement, types []schema.Type) (*stmt.Prepared, error) {
 	return h.s.prepare(ctx, parsed, types)
 }
 
-func (h host) PlanQuery(ctx context.Context, p *Prepared, parsed *sql.Statement) error {
+func (h host) PlanQuery(ctx context.Context, p *stmt.Prepared, parsed *sql.Statement) error {
 	return h.s.planQuery(ctx, p, parsed)
 }
 
@@ -45,7 +49,9 @@ func (h host) RunNested(ctx context.Context, b *sql.Builder, root *pg.Node) (int
 	return h.s.runNested(ctx, b, root)
 }
 
-func (h host) Begin(ctx context.Context, r *Execution, text string) { h.s.beginStatement(ctx, r, text) }
+func (h host) Begin(ctx context.Context, r *stmt.Execution, text string) {
+	h.s.beginStatement(ctx, r, text)
+}
 
 func (h host) BeginPlanning(ctx context.Context, text string) (_ context.Context, done func(), err error) {
 	return h.s.beginPlanning(ctx, text)

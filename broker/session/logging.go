@@ -3,6 +3,7 @@ package session
 import (
 	"slices"
 
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
@@ -10,9 +11,9 @@ import (
 // unless Config.LogConstants is set.
 func (e *Engine) LoggedSQL(text string) string {
 	if e.cfg.LogConstants {
-		return clip(text)
+		return syntax.Clip(text)
 	}
-	return shapeOf(text)
+	return syntax.ShapeOf(text)
 }
 
 // systemErrorClasses are the SQLSTATE classes whose messages describe the state of the cluster.

@@ -7,6 +7,7 @@ import (
 
 	pg "github.com/sqlc-dev/oliphant"
 
+	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
@@ -138,7 +139,7 @@ func (s *Session) OnNotification(f func()) {
 // Notifications returns those that the client is to be sent now, and how many were lost:
 // none within a transaction.
 func (s *Session) Notifications() (list []Notification, lost int) {
-	if s.txn.isOpen() {
+	if s.txn.IsOpen() {
 		return nil, 0
 	}
 	s.inbox.mu.Lock()
@@ -153,7 +154,7 @@ func (s *Session) Notifications() (list []Notification, lost int) {
 func (s *Session) Notify(channel, payload string) error {
 	switch {
 	case s.opt.ReadsOnly:
-		return errReadOnlyRequest
+		return txn.ErrReadOnlyRequest
 	case channel == "":
 		return sqlerr.New(sqlerr.InvalidParameter, "channel name cannot be empty")
 	case len(channel) > maxChannelBytes:
@@ -162,7 +163,7 @@ func (s *Session) Notify(channel, payload string) error {
 		return sqlerr.New(sqlerr.InvalidParameter, "payload string too long")
 	}
 	note := Notification{s.pid, channel, payload}
-	if !s.txn.isOpen() {
+	if !s.txn.IsOpen() {
 		s.eng.notifier.send([]Notification{note})
 		return nil
 	}
@@ -178,7 +179,7 @@ func (s *Session) ListeningChannels() []string { return s.eng.notifier.listensTo
 // listen carries out LISTEN and UNLISTEN.
 func (s *Session) listen(channel string, on bool) {
 	c := listenChange{channel, on}
-	if s.txn.isOpen() {
+	if s.txn.IsOpen() {
 		s.block.on = append(s.block.on, c)
 		return
 	}

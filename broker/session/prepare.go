@@ -2,15 +2,20 @@ package session
 
 import (
 	"context"
-	"maps"
-	"slices"
-	"strings"
-	"time"
-	"unicode"
 
 	pg "github.com/sqlc-dev/oliphant"
 
-	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/broker/leaf"
+	"github.com/alluviumdb/alluvium/broker/settings"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/bulk"
+	"github.com/alluviumdb/alluvium/broker/stmt/define"
+	"github.com/alluviumdb/alluvium/broker/stmt/dml"
+	"github.com/alluviumdb/alluvium/broker/stmt/explain"
+	"github.com/alluviumdb/alluvium/broker/stmt/grant"
+	"github.com/alluviumdb/alluvium/broker/stmt/history"
+	"github.com/alluviumdb/alluvium/broker/stmt/inspect"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -18,68 +23,13 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// Prepared is a statement that is ready to run.
-type Prepared struct {
-	Parsed *sql.Statement
-	// Columns describes the rows; nil for statements that return none.
-	Columns    []plan.OutCol
-	ParamTypes []schema.Type
-	query      *plan.Query  // SELECT and EXPLAIN
-	names      plan.Catalog // that query was planned in, if it is not the session's
-
-	catalogVersion uint64 // version that query was planned against
-	sharedVersion  uint64 // of a statement that writes: version of what all sessions know then
-	systemTime     string // the setting system_time then
-	declaredTypes  []schema.Type
-	// constants are the values of the plan's parameters where these stand for
-	// constants of the text, see alike.
-	constants []column.Value
-	locking   *lockingPlan // of a query with a locking clause, else nil
-	shape     string       // the text without constants, once it was asked for
-	// statement executes the statement. It is nil for a query, and for a utility statement that the
-	// session executes itself.
-	statement Statement
-	kind      Kind
-	// inner is the statement within this one: the query of a cursor or of a COPY.
-	inner *Prepared
-
-	storedAt time.Time
-	fromSQL  bool // it was stored by PREPARE
-	// keyLookup is true for a query that need not see the write buffer; see runPlan.
-	keyLookup bool
-	// redactsRows tells that it writes to a table of which the session does not see everything: errors must not show rows.
-	redactsRows bool
-}
-
-// Text returns the statement's text, "" for an empty statement.
-func (p *Prepared) Text() string {
-	switch {
-	case p.Parsed == nil:
-		return ""
-	case p.Parsed.Secret:
-		return shapeOf(p.Parsed.Text)
-	}
-	return p.Parsed.Text
-}
-
-// Shape returns the statement without its constants, by which its costs are known.
-func (p *Prepared) Shape() string {
-	if p.shape == "" && p.Parsed != nil && p.Parsed.Pattern != "" {
-		p.shape = p.Parsed.Shape
-	}
-	if p.shape == "" {
-		p.shape = shapeOf(p.Text())
-	}
-	return p.shape
-}
-
 // Parse splits and parses a text of any number of statements, which are
 // read-only.
 func (s *Session) Parse(text string) ([]sql.Statement, error) {
-	if s.settings.parsed().escapes {
+	if s.settings.Parsed().Escapes {
 		text = sql.Unescape(text)
 	}
-	key := textKey{text, s.settings.dialect() == fn.Pinot}
+	key := textKey{text, s.settings.Dialect() == fn.Pinot}
 	if stmts := s.eng.texts.get(key); stmts != nil {
 		return stmts, nil
 	}
@@ -99,45 +49,45 @@ func (s *Session) Parse(text string) ([]sql.Statement, error) {
 
 // Prepare resolves a statement; types gives the types of parameters that the
 // client declared, an invalid type (or a missing one) means: infer.
-func (s *Session) Prepare(ctx context.Context, parsed *sql.Statement, types []schema.Type) (*Prepared, error) {
+func (s *Session) Prepare(ctx context.Context, parsed *sql.Statement, types []schema.Type) (*stmt.Prepared, error) {
 	start := s.eng.now()
 	p, err := s.prepareWithCatchUp(ctx, parsed, types)
 	if err != nil {
 		err = s.explainRowType(ctx, err)
 		s.eng.metrics.failed(err)
-		s.eng.log.add(shapeOf(parsed.Text), start, s.eng.now().Sub(start), 0, &LeafStats{}, true)
-		s.audit.logFailure(parsed, err, true)
+		s.eng.log.add(syntax.ShapeOf(parsed.Text), start, s.eng.now().Sub(start), 0, &leaf.Stats{}, true)
+		s.audit.LogFailure(parsed, err, true)
 		return nil, err
 	}
 	return p, nil
 }
 
-func (s *Session) prepare(ctx context.Context, parsed *sql.Statement, types []schema.Type) (_ *Prepared, err error) {
-	if s.block.failed && !endsFailedBlock(parsed.Node) {
+func (s *Session) prepare(ctx context.Context, parsed *sql.Statement, types []schema.Type) (_ *stmt.Prepared, err error) {
+	if s.block.failed && !syntax.EndsFailedBlock(parsed.Node) {
 		return nil, inFailedBlock()
 	}
-	p := &Prepared{Parsed: parsed, declaredTypes: types}
-	if d := handlerOf(parsed.Node); d != nil {
-		p.statement, p.kind = d, KindDDL
+	p := &stmt.Prepared{Parsed: parsed, DeclaredTypes: types}
+	if d := define.HandlerOf(parsed.Node); d != nil {
+		p.Statement, p.Kind = d, stmt.KindDDL
 	}
 	if parsed.Command != nil {
 		return p, s.prepareCommand(ctx, p, parsed.Command)
 	}
-	if p.kind == KindDDL {
+	if p.Kind == stmt.KindDDL {
 		p.Parsed, err = s.reparse(parsed)
 		return p, err
 	}
 	if parsed.Node.GetLockStmt() != nil {
 		return p, nil
 	}
-	if writesInWith(parsed.Node) {
-		return p, prepareWithCTEs(ctx, s.env, p)
+	if syntax.WritesInWith(parsed.Node) {
+		return p, dml.PrepareWithCTEs(ctx, s.env, p)
 	}
-	if s.env.cteRelations == nil && locksForWrite(parsed.Node) {
+	if s.env.CTERelations == nil && dml.LocksForWrite(parsed.Node) {
 		// A correlated subquery cannot be resolved by itself. Preparing the statement as written
 		// distinguishes that case, which checkLocksTaken rejects, from a misspelled name.
 		combined := *p
-		err := prepareWithCTEs(ctx, s.env, &combined)
+		err := dml.PrepareWithCTEs(ctx, s.env, &combined)
 		if code := sqlerr.Code(err); err == nil || code != sqlerr.UndefinedColumn && code != sqlerr.UndefinedTable {
 			return &combined, err
 		}
@@ -146,31 +96,31 @@ func (s *Session) prepare(ctx context.Context, parsed *sql.Statement, types []sc
 	case *pg.Node_SelectStmt:
 		return p, s.planQuery(ctx, p, parsed)
 	case *pg.Node_ExplainStmt:
-		return p, prepareExplain(ctx, s.env, p, n.ExplainStmt, s.resolveExecute)
+		return p, explain.Prepare(ctx, s.env, p, n.ExplainStmt, s.resolveExecute)
 	case *pg.Node_InsertStmt:
-		return p, prepareInsert(ctx, s.env, p, n.InsertStmt)
+		return p, dml.PrepareInsert(ctx, s.env, p, n.InsertStmt)
 	case *pg.Node_DeleteStmt:
-		return p, prepareDelete(ctx, s.env, p, n.DeleteStmt)
+		return p, dml.PrepareDelete(ctx, s.env, p, n.DeleteStmt)
 	case *pg.Node_UpdateStmt:
-		return p, prepareUpdate(ctx, s.env, p, n.UpdateStmt)
+		return p, dml.PrepareUpdate(ctx, s.env, p, n.UpdateStmt)
 	case *pg.Node_MergeStmt:
-		return p, prepareMerge(ctx, s.env, p, n.MergeStmt)
+		return p, dml.PrepareMerge(ctx, s.env, p, n.MergeStmt)
 	case *pg.Node_TruncateStmt:
-		return p, prepareTruncate(ctx, s.env, p, n.TruncateStmt)
+		return p, define.PrepareTruncate(ctx, s.env, p, n.TruncateStmt)
 	case *pg.Node_VariableShowStmt:
 		cols, err := s.showColumns(n.VariableShowStmt.Name)
 		p.Columns = cols
 		return p, err
 	case *pg.Node_DeclareCursorStmt:
-		if writesInWith(n.DeclareCursorStmt.Query) {
+		if syntax.WritesInWith(n.DeclareCursorStmt.Query) {
 			return nil, sqlerr.New(sqlerr.FeatureNotSupported, "DECLARE CURSOR must not contain data-modifying statements in WITH")
 		}
-		return p, s.env.prepareInner(ctx, p, n.DeclareCursorStmt.Query, "for")
+		return p, s.env.PrepareInner(ctx, p, n.DeclareCursorStmt.Query, "for")
 	case *pg.Node_CopyStmt:
 		if n.CopyStmt.IsFrom {
-			return p, prepareCopyFrom(ctx, s.env, p, n.CopyStmt)
+			return p, bulk.PrepareCopyFrom(ctx, s.env, p, n.CopyStmt)
 		}
-		return p, prepareCopyTo(ctx, s.env, p, n.CopyStmt)
+		return p, bulk.PrepareCopyTo(ctx, s.env, p, n.CopyStmt)
 	case *pg.Node_ExecuteStmt, *pg.Node_FetchStmt:
 		s.describe(p)
 		return p, nil
@@ -180,7 +130,7 @@ func (s *Session) prepare(ctx context.Context, parsed *sql.Statement, types []sc
 		*pg.Node_CreateExtensionStmt:
 		return p, nil
 	}
-	refused := sqlerr.Unsupported(writtenName(parsed)).At(parsed.Offset)
+	refused := sqlerr.Unsupported(syntax.WrittenName(parsed)).At(parsed.Offset)
 	if parsed.Node.GetCreateEnumStmt() != nil || parsed.Node.GetCreateDomainStmt() != nil {
 		refused = refused.WithHint("Use a text column with a CHECK constraint instead, such as CHECK (state IN ('new', 'done')).")
 	}
@@ -189,7 +139,7 @@ func (s *Session) prepare(ctx context.Context, parsed *sql.Statement, types []sc
 
 // describe finds out which columns a statement returns that depend on what the session has
 // at the moment: those of a cursor or a prepared statement.
-func (s *Session) describe(p *Prepared) {
+func (s *Session) describe(p *stmt.Prepared) {
 	if p.Parsed == nil {
 		return
 	}
@@ -201,99 +151,66 @@ func (s *Session) describe(p *Prepared) {
 		}
 	case *pg.Node_FetchStmt:
 		p.Columns = nil
-		if c := s.cursors.find(n.FetchStmt.Portalname); c != nil && !n.FetchStmt.Ismove {
-			p.Columns = c.columns
+		if c := s.cursors.Find(n.FetchStmt.Portalname); c != nil && !n.FetchStmt.Ismove {
+			p.Columns = c.Columns
 		}
 	}
 }
 
 // planQuery fills p from the plan cache or the planner.
-func (s *Session) planQuery(ctx context.Context, p *Prepared, parsed *sql.Statement) error {
+func (s *Session) planQuery(ctx context.Context, p *stmt.Prepared, parsed *sql.Statement) error {
 	if len(parsed.Node.GetSelectStmt().GetLockingClause()) > 0 {
-		return s.env.planLocking(ctx, p, parsed)
+		return s.env.PlanLocking(ctx, p, parsed)
 	}
 	if parsed.Built { // The plan cache is keyed by text.
-		q, err := s.env.plan(ctx, parsed, nil, s.settings.parsed().keepSubqueries)
+		q, err := s.env.Plan(ctx, parsed, nil, s.settings.Parsed().KeepSubqueries)
 		if err != nil {
 			return err
 		}
-		p.query, p.Columns, p.catalogVersion, p.systemTime = q, q.Columns, s.txn.catalogVersion(), s.settings.parsed().systemTimeText
+		p.Query, p.Columns, p.CatalogVersion, p.SystemTime = q, q.Columns, s.txn.CatalogVersion(), s.settings.Parsed().SystemTimeText
 		return nil
 	}
 	if parsed.Pattern != "" {
 		return s.planParameterized(ctx, p, parsed)
 	}
-	return s.planCached(ctx, p, parsed, s.planKey(parsed, p.declaredTypes))
+	return s.planCached(ctx, p, parsed, s.planKey(parsed, p.DeclaredTypes))
 }
 
-func (s *Session) planCached(ctx context.Context, p *Prepared, parsed *sql.Statement, key planKey) error {
-	p.catalogVersion, p.systemTime = key.catalog, key.past
+func (s *Session) planCached(ctx context.Context, p *stmt.Prepared, parsed *sql.Statement, key planKey) error {
+	p.CatalogVersion, p.SystemTime = key.catalog, key.past
 	if q := s.eng.plans.get(key); q != nil && !q.Outgrown(s.eng.cfg.Statistics) {
 		s.eng.metrics.planHits.Inc()
-		p.query = q
+		p.Query = q
 	} else {
 		s.eng.metrics.planMiss.Inc()
-		q, err := s.env.plan(ctx, parsed, paramTypes(p, parsed), key.keepSubqueries)
+		q, err := s.env.Plan(ctx, parsed, stmt.ParamTypes(p, parsed), key.keepSubqueries)
 		if err != nil {
 			return err
 		}
-		if !s.txn.hasLocalCatalog() && !q.Moving { // else nobody asks for it again, and it may hold rows
+		if !s.txn.HasLocalCatalog() && !q.Moving { // else nobody asks for it again, and it may hold rows
 			putPlan(s.eng.plans, key, q)
 		}
-		p.query = q
+		p.Query = q
 	}
-	p.Columns, p.ParamTypes = p.query.Columns, p.query.ParamTypes
+	p.Columns, p.ParamTypes = p.Query.Columns, p.Query.ParamTypes
 	if p.Columns == nil {
 		p.Columns = []plan.OutCol{}
 	}
 	return nil
 }
 
-// paramTypes returns the types of a statement's parameters as far as they are given.
-func paramTypes(p *Prepared, parsed *sql.Statement) []schema.Type {
-	if parsed.Pattern != "" {
-		return constantTypes(parsed.Constants)
-	}
-	return p.declaredTypes
-}
-
 func (s *Session) planKey(parsed *sql.Statement, types []schema.Type) planKey {
-	k, version, rights := s.settings.parsed(), s.txn.catalogVersion(), s.authz.rights().Key()
+	k, version, rights := s.settings.Parsed(), s.txn.CatalogVersion(), s.authz.Rights().Key()
 	if parsed.Unguarded {
 		rights = ""
-	} else if k.rowSecurityOff && rights != "" {
+	} else if k.RowSecurityOff && rights != "" {
 		rights += " all rows"
 	}
 	return planKey{
-		text: parsed.Text[parsed.Offset:parsed.End], types: packTypes(types), dialect: k.dialect, searchPath: k.searchPath, zone: k.zone, styles: k.styles,
-		limit: s.env.defaultLimit(), catalog: version, rights: rights, explaining: s.authz.explaining, keepSubqueries: k.keepSubqueries,
-		past: k.systemTimeText, pinot: s.env.pinot, disabledRules: k.disabledRules,
+		text: parsed.Text[parsed.Offset:parsed.End], types: packTypes(types), dialect: k.Dialect, searchPath: k.SearchPath, zone: k.Zone, styles: k.Styles,
+		limit: s.env.DefaultLimit(), catalog: version, rights: rights, explaining: s.authz.Explaining, keepSubqueries: k.KeepSubqueries,
+		past: k.SystemTimeText, pinot: s.env.Pinot, disabledRules: k.DisabledRules,
 	}
-}
-
-func (env *Env) plan(ctx context.Context, parsed *sql.Statement, types []schema.Type, keepSubqueries bool) (*plan.Query, error) {
-	return env.planIn(ctx, parsed, types, keepSubqueries, env.planCatalog())
-}
-
-// planIn is plan for names that a catalog resolves.
-func (env *Env) planIn(ctx context.Context, parsed *sql.Statement, types []schema.Type, keepSubqueries bool, names plan.Catalog) (*plan.Query, error) {
-	start := env.now()
-	ctx, done, err := env.BeginPlanning(ctx, parsed.Text[parsed.Offset:parsed.End])
-	if err != nil {
-		return nil, err
-	}
-	defer done()
-	q, err := env.compile(ctx, parsed, plan.Options{
-		Catalog: names, Dialect: env.settings.dialect(), SearchPath: env.settings.searchPath(),
-		ParamTypes: types, DefaultLimit: env.defaultLimit(), Statistics: env.Statistics, KeepSubqueries: keepSubqueries,
-		SystemTime: env.settings.parsed().systemTime, TableAt: env.TableAt, Pinot: env.pinot, Guard: env.authz.guard(ctx, parsed),
-		DisabledRules: env.settings.parsed().disabledRules,
-	})
-	env.planSeconds.Observe(env.now().Sub(start).Seconds())
-	if ctx.Err() != nil { // constant folding ignores errors, including this one
-		return nil, env.FnContext(ctx).Canceled()
-	}
-	return q, err
 }
 
 // maxStored bounds the prepared statements of a session.
@@ -308,7 +225,7 @@ func (s *Session) Store(ctx context.Context, name string, parsed *sql.Statement,
 	if err != nil {
 		return err
 	}
-	p.storedAt = s.eng.now()
+	p.StoredAt = s.eng.now()
 	s.stored[name] = p
 	return nil
 }
@@ -318,7 +235,7 @@ func (s *Session) StoreEmpty(name string) error {
 	if err := s.checkCanStore(name); err != nil {
 		return err
 	}
-	s.stored[name] = &Prepared{storedAt: s.eng.now()}
+	s.stored[name] = &stmt.Prepared{StoredAt: s.eng.now()}
 	return nil
 }
 
@@ -340,7 +257,7 @@ func (s *Session) checkCanStore(name string) error {
 }
 
 // Stored returns a prepared statement by name.
-func (s *Session) Stored(name string) (*Prepared, error) {
+func (s *Session) Stored(name string) (*stmt.Prepared, error) {
 	p := s.stored[name]
 	if p == nil {
 		if name == "" {
@@ -348,7 +265,7 @@ func (s *Session) Stored(name string) (*Prepared, error) {
 		}
 		return nil, sqlerr.New(sqlerr.InvalidStatementName, "prepared statement %q does not exist", name)
 	}
-	if s.block.failed && p.Parsed != nil && !endsFailedBlock(p.Parsed.Node) {
+	if s.block.failed && p.Parsed != nil && !syntax.EndsFailedBlock(p.Parsed.Node) {
 		return nil, inFailedBlock()
 	}
 	s.describe(p)
@@ -358,64 +275,52 @@ func (s *Session) Stored(name string) (*Prepared, error) {
 // Unstore forgets a prepared statement; an unknown name is no error.
 func (s *Session) Unstore(name string) { delete(s.stored, name) }
 
-// endsFailedBlock tells whether a statement is allowed in a failed transaction.
-func endsFailedBlock(n *pg.Node) bool {
-	t := n.GetTransactionStmt()
-	if t == nil {
-		return false
+// prepareWithCatchUp prepares a statement by the definitions of this broker. One with a name that it does not know may
+// be about what another one has defined a moment ago.
+func (s *Session) prepareWithCatchUp(ctx context.Context, parsed *sql.Statement, types []schema.Type) (*stmt.Prepared, error) {
+	wait, level := s.eng.cfg.CatchUp, s.settings.Parsed().Consistency
+	if wait == nil {
+		return s.prepare(ctx, parsed, types)
 	}
-	switch t.Kind {
-	case pg.TransactionStmtKind_TRANS_STMT_COMMIT, pg.TransactionStmtKind_TRANS_STMT_ROLLBACK,
-		pg.TransactionStmtKind_TRANS_STMT_ROLLBACK_TO:
-		return true
-	}
-	return false
-}
-
-// statementNames are the names of statements that are refused, as people
-// write them.
-var statementNames = map[string]string{
-	"CreateStmt": "CREATE TABLE over SQL (create the table with POST /tables or alluvium table create)",
-	"DropStmt":   "DROP over SQL (use DELETE /tables/{name} or alluvium table delete)",
-	"InsertStmt": "INSERT", "UpdateStmt": "UPDATE", "DeleteStmt": "DELETE",
-	"CopyStmt": "COPY FROM", "DeclareCursorStmt": "DECLARE CURSOR", "FetchStmt": "FETCH",
-	"PrepareStmt": "PREPARE", "ExecuteStmt": "EXECUTE", "AlterTableStmt": "ALTER TABLE",
-	"IndexStmt": "CREATE INDEX", "ViewStmt": "CREATE VIEW", "TruncateStmt": "TRUNCATE",
-	"CreateTableAsStmt": "CREATE TABLE AS", "CreateFunctionStmt": "CREATE FUNCTION",
-	"CommentStmt": "COMMENT", "LockStmt": "LOCK TABLE", "DoStmt": "DO",
-	"CallStmt": "CALL", "CreateSchemaStmt": "CREATE SCHEMA",
-}
-
-// writtenName is statementName by the words of a statement where it has no better name: CREATE TRIGGER.
-func writtenName(parsed *sql.Statement) string {
-	name := statementName(parsed.Node)
-	words := strings.FieldsFunc(parsed.Text[parsed.Offset:parsed.End], func(r rune) bool { return !unicode.IsLetter(r) && r != '_' })
-	if slices.Contains(slices.Collect(maps.Values(statementNames)), name) || len(words) == 0 {
-		return name
-	}
-	switch first := strings.ToUpper(words[0]); first {
-	case "CREATE", "ALTER", "DROP", "SECURITY", "IMPORT", "REASSIGN":
-		if rest := words[1:]; len(rest) > 2 && strings.EqualFold(rest[0], "or") {
-			words = words[2:]
-		}
-		if len(words) > 1 {
-			return first + " " + strings.ToUpper(words[1])
+	if level == settings.ReadLinearizable {
+		if err := wait(stmt.CatchUpStrict); err != nil {
+			return nil, err
 		}
 	}
-	return strings.ToUpper(words[0])
+	known := s.txn.Catalog().Version()
+	p, err := s.prepare(ctx, parsed, types)
+	switch sqlerr.Code(err) {
+	case sqlerr.UndefinedColumn, sqlerr.UndefinedTable, sqlerr.UndefinedFunction, sqlerr.UndefinedObject, sqlerr.InvalidSchemaName, sqlerr.InsufficientPrivilege:
+	default:
+		return p, err
+	}
+	if level != settings.ReadLatest || wait(stmt.CatchUpDefinitions) != nil || s.txn.Catalog().Version() == known {
+		return p, err
+	}
+	return s.prepare(ctx, parsed, types)
 }
 
-func statementName(n *pg.Node) string {
-	f := n.ProtoReflect().WhichOneof(n.ProtoReflect().Descriptor().Oneofs().Get(0))
-	if f == nil {
-		return "this statement"
+func (s *Session) prepareCommand(ctx context.Context, p *stmt.Prepared, c *sql.Command) error {
+	switch {
+	case c.Name == "REPEAT AUDIT":
+		return s.prepareRepeat(ctx, p, c.From)
+	case c.Mask != nil:
+		grant.PrepareMask(p, c)
+	case !inspect.Prepare(p, c):
+		history.Prepare(p, c)
 	}
-	kind := string(f.Message().Name())
-	if name, ok := statementNames[kind]; ok {
-		return name
-	}
-	return strings.TrimSuffix(kind, "Stmt")
+	return nil
 }
 
-// isWrite reports whether p has a Statement of KindWrite.
-func (p *Prepared) isWrite() bool { return p.statement != nil && p.kind == KindWrite }
+// reparse returns a statement whose tree is that of its own text: the trees of texts that are
+// alike have parameters in the places of constants.
+func (s *Session) reparse(parsed *sql.Statement) (*sql.Statement, error) {
+	if parsed.Pattern == "" {
+		return parsed, nil
+	}
+	list, err := s.parse(parsed.Text, false)
+	if err != nil {
+		return nil, err
+	}
+	return &list[0], nil
+}

@@ -15,6 +15,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/internal/testengine"
 	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/settings"
+	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -38,8 +40,8 @@ func openSession(t testing.TB, e *session.Engine, opt session.Options) *session.
 // answer is what a statement gave: its rows in text form, cells divided by |.
 type answer struct {
 	rows    []string
-	notices []session.Notice
-	changes []session.ParamStatus
+	notices []stmt.Notice
+	changes []settings.ParamStatus
 	columns bool // the statement returns rows
 	tag     string
 }
@@ -65,7 +67,7 @@ func ask(s *session.Session, text string) (*answer, error) {
 	return a, nil
 }
 
-func execute(ctx context.Context, s *session.Session, p *session.Prepared) (*answer, error) {
+func execute(ctx context.Context, s *session.Session, p *stmt.Prepared) (*answer, error) {
 	r, err := s.Execute(ctx, p, nil, session.ExecuteOptions{})
 	if err != nil {
 		return nil, err
@@ -402,14 +404,14 @@ func TestPartialResults(t *testing.T) {
 		!strings.Contains(a.notices[0].Message, "numbers__0__1") {
 		t.Errorf("notices %v", a.notices)
 	}
-	partial := func(value string) []session.ParamStatus {
-		return []session.ParamStatus{{Name: "alluvium.partial", Value: value}}
+	partial := func(value string) []settings.ParamStatus {
+		return []settings.ParamStatus{{Name: "alluvium.partial", Value: value}}
 	}
 	if fmt.Sprint(a.changes) != fmt.Sprint(partial("on")) {
 		t.Errorf("parameters %v", a.changes)
 	}
 	c.Miss()
-	for i, want := range [][]session.ParamStatus{partial("off"), nil} {
+	for i, want := range [][]settings.ParamStatus{partial("off"), nil} {
 		if a, err = ask(s, "SELECT count(*) FROM numbers"); err != nil || fmt.Sprint(a.changes) != fmt.Sprint(want) {
 			t.Errorf("whole answer %d: parameters %v, %v", i, a.changes, err)
 		}

@@ -2,237 +2,176 @@ package session
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/alluviumdb/alluvium/broker/auditlog"
+	"github.com/alluviumdb/alluvium/broker/cursor"
+	"github.com/alluviumdb/alluvium/broker/leaf"
+	"github.com/alluviumdb/alluvium/broker/settings"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/bulk"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// Notice is a message beside a result.
-type Notice struct{ Severity, Code, Message string }
-
 // Result is a statement in execution: rows to be pulled, or a command that is
 // already done. It must be closed.
 type Result struct {
-	exec    Execution
+	exec    stmt.Execution
 	session *Session
-	auditor *Auditor // nil if the statement is not audited
-	cursor  *Cursor  // the cursor that a FETCH reads
+	auditor *auditlog.Auditor // nil if the statement is not audited
+	cursor  *cursor.Cursor    // the cursor that a FETCH reads
 	empty   bool
 	closed  bool
 }
 
-func (s *Session) newResult(p *Prepared) *Result {
-	return &Result{session: s, exec: s.env.newExecution(p)}
+func (s *Session) newResult(p *stmt.Prepared) *Result {
+	return &Result{session: s, exec: s.env.NewExecution(p)}
 }
 
 // Next returns the next batch of rows, or nil at the end. The batch is valid until the next call.
 func (r *Result) Next() (*column.Batch, error) { return r.exec.Next() }
 
 // Columns describes the rows; nil for a command.
-func (r *Result) Columns() []plan.OutCol { return r.exec.columns }
+func (r *Result) Columns() []plan.OutCol { return r.exec.Columns }
 
 // FnContext is the context in which values are printed (time zone).
 func (r *Result) FnContext() *fn.Context {
-	if r.exec.fnCtx == nil {
-		r.exec.fnCtx = r.session.FnContext(context.Background())
+	if r.exec.FnCtx == nil {
+		r.exec.FnCtx = r.session.FnContext(context.Background())
 	}
-	return r.exec.fnCtx
+	return r.exec.FnCtx
 }
 
 // Suspend ends a turn of a paused result: its time stands still, and a
 // cancellation of the session means other statements.
 func (r *Result) Suspend() {
 	if r.cursor != nil {
-		r.cursor.suspend()
+		r.cursor.Suspend()
 		return
 	}
-	r.exec.leaveAdmission()
-	if r.exec.fetchTimer != nil {
-		r.exec.fetchTimer.Stop()
+	r.exec.LeaveAdmission()
+	if r.exec.FetchTimer != nil {
+		r.exec.FetchTimer.Stop()
 	}
-	if r.exec.running != nil {
-		r.session.running.CompareAndSwap(r.exec.running, nil)
+	if r.exec.Running != nil {
+		r.session.running.CompareAndSwap(r.exec.Running, nil)
 	}
 }
 
 // Resume begins the next turn of a suspended result.
 func (r *Result) Resume() {
 	if r.cursor != nil {
-		r.cursor.resume()
+		r.cursor.Resume()
 		return
 	}
-	if r.exec.running == nil || r.closed {
+	if r.exec.Running == nil || r.closed {
 		return
 	}
-	if r.exec.fetchTimer != nil {
-		r.exec.fetchTimer.Reset(r.exec.fetchTimeout)
+	if r.exec.FetchTimer != nil {
+		r.exec.FetchTimer.Reset(r.exec.FetchTimeout)
 	}
-	r.session.running.Store(r.exec.running)
-	if err := r.exec.admit(); err != nil {
-		r.exec.running.cancel(err)
+	r.session.running.Store(r.exec.Running)
+	if err := r.exec.Admit(); err != nil {
+		r.exec.Running.Cancel(err)
 	}
 }
 
 // Binary tells that a simple query is to be answered in binary form: it fetches from a
 // cursor that was declared so.
-func (r *Result) Binary() bool { return r.cursor != nil && r.cursor.is(optionBinary) }
+func (r *Result) Binary() bool { return r.cursor != nil && r.cursor.Is(cursor.OptionBinary) }
 
 // Copy returns how the rows are to be sent as a copy; nil where they are a result.
-func (r *Result) Copy() *CopyOptions {
-	opt, _ := r.exec.transfer.(*CopyOptions)
+func (r *Result) Copy() *bulk.Options {
+	opt, _ := r.exec.Transfer.(*bulk.Options)
 	return opt
 }
 
 // QueryID names the execution for cancellation; "" for commands.
 func (r *Result) QueryID() string {
-	if r.exec.running == nil {
+	if r.exec.Running == nil {
 		return ""
 	}
-	return r.exec.running.id
+	return r.exec.Running.ID
 }
 
 // Empty tells that the statement was empty.
 func (r *Result) Empty() bool { return r.empty }
 
-// Next returns the next rows, nil at the end. The batch is valid until the
-// following call.
-func (r *Execution) Next() (*column.Batch, error) {
-	if len(r.batches) > 0 {
-		b := r.batches[0]
-		r.batches = r.batches[1:]
-		r.rowCount += int64(b.N)
-		return b, nil
-	}
-	if r.rows == nil {
-		return nil, nil
-	}
-	for {
-		b, err := r.rows.Next()
-		if err == nil && b != nil {
-			err = r.watch.check()
-		}
-		if err != nil {
-			r.err = r.clientError(err)
-			return nil, r.err
-		}
-		if b == nil || b.N > 0 {
-			if b != nil {
-				r.rowCount += int64(b.N)
-				r.saveSnapshot()
-			}
-			return b, nil
-		}
-	}
-}
-
-// saveSnapshot has the session know the snapshot of rows that are taken a few at a time.
-func (r *Execution) saveSnapshot() {
-	if !r.paused || r.snapshotSaved || r.runner == nil {
-		return
-	}
-	r.snapshotSaved = true
-	if at := r.runner.Stats().Snapshot; at != nil {
-		r.env.settings.lastSnapshot = at
-	}
-}
-
-// clientError turns the error of a cancelled context into the reason for it.
-func (r *Execution) clientError(err error) error {
-	if r.prepared.hidesRows() {
-		redactRow(err)
-	}
-	if r.ctx == nil || r.ctx.Err() == nil {
-		return err
-	}
-	var named *sqlerr.Error
-	if errors.As(err, &named) && named.Code == sqlerr.QueryCanceled && named.Detail != "" {
-		return err // it says which server was slow
-	}
-	var cause *sqlerr.Error
-	if errors.As(context.Cause(r.ctx), &cause) {
-		return cause
-	}
-	return errCanceled // the caller's own context ended
-}
-
 // Finish is called when all rows were pulled: it checks that the answer is
 // whole and adds the notice of a partial one.
 func (r *Result) Finish() error {
 	if r.CopyIn() != nil {
-		r.auditor.succeeded()
+		r.auditor.Succeeded()
 	}
-	if r.exec.runner == nil { // a cursor's query has its own
+	if r.exec.Runner == nil { // a cursor's query has its own
 		return nil
 	}
-	st := r.exec.runner.Stats()
-	r.exec.stats = &st
+	st := r.exec.Runner.Stats()
+	r.exec.Stats = &st
 	if st.Snapshot != nil {
-		r.session.settings.lastSnapshot = st.Snapshot
+		r.session.settings.LastSnapshot = st.Snapshot
 	}
 	if len(st.Missing) > 0 {
-		r.exec.notice("WARNING", sqlerr.PartialResult, "partial result: missing "+joinLimited(st.Missing, 10))
+		r.exec.Notice("WARNING", sqlerr.PartialResult, "partial result: missing "+joinLimited(st.Missing, 10))
 	}
 	for _, s := range st.Stopped {
-		r.exec.notice("NOTICE", sqlerr.StoppedPartition, s)
+		r.exec.Notice("NOTICE", sqlerr.StoppedPartition, s)
 	}
 	for _, s := range st.Erased {
-		r.exec.notice("WARNING", sqlerr.PastErased, s)
+		r.exec.Notice("WARNING", sqlerr.PastErased, s)
 	}
 	return nil
 }
 
 // Stats returns what the servers did for the statement, up to Finish.
-func (r *Result) Stats() LeafStats {
-	if r.exec.stats == nil {
-		return LeafStats{}
+func (r *Result) Stats() leaf.Stats {
+	if r.exec.Stats == nil {
+		return leaf.Stats{}
 	}
-	if st := r.exec.stats; r.exec.hides { // how many rows were looked at would tell of those that are hidden
-		return LeafStats{ServersQueried: st.ServersQueried, ServersResponded: st.ServersResponded, Missing: st.Missing, Stopped: st.Stopped, Erased: st.Erased, Snapshot: st.Snapshot}
+	if st := r.exec.Stats; r.exec.Hides { // how many rows were looked at would tell of those that are hidden
+		return leaf.Stats{ServersQueried: st.ServersQueried, ServersResponded: st.ServersResponded, Missing: st.Missing, Stopped: st.Stopped, Erased: st.Erased, Snapshot: st.Snapshot}
 	}
-	return *r.exec.stats
+	return *r.exec.Stats
 }
 
 // Notices returns the notices since the last call, as far as client_min_messages lets the
 // client have them.
-func (r *Result) Notices() []Notice {
-	n := r.exec.notices
-	r.exec.notices = nil
-	if least := r.session.settings.parsed().minSeverity; n != nil {
-		n = slices.DeleteFunc(n, func(n Notice) bool { return slices.Index(severities, strings.ToLower(n.Severity)) < least })
+func (r *Result) Notices() []stmt.Notice {
+	n := r.exec.Notices
+	r.exec.Notices = nil
+	if least := r.session.settings.Parsed().MinSeverity; n != nil {
+		n = slices.DeleteFunc(n, func(n stmt.Notice) bool {
+			return slices.Index(settings.Severities, strings.ToLower(n.Severity)) < least
+		})
 	}
 	return n
 }
 
-func (r *Execution) notice(severity, code, message string) {
-	r.notices = append(r.notices, Notice{severity, code, message})
-}
-
 // ParamChanges returns reported settings that the statement changed, once.
-func (r *Result) ParamChanges() []ParamStatus {
+func (r *Result) ParamChanges() []settings.ParamStatus {
 	ch := r.session.ParamChanges()
-	if r.exec.stats == nil {
+	if r.exec.Stats == nil {
 		return ch
 	}
-	if partial := len(r.exec.stats.Missing) > 0; partial != r.session.partial {
+	if partial := len(r.exec.Stats.Missing) > 0; partial != r.session.partial {
 		r.session.partial = partial
-		ch = append(ch, ParamStatus{"alluvium.partial", onOff(partial)})
+		ch = append(ch, settings.ParamStatus{"alluvium.partial", settings.OnOff(partial)})
 	}
 	return ch
 }
 
 // Tag returns the command tag for a number of rows sent.
 func (r *Result) Tag(rows int64) string {
-	switch r.exec.tag {
+	switch r.exec.Tag {
 	case "SELECT", "FETCH", "COPY":
-		return r.exec.tag + " " + strconv.FormatInt(rows, 10)
+		return r.exec.Tag + " " + strconv.FormatInt(rows, 10)
 	}
-	return r.exec.tag
+	return r.exec.Tag
 }
 
 // Close releases what the statement holds and records its outcome. It may be
@@ -242,18 +181,18 @@ func (r *Result) Close() {
 		return
 	}
 	r.closed = true
-	if r.exec.rows != nil {
-		r.exec.rows.Close()
+	if r.exec.Rows != nil {
+		r.exec.Rows.Close()
 	}
-	if r.exec.fetchTimer != nil {
-		r.exec.fetchTimer.Stop()
+	if r.exec.FetchTimer != nil {
+		r.exec.FetchTimer.Stop()
 	}
-	if r.exec.running != nil {
-		r.exec.stop()
-		r.exec.running.cancel(nil)
-		r.exec.memory.Close()
-		r.exec.leaveAdmission()
-		r.session.eng.end(r.session, r.exec.running)
+	if r.exec.Running != nil {
+		r.exec.Stop()
+		r.exec.Running.Cancel(nil)
+		r.exec.Memory.Close()
+		r.exec.LeaveAdmission()
+		r.session.eng.end(r.session, r.exec.Running)
 	}
 	r.session.record(r)
 }
@@ -270,4 +209,10 @@ func joinLimited(items []string, limit int) string {
 		out += it
 	}
 	return out
+}
+
+// CopyIn returns what takes the rows of a COPY … FROM STDIN, nil for other statements.
+func (r *Result) CopyIn() *bulk.CopyIn {
+	in, _ := r.exec.Transfer.(*bulk.CopyIn)
+	return in
 }

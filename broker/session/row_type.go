@@ -15,7 +15,7 @@ func (s *Session) explainRowType(ctx context.Context, err error) error {
 	if !errors.As(err, &undefined) {
 		return err
 	}
-	if k, _ := s.txn.catalog().Find(ctx, s.settings.searchPath(), "", undefined.Name); k == nil {
+	if k, _ := s.txn.Catalog().Find(ctx, s.settings.SearchPath(), "", undefined.Name); k == nil {
 		return err
 	}
 	return sqlerr.New(sqlerr.FeatureNotSupported, "using the row type of %q here is not supported", undefined.Name)

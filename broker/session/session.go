@@ -8,6 +8,14 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/alluviumdb/alluvium/broker/auditlog"
+	"github.com/alluviumdb/alluvium/broker/authz"
+	"github.com/alluviumdb/alluvium/broker/cursor"
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/broker/sequence"
+	"github.com/alluviumdb/alluvium/broker/settings"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/auth"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -49,19 +57,19 @@ type Session struct {
 	pid       int32
 	secret    uint32
 	opened    time.Time
-	settings  *Values
-	txn       *Txn
-	authz     *Checker
-	env       *Env
-	sequences *Sequences
-	audit     *Logger
+	settings  *settings.Values
+	txn       *txn.Txn
+	authz     *authz.Checker
+	env       *stmt.Env
+	sequences *sequence.Sequences
+	audit     *auditlog.Logger
 
 	block   blockState
-	stored  map[string]*Prepared
-	cursors *Set
+	stored  map[string]*stmt.Prepared
+	cursors *cursor.Set
 	inbox   inbox
 	changed map[string]bool // reported settings that changed since last asked
-	running atomic.Pointer[Running]
+	running atomic.Pointer[stmt.Running]
 	// cancelPlanning is set while a statement is planned that is not listed as running.
 	cancelPlanning atomic.Pointer[context.CancelCauseFunc]
 	hangUp         atomic.Pointer[func()] // ends the client's connection
@@ -86,13 +94,13 @@ func (s *Session) User() string { return s.opt.User }
 // Close ends the session and cancels what it runs.
 func (s *Session) Close() {
 	if q := s.running.Load(); q != nil {
-		q.cancel(errSessionClosed)
+		q.Cancel(errSessionClosed)
 	}
-	s.cursors.close("")
-	if !s.txn.explicit() {
+	s.cursors.Close("")
+	if !s.txn.Explicit() {
 		s.rollbackImplicit()
 	}
-	s.txn.close()
+	s.txn.Close()
 	s.eng.notifier.listen(s, listenChange{})
 	s.eng.unregister(s)
 }
@@ -114,22 +122,22 @@ func (s *Session) applyLogin(params map[string]string) error {
 			return err
 		}
 	}
-	s.settings.setDefault("session_authorization", s.opt.User)
-	if !s.authz.rights().Superuser() {
-		s.settings.setDefault("is_superuser", "off")
+	s.settings.SetDefault("session_authorization", s.opt.User)
+	if !s.authz.Rights().Superuser() {
+		s.settings.SetDefault("is_superuser", "off")
 	}
 	if s.opt.Dialect == fn.Pinot {
-		s.settings.setDefault("dialect", "pinot")
+		s.settings.SetDefault("dialect", "pinot")
 	} else {
 		// Nobody calls FollowPinot after SET dialect, and what is written must not be computed as DOUBLE.
-		s.env.pinot.Multistage = true
+		s.env.Pinot.Multistage = true
 	}
-	s.settings.endLogin()
+	s.settings.EndLogin()
 	return nil
 }
 
 func (s *Session) applyParam(name, value string) error {
-	err := s.settings.set(name, value, "client")
+	err := s.settings.Set(name, value, "client")
 	if code := sqlerr.Code(err); err != nil && (code == sqlerr.UndefinedObject || code == sqlerr.CannotChangeParam) {
 		return nil
 	}
@@ -139,7 +147,7 @@ func (s *Session) applyParam(name, value string) error {
 // applySwitches reads "-c name=value" and "--name=value" pairs; a backslash
 // keeps the next character from separating.
 func (s *Session) applySwitches(text string) error {
-	words := splitSwitches(text)
+	words := settings.SplitSwitches(text)
 	for i := 0; i < len(words); i++ {
 		w := words[i]
 		switch {
@@ -157,46 +165,16 @@ func (s *Session) applySwitches(text string) error {
 		if !ok {
 			return sqlerr.New(sqlerr.InvalidParameter, "-c %s requires a value", w)
 		}
-		if err := s.settings.set(strings.TrimSpace(name), value, "client"); err != nil {
+		if err := s.settings.Set(strings.TrimSpace(name), value, "client"); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func splitSwitches(text string) []string {
-	var words []string
-	var cur strings.Builder
-	in := false
-	for i := 0; i < len(text); i++ {
-		switch ch := text[i]; {
-		case ch == '\\' && i+1 < len(text):
-			i++
-			cur.WriteByte(text[i])
-			in = true
-		case ch == ' ' || ch == '\t' || ch == '\n':
-			if in {
-				words = append(words, cur.String())
-				cur.Reset()
-				in = false
-			}
-		default:
-			cur.WriteByte(ch)
-			in = true
-		}
-	}
-	if in {
-		words = append(words, cur.String())
-	}
-	return words
-}
-
-// ParamStatus is the value of a setting that clients are told about.
-type ParamStatus struct{ Name, Value string }
-
 // ReportedParams returns all settings that clients are told at login.
-func (s *Session) ReportedParams() []ParamStatus {
-	return s.settings.reported()
+func (s *Session) ReportedParams() []settings.ParamStatus {
+	return s.settings.Reported()
 }
 
 // set changes a setting and notes that reported ones changed.
@@ -204,7 +182,7 @@ func (s *Session) set(name, value string) error {
 	if err := s.checkTransactionMode(name, value); err != nil {
 		return err
 	}
-	if err := s.settings.set(name, value, "session"); err != nil {
+	if err := s.settings.Set(name, value, "session"); err != nil {
 		return err
 	}
 	s.noteChange(name)
@@ -212,20 +190,20 @@ func (s *Session) set(name, value string) error {
 }
 
 func (s *Session) noteChange(name string) {
-	if name, ok := reportedName(name); ok {
+	if name, ok := settings.ReportedName(name); ok {
 		s.changed[name] = true
 	}
 }
 
 // ParamChanges returns the reported settings that changed since the last call.
-func (s *Session) ParamChanges() []ParamStatus {
+func (s *Session) ParamChanges() []settings.ParamStatus {
 	if len(s.changed) == 0 {
 		return nil
 	}
-	var out []ParamStatus
+	var out []settings.ParamStatus
 	for _, name := range slices.Sorted(maps.Keys(s.changed)) {
-		v, _ := s.settings.get(name)
-		out = append(out, ParamStatus{name, v})
+		v, _ := s.settings.Get(name)
+		out = append(out, settings.ParamStatus{name, v})
 	}
 	clear(s.changed)
 	return out
@@ -238,50 +216,26 @@ func (s *Session) FollowPinot(parsed *sql.Statement, rules plan.PinotRules) {
 	if e := n.GetExplainStmt(); e != nil {
 		n = e.Query
 	}
-	if sel := n.GetSelectStmt(); sel == nil || sel.IntoClause != nil || len(sel.LockingClause) > 0 || writesInWith(n) {
+	if sel := n.GetSelectStmt(); sel == nil || sel.IntoClause != nil || len(sel.LockingClause) > 0 || syntax.WritesInWith(n) {
 		rules = plan.PinotRules{Multistage: true}
 	}
-	s.env.pinot = rules
-}
-
-// dialect returns the dialect in force.
-func (s *Values) dialect() fn.Dialect { return s.parsed().dialect }
-
-// defaultLimit returns the LIMIT of a query without one, 0 for none. The default limit is part of
-// Pinot's dialect, so it ends when a session switches to PostgreSQL's.
-func (env *Env) defaultLimit() int64 {
-	if env.loginDialect == fn.Pinot && env.settings.dialect() != fn.Pinot {
-		return 0
-	}
-	return env.loginLimit
+	s.env.Pinot = rules
 }
 
 // FnContext returns the context in which expressions of a statement that
 // begins now are evaluated.
 func (s *Session) FnContext(ctx context.Context) *fn.Context {
-	k := s.settings.parsed()
-	zone := k.zone
+	k := s.settings.Parsed()
+	zone := k.Zone
 	if zone == "UTC" {
 		zone = ""
 	}
 	return &fn.Context{
-		Context: ctx, NowMicros: s.block.now(s.eng.now), Zone: zone, Styles: k.styles,
-		Dialect: k.dialect, User: s.authz.identity().user, Session: s.funcs(),
+		Context: ctx, NowMicros: s.block.now(s.eng.now), Zone: zone, Styles: k.Styles,
+		Dialect: k.Dialect, User: s.authz.Identity().User, Session: s.funcs(),
 	}
-}
-
-// searchPath returns the schemas of the search path, "$user" left out.
-func (s *Values) searchPath() []string {
-	out := []string{}
-	for _, p := range strings.Split(s.parsed().searchPath, ",") {
-		p = strings.Trim(strings.TrimSpace(p), `"'`)
-		if p != "" && p != "$user" {
-			out = append(out, p)
-		}
-	}
-	return out
 }
 
 // MemoryLimit is the memory that one statement may use on each node, in bytes; 0
 // means no bound.
-func (s *Session) MemoryLimit() int64 { return s.settings.parsed().memoryLimit }
+func (s *Session) MemoryLimit() int64 { return s.settings.Parsed().MemoryLimit }

@@ -2,12 +2,14 @@ package session
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	pg "github.com/sqlc-dev/oliphant"
 
+	"github.com/alluviumdb/alluvium/broker/settings"
+	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // blockState is the transaction of a session: its time (now()), the settings, of which
@@ -19,8 +21,8 @@ type blockState struct {
 	start   int64 // µs; 0 outside a block
 	// before are the settings at BEGIN, kept are those with SET but without
 	// SET LOCAL applied. Outside a transaction, both are nil until a statement calls set_config.
-	before   *Values
-	onCommit *Values
+	before   *settings.Values
+	onCommit *settings.Values
 	saves    []savepoint
 
 	pendingNotifications
@@ -28,8 +30,8 @@ type blockState struct {
 
 type savepoint struct {
 	name     string
-	settings *Values
-	onCommit *Values
+	settings *settings.Values
+	onCommit *settings.Values
 	writes   int // changes before it
 	notes    int // notifications before it
 	listens  int // of LISTEN and UNLISTEN
@@ -50,7 +52,7 @@ func (s *Session) TxStatus() byte {
 	switch {
 	case s.block.failed:
 		return 'E'
-	case s.txn.explicit():
+	case s.txn.Explicit():
 		return 'T'
 	}
 	return 'I'
@@ -60,29 +62,29 @@ func (s *Session) TxStatus() byte {
 // implicit one.
 func (s *Session) Fail() {
 	switch n := len(s.block.saves); {
-	case !s.txn.explicit():
+	case !s.txn.Explicit():
 		s.rollbackImplicit()
 	case n > 0:
 		s.block.failed = true
-		s.txn.locks.Load().RollbackTo(s.block.saves[n-1].locks)
+		s.txn.Locks.Load().RollbackTo(s.block.saves[n-1].locks)
 	default:
 		s.block.failed = true
-		s.txn.locks.Load().EndTransaction()
+		s.txn.Locks.Load().EndTransaction()
 	}
 }
 
 // IdleLimit is how long the client may send nothing, in an open transaction or outside of
 // one; 0 means without limit.
 func (s *Session) IdleLimit() time.Duration {
-	if !s.txn.isOpen() {
-		return s.settings.parsed().idle
+	if !s.txn.IsOpen() {
+		return s.settings.Parsed().Idle
 	}
-	return s.settings.duration("idle_in_transaction_session_timeout")
+	return s.settings.Duration("idle_in_transaction_session_timeout")
 }
 
 // transaction carries out a transaction statement and returns its tag.
 func (s *Session) transaction(ctx context.Context, t *pg.TransactionStmt, r *Result) (tag string, err error) {
-	if t.Chain && !s.txn.explicit() {
+	if t.Chain && !s.txn.Explicit() {
 		return "", sqlerr.New(sqlerr.NoActiveTransaction, "AND CHAIN can only be used in transaction blocks")
 	}
 	switch t.Kind {
@@ -107,62 +109,62 @@ func (s *Session) begin(t *pg.TransactionStmt, r *Result) (string, error) {
 	if t.Kind == pg.TransactionStmtKind_TRANS_STMT_START {
 		tag = "START TRANSACTION"
 	}
-	if s.txn.explicit() {
-		r.exec.notice("WARNING", sqlerr.ActiveTransaction, "there is already a transaction in progress")
+	if s.txn.Explicit() {
+		r.exec.Notice("WARNING", sqlerr.ActiveTransaction, "there is already a transaction in progress")
 		return tag, nil
 	}
-	if !s.txn.isOpen() {
+	if !s.txn.IsOpen() {
 		s.openBlock()
 	}
-	s.txn.scope = explicitScope // the earlier statements of an implicit transaction become part of it
+	s.txn.Scope = txn.ExplicitScope // the earlier statements of an implicit transaction become part of it
 	return tag, s.setTransactionOptions(t.Options)
 }
 
 func (s *Session) openBlock() {
-	s.txn.begin()
-	s.audit.txnKind = ""
-	s.block = blockState{start: s.eng.now().UnixMicro(), before: s.settings.clone(), onCommit: s.settings.clone()}
-	s.settings.beginTransaction()
+	s.txn.Begin()
+	s.audit.TxnKind = ""
+	s.block = blockState{start: s.eng.now().UnixMicro(), before: s.settings.Clone(), onCommit: s.settings.Clone()}
+	s.settings.BeginTransaction()
 }
 
 // commit ends the block. One that cannot be published has not been.
 func (s *Session) commit(ctx context.Context, t *pg.TransactionStmt, r *Result) (string, error) {
-	if !s.txn.explicit() {
-		r.exec.notice("WARNING", sqlerr.NoActiveTransaction, "there is no transaction in progress")
+	if !s.txn.Explicit() {
+		r.exec.Notice("WARNING", sqlerr.NoActiveTransaction, "there is no transaction in progress")
 	}
-	if !s.txn.isOpen() {
+	if !s.txn.IsOpen() {
 		return "COMMIT", nil
 	}
 	if s.block.failed {
 		s.endBlock(s.block.before, t.Chain)
 		return "ROLLBACK", nil
 	}
-	s.txn.commitClause = clauseOf(r)
+	s.txn.CommitClause = clauseOf(r)
 	return "COMMIT", s.commitBlock(ctx, t.Chain)
 }
 
 // commitBlock publishes the open transaction, or rolls it back if that fails.
 func (s *Session) commitBlock(ctx context.Context, chain bool) error {
-	err := s.cursors.prepareCommit()
+	err := s.cursors.PrepareCommit()
 	if err == nil {
-		err = s.txn.commitWrites(ctx)
+		err = s.txn.CommitWrites(ctx)
 	}
 	if err != nil {
 		s.endBlock(s.block.before, false)
 		return err
 	}
-	s.cursors.committed()
-	s.txn.runOnCommitActions()
+	s.cursors.Committed()
+	s.txn.RunOnCommitActions()
 	s.commitNotifications()
 	s.endBlock(s.block.onCommit, chain)
 	return nil
 }
 
 func (s *Session) rollback(t *pg.TransactionStmt, r *Result) string {
-	if !s.txn.explicit() {
-		r.exec.notice("WARNING", sqlerr.NoActiveTransaction, "there is no transaction in progress")
+	if !s.txn.Explicit() {
+		r.exec.Notice("WARNING", sqlerr.NoActiveTransaction, "there is no transaction in progress")
 	}
-	if s.txn.isOpen() {
+	if s.txn.IsOpen() {
 		s.endBlock(s.block.before, t.Chain)
 	}
 	return "ROLLBACK"
@@ -170,38 +172,38 @@ func (s *Session) rollback(t *pg.TransactionStmt, r *Result) string {
 
 // endBlock restores settings and reports those whose value clients follow. What was written
 // and not published is undone.
-func (s *Session) endBlock(next *Values, chain bool) {
-	s.cursors.endTransaction()
-	s.txn.rollbackTo(0)
-	s.txn.locks.Load().EndTransaction()
+func (s *Session) endBlock(next *settings.Values, chain bool) {
+	s.cursors.EndTransaction()
+	s.txn.RollbackTo(0)
+	s.txn.Locks.Load().EndTransaction()
 	ended := *s.settings
 	s.restore(next)
-	s.txn.end()
-	s.audit.txnKind = ""
+	s.txn.End()
+	s.audit.TxnKind = ""
 	s.block = blockState{}
 	if chain {
 		s.openBlock()
-		s.settings.copyModes(&ended)
+		s.settings.CopyModes(&ended)
 	}
 }
 
-func (s *Session) restore(next *Values) {
-	s.settings.restore(next, s.changed)
+func (s *Session) restore(next *settings.Values) {
+	s.settings.Restore(next, s.changed)
 }
 
 func (s *Session) savepoint(ctx context.Context, name string) error {
-	if !s.txn.explicit() {
+	if !s.txn.Explicit() {
 		return sqlerr.New(sqlerr.NoActiveTransaction, "SAVEPOINT can only be used in transaction blocks")
 	}
-	if err := s.txn.flushWrites(ctx); err != nil {
+	if err := s.txn.FlushWrites(ctx); err != nil {
 		return err
 	}
-	s.block.saves = append(s.block.saves, savepoint{name, s.settings.clone(), s.block.onCommit.clone(), s.txn.savepoint(), len(s.block.notes), len(s.block.on), s.txn.locks.Load().Savepoint()})
+	s.block.saves = append(s.block.saves, savepoint{name, s.settings.Clone(), s.block.onCommit.Clone(), s.txn.Savepoint(), len(s.block.notes), len(s.block.on), s.txn.Locks.Load().Savepoint()})
 	return nil
 }
 
 func (s *Session) findSavepoint(name string) (int, error) {
-	if !s.txn.explicit() {
+	if !s.txn.Explicit() {
 		return 0, sqlerr.New(sqlerr.NoActiveTransaction, "savepoints can only be used in transaction blocks")
 	}
 	for i := len(s.block.saves) - 1; i >= 0; i-- {
@@ -218,7 +220,7 @@ func (s *Session) release(name string) error {
 		return err
 	}
 	s.block.saves = s.block.saves[:i]
-	s.cursors.releaseSavepoint(i)
+	s.cursors.ReleaseSavepoint(i)
 	return nil
 }
 
@@ -229,31 +231,23 @@ func (s *Session) rollbackTo(name string) error {
 	}
 	sp := s.block.saves[i]
 	s.block.saves = s.block.saves[:i+1]
-	s.cursors.rollbackTo(i)
-	s.restore(sp.settings.clone())
-	s.block.onCommit = sp.onCommit.clone()
-	s.txn.rollbackTo(sp.writes)
+	s.cursors.RollbackTo(i)
+	s.restore(sp.settings.Clone())
+	s.block.onCommit = sp.onCommit.Clone()
+	s.txn.RollbackTo(sp.writes)
 	s.block.notes, s.block.on = s.block.notes[:sp.notes], s.block.on[:sp.listens]
-	s.txn.locks.Load().RollbackTo(sp.locks)
+	s.txn.Locks.Load().RollbackTo(sp.locks)
 	s.block.failed = false
 	return nil
-}
-
-// transactionSettings are the settings of the open transaction; each has a
-// default_… one beside it.
-var transactionSettings = []string{"transaction_isolation", "transaction_read_only"}
-
-func isTransactionMode(name string) bool {
-	return slices.Contains(transactionSettings, canonicalName(name))
 }
 
 // checkTransactionMode rejects a change of the isolation level, or to READ WRITE, after the
 // transaction's first query.
 func (s *Session) checkTransactionMode(name, value string) error {
-	if !s.block.queried || !isTransactionMode(name) {
+	if !s.block.queried || !settings.IsTransactionMode(name) {
 		return nil
 	}
-	return s.settings.checkModeChange(name, value)
+	return s.settings.CheckModeChange(name, value)
 }
 
 // setTransactionOptions applies the options of BEGIN and SET TRANSACTION.
@@ -275,7 +269,7 @@ func (s *Session) eachTransactionOption(opts []*pg.Node, set func(name, value st
 		case "transaction_isolation":
 			err = set(d.Defname, c.GetSval().GetSval())
 		case "transaction_read_only":
-			err = set(d.Defname, onOff(c.GetIval().GetIval() != 0))
+			err = set(d.Defname, settings.OnOff(c.GetIval().GetIval() != 0))
 		}
 		if err != nil {
 			return err
@@ -288,4 +282,12 @@ func (s *Session) eachTransactionOption(opts []*pg.Node, set func(name, value st
 func inFailedBlock() error {
 	return sqlerr.New(sqlerr.FailedTransaction,
 		"current transaction is aborted, commands ignored until end of transaction block")
+}
+
+// clauseOf returns what a COMMIT says of its commit, nil for nothing.
+func clauseOf(r *Result) *sql.CommitClause {
+	if r.exec.Prepared == nil || r.exec.Prepared.Parsed == nil {
+		return nil
+	}
+	return r.exec.Prepared.Parsed.CommitClause()
 }

@@ -17,7 +17,7 @@ import (
 	"golang.org/x/text/language"
 	"golang.org/x/text/message"
 
-	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/settings"
 	"github.com/alluviumdb/alluvium/internal/reference"
 )
 
@@ -154,13 +154,13 @@ func writeSessionSettingsPage(pages pageSet) {
 			"`ALTER ROLE … SET` and `ALTER DATABASE … SET` change the default for new sessions. "+
 			"Durations and sizes accept units, as in `'30s'` and `'512MB'`. "+
 			"Applications can define their own settings, whose names must contain a dot.")
-	settings := session.DefaultSettings()
-	slices.SortFunc(settings, func(a, b session.SettingInfo) int {
+	infos := settings.Defaults()
+	slices.SortFunc(infos, func(a, b settings.Info) int {
 		return strings.Compare(strings.ToLower(a.Name), strings.ToLower(b.Name))
 	})
 	var compatibility []string
 	p.table("Setting", "Type", "Default", "Description")
-	for _, s := range settings {
+	for _, s := range infos {
 		if s.CompatibilityOnly {
 			compatibility = append(compatibility, s.Name)
 			continue

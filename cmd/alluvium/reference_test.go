@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/alluviumdb/alluvium/broker/ddl"
-	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/settings"
 	"github.com/alluviumdb/alluvium/controller"
 	"github.com/alluviumdb/alluvium/internal/reference"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -53,7 +53,7 @@ func TestReferenceIsComplete(t *testing.T) {
 	for _, e := range loadEntries("sql-statements/*") {
 		checkEntry(t, "sql-statements/*", e, "syntax", "example")
 	}
-	for _, s := range session.DefaultSettings() {
+	for _, s := range settings.Defaults() {
 		if s.Doc == "" {
 			t.Errorf("the session setting %s has no description: set its doc in broker/session/settings.go", s.Name)
 		}

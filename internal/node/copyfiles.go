@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/ingest/file"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/objstore"
@@ -24,7 +24,7 @@ type copyFiles struct {
 	dir string
 }
 
-var _ session.Files = copyFiles{}
+var _ stmt.Files = copyFiles{}
 
 // Open implements session.Files.
 func (c copyFiles) Open(ctx context.Context, address string) (objstore.Store, string, error) {
@@ -109,7 +109,7 @@ func parquetInput(store objstore.Store, object objstore.Info) (file.Input, file.
 }
 
 // Parquet implements session.Files.
-func (c copyFiles) Parquet(ctx context.Context, store objstore.Store, object objstore.Info, s *schema.Schema) (session.FileRows, error) {
+func (c copyFiles) Parquet(ctx context.Context, store objstore.Store, object objstore.Info, s *schema.Schema) (stmt.FileRows, error) {
 	in, opt := parquetInput(store, object)
 	r, err := file.Open(ctx, in, s, opt)
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/broker/scatter"
-	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
@@ -26,7 +26,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-var _ session.Exchanger = (*runner)(nil)
+var _ leaf.Exchanger = (*runner)(nil)
 
 // Spread divides the segments of all tables among servers, which exchange rows: the real
 // scatter, plans in their binary form, and stages of their own, in one process. What
@@ -79,7 +79,7 @@ func (r *runner) spread() bool { return !r.opt.NoExchange && r.Exchanging(nil) >
 // RunGather implements rel.Leaves.
 func (r *runner) RunGather(ctx *fn.Context, g *rel.Gathering, emit func(*column.Batch) error) error {
 	r.c.exchanged.Add(1)
-	return r.onServers(ctx, slices.Collect(maps.Values(g.Leaves)), func(on session.LeafRunner) error {
+	return r.onServers(ctx, slices.Collect(maps.Values(g.Leaves)), func(on leaf.Runner) error {
 		return on.RunGather(ctx, g, emit)
 	})
 }
@@ -90,20 +90,20 @@ func getsSides(l *plan.Leaf) bool {
 }
 
 // runSpread runs a leaf that several servers read.
-func (r *runner) runSpread(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, emit func(*column.Batch, bool) error) error {
-	if getsSides(leaf) {
+func (r *runner) runSpread(ctx *fn.Context, node *plan.Leaf, want *plan.Wanted, emit func(*column.Batch, bool) error) error {
+	if getsSides(node) {
 		r.c.exchanged.Add(1)
 	}
-	return r.onServers(ctx, []*plan.Leaf{leaf}, func(on session.LeafRunner) error {
+	return r.onServers(ctx, []*plan.Leaf{node}, func(on leaf.Runner) error {
 		if want == nil {
-			return on.RunLeaf(ctx, leaf, func(b *column.Batch) error { return emit(b, false) })
+			return on.RunLeaf(ctx, node, func(b *column.Batch) error { return emit(b, false) })
 		}
-		return on.RunGroups(ctx, leaf, want, emit)
+		return on.RunGroups(ctx, node, want, emit)
 	})
 }
 
 // onServers calls f with what runs leaves on servers that have the segments of some.
-func (r *runner) onServers(ctx *fn.Context, leaves []*plan.Leaf, f func(session.LeafRunner) error) error {
+func (r *runner) onServers(ctx *fn.Context, leaves []*plan.Leaf, f func(leaf.Runner) error) error {
 	fleet, changes := r.fleet(leaves)
 	defer fleet.release()
 	inner, cancel := context.WithCancel(ctx.Context)

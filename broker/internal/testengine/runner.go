@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/exec"
@@ -16,16 +16,16 @@ import (
 // runner runs the leaves of one query in place.
 type runner struct {
 	c   *Cluster
-	opt session.LeafOptions
+	opt leaf.Options
 
 	mu    sync.Mutex // guards stats
-	stats session.LeafStats
+	stats leaf.Stats
 }
 
-func (c *Cluster) newRunner(o session.LeafOptions) session.LeafRunner { return &runner{c: c, opt: o} }
+func (c *Cluster) newRunner(o leaf.Options) leaf.Runner { return &runner{c: c, opt: o} }
 
 // Stats implements session.LeafRunner.
-func (r *runner) Stats() session.LeafStats {
+func (r *runner) Stats() leaf.Stats {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.stats

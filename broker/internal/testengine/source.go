@@ -5,7 +5,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
-	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/settings"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -78,7 +78,7 @@ func (c *Cluster) Control() catalog.Control { return catalog.Control{} }
 // Settings implements catalog.Source.
 func (c *Cluster) Settings() []catalog.Setting {
 	var out []catalog.Setting
-	for _, x := range session.DefaultSettings() {
+	for _, x := range settings.Defaults() {
 		out = append(out, catalog.Setting{Name: x.Name, Default: x.Default, Type: x.Type, Description: x.Doc, Context: x.Context, Enum: x.Enum,
 			Unit: x.Unit, Least: x.Least, Most: x.Most, Base: x.Base})
 	}

@@ -1,0 +1,267 @@
+package auditlog
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/internal/access"
+	"github.com/alluviumdb/alluvium/internal/audit"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// Logger writes the audit entries of one session. It is used by the session's goroutine.
+type Logger struct {
+	// TxnKind is the kind under which the end of the open transaction is logged, or "" if none of its
+	// changes was logged. The session clears it between transactions.
+	TxnKind audit.Kind
+
+	rec    *audit.Recorder
+	env    *stmt.Env
+	remote string
+	pid    int32
+}
+
+// NewLogger returns the logger of a session. rec is nil if there is no audit log.
+func NewLogger(rec *audit.Recorder, env *stmt.Env, remote string, pid int32) *Logger {
+	return &Logger{rec: rec, env: env, remote: remote, pid: pid}
+}
+
+// copiesOut reports whether p is a COPY TO.
+func copiesOut(p *stmt.Prepared) bool {
+	c := p.Parsed.Node.GetCopyStmt()
+	return c != nil && !c.IsFrom
+}
+
+// Auditor makes the entries of one statement in the audit trail.
+//
+// Where the policy has a statement wait, nothing of it gets out before an entry is safe. What changes something
+// has one before it begins, and another with its outcome. The first rows of an answer are held back: a short one has
+// a single entry, with its hash, and a long one has one before its first row and one behind its last.
+type Auditor struct {
+	rec         *audit.Recorder
+	r           *stmt.Execution
+	entry       audit.Entry
+	now         func() time.Time
+	synchronous bool
+	ended       bool // the outcome was recorded
+}
+
+// Begin is called before a statement runs; after an error it must not.
+func (l *Logger) Begin(r *stmt.Execution, p *stmt.Prepared, params []column.Value) (*Auditor, error) {
+	policy := l.rec.Policy()
+	if policy == nil {
+		return nil, nil
+	}
+	kind := KindOf(p.Parsed)
+	if syntax.EndsFailedBlock(p.Parsed.Node) { // COMMIT or ROLLBACK
+		kind = l.TxnKind
+	}
+	if kind == "" || !policy.Records(kind, l.env.Authz.User) {
+		return nil, nil
+	}
+	w := &Auditor{r: r, now: l.env.Now, rec: l.rec, entry: l.entryOf(policy, kind, p.Parsed), synchronous: policy.Waits(kind)}
+	if !p.IsWrite() && p.Reads() || copiesOut(p) && !p.IsWrite() && kind == audit.Query {
+		l.addContext(&w.entry, p, params)
+		return w, nil
+	}
+	if l.env.Txn.IsOpen() && kind != audit.Query && kind != audit.Login && (l.TxnKind == "" || l.TxnKind == audit.Write) {
+		l.TxnKind = kind
+	}
+	if w.entry.Tables = tablesNamed(p.Parsed); !w.synchronous || p.Parsed.Node.GetVariableSetStmt() != nil || rollsBack(p.Parsed.Node) {
+		return w, nil
+	}
+	return w, w.announce()
+}
+
+// entryOf returns what all entries of a statement say.
+func (l *Logger) entryOf(policy *audit.Policy, kind audit.Kind, parsed *sql.Statement) audit.Entry {
+	e := l.newEntry(kind, actionOf(parsed))
+	text := parsed.Text[parsed.Offset:parsed.End]
+	// Rows that are written belong in their table alone, and who is erased is not to be found here. A long text is
+	// shaped before it is cut, so that comments cannot push it out of sight.
+	if kind == audit.Write || kind == audit.Erasure || kind == audit.Query && policy.KeepsShapes() || len(text) > audit.MaxText {
+		text = sql.Shape(text)
+	}
+	e.Statement = sql.Hide(text, kind != audit.Query && kind != audit.Write, audit.IsSecret)
+	return e
+}
+
+func (l *Logger) newEntry(kind audit.Kind, action string) audit.Entry {
+	e := audit.Entry{Kind: kind, Action: action, User: l.env.Authz.User, Client: l.remote, Application: l.env.Settings.Parsed().Application, Session: l.pid}
+	if role, _ := l.env.Settings.Get("role"); role != "none" {
+		e.Role = role
+	}
+	return e
+}
+
+// addContext notes what it takes to run a query again, if its entry has it as it was written.
+func (l *Logger) addContext(e *audit.Entry, p *stmt.Prepared, params []column.Value) {
+	if copiesOut(p) || e.Statement != p.Parsed.Text[p.Parsed.Offset:p.Parsed.End] || len(params) > maxParameters || len(params) > 0 && l.rec.Policy().KeepsShapes() {
+		return
+	}
+	c := &audit.Context{Limit: l.env.DefaultLimit(), Defaults: l.env.Pinot.Defaults, SingleStage: !l.env.Pinot.Multistage, Settings: l.env.Settings.ForAudit()}
+	size := 0
+	for _, v := range params {
+		x := audit.Parameter{Type: v.Type.String()}
+		if !v.Null {
+			if fn.TextBytes(column.NewConst(v, 1), 0, 1) > stmt.OutputBatchBytes {
+				return // far above audit.MaxText, and too large to format without a reservation
+			}
+			text := fn.FormatValue(nil, v)
+			if size += len(text); size > audit.MaxText || audit.IsSecret("", text) {
+				return
+			}
+			x.Value = &text
+		}
+		c.Parameters = append(c.Parameters, x)
+	}
+	e.Context = c
+}
+
+// maxParameters bounds the parameters in an audit entry.
+const maxParameters = 1000
+
+// announce makes an entry safe that says that the statement has begun.
+func (w *Auditor) announce() error {
+	w.entry.ID = w.rec.NewID()
+	e := w.entry
+	e.Outcome, e.Context = audit.Begun, nil
+	return unrecorded(w.rec.Require(e))
+}
+
+// unrecorded is what a client is told whose statement gets no entry.
+func unrecorded(err error) error {
+	if err == nil {
+		return nil
+	}
+	return sqlerr.New(sqlerr.SystemError, "%w", err).WithHint("The statement was rejected because it could not be recorded in the audit log. See docs/security/audit-log.md.")
+}
+
+// auditStarted is called when a statement has been carried out, or has begun to give or take rows.
+func (w *Auditor) Started() {
+	switch {
+	case w == nil:
+	case w.r.Rows != nil:
+		w.r.Rows = &auditedRows{Rows: w.r.Rows, auditor: w}
+	default:
+		w.Succeeded()
+	}
+}
+
+// auditDone records that a command has succeeded.
+func (w *Auditor) Succeeded() {
+	if w == nil || w.ended {
+		return
+	}
+	r, e := w.r, w.outcome(audit.OK)
+	if at := strings.LastIndexByte(r.Tag, ' '); at >= 0 {
+		if n, err := strconv.ParseInt(r.Tag[at+1:], 10, 64); err == nil {
+			e.Rows = &n
+		}
+	}
+	if r.Tag == "ROLLBACK" { // also a COMMIT of a transaction that has failed
+		e.Action = r.Tag
+	}
+	if err := w.record(e); err != nil {
+		r.Notice("WARNING", sqlerr.SystemError, "the statement was executed, but its outcome is not yet in the audit log: "+err.Error())
+	}
+}
+
+// outcome returns the last entry of a statement.
+func (w *Auditor) outcome(o audit.Outcome) audit.Entry {
+	r := w.r
+	w.ended = true
+	e := w.entry
+	e.Outcome, e.Micros = o, w.now().Sub(r.Start).Microseconds()
+	if o != audit.OK {
+		e.Context = nil
+	}
+	if r.Runner == nil {
+		return e
+	}
+	st := r.Runner.Stats()
+	e.Tables = slices.Compact(slices.Sorted(slices.Values(append(st.Tables, e.Tables...))))
+	e.Snapshot, e.Commit = st.Snapshot.String(), st.Commit
+	if len(st.Missing) > 0 {
+		e.Context, e.Detail = nil, "the result is partial"
+	}
+	if e.Context != nil {
+		e.Context.NowMicros, e.Context.Temporal = r.FnCtx.NowMicros, st.AllTemporal
+	}
+	return e
+}
+
+func (w *Auditor) record(e audit.Entry) error {
+	if w.synchronous {
+		return w.rec.Keep(e)
+	}
+	w.rec.Add(e)
+	return nil
+}
+
+// auditEnd is called when a statement is closed. It records those that have not come to their end.
+func (w *Auditor) Close() {
+	if w.ended {
+		return
+	}
+	r, e := w.r, w.outcome(audit.Abandoned)
+	if r.Err != nil {
+		setFailure(&e, r.Err)
+	}
+	if r.RowCount > 0 {
+		e.Rows = &r.RowCount
+	}
+	if len(e.Tables) == 0 {
+		e.Tables = tablesNamed(r.Prepared.Parsed)
+	}
+	_ = w.record(e) // the client is told of a failure anyway
+}
+
+// LogFailure records a statement without a witness: any that was refused, and one that could not be prepared if
+// those of its kind are recorded.
+func (l *Logger) LogFailure(parsed *sql.Statement, err error, unprepared bool) {
+	policy := l.rec.Policy()
+	if policy == nil || parsed == nil {
+		return
+	}
+	kind := cmp.Or(KindOf(parsed), audit.Query)
+	if sqlerr.Code(err) != sqlerr.InsufficientPrivilege && !(unprepared && policy.Records(kind, l.env.Authz.User)) {
+		return
+	}
+	e := l.entryOf(policy, kind, parsed)
+	e.Tables = tablesNamed(parsed)
+	setFailure(&e, err)
+	w := Auditor{rec: l.rec, synchronous: policy.Waits(kind)}
+	_ = w.record(e) // the client is told of a failure anyway
+}
+
+// setFailure notes why a statement has failed. Only the message of a refusal is kept: others may show values of rows.
+func setFailure(e *audit.Entry, err error) {
+	e.Outcome, e.Code = audit.Failed, sqlerr.Code(err)
+	if e.Code == sqlerr.InsufficientPrivilege {
+		e.Outcome, e.Detail = audit.Refused, err.Error()
+	}
+}
+
+// AuthorizeRead checks that the session may read the audit log, and logs the read. q may be nil.
+func (l *Logger) AuthorizeRead(q *stmt.Running) error {
+	if err := l.env.Authz.Require(access.Audit); err != nil {
+		return err
+	}
+	if l.rec.Policy() != nil {
+		e := l.newEntry(audit.Trail, "read")
+		if e.Outcome = audit.OK; q != nil {
+			e.Statement = sql.Hide(q.Text, true, audit.IsSecret)
+		}
+		l.rec.Add(e) // a trail that takes no entries must be readable
+	}
+	return nil
+}

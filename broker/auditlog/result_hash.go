@@ -1,0 +1,152 @@
+package auditlog
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/hex"
+	"math/bits"
+	"strconv"
+
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/internal/audit"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/rel"
+)
+
+// An answer is short, and held back whole, up to so many rows and bytes.
+const (
+	shortRows  = 4096
+	shortBytes = 1 << 20
+)
+
+// auditedRows are the rows of an answer whose hash goes into the audit trail.
+type auditedRows struct {
+	rel.Rows
+	auditor *Auditor
+	digest  ResultHash
+	started bool
+	ahead   []*column.Batch // were read and not given yet
+}
+
+// Next implements rel.Rows.
+func (w *auditedRows) Next() (*column.Batch, error) {
+	if !w.started && w.auditor.synchronous {
+		if err := w.holdBack(); err != nil {
+			w.ahead = nil
+			return nil, err
+		}
+	}
+	w.started = true
+	if len(w.ahead) == 0 {
+		return w.pull()
+	}
+	b := w.ahead[0]
+	w.ahead = w.ahead[1:]
+	return b, nil
+}
+
+// holdBack reads ahead until an entry is safe: that of the whole answer, or one that announces it.
+func (w *auditedRows) holdBack() error {
+	for size := int64(0); !w.auditor.r.Paused && w.digest.Rows <= shortRows && size <= shortBytes; {
+		b, err := w.pull()
+		if b == nil || err != nil {
+			return err
+		}
+		b = stmt.CopyRows(b)
+		for _, v := range b.Cols {
+			size += v.MemoryBytes()
+		}
+		w.ahead = append(w.ahead, b)
+	}
+	w.auditor.entry.Tables = w.auditor.r.Runner.Stats().Tables
+	return w.auditor.announce()
+}
+
+// pull reads a batch, and records the answer behind the last.
+func (w *auditedRows) pull() (*column.Batch, error) {
+	of := w.auditor
+	if of.ended {
+		return nil, nil
+	}
+	b, err := w.Rows.Next()
+	if b != nil {
+		w.digest.Add(b)
+	}
+	if b != nil || err != nil {
+		return b, err
+	}
+	e := of.outcome(audit.OK)
+	e.Rows, e.AnswerHash = &w.digest.Rows, w.digest.String()
+	if !of.synchronous || e.ID != "" { // the client has rows already
+		return nil, unrecorded(of.record(e))
+	}
+	err = of.rec.Require(e)
+	of.ended = err == nil
+	return nil, unrecorded(err)
+}
+
+// ResultHash is the hash of an answer: of the sum of the SHA-256 of its rows, since SQL does not fix their
+// order, and their number. Entries keep it for years, so that it must not change.
+type ResultHash struct {
+	sum  [4]uint64
+	Rows int64
+	buf  []byte
+}
+
+func (d *ResultHash) Add(b *column.Batch) {
+	for i := range b.N {
+		d.buf = d.buf[:0]
+		for _, v := range b.Cols {
+			d.buf = appendHashed(d.buf, v, i)
+		}
+		hash, carry := sha256.Sum256(d.buf), uint64(0)
+		for k := range d.sum {
+			d.sum[k], carry = bits.Add64(d.sum[k], binary.LittleEndian.Uint64(hash[8*k:]), carry)
+		}
+	}
+	d.Rows += int64(b.N)
+}
+
+// String returns the hash: 128 bits in hexadecimal.
+func (d *ResultHash) String() string {
+	b := binary.LittleEndian.AppendUint64(d.buf[:0], uint64(d.Rows))
+	for _, part := range d.sum {
+		b = binary.LittleEndian.AppendUint64(b, part)
+	}
+	hash := sha256.Sum256(b)
+	return hex.EncodeToString(hash[:16])
+}
+
+// Sums of floating-point numbers depend in their last digits on the order of their terms, so only the first count.
+const (
+	hashedDigits64 = 10
+	hashedDigits32 = 5
+)
+
+// appendHashed appends a value in a form that tells where it ends.
+func appendHashed(dst []byte, v *column.Vector, i int) []byte {
+	if v.IsNull(i) {
+		return append(dst, 0)
+	}
+	if dst = append(dst, 1); v.Const {
+		i = 0
+	}
+	switch v.Kind() {
+	case schema.KindInt32:
+		return binary.AppendVarint(dst, int64(v.Int32s[i]))
+	case schema.KindInt64:
+		return binary.AppendVarint(dst, v.Int64s[i])
+	case schema.KindFloat32:
+		dst = strconv.AppendFloat(dst, float64(v.Float32s[i])+0, 'e', hashedDigits32-1, 64) // -0 + 0 is 0
+	case schema.KindFloat64:
+		dst = strconv.AppendFloat(dst, v.Float64s[i]+0, 'e', hashedDigits64-1, 64)
+	case schema.KindBytes:
+		b := v.Bytes(i)
+		return append(binary.AppendUvarint(dst, uint64(len(b))), b...)
+	default:
+		dst = fn.FormatText(dst, nil, v, i)
+	}
+	return append(dst, 0)
+}

@@ -1,0 +1,138 @@
+package authz
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/internal/access"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// A statement can run SQL that other users wrote: dashboard panels, views, function bodies,
+// policies, masks, defaults and CHECK constraints. The author of a definition is the owner of its
+// object.
+//
+// INVARIANT: such SQL reads only what its author may read, and has no side effect other than
+// nextval on a sequence that its author may use. Administrators and the current user are trusted.
+
+// authorsOf returns the rights of the untrusted authors of the session's statement and of the
+// objects with the given ids.
+func (az *Checker) authorsOf(objects []uint32) (authors []*access.Rights) {
+	rights := az.Rights()
+	if author := rights.Author(); author != nil {
+		authors = append(authors, author)
+	}
+	for _, oid := range objects {
+		o, ok := az.catalog().Protected(oid)
+		if !ok { // a temporary object, which this session created
+			continue
+		}
+		m := rights.Model()
+		if author := m.OfRole(m.Owner(o.ID)); !rights.Trusts(author) && !slices.Contains(authors, author) {
+			authors = append(authors, author)
+		}
+	}
+	return authors
+}
+
+// limitToAuthor narrows x to the columns of o that an author may read. Inside a view, privileges
+// are those of the view's owner, so only the author's policies and masks are checked.
+//
+// A row policy can depend on the identity and attributes of a session, so it cannot be evaluated
+// for an author who is not logged in. The table is rejected instead.
+func (g *guard) limitToAuthor(x *plan.Restriction, o access.Object, author *access.Rights, inView bool) error {
+	rejected := Denied(o).WithDetail("The statement runs SQL written by another user, who is not allowed to read this data.")
+	if !inView && (CheckSchemaUsage(author, o) != nil || !author.OnAnyColumn(o).Has(access.Select)) {
+		return rejected
+	}
+	var masks map[uint32]*access.Policy
+	if !author.Owns(o) { // an owner can lift FORCE ROW LEVEL SECURITY
+		from, _, err := g.az.catalog().MadeOf(catalog.OID(o.ID))
+		if err != nil {
+			return err
+		}
+		if author.Rows(o, access.Select) != nil || slices.ContainsFunc(from, author.Restricted) {
+			return rejected
+		}
+		masks = author.Masks(o)
+		shared := g.az.Rights().Masks(o)
+		maps.DeleteFunc(masks, func(id uint32, mask *access.Policy) bool { return shared[id] == mask })
+	}
+	allColumns := inView || author.On(o, 0).Has(access.Select)
+	if allColumns && len(masks) == 0 {
+		return nil
+	}
+	allowed := x.Column
+	x.Column = func(id uint32) bool {
+		return masks[id] == nil && (allColumns || author.On(o, id).Has(access.Select)) && (allowed == nil || allowed(id))
+	}
+	return nil
+}
+
+// sequencePrivileges lists the sequence functions that another user's SQL may call. Its author needs
+// one of the privileges.
+var sequencePrivileges = map[string]access.Privileges{
+	"nextval": access.Usage | access.Update,
+	"currval": access.Usage | access.Select,
+}
+
+// SideEffect implements plan.Guard.
+func (g *guard) SideEffect(call *plan.Call, within []uint32) error {
+	need, ofSequence := sequencePrivileges[call.Fn.Name]
+	for _, author := range g.az.authorsOf(within) {
+		if !ofSequence || !g.az.mayUseSequence(author, call.Args[0], need) {
+			return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for function %s", call.Fn.Name).
+				WithDetail("SQL written by another user cannot modify data, except to advance a sequence that its author is allowed to use.")
+		}
+	}
+	return nil
+}
+
+// mayUseSequence reports whether arg is a constant that names a sequence on which author has one of
+// some privileges.
+func (az *Checker) mayUseSequence(author *access.Rights, arg plan.Expr, some access.Privileges) bool {
+	for {
+		cast, ok := arg.(*plan.Cast)
+		if !ok || !cast.Typ.IsText() && cast.Typ.ID != schema.TypeRegclass {
+			break
+		}
+		arg = cast.Arg
+	}
+	name, ok := arg.(*plan.Const)
+	if !ok {
+		return false
+	}
+	oid := uint32(name.Value.I)
+	if len(name.Value.B) > 0 {
+		if oid, ok = az.catalog().LookupRegclass(az.settings.SearchPath(), string(name.Value.B)); !ok {
+			return false
+		}
+	}
+	_, err := az.sequenceFor(author, oid, some)
+	return err == nil
+}
+
+// CheckTableSideEffects rejects side effects of stored expressions that the owner of their table
+// may not cause.
+func (az *Checker) CheckTableSideEffects(t *schema.Table, effects []plan.SideEffect) error {
+	g := guard{az: az}
+	for _, e := range effects {
+		if err := g.SideEffect(e.Call, append([]uint32{catalog.OID(t.ID)}, e.Within...)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// LimitToOwner treats the session's statements as written by the owner of an object, until restore
+// is called. It also limits system tables and functions, which check privileges as they run.
+func (az *Checker) LimitToOwner(id uint32) (restore func()) {
+	rights := az.Rights()
+	if owner := rights.Model().Owner(id); !rights.Trusts(rights.Model().OfRole(owner)) {
+		az.authorRole = owner
+	}
+	return func() { az.authorRole = "" }
+}

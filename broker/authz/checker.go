@@ -1,0 +1,218 @@
+package authz
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/broker/settings"
+	"github.com/alluviumdb/alluvium/broker/txn"
+	"github.com/alluviumdb/alluvium/internal/access"
+	"github.com/alluviumdb/alluvium/internal/auth"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+)
+
+// Login is the identity with which a session was opened. session.Options documents the fields.
+type Login struct {
+	User, Database    string
+	Principal, Author *auth.Principal
+	Reader, ReadsOnly bool
+}
+
+// Checker authorizes the statements of one session. It derives the current role from the settings
+// and the catalog on every check, so SET ROLE, GRANT and REVOKE take effect immediately.
+type Checker struct {
+	Login
+	Explaining ExplainMode // whether the plan that is being built will be shown
+
+	settings   *settings.Values
+	shared     catalog.Reader
+	catalog    func() catalog.Reader
+	cached     atomic.Pointer[Identity] // cache; expressions read it from other goroutines
+	authorRole string                   // see LimitToOwner
+}
+
+// NewChecker returns a Checker. shared is the committed catalog, and local returns the session's view,
+// which includes its uncommitted DDL.
+func NewChecker(login Login, values *settings.Values, shared catalog.Reader, local func() catalog.Reader) *Checker {
+	return &Checker{Login: login, settings: values, shared: shared, catalog: local}
+}
+
+// Identity is who a session is at the moment, and what that follows from.
+type Identity struct {
+	Model *access.Model
+	// authorization and role are the settings session_authorization and role.
+	authorization, role string
+	authorRole          string // as in Session
+
+	// Session are the rights of session_user, current those of current_user.
+	Session, Current  *access.Rights
+	SessionUser, User string
+}
+
+// noRoles is the model of an engine without a catalog.
+var noRoles = access.New(slices.Values([]*pb.User{}), slices.Values([]*pb.SQLObject{}), nil)
+
+// Identity returns who the session is. It is asked anew for each statement, so that what is granted and revoked counts at once.
+func (az *Checker) Identity() *Identity {
+	m, k := noRoles, az.settings.Parsed()
+	if az.shared != nil {
+		m = az.catalog().Access()
+	}
+	if a := az.cached.Load(); a != nil && a.Model == m && a.authorization == k.Authorization && a.role == k.Role && a.authorRole == az.authorRole {
+		return a
+	}
+	a := az.identityFor(m, k.Authorization, k.Role)
+	az.cached.Store(a)
+	return a
+}
+
+// identityFor returns who the session is with some settings.
+func (az *Checker) identityFor(m *access.Model, authorization, role string) *Identity {
+	a := &Identity{Model: m, authorization: authorization, role: role, authorRole: az.authorRole, Session: az.loginRights(m), SessionUser: az.User}
+	// Settings come by more ways than SET, and what was allowed then may not be any more.
+	nobody := m.Of(&auth.Principal{})
+	switch {
+	case authorization == az.User || authorization == "":
+	case a.Session.Superuser() && m.Exists(authorization):
+		a.Session, a.SessionUser = a.Session.As(authorization), authorization
+	default:
+		a.Session = nobody
+	}
+	switch a.Current, a.User = a.Session, a.SessionUser; {
+	case role == settings.NoRole:
+	case m.Exists(role) && a.Session.MayBecome(role):
+		a.Current, a.User = a.Session.As(role), role
+	default:
+		a.Current = nobody
+	}
+	switch {
+	case az.authorRole != "":
+		a.Current = a.Current.LimitedTo(m.OfRole(az.authorRole))
+	case az.Author != nil && !az.loginRights(m).Trusts(m.Of(az.Author)):
+		a.Current = a.Current.LimitedTo(m.Of(az.Author))
+	}
+	return a
+}
+
+// loginRights are those of who has logged in. Where the cluster has no users, or no login tells of one, Options.Reader decides.
+func (az *Checker) loginRights(m *access.Model) *access.Rights {
+	switch p := az.Principal; {
+	case p != nil && (p.External || p.Trusted || len(p.Filters) > 0 || !m.Empty()):
+		return m.Of(p)
+	case az.Reader:
+		return m.OfRole(access.Analyst)
+	}
+	return m.OfRole("")
+}
+
+// Rights returns what the session may do now.
+func (az *Checker) Rights() *access.Rights { return az.Identity().Current }
+
+// Require refuses who may not do something to the cluster.
+func (az *Checker) Require(a access.Action) error {
+	if az.Rights().Can(a) {
+		return nil
+	}
+	err := sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for %s", az.Identity().User)
+	if a == access.Administer {
+		return err.WithHint("Only administrators can perform this operation.")
+	}
+	return err.WithHint("This requires the %s privilege on the database.", a)
+}
+
+func Denied(o access.Object) *sqlerr.Error {
+	return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for %s %s", o.Kind, o.Name)
+}
+
+func NotOwner(o access.Object) *sqlerr.Error {
+	return sqlerr.New(sqlerr.InsufficientPrivilege, "must be owner of %s %s", o.Kind, o.Name)
+}
+
+// CheckSchemaUsage refuses an object in a schema that the session may not look into.
+func CheckSchemaUsage(rights *access.Rights, o access.Object) error {
+	if space := rights.Model().Schema(o.Schema); !rights.On(space, 0).Has(access.Usage) {
+		return Denied(space)
+	}
+	return nil
+}
+
+// CheckNotReadOnly refuses sessions that only read whatever they are granted: those of tokens with filters, and of dashboards.
+func (az *Checker) CheckNotReadOnly() error {
+	if az.ReadsOnly {
+		return txn.ErrReadOnlyRequest
+	}
+	if len(az.Rights().Filters()) > 0 {
+		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: a token with row filters is read-only")
+	}
+	return nil
+}
+
+// CheckConnect refuses who has no privilege CONNECT.
+func (az *Checker) CheckConnect() error {
+	if !az.Identity().Session.On(access.Cluster, 0).Has(access.Connect) {
+		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for database %q", az.Database).WithDetail("User does not have CONNECT privilege.")
+	}
+	return nil
+}
+
+// CheckSetRole checks SET ROLE and SET SESSION AUTHORIZATION.
+func (az *Checker) CheckSetRole(setting, name string) error {
+	a := az.Identity()
+	switch {
+	case setting == "role" && name == settings.NoRole, setting != "role" && name == az.User:
+	case !a.Model.Exists(name):
+		return sqlerr.New(sqlerr.InvalidParameter, "role %q does not exist", name)
+	case setting == "role" && !a.Session.MayBecome(name):
+		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to set role %q", name)
+	case setting != "role" && !az.loginRights(a.Model).Superuser():
+		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to set session authorization %q", name)
+	}
+	return nil
+}
+
+// RightsOf returns those of a role, for "" the session's own.
+func (az *Checker) RightsOf(user string) *access.Rights {
+	if a := az.Identity(); user != "" && user != a.User {
+		return a.Model.OfRole(user)
+	}
+	return az.Rights()
+}
+
+// TokenFilters returns the conditions that the token of the login has for a table. One for a name that is no table's makes
+// the token useless: the table may have been renamed.
+func (az *Checker) TokenFilters(ctx context.Context, o access.Object) (out []string, err error) {
+	for name, cond := range az.Rights().Filters() {
+		v := syntax.RangeVarOf(strings.SplitN(name, ".", 2))
+		k, err := az.shared.Find(ctx, []string{"public"}, v.Schemaname, v.Relname)
+		switch {
+		case err != nil:
+			return nil, err
+		case k == nil || k.Table == nil:
+			return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: the token has a row filter for %q, which is not a table", name)
+		case k.ID == o.ID:
+			out = append(out, cond)
+		}
+	}
+	slices.Sort(out)
+	return out, nil
+}
+
+// Payer returns to whom the statements of the session are charged. SET ROLE adds roles and takes none away: it is no
+// way around a quota.
+func (az *Checker) Payer() resource.Payer {
+	a := az.Identity()
+	roles := a.Session.Roles()
+	if len(roles) > 0 && roles[0] == az.User {
+		roles = roles[1:]
+	}
+	if a.Current != a.Session {
+		roles = slices.Concat(roles, a.Current.Roles())
+	}
+	return resource.Payer{User: az.User, Roles: roles}
+}

@@ -1,0 +1,276 @@
+package authz
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"reflect"
+	"slices"
+	"strings"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/internal/access"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+)
+
+// Whatever a statement defines becomes commands. Who may is decided by these, so that no statement, and no
+// cascade of one, can be forgotten.
+
+// authorize refuses commands that the session may not give, and notes in those that make something whose it will be.
+func (az *Checker) authorize(cmds []*pb.Command) error {
+	rights := az.Rights()
+	if rights.Can(access.Administer) {
+		return nil
+	}
+	if err := az.CheckNotReadOnly(); err != nil {
+		return err
+	}
+	for _, cmd := range cmds {
+		var err error
+		switch c := cmd.Body.(type) {
+		case *pb.Command_CreateTable:
+			t := c.CreateTable.Table
+			err = cmp.Or(az.checkCreate(cmd, t.Name), az.checkConfig(nil, t.ConfigJson))
+		case *pb.Command_ChangeTable:
+			err = az.checkChangeTable(c.ChangeTable)
+		case *pb.Command_DeleteTable:
+			err = az.CheckOwner(az.catalog().TableID(c.DeleteTable.Name), c.DeleteTable.Name)
+		case *pb.Command_DeleteSchema:
+			err = az.CheckOwner(az.catalog().TableID(c.DeleteSchema.Name), c.DeleteSchema.Name)
+		case *pb.Command_PutObject:
+			err = az.checkPutObject(cmd, c.PutObject.Object)
+		case *pb.Command_DeleteObject:
+			err = az.checkModify(az.catalog().Object(c.DeleteObject.Id))
+		case *pb.Command_PutUser: // see roles.go
+		case *pb.Command_BeginJob:
+			err = az.Require(access.Erase)
+		default:
+			err = az.Require(access.Administer)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkCreate refuses a new relation or function with a raw name.
+func (az *Checker) checkCreate(cmd *pb.Command, raw string) error {
+	raw, _, _ = strings.Cut(raw, "(")
+	space, _ := schema.SplitSchema(raw)
+	return az.checkCreateIn(cmd, az.Rights().Model().Schema(cmp.Or(space, schema.PublicSchema)))
+}
+
+func (az *Checker) checkCreateIn(cmd *pb.Command, in access.Object) error {
+	rights := az.Rights()
+	switch cmd.Owner = rights.Name(); {
+	case !rights.On(in, 0).Has(access.Create):
+		return Denied(in)
+	case cmd.Owner == "":
+		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: %s is not a role in this cluster and cannot own objects", az.User).
+			WithHint("Use SET ROLE to switch to one of your roles first.")
+	}
+	return nil
+}
+
+// CheckOwner refuses who is not the owner of a table or object.
+func (az *Checker) CheckOwner(id uint32, raw string) error {
+	o, ok := az.catalog().Protected(catalog.OID(id))
+	if !ok {
+		o = access.Object{Kind: access.Table, ID: id, Name: catalog.BaseName(raw)}
+	}
+	if !az.Rights().Owns(o) {
+		return NotOwner(o)
+	}
+	return az.CheckNotReadOnly()
+}
+
+func (az *Checker) checkChangeTable(c *pb.ChangeTable) error {
+	if err := az.CheckOwner(c.TableId, c.Name); err != nil {
+		return err
+	}
+	if c.Name != "" {
+		return az.checkCreate(&pb.Command{}, c.Name)
+	}
+	if len(c.ConfigJson) == 0 {
+		return nil
+	}
+	var before json.RawMessage
+	if k := az.catalog().ByID(c.TableId); k != nil && k.Table != nil {
+		before = k.Table.Config.Raw
+	}
+	return az.checkConfig(before, c.ConfigJson)
+}
+
+// ownersOptions are the parts of a table's config that say how its rows are kept, and reach nothing outside of it.
+var ownersOptions = map[string]bool{
+	"tableName": true, "tableType": true, "segmentsConfig": true, "tableIndexConfig": true, "fieldConfigList": true, "metadata": true,
+	"upsertConfig": true, "dedupConfig": true, "temporalConfig": true, "isDimTable": true, "routing": true, "uniqueKey": true,
+}
+
+// checkConfig refuses a config that has servers read streams and buckets, use secrets, or take the room of other
+// tenants, unless the session operates the cluster or these parts stay as they are.
+func (az *Checker) checkConfig(before, after []byte) error {
+	old, next := privilegedOptions(before), privilegedOptions(after)
+	for _, parts := range []map[string]any{next, old} {
+		for name := range parts {
+			if reflect.DeepEqual(old[name], next[name]) {
+				continue
+			}
+			need := access.Operate
+			if name == "encryption" {
+				need = access.Keys
+			}
+			if !az.Rights().Can(need) {
+				return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to set table option %s", name).WithHint("This requires the %s privilege on the database.", need)
+			}
+		}
+	}
+	return nil
+}
+
+// privilegedOptions returns what a config has beside ownersOptions.
+func privilegedOptions(config []byte) map[string]any {
+	var all map[string]any
+	json.Unmarshal(config, &all) // the controller refuses what is no config
+	out := map[string]any{}
+	for name, part := range all {
+		fields, isObject := part.(map[string]any)
+		for inner, v := range fields {
+			if low := strings.ToLower(inner); strings.Contains(low, "stream") || strings.Contains(low, "uri") {
+				out[inner] = v
+			} else if strings.Contains(low, "encryption") {
+				out["encryption"] = v
+			}
+		}
+		if !ownersOptions[name] && !(isObject && len(fields) == 0) {
+			out[strings.TrimSuffix(name, "Config")] = part
+		}
+	}
+	return out
+}
+
+// checkPutObject refuses an object that is made or changed.
+func (az *Checker) checkPutObject(cmd *pb.Command, o *pb.SQLObject) error {
+	old := az.catalog().Object(o.Id)
+	if old != nil {
+		if err := az.checkModify(old); err != nil || old.Name == o.Name {
+			return err
+		}
+	}
+	switch o.Kind {
+	case catalog.KindSchema:
+		return az.checkCreateIn(cmd, access.Object{Kind: access.Database, Name: az.Database})
+	case catalog.KindView, catalog.KindMaterialized, catalog.KindFunction, catalog.KindSequence:
+		return az.checkCreate(cmd, o.Name)
+	}
+	return az.checkModify(o)
+}
+
+// checkModify refuses who must not change or drop an object.
+func (az *Checker) checkModify(o *pb.SQLObject) error {
+	switch o.GetKind() {
+	case "":
+		return sqlerr.New(sqlerr.SerializationFailure, "an object was concurrently dropped")
+	case access.KindACL, catalog.KindSettings: // see grant.go and rolesettings.go
+		return nil
+	case catalog.KindTag, catalog.KindHold:
+		return az.Require(access.Operate)
+	case catalog.KindComment, catalog.KindIndex, access.KindPolicy:
+		if len(o.Uses) == 0 {
+			return az.Require(access.Administer)
+		}
+		return az.CheckOwner(o.Uses[0], o.Name)
+	}
+	return az.CheckOwner(o.Id, o.Name)
+}
+
+// CheckAlter refuses statements that look at the rows of a table, or draw from a sequence, before they have commands. They must see all.
+func (az *Checker) CheckAlter(ctx context.Context, n *pg.Node) error {
+	name := cmp.Or(n.GetAlterTableStmt().GetRelation(), n.GetIndexStmt().GetRelation(), n.GetRefreshMatViewStmt().GetRelation(), n.GetAlterSeqStmt().GetSequence())
+	if name == nil || az.Rights().Can(access.Administer) {
+		return nil
+	}
+	k, err := az.catalog().Find(ctx, az.settings.SearchPath(), name.Schemaname, name.Relname)
+	if err != nil || k == nil || k.Temporary || k.System || k.ID >= catalog.FirstTempID {
+		return err
+	}
+	if err := az.CheckOwner(k.ID, k.Raw); err != nil {
+		return err
+	}
+	if o, _ := az.catalog().Protected(catalog.OID(k.ID)); az.Rights().Restricted(o) && !OnlyChangesAccess(n.GetAlterTableStmt()) {
+		return Denied(o).WithHint("Policies hide rows or values of the table from its owner. Use ALTER TABLE … NO FORCE ROW LEVEL SECURITY first.")
+	}
+	return nil
+}
+
+// CheckRefresh refuses to fill a materialized view with rows that policies keep from its owner. Its query has the policies of who
+// asks, and the owner gets at the rows by replacing a view that it reads.
+func (az *Checker) CheckRefresh(d *catalog.Defined) error {
+	m := az.Rights().Model()
+	owner := m.Owner(d.ID)
+	from, _, err := az.catalog().MadeOf(catalog.OID(d.ID))
+	if owner == az.Rights().Name() || !slices.ContainsFunc(from, m.OfRole(owner).Restricted) {
+		return err
+	}
+	return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to refresh materialized view %s: policies hide some of the source data from the view's owner", catalog.BaseName(d.Name)).
+		WithHint("Run SET ROLE %s first.", syntax.QuoteIdent(owner))
+}
+
+// OnlyChangesAccess tells that an ALTER TABLE says no more than whose the table is, or whether its policies count.
+func OnlyChangesAccess(a *pg.AlterTableStmt) bool {
+	for _, n := range a.GetCmds() {
+		if t := n.GetAlterTableCmd().GetSubtype(); t != pg.AlterTableType_AT_ChangeOwner && RowSecurityChanges[t] == nil {
+			return false
+		}
+	}
+	return a != nil
+}
+
+var RowSecurityChanges = map[pg.AlterTableType]func(*access.ACL){
+	pg.AlterTableType_AT_EnableRowSecurity:  func(a *access.ACL) { a.RowSecurity = true },
+	pg.AlterTableType_AT_DisableRowSecurity: func(a *access.ACL) { a.RowSecurity = false },
+	pg.AlterTableType_AT_ForceRowSecurity:   func(a *access.ACL) { a.Forced = true },
+	pg.AlterTableType_AT_NoForceRowSecurity: func(a *access.ACL) { a.Forced = false },
+}
+
+// CheckReferences refuses a foreign key to columns whose values it would tell of.
+func (az *Checker) CheckReferences(k *catalog.Known, columns []string) error {
+	o, ok := az.catalog().Protected(catalog.OID(k.ID))
+	for _, name := range columns {
+		if ok && !az.Rights().On(o, k.Table.Schema.Fields[k.Table.Schema.Index(name)].ID).Has(access.References) {
+			return Denied(o)
+		}
+	}
+	return nil
+}
+
+// CheckDDL refuses changes of the cluster's definitions, and some commands among them; temporary tables are anybody's.
+func (az *Checker) CheckDDL(cmds ...*pb.Command) error {
+	if az.settings.Parsed().ReadOnly {
+		return sqlerr.New(sqlerr.ReadOnlyTransaction, "cannot execute DDL in a read-only transaction")
+	}
+	return az.authorize(cmds)
+}
+
+// CheckInspect returns an error unless the session has USAGE on the relation's schema and some
+// privilege on the relation or on one of its columns.
+func (az *Checker) CheckInspect(oid uint32) error {
+	o, protected := az.catalog().Protected(oid)
+	if !protected { // a system relation or a temporary table
+		return nil
+	}
+	rights := az.Rights()
+	if space := rights.Model().Schema(o.Schema); !rights.On(space, 0).Has(access.Usage) {
+		return Denied(space)
+	}
+	if rights.On(o, 0)|rights.OnAnyColumn(o) == 0 {
+		return Denied(o)
+	}
+	return nil
+}

@@ -1,0 +1,58 @@
+package authz
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/internal/access"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// MaskText returns the expression of a mask; that of a plan which is only shown lacks the secret.
+func MaskText(p *access.Policy, t *schema.Table, shown bool) string {
+	m := p.Mask
+	name := syntax.QuoteIdent(p.Reads[m.Column])
+	switch m.Kind {
+	case access.MaskExpression:
+		return m.SQL
+	case access.MaskTruncate:
+		return fmt.Sprintf("left(%s::text, %d)", name, m.Length)
+	case access.MaskHash:
+		salt := m.Salt
+		if shown {
+			salt = "secret"
+		}
+		if i := t.Schema.IndexID(m.Column); i >= 0 {
+			return HashText(t.Schema.Fields[i].Type, fmt.Sprintf("sha256(convert_to('%s' || %s::text, 'UTF8'))", salt, name))
+		}
+	}
+	return "NULL"
+}
+
+// HashText makes a value of a type of the bytes of a hash; NULL where the type has no room for one.
+func HashText(t schema.Type, bytes string) string {
+	switch {
+	case t.List:
+	case t.IsText():
+		return "left(encode(" + bytes + ", 'hex'), 32)"
+	case t.ID == schema.TypeBytea:
+		return bytes
+	case t.ID == schema.TypeUUID:
+		return "md5(" + bytes + ")::uuid"
+	case t.ID == schema.TypeInt32:
+		return "(" + hashNumber(bytes, 4) + " & 2147483647)::int"
+	case t.ID == schema.TypeInt64:
+		return hashNumber(bytes, 7)
+	}
+	return "NULL"
+}
+
+// hashNumber makes a bigint of the first n bytes of a hash.
+func hashNumber(bytes string, n int) string {
+	parts := make([]string, n)
+	for i := range parts {
+		parts[i] = fmt.Sprintf("(get_byte(%s, %d)::bigint << %d)", bytes, i, 8*i)
+	}
+	return "(" + strings.Join(parts, " | ") + ")"
+}

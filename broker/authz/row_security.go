@@ -1,0 +1,270 @@
+package authz
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/internal/access"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// guard tells the planner what a statement of a session may see. Every query is planned with one, also those inside of
+// other statements, unless the statement is marked as the session's own (sql.Statement.Unguarded).
+type guard struct {
+	az     *Checker
+	ctx    context.Context
+	parsed *sql.Statement
+	view   uint32 // object id of the materialized view whose query the statement is, else 0
+}
+
+// ExplainMode says whether what is planned will be shown.
+type ExplainMode uint8
+
+const (
+	notExplained ExplainMode = iota
+	ExplainedOnly
+	ExplainedAndRun
+)
+
+// Guard returns the guard of a statement, nil for one of the session's own. Administrators have a
+// guard too, because their statements can use the views and functions of other users.
+func (az *Checker) Guard(ctx context.Context, parsed *sql.Statement) plan.Guard {
+	if parsed.Unguarded || az.shared == nil {
+		return nil
+	}
+	return &guard{az: az, ctx: ctx, parsed: parsed}
+}
+
+// Function implements plan.Guard.
+func (g *guard) Function(f *plan.Function, within []uint32) error {
+	o, ok := g.az.catalog().Protected(f.OID)
+	if !ok {
+		return nil
+	}
+	for _, rights := range append(g.az.authorsOf(within), g.az.Rights()) {
+		if !rights.On(o, 0).Has(access.Execute) {
+			return Denied(o)
+		}
+		if err := CheckSchemaUsage(rights, o); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Barrier implements plan.Guard.
+func (g *guard) Barrier(v *plan.View) (bool, error) {
+	rights := g.az.Rights()
+	if rights.Key() == "" {
+		return false, nil
+	}
+	o, ok := g.az.catalog().Protected(v.OID)
+	owns := rights.Owns(o) && rights.Author() == nil && len(rights.Filters()) == 0
+	if ok && !owns && g.az.Explaining == ExplainedAndRun {
+		return true, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for EXPLAIN ANALYZE of view %s", o.Name).
+			WithHint("Its statistics would reveal the rows that the view hides. Use EXPLAIN without ANALYZE to see the plan.")
+	}
+	return true, nil
+}
+
+// Relation implements plan.Guard. What a view reads takes the privileges of its owner, as in PostgreSQL; policies are
+// always those of who asks. SQL that another user wrote is also limited to what that user may read.
+func (g *guard) Relation(r *plan.Relation, use plan.Use) (*plan.Restriction, error) {
+	c, authors := g.az.catalog(), g.az.authorsOf(use.Within)
+	if len(authors) == 0 && g.view == 0 && g.az.Rights().Key() == "" {
+		return nil, nil
+	}
+	o, ok := c.Protected(r.OID)
+	if !ok {
+		return nil, g.unprotected(r)
+	}
+	rights := g.az.Rights() // which are as new as the name, which may have been waited for
+	view, inView := c.Protected(cmp.Or(use.View, g.view))
+	if inView {
+		rights = rights.Model().OfRole(rights.Model().Owner(view.ID))
+	} else if err := CheckSchemaUsage(rights, o); err != nil {
+		return nil, err
+	}
+	x, target := &plan.Restriction{Denied: Denied(o)}, use.Name == g.parsed.Target
+	if !rights.On(o, 0).Has(access.Select) {
+		if !target && !rights.OnAnyColumn(o).Has(access.Select) {
+			return nil, x.Denied
+		}
+		x.Column = func(id uint32) bool { return rights.On(o, id).Has(access.Select) }
+	}
+	for _, author := range authors {
+		if err := g.limitToAuthor(x, o, author, inView); err != nil {
+			return nil, err
+		}
+	}
+	var err error
+	if t := r.Definition(); t != nil {
+		err = g.policies(x, o, t, target, r.Table == nil)
+	}
+	if err == nil {
+		x.Instead, err = g.substituteQuery(r.OID, x)
+	}
+	hides := len(x.Rows)+len(x.Masks) > 0
+	switch {
+	case err != nil:
+		return nil, err
+	case hidesTimeBoundary(r, use, x):
+		return nil, sqlerr.Unsupported("querying a logical table whose time boundary depends on hidden data").
+			WithDetail("The time boundary is computed from table %q, in which a policy hides rows or masks the time column.", o.Name)
+	case hides && g.az.Explaining == ExplainedAndRun:
+		return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for EXPLAIN ANALYZE of table %s", o.Name).
+			WithHint("Its statistics would reveal rows and values that policies hide from you. Use EXPLAIN without ANALYZE to see the plan.")
+	case !hides && x.Column == nil && x.Instead == nil:
+		return nil, nil
+	}
+	return x, nil
+}
+
+// unprotected refuses a stored relation that the catalog does not know any more. Others are the system's or the session's.
+func (g *guard) unprotected(r *plan.Relation) error {
+	if r.OID != 0 && (r.Table != nil || r.View != nil && r.View.Schema != catalog.TempSchema) {
+		return sqlerr.New(sqlerr.SerializationFailure, "a relation used by the statement was concurrently dropped")
+	}
+	return nil
+}
+
+// substituteQuery returns the query of a materialized view whose rows are made of some that the session does not see, else nil.
+// One of Pinot's has no such query and is refused, unless x, its own restriction, stands for those of its tables.
+func (g *guard) substituteQuery(oid uint32, x *plan.Restriction) (*plan.Relation, error) {
+	from, query, err := g.az.catalog().MadeOf(oid)
+	if err != nil {
+		return nil, err
+	}
+	for _, o := range from {
+		filters, err := g.az.TokenFilters(g.ctx, o)
+		if err != nil {
+			return nil, err
+		}
+		if (len(filters) > 0 || g.az.Rights().Restricted(o)) && (query.Refused == nil || !g.coversRestriction(x, o, len(filters) > 0)) {
+			return query, nil
+		}
+	}
+	return nil, nil
+}
+
+// coversRestriction tells that somebody who may has seen to what a view shows of a table: hidden rows take a condition on the
+// view, and masks one or a mask. A user's own filter only stands for another such filter.
+func (g *guard) coversRestriction(view *plan.Restriction, table access.Object, filtered bool) bool {
+	given := slices.ContainsFunc(view.Rows, func(rules []*plan.RowRule) bool { return len(rules) != 1 || !rules[0].Own })
+	switch rights := g.az.Rights(); {
+	case rights.Rows(table, access.Select) != nil:
+		return given
+	case filtered && len(view.Rows) == 0:
+		return false
+	default:
+		return given || len(view.Masks) > 0 || !rights.Restricted(table)
+	}
+}
+
+// hidesTimeBoundary tells that a logical table would take its time boundary from the rows that the session sees, and so lose some.
+func hidesTimeBoundary(r *plan.Relation, use plan.Use, x *plan.Restriction) bool {
+	if r.Table == nil || use.Name.GetAlias().GetAliasname() != schema.BoundaryAlias {
+		return false
+	}
+	at := r.Table.Schema.Index(r.Table.Config.TimeColumn)
+	return len(x.Rows) > 0 || at >= 0 && x.Masks[r.Table.Schema.Fields[at].ID] != nil
+}
+
+// policies adds the conditions and masks of a table. Rows that the statement has written itself are only masked.
+func (g *guard) policies(x *plan.Restriction, o access.Object, t *schema.Table, target, written bool) error {
+	rights := g.az.Rights()
+	for id, p := range rights.Masks(o) {
+		rule, err := g.az.catalog().Rule(p, MaskText(p, t, g.az.Explaining != notExplained), t)
+		if err != nil {
+			return err
+		}
+		if x.Masks == nil {
+			x.Masks = map[uint32]*plan.RowRule{}
+		}
+		x.Masks[id] = rule
+	}
+	if written {
+		return nil
+	}
+	commands := access.Select
+	if target {
+		commands |= access.Privileges(g.parsed.TargetFor)
+	}
+	for _, command := range commands.Each() {
+		rows, err := g.az.RowRules(rights.Rows(o, command), t, func(p *access.Policy) string { return p.Using })
+		if err != nil {
+			return err
+		}
+		x.Rows = append(x.Rows, rows...)
+	}
+	if g.az.settings.Parsed().RowSecurityOff && len(x.Rows) > 0 { // pg_dump would rather fail than miss rows
+		return sqlerr.New(sqlerr.InsufficientPrivilege, "query would be affected by row-level security policy for table %q", o.Name)
+	}
+	return g.filters(x, o, t)
+}
+
+// filters adds the conditions of the login's token.
+func (g *guard) filters(x *plan.Restriction, o access.Object, t *schema.Table) error {
+	filters, err := g.az.TokenFilters(g.ctx, o)
+	for _, text := range filters {
+		rule, simple, err := plan.ReadRule(text, t)
+		if err == nil && !simple {
+			err = sqlerr.Unsupported("a subquery")
+		}
+		if err == nil && g.az.Rights().OwnFilters() {
+			rule.Own, err = true, g.seesColumns(x, o, rule)
+		}
+		if err != nil {
+			return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: could not apply the token's row filter for %s: %v", o.Name, err)
+		}
+		rule.What, rule.Catalog = "the token's filter", plan.OneTable{Table: t}
+		x.Rows = append(x.Rows, []*plan.RowRule{rule})
+	}
+	return err
+}
+
+// seesColumns refuses a rule over columns whose stored values are not for the session. What the owner of a view may read does not count.
+func (g *guard) seesColumns(x *plan.Restriction, o access.Object, rule *plan.RowRule) error {
+	for _, id := range slices.Sorted(maps.Keys(rule.Reads)) {
+		if x.Masks[id] != nil || !g.az.Rights().On(o, id).Has(access.Select) {
+			return fmt.Errorf("the token's creator cannot read unmasked values of column %s", rule.Reads[id])
+		}
+	}
+	return nil
+}
+
+// RowRules returns policies as plan.Restriction has them; text picks the condition of each, "" for none.
+func (az *Checker) RowRules(policies *access.RowPolicies, t *schema.Table, text func(*access.Policy) string) ([][]*plan.RowRule, error) {
+	if policies == nil {
+		return nil, nil
+	}
+	out := [][]*plan.RowRule{nil}
+	for _, p := range append(policies.Permissive, policies.Restrictive...) {
+		if text(p) == "" {
+			continue
+		}
+		rule, err := az.catalog().Rule(p, text(p), t)
+		switch {
+		case err != nil:
+			return nil, err
+		case p.Restrictive:
+			out = append(out, []*plan.RowRule{rule})
+		default:
+			out[0] = append(out[0], rule)
+		}
+	}
+	return out, nil
+}
+
+// ViewGuard returns the guard for the query of the materialized view with the given OID, which
+// reads with its owner's privileges. With OID 0, the query has the session's privileges.
+func (az *Checker) ViewGuard(ctx context.Context, parsed *sql.Statement, view uint32) plan.Guard {
+	return &guard{az, ctx, parsed, view}
+}

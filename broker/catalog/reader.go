@@ -1,0 +1,74 @@
+package catalog
+
+import (
+	"context"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/access"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// Reader resolves names for the planner and answers the catalog functions of
+// SQL for a session.
+type Reader interface {
+	plan.Catalog
+	fn.Describer
+	fn.ObjectNames
+	PrivilegeReader
+	// Version changes whenever a name may resolve differently; it keys cached
+	// plans.
+	Version() uint64
+	LookupRegclass(searchPath []string, name string) (oid uint32, ok bool)
+	RegclassName(oid uint32) (name string, ok bool)
+	LookupRegtype(name string) (oid uint32, ok bool)
+	LookupRegproc(name string) (oid uint32, ok bool)
+	RegprocName(oid uint32) (name string, ok bool)
+	LookupRegnamespace(name string) (oid uint32, ok bool)
+	RegnamespaceName(oid uint32) (name string, ok bool)
+	TableVisible(searchPath []string, oid uint32) bool
+	SettingsOf(user string) []map[string]string
+	ViewDefIn(searchPath []string, oid uint32) (string, bool)
+	ConstraintDefIn(searchPath []string, oid uint32) (string, bool)
+	RoleName(oid uint32) (string, bool)
+	// In returns the catalog for a search path.
+	In(path []string) plan.Catalog
+	DefinitionReader
+}
+
+// PrivilegeReader is what a catalog tells of who may do what.
+type PrivilegeReader interface {
+	Access() *access.Model
+	Protected(oid uint32) (access.Object, bool)
+	ProtectedIn(space string, kind access.Kind) []access.Object
+	Allowed(*access.Rights, fn.PrivilegeQuestion) (allowed, known bool)
+	SeesFigures(rights *access.Rights, oid uint32) bool
+	MadeOf(oid uint32) ([]access.Object, *plan.Relation, error)
+	KeyedBelow(ids []uint32) *schema.Table
+	Policy(id uint32) (*pb.SQLObject, *PolicyDefinition, error)
+	Rule(p *access.Policy, text string, t *schema.Table) (*plan.RowRule, error)
+}
+
+// DefinitionReader is what statements that change definitions ask of a catalog.
+type DefinitionReader interface {
+	Find(ctx context.Context, path []string, schemaName, name string) (*Known, error)
+	ByID(id uint32) *Known
+	Columns(k *Known) *schema.Table
+	Objects() []*pb.SQLObject
+	Object(id uint32) *pb.SQLObject
+	TableID(raw string) uint32
+	ObjectNamed(kind, raw string) *pb.SQLObject
+	Dependents(id uint32) []*pb.SQLObject
+	TableNames(space string) []string
+	TableSummaries() []TableSummary
+	ColumnSummaries(oid uint32) []ColumnSummary
+	CreateTableSQL(oid uint32) (string, error)
+	FunctionByID(id uint32) *plan.Function
+	Defined(id uint32) (*Defined, error)
+	Rollups(table uint32) []*Defined
+	Sequence(oid uint32) *KnownSequence
+	SequenceOf(table, column uint32) uint32
+	ExpressionUses() map[uint32][]ExpressionUse
+	Referring(table string) []Referrer
+}

@@ -1,0 +1,209 @@
+package cursor
+
+import (
+	"math"
+	"strconv"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// fetchAll is the count of FETCH ALL.
+const fetchAll = math.MaxInt64
+
+// Fetch executes FETCH or MOVE, and sets the result of r. Begin must have been called.
+func (c *Cursor) Fetch(r *stmt.Execution, f *pg.FetchStmt) error {
+	rows := &fetchedRows{c: c, r: r, generation: c.generation}
+	if err := rows.seek(f.Direction, f.HowMany); err != nil {
+		c.Suspend()
+		return err
+	}
+	if f.Ismove {
+		n, err := rows.skip()
+		c.Suspend()
+		r.Tag, r.Columns = "MOVE "+strconv.FormatInt(n, 10), nil
+		return err
+	}
+	r.Tag, r.Columns, r.Rows = "FETCH", c.Columns, rows
+	return nil
+}
+
+// fetchedRows are the rows that a FETCH gives. They are read from the cursor as the client
+// takes them.
+type fetchedRows struct {
+	c          *Cursor
+	r          *stmt.Execution
+	generation int
+	left       int64 // rows to give
+	back       bool
+	// again gives the row on which the cursor stands.
+	again bool
+}
+
+// seek brings the cursor to where the rows begin, and finds out how many there are to be.
+func (f *fetchedRows) seek(dir pg.FetchDirection, n int64) error {
+	c := f.c
+	switch dir {
+	case pg.FetchDirection_FETCH_ABSOLUTE:
+		return f.absolute(n)
+	case pg.FetchDirection_FETCH_RELATIVE:
+		if n != 0 {
+			f.back, f.left = n < 0, abs(n)-1
+			if _, err := f.skip(); err != nil {
+				return err
+			}
+			f.left = 1
+			return nil
+		}
+	case pg.FetchDirection_FETCH_BACKWARD:
+		f.back = true
+	}
+	if n < 0 {
+		f.back, n = !f.back, abs(n)
+	}
+	f.left, f.again = n, n == 0 && c.pos > 0 && c.pos <= c.seen
+	if f.again {
+		f.left = 1
+	}
+	if f.back && !f.again && n > 0 && c.spool == nil {
+		return c.forwardOnly()
+	}
+	return nil
+}
+
+// abs is the size of n, of which the smallest number has none.
+func abs(n int64) int64 {
+	if n == math.MinInt64 {
+		return fetchAll
+	}
+	return max(n, -n)
+}
+
+// absolute goes to row n, from the end if it is negative, or before the first for 0.
+func (f *fetchedRows) absolute(n int64) error {
+	c := f.c
+	if n < 0 {
+		f.left = fetchAll
+		if _, err := f.skip(); err != nil {
+			return err
+		}
+		n = max(c.seen+1+n, 0)
+	}
+	f.left = min(n, 1)
+	n = max(n-1, 0) // the row before is where the cursor has to stand
+	switch {
+	case n < c.pos:
+		if c.spool == nil {
+			return c.forwardOnly()
+		}
+		c.pos = n
+	case n > c.pos:
+		f.left = n - c.pos
+		_, err := f.skip()
+		f.left = 1
+		return err
+	}
+	return nil
+}
+
+// skip moves over the rows and returns how many there were.
+func (f *fetchedRows) skip() (n int64, err error) {
+	for {
+		k, _, _, err := f.step()
+		if err != nil || k == 0 {
+			return n, err
+		}
+		n += int64(k)
+	}
+}
+
+// step moves over up to a batch of the rows that are left: k of b, from place i on, or down
+// from there. k is 0 at the end, where the cursor then stands outside of the rows.
+func (f *fetchedRows) step() (k int, b *column.Batch, i int, err error) {
+	c := f.c
+	if f.left == 0 {
+		return 0, nil, 0, nil
+	}
+	next := c.pos + 1
+	switch {
+	case f.again:
+		next = c.pos
+	case f.back && c.pos <= 1:
+		c.pos, f.left = 0, 0
+		return 0, nil, 0, nil
+	case f.back:
+		next = c.pos - 1
+	}
+	if b, i, err = c.at(next); err != nil {
+		return 0, nil, 0, err
+	}
+	switch {
+	case b == nil:
+		c.pos, f.left = c.seen+1, 0
+		return 0, nil, 0, nil
+	case f.again:
+		f.again, f.left = false, 0
+		return 1, b, i, nil
+	case f.back:
+		k = int(min(f.left, int64(i)+1))
+		c.pos -= int64(k)
+	default:
+		k = int(min(f.left, int64(b.N-i)))
+		c.pos += int64(k)
+	}
+	f.left -= int64(k)
+	return k, b, i, nil
+}
+
+// Columns implements rel.Rows.
+func (f *fetchedRows) Columns() []plan.OutCol { return f.c.Columns }
+
+// Next implements rel.Rows.
+func (f *fetchedRows) Next() (*column.Batch, error) {
+	if f.generation != f.c.generation {
+		return nil, sqlerr.New(sqlerr.ObjectNotInState, "cannot continue this FETCH: another statement has used cursor %q since the FETCH began", f.c.name)
+	}
+	k, b, i, err := f.step()
+	f.r.Notices = append(f.r.Notices, f.c.notices...)
+	if f.c.notices = nil; f.c.stats != nil {
+		f.r.Stats, f.c.stats = f.c.stats, nil
+	}
+	switch {
+	case err != nil || k == 0:
+		return nil, err
+	case !f.back:
+		return b.Slice(i, i+k), nil
+	}
+	out := &column.Batch{N: k, Cols: make([]*column.Vector, len(b.Cols))}
+	for n, v := range b.Cols {
+		out.Cols[n] = column.New(v.Type, k)
+		for row := i; row > i-k; row-- {
+			out.Cols[n].AppendFrom(v, row)
+		}
+	}
+	return out, nil
+}
+
+// Close implements rel.Rows: the cursor waits for its next turn.
+func (f *fetchedRows) Close() {
+	if f.generation == f.c.generation {
+		f.c.Suspend()
+	}
+}
+
+// FetchRest makes the remaining rows the result of r. Begin must have been called.
+func (c *Cursor) FetchRest(r *stmt.Execution) {
+	r.Tag, r.Columns, r.Rows = "SELECT", c.Columns, &fetchedRows{c: c, r: r, generation: c.generation, left: fetchAll}
+}
+
+// Unread moves the cursor that r reads, if any, back over the last rows of the latest batch.
+func Unread(r *stmt.Execution, rows int) {
+	if f, ok := r.Rows.(*fetchedRows); ok && rows > 0 {
+		f.c.pos -= int64(rows)
+		f.left += int64(rows)
+	}
+}

@@ -1,0 +1,106 @@
+package cursor
+
+import (
+	"errors"
+	"sort"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/batchcodec"
+)
+
+// spool are the rows of a cursor by their numbers: the first of them encoded in
+// memory, the others in a temporary file.
+type spool struct {
+	spill *resource.Spill
+	// inMemory tells that rows are kept only while memory is enough for all of them.
+	inMemory    bool
+	blocks      []spoolBlock
+	memoryBytes int // bytes in memory
+	file        *resource.SpillFile
+	// latest is a block that was read last, since a client reads a few rows at a time.
+	latest int
+	batch  *column.Batch
+}
+
+// spoolBlock is a batch of rows.
+type spoolBlock struct {
+	first int64 // number of its first row
+	rows  int
+	data  []byte // nil for a block in the file
+	at    int64  // in the file
+	size  int
+}
+
+// spoolMemoryBytes is what a cursor keeps in memory, in bytes.
+const spoolMemoryBytes = 256 << 10
+
+// errSpoolFull tells that memory is not enough for rows that are kept only there.
+var errSpoolFull = errors.New("session: the rows of the cursor have been released")
+
+// add keeps the rows of a batch, the first of which has the number first.
+func (k *spool) add(b *column.Batch, first int64) error {
+	if b.N == 0 {
+		return nil
+	}
+	data, err := batchcodec.Encode(b)
+	if err != nil {
+		return err
+	}
+	block := spoolBlock{first: first, rows: b.N, size: len(data)}
+	if k.file == nil && k.memoryBytes+len(data) <= spoolMemoryBytes {
+		block.data = data
+		k.memoryBytes += len(data)
+	} else if k.inMemory {
+		return errSpoolFull
+	} else if block.at, err = k.write(data); err != nil {
+		return err
+	}
+	k.blocks = append(k.blocks, block)
+	return nil
+}
+
+func (k *spool) write(data []byte) (at int64, err error) {
+	if k.file == nil {
+		if k.spill == nil {
+			return 0, sqlerr.New(sqlerr.DiskFull, "cannot store the rows of the cursor because no directory for temporary files is configured").
+				WithHint("Set --spill-bytes, or declare the cursor WITHOUT HOLD and NO SCROLL.")
+		}
+		if k.file, err = k.spill.Create("cursor"); err != nil {
+			return 0, err
+		}
+	}
+	at = k.file.Size()
+	_, err = k.file.Write(data)
+	return at, err
+}
+
+// at returns the batch that has row n and its place there. The row must be there.
+func (k *spool) at(n int64) (*column.Batch, int, error) {
+	i := sort.Search(len(k.blocks), func(i int) bool { return k.blocks[i].first > n }) - 1
+	b := &k.blocks[i]
+	if k.batch == nil || k.latest != i {
+		data := b.data
+		if data == nil {
+			data = make([]byte, b.size)
+			if _, err := k.file.ReadAt(data, b.at); err != nil {
+				return nil, 0, err
+			}
+		}
+		batch, err := batchcodec.Decode(data)
+		if err != nil {
+			return nil, 0, err
+		}
+		k.batch, k.latest = batch, i
+	}
+	return k.batch, int(n - b.first), nil
+}
+
+// close forgets the rows; nil is fine.
+func (k *spool) close() {
+	if k != nil {
+		k.file.Close()
+		k.blocks, k.batch = nil, nil
+	}
+}

@@ -1,0 +1,81 @@
+package cursor
+
+import (
+	"github.com/alluviumdb/alluvium/broker/authz"
+	"github.com/alluviumdb/alluvium/broker/leaf"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// StoredResult is the answer of a query that is kept for a client who takes rows by their numbers. It
+// outlives its session and is used by one goroutine at a time.
+type StoredResult struct {
+	cursor *Cursor
+	ctx    *fn.Context
+	id     string
+}
+
+// StoreResult reads a query to its end and spools its rows. It takes ownership of the query.
+func StoreResult(ctx *fn.Context, id string, columns []plan.OutCol, query Source, watch *authz.Watch, spill *resource.Spill) (*StoredResult, error) {
+	k := &StoredResult{ctx: ctx, id: id, cursor: &Cursor{
+		Columns: columns, query: query, watch: watch, first: 1, spool: &spool{spill: spill},
+	}}
+	if err := k.cursor.materialize(spill); err != nil {
+		k.Close()
+		return nil, err
+	}
+	return k, nil
+}
+
+// QueryID is the id that the query had.
+func (k *StoredResult) QueryID() string { return k.id }
+
+// Columns describes the rows.
+func (k *StoredResult) Columns() []plan.OutCol { return k.cursor.Columns }
+
+// FnContext is the context in which values are printed.
+func (k *StoredResult) FnContext() *fn.Context { return k.ctx }
+
+// Count is the number of rows.
+func (k *StoredResult) Count() int64 { return k.cursor.seen }
+
+// Bytes is how much the rows take.
+func (k *StoredResult) Bytes() int64 {
+	n := int64(0)
+	for i := range k.cursor.spool.blocks {
+		n += int64(k.cursor.spool.blocks[i].size)
+	}
+	return n
+}
+
+// Stats returns what the servers did for the query.
+func (k *StoredResult) Stats() leaf.Stats {
+	if k.cursor.stats == nil {
+		return leaf.Stats{}
+	}
+	return *k.cursor.stats
+}
+
+// Page gives up to n rows behind the first skip to f, in batches that are valid during the call.
+func (k *StoredResult) Page(skip, n int64, f func(*column.Batch) error) error {
+	if err := k.cursor.watch.Check(); err != nil {
+		return err
+	}
+	for n > 0 && skip < k.Count() {
+		b, i, err := k.cursor.spool.at(skip + 1)
+		if err != nil {
+			return err
+		}
+		rows := int(min(n, int64(b.N-i)))
+		if err := f(b.Slice(i, i+rows)); err != nil {
+			return err
+		}
+		skip, n = skip+int64(rows), n-int64(rows)
+	}
+	return nil
+}
+
+// Close forgets the rows.
+func (k *StoredResult) Close() { k.cursor.close() }

@@ -1,0 +1,61 @@
+package syntax
+
+import (
+	"cmp"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// Unguarded exempts an internal query from privileges, row policies and masks. The client must have
+// written no part of the query except names.
+func Unguarded(parsed *sql.Statement) *sql.Statement {
+	parsed.Unguarded = true
+	return parsed
+}
+
+// PermanentTableRef is TableRef for the raw name of a table that is not temporary.
+func PermanentTableRef(raw, alias string) *pg.RangeVar {
+	space, name := schema.SplitSchema(raw)
+	return sql.Table(cmp.Or(space, schema.PublicSchema), name, alias)
+}
+
+// CastNode converts an expression to a type.
+func CastNode(x *pg.Node, to schema.Type) *pg.Node { return sql.Cast(x, TypeNameOf(to)) }
+
+func TypeNameOf(t schema.Type) *pg.TypeName {
+	name := func(s string) *pg.Node { return &pg.Node{Node: &pg.Node_String_{String_: &pg.String{Sval: s}}} }
+	out := &pg.TypeName{Names: []*pg.Node{name("pg_catalog"), name(fn.InternalName(t.Base()))}, Typemod: -1, Location: -1}
+	if t.List {
+		out.ArrayBounds = []*pg.Node{{Node: &pg.Node_Integer{Integer: &pg.Integer{Ival: -1}}}}
+	}
+	return out
+}
+
+// CopySelect makes a shallow copy of a statement.
+func CopySelect(dst, src *pg.SelectStmt) {
+	dst.DistinctClause, dst.IntoClause, dst.TargetList, dst.FromClause = src.DistinctClause, src.IntoClause, src.TargetList, src.FromClause
+	dst.WhereClause, dst.GroupClause, dst.GroupDistinct, dst.HavingClause = src.WhereClause, src.GroupClause, src.GroupDistinct, src.HavingClause
+	dst.WindowClause, dst.ValuesLists, dst.SortClause = src.WindowClause, src.ValuesLists, src.SortClause
+	dst.LimitOffset, dst.LimitCount, dst.LimitOption, dst.LockingClause = src.LimitOffset, src.LimitCount, src.LimitOption, src.LockingClause
+	dst.WithClause, dst.Op, dst.All, dst.Larg, dst.Rarg = src.WithClause, src.Op, src.All, src.Larg, src.Rarg
+}
+
+// InternalColumn names a column for the session itself: the client must not get its value.
+func InternalColumn(parts ...string) *pg.Node {
+	c := sql.Column(parts...)
+	c.GetColumnRef().Location = plan.OwnLocation
+	return c
+}
+
+// ResTarget returns an output column without a name.
+func ResTarget(v *pg.Node) *pg.Node { return sql.As(v, "") }
+
+// SelectAll returns SELECT * of a relation.
+func SelectAll(name string) *pg.Node {
+	return sql.Select{Columns: []*pg.Node{sql.Star()}, From: sql.From(sql.Table("", name, ""))}.Node()
+}

@@ -1,0 +1,258 @@
+package sequence
+
+import (
+	"context"
+	"errors"
+	"sync"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/broker/authz"
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/ddl"
+	"github.com/alluviumdb/alluvium/broker/settings"
+	"github.com/alluviumdb/alluvium/broker/txn"
+	"github.com/alluviumdb/alluvium/internal/access"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+)
+
+// Numbers of sequences are drawn from the cluster's log many at a time, and given out here. No
+// other broker gets them: what a broker does not give out is a gap.
+
+// Cache are the numbers that a broker has drawn of each sequence, by its id.
+type Cache struct {
+	mu sync.Mutex
+	of map[uint32]*cachedRange
+}
+
+// cachedRange is a range of numbers that are not given out yet.
+type cachedRange struct {
+	mu        sync.Mutex // held while more are drawn
+	version   uint32     // of the sequence
+	def       *catalog.Sequence
+	next, end uint64 // places in the sequence
+	size      uint64 // of the last range
+}
+
+const (
+	minAllocation = 32
+	maxAllocation = 1 << 16
+
+	// maxSetAttempts bounds the attempts of a setval that conflicts with other changes.
+	maxSetAttempts = 4
+)
+
+func (d *Cache) get(id uint32) *cachedRange {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.of == nil {
+		d.of = map[uint32]*cachedRange{}
+	}
+	if d.of[id] == nil {
+		d.of[id] = &cachedRange{}
+	}
+	return d.of[id]
+}
+
+// nextValue returns the next number. A sequence that was changed since the numbers were drawn has
+// others.
+func (d *cachedRange) nextValue(ctx context.Context, def txn.DDLApplier, q *catalog.KnownSequence) (int64, error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.version < q.Object.Version && d.def != nil && *d.def == *q.Sequence { // it has another name
+		d.version = q.Object.Version
+	}
+	if d.next == d.end || d.version < q.Object.Version {
+		count := min(max(2*d.size, minAllocation), maxAllocation, q.Few())
+		count = max(count, min(uint64(q.Cache), maxAllocation))
+		o, err := def.Draw(ctx, q.Object.Id, count)
+		if err != nil {
+			return 0, txn.AllocationError(err)
+		}
+		read, err := catalog.ReadSequence(o)
+		if err != nil {
+			return 0, err
+		}
+		d.def, d.version, d.next, d.end, d.size = read, o.Version, o.Drawn-count, o.Drawn, count
+	}
+	d.next++
+	return valueAt(q.Object.Name, d.def, d.next-1)
+}
+
+func valueAt(name string, q *catalog.Sequence, n uint64) (int64, error) {
+	v, ok := q.Value(n)
+	if ok {
+		return v, nil
+	}
+	if q.Increment < 0 {
+		return 0, sqlerr.New(sqlerr.SequenceLimit, "nextval: reached minimum value of sequence %q (%d)", catalog.BaseName(name), q.Min)
+	}
+	return 0, sqlerr.New(sqlerr.SequenceLimit, "nextval: reached maximum value of sequence %q (%d)", catalog.BaseName(name), q.Max)
+}
+
+// lastValues are what a session drew last, by the raw names of the sequences.
+type lastValues struct {
+	mu   sync.Mutex
+	of   map[string]int64
+	last string
+}
+
+// Sequences executes the sequence functions of one session.
+type Sequences struct {
+	cache    *Cache
+	settings *settings.Values
+	txn      *txn.Txn
+	authz    *authz.Checker
+	numbers  lastValues
+}
+
+// New returns the sequence functions of a session. All sessions of a broker share cache.
+func New(cache *Cache, values *settings.Values, tx *txn.Txn, az *authz.Checker) *Sequences {
+	return &Sequences{cache: cache, settings: values, txn: tx, authz: az}
+}
+
+// Discard clears currval and lastval, as DISCARD SEQUENCES does.
+func (s *Sequences) Discard() {
+	l := &s.numbers
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.of, l.last = nil, ""
+}
+
+func (l *lastValues) set(name string, v int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.of == nil {
+		l.of = map[string]int64{}
+	}
+	l.of[name], l.last = v, name
+}
+
+// checkWritable refuses to change a sequence where the session may only read.
+func (s *Sequences) checkWritable(function string) error {
+	switch on, _ := s.settings.Get("transaction_read_only"); {
+	case s.authz.ReadsOnly:
+		return txn.ErrReadOnlyRequest
+	case on == "on":
+		return sqlerr.New(sqlerr.ReadOnlyTransaction, "cannot execute %s() in a read-only transaction", function)
+	case s.txn.Definer == nil:
+		return sqlerr.Unsupported("using sequences on this server")
+	}
+	return s.authz.CheckNotReadOnly()
+}
+
+// NextValue implements fn.Sequences.
+func (s *Sequences) NextValue(ctx *fn.Context, oid uint32) (v int64, err error) {
+	if err := s.checkWritable("nextval"); err != nil {
+		return 0, err
+	}
+	q, err := s.authz.Sequence(oid, access.Usage|access.Update)
+	if err != nil {
+		return 0, err
+	}
+	if o := s.txn.UncommittedSequence(q); o != nil {
+		s.numbers.mu.Lock()
+		o.Drawn++
+		n := o.Drawn - 1
+		s.numbers.mu.Unlock()
+		def, err := catalog.ReadSequence(o)
+		if err != nil {
+			return 0, err
+		}
+		v, err = valueAt(o.Name, def, n)
+		if err != nil {
+			return 0, err
+		}
+	} else if v, err = s.cache.get(q.Object.Id).nextValue(ctx, s.txn.Definer, q); err != nil {
+		return 0, err
+	}
+	s.numbers.set(q.Object.Name, v)
+	return v, nil
+}
+
+// CurrentValue implements fn.Sequences.
+func (s *Sequences) CurrentValue(oid uint32) (int64, error) {
+	l, name := &s.numbers, ""
+	if oid != 0 {
+		q, err := s.authz.Sequence(oid, access.Usage|access.Select)
+		if err != nil {
+			return 0, err
+		}
+		name = q.Object.Name
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if oid == 0 {
+		name = l.last
+	}
+	v, ok := l.of[name]
+	switch {
+	case !ok && oid == 0:
+		return 0, sqlerr.New(sqlerr.ObjectNotInState, "lastval is not yet defined in this session")
+	case !ok:
+		return 0, sqlerr.New(sqlerr.ObjectNotInState, "currval of sequence %q is not yet defined in this session", catalog.BaseName(name))
+	}
+	return v, nil
+}
+
+// SetValue implements fn.Sequences. Like nextval it cannot be rolled back.
+func (s *Sequences) SetValue(ctx *fn.Context, oid uint32, value int64, called bool) error {
+	if err := s.checkWritable("setval"); err != nil {
+		return err
+	}
+	for attempt := 1; ; attempt++ {
+		q, err := s.authz.Sequence(oid, access.Update)
+		if err != nil {
+			return err
+		}
+		if value < q.Min || value > q.Max {
+			return sqlerr.New(sqlerr.NumericOutOfRange, "setval: value %d is out of bounds for sequence %q (%d..%d)", value, catalog.BaseName(q.Object.Name), q.Min, q.Max)
+		}
+		next := *q.Sequence
+		next.Last, next.Called, next.Set = value, called, next.Set+1
+		if called {
+			s.numbers.set(q.Object.Name, value)
+		}
+		put, err := ddl.PutObjectCommand(ddl.CopyObject(q.Object, q.Object.Name), catalog.Definition{Sequence: &next})
+		if err != nil {
+			return err
+		}
+		if o := s.txn.UncommittedSequence(q); o != nil {
+			o.Definition, o.Drawn = put.GetPutObject().Object.Definition, 0
+			return nil
+		}
+		_, err = s.txn.Definer.Define(ctx, s.txn.DefineRequest(put))
+		if attempt < maxSetAttempts && errors.Is(err, api.ErrConflict) {
+			continue
+		}
+		return txn.DDLError(err, sqlerr.SerializationFailure)
+	}
+}
+
+// SequenceState implements fn.Sequences.
+func (s *Sequences) SequenceState(ctx *fn.Context, oid uint32) (last int64, called bool, err error) {
+	q, err := s.authz.Sequence(oid, access.Usage|access.Select)
+	if err != nil {
+		return 0, false, err
+	}
+	o := s.txn.UncommittedSequence(q)
+	if o == nil {
+		if o, err = s.txn.Definer.Draw(ctx, q.Object.Id, 0); err != nil {
+			return 0, false, txn.AllocationError(err)
+		}
+	}
+	def, err := catalog.ReadSequence(o)
+	if err != nil {
+		return 0, false, err
+	}
+	drawn := o.Drawn
+	if d := s.cache.get(q.Object.Id); o.Id != 0 { // what lies here was not given out
+		d.mu.Lock()
+		if d.end == drawn && d.version == o.Version {
+			drawn = d.next
+		}
+		d.mu.Unlock()
+	}
+	last, called = def.LastOf(drawn)
+	return last, called, nil
+}

@@ -1,0 +1,106 @@
+package session
+
+import (
+	"context"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/broker/authz"
+	"github.com/alluviumdb/alluvium/broker/cursor"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+)
+
+// Bind makes a portal of a query with its parameters. It is a cursor like those of DECLARE,
+// so that FETCH and MOVE work on it, and runs once there is a need for rows.
+func (s *Session) Bind(ctx context.Context, name string, p *stmt.Prepared, params []column.Value) error {
+	return s.cursors.Bind(s.cursorSpec(ctx, name, p.Text(), p, params))
+}
+
+func (s *Session) cursorSpec(ctx context.Context, name, text string, query *stmt.Prepared, params []column.Value) cursor.Spec {
+	start := func() (cursor.Source, *authz.Watch, error) {
+		r, err := s.Execute(ctx, query, params, ExecuteOptions{Paused: true})
+		if err != nil {
+			return nil, nil, err
+		}
+		return r, r.exec.Watch, nil
+	}
+	return cursor.Spec{Name: name, Text: text, Columns: query.Columns, Savepoints: len(s.block.saves), Start: start}
+}
+
+// Declared returns the description of an open cursor, nil if there is none of that name.
+func (s *Session) Declared(name string) *stmt.Prepared {
+	if c := s.cursors.Find(name); c != nil && name != "" {
+		return &stmt.Prepared{Columns: c.Columns}
+	}
+	return nil
+}
+
+// ReadPortal returns the rows of a portal from where it stands.
+func (s *Session) ReadPortal(name string) (*Result, error) {
+	c := s.cursors.Find(name)
+	switch {
+	case s.block.failed:
+		return nil, inFailedBlock()
+	case c == nil:
+		return nil, sqlerr.New(sqlerr.InvalidCursorName, "portal %q does not exist", name)
+	}
+	r := s.newResult(&stmt.Prepared{})
+	r.cursor = c
+	if err := c.Begin(); err != nil {
+		return nil, err
+	}
+	c.FetchRest(&r.exec)
+	return r, nil
+}
+
+// ClosePortal closes a portal; an unknown name is no error.
+func (s *Session) ClosePortal(name string) {
+	s.cursors.Remove(name)
+}
+
+// Return gives back the last rows of the latest batch, which the client did not take: the
+// portal then stands before them.
+func (r *Result) Return(rows int) {
+	cursor.Unread(&r.exec, rows)
+}
+
+// declare opens a cursor over the query of p.
+func (s *Session) declare(ctx context.Context, r *Result, p *stmt.Prepared, d *pg.DeclareCursorStmt, params []column.Value) error {
+	if d.Options&cursor.OptionHold == 0 && !s.txn.InBlock() {
+		return sqlerr.New(sqlerr.NoActiveTransaction, "DECLARE CURSOR can only be used in transaction blocks").
+			WithHint("Start a transaction block first, or declare the cursor WITH HOLD.")
+	}
+	spec := s.cursorSpec(ctx, d.Portalname, p.Text(), p.Inner, params)
+	if err := s.cursors.Declare(spec, d.Options, s.txn.IsOpen()); err != nil {
+		return err
+	}
+	r.exec.Tag = "DECLARE CURSOR"
+	return nil
+}
+
+// fetch carries out FETCH, whose rows are then read from the result, and MOVE.
+func (s *Session) fetch(r *Result, f *pg.FetchStmt) error {
+	c, err := s.cursors.Get(f.Portalname)
+	if err != nil {
+		return err
+	}
+	if err := c.Begin(); err != nil {
+		return err
+	}
+	r.cursor = c
+	return c.Fetch(&r.exec, f)
+}
+
+// StoreResult runs a query to its end and keeps the rows: the first in memory, the others in a file.
+func (s *Session) StoreResult(ctx context.Context, p *stmt.Prepared, params []column.Value) (*cursor.StoredResult, error) {
+	if !p.Reads() {
+		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "only the results of read-only queries can be stored")
+	}
+	query, err := s.Execute(ctx, p, params, ExecuteOptions{})
+	if err != nil {
+		return nil, err
+	}
+	return cursor.StoreResult(s.FnContext(context.WithoutCancel(ctx)), query.QueryID(), p.Columns, query, query.exec.Watch, s.eng.cfg.Spill)
+}

@@ -1,0 +1,252 @@
+package session
+
+import (
+	"context"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/locks"
+	"github.com/alluviumdb/alluvium/broker/txn"
+	"github.com/alluviumdb/alluvium/internal/access"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+)
+
+// KnownSince implements fn.Historian.
+func (f sessionFuncs) KnownSince(table uint32) (commit uint64, micros int64) {
+	if w := f.s.eng.cfg.Writer; w != nil {
+		return w.KnownSince(table)
+	}
+	return 0, 0
+}
+
+// ErasuresSinceTag implements fn.Historian.
+func (f sessionFuncs) ErasuresSinceTag(name string) ([]uint64, error) {
+	w, err := f.s.txn.HistoryPruner("erasures_since_tag")
+	if err != nil {
+		return nil, err
+	}
+	tag, _ := api.Names(f.s.txn.Catalog().ObjectNamed(catalog.KindTag, name))
+	if tag == nil {
+		return nil, sqlerr.New(sqlerr.UnknownCommit, "tag %q does not exist", name).WithHint("Query system.tags to list the existing tags.")
+	}
+	return w.Erasures(tag.Table, tag.Commit), nil
+}
+
+func (f sessionFuncs) NextValue(ctx *fn.Context, oid uint32) (v int64, err error) {
+	return f.s.sequences.NextValue(ctx, oid)
+}
+
+func (f sessionFuncs) CurrentValue(oid uint32) (int64, error) { return f.s.sequences.CurrentValue(oid) }
+
+func (f sessionFuncs) SetValue(ctx *fn.Context, oid uint32, value int64, called bool) error {
+	return f.s.sequences.SetValue(ctx, oid, value, called)
+}
+
+func (f sessionFuncs) SequenceState(ctx *fn.Context, oid uint32) (last int64, called bool, err error) {
+	return f.s.sequences.SequenceState(ctx, oid)
+}
+
+func (f sessionFuncs) Cursors() []fn.Cursor { return f.s.cursors.List() }
+
+var _ catalog.Viewer = sessionFuncs{}
+
+// sessionFuncs answers the questions of SQL functions about a session.
+type sessionFuncs struct{ s *Session }
+
+func (s *Session) funcs() fn.Session { return sessionFuncs{s} }
+
+func (f sessionFuncs) Database() string { return f.s.opt.Database }
+
+func (f sessionFuncs) SearchPath() []string { return f.s.settings.SearchPath() }
+
+func (f sessionFuncs) Setting(name string) (string, bool) { return f.s.settings.Get(name) }
+
+func (f sessionFuncs) BackendPID() int32 { return f.s.pid }
+
+func (f sessionFuncs) EndBackend(pid int32, session bool) bool {
+	if f.s.authz.CheckNotReadOnly() != nil { // a token with filters has the name of its maker, whose sessions are not its own
+		return false
+	}
+	return f.s.eng.CancelAnywhere(context.Background(), CancelRequest{PID: pid, Session: session, User: f.s.opt.User, All: f.s.authz.Rights().Can(access.Operate)})
+}
+
+func (f sessionFuncs) SetSetting(name, value string, local bool) error {
+	if f.s.opt.ReadsOnly { // other users can read some settings, such as application_name
+		return txn.ErrReadOnlyRequest
+	}
+	if tx := &f.s.block; tx.onCommit == nil { // the statement is its own transaction; see endStatement
+		tx.before, tx.onCommit = f.s.settings.Clone(), f.s.settings.Clone()
+	}
+	return f.s.setScoped(name, value, local)
+}
+
+func (f sessionFuncs) LookupRegclass(name string) (uint32, bool) {
+	return f.s.txn.Catalog().LookupRegclass(f.s.settings.SearchPath(), name)
+}
+
+func (f sessionFuncs) RegclassName(oid uint32) (string, bool) {
+	return f.s.txn.Catalog().RegclassName(oid)
+}
+
+func (f sessionFuncs) LookupRegtype(name string) (uint32, bool) {
+	return f.s.txn.Catalog().LookupRegtype(name)
+}
+
+func (f sessionFuncs) LookupRegproc(name string) (uint32, bool) {
+	return f.s.txn.Catalog().LookupRegproc(name)
+}
+
+func (f sessionFuncs) RegprocName(oid uint32) (string, bool) {
+	return f.s.txn.Catalog().RegprocName(oid)
+}
+
+func (f sessionFuncs) LookupRegnamespace(name string) (uint32, bool) {
+	return f.s.txn.Catalog().LookupRegnamespace(name)
+}
+
+func (f sessionFuncs) RegnamespaceName(oid uint32) (string, bool) {
+	return f.s.txn.Catalog().RegnamespaceName(oid)
+}
+
+func (f sessionFuncs) TableVisible(oid uint32) bool {
+	return f.s.txn.Catalog().TableVisible(f.s.settings.SearchPath(), oid)
+}
+
+func (f sessionFuncs) RoleName(oid uint32) (string, bool) { return f.s.txn.Catalog().RoleName(oid) }
+
+func (f sessionFuncs) LookupRole(name string) (uint32, bool) {
+	return f.s.txn.Catalog().LookupRole(name)
+}
+
+func (f sessionFuncs) RegtypeName(oid uint32) (string, bool) {
+	return f.s.txn.Catalog().RegtypeName(oid)
+}
+
+func (f sessionFuncs) IndexDef(oid uint32, n int) (string, bool) {
+	return f.s.txn.Catalog().IndexDef(oid, n)
+}
+
+func (f sessionFuncs) ConstraintDef(oid uint32) (string, bool) {
+	return f.s.txn.Catalog().ConstraintDefIn(f.s.settings.SearchPath(), oid)
+}
+
+func (f sessionFuncs) ViewDef(oid uint32) (string, bool) {
+	return f.s.txn.Catalog().ViewDefIn(f.s.settings.SearchPath(), oid)
+}
+
+func (f sessionFuncs) FunctionText(oid uint32, part fn.FunctionPart) (string, bool) {
+	return f.s.txn.Catalog().FunctionText(oid, part)
+}
+
+func (f sessionFuncs) Description(oid uint32, sub int32) (string, bool) {
+	return f.s.txn.Catalog().Description(oid, sub)
+}
+
+func (f sessionFuncs) Notify(channel, payload string) error { return f.s.Notify(channel, payload) }
+
+func (f sessionFuncs) ListeningChannels() []string { return f.s.ListeningChannels() }
+
+func (f sessionFuncs) TakesWrites(oid uint32) bool { return f.s.txn.Catalog().TakesWrites(oid) }
+
+func (f sessionFuncs) RelationBytes(oid uint32) int64 {
+	if !f.s.txn.Catalog().SeesFigures(f.s.authz.Rights(), oid) {
+		return 0
+	}
+	return f.s.txn.Catalog().RelationBytes(oid)
+}
+
+func (f sessionFuncs) DatabaseBytes() int64 { return f.s.txn.Catalog().DatabaseBytes() }
+
+// Rights implements catalog.Viewer.
+func (f sessionFuncs) Rights() *access.Rights { return f.s.authz.Rights() }
+
+// Allowed implements fn.Privileged.
+func (f sessionFuncs) Allowed(q fn.PrivilegeQuestion) (allowed, known bool) {
+	return f.s.txn.Catalog().Allowed(f.s.authz.RightsOf(q.User), q)
+}
+
+// HasRole implements fn.Privileged.
+func (f sessionFuncs) HasRole(user, role, how string) bool {
+	r := f.s.authz.RightsOf(user)
+	return map[string]func(string) bool{"member": r.Member, "usage": r.Has, "set": r.MayBecome, "admin": r.Administers}[how](role)
+}
+
+// RowSecurity implements fn.Privileged.
+func (f sessionFuncs) RowSecurity(table uint32) bool {
+	o, ok := f.s.txn.Catalog().Protected(table)
+	return ok && f.s.authz.Rights().Rows(o, access.Select) != nil
+}
+
+// Attribute implements fn.Privileged.
+func (f sessionFuncs) Attribute(name string) (string, bool) {
+	return f.s.authz.Rights().Attribute(strings.ToLower(name))
+}
+
+// SessionUser implements fn.Privileged.
+func (f sessionFuncs) SessionUser() string { return f.s.authz.Identity().SessionUser }
+
+// SequenceOf implements fn.Sequences.
+func (f sessionFuncs) SequenceOf(table, name string) (string, error) {
+	oid, ok := f.LookupRegclass(table)
+	if !ok {
+		return "", sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", table)
+	}
+	k := f.s.txn.Catalog().ByID(catalog.ObjectID(oid))
+	if k == nil || k.Table == nil {
+		return "", nil
+	}
+	i := k.Table.Schema.Index(name)
+	if i < 0 {
+		return "", sqlerr.New(sqlerr.UndefinedColumn, "column %q of relation %q does not exist", name, table)
+	}
+	found := f.s.txn.Catalog().Sequence(f.s.txn.Catalog().SequenceOf(k.ID, k.Table.Schema.Fields[i].ID))
+	if found == nil {
+		return "", nil
+	}
+	return catalog.QualifiedName(found.Object.Name), nil
+}
+
+// SeesUsageOf implements fn.Session.
+func (f sessionFuncs) SeesUsageOf(user string) bool {
+	return user == f.s.opt.User || f.s.authz.Rights().Can(access.Monitor)
+}
+
+// ReadsAudit implements fn.Session.
+func (f sessionFuncs) ReadsAudit() error { return f.s.audit.AuthorizeRead(f.s.running.Load()) }
+
+// Statements implements fn.SessionObjects.
+func (f sessionFuncs) Statements() []fn.PreparedStatement {
+	out := make([]fn.PreparedStatement, 0, len(f.s.stored))
+	for name, p := range f.s.stored {
+		if name == "" {
+			continue
+		}
+		params := make([]uint32, len(p.ParamTypes))
+		for i, t := range p.ParamTypes {
+			params[i] = t.OID()
+		}
+		out = append(out, fn.PreparedStatement{Name: name, Text: p.Text(), Params: params, Stored: p.StoredAt, FromSQL: p.FromSQL})
+	}
+	return out
+}
+
+// AdvisoryLock implements fn.AdvisoryLocker.
+func (f sessionFuncs) AdvisoryLock(ctx context.Context, l fn.AdvisoryLock, wait bool) (bool, error) {
+	if f.s.opt.SingleRequest && !l.Transaction {
+		return false, sqlerr.Unsupported("a session-level advisory lock over HTTP").
+			WithHint("An HTTP session ends with its request. Use pg_advisory_xact_lock, or connect with the PostgreSQL protocol.")
+	}
+	return f.s.acquireLock(wait, func(h *locks.Holder, w *locks.Wait) (bool, error) {
+		return h.LockAdvisory(ctx, advisoryOf(l), l.Transaction, w)
+	})
+}
+
+// AdvisoryUnlock implements fn.AdvisoryLocker.
+func (f sessionFuncs) AdvisoryUnlock(l fn.AdvisoryLock) bool {
+	return f.s.txn.Locks.Load().Unlock(advisoryOf(l))
+}
+
+// AdvisoryUnlockAll implements fn.AdvisoryLocker.
+func (f sessionFuncs) AdvisoryUnlockAll() { f.s.txn.Locks.Load().UnlockAll() }

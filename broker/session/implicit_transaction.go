@@ -1,0 +1,134 @@
+package session
+
+import (
+	"context"
+	"slices"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/broker/settings"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/txn"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// Outside BEGIN and COMMIT, the statements of one Query message, one HTTP request or one pipeline
+// of the extended protocol form an implicit transaction. A front end calls BeginImplicit before
+// each statement, and then CommitImplicit after the last one or Fail after an error.
+//
+// A statement that is alone in its transaction opens none. It commits by itself, which lets the
+// broker retry it after a conflict and group its rows with the inserts of other sessions.
+
+// BeginImplicit opens an implicit transaction for a statement, unless a transaction is open or the
+// statement needs none. stmt is nil for an empty statement.
+func (s *Session) BeginImplicit(parsed *sql.Statement, scope txn.Scope) {
+	switch {
+	case s.txn.IsOpen():
+		s.txn.Scope = max(s.txn.Scope, scope)
+	case scope == txn.StatementScope && !s.settings.Parsed().Serializable: // else its reads need validation
+	case scope != txn.ScriptScope && (parsed == nil || runsAlone(parsed)):
+	default:
+		s.endStatement(s.block.onCommit)
+		s.openBlock()
+		s.txn.Scope = scope
+	}
+}
+
+// runsAlone reports whether a statement cannot run in a transaction. At the start of a pipeline,
+// such a statement takes effect immediately.
+func runsAlone(parsed *sql.Statement) bool {
+	if parsed.Command != nil {
+		return slices.Contains([]string{"EXPIRE", "ERASE", "ROLLBACK TABLE"}, parsed.Command.Name)
+	}
+	return parsed.Node.GetVacuumStmt().GetIsVacuumcmd() || parsed.Node.GetDiscardStmt().GetTarget() == pg.DiscardMode_DISCARD_ALL
+}
+
+// CommitImplicit commits the implicit transaction, if there is one. After an error, the
+// transaction has ended. The results of its statements must be closed.
+func (s *Session) CommitImplicit(ctx context.Context) error {
+	switch {
+	case s.txn.Explicit():
+		return nil
+	case !s.txn.IsOpen():
+		s.endStatement(s.block.onCommit)
+		return nil
+	case s.audit.TxnKind == "":
+		return s.commitBlock(ctx, false)
+	}
+	err := s.endAudited(ctx, "COMMIT")
+	if err != nil {
+		s.rollbackImplicit()
+	}
+	return err
+}
+
+func (s *Session) rollbackImplicit() {
+	if s.txn.IsOpen() && s.audit.TxnKind != "" {
+		_ = s.endAudited(context.Background(), "ROLLBACK") // the transaction ends below in any case
+	}
+	if s.txn.IsOpen() {
+		s.endBlock(s.block.before, false)
+	} else {
+		s.endStatement(s.block.before)
+	}
+}
+
+// endAudited ends an implicit transaction with a statement, so that the audit log records whether
+// the transaction's changes took effect.
+func (s *Session) endAudited(ctx context.Context, text string) error {
+	stmts, err := s.Parse(text)
+	if err != nil {
+		return err
+	}
+	r, err := s.Execute(ctx, &stmt.Prepared{Parsed: &stmts[0]}, nil, ExecuteOptions{})
+	if err != nil {
+		return err
+	}
+	r.Close()
+	return nil
+}
+
+// endStatement releases what a statement that opened no transaction held for its own duration.
+// next are the settings to continue with, nil if the statement did not call set_config.
+func (s *Session) endStatement(next *settings.Values) {
+	if next != nil {
+		s.restore(next)
+		s.block.before, s.block.onCommit = nil, nil
+	}
+	s.txn.Locks.Load().EndTransaction()
+}
+
+// CheckRequest rejects the statements of a single-request session if they depend on an earlier
+// request or could only affect a later one. It is called before any of them runs.
+func CheckRequest(stmts []sql.Statement) error {
+	const hint = "Each HTTP request is a separate session. Send all statements in one request, or use the PostgreSQL protocol."
+	open := false
+	var last *sql.Statement // ignoring transaction control
+	for i := range stmts {
+		t := stmts[i].Node.GetTransactionStmt()
+		switch t.GetKind() {
+		case pg.TransactionStmtKind_TRANS_STMT_BEGIN, pg.TransactionStmtKind_TRANS_STMT_START:
+			open = true
+		case pg.TransactionStmtKind_TRANS_STMT_COMMIT, pg.TransactionStmtKind_TRANS_STMT_ROLLBACK:
+			if !open {
+				return sqlerr.Unsupported("ending a transaction that did not begin in the same request").At(stmts[i].Offset).WithHint(hint)
+			}
+			open = t.Chain
+		}
+		if t == nil {
+			last = &stmts[i]
+		}
+	}
+	if open {
+		return sqlerr.Unsupported("leaving a transaction open at the end of a request").WithHint(hint)
+	}
+	if last == nil {
+		return nil
+	}
+	switch last.Node.Node.(type) {
+	case *pg.Node_VariableSetStmt, *pg.Node_PrepareStmt, *pg.Node_DeclareCursorStmt, *pg.Node_ListenStmt:
+		return sqlerr.Unsupported("ending a request with SET, PREPARE, DECLARE or LISTEN").At(last.Offset).WithHint(hint)
+	}
+	return nil
+}

@@ -1,0 +1,83 @@
+package session
+
+import (
+	"context"
+
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/internal/safego"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// longText is the length in bytes from which parsing is subject to statement_timeout, and from
+// which the syntax tree and the plan are charged to the statement's memory.
+const longText = 64 << 10
+
+// treeFactor is what a text's tree and plan take for each of its bytes.
+const treeFactor = 64
+
+// parseResult is the outcome of parsing a text.
+type parseResult struct {
+	stmts []sql.Statement
+	err   error
+}
+
+// parse parses a text. The grammar can't be interrupted: when the time of a long
+// text is over the client has its answer, and the parser ends by itself a moment
+// later, since texts are bounded.
+func (s *Session) parse(text string, pinot bool) ([]sql.Statement, error) {
+	if len(text) < longText {
+		return sql.Parse(text, pinot)
+	}
+	ctx, done, err := s.beginPlanning(context.Background(), text)
+	if err != nil {
+		return nil, err
+	}
+	result := make(chan parseResult, 1)
+	var stmts []sql.Statement
+	safego.Go(nil, func() (err error) {
+		stmts, err = sql.Parse(text, pinot)
+		return err
+	}, func(err error) {
+		result <- parseResult{stmts, err}
+		done()
+	})
+	select {
+	case p := <-result:
+		return p.stmts, p.err
+	case <-ctx.Done():
+		return nil, s.FnContext(ctx).Canceled()
+	}
+}
+
+// beginPlanning begins parsing or planning a text. The work ends with statement_timeout, because even
+// a short text can fold an expensive constant, and with a cancel request. Work on a long text is
+// also listed as a running statement and charged to the statement's memory. done ends it.
+func (s *Session) beginPlanning(ctx context.Context, text string) (_ context.Context, done func(), err error) {
+	limit := s.eng.cfg.MaxStatementTime
+	if t := s.settings.Parsed().Timeout; t > 0 {
+		limit = min(limit, t)
+	}
+	ctx, stop := context.WithTimeoutCause(ctx, limit, errTimeout)
+	ctx, cancel := context.WithCancelCause(ctx)
+	if len(text) < longText {
+		outer := s.cancelPlanning.Swap(&cancel)
+		return ctx, func() {
+			s.cancelPlanning.Store(outer)
+			stop()
+		}, nil
+	}
+	memory := s.eng.cfg.Memory.Open(ctx.Done(), s.MemoryLimit(), cancel)
+	q := &stmt.Running{ID: s.newID(), Text: text, Start: s.eng.now(), Cancel: cancel}
+	s.eng.begin(s, q)
+	done = func() {
+		stop()
+		cancel(nil)
+		memory.Close()
+		s.eng.end(s, q)
+	}
+	if err := memory.Take(int64(len(text)) * treeFactor); err != nil {
+		done()
+		return nil, nil, err
+	}
+	return ctx, done, nil
+}

@@ -1,0 +1,200 @@
+package session
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/alluviumdb/alluvium/broker/auditlog"
+	"github.com/alluviumdb/alluvium/broker/settings"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/internal/audit"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/rel"
+)
+
+// repeatAudit is a prepared REPEAT AUDIT: it gives the rows of an answer that the audit trail tells of, and fails
+// behind them if they are others. The query runs with the rights of who asks, in a session of its own that has the
+// settings and the time of the first one.
+type repeatAudit struct {
+	*audit.Line
+	session *Session
+}
+
+func (s *Session) prepareRepeat(ctx context.Context, p *stmt.Prepared, seq uint64) error {
+	if err := (sessionFuncs{s}).ReadsAudit(); err != nil {
+		return err
+	}
+	if s.eng.cfg.AuditEntry == nil {
+		return sqlerr.Unsupported("REPEAT AUDIT on this server")
+	}
+	line, err := s.eng.cfg.AuditEntry(ctx, seq)
+	switch {
+	case err != nil:
+		return err
+	case line.AnswerHash == "":
+		return sqlerr.New(sqlerr.ObjectNotInState, "cannot repeat audit log entry %d: the entry has no result hash to compare with", seq).WithHint("Only entries that have an answer_hash can be repeated.")
+	case line.Context == nil || line.Snapshot == "":
+		return sqlerr.New(sqlerr.ObjectNotInState, "cannot repeat the statement of audit log entry %d", seq).
+			WithHint("The statement must be a SELECT that read at least one table, and its original text must have been logged.")
+	}
+	x := repeatAudit{line, s}
+	then, query, err := x.open(ctx, s)
+	if err != nil {
+		return err
+	}
+	then.Close()
+	p.Statement, p.Columns = x, query.Columns
+	return nil
+}
+
+// open returns a session like the one of then, and the query.
+func (x repeatAudit) open(ctx context.Context, s *Session) (*Session, *stmt.Prepared, error) {
+	opt := s.opt
+	opt.Params, opt.Dialect, opt.DefaultLimit = map[string]string{"application_name": fmt.Sprint("REPEAT AUDIT ", x.Seq)}, fn.Postgres, x.Context.Limit
+	then, err := s.eng.Open(opt)
+	if err != nil {
+		return nil, nil, err
+	}
+	query, err := x.prepare(ctx, then)
+	if err != nil {
+		then.Close()
+		return nil, nil, err
+	}
+	return then, query, nil
+}
+
+func (x repeatAudit) prepare(ctx context.Context, then *Session) (*stmt.Prepared, error) {
+	c := x.Context
+	for _, name := range settings.ResultSettings {
+		v, ok := c.Settings[name]
+		if !ok {
+			v = settings.DefaultOf(name)
+		}
+		if err := then.set(name, v); err != nil {
+			return nil, err
+		}
+	}
+	// Temporal tables know their past for longer than a snapshot lasts.
+	if then.env.Present = x.Commit; !c.Temporal {
+		if err := then.set("snapshot", x.Snapshot); err != nil {
+			return nil, err
+		}
+	}
+	then.env.Pinot = plan.PinotRules{Defaults: c.Defaults, Multistage: !c.SingleStage}
+	then.openBlock()
+	then.block.start = c.NowMicros
+	params, err := x.parameters(then.FnContext(ctx))
+	if err != nil {
+		return nil, err
+	}
+	stmts, err := then.Parse(x.Statement)
+	if err != nil {
+		return nil, err
+	}
+	if len(stmts) != 1 || stmts[0].Node.GetSelectStmt() == nil || auditlog.KindOf(&stmts[0]) != audit.Query {
+		return nil, sqlerr.New(sqlerr.ObjectNotInState, "the statement of audit log entry %d is not a query", x.Seq)
+	}
+	if err := then.set("transaction_read_only", "on"); err != nil {
+		return nil, err
+	}
+	var types []schema.Type
+	for _, v := range params {
+		types = append(types, v.Type)
+	}
+	return then.Prepare(ctx, &stmts[0], types)
+}
+
+func (x repeatAudit) parameters(ctx *fn.Context) (out []column.Value, err error) {
+	for i, p := range x.Context.Parameters {
+		t, ok := fn.ParseTypeName(p.Type)
+		if !ok {
+			return nil, sqlerr.Unsupported(fmt.Sprintf("repeating a statement whose parameter $%d is of type %s", i+1, p.Type))
+		}
+		v := column.NullValue(t)
+		if p.Value != nil {
+			if v, err = fn.ParseText(ctx, []byte(*p.Value), t); err != nil {
+				return nil, err
+			}
+		}
+		out = append(out, v)
+	}
+	return out, nil
+}
+
+// Execute implements writing.
+func (x repeatAudit) Execute(ctx context.Context, _ *stmt.Env, r *stmt.Execution, p *stmt.Prepared, _ []column.Value) error {
+	s := x.session
+	if err := (sessionFuncs{s}).ReadsAudit(); err != nil { // the right may be gone since
+		return err
+	}
+	s.beginStatement(ctx, r, p.Text())
+	then, query, err := x.open(r.Ctx, s)
+	if err != nil {
+		return err
+	}
+	params, err := x.parameters(then.FnContext(r.Ctx))
+	if err == nil && !stmt.SameShape(&stmt.Prepared{Columns: p.Columns}, &stmt.Prepared{Columns: query.Columns}) {
+		err = sqlerr.New(sqlerr.FeatureNotSupported, "cached plan must not change result type")
+	}
+	var answer *Result
+	if err == nil {
+		answer, err = then.Execute(r.Ctx, query, params, ExecuteOptions{})
+	}
+	if err != nil {
+		then.Close()
+		return err
+	}
+	r.Tag, r.Rows = "SELECT", &repeatedRows{of: x, r: r, answer: answer}
+	return nil
+}
+
+// repeatedRows are those of a repetition.
+type repeatedRows struct {
+	of     repeatAudit
+	r      *stmt.Execution
+	answer *Result
+	digest auditlog.ResultHash
+}
+
+var _ rel.Rows = (*repeatedRows)(nil)
+
+// Columns implements rel.Rows.
+func (x *repeatedRows) Columns() []plan.OutCol { return x.answer.Columns() }
+
+// Next implements rel.Rows.
+func (x *repeatedRows) Next() (*column.Batch, error) {
+	b, err := x.answer.Next()
+	if b != nil {
+		x.digest.Add(b)
+	}
+	if b != nil || err != nil {
+		return b, err
+	}
+	if err := x.answer.Finish(); err != nil {
+		return nil, err
+	}
+	of, hash := x.of, x.digest.String()
+	if hash != of.AnswerHash {
+		why := "The statement may be nondeterministic, policies may show you different rows, or columns may have changed."
+		for _, erased := range x.answer.Stats().Erased {
+			why = erased
+		}
+		return nil, sqlerr.New(sqlerr.ObjectNotInState, "the result does not match audit log entry %d", of.Seq).
+			WithDetail("The entry records %d rows with hash %s, but the result has %d rows with hash %s.", *cmp.Or(of.Rows, new(int64)), of.AnswerHash, x.digest.Rows, hash).WithHint("%s", why)
+	}
+	x.r.Notice("NOTICE", sqlerr.SuccessfulCompletion, fmt.Sprintf("the result matches the %d rows returned to %s at %s (hash %s)",
+		x.digest.Rows, of.User, of.At.Format(time.RFC3339), hash))
+	return nil, nil
+}
+
+// Close implements rel.Rows.
+func (x *repeatedRows) Close() {
+	x.answer.Close()
+	x.answer.session.Close()
+}

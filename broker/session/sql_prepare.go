@@ -1,0 +1,93 @@
+package session
+
+import (
+	"context"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// storeNamed carries out PREPARE.
+func (s *Session) storeNamed(ctx context.Context, p *stmt.Prepared, n *pg.PrepareStmt) error {
+	types := make([]schema.Type, len(n.Argtypes))
+	for i, a := range n.Argtypes {
+		t, err := plan.TypeOf(a.GetTypeName(), s.settings.Dialect())
+		if err != nil {
+			return err
+		}
+		if t.ID != schema.TypeUnknown {
+			types[i] = t
+		}
+	}
+	if err := s.Store(ctx, n.Name, p.Parsed.Inner(n.Query, "as"), types); err != nil {
+		return err
+	}
+	s.stored[n.Name].FromSQL = true
+	return nil
+}
+
+// executed returns the prepared statement that EXECUTE names.
+func (s *Session) executed(e *pg.ExecuteStmt) (*stmt.Prepared, error) {
+	p, err := s.Stored(e.Name)
+	if err == nil && p.Parsed != nil && p.Parsed.Node.GetExecuteStmt() != nil {
+		return nil, sqlerr.Unsupported("EXECUTE of a prepared EXECUTE") // it could name itself
+	}
+	return p, err
+}
+
+// executeNamed carries out EXECUTE.
+func (s *Session) executeNamed(ctx context.Context, r *Result, p *stmt.Prepared, e *pg.ExecuteStmt) error {
+	named, err := s.executed(e)
+	if err != nil {
+		return err
+	}
+	if named.Parsed == nil {
+		r.empty = true
+		return nil
+	}
+	args, err := s.arguments(ctx, p.Parsed, e, named)
+	if err != nil {
+		return err
+	}
+	r.exec.Prepared, r.exec.Columns = named, named.Columns
+	return s.run(ctx, r, named, args)
+}
+
+// arguments computes what EXECUTE gives to a prepared statement.
+func (s *Session) arguments(ctx context.Context, parsed *sql.Statement, e *pg.ExecuteStmt, named *stmt.Prepared) ([]column.Value, error) {
+	if n := len(named.ParamTypes); n != len(e.Params) {
+		return nil, sqlerr.New(sqlerr.SyntaxError, "wrong number of parameters for prepared statement %q", e.Name).
+			WithDetail("Expected %d parameters but got %d.", n, len(e.Params))
+	}
+	if len(e.Params) == 0 {
+		return nil, nil
+	}
+	values, err := s.env.Evaluate(ctx, parsed, e.Params)
+	if err != nil {
+		return nil, err
+	}
+	fctx := s.FnContext(ctx)
+	for i := range values {
+		if values[i], err = fn.CastValue(fctx, values[i], named.ParamTypes[i]); err != nil {
+			return nil, err
+		}
+	}
+	return values, nil
+}
+
+// resolveExecute implements explain.ExecuteResolver.
+func (s *Session) resolveExecute(ctx context.Context, parsed *sql.Statement, e *pg.ExecuteStmt) (*stmt.Prepared, []column.Value, error) {
+	named, err := s.executed(e)
+	if err != nil {
+		return nil, nil, err
+	}
+	args, err := s.arguments(ctx, parsed, e, named)
+	return named, args, err
+}

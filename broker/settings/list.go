@@ -1,0 +1,55 @@
+package settings
+
+import (
+	"math"
+	"strconv"
+	"strings"
+)
+
+// Info is a setting as SHOW ALL and pg_settings list it.
+type Info struct {
+	Name, Value, Default, Source, Doc string
+	// Type is bool, integer, real, string or enum; Context says who may change it when, in
+	// PostgreSQL's words.
+	Type, Context string
+	Enum          []string
+	// Unit, Least and Most are of a number with a range; "" without.
+	Unit, Least, Most string
+	// Base returns a value in the form of pg_settings: a number of units.
+	Base func(shown string) string
+	// CompatibilityOnly marks a PostgreSQL setting that has no effect.
+	CompatibilityOnly bool
+}
+
+// List returns all settings with their current values.
+func (s *Values) List() []Info {
+	out := make([]Info, 0, len(settingList))
+	for i := range settingList {
+		d := &settingList[i]
+		v, _ := s.Get(d.name)
+		src := "default"
+		if x, ok := s.source[strings.ToLower(d.name)]; ok {
+			src = x
+		}
+		info := Info{Name: d.name, Value: v, Default: d.def, Source: src, Doc: d.doc, Type: d.kind.String(), Context: d.contextName(), Enum: d.enum, Base: d.base, CompatibilityOnly: d.compatOnly}
+		info.limits(d)
+		out = append(out, info)
+	}
+	return out
+}
+
+func (i *Info) limits(d *setting) {
+	switch d.kind {
+	case settingNumber, settingReal:
+		i.Unit, i.Least, i.Most = d.unit, plainNumber(d.least), plainNumber(d.most)
+	case settingMillis:
+		i.Unit, i.Least, i.Most = "ms", "0", strconv.Itoa(math.MaxInt32)
+	case settingBytes:
+		i.Unit, i.Least, i.Most = "kB", "0", strconv.Itoa(math.MaxInt32)
+	}
+}
+
+// Defaults lists all settings with their defaults.
+func Defaults() []Info {
+	return New().List()
+}

@@ -1,0 +1,101 @@
+package settings
+
+import (
+	"hash/maphash"
+	"slices"
+	"time"
+
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// Parsed are the settings that every statement asks for, in the form in which it needs
+// them: they are read once after each change.
+type Parsed struct {
+	Application, Zone, SearchPath string
+	Timeout                       time.Duration // statement_timeout; 0 means none
+	Idle                          time.Duration // idle_session_timeout; 0 means none
+	Escapes                       bool          // standard_conforming_strings is off
+	MinSeverity                   int           // least severity of client_min_messages
+	MemoryLimit                   int64         // memory_limit; 0 means none
+	AllowPartial, LeafJoins       bool
+	ReadOnly                      bool // transaction_read_only
+	Serializable                  bool // transaction_isolation
+	KeepSubqueries                bool
+	DisabledRules                 plan.Rules
+	Exchange                      string           // auto, on or off
+	Consistency                   string           // read_consistency
+	Snapshot, SystemTimeText      string           // past is that of SystemTime
+	SystemTime, ValidTime         *plan.TimeClause // of temporal tables, nil for the present and all times
+	Authorization, Role           string
+	RowSecurityOff                bool   // row_security is off
+	RoleHash                      uint64 // a hash of these two where one was set, else 0
+	Dialect                       fn.Dialect
+	Styles                        fn.Styles
+	// Servers are the settings that servers are told of. Nobody writes to it.
+	Servers map[string]string
+	// audited is that of ForAudit, once it was asked for.
+	audited map[string]string
+}
+
+// Parsed returns the settings as they are now.
+func (s *Values) Parsed() *Parsed {
+	if s.cache == nil {
+		k := &Parsed{
+			Timeout: s.Duration("statement_timeout"), MemoryLimit: s.bytes("memory_limit"),
+			AllowPartial: s.Bool("allow_partial"), LeafJoins: s.Bool("leaf_joins"), KeepSubqueries: !s.Bool("subquery_joins"),
+			Idle: s.Duration("idle_session_timeout"), Escapes: !s.Bool("standard_conforming_strings"),
+			Styles: s.styles(), Servers: s.ForServers(), ReadOnly: s.Bool("transaction_read_only"), RowSecurityOff: !s.Bool("row_security"),
+		}
+		k.Application, _ = s.Get("application_name")
+		level, _ := s.Get("transaction_isolation")
+		k.Serializable = level == "serializable"
+		rules, _ := s.Get("disabled_planner_rules")
+		k.DisabledRules, _ = plan.ParseRules(rules) // validated when it was set
+		k.Zone, _ = s.Get("timezone")
+		k.Exchange, _ = s.Get("exchange")
+		k.Consistency, _ = s.Get("read_consistency")
+		k.Snapshot, _ = s.Get("snapshot")
+		k.SystemTime, k.ValidTime = s.timePoint("system_time"), s.timePoint("valid_time")
+		k.Authorization, _ = s.Get("session_authorization")
+		if k.Role, _ = s.Get("role"); k.Role != NoRole || k.Authorization != s.base["session_authorization"] {
+			k.RoleHash = maphash.Comparable(actorSeed, [2]string{k.Authorization, k.Role})
+		}
+		k.SystemTimeText, _ = s.Get("system_time")
+		k.SearchPath, _ = s.Get("search_path")
+		least, _ := s.Get("client_min_messages")
+		k.MinSeverity = slices.Index(Severities, least)
+		if v, _ := s.Get("dialect"); v == "pinot" {
+			k.Dialect = fn.Pinot
+		}
+		s.cache = k
+	}
+	return s.cache
+}
+
+// Severities are the values of client_min_messages, of which those of notices are in their
+// order.
+var Severities = []string{"debug5", "debug4", "debug3", "debug2", "debug1", "log", "notice", "warning", "error"}
+
+// invalidate is called after each change of a value that known has.
+func (s *Values) invalidate() { s.cache = nil }
+
+// serverSettings are the settings that change what servers do.
+var serverSettings = append([]string{"float_sum", "result_cache", "shared_work", "star_tree", "vector_ef_search", "vector_index"}, fn.StyleSettings...)
+
+// ForServers returns the server settings that differ from their defaults; servers get
+// them with each fragment.
+func (s *Values) ForServers() map[string]string {
+	var out map[string]string
+	for _, name := range serverSettings {
+		if v, _ := s.Get(name); v != settingByName[name].def {
+			if out == nil {
+				out = map[string]string{}
+			}
+			out[name] = v
+		}
+	}
+	return out
+}
+
+var actorSeed = maphash.MakeSeed()

@@ -1,0 +1,183 @@
+package settings
+
+import (
+	_ "embed"
+	"math"
+	"strconv"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+)
+
+// compatList has the settings of PostgreSQL that mean nothing here.
+//
+//go:embed data/pgsettings.txt
+var compatList string
+
+// compatSettings are the settings of compatList: clients read them, and set them as they
+// may in PostgreSQL, with the same checks.
+func compatSettings() []setting {
+	var out []setting
+	for line := range strings.Lines(compatList) {
+		f := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
+		if len(f) != 8 || line[0] == '#' {
+			continue
+		}
+		d := setting{name: f[0], context: f[1], kind: compatKinds[f[2]], def: f[7], compatOnly: true, doc: "Reported for compatibility with PostgreSQL."}
+		if f[3] != "-" {
+			d.unit = f[3]
+		}
+		d.least, _ = strconv.ParseFloat(f[4], 64)
+		d.most, _ = strconv.ParseFloat(f[5], 64)
+		if d.kind == settingEnum {
+			d.enum = strings.Split(f[6], ",")
+		}
+		if d.settable() {
+			d.doc = "Accepted for compatibility and has no effect."
+		}
+		if d.only = onlyValues[d.name]; d.only != nil {
+			d.doc = "Accepted for compatibility. Values that would change behavior are rejected."
+		}
+		d.def = d.shown(d.def)
+		out = append(out, d)
+	}
+	return out
+}
+
+var compatKinds = map[string]settingKind{
+	"bool": settingBool, "integer": settingNumber, "real": settingReal, "string": settingText, "enum": settingEnum,
+}
+
+// onlyValues are the values that a setting may have which PostgreSQL's answers depend on,
+// and those of this store don't.
+var onlyValues = map[string][]string{
+	"backslash_quote":        {"safe_encoding", "on"},
+	"default_tablespace":     {"", "pg_default"},
+	"exit_on_error":          {"off"},
+	"gin_fuzzy_search_limit": {"0"},
+	"quote_all_identifiers":  {"off"},
+	"temp_tablespaces":       {"", "pg_default"},
+	"timezone_abbreviations": {"", "Default"},
+}
+
+// settable tells whether a session may ever change a setting.
+func (d *setting) settable() bool {
+	return !d.readOnly && (d.context == "" || d.context == "user" || d.context == "superuser")
+}
+
+// contextName is the context of a setting as pg_settings names it.
+func (d *setting) contextName() string {
+	switch {
+	case d.readOnly:
+		return "internal"
+	case d.context == "":
+		return "user"
+	}
+	return d.context
+}
+
+// mayChange checks whether a setting may be changed at this point; source is "client" at
+// login.
+func (d *setting) mayChange(source string) error {
+	refused := func(why string) error {
+		return sqlerr.New(sqlerr.CannotChangeParam, "parameter %q cannot be %s", d.name, why)
+	}
+	switch d.contextName() {
+	case "internal":
+		return refused("changed")
+	case "postmaster":
+		return refused("changed without restarting the server")
+	case "sighup":
+		return refused("changed now")
+	case "backend", "superuser-backend":
+		if source != "client" {
+			return refused("set after connection start")
+		}
+	}
+	return nil
+}
+
+// units returns the units of a number, nil without one.
+func (d *setting) units() *units {
+	u := timeUnits
+	switch d.unit {
+	case "ms":
+	case "s":
+		u.bare = 1_000_000
+	case "min":
+		u.bare = 60_000_000
+	case "B":
+		u = sizeUnits
+		u.bare = 1
+	case "kB":
+		u = sizeUnits
+	case "8kB":
+		u = sizeUnits
+		u.bare = 8 << 10
+	case "MB":
+		u = sizeUnits
+		u.bare = 1 << 20
+	default:
+		return nil
+	}
+	u.limit = math.MaxInt64 / 2
+	return &u
+}
+
+// shown returns a value in base units as SHOW prints it.
+func (d *setting) shown(number string) string {
+	u := d.units()
+	n, err := strconv.ParseInt(number, 10, 64)
+	if u == nil || err != nil || n <= 0 {
+		return number
+	}
+	return u.format(n * u.bare)
+}
+
+// base returns a value as pg_settings has it: a number of base units.
+func (d *setting) base(shown string) string {
+	if u := d.units(); u != nil {
+		if n, hint := u.parse(shown); hint == "" {
+			return strconv.FormatInt(n/u.bare, 10)
+		}
+	}
+	return shown
+}
+
+// number reads a value with a range, whose unit may be left out.
+func (d *setting) number(v string, bad func(string) (string, error)) (string, error) {
+	v = strings.TrimSpace(v)
+	u := d.units()
+	n, err := strconv.ParseFloat(v, 64)
+	if err != nil && u != nil {
+		small, hint := u.parse(v)
+		if hint != "" {
+			return bad(hint)
+		}
+		n, err = float64(small)/float64(u.bare), nil
+	}
+	if err != nil || n != n {
+		return bad("")
+	}
+	whole := strconv.FormatFloat(n, 'g', -1, 64)
+	if d.kind == settingNumber {
+		n = math.RoundToEven(n)
+		whole = strconv.FormatFloat(n, 'f', 0, 64)
+	}
+	if n < d.least || n > d.most {
+		unit := ""
+		if d.unit != "" {
+			unit = " " + d.unit
+		}
+		return "", sqlerr.New(sqlerr.InvalidParameter, "%s%s is outside the valid range for parameter %q (%s%s .. %s%s)", whole, unit, d.name,
+			plainNumber(d.least), unit, plainNumber(d.most), unit)
+	}
+	return d.shown(whole), nil
+}
+
+func plainNumber(x float64) string {
+	if x == math.Trunc(x) && math.Abs(x) < 1e15 {
+		return strconv.FormatFloat(x, 'f', 0, 64)
+	}
+	return strconv.FormatFloat(x, 'g', 6, 64)
+}

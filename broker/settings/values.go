@@ -1,0 +1,169 @@
+package settings
+
+import (
+	"maps"
+	"strconv"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/broker/snapshot"
+	"github.com/alluviumdb/alluvium/internal/audit"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+)
+
+// Dialect returns the dialect in force.
+func (s *Values) Dialect() fn.Dialect { return s.Parsed().Dialect }
+
+// SearchPath returns the schemas of the search path, "$user" left out.
+func (s *Values) SearchPath() []string {
+	out := []string{}
+	for _, p := range strings.Split(s.Parsed().SearchPath, ",") {
+		p = strings.Trim(strings.TrimSpace(p), `"'`)
+		if p != "" && p != "$user" {
+			out = append(out, p)
+		}
+	}
+	return out
+}
+
+// Values holds the values of a session that differ from the defaults, and
+// where they came from ("client", "session").
+type Values struct {
+	values map[string]string
+	source map[string]string
+	// base holds what RESET returns to: the values given at login.
+	base  map[string]string
+	cache *Parsed // nil after a change
+	// LastSnapshot is what the latest answer was read from, nil if no table was.
+	LastSnapshot *snapshot.Snapshot
+	// LastCommit has all that the session wrote to temporal tables, 0 for nothing.
+	LastCommit uint64
+}
+
+func New() *Values {
+	return &Values{values: map[string]string{}, source: map[string]string{}, base: map[string]string{}}
+}
+
+func (s *Values) Clone() *Values {
+	return &Values{values: maps.Clone(s.values), source: maps.Clone(s.source), base: s.base, LastSnapshot: s.LastSnapshot, LastCommit: s.LastCommit}
+}
+
+// Get returns the value of a setting as SHOW prints it.
+func (s *Values) Get(name string) (string, bool) {
+	low := CanonicalName(name)
+	switch {
+	case low == "last_snapshot":
+		return s.LastSnapshot.String(), true
+	case low == "last_commit" && s.LastCommit > 0:
+		return strconv.FormatUint(s.LastCommit, 10), true
+	}
+	if v, ok := s.values[low]; ok {
+		return v, true
+	}
+	if v, ok := s.base[low]; ok {
+		return v, true
+	}
+	d := settingByName[low]
+	switch {
+	case d == nil:
+		return "", false
+	case d.follows != "":
+		return s.Get(d.follows)
+	}
+	return d.def, true
+}
+
+// Set validates and stores a value; source is "client" at login, else "session".
+func (s *Values) Set(name, value, source string) error {
+	low := CanonicalName(name)
+	d := settingByName[low]
+	if d == nil {
+		if strings.Contains(low, ".") {
+			s.values[low], s.source[low] = value, source
+			return nil
+		}
+		return UnknownError(name)
+	}
+	if err := d.mayChange(source); err != nil {
+		return err
+	}
+	norm, err := d.normalise(value)
+	if d.kind == settingStyle {
+		norm, err = s.style(d, value)
+	}
+	if err != nil {
+		return err
+	}
+	s.values[low], s.source[low] = norm, source
+	s.invalidate()
+	return nil
+}
+
+// style checks a value of a settingStyle: a DateStyle may say a part of it, and
+// the rest stays.
+func (s *Values) style(d *setting, value string) (string, error) {
+	low := strings.ToLower(d.name)
+	st := s.styles()
+	if !st.Set(low, strings.TrimSpace(value)) {
+		return "", sqlerr.New(sqlerr.InvalidParameter, "invalid value for parameter %q: %q", d.name, value)
+	}
+	if low == "datestyle" {
+		return st.DateStyleText(), nil
+	}
+	return strings.TrimSpace(value), nil
+}
+
+// styles are the forms in which values are read and written.
+func (s *Values) styles() fn.Styles {
+	var st fn.Styles
+	for _, name := range fn.StyleSettings {
+		if v, _ := s.Get(name); v != settingByName[name].def {
+			st.Set(name, v) // checked when it was set
+		}
+	}
+	return st
+}
+
+// Reset returns a setting to its value at login.
+func (s *Values) Reset(name string) error {
+	low := CanonicalName(name)
+	if settingByName[low] == nil && s.values[low] == "" {
+		return UnknownError(name)
+	}
+	delete(s.values, low)
+	delete(s.source, low)
+	s.invalidate()
+	return nil
+}
+
+func UnknownError(name string) error {
+	err := sqlerr.New(sqlerr.UndefinedObject, "unrecognized configuration parameter %q", name)
+	names := make([]string, len(settingList))
+	for i := range settingList {
+		names[i] = settingList[i].name
+	}
+	if best, ok := sqlerr.Nearest(name, names); ok {
+		return err.WithHint("Did you mean %q?", best)
+	}
+	return err
+}
+
+// ResultSettings are those that change what a query answers.
+var ResultSettings = append([]string{"dialect", "float_sum", "search_path", "system_time", "timezone", "transform_null_equals", "valid_time"}, fn.StyleSettings...)
+
+// ForAudit returns the ResultSettings that differ from their defaults. Nobody writes to the result.
+func (s *Values) ForAudit() map[string]string {
+	k := s.Parsed()
+	if k.audited == nil {
+		k.audited = map[string]string{}
+		for _, name := range ResultSettings {
+			if v, _ := s.Get(name); v != settingByName[CanonicalName(name)].def {
+				k.audited[name] = audit.Clip(v, maxSettingShown)
+			}
+		}
+	}
+	return k.audited
+}
+
+// maxSettingShown bounds the bytes of a setting in an audit entry.
+const maxSettingShown = 1 << 10

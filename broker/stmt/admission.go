@@ -1,0 +1,99 @@
+package stmt
+
+import (
+	"sync"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// BindPlan puts parameters into the plan of a statement. Where servers of an older release
+// are among the others, or the session does not want it, no leaf joins.
+func (env *Env) BindPlan(r *Execution, p *Prepared, params []column.Value) (plan.Node, error) {
+	root, err := env.bindParams(r, p, params)
+	if err != nil || !env.mayExchange(p) {
+		return root, err
+	}
+	return env.addExchanges(r, root), nil
+}
+
+// bindParams is bound without exchanges.
+func (env *Env) bindParams(r *Execution, p *Prepared, params []column.Value) (plan.Node, error) {
+	if err := env.watchPrivileges(r, p.Query); err != nil {
+		return nil, err
+	}
+	if len(p.Query.Repeated) > 0 {
+		r.Runner.Repeats(p.Query.Repeated)
+	}
+	root, err := p.Query.Bind(r.FnCtx, params)
+	if err != nil || len(p.Query.JoinsInLeaves()) == 0 {
+		return root, err
+	}
+	if env.Settings.Parsed().LeafJoins && plan.LeavesJoin(r.Runner.FragmentVersion(p.Query.JoinsInLeaves())) {
+		return root, nil
+	}
+	return plan.WithoutLeafJoins(root), nil
+}
+
+// BindAndAdmit asks the cluster's rules about a statement, puts its parameters into its plan,
+// and waits until it may run. A lane may depend on what the plan costs; a blocked
+// statement gets no further than here.
+func (env *Env) BindAndAdmit(r *Execution, p *Prepared, params []column.Value) (plan.Node, error) {
+	rules := env.Rules()
+	if rules.None() {
+		root, err := env.BindPlan(r, p, params)
+		if err != nil {
+			return nil, err
+		}
+		return root, r.Admit()
+	}
+	st := resource.Statement{User: env.Authz.User, Application: r.Running.App, Text: r.Running.Text, Shape: p.Shape}
+	if err := rules.Blocked(st); err != nil {
+		return nil, err
+	}
+	root, err := env.BindPlan(r, p, params)
+	if err != nil {
+		return nil, err
+	}
+	st.Rows = sync.OnceValue(func() int64 { return r.estimate(root) })
+	r.lane = rules.Lane(st)
+	return root, r.Admit()
+}
+
+// estimate returns how many rows the leaves below a node will look at.
+func (r *Execution) estimate(n plan.Node) (rows int64) {
+	if leaf, ok := n.(*plan.Leaf); ok {
+		rows = r.Runner.Rows(leaf)
+	}
+	for _, in := range n.Inputs() {
+		rows += r.estimate(in)
+	}
+	return rows
+}
+
+// Admit takes a place among the running statements; one that runs several queries has one.
+func (r *Execution) Admit() (err error) {
+	r.Running.slot.Lock()
+	defer r.Running.slot.Unlock()
+	if r.Admitted() {
+		return nil
+	}
+	r.releaseSlot, err = r.env.Gate.Enter(r.Ctx, r.lane)
+	return err
+}
+
+// LeaveAdmission gives the place to another statement, and reports whether the statement had one.
+func (r *Execution) LeaveAdmission() bool {
+	if r.Running == nil {
+		return false
+	}
+	r.Running.slot.Lock()
+	defer r.Running.slot.Unlock()
+	if !r.Admitted() {
+		return false
+	}
+	r.releaseSlot()
+	r.releaseSlot = nil
+	return true
+}

@@ -1,0 +1,345 @@
+package bulk
+
+import (
+	"context"
+	"slices"
+	"strconv"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/broker/ddl"
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
+	"github.com/alluviumdb/alluvium/broker/stmt/dml"
+	"github.com/alluviumdb/alluvium/broker/txn"
+	"github.com/alluviumdb/alluvium/internal/access"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/hive"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/eval"
+)
+
+// copyFromPlan is a prepared COPY … FROM STDIN.
+type copyFromPlan struct {
+	table  *schema.Table
+	loader dml.Loader
+	cols   []int // fields of the table, in the order of the input
+	opt    *Options
+	// where is the condition of the rows that are taken, nil for all.
+	where *constraint.RowCheck
+	// address is where the files are, "" for rows that the client sends.
+	address string
+}
+
+func PrepareCopyFrom(ctx context.Context, env *stmt.Env, p *stmt.Prepared, c *pg.CopyStmt) (err error) {
+	switch {
+	case c.IsProgram:
+		return sqlerr.New(sqlerr.InsufficientPrivilege, "COPY from a program is not allowed").
+			WithHint("Use COPY … FROM STDIN to send rows from the client.")
+	case c.Relation != nil && p.Parsed.TimesOf(int(c.Relation.Location)) != nil:
+		return sqlerr.New(sqlerr.SyntaxError, "COPY FROM does not accept a FOR SYSTEM_TIME or FOR VALID_TIME clause").At(p.Parsed.TimesOf(int(c.Relation.Location)).At)
+	}
+	k := &copyFromPlan{address: c.Filename}
+	if k.opt, err = copyOptions(c); err != nil {
+		return err
+	}
+	if c.Filename != "" {
+		if err := checkFileAccess(env, c); err != nil {
+			return err
+		}
+		if k.opt.Format == "binary" {
+			return sqlerr.Unsupported("COPY from files in binary format")
+		}
+	}
+	if k.table, err = dml.ResolveTarget(ctx, env, p, c.Relation, access.Insert, c.Attlist); err != nil {
+		return err
+	}
+	if k.cols, err = syntax.ColumnsOf(p.Parsed, k.table, c.Attlist); err != nil {
+		return err
+	}
+	if k.cols, err = copiedColumns(k.table, k.cols, len(c.Attlist) > 0); err != nil {
+		return err
+	}
+	if k.loader, err = dml.NewLoader(ctx, env, p, k.table); err != nil {
+		return err
+	}
+	if err = k.readWhere(ctx, env, c.WhereClause); err != nil {
+		return err
+	}
+	if err = k.loader.SetColumns(ctx, env, p, c.Relation, k.cols); err != nil {
+		return err
+	}
+	for _, name := range slices.Concat(k.opt.ForceNotNull, k.opt.ForceNull) {
+		if name != "*" && !slices.ContainsFunc(k.cols, func(i int) bool { return k.table.Schema.Fields[i].Name == name }) {
+			return sqlerr.New(sqlerr.InvalidColumnReference, "FORCE column %q not referenced by COPY", name)
+		}
+	}
+	p.Statement = k
+	return nil
+}
+
+// copiedColumns leaves generated columns out of those of COPY, which must not be named.
+func copiedColumns(t *schema.Table, cols []int, named bool) ([]int, error) {
+	at := slices.IndexFunc(cols, func(i int) bool { return ddl.Generated(&t.Schema.Fields[i]) })
+	switch {
+	case at < 0:
+		return cols, nil
+	case named:
+		return nil, sqlerr.New(sqlerr.InvalidColumnReference, "column %q is a generated column", t.Schema.Fields[cols[at]].Name).
+			WithDetail("Generated columns cannot be used in COPY.")
+	}
+	return slices.DeleteFunc(cols, func(i int) bool { return ddl.Generated(&t.Schema.Fields[i]) }), nil
+}
+
+// Execute implements writing: the rows come through Result.CopyIn.
+func (k *copyFromPlan) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, _ []column.Value) error {
+	if err := env.Txn.CheckWritable(); err != nil {
+		return err
+	}
+	env.BeginWithRunner(ctx, r, p.Text(), false)
+	in := &CopyIn{copyFromPlan: k, r: r, writer: k.loader.Begin(env, r)}
+	in.begin()
+	if k.address != "" {
+		return in.load(env.Files)
+	}
+	r.Transfer = in
+	return nil
+}
+
+// CopyIn takes the input of a COPY in pieces of any length. After an error, and when the client
+// gives up, Close leaves nothing of it.
+type CopyIn struct {
+	*copyFromPlan
+	r      *stmt.Execution
+	writer *dml.Load
+	// Binary decodes values of the binary format; it must be set for that.
+	Binary func(raw []byte, t schema.Type) (column.Value, error)
+
+	fields []copyField // by column of the input
+	rest   []byte      // what is not a whole row yet
+	need   int         // bytes of rest with which it is looked at again
+	n      int         // rows gathered
+	lines  []int32     // of each
+	line   int32       // the last that was read
+	begun  bool        // the head was read
+	ended  bool        // the end of the data was marked
+	parts  []rawField  // of the row at hand
+	valid  bool        // the lines at hand are known to be UTF-8
+	file   string      // that is read, "" for the client's input
+
+	partitions []hive.Partition // of the file
+	// partitionErr is why a directory value is invalid. It is reported only if a row needs the value.
+	partitionErr error
+}
+
+// Columns returns the number of columns of the input.
+func (c *CopyIn) Columns() int { return len(c.cols) }
+
+// IsBinary tells whether the input has the binary format.
+func (c *CopyIn) IsBinary() bool { return c.opt.Format == "binary" }
+
+func (c *CopyIn) begin() {
+	c.fields = make([]copyField, len(c.cols))
+	for i, at := range c.cols {
+		f := &c.table.Schema.Fields[at]
+		c.fields[i] = newCopyField(f, c.opt)
+	}
+	c.parts = make([]rawField, 0, len(c.cols)+1)
+}
+
+// Write takes the next piece of the input.
+func (c *CopyIn) Write(data []byte) error {
+	if err := context.Cause(c.r.Ctx); err != nil {
+		return c.r.ClientError(err)
+	}
+	if len(c.rest) > 0 {
+		c.rest = append(c.rest, data...)
+		if len(c.rest) < c.need {
+			return nil
+		}
+		data = c.rest
+	}
+	used, err := c.take(data, false)
+	if err != nil {
+		return err
+	}
+	if c.need = 0; used == 0 { // a long row must not be looked through with every piece of it
+		c.need = min(2*len(data), maxCopyLine+1)
+	}
+	c.rest = append(c.rest[:0], data[used:]...)
+	return nil
+}
+
+// take reads whole rows and returns how many bytes they have.
+func (c *CopyIn) take(data []byte, last bool) (int, error) {
+	if c.IsBinary() {
+		return c.takeBinary(data, last)
+	}
+	return c.takeLines(data, last)
+}
+
+// Finish is called at the end of the input: the rows are written, all or none.
+func (c *CopyIn) Finish() error {
+	if _, err := c.take(c.rest, true); err != nil {
+		return err
+	}
+	c.rest = nil
+	if err := c.flush(); err != nil {
+		return err
+	}
+	n, err := c.writer.Finish()
+	if err != nil {
+		return err
+	}
+	c.r.Tag = "COPY " + strconv.FormatInt(n, 10)
+	return nil
+}
+
+// Close drops what was not finished.
+func (c *CopyIn) Close() { c.writer.Close() }
+
+// row notes that a row is whole.
+func (c *CopyIn) row() error {
+	c.n++
+	c.lines = append(c.lines, c.line)
+	if c.n < txn.BlockRows && (c.n%1024 != 0 || c.size() < txn.BlockBytes) {
+		return nil
+	}
+	return c.flush()
+}
+
+func (c *CopyIn) size() (n int) {
+	for i := range c.fields {
+		n += len(c.fields[i].v.Data) + 8*c.n
+	}
+	return n
+}
+
+// flush hands the gathered rows on.
+func (c *CopyIn) flush() error {
+	if c.n == 0 {
+		return nil
+	}
+	if c.partitionErr != nil {
+		return c.partitionErr
+	}
+	src := &column.Batch{N: c.n, Cols: make([]*column.Vector, len(c.fields))}
+	for i := range c.fields {
+		src.Cols[i] = c.fields[i].v
+	}
+	src, err := c.filter(src)
+	if err != nil {
+		return err
+	}
+	if src.N > 0 {
+		rows, err := c.loader.BuildRows(c.r.FnCtx, src)
+		if err != nil {
+			return c.locateError(src, err)
+		}
+		if err := c.writer.AddOwned(rows); err != nil {
+			return err
+		}
+	}
+	spare := c.writer.TakeSpare()
+	for i, at := range c.cols {
+		c.fields[i].v = dml.VectorFor(spare, at, constraint.UnboundedType(c.fields[i].field.Type), c.n)
+	}
+	c.n, c.lines = 0, c.lines[:0]
+	return nil
+}
+
+// locateError finds the row that an error is of.
+func (c *CopyIn) locateError(src *column.Batch, err error) error {
+	for i := range src.N {
+		one := &column.Batch{N: 1, Cols: make([]*column.Vector, len(src.Cols))}
+		for k, v := range src.Cols {
+			one.Cols[k] = column.New(v.Type, 1)
+			one.Cols[k].AppendFrom(v, i)
+		}
+		if _, e := c.loader.BuildRows(c.r.FnCtx, one); e != nil {
+			return c.at(e, c.lines[i], nil, nil)
+		}
+	}
+	return err
+}
+
+// at says in which line and column of the input an error is.
+func (c *CopyIn) at(err error, line int32, f *copyField, value []byte) error {
+	e, ok := err.(*sqlerr.Error) //nolint:errorlint // annotating a wrapped error would drop its wrapper
+	if !ok {
+		return err
+	}
+	own := *e
+	own.Where = "COPY " + c.table.Name + ", line " + strconv.Itoa(int(line))
+	if c.file != "" {
+		own.Where += " of " + c.file
+	}
+	if f != nil {
+		own.Where += ", column " + f.field.Name
+		if value != nil {
+			own.Where += ": \"" + syntax.Clip(string(value)) + `"`
+		}
+	}
+	return &own
+}
+
+func (c *CopyIn) inputError(code, format string, args ...any) error {
+	return c.at(sqlerr.New(code, format, args...), c.line, nil, nil)
+}
+
+// readWhere reads the WHERE of COPY … FROM, nil for none.
+func (k *copyFromPlan) readWhere(ctx context.Context, env *stmt.Env, where *pg.Node) error {
+	if where == nil {
+		return nil
+	}
+	text, err := ddl.ExpressionText(where)
+	if err != nil {
+		return err
+	}
+	if k.where, err = constraint.CompileCheck(ctx, env, k.table, schema.Check{Expression: text}); err != nil {
+		return err
+	}
+	for _, f := range k.where.Fields {
+		if !slices.Contains(k.cols, f) {
+			return sqlerr.Unsupported("a COPY FROM WHERE condition on column " + k.table.Schema.Fields[f].Name + ", which is not in the column list,")
+		}
+	}
+	return nil
+}
+
+// filter returns the rows that the WHERE is true for. Others need not fulfil the table's constraints.
+func (c *CopyIn) filter(src *column.Batch) (*column.Batch, error) {
+	if c.where == nil {
+		return src, nil
+	}
+	in := &column.Batch{N: src.N}
+	for _, f := range c.where.Fields {
+		var v column.Vector
+		if i := slices.Index(c.cols, f); i >= 0 {
+			v = *src.Cols[i]
+		} else { // A partition directory supplies the column.
+			v = *column.NewConst(c.loader.Constant(f), src.N)
+		}
+		v.Type = c.table.Schema.Fields[f].Type
+		in.Cols = append(in.Cols, &v)
+	}
+	p, err := eval.Compile(c.where.Expr, nil)
+	if err != nil {
+		return nil, err
+	}
+	yes, err := p.Eval(c.r.FnCtx, in, nil)
+	if err != nil {
+		return nil, err
+	}
+	keep := func(i int) bool { x := yes.Value(i); return !x.Null && x.I != 0 }
+	lines := c.lines[:0]
+	for i, line := range c.lines {
+		if keep(i) {
+			lines = append(lines, line)
+		}
+	}
+	c.lines = lines
+	return src.Where(keep), nil
+}

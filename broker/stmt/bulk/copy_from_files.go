@@ -1,0 +1,206 @@
+package bulk
+
+import (
+	"bytes"
+	"compress/gzip"
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/hive"
+	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+)
+
+// load carries out a COPY … FROM an address: all its files, or nothing of them.
+func (c *CopyIn) load(files stmt.Files) error {
+	defer c.Close()
+	ctx := c.r.Ctx
+	store, prefix, err := files.Open(ctx, c.address)
+	if err != nil {
+		return fileError(c.address, err)
+	}
+	defer store.Close()
+	objects, prefix, err := findFiles(ctx, store, prefix)
+	if err != nil {
+		return fileError(c.address, err)
+	}
+	if len(objects) == 0 {
+		return sqlerr.New(undefinedFile, "no files found at %s", c.address)
+	}
+	whole := c.copyFromPlan
+	for _, object := range objects {
+		c.copyFromPlan, c.file = whole, store.URI(object.Key)
+		c.partitions, c.partitionErr = hive.Parse(prefix, object.Key), nil
+		if c.opt.Format == "parquet" {
+			err = c.loadParquet(files, store, object)
+		} else {
+			err = c.loadLines(store, object)
+		}
+		if err != nil {
+			return c.r.ClientError(fileError(c.file, err))
+		}
+	}
+	return c.Finish()
+}
+
+// findFiles returns the objects of a prefix that have rows, or the one whose name it is.
+func findFiles(ctx context.Context, store objstore.Store, prefix string) (out []objstore.Info, base string, err error) {
+	err = store.List(ctx, prefix, func(i objstore.Info) error {
+		if dataFile(prefix, i.Key) {
+			out = append(out, i)
+		}
+		return nil
+	})
+	if name := strings.TrimSuffix(prefix, "/"); err == nil && len(out) == 0 && name != "" {
+		i, err := store.Head(ctx, name)
+		if errors.Is(err, objstore.ErrNotFound) {
+			return nil, prefix, nil
+		}
+		return []objstore.Info{i}, name[:strings.LastIndexByte(name, '/')+1], err
+	}
+	return out, prefix, err
+}
+
+// applyPartitions takes the columns that the current file lacks from its partition directories.
+// inFile reports whether the file has the i-th column of the COPY.
+func (c *CopyIn) applyPartitions(inFile func(i int) bool) {
+	own := *c.copyFromPlan
+	own.cols = nil
+	constants := map[int]column.Value{}
+	for i, at := range c.cols {
+		f := &c.table.Schema.Fields[at]
+		p, ok := hive.Lookup(c.partitions, f.Name)
+		if !ok || inFile(i) {
+			own.cols = append(own.cols, at)
+			continue
+		}
+		v := column.NullValue(constraint.UnboundedType(f.Type))
+		if p.Value != nil {
+			var err error
+			if v, err = fn.ParseText(c.r.FnCtx, p.Value, v.Type); err != nil {
+				c.partitionErr = constraint.InColumn(err, f)
+			}
+		}
+		constants[at] = v
+	}
+	own.loader = c.loader.WithConstants(own.cols, constants)
+	c.copyFromPlan = &own
+}
+
+// applyLinePartitions calls applyPartitions for a text or CSV file whose first line is in c.parts.
+// The file has the partition columns if the line has a field for every column of the COPY, or if the
+// line is a header that names them.
+func (c *CopyIn) applyLinePartitions() {
+	first := c.parts
+	c.applyPartitions(func(i int) bool {
+		if complete := len(first) == len(c.cols); complete || !c.opt.Header {
+			return complete
+		}
+		want := c.fields[i].field.Name
+		return slices.ContainsFunc(first, func(p rawField) bool {
+			name := string(bytes.TrimSpace(p.text))
+			return name == want || strings.ToLower(name) == want
+		})
+	})
+	c.begin()
+	c.parts = first
+}
+
+// copyPiece is how much of a file is read at a time.
+const copyPiece = 1 << 20
+
+func (c *CopyIn) loadLines(store objstore.Store, object objstore.Info) error {
+	c.begin()
+	c.begun, c.ended, c.line, c.rest, c.need = false, false, 0, c.rest[:0], 0
+	in, err := store.Get(c.r.Ctx, object.Key)
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	var src io.Reader = in
+	if strings.HasSuffix(object.Key, ".gz") {
+		if src, err = gzip.NewReader(in); err != nil {
+			return err
+		}
+	}
+	buf := make([]byte, copyPiece)
+	for {
+		// io.ReadFull would report a short last piece with the same error as a truncated gzip stream.
+		n, err := 0, error(nil)
+		for read := 0; n < len(buf) && err == nil; n += read {
+			read, err = src.Read(buf[n:])
+		}
+		if e := c.Write(buf[:n]); e != nil {
+			return e
+		}
+		if err == io.EOF { //nolint:errorlint // a wrapped io.EOF means truncated input
+			break
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if _, err := c.take(c.rest, true); err != nil {
+		return err
+	}
+	c.rest = c.rest[:0]
+	return c.flush()
+}
+
+// inputSchema returns the columns that are read from the input.
+func (k *copyFromPlan) inputSchema() *schema.Schema {
+	table := k.table.Schema
+	s := &schema.Schema{Name: table.Name, Version: table.Version}
+	for _, at := range k.cols {
+		s.Fields = append(s.Fields, table.Fields[at])
+	}
+	return s
+}
+
+func (c *CopyIn) loadParquet(files stmt.Files, store objstore.Store, object objstore.Info) error {
+	if len(c.partitions) > 0 {
+		has, err := files.ParquetColumns(c.r.Ctx, store, object, c.inputSchema())
+		if err != nil {
+			return err
+		}
+		c.applyPartitions(func(i int) bool { return has[i] })
+	}
+	rows, err := files.Parquet(c.r.Ctx, store, object, c.inputSchema())
+	if err != nil {
+		return err
+	}
+	defer rows.Close()
+	for {
+		b, err := rows.Next(c.r.Ctx)
+		if err == io.EOF { //nolint:errorlint // a wrapped io.EOF means truncated input
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		if c.partitionErr != nil {
+			return c.partitionErr
+		}
+		if b, err = c.filter(b); err != nil {
+			return err
+		}
+		if b.N == 0 {
+			continue
+		}
+		out, err := c.loader.BuildRows(c.r.FnCtx, b)
+		if err != nil {
+			return err
+		}
+		if err := c.writer.AddBorrowed(out); err != nil {
+			return err
+		}
+	}
+}

@@ -1,0 +1,205 @@
+package bulk
+
+import (
+	"bytes"
+	"context"
+	"slices"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/broker/ddl"
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// PrepareCopyTo prepares COPY … TO STDOUT, whose rows go to the client.
+func PrepareCopyTo(ctx context.Context, env *stmt.Env, p *stmt.Prepared, c *pg.CopyStmt) (err error) {
+	switch {
+	case c.IsProgram:
+		return sqlerr.New(sqlerr.InsufficientPrivilege, "COPY to a program is not allowed").
+			WithHint("Use COPY … TO STDOUT to send the rows to the client.")
+	case c.Filename != "":
+		if err := checkFileAccess(env, c); err != nil {
+			return err
+		}
+	}
+	opt, err := copyOptions(c)
+	if err != nil {
+		return err
+	}
+	query, behind := c.Query, "("
+	if c.Relation != nil {
+		columns, err := columnsToCopy(ctx, env, c)
+		if err != nil {
+			return err
+		}
+		query, behind = selectOf(c.Relation, columns), "copy"
+	}
+	if err := env.PrepareInner(ctx, p, query, behind); err != nil {
+		return err
+	}
+	switch {
+	case p.Inner.Columns == nil:
+		return sqlerr.New(sqlerr.FeatureNotSupported, "COPY query must have a RETURNING clause")
+	case p.Inner.IsWrite() && c.Filename != "":
+		return sqlerr.Unsupported("copying the result of a data-modifying statement to files").WithHint("Use COPY … TO STDOUT to send the rows to the client.")
+	}
+	for _, name := range opt.ForceQuote {
+		if name != "*" && !slices.ContainsFunc(p.Inner.Columns, func(c plan.OutCol) bool { return c.Name == name }) {
+			return sqlerr.New(sqlerr.UndefinedColumn, "column %q does not exist", name)
+		}
+	}
+	switch {
+	case c.Filename == "":
+		p.Statement, p.Kind = copyToClient{opt}, stmt.KindRead
+	case opt.Format == "iceberg":
+		p.Statement, err = newCopyToIceberg(ctx, env, p, c, opt)
+	default:
+		p.Statement, err = newCopyToFiles(c.Filename, opt, p.Inner)
+	}
+	return err
+}
+
+// columnsToCopy returns the columns that a COPY of a table names, or those that it has if some are generated.
+func columnsToCopy(ctx context.Context, env *stmt.Env, c *pg.CopyStmt) ([]*pg.Node, error) {
+	k, err := env.Catalog().Find(ctx, env.Settings.SearchPath(), c.Relation.Schemaname, c.Relation.Relname)
+	if err != nil || k == nil || k.Table == nil || !slices.ContainsFunc(k.Table.Schema.Fields, func(f schema.Field) bool { return ddl.Generated(&f) }) {
+		return c.Attlist, nil // who reads the table says what is wrong
+	}
+	cols, err := syntax.ColumnsOf(nil, k.Table, c.Attlist)
+	if err == nil {
+		cols, err = copiedColumns(k.Table, cols, len(c.Attlist) > 0)
+	}
+	var out []*pg.Node
+	for _, i := range cols {
+		out = append(out, &pg.Node{Node: &pg.Node_String_{String_: &pg.String{Sval: k.Table.Schema.Fields[i].Name}}})
+	}
+	return out, err
+}
+
+// selectOf is SELECT of columns, or of all, of a relation.
+func selectOf(r *pg.RangeVar, columns []*pg.Node) *pg.Node {
+	sel := &pg.SelectStmt{FromClause: []*pg.Node{{Node: &pg.Node_RangeVar{RangeVar: r}}}}
+	target := func(field *pg.Node) {
+		ref := &pg.Node{Node: &pg.Node_ColumnRef{ColumnRef: &pg.ColumnRef{Fields: []*pg.Node{field}, Location: -1}}}
+		sel.TargetList = append(sel.TargetList, &pg.Node{Node: &pg.Node_ResTarget{ResTarget: &pg.ResTarget{Val: ref, Location: -1}}})
+	}
+	for _, c := range columns {
+		target(c)
+	}
+	if len(columns) == 0 {
+		target(&pg.Node{Node: &pg.Node_AStar{AStar: &pg.A_Star{}}})
+	}
+	return &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: sel}}
+}
+
+// copyToClient is a prepared COPY … TO STDOUT.
+type copyToClient struct{ opt *Options }
+
+// Execute implements writing.
+func (k copyToClient) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, params []column.Value) error {
+	var err error
+	if p.Inner.IsWrite() {
+		r.Prepared = p.Inner
+		err = p.Inner.Statement.Execute(ctx, env, r, p.Inner, params)
+	} else {
+		err = env.RunQuery(ctx, r, p.Inner, params)
+	}
+	if err != nil {
+		return err
+	}
+	r.Tag, r.Transfer, r.Columns = "COPY", k.opt, p.Inner.Columns
+	return nil
+}
+
+// AppendHeader appends the line with the names of the columns.
+func (o *Options) AppendHeader(dst []byte, cols []plan.OutCol) []byte {
+	for i, c := range cols {
+		if i > 0 {
+			dst = append(dst, o.Delimiter)
+		}
+		dst = o.appendField(dst, []byte(c.Name), false, len(cols) == 1)
+	}
+	return append(dst, '\n')
+}
+
+// CopyWriter writes rows as lines of text or CSV.
+type CopyWriter struct {
+	*Options
+	ctx   *fn.Context
+	force []bool // by column: quoted in any case
+	field []byte
+}
+
+// NewCopyWriter returns a writer of rows with the given columns; ctx says how values are
+// written.
+func NewCopyWriter(o *Options, ctx *fn.Context, cols []plan.OutCol) *CopyWriter {
+	w := &CopyWriter{Options: o, ctx: ctx, force: make([]bool, len(cols))}
+	for i, c := range cols {
+		w.force[i] = slices.Contains(o.ForceQuote, "*") || slices.Contains(o.ForceQuote, c.Name)
+	}
+	return w
+}
+
+// AppendRow appends the line of row i.
+func (w *CopyWriter) AppendRow(dst []byte, b *column.Batch, i int) []byte {
+	for k, v := range b.Cols {
+		if k > 0 {
+			dst = append(dst, w.Delimiter)
+		}
+		if v.IsNull(i) {
+			dst = append(dst, w.Null...)
+			continue
+		}
+		w.field = fn.FormatText(w.field[:0], w.ctx, v, i)
+		dst = w.appendField(dst, w.field, w.force[k], len(b.Cols) == 1)
+	}
+	return append(dst, '\n')
+}
+
+// appendField appends a value; alone tells that the line has no other.
+func (o *Options) appendField(dst, v []byte, force, alone bool) []byte {
+	if o.Format != "csv" {
+		return o.appendEscaped(dst, v)
+	}
+	if !force && !o.needsQuotes(v, alone) {
+		return append(dst, v...)
+	}
+	dst = append(dst, o.Quote)
+	for _, c := range v {
+		if c == o.Quote || c == o.Escape {
+			dst = append(dst, o.Escape)
+		}
+		dst = append(dst, c)
+	}
+	return append(dst, o.Quote)
+}
+
+// needsQuotes tells whether a value would be read as something else without quotes: as
+// NULL, as several fields, or as the end of the data.
+func (o *Options) needsQuotes(v []byte, alone bool) bool {
+	return string(v) == o.Null || alone && string(v) == `\.` ||
+		bytes.IndexByte(v, o.Delimiter) >= 0 || bytes.IndexByte(v, o.Quote) >= 0 || bytes.ContainsAny(v, "\r\n")
+}
+
+// copyEscapes are the letters of control characters behind a backslash.
+var copyEscapes = [...]byte{'\b': 'b', '\t': 't', '\n': 'n', '\v': 'v', '\f': 'f', '\r': 'r'}
+
+func (o *Options) appendEscaped(dst, v []byte) []byte {
+	for _, c := range v {
+		switch {
+		case int(c) < len(copyEscapes) && copyEscapes[c] != 0 && c != o.Delimiter:
+			dst = append(dst, '\\', copyEscapes[c])
+		case c == '\\' || c == o.Delimiter:
+			dst = append(dst, '\\', c)
+		default:
+			dst = append(dst, c)
+		}
+	}
+	return dst
+}

@@ -1,0 +1,294 @@
+package bulk
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/txn"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/hive"
+	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/columnar"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+const (
+	// copyFileBytes is the size of rows from which on another file is begun, copyOpenBytes that
+	// of all files under way, from which on the largest of them is ended.
+	copyFileBytes = 64 << 20
+	copyOpenBytes = 256 << 20
+	// undoTime bounds the removal of the files of a COPY that failed.
+	undoTime = 30 * time.Second
+)
+
+// copyToFiles is a prepared COPY … TO an address.
+type copyToFiles struct {
+	address string
+	opt     *Options
+	query   *stmt.Prepared
+	by      []int // output columns that files are divided by
+}
+
+func newCopyToFiles(address string, o *Options, query *stmt.Prepared) (*copyToFiles, error) {
+	k := &copyToFiles{address: address, opt: o, query: query}
+	if o.Format == "binary" {
+		return nil, sqlerr.Unsupported("COPY to files in binary format")
+	}
+	for _, name := range o.PartitionBy {
+		i := slices.IndexFunc(query.Columns, func(c plan.OutCol) bool { return c.Name == name })
+		if i < 0 {
+			return nil, sqlerr.New(sqlerr.UndefinedColumn, "column %q does not exist", name)
+		}
+		k.by = append(k.by, i)
+	}
+	if len(k.by) >= len(query.Columns) {
+		return nil, sqlerr.New(sqlerr.InvalidParameter, "cannot use all columns in partition_by")
+	}
+	return k, nil
+}
+
+// Execute implements writing.
+func (k *copyToFiles) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, _ *stmt.Prepared, params []column.Value) error {
+	if err := env.RunQuery(ctx, r, k.query, params); err != nil {
+		return err
+	}
+	store, prefix, err := env.Files.Open(r.Ctx, k.address)
+	if err != nil {
+		return fileError(k.address, err)
+	}
+	defer store.Close()
+	out := &fileSetWriter{copyToFiles: k, ctx: r.Ctx, fn: r.FnCtx, store: store, prefix: prefix, open: map[string]*outputFile{}, memory: resource.Share{Account: r.Memory}}
+	n, err := out.all(r)
+	if err != nil {
+		out.undo()
+		return err
+	}
+	r.Tag = "COPY " + strconv.FormatInt(n, 10)
+	return nil
+}
+
+// fileError says where a store failed.
+func fileError(address string, err error) error {
+	if _, ok := errors.AsType[*sqlerr.Error](err); ok {
+		return err
+	}
+	code := sqlerr.IOError
+	if errors.Is(err, objstore.ErrRefused) {
+		code = sqlerr.SystemError
+	}
+	return sqlerr.New(code, "%s: %w", address, err)
+}
+
+// fileSetWriter are the files that a COPY writes: prefix/part-00000.csv, or one or several for each
+// value of the columns that divide them, in folders column=value.
+type fileSetWriter struct {
+	*copyToFiles
+	ctx     context.Context
+	fn      *fn.Context
+	store   objstore.Store
+	prefix  string
+	open    map[string]*outputFile // by folder
+	size    int64                  // of the rows in open files
+	memory  resource.Share
+	written []string // keys
+	text    []byte
+}
+
+// outputFile is a file under way.
+type outputFile struct {
+	dir     string
+	size    int64 // of the rows in it, as they were
+	data    bytes.Buffer
+	line    []byte
+	lines   *CopyWriter             // of text and CSV
+	parquet *columnar.ParquetWriter // of Parquet
+}
+
+// all writes the rows of a result, and behind them the mark that all are there.
+func (o *fileSetWriter) all(r *stmt.Execution) (n int64, err error) {
+	err = o.store.List(o.ctx, o.prefix, func(i objstore.Info) error {
+		return sqlerr.New(duplicateFile, "%s is not empty: found %s", o.address, i.Key).WithHint("Use a different prefix, or delete the existing files.")
+	})
+	if err != nil {
+		return 0, fileError(o.address, err)
+	}
+	for {
+		b, err := r.Next()
+		if err != nil {
+			return 0, err
+		}
+		if b == nil {
+			break
+		}
+		n += int64(b.N)
+		if err := o.add(b); err != nil {
+			return 0, r.ClientError(err)
+		}
+	}
+	if n == 0 && len(o.by) == 0 { // a file without rows tells the columns
+		if _, err := o.file(""); err != nil {
+			return 0, err
+		}
+	}
+	for _, f := range o.open {
+		if err := o.end(f); err != nil {
+			return 0, r.ClientError(err)
+		}
+	}
+	return n, r.ClientError(o.put(o.prefix+successMark, nil))
+}
+
+func (o *fileSetWriter) add(b *column.Batch) error {
+	if len(o.by) == 0 {
+		return o.append("", b)
+	}
+	rows := map[string][]int{}
+	for i := range b.N {
+		folder := o.dirOf(b, i)
+		rows[folder] = append(rows[folder], i)
+	}
+	for folder, list := range rows {
+		part := &column.Batch{N: len(list)}
+		for k, v := range b.Cols {
+			if slices.Contains(o.by, k) {
+				continue
+			}
+			own := column.New(v.Type, len(list))
+			for _, i := range list {
+				own.AppendFrom(v, i)
+			}
+			part.Cols = append(part.Cols, own)
+		}
+		if err := o.append(folder, part); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// dirOf returns the folder of a row.
+func (o *fileSetWriter) dirOf(b *column.Batch, i int) (out string) {
+	for _, k := range o.by {
+		o.text = o.text[:0]
+		if !b.Cols[k].IsNull(i) {
+			o.text = fn.FormatText(o.text, o.fn, b.Cols[k], i)
+		}
+		out += hive.DirName(o.query.Columns[k].Name, o.text) + "/"
+	}
+	return out
+}
+
+// append adds rows to the file of a folder.
+func (o *fileSetWriter) append(folder string, b *column.Batch) error {
+	f, err := o.file(folder)
+	if err != nil {
+		return err
+	}
+	if f.parquet != nil {
+		cols := make([]*column.Vector, len(b.Cols))
+		for i, v := range b.Cols {
+			cols[i] = v.Flatten()
+		}
+		if err := f.parquet.Add(cols, b.N); err != nil {
+			return err
+		}
+	} else {
+		for i := range b.N {
+			f.line = f.lines.AppendRow(f.line[:0], b, i)
+			f.data.Write(f.line)
+		}
+	}
+	size := txn.BatchSize(b)
+	f.size += size
+	if o.size += size; f.size >= copyFileBytes {
+		return o.end(f)
+	}
+	if o.size >= copyOpenBytes {
+		largest := f
+		for _, x := range o.open {
+			if x.size > largest.size {
+				largest = x
+			}
+		}
+		return o.end(largest)
+	}
+	return o.memory.Set(o.size)
+}
+
+// file returns the open file of a folder.
+func (o *fileSetWriter) file(folder string) (*outputFile, error) {
+	if f := o.open[folder]; f != nil {
+		return f, nil
+	}
+	f := &outputFile{dir: folder}
+	var cols []plan.OutCol
+	for i, c := range o.query.Columns {
+		if !slices.Contains(o.by, i) {
+			cols = append(cols, c)
+		}
+	}
+	if o.opt.Format == "parquet" {
+		list := make([]columnar.Column, len(cols))
+		for i, c := range cols {
+			list[i] = columnar.Column{Name: c.Name, Type: c.Type}
+		}
+		var err error
+		if f.parquet, err = columnar.NewParquet(&f.data, list, 1<<20); err != nil {
+			return nil, err
+		}
+	} else {
+		f.lines = NewCopyWriter(o.opt, o.fn, cols)
+		if o.opt.Header {
+			f.data.Write(o.opt.AppendHeader(nil, cols))
+		}
+	}
+	o.open[folder] = f
+	return f, nil
+}
+
+// end brings a file to its place.
+func (o *fileSetWriter) end(f *outputFile) error {
+	delete(o.open, f.dir)
+	ending := o.opt.Format
+	if ending == "text" {
+		ending = "txt"
+	}
+	if f.parquet != nil {
+		if err := f.parquet.Close(); err != nil {
+			return err
+		}
+	}
+	if err := o.put(fmt.Sprintf("%s%spart-%05d.%s", o.prefix, f.dir, len(o.written), ending), f.data.Bytes()); err != nil {
+		return err
+	}
+	o.size -= f.size
+	return o.memory.Set(o.size)
+}
+
+func (o *fileSetWriter) put(key string, data []byte) error {
+	if err := o.store.PutIfAbsent(o.ctx, key, bytes.NewReader(data), int64(len(data))); err != nil {
+		return fileError(o.store.URI(key), err)
+	}
+	o.written = append(o.written, key)
+	return nil
+}
+
+// undo removes what was written.
+func (o *fileSetWriter) undo() {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(o.ctx), undoTime)
+	defer cancel()
+	for _, key := range o.written {
+		if err := o.store.Delete(ctx, key); err != nil {
+			return // it is not there for good: the mark is missing
+		}
+	}
+}

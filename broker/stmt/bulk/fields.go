@@ -1,0 +1,283 @@
+package bulk
+
+import (
+	"encoding/binary"
+	"math"
+	"slices"
+	"strconv"
+	"unsafe"
+
+	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+)
+
+// copyField takes the values of one column of a COPY. Numbers, times and texts in their usual
+// forms are read here; whatever looks otherwise goes the way of all texts (fn.ParseText).
+type copyField struct {
+	field                   *schema.Field
+	v                       *column.Vector
+	forceNull, forceNotNull bool
+}
+
+func newCopyField(f *schema.Field, o *Options) copyField {
+	named := func(list []string) bool { return slices.Contains(list, "*") || slices.Contains(list, f.Name) }
+	return copyField{field: f, v: column.New(constraint.UnboundedType(f.Type), 1024), forceNull: named(o.ForceNull), forceNotNull: named(o.ForceNotNull)}
+}
+
+// add appends a value in its text form.
+func (f *copyField) add(ctx *fn.Context, text []byte) error {
+	v := f.v
+	if !v.Type.List {
+		switch v.Type.ID {
+		case schema.TypeText:
+			v.AppendBytes(text)
+			return nil
+		case schema.TypeInt16, schema.TypeInt32, schema.TypeInt64:
+			if n, ok := plainInt(text, v.Type.ID); ok {
+				if v.Type.ID == schema.TypeInt64 {
+					v.Int64s = append(v.Int64s, n)
+				} else {
+					v.Int32s = append(v.Int32s, int32(n))
+				}
+				v.N++
+				return nil
+			}
+		case schema.TypeFloat64:
+			if len(text) > 0 && (text[0] >= '0' && text[0] <= '9' || text[0] == '-') {
+				if x, err := strconv.ParseFloat(unsafe.String(&text[0], len(text)), 64); err == nil {
+					v.Float64s = append(v.Float64s, x)
+					v.N++
+					return nil
+				}
+			}
+		case schema.TypeDate:
+			if day, ok := plainDate(text); ok {
+				v.Int32s = append(v.Int32s, day)
+				v.N++
+				return nil
+			}
+		case schema.TypeTimestamp:
+			if at, ok := plainTimestamp(text); ok {
+				v.Int64s = append(v.Int64s, at)
+				v.N++
+				return nil
+			}
+		}
+	}
+	x, err := fn.ParseText(ctx, text, v.Type)
+	if err != nil {
+		return err
+	}
+	v.Append(x)
+	return nil
+}
+
+// plainInt reads digits with at most a minus before them; ok is false for all else, and for
+// what may be out of range.
+func plainInt(text []byte, t schema.TypeID) (n int64, ok bool) {
+	most := 18
+	switch t {
+	case schema.TypeInt32:
+		most = 9
+	case schema.TypeInt16:
+		most = 4
+	}
+	minus := len(text) > 0 && text[0] == '-'
+	if minus {
+		text = text[1:]
+	}
+	if len(text) == 0 || len(text) > most {
+		return 0, false
+	}
+	for _, b := range text {
+		if b < '0' || b > '9' {
+			return 0, false
+		}
+		n = 10*n + int64(b-'0')
+	}
+	if minus {
+		n = -n
+	}
+	return n, true
+}
+
+var monthDays = [...]int{31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31}
+
+// twoDigits reads two digits; it returns 100 for anything else.
+func twoDigits(text []byte, at int) int {
+	a, b := text[at]-'0', text[at+1]-'0'
+	if a > 9 || b > 9 {
+		return 100
+	}
+	return int(a)*10 + int(b)
+}
+
+// plainDate reads YYYY-MM-DD as days since 1970; ok is false for all else, and for the 29th of February,
+// which the general way knows.
+func plainDate(text []byte) (day int32, ok bool) {
+	if len(text) != 10 || text[4] != '-' || text[7] != '-' {
+		return 0, false
+	}
+	century, y, m, d := twoDigits(text, 0), twoDigits(text, 2), twoDigits(text, 5), twoDigits(text, 8)
+	if century > 99 || y > 99 || century+y == 0 || m < 1 || m > 12 || d < 1 || d > monthDays[m-1] {
+		return 0, false
+	}
+	// Days since 1970 of a year that begins in March.
+	if y += 100 * century; m <= 2 {
+		y, m = y-1, m+12
+	}
+	return int32(365*y + y/4 - y/100 + y/400 + (153*(m-3)+2)/5 + d - 1 - 719468), true
+}
+
+// plainTimestamp reads YYYY-MM-DD HH:MM:SS with up to six more digits, as µs since 1970.
+func plainTimestamp(text []byte) (int64, bool) {
+	if len(text) < 19 || len(text) == 20 || len(text) > 26 || text[10] != ' ' && text[10] != 'T' || text[13] != ':' || text[16] != ':' {
+		return 0, false
+	}
+	day, ok := plainDate(text[:10])
+	hour, minute, sec := twoDigits(text, 11), twoDigits(text, 14), twoDigits(text, 17)
+	if !ok || hour > 23 || minute > 59 || sec > 59 {
+		return 0, false
+	}
+	micros := 0
+	if len(text) > 19 {
+		if text[19] != '.' {
+			return 0, false
+		}
+		scale := 100_000
+		for _, b := range text[20:] {
+			if b < '0' || b > '9' {
+				return 0, false
+			}
+			micros += int(b-'0') * scale
+			scale /= 10
+		}
+	}
+	return (int64(day)*86_400+int64(hour*3600+minute*60+sec))*1_000_000 + int64(micros), true
+}
+
+// binaryHead begins the binary format; flags and the length of an extension follow.
+const binaryHead = "PGCOPY\n\xff\r\n\x00"
+
+// takeBinary reads the rows of the binary format.
+func (c *CopyIn) takeBinary(data []byte, last bool) (used int, err error) {
+	if !c.begun {
+		if used, err = c.takeBinaryHead(data, last); used == 0 || err != nil {
+			return 0, err
+		}
+	}
+	for !c.ended && len(data) > used {
+		n, err := c.takeTuple(data[used:])
+		if err != nil {
+			return 0, err
+		}
+		if n == 0 {
+			break
+		}
+		used += n
+	}
+	if c.ended {
+		return len(data), nil
+	}
+	if last && used < len(data) {
+		return 0, c.inputError("22P04", "unexpected EOF in COPY data")
+	}
+	return used, nil
+}
+
+func (c *CopyIn) takeBinaryHead(data []byte, last bool) (int, error) {
+	n := len(binaryHead)
+	if m := min(n, len(data)); string(data[:m]) != binaryHead[:m] || last && len(data) < n+8 {
+		return 0, c.inputError("22P04", "COPY file signature not recognized")
+	}
+	if len(data) < n+8 {
+		return 0, nil
+	}
+	more := binary.BigEndian.Uint32(data[n+4:])
+	if more > maxCopyLine {
+		return 0, c.inputError("22P04", "invalid COPY file header (wrong length)")
+	}
+	if len(data) < n+8+int(more) {
+		return 0, nil
+	}
+	c.begun = true
+	return n + 8 + int(more), nil
+}
+
+// takeTuple reads a row and returns its length, 0 if it is not whole.
+func (c *CopyIn) takeTuple(data []byte) (int, error) {
+	if len(data) < 2 {
+		return 0, nil
+	}
+	count := int16(binary.BigEndian.Uint16(data))
+	if count == -1 {
+		c.ended = true
+		return 2, nil
+	}
+	if int(count) != len(c.fields) {
+		c.line++
+		return 0, c.inputError("22P04", "row field count is %d, expected %d", count, len(c.fields))
+	}
+	at := 2
+	c.parts = c.parts[:0]
+	for range c.fields {
+		if len(data) < at+4 {
+			return 0, nil
+		}
+		n := int32(binary.BigEndian.Uint32(data[at:]))
+		at += 4
+		if n == -1 {
+			c.parts = append(c.parts, rawField{quoted: true})
+			continue
+		}
+		if n < 0 || n > maxCopyLine {
+			return 0, c.inputError("22P04", "invalid field size")
+		}
+		if len(data) < at+int(n) {
+			return 0, nil
+		}
+		c.parts = append(c.parts, rawField{text: data[at : at+int(n)]})
+		at += int(n)
+	}
+	c.line++
+	for i := range c.fields {
+		f, p := &c.fields[i], &c.parts[i]
+		if p.quoted {
+			f.v.AppendNull()
+		} else if err := f.addBinary(c, p.text); err != nil {
+			return 0, c.at(err, c.line, f, nil)
+		}
+	}
+	return at, c.row()
+}
+
+// addBinary appends a value in its binary form.
+func (f *copyField) addBinary(c *CopyIn, raw []byte) error {
+	v, be := f.v, binary.BigEndian
+	switch {
+	case v.Type == schema.Int32 && len(raw) == 4:
+		v.Int32s = append(v.Int32s, int32(be.Uint32(raw)))
+	case v.Type == schema.Int64 && len(raw) == 8:
+		v.Int64s = append(v.Int64s, int64(be.Uint64(raw)))
+	case v.Type == schema.Float64 && len(raw) == 8:
+		v.Float64s = append(v.Float64s, math.Float64frombits(be.Uint64(raw)))
+	default:
+		x, err := c.Binary(raw, constraint.ParamType(f.field.Type))
+		if err == nil && x.Type != v.Type {
+			x, err = fn.CastValue(c.r.FnCtx, x, v.Type)
+		}
+		if err != nil {
+			if sqlerr.Code(err) == sqlerr.InternalError {
+				err = sqlerr.New(sqlerr.InvalidBinary, "%w", err)
+			}
+			return err
+		}
+		v.Append(x)
+		return nil
+	}
+	v.N++
+	return nil
+}

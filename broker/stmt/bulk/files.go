@@ -1,0 +1,50 @@
+package bulk
+
+import (
+	"strings"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/internal/access"
+	"github.com/alluviumdb/alluvium/internal/hive"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+)
+
+// SQLSTATEs of files.
+const (
+	undefinedFile = "58P01"
+	duplicateFile = "58P02"
+)
+
+// successMark is the object that tells others that all files of a prefix are there.
+const successMark = "_SUCCESS"
+
+// checkFileAccess refuses an address that COPY does not reach, or not for this user.
+func checkFileAccess(env *stmt.Env, c *pg.CopyStmt) error {
+	direction := "to"
+	if c.IsFrom {
+		direction = "from"
+	}
+	switch {
+	case !strings.HasPrefix(c.Filename, "s3://") && !strings.HasPrefix(c.Filename, "file://"):
+		return sqlerr.New(sqlerr.InsufficientPrivilege, "COPY %s a file on the server is not allowed", direction).
+			WithHint("%s", "Use COPY … "+strings.ToUpper(direction)+` 's3://bucket/prefix/' for S3. For files on the client, use psql's \copy, or STDIN and STDOUT.`)
+	case !env.Authz.Rights().Can(access.Administer):
+		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to COPY %s %s", direction, c.Filename).
+			WithHint("Only administrators can COPY to or from files. Anyone can COPY to STDOUT.")
+	case env.Files == nil:
+		return sqlerr.Unsupported("COPY " + direction + " files on this server")
+	}
+	return nil
+}
+
+// dataFile tells objects with rows from marks and hidden ones.
+func dataFile(prefix, key string) bool {
+	for _, part := range strings.Split(strings.TrimPrefix(key, prefix), "/") {
+		if part == "" || hive.Hidden(part) {
+			return false
+		}
+	}
+	return true
+}

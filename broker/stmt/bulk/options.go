@@ -1,0 +1,217 @@
+package bulk
+
+import (
+	"slices"
+	"strings"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/broker/settings"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+)
+
+// Options are the options of COPY, checked and with their defaults.
+type Options struct {
+	Format    string // text, csv, binary, or of files parquet and iceberg
+	Delimiter byte
+	Null      string
+	Header    bool
+	// Match tells that the header of the input must have the names of the columns.
+	Match         bool
+	Quote, Escape byte // csv
+	// ForceQuote, ForceNotNull and ForceNull name columns; "*" stands for all.
+	ForceQuote, ForceNotNull, ForceNull []string
+	// PartitionBy names the columns that divide the rows of COPY TO an address.
+	PartitionBy []string
+}
+
+// copyOptions reads the options of a COPY.
+func copyOptions(c *pg.CopyStmt) (*Options, error) {
+	r := optionParser{from: c.IsFrom, files: c.Filename != "", seen: map[string]string{}}
+	for _, n := range c.Options {
+		if err := r.option(n.GetDefElem()); err != nil {
+			return nil, err
+		}
+	}
+	return r.finish()
+}
+
+// optionParser collects options, which may come in any order.
+type optionParser struct {
+	from  bool
+	files bool // it is of an address, not of the client
+	seen  map[string]string
+	lists [4][]string // of listOptions
+}
+
+var listOptions = []string{"force_quote", "force_not_null", "force_null", "partition_by"}
+
+func (r *optionParser) option(d *pg.DefElem) error {
+	name := strings.ToLower(d.Defname)
+	if _, twice := r.seen[name]; twice {
+		return sqlerr.New(sqlerr.SyntaxError, "conflicting or redundant options").At(int(d.Location))
+	}
+	value := syntax.DefValue(d)
+	switch name {
+	case "format":
+		value = strings.ToLower(value)
+		if (value == "parquet" || value == "iceberg") && !r.files {
+			return sqlerr.Unsupported("COPY to or from the client in format " + value).At(int(d.Location)).
+				WithHint("This format is available for COPY with files, such as 's3://bucket/prefix/'.")
+		}
+		if value == "iceberg" && r.from {
+			return sqlerr.Unsupported("COPY FROM an Iceberg table").At(int(d.Location)).WithHint("Use FORMAT parquet to read the files in the table's data directory.")
+		}
+		if !slices.Contains([]string{"text", "csv", "binary", "parquet", "iceberg"}, value) {
+			return sqlerr.New(sqlerr.InvalidParameter, "COPY format %q not recognized", syntax.DefValue(d)).At(int(d.Location))
+		}
+	case "encoding":
+		if e := strings.ToUpper(strings.NewReplacer("-", "", "_", "").Replace(value)); e != "UTF8" && e != "UNICODE" {
+			return sqlerr.Unsupported("COPY with encoding " + value).At(int(d.Location))
+		}
+	case "delimiter", "null", "quote", "escape", "header", "freeze":
+	case "force_quote", "force_not_null", "force_null":
+		r.lists[slices.Index(listOptions, name)] = listedColumns(d)
+	case "partition_by":
+		if r.from || !r.files {
+			return sqlerr.New(sqlerr.InvalidParameter, "partition_by can only be used with COPY TO files").At(int(d.Location))
+		}
+		if d.Arg.GetList() == nil {
+			return sqlerr.New(sqlerr.SyntaxError, "partition_by requires a parenthesized list of columns").At(int(d.Location))
+		}
+		r.lists[slices.Index(listOptions, name)] = listedColumns(d)
+	default:
+		return sqlerr.New(sqlerr.SyntaxError, "option %q not recognized", d.Defname).At(int(d.Location))
+	}
+	r.seen[name] = value
+	return nil
+}
+
+func listedColumns(d *pg.DefElem) []string {
+	list := d.Arg.GetList()
+	if list == nil {
+		return []string{"*"}
+	}
+	var out []string
+	for _, n := range list.Items {
+		out = append(out, n.GetString_().GetSval())
+	}
+	return out
+}
+
+// finish checks the options against each other and adds what was left out.
+func (r *optionParser) finish() (*Options, error) {
+	o := &Options{Format: r.seen["format"], ForceQuote: r.lists[0], ForceNotNull: r.lists[1], ForceNull: r.lists[2], PartitionBy: r.lists[3]}
+	if o.Format == "" {
+		o.Format = "text"
+	}
+	if o.Format == "binary" || o.Format == "parquet" || o.Format == "iceberg" {
+		for _, name := range []string{"delimiter", "null", "header"} {
+			if v, ok := r.seen[name]; ok && !(name == "header" && v == "off") {
+				return nil, sqlerr.New(sqlerr.SyntaxError, "cannot specify %s in %s mode", strings.ToUpper(name), strings.ToUpper(o.Format))
+			}
+		}
+	}
+	if o.Format != "csv" {
+		for _, name := range []string{"quote", "escape", "force_quote", "force_not_null", "force_null"} {
+			if _, ok := r.seen[name]; ok {
+				return nil, sqlerr.New(sqlerr.FeatureNotSupported, "COPY %s available only in CSV mode", strings.ReplaceAll(name, "_", " "))
+			}
+		}
+	}
+	if err := r.header(o); err != nil {
+		return nil, err
+	}
+	if err := r.direction(o); err != nil {
+		return nil, err
+	}
+	return o, r.characters(o)
+}
+
+func (r *optionParser) header(o *Options) error {
+	v, given := r.seen["header"]
+	if !given {
+		return nil
+	}
+	if strings.EqualFold(v, "match") {
+		if !r.from {
+			return sqlerr.New(sqlerr.InvalidParameter, "cannot use \"match\" with HEADER in COPY TO")
+		}
+		o.Header, o.Match = true, true
+		return nil
+	}
+	on, ok := settings.ParseBool(v)
+	if !ok && v != "" {
+		return sqlerr.New(sqlerr.SyntaxError, "header requires a Boolean value or \"match\"")
+	}
+	o.Header = on || v == ""
+	return nil
+}
+
+// direction refuses options that only the other direction has.
+func (r *optionParser) direction(o *Options) error {
+	only := func(name, to string) error {
+		return sqlerr.New(sqlerr.InvalidParameter, "COPY %s only available using COPY %s", name, to)
+	}
+	switch {
+	case r.from && o.ForceQuote != nil:
+		return only("force quote", "TO")
+	case !r.from && o.ForceNotNull != nil:
+		return only("force not null", "FROM")
+	case !r.from && o.ForceNull != nil:
+		return only("force null", "FROM")
+	}
+	return nil
+}
+
+// characters reads the options that are a character, and sees to it that they differ.
+func (r *optionParser) characters(o *Options) (err error) {
+	csv := o.Format == "csv"
+	delimiter, null := byte('\t'), `\N`
+	if csv {
+		delimiter, null = ',', ""
+	}
+	if v, ok := r.seen["null"]; ok {
+		null = v
+	}
+	o.Null = null
+	if o.Delimiter, err = r.character("delimiter", delimiter); err != nil {
+		return err
+	}
+	if csv {
+		if o.Quote, err = r.character("quote", '"'); err != nil {
+			return err
+		}
+		if o.Escape, err = r.character("escape", o.Quote); err != nil {
+			return err
+		}
+	}
+	bad := func(format string, args ...any) error { return sqlerr.New(sqlerr.InvalidParameter, format, args...) }
+	switch {
+	case o.Delimiter == '\r' || o.Delimiter == '\n':
+		return bad("COPY delimiter cannot be newline or carriage return")
+	case strings.ContainsAny(o.Null, "\r\n"):
+		return bad("COPY null representation cannot use newline or carriage return")
+	case !csv && strings.IndexByte(`\.abcdefghijklmnopqrstuvwxyz0123456789`, o.Delimiter) >= 0:
+		return bad("COPY delimiter cannot be %q", string(o.Delimiter))
+	case csv && o.Delimiter == o.Quote:
+		return bad("COPY delimiter and quote must be different")
+	case strings.IndexByte(o.Null, o.Delimiter) >= 0:
+		return bad("COPY delimiter must not appear in the NULL specification")
+	case csv && strings.IndexByte(o.Null, o.Quote) >= 0:
+		return bad("CSV quote character must not appear in the NULL specification")
+	}
+	return nil
+}
+
+func (r *optionParser) character(name string, otherwise byte) (byte, error) {
+	v, ok := r.seen[name]
+	if !ok {
+		return otherwise, nil
+	}
+	if len(v) != 1 {
+		return 0, sqlerr.New(sqlerr.FeatureNotSupported, "COPY %s must be a single one-byte character", name)
+	}
+	return v[0], nil
+}

@@ -1,0 +1,204 @@
+package constraint
+
+import (
+	"bytes"
+	"cmp"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+)
+
+// UnboundedType is the type that values of a column are converted to before their length is
+// checked: a conversion to varchar(n) or bit(n) would cut them.
+func UnboundedType(t schema.Type) schema.Type {
+	switch t.ID {
+	case schema.TypeVarchar, schema.TypeChar, schema.TypeSymbol:
+		return schema.Type{ID: schema.TypeText, List: t.List}
+	case schema.TypeBit, schema.TypeVarbit:
+		t.Length = 0
+	}
+	return t
+}
+
+// ParamType is the type of a parameter that is stored in a column.
+func ParamType(t schema.Type) schema.Type {
+	if array, ok := t.Array(); ok {
+		return array
+	}
+	t = UnboundedType(t)
+	return schema.Type{ID: t.ID, List: t.List}
+}
+
+// CheckAssignable refuses an expression whose values a column does not take without a CAST.
+func CheckAssignable(f *schema.Field, from schema.Type, loc int) error {
+	if from.List && f.Type.List && from.More != f.Type.More {
+		return fn.ErrDimensions()
+	}
+	if to := UnboundedType(f.Type); from == to || from.ID == schema.TypeUnknown || fn.CanAssign(from, to) {
+		return nil
+	}
+	return sqlerr.New(sqlerr.DatatypeMismatch, "column %q is of type %s but expression is of type %s", f.Name, f.Type, from).
+		WithHint("You will need to rewrite or cast the expression.").At(loc)
+}
+
+// Coerce turns values into those that a column keeps: converted as an assignment does, within
+// the column's length, and not NULL where it takes none. What comes in may be changed.
+func Coerce(ctx *fn.Context, t *schema.Table, f *schema.Field, v *column.Vector) (*column.Vector, error) {
+	if to := UnboundedType(f.Type); v.Type != to {
+		out := &column.Vector{}
+		if err := fn.Cast(ctx, v, to, nil, out); err != nil {
+			return nil, InColumn(err, f)
+		}
+		v = out
+	}
+	if f.NotNull || t.Config != nil && t.Config.TimeColumn == f.Name {
+		if v.HasNulls() && v.N > 0 {
+			return nil, NotNullError(t, f)
+		}
+	}
+	if f.RoundsTimes() {
+		v = fn.RoundTimes(v, f.TimeDigits())
+	}
+	if v.Type == f.Type {
+		return v, checkLength(f, v)
+	}
+	own := *v
+	own.Type = f.Type
+	return &own, checkLength(f, &own)
+}
+
+// InColumn says of which column an error is.
+func InColumn(err error, f *schema.Field) error {
+	e, ok := err.(*sqlerr.Error) //nolint:errorlint // annotating a wrapped error would drop its wrapper
+	if !ok || e.Detail != "" {
+		return err
+	}
+	own := *e
+	return own.WithDetail("Column %s.", f.Name)
+}
+
+// checkLength checks the length of texts. Blanks behind it are cut off, as PostgreSQL does.
+func checkLength(f *schema.Field, v *column.Vector) error {
+	limit := f.MaxLength
+	if f.Type.ID == schema.TypeVarchar || f.Type.ID == schema.TypeChar || f.Type.Elem().IsBits() {
+		limit = int(f.Type.Length)
+	}
+	if limit == 0 {
+		return nil
+	}
+	texts := v
+	if v.Kind() == schema.KindList {
+		texts = v.Elems
+	}
+	if texts.Kind() != schema.KindBytes {
+		return nil
+	}
+	if texts.Type.IsBits() {
+		return checkBitLength(f, texts)
+	}
+	exact := true
+	for i := range len(texts.Offsets) - 1 {
+		b := texts.Data[texts.Offsets[i]:texts.Offsets[i+1]]
+		if len(b) <= limit && f.Type.ID != schema.TypeChar {
+			continue
+		}
+		if n := utf8.RuneCount(b); n > limit {
+			if utf8.RuneCount(bytes.TrimRight(b, " ")) > limit {
+				return sqlerr.New(sqlerr.StringTooLong, "value too long for type %s", lengthType(f, limit)).WithDetail("Column %s.", f.Name)
+			}
+			exact = false
+		} else if n < limit && f.Type.ID == schema.TypeChar {
+			exact = false
+		}
+	}
+	if !exact {
+		resize(f, texts, limit)
+	}
+	return nil
+}
+
+// checkBitLength refuses strings of bits that are too long, and of bit(n) those that are too short.
+func checkBitLength(f *schema.Field, v *column.Vector) error {
+	for i := range v.N {
+		n := int32(len(v.Bytes(i)))
+		switch {
+		case v.IsNull(i) || n == f.Type.Length || f.Type.ID == schema.TypeVarbit && n < f.Type.Length:
+		case f.Type.ID == schema.TypeVarbit:
+			return sqlerr.New(sqlerr.StringTooLong, "bit string too long for type %s", f.Type.Elem()).WithDetail("Column %s.", f.Name)
+		default:
+			return sqlerr.New("22026", "bit string length %d does not match type %s", n, f.Type.Elem()).WithDetail("Column %s.", f.Name)
+		}
+	}
+	return nil
+}
+
+func lengthType(f *schema.Field, limit int) string {
+	t := schema.Type{ID: f.Type.ID, Length: int32(limit)}
+	if t.ID != schema.TypeChar {
+		t.ID = schema.TypeVarchar
+	}
+	return t.String()
+}
+
+// resize brings texts to the length of a column: longer ones end in blanks, shorter ones get
+// some in a char(n).
+func resize(f *schema.Field, v *column.Vector, limit int) {
+	data, offsets := make([]byte, 0, len(v.Data)), make([]uint32, 1, len(v.Offsets))
+	for i := range len(v.Offsets) - 1 {
+		b := v.Data[v.Offsets[i]:v.Offsets[i+1]]
+		n := utf8.RuneCount(b)
+		for ; n > limit; n-- {
+			b = b[:len(b)-1]
+		}
+		data = append(data, b...)
+		if f.Type.ID == schema.TypeChar && !v.IsNull(i) {
+			data = append(data, strings.Repeat(" ", limit-n)...)
+		}
+		offsets = append(offsets, uint32(len(data)))
+	}
+	v.Data, v.Offsets = data, offsets
+}
+
+// DefaultValue returns what a column gets that a statement does not name.
+func DefaultValue(ctx *fn.Context, f *schema.Field) (column.Value, error) {
+	to := UnboundedType(f.Type)
+	if !f.HasDefault {
+		return column.NullValue(to), nil
+	}
+	v, err := fn.ParseText(ctx, []byte(f.Default), to.Elem())
+	if err != nil {
+		return v, InColumn(err, f)
+	}
+	if to.List { // of a multi-value column the default is one element
+		elems := column.New(to.Elem(), 1)
+		elems.Append(v)
+		v = column.Value{Type: to, List: elems}
+	}
+	return v, nil
+}
+
+// NotNullError is the error for a NULL where a value must be.
+func NotNullError(t *schema.Table, f *schema.Field) error {
+	return sqlerr.New(sqlerr.NotNullViolation, "null value in column %q of relation %q violates not-null constraint", f.Name, catalog.BaseName(t.Name)).On(ErrorFields(t, f.Name, ""))
+}
+
+// ErrorFields is what an error about a column or a constraint of a table tells programs.
+func ErrorFields(t *schema.Table, column, constraint string) sqlerr.About {
+	space, name := schema.SplitSchema(t.Name)
+	return sqlerr.About{Schema: cmp.Or(space, schema.PublicSchema), Table: name, Column: column, Constraint: constraint}
+}
+
+// GeneratedInsertError refuses a value for a generated column of a new row.
+func GeneratedInsertError(f *schema.Field) error {
+	return sqlerr.New(sqlerr.GeneratedAlways, "cannot insert a non-DEFAULT value into column %q", f.Name).WithDetail("Column %q is a generated column.", f.Name)
+}
+
+// GeneratedUpdateError refuses another value for a generated column.
+func GeneratedUpdateError(f *schema.Field) error {
+	return sqlerr.New(sqlerr.GeneratedAlways, "column %q can only be updated to DEFAULT", f.Name).WithDetail("Column %q is a generated column.", f.Name)
+}

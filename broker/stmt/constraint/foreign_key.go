@@ -1,0 +1,197 @@
+package constraint
+
+import (
+	"context"
+	"slices"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/txn"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/rel"
+)
+
+// A FOREIGN KEY is looked after from both sides. Whoever writes rows looks for the rows that they refer
+// to, and holds these (held.go): the commit is refused if one of them has gone. Whoever takes such rows
+// away looks for rows that refer to them, and the log finds those that were committed in between, by
+// hashes of the keys that are referred to (referred.go).
+
+// ForeignKeyViolation is the SQLSTATE of both sides.
+const ForeignKeyViolation = "23503"
+
+// ForeignKeyChecker are the rows of other tables that new rows of a statement refer to: KeyChecker has the columns,
+// one key for each constraint.
+type ForeignKeyChecker struct {
+	KeyChecker
+	of []schema.ForeignKey
+}
+
+// NewForeignKeyChecker returns nil for a table without foreign keys. An UPDATE that sets some columns needs only
+// the constraints with one of them; nil are all.
+func NewForeignKeyChecker(env *stmt.Env, r *stmt.Execution, t *schema.Table, set []string) *ForeignKeyChecker {
+	var k *ForeignKeyChecker
+	for _, f := range t.Schema.ForeignKeys {
+		if set != nil && !slices.ContainsFunc(f.Columns, func(c string) bool { return slices.Contains(set, c) }) {
+			continue
+		}
+		if k == nil {
+			k = &ForeignKeyChecker{KeyChecker: KeyChecker{table: t, rows: &column.Batch{}, memory: r.FnCtx.Memory, Written: env.Txn.Writer.Written(t.ID)}}
+		}
+		k.AddKey(schema.Unique{Name: f.Name, Columns: f.Columns})
+		k.of = append(k.of, f)
+	}
+	return k
+}
+
+// KeyRows are the different values that the rows of a statement have in some columns.
+type KeyRows struct {
+	Cols    []*column.Vector // of the types of the table that is referred to
+	N       int
+	First   []int    // for each the first row that has it
+	Encoded []string // which tell them apart
+}
+
+// DistinctKeys returns the values of columns that have no NULL, as the types of other columns.
+func DistinctKeys(ctx *fn.Context, cols []*column.Vector, n int, to *schema.Table, names []string) (*KeyRows, error) {
+	as, err := CastTo(ctx, cols, to, names)
+	if err != nil {
+		return nil, err
+	}
+	out := &KeyRows{}
+	for _, v := range as {
+		out.Cols = append(out.Cols, column.New(v.Type, 0))
+	}
+	seen := map[string]bool{}
+	var buf []byte
+	for row := range n {
+		if slices.ContainsFunc(as, func(v *column.Vector) bool { return v.IsNull(row) }) {
+			continue
+		}
+		if buf = rel.AppendRowKey(buf[:0], as, row); seen[string(buf)] {
+			continue
+		}
+		seen[string(buf)] = true
+		for i, v := range as {
+			out.Cols[i].AppendFrom(v, row)
+		}
+		out.N++
+		out.First, out.Encoded = append(out.First, row), append(out.Encoded, string(buf))
+	}
+	return out, nil
+}
+
+// CastTo returns vectors as the types that some columns of a table have.
+func CastTo(ctx *fn.Context, cols []*column.Vector, t *schema.Table, names []string) ([]*column.Vector, error) {
+	out := slices.Clone(cols)
+	for i, v := range cols {
+		to := t.Schema.Fields[t.Schema.Index(names[i])].Type
+		if v.Type == to {
+			continue
+		}
+		out[i] = &column.Vector{}
+		if err := fn.Cast(ctx, v, to, nil, out[i]); err != nil {
+			return nil, err
+		}
+	}
+	return out, nil
+}
+
+// Check refuses rows that refer to none, holds the rows that they refer to, and returns what the commit has
+// to tell. own are the unique keys of the same rows, nil for none: they may refer to each other.
+func (k *ForeignKeyChecker) Check(env *stmt.Env, r *stmt.Execution, own *KeyChecker) (*pb.KeyWrites, txn.ReadSet, error) {
+	if k == nil || k.rows.N == 0 {
+		return nil, nil, nil
+	}
+	defer env.ReadLatest(r)()
+	var held txn.ReadSet
+	var hashes []uint64
+	for i := range k.of {
+		f := &k.of[i]
+		to, err := referencedTable(r.Ctx, env, k.table, f)
+		if err != nil {
+			return nil, nil, err
+		}
+		values, err := DistinctKeys(r.FnCtx, k.Keys[i].cols, k.rows.N, to, f.Keys)
+		if err != nil {
+			return nil, nil, err
+		}
+		found := make([]bool, values.N)
+		markPendingKeys(env, to, f.Keys, values, found, own)
+		err = env.LookUpKeys(r, to, f.Keys, values.Cols, values.N, func(segment []byte, row int64, place int) error {
+			found[place] = true
+			held.AddRow(to.ID, segment, row)
+			return nil
+		})
+		if err != nil {
+			return nil, nil, err
+		}
+		if at := slices.Index(found, false); at >= 0 {
+			return nil, nil, sqlerr.New(ForeignKeyViolation, "insert or update on table %q violates foreign key constraint %q", catalog.BaseName(k.table.Name), f.Name).
+				WithDetail("%s is not present in table %q.", DescribeKey(r.FnCtx, f.Columns, k.Keys[i].cols, values.First[at]), catalog.BaseName(to.Name)).On(ErrorFields(k.table, "", f.Name))
+		}
+		for _, text := range values.Encoded {
+			hashes = append(hashes, ReferenceHash(f, text))
+		}
+	}
+	claim := &pb.KeyWrites{Written: k.Written, Any: len(hashes) > txn.MaxListedKeys}
+	if !claim.Any {
+		claim.Refers = txn.SortedHashes(hashes)
+	}
+	return claim, held, nil
+}
+
+// ReferenceHash is by which the log knows that a row refers to a key.
+func ReferenceHash(f *schema.ForeignKey, text string) uint64 {
+	return xxhash.Sum64String(f.Name + "\x00" + text)
+}
+
+// markPendingKeys notes which values are keys of rows that the transaction has gathered for a table, or that the
+// statement brings itself.
+func markPendingKeys(env *stmt.Env, t *schema.Table, columns []string, values *KeyRows, found []bool, own *KeyChecker) {
+	prefix := KeyPrefixOf(t, columns)
+	here := map[string]struct{}{}
+	if own != nil && own.table.ID == t.ID {
+		own.each(func(_ *UniqueKey, _ int, text []byte) { here[string(text)] = struct{}{} })
+	}
+	for i, text := range values.Encoded {
+		_, inStatement := here[prefix+text]
+		found[i] = inStatement || env.Txn.HasBufferedRows() && env.Txn.BufferHasKey(t.ID, prefix+text)
+	}
+}
+
+// referencedTable returns the table that a foreign key refers to.
+func referencedTable(ctx context.Context, env *stmt.Env, of *schema.Table, f *schema.ForeignKey) (*schema.Table, error) {
+	if f.Table == "" {
+		return of, nil
+	}
+	space, name := schema.SplitSchema(f.Table)
+	if space == "" {
+		space = schema.PublicSchema
+	}
+	k, err := env.Catalog().Find(ctx, nil, space, name)
+	if err == nil && (k == nil || k.Table == nil) {
+		err = sqlerr.New(sqlerr.UndefinedTable, "relation %q referenced by foreign key %q does not exist", f.Table, f.Name)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return k.Table, nil
+}
+
+// Where returns the values that keep is true for.
+func (k *KeyRows) Where(keep func(i int) bool) *KeyRows {
+	rest := (&column.Batch{N: k.N, Cols: k.Cols}).Where(keep)
+	out := &KeyRows{Cols: rest.Cols, N: rest.N}
+	for i := range k.N {
+		if keep(i) {
+			out.First, out.Encoded = append(out.First, k.First[i]), append(out.Encoded, k.Encoded[i])
+		}
+	}
+	return out
+}

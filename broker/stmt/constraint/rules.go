@@ -1,0 +1,380 @@
+package constraint
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/ddl"
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/internal/access"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/eval"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// Rules are what a table says of rows that are written to it: defaults that are computed, and
+// CHECK constraints. They are read once per definition and shared by all sessions.
+type Rules struct {
+	catalog  uint64              // version by which names were resolved
+	path     string              // and the search path: by another one a default may call somebody else's function
+	defaults map[int]*plan.Query // by field
+	checks   []RowCheck
+	// Generated are the expressions of generated columns, by field.
+	Generated map[int]*RowExpr
+	keys      map[string]*IndexKey // of unique indexes by their names
+	// policy is what the policies of one session ask of a row, nil for nothing. Rules with one are not shared.
+	policy *plan.Query
+}
+
+// RowCheck is a CHECK constraint.
+type RowCheck struct {
+	name string
+	RowExpr
+}
+
+// RowExpr is an expression over a row.
+type RowExpr struct {
+	Expr   plan.Expr
+	Fields []int // of the columns that expr refers to
+	// Mutable names a function of the expression that is not immutable, or is "". Only CompileRowExpr
+	// sets it.
+	Mutable string
+
+	sideEffects []plan.SideEffect // see checkSideEffects
+}
+
+// eval computes the expression for rows with the columns of the table.
+func (x *RowExpr) eval(ctx *fn.Context, rows *column.Batch) (*column.Vector, error) {
+	in := &column.Batch{N: rows.N, Cols: make([]*column.Vector, len(x.Fields))}
+	for k, f := range x.Fields {
+		in.Cols[k] = rows.Cols[f]
+	}
+	p, err := eval.Compile(x.Expr, nil)
+	if err != nil {
+		return nil, err
+	}
+	return p.Eval(ctx, in, nil)
+}
+
+// RulesOf returns the rules of a table, nil for none.
+func RulesOf(ctx context.Context, env *stmt.Env, t *schema.Table) (*Rules, error) {
+	if !hasRules(t.Schema) {
+		return nil, nil
+	}
+	k, version, path := &env.Constraints, env.Catalog().Version(), env.Settings.Parsed().SearchPath
+	r, _ := k.Get(t).(*Rules)
+	if r != nil && r.catalog == version && r.path == path {
+		return r, checkSideEffects(env, r, t)
+	}
+	r, err := CompileRules(ctx, env, t)
+	if err != nil {
+		return nil, err
+	}
+	r.catalog, r.path = version, path
+	k.Put(t, r)
+	return r, checkSideEffects(env, r, t)
+}
+
+func hasRules(s *schema.Schema) bool {
+	for i := range s.Fields {
+		if s.Fields[i].Computed != "" {
+			return true
+		}
+	}
+	return len(s.Checks)+len(s.UniqueIndexes) > 0
+}
+
+func CompileRules(ctx context.Context, env *stmt.Env, t *schema.Table) (*Rules, error) {
+	r := &Rules{defaults: map[int]*plan.Query{}}
+	for i := range t.Schema.Fields {
+		f := &t.Schema.Fields[i]
+		if f.Computed == "" {
+			continue
+		}
+		if ddl.Generated(f) {
+			if err := r.readGenerated(ctx, env, t, i); err != nil {
+				return nil, err
+			}
+			continue
+		}
+		parsed, err := selectExpression(f.Computed, nil)
+		if err != nil {
+			return nil, err
+		}
+		q, err := env.AnalyzeQuery(ctx, parsed, env.Catalog().In(env.Settings.SearchPath()))
+		if err == nil {
+			_, err = onlyExpression(q.Root)
+		}
+		if err == nil {
+			err = CheckAssignable(f, q.Columns[0].Type, -1)
+		}
+		if err != nil {
+			return nil, InColumn(err, f)
+		}
+		r.defaults[i] = q
+	}
+	for _, c := range t.Schema.Checks {
+		k, err := CompileCheck(ctx, env, t, c)
+		if err != nil {
+			return nil, err
+		}
+		r.checks = append(r.checks, *k)
+	}
+	for i := range t.Schema.UniqueIndexes {
+		k, err := CompileIndexKey(ctx, env, t, &t.Schema.UniqueIndexes[i])
+		if err != nil {
+			return nil, err
+		}
+		if r.keys == nil {
+			r.keys = map[string]*IndexKey{}
+		}
+		r.keys[t.Schema.UniqueIndexes[i].Name] = k
+	}
+	return r, nil
+}
+
+// selectExpression returns a query whose only output is a stored expression.
+func selectExpression(text string, from []*pg.Node) (*sql.Statement, error) {
+	var b sql.Builder
+	x, err := b.Expression(text)
+	if err != nil {
+		return nil, err
+	}
+	return b.Statement(sql.Select{Columns: []*pg.Node{x}, From: from}.Node()), nil
+}
+
+// readGenerated reads the expression of a generated column.
+func (r *Rules) readGenerated(ctx context.Context, env *stmt.Env, t *schema.Table, i int) error {
+	f := &t.Schema.Fields[i]
+	x, err := CompileRowExpr(ctx, env, t, f.Computed, "a generated column")
+	if err == nil {
+		err = CheckAssignable(f, x.Expr.Type(), -1)
+	}
+	if err == nil && plan.AsSessionSays(&plan.Cast{Arg: x.Expr, Typ: f.Type}) {
+		err = sqlerr.New("42P17", "generation expression is not immutable").WithDetail("The expression depends on session settings, such as the time zone.")
+	}
+	if err != nil {
+		return InColumn(err, f)
+	}
+	if r.Generated == nil {
+		r.Generated = map[int]*RowExpr{}
+	}
+	r.Generated[i] = x
+	return nil
+}
+
+// Generate computes the generated columns of rows whose other columns are ready.
+func (r *Rules) Generate(ctx *fn.Context, t *schema.Table, rows *column.Batch) error {
+	if r == nil {
+		return nil
+	}
+	for i, x := range r.Generated {
+		v, err := x.eval(ctx, rows)
+		if err == nil && slices.Contains(rows.Cols, v) { // the expression is a column: each of them grows by itself
+			own := column.New(v.Type, v.N)
+			own.Extend(v)
+			v = own
+		}
+		if err == nil {
+			rows.Cols[i], err = Coerce(ctx, t, &t.Schema.Fields[i], v)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// onlyExpression returns what a query without FROM computes.
+func onlyExpression(n plan.Node) (plan.Expr, error) {
+	if p, ok := n.(*plan.Project); ok && len(p.Exprs) == 1 {
+		v, one := p.Input.(*plan.Values)
+		_, subquery := p.Exprs[0].(*plan.Subquery)
+		if one && len(v.Rows) == 1 && !subquery {
+			return p.Exprs[0], nil
+		}
+	}
+	return nil, sqlerr.Unsupported("a DEFAULT that is not a simple expression")
+}
+
+// CompileCheck reads a CHECK constraint.
+func CompileCheck(ctx context.Context, env *stmt.Env, t *schema.Table, c schema.Check) (*RowCheck, error) {
+	x, err := CompileRowExpr(ctx, env, t, c.Expression, "a CHECK constraint")
+	if err != nil {
+		return nil, err
+	}
+	if typ := x.Expr.Type(); typ != schema.Bool {
+		return nil, sqlerr.New(sqlerr.DatatypeMismatch, "argument of CHECK must be type boolean, not type %s", typ)
+	}
+	return &RowCheck{name: c.Name, RowExpr: *x}, nil
+}
+
+// CompileRowExpr plans an expression as an output column of the table. what is its place in errors.
+func CompileRowExpr(ctx context.Context, env *stmt.Env, t *schema.Table, text, what string) (*RowExpr, error) {
+	const table = "t"
+	parsed, err := selectExpression(text, sql.From(sql.Table("", table, "")))
+	if err != nil {
+		return nil, err
+	}
+	numbered, own := *t, *t.Schema // before a table is made, its columns have no ids
+	numbered.Schema, own.Fields = &own, append([]schema.Field(nil), own.Fields...)
+	for i := range own.Fields {
+		own.Fields[i].ID = uint32(i + 1)
+	}
+	q, err := env.AnalyzeQuery(ctx, parsed, plan.Overlay{Base: env.Catalog(), Relations: map[string]*plan.Relation{table: {Table: &numbered}}})
+	if err != nil {
+		return nil, err
+	}
+	root, err := q.Bind(env.FnContext(ctx), nil)
+	if err != nil {
+		return nil, err
+	}
+	x, err := rowExprOf(root, what, text, func(id uint32) int { return int(id) - 1 })
+	if err != nil {
+		return nil, err
+	}
+	x.Mutable = plan.MutableFunction(q.Root)
+	x.sideEffects = q.Unchecked
+	return x, nil
+}
+
+// rowExprOf returns the only output of a leaf; place finds the column of the table that has an id.
+func rowExprOf(root plan.Node, what, text string, place func(id uint32) int) (*RowExpr, error) {
+	leaf, ok := root.(*plan.Leaf)
+	if !ok || leaf.Aggregate || len(leaf.Joins) > 0 || len(leaf.Output) != 1 {
+		return nil, sqlerr.Unsupported(what + " that depends on data outside the row (" + text + ")")
+	}
+	out := &RowExpr{Expr: leaf.Output[0]}
+	for i := range leaf.Cols {
+		if leaf.Cols[i].Pseudo != "" {
+			return nil, sqlerr.Unsupported(what + " that references " + leaf.Cols[i].Name)
+		}
+		out.Fields = append(out.Fields, place(leaf.Cols[i].ID))
+	}
+	return out, nil
+}
+
+// EvalDefault computes the default of field i for n rows. ok is false for one without such a default.
+func (r *Rules) EvalDefault(ctx *fn.Context, i, n int) (v *column.Vector, ok bool, err error) {
+	if r == nil || r.defaults[i] == nil {
+		return nil, false, nil
+	}
+	root, err := r.defaults[i].Bind(ctx, nil)
+	if err != nil {
+		return nil, true, err
+	}
+	e, err := onlyExpression(root)
+	if err != nil {
+		return nil, true, err
+	}
+	p, err := eval.Compile(e, nil)
+	if err != nil {
+		return nil, true, err
+	}
+	v, err = p.Eval(ctx, &column.Batch{N: n}, nil)
+	return v, true, err
+}
+
+// Check refuses rows that make a condition false.
+func (r *Rules) Check(ctx *fn.Context, t *schema.Table, rows *column.Batch) error {
+	if r == nil {
+		return nil
+	}
+	if r.policy != nil {
+		if err := checkPolicy(ctx, r.policy, t, rows); err != nil {
+			return err
+		}
+	}
+	for i := range r.checks {
+		c := &r.checks[i]
+		v, err := c.eval(ctx, rows)
+		if err != nil {
+			return err
+		}
+		for row := range rows.N {
+			if x := v.Value(row); !x.Null && x.I == 0 {
+				return sqlerr.New(sqlerr.CheckViolation, "new row for relation %q violates check constraint %q", catalog.BaseName(t.Name), c.name).
+					WithDetail("Failing row contains (%s).", rowText(ctx, rows, row)).On(ErrorFields(t, "", c.name))
+			}
+		}
+	}
+	return nil
+}
+
+// rowText writes a row as PostgreSQL's errors do.
+func rowText(ctx *fn.Context, rows *column.Batch, row int) string {
+	parts := make([]string, len(rows.Cols))
+	for i, c := range rows.Cols {
+		switch {
+		case c.IsNull(row):
+			parts[i] = "null"
+		case c.Elems != nil && fn.TextBytes(c, row, row+1) > stmt.OutputBatchBytes:
+			parts[i] = "{...}" // too large to format without a reservation
+		default:
+			parts[i] = syntax.Clip(fn.FormatValue(ctx, c.Value(row)))
+		}
+	}
+	return strings.Join(parts, ", ")
+}
+
+// RulesWithPolicies returns the rules of a table with what its policies ask of rows that a statement writes.
+func RulesWithPolicies(ctx context.Context, env *stmt.Env, p *stmt.Prepared, t *schema.Table, command access.Privileges) (*Rules, error) {
+	shared, err := RulesOf(ctx, env, t)
+	o, ok := env.Catalog().Protected(catalog.OID(t.ID))
+	if err != nil || !ok || p.Parsed.Unguarded || env.Txn.Temps.Of(t) != nil {
+		return shared, err
+	}
+	x := &plan.Restriction{}
+	x.Rows, err = env.Authz.RowRules(env.Authz.Rights().Rows(o, command), t, func(p *access.Policy) string { return cmp.Or(p.Check, p.Using) })
+	if err != nil || x.Rows == nil {
+		return shared, err
+	}
+	own := Rules{}
+	if shared != nil {
+		own = *shared
+	}
+	own.policy, err = plan.PrepareRule(env.FnContext(ctx), &plan.Relation{Table: t, OID: catalog.OID(t.ID)}, x, 0, env.Authz.Guard(ctx, p.Parsed))
+	return &own, err
+}
+
+// checkPolicy refuses rows for which the policies of a table are not true.
+func checkPolicy(ctx *fn.Context, policy *plan.Query, t *schema.Table, rows *column.Batch) error {
+	root, err := policy.Bind(ctx, nil)
+	if err != nil {
+		return err
+	}
+	x, err := rowExprOf(root, "a policy check expression", "it contains a subquery", t.Schema.IndexID)
+	if err != nil {
+		return err
+	}
+	v, err := x.eval(ctx, rows)
+	for row := 0; err == nil && row < rows.N; row++ {
+		if x := v.Value(row); x.Null || x.I == 0 {
+			err = sqlerr.New(sqlerr.InsufficientPrivilege, "new row violates row-level security policy for table %q", catalog.BaseName(t.Name))
+		}
+	}
+	return err
+}
+
+// checkSideEffects applies guard.SideEffect to the defaults and CHECK constraints of a table. They
+// are planned once for all sessions, without a guard.
+func checkSideEffects(env *stmt.Env, r *Rules, t *schema.Table) error {
+	var effects []plan.SideEffect
+	for _, q := range r.defaults {
+		effects = append(effects, q.Unchecked...)
+	}
+	for i := range r.checks {
+		effects = append(effects, r.checks[i].sideEffects...)
+	}
+	return env.Authz.CheckTableSideEffects(t, effects)
+}

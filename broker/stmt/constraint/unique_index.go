@@ -1,0 +1,255 @@
+package constraint
+
+import (
+	"context"
+	"slices"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/broker/ddl"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// Unique indexes of expressions and of some rows are unique keys whose values are computed: in rows that are
+// written here, and in those of the table by the query that looks for them. Rows that the index is not about have
+// NULL for a value, and so are like none.
+
+// IndexKey is a unique index that is ready to be computed.
+type IndexKey struct {
+	parts []RowExpr
+	where *RowExpr // nil for all rows
+}
+
+func CompileIndexKey(ctx context.Context, env *stmt.Env, t *schema.Table, x *schema.UniqueIndex) (*IndexKey, error) {
+	out := &IndexKey{}
+	for _, part := range x.Parts {
+		e, err := CompileRowExpr(ctx, env, t, part, "a unique index")
+		if err != nil {
+			return nil, err
+		}
+		switch typ := e.Expr.Type(); {
+		case !typ.Keyable() && typ.ID != schema.TypeJSON:
+			return nil, sqlerr.Unsupported("a unique index on an expression of type " + typ.String())
+		case !typ.Keyable():
+			return nil, sqlerr.New(sqlerr.UndefinedObject, "%s of type %s cannot be part of a unique index", part, typ)
+		}
+		out.parts = append(out.parts, *e)
+	}
+	if x.Where == "" {
+		return out, nil
+	}
+	var err error
+	if out.where, err = CompileRowExpr(ctx, env, t, x.Where, "a unique index"); err != nil {
+		return nil, err
+	}
+	if typ := out.where.Expr.Type(); typ != schema.Bool {
+		return nil, sqlerr.New(sqlerr.DatatypeMismatch, "argument of WHERE must be type boolean, not type %s", typ)
+	}
+	return out, nil
+}
+
+// values appends the key's values of rows with the columns of the table.
+func (k *IndexKey) values(ctx *fn.Context, rows *column.Batch, dst []*column.Vector) error {
+	var within *column.Vector
+	if k.where != nil {
+		var err error
+		if within, err = k.where.eval(ctx, rows); err != nil {
+			return err
+		}
+	}
+	for i := range k.parts {
+		v, err := k.parts[i].eval(ctx, rows)
+		if err != nil {
+			return err
+		}
+		for row := range rows.N {
+			if within == nil || !within.IsNull(row) && within.Value(row).I != 0 {
+				dst[i].AppendFrom(v, row)
+			} else {
+				dst[i].AppendNull()
+			}
+		}
+	}
+	return nil
+}
+
+// addIndex adds the key of a unique index. Its values are computed when rows come.
+func (k *KeyChecker) addIndex(x *schema.UniqueIndex) {
+	k.Keys = append(k.Keys, UniqueKey{Unique: schema.Unique{Name: x.Name, Columns: x.Parts, Index: true}, index: x, prefix: x.Name + "\x00"})
+}
+
+// compute adds the values that rows have for a unique index.
+func (k *KeyChecker) compute(key *UniqueKey, rows *column.Batch) error {
+	rules, err := RulesOf(k.ctx, k.env, k.table)
+	if err != nil {
+		return err
+	}
+	rule := rules.keys[key.Name]
+	if key.cols == nil {
+		for i := range rule.parts {
+			key.cols = append(key.cols, column.New(rule.parts[i].Expr.Type(), rows.N))
+		}
+	}
+	before := textBytes(key.cols)
+	if err := rule.values(k.ctx, rows, key.cols); err != nil {
+		return err
+	}
+	return k.Reserve(2 * (textBytes(key.cols) - before))
+}
+
+// textBytes is what the texts of columns take.
+func textBytes(cols []*column.Vector) (n int64) {
+	for _, v := range cols {
+		n += int64(len(v.Data))
+	}
+	return n
+}
+
+// lookupByIndex is lookupBy for the values of a unique index.
+func lookupByIndex(env *stmt.Env, r *stmt.Execution, t *schema.Table, key *UniqueKey) (*stmt.KeyLookup, error) {
+	id := "\x01" + key.Name
+	if l := env.CachedLookup(t, id); l != nil {
+		return l, nil
+	}
+	l := &stmt.KeyLookup{}
+	var b sql.Builder
+	parts, where, err := indexExpressions(&b, key.index)
+	if err != nil {
+		return nil, err
+	}
+	v, table, segment, row := stmt.BatchRelation(&b, &l.Keys), b.Alias("table"), b.Alias("segment"), b.Alias("row")
+	indexed := sql.Select{
+		Columns: []*pg.Node{sql.As(sql.Column("_segment"), segment), sql.As(sql.Column("_row"), row)},
+		From:    sql.From(env.TableRef(t, "")),
+		Where:   []*pg.Node{where},
+	}
+	var q sql.Select
+	for i, part := range parts {
+		name := b.Alias("key")
+		indexed.Columns = append(indexed.Columns, sql.As(part, name))
+		q.Where = append(q.Where, sql.Equal(sql.Column(table, name), stmt.AddColumn(&b, v, key.cols[i].Type)))
+	}
+	q.Columns = []*pg.Node{sql.Column(table, segment), sql.Column(table, row), stmt.AddColumn(&b, v, schema.Int64)}
+	q.From = append([]*pg.Node{indexed.As(table)}, sql.From(stmt.VirtualRef(v.Name))...)
+	return env.PrepareLookup(r, t, id, l, b.Statement(q.Node()), v)
+}
+
+// indexExpressions parses the key of a unique index and its predicate, which is nil if it has none.
+func indexExpressions(b *sql.Builder, x *schema.UniqueIndex) (parts []*pg.Node, where *pg.Node, err error) {
+	parts = make([]*pg.Node, len(x.Parts))
+	for i, text := range x.Parts {
+		if parts[i], err = b.Expression(text); err != nil {
+			return nil, nil, err
+		}
+	}
+	if x.Where != "" {
+		where, err = b.Expression(x.Where)
+	}
+	return parts, where, err
+}
+
+// ArbiterIndex returns the unique index that ON CONFLICT (…) WHERE … describes, nil for none.
+func ArbiterIndex(t *schema.Table, c *pg.InferClause) (*schema.UniqueIndex, error) {
+	var parts []string
+	for _, n := range c.IndexElems {
+		part, err := ddl.KeyPart(n.GetIndexElem())
+		if err != nil {
+			return nil, err
+		}
+		parts = append(parts, part)
+	}
+	where := ""
+	if c.WhereClause != nil {
+		var err error
+		if where, err = ddl.ExpressionText(c.WhereClause); err != nil {
+			return nil, err
+		}
+	}
+	missing := func(stored string) bool {
+		return !slices.ContainsFunc(parts, func(part string) bool { return sameExpression(stored, part) })
+	}
+	var unproven error
+	for i := range t.Schema.UniqueIndexes {
+		x := &t.Schema.UniqueIndexes[i]
+		extra := func(part string) bool {
+			return !slices.ContainsFunc(x.Parts, func(stored string) bool { return sameExpression(stored, part) })
+		}
+		switch {
+		case slices.ContainsFunc(x.Parts, missing) || slices.ContainsFunc(parts, extra):
+		case x.Where == "" || sameExpression(x.Where, where):
+			return x, nil
+		case where != "": // PostgreSQL tries to prove that the predicate implies that of the index
+			unproven = sqlerr.Unsupported("an ON CONFLICT predicate that differs from the predicate of the unique index").
+				WithHint("Use WHERE %s.", x.Where)
+		}
+	}
+	return nil, unproven
+}
+
+// SameByIndex are the conditions under which a row of target has the key of one of other.
+func SameByIndex(t *schema.Table, x *schema.UniqueIndex, target, other string) ([]*pg.Node, error) {
+	var out []*pg.Node
+	for _, part := range x.Parts {
+		e, err := readColumnExpression(t, part)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, sql.Equal(plan.Qualify(e, target, anyColumn), plan.Qualify(e, other, anyColumn)))
+	}
+	if x.Where == "" {
+		return out, nil
+	}
+	e, err := readColumnExpression(t, x.Where)
+	if err != nil {
+		return nil, err
+	}
+	return append(out, plan.Qualify(e, target, anyColumn)), nil
+}
+
+func anyColumn(string) bool { return true }
+
+// readExpression parses a stored expression into a tree that does not depend on its text, so that it
+// can become a part of a client's statement.
+func readExpression(text string) (*pg.Node, error) {
+	e, err := sql.ParseExpression(text, false)
+	if err != nil {
+		return nil, err
+	}
+	return plan.Unplaced(e.Root().GetSelectStmt().TargetList[0].GetResTarget().Val), nil
+}
+
+// readColumnExpression is readExpression for an expression over the columns of a table. Names in a
+// tree without text are matched exactly, so each gets the case of its column.
+func readColumnExpression(t *schema.Table, text string) (*pg.Node, error) {
+	e, err := readExpression(text)
+	if err != nil {
+		return nil, err
+	}
+	sql.Walk(e, func(n *pg.Node) {
+		if fields := n.GetColumnRef().GetFields(); len(fields) == 1 {
+			if i, err := t.Schema.Lookup(fields[0].GetString_().GetSval(), false); err == nil && i >= 0 {
+				fields[0].GetString_().Sval = t.Schema.Fields[i].Name
+			}
+		}
+	})
+	return e, nil
+}
+
+// sameExpression reports whether two texts are spellings of the same syntax tree.
+func sameExpression(a, b string) bool {
+	canonical := func(text string) string {
+		if n, err := readExpression(text); err == nil {
+			if printed, err := ddl.ExpressionText(n); err == nil {
+				return printed
+			}
+		}
+		return text
+	}
+	return a == b || canonical(a) == canonical(b)
+}

@@ -1,0 +1,115 @@
+package constraint
+
+import (
+	"cmp"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/txn"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// ValidateUniqueIndex refuses a unique index by which two rows of a table are alike.
+func ValidateUniqueIndex(env *stmt.Env, r *stmt.Execution, t *schema.Table, x *schema.UniqueIndex) error {
+	var b sql.Builder
+	parts, where, err := indexExpressions(&b, x)
+	if err != nil {
+		return err
+	}
+	return rejectDuplicates(env, r, b.Statement(duplicateKey(env, t, parts, where)), x.Name, x.Parts)
+}
+
+// ValidateForeignKey refuses a foreign key that a row of a table breaks, and holds the rows that others refer to. One with a
+// new column is looked at when that is filled.
+func ValidateForeignKey(env *stmt.Env, r *stmt.Execution, t *schema.Table, f *schema.ForeignKey, held *txn.ReadSet) error {
+	to := cmp.Or(f.Table, t.Name)
+	var b sql.Builder
+	child, parent := b.Alias("child"), b.Alias("parent")
+	children, parents := sql.From(syntax.PermanentTableRef(t.Name, child)), sql.From(syntax.PermanentTableRef(to, parent))
+	orphans := sql.Select{From: children, Limit: sql.Int(1)}
+	var same []*pg.Node
+	for i, c := range f.Columns {
+		if t.Schema.Index(c) < 0 {
+			return nil
+		}
+		value := sql.Column(child, c)
+		orphans.Columns, orphans.Where = append(orphans.Columns, value), append(orphans.Where, sql.IsNotNull(value))
+		same = append(same, sql.Equal(sql.Column(parent, f.Keys[i]), value))
+	}
+	matchIn := func(from []*pg.Node) *pg.Node {
+		return sql.Select{Columns: []*pg.Node{sql.Int(1)}, From: from, Where: same}.Exists()
+	}
+	orphans.Where = append(orphans.Where, sql.Not(matchIn(parents)))
+	orphan, err := env.FirstRow(r, syntax.Unguarded(b.Statement(orphans.Node())))
+	if err != nil {
+		return err
+	}
+	if orphan == nil {
+		referred := sql.Select{
+			Columns: []*pg.Node{sql.Column(parent, "_segment"), sql.Column(parent, "_row")},
+			From:    parents, Where: []*pg.Node{matchIn(children)},
+		}
+		return addReferencedRows(env, r, t, f, syntax.Unguarded(b.Statement(referred.Node())), held)
+	}
+	return sqlerr.New(ForeignKeyViolation, "insert or update on table %q violates foreign key constraint %q", catalog.BaseName(t.Name), f.Name).
+		WithDetail("%s is not present in table %q.", DescribeKey(r.FnCtx, f.Columns, orphan.Cols, 0), catalog.BaseName(to))
+}
+
+// addReferencedRows holds the rows that a query gives, of the table that a foreign key refers to.
+func addReferencedRows(env *stmt.Env, r *stmt.Execution, t *schema.Table, f *schema.ForeignKey, query *sql.Statement, held *txn.ReadSet) error {
+	to, err := referencedTable(r.Ctx, env, t, f)
+	if err != nil {
+		return err
+	}
+	q, err := env.Prepare(r.Ctx, query, nil)
+	if err != nil {
+		return err
+	}
+	return env.ForEachBatch(r, q, nil, func(b *column.Batch) error {
+		held.Add(to.ID, b.Cols[0], b.Cols[1])
+		return nil
+	})
+}
+
+// ValidateUnique refuses a unique key that two rows of a table have. One with a new column is looked at when that
+// is filled.
+func ValidateUnique(env *stmt.Env, r *stmt.Execution, t *schema.Table, u schema.Unique) error {
+	key := make([]*pg.Node, len(u.Columns))
+	for i, k := range u.Columns {
+		if t.Schema.Index(k) < 0 {
+			return nil
+		}
+		key[i] = sql.Column(k)
+	}
+	return rejectDuplicates(env, r, new(sql.Builder).Statement(duplicateKey(env, t, key, nil)), u.Name, u.Columns)
+}
+
+// duplicateKey returns a query for one value of a key that several rows have. It ignores keys with
+// a NULL, and rows that do not satisfy where, which may be nil.
+func duplicateKey(env *stmt.Env, t *schema.Table, key []*pg.Node, where *pg.Node) *pg.Node {
+	q := sql.Select{
+		Columns: key, From: sql.From(env.TableRef(t, "")), GroupBy: key,
+		Having: sql.Op(sql.CountAll(), ">", sql.Int(1)), Limit: sql.Int(1),
+	}
+	for _, part := range key {
+		q.Where = append(q.Where, sql.IsNotNull(part))
+	}
+	q.Where = append(q.Where, where)
+	return q.Node()
+}
+
+// rejectDuplicates rejects a unique index if its duplicateKey query returns a row. names label the key's
+// values in the error.
+func rejectDuplicates(env *stmt.Env, r *stmt.Execution, duplicates *sql.Statement, index string, names []string) error {
+	twin, err := env.FirstRow(r, duplicates)
+	if err != nil || twin == nil {
+		return err
+	}
+	return sqlerr.New(sqlerr.UniqueViolation, "could not create unique index %q", index).WithDetail("%s is duplicated.", DescribeKey(r.FnCtx, names, twin.Cols, 0))
+}

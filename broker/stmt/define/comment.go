@@ -1,0 +1,87 @@
+package define
+
+import (
+	"context"
+	"strconv"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/ddl"
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/object"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+)
+
+func itoa(n uint32) string { return strconv.FormatUint(uint64(n), 10) }
+
+// setComment carries out COMMENT ON.
+func setComment(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
+	const tag = "COMMENT"
+	c := p.Parsed.Node.GetCommentStmt()
+	about, column, err := commentTarget(ctx, env, c)
+	if err != nil {
+		return tag, err
+	}
+	if about == 0 {
+		r.Notice("NOTICE", sqlerr.SuccessfulCompletion, "comments on this kind of object are not stored")
+		return tag, nil
+	}
+	raw := itoa(about) + "." + itoa(column)
+	old := env.Catalog().ObjectNamed(catalog.KindComment, raw)
+	if c.Comment == "" {
+		if old == nil {
+			return tag, nil
+		}
+		return tag, object.Apply(ctx, env, r, sqlerr.SerializationFailure, ddl.DropObject(old))
+	}
+	next := &pb.SQLObject{Id: old.GetId(), Version: old.GetVersion(), Kind: catalog.KindComment, Name: raw, Uses: []uint32{about}, Owner: env.Authz.User}
+	return tag, object.Put(ctx, env, r, next, catalog.Definition{Table: about, Column: column, Text: c.Comment}, sqlerr.SerializationFailure)
+}
+
+// commentTarget returns what a comment is about: the id of a table or object, 0 for what keeps
+// none, and that of a column.
+func commentTarget(ctx context.Context, env *stmt.Env, c *pg.CommentStmt) (about, column uint32, err error) {
+	parts := syntax.NameParts(c.Object)
+	switch c.Objtype {
+	case pg.ObjectType_OBJECT_TABLE, pg.ObjectType_OBJECT_VIEW, pg.ObjectType_OBJECT_MATVIEW, pg.ObjectType_OBJECT_SEQUENCE:
+		k, err := object.RequireRelation(ctx, env, syntax.RangeVarOf(parts))
+		if err != nil || k.ID >= catalog.FirstTempID {
+			return 0, 0, err
+		}
+		return k.ID, 0, nil
+	case pg.ObjectType_OBJECT_COLUMN:
+		k, err := object.RequireRelation(ctx, env, syntax.RangeVarOf(parts[:len(parts)-1]))
+		if err != nil || k.ID >= catalog.FirstTempID {
+			return 0, 0, err
+		}
+		name := parts[len(parts)-1]
+		t := env.Catalog().Columns(k)
+		i := t.Schema.Index(name)
+		if i < 0 {
+			i, _ = t.Schema.Lookup(name, false)
+		}
+		if i < 0 {
+			return 0, 0, sqlerr.New(sqlerr.UndefinedColumn, "column %q of relation %q does not exist", name, parts[len(parts)-2])
+		}
+		return k.ID, t.Schema.Fields[i].ID, nil
+	case pg.ObjectType_OBJECT_SCHEMA:
+		name := parts[len(parts)-1]
+		if _, ok := env.Catalog().LookupRegnamespace(syntax.QuoteIdent(name)); !ok {
+			return 0, 0, sqlerr.New(sqlerr.InvalidSchemaName, "schema %q does not exist", name)
+		}
+		return env.Catalog().ObjectNamed(catalog.KindSchema, name).GetId(), 0, nil
+	case pg.ObjectType_OBJECT_FUNCTION:
+		o, err := object.FindFunction(env, c.Object.GetObjectWithArgs())
+		return o.GetId(), 0, err
+	case pg.ObjectType_OBJECT_INDEX:
+		o := indexNamed(env, "", parts[len(parts)-1])
+		if o == nil {
+			return 0, 0, sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", parts[len(parts)-1])
+		}
+		return o.Id, 0, nil
+	}
+	return 0, 0, nil
+}

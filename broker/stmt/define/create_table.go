@@ -1,0 +1,126 @@
+package define
+
+import (
+	"context"
+	"time"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/ddl"
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/object"
+	"github.com/alluviumdb/alluvium/broker/txn"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+)
+
+// createTable carries out CREATE TABLE.
+func createTable(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
+	const tag = "CREATE TABLE"
+	c := p.Parsed.Node.GetCreateStmt()
+	like := func(v *pg.RangeVar) (*schema.Table, error) {
+		k, err := object.RequireRelation(ctx, env, v)
+		if err != nil {
+			return nil, err
+		}
+		return env.Catalog().Columns(k), nil
+	}
+	if syntax.IsTemporary(c.Relation) {
+		return tag, createTemporary(ctx, env, r, c, like)
+	}
+	if c.Relation.Relpersistence == "u" {
+		r.Notice("NOTICE", sqlerr.SuccessfulCompletion, "UNLOGGED has no effect: the table is as durable as any other")
+	}
+	at, taken, err := object.ResolveUnusedName(ctx, env, r, c.Relation, c.IfNotExists)
+	if err != nil || taken {
+		return tag, err
+	}
+	t := ddl.New(at.Raw)
+	t.LooseKeys = !env.Settings.Bool("enforce_constraints")
+	if err := t.Create(c, like); err != nil {
+		return tag, err
+	}
+	if err := t.Version(p.Parsed.Versioning()); err != nil {
+		return tag, err
+	}
+	if err := resolveForeignKeys(ctx, env, t, at.Raw); err != nil {
+		return tag, err
+	}
+	return tag, createWithSequences(ctx, env, r, t, at)
+}
+
+// addTable makes a table. In a block it is there at once, since rows may be written to it,
+// but under a name that nobody asks for: the end of the transaction gives it its own.
+func addTable(ctx context.Context, env *stmt.Env, r *stmt.Execution, t *ddl.Table, at object.Name) error {
+	if env.Txn.DefersCommit() {
+		return addPendingTable(ctx, env, r, t, at, nil)
+	}
+	object.ReportNotices(r, t)
+	tab, err := tableOf(t)
+	if err != nil {
+		return err
+	}
+	return object.Apply(ctx, env, r, sqlerr.DuplicateTable, ddl.CreateTableCommand(tab))
+}
+
+// addPendingTable is addTable in a transaction. keyed, if not nil, is a table that the rows are made of: the new one gets
+// its key unless it names another, whether or not the session may give keys.
+func addPendingTable(ctx context.Context, env *stmt.Env, r *stmt.Execution, t *ddl.Table, at object.Name, keyed *schema.Table) error {
+	object.ReportNotices(r, t)
+	hidden := at.Raw + "~" + txn.RandomText()
+	if err := t.Rename(hidden); err != nil {
+		return err
+	}
+	tab, err := tableOf(t)
+	if err != nil {
+		return err
+	}
+	tab.Pending = &pb.PendingTable{Broker: env.Txn.Definer.Broker(), TimeMicros: time.Now().UnixMicro()}
+	create := ddl.CreateTableCommand(tab)
+	if err := env.Authz.CheckDDL(create); err != nil {
+		return err
+	}
+	if err := t.InheritKey(keyed); err != nil {
+		return err
+	}
+	if _, tab.ConfigJson, err = t.Documents(); err != nil {
+		return err
+	}
+	res, err := env.Txn.Definer.Define(ctx, env.Txn.DefineRequest(create))
+	if err != nil {
+		return txn.DDLError(err, sqlerr.DuplicateTable)
+	}
+	made := madeTable(res, hidden)
+	if made == nil {
+		return sqlerr.New(sqlerr.InternalError, "the controller did not return the ID of the new table")
+	}
+	before := env.Txn.Savepoint()
+	err = renameTable(ctx, env, r, made.Id, made.Version, at.Raw)
+	if err != nil || env.Txn.Savepoint() == before {
+		env.Txn.Definer.Abandon(hidden)
+		return err
+	}
+	env.Txn.OnRollback(before, func() { env.Txn.Definer.Abandon(hidden) })
+	return nil
+}
+
+func madeTable(res *pb.DefineResponse, name string) *pb.Table {
+	for _, c := range res.Changes {
+		if t := c.GetTable(); t.GetName() == name && !c.Deleted {
+			return t
+		}
+	}
+	return nil
+}
+
+func tableOf(t *ddl.Table) (*pb.Table, error) {
+	schemaJSON, configJSON, err := t.Documents()
+	return &pb.Table{Name: t.Schema.Name, Type: string(t.Type), SchemaJson: schemaJSON, ConfigJson: configJSON}, err
+}
+
+// renameTable gives a table another raw name.
+func renameTable(ctx context.Context, env *stmt.Env, r *stmt.Execution, id, version uint32, raw string) error {
+	return object.Apply(ctx, env, r, sqlerr.DuplicateTable, ddl.RenameTableCommand(id, version, raw))
+}

@@ -1,0 +1,108 @@
+package define
+
+import (
+	"context"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/broker/ddl"
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/dml"
+	"github.com/alluviumdb/alluvium/broker/stmt/object"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// createAs carries out CREATE TABLE … AS.
+func createAs(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
+	c := p.Parsed.Node.GetCreateTableAsStmt()
+	if c.Objtype == pg.ObjectType_OBJECT_MATVIEW {
+		return createMaterialized(ctx, env, r, p, c)
+	}
+	if c.Query.GetSelectStmt() == nil {
+		return "", sqlerr.Unsupported("CREATE TABLE AS EXECUTE")
+	}
+	return createFromQuery(ctx, env, r, c.Into, c.IfNotExists, p.Parsed.Inner(c.Query, "as"))
+}
+
+// selectInto carries out SELECT … INTO.
+func selectInto(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
+	sel := p.Parsed.Node.GetSelectStmt()
+	own := &pg.SelectStmt{}
+	syntax.CopySelect(own, sel)
+	own.IntoClause = nil
+	parsed := *p.Parsed
+	parsed.Node = &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: own}}
+	return createFromQuery(ctx, env, r, sel.IntoClause, false, &parsed)
+}
+
+// createFromQuery makes a table with the columns and rows of a query: both, or neither.
+func createFromQuery(ctx context.Context, env *stmt.Env, r *stmt.Execution, into *pg.IntoClause, ifNot bool, query *sql.Statement) (string, error) {
+	q, err := env.Plan(ctx, query, nil, env.Settings.Parsed().KeepSubqueries)
+	if err != nil {
+		return "", err
+	}
+	if len(q.ParamTypes) > 0 {
+		return "", sqlerr.New(sqlerr.UndefinedParameter, "there is no parameter $1")
+	}
+	source := &stmt.Prepared{Parsed: query, Query: q, Columns: q.Columns, CatalogVersion: env.Txn.CatalogVersion()}
+	cols, err := namedColumns(q.Columns, syntax.StringValues(into.ColNames))
+	if err != nil {
+		return "", err
+	}
+	fill := func(t *ddl.Table) error {
+		for i, c := range cols {
+			typ := q.Columns[i].Type
+			if typ.ID == schema.TypeUnknown {
+				typ = schema.Text
+			}
+			if err := t.AddField(c.Name, typ); err != nil {
+				return err
+			}
+		}
+		return t.Set(into.Options)
+	}
+	if syntax.IsTemporary(into.Rel) {
+		if taken, err := tempNameTaken(env, r, into.Rel, ifNot); taken || err != nil {
+			return "CREATE TABLE AS", err
+		}
+		t := ddl.New(into.Rel.Relname)
+		if err := fill(t); err != nil {
+			return "", err
+		}
+		if into.OnCommit == pg.OnCommitAction_ONCOMMIT_DROP && !env.Txn.IsOpen() {
+			return "SELECT 0", nil
+		}
+		if err := makeTemporary(env, t, into.OnCommit); err != nil {
+			return "", err
+		}
+		n, err := dml.FillTable(env, r, env.Txn.Temps.Find(into.Rel.Relname).Table, source, into.SkipData)
+		if err != nil && !env.Txn.IsOpen() {
+			env.Txn.Temps.Drop(into.Rel.Relname)
+		}
+		return n, err
+	}
+	at, taken, err := object.ResolveUnusedName(ctx, env, r, into.Rel, ifNot)
+	if taken || err != nil {
+		return "CREATE TABLE AS", err
+	}
+	t := ddl.New(at.Raw)
+	if err := fill(t); err != nil {
+		return "", err
+	}
+	tag := ""
+	err = env.Txn.Atomically(ctx, func() error {
+		if err := addTable(ctx, env, r, t, at); err != nil {
+			return err
+		}
+		k, err := env.Catalog().Find(ctx, nil, at.Schema, at.Base)
+		if err != nil || k == nil || k.Table == nil {
+			return sqlerr.New(sqlerr.InternalError, "could not find table %q after creating it: %v", at.Base, err)
+		}
+		tag, err = dml.FillTable(env, r, k.Table, source, into.SkipData)
+		return err
+	})
+	return tag, err
+}

@@ -1,0 +1,97 @@
+package define
+
+import (
+	"context"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/grant"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+)
+
+// Handler carries out a statement that changes definitions, and returns its tag.
+type Handler func(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error)
+
+// HandlerOf returns what carries out a statement, nil for one that defines nothing.
+func HandlerOf(n *pg.Node) Handler {
+	switch v := n.Node.(type) {
+	case *pg.Node_CreateStmt:
+		return createTable
+	case *pg.Node_AlterTableStmt:
+		return alterTable
+	case *pg.Node_RenameStmt:
+		return renameObject
+	case *pg.Node_AlterObjectSchemaStmt:
+		return moveToSchema
+	case *pg.Node_DropStmt:
+		return dropObjects
+	case *pg.Node_IndexStmt:
+		return createIndex
+	case *pg.Node_ViewStmt:
+		return createView
+	case *pg.Node_CreateSchemaStmt:
+		return createSchema
+	case *pg.Node_CreateFunctionStmt:
+		return createFunction
+	case *pg.Node_CreateSeqStmt:
+		return createSequence
+	case *pg.Node_AlterSeqStmt:
+		return alterSequence
+	case *pg.Node_AlterRoleSetStmt, *pg.Node_AlterDatabaseSetStmt:
+		return grant.AlterSettings
+	case *pg.Node_CommentStmt:
+		return setComment
+	case *pg.Node_CreateTableAsStmt:
+		return createAs
+	case *pg.Node_RefreshMatViewStmt:
+		return refreshMaterialized
+	case *pg.Node_SelectStmt:
+		if v.SelectStmt.IntoClause != nil {
+			return selectInto
+		}
+	case *pg.Node_AlterOwnerStmt:
+		return grant.AlterOwner
+	case *pg.Node_GrantStmt:
+		return grant.Privileges
+	case *pg.Node_GrantRoleStmt:
+		return grant.Membership
+	case *pg.Node_AlterDefaultPrivilegesStmt:
+		return grant.AlterDefaultPrivileges
+	case *pg.Node_CreateRoleStmt:
+		return grant.CreateRole
+	case *pg.Node_AlterRoleStmt:
+		return grant.AlterRole
+	case *pg.Node_DropRoleStmt:
+		return grant.DropRole
+	case *pg.Node_DropOwnedStmt:
+		return dropOwned
+	case *pg.Node_ReassignOwnedStmt:
+		return grant.ReassignOwned
+	case *pg.Node_CreatePolicyStmt:
+		return grant.CreatePolicy
+	case *pg.Node_AlterPolicyStmt:
+		return grant.AlterPolicy
+	}
+	return nil
+}
+
+// runDefinition carries out a statement that changes definitions.
+func (d Handler) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, _ []column.Value) error {
+	if env.Txn.Definer == nil {
+		return sqlerr.Unsupported("DDL on this server")
+	}
+	env.BeginWithRunner(ctx, r, p.Text(), false)
+	if wait := env.CatchUpFunc(r); wait != nil { // what others have defined
+		if err := wait(); err != nil {
+			return err
+		}
+	}
+	if err := env.Authz.CheckAlter(r.Ctx, p.Parsed.Node); err != nil {
+		return err
+	}
+	tag, err := d(r.Ctx, env, r, p)
+	r.Tag = tag
+	return err
+}

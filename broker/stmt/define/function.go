@@ -1,0 +1,178 @@
+package define
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/ddl"
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/object"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/agg"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
+	"github.com/alluviumdb/alluvium/query/window"
+)
+
+// createFunction carries out CREATE FUNCTION … LANGUAGE sql.
+func createFunction(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
+	const tag = "CREATE FUNCTION"
+	c := p.Parsed.Node.GetCreateFunctionStmt()
+	if c.IsProcedure {
+		return tag, sqlerr.Unsupported("CREATE PROCEDURE")
+	}
+	def, err := functionDefinition(env, c)
+	if err != nil {
+		return tag, err
+	}
+	name := syntax.RangeVarOf(syntax.StringValues(c.Funcname))
+	if low := strings.ToLower(name.Relname); fn.Exists(low, fn.Postgres) || agg.Exists(low) || window.Exists(low) {
+		return tag, sqlerr.New(ddl.DuplicateFunction, "%q is a built-in function", name.Relname)
+	}
+	at, err := object.ResolveNewName(env, name.Schemaname, name.Relname, -1)
+	if err != nil {
+		return tag, err
+	}
+	at.Raw = object.Signature(at.Raw, def.Args)
+	parsed, err := readSelect(def.SQL)
+	if err != nil {
+		return tag, err
+	}
+	rec := object.NewRecorder(env)
+	if err := validateFunction(ctx, env, catalog.FunctionOf(at.Base, def, parsed, rec)); err != nil {
+		return tag, err
+	}
+	if err := rec.CheckPermanent(); err != nil {
+		return tag, err
+	}
+	def.Refs = rec.Refs
+	old := env.Catalog().ObjectNamed(catalog.KindFunction, at.Raw)
+	if old != nil && !c.Replace {
+		return tag, sqlerr.New(ddl.DuplicateFunction, "function %q already exists with same argument types", at.Base)
+	}
+	if old != nil && slices.Contains(object.Uses(rec.Refs), old.Id) {
+		return tag, sqlerr.Unsupported("a recursive function")
+	}
+	next := &pb.SQLObject{Id: old.GetId(), Version: old.GetVersion(), Kind: catalog.KindFunction, Name: at.Raw, Uses: object.Uses(rec.Refs), Owner: env.Authz.User}
+	return tag, object.Put(ctx, env, r, next, def, ddl.DuplicateFunction)
+}
+
+func functionDefinition(env *stmt.Env, c *pg.CreateFunctionStmt) (*catalog.Definition, error) {
+	def := &catalog.Definition{Language: "sql"}
+	if err := functionOptions(c, def); err != nil {
+		return nil, err
+	}
+	for _, n := range c.Parameters {
+		a := n.GetFunctionParameter()
+		typ, err := plan.TypeOf(a.ArgType, fn.Postgres)
+		if err != nil {
+			return nil, err
+		}
+		col := catalog.Column{Name: a.Name, Type: typ.String()}
+		switch a.Mode {
+		case pg.FunctionParameterMode_FUNC_PARAM_IN, pg.FunctionParameterMode_FUNC_PARAM_DEFAULT:
+			if a.Defexpr == nil && len(def.Args) > 0 && def.Args[len(def.Args)-1].Default != "" {
+				return nil, sqlerr.New(ddl.InvalidFunction, "input parameters after one with a default value must also have defaults").At(int(a.Location))
+			}
+			if a.Defexpr != nil {
+				if col.Default, err = ddl.ExpressionText(a.Defexpr); err != nil {
+					return nil, err
+				}
+			}
+			def.Args = append(def.Args, col)
+		case pg.FunctionParameterMode_FUNC_PARAM_TABLE:
+			def.Columns, def.Set = append(def.Columns, col), true
+		default:
+			return nil, sqlerr.Unsupported("an OUT, INOUT or VARIADIC parameter").At(int(a.Location)).WithHint("Use RETURNS TABLE (…) to return multiple columns.")
+		}
+	}
+	if c.ReturnType != nil && len(def.Columns) == 0 {
+		def.Set = c.ReturnType.Setof
+		typ, err := plan.TypeOf(&pg.TypeName{Names: c.ReturnType.Names, Typmods: c.ReturnType.Typmods, ArrayBounds: c.ReturnType.ArrayBounds,
+			Location: c.ReturnType.Location}, fn.Postgres)
+		if err != nil {
+			return nil, err
+		}
+		def.Returns = typ.String()
+	}
+	if def.Returns == "" && len(def.Columns) == 0 {
+		return nil, sqlerr.New(ddl.InvalidFunction, "function result type must be specified")
+	}
+	return def, nil
+}
+
+// functionOptions reads what stands around the body. How volatile a function is follows from
+// the body, which takes its place.
+func functionOptions(c *pg.CreateFunctionStmt, def *catalog.Definition) error {
+	language := ""
+	for _, n := range c.Options {
+		d := n.GetDefElem()
+		switch d.Defname {
+		case "language":
+			language = strings.ToLower(d.Arg.GetString_().GetSval())
+		case "as":
+			def.SQL = strings.TrimSpace(strings.TrimSuffix(strings.TrimSpace(d.Arg.GetList().GetItems()[0].GetString_().GetSval()), ";"))
+		case "strict":
+			if d.Arg.GetBoolean().GetBoolval() {
+				return sqlerr.Unsupported("STRICT").WithHint("Use CASE WHEN x IS NOT NULL THEN … END in the function body instead.")
+			}
+		case "security":
+			if d.Arg.GetBoolean().GetBoolval() {
+				return sqlerr.Unsupported("SECURITY DEFINER").WithHint("Use a view to read data with the privileges of its owner.")
+			}
+		case "leakproof", "volatility", "parallel", "cost", "rows":
+		default:
+			return sqlerr.Unsupported("function option " + strings.ToUpper(d.Defname))
+		}
+	}
+	switch {
+	case language != "sql" && (language != "" || c.SqlBody == nil):
+		return sqlerr.Unsupported("function language " + language).WithHint("Use LANGUAGE sql.")
+	case c.SqlBody != nil:
+		return sqlerr.Unsupported("a function body that is not a string constant").WithHint("Write the body as AS $$ SELECT … $$.")
+	}
+	return nil
+}
+
+// validateFunction plans a call of a function, to find out whether it can be called: with all
+// arguments, and with none but those that it needs.
+func validateFunction(ctx context.Context, env *stmt.Env, f *plan.Function) error {
+	needed := slices.IndexFunc(f.Args, func(a plan.FunctionArg) bool { return a.Default != nil })
+	if needed >= 0 {
+		if err := planCall(ctx, env, f, needed); err != nil {
+			return err
+		}
+	}
+	return planCall(ctx, env, f, len(f.Args))
+}
+
+// planCall plans a call with the first n arguments.
+func planCall(ctx context.Context, env *stmt.Env, f *plan.Function, n int) error {
+	args := make([]*pg.Node, n)
+	for i, a := range f.Args[:n] {
+		args[i] = syntax.CastNode(sql.Null(), a.Type)
+	}
+	call := sql.CallNamed([]string{f.Name}, args...)
+	q := sql.Select{Columns: []*pg.Node{call}}
+	if f.Set {
+		q = sql.Select{Columns: []*pg.Node{sql.Star()}, From: sql.FromCall(call)}
+	}
+	_, err := env.AnalyzeQuery(ctx, new(sql.Builder).Statement(q.Node()), &oneFunction{env.Catalog().In(nil), f})
+	return err
+}
+
+// oneFunction is a catalog that knows one function of users.
+type oneFunction struct {
+	plan.Catalog
+	f *plan.Function
+}
+
+// Functions implements plan.Catalog.
+func (c *oneFunction) Functions(string, string) []*plan.Function { return []*plan.Function{c.f} }

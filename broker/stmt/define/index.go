@@ -1,0 +1,221 @@
+package define
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"iter"
+	"maps"
+	"slices"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/ddl"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
+	"github.com/alluviumdb/alluvium/broker/stmt/object"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+)
+
+// indexesOf yields the indexes that CREATE INDEX made for a table, with their definitions.
+func indexesOf(env *stmt.Env, table uint32) iter.Seq2[*pb.SQLObject, *ddl.Index] {
+	return func(yield func(*pb.SQLObject, *ddl.Index) bool) {
+		for _, o := range env.Catalog().Objects() {
+			x := &ddl.Index{}
+			if o.Kind == catalog.KindIndex && len(o.Uses) > 0 && o.Uses[0] == table && json.Unmarshal(o.Definition, x) == nil && !yield(o, x) {
+				return
+			}
+		}
+	}
+}
+
+// dropOrphanedIndexes returns the commands that drop the indexes of which a changed table has lost a column, and takes
+// their other columns out of its config.
+func dropOrphanedIndexes(env *stmt.Env, k *catalog.Known, t *ddl.Table) (cmds []*pb.Command) {
+	all := maps.Collect(indexesOf(env, k.ID))
+	for o, x := range all {
+		if !x.Lost(t.Schema) || x.Lost(k.Table.Schema) { // only what this change takes away
+			continue
+		}
+		delete(all, o)
+		t.DropIndex(x, catalog.BaseName(o.Name), slices.Collect(maps.Values(all)))
+		cmds = append(cmds, ddl.DropObject(o))
+	}
+	return cmds
+}
+
+// remapIndexes tells the indexes of a table of the columns that took the place of others.
+func remapIndexes(ctx context.Context, env *stmt.Env, r *stmt.Execution, table uint32, t *ddl.Table) error {
+	k := env.Catalog().ByID(table)
+	if k == nil || k.Table == nil {
+		return nil
+	}
+	now := map[uint32]uint32{}
+	for _, x := range t.Rewrites {
+		if was, at := t.Schema.Index(x.Column), k.Table.Schema.Index(x.Column); was >= 0 && at >= 0 {
+			now[t.Schema.Fields[was].ID] = k.Table.Schema.Fields[at].ID
+		}
+	}
+	for o, x := range indexesOf(env, table) {
+		if !x.Renumber(now) {
+			continue
+		}
+		if err := object.Put(ctx, env, r, ddl.CopyObject(o, o.Name), x, sqlerr.SerializationFailure); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// indexNamed finds an index by its name.
+func indexNamed(env *stmt.Env, schemaName, name string) *pb.SQLObject {
+	spaces := []string{schemaName}
+	if schemaName == "" {
+		spaces = append(env.Settings.SearchPath(), schema.PublicSchema)
+	}
+	for _, space := range spaces {
+		if o := env.Catalog().ObjectNamed(catalog.KindIndex, schema.JoinSchema(space, name)); o != nil {
+			return o
+		}
+	}
+	return nil
+}
+
+// createIndex carries out CREATE INDEX.
+func createIndex(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
+	const tag = "CREATE INDEX"
+	x := p.Parsed.Node.GetIndexStmt()
+	k, err := object.RequireRelation(ctx, env, x.Relation)
+	switch {
+	case err != nil:
+		return tag, err
+	case k.Temporary:
+		return tag, createTemporaryIndex(env, r, k, x)
+	case k.Store != nil:
+		k = &catalog.Known{ID: k.Store.ID, Raw: k.Raw, Table: k.Store}
+	case k.Object != nil && k.Object.Kind == catalog.KindMaterialized:
+		text := "the index has no effect because this view is stored pre-aggregated in the segments of its table"
+		if x.Unique {
+			text += ", and REFRESH … CONCURRENTLY does not require an index"
+		}
+		r.Notice("NOTICE", sqlerr.SuccessfulCompletion, text)
+		return tag, nil
+	case k.Object != nil:
+		return tag, sqlerr.New(sqlerr.WrongObjectType, "%q is not a table", x.Relation.Relname)
+	}
+	name := x.Idxname
+	if name == "" {
+		name = indexName(env, k, x)
+	}
+	space, _ := schema.SplitSchema(k.Raw)
+	at, err := object.ResolveNewName(env, space, name, -1)
+	if err != nil {
+		return tag, err
+	}
+	if env.Catalog().ObjectNamed(catalog.KindIndex, at.Raw) != nil {
+		if x.IfNotExists {
+			r.NoticeSkipped("relation", name, true)
+			return tag, nil
+		}
+		return tag, sqlerr.New(sqlerr.DuplicateTable, "relation %q already exists", name)
+	}
+	var index *ddl.Index
+	var t *ddl.Table
+	cmd, err := object.EditCommand(env, r, k, func(next *ddl.Table) error {
+		t = next
+		if index, err = t.CreateIndex(x, name); err != nil {
+			return err
+		}
+		if x.Unique {
+			return bindUniqueIndexes(ctx, env, t, k.Table)
+		}
+		return checkIndexExpressions(ctx, env, k, index)
+	})
+	if err != nil {
+		return tag, err
+	}
+	carryOut := func() error {
+		if cmd != nil {
+			if err := object.Apply(ctx, env, r, sqlerr.SerializationFailure, cmd); err != nil {
+				return err
+			}
+		}
+		return object.Create(ctx, env, r, catalog.KindIndex, at, index, []uint32{k.ID}, sqlerr.DuplicateObject)
+	}
+	if !x.Unique {
+		return tag, carryOut()
+	}
+	if err := checkSeesAllRows(ctx, env, k, "CREATE UNIQUE INDEX"); err != nil {
+		return tag, err
+	}
+	return tag, addKeys(ctx, env, r, k.Table, env.Txn.RequireUnchanged(k.Table), t, carryOut)
+}
+
+// checkIndexExpressions refuses an index of what is no expression over a row.
+func checkIndexExpressions(ctx context.Context, env *stmt.Env, k *catalog.Known, x *ddl.Index) error {
+	for _, part := range x.Parts {
+		e, err := constraint.CompileRowExpr(ctx, env, k.Table, part, "an index")
+		if err != nil {
+			return err
+		}
+		if len(e.Fields) == 0 {
+			return sqlerr.New("42P17", "index expression %s does not reference any column", part)
+		}
+	}
+	if x.Where == "" {
+		return nil
+	}
+	where, err := constraint.CompileRowExpr(ctx, env, k.Table, x.Where, "an index")
+	if err == nil && where.Expr.Type() != schema.Bool {
+		err = sqlerr.New(sqlerr.DatatypeMismatch, "argument of WHERE must be type boolean, not type %s", where.Expr.Type())
+	}
+	return err
+}
+
+// indexName makes up a name as PostgreSQL does.
+func indexName(env *stmt.Env, k *catalog.Known, x *pg.IndexStmt) string {
+	_, name := schema.SplitSchema(k.Raw)
+	for _, n := range slices.Concat(x.IndexParams, x.IndexIncludingParams) {
+		part := n.GetIndexElem().Name
+		if f := n.GetIndexElem().Expr.GetFuncCall(); f != nil {
+			part = f.Funcname[len(f.Funcname)-1].GetString_().GetSval()
+		}
+		name += "_" + cmp.Or(part, "expr")
+	}
+	base := name + "_idx"
+	for name, i := base, 1; ; i++ {
+		space, _ := schema.SplitSchema(k.Raw)
+		if env.Catalog().ObjectNamed(catalog.KindIndex, schema.JoinSchema(space, name)) == nil {
+			return name
+		}
+		name = base + string(rune('0'+i%10))
+	}
+}
+
+// dropIndex takes an index out of its table's config.
+func dropIndex(ctx context.Context, env *stmt.Env, r *stmt.Execution, o *pb.SQLObject) error {
+	var own ddl.Index
+	if err := json.Unmarshal(o.Definition, &own); err != nil {
+		return err
+	}
+	var others []*ddl.Index
+	for other, x := range indexesOf(env, o.Uses[0]) {
+		if other.Id != o.Id {
+			others = append(others, x)
+		}
+	}
+	k := env.Catalog().ByID(o.Uses[0])
+	if k == nil {
+		return sqlerr.New(sqlerr.UndefinedTable, "the table of index %q does not exist", o.Name)
+	}
+	if err := checkIndexUnreferenced(env, k, catalog.BaseName(o.Name)); err != nil {
+		return err
+	}
+	if err := object.EditTable(ctx, env, r, k, func(t *ddl.Table) error { t.DropIndex(&own, catalog.BaseName(o.Name), others); return nil }); err != nil {
+		return err
+	}
+	return object.Apply(ctx, env, r, ddl.DependentObjects, ddl.DropObject(o))
+}

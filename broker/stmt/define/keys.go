@@ -1,0 +1,173 @@
+package define
+
+import (
+	"context"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/ddl"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
+	"github.com/alluviumdb/alluvium/broker/stmt/object"
+	"github.com/alluviumdb/alluvium/broker/txn"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+)
+
+// newKeysIn returns the unique keys that a definition has and the table before it has not.
+func newKeysIn(t *ddl.Table, old *schema.Table) []schema.Unique {
+	before := old.Keys()
+	return slices.DeleteFunc(slices.Clone(t.Keys()), func(u schema.Unique) bool {
+		return slices.ContainsFunc(before, func(b schema.Unique) bool { return slices.Equal(b.Columns, u.Columns) })
+	})
+}
+
+// addKeys gives a table that may have rows further unique and foreign keys, if its rows allow it. unchanged is
+// the result of RequireUnchanged.
+func addKeys(ctx context.Context, env *stmt.Env, r *stmt.Execution, old *schema.Table, unchanged txn.Change, t *ddl.Table, carryOut func() error) error {
+	return env.Txn.Atomically(ctx, func() error {
+		for _, u := range newKeysIn(t, old) {
+			if err := constraint.ValidateUnique(env, r, old, u); err != nil {
+				return err
+			}
+		}
+		for _, x := range newIndexesIn(t, old) {
+			if err := constraint.ValidateUniqueIndex(env, r, old, &x); err != nil {
+				return err
+			}
+		}
+		var held txn.ReadSet
+		for _, ref := range t.References {
+			if err := constraint.ValidateForeignKey(env, r, old, t.Foreign(ref.Name), &held); err != nil {
+				return err
+			}
+		}
+		changes, err := held.Changes()
+		if err != nil {
+			return err
+		}
+		if err := env.Txn.Apply(ctx, append(changes, unchanged)...); err != nil {
+			return err
+		}
+		return carryOut()
+	})
+}
+
+// newIndexesIn returns the unique indexes that a definition has and the table before it has not.
+func newIndexesIn(t *ddl.Table, old *schema.Table) []schema.UniqueIndex {
+	return slices.DeleteFunc(slices.Clone(t.Schema.UniqueIndexes), func(x schema.UniqueIndex) bool {
+		return slices.ContainsFunc(old.Schema.UniqueIndexes, func(o schema.UniqueIndex) bool { return o.Where == x.Where && slices.Equal(o.Parts, x.Parts) })
+	})
+}
+
+// resolveForeignKeys finds out what the new foreign keys of a table refer to. raw is the table's own name.
+func resolveForeignKeys(ctx context.Context, env *stmt.Env, t *ddl.Table, raw string) error {
+	for _, ref := range t.References {
+		f, loc := t.Foreign(ref.Name), int(ref.To.Location)
+		keys, other := t.Keys(), t.Schema
+		k, err := object.FindRelation(ctx, env, ref.To)
+		if err != nil {
+			return err
+		}
+		switch {
+		case k != nil && k.Raw == raw, k == nil && ref.To.Relname == catalog.BaseName(raw):
+		case k == nil:
+			return sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", ref.To.Relname).At(loc)
+		case k.Temporary || k.Table == nil || k.Offline != nil || k.Table.Config.Stream != nil:
+			return sqlerr.New(sqlerr.WrongObjectType, "a foreign key cannot reference relation %q because keys are not enforced on it", ref.To.Relname).At(loc)
+		default:
+			f.Table, keys, other = k.Raw, k.Table.Keys(), k.Table.Schema
+		}
+		if err := matchKey(f, keys, other, t.Schema); err != nil {
+			return err
+		}
+		if f.Table != "" {
+			if err := env.Authz.CheckReferences(k, f.Keys); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// matchKey puts the columns of a foreign key in the order of the unique key that it refers to.
+func matchKey(f *schema.ForeignKey, keys []schema.Unique, other, own *schema.Schema) error {
+	if len(f.Keys) == 0 {
+		f.Keys = other.PrimaryKey
+	}
+	if len(f.Keys) != len(f.Columns) {
+		return sqlerr.New(ddl.InvalidForeignKey, "number of referencing and referenced columns for foreign key disagree")
+	}
+	for _, u := range keys {
+		if len(u.Columns) != len(f.Keys) || slices.ContainsFunc(u.Columns, func(c string) bool { return !slices.Contains(f.Keys, c) }) {
+			continue
+		}
+		columns := make([]string, len(u.Columns))
+		for i, c := range u.Columns {
+			columns[i] = f.Columns[slices.Index(f.Keys, c)]
+			from, to := own.Fields[own.Index(columns[i])].Type, other.Fields[other.Index(c)].Type
+			if from.IsNumeric() != to.IsNumeric() || !from.IsNumeric() && from.IsText() != to.IsText() || !from.IsNumeric() && !from.IsText() && from.ID != to.ID {
+				return sqlerr.New(sqlerr.DatatypeMismatch, "foreign key constraint %q cannot be implemented", f.Name).
+					WithDetail("Key columns %q and %q are of incompatible types: %s and %s.", columns[i], c, from, to)
+			}
+		}
+		f.Columns, f.Keys = columns, u.Columns
+		return nil
+	}
+	return sqlerr.New(ddl.InvalidForeignKey, "there is no unique constraint matching given keys for referenced table %q", catalog.BaseName(other.Name))
+}
+
+// checkKeysRemain refuses the end of a key that foreign keys refer to.
+func checkKeysRemain(env *stmt.Env, k *catalog.Known, t *ddl.Table) error {
+	keys := t.Keys()
+	return checkReferencedKeys(env, k, func(columns []string) bool {
+		return slices.ContainsFunc(keys, func(u schema.Unique) bool { return slices.Equal(u.Columns, columns) })
+	})
+}
+
+// checkIndexUnreferenced refuses to drop a unique index that foreign keys refer to.
+func checkIndexUnreferenced(env *stmt.Env, k *catalog.Known, index string) error {
+	if k.Table == nil {
+		return nil
+	}
+	return checkReferencedKeys(env, k, func(columns []string) bool {
+		return slices.ContainsFunc(k.Table.Keys(), func(u schema.Unique) bool { return slices.Equal(u.Columns, columns) && !(u.Index && u.Name == index) })
+	})
+}
+
+func checkReferencedKeys(env *stmt.Env, k *catalog.Known, stays func(columns []string) bool) error {
+	for _, ref := range env.Catalog().Referring(k.Raw) {
+		if !stays(ref.Key.Keys) {
+			return sqlerr.New(ddl.DependentObjects, "cannot drop a key of table %s because other objects depend on it", k.Raw).
+				WithDetail("constraint %s on table %s depends on it", ref.Key.Name, ref.Table.Name).WithHint("Drop that constraint first.")
+		}
+	}
+	return nil
+}
+
+// editReferencingKeys returns the commands that change the foreign keys which other tables have to a table.
+func editReferencingKeys(env *stmt.Env, r *stmt.Execution, raw string, change func(*schema.ForeignKey)) (cmds []*pb.Command, err error) {
+	seen := map[uint32]bool{}
+	for _, ref := range env.Catalog().Referring(raw) {
+		if ref.Table.Name == raw || seen[ref.Table.ID] {
+			continue
+		}
+		seen[ref.Table.ID] = true
+		cmd, err := object.EditCommand(env, r, env.Catalog().ByID(ref.Table.ID), func(t *ddl.Table) error {
+			for i := range t.Schema.ForeignKeys {
+				if f := &t.Schema.ForeignKeys[i]; f.Table == raw {
+					change(f)
+				}
+			}
+			return nil
+		})
+		if err != nil {
+			return nil, err
+		}
+		if cmd != nil {
+			cmds = append(cmds, cmd)
+		}
+	}
+	return cmds, nil
+}

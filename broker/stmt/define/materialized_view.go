@@ -1,0 +1,305 @@
+package define
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/ddl"
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/dml"
+	"github.com/alluviumdb/alluvium/broker/stmt/object"
+	"github.com/alluviumdb/alluvium/broker/txn"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/startree"
+)
+
+// Materialized views are of two kinds; broker/session/DESIGN.md says why.
+//
+//   - A rollup groups the rows of one table. Its segments keep the aggregations, in a
+//     star-tree each, and reading the view is asking its query: the answer is never stale.
+//   - All others have a table with their rows, which REFRESH writes anew.
+
+// createMaterialized carries out CREATE MATERIALIZED VIEW.
+func createMaterialized(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, c *pg.CreateTableAsStmt) (string, error) {
+	const tag = "CREATE MATERIALIZED VIEW"
+	at, taken, err := object.ResolveUnusedName(ctx, env, r, c.Into.Rel, c.IfNotExists)
+	if taken || err != nil {
+		return tag, err
+	}
+	v, err := defineView(ctx, env, p.Parsed.DefiningQuery(), syntax.StringValues(c.Into.ColNames))
+	if err == nil {
+		err = v.reads.CheckPermanent()
+	}
+	if err != nil {
+		return tag, err
+	}
+	v.def.Empty = c.Into.SkipData
+	kind, options, err := rollupOption(c.Into.Options)
+	if err != nil {
+		return tag, err
+	}
+	if kind != "manual" {
+		table, tree, why := startree.Rollup(env.FnContext(ctx), v.query.Root)
+		if why == nil && env.Catalog().ByID(table.ID) != nil && len(options) == 0 {
+			v.def.Rollup = table.ID
+			return tag, createRollup(ctx, env, r, at, v, tree)
+		}
+		if kind == "live" {
+			return tag, sqlerr.New(sqlerr.FeatureNotSupported, "materialized view %q cannot be maintained incrementally: %v", at.Base, why).
+				WithHint("Use WITH (refresh = manual) and update the view with REFRESH MATERIALIZED VIEW.")
+		}
+		if why != nil {
+			r.Notice("NOTICE", sqlerr.SuccessfulCompletion, "the view will be updated only by REFRESH MATERIALIZED VIEW: "+why.Error())
+		}
+	}
+	return createStored(ctx, env, r, at, v, options)
+}
+
+// rollupOption takes the option refresh out of those of a materialized view.
+func rollupOption(list []*pg.Node) (kind string, others []*pg.Node, err error) {
+	for _, n := range list {
+		d := n.GetDefElem()
+		if !strings.EqualFold(d.Defname, "refresh") {
+			others = append(others, n)
+			continue
+		}
+		if kind = strings.ToLower(ddl.OptionText(d.Arg)); kind != "live" && kind != "manual" {
+			return "", nil, sqlerr.New(sqlerr.InvalidParameter, "invalid value for option %q: %q", "refresh", kind).WithHint("Valid values are live and manual.")
+		}
+	}
+	return kind, others, nil
+}
+
+// createRollup makes a view that segments of a table answer.
+func createRollup(ctx context.Context, env *stmt.Env, r *stmt.Execution, at object.Name, v *viewDefinition, tree *schema.StarTreeConfig) error {
+	put, err := ddl.PutObjectCommand(&pb.SQLObject{Kind: catalog.KindMaterialized, Name: at.Raw, Uses: object.Uses(v.def.Refs), Owner: env.Authz.User}, v.def)
+	if err != nil {
+		return err
+	}
+	var cmds []*pb.Command
+	if !v.def.Empty {
+		if cmds, err = editHybrid(env, r, v.def.Rollup, func(t *ddl.Table) error { return t.AddRollup(tree) }); err != nil {
+			return err
+		}
+	}
+	return object.Apply(ctx, env, r, sqlerr.DuplicateTable, append(cmds, put)...)
+}
+
+// editHybrid returns the commands that change a table, of a hybrid one both halves.
+func editHybrid(env *stmt.Env, r *stmt.Execution, table uint32, change func(*ddl.Table) error) (cmds []*pb.Command, err error) {
+	k := env.Catalog().ByID(table)
+	if k == nil {
+		return nil, sqlerr.New(sqlerr.UndefinedTable, "the storage table of the materialized view does not exist")
+	}
+	for _, half := range []*schema.Table{k.Table, k.Offline} {
+		if half == nil {
+			continue
+		}
+		cmd, err := object.EditCommand(env, r, &catalog.Known{ID: half.ID, Raw: k.Raw, Table: half}, change)
+		if err != nil {
+			return nil, err
+		}
+		if cmd != nil {
+			cmds = append(cmds, cmd)
+		}
+	}
+	return cmds, nil
+}
+
+// createStored makes a view whose rows are those of a table of its own: all of it, or nothing.
+func createStored(ctx context.Context, env *stmt.Env, r *stmt.Execution, at object.Name, v *viewDefinition, options []*pg.Node) (tag string, err error) {
+	own := object.Name{Raw: at.Raw + "~" + txn.RandomText(), Schema: at.Schema}
+	_, own.Base = schema.SplitSchema(own.Raw)
+	t := ddl.New(own.Raw)
+	for i, c := range v.def.Columns {
+		typ := v.query.Columns[i].Type
+		if typ.ID == schema.TypeUnknown {
+			typ = schema.Text
+		}
+		if err := t.AddField(c.Name, typ); err != nil {
+			return "", err
+		}
+	}
+	if err := t.Set(options); err != nil {
+		return "", err
+	}
+	err = env.Txn.Atomically(ctx, func() error {
+		if err := addPendingTable(ctx, env, r, t, own, env.Catalog().KeyedBelow(object.Uses(v.def.Refs))); err != nil {
+			return err
+		}
+		k, err := env.Catalog().Find(ctx, nil, own.Schema, own.Base)
+		if err != nil || k == nil || k.Table == nil {
+			return sqlerr.New(sqlerr.InternalError, "could not find the storage table of materialized view %q: %v", at.Base, err)
+		}
+		source, err := viewSource(ctx, env, v.parsed, v.reads, 0)
+		if err != nil {
+			return err
+		}
+		if tag, err = dml.FillTable(env, r, k.Table, source, v.def.Empty); err != nil {
+			return err
+		}
+		v.def.Store = k.ID
+		return object.Create(ctx, env, r, catalog.KindMaterialized, at, v.def, append(object.Uses(v.def.Refs), k.ID), sqlerr.DuplicateTable)
+	})
+	if v.def.Empty {
+		tag = "CREATE MATERIALIZED VIEW"
+	}
+	return tag, err
+}
+
+// refreshMaterialized carries out REFRESH MATERIALIZED VIEW. Others read the rows of before until it is
+// done, whether or not CONCURRENTLY asks for that.
+func refreshMaterialized(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
+	const tag = "REFRESH MATERIALIZED VIEW"
+	n := p.Parsed.Node.GetRefreshMatViewStmt()
+	k, err := object.RequireRelation(ctx, env, n.Relation)
+	switch {
+	case err != nil:
+		return tag, err
+	case k.Object == nil || k.Object.Kind != catalog.KindMaterialized:
+		return tag, sqlerr.New(sqlerr.WrongObjectType, "%q is not a materialized view", n.Relation.Relname).At(int(n.Relation.Location))
+	case n.Concurrent && n.SkipData:
+		return tag, sqlerr.New(sqlerr.SyntaxError, "REFRESH options CONCURRENTLY and WITH NO DATA cannot be used together")
+	}
+	if err := env.Authz.CheckDDL(); err != nil {
+		return tag, err
+	}
+	d, err := env.Catalog().Defined(k.ID)
+	switch {
+	case err != nil:
+		return tag, err
+	case n.Concurrent && d.Empty:
+		return tag, sqlerr.New(sqlerr.FeatureNotSupported, "CONCURRENTLY cannot be used when the materialized view is not populated")
+	}
+	var cmds []*pb.Command
+	if d.Empty != n.SkipData {
+		next := d.Definition
+		next.Empty = n.SkipData
+		put, err := ddl.PutObjectCommand(ddl.CopyObject(k.Object, k.Object.Name), next)
+		if err != nil {
+			return tag, err
+		}
+		cmds = append(cmds, put)
+	}
+	if d.Rollup != 0 {
+		if len(cmds) > 0 {
+			trees, err := rollupCommands(ctx, env, r, !n.SkipData, d)
+			if err != nil {
+				return tag, err
+			}
+			cmds = append(cmds, trees...)
+		}
+		return tag, object.Apply(ctx, env, r, sqlerr.SerializationFailure, cmds...)
+	}
+	return tag, refill(ctx, env, r, k.Store, d, n.SkipData, cmds)
+}
+
+// refill writes the rows of a view anew.
+func refill(ctx context.Context, env *stmt.Env, r *stmt.Execution, store *schema.Table, d *catalog.Defined, none bool, cmds []*pb.Command) error {
+	if store == nil {
+		return sqlerr.New(sqlerr.InternalError, "materialized view %s has no storage table", d.Name)
+	}
+	if err := env.Authz.CheckRefresh(d); err != nil && !none {
+		return err
+	}
+	restore := env.Authz.LimitToOwner(d.ID)
+	defer restore()
+	source, err := viewSource(ctx, env, d.Stmt, d.Catalog, catalog.OID(d.ID))
+	if err != nil {
+		return err
+	}
+	return env.Txn.Atomically(ctx, func() error {
+		if err := env.Txn.Apply(ctx, txn.Change{Table: store.ID, Truncate: true, CatalogIndex: env.Txn.CatalogIndex()}); err != nil {
+			return err
+		}
+		if _, err := dml.FillTable(env, r, store, source, none); err != nil {
+			return err
+		}
+		restore()
+		return object.Apply(ctx, env, r, sqlerr.SerializationFailure, cmds...)
+	})
+}
+
+// rollupTree returns the star-tree that a view needs, as its columns are called today.
+func rollupTree(ctx context.Context, env *stmt.Env, d *catalog.Defined) (*schema.StarTreeConfig, error) {
+	q, err := env.AnalyzeQuery(ctx, d.Stmt, d.Catalog)
+	if err != nil {
+		return nil, err
+	}
+	_, tree, err := startree.Rollup(env.FnContext(ctx), q.Root)
+	return tree, err
+}
+
+// rollupCommands has segments keep what views need, or not any more. Views of one table share
+// equal trees.
+func rollupCommands(ctx context.Context, env *stmt.Env, r *stmt.Execution, keep bool, views ...*catalog.Defined) ([]*pb.Command, error) {
+	var cmds []*pb.Command
+	for len(views) > 0 {
+		table := views[0].Rollup
+		var trees, shared []*schema.StarTreeConfig
+		for _, d := range env.Catalog().Rollups(table) {
+			if !keep && !slices.ContainsFunc(views, func(v *catalog.Defined) bool { return v.ID == d.ID }) {
+				if tree, err := rollupTree(ctx, env, d); err == nil {
+					shared = append(shared, tree)
+				}
+			}
+		}
+		for _, d := range views {
+			if d.Rollup != table {
+				continue
+			}
+			tree, err := rollupTree(ctx, env, d)
+			switch {
+			case err == nil:
+				trees = append(trees, tree)
+			case keep:
+				return nil, err
+			} // else the config has lost it with a column
+		}
+		views = slices.DeleteFunc(slices.Clone(views), func(d *catalog.Defined) bool { return d.Rollup == table })
+		some, err := editHybrid(env, r, table, func(t *ddl.Table) error {
+			for _, tree := range trees {
+				change := t.DropRollup
+				if keep {
+					change = t.AddRollup
+				}
+				if err := change(tree); err != nil {
+					return err
+				}
+			}
+			for _, tree := range shared {
+				if err := t.AddRollup(tree); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+		if err != nil {
+			return nil, err
+		}
+		cmds = append(cmds, some...)
+	}
+	return cmds, nil
+}
+
+// RollupsOf names the materialized views whose aggregations answer a leaf, for EXPLAIN.
+func RollupsOf(ctx context.Context, env *stmt.Env, l *plan.Leaf) (lines []string) {
+	if on, _ := env.Settings.Get("star_tree"); on == "off" || !l.Aggregate {
+		return nil
+	}
+	for _, d := range env.Catalog().Rollups(l.Table.ID) {
+		if tree, err := rollupTree(ctx, env, d); err == nil && startree.Answers(env.FnContext(ctx), tree, l) {
+			lines = append(lines, "Materialized View: "+d.Name)
+		}
+	}
+	slices.Sort(lines)
+	return lines
+}

@@ -1,0 +1,203 @@
+package define
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+	"strings"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/ddl"
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/grant"
+	"github.com/alluviumdb/alluvium/broker/stmt/object"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+)
+
+// renameObject carries out ALTER … RENAME.
+func renameObject(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
+	n := p.Parsed.Node.GetRenameStmt()
+	tag := "ALTER " + syntax.ObjectTypeName(n.RenameType)
+	if n.RenameType == pg.ObjectType_OBJECT_COLUMN {
+		tag = "ALTER " + syntax.ObjectTypeName(n.RelationType)
+	}
+	switch n.RenameType {
+	case pg.ObjectType_OBJECT_TABLE, pg.ObjectType_OBJECT_VIEW, pg.ObjectType_OBJECT_MATVIEW, pg.ObjectType_OBJECT_COLUMN, pg.ObjectType_OBJECT_SEQUENCE:
+	case pg.ObjectType_OBJECT_TABCONSTRAINT:
+		return tag, renameConstraint(ctx, env, r, n)
+	case pg.ObjectType_OBJECT_INDEX:
+		return tag, renameIndex(ctx, env, r, n)
+	case pg.ObjectType_OBJECT_POLICY:
+		return tag, grant.RenamePolicy(ctx, env, r, n)
+	default:
+		return tag, sqlerr.Unsupported("renaming this kind of object")
+	}
+	k, err := object.FindOrSkip(ctx, env, r, n.Relation, n.MissingOk)
+	if k == nil && err == nil {
+		return tag, nil
+	}
+	switch {
+	case err != nil:
+		return tag, err
+	case k.Temporary:
+		return tag, renameTemporary(env, k.Raw, n)
+	case n.RenameType != pg.ObjectType_OBJECT_COLUMN:
+		space, _ := schema.SplitSchema(k.Raw)
+		return tag, renameRelation(ctx, env, r, k, schema.JoinSchema(space, n.Newname), n.Newname)
+	case k.Object != nil:
+		return tag, renameViewColumn(ctx, env, r, k, n)
+	}
+	cmd, err := object.EditCommand(env, r, k, func(t *ddl.Table) error { return t.RenameColumn(n.Subname, n.Newname) })
+	if err != nil || cmd == nil {
+		return tag, err
+	}
+	others, err := editReferencingKeys(env, r, k.Raw, func(f *schema.ForeignKey) {
+		f.Keys = slices.Clone(f.Keys)
+		if i := slices.Index(f.Keys, n.Subname); i >= 0 {
+			f.Keys[i] = n.Newname
+		}
+	})
+	if err != nil {
+		return tag, err
+	}
+	return tag, object.Apply(ctx, env, r, sqlerr.SerializationFailure, append(others, cmd)...)
+}
+
+// renameConstraint gives a constraint another name.
+func renameConstraint(ctx context.Context, env *stmt.Env, r *stmt.Execution, n *pg.RenameStmt) error {
+	k, err := object.FindOrSkip(ctx, env, r, n.Relation, n.MissingOk)
+	if k == nil || err != nil {
+		return err
+	}
+	if k.Table == nil {
+		return sqlerr.New(sqlerr.WrongObjectType, "%q is not a table", n.Relation.Relname)
+	}
+	return object.EditTable(ctx, env, r, k, func(t *ddl.Table) error {
+		if ok, err := t.RenameConstraint(n.Subname, n.Newname); ok || err != nil {
+			return err
+		}
+		return sqlerr.New(sqlerr.UndefinedObject, "constraint %q for table %q does not exist", n.Subname, n.Relation.Relname)
+	})
+}
+
+// renameViewColumn gives a column of a view another name, which what depends on the view does
+// not know.
+func renameViewColumn(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *catalog.Known, n *pg.RenameStmt) error {
+	d, err := env.Catalog().Defined(k.ID)
+	if err != nil {
+		return err
+	}
+	at := -1
+	next := d.Definition
+	next.Columns = slices.Clone(next.Columns)
+	for i, c := range next.Columns {
+		switch c.Name {
+		case n.Subname:
+			at = i
+		case n.Newname:
+			return sqlerr.New(sqlerr.DuplicateColumn, "column %q of relation %q already exists", n.Newname, n.Relation.Relname)
+		}
+	}
+	if at < 0 {
+		return sqlerr.New(sqlerr.UndefinedColumn, "column %q does not exist", n.Subname)
+	}
+	var details []string
+	for _, o := range env.Catalog().Dependents(k.ID) {
+		details = append(details, o.Kind+" "+o.Name+" depends on view "+k.Raw)
+	}
+	if len(details) > 0 {
+		return sqlerr.New(ddl.DependentObjects, "cannot rename column %q of view %q because other objects depend on the view", n.Subname, k.Raw).
+			WithDetail("%s", strings.Join(details, "\n")).WithHint("Drop the dependent objects, rename the column, and recreate them.")
+	}
+	next.Columns[at].Name = n.Newname
+	put, err := ddl.PutObjectCommand(ddl.CopyObject(k.Object, k.Object.Name), next)
+	if err != nil || k.Store == nil {
+		return errors.Join(err, object.Apply(ctx, env, r, sqlerr.SerializationFailure, put))
+	}
+	store, err := object.EditCommand(env, r, &catalog.Known{ID: k.Store.ID, Table: k.Store}, func(t *ddl.Table) error { return t.RenameColumn(n.Subname, n.Newname) })
+	if err != nil {
+		return err
+	}
+	return object.Apply(ctx, env, r, sqlerr.SerializationFailure, store, put)
+}
+
+// moveToSchema carries out ALTER … SET SCHEMA.
+func moveToSchema(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
+	n := p.Parsed.Node.GetAlterObjectSchemaStmt()
+	tag := "ALTER " + syntax.ObjectTypeName(n.ObjectType)
+	if n.Relation == nil {
+		return tag, sqlerr.Unsupported("SET SCHEMA for this kind of object")
+	}
+	k, err := object.FindOrSkip(ctx, env, r, n.Relation, n.MissingOk)
+	if k == nil && err == nil {
+		return tag, nil
+	}
+	if err != nil {
+		return tag, err
+	}
+	if k.ID >= catalog.FirstTempID {
+		return tag, sqlerr.Unsupported("moving a temporary relation to another schema")
+	}
+	_, name := schema.SplitSchema(k.Raw)
+	at, err := object.ResolveNewName(env, n.Newschema, name, -1)
+	if err != nil {
+		return tag, err
+	}
+	return tag, renameRelation(ctx, env, r, k, at.Raw, name)
+}
+
+// renameRelation gives a table or view another raw name.
+func renameRelation(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *catalog.Known, raw, name string) error {
+	if err := schema.CheckTableName(raw); err != nil || strings.Contains(name, ".") {
+		return sqlerr.New(ddl.InvalidTableName, "invalid name %q: %v", name, err)
+	}
+	if raw == k.Raw {
+		return nil
+	}
+	space, _ := schema.SplitSchema(raw)
+	if space == "" {
+		space = schema.PublicSchema
+	}
+	if other, err := env.Catalog().Find(ctx, nil, space, name); err != nil {
+		return err
+	} else if other != nil && other.ID != k.ID {
+		return sqlerr.New(sqlerr.DuplicateTable, "relation %q already exists", name)
+	}
+	if k.Object != nil {
+		if err := checkRenamable(env, k.Object); err != nil {
+			return err
+		}
+		return object.Put(ctx, env, r, ddl.CopyObject(k.Object, raw), json.RawMessage(k.Object.Definition), sqlerr.DuplicateTable)
+	}
+	others, err := editReferencingKeys(env, r, k.Raw, func(f *schema.ForeignKey) { f.Table = raw })
+	if err != nil {
+		return err
+	}
+	return object.Apply(ctx, env, r, sqlerr.DuplicateTable, append(others, ddl.RenameTableCommand(k.ID, k.Table.Version, raw))...)
+}
+
+func renameIndex(ctx context.Context, env *stmt.Env, r *stmt.Execution, n *pg.RenameStmt) error {
+	o := indexNamed(env, n.Relation.Schemaname, n.Relation.Relname)
+	if o == nil {
+		if n.MissingOk {
+			r.NoticeSkipped("relation", n.Relation.Relname, false)
+			return nil
+		}
+		return sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", n.Relation.Relname)
+	}
+	space, old := schema.SplitSchema(o.Name)
+	return env.Txn.Atomically(ctx, func() error {
+		if k := env.Catalog().ByID(o.Uses[0]); k != nil && k.Table != nil { // a unique one is a key of the table
+			err := object.EditTable(ctx, env, r, k, func(t *ddl.Table) error { _, err := t.RenameConstraint(old, n.Newname); return err })
+			if err != nil {
+				return err
+			}
+		}
+		return object.Put(ctx, env, r, ddl.CopyObject(o, schema.JoinSchema(space, n.Newname)), json.RawMessage(o.Definition), sqlerr.DuplicateTable)
+	})
+}

@@ -1,0 +1,299 @@
+package define
+
+import (
+	"context"
+	"errors"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/ddl"
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/object"
+	"github.com/alluviumdb/alluvium/broker/txn"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// createSequence carries out CREATE SEQUENCE.
+func createSequence(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
+	const tag = "CREATE SEQUENCE"
+	c := p.Parsed.Node.GetCreateSeqStmt()
+	if syntax.IsTemporary(c.Sequence) {
+		return tag, sqlerr.Unsupported("a temporary sequence")
+	}
+	at, taken, err := object.ResolveUnusedName(ctx, env, r, c.Sequence, c.IfNotExists)
+	if err != nil || taken {
+		return tag, err
+	}
+	q := &catalog.Sequence{Type: schema.Int64.String(), Increment: 1, Cache: 1}
+	if err := sequenceOptions(ctx, env, q, c.Options, true); err != nil {
+		return tag, err
+	}
+	return tag, object.Create(ctx, env, r, catalog.KindSequence, at, catalog.Definition{Sequence: q}, ownerOf(q), sqlerr.DuplicateTable)
+}
+
+// ownerOf is the table that a sequence goes with.
+func ownerOf(q *catalog.Sequence) []uint32 {
+	if q.Table == 0 {
+		return nil
+	}
+	return []uint32{q.Table}
+}
+
+// alterSequence carries out ALTER SEQUENCE. Numbers that were drawn stay drawn.
+func alterSequence(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
+	const tag = "ALTER SEQUENCE"
+	a := p.Parsed.Node.GetAlterSeqStmt()
+	for attempt := 1; ; attempt++ {
+		k, err := object.FindOrSkip(ctx, env, r, a.Sequence, a.MissingOk)
+		if k == nil || err != nil {
+			return tag, err
+		}
+		if k.Object == nil || k.Object.Kind != catalog.KindSequence {
+			return tag, sqlerr.New(sqlerr.WrongObjectType, "%q is not a sequence", a.Sequence.Relname)
+		}
+		cmd, err := changedSequence(ctx, env, k.Object, a.Options)
+		if err != nil {
+			return tag, err
+		}
+		err = object.Apply(ctx, env, r, sqlerr.SerializationFailure, cmd)
+		if sqlerr.Code(err) != sqlerr.SerializationFailure || env.Txn.DefersCommit() || attempt == stmt.MaxAttempts {
+			return tag, err
+		}
+	}
+}
+
+func changedSequence(ctx context.Context, env *stmt.Env, o *pb.SQLObject, options []*pg.Node) (*pb.Command, error) {
+	next := ddl.CopyObject(o, o.Name)
+	def, err := catalog.ReadSequence(o)
+	if err != nil {
+		return nil, err
+	}
+	if env.Txn.UncommittedSequence(&catalog.KnownSequence{Sequence: def, Object: o}) == nil {
+		now, err := env.Txn.Definer.Draw(ctx, o.Id, 1)
+		if err != nil {
+			return nil, txn.AllocationError(err)
+		}
+		if now.Version != o.Version {
+			return nil, txn.DDLError(api.ErrConflict, sqlerr.SerializationFailure)
+		}
+		next.Drawn = now.Drawn // refused when somebody draws more meanwhile
+		if now.Drawn > 1 || def.Called {
+			def.Last, def.Called = def.LastOf(now.Drawn - 1)
+		}
+	}
+	before := *def
+	if err := sequenceOptions(ctx, env, def, options, false); err != nil {
+		return nil, err
+	}
+	if *def == before {
+		def.Set++ // a new definition counts anew
+	}
+	next.Uses = ownerOf(def)
+	return ddl.PutObjectCommand(next, catalog.Definition{Sequence: def})
+}
+
+// sequenceOptions applies the options of CREATE and ALTER SEQUENCE.
+func sequenceOptions(ctx context.Context, env *stmt.Env, q *catalog.Sequence, list []*pg.Node, isNew bool) error {
+	given := map[string]*pg.DefElem{}
+	for _, n := range list {
+		d := n.GetDefElem()
+		if given[d.Defname] != nil {
+			return sqlerr.New(sqlerr.SyntaxError, "conflicting or redundant options")
+		}
+		given[d.Defname] = d
+	}
+	typ := schema.Int64
+	if d := given["as"]; d != nil {
+		var err error
+		if typ, err = plan.TypeOf(d.Arg.GetTypeName(), fn.Postgres); err != nil {
+			return err
+		}
+		if !typ.IsInteger() {
+			return sqlerr.New(sqlerr.InvalidParameter, "sequence type must be smallint, integer, or bigint")
+		}
+		q.Type = typ.String()
+	} else if t, ok := fn.ParseTypeName(q.Type); ok {
+		typ = t
+	}
+	number := func(name string, into *int64) (found bool, err error) {
+		d := given[name]
+		if d == nil || d.Arg == nil {
+			return false, nil
+		}
+		if *into, err = strconv.ParseInt(ddl.OptionText(d.Arg), 10, 64); err != nil {
+			return false, sqlerr.New(sqlerr.InvalidParameter, "invalid value for sequence option %s", strings.ToUpper(name))
+		}
+		return true, nil
+	}
+	_, errIncrement := number("increment", &q.Increment)
+	_, errCache := number("cache", &q.Cache)
+	least, most := boundsOf(typ)
+	if q.Increment > 0 {
+		least = 1
+	} else {
+		most = -1
+	}
+	hasMin, errMin := number("minvalue", &q.Min)
+	hasMax, errMax := number("maxvalue", &q.Max)
+	if !hasMin && (isNew || given["minvalue"] != nil || given["as"] != nil) {
+		q.Min = least
+	}
+	if !hasMax && (isNew || given["maxvalue"] != nil || given["as"] != nil) {
+		q.Max = most
+	}
+	hasStart, errStart := number("start", &q.Start)
+	if !hasStart && isNew {
+		if q.Start = q.Min; q.Increment < 0 {
+			q.Start = q.Max
+		}
+	}
+	if isNew {
+		q.Last = q.Start
+	}
+	if given["restart"] != nil {
+		q.Last, q.Called, q.Set = q.Start, false, q.Set+1
+	}
+	_, errRestart := number("restart", &q.Last)
+	if d := given["cycle"]; d != nil {
+		q.Cycle = d.Arg.GetBoolean().GetBoolval()
+	}
+	if err := errors.Join(errIncrement, errCache, errMin, errMax, errStart, errRestart); err != nil {
+		return sqlerr.New(sqlerr.InvalidParameter, "%w", err)
+	}
+	least, most = boundsOf(typ)
+	switch {
+	case q.Increment == 0:
+		return sqlerr.New(sqlerr.InvalidParameter, "INCREMENT must not be zero")
+	case q.Cache < 1:
+		return sqlerr.New(sqlerr.InvalidParameter, "CACHE (%d) must be greater than zero", q.Cache)
+	case q.Min < least || q.Max > most:
+		return sqlerr.New(sqlerr.InvalidParameter, "MINVALUE (%d) or MAXVALUE (%d) is out of range for sequence data type %s", q.Min, q.Max, typ)
+	case q.Min >= q.Max:
+		return sqlerr.New(sqlerr.InvalidParameter, "MINVALUE (%d) must be less than MAXVALUE (%d)", q.Min, q.Max)
+	case q.Start < q.Min || q.Start > q.Max:
+		return sqlerr.New(sqlerr.InvalidParameter, "START value (%d) must be between MINVALUE (%d) and MAXVALUE (%d)", q.Start, q.Min, q.Max)
+	case q.Last < q.Min || q.Last > q.Max:
+		return sqlerr.New(sqlerr.InvalidParameter, "RESTART value (%d) must be between MINVALUE (%d) and MAXVALUE (%d)", q.Last, q.Min, q.Max)
+	}
+	if d := given["owned_by"]; d != nil {
+		return ownSequence(ctx, env, q, syntax.NameParts(d.Arg))
+	}
+	return nil
+}
+
+// ownSequence has a sequence go with a column; NONE ends that.
+func ownSequence(ctx context.Context, env *stmt.Env, q *catalog.Sequence, name []string) error {
+	if len(name) == 1 && strings.EqualFold(name[0], "none") {
+		q.Table, q.Column = 0, 0
+		return nil
+	}
+	if len(name) < 2 {
+		return sqlerr.New(sqlerr.SyntaxError, "invalid OWNED BY option").WithHint("Specify OWNED BY table.column or OWNED BY NONE.")
+	}
+	k, err := object.RequireRelation(ctx, env, syntax.RangeVarOf(name[:len(name)-1]))
+	if err != nil {
+		return err
+	}
+	if k.Table == nil || k.Temporary {
+		return sqlerr.New(sqlerr.WrongObjectType, "sequence cannot be owned by relation %q", name[len(name)-2])
+	}
+	if err := env.Authz.CheckOwner(k.ID, k.Raw); err != nil {
+		return err
+	}
+	i := k.Table.Schema.Index(name[len(name)-1])
+	if i < 0 {
+		return sqlerr.New(sqlerr.UndefinedColumn, "column %q of relation %q does not exist", name[len(name)-1], name[len(name)-2])
+	}
+	q.Table, q.Column = k.ID, k.Table.Schema.Fields[i].ID
+	return nil
+}
+
+// nameSequences names the sequences that a table needs, as PostgreSQL does.
+func nameSequences(ctx context.Context, env *stmt.Env, t *ddl.Table, at object.Name) error {
+	for i := range t.Numbered {
+		n := &t.Numbered[i]
+		v := &pg.RangeVar{Schemaname: at.Schema, Relname: at.Base + "_" + n.Column + "_seq"}
+		own := func(o *pg.Node) bool { return o.GetDefElem().Defname == "sequence_name" }
+		if k := slices.IndexFunc(n.Options, own); k >= 0 {
+			v = syntax.RangeVarOf(syntax.NameParts(n.Options[k].GetDefElem().Arg))
+			n.Options = slices.DeleteFunc(slices.Clone(n.Options), own)
+		}
+		for base, k := v.Relname, 1; ; k++ {
+			p, err := object.ResolveNewName(env, v.Schemaname, v.Relname, -1)
+			if err != nil {
+				return err
+			}
+			other, err := env.Catalog().Find(ctx, nil, p.Schema, p.Base)
+			if err != nil {
+				return err
+			}
+			if other == nil {
+				n.Sequence = p.Raw
+				break
+			}
+			v.Relname = base + strconv.Itoa(k)
+		}
+		t.TakeNumbers(n.Column, catalog.QualifiedName(n.Sequence))
+	}
+	return nil
+}
+
+// createSequences makes the sequences of a table that is there.
+func createSequences(ctx context.Context, env *stmt.Env, r *stmt.Execution, t *ddl.Table, k *catalog.Known) error {
+	for _, n := range t.Numbered {
+		q := &catalog.Sequence{Type: n.Type.String(), Increment: 1, Cache: 1}
+		if err := sequenceOptions(ctx, env, q, n.Options, true); err != nil {
+			return err
+		}
+		q.Table, q.Column = k.ID, k.Table.Schema.Fields[k.Table.Schema.Index(n.Column)].ID
+		if err := object.Create(ctx, env, r, catalog.KindSequence, object.Name{Raw: n.Sequence}, catalog.Definition{Sequence: q}, []uint32{k.ID}, sqlerr.DuplicateTable); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// createWithSequences makes a table with its sequences.
+func createWithSequences(ctx context.Context, env *stmt.Env, r *stmt.Execution, t *ddl.Table, at object.Name) error {
+	if err := nameSequences(ctx, env, t, at); err != nil {
+		return err
+	}
+	if err := bindDefinition(ctx, env, t, nil); err != nil {
+		return err
+	}
+	if len(t.Numbered) == 0 {
+		return addTable(ctx, env, r, t, at)
+	}
+	return env.Txn.Atomically(ctx, func() error {
+		if err := addTable(ctx, env, r, t, at); err != nil {
+			return err
+		}
+		k, err := env.Catalog().Find(ctx, nil, at.Schema, at.Base)
+		if err != nil || k == nil || k.Table == nil {
+			return sqlerr.New(sqlerr.InternalError, "could not find table %q after creating it: %v", at.Base, err)
+		}
+		return createSequences(ctx, env, r, t, k)
+	})
+}
+
+// boundsOf returns the least and the most value of a type.
+func boundsOf(t schema.Type) (least, most int64) {
+	switch t.ID {
+	case schema.TypeInt16:
+		return math.MinInt16, math.MaxInt16
+	case schema.TypeInt32:
+		return math.MinInt32, math.MaxInt32
+	}
+	return math.MinInt64, math.MaxInt64
+}

@@ -1,0 +1,150 @@
+package define
+
+import (
+	"context"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/ddl"
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
+	"github.com/alluviumdb/alluvium/broker/stmt/object"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// bindDefinition binds the stored expressions of a new or changed table and checks its options.
+// old is the table before the change, or nil.
+//
+// The stricter checks apply only to expressions that the statement adds, so that a table which an
+// earlier release accepted can still be written to and altered.
+func bindDefinition(ctx context.Context, env *stmt.Env, t *ddl.Table, old *schema.Table) error {
+	if known := env.KnowsStreamProperty; known != nil {
+		if err := t.CheckStreamOptions(known); err != nil {
+			return err
+		}
+	}
+	next := &schema.Table{Name: t.Schema.Name, Schema: t.Schema, Config: &schema.TableConfig{}}
+	var before []schema.Field
+	if old != nil {
+		next.Config, before = old.Config, old.Schema.Fields
+	}
+	var added []int
+	for i := range t.Schema.Fields {
+		f := &t.Schema.Fields[i]
+		if f.Computed == "" || slices.ContainsFunc(before, func(b schema.Field) bool { return b.Name == f.Name && b.Computed == f.Computed }) {
+			continue
+		}
+		added = append(added, i)
+		var err error
+		if f.Computed, err = plan.BindSequences(f.Computed, func(name string) (string, error) { return qualifySequence(ctx, env, t, name) }); err != nil {
+			return err
+		}
+	}
+	bound, err := constraint.CompileRules(ctx, env, next)
+	if err != nil {
+		return err
+	}
+	for _, i := range added {
+		if x := bound.Generated[i]; x != nil && x.Mutable != "" {
+			return ddl.MutableGeneration(x.Mutable)
+		}
+	}
+	return nil
+}
+
+// qualifySequence resolves the name of a sequence and returns it with its schema, so that the
+// expression means the same sequence under every search path.
+func qualifySequence(ctx context.Context, env *stmt.Env, t *ddl.Table, name string) (string, error) {
+	parts, ok := fn.SplitName(name)
+	if !ok || len(parts) == 0 {
+		return "", sqlerr.New(ddl.InvalidTableName, "invalid name syntax")
+	}
+	v := syntax.RangeVarOf(parts)
+	k, err := object.FindRelation(ctx, env, v)
+	switch {
+	case err != nil:
+		return "", err
+	case k != nil && k.Object.GetKind() != catalog.KindSequence:
+		return "", sqlerr.New(sqlerr.WrongObjectType, "%q is not a sequence", v.Relname)
+	case k != nil:
+		return catalog.QualifiedName(k.Raw), nil
+	}
+	for _, n := range t.Numbered { // The statement itself creates these sequences.
+		if catalog.BaseName(n.Sequence) == v.Relname && (v.Schemaname == "" || schema.JoinSchema(v.Schemaname, v.Relname) == n.Sequence) {
+			return catalog.QualifiedName(n.Sequence), nil
+		}
+	}
+	return "", sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", name)
+}
+
+// bindUniqueIndexes binds the new unique indexes of a table. An index whose values depend on the
+// time or on the session would not keep rows unique.
+func bindUniqueIndexes(ctx context.Context, env *stmt.Env, t *ddl.Table, old *schema.Table) error {
+	for _, index := range newIndexesIn(t, old) {
+		for _, text := range index.Expressions() {
+			x, err := constraint.CompileRowExpr(ctx, env, old, text, "a unique index")
+			switch {
+			case err != nil:
+				return err
+			case x.Mutable != "":
+				return ddl.MutableIndex(x.Mutable)
+			case plan.AsSessionSays(x.Expr):
+				return ddl.MutableIndex(text)
+			}
+		}
+		if _, err := constraint.CompileIndexKey(ctx, env, old, &index); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkUnreferenced rejects a DROP that takes a sequence or a function away from an expression of
+// a table that remains.
+func (x *dropPlan) checkUnreferenced() error {
+	var uses map[uint32][]catalog.ExpressionUse
+	for _, o := range x.env.Catalog().Objects() {
+		if !x.drops(o) {
+			continue
+		}
+		if uses == nil {
+			uses = x.env.Catalog().ExpressionUses()
+		}
+		for _, use := range uses[catalog.OID(o.Id)] {
+			if !slices.Contains(x.tables, use.Table) {
+				return referencedError("drop", o, use)
+			}
+		}
+	}
+	return nil
+}
+
+// drops reports whether the statement drops an object that expressions can use. A sequence is also
+// dropped with the table that owns it.
+func (x *dropPlan) drops(o *pb.SQLObject) bool {
+	switch o.Kind {
+	case catalog.KindFunction:
+		return x.seen[o.Id]
+	case catalog.KindSequence:
+		return x.seen[o.Id] || len(o.Uses) > 0 && x.seen[o.Uses[0]]
+	}
+	return false
+}
+
+// checkRenamable rejects renaming or moving an object that a stored expression names.
+func checkRenamable(env *stmt.Env, o *pb.SQLObject) error {
+	if uses := env.Catalog().ExpressionUses()[catalog.OID(o.Id)]; len(uses) > 0 {
+		return referencedError("change", o, uses[0])
+	}
+	return nil
+}
+
+func referencedError(verb string, o *pb.SQLObject, use catalog.ExpressionUse) error {
+	return sqlerr.New(ddl.DependentObjects, "cannot %s %s %s because other objects depend on it", verb, o.Kind, o.Name).
+		WithDetail("%s depends on %s %s", use.Description, o.Kind, o.Name).WithHint("Remove the dependent expression with ALTER TABLE first.")
+}

@@ -1,0 +1,195 @@
+package define
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/ddl"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
+	"github.com/alluviumdb/alluvium/broker/stmt/object"
+	"github.com/alluviumdb/alluvium/broker/txn"
+	"github.com/alluviumdb/alluvium/internal/access"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+)
+
+// createTemporaryIndex accepts an index that would only affect performance, and remembers its name
+// for DROP INDEX.
+func createTemporaryIndex(env *stmt.Env, r *stmt.Execution, k *catalog.Known, x *pg.IndexStmt) error {
+	if x.Unique {
+		return sqlerr.Unsupported("a unique index on a temporary table").WithHint("Declare a UNIQUE constraint in CREATE TEMPORARY TABLE.")
+	}
+	r.Notice("NOTICE", sqlerr.SuccessfulCompletion, "indexes on temporary tables have no effect")
+	if t := env.Txn.Temps.Find(x.Relation.Relname); t != nil {
+		env.Txn.SaveTemps()
+		t.Indexes = append(slices.Clip(t.Indexes), cmp.Or(x.Idxname, indexName(env, k, x)))
+	}
+	return nil
+}
+
+// createTemporary carries out CREATE TEMPORARY TABLE.
+func createTemporary(ctx context.Context, env *stmt.Env, r *stmt.Execution, c *pg.CreateStmt, like func(*pg.RangeVar) (*schema.Table, error)) error {
+	if taken, err := tempNameTaken(env, r, c.Relation, c.IfNotExists); taken || err != nil {
+		return err
+	}
+	t := ddl.New(c.Relation.Relname)
+	t.LooseKeys = !env.Settings.Bool("enforce_constraints")
+	if err := t.Create(c, like); err != nil {
+		return err
+	}
+	if len(t.References) > 0 {
+		return sqlerr.Unsupported("a foreign key on a temporary table").WithHint("Use SET enforce_constraints = off to create the table without the constraint.")
+	}
+	if len(t.Numbered) > 0 {
+		return sqlerr.Unsupported("a serial or identity column in a temporary table").WithHint("Use row_number() to number the rows when you insert them.")
+	}
+	if err := bindDefinition(ctx, env, t, nil); err != nil {
+		return err
+	}
+	object.ReportNotices(r, t)
+	return makeTemporary(env, t, c.Oncommit)
+}
+
+func tempNameTaken(env *stmt.Env, r *stmt.Execution, v *pg.RangeVar, ifNot bool) (bool, error) {
+	if v.Schemaname != "" && v.Schemaname != catalog.TempSchema {
+		return false, sqlerr.New("42P16", "cannot create temporary relation in non-temporary schema").At(int(v.Location))
+	}
+	switch {
+	case env.Txn.Temps.Find(v.Relname) == nil:
+		return false, nil
+	case ifNot:
+		r.NoticeSkipped("relation", v.Relname, true)
+		return true, nil
+	}
+	return false, sqlerr.New(sqlerr.DuplicateTable, "relation %q already exists", v.Relname).At(int(v.Location))
+}
+
+// makeTemporary adds an empty table. ON COMMIT DROP outside of a block drops it at once, as in
+// PostgreSQL.
+func makeTemporary(env *stmt.Env, t *ddl.Table, onCommit pg.OnCommitAction) error {
+	if !env.Authz.Rights().On(access.Cluster, 0).Has(access.Temporary) {
+		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to create temporary tables in database %q", env.Authz.Database)
+	}
+	if onCommit == pg.OnCommitAction_ONCOMMIT_DROP && !env.Txn.IsOpen() {
+		return nil
+	}
+	if len(t.Schema.Fields) == 0 {
+		return sqlerr.Unsupported("a table without columns")
+	}
+	env.Txn.AddTempTable(t, onCommit)
+	return nil
+}
+
+// renameTemporary carries out ALTER TABLE … RENAME for a temporary table.
+func renameTemporary(env *stmt.Env, raw string, n *pg.RenameStmt) error {
+	x := env.Txn.Temps.Find(catalog.BaseName(raw))
+	t, err := ddl.Open(x.Table)
+	if err != nil {
+		return err
+	}
+	if n.RenameType != pg.ObjectType_OBJECT_COLUMN {
+		if env.Txn.Temps.Find(n.Newname) != nil {
+			return sqlerr.New(sqlerr.DuplicateTable, "relation %q already exists", n.Newname)
+		}
+		t.Schema.Name = n.Newname
+		env.Txn.RedefineTemporary(x, t, x.Blocks)
+		return nil
+	}
+	if err := env.Txn.Temps.CheckNoViews(x); err != nil {
+		return err
+	}
+	if err := t.RenameColumn(n.Subname, n.Newname); err != nil {
+		return err
+	}
+	env.Txn.RedefineTemporary(x, t, x.Blocks)
+	return nil
+}
+
+// alterTemporary adds and drops columns of a temporary table.
+func alterTemporary(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *catalog.Known, a *pg.AlterTableStmt) error {
+	x := env.Txn.Temps.Find(catalog.BaseName(k.Raw))
+	if err := env.Txn.Temps.CheckNoViews(x); err != nil {
+		return err
+	}
+	t, err := ddl.Open(x.Table)
+	if err != nil {
+		return err
+	}
+	for _, n := range a.Cmds {
+		c := n.GetAlterTableCmd()
+		if c.Subtype == pg.AlterTableType_AT_AlterColumnType {
+			return sqlerr.Unsupported("changing the type of a column of a temporary table").WithHint("Use CREATE TEMPORARY TABLE … AS SELECT with a cast instead.")
+		}
+		if err := t.Alter(c); err != nil {
+			return err
+		}
+	}
+	if len(newKeysIn(t, x.Table))+len(t.References)+len(t.Numbered) > 0 {
+		return sqlerr.Unsupported("adding a key or a sequence to a temporary table").WithHint("Declare keys in CREATE TEMPORARY TABLE.")
+	}
+	fields := t.Schema.Fields
+	// reshape stores constants and evaluates no expression.
+	computed := slices.ContainsFunc(fields, func(f schema.Field) bool { return f.Computed != "" && slices.Contains(t.Fill, f.Name) })
+	if len(x.Blocks) > 0 && (computed || len(t.Rechecks()) > 0) {
+		return sqlerr.Unsupported("adding a column with a non-constant default or a CHECK constraint to a non-empty temporary table")
+	}
+	if err := bindDefinition(ctx, env, t, x.Table); err != nil {
+		return err
+	}
+	if err := validateRows(ctx, env, &catalog.Known{Raw: schema.JoinSchema(catalog.TempSchema, x.Table.Name)}, t.Prove); err != nil {
+		return err
+	}
+	object.ReportNotices(r, t)
+	blocks, err := reshape(env, x, fields)
+	if err != nil {
+		return err
+	}
+	for i := range fields {
+		fields[i].ID = uint32(i + 1)
+	}
+	env.Txn.RedefineTemporary(x, t, blocks)
+	return nil
+}
+
+// reshape returns the rows of a table with other columns: those that stay are told by their
+// ids, new ones have their default.
+func reshape(env *stmt.Env, x *txn.TempTable, fields []schema.Field) ([]txn.TempBlock, error) {
+	next := txn.TempTable{Table: x.Table}
+	read := env.Txn.Temps.Rows(x)
+	for {
+		b, err := read()
+		if b == nil || err != nil {
+			return next.Blocks, err
+		}
+		out := &column.Batch{N: b.N}
+		for i := range fields {
+			f := &fields[i]
+			if f.ID != 0 {
+				out.Cols = append(out.Cols, b.Cols[x.Table.Schema.IndexID(f.ID)])
+				continue
+			}
+			v := column.NullValue(f.Type)
+			if f.HasDefault {
+				if v, err = fn.ParseText(env.FnContext(context.Background()), []byte(f.Default), f.Type); err != nil {
+					return nil, err
+				}
+				v.Type = f.Type
+			}
+			filled, err := constraint.Coerce(env.FnContext(context.Background()), x.Table, f, column.NewConst(v, b.N).Flatten())
+			if err != nil {
+				return nil, err
+			}
+			out.Cols = append(out.Cols, filled)
+		}
+		if err := env.Txn.Temps.Add(env.Spill, &next, out); err != nil {
+			return nil, err
+		}
+	}
+}

@@ -1,0 +1,139 @@
+package define
+
+import (
+	"context"
+	"slices"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/dml"
+	"github.com/alluviumdb/alluvium/broker/stmt/object"
+	"github.com/alluviumdb/alluvium/broker/txn"
+	"github.com/alluviumdb/alluvium/internal/access"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// truncatePlan is a prepared TRUNCATE.
+type truncatePlan struct {
+	tables       []*schema.Table
+	catalogIndex uint64 // Session.knows when it was prepared
+	// restart tells that columns that number rows begin anew.
+	restart bool
+}
+
+func PrepareTruncate(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.TruncateStmt) error {
+	known := env.Txn.CatalogIndex()
+	var tables []*schema.Table
+	for _, r := range n.Relations {
+		t, err := dml.ResolveTarget(ctx, env, p, r.GetRangeVar(), access.Truncate, nil)
+		if err != nil {
+			return err
+		}
+		if t.Config.Replaces() {
+			return sqlerr.Unsupported("TRUNCATE of a stream table").WithHint("Use DELETE instead. A deleted key reappears if the stream delivers a newer row for it.")
+		}
+		tables = append(tables, t)
+	}
+	if n.Behavior == pg.DropBehavior_DROP_CASCADE {
+		named := len(tables)
+		tables = withReferencing(env, tables)
+		for _, t := range tables[named:] {
+			if err := dml.AuthorizeWrite(env, p, &plan.Relation{Table: t, OID: catalog.OID(t.ID)}, access.Truncate, nil); err != nil {
+				return err
+			}
+		}
+	}
+	p.Statement = truncatePlan{tables, known, n.RestartSeqs}
+	return checkTruncatable(env, tables)
+}
+
+// Execute implements writing.
+func (t truncatePlan) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, _ []column.Value) error {
+	if err := env.ReprepareIfStale(ctx, p); err != nil {
+		return err
+	}
+	t = p.Statement.(truncatePlan)
+	var changes []txn.Change
+	for _, tab := range t.tables {
+		if env.Txn.Temps.Of(tab) != nil {
+			env.Txn.SetTempRows(tab, nil)
+			continue
+		}
+		c := txn.Change{Table: tab.ID, Truncate: true, CatalogIndex: t.catalogIndex}
+		if tab.Temporal() != nil { // nothing is true any more, and what was known stays
+			c.Rollback = api.BackToNothing
+		}
+		changes = append(changes, c)
+	}
+	r.Tag = "TRUNCATE TABLE"
+	if len(changes) == 0 {
+		return nil
+	}
+	if !t.restart {
+		return env.Txn.Apply(ctx, changes...)
+	}
+	for attempt := 1; ; attempt++ {
+		err := env.Txn.Atomically(ctx, func() error {
+			if err := env.Txn.Apply(ctx, changes...); err != nil {
+				return err
+			}
+			return restartSequences(ctx, env, r, t.tables)
+		})
+		if sqlerr.Code(err) != sqlerr.SerializationFailure || env.Txn.DefersCommit() || attempt == stmt.MaxAttempts { // somebody drew numbers
+			return err
+		}
+	}
+}
+
+// restartSequences has the sequences of tables' columns begin anew.
+func restartSequences(ctx context.Context, env *stmt.Env, r *stmt.Execution, tables []*schema.Table) error {
+	restart := []*pg.Node{{Node: &pg.Node_DefElem{DefElem: &pg.DefElem{Defname: "restart", Location: -1}}}}
+	for _, t := range tables {
+		for i := range t.Schema.Fields {
+			q := env.Catalog().Sequence(env.Catalog().SequenceOf(t.ID, t.Schema.Fields[i].ID))
+			if q == nil {
+				continue
+			}
+			cmd, err := changedSequence(ctx, env, q.Object, restart)
+			if err == nil {
+				err = object.Apply(ctx, env, r, sqlerr.SerializationFailure, cmd)
+			}
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// withReferencing adds the tables that refer to others of a list.
+func withReferencing(env *stmt.Env, tables []*schema.Table) []*schema.Table {
+	for i := 0; i < len(tables); i++ {
+		for _, ref := range env.Catalog().Referring(tables[i].Name) {
+			if env.Txn.Temps.Of(tables[i]) == nil && !slices.ContainsFunc(tables, func(o *schema.Table) bool { return o.ID == ref.Table.ID }) {
+				tables = append(tables, ref.Table)
+			}
+		}
+	}
+	return tables
+}
+
+// checkTruncatable refuses to empty a table that others refer to, unless they are emptied with it.
+func checkTruncatable(env *stmt.Env, tables []*schema.Table) error {
+	for _, t := range tables {
+		for _, ref := range env.Catalog().Referring(t.Name) {
+			if env.Txn.Temps.Of(t) == nil && !slices.ContainsFunc(tables, func(o *schema.Table) bool { return o.ID == ref.Table.ID }) {
+				return sqlerr.New(sqlerr.FeatureNotSupported, "cannot truncate a table referenced in a foreign key constraint").
+					WithDetail("Table %q references %q.", catalog.BaseName(ref.Table.Name), catalog.BaseName(t.Name)).
+					WithHint("Truncate table %q at the same time.", catalog.BaseName(ref.Table.Name))
+			}
+		}
+	}
+	return nil
+}

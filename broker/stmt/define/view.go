@@ -1,0 +1,206 @@
+package define
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/ddl"
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/broker/settings"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/object"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// readSelect parses the text of a definition, which is one query.
+func readSelect(text string) (*sql.Statement, error) {
+	list, err := sql.Parse(text, false)
+	if err != nil {
+		return nil, err
+	}
+	if len(list) != 1 || list[0].Node.GetSelectStmt() == nil {
+		return nil, sqlerr.Unsupported("a view or function body that is not a single SELECT")
+	}
+	return &list[0], nil
+}
+
+// createView carries out CREATE VIEW.
+func createView(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
+	const tag = "CREATE VIEW"
+	v := p.Parsed.Node.GetViewStmt()
+	if v.WithCheckOption > pg.ViewCheckOption_NO_CHECK_OPTION {
+		return tag, sqlerr.Unsupported("WITH CHECK OPTION")
+	}
+	// The grammar wraps the query of a recursive view in a WITH clause that the text does not have.
+	if ctes := v.Query.GetSelectStmt().GetWithClause().GetCtes(); len(ctes) > 0 && ctes[0].GetCommonTableExpr().GetLocation() < 0 {
+		return tag, sqlerr.Unsupported("CREATE RECURSIVE VIEW").WithHint("Use WITH RECURSIVE in the query of the view.")
+	}
+	inner := p.Parsed.Inner(v.Query, "as")
+	defined, err := defineView(ctx, env, inner.Text[inner.Offset:inner.End], syntax.StringValues(v.Aliases))
+	if err != nil {
+		return tag, err
+	}
+	if err := viewOptions(&defined.def, v.Options); err != nil {
+		return tag, err
+	}
+	def, refs := defined.def, object.Uses(defined.def.Refs)
+	at, err := resolveViewName(env, r, v.View, defined.reads.TempRelation != "")
+	if err != nil {
+		return tag, err
+	}
+	old, err := env.Catalog().Find(ctx, nil, at.Schema, at.Base)
+	switch {
+	case err != nil:
+		return tag, err
+	case old == nil:
+		return tag, object.Create(ctx, env, r, catalog.KindView, at, def, refs, sqlerr.DuplicateTable)
+	case !v.Replace:
+		return tag, sqlerr.New(sqlerr.DuplicateTable, "relation %q already exists", at.Base).At(int(v.View.Location))
+	case old.Object == nil || old.Object.Kind != catalog.KindView:
+		return tag, sqlerr.New(sqlerr.WrongObjectType, "%q is not a view", at.Base)
+	}
+	if slices.Contains(refs, old.ID) || slices.ContainsFunc(env.Catalog().Dependents(old.ID), func(o *pb.SQLObject) bool { return slices.Contains(refs, o.Id) }) {
+		return tag, sqlerr.New(ddl.InvalidDefinition, "infinite recursion detected in view %q", at.Base)
+	}
+	if err := checkViewColumns(env.Catalog().Columns(old), def.Columns); err != nil {
+		return tag, err
+	}
+	next := ddl.CopyObject(old.Object, old.Object.Name)
+	next.Uses, next.Owner = refs, env.Authz.User
+	return tag, object.Put(ctx, env, r, next, def, sqlerr.SerializationFailure)
+}
+
+// viewDefinition is a view that is to be made.
+type viewDefinition struct {
+	def    catalog.Definition
+	parsed *sql.Statement
+	query  *plan.Query
+	reads  *object.Recorder
+}
+
+// viewSource is the query of a view as a statement that can run, with the privileges of the view's owner, or for 0 the session's.
+func viewSource(ctx context.Context, env *stmt.Env, parsed *sql.Statement, names plan.Catalog, view uint32) (*stmt.Prepared, error) {
+	q, err := env.Compile(ctx, parsed, plan.Options{Catalog: names, Dialect: fn.Postgres, Guard: env.Authz.ViewGuard(ctx, parsed, view)})
+	if err != nil {
+		return nil, err
+	}
+	return &stmt.Prepared{Parsed: parsed, Query: q, Columns: q.Columns, CatalogVersion: env.Txn.CatalogVersion()}, nil
+}
+
+// defineView reads the query of a view.
+func defineView(ctx context.Context, env *stmt.Env, text string, names []string) (*viewDefinition, error) {
+	text = strings.TrimSpace(text)
+	parsed, err := readSelect(text)
+	if err != nil {
+		return nil, err
+	}
+	rec := object.NewRecorder(env)
+	q, err := env.AnalyzeQuery(ctx, parsed, rec)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(q.ParamTypes) > 0:
+		return nil, sqlerr.New(sqlerr.UndefinedParameter, "there is no parameter $1")
+	}
+	out := &viewDefinition{parsed: parsed, query: q, reads: rec, def: catalog.Definition{SQL: text, Refs: rec.Refs, Named: len(names) > 0}}
+	out.def.Columns, err = namedColumns(q.Columns, names)
+	return out, err
+}
+
+// namedColumns gives the columns of a query the names of a list, as far as that goes.
+func namedColumns(cols []plan.OutCol, names []string) ([]catalog.Column, error) {
+	if len(names) > len(cols) {
+		return nil, sqlerr.New(sqlerr.SyntaxError, "CREATE VIEW specifies more column names than columns")
+	}
+	out := make([]catalog.Column, len(cols))
+	for i, c := range cols {
+		name := c.Name
+		if i < len(names) {
+			name = names[i]
+		}
+		if slices.ContainsFunc(out[:i], func(o catalog.Column) bool { return o.Name == name }) {
+			return nil, sqlerr.New(sqlerr.DuplicateColumn, "column %q specified more than once", name)
+		}
+		typ := c.Type
+		if typ.ID == schema.TypeUnknown {
+			typ = schema.Text
+		}
+		out[i] = catalog.Column{Name: name, Type: typ.String()}
+	}
+	return out, nil
+}
+
+// checkViewColumns refuses another definition of a view that would change what others see of it.
+func checkViewColumns(old *schema.Table, next []catalog.Column) error {
+	if len(next) < len(old.Schema.Fields) {
+		return sqlerr.New(ddl.InvalidDefinition, "cannot drop columns from view")
+	}
+	for i := range old.Schema.Fields {
+		f := &old.Schema.Fields[i]
+		if f.Name != next[i].Name {
+			return sqlerr.New(ddl.InvalidDefinition, "cannot change name of view column %q to %q", f.Name, next[i].Name)
+		}
+		if f.Type.String() != next[i].Type {
+			return sqlerr.New(ddl.InvalidDefinition, "cannot change data type of view column %q from %s to %s", f.Name, f.Type, next[i].Type)
+		}
+	}
+	return nil
+}
+
+// stillValid tells whether a view or function still means something in a changed catalog, with the
+// columns that it had.
+func stillValid(ctx context.Context, env *stmt.Env, c catalog.Reader, o *pb.SQLObject) bool {
+	if o.Kind == catalog.KindFunction {
+		f := c.FunctionByID(o.Id)
+		return f != nil && validateFunction(ctx, env, f) == nil
+	}
+	d, err := c.Defined(o.Id)
+	if d == nil || err != nil {
+		return false
+	}
+	q, err := env.AnalyzeQuery(ctx, d.Stmt, d.Catalog)
+	return err == nil && len(q.Columns) == len(d.Columns)
+}
+
+// viewOptions reads WITH (…) of CREATE VIEW. Who writes one of them counts on it to hide something, so none is passed over.
+func viewOptions(def *catalog.Definition, list []*pg.Node) error {
+	options := map[string]*bool{"security_barrier": &def.Barrier, "security_invoker": &def.Invoker}
+	for _, n := range list {
+		d := n.GetDefElem()
+		on, isBool := settings.ParseBool(ddl.OptionText(d.Arg))
+		switch {
+		case d.Defname == "check_option":
+			return sqlerr.Unsupported("WITH CHECK OPTION")
+		case options[d.Defname] == nil:
+			return sqlerr.New(sqlerr.InvalidParameter, "unrecognized parameter %q", d.Defname)
+		case !isBool:
+			return sqlerr.New(sqlerr.InvalidParameter, "invalid value for boolean option %q: %s", d.Defname, ddl.OptionText(d.Arg))
+		}
+		*options[d.Defname] = on
+	}
+	return nil
+}
+
+// resolveViewName is where a new view is to be: among what only the session has, if it is
+// temporary or reads anything temporary.
+func resolveViewName(env *stmt.Env, r *stmt.Execution, v *pg.RangeVar, readsOwn bool) (object.Name, error) {
+	if !syntax.IsTemporary(v) && !readsOwn {
+		return object.ResolveNewName(env, v.Schemaname, v.Relname, int(v.Location))
+	}
+	if v.Schemaname != "" && v.Schemaname != catalog.TempSchema {
+		return object.Name{}, sqlerr.New(ddl.InvalidDefinition, "cannot create temporary relation in non-temporary schema").At(int(v.Location))
+	}
+	if !syntax.IsTemporary(v) {
+		r.Notice("NOTICE", sqlerr.SuccessfulCompletion, `view "`+v.Relname+`" will be a temporary view`)
+	}
+	return object.Name{Raw: schema.JoinSchema(catalog.TempSchema, v.Relname), Base: v.Relname, Schema: catalog.TempSchema}, nil
+}

@@ -1,0 +1,106 @@
+package dml
+
+import (
+	"strings"
+
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// Explain describes a data-modifying statement and the plans of its queries.
+func Explain(env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, params []column.Value, opt plan.ExplainOptions) (*plan.Explained, error) {
+	return (&writeTree{env: env, r: r, params: params, opt: opt}).of(p)
+}
+
+// writeTree describes statements that write, over the plans of the queries that they run.
+type writeTree struct {
+	env    *stmt.Env
+	r      *stmt.Execution
+	params []column.Value
+	opt    plan.ExplainOptions
+}
+
+// of describes a statement, or a query.
+func (t *writeTree) of(p *stmt.Prepared) (*plan.Explained, error) {
+	switch w := p.Statement.(type) {
+	case nil:
+		root, err := t.env.BindPlan(t.r, p, t.params[:min(len(p.ParamTypes), len(t.params))])
+		if err != nil {
+			return nil, err
+		}
+		e := plan.ExplainTree(root, t.opt)
+		nameWith(e)
+		return e, nil
+	case *insertPlan:
+		out, err := t.change("Insert", w.table, w.query)
+		if err == nil && w.conflict != nil {
+			resolution := "NOTHING"
+			if w.conflict.update != nil {
+				resolution = "UPDATE"
+			}
+			out.Details = append(out.Details, "Conflict Resolution: "+resolution)
+		}
+		return out, err
+	case *updatePlan:
+		return t.change(map[string]string{"UPDATE": "Update", "DELETE": "Delete"}[w.verb], w.table, w.query)
+	case *versionedUpdate:
+		return t.change(map[string]string{"UPDATE": "Update", "DELETE": "Delete"}[w.verb], w.table, w.pieces.rows.query)
+	case *mergePlan:
+		return t.change("Merge", w.table, w.query)
+	case *ctePlan:
+		return t.parts(w)
+	}
+	return nil, sqlerr.Unsupported("EXPLAIN " + syntax.StatementName(p.Parsed.Node))
+}
+
+// nameWith names the rows of other parts of a statement as its WITH does.
+func nameWith(e *plan.Explained) {
+	if name, ok := strings.CutPrefix(e.Title, "Virtual Scan on "+partPrefix+"."); ok {
+		e.Title = "CTE Scan on " + name
+	}
+	for _, i := range e.Inputs {
+		nameWith(i)
+	}
+}
+
+// change describes an operator that writes the rows of a query to a table; nil are rows of VALUES.
+func (t *writeTree) change(verb string, table *schema.Table, query *stmt.Prepared) (*plan.Explained, error) {
+	input := &plan.Explained{Title: "Result"}
+	if query != nil {
+		var err error
+		if input, err = t.of(query); err != nil {
+			return nil, err
+		}
+	}
+	out := &plan.Explained{Title: verb + " on " + catalog.BaseName(table.Name), Inputs: []*plan.Explained{input}}
+	if t.opt.Costs {
+		if input.Cost == nil {
+			input.Cost = &plan.Cost{Total: 0.01, Rows: 1}
+		}
+		out.Cost = &plan.Cost{Startup: input.Cost.Startup, Total: input.Cost.Total}
+	}
+	return out, nil
+}
+
+// parts describes a statement over those in its WITH.
+func (t *writeTree) parts(c *ctePlan) (*plan.Explained, error) {
+	var out *plan.Explained
+	var with []*plan.Explained
+	for _, x := range c.parts {
+		e, err := t.of(x.Prepared)
+		if err != nil {
+			return nil, err
+		}
+		if out = e; x.name != "" {
+			e.Part = "CTE " + x.name
+			with = append(with, e)
+		}
+	}
+	out.Inputs = append(out.Inputs, with...)
+	return out, nil
+}

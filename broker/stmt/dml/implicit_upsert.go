@@ -1,0 +1,168 @@
+package dml
+
+import (
+	"context"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/rel"
+	"github.com/alluviumdb/alluvium/segment"
+)
+
+// implicitUpsert is the rule of a table without a stream whose rows take the place of others with their
+// primary key (mode = upsert, partial_upsert). An INSERT that does not say itself what it does on a
+// conflict does what the rows would do if they came by a stream.
+type implicitUpsert struct {
+	how     []schema.Strategy // by column; "" takes the new value
+	keys    []int
+	compare []int // columns that tell which row is newer; none for the order of arrival
+
+	// The rows that latest received, grouped by key and in their order.
+	incoming *column.Batch
+	groups   [][]int
+	groupOf  map[string]int
+}
+
+// prepareImplicitUpsert returns what becomes of rows with keys that are there by the rule of the table, nil
+// where it has none. from tells which columns the statement gives: others keep their values where rows
+// are merged.
+func prepareImplicitUpsert(ctx context.Context, env *stmt.Env, p *stmt.Prepared, t *schema.Table, to *pg.RangeVar, from []int) (*onConflict, error) {
+	if !t.Config.Overwrites() {
+		return nil, nil
+	}
+	clause := &pg.OnConflictClause{Action: pg.OnConflictAction_ONCONFLICT_NOTHING, Infer: &pg.InferClause{Conname: schema.PrimaryKeyName(t.Name), Location: -1}, Location: -1}
+	u := t.Config.Upsert
+	if u == nil { // dedup: the first row of a key stays
+		return prepareConflict(ctx, env, p, t, to, clause)
+	}
+	clause.Action = pg.OnConflictAction_ONCONFLICT_UPDATE
+	c, err := prepareConflict(ctx, env, p, t, to, clause)
+	if err != nil {
+		return nil, err
+	}
+	own := &implicitUpsert{how: t.MergedBy()}
+	for i := range own.how {
+		switch name := t.Schema.Fields[i].Name; {
+		case u.ComparedBy(name):
+			own.compare = append(own.compare, i)
+		case u.Partial && from[i] < 0:
+			own.how[i] = schema.Ignore
+		}
+	}
+	for _, name := range t.Schema.PrimaryKey {
+		own.keys = append(own.keys, t.Schema.Index(name))
+	}
+	c.implicit, c.update.over = own, own.over
+	return c, nil
+}
+
+// values returns by what a row is compared with others.
+func (o *implicitUpsert) values(b *column.Batch, row int) []column.Value {
+	out := make([]column.Value, len(o.compare))
+	for i, c := range o.compare {
+		out[i] = b.Cols[c].Value(row)
+	}
+	return out
+}
+
+func (o *implicitUpsert) key(dst []byte, b *column.Batch, row int) []byte {
+	cols := make([]*column.Vector, len(o.keys))
+	for i, c := range o.keys {
+		cols[i] = b.Cols[c]
+	}
+	return rel.AppendRowKey(dst, cols, row)
+}
+
+// latest combines the rows of each key into the row to insert if the key is new. It returns rows
+// itself if o is nil or no key occurs twice.
+func (o *implicitUpsert) latest(rows *column.Batch) *column.Batch {
+	if o == nil {
+		return rows
+	}
+	o.incoming, o.groups, o.groupOf = rows, nil, make(map[string]int, rows.N)
+	var buf []byte
+	for i := range rows.N {
+		buf = o.key(buf[:0], rows, i)
+		if g, again := o.groupOf[string(buf)]; again {
+			o.groups[g] = append(o.groups[g], i)
+		} else {
+			o.groupOf[string(buf)], o.groups = len(o.groups), append(o.groups, []int{i})
+		}
+	}
+	if len(o.groups) == rows.N {
+		return rows
+	}
+	newer := make([][]int, len(o.groups))
+	for g, group := range o.groups {
+		newer[g] = o.withoutLate(o.values(rows, group[0]), group[1:])
+	}
+	out := &column.Batch{N: len(o.groups)}
+	for c, v := range rows.Cols {
+		one := column.New(v.Type, out.N)
+		for g, group := range o.groups {
+			one.Append(o.mergeAll(c, v.Value(group[0]), newer[g]))
+		}
+		out.Cols = append(out.Cols, one)
+	}
+	return out
+}
+
+// withoutLate returns the incoming rows that take effect when they are applied, in their order, to
+// a row with the given comparison values.
+func (o *implicitUpsert) withoutLate(values []column.Value, rows []int) (newer []int) {
+	for _, i := range rows {
+		if now, ok := segment.Newer(values, o.values(o.incoming, i)); ok {
+			newer, values = append(newer, i), now
+		}
+	}
+	return newer
+}
+
+// mergeAll returns the value of column c after the incoming rows have been merged into old.
+func (o *implicitUpsert) mergeAll(c int, old column.Value, rows []int) column.Value {
+	for _, i := range rows {
+		old = o.merged(c, old, o.incoming.Cols[c].Value(i))
+	}
+	return old
+}
+
+func (o *implicitUpsert) merged(c int, old, fresh column.Value) column.Value {
+	if o.how[c] == "" {
+		return fresh
+	}
+	return segment.Merged(o.how[c], old, fresh)
+}
+
+// over implements replacement.over: found has the segment and number of rows of the table, and their
+// columns. It applies the incoming rows one by one instead of their combination, because a row that is
+// older than the stored one must not contribute any value. A row that has only late rows stays.
+func (o *implicitUpsert) over(found *column.Batch) *column.Batch {
+	old := &column.Batch{N: found.N, Cols: found.Cols[2:]}
+	newer := make([][]int, found.N)
+	var buf []byte
+	for i := range found.N {
+		buf = o.key(buf[:0], old, i)
+		if g, known := o.groupOf[string(buf)]; known {
+			newer[i] = o.withoutLate(o.values(old, i), o.groups[g])
+		}
+	}
+	out := &column.Batch{}
+	for c, v := range found.Cols {
+		next := column.New(v.Type, found.N)
+		for i, rows := range newer {
+			switch {
+			case len(rows) == 0:
+			case c < 2:
+				next.AppendFrom(v, i)
+			default:
+				next.Append(o.mergeAll(c-2, v.Value(i), rows))
+			}
+		}
+		out.Cols = append(out.Cols, next)
+	}
+	out.N = out.Cols[0].N
+	return out
+}

@@ -1,0 +1,377 @@
+package dml
+
+import (
+	"context"
+	"slices"
+	"strconv"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/broker/ddl"
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
+	"github.com/alluviumdb/alluvium/broker/txn"
+	"github.com/alluviumdb/alluvium/internal/access"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// insertPlan is a prepared INSERT.
+type insertPlan struct {
+	table *schema.Table
+	// from has for each column of the table which value of the source it gets, -1 for its
+	// default.
+	from []int
+	// fixed are the values of columns that come from none and not from their default either.
+	fixed     map[int]column.Value
+	rules     *constraint.Rules // nil without
+	values    *valueRows        // of VALUES, nil for a query
+	query     *stmt.Prepared    // of a query, nil for VALUES
+	returning *returning        // nil without
+	conflict  *onConflict
+	// rejectOverlaps tells that the rows are for a temporal table, which must know nothing of their keys at
+	// their times.
+	rejectOverlaps bool
+	// action are rows for a temporal table that are not written. changed is what is written in their place with
+	// doUpdate.
+	action  conflictAction
+	changed *versionedConflict
+}
+
+func PrepareInsert(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.InsertStmt) error {
+	need := access.Insert
+	if p.Parsed.Puts() {
+		need |= access.Update
+	}
+	t, err := ResolveTarget(ctx, env, p, n.Relation, need, n.Cols)
+	if err != nil {
+		return err
+	}
+	cols, err := syntax.ColumnsOf(p.Parsed, t, n.Cols)
+	if err != nil {
+		return err
+	}
+	ins := &insertPlan{table: t}
+	if err := checkPut(p.Parsed, t, n); err != nil {
+		return err
+	}
+	if isVersioned(t) {
+		if err := ins.resolveConflictAction(p.Parsed, n); err != nil {
+			return err
+		}
+	}
+	for _, cte := range n.WithClause.GetCtes() {
+		conflict := &pg.Node{Node: &pg.Node_OnConflictClause{OnConflictClause: n.OnConflictClause}}
+		if n.OnConflictClause != nil && plan.Mentions(conflict, cte.GetCommonTableExpr().GetCtename()) {
+			return sqlerr.Unsupported("a reference to a WITH query in ON CONFLICT").At(int(n.OnConflictClause.Location))
+		}
+	}
+	sel := n.SelectStmt.GetSelectStmt()
+	var given int
+	switch {
+	case sel == nil: // DEFAULT VALUES
+		given, ins.values = 0, &valueRows{rows: [][]cell{nil}}
+	case plainValues(sel) && valuesReturnSet(sel):
+		if len(sel.ValuesLists) > 1 {
+			return sqlerr.Unsupported("a set-returning function in a multi-row VALUES list")
+		}
+		if slices.ContainsFunc(sel.ValuesLists[0].GetList().GetItems(), func(v *pg.Node) bool { return v.GetSetToDefault() != nil }) {
+			return sqlerr.Unsupported("DEFAULT in VALUES with a set-returning function")
+		}
+		given, err = ins.prepareQuery(ctx, env, p, cols, len(n.Cols) > 0, valuesAsSelect(sel.ValuesLists[0]), n.WithClause)
+	case plainValues(sel) && n.WithClause == nil:
+		given, err = ins.prepareValues(ctx, env, p, cols, len(n.Cols) > 0, sel)
+	default:
+		given, err = ins.prepareQuery(ctx, env, p, cols, len(n.Cols) > 0, sel, n.WithClause)
+	}
+	if err != nil {
+		return err
+	}
+	ins.from = make([]int, len(t.Schema.Fields))
+	for i := range ins.from {
+		ins.from[i] = slices.Index(cols[:given], i)
+		if err := ins.identity(i, n.Override); err != nil {
+			return err
+		}
+	}
+	ins.nullOmittedColumns()
+	if ins.rules, err = constraint.RulesWithPolicies(ctx, env, p, t, access.Insert); err != nil {
+		return err
+	}
+	p.Statement = ins
+	switch {
+	case ins.action == doUpdate:
+		ins.changed, err = prepareVersionedConflict(ctx, env, p, t, n.Relation, n.OnConflictClause)
+	case isVersioned(t): // see meets
+	case n.OnConflictClause != nil:
+		ins.conflict, err = prepareConflict(ctx, env, p, t, n.Relation, n.OnConflictClause)
+	default:
+		ins.conflict, err = prepareImplicitUpsert(ctx, env, p, t, n.Relation, ins.from)
+	}
+	if err != nil {
+		return err
+	}
+	if exprs := n.ReturningClause.GetExprs(); len(exprs) > 0 {
+		ins.returning, err = prepareReturning(ctx, env, p, t, n.Relation, exprs)
+	}
+	return err
+}
+
+// identity does what OVERRIDING says of a column that numbers rows, which else takes no values.
+func (ins *insertPlan) identity(i int, override pg.OverridingKind) error {
+	f, at := &ins.table.Schema.Fields[i], ins.from[i]
+	if f.Identity == "" || at < 0 {
+		return nil
+	}
+	if override == pg.OverridingKind_OVERRIDING_USER_VALUE && !ddl.Generated(f) {
+		ins.from[i] = -1
+		return nil
+	}
+	given := func(row []cell) bool { return row[at].kind != cellDefault }
+	if ddl.Generated(f) {
+		if ins.values != nil && !slices.ContainsFunc(ins.values.rows, given) {
+			return nil
+		}
+		return constraint.GeneratedInsertError(f)
+	}
+	if f.Identity != "always" || override == pg.OverridingKind_OVERRIDING_SYSTEM_VALUE || ins.values != nil && !slices.ContainsFunc(ins.values.rows, given) {
+		return nil
+	}
+	return sqlerr.New(sqlerr.GeneratedAlways, "cannot insert a non-DEFAULT value into column %q", f.Name).
+		WithDetail("Column %q is an identity column defined as GENERATED ALWAYS.", f.Name).WithHint("Use OVERRIDING SYSTEM VALUE to override.")
+}
+
+// checkCount compares the number of values with that of columns.
+func checkCount(values, columns int, named bool, loc int) error {
+	switch {
+	case values > columns:
+		return sqlerr.New(sqlerr.SyntaxError, "INSERT has more expressions than target columns").At(loc)
+	case values < columns && named:
+		return sqlerr.New(sqlerr.SyntaxError, "INSERT has more target columns than expressions").At(loc)
+	}
+	return nil
+}
+
+// prepareQuery plans the query whose rows are inserted.
+func (ins *insertPlan) prepareQuery(ctx context.Context, env *stmt.Env, p *stmt.Prepared, cols []int, named bool, sel *pg.SelectStmt, with *pg.WithClause) (int, error) {
+	own := &pg.SelectStmt{}
+	syntax.CopySelect(own, sel)
+	if with != nil && own.WithClause != nil {
+		return 0, sqlerr.Unsupported("using WITH both before INSERT and in its query").At(int(with.Location))
+	} else if with != nil {
+		own.WithClause = with
+	}
+	types := slices.Clone(p.DeclaredTypes)
+	ins.typeTargets(own, cols, &types)
+	parsed := *p.Parsed
+	parsed.Node = &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: own}}
+	q, err := env.Plan(ctx, &parsed, types, env.Settings.Parsed().KeepSubqueries)
+	if err != nil {
+		return 0, err
+	}
+	if err := checkCount(len(q.Columns), len(cols), named, -1); err != nil {
+		return 0, err
+	}
+	for i, c := range q.Columns {
+		if err := constraint.CheckAssignable(&ins.table.Schema.Fields[cols[i]], c.Type, -1); err != nil {
+			return 0, err
+		}
+	}
+	ins.query = &stmt.Prepared{Parsed: &parsed, Query: q, Columns: q.Columns, ParamTypes: q.ParamTypes, DeclaredTypes: types, CatalogVersion: p.CatalogVersion}
+	p.ParamTypes = q.ParamTypes
+	return len(q.Columns), nil
+}
+
+// typeTargets gives texts and parameters that are output columns by themselves the type of the
+// column that takes them.
+func (ins *insertPlan) typeTargets(sel *pg.SelectStmt, cols []int, types *[]schema.Type) {
+	if len(sel.TargetList) > len(cols) {
+		return // there is an error to report, or a star
+	}
+	list := slices.Clone(sel.TargetList)
+	for i, n := range list {
+		t := n.GetResTarget()
+		to := constraint.ParamType(ins.table.Schema.Fields[cols[i]].Type)
+		if ref := t.GetVal().GetParamRef(); ref != nil {
+			setParam(types, int(ref.Number), to)
+			continue
+		}
+		if c := t.GetVal().GetAConst(); c == nil || c.GetSval() == nil && !c.Isnull || to == schema.Text {
+			continue
+		}
+		cast := &pg.TypeCast{Arg: t.Val, TypeName: syntax.TypeNameOf(to), Location: -1}
+		list[i] = &pg.Node{Node: &pg.Node_ResTarget{ResTarget: &pg.ResTarget{
+			Name: t.Name, Location: t.Location, Val: &pg.Node{Node: &pg.Node_TypeCast{TypeCast: cast}},
+		}}}
+	}
+	sel.TargetList = list
+}
+
+// setParam gives a parameter a type unless the client has declared one.
+func setParam(types *[]schema.Type, number int, t schema.Type) {
+	for len(*types) < number {
+		*types = append(*types, schema.Type{})
+	}
+	if x := &(*types)[number-1]; x.ID == schema.TypeInvalid || x.ID == schema.TypeUnknown {
+		*x = t
+	}
+}
+
+// Execute implements writing. A statement outside of a block that met a change of the table is
+// prepared and carried out again: nothing of it was kept.
+func (ins *insertPlan) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, params []column.Value) error {
+	if err := env.Txn.CheckWritable(); err != nil {
+		return err
+	}
+	if ins.values != nil && ins.values.exprs == nil && ins.returning == nil {
+		env.Begin(ctx, r, p.Text())
+	} else {
+		env.BeginWithRunner(ctx, r, p.Text(), false)
+	}
+	if ins.table.ID == 0 && env.Txn.Temps.Of(ins.table) == nil { // the temporary table is another by now
+		if err := PrepareInsert(r.Ctx, env, p, p.Parsed.Node.GetInsertStmt()); err != nil {
+			return err
+		}
+	}
+	times := stmt.MaxAttempts
+	if ins.conflict != nil { // others may write the same keys all the time
+		times = maxConflictAttempts
+	}
+	return env.Retry(r, p, times, func(w stmt.Statement) error { return w.(*insertPlan).once(env, r, params) })
+}
+
+func (ins *insertPlan) once(env *stmt.Env, r *stmt.Execution, params []column.Value) error {
+	k := newTableWriter(r.Ctx, env, ins.table)
+	defer k.close()
+	if ins.rejectOverlaps || ins.action != noConflictAction {
+		if err := env.Txn.CheckNoTimeTravel("INSERT"); err != nil {
+			return err
+		}
+		k.hasBase, k.base = ins.table.Temporal() != nil, env.Txn.BaseCommit()
+	}
+	if ins.returning != nil || ins.rejectOverlaps {
+		k.retained = emptyRows(ins.table)
+	}
+	k.keys, k.bufferOnly = constraint.NewKeyChecker(env, r, ins.table, nil), ins.conflict != nil || ins.action != noConflictAction
+	if ins.action != noConflictAction { // it counts the memory of the rows
+		k.keys = constraint.NewKeyCollector(ins.table, r.FnCtx.Memory)
+	}
+	if !k.bufferOnly {
+		k.refs = constraint.NewForeignKeyChecker(env, r, ins.table, nil)
+	}
+	var err error
+	if ins.values != nil {
+		err = ins.writeValues(env, r, k, params)
+	} else {
+		err = ins.writeQuery(env, r, k, params)
+	}
+	var gone *txn.RowSet
+	switch {
+	case err != nil:
+	case ins.rejectOverlaps:
+		err = checkNoOverlap(env, r, ins.table, k.retained)
+	case ins.action != noConflictAction:
+		err = ins.applyConflictAction(env, r, k, params)
+	case ins.conflict != nil:
+		gone, err = ins.conflict.resolve(env, r, k, params)
+	default:
+		err = k.checkKeys(r, nil)
+	}
+	if err == nil && ins.returning != nil { // it may fail, and then nothing is written
+		fresh := k.retained.N
+		if ins.conflict != nil {
+			fresh = k.keys.Fresh
+		}
+		r.Batches, err = ins.returning.compute(env, r, k.retained, fresh, params)
+	}
+	if err != nil {
+		return err
+	}
+	if err := k.finishWithDeletes(gone, ins.conflict.catalogIndex()); err != nil {
+		return err
+	}
+	if k.spare != nil && k.spare.N < 1000 {
+		env.Spare.Put(ins, k.spare)
+	}
+	r.Tag = "INSERT 0 " + strconv.FormatInt(k.n, 10)
+	return nil
+}
+
+// writeQuery inserts the rows of a query.
+func (ins *insertPlan) writeQuery(env *stmt.Env, r *stmt.Execution, k *tableWriter, params []column.Value) error {
+	return env.ForEachBatch(r, ins.query, params[:min(len(params), len(ins.query.ParamTypes))], func(b *column.Batch) error {
+		out, err := ins.buildRows(r.FnCtx, b)
+		if err != nil {
+			return err
+		}
+		return k.add(out)
+	})
+}
+
+// missing returns what a column gets that the source does not give.
+func (ins *insertPlan) missing(ctx *fn.Context, i, n int) (*column.Vector, error) {
+	if x, ok := ins.fixed[i]; ok {
+		return column.NewConst(x, n), nil
+	}
+	if v, ok, err := ins.rules.EvalDefault(ctx, i, n); ok {
+		return v, err
+	}
+	x, err := constraint.DefaultValue(ctx, &ins.table.Schema.Fields[i])
+	return column.NewConst(x, n), err
+}
+
+// buildRows makes the columns of the table of those that the source gives.
+func (ins *insertPlan) buildRows(ctx *fn.Context, src *column.Batch) (*column.Batch, error) {
+	out := &column.Batch{N: src.N, Cols: make([]*column.Vector, len(ins.from))}
+	for i, from := range ins.from {
+		f := &ins.table.Schema.Fields[i]
+		if ins.rules != nil && ins.rules.Generated[i] != nil {
+			continue
+		}
+		var v *column.Vector
+		if from >= 0 {
+			v = src.Cols[from]
+		} else {
+			var err error
+			if v, err = ins.missing(ctx, i, src.N); err != nil {
+				return nil, err
+			}
+		}
+		var err error
+		if out.Cols[i], err = constraint.Coerce(ctx, ins.table, f, v); err != nil {
+			return nil, err
+		}
+	}
+	if err := ins.rules.Generate(ctx, ins.table, out); err != nil {
+		return nil, err
+	}
+	if err := normalizePeriods(ctx, ins.table, out); err != nil {
+		return nil, err
+	}
+	return out, ins.rules.Check(ctx, ins.table, out)
+}
+
+// FillTable writes the rows of a query to a new table, and returns the tag that tells how many.
+func FillTable(env *stmt.Env, r *stmt.Execution, t *schema.Table, source *stmt.Prepared, none bool) (string, error) {
+	if none {
+		return "CREATE TABLE AS", nil
+	}
+	ins := &insertPlan{table: t, query: source, from: make([]int, len(t.Schema.Fields))}
+	for i := range ins.from {
+		ins.from[i] = i
+	}
+	k := newTableWriter(r.Ctx, env, t)
+	defer k.close()
+	k.keys = constraint.NewKeyChecker(env, r, t, nil)
+	if err := ins.writeQuery(env, r, k, nil); err != nil {
+		return "", err
+	}
+	if err := k.checkKeys(r, nil); err != nil {
+		return "", err
+	}
+	return "SELECT " + strconv.FormatInt(k.n, 10), k.finish()
+}

@@ -1,0 +1,281 @@
+package dml
+
+import (
+	"context"
+	"slices"
+	"strconv"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
+	"github.com/alluviumdb/alluvium/broker/txn"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// valueRows are the rows of VALUES. Each value becomes one of its column by itself, as in
+// PostgreSQL: a column of VALUES has no type of its own. Constants are ready, parameters are
+// taken as they come; all other expressions are computed together as the one row of a query.
+type valueRows struct {
+	rows  [][]cell
+	exprs *stmt.Prepared // nil if there is none
+}
+
+// cell is one value.
+type cell struct {
+	kind  cellKind
+	value column.Value // cellValue
+	n     int          // of the parameter or expression, from 0
+}
+
+type cellKind uint8
+
+const (
+	cellValue cellKind = iota
+	cellParam
+	cellExpr
+	cellDefault
+)
+
+// plainValues tells whether a query is VALUES and nothing else.
+func plainValues(sel *pg.SelectStmt) bool {
+	return len(sel.ValuesLists) > 0 && sel.WithClause == nil && len(sel.SortClause) == 0 && sel.LimitCount == nil && sel.LimitOffset == nil
+}
+
+// valuesReturnSet reports whether VALUES calls a set-returning function, which turns one row into
+// any number of rows.
+func valuesReturnSet(sel *pg.SelectStmt) bool {
+	return slices.ContainsFunc(sel.ValuesLists, func(row *pg.Node) bool {
+		return slices.ContainsFunc(row.GetList().GetItems(), plan.ReturnsSet)
+	})
+}
+
+// valuesAsSelect returns the SELECT whose output columns are one row of VALUES.
+func valuesAsSelect(row *pg.Node) *pg.SelectStmt {
+	sel := &pg.SelectStmt{}
+	for _, n := range row.GetList().GetItems() {
+		sel.TargetList = append(sel.TargetList, &pg.Node{Node: &pg.Node_ResTarget{ResTarget: &pg.ResTarget{Val: n, Location: -1}}})
+	}
+	return sel
+}
+
+func (ins *insertPlan) prepareValues(ctx context.Context, env *stmt.Env, p *stmt.Prepared, cols []int, named bool, sel *pg.SelectStmt) (int, error) {
+	x := valueBinder{ctx: env.FnContext(ctx), types: slices.Clone(p.DeclaredTypes)}
+	out := &valueRows{rows: make([][]cell, len(sel.ValuesLists))}
+	width := len(sel.ValuesLists[0].GetList().GetItems())
+	for i, list := range sel.ValuesLists {
+		items := list.GetList().GetItems()
+		if len(items) != width {
+			return 0, sqlerr.New(sqlerr.SyntaxError, "VALUES lists must all be the same length")
+		}
+		if err := checkCount(width, len(cols), named, -1); err != nil {
+			return 0, err
+		}
+		row := make([]cell, width)
+		for c, n := range items {
+			var err error
+			if row[c], err = x.cell(&ins.table.Schema.Fields[cols[c]], n); err != nil {
+				return 0, err
+			}
+		}
+		out.rows[i] = row
+	}
+	ins.values = out
+	if len(x.exprs) == 0 {
+		p.ParamTypes = defaultParamTypes(x.types)
+		return width, nil
+	}
+	parsed := *p.Parsed
+	parsed.Node = &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: &pg.SelectStmt{TargetList: x.exprs}}}
+	q, err := env.Plan(ctx, &parsed, x.types, false)
+	if err != nil {
+		return 0, err
+	}
+	for i, c := range q.Columns {
+		if err := constraint.CheckAssignable(x.fields[i], c.Type, int(x.exprs[i].GetResTarget().Location)); err != nil {
+			return 0, err
+		}
+	}
+	types := x.types
+	for i, t := range q.ParamTypes {
+		setParam(&types, i+1, t)
+	}
+	p.ParamTypes = defaultParamTypes(types)
+	out.exprs = &stmt.Prepared{Parsed: &parsed, Query: q, ParamTypes: q.ParamTypes, DeclaredTypes: x.types, CatalogVersion: p.CatalogVersion}
+	return width, nil
+}
+
+// defaultParamTypes makes texts of parameters that nothing says a type of.
+func defaultParamTypes(types []schema.Type) []schema.Type {
+	for i := range types {
+		if types[i].ID == schema.TypeInvalid || types[i].ID == schema.TypeUnknown {
+			types[i] = schema.Text
+		}
+	}
+	return types
+}
+
+// valueBinder reads the expressions of VALUES.
+type valueBinder struct {
+	ctx    *fn.Context
+	types  []schema.Type // of parameters
+	exprs  []*pg.Node    // output expressions that the planner is to see
+	fields []*schema.Field
+}
+
+func (x *valueBinder) cell(f *schema.Field, n *pg.Node) (cell, error) {
+	switch e := n.Node.(type) {
+	case *pg.Node_SetToDefault:
+		return cell{kind: cellDefault}, nil
+	case *pg.Node_ParamRef:
+		setParam(&x.types, int(e.ParamRef.Number), constraint.ParamType(f.Type))
+		k := int(e.ParamRef.Number) - 1
+		return cell{kind: cellParam, n: k}, constraint.CheckAssignable(f, x.types[k], int(e.ParamRef.Location))
+	case *pg.Node_AConst:
+		v, ok, err := x.constant(f, e.AConst)
+		if ok || err != nil {
+			return cell{value: v}, err
+		}
+	}
+	x.exprs = append(x.exprs, &pg.Node{Node: &pg.Node_ResTarget{ResTarget: &pg.ResTarget{Val: n, Location: -1}}})
+	x.fields = append(x.fields, f)
+	return cell{kind: cellExpr, n: len(x.exprs) - 1}, nil
+}
+
+// constant returns a constant as a value of the column; ok is false for one that the planner
+// has to read.
+func (x *valueBinder) constant(f *schema.Field, c *pg.A_Const) (v column.Value, ok bool, err error) {
+	to, loc := constraint.UnboundedType(f.Type), int(c.Location)
+	if c.Isnull {
+		return column.NullValue(to), true, nil
+	}
+	switch e := c.Val.(type) {
+	case *pg.A_Const_Sval:
+		v, err = fn.ParseText(x.ctx, []byte(e.Sval.Sval), to)
+		return v, true, withPosition(err, loc)
+	case *pg.A_Const_Ival:
+		v = column.IntValue(schema.Int32, int64(e.Ival.Ival))
+	case *pg.A_Const_Boolval:
+		v = column.BoolValue(e.Boolval.Boolval)
+	case *pg.A_Const_Fval:
+		if n, err := strconv.ParseInt(e.Fval.Fval, 10, 64); err == nil {
+			v = column.IntValue(schema.Int64, n)
+		} else if v, err = fn.ParseText(x.ctx, []byte(e.Fval.Fval), schema.Numeric); err != nil {
+			return v, true, withPosition(err, loc)
+		}
+	default:
+		return v, false, nil
+	}
+	if err := constraint.CheckAssignable(f, v.Type, loc); err != nil {
+		return v, true, err
+	}
+	v, err = fn.CastValue(x.ctx, v, to)
+	return v, true, withPosition(err, loc)
+}
+
+// withPosition says where in the statement an error is.
+func withPosition(err error, loc int) error {
+	if e, ok := err.(*sqlerr.Error); ok && e.Position == 0 { //nolint:errorlint // annotating a wrapped error would drop its wrapper
+		own := *e
+		return own.At(loc)
+	}
+	return err
+}
+
+// writeValues inserts the rows of VALUES.
+func (ins *insertPlan) writeValues(env *stmt.Env, r *stmt.Execution, k *tableWriter, params []column.Value) error {
+	computed, err := ins.values.compute(env, r, params)
+	if err != nil {
+		return err
+	}
+	spare := env.Spare.Take(ins)
+	for from := 0; from < len(ins.values.rows); from += txn.BlockRows {
+		rows := ins.values.rows[from:min(from+txn.BlockRows, len(ins.values.rows))]
+		src := &column.Batch{N: len(rows), Cols: make([]*column.Vector, len(rows[0]))}
+		for i, c := range ins.from {
+			if c < 0 {
+				continue
+			}
+			f := &ins.table.Schema.Fields[i]
+			src.Cols[c] = VectorFor(spare, i, constraint.UnboundedType(f.Type), len(rows))
+			if err = ins.gatherCells(r.FnCtx, src.Cols[c], i, rows, c, computed, params); err != nil {
+				return err
+			}
+		}
+		out, err := ins.buildRows(r.FnCtx, src)
+		if err != nil {
+			return err
+		}
+		if err := k.addOwned(out); err != nil {
+			return err
+		}
+		spare = nil
+	}
+	return nil
+}
+
+// gatherCells appends the values that a column gets to out.
+func (ins *insertPlan) gatherCells(ctx *fn.Context, out *column.Vector, field int, rows [][]cell, at int, computed, params []column.Value) error {
+	f := &ins.table.Schema.Fields[field]
+	to := out.Type
+	for _, row := range rows {
+		c, v := &row[at], column.Value{}
+		var err error
+		switch c.kind {
+		case cellValue:
+			v = c.value
+		case cellParam:
+			v = params[c.n]
+		case cellExpr:
+			v = computed[c.n]
+		case cellDefault:
+			var one *column.Vector
+			if one, err = ins.missing(ctx, field, 1); err == nil {
+				v = one.Value(0)
+			}
+		}
+		if err == nil && v.Type != to {
+			v, err = fn.CastValue(ctx, v, to)
+		}
+		if err != nil {
+			return constraint.InColumn(err, f)
+		}
+		out.Append(v)
+	}
+	return nil
+}
+
+// compute returns the values of the expressions.
+func (v *valueRows) compute(env *stmt.Env, r *stmt.Execution, params []column.Value) ([]column.Value, error) {
+	if v.exprs == nil {
+		return nil, nil
+	}
+	rows, err := env.Query(r, v.exprs, params[:len(v.exprs.ParamTypes)])
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	for {
+		b, err := rows.Next()
+		if err != nil {
+			return nil, err
+		}
+		if b == nil {
+			return nil, sqlerr.New(sqlerr.InternalError, "the VALUES expressions returned no row")
+		}
+		if b.N == 0 {
+			continue
+		}
+		out := make([]column.Value, len(b.Cols))
+		for i, c := range b.Cols {
+			one := column.New(c.Type, 1)
+			one.AppendFrom(c, 0) // the batch is the operators'
+			out[i] = one.Value(0)
+		}
+		return out, nil
+	}
+}

@@ -1,0 +1,109 @@
+package dml
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
+	"github.com/alluviumdb/alluvium/broker/txn"
+	"github.com/alluviumdb/alluvium/internal/access"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
+)
+
+// Loader is an INSERT whose rows the caller supplies, as COPY FROM does. It applies defaults,
+// constraints, row policies and the table's upsert mode.
+type Loader struct{ ins insertPlan }
+
+// NewLoader returns a Loader for a table from ResolveTarget. Call SetColumns before using it.
+func NewLoader(ctx context.Context, env *stmt.Env, p *stmt.Prepared, t *schema.Table) (Loader, error) {
+	rules, err := constraint.RulesWithPolicies(ctx, env, p, t, access.Insert)
+	return Loader{insertPlan{table: t, rules: rules}}, err
+}
+
+// SetColumns declares the fields of the table that the input has, in the order of the input.
+func (l *Loader) SetColumns(ctx context.Context, env *stmt.Env, p *stmt.Prepared, target *pg.RangeVar, cols []int) (err error) {
+	l.mapColumns(cols)
+	l.ins.nullOmittedColumns()
+	l.ins.conflict, err = prepareImplicitUpsert(ctx, env, p, l.ins.table, target, l.ins.from)
+	return err
+}
+
+func (l *Loader) mapColumns(cols []int) {
+	l.ins.from = make([]int, len(l.ins.table.Schema.Fields))
+	for i := range l.ins.from {
+		l.ins.from[i] = slices.Index(cols, i)
+	}
+}
+
+// WithConstants returns a copy for an input that has only cols. The keys of constants are the
+// fields that the input lacks.
+func (l *Loader) WithConstants(cols []int, constants map[int]column.Value) Loader {
+	next := *l
+	next.mapColumns(cols)
+	next.ins.fixed = map[int]column.Value{}
+	maps.Copy(next.ins.fixed, l.ins.fixed)
+	maps.Copy(next.ins.fixed, constants)
+	return next
+}
+
+// Constant returns the value that WithConstants gave to a field.
+func (l *Loader) Constant(field int) column.Value { return l.ins.fixed[field] }
+
+// BuildRows converts input rows to rows of the table and checks them. It may modify src.
+func (l *Loader) BuildRows(ctx *fn.Context, src *column.Batch) (*column.Batch, error) {
+	return l.ins.buildRows(ctx, src)
+}
+
+// Load is one execution of a Loader. It must be closed.
+type Load struct {
+	r        *stmt.Execution
+	w        *tableWriter
+	conflict *onConflict
+}
+
+// Begin starts a load.
+func (l *Loader) Begin(env *stmt.Env, r *stmt.Execution) *Load {
+	t := l.ins.table
+	w := newTableWriter(r.Ctx, env, t)
+	w.keys, w.bufferOnly = constraint.NewKeyChecker(env, r, t, nil), l.ins.conflict != nil
+	if !w.bufferOnly {
+		w.refs = constraint.NewForeignKeyChecker(env, r, t, nil)
+	}
+	return &Load{r: r, w: w, conflict: l.ins.conflict}
+}
+
+// AddOwned writes rows from BuildRows and takes ownership of them.
+func (l *Load) AddOwned(rows *column.Batch) error { return l.w.addOwned(rows) }
+
+// AddBorrowed writes rows from BuildRows. The caller may still read them, but must not modify them.
+func (l *Load) AddBorrowed(rows *column.Batch) error { return l.w.addBorrowed(rows) }
+
+// TakeSpare returns a batch whose memory the caller may reuse with VectorFor, or nil.
+func (l *Load) TakeSpare() *column.Batch {
+	spare := l.w.spare
+	l.w.spare = nil
+	return spare
+}
+
+// Finish checks the keys, commits the rows or adds them to the transaction, and returns their number.
+func (l *Load) Finish() (n int64, err error) {
+	var replaced *txn.RowSet
+	if l.conflict == nil {
+		err = l.w.checkKeys(l.r, nil)
+	} else {
+		replaced, err = l.conflict.resolve(l.w.env, l.r, l.w, nil)
+	}
+	if err != nil {
+		return 0, err
+	}
+	return l.w.n, l.w.finishWithDeletes(replaced, l.conflict.catalogIndex())
+}
+
+// Close discards the rows unless Finish has succeeded.
+func (l *Load) Close() { l.w.close() }

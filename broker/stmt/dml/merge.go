@@ -1,0 +1,357 @@
+package dml
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strconv"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/broker/ddl"
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
+	"github.com/alluviumdb/alluvium/broker/txn"
+	"github.com/alluviumdb/alluvium/internal/access"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// mergePlan is a prepared MERGE. One query joins the source to the table and tells for each pair
+// which WHEN clause it is of, and the values of that clause.
+type mergePlan struct {
+	table        *schema.Table
+	catalogIndex uint64         // Session.knows when it was prepared
+	query        *stmt.Prepared // _segment, _row, the number of the clause, and the values of all
+	clauses      []mergeClause
+}
+
+// mergeClause is what WHEN … THEN does.
+type mergeClause struct {
+	old  bool        // the row of the table goes, or says something else from now on where rows are only added
+	rows *insertPlan // makes the row that comes, nil for none
+	op   schema.Op   // of that row in a temporal table
+}
+
+func PrepareMerge(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.MergeStmt) error {
+	if len(n.ReturningClause.GetExprs()) > 0 {
+		return sqlerr.Unsupported("MERGE with RETURNING")
+	}
+	if err := rejectSnapshotTarget(p.Parsed, n.Relation, "MERGE"); err != nil {
+		return err
+	}
+	known := env.Txn.CatalogIndex()
+	needs := map[pg.CmdType]access.Privileges{pg.CmdType_CMD_INSERT: access.Insert, pg.CmdType_CMD_UPDATE: access.Update, pg.CmdType_CMD_DELETE: access.Delete}
+	var need access.Privileges
+	for _, w := range n.MergeWhenClauses {
+		need |= needs[w.GetMergeWhenClause().CommandType]
+	}
+	t, err := ResolveTarget(ctx, env, p, n.Relation, cmp.Or(need, access.Select), nil)
+	if err != nil {
+		return err
+	}
+	if err := checkMerge(t); err != nil {
+		return err
+	}
+	m, name := &mergePlan{table: t, catalogIndex: known}, syntax.AliasOrName(n.Relation)
+	types, which := slices.Clone(p.DeclaredTypes), &pg.CaseExpr{Location: -1}
+	var values [][]*pg.Node
+	for i, w := range n.MergeWhenClauses {
+		c := ofSource(w.GetMergeWhenClause(), n.SourceRelation, t.Schema)
+		cond, err := whenOf(c, syntax.InternalColumn(name, m.present()))
+		if err != nil {
+			return err
+		}
+		which.Args = append(which.Args, caseWhen(cond, sql.Int(int64(i+1))))
+		list, err := m.clause(ctx, env, p, name, c, &types)
+		if err != nil {
+			return err
+		}
+		values = append(values, list)
+	}
+	clause := &pg.Node{Node: &pg.Node_CaseExpr{CaseExpr: which}}
+	sel := &pg.SelectStmt{WithClause: n.WithClause, TargetList: []*pg.Node{
+		syntax.ResTarget(syntax.InternalColumn(name, "_segment")), syntax.ResTarget(syntax.InternalColumn(name, "_row")), syntax.ResTarget(clause),
+	}}
+	if t.Temporal() != nil { // none of its rows goes
+		sel.TargetList[0], sel.TargetList[1] = syntax.ResTarget(sql.Int(0)), syntax.ResTarget(sql.Int(0))
+	}
+	for i, list := range values {
+		for _, v := range list {
+			only := &pg.CaseExpr{Args: []*pg.Node{caseWhen(sql.Equal(clause, sql.Int(int64(i+1))), v)}, Location: -1}
+			sel.TargetList = append(sel.TargetList, syntax.ResTarget(&pg.Node{Node: &pg.Node_CaseExpr{CaseExpr: only}}))
+		}
+	}
+	sel.FromClause = []*pg.Node{{Node: &pg.Node_JoinExpr{JoinExpr: &pg.JoinExpr{
+		Jointype: pg.JoinType_JOIN_LEFT, Larg: n.SourceRelation, Rarg: &pg.Node{Node: &pg.Node_RangeVar{RangeVar: n.Relation}}, Quals: n.JoinCondition,
+	}}}}
+	parsed := *p.Parsed
+	parsed.Node = &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: sel}}
+	q, err := env.Plan(ctx, &parsed, types, env.Settings.Parsed().KeepSubqueries)
+	if err != nil {
+		return err
+	}
+	for _, c := range m.clauses {
+		for i, from := range c.rows.sources() {
+			if from >= 0 {
+				if err := constraint.CheckAssignable(&t.Schema.Fields[i], q.Columns[from].Type, -1); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	m.query = &stmt.Prepared{Parsed: &parsed, Query: q, Columns: q.Columns, ParamTypes: q.ParamTypes, DeclaredTypes: types, CatalogVersion: p.CatalogVersion}
+	p.ParamTypes, p.Statement = q.ParamTypes, m
+	return nil
+}
+
+// sources returns which value each column gets; nil inserts nothing.
+func (ins *insertPlan) sources() []int {
+	if ins == nil {
+		return nil
+	}
+	return ins.from
+}
+
+// ofSource has the plain names in a clause about rows without a match mean the source: there is
+// no row of the table to mean.
+func ofSource(c *pg.MergeWhenClause, source *pg.Node, table *schema.Schema) *pg.MergeWhenClause {
+	name := aliasOf(source)
+	if c.MatchKind != pg.MergeMatchKind_MERGE_WHEN_NOT_MATCHED_BY_TARGET || name == "" {
+		return c
+	}
+	both := func(column string) bool { return table.Index(column) >= 0 }
+	out := &pg.MergeWhenClause{MatchKind: c.MatchKind, CommandType: c.CommandType, Override: c.Override, TargetList: c.TargetList}
+	if c.Condition != nil {
+		out.Condition = plan.Qualify(c.Condition, name, both)
+	}
+	for _, v := range c.Values {
+		out.Values = append(out.Values, plan.Qualify(v, name, both))
+	}
+	return out
+}
+
+// aliasOf returns the name of an item of FROM, "" for a join.
+func aliasOf(n *pg.Node) string {
+	switch f := n.Node.(type) {
+	case *pg.Node_RangeVar:
+		return syntax.AliasOrName(f.RangeVar)
+	case *pg.Node_RangeSubselect:
+		return f.RangeSubselect.Alias.GetAliasname()
+	case *pg.Node_RangeFunction:
+		return f.RangeFunction.Alias.GetAliasname()
+	}
+	return ""
+}
+
+// present names a column that is NULL where the source has no partner.
+func (m *mergePlan) present() string {
+	if m.table.Temporal() != nil {
+		return "_valid_from"
+	}
+	return "_row"
+}
+
+// whenOf returns when a clause holds for a pair. present is as in merging.present.
+func whenOf(c *pg.MergeWhenClause, present *pg.Node) (*pg.Node, error) {
+	test := &pg.NullTest{Arg: present, Nulltesttype: pg.NullTestType_IS_NOT_NULL, Location: -1}
+	switch c.MatchKind {
+	case pg.MergeMatchKind_MERGE_WHEN_NOT_MATCHED_BY_TARGET:
+		test.Nulltesttype = pg.NullTestType_IS_NULL
+	case pg.MergeMatchKind_MERGE_WHEN_NOT_MATCHED_BY_SOURCE:
+		return nil, sqlerr.Unsupported("WHEN NOT MATCHED BY SOURCE").WithHint("Use DELETE … WHERE NOT EXISTS instead.")
+	}
+	out := &pg.Node{Node: &pg.Node_NullTest{NullTest: test}}
+	if c.Condition == nil {
+		return out, nil
+	}
+	and := &pg.BoolExpr{Boolop: pg.BoolExprType_AND_EXPR, Args: []*pg.Node{out, c.Condition}, Location: -1}
+	return &pg.Node{Node: &pg.Node_BoolExpr{BoolExpr: and}}, nil
+}
+
+func caseWhen(cond, then *pg.Node) *pg.Node {
+	return &pg.Node{Node: &pg.Node_CaseWhen{CaseWhen: &pg.CaseWhen{Expr: cond, Result: then, Location: -1}}}
+}
+
+// clause reads what a clause does, and returns the values that it needs of the query.
+func (m *mergePlan) clause(ctx context.Context, env *stmt.Env, p *stmt.Prepared, name string, c *pg.MergeWhenClause, types *[]schema.Type) ([]*pg.Node, error) {
+	x, sel := &updatePlan{verb: "UPDATE", table: m.table}, &pg.SelectStmt{}
+	switch c.CommandType {
+	case pg.CmdType_CMD_NOTHING:
+		m.clauses = append(m.clauses, mergeClause{})
+		return nil, nil
+	case pg.CmdType_CMD_DELETE:
+		if x.verb = "DELETE"; isVersioned(m.table) { // a row that takes back what there is
+			var set []*pg.Node
+			if m.table.Temporal() == nil {
+				gone, err := tombstoneColumn(m.table)
+				if err != nil {
+					return nil, err
+				}
+				set = []*pg.Node{{Node: &pg.Node_ResTarget{ResTarget: &pg.ResTarget{Name: m.table.Schema.Fields[gone].Name, Val: sql.True(), Location: -1}}}}
+			}
+			if err := x.assign(p, name, sel, set); err != nil {
+				return nil, err
+			}
+			break
+		}
+		if err := x.checkMergeable(env); err != nil {
+			return nil, err
+		}
+		m.clauses = append(m.clauses, mergeClause{old: true})
+		return nil, nil
+	case pg.CmdType_CMD_UPDATE:
+		if isVersioned(m.table) {
+			if _, err := versionAssignments(p.Parsed, m.table, c.TargetList); err != nil {
+				return nil, err
+			}
+		}
+		if err := x.assign(p, name, sel, c.TargetList); err != nil {
+			return nil, err
+		}
+		if err := x.checkMergeable(env); err != nil {
+			return nil, err
+		}
+	default:
+		cols, err := syntax.ColumnsOf(p.Parsed, m.table, c.TargetList)
+		if err != nil {
+			return nil, err
+		}
+		if err := checkCount(len(c.Values), len(cols), len(c.TargetList) > 0 && len(c.Values) > 0, -1); err != nil {
+			return nil, err
+		}
+		x.rows = &insertPlan{table: m.table, from: make([]int, len(m.table.Schema.Fields))}
+		for i := range x.rows.from {
+			at := slices.Index(cols[:len(c.Values)], i)
+			if x.rows.from[i] = -1; at >= 0 && c.Values[at].GetSetToDefault() == nil {
+				if f := &m.table.Schema.Fields[i]; ddl.Generated(f) {
+					return nil, constraint.GeneratedInsertError(f)
+				}
+				x.rows.from[i] = len(sel.TargetList)
+				sel.TargetList = append(sel.TargetList, syntax.ResTarget(c.Values[at]))
+			}
+		}
+	}
+	first := 3 // columns of the query before the values of this clause
+	for _, before := range m.clauses {
+		for _, from := range before.rows.sources() {
+			if from >= 0 {
+				first++
+			}
+		}
+	}
+	var cols []int
+	for i, from := range x.rows.from {
+		if from >= 0 {
+			cols = append(cols, i)
+			x.rows.from[i] += first
+		}
+	}
+	x.rows.typeTargets(sel, cols, types)
+	does := mergeClause{old: c.CommandType != pg.CmdType_CMD_INSERT, rows: x.rows}
+	if c.CommandType == pg.CmdType_CMD_DELETE {
+		if m.table.Temporal() != nil {
+			does.op = schema.OpDelete
+		}
+	} else {
+		var err error
+		if x.rows.rules, err = constraint.RulesOf(ctx, env, m.table); err != nil {
+			return nil, err
+		}
+	}
+	m.clauses = append(m.clauses, does)
+	values := make([]*pg.Node, len(sel.TargetList))
+	for i, n := range sel.TargetList {
+		values[i] = n.GetResTarget().Val
+	}
+	return values, nil
+}
+
+// Execute implements writing.
+func (m *mergePlan) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, params []column.Value) error {
+	may, once := env.Txn.CheckNoSnapshot, (*mergePlan).once
+	if isVersioned(m.table) {
+		may, once = env.Txn.CheckNoTimeTravel, (*mergePlan).onceVersioned
+	}
+	if err := may("MERGE"); err != nil {
+		return err
+	}
+	env.BeginWithRunner(ctx, r, p.Text(), false)
+	return env.Retry(r, p, maxConflictAttempts, func(w stmt.Statement) error { return once(w.(*mergePlan), env, r, params) })
+}
+
+func (m *mergePlan) once(env *stmt.Env, r *stmt.Execution, params []column.Value) error {
+	k := newTableWriter(r.Ctx, env, m.table)
+	defer k.close()
+	k.keys, k.refs = constraint.NewKeyChecker(env, r, m.table, nil), constraint.NewForeignKeyChecker(env, r, m.table, nil)
+	gone, n, err := m.collect(env, r, k, params)
+	if err == nil {
+		err = k.checkKeys(r, gone)
+	}
+	if err != nil {
+		return err
+	}
+	r.Tag = "MERGE " + strconv.FormatInt(n, 10)
+	return k.finishWithDeletes(gone, m.catalogIndex)
+}
+
+var errMergedTwice = sqlerr.New(sqlerr.CardinalityViolation, "MERGE command cannot affect row a second time").
+	WithHint("Ensure that not more than one source row matches any one target row.")
+
+// clausesOf returns of which clause each row of the query is, counted from 1; 0 for none.
+func clausesOf(b *column.Batch) []int {
+	clause := make([]int, b.N)
+	for i := range clause {
+		if x := b.Cols[2].Value(i); !x.Null {
+			clause[i] = int(x.I)
+		}
+	}
+	return clause
+}
+
+// collect runs the query, gives new rows to k, and returns which old ones go and how many rows
+// were changed in all.
+func (m *mergePlan) collect(env *stmt.Env, r *stmt.Execution, k *tableWriter, params []column.Value) (*txn.RowSet, int64, error) {
+	rows, err := env.Query(r, m.query, params)
+	if err != nil {
+		return nil, 0, err
+	}
+	defer rows.Close()
+	gone, n := &txn.RowSet{}, int64(0)
+	for {
+		b, err := rows.Next()
+		if err != nil || b == nil {
+			return gone, n, err
+		}
+		clause := clausesOf(b)
+		for i := range clause {
+			if clause[i] == 0 || !m.clauses[clause[i]-1].old {
+				continue
+			}
+			if !gone.AddRow(b.Cols[0].Value(i).B, b.Cols[1].Value(i).I) {
+				return nil, 0, errMergedTwice
+			}
+			gone.N++
+		}
+		for c := range m.clauses {
+			of := b.Where(func(i int) bool { return clause[i] == c+1 })
+			if m.clauses[c].old || m.clauses[c].rows != nil {
+				n += int64(of.N)
+			}
+			if m.clauses[c].rows == nil || of.N == 0 {
+				continue
+			}
+			out, err := m.clauses[c].rows.buildRows(r.FnCtx, of)
+			if err == nil {
+				err = k.add(out)
+			}
+			if err != nil {
+				return nil, 0, err
+			}
+		}
+	}
+}

@@ -1,0 +1,77 @@
+package dml
+
+import (
+	"strconv"
+
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/txn"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// onceVersioned carries out a MERGE into a table whose rows are only added. What it finds there gets rows that say otherwise, as by
+// UPDATE and DELETE; those that it inserts into a temporal one must not meet what is known, as by INSERT. All of them are one commit.
+func (m *mergePlan) onceVersioned(env *stmt.Env, r *stmt.Execution, params []column.Value) error {
+	base, n := env.Txn.BaseCommit(), int64(0)
+	gone, put := newTableWriter(r.Ctx, env, m.table), newTableWriter(r.Ctx, env, m.table)
+	defer gone.close()
+	defer put.close()
+	gone.op = schema.OpDelete
+	for _, k := range []*tableWriter{gone, put} {
+		k.trackConflicts(r, base)
+	}
+	fresh, met := emptyRows(m.table), newPeriodIndex(m.table, emptyRows(m.table))
+	err := env.ForEachBatch(r, m.query, params, func(b *column.Batch) error {
+		clause := clausesOf(b)
+		for c, does := range m.clauses {
+			of := b.Where(func(i int) bool { return clause[i] == c+1 })
+			if does.rows == nil || of.N == 0 {
+				continue
+			}
+			n += int64(of.N)
+			rows, err := does.rows.buildRows(r.FnCtx, of)
+			if err != nil {
+				return err
+			}
+			k := put
+			if does.op == schema.OpDelete {
+				k = gone
+			}
+			if does.old {
+				if !met.addAll(m.table, rows) {
+					return errMergedTwice
+				}
+			} else {
+				if rows, err = k.applyPrivacy(rows); err != nil { // their keys are looked for as they are stored
+					return err
+				}
+				fresh.Extend(rows)
+			}
+			if err := k.add(rows); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err == nil && m.table.Temporal() != nil {
+		err = checkNoOverlap(env, r, m.table, fresh)
+	}
+	if err != nil {
+		return err
+	}
+	r.Tag = "MERGE " + strconv.FormatInt(n, 10)
+	var changes []txn.Change
+	for _, k := range []*tableWriter{gone, put} {
+		if err := k.stage(); err != nil {
+			return err
+		}
+		if err := k.awaitStaged(); err != nil {
+			return err
+		}
+		changes = append(changes, k.takeChanges()...)
+	}
+	if len(changes) == 0 {
+		return nil
+	}
+	return env.Txn.Apply(r.Ctx, changes...)
+}

@@ -1,0 +1,286 @@
+package dml
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strconv"
+
+	pg "github.com/sqlc-dev/oliphant"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/txn"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// Statements in WITH may write. Each of them runs once, whether its rows are read or not, in the order in
+// which they are written down, and the statement behind WITH is the last one. All see what there was before
+// the first of them, and the rows that those before them return. What they write is published in one step.
+
+// ctePlan is a prepared statement that has others in its WITH which write or lock rows.
+type ctePlan struct{ parts []*ctePart }
+
+// ctePart is one of these statements, or a query of WITH that several of them read.
+type ctePart struct {
+	*stmt.Prepared
+	name string        // in WITH, "" for the last one
+	rows *column.Batch // that it gave in the execution at hand
+}
+
+// partPrefix is the schema under which EXPLAIN finds the relations with the rows of parts.
+const partPrefix = "~with"
+
+// partName names the relation with the rows of part i.
+func partName(i int) string { return sql.HiddenName(partPrefix + strconv.Itoa(i)) }
+
+func PrepareWithCTEs(ctx context.Context, env *stmt.Env, p *stmt.Prepared) (err error) {
+	p.SharedVersion, p.CatalogVersion = env.Txn.SharedVersion(), env.Txn.CatalogVersion()
+	if p.Parsed, err = env.Reparse(p.Parsed); err != nil {
+		return err
+	}
+	c, last := &ctePlan{}, proto.Clone(p.Parsed.Node).(*pg.Node)
+	defer exposeCTEs(env, c)()
+	with := cmp.Or(*syntax.WithOf(last), &pg.WithClause{})
+	*syntax.WithOf(last) = nil
+	with.Ctes = hoistLockingSubqueries(with.Ctes, last)
+	types := slices.Clone(p.DeclaredTypes)
+	var known []*pg.Node // what the next part may read
+	for i, n := range with.Ctes {
+		cte := n.GetCommonTableExpr()
+		if slices.ContainsFunc(with.Ctes[:i], func(o *pg.Node) bool { return o.GetCommonTableExpr().Ctename == cte.Ctename }) {
+			return sqlerr.New(sqlerr.DuplicateAlias, "WITH query name %q specified more than once", cte.Ctename).At(int(cte.Location))
+		}
+		if with.Recursive && slices.ContainsFunc(with.Ctes[i+1:], func(o *pg.Node) bool { return plan.Mentions(cte.Ctequery, o.GetCommonTableExpr().Ctename) }) {
+			return sqlerr.Unsupported("a reference to a later query of WITH RECURSIVE").At(int(cte.Location))
+		}
+		part, names := cte.Ctequery, cte.Aliascolnames
+		if part.GetSelectStmt() != nil {
+			switch readers := readersOf(cte.Ctename, slices.Delete(slices.Clone(with.Ctes), i, i+1), last); {
+			case readers > 0 && syntax.HasLockingClause(part): // It must be the outermost query of its plan.
+			case readers < 2:
+				known = append(known, n)
+				continue
+			default:
+				known, part, names = append(known, n), syntax.SelectAll(cte.Ctename), nil
+			}
+		}
+		if err := c.add(ctx, env, p, cte.Ctename, part, known, with.Recursive, &types); err != nil {
+			return err
+		}
+		if part != cte.Ctequery {
+			known = known[:len(known)-1]
+		}
+		known = append(known, &pg.Node{Node: &pg.Node_CommonTableExpr{CommonTableExpr: &pg.CommonTableExpr{
+			Ctename: cte.Ctename, Aliascolnames: names, Ctequery: syntax.SelectAll(partName(len(c.parts) - 1)), Location: cte.Location,
+		}}})
+	}
+	if syntax.HasLockingClause(last) {
+		return sqlerr.Unsupported("FOR UPDATE combined with data-modifying statements")
+	}
+	if err := c.add(ctx, env, p, "", last, known, with.Recursive, &types); err != nil {
+		return err
+	}
+	p.Columns, p.ParamTypes, p.Statement = c.parts[len(c.parts)-1].Columns, defaultParamTypes(types), c
+	return nil
+}
+
+// readersOf counts who reads a query of WITH: others of them, or the statement behind.
+func readersOf(name string, others []*pg.Node, last *pg.Node) (n int) {
+	for _, o := range append(others, last) {
+		if plan.Mentions(o, name) {
+			n++
+		}
+	}
+	return n
+}
+
+// readOf returns which queries of WITH a statement reads, also through others of them.
+func readOf(n *pg.Node, known []*pg.Node) (out []*pg.Node) {
+	readers := []*pg.Node{n}
+	for _, c := range slices.Backward(known) {
+		if slices.ContainsFunc(readers, func(n *pg.Node) bool { return plan.Mentions(n, c.GetCommonTableExpr().Ctename) }) {
+			readers, out = append(readers, c), append(out, c)
+		}
+	}
+	slices.Reverse(out)
+	return out
+}
+
+// add prepares a part, which may read some queries of WITH. types are those of the parameters, as far as parts
+// tell them.
+func (c *ctePlan) add(ctx context.Context, env *stmt.Env, p *stmt.Prepared, name string, n *pg.Node, known []*pg.Node, recursive bool, types *[]schema.Type) error {
+	if read := readOf(n, known); len(read) > 0 {
+		with := syntax.WithOf(n)
+		*with = &pg.WithClause{Ctes: append(read, (*with).GetCtes()...), Recursive: recursive || (*with).GetRecursive(), Location: -1}
+	}
+	params, given := plan.Params(n), slices.Clone(*types)
+	for i := range slices.Max(append(params, 0)) {
+		if !slices.Contains(params, i+1) { // others tell its type
+			setParam(&given, i+1, schema.Text)
+		}
+	}
+	parsed := *p.Parsed
+	parsed.Node = n
+	own, err := preparePart(ctx, env, &parsed, given)
+	if err != nil {
+		return err
+	}
+	if t := writtenTable(own); t != nil {
+		if err := c.checkTarget(env, t); err != nil {
+			return err
+		}
+	}
+	for _, i := range params {
+		setParam(types, i, own.ParamTypes[i-1])
+	}
+	p.RedactsRows = p.RedactsRows || own.RedactsRows
+	c.parts = append(c.parts, &ctePart{Prepared: own, name: name})
+	return nil
+}
+
+func preparePart(ctx context.Context, env *stmt.Env, parsed *sql.Statement, given []schema.Type) (*stmt.Prepared, error) {
+	sel := parsed.Node.GetSelectStmt()
+	switch {
+	case parsed.Node.GetMergeStmt() != nil:
+		return nil, sqlerr.Unsupported("MERGE combined with other data-modifying statements")
+	case sel == nil && syntax.WritesInWith(parsed.Node):
+		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "WITH clause containing a data-modifying statement must be at the top level")
+	case sel == nil:
+		return env.Prepare(ctx, parsed, given)
+	case len(sel.LockingClause) > 0:
+		return env.PrepareLockingPart(ctx, parsed, given)
+	}
+	q, err := env.Plan(ctx, parsed, given, env.Settings.Parsed().KeepSubqueries)
+	if err != nil {
+		return nil, err
+	}
+	return &stmt.Prepared{Parsed: parsed, Query: q, Columns: q.Columns, ParamTypes: q.ParamTypes, DeclaredTypes: given}, nil
+}
+
+// writtenTable returns the table that a statement writes to, nil for a query.
+func writtenTable(p *stmt.Prepared) *schema.Table {
+	switch w := p.Statement.(type) {
+	case *insertPlan:
+		return w.table
+	case *updatePlan:
+		return w.table
+	case *versionedUpdate:
+		return w.table
+	}
+	return nil
+}
+
+// checkTarget refuses tables of which parts cannot see what there was before the first of them.
+func (c *ctePlan) checkTarget(env *stmt.Env, t *schema.Table) error {
+	if env.Txn.Temps.Of(t) != nil {
+		return sqlerr.Unsupported("writing to temporary table " + t.Name + " together with other data-modifying statements")
+	}
+	if t.Temporal() != nil && slices.ContainsFunc(c.parts, func(x *ctePart) bool { o := writtenTable(x.Prepared); return o != nil && o.ID == t.ID }) {
+		return sqlerr.Unsupported("writing twice to temporal table " + catalog.BaseName(t.Name) + " in one statement")
+	}
+	return nil
+}
+
+// relation returns the rows of a part as a relation.
+func (x *ctePart) relation() *plan.Relation {
+	v := &plan.Virtual{Schema: partPrefix, Name: x.name, Scan: func(*fn.Context, []int) (*column.Batch, error) { return x.rows, nil }}
+	for _, c := range x.Columns {
+		v.Cols = append(v.Cols, plan.OutCol{Name: c.Name, Type: c.Type})
+	}
+	r := &plan.Relation{Virtual: v}
+	if x.Columns == nil {
+		r.Refused = sqlerr.New(sqlerr.FeatureNotSupported, "WITH query %q does not have a RETURNING clause", x.name)
+	}
+	return r
+}
+
+// exposeCTEs has names mean the rows of parts, until the function that it returns is called.
+func exposeCTEs(env *stmt.Env, c *ctePlan) (back func()) {
+	old := env.CTERelations
+	env.CTERelations = c.relations
+	return func() { env.CTERelations = old }
+}
+
+func (c *ctePlan) relations() map[string]*plan.Relation {
+	parts := map[string]*plan.Relation{}
+	for i, x := range c.parts {
+		parts[partName(i)] = x.relation()
+	}
+	return parts
+}
+
+// Execute implements writing. Where others were faster, a statement outside of a block does all anew.
+func (c *ctePlan) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, params []column.Value) error {
+	if err := env.Txn.CheckNoTimeTravel("a data-modifying statement in WITH"); err != nil {
+		return err
+	}
+	env.BeginWithRunner(ctx, r, p.Text(), false)
+	if p.CatalogVersion != env.Txn.CatalogVersion() {
+		if err := env.Reprepare(r.Ctx, p); err != nil {
+			return err
+		}
+	}
+	return env.Retry(r, p, maxConflictAttempts, func(w stmt.Statement) error {
+		return env.Txn.Atomically(r.Ctx, func() error { return w.(*ctePlan).once(env, r, params) })
+	})
+}
+
+func (c *ctePlan) once(env *stmt.Env, r *stmt.Execution, params []column.Value) error {
+	if err := env.Txn.FlushWrites(r.Ctx); err != nil {
+		return err
+	}
+	defer env.Txn.PinStatementView()()
+	defer exposeCTEs(env, c)()
+	defer func() {
+		for _, x := range c.parts {
+			x.rows = nil
+		}
+	}()
+	r.Runner = env.OpenRunner(r, false)
+	for _, x := range c.parts {
+		r.Batches = nil
+		if err := x.run(env, r, params[:len(x.ParamTypes)]); err != nil {
+			return err
+		}
+		if x.name != "" && x.Columns != nil {
+			x.rows = &column.Batch{}
+			for _, c := range x.Columns {
+				x.rows.Cols = append(x.rows.Cols, column.New(c.Type, 0))
+			}
+			for _, b := range r.Batches {
+				x.rows.Extend(b)
+			}
+		}
+	}
+	return nil
+}
+
+// mutation is the plan of an INSERT, UPDATE, DELETE or MERGE. The grammar allows no other writing
+// statement in WITH.
+type mutation interface {
+	// once executes the statement without retrying it.
+	once(env *stmt.Env, r *stmt.Execution, params []column.Value) error
+}
+
+// run carries a part out; the result has its rows.
+func (x *ctePart) run(env *stmt.Env, r *stmt.Execution, params []column.Value) error {
+	if x.IsWrite() {
+		return x.Statement.(mutation).once(env, r, params)
+	}
+	r.Tag = "SELECT"
+	return env.ForEachBatch(r, x.Prepared, params, func(b *column.Batch) error {
+		if err := r.FnCtx.Memory.Take(2 * txn.BatchSize(b)); err != nil { // until the result is closed
+			return err
+		}
+		r.Batches = append(r.Batches, stmt.CopyRows(b))
+		return nil
+	})
+}

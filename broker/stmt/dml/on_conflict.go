@@ -1,0 +1,285 @@
+package dml
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
+	"github.com/alluviumdb/alluvium/broker/txn"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// onConflict is what an INSERT does with rows whose key is there.
+type onConflict struct {
+	keys   []schema.Unique     // by which rows are found; those with another key of theirs there are refused
+	index  *schema.UniqueIndex // the only one of these keys, if it is one
+	update *updatePlan         // nil: such rows are left out
+	// excluded are the rows that the update sees under this name.
+	excluded *column.Batch
+	// implicit is the table's rule where the statement has none, else nil.
+	implicit *implicitUpsert
+}
+
+// catalogIndex is Change.Known of the rows that are changed.
+func (c *onConflict) catalogIndex() uint64 {
+	if c == nil || c.update == nil {
+		return 0
+	}
+	return c.update.catalogIndex
+}
+
+// excluded is the name of the rows that were to be inserted.
+const excluded = "excluded"
+
+// prepareConflict reads ON CONFLICT. It is nil where no row can have the key of another.
+func prepareConflict(ctx context.Context, env *stmt.Env, p *stmt.Prepared, t *schema.Table, to *pg.RangeVar, c *pg.OnConflictClause) (*onConflict, error) {
+	keys, index, err := arbiters(t, c)
+	if err != nil || len(keys) == 0 {
+		return nil, err
+	}
+	out := &onConflict{keys: keys, index: index}
+	if c.Action != pg.OnConflictAction_ONCONFLICT_UPDATE {
+		return out, nil
+	}
+	if to.Relname == excluded {
+		return nil, sqlerr.Unsupported(`ON CONFLICT DO UPDATE on a table named "excluded"`).At(int(c.Location))
+	}
+	target := syntax.AliasOrName(to)
+	var where []*pg.Node
+	if index != nil {
+		if where, err = constraint.SameByIndex(t, index, target, excluded); err != nil {
+			return nil, err
+		}
+	}
+	for _, name := range keys[0].Columns {
+		if index == nil {
+			where = append(where, sql.Equal(syntax.InternalColumn(target, name), syntax.InternalColumn(excluded, name)))
+		}
+	}
+	if c.WhereClause != nil {
+		where = append(where, c.WhereClause)
+	}
+	out.update = &updatePlan{verb: "UPDATE", extra: excludedRows(t, &out.excluded)}
+	own := &stmt.Prepared{Parsed: p.Parsed, DeclaredTypes: p.ParamTypes, CatalogVersion: p.CatalogVersion}
+	if err := out.update.prepare(ctx, env, own, to, fromExcluded(where), c.TargetList, nil); err != nil {
+		return nil, err
+	}
+	for i, t := range own.ParamTypes {
+		setParam(&p.ParamTypes, i+1, t)
+	}
+	return out, nil
+}
+
+// excludedRows are the rows that were to be inserted into a table, as a relation.
+func excludedRows(t *schema.Table, rows **column.Batch) *plan.Virtual {
+	v := &plan.Virtual{Schema: "pg_temp", Name: excluded, Batches: stmt.OneBatch(rows)}
+	for i := range t.Schema.Fields {
+		v.Cols = append(v.Cols, plan.OutCol{Name: t.Schema.Fields[i].Name, Type: t.Schema.Fields[i].Type})
+	}
+	return v
+}
+
+// fromExcluded begins a query of them.
+func fromExcluded(where []*pg.Node) *pg.SelectStmt {
+	return sql.Select{From: sql.From(stmt.VirtualRef(excluded)), Where: where}.Node().GetSelectStmt()
+}
+
+// noArbiter is the error of a DO UPDATE that does not say of which key.
+func noArbiter(c *pg.OnConflictClause) error {
+	return sqlerr.New(sqlerr.SyntaxError, "ON CONFLICT DO UPDATE requires inference specification or constraint name").
+		WithHint("For example, ON CONFLICT (column_name).").At(int(c.Location))
+}
+
+// errUpdatedTwice is for rows of one statement that would change the same row.
+var errUpdatedTwice = sqlerr.New(sqlerr.CardinalityViolation, "ON CONFLICT DO UPDATE command cannot affect row a second time").
+	WithHint("Ensure that no rows proposed for insertion within the same command have duplicate constrained values.")
+
+// arbiters returns the keys that ON CONFLICT is about: the one that it names, or all.
+func arbiters(t *schema.Table, c *pg.OnConflictClause) ([]schema.Unique, *schema.UniqueIndex, error) {
+	loc := int(c.Location)
+	if c.Infer == nil {
+		if c.Action == pg.OnConflictAction_ONCONFLICT_UPDATE {
+			return nil, nil, noArbiter(c)
+		}
+		all := slices.Clip(t.Keys())
+		for _, x := range t.Schema.UniqueIndexes {
+			all = append(all, schema.Unique{Name: x.Name, Columns: x.Parts, Index: true})
+		}
+		return all, nil, nil
+	}
+	named := map[string]bool{}
+	for _, n := range c.Infer.IndexElems {
+		if n.GetIndexElem().GetExpr() != nil {
+			clear(named) // which no key of columns matches
+			break
+		}
+		if i, err := t.Schema.Lookup(n.GetIndexElem().GetName(), false); err == nil && i >= 0 {
+			named[t.Schema.Fields[i].Name] = true
+		}
+	}
+	for _, u := range t.Keys() {
+		same := c.Infer.Conname == u.Name && !u.Index
+		if c.Infer.Conname == "" {
+			same = len(named) == len(u.Columns) && len(c.Infer.IndexElems) >= len(named) &&
+				!slices.ContainsFunc(u.Columns, func(name string) bool { return !named[name] })
+		}
+		if same {
+			return []schema.Unique{u}, nil, nil
+		}
+	}
+	if c.Infer.Conname == "" {
+		x, err := constraint.ArbiterIndex(t, c.Infer)
+		if err != nil {
+			return nil, nil, err
+		}
+		if x != nil {
+			return []schema.Unique{{Name: x.Name, Columns: x.Parts, Index: true}}, x, nil
+		}
+	}
+	if c.Infer.Conname != "" {
+		return nil, nil, sqlerr.New(sqlerr.UndefinedObject, "constraint %q for table %q does not exist", c.Infer.Conname, catalog.BaseName(t.Name)).At(loc)
+	}
+	return nil, nil, sqlerr.New("42P10", "there is no unique or exclusion constraint matching the ON CONFLICT specification").At(loc)
+}
+
+// resolve divides the rows of k, which holds all that are to be inserted: those whose key is new
+// stay, the others are left out or change the rows that are there. It returns which of these
+// go.
+func (c *onConflict) resolve(env *stmt.Env, r *stmt.Execution, k *tableWriter, params []column.Value) (*txn.RowSet, error) {
+	rows, keys := k.rows, k.keys
+	k.rows, k.bufferOnly = nil, false
+	defer func() { keys.Release() }()
+	if k.keys = constraint.NewKeyChecker(env, r, k.table, nil); rows == nil {
+		return nil, nil
+	}
+	k.keys.Written = keys.Written
+	if k.refs = constraint.NewForeignKeyChecker(env, r, k.table, nil); k.refs != nil {
+		k.refs.Written = keys.Written
+	}
+	if err := keys.CheckNotNull(); err != nil {
+		return nil, err
+	}
+	if one := c.implicit.latest(rows); one != rows {
+		again := constraint.NewKeyChecker(env, r, k.table, nil)
+		again.Written = keys.Written
+		keys.Release()
+		rows, keys = one, again
+		if err := keys.Add(rows); err != nil {
+			return nil, err
+		}
+	}
+	taken, twin, err := c.classify(env, r, keys)
+	if err != nil {
+		return nil, err
+	}
+	fresh := rows.Where(func(i int) bool { return !taken[i] && !twin[i] })
+	if fresh.N > 0 {
+		if err := k.add(fresh); err != nil {
+			return nil, err
+		}
+	}
+	k.keys.Fresh = fresh.N
+	var gone *txn.RowSet
+	if c.update != nil {
+		if gone, err = c.replace(env, r, k, params, rows.Where(func(i int) bool { return taken[i] })); err != nil {
+			return nil, err
+		}
+	}
+	for _, u := range c.keys {
+		if c.update == nil || c.index == nil && !slices.ContainsFunc(u.Columns, func(name string) bool { return slices.Contains(c.update.set, name) }) {
+			k.keys.Checked = append(k.keys.Checked, u.Name)
+		}
+	}
+	return gone, k.checkKeys(r, gone)
+}
+
+// classify tells which rows have a key that is in the table, and which the key of an earlier one of them.
+func (c *onConflict) classify(env *stmt.Env, r *stmt.Execution, keys *constraint.KeyChecker) (taken, twin []bool, err error) {
+	keys.Keys = slices.DeleteFunc(keys.Keys, func(key constraint.UniqueKey) bool {
+		return !slices.ContainsFunc(c.keys, func(u schema.Unique) bool { return u.Name == key.Name })
+	})
+	taken, twin = make([]bool, keys.Len()), make([]bool, keys.Len())
+	var skipped map[int]bool // rows that are skipped because of committed rows, if there is a snapshot
+	if c.update == nil && env.Txn.Repeatable() {
+		skipped = map[int]bool{}
+	}
+	for i := range keys.Keys {
+		err := keys.Find(env, r, &keys.Keys[i], nil, func(row int, segment []byte) error {
+			taken[row] = true
+			if skipped != nil && !strings.HasPrefix(string(segment), api.PrivateSegment("")) {
+				skipped[row] = true
+			}
+			return nil
+		})
+		if err != nil {
+			return nil, nil, err
+		}
+	}
+	if err := keys.RequireInSnapshot(env, r, skipped); err != nil {
+		return nil, nil, err
+	}
+	if c.update != nil {
+		return taken, twin, keys.EachDuplicate(nil, func(*constraint.UniqueKey, int) error {
+			return errUpdatedTwice
+		})
+	}
+	return taken, twin, keys.EachDuplicate(func(row int) bool { return taken[row] }, func(_ *constraint.UniqueKey, row int) error { twin[row] = true; return nil })
+}
+
+// replace changes the rows that have the keys of others.
+func (c *onConflict) replace(env *stmt.Env, r *stmt.Execution, k *tableWriter, params []column.Value, others *column.Batch) (*txn.RowSet, error) {
+	if others.N == 0 {
+		return nil, nil
+	}
+	c.excluded = others
+	defer func() { c.excluded = nil }()
+	if err := c.checkVisible(env, r, k.table); err != nil {
+		return nil, err
+	}
+	frees := c.update.newFreed(env)
+	if frees != nil { // its first look comes behind the count of rows
+		r.Runner = env.OpenRunner(r, false)
+	}
+	gone, err := c.update.collect(env, r, k, params[:len(c.update.query.ParamTypes)], frees)
+	if err != nil {
+		return nil, err
+	}
+	if k.more, err = frees.enforce(env, r, c.update, gone, k.keys); err == nil && frees != nil && len(frees.deferred) > 0 {
+		err = sqlerr.Unsupported("using ON CONFLICT DO UPDATE to change a key that is referenced by a foreign key with an ON UPDATE action").WithHint("Use UPDATE instead.")
+	}
+	return gone, err
+}
+
+// checkVisible refuses to change rows that a transaction with a snapshot of its own cannot see.
+func (c *onConflict) checkVisible(env *stmt.Env, r *stmt.Execution, t *schema.Table) error {
+	if !env.Txn.ReadsSnapshot() {
+		return nil
+	}
+	if err := env.Txn.CheckNoSnapshot("INSERT … ON CONFLICT DO UPDATE"); err != nil {
+		return err
+	}
+	keys, n := constraint.NewKeyChecker(env, r, t, nil), 0
+	defer keys.Release()
+	if err := keys.Add(c.excluded); err != nil {
+		return err
+	}
+	at := slices.IndexFunc(keys.Keys, func(key constraint.UniqueKey) bool { return key.Name == c.keys[0].Name })
+	if err := keys.FindVisible(env, r, &keys.Keys[at], nil, func(int, []byte) error { n++; return nil }); err != nil {
+		return err
+	}
+	if n < c.excluded.N {
+		return constraint.ConcurrentUpdate()
+	}
+	return nil
+}

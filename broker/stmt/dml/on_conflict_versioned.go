@@ -1,0 +1,255 @@
+package dml
+
+import (
+	"context"
+	"slices"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
+	"github.com/alluviumdb/alluvium/internal/access"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// conflictAction says which rows a statement does not write to a table whose rows are only added.
+type conflictAction uint8
+
+const (
+	noConflictAction conflictAction = iota
+	doNothing                       // INSERT … ON CONFLICT DO NOTHING: those at whose time the key has a value
+	skipUnchanged                   // PUT … SKIP UNCHANGED: those that say what is known already
+	// doUpdate: INSERT … ON CONFLICT DO UPDATE. What is known of a key at the time of a row changes, and the
+	// row is written for the rest of its time.
+	doUpdate
+)
+
+// resolveConflictAction reads what a statement says of rows that meet others in a table whose rows are only added.
+func (ins *insertPlan) resolveConflictAction(parsed *sql.Statement, n *pg.InsertStmt) error {
+	c, t := n.OnConflictClause, ins.table
+	ins.rejectOverlaps = !parsed.Puts() && t.Temporal() != nil
+	if parsed.SkipsUnchanged() {
+		ins.action = skipUnchanged
+	}
+	if c == nil {
+		return nil
+	}
+	if parsed.Puts() {
+		return sqlerr.New(sqlerr.SyntaxError, "PUT INTO does not accept ON CONFLICT").At(int(c.Location)).
+			WithDetail("PUT INTO always replaces the existing values for the given key and valid time.")
+	}
+	if named := c.Infer.GetIndexElems(); c.Infer != nil && (t.Temporal() != nil || c.Infer.Conname != schema.PrimaryKeyName(t.Name)) {
+		var key []string
+		for _, e := range named {
+			if i, err := t.Schema.Lookup(e.GetIndexElem().GetName(), false); err == nil && i >= 0 {
+				key = append(key, t.Schema.Fields[i].Name)
+			}
+		}
+		if slices.Sort(key); !slices.Equal(key, slices.Sorted(slices.Values(conflictKeyOf(t).key))) {
+			return sqlerr.New("42P10", "the ON CONFLICT target must be the key of table %q", catalog.BaseName(t.Name)).At(int(c.Location))
+		}
+	}
+	ins.rejectOverlaps = false
+	if c.Action != pg.OnConflictAction_ONCONFLICT_UPDATE {
+		ins.action = doNothing
+		return nil
+	}
+	if c.Infer == nil {
+		return noArbiter(c)
+	}
+	if c.WhereClause != nil || !ins.allExcluded(parsed, c.TargetList) {
+		ins.action = doUpdate
+	}
+	return nil // else it is PUT INTO
+}
+
+// allExcluded tells whether SET gives all columns that are neither of the key nor valid time the values of the new
+// row.
+func (ins *insertPlan) allExcluded(parsed *sql.Statement, set []*pg.Node) bool {
+	cols, err := syntax.ColumnsOf(parsed, ins.table, set)
+	if err != nil {
+		return false
+	}
+	x := conflictKeyOf(ins.table)
+	for i := range ins.table.Schema.Fields {
+		name := ins.table.Schema.Fields[i].Name
+		at := slices.Index(cols, i)
+		if at < 0 && x.has(name) {
+			continue
+		}
+		if at < 0 {
+			return false
+		}
+		from := set[at].GetResTarget().GetVal().GetColumnRef().GetFields()
+		if len(from) != 2 || from[0].GetString_().GetSval() != excluded || from[1].GetString_().GetSval() != set[at].GetResTarget().Name {
+			return false
+		}
+	}
+	return true
+}
+
+// applyConflictAction has k write, of the rows that it holds, those that are not to be left out.
+func (ins *insertPlan) applyConflictAction(env *stmt.Env, r *stmt.Execution, k *tableWriter, params []column.Value) error {
+	rows := k.rows
+	k.keys.Release()
+	k.rows, k.keys, k.bufferOnly = nil, nil, false
+	if rows == nil {
+		return nil
+	}
+	met := make([]spans, rows.N)
+	err := eachConflict(env, r, ins.table, rows, ins.action == skipUnchanged, nil, func(b *column.Batch) error {
+		for i := range b.N {
+			met[b.Cols[0].Value(i).I].add(b.Cols[1].Value(i).I, b.Cols[2].Value(i).I)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	if ins.action == doUpdate {
+		return ins.changed.write(env, r, k, rows, met, params)
+	}
+	earlier := newPeriodIndex(ins.table, rows)
+	fresh := rows.Where(func(i int) bool {
+		from, to := earlier.of(i)
+		out := len(met[i]) > 0 || earlier.overlaps(i)
+		if ins.action == skipUnchanged {
+			out = met[i].cover(from, to) && !earlier.overlaps(i)
+		}
+		if !out {
+			earlier.add(i)
+		}
+		return !out
+	})
+	if fresh.N == 0 {
+		return nil
+	}
+	return k.add(fresh)
+}
+
+// eachConflict calls f with what a table knows at the time of some rows, of their keys: the place of the row
+// among them, and when what is known begins and ends; 0 and 1 where rows have no time. With same that is only what says the same as the row. limit
+// may be nil.
+func eachConflict(env *stmt.Env, r *stmt.Execution, t *schema.Table, rows *column.Batch, same bool, limit *pg.Node, f func(*column.Batch) error) error {
+	if r.Runner == nil {
+		r.Runner = env.OpenRunner(r, false)
+	}
+	places := column.New(schema.Int64, rows.N)
+	for i := range rows.N {
+		places.Append(column.IntValue(schema.Int64, int64(i)))
+	}
+	all := &column.Batch{N: rows.N, Cols: append(slices.Clone(rows.Cols), places)}
+	var b sql.Builder
+	x, table, v := conflictKeyOf(t), b.Alias("table"), stmt.BatchRelation(&b, &all)
+	stored, given := func(name string) *pg.Node { return sql.Column(table, name) }, make([]*pg.Node, len(t.Schema.Fields))
+	for i := range given {
+		given[i] = stmt.AddColumn(&b, v, rows.Cols[i].Type)
+	}
+	sel := sql.Select{
+		Columns: []*pg.Node{stmt.AddColumn(&b, v, schema.Int64), stored("_valid_from"), stored("_valid_to")},
+		From:    sql.From(env.TableRef(t, table), stmt.VirtualRef(v.Name)),
+		Limit:   limit,
+	}
+	switch from, to := t.Schema.Index(x.from), t.Schema.Index(x.to); {
+	case x.from == "":
+		sel.Columns[1], sel.Columns[2] = syntax.CastNode(sql.Int(0), schema.Int64), syntax.CastNode(sql.Int(1), schema.Int64)
+	case x.to == "":
+		sel.Where = []*pg.Node{sql.Equal(stored(x.from), given[from])}
+	default:
+		sel.Where = []*pg.Node{sql.Op(stored(x.from), "<", given[to]), sql.Op(stored(x.to), ">", given[from])}
+	}
+	for i := range given {
+		switch field := t.Schema.Fields[i].Name; {
+		case slices.Contains(x.key, field):
+			sel.Where = append(sel.Where, sql.Equal(stored(field), given[i]))
+		case same && !x.has(field):
+			sel.Where = append(sel.Where, sql.NotDistinct(stored(field), given[i]))
+		}
+	}
+	parsed := syntax.Unguarded(b.Statement(sel.Node()))
+	q, err := env.PlanIn(r.Ctx, parsed, nil, true, stmt.WithVirtual(env.Catalog().In(env.Settings.SearchPath()), v))
+	if err != nil {
+		return err
+	}
+	return env.ForEachBatch(r, &stmt.Prepared{Parsed: parsed, Query: q, Columns: q.Columns, CatalogVersion: env.Txn.CatalogVersion()}, nil, f)
+}
+
+// versionedConflict is ON CONFLICT DO UPDATE of an INSERT into a table whose rows are only added. Where something is known of a new
+// row's key at its time, that says what SET makes of it from now on; for the rest of its time the row is written as it is.
+type versionedConflict struct {
+	known versionRows // what was known, changed and cut to the time of the new row
+	// excluded are the new rows that meet something, as SET sees them.
+	excluded *column.Batch
+}
+
+func prepareVersionedConflict(ctx context.Context, env *stmt.Env, p *stmt.Prepared, t *schema.Table, to *pg.RangeVar, c *pg.OnConflictClause) (*versionedConflict, error) {
+	if _, err := ResolveTarget(ctx, env, p, to, access.Update, c.TargetList); err != nil {
+		return nil, err
+	}
+	values, err := versionAssignments(p.Parsed, t, c.TargetList)
+	if err != nil {
+		return nil, err
+	}
+	x, name, by := &versionedConflict{}, syntax.AliasOrName(to), conflictKeyOf(t)
+	x.known.extra = excludedRows(t, &x.excluded)
+	var where []*pg.Node
+	for _, k := range by.key {
+		where = append(where, sql.Equal(syntax.InternalColumn(name, k), syntax.InternalColumn(excluded, k)))
+	}
+	from, end := []*pg.Node{syntax.InternalColumn(name, by.from), syntax.InternalColumn(excluded, by.from)}, []*pg.Node{syntax.InternalColumn(name, by.to), syntax.InternalColumn(excluded, by.to)}
+	switch {
+	case by.from == "":
+	case by.to == "":
+		where = append(where, sql.Equal(from[0], from[1]))
+	default:
+		where = append(where, sql.Op(from[0], "<", end[1]), sql.Op(end[0], ">", from[1]))
+		values[t.Schema.Index(by.from)], values[t.Schema.Index(by.to)] = sql.Greatest(from...), sql.Least(end...)
+	}
+	if c.WhereClause != nil {
+		where = append(where, c.WhereClause)
+	}
+	sel := fromExcluded(where)
+	sel.FromClause = append(sel.FromClause, &pg.Node{Node: &pg.Node_RangeVar{RangeVar: to}})
+	if err := x.known.plan(ctx, env, p, t, name, sel, values, p.ParamTypes); err != nil {
+		return nil, err
+	}
+	for i, t := range x.known.rows.query.ParamTypes {
+		setParam(&p.ParamTypes, i+1, t)
+	}
+	x.known.rows.rules, err = constraint.RulesOf(ctx, env, t)
+	return x, err
+}
+
+// write gives k what is to be written for rows; met is when something is known of the key of each.
+func (x *versionedConflict) write(env *stmt.Env, r *stmt.Execution, k *tableWriter, rows *column.Batch, met []spans, params []column.Value) error {
+	times := newPeriodIndex(k.table, rows)
+	for i := range rows.N {
+		if times.overlaps(i) {
+			return errUpdatedTwice
+		}
+		times.add(i)
+	}
+	x.excluded = rows.Where(func(i int) bool { return len(met[i]) > 0 })
+	defer func() { x.excluded = nil }()
+	if x.excluded.N > 0 {
+		if err := x.known.rows.writeQuery(env, r, k, params); err != nil {
+			return err
+		}
+	}
+	rest := rows.EmptyLike(0)
+	for i := range rows.N {
+		from, to := times.of(i)
+		for _, gap := range met[i].gaps(from, to) {
+			times.appendCut(k.table, rest, rows, i, gap)
+		}
+	}
+	if rest.N == 0 {
+		return nil
+	}
+	return k.add(rest)
+}

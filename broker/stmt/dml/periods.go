@@ -1,0 +1,250 @@
+package dml
+
+import (
+	"math"
+	"slices"
+	"sort"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/rel"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// Rows of temporal tables are only ever added. PUT INTO and COPY read nothing: a row says what is
+// true in its time, whatever was known before. INSERT looks first whether something is known there
+// (checkNoOverlap), DELETE and UPDATE turn what they find into such rows (revise.go). Both tell the log as
+// of which commit they looked, and are carried out again when there is a later one.
+
+// checkPut refuses PUT INTO for tables that keep no history.
+func checkPut(parsed *sql.Statement, t *schema.Table, n *pg.InsertStmt) error {
+	if t.Temporal() == nil && parsed.Puts() {
+		return sqlerr.New(sqlerr.WrongObjectType, "cannot use PUT INTO because %q is not a temporal table", catalog.BaseName(t.Name)).At(int(n.Relation.Location)).WithHint("Use INSERT instead.")
+	}
+	return nil
+}
+
+// normalizePeriods completes and checks the valid time of rows of a temporal table: one without an end has
+// none, and one that is empty is an error.
+func normalizePeriods(ctx *fn.Context, t *schema.Table, rows *column.Batch) error {
+	x := t.Temporal()
+	if x == nil {
+		return nil
+	}
+	for _, name := range append(slices.Clone(x.Key), x.ValidFrom) {
+		if i := t.Schema.Index(name); rows.Cols[i].HasNulls() {
+			return constraint.NotNullError(t, &t.Schema.Fields[i])
+		}
+	}
+	if x.Forward {
+		return nil
+	}
+	from, at := rows.Cols[t.Schema.Index(x.ValidFrom)], t.Schema.Index(x.ValidTo)
+	if rows.Cols[at].HasNulls() {
+		rows.Cols[at] = nullToInfinity(rows.Cols[at])
+	}
+	to := rows.Cols[at]
+	if row := firstEmpty(from.Flatten(), to.Flatten()); row >= 0 {
+		return sqlerr.New(sqlerr.InvalidPeriod, "invalid valid time period for table %q: end %s is not after start %s", catalog.BaseName(t.Name),
+			fn.FormatValue(ctx, to.Value(row)), fn.FormatValue(ctx, from.Value(row))).WithHint("The end of a period is exclusive. A row without an end is valid until another row supersedes it.")
+	}
+	return nil
+}
+
+// firstEmpty returns the first row whose time does not begin before it ends, -1 for none.
+func firstEmpty(from, to *column.Vector) int {
+	if from.Kind() == schema.KindInt32 {
+		return firstNotLess(from.Int32s[:from.N], to.Int32s)
+	}
+	return firstNotLess(from.Int64s[:from.N], to.Int64s)
+}
+
+func firstNotLess[T int32 | int64](a, b []T) int {
+	for i, x := range a {
+		if x >= b[i] {
+			return i
+		}
+	}
+	return -1
+}
+
+// nullToInfinity returns ends of valid time with infinity in the place of NULL.
+func nullToInfinity(v *column.Vector) *column.Vector {
+	forever := int64(math.MaxInt64)
+	if v.Kind() == schema.KindInt32 {
+		forever = math.MaxInt32
+	}
+	out := column.New(v.Type, v.N)
+	for i := range v.N {
+		x := v.Value(i)
+		if x.Null {
+			x = column.IntValue(v.Type, forever)
+		}
+		out.Append(x)
+	}
+	return out
+}
+
+// checkNoOverlap refuses rows of an INSERT into a temporal table whose key has a value at their time, in
+// the table or among themselves.
+func checkNoOverlap(env *stmt.Env, r *stmt.Execution, t *schema.Table, rows *column.Batch) error {
+	if rows.N == 0 {
+		return nil
+	}
+	x := t.Temporal()
+	earlier := newPeriodIndex(t, rows)
+	from := rows.Cols[t.Schema.Index(x.ValidFrom)]
+	to := from
+	if !x.Forward {
+		to = rows.Cols[t.Schema.Index(x.ValidTo)]
+	}
+	taken := func(row int) error {
+		_, name := schema.SplitSchema(t.Name)
+		e := sqlerr.New(sqlerr.PeriodTaken, "%s of table %q already has a value for that valid time", constraint.DescribeKey(r.FnCtx, x.Key, earlier.keys, row), name).
+			WithHint("Use PUT INTO to replace the value. The previous value remains in the history.")
+		if x.Forward {
+			return e.WithDetail("The row is valid from %s.", fn.FormatValue(r.FnCtx, from.Value(row)))
+		}
+		return e.WithDetail("The row is valid from %s to %s.", fn.FormatValue(r.FnCtx, from.Value(row)), fn.FormatValue(r.FnCtx, to.Value(row)))
+	}
+	for i := range rows.N {
+		if earlier.overlaps(i) {
+			return taken(i)
+		}
+		earlier.add(i)
+	}
+	return eachConflict(env, r, t, rows, false, sql.Int(1), func(b *column.Batch) error { return taken(int(b.Cols[0].Value(0).I)) })
+}
+
+// addAll adds rows that others follow, and returns false if one meets an earlier one.
+func (t *periodIndex) addAll(table *schema.Table, rows *column.Batch) bool {
+	next := newPeriodIndex(table, rows)
+	next.added = t.added
+	for i := range rows.N {
+		if next.overlaps(i) {
+			return false
+		}
+		next.add(i)
+	}
+	return true
+}
+
+// spans are stretches of time, ascending and apart from each other.
+type spans [][2]int64
+
+// firstEndingAfter returns the first of them that ends behind a moment.
+func (s spans) firstEndingAfter(at int64) int {
+	return sort.Search(len(s), func(i int) bool { return s[i][1] > at })
+}
+
+func (s spans) overlaps(from, to int64) bool {
+	i := s.firstEndingAfter(from)
+	return i < len(s) && s[i][0] < to
+}
+
+func (s spans) cover(from, to int64) bool {
+	i := s.firstEndingAfter(from)
+	return i < len(s) && s[i][0] <= from && s[i][1] >= to
+}
+
+// gaps returns the parts of a stretch of time that are in none of them.
+func (s spans) gaps(from, to int64) (out spans) {
+	for _, x := range s[s.firstEndingAfter(from):] {
+		if x[0] >= to {
+			break
+		}
+		if from < x[0] {
+			out = append(out, [2]int64{from, x[0]})
+		}
+		from = x[1]
+	}
+	if from < to {
+		out = append(out, [2]int64{from, to})
+	}
+	return out
+}
+
+func (s *spans) add(from, to int64) {
+	lo := sort.Search(len(*s), func(i int) bool { return (*s)[i][1] >= from })
+	hi := lo
+	for ; hi < len(*s) && (*s)[hi][0] <= to; hi++ {
+		from, to = min(from, (*s)[hi][0]), max(to, (*s)[hi][1])
+	}
+	*s = slices.Replace(*s, lo, hi, [2]int64{from, to})
+}
+
+// periodIndex tells when rows are true, and which of them meet earlier ones of their key.
+type periodIndex struct {
+	keys []*column.Vector
+	// from is nil for a table without valid time, to where a row says something of one moment.
+	from, to *column.Vector
+	added    map[string]*spans
+	buf      []byte
+}
+
+func newPeriodIndex(t *schema.Table, rows *column.Batch) *periodIndex {
+	x := conflictKeyOf(t)
+	out := &periodIndex{added: map[string]*spans{}}
+	if x.from != "" {
+		out.from = rows.Cols[t.Schema.Index(x.from)]
+	}
+	if x.to != "" {
+		out.to = rows.Cols[t.Schema.Index(x.to)]
+	}
+	for _, name := range x.key {
+		out.keys = append(out.keys, rows.Cols[t.Schema.Index(name)])
+	}
+	return out
+}
+
+func (t *periodIndex) of(row int) (from, to int64) {
+	if t.from == nil {
+		return 0, 1
+	}
+	if from = t.from.Value(row).I; t.to == nil {
+		return from, from + 1
+	}
+	return from, t.to.Value(row).I
+}
+
+// overlaps tells whether a row that was added is of the same key and has a part of the time of this one.
+func (t *periodIndex) overlaps(row int) bool {
+	t.buf = rel.AppendRowKey(t.buf[:0], t.keys, row)
+	s := t.added[string(t.buf)]
+	from, to := t.of(row)
+	return s != nil && s.overlaps(from, to)
+}
+
+func (t *periodIndex) add(row int) {
+	t.buf = rel.AppendRowKey(t.buf[:0], t.keys, row)
+	s := t.added[string(t.buf)]
+	if s == nil {
+		s = &spans{}
+		t.added[string(t.buf)] = s
+	}
+	from, to := t.of(row)
+	s.add(from, to)
+}
+
+// appendCut appends a row for a part of its time.
+func (t *periodIndex) appendCut(table *schema.Table, dst, rows *column.Batch, row int, part [2]int64) {
+	by := conflictKeyOf(table)
+	for c, v := range rows.Cols {
+		switch table.Schema.Fields[c].Name {
+		case by.from:
+			dst.Cols[c].Append(column.IntValue(v.Type, part[0]))
+		case by.to:
+			dst.Cols[c].Append(column.IntValue(v.Type, part[1]))
+		default:
+			dst.Cols[c].AppendFrom(v, row)
+		}
+	}
+	dst.N++
+}

@@ -1,0 +1,81 @@
+package dml
+
+import (
+	"context"
+	"slices"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// returning is a RETURNING clause: a query over the rows that the statement wrote, which the
+// planner meets as a relation in the place of the table.
+type returning struct {
+	query *stmt.Prepared
+	rows  *column.Batch // of the execution at hand
+}
+
+// writtenRows is the relation that a RETURNING clause reads. Subqueries that name the table read
+// the table itself.
+var writtenRows = sql.HiddenName("written")
+
+// prepareReturning plans a RETURNING clause; the statement gives its columns.
+func prepareReturning(ctx context.Context, env *stmt.Env, p *stmt.Prepared, t *schema.Table, of *pg.RangeVar, exprs []*pg.Node) (*returning, error) {
+	ret := &returning{}
+	table, err := env.Resolve(ctx, p.Parsed, of)
+	if err != nil {
+		return nil, err
+	}
+	if table == nil {
+		return nil, sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", of.Relname).At(int(of.Location))
+	}
+	name := env.TableRef(t, "")
+	v := &plan.Virtual{Schema: name.Schemaname, Name: name.Relname, Replacing: true, Scan: func(*fn.Context, []int) (*column.Batch, error) { return ret.rows, nil }}
+	for i := range t.Schema.Fields {
+		v.Cols = append(v.Cols, plan.OutCol{Name: t.Schema.Fields[i].Name, Type: t.Schema.Fields[i].Type})
+	}
+	from := &pg.RangeVar{Relname: writtenRows, Alias: of.Alias, Inh: true, Location: -1}
+	parsed := *p.Parsed
+	if parsed.Target == of {
+		parsed.Target = from
+	}
+	parsed.Node = &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: &pg.SelectStmt{
+		TargetList: exprs, FromClause: []*pg.Node{{Node: &pg.Node_RangeVar{RangeVar: from}}},
+	}}}
+	names := plan.Overlay{Base: env.PlanCatalog(), Relations: map[string]*plan.Relation{writtenRows: {Virtual: v, OID: table.OID, Of: t}}}
+	q, err := env.PlanIn(ctx, &parsed, p.ParamTypes, env.Settings.Parsed().KeepSubqueries, names)
+	if err != nil {
+		return nil, err
+	}
+	types := p.ParamTypes
+	for i, t := range q.ParamTypes {
+		setParam(&types, i+1, t)
+	}
+	p.ParamTypes, p.Columns = types, q.Columns
+	ret.query = &stmt.Prepared{Parsed: &parsed, Query: q, ParamTypes: q.ParamTypes, DeclaredTypes: q.ParamTypes, Names: names}
+	return ret, nil
+}
+
+// compute returns the answer for the rows that were written. The first fresh ones of an INSERT stand for themselves, the
+// others have taken the place of rows with their keys: clients tell them by xmax, which is 0 of the former alone.
+func (ret *returning) compute(env *stmt.Env, r *stmt.Execution, rows *column.Batch, fresh int, params []column.Value) ([]*column.Batch, error) {
+	xmax := &column.Vector{Type: schema.Type{ID: schema.TypeXID}, N: rows.N, Int64s: make([]int64, rows.N)}
+	for i := fresh; i < rows.N; i++ {
+		xmax.Int64s[i] = 2
+	}
+	ret.rows = &column.Batch{N: rows.N, Cols: append(slices.Clip(rows.Cols), xmax)}
+	defer func() { ret.rows = nil }()
+	var all []*column.Batch
+	err := env.ForEachBatch(r, ret.query, params[:len(ret.query.ParamTypes)], func(b *column.Batch) error {
+		all = append(all, stmt.CopyRows(b))
+		return nil
+	})
+	return all, err
+}

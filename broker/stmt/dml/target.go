@@ -1,0 +1,135 @@
+package dml
+
+import (
+	"cmp"
+	"context"
+	"strconv"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/broker/authz"
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/internal/access"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// rejectSnapshotTarget refuses the change of a table that is named as of a snapshot.
+func rejectSnapshotTarget(parsed *sql.Statement, r *pg.RangeVar, verb string) error {
+	if parsed.SnapshotOf(int(r.Location)) == "" && parsed.SnapshotOf(-1) == "" {
+		return nil
+	}
+	return sqlerr.Unsupported(verb + " on a table AS OF SNAPSHOT").WithHint("AS OF SNAPSHOT can be used in subqueries of the statement.")
+}
+
+// AuthorizeWrite refuses a statement that writes to a table: to some columns, or for nil to all.
+func AuthorizeWrite(env *stmt.Env, p *stmt.Prepared, rel *plan.Relation, need access.Privileges, columns []*pg.Node) error {
+	rights := env.Authz.Rights()
+	if p.Parsed.Unguarded || rights.Key() == "" {
+		return nil
+	}
+	o, ok := env.Catalog().Protected(rel.OID)
+	if !ok {
+		return env.Authz.Require(access.Administer)
+	}
+	if err := cmp.Or(env.Authz.CheckNotReadOnly(), authz.CheckSchemaUsage(rights, o)); err != nil {
+		return err
+	}
+	p.RedactsRows = p.RedactsRows || !rights.ReadsWholly(o)
+	if p.Parsed.SkipsUnchanged() && !rights.ReadsWholly(o) {
+		return authz.Denied(o).WithHint("SKIP UNCHANGED compares with the stored values, so it requires SELECT on all columns, without masks.")
+	}
+	if rights.Rows(o, access.Select) != nil && !supportsRowSecurity(p.Parsed, rel.Table) {
+		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for table %s: this statement could change rows that its policies hide", o.Name).
+			WithHint("With row-level security, the only supported writes are INSERT (without ON CONFLICT DO UPDATE), COPY, UPDATE and DELETE. Temporal and upsert tables cannot be written.")
+	}
+	if rights.On(o, 0).Has(need) {
+		return nil
+	}
+	if !access.OnColumns.Has(need) || !rights.OnAnyColumn(o).Has(need) {
+		return authz.Denied(o)
+	}
+	cols, err := syntax.ColumnsOf(p.Parsed, rel.Table, columns)
+	for _, i := range cols {
+		if !rights.On(o, rel.Table.Schema.Fields[i].ID).Has(need) {
+			return authz.Denied(o)
+		}
+	}
+	return err
+}
+
+// supportsRowSecurity tells that a statement changes no rows but those that its own query finds.
+func supportsRowSecurity(parsed *sql.Statement, t *schema.Table) bool {
+	if isVersioned(t) || t.Config.Overwrites() {
+		return false
+	}
+	switch n := parsed.Node.Node.(type) {
+	case *pg.Node_InsertStmt:
+		return n.InsertStmt.OnConflictClause.GetAction() != pg.OnConflictAction_ONCONFLICT_UPDATE
+	case *pg.Node_UpdateStmt, *pg.Node_DeleteStmt, *pg.Node_CopyStmt:
+		return true
+	}
+	return false
+}
+
+// ResolveTarget finds the table that a statement is to change, with the privileges that it needs: on some columns, or for nil on all.
+func ResolveTarget(ctx context.Context, env *stmt.Env, p *stmt.Prepared, r *pg.RangeVar, need access.Privileges, columns []*pg.Node) (*schema.Table, error) {
+	if env.Txn.Writer == nil {
+		return nil, sqlerr.Unsupported("writing to this server").At(int(r.Location))
+	}
+	p.SharedVersion = env.Txn.SharedVersion()
+	p.CatalogVersion, p.SystemTime = env.Txn.CatalogVersion(), env.Settings.Parsed().SystemTimeText
+	own := *p.Parsed // others have the same
+	own.Target, own.TargetFor, p.Parsed = r, uint32(need), &own
+	id, schemaName := sql.Ident{Name: r.Relname, Quoted: true}, r.Schemaname
+	if ids := p.Parsed.Idents(int(r.Location)); len(ids) > 0 {
+		id = ids[len(ids)-1]
+	}
+	rel, err := env.Catalog().In(env.Settings.SearchPath()).Relation(env.FnContext(ctx), schemaName, id.Name, id.Quoted)
+	loc := int(r.Location)
+	switch {
+	case err != nil:
+		return nil, err
+	case rel == nil:
+		return nil, sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", r.Relname).At(loc)
+	case rel.Virtual != nil && rel.Virtual.Schema == catalog.TempSchema:
+		return env.Txn.Temps.Find(rel.Virtual.Name).Table, nil
+	case isMaterialized(env.Catalog(), rel):
+		return nil, sqlerr.New(sqlerr.WrongObjectType, "cannot change materialized view %q", r.Relname).At(loc).WithHint("Write to its underlying tables instead.")
+	case rel.View != nil:
+		return nil, sqlerr.Unsupported("writing to view " + strconv.Quote(r.Relname)).At(loc).WithHint("Write to its underlying table instead.")
+	case rel.Virtual != nil && rel.Virtual.Schema == "pg_catalog":
+		return nil, sqlerr.Unsupported("writing to the system catalog " + r.Relname).At(loc)
+	case rel.Table == nil:
+		return nil, sqlerr.New(sqlerr.WrongObjectType, "cannot write to relation %q because it is a virtual table", r.Relname).At(loc)
+	}
+	if err := AuthorizeWrite(env, p, rel, need, columns); err != nil {
+		return nil, err
+	}
+	if rel.Offline != nil || rel.Table.Config.Consumes() {
+		return nil, sqlerr.New(sqlerr.WrongObjectType, "cannot write to relation %q because it ingests from a stream", r.Relname).At(loc).WithHint("%s", streamHint(rel.Table))
+	}
+	return rel.Table, nil
+}
+
+// streamHint says how the rows of a table with a stream are changed.
+func streamHint(t *schema.Table) string {
+	u := t.Config.Upsert
+	if u == nil {
+		return "To add rows, send them to the stream. To delete rows, run \"alluvium table purge\"."
+	}
+	gone := ""
+	if u.Deleted != "" {
+		gone = ", or deletes that row if " + u.Deleted + " is true"
+	}
+	return "A stream record replaces the row with the same primary key" + gone + ". Tables created WITH (stream.writable = true) also accept SQL writes."
+}
+
+func isMaterialized(c catalog.Reader, rel *plan.Relation) bool {
+	k := c.ByID(catalog.ObjectID(rel.OID))
+	return k != nil && k.Object != nil && k.Object.Kind == catalog.KindMaterialized
+}

@@ -1,0 +1,297 @@
+package dml
+
+import (
+	"context"
+	"slices"
+	"strconv"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/broker/ddl"
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
+	"github.com/alluviumdb/alluvium/broker/txn"
+	"github.com/alluviumdb/alluvium/internal/access"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// updatePlan is a prepared DELETE or UPDATE. A query finds the rows, by segment and number,
+// and computes what takes their place. Both are published in one step, so that nobody sees a
+// row twice or not at all.
+type updatePlan struct {
+	verb  string // DELETE or UPDATE
+	table *schema.Table
+	query *stmt.Prepared
+	// rows makes rows of the table from the columns of the query behind the first two: for an
+	// UPDATE the new ones, for a DELETE with RETURNING those that go, else nil.
+	rows      *insertPlan
+	returning *returning
+	set       []string      // the columns that an UPDATE sets
+	extra     *plan.Virtual // what else the query may name, nil for nothing
+	frees     []freedKey    // keys of the rows that others may refer to
+	except    *txn.RowSet   // rows that go by another statement, nil for none
+	// over makes the rows that come of those that the query finds, nil to leave them as they are.
+	over         func(found *column.Batch) *column.Batch
+	catalogIndex uint64 // Session.knows when it was prepared
+}
+
+// maxConflictAttempts is how often a statement outside of a block chooses its rows when others
+// were faster.
+const maxConflictAttempts = 10
+
+func PrepareDelete(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.DeleteStmt) error {
+	x := &updatePlan{verb: "DELETE"}
+	sel := &pg.SelectStmt{WithClause: n.WithClause, WhereClause: n.WhereClause, FromClause: n.UsingClause}
+	t, err := ResolveTarget(ctx, env, p, n.Relation, access.Delete, nil)
+	switch {
+	case err != nil:
+		return err
+	case t.Temporal() != nil:
+		return prepareTemporalUpdate(ctx, env, p, x.verb, t, n.Relation, sel, nil, n.ReturningClause.GetExprs())
+	case isVersioned(t):
+		return prepareUpsertUpdate(ctx, env, p, x.verb, t, n.Relation, sel, nil, n.ReturningClause.GetExprs())
+	}
+	return x.prepare(ctx, env, p, n.Relation, sel, nil, n.ReturningClause.GetExprs())
+}
+
+func PrepareUpdate(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.UpdateStmt) error {
+	x := &updatePlan{verb: "UPDATE"}
+	sel := &pg.SelectStmt{WithClause: n.WithClause, WhereClause: n.WhereClause, FromClause: n.FromClause}
+	t, err := ResolveTarget(ctx, env, p, n.Relation, access.Update, n.TargetList)
+	switch {
+	case err != nil:
+		return err
+	case t.Temporal() != nil:
+		return prepareTemporalUpdate(ctx, env, p, x.verb, t, n.Relation, sel, n.TargetList, n.ReturningClause.GetExprs())
+	case isVersioned(t):
+		return prepareUpsertUpdate(ctx, env, p, x.verb, t, n.Relation, sel, n.TargetList, n.ReturningClause.GetExprs())
+	}
+	return x.prepare(ctx, env, p, n.Relation, sel, n.TargetList, n.ReturningClause.GetExprs())
+}
+
+// prepare plans the query: sel has its conditions and further tables, set what an UPDATE
+// assigns.
+func (x *updatePlan) prepare(ctx context.Context, env *stmt.Env, p *stmt.Prepared, r *pg.RangeVar, sel *pg.SelectStmt, set, returning []*pg.Node) (err error) {
+	if err := rejectSnapshotTarget(p.Parsed, r, x.verb); err != nil {
+		return err
+	}
+	x.catalogIndex = env.Txn.CatalogIndex()
+	need, _ := access.Named(x.verb)
+	if x.table, err = ResolveTarget(ctx, env, p, r, need, set); err != nil {
+		return err
+	}
+	sel.FromClause = append(sql.From(r), sel.FromClause...)
+	name := syntax.AliasOrName(r)
+	if x.verb == "UPDATE" || len(returning) > 0 {
+		if err := x.assign(p, name, sel, set); err != nil {
+			return err
+		}
+		if x.verb == "UPDATE" {
+			if x.rows.rules, err = constraint.RulesWithPolicies(ctx, env, p, x.table, access.Update); err != nil {
+				return err
+			}
+		}
+	}
+	if err := x.plan(ctx, env, p, name, sel); err != nil {
+		return err
+	}
+	p.Statement = x
+	if len(returning) > 0 {
+		x.returning, err = prepareReturning(ctx, env, p, x.table, r, returning)
+	}
+	return err
+}
+
+// assign makes the columns of the table: those that are set, and the others as they are.
+func (x *updatePlan) assign(p *stmt.Prepared, name string, sel *pg.SelectStmt, set []*pg.Node) error {
+	cols := []int{}
+	if len(set) > 0 {
+		var err error
+		if cols, err = syntax.ColumnsOf(p.Parsed, x.table, set); err != nil {
+			return err
+		}
+	}
+	x.rows = &insertPlan{table: x.table, from: make([]int, len(x.table.Schema.Fields))}
+	values := make([]*pg.Node, len(x.rows.from))
+	for i, c := range cols {
+		x.set = append(x.set, x.table.Schema.Fields[c].Name)
+		v, err := assigned(set[i].GetResTarget().GetVal())
+		if err != nil {
+			return err
+		}
+		values[c] = v
+	}
+	for i := range x.table.Schema.Fields { // what changes with them
+		f := &x.table.Schema.Fields[i]
+		if slices.ContainsFunc(x.set, func(name string) bool { return ddl.DependsOn(f, name) }) {
+			x.set = append(x.set, f.Name)
+		}
+	}
+	for i := range values {
+		if values[i].GetSetToDefault() != nil {
+			x.rows.from[i] = -1
+			continue
+		}
+		if f := &x.table.Schema.Fields[i]; values[i] != nil && f.Identity == "always" {
+			return sqlerr.New(sqlerr.GeneratedAlways, "column %q can only be updated to DEFAULT", f.Name).
+				WithDetail("Column %q is an identity column defined as GENERATED ALWAYS.", f.Name)
+		}
+		if f := &x.table.Schema.Fields[i]; values[i] != nil && ddl.Generated(f) {
+			return constraint.GeneratedUpdateError(f)
+		}
+		if values[i] == nil {
+			values[i] = syntax.InternalColumn(name, x.table.Schema.Fields[i].Name)
+		}
+		x.rows.from[i] = len(sel.TargetList)
+		sel.TargetList = append(sel.TargetList, syntax.ResTarget(values[i]))
+	}
+	return nil
+}
+
+// assigned returns the expression of one column in SET, also of (a, b) = (1, 2).
+func assigned(n *pg.Node) (*pg.Node, error) {
+	m := n.GetMultiAssignRef()
+	if m == nil {
+		return n, nil
+	}
+	row := m.Source.GetRowExpr()
+	if row == nil {
+		return nil, sqlerr.Unsupported("UPDATE ... SET (columns) = (subquery)").WithHint("Use a separate subquery for each column, or join the query in a FROM clause.")
+	}
+	if len(row.Args) != int(m.Ncolumns) {
+		return nil, sqlerr.New(sqlerr.SyntaxError, "number of columns does not match number of values").At(int(row.Location))
+	}
+	return row.Args[m.Colno-1], nil
+}
+
+// plan plans the query behind the names of its rows.
+func (x *updatePlan) plan(ctx context.Context, env *stmt.Env, p *stmt.Prepared, name string, sel *pg.SelectStmt) error {
+	types := append([]schema.Type(nil), p.DeclaredTypes...)
+	var cols []int
+	if x.rows != nil {
+		for i, from := range x.rows.from {
+			if from >= 0 {
+				cols = append(cols, i)
+				x.rows.from[i] += 2
+			}
+		}
+		x.rows.typeTargets(sel, cols, &types)
+	}
+	x.selectReferencedKeys(env, name, sel)
+	sel.TargetList = append([]*pg.Node{syntax.ResTarget(syntax.InternalColumn(name, "_segment")), syntax.ResTarget(syntax.InternalColumn(name, "_row"))}, sel.TargetList...)
+	parsed := *p.Parsed
+	parsed.Node = &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: sel}}
+	names, keep := env.PlanCatalog(), env.Settings.Parsed().KeepSubqueries
+	if x.extra != nil {
+		names, keep = stmt.WithVirtual(names, x.extra), true
+	}
+	q, err := env.PlanIn(ctx, &parsed, types, keep, names)
+	if err != nil {
+		return err
+	}
+	for i, c := range cols {
+		if err := constraint.CheckAssignable(&x.table.Schema.Fields[c], q.Columns[i+2].Type, -1); err != nil {
+			return err
+		}
+	}
+	x.query = &stmt.Prepared{Parsed: &parsed, Query: q, Columns: q.Columns, ParamTypes: q.ParamTypes, DeclaredTypes: types, CatalogVersion: p.CatalogVersion}
+	p.ParamTypes = q.ParamTypes
+	return nil
+}
+
+// Execute implements writing. Where others took rows away that were chosen, a statement outside
+// of a block chooses again.
+func (x *updatePlan) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, params []column.Value) error {
+	if err := env.Txn.CheckNoSnapshot(x.verb); err != nil {
+		return err
+	}
+	env.BeginWithRunner(ctx, r, p.Text(), false)
+	return env.Retry(r, p, maxConflictAttempts, func(w stmt.Statement) error {
+		x := w.(*updatePlan)
+		if !x.hasActions() {
+			return x.once(env, r, params)
+		}
+		return env.Txn.Atomically(r.Ctx, func() error { return x.once(env, r, params) })
+	})
+}
+
+func (x *updatePlan) once(env *stmt.Env, r *stmt.Execution, params []column.Value) error {
+	k := newTableWriter(r.Ctx, env, x.table)
+	defer k.close()
+	if x.returning != nil {
+		k.retained = emptyRows(x.table)
+	}
+	if x.verb == "UPDATE" {
+		k.keys, k.refs = constraint.NewKeyChecker(env, r, x.table, x.set), constraint.NewForeignKeyChecker(env, r, x.table, x.set)
+	}
+	frees := x.newFreed(env)
+	gone, err := x.collect(env, r, k, params, frees)
+	if err == nil {
+		err = k.checkKeys(r, gone)
+	}
+	if err != nil {
+		return err
+	}
+	changes, err := frees.enforce(env, r, x, gone, k.keys)
+	if err != nil {
+		return err
+	}
+	k.more = append(k.more, changes...)
+	if x.returning != nil { // it may fail, and then nothing is written
+		if r.Batches, err = x.returning.compute(env, r, k.retained, k.retained.N, params); err != nil {
+			return err
+		}
+	}
+	if gone.N > 0 {
+		if err = k.finishWithDeletes(gone, x.catalogIndex); err == nil {
+			err = frees.runDeferred()
+		}
+	}
+	r.Tag = x.verb + " " + strconv.FormatInt(gone.N, 10)
+	return err
+}
+
+// collect runs the query, gives new rows to k, and returns which old ones go.
+func (x *updatePlan) collect(env *stmt.Env, r *stmt.Execution, k *tableWriter, params []column.Value, frees *freedKeys) (*txn.RowSet, error) {
+	rows, err := env.Query(r, x.query, params)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	gone := &txn.RowSet{}
+	for {
+		b, err := rows.Next()
+		if err != nil || b == nil {
+			return gone, err
+		}
+		if x.except != nil {
+			b = b.Where(func(i int) bool { return !x.except.Has(b.Cols[0].Value(i).B, b.Cols[1].Value(i).I) })
+		}
+		b = env.Txn.View.ClaimRows(x.table, b)
+		if x.over != nil {
+			b = x.over(b)
+		}
+		b = gone.Add(b)
+		frees.add(b)
+		if b.N == 0 || x.rows == nil {
+			continue
+		}
+		out, err := x.rows.buildRows(r.FnCtx, b)
+		if err != nil {
+			return nil, err
+		}
+		if x.verb == "DELETE" {
+			k.retained.Extend(out)
+			continue
+		}
+		frees.addNew(x.table, out)
+		if err := k.add(out); err != nil {
+			return nil, err
+		}
+	}
+}

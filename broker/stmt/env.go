@@ -1,0 +1,157 @@
+package stmt
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/broker/authz"
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/leaf"
+	"github.com/alluviumdb/alluvium/broker/locks"
+	"github.com/alluviumdb/alluvium/broker/settings"
+	"github.com/alluviumdb/alluvium/broker/txn"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// Env is the environment in which the statements of one session are prepared and executed. It is
+// used by the session's goroutine.
+type Env struct {
+	*Services
+	Host
+	Settings *settings.Values
+	Txn      *txn.Txn
+	Authz    *authz.Checker
+
+	LoginDialect fn.Dialect
+	LoginLimit   int64           // LIMIT of queries that have none; 0 means no limit
+	Pinot        plan.PinotRules // Pinot's options for the current statement
+	Present      uint64          // see leaf.Options.Present
+	// CTERelations returns the results of the current statement's data-modifying CTEs by their hidden
+	// names. It is nil outside such a statement.
+	CTERelations func() map[string]*plan.Relation
+	Spare        ReusableBatch
+
+	lookups map[lookupID]*KeyLookup
+}
+
+// Catalog returns the session's view of the catalog.
+func (env *Env) Catalog() catalog.Reader { return env.Txn.Catalog() }
+
+// Host is what statements need from the layer above them, which dispatches, caches and cancels
+// statements. Package session implements it.
+type Host interface {
+	// Prepare prepares a nested statement of any kind.
+	Prepare(ctx context.Context, parsed *sql.Statement, types []schema.Type) (*Prepared, error)
+	// PlanQuery fills p with the plan of a query, using the plan cache.
+	PlanQuery(ctx context.Context, p *Prepared, parsed *sql.Statement) error
+	// Reparse undoes auto-parameterization: the returned tree has the constants of the text.
+	Reparse(parsed *sql.Statement) (*sql.Statement, error)
+	// RunNested runs a built statement with its own ID and audit entry, and counts its result rows.
+	RunNested(ctx context.Context, b *sql.Builder, root *pg.Node) (int64, error)
+	// Begin lists a statement as running, and gives it an ID, a deadline and a memory account.
+	Begin(ctx context.Context, r *Execution, text string)
+	// BeginPlanning makes planning subject to cancellation and limits, until done is called.
+	BeginPlanning(ctx context.Context, text string) (_ context.Context, done func(), err error)
+	// AcquireLock calls request with the session's lock holder, and with a Wait if wait is true.
+	AcquireLock(wait bool, request func(*locks.Holder, *locks.Wait) (bool, error)) (bool, error)
+	// FnContext returns the context in which expressions are evaluated.
+	FnContext(ctx context.Context) *fn.Context
+}
+
+// Services are shared by all sessions of a broker, and are safe for concurrent use.
+// session.Config documents the first group of fields.
+type Services struct {
+	Statistics          plan.StatisticsOf
+	NewRunner           func(leaf.Options) leaf.Runner
+	TableAt             func(ctx *fn.Context, t *schema.Table, at plan.TimePoint) (*schema.Table, error)
+	Files               Files
+	KnowsStreamProperty func(cfg *schema.StreamConfig, key string) bool
+	CatchUp             func(CatchUpMode) error
+	Spill               *resource.Spill
+	Rules               func() *resource.Rules
+	Now                 func() time.Time
+
+	Gate        *resource.Gate // admission queue
+	PlanSeconds interface{ Observe(float64) }
+	Constraints TableCache // compiled constraints; used by package constraint
+}
+
+// TableCache caches one value for each version of a table definition. It is emptied when it is full.
+type TableCache struct {
+	mu     sync.Mutex
+	values map[*schema.Table]any
+}
+
+const maxCachedTables = 1000
+
+// Get returns the cached value, or nil.
+func (c *TableCache) Get(t *schema.Table) any {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.values[t]
+}
+
+// Put caches a value, which must not be modified afterwards.
+func (c *TableCache) Put(t *schema.Table, v any) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.values == nil || len(c.values) >= maxCachedTables {
+		c.values = map[*schema.Table]any{}
+	}
+	c.values[t] = v
+}
+
+// DefaultLimit returns the LIMIT of a query without one, 0 for none. The default limit is part of
+// Pinot's dialect, so it ends when a session switches to PostgreSQL's.
+func (env *Env) DefaultLimit() int64 {
+	if env.LoginDialect == fn.Pinot && env.Settings.Dialect() != fn.Pinot {
+		return 0
+	}
+	return env.LoginLimit
+}
+
+// ReusableBatch are the rows of an earlier run of a prepared INSERT, whose memory the next run takes.
+type ReusableBatch struct {
+	owner Statement
+	rows  *column.Batch
+}
+
+func (s *ReusableBatch) Take(ins Statement) *column.Batch {
+	if s.owner != ins {
+		return nil
+	}
+	rows := s.rows
+	*s = ReusableBatch{}
+	return rows
+}
+
+// Put keeps rows for the next run of a statement.
+func (s *ReusableBatch) Put(ins Statement, rows *column.Batch) { *s = ReusableBatch{ins, rows} }
+
+// Files opens the places that COPY … TO and FROM an address reach: prefixes of S3, and a folder
+// of this process if it was given one for that. It is safe for concurrent use.
+type Files interface {
+	// Open returns the store that an address is in, which the caller closes, and the prefix that
+	// it stands for there: empty, or with a slash behind.
+	Open(ctx context.Context, address string) (objstore.Store, string, error)
+	// Parquet opens an object as rows with the columns of a schema.
+	Parquet(ctx context.Context, store objstore.Store, object objstore.Info, s *schema.Schema) (FileRows, error)
+	// ParquetColumns reports for each field of a schema whether an object has its column.
+	ParquetColumns(ctx context.Context, store objstore.Store, object objstore.Info, s *schema.Schema) ([]bool, error)
+}
+
+// FileRows are the rows of a file. A batch is valid until the next call of Next, which returns
+// io.EOF behind the last. An error about the contents of the file has a SQLSTATE.
+type FileRows interface {
+	Next(ctx context.Context) (*column.Batch, error)
+	Close() error
+}

@@ -1,0 +1,24 @@
+package stmt
+
+import "github.com/alluviumdb/alluvium/query/plan"
+
+// mayExchange tells at little cost that a statement has no use for exchanges, as most.
+func (env *Env) mayExchange(p *Prepared) bool {
+	k := env.Settings.Parsed()
+	return p.Query.Exchanges || k.Exchange == "on" || !k.LeafJoins && len(p.Query.JoinsInLeaves()) > 0
+}
+
+// addExchanges has servers do what the broker would do with many rows. Where a part of the
+// answer will do, the broker does it: it knows what is missing.
+func (env *Env) addExchanges(r *Execution, root plan.Node) plan.Node {
+	k := env.Settings.Parsed()
+	e := r.Runner
+	if k.Exchange == "off" || k.AllowPartial {
+		return root
+	}
+	always := k.Exchange == "on"
+	if n := e.Exchanging(plan.TablesBelow(root)); n == 0 || n == 1 && !always {
+		return root
+	}
+	return plan.Distribute(root, plan.ExchangeOptions{Statistics: env.Statistics, Dialect: k.Dialect, Always: always, Finished: e.Finished})
+}

@@ -1,0 +1,178 @@
+package stmt
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/alluviumdb/alluvium/broker/authz"
+	"github.com/alluviumdb/alluvium/broker/leaf"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/rel"
+)
+
+// Execution is the state of one run of a statement: its limits, its connection to the servers and
+// its output. It is used by the session's goroutine.
+type Execution struct {
+	env      *Env
+	Prepared *Prepared
+	Start    time.Time
+	Paused   bool // the client fetches a few rows at a time
+
+	// Host.Begin sets the following fields. They stay zero for most utility statements.
+	Running *Running
+	Ctx     context.Context
+	Stop    context.CancelFunc // cancels Ctx
+	FnCtx   *fn.Context
+	Memory  *resource.Account
+	Charge  *resource.Tab
+	// FetchTimer cancels a paused statement if one fetch exceeds FetchTimeout. It is nil without a timeout.
+	FetchTimer   *time.Timer
+	FetchTimeout time.Duration
+
+	// The statement sets its output.
+	Columns []plan.OutCol
+	Tag     string // command tag; the session adds the row count to SELECT, FETCH and COPY
+	Rows    rel.Rows
+	Batches []*column.Batch // materialized rows, which are returned before Rows
+	Notices []Notice
+	// Transfer is a *bulk.CopyIn for COPY FROM STDIN, and a *bulk.CopyOptions for COPY TO STDOUT.
+	Transfer any
+
+	Runner   leaf.Runner
+	Stats    *leaf.Stats // set when all rows have been read
+	RowCount int64       // rows returned so far
+	Err      error
+	Watch    *authz.Watch
+	Hides    bool // a policy hides rows or values from the statement
+
+	lane          *resource.Rule
+	releaseSlot   func() // releases the admission slot; nil without one
+	caughtUp      bool   // the broker has caught up with the log for this statement
+	snapshotSaved bool   // last_snapshot has been set
+}
+
+// NewExecution returns the initial state of a run of p.
+func (env *Env) NewExecution(p *Prepared) Execution {
+	return Execution{env: env, Prepared: p, Columns: p.Columns, Start: env.Now()}
+}
+
+// Admitted reports whether the statement holds an admission slot.
+func (r *Execution) Admitted() bool { return r.releaseSlot != nil }
+
+// ErrCanceled is the error of a statement that a user canceled.
+var ErrCanceled = sqlerr.New(sqlerr.QueryCanceled, "canceling statement due to user request")
+
+// Running is a statement in execution.
+type Running struct {
+	ID        string
+	App       string
+	Client    string // the id that the client gave it, "" for none
+	Text      string
+	Start     time.Time
+	Cancel    context.CancelCauseFunc
+	Execution *Execution // nil while a long text is parsed or planned
+	slot      sync.Mutex // guards result.leave, which a lock wait changes from an operator's goroutine
+}
+
+// TextColumn describes a column of text made by a utility statement.
+func TextColumn(name string) plan.OutCol { return plan.OutCol{Name: name, Type: schema.Text} }
+
+// Notice is a message beside a result.
+type Notice struct{ Severity, Code, Message string }
+
+// Next returns the next rows, nil at the end. The batch is valid until the
+// following call.
+func (r *Execution) Next() (*column.Batch, error) {
+	if len(r.Batches) > 0 {
+		b := r.Batches[0]
+		r.Batches = r.Batches[1:]
+		r.RowCount += int64(b.N)
+		return b, nil
+	}
+	if r.Rows == nil {
+		return nil, nil
+	}
+	for {
+		b, err := r.Rows.Next()
+		if err == nil && b != nil {
+			err = r.Watch.Check()
+		}
+		if err != nil {
+			r.Err = r.ClientError(err)
+			return nil, r.Err
+		}
+		if b == nil || b.N > 0 {
+			if b != nil {
+				r.RowCount += int64(b.N)
+				r.saveSnapshot()
+			}
+			return b, nil
+		}
+	}
+}
+
+// saveSnapshot has the session know the snapshot of rows that are taken a few at a time.
+func (r *Execution) saveSnapshot() {
+	if !r.Paused || r.snapshotSaved || r.Runner == nil {
+		return
+	}
+	r.snapshotSaved = true
+	if at := r.Runner.Stats().Snapshot; at != nil {
+		r.env.Settings.LastSnapshot = at
+	}
+}
+
+// ClientError turns the error of a cancelled context into the reason for it.
+func (r *Execution) ClientError(err error) error {
+	if r.Prepared.hidesRows() {
+		RedactRow(err)
+	}
+	if r.Ctx == nil || r.Ctx.Err() == nil {
+		return err
+	}
+	var named *sqlerr.Error
+	if errors.As(err, &named) && named.Code == sqlerr.QueryCanceled && named.Detail != "" {
+		return err // it says which server was slow
+	}
+	var cause *sqlerr.Error
+	if errors.As(context.Cause(r.Ctx), &cause) {
+		return cause
+	}
+	return ErrCanceled // the caller's own context ended
+}
+
+func (r *Execution) Notice(severity, code, message string) {
+	r.Notices = append(r.Notices, Notice{severity, code, message})
+}
+
+// RedactRow takes the row that breaks a constraint out of an error.
+func RedactRow(err error) {
+	if e := (*sqlerr.Error)(nil); errors.As(err, &e) && strings.HasPrefix(e.Code, "23") {
+		e.Detail = ""
+	}
+}
+
+func CopyRows(b *column.Batch) *column.Batch {
+	own := &column.Batch{Cols: make([]*column.Vector, len(b.Cols))}
+	for i, v := range b.Cols {
+		own.Cols[i] = column.New(v.Type, b.N)
+	}
+	own.Extend(b)
+	return own
+}
+
+func (r *Execution) NoticeSkipped(what, name string, exists bool) {
+	if exists {
+		r.Notice("NOTICE", sqlerr.DuplicateTable, what+` "`+name+`" already exists, skipping`)
+		return
+	}
+	r.Notice("NOTICE", sqlerr.SuccessfulCompletion, what+` "`+name+`" does not exist, skipping`)
+}

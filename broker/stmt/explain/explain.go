@@ -1,0 +1,346 @@
+package explain
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/broker/authz"
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/broker/settings"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/define"
+	"github.com/alluviumdb/alluvium/broker/stmt/dml"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/rel"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// ExecuteResolver returns the prepared statement that an EXECUTE names, and its arguments.
+type ExecuteResolver func(context.Context, *sql.Statement, *pg.ExecuteStmt) (*stmt.Prepared, []column.Value, error)
+
+// explainPlan are the options of EXPLAIN and the statement that it is about.
+type explainPlan struct {
+	analyze  bool
+	noCosts  bool   // what is expected is left out
+	format   string // text, json, yaml or xml
+	inner    *sql.Statement
+	mutation *stmt.Prepared // inner, if it writes
+	args     []column.Value // of EXPLAIN EXECUTE
+}
+
+func Prepare(ctx context.Context, env *stmt.Env, p *stmt.Prepared, e *pg.ExplainStmt, resolve ExecuteResolver) error {
+	opt, err := parseExplain(e)
+	if err != nil {
+		return err
+	}
+	defer enterExplain(env, opt)()
+	inner := *p.Parsed
+	inner.Node = e.Query
+	switch n := e.Query.Node.(type) {
+	case *pg.Node_DeclareCursorStmt:
+		inner.Node = n.DeclareCursorStmt.Query
+	case *pg.Node_ExecuteStmt:
+		named, args, err := resolve(ctx, p.Parsed, n.ExecuteStmt)
+		if err != nil {
+			return err
+		}
+		if opt.args = args; args != nil {
+			p.DeclaredTypes = named.ParamTypes
+		}
+		inner = *named.Parsed
+	}
+	if c := inner.Node.GetCreateTableAsStmt(); c != nil && !opt.analyze {
+		inner.Node = c.Query
+	}
+	opt.inner = &inner
+	if inner.Node.GetSelectStmt() == nil || syntax.WritesInWith(inner.Node) {
+		err = prepareExplainWrite(ctx, env, p, opt)
+	} else {
+		err = planExplained(ctx, env, p, &inner)
+	}
+	if err != nil {
+		return err
+	}
+	if p.Statement, p.Kind = opt, stmt.KindRead; opt.args != nil {
+		p.ParamTypes = nil // the client gives none
+	}
+	p.Columns = []plan.OutCol{stmt.TextColumn("QUERY PLAN")}
+	if opt.format == "json" {
+		p.Columns[0].Type = schema.JSON
+	}
+	return nil
+}
+
+// enterExplain notes that what is planned will be shown, until the result is called.
+func enterExplain(env *stmt.Env, o *explainPlan) (done func()) {
+	before := env.Authz.Explaining
+	if env.Authz.Explaining = authz.ExplainedOnly; o.analyze {
+		env.Authz.Explaining = authz.ExplainedAndRun
+	}
+	return func() { env.Authz.Explaining = before }
+}
+
+// planExplained plans the inner statement without the cache, whose key is the
+// text of the whole statement.
+func planExplained(ctx context.Context, env *stmt.Env, p *stmt.Prepared, inner *sql.Statement) error {
+	q, err := env.Plan(ctx, inner, p.DeclaredTypes, env.Settings.Parsed().KeepSubqueries)
+	if err != nil {
+		return err
+	}
+	p.Query, p.ParamTypes, p.CatalogVersion, p.SystemTime = q, q.ParamTypes, env.Txn.CatalogVersion(), env.Settings.Parsed().SystemTimeText
+	return nil
+}
+
+func parseExplain(e *pg.ExplainStmt) (*explainPlan, error) {
+	opt := &explainPlan{format: "text"}
+	for _, o := range e.Options {
+		d := o.GetDefElem()
+		value := syntax.DefValue(d)
+		on, isBool := settings.ParseBool(value)
+		if value == "" {
+			on, isBool = true, true
+		}
+		switch name := strings.ToLower(d.Defname); name {
+		case "analyze":
+			if !isBool {
+				return nil, sqlerr.New(sqlerr.InvalidParameter, "EXPLAIN option ANALYZE requires a Boolean value")
+			}
+			opt.analyze = on
+		case "format":
+			opt.format = strings.ToLower(value)
+			if !slices.Contains([]string{"text", "json", "yaml", "xml"}, opt.format) {
+				return nil, sqlerr.New(sqlerr.InvalidParameter, "unrecognized value for EXPLAIN option \"format\": %q", value).At(int(d.Location))
+			}
+		case "costs":
+			if !isBool {
+				return nil, sqlerr.New(sqlerr.InvalidParameter, "EXPLAIN option COSTS requires a Boolean value")
+			}
+			opt.noCosts = !on
+		case "verbose", "timing", "summary", "settings", "buffers", "wal", "generic_plan", "memory", "serialize":
+			// What they ask for is either always shown or does not exist here.
+		default:
+			return nil, sqlerr.New(sqlerr.SyntaxError, "unrecognized EXPLAIN option %q", d.Defname).At(int(d.Location))
+		}
+	}
+	return opt, nil
+}
+
+// runExplain prints the plan; with ANALYZE it runs the statement and adds what
+// was chosen, pruned and scanned, and how long it took.
+func (o *explainPlan) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, params []column.Value) error {
+	defer enterExplain(env, o)()
+	if o.args != nil {
+		params = o.args
+	}
+	if o.mutation != nil {
+		return o.explainWrite(ctx, env, r, p, params)
+	}
+	replan := func(next *stmt.Prepared) error {
+		next.Columns = p.Columns
+		return planExplained(ctx, env, next, o.inner)
+	}
+	if err := env.ReplanWith(p, replan); err != nil {
+		return err
+	}
+	env.BeginWithRunner(ctx, r, p.Text(), o.analyze)
+	bind := func() (plan.Node, error) { return env.BindPlan(r, p, params) }
+	if o.analyze {
+		bind = func() (plan.Node, error) { return env.BindAndAdmit(r, p, params) }
+	}
+	root, err := bind()
+	if err != nil {
+		return err
+	}
+	var extra plan.ExplainOptions
+	var tail []string
+	if o.analyze {
+		if extra, tail, err = analyze(env, r, p, root); err != nil {
+			return err
+		}
+	}
+	return o.setResult(r, p, plan.ExplainTree(root, addPlanDetails(env, r, o, extra)), tail)
+}
+
+// addPlanDetails completes what is told of plans beside what ANALYZE has learnt.
+func addPlanDetails(env *stmt.Env, r *stmt.Execution, o *explainPlan, extra plan.ExplainOptions) plan.ExplainOptions {
+	if r.Hides || o.mutation != nil && env.Authz.Rights().Key() != "" { // estimates and pruning go by all rows
+		return extra
+	}
+	if !o.noCosts {
+		extra.Costs, extra.Statistics = true, env.Statistics
+		if extra.Statistics == nil {
+			extra.Statistics = func(uint32) plan.Statistics { return nil }
+		}
+	}
+	extra.NodeLines = func(n plan.Node) []string {
+		if g, ok := n.(*plan.Gather); ok {
+			return r.Runner.ExplainGather(g)
+		}
+		return nil
+	}
+	learnt := extra.LeafLines
+	extra.LeafLines = func(l *plan.Leaf) []string {
+		lines := slices.Concat(define.RollupsOf(r.Ctx, env, l), vectorIndexesOf(r.Ctx, env, l), r.Runner.Explain(l))
+		if learnt != nil {
+			lines = append(lines, learnt(l)...)
+		}
+		return lines
+	}
+	return extra
+}
+
+// explained makes a description the rows of the result.
+func (o *explainPlan) setResult(r *stmt.Execution, p *stmt.Prepared, tree *plan.Explained, tail []string) error {
+	r.Tag, r.Columns = "EXPLAIN", p.Columns
+	text, err := o.print(tree, tail)
+	if err != nil {
+		return err
+	}
+	b := &column.Batch{N: len(text), Cols: []*column.Vector{column.New(p.Columns[0].Type, len(text))}}
+	for _, line := range text {
+		b.Cols[0].AppendString(line)
+	}
+	r.Batches = []*column.Batch{b}
+	return nil
+}
+
+// print returns the rows of EXPLAIN: a plan, and lines about the execution as a whole.
+func (o *explainPlan) print(tree *plan.Explained, tail []string) ([]string, error) {
+	if o.format == "text" {
+		return append(tree.Text(), tail...), nil
+	}
+	all := append(plan.Properties{{Name: "Plan", Value: tree.Properties()}}, plan.NamedLines(tail)...)
+	switch o.format {
+	case "yaml":
+		return []string{all.YAML()}, nil
+	case "xml":
+		return []string{all.XML()}, nil
+	}
+	text, err := all.JSON()
+	return []string{text}, err
+}
+
+// analyze runs a plan to its end and returns the lines per leaf and at the end.
+func analyze(env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, root plan.Node) (plan.ExplainOptions, []string, error) {
+	start := env.Now()
+	var done operatorStats
+	rows, err := env.RunPlan(r, p, root, rel.Env{OnDone: done.add})
+	if err != nil {
+		return plan.ExplainOptions{}, nil, err
+	}
+	defer rows.Close()
+	n := 0
+	for {
+		b, err := rows.Next()
+		if err != nil {
+			return plan.ExplainOptions{}, nil, err
+		}
+		if b == nil {
+			break
+		}
+		n += b.N
+	}
+	took := env.Now().Sub(start)
+	st := r.Runner.Stats()
+	tail := []string{
+		fmt.Sprintf("Rows: %d", n),
+		fmt.Sprintf("Servers: %d queried, %d responded", st.ServersQueried, st.ServersResponded),
+		fmt.Sprintf("Segments: %d pruned by broker, %d queried, %d pruned by server, %d matched (%d consuming)",
+			st.PrunedByBroker, st.SegmentsQueried, st.SegmentsPruned, st.SegmentsMatched, st.ConsumingMatched),
+		fmt.Sprintf("Documents: %d scanned of %d; entries scanned: %d in filter, %d after",
+			st.DocsScanned, st.TotalDocs, st.EntriesScannedInFilter, st.EntriesScannedPostFilter),
+	}
+	if st.Remote.Segments > 0 {
+		tail = append(tail, "Deep Store: "+st.Remote.String())
+	}
+	tail = append(tail, fmt.Sprintf("Execution Time: %.3f ms", float64(took)/float64(time.Millisecond)))
+	rows.Close() // which tells what the operators did
+	return plan.ExplainOptions{LeafLines: func(l *plan.Leaf) []string { return st.Leaves[l] }, Actual: done.of}, tail, nil
+}
+
+// operatorStats is what the operators of a plan did.
+type operatorStats struct {
+	mu sync.Mutex
+	m  map[plan.Node]rel.Stats
+}
+
+// add implements rel.Env.OnDone. An operator of a subquery is done several times.
+func (a *operatorStats) add(n plan.Node, s rel.Stats) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.m == nil {
+		a.m = map[plan.Node]rel.Stats{}
+	}
+	was := a.m[n]
+	a.m[n] = rel.Stats{Rows: was.Rows + s.Rows, Batches: was.Batches + s.Batches, Time: was.Time + s.Time, PeakBytes: max(was.PeakBytes, s.PeakBytes)}
+}
+
+// of returns what an operator did.
+func (a *operatorStats) of(n plan.Node) (plan.Actual, bool) {
+	s, ok := a.m[n]
+	return plan.Actual{Rows: s.Rows, Time: s.Time, PeakBytes: s.PeakBytes}, ok
+}
+
+// prepareExplainWrite prepares EXPLAIN of a statement that writes. Only with ANALYZE it is carried out.
+func prepareExplainWrite(ctx context.Context, env *stmt.Env, p *stmt.Prepared, opt *explainPlan) error {
+	own, err := env.Prepare(ctx, opt.inner, p.DeclaredTypes)
+	if err != nil {
+		return err
+	}
+	if !own.IsWrite() {
+		return sqlerr.Unsupported("EXPLAIN " + syntax.StatementName(opt.inner.Node))
+	}
+	p.ParamTypes, opt.mutation = own.ParamTypes, own
+	return nil
+}
+
+// explainWrite prints what a statement that writes would do, with ANALYZE after doing it.
+func (o *explainPlan) explainWrite(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, params []column.Value) error {
+	w := o.mutation
+	if w.CatalogVersion != env.Txn.CatalogVersion() {
+		var err error
+		if w, err = env.Prepare(ctx, o.inner, w.ParamTypes); err != nil {
+			return err
+		}
+	}
+	var tail []string
+	if o.analyze {
+		start := env.Now()
+		r.Prepared = w
+		if err := w.Statement.Execute(ctx, env, r, w, params); err != nil {
+			return err
+		}
+		tail = []string{"Rows: " + r.Tag[strings.LastIndexByte(r.Tag, ' ')+1:],
+			fmt.Sprintf("Execution Time: %.3f ms", float64(env.Now().Sub(start))/float64(time.Millisecond))}
+	} else {
+		env.BeginWithRunner(ctx, r, p.Text(), false)
+	}
+	root, err := dml.Explain(env, r, w, params, addPlanDetails(env, r, o, plan.ExplainOptions{}))
+	if err != nil {
+		return err
+	}
+	return o.setResult(r, p, root, tail)
+}
+
+// vectorIndexesOf names the vector index that finds the first rows of a leaf, for EXPLAIN: the answer is then
+// approximate.
+func vectorIndexesOf(ctx context.Context, env *stmt.Env, l *plan.Leaf) []string {
+	n := plan.VectorsOf(l, env.FnContext(ctx).Dialect, env.Settings.ForServers()).First
+	if n == nil {
+		return nil
+	}
+	c, ok := l.VectorIndex(n.Col)
+	if !ok || c.Distance != n.Distance {
+		return nil
+	}
+	return []string{fmt.Sprintf("Vector Index: %s, %v, approximate", l.Cols[n.Col].Name, c.Distance)}
+}

@@ -1,0 +1,106 @@
+package grant
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/broker/authz"
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/ddl"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/object"
+	"github.com/alluviumdb/alluvium/broker/txn"
+	"github.com/alluviumdb/alluvium/internal/access"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// createMask carries out CREATE MASK.
+func createMask(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
+	t, err := findPolicyTable(r.Ctx, env, c.Table)
+	if err != nil {
+		return err
+	}
+	m := c.Mask
+	f, err := object.FieldNamed(t.table, m.Column)
+	if err != nil {
+		return err
+	}
+	p := access.Policy{Name: m.Name, Roles: m.Roles, Except: m.Except, Reads: map[uint32]string{f.ID: f.Name},
+		Mask: &access.Mask{Column: f.ID, Kind: access.MaskKind(m.Kind), Length: m.Length, SQL: m.SQL}}
+	if len(p.Roles) == 0 {
+		p.Roles = []string{access.Public}
+	}
+	for _, name := range slices.Concat(p.Roles, p.Except) {
+		if _, err := roleNamed(env, &pg.RoleSpec{Rolename: name}, true); err != nil {
+			return err
+		}
+	}
+	if err := checkMaskable(t.table, f, p.Mask.Kind); err != nil {
+		return err
+	}
+	if p.Mask.Kind == access.MaskHash {
+		p.Mask.Salt = newSalt(env)
+	}
+	return putPolicy(r.Ctx, env, r, t, nil, &catalog.PolicyDefinition{Policy: p}, authz.MaskText(&p, t.table, true))
+}
+
+// newSalt returns the secret of a new mask. All have the same, so that hashed columns of several tables can be joined.
+func newSalt(env *stmt.Env) string {
+	if env.Authz.Rights().Superuser() { // others could hash whatever they like with it, in a table of their own
+		for _, p := range env.Authz.Rights().Model().Policies(0) {
+			if p.Mask != nil && strings.HasPrefix(p.Mask.Salt, sharedSalt) && env.Authz.Rights().Model().Owner(p.Table) == "" {
+				return p.Mask.Salt
+			}
+		}
+		return sharedSalt + txn.RandomText() + txn.RandomText()
+	}
+	return txn.RandomText() + txn.RandomText()
+}
+
+// sharedSalt begins the secret of the masks that administrators make.
+const sharedSalt = "all"
+
+// checkMaskable refuses a mask that cannot be one of a column.
+func checkMaskable(t *schema.Table, f *schema.Field, kind access.MaskKind) error {
+	switch x := t.Temporal(); {
+	case x != nil && (f.Name == x.ValidFrom || f.Name == x.ValidTo):
+		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot mask a valid time column because FOR VALID_TIME would reveal its values")
+	case kind == access.MaskTruncate && (!f.Type.IsText() || f.Type.List), kind == access.MaskHash && authz.HashText(f.Type, "") == "NULL":
+		return sqlerr.New(sqlerr.DatatypeMismatch, "column %q of type %s cannot be masked AS %s", f.Name, f.Type, strings.ToUpper(string(kind))).
+			WithHint("AS (expression) and AS NULL work for all types.")
+	}
+	return nil
+}
+
+// dropMask carries out DROP MASK.
+func dropMask(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
+	cmd, err := PolicyToDrop(r.Ctx, env, r, c.Table, "mask", c.Mask.Name, c.Mask.MissingOk)
+	if cmd == nil {
+		return err
+	}
+	return object.Apply(r.Ctx, env, r, ddl.DependentObjects, cmd)
+}
+
+// maskCommand is a prepared CREATE MASK or DROP MASK.
+type maskCommand struct{ *sql.Command }
+
+// PrepareMask prepares CREATE MASK or DROP MASK.
+func PrepareMask(p *stmt.Prepared, c *sql.Command) { p.Statement = maskCommand{c} }
+
+// Execute implements stmt.Statement.
+func (m maskCommand) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, _ []column.Value) error {
+	if err := env.Authz.CheckDDL(); err != nil {
+		return err
+	}
+	env.BeginWithRunner(ctx, r, p.Text(), false)
+	if r.Tag = m.Name; m.Name == "DROP MASK" {
+		return dropMask(env, r, m.Command)
+	}
+	return createMask(env, r, m.Command)
+}

@@ -1,0 +1,83 @@
+package grant
+
+import (
+	"context"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/broker/authz"
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/internal/access"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+)
+
+// ChangeOwner gives a table or object to a role.
+func ChangeOwner(ctx context.Context, env *stmt.Env, r *stmt.Execution, o access.Object, spec *pg.RoleSpec) error {
+	rights := env.Authz.Rights()
+	owner, err := roleNamed(env, spec, false)
+	switch {
+	case err != nil && spec.Rolename == "postgres" && rights.Superuser(): // as dumps of PostgreSQL name its administrator
+		r.Notice("NOTICE", sqlerr.SuccessfulCompletion, `role "postgres" does not exist, so the owner is unchanged`)
+		return nil
+	case err != nil:
+		return err
+	case !rights.Owns(o):
+		return authz.NotOwner(o)
+	case !rights.MayBecome(owner):
+		return sqlerr.New(sqlerr.InsufficientPrivilege, "must be able to SET ROLE %q", owner)
+	case !rights.Superuser() && o.Schema != "" && !rights.Model().OfRole(owner).On(rights.Model().Schema(o.Schema), 0).Has(access.Create):
+		return authz.Denied(rights.Model().Schema(o.Schema))
+	}
+	edits := NewACLEdits(env)
+	if u := rights.Model().Role(owner); rights.Model().Owner(o.ID) == "" && o.ID != 0 && (u == nil && !access.Predefined(owner) || u.GetAdmin()) {
+		return nil // it is the administrators' already, and a dump that says so is to change nothing
+	}
+	edits.Of(o).GiveTo(owner)
+	for _, part := range env.Catalog().Objects() { // the sequences that number its rows
+		if part.Kind == catalog.KindSequence && len(part.Uses) > 0 && part.Uses[0] == o.ID {
+			edits.Of(access.Object{Kind: access.Sequence, ID: part.Id}).GiveTo(owner)
+		}
+	}
+	if k := env.Catalog().ByID(o.ID); k != nil && k.Store != nil {
+		edits.Of(access.Object{Kind: access.Table, ID: k.Store.ID}).GiveTo(owner)
+	}
+	return edits.Apply(ctx, r)
+}
+
+// AlterOwner carries out ALTER FUNCTION and ALTER SCHEMA … OWNER TO.
+func AlterOwner(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
+	a := p.Parsed.Node.GetAlterOwnerStmt()
+	tag := "ALTER " + syntax.ObjectTypeName(a.ObjectType)
+	list, err := objectsNamed(ctx, env, a.ObjectType, []*pg.Node{a.Object})
+	switch {
+	case err != nil:
+		return tag, err
+	case list[0].Kind == access.Database:
+		r.Notice("NOTICE", sqlerr.SuccessfulCompletion, "changing the owner of the database has no effect: it always belongs to the administrators")
+		return tag, env.Authz.Require(access.Administer)
+	}
+	return tag, ChangeOwner(ctx, env, r, list[0], a.Newowner)
+}
+
+// AlterAccess carries out an ALTER TABLE of which all parts are about access.
+func AlterAccess(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *catalog.Known, a *pg.AlterTableStmt) error {
+	o, ok := env.Catalog().Protected(catalog.OID(k.ID))
+	edits := NewACLEdits(env)
+	var owner *pg.RoleSpec
+	for _, n := range a.Cmds {
+		switch c := n.GetAlterTableCmd(); {
+		case c.Subtype == pg.AlterTableType_AT_ChangeOwner:
+			owner = c.Newowner
+		case !ok || k.Table == nil:
+			return sqlerr.New(sqlerr.WrongObjectType, "cannot use row-level security on %q because it is not a regular table", a.Relation.Relname)
+		default:
+			authz.RowSecurityChanges[c.Subtype](edits.Of(o))
+		}
+	}
+	if err := edits.Apply(ctx, r); err != nil || owner == nil || !ok {
+		return err
+	}
+	return ChangeOwner(ctx, env, r, o, owner)
+}

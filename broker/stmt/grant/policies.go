@@ -1,0 +1,244 @@
+package grant
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/ddl"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/object"
+	"github.com/alluviumdb/alluvium/internal/access"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// policyTable is a table whose policies are changed.
+type policyTable struct {
+	access.Object
+	table *schema.Table
+}
+
+func findPolicyTable(ctx context.Context, env *stmt.Env, v *pg.RangeVar) (policyTable, error) {
+	o, err := protectedRelation(ctx, env, v, false)
+	if err != nil {
+		return policyTable{}, err
+	}
+	k := env.Catalog().ByID(o.ID)
+	if k == nil || k.Table == nil {
+		return policyTable{}, sqlerr.New(sqlerr.WrongObjectType, "%q is not a table", v.Relname).WithHint("The policies of the underlying tables also apply when they are read through a view.")
+	}
+	return policyTable{o, k.Table}, env.Authz.CheckOwner(o.ID, k.Raw)
+}
+
+// policyNamed returns a policy or mask of a table, nil if it has none of that name.
+func policyNamed(env *stmt.Env, t policyTable, name string) *access.Policy {
+	for _, p := range env.Authz.Rights().Model().Policies(t.ID) {
+		if strings.EqualFold(p.Name, name) {
+			return p
+		}
+	}
+	return nil
+}
+
+// CreatePolicy carries out CREATE POLICY.
+func CreatePolicy(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
+	const tag = "CREATE POLICY"
+	c := p.Parsed.Node.GetCreatePolicyStmt()
+	t, err := findPolicyTable(ctx, env, c.Table)
+	if err != nil {
+		return tag, err
+	}
+	policy := access.Policy{Name: c.PolicyName, Commands: access.AllCommands, Restrictive: !c.Permissive, Using: p.Parsed.Clause("using"), Check: p.Parsed.Clause("check")}
+	if command, ok := access.Named(c.CmdName); ok {
+		policy.Commands = command
+	}
+	if policy.Roles, err = rolesNamed(env, c.Roles, true); err != nil {
+		return tag, err
+	}
+	if err := putPolicy(ctx, env, r, t, nil, &catalog.PolicyDefinition{Policy: policy}, policy.Using, policy.Check); err != nil {
+		return tag, err
+	}
+	if acl, _ := env.Authz.Rights().Model().ACL(t.Object); !acl.RowSecurity {
+		r.Notice("NOTICE", sqlerr.SuccessfulCompletion, fmt.Sprintf("the policy has no effect until you run ALTER TABLE %s ENABLE ROW LEVEL SECURITY", c.Table.Relname))
+	}
+	return tag, nil
+}
+
+// storedPolicy returns a policy that is to be changed.
+func storedPolicy(ctx context.Context, env *stmt.Env, table *pg.RangeVar, name string) (policyTable, *pb.SQLObject, *catalog.PolicyDefinition, error) {
+	t, err := findPolicyTable(ctx, env, table)
+	if err != nil {
+		return t, nil, nil, err
+	}
+	p := policyNamed(env, t, name)
+	if p == nil || p.Mask != nil {
+		return t, nil, nil, sqlerr.New(sqlerr.UndefinedObject, "policy %q for table %q does not exist", name, t.Name)
+	}
+	o, def, err := env.Catalog().Policy(p.ID)
+	return t, o, def, err
+}
+
+// AlterPolicy carries out ALTER POLICY.
+func AlterPolicy(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
+	const tag = "ALTER POLICY"
+	a := p.Parsed.Node.GetAlterPolicyStmt()
+	t, old, def, err := storedPolicy(ctx, env, a.Table, a.PolicyName)
+	if err == nil && len(a.Roles) > 0 {
+		def.Roles, err = rolesNamed(env, a.Roles, true)
+	}
+	if err != nil {
+		return tag, err
+	}
+	using, check := p.Parsed.Clause("using"), p.Parsed.Clause("check")
+	if using+check == "" {
+		return tag, putPolicy(ctx, env, r, t, old, def)
+	}
+	def.Using, def.Check, def.Reads, def.Refs = cmp.Or(using, def.Using), cmp.Or(check, def.Check), nil, nil
+	return tag, putPolicy(ctx, env, r, t, old, def, def.Using, def.Check)
+}
+
+// RenamePolicy carries out ALTER POLICY … RENAME.
+func RenamePolicy(ctx context.Context, env *stmt.Env, r *stmt.Execution, n *pg.RenameStmt) error {
+	t, old, def, err := storedPolicy(ctx, env, n.Relation, n.Subname)
+	if err != nil {
+		return err
+	}
+	def.Name = n.Newname
+	return putPolicy(ctx, env, r, t, old, def)
+}
+
+// putPolicy makes a policy, or with old changes one. texts are the expressions that are new.
+func putPolicy(ctx context.Context, env *stmt.Env, r *stmt.Execution, t policyTable, old *pb.SQLObject, def *catalog.PolicyDefinition, texts ...string) error {
+	switch other := policyNamed(env, t, def.Name); {
+	case other != nil && other.ID != old.GetId():
+		return sqlerr.New(sqlerr.DuplicateObject, "%s for table %q already exists", catalog.PolicyTitle(other), t.Name)
+	case def.Check != "" && (def.Commands == access.Select || def.Commands == access.Delete):
+		return sqlerr.New(sqlerr.SyntaxError, "WITH CHECK cannot be applied to SELECT or DELETE")
+	case def.Using != "" && def.Commands == access.Insert:
+		return sqlerr.New(sqlerr.SyntaxError, "only WITH CHECK expression allowed for INSERT")
+	}
+	rec := object.NewRecorder(env)
+	for _, text := range slices.DeleteFunc(texts, func(text string) bool { return text == "" }) {
+		if err := validateRule(ctx, env, t.table, &def.Policy, text, rec); err != nil {
+			return err
+		}
+	}
+	if err := rec.CheckPermanent(); err != nil {
+		return err
+	}
+	def.Refs = append(def.Refs, rec.Refs...)
+	others := slices.DeleteFunc(object.Uses(def.Refs), func(id uint32) bool { return id == t.ID })
+	next := &pb.SQLObject{
+		Id: old.GetId(), Version: old.GetVersion(), Kind: access.KindPolicy, Name: access.PolicyName(t.ID, def.Name),
+		Uses: append([]uint32{t.ID}, others...), Owner: env.Authz.User,
+	}
+	return object.Put(ctx, env, r, next, def, sqlerr.DuplicateObject)
+}
+
+// validateRule plans an expression of a policy, and notes the columns that it reads.
+func validateRule(ctx context.Context, env *stmt.Env, t *schema.Table, p *access.Policy, text string, names plan.Catalog) error {
+	rule, simple, err := plan.ReadRule(text, t)
+	if err != nil {
+		return err
+	}
+	if p.Reads == nil {
+		p.Reads = map[uint32]string{}
+	}
+	maps.Copy(p.Reads, rule.Reads)
+	rule.What, rule.Catalog, rule.Reads = catalog.PolicyTitle(p), names, p.Reads
+	x, masked := &plan.Restriction{Rows: [][]*plan.RowRule{{rule}}}, uint32(0)
+	if p.Mask != nil {
+		if masked = p.Mask.Column; !simple {
+			return sqlerr.Unsupported("a subquery in a mask")
+		}
+		x = &plan.Restriction{Masks: map[uint32]*plan.RowRule{masked: rule}}
+	}
+	_, err = plan.PrepareRule(env.FnContext(ctx), &plan.Relation{Table: t}, x, masked, nil)
+	return err
+}
+
+// PolicyToDrop returns the command that drops a policy or a mask, as what says; nil if there is nothing to do.
+func PolicyToDrop(ctx context.Context, env *stmt.Env, r *stmt.Execution, table *pg.RangeVar, what, name string, missingOk bool) (*pb.Command, error) {
+	t, err := findPolicyTable(ctx, env, table)
+	if err != nil && !(missingOk && sqlerr.Code(err) == sqlerr.UndefinedTable) {
+		return nil, err
+	}
+	if p := policyNamed(env, t, name); err == nil && p != nil && (p.Mask != nil) == (what == "mask") {
+		return ddl.DropObject(&pb.SQLObject{Id: p.ID}), nil
+	}
+	if !missingOk {
+		return nil, sqlerr.New(sqlerr.UndefinedObject, "%s %q for table %q does not exist", what, name, table.Relname)
+	}
+	r.NoticeSkipped(what, name, false)
+	return nil, nil
+}
+
+// PoliciesWithout returns the commands that take roles out of all policies. One that is for nobody then is dropped.
+func PoliciesWithout(env *stmt.Env, roles []string) (out []*pb.Command, err error) {
+	named := func(role string) bool { return slices.Contains(roles, role) }
+	for _, p := range env.Authz.Rights().Model().Policies(0) {
+		if !slices.ContainsFunc(slices.Concat(p.Roles, p.Except), named) {
+			continue
+		}
+		o, def, err := env.Catalog().Policy(p.ID)
+		if err != nil {
+			return nil, err
+		}
+		cmd := ddl.DropObject(o)
+		if def.Roles, def.Except = slices.DeleteFunc(def.Roles, named), slices.DeleteFunc(def.Except, named); len(def.Roles) > 0 {
+			if cmd, err = ddl.PutObjectCommand(ddl.CopyObject(o, o.Name), def); err != nil {
+				return nil, err
+			}
+		}
+		out = append(out, cmd)
+	}
+	return out, nil
+}
+
+// CheckPolicyColumns refuses to write a column anew that a policy reads. It would be another column then, which no mask hides.
+func CheckPolicyColumns(env *stmt.Env, k *catalog.Known, rewrites []ddl.Rewrite) error {
+	for _, x := range rewrites {
+		i := k.Table.Schema.Index(x.Column)
+		for _, p := range env.Authz.Rights().Model().Policies(k.ID) {
+			if i >= 0 && p.Reads[k.Table.Schema.Fields[i].ID] != "" {
+				return sqlerr.New(sqlerr.FeatureNotSupported, "cannot alter type of a column used in a policy definition").
+					WithDetail("%s of table %s depends on column %q.", catalog.PolicyTitle(p), k.Raw, x.Column).WithHint("Drop it, then create it again for the new type.")
+			}
+		}
+	}
+	return nil
+}
+
+// DropColumnPolicies returns the commands that drop the policies which read a column that is dropped, or without cascade
+// refuses that. The mask of the column itself stays: the past of the table may still have it.
+func DropColumnPolicies(env *stmt.Env, r *stmt.Execution, k *catalog.Known, a *pg.AlterTableStmt, cascade bool) (out []*pb.Command, err error) {
+	policies := env.Authz.Rights().Model().Policies(k.ID)
+	for _, n := range a.Cmds {
+		c := n.GetAlterTableCmd()
+		f, err := object.FieldNamed(k.Table, c.Name)
+		if c.Subtype != pg.AlterTableType_AT_DropColumn || err != nil {
+			continue
+		}
+		for i, p := range policies {
+			if p == nil || p.Reads[f.ID] == "" || p.Mask != nil && p.Mask.Column == f.ID {
+				continue
+			}
+			if !cascade {
+				return nil, sqlerr.New(ddl.DependentObjects, "cannot drop column %s of table %s because %s depends on it", f.Name, k.Raw, catalog.PolicyTitle(p)).
+					WithHint("Use DROP ... CASCADE to drop the dependent objects too.")
+			}
+			r.Notice("NOTICE", sqlerr.SuccessfulCompletion, "drop cascades to "+catalog.PolicyTitle(p))
+			out, policies[i] = append(out, ddl.DropObject(&pb.SQLObject{Id: p.ID})), nil
+		}
+	}
+	return out, nil
+}

@@ -1,0 +1,151 @@
+package history
+
+import (
+	"context"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/broker/authz"
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/object"
+	"github.com/alluviumdb/alluvium/broker/txn"
+	"github.com/alluviumdb/alluvium/internal/access"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// commandNeeds says what the commands about temporal tables take, beside a table that may be read.
+var commandNeeds = map[string]access.Privileges{
+	"ALTER TABLE": access.Operate, "CREATE HOLD": access.Operate, "DROP HOLD": access.Operate, "CREATE TAG": access.Operate, "DROP TAG": access.Operate,
+	"EXPIRE": access.Erase, "ERASE": access.Erase, "ROLLBACK TABLE": access.Operate,
+}
+
+// authorizeCommand refuses a command that the grammar does not know. Those about the rows of a table are for who sees them all.
+func authorizeCommand(ctx context.Context, env *stmt.Env, c *sql.Command) error {
+	rights := env.Authz.Rights()
+	if rights.Can(access.Administer) {
+		return nil
+	}
+	if need := commandNeeds[c.Name]; need != 0 && !(c.Name == "EXPIRE" && c.DryRun) {
+		if err := env.Authz.Require(need); err != nil {
+			return err
+		}
+	}
+	if c.Table == nil || c.Name == "ALTER TABLE" || c.Name == "CREATE TAG" {
+		return nil
+	}
+	k, err := object.RequireRelation(ctx, env, c.Table)
+	if err != nil {
+		return err
+	}
+	o, ok := env.Catalog().Protected(catalog.OID(k.ID))
+	switch {
+	case !ok, c.Name == "VERIFY" && rights.Can(access.Audit):
+	case !rights.ReadsWholly(o), c.Name == "ROLLBACK TABLE" && !rights.On(o, 0).Has(access.AllCommands):
+		return authz.Denied(o)
+	}
+	return nil
+}
+
+// command is a prepared statement about versions of temporal tables, which PostgreSQL's grammar
+// does not know.
+type command struct{ *sql.Command }
+
+// commandHandlers carry them out, by name.
+var commandHandlers = map[string]func(env *stmt.Env, r *stmt.Execution, c *sql.Command) error{
+	"ALTER TABLE":    alterTemporal,
+	"CREATE HOLD":    createHold,
+	"DROP HOLD":      dropHold,
+	"EXPIRE":         expireTable,
+	"ERASE":          eraseFrom,
+	"CREATE TAG":     createTag,
+	"DROP TAG":       dropTag,
+	"ROLLBACK TABLE": rollbackTable,
+	"VERIFY":         verifyTable,
+	"SHOW SNAPSHOT":  showSnapshot,
+}
+
+// commandColumns are those of the commands that only tell something.
+var commandColumns = map[string][]plan.OutCol{"VERIFY": verifyColumns, "SHOW SNAPSHOT": snapshotColumns, "EXPIRE": expireColumns}
+
+// Prepare prepares one of the commands that the package comment lists.
+func Prepare(p *stmt.Prepared, c *sql.Command) {
+	p.Statement, p.Columns = command{c}, commandColumns[c.Name]
+}
+
+// Execute implements writing.
+func (v command) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, _ []column.Value) error {
+	if err := authorizeCommand(ctx, env, v.Command); err != nil {
+		return err
+	}
+	if commandColumns[v.Name] == nil {
+		if err := env.Authz.CheckDDL(); err != nil {
+			return err
+		}
+	}
+	env.BeginWithRunner(ctx, r, p.Text(), false)
+	r.Tag = v.Name
+	return commandHandlers[v.Name](env, r, v.Command)
+}
+
+// temporalTable finds the table of a command.
+func temporalTable(env *stmt.Env, r *stmt.Execution, v *pg.RangeVar) (*schema.Table, error) {
+	k, err := object.RequireRelation(r.Ctx, env, v)
+	switch {
+	case err != nil:
+		return nil, err
+	case k.Table.Temporal() == nil:
+		return nil, sqlerr.New(sqlerr.WrongObjectType, "%q is not a temporal table", v.Relname).At(int(v.Location))
+	}
+	return k.Table, nil
+}
+
+// CommitAt returns the number of the commit that a moment names; the latest for none.
+func CommitAt(env *stmt.Env, r *stmt.Execution, p sql.TimePoint) (uint64, error) {
+	if p.Node == nil {
+		return env.Txn.Head(), nil
+	}
+	table, condition := "commits", sql.Equal(sql.Column("commit"), syntax.CastNode(p.Node, schema.Int64))
+	switch p.Kind {
+	case sql.PointTag:
+		table, condition = "tags", sql.Equal(sql.Column("tag"), syntax.CastNode(p.Node, schema.Text))
+	case sql.PointTime:
+		condition = sql.Op(sql.Column("committed_at"), "<=", syntax.CastNode(p.Node, schema.TimestampTZ))
+	}
+	v, err := env.Scalar(r, sql.Select{
+		Columns: []*pg.Node{syntax.CastNode(sql.Call("max", sql.Column("commit")), schema.Int64)},
+		From:    sql.From(sql.Table("system", table, "")),
+		Where:   []*pg.Node{condition},
+	})
+	if err != nil {
+		return 0, err
+	}
+	if v.Null {
+		return 0, sqlerr.New(sqlerr.UnknownCommit, "commit or tag does not exist").At(int(p.Node.GetAConst().GetLocation())).WithHint("Query system.commits and system.tags to list the existing commits and tags.")
+	}
+	return uint64(v.I), nil
+}
+
+// rollbackTable makes a commit after which the table shows what it did at another one. What came
+// between stays, and can be read as of its own time.
+func rollbackTable(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
+	if env.Txn.DefersCommit() {
+		return sqlerr.New(sqlerr.ActiveTransaction, "ROLLBACK TABLE cannot run inside a transaction block")
+	}
+	t, err := temporalTable(env, r, c.Table)
+	if err != nil {
+		return err
+	}
+	to, err := CommitAt(env, r, c.At)
+	if err != nil {
+		return err
+	}
+	env.Txn.CommitClause = &sql.CommitClause{Message: c.Message}
+	defer func() { env.Txn.CommitClause = nil }()
+	return env.Txn.Apply(r.Ctx, txn.Change{Table: t.ID, Rollback: to})
+}

@@ -1,0 +1,273 @@
+package history
+
+import (
+	"encoding/json"
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+	"time"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/ddl"
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/object"
+	"github.com/alluviumdb/alluvium/broker/txn"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// alterTemporal carries out ALTER TABLE … RETAIN and ALTER TABLE … PARTITION BY.
+func alterTemporal(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
+	k, err := object.RequireRelation(r.Ctx, env, c.Table)
+	if err != nil {
+		return err
+	}
+	if k.Table.Temporal() == nil || k.Object != nil {
+		return sqlerr.New(sqlerr.WrongObjectType, "%q is not a temporal table", c.Table.Relname).At(int(c.Table.Location))
+	}
+	return object.EditTable(r.Ctx, env, r, k, func(t *ddl.Table) error {
+		if err := t.PartitionBy(c.PartitionBy); err != nil {
+			return err
+		}
+		return t.Retain(c.Retain)
+	})
+}
+
+// expireColumns describe what EXPIRE returns: a row that says what the table knows from then on, and what goes.
+var expireColumns = []plan.OutCol{
+	{Name: "earliest_commit", Type: schema.Int64}, {Name: "valid_from", Type: schema.Text}, {Name: "rows", Type: schema.Int64}, {Name: "bytes", Type: schema.Int64}, {Name: "kept_for", Type: schema.Text},
+}
+
+// expireTable carries out EXPIRE: the table forgets what its RETAIN does not ask for. The rows go in the background.
+func expireTable(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
+	t, err := temporalTable(env, r, c.Table)
+	if err != nil {
+		return err
+	}
+	f, err := env.Txn.HistoryPruner("EXPIRE")
+	if err != nil {
+		return err
+	}
+	old, due := f.Horizons(t)
+	if due == nil {
+		return sqlerr.New(sqlerr.ObjectNotInState, "table %q has no history retention period", catalog.BaseName(t.Name)).WithHint("Set one with, for example, ALTER TABLE … RETAIN SYSTEM_TIME '7 years'.")
+	}
+	next := api.NextHorizon(old, due, t.ID, f.Objects())
+	if next == nil {
+		next = old
+	}
+	rows, bytes, err := countExpirable(env, r, t, due)
+	if err != nil {
+		return err
+	}
+	if !c.DryRun {
+		if err := expire(env, r, t, due); err != nil {
+			return err
+		}
+	}
+	out := &column.Batch{N: 1}
+	for _, c := range expireColumns {
+		out.Cols = append(out.Cols, column.New(c.Type, 1))
+	}
+	text := func(col int, v string) {
+		out.Cols[col].Append(column.Value{Type: schema.Text, B: []byte(v), Null: v == ""})
+	}
+	out.Cols[0].Append(column.IntValue(schema.Int64, int64(next.GetCommit())))
+	from := ""
+	if next.GetHasValid() {
+		from = fn.FormatValue(r.FnCtx, column.IntValue(t.ValidType(), next.Valid))
+	}
+	text(1, from)
+	out.Cols[2].Append(column.IntValue(schema.Int64, rows))
+	out.Cols[3].Append(column.IntValue(schema.Int64, bytes))
+	text(4, pinningObjects(next, f.Objects(), t.ID))
+	r.Batches = []*column.Batch{out}
+	return nil
+}
+
+// expire moves the horizon of a table, which is a commit.
+func expire(env *stmt.Env, r *stmt.Execution, t *schema.Table, to *pb.Horizon) error {
+	if env.Txn.DefersCommit() {
+		return sqlerr.New(sqlerr.ActiveTransaction, "EXPIRE cannot run inside a transaction block")
+	}
+	if err := env.Authz.CheckDDL(); err != nil {
+		return err
+	}
+	env.Txn.CommitClause = &sql.CommitClause{Message: "EXPIRE"}
+	defer func() { env.Txn.CommitClause = nil }()
+	return env.Txn.Apply(r.Ctx, txn.Change{Table: t.ID, Horizon: to})
+}
+
+// pinningObjects names the tags and holds because of which a table keeps more than its horizon says.
+func pinningObjects(h *pb.Horizon, objects iter.Seq[*pb.SQLObject], table uint32) string {
+	var names []string
+	for o := range objects {
+		tag, hold := api.Names(o)
+		keeps := func(p *pb.Pin) bool {
+			return tag != nil && (tag.Table == 0 || tag.Table == table) && p.From <= tag.Commit && tag.Commit <= p.To || hold != nil && hold.Table == table && (p.Hold == o.Id || p.Hold == 0 && p.From <= max(hold.From, p.From) && hold.From <= p.To)
+		}
+		if slices.ContainsFunc(h.GetPins(), keeps) {
+			names = append(names, o.Kind+" "+o.Name)
+		}
+	}
+	slices.Sort(names)
+	return strings.Join(names, ", ")
+}
+
+// countExpirable counts the rows that a table would lose with a horizon, and about how many bytes these take.
+func countExpirable(env *stmt.Env, r *stmt.Execution, t *schema.Table, h *pb.Horizon) (rows, bytes int64, err error) {
+	times := sql.Times{System: &sql.TimeClause{Kind: sql.TimeForgotten, From: sql.Version(h.Commit), Current: true}}
+	if h.HasValid {
+		from := fn.FormatValue(&fn.Context{Context: r.Ctx}, column.IntValue(t.ValidType(), h.Valid))
+		times.Valid = &sql.TimeClause{
+			Kind: sql.TimeFromTo,
+			From: sql.TimePoint{Node: syntax.CastNode(sql.String(from), t.ValidType())},
+			To:   sql.TimePoint{Node: sql.String("infinity")},
+		}
+	}
+	var b sql.Builder
+	expired, segments, name, count := b.Alias("expired"), b.Alias("segments"), b.Alias("name"), b.Alias("count")
+	perSegment := sql.Select{
+		Columns: []*pg.Node{sql.As(sql.Column("_segment"), name), sql.As(sql.CountAll(), count)},
+		From:    sql.From(b.WithTimes(env.TableRef(t, ""), times)),
+		GroupBy: []*pg.Node{sql.Column("_segment")},
+	}
+	total := func(x *pg.Node) *pg.Node {
+		return syntax.CastNode(sql.Coalesce(sql.Call("sum", x), sql.Int(0)), schema.Int64)
+	}
+	n := sql.Column(expired, count)
+	size := sql.Op(sql.Op(n, "*", sql.Column(segments, "bytes")), "/", sql.Greatest(sql.Column(segments, "rows"), sql.Int(1)))
+	sameSegment := sql.Equal(sql.Column(segments, "segment_name"), sql.Column(expired, name))
+	row, err := env.FirstRow(r, b.Statement(sql.Select{
+		Columns: []*pg.Node{total(n), total(size)},
+		From:    sql.LeftJoin(perSegment.As(expired), sql.Table("system", "segments", segments), sameSegment),
+	}.Node()))
+	if err != nil || row == nil {
+		return 0, 0, err
+	}
+	return row.Cols[0].Value(0).I, row.Cols[1].Value(0).I, nil
+}
+
+// checkKeyCondition checks a condition of keys: which ones it means must not depend on what else their rows say, nor on when and in
+// which session it is read. Servers read it later on, and so do sessions in which a hold gets in the way.
+func checkKeyCondition(env *stmt.Env, r *stmt.Execution, t *schema.Table, where string) error {
+	var words []string
+	now, foreign := r.FnCtx.NowMicros, false
+	for _, ctx := range []fn.Context{
+		{NowMicros: now}, {NowMicros: now + int64(400*24*time.Hour/time.Microsecond)},
+		{NowMicros: now, Zone: "Asia/Tokyo"}, {NowMicros: now, Styles: fn.Styles{Order: fn.OrderDMY}},
+	} {
+		ctx.Context = r.Ctx
+		leaf, err := plan.FilteredLeafOf(&ctx, t, where)
+		if err != nil {
+			return err
+		}
+		if leaf == nil || leaf.Filter == nil || len(leaf.Joins) > 0 {
+			return sqlerr.New(sqlerr.InvalidParameter, "the condition must filter on the key columns of table %q", catalog.BaseName(t.Name))
+		}
+		for _, c := range leaf.Cols {
+			if !t.Temporal().InKey(c.Name) {
+				return sqlerr.New(sqlerr.InvalidParameter, "the condition references %s, which is not a key column of table %q", c.Name, catalog.BaseName(t.Name)).
+					WithHint("The key is %s.", strings.Join(t.Temporal().Key, ", "))
+			}
+		}
+		words = append(words, plan.ExprString(leaf.Filter))
+		foreign = foreign || plan.AsSessionSays(leaf.Filter) || words[0] != words[len(words)-1] && len(words) > 2
+	}
+	switch {
+	case words[0] != words[1]:
+		return sqlerr.New(sqlerr.InvalidParameter, "the condition must not depend on the current time")
+	case foreign:
+		return sqlerr.New(sqlerr.InvalidParameter, "the condition must not depend on the session's time zone or date style").
+			WithHint("Compare the columns directly with ISO dates such as '2024-01-31', or with timestamps that include a time zone, such as '2024-01-31 09:00+01'.")
+	}
+	return nil
+}
+
+// eraseFrom carries out ERASE FROM: the rows of some keys go from everywhere, whatever is retained.
+func eraseFrom(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
+	if env.Txn.DefersCommit() {
+		return sqlerr.New(sqlerr.ActiveTransaction, "ERASE cannot run inside a transaction block")
+	}
+	t, err := temporalTable(env, r, c.Table)
+	if err != nil {
+		return err
+	}
+	f, err := env.Txn.HistoryPruner("ERASE")
+	if err != nil {
+		return err
+	}
+	written := env.Txn.CommittedRows(t.ID)
+	if err := checkKeyCondition(env, r, t, c.Where); err != nil {
+		return err
+	}
+	for o := range f.Objects() {
+		if _, hold := api.Names(o); hold != nil && hold.Table == t.ID {
+			if err := checkLegalHold(env, r, t, c.Where, o, hold); err != nil {
+				return err
+			}
+		}
+	}
+	if err := f.Undisturbed(r.Ctx, t.ID); err != nil {
+		return err
+	}
+	params, err := json.Marshal(map[string]any{"where": c.Where, "nowMicros": r.FnCtx.NowMicros, "written": written})
+	if err != nil {
+		return err
+	}
+	job := &pb.Command{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: &pb.Job{TableId: t.ID, Parameters: params}}}}
+	res, err := env.Txn.Definer.Define(r.Ctx, &pb.DefineRequest{User: env.Authz.User, Commands: []*pb.Command{job}})
+	if err != nil {
+		return txn.DDLError(err, "55006")
+	}
+	rows, err := f.Erased(r.Ctx, res.Index)
+	if err != nil {
+		return err
+	}
+	r.Tag = fmt.Sprint("ERASE ", rows)
+	return nil
+}
+
+// checkLegalHold refuses to erase keys of which a hold keeps some.
+func checkLegalHold(env *stmt.Env, r *stmt.Execution, t *schema.Table, where string, o *pb.SQLObject, hold *api.Hold) error {
+	var b sql.Builder
+	// events returns the sequence numbers of the rows that satisfy a condition, in which columns have
+	// the names that they had at a point in time.
+	events := func(condition string, names sql.TimePoint) (sql.Select, error) {
+		x, err := b.Expression(condition)
+		table := b.WithTimes(env.TableRef(t, ""), sql.Times{System: &sql.TimeClause{Kind: sql.TimeEvents, From: names}})
+		return sql.Select{Columns: []*pg.Node{sql.Column("_seq")}, From: sql.From(table), Where: []*pg.Node{x}}, err
+	}
+	q, err := events(where, sql.TimePoint{})
+	if err != nil {
+		return err
+	}
+	if hold.Where != "" {
+		heldRows, err := events(hold.Where, sql.Version(hold.Made))
+		if err != nil {
+			return err
+		}
+		left, right := b.Alias("erased"), b.Alias("held")
+		q = sql.Select{
+			Columns: []*pg.Node{sql.Int(1)},
+			From:    []*pg.Node{q.As(left), heldRows.As(right)},
+			Where:   []*pg.Node{sql.Equal(sql.Column(left, "_seq"), sql.Column(right, "_seq"))},
+		}
+	}
+	q.Limit = sql.Int(1)
+	row, err := env.FirstRow(r, b.Statement(q.Node()))
+	if err == nil && row != nil {
+		return LegalHoldError(o, "some of the keys")
+	}
+	return err
+}

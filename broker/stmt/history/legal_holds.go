@@ -1,0 +1,122 @@
+package history
+
+import (
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/ddl"
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/object"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// createHold carries out CREATE HOLD: rows of a table stay, whatever else is said.
+func createHold(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
+	t, err := temporalTable(env, r, c.Table)
+	if err != nil {
+		return err
+	}
+	f, err := env.Txn.HistoryPruner("CREATE HOLD")
+	if err != nil {
+		return err
+	}
+	now, _ := f.Horizons(t)
+	h := &api.Hold{Table: t.ID, Where: c.Where, Made: env.Txn.Head(), From: c.From, To: c.To, Reason: c.Message}
+	if h.From == 0 {
+		h.From = now.GetCommit()
+	}
+	if h.To > 0 && h.To < h.From {
+		return sqlerr.New(sqlerr.InvalidPeriod, "the legal hold cannot end at commit %d because it starts at a later commit", h.To)
+	}
+	if h.Where != "" {
+		if err := checkKeyCondition(env, r, t, h.Where); err != nil {
+			return err
+		}
+	}
+	if err := setHoldPeriod(env, r, c, t, h); err != nil {
+		return err
+	}
+	if env.Catalog().ObjectNamed(catalog.KindHold, c.Tag) != nil {
+		return sqlerr.New(sqlerr.DuplicateObject, "hold %q already exists", c.Tag)
+	}
+	return object.Create(r.Ctx, env, r, catalog.KindHold, object.Name{Raw: c.Tag}, catalog.Definition{Hold: h}, []uint32{t.ID}, sqlerr.DuplicateObject)
+}
+
+// setHoldPeriod notes the valid time that a hold is about.
+func setHoldPeriod(env *stmt.Env, r *stmt.Execution, c *sql.Command, t *schema.Table, h *api.Hold) error {
+	if c.Valid.Node == nil {
+		return nil
+	}
+	var ends [2]int64
+	for i, p := range []sql.TimePoint{c.Valid, c.Until} {
+		if p.Node == nil || p.Kind != sql.PointTime {
+			return sqlerr.New(sqlerr.SyntaxError, "the valid time of a legal hold must have the form FROM a TO b, where a and b are dates or timestamps")
+		}
+		v, err := env.ValueOf(r, syntax.CastNode(p.Node, t.ValidType()))
+		if err != nil {
+			return err
+		}
+		if v.Null {
+			return sqlerr.New(sqlerr.InvalidParameter, "the valid time of a hold must not be null")
+		}
+		ends[i] = v.I
+		if i > 0 {
+			h.Valid += " to "
+		}
+		text, err := validTimeOf(env, r, p.Node, t.ValidType())
+		if err != nil {
+			return err
+		}
+		h.Valid += text
+	}
+	if ends[0] >= ends[1] {
+		return sqlerr.New(sqlerr.InvalidPeriod, "the valid time range of the hold is empty: %s", h.Valid)
+	}
+	h.ValidFrom, h.ValidTo = &ends[0], &ends[1]
+	return nil
+}
+
+// createHeldTag makes a tag together with a hold of its name, which keeps its state.
+func createHeldTag(env *stmt.Env, r *stmt.Execution, c *sql.Command, tag *api.Tag) error {
+	if tag.Table == 0 {
+		return sqlerr.New(sqlerr.SyntaxError, "CREATE TAG … HOLD requires ON and a table name")
+	}
+	if env.Catalog().ObjectNamed(catalog.KindHold, c.Tag) != nil {
+		return sqlerr.New(sqlerr.DuplicateObject, "hold %q already exists", c.Tag)
+	}
+	hold := &api.Hold{Table: tag.Table, Made: env.Txn.Head(), From: tag.Commit, To: tag.Commit, Reason: "tag " + c.Tag}
+	var cmds []*pb.Command
+	for _, o := range []struct {
+		kind string
+		uses []uint32
+		def  catalog.Definition
+	}{{catalog.KindTag, nil, catalog.Definition{Tag: tag}}, {catalog.KindHold, []uint32{tag.Table}, catalog.Definition{Hold: hold}}} {
+		cmd, err := ddl.PutObjectCommand(&pb.SQLObject{Kind: o.kind, Name: c.Tag, Uses: o.uses, Owner: env.Authz.User}, o.def)
+		if err != nil {
+			return err
+		}
+		cmds = append(cmds, cmd)
+	}
+	return object.Apply(r.Ctx, env, r, sqlerr.DuplicateObject, cmds...)
+}
+
+func dropHold(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
+	o := env.Catalog().ObjectNamed(catalog.KindHold, c.Tag)
+	if o == nil || o.Name != c.Tag {
+		return sqlerr.New(sqlerr.UndefinedObject, "hold %q does not exist", c.Tag).WithHint("Query system.holds to list the existing holds.")
+	}
+	return object.Apply(r.Ctx, env, r, ddl.DependentObjects, ddl.DropObject(o))
+}
+
+// LegalHoldError is the error of who wants to take away what a hold keeps.
+func LegalHoldError(o *pb.SQLObject, what string) error {
+	_, hold := api.Names(o)
+	reason := ""
+	if hold != nil {
+		reason = hold.Reason
+	}
+	return sqlerr.New(sqlerr.RowsHeld, "legal hold %q prevents the removal of %s", o.Name, what).WithDetail("Reason for the hold: %s", reason).WithHint("Use DROP HOLD to release the hold.")
+}

@@ -1,0 +1,81 @@
+package history
+
+import (
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/ddl"
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/object"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// createTag names a state of the database, with a valid time or without.
+func createTag(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
+	tag := &api.Tag{Note: c.Message}
+	var err error
+	typ := schema.Unknown
+	if c.Table != nil {
+		t, err := temporalTable(env, r, c.Table)
+		if err != nil {
+			return err
+		}
+		tag.Table, typ = t.ID, t.ValidType()
+	}
+	if c.At.Node == nil {
+		if err := env.Txn.CheckNoPendingCommit(r.Ctx); err != nil {
+			return err
+		}
+	}
+	if tag.Commit, err = CommitAt(env, r, c.At); err != nil {
+		return err
+	}
+	if c.Valid.Node != nil {
+		if c.Valid.Kind != sql.PointTime {
+			return sqlerr.New(sqlerr.SyntaxError, "the valid time of a tag must be a date or timestamp").At(int(c.Valid.Node.GetAConst().GetLocation()))
+		}
+		if tag.Valid, err = validTimeOf(env, r, c.Valid.Node, typ); err != nil {
+			return err
+		}
+	}
+	if env.Catalog().ObjectNamed(catalog.KindTag, c.Tag) != nil {
+		return sqlerr.New(sqlerr.DuplicateObject, "tag %q already exists", c.Tag).WithHint("A tag cannot be moved. Use DROP TAG first to reuse its name.")
+	}
+	if c.Hold {
+		return createHeldTag(env, r, c, tag)
+	}
+	return object.Create(r.Ctx, env, r, catalog.KindTag, object.Name{Raw: c.Tag}, catalog.Definition{Tag: tag}, nil, sqlerr.DuplicateObject)
+}
+
+// validTimeOf returns the valid time of a tag as text that means the same in all sessions. One that is
+// made on no table keeps the type that its time has: a date is the same day everywhere.
+func validTimeOf(env *stmt.Env, r *stmt.Execution, x *pg.Node, typ schema.Type) (string, error) {
+	typed := x
+	if typ != schema.Unknown {
+		typed = syntax.CastNode(x, typ)
+	}
+	v, err := env.ValueOf(r, typed)
+	if err == nil && !v.Null && (!v.Type.IsTime() || v.Type.ID == schema.TypeTime) {
+		v, err = env.ValueOf(r, syntax.CastNode(x, schema.Timestamp))
+	}
+	switch {
+	case err != nil:
+		return "", err
+	case v.Null:
+		return "", sqlerr.New(sqlerr.InvalidParameter, "the valid time of a tag must not be null")
+	}
+	return fn.FormatValue(&fn.Context{Context: r.Ctx}, v), nil
+}
+
+func dropTag(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
+	o := env.Catalog().ObjectNamed(catalog.KindTag, c.Tag)
+	if o == nil || o.Name != c.Tag {
+		return sqlerr.New(sqlerr.UnknownCommit, "tag %q does not exist", c.Tag)
+	}
+	return object.Apply(r.Ctx, env, r, ddl.DependentObjects, ddl.DropObject(o))
+}

@@ -1,0 +1,315 @@
+package history
+
+import (
+	"bytes"
+	"fmt"
+	"math"
+	"slices"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/txn"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/rowblock"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// verifyColumns describe what VERIFY returns: a row for each commit of the table.
+var verifyColumns = []plan.OutCol{{Name: "commit", Type: schema.Int64}, {Name: "rows", Type: schema.Int64}, {Name: "state", Type: schema.Text}}
+
+// What VERIFY says of a commit.
+const (
+	verified        = "ok"
+	brokenChain     = "commit record does not match the previous record in the hash chain"
+	otherRows       = "rows do not match the digest recorded at commit"
+	changedColumns  = "only the commit record was verified: the commit changed columns"
+	withoutContents = "only the commit record was verified: its rows have no digest"
+	partlyGone      = "ok, excluding %d removed rows"
+	partlyChecked   = "%d rows were removed: run VERIFY on all commits to verify the remaining rows"
+)
+
+// verifyTable carries out VERIFY: it makes the chain of hashes of all commits anew, and compares the rows
+// of the table with the digests in it.
+func verifyTable(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
+	t, err := temporalTable(env, r, c.Table)
+	if err != nil {
+		return err
+	}
+	log := env.Txn.Writer
+	if log == nil {
+		return sqlerr.Unsupported("VERIFY on this server")
+	}
+	for attempt := 1; ; attempt++ {
+		v, err := verify(env, r, t, c, log)
+		if err != nil {
+			return err
+		}
+		if v.proven && !v.missing || attempt == verifyAttempts {
+			r.Batches = []*column.Batch{v.out}
+			return nil
+		}
+	}
+}
+
+// verifyAttempts is how often a table is read again whose rest is not what was told: rows may go meanwhile.
+const verifyAttempts = 3
+
+// verify checks the commits that a command names.
+func verify(env *stmt.Env, r *stmt.Execution, t *schema.Table, c *sql.Command, log txn.CommitLog) (*verification, error) {
+	v := &verification{table: t, out: &column.Batch{}}
+	for _, c := range verifyColumns {
+		v.out.Cols = append(v.out.Cols, column.New(c.Type, 0))
+	}
+	var before []byte
+	version, own := uint32(1), log.OwnCommits(t.ID)
+	for x, err := range log.Commits(r.Ctx) {
+		if err != nil {
+			return nil, err
+		}
+		intact := bytes.Equal(api.CommitHash(before, x), x.Hash)
+		before = x.Hash
+		for _, tc := range x.Tables {
+			if !own(tc.TableId, x.Number) {
+				continue
+			}
+			if x.Number >= c.From && (c.To == 0 || x.Number <= c.To) {
+				v.todo = append(v.todo, checkedCommit{x.Number, tc, intact, tc.SchemaVersion != version})
+			}
+			version = tc.SchemaVersion
+			if tc.Removal.GetRows() > 0 {
+				v.removal, v.removedEnd = tc.Removal, max(v.removedEnd, tc.Removal.End)
+			}
+		}
+	}
+	for len(v.todo) > 0 {
+		if err := v.read(env, r, log); err != nil {
+			return nil, err
+		}
+	}
+	v.checkRest(c.From <= 1 && c.To == 0)
+	return v, nil
+}
+
+type checkedCommit struct {
+	number uint64
+	*pb.TableCommit
+	intact  bool // its record
+	changed bool // it has changed the columns, perhaps between its rows
+}
+
+// verification compares rows, which come in the order of their numbers, with digests.
+type verification struct {
+	table *schema.Table
+	todo  []checkedCommit
+	// block is the one at hand, of the first of todo, and first the number of its first row.
+	block   int
+	first   uint64
+	rows    *column.Batch // of that block, so far
+	wrong   bool          // an earlier block of the commit
+	removed uint64        // rows of the commit, so far
+	out     *column.Batch
+
+	// removal tells of the latest rows that have gone, nil for none. left is the digest of what is left of the
+	// commit at hand, rest that of all commits of which rows have gone: of how many, partly has by row of out.
+	removal *pb.Removal
+	// removedEnd is the number from which on no row has ever gone, and after how many rows of the block at hand have
+	// such numbers.
+	removedEnd, after uint64
+	left              rowblock.Leftover
+	rest              []byte
+	partly            map[int]uint64
+	proven            bool // the rest is what was told
+	missing           bool // rows are missing that have not gone, or had not when the commits were read
+}
+
+// read checks the commits up to the next one whose rows were written with other columns.
+func (v *verification) read(env *stmt.Env, r *stmt.Execution, log txn.CommitLog) error {
+	version := v.todo[0].SchemaVersion
+	n := slices.IndexFunc(v.todo, func(c checkedCommit) bool { return c.SchemaVersion != version })
+	if n < 0 {
+		n = len(v.todo)
+	}
+	rest := v.todo[n:]
+	v.todo, v.first = v.todo[:n], v.todo[0].FirstSeq
+	defer func() { v.todo = rest }()
+	if v.first == v.todo[n-1].EndSeq {
+		v.reach(math.MaxUint64)
+		return nil
+	}
+	parsed, err := v.query(env, log)
+	if err != nil {
+		return err
+	}
+	q, err := env.Prepare(r.Ctx, parsed, nil)
+	if err != nil {
+		return err
+	}
+	err = env.ForEachBatch(r, q, nil, func(b *column.Batch) error {
+		for from := 0; from < b.N; {
+			from += v.take(b, from)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	v.reach(math.MaxUint64)
+	return nil
+}
+
+// query reads the rows of the commits as they were written: with the columns of then. Their numbers stand
+// behind.
+func (v *verification) query(env *stmt.Env, log txn.CommitLog) (*sql.Statement, error) {
+	then, err := log.TableThen(v.table.ID, v.todo[0].number)
+	if err != nil {
+		return nil, err
+	}
+	var b sql.Builder
+	events := sql.Times{System: &sql.TimeClause{Kind: sql.TimeEvents, From: sql.Version(v.todo[0].number)}}
+	seq, end := sql.Column("_seq"), v.todo[len(v.todo)-1].EndSeq
+	q := sql.Select{
+		From:    sql.From(b.WithTimes(env.TableRef(v.table, ""), events)),
+		Where:   []*pg.Node{sql.Op(seq, ">=", sql.Int(int64(v.first))), sql.Op(seq, "<", sql.Int(int64(end)))},
+		OrderBy: []*pg.Node{seq},
+	}
+	for _, f := range then.Shown().Schema.Fields {
+		q.Columns = append(q.Columns, sql.Column(f.Name))
+	}
+	q.Columns = append(q.Columns, sql.Column("_op"), seq)
+	return syntax.Unguarded(b.Statement(q.Node())), nil
+}
+
+// reach ends the blocks, and commits, whose rows have numbers below one.
+func (v *verification) reach(seq uint64) {
+	for len(v.todo) > 0 {
+		c := &v.todo[0]
+		if v.block == len(c.Blocks) {
+			v.end()
+			continue
+		}
+		b := c.Blocks[v.block]
+		if seq < v.first+b.Rows {
+			return
+		}
+		v.compare(b)
+		v.rows, v.after, v.first = nil, 0, v.first+b.Rows
+		v.block++
+	}
+}
+
+// compare looks whether the rows at hand are those of a block, or what is left of them.
+func (v *verification) compare(b *pb.CommitBlock) {
+	there := uint64(0)
+	if v.rows != nil {
+		there = uint64(v.rows.N)
+	}
+	switch {
+	case there == b.Rows:
+		v.wrong = v.wrong || b.Rows > 0 && !rowblock.HasDigest(v.rows, b.Digest)
+	case v.removal == nil:
+		v.wrong, v.missing = true, true
+	case v.first+b.Rows > v.removedEnd && v.after < v.first+b.Rows-max(v.first, v.removedEnd):
+		v.wrong, v.missing = true, true // nobody has told that these rows went
+	default:
+		v.removed += b.Rows - there
+	}
+}
+
+// checkRest compares what is left of blocks of which rows have gone with what was told when they went. whole
+// tells that all commits were read.
+func (v *verification) checkRest(whole bool) {
+	v.proven = !whole || bytes.Equal(v.rest, v.removal.GetRest())
+	if len(v.partly) == 0 {
+		return
+	}
+	states := column.New(schema.Text, v.out.N)
+	for i := range v.out.N {
+		switch gone, partly := v.partly[i]; {
+		case !partly:
+			states.AppendFrom(v.out.Cols[2], i)
+		case !whole:
+			states.AppendString(fmt.Sprintf(partlyChecked, gone))
+		case v.proven:
+			states.AppendString(fmt.Sprintf(partlyGone, gone))
+		default:
+			states.AppendString(otherRows)
+		}
+	}
+	v.out.Cols[2] = states
+}
+
+// take adds rows of a batch to the block that they are of, and returns how many.
+func (v *verification) take(b *column.Batch, from int) int {
+	values := len(b.Cols) - 1
+	numbers := b.Cols[values]
+	seq := func(i int) uint64 { return uint64(numbers.Value(i).I) }
+	v.reach(seq(from))
+	if len(v.todo) == 0 {
+		return b.N - from
+	}
+	if v.rows == nil {
+		v.rows = &column.Batch{}
+		for _, c := range b.Cols[:values] {
+			v.rows.Cols = append(v.rows.Cols, column.New(c.Type, 0))
+		}
+	}
+	end, to := v.first+v.todo[0].Blocks[v.block].Rows, from+1
+	for to < b.N && seq(to) < end {
+		to++
+	}
+	written := &column.Batch{N: b.N, Cols: b.Cols[:values]}
+	part := written.Slice(from, to)
+	v.rows.Extend(part)
+	for i := part.N - 1; v.removal != nil && i >= 0 && seq(from+i) >= v.removedEnd; i-- {
+		v.after++
+	}
+	below := 0
+	for below < part.N && seq(from+below) < v.removal.GetEnd() {
+		below++
+	}
+	if below > 0 {
+		v.left.First = v.todo[0].FirstSeq
+		v.left.Add(part.Slice(0, below), func(i int) uint64 { return seq(from + i) })
+	}
+	return to - from
+}
+
+// end notes what is found of the first commit.
+func (v *verification) end() {
+	c := v.todo[0]
+	if v.removed > 0 {
+		v.rest = rowblock.Join(v.rest, v.left.Sum())
+	}
+	v.left = rowblock.Leftover{}
+	state := verified
+	switch {
+	case !c.intact:
+		state = brokenChain
+	case len(c.Blocks) > 0 && len(c.Blocks[0].Digest) == 0:
+		state = withoutContents
+	case v.wrong && c.changed:
+		state = changedColumns
+	case v.wrong:
+		state = otherRows
+	case v.removed > 0:
+		if v.partly == nil {
+			v.partly = map[int]uint64{}
+		}
+		v.partly[v.out.N] = v.removed
+	}
+	v.out.Cols[0].Append(column.IntValue(schema.Int64, int64(c.number)))
+	v.out.Cols[1].Append(column.IntValue(schema.Int64, int64(c.EndSeq-c.FirstSeq)))
+	v.out.Cols[2].AppendString(state)
+	v.out.N++
+	v.todo, v.block, v.rows, v.after, v.wrong, v.removed = v.todo[1:], 0, nil, 0, false, 0
+	if len(v.todo) > 0 {
+		v.first = v.todo[0].FirstSeq
+	}
+}

@@ -1,0 +1,65 @@
+package history
+
+import (
+	"math"
+	"slices"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/rowblock"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// TestVerificationNamesTheCommit: rows that are missing, changed or there twice are a fault of their own
+// commit, and of no other.
+func TestVerificationNamesTheCommit(t *testing.T) {
+	rows := func(seqs ...int64) *column.Batch {
+		b := &column.Batch{N: len(seqs), Cols: []*column.Vector{column.New(schema.Int64, 0), column.New(schema.Int64, 0)}}
+		for _, seq := range seqs {
+			b.Cols[0].Append(column.IntValue(schema.Int64, seq*10))
+			b.Cols[1].Append(column.IntValue(schema.Int64, seq))
+		}
+		return b
+	}
+	var removal *pb.Removal
+	f := func(found *column.Batch, want ...string) {
+		t.Helper()
+		v := verification{out: &column.Batch{}, removal: removal, removedEnd: removal.GetEnd()}
+		for _, c := range verifyColumns {
+			v.out.Cols = append(v.out.Cols, column.New(c.Type, 0))
+		}
+		for i := range int64(3) { // each has two blocks of two rows
+			c := &pb.TableCommit{FirstSeq: uint64(4 * i), EndSeq: uint64(4*i + 4)}
+			for _, first := range []int64{4 * i, 4*i + 2} {
+				b := rows(first, first+1)
+				c.Blocks = append(c.Blocks, &pb.CommitBlock{Rows: 2, Digest: rowblock.Digest(&column.Batch{N: 2, Cols: b.Cols[:1]})})
+			}
+			v.todo = append(v.todo, checkedCommit{number: uint64(i + 1), TableCommit: c, intact: true})
+		}
+		for from := 0; from < found.N; {
+			from += v.take(found, from)
+		}
+		v.reach(math.MaxUint64)
+		var got []string
+		for i := range v.out.N {
+			got = append(got, string(v.out.Cols[2].Bytes(i)))
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("%q, want %q", got, want)
+		}
+	}
+	f(rows(0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11), verified, verified, verified)
+	f(rows(0, 1, 2, 3, 8, 9, 10, 11), verified, otherRows, verified)
+	f(rows(0, 1, 2, 3, 4, 6, 7, 8, 9, 10, 11), verified, otherRows, verified)
+	f(rows(0, 1, 2, 3, 4, 5, 5, 6, 7, 8, 9, 10, 11), verified, otherRows, verified)
+	f(rows(0, 1), otherRows, otherRows, otherRows)
+	other := rows(0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11)
+	other.Cols[0].Int64s[7]++
+	f(other, verified, otherRows, verified)
+	f(rows(), otherRows, otherRows, otherRows)
+	removal = &pb.Removal{Rows: 2, End: 5} // whether the right ones went the digest of the rest tells
+	f(rows(0, 1, 4, 5, 6, 7, 8, 9, 10, 11), verified, verified, verified)
+	f(rows(0, 1, 5, 6, 7, 8, 9), verified, verified, otherRows)
+	f(rows(0, 1, 6, 7, 8, 9, 10, 11), verified, otherRows, verified)
+}

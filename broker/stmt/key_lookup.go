@@ -1,0 +1,146 @@
+package stmt
+
+import (
+	"slices"
+	"strings"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// KeyLookup is a prepared query for the rows of a table that have one of some keys.
+type KeyLookup struct {
+	query *Prepared
+	Keys  *column.Batch // of the execution at hand, and their places
+}
+
+// lookupID names the lookup of rows by some columns of a table.
+type lookupID struct {
+	table   *schema.Table
+	columns string
+}
+
+// maxLookups bounds the lookups that a session keeps.
+const maxLookups = 64
+
+// lookupBy returns the lookup by some columns, which the session keeps while the table stays as it is.
+func (env *Env) lookupBy(r *Execution, t *schema.Table, columns []string) (*KeyLookup, error) {
+	id := strings.Join(columns, "\x00")
+	if l := env.CachedLookup(t, id); l != nil {
+		return l, nil
+	}
+	l := &KeyLookup{}
+	var b sql.Builder
+	table := b.Alias("table")
+	v, where := KeyRelation(&b, t, table, columns, &l.Keys)
+	q := sql.Select{
+		Columns: []*pg.Node{syntax.InternalColumn(table, "_segment"), syntax.InternalColumn(table, "_row"), AddColumn(&b, v, schema.Int64)},
+		From:    sql.From(env.TableRef(t, table), VirtualRef(v.Name)),
+		Where:   where,
+	}
+	return env.PrepareLookup(r, t, id, l, b.Statement(q.Node()), v)
+}
+
+// CachedLookup returns a lookup that the session has, nil if it has none or definitions have changed.
+func (env *Env) CachedLookup(t *schema.Table, id string) *KeyLookup {
+	if l := env.lookups[lookupID{t, id}]; l != nil && l.query.CatalogVersion == env.Txn.CatalogVersion() {
+		return l
+	}
+	return nil
+}
+
+// PrepareLookup prepares the query of a lookup, in which v has the keys, and keeps it.
+func (env *Env) PrepareLookup(r *Execution, t *schema.Table, id string, l *KeyLookup, parsed *sql.Statement, v *plan.Virtual) (*KeyLookup, error) {
+	q, err := env.PlanIn(r.Ctx, syntax.Unguarded(parsed), nil, true, WithVirtual(env.Catalog().In(env.Settings.SearchPath()), v))
+	if err != nil {
+		return nil, err
+	}
+	l.query = &Prepared{Parsed: parsed, Query: q, Columns: q.Columns, CatalogVersion: env.Txn.CatalogVersion(), keyLookup: true}
+	if len(env.lookups) >= maxLookups {
+		clear(env.lookups)
+	}
+	if env.lookups == nil {
+		env.lookups = map[lookupID]*KeyLookup{}
+	}
+	env.lookups[lookupID{t, id}] = l
+	return l, nil
+}
+
+// KeyRelation returns a relation of the rows that keys points to, which are values of some columns of
+// a table, and the conditions that join it to the table under its alias.
+func KeyRelation(b *sql.Builder, t *schema.Table, alias string, columns []string, keys **column.Batch) (*plan.Virtual, []*pg.Node) {
+	v, where := BatchRelation(b, keys), make([]*pg.Node, len(columns))
+	for i, c := range columns {
+		where[i] = sql.Equal(syntax.InternalColumn(alias, c), AddColumn(b, v, t.Schema.Fields[t.Schema.Index(c)].Type))
+	}
+	return v, where
+}
+
+// BatchRelation returns a relation of the batch that rows points to when the query runs. AddColumn
+// declares its columns.
+func BatchRelation(b *sql.Builder, rows **column.Batch) *plan.Virtual {
+	return &plan.Virtual{Schema: catalog.TempSchema, Name: b.Alias("rows"), Batches: OneBatch(rows)}
+}
+
+// AddColumn declares the next column of a BatchRelation and returns a reference to it.
+func AddColumn(b *sql.Builder, v *plan.Virtual, typ schema.Type) *pg.Node {
+	name := b.Alias("column")
+	v.Cols = append(v.Cols, plan.OutCol{Name: name, Type: typ})
+	return syntax.InternalColumn(v.Name, name)
+}
+
+// OneBatch gives the rows that b points to when they are asked for.
+func OneBatch(b **column.Batch) func(*fn.Context, []int) func() (*column.Batch, error) {
+	return func(*fn.Context, []int) func() (*column.Batch, error) {
+		rows := *b
+		return func() (*column.Batch, error) {
+			out := rows
+			rows = nil
+			return out, nil
+		}
+	}
+}
+
+// LookUpKeys calls f with each row of a table that has, in some columns, the values of one of n rows: with
+// where it is, and the number of that one. What the transaction has gathered and not staged is not
+// looked at.
+func (env *Env) LookUpKeys(r *Execution, t *schema.Table, columns []string, values []*column.Vector, n int, f func(segment []byte, row int64, place int) error) error {
+	l, err := env.lookupBy(r, t, columns)
+	if err != nil {
+		return err
+	}
+	return env.RunLookup(r, l, values, n, f)
+}
+
+// RunLookup runs a lookup for the values of n rows.
+func (env *Env) RunLookup(r *Execution, l *KeyLookup, values []*column.Vector, n int, f func(segment []byte, row int64, place int) error) error {
+	places := column.New(schema.Int64, n)
+	for i := range n {
+		places.Append(column.IntValue(schema.Int64, int64(i)))
+	}
+	l.Keys = &column.Batch{N: n, Cols: append(slices.Clone(values), places)}
+	defer func() { l.Keys = nil }()
+	rows, err := env.Query(r, l.query, nil)
+	if err != nil {
+		return err
+	}
+	defer rows.Close()
+	for {
+		b, err := rows.Next()
+		if err != nil || b == nil {
+			return err
+		}
+		for i := range b.N {
+			if err := f(b.Cols[0].Value(i).B, b.Cols[1].Value(i).I, int(b.Cols[2].Value(i).I)); err != nil {
+				return err
+			}
+		}
+	}
+}

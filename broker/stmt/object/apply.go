@@ -1,0 +1,86 @@
+package object
+
+import (
+	"bytes"
+	"context"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/ddl"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+)
+
+// Apply carries out commands, or makes them part of the open transaction. whenTaken is the
+// SQLSTATE of a conflict, such as a name that somebody else has taken meanwhile.
+func Apply(ctx context.Context, env *stmt.Env, r *stmt.Execution, whenTaken string, cmds ...*pb.Command) error {
+	if cmds = env.Txn.ApplyTempViewDDL(cmds); len(cmds) == 0 {
+		return nil
+	}
+	if err := env.Authz.CheckDDL(cmds...); err != nil {
+		return err
+	}
+	return env.Txn.ApplyDDL(ctx, whenTaken, cmds, func(w string) { r.Notice("NOTICE", sqlerr.SuccessfulCompletion, w) })
+}
+
+// Create makes an object of the cluster's state.
+func Create(ctx context.Context, env *stmt.Env, r *stmt.Execution, kind string, at Name, definition any, uses []uint32, whenTaken string) error {
+	return Put(ctx, env, r, &pb.SQLObject{Kind: kind, Name: at.Raw, Uses: uses, Owner: env.Authz.User}, definition, whenTaken)
+}
+
+// Put makes an object, or changes the one with its id and version.
+func Put(ctx context.Context, env *stmt.Env, r *stmt.Execution, o *pb.SQLObject, definition any, whenTaken string) error {
+	cmd, err := ddl.PutObjectCommand(o, definition)
+	if err != nil {
+		return err
+	}
+	return Apply(ctx, env, r, whenTaken, cmd)
+}
+
+func ReportNotices(r *stmt.Execution, t *ddl.Table) {
+	for _, n := range t.Notices {
+		r.Notice("NOTICE", sqlerr.SuccessfulCompletion, n)
+	}
+	t.Notices = nil
+}
+
+// EditCommand returns the command that changes the definition of a table, nil when nothing changes.
+// A document that stays as it is is not sent: a new schema would begin new segments.
+func EditCommand(env *stmt.Env, r *stmt.Execution, k *catalog.Known, change func(*ddl.Table) error) (*pb.Command, error) {
+	t, err := ddl.Open(k.Table)
+	if err != nil {
+		return nil, err
+	}
+	t.LooseKeys = !env.Settings.Bool("enforce_constraints")
+	schemaBefore, configBefore, err := t.Documents()
+	if err == nil {
+		err = change(t)
+	}
+	ReportNotices(r, t)
+	if err != nil {
+		return nil, err
+	}
+	c := &pb.ChangeTable{TableId: k.ID, ExpectedVersion: k.Table.Version, Renamed: t.Renamed, Change: "by SQL"}
+	if c.SchemaJson, c.ConfigJson, err = t.Documents(); err != nil {
+		return nil, err
+	}
+	if bytes.Equal(c.SchemaJson, schemaBefore) && len(t.Renamed) == 0 {
+		c.SchemaJson = nil
+	}
+	if bytes.Equal(c.ConfigJson, configBefore) {
+		c.ConfigJson = nil
+	}
+	if c.SchemaJson == nil && c.ConfigJson == nil {
+		return nil, nil
+	}
+	return &pb.Command{Body: &pb.Command_ChangeTable{ChangeTable: c}}, nil
+}
+
+// EditTable changes the definition of a table.
+func EditTable(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *catalog.Known, change func(*ddl.Table) error) error {
+	cmd, err := EditCommand(env, r, k, change)
+	if err != nil || cmd == nil {
+		return err
+	}
+	return Apply(ctx, env, r, sqlerr.SerializationFailure, cmd)
+}

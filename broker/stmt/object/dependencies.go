@@ -1,0 +1,85 @@
+package object
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// Recorder is a catalog that keeps what it was asked for and what that meant: a definition
+// then goes on to mean it, whatever is renamed.
+type Recorder struct {
+	plan.Catalog
+	known        func(oid uint32) *catalog.Known
+	Refs         []catalog.Ref
+	TempRelation string // a relation that only this session has, "" for none
+}
+
+// CheckPermanent refuses definitions that others could not read.
+func (c *Recorder) CheckPermanent() error {
+	if c.TempRelation == "" {
+		return nil
+	}
+	return sqlerr.Unsupported("a permanent view, function or policy that references temporary relation " + c.TempRelation)
+}
+
+// Relation implements plan.Catalog.
+func (c *Recorder) Relation(ctx context.Context, schemaName, name string, quoted bool) (*plan.Relation, error) {
+	rel, err := c.Catalog.Relation(ctx, schemaName, name, quoted)
+	if rel == nil || err != nil {
+		return rel, err
+	}
+	ref := catalog.Ref{Schema: schemaName, Name: name}
+	if k := c.known(rel.OID); k != nil {
+		if k.ID >= catalog.FirstTempID {
+			c.TempRelation = name
+		}
+		ref.ID = k.ID
+		if k.Table != nil {
+			if _, own := schema.SplitSchema(k.Table.Name); !strings.EqualFold(own, name) {
+				_, ref.Half = schema.SplitTableName(strings.ToUpper(name))
+			}
+			for i := range k.Table.Schema.Fields {
+				f := &k.Table.Schema.Fields[i]
+				ref.Columns = append(ref.Columns, catalog.RefColumn{ID: f.ID, Name: f.Name})
+			}
+		}
+	}
+	if !slices.ContainsFunc(c.Refs, func(r catalog.Ref) bool { return r.Schema == schemaName && r.Name == name }) {
+		c.Refs = append(c.Refs, ref)
+	}
+	return rel, nil
+}
+
+// Functions implements plan.Catalog.
+func (c *Recorder) Functions(schemaName, name string) []*plan.Function {
+	list := c.Catalog.Functions(schemaName, name)
+	for _, f := range list {
+		ref := catalog.Ref{Schema: schemaName, Name: name, ID: catalog.ObjectID(f.OID)}
+		if !slices.ContainsFunc(c.Refs, func(r catalog.Ref) bool { return r.ID == ref.ID }) {
+			c.Refs = append(c.Refs, ref)
+		}
+	}
+	return list
+}
+
+// Uses are the ids of what a definition cannot be without.
+func Uses(refs []catalog.Ref) (out []uint32) {
+	for _, r := range refs {
+		if r.ID != 0 && !slices.Contains(out, r.ID) {
+			out = append(out, r.ID)
+		}
+	}
+	return out
+}
+
+func NewRecorder(env *stmt.Env) *Recorder {
+	c := env.Catalog()
+	return &Recorder{Catalog: c.In(env.Settings.SearchPath()), known: func(oid uint32) *catalog.Known { return c.ByID(catalog.ObjectID(oid)) }}
+}

@@ -1,0 +1,164 @@
+package object
+
+import (
+	"context"
+	"strings"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/ddl"
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// FieldNamed finds a column by a name as the parser has folded it.
+func FieldNamed(t *schema.Table, name string) (*schema.Field, error) {
+	if i, _ := t.Schema.Lookup(name, name != strings.ToLower(name)); i >= 0 {
+		return &t.Schema.Fields[i], nil
+	}
+	return nil, sqlerr.New(sqlerr.UndefinedColumn, "column %q of relation %q does not exist", name, catalog.BaseName(t.Name))
+}
+
+// Name is where a new relation, function or other object is to be.
+type Name struct {
+	Raw    string // name with the schema, as the state has it
+	Base   string
+	Schema string
+}
+
+func (p Name) String() string { return p.Base }
+
+// ResolveNewName resolves the name of what is to be made.
+func ResolveNewName(env *stmt.Env, schemaName, name string, loc int) (Name, error) {
+	if schemaName == "" {
+		schemaName = schema.PublicSchema
+		for _, p := range env.Settings.SearchPath() {
+			if _, ok := env.Catalog().LookupRegnamespace(syntax.QuoteIdent(p)); ok && p != "pg_catalog" {
+				schemaName = p
+				break
+			}
+		}
+	}
+	switch _, known := env.Catalog().LookupRegnamespace(syntax.QuoteIdent(schemaName)); {
+	case schemaName == "pg_temp":
+		return Name{}, sqlerr.Unsupported("creating this kind of object in schema pg_temp").At(loc)
+	case !known:
+		return Name{}, sqlerr.New(sqlerr.InvalidSchemaName, "schema %q does not exist", schemaName).At(loc)
+	case catalog.IsSystemSchema(schemaName):
+		return Name{}, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to create %q", schemaName+"."+name).At(loc).
+			WithDetail("System catalog modifications are currently disallowed.")
+	}
+	p := Name{Raw: schema.JoinSchema(schemaName, name), Base: name, Schema: schemaName}
+	if err := schema.CheckTableName(p.Raw); err != nil || strings.Contains(name, ".") {
+		return p, sqlerr.New(ddl.InvalidTableName, "invalid name %q: %v", name, err).At(loc)
+	}
+	return p, nil
+}
+
+// Signature is the name of a function with the types of its parameters, which tell those of
+// one name apart.
+func Signature(raw string, args []catalog.Column) string {
+	types := make([]string, len(args))
+	for i, a := range args {
+		types[i] = a.Type
+	}
+	return raw + "(" + strings.Join(types, ",") + ")"
+}
+
+// FindFunction finds the function that DROP and COMMENT name.
+func FindFunction(env *stmt.Env, f *pg.ObjectWithArgs) (*pb.SQLObject, error) {
+	name := syntax.RangeVarOf(syntax.StringValues(f.Objname))
+	var found []*pb.SQLObject
+	for _, o := range env.Catalog().Objects() {
+		space, local := schema.SplitSchema(o.Name)
+		if space == "" {
+			space = schema.PublicSchema
+		}
+		local, args, _ := strings.Cut(local, "(")
+		if o.Kind != catalog.KindFunction || !strings.EqualFold(local, name.Relname) || name.Schemaname != "" && name.Schemaname != space {
+			continue
+		}
+		if !f.ArgsUnspecified {
+			var want []catalog.Column
+			for _, a := range f.Objargs {
+				t, err := plan.TypeOf(a.GetTypeName(), fn.Postgres)
+				if err != nil {
+					return nil, err
+				}
+				want = append(want, catalog.Column{Type: t.String()})
+			}
+			if Signature("", want) != "("+args {
+				continue
+			}
+		}
+		found = append(found, o)
+	}
+	switch len(found) {
+	case 0:
+		return nil, sqlerr.New(sqlerr.UndefinedFunction, "function %s does not exist", name.Relname)
+	case 1:
+		return found[0], nil
+	}
+	return nil, sqlerr.New(sqlerr.AmbiguousFunction, "function name %q is not unique", name.Relname).
+		WithHint("Specify the argument list to select the function unambiguously.")
+}
+
+// FindRelation returns the relation that a statement is about, nil for none.
+func FindRelation(ctx context.Context, env *stmt.Env, r *pg.RangeVar) (*catalog.Known, error) {
+	k, err := env.Catalog().Find(ctx, env.Settings.SearchPath(), r.Schemaname, r.Relname)
+	if err != nil {
+		return nil, err
+	}
+	if k != nil && k.System {
+		return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: %q is a system catalog", r.Relname).At(int(r.Location))
+	}
+	return k, nil
+}
+
+// RequireRelation is known for a relation that has to be there.
+func RequireRelation(ctx context.Context, env *stmt.Env, r *pg.RangeVar) (*catalog.Known, error) {
+	k, err := FindRelation(ctx, env, r)
+	if k == nil && err == nil {
+		e := sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", r.Relname).At(int(r.Location))
+		if near, ok := sqlerr.Nearest(r.Relname, env.Catalog().RelationNames()); ok {
+			e = e.WithHint("Did you mean %q?", near)
+		}
+		err = e
+	}
+	return k, err
+}
+
+// FindOrSkip is RequireRelation for ALTER … IF EXISTS, which leaves out what is not there: nil.
+func FindOrSkip(ctx context.Context, env *stmt.Env, r *stmt.Execution, rel *pg.RangeVar, missingOK bool) (*catalog.Known, error) {
+	if !missingOK {
+		return RequireRelation(ctx, env, rel)
+	}
+	k, err := FindRelation(ctx, env, rel)
+	if k == nil && err == nil {
+		r.NoticeSkipped("relation", rel.Relname, false)
+	}
+	return k, err
+}
+
+// ResolveUnusedName resolves the name of a new relation. taken tells that IF NOT EXISTS has nothing to
+// do.
+func ResolveUnusedName(ctx context.Context, env *stmt.Env, r *stmt.Execution, v *pg.RangeVar, ifNot bool) (at Name, taken bool, err error) {
+	if at, err = ResolveNewName(env, v.Schemaname, v.Relname, int(v.Location)); err != nil {
+		return at, false, err
+	}
+	k, err := env.Catalog().Find(ctx, nil, at.Schema, at.Base)
+	switch {
+	case err != nil || k == nil:
+		return at, false, err
+	case ifNot:
+		r.NoticeSkipped("relation", at.Base, true)
+		return at, true, nil
+	}
+	return at, false, sqlerr.New(sqlerr.DuplicateTable, "relation %q already exists", at.Base).At(int(v.Location))
+}

@@ -1,0 +1,112 @@
+package stmt
+
+import (
+	"context"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// Replan plans a stored statement again when names may resolve differently
+// since, tables have grown, or temporal ones are read as of another time, when they had other columns. The client knows the types of its parameters and the shape of its
+// result: they must stay.
+func (env *Env) Replan(ctx context.Context, p *Prepared) error {
+	return env.ReplanWith(p, func(next *Prepared) error { return env.PlanQuery(ctx, next, p.Parsed) })
+}
+
+// ReplanWith is Replan for a statement whose query is planned by planInto.
+func (env *Env) ReplanWith(p *Prepared, planInto func(next *Prepared) error) error {
+	moved := p.SystemTime != env.Settings.Parsed().SystemTimeText || p.Query.Moving && !p.StoredAt.IsZero()
+	if p.CatalogVersion == env.Txn.CatalogVersion() && !moved && !p.Query.Outgrown(env.Statistics) {
+		return nil
+	}
+	next := &Prepared{Parsed: p.Parsed, DeclaredTypes: p.ParamTypes}
+	if err := planInto(next); err != nil {
+		return err
+	}
+	if !SameShape(p, next) {
+		return sqlerr.New(sqlerr.FeatureNotSupported, "cached plan must not change result type")
+	}
+	p.Parsed, p.Query, p.CatalogVersion, p.SystemTime, p.Constants, p.locking = next.Parsed, next.Query, next.CatalogVersion, next.SystemTime, next.Constants, next.locking
+	return nil
+}
+
+// ParamTypes returns the types of a statement's parameters as far as they are given.
+func ParamTypes(p *Prepared, parsed *sql.Statement) []schema.Type {
+	if parsed.Pattern != "" {
+		return constantTypes(parsed.Constants)
+	}
+	return p.DeclaredTypes
+}
+
+func (env *Env) Plan(ctx context.Context, parsed *sql.Statement, types []schema.Type, keepSubqueries bool) (*plan.Query, error) {
+	return env.PlanIn(ctx, parsed, types, keepSubqueries, env.PlanCatalog())
+}
+
+// PlanIn is plan for names that a catalog resolves.
+func (env *Env) PlanIn(ctx context.Context, parsed *sql.Statement, types []schema.Type, keepSubqueries bool, names plan.Catalog) (*plan.Query, error) {
+	start := env.Now()
+	ctx, done, err := env.BeginPlanning(ctx, parsed.Text[parsed.Offset:parsed.End])
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	q, err := env.Compile(ctx, parsed, plan.Options{
+		Catalog: names, Dialect: env.Settings.Dialect(), SearchPath: env.Settings.SearchPath(),
+		ParamTypes: types, DefaultLimit: env.DefaultLimit(), Statistics: env.Statistics, KeepSubqueries: keepSubqueries,
+		SystemTime: env.Settings.Parsed().SystemTime, TableAt: env.TableAt, Pinot: env.Pinot, Guard: env.Authz.Guard(ctx, parsed),
+		DisabledRules: env.Settings.Parsed().DisabledRules,
+	})
+	env.PlanSeconds.Observe(env.Now().Sub(start).Seconds())
+	if ctx.Err() != nil { // constant folding ignores errors, including this one
+		return nil, env.FnContext(ctx).Canceled()
+	}
+	return q, err
+}
+
+// Compile plans a query.
+func (env *Env) Compile(ctx context.Context, parsed *sql.Statement, opt plan.Options) (*plan.Query, error) {
+	return plan.Prepare(env.FnContext(ctx), parsed, opt)
+}
+
+// Resolve returns the relation that a name in a statement refers to, nil if there is none.
+func (env *Env) Resolve(ctx context.Context, parsed *sql.Statement, r *pg.RangeVar) (*plan.Relation, error) {
+	name, quoted := r.Relname, true
+	if ids := parsed.Idents(int(r.Location)); len(ids) > 0 {
+		name, quoted = ids[len(ids)-1].Name, ids[len(ids)-1].Quoted && env.Settings.Dialect() != fn.Pinot
+	}
+	return env.Catalog().In(env.Settings.SearchPath()).Relation(env.FnContext(ctx), r.Schemaname, name, quoted)
+}
+
+// PlanCatalog returns what names mean to the statement at hand.
+func (env *Env) PlanCatalog() plan.Catalog {
+	all := env.Catalog().In(env.Settings.SearchPath())
+	if env.CTERelations == nil {
+		return all
+	}
+	return plan.Overlay{Base: all, Relations: env.CTERelations()}
+}
+
+// AnalyzeQuery plans a query to learn its columns, in a catalog.
+func (env *Env) AnalyzeQuery(ctx context.Context, parsed *sql.Statement, c plan.Catalog) (*plan.Query, error) {
+	return env.Compile(ctx, parsed, plan.Options{Catalog: c, Dialect: fn.Postgres})
+}
+
+// constantTypes returns the types that constants have by themselves.
+func constantTypes(list []sql.Constant) []schema.Type {
+	types := make([]schema.Type, len(list))
+	for i := range list {
+		switch list[i].Kind {
+		case sql.Int32Constant:
+			types[i] = schema.Int32
+		case sql.Int64Constant:
+			types[i] = schema.Int64
+		}
+	}
+	return types
+}

@@ -1,0 +1,270 @@
+package stmt
+
+import (
+	"context"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/broker/leaf"
+	"github.com/alluviumdb/alluvium/broker/snapshot"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/rel"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// Every query of a session, whether a client sent it or a statement needs it internally, is planned
+// by compile and executed by RunPlan. No other code may call plan.Prepare or rel.Run. Internal
+// queries are syntax trees from a sql.Builder, never concatenated text. Tests in
+// internal/importrules enforce both rules.
+
+// RunPlan starts the operators of root, which is a bound plan of p. It supplies env.Leaves and
+// env.Spill.
+//
+// INVARIANT: servers cannot see the rows in the transaction's write buffer, so the buffer is
+// flushed before any query that reads a table. Key lookups are exempt, because their callers search
+// the buffer themselves.
+func (env *Env) RunPlan(r *Execution, p *Prepared, root plan.Node, opts rel.Env) (rel.Rows, error) {
+	if outer := r.Prepared; outer != nil && (outer.IsWrite() || outer.Kind == KindDDL) {
+		if err := p.checkLocksTaken(); err != nil {
+			return nil, err
+		}
+	}
+	if env.Txn.HasBufferedRows() && !p.keyLookup && p.Query.ReadsTables() {
+		if err := env.Txn.FlushWrites(r.Ctx); err != nil {
+			return nil, err
+		}
+	}
+	opts.Leaves, opts.Spill = r.Runner, env.Spill
+	return rel.Run(r.FnCtx, root, opts)
+}
+
+// Query runs a query as a part of a statement, which continues when the rows are closed.
+func (env *Env) Query(r *Execution, p *Prepared, params []column.Value) (rel.Rows, error) {
+	if r.Runner == nil {
+		r.Runner = env.OpenRunner(r, false)
+	}
+	root, err := env.BindAndAdmit(r, p, params)
+	if err != nil {
+		return nil, err
+	}
+	inner, ctx := *r, *r.FnCtx
+	inner.Ctx, inner.Stop = context.WithCancel(r.Ctx)
+	ctx.Context = inner.Ctx
+	inner.FnCtx = &ctx
+	rows, err := env.startWithFallback(inner.Ctx, &inner, p, root, params)
+	if err != nil {
+		inner.Stop()
+	} else if p.locking != nil {
+		rows = &lockingRows{rows, r, p.locking}
+	}
+	return rows, err
+}
+
+// ForEachBatch runs a query as a part of a statement and calls f with its rows.
+func (env *Env) ForEachBatch(r *Execution, p *Prepared, params []column.Value, f func(*column.Batch) error) error {
+	rows, err := env.Query(r, p, params)
+	if err != nil {
+		return err
+	}
+	defer rows.Close()
+	for {
+		b, err := rows.Next()
+		if err != nil || b == nil {
+			return err
+		}
+		if b.N == 0 {
+			continue
+		}
+		if err := f(b); err != nil {
+			return err
+		}
+	}
+}
+
+// FirstRow runs an internal query as a part of a statement and returns its first row, or nil.
+func (env *Env) FirstRow(r *Execution, parsed *sql.Statement) (*column.Batch, error) {
+	q, err := env.Prepare(r.Ctx, parsed, nil)
+	if err != nil {
+		return nil, err
+	}
+	return env.firstRowOf(r, q)
+}
+
+// Scalar returns the first value of an internal query, or NULL if it has no row.
+func (env *Env) Scalar(r *Execution, q sql.Select) (column.Value, error) {
+	row, err := env.FirstRow(r, new(sql.Builder).Statement(q.Node()))
+	if err != nil || row == nil {
+		return column.Value{Null: true}, err
+	}
+	return row.Cols[0].Value(0), nil
+}
+
+// ValueOf returns the value of an expression without columns.
+func (env *Env) ValueOf(r *Execution, x *pg.Node) (column.Value, error) {
+	return env.Scalar(r, sql.Select{Columns: []*pg.Node{x}})
+}
+
+// TableRef names a table in an internal query, whatever the search path is. alias may be empty.
+func (env *Env) TableRef(t *schema.Table, alias string) *pg.RangeVar {
+	if env.Txn.Temps.Of(t) != nil {
+		return sql.Table(catalog.TempSchema, catalog.BaseName(t.Name), alias)
+	}
+	return syntax.PermanentTableRef(t.Name, alias)
+}
+
+// WithVirtual returns a catalog in which VirtualRef(v.Name) resolves to v.
+func WithVirtual(base plan.Catalog, v *plan.Virtual) plan.Catalog {
+	return plan.Overlay{Base: base, Relations: map[string]*plan.Relation{sql.HiddenName(v.Name): {Virtual: v}}}
+}
+
+// VirtualRef names a relation of WithVirtual in FROM. Its columns are qualified with name.
+func VirtualRef(name string) *pg.RangeVar { return sql.Table("", sql.HiddenName(name), "") }
+
+// RunQuery binds the parameters and starts the operators.
+func (env *Env) RunQuery(ctx context.Context, r *Execution, p *Prepared, params []column.Value) error {
+	if err := env.catchUpBeforeReplan(r); err != nil {
+		return err
+	}
+	if err := env.Replan(ctx, p); err != nil {
+		return err
+	}
+	if p.Constants != nil {
+		params = p.Constants
+	}
+	if err := env.checkLockable(p); err != nil {
+		return err
+	}
+	env.BeginWithRunner(ctx, r, p.Text(), false)
+	if p.locking != nil {
+		if err := p.locking.lockTemporal(env, r); err != nil {
+			return err
+		}
+	}
+	root, err := env.BindAndAdmit(r, p, params)
+	if err != nil {
+		return err
+	}
+	r.Tag = "SELECT"
+	if r.Rows, err = env.startWithFallback(ctx, r, p, root, params); err != nil {
+		return err
+	}
+	if p.locking != nil {
+		r.Rows = &lockingRows{r.Rows, r, p.locking}
+	}
+	r.Rows = &outputRows{Rows: r.Rows, ctx: r.FnCtx, memory: resource.Share{Account: r.Memory}}
+	return nil
+}
+
+// BeginWithRunner gives a statement its id, deadline, cancel switch and leaf runner.
+func (env *Env) BeginWithRunner(ctx context.Context, r *Execution, text string, trace bool) {
+	env.Begin(ctx, r, text)
+	r.Runner = env.OpenRunner(r, trace)
+}
+
+// OpenRunner returns what runs the leaves of a statement, which all look at one state.
+func (env *Env) OpenRunner(r *Execution, trace bool) leaf.Runner {
+	return env.OpenRunnerAt(r, trace, env.Settings.Parsed().Snapshot, env.Txn.ReadSnapshot(r.Paused))
+}
+
+// OpenRunnerAt is OpenRunner for tables as of a snapshot, or as the transaction sees them.
+func (env *Env) OpenRunnerAt(r *Execution, trace bool, name string, reading *snapshot.Reading) leaf.Runner {
+	k, writes := env.Settings.Parsed(), env.Txn.VisibleWrites(reading)
+	return env.NewRunner(leaf.Options{
+		QueryID: r.Running.ID, User: env.Authz.User, AllowPartial: k.AllowPartial && !r.Prepared.IsWrite() && r.Prepared.Kind != KindDDL && !r.Prepared.policyReads(),
+		NoExchange:  k.Exchange == "off",
+		MemoryLimit: k.MemoryLimit, Trace: trace, Settings: k.Servers,
+		Writes: writes, CheckConflicts: env.Txn.ConflictCheck(writes), Snapshot: name, Reading: reading, CatchUp: env.CatchUpFunc(r), SystemTime: k.SystemTime, ValidTime: k.ValidTime,
+		Present: env.Present, Roles: env.Authz.Payer().Roles, Tab: r.Charge,
+	})
+}
+
+// watchPrivileges lets a result end when what it reads may not be seen any more.
+func (env *Env) watchPrivileges(r *Execution, q *plan.Query) error {
+	k := env.Settings.Parsed()
+	if q.PolicyReads && (k.Snapshot != "" || k.SystemTime != nil || k.ValidTime != nil) {
+		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: snapshot, system_time or valid_time is set, and this query is subject to a policy that reads other tables").
+			WithHint("Reset the setting, and put AS OF SNAPSHOT or FOR SYSTEM_TIME after the table names in the statement instead.")
+	}
+	r.Hides = r.Hides || q.Hides
+	if r.Watch == nil && env.Txn.Shared != nil && !r.Prepared.IsWrite() && r.Prepared.Kind != KindDDL {
+		r.Watch = env.Authz.NewWatch(q.Reads)
+	}
+	return nil
+}
+
+// ReadLatest has queries of a statement see the rows that there are, also where the transaction reads a
+// snapshot, until the function that it returns is called: keys are about these.
+func (env *Env) ReadLatest(r *Execution) (back func()) {
+	if !env.Txn.ReadsSnapshot() {
+		return func() {}
+	}
+	old := r.Runner
+	r.Runner = env.OpenRunnerAt(r, false, "", nil)
+	return func() { r.Runner = old }
+}
+
+// firstRowOf returns the first row of a prepared query as a part of a statement, nil for none.
+func (env *Env) firstRowOf(r *Execution, q *Prepared) (*column.Batch, error) {
+	rows, err := env.Query(r, q, nil)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	for {
+		b, err := rows.Next()
+		if err != nil || b == nil {
+			return nil, err
+		}
+		if b.N > 0 {
+			return b.Where(func(i int) bool { return i == 0 }), nil
+		}
+	}
+}
+
+// Evaluate computes expressions of a statement that refer to no rows.
+func (env *Env) Evaluate(ctx context.Context, parsed *sql.Statement, exprs []*pg.Node) ([]column.Value, error) {
+	sel := &pg.SelectStmt{}
+	for _, e := range exprs {
+		sel.TargetList = append(sel.TargetList, &pg.Node{Node: &pg.Node_ResTarget{ResTarget: &pg.ResTarget{Val: e}}})
+	}
+	alone := *parsed
+	alone.Node = &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: sel}}
+	q, err := env.Plan(ctx, &alone, nil, true)
+	if err != nil {
+		return nil, err
+	}
+	if len(q.ParamTypes) > 0 {
+		return nil, sqlerr.New(sqlerr.UndefinedParameter, "there is no parameter $1")
+	}
+	if q.ReadsTables() {
+		return nil, sqlerr.Unsupported("an EXECUTE parameter whose subquery reads a table")
+	}
+	r := &Execution{Ctx: ctx, FnCtx: env.FnContext(ctx)}
+	root, err := q.Bind(r.FnCtx, nil)
+	if err != nil {
+		return nil, err
+	}
+	rows, err := env.RunPlan(r, &Prepared{Query: q}, root, rel.Env{})
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	b, err := rows.Next()
+	if err != nil {
+		return nil, err
+	}
+	out := make([]column.Value, len(exprs))
+	for i := range out {
+		out[i] = b.Cols[i].Value(0)
+		if out[i].B != nil {
+			out[i].B = append([]byte{}, out[i].B...) // the batch goes with the rows
+		}
+	}
+	return out, nil
+}

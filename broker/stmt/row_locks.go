@@ -1,0 +1,291 @@
+package stmt
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/broker/authz"
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/broker/locks"
+	"github.com/alluviumdb/alluvium/broker/txn"
+	"github.com/alluviumdb/alluvium/internal/access"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/rel"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// In a transaction, SELECT … FOR UPDATE locks each batch of rows before it returns the batch. A
+// competing FOR UPDATE waits, and the controllers reject a competing write with 40001.
+//
+// A lock names rows by their positions in a segment, which a merge changes. The commit therefore
+// also lists the rows, and fails if one of them is no longer where it was locked.
+
+// lockingPlan is what makes a query with a locking clause find out which rows it reads: behind its own
+// columns it has two for each table, with the segments and numbers of rows.
+type lockingPlan struct {
+	parsed   *sql.Statement // with these columns
+	tables   []lockedTable
+	width    int           // columns without them
+	temporal []lockedTable // temporal tables
+	// unlockable describes a locked relation whose rows cannot be locked, "" if there is none.
+	unlockable string
+}
+
+// lockedTable is a table with the strongest locking clause that applies to it.
+type lockedTable struct {
+	*schema.Table
+	mode   locks.RowMode
+	policy pg.LockWaitPolicy
+}
+
+// checkLockable rejects a query in a transaction block whose locking clauses would lock nothing.
+func (env *Env) checkLockable(p *Prepared) error {
+	switch {
+	case !env.Txn.InBlock():
+	case p.Query.NestedLocking:
+		return sqlerr.Unsupported("FOR UPDATE or FOR SHARE in a subquery of a SELECT").WithHint("Move the clause to the outermost query.")
+	case p.locking != nil && p.locking.unlockable != "":
+		return sqlerr.Unsupported("FOR UPDATE or FOR SHARE of " + p.locking.unlockable)
+	}
+	return nil
+}
+
+// lockTemporal locks the temporal tables that a query is about to read. Their rows have no stable
+// positions, so each table is locked as a whole. The lock only excludes other locking clauses; a
+// write by another session makes this transaction's commit fail.
+func (h *lockingPlan) lockTemporal(env *Env, r *Execution) error {
+	if !env.Txn.IsOpen() {
+		return nil
+	}
+	for _, t := range h.temporal {
+		if err := env.lockRows(r, t, []locks.Rows{{Table: t.ID, Mode: t.mode}}); err != nil {
+			return err
+		}
+		env.Txn.TemporalReads = append(env.Txn.TemporalReads, txn.Change{Table: t.ID, HasBase: true, Base: env.Txn.BaseCommit()})
+	}
+	return nil
+}
+
+// lockRows locks rows of one table until the transaction ends.
+func (env *Env) lockRows(r *Execution, t lockedTable, rows []locks.Rows) error {
+	wait := t.policy != pg.LockWaitPolicy_LockWaitError && t.policy != pg.LockWaitPolicy_LockWaitSkip
+	granted, err := env.AcquireLock(wait, func(h *locks.Holder, w *locks.Wait) (bool, error) { return h.LockRows(r.Ctx, rows, w) })
+	switch {
+	case err != nil || granted:
+		return err
+	case t.policy == pg.LockWaitPolicy_LockWaitError:
+		return sqlerr.New(locks.NotAvailable, "could not obtain lock on row in relation %q", catalog.BaseName(t.Name))
+	}
+	// LIMIT has already been applied, so skipping the row could return too few rows.
+	return sqlerr.New(sqlerr.SerializationFailure, "could not serialize access: SKIP LOCKED could not skip a locked row of relation %q", catalog.BaseName(t.Name)).
+		WithHint("The transaction might succeed if retried.")
+}
+
+// PlanLocking plans a query with a locking clause.
+func (env *Env) PlanLocking(ctx context.Context, p *Prepared, parsed *sql.Statement) error {
+	parsed, err := env.Reparse(parsed)
+	if err != nil {
+		return err
+	}
+	p.CatalogVersion, p.SystemTime = env.Txn.CatalogVersion(), env.Settings.Parsed().SystemTimeText
+	own := &pg.SelectStmt{}
+	syntax.CopySelect(own, parsed.Node.GetSelectStmt())
+	h := &lockingPlan{}
+	var more []*pg.Node
+	for _, r := range lockedTables(own, h) {
+		table, err := env.lockableTable(ctx, own, parsed, r, h)
+		if err != nil {
+			return err
+		}
+		if table == nil {
+			continue
+		}
+		t := lockedTable{Table: table}
+		t.mode, t.policy = lockingOf(own, r)
+		if t.Temporal() != nil { // whose rows do not go: it is held as a whole
+			h.temporal = append(h.temporal, t)
+			continue
+		}
+		name := r.Relname
+		if r.Alias != nil {
+			name = r.Alias.Aliasname
+		}
+		h.tables = append(h.tables, t)
+		more = append(more, syntax.ResTarget(syntax.InternalColumn(name, "_segment")), syntax.ResTarget(syntax.InternalColumn(name, "_row")))
+	}
+	own.TargetList = append(slices.Clone(own.TargetList), more...)
+	if len(own.DistinctClause)+len(own.GroupClause)+len(own.ValuesLists) > 0 || own.HavingClause != nil || own.Larg != nil {
+		more = nil // which the planner refuses
+	}
+	next := *parsed
+	next.Node = &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: own}}
+	h.parsed = &next
+	if p.Query, err = env.Plan(ctx, h.parsed, p.DeclaredTypes, env.Settings.Parsed().KeepSubqueries); err != nil {
+		if sqlerr.Code(err) == sqlerr.GroupingError && len(more) > 0 {
+			return sqlerr.Unsupported("FOR UPDATE or FOR SHARE with aggregate functions")
+		}
+		return err
+	}
+	h.width = len(p.Query.Columns) - len(more)
+	p.locking, p.Columns, p.ParamTypes = h, p.Query.Columns[:h.width:h.width], p.Query.ParamTypes
+	return nil
+}
+
+// lockedTables returns the relations of a FROM clause that its locking clauses are about. It
+// notes in h if these include a subquery.
+func lockedTables(sel *pg.SelectStmt, h *lockingPlan) (out []*pg.RangeVar) {
+	named := map[string]bool{}
+	all := false
+	for _, n := range sel.LockingClause {
+		rels := n.GetLockingClause().GetLockedRels()
+		all = all || len(rels) == 0
+		for _, r := range rels {
+			named[r.GetRangeVar().GetRelname()] = true
+		}
+	}
+	var visit func(n *pg.Node)
+	visit = func(n *pg.Node) {
+		if j := n.GetJoinExpr(); j != nil {
+			visit(j.Larg)
+			visit(j.Rarg)
+		}
+		if q := n.GetRangeSubselect(); q != nil && (all || named[q.GetAlias().GetAliasname()]) && len(q.Subquery.GetSelectStmt().GetValuesLists()) == 0 {
+			h.unlockable = "a subquery"
+		}
+		r := n.GetRangeVar()
+		if r != nil && (all || named[r.Relname] && r.Alias == nil || named[r.GetAlias().GetAliasname()]) {
+			out = append(out, r)
+		}
+	}
+	for _, n := range sel.FromClause {
+		visit(n)
+	}
+	return out
+}
+
+// lockingOf returns the strongest mode and wait policy among the locking clauses of a relation.
+func lockingOf(sel *pg.SelectStmt, r *pg.RangeVar) (mode locks.RowMode, policy pg.LockWaitPolicy) {
+	name := cmp.Or(r.GetAlias().GetAliasname(), r.Relname)
+	for _, n := range sel.LockingClause {
+		c := n.GetLockingClause()
+		if len(c.LockedRels) > 0 && !slices.ContainsFunc(c.LockedRels, func(n *pg.Node) bool { return n.GetRangeVar().GetRelname() == name }) {
+			continue
+		}
+		policy = max(policy, c.WaitPolicy)
+		switch c.Strength {
+		case pg.LockClauseStrength_LCS_FORUPDATE:
+			mode = locks.ForUpdate
+		case pg.LockClauseStrength_LCS_FORNOKEYUPDATE:
+			mode = max(mode, locks.ForNoKeyUpdate)
+		}
+	}
+	return mode, policy
+}
+
+// lockableTable returns the table that a relation is if its rows can be locked, else nil. It notes in h
+// if the relation would need a lock and cannot have one.
+func (env *Env) lockableTable(ctx context.Context, sel *pg.SelectStmt, parsed *sql.Statement, r *pg.RangeVar, h *lockingPlan) (*schema.Table, error) {
+	for _, n := range sel.WithClause.GetCtes() {
+		if r.Schemaname == "" && n.GetCommonTableExpr().GetCtename() == r.Relname {
+			return nil, nil
+		}
+	}
+	found, err := env.Resolve(ctx, parsed, r)
+	switch {
+	case err != nil || found == nil || found.Virtual != nil:
+	case found.Table == nil || found.View != nil:
+		h.unlockable = "a view"
+	case found.Offline != nil || found.Table.Config.Replaces() || found.Table.Config.Consumes():
+		h.unlockable = "a stream table"
+	default:
+		// A lock makes writers fail, so it takes the UPDATE privilege, as in PostgreSQL.
+		if o, ok := env.Catalog().Protected(found.OID); ok && !env.Authz.Rights().OnAnyColumn(o).Has(access.Update) {
+			return nil, authz.Denied(o)
+		}
+		return found.Table, nil
+	}
+	return nil, err
+}
+
+// lockingRows are the rows of a query with a locking clause, without the columns that say which they are.
+type lockingRows struct {
+	rel.Rows
+	r  *Execution
+	of *lockingPlan
+}
+
+// Next implements rel.Rows.
+func (h *lockingRows) Next() (*column.Batch, error) {
+	b, err := h.Rows.Next()
+	if err != nil || b == nil {
+		return b, err
+	}
+	for i, t := range h.of.tables {
+		if err := h.lock(t, b.Cols[h.of.width+2*i], b.Cols[h.of.width+2*i+1]); err != nil {
+			return nil, err
+		}
+	}
+	return &column.Batch{N: b.N, Cols: b.Cols[:h.of.width:h.of.width]}, nil
+}
+
+// lock locks the rows of one table in a batch.
+func (h *lockingRows) lock(t lockedTable, segments, numbers *column.Vector) error {
+	env := h.r.env
+	if !env.Txn.DefersCommit() {
+		return nil
+	}
+	var batch txn.ReadSet
+	if batch.Add(t.ID, segments, numbers); batch == nil {
+		return nil
+	}
+	var rows []locks.Rows
+	for segment, numbers := range batch[t.ID].BySegment {
+		if !strings.HasPrefix(segment, api.PrivateSegment("")) { // other sessions cannot see these
+			rows = append(rows, locks.Rows{Table: t.ID, Segment: segment, Mode: t.mode, Numbers: numbers})
+		}
+	}
+	if len(rows) == 0 {
+		return nil
+	}
+	// An autocommit statement that would not wait needs no lock: its commit fails, and is retried, if
+	// the rows have changed or another session has locked them FOR UPDATE. With locks, competing
+	// queue workers would use up their retries while one of them commits.
+	if env.Txn.IsOpen() || t.policy != pg.LockWaitPolicy_LockWaitSkip {
+		if err := env.lockRows(h.r, t, rows); err != nil {
+			return err
+		}
+	}
+	env.Txn.ReadSet.Merge(batch)
+	return nil
+}
+
+// PrepareLockingPart prepares a query of WITH that has a locking clause.
+func (env *Env) PrepareLockingPart(ctx context.Context, parsed *sql.Statement, given []schema.Type) (*Prepared, error) {
+	p := &Prepared{Parsed: parsed, DeclaredTypes: given}
+	switch err := env.PlanLocking(ctx, p, parsed); {
+	case err != nil:
+		return nil, err
+	case p.locking.unlockable != "":
+		return nil, sqlerr.Unsupported("FOR UPDATE or FOR SHARE of " + p.locking.unlockable)
+	case len(p.locking.temporal) > 0:
+		return nil, sqlerr.Unsupported("FOR UPDATE or FOR SHARE of a temporal table in a data-modifying statement")
+	}
+	return p, nil
+}
+
+// checkLocksTaken rejects a query of a data-modifying statement if it would ignore a locking clause.
+func (p *Prepared) checkLocksTaken() error {
+	if !p.Query.NestedLocking && (p.locking != nil || p.Parsed == nil || !syntax.HasLockingClause(p.Parsed.Node)) {
+		return nil
+	}
+	return sqlerr.Unsupported("FOR UPDATE or FOR SHARE at this position in a data-modifying statement").
+		WithHint("Move the locking query into the WITH clause of an INSERT, UPDATE or DELETE. It cannot refer to columns of the outer statement.")
+}

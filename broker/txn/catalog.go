@@ -1,0 +1,119 @@
+package txn
+
+import (
+	"context"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+)
+
+// localCatalog is what a session's own catalog was made of.
+type localCatalog struct {
+	catalog catalog.Reader
+	last    *pb.Command // of the transaction's definitions
+	temps   int         // version of the temporary tables and views
+}
+
+// Catalog returns what names mean to the session: what they mean to everybody, but for the
+// changes of its open transaction, its temporary tables and views.
+func (tx *Txn) Catalog() catalog.Reader {
+	last, effects := tx.Writes.effects()
+	if last == nil && len(tx.Temps.tables) == 0 && len(tx.Temps.views) == 0 {
+		tx.local = localCatalog{}
+		return tx.Shared
+	}
+	if tx.local.catalog == nil || tx.local.last != last || tx.local.temps != tx.Temps.version {
+		tx.local = localCatalog{tx.Definer.With(append(slices.Clip(effects), tx.Temps.viewChanges()...), tx.Temps.relations()), last, tx.Temps.version}
+	}
+	return tx.local.catalog
+}
+
+// PreviewDDL returns the catalog as it would be after a command, without executing the command.
+func (tx *Txn) PreviewDDL(ctx context.Context, cmd *pb.Command) (catalog.Reader, error) {
+	res, err := tx.Definer.Define(ctx, &pb.DefineRequest{User: tx.User, Check: true, Before: tx.Writes.definitions(), Commands: []*pb.Command{cmd}})
+	if err != nil {
+		return nil, DDLError(err, sqlerr.SerializationFailure)
+	}
+	_, effects := tx.Writes.effects()
+	return tx.Definer.With(append(slices.Clone(effects), res.Changes...), nil), nil
+}
+
+// HasLocalCatalog reports whether the last call of Catalog returned a session-local catalog.
+func (tx *Txn) HasLocalCatalog() bool { return tx.local.catalog != nil }
+
+// DefineRequest returns a request for commands, with a new idempotency key.
+func (tx *Txn) DefineRequest(cmds ...*pb.Command) *pb.DefineRequest {
+	return &pb.DefineRequest{User: tx.User, Key: tx.NewID() + "-" + RandomText(), Commands: cmds}
+}
+
+// CatalogVersion changes whenever a statement may mean something else to the session: by definitions, or by who it is.
+func (tx *Txn) CatalogVersion() uint64 { return tx.Catalog().Version() ^ tx.settings.Parsed().RoleHash }
+
+// SharedVersion is version without the session's own definitions.
+func (tx *Txn) SharedVersion() uint64 {
+	return tx.Shared.Version() ^ tx.settings.Parsed().RoleHash
+}
+
+// UncommittedSequence returns the command of the open transaction that makes a sequence, nil for one that
+// others know. Its numbers are counted in the command.
+func (tx *Txn) UncommittedSequence(q *catalog.KnownSequence) *pb.SQLObject {
+	for i := range tx.Writes.changes {
+		put := tx.Writes.changes[i].Command.GetPutObject()
+		if put != nil && put.ExpectedVersion == 0 && put.Object.Id == q.Object.Id {
+			return put.Object
+		}
+	}
+	return nil
+}
+
+// ApplyDDL executes commands, or validates them and adds them to the open transaction. The caller
+// must have authorized them. warn receives the controller's warnings.
+func (tx *Txn) ApplyDDL(ctx context.Context, whenTaken string, cmds []*pb.Command, warn func(string)) error {
+	req := tx.DefineRequest(cmds...)
+	if tx.DefersCommit() {
+		if err := tx.reserveIDs(ctx, cmds); err != nil {
+			return err
+		}
+		req.Check, req.Before = true, tx.Writes.definitions()
+	}
+	res, err := tx.Definer.Define(ctx, req)
+	if err != nil {
+		return DDLError(err, whenTaken)
+	}
+	for _, w := range res.Warnings {
+		warn(w)
+	}
+	if !tx.DefersCommit() {
+		return nil
+	}
+	if err := tx.FlushWrites(ctx); err != nil {
+		return err
+	}
+	changes := make([]Change, len(res.Commands))
+	for i, c := range res.Commands {
+		changes[i].Command = c
+	}
+	if len(changes) == 0 {
+		return nil
+	}
+	changes[len(changes)-1].Effects = res.Changes
+	tx.Writes.changes = append(tx.Writes.changes, changes...)
+	return nil
+}
+
+// reserveIDs gives objects that the transaction makes the ids that they will have: others of the
+// same transaction name them by those, and tables are made meanwhile.
+func (tx *Txn) reserveIDs(ctx context.Context, cmds []*pb.Command) error {
+	for _, c := range cmds {
+		if o := c.GetPutObject().GetObject(); o != nil && o.Id == 0 {
+			reserved, err := tx.Definer.Draw(ctx, 0, 1)
+			if err != nil {
+				return DDLError(err, sqlerr.SerializationFailure)
+			}
+			o.Id = reserved.Id
+		}
+	}
+	return nil
+}

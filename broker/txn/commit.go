@@ -1,0 +1,156 @@
+package txn
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+)
+
+// A commit of temporal tables tells who made it and why. COMMIT MESSAGE 'text' TOKEN 'text' IF HEAD = n
+// says so, or the settings commit_message, commit_token and commit_if_head, because most drivers send
+// COMMIT by themselves.
+
+// writesTemporal tells whether a command writes to a temporal table.
+func writesTemporal(w *pb.CommitWrites) bool {
+	for _, t := range w.GetTables() {
+		if t.Rollback > 0 || t.Horizon != nil || slices.ContainsFunc(t.Blocks, func(b *pb.WriteBlock) bool { return len(b.Digest) > 0 }) {
+			return true
+		}
+	}
+	return false
+}
+
+// addCommitInfo puts what is known of a commit into its commands.
+func (tx *Txn) addCommitInfo(t *WriteSet, cmds []*pb.Command) error {
+	info, err := tx.commitInfo()
+	if err != nil {
+		return err
+	}
+	for _, c := range slices.Concat(t.changes, tx.TemporalReads) {
+		if !c.HasBase {
+			continue
+		}
+		if len(info.Reads) == 0 || c.Base < info.Base {
+			info.Base = c.Base
+		}
+		if !slices.Contains(info.Reads, c.Table) {
+			info.Reads = append(info.Reads, c.Table)
+		}
+	}
+	found := false
+	for _, cmd := range cmds {
+		switch w := cmd.GetCommitWrites(); {
+		case writesTemporal(w):
+			w.Info, found = info, true
+			if slices.ContainsFunc(w.Tables, func(t *pb.TableWrites) bool { return t.Horizon != nil }) { // the token is for rows
+				w.Info = &pb.CommitInfo{Author: info.Author, Message: info.Message}
+			}
+		case w != nil && len(info.Reads) > 0: // no commit of temporal tables, but it counts on some
+			w.Info = &pb.CommitInfo{Base: info.Base, Reads: info.Reads}
+		}
+	}
+	if c := tx.CommitClause; !found && c != nil {
+		return sqlerr.New(sqlerr.ObjectNotInState, "COMMIT with MESSAGE, TOKEN or IF HEAD requires a transaction that has written to a temporal table").
+			WithHint("Use a plain COMMIT instead.")
+	}
+	return nil
+}
+
+func (tx *Txn) commitInfo() (*pb.CommitInfo, error) {
+	info := &pb.CommitInfo{Author: tx.User}
+	info.Message, _ = tx.settings.Get("commit_message")
+	info.Token, _ = tx.settings.Get("commit_token")
+	if v, _ := tx.settings.Get("commit_if_head"); v != "" {
+		n, err := strconv.ParseUint(v, 10, 63)
+		if err != nil {
+			return nil, sqlerr.New(sqlerr.InvalidParameter, "invalid value for parameter %q: %q", "commit_if_head", v).WithHint("The value must be a commit number or an empty string.")
+		}
+		info.HasHead, info.IfHead = true, n
+	}
+	if c := tx.CommitClause; c != nil {
+		if c.Message != "" {
+			info.Message = c.Message
+		}
+		if c.Token != "" {
+			info.Token = c.Token
+		}
+		if c.HasHead {
+			info.HasHead, info.IfHead = true, c.Head
+		}
+	}
+	return info, nil
+}
+
+// commit makes a transaction visible in one step, or undoes it.
+func (tx *Txn) commit(ctx context.Context, t *WriteSet) error {
+	if t.Empty() {
+		return nil
+	}
+	err := tx.sendCommit(ctx, t)
+	switch {
+	case err == nil:
+		t.changes = nil
+	case sqlerr.Code(err) == sqlerr.TransactionUnknown:
+		t.changes = nil // it may have been done: nothing may be taken away
+	default:
+		t.rollbackTo(0, tx.Writer)
+	}
+	return err
+}
+
+// CheckNoPendingCommit rejects a tag of the present state if the transaction has written to a
+// temporal table. These writes have no commit number yet, so the tag would omit them.
+func (tx *Txn) CheckNoPendingCommit(ctx context.Context) error {
+	if err := tx.FlushWrites(ctx); err != nil {
+		return err
+	}
+	for _, cmd := range tx.Writes.commands() {
+		if writesTemporal(cmd.GetCommitWrites()) {
+			return sqlerr.New(sqlerr.ActiveTransaction, "cannot tag the uncommitted changes of a transaction").
+				WithHint("Run COMMIT first, or name an earlier commit with AT VERSION.")
+		}
+	}
+	return nil
+}
+
+// sendCommit brings a transaction to the controllers. One without rows is checked once more.
+func (tx *Txn) sendCommit(ctx context.Context, t *WriteSet) error {
+	cmds := t.commands()
+	if len(cmds) == 0 {
+		return nil
+	}
+	if err := tx.addCommitInfo(t, cmds); err != nil {
+		return err
+	}
+	holder := tx.Locks.Load()
+	if err := holder.Check(); err != nil {
+		return err
+	}
+	if owner := holder.RowOwner(); owner != nil {
+		for _, c := range cmds {
+			if w := c.GetCommitWrites(); w != nil {
+				w.LockOwner = owner
+			}
+		}
+	}
+	if validation := tx.readValidation(t); validation != nil {
+		cmds = slices.Insert(cmds, 0, validation)
+	}
+	if len(cmds) > len(t.definitions()) {
+		err := tx.Writer.Publish(ctx, cmds)
+		if err == nil && slices.ContainsFunc(cmds, func(c *pb.Command) bool { return c.GetCommitWrites().GetInfo() != nil }) {
+			tx.settings.LastCommit = tx.Head()
+		}
+		return err
+	}
+	_, err := tx.Definer.Define(ctx, tx.DefineRequest(cmds...))
+	if errors.Is(err, api.ErrUnavailable) {
+		return sqlerr.New(sqlerr.TransactionUnknown, "the transaction may have been committed: %w", err)
+	}
+	return DDLError(err, sqlerr.SerializationFailure)
+}

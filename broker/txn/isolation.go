@@ -1,0 +1,153 @@
+package txn
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/snapshot"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// ReadSnapshot returns what the statements of the open transaction have in common: from REPEATABLE
+// READ on they see the same rows, beside what they write themselves. Elsewhere a statement whose
+// rows are taken a few at a time has its snapshot fixed at its begin, so that it can be told from
+// the first rows on, and another session go on where this one ended.
+func (tx *Txn) ReadSnapshot(paused bool) *snapshot.Reading {
+	switch {
+	case tx.View != nil:
+		return tx.View.reading
+	case tx.Repeatable():
+	case paused:
+		return &snapshot.Reading{Whole: true}
+	default:
+		return nil
+	}
+	if tx.Snapshot == nil {
+		tx.Snapshot, tx.snapshotHead = &snapshot.Reading{Whole: true}, tx.Head()
+	}
+	return tx.Snapshot
+}
+
+// Repeatable tells whether there is a transaction whose statements see the same.
+func (tx *Txn) Repeatable() bool {
+	if !tx.open {
+		return false
+	}
+	level, _ := tx.settings.Get("transaction_isolation")
+	return level == "repeatable read" || level == "serializable"
+}
+
+// Serializable reports whether the open transaction must validate its reads when it commits.
+func (tx *Txn) Serializable() bool { return tx.open && tx.settings.Parsed().Serializable }
+
+// TableVersion returns the current version of a table, for a read that bypasses the snapshot.
+func (tx *Txn) TableVersion(table uint32) *pb.TableRead {
+	return &pb.TableRead{TableId: table, Index: tx.CatalogIndex(), Written: tx.CommittedRows(table), Commit: tx.Head()}
+}
+
+// NoteKeyRead adds a table to the read set because the transaction found a key in it. A key that
+// was not found needs no entry: the commit fails if another transaction has inserted it.
+func (tx *Txn) NoteKeyRead(read *pb.TableRead) {
+	if !slices.ContainsFunc(tx.keyReads, func(r *pb.TableRead) bool { return r.TableId == read.TableId }) {
+		tx.keyReads = append(tx.keyReads, read)
+	}
+}
+
+// readValidation returns the command that validates the reads of a transaction, or nil if none is
+// needed. Schema changes that depend on all rows of a table need it at every isolation level.
+func (tx *Txn) readValidation(t *WriteSet) *pb.Command {
+	reads := tx.serializableReads()
+	for i := range t.changes {
+		if read := t.changes[i].Read; read != nil {
+			reads = append(reads, read)
+		}
+	}
+	if len(reads) == 0 {
+		return nil
+	}
+	return &pb.Command{Body: &pb.Command_ValidateReads{ValidateReads: &pb.ValidateReads{Tables: reads}}}
+}
+
+// serializableReads returns the read set of a serializable transaction. A transaction that writes
+// nothing is not validated, because its snapshot is a prefix of the log and every serializable
+// writer takes effect at its own log entry.
+func (tx *Txn) serializableReads() []*pb.TableRead {
+	if !tx.Serializable() {
+		return nil
+	}
+	reads := slices.Clone(tx.keyReads)
+	if tx.Snapshot != nil {
+		if snap := tx.Snapshot.Snapshot(); snap != nil {
+			for _, t := range snap.Tables {
+				reads = append(reads, &pb.TableRead{
+					TableId: t.ID, Name: tx.Snapshot.Name(t.ID), Index: t.Index, Written: t.EndsByPartition()[api.WritePartition], Commit: tx.snapshotHead,
+				})
+			}
+		}
+	}
+	return reads
+}
+
+// ReadsSnapshot tells whether statements may see other rows than there are.
+func (tx *Txn) ReadsSnapshot() bool {
+	return tx.settings.Parsed().Snapshot != "" || tx.Repeatable() || tx.View != nil
+}
+
+// VisibleWrites returns the transaction's writes that a query with the given snapshot sees.
+func (tx *Txn) VisibleWrites(reading *snapshot.Reading) *WriteSet {
+	if v := tx.View; v != nil && reading == v.reading {
+		return &v.writes
+	}
+	return &tx.Writes
+}
+
+// statementView is what all parts of a statement see.
+type statementView struct {
+	writes   WriteSet // what the open transaction wrote before
+	reading  *snapshot.Reading
+	head     uint64 // the latest commit of temporal tables then, or an earlier one
+	modified map[uint32]*RowSet
+}
+
+// PinStatementView has the queries of a statement see what there is now, until the function that it returns is called.
+func (tx *Txn) PinStatementView() (back func()) {
+	v := &statementView{writes: WriteSet{slices.Clip(tx.Writes.changes)}, reading: tx.ReadSnapshot(false), modified: map[uint32]*RowSet{}}
+	if v.reading == nil {
+		v.reading = &snapshot.Reading{Whole: true}
+	}
+	v.head = tx.BaseCommit()
+	tx.View = v
+	return func() { tx.View = nil }
+}
+
+// ClaimRows returns the rows of a batch, which its first two columns name, that no part has changed or taken away yet: of two
+// that would, the first one does, as in PostgreSQL.
+func (v *statementView) ClaimRows(t *schema.Table, b *column.Batch) *column.Batch {
+	if v == nil {
+		return b
+	}
+	if v.modified[t.ID] == nil {
+		v.modified[t.ID] = &RowSet{}
+	}
+	return v.modified[t.ID].Add(b)
+}
+
+// RequireUnchanged returns a change that makes the commit fail if the table gains rows that the
+// session's next query may not see. Under REPEATABLE READ those include the rows that were committed
+// since the snapshot was taken.
+func (tx *Txn) RequireUnchanged(t *schema.Table) Change {
+	read := tx.TableVersion(t.ID)
+	if tx.Snapshot != nil {
+		if index, written, fixed := tx.Snapshot.Version(t.ID); fixed {
+			read.Index, read.Written = min(read.Index, index), min(read.Written, written)
+		}
+	}
+	c := Change{Table: t.ID, Keys: &pb.KeyWrites{Written: read.Written, Still: true}}
+	// Written does not count the rows of file loads.
+	if t.Type == schema.Offline && t.Temporal() == nil {
+		c.Read = read
+	}
+	return c
+}

@@ -1,0 +1,52 @@
+package txn
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+// MaxListedKeys is how many keys a commit tells one by one. One with more conflicts with every
+// other that brings rows.
+const MaxListedKeys = 100_000
+
+// SortedHashes writes hashes as a commit has them.
+func SortedHashes(hashes []uint64) []byte {
+	slices.Sort(hashes)
+	out := make([]byte, 0, 8*len(hashes))
+	for _, h := range hashes {
+		out = binary.LittleEndian.AppendUint64(out, h)
+	}
+	return out
+}
+
+// MergeKeys returns what a commit tells of the keys of several statements, of which some may be nil.
+func MergeKeys(list ...*pb.KeyWrites) *pb.KeyWrites {
+	list = slices.DeleteFunc(list, func(k *pb.KeyWrites) bool { return k == nil })
+	if len(list) < 2 {
+		return append(list, nil)[0]
+	}
+	out, n := &pb.KeyWrites{Written: list[0].Written}, 0
+	for _, k := range list {
+		out.Written, out.Any, out.Still = min(out.Written, k.Written), out.Any || k.Any, out.Still || k.Still
+		n += (len(k.Hashes) + len(k.Refers) + len(k.Freed)) / 8
+	}
+	if out.Any = out.Any || n > MaxListedKeys; out.Any {
+		return out
+	}
+	out.Hashes = mergeHashes(list, (*pb.KeyWrites).GetHashes)
+	out.Refers = mergeHashes(list, (*pb.KeyWrites).GetRefers)
+	out.Freed = mergeHashes(list, (*pb.KeyWrites).GetFreed)
+	return out
+}
+
+func mergeHashes(list []*pb.KeyWrites, of func(*pb.KeyWrites) []byte) []byte {
+	var hashes []uint64
+	for _, k := range list {
+		for h := of(k); len(h) > 0; h = h[8:] {
+			hashes = append(hashes, binary.LittleEndian.Uint64(h))
+		}
+	}
+	return SortedHashes(hashes)
+}

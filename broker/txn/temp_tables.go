@@ -1,0 +1,301 @@
+package txn
+
+import (
+	"slices"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/ddl"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/batchcodec"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// TempSpace are the temporary tables of a session. Their rows are in the broker, and go with
+// the session.
+type TempSpace struct {
+	tables      []*TempTable
+	views       []*pb.SQLObject // never changed but replaced, as is the list
+	version     int             // rises with each change but of rows
+	made        uint32
+	memoryBytes int64 // bytes in memory, of all tables
+	file        *resource.SpillFile
+}
+
+// TempTable is a temporary table. Its definition and its list of blocks are never changed but
+// replaced, so that a transaction can put the old ones back.
+type TempTable struct {
+	Table    *schema.Table
+	oid      uint32
+	Blocks   []TempBlock
+	onCommit pg.OnCommitAction
+	Indexes  []string // names of the indexes, which have no effect; replaced, never modified
+}
+
+// TempBlock are rows in memory, or in the file of the session.
+type TempBlock struct {
+	rows     *column.Batch // nil for those in the file
+	n        int
+	at, size int64
+}
+
+// tempMemoryBytes is what the temporary tables of a session keep in memory, in bytes, while there
+// is a folder for the rest.
+const tempMemoryBytes = 16 << 20
+
+func (t *TempSpace) Find(name string) *TempTable {
+	for _, x := range t.tables {
+		if x.Table.Name == name {
+			return x
+		}
+	}
+	return nil
+}
+
+// Of returns the temporary table that a definition is of, nil for one of the cluster.
+func (t *TempSpace) Of(def *schema.Table) *TempTable {
+	for _, x := range t.tables {
+		if x.Table == def {
+			return x
+		}
+	}
+	return nil
+}
+
+// SetTempRows gives a temporary table other rows.
+func (tx *Txn) SetTempRows(def *schema.Table, blocks []TempBlock) {
+	tx.SaveTemps()
+	x := tx.Temps.Of(def)
+	x.Blocks = blocks
+	if !tx.open && x.onCommit == pg.OnCommitAction_ONCOMMIT_DELETE_ROWS {
+		x.Blocks = nil // the statement was a transaction of its own
+	}
+	tx.Temps.recountMemory()
+}
+
+// DropTemporaryIndex drops the index of a temporary table, and reports whether it existed.
+func (tx *Txn) DropTemporaryIndex(name *pg.RangeVar) bool {
+	if name.Schemaname != "" && name.Schemaname != catalog.TempSchema {
+		return false
+	}
+	for _, t := range tx.Temps.tables {
+		if i := slices.Index(t.Indexes, name.Relname); i >= 0 {
+			tx.SaveTemps()
+			t.Indexes = slices.Delete(slices.Clone(t.Indexes), i, i+1)
+			return true
+		}
+	}
+	return false
+}
+
+// relations returns the tables as the catalog takes them.
+func (t *TempSpace) relations() []*plan.Virtual {
+	out := make([]*plan.Virtual, len(t.tables))
+	for i, x := range t.tables {
+		v := &plan.Virtual{Schema: catalog.TempSchema, Name: x.Table.Name, OID: x.oid, Numbered: true}
+		for c := range x.Table.Schema.Fields {
+			f := &x.Table.Schema.Fields[c]
+			v.Cols = append(v.Cols, plan.OutCol{Name: f.Name, Type: f.Type, TableOID: x.oid, AttNum: int16(c + 1)})
+		}
+		v.Batches = func(*fn.Context, []int) func() (*column.Batch, error) { return t.reader(x) }
+		out[i] = v
+	}
+	return out
+}
+
+// reader returns what gives the rows that a table has at this moment, each with the columns
+// by which DELETE and UPDATE name rows: the segment, which is none, and the number.
+func (t *TempSpace) reader(x *TempTable) func() (*column.Batch, error) {
+	next, row := t.Rows(x), int64(0)
+	return func() (*column.Batch, error) {
+		b, err := next()
+		if b == nil || err != nil {
+			return nil, err
+		}
+		numbers := column.New(schema.Int64, b.N)
+		for range b.N {
+			numbers.Append(column.IntValue(schema.Int64, row))
+			row++
+		}
+		cols := append(b.Cols[:len(b.Cols):len(b.Cols)], column.NewConst(column.BytesValue(schema.Text, nil), b.N), numbers)
+		return &column.Batch{N: b.N, Cols: cols}, nil
+	}
+}
+
+// Rows returns what gives the rows that a table has at this moment.
+func (t *TempSpace) Rows(x *TempTable) func() (*column.Batch, error) {
+	blocks, i := x.Blocks, 0
+	return func() (*column.Batch, error) {
+		if i == len(blocks) {
+			return nil, nil
+		}
+		b := &blocks[i]
+		i++
+		if b.rows != nil {
+			return b.rows, nil
+		}
+		data := make([]byte, b.size)
+		if _, err := t.file.ReadAt(data, b.at); err != nil {
+			return nil, err
+		}
+		return batchcodec.Decode(data)
+	}
+}
+
+// Add appends rows, which are the table's from then on.
+func (t *TempSpace) Add(spill *resource.Spill, x *TempTable, rows *column.Batch) error {
+	if rows.N == 0 {
+		return nil
+	}
+	size := BatchSize(rows)
+	b := TempBlock{rows: rows, n: rows.N, size: size}
+	if spill != nil && t.memoryBytes+size > tempMemoryBytes {
+		data, err := batchcodec.Encode(rows)
+		if err != nil {
+			return err
+		}
+		if t.file == nil {
+			if t.file, err = spill.Create("temporary tables"); err != nil {
+				return err
+			}
+		}
+		b = TempBlock{n: rows.N, at: t.file.Size(), size: int64(len(data))}
+		if _, err := t.file.Write(data); err != nil {
+			return err
+		}
+	} else {
+		t.memoryBytes += size
+	}
+	x.Blocks = append(x.Blocks[:len(x.Blocks):len(x.Blocks)], b)
+	return nil
+}
+
+// Close forgets all tables.
+func (t *TempSpace) Close() {
+	if t.file != nil {
+		t.file.Close()
+	}
+	for _, x := range t.tables {
+		x.Blocks = nil // a prepared statement may know the table
+	}
+	*t = TempSpace{version: t.version + 1, made: t.made}
+}
+
+// Drop forgets a table. Its rows in the file stay there until the session ends.
+func (t *TempSpace) Drop(name string) {
+	if x := t.Find(name); x != nil {
+		t.dropReaders(catalog.ObjectID(x.oid))
+	}
+	t.tables = slices.DeleteFunc(slices.Clone(t.tables), func(x *TempTable) bool { return x.Table.Name == name })
+	t.version++
+	t.recountMemory()
+}
+
+// recountMemory sums up what lies in memory.
+func (t *TempSpace) recountMemory() {
+	t.memoryBytes = 0
+	for _, x := range t.tables {
+		for _, b := range x.Blocks {
+			if b.rows != nil {
+				t.memoryBytes += b.size
+			}
+		}
+	}
+}
+
+// remember puts the temporary tables back as they are when the change at hand is undone.
+func (tx *Txn) SaveTemps() {
+	if !tx.open {
+		return
+	}
+	before := make([]TempTable, len(tx.Temps.tables))
+	tables, views := slices.Clone(tx.Temps.tables), tx.Temps.views
+	for i, x := range tables {
+		before[i] = *x
+	}
+	tx.Writes.changes = append(tx.Writes.changes, Change{Undo: func() {
+		for i, x := range tables {
+			*x = before[i]
+		}
+		tx.Temps.tables, tx.Temps.views = tables, views
+		tx.Temps.version++
+		tx.Temps.recountMemory()
+	}})
+}
+
+// RunOnCommitActions does what ON COMMIT says.
+func (tx *Txn) RunOnCommitActions() {
+	for _, x := range slices.Clone(tx.Temps.tables) {
+		switch x.onCommit {
+		case pg.OnCommitAction_ONCOMMIT_DROP:
+			tx.Temps.Drop(x.Table.Name)
+		case pg.OnCommitAction_ONCOMMIT_DELETE_ROWS:
+			x.Blocks = nil
+			tx.Temps.recountMemory()
+		}
+	}
+}
+
+// AddTempTable creates an empty temporary table.
+func (tx *Txn) AddTempTable(t *ddl.Table, onCommit pg.OnCommitAction) {
+	tx.SaveTemps()
+	fields := slices.Clone(t.Schema.Fields)
+	for i := range fields {
+		fields[i].ID = uint32(i + 1)
+	}
+	own := *t.Schema
+	own.Fields = fields
+	tx.Temps.made++
+	x := &TempTable{oid: catalog.FirstTempOID + 8*tx.Temps.made, onCommit: onCommit,
+		Table: &schema.Table{Name: t.Schema.Name, Type: schema.Offline, Schema: &own, Config: &schema.TableConfig{UniqueKey: t.UniqueKey()}}}
+	tx.Temps.tables = append(slices.Clone(tx.Temps.tables), x)
+	tx.Temps.version++
+}
+
+// RedefineTemporary gives a temporary table another definition and the rows that go with it.
+func (tx *Txn) RedefineTemporary(x *TempTable, t *ddl.Table, blocks []TempBlock) {
+	tx.SaveTemps()
+	table := *x.Table
+	table.Name, table.Schema, table.Config = t.Schema.Name, t.Schema, &schema.TableConfig{UniqueKey: t.UniqueKey()}
+	x.Table, x.Blocks = &table, blocks
+	tx.Temps.version++
+}
+
+// DiscardTemps drops all temporary tables and views, as DISCARD TEMP does.
+func (tx *Txn) DiscardTemps() {
+	tx.SaveTemps()
+	for len(tx.Temps.tables) > 0 {
+		tx.Temps.Drop(tx.Temps.tables[0].Table.Name)
+	}
+	tx.Temps.views = nil
+	tx.Temps.version++
+}
+
+// DeleteTempRows deletes rows from a temporary table, and adds the blocks that were appended to
+// draft, a copy of the table.
+func (tx *Txn) DeleteTempRows(draft *TempTable, gone *RowSet) error {
+	old := tx.Temps.Of(draft.Table)
+	next, numbers := TempTable{Table: draft.Table}, gone.BySegment[""]
+	read, row := tx.Temps.Rows(old), 0
+	for {
+		b, err := read()
+		if err != nil {
+			return err
+		}
+		if b == nil {
+			break
+		}
+		kept := b.Where(func(i int) bool { return !numbers.ContainsInt(row + i) })
+		row += b.N
+		if err := tx.Temps.Add(tx.Spill, &next, kept); err != nil {
+			return err
+		}
+	}
+	tx.SetTempRows(draft.Table, append(next.Blocks, draft.Blocks[len(old.Blocks):]...))
+	return nil
+}

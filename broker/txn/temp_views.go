@@ -1,0 +1,87 @@
+package txn
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/ddl"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+)
+
+// Temporary views are objects like those of the cluster's state, but only their session has
+// them: commands about them end here, and the session's catalog shows them as changes that
+// are not published.
+
+// ApplyTempViewDDL carries out the commands that are about what only the session has, and returns
+// the others.
+func (tx *Txn) ApplyTempViewDDL(cmds []*pb.Command) []*pb.Command {
+	var others []*pb.Command
+	for _, c := range cmds {
+		o := c.GetPutObject().GetObject()
+		space, _ := schema.SplitSchema(o.GetName())
+		switch id := c.GetDeleteObject().GetId(); {
+		case space == catalog.TempSchema:
+			tx.SaveTemps()
+			tx.Temps.putView(o)
+		case id >= catalog.FirstTempID:
+			tx.SaveTemps()
+			tx.Temps.dropView(id)
+		default:
+			others = append(others, c)
+		}
+	}
+	return others
+}
+
+// putView adds a view, or replaces the one with its id.
+func (t *TempSpace) putView(o *pb.SQLObject) {
+	if o.Id == 0 {
+		t.made++
+		o.Id = catalog.ObjectID(catalog.FirstTempOID + 8*t.made)
+	}
+	o.Version++
+	t.views = append(without(t.views, o.Id), o)
+	t.version++
+}
+
+// dropView forgets a view and those that read it.
+func (t *TempSpace) dropView(id uint32) {
+	t.views = without(t.views, id)
+	t.version++
+	t.dropReaders(id)
+}
+
+func without(views []*pb.SQLObject, id uint32) []*pb.SQLObject {
+	return slices.DeleteFunc(slices.Clone(views), func(o *pb.SQLObject) bool { return o.Id == id })
+}
+
+// dropReaders forgets the views that read a relation of the session.
+func (t *TempSpace) dropReaders(id uint32) {
+	for _, o := range t.views {
+		if slices.Contains(o.Uses, id) {
+			t.dropView(o.Id)
+		}
+	}
+}
+
+// CheckNoViews refuses to change the columns of a table that views read.
+func (t *TempSpace) CheckNoViews(x *TempTable) error {
+	for _, o := range t.views {
+		if slices.Contains(o.Uses, catalog.ObjectID(x.oid)) {
+			return sqlerr.New(ddl.DependentObjects, "cannot alter the columns of temporary table %q because view %q depends on them", x.Table.Name, catalog.BaseName(o.Name)).
+				WithHint("Drop the view first, and create it again afterwards.")
+		}
+	}
+	return nil
+}
+
+// viewChanges are what the views change in the cluster's state for the session.
+func (t *TempSpace) viewChanges() []*pb.Change {
+	out := make([]*pb.Change, len(t.views))
+	for i, o := range t.views {
+		out[i] = &pb.Change{Entity: &pb.Change_Object{Object: o}}
+	}
+	return out
+}

@@ -1,0 +1,243 @@
+package txn
+
+import (
+	"context"
+	"sync/atomic"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/locks"
+	"github.com/alluviumdb/alluvium/broker/settings"
+	"github.com/alluviumdb/alluvium/broker/snapshot"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// Config connects a Txn to the cluster.
+type Config struct {
+	Writer    Writer          // nil if the broker accepts no writes
+	Definer   DDLApplier      // nil if the broker accepts no DDL
+	Shared    catalog.Reader  // the committed catalog
+	Spill     *resource.Spill // for temporary tables; nil keeps them in memory
+	User      string          // the author of commits
+	ReadsOnly bool            // reject all writes
+	NewID     func() string   // returns an ID that is unique on this broker
+}
+
+// Txn holds the uncommitted work of one session, and is reused for its successive transactions.
+// While no transaction is open, every change commits immediately. A Txn is not safe for concurrent
+// use.
+type Txn struct {
+	Config
+	current
+	settings *settings.Values
+	Temps    TempSpace
+	local    localCatalog
+	// WriteIndex is a log index that all reads of the current data-modifying statement have reached.
+	WriteIndex uint64
+	// Locks is nil until the session requests a lock. Expressions can do so from other goroutines.
+	Locks atomic.Pointer[locks.Holder]
+}
+
+// current is the state that ends with a transaction.
+type current struct {
+	open    bool
+	Scope   Scope
+	Writes  WriteSet
+	buffers []*writeBuffer // written after writes, by table
+	ReadSet ReadSet        // rows that were read to be changed
+	// TemporalReads are temporal tables that were read to be changed.
+	TemporalReads []Change
+	// inAtomic tells that a statement outside of a block does several things that are
+	// published together.
+	inAtomic bool
+	// reading is what its statements see, nil where each sees what is there. snapshotHead is the latest commit
+	// of temporal tables when the first of them began.
+	Snapshot     *snapshot.Reading
+	snapshotHead uint64
+	// keyReads are the tables in which a serializable transaction has found a unique key.
+	keyReads     []*pb.TableRead
+	View         *statementView    // of a statement that has others in its WITH which write, else nil
+	CommitClause *sql.CommitClause // what COMMIT says of the commit, nil for nothing
+}
+
+// New returns a Txn with no open transaction.
+func New(cfg Config, values *settings.Values) *Txn {
+	return &Txn{Config: cfg, settings: values}
+}
+
+// Begin opens an explicit transaction. The caller lowers Scope for an implicit one.
+func (tx *Txn) Begin() { tx.current = current{open: true, Scope: ExplicitScope} }
+
+// End drops the state of a transaction that has committed or rolled back.
+func (tx *Txn) End() { tx.current = current{} }
+
+// IsOpen reports whether an explicit or implicit transaction is open.
+func (tx *Txn) IsOpen() bool { return tx.open }
+
+// CommitWrites flushes the write buffer and commits all changes atomically.
+func (tx *Txn) CommitWrites(ctx context.Context) error {
+	if err := tx.FlushWrites(ctx); err != nil {
+		return err
+	}
+	if err := tx.addReadSet(); err != nil {
+		return err
+	}
+	return tx.commit(ctx, &tx.Writes)
+}
+
+// Savepoint returns the current position in the write set, which excludes the write buffer.
+func (tx *Txn) Savepoint() int { return len(tx.Writes.changes) }
+
+// RollbackTo undoes the changes after a savepoint and empties the write buffer.
+func (tx *Txn) RollbackTo(savepoint int) {
+	tx.Writes.rollbackTo(savepoint, tx.Writer)
+	tx.buffers = nil
+}
+
+// OnRollback sets the undo action of the first change after a savepoint.
+func (tx *Txn) OnRollback(savepoint int, undo func()) { tx.Writes.changes[savepoint].Undo = undo }
+
+// Discard releases the staged blocks of changes that were never added to the transaction.
+func (tx *Txn) Discard(changes []Change) { (&WriteSet{changes}).rollbackTo(0, tx.Writer) }
+
+// Close undoes uncommitted changes, releases all locks and drops the temporary tables.
+func (tx *Txn) Close() {
+	tx.Writes.rollbackTo(0, tx.Writer)
+	tx.Locks.Load().Close()
+	tx.Temps.Close()
+}
+
+// Explicit reports whether a transaction is open that began with BEGIN.
+func (tx *Txn) Explicit() bool { return tx.Scope == ExplicitScope }
+
+// InBlock reports whether an explicit or implicit transaction block is open.
+func (tx *Txn) InBlock() bool { return tx.Scope >= ScriptScope }
+
+// Apply makes changes part of the open transaction, or publishes them where there is none.
+func (tx *Txn) Apply(ctx context.Context, changes ...Change) error {
+	if err := tx.CheckWritable(); err != nil {
+		return err
+	}
+	if tx.DefersCommit() {
+		if err := tx.FlushWrites(ctx); err != nil {
+			return err
+		}
+		tx.Writes.add(tx.WriteIndex, changes...)
+		return nil
+	}
+	alone := WriteSet{changes}
+	return tx.commit(ctx, &alone)
+}
+
+// CommittedRows returns how many rows of a table are committed.
+func (tx *Txn) CommittedRows(table uint32) uint64 {
+	if tx.Writer == nil {
+		return 0
+	}
+	return tx.Writer.Written(table)
+}
+
+// CatalogIndex returns the entry of the log up to which the session knows all definitions. Who is about to take rows
+// away asks before looking who refers to them.
+func (tx *Txn) CatalogIndex() uint64 {
+	if tx.Writer == nil {
+		return 0
+	}
+	return tx.Writer.Known()
+}
+
+// CheckWritable refuses writes where the session cannot make any.
+func (tx *Txn) CheckWritable() error {
+	if tx.ReadsOnly {
+		return ErrReadOnlyRequest
+	}
+	if tx.settings.Parsed().ReadOnly {
+		return sqlerr.New(sqlerr.ReadOnlyTransaction, "cannot write in a read-only transaction")
+	}
+	if tx.Writer == nil {
+		return sqlerr.New(sqlerr.ReadOnlyTransaction, "this server does not accept writes")
+	}
+	return nil
+}
+
+// CheckNoSnapshot refuses statements that change rows where others are read than there are.
+func (tx *Txn) CheckNoSnapshot(verb string) error {
+	if err := tx.CheckWritable(); err != nil {
+		return err
+	}
+	if tx.settings.Parsed().Snapshot == "" {
+		return nil
+	}
+	return sqlerr.New(sqlerr.ReadOnlyTransaction, "cannot execute %s while a snapshot is set", verb).
+		WithHint("Use RESET snapshot to return to the current data.")
+}
+
+var ErrReadOnlyRequest = sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: the request is read-only")
+
+// Head returns the number of the latest commit.
+func (tx *Txn) Head() uint64 {
+	if w := tx.Writer; w != nil {
+		return w.Head()
+	}
+	return 0
+}
+
+// BaseCommit returns the commit as of which a statement that is about to read sees temporal tables, or an
+// earlier one.
+func (tx *Txn) BaseCommit() uint64 {
+	if tx.View != nil {
+		return tx.View.head
+	}
+	if tx.Repeatable() && tx.Snapshot != nil {
+		return tx.snapshotHead
+	}
+	return tx.Head()
+}
+
+// CheckNoTimeTravel refuses statements that look at a temporal table to change it where the session looks
+// at its past.
+func (tx *Txn) CheckNoTimeTravel(verb string) error {
+	if err := tx.CheckNoSnapshot(verb); err != nil {
+		return err
+	}
+	if k := tx.settings.Parsed(); k.SystemTime == nil && k.ValidTime == nil {
+		return nil
+	}
+	return sqlerr.New(sqlerr.ReadOnlyTransaction, "cannot execute %s while system_time or valid_time is set", verb).
+		WithHint("Run RESET system_time and RESET valid_time first, or use PUT INTO, which does not read the table.")
+}
+
+// DefersCommit tells whether what the session does is published later.
+func (tx *Txn) DefersCommit() bool { return tx.open || tx.inAtomic }
+
+// Atomically has what a statement does published in one step: with the open block, or at the end
+// of the statement.
+func (tx *Txn) Atomically(ctx context.Context, f func() error) error {
+	if tx.DefersCommit() {
+		return f()
+	}
+	tx.inAtomic = true
+	err := f()
+	if err == nil {
+		err = tx.CommitWrites(ctx)
+	}
+	tx.Writes.rollbackTo(0, tx.Writer)
+	tx.buffers, tx.ReadSet, tx.inAtomic = nil, nil, false
+	return err
+}
+
+// Scope says which statements share a transaction.
+type Scope int
+
+const (
+	// StatementScope is for a statement that is known to be the only one.
+	StatementScope Scope = iota
+	// PipelineScope is for the statements up to the next Sync. As in PostgreSQL 15, a pipeline is a
+	// transaction but not a transaction block: SET LOCAL warns, and LOCK TABLE fails.
+	PipelineScope
+	// ScriptScope is for the statements of one text, which are an implicit transaction block.
+	ScriptScope
+	ExplicitScope
+)

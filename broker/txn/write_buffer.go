@@ -1,0 +1,115 @@
+package txn
+
+import (
+	"context"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// writeBuffer are those that small statements of a block have written to one table. They are staged
+// together, when somebody reads them or the transaction does something else.
+type writeBuffer struct {
+	table *schema.Table
+	rows  *column.Batch
+	// keys are the unique keys of the rows, and claims what the commit has to tell of them.
+	keys   map[string]struct{}
+	claims []*pb.KeyWrites
+}
+
+// BufferRows keeps a few rows with the transaction. keys are theirs, nil for a table without any.
+func (tx *Txn) BufferRows(ctx context.Context, t *schema.Table, rows *column.Batch, eachKey func(func([]byte)), claim *pb.KeyWrites) error {
+	at := slices.IndexFunc(tx.buffers, func(l *writeBuffer) bool { return l.table == t })
+	if at >= 0 {
+		if l := tx.buffers[at]; l.rows.N+rows.N > MaxBufferedRows || BatchSize(l.rows) > BlockBytes {
+			if err := tx.FlushWrites(ctx); err != nil {
+				return err
+			}
+			at = -1
+		}
+	}
+	if at < 0 {
+		tx.buffers = append(tx.buffers, &writeBuffer{table: t, rows: rows})
+		at = len(tx.buffers) - 1
+	} else {
+		tx.buffers[at].rows.Extend(rows)
+	}
+	l := tx.buffers[at]
+	if claim != nil { // also of what the rows refer to
+		l.claims = append(l.claims, claim)
+	}
+	eachKey(func(text []byte) {
+		if l.keys == nil {
+			l.keys = map[string]struct{}{}
+		}
+		l.keys[string(text)] = struct{}{}
+	})
+	return nil
+}
+
+// BufferMayConflict tells whether a row that was gathered may have one of some keys.
+func (tx *Txn) BufferMayConflict(t *schema.Table, eachKey func(func([]byte))) (found bool) {
+	for _, l := range tx.buffers {
+		if l.table.ID != t.ID {
+			continue
+		}
+		if l.table != t { // its keys may be others
+			return true
+		}
+		eachKey(func(text []byte) {
+			_, known := l.keys[string(text)]
+			found = found || known
+		})
+	}
+	return found
+}
+
+// FlushWrites brings gathered rows to servers: before anybody reads them, and before whatever
+// the transaction does next.
+func (tx *Txn) FlushWrites(ctx context.Context) error {
+	for len(tx.buffers) > 0 {
+		l := tx.buffers[0]
+		b, err := tx.Writer.Stage(ctx, l.table, l.rows, tx.Writes.InlineBudget())
+		if err != nil {
+			return err
+		}
+		tx.buffers = tx.buffers[1:]
+		tx.Writes.add(tx.WriteIndex, Change{Table: l.table.ID, Block: b, Keys: MergeKeys(l.claims...)})
+	}
+	return nil
+}
+
+// HasBufferedRows reports whether the write buffer needs a flush.
+func (tx *Txn) HasBufferedRows() bool { return len(tx.buffers) > 0 }
+
+// BufferHasKey reports whether a buffered row of a table has an encoded unique key.
+func (tx *Txn) BufferHasKey(table uint32, key string) bool {
+	for _, l := range tx.buffers {
+		if _, has := l.keys[key]; has && l.table.ID == table {
+			return true
+		}
+	}
+	return false
+}
+
+// BatchSize is about what a batch takes in memory.
+func BatchSize(b *column.Batch) (n int64) {
+	for _, v := range b.Cols {
+		n += int64(len(v.Data)) + 16*int64(v.N)
+		if v.Elems != nil {
+			n += int64(len(v.Elems.Data)) + 16*int64(v.Elems.N)
+		}
+	}
+	return n
+}
+
+const (
+	// BlockRows and BlockBytes are where a block ends and the next one begins.
+	BlockRows  = 64 << 10
+	BlockBytes = 16 << 20
+	// MaxBufferedRows is how many rows of small statements a transaction gathers before they are
+	// staged.
+	MaxBufferedRows = 10_000
+)

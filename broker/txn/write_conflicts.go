@@ -1,0 +1,99 @@
+package txn
+
+import (
+	"context"
+	"sync/atomic"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+)
+
+// Under READ COMMITTED, a statement sees the latest committed rows plus its transaction's own
+// writes. Writers do not block each other, so the two can contradict each other: if both
+// transactions have updated one row, or inserted one key, the statement would see the row twice.
+//
+// Such a transaction can no longer commit. Before it reads a table that has changed since it wrote
+// to the table, it therefore has a controller run the conflict checks of COMMIT. Brokers cannot run
+// them, because they receive neither delete bitmaps nor key hashes.
+
+// WriteVersion identifies the committed writes to a table that a statement sees.
+type WriteVersion struct {
+	// DeadIndex is a log index up to which deletes are seen.
+	DeadIndex uint64
+	// Written is the number of committed rows.
+	Written uint64
+}
+
+// checkedVersion is the latest WriteVersion with which a change is known not to conflict. The
+// leaves of a query update it concurrently. A lost update only causes another check.
+type checkedVersion struct{ deadIndex, written atomic.Uint64 }
+
+// add appends changes that a statement made after it had seen all deletes up to a log index.
+func (t *WriteSet) add(index uint64, changes ...Change) {
+	for _, c := range changes {
+		if len(c.Dead) > 0 || c.Keys != nil {
+			c.checked = &checkedVersion{}
+			c.checked.deadIndex.Store(index)
+			c.checked.written.Store(c.Keys.GetWritten())
+		}
+		t.changes = append(t.changes, c)
+	}
+}
+
+// checkConflicts fails with 40001 if the transaction's writes to a table conflict with a version of
+// that table. It contacts no controller unless the table has changed since the last check.
+func (t *WriteSet) checkConflicts(ctx context.Context, controller DDLApplier, table uint32, v WriteVersion) error {
+	w := &pb.TableWrites{TableId: table}
+	var keys []*pb.KeyWrites
+	var checked []*checkedVersion
+	ownBlocks := map[string]bool{}
+	for i := range t.changes {
+		c := &t.changes[i]
+		if c.Table != table {
+			continue
+		}
+		if c.Truncate {
+			return nil // The transaction sees no committed rows.
+		}
+		if c.Block != nil {
+			ownBlocks[c.Block.Id] = true
+		}
+		if c.checked == nil {
+			continue
+		}
+		checked = append(checked, c.checked)
+		if since := c.checked.deadIndex.Load(); since < v.DeadIndex {
+			for _, d := range c.Dead {
+				if !ownBlocks[d.Segment] {
+					w.Dead = append(w.Dead, &pb.DeadRows{Segment: d.Segment, Rows: d.Rows, Version: since})
+				}
+			}
+		}
+		if k, since := c.Keys, c.checked.written.Load(); since < v.Written && (k.GetAny() || k.GetStill() || len(k.GetHashes())+len(k.GetFreed()) > 0) {
+			keys = append(keys, &pb.KeyWrites{Written: since, Hashes: k.Hashes, Freed: k.Freed, Any: k.Any, Still: k.Still})
+		}
+	}
+	if w.Keys = MergeKeys(keys...); w.Keys == nil && len(w.Dead) == 0 {
+		return nil
+	}
+	// The controller's state is at least as new as v.
+	if _, err := controller.Define(ctx, &pb.DefineRequest{Check: true, Uncommitted: []*pb.TableWrites{w}}); err != nil {
+		return DDLError(err, sqlerr.SerializationFailure)
+	}
+	for _, c := range checked {
+		c.deadIndex.Store(max(c.deadIndex.Load(), v.DeadIndex))
+		c.written.Store(max(c.written.Load(), v.Written))
+	}
+	return nil
+}
+
+// ConflictCheck returns LeafOptions.CheckConflicts for a statement that sees writes. A transaction
+// with a snapshot needs none, because it sees no later commits.
+func (tx *Txn) ConflictCheck(writes *WriteSet) func(context.Context, uint32, WriteVersion) error {
+	if !tx.open || tx.Repeatable() || tx.Definer == nil {
+		return nil
+	}
+	return func(ctx context.Context, table uint32, v WriteVersion) error {
+		return writes.checkConflicts(ctx, tx.Definer, table, v)
+	}
+}

@@ -41,7 +41,7 @@ type definer struct {
 
 var _ txn.DDLApplier = (*definer)(nil)
 
-// Define implements session.Definer.
+// Define implements txn.DDLApplier.
 func (d *definer) Define(ctx context.Context, r *pb.DefineRequest) (*pb.DefineResponse, error) {
 	r.ProtocolVersion = api.ProtocolVersion
 	before := d.src.b.view.State()
@@ -56,7 +56,7 @@ func (d *definer) Define(ctx context.Context, r *pb.DefineRequest) (*pb.DefineRe
 	return res, err
 }
 
-// Draw implements session.Definer.
+// Draw implements txn.DDLApplier.
 func (d *definer) Draw(ctx context.Context, sequence uint32, count uint64) (*pb.SQLObject, error) {
 	cmd := &pb.Command{Key: uuid.NewString(), Body: &pb.Command_DrawNumbers{DrawNumbers: &pb.DrawNumbers{ObjectId: sequence, Count: count}}}
 	res, err := callController(ctx, d.src.b.cfg.Controller.Propose, cmd)
@@ -67,7 +67,7 @@ func (d *definer) Draw(ctx context.Context, sequence uint32, count uint64) (*pb.
 	return o, proto.Unmarshal(res.Result, o)
 }
 
-// Abandon implements session.Definer.
+// Abandon implements txn.DDLApplier.
 func (d *definer) Abandon(table string) {
 	b := d.src.b
 	safego.BestEffort(&b.wg, func() {
@@ -78,10 +78,10 @@ func (d *definer) Abandon(table string) {
 	})
 }
 
-// Broker implements session.Definer.
+// Broker implements txn.DDLApplier.
 func (d *definer) Broker() string { return d.src.b.cfg.Instance.Id }
 
-// With implements session.Definer.
+// With implements txn.DDLApplier.
 func (d *definer) With(changes []*pb.Change, temps []*plan.Virtual) catalog.Reader {
 	return catalog.New(&privateSource{source: d.src, changes: changes, temps: temps, id: d.made.Add(1)})
 }

@@ -37,7 +37,7 @@ type fullTables struct {
 // fullFor is how long it is not looked again which tables are full: that takes a look at all segments.
 const fullFor = time.Second
 
-// Stage implements session.Writer.
+// Stage implements txn.Writer.
 func (w *boundedWriter) Stage(ctx context.Context, t *schema.Table, rows *column.Batch, carry int) (*pb.WriteBlock, error) {
 	if err := w.room(t); err != nil {
 		return nil, err
@@ -45,7 +45,7 @@ func (w *boundedWriter) Stage(ctx context.Context, t *schema.Table, rows *column
 	return w.Writer.Stage(ctx, t, rows, carry)
 }
 
-// Insert implements session.Writer.
+// Insert implements txn.Writer.
 func (w *boundedWriter) Insert(ctx context.Context, t *schema.Table, rows *column.Batch) error {
 	if err := w.room(t); err != nil {
 		return err

@@ -12,14 +12,14 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// commandKinds are those of commands beside PostgreSQL's grammar that are no definitions.
+// commandKinds classifies the commands outside PostgreSQL's grammar that are not DDL.
 var commandKinds = map[string]audit.Kind{
 	"ERASE": audit.Erasure, "EXPIRE": audit.Erasure, "CREATE MASK": audit.Rights, "DROP MASK": audit.Rights,
 	"VERIFY": audit.Query, "SHOW SNAPSHOT": "", "REPEAT AUDIT": "", "SHOW TABLES": "", "SHOW CREATE TABLE": "", "DESCRIBE": "",
 }
 
-// KindOf returns what the audit calls a statement, "" for one that concerns the session alone. What it does not
-// know is a definition, so that no new statement goes unrecorded.
+// KindOf returns the audit kind of a statement, or "" if it affects only the session. Unknown
+// statements count as DDL, so that a new kind of statement is audited by default.
 func KindOf(parsed *sql.Statement) audit.Kind {
 	if parsed.Command == nil {
 		return kindOfNode(parsed.Node)
@@ -40,7 +40,7 @@ func kindOfNode(n *pg.Node) audit.Kind {
 			return audit.Query
 		}
 	case *pg.Node_ExplainStmt:
-		if v.ExplainStmt.Query.GetExecuteStmt() != nil { // which may write
+		if v.ExplainStmt.Query.GetExecuteStmt() != nil { // the prepared statement may write
 			return audit.Write
 		}
 		return kindOfNode(v.ExplainStmt.Query)
@@ -70,7 +70,7 @@ func kindOfNode(n *pg.Node) audit.Kind {
 		}
 		return ""
 	case *pg.Node_VariableShowStmt, *pg.Node_TransactionStmt, *pg.Node_DiscardStmt, *pg.Node_PrepareStmt, *pg.Node_DeallocateStmt,
-		*pg.Node_ExecuteStmt, *pg.Node_DeclareCursorStmt, *pg.Node_FetchStmt, *pg.Node_ClosePortalStmt, // the statement within is recorded
+		*pg.Node_ExecuteStmt, *pg.Node_DeclareCursorStmt, *pg.Node_FetchStmt, *pg.Node_ClosePortalStmt, // the inner statement is audited
 		*pg.Node_ListenStmt, *pg.Node_UnlistenStmt, *pg.Node_NotifyStmt, *pg.Node_LockStmt, *pg.Node_ConstraintsSetStmt,
 		*pg.Node_VacuumStmt, *pg.Node_ReindexStmt, *pg.Node_ClusterStmt, *pg.Node_CheckPointStmt:
 		return ""
@@ -78,7 +78,7 @@ func kindOfNode(n *pg.Node) audit.Kind {
 	return audit.DDL
 }
 
-// rightsOfTables are the parts of ALTER TABLE that change who sees what.
+// rightsOfTables are the ALTER TABLE actions that change access to a table.
 var rightsOfTables = []pg.AlterTableType{pg.AlterTableType_AT_ChangeOwner, pg.AlterTableType_AT_EnableRowSecurity, pg.AlterTableType_AT_DisableRowSecurity,
 	pg.AlterTableType_AT_ForceRowSecurity, pg.AlterTableType_AT_NoForceRowSecurity}
 
@@ -89,7 +89,7 @@ func rightsIf(rights bool) audit.Kind {
 	return audit.DDL
 }
 
-// rollsBack tells that a statement only takes something back, which nothing may hinder.
+// rollsBack reports whether n is a ROLLBACK, which a failing audit log must not block.
 func rollsBack(n *pg.Node) bool {
 	return syntax.EndsFailedBlock(n) && n.GetTransactionStmt().Kind != pg.TransactionStmtKind_TRANS_STMT_COMMIT
 }
@@ -117,10 +117,10 @@ func actionOf(parsed *sql.Statement) string {
 	return first
 }
 
-// maxNamed bounds the tables that an entry takes from the text of a statement.
+// maxNamed bounds the table names that an entry takes from a statement.
 const maxNamed = 100
 
-// tablesNamed returns the relations that a statement names, as it writes them.
+// tablesNamed returns the relation names in a statement, without resolving them.
 func tablesNamed(parsed *sql.Statement) (names []string) {
 	if parsed == nil {
 		return nil
@@ -139,7 +139,7 @@ func tablesNamed(parsed *sql.Statement) (names []string) {
 		case *pg.RangeVar:
 			add(n.Schemaname, n.Relname)
 		case *pg.SelectStmt:
-			if len(n.ValuesLists) > 0 { // may be very many; tables that they read are told when they run
+			if len(n.ValuesLists) > 0 { // can be huge; the runner reports any tables that VALUES reads
 				return
 			}
 		case *pg.DropStmt:
@@ -160,9 +160,9 @@ func tablesNamed(parsed *sql.Statement) (names []string) {
 	return names
 }
 
-// eachChild calls f for the messages in a message.
+// eachChild calls f for each direct submessage of m.
 func eachChild(m protoreflect.Message, f func(protoreflect.Message)) {
-	if n, ok := m.Interface().(*pg.Node); ok { // whose hundreds of fields are one
+	if n, ok := m.Interface().(*pg.Node); ok { // avoid ranging over a oneof with hundreds of fields
 		if field := m.WhichOneof(m.Descriptor().Oneofs().Get(0)); n != nil && field != nil {
 			f(m.Get(field).Message())
 		}

@@ -1,3 +1,6 @@
+// Package auditlog turns the statements of a session into audit log entries. It classifies
+// statements, hashes query results, and delays their effects if the policy requires a durable entry
+// first. Package audit stores the entries.
 package auditlog
 
 import (
@@ -40,11 +43,15 @@ func copiesOut(p *stmt.Prepared) bool {
 	return c != nil && !c.IsFrom
 }
 
-// Auditor makes the entries of one statement in the audit trail.
+// Auditor writes the audit log entries of one statement.
 //
-// Where the policy has a statement wait, nothing of it gets out before an entry is safe. What changes something
-// has one before it begins, and another with its outcome. The first rows of an answer are held back: a short one has
-// a single entry, with its hash, and a long one has one before its first row and one behind its last.
+// If the audit policy is synchronous, the statement has no effect and returns no rows until an
+// entry for it is durable:
+//
+//   - A write or DDL statement logs one entry before it executes and one with its outcome.
+//   - A query buffers its first rows. If the whole result fits in the buffer, it logs one entry
+//     with the hash of the result. Otherwise it logs one entry before the first row and one after
+//     the last.
 type Auditor struct {
 	rec         *audit.Recorder
 	r           *stmt.Execution
@@ -54,7 +61,8 @@ type Auditor struct {
 	ended       bool // the outcome was recorded
 }
 
-// Begin is called before a statement runs; after an error it must not.
+// Begin is called before a statement runs. It returns nil if the statement is not audited. After an
+// error the statement must not run, but its Auditor must still be closed.
 func (l *Logger) Begin(r *stmt.Execution, p *stmt.Prepared, params []column.Value) (*Auditor, error) {
 	policy := l.rec.Policy()
 	if policy == nil {
@@ -81,12 +89,13 @@ func (l *Logger) Begin(r *stmt.Execution, p *stmt.Prepared, params []column.Valu
 	return w, w.announce()
 }
 
-// entryOf returns what all entries of a statement say.
+// entryOf returns the fields that all entries of a statement share.
 func (l *Logger) entryOf(policy *audit.Policy, kind audit.Kind, parsed *sql.Statement) audit.Entry {
 	e := l.newEntry(kind, actionOf(parsed))
 	text := parsed.Text[parsed.Offset:parsed.End]
-	// Rows that are written belong in their table alone, and who is erased is not to be found here. A long text is
-	// shaped before it is cut, so that comments cannot push it out of sight.
+	// Strip constants, so that written rows and erased keys do not leak into the log. A long text
+	// is normalized before it is truncated, so that comments cannot push the statement out of the
+	// entry.
 	if kind == audit.Write || kind == audit.Erasure || kind == audit.Query && policy.KeepsShapes() || len(text) > audit.MaxText {
 		text = sql.Shape(text)
 	}
@@ -102,7 +111,8 @@ func (l *Logger) newEntry(kind audit.Kind, action string) audit.Entry {
 	return e
 }
 
-// addContext notes what it takes to run a query again, if its entry has it as it was written.
+// addContext records what REPEAT AUDIT needs to rerun a query, provided that the entry has the
+// unmodified query text.
 func (l *Logger) addContext(e *audit.Entry, p *stmt.Prepared, params []column.Value) {
 	if copiesOut(p) || e.Statement != p.Parsed.Text[p.Parsed.Offset:p.Parsed.End] || len(params) > maxParameters || len(params) > 0 && l.rec.Policy().KeepsShapes() {
 		return
@@ -129,7 +139,7 @@ func (l *Logger) addContext(e *audit.Entry, p *stmt.Prepared, params []column.Va
 // maxParameters bounds the parameters in an audit entry.
 const maxParameters = 1000
 
-// announce makes an entry safe that says that the statement has begun.
+// announce durably logs that the statement has begun.
 func (w *Auditor) announce() error {
 	w.entry.ID = w.rec.NewID()
 	e := w.entry
@@ -137,7 +147,7 @@ func (w *Auditor) announce() error {
 	return unrecorded(w.rec.Require(e))
 }
 
-// unrecorded is what a client is told whose statement gets no entry.
+// unrecorded converts a failure of the audit log to the client's error.
 func unrecorded(err error) error {
 	if err == nil {
 		return nil
@@ -145,7 +155,8 @@ func unrecorded(err error) error {
 	return sqlerr.New(sqlerr.SystemError, "%w", err).WithHint("The statement was rejected because it could not be recorded in the audit log. See docs/security/audit-log.md.")
 }
 
-// auditStarted is called when a statement has been carried out, or has begun to give or take rows.
+// Started is called when Execute has returned successfully. It logs the outcome of a command, or
+// starts hashing the rows of a query. w may be nil.
 func (w *Auditor) Started() {
 	switch {
 	case w == nil:
@@ -156,7 +167,7 @@ func (w *Auditor) Started() {
 	}
 }
 
-// auditDone records that a command has succeeded.
+// Succeeded logs the successful outcome of a command. w may be nil.
 func (w *Auditor) Succeeded() {
 	if w == nil || w.ended {
 		return
@@ -167,7 +178,7 @@ func (w *Auditor) Succeeded() {
 			e.Rows = &n
 		}
 	}
-	if r.Tag == "ROLLBACK" { // also a COMMIT of a transaction that has failed
+	if r.Tag == "ROLLBACK" { // includes COMMIT of a failed transaction
 		e.Action = r.Tag
 	}
 	if err := w.record(e); err != nil {
@@ -207,7 +218,7 @@ func (w *Auditor) record(e audit.Entry) error {
 	return nil
 }
 
-// auditEnd is called when a statement is closed. It records those that have not come to their end.
+// Close logs a statement that failed or was abandoned before its outcome was logged.
 func (w *Auditor) Close() {
 	if w.ended {
 		return
@@ -222,11 +233,11 @@ func (w *Auditor) Close() {
 	if len(e.Tables) == 0 {
 		e.Tables = tablesNamed(r.Prepared.Parsed)
 	}
-	_ = w.record(e) // the client is told of a failure anyway
+	_ = w.record(e) // the statement has already failed or been abandoned
 }
 
-// LogFailure records a statement without a witness: any that was refused, and one that could not be prepared if
-// those of its kind are recorded.
+// LogFailure logs a failed statement that has no Auditor. Permission errors are always logged.
+// Failures to prepare are logged if the policy covers the statement's kind.
 func (l *Logger) LogFailure(parsed *sql.Statement, err error, unprepared bool) {
 	policy := l.rec.Policy()
 	if policy == nil || parsed == nil {
@@ -240,10 +251,11 @@ func (l *Logger) LogFailure(parsed *sql.Statement, err error, unprepared bool) {
 	e.Tables = tablesNamed(parsed)
 	setFailure(&e, err)
 	w := Auditor{rec: l.rec, synchronous: policy.Waits(kind)}
-	_ = w.record(e) // the client is told of a failure anyway
+	_ = w.record(e) // the client receives an error in any case
 }
 
-// setFailure notes why a statement has failed. Only the message of a refusal is kept: others may show values of rows.
+// setFailure records why a statement failed. Only permission errors keep their message, because
+// other messages can contain row values.
 func setFailure(e *audit.Entry, err error) {
 	e.Outcome, e.Code = audit.Failed, sqlerr.Code(err)
 	if e.Code == sqlerr.InsufficientPrivilege {
@@ -261,7 +273,7 @@ func (l *Logger) AuthorizeRead(q *stmt.Running) error {
 		if e.Outcome = audit.OK; q != nil {
 			e.Statement = sql.Hide(q.Text, true, audit.IsSecret)
 		}
-		l.rec.Add(e) // a trail that takes no entries must be readable
+		l.rec.Add(e) // asynchronous, so that the log stays readable while it rejects writes
 	}
 	return nil
 }

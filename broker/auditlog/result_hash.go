@@ -15,19 +15,19 @@ import (
 	"github.com/alluviumdb/alluvium/query/rel"
 )
 
-// An answer is short, and held back whole, up to so many rows and bytes.
+// A result within these limits is buffered completely and gets a single entry.
 const (
 	shortRows  = 4096
 	shortBytes = 1 << 20
 )
 
-// auditedRows are the rows of an answer whose hash goes into the audit trail.
+// auditedRows hashes the rows of a result for the audit log.
 type auditedRows struct {
 	rel.Rows
 	auditor *Auditor
 	digest  ResultHash
 	started bool
-	ahead   []*column.Batch // were read and not given yet
+	ahead   []*column.Batch // read ahead and not yet returned
 }
 
 // Next implements rel.Rows.
@@ -47,7 +47,8 @@ func (w *auditedRows) Next() (*column.Batch, error) {
 	return b, nil
 }
 
-// holdBack reads ahead until an entry is safe: that of the whole answer, or one that announces it.
+// holdBack reads ahead until an entry is durable: either the outcome of a short result, or the
+// start of a long one.
 func (w *auditedRows) holdBack() error {
 	for size := int64(0); !w.auditor.r.Paused && w.digest.Rows <= shortRows && size <= shortBytes; {
 		b, err := w.pull()
@@ -64,7 +65,7 @@ func (w *auditedRows) holdBack() error {
 	return w.auditor.announce()
 }
 
-// pull reads a batch, and records the answer behind the last.
+// pull reads a batch, and logs the outcome after the last one.
 func (w *auditedRows) pull() (*column.Batch, error) {
 	of := w.auditor
 	if of.ended {
@@ -79,7 +80,7 @@ func (w *auditedRows) pull() (*column.Batch, error) {
 	}
 	e := of.outcome(audit.OK)
 	e.Rows, e.AnswerHash = &w.digest.Rows, w.digest.String()
-	if !of.synchronous || e.ID != "" { // the client has rows already
+	if !of.synchronous || e.ID != "" { // the client has already received rows
 		return nil, unrecorded(of.record(e))
 	}
 	err = of.rec.Require(e)
@@ -87,14 +88,16 @@ func (w *auditedRows) pull() (*column.Batch, error) {
 	return nil, unrecorded(err)
 }
 
-// ResultHash is the hash of an answer: of the sum of the SHA-256 of its rows, since SQL does not fix their
-// order, and their number. Entries keep it for years, so that it must not change.
+// ResultHash is an order-independent hash of a result: the SHA-256 of the row count and of the sum
+// of each row's SHA-256. Audit entries store it permanently, so the algorithm must not change. The
+// zero value is the hash of no rows.
 type ResultHash struct {
 	sum  [4]uint64
 	Rows int64
 	buf  []byte
 }
 
+// Add adds the rows of a batch.
 func (d *ResultHash) Add(b *column.Batch) {
 	for i := range b.N {
 		d.buf = d.buf[:0]
@@ -119,13 +122,14 @@ func (d *ResultHash) String() string {
 	return hex.EncodeToString(hash[:16])
 }
 
-// Sums of floating-point numbers depend in their last digits on the order of their terms, so only the first count.
+// Only the leading digits of floats are hashed, because the last digits of a sum depend on the
+// order of its terms.
 const (
 	hashedDigits64 = 10
 	hashedDigits32 = 5
 )
 
-// appendHashed appends a value in a form that tells where it ends.
+// appendHashed appends a self-delimiting encoding of a value.
 func appendHashed(dst []byte, v *column.Vector, i int) []byte {
 	if v.IsNull(i) {
 		return append(dst, 0)

@@ -1,3 +1,6 @@
+// Package authz decides what a session may read, write and define. It resolves the current role,
+// checks privileges and ownership, and supplies row-level security policies and column masks to the
+// planner. Package access holds the model, and stmt/grant changes it.
 package authz
 
 import (
@@ -43,14 +46,15 @@ func NewChecker(login Login, values *settings.Values, shared catalog.Reader, loc
 	return &Checker{Login: login, settings: values, shared: shared, catalog: local}
 }
 
-// Identity is who a session is at the moment, and what that follows from.
+// Identity is the effective identity of a session, with the inputs that it was derived from. It is
+// immutable.
 type Identity struct {
 	Model *access.Model
 	// authorization and role are the settings session_authorization and role.
 	authorization, role string
-	authorRole          string // as in Session
+	authorRole          string // see Checker.LimitToOwner
 
-	// Session are the rights of session_user, current those of current_user.
+	// Session has the privileges of session_user, and Current those of current_user.
 	Session, Current  *access.Rights
 	SessionUser, User string
 }
@@ -58,7 +62,8 @@ type Identity struct {
 // noRoles is the model of an engine without a catalog.
 var noRoles = access.New(slices.Values([]*pb.User{}), slices.Values([]*pb.SQLObject{}), nil)
 
-// Identity returns who the session is. It is asked anew for each statement, so that what is granted and revoked counts at once.
+// Identity returns the session's effective identity. It is recomputed whenever the access model or
+// a role setting has changed.
 func (az *Checker) Identity() *Identity {
 	m, k := noRoles, az.settings.Parsed()
 	if az.shared != nil {
@@ -72,10 +77,11 @@ func (az *Checker) Identity() *Identity {
 	return a
 }
 
-// identityFor returns who the session is with some settings.
+// identityFor computes the identity for values of session_authorization and role.
 func (az *Checker) identityFor(m *access.Model, authorization, role string) *Identity {
 	a := &Identity{Model: m, authorization: authorization, role: role, authorRole: az.authorRole, Session: az.loginRights(m), SessionUser: az.User}
-	// Settings come by more ways than SET, and what was allowed then may not be any more.
+	// Validate the settings again: SET is not their only source, and a membership can have been
+	// revoked since.
 	nobody := m.Of(&auth.Principal{})
 	switch {
 	case authorization == az.User || authorization == "":
@@ -100,7 +106,8 @@ func (az *Checker) identityFor(m *access.Model, authorization, role string) *Ide
 	return a
 }
 
-// loginRights are those of who has logged in. Where the cluster has no users, or no login tells of one, Options.Reader decides.
+// loginRights returns the privileges of the authenticated user. Without a principal, or in a
+// cluster without users, Login.Reader decides.
 func (az *Checker) loginRights(m *access.Model) *access.Rights {
 	switch p := az.Principal; {
 	case p != nil && (p.External || p.Trusted || len(p.Filters) > 0 || !m.Empty()):
@@ -111,10 +118,10 @@ func (az *Checker) loginRights(m *access.Model) *access.Rights {
 	return m.OfRole("")
 }
 
-// Rights returns what the session may do now.
+// Rights returns the privileges of current_user.
 func (az *Checker) Rights() *access.Rights { return az.Identity().Current }
 
-// Require refuses who may not do something to the cluster.
+// Require fails unless the session has a cluster-wide privilege.
 func (az *Checker) Require(a access.Action) error {
 	if az.Rights().Can(a) {
 		return nil
@@ -126,15 +133,17 @@ func (az *Checker) Require(a access.Action) error {
 	return err.WithHint("This requires the %s privilege on the database.", a)
 }
 
+// Denied returns the "permission denied" error for an object.
 func Denied(o access.Object) *sqlerr.Error {
 	return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for %s %s", o.Kind, o.Name)
 }
 
+// NotOwner returns the "must be owner" error for an object.
 func NotOwner(o access.Object) *sqlerr.Error {
 	return sqlerr.New(sqlerr.InsufficientPrivilege, "must be owner of %s %s", o.Kind, o.Name)
 }
 
-// CheckSchemaUsage refuses an object in a schema that the session may not look into.
+// CheckSchemaUsage requires USAGE on the schema of o.
 func CheckSchemaUsage(rights *access.Rights, o access.Object) error {
 	if space := rights.Model().Schema(o.Schema); !rights.On(space, 0).Has(access.Usage) {
 		return Denied(space)
@@ -142,7 +151,8 @@ func CheckSchemaUsage(rights *access.Rights, o access.Object) error {
 	return nil
 }
 
-// CheckNotReadOnly refuses sessions that only read whatever they are granted: those of tokens with filters, and of dashboards.
+// CheckNotReadOnly rejects sessions that are read-only regardless of their privileges: dashboards,
+// and tokens with row filters.
 func (az *Checker) CheckNotReadOnly() error {
 	if az.ReadsOnly {
 		return txn.ErrReadOnlyRequest
@@ -153,7 +163,7 @@ func (az *Checker) CheckNotReadOnly() error {
 	return nil
 }
 
-// CheckConnect refuses who has no privilege CONNECT.
+// CheckConnect requires the CONNECT privilege.
 func (az *Checker) CheckConnect() error {
 	if !az.Identity().Session.On(access.Cluster, 0).Has(access.Connect) {
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for database %q", az.Database).WithDetail("User does not have CONNECT privilege.")
@@ -176,7 +186,7 @@ func (az *Checker) CheckSetRole(setting, name string) error {
 	return nil
 }
 
-// RightsOf returns those of a role, for "" the session's own.
+// RightsOf returns the privileges of a role, or of the session if user is "".
 func (az *Checker) RightsOf(user string) *access.Rights {
 	if a := az.Identity(); user != "" && user != a.User {
 		return a.Model.OfRole(user)
@@ -184,8 +194,8 @@ func (az *Checker) RightsOf(user string) *access.Rights {
 	return az.Rights()
 }
 
-// TokenFilters returns the conditions that the token of the login has for a table. One for a name that is no table's makes
-// the token useless: the table may have been renamed.
+// TokenFilters returns the row filters of the login token for a table. It fails if any filter names
+// an unknown table, because a rename would otherwise lift the filter.
 func (az *Checker) TokenFilters(ctx context.Context, o access.Object) (out []string, err error) {
 	for name, cond := range az.Rights().Filters() {
 		v := syntax.RangeVarOf(strings.SplitN(name, ".", 2))
@@ -203,8 +213,8 @@ func (az *Checker) TokenFilters(ctx context.Context, o access.Object) (out []str
 	return out, nil
 }
 
-// Payer returns to whom the statements of the session are charged. SET ROLE adds roles and takes none away: it is no
-// way around a quota.
+// Payer returns the principal whose quotas the session's statements use. SET ROLE only adds roles,
+// so it cannot bypass a quota.
 func (az *Checker) Payer() resource.Payer {
 	a := az.Identity()
 	roles := a.Session.Roles()

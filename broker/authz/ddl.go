@@ -18,10 +18,10 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// Whatever a statement defines becomes commands. Who may is decided by these, so that no statement, and no
-// cascade of one, can be forgotten.
+// DDL is authorized by the commands that it produces, not by its syntax. A new statement or a
+// cascade therefore cannot bypass the checks.
 
-// authorize refuses commands that the session may not give, and notes in those that make something whose it will be.
+// authorize checks the privileges for commands, and sets the owner in those that create an object.
 func (az *Checker) authorize(cmds []*pb.Command) error {
 	rights := az.Rights()
 	if rights.Can(access.Administer) {
@@ -46,7 +46,7 @@ func (az *Checker) authorize(cmds []*pb.Command) error {
 			err = az.checkPutObject(cmd, c.PutObject.Object)
 		case *pb.Command_DeleteObject:
 			err = az.checkModify(az.catalog().Object(c.DeleteObject.Id))
-		case *pb.Command_PutUser: // see roles.go
+		case *pb.Command_PutUser: // package grant authorizes role changes
 		case *pb.Command_BeginJob:
 			err = az.Require(access.Erase)
 		default:
@@ -59,7 +59,7 @@ func (az *Checker) authorize(cmds []*pb.Command) error {
 	return nil
 }
 
-// checkCreate refuses a new relation or function with a raw name.
+// checkCreate requires CREATE on the schema of a new relation or function.
 func (az *Checker) checkCreate(cmd *pb.Command, raw string) error {
 	raw, _, _ = strings.Cut(raw, "(")
 	space, _ := schema.SplitSchema(raw)
@@ -78,7 +78,7 @@ func (az *Checker) checkCreateIn(cmd *pb.Command, in access.Object) error {
 	return nil
 }
 
-// CheckOwner refuses who is not the owner of a table or object.
+// CheckOwner fails unless the session owns an object and may write.
 func (az *Checker) CheckOwner(id uint32, raw string) error {
 	o, ok := az.catalog().Protected(catalog.OID(id))
 	if !ok {
@@ -107,14 +107,15 @@ func (az *Checker) checkChangeTable(c *pb.ChangeTable) error {
 	return az.checkConfig(before, c.ConfigJson)
 }
 
-// ownersOptions are the parts of a table's config that say how its rows are kept, and reach nothing outside of it.
+// ownersOptions are the config sections that affect only the table's own storage, so that its owner
+// may change them.
 var ownersOptions = map[string]bool{
 	"tableName": true, "tableType": true, "segmentsConfig": true, "tableIndexConfig": true, "fieldConfigList": true, "metadata": true,
 	"upsertConfig": true, "dedupConfig": true, "temporalConfig": true, "isDimTable": true, "routing": true, "uniqueKey": true,
 }
 
-// checkConfig refuses a config that has servers read streams and buckets, use secrets, or take the room of other
-// tenants, unless the session operates the cluster or these parts stay as they are.
+// checkConfig requires OPERATE, or KEYS for encryption, to change options that reach outside the
+// table: streams, buckets, secrets and tenants.
 func (az *Checker) checkConfig(before, after []byte) error {
 	old, next := privilegedOptions(before), privilegedOptions(after)
 	for _, parts := range []map[string]any{next, old} {
@@ -134,10 +135,10 @@ func (az *Checker) checkConfig(before, after []byte) error {
 	return nil
 }
 
-// privilegedOptions returns what a config has beside ownersOptions.
+// privilegedOptions returns the options of a config that ownership alone does not allow to change.
 func privilegedOptions(config []byte) map[string]any {
 	var all map[string]any
-	json.Unmarshal(config, &all) // the controller refuses what is no config
+	json.Unmarshal(config, &all) // the controller rejects invalid JSON
 	out := map[string]any{}
 	for name, part := range all {
 		fields, isObject := part.(map[string]any)
@@ -155,7 +156,7 @@ func privilegedOptions(config []byte) map[string]any {
 	return out
 }
 
-// checkPutObject refuses an object that is made or changed.
+// checkPutObject authorizes creating or replacing an object.
 func (az *Checker) checkPutObject(cmd *pb.Command, o *pb.SQLObject) error {
 	old := az.catalog().Object(o.Id)
 	if old != nil {
@@ -172,12 +173,12 @@ func (az *Checker) checkPutObject(cmd *pb.Command, o *pb.SQLObject) error {
 	return az.checkModify(o)
 }
 
-// checkModify refuses who must not change or drop an object.
+// checkModify authorizes changing or dropping an object.
 func (az *Checker) checkModify(o *pb.SQLObject) error {
 	switch o.GetKind() {
 	case "":
 		return sqlerr.New(sqlerr.SerializationFailure, "an object was concurrently dropped")
-	case access.KindACL, catalog.KindSettings: // see grant.go and rolesettings.go
+	case access.KindACL, catalog.KindSettings: // package grant authorizes these
 		return nil
 	case catalog.KindTag, catalog.KindHold:
 		return az.Require(access.Operate)
@@ -190,7 +191,8 @@ func (az *Checker) checkModify(o *pb.SQLObject) error {
 	return az.CheckOwner(o.Id, o.Name)
 }
 
-// CheckAlter refuses statements that look at the rows of a table, or draw from a sequence, before they have commands. They must see all.
+// CheckAlter authorizes, in advance, DDL that reads a table or advances a sequence before it
+// produces commands. The session must own the relation and see all its data.
 func (az *Checker) CheckAlter(ctx context.Context, n *pg.Node) error {
 	name := cmp.Or(n.GetAlterTableStmt().GetRelation(), n.GetIndexStmt().GetRelation(), n.GetRefreshMatViewStmt().GetRelation(), n.GetAlterSeqStmt().GetSequence())
 	if name == nil || az.Rights().Can(access.Administer) {
@@ -209,8 +211,9 @@ func (az *Checker) CheckAlter(ctx context.Context, n *pg.Node) error {
 	return nil
 }
 
-// CheckRefresh refuses to fill a materialized view with rows that policies keep from its owner. Its query has the policies of who
-// asks, and the owner gets at the rows by replacing a view that it reads.
+// CheckRefresh rejects a refresh that would store rows which policies hide from the view's owner.
+// The query runs under the caller's policies, and the owner could obtain the rows by replacing a
+// view that it reads.
 func (az *Checker) CheckRefresh(d *catalog.Defined) error {
 	m := az.Rights().Model()
 	owner := m.Owner(d.ID)
@@ -222,7 +225,8 @@ func (az *Checker) CheckRefresh(d *catalog.Defined) error {
 		WithHint("Run SET ROLE %s first.", syntax.QuoteIdent(owner))
 }
 
-// OnlyChangesAccess tells that an ALTER TABLE says no more than whose the table is, or whether its policies count.
+// OnlyChangesAccess reports whether an ALTER TABLE only changes the owner or row-level security. a
+// may be nil.
 func OnlyChangesAccess(a *pg.AlterTableStmt) bool {
 	for _, n := range a.GetCmds() {
 		if t := n.GetAlterTableCmd().GetSubtype(); t != pg.AlterTableType_AT_ChangeOwner && RowSecurityChanges[t] == nil {
@@ -232,6 +236,7 @@ func OnlyChangesAccess(a *pg.AlterTableStmt) bool {
 	return a != nil
 }
 
+// RowSecurityChanges maps the ROW LEVEL SECURITY actions of ALTER TABLE to their effect.
 var RowSecurityChanges = map[pg.AlterTableType]func(*access.ACL){
 	pg.AlterTableType_AT_EnableRowSecurity:  func(a *access.ACL) { a.RowSecurity = true },
 	pg.AlterTableType_AT_DisableRowSecurity: func(a *access.ACL) { a.RowSecurity = false },
@@ -239,7 +244,8 @@ var RowSecurityChanges = map[pg.AlterTableType]func(*access.ACL){
 	pg.AlterTableType_AT_NoForceRowSecurity: func(a *access.ACL) { a.Forced = false },
 }
 
-// CheckReferences refuses a foreign key to columns whose values it would tell of.
+// CheckReferences requires the REFERENCES privilege, because a foreign key reveals which values
+// exist.
 func (az *Checker) CheckReferences(k *catalog.Known, columns []string) error {
 	o, ok := az.catalog().Protected(catalog.OID(k.ID))
 	for _, name := range columns {
@@ -250,7 +256,8 @@ func (az *Checker) CheckReferences(k *catalog.Known, columns []string) error {
 	return nil
 }
 
-// CheckDDL refuses changes of the cluster's definitions, and some commands among them; temporary tables are anybody's.
+// CheckDDL fails if the transaction is read-only or the session may not execute the commands. It
+// sets the owner in commands that create an object.
 func (az *Checker) CheckDDL(cmds ...*pb.Command) error {
 	if az.settings.Parsed().ReadOnly {
 		return sqlerr.New(sqlerr.ReadOnlyTransaction, "cannot execute DDL in a read-only transaction")

@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// MaskText returns the expression of a mask; that of a plan which is only shown lacks the secret.
+// MaskText returns the SQL expression of a mask. If shown is true, a placeholder replaces the salt.
 func MaskText(p *access.Policy, t *schema.Table, shown bool) string {
 	m := p.Mask
 	name := syntax.QuoteIdent(p.Reads[m.Column])
@@ -30,7 +30,8 @@ func MaskText(p *access.Policy, t *schema.Table, shown bool) string {
 	return "NULL"
 }
 
-// HashText makes a value of a type of the bytes of a hash; NULL where the type has no room for one.
+// HashText returns SQL that converts the bytes of a hash to type t, or "NULL" if t cannot hold a
+// hash.
 func HashText(t schema.Type, bytes string) string {
 	switch {
 	case t.List:
@@ -48,7 +49,7 @@ func HashText(t schema.Type, bytes string) string {
 	return "NULL"
 }
 
-// hashNumber makes a bigint of the first n bytes of a hash.
+// hashNumber returns SQL that converts the first n bytes of a hash to a bigint.
 func hashNumber(bytes string, n int) string {
 	parts := make([]string, n)
 	for i := range parts {

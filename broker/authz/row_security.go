@@ -15,26 +15,29 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// guard tells the planner what a statement of a session may see. Every query is planned with one, also those inside of
-// other statements, unless the statement is marked as the session's own (sql.Statement.Unguarded).
+// guard implements plan.Guard: it supplies the planner with privileges, row-level security policies
+// and column masks. Client and internal queries both have one, unless sql.Statement.Unguarded is
+// set.
 type guard struct {
 	az     *Checker
 	ctx    context.Context
 	parsed *sql.Statement
-	view   uint32 // object id of the materialized view whose query the statement is, else 0
+	view   uint32 // OID of the materialized view that is being refreshed, or 0
 }
 
-// ExplainMode says whether what is planned will be shown.
+// ExplainMode says whether a plan will be shown to the user. Such a plan must not contain secrets,
+// and ANALYZE must not reveal statistics of hidden rows.
 type ExplainMode uint8
 
+// The modes of a plain statement, of EXPLAIN and of EXPLAIN ANALYZE.
 const (
 	notExplained ExplainMode = iota
 	ExplainedOnly
 	ExplainedAndRun
 )
 
-// Guard returns the guard of a statement, nil for one of the session's own. Administrators have a
-// guard too, because their statements can use the views and functions of other users.
+// Guard returns the guard of a statement, or nil if the statement is unguarded. Administrators have
+// a guard too, because their statements can use the views and functions of other users.
 func (az *Checker) Guard(ctx context.Context, parsed *sql.Statement) plan.Guard {
 	if parsed.Unguarded || az.shared == nil {
 		return nil
@@ -74,8 +77,9 @@ func (g *guard) Barrier(v *plan.View) (bool, error) {
 	return true, nil
 }
 
-// Relation implements plan.Guard. What a view reads takes the privileges of its owner, as in PostgreSQL; policies are
-// always those of who asks. SQL that another user wrote is also limited to what that user may read.
+// Relation implements plan.Guard. As in PostgreSQL, a view reads with its owner's privileges, but
+// the policies are always those of the current user. SQL that another user wrote is also limited to
+// what that user may read.
 func (g *guard) Relation(r *plan.Relation, use plan.Use) (*plan.Restriction, error) {
 	c, authors := g.az.catalog(), g.az.authorsOf(use.Within)
 	if len(authors) == 0 && g.view == 0 && g.az.Rights().Key() == "" {
@@ -85,7 +89,7 @@ func (g *guard) Relation(r *plan.Relation, use plan.Use) (*plan.Restriction, err
 	if !ok {
 		return nil, g.unprotected(r)
 	}
-	rights := g.az.Rights() // which are as new as the name, which may have been waited for
+	rights := g.az.Rights() // read now, because name resolution may have waited for a newer catalog
 	view, inView := c.Protected(cmp.Or(use.View, g.view))
 	if inView {
 		rights = rights.Model().OfRole(rights.Model().Owner(view.ID))
@@ -127,7 +131,8 @@ func (g *guard) Relation(r *plan.Relation, use plan.Use) (*plan.Restriction, err
 	return x, nil
 }
 
-// unprotected refuses a stored relation that the catalog does not know any more. Others are the system's or the session's.
+// unprotected handles a relation without an ACL. System and temporary relations are allowed. Any
+// other has been dropped concurrently.
 func (g *guard) unprotected(r *plan.Relation) error {
 	if r.OID != 0 && (r.Table != nil || r.View != nil && r.View.Schema != catalog.TempSchema) {
 		return sqlerr.New(sqlerr.SerializationFailure, "a relation used by the statement was concurrently dropped")
@@ -135,8 +140,9 @@ func (g *guard) unprotected(r *plan.Relation) error {
 	return nil
 }
 
-// substituteQuery returns the query of a materialized view whose rows are made of some that the session does not see, else nil.
-// One of Pinot's has no such query and is refused, unless x, its own restriction, stands for those of its tables.
+// substituteQuery returns the defining query of a materialized view if its stored rows derive from
+// data that is hidden from the session, and otherwise nil. A Pinot materialized view cannot be
+// expanded, so it is rejected unless its own restriction x covers those of its sources.
 func (g *guard) substituteQuery(oid uint32, x *plan.Restriction) (*plan.Relation, error) {
 	from, query, err := g.az.catalog().MadeOf(oid)
 	if err != nil {
@@ -154,8 +160,9 @@ func (g *guard) substituteQuery(oid uint32, x *plan.Restriction) (*plan.Relation
 	return nil, nil
 }
 
-// coversRestriction tells that somebody who may has seen to what a view shows of a table: hidden rows take a condition on the
-// view, and masks one or a mask. A user's own filter only stands for another such filter.
+// coversRestriction reports whether the restriction on a view can stand in for the one on its
+// source table. A row policy needs a row predicate on the view. A mask needs a row predicate or a
+// mask. A user's own token filter only covers another token filter.
 func (g *guard) coversRestriction(view *plan.Restriction, table access.Object, filtered bool) bool {
 	given := slices.ContainsFunc(view.Rows, func(rules []*plan.RowRule) bool { return len(rules) != 1 || !rules[0].Own })
 	switch rights := g.az.Rights(); {
@@ -168,7 +175,8 @@ func (g *guard) coversRestriction(view *plan.Restriction, table access.Object, f
 	}
 }
 
-// hidesTimeBoundary tells that a logical table would take its time boundary from the rows that the session sees, and so lose some.
+// hidesTimeBoundary reports whether a logical table would compute its time boundary from restricted
+// data, and therefore lose rows.
 func hidesTimeBoundary(r *plan.Relation, use plan.Use, x *plan.Restriction) bool {
 	if r.Table == nil || use.Name.GetAlias().GetAliasname() != schema.BoundaryAlias {
 		return false
@@ -177,7 +185,8 @@ func hidesTimeBoundary(r *plan.Relation, use plan.Use, x *plan.Restriction) bool
 	return len(x.Rows) > 0 || at >= 0 && x.Masks[r.Table.Schema.Fields[at].ID] != nil
 }
 
-// policies adds the conditions and masks of a table. Rows that the statement has written itself are only masked.
+// policies adds a table's row predicates and masks to x. The rows of RETURNING (written) are only
+// masked.
 func (g *guard) policies(x *plan.Restriction, o access.Object, t *schema.Table, target, written bool) error {
 	rights := g.az.Rights()
 	for id, p := range rights.Masks(o) {
@@ -230,7 +239,8 @@ func (g *guard) filters(x *plan.Restriction, o access.Object, t *schema.Table) e
 	return err
 }
 
-// seesColumns refuses a rule over columns whose stored values are not for the session. What the owner of a view may read does not count.
+// seesColumns rejects a filter on columns that the session cannot read unmasked. The privileges of
+// a view's owner do not count.
 func (g *guard) seesColumns(x *plan.Restriction, o access.Object, rule *plan.RowRule) error {
 	for _, id := range slices.Sorted(maps.Keys(rule.Reads)) {
 		if x.Masks[id] != nil || !g.az.Rights().On(o, id).Has(access.Select) {
@@ -240,7 +250,8 @@ func (g *guard) seesColumns(x *plan.Restriction, o access.Object, rule *plan.Row
 	return nil
 }
 
-// RowRules returns policies as plan.Restriction has them; text picks the condition of each, "" for none.
+// RowRules compiles policies to the form of plan.Restriction.Rows. text selects the predicate of
+// each policy, or "" to skip it.
 func (az *Checker) RowRules(policies *access.RowPolicies, t *schema.Table, text func(*access.Policy) string) ([][]*plan.RowRule, error) {
 	if policies == nil {
 		return nil, nil

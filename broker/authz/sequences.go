@@ -6,8 +6,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// Sequence returns a sequence on which the session has one of some privileges. One that numbers the rows of a table is also
-// for who may add them.
+// Sequence returns a sequence if the session has any of the given privileges on it. INSERT on the
+// owning table implies USAGE.
 func (az *Checker) Sequence(oid uint32, some access.Privileges) (*catalog.KnownSequence, error) {
 	rights := az.Rights()
 	if author := rights.Author(); author != nil {
@@ -18,7 +18,7 @@ func (az *Checker) Sequence(oid uint32, some access.Privileges) (*catalog.KnownS
 	return az.sequenceFor(rights, oid, some)
 }
 
-// sequenceFor is sequence for the given rights.
+// sequenceFor is like Sequence for the given privileges.
 func (az *Checker) sequenceFor(rights *access.Rights, oid uint32, some access.Privileges) (*catalog.KnownSequence, error) {
 	q := az.catalog().Sequence(oid)
 	if q == nil {

@@ -5,18 +5,20 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// Watch is what a statement was allowed to read when it began.
+// Watch detects changes to privileges and policies while a result is still being read, for example
+// through a cursor.
 type Watch struct {
 	az     *Checker
 	rights *access.Rights
 	shared *access.Model
 	reads  []uint32 // object ids
-	// authorization and role are those settings then: a cursor goes on as who has opened it.
+	// authorization and role are the settings at the start. A cursor keeps the identity that opened
+	// it.
 	authorization, role string
 	ended               error
 }
 
-// Check fails when privileges or policies have changed in a way that matters to a statement whose rows are still being taken.
+// Check fails if the privileges or policies on the watched relations have changed. w may be nil.
 func (w *Watch) Check() error {
 	if w == nil {
 		return nil

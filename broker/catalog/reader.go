@@ -10,8 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// Reader resolves names for the planner and answers the catalog functions of
-// SQL for a session.
+// Reader is a session's view of the catalog. It resolves names for the planner and backs the SQL
+// catalog functions.
 type Reader interface {
 	plan.Catalog
 	fn.Describer
@@ -37,7 +37,7 @@ type Reader interface {
 	DefinitionReader
 }
 
-// PrivilegeReader is what a catalog tells of who may do what.
+// PrivilegeReader is the part of Reader that authorization uses.
 type PrivilegeReader interface {
 	Access() *access.Model
 	Protected(oid uint32) (access.Object, bool)
@@ -50,7 +50,7 @@ type PrivilegeReader interface {
 	Rule(p *access.Policy, text string, t *schema.Table) (*plan.RowRule, error)
 }
 
-// DefinitionReader is what statements that change definitions ask of a catalog.
+// DefinitionReader is the part of Reader that DDL uses.
 type DefinitionReader interface {
 	Find(ctx context.Context, path []string, schemaName, name string) (*Known, error)
 	ByID(id uint32) *Known

@@ -10,18 +10,19 @@ import (
 // TempSchema is the schema of temporary tables.
 const TempSchema = "pg_temp"
 
-// FirstTempOID is where the object ids of temporary tables begin, above those of tables.
+// FirstTempOID is the start of the OIDs of temporary relations, above those of all permanent ones.
 const FirstTempOID = 3 << 30
 
+// BaseName returns a raw name without its schema.
 func BaseName(raw string) string {
 	_, name := schema.SplitSchema(raw)
 	return name
 }
 
-// FirstTempID is where the ids of what only a session has begin.
+// FirstTempID is the start of the object IDs of temporary relations.
 var FirstTempID = ObjectID(FirstTempOID)
 
-// QualifiedName writes a raw name with its schema, quoted where SQL needs it.
+// QualifiedName formats a raw name with its schema, quoted where necessary.
 func QualifiedName(raw string) string {
 	space, name := schema.SplitSchema(raw)
 	if space == "" {
@@ -30,6 +31,7 @@ func QualifiedName(raw string) string {
 	return fn.QuoteIdent(space) + "." + fn.QuoteIdent(name)
 }
 
+// IsSystemSchema reports whether a schema name is reserved for the system.
 func IsSystemSchema(name string) bool {
 	return name == "pg_catalog" || name == "information_schema" || name == "system" || strings.HasPrefix(name, "pg_")
 }

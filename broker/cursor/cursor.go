@@ -1,3 +1,6 @@
+// Package cursor implements SQL cursors, protocol portals and stored results for paged HTTP
+// responses. All three read a query once and can spool its rows to memory or disk. Its types are
+// not safe for concurrent use.
 package cursor
 
 import (
@@ -24,45 +27,45 @@ type Source interface {
 	Close()
 }
 
-// Cursor is a query whose rows the client takes with FETCH. Its rows are numbered from 1;
-// it stands on one of them, before the first, or behind the last.
+// Cursor is a SQL cursor or a portal. Rows are numbered from 1. The position is on a row, before
+// the first or after the last.
 //
-// A query runs once, forwards. What a cursor may go back to is kept: all rows with SCROLL,
-// and without a word about it as many as fit into memory, since PostgreSQL, too, lets plain
-// cursors go back where that costs nothing. NO SCROLL keeps none but the batch at hand.
+// The query runs once, forward, so moving backward needs a spool. SCROLL spools all rows. Without
+// an option, rows are spooled as long as they fit in memory, because PostgreSQL also lets plain
+// cursors move backward when that is cheap. NO SCROLL retains only the current batch.
 type Cursor struct {
 	name    string
 	text    string
 	opened  time.Time
 	options int32
 	Columns []plan.OutCol
-	// start runs the query of a portal when rows are asked for; nil once it did.
+	// start runs a portal's query at the first fetch, and is nil afterwards.
 	start func() (Source, *authz.Watch, error)
-	// query gives the rows that were not read yet; nil once all were.
+	// query is nil once all rows have been read.
 	query Source
-	// watch is that of the query, for the rows that are kept.
+	// watch rechecks privileges before spooled rows are returned.
 	watch *authz.Watch
-	// broken tells that the query failed: there is nothing to go on with.
+	// broken is true if the query failed or the cursor is closed.
 	broken bool
-	// held tells that the cursor has outlived its transaction.
+	// held reports whether the cursor has outlived its transaction.
 	held bool
 	// saves is how many savepoints there were when it was declared.
 	saves int
 
-	spool *spool // nil: only batch is at hand
-	// batch is the latest of the query; its first row has the number first.
+	spool *spool // nil if only batch is retained
+	// batch is the query's latest batch, which starts at row number first.
 	batch *column.Batch
 	first int64
-	pos   int64 // 0 before the first row, seen+1 behind the last
-	seen  int64 // rows that were read
-	// generation counts FETCHes: an earlier one that is still read has lost its place.
+	pos   int64 // 0 before the first row, seen+1 after the last
+	seen  int64 // rows read from the query
+	// generation counts fetches. A new fetch invalidates an earlier one that is still being read.
 	generation int
-	// notices and stats are what the query left behind that no FETCH has told yet.
+	// notices and stats come from the finished query. The next fetch reports them.
 	notices []stmt.Notice
 	stats   *leaf.Stats
 }
 
-// Options of DECLARE, as the tree has them.
+// Bits of pg.DeclareCursorStmt.Options.
 const (
 	OptionBinary   = 1 << 0
 	optionScroll   = 1 << 1
@@ -70,6 +73,7 @@ const (
 	OptionHold     = 1 << 5
 )
 
+// Is reports whether the cursor was declared with an option.
 func (c *Cursor) Is(option int32) bool { return c.options&option != 0 }
 
 func (c *Cursor) close() {
@@ -82,7 +86,7 @@ func (c *Cursor) close() {
 	c.broken = true
 }
 
-// materialize reads the cursor's query to its end and keeps the rows.
+// materialize spools the rest of the query's rows.
 func (c *Cursor) materialize(spill *resource.Spill) error {
 	if c.broken {
 		return c.unusable()
@@ -100,8 +104,7 @@ func (c *Cursor) materialize(spill *resource.Spill) error {
 	return nil
 }
 
-// spoolRest has rows kept from now on; of those that were read, the ones from where the
-// cursor stands.
+// spoolRest enables spooling to disk, from the current position if the cursor has no spool yet.
 func (c *Cursor) spoolRest(spill *resource.Spill) error {
 	if c.spool != nil {
 		c.spool.inMemory = false
@@ -115,7 +118,7 @@ func (c *Cursor) spoolRest(spill *resource.Spill) error {
 	return c.spool.add(c.batch.Slice(int(from-c.first), c.batch.N), from)
 }
 
-// Begin starts a turn of FETCH: earlier ones have lost their place.
+// Begin starts a fetch, and invalidates earlier fetches.
 func (c *Cursor) Begin() (err error) {
 	if c.broken {
 		return c.unusable()
@@ -136,13 +139,14 @@ func (c *Cursor) Begin() (err error) {
 	return nil
 }
 
-// Resume and suspend begin and end a turn of the cursor's query.
+// Resume resumes the cursor's query for a fetch.
 func (c *Cursor) Resume() {
 	if c.query != nil {
 		c.query.Resume()
 	}
 }
 
+// Suspend suspends the cursor's query between fetches.
 func (c *Cursor) Suspend() {
 	if c.query != nil {
 		c.query.Suspend()
@@ -181,13 +185,13 @@ func (c *Cursor) pull() error {
 			c.close()
 			return err
 		}
-		c.spool = nil // from here on the cursor goes forwards only
+		c.spool = nil // the cursor is now forward-only
 	}
 	c.batch, c.first = b, first
 	return nil
 }
 
-// at returns the batch that has row n and its place there; nil behind the last row.
+// at returns the batch that contains row n and the row's index in it, or nil after the last row.
 func (c *Cursor) at(n int64) (*column.Batch, int, error) {
 	for n > c.seen {
 		if c.query == nil {

@@ -32,19 +32,18 @@ func (c *Cursor) Fetch(r *stmt.Execution, f *pg.FetchStmt) error {
 	return nil
 }
 
-// fetchedRows are the rows that a FETCH gives. They are read from the cursor as the client
-// takes them.
+// fetchedRows reads the rows of one FETCH lazily from the cursor.
 type fetchedRows struct {
 	c          *Cursor
 	r          *stmt.Execution
 	generation int
-	left       int64 // rows to give
+	left       int64 // rows still to return
 	back       bool
-	// again gives the row on which the cursor stands.
+	// again returns the current row again, as FETCH 0 does.
 	again bool
 }
 
-// seek brings the cursor to where the rows begin, and finds out how many there are to be.
+// seek positions the cursor for a fetch, and sets its direction and row count.
 func (f *fetchedRows) seek(dir pg.FetchDirection, n int64) error {
 	c := f.c
 	switch dir {
@@ -75,7 +74,7 @@ func (f *fetchedRows) seek(dir pg.FetchDirection, n int64) error {
 	return nil
 }
 
-// abs is the size of n, of which the smallest number has none.
+// abs returns the absolute value of n, saturating on overflow.
 func abs(n int64) int64 {
 	if n == math.MinInt64 {
 		return fetchAll
@@ -94,7 +93,7 @@ func (f *fetchedRows) absolute(n int64) error {
 		n = max(c.seen+1+n, 0)
 	}
 	f.left = min(n, 1)
-	n = max(n-1, 0) // the row before is where the cursor has to stand
+	n = max(n-1, 0) // position the cursor on the preceding row
 	switch {
 	case n < c.pos:
 		if c.spool == nil {
@@ -121,8 +120,8 @@ func (f *fetchedRows) skip() (n int64, err error) {
 	}
 }
 
-// step moves over up to a batch of the rows that are left: k of b, from place i on, or down
-// from there. k is 0 at the end, where the cursor then stands outside of the rows.
+// step advances by up to one batch. It covers k rows of b, from index i in the direction of the
+// fetch. k is 0 when the fetch is complete.
 func (f *fetchedRows) step() (k int, b *column.Batch, i int, err error) {
 	c := f.c
 	if f.left == 0 {
@@ -188,7 +187,7 @@ func (f *fetchedRows) Next() (*column.Batch, error) {
 	return out, nil
 }
 
-// Close implements rel.Rows: the cursor waits for its next turn.
+// Close implements rel.Rows. It suspends the cursor's query until the next fetch.
 func (f *fetchedRows) Close() {
 	if f.generation == f.c.generation {
 		f.c.Suspend()

@@ -110,7 +110,7 @@ func (s *Set) List() []fn.Cursor {
 	return out
 }
 
-// Get returns an open cursor.
+// Get returns an open cursor, or an error with SQLSTATE 34000.
 func (s *Set) Get(name string) (*Cursor, error) {
 	if c := s.byName[name]; c != nil {
 		return c, nil
@@ -118,7 +118,7 @@ func (s *Set) Get(name string) (*Cursor, error) {
 	return nil, sqlerr.New(sqlerr.InvalidCursorName, "cursor %q does not exist", name)
 }
 
-// Close carries out CLOSE; "" means all.
+// Close executes CLOSE; "" means all.
 func (s *Set) Close(name string) (tag string, err error) {
 	if name == "" {
 		s.closeIf(func(*Cursor) bool { return true })
@@ -142,8 +142,7 @@ func (s *Set) closeIf(which func(*Cursor) bool) {
 	}
 }
 
-// PrepareCommit reads what cursors WITH HOLD have left to give, before their transaction
-// commits.
+// PrepareCommit spools the remaining rows of WITH HOLD cursors. It is called before a commit.
 func (s *Set) PrepareCommit() error {
 	for _, c := range s.byName {
 		if c.Is(OptionHold) && !c.held {
@@ -155,7 +154,7 @@ func (s *Set) PrepareCommit() error {
 	return nil
 }
 
-// Committed has cursors WITH HOLD outlive their transaction, which is committed.
+// Committed detaches WITH HOLD cursors from their transaction after it has committed.
 func (s *Set) Committed() {
 	for _, c := range s.byName {
 		c.held = c.held || c.Is(OptionHold)

@@ -10,16 +10,17 @@ import (
 	"github.com/alluviumdb/alluvium/query/batchcodec"
 )
 
-// spool are the rows of a cursor by their numbers: the first of them encoded in
-// memory, the others in a temporary file.
+// spool stores encoded rows for access by row number: the first in memory, the rest in a temporary
+// file.
 type spool struct {
 	spill *resource.Spill
-	// inMemory tells that rows are kept only while memory is enough for all of them.
+	// inMemory makes add fail with errSpoolFull instead of using a file.
 	inMemory    bool
 	blocks      []spoolBlock
-	memoryBytes int // bytes in memory
+	memoryBytes int
 	file        *resource.SpillFile
-	// latest is a block that was read last, since a client reads a few rows at a time.
+	// latest is the index of the decoded block in batch. It is cached because clients fetch a few
+	// rows at a time.
 	latest int
 	batch  *column.Batch
 }
@@ -29,17 +30,17 @@ type spoolBlock struct {
 	first int64 // number of its first row
 	rows  int
 	data  []byte // nil for a block in the file
-	at    int64  // in the file
+	at    int64  // offset in the file
 	size  int
 }
 
-// spoolMemoryBytes is what a cursor keeps in memory, in bytes.
+// spoolMemoryBytes bounds the memory of one spool.
 const spoolMemoryBytes = 256 << 10
 
-// errSpoolFull tells that memory is not enough for rows that are kept only there.
+// errSpoolFull is returned when a memory-only spool is full.
 var errSpoolFull = errors.New("session: the rows of the cursor have been released")
 
-// add keeps the rows of a batch, the first of which has the number first.
+// add appends a batch that starts at row number first.
 func (k *spool) add(b *column.Batch, first int64) error {
 	if b.N == 0 {
 		return nil
@@ -76,7 +77,7 @@ func (k *spool) write(data []byte) (at int64, err error) {
 	return at, err
 }
 
-// at returns the batch that has row n and its place there. The row must be there.
+// at returns the batch that contains row n, which must exist, and the row's index in it.
 func (k *spool) at(n int64) (*column.Batch, int, error) {
 	i := sort.Search(len(k.blocks), func(i int) bool { return k.blocks[i].first > n }) - 1
 	b := &k.blocks[i]
@@ -97,7 +98,7 @@ func (k *spool) at(n int64) (*column.Batch, int, error) {
 	return k.batch, int(n - b.first), nil
 }
 
-// close forgets the rows; nil is fine.
+// close releases the rows. k may be nil.
 func (k *spool) close() {
 	if k != nil {
 		k.file.Close()

@@ -9,8 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// StoredResult is the answer of a query that is kept for a client who takes rows by their numbers. It
-// outlives its session and is used by one goroutine at a time.
+// StoredResult is a spooled query result that a client reads in pages. It outlives its session, is
+// not safe for concurrent use, and must be closed.
 type StoredResult struct {
 	cursor *Cursor
 	ctx    *fn.Context
@@ -41,7 +41,7 @@ func (k *StoredResult) FnContext() *fn.Context { return k.ctx }
 // Count is the number of rows.
 func (k *StoredResult) Count() int64 { return k.cursor.seen }
 
-// Bytes is how much the rows take.
+// Bytes returns the encoded size of the rows.
 func (k *StoredResult) Bytes() int64 {
 	n := int64(0)
 	for i := range k.cursor.spool.blocks {
@@ -50,7 +50,7 @@ func (k *StoredResult) Bytes() int64 {
 	return n
 }
 
-// Stats returns what the servers did for the query.
+// Stats returns the execution statistics of the query.
 func (k *StoredResult) Stats() leaf.Stats {
 	if k.cursor.stats == nil {
 		return leaf.Stats{}
@@ -58,7 +58,7 @@ func (k *StoredResult) Stats() leaf.Stats {
 	return *k.cursor.stats
 }
 
-// Page gives up to n rows behind the first skip to f, in batches that are valid during the call.
+// Page calls f with up to n rows after the first skip. Each batch is valid during the call.
 func (k *StoredResult) Page(skip, n int64, f func(*column.Batch) error) error {
 	if err := k.cursor.watch.Check(); err != nil {
 		return err
@@ -77,5 +77,5 @@ func (k *StoredResult) Page(skip, n int64, f func(*column.Batch) error) error {
 	return nil
 }
 
-// Close forgets the rows.
+// Close releases the rows.
 func (k *StoredResult) Close() { k.cursor.close() }

@@ -1,3 +1,6 @@
+// Package leaf is the interface between statements and the servers. A leaf is the part of a plan
+// that servers execute on their segments. Package stmt uses a Runner, and package scatter
+// implements it.
 package leaf
 
 import (
@@ -11,19 +14,19 @@ import (
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
-// Options are the limits of one query on the servers.
+// Options configure the execution of one query on the servers.
 type Options struct {
 	QueryID string
 	User    string
-	// Roles are the user's; Tab has his quotas, nil without any.
+	// Roles are the user's roles. Tab charges the user's quotas, and is nil if there are none.
 	Roles        []string
 	Tab          *resource.Tab
 	AllowPartial bool
-	// NoExchange tells that servers are to send each other no rows.
+	// NoExchange forbids shuffling rows between servers.
 	NoExchange  bool
 	MemoryLimit int64
 	Trace       bool
-	// Writes are those of the open transaction, which its own statements see.
+	// Writes are the uncommitted writes that the query must see.
 	Writes *txn.WriteSet
 	// CheckConflicts, when not nil, must be called before a version of a table is read together with
 	// Writes. It fails if the two conflict.
@@ -32,20 +35,20 @@ type Options struct {
 	Settings map[string]string
 	// Snapshot, when not "", names the snapshot that all tables are read as of.
 	Snapshot string
-	// SystemTime and ValidTime are those of temporal tables of which a statement says nothing; nil
-	// for the latest state, and for all times.
+	// SystemTime and ValidTime apply to temporal tables that have no time clause. Nil means the
+	// latest commit and all valid time, respectively.
 	SystemTime, ValidTime *plan.TimeClause
-	// Present, when not 0, is the commit that temporal tables take for their latest.
+	// Present, if not 0, overrides the latest commit of temporal tables.
 	Present uint64
-	// CatchUp, when not nil, is called before the statement sees anything of the cluster: by then this broker is to
-	// know what others committed.
+	// CatchUp, if not nil, must be called before the query reads the cluster state. It waits for
+	// commits from other brokers.
 	CatchUp func() error
-	// Reading is what the statements of a transaction have read that are to see the same; nil
-	// where each sees what is there.
+	// Reading is a snapshot shared with other statements. If it is nil, the query reads the latest
+	// data.
 	Reading *snapshot.Reading
 }
 
-// Runner runs the leaves of one query on servers and adds up what they did.
+// Runner runs the leaves of one query on the servers and accumulates their statistics.
 type Runner interface {
 	Exchanger
 	Stats() Stats
@@ -59,7 +62,7 @@ type Runner interface {
 	FragmentVersion(tables []uint32) uint32
 }
 
-// Stats is what the leaves of a query cost, over all servers.
+// Stats are the execution statistics of a query, summed over all servers.
 type Stats struct {
 	stats.Leaf
 	ServersQueried   int
@@ -68,29 +71,30 @@ type Stats struct {
 	PrunedByBroker int
 	// Missing names segments or servers left out under allow_partial.
 	Missing []string
-	// Stopped says of each table that was read which of its partitions stand
-	// still, and why: newer rows are missing.
+	// Stopped has a message for each table with stopped partitions, whose newer rows are missing.
 	Stopped []string
-	// Erased says of each temporal table that was read as of a time in the past which later commits have
-	// erased rows: some may be missing.
+	// Erased has a message for each temporal table that was read at a time before an ERASE, so that
+	// rows may be missing.
 	Erased []string
 	// Leaves holds the lines of EXPLAIN ANALYZE, per leaf.
 	Leaves map[*plan.Leaf][]string
-	// Snapshot is what was read, so far, nil if no table was, or something is missing.
+	// Snapshot identifies the data read so far. It is nil if no table was read or the result is
+	// partial.
 	Snapshot *snapshot.Snapshot
-	// Tables were read, so far. Commit is the latest for those that are temporal, and AllTemporal tells that all are.
+	// Tables lists the tables read so far. Commit is the latest commit visible in the temporal
+	// ones, and AllTemporal is true if there are no others.
 	Tables      []string
 	Commit      uint64
 	AllTemporal bool
 }
 
-// Exchanger is the part of Runner that has servers send each other rows.
+// Exchanger is the part of Runner that shuffles rows between servers.
 type Exchanger interface {
 	rel.Leaves
-	// Exchanging returns how many servers tables are read from, 0 if one of them is of a
-	// release that exchanges nothing.
+	// Exchanging returns the number of servers that the tables are read from, or 0 if one of them
+	// is too old to support exchanges.
 	Exchanging(tables []uint32) int
-	// Finished reports whether servers can finish most groups of a leaf without each other.
+	// Finished reports whether servers can finalize most groups of a leaf without an exchange.
 	Finished(l *plan.Leaf) bool
 	// ExplainGather says where the operators below a Gather run.
 	ExplainGather(g *plan.Gather) []string

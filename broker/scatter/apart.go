@@ -31,7 +31,7 @@ const (
 	maxShared = 64
 )
 
-// Finished implements session.Exchanger.
+// Finished implements leaf.Exchanger.
 func (r *runner) Finished(leaf *plan.Leaf) bool {
 	halves, err := r.halves(leaf)
 	switch {

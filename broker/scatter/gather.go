@@ -20,7 +20,7 @@ import (
 
 var _ leaf.Exchanger = (*runner)(nil)
 
-// Exchanging implements session.Exchanger.
+// Exchanging implements leaf.Exchanger.
 func (r *runner) Exchanging(tables []uint32) int {
 	if !plan.ServersExchange(r.FragmentVersion(tables)) {
 		return 0
@@ -28,7 +28,7 @@ func (r *runner) Exchanging(tables []uint32) int {
 	return len(r.s.router.Asked(r.pinned(), tables))
 }
 
-// ExplainGather implements session.Exchanger.
+// ExplainGather implements leaf.Exchanger.
 func (r *runner) ExplainGather(g *plan.Gather) []string {
 	servers := r.s.router.Asked(r.pinned(), plan.TablesBelow(g))
 	slices.Sort(servers)

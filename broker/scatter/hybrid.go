@@ -51,7 +51,7 @@ func halvesOf(leaf *plan.Leaf, snap *snapshot.Snapshot, err error) ([]*plan.Leaf
 	return []*plan.Leaf{leaf.On(leaf.Table)}, nil
 }
 
-// Explain implements session.LeafRunner.
+// Explain implements leaf.Runner.
 func (r *runner) Explain(leaf *plan.Leaf) []string {
 	if leaf.Offline == nil {
 		return nil

@@ -162,7 +162,7 @@ type runner struct {
 	responded []string
 	missing   []string
 	stopped   []string
-	erased    []string                // as in session.LeafStats
+	erased    []string                // as in leaf.Stats
 	lines     map[*plan.Leaf][]string // nil without trace
 
 	charged     []string  // tables that were charged for this query
@@ -183,10 +183,10 @@ func (r *runner) pinned() *clusterview.State {
 	})
 }
 
-// Repeats implements session.LeafRunner.
+// Repeats implements leaf.Runner.
 func (r *runner) Repeats(tables []uint32) { r.repeated = tables }
 
-// Stats implements session.LeafRunner.
+// Stats implements leaf.Runner.
 func (r *runner) Stats() leaf.Stats {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -201,7 +201,7 @@ func (r *runner) Stats() leaf.Stats {
 	return out
 }
 
-// Rows implements session.LeafRunner.
+// Rows implements leaf.Runner.
 func (r *runner) Rows(leaf *plan.Leaf) (rows int64) {
 	halves, err := r.halves(leaf)
 	if err != nil {
@@ -213,7 +213,7 @@ func (r *runner) Rows(leaf *plan.Leaf) (rows int64) {
 	return rows
 }
 
-// FragmentVersion implements session.LeafRunner.
+// FragmentVersion implements leaf.Runner.
 func (r *runner) FragmentVersion(tables []uint32) uint32 {
 	version := plan.FragmentVersion
 	for _, instance := range r.s.router.Asked(r.pinned(), tables) {

@@ -1,3 +1,6 @@
+// Package sequence implements nextval, currval and setval. A broker allocates ranges of values
+// through the replicated log and serves them from a cache, so values are unique but can have gaps.
+// None of the package's mutexes is held while another is acquired.
 package sequence
 
 import (
@@ -16,22 +19,20 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// Numbers of sequences are drawn from the cluster's log many at a time, and given out here. No
-// other broker gets them: what a broker does not give out is a gap.
-
-// Cache are the numbers that a broker has drawn of each sequence, by its id.
+// Cache holds the values that a broker has allocated, by sequence ID. The zero value is ready to
+// use, and is safe for concurrent use.
 type Cache struct {
 	mu sync.Mutex
 	of map[uint32]*cachedRange
 }
 
-// cachedRange is a range of numbers that are not given out yet.
+// cachedRange is a range of allocated values that have not been returned yet.
 type cachedRange struct {
-	mu        sync.Mutex // held while more are drawn
-	version   uint32     // of the sequence
+	mu        sync.Mutex // held during allocation
+	version   uint32     // version of the sequence object
 	def       *catalog.Sequence
-	next, end uint64 // places in the sequence
-	size      uint64 // of the last range
+	next, end uint64 // ordinals, which catalog.Sequence.Value maps to values
+	size      uint64 // size of the last allocation
 }
 
 const (
@@ -54,12 +55,12 @@ func (d *Cache) get(id uint32) *cachedRange {
 	return d.of[id]
 }
 
-// nextValue returns the next number. A sequence that was changed since the numbers were drawn has
-// others.
+// nextValue returns the next value. It allocates a new range, normally twice as large, if the
+// current one is exhausted or the sequence has changed.
 func (d *cachedRange) nextValue(ctx context.Context, def txn.DDLApplier, q *catalog.KnownSequence) (int64, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.version < q.Object.Version && d.def != nil && *d.def == *q.Sequence { // it has another name
+	if d.version < q.Object.Version && d.def != nil && *d.def == *q.Sequence { // only renamed
 		d.version = q.Object.Version
 	}
 	if d.next == d.end || d.version < q.Object.Version {
@@ -90,7 +91,7 @@ func valueAt(name string, q *catalog.Sequence, n uint64) (int64, error) {
 	return 0, sqlerr.New(sqlerr.SequenceLimit, "nextval: reached maximum value of sequence %q (%d)", catalog.BaseName(name), q.Max)
 }
 
-// lastValues are what a session drew last, by the raw names of the sequences.
+// lastValues holds a session's currval for each sequence name, and the name for lastval.
 type lastValues struct {
 	mu   sync.Mutex
 	of   map[string]int64
@@ -128,7 +129,7 @@ func (l *lastValues) set(name string, v int64) {
 	l.of[name], l.last = v, name
 }
 
-// checkWritable refuses to change a sequence where the session may only read.
+// checkWritable rejects nextval and setval in a read-only session or transaction.
 func (s *Sequences) checkWritable(function string) error {
 	switch on, _ := s.settings.Get("transaction_read_only"); {
 	case s.authz.ReadsOnly:
@@ -246,7 +247,7 @@ func (s *Sequences) SequenceState(ctx *fn.Context, oid uint32) (last int64, call
 		return 0, false, err
 	}
 	drawn := o.Drawn
-	if d := s.cache.get(q.Object.Id); o.Id != 0 { // what lies here was not given out
+	if d := s.cache.get(q.Object.Id); o.Id != 0 { // exclude values that are still in this broker's cache
 		d.mu.Lock()
 		if d.end == drawn && d.version == o.Version {
 			drawn = d.next

@@ -9,28 +9,27 @@ import (
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
 )
 
-// idleState is what others see of a session whose client has its answer.
+// idleState is what pg_stat_activity shows for a session between statements.
 type idleState struct {
-	since  atomic.Int64  // µs; 0 before the first answer
-	status atomic.Uint32 // as TxStatus has it
-	// The rest is about the latest statement; the engine's lock guards it.
+	since  atomic.Int64  // Unix µs; 0 before the first response
+	status atomic.Uint32 // a value of TxStatus
+	// The remaining fields describe the last statement. Engine.mu guards them.
 	query, app string
 	began      time.Time
 }
 
-// MarkIdle notes that the client has its answer. The session's goroutine calls it.
+// MarkIdle records that the client has received its response. The session's goroutine calls it.
 func (s *Session) MarkIdle() {
 	s.idle.status.Store(uint32(s.TxStatus()))
 	s.idle.since.Store(s.eng.now().UnixMicro())
 }
 
-// Activity is what a session does, as pg_stat_activity shows it. Brokers send it to each other
-// as JSON.
+// Activity is a row of pg_stat_activity. Brokers exchange it as JSON.
 type Activity struct {
 	PID               int32
 	User, Remote, App string
 	State             string
-	// Query is the statement that runs, or the latest one.
+	// Query is the running statement, or the last one.
 	Query                   string
 	Opened, Started, Change time.Time
 }

@@ -37,7 +37,7 @@ var saleFields = []schema.Field{
 	{ID: 7, Name: "cost", Type: schema.Type{ID: schema.TypeNumeric, Precision: 12, Scale: 2}}, {ID: 8, Name: "bare", Type: schema.Int64},
 }
 
-// sales are rows whose sums are exact in any order.
+// sales returns rows whose sums are exact in any order.
 func sales(n int) []sale {
 	r := rand.New(rand.NewPCG(11, 12))
 	out := make([]sale, n)
@@ -75,7 +75,7 @@ func (s *sale) texts() []string {
 	return []string{nullable(s.shop), nullable(s.n), nullable(s.price), nullable(s.ok), s.name, fmt.Sprint(s.at), nullable(s.price), nullable(s.n)}
 }
 
-// salesCluster is the rows in three sealed segments and a consuming one.
+// salesCluster stores the rows in three sealed segments and a consuming one.
 func salesCluster(t *testing.T, rows []sale) *testengine.Cluster {
 	t.Helper()
 	parts := make([][][]string, 4)
@@ -91,10 +91,10 @@ func salesCluster(t *testing.T, rows []sale) *testengine.Cluster {
 	return c
 }
 
-// naive is an aggregation over rows: nil for NULL, numbers, booleans or text.
+// naive is a reference implementation of an aggregate. It returns nil for NULL.
 type naive func(rows []sale) any
 
-// numbers returns the values of a column that are not NULL.
+// ns returns the non-NULL values of column n.
 func ns(rows []sale) []float64 {
 	var out []float64
 	for _, s := range rows {
@@ -151,7 +151,7 @@ func sum(v []float64) float64 {
 
 func mean(v []float64) float64 { return sum(v) / float64(len(v)) }
 
-// spread is the sum of squared deviations over n less a few.
+// spread returns the variance with divisor n-less, or its square root.
 func spread(less int, root bool) func([]float64) any {
 	return func(v []float64) any {
 		if len(v) <= less {
@@ -276,13 +276,13 @@ func list[T any](vals []T) any {
 	return "{" + strings.Join(parts, ",") + "}"
 }
 
-// aggCase is a call and what it gives, up to a relative tolerance.
+// aggCase is an aggregate call and its expected result, with a relative tolerance.
 type aggCase struct {
 	call  string
 	want  naive
 	near  float64
-	pinot bool // not in PostgreSQL's dialect
-	pg    bool // not in Pinot's
+	pinot bool // only in Pinot's dialect
+	pg    bool // only in PostgreSQL's dialect
 }
 
 func same(f func(v []float64) float64) func([]float64) any {
@@ -378,8 +378,6 @@ var aggCases = []aggCase{
 	}},
 }
 
-// TestEveryAggregationHasACase reads the calls for the names of all
-// aggregations.
 func TestEveryAggregationHasACase(t *testing.T) {
 	for _, name := range agg.Names() {
 		if !slices.ContainsFunc(aggCases, func(c aggCase) bool { return strings.HasPrefix(c.call, name+"(") }) {

@@ -14,9 +14,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// parameterized returns the statement of a text that was seen before with other constants in
-// its conditions, as dashboards and Pinot's clients send them: parsing and planning are
-// then those of the first one. It returns nil for a text that must be parsed by itself.
+// parameterized auto-parameterizes a query. Dashboards and Pinot clients send texts that differ
+// only in the constants of their predicates, and all such texts share one syntax tree and one plan.
+// It returns nil if the text must be parsed on its own.
 func (s *Session) parameterized(key textKey) []sql.Statement {
 	text := key.text
 	if len(text) > maxParsedText || s.eng.latest.seen(text) {
@@ -29,7 +29,7 @@ func (s *Session) parameterized(key textKey) []sql.Statement {
 	key.text = p.Text
 	known := s.eng.texts.get(key)
 	if known == nil {
-		known = []sql.Statement{} // what has no common tree isn't tried again
+		known = []sql.Statement{} // an empty entry marks a pattern that cannot be shared
 		if st, ok := sql.ParsePattern(text, key.pinot, &p); ok {
 			st.Shape = syntax.ShapeOf(text)
 			known = append(known, st)
@@ -42,21 +42,21 @@ func (s *Session) parameterized(key textKey) []sql.Statement {
 	return []sql.Statement{known[0].With(text, &p)}
 }
 
-// recentTexts are the hashes of some of the latest texts. One that comes again soon is
-// worth a plan of its own, which needs no constants put in.
+// recentTexts is a direct-mapped set of the hashes of recent query texts. A text that repeats
+// exactly gets a custom plan, which needs no constants bound.
 type recentTexts [64]atomic.Uint64
 
 var textSeed = maphash.MakeSeed()
 
-// seen notes a text and reports whether it was among the latest.
+// seen adds a text and reports whether it was already present.
 func (l *recentTexts) seen(text string) bool {
 	h := maphash.String(textSeed, text) | 1
 	return l[h>>58].Swap(h) == h
 }
 
-// planParameterized fills p from the plan that all statements of a pattern share. Where there
-// is none the text is parsed by itself: errors then speak of it, and constants whose
-// meaning depends on more than their type are read as they are written.
+// planParameterized fills p from the plan that all statements of a pattern share. If that fails, it
+// parses the original text, so that errors have the right positions and context-dependent constants
+// keep their meaning.
 func (s *Session) planParameterized(ctx context.Context, p *stmt.Prepared, parsed *sql.Statement) error {
 	if len(p.DeclaredTypes) == 0 && s.planPattern(ctx, p, parsed) == nil {
 		return nil
@@ -89,10 +89,10 @@ func (s *Session) planPattern(ctx context.Context, p *stmt.Prepared, parsed *sql
 	return err
 }
 
-// errCustomPlan tells that a constant has no fixed value as a parameter.
+// errCustomPlan is returned if a constant cannot be replaced by a parameter.
 var errCustomPlan = errors.New("session: the constant requires a custom plan")
 
-// constants returns constants as values of the parameters that stand for them.
+// constants converts extracted constants to parameter values.
 func (s *Session) constants(ctx context.Context, list []sql.Constant, types []schema.Type) ([]column.Value, error) {
 	if len(types) != len(list) {
 		return nil, errCustomPlan
@@ -121,15 +121,15 @@ func (s *Session) constants(ctx context.Context, list []sql.Constant, types []sc
 	return out, nil
 }
 
-// parsesStably reports whether a text is read as a value of a type at any time and in any
-// zone alike, as long as the settings stay that are part of a plan's key.
+// parsesStably reports whether a string parses to the same value of type t whenever the plan cache
+// key is the same.
 func parsesStably(text string, t schema.Type) bool {
 	switch {
 	case t.List:
 		return false
 	case t.IsText():
 		return true
-	case t.ID == schema.TypeDate, t.ID == schema.TypeTimestamp: // 'today' is another day tomorrow
+	case t.ID == schema.TypeDate, t.ID == schema.TypeTimestamp: // exclude relative values such as 'today'
 		return text != "" && text[0] >= '0' && text[0] <= '9'
 	}
 	return false

@@ -13,14 +13,13 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// TestAutoParameterizedStatementsShareAPlan asks the same with constants that are exchanged in a
-// shared plan, and with the constants in parentheses, which have a plan of their own:
-// plans and answers must be equal.
+// TestAutoParameterizedStatementsShareAPlan compares each query with a variant whose constants are
+// in parentheses, which prevents auto-parameterization. Plans and results must be equal.
 func TestAutoParameterizedStatementsShareAPlan(t *testing.T) {
 	for _, dialect := range []fn.Dialect{fn.Postgres, fn.Pinot} {
 		e := testengine.New(t).Engine(session.Config{})
 		s := openSession(t, e, session.Options{Dialect: dialect, DefaultLimit: 10})
-		// f asks with each list of constants, which take the places of $ in turn.
+		// f substitutes each list of constants for the $ signs.
 		f := func(shared bool, text string, lists ...string) {
 			t.Helper()
 			for _, list := range lists {
@@ -62,7 +61,7 @@ func TestAutoParameterizedStatementsShareAPlan(t *testing.T) {
 	}
 }
 
-// outcome is what a statement was planned as and answered.
+// outcome is the plan and the result of a statement.
 type outcome struct {
 	plan, columns, rows string
 	shared              bool
@@ -95,7 +94,6 @@ func run(t *testing.T, s *session.Session, text string) (o outcome) {
 	return o
 }
 
-// TestRepeatedTextsGetCustomPlans have plans of their own from the second time on.
 func TestRepeatedTextsGetCustomPlans(t *testing.T) {
 	s := openSession(t, testengine.New(t).Engine(session.Config{}), session.Options{})
 	for i := range 3 {
@@ -105,8 +103,8 @@ func TestRepeatedTextsGetCustomPlans(t *testing.T) {
 	}
 }
 
-// TestAutoParameterizedErrorPositions has each error speak of its own text, and the next
-// statement of the pattern answered.
+// TestAutoParameterizedErrorPositions also checks that an error does not affect the next statement
+// with the same pattern.
 func TestAutoParameterizedErrorPositions(t *testing.T) {
 	s := openSession(t, testengine.New(t).Engine(session.Config{}), session.Options{})
 	f := func(text, code, at string) {
@@ -130,7 +128,6 @@ func TestAutoParameterizedErrorPositions(t *testing.T) {
 	f("SELECT id FROM events WHERE qty = 10 AND day = '2024-01-03'", "", "")
 }
 
-// TestAutoParameterizedQueryStats looks at how they are counted.
 func TestAutoParameterizedQueryStats(t *testing.T) {
 	e := testengine.New(t).Engine(session.Config{})
 	s := openSession(t, e, session.Options{})

@@ -9,23 +9,23 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// CancelRequest asks for the end of the statement that a session runs.
+// CancelRequest asks to cancel the statement that a session is running.
 type CancelRequest struct {
 	PID int32
-	// Session asks for the end of the whole session. Only users can, not the holder of its key.
+	// Session asks to terminate the whole session. It is for requests by a user, not by cancel key.
 	Session bool
-	// Secret is that of the session's key; without one the request is a user's.
+	// Secret is the session's cancel key. It is checked if User is empty.
 	Secret uint32
 	User   string
-	// All tells that the user may end the statements of others.
+	// All is true if User may cancel the statements of other users.
 	All bool
 }
 
-// pidBits are the bits of a process id that count the sessions of a broker; those above
-// are the broker's number.
+// pidBits is the number of low bits of a process ID that identify a session within its broker. The
+// high bits are the broker's number.
 const pidBits = 20
 
-// newPID returns a process id that no session has. The caller holds mu.
+// newPID returns an unused process ID. The caller holds mu.
 func (e *Engine) newPID() int32 {
 	for {
 		e.lastPID = (e.lastPID + 1) & (1<<pidBits - 1)
@@ -36,11 +36,11 @@ func (e *Engine) newPID() int32 {
 	}
 }
 
-// BrokerOf returns the number of the broker whose session has a process id.
+// BrokerOf returns the number of the broker that issued a process ID.
 func BrokerOf(pid int32) uint32 { return uint32(pid) >> pidBits }
 
-// CancelHere carries out a request about a session of this broker; false means that there
-// is none, or that the request may not end its statements.
+// CancelHere executes a request on this broker. It returns false if the session does not exist here
+// or the request is not authorized.
 func (e *Engine) CancelHere(r CancelRequest) bool {
 	e.mu.Lock()
 	s := e.sessions[r.PID]
@@ -62,11 +62,11 @@ func (e *Engine) CancelHere(r CancelRequest) bool {
 	return true
 }
 
-// ErrTerminated is what the statement of a session that somebody ends fails with.
+// ErrTerminated is the error of a statement whose session is terminated.
 var ErrTerminated = sqlerr.New(sqlerr.AdminShutdown, "terminating connection due to administrator command")
 
-// OnTermination has f called when somebody ends the session. It is called by another
-// goroutine and must not wait.
+// OnTermination registers f to be called when the session is terminated. f runs on another
+// goroutine and must not block.
 func (s *Session) OnTermination(f func()) { s.hangUp.Store(&f) }
 
 func (s *Session) terminate() {
@@ -85,8 +85,8 @@ func (r *CancelRequest) mayEnd(s *Session) bool {
 	return r.All || s.opt.User == r.User
 }
 
-// CancelAnywhere carries out a request about a session of any broker: behind a balancer it
-// may come to another one than the session did.
+// CancelAnywhere executes a request on whichever broker has the session. A load balancer can route
+// the request to a different broker.
 func (e *Engine) CancelAnywhere(ctx context.Context, r CancelRequest) bool {
 	return e.CancelHere(r) || e.cfg.Elsewhere != nil && e.cfg.Elsewhere(ctx, r)
 }

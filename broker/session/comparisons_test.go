@@ -11,8 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// TestLongRowsOfComparisons gives the same rows as with parentheses around each
-// operand, which keep the comparisons apart.
+// TestLongRowsOfComparisons compares long chains of comparisons with parenthesized variants, which
+// are not merged.
 func TestLongRowsOfComparisons(t *testing.T) {
 	e := testengine.New(t).Engine(session.Config{})
 	constants := map[string][]string{

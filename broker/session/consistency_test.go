@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// A statement that was prepared before another broker put a table in the place of its own reads the new one.
+// A prepared statement reads the new table after another broker has replaced the old one.
 func TestLinearizableDefinitions(t *testing.T) {
 	c := testengine.New(t)
 	put := func(n string) { c.Put(t, "mine", []schema.Field{{ID: 1, Name: "n", Type: schema.Int64}}, []string{n}) }

@@ -12,8 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
-// outcomeOf runs a statement as a client does: an error ends an open block. It returns the
-// rows, or the command tag without any, or the SQLSTATE.
+// outcomeOf runs a statement as a front end does. It returns the rows, the command tag or the
+// SQLSTATE.
 func outcomeOf(s *session.Session, text string) string {
 	stmts, err := s.Parse(text)
 	if err == nil {

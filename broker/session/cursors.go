@@ -12,8 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// Bind makes a portal of a query with its parameters. It is a cursor like those of DECLARE,
-// so that FETCH and MOVE work on it, and runs once there is a need for rows.
+// Bind creates a portal for a query. A portal is a cursor, so FETCH and MOVE work on it. The query
+// starts with the first fetch.
 func (s *Session) Bind(ctx context.Context, name string, p *stmt.Prepared, params []column.Value) error {
 	return s.cursors.Bind(s.cursorSpec(ctx, name, p.Text(), p, params))
 }
@@ -37,7 +37,7 @@ func (s *Session) Declared(name string) *stmt.Prepared {
 	return nil
 }
 
-// ReadPortal returns the rows of a portal from where it stands.
+// ReadPortal returns the remaining rows of a portal.
 func (s *Session) ReadPortal(name string) (*Result, error) {
 	c := s.cursors.Find(name)
 	switch {
@@ -60,8 +60,7 @@ func (s *Session) ClosePortal(name string) {
 	s.cursors.Remove(name)
 }
 
-// Return gives back the last rows of the latest batch, which the client did not take: the
-// portal then stands before them.
+// Return moves a portal back over the last rows of the latest batch, which the client did not take.
 func (r *Result) Return(rows int) {
 	cursor.Unread(&r.exec, rows)
 }
@@ -80,7 +79,7 @@ func (s *Session) declare(ctx context.Context, r *Result, p *stmt.Prepared, d *p
 	return nil
 }
 
-// fetch carries out FETCH, whose rows are then read from the result, and MOVE.
+// fetch executes FETCH, whose rows are then read from the result, and MOVE.
 func (s *Session) fetch(r *Result, f *pg.FetchStmt) error {
 	c, err := s.cursors.Get(f.Portalname)
 	if err != nil {
@@ -93,7 +92,7 @@ func (s *Session) fetch(r *Result, f *pg.FetchStmt) error {
 	return c.Fetch(&r.exec, f)
 }
 
-// StoreResult runs a query to its end and keeps the rows: the first in memory, the others in a file.
+// StoreResult runs a query to completion and spools its rows.
 func (s *Session) StoreResult(ctx context.Context, p *stmt.Prepared, params []column.Value) (*cursor.StoredResult, error) {
 	if !p.Reads() {
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "only the results of read-only queries can be stored")

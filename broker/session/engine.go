@@ -1,7 +1,10 @@
-// Package session is what a client talks to once the protocol is out of the
-// way: settings, transactions, prepared statements, and the execution of
-// statements by planner, scatter and operators. pgwire and httpapi are its two
-// front ends; it knows neither of them.
+// Package session is the protocol-independent interface to SQL on a broker. It parses, caches,
+// dispatches and cancels statements, and executes those that manage the session itself: SET,
+// transaction control, PREPARE and LISTEN. The packages under broker/stmt execute the rest. pgwire
+// and httpapi are its front ends. DESIGN.md has the package map.
+//
+// An Engine is safe for concurrent use, and a Session belongs to one goroutine. The mutexes of the
+// engine, the caches, the query statistics, the notifier and the inboxes are never held together.
 package session
 
 import (
@@ -38,17 +41,17 @@ import (
 // Config configures an Engine.
 type Config struct {
 	Catalog catalog.Reader
-	// Statistics tell the planner of the rows of tables; nil means that nothing is known.
+	// Statistics provides table statistics to the planner. It may be nil.
 	Statistics plan.StatisticsOf
 	// NewRunner begins a query on the servers.
 	NewRunner func(leaf.Options) leaf.Runner
 	// TableAt is plan.Options.TableAt; nil: there are no temporal tables.
 	TableAt func(ctx *fn.Context, t *schema.Table, at plan.TimePoint) (*schema.Table, error)
-	// Writer takes what statements write; nil: there are no writes.
+	// Writer stages and commits writes. If it is nil, writes are rejected.
 	Writer txn.Writer
 	// Locks takes advisory locks and row locks; nil: locks are not supported.
 	Locks *locks.Manager
-	// Files are those that COPY reads and writes beside the client's; nil: there are none.
+	// Files gives COPY access to files. If it is nil, only STDIN and STDOUT work.
 	Files stmt.Files
 	// KnowsStreamProperty reports whether a stream's source reads a property. DDL rejects options
 	// that set any other. If it is nil, every option is accepted.
@@ -56,26 +59,26 @@ type Config struct {
 	// CatchUp waits until this broker has applied the changes that were committed before the call.
 	// It is nil if nothing else changes the cluster.
 	CatchUp func(stmt.CatchUpMode) error
-	// Definer changes definitions; nil: they are read-only.
+	// Definer executes DDL. If it is nil, DDL is rejected.
 	Definer txn.DDLApplier
 	// MaxStatementTime bounds every statement, whatever the client asks; 0
 	// means 10 minutes.
 	MaxStatementTime time.Duration
-	// Memory is what all statements of the process share; nil has no end.
+	// Memory is the pool that all statements share; nil means unlimited.
 	Memory *resource.Pool
-	// Spill takes what statements cannot hold in memory; nil: they fail.
+	// Spill holds temporary files. If it is nil, statements that exceed their memory fail.
 	Spill *resource.Spill
-	// Rules returns those of the cluster about statements; nil means none.
+	// Rules returns the cluster's workload rules. It may be nil.
 	Rules func() *resource.Rules
-	// Budgets are what is left of their quotas; nil: these bound nothing.
+	// Budgets tracks quota usage. If it is nil, quotas are not enforced.
 	Budgets *resource.Budgets
-	// Audit records statements, and AuditEntry finds what it has recorded; nil: there is no audit trail.
+	// Audit writes the audit log, and AuditEntry reads an entry. Both are nil without an audit log.
 	Audit      *audit.Recorder
 	AuditEntry func(ctx context.Context, seq uint64) (*audit.Line, error)
 	// PlanCacheSize is the number of cached plans; 0 means 1,024.
 	PlanCacheSize int
-	// Number is this broker's among those of the cluster, up to 2,047: process ids of
-	// sessions begin with it. Elsewhere asks the others to end a statement; nil without any.
+	// Number identifies this broker in process IDs, and is at most 2,047. Elsewhere forwards a
+	// cancel request to the other brokers, and may be nil.
 	Number     uint32
 	Elsewhere  func(context.Context, CancelRequest) bool
 	Now        func() time.Time // nil means time.Now
@@ -172,7 +175,7 @@ type sessionQuery struct {
 	session *Session
 }
 
-// RunningQuery describes a statement in execution.
+// RunningQuery identifies a running statement, so that it can be listed and canceled.
 type RunningQuery struct {
 	ID       string
 	PID      int32
@@ -216,8 +219,8 @@ func (e *Engine) Running() []RunningQuery {
 	return out
 }
 
-// Cancel cancels a statement by its id; false means that it is not running. by
-// limits it to the statements of one user, "" to none.
+// Cancel cancels a statement by ID and reports whether it was running. If by is not empty, the
+// statement must belong to that user.
 func (e *Engine) Cancel(id, by string) bool {
 	e.mu.Lock()
 	q, ok := e.queries[id]
@@ -229,8 +232,7 @@ func (e *Engine) Cancel(id, by string) bool {
 	return true
 }
 
-// CancelClient cancels the statements to which their clients gave an id; false means
-// that none is running. by is as for Cancel.
+// CancelClient is like Cancel for all statements with a client-assigned ID.
 func (e *Engine) CancelClient(id, by string) (found bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

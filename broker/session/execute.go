@@ -22,16 +22,15 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// ExecuteOptions say how a client takes a result.
+// ExecuteOptions describe how the client reads a result.
 type ExecuteOptions struct {
-	// Paused tells that the client takes rows a few at a time, with Suspend and
-	// Resume between: statement_timeout then bounds each turn, and only the
-	// engine's limit the whole.
+	// Paused is true if the client fetches rows incrementally, with Suspend and Resume in between.
+	// statement_timeout then applies to each fetch, and Config.MaxStatementTime to the total.
 	Paused bool
 }
 
-// Execute begins a prepared statement with its parameters. For a query the
-// rows are then pulled from the result; a command is carried out at once.
+// Execute starts a prepared statement. A command completes before Execute returns; the rows of a
+// query are read from the Result. The caller must close the Result.
 func (s *Session) Execute(ctx context.Context, p *stmt.Prepared, params []column.Value, opt ExecuteOptions) (*Result, error) {
 	r := s.newResult(p)
 	r.exec.Paused = opt.Paused
@@ -61,8 +60,8 @@ func (s *Session) Execute(ctx context.Context, p *stmt.Prepared, params []column
 	return r, nil
 }
 
-// matchArrayDimensions prepares a statement anew if a parameter is an array of other dimensions than it was planned for: clients
-// know one type for all of them.
+// matchArrayDimensions prepares a statement again if an array parameter has a different number of
+// dimensions than planned. The protocol has one type for all dimensions.
 func (s *Session) matchArrayDimensions(ctx context.Context, p **stmt.Prepared, params []column.Value) error {
 	var types []schema.Type
 	for i, v := range params {
@@ -118,13 +117,13 @@ func (s *Session) run(ctx context.Context, r *Result, p *stmt.Prepared, params [
 	return s.command(ctx, r, p.Parsed.Node)
 }
 
-// newID names an execution.
+// newID returns a new query ID, which ends with the session's process ID.
 func (s *Session) newID() string {
 	b := append(strconv.AppendUint(make([]byte, 0, 32), s.eng.nextID.Add(1), 36), '-')
 	return string(strconv.AppendInt(b, int64(s.pid), 10))
 }
 
-// PIDOf returns the process id of the session that ran a statement, 0 if the id is none.
+// PIDOf returns the process ID in a query ID, or 0 if the query ID is malformed.
 func PIDOf(queryID string) int32 {
 	_, pid, _ := strings.Cut(queryID, "-")
 	n, err := strconv.ParseInt(pid, 10, 32)
@@ -134,7 +133,7 @@ func PIDOf(queryID string) int32 {
 	return int32(n)
 }
 
-// beginStatement is arm for a statement that asks no server for rows.
+// beginStatement implements stmt.Host.Begin.
 func (s *Session) beginStatement(ctx context.Context, r *stmt.Execution, text string) {
 	cctx, cancel := context.WithCancelCause(ctx)
 	k := s.settings.Parsed()
@@ -177,10 +176,10 @@ func (s *Session) record(r *Result) {
 	var st leaf.Stats
 	if r.exec.Stats != nil {
 		st = *r.exec.Stats
-	} else if r.exec.Runner != nil { // it ended before its time
+	} else if r.exec.Runner != nil { // closed before Finish
 		st = r.exec.Runner.Stats()
 	}
-	if r.exec.Hides { // system.query_stats would tell how many hidden rows there are
+	if r.exec.Hides { // system.query_stats would reveal the number of hidden rows
 		st = leaf.Stats{}
 	}
 	s.eng.log.add(r.exec.Prepared.Shape(), r.exec.Start, took, r.exec.RowCount, &st, r.exec.Err != nil)
@@ -200,7 +199,7 @@ func (s *Session) record(r *Result) {
 	}
 }
 
-// command carries out a statement that returns no rows.
+// command executes a statement that returns no rows.
 func (s *Session) command(ctx context.Context, r *Result, n *pg.Node) (err error) {
 	switch st := n.Node.(type) {
 	case *pg.Node_TransactionStmt:
@@ -216,7 +215,7 @@ func (s *Session) command(ctx context.Context, r *Result, n *pg.Node) (err error
 		}
 	case *pg.Node_ClusterStmt:
 		r.exec.Tag, err = "CLUSTER", s.mustExist(ctx, st.ClusterStmt.Relation)
-	case *pg.Node_CheckPointStmt: // what was acknowledged is on disk
+	case *pg.Node_CheckPointStmt: // acknowledged writes are already durable
 		r.exec.Tag = "CHECKPOINT"
 	case *pg.Node_CreateExtensionStmt:
 		r.exec.Tag, err = "CREATE EXTENSION", createExtension(r, st.CreateExtensionStmt)
@@ -228,7 +227,7 @@ func (s *Session) command(ctx context.Context, r *Result, n *pg.Node) (err error
 		r.exec.Tag, err = s.deallocate(st.DeallocateStmt)
 	case *pg.Node_ListenStmt, *pg.Node_UnlistenStmt, *pg.Node_NotifyStmt:
 		r.exec.Tag, err = s.notification(n)
-	case *pg.Node_ConstraintsSetStmt: // each statement checks them anyway
+	case *pg.Node_ConstraintsSetStmt: // constraints are always immediate
 		r.exec.Tag = "SET CONSTRAINTS"
 	case *pg.Node_ClosePortalStmt:
 		r.exec.Tag, err = s.cursors.Close(st.ClosePortalStmt.Portalname)
@@ -238,8 +237,8 @@ func (s *Session) command(ctx context.Context, r *Result, n *pg.Node) (err error
 	return err
 }
 
-// maintain answers VACUUM and ANALYZE, whose work is done without being asked for: it only finds
-// out whether the tables exist.
+// maintain executes VACUUM and ANALYZE. Their work happens automatically, so it only checks that
+// the tables exist.
 func (s *Session) maintain(ctx context.Context, v *pg.VacuumStmt) (string, error) {
 	tag := "ANALYZE"
 	if v.IsVacuumcmd {
@@ -255,7 +254,7 @@ func (s *Session) maintain(ctx context.Context, v *pg.VacuumStmt) (string, error
 	return tag, nil
 }
 
-// mustExist refuses the name of a relation that is not there; nil is fine.
+// mustExist fails if a relation does not exist. name may be nil.
 func (s *Session) mustExist(ctx context.Context, name *pg.RangeVar) error {
 	if name == nil {
 		return nil
@@ -267,10 +266,10 @@ func (s *Session) mustExist(ctx context.Context, name *pg.RangeVar) error {
 	return err
 }
 
-// builtInExtensions have functions that are there without them.
+// builtInExtensions are the extensions for which CREATE EXTENSION is a no-op.
 var builtInExtensions = []string{"plpgsql", "uuid-ossp"}
 
-// createExtension lets scripts go on that ask for an extension before they use what is here.
+// createExtension accepts built-in extensions, so that scripts written for PostgreSQL keep working.
 func createExtension(r *Result, n *pg.CreateExtensionStmt) error {
 	if !slices.Contains(builtInExtensions, n.Extname) {
 		return sqlerr.New(sqlerr.FeatureNotSupported, "extension %q is not available", n.Extname).
@@ -316,7 +315,7 @@ func (s *Session) discard(d *pg.DiscardStmt) (string, error) {
 	return "DISCARD TEMP", nil
 }
 
-// openQuotaCharge returns what charges a statement to quotas, nil where there are none for it.
+// openQuotaCharge returns the quota charge of a statement, or nil if no quota applies.
 func (s *Session) openQuotaCharge() *resource.Tab {
 	rules := s.eng.cfg.Rules()
 	if rules == nil || len(rules.Quotas) == 0 || s.eng.cfg.Budgets == nil {
@@ -325,7 +324,7 @@ func (s *Session) openQuotaCharge() *resource.Tab {
 	return s.eng.cfg.Budgets.Open(rules, s.authz.Payer())
 }
 
-// runNested runs a statement within another one and returns how many rows it has or writes.
+// runNested implements stmt.Host.RunNested.
 func (s *Session) runNested(ctx context.Context, b *sql.Builder, root *pg.Node) (int64, error) {
 	parsed, err := b.PrintedStatement(root) // The audit log and pg_stat_activity show the text.
 	if err != nil {

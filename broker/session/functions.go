@@ -52,7 +52,7 @@ func (f sessionFuncs) Cursors() []fn.Cursor { return f.s.cursors.List() }
 
 var _ catalog.Viewer = sessionFuncs{}
 
-// sessionFuncs answers the questions of SQL functions about a session.
+// sessionFuncs implements fn.Session, through which SQL functions access the session.
 type sessionFuncs struct{ s *Session }
 
 func (s *Session) funcs() fn.Session { return sessionFuncs{s} }
@@ -66,7 +66,7 @@ func (f sessionFuncs) Setting(name string) (string, bool) { return f.s.settings.
 func (f sessionFuncs) BackendPID() int32 { return f.s.pid }
 
 func (f sessionFuncs) EndBackend(pid int32, session bool) bool {
-	if f.s.authz.CheckNotReadOnly() != nil { // a token with filters has the name of its maker, whose sessions are not its own
+	if f.s.authz.CheckNotReadOnly() != nil { // a filtered token has its creator's name, but must not cancel the creator's sessions
 		return false
 	}
 	return f.s.eng.CancelAnywhere(context.Background(), CancelRequest{PID: pid, Session: session, User: f.s.opt.User, All: f.s.authz.Rights().Can(access.Operate)})

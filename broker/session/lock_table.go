@@ -7,13 +7,11 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// rowExclusive is the strongest mode of LOCK TABLE that keeps nobody from reading or
-// writing.
+// rowExclusive is the strongest LOCK TABLE mode that blocks neither readers nor writers.
 const rowExclusive = 3
 
-// lockTables is LOCK TABLE. The weak modes only keep a table from being dropped or changed
-// under a transaction; what it reads holds still anyway, so there is nothing to do. The
-// others would keep writers away, which nothing here does.
+// lockTables executes LOCK TABLE. It accepts the weak modes without taking a lock, and rejects the
+// modes that would block writers.
 func (s *Session) lockTables(n *pg.LockStmt) error {
 	if !s.txn.InBlock() {
 		return sqlerr.New(sqlerr.NoActiveTransaction, "LOCK TABLE can only be used in transaction blocks")

@@ -13,9 +13,9 @@ import (
 // metrics are the engine's counters and latencies, registered together.
 type metrics struct {
 	queries  *prometheus.CounterVec // by result
-	ok       prometheus.Counter     // of queries
-	plan     prometheus.Observer    // a phase
-	total    prometheus.Observer    // a phase
+	ok       prometheus.Counter     // queries with result "ok"
+	plan     prometheus.Observer    // planning time
+	total    prometheus.Observer    // execution time
 	rows     prometheus.Counter
 	planHits prometheus.Counter
 	planMiss prometheus.Counter

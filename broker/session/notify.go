@@ -20,18 +20,18 @@ type Notification struct {
 const (
 	maxChannelBytes = 63
 	maxPayloadBytes = 7999
-	// maxUnread is how many notifications may wait for one client. Those that are too many
-	// are lost, and the client is told.
+	// maxUnread bounds the queued notifications of one client. Further ones are dropped, and the
+	// client is warned.
 	maxUnread = 100_000
 )
 
-// exchange of notifications among the sessions of a broker.
+// notifier delivers notifications among the sessions of one broker.
 type notifier struct {
 	mu       sync.Mutex // guards channels
 	channels map[string]map[*Session]struct{}
 }
 
-// inbox has the notifications that a client was not sent yet.
+// inbox queues the notifications of one session.
 type inbox struct {
 	mu   sync.Mutex // guards the fields below
 	list []Notification
@@ -39,10 +39,10 @@ type inbox struct {
 	wake func()
 }
 
-// pendingNotifications is what LISTEN and NOTIFY did in a transaction, which its end makes true.
+// pendingNotifications are the NOTIFY, LISTEN and UNLISTEN statements that take effect at commit.
 type pendingNotifications struct {
 	notes []Notification
-	// on has the channels that LISTEN (true) and UNLISTEN (false) named; "" is *.
+	// on lists subscription changes. The channel "" means all.
 	on []listenChange
 }
 
@@ -95,7 +95,6 @@ func (n *notifier) listensTo(s *Session) (out []string) {
 	return out
 }
 
-// send brings notifications to those who listen.
 func (n *notifier) send(notes []Notification) {
 	woken := map[*Session]struct{}{}
 	for _, note := range notes {
@@ -128,16 +127,16 @@ func (b *inbox) notify() {
 	}
 }
 
-// OnNotification has f called whenever there are notifications for the client. It is called
-// by other goroutines and must not wait.
+// OnNotification registers f to be called when notifications arrive. f runs on other goroutines and
+// must not block.
 func (s *Session) OnNotification(f func()) {
 	s.inbox.mu.Lock()
 	defer s.inbox.mu.Unlock()
 	s.inbox.wake = f
 }
 
-// Notifications returns those that the client is to be sent now, and how many were lost:
-// none within a transaction.
+// Notifications dequeues the pending notifications, and returns how many were dropped. It returns
+// nothing inside a transaction.
 func (s *Session) Notifications() (list []Notification, lost int) {
 	if s.txn.IsOpen() {
 		return nil, 0
@@ -149,8 +148,7 @@ func (s *Session) Notifications() (list []Notification, lost int) {
 	return list, lost
 }
 
-// Notify sends a notification, at the end of the transaction if there is one: equal ones of a
-// transaction are one.
+// Notify sends a notification. In a transaction, it is deduplicated and deferred until commit.
 func (s *Session) Notify(channel, payload string) error {
 	switch {
 	case s.opt.ReadsOnly:
@@ -176,7 +174,7 @@ func (s *Session) Notify(channel, payload string) error {
 // ListeningChannels returns the channels that the session listens to.
 func (s *Session) ListeningChannels() []string { return s.eng.notifier.listensTo(s) }
 
-// listen carries out LISTEN and UNLISTEN.
+// listen executes LISTEN and UNLISTEN.
 func (s *Session) listen(channel string, on bool) {
 	c := listenChange{channel, on}
 	if s.txn.IsOpen() {
@@ -186,7 +184,7 @@ func (s *Session) listen(channel string, on bool) {
 	s.eng.notifier.listen(s, c)
 }
 
-// commitNotifications does what a committed transaction had of LISTEN and NOTIFY.
+// commitNotifications applies the pending notifications of a committed transaction.
 func (s *Session) commitNotifications() {
 	for _, c := range s.block.on {
 		s.eng.notifier.listen(s, c)

@@ -12,7 +12,7 @@ import (
 // which the syntax tree and the plan are charged to the statement's memory.
 const longText = 64 << 10
 
-// treeFactor is what a text's tree and plan take for each of its bytes.
+// treeFactor estimates the bytes of syntax tree and plan per byte of SQL.
 const treeFactor = 64
 
 // parseResult is the outcome of parsing a text.
@@ -21,9 +21,8 @@ type parseResult struct {
 	err   error
 }
 
-// parse parses a text. The grammar can't be interrupted: when the time of a long
-// text is over the client has its answer, and the parser ends by itself a moment
-// later, since texts are bounded.
+// parse parses SQL. The parser cannot be interrupted, so a long text is parsed on another
+// goroutine. After a timeout that goroutine runs on, for a time bounded by the maximum text size.
 func (s *Session) parse(text string, pinot bool) ([]sql.Statement, error) {
 	if len(text) < longText {
 		return sql.Parse(text, pinot)

@@ -23,13 +23,14 @@ type planKey struct {
 	limit      int64
 	pinot      plan.PinotRules
 	catalog    uint64
-	// rights are those that it was planned by, "" where nothing is kept from it. Plans that are only shown lack secrets.
+	// rights identifies the privileges, and is "" for unrestricted access. Plans for EXPLAIN are
+	// separate because they omit secrets.
 	rights     string
 	explaining authz.ExplainMode
 	// keepSubqueries is plan.Options.KeepSubqueries.
 	keepSubqueries bool
 	disabledRules  plan.Rules
-	past           string // the setting system_time: the columns of temporal tables are those of then
+	past           string // system_time, which determines the columns of temporal tables
 }
 
 func packTypes(types []schema.Type) string {
@@ -45,20 +46,18 @@ func packTypes(types []schema.Type) string {
 	return string(b)
 }
 
-// planCache keeps the plans used last; plans are shared and never changed
-// (plan.Query.Bind copies).
+// planCache caches plans for all sessions. Plans are immutable; plan.Query.Bind copies them.
 type planCache = lruCache[planKey, *plan.Query]
 
-// maxCachedText bounds the text of a cached statement, in bytes: longer ones are
-// generated, and hardly come again.
+// maxCachedText bounds the text of a cached plan, in bytes. Longer statements are usually generated
+// and rarely repeat.
 const maxCachedText = 32 << 10
 
-// putPlan keeps a plan.
 func putPlan(c *planCache, k planKey, q *plan.Query) {
 	if len(k.text) > maxCachedText {
 		return
 	}
-	k.text = strings.Clone(k.text) // which may be part of a larger one
+	k.text = strings.Clone(k.text) // do not retain the enclosing script
 	c.put(k, q)
 }
 
@@ -68,17 +67,17 @@ type textKey struct {
 	pinot bool
 }
 
-// textCache keeps the statements of the texts parsed last: they are read-only.
+// textCache caches parsed statements, which are immutable.
 type textCache = lruCache[textKey, []sql.Statement]
 
-// maxTexts bounds the number of texts whose statements are kept.
+// maxTexts is the capacity of the textCache.
 const maxTexts = 256
 
-// maxParsedText bounds the texts whose statements are kept, in bytes: a tree
-// takes many times the memory of its text.
+// maxParsedText bounds a text in the textCache, in bytes, because a syntax tree is many times
+// larger than its text.
 const maxParsedText = 4 << 10
 
-// lruCache keeps the values used last. It is safe for concurrent use.
+// lruCache is a least-recently-used cache. It is safe for concurrent use.
 type lruCache[K comparable, V any] struct {
 	mu    sync.Mutex
 	limit int

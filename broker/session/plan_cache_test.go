@@ -35,8 +35,7 @@ func TestPlanCacheEvictsLRU(t *testing.T) {
 	}
 }
 
-// TestTextsAreParsedOnce compares with a text that is parsed in another dialect,
-// and with texts that are not kept.
+// TestTextsAreParsedOnce also covers a change of dialect, and texts that are not cached.
 func TestTextsAreParsedOnce(t *testing.T) {
 	s := newSession(t, nil)
 	parse := func(text string) []sql.Statement {

@@ -23,8 +23,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// Parse splits and parses a text of any number of statements, which are
-// read-only.
+// Parse parses any number of statements. The result may be cached and must not be modified.
 func (s *Session) Parse(text string) ([]sql.Statement, error) {
 	if s.settings.Parsed().Escapes {
 		text = sql.Unescape(text)
@@ -47,8 +46,8 @@ func (s *Session) Parse(text string) ([]sql.Statement, error) {
 	return stmts, nil
 }
 
-// Prepare resolves a statement; types gives the types of parameters that the
-// client declared, an invalid type (or a missing one) means: infer.
+// Prepare analyzes and plans a statement. types are the parameter types that the client declared;
+// missing or invalid ones are inferred.
 func (s *Session) Prepare(ctx context.Context, parsed *sql.Statement, types []schema.Type) (*stmt.Prepared, error) {
 	start := s.eng.now()
 	p, err := s.prepareWithCatchUp(ctx, parsed, types)
@@ -137,8 +136,8 @@ func (s *Session) prepare(ctx context.Context, parsed *sql.Statement, types []sc
 	return nil, refused
 }
 
-// describe finds out which columns a statement returns that depend on what the session has
-// at the moment: those of a cursor or a prepared statement.
+// describe updates the columns of EXECUTE and FETCH, which depend on the session's current prepared
+// statements and cursors.
 func (s *Session) describe(p *stmt.Prepared) {
 	if p.Parsed == nil {
 		return
@@ -187,7 +186,7 @@ func (s *Session) planCached(ctx context.Context, p *stmt.Prepared, parsed *sql.
 		if err != nil {
 			return err
 		}
-		if !s.txn.HasLocalCatalog() && !q.Moving { // else nobody asks for it again, and it may hold rows
+		if !s.txn.HasLocalCatalog() && !q.Moving { // a session-local plan cannot be shared, and can pin the rows of temporary tables
 			putPlan(s.eng.plans, key, q)
 		}
 		p.Query = q
@@ -239,8 +238,8 @@ func (s *Session) StoreEmpty(name string) error {
 	return nil
 }
 
-// checkCanStore checks that a statement of that name can be stored; an unnamed one
-// makes way.
+// checkCanStore checks the name and the limit for a new prepared statement. It drops the previous
+// unnamed statement.
 func (s *Session) checkCanStore(name string) error {
 	if name == "" {
 		delete(s.stored, "")
@@ -272,11 +271,11 @@ func (s *Session) Stored(name string) (*stmt.Prepared, error) {
 	return p, nil
 }
 
-// Unstore forgets a prepared statement; an unknown name is no error.
+// Unstore drops a prepared statement, if it exists.
 func (s *Session) Unstore(name string) { delete(s.stored, name) }
 
-// prepareWithCatchUp prepares a statement by the definitions of this broker. One with a name that it does not know may
-// be about what another one has defined a moment ago.
+// prepareWithCatchUp prepares a statement. After an unknown name or a permission error it catches
+// up with the log and retries, because the DDL may have just committed on another broker.
 func (s *Session) prepareWithCatchUp(ctx context.Context, parsed *sql.Statement, types []schema.Type) (*stmt.Prepared, error) {
 	wait, level := s.eng.cfg.CatchUp, s.settings.Parsed().Consistency
 	if wait == nil {
@@ -312,8 +311,7 @@ func (s *Session) prepareCommand(ctx context.Context, p *stmt.Prepared, c *sql.C
 	return nil
 }
 
-// reparse returns a statement whose tree is that of its own text: the trees of texts that are
-// alike have parameters in the places of constants.
+// reparse implements stmt.Host.Reparse.
 func (s *Session) reparse(parsed *sql.Statement) (*sql.Statement, error) {
 	if parsed.Pattern == "" {
 		return parsed, nil

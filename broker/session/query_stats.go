@@ -11,32 +11,29 @@ import (
 	"github.com/alluviumdb/alluvium/broker/leaf"
 )
 
-// QueryStat is what statements of one shape cost since the engine began, or
-// since it last forgot them.
+// QueryStat holds cumulative statistics for the statements with one fingerprint.
 type QueryStat struct {
 	// Shape is the statement without its constants.
 	Shape         string
 	Calls, Errors int64
 	// Rows were sent to clients; Values were read by servers.
 	Rows, Values int64
-	// Total is the time that clients waited, Work that of servers' workers.
+	// Total is the elapsed time. Work is the time spent by the servers' workers.
 	Total, Work time.Duration
-	// P50 and P99 bound the time of that share of calls, by a fifth too high at
-	// most.
+	// P50 and P99 are latency percentiles, rounded up to a histogram bucket.
 	P50, P99 time.Duration
 	// PeakBytes is the most memory that one call held on servers.
 	PeakBytes   int64
 	First, Last time.Time
 }
 
-// QueryStats returns what statements cost by their shape, the dearest first.
+// QueryStats returns statistics by fingerprint, the most expensive first.
 func (e *Engine) QueryStats() []QueryStat { return e.log.stats() }
 
-// maxShapes bounds the shapes that are kept; the one that was not asked for the
-// longest goes first.
+// maxShapes bounds the number of fingerprints with statistics.
 const maxShapes = 2000
 
-// queryLog adds up finished statements by shape.
+// queryLog aggregates finished statements by fingerprint.
 type queryLog struct {
 	mu     sync.Mutex
 	shapes map[string]*loggedShape
@@ -47,7 +44,6 @@ type loggedShape struct {
 	times histogram
 }
 
-// add counts a finished statement of a shape.
 func (l *queryLog) add(shape string, now time.Time, took time.Duration, rows int64, st *leaf.Stats, failed bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -75,8 +71,7 @@ func (l *queryLog) add(shape string, now time.Time, took time.Duration, rows int
 	s.times.add(took)
 }
 
-// evictOldest drops a tenth of the shapes, those that were last asked for long
-// ago.
+// evictOldest evicts the least recently used tenth of the fingerprints.
 func (l *queryLog) evictOldest() {
 	all := make([]*loggedShape, 0, len(l.shapes))
 	for _, s := range l.shapes {
@@ -88,7 +83,6 @@ func (l *queryLog) evictOldest() {
 	}
 }
 
-// stats returns the shapes, the dearest first.
 func (l *queryLog) stats() []QueryStat {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -102,7 +96,7 @@ func (l *queryLog) stats() []QueryStat {
 	return out
 }
 
-// histogram counts durations in steps of a quarter of a power of two of µs.
+// histogram counts durations in µs, with four buckets for each power of two.
 type histogram [4 * 40]uint32
 
 func (h *histogram) add(d time.Duration) {
@@ -117,7 +111,7 @@ func (h *histogram) add(d time.Duration) {
 	}
 }
 
-// quantile returns the upper end of the step that holds the share q.
+// quantile returns the upper bound of the bucket that contains quantile q.
 func (h *histogram) quantile(q float64) time.Duration {
 	var n, seen uint64
 	for _, c := range h {

@@ -37,7 +37,7 @@ func openSession(t testing.TB, e *session.Engine, opt session.Options) *session.
 	return s
 }
 
-// answer is what a statement gave: its rows in text form, cells divided by |.
+// answer is the result of a statement. Its rows are formatted with | between cells.
 type answer struct {
 	rows    []string
 	notices []stmt.Notice
@@ -164,8 +164,8 @@ func TestPlansDependOnParameterTypes(t *testing.T) {
 	f([]schema.Type{{}}, schema.Text)
 }
 
-// TestStoredStatementsOutliveTables makes a table anew under a prepared
-// statement: it goes on as long as its result keeps its shape.
+// TestStoredStatementsOutliveTables recreates the table of a prepared statement, which stays valid
+// while its result columns are the same.
 func TestStoredStatementsOutliveTables(t *testing.T) {
 	c := testengine.New(t)
 	s := openSession(t, c.Engine(session.Config{}), session.Options{})
@@ -295,13 +295,13 @@ func TestLimits(t *testing.T) {
 		f("", "SELECT 1 / (id - 1) FROM events", sqlerr.DivisionByZero, "division")
 		// The memory limit covers parsing and planning.
 		f("SET memory_limit = '1MB'", longStatement(), sqlerr.OutOfMemory, "1 MB")
-		// Functions do not make what is beyond the limit.
+		// Functions check the limit before they allocate.
 		f("SET memory_limit = '16MB'", "SELECT length(replace(repeat('x', 100000), 'x', repeat('y', 100000)))", sqlerr.OutOfMemory, "16 MB")
 		f("SET memory_limit = '16MB'", "SELECT repeat('x', 100000000 + id::int) FROM events", sqlerr.OutOfMemory, "16 MB")
 	})
 }
 
-// TestBlockedStatements are refused by the name of the rule.
+// TestBlockedStatements checks that the error names the rule.
 func TestBlockedStatements(t *testing.T) {
 	rules := resource.ParseRules(map[string]string{resource.BlockPrefix + "no_numbers": "user=bob; text=*from numbers*"})
 	e := testengine.New(t).Engine(session.Config{Rules: func() *resource.Rules { return rules }})
@@ -341,8 +341,7 @@ func TestFailedPlansAreCounted(t *testing.T) {
 	}
 }
 
-// TestLaneByRows holds back the statement that reads a table, not the one that reads
-// nothing.
+// TestLaneByRows checks that admission limits a table scan, but not a query without tables.
 func TestLaneByRows(t *testing.T) {
 	rules := resource.ParseRules(map[string]string{resource.LanePrefix + "scans": "rows=10; slots=1; queue=0"})
 	e := testengine.New(t).Engine(session.Config{Rules: func() *resource.Rules { return rules }})
@@ -471,8 +470,7 @@ func waitForQuery(t *testing.T, e *session.Engine) session.RunningQuery {
 	return running[0]
 }
 
-// TestCallerGoesAway ends the context that the caller gave, as an HTTP client
-// does that hangs up.
+// TestCallerGoesAway cancels the caller's context, as a disconnecting HTTP client does.
 func TestCallerGoesAway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := testengine.New(t).Engine(session.Config{})
@@ -493,8 +491,7 @@ func TestCallerGoesAway(t *testing.T) {
 	})
 }
 
-// TestManySessions runs statements of many sessions at once while tables
-// change and others look at what runs.
+// TestManySessions runs concurrent sessions while tables change and running queries are listed.
 func TestManySessions(t *testing.T) {
 	c := testengine.New(t)
 	e := c.Engine(session.Config{PlanCacheSize: 8})

@@ -18,9 +18,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/rel"
 )
 
-// repeatAudit is a prepared REPEAT AUDIT: it gives the rows of an answer that the audit trail tells of, and fails
-// behind them if they are others. The query runs with the rights of who asks, in a session of its own that has the
-// settings and the time of the first one.
+// repeatAudit is a prepared REPEAT AUDIT. It reruns an audited query and fails after the last row
+// if the result hash differs. The query runs with the caller's privileges, in a separate session
+// that has the original settings and timestamp.
 type repeatAudit struct {
 	*audit.Line
 	session *Session
@@ -53,7 +53,7 @@ func (s *Session) prepareRepeat(ctx context.Context, p *stmt.Prepared, seq uint6
 	return nil
 }
 
-// open returns a session like the one of then, and the query.
+// open recreates the original session and prepares the query in it.
 func (x repeatAudit) open(ctx context.Context, s *Session) (*Session, *stmt.Prepared, error) {
 	opt := s.opt
 	opt.Params, opt.Dialect, opt.DefaultLimit = map[string]string{"application_name": fmt.Sprint("REPEAT AUDIT ", x.Seq)}, fn.Postgres, x.Context.Limit
@@ -80,7 +80,7 @@ func (x repeatAudit) prepare(ctx context.Context, then *Session) (*stmt.Prepared
 			return nil, err
 		}
 	}
-	// Temporal tables know their past for longer than a snapshot lasts.
+	// Temporal tables are read by commit number, because their history outlasts snapshots.
 	if then.env.Present = x.Commit; !c.Temporal {
 		if err := then.set("snapshot", x.Snapshot); err != nil {
 			return nil, err
@@ -127,10 +127,10 @@ func (x repeatAudit) parameters(ctx *fn.Context) (out []column.Value, err error)
 	return out, nil
 }
 
-// Execute implements writing.
+// Execute implements stmt.Statement.
 func (x repeatAudit) Execute(ctx context.Context, _ *stmt.Env, r *stmt.Execution, p *stmt.Prepared, _ []column.Value) error {
 	s := x.session
-	if err := (sessionFuncs{s}).ReadsAudit(); err != nil { // the right may be gone since
+	if err := (sessionFuncs{s}).ReadsAudit(); err != nil { // the privilege may have been revoked since Prepare
 		return err
 	}
 	s.beginStatement(ctx, r, p.Text())
@@ -154,7 +154,7 @@ func (x repeatAudit) Execute(ctx context.Context, _ *stmt.Env, r *stmt.Execution
 	return nil
 }
 
-// repeatedRows are those of a repetition.
+// repeatedRows hashes the rows of a repeated query and compares the hash at the end.
 type repeatedRows struct {
 	of     repeatAudit
 	r      *stmt.Execution

@@ -47,8 +47,8 @@ func (r *Result) FnContext() *fn.Context {
 	return r.exec.FnCtx
 }
 
-// Suspend ends a turn of a paused result: its time stands still, and a
-// cancellation of the session means other statements.
+// Suspend ends a fetch from a paused result. It stops the timeout and releases the admission slot.
+// Cancel requests for the session no longer affect the statement.
 func (r *Result) Suspend() {
 	if r.cursor != nil {
 		r.cursor.Suspend()
@@ -63,7 +63,7 @@ func (r *Result) Suspend() {
 	}
 }
 
-// Resume begins the next turn of a suspended result.
+// Resume begins the next fetch from a suspended result. It can wait for admission.
 func (r *Result) Resume() {
 	if r.cursor != nil {
 		r.cursor.Resume()
@@ -81,11 +81,11 @@ func (r *Result) Resume() {
 	}
 }
 
-// Binary tells that a simple query is to be answered in binary form: it fetches from a
-// cursor that was declared so.
+// Binary reports whether the rows come from a BINARY cursor, so that even a simple query returns
+// the binary format.
 func (r *Result) Binary() bool { return r.cursor != nil && r.cursor.Is(cursor.OptionBinary) }
 
-// Copy returns how the rows are to be sent as a copy; nil where they are a result.
+// Copy returns the options of COPY TO STDOUT, or nil for other statements.
 func (r *Result) Copy() *bulk.Options {
 	opt, _ := r.exec.Transfer.(*bulk.Options)
 	return opt
@@ -99,16 +99,16 @@ func (r *Result) QueryID() string {
 	return r.exec.Running.ID
 }
 
-// Empty tells that the statement was empty.
+// Empty reports whether the statement was empty.
 func (r *Result) Empty() bool { return r.empty }
 
-// Finish is called when all rows were pulled: it checks that the answer is
-// whole and adds the notice of a partial one.
+// Finish is called after the last row. It collects statistics, and adds notices about missing,
+// stopped or erased data.
 func (r *Result) Finish() error {
 	if r.CopyIn() != nil {
 		r.auditor.Succeeded()
 	}
-	if r.exec.Runner == nil { // a cursor's query has its own
+	if r.exec.Runner == nil { // a FETCH has no runner of its own
 		return nil
 	}
 	st := r.exec.Runner.Stats()
@@ -128,19 +128,18 @@ func (r *Result) Finish() error {
 	return nil
 }
 
-// Stats returns what the servers did for the statement, up to Finish.
+// Stats returns the execution statistics, which are empty before Finish.
 func (r *Result) Stats() leaf.Stats {
 	if r.exec.Stats == nil {
 		return leaf.Stats{}
 	}
-	if st := r.exec.Stats; r.exec.Hides { // how many rows were looked at would tell of those that are hidden
+	if st := r.exec.Stats; r.exec.Hides { // scan counts would reveal hidden rows
 		return leaf.Stats{ServersQueried: st.ServersQueried, ServersResponded: st.ServersResponded, Missing: st.Missing, Stopped: st.Stopped, Erased: st.Erased, Snapshot: st.Snapshot}
 	}
 	return *r.exec.Stats
 }
 
-// Notices returns the notices since the last call, as far as client_min_messages lets the
-// client have them.
+// Notices returns the notices since the last call, filtered by client_min_messages.
 func (r *Result) Notices() []stmt.Notice {
 	n := r.exec.Notices
 	r.exec.Notices = nil
@@ -211,7 +210,7 @@ func joinLimited(items []string, limit int) string {
 	return out
 }
 
-// CopyIn returns what takes the rows of a COPY … FROM STDIN, nil for other statements.
+// CopyIn returns the receiver of the input of COPY FROM STDIN, or nil for other statements.
 func (r *Result) CopyIn() *bulk.CopyIn {
 	in, _ := r.exec.Transfer.(*bulk.CopyIn)
 	return in

@@ -23,24 +23,24 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// Options opens a session.
+// Options configure a session.
 type Options struct {
 	User string
-	// Principal is what the login has told of the user; nil is nothing but the name.
+	// Principal is the authenticated identity. If it is nil, only the name is known.
 	Principal *auth.Principal
-	// Reader tells that the user is no administrator, and reads all tables. It counts where no
-	// roles of the cluster say more: see Session.loginRights.
+	// Reader gives the user read access to all tables instead of administrator privileges. It
+	// applies only if the cluster's roles do not determine the privileges.
 	Reader   bool
 	Database string
 	Remote   string
-	// Params are settings given at login; unknown ones are ignored with the
-	// connection kept, as drivers send what other servers know.
+	// Params are the settings from the startup message. Unknown ones are ignored, because drivers
+	// send settings that are meant for other servers.
 	Params  map[string]string
 	Dialect fn.Dialect
 	// DefaultLimit bounds statements without LIMIT; 0 means no bound.
 	DefaultLimit int64
-	// ReadsOnly tells that the statements are somebody else's, as those of a dashboard: whatever the user may do, they
-	// change nothing and send no notifications.
+	// ReadsOnly forbids writes and notifications regardless of privileges. It is for SQL that
+	// another user wrote, such as a dashboard.
 	ReadsOnly bool
 	// Author wrote the statements, which may read only what both Author and the user may. It is nil
 	// if the user wrote them.
@@ -68,15 +68,14 @@ type Session struct {
 	stored  map[string]*stmt.Prepared
 	cursors *cursor.Set
 	inbox   inbox
-	changed map[string]bool // reported settings that changed since last asked
+	changed map[string]bool // reported settings that changed since the last ParamChanges
 	running atomic.Pointer[stmt.Running]
 	// cancelPlanning is set while a statement is planned that is not listed as running.
 	cancelPlanning atomic.Pointer[context.CancelCauseFunc]
 	hangUp         atomic.Pointer[func()] // ends the client's connection
 	idle           idleState
 
-	// partial is what the client was told last: whether its latest answer was
-	// incomplete.
+	// partial is the last value of alluvium.partial that was reported to the client.
 	partial bool
 	// clientID is the id that the client gives its next statements.
 	clientID string
@@ -87,9 +86,6 @@ func (s *Session) NameQueries(id string) { s.clientID = id }
 
 // Key returns the process id and secret that a CancelRequest must carry.
 func (s *Session) Key() (pid int32, secret uint32) { return s.pid, s.secret }
-
-// User returns the name of the user that logged in.
-func (s *Session) User() string { return s.opt.User }
 
 // Close ends the session and cancels what it runs.
 func (s *Session) Close() {
@@ -105,8 +101,8 @@ func (s *Session) Close() {
 	s.eng.unregister(s)
 }
 
-// applyLogin takes over the settings of the startup message: known names by
-// name, `options` as command line switches.
+// applyLogin applies the settings of the startup message, including the switches in its options
+// parameter.
 func (s *Session) applyLogin(params map[string]string) error {
 	for name, value := range params {
 		switch strings.ToLower(name) {
@@ -129,7 +125,8 @@ func (s *Session) applyLogin(params map[string]string) error {
 	if s.opt.Dialect == fn.Pinot {
 		s.settings.SetDefault("dialect", "pinot")
 	} else {
-		// Nobody calls FollowPinot after SET dialect, and what is written must not be computed as DOUBLE.
+		// FollowPinot is not called after SET dialect, and written values must not be computed as
+		// DOUBLE.
 		s.env.Pinot.Multistage = true
 	}
 	s.settings.EndLogin()
@@ -172,7 +169,7 @@ func (s *Session) applySwitches(text string) error {
 	return nil
 }
 
-// ReportedParams returns all settings that clients are told at login.
+// ReportedParams returns the settings that are reported to the client at login.
 func (s *Session) ReportedParams() []settings.ParamStatus {
 	return s.settings.Reported()
 }
@@ -209,8 +206,8 @@ func (s *Session) ParamChanges() []settings.ParamStatus {
 	return out
 }
 
-// FollowPinot says by which of Pinot's options a statement is to be prepared and run. One that is no
-// plain query sees values as they are stored, and computes with their types: it may write them.
+// FollowPinot sets Pinot's query options for a statement. They apply only to plain queries: a
+// statement that may write needs stored values and exact types.
 func (s *Session) FollowPinot(parsed *sql.Statement, rules plan.PinotRules) {
 	n := parsed.Node
 	if e := n.GetExplainStmt(); e != nil {

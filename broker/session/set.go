@@ -14,7 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// variableSet carries out SET and RESET.
+// variableSet executes SET and RESET.
 func (s *Session) variableSet(v *pg.VariableSetStmt, r *Result) (string, error) {
 	if v.IsLocal && !s.txn.InBlock() {
 		r.exec.Notice("WARNING", sqlerr.NoActiveTransaction, "SET LOCAL can only be used in transaction blocks")
@@ -92,7 +92,7 @@ func (s *Session) resetAll() {
 	s.restore(next)
 }
 
-// setMulti carries out SET TRANSACTION and SET SESSION CHARACTERISTICS.
+// setMulti executes SET TRANSACTION and SET SESSION CHARACTERISTICS.
 func (s *Session) setMulti(v *pg.VariableSetStmt, r *Result) error {
 	switch v.Name {
 	case "TRANSACTION":
@@ -123,7 +123,7 @@ func (s *Session) showColumns(name string) ([]plan.OutCol, error) {
 	return nil, settings.UnknownError(name)
 }
 
-// show carries out SHOW.
+// show executes SHOW.
 func (s *Session) show(r *Result, name string) error {
 	r.exec.Tag = "SHOW"
 	if strings.EqualFold(name, "all") {
@@ -140,15 +140,10 @@ func (s *Session) show(r *Result, name string) error {
 
 func (s *Session) allSettings() *column.Batch {
 	var rows [][]string
-	for _, st := range s.Settings() {
+	for _, st := range s.settings.List() {
 		rows = append(rows, []string{st.Name, st.Value, st.Doc, st.Default, st.Source})
 	}
 	return textRows(rows, 5)
-}
-
-// Settings lists all settings with their values.
-func (s *Session) Settings() []settings.Info {
-	return s.settings.List()
 }
 
 // textRows makes a batch of text columns.
@@ -168,7 +163,7 @@ func textRows(rows [][]string, cols int) *column.Batch {
 // SetSetting changes a setting of the session, as SET does.
 func (s *Session) SetSetting(name, value string) error { return s.setScoped(name, value, false) }
 
-// importSnapshot carries out SET TRANSACTION SNAPSHOT.
+// importSnapshot executes SET TRANSACTION SNAPSHOT.
 func (s *Session) importSnapshot(args []*pg.Node) error {
 	switch {
 	case !s.txn.Repeatable():
@@ -183,8 +178,8 @@ func (s *Session) importSnapshot(args []*pg.Node) error {
 	return s.setScoped("snapshot", name, true)
 }
 
-// applyStored takes over what the database, then the user, has settings for. One that is no
-// longer known must not keep anybody out.
+// applyStored applies the stored defaults of the database and then of the user. An invalid one is
+// only logged, so that it cannot prevent logins.
 func (s *Session) applyStored() {
 	if s.eng.cfg.Catalog == nil { // statements without tables, in tests
 		return

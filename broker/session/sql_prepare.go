@@ -14,7 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// storeNamed carries out PREPARE.
+// storeNamed executes PREPARE.
 func (s *Session) storeNamed(ctx context.Context, p *stmt.Prepared, n *pg.PrepareStmt) error {
 	types := make([]schema.Type, len(n.Argtypes))
 	for i, a := range n.Argtypes {
@@ -42,7 +42,7 @@ func (s *Session) executed(e *pg.ExecuteStmt) (*stmt.Prepared, error) {
 	return p, err
 }
 
-// executeNamed carries out EXECUTE.
+// executeNamed executes EXECUTE.
 func (s *Session) executeNamed(ctx context.Context, r *Result, p *stmt.Prepared, e *pg.ExecuteStmt) error {
 	named, err := s.executed(e)
 	if err != nil {
@@ -60,7 +60,7 @@ func (s *Session) executeNamed(ctx context.Context, r *Result, p *stmt.Prepared,
 	return s.run(ctx, r, named, args)
 }
 
-// arguments computes what EXECUTE gives to a prepared statement.
+// arguments evaluates the arguments of EXECUTE and casts them to the parameter types.
 func (s *Session) arguments(ctx context.Context, parsed *sql.Statement, e *pg.ExecuteStmt, named *stmt.Prepared) ([]column.Value, error) {
 	if n := len(named.ParamTypes); n != len(e.Params) {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "wrong number of parameters for prepared statement %q", e.Name).

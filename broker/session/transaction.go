@@ -12,15 +12,16 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// blockState is the transaction of a session: its time (now()), the settings, of which
-// ROLLBACK undoes SET and COMMIT undoes SET LOCAL, and what it has written.
+// blockState is the session-level state of a transaction: its start time, saved settings,
+// savepoints and notifications. txn.Txn holds its reads and writes.
 type blockState struct {
 	failed bool
 	// queried is true once a statement has run that fixes the isolation level.
 	queried bool
 	start   int64 // µs; 0 outside a block
-	// before are the settings at BEGIN, kept are those with SET but without
-	// SET LOCAL applied. Outside a transaction, both are nil until a statement calls set_config.
+	// before are the settings that ROLLBACK restores. onCommit are those that COMMIT restores,
+	// which include SET but not SET LOCAL. Outside a transaction, both are nil until a statement
+	// calls set_config.
 	before   *settings.Values
 	onCommit *settings.Values
 	saves    []savepoint
@@ -32,13 +33,14 @@ type savepoint struct {
 	name     string
 	settings *settings.Values
 	onCommit *settings.Values
-	writes   int // changes before it
-	notes    int // notifications before it
-	listens  int // of LISTEN and UNLISTEN
-	locks    int // advisory locks before it
+	writes   int // position in the write set
+	notes    int // number of pending notifications
+	listens  int // number of pending subscription changes
+	locks    int // position in the list of advisory locks
 }
 
-// now returns the time of the transaction, or outside one the present.
+// now returns the value of now() in Unix µs: the start of the open transaction, or the current
+// time.
 func (t *blockState) now(clock func() time.Time) int64 {
 	if t.start != 0 {
 		return t.start
@@ -73,8 +75,7 @@ func (s *Session) Fail() {
 	}
 }
 
-// IdleLimit is how long the client may send nothing, in an open transaction or outside of
-// one; 0 means without limit.
+// IdleLimit returns the idle timeout for the session's current transaction state, or 0 for none.
 func (s *Session) IdleLimit() time.Duration {
 	if !s.txn.IsOpen() {
 		return s.settings.Parsed().Idle
@@ -82,7 +83,7 @@ func (s *Session) IdleLimit() time.Duration {
 	return s.settings.Duration("idle_in_transaction_session_timeout")
 }
 
-// transaction carries out a transaction statement and returns its tag.
+// transaction executes a transaction statement and returns its tag.
 func (s *Session) transaction(ctx context.Context, t *pg.TransactionStmt, r *Result) (tag string, err error) {
 	if t.Chain && !s.txn.Explicit() {
 		return "", sqlerr.New(sqlerr.NoActiveTransaction, "AND CHAIN can only be used in transaction blocks")
@@ -127,7 +128,7 @@ func (s *Session) openBlock() {
 	s.settings.BeginTransaction()
 }
 
-// commit ends the block. One that cannot be published has not been.
+// commit executes COMMIT, which rolls back a failed transaction.
 func (s *Session) commit(ctx context.Context, t *pg.TransactionStmt, r *Result) (string, error) {
 	if !s.txn.Explicit() {
 		r.exec.Notice("WARNING", sqlerr.NoActiveTransaction, "there is no transaction in progress")
@@ -143,7 +144,7 @@ func (s *Session) commit(ctx context.Context, t *pg.TransactionStmt, r *Result) 
 	return "COMMIT", s.commitBlock(ctx, t.Chain)
 }
 
-// commitBlock publishes the open transaction, or rolls it back if that fails.
+// commitBlock commits the open transaction, or rolls it back if that fails.
 func (s *Session) commitBlock(ctx context.Context, chain bool) error {
 	err := s.cursors.PrepareCommit()
 	if err == nil {
@@ -170,8 +171,8 @@ func (s *Session) rollback(t *pg.TransactionStmt, r *Result) string {
 	return "ROLLBACK"
 }
 
-// endBlock restores settings and reports those whose value clients follow. What was written
-// and not published is undone.
+// endBlock ends the transaction. It undoes uncommitted writes, releases locks, and continues with
+// the settings in next.
 func (s *Session) endBlock(next *settings.Values, chain bool) {
 	s.cursors.EndTransaction()
 	s.txn.RollbackTo(0)
@@ -284,7 +285,7 @@ func inFailedBlock() error {
 		"current transaction is aborted, commands ignored until end of transaction block")
 }
 
-// clauseOf returns what a COMMIT says of its commit, nil for nothing.
+// clauseOf returns the MESSAGE, TOKEN and IF HEAD clause of a COMMIT, or nil.
 func clauseOf(r *Result) *sql.CommitClause {
 	if r.exec.Prepared == nil || r.exec.Prepared.Parsed == nil {
 		return nil

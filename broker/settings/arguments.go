@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
+// SplitSwitches splits the options startup parameter at unescaped whitespace.
 func SplitSwitches(text string) []string {
 	var words []string
 	var cur strings.Builder

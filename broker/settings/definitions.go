@@ -15,7 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// settingKind says how the text of a setting is read.
+// settingKind selects the parser of a setting.
 type settingKind uint8
 
 const (
@@ -27,11 +27,11 @@ const (
 	settingEnum
 	settingZone
 	settingFixed // can be read, and set only to the value that it has
-	settingStyle // a form of values, read by fn.Styles
+	settingStyle // an input or output style, parsed by fn.Styles
 	// Numbers with a range, and a unit if the setting has one.
 	settingNumber
 	settingReal
-	settingSnapshot  // the name of a snapshot, or nothing
+	settingSnapshot  // a snapshot ID, or empty
 	settingTimePoint // see parseTimePoint
 	settingRules     // a list of planner rules
 )
@@ -59,16 +59,16 @@ type setting struct {
 	enum     []string
 	doc      string
 	readOnly bool
-	// report tells that clients are sent the value at login and on change
+	// report reports whether clients are sent the value at login and on change
 	// (ParameterStatus, GUC_REPORT).
 	report bool
 	// follows names the setting whose value this one has until it is set.
 	follows string
-	// only lists the values that are taken, where others would be known but not done.
+	// only, if not nil, lists the valid values that are implemented.
 	only []string
 
-	// compatOnly tells that the setting is PostgreSQL's and means nothing here. context says
-	// who may change it when, "" is user; unit, least and most are as in pg_settings.
+	// compatOnly marks a PostgreSQL setting that has no effect. context, unit, least and most are
+	// as in pg_settings; an empty context means "user".
 	compatOnly  bool
 	context     string
 	unit        string
@@ -81,11 +81,11 @@ const (
 	serverVersionNum = "150000"
 )
 
-// settingList is every setting that exists. Unknown names are refused, except
+// settingList is every setting that exists. Unknown names are rejected, except
 // names with a dot, which are free for applications as in PostgreSQL.
 var settingList = append(ownSettings, compatSettings()...)
 
-// ownSettings are those that mean something here.
+// ownSettings are the settings that Alluvium defines itself.
 var ownSettings = []setting{
 	{name: "allow_partial", kind: settingBool, def: "off", doc: "Whether a query returns partial results with a warning, instead of failing, when segments or servers are unavailable."},
 	{name: "application_name", def: "", report: true, doc: "Name of the client application, shown in system.queries and the audit log."},
@@ -162,6 +162,7 @@ var settingByName = func() map[string]*setting {
 // settingAliases are other spellings that clients use.
 var settingAliases = map[string]string{"time zone": "timezone", "transaction isolation level": "transaction_isolation"}
 
+// CanonicalName lowercases a setting's name and resolves aliases.
 func CanonicalName(name string) string {
 	low := strings.ToLower(name)
 	if a, ok := settingAliases[low]; ok {
@@ -288,6 +289,7 @@ func normaliseZone(v string, bad func(string) (string, error)) (string, error) {
 	return bad("")
 }
 
+// ParseBool parses a Boolean in PostgreSQL's spellings, such as on, yes and 1.
 func ParseBool(v string) (b, ok bool) {
 	switch strings.ToLower(strings.TrimSpace(v)) {
 	case "on", "true", "yes", "1", "t", "y":
@@ -298,6 +300,7 @@ func ParseBool(v string) (b, ok bool) {
 	return false, false
 }
 
+// OnOff formats a Boolean setting.
 func OnOff(b bool) string {
 	if b {
 		return "on"
@@ -328,7 +331,7 @@ func SuperuserOnly(name string) bool {
 // DefaultOf returns the built-in default of a setting, which must exist.
 func DefaultOf(name string) string { return settingByName[CanonicalName(name)].def }
 
-// NoRole is the setting role without SET ROLE.
+// NoRole is the value of the role setting without SET ROLE.
 const NoRole = "none"
 
 // Values of read_consistency.

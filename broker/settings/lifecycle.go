@@ -86,13 +86,13 @@ func (s *Values) Reported() []ParamStatus {
 	return out
 }
 
-// ParamStatus is the value of a setting that clients are told about.
+// ParamStatus is the content of a ParameterStatus message.
 type ParamStatus struct{ Name, Value string }
 
-// transactionSettings are the settings of the open transaction; each has a
-// default_… one beside it.
+// transactionSettings are the transaction modes. Each has a corresponding default_ setting.
 var transactionSettings = []string{"transaction_isolation", "transaction_read_only"}
 
+// IsTransactionMode reports whether a setting is always local to the transaction.
 func IsTransactionMode(name string) bool {
 	return slices.Contains(transactionSettings, CanonicalName(name))
 }

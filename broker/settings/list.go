@@ -6,14 +6,13 @@ import (
 	"strings"
 )
 
-// Info is a setting as SHOW ALL and pg_settings list it.
+// Info describes a setting for SHOW ALL and pg_settings.
 type Info struct {
 	Name, Value, Default, Source, Doc string
-	// Type is bool, integer, real, string or enum; Context says who may change it when, in
-	// PostgreSQL's words.
+	// Type and Context are the columns vartype and context of pg_settings.
 	Type, Context string
 	Enum          []string
-	// Unit, Least and Most are of a number with a range; "" without.
+	// Unit, Least and Most describe the range of a numeric setting, and are otherwise empty.
 	Unit, Least, Most string
 	// Base returns a value in the form of pg_settings: a number of units.
 	Base func(shown string) string

@@ -9,14 +9,13 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// Parsed are the settings that every statement asks for, in the form in which it needs
-// them: they are read once after each change.
+// Parsed holds the settings that every statement needs, in parsed form. Callers must not modify it.
 type Parsed struct {
 	Application, Zone, SearchPath string
 	Timeout                       time.Duration // statement_timeout; 0 means none
 	Idle                          time.Duration // idle_session_timeout; 0 means none
 	Escapes                       bool          // standard_conforming_strings is off
-	MinSeverity                   int           // least severity of client_min_messages
+	MinSeverity                   int           // client_min_messages, as an index into Severities
 	MemoryLimit                   int64         // memory_limit; 0 means none
 	AllowPartial, LeafJoins       bool
 	ReadOnly                      bool // transaction_read_only
@@ -25,20 +24,20 @@ type Parsed struct {
 	DisabledRules                 plan.Rules
 	Exchange                      string           // auto, on or off
 	Consistency                   string           // read_consistency
-	Snapshot, SystemTimeText      string           // past is that of SystemTime
-	SystemTime, ValidTime         *plan.TimeClause // of temporal tables, nil for the present and all times
+	Snapshot, SystemTimeText      string           // the unparsed values of snapshot and system_time
+	SystemTime, ValidTime         *plan.TimeClause // nil for the latest commit and for all valid time
 	Authorization, Role           string
 	RowSecurityOff                bool   // row_security is off
-	RoleHash                      uint64 // a hash of these two where one was set, else 0
+	RoleHash                      uint64 // hash of Authorization and Role; 0 if neither was changed
 	Dialect                       fn.Dialect
 	Styles                        fn.Styles
-	// Servers are the settings that servers are told of. Nobody writes to it.
+	// Servers is the result of ForServers.
 	Servers map[string]string
-	// audited is that of ForAudit, once it was asked for.
+	// audited caches the result of ForAudit.
 	audited map[string]string
 }
 
-// Parsed returns the settings as they are now.
+// Parsed returns the current settings. The result is cached until the next change.
 func (s *Values) Parsed() *Parsed {
 	if s.cache == nil {
 		k := &Parsed{
@@ -73,11 +72,10 @@ func (s *Values) Parsed() *Parsed {
 	return s.cache
 }
 
-// Severities are the values of client_min_messages, of which those of notices are in their
-// order.
+// Severities are the values of client_min_messages, in ascending order.
 var Severities = []string{"debug5", "debug4", "debug3", "debug2", "debug1", "log", "notice", "warning", "error"}
 
-// invalidate is called after each change of a value that known has.
+// invalidate must be called after a change to any value in Parsed.
 func (s *Values) invalidate() { s.cache = nil }
 
 // serverSettings are the settings that change what servers do.

@@ -9,13 +9,13 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// compatList has the settings of PostgreSQL that mean nothing here.
+// compatList lists the PostgreSQL settings that have no effect here.
 //
 //go:embed data/pgsettings.txt
 var compatList string
 
-// compatSettings are the settings of compatList: clients read them, and set them as they
-// may in PostgreSQL, with the same checks.
+// compatSettings parses compatList. Clients can read and set these settings, with PostgreSQL's
+// validation.
 func compatSettings() []setting {
 	var out []setting
 	for line := range strings.Lines(compatList) {
@@ -48,8 +48,8 @@ var compatKinds = map[string]settingKind{
 	"bool": settingBool, "integer": settingNumber, "real": settingReal, "string": settingText, "enum": settingEnum,
 }
 
-// onlyValues are the values that a setting may have which PostgreSQL's answers depend on,
-// and those of this store don't.
+// onlyValues restricts settings whose other values would change results in PostgreSQL but are not
+// implemented.
 var onlyValues = map[string][]string{
 	"backslash_quote":        {"safe_encoding", "on"},
 	"default_tablespace":     {"", "pg_default"},
@@ -60,7 +60,7 @@ var onlyValues = map[string][]string{
 	"timezone_abbreviations": {"", "Default"},
 }
 
-// settable tells whether a session may ever change a setting.
+// settable reports whether a session may ever change a setting.
 func (d *setting) settable() bool {
 	return !d.readOnly && (d.context == "" || d.context == "user" || d.context == "superuser")
 }
@@ -134,7 +134,7 @@ func (d *setting) shown(number string) string {
 	return u.format(n * u.bare)
 }
 
-// base returns a value as pg_settings has it: a number of base units.
+// base converts a displayed value to base units, as in pg_settings.
 func (d *setting) base(shown string) string {
 	if u := d.units(); u != nil {
 		if n, hint := u.parse(shown); hint == "" {
@@ -144,7 +144,7 @@ func (d *setting) base(shown string) string {
 	return shown
 }
 
-// number reads a value with a range, whose unit may be left out.
+// number parses a number with an optional unit, and checks its range.
 func (d *setting) number(v string, bad func(string) (string, error)) (string, error) {
 	v = strings.TrimSpace(v)
 	u := d.units()

@@ -14,8 +14,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// parseTimePoint reads a value of system_time or valid_time: VERSION n, TAG 'name', or a date or time
-// with or without its type; nil for none.
+// parseTimePoint parses system_time or valid_time: VERSION n, TAG 'name', or a date or timestamp
+// with an optional type name. It returns nil for the default.
 func parseTimePoint(v string) (*plan.TimeClause, error) {
 	v = strings.TrimSpace(v)
 	if v == "" || strings.EqualFold(v, "default") {
@@ -49,7 +49,7 @@ func parseTimePoint(v string) (*plan.TimeClause, error) {
 	return c, nil
 }
 
-// currentSchema ends a moment whose columns are to be those of today.
+// currentSchema matches the suffix that selects the current columns instead of the historical ones.
 var currentSchema = regexp.MustCompile(`(?i)\s+with\s+current\s+schema$`)
 
 func unquoted(s string) string {
@@ -59,7 +59,7 @@ func unquoted(s string) string {
 	return s
 }
 
-// timePoint returns a setting that was checked when it was set.
+// timePoint parses a setting that Set has already validated.
 func (s *Values) timePoint(name string) *plan.TimeClause {
 	v, _ := s.Get(name)
 	c, _ := parseTimePoint(v)

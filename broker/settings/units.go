@@ -16,7 +16,7 @@ type unit struct {
 // units are the units of a kind of setting, from the largest to the smallest.
 type units struct {
 	list []unit
-	// bare is the size of the unit of a number without one.
+	// bare is the unit size of a number that has no suffix.
 	bare int64
 	// limit is the largest value, in the smallest unit.
 	limit int64
@@ -81,7 +81,7 @@ func (u *units) format(n int64) string {
 	return "0"
 }
 
-// Duration returns a settingMillis value.
+// Duration returns the value of a duration setting.
 func (s *Values) Duration(name string) time.Duration {
 	v, _ := s.Get(name)
 	n, _ := timeUnits.parse(v) // checked when it was set
@@ -95,7 +95,7 @@ func (s *Values) bytes(name string) int64 {
 	return n
 }
 
-// Bool returns a settingBool value.
+// Bool returns the value of a Boolean setting.
 func (s *Values) Bool(name string) bool {
 	v, _ := s.Get(name)
 	b, _ := ParseBool(v)

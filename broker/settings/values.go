@@ -1,3 +1,5 @@
+// Package settings defines, validates and stores session settings, the equivalent of PostgreSQL's
+// run-time parameters. Package session executes SET and decides when values are saved and restored.
 package settings
 
 import (
@@ -26,24 +28,25 @@ func (s *Values) SearchPath() []string {
 	return out
 }
 
-// Values holds the values of a session that differ from the defaults, and
-// where they came from ("client", "session").
+// Values holds the settings of a session. It is not safe for concurrent use.
 type Values struct {
 	values map[string]string
 	source map[string]string
 	// base holds what RESET returns to: the values given at login.
 	base  map[string]string
 	cache *Parsed // nil after a change
-	// LastSnapshot is what the latest answer was read from, nil if no table was.
+	// LastSnapshot is the value of last_snapshot, or nil.
 	LastSnapshot *snapshot.Snapshot
-	// LastCommit has all that the session wrote to temporal tables, 0 for nothing.
+	// LastCommit is the value of last_commit, or 0.
 	LastCommit uint64
 }
 
+// New returns values with every setting at its default.
 func New() *Values {
 	return &Values{values: map[string]string{}, source: map[string]string{}, base: map[string]string{}}
 }
 
+// Clone returns a copy that shares only the login values.
 func (s *Values) Clone() *Values {
 	return &Values{values: maps.Clone(s.values), source: maps.Clone(s.source), base: s.base, LastSnapshot: s.LastSnapshot, LastCommit: s.LastCommit}
 }
@@ -99,8 +102,8 @@ func (s *Values) Set(name, value, source string) error {
 	return nil
 }
 
-// style checks a value of a settingStyle: a DateStyle may say a part of it, and
-// the rest stays.
+// style validates a settingStyle. A DateStyle can set the format or the field order alone, and
+// keeps the other.
 func (s *Values) style(d *setting, value string) (string, error) {
 	low := strings.ToLower(d.name)
 	st := s.styles()
@@ -113,7 +116,7 @@ func (s *Values) style(d *setting, value string) (string, error) {
 	return strings.TrimSpace(value), nil
 }
 
-// styles are the forms in which values are read and written.
+// styles returns the input and output styles.
 func (s *Values) styles() fn.Styles {
 	var st fn.Styles
 	for _, name := range fn.StyleSettings {
@@ -136,6 +139,7 @@ func (s *Values) Reset(name string) error {
 	return nil
 }
 
+// UnknownError returns the error for an unknown setting, with a spelling suggestion.
 func UnknownError(name string) error {
 	err := sqlerr.New(sqlerr.UndefinedObject, "unrecognized configuration parameter %q", name)
 	names := make([]string, len(settingList))
@@ -148,10 +152,12 @@ func UnknownError(name string) error {
 	return err
 }
 
-// ResultSettings are those that change what a query answers.
+// ResultSettings are the settings that affect the result of a query. Callers must not modify the
+// list.
 var ResultSettings = append([]string{"dialect", "float_sum", "search_path", "system_time", "timezone", "transform_null_equals", "valid_time"}, fn.StyleSettings...)
 
-// ForAudit returns the ResultSettings that differ from their defaults. Nobody writes to the result.
+// ForAudit returns the ResultSettings that differ from their defaults. Callers must not modify the
+// map.
 func (s *Values) ForAudit() map[string]string {
 	k := s.Parsed()
 	if k.audited == nil {

@@ -8,8 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// BindPlan puts parameters into the plan of a statement. Where servers of an older release
-// are among the others, or the session does not want it, no leaf joins.
+// BindPlan binds the parameters of a query and adds exchanges, without admission control.
 func (env *Env) BindPlan(r *Execution, p *Prepared, params []column.Value) (plan.Node, error) {
 	root, err := env.bindParams(r, p, params)
 	if err != nil || !env.mayExchange(p) {
@@ -18,7 +17,8 @@ func (env *Env) BindPlan(r *Execution, p *Prepared, params []column.Value) (plan
 	return env.addExchanges(r, root), nil
 }
 
-// bindParams is bound without exchanges.
+// bindParams binds the parameters. It moves joins from the leaves to the broker if leaf_joins is
+// off or a server is too old to execute them.
 func (env *Env) bindParams(r *Execution, p *Prepared, params []column.Value) (plan.Node, error) {
 	if err := env.watchPrivileges(r, p.Query); err != nil {
 		return nil, err
@@ -36,9 +36,8 @@ func (env *Env) bindParams(r *Execution, p *Prepared, params []column.Value) (pl
 	return plan.WithoutLeafJoins(root), nil
 }
 
-// BindAndAdmit asks the cluster's rules about a statement, puts its parameters into its plan,
-// and waits until it may run. A lane may depend on what the plan costs; a blocked
-// statement gets no further than here.
+// BindAndAdmit applies the cluster's workload rules, binds the parameters, and waits for an
+// admission slot. The workload class can depend on the number of rows that the bound plan scans.
 func (env *Env) BindAndAdmit(r *Execution, p *Prepared, params []column.Value) (plan.Node, error) {
 	rules := env.Rules()
 	if rules.None() {
@@ -61,7 +60,7 @@ func (env *Env) BindAndAdmit(r *Execution, p *Prepared, params []column.Value) (
 	return root, r.Admit()
 }
 
-// estimate returns how many rows the leaves below a node will look at.
+// estimate returns the number of rows that the leaves below n will scan.
 func (r *Execution) estimate(n plan.Node) (rows int64) {
 	if leaf, ok := n.(*plan.Leaf); ok {
 		rows = r.Runner.Rows(leaf)
@@ -72,7 +71,7 @@ func (r *Execution) estimate(n plan.Node) (rows int64) {
 	return rows
 }
 
-// Admit takes a place among the running statements; one that runs several queries has one.
+// Admit waits for an admission slot. A statement that runs several queries needs only one slot.
 func (r *Execution) Admit() (err error) {
 	r.Running.slot.Lock()
 	defer r.Running.slot.Unlock()
@@ -83,7 +82,7 @@ func (r *Execution) Admit() (err error) {
 	return err
 }
 
-// LeaveAdmission gives the place to another statement, and reports whether the statement had one.
+// LeaveAdmission releases the admission slot, and reports whether the statement had one.
 func (r *Execution) LeaveAdmission() bool {
 	if r.Running == nil {
 		return false

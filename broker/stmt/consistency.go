@@ -2,10 +2,10 @@ package stmt
 
 import "github.com/alluviumdb/alluvium/broker/settings"
 
-// A broker hears of what others commit a moment after their clients do. Behind a balancer a client may be one
-// that knows more than its broker: its next connection is to see what it has written by the last one. So the controllers are
-// asked how far the log is before a statement looks at the cluster. Statements that begin at the same time
-// share the question, and nobody waits who knows the answer already.
+// A broker learns of another broker's commit shortly after that broker's client does. Behind a load
+// balancer, a client can therefore reach a broker that has not seen the client's own write. To
+// provide read-your-writes, a statement first gets the log position from the controllers and waits
+// for it. Concurrent statements share one request.
 
 // CatchUpMode says what a statement needs the broker to have caught up with.
 type CatchUpMode int
@@ -24,7 +24,7 @@ const (
 	CatchUpStrict
 )
 
-// CatchUpFunc is LeafOptions.CatchUp for a statement.
+// CatchUpFunc returns leaf.Options.CatchUp for a statement, or nil if the statement need not wait.
 func (env *Env) CatchUpFunc(r *Execution) func() error {
 	if env.CatchUp == nil || r.caughtUp {
 		return nil
@@ -46,8 +46,9 @@ func (env *Env) CatchUpFunc(r *Execution) func() error {
 	return nil
 }
 
-// catchUpBeforeReplan waits for all definitions before a query is planned again that was prepared earlier, where the session
-// wants to see them. What a transaction reads is as of its first statement.
+// catchUpBeforeReplan waits for all committed DDL if read_consistency is linearizable, so that a
+// prepared query notices that its plan is stale. A transaction that already has a snapshot does not
+// wait.
 func (env *Env) catchUpBeforeReplan(r *Execution) error {
 	if env.CatchUp == nil || r.caughtUp || env.Settings.Parsed().Consistency != settings.ReadLinearizable || env.Txn.Repeatable() && env.Txn.Snapshot != nil {
 		return nil

@@ -1,3 +1,10 @@
+// Package stmt defines what every kind of SQL statement is written against: Statement, its Prepared
+// form, its Execution, and the session's Env. It also plans, admits and runs queries, both those of
+// clients and those that statements need internally. Its subpackages implement the other
+// statements, and package session dispatches to them.
+//
+// Lock order: Running.slot is held while a statement waits in the admission queue. The mutex of a
+// TableCache is never held with another.
 package stmt
 
 import (
@@ -119,12 +126,13 @@ func (env *Env) DefaultLimit() int64 {
 	return env.LoginLimit
 }
 
-// ReusableBatch are the rows of an earlier run of a prepared INSERT, whose memory the next run takes.
+// ReusableBatch passes the memory of a small batch from one run of a prepared INSERT to the next.
 type ReusableBatch struct {
 	owner Statement
 	rows  *column.Batch
 }
 
+// Take removes and returns the batch if ins stored it, and otherwise returns nil.
 func (s *ReusableBatch) Take(ins Statement) *column.Batch {
 	if s.owner != ins {
 		return nil
@@ -137,11 +145,11 @@ func (s *ReusableBatch) Take(ins Statement) *column.Batch {
 // Put keeps rows for the next run of a statement.
 func (s *ReusableBatch) Put(ins Statement, rows *column.Batch) { *s = ReusableBatch{ins, rows} }
 
-// Files opens the places that COPY … TO and FROM an address reach: prefixes of S3, and a folder
-// of this process if it was given one for that. It is safe for concurrent use.
+// Files opens the locations that COPY can read and write: S3 prefixes, and a local directory if one
+// is configured. It is safe for concurrent use.
 type Files interface {
-	// Open returns the store that an address is in, which the caller closes, and the prefix that
-	// it stands for there: empty, or with a slash behind.
+	// Open returns the store of a URL, which the caller closes, and the key prefix within the
+	// store. The prefix is empty or ends with a slash.
 	Open(ctx context.Context, address string) (objstore.Store, string, error)
 	// Parquet opens an object as rows with the columns of a schema.
 	Parquet(ctx context.Context, store objstore.Store, object objstore.Info, s *schema.Schema) (FileRows, error)
@@ -149,8 +157,8 @@ type Files interface {
 	ParquetColumns(ctx context.Context, store objstore.Store, object objstore.Info, s *schema.Schema) ([]bool, error)
 }
 
-// FileRows are the rows of a file. A batch is valid until the next call of Next, which returns
-// io.EOF behind the last. An error about the contents of the file has a SQLSTATE.
+// FileRows iterates over the rows of a file. A batch is valid until the next call of Next, which
+// returns io.EOF at the end. Errors about the file's contents have a SQLSTATE.
 type FileRows interface {
 	Next(ctx context.Context) (*column.Batch, error)
 	Close() error

@@ -2,14 +2,14 @@ package stmt
 
 import "github.com/alluviumdb/alluvium/query/plan"
 
-// mayExchange tells at little cost that a statement has no use for exchanges, as most.
+// mayExchange is a cheap test that rules out exchanges for most queries.
 func (env *Env) mayExchange(p *Prepared) bool {
 	k := env.Settings.Parsed()
 	return p.Query.Exchanges || k.Exchange == "on" || !k.LeafJoins && len(p.Query.JoinsInLeaves()) > 0
 }
 
-// addExchanges has servers do what the broker would do with many rows. Where a part of the
-// answer will do, the broker does it: it knows what is missing.
+// addExchanges moves large joins and aggregations from the broker to the servers. With
+// allow_partial they stay on the broker, which knows what is missing.
 func (env *Env) addExchanges(r *Execution, root plan.Node) plan.Node {
 	k := env.Settings.Parsed()
 	e := r.Runner

@@ -74,18 +74,18 @@ var ErrCanceled = sqlerr.New(sqlerr.QueryCanceled, "canceling statement due to u
 type Running struct {
 	ID        string
 	App       string
-	Client    string // the id that the client gave it, "" for none
+	Client    string // ID assigned by the client, or ""
 	Text      string
 	Start     time.Time
 	Cancel    context.CancelCauseFunc
 	Execution *Execution // nil while a long text is parsed or planned
-	slot      sync.Mutex // guards result.leave, which a lock wait changes from an operator's goroutine
+	slot      sync.Mutex // guards Execution.releaseSlot, which a lock wait changes from an operator's goroutine
 }
 
-// TextColumn describes a column of text made by a utility statement.
+// TextColumn returns a result column of type text.
 func TextColumn(name string) plan.OutCol { return plan.OutCol{Name: name, Type: schema.Text} }
 
-// Notice is a message beside a result.
+// Notice is a message that accompanies a result, such as a warning.
 type Notice struct{ Severity, Code, Message string }
 
 // Next returns the next rows, nil at the end. The batch is valid until the
@@ -119,7 +119,7 @@ func (r *Execution) Next() (*column.Batch, error) {
 	}
 }
 
-// saveSnapshot has the session know the snapshot of rows that are taken a few at a time.
+// saveSnapshot sets last_snapshot with the first rows of a paused result.
 func (r *Execution) saveSnapshot() {
 	if !r.Paused || r.snapshotSaved || r.Runner == nil {
 		return
@@ -130,7 +130,8 @@ func (r *Execution) saveSnapshot() {
 	}
 }
 
-// ClientError turns the error of a cancelled context into the reason for it.
+// ClientError prepares an error for the client. It redacts hidden rows, and replaces a context
+// error with the cause of the cancellation.
 func (r *Execution) ClientError(err error) error {
 	if r.Prepared.hidesRows() {
 		RedactRow(err)
@@ -149,17 +150,19 @@ func (r *Execution) ClientError(err error) error {
 	return ErrCanceled // the caller's own context ended
 }
 
+// Notice queues a message for the client.
 func (r *Execution) Notice(severity, code, message string) {
 	r.Notices = append(r.Notices, Notice{severity, code, message})
 }
 
-// RedactRow takes the row that breaks a constraint out of an error.
+// RedactRow removes the row values from a constraint violation, in place.
 func RedactRow(err error) {
 	if e := (*sqlerr.Error)(nil); errors.As(err, &e) && strings.HasPrefix(e.Code, "23") {
 		e.Detail = ""
 	}
 }
 
+// CopyRows returns a deep copy of a batch.
 func CopyRows(b *column.Batch) *column.Batch {
 	own := &column.Batch{Cols: make([]*column.Vector, len(b.Cols))}
 	for i, v := range b.Cols {
@@ -169,6 +172,7 @@ func CopyRows(b *column.Batch) *column.Batch {
 	return own
 }
 
+// NoticeSkipped adds the notice of IF NOT EXISTS (exists) or IF EXISTS.
 func (r *Execution) NoticeSkipped(what, name string, exists bool) {
 	if exists {
 		r.Notice("NOTICE", sqlerr.DuplicateTable, what+` "`+name+`" already exists, skipping`)

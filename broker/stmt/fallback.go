@@ -11,7 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/rel"
 )
 
-// startWithFallback starts the operators of a bound plan.
+// startWithFallback starts a bound plan, wrapped in fallbackRows if the plan is optimistic.
 func (env *Env) startWithFallback(ctx context.Context, r *Execution, p *Prepared, root plan.Node, params []column.Value) (rel.Rows, error) {
 	var opts rel.Env
 	if !p.Query.Unnested && len(p.Query.JoinsInLeaves()) == 0 {
@@ -56,15 +56,17 @@ func (env *Env) startWithFallback(ctx context.Context, r *Execution, p *Prepared
 	return &fallbackRows{Rows: rows, fallback: again}, nil
 }
 
-// fallbackRows are the rows of a plan for which there is another one, should it fail before
-// there is a row. It may compute more than the statement asks for (plan.Query.Unnested):
-// the statement is then run as it is written, since the error may be of a row that nobody
-// wants. Or it may have joins for servers that turn out too large to be sent: brokers do
-// them then.
+// fallbackRows runs an optimistic plan, and switches once to a conservative plan if the first call
+// of Next fails. There are two reasons to fall back:
+//
+//   - Decorrelation (plan.Query.Unnested) evaluates a subquery for keys that the outer query may
+//     never need, which can raise a spurious error such as a division by zero. The statement is
+//     planned again with its subqueries intact.
+//   - The build side of a join is too large to broadcast. The join is taken out of the leaf.
 type fallbackRows struct {
 	rel.Rows
-	// fallback returns the rows of the other plan, or the error if that is of no use; nil
-	// once it is too late or was done.
+	// fallback starts the conservative plan, or returns the error if that would not help. It is nil
+	// after the first call of Next.
 	fallback func(error) (rel.Rows, error)
 }
 
@@ -76,7 +78,7 @@ func (t *fallbackRows) Next() (*column.Batch, error) {
 	if again == nil || err == nil {
 		return b, err
 	}
-	t.Rows.Close() // which gives back what it holds
+	t.Rows.Close() // release its memory first
 	rows, err := again(err)
 	if err != nil {
 		return nil, err
@@ -85,8 +87,8 @@ func (t *fallbackRows) Next() (*column.Batch, error) {
 	return rows.Next()
 }
 
-// isDataError reports whether an error is of a value that an expression met: of the
-// classes 21 (more rows than one) and 22 (data exceptions).
+// isDataError reports whether err is a cardinality violation (class 21) or a data exception (class
+// 22).
 func isDataError(err error) bool {
 	code := sqlerr.Code(err)
 	return err != nil && (strings.HasPrefix(code, "21") || strings.HasPrefix(code, "22"))

@@ -15,22 +15,22 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// KeyLookup is a prepared query for the rows of a table that have one of some keys.
+// KeyLookup is a prepared join between a table and a batch of keys. It returns the segment and row
+// number of each match, and the index of its key.
 type KeyLookup struct {
 	query *Prepared
-	Keys  *column.Batch // of the execution at hand, and their places
+	Keys  *column.Batch // input of the current run: the key columns, then each key's index
 }
 
-// lookupID names the lookup of rows by some columns of a table.
 type lookupID struct {
 	table   *schema.Table
 	columns string
 }
 
-// maxLookups bounds the lookups that a session keeps.
+// maxLookups bounds the lookups that a session caches.
 const maxLookups = 64
 
-// lookupBy returns the lookup by some columns, which the session keeps while the table stays as it is.
+// lookupBy returns the lookup on some columns of a table, preparing it if necessary.
 func (env *Env) lookupBy(r *Execution, t *schema.Table, columns []string) (*KeyLookup, error) {
 	id := strings.Join(columns, "\x00")
 	if l := env.CachedLookup(t, id); l != nil {
@@ -48,7 +48,8 @@ func (env *Env) lookupBy(r *Execution, t *schema.Table, columns []string) (*KeyL
 	return env.PrepareLookup(r, t, id, l, b.Statement(q.Node()), v)
 }
 
-// CachedLookup returns a lookup that the session has, nil if it has none or definitions have changed.
+// CachedLookup returns the lookup that PrepareLookup cached under id, or nil if it is missing or
+// stale.
 func (env *Env) CachedLookup(t *schema.Table, id string) *KeyLookup {
 	if l := env.lookups[lookupID{t, id}]; l != nil && l.query.CatalogVersion == env.Txn.CatalogVersion() {
 		return l
@@ -56,7 +57,7 @@ func (env *Env) CachedLookup(t *schema.Table, id string) *KeyLookup {
 	return nil
 }
 
-// PrepareLookup prepares the query of a lookup, in which v has the keys, and keeps it.
+// PrepareLookup plans the query of l and caches l under id. v is the relation of the keys.
 func (env *Env) PrepareLookup(r *Execution, t *schema.Table, id string, l *KeyLookup, parsed *sql.Statement, v *plan.Virtual) (*KeyLookup, error) {
 	q, err := env.PlanIn(r.Ctx, syntax.Unguarded(parsed), nil, true, WithVirtual(env.Catalog().In(env.Settings.SearchPath()), v))
 	if err != nil {
@@ -96,7 +97,7 @@ func AddColumn(b *sql.Builder, v *plan.Virtual, typ schema.Type) *pg.Node {
 	return syntax.InternalColumn(v.Name, name)
 }
 
-// OneBatch gives the rows that b points to when they are asked for.
+// OneBatch returns a scan that yields the batch that b points to when the scan starts.
 func OneBatch(b **column.Batch) func(*fn.Context, []int) func() (*column.Batch, error) {
 	return func(*fn.Context, []int) func() (*column.Batch, error) {
 		rows := *b
@@ -108,9 +109,8 @@ func OneBatch(b **column.Batch) func(*fn.Context, []int) func() (*column.Batch, 
 	}
 }
 
-// LookUpKeys calls f with each row of a table that has, in some columns, the values of one of n rows: with
-// where it is, and the number of that one. What the transaction has gathered and not staged is not
-// looked at.
+// LookUpKeys calls f for each stored row whose columns equal one of the n keys in values. place is
+// the index of that key. The write buffer is not searched.
 func (env *Env) LookUpKeys(r *Execution, t *schema.Table, columns []string, values []*column.Vector, n int, f func(segment []byte, row int64, place int) error) error {
 	l, err := env.lookupBy(r, t, columns)
 	if err != nil {
@@ -119,7 +119,7 @@ func (env *Env) LookUpKeys(r *Execution, t *schema.Table, columns []string, valu
 	return env.RunLookup(r, l, values, n, f)
 }
 
-// RunLookup runs a lookup for the values of n rows.
+// RunLookup is like LookUpKeys for a prepared lookup.
 func (env *Env) RunLookup(r *Execution, l *KeyLookup, values []*column.Vector, n int, f func(segment []byte, row int64, place int) error) error {
 	places := column.New(schema.Int64, n)
 	for i := range n {

@@ -12,9 +12,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// Replan plans a stored statement again when names may resolve differently
-// since, tables have grown, or temporal ones are read as of another time, when they had other columns. The client knows the types of its parameters and the shape of its
-// result: they must stay.
+// Replan plans a query again if the catalog, the role, system_time or the table sizes have changed.
+// It fails if the parameter types or result columns would change, because the client has cached
+// them.
 func (env *Env) Replan(ctx context.Context, p *Prepared) error {
 	return env.ReplanWith(p, func(next *Prepared) error { return env.PlanQuery(ctx, next, p.Parsed) })
 }
@@ -36,7 +36,7 @@ func (env *Env) ReplanWith(p *Prepared, planInto func(next *Prepared) error) err
 	return nil
 }
 
-// ParamTypes returns the types of a statement's parameters as far as they are given.
+// ParamTypes returns the parameter types that are known before planning.
 func ParamTypes(p *Prepared, parsed *sql.Statement) []schema.Type {
 	if parsed.Pattern != "" {
 		return constantTypes(parsed.Constants)
@@ -44,11 +44,13 @@ func ParamTypes(p *Prepared, parsed *sql.Statement) []schema.Type {
 	return p.DeclaredTypes
 }
 
+// Plan plans a query with the session's settings and privileges, bypassing the plan cache.
+// keepSubqueries disables decorrelation.
 func (env *Env) Plan(ctx context.Context, parsed *sql.Statement, types []schema.Type, keepSubqueries bool) (*plan.Query, error) {
 	return env.PlanIn(ctx, parsed, types, keepSubqueries, env.PlanCatalog())
 }
 
-// PlanIn is plan for names that a catalog resolves.
+// PlanIn is like Plan, but resolves names in the given catalog.
 func (env *Env) PlanIn(ctx context.Context, parsed *sql.Statement, types []schema.Type, keepSubqueries bool, names plan.Catalog) (*plan.Query, error) {
 	start := env.Now()
 	ctx, done, err := env.BeginPlanning(ctx, parsed.Text[parsed.Offset:parsed.End])
@@ -83,7 +85,7 @@ func (env *Env) Resolve(ctx context.Context, parsed *sql.Statement, r *pg.RangeV
 	return env.Catalog().In(env.Settings.SearchPath()).Relation(env.FnContext(ctx), r.Schemaname, name, quoted)
 }
 
-// PlanCatalog returns what names mean to the statement at hand.
+// PlanCatalog returns the catalog in which the current statement resolves names.
 func (env *Env) PlanCatalog() plan.Catalog {
 	all := env.Catalog().In(env.Settings.SearchPath())
 	if env.CTERelations == nil {
@@ -92,12 +94,13 @@ func (env *Env) PlanCatalog() plan.Catalog {
 	return plan.Overlay{Base: all, Relations: env.CTERelations()}
 }
 
-// AnalyzeQuery plans a query to learn its columns, in a catalog.
+// AnalyzeQuery plans a query in catalog c to learn its columns or dependencies. It checks no
+// privileges.
 func (env *Env) AnalyzeQuery(ctx context.Context, parsed *sql.Statement, c plan.Catalog) (*plan.Query, error) {
 	return env.Compile(ctx, parsed, plan.Options{Catalog: c, Dialect: fn.Postgres})
 }
 
-// constantTypes returns the types that constants have by themselves.
+// constantTypes returns the types of integer constants. The planner infers the types of strings.
 func constantTypes(list []sql.Constant) []schema.Type {
 	types := make([]schema.Type, len(list))
 	for i := range list {

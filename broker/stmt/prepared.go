@@ -15,29 +15,30 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
+// SameShape reports whether two statements have the same parameter types and result columns.
 func SameShape(a, b *Prepared) bool {
 	return slices.Equal(a.ParamTypes, b.ParamTypes) &&
 		slices.EqualFunc(a.Columns, b.Columns, func(x, y plan.OutCol) bool { return x.Type == y.Type && x.Name == y.Name })
 }
 
-// Prepared is a statement that is ready to run.
+// Prepared is a statement that is ready to run. It belongs to one session, and is updated in place
+// when it is planned again. Parsed is nil for the empty statement.
 type Prepared struct {
 	Parsed *sql.Statement
 	// Columns describes the rows; nil for statements that return none.
 	Columns    []plan.OutCol
 	ParamTypes []schema.Type
 	Query      *plan.Query  // SELECT and EXPLAIN
-	Names      plan.Catalog // that query was planned in, if it is not the session's
+	Names      plan.Catalog // the catalog of Query, if it is not the session's
 
-	CatalogVersion uint64 // version that query was planned against
-	SharedVersion  uint64 // of a statement that writes: version of what all sessions know then
-	SystemTime     string // the setting system_time then
+	CatalogVersion uint64 // Txn.CatalogVersion at plan time
+	SharedVersion  uint64 // Txn.SharedVersion at plan time; set for writes
+	SystemTime     string // system_time at plan time
 	DeclaredTypes  []schema.Type
-	// Constants are the values of the plan's parameters where these stand for
-	// constants of the text, see alike.
+	// Constants are the parameter values of an auto-parameterized query.
 	Constants []column.Value
-	locking   *lockingPlan // of a query with a locking clause, else nil
-	shape     string       // the text without constants, once it was asked for
+	locking   *lockingPlan // nil without a locking clause
+	shape     string       // caches Shape
 	// Statement executes the statement. It is nil for a query, and for a utility statement that the
 	// session executes itself.
 	Statement Statement
@@ -49,7 +50,8 @@ type Prepared struct {
 	FromSQL  bool // it was stored by PREPARE
 	// keyLookup is true for a query that need not see the write buffer; see RunPlan.
 	keyLookup bool
-	// RedactsRows tells that it writes to a table of which the session does not see everything: errors must not show rows.
+	// RedactsRows is true if the session cannot read all of the target table, so errors must not
+	// show rows.
 	RedactsRows bool
 }
 
@@ -64,7 +66,7 @@ func (p *Prepared) Text() string {
 	return p.Parsed.Text
 }
 
-// Shape returns the statement without its constants, by which its costs are known.
+// Shape returns the statement's fingerprint: its text without constants.
 func (p *Prepared) Shape() string {
 	if p.shape == "" && p.Parsed != nil && p.Parsed.Pattern != "" {
 		p.shape = p.Parsed.Shape
@@ -78,16 +80,17 @@ func (p *Prepared) Shape() string {
 // IsWrite reports whether p has a Statement of KindWrite.
 func (p *Prepared) IsWrite() bool { return p.Statement != nil && p.Kind == KindWrite }
 
-// hidesRows tells that errors of a statement must not show rows.
+// hidesRows reports whether errors of a statement must not show rows.
 func (p *Prepared) hidesRows() bool { return p != nil && (p.RedactsRows || p.Inner.hidesRows()) }
 
-// policyReads tells that a policy of a statement reads tables. Where rows of these are missing it may let more through.
+// policyReads reports whether a policy of the statement reads other tables. A partial result of
+// that read could make the policy more permissive.
 func (p *Prepared) policyReads() bool {
 	return p != nil && (p.Query != nil && p.Query.PolicyReads || p.Inner.policyReads())
 }
 
-// readsWritten tells whether a statement reads tables that SQL may write: those that follow a stream are
-// behind it anyway.
+// readsWritten reports whether a statement reads tables that SQL can write. Stream tables lag
+// behind their source in any case, so they are not worth waiting for.
 func (p *Prepared) readsWritten() bool {
 	switch {
 	case p.Inner != nil:
@@ -98,17 +101,19 @@ func (p *Prepared) readsWritten() bool {
 	return p.IsWrite()
 }
 
-// Statement is a prepared statement that writes rows.
+// Statement is the executable plan of a statement. Each package under broker/stmt implements it for
+// its kinds of statements.
 type Statement interface {
-	// Execute carries the statement out, and sets the result's tag and rows.
+	// Execute runs the statement p and sets the tag and the rows of r.
 	Execute(ctx context.Context, env *Env, r *Execution, p *Prepared, params []column.Value) error
 }
 
-// MaxAttempts is how often an INSERT outside of a block is tried when its table changes.
+// MaxAttempts bounds the attempts of an autocommit statement that conflicts with a schema change.
 const MaxAttempts = 4
 
-// Retry carries out a statement that writes. Outside of a block it is prepared and tried
-// again, some times in all, when others were faster: nothing of it was kept.
+// Retry calls once with the statement's plan. In autocommit mode, it prepares the statement again
+// and retries after a serialization failure, for up to times attempts. A failed attempt commits
+// nothing.
 func (env *Env) Retry(r *Execution, p *Prepared, times int, once func(Statement) error) error {
 	if err := env.ReprepareIfStale(r.Ctx, p); err != nil {
 		return err
@@ -118,15 +123,15 @@ func (env *Env) Retry(r *Execution, p *Prepared, times int, once func(Statement)
 		if sqlerr.Code(err) != sqlerr.SerializationFailure || env.Txn.DefersCommit() || attempt == times {
 			return err
 		}
-		r.Runner = env.OpenRunner(r, false) // one looks at one state all the time
+		r.Runner = env.OpenRunner(r, false) // the old runner is pinned to the old state
 		if err := env.Reprepare(r.Ctx, p); err != nil {
 			return err
 		}
 	}
 }
 
-// ReprepareIfStale prepares a statement again that was prepared before others changed definitions: a table may have other
-// columns by now, and others may refer to its rows. So may a table that is read as of another time.
+// ReprepareIfStale prepares a statement again if the committed catalog, the role or system_time has
+// changed. Its table may have new columns or foreign keys.
 func (env *Env) ReprepareIfStale(ctx context.Context, p *Prepared) error {
 	if p.SharedVersion == env.Txn.SharedVersion() && p.SystemTime == env.Settings.Parsed().SystemTimeText {
 		return nil
@@ -134,6 +139,8 @@ func (env *Env) ReprepareIfStale(ctx context.Context, p *Prepared) error {
 	return env.Reprepare(ctx, p)
 }
 
+// Reprepare prepares p again in place. It fails if the parameter types or result columns would
+// change.
 func (env *Env) Reprepare(ctx context.Context, p *Prepared) error {
 	next, err := env.Prepare(ctx, p.Parsed, p.ParamTypes)
 	if err != nil {
@@ -157,13 +164,14 @@ const (
 	KindRead // EXPLAIN and COPY TO STDOUT; the statement inside has its own kind
 )
 
-// Reads tells that a statement is a query: it can be bound to a portal that has a name.
+// Reads reports whether the statement is a SELECT without INTO, which can be bound to a named
+// portal.
 func (p *Prepared) Reads() bool {
 	return p.Parsed != nil && p.Parsed.Node.GetSelectStmt() != nil && p.Parsed.Node.GetSelectStmt().IntoClause == nil
 }
 
-// PrepareInner prepares the statement within the one of p, such as the query of a cursor.
-// It begins behind a word.
+// PrepareInner prepares the statement n that is nested in p, such as the query of a cursor. Its
+// text starts after the keyword behind.
 func (env *Env) PrepareInner(ctx context.Context, p *Prepared, n *pg.Node, behind string) error {
 	inner, err := env.Prepare(ctx, p.Parsed.Inner(n, behind), p.DeclaredTypes)
 	if err != nil {

@@ -19,12 +19,12 @@ import (
 )
 
 // Every query of a session, whether a client sent it or a statement needs it internally, is planned
-// by compile and executed by RunPlan. No other code may call plan.Prepare or rel.Run. Internal
-// queries are syntax trees from a sql.Builder, never concatenated text. Tests in
+// by Env.Compile and executed by Env.RunPlan. No other code may call plan.Prepare or rel.Run.
+// Internal queries are syntax trees from a sql.Builder, never concatenated text. Tests in
 // internal/importrules enforce both rules.
 
-// RunPlan starts the operators of root, which is a bound plan of p. It supplies env.Leaves and
-// env.Spill.
+// RunPlan starts the operators of root, which is a bound plan of p. It supplies opts.Leaves and
+// opts.Spill.
 //
 // INVARIANT: servers cannot see the rows in the transaction's write buffer, so the buffer is
 // flushed before any query that reads a table. Key lookups are exempt, because their callers search
@@ -161,18 +161,19 @@ func (env *Env) RunQuery(ctx context.Context, r *Execution, p *Prepared, params 
 	return nil
 }
 
-// BeginWithRunner gives a statement its id, deadline, cancel switch and leaf runner.
+// BeginWithRunner calls Begin and opens the statement's leaf runner.
 func (env *Env) BeginWithRunner(ctx context.Context, r *Execution, text string, trace bool) {
 	env.Begin(ctx, r, text)
 	r.Runner = env.OpenRunner(r, trace)
 }
 
-// OpenRunner returns what runs the leaves of a statement, which all look at one state.
+// OpenRunner returns a leaf runner. All queries on one runner see the same cluster state.
 func (env *Env) OpenRunner(r *Execution, trace bool) leaf.Runner {
 	return env.OpenRunnerAt(r, trace, env.Settings.Parsed().Snapshot, env.Txn.ReadSnapshot(r.Paused))
 }
 
-// OpenRunnerAt is OpenRunner for tables as of a snapshot, or as the transaction sees them.
+// OpenRunnerAt is like OpenRunner with an explicit named or shared snapshot. With neither, the
+// runner reads the latest data.
 func (env *Env) OpenRunnerAt(r *Execution, trace bool, name string, reading *snapshot.Reading) leaf.Runner {
 	k, writes := env.Settings.Parsed(), env.Txn.VisibleWrites(reading)
 	return env.NewRunner(leaf.Options{
@@ -184,7 +185,8 @@ func (env *Env) OpenRunnerAt(r *Execution, trace bool, name string, reading *sna
 	})
 }
 
-// watchPrivileges lets a result end when what it reads may not be seen any more.
+// watchPrivileges makes the result fail if access to its relations changes. It also rejects
+// session-wide time travel for policies that read other tables.
 func (env *Env) watchPrivileges(r *Execution, q *plan.Query) error {
 	k := env.Settings.Parsed()
 	if q.PolicyReads && (k.Snapshot != "" || k.SystemTime != nil || k.ValidTime != nil) {
@@ -198,8 +200,8 @@ func (env *Env) watchPrivileges(r *Execution, q *plan.Query) error {
 	return nil
 }
 
-// ReadLatest has queries of a statement see the rows that there are, also where the transaction reads a
-// snapshot, until the function that it returns is called: keys are about these.
+// ReadLatest makes the statement's queries bypass any snapshot until back is called. Constraints
+// must hold for the latest data.
 func (env *Env) ReadLatest(r *Execution) (back func()) {
 	if !env.Txn.ReadsSnapshot() {
 		return func() {}
@@ -263,7 +265,7 @@ func (env *Env) Evaluate(ctx context.Context, parsed *sql.Statement, exprs []*pg
 	for i := range out {
 		out[i] = b.Cols[i].Value(0)
 		if out[i].B != nil {
-			out[i].B = append([]byte{}, out[i].B...) // the batch goes with the rows
+			out[i].B = append([]byte{}, out[i].B...) // copy, because Close releases the batch
 		}
 	}
 	return out, nil

@@ -28,13 +28,13 @@ import (
 // A lock names rows by their positions in a segment, which a merge changes. The commit therefore
 // also lists the rows, and fails if one of them is no longer where it was locked.
 
-// lockingPlan is what makes a query with a locking clause find out which rows it reads: behind its own
-// columns it has two for each table, with the segments and numbers of rows.
+// lockingPlan describes a query with a locking clause. The query has two extra output columns for
+// each locked table: the segment and the row number.
 type lockingPlan struct {
-	parsed   *sql.Statement // with these columns
+	parsed   *sql.Statement // with the extra columns
 	tables   []lockedTable
-	width    int           // columns without them
-	temporal []lockedTable // temporal tables
+	width    int           // number of columns that the client sees
+	temporal []lockedTable // locked as a whole
 	// unlockable describes a locked relation whose rows cannot be locked, "" if there is none.
 	unlockable string
 }
@@ -110,7 +110,7 @@ func (env *Env) PlanLocking(ctx context.Context, p *Prepared, parsed *sql.Statem
 		}
 		t := lockedTable{Table: table}
 		t.mode, t.policy = lockingOf(own, r)
-		if t.Temporal() != nil { // whose rows do not go: it is held as a whole
+		if t.Temporal() != nil { // has no stable row positions
 			h.temporal = append(h.temporal, t)
 			continue
 		}
@@ -123,7 +123,7 @@ func (env *Env) PlanLocking(ctx context.Context, p *Prepared, parsed *sql.Statem
 	}
 	own.TargetList = append(slices.Clone(own.TargetList), more...)
 	if len(own.DistinctClause)+len(own.GroupClause)+len(own.ValuesLists) > 0 || own.HavingClause != nil || own.Larg != nil {
-		more = nil // which the planner refuses
+		more = nil // the planner rejects these forms
 	}
 	next := *parsed
 	next.Node = &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: own}}
@@ -139,8 +139,8 @@ func (env *Env) PlanLocking(ctx context.Context, p *Prepared, parsed *sql.Statem
 	return nil
 }
 
-// lockedTables returns the relations of a FROM clause that its locking clauses are about. It
-// notes in h if these include a subquery.
+// lockedTables returns the relations in FROM that a locking clause applies to. It sets h.unlockable
+// if they include a subquery.
 func lockedTables(sel *pg.SelectStmt, h *lockingPlan) (out []*pg.RangeVar) {
 	named := map[string]bool{}
 	all := false
@@ -215,7 +215,7 @@ func (env *Env) lockableTable(ctx context.Context, sel *pg.SelectStmt, parsed *s
 	return nil, err
 }
 
-// lockingRows are the rows of a query with a locking clause, without the columns that say which they are.
+// lockingRows locks each batch of rows and removes the extra columns.
 type lockingRows struct {
 	rel.Rows
 	r  *Execution

@@ -18,46 +18,46 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// Writer brings what statements write to servers and controllers. It is safe for concurrent
-// use. Its errors have the SQLSTATE that the client is to see.
+// Writer stages rows on servers and commits them through the controllers. It is safe for concurrent
+// use. Its errors have the SQLSTATE for the client.
 type Writer interface {
 	CommitIndex
 	CommitLog
 	HistoryPruner
-	// Stage puts rows of a table into files of servers, where nobody sees them until their
-	// block is published. The columns of rows are those of the table's schema, in order. A block of
-	// at most carry bytes may instead hold its rows itself, which costs no time until it is published.
+	// Stage stores rows on servers, where they are invisible until their block is committed. rows
+	// has the table's columns in schema order. A block of at most carry bytes may hold its rows
+	// inline instead, which saves the round trip.
 	Stage(ctx context.Context, t *schema.Table, rows *column.Batch, carry int) (*pb.WriteBlock, error)
-	// Insert stages rows and publishes them, together with what others insert at the time.
+	// Insert stages and commits rows, in a group commit with concurrent inserts.
 	Insert(ctx context.Context, t *schema.Table, rows *column.Batch) error
-	// Publish carries out commands in one step, all or none. When it returns, the statements
-	// of this broker see it. An error of the code TransactionUnknown leaves it open whether it
-	// was done.
+	// Publish commits commands atomically. When it returns, this broker sees them. After an error
+	// with the code TransactionUnknown, they may or may not have committed.
 	Publish(ctx context.Context, cmds []*pb.Command) error
-	// Written returns how many rows of a table are committed that statements of this broker see.
+	// Written returns the number of committed rows of a table that this broker sees.
 	Written(table uint32) uint64
-	// Known returns the entry of the log up to which statements of this broker know all definitions.
+	// Known returns the log index up to which this broker has applied all DDL.
 	Known() uint64
-	// Discard tells that staged blocks are not going to be published. It does not wait.
+	// Discard asynchronously releases staged blocks that will not be committed.
 	Discard(blocks []*pb.WriteBlock)
 }
 
-// DDLApplier brings changes of definitions to the controllers. It is safe for concurrent use.
+// DDLApplier sends DDL to the controllers. It is safe for concurrent use.
 type DDLApplier interface {
-	// Define has commands checked and carried out, or only checked. When it returns, the
-	// statements of this broker see the change.
+	// Define validates commands and, unless r.Check is set, executes them. When it returns, this
+	// broker sees the change.
 	Define(ctx context.Context, r *pb.DefineRequest) (*pb.DefineResponse, error)
-	// Draw takes the next numbers of a sequence, which nobody else gets, and returns it.
+	// Draw allocates count values of a sequence and returns the updated sequence. For sequence 0,
+	// it reserves an object ID.
 	Draw(ctx context.Context, sequence uint32, count uint64) (*pb.SQLObject, error)
-	// Abandon drops a table that a transaction made which is given up. It does not wait.
+	// Abandon asynchronously drops a pending table whose transaction rolled back.
 	Abandon(table string)
 	// Broker is the id of this broker.
 	Broker() string
-	// With returns the catalog with what only one session sees: changes that are not
-	// published yet, and its temporary tables.
+	// With returns the catalog overlaid with a session's uncommitted changes and temporary tables.
 	With(changes []*pb.Change, temps []*plan.Virtual) catalog.Reader
 }
 
+// AllocationError converts an error of DDLApplier.Draw to a SQL error.
 func AllocationError(err error) error {
 	var e *api.Error
 	if errors.As(err, &e) {
@@ -66,29 +66,33 @@ func AllocationError(err error) error {
 	return sqlerr.New(sqlerr.CannotConnectNow, "could not allocate sequence values from any controller: %w", err)
 }
 
-// CommitIndex is the part of Writer that knows commits of temporal tables.
+// CommitIndex is the part of Writer that tracks the latest commit to temporal tables.
 type CommitIndex interface {
 	// Head returns the number of the latest commit that statements of this broker see.
 	Head() uint64
 }
 
-// HistoryPruner is the part of Writer that has temporal tables forget.
+// HistoryPruner is the part of Writer that EXPIRE and ERASE use.
 type HistoryPruner interface {
-	// Horizons returns how far back a table knows its past, nil for all of it, and how far its RETAIN asks for
-	// now, nil if it asks for nothing.
+	// Horizons returns a table's current retention horizon, nil if it has all its history, and the
+	// horizon that its RETAIN clause calls for now, nil if there is none.
 	Horizons(t *schema.Table) (now, due *pb.Horizon)
-	// KnownSince returns the first commit as of which a table can be read, and its time in µs; 0 for all of them.
+	// KnownSince returns the earliest commit at which a table can be read, and its time in Unix
+	// µs. It returns 0 if no history has expired.
 	KnownSince(table uint32) (commit uint64, micros int64)
-	// Erasures returns the commits after one by which ERASE took rows from a table, 0 for all tables, rising.
+	// Erasures returns, in ascending order, the ERASE commits after a given commit. Table 0 means
+	// all tables.
 	Erasures(table uint32, after uint64) []uint64
 	// Objects iterates over the objects of the cluster, in no order.
 	Objects() iter.Seq[*pb.SQLObject]
 	// Undisturbed waits until nothing is being erased from a table.
 	Undisturbed(ctx context.Context, table uint32) error
-	// Erased waits until nobody sees the rows any more that a job erases, and returns how many these were.
+	// Erased waits until the rows of an erasure job are no longer visible, and returns their
+	// number.
 	Erased(ctx context.Context, job uint64) (rows uint64, err error)
 }
 
+// HistoryPruner returns the Writer, or an error that says that the feature what is not supported.
 func (tx *Txn) HistoryPruner(what string) (HistoryPruner, error) {
 	f := tx.Writer
 	if f == nil {
@@ -97,24 +101,25 @@ func (tx *Txn) HistoryPruner(what string) (HistoryPruner, error) {
 	return f, nil
 }
 
-// CommitLog is the part of Writer that has the records of commits.
+// CommitLog is the part of Writer that reads the commit records of temporal tables.
 type CommitLog interface {
 	// Commits iterates over all commits, until one cannot be read.
 	Commits(ctx context.Context) iter.Seq2[*pb.Commit, error]
-	// OwnCommits returns a function that tells whether what a commit did to the table of an id is a part of
-	// the past of a table, which may be a clone.
+	// OwnCommits returns a predicate that reports whether a commit to table id belongs to the
+	// history of table. The IDs can differ if table is a clone.
 	OwnCommits(table uint32) func(id uint32, commit uint64) bool
 	// TableThen returns a temporal table with the columns that it had at a commit.
 	TableThen(id uint32, commit uint64) (*schema.Table, error)
 }
 
+// RandomText returns 16 cryptographically random hexadecimal digits.
 func RandomText() string {
 	b := make([]byte, 8)
 	rand.Read(b) // never fails (crypto/rand)
 	return hex.EncodeToString(b)
 }
 
-// DDLError gives the refusal of a controller its SQLSTATE.
+// DDLError converts a controller's error to a SQL error. whenTaken is the SQLSTATE for a conflict.
 func DDLError(err error, whenTaken string) error {
 	var e *api.Error
 	if err == nil || !errors.As(err, &e) {

@@ -9,15 +9,15 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// localCatalog is what a session's own catalog was made of.
+// localCatalog caches the session's catalog overlay, with the state that it was built from.
 type localCatalog struct {
 	catalog catalog.Reader
-	last    *pb.Command // of the transaction's definitions
+	last    *pb.Command // the transaction's last DDL command
 	temps   int         // version of the temporary tables and views
 }
 
-// Catalog returns what names mean to the session: what they mean to everybody, but for the
-// changes of its open transaction, its temporary tables and views.
+// Catalog returns the session's view of the catalog: the committed one, plus uncommitted DDL and
+// temporary objects.
 func (tx *Txn) Catalog() catalog.Reader {
 	last, effects := tx.Writes.effects()
 	if last == nil && len(tx.Temps.tables) == 0 && len(tx.Temps.views) == 0 {
@@ -48,16 +48,17 @@ func (tx *Txn) DefineRequest(cmds ...*pb.Command) *pb.DefineRequest {
 	return &pb.DefineRequest{User: tx.User, Key: tx.NewID() + "-" + RandomText(), Commands: cmds}
 }
 
-// CatalogVersion changes whenever a statement may mean something else to the session: by definitions, or by who it is.
+// CatalogVersion changes whenever the session's plans may be stale, through DDL or a change of
+// role.
 func (tx *Txn) CatalogVersion() uint64 { return tx.Catalog().Version() ^ tx.settings.Parsed().RoleHash }
 
-// SharedVersion is version without the session's own definitions.
+// SharedVersion is like CatalogVersion, but ignores uncommitted DDL and temporary objects.
 func (tx *Txn) SharedVersion() uint64 {
 	return tx.Shared.Version() ^ tx.settings.Parsed().RoleHash
 }
 
-// UncommittedSequence returns the command of the open transaction that makes a sequence, nil for one that
-// others know. Its numbers are counted in the command.
+// UncommittedSequence returns the object in the command that creates q in this transaction, or nil
+// if q is committed. Until the commit, that object counts the allocated values.
 func (tx *Txn) UncommittedSequence(q *catalog.KnownSequence) *pb.SQLObject {
 	for i := range tx.Writes.changes {
 		put := tx.Writes.changes[i].Command.GetPutObject()
@@ -103,8 +104,8 @@ func (tx *Txn) ApplyDDL(ctx context.Context, whenTaken string, cmds []*pb.Comman
 	return nil
 }
 
-// reserveIDs gives objects that the transaction makes the ids that they will have: others of the
-// same transaction name them by those, and tables are made meanwhile.
+// reserveIDs allocates IDs for new objects before the commit, because later commands of the
+// transaction refer to them.
 func (tx *Txn) reserveIDs(ctx context.Context, cmds []*pb.Command) error {
 	for _, c := range cmds {
 		if o := c.GetPutObject().GetObject(); o != nil && o.Id == 0 {

@@ -11,11 +11,10 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// A commit of temporal tables tells who made it and why. COMMIT MESSAGE 'text' TOKEN 'text' IF HEAD = n
-// says so, or the settings commit_message, commit_token and commit_if_head, because most drivers send
-// COMMIT by themselves.
+// A commit to temporal tables records its author and a message. They come from COMMIT MESSAGE
+// 'text' TOKEN 'text' IF HEAD = n, or from the settings commit_message, commit_token and
+// commit_if_head, which exist because most drivers issue COMMIT themselves.
 
-// writesTemporal tells whether a command writes to a temporal table.
 func writesTemporal(w *pb.CommitWrites) bool {
 	for _, t := range w.GetTables() {
 		if t.Rollback > 0 || t.Horizon != nil || slices.ContainsFunc(t.Blocks, func(b *pb.WriteBlock) bool { return len(b.Digest) > 0 }) {
@@ -25,7 +24,7 @@ func writesTemporal(w *pb.CommitWrites) bool {
 	return false
 }
 
-// addCommitInfo puts what is known of a commit into its commands.
+// addCommitInfo adds the author, the message and the temporal read set to the commands of a commit.
 func (tx *Txn) addCommitInfo(t *WriteSet, cmds []*pb.Command) error {
 	info, err := tx.commitInfo()
 	if err != nil {
@@ -47,10 +46,10 @@ func (tx *Txn) addCommitInfo(t *WriteSet, cmds []*pb.Command) error {
 		switch w := cmd.GetCommitWrites(); {
 		case writesTemporal(w):
 			w.Info, found = info, true
-			if slices.ContainsFunc(w.Tables, func(t *pb.TableWrites) bool { return t.Horizon != nil }) { // the token is for rows
+			if slices.ContainsFunc(w.Tables, func(t *pb.TableWrites) bool { return t.Horizon != nil }) { // the idempotency token applies only to row writes
 				w.Info = &pb.CommitInfo{Author: info.Author, Message: info.Message}
 			}
-		case w != nil && len(info.Reads) > 0: // no commit of temporal tables, but it counts on some
+		case w != nil && len(info.Reads) > 0: // writes no temporal table, but depends on one
 			w.Info = &pb.CommitInfo{Base: info.Base, Reads: info.Reads}
 		}
 	}
@@ -86,9 +85,9 @@ func (tx *Txn) commitInfo() (*pb.CommitInfo, error) {
 	return info, nil
 }
 
-// commit makes a transaction visible in one step, or undoes it.
+// commit commits a write set atomically, or undoes it.
 func (tx *Txn) commit(ctx context.Context, t *WriteSet) error {
-	if t.Empty() {
+	if t.empty() {
 		return nil
 	}
 	err := tx.sendCommit(ctx, t)
@@ -96,7 +95,7 @@ func (tx *Txn) commit(ctx context.Context, t *WriteSet) error {
 	case err == nil:
 		t.changes = nil
 	case sqlerr.Code(err) == sqlerr.TransactionUnknown:
-		t.changes = nil // it may have been done: nothing may be taken away
+		t.changes = nil // the commit may have succeeded, so its blocks must stay
 	default:
 		t.rollbackTo(0, tx.Writer)
 	}
@@ -118,7 +117,8 @@ func (tx *Txn) CheckNoPendingCommit(ctx context.Context) error {
 	return nil
 }
 
-// sendCommit brings a transaction to the controllers. One without rows is checked once more.
+// sendCommit sends a write set to the controllers. A transaction with only DDL goes through Define,
+// which validates it again.
 func (tx *Txn) sendCommit(ctx context.Context, t *WriteSet) error {
 	cmds := t.commands()
 	if len(cmds) == 0 {

@@ -10,10 +10,10 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// ReadSnapshot returns what the statements of the open transaction have in common: from REPEATABLE
-// READ on they see the same rows, beside what they write themselves. Elsewhere a statement whose
-// rows are taken a few at a time has its snapshot fixed at its begin, so that it can be told from
-// the first rows on, and another session go on where this one ended.
+// ReadSnapshot returns the snapshot for a statement, or nil to read the latest data. Under
+// REPEATABLE READ and SERIALIZABLE, all statements share one. A paused statement gets its own at
+// the start, so that last_snapshot is known with the first rows and another session can resume the
+// read.
 func (tx *Txn) ReadSnapshot(paused bool) *snapshot.Reading {
 	switch {
 	case tx.View != nil:
@@ -30,7 +30,7 @@ func (tx *Txn) ReadSnapshot(paused bool) *snapshot.Reading {
 	return tx.Snapshot
 }
 
-// Repeatable tells whether there is a transaction whose statements see the same.
+// Repeatable reports whether a REPEATABLE READ or SERIALIZABLE transaction is open.
 func (tx *Txn) Repeatable() bool {
 	if !tx.open {
 		return false
@@ -90,7 +90,7 @@ func (tx *Txn) serializableReads() []*pb.TableRead {
 	return reads
 }
 
-// ReadsSnapshot tells whether statements may see other rows than there are.
+// ReadsSnapshot reports whether queries may see something older than the latest data.
 func (tx *Txn) ReadsSnapshot() bool {
 	return tx.settings.Parsed().Snapshot != "" || tx.Repeatable() || tx.View != nil
 }
@@ -103,15 +103,16 @@ func (tx *Txn) VisibleWrites(reading *snapshot.Reading) *WriteSet {
 	return &tx.Writes
 }
 
-// statementView is what all parts of a statement see.
+// statementView is the snapshot that all parts of a statement with data-modifying CTEs share.
 type statementView struct {
-	writes   WriteSet // what the open transaction wrote before
+	writes   WriteSet // the transaction's writes before the statement
 	reading  *snapshot.Reading
-	head     uint64 // the latest commit of temporal tables then, or an earlier one
+	head     uint64 // lower bound of the latest temporal commit in the snapshot
 	modified map[uint32]*RowSet
 }
 
-// PinStatementView has the queries of a statement see what there is now, until the function that it returns is called.
+// PinStatementView makes queries see the current data, and none of the later writes, until back is
+// called.
 func (tx *Txn) PinStatementView() (back func()) {
 	v := &statementView{writes: WriteSet{slices.Clip(tx.Writes.changes)}, reading: tx.ReadSnapshot(false), modified: map[uint32]*RowSet{}}
 	if v.reading == nil {
@@ -122,8 +123,9 @@ func (tx *Txn) PinStatementView() (back func()) {
 	return func() { tx.View = nil }
 }
 
-// ClaimRows returns the rows of a batch, which its first two columns name, that no part has changed or taken away yet: of two
-// that would, the first one does, as in PostgreSQL.
+// ClaimRows returns the rows of b that no earlier part has updated or deleted, and marks them as
+// modified. As in PostgreSQL, only one modification of a row takes effect. The first two columns of
+// b are the segment and row number. v may be nil.
 func (v *statementView) ClaimRows(t *schema.Table, b *column.Batch) *column.Batch {
 	if v == nil {
 		return b

@@ -7,11 +7,11 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// MaxListedKeys is how many keys a commit tells one by one. One with more conflicts with every
-// other that brings rows.
+// MaxListedKeys bounds the key hashes in a commit. A commit with more keys conflicts with every
+// concurrent commit that adds rows to the table.
 const MaxListedKeys = 100_000
 
-// SortedHashes writes hashes as a commit has them.
+// SortedHashes sorts hashes in place and encodes them for pb.KeyWrites.
 func SortedHashes(hashes []uint64) []byte {
 	slices.Sort(hashes)
 	out := make([]byte, 0, 8*len(hashes))
@@ -21,7 +21,8 @@ func SortedHashes(hashes []uint64) []byte {
 	return out
 }
 
-// MergeKeys returns what a commit tells of the keys of several statements, of which some may be nil.
+// MergeKeys combines the key hashes of several statements. It ignores nil entries and may modify
+// list.
 func MergeKeys(list ...*pb.KeyWrites) *pb.KeyWrites {
 	list = slices.DeleteFunc(list, func(k *pb.KeyWrites) bool { return k == nil })
 	if len(list) < 2 {

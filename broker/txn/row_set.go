@@ -14,16 +14,17 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// RowSet are rows that a statement takes away, by their segments.
+// RowSet is a set of rows of one table, as a bitmap of row numbers for each segment. The zero value
+// is empty.
 type RowSet struct {
 	N         int64
 	BySegment map[string]*roaring.Bitmap
-	last      string // the segment of the latest row, and its rows
+	last      string // the most recently used segment; rows is its bitmap
 	rows      *roaring.Bitmap
 }
 
-// Add takes the rows of a batch, which are named by its first two columns. It returns those
-// that were not there yet: a join may find a row several times, and it counts once.
+// Add adds the rows whose segment and row number are the first two columns of b, and counts them in
+// N. It returns the rows that were new, because a join can find a row several times.
 func (g *RowSet) Add(b *column.Batch) *column.Batch {
 	var again []int
 	for i := range b.N {
@@ -44,6 +45,7 @@ func (g *RowSet) Add(b *column.Batch) *column.Batch {
 	})
 }
 
+// AddRow adds a row and reports whether it was new. It does not update N.
 func (g *RowSet) AddRow(segment []byte, row int64) bool {
 	if g.rows == nil || string(segment) != g.last {
 		g.last = string(segment)
@@ -58,7 +60,7 @@ func (g *RowSet) AddRow(segment []byte, row int64) bool {
 	return row <= math.MaxUint32 && g.rows.CheckedAdd(uint32(row))
 }
 
-// Has tells whether a row goes; nil has none.
+// Has reports whether the set contains a row. g may be nil.
 func (g *RowSet) Has(segment []byte, row int64) bool {
 	if g == nil || row > math.MaxUint32 {
 		return false
@@ -67,8 +69,9 @@ func (g *RowSet) Has(segment []byte, row int64) bool {
 	return rows != nil && rows.Contains(uint32(row))
 }
 
-// Encode returns the rows as a commit names them. blocks are those that the transaction has
-// written to the table: servers show them as segments named after the first of a run.
+// Encode converts the set to the delete bitmaps of a commit, and consumes the set. blocks are the
+// transaction's own blocks. Servers present a run of them as one segment named after the first, so
+// those row numbers are mapped back to each block.
 func (g *RowSet) Encode(blocks []*pb.WriteBlock) (out []*pb.DeadRows, err error) {
 	for i, b := range blocks {
 		rows := g.BySegment[api.PrivateSegment(b.Id)]
@@ -112,10 +115,11 @@ func appendDead(out []*pb.DeadRows, name string, rows *roaring.Bitmap) ([]*pb.De
 	return append(out, &pb.DeadRows{Segment: name, Rows: raw}), nil
 }
 
-// ReadSet are rows that a transaction counts on, by table.
+// ReadSet holds, by table ID, rows that must be unchanged at commit: those read FOR UPDATE and
+// those that a foreign key references. The zero value is empty.
 type ReadSet map[uint32]*RowSet
 
-// Add notes rows by their segments and numbers; NULL is a row that an outer join did not find.
+// Add adds rows by segment and row number. It skips NULLs, which come from outer joins.
 func (h *ReadSet) Add(table uint32, segments, rows *column.Vector) {
 	for i := range segments.N {
 		if !segments.IsNull(i) {
@@ -124,6 +128,7 @@ func (h *ReadSet) Add(table uint32, segments, rows *column.Vector) {
 	}
 }
 
+// AddRow adds one row.
 func (h *ReadSet) AddRow(table uint32, segment []byte, row int64) {
 	if *h == nil {
 		*h = ReadSet{}
@@ -145,7 +150,8 @@ func (h *ReadSet) Merge(others ReadSet) {
 	}
 }
 
-// Changes tell a commit which rows are held. Those that the transaction wrote itself are its own.
+// Changes converts the set to changes that the commit validates. It omits the transaction's own
+// rows.
 func (h ReadSet) Changes() (out []Change, err error) {
 	for _, table := range slices.Sorted(maps.Keys(h)) {
 		var held []*pb.DeadRows
@@ -164,10 +170,10 @@ func (h ReadSet) Changes() (out []Change, err error) {
 	return out, nil
 }
 
-// addReadSet makes the rows that a transaction holds a part of what it commits, before all else: it may
-// have changed or dropped their tables since.
+// addReadSet adds the read set to the commit. It goes first, because later changes can alter or
+// drop its tables.
 func (tx *Txn) addReadSet() error {
-	if tx.Writes.Empty() || len(tx.ReadSet) == 0 {
+	if tx.Writes.empty() || len(tx.ReadSet) == 0 {
 		return nil
 	}
 	held, err := tx.ReadSet.Changes()

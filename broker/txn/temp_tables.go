@@ -16,19 +16,19 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// TempSpace are the temporary tables of a session. Their rows are in the broker, and go with
-// the session.
+// TempSpace holds the temporary tables and views of a session. Their rows are on the broker, in
+// memory or in a spill file.
 type TempSpace struct {
 	tables      []*TempTable
-	views       []*pb.SQLObject // never changed but replaced, as is the list
-	version     int             // rises with each change but of rows
+	views       []*pb.SQLObject // copy-on-write, both the list and its elements
+	version     int             // incremented by every DDL change
 	made        uint32
-	memoryBytes int64 // bytes in memory, of all tables
+	memoryBytes int64 // total of all tables
 	file        *resource.SpillFile
 }
 
-// TempTable is a temporary table. Its definition and its list of blocks are never changed but
-// replaced, so that a transaction can put the old ones back.
+// TempTable is a temporary table. Its fields are copy-on-write, so that a rollback can restore them
+// from a shallow copy.
 type TempTable struct {
 	Table    *schema.Table
 	oid      uint32
@@ -37,17 +37,18 @@ type TempTable struct {
 	Indexes  []string // names of the indexes, which have no effect; replaced, never modified
 }
 
-// TempBlock are rows in memory, or in the file of the session.
+// TempBlock is a batch of rows in memory or in the session's spill file.
 type TempBlock struct {
-	rows     *column.Batch // nil for those in the file
+	rows     *column.Batch // nil if spilled
 	n        int
 	at, size int64
 }
 
-// tempMemoryBytes is what the temporary tables of a session keep in memory, in bytes, while there
-// is a folder for the rest.
+// tempMemoryBytes bounds the memory of a session's temporary tables, provided that spilling is
+// configured.
 const tempMemoryBytes = 16 << 20
 
+// Find returns the table with a name, or nil.
 func (t *TempSpace) Find(name string) *TempTable {
 	for _, x := range t.tables {
 		if x.Table.Name == name {
@@ -57,7 +58,7 @@ func (t *TempSpace) Find(name string) *TempTable {
 	return nil
 }
 
-// Of returns the temporary table that a definition is of, nil for one of the cluster.
+// Of returns the temporary table with exactly this definition, or nil.
 func (t *TempSpace) Of(def *schema.Table) *TempTable {
 	for _, x := range t.tables {
 		if x.Table == def {
@@ -67,7 +68,7 @@ func (t *TempSpace) Of(def *schema.Table) *TempTable {
 	return nil
 }
 
-// SetTempRows gives a temporary table other rows.
+// SetTempRows replaces the rows of a temporary table.
 func (tx *Txn) SetTempRows(def *schema.Table, blocks []TempBlock) {
 	tx.SaveTemps()
 	x := tx.Temps.Of(def)
@@ -93,7 +94,7 @@ func (tx *Txn) DropTemporaryIndex(name *pg.RangeVar) bool {
 	return false
 }
 
-// relations returns the tables as the catalog takes them.
+// relations returns the tables as virtual relations for the catalog.
 func (t *TempSpace) relations() []*plan.Virtual {
 	out := make([]*plan.Virtual, len(t.tables))
 	for i, x := range t.tables {
@@ -108,8 +109,8 @@ func (t *TempSpace) relations() []*plan.Virtual {
 	return out
 }
 
-// reader returns what gives the rows that a table has at this moment, each with the columns
-// by which DELETE and UPDATE name rows: the segment, which is none, and the number.
+// reader is like Rows, and adds the columns that identify rows to UPDATE and DELETE: an empty
+// segment name and the row number.
 func (t *TempSpace) reader(x *TempTable) func() (*column.Batch, error) {
 	next, row := t.Rows(x), int64(0)
 	return func() (*column.Batch, error) {
@@ -127,7 +128,7 @@ func (t *TempSpace) reader(x *TempTable) func() (*column.Batch, error) {
 	}
 }
 
-// Rows returns what gives the rows that a table has at this moment.
+// Rows returns an iterator over the current rows of a table, which returns nil at the end.
 func (t *TempSpace) Rows(x *TempTable) func() (*column.Batch, error) {
 	blocks, i := x.Blocks, 0
 	return func() (*column.Batch, error) {
@@ -147,7 +148,7 @@ func (t *TempSpace) Rows(x *TempTable) func() (*column.Batch, error) {
 	}
 }
 
-// Add appends rows, which are the table's from then on.
+// Add appends rows to x and takes ownership of them.
 func (t *TempSpace) Add(spill *resource.Spill, x *TempTable, rows *column.Batch) error {
 	if rows.N == 0 {
 		return nil
@@ -175,18 +176,18 @@ func (t *TempSpace) Add(spill *resource.Spill, x *TempTable, rows *column.Batch)
 	return nil
 }
 
-// Close forgets all tables.
+// Close drops all tables and views.
 func (t *TempSpace) Close() {
 	if t.file != nil {
 		t.file.Close()
 	}
 	for _, x := range t.tables {
-		x.Blocks = nil // a prepared statement may know the table
+		x.Blocks = nil // a prepared statement can still reference the table
 	}
 	*t = TempSpace{version: t.version + 1, made: t.made}
 }
 
-// Drop forgets a table. Its rows in the file stay there until the session ends.
+// Drop drops a table and its dependent views. Space in the spill file is reclaimed only by Close.
 func (t *TempSpace) Drop(name string) {
 	if x := t.Find(name); x != nil {
 		t.dropReaders(catalog.ObjectID(x.oid))
@@ -196,7 +197,6 @@ func (t *TempSpace) Drop(name string) {
 	t.recountMemory()
 }
 
-// recountMemory sums up what lies in memory.
 func (t *TempSpace) recountMemory() {
 	t.memoryBytes = 0
 	for _, x := range t.tables {
@@ -208,7 +208,8 @@ func (t *TempSpace) recountMemory() {
 	}
 }
 
-// remember puts the temporary tables back as they are when the change at hand is undone.
+// SaveTemps must be called before a change to temporary objects. In a transaction, it registers an
+// undo action that restores their current state.
 func (tx *Txn) SaveTemps() {
 	if !tx.open {
 		return
@@ -228,7 +229,7 @@ func (tx *Txn) SaveTemps() {
 	}})
 }
 
-// RunOnCommitActions does what ON COMMIT says.
+// RunOnCommitActions applies ON COMMIT DROP and ON COMMIT DELETE ROWS.
 func (tx *Txn) RunOnCommitActions() {
 	for _, x := range slices.Clone(tx.Temps.tables) {
 		switch x.onCommit {
@@ -257,7 +258,7 @@ func (tx *Txn) AddTempTable(t *ddl.Table, onCommit pg.OnCommitAction) {
 	tx.Temps.version++
 }
 
-// RedefineTemporary gives a temporary table another definition and the rows that go with it.
+// RedefineTemporary replaces the definition and the rows of a temporary table.
 func (tx *Txn) RedefineTemporary(x *TempTable, t *ddl.Table, blocks []TempBlock) {
 	tx.SaveTemps()
 	table := *x.Table
@@ -278,9 +279,9 @@ func (tx *Txn) DiscardTemps() {
 
 // DeleteTempRows deletes rows from a temporary table, and adds the blocks that were appended to
 // draft, a copy of the table.
-func (tx *Txn) DeleteTempRows(draft *TempTable, gone *RowSet) error {
+func (tx *Txn) DeleteTempRows(draft *TempTable, deleted *RowSet) error {
 	old := tx.Temps.Of(draft.Table)
-	next, numbers := TempTable{Table: draft.Table}, gone.BySegment[""]
+	next, numbers := TempTable{Table: draft.Table}, deleted.BySegment[""]
 	read, row := tx.Temps.Rows(old), 0
 	for {
 		b, err := read()

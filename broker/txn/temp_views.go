@@ -10,12 +10,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// Temporary views are objects like those of the cluster's state, but only their session has
-// them: commands about them end here, and the session's catalog shows them as changes that
-// are not published.
+// Temporary views have the same representation as permanent ones. Their commands are applied
+// locally instead of being sent to the controllers, and the session's catalog overlays them like
+// uncommitted DDL.
 
-// ApplyTempViewDDL carries out the commands that are about what only the session has, and returns
-// the others.
+// ApplyTempViewDDL applies the commands for temporary views, and returns the remaining commands.
 func (tx *Txn) ApplyTempViewDDL(cmds []*pb.Command) []*pb.Command {
 	var others []*pb.Command
 	for _, c := range cmds {
@@ -46,7 +45,7 @@ func (t *TempSpace) putView(o *pb.SQLObject) {
 	t.version++
 }
 
-// dropView forgets a view and those that read it.
+// dropView drops a view and its dependents.
 func (t *TempSpace) dropView(id uint32) {
 	t.views = without(t.views, id)
 	t.version++
@@ -57,7 +56,7 @@ func without(views []*pb.SQLObject, id uint32) []*pb.SQLObject {
 	return slices.DeleteFunc(slices.Clone(views), func(o *pb.SQLObject) bool { return o.Id == id })
 }
 
-// dropReaders forgets the views that read a relation of the session.
+// dropReaders drops the views that depend on a temporary relation.
 func (t *TempSpace) dropReaders(id uint32) {
 	for _, o := range t.views {
 		if slices.Contains(o.Uses, id) {
@@ -66,7 +65,7 @@ func (t *TempSpace) dropReaders(id uint32) {
 	}
 }
 
-// CheckNoViews refuses to change the columns of a table that views read.
+// CheckNoViews fails if a view depends on the table, whose columns therefore cannot change.
 func (t *TempSpace) CheckNoViews(x *TempTable) error {
 	for _, o := range t.views {
 		if slices.Contains(o.Uses, catalog.ObjectID(x.oid)) {
@@ -77,7 +76,7 @@ func (t *TempSpace) CheckNoViews(x *TempTable) error {
 	return nil
 }
 
-// viewChanges are what the views change in the cluster's state for the session.
+// viewChanges returns the views as changes for the catalog overlay.
 func (t *TempSpace) viewChanges() []*pb.Change {
 	out := make([]*pb.Change, len(t.views))
 	for i, o := range t.views {

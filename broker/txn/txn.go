@@ -1,3 +1,9 @@
+// Package txn holds the uncommitted state of a session: its write set, write buffer, read set and
+// snapshot, and its temporary tables. It commits through the Writer and DDLApplier interfaces, and
+// neither plans nor runs queries.
+//
+// Concurrency control is optimistic. Rows are staged on servers, and one log entry then validates
+// and commits the whole transaction. A conflict fails with SQLSTATE 40001.
 package txn
 
 import (
@@ -45,21 +51,20 @@ type current struct {
 	open    bool
 	Scope   Scope
 	Writes  WriteSet
-	buffers []*writeBuffer // written after writes, by table
-	ReadSet ReadSet        // rows that were read to be changed
-	// TemporalReads are temporal tables that were read to be changed.
+	buffers []*writeBuffer // one for each table; logically after Writes
+	ReadSet ReadSet
+	// TemporalReads are the temporal tables that were read FOR UPDATE.
 	TemporalReads []Change
-	// inAtomic tells that a statement outside of a block does several things that are
-	// published together.
+	// inAtomic is true while Atomically runs outside a transaction.
 	inAtomic bool
-	// reading is what its statements see, nil where each sees what is there. snapshotHead is the latest commit
-	// of temporal tables when the first of them began.
+	// Snapshot is shared by the statements of a REPEATABLE READ or SERIALIZABLE transaction, and is
+	// otherwise nil. snapshotHead is the latest temporal commit when it was taken.
 	Snapshot     *snapshot.Reading
 	snapshotHead uint64
 	// keyReads are the tables in which a serializable transaction has found a unique key.
 	keyReads     []*pb.TableRead
-	View         *statementView    // of a statement that has others in its WITH which write, else nil
-	CommitClause *sql.CommitClause // what COMMIT says of the commit, nil for nothing
+	View         *statementView    // set while a statement with data-modifying CTEs runs
+	CommitClause *sql.CommitClause // metadata for the next commit, or nil
 }
 
 // New returns a Txn with no open transaction.
@@ -115,7 +120,7 @@ func (tx *Txn) Explicit() bool { return tx.Scope == ExplicitScope }
 // InBlock reports whether an explicit or implicit transaction block is open.
 func (tx *Txn) InBlock() bool { return tx.Scope >= ScriptScope }
 
-// Apply makes changes part of the open transaction, or publishes them where there is none.
+// Apply adds changes to the open transaction, or commits them if there is none.
 func (tx *Txn) Apply(ctx context.Context, changes ...Change) error {
 	if err := tx.CheckWritable(); err != nil {
 		return err
@@ -139,8 +144,8 @@ func (tx *Txn) CommittedRows(table uint32) uint64 {
 	return tx.Writer.Written(table)
 }
 
-// CatalogIndex returns the entry of the log up to which the session knows all definitions. Who is about to take rows
-// away asks before looking who refers to them.
+// CatalogIndex returns the log index up to which the broker has applied all DDL. A statement that
+// deletes rows calls it before it resolves foreign keys, so that the commit can detect a newer one.
 func (tx *Txn) CatalogIndex() uint64 {
 	if tx.Writer == nil {
 		return 0
@@ -148,7 +153,7 @@ func (tx *Txn) CatalogIndex() uint64 {
 	return tx.Writer.Known()
 }
 
-// CheckWritable refuses writes where the session cannot make any.
+// CheckWritable fails if the session, the transaction or the broker is read-only.
 func (tx *Txn) CheckWritable() error {
 	if tx.ReadsOnly {
 		return ErrReadOnlyRequest
@@ -162,7 +167,8 @@ func (tx *Txn) CheckWritable() error {
 	return nil
 }
 
-// CheckNoSnapshot refuses statements that change rows where others are read than there are.
+// CheckNoSnapshot is like CheckWritable, and also fails if the snapshot setting is in use. It is
+// for statements that modify the rows they read.
 func (tx *Txn) CheckNoSnapshot(verb string) error {
 	if err := tx.CheckWritable(); err != nil {
 		return err
@@ -174,6 +180,7 @@ func (tx *Txn) CheckNoSnapshot(verb string) error {
 		WithHint("Use RESET snapshot to return to the current data.")
 }
 
+// ErrReadOnlyRequest is returned for a write in a session that was opened with ReadsOnly.
 var ErrReadOnlyRequest = sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: the request is read-only")
 
 // Head returns the number of the latest commit.
@@ -184,8 +191,7 @@ func (tx *Txn) Head() uint64 {
 	return 0
 }
 
-// BaseCommit returns the commit as of which a statement that is about to read sees temporal tables, or an
-// earlier one.
+// BaseCommit returns a lower bound of the commit at which the next query reads temporal tables.
 func (tx *Txn) BaseCommit() uint64 {
 	if tx.View != nil {
 		return tx.View.head
@@ -196,8 +202,7 @@ func (tx *Txn) BaseCommit() uint64 {
 	return tx.Head()
 }
 
-// CheckNoTimeTravel refuses statements that look at a temporal table to change it where the session looks
-// at its past.
+// CheckNoTimeTravel is like CheckNoSnapshot, and also fails if system_time or valid_time is set.
 func (tx *Txn) CheckNoTimeTravel(verb string) error {
 	if err := tx.CheckNoSnapshot(verb); err != nil {
 		return err
@@ -209,11 +214,11 @@ func (tx *Txn) CheckNoTimeTravel(verb string) error {
 		WithHint("Run RESET system_time and RESET valid_time first, or use PUT INTO, which does not read the table.")
 }
 
-// DefersCommit tells whether what the session does is published later.
+// DefersCommit reports whether changes join a transaction instead of committing immediately.
 func (tx *Txn) DefersCommit() bool { return tx.open || tx.inAtomic }
 
-// Atomically has what a statement does published in one step: with the open block, or at the end
-// of the statement.
+// Atomically runs f so that all its changes commit together: with the open transaction, or
+// otherwise when f returns.
 func (tx *Txn) Atomically(ctx context.Context, f func() error) error {
 	if tx.DefersCommit() {
 		return f()
@@ -239,5 +244,6 @@ const (
 	PipelineScope
 	// ScriptScope is for the statements of one text, which are an implicit transaction block.
 	ScriptScope
+	// ExplicitScope is for the statements between BEGIN and COMMIT.
 	ExplicitScope
 )

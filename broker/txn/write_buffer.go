@@ -9,17 +9,21 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// writeBuffer are those that small statements of a block have written to one table. They are staged
-// together, when somebody reads them or the transaction does something else.
+// writeBuffer accumulates the rows that small statements of a transaction write to one table, so
+// that they are staged as one block.
+//
+// INVARIANT: servers cannot see buffered rows. FlushWrites must run before a read, before any other
+// change, at a savepoint and at commit.
 type writeBuffer struct {
 	table *schema.Table
 	rows  *column.Batch
-	// keys are the unique keys of the rows, and claims what the commit has to tell of them.
+	// keys are the encoded unique keys of the rows, and claims their hashes for the commit.
 	keys   map[string]struct{}
 	claims []*pb.KeyWrites
 }
 
-// BufferRows keeps a few rows with the transaction. keys are theirs, nil for a table without any.
+// BufferRows adds rows to the write buffer and takes ownership of them. eachKey yields their
+// encoded unique keys. claim may be nil.
 func (tx *Txn) BufferRows(ctx context.Context, t *schema.Table, rows *column.Batch, eachKey func(func([]byte)), claim *pb.KeyWrites) error {
 	at := slices.IndexFunc(tx.buffers, func(l *writeBuffer) bool { return l.table == t })
 	if at >= 0 {
@@ -37,7 +41,7 @@ func (tx *Txn) BufferRows(ctx context.Context, t *schema.Table, rows *column.Bat
 		tx.buffers[at].rows.Extend(rows)
 	}
 	l := tx.buffers[at]
-	if claim != nil { // also of what the rows refer to
+	if claim != nil { // includes foreign key references
 		l.claims = append(l.claims, claim)
 	}
 	eachKey(func(text []byte) {
@@ -49,13 +53,14 @@ func (tx *Txn) BufferRows(ctx context.Context, t *schema.Table, rows *column.Bat
 	return nil
 }
 
-// BufferMayConflict tells whether a row that was gathered may have one of some keys.
+// BufferMayConflict reports whether a buffered row of t may have one of the keys that eachKey
+// yields.
 func (tx *Txn) BufferMayConflict(t *schema.Table, eachKey func(func([]byte))) (found bool) {
 	for _, l := range tx.buffers {
 		if l.table.ID != t.ID {
 			continue
 		}
-		if l.table != t { // its keys may be others
+		if l.table != t { // another version of the table can have different keys
 			return true
 		}
 		eachKey(func(text []byte) {
@@ -66,8 +71,7 @@ func (tx *Txn) BufferMayConflict(t *schema.Table, eachKey func(func([]byte))) (f
 	return found
 }
 
-// FlushWrites brings gathered rows to servers: before anybody reads them, and before whatever
-// the transaction does next.
+// FlushWrites stages all buffered rows and adds them to the write set.
 func (tx *Txn) FlushWrites(ctx context.Context) error {
 	for len(tx.buffers) > 0 {
 		l := tx.buffers[0]
@@ -94,7 +98,7 @@ func (tx *Txn) BufferHasKey(table uint32, key string) bool {
 	return false
 }
 
-// BatchSize is about what a batch takes in memory.
+// BatchSize estimates the memory of a batch in bytes.
 func BatchSize(b *column.Batch) (n int64) {
 	for _, v := range b.Cols {
 		n += int64(len(v.Data)) + 16*int64(v.N)
@@ -105,11 +109,11 @@ func BatchSize(b *column.Batch) (n int64) {
 	return n
 }
 
+// Size limits of staged and buffered rows.
 const (
-	// BlockRows and BlockBytes are where a block ends and the next one begins.
+	// BlockRows and BlockBytes are the sizes at which a block is staged and a new one begins.
 	BlockRows  = 64 << 10
 	BlockBytes = 16 << 20
-	// MaxBufferedRows is how many rows of small statements a transaction gathers before they are
-	// staged.
+	// MaxBufferedRows is the capacity of a table's write buffer.
 	MaxBufferedRows = 10_000
 )

@@ -87,7 +87,7 @@ func (t *WriteSet) checkConflicts(ctx context.Context, controller DDLApplier, ta
 	return nil
 }
 
-// ConflictCheck returns LeafOptions.CheckConflicts for a statement that sees writes. A transaction
+// ConflictCheck returns leaf.Options.CheckConflicts for a statement that sees writes. A transaction
 // with a snapshot needs none, because it sees no later commits.
 func (tx *Txn) ConflictCheck(writes *WriteSet) func(context.Context, uint32, WriteVersion) error {
 	if !tx.open || tx.Repeatable() || tx.Definer == nil {

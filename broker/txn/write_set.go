@@ -10,43 +10,41 @@ import (
 type Change struct {
 	Command *pb.Command
 
-	Table        uint32 // of the fields below, of which one is set
+	Table        uint32 // the table that the following fields apply to
 	Truncate     bool
 	Dead         []*pb.DeadRows
-	CatalogIndex uint64         // beside Truncate and Dead: Writer.Known before it was looked who refers to the table
-	Held         []*pb.DeadRows // rows that the transaction counts on
+	CatalogIndex uint64         // with Truncate or Dead: Txn.CatalogIndex before foreign keys were resolved
+	Held         []*pb.DeadRows // rows that must be unchanged at commit
 	Block        *pb.WriteBlock
-	Keys         *pb.KeyWrites // beside Block: of its rows, and of others of the statement; or alone
+	Keys         *pb.KeyWrites // key hashes of the whole statement, with its first Block or alone
 	Read         *pb.TableRead // with Keys: the commit fails if the table has changed since this version
 
-	// Of a temporal table: Looked tells that the statement has looked at it as of the commit Base to
-	// make the rows of Block. Rollback is the commit that the table is to be as of again; beside Truncate it
-	// is api.BackToNothing.
+	// HasBase is true if the change depends on a read of a temporal table at commit Base. Rollback
+	// is the commit whose state to restore, or api.BackToNothing with Truncate.
 	HasBase  bool
 	Base     uint64
 	Rollback uint64
-	// Horizon is how far back the table is to know its past from now on.
+	// Horizon is the table's new retention horizon.
 	Horizon *pb.Horizon
 
-	// Effects are what the commands up to this one change, as the session sees it.
+	// Effects are the catalog changes of a group of DDL commands, stored with the last of them.
 	Effects []*pb.Change
 
-	// Undo, when not nil, is called when the change is rolled back: it takes away what was
-	// prepared for it outside of the session. It must not wait.
+	// Undo, if not nil, is called when the change is rolled back. It must not block.
 	Undo func()
 
 	checked *checkedVersion // of Dead and Keys; see checkConflicts
 }
 
-// WriteSet is what a session has written since BEGIN, in order: nobody else sees it until
-// COMMIT publishes it in one step. Its own statements do.
+// WriteSet is the ordered list of a transaction's changes. Only the transaction's own statements
+// see them before the commit.
 type WriteSet struct{ changes []Change }
 
-// maxInlineBytes is how many bytes of rows a transaction carries itself: its statements send them to
-// servers each time when they read what it has written.
+// maxInlineBytes bounds the rows that a transaction holds inline, because every query that reads
+// them must send them to the servers.
 const maxInlineBytes = 256 << 10
 
-// InlineBudget returns how many bytes of rows the transaction may still carry.
+// InlineBudget returns the unused part of maxInlineBytes.
 func (t *WriteSet) InlineBudget() int {
 	n := maxInlineBytes
 	for i := range t.changes {
@@ -55,12 +53,12 @@ func (t *WriteSet) InlineBudget() int {
 	return n
 }
 
-// Empty tells whether nothing was written.
-func (t *WriteSet) Empty() bool { return t == nil || len(t.changes) == 0 }
+// empty reports whether nothing was written.
+func (t *WriteSet) empty() bool { return t == nil || len(t.changes) == 0 }
 
 // TableChanges are what a transaction has written to one table.
 type TableChanges struct {
-	Truncated bool // the rows that others see are gone
+	Truncated bool // committed rows are invisible
 	Dead      []*pb.DeadRows
 	Blocks    []*pb.WriteBlock
 }
@@ -98,8 +96,8 @@ func (t *WriteSet) Renames(table uint32) bool {
 	return false
 }
 
-// commands returns what publishes the transaction: the commands in their order, and between
-// them what was written to tables.
+// commands converts the changes to commands, in order. Consecutive row changes share one
+// CommitWrites.
 func (t *WriteSet) commands() (out []*pb.Command) {
 	for i := range t.changes {
 		c := &t.changes[i]
@@ -107,7 +105,7 @@ func (t *WriteSet) commands() (out []*pb.Command) {
 			out = append(out, c.Command)
 			continue
 		}
-		if c.Table == 0 { // it happened at this broker alone
+		if c.Table == 0 { // only an undo action for temporary objects
 			continue
 		}
 		var w *pb.CommitWrites
@@ -126,7 +124,8 @@ func (t *WriteSet) commands() (out []*pb.Command) {
 	return out
 }
 
-// removeWrites takes what commands write to a temporal table out of them: no commit is to have it.
+// removeWrites removes the earlier writes to a truncated temporal table, so that they do not enter
+// its history.
 func removeWrites(cmds []*pb.Command, table uint32) {
 	for _, cmd := range cmds {
 		for _, w := range cmd.GetCommitWrites().GetTables() {
@@ -137,8 +136,7 @@ func removeWrites(cmds []*pb.Command, table uint32) {
 	}
 }
 
-// addTo adds what was written to a table to a commit. What a later TRUNCATE took away is left
-// out.
+// addTo adds a row change to a commit. A TRUNCATE drops the table's earlier changes.
 func (c *Change) addTo(w *pb.CommitWrites) {
 	var of *pb.TableWrites
 	for _, x := range w.Tables {
@@ -167,7 +165,7 @@ func (c *Change) addTo(w *pb.CommitWrites) {
 	}
 }
 
-// committed is a block as a commit names it.
+// committed returns a block without its schema, as it is stored in a commit.
 func committed(b *pb.WriteBlock) *pb.WriteBlock {
 	if b.Schema != nil {
 		b = proto.Clone(b).(*pb.WriteBlock)
@@ -176,7 +174,7 @@ func committed(b *pb.WriteBlock) *pb.WriteBlock {
 	return b
 }
 
-// rollbackTo undoes all changes behind the first n, the last one first.
+// rollbackTo undoes all changes after the first n, in reverse order.
 func (t *WriteSet) rollbackTo(n int, w Writer) {
 	var blocks []*pb.WriteBlock
 	for i := len(t.changes) - 1; i >= n; i-- {
@@ -195,7 +193,7 @@ func (t *WriteSet) rollbackTo(n int, w Writer) {
 	}
 }
 
-// effects returns what the definitions of a transaction change, and the last of them.
+// effects returns the last DDL command, and the catalog changes of all of them.
 func (t *WriteSet) effects() (last *pb.Command, effects []*pb.Change) {
 	for i := range t.changes {
 		if c := &t.changes[i]; len(c.Effects) > 0 {
@@ -205,7 +203,7 @@ func (t *WriteSet) effects() (last *pb.Command, effects []*pb.Change) {
 	return last, effects
 }
 
-// definitions returns the commands of a transaction that change definitions.
+// definitions returns the DDL commands.
 func (t *WriteSet) definitions() (out []*pb.Command) {
 	for i := range t.changes {
 		if c := t.changes[i].Command; c != nil {

@@ -55,7 +55,7 @@ type part struct {
 	err   error
 }
 
-// Insert implements session.Writer.
+// Insert implements txn.Writer.
 func (w *Writer) Insert(ctx context.Context, t *schema.Table, rows *column.Batch) error {
 	if rows.N >= gathered {
 		b, err := w.Stage(ctx, t, rows, api.SmallBlock)

@@ -25,10 +25,10 @@ func withOp(t *schema.Table, rows *column.Batch) *column.Batch {
 	return &column.Batch{N: rows.N, Cols: append(slices.Clip(rows.Cols), op)}
 }
 
-// Head implements session.Historian.
+// Head implements txn.CommitIndex.
 func (w *Writer) Head() uint64 { return w.view.State().Head() }
 
-// Commits implements session.Chronicler.
+// Commits implements txn.CommitLog.
 func (w *Writer) Commits(ctx context.Context) iter.Seq2[*pb.Commit, error] {
 	return func(yield func(*pb.Commit, error) bool) {
 		st := w.view.State()
@@ -52,7 +52,7 @@ func (w *Writer) Commits(ctx context.Context) iter.Seq2[*pb.Commit, error] {
 	}
 }
 
-// OwnCommits implements session.Chronicler.
+// OwnCommits implements txn.CommitLog.
 func (w *Writer) OwnCommits(table uint32) func(id uint32, commit uint64) bool {
 	if t := w.view.State().Tables[table]; t != nil {
 		return t.OwnCommit
@@ -60,7 +60,7 @@ func (w *Writer) OwnCommits(table uint32) func(id uint32, commit uint64) bool {
 	return func(id uint32, _ uint64) bool { return id == table }
 }
 
-// TableThen implements session.Chronicler.
+// TableThen implements txn.CommitLog.
 func (w *Writer) TableThen(id uint32, commit uint64) (*schema.Table, error) {
 	t := w.view.State().Tables[id]
 	if t == nil {
@@ -69,7 +69,7 @@ func (w *Writer) TableThen(id uint32, commit uint64) (*schema.Table, error) {
 	return t.Then(commit)
 }
 
-// Horizons implements session.Forgetter.
+// Horizons implements txn.HistoryPruner.
 func (w *Writer) Horizons(t *schema.Table) (now, due *pb.Horizon) {
 	st := w.view.State()
 	known := st.Tables[t.ID]
@@ -79,7 +79,7 @@ func (w *Writer) Horizons(t *schema.Table) (now, due *pb.Horizon) {
 	return known.Horizon(), api.DueHorizon(t, time.Now(), st)
 }
 
-// KnownSince implements session.Forgetter.
+// KnownSince implements txn.HistoryPruner.
 func (w *Writer) KnownSince(table uint32) (commit uint64, micros int64) {
 	st := w.view.State()
 	t := st.Tables[table]
@@ -90,7 +90,7 @@ func (w *Writer) KnownSince(table uint32) (commit uint64, micros int64) {
 	return commit, st.CommitMicros(commit)
 }
 
-// Erasures implements session.Forgetter.
+// Erasures implements txn.HistoryPruner.
 func (w *Writer) Erasures(table uint32, after uint64) (all []uint64) {
 	for id, t := range w.view.State().Tables {
 		if table == 0 || table == id {
@@ -101,10 +101,10 @@ func (w *Writer) Erasures(table uint32, after uint64) (all []uint64) {
 	return slices.Compact(all)
 }
 
-// Objects implements session.Forgetter.
+// Objects implements txn.HistoryPruner.
 func (w *Writer) Objects() iter.Seq[*pb.SQLObject] { return maps.Values(w.view.State().Objects) }
 
-// Undisturbed implements session.Forgetter. A job that somebody paused is not waited for: the next one is refused and names it.
+// Undisturbed implements txn.HistoryPruner. A job that somebody paused is not waited for: the next one is refused and names it.
 func (w *Writer) Undisturbed(ctx context.Context, table uint32) error {
 	_, err := w.view.WaitFor(ctx, func(st *clusterview.State) bool {
 		for _, j := range st.Jobs {
@@ -117,7 +117,7 @@ func (w *Writer) Undisturbed(ctx context.Context, table uint32) error {
 	return err
 }
 
-// Erased implements session.Forgetter.
+// Erased implements txn.HistoryPruner.
 func (w *Writer) Erased(ctx context.Context, job uint64) (rows uint64, err error) {
 	var progress struct {
 		Phase string `json:"phase"`

@@ -46,7 +46,7 @@ const (
 	settleTime = 10 * time.Second
 )
 
-// Writer implements session.Writer.
+// Writer implements txn.Writer.
 type Writer struct {
 	view    *clusterview.View
 	ctl     api.Controller
@@ -89,7 +89,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // buffers holds the memory of blocks that were sent.
 var buffers = sync.Pool{New: func() any { return new([]byte) }}
 
-// Stage implements session.Writer.
+// Stage implements txn.Writer.
 func (w *Writer) Stage(ctx context.Context, t *schema.Table, rows *column.Batch, carry int) (*pb.WriteBlock, error) {
 	rows = withOp(t, rows)
 	buf := buffers.Get().(*[]byte)
@@ -167,7 +167,7 @@ func (w *Writer) stageOn(ctx context.Context, server string, b *pb.WriteBlock, d
 	return nil
 }
 
-// Discard implements session.Writer. What a server does not hear of it drops by itself, later.
+// Discard implements txn.Writer. What a server does not hear of it drops by itself, later.
 func (w *Writer) Discard(blocks []*pb.WriteBlock) {
 	ids := map[string][]string{}
 	for _, b := range blocks {
@@ -190,13 +190,13 @@ func (w *Writer) Discard(blocks []*pb.WriteBlock) {
 	}
 }
 
-// Written implements session.Writer.
+// Written implements txn.Writer.
 func (w *Writer) Written(table uint32) uint64 { return w.view.State().Tables[table].Written() }
 
-// Known implements session.Writer.
+// Known implements txn.Writer.
 func (w *Writer) Known() uint64 { return w.view.State().Index }
 
-// Publish implements session.Writer.
+// Publish implements txn.Writer.
 func (w *Writer) Publish(_ context.Context, cmds []*pb.Command) error {
 	if len(cmds) == 1 && cmds[0].GetCommitWrites() != nil {
 		return w.commit(cmds[0].GetCommitWrites())

@@ -55,7 +55,7 @@ func TestReferenceIsComplete(t *testing.T) {
 	}
 	for _, s := range settings.Defaults() {
 		if s.Doc == "" {
-			t.Errorf("the session setting %s has no description: set its doc in broker/session/settings.go", s.Name)
+			t.Errorf("the session setting %s has no description: set its doc in broker/settings/definitions.go", s.Name)
 		}
 	}
 	for _, cmd := range visibleCommands(newRoot()) {

@@ -31,19 +31,29 @@ func parsePackage(t *testing.T, positions *token.FileSet, dir string) (files []*
 	return files
 }
 
+// statementPackages are the directories, or patterns, of the packages that execute SQL statements.
+var statementPackages = []string{
+	"broker/auditlog", "broker/authz", "broker/cursor", "broker/internal/syntax", "broker/leaf", "broker/sequence",
+	"broker/session", "broker/settings", "broker/stmt", "broker/stmt/*", "broker/txn",
+}
+
 // TestOneWayToRunAQuery keeps the queries of a session on the path that flushes the write buffer,
 // and keeps internal queries from being assembled as SQL text.
 func TestOneWayToRunAQuery(t *testing.T) {
 	want := map[string][]string{
-		"plan.Prepare": {"compile"},
-		"rel.Run":      {"runPlan"},
+		"plan.Prepare": {"Compile"},
+		"rel.Run":      {"RunPlan"},
 		// These parse the text of a client's statement, view or function.
 		"sql.Parse":  {"parse", "readSelect"},
-		"s.parse":    {"Parse", "ownTree", "planAlike"},
+		"s.parse":    {"Parse", "planParameterized", "reparse"},
 		"readSelect": {"createFunction", "defineView"},
 	}
 	got := map[string][]string{}
-	for _, file := range parsePackage(t, token.NewFileSet(), "broker/session") {
+	var files []*ast.File
+	for _, dir := range statementPackages {
+		files = append(files, parsePackage(t, token.NewFileSet(), dir)...)
+	}
+	for _, file := range files {
 		for _, decl := range file.Decls {
 			user := "a package-level declaration"
 			if f, ok := decl.(*ast.FuncDecl); ok {
@@ -66,7 +76,7 @@ func TestOneWayToRunAQuery(t *testing.T) {
 	for name, allowed := range want {
 		slices.Sort(got[name])
 		if users := slices.Compact(got[name]); !slices.Equal(users, allowed) {
-			t.Errorf("%s is used by %v, want only %v: see broker/session/query.go", name, users, allowed)
+			t.Errorf("%s is used by %v, want only %v: see broker/stmt/query.go", name, users, allowed)
 		}
 	}
 }
@@ -80,10 +90,10 @@ func TestNoOptionalInterfaces(t *testing.T) {
 
 	positions, interfaces := token.NewFileSet(), map[string]bool{}
 	assertions := map[token.Pos]string{}
-	for _, dir := range []string{
-		"broker", "broker/catalog", "broker/scatter", "broker/session", "broker/write",
+	for _, dir := range slices.Concat(statementPackages, []string{
+		"broker", "broker/catalog", "broker/scatter", "broker/write",
 		"internal/auth", "query/fn", "query/plan", "query/rel",
-	} {
+	}) {
 		for _, file := range parsePackage(t, positions, dir) {
 			for node := range ast.Preorder(file) {
 				switch n := node.(type) {

@@ -17,7 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// copyFiles implements session.Files: COPY reaches S3 with the credentials of the process, and the
+// copyFiles implements stmt.Files: COPY reaches S3 with the credentials of the process, and the
 // folder dir, "" for none.
 type copyFiles struct {
 	s3  objstore.Options
@@ -26,7 +26,7 @@ type copyFiles struct {
 
 var _ stmt.Files = copyFiles{}
 
-// Open implements session.Files.
+// Open implements stmt.Files.
 func (c copyFiles) Open(ctx context.Context, address string) (objstore.Store, string, error) {
 	if folder, ok := strings.CutPrefix(address, "file://"); ok {
 		return c.openFolder(ctx, folder)
@@ -108,7 +108,7 @@ func parquetInput(store objstore.Store, object objstore.Info) (file.Input, file.
 	}, file.Options{S3: bucket.opt}
 }
 
-// Parquet implements session.Files.
+// Parquet implements stmt.Files.
 func (c copyFiles) Parquet(ctx context.Context, store objstore.Store, object objstore.Info, s *schema.Schema) (stmt.FileRows, error) {
 	in, opt := parquetInput(store, object)
 	r, err := file.Open(ctx, in, s, opt)
@@ -118,7 +118,7 @@ func (c copyFiles) Parquet(ctx context.Context, store objstore.Store, object obj
 	return copyRows{r}, nil
 }
 
-// ParquetColumns implements session.Files.
+// ParquetColumns implements stmt.Files.
 func (c copyFiles) ParquetColumns(ctx context.Context, store objstore.Store, object objstore.Info, s *schema.Schema) ([]bool, error) {
 	in, opt := parquetInput(store, object)
 	p, err := file.OpenParquet(ctx, in, nil, opt)
@@ -132,7 +132,7 @@ func (c copyFiles) ParquetColumns(ctx context.Context, store objstore.Store, obj
 // copyRows gives the errors of a file reader a SQLSTATE.
 type copyRows struct{ file.Reader }
 
-// Next implements session.FileRows.
+// Next implements stmt.FileRows.
 func (r copyRows) Next(ctx context.Context) (*column.Batch, error) {
 	b, err := r.Reader.Next(ctx)
 	return b, copyError(err)

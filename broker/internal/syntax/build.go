@@ -27,6 +27,7 @@ func PermanentTableRef(raw, alias string) *pg.RangeVar {
 // CastNode converts an expression to a type.
 func CastNode(x *pg.Node, to schema.Type) *pg.Node { return sql.Cast(x, TypeNameOf(to)) }
 
+// TypeNameOf returns the name of a type in pg_catalog, without modifiers.
 func TypeNameOf(t schema.Type) *pg.TypeName {
 	name := func(s string) *pg.Node { return &pg.Node{Node: &pg.Node_String_{String_: &pg.String{Sval: s}}} }
 	out := &pg.TypeName{Names: []*pg.Node{name("pg_catalog"), name(fn.InternalName(t.Base()))}, Typemod: -1, Location: -1}
@@ -45,7 +46,8 @@ func CopySelect(dst, src *pg.SelectStmt) {
 	dst.WithClause, dst.Op, dst.All, dst.Larg, dst.Rarg = src.WithClause, src.Op, src.All, src.Larg, src.Rarg
 }
 
-// InternalColumn names a column for the session itself: the client must not get its value.
+// InternalColumn returns a column reference that is marked as written by the system. Its value must
+// not reach the client.
 func InternalColumn(parts ...string) *pg.Node {
 	c := sql.Column(parts...)
 	c.GetColumnRef().Location = plan.OwnLocation

@@ -1,3 +1,5 @@
+// Package syntax inspects and builds the pieces of PostgreSQL syntax trees that several kinds of
+// statements share. It has no access to a session or a catalog.
 package syntax
 
 import (
@@ -15,7 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// EndsFailedBlock tells whether a statement is allowed in a failed transaction.
+// EndsFailedBlock reports whether a statement is allowed in a failed transaction.
 func EndsFailedBlock(n *pg.Node) bool {
 	t := n.GetTransactionStmt()
 	if t == nil {
@@ -29,8 +31,7 @@ func EndsFailedBlock(n *pg.Node) bool {
 	return false
 }
 
-// statementNames are the names of statements that are refused, as people
-// write them.
+// statementNames maps node types to their SQL names in "not supported" errors.
 var statementNames = map[string]string{
 	"CreateStmt": "CREATE TABLE over SQL (create the table with POST /tables or alluvium table create)",
 	"DropStmt":   "DROP over SQL (use DELETE /tables/{name} or alluvium table delete)",
@@ -43,7 +44,8 @@ var statementNames = map[string]string{
 	"CallStmt": "CALL", "CreateSchemaStmt": "CREATE SCHEMA",
 }
 
-// WrittenName is StatementName by the words of a statement where it has no better name: CREATE TRIGGER.
+// WrittenName is like StatementName, but falls back to the statement's first keywords, such as
+// CREATE TRIGGER.
 func WrittenName(parsed *sql.Statement) string {
 	name := StatementName(parsed.Node)
 	words := strings.FieldsFunc(parsed.Text[parsed.Offset:parsed.End], func(r rune) bool { return !unicode.IsLetter(r) && r != '_' })
@@ -62,6 +64,7 @@ func WrittenName(parsed *sql.Statement) string {
 	return strings.ToUpper(words[0])
 }
 
+// StatementName returns the name of a kind of statement, for error messages.
 func StatementName(n *pg.Node) string {
 	f := n.ProtoReflect().WhichOneof(n.ProtoReflect().Descriptor().Oneofs().Get(0))
 	if f == nil {
@@ -74,7 +77,8 @@ func StatementName(n *pg.Node) string {
 	return strings.TrimSuffix(kind, "Stmt")
 }
 
-// ColumnsOf resolves the column list of INSERT and COPY; none means all in their order.
+// ColumnsOf resolves the column list of INSERT, UPDATE or COPY to field indexes. An empty list
+// means all fields.
 func ColumnsOf(parsed *sql.Statement, t *schema.Table, list []*pg.Node) ([]int, error) {
 	var out []int
 	if len(list) == 0 {
@@ -108,7 +112,8 @@ func ColumnsOf(parsed *sql.Statement, t *schema.Table, list []*pg.Node) ([]int, 
 	return out, nil
 }
 
-// WithOf returns where a statement keeps its WITH, nil for one that has none.
+// WithOf returns the address of a statement's WITH clause, or nil if this kind of statement cannot
+// have one.
 func WithOf(n *pg.Node) **pg.WithClause {
 	switch n := n.Node.(type) {
 	case *pg.Node_SelectStmt:
@@ -125,7 +130,7 @@ func WithOf(n *pg.Node) **pg.WithClause {
 	return nil
 }
 
-// WritesInWith tells whether a statement has others in its WITH that write.
+// WritesInWith reports whether a statement has a data-modifying CTE.
 func WritesInWith(n *pg.Node) bool {
 	with := WithOf(n)
 	return with != nil && slices.ContainsFunc((*with).GetCtes(), func(c *pg.Node) bool {
@@ -133,8 +138,10 @@ func WritesInWith(n *pg.Node) bool {
 	})
 }
 
+// HasLockingClause reports whether n is a SELECT with FOR UPDATE or FOR SHARE.
 func HasLockingClause(n *pg.Node) bool { return len(n.GetSelectStmt().GetLockingClause()) > 0 }
 
+// DefValue returns a string, integer or Boolean option as text, and "" for any other.
 func DefValue(d *pg.DefElem) string {
 	switch v := d.GetArg().GetNode().(type) {
 	case *pg.Node_String_:

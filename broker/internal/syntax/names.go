@@ -6,7 +6,7 @@ import (
 	pg "github.com/sqlc-dev/oliphant"
 )
 
-// AliasOrName returns the name by which a statement knows the table that it writes to.
+// AliasOrName returns the name that qualifies a relation's columns in its statement.
 func AliasOrName(r *pg.RangeVar) string {
 	if r.Alias != nil {
 		return r.Alias.Aliasname
@@ -14,9 +14,10 @@ func AliasOrName(r *pg.RangeVar) string {
 	return r.Relname
 }
 
+// QuoteIdent quotes an identifier unconditionally.
 func QuoteIdent(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
 
-// ObjectTypeName is how statements call a kind of object.
+// ObjectTypeName returns the SQL keyword for a type of object, as used in command tags.
 func ObjectTypeName(t pg.ObjectType) string {
 	switch t {
 	case pg.ObjectType_OBJECT_MATVIEW:
@@ -27,7 +28,7 @@ func ObjectTypeName(t pg.ObjectType) string {
 	return strings.TrimPrefix(t.String(), "OBJECT_")
 }
 
-// NameParts reads a name that the grammar gives as a list or a lone text.
+// NameParts returns the parts of a name that is a list, a type name or a single string.
 func NameParts(n *pg.Node) []string {
 	if s := n.GetString_(); s != nil {
 		return []string{s.Sval}
@@ -38,6 +39,7 @@ func NameParts(n *pg.Node) []string {
 	return StringValues(n.GetList().GetItems())
 }
 
+// StringValues returns the values of a list of String nodes.
 func StringValues(list []*pg.Node) []string {
 	out := make([]string, len(list))
 	for i, n := range list {
@@ -46,6 +48,7 @@ func StringValues(list []*pg.Node) []string {
 	return out
 }
 
+// RangeVarOf converts the last two parts of a non-empty name to a relation name.
 func RangeVarOf(parts []string) *pg.RangeVar {
 	v := &pg.RangeVar{Relname: parts[len(parts)-1], Location: -1}
 	if len(parts) > 1 {
@@ -54,6 +57,7 @@ func RangeVarOf(parts []string) *pg.RangeVar {
 	return v
 }
 
+// IsTemporary reports whether a new relation is declared TEMPORARY or placed in pg_temp.
 func IsTemporary(v *pg.RangeVar) bool {
 	return v.Relpersistence == "t" || v.Schemaname == "pg_temp"
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
+// Clip truncates a string to 500 bytes and marks the truncation.
 func Clip(s string) string {
 	if len(s) > 500 {
 		return strings.ToValidUTF8(s[:500], "") + "…"
@@ -13,8 +14,9 @@ func Clip(s string) string {
 	return s
 }
 
-// maxShaped bounds the part of a statement that its shape is made of.
+// maxShaped bounds the bytes of a statement that contribute to its fingerprint.
 const maxShaped = 10_000
 
-// ShapeOf returns the shape by which a statement is known.
+// ShapeOf returns the fingerprint of a statement: its truncated text without constants and
+// comments.
 func ShapeOf(text string) string { return Clip(sql.Shape(text[:min(len(text), maxShaped)])) }

@@ -40,7 +40,7 @@ func (c *Cluster) Spread(servers int, spill *resource.Spill) {
 // Exchanged returns how many plans with exchanges were run.
 func (c *Cluster) Exchanged() int64 { return c.exchanged.Load() }
 
-// Exchanging implements session.Exchanger. Hybrid tables are for the tests of scatter.
+// Exchanging implements leaf.Exchanger. Hybrid tables are for the tests of scatter.
 func (r *runner) Exchanging(tables []uint32) int {
 	r.c.mu.Lock()
 	defer r.c.mu.Unlock()
@@ -52,11 +52,11 @@ func (r *runner) Exchanging(tables []uint32) int {
 	return r.c.servers
 }
 
-// Finished implements session.Exchanger. Leaves of this engine always finish their groups, so that
+// Finished implements leaf.Exchanger. Leaves of this engine always finish their groups, so that
 // exchanges would never be tested.
 func (r *runner) Finished(*plan.Leaf) bool { return false }
 
-// ExplainGather implements session.Exchanger.
+// ExplainGather implements leaf.Exchanger.
 func (r *runner) ExplainGather(*plan.Gather) []string {
 	return []string{fmt.Sprintf("Servers: %d", r.Exchanging(nil))}
 }

@@ -24,14 +24,14 @@ type runner struct {
 
 func (c *Cluster) newRunner(o leaf.Options) leaf.Runner { return &runner{c: c, opt: o} }
 
-// Stats implements session.LeafRunner.
+// Stats implements leaf.Runner.
 func (r *runner) Stats() leaf.Stats {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.stats
 }
 
-// Rows implements session.LeafRunner.
+// Rows implements leaf.Runner.
 func (r *runner) Rows(leaf *plan.Leaf) (rows int64) {
 	segs, _ := r.c.snapshot(leaf.Table.ID)
 	for _, seg := range segs {
@@ -40,10 +40,10 @@ func (r *runner) Rows(leaf *plan.Leaf) (rows int64) {
 	return rows
 }
 
-// Repeats implements session.LeafRunner. It does nothing, because the runner takes no snapshots.
+// Repeats implements leaf.Runner. It does nothing, because the runner takes no snapshots.
 func (r *runner) Repeats([]uint32) {}
 
-// FragmentVersion implements session.LeafRunner.
+// FragmentVersion implements leaf.Runner.
 func (r *runner) FragmentVersion([]uint32) uint32 { return plan.FragmentVersion }
 
 // RunLeaf implements rel.Leaves.
@@ -83,7 +83,7 @@ func (r *runner) halves(leaf *plan.Leaf) ([]*plan.Leaf, error) {
 	return leaf.Halves(r.c.divided[leaf.Table.Name])
 }
 
-// Explain implements session.LeafRunner.
+// Explain implements leaf.Runner.
 func (r *runner) Explain(leaf *plan.Leaf) []string {
 	if halves, err := r.halves(leaf); leaf.Offline != nil && err == nil {
 		return plan.DescribeHalves(halves)

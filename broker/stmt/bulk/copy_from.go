@@ -1,3 +1,5 @@
+// Package bulk executes COPY: from and to the client in text, CSV and binary format, and from and
+// to files, including Parquet and Iceberg. It writes rows through dml.Loader.
 package bulk
 
 import (
@@ -21,18 +23,19 @@ import (
 	"github.com/alluviumdb/alluvium/query/eval"
 )
 
-// copyFromPlan is a prepared COPY … FROM STDIN.
+// copyFromPlan is a prepared COPY FROM.
 type copyFromPlan struct {
 	table  *schema.Table
 	loader dml.Loader
 	cols   []int // fields of the table, in the order of the input
 	opt    *Options
-	// where is the condition of the rows that are taken, nil for all.
+	// where is the WHERE condition, or nil.
 	where *constraint.RowCheck
-	// address is where the files are, "" for rows that the client sends.
+	// address is the URL of the files, or "" for STDIN.
 	address string
 }
 
+// PrepareCopyFrom prepares COPY FROM, for the client or for files.
 func PrepareCopyFrom(ctx context.Context, env *stmt.Env, p *stmt.Prepared, c *pg.CopyStmt) (err error) {
 	switch {
 	case c.IsProgram:
@@ -80,7 +83,8 @@ func PrepareCopyFrom(ctx context.Context, env *stmt.Env, p *stmt.Prepared, c *pg
 	return nil
 }
 
-// copiedColumns leaves generated columns out of those of COPY, which must not be named.
+// copiedColumns removes generated columns from an implicit column list, and rejects them in an
+// explicit one.
 func copiedColumns(t *schema.Table, cols []int, named bool) ([]int, error) {
 	at := slices.IndexFunc(cols, func(i int) bool { return ddl.Generated(&t.Schema.Fields[i]) })
 	switch {
@@ -93,7 +97,8 @@ func copiedColumns(t *schema.Table, cols []int, named bool) ([]int, error) {
 	return slices.DeleteFunc(cols, func(i int) bool { return ddl.Generated(&t.Schema.Fields[i]) }), nil
 }
 
-// Execute implements writing: the rows come through Result.CopyIn.
+// Execute implements stmt.Statement. For STDIN it only sets r.Transfer, through which the front end
+// then supplies the input.
 func (k *copyFromPlan) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, _ []column.Value) error {
 	if err := env.Txn.CheckWritable(); err != nil {
 		return err
@@ -108,28 +113,28 @@ func (k *copyFromPlan) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execu
 	return nil
 }
 
-// CopyIn takes the input of a COPY in pieces of any length. After an error, and when the client
-// gives up, Close leaves nothing of it.
+// CopyIn receives the input of COPY FROM in chunks of any size. It must be closed, and writes
+// nothing unless Finish succeeds.
 type CopyIn struct {
 	*copyFromPlan
 	r      *stmt.Execution
 	writer *dml.Load
-	// Binary decodes values of the binary format; it must be set for that.
+	// Binary decodes a value. The caller must set it if IsBinary returns true.
 	Binary func(raw []byte, t schema.Type) (column.Value, error)
 
 	fields []copyField // by column of the input
-	rest   []byte      // what is not a whole row yet
-	need   int         // bytes of rest with which it is looked at again
-	n      int         // rows gathered
-	lines  []int32     // of each
-	line   int32       // the last that was read
-	begun  bool        // the head was read
-	ended  bool        // the end of the data was marked
-	parts  []rawField  // of the row at hand
-	valid  bool        // the lines at hand are known to be UTF-8
-	file   string      // that is read, "" for the client's input
+	rest   []byte      // input after the last complete row
+	need   int         // length that rest must reach before it is scanned again
+	n      int         // buffered rows
+	lines  []int32     // line number of each buffered row
+	line   int32       // current line number
+	begun  bool        // the header has been read
+	ended  bool        // the end-of-data marker has been read
+	parts  []rawField  // fields of the current row
+	valid  bool        // the current chunk is known to be valid UTF-8
+	file   string      // current file; "" for STDIN
 
-	partitions []hive.Partition // of the file
+	partitions []hive.Partition // from the current file's path
 	// partitionErr is why a directory value is invalid. It is reported only if a row needs the value.
 	partitionErr error
 }
@@ -137,7 +142,7 @@ type CopyIn struct {
 // Columns returns the number of columns of the input.
 func (c *CopyIn) Columns() int { return len(c.cols) }
 
-// IsBinary tells whether the input has the binary format.
+// IsBinary reports whether the input has the binary format.
 func (c *CopyIn) IsBinary() bool { return c.opt.Format == "binary" }
 
 func (c *CopyIn) begin() {
@@ -149,7 +154,7 @@ func (c *CopyIn) begin() {
 	c.parts = make([]rawField, 0, len(c.cols)+1)
 }
 
-// Write takes the next piece of the input.
+// Write parses the next chunk of input. It does not retain data.
 func (c *CopyIn) Write(data []byte) error {
 	if err := context.Cause(c.r.Ctx); err != nil {
 		return c.r.ClientError(err)
@@ -165,14 +170,14 @@ func (c *CopyIn) Write(data []byte) error {
 	if err != nil {
 		return err
 	}
-	if c.need = 0; used == 0 { // a long row must not be looked through with every piece of it
+	if c.need = 0; used == 0 { // avoid rescanning a long row for every chunk
 		c.need = min(2*len(data), maxCopyLine+1)
 	}
 	c.rest = append(c.rest[:0], data[used:]...)
 	return nil
 }
 
-// take reads whole rows and returns how many bytes they have.
+// take parses complete rows and returns the number of bytes consumed.
 func (c *CopyIn) take(data []byte, last bool) (int, error) {
 	if c.IsBinary() {
 		return c.takeBinary(data, last)
@@ -180,7 +185,7 @@ func (c *CopyIn) take(data []byte, last bool) (int, error) {
 	return c.takeLines(data, last)
 }
 
-// Finish is called at the end of the input: the rows are written, all or none.
+// Finish is called at the end of the input. It writes all rows atomically.
 func (c *CopyIn) Finish() error {
 	if _, err := c.take(c.rest, true); err != nil {
 		return err
@@ -197,10 +202,10 @@ func (c *CopyIn) Finish() error {
 	return nil
 }
 
-// Close drops what was not finished.
+// Close discards the rows unless Finish has succeeded.
 func (c *CopyIn) Close() { c.writer.Close() }
 
-// row notes that a row is whole.
+// row completes a row, and flushes the buffer if it is full.
 func (c *CopyIn) row() error {
 	c.n++
 	c.lines = append(c.lines, c.line)
@@ -217,7 +222,7 @@ func (c *CopyIn) size() (n int) {
 	return n
 }
 
-// flush hands the gathered rows on.
+// flush filters, checks and writes the buffered rows.
 func (c *CopyIn) flush() error {
 	if c.n == 0 {
 		return nil
@@ -250,7 +255,7 @@ func (c *CopyIn) flush() error {
 	return nil
 }
 
-// locateError finds the row that an error is of.
+// locateError finds the line that caused a batch to fail, by converting its rows one at a time.
 func (c *CopyIn) locateError(src *column.Batch, err error) error {
 	for i := range src.N {
 		one := &column.Batch{N: 1, Cols: make([]*column.Vector, len(src.Cols))}
@@ -265,7 +270,7 @@ func (c *CopyIn) locateError(src *column.Batch, err error) error {
 	return err
 }
 
-// at says in which line and column of the input an error is.
+// at adds the input line and column to an error.
 func (c *CopyIn) at(err error, line int32, f *copyField, value []byte) error {
 	e, ok := err.(*sqlerr.Error) //nolint:errorlint // annotating a wrapped error would drop its wrapper
 	if !ok {
@@ -289,7 +294,7 @@ func (c *CopyIn) inputError(code, format string, args ...any) error {
 	return c.at(sqlerr.New(code, format, args...), c.line, nil, nil)
 }
 
-// readWhere reads the WHERE of COPY … FROM, nil for none.
+// readWhere compiles the WHERE clause of COPY FROM, which may be nil.
 func (k *copyFromPlan) readWhere(ctx context.Context, env *stmt.Env, where *pg.Node) error {
 	if where == nil {
 		return nil
@@ -309,7 +314,7 @@ func (k *copyFromPlan) readWhere(ctx context.Context, env *stmt.Env, where *pg.N
 	return nil
 }
 
-// filter returns the rows that the WHERE is true for. Others need not fulfil the table's constraints.
+// filter returns the rows that satisfy WHERE. It runs before constraints are checked.
 func (c *CopyIn) filter(src *column.Batch) (*column.Batch, error) {
 	if c.where == nil {
 		return src, nil

@@ -19,7 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// load carries out a COPY … FROM an address: all its files, or nothing of them.
+// load loads all files at the URL atomically.
 func (c *CopyIn) load(files stmt.Files) error {
 	defer c.Close()
 	ctx := c.r.Ctx
@@ -51,7 +51,7 @@ func (c *CopyIn) load(files stmt.Files) error {
 	return c.Finish()
 }
 
-// findFiles returns the objects of a prefix that have rows, or the one whose name it is.
+// findFiles returns the data files under a prefix, or else the single object with that name.
 func findFiles(ctx context.Context, store objstore.Store, prefix string) (out []objstore.Info, base string, err error) {
 	err = store.List(ctx, prefix, func(i objstore.Info) error {
 		if dataFile(prefix, i.Key) {
@@ -114,7 +114,7 @@ func (c *CopyIn) applyLinePartitions() {
 	c.parts = first
 }
 
-// copyPiece is how much of a file is read at a time.
+// copyPiece is the read buffer size in bytes.
 const copyPiece = 1 << 20
 
 func (c *CopyIn) loadLines(store objstore.Store, object objstore.Info) error {

@@ -17,7 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// PrepareCopyTo prepares COPY … TO STDOUT, whose rows go to the client.
+// PrepareCopyTo prepares COPY TO, for the client or for files.
 func PrepareCopyTo(ctx context.Context, env *stmt.Env, p *stmt.Prepared, c *pg.CopyStmt) (err error) {
 	switch {
 	case c.IsProgram:
@@ -65,11 +65,12 @@ func PrepareCopyTo(ctx context.Context, env *stmt.Env, p *stmt.Prepared, c *pg.C
 	return err
 }
 
-// columnsToCopy returns the columns that a COPY of a table names, or those that it has if some are generated.
+// columnsToCopy returns the column list of a COPY of a table. An implicit list is expanded if it
+// must omit generated columns.
 func columnsToCopy(ctx context.Context, env *stmt.Env, c *pg.CopyStmt) ([]*pg.Node, error) {
 	k, err := env.Catalog().Find(ctx, env.Settings.SearchPath(), c.Relation.Schemaname, c.Relation.Relname)
 	if err != nil || k == nil || k.Table == nil || !slices.ContainsFunc(k.Table.Schema.Fields, func(f schema.Field) bool { return ddl.Generated(&f) }) {
-		return c.Attlist, nil // who reads the table says what is wrong
+		return c.Attlist, nil // planning the query reports any error
 	}
 	cols, err := syntax.ColumnsOf(nil, k.Table, c.Attlist)
 	if err == nil {
@@ -82,7 +83,7 @@ func columnsToCopy(ctx context.Context, env *stmt.Env, c *pg.CopyStmt) ([]*pg.No
 	return out, err
 }
 
-// selectOf is SELECT of columns, or of all, of a relation.
+// selectOf returns a SELECT of some columns of a relation, or SELECT * if there are none.
 func selectOf(r *pg.RangeVar, columns []*pg.Node) *pg.Node {
 	sel := &pg.SelectStmt{FromClause: []*pg.Node{{Node: &pg.Node_RangeVar{RangeVar: r}}}}
 	target := func(field *pg.Node) {
@@ -101,7 +102,7 @@ func selectOf(r *pg.RangeVar, columns []*pg.Node) *pg.Node {
 // copyToClient is a prepared COPY … TO STDOUT.
 type copyToClient struct{ opt *Options }
 
-// Execute implements writing.
+// Execute implements stmt.Statement.
 func (k copyToClient) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, params []column.Value) error {
 	var err error
 	if p.Inner.IsWrite() {
@@ -132,7 +133,7 @@ func (o *Options) AppendHeader(dst []byte, cols []plan.OutCol) []byte {
 type CopyWriter struct {
 	*Options
 	ctx   *fn.Context
-	force []bool // by column: quoted in any case
+	force []bool // FORCE_QUOTE, by column
 	field []byte
 }
 
@@ -162,7 +163,7 @@ func (w *CopyWriter) AppendRow(dst []byte, b *column.Batch, i int) []byte {
 	return append(dst, '\n')
 }
 
-// appendField appends a value; alone tells that the line has no other.
+// appendField appends a value. alone is true if it is the only field of its line.
 func (o *Options) appendField(dst, v []byte, force, alone bool) []byte {
 	if o.Format != "csv" {
 		return o.appendEscaped(dst, v)
@@ -180,14 +181,14 @@ func (o *Options) appendField(dst, v []byte, force, alone bool) []byte {
 	return append(dst, o.Quote)
 }
 
-// needsQuotes tells whether a value would be read as something else without quotes: as
+// needsQuotes reports whether a value would be read as something else without quotes: as
 // NULL, as several fields, or as the end of the data.
 func (o *Options) needsQuotes(v []byte, alone bool) bool {
 	return string(v) == o.Null || alone && string(v) == `\.` ||
 		bytes.IndexByte(v, o.Delimiter) >= 0 || bytes.IndexByte(v, o.Quote) >= 0 || bytes.ContainsAny(v, "\r\n")
 }
 
-// copyEscapes are the letters of control characters behind a backslash.
+// copyEscapes maps control characters to their escape letters.
 var copyEscapes = [...]byte{'\b': 'b', '\t': 't', '\n': 'n', '\v': 'v', '\f': 'f', '\r': 'r'}
 
 func (o *Options) appendEscaped(dst, v []byte) []byte {

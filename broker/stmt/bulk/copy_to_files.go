@@ -22,20 +22,20 @@ import (
 )
 
 const (
-	// copyFileBytes is the size of rows from which on another file is begun, copyOpenBytes that
-	// of all files under way, from which on the largest of them is ended.
+	// A file is closed when its rows reach copyFileBytes. The largest file is closed when all open
+	// files together reach copyOpenBytes.
 	copyFileBytes = 64 << 20
 	copyOpenBytes = 256 << 20
 	// undoTime bounds the removal of the files of a COPY that failed.
 	undoTime = 30 * time.Second
 )
 
-// copyToFiles is a prepared COPY … TO an address.
+// copyToFiles is a prepared COPY TO files.
 type copyToFiles struct {
 	address string
 	opt     *Options
 	query   *stmt.Prepared
-	by      []int // output columns that files are divided by
+	by      []int // indexes of the partition columns
 }
 
 func newCopyToFiles(address string, o *Options, query *stmt.Prepared) (*copyToFiles, error) {
@@ -56,7 +56,7 @@ func newCopyToFiles(address string, o *Options, query *stmt.Prepared) (*copyToFi
 	return k, nil
 }
 
-// Execute implements writing.
+// Execute implements stmt.Statement.
 func (k *copyToFiles) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, _ *stmt.Prepared, params []column.Value) error {
 	if err := env.RunQuery(ctx, r, k.query, params); err != nil {
 		return err
@@ -76,7 +76,7 @@ func (k *copyToFiles) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execut
 	return nil
 }
 
-// fileError says where a store failed.
+// fileError adds the URL and a SQLSTATE to an object store error.
 func fileError(address string, err error) error {
 	if _, ok := errors.AsType[*sqlerr.Error](err); ok {
 		return err
@@ -88,32 +88,32 @@ func fileError(address string, err error) error {
 	return sqlerr.New(code, "%s: %w", address, err)
 }
 
-// fileSetWriter are the files that a COPY writes: prefix/part-00000.csv, or one or several for each
-// value of the columns that divide them, in folders column=value.
+// fileSetWriter writes the files of one COPY, such as prefix/part-00000.csv. With partition_by, the
+// files are in Hive-style column=value directories.
 type fileSetWriter struct {
 	*copyToFiles
 	ctx     context.Context
 	fn      *fn.Context
 	store   objstore.Store
 	prefix  string
-	open    map[string]*outputFile // by folder
-	size    int64                  // of the rows in open files
+	open    map[string]*outputFile // by directory
+	size    int64                  // bytes of the rows in all open files
 	memory  resource.Share
-	written []string // keys
+	written []string // keys of the uploaded objects
 	text    []byte
 }
 
-// outputFile is a file under way.
+// outputFile is a file that is being built in memory.
 type outputFile struct {
 	dir     string
-	size    int64 // of the rows in it, as they were
+	size    int64 // bytes of its rows before encoding
 	data    bytes.Buffer
 	line    []byte
 	lines   *CopyWriter             // of text and CSV
 	parquet *columnar.ParquetWriter // of Parquet
 }
 
-// all writes the rows of a result, and behind them the mark that all are there.
+// all writes all rows of r, followed by the success marker.
 func (o *fileSetWriter) all(r *stmt.Execution) (n int64, err error) {
 	err = o.store.List(o.ctx, o.prefix, func(i objstore.Info) error {
 		return sqlerr.New(duplicateFile, "%s is not empty: found %s", o.address, i.Key).WithHint("Use a different prefix, or delete the existing files.")
@@ -134,7 +134,7 @@ func (o *fileSetWriter) all(r *stmt.Execution) (n int64, err error) {
 			return 0, r.ClientError(err)
 		}
 	}
-	if n == 0 && len(o.by) == 0 { // a file without rows tells the columns
+	if n == 0 && len(o.by) == 0 { // an empty file still records the columns
 		if _, err := o.file(""); err != nil {
 			return 0, err
 		}
@@ -153,10 +153,10 @@ func (o *fileSetWriter) add(b *column.Batch) error {
 	}
 	rows := map[string][]int{}
 	for i := range b.N {
-		folder := o.dirOf(b, i)
-		rows[folder] = append(rows[folder], i)
+		dir := o.dirOf(b, i)
+		rows[dir] = append(rows[dir], i)
 	}
-	for folder, list := range rows {
+	for dir, list := range rows {
 		part := &column.Batch{N: len(list)}
 		for k, v := range b.Cols {
 			if slices.Contains(o.by, k) {
@@ -168,14 +168,14 @@ func (o *fileSetWriter) add(b *column.Batch) error {
 			}
 			part.Cols = append(part.Cols, own)
 		}
-		if err := o.append(folder, part); err != nil {
+		if err := o.append(dir, part); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// dirOf returns the folder of a row.
+// dirOf returns the partition directory of a row.
 func (o *fileSetWriter) dirOf(b *column.Batch, i int) (out string) {
 	for _, k := range o.by {
 		o.text = o.text[:0]
@@ -187,9 +187,9 @@ func (o *fileSetWriter) dirOf(b *column.Batch, i int) (out string) {
 	return out
 }
 
-// append adds rows to the file of a folder.
-func (o *fileSetWriter) append(folder string, b *column.Batch) error {
-	f, err := o.file(folder)
+// append adds rows to the open file of a directory.
+func (o *fileSetWriter) append(dir string, b *column.Batch) error {
+	f, err := o.file(dir)
 	if err != nil {
 		return err
 	}
@@ -224,12 +224,12 @@ func (o *fileSetWriter) append(folder string, b *column.Batch) error {
 	return o.memory.Set(o.size)
 }
 
-// file returns the open file of a folder.
-func (o *fileSetWriter) file(folder string) (*outputFile, error) {
-	if f := o.open[folder]; f != nil {
+// file returns the open file of a directory, creating it if necessary.
+func (o *fileSetWriter) file(dir string) (*outputFile, error) {
+	if f := o.open[dir]; f != nil {
 		return f, nil
 	}
-	f := &outputFile{dir: folder}
+	f := &outputFile{dir: dir}
 	var cols []plan.OutCol
 	for i, c := range o.query.Columns {
 		if !slices.Contains(o.by, i) {
@@ -251,11 +251,11 @@ func (o *fileSetWriter) file(folder string) (*outputFile, error) {
 			f.data.Write(o.opt.AppendHeader(nil, cols))
 		}
 	}
-	o.open[folder] = f
+	o.open[dir] = f
 	return f, nil
 }
 
-// end brings a file to its place.
+// end closes and uploads a file.
 func (o *fileSetWriter) end(f *outputFile) error {
 	delete(o.open, f.dir)
 	ending := o.opt.Format
@@ -288,7 +288,7 @@ func (o *fileSetWriter) undo() {
 	defer cancel()
 	for _, key := range o.written {
 		if err := o.store.Delete(ctx, key); err != nil {
-			return // it is not there for good: the mark is missing
+			return // best effort: without the marker, the export is recognizably incomplete
 		}
 	}
 }

@@ -23,16 +23,16 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// copyToIceberg is a prepared COPY … TO an address (FORMAT iceberg): it makes a snapshot of the table of
-// Apache Iceberg at the address. Of a temporal table the snapshot is a commit and has its number, so that
-// each commit is there once, however often it is copied.
+// copyToIceberg is a prepared COPY TO with FORMAT iceberg, which adds a snapshot to an Apache
+// Iceberg table. For a temporal table the snapshot ID is the commit number, so copying a commit
+// again has no effect.
 type copyToIceberg struct {
 	address string
 	query   *stmt.Prepared
 	by      []string      // partition_by
-	table   *schema.Table // that is copied, nil for a query
-	columns []string      // that were named, nil for all of the table
-	asOf    sql.TimePoint // of a temporal table: as of which commit; the latest without a Node
+	table   *schema.Table // nil for a query
+	columns []string      // explicit column list, or nil
+	asOf    sql.TimePoint // FOR SYSTEM_TIME AS OF; Node is nil for the latest commit
 }
 
 func newCopyToIceberg(ctx context.Context, env *stmt.Env, p *stmt.Prepared, c *pg.CopyStmt, opt *Options) (*copyToIceberg, error) {
@@ -42,7 +42,7 @@ func newCopyToIceberg(ctx context.Context, env *stmt.Env, p *stmt.Prepared, c *p
 		if err != nil {
 			return nil, err
 		}
-		if known.Table != nil && known.Store == nil && known.Offline == nil && !known.Temporary { // else its rows are those of a query
+		if known.Table != nil && known.Store == nil && known.Offline == nil && !known.Temporary { // other relations are copied like queries
 			k.table = known.Table
 		}
 		if k.table.Temporal() != nil {
@@ -56,14 +56,15 @@ func newCopyToIceberg(ctx context.Context, env *stmt.Env, p *stmt.Prepared, c *p
 			}
 		}
 	}
-	if k.asOf.Node != nil { // then it may have had other columns
+	if k.asOf.Node != nil { // the columns depend on the commit, which is resolved at execution
 		return k, nil
 	}
 	_, err := k.shape(k.table)
 	return k, err
 }
 
-// shape says what the rows are like: those of the query, or of the table with the columns that it has, or had.
+// shape returns the Iceberg schema, sort order and partitioning for a version of the table, or for
+// the query if t is nil.
 func (k *copyToIceberg) shape(t *schema.Table) (*iceberg.Shape, error) {
 	s := &iceberg.Shape{Source: "a query"}
 	if t == nil {
@@ -95,8 +96,8 @@ func (k *copyToIceberg) shape(t *schema.Table) (*iceberg.Shape, error) {
 	return s, nil
 }
 
-// orderOf returns the columns by which rows are in order, so that the same rows are the same files; nil if one is
-// missing.
+// orderOf returns the indexes of the sort columns, or nil if one is not exported. Sorting makes
+// equal rows produce identical files.
 func orderOf(order, names []string) (out []int) {
 	for _, name := range order {
 		i := slices.Index(names, name)
@@ -116,10 +117,10 @@ func namesOf(s *iceberg.Shape) []string {
 	return out
 }
 
-// validTo is the column in which rows of a FORWARD table tell until when they are true.
+// validTo is the computed end of a row's valid time in a FORWARD table.
 const validTo = "_valid_to"
 
-// copiedCommit returns the moment as of which a temporal table is copied.
+// copiedCommit returns the system time at which a temporal table is copied.
 func copiedCommit(env *stmt.Env, parsed *sql.Statement, r *pg.RangeVar) (sql.TimePoint, error) {
 	if k := env.Settings.Parsed(); k.SystemTime != nil || k.ValidTime != nil {
 		return sql.TimePoint{}, sqlerr.New(sqlerr.ObjectNotInState, "cannot copy a temporal table to Iceberg while system_time or valid_time is set").
@@ -136,7 +137,7 @@ func copiedCommit(env *stmt.Env, parsed *sql.Statement, r *pg.RangeVar) (sql.Tim
 	return t.System.From, nil
 }
 
-// Execute implements writing.
+// Execute implements stmt.Statement.
 func (k *copyToIceberg) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, params []column.Value) error {
 	if err := env.Replan(ctx, k.query); err != nil {
 		return err
@@ -159,7 +160,7 @@ func (k *copyToIceberg) Execute(ctx context.Context, env *stmt.Env, r *stmt.Exec
 	return nil
 }
 
-// snapshot brings the rows to a table, and returns how many they are.
+// snapshot writes the rows as a snapshot of t and returns their number.
 func (k *copyToIceberg) snapshot(env *stmt.Env, r *stmt.Execution, t *iceberg.Table, params []column.Value) (n int64, err error) {
 	state, then := &iceberg.Snapshot{At: env.Now()}, k.table
 	if k.table.Temporal() != nil {
@@ -237,8 +238,8 @@ func (k *copyToIceberg) tableQuery(env *stmt.Env, shape *iceberg.Shape, by []ice
 	return syntax.Unguarded(b.Statement(q.Node()))
 }
 
-// commit finds the commit that made the state that is to be copied, and the table with the columns of then. It is
-// the latest one of the table up to the moment that was named; none if there is none yet.
+// commit describes the table's last commit at or before the requested time, and returns the table's
+// definition at that commit. The snapshot ID is 0 if there is no commit yet.
 func (k *copyToIceberg) commit(env *stmt.Env, r *stmt.Execution) (*iceberg.Snapshot, *schema.Table, error) {
 	log := env.Txn.Writer
 	if log == nil {

@@ -14,8 +14,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// copyField takes the values of one column of a COPY. Numbers, times and texts in their usual
-// forms are read here; whatever looks otherwise goes the way of all texts (fn.ParseText).
+// copyField collects the values of one input column. It has fast paths for the common forms of
+// numbers, dates, timestamps and strings, and uses fn.ParseText for the rest.
 type copyField struct {
 	field                   *schema.Field
 	v                       *column.Vector
@@ -75,8 +75,8 @@ func (f *copyField) add(ctx *fn.Context, text []byte) error {
 	return nil
 }
 
-// plainInt reads digits with at most a minus before them; ok is false for all else, and for
-// what may be out of range.
+// plainInt parses digits with an optional minus sign. ok is false for any other form, and for
+// values that might overflow.
 func plainInt(text []byte, t schema.TypeID) (n int64, ok bool) {
 	most := 18
 	switch t {
@@ -115,8 +115,8 @@ func twoDigits(text []byte, at int) int {
 	return int(a)*10 + int(b)
 }
 
-// plainDate reads YYYY-MM-DD as days since 1970; ok is false for all else, and for the 29th of February,
-// which the general way knows.
+// plainDate parses YYYY-MM-DD as days since 1970. ok is false for any other form, and for February
+// 29, which is left to the general parser.
 func plainDate(text []byte) (day int32, ok bool) {
 	if len(text) != 10 || text[4] != '-' || text[7] != '-' {
 		return 0, false
@@ -125,14 +125,14 @@ func plainDate(text []byte) (day int32, ok bool) {
 	if century > 99 || y > 99 || century+y == 0 || m < 1 || m > 12 || d < 1 || d > monthDays[m-1] {
 		return 0, false
 	}
-	// Days since 1970 of a year that begins in March.
+	// Count years from March, so that the leap day is the last day of a year.
 	if y += 100 * century; m <= 2 {
 		y, m = y-1, m+12
 	}
 	return int32(365*y + y/4 - y/100 + y/400 + (153*(m-3)+2)/5 + d - 1 - 719468), true
 }
 
-// plainTimestamp reads YYYY-MM-DD HH:MM:SS with up to six more digits, as µs since 1970.
+// plainTimestamp parses YYYY-MM-DD HH:MM:SS[.ffffff] as µs since 1970.
 func plainTimestamp(text []byte) (int64, bool) {
 	if len(text) < 19 || len(text) == 20 || len(text) > 26 || text[10] != ' ' && text[10] != 'T' || text[13] != ':' || text[16] != ':' {
 		return 0, false
@@ -159,7 +159,8 @@ func plainTimestamp(text []byte) (int64, bool) {
 	return (int64(day)*86_400+int64(hour*3600+minute*60+sec))*1_000_000 + int64(micros), true
 }
 
-// binaryHead begins the binary format; flags and the length of an extension follow.
+// binaryHead is the signature of the binary format. Flags and the length of the header extension
+// follow it.
 const binaryHead = "PGCOPY\n\xff\r\n\x00"
 
 // takeBinary reads the rows of the binary format.
@@ -207,7 +208,7 @@ func (c *CopyIn) takeBinaryHead(data []byte, last bool) (int, error) {
 	return n + 8 + int(more), nil
 }
 
-// takeTuple reads a row and returns its length, 0 if it is not whole.
+// takeTuple parses a row and returns its length in bytes, or 0 if the row is incomplete.
 func (c *CopyIn) takeTuple(data []byte) (int, error) {
 	if len(data) < 2 {
 		return 0, nil

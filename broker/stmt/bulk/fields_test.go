@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// TestPlainDates: the short way reads each day as the calendar has it, and leaves all else to the general way.
+// TestPlainDates checks that the fast path agrees with package time, and declines all other input.
 func TestPlainDates(t *testing.T) {
 	for day := int32(-719_162); day < 2_932_897; day += 13 { // from year 1 to 9999
 		at := time.Unix(int64(day)*86_400, 0).UTC()

@@ -17,10 +17,10 @@ const (
 	duplicateFile = "58P02"
 )
 
-// successMark is the object that tells others that all files of a prefix are there.
+// successMark is the marker object that signals a complete export.
 const successMark = "_SUCCESS"
 
-// checkFileAccess refuses an address that COPY does not reach, or not for this user.
+// checkFileAccess checks that COPY supports the URL and that the user is an administrator.
 func checkFileAccess(env *stmt.Env, c *pg.CopyStmt) error {
 	direction := "to"
 	if c.IsFrom {
@@ -39,7 +39,7 @@ func checkFileAccess(env *stmt.Env, c *pg.CopyStmt) error {
 	return nil
 }
 
-// dataFile tells objects with rows from marks and hidden ones.
+// dataFile reports whether an object holds data, as opposed to being a marker or a hidden file.
 func dataFile(prefix, key string) bool {
 	for _, part := range strings.Split(strings.TrimPrefix(key, prefix), "/") {
 		if part == "" || hive.Hidden(part) {

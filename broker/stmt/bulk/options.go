@@ -11,18 +11,18 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// Options are the options of COPY, checked and with their defaults.
+// Options are the validated options of COPY, with defaults applied.
 type Options struct {
-	Format    string // text, csv, binary, or of files parquet and iceberg
+	Format    string // text, csv or binary; for files also parquet or iceberg
 	Delimiter byte
 	Null      string
 	Header    bool
-	// Match tells that the header of the input must have the names of the columns.
+	// Match requires the header line to match the column names.
 	Match         bool
 	Quote, Escape byte // csv
 	// ForceQuote, ForceNotNull and ForceNull name columns; "*" stands for all.
 	ForceQuote, ForceNotNull, ForceNull []string
-	// PartitionBy names the columns that divide the rows of COPY TO an address.
+	// PartitionBy names the partition columns of COPY TO files.
 	PartitionBy []string
 }
 
@@ -40,9 +40,9 @@ func copyOptions(c *pg.CopyStmt) (*Options, error) {
 // optionParser collects options, which may come in any order.
 type optionParser struct {
 	from  bool
-	files bool // it is of an address, not of the client
+	files bool // the COPY names a URL instead of STDIN or STDOUT
 	seen  map[string]string
-	lists [4][]string // of listOptions
+	lists [4][]string // indexed like listOptions
 }
 
 var listOptions = []string{"force_quote", "force_not_null", "force_null", "partition_by"}
@@ -100,7 +100,7 @@ func listedColumns(d *pg.DefElem) []string {
 	return out
 }
 
-// finish checks the options against each other and adds what was left out.
+// finish validates combinations of options and applies defaults.
 func (r *optionParser) finish() (*Options, error) {
 	o := &Options{Format: r.seen["format"], ForceQuote: r.lists[0], ForceNotNull: r.lists[1], ForceNull: r.lists[2], PartitionBy: r.lists[3]}
 	if o.Format == "" {
@@ -149,7 +149,7 @@ func (r *optionParser) header(o *Options) error {
 	return nil
 }
 
-// direction refuses options that only the other direction has.
+// direction rejects options that apply only to the opposite direction.
 func (r *optionParser) direction(o *Options) error {
 	only := func(name, to string) error {
 		return sqlerr.New(sqlerr.InvalidParameter, "COPY %s only available using COPY %s", name, to)
@@ -165,7 +165,8 @@ func (r *optionParser) direction(o *Options) error {
 	return nil
 }
 
-// characters reads the options that are a character, and sees to it that they differ.
+// characters parses the delimiter, quote and escape characters, and checks that they are
+// unambiguous.
 func (r *optionParser) characters(o *Options) (err error) {
 	csv := o.Format == "csv"
 	delimiter, null := byte('\t'), `\N`

@@ -8,14 +8,14 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// rawField is a field of a line; quoted tells that it stood in quotes, so that it is no NULL, escaped
-// that it has backslashes (of the text format).
+// rawField is a field of an input row. In CSV, quoted means that the field was quoted. In the text
+// and binary formats, it marks NULL. escaped is true if a text field contains backslashes.
 type rawField struct {
 	text            []byte
 	quoted, escaped bool
 }
 
-// maxCopyLine bounds a line, since it is held in memory until it is whole.
+// maxCopyLine bounds a line in bytes, because an incomplete line is buffered in memory.
 const maxCopyLine = 256 << 20
 
 // takeLines reads the lines of the text and CSV formats.
@@ -24,7 +24,7 @@ func (c *CopyIn) takeLines(data []byte, last bool) (used int, err error) {
 	c.valid = utf8.Valid(data[:bytes.LastIndexByte(data, '\n')+1])
 	for used < len(data) && !c.ended {
 		rest := data[used:]
-		var end int // of the line
+		var end int
 		if csv {
 			end = c.endOfRecord(rest)
 		} else {
@@ -54,13 +54,12 @@ func (c *CopyIn) takeLines(data []byte, last bool) (used int, err error) {
 		}
 	}
 	if c.ended {
-		return len(data), nil // what follows the mark is not looked at
+		return len(data), nil // ignore input after the end-of-data marker
 	}
 	return used, nil
 }
 
-// endOfLine returns where a line of the text format ends, -1 if it is not whole. A newline behind
-// a backslash belongs to the value.
+// endOfLine returns the offset of the first unescaped newline, or -1.
 func endOfLine(data []byte) int {
 	for from := 0; ; {
 		i := bytes.IndexByte(data[from:], '\n')
@@ -75,8 +74,7 @@ func endOfLine(data []byte) int {
 	}
 }
 
-// endOfRecord returns where a line of CSV ends, -1 if it is not whole. Newlines within quotes
-// belong to values.
+// endOfRecord returns the offset of the first newline outside quotes, or -1.
 func (c *CopyIn) endOfRecord(data []byte) int {
 	end := bytes.IndexByte(data, '\n')
 	if end >= 0 && bytes.IndexByte(data[:end], c.opt.Quote) < 0 {
@@ -134,7 +132,7 @@ func (c *CopyIn) takeLine(line []byte, csv bool) error {
 		if csv {
 			null = null && (!p.quoted || f.forceNull) && !f.forceNotNull
 		} else {
-			null = p.quoted // splitText notes it there
+			null = p.quoted // splitText marks NULL this way
 		}
 		if null {
 			f.v.AppendNull()
@@ -160,7 +158,7 @@ func (c *CopyIn) checkHeader() error {
 	return nil
 }
 
-// splitText takes a line of the text format apart. A part that is NULL is marked as quoted.
+// splitText splits a line of the text format into c.parts, and marks NULL fields as quoted.
 func (c *CopyIn) splitText(line []byte) {
 	if len(c.fields) == 0 && len(line) == 0 {
 		c.parts = c.parts[:0]
@@ -192,15 +190,15 @@ func (c *CopyIn) split(line []byte) {
 	}
 }
 
-// joinEscaped puts parts together again that were cut at a delimiter behind a backslash, and marks
-// those that have backslashes.
+// joinEscaped rejoins fields that were split at an escaped delimiter, and marks fields that contain
+// backslashes.
 func (c *CopyIn) joinEscaped() {
 	out := c.parts[:0]
-	open := false // the part before goes on
+	open := false // the previous field continues
 	for _, p := range c.parts {
 		if open {
 			last := &out[len(out)-1]
-			last.text = last.text[:len(last.text)+1+len(p.text)] // they are parts of one line
+			last.text = last.text[:len(last.text)+1+len(p.text)] // both are slices of the same line
 		} else {
 			out = append(out, p)
 		}
@@ -211,7 +209,7 @@ func (c *CopyIn) joinEscaped() {
 	c.parts = out
 }
 
-// endsInEscape tells whether a backslash at the end of a text belongs to what follows it.
+// endsInEscape reports whether text ends with an odd number of backslashes.
 func endsInEscape(text []byte) bool {
 	n := 0
 	for n < len(text) && text[len(text)-1-n] == '\\' {
@@ -220,7 +218,7 @@ func endsInEscape(text []byte) bool {
 	return n%2 == 1
 }
 
-// unescape replaces what stands behind backslashes.
+// unescape decodes backslash escapes.
 func unescape(text []byte) []byte {
 	if bytes.IndexByte(text, '\\') < 0 {
 		return text
@@ -264,7 +262,7 @@ func unescape(text []byte) []byte {
 	return out
 }
 
-// digits reads a number of at most some digits.
+// digits parses up to most digits, and returns their count and value.
 func digits(text []byte, base, most int) (n int, v byte) {
 	for n < min(most, len(text)) {
 		at := bytes.IndexByte([]byte("0123456789abcdef")[:base], text[n]|0x20*boolByte(text[n] >= 'A'))
@@ -284,7 +282,7 @@ func boolByte(b bool) byte {
 	return 0
 }
 
-// splitCSV takes a line of CSV apart.
+// splitCSV splits a CSV record into c.parts.
 func (c *CopyIn) splitCSV(line []byte) error {
 	if bytes.IndexByte(line, c.opt.Quote) < 0 {
 		c.split(line)

@@ -13,8 +13,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// UnboundedType is the type that values of a column are converted to before their length is
-// checked: a conversion to varchar(n) or bit(n) would cut them.
+// UnboundedType returns a column type without its length limit. Values are cast to this type before
+// their length is checked, because a cast to varchar(n) or bit(n) would truncate them silently.
 func UnboundedType(t schema.Type) schema.Type {
 	switch t.ID {
 	case schema.TypeVarchar, schema.TypeChar, schema.TypeSymbol:
@@ -25,7 +25,7 @@ func UnboundedType(t schema.Type) schema.Type {
 	return t
 }
 
-// ParamType is the type of a parameter that is stored in a column.
+// ParamType returns the type of a parameter that is assigned to a column of type t.
 func ParamType(t schema.Type) schema.Type {
 	if array, ok := t.Array(); ok {
 		return array
@@ -34,7 +34,7 @@ func ParamType(t schema.Type) schema.Type {
 	return schema.Type{ID: t.ID, List: t.List}
 }
 
-// CheckAssignable refuses an expression whose values a column does not take without a CAST.
+// CheckAssignable fails unless there is an assignment cast from a type to the column.
 func CheckAssignable(f *schema.Field, from schema.Type, loc int) error {
 	if from.List && f.Type.List && from.More != f.Type.More {
 		return fn.ErrDimensions()
@@ -46,8 +46,8 @@ func CheckAssignable(f *schema.Field, from schema.Type, loc int) error {
 		WithHint("You will need to rewrite or cast the expression.").At(loc)
 }
 
-// Coerce turns values into those that a column keeps: converted as an assignment does, within
-// the column's length, and not NULL where it takes none. What comes in may be changed.
+// Coerce applies the assignment cast to a column's type, and enforces its length, precision and NOT
+// NULL. It may modify v.
 func Coerce(ctx *fn.Context, t *schema.Table, f *schema.Field, v *column.Vector) (*column.Vector, error) {
 	if to := UnboundedType(f.Type); v.Type != to {
 		out := &column.Vector{}
@@ -72,7 +72,7 @@ func Coerce(ctx *fn.Context, t *schema.Table, f *schema.Field, v *column.Vector)
 	return &own, checkLength(f, &own)
 }
 
-// InColumn says of which column an error is.
+// InColumn adds the column's name to an error that has no detail.
 func InColumn(err error, f *schema.Field) error {
 	e, ok := err.(*sqlerr.Error) //nolint:errorlint // annotating a wrapped error would drop its wrapper
 	if !ok || e.Detail != "" {
@@ -82,7 +82,8 @@ func InColumn(err error, f *schema.Field) error {
 	return own.WithDetail("Column %s.", f.Name)
 }
 
-// checkLength checks the length of texts. Blanks behind it are cut off, as PostgreSQL does.
+// checkLength enforces the length limit of a column. As in PostgreSQL, excess trailing spaces are
+// removed without an error.
 func checkLength(f *schema.Field, v *column.Vector) error {
 	limit := f.MaxLength
 	if f.Type.ID == schema.TypeVarchar || f.Type.ID == schema.TypeChar || f.Type.Elem().IsBits() {
@@ -122,7 +123,7 @@ func checkLength(f *schema.Field, v *column.Vector) error {
 	return nil
 }
 
-// checkBitLength refuses strings of bits that are too long, and of bit(n) those that are too short.
+// checkBitLength rejects bit strings that are too long or, for bit(n), too short.
 func checkBitLength(f *schema.Field, v *column.Vector) error {
 	for i := range v.N {
 		n := int32(len(v.Bytes(i)))
@@ -145,8 +146,7 @@ func lengthType(f *schema.Field, limit int) string {
 	return t.String()
 }
 
-// resize brings texts to the length of a column: longer ones end in blanks, shorter ones get
-// some in a char(n).
+// resize trims excess trailing spaces, and pads the values of a char(n) column.
 func resize(f *schema.Field, v *column.Vector, limit int) {
 	data, offsets := make([]byte, 0, len(v.Data)), make([]uint32, 1, len(v.Offsets))
 	for i := range len(v.Offsets) - 1 {
@@ -164,7 +164,7 @@ func resize(f *schema.Field, v *column.Vector, limit int) {
 	v.Data, v.Offsets = data, offsets
 }
 
-// DefaultValue returns what a column gets that a statement does not name.
+// DefaultValue returns the constant default of a column, or NULL if it has none.
 func DefaultValue(ctx *fn.Context, f *schema.Field) (column.Value, error) {
 	to := UnboundedType(f.Type)
 	if !f.HasDefault {
@@ -174,7 +174,7 @@ func DefaultValue(ctx *fn.Context, f *schema.Field) (column.Value, error) {
 	if err != nil {
 		return v, InColumn(err, f)
 	}
-	if to.List { // of a multi-value column the default is one element
+	if to.List { // the default of a multi-value column is a single element
 		elems := column.New(to.Elem(), 1)
 		elems.Append(v)
 		v = column.Value{Type: to, List: elems}
@@ -182,23 +182,23 @@ func DefaultValue(ctx *fn.Context, f *schema.Field) (column.Value, error) {
 	return v, nil
 }
 
-// NotNullError is the error for a NULL where a value must be.
+// NotNullError returns the error for a NULL in a NOT NULL column.
 func NotNullError(t *schema.Table, f *schema.Field) error {
 	return sqlerr.New(sqlerr.NotNullViolation, "null value in column %q of relation %q violates not-null constraint", f.Name, catalog.BaseName(t.Name)).On(ErrorFields(t, f.Name, ""))
 }
 
-// ErrorFields is what an error about a column or a constraint of a table tells programs.
+// ErrorFields returns the schema, table, column and constraint fields of an error response.
 func ErrorFields(t *schema.Table, column, constraint string) sqlerr.About {
 	space, name := schema.SplitSchema(t.Name)
 	return sqlerr.About{Schema: cmp.Or(space, schema.PublicSchema), Table: name, Column: column, Constraint: constraint}
 }
 
-// GeneratedInsertError refuses a value for a generated column of a new row.
+// GeneratedInsertError returns the error for inserting a value into a generated column.
 func GeneratedInsertError(f *schema.Field) error {
 	return sqlerr.New(sqlerr.GeneratedAlways, "cannot insert a non-DEFAULT value into column %q", f.Name).WithDetail("Column %q is a generated column.", f.Name)
 }
 
-// GeneratedUpdateError refuses another value for a generated column.
+// GeneratedUpdateError returns the error for updating a generated column.
 func GeneratedUpdateError(f *schema.Field) error {
 	return sqlerr.New(sqlerr.GeneratedAlways, "column %q can only be updated to DEFAULT", f.Name).WithDetail("Column %q is a generated column.", f.Name)
 }

@@ -17,23 +17,23 @@ import (
 	"github.com/alluviumdb/alluvium/query/rel"
 )
 
-// A FOREIGN KEY is looked after from both sides. Whoever writes rows looks for the rows that they refer
-// to, and holds these (held.go): the commit is refused if one of them has gone. Whoever takes such rows
-// away looks for rows that refer to them, and the log finds those that were committed in between, by
-// hashes of the keys that are referred to (referred.go).
+// A foreign key is enforced from both sides. A writer of referencing rows looks up the referenced
+// rows and adds them to its read set, so its commit fails if one has been deleted. A statement that
+// deletes referenced keys searches for referencing rows, and the controllers use key hashes to
+// detect those committed since. Package dml implements that side.
 
-// ForeignKeyViolation is the SQLSTATE of both sides.
+// ForeignKeyViolation is the SQLSTATE for a violation from either side.
 const ForeignKeyViolation = "23503"
 
-// ForeignKeyChecker are the rows of other tables that new rows of a statement refer to: KeyChecker has the columns,
-// one key for each constraint.
+// ForeignKeyChecker collects and checks the foreign key values of new rows. The embedded KeyChecker
+// has one key for each constraint.
 type ForeignKeyChecker struct {
 	KeyChecker
 	of []schema.ForeignKey
 }
 
-// NewForeignKeyChecker returns nil for a table without foreign keys. An UPDATE that sets some columns needs only
-// the constraints with one of them; nil are all.
+// NewForeignKeyChecker returns a checker for the foreign keys that involve a column in set, or for
+// all if set is nil. It returns nil if there is no such key.
 func NewForeignKeyChecker(env *stmt.Env, r *stmt.Execution, t *schema.Table, set []string) *ForeignKeyChecker {
 	var k *ForeignKeyChecker
 	for _, f := range t.Schema.ForeignKeys {
@@ -49,15 +49,16 @@ func NewForeignKeyChecker(env *stmt.Env, r *stmt.Execution, t *schema.Table, set
 	return k
 }
 
-// KeyRows are the different values that the rows of a statement have in some columns.
+// KeyRows are the distinct values of a key among the rows of a statement.
 type KeyRows struct {
-	Cols    []*column.Vector // of the types of the table that is referred to
+	Cols    []*column.Vector // with the types of the referenced columns
 	N       int
-	First   []int    // for each the first row that has it
-	Encoded []string // which tell them apart
+	First   []int    // the first row with each value
+	Encoded []string // the comparable encoding of each value
 }
 
-// DistinctKeys returns the values of columns that have no NULL, as the types of other columns.
+// DistinctKeys returns the distinct keys without NULL in cols, cast to the types of the named
+// columns of to.
 func DistinctKeys(ctx *fn.Context, cols []*column.Vector, n int, to *schema.Table, names []string) (*KeyRows, error) {
 	as, err := CastTo(ctx, cols, to, names)
 	if err != nil {
@@ -86,7 +87,7 @@ func DistinctKeys(ctx *fn.Context, cols []*column.Vector, n int, to *schema.Tabl
 	return out, nil
 }
 
-// CastTo returns vectors as the types that some columns of a table have.
+// CastTo casts vectors to the types of the named columns of t.
 func CastTo(ctx *fn.Context, cols []*column.Vector, t *schema.Table, names []string) ([]*column.Vector, error) {
 	out := slices.Clone(cols)
 	for i, v := range cols {
@@ -102,8 +103,9 @@ func CastTo(ctx *fn.Context, cols []*column.Vector, t *schema.Table, names []str
 	return out, nil
 }
 
-// Check refuses rows that refer to none, holds the rows that they refer to, and returns what the commit has
-// to tell. own are the unique keys of the same rows, nil for none: they may refer to each other.
+// Check rejects rows whose referenced row does not exist. It returns the hashes and the referenced
+// rows for the commit to validate. own has the unique keys of the same rows, which may reference
+// each other. k and own may be nil.
 func (k *ForeignKeyChecker) Check(env *stmt.Env, r *stmt.Execution, own *KeyChecker) (*pb.KeyWrites, txn.ReadSet, error) {
 	if k == nil || k.rows.N == 0 {
 		return nil, nil, nil
@@ -146,13 +148,13 @@ func (k *ForeignKeyChecker) Check(env *stmt.Env, r *stmt.Execution, own *KeyChec
 	return claim, held, nil
 }
 
-// ReferenceHash is by which the log knows that a row refers to a key.
+// ReferenceHash returns the hash by which the controllers match a new reference with a deleted key.
 func ReferenceHash(f *schema.ForeignKey, text string) uint64 {
 	return xxhash.Sum64String(f.Name + "\x00" + text)
 }
 
-// markPendingKeys notes which values are keys of rows that the transaction has gathered for a table, or that the
-// statement brings itself.
+// markPendingKeys sets found for the keys that are in the write buffer or among the statement's own
+// rows.
 func markPendingKeys(env *stmt.Env, t *schema.Table, columns []string, values *KeyRows, found []bool, own *KeyChecker) {
 	prefix := KeyPrefixOf(t, columns)
 	here := map[string]struct{}{}
@@ -165,7 +167,6 @@ func markPendingKeys(env *stmt.Env, t *schema.Table, columns []string, values *K
 	}
 }
 
-// referencedTable returns the table that a foreign key refers to.
 func referencedTable(ctx context.Context, env *stmt.Env, of *schema.Table, f *schema.ForeignKey) (*schema.Table, error) {
 	if f.Table == "" {
 		return of, nil

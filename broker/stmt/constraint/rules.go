@@ -1,3 +1,6 @@
+// Package constraint enforces the rules of a table on batches of rows: assignment casts, NOT NULL,
+// defaults, generated columns, CHECK, unique keys and foreign keys. Package dml applies it to new
+// rows, and package define to existing ones.
 package constraint
 
 import (
@@ -22,17 +25,18 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// Rules are what a table says of rows that are written to it: defaults that are computed, and
-// CHECK constraints. They are read once per definition and shared by all sessions.
+// Rules are the compiled defaults, generated columns, CHECK constraints and unique indexes of a
+// table. They are immutable and shared by sessions. A nil *Rules has no rules.
 type Rules struct {
-	catalog  uint64              // version by which names were resolved
-	path     string              // and the search path: by another one a default may call somebody else's function
+	catalog  uint64              // catalog version at compile time
+	path     string              // search path at compile time; another path can resolve to other functions
 	defaults map[int]*plan.Query // by field
 	checks   []RowCheck
 	// Generated are the expressions of generated columns, by field.
 	Generated map[int]*RowExpr
-	keys      map[string]*IndexKey // of unique indexes by their names
-	// policy is what the policies of one session ask of a row, nil for nothing. Rules with one are not shared.
+	keys      map[string]*IndexKey // unique indexes by name
+	// policy is the WITH CHECK condition of one session, or nil. Rules with a policy are not
+	// shared.
 	policy *plan.Query
 }
 
@@ -45,7 +49,7 @@ type RowCheck struct {
 // RowExpr is an expression over a row.
 type RowExpr struct {
 	Expr   plan.Expr
-	Fields []int // of the columns that expr refers to
+	Fields []int // the table field for each input of Expr
 	// Mutable names a function of the expression that is not immutable, or is "". Only CompileRowExpr
 	// sets it.
 	Mutable string
@@ -66,7 +70,7 @@ func (x *RowExpr) eval(ctx *fn.Context, rows *column.Batch) (*column.Vector, err
 	return p.Eval(ctx, in, nil)
 }
 
-// RulesOf returns the rules of a table, nil for none.
+// RulesOf returns the cached or newly compiled rules of a table, or nil if it has none.
 func RulesOf(ctx context.Context, env *stmt.Env, t *schema.Table) (*Rules, error) {
 	if !hasRules(t.Schema) {
 		return nil, nil
@@ -94,6 +98,7 @@ func hasRules(s *schema.Schema) bool {
 	return len(s.Checks)+len(s.UniqueIndexes) > 0
 }
 
+// CompileRules compiles the stored expressions of a table, bypassing the cache.
 func CompileRules(ctx context.Context, env *stmt.Env, t *schema.Table) (*Rules, error) {
 	r := &Rules{defaults: map[int]*plan.Query{}}
 	for i := range t.Schema.Fields {
@@ -180,7 +185,7 @@ func (r *Rules) Generate(ctx *fn.Context, t *schema.Table, rows *column.Batch) e
 	}
 	for i, x := range r.Generated {
 		v, err := x.eval(ctx, rows)
-		if err == nil && slices.Contains(rows.Cols, v) { // the expression is a column: each of them grows by itself
+		if err == nil && slices.Contains(rows.Cols, v) { // copy a bare column reference, because each vector is appended to separately
 			own := column.New(v.Type, v.N)
 			own.Extend(v)
 			v = own
@@ -195,7 +200,7 @@ func (r *Rules) Generate(ctx *fn.Context, t *schema.Table, rows *column.Batch) e
 	return nil
 }
 
-// onlyExpression returns what a query without FROM computes.
+// onlyExpression returns the single output of a query without FROM.
 func onlyExpression(n plan.Node) (plan.Expr, error) {
 	if p, ok := n.(*plan.Project); ok && len(p.Exprs) == 1 {
 		v, one := p.Input.(*plan.Values)
@@ -207,7 +212,7 @@ func onlyExpression(n plan.Node) (plan.Expr, error) {
 	return nil, sqlerr.Unsupported("a DEFAULT that is not a simple expression")
 }
 
-// CompileCheck reads a CHECK constraint.
+// CompileCheck compiles a CHECK constraint.
 func CompileCheck(ctx context.Context, env *stmt.Env, t *schema.Table, c schema.Check) (*RowCheck, error) {
 	x, err := CompileRowExpr(ctx, env, t, c.Expression, "a CHECK constraint")
 	if err != nil {
@@ -219,14 +224,15 @@ func CompileCheck(ctx context.Context, env *stmt.Env, t *schema.Table, c schema.
 	return &RowCheck{name: c.Name, RowExpr: *x}, nil
 }
 
-// CompileRowExpr plans an expression as an output column of the table. what is its place in errors.
+// CompileRowExpr compiles an expression over the columns of t. what describes the expression in
+// errors.
 func CompileRowExpr(ctx context.Context, env *stmt.Env, t *schema.Table, text, what string) (*RowExpr, error) {
 	const table = "t"
 	parsed, err := selectExpression(text, sql.From(sql.Table("", table, "")))
 	if err != nil {
 		return nil, err
 	}
-	numbered, own := *t, *t.Schema // before a table is made, its columns have no ids
+	numbered, own := *t, *t.Schema // the columns of a new table have no IDs yet
 	numbered.Schema, own.Fields = &own, append([]schema.Field(nil), own.Fields...)
 	for i := range own.Fields {
 		own.Fields[i].ID = uint32(i + 1)
@@ -248,7 +254,7 @@ func CompileRowExpr(ctx context.Context, env *stmt.Env, t *schema.Table, text, w
 	return x, nil
 }
 
-// rowExprOf returns the only output of a leaf; place finds the column of the table that has an id.
+// rowExprOf extracts the single output of a leaf. place maps a column ID to a field index.
 func rowExprOf(root plan.Node, what, text string, place func(id uint32) int) (*RowExpr, error) {
 	leaf, ok := root.(*plan.Leaf)
 	if !ok || leaf.Aggregate || len(leaf.Joins) > 0 || len(leaf.Output) != 1 {
@@ -264,7 +270,8 @@ func rowExprOf(root plan.Node, what, text string, place func(id uint32) int) (*R
 	return out, nil
 }
 
-// EvalDefault computes the default of field i for n rows. ok is false for one without such a default.
+// EvalDefault evaluates the default expression of field i for n rows. ok is false if the field has
+// none.
 func (r *Rules) EvalDefault(ctx *fn.Context, i, n int) (v *column.Vector, ok bool, err error) {
 	if r == nil || r.defaults[i] == nil {
 		return nil, false, nil
@@ -285,7 +292,7 @@ func (r *Rules) EvalDefault(ctx *fn.Context, i, n int) (v *column.Vector, ok boo
 	return v, true, err
 }
 
-// Check refuses rows that make a condition false.
+// Check rejects rows that violate a row policy or a CHECK constraint.
 func (r *Rules) Check(ctx *fn.Context, t *schema.Table, rows *column.Batch) error {
 	if r == nil {
 		return nil
@@ -327,7 +334,8 @@ func rowText(ctx *fn.Context, rows *column.Batch, row int) string {
 	return strings.Join(parts, ", ")
 }
 
-// RulesWithPolicies returns the rules of a table with what its policies ask of rows that a statement writes.
+// RulesWithPolicies is like RulesOf, and adds the WITH CHECK conditions of the session's row
+// policies.
 func RulesWithPolicies(ctx context.Context, env *stmt.Env, p *stmt.Prepared, t *schema.Table, command access.Privileges) (*Rules, error) {
 	shared, err := RulesOf(ctx, env, t)
 	o, ok := env.Catalog().Protected(catalog.OID(t.ID))
@@ -347,7 +355,7 @@ func RulesWithPolicies(ctx context.Context, env *stmt.Env, p *stmt.Prepared, t *
 	return &own, err
 }
 
-// checkPolicy refuses rows for which the policies of a table are not true.
+// checkPolicy rejects rows that do not satisfy the row policies.
 func checkPolicy(ctx *fn.Context, policy *plan.Query, t *schema.Table, rows *column.Batch) error {
 	root, err := policy.Bind(ctx, nil)
 	if err != nil {

@@ -17,40 +17,41 @@ import (
 	"github.com/alluviumdb/alluvium/query/rel"
 )
 
-// A table may have unique keys: PRIMARY KEY, UNIQUE, unique indexes. A statement looks for the keys of
-// its rows in the table before it writes them (keylookup.go). The log then finds what was committed
-// in between, by hashes of the keys (pb.KeyWrites), and the statement looks again.
+// Unique keys are enforced optimistically. A statement looks up the keys of its rows before it
+// writes them, and its commit lists their hashes (pb.KeyWrites). The controllers reject the commit
+// if another one has added the same hash since the lookup.
 
-// KeyChecker are the keys of rows that a statement writes to a table with unique keys.
+// KeyChecker collects the unique keys of the rows that a statement writes, and checks them. It must
+// be released.
 type KeyChecker struct {
 	table *schema.Table
 	Keys  []UniqueKey
-	cols  []int         // the fields that are in some key
-	rows  *column.Batch // these columns
-	// session and ctx compute the values of unique indexes.
+	cols  []int         // fields that are part of some key
+	rows  *column.Batch // the values of cols
+	// env and ctx evaluate index expressions.
 	env *stmt.Env
 	ctx *fn.Context
-	// Written is how many rows of the table were committed before the statement looked at
-	// anything: all of its queries see these at least.
+	// Written is the table's committed row count before the statement's first read. All its queries
+	// see at least these rows.
 	Written uint64
-	// Checked are keys that were looked for already. Of the rows behind the first fresh ones, rows that
-	// they replace have had them.
+	// Checked names the keys that ON CONFLICT has already looked up. For these keys, only the first
+	// Fresh rows have new values; later rows keep the key of the row they replace.
 	Checked  []string
 	Fresh    int
 	memory   *resource.Account
-	reserved int64 // of it, in bytes
+	reserved int64 // bytes charged to memory
 }
 
-// UniqueKey is one by which no two rows are alike.
+// UniqueKey is a unique constraint with its values in the new rows.
 type UniqueKey struct {
 	schema.Unique
-	cols   []*column.Vector    // its columns, of KeyChecker.rows
-	prefix string              // of what tells its values from those of other keys
-	index  *schema.UniqueIndex // whose values cols has then, nil for a key of columns
+	cols   []*column.Vector
+	prefix string              // distinguishes its encoded values from those of other keys
+	index  *schema.UniqueIndex // nil for a key on plain columns
 }
 
-// NewKeyChecker returns nil for a table without unique keys. An UPDATE that sets some columns needs only
-// the keys with one of them; nil are all.
+// NewKeyChecker returns a checker for the unique keys that involve a column in set, or for all if
+// set is nil. It returns nil if there is no such key.
 func NewKeyChecker(env *stmt.Env, r *stmt.Execution, t *schema.Table, set []string) *KeyChecker {
 	all := t.Keys()
 	if len(all)+len(t.Schema.UniqueIndexes) == 0 {
@@ -75,6 +76,7 @@ func NewKeyChecker(env *stmt.Env, r *stmt.Execution, t *schema.Table, set []stri
 	return k
 }
 
+// AddKey adds a key on plain columns. It must be called before Add.
 func (k *KeyChecker) AddKey(u schema.Unique) {
 	key := UniqueKey{Unique: u, prefix: keyPrefix(k.table, u.Name)}
 	for _, name := range u.Columns {
@@ -90,10 +92,10 @@ func (k *KeyChecker) AddKey(u schema.Unique) {
 	k.Keys = append(k.Keys, key)
 }
 
-// keyBytes is about what is held for a key beside its texts, which are there twice.
+// keyBytes estimates the fixed memory per key. Strings are charged separately, twice.
 const keyBytes = 100
 
-// Add notes the keys of rows with the columns of the table.
+// Add collects the keys of rows that have the columns of the table.
 func (k *KeyChecker) Add(b *column.Batch) error {
 	n := keyBytes * int64(b.N*len(k.Keys))
 	for _, c := range k.cols {
@@ -116,7 +118,7 @@ func (k *KeyChecker) Add(b *column.Batch) error {
 	return nil
 }
 
-// Reserve counts memory that is held until the rows are written.
+// Reserve charges n bytes to the statement until Release.
 func (k *KeyChecker) Reserve(n int64) error {
 	if err := k.memory.Take(n); err != nil {
 		return err
@@ -125,7 +127,7 @@ func (k *KeyChecker) Reserve(n int64) error {
 	return nil
 }
 
-// Release gives the memory back; nil is fine.
+// Release returns the reserved memory. k may be nil.
 func (k *KeyChecker) Release() {
 	if k != nil {
 		k.memory.Give(k.reserved)
@@ -133,7 +135,7 @@ func (k *KeyChecker) Release() {
 	}
 }
 
-// keyPrefix is what the values of a unique key begin with where they are among those of others.
+// keyPrefix returns the prefix of a key's encoded values, which is empty for the primary key.
 func keyPrefix(t *schema.Table, name string) string {
 	if t.Config.UniqueKey && name == schema.PrimaryKeyName(t.Name) {
 		return ""
@@ -141,7 +143,7 @@ func keyPrefix(t *schema.Table, name string) string {
 	return name + "\x00"
 }
 
-// KeyPrefixOf is keyPrefix for the key with some columns.
+// KeyPrefixOf returns the prefix of the encoded values of the unique key on columns.
 func KeyPrefixOf(t *schema.Table, columns []string) string {
 	for _, u := range t.Keys() {
 		if slices.Equal(u.Columns, columns) {
@@ -151,7 +153,7 @@ func KeyPrefixOf(t *schema.Table, columns []string) string {
 	return ""
 }
 
-// CheckNotNull refuses rows that lack a part of their primary key.
+// CheckNotNull rejects NULL in a primary key column.
 func (k *KeyChecker) CheckNotNull() error {
 	for i := range k.Keys {
 		if k.Keys[i].prefix != "" {
@@ -168,8 +170,8 @@ func (k *KeyChecker) CheckNotNull() error {
 	return nil
 }
 
-// encode appends what tells the key of a row from others, of this key or another one. ok is false for a
-// row that is like none, since a part of it is NULL.
+// encode appends the prefixed encoding of a row's key. ok is false if the key has a NULL, and
+// therefore cannot conflict.
 func (k *KeyChecker) encode(dst []byte, key *UniqueKey, row int) (_ []byte, ok bool) {
 	for _, v := range key.cols {
 		if v.IsNull(row) {
@@ -179,8 +181,8 @@ func (k *KeyChecker) encode(dst []byte, key *UniqueKey, row int) (_ []byte, ok b
 	return rel.AppendRowKey(append(dst, key.prefix...), key.cols, row), true
 }
 
-// EachDuplicate calls f with each row that has a key of an earlier one. Rows that left has, or for which f
-// returns nil, are as if they were not there.
+// EachDuplicate calls f for each row that repeats a key of an earlier row. Duplicates, and rows for
+// which left returns true, do not count as earlier rows. left may be nil.
 func (k *KeyChecker) EachDuplicate(left func(row int) bool, f func(key *UniqueKey, row int) error) error {
 	seen := make(map[string]struct{}, k.rows.N)
 	var buf []byte
@@ -227,7 +229,7 @@ func (k *KeyChecker) each(f func(key *UniqueKey, row int, text []byte)) {
 	}
 }
 
-// KeyWrites is what the commit of the rows has to tell.
+// KeyWrites returns the key hashes for the commit to validate.
 func (k *KeyChecker) KeyWrites() *pb.KeyWrites {
 	out := &pb.KeyWrites{Written: k.Written, Any: k.rows.N*len(k.Keys) > txn.MaxListedKeys}
 	if !out.Any {
@@ -242,7 +244,7 @@ func (k *KeyChecker) KeyWrites() *pb.KeyWrites {
 	return out
 }
 
-// DescribeKey names the values that a row has in some columns as error messages do.
+// DescribeKey formats a row's key for an error, such as "Key (a, b)=(1, 2)".
 func DescribeKey(ctx *fn.Context, columns []string, cols []*column.Vector, row int) string {
 	var names, values string
 	for i, v := range cols {
@@ -255,15 +257,14 @@ func DescribeKey(ctx *fn.Context, columns []string, cols []*column.Vector, row i
 	return "Key (" + names + ")=(" + values + ")"
 }
 
-// duplicateError is the error for a row whose key is there.
 func (k *KeyChecker) duplicateError(ctx *fn.Context, key *UniqueKey, row int) error {
 	return sqlerr.New(sqlerr.UniqueViolation, "duplicate key value violates unique constraint %q", key.Name).
 		WithDetail("%s already exists.", DescribeKey(ctx, key.Columns, key.cols, row)).On(ErrorFields(k.table, "", key.Name))
 }
 
-// Check refuses rows that have a key which is there, but for those that the statement takes away, and
-// returns what the commit has to tell.
-func (k *KeyChecker) Check(env *stmt.Env, r *stmt.Execution, gone *txn.RowSet) (*pb.KeyWrites, error) {
+// Check rejects duplicate keys, among the new rows or with stored rows that are not in deleted. It
+// returns the hashes for the commit to validate. k may be nil.
+func (k *KeyChecker) Check(env *stmt.Env, r *stmt.Execution, deleted *txn.RowSet) (*pb.KeyWrites, error) {
 	if k == nil || k.rows.N == 0 {
 		return nil, nil
 	}
@@ -279,7 +280,7 @@ func (k *KeyChecker) Check(env *stmt.Env, r *stmt.Execution, gone *txn.RowSet) (
 		if slices.Contains(k.Checked, key.Name) {
 			continue
 		}
-		if err := k.Find(env, r, key, gone, func(row int, _ []byte) error { return taken(key, row) }); err != nil {
+		if err := k.Find(env, r, key, deleted, func(row int, _ []byte) error { return taken(key, row) }); err != nil {
 			return nil, err
 		}
 	}
@@ -304,16 +305,16 @@ func (k *KeyChecker) Len() int { return k.rows.N }
 // keyMatch receives the number of a new row, and the segment of a stored row with the same key.
 type keyMatch func(row int, segment []byte) error
 
-// Find calls f with each row that has the key of one in the table. gone are rows that the statement
-// takes away, nil for none.
-func (k *KeyChecker) Find(env *stmt.Env, r *stmt.Execution, key *UniqueKey, gone *txn.RowSet, f keyMatch) error {
+// Find calls f for each new row whose key exists in the latest data. It ignores the stored rows in
+// deleted, which may be nil.
+func (k *KeyChecker) Find(env *stmt.Env, r *stmt.Execution, key *UniqueKey, deleted *txn.RowSet, f keyMatch) error {
 	defer env.ReadLatest(r)()
-	return k.FindVisible(env, r, key, gone, f)
+	return k.FindVisible(env, r, key, deleted, f)
 }
 
-// FindVisible is find among the rows that the statement sees.
-func (k *KeyChecker) FindVisible(env *stmt.Env, r *stmt.Execution, key *UniqueKey, gone *txn.RowSet, f keyMatch) error {
-	if env.Txn.BufferMayConflict(k.table, k.EachEncoded) { // else nobody need see them for this
+// FindVisible is like Find, but reads the statement's snapshot.
+func (k *KeyChecker) FindVisible(env *stmt.Env, r *stmt.Execution, key *UniqueKey, deleted *txn.RowSet, f keyMatch) error {
+	if env.Txn.BufferMayConflict(k.table, k.EachEncoded) { // flush only if a buffered row can match
 		if err := env.Txn.FlushWrites(r.Ctx); err != nil {
 			return err
 		}
@@ -326,7 +327,7 @@ func (k *KeyChecker) FindVisible(env *stmt.Env, r *stmt.Execution, key *UniqueKe
 		if version != nil {
 			env.Txn.NoteKeyRead(version)
 		}
-		if gone.Has(segment, row) {
+		if deleted.Has(segment, row) {
 			return nil
 		}
 		return f(place, segment)
@@ -355,6 +356,7 @@ func (k *KeyChecker) RequireInSnapshot(env *stmt.Env, r *stmt.Execution, rows ma
 	return nil
 }
 
+// ConcurrentUpdate returns the serialization failure for a row that changed after the snapshot.
 func ConcurrentUpdate() error {
 	return sqlerr.New(sqlerr.SerializationFailure, "could not serialize access due to concurrent update").WithHint("The transaction might succeed if retried.")
 }

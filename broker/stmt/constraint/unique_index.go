@@ -16,16 +16,17 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// Unique indexes of expressions and of some rows are unique keys whose values are computed: in rows that are
-// written here, and in those of the table by the query that looks for them. Rows that the index is not about have
-// NULL for a value, and so are like none.
+// A unique expression index or partial index is a unique key with computed values. The broker
+// computes them for new rows, and the lookup query computes them for stored rows. A row outside the
+// index predicate has a NULL key, so it never conflicts.
 
-// IndexKey is a unique index that is ready to be computed.
+// IndexKey holds the compiled expressions of a unique index.
 type IndexKey struct {
 	parts []RowExpr
 	where *RowExpr // nil for all rows
 }
 
+// CompileIndexKey compiles and type-checks the key expressions and the predicate of a unique index.
 func CompileIndexKey(ctx context.Context, env *stmt.Env, t *schema.Table, x *schema.UniqueIndex) (*IndexKey, error) {
 	out := &IndexKey{}
 	for _, part := range x.Parts {
@@ -54,7 +55,7 @@ func CompileIndexKey(ctx context.Context, env *stmt.Env, t *schema.Table, x *sch
 	return out, nil
 }
 
-// values appends the key's values of rows with the columns of the table.
+// values appends the key of each row to dst.
 func (k *IndexKey) values(ctx *fn.Context, rows *column.Batch, dst []*column.Vector) error {
 	var within *column.Vector
 	if k.where != nil {
@@ -79,12 +80,12 @@ func (k *IndexKey) values(ctx *fn.Context, rows *column.Batch, dst []*column.Vec
 	return nil
 }
 
-// addIndex adds the key of a unique index. Its values are computed when rows come.
+// addIndex adds a unique index, whose key values are computed as rows are added.
 func (k *KeyChecker) addIndex(x *schema.UniqueIndex) {
 	k.Keys = append(k.Keys, UniqueKey{Unique: schema.Unique{Name: x.Name, Columns: x.Parts, Index: true}, index: x, prefix: x.Name + "\x00"})
 }
 
-// compute adds the values that rows have for a unique index.
+// compute evaluates a unique index for new rows.
 func (k *KeyChecker) compute(key *UniqueKey, rows *column.Batch) error {
 	rules, err := RulesOf(k.ctx, k.env, k.table)
 	if err != nil {
@@ -103,7 +104,7 @@ func (k *KeyChecker) compute(key *UniqueKey, rows *column.Batch) error {
 	return k.Reserve(2 * (textBytes(key.cols) - before))
 }
 
-// textBytes is what the texts of columns take.
+// textBytes returns the size of the variable-length data in cols.
 func textBytes(cols []*column.Vector) (n int64) {
 	for _, v := range cols {
 		n += int64(len(v.Data))
@@ -111,7 +112,7 @@ func textBytes(cols []*column.Vector) (n int64) {
 	return n
 }
 
-// lookupByIndex is lookupBy for the values of a unique index.
+// lookupByIndex returns the lookup query for a unique index.
 func lookupByIndex(env *stmt.Env, r *stmt.Execution, t *schema.Table, key *UniqueKey) (*stmt.KeyLookup, error) {
 	id := "\x01" + key.Name
 	if l := env.CachedLookup(t, id); l != nil {
@@ -192,7 +193,8 @@ func ArbiterIndex(t *schema.Table, c *pg.InferClause) (*schema.UniqueIndex, erro
 	return nil, unproven
 }
 
-// SameByIndex are the conditions under which a row of target has the key of one of other.
+// SameByIndex returns the join conditions under which rows of target and other have the same index
+// key.
 func SameByIndex(t *schema.Table, x *schema.UniqueIndex, target, other string) ([]*pg.Node, error) {
 	var out []*pg.Node
 	for _, part := range x.Parts {

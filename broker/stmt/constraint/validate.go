@@ -15,7 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// ValidateUniqueIndex refuses a unique index by which two rows of a table are alike.
+// ValidateUniqueIndex fails if existing rows violate a new unique index.
 func ValidateUniqueIndex(env *stmt.Env, r *stmt.Execution, t *schema.Table, x *schema.UniqueIndex) error {
 	var b sql.Builder
 	parts, where, err := indexExpressions(&b, x)
@@ -25,8 +25,8 @@ func ValidateUniqueIndex(env *stmt.Env, r *stmt.Execution, t *schema.Table, x *s
 	return rejectDuplicates(env, r, b.Statement(duplicateKey(env, t, parts, where)), x.Name, x.Parts)
 }
 
-// ValidateForeignKey refuses a foreign key that a row of a table breaks, and holds the rows that others refer to. One with a
-// new column is looked at when that is filled.
+// ValidateForeignKey fails if an existing row violates a new foreign key, and adds the referenced
+// rows to held. A key on a new column is checked when the column is filled.
 func ValidateForeignKey(env *stmt.Env, r *stmt.Execution, t *schema.Table, f *schema.ForeignKey, held *txn.ReadSet) error {
 	to := cmp.Or(f.Table, t.Name)
 	var b sql.Builder
@@ -61,7 +61,7 @@ func ValidateForeignKey(env *stmt.Env, r *stmt.Execution, t *schema.Table, f *sc
 		WithDetail("%s is not present in table %q.", DescribeKey(r.FnCtx, f.Columns, orphan.Cols, 0), catalog.BaseName(to))
 }
 
-// addReferencedRows holds the rows that a query gives, of the table that a foreign key refers to.
+// addReferencedRows adds the rows that a query finds in the referenced table to held.
 func addReferencedRows(env *stmt.Env, r *stmt.Execution, t *schema.Table, f *schema.ForeignKey, query *sql.Statement, held *txn.ReadSet) error {
 	to, err := referencedTable(r.Ctx, env, t, f)
 	if err != nil {
@@ -77,8 +77,8 @@ func addReferencedRows(env *stmt.Env, r *stmt.Execution, t *schema.Table, f *sch
 	})
 }
 
-// ValidateUnique refuses a unique key that two rows of a table have. One with a new column is looked at when that
-// is filled.
+// ValidateUnique fails if existing rows violate a new unique key. A key on a new column is checked
+// when the column is filled.
 func ValidateUnique(env *stmt.Env, r *stmt.Execution, t *schema.Table, u schema.Unique) error {
 	key := make([]*pg.Node, len(u.Columns))
 	for i, k := range u.Columns {
@@ -107,9 +107,9 @@ func duplicateKey(env *stmt.Env, t *schema.Table, key []*pg.Node, where *pg.Node
 // rejectDuplicates rejects a unique index if its duplicateKey query returns a row. names label the key's
 // values in the error.
 func rejectDuplicates(env *stmt.Env, r *stmt.Execution, duplicates *sql.Statement, index string, names []string) error {
-	twin, err := env.FirstRow(r, duplicates)
-	if err != nil || twin == nil {
+	duplicate, err := env.FirstRow(r, duplicates)
+	if err != nil || duplicate == nil {
 		return err
 	}
-	return sqlerr.New(sqlerr.UniqueViolation, "could not create unique index %q", index).WithDetail("%s is duplicated.", DescribeKey(r.FnCtx, names, twin.Cols, 0))
+	return sqlerr.New(sqlerr.UniqueViolation, "could not create unique index %q", index).WithDetail("%s is duplicated.", DescribeKey(r.FnCtx, names, duplicate.Cols, 0))
 }

@@ -74,7 +74,7 @@ func alterTableOnce(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *st
 		}
 		return bindDefinition(ctx, env, t, k.Table)
 	})
-	unchanged := env.Txn.RequireUnchanged(k.Table) // before anybody looks at the rows
+	unchanged := env.Txn.RequireUnchanged(k.Table) // must precede every read of the table
 	if err == nil {
 		err = validateRows(ctx, env, k, t.Prove)
 	}
@@ -104,7 +104,7 @@ func alterTableOnce(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *st
 		return tag, err
 	}
 	cmds = append(append(cmds, dropUnusedSequences(env, k, t)...), lost...)
-	carryOut := func() error {
+	apply := func() error {
 		if rewrites || len(t.Numbered) > 0 {
 			return alterAndRewrite(ctx, env, r, k, t, cmds)
 		}
@@ -112,7 +112,7 @@ func alterTableOnce(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *st
 	}
 	switch {
 	case addsKeys:
-		return tag, addKeys(ctx, env, r, k.Table, unchanged, t, carryOut)
+		return tag, addKeys(ctx, env, r, k.Table, unchanged, t, apply)
 	case rewrites || len(t.Prove) > 0 && env.Txn.DefersCommit():
 		// A row that a transaction or a file load commits before this transaction was neither
 		// converted nor validated, so the log must reject this commit. A later transaction is
@@ -121,12 +121,12 @@ func alterTableOnce(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *st
 			if err := env.Txn.Apply(ctx, unchanged); err != nil {
 				return err
 			}
-			return carryOut()
+			return apply()
 		})
 	case len(t.Prove) == 0:
-		return tag, carryOut()
+		return tag, apply()
 	}
-	if err := carryOut(); err != nil {
+	if err := apply(); err != nil {
 		return tag, err
 	}
 	return tag, revalidateRows(ctx, env, r, k, t.Prove)
@@ -153,7 +153,8 @@ func checkSeesAllRows(ctx context.Context, env *stmt.Env, k *catalog.Known, verb
 		WithHint("To disable the policy for the table's owner, use ALTER TABLE NO FORCE ROW LEVEL SECURITY.")
 }
 
-// dropUnusedSequences drops the sequences of columns that do not take their values from them any more.
+// dropUnusedSequences returns commands that drop the sequences of dropped columns and of former
+// identity columns.
 func dropUnusedSequences(env *stmt.Env, k *catalog.Known, t *ddl.Table) (cmds []*pb.Command) {
 	for i := range k.Table.Schema.Fields {
 		f := &k.Table.Schema.Fields[i]
@@ -168,7 +169,7 @@ func dropUnusedSequences(env *stmt.Env, k *catalog.Known, t *ddl.Table) (cmds []
 	return cmds
 }
 
-// validateRows refuses a change that rows of the table break.
+// validateRows fails if an existing row violates a new CHECK or NOT NULL constraint.
 func validateRows(ctx context.Context, env *stmt.Env, k *catalog.Known, list []ddl.Proof) error {
 	for _, p := range list {
 		var b sql.Builder
@@ -194,8 +195,9 @@ func validateRows(ctx context.Context, env *stmt.Env, k *catalog.Known, list []d
 	return nil
 }
 
-// revalidateRows looks at rows that came before everybody knew of the change: since then none comes
-// that breaks it. If there are some, the change is taken back.
+// revalidateRows checks for rows that were committed between the first validation and the schema
+// change. Later rows cannot violate the constraints. If it finds one, it removes the new
+// constraints again.
 func revalidateRows(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *catalog.Known, list []ddl.Proof) error {
 	failed := validateRows(ctx, env, k, list)
 	now := env.Catalog().ByID(k.ID)
@@ -217,8 +219,8 @@ func revalidateRows(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *ca
 	return failed
 }
 
-// alterAndRewrite changes a table and writes its rows anew, with the defaults of new columns and
-// with other types, in one step.
+// alterAndRewrite changes a table and, in the same commit, rewrites its rows to fill new columns
+// and convert changed types.
 func alterAndRewrite(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *catalog.Known, t *ddl.Table, cmds []*pb.Command) error {
 	fill := func() error {
 		var b sql.Builder
@@ -277,7 +279,8 @@ func replaceColumns(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *ca
 	return remapIndexes(ctx, env, r, k.ID, t)
 }
 
-// withDependentDrops adds the drops of views that cannot be without the columns that go, or refuses.
+// withDependentDrops returns cmd, preceded by commands that drop the views and policies which need
+// a dropped column. Without CASCADE, such a dependent is an error.
 func withDependentDrops(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *catalog.Known, a *pg.AlterTableStmt, cmd *pb.Command) ([]*pb.Command, error) {
 	column, yes := "", false
 	for _, n := range a.Cmds {
@@ -286,7 +289,8 @@ func withDependentDrops(ctx context.Context, env *stmt.Env, r *stmt.Execution, k
 		}
 	}
 	policies, err := grant.DropColumnPolicies(env, r, k, a, yes)
-	// A policy of another table that reads the column lets nothing through afterwards, and says why.
+	// A policy on another table that reads the column is not dropped. It fails closed, with an
+	// error.
 	dependents := slices.DeleteFunc(env.Catalog().Dependents(k.ID), func(o *pb.SQLObject) bool { return o.Kind == access.KindPolicy })
 	if column == "" || len(dependents) == 0 || err != nil {
 		return append(policies, cmd), err

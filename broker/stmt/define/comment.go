@@ -17,7 +17,7 @@ import (
 
 func itoa(n uint32) string { return strconv.FormatUint(uint64(n), 10) }
 
-// setComment carries out COMMENT ON.
+// setComment executes COMMENT ON.
 func setComment(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
 	const tag = "COMMENT"
 	c := p.Parsed.Node.GetCommentStmt()
@@ -41,8 +41,8 @@ func setComment(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.P
 	return tag, object.Put(ctx, env, r, next, catalog.Definition{Table: about, Column: column, Text: c.Comment}, sqlerr.SerializationFailure)
 }
 
-// commentTarget returns what a comment is about: the id of a table or object, 0 for what keeps
-// none, and that of a column.
+// commentTarget returns the IDs of the object and the column of COMMENT ON. about is 0 if comments
+// on the object are not stored.
 func commentTarget(ctx context.Context, env *stmt.Env, c *pg.CommentStmt) (about, column uint32, err error) {
 	parts := syntax.NameParts(c.Object)
 	switch c.Objtype {

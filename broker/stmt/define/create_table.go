@@ -16,7 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// createTable carries out CREATE TABLE.
+// createTable executes CREATE TABLE.
 func createTable(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
 	const tag = "CREATE TABLE"
 	c := p.Parsed.Node.GetCreateStmt()
@@ -51,8 +51,8 @@ func createTable(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.
 	return tag, createWithSequences(ctx, env, r, t, at)
 }
 
-// addTable makes a table. In a block it is there at once, since rows may be written to it,
-// but under a name that nobody asks for: the end of the transaction gives it its own.
+// addTable creates a table. In a transaction the table must exist immediately to accept writes, so
+// it is created under a hidden name and renamed by the commit.
 func addTable(ctx context.Context, env *stmt.Env, r *stmt.Execution, t *ddl.Table, at object.Name) error {
 	if env.Txn.DefersCommit() {
 		return addPendingTable(ctx, env, r, t, at, nil)
@@ -65,8 +65,8 @@ func addTable(ctx context.Context, env *stmt.Env, r *stmt.Execution, t *ddl.Tabl
 	return object.Apply(ctx, env, r, sqlerr.DuplicateTable, ddl.CreateTableCommand(tab))
 }
 
-// addPendingTable is addTable in a transaction. keyed, if not nil, is a table that the rows are made of: the new one gets
-// its key unless it names another, whether or not the session may give keys.
+// addPendingTable is addTable in a transaction. If keyed is not nil, the new table inherits its
+// encryption key unless it names another. Inheriting a key needs no privilege.
 func addPendingTable(ctx context.Context, env *stmt.Env, r *stmt.Execution, t *ddl.Table, at object.Name, keyed *schema.Table) error {
 	object.ReportNotices(r, t)
 	hidden := at.Raw + "~" + txn.RandomText()
@@ -120,7 +120,6 @@ func tableOf(t *ddl.Table) (*pb.Table, error) {
 	return &pb.Table{Name: t.Schema.Name, Type: string(t.Type), SchemaJson: schemaJSON, ConfigJson: configJSON}, err
 }
 
-// renameTable gives a table another raw name.
 func renameTable(ctx context.Context, env *stmt.Env, r *stmt.Execution, id, version uint32, raw string) error {
 	return object.Apply(ctx, env, r, sqlerr.DuplicateTable, ddl.RenameTableCommand(id, version, raw))
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// createAs carries out CREATE TABLE … AS.
+// createAs executes CREATE TABLE … AS.
 func createAs(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
 	c := p.Parsed.Node.GetCreateTableAsStmt()
 	if c.Objtype == pg.ObjectType_OBJECT_MATVIEW {
@@ -27,7 +27,7 @@ func createAs(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Pre
 	return createFromQuery(ctx, env, r, c.Into, c.IfNotExists, p.Parsed.Inner(c.Query, "as"))
 }
 
-// selectInto carries out SELECT … INTO.
+// selectInto executes SELECT … INTO.
 func selectInto(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
 	sel := p.Parsed.Node.GetSelectStmt()
 	own := &pg.SelectStmt{}
@@ -38,7 +38,7 @@ func selectInto(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.P
 	return createFromQuery(ctx, env, r, sel.IntoClause, false, &parsed)
 }
 
-// createFromQuery makes a table with the columns and rows of a query: both, or neither.
+// createFromQuery atomically creates a table and fills it from a query.
 func createFromQuery(ctx context.Context, env *stmt.Env, r *stmt.Execution, into *pg.IntoClause, ifNot bool, query *sql.Statement) (string, error) {
 	q, err := env.Plan(ctx, query, nil, env.Settings.Parsed().KeepSubqueries)
 	if err != nil {

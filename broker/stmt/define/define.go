@@ -1,3 +1,6 @@
+// Package define executes DDL on tables, indexes, views, sequences, functions and schemas, as well
+// as TRUNCATE. It resolves names, validates or rewrites existing rows, and submits commands.
+// Package ddl is the pure translation from SQL to table definitions.
 package define
 
 import (
@@ -11,10 +14,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// Handler carries out a statement that changes definitions, and returns its tag.
+// Handler executes one kind of DDL statement and returns its command tag. DDL resolves names at
+// execution, so it has no plan.
 type Handler func(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error)
 
-// HandlerOf returns what carries out a statement, nil for one that defines nothing.
+// HandlerOf returns the handler of a statement, or nil if the statement is not DDL.
 func HandlerOf(n *pg.Node) Handler {
 	switch v := n.Node.(type) {
 	case *pg.Node_CreateStmt:
@@ -77,13 +81,13 @@ func HandlerOf(n *pg.Node) Handler {
 	return nil
 }
 
-// runDefinition carries out a statement that changes definitions.
+// Execute implements stmt.Statement.
 func (d Handler) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, _ []column.Value) error {
 	if env.Txn.Definer == nil {
 		return sqlerr.Unsupported("DDL on this server")
 	}
 	env.BeginWithRunner(ctx, r, p.Text(), false)
-	if wait := env.CatchUpFunc(r); wait != nil { // what others have defined
+	if wait := env.CatchUpFunc(r); wait != nil { // see DDL from other brokers
 		if err := wait(); err != nil {
 			return err
 		}

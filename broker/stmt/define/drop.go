@@ -21,7 +21,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// dropObjects carries out DROP: all that it names, or nothing.
+// dropObjects executes DROP.
 func dropObjects(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
 	d := p.Parsed.Node.GetDropStmt()
 	what := syntax.ObjectTypeName(d.RemoveType)
@@ -66,7 +66,7 @@ func dropObjects(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.
 	for _, name := range x.temporary {
 		env.Txn.Temps.Drop(name)
 	}
-	x.rollups = slices.DeleteFunc(x.rollups, func(d *catalog.Defined) bool { return x.seen[d.Rollup] }) // the table goes itself
+	x.rollups = slices.DeleteFunc(x.rollups, func(d *catalog.Defined) bool { return x.seen[d.Rollup] }) // the base table is dropped too
 	trees, err := rollupCommands(ctx, env, r, false, x.rollups...)
 	if err != nil {
 		return tag, err
@@ -74,16 +74,16 @@ func dropObjects(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.
 	return tag, object.Apply(ctx, env, r, ddl.DependentObjects, append(x.cmds, trees...)...)
 }
 
-// dropPlan gathers what a DROP does.
+// dropPlan collects the commands of a DROP and its cascades.
 type dropPlan struct {
 	env                *stmt.Env
 	r                  *stmt.Execution
 	cascade, missingOk bool // CASCADE, IF EXISTS
 	cmds               []*pb.Command
-	tables             []string // that go, by their raw names
+	tables             []string // raw names of the dropped tables
 	temporary          []string
 	seen               map[uint32]bool
-	rollups            []*catalog.Defined // whose trees segments need not keep any more
+	rollups            []*catalog.Defined // views whose star-trees are no longer needed
 }
 
 var relationKinds = map[pg.ObjectType]string{
@@ -144,7 +144,8 @@ func (x *dropPlan) table(id uint32, raw string, o *pb.SQLObject) error {
 	return nil
 }
 
-// dependents drops what cannot be without a table or an object, and returns it.
+// dependents drops and returns the objects that depend on an object. It fails without CASCADE, or
+// if there is a legal hold.
 func (x *dropPlan) dependents(id uint32, what string) ([]*pb.SQLObject, error) {
 	var list []*pb.SQLObject
 	for _, d := range x.env.Catalog().Dependents(id) {
@@ -235,7 +236,7 @@ func (x *dropPlan) index(ctx context.Context, name []string) error {
 		WithHint("To remove an index defined in the table config, use ALTER TABLE … SET (inverted = …).")
 }
 
-// references drops the foreign keys that refer to tables which go, or refuses to.
+// references drops the foreign keys that reference dropped tables, or fails without CASCADE.
 func (x *dropPlan) references() error {
 	edited := map[uint32]bool{}
 	for _, raw := range x.tables {
@@ -263,7 +264,8 @@ func (x *dropPlan) references() error {
 	return nil
 }
 
-// dropOwned carries out DROP OWNED. It takes an administrator: a role that could take itself out of policies would see more.
+// dropOwned executes DROP OWNED. It requires an administrator, because a role could otherwise
+// remove itself from the policies that restrict it.
 func dropOwned(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
 	const tag = "DROP OWNED"
 	n := p.Parsed.Node.GetDropOwnedStmt()
@@ -285,7 +287,7 @@ func dropOwned(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Pr
 		}
 	}
 	slices.Sort(owned)
-	for _, id := range slices.Backward(owned) { // what was made later may read what was there
+	for _, id := range slices.Backward(owned) { // newer objects can depend on older ones
 		if err := x.object(id); err != nil {
 			return tag, err
 		}
@@ -300,7 +302,7 @@ func dropOwned(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Pr
 	return tag, edits.Apply(ctx, r, append(cmds, x.cmds...)...)
 }
 
-// object drops what has an id, unless that goes with something else.
+// object drops an object by ID. Owned sequences are dropped with their table instead.
 func (x *dropPlan) object(id uint32) error {
 	o, k := x.env.Catalog().Object(id), x.env.Catalog().ByID(id)
 	switch {
@@ -315,7 +317,8 @@ func (x *dropPlan) object(id uint32) error {
 	return nil
 }
 
-// dropDependents returns the commands that drop dependent objects, or refuses to.
+// dropDependents returns the commands that drop dependent objects. It fails if there are any and
+// yes (CASCADE) is false.
 func dropDependents(env *stmt.Env, r *stmt.Execution, what string, dependents []*pb.SQLObject, yes bool) ([]*pb.Command, error) {
 	var cmds []*pb.Command
 	var names string
@@ -333,7 +336,8 @@ func dropDependents(env *stmt.Env, r *stmt.Execution, what string, dependents []
 		WithHint("Use DROP ... CASCADE to drop the dependent objects too.")
 }
 
-// dropView returns the commands that drop an object with the table that has its rows.
+// dropView returns the commands that drop an object and, for a materialized view, its storage
+// table.
 func dropView(env *stmt.Env, o *pb.SQLObject) []*pb.Command {
 	cmds := []*pb.Command{ddl.DropObject(o)}
 	if k := env.Catalog().ByID(o.Id); k != nil && k.Store != nil {

@@ -21,7 +21,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/window"
 )
 
-// createFunction carries out CREATE FUNCTION … LANGUAGE sql.
+// createFunction executes CREATE FUNCTION … LANGUAGE sql.
 func createFunction(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
 	const tag = "CREATE FUNCTION"
 	c := p.Parsed.Node.GetCreateFunctionStmt()
@@ -108,8 +108,8 @@ func functionDefinition(env *stmt.Env, c *pg.CreateFunctionStmt) (*catalog.Defin
 	return def, nil
 }
 
-// functionOptions reads what stands around the body. How volatile a function is follows from
-// the body, which takes its place.
+// functionOptions parses the options and the body of CREATE FUNCTION. Declared volatility is
+// ignored, because the body is inlined.
 func functionOptions(c *pg.CreateFunctionStmt, def *catalog.Definition) error {
 	language := ""
 	for _, n := range c.Options {
@@ -141,8 +141,7 @@ func functionOptions(c *pg.CreateFunctionStmt, def *catalog.Definition) error {
 	return nil
 }
 
-// validateFunction plans a call of a function, to find out whether it can be called: with all
-// arguments, and with none but those that it needs.
+// validateFunction plans a call with only the required arguments, and one with all arguments.
 func validateFunction(ctx context.Context, env *stmt.Env, f *plan.Function) error {
 	needed := slices.IndexFunc(f.Args, func(a plan.FunctionArg) bool { return a.Default != nil })
 	if needed >= 0 {
@@ -168,7 +167,7 @@ func planCall(ctx context.Context, env *stmt.Env, f *plan.Function, n int) error
 	return err
 }
 
-// oneFunction is a catalog that knows one function of users.
+// oneFunction is a catalog with a single user-defined function.
 type oneFunction struct {
 	plan.Catalog
 	f *plan.Function

@@ -32,12 +32,12 @@ func indexesOf(env *stmt.Env, table uint32) iter.Seq2[*pb.SQLObject, *ddl.Index]
 	}
 }
 
-// dropOrphanedIndexes returns the commands that drop the indexes of which a changed table has lost a column, and takes
-// their other columns out of its config.
+// dropOrphanedIndexes returns commands that drop the indexes on dropped columns, and removes these
+// indexes from t's config.
 func dropOrphanedIndexes(env *stmt.Env, k *catalog.Known, t *ddl.Table) (cmds []*pb.Command) {
 	all := maps.Collect(indexesOf(env, k.ID))
 	for o, x := range all {
-		if !x.Lost(t.Schema) || x.Lost(k.Table.Schema) { // only what this change takes away
+		if !x.Lost(t.Schema) || x.Lost(k.Table.Schema) { // ignore columns that were dropped earlier
 			continue
 		}
 		delete(all, o)
@@ -47,7 +47,7 @@ func dropOrphanedIndexes(env *stmt.Env, k *catalog.Known, t *ddl.Table) (cmds []
 	return cmds
 }
 
-// remapIndexes tells the indexes of a table of the columns that took the place of others.
+// remapIndexes updates index definitions with the IDs of rewritten columns.
 func remapIndexes(ctx context.Context, env *stmt.Env, r *stmt.Execution, table uint32, t *ddl.Table) error {
 	k := env.Catalog().ByID(table)
 	if k == nil || k.Table == nil {
@@ -84,7 +84,7 @@ func indexNamed(env *stmt.Env, schemaName, name string) *pb.SQLObject {
 	return nil
 }
 
-// createIndex carries out CREATE INDEX.
+// createIndex executes CREATE INDEX.
 func createIndex(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
 	const tag = "CREATE INDEX"
 	x := p.Parsed.Node.GetIndexStmt()
@@ -137,7 +137,7 @@ func createIndex(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.
 	if err != nil {
 		return tag, err
 	}
-	carryOut := func() error {
+	apply := func() error {
 		if cmd != nil {
 			if err := object.Apply(ctx, env, r, sqlerr.SerializationFailure, cmd); err != nil {
 				return err
@@ -146,15 +146,16 @@ func createIndex(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.
 		return object.Create(ctx, env, r, catalog.KindIndex, at, index, []uint32{k.ID}, sqlerr.DuplicateObject)
 	}
 	if !x.Unique {
-		return tag, carryOut()
+		return tag, apply()
 	}
 	if err := checkSeesAllRows(ctx, env, k, "CREATE UNIQUE INDEX"); err != nil {
 		return tag, err
 	}
-	return tag, addKeys(ctx, env, r, k.Table, env.Txn.RequireUnchanged(k.Table), t, carryOut)
+	return tag, addKeys(ctx, env, r, k.Table, env.Txn.RequireUnchanged(k.Table), t, apply)
 }
 
-// checkIndexExpressions refuses an index of what is no expression over a row.
+// checkIndexExpressions checks that the keys and the predicate of an index are expressions over one
+// row.
 func checkIndexExpressions(ctx context.Context, env *stmt.Env, k *catalog.Known, x *ddl.Index) error {
 	for _, part := range x.Parts {
 		e, err := constraint.CompileRowExpr(ctx, env, k.Table, part, "an index")
@@ -175,7 +176,7 @@ func checkIndexExpressions(ctx context.Context, env *stmt.Env, k *catalog.Known,
 	return err
 }
 
-// indexName makes up a name as PostgreSQL does.
+// indexName generates an index name as PostgreSQL does.
 func indexName(env *stmt.Env, k *catalog.Known, x *pg.IndexStmt) string {
 	_, name := schema.SplitSchema(k.Raw)
 	for _, n := range slices.Concat(x.IndexParams, x.IndexIncludingParams) {

@@ -15,7 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// newKeysIn returns the unique keys that a definition has and the table before it has not.
+// newKeysIn returns the unique keys that t adds to old.
 func newKeysIn(t *ddl.Table, old *schema.Table) []schema.Unique {
 	before := old.Keys()
 	return slices.DeleteFunc(slices.Clone(t.Keys()), func(u schema.Unique) bool {
@@ -23,9 +23,9 @@ func newKeysIn(t *ddl.Table, old *schema.Table) []schema.Unique {
 	})
 }
 
-// addKeys gives a table that may have rows further unique and foreign keys, if its rows allow it. unchanged is
-// the result of RequireUnchanged.
-func addKeys(ctx context.Context, env *stmt.Env, r *stmt.Execution, old *schema.Table, unchanged txn.Change, t *ddl.Table, carryOut func() error) error {
+// addKeys validates existing rows against new unique and foreign keys, and calls apply in the
+// same commit. unchanged is the result of Txn.RequireUnchanged.
+func addKeys(ctx context.Context, env *stmt.Env, r *stmt.Execution, old *schema.Table, unchanged txn.Change, t *ddl.Table, apply func() error) error {
 	return env.Txn.Atomically(ctx, func() error {
 		for _, u := range newKeysIn(t, old) {
 			if err := constraint.ValidateUnique(env, r, old, u); err != nil {
@@ -50,18 +50,19 @@ func addKeys(ctx context.Context, env *stmt.Env, r *stmt.Execution, old *schema.
 		if err := env.Txn.Apply(ctx, append(changes, unchanged)...); err != nil {
 			return err
 		}
-		return carryOut()
+		return apply()
 	})
 }
 
-// newIndexesIn returns the unique indexes that a definition has and the table before it has not.
+// newIndexesIn returns the unique indexes that t adds to old.
 func newIndexesIn(t *ddl.Table, old *schema.Table) []schema.UniqueIndex {
 	return slices.DeleteFunc(slices.Clone(t.Schema.UniqueIndexes), func(x schema.UniqueIndex) bool {
 		return slices.ContainsFunc(old.Schema.UniqueIndexes, func(o schema.UniqueIndex) bool { return o.Where == x.Where && slices.Equal(o.Parts, x.Parts) })
 	})
 }
 
-// resolveForeignKeys finds out what the new foreign keys of a table refer to. raw is the table's own name.
+// resolveForeignKeys resolves and authorizes the targets of a table's new foreign keys. raw is the
+// table's own name.
 func resolveForeignKeys(ctx context.Context, env *stmt.Env, t *ddl.Table, raw string) error {
 	for _, ref := range t.References {
 		f, loc := t.Foreign(ref.Name), int(ref.To.Location)
@@ -118,7 +119,7 @@ func matchKey(f *schema.ForeignKey, keys []schema.Unique, other, own *schema.Sch
 	return sqlerr.New(ddl.InvalidForeignKey, "there is no unique constraint matching given keys for referenced table %q", catalog.BaseName(other.Name))
 }
 
-// checkKeysRemain refuses the end of a key that foreign keys refer to.
+// checkKeysRemain rejects dropping a unique key that a foreign key references.
 func checkKeysRemain(env *stmt.Env, k *catalog.Known, t *ddl.Table) error {
 	keys := t.Keys()
 	return checkReferencedKeys(env, k, func(columns []string) bool {
@@ -126,7 +127,7 @@ func checkKeysRemain(env *stmt.Env, k *catalog.Known, t *ddl.Table) error {
 	})
 }
 
-// checkIndexUnreferenced refuses to drop a unique index that foreign keys refer to.
+// checkIndexUnreferenced rejects dropping a unique index that a foreign key needs.
 func checkIndexUnreferenced(env *stmt.Env, k *catalog.Known, index string) error {
 	if k.Table == nil {
 		return nil
@@ -146,7 +147,8 @@ func checkReferencedKeys(env *stmt.Env, k *catalog.Known, stays func(columns []s
 	return nil
 }
 
-// editReferencingKeys returns the commands that change the foreign keys which other tables have to a table.
+// editReferencingKeys returns commands that apply change to the foreign keys of other tables that
+// reference table raw.
 func editReferencingKeys(env *stmt.Env, r *stmt.Execution, raw string, change func(*schema.ForeignKey)) (cmds []*pb.Command, err error) {
 	seen := map[uint32]bool{}
 	for _, ref := range env.Catalog().Referring(raw) {

@@ -21,13 +21,13 @@ import (
 	"github.com/alluviumdb/alluvium/query/startree"
 )
 
-// Materialized views are of two kinds; broker/session/DESIGN.md says why.
+// There are two kinds of materialized views; broker/session/DESIGN.md gives the reasons.
 //
-//   - A rollup groups the rows of one table. Its segments keep the aggregations, in a
-//     star-tree each, and reading the view is asking its query: the answer is never stale.
-//   - All others have a table with their rows, which REFRESH writes anew.
+//   - A rollup aggregates one table. Each segment stores the aggregates in a star-tree, and reading
+//     the view runs its query, so it is never stale.
+//   - Any other view has a storage table, which REFRESH rewrites.
 
-// createMaterialized carries out CREATE MATERIALIZED VIEW.
+// createMaterialized executes CREATE MATERIALIZED VIEW.
 func createMaterialized(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, c *pg.CreateTableAsStmt) (string, error) {
 	const tag = "CREATE MATERIALIZED VIEW"
 	at, taken, err := object.ResolveUnusedName(ctx, env, r, c.Into.Rel, c.IfNotExists)
@@ -63,7 +63,7 @@ func createMaterialized(ctx context.Context, env *stmt.Env, r *stmt.Execution, p
 	return createStored(ctx, env, r, at, v, options)
 }
 
-// rollupOption takes the option refresh out of those of a materialized view.
+// rollupOption separates the refresh option from the other options of a materialized view.
 func rollupOption(list []*pg.Node) (kind string, others []*pg.Node, err error) {
 	for _, n := range list {
 		d := n.GetDefElem()
@@ -78,7 +78,7 @@ func rollupOption(list []*pg.Node) (kind string, others []*pg.Node, err error) {
 	return kind, others, nil
 }
 
-// createRollup makes a view that segments of a table answer.
+// createRollup creates a view that is backed by star-trees.
 func createRollup(ctx context.Context, env *stmt.Env, r *stmt.Execution, at object.Name, v *viewDefinition, tree *schema.StarTreeConfig) error {
 	put, err := ddl.PutObjectCommand(&pb.SQLObject{Kind: catalog.KindMaterialized, Name: at.Raw, Uses: object.Uses(v.def.Refs), Owner: env.Authz.User}, v.def)
 	if err != nil {
@@ -93,7 +93,7 @@ func createRollup(ctx context.Context, env *stmt.Env, r *stmt.Execution, at obje
 	return object.Apply(ctx, env, r, sqlerr.DuplicateTable, append(cmds, put)...)
 }
 
-// editHybrid returns the commands that change a table, of a hybrid one both halves.
+// editHybrid returns the commands that change a table, or both tables of a hybrid table.
 func editHybrid(env *stmt.Env, r *stmt.Execution, table uint32, change func(*ddl.Table) error) (cmds []*pb.Command, err error) {
 	k := env.Catalog().ByID(table)
 	if k == nil {
@@ -114,7 +114,7 @@ func editHybrid(env *stmt.Env, r *stmt.Execution, table uint32, change func(*ddl
 	return cmds, nil
 }
 
-// createStored makes a view whose rows are those of a table of its own: all of it, or nothing.
+// createStored atomically creates a view and its storage table, and fills the table.
 func createStored(ctx context.Context, env *stmt.Env, r *stmt.Execution, at object.Name, v *viewDefinition, options []*pg.Node) (tag string, err error) {
 	own := object.Name{Raw: at.Raw + "~" + txn.RandomText(), Schema: at.Schema}
 	_, own.Base = schema.SplitSchema(own.Raw)
@@ -155,8 +155,8 @@ func createStored(ctx context.Context, env *stmt.Env, r *stmt.Execution, at obje
 	return tag, err
 }
 
-// refreshMaterialized carries out REFRESH MATERIALIZED VIEW. Others read the rows of before until it is
-// done, whether or not CONCURRENTLY asks for that.
+// refreshMaterialized executes REFRESH MATERIALIZED VIEW. Other sessions read the old rows until it
+// commits, with or without CONCURRENTLY.
 func refreshMaterialized(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
 	const tag = "REFRESH MATERIALIZED VIEW"
 	n := p.Parsed.Node.GetRefreshMatViewStmt()
@@ -202,7 +202,7 @@ func refreshMaterialized(ctx context.Context, env *stmt.Env, r *stmt.Execution, 
 	return tag, refill(ctx, env, r, k.Store, d, n.SkipData, cmds)
 }
 
-// refill writes the rows of a view anew.
+// refill truncates and reloads a view's storage table in one commit.
 func refill(ctx context.Context, env *stmt.Env, r *stmt.Execution, store *schema.Table, d *catalog.Defined, none bool, cmds []*pb.Command) error {
 	if store == nil {
 		return sqlerr.New(sqlerr.InternalError, "materialized view %s has no storage table", d.Name)
@@ -228,7 +228,7 @@ func refill(ctx context.Context, env *stmt.Env, r *stmt.Execution, store *schema
 	})
 }
 
-// rollupTree returns the star-tree that a view needs, as its columns are called today.
+// rollupTree derives the star-tree of a view, with the current column names.
 func rollupTree(ctx context.Context, env *stmt.Env, d *catalog.Defined) (*schema.StarTreeConfig, error) {
 	q, err := env.AnalyzeQuery(ctx, d.Stmt, d.Catalog)
 	if err != nil {
@@ -238,8 +238,8 @@ func rollupTree(ctx context.Context, env *stmt.Env, d *catalog.Defined) (*schema
 	return tree, err
 }
 
-// rollupCommands has segments keep what views need, or not any more. Views of one table share
-// equal trees.
+// rollupCommands returns commands that add (keep) or remove the star-trees of views. A tree that
+// another view shares is not removed.
 func rollupCommands(ctx context.Context, env *stmt.Env, r *stmt.Execution, keep bool, views ...*catalog.Defined) ([]*pb.Command, error) {
 	var cmds []*pb.Command
 	for len(views) > 0 {
@@ -262,7 +262,7 @@ func rollupCommands(ctx context.Context, env *stmt.Env, r *stmt.Execution, keep 
 				trees = append(trees, tree)
 			case keep:
 				return nil, err
-			} // else the config has lost it with a column
+			} // otherwise the tree was already removed with a dropped column
 		}
 		views = slices.DeleteFunc(slices.Clone(views), func(d *catalog.Defined) bool { return d.Rollup == table })
 		some, err := editHybrid(env, r, table, func(t *ddl.Table) error {
@@ -290,7 +290,7 @@ func rollupCommands(ctx context.Context, env *stmt.Env, r *stmt.Execution, keep 
 	return cmds, nil
 }
 
-// RollupsOf names the materialized views whose aggregations answer a leaf, for EXPLAIN.
+// RollupsOf returns an EXPLAIN line for each materialized view whose star-tree can serve a leaf.
 func RollupsOf(ctx context.Context, env *stmt.Env, l *plan.Leaf) (lines []string) {
 	if on, _ := env.Settings.Get("star_tree"); on == "off" || !l.Aggregate {
 		return nil

@@ -19,7 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// renameObject carries out ALTER … RENAME.
+// renameObject executes ALTER … RENAME.
 func renameObject(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
 	n := p.Parsed.Node.GetRenameStmt()
 	tag := "ALTER " + syntax.ObjectTypeName(n.RenameType)
@@ -68,7 +68,6 @@ func renameObject(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt
 	return tag, object.Apply(ctx, env, r, sqlerr.SerializationFailure, append(others, cmd)...)
 }
 
-// renameConstraint gives a constraint another name.
 func renameConstraint(ctx context.Context, env *stmt.Env, r *stmt.Execution, n *pg.RenameStmt) error {
 	k, err := object.FindOrSkip(ctx, env, r, n.Relation, n.MissingOk)
 	if k == nil || err != nil {
@@ -85,8 +84,8 @@ func renameConstraint(ctx context.Context, env *stmt.Env, r *stmt.Execution, n *
 	})
 }
 
-// renameViewColumn gives a column of a view another name, which what depends on the view does
-// not know.
+// renameViewColumn renames a column of a view. It fails if the view has dependents, because their
+// SQL would keep the old name.
 func renameViewColumn(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *catalog.Known, n *pg.RenameStmt) error {
 	d, err := env.Catalog().Defined(k.ID)
 	if err != nil {
@@ -126,7 +125,7 @@ func renameViewColumn(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *
 	return object.Apply(ctx, env, r, sqlerr.SerializationFailure, store, put)
 }
 
-// moveToSchema carries out ALTER … SET SCHEMA.
+// moveToSchema executes ALTER … SET SCHEMA.
 func moveToSchema(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
 	n := p.Parsed.Node.GetAlterObjectSchemaStmt()
 	tag := "ALTER " + syntax.ObjectTypeName(n.ObjectType)
@@ -151,7 +150,7 @@ func moveToSchema(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt
 	return tag, renameRelation(ctx, env, r, k, at.Raw, name)
 }
 
-// renameRelation gives a table or view another raw name.
+// renameRelation renames a relation or moves it to another schema.
 func renameRelation(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *catalog.Known, raw, name string) error {
 	if err := schema.CheckTableName(raw); err != nil || strings.Contains(name, ".") {
 		return sqlerr.New(ddl.InvalidTableName, "invalid name %q: %v", name, err)
@@ -192,7 +191,7 @@ func renameIndex(ctx context.Context, env *stmt.Env, r *stmt.Execution, n *pg.Re
 	}
 	space, old := schema.SplitSchema(o.Name)
 	return env.Txn.Atomically(ctx, func() error {
-		if k := env.Catalog().ByID(o.Uses[0]); k != nil && k.Table != nil { // a unique one is a key of the table
+		if k := env.Catalog().ByID(o.Uses[0]); k != nil && k.Table != nil { // a unique index is also named in the table's schema
 			err := object.EditTable(ctx, env, r, k, func(t *ddl.Table) error { _, err := t.RenameConstraint(old, n.Newname); return err })
 			if err != nil {
 				return err

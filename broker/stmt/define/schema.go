@@ -14,7 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// createSchema carries out CREATE SCHEMA.
+// createSchema executes CREATE SCHEMA.
 func createSchema(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
 	const tag = "CREATE SCHEMA"
 	c := p.Parsed.Node.GetCreateSchemaStmt()

@@ -24,7 +24,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// createSequence carries out CREATE SEQUENCE.
+// createSequence executes CREATE SEQUENCE.
 func createSequence(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
 	const tag = "CREATE SEQUENCE"
 	c := p.Parsed.Node.GetCreateSeqStmt()
@@ -42,7 +42,7 @@ func createSequence(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *st
 	return tag, object.Create(ctx, env, r, catalog.KindSequence, at, catalog.Definition{Sequence: q}, ownerOf(q), sqlerr.DuplicateTable)
 }
 
-// ownerOf is the table that a sequence goes with.
+// ownerOf returns the OWNED BY table as a dependency list.
 func ownerOf(q *catalog.Sequence) []uint32 {
 	if q.Table == 0 {
 		return nil
@@ -50,7 +50,7 @@ func ownerOf(q *catalog.Sequence) []uint32 {
 	return []uint32{q.Table}
 }
 
-// alterSequence carries out ALTER SEQUENCE. Numbers that were drawn stay drawn.
+// alterSequence executes ALTER SEQUENCE. Values that brokers have cached are skipped.
 func alterSequence(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
 	const tag = "ALTER SEQUENCE"
 	a := p.Parsed.Node.GetAlterSeqStmt()
@@ -87,7 +87,7 @@ func changedSequence(ctx context.Context, env *stmt.Env, o *pb.SQLObject, option
 		if now.Version != o.Version {
 			return nil, txn.DDLError(api.ErrConflict, sqlerr.SerializationFailure)
 		}
-		next.Drawn = now.Drawn // refused when somebody draws more meanwhile
+		next.Drawn = now.Drawn // the command fails if more values are allocated in the meantime
 		if now.Drawn > 1 || def.Called {
 			def.Last, def.Called = def.LastOf(now.Drawn - 1)
 		}
@@ -97,7 +97,7 @@ func changedSequence(ctx context.Context, env *stmt.Env, o *pb.SQLObject, option
 		return nil, err
 	}
 	if *def == before {
-		def.Set++ // a new definition counts anew
+		def.Set++ // force a new definition, which resets the allocation counter
 	}
 	next.Uses = ownerOf(def)
 	return ddl.PutObjectCommand(next, catalog.Definition{Sequence: def})
@@ -192,7 +192,7 @@ func sequenceOptions(ctx context.Context, env *stmt.Env, q *catalog.Sequence, li
 	return nil
 }
 
-// ownSequence has a sequence go with a column; NONE ends that.
+// ownSequence applies OWNED BY.
 func ownSequence(ctx context.Context, env *stmt.Env, q *catalog.Sequence, name []string) error {
 	if len(name) == 1 && strings.EqualFold(name[0], "none") {
 		q.Table, q.Column = 0, 0
@@ -249,7 +249,7 @@ func nameSequences(ctx context.Context, env *stmt.Env, t *ddl.Table, at object.N
 	return nil
 }
 
-// createSequences makes the sequences of a table that is there.
+// createSequences creates the sequences of an existing table's new serial and identity columns.
 func createSequences(ctx context.Context, env *stmt.Env, r *stmt.Execution, t *ddl.Table, k *catalog.Known) error {
 	for _, n := range t.Numbered {
 		q := &catalog.Sequence{Type: n.Type.String(), Increment: 1, Cache: 1}
@@ -264,7 +264,6 @@ func createSequences(ctx context.Context, env *stmt.Env, r *stmt.Execution, t *d
 	return nil
 }
 
-// createWithSequences makes a table with its sequences.
 func createWithSequences(ctx context.Context, env *stmt.Env, r *stmt.Execution, t *ddl.Table, at object.Name) error {
 	if err := nameSequences(ctx, env, t, at); err != nil {
 		return err
@@ -287,7 +286,7 @@ func createWithSequences(ctx context.Context, env *stmt.Env, r *stmt.Execution, 
 	})
 }
 
-// boundsOf returns the least and the most value of a type.
+// boundsOf returns the range of an integer type.
 func boundsOf(t schema.Type) (least, most int64) {
 	switch t.ID {
 	case schema.TypeInt16:

@@ -34,7 +34,7 @@ func createTemporaryIndex(env *stmt.Env, r *stmt.Execution, k *catalog.Known, x 
 	return nil
 }
 
-// createTemporary carries out CREATE TEMPORARY TABLE.
+// createTemporary executes CREATE TEMPORARY TABLE.
 func createTemporary(ctx context.Context, env *stmt.Env, r *stmt.Execution, c *pg.CreateStmt, like func(*pg.RangeVar) (*schema.Table, error)) error {
 	if taken, err := tempNameTaken(env, r, c.Relation, c.IfNotExists); taken || err != nil {
 		return err
@@ -87,7 +87,7 @@ func makeTemporary(env *stmt.Env, t *ddl.Table, onCommit pg.OnCommitAction) erro
 	return nil
 }
 
-// renameTemporary carries out ALTER TABLE … RENAME for a temporary table.
+// renameTemporary executes ALTER TABLE … RENAME for a temporary table.
 func renameTemporary(env *stmt.Env, raw string, n *pg.RenameStmt) error {
 	x := env.Txn.Temps.Find(catalog.BaseName(raw))
 	t, err := ddl.Open(x.Table)
@@ -158,8 +158,8 @@ func alterTemporary(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *ca
 	return nil
 }
 
-// reshape returns the rows of a table with other columns: those that stay are told by their
-// ids, new ones have their default.
+// reshape converts a table's rows to new fields. Existing columns are matched by ID, and new ones
+// get their default.
 func reshape(env *stmt.Env, x *txn.TempTable, fields []schema.Field) ([]txn.TempBlock, error) {
 	next := txn.TempTable{Table: x.Table}
 	read := env.Txn.Temps.Rows(x)

@@ -22,11 +22,12 @@ import (
 // truncatePlan is a prepared TRUNCATE.
 type truncatePlan struct {
 	tables       []*schema.Table
-	catalogIndex uint64 // Session.knows when it was prepared
-	// restart tells that columns that number rows begin anew.
+	catalogIndex uint64 // Txn.CatalogIndex at prepare time
+	// restart is RESTART IDENTITY.
 	restart bool
 }
 
+// PrepareTruncate prepares TRUNCATE.
 func PrepareTruncate(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.TruncateStmt) error {
 	known := env.Txn.CatalogIndex()
 	var tables []*schema.Table
@@ -53,7 +54,7 @@ func PrepareTruncate(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg
 	return checkTruncatable(env, tables)
 }
 
-// Execute implements writing.
+// Execute implements stmt.Statement.
 func (t truncatePlan) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, _ []column.Value) error {
 	if err := env.ReprepareIfStale(ctx, p); err != nil {
 		return err
@@ -66,7 +67,7 @@ func (t truncatePlan) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execut
 			continue
 		}
 		c := txn.Change{Table: tab.ID, Truncate: true, CatalogIndex: t.catalogIndex}
-		if tab.Temporal() != nil { // nothing is true any more, and what was known stays
+		if tab.Temporal() != nil { // the table becomes empty but keeps its history
 			c.Rollback = api.BackToNothing
 		}
 		changes = append(changes, c)
@@ -85,13 +86,13 @@ func (t truncatePlan) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execut
 			}
 			return restartSequences(ctx, env, r, t.tables)
 		})
-		if sqlerr.Code(err) != sqlerr.SerializationFailure || env.Txn.DefersCommit() || attempt == stmt.MaxAttempts { // somebody drew numbers
+		if sqlerr.Code(err) != sqlerr.SerializationFailure || env.Txn.DefersCommit() || attempt == stmt.MaxAttempts { // a concurrent nextval causes a conflict
 			return err
 		}
 	}
 }
 
-// restartSequences has the sequences of tables' columns begin anew.
+// restartSequences restarts the sequences that the tables own.
 func restartSequences(ctx context.Context, env *stmt.Env, r *stmt.Execution, tables []*schema.Table) error {
 	restart := []*pg.Node{{Node: &pg.Node_DefElem{DefElem: &pg.DefElem{Defname: "restart", Location: -1}}}}
 	for _, t := range tables {
@@ -112,7 +113,7 @@ func restartSequences(ctx context.Context, env *stmt.Env, r *stmt.Execution, tab
 	return nil
 }
 
-// withReferencing adds the tables that refer to others of a list.
+// withReferencing adds all tables that directly or indirectly reference the given ones.
 func withReferencing(env *stmt.Env, tables []*schema.Table) []*schema.Table {
 	for i := 0; i < len(tables); i++ {
 		for _, ref := range env.Catalog().Referring(tables[i].Name) {
@@ -124,7 +125,7 @@ func withReferencing(env *stmt.Env, tables []*schema.Table) []*schema.Table {
 	return tables
 }
 
-// checkTruncatable refuses to empty a table that others refer to, unless they are emptied with it.
+// checkTruncatable rejects truncating a referenced table without its referencing tables.
 func checkTruncatable(env *stmt.Env, tables []*schema.Table) error {
 	for _, t := range tables {
 		for _, ref := range env.Catalog().Referring(t.Name) {

@@ -33,7 +33,7 @@ func readSelect(text string) (*sql.Statement, error) {
 	return &list[0], nil
 }
 
-// createView carries out CREATE VIEW.
+// createView executes CREATE VIEW.
 func createView(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
 	const tag = "CREATE VIEW"
 	v := p.Parsed.Node.GetViewStmt()
@@ -79,7 +79,7 @@ func createView(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.P
 	return tag, object.Put(ctx, env, r, next, def, sqlerr.SerializationFailure)
 }
 
-// viewDefinition is a view that is to be made.
+// viewDefinition is the analyzed query of a new view.
 type viewDefinition struct {
 	def    catalog.Definition
 	parsed *sql.Statement
@@ -87,7 +87,8 @@ type viewDefinition struct {
 	reads  *object.Recorder
 }
 
-// viewSource is the query of a view as a statement that can run, with the privileges of the view's owner, or for 0 the session's.
+// viewSource prepares the query that fills a materialized view. It has the privileges of the view's
+// owner, or the session's if view is 0.
 func viewSource(ctx context.Context, env *stmt.Env, parsed *sql.Statement, names plan.Catalog, view uint32) (*stmt.Prepared, error) {
 	q, err := env.Compile(ctx, parsed, plan.Options{Catalog: names, Dialect: fn.Postgres, Guard: env.Authz.ViewGuard(ctx, parsed, view)})
 	if err != nil {
@@ -116,7 +117,7 @@ func defineView(ctx context.Context, env *stmt.Env, text string, names []string)
 	return out, err
 }
 
-// namedColumns gives the columns of a query the names of a list, as far as that goes.
+// namedColumns returns the columns of a query, with the first ones renamed to names.
 func namedColumns(cols []plan.OutCol, names []string) ([]catalog.Column, error) {
 	if len(names) > len(cols) {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "CREATE VIEW specifies more column names than columns")
@@ -139,7 +140,7 @@ func namedColumns(cols []plan.OutCol, names []string) ([]catalog.Column, error) 
 	return out, nil
 }
 
-// checkViewColumns refuses another definition of a view that would change what others see of it.
+// checkViewColumns enforces that CREATE OR REPLACE VIEW only appends columns.
 func checkViewColumns(old *schema.Table, next []catalog.Column) error {
 	if len(next) < len(old.Schema.Fields) {
 		return sqlerr.New(ddl.InvalidDefinition, "cannot drop columns from view")
@@ -156,8 +157,8 @@ func checkViewColumns(old *schema.Table, next []catalog.Column) error {
 	return nil
 }
 
-// stillValid tells whether a view or function still means something in a changed catalog, with the
-// columns that it had.
+// stillValid reports whether a view or function can still be planned in catalog c, with the same
+// number of columns.
 func stillValid(ctx context.Context, env *stmt.Env, c catalog.Reader, o *pb.SQLObject) bool {
 	if o.Kind == catalog.KindFunction {
 		f := c.FunctionByID(o.Id)
@@ -171,7 +172,8 @@ func stillValid(ctx context.Context, env *stmt.Env, c catalog.Reader, o *pb.SQLO
 	return err == nil && len(q.Columns) == len(d.Columns)
 }
 
-// viewOptions reads WITH (…) of CREATE VIEW. Who writes one of them counts on it to hide something, so none is passed over.
+// viewOptions parses the WITH options of CREATE VIEW. They affect security, so unknown ones are
+// rejected instead of ignored.
 func viewOptions(def *catalog.Definition, list []*pg.Node) error {
 	options := map[string]*bool{"security_barrier": &def.Barrier, "security_invoker": &def.Invoker}
 	for _, n := range list {
@@ -190,8 +192,8 @@ func viewOptions(def *catalog.Definition, list []*pg.Node) error {
 	return nil
 }
 
-// resolveViewName is where a new view is to be: among what only the session has, if it is
-// temporary or reads anything temporary.
+// resolveViewName resolves the name of a new view. A view that reads a temporary relation
+// (readsOwn) is itself temporary.
 func resolveViewName(env *stmt.Env, r *stmt.Execution, v *pg.RangeVar, readsOwn bool) (object.Name, error) {
 	if !syntax.IsTemporary(v) && !readsOwn {
 		return object.ResolveNewName(env, v.Schemaname, v.Relname, int(v.Location))

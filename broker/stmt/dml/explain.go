@@ -17,7 +17,7 @@ func Explain(env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, params []column
 	return (&writeTree{env: env, r: r, params: params, opt: opt}).of(p)
 }
 
-// writeTree describes statements that write, over the plans of the queries that they run.
+// writeTree builds the EXPLAIN tree of a data-modifying statement.
 type writeTree struct {
 	env    *stmt.Env
 	r      *stmt.Execution
@@ -58,7 +58,7 @@ func (t *writeTree) of(p *stmt.Prepared) (*plan.Explained, error) {
 	return nil, sqlerr.Unsupported("EXPLAIN " + syntax.StatementName(p.Parsed.Node))
 }
 
-// nameWith names the rows of other parts of a statement as its WITH does.
+// nameWith relabels scans of CTE results with the names of the CTEs.
 func nameWith(e *plan.Explained) {
 	if name, ok := strings.CutPrefix(e.Title, "Virtual Scan on "+partPrefix+"."); ok {
 		e.Title = "CTE Scan on " + name
@@ -68,7 +68,7 @@ func nameWith(e *plan.Explained) {
 	}
 }
 
-// change describes an operator that writes the rows of a query to a table; nil are rows of VALUES.
+// change describes the operator that writes to a table. query is nil for VALUES.
 func (t *writeTree) change(verb string, table *schema.Table, query *stmt.Prepared) (*plan.Explained, error) {
 	input := &plan.Explained{Title: "Result"}
 	if query != nil {
@@ -87,7 +87,7 @@ func (t *writeTree) change(verb string, table *schema.Table, query *stmt.Prepare
 	return out, nil
 }
 
-// parts describes a statement over those in its WITH.
+// parts describes the main statement, with its CTEs as additional inputs.
 func (t *writeTree) parts(c *ctePlan) (*plan.Explained, error) {
 	var out *plan.Explained
 	var with []*plan.Explained

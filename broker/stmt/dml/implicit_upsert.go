@@ -12,13 +12,12 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// implicitUpsert is the rule of a table without a stream whose rows take the place of others with their
-// primary key (mode = upsert, partial_upsert). An INSERT that does not say itself what it does on a
-// conflict does what the rows would do if they came by a stream.
+// implicitUpsert is the conflict action of a table in upsert or partial_upsert mode that has no
+// stream. An INSERT without ON CONFLICT merges rows as stream ingestion would.
 type implicitUpsert struct {
-	how     []schema.Strategy // by column; "" takes the new value
+	how     []schema.Strategy // merge strategy by field; "" overwrites
 	keys    []int
-	compare []int // columns that tell which row is newer; none for the order of arrival
+	compare []int // comparison columns; if empty, the last row wins
 
 	// The rows that latest received, grouped by key and in their order.
 	incoming *column.Batch
@@ -26,9 +25,8 @@ type implicitUpsert struct {
 	groupOf  map[string]int
 }
 
-// prepareImplicitUpsert returns what becomes of rows with keys that are there by the rule of the table, nil
-// where it has none. from tells which columns the statement gives: others keep their values where rows
-// are merged.
+// prepareImplicitUpsert returns the conflict action that the table's mode implies, or nil. from is
+// insertPlan.from: in a partial upsert, omitted columns keep their values.
 func prepareImplicitUpsert(ctx context.Context, env *stmt.Env, p *stmt.Prepared, t *schema.Table, to *pg.RangeVar, from []int) (*onConflict, error) {
 	if !t.Config.Overwrites() {
 		return nil, nil
@@ -59,7 +57,7 @@ func prepareImplicitUpsert(ctx context.Context, env *stmt.Env, p *stmt.Prepared,
 	return c, nil
 }
 
-// values returns by what a row is compared with others.
+// values returns the comparison values of a row.
 func (o *implicitUpsert) values(b *column.Batch, row int) []column.Value {
 	out := make([]column.Value, len(o.compare))
 	for i, c := range o.compare {
@@ -136,9 +134,9 @@ func (o *implicitUpsert) merged(c int, old, fresh column.Value) column.Value {
 	return segment.Merged(o.how[c], old, fresh)
 }
 
-// over implements replacement.over: found has the segment and number of rows of the table, and their
-// columns. It applies the incoming rows one by one instead of their combination, because a row that is
-// older than the stored one must not contribute any value. A row that has only late rows stays.
+// over implements updatePlan.over. found has the segment, row number and columns of the stored
+// rows. Incoming rows are applied one by one instead of combined, because a row older than the
+// stored one must not contribute any value. A stored row with only older incoming rows is omitted.
 func (o *implicitUpsert) over(found *column.Batch) *column.Batch {
 	old := &column.Batch{N: found.N, Cols: found.Cols[2:]}
 	newer := make([][]int, found.N)

@@ -1,3 +1,9 @@
+// Package dml plans and executes INSERT, PUT, UPDATE, DELETE and MERGE, with ON CONFLICT,
+// RETURNING, data-modifying CTEs and referential actions.
+//
+// Segments are immutable, so rows change in one of two ways. In an ordinary table, a statement
+// marks the old rows in delete bitmaps and appends their replacements. In a versioned table
+// (temporal, or upsert with a stream), it only appends new versions and tombstones.
 package dml
 
 import (
@@ -23,25 +29,24 @@ import (
 // insertPlan is a prepared INSERT.
 type insertPlan struct {
 	table *schema.Table
-	// from has for each column of the table which value of the source it gets, -1 for its
-	// default.
+	// from maps each field of the table to a column of the source, or to -1 for the default.
 	from []int
-	// fixed are the values of columns that come from none and not from their default either.
+	// fixed overrides the defaults of some fields with constants.
 	fixed     map[int]column.Value
-	rules     *constraint.Rules // nil without
-	values    *valueRows        // of VALUES, nil for a query
-	query     *stmt.Prepared    // of a query, nil for VALUES
-	returning *returning        // nil without
+	rules     *constraint.Rules // nil if the table has none
+	values    *valueRows        // the source, for VALUES
+	query     *stmt.Prepared    // the source, for INSERT … SELECT
+	returning *returning        // nil without RETURNING
 	conflict  *onConflict
-	// rejectOverlaps tells that the rows are for a temporal table, which must know nothing of their keys at
-	// their times.
+	// rejectOverlaps is true for a plain INSERT into a temporal table, which fails if a key already
+	// has a value in the row's period.
 	rejectOverlaps bool
-	// action are rows for a temporal table that are not written. changed is what is written in their place with
-	// doUpdate.
+	// action is the conflict action for a versioned table. changed is the plan of doUpdate.
 	action  conflictAction
 	changed *versionedConflict
 }
 
+// PrepareInsert prepares INSERT or PUT INTO.
 func PrepareInsert(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.InsertStmt) error {
 	need := access.Insert
 	if p.Parsed.Puts() {
@@ -106,7 +111,7 @@ func PrepareInsert(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.I
 	switch {
 	case ins.action == doUpdate:
 		ins.changed, err = prepareVersionedConflict(ctx, env, p, t, n.Relation, n.OnConflictClause)
-	case isVersioned(t): // see meets
+	case isVersioned(t): // handled by resolveConflictAction
 	case n.OnConflictClause != nil:
 		ins.conflict, err = prepareConflict(ctx, env, p, t, n.Relation, n.OnConflictClause)
 	default:
@@ -121,7 +126,8 @@ func PrepareInsert(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.I
 	return err
 }
 
-// identity does what OVERRIDING says of a column that numbers rows, which else takes no values.
+// identity applies OVERRIDING to field i, and rejects explicit values for a GENERATED ALWAYS
+// column.
 func (ins *insertPlan) identity(i int, override pg.OverridingKind) error {
 	f, at := &ins.table.Schema.Fields[i], ins.from[i]
 	if f.Identity == "" || at < 0 {
@@ -186,11 +192,11 @@ func (ins *insertPlan) prepareQuery(ctx context.Context, env *stmt.Env, p *stmt.
 	return len(q.Columns), nil
 }
 
-// typeTargets gives texts and parameters that are output columns by themselves the type of the
-// column that takes them.
+// typeTargets gives bare string literals, NULLs and parameters in the select list the type of their
+// target column.
 func (ins *insertPlan) typeTargets(sel *pg.SelectStmt, cols []int, types *[]schema.Type) {
 	if len(sel.TargetList) > len(cols) {
-		return // there is an error to report, or a star
+		return // the caller reports the mismatch
 	}
 	list := slices.Clone(sel.TargetList)
 	for i, n := range list {
@@ -221,8 +227,7 @@ func setParam(types *[]schema.Type, number int, t schema.Type) {
 	}
 }
 
-// Execute implements writing. A statement outside of a block that met a change of the table is
-// prepared and carried out again: nothing of it was kept.
+// Execute implements stmt.Statement.
 func (ins *insertPlan) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, params []column.Value) error {
 	if err := env.Txn.CheckWritable(); err != nil {
 		return err
@@ -232,13 +237,13 @@ func (ins *insertPlan) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execu
 	} else {
 		env.BeginWithRunner(ctx, r, p.Text(), false)
 	}
-	if ins.table.ID == 0 && env.Txn.Temps.Of(ins.table) == nil { // the temporary table is another by now
+	if ins.table.ID == 0 && env.Txn.Temps.Of(ins.table) == nil { // the temporary table was altered or recreated
 		if err := PrepareInsert(r.Ctx, env, p, p.Parsed.Node.GetInsertStmt()); err != nil {
 			return err
 		}
 	}
 	times := stmt.MaxAttempts
-	if ins.conflict != nil { // others may write the same keys all the time
+	if ins.conflict != nil { // conflicts on hot keys can recur
 		times = maxConflictAttempts
 	}
 	return env.Retry(r, p, times, func(w stmt.Statement) error { return w.(*insertPlan).once(env, r, params) })
@@ -257,7 +262,7 @@ func (ins *insertPlan) once(env *stmt.Env, r *stmt.Execution, params []column.Va
 		k.retained = emptyRows(ins.table)
 	}
 	k.keys, k.bufferOnly = constraint.NewKeyChecker(env, r, ins.table, nil), ins.conflict != nil || ins.action != noConflictAction
-	if ins.action != noConflictAction { // it counts the memory of the rows
+	if ins.action != noConflictAction { // only accounts for the memory of the buffered rows
 		k.keys = constraint.NewKeyCollector(ins.table, r.FnCtx.Memory)
 	}
 	if !k.bufferOnly {
@@ -269,7 +274,7 @@ func (ins *insertPlan) once(env *stmt.Env, r *stmt.Execution, params []column.Va
 	} else {
 		err = ins.writeQuery(env, r, k, params)
 	}
-	var gone *txn.RowSet
+	var deleted *txn.RowSet
 	switch {
 	case err != nil:
 	case ins.rejectOverlaps:
@@ -277,11 +282,11 @@ func (ins *insertPlan) once(env *stmt.Env, r *stmt.Execution, params []column.Va
 	case ins.action != noConflictAction:
 		err = ins.applyConflictAction(env, r, k, params)
 	case ins.conflict != nil:
-		gone, err = ins.conflict.resolve(env, r, k, params)
+		deleted, err = ins.conflict.resolve(env, r, k, params)
 	default:
 		err = k.checkKeys(r, nil)
 	}
-	if err == nil && ins.returning != nil { // it may fail, and then nothing is written
+	if err == nil && ins.returning != nil { // before the commit, so that an error writes nothing
 		fresh := k.retained.N
 		if ins.conflict != nil {
 			fresh = k.keys.Fresh
@@ -291,7 +296,7 @@ func (ins *insertPlan) once(env *stmt.Env, r *stmt.Execution, params []column.Va
 	if err != nil {
 		return err
 	}
-	if err := k.finishWithDeletes(gone, ins.conflict.catalogIndex()); err != nil {
+	if err := k.finishWithDeletes(deleted, ins.conflict.catalogIndex()); err != nil {
 		return err
 	}
 	if k.spare != nil && k.spare.N < 1000 {
@@ -312,7 +317,7 @@ func (ins *insertPlan) writeQuery(env *stmt.Env, r *stmt.Execution, k *tableWrit
 	})
 }
 
-// missing returns what a column gets that the source does not give.
+// missing returns n default values for field i.
 func (ins *insertPlan) missing(ctx *fn.Context, i, n int) (*column.Vector, error) {
 	if x, ok := ins.fixed[i]; ok {
 		return column.NewConst(x, n), nil
@@ -324,7 +329,8 @@ func (ins *insertPlan) missing(ctx *fn.Context, i, n int) (*column.Vector, error
 	return column.NewConst(x, n), err
 }
 
-// buildRows makes the columns of the table of those that the source gives.
+// buildRows converts source rows to rows of the table. It applies defaults, casts and generated
+// columns, and checks row constraints.
 func (ins *insertPlan) buildRows(ctx *fn.Context, src *column.Batch) (*column.Batch, error) {
 	out := &column.Batch{N: src.N, Cols: make([]*column.Vector, len(ins.from))}
 	for i, from := range ins.from {
@@ -355,7 +361,8 @@ func (ins *insertPlan) buildRows(ctx *fn.Context, src *column.Batch) (*column.Ba
 	return out, ins.rules.Check(ctx, ins.table, out)
 }
 
-// FillTable writes the rows of a query to a new table, and returns the tag that tells how many.
+// FillTable inserts the rows of a query into a table with the same columns, and returns the command
+// tag. none is WITH NO DATA.
 func FillTable(env *stmt.Env, r *stmt.Execution, t *schema.Table, source *stmt.Prepared, none bool) (string, error) {
 	if none {
 		return "CREATE TABLE AS", nil

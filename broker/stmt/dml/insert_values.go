@@ -17,9 +17,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// valueRows are the rows of VALUES. Each value becomes one of its column by itself, as in
-// PostgreSQL: a column of VALUES has no type of its own. Constants are ready, parameters are
-// taken as they come; all other expressions are computed together as the one row of a query.
+// valueRows are the rows of INSERT … VALUES. As in PostgreSQL, each value is cast to its target
+// column independently. Constants and parameters bypass the planner. All other expressions are
+// evaluated together, as the single row of one query.
 type valueRows struct {
 	rows  [][]cell
 	exprs *stmt.Prepared // nil if there is none
@@ -29,7 +29,7 @@ type valueRows struct {
 type cell struct {
 	kind  cellKind
 	value column.Value // cellValue
-	n     int          // of the parameter or expression, from 0
+	n     int          // index of the parameter or expression
 }
 
 type cellKind uint8
@@ -41,7 +41,7 @@ const (
 	cellDefault
 )
 
-// plainValues tells whether a query is VALUES and nothing else.
+// plainValues reports whether a query is VALUES and nothing else.
 func plainValues(sel *pg.SelectStmt) bool {
 	return len(sel.ValuesLists) > 0 && sel.WithClause == nil && len(sel.SortClause) == 0 && sel.LimitCount == nil && sel.LimitOffset == nil
 }
@@ -109,7 +109,7 @@ func (ins *insertPlan) prepareValues(ctx context.Context, env *stmt.Env, p *stmt
 	return width, nil
 }
 
-// defaultParamTypes makes texts of parameters that nothing says a type of.
+// defaultParamTypes gives the type text to parameters whose type was not inferred.
 func defaultParamTypes(types []schema.Type) []schema.Type {
 	for i := range types {
 		if types[i].ID == schema.TypeInvalid || types[i].ID == schema.TypeUnknown {
@@ -123,7 +123,7 @@ func defaultParamTypes(types []schema.Type) []schema.Type {
 type valueBinder struct {
 	ctx    *fn.Context
 	types  []schema.Type // of parameters
-	exprs  []*pg.Node    // output expressions that the planner is to see
+	exprs  []*pg.Node    // expressions that need the planner
 	fields []*schema.Field
 }
 
@@ -146,8 +146,7 @@ func (x *valueBinder) cell(f *schema.Field, n *pg.Node) (cell, error) {
 	return cell{kind: cellExpr, n: len(x.exprs) - 1}, nil
 }
 
-// constant returns a constant as a value of the column; ok is false for one that the planner
-// has to read.
+// constant converts a literal to the column's type. ok is false if the literal needs the planner.
 func (x *valueBinder) constant(f *schema.Field, c *pg.A_Const) (v column.Value, ok bool, err error) {
 	to, loc := constraint.UnboundedType(f.Type), int(c.Location)
 	if c.Isnull {
@@ -177,7 +176,7 @@ func (x *valueBinder) constant(f *schema.Field, c *pg.A_Const) (v column.Value, 
 	return v, true, withPosition(err, loc)
 }
 
-// withPosition says where in the statement an error is.
+// withPosition sets the position of an error that has none.
 func withPosition(err error, loc int) error {
 	if e, ok := err.(*sqlerr.Error); ok && e.Position == 0 { //nolint:errorlint // annotating a wrapped error would drop its wrapper
 		own := *e
@@ -218,7 +217,7 @@ func (ins *insertPlan) writeValues(env *stmt.Env, r *stmt.Execution, k *tableWri
 	return nil
 }
 
-// gatherCells appends the values that a column gets to out.
+// gatherCells appends column at of VALUES to out.
 func (ins *insertPlan) gatherCells(ctx *fn.Context, out *column.Vector, field int, rows [][]cell, at int, computed, params []column.Value) error {
 	f := &ins.table.Schema.Fields[field]
 	to := out.Type
@@ -273,7 +272,7 @@ func (v *valueRows) compute(env *stmt.Env, r *stmt.Execution, params []column.Va
 		out := make([]column.Value, len(b.Cols))
 		for i, c := range b.Cols {
 			one := column.New(c.Type, 1)
-			one.AppendFrom(c, 0) // the batch is the operators'
+			one.AppendFrom(c, 0) // copy, because the operator owns the batch
 			out[i] = one.Value(0)
 		}
 		return out, nil

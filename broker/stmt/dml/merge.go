@@ -21,22 +21,23 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// mergePlan is a prepared MERGE. One query joins the source to the table and tells for each pair
-// which WHEN clause it is of, and the values of that clause.
+// mergePlan is a prepared MERGE. One query left-joins the source to the target, and computes the
+// matching WHEN clause and its values for each row.
 type mergePlan struct {
 	table        *schema.Table
-	catalogIndex uint64         // Session.knows when it was prepared
-	query        *stmt.Prepared // _segment, _row, the number of the clause, and the values of all
+	catalogIndex uint64         // Txn.CatalogIndex at prepare time
+	query        *stmt.Prepared // returns _segment, _row, the clause number, and the values of every clause
 	clauses      []mergeClause
 }
 
-// mergeClause is what WHEN … THEN does.
+// mergeClause is the action of a WHEN clause.
 type mergeClause struct {
-	old  bool        // the row of the table goes, or says something else from now on where rows are only added
-	rows *insertPlan // makes the row that comes, nil for none
-	op   schema.Op   // of that row in a temporal table
+	old  bool        // the action updates or deletes the target row
+	rows *insertPlan // builds the row to write, or nil
+	op   schema.Op   // operation of that row in a temporal table
 }
 
+// PrepareMerge prepares MERGE.
 func PrepareMerge(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.MergeStmt) error {
 	if len(n.ReturningClause.GetExprs()) > 0 {
 		return sqlerr.Unsupported("MERGE with RETURNING")
@@ -77,7 +78,7 @@ func PrepareMerge(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.Me
 	sel := &pg.SelectStmt{WithClause: n.WithClause, TargetList: []*pg.Node{
 		syntax.ResTarget(syntax.InternalColumn(name, "_segment")), syntax.ResTarget(syntax.InternalColumn(name, "_row")), syntax.ResTarget(clause),
 	}}
-	if t.Temporal() != nil { // none of its rows goes
+	if t.Temporal() != nil { // rows of a temporal table are never deleted by position
 		sel.TargetList[0], sel.TargetList[1] = syntax.ResTarget(sql.Int(0)), syntax.ResTarget(sql.Int(0))
 	}
 	for i, list := range values {
@@ -109,7 +110,7 @@ func PrepareMerge(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.Me
 	return nil
 }
 
-// sources returns which value each column gets; nil inserts nothing.
+// sources returns ins.from, or nil if ins is nil.
 func (ins *insertPlan) sources() []int {
 	if ins == nil {
 		return nil
@@ -117,8 +118,8 @@ func (ins *insertPlan) sources() []int {
 	return ins.from
 }
 
-// ofSource has the plain names in a clause about rows without a match mean the source: there is
-// no row of the table to mean.
+// ofSource qualifies ambiguous column names in WHEN NOT MATCHED with the source, because there is
+// no target row.
 func ofSource(c *pg.MergeWhenClause, source *pg.Node, table *schema.Schema) *pg.MergeWhenClause {
 	name := aliasOf(source)
 	if c.MatchKind != pg.MergeMatchKind_MERGE_WHEN_NOT_MATCHED_BY_TARGET || name == "" {
@@ -148,7 +149,7 @@ func aliasOf(n *pg.Node) string {
 	return ""
 }
 
-// present names a column that is NULL where the source has no partner.
+// present returns a target column that is NULL exactly for unmatched source rows.
 func (m *mergePlan) present() string {
 	if m.table.Temporal() != nil {
 		return "_valid_from"
@@ -156,7 +157,8 @@ func (m *mergePlan) present() string {
 	return "_row"
 }
 
-// whenOf returns when a clause holds for a pair. present is as in merging.present.
+// whenOf returns the condition of a WHEN clause. present references the column from
+// mergePlan.present.
 func whenOf(c *pg.MergeWhenClause, present *pg.Node) (*pg.Node, error) {
 	test := &pg.NullTest{Arg: present, Nulltesttype: pg.NullTestType_IS_NOT_NULL, Location: -1}
 	switch c.MatchKind {
@@ -177,7 +179,8 @@ func caseWhen(cond, then *pg.Node) *pg.Node {
 	return &pg.Node{Node: &pg.Node_CaseWhen{CaseWhen: &pg.CaseWhen{Expr: cond, Result: then, Location: -1}}}
 }
 
-// clause reads what a clause does, and returns the values that it needs of the query.
+// clause plans the action of a WHEN clause, and returns the expressions that the query must compute
+// for it.
 func (m *mergePlan) clause(ctx context.Context, env *stmt.Env, p *stmt.Prepared, name string, c *pg.MergeWhenClause, types *[]schema.Type) ([]*pg.Node, error) {
 	x, sel := &updatePlan{verb: "UPDATE", table: m.table}, &pg.SelectStmt{}
 	switch c.CommandType {
@@ -185,14 +188,14 @@ func (m *mergePlan) clause(ctx context.Context, env *stmt.Env, p *stmt.Prepared,
 		m.clauses = append(m.clauses, mergeClause{})
 		return nil, nil
 	case pg.CmdType_CMD_DELETE:
-		if x.verb = "DELETE"; isVersioned(m.table) { // a row that takes back what there is
+		if x.verb = "DELETE"; isVersioned(m.table) { // write a tombstone
 			var set []*pg.Node
 			if m.table.Temporal() == nil {
-				gone, err := tombstoneColumn(m.table)
+				deleted, err := tombstoneColumn(m.table)
 				if err != nil {
 					return nil, err
 				}
-				set = []*pg.Node{{Node: &pg.Node_ResTarget{ResTarget: &pg.ResTarget{Name: m.table.Schema.Fields[gone].Name, Val: sql.True(), Location: -1}}}}
+				set = []*pg.Node{{Node: &pg.Node_ResTarget{ResTarget: &pg.ResTarget{Name: m.table.Schema.Fields[deleted].Name, Val: sql.True(), Location: -1}}}}
 			}
 			if err := x.assign(p, name, sel, set); err != nil {
 				return nil, err
@@ -271,7 +274,7 @@ func (m *mergePlan) clause(ctx context.Context, env *stmt.Env, p *stmt.Prepared,
 	return values, nil
 }
 
-// Execute implements writing.
+// Execute implements stmt.Statement.
 func (m *mergePlan) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, params []column.Value) error {
 	may, once := env.Txn.CheckNoSnapshot, (*mergePlan).once
 	if isVersioned(m.table) {
@@ -288,21 +291,21 @@ func (m *mergePlan) once(env *stmt.Env, r *stmt.Execution, params []column.Value
 	k := newTableWriter(r.Ctx, env, m.table)
 	defer k.close()
 	k.keys, k.refs = constraint.NewKeyChecker(env, r, m.table, nil), constraint.NewForeignKeyChecker(env, r, m.table, nil)
-	gone, n, err := m.collect(env, r, k, params)
+	deleted, n, err := m.collect(env, r, k, params)
 	if err == nil {
-		err = k.checkKeys(r, gone)
+		err = k.checkKeys(r, deleted)
 	}
 	if err != nil {
 		return err
 	}
 	r.Tag = "MERGE " + strconv.FormatInt(n, 10)
-	return k.finishWithDeletes(gone, m.catalogIndex)
+	return k.finishWithDeletes(deleted, m.catalogIndex)
 }
 
 var errMergedTwice = sqlerr.New(sqlerr.CardinalityViolation, "MERGE command cannot affect row a second time").
 	WithHint("Ensure that not more than one source row matches any one target row.")
 
-// clausesOf returns of which clause each row of the query is, counted from 1; 0 for none.
+// clausesOf returns the 1-based clause number of each row, or 0 if no clause applies.
 func clausesOf(b *column.Batch) []int {
 	clause := make([]int, b.N)
 	for i := range clause {
@@ -313,29 +316,29 @@ func clausesOf(b *column.Batch) []int {
 	return clause
 }
 
-// collect runs the query, gives new rows to k, and returns which old ones go and how many rows
-// were changed in all.
+// collect runs the query and writes the new rows to k. It returns the rows to delete and the number
+// of affected rows.
 func (m *mergePlan) collect(env *stmt.Env, r *stmt.Execution, k *tableWriter, params []column.Value) (*txn.RowSet, int64, error) {
 	rows, err := env.Query(r, m.query, params)
 	if err != nil {
 		return nil, 0, err
 	}
 	defer rows.Close()
-	gone, n := &txn.RowSet{}, int64(0)
+	deleted, n := &txn.RowSet{}, int64(0)
 	for {
 		b, err := rows.Next()
 		if err != nil || b == nil {
-			return gone, n, err
+			return deleted, n, err
 		}
 		clause := clausesOf(b)
 		for i := range clause {
 			if clause[i] == 0 || !m.clauses[clause[i]-1].old {
 				continue
 			}
-			if !gone.AddRow(b.Cols[0].Value(i).B, b.Cols[1].Value(i).I) {
+			if !deleted.AddRow(b.Cols[0].Value(i).B, b.Cols[1].Value(i).I) {
 				return nil, 0, errMergedTwice
 			}
-			gone.N++
+			deleted.N++
 		}
 		for c := range m.clauses {
 			of := b.Where(func(i int) bool { return clause[i] == c+1 })

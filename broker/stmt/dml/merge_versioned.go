@@ -9,18 +9,18 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// onceVersioned carries out a MERGE into a table whose rows are only added. What it finds there gets rows that say otherwise, as by
-// UPDATE and DELETE; those that it inserts into a temporal one must not meet what is known, as by INSERT. All of them are one commit.
+// onceVersioned executes MERGE on a versioned table, in one commit. Matched rows get new versions,
+// as with UPDATE and DELETE. Rows inserted into a temporal table must not overlap stored versions.
 func (m *mergePlan) onceVersioned(env *stmt.Env, r *stmt.Execution, params []column.Value) error {
 	base, n := env.Txn.BaseCommit(), int64(0)
-	gone, put := newTableWriter(r.Ctx, env, m.table), newTableWriter(r.Ctx, env, m.table)
-	defer gone.close()
+	deleted, put := newTableWriter(r.Ctx, env, m.table), newTableWriter(r.Ctx, env, m.table)
+	defer deleted.close()
 	defer put.close()
-	gone.op = schema.OpDelete
-	for _, k := range []*tableWriter{gone, put} {
+	deleted.op = schema.OpDelete
+	for _, k := range []*tableWriter{deleted, put} {
 		k.trackConflicts(r, base)
 	}
-	fresh, met := emptyRows(m.table), newPeriodIndex(m.table, emptyRows(m.table))
+	fresh, overlaps := emptyRows(m.table), newPeriodIndex(m.table, emptyRows(m.table))
 	err := env.ForEachBatch(r, m.query, params, func(b *column.Batch) error {
 		clause := clausesOf(b)
 		for c, does := range m.clauses {
@@ -35,14 +35,14 @@ func (m *mergePlan) onceVersioned(env *stmt.Env, r *stmt.Execution, params []col
 			}
 			k := put
 			if does.op == schema.OpDelete {
-				k = gone
+				k = deleted
 			}
 			if does.old {
-				if !met.addAll(m.table, rows) {
+				if !overlaps.addAll(m.table, rows) {
 					return errMergedTwice
 				}
 			} else {
-				if rows, err = k.applyPrivacy(rows); err != nil { // their keys are looked for as they are stored
+				if rows, err = k.applyPrivacy(rows); err != nil { // look up the keys in their stored form
 					return err
 				}
 				fresh.Extend(rows)
@@ -61,7 +61,7 @@ func (m *mergePlan) onceVersioned(env *stmt.Env, r *stmt.Execution, params []col
 	}
 	r.Tag = "MERGE " + strconv.FormatInt(n, 10)
 	var changes []txn.Change
-	for _, k := range []*tableWriter{gone, put} {
+	for _, k := range []*tableWriter{deleted, put} {
 		if err := k.stage(); err != nil {
 			return err
 		}

@@ -21,18 +21,19 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// Statements in WITH may write. Each of them runs once, whether its rows are read or not, in the order in
-// which they are written down, and the statement behind WITH is the last one. All see what there was before
-// the first of them, and the rows that those before them return. What they write is published in one step.
+// Each data-modifying CTE runs exactly once, whether or not its result is read. The CTEs run in the
+// order of the text, followed by the main statement. All parts see the data as it was before the
+// first part, plus the RETURNING rows of earlier parts. Their writes commit atomically.
 
-// ctePlan is a prepared statement that has others in its WITH which write or lock rows.
+// ctePlan is a prepared statement with data-modifying or locking CTEs.
 type ctePlan struct{ parts []*ctePart }
 
-// ctePart is one of these statements, or a query of WITH that several of them read.
+// ctePart is a CTE that is executed separately, or the main statement. A read-only CTE is a part
+// only if it locks rows or has several readers.
 type ctePart struct {
 	*stmt.Prepared
-	name string        // in WITH, "" for the last one
-	rows *column.Batch // that it gave in the execution at hand
+	name string        // the CTE's name; "" for the main statement
+	rows *column.Batch // result in the current execution
 }
 
 // partPrefix is the schema under which EXPLAIN finds the relations with the rows of parts.
@@ -41,6 +42,7 @@ const partPrefix = "~with"
 // partName names the relation with the rows of part i.
 func partName(i int) string { return sql.HiddenName(partPrefix + strconv.Itoa(i)) }
 
+// PrepareWithCTEs prepares a statement that has data-modifying CTEs or locking subqueries.
 func PrepareWithCTEs(ctx context.Context, env *stmt.Env, p *stmt.Prepared) (err error) {
 	p.SharedVersion, p.CatalogVersion = env.Txn.SharedVersion(), env.Txn.CatalogVersion()
 	if p.Parsed, err = env.Reparse(p.Parsed); err != nil {
@@ -52,7 +54,7 @@ func PrepareWithCTEs(ctx context.Context, env *stmt.Env, p *stmt.Prepared) (err 
 	*syntax.WithOf(last) = nil
 	with.Ctes = hoistLockingSubqueries(with.Ctes, last)
 	types := slices.Clone(p.DeclaredTypes)
-	var known []*pg.Node // what the next part may read
+	var known []*pg.Node // the CTEs in scope for the next part
 	for i, n := range with.Ctes {
 		cte := n.GetCommonTableExpr()
 		if slices.ContainsFunc(with.Ctes[:i], func(o *pg.Node) bool { return o.GetCommonTableExpr().Ctename == cte.Ctename }) {
@@ -92,7 +94,7 @@ func PrepareWithCTEs(ctx context.Context, env *stmt.Env, p *stmt.Prepared) (err 
 	return nil
 }
 
-// readersOf counts who reads a query of WITH: others of them, or the statement behind.
+// readersOf counts the statements among others and last that reference a CTE.
 func readersOf(name string, others []*pg.Node, last *pg.Node) (n int) {
 	for _, o := range append(others, last) {
 		if plan.Mentions(o, name) {
@@ -102,7 +104,7 @@ func readersOf(name string, others []*pg.Node, last *pg.Node) (n int) {
 	return n
 }
 
-// readOf returns which queries of WITH a statement reads, also through others of them.
+// readOf returns the CTEs that a statement references, directly or indirectly.
 func readOf(n *pg.Node, known []*pg.Node) (out []*pg.Node) {
 	readers := []*pg.Node{n}
 	for _, c := range slices.Backward(known) {
@@ -114,8 +116,8 @@ func readOf(n *pg.Node, known []*pg.Node) (out []*pg.Node) {
 	return out
 }
 
-// add prepares a part, which may read some queries of WITH. types are those of the parameters, as far as parts
-// tell them.
+// add prepares a part with the CTEs in known in scope. types accumulates the parameter types that
+// the parts infer.
 func (c *ctePlan) add(ctx context.Context, env *stmt.Env, p *stmt.Prepared, name string, n *pg.Node, known []*pg.Node, recursive bool, types *[]schema.Type) error {
 	if read := readOf(n, known); len(read) > 0 {
 		with := syntax.WithOf(n)
@@ -123,7 +125,7 @@ func (c *ctePlan) add(ctx context.Context, env *stmt.Env, p *stmt.Prepared, name
 	}
 	params, given := plan.Params(n), slices.Clone(*types)
 	for i := range slices.Max(append(params, 0)) {
-		if !slices.Contains(params, i+1) { // others tell its type
+		if !slices.Contains(params, i+1) { // another part determines the real type
 			setParam(&given, i+1, schema.Text)
 		}
 	}
@@ -165,7 +167,7 @@ func preparePart(ctx context.Context, env *stmt.Env, parsed *sql.Statement, give
 	return &stmt.Prepared{Parsed: parsed, Query: q, Columns: q.Columns, ParamTypes: q.ParamTypes, DeclaredTypes: given}, nil
 }
 
-// writtenTable returns the table that a statement writes to, nil for a query.
+// writtenTable returns the target table of a statement, or nil for a query.
 func writtenTable(p *stmt.Prepared) *schema.Table {
 	switch w := p.Statement.(type) {
 	case *insertPlan:
@@ -178,7 +180,7 @@ func writtenTable(p *stmt.Prepared) *schema.Table {
 	return nil
 }
 
-// checkTarget refuses tables of which parts cannot see what there was before the first of them.
+// checkTarget rejects targets for which later parts would not see the state before the first part.
 func (c *ctePlan) checkTarget(env *stmt.Env, t *schema.Table) error {
 	if env.Txn.Temps.Of(t) != nil {
 		return sqlerr.Unsupported("writing to temporary table " + t.Name + " together with other data-modifying statements")
@@ -202,7 +204,7 @@ func (x *ctePart) relation() *plan.Relation {
 	return r
 }
 
-// exposeCTEs has names mean the rows of parts, until the function that it returns is called.
+// exposeCTEs makes the results of c's parts visible to the planner, until back is called.
 func exposeCTEs(env *stmt.Env, c *ctePlan) (back func()) {
 	old := env.CTERelations
 	env.CTERelations = c.relations
@@ -217,7 +219,7 @@ func (c *ctePlan) relations() map[string]*plan.Relation {
 	return parts
 }
 
-// Execute implements writing. Where others were faster, a statement outside of a block does all anew.
+// Execute implements stmt.Statement.
 func (c *ctePlan) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, params []column.Value) error {
 	if err := env.Txn.CheckNoTimeTravel("a data-modifying statement in WITH"); err != nil {
 		return err
@@ -270,14 +272,14 @@ type mutation interface {
 	once(env *stmt.Env, r *stmt.Execution, params []column.Value) error
 }
 
-// run carries a part out; the result has its rows.
+// run executes a part and leaves its rows in r.Batches.
 func (x *ctePart) run(env *stmt.Env, r *stmt.Execution, params []column.Value) error {
 	if x.IsWrite() {
 		return x.Statement.(mutation).once(env, r, params)
 	}
 	r.Tag = "SELECT"
 	return env.ForEachBatch(r, x.Prepared, params, func(b *column.Batch) error {
-		if err := r.FnCtx.Memory.Take(2 * txn.BatchSize(b)); err != nil { // until the result is closed
+		if err := r.FnCtx.Memory.Take(2 * txn.BatchSize(b)); err != nil { // released when the result is closed
 			return err
 		}
 		r.Batches = append(r.Batches, stmt.CopyRows(b))

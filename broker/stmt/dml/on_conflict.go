@@ -20,18 +20,18 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// onConflict is what an INSERT does with rows whose key is there.
+// onConflict is the plan of ON CONFLICT for a table with unique keys.
 type onConflict struct {
-	keys   []schema.Unique     // by which rows are found; those with another key of theirs there are refused
-	index  *schema.UniqueIndex // the only one of these keys, if it is one
-	update *updatePlan         // nil: such rows are left out
-	// excluded are the rows that the update sees under this name.
+	keys   []schema.Unique     // the arbiters; a conflict on any other key is an error
+	index  *schema.UniqueIndex // set if the sole arbiter is an expression or partial index
+	update *updatePlan         // nil for DO NOTHING
+	// excluded are the conflicting new rows of the current execution.
 	excluded *column.Batch
-	// implicit is the table's rule where the statement has none, else nil.
+	// implicit is set if the action comes from the table's upsert mode instead of the statement.
 	implicit *implicitUpsert
 }
 
-// catalogIndex is Change.Known of the rows that are changed.
+// catalogIndex returns txn.Change.CatalogIndex for the updated rows. c may be nil.
 func (c *onConflict) catalogIndex() uint64 {
 	if c == nil || c.update == nil {
 		return 0
@@ -39,10 +39,10 @@ func (c *onConflict) catalogIndex() uint64 {
 	return c.update.catalogIndex
 }
 
-// excluded is the name of the rows that were to be inserted.
+// excluded is the SQL name of the rows proposed for insertion.
 const excluded = "excluded"
 
-// prepareConflict reads ON CONFLICT. It is nil where no row can have the key of another.
+// prepareConflict plans ON CONFLICT. It returns nil if the table has no unique key.
 func prepareConflict(ctx context.Context, env *stmt.Env, p *stmt.Prepared, t *schema.Table, to *pg.RangeVar, c *pg.OnConflictClause) (*onConflict, error) {
 	keys, index, err := arbiters(t, c)
 	if err != nil || len(keys) == 0 {
@@ -81,7 +81,7 @@ func prepareConflict(ctx context.Context, env *stmt.Env, p *stmt.Prepared, t *sc
 	return out, nil
 }
 
-// excludedRows are the rows that were to be inserted into a table, as a relation.
+// excludedRows returns the EXCLUDED relation, which reads *rows at execution time.
 func excludedRows(t *schema.Table, rows **column.Batch) *plan.Virtual {
 	v := &plan.Virtual{Schema: "pg_temp", Name: excluded, Batches: stmt.OneBatch(rows)}
 	for i := range t.Schema.Fields {
@@ -90,22 +90,22 @@ func excludedRows(t *schema.Table, rows **column.Batch) *plan.Virtual {
 	return v
 }
 
-// fromExcluded begins a query of them.
+// fromExcluded returns a SELECT from EXCLUDED without output columns.
 func fromExcluded(where []*pg.Node) *pg.SelectStmt {
 	return sql.Select{From: sql.From(stmt.VirtualRef(excluded)), Where: where}.Node().GetSelectStmt()
 }
 
-// noArbiter is the error of a DO UPDATE that does not say of which key.
+// noArbiter returns the error for DO UPDATE without a conflict target.
 func noArbiter(c *pg.OnConflictClause) error {
 	return sqlerr.New(sqlerr.SyntaxError, "ON CONFLICT DO UPDATE requires inference specification or constraint name").
 		WithHint("For example, ON CONFLICT (column_name).").At(int(c.Location))
 }
 
-// errUpdatedTwice is for rows of one statement that would change the same row.
 var errUpdatedTwice = sqlerr.New(sqlerr.CardinalityViolation, "ON CONFLICT DO UPDATE command cannot affect row a second time").
 	WithHint("Ensure that no rows proposed for insertion within the same command have duplicate constrained values.")
 
-// arbiters returns the keys that ON CONFLICT is about: the one that it names, or all.
+// arbiters returns the unique key that the conflict target names, or all unique keys if there is no
+// target.
 func arbiters(t *schema.Table, c *pg.OnConflictClause) ([]schema.Unique, *schema.UniqueIndex, error) {
 	loc := int(c.Location)
 	if c.Infer == nil {
@@ -121,7 +121,7 @@ func arbiters(t *schema.Table, c *pg.OnConflictClause) ([]schema.Unique, *schema
 	named := map[string]bool{}
 	for _, n := range c.Infer.IndexElems {
 		if n.GetIndexElem().GetExpr() != nil {
-			clear(named) // which no key of columns matches
+			clear(named) // only an expression index can match
 			break
 		}
 		if i, err := t.Schema.Lookup(n.GetIndexElem().GetName(), false); err == nil && i >= 0 {
@@ -153,9 +153,9 @@ func arbiters(t *schema.Table, c *pg.OnConflictClause) ([]schema.Unique, *schema
 	return nil, nil, sqlerr.New("42P10", "there is no unique or exclusion constraint matching the ON CONFLICT specification").At(loc)
 }
 
-// resolve divides the rows of k, which holds all that are to be inserted: those whose key is new
-// stay, the others are left out or change the rows that are there. It returns which of these
-// go.
+// resolve applies the conflict action to the rows that k has buffered. Rows with new keys are
+// inserted, and the others are skipped or update the stored rows. It returns the stored rows that
+// are replaced.
 func (c *onConflict) resolve(env *stmt.Env, r *stmt.Execution, k *tableWriter, params []column.Value) (*txn.RowSet, error) {
 	rows, keys := k.rows, k.keys
 	k.rows, k.bufferOnly = nil, false
@@ -179,20 +179,20 @@ func (c *onConflict) resolve(env *stmt.Env, r *stmt.Execution, k *tableWriter, p
 			return nil, err
 		}
 	}
-	taken, twin, err := c.classify(env, r, keys)
+	taken, duplicate, err := c.classify(env, r, keys)
 	if err != nil {
 		return nil, err
 	}
-	fresh := rows.Where(func(i int) bool { return !taken[i] && !twin[i] })
+	fresh := rows.Where(func(i int) bool { return !taken[i] && !duplicate[i] })
 	if fresh.N > 0 {
 		if err := k.add(fresh); err != nil {
 			return nil, err
 		}
 	}
 	k.keys.Fresh = fresh.N
-	var gone *txn.RowSet
+	var deleted *txn.RowSet
 	if c.update != nil {
-		if gone, err = c.replace(env, r, k, params, rows.Where(func(i int) bool { return taken[i] })); err != nil {
+		if deleted, err = c.replace(env, r, k, params, rows.Where(func(i int) bool { return taken[i] })); err != nil {
 			return nil, err
 		}
 	}
@@ -201,15 +201,16 @@ func (c *onConflict) resolve(env *stmt.Env, r *stmt.Execution, k *tableWriter, p
 			k.keys.Checked = append(k.keys.Checked, u.Name)
 		}
 	}
-	return gone, k.checkKeys(r, gone)
+	return deleted, k.checkKeys(r, deleted)
 }
 
-// classify tells which rows have a key that is in the table, and which the key of an earlier one of them.
-func (c *onConflict) classify(env *stmt.Env, r *stmt.Execution, keys *constraint.KeyChecker) (taken, twin []bool, err error) {
+// classify reports for each row whether it conflicts with a stored row (taken) or with an earlier
+// row of the statement (duplicate).
+func (c *onConflict) classify(env *stmt.Env, r *stmt.Execution, keys *constraint.KeyChecker) (taken, duplicate []bool, err error) {
 	keys.Keys = slices.DeleteFunc(keys.Keys, func(key constraint.UniqueKey) bool {
 		return !slices.ContainsFunc(c.keys, func(u schema.Unique) bool { return u.Name == key.Name })
 	})
-	taken, twin = make([]bool, keys.Len()), make([]bool, keys.Len())
+	taken, duplicate = make([]bool, keys.Len()), make([]bool, keys.Len())
 	var skipped map[int]bool // rows that are skipped because of committed rows, if there is a snapshot
 	if c.update == nil && env.Txn.Repeatable() {
 		skipped = map[int]bool{}
@@ -230,14 +231,14 @@ func (c *onConflict) classify(env *stmt.Env, r *stmt.Execution, keys *constraint
 		return nil, nil, err
 	}
 	if c.update != nil {
-		return taken, twin, keys.EachDuplicate(nil, func(*constraint.UniqueKey, int) error {
+		return taken, duplicate, keys.EachDuplicate(nil, func(*constraint.UniqueKey, int) error {
 			return errUpdatedTwice
 		})
 	}
-	return taken, twin, keys.EachDuplicate(func(row int) bool { return taken[row] }, func(_ *constraint.UniqueKey, row int) error { twin[row] = true; return nil })
+	return taken, duplicate, keys.EachDuplicate(func(row int) bool { return taken[row] }, func(_ *constraint.UniqueKey, row int) error { duplicate[row] = true; return nil })
 }
 
-// replace changes the rows that have the keys of others.
+// replace runs DO UPDATE for the conflicting rows in others.
 func (c *onConflict) replace(env *stmt.Env, r *stmt.Execution, k *tableWriter, params []column.Value, others *column.Batch) (*txn.RowSet, error) {
 	if others.N == 0 {
 		return nil, nil
@@ -248,20 +249,20 @@ func (c *onConflict) replace(env *stmt.Env, r *stmt.Execution, k *tableWriter, p
 		return nil, err
 	}
 	frees := c.update.newFreed(env)
-	if frees != nil { // its first look comes behind the count of rows
+	if frees != nil { // the query's snapshot must be newer than the row counts in frees
 		r.Runner = env.OpenRunner(r, false)
 	}
-	gone, err := c.update.collect(env, r, k, params[:len(c.update.query.ParamTypes)], frees)
+	deleted, err := c.update.collect(env, r, k, params[:len(c.update.query.ParamTypes)], frees)
 	if err != nil {
 		return nil, err
 	}
-	if k.more, err = frees.enforce(env, r, c.update, gone, k.keys); err == nil && frees != nil && len(frees.deferred) > 0 {
+	if k.more, err = frees.enforce(env, r, c.update, deleted, k.keys); err == nil && frees != nil && len(frees.deferred) > 0 {
 		err = sqlerr.Unsupported("using ON CONFLICT DO UPDATE to change a key that is referenced by a foreign key with an ON UPDATE action").WithHint("Use UPDATE instead.")
 	}
-	return gone, err
+	return deleted, err
 }
 
-// checkVisible refuses to change rows that a transaction with a snapshot of its own cannot see.
+// checkVisible fails with 40001 if a conflicting row is missing from the transaction's snapshot.
 func (c *onConflict) checkVisible(env *stmt.Env, r *stmt.Execution, t *schema.Table) error {
 	if !env.Txn.ReadsSnapshot() {
 		return nil

@@ -17,19 +17,20 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// conflictAction says which rows a statement does not write to a table whose rows are only added.
+// conflictAction says how an insert into a versioned table handles rows that overlap stored
+// versions.
 type conflictAction uint8
 
 const (
 	noConflictAction conflictAction = iota
-	doNothing                       // INSERT … ON CONFLICT DO NOTHING: those at whose time the key has a value
-	skipUnchanged                   // PUT … SKIP UNCHANGED: those that say what is known already
-	// doUpdate: INSERT … ON CONFLICT DO UPDATE. What is known of a key at the time of a row changes, and the
-	// row is written for the rest of its time.
+	doNothing                       // ON CONFLICT DO NOTHING: skip overlapping rows
+	skipUnchanged                   // PUT … SKIP UNCHANGED: skip rows that are already stored with the same values
+	// doUpdate is ON CONFLICT DO UPDATE; see versionedConflict.
 	doUpdate
 )
 
-// resolveConflictAction reads what a statement says of rows that meet others in a table whose rows are only added.
+// resolveConflictAction sets the conflict handling of an INSERT or PUT into a versioned table. A
+// plain INSERT fails on overlaps only in a temporal table.
 func (ins *insertPlan) resolveConflictAction(parsed *sql.Statement, n *pg.InsertStmt) error {
 	c, t := n.OnConflictClause, ins.table
 	ins.rejectOverlaps = !parsed.Puts() && t.Temporal() != nil
@@ -65,11 +66,11 @@ func (ins *insertPlan) resolveConflictAction(parsed *sql.Statement, n *pg.Insert
 	if c.WhereClause != nil || !ins.allExcluded(parsed, c.TargetList) {
 		ins.action = doUpdate
 	}
-	return nil // else it is PUT INTO
+	return nil // a DO UPDATE that copies every column is equivalent to PUT
 }
 
-// allExcluded tells whether SET gives all columns that are neither of the key nor valid time the values of the new
-// row.
+// allExcluded reports whether SET copies every column except the key and the valid time from
+// EXCLUDED.
 func (ins *insertPlan) allExcluded(parsed *sql.Statement, set []*pg.Node) bool {
 	cols, err := syntax.ColumnsOf(parsed, ins.table, set)
 	if err != nil {
@@ -93,7 +94,7 @@ func (ins *insertPlan) allExcluded(parsed *sql.Statement, set []*pg.Node) bool {
 	return true
 }
 
-// applyConflictAction has k write, of the rows that it holds, those that are not to be left out.
+// applyConflictAction decides which of the rows that k has buffered are written.
 func (ins *insertPlan) applyConflictAction(env *stmt.Env, r *stmt.Execution, k *tableWriter, params []column.Value) error {
 	rows := k.rows
 	k.keys.Release()
@@ -101,10 +102,10 @@ func (ins *insertPlan) applyConflictAction(env *stmt.Env, r *stmt.Execution, k *
 	if rows == nil {
 		return nil
 	}
-	met := make([]spans, rows.N)
+	overlaps := make([]spans, rows.N)
 	err := eachConflict(env, r, ins.table, rows, ins.action == skipUnchanged, nil, func(b *column.Batch) error {
 		for i := range b.N {
-			met[b.Cols[0].Value(i).I].add(b.Cols[1].Value(i).I, b.Cols[2].Value(i).I)
+			overlaps[b.Cols[0].Value(i).I].add(b.Cols[1].Value(i).I, b.Cols[2].Value(i).I)
 		}
 		return nil
 	})
@@ -112,14 +113,14 @@ func (ins *insertPlan) applyConflictAction(env *stmt.Env, r *stmt.Execution, k *
 		return err
 	}
 	if ins.action == doUpdate {
-		return ins.changed.write(env, r, k, rows, met, params)
+		return ins.changed.write(env, r, k, rows, overlaps, params)
 	}
 	earlier := newPeriodIndex(ins.table, rows)
 	fresh := rows.Where(func(i int) bool {
 		from, to := earlier.of(i)
-		out := len(met[i]) > 0 || earlier.overlaps(i)
+		out := len(overlaps[i]) > 0 || earlier.overlaps(i)
 		if ins.action == skipUnchanged {
-			out = met[i].cover(from, to) && !earlier.overlaps(i)
+			out = overlaps[i].cover(from, to) && !earlier.overlaps(i)
 		}
 		if !out {
 			earlier.add(i)
@@ -132,9 +133,9 @@ func (ins *insertPlan) applyConflictAction(env *stmt.Env, r *stmt.Execution, k *
 	return k.add(fresh)
 }
 
-// eachConflict calls f with what a table knows at the time of some rows, of their keys: the place of the row
-// among them, and when what is known begins and ends; 0 and 1 where rows have no time. With same that is only what says the same as the row. limit
-// may be nil.
+// eachConflict joins rows to the stored versions that they overlap. f receives three columns: the
+// index in rows, and the start and end of the stored period, which is [0, 1) without valid time. If
+// same is true, only versions with equal values match. limit may be nil.
 func eachConflict(env *stmt.Env, r *stmt.Execution, t *schema.Table, rows *column.Batch, same bool, limit *pg.Node, f func(*column.Batch) error) error {
 	if r.Runner == nil {
 		r.Runner = env.OpenRunner(r, false)
@@ -179,11 +180,12 @@ func eachConflict(env *stmt.Env, r *stmt.Execution, t *schema.Table, rows *colum
 	return env.ForEachBatch(r, &stmt.Prepared{Parsed: parsed, Query: q, Columns: q.Columns, CatalogVersion: env.Txn.CatalogVersion()}, nil, f)
 }
 
-// versionedConflict is ON CONFLICT DO UPDATE of an INSERT into a table whose rows are only added. Where something is known of a new
-// row's key at its time, that says what SET makes of it from now on; for the rest of its time the row is written as it is.
+// versionedConflict is ON CONFLICT DO UPDATE for a versioned table. Where a new row overlaps a
+// stored version of its key, SET is applied to the stored version. For the rest of its period, the
+// new row is written unchanged.
 type versionedConflict struct {
-	known versionRows // what was known, changed and cut to the time of the new row
-	// excluded are the new rows that meet something, as SET sees them.
+	known versionRows // the stored versions, updated and clipped to the new row's period
+	// excluded are the conflicting new rows of the current execution.
 	excluded *column.Batch
 }
 
@@ -225,8 +227,9 @@ func prepareVersionedConflict(ctx context.Context, env *stmt.Env, p *stmt.Prepar
 	return x, err
 }
 
-// write gives k what is to be written for rows; met is when something is known of the key of each.
-func (x *versionedConflict) write(env *stmt.Env, r *stmt.Execution, k *tableWriter, rows *column.Batch, met []spans, params []column.Value) error {
+// write writes the result of the conflict action to k. overlaps[i] are the periods in which row i
+// conflicts.
+func (x *versionedConflict) write(env *stmt.Env, r *stmt.Execution, k *tableWriter, rows *column.Batch, overlaps []spans, params []column.Value) error {
 	times := newPeriodIndex(k.table, rows)
 	for i := range rows.N {
 		if times.overlaps(i) {
@@ -234,7 +237,7 @@ func (x *versionedConflict) write(env *stmt.Env, r *stmt.Execution, k *tableWrit
 		}
 		times.add(i)
 	}
-	x.excluded = rows.Where(func(i int) bool { return len(met[i]) > 0 })
+	x.excluded = rows.Where(func(i int) bool { return len(overlaps[i]) > 0 })
 	defer func() { x.excluded = nil }()
 	if x.excluded.N > 0 {
 		if err := x.known.rows.writeQuery(env, r, k, params); err != nil {
@@ -244,7 +247,7 @@ func (x *versionedConflict) write(env *stmt.Env, r *stmt.Execution, k *tableWrit
 	rest := rows.EmptyLike(0)
 	for i := range rows.N {
 		from, to := times.of(i)
-		for _, gap := range met[i].gaps(from, to) {
+		for _, gap := range overlaps[i].gaps(from, to) {
 			times.appendCut(k.table, rest, rows, i, gap)
 		}
 	}

@@ -18,12 +18,12 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// Rows of temporal tables are only ever added. PUT INTO and COPY read nothing: a row says what is
-// true in its time, whatever was known before. INSERT looks first whether something is known there
-// (checkNoOverlap), DELETE and UPDATE turn what they find into such rows (revise.go). Both tell the log as
-// of which commit they looked, and are carried out again when there is a later one.
+// Temporal tables are append-only. PUT INTO and COPY are blind writes: a row overrides earlier
+// versions in its period. INSERT first checks for overlaps, and UPDATE and DELETE derive new
+// versions from stored ones. These three record the commit at which they read, and conflict with
+// any later commit to the table.
 
-// checkPut refuses PUT INTO for tables that keep no history.
+// checkPut rejects PUT INTO for tables that keep no history.
 func checkPut(parsed *sql.Statement, t *schema.Table, n *pg.InsertStmt) error {
 	if t.Temporal() == nil && parsed.Puts() {
 		return sqlerr.New(sqlerr.WrongObjectType, "cannot use PUT INTO because %q is not a temporal table", catalog.BaseName(t.Name)).At(int(n.Relation.Location)).WithHint("Use INSERT instead.")
@@ -31,8 +31,8 @@ func checkPut(parsed *sql.Statement, t *schema.Table, n *pg.InsertStmt) error {
 	return nil
 }
 
-// normalizePeriods completes and checks the valid time of rows of a temporal table: one without an end has
-// none, and one that is empty is an error.
+// normalizePeriods validates the key and the valid time of rows for a temporal table. A NULL end
+// becomes infinity, and an empty period is an error.
 func normalizePeriods(ctx *fn.Context, t *schema.Table, rows *column.Batch) error {
 	x := t.Temporal()
 	if x == nil {
@@ -58,7 +58,7 @@ func normalizePeriods(ctx *fn.Context, t *schema.Table, rows *column.Batch) erro
 	return nil
 }
 
-// firstEmpty returns the first row whose time does not begin before it ends, -1 for none.
+// firstEmpty returns the first row whose period is empty, or -1.
 func firstEmpty(from, to *column.Vector) int {
 	if from.Kind() == schema.KindInt32 {
 		return firstNotLess(from.Int32s[:from.N], to.Int32s)
@@ -75,7 +75,6 @@ func firstNotLess[T int32 | int64](a, b []T) int {
 	return -1
 }
 
-// nullToInfinity returns ends of valid time with infinity in the place of NULL.
 func nullToInfinity(v *column.Vector) *column.Vector {
 	forever := int64(math.MaxInt64)
 	if v.Kind() == schema.KindInt32 {
@@ -92,8 +91,8 @@ func nullToInfinity(v *column.Vector) *column.Vector {
 	return out
 }
 
-// checkNoOverlap refuses rows of an INSERT into a temporal table whose key has a value at their time, in
-// the table or among themselves.
+// checkNoOverlap rejects rows for a temporal table that overlap a stored version of their key, or
+// each other.
 func checkNoOverlap(env *stmt.Env, r *stmt.Execution, t *schema.Table, rows *column.Batch) error {
 	if rows.N == 0 {
 		return nil
@@ -123,7 +122,7 @@ func checkNoOverlap(env *stmt.Env, r *stmt.Execution, t *schema.Table, rows *col
 	return eachConflict(env, r, t, rows, false, sql.Int(1), func(b *column.Batch) error { return taken(int(b.Cols[0].Value(0).I)) })
 }
 
-// addAll adds rows that others follow, and returns false if one meets an earlier one.
+// addAll adds the rows of another batch, and returns false if one overlaps an earlier row.
 func (t *periodIndex) addAll(table *schema.Table, rows *column.Batch) bool {
 	next := newPeriodIndex(table, rows)
 	next.added = t.added
@@ -136,10 +135,9 @@ func (t *periodIndex) addAll(table *schema.Table, rows *column.Batch) bool {
 	return true
 }
 
-// spans are stretches of time, ascending and apart from each other.
+// spans is a sorted list of disjoint half-open intervals.
 type spans [][2]int64
 
-// firstEndingAfter returns the first of them that ends behind a moment.
 func (s spans) firstEndingAfter(at int64) int {
 	return sort.Search(len(s), func(i int) bool { return s[i][1] > at })
 }
@@ -154,7 +152,7 @@ func (s spans) cover(from, to int64) bool {
 	return i < len(s) && s[i][0] <= from && s[i][1] >= to
 }
 
-// gaps returns the parts of a stretch of time that are in none of them.
+// gaps returns the parts of [from, to) that no span covers.
 func (s spans) gaps(from, to int64) (out spans) {
 	for _, x := range s[s.firstEndingAfter(from):] {
 		if x[0] >= to {
@@ -180,10 +178,10 @@ func (s *spans) add(from, to int64) {
 	*s = slices.Replace(*s, lo, hi, [2]int64{from, to})
 }
 
-// periodIndex tells when rows are true, and which of them meet earlier ones of their key.
+// periodIndex detects rows of one statement that have the same key and overlapping valid time.
 type periodIndex struct {
 	keys []*column.Vector
-	// from is nil for a table without valid time, to where a row says something of one moment.
+	// from is nil for a table without valid time. to is nil if a row's period is a single instant.
 	from, to *column.Vector
 	added    map[string]*spans
 	buf      []byte
@@ -214,7 +212,7 @@ func (t *periodIndex) of(row int) (from, to int64) {
 	return from, t.to.Value(row).I
 }
 
-// overlaps tells whether a row that was added is of the same key and has a part of the time of this one.
+// overlaps reports whether a row overlaps one that has been added.
 func (t *periodIndex) overlaps(row int) bool {
 	t.buf = rel.AppendRowKey(t.buf[:0], t.keys, row)
 	s := t.added[string(t.buf)]
@@ -233,7 +231,7 @@ func (t *periodIndex) add(row int) {
 	s.add(from, to)
 }
 
-// appendCut appends a row for a part of its time.
+// appendCut appends a row with its valid time replaced by part.
 func (t *periodIndex) appendCut(table *schema.Table, dst, rows *column.Batch, row int, part [2]int64) {
 	by := conflictKeyOf(table)
 	for c, v := range rows.Cols {

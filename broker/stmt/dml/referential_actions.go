@@ -18,24 +18,25 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// freedKey is a key that rows of another table may refer to, and that a DELETE or UPDATE may end.
+// freedKey is a foreign key whose referenced values a DELETE or UPDATE can remove.
 type freedKey struct {
 	catalog.Referrer
-	from int // where the query has its columns
+	from int // index of the key's first column in the query's output
 }
 
-// freedKeys are those of the rows that one execution takes away.
+// freedKeys collects the referenced values that one execution removes. The slices are indexed like
+// of.
 type freedKeys struct {
 	of      []freedKey
-	rows    []*column.Batch // for each, the keys
-	written []uint64        // for each, how many rows of the other table were committed before
-	next    []*column.Batch // for each, the keys that an UPDATE puts in their places
-	// deferred are actions that need the new rows to be there.
+	rows    []*column.Batch // old key values
+	written []uint64        // committed row count of the referencing table before the search
+	next    []*column.Batch // new key values, for an UPDATE
+	// deferred are the referential actions that must run after the statement's own change.
 	deferred []func() error
 }
 
-// selectReferencedKeys has the query of a DELETE or UPDATE give the keys that others may refer to: name is what the
-// query calls the table.
+// selectReferencedKeys adds the columns that foreign keys reference to the query's output. name is
+// the table's alias.
 func (x *updatePlan) selectReferencedKeys(env *stmt.Env, name string, sel *pg.SelectStmt) {
 	if env.Txn.Temps.Of(x.table) != nil {
 		return
@@ -51,7 +52,7 @@ func (x *updatePlan) selectReferencedKeys(env *stmt.Env, name string, sel *pg.Se
 	}
 }
 
-// checkMergeable refuses clauses of MERGE that end keys which others may refer to.
+// checkMergeable rejects a MERGE action that would remove referenced keys.
 func (x *updatePlan) checkMergeable(env *stmt.Env) error {
 	if x.selectReferencedKeys(env, "", &pg.SelectStmt{}); len(x.frees) > 0 {
 		return sqlerr.Unsupported("MERGE that deletes or updates keys referenced by a foreign key").WithHint("Use DELETE or UPDATE instead.")
@@ -59,7 +60,7 @@ func (x *updatePlan) checkMergeable(env *stmt.Env) error {
 	return nil
 }
 
-// newFreed begins to gather the keys; nil where nobody refers to any.
+// newFreed returns a collector for one execution, or nil if no foreign key is affected.
 func (x *updatePlan) newFreed(env *stmt.Env) *freedKeys {
 	if len(x.frees) == 0 {
 		return nil
@@ -80,7 +81,7 @@ func (x *updatePlan) newFreed(env *stmt.Env) *freedKeys {
 	return f
 }
 
-// add notes the keys of rows that go.
+// add collects the old keys of deleted or updated rows.
 func (f *freedKeys) add(b *column.Batch) {
 	if f == nil {
 		return
@@ -93,7 +94,7 @@ func (f *freedKeys) add(b *column.Batch) {
 	}
 }
 
-// addNew notes the rows of the table that come in the place of those that were added last.
+// addNew collects the new keys of the rows from the last call of add.
 func (f *freedKeys) addNew(t *schema.Table, rows *column.Batch) {
 	if f == nil {
 		return
@@ -106,7 +107,7 @@ func (f *freedKeys) addNew(t *schema.Table, rows *column.Batch) {
 	}
 }
 
-// nextOf returns what some keys become.
+// nextOf returns the new values of the given old keys.
 func (f *freedKeys) nextOf(i int, values *constraint.KeyRows) (out []*column.Vector) {
 	for _, v := range f.next[i].Cols {
 		next := column.New(v.Type, 0)
@@ -118,7 +119,6 @@ func (f *freedKeys) nextOf(i int, values *constraint.KeyRows) (out []*column.Vec
 	return out
 }
 
-// runDeferred carries out the actions that were put off until the new rows are there.
 func (f *freedKeys) runDeferred() error {
 	if f == nil {
 		return nil
@@ -131,10 +131,10 @@ func (f *freedKeys) runDeferred() error {
 	return nil
 }
 
-// enforce refuses the end of keys that rows refer to, or does with these what the constraint says, and
-// returns what the commit has to tell. again are the keys of the rows that come in the place of those
-// that go.
-func (f *freedKeys) enforce(env *stmt.Env, r *stmt.Execution, x *updatePlan, gone *txn.RowSet, again *constraint.KeyChecker) (changes []txn.Change, err error) {
+// enforce applies the referential action for each removed key that is still referenced, or fails if
+// there is no action. It returns the key hashes for the commit to validate. again has the keys of
+// the new rows.
+func (f *freedKeys) enforce(env *stmt.Env, r *stmt.Execution, x *updatePlan, deleted *txn.RowSet, again *constraint.KeyChecker) (changes []txn.Change, err error) {
 	if f == nil {
 		return nil, nil
 	}
@@ -150,15 +150,15 @@ func (f *freedKeys) enforce(env *stmt.Env, r *stmt.Execution, x *updatePlan, gon
 		ended := values.Where(func(k int) bool { _, stays := stay[prefix+values.Encoded[k]]; return !stays })
 		if x.verb != "UPDATE" || action == "" {
 			values = ended
-		} else { // a row that gets the key of another one takes along those that refer to it
+		} else { // referencing rows follow a changed key even if another row takes over the old value
 			values = values.Where(func(k int) bool { return f.changes(i, values.First[k]) })
 		}
 		if values.N == 0 {
 			continue
 		}
-		others := gone
+		others := deleted
 		if x.verb == "UPDATE" && !slices.ContainsFunc(ref.Key.Columns, func(c string) bool { return slices.Contains(x.set, c) }) {
-			others = nil // rows of the same table refer to the keys still
+			others = nil // updated rows of a self-referencing table keep their references
 		}
 		found, err := findReferencedKey(env, r, ref, values, x.table, others)
 		if err != nil {
@@ -171,10 +171,10 @@ func (f *freedKeys) enforce(env *stmt.Env, r *stmt.Execution, x *updatePlan, gon
 		case x.verb == "UPDATE":
 			next := f.nextOf(i, values)
 			f.deferred = append(f.deferred, func() error { return runAction(env, r, ref, action, values, next, nil) })
-		case action == setDefault: // to a row that may be gone
+		case action == setDefault: // the default can reference a row that this statement deletes
 			f.deferred = append(f.deferred, func() error { return runAction(env, r, ref, action, values, nil, nil) })
 		default:
-			if err := runAction(env, r, ref, action, values, nil, gone); err != nil {
+			if err := runAction(env, r, ref, action, values, nil, deleted); err != nil {
 				return nil, err
 			}
 		}
@@ -190,25 +190,25 @@ func (f *freedKeys) enforce(env *stmt.Env, r *stmt.Execution, x *updatePlan, gon
 	return changes, nil
 }
 
-// changes tells whether a row of those that were added gets another key.
+// changes reports whether the UPDATE changes key i of a row.
 func (f *freedKeys) changes(i, row int) bool {
 	return string(rel.AppendRowKey(nil, f.rows[i].Cols, row)) != string(rel.AppendRowKey(nil, f.next[i].Cols, row))
 }
 
-// findReferencedKey looks for rows that refer to one of some keys, and returns the number of such a key, -1 for none.
-// Rows of the same table may go with them, which gone has; nil for none.
-func findReferencedKey(env *stmt.Env, r *stmt.Execution, ref *freedKey, values *constraint.KeyRows, t *schema.Table, gone *txn.RowSet) (found int, err error) {
+// findReferencedKey returns the index of a key that some row references, or -1. In a
+// self-referencing table it ignores the rows in deleted, which may be nil.
+func findReferencedKey(env *stmt.Env, r *stmt.Execution, ref *freedKey, values *constraint.KeyRows, t *schema.Table, deleted *txn.RowSet) (found int, err error) {
 	defer env.ReadLatest(r)()
 	if err := env.Txn.FlushWrites(r.Ctx); err != nil {
 		return -1, err
 	}
 	cols, err := constraint.CastTo(r.FnCtx, values.Cols, ref.Table, ref.Key.Columns)
 	if err != nil {
-		return -1, nil // a value that the other column cannot have
+		return -1, nil // the referencing column cannot hold the value
 	}
 	found = -1
 	return found, env.LookUpKeys(r, ref.Table, ref.Key.Columns, cols, values.N, func(segment []byte, row int64, place int) error {
-		if ref.Table.ID != t.ID || gone == nil || !gone.Has(segment, row) {
+		if ref.Table.ID != t.ID || deleted == nil || !deleted.Has(segment, row) {
 			found = place
 		}
 		return nil
@@ -221,13 +221,13 @@ func (f *freedKeys) stillReferred(r *stmt.Execution, t *schema.Table, ref *freed
 		WithDetail("%s is still referenced from table %q.", constraint.DescribeKey(r.FnCtx, ref.Key.Keys, values.Cols, at), other).On(constraint.ErrorFields(ref.Table, "", ref.Key.Name))
 }
 
-// Actions of foreign keys, beside "" that refuses.
+// Referential actions. The empty string rejects the change.
 const (
 	cascade    = "cascade"
 	setDefault = "set default"
 )
 
-// action returns what becomes of the rows that refer to a key which the statement ends.
+// action returns the ON DELETE or ON UPDATE action of a foreign key.
 func (x *updatePlan) action(ref *freedKey) string {
 	if x.verb == "DELETE" {
 		return ref.Key.OnDelete
@@ -235,9 +235,9 @@ func (x *updatePlan) action(ref *freedKey) string {
 	return ref.Key.OnUpdate
 }
 
-// runAction carries out the action of a foreign key for the rows that refer to some keys, as a statement of its
-// own. next are what the keys become, nil if their rows go. gone are rows that go anyway.
-func runAction(env *stmt.Env, r *stmt.Execution, ref *freedKey, action string, values *constraint.KeyRows, next []*column.Vector, gone *txn.RowSet) error {
+// runAction executes a referential action as a nested UPDATE or DELETE. next are the new key
+// values, or nil if the keys are deleted. It skips the rows in deleted.
+func runAction(env *stmt.Env, r *stmt.Execution, ref *freedKey, action string, values *constraint.KeyRows, next []*column.Vector, deleted *txn.RowSet) error {
 	cols, err := constraint.CastTo(r.FnCtx, values.Cols, ref.Table, ref.Key.Columns)
 	if err != nil {
 		return err
@@ -261,13 +261,13 @@ func runAction(env *stmt.Env, r *stmt.Execution, ref *freedKey, action string, v
 		set = append(set, sql.As(to, c))
 	}
 	query := sql.Select{From: sql.From(stmt.VirtualRef(v.Name)), Where: where}.Node()
-	x := &updatePlan{verb: "UPDATE", extra: v, except: gone}
+	x := &updatePlan{verb: "UPDATE", extra: v, except: deleted}
 	if action == cascade && next == nil {
 		x.verb, set = "DELETE", nil
 	}
 	old := r.Runner
 	defer func() { r.Runner = old }()
-	r.Runner = env.OpenRunnerAt(r, false, "", nil) // its first look comes behind the count of rows
+	r.Runner = env.OpenRunnerAt(r, false, "", nil) // the query's snapshot must be newer than the row counts
 	own := &stmt.Prepared{Parsed: syntax.Unguarded(b.Statement(query)), CatalogVersion: env.Txn.CatalogVersion()}
 	if err := x.prepare(r.Ctx, env, own, env.TableRef(ref.Table, table), query.GetSelectStmt(), set, nil); err != nil {
 		return err
@@ -279,7 +279,8 @@ func runAction(env *stmt.Env, r *stmt.Execution, ref *freedKey, action string, v
 	return err
 }
 
-// hasActions tells whether the end of rows may be that of others, which is one step.
+// hasActions reports whether the statement can trigger referential actions, which must commit with
+// it.
 func (x *updatePlan) hasActions() bool {
 	return slices.ContainsFunc(x.frees, func(f freedKey) bool { return x.action(&f) != "" })
 }

@@ -15,18 +15,17 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// returning is a RETURNING clause: a query over the rows that the statement wrote, which the
-// planner meets as a relation in the place of the table.
+// returning is a RETURNING clause, planned as a query over a virtual relation of the written rows.
 type returning struct {
 	query *stmt.Prepared
-	rows  *column.Batch // of the execution at hand
+	rows  *column.Batch // input of the current execution
 }
 
 // writtenRows is the relation that a RETURNING clause reads. Subqueries that name the table read
 // the table itself.
 var writtenRows = sql.HiddenName("written")
 
-// prepareReturning plans a RETURNING clause; the statement gives its columns.
+// prepareReturning plans a RETURNING clause and sets p.Columns.
 func prepareReturning(ctx context.Context, env *stmt.Env, p *stmt.Prepared, t *schema.Table, of *pg.RangeVar, exprs []*pg.Node) (*returning, error) {
 	ret := &returning{}
 	table, err := env.Resolve(ctx, p.Parsed, of)
@@ -63,8 +62,8 @@ func prepareReturning(ctx context.Context, env *stmt.Env, p *stmt.Prepared, t *s
 	return ret, nil
 }
 
-// compute returns the answer for the rows that were written. The first fresh ones of an INSERT stand for themselves, the
-// others have taken the place of rows with their keys: clients tell them by xmax, which is 0 of the former alone.
+// compute evaluates RETURNING. The first fresh rows were inserted, and the rest were updated by ON
+// CONFLICT. Clients distinguish them by xmax, which is 0 only for inserted rows.
 func (ret *returning) compute(env *stmt.Env, r *stmt.Execution, rows *column.Batch, fresh int, params []column.Value) ([]*column.Batch, error) {
 	xmax := &column.Vector{Type: schema.Type{ID: schema.TypeXID}, N: rows.N, Int64s: make([]int64, rows.N)}
 	for i := fresh; i < rows.N; i++ {

@@ -15,53 +15,56 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// tableWriter takes the rows that one statement writes to a table. A block is staged while the next
-// one gathers. Whoever begins one calls finish, or drop after a fault.
+// tableWriter receives the rows that one statement writes to one table. It stages one block in the
+// background while it fills the next. The caller calls finish or finishWithDeletes, and always
+// close.
 type tableWriter struct {
 	env   *stmt.Env
-	temp  *txn.TempTable // that the rows are for, nil for a table of the cluster
+	temp  *txn.TempTable // working copy of a temporary table, or nil
 	ctx   context.Context
 	table *schema.Table
-	// privacyColumns are the columns with privacyConfigs, once rows have come.
+	// privacyColumns are the columns with privacyConfigs. They are resolved with the first rows.
 	privacyColumns []*privacy.Column
-	rows           *column.Batch // that gather, nil for none
-	// borrowed tells that the memory of rows is not to be written to.
+	rows           *column.Batch // the block being filled, or nil
+	// borrowed is true if the memory of rows must not be modified or reused.
 	borrowed bool
-	// spare are rows that were taken over and have arrived: their memory may be used again.
+	// spare is a batch that is no longer needed, whose memory can be reused.
 	spare    *column.Batch
 	staged   []txn.Change
-	inFlight chan stagedBlock // the block that is on its way, nil for none
+	inFlight chan stagedBlock // result of the block being staged, or nil
 	n        int64
-	// retained are all rows, for RETURNING; nil where nobody wants them.
+	// retained, if not nil, collects all rows for RETURNING or an overlap check.
 	retained *column.Batch
-	// keys are those of the rows where the table has unique keys, else nil. claim is what the
-	// commit tells of them, once they were looked for.
+	// keys is nil if the table has no unique keys. checkKeys sets keyWrites, which the commit
+	// validates.
 	keys      *constraint.KeyChecker
 	keyWrites *pb.KeyWrites
-	// refs are what the rows refer to, nil where the table has no foreign keys.
+	// refs is nil if the table has no foreign keys.
 	refs *constraint.ForeignKeyChecker
-	// more is what the statement changes beside the rows.
+	// more are other changes that must commit with the rows.
 	more []txn.Change
-	// bufferOnly tells that rows are only gathered: what becomes of them is decided later.
+	// bufferOnly keeps all rows in memory, because a conflict action has yet to decide which are
+	// written.
 	bufferOnly bool
-	// op is what rows of a temporal table do. looked tells that the statement has looked at the
-	// table to make them, as of the commit base.
+	// op is the operation of rows in a temporal table. hasBase is true if the rows derive from a
+	// read of that table at commit base.
 	op      schema.Op
 	hasBase bool
 	base    uint64
-	// keysUnchecked tells of another table that the keys of its rows are for the commit alone: it has them already.
+	// keysUnchecked is true for an update of an upsert table. Its keys exist already, and are
+	// collected only for conflict detection at commit.
 	keysUnchecked bool
 }
 
 type stagedBlock struct {
 	block *pb.WriteBlock
-	spare *column.Batch // its rows, if their memory may be used again
+	spare *column.Batch // the block's rows, if their memory can be reused
 	err   error
 }
 
 func newTableWriter(ctx context.Context, env *stmt.Env, t *schema.Table) *tableWriter {
 	k := &tableWriter{env: env, ctx: ctx, table: t}
-	if x := env.Txn.Temps.Of(t); x != nil { // until it is finished, nobody sees what is added
+	if x := env.Txn.Temps.Of(t); x != nil { // write to a copy, so that the rows are invisible until finish
 		own := *x
 		k.temp = &own
 	}
@@ -77,7 +80,7 @@ func emptyRows(t *schema.Table) *column.Batch {
 	return b
 }
 
-// add takes rows with the columns of the table; they remain the caller's.
+// add copies rows that have the columns of the table.
 func (k *tableWriter) add(b *column.Batch) error {
 	b, err := k.applyPrivacy(b)
 	if err != nil {
@@ -91,7 +94,7 @@ func (k *tableWriter) add(b *column.Batch) error {
 		k.spare = nil
 	}
 	k.rows.Extend(b)
-	if k.keys != nil && !(k.keysUnchecked && k.keys.Len() > txn.MaxListedKeys) { // so many are not told one by one
+	if k.keys != nil && !(k.keysUnchecked && k.keys.Len() > txn.MaxListedKeys) { // beyond this limit, the commit does not list keys
 		if err := k.keys.Add(b); err != nil {
 			return err
 		}
@@ -101,7 +104,7 @@ func (k *tableWriter) add(b *column.Batch) error {
 			return err
 		}
 	}
-	if k.bufferOnly { // the rows, and those of them that are new or not
+	if k.bufferOnly { // the rows, plus the copies that the conflict action makes
 		return k.keys.Reserve(2 * txn.BatchSize(b))
 	}
 	if k.retained != nil {
@@ -114,7 +117,8 @@ func (k *tableWriter) add(b *column.Batch) error {
 	return k.stage()
 }
 
-// applyPrivacy returns rows as the table stores them, by its privacyConfigs. Keys and RETURNING see them so.
+// applyPrivacy transforms rows according to the table's privacyConfigs. Key checks and RETURNING
+// see the transformed values.
 func (k *tableWriter) applyPrivacy(b *column.Batch) (_ *column.Batch, err error) {
 	if k.privacyColumns == nil {
 		if k.privacyColumns, err = privacy.Columns(k.table.Config, k.table.Schema); err != nil {
@@ -133,7 +137,8 @@ func (k *tableWriter) applyPrivacy(b *column.Batch) (_ *column.Batch, err error)
 	return b, k.check(b)
 }
 
-// check refuses values that segments do not hold, before rows of other statements are with them.
+// check rejects values that segments cannot store, before the rows are batched with those of other
+// statements.
 func (k *tableWriter) check(b *column.Batch) error {
 	for i, v := range b.Cols {
 		if k.temp == nil && (v.Wide() || v.Kind() == schema.KindList && v.Elems.Wide()) {
@@ -143,7 +148,7 @@ func (k *tableWriter) check(b *column.Batch) error {
 	return nil
 }
 
-// addOwned is add for rows that the caller gives away.
+// addOwned is like add, but takes ownership of b to avoid a copy.
 func (k *tableWriter) addOwned(b *column.Batch) error {
 	if k.temp != nil || k.rows != nil || k.keys != nil || k.refs != nil || k.retained != nil {
 		err := k.add(b)
@@ -159,13 +164,13 @@ func (k *tableWriter) addOwned(b *column.Batch) error {
 	if b.N >= txn.MaxBufferedRows || txn.BatchSize(b) >= txn.BlockBytes {
 		return k.stage()
 	}
-	for i, v := range b.Cols { // others may be appended
+	for i, v := range b.Cols { // more rows may be appended
 		b.Cols[i] = v.Flatten()
 	}
 	return nil
 }
 
-// addBorrowed is add for rows that nobody changes any more, but that others may read. Many are sent without being copied.
+// addBorrowed is like add for immutable rows. It stages a large batch without copying it.
 func (k *tableWriter) addBorrowed(b *column.Batch) error {
 	if b.N < txn.MaxBufferedRows || k.temp != nil || k.rows != nil || k.keys != nil || k.refs != nil || k.retained != nil {
 		return k.add(b)
@@ -179,7 +184,7 @@ func (k *tableWriter) addBorrowed(b *column.Batch) error {
 	return k.stage()
 }
 
-// VectorFor returns an empty vector, where possible with the memory of column i of spare rows.
+// VectorFor returns an empty vector, reusing column i of spare if possible. spare may be nil.
 func VectorFor(spare *column.Batch, i int, t schema.Type, capacity int) *column.Vector {
 	if spare == nil || spare.Cols[i].Const {
 		return column.New(t, capacity)
@@ -189,7 +194,7 @@ func VectorFor(spare *column.Batch, i int, t schema.Type, capacity int) *column.
 	return v
 }
 
-// stage sends the gathered rows to servers, after those before them have arrived.
+// stage waits for the previous block, and starts to send the current one to the servers.
 func (k *tableWriter) stage() error {
 	if err := k.awaitStaged(); err != nil || k.rows == nil || k.rows.N == 0 {
 		return err
@@ -216,7 +221,7 @@ func (k *tableWriter) stage() error {
 	return nil
 }
 
-// awaitStaged waits for the block that is on its way.
+// awaitStaged waits for the block in flight.
 func (k *tableWriter) awaitStaged() error {
 	if k.inFlight == nil {
 		return nil
@@ -229,7 +234,7 @@ func (k *tableWriter) awaitStaged() error {
 	return r.err
 }
 
-// finish makes the rows part of the open transaction, or publishes them.
+// finish adds the rows to the open transaction, or commits them.
 func (k *tableWriter) finish() error {
 	if k.temp != nil {
 		err := k.stage()
@@ -258,16 +263,16 @@ func (k *tableWriter) finish() error {
 	return k.env.Txn.Apply(k.ctx, k.takeChanges()...)
 }
 
-// ownCommit tells that the rows must not be published together with those of other clients: commits
-// of temporal tables have authors.
+// ownCommit reports whether the rows must bypass group commit and the write buffer, because a
+// temporal commit has one author and one base.
 func (k *tableWriter) ownCommit() bool {
 	return k.hasBase || k.table.Temporal() != nil && !k.env.Txn.DefersCommit()
 }
 
-// checkKeys looks for the keys of the rows and for what they refer to, but for rows that the statement takes
-// away; gone may be nil.
-func (k *tableWriter) checkKeys(r *stmt.Execution, gone *txn.RowSet) error {
-	claim, err := k.keys.Check(k.env, r, gone)
+// checkKeys enforces unique and foreign keys. deleted, which may be nil, are rows that the statement
+// deletes and that therefore do not conflict.
+func (k *tableWriter) checkKeys(r *stmt.Execution, deleted *txn.RowSet) error {
+	claim, err := k.keys.Check(k.env, r, deleted)
 	if err != nil {
 		return err
 	}
@@ -285,8 +290,7 @@ func (k *tableWriter) checkKeys(r *stmt.Execution, gone *txn.RowSet) error {
 	return err
 }
 
-// takeChanges returns the staged blocks: whatever becomes of them is the business of whoever takes
-// them.
+// takeChanges transfers the staged blocks to the caller, who must commit or discard them.
 func (k *tableWriter) takeChanges() []txn.Change {
 	staged := k.staged
 	k.staged = nil
@@ -299,36 +303,36 @@ func (k *tableWriter) takeChanges() []txn.Change {
 	return append(staged, k.more...)
 }
 
-// finishWithDeletes is finish for rows that come in the place of others; gone may be nil. known is as in Change.
-func (k *tableWriter) finishWithDeletes(gone *txn.RowSet, known uint64) error {
+// finishWithDeletes is like finish, and atomically deletes the rows in deleted, which may be nil.
+// known is txn.Change.CatalogIndex.
+func (k *tableWriter) finishWithDeletes(deleted *txn.RowSet, known uint64) error {
 	switch {
-	case gone == nil || gone.N == 0:
+	case deleted == nil || deleted.N == 0:
 		return k.finish()
 	case k.temp != nil:
-		return k.replaceTemporary(gone)
+		return k.replaceTemporary(deleted)
 	}
-	dead, err := gone.Encode(k.env.Txn.Writes.Of(k.table.ID).Blocks)
+	dead, err := deleted.Encode(k.env.Txn.Writes.Of(k.table.ID).Blocks)
 	if err != nil {
 		return err
 	}
 	return k.replace(dead, known)
 }
 
-// close gives up what was not finished.
+// close releases memory and discards the blocks that were not handed over.
 func (k *tableWriter) close() {
 	k.keys.Release()
 	if k.refs != nil {
 		k.refs.Release()
 	}
-	k.awaitStaged() // the fault is known
+	k.awaitStaged() // the statement has already failed if a block is in flight
 	if len(k.staged) > 0 {
 		k.env.Txn.Discard(k.staged)
 		k.staged = nil
 	}
 }
 
-// replace makes the rows part of the open transaction, or publishes them, in one step with
-// the end of others.
+// replace applies the deletes and the new rows atomically.
 func (k *tableWriter) replace(dead []*pb.DeadRows, known uint64) error {
 	if err := k.stage(); err != nil {
 		return err
@@ -339,10 +343,10 @@ func (k *tableWriter) replace(dead []*pb.DeadRows, known uint64) error {
 	return k.env.Txn.Apply(k.ctx, append([]txn.Change{{Table: k.table.ID, Dead: dead, CatalogIndex: known}}, k.takeChanges()...)...)
 }
 
-// replaceTemporary takes rows out of a temporary table and adds those that k has taken.
-func (k *tableWriter) replaceTemporary(gone *txn.RowSet) error {
+// replaceTemporary deletes rows from a temporary table and adds the rows that k has received.
+func (k *tableWriter) replaceTemporary(deleted *txn.RowSet) error {
 	if err := k.stage(); err != nil {
 		return err
 	}
-	return k.env.Txn.DeleteTempRows(k.temp, gone)
+	return k.env.Txn.DeleteTempRows(k.temp, deleted)
 }

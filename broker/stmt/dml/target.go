@@ -18,7 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// rejectSnapshotTarget refuses the change of a table that is named as of a snapshot.
+// rejectSnapshotTarget rejects AS OF SNAPSHOT on the target table.
 func rejectSnapshotTarget(parsed *sql.Statement, r *pg.RangeVar, verb string) error {
 	if parsed.SnapshotOf(int(r.Location)) == "" && parsed.SnapshotOf(-1) == "" {
 		return nil
@@ -26,7 +26,7 @@ func rejectSnapshotTarget(parsed *sql.Statement, r *pg.RangeVar, verb string) er
 	return sqlerr.Unsupported(verb + " on a table AS OF SNAPSHOT").WithHint("AS OF SNAPSHOT can be used in subqueries of the statement.")
 }
 
-// AuthorizeWrite refuses a statement that writes to a table: to some columns, or for nil to all.
+// AuthorizeWrite checks the privileges to write some columns of a table, or all if columns is nil.
 func AuthorizeWrite(env *stmt.Env, p *stmt.Prepared, rel *plan.Relation, need access.Privileges, columns []*pg.Node) error {
 	rights := env.Authz.Rights()
 	if p.Parsed.Unguarded || rights.Key() == "" {
@@ -62,7 +62,8 @@ func AuthorizeWrite(env *stmt.Env, p *stmt.Prepared, rel *plan.Relation, need ac
 	return err
 }
 
-// supportsRowSecurity tells that a statement changes no rows but those that its own query finds.
+// supportsRowSecurity reports whether a statement modifies only rows that its own query finds, and
+// that policies have therefore filtered.
 func supportsRowSecurity(parsed *sql.Statement, t *schema.Table) bool {
 	if isVersioned(t) || t.Config.Overwrites() {
 		return false
@@ -76,14 +77,15 @@ func supportsRowSecurity(parsed *sql.Statement, t *schema.Table) bool {
 	return false
 }
 
-// ResolveTarget finds the table that a statement is to change, with the privileges that it needs: on some columns, or for nil on all.
+// ResolveTarget resolves the table that a statement modifies, and checks the privileges on columns,
+// or on all columns if columns is nil. It records the catalog version in p.
 func ResolveTarget(ctx context.Context, env *stmt.Env, p *stmt.Prepared, r *pg.RangeVar, need access.Privileges, columns []*pg.Node) (*schema.Table, error) {
 	if env.Txn.Writer == nil {
 		return nil, sqlerr.Unsupported("writing to this server").At(int(r.Location))
 	}
 	p.SharedVersion = env.Txn.SharedVersion()
 	p.CatalogVersion, p.SystemTime = env.Txn.CatalogVersion(), env.Settings.Parsed().SystemTimeText
-	own := *p.Parsed // others have the same
+	own := *p.Parsed // copy, because sessions share parsed statements
 	own.Target, own.TargetFor, p.Parsed = r, uint32(need), &own
 	id, schemaName := sql.Ident{Name: r.Relname, Quoted: true}, r.Schemaname
 	if ids := p.Parsed.Idents(int(r.Location)); len(ids) > 0 {
@@ -122,11 +124,11 @@ func streamHint(t *schema.Table) string {
 	if u == nil {
 		return "To add rows, send them to the stream. To delete rows, run \"alluvium table purge\"."
 	}
-	gone := ""
+	deleted := ""
 	if u.Deleted != "" {
-		gone = ", or deletes that row if " + u.Deleted + " is true"
+		deleted = ", or deletes that row if " + u.Deleted + " is true"
 	}
-	return "A stream record replaces the row with the same primary key" + gone + ". Tables created WITH (stream.writable = true) also accept SQL writes."
+	return "A stream record replaces the row with the same primary key" + deleted + ". Tables created WITH (stream.writable = true) also accept SQL writes."
 }
 
 func isMaterialized(c catalog.Reader, rel *plan.Relation) bool {

@@ -20,30 +20,30 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// updatePlan is a prepared DELETE or UPDATE. A query finds the rows, by segment and number,
-// and computes what takes their place. Both are published in one step, so that nobody sees a
-// row twice or not at all.
+// updatePlan is a prepared UPDATE or DELETE of a table with delete bitmaps. A query finds the rows
+// by segment and row number, and computes their replacements. The deletes and the new rows commit
+// atomically.
 type updatePlan struct {
 	verb  string // DELETE or UPDATE
 	table *schema.Table
 	query *stmt.Prepared
-	// rows makes rows of the table from the columns of the query behind the first two: for an
-	// UPDATE the new ones, for a DELETE with RETURNING those that go, else nil.
+	// rows builds table rows from the query's output: the new rows of an UPDATE, or the old rows of
+	// a DELETE with RETURNING. Otherwise it is nil.
 	rows      *insertPlan
 	returning *returning
 	set       []string      // the columns that an UPDATE sets
-	extra     *plan.Virtual // what else the query may name, nil for nothing
-	frees     []freedKey    // keys of the rows that others may refer to
-	except    *txn.RowSet   // rows that go by another statement, nil for none
-	// over makes the rows that come of those that the query finds, nil to leave them as they are.
+	extra     *plan.Virtual // an additional relation in scope, such as EXCLUDED, or nil
+	frees     []freedKey    // foreign keys that reference the table
+	except    *txn.RowSet   // rows that the enclosing statement deletes, or nil
+	// over, if not nil, transforms and filters the query's rows.
 	over         func(found *column.Batch) *column.Batch
-	catalogIndex uint64 // Session.knows when it was prepared
+	catalogIndex uint64 // Txn.CatalogIndex at prepare time
 }
 
-// maxConflictAttempts is how often a statement outside of a block chooses its rows when others
-// were faster.
+// maxConflictAttempts bounds the attempts of an autocommit statement that loses write conflicts.
 const maxConflictAttempts = 10
 
+// PrepareDelete prepares DELETE.
 func PrepareDelete(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.DeleteStmt) error {
 	x := &updatePlan{verb: "DELETE"}
 	sel := &pg.SelectStmt{WithClause: n.WithClause, WhereClause: n.WhereClause, FromClause: n.UsingClause}
@@ -59,6 +59,7 @@ func PrepareDelete(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.D
 	return x.prepare(ctx, env, p, n.Relation, sel, nil, n.ReturningClause.GetExprs())
 }
 
+// PrepareUpdate prepares UPDATE.
 func PrepareUpdate(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.UpdateStmt) error {
 	x := &updatePlan{verb: "UPDATE"}
 	sel := &pg.SelectStmt{WithClause: n.WithClause, WhereClause: n.WhereClause, FromClause: n.FromClause}
@@ -74,8 +75,8 @@ func PrepareUpdate(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.U
 	return x.prepare(ctx, env, p, n.Relation, sel, n.TargetList, n.ReturningClause.GetExprs())
 }
 
-// prepare plans the query: sel has its conditions and further tables, set what an UPDATE
-// assigns.
+// prepare plans the statement. sel has its WHERE clause and additional tables, and set its
+// assignments.
 func (x *updatePlan) prepare(ctx context.Context, env *stmt.Env, p *stmt.Prepared, r *pg.RangeVar, sel *pg.SelectStmt, set, returning []*pg.Node) (err error) {
 	if err := rejectSnapshotTarget(p.Parsed, r, x.verb); err != nil {
 		return err
@@ -107,7 +108,7 @@ func (x *updatePlan) prepare(ctx context.Context, env *stmt.Env, p *stmt.Prepare
 	return err
 }
 
-// assign makes the columns of the table: those that are set, and the others as they are.
+// assign adds an output to sel for each column: its SET expression or its current value.
 func (x *updatePlan) assign(p *stmt.Prepared, name string, sel *pg.SelectStmt, set []*pg.Node) error {
 	cols := []int{}
 	if len(set) > 0 {
@@ -126,7 +127,7 @@ func (x *updatePlan) assign(p *stmt.Prepared, name string, sel *pg.SelectStmt, s
 		}
 		values[c] = v
 	}
-	for i := range x.table.Schema.Fields { // what changes with them
+	for i := range x.table.Schema.Fields { // generated columns change with their inputs
 		f := &x.table.Schema.Fields[i]
 		if slices.ContainsFunc(x.set, func(name string) bool { return ddl.DependsOn(f, name) }) {
 			x.set = append(x.set, f.Name)
@@ -169,7 +170,7 @@ func assigned(n *pg.Node) (*pg.Node, error) {
 	return row.Args[m.Colno-1], nil
 }
 
-// plan plans the query behind the names of its rows.
+// plan prepends _segment and _row to the outputs of sel, and plans it.
 func (x *updatePlan) plan(ctx context.Context, env *stmt.Env, p *stmt.Prepared, name string, sel *pg.SelectStmt) error {
 	types := append([]schema.Type(nil), p.DeclaredTypes...)
 	var cols []int
@@ -204,8 +205,7 @@ func (x *updatePlan) plan(ctx context.Context, env *stmt.Env, p *stmt.Prepared, 
 	return nil
 }
 
-// Execute implements writing. Where others took rows away that were chosen, a statement outside
-// of a block chooses again.
+// Execute implements stmt.Statement.
 func (x *updatePlan) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, params []column.Value) error {
 	if err := env.Txn.CheckNoSnapshot(x.verb); err != nil {
 		return err
@@ -230,44 +230,44 @@ func (x *updatePlan) once(env *stmt.Env, r *stmt.Execution, params []column.Valu
 		k.keys, k.refs = constraint.NewKeyChecker(env, r, x.table, x.set), constraint.NewForeignKeyChecker(env, r, x.table, x.set)
 	}
 	frees := x.newFreed(env)
-	gone, err := x.collect(env, r, k, params, frees)
+	deleted, err := x.collect(env, r, k, params, frees)
 	if err == nil {
-		err = k.checkKeys(r, gone)
+		err = k.checkKeys(r, deleted)
 	}
 	if err != nil {
 		return err
 	}
-	changes, err := frees.enforce(env, r, x, gone, k.keys)
+	changes, err := frees.enforce(env, r, x, deleted, k.keys)
 	if err != nil {
 		return err
 	}
 	k.more = append(k.more, changes...)
-	if x.returning != nil { // it may fail, and then nothing is written
+	if x.returning != nil { // before the commit, so that an error writes nothing
 		if r.Batches, err = x.returning.compute(env, r, k.retained, k.retained.N, params); err != nil {
 			return err
 		}
 	}
-	if gone.N > 0 {
-		if err = k.finishWithDeletes(gone, x.catalogIndex); err == nil {
+	if deleted.N > 0 {
+		if err = k.finishWithDeletes(deleted, x.catalogIndex); err == nil {
 			err = frees.runDeferred()
 		}
 	}
-	r.Tag = x.verb + " " + strconv.FormatInt(gone.N, 10)
+	r.Tag = x.verb + " " + strconv.FormatInt(deleted.N, 10)
 	return err
 }
 
-// collect runs the query, gives new rows to k, and returns which old ones go.
+// collect runs the query, writes the new rows to k, and returns the rows to delete.
 func (x *updatePlan) collect(env *stmt.Env, r *stmt.Execution, k *tableWriter, params []column.Value, frees *freedKeys) (*txn.RowSet, error) {
 	rows, err := env.Query(r, x.query, params)
 	if err != nil {
 		return nil, err
 	}
 	defer rows.Close()
-	gone := &txn.RowSet{}
+	deleted := &txn.RowSet{}
 	for {
 		b, err := rows.Next()
 		if err != nil || b == nil {
-			return gone, err
+			return deleted, err
 		}
 		if x.except != nil {
 			b = b.Where(func(i int) bool { return !x.except.Has(b.Cols[0].Value(i).B, b.Cols[1].Value(i).I) })
@@ -276,7 +276,7 @@ func (x *updatePlan) collect(env *stmt.Env, r *stmt.Execution, k *tableWriter, p
 		if x.over != nil {
 			b = x.over(b)
 		}
-		b = gone.Add(b)
+		b = deleted.Add(b)
 		frees.add(b)
 		if b.N == 0 || x.rows == nil {
 			continue

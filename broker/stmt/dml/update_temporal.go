@@ -19,29 +19,29 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// versionedUpdate is a prepared DELETE or UPDATE of a table whose rows are only added, such as a temporal one. A query finds what is known of its rows
-// in the wanted valid time; for each piece of that a row is added which says otherwise.
+// versionedUpdate is a prepared UPDATE or DELETE of a versioned table. A query finds the current
+// versions in the requested valid time, and a new version or a tombstone is appended for each.
 type versionedUpdate struct {
 	verb   string
 	table  *schema.Table
 	pieces versionRows
-	// resumed are, in a FORWARD table, the rows by which what was true before goes on where the
-	// wanted time ends. Without a query there are none.
+	// resumed restores the old values at the end of FOR PORTION OF in a FORWARD table, whose rows
+	// have no end of their own.
 	resumed versionRows
-	// returning is about the pieces, as they are written; nil without.
+	// returning is evaluated over pieces. It is nil without RETURNING.
 	returning *returning
 }
 
-// versionRows are the rows of a query as they are written.
+// versionRows is a query whose rows are appended with one operation.
 type versionRows struct {
-	rows *insertPlan // with the query; nil for none
+	rows *insertPlan // nil if unused
 	op   schema.Op
-	// extra is what else the query may name, nil for nothing.
+	// extra is an additional relation in scope, or nil.
 	extra *plan.Virtual
 }
 
-// prepareTemporalUpdate plans a DELETE or UPDATE. sel has its conditions and further tables, set what an
-// UPDATE assigns.
+// prepareTemporalUpdate plans an UPDATE or DELETE of a temporal table. sel has its WHERE clause and
+// additional tables, and set its assignments.
 func prepareTemporalUpdate(ctx context.Context, env *stmt.Env, p *stmt.Prepared, verb string, t *schema.Table, r *pg.RangeVar, sel *pg.SelectStmt, set, returning []*pg.Node) error {
 	times, valid := p.Parsed.TimesOf(int(r.Location)), t.Temporal()
 	if times != nil && (!times.Portion || times.System != nil) {
@@ -73,7 +73,7 @@ func prepareTemporalUpdate(ctx context.Context, env *stmt.Env, p *stmt.Prepared,
 	}
 	p.ParamTypes, p.Statement = x.pieces.rows.query.ParamTypes, x
 	if len(returning) > 0 {
-		written := &pg.RangeVar{Schemaname: r.Schemaname, Relname: r.Relname, Alias: r.Alias, Inh: true, Location: -1} // without a portion
+		written := &pg.RangeVar{Schemaname: r.Schemaname, Relname: r.Relname, Alias: r.Alias, Inh: true, Location: -1} // without FOR PORTION OF
 		if x.returning, err = prepareReturning(ctx, env, p, t, written, returning); err != nil {
 			return err
 		}
@@ -85,7 +85,7 @@ func prepareTemporalUpdate(ctx context.Context, env *stmt.Env, p *stmt.Prepared,
 	return x.resumed.plan(ctx, env, p, t, name, resume, old, p.ParamTypes)
 }
 
-// versionAssignments returns what an UPDATE sets, by field; nil for what stays as it is.
+// versionAssignments returns the SET expressions by field, with nil for unchanged fields.
 func versionAssignments(parsed *sql.Statement, t *schema.Table, set []*pg.Node) ([]*pg.Node, error) {
 	if t.Temporal() == nil {
 		return upsertAssignments(parsed, "UPDATE", t, set)
@@ -113,7 +113,7 @@ func versionAssignments(parsed *sql.Statement, t *schema.Table, set []*pg.Node) 
 	return values, nil
 }
 
-// cut has pieces begin and end where the wanted time does, and what goes on behind it begin there.
+// cut clips the new versions to FOR PORTION OF, and starts the resumed rows at its end.
 func (x *versionedUpdate) cut(c *sql.TimeClause, name string, values, resumed []*pg.Node) {
 	valid := x.table.Temporal()
 	from := x.table.Schema.Index(valid.ValidFrom)
@@ -124,7 +124,7 @@ func (x *versionedUpdate) cut(c *sql.TimeClause, name string, values, resumed []
 	}
 }
 
-// plan plans the query: each column of the table gets its value, or stays.
+// plan plans a query that returns values[i] for field i, or the stored value if that is nil.
 func (x *versionRows) plan(ctx context.Context, env *stmt.Env, p *stmt.Prepared, t *schema.Table, name string, sel *pg.SelectStmt, values []*pg.Node, given []schema.Type) error {
 	x.rows = &insertPlan{table: t, from: make([]int, len(values))}
 	var cols []int
@@ -160,8 +160,7 @@ func (x *versionRows) plan(ctx context.Context, env *stmt.Env, p *stmt.Prepared,
 	return nil
 }
 
-// Execute implements writing. Where others committed to the table meanwhile, a statement outside of a
-// block looks again.
+// Execute implements stmt.Statement.
 func (x *versionedUpdate) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, params []column.Value) error {
 	if err := env.Txn.CheckNoTimeTravel(x.verb); err != nil {
 		return err

@@ -15,12 +15,13 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// Rows of an upsert table with a stream are only ever added, by the stream and by SQL alike: each takes the place of the one
-// with its key, as the table's columns of comparison say. UPDATE writes the rows that it finds as SET makes them, DELETE
-// such that say that their key is gone. In a partial upsert table they have the columns that change, and no others: so
-// what the stream says of these at the same time stays.
+// An upsert table with a stream is append-only, for the stream and for SQL. A row supersedes the
+// previous row of its key, subject to the comparison columns. UPDATE appends the updated rows and
+// DELETE appends tombstones. In a partial upsert table, they contain only the changed columns, so
+// concurrent stream updates to other columns survive.
 
-// isVersioned tells that SQL changes a table by adding rows.
+// isVersioned reports whether SQL modifies a table by appending row versions instead of using
+// delete bitmaps. That is true of temporal tables and of upsert tables with a stream.
 func isVersioned(t *schema.Table) bool { return t.Temporal() != nil || t.Config.Replaces() }
 
 // prepareUpsertUpdate plans a DELETE or UPDATE of an upsert table with a stream; sel and set are as for prepareTemporalUpdate.
@@ -52,9 +53,10 @@ func prepareUpsertUpdate(ctx context.Context, env *stmt.Env, p *stmt.Prepared, v
 	return err
 }
 
-// trackConflicts tells that a statement makes its rows of others, which it is about to look for. Of two statements that change the same at
-// the same time, one looks again: the log finds them by the commit base of a temporal table, and by the keys of other rows.
-// What a stream says meanwhile of such is held against them by the columns of comparison.
+// trackConflicts must be called before a statement reads the rows from which it derives new
+// versions. The commit then fails after a concurrent SQL write: to the table since base if it is
+// temporal, and otherwise to the same keys. The comparison columns resolve conflicts with the
+// stream.
 func (k *tableWriter) trackConflicts(r *stmt.Execution, base uint64) {
 	if k.hasBase, k.base = k.table.Temporal() != nil, base; k.hasBase {
 		return
@@ -65,20 +67,21 @@ func (k *tableWriter) trackConflicts(r *stmt.Execution, base uint64) {
 	k.keys.AddKey(schema.Unique{Name: schema.PrimaryKeyName(k.table.Name), Columns: k.table.Schema.PrimaryKey})
 }
 
-// upsertAssignments returns what the rows say that a DELETE or UPDATE writes, by field; nil for what stays as it is.
+// upsertAssignments returns, by field, the expressions that a DELETE or UPDATE writes. Nil means
+// the stored value.
 func upsertAssignments(parsed *sql.Statement, verb string, t *schema.Table, set []*pg.Node) ([]*pg.Node, error) {
 	u, how, values := t.Config.Upsert, t.MergedBy(), make([]*pg.Node, len(t.Schema.Fields))
-	for i, by := range how { // NULL leaves the value of the row before
+	for i, by := range how { // in a partial upsert, NULL keeps the previous value
 		if by != "" && by != schema.ForceOverwrite && !t.Schema.Fields[i].NotNull && u.Partial {
 			values[i] = sql.Null()
 		}
 	}
 	if verb == "DELETE" {
-		gone, err := tombstoneColumn(t)
+		deleted, err := tombstoneColumn(t)
 		if err != nil {
 			return nil, err
 		}
-		values[gone] = sql.True()
+		values[deleted] = sql.True()
 		return values, nil
 	}
 	cols, err := syntax.ColumnsOf(parsed, t, set)
@@ -102,7 +105,7 @@ func upsertAssignments(parsed *sql.Statement, verb string, t *schema.Table, set 
 	return values, nil
 }
 
-// tombstoneColumn returns the column that says that a row takes its key away.
+// tombstoneColumn returns the index of the column that marks a key as deleted.
 func tombstoneColumn(t *schema.Table) (int, error) {
 	name := t.Config.Upsert.Deleted
 	if name == "" {
@@ -112,8 +115,8 @@ func tombstoneColumn(t *schema.Table) (int, error) {
 	return t.Schema.Index(name), nil
 }
 
-// nullOmittedColumns has the rows of an INSERT or COPY into a partial upsert table with a stream lack the columns that it does not
-// name, in the place of their defaults: what is there stays.
+// nullOmittedColumns replaces the defaults of omitted columns with NULL in a partial upsert stream
+// table, so that the stored values remain.
 func (ins *insertPlan) nullOmittedColumns() {
 	if c := ins.table.Config; !c.Replaces() || c.Upsert == nil || !c.Upsert.Partial {
 		return
@@ -128,7 +131,7 @@ func (ins *insertPlan) nullOmittedColumns() {
 	}
 }
 
-// checkMerge refuses a MERGE into a table of which it would write rows that are to be completed.
+// checkMerge rejects MERGE into a partial upsert stream table.
 func checkMerge(t *schema.Table) error {
 	if t.Config.Replaces() && t.Config.Upsert.Partial {
 		return sqlerr.Unsupported("MERGE into a partial upsert stream table").WithHint("Use INSERT to merge values into existing rows, or UPDATE to change them.")
@@ -136,8 +139,8 @@ func checkMerge(t *schema.Table) error {
 	return nil
 }
 
-// conflictKey says which rows of a table that are only added meet: those with the same key, and in a temporal table a part of
-// their valid time in common.
+// conflictKey defines which rows of a versioned table conflict: those with the same key and, in a
+// temporal table, overlapping valid time.
 type conflictKey struct {
 	key      []string
 	from, to string // columns of valid time, "" for none

@@ -1,3 +1,5 @@
+// Package explain executes EXPLAIN and EXPLAIN ANALYZE. The planner formats the plan; this package
+// adds routing details and runtime statistics.
 package explain
 
 import (
@@ -27,16 +29,17 @@ import (
 // ExecuteResolver returns the prepared statement that an EXECUTE names, and its arguments.
 type ExecuteResolver func(context.Context, *sql.Statement, *pg.ExecuteStmt) (*stmt.Prepared, []column.Value, error)
 
-// explainPlan are the options of EXPLAIN and the statement that it is about.
+// explainPlan is a prepared EXPLAIN.
 type explainPlan struct {
 	analyze  bool
-	noCosts  bool   // what is expected is left out
+	noCosts  bool   // COSTS off
 	format   string // text, json, yaml or xml
 	inner    *sql.Statement
-	mutation *stmt.Prepared // inner, if it writes
+	mutation *stmt.Prepared // the prepared form of inner, if it modifies data
 	args     []column.Value // of EXPLAIN EXECUTE
 }
 
+// Prepare prepares EXPLAIN. resolve is used for EXPLAIN EXECUTE.
 func Prepare(ctx context.Context, env *stmt.Env, p *stmt.Prepared, e *pg.ExplainStmt, resolve ExecuteResolver) error {
 	opt, err := parseExplain(e)
 	if err != nil {
@@ -71,7 +74,7 @@ func Prepare(ctx context.Context, env *stmt.Env, p *stmt.Prepared, e *pg.Explain
 		return err
 	}
 	if p.Statement, p.Kind = opt, stmt.KindRead; opt.args != nil {
-		p.ParamTypes = nil // the client gives none
+		p.ParamTypes = nil // the arguments are in the statement
 	}
 	p.Columns = []plan.OutCol{stmt.TextColumn("QUERY PLAN")}
 	if opt.format == "json" {
@@ -80,7 +83,7 @@ func Prepare(ctx context.Context, env *stmt.Env, p *stmt.Prepared, e *pg.Explain
 	return nil
 }
 
-// enterExplain notes that what is planned will be shown, until the result is called.
+// enterExplain tells the authorizer that plans will be shown to the user, until done is called.
 func enterExplain(env *stmt.Env, o *explainPlan) (done func()) {
 	before := env.Authz.Explaining
 	if env.Authz.Explaining = authz.ExplainedOnly; o.analyze {
@@ -126,7 +129,7 @@ func parseExplain(e *pg.ExplainStmt) (*explainPlan, error) {
 			}
 			opt.noCosts = !on
 		case "verbose", "timing", "summary", "settings", "buffers", "wal", "generic_plan", "memory", "serialize":
-			// What they ask for is either always shown or does not exist here.
+			// Accepted for compatibility: the information is either always shown or not available.
 		default:
 			return nil, sqlerr.New(sqlerr.SyntaxError, "unrecognized EXPLAIN option %q", d.Defname).At(int(d.Location))
 		}
@@ -134,8 +137,7 @@ func parseExplain(e *pg.ExplainStmt) (*explainPlan, error) {
 	return opt, nil
 }
 
-// runExplain prints the plan; with ANALYZE it runs the statement and adds what
-// was chosen, pruned and scanned, and how long it took.
+// Execute implements stmt.Statement.
 func (o *explainPlan) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, params []column.Value) error {
 	defer enterExplain(env, o)()
 	if o.args != nil {
@@ -170,9 +172,9 @@ func (o *explainPlan) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execut
 	return o.setResult(r, p, plan.ExplainTree(root, addPlanDetails(env, r, o, extra)), tail)
 }
 
-// addPlanDetails completes what is told of plans beside what ANALYZE has learnt.
+// addPlanDetails adds costs and routing details to extra, which holds the results of ANALYZE.
 func addPlanDetails(env *stmt.Env, r *stmt.Execution, o *explainPlan, extra plan.ExplainOptions) plan.ExplainOptions {
-	if r.Hides || o.mutation != nil && env.Authz.Rights().Key() != "" { // estimates and pruning go by all rows
+	if r.Hides || o.mutation != nil && env.Authz.Rights().Key() != "" { // estimates and pruning would reveal hidden rows
 		return extra
 	}
 	if !o.noCosts {
@@ -198,7 +200,7 @@ func addPlanDetails(env *stmt.Env, r *stmt.Execution, o *explainPlan, extra plan
 	return extra
 }
 
-// explained makes a description the rows of the result.
+// setResult formats a plan as the rows of r.
 func (o *explainPlan) setResult(r *stmt.Execution, p *stmt.Prepared, tree *plan.Explained, tail []string) error {
 	r.Tag, r.Columns = "EXPLAIN", p.Columns
 	text, err := o.print(tree, tail)
@@ -229,7 +231,7 @@ func (o *explainPlan) print(tree *plan.Explained, tail []string) ([]string, erro
 	return []string{text}, err
 }
 
-// analyze runs a plan to its end and returns the lines per leaf and at the end.
+// analyze runs a plan to completion, and returns per-operator statistics and the summary lines.
 func analyze(env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, root plan.Node) (plan.ExplainOptions, []string, error) {
 	start := env.Now()
 	var done operatorStats
@@ -263,17 +265,17 @@ func analyze(env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, root plan.Node)
 		tail = append(tail, "Deep Store: "+st.Remote.String())
 	}
 	tail = append(tail, fmt.Sprintf("Execution Time: %.3f ms", float64(took)/float64(time.Millisecond)))
-	rows.Close() // which tells what the operators did
+	rows.Close() // operators report their statistics when they are closed
 	return plan.ExplainOptions{LeafLines: func(l *plan.Leaf) []string { return st.Leaves[l] }, Actual: done.of}, tail, nil
 }
 
-// operatorStats is what the operators of a plan did.
+// operatorStats collects the runtime statistics of a plan's operators.
 type operatorStats struct {
 	mu sync.Mutex
 	m  map[plan.Node]rel.Stats
 }
 
-// add implements rel.Env.OnDone. An operator of a subquery is done several times.
+// add implements rel.Env.OnDone. An operator in a subquery can finish several times.
 func (a *operatorStats) add(n plan.Node, s rel.Stats) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -284,13 +286,12 @@ func (a *operatorStats) add(n plan.Node, s rel.Stats) {
 	a.m[n] = rel.Stats{Rows: was.Rows + s.Rows, Batches: was.Batches + s.Batches, Time: was.Time + s.Time, PeakBytes: max(was.PeakBytes, s.PeakBytes)}
 }
 
-// of returns what an operator did.
 func (a *operatorStats) of(n plan.Node) (plan.Actual, bool) {
 	s, ok := a.m[n]
 	return plan.Actual{Rows: s.Rows, Time: s.Time, PeakBytes: s.PeakBytes}, ok
 }
 
-// prepareExplainWrite prepares EXPLAIN of a statement that writes. Only with ANALYZE it is carried out.
+// prepareExplainWrite prepares EXPLAIN of a data-modifying statement.
 func prepareExplainWrite(ctx context.Context, env *stmt.Env, p *stmt.Prepared, opt *explainPlan) error {
 	own, err := env.Prepare(ctx, opt.inner, p.DeclaredTypes)
 	if err != nil {
@@ -303,7 +304,7 @@ func prepareExplainWrite(ctx context.Context, env *stmt.Env, p *stmt.Prepared, o
 	return nil
 }
 
-// explainWrite prints what a statement that writes would do, with ANALYZE after doing it.
+// explainWrite describes a data-modifying statement. With ANALYZE, it executes the statement first.
 func (o *explainPlan) explainWrite(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, params []column.Value) error {
 	w := o.mutation
 	if w.CatalogVersion != env.Txn.CatalogVersion() {
@@ -331,8 +332,7 @@ func (o *explainPlan) explainWrite(ctx context.Context, env *stmt.Env, r *stmt.E
 	return o.setResult(r, p, root, tail)
 }
 
-// vectorIndexesOf names the vector index that finds the first rows of a leaf, for EXPLAIN: the answer is then
-// approximate.
+// vectorIndexesOf returns the EXPLAIN line for a leaf whose top-N uses an approximate vector index.
 func vectorIndexesOf(ctx context.Context, env *stmt.Env, l *plan.Leaf) []string {
 	n := plan.VectorsOf(l, env.FnContext(ctx).Dialect, env.Settings.ForServers()).First
 	if n == nil {

@@ -20,7 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// createMask carries out CREATE MASK.
+// createMask executes CREATE MASK.
 func createMask(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 	t, err := findPolicyTable(r.Ctx, env, c.Table)
 	if err != nil {
@@ -50,9 +50,10 @@ func createMask(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 	return putPolicy(r.Ctx, env, r, t, nil, &catalog.PolicyDefinition{Policy: p}, authz.MaskText(&p, t.table, true))
 }
 
-// newSalt returns the secret of a new mask. All have the same, so that hashed columns of several tables can be joined.
+// newSalt returns the salt for a hash mask. Masks that administrators create share one salt, so
+// that hashed columns can be joined across tables.
 func newSalt(env *stmt.Env) string {
-	if env.Authz.Rights().Superuser() { // others could hash whatever they like with it, in a table of their own
+	if env.Authz.Rights().Superuser() { // other users could use the shared salt to hash chosen values
 		for _, p := range env.Authz.Rights().Model().Policies(0) {
 			if p.Mask != nil && strings.HasPrefix(p.Mask.Salt, sharedSalt) && env.Authz.Rights().Model().Owner(p.Table) == "" {
 				return p.Mask.Salt
@@ -63,10 +64,10 @@ func newSalt(env *stmt.Env) string {
 	return txn.RandomText() + txn.RandomText()
 }
 
-// sharedSalt begins the secret of the masks that administrators make.
+// sharedSalt is the prefix of the salt that administrators' masks share.
 const sharedSalt = "all"
 
-// checkMaskable refuses a mask that cannot be one of a column.
+// checkMaskable rejects a kind of mask that does not suit the column.
 func checkMaskable(t *schema.Table, f *schema.Field, kind access.MaskKind) error {
 	switch x := t.Temporal(); {
 	case x != nil && (f.Name == x.ValidFrom || f.Name == x.ValidTo):
@@ -78,7 +79,7 @@ func checkMaskable(t *schema.Table, f *schema.Field, kind access.MaskKind) error
 	return nil
 }
 
-// dropMask carries out DROP MASK.
+// dropMask executes DROP MASK.
 func dropMask(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 	cmd, err := PolicyToDrop(r.Ctx, env, r, c.Table, "mask", c.Mask.Name, c.Mask.MissingOk)
 	if cmd == nil {

@@ -13,12 +13,12 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// ChangeOwner gives a table or object to a role.
+// ChangeOwner transfers an object to a role, together with its sequences and its storage table.
 func ChangeOwner(ctx context.Context, env *stmt.Env, r *stmt.Execution, o access.Object, spec *pg.RoleSpec) error {
 	rights := env.Authz.Rights()
 	owner, err := roleNamed(env, spec, false)
 	switch {
-	case err != nil && spec.Rolename == "postgres" && rights.Superuser(): // as dumps of PostgreSQL name its administrator
+	case err != nil && spec.Rolename == "postgres" && rights.Superuser(): // pg_dump output names this role
 		r.Notice("NOTICE", sqlerr.SuccessfulCompletion, `role "postgres" does not exist, so the owner is unchanged`)
 		return nil
 	case err != nil:
@@ -32,10 +32,10 @@ func ChangeOwner(ctx context.Context, env *stmt.Env, r *stmt.Execution, o access
 	}
 	edits := NewACLEdits(env)
 	if u := rights.Model().Role(owner); rights.Model().Owner(o.ID) == "" && o.ID != 0 && (u == nil && !access.Predefined(owner) || u.GetAdmin()) {
-		return nil // it is the administrators' already, and a dump that says so is to change nothing
+		return nil // administrators already own it, so restoring a dump changes nothing
 	}
 	edits.Of(o).GiveTo(owner)
-	for _, part := range env.Catalog().Objects() { // the sequences that number its rows
+	for _, part := range env.Catalog().Objects() { // owned sequences follow their table
 		if part.Kind == catalog.KindSequence && len(part.Uses) > 0 && part.Uses[0] == o.ID {
 			edits.Of(access.Object{Kind: access.Sequence, ID: part.Id}).GiveTo(owner)
 		}
@@ -46,7 +46,7 @@ func ChangeOwner(ctx context.Context, env *stmt.Env, r *stmt.Execution, o access
 	return edits.Apply(ctx, r)
 }
 
-// AlterOwner carries out ALTER FUNCTION and ALTER SCHEMA … OWNER TO.
+// AlterOwner executes ALTER FUNCTION and ALTER SCHEMA … OWNER TO.
 func AlterOwner(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
 	a := p.Parsed.Node.GetAlterOwnerStmt()
 	tag := "ALTER " + syntax.ObjectTypeName(a.ObjectType)
@@ -61,7 +61,7 @@ func AlterOwner(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.P
 	return tag, ChangeOwner(ctx, env, r, list[0], a.Newowner)
 }
 
-// AlterAccess carries out an ALTER TABLE of which all parts are about access.
+// AlterAccess executes an ALTER TABLE for which authz.OnlyChangesAccess is true.
 func AlterAccess(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *catalog.Known, a *pg.AlterTableStmt) error {
 	o, ok := env.Catalog().Protected(catalog.OID(k.ID))
 	edits := NewACLEdits(env)

@@ -49,7 +49,7 @@ func policyNamed(env *stmt.Env, t policyTable, name string) *access.Policy {
 	return nil
 }
 
-// CreatePolicy carries out CREATE POLICY.
+// CreatePolicy executes CREATE POLICY.
 func CreatePolicy(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
 	const tag = "CREATE POLICY"
 	c := p.Parsed.Node.GetCreatePolicyStmt()
@@ -87,7 +87,7 @@ func storedPolicy(ctx context.Context, env *stmt.Env, table *pg.RangeVar, name s
 	return t, o, def, err
 }
 
-// AlterPolicy carries out ALTER POLICY.
+// AlterPolicy executes ALTER POLICY.
 func AlterPolicy(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
 	const tag = "ALTER POLICY"
 	a := p.Parsed.Node.GetAlterPolicyStmt()
@@ -106,7 +106,7 @@ func AlterPolicy(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.
 	return tag, putPolicy(ctx, env, r, t, old, def, def.Using, def.Check)
 }
 
-// RenamePolicy carries out ALTER POLICY … RENAME.
+// RenamePolicy executes ALTER POLICY … RENAME.
 func RenamePolicy(ctx context.Context, env *stmt.Env, r *stmt.Execution, n *pg.RenameStmt) error {
 	t, old, def, err := storedPolicy(ctx, env, n.Relation, n.Subname)
 	if err != nil {
@@ -116,7 +116,7 @@ func RenamePolicy(ctx context.Context, env *stmt.Env, r *stmt.Execution, n *pg.R
 	return putPolicy(ctx, env, r, t, old, def)
 }
 
-// putPolicy makes a policy, or with old changes one. texts are the expressions that are new.
+// putPolicy creates a policy, or replaces old. texts are the new expressions to validate.
 func putPolicy(ctx context.Context, env *stmt.Env, r *stmt.Execution, t policyTable, old *pb.SQLObject, def *catalog.PolicyDefinition, texts ...string) error {
 	switch other := policyNamed(env, t, def.Name); {
 	case other != nil && other.ID != old.GetId():
@@ -166,7 +166,8 @@ func validateRule(ctx context.Context, env *stmt.Env, t *schema.Table, p *access
 	return err
 }
 
-// PolicyToDrop returns the command that drops a policy or a mask, as what says; nil if there is nothing to do.
+// PolicyToDrop returns the command that drops a policy or a mask, or nil if IF EXISTS skips it.
+// what is "policy" or "mask".
 func PolicyToDrop(ctx context.Context, env *stmt.Env, r *stmt.Execution, table *pg.RangeVar, what, name string, missingOk bool) (*pb.Command, error) {
 	t, err := findPolicyTable(ctx, env, table)
 	if err != nil && !(missingOk && sqlerr.Code(err) == sqlerr.UndefinedTable) {
@@ -182,7 +183,8 @@ func PolicyToDrop(ctx context.Context, env *stmt.Env, r *stmt.Execution, table *
 	return nil, nil
 }
 
-// PoliciesWithout returns the commands that take roles out of all policies. One that is for nobody then is dropped.
+// PoliciesWithout returns commands that remove roles from all policies. A policy with no role left
+// is dropped.
 func PoliciesWithout(env *stmt.Env, roles []string) (out []*pb.Command, err error) {
 	named := func(role string) bool { return slices.Contains(roles, role) }
 	for _, p := range env.Authz.Rights().Model().Policies(0) {
@@ -204,7 +206,8 @@ func PoliciesWithout(env *stmt.Env, roles []string) (out []*pb.Command, err erro
 	return out, nil
 }
 
-// CheckPolicyColumns refuses to write a column anew that a policy reads. It would be another column then, which no mask hides.
+// CheckPolicyColumns rejects rewriting a column that a policy or mask reads. The column would get a
+// new ID and lose its protection.
 func CheckPolicyColumns(env *stmt.Env, k *catalog.Known, rewrites []ddl.Rewrite) error {
 	for _, x := range rewrites {
 		i := k.Table.Schema.Index(x.Column)
@@ -218,8 +221,9 @@ func CheckPolicyColumns(env *stmt.Env, k *catalog.Known, rewrites []ddl.Rewrite)
 	return nil
 }
 
-// DropColumnPolicies returns the commands that drop the policies which read a column that is dropped, or without cascade
-// refuses that. The mask of the column itself stays: the past of the table may still have it.
+// DropColumnPolicies returns commands that drop the policies which read a dropped column, or fails
+// without CASCADE. The column's own mask stays, because the table's history can still contain the
+// column.
 func DropColumnPolicies(env *stmt.Env, r *stmt.Execution, k *catalog.Known, a *pg.AlterTableStmt, cascade bool) (out []*pb.Command, err error) {
 	policies := env.Authz.Rights().Model().Policies(k.ID)
 	for _, n := range a.Cmds {

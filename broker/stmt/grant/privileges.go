@@ -1,3 +1,5 @@
+// Package grant executes the statements that manage access: GRANT, REVOKE, roles, ownership,
+// row-level security policies and column masks. Package authz enforces the result.
 package grant
 
 import (
@@ -31,20 +33,21 @@ const (
 	objectInUse         = "55006"
 )
 
-// ACLEdits are the ACLs that a statement changes.
+// ACLEdits accumulates the ACL changes of a statement.
 type ACLEdits struct {
 	env *stmt.Env
 	*access.Edits
 }
 
+// NewACLEdits returns an empty set of changes to the current ACLs.
 func NewACLEdits(env *stmt.Env) ACLEdits { return ACLEdits{env, env.Authz.Rights().Model().Edit()} }
 
-// Apply carries out further commands and the changes in one step.
+// Apply executes the changes and the additional commands atomically.
 func (e ACLEdits) Apply(ctx context.Context, r *stmt.Execution, more ...*pb.Command) error {
 	return object.Apply(ctx, e.env, r, sqlerr.SerializationFailure, append(e.Commands(), more...)...)
 }
 
-// roleNamed returns the role that a statement names; public tells that PUBLIC may be one.
+// roleNamed resolves a role specification. PUBLIC is accepted if public is true.
 func roleNamed(env *stmt.Env, spec *pg.RoleSpec, public bool) (string, error) {
 	a, name := env.Authz.Identity(), spec.GetRolename()
 	switch spec.GetRoletype() {
@@ -135,7 +138,7 @@ func protectedSchema(env *stmt.Env, name string) (access.Object, error) {
 	return env.Authz.Rights().Model().Schema(name), nil
 }
 
-// grantObjects returns what a GRANT or REVOKE is on.
+// grantObjects resolves the ON clause of GRANT or REVOKE.
 func grantObjects(ctx context.Context, env *stmt.Env, parsed *sql.Statement, g *pg.GrantStmt) (out []access.Object, err error) {
 	switch {
 	case parsed.OnTenants():
@@ -155,7 +158,7 @@ func grantObjects(ctx context.Context, env *stmt.Env, parsed *sql.Statement, g *
 	return out, nil
 }
 
-// privilegesOf returns the privileges of a GRANT on an object, as grants to nobody yet.
+// privilegesOf converts the privilege list of GRANT to grants that have no grantee yet.
 func privilegesOf(env *stmt.Env, list []*pg.Node, o access.Object) ([]access.Grant, error) {
 	out := []access.Grant{{}}
 	if len(list) == 0 {
@@ -199,7 +202,7 @@ func grantTag(isGrant bool) string {
 	return "REVOKE"
 }
 
-// Privileges carries out GRANT and REVOKE of privileges.
+// Privileges executes GRANT and REVOKE of privileges.
 func Privileges(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
 	g := p.Parsed.Node.GetGrantStmt()
 	tag := grantTag(g.IsGrant)
@@ -226,8 +229,8 @@ func Privileges(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.P
 	return tag, edits.Apply(ctx, r)
 }
 
-// grantable leaves of the privileges of a statement those that the session may grant, with in whose name. As in
-// PostgreSQL the others are an error only for who has no privilege on the object at all.
+// grantable reduces list to the privileges that the session may grant, and sets their grantor. As
+// in PostgreSQL, the rest cause only a warning, unless the session has no privilege on the object.
 func grantable(env *stmt.Env, r *stmt.Execution, parsed *pg.GrantStmt, o access.Object, list []access.Grant) ([]access.Grant, error) {
 	rights, all, some := env.Authz.Rights(), true, false
 	for i := range list {
@@ -260,7 +263,7 @@ func changeACL(env *stmt.Env, acl *access.ACL, parsed *pg.GrantStmt, list []acce
 	}
 	for _, role := range roles {
 		if env.Authz.Rights().Model().Role(role).GetAdmin() && acl.Owner == "" || role != access.Public && !env.Authz.Rights().Model().Exists(role) {
-			continue // administrators have everything on what is theirs
+			continue // administrators already have all privileges on their objects
 		}
 		for _, g := range list {
 			if g.Role = role; parsed.GrantOption {
@@ -283,7 +286,7 @@ func changeACL(env *stmt.Env, acl *access.ACL, parsed *pg.GrantStmt, list []acce
 	return nil
 }
 
-// AlterDefaultPrivileges carries out ALTER DEFAULT PRIVILEGES.
+// AlterDefaultPrivileges executes ALTER DEFAULT PRIVILEGES.
 func AlterDefaultPrivileges(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
 	const tag = "ALTER DEFAULT PRIVILEGES"
 	a := p.Parsed.Node.GetAlterDefaultPrivilegesStmt()
@@ -317,7 +320,7 @@ func AlterDefaultPrivileges(ctx context.Context, env *stmt.Env, r *stmt.Executio
 	return tag, edits.Apply(ctx, r)
 }
 
-// defaultsScope returns whose future objects an ALTER DEFAULT PRIVILEGES is about, and in which schemas; "" is any.
+// defaultsScope returns the roles and schemas of ALTER DEFAULT PRIVILEGES. The schema "" means all.
 func defaultsScope(env *stmt.Env, a *pg.AlterDefaultPrivilegesStmt, kind access.Kind) (roles, spaces []string, err error) {
 	roles, spaces = []string{env.Authz.Identity().User}, []string{""}
 	for _, n := range a.Options {
@@ -343,7 +346,8 @@ func defaultsScope(env *stmt.Env, a *pg.AlterDefaultPrivilegesStmt, kind access.
 	return roles, spaces, nil
 }
 
-// OwnedBy returns the roles of DROP OWNED and REASSIGN OWNED, which the session must have.
+// OwnedBy resolves the roles of DROP OWNED or REASSIGN OWNED. The session must have their
+// privileges.
 func OwnedBy(env *stmt.Env, list []*pg.Node) ([]string, error) {
 	roles, err := rolesNamed(env, list, false)
 	if i := slices.IndexFunc(roles, func(role string) bool { return !env.Authz.Rights().Has(role) }); i >= 0 {
@@ -352,7 +356,7 @@ func OwnedBy(env *stmt.Env, list []*pg.Node) ([]string, error) {
 	return roles, err
 }
 
-// ReassignOwned carries out REASSIGN OWNED.
+// ReassignOwned executes REASSIGN OWNED.
 func ReassignOwned(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
 	const tag = "REASSIGN OWNED"
 	n := p.Parsed.Node.GetReassignOwnedStmt()
@@ -361,7 +365,7 @@ func ReassignOwned(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stm
 		return tag, err
 	}
 	heir, edits := roles[len(roles)-1], NewACLEdits(env)
-	if !env.Authz.Rights().MayBecome(heir) { // its views would read what the heir may
+	if !env.Authz.Rights().MayBecome(heir) { // reassigned views would read with the new owner's privileges
 		return tag, sqlerr.New(sqlerr.InsufficientPrivilege, "must be able to SET ROLE %q", heir)
 	}
 	for o, acl := range env.Authz.Rights().Model().ACLs() {

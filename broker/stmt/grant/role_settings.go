@@ -18,8 +18,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// AlterSettings carries out ALTER ROLE … SET and ALTER DATABASE … SET: what sessions of a user, or
-// all of a database, begin with.
+// AlterSettings executes ALTER ROLE … SET and ALTER DATABASE … SET, which store defaults for
+// new sessions.
 func AlterSettings(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
 	tag, def, change := "ALTER ROLE", catalog.Definition{}, (*pg.VariableSetStmt)(nil)
 	if a := p.Parsed.Node.GetAlterRoleSetStmt(); a != nil {
@@ -68,8 +68,7 @@ func AlterSettings(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stm
 	return tag, object.Put(ctx, env, r, next, def, sqlerr.SerializationFailure)
 }
 
-// changeSettings applies SET or RESET to a list of settings, after it tried whether a session
-// would take the value.
+// changeSettings validates a SET or RESET and applies it to list.
 func changeSettings(env *stmt.Env, list map[string]string, v *pg.VariableSetStmt) error {
 	name := settings.CanonicalName(v.Name)
 	switch v.Kind {

@@ -35,7 +35,7 @@ func newRoleEdits(env *stmt.Env, r *stmt.Execution) *roleEdits {
 	return &roleEdits{env: env, r: r, model: env.Authz.Rights().Model()}
 }
 
-// find returns a role as it is to be, nil if there is none.
+// find returns a role including its pending edits, or nil.
 func (e *roleEdits) find(name string) *pb.User {
 	if i := slices.IndexFunc(e.list, func(u *pb.User) bool { return u.Name == name }); i >= 0 {
 		return e.list[i]
@@ -43,7 +43,7 @@ func (e *roleEdits) find(name string) *pb.User {
 	return e.model.Role(name)
 }
 
-// of returns a role to be changed.
+// of returns an editable copy of a role.
 func (e *roleEdits) of(name string) (*pb.User, error) {
 	u := e.find(name)
 	switch {
@@ -124,7 +124,7 @@ func membershipOptions(m *pb.Membership, options []*pg.Node) error {
 	return nil
 }
 
-// Membership carries out GRANT and REVOKE of roles.
+// Membership executes GRANT and REVOKE of roles.
 func Membership(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
 	g := p.Parsed.Node.GetGrantRoleStmt()
 	tag, e := grantTag(g.IsGrant)+" ROLE", newRoleEdits(env, r)
@@ -153,7 +153,7 @@ func Membership(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.P
 	return tag, e.apply(ctx)
 }
 
-// CreateRole carries out CREATE ROLE and CREATE USER.
+// CreateRole executes CREATE ROLE and CREATE USER.
 func CreateRole(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
 	const tag = "CREATE ROLE"
 	c, e, rights := p.Parsed.Node.GetCreateRoleStmt(), newRoleEdits(env, r), env.Authz.Rights()
@@ -174,7 +174,7 @@ func CreateRole(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.P
 	if err := rights.MayChangeRole(nil, u); err != nil {
 		return tag, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to create role: %w", err)
 	}
-	if !rights.Superuser() { // who makes a role administers it, and has nothing of it before it grants that to itself
+	if !rights.Superuser() { // the creator administers the role, but does not inherit its privileges
 		if err := e.join(rights.Name(), &pb.Membership{Role: u.Name, Admin: true, NoInherit: true, NoSet: true}); err != nil {
 			return tag, err
 		}
@@ -182,7 +182,7 @@ func CreateRole(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.P
 	return tag, e.apply(ctx)
 }
 
-// AlterRole carries out ALTER ROLE. Everybody may change the own password.
+// AlterRole executes ALTER ROLE. Users may change their own password.
 func AlterRole(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
 	const tag = "ALTER ROLE"
 	a, e := p.Parsed.Node.GetAlterRoleStmt(), newRoleEdits(env, r)
@@ -205,7 +205,8 @@ func AlterRole(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Pr
 	return tag, e.apply(ctx)
 }
 
-// options applies those of CREATE ROLE and ALTER ROLE; add is false for ALTER GROUP … DROP USER.
+// options applies the options of CREATE ROLE or ALTER ROLE. add is false for ALTER GROUP … DROP
+// USER.
 func (e *roleEdits) options(ctx context.Context, u *pb.User, options []*pg.Node, add bool) (err error) {
 	for _, n := range options {
 		d := n.GetDefElem()
@@ -262,7 +263,7 @@ func (e *roleEdits) members(u *pb.User, d *pg.DefElem, add bool) error {
 	return err
 }
 
-// verifierOf returns what is kept of a password, "" for none.
+// verifierOf returns the SCRAM verifier of a password, or "" for an empty one.
 func verifierOf(password string) (string, error) {
 	if password == "" {
 		return "", nil
@@ -277,7 +278,7 @@ func verifierOf(password string) (string, error) {
 	return verifier, nil
 }
 
-// validUntil reads the end of a role's validity in µs, 0 for none.
+// validUntil parses VALID UNTIL as Unix µs, with 0 for infinity.
 func validUntil(ctx context.Context, env *stmt.Env, text string) (int64, error) {
 	v, err := fn.ParseText(env.FnContext(ctx), []byte(text), schema.TimestampTZ)
 	if err != nil || v.I == math.MaxInt64 {
@@ -286,10 +287,10 @@ func validUntil(ctx context.Context, env *stmt.Env, text string) (int64, error) 
 	return max(v.I, 1), nil
 }
 
-// attributePrefix begins the names in ALTER ROLE … SET that are attributes of the role, and no settings.
+// attributePrefix marks names in ALTER ROLE … SET that are role attributes instead of settings.
 const attributePrefix = "attribute."
 
-// setAttribute carries out ALTER ROLE … SET attribute.name and RESET attribute.name.
+// setAttribute executes ALTER ROLE … SET attribute.name and RESET attribute.name.
 func setAttribute(ctx context.Context, env *stmt.Env, r *stmt.Execution, role, name string, v *pg.VariableSetStmt) error {
 	e := newRoleEdits(env, r)
 	u, err := e.of(role)
@@ -310,7 +311,7 @@ func setAttribute(ctx context.Context, env *stmt.Env, r *stmt.Execution, role, n
 	return e.apply(ctx)
 }
 
-// DropRole carries out DROP ROLE.
+// DropRole executes DROP ROLE.
 func DropRole(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
 	const tag = "DROP ROLE"
 	d, a := p.Parsed.Node.GetDropRoleStmt(), env.Authz.Identity()
@@ -338,7 +339,7 @@ func DropRole(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Pre
 			}
 		}
 		drop := access.PutRole(u, nil)
-		drop.GetPutUser().Checked = false // the drop of a role before it may end one of its memberships
+		drop.GetPutUser().Checked = false // dropping an earlier role in the list can change this role's memberships
 		cmds = append(cmds, drop)
 	}
 	return tag, object.Apply(ctx, env, r, ddl.DependentObjects, cmds...)

@@ -1,3 +1,6 @@
+// Package history executes the statements that manage the history of temporal tables: CREATE and
+// DROP of tags and legal holds, ALTER TABLE … RETAIN and PARTITION BY, EXPIRE, ERASE, ROLLBACK
+// TABLE, VERIFY and SHOW SNAPSHOT.
 package history
 
 import (
@@ -19,13 +22,14 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// commandNeeds says what the commands about temporal tables take, beside a table that may be read.
+// commandNeeds lists the database privilege that each command requires.
 var commandNeeds = map[string]access.Privileges{
 	"ALTER TABLE": access.Operate, "CREATE HOLD": access.Operate, "DROP HOLD": access.Operate, "CREATE TAG": access.Operate, "DROP TAG": access.Operate,
 	"EXPIRE": access.Erase, "ERASE": access.Erase, "ROLLBACK TABLE": access.Operate,
 }
 
-// authorizeCommand refuses a command that the grammar does not know. Those about the rows of a table are for who sees them all.
+// authorizeCommand checks the privileges for a command. Commands on the rows of a table also
+// require unrestricted read access.
 func authorizeCommand(ctx context.Context, env *stmt.Env, c *sql.Command) error {
 	rights := env.Authz.Rights()
 	if rights.Can(access.Administer) {
@@ -52,11 +56,9 @@ func authorizeCommand(ctx context.Context, env *stmt.Env, c *sql.Command) error 
 	return nil
 }
 
-// command is a prepared statement about versions of temporal tables, which PostgreSQL's grammar
-// does not know.
+// command is a prepared statement of this package.
 type command struct{ *sql.Command }
 
-// commandHandlers carry them out, by name.
 var commandHandlers = map[string]func(env *stmt.Env, r *stmt.Execution, c *sql.Command) error{
 	"ALTER TABLE":    alterTemporal,
 	"CREATE HOLD":    createHold,
@@ -70,7 +72,7 @@ var commandHandlers = map[string]func(env *stmt.Env, r *stmt.Execution, c *sql.C
 	"SHOW SNAPSHOT":  showSnapshot,
 }
 
-// commandColumns are those of the commands that only tell something.
+// commandColumns are the result columns of the commands that return rows.
 var commandColumns = map[string][]plan.OutCol{"VERIFY": verifyColumns, "SHOW SNAPSHOT": snapshotColumns, "EXPIRE": expireColumns}
 
 // Prepare prepares one of the commands that the package comment lists.
@@ -78,7 +80,7 @@ func Prepare(p *stmt.Prepared, c *sql.Command) {
 	p.Statement, p.Columns = command{c}, commandColumns[c.Name]
 }
 
-// Execute implements writing.
+// Execute implements stmt.Statement.
 func (v command) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, _ []column.Value) error {
 	if err := authorizeCommand(ctx, env, v.Command); err != nil {
 		return err
@@ -105,7 +107,8 @@ func temporalTable(env *stmt.Env, r *stmt.Execution, v *pg.RangeVar) (*schema.Ta
 	return k.Table, nil
 }
 
-// CommitAt returns the number of the commit that a moment names; the latest for none.
+// CommitAt resolves a version, tag or timestamp to a commit number. A point without a Node is the
+// latest commit.
 func CommitAt(env *stmt.Env, r *stmt.Execution, p sql.TimePoint) (uint64, error) {
 	if p.Node == nil {
 		return env.Txn.Head(), nil
@@ -131,8 +134,8 @@ func CommitAt(env *stmt.Env, r *stmt.Execution, p sql.TimePoint) (uint64, error)
 	return uint64(v.I), nil
 }
 
-// rollbackTable makes a commit after which the table shows what it did at another one. What came
-// between stays, and can be read as of its own time.
+// rollbackTable executes ROLLBACK TABLE. It adds a commit that restores an earlier state; the
+// commits in between remain readable.
 func rollbackTable(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 	if env.Txn.DefersCommit() {
 		return sqlerr.New(sqlerr.ActiveTransaction, "ROLLBACK TABLE cannot run inside a transaction block")

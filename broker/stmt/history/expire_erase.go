@@ -26,7 +26,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// alterTemporal carries out ALTER TABLE … RETAIN and ALTER TABLE … PARTITION BY.
+// alterTemporal executes ALTER TABLE … RETAIN and ALTER TABLE … PARTITION BY.
 func alterTemporal(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 	k, err := object.RequireRelation(r.Ctx, env, c.Table)
 	if err != nil {
@@ -43,12 +43,13 @@ func alterTemporal(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 	})
 }
 
-// expireColumns describe what EXPIRE returns: a row that says what the table knows from then on, and what goes.
+// expireColumns describe the result of EXPIRE: the new horizon and the amount of data removed.
 var expireColumns = []plan.OutCol{
 	{Name: "earliest_commit", Type: schema.Int64}, {Name: "valid_from", Type: schema.Text}, {Name: "rows", Type: schema.Int64}, {Name: "bytes", Type: schema.Int64}, {Name: "kept_for", Type: schema.Text},
 }
 
-// expireTable carries out EXPIRE: the table forgets what its RETAIN does not ask for. The rows go in the background.
+// expireTable executes EXPIRE, which drops the history outside the RETAIN period. The rows are
+// removed in the background.
 func expireTable(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 	t, err := temporalTable(env, r, c.Table)
 	if err != nil {
@@ -95,7 +96,7 @@ func expireTable(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 	return nil
 }
 
-// expire moves the horizon of a table, which is a commit.
+// expire commits a new retention horizon.
 func expire(env *stmt.Env, r *stmt.Execution, t *schema.Table, to *pb.Horizon) error {
 	if env.Txn.DefersCommit() {
 		return sqlerr.New(sqlerr.ActiveTransaction, "EXPIRE cannot run inside a transaction block")
@@ -108,7 +109,7 @@ func expire(env *stmt.Env, r *stmt.Execution, t *schema.Table, to *pb.Horizon) e
 	return env.Txn.Apply(r.Ctx, txn.Change{Table: t.ID, Horizon: to})
 }
 
-// pinningObjects names the tags and holds because of which a table keeps more than its horizon says.
+// pinningObjects lists the tags and legal holds that retain history before the horizon.
 func pinningObjects(h *pb.Horizon, objects iter.Seq[*pb.SQLObject], table uint32) string {
 	var names []string
 	for o := range objects {
@@ -124,7 +125,7 @@ func pinningObjects(h *pb.Horizon, objects iter.Seq[*pb.SQLObject], table uint32
 	return strings.Join(names, ", ")
 }
 
-// countExpirable counts the rows that a table would lose with a horizon, and about how many bytes these take.
+// countExpirable counts the rows that horizon h would remove, and estimates their size.
 func countExpirable(env *stmt.Env, r *stmt.Execution, t *schema.Table, h *pb.Horizon) (rows, bytes int64, err error) {
 	times := sql.Times{System: &sql.TimeClause{Kind: sql.TimeForgotten, From: sql.Version(h.Commit), Current: true}}
 	if h.HasValid {
@@ -158,8 +159,9 @@ func countExpirable(env *stmt.Env, r *stmt.Execution, t *schema.Table, h *pb.Hor
 	return row.Cols[0].Value(0).I, row.Cols[1].Value(0).I, nil
 }
 
-// checkKeyCondition checks a condition of keys: which ones it means must not depend on what else their rows say, nor on when and in
-// which session it is read. Servers read it later on, and so do sessions in which a hold gets in the way.
+// checkKeyCondition checks that a predicate references only key columns, and does not depend on the
+// time or on session settings. Servers and other sessions evaluate it later and must select the
+// same keys.
 func checkKeyCondition(env *stmt.Env, r *stmt.Execution, t *schema.Table, where string) error {
 	var words []string
 	now, foreign := r.FnCtx.NowMicros, false
@@ -194,7 +196,7 @@ func checkKeyCondition(env *stmt.Env, r *stmt.Execution, t *schema.Table, where 
 	return nil
 }
 
-// eraseFrom carries out ERASE FROM: the rows of some keys go from everywhere, whatever is retained.
+// eraseFrom executes ERASE FROM, which removes all versions of some keys regardless of retention.
 func eraseFrom(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 	if env.Txn.DefersCommit() {
 		return sqlerr.New(sqlerr.ActiveTransaction, "ERASE cannot run inside a transaction block")
@@ -238,7 +240,7 @@ func eraseFrom(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 	return nil
 }
 
-// checkLegalHold refuses to erase keys of which a hold keeps some.
+// checkLegalHold fails if a legal hold covers any key that is to be erased.
 func checkLegalHold(env *stmt.Env, r *stmt.Execution, t *schema.Table, where string, o *pb.SQLObject, hold *api.Hold) error {
 	var b sql.Builder
 	// events returns the sequence numbers of the rows that satisfy a condition, in which columns have

@@ -13,7 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// createHold carries out CREATE HOLD: rows of a table stay, whatever else is said.
+// createHold executes CREATE HOLD. A legal hold protects rows from EXPIRE, ERASE and DROP.
 func createHold(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 	t, err := temporalTable(env, r, c.Table)
 	if err != nil {
@@ -45,7 +45,7 @@ func createHold(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 	return object.Create(r.Ctx, env, r, catalog.KindHold, object.Name{Raw: c.Tag}, catalog.Definition{Hold: h}, []uint32{t.ID}, sqlerr.DuplicateObject)
 }
 
-// setHoldPeriod notes the valid time that a hold is about.
+// setHoldPeriod evaluates the valid time range of a legal hold.
 func setHoldPeriod(env *stmt.Env, r *stmt.Execution, c *sql.Command, t *schema.Table, h *api.Hold) error {
 	if c.Valid.Node == nil {
 		return nil
@@ -79,7 +79,7 @@ func setHoldPeriod(env *stmt.Env, r *stmt.Execution, c *sql.Command, t *schema.T
 	return nil
 }
 
-// createHeldTag makes a tag together with a hold of its name, which keeps its state.
+// createHeldTag creates a tag, and a legal hold of the same name on the tagged commit.
 func createHeldTag(env *stmt.Env, r *stmt.Execution, c *sql.Command, tag *api.Tag) error {
 	if tag.Table == 0 {
 		return sqlerr.New(sqlerr.SyntaxError, "CREATE TAG … HOLD requires ON and a table name")
@@ -111,7 +111,7 @@ func dropHold(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 	return object.Apply(r.Ctx, env, r, ddl.DependentObjects, ddl.DropObject(o))
 }
 
-// LegalHoldError is the error of who wants to take away what a hold keeps.
+// LegalHoldError returns the error for removing data that legal hold o protects.
 func LegalHoldError(o *pb.SQLObject, what string) error {
 	_, hold := api.Names(o)
 	reason := ""

@@ -10,12 +10,13 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// snapshotColumns describe what SHOW SNAPSHOT returns: what statements of the session read that say nothing else.
+// snapshotColumns describe the result of SHOW SNAPSHOT: the point in time that the session reads by
+// default.
 var snapshotColumns = []plan.OutCol{
 	{Name: "snapshot", Type: schema.Text}, {Name: "commit", Type: schema.Int64}, {Name: "committed_at", Type: schema.TimestampTZ}, {Name: "valid_time", Type: schema.Text},
 }
 
-// showSnapshot carries out SHOW SNAPSHOT.
+// showSnapshot executes SHOW SNAPSHOT.
 func showSnapshot(env *stmt.Env, r *stmt.Execution, _ *sql.Command) error {
 	out := &column.Batch{N: 1}
 	for _, c := range snapshotColumns {
@@ -28,7 +29,7 @@ func showSnapshot(env *stmt.Env, r *stmt.Execution, _ *sql.Command) error {
 	text(0, "snapshot")
 	text(3, "valid_time")
 	commit, at := column.NullValue(schema.Int64), column.NullValue(schema.TimestampTZ)
-	if k := env.Settings.Parsed(); k.Snapshot == "" { // which is of all tables, and names no commit
+	if k := env.Settings.Parsed(); k.Snapshot == "" { // a named snapshot has no commit number
 		n := env.Txn.BaseCommit()
 		if t := k.SystemTime; t != nil {
 			var err error
@@ -52,7 +53,7 @@ func showSnapshot(env *stmt.Env, r *stmt.Execution, _ *sql.Command) error {
 	return nil
 }
 
-// literalOf returns a constant of a plan as one of a text.
+// literalOf converts a plan constant back to a syntax node.
 func literalOf(e plan.Expr) *pg.Node {
 	v := e.(*plan.Const).Value
 	if v.Type == schema.Int64 {

@@ -15,7 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// createTag names a state of the database, with a valid time or without.
+// createTag executes CREATE TAG, which names a commit and optionally a valid time.
 func createTag(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 	tag := &api.Tag{Note: c.Message}
 	var err error
@@ -52,8 +52,8 @@ func createTag(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 	return object.Create(r.Ctx, env, r, catalog.KindTag, object.Name{Raw: c.Tag}, catalog.Definition{Tag: tag}, nil, sqlerr.DuplicateObject)
 }
 
-// validTimeOf returns the valid time of a tag as text that means the same in all sessions. One that is
-// made on no table keeps the type that its time has: a date is the same day everywhere.
+// validTimeOf evaluates a valid time and formats it independently of session settings. If typ is
+// unknown, the value keeps its own type, so that a date is the same day in every time zone.
 func validTimeOf(env *stmt.Env, r *stmt.Execution, x *pg.Node, typ schema.Type) (string, error) {
 	typed := x
 	if typ != schema.Unknown {

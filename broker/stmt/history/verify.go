@@ -24,7 +24,7 @@ import (
 // verifyColumns describe what VERIFY returns: a row for each commit of the table.
 var verifyColumns = []plan.OutCol{{Name: "commit", Type: schema.Int64}, {Name: "rows", Type: schema.Int64}, {Name: "state", Type: schema.Text}}
 
-// What VERIFY says of a commit.
+// Values of the state column of VERIFY.
 const (
 	verified        = "ok"
 	brokenChain     = "commit record does not match the previous record in the hash chain"
@@ -35,8 +35,8 @@ const (
 	partlyChecked   = "%d rows were removed: run VERIFY on all commits to verify the remaining rows"
 )
 
-// verifyTable carries out VERIFY: it makes the chain of hashes of all commits anew, and compares the rows
-// of the table with the digests in it.
+// verifyTable executes VERIFY. It recomputes the hash chain of all commits, and compares the
+// table's rows with the digests in the chain.
 func verifyTable(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 	t, err := temporalTable(env, r, c.Table)
 	if err != nil {
@@ -58,7 +58,8 @@ func verifyTable(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 	}
 }
 
-// verifyAttempts is how often a table is read again whose rest is not what was told: rows may go meanwhile.
+// verifyAttempts bounds the attempts of VERIFY. Rows that are removed concurrently can cause a
+// spurious mismatch.
 const verifyAttempts = 3
 
 // verify checks the commits that a command names.
@@ -100,36 +101,37 @@ func verify(env *stmt.Env, r *stmt.Execution, t *schema.Table, c *sql.Command, l
 type checkedCommit struct {
 	number uint64
 	*pb.TableCommit
-	intact  bool // its record
-	changed bool // it has changed the columns, perhaps between its rows
+	intact  bool // the record matches the hash chain
+	changed bool // the commit changed the schema, possibly between its blocks
 }
 
-// verification compares rows, which come in the order of their numbers, with digests.
+// verification compares a stream of rows, in sequence order, with the digests of their blocks.
 type verification struct {
 	table *schema.Table
 	todo  []checkedCommit
-	// block is the one at hand, of the first of todo, and first the number of its first row.
+	// block indexes the current block of todo[0], which starts at sequence number first.
 	block   int
 	first   uint64
-	rows    *column.Batch // of that block, so far
-	wrong   bool          // an earlier block of the commit
-	removed uint64        // rows of the commit, so far
+	rows    *column.Batch // rows of the current block so far
+	wrong   bool          // a block of the current commit does not match
+	removed uint64        // rows of the current commit that were removed
 	out     *column.Batch
 
-	// removal tells of the latest rows that have gone, nil for none. left is the digest of what is left of the
-	// commit at hand, rest that of all commits of which rows have gone: of how many, partly has by row of out.
+	// removal is the latest record of removed rows, or nil. left digests the remaining rows of the
+	// current commit, and rest combines these digests for all commits that lost rows. partly maps
+	// their rows in out to the number of rows lost.
 	removal *pb.Removal
-	// removedEnd is the number from which on no row has ever gone, and after how many rows of the block at hand have
-	// such numbers.
+	// removedEnd is the sequence number from which no row was ever removed. after counts the
+	// current block's rows from that number on.
 	removedEnd, after uint64
 	left              rowblock.Leftover
 	rest              []byte
 	partly            map[int]uint64
-	proven            bool // the rest is what was told
-	missing           bool // rows are missing that have not gone, or had not when the commits were read
+	proven            bool // rest matches the digest in removal
+	missing           bool // rows are missing that no removal accounts for
 }
 
-// read checks the commits up to the next one whose rows were written with other columns.
+// read verifies the next run of commits that share a schema version.
 func (v *verification) read(env *stmt.Env, r *stmt.Execution, log txn.CommitLog) error {
 	version := v.todo[0].SchemaVersion
 	n := slices.IndexFunc(v.todo, func(c checkedCommit) bool { return c.SchemaVersion != version })
@@ -164,8 +166,7 @@ func (v *verification) read(env *stmt.Env, r *stmt.Execution, log txn.CommitLog)
 	return nil
 }
 
-// query reads the rows of the commits as they were written: with the columns of then. Their numbers stand
-// behind.
+// query selects the rows of the commits with their original columns, followed by _op and _seq.
 func (v *verification) query(env *stmt.Env, log txn.CommitLog) (*sql.Statement, error) {
 	then, err := log.TableThen(v.table.ID, v.todo[0].number)
 	if err != nil {
@@ -186,7 +187,7 @@ func (v *verification) query(env *stmt.Env, log txn.CommitLog) (*sql.Statement, 
 	return syntax.Unguarded(b.Statement(q.Node())), nil
 }
 
-// reach ends the blocks, and commits, whose rows have numbers below one.
+// reach completes all blocks and commits that end at or before seq.
 func (v *verification) reach(seq uint64) {
 	for len(v.todo) > 0 {
 		c := &v.todo[0]
@@ -204,7 +205,7 @@ func (v *verification) reach(seq uint64) {
 	}
 }
 
-// compare looks whether the rows at hand are those of a block, or what is left of them.
+// compare checks the collected rows against a block's digest, or counts the rows that were removed.
 func (v *verification) compare(b *pb.CommitBlock) {
 	there := uint64(0)
 	if v.rows != nil {
@@ -216,14 +217,14 @@ func (v *verification) compare(b *pb.CommitBlock) {
 	case v.removal == nil:
 		v.wrong, v.missing = true, true
 	case v.first+b.Rows > v.removedEnd && v.after < v.first+b.Rows-max(v.first, v.removedEnd):
-		v.wrong, v.missing = true, true // nobody has told that these rows went
+		v.wrong, v.missing = true, true // no removal covers these rows
 	default:
 		v.removed += b.Rows - there
 	}
 }
 
-// checkRest compares what is left of blocks of which rows have gone with what was told when they went. whole
-// tells that all commits were read.
+// checkRest compares the remaining rows of partly removed commits with the digest that the removal
+// recorded. That is possible only if all commits were read (whole).
 func (v *verification) checkRest(whole bool) {
 	v.proven = !whole || bytes.Equal(v.rest, v.removal.GetRest())
 	if len(v.partly) == 0 {
@@ -245,7 +246,7 @@ func (v *verification) checkRest(whole bool) {
 	v.out.Cols[2] = states
 }
 
-// take adds rows of a batch to the block that they are of, and returns how many.
+// take consumes the rows of b, from index from, that belong to one block, and returns their number.
 func (v *verification) take(b *column.Batch, from int) int {
 	values := len(b.Cols) - 1
 	numbers := b.Cols[values]
@@ -281,7 +282,7 @@ func (v *verification) take(b *column.Batch, from int) int {
 	return to - from
 }
 
-// end notes what is found of the first commit.
+// end emits the result for the current commit and advances to the next.
 func (v *verification) end() {
 	c := v.todo[0]
 	if v.removed > 0 {

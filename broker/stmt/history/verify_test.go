@@ -11,8 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// TestVerificationNamesTheCommit: rows that are missing, changed or there twice are a fault of their own
-// commit, and of no other.
+// TestVerificationNamesTheCommit checks that missing, changed and duplicate rows are attributed to
+// the right commit.
 func TestVerificationNamesTheCommit(t *testing.T) {
 	rows := func(seqs ...int64) *column.Batch {
 		b := &column.Batch{N: len(seqs), Cols: []*column.Vector{column.New(schema.Int64, 0), column.New(schema.Int64, 0)}}
@@ -58,7 +58,7 @@ func TestVerificationNamesTheCommit(t *testing.T) {
 	other.Cols[0].Int64s[7]++
 	f(other, verified, otherRows, verified)
 	f(rows(), otherRows, otherRows, otherRows)
-	removal = &pb.Removal{Rows: 2, End: 5} // whether the right ones went the digest of the rest tells
+	removal = &pb.Removal{Rows: 2, End: 5} // checkRest verifies that the right rows were removed
 	f(rows(0, 1, 4, 5, 6, 7, 8, 9, 10, 11), verified, verified, verified)
 	f(rows(0, 1, 5, 6, 7, 8, 9), verified, verified, otherRows)
 	f(rows(0, 1, 6, 7, 8, 9, 10, 11), verified, otherRows, verified)

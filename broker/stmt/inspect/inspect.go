@@ -1,3 +1,4 @@
+// Package inspect executes SHOW TABLES, SHOW CREATE TABLE and DESCRIBE.
 package inspect
 
 import (
@@ -37,7 +38,7 @@ func (x inspection) columns() (out []plan.OutCol) {
 	return out
 }
 
-// Execute implements writing. Empty strings are returned as NULL.
+// Execute implements stmt.Statement. Empty strings are returned as NULL.
 func (x inspection) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, _ []column.Value) error {
 	env.BeginWithRunner(ctx, r, p.Text(), false)
 	r.Tag = "SHOW"

@@ -11,8 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// Apply carries out commands, or makes them part of the open transaction. whenTaken is the
-// SQLSTATE of a conflict, such as a name that somebody else has taken meanwhile.
+// Apply authorizes and executes DDL commands, or adds them to the open transaction. whenTaken is
+// the SQLSTATE to report for a conflict, such as a name that another session has just taken.
 func Apply(ctx context.Context, env *stmt.Env, r *stmt.Execution, whenTaken string, cmds ...*pb.Command) error {
 	if cmds = env.Txn.ApplyTempViewDDL(cmds); len(cmds) == 0 {
 		return nil
@@ -23,12 +23,12 @@ func Apply(ctx context.Context, env *stmt.Env, r *stmt.Execution, whenTaken stri
 	return env.Txn.ApplyDDL(ctx, whenTaken, cmds, func(w string) { r.Notice("NOTICE", sqlerr.SuccessfulCompletion, w) })
 }
 
-// Create makes an object of the cluster's state.
+// Create creates an object. uses lists the IDs of the objects that it depends on.
 func Create(ctx context.Context, env *stmt.Env, r *stmt.Execution, kind string, at Name, definition any, uses []uint32, whenTaken string) error {
 	return Put(ctx, env, r, &pb.SQLObject{Kind: kind, Name: at.Raw, Uses: uses, Owner: env.Authz.User}, definition, whenTaken)
 }
 
-// Put makes an object, or changes the one with its id and version.
+// Put creates an object, or replaces the one with o's ID and version.
 func Put(ctx context.Context, env *stmt.Env, r *stmt.Execution, o *pb.SQLObject, definition any, whenTaken string) error {
 	cmd, err := ddl.PutObjectCommand(o, definition)
 	if err != nil {
@@ -37,6 +37,7 @@ func Put(ctx context.Context, env *stmt.Env, r *stmt.Execution, o *pb.SQLObject,
 	return Apply(ctx, env, r, whenTaken, cmd)
 }
 
+// ReportNotices moves the notices of a table definition to the statement.
 func ReportNotices(r *stmt.Execution, t *ddl.Table) {
 	for _, n := range t.Notices {
 		r.Notice("NOTICE", sqlerr.SuccessfulCompletion, n)
@@ -44,8 +45,8 @@ func ReportNotices(r *stmt.Execution, t *ddl.Table) {
 	t.Notices = nil
 }
 
-// EditCommand returns the command that changes the definition of a table, nil when nothing changes.
-// A document that stays as it is is not sent: a new schema would begin new segments.
+// EditCommand returns the command that applies change to a table, or nil if nothing changes. An
+// unchanged schema is omitted, because a new schema version starts new segments.
 func EditCommand(env *stmt.Env, r *stmt.Execution, k *catalog.Known, change func(*ddl.Table) error) (*pb.Command, error) {
 	t, err := ddl.Open(k.Table)
 	if err != nil {

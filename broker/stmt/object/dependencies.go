@@ -12,16 +12,16 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// Recorder is a catalog that keeps what it was asked for and what that meant: a definition
-// then goes on to mean it, whatever is renamed.
+// Recorder is a catalog that records the ID to which each name resolves. A view, function or policy
+// stores these references, so that later renames do not change its meaning.
 type Recorder struct {
 	plan.Catalog
 	known        func(oid uint32) *catalog.Known
 	Refs         []catalog.Ref
-	TempRelation string // a relation that only this session has, "" for none
+	TempRelation string // a referenced temporary relation, or ""
 }
 
-// CheckPermanent refuses definitions that others could not read.
+// CheckPermanent fails if the definition references a temporary relation.
 func (c *Recorder) CheckPermanent() error {
 	if c.TempRelation == "" {
 		return nil
@@ -69,7 +69,7 @@ func (c *Recorder) Functions(schemaName, name string) []*plan.Function {
 	return list
 }
 
-// Uses are the ids of what a definition cannot be without.
+// Uses returns the distinct IDs of the referenced objects.
 func Uses(refs []catalog.Ref) (out []uint32) {
 	for _, r := range refs {
 		if r.ID != 0 && !slices.Contains(out, r.ID) {
@@ -79,6 +79,7 @@ func Uses(refs []catalog.Ref) (out []uint32) {
 	return out
 }
 
+// NewRecorder returns a Recorder over the session's catalog and search path.
 func NewRecorder(env *stmt.Env) *Recorder {
 	c := env.Catalog()
 	return &Recorder{Catalog: c.In(env.Settings.SearchPath()), known: func(oid uint32) *catalog.Known { return c.ByID(catalog.ObjectID(oid)) }}

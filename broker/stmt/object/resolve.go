@@ -1,3 +1,6 @@
+// Package object provides the steps that all DDL statements share: resolving the names of catalog
+// objects, recording their dependencies, and submitting commands. Packages define, grant and
+// history build on it.
 package object
 
 import (
@@ -17,7 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// FieldNamed finds a column by a name as the parser has folded it.
+// FieldNamed finds a column by a name that the parser has case-folded.
 func FieldNamed(t *schema.Table, name string) (*schema.Field, error) {
 	if i, _ := t.Schema.Lookup(name, name != strings.ToLower(name)); i >= 0 {
 		return &t.Schema.Fields[i], nil
@@ -25,16 +28,16 @@ func FieldNamed(t *schema.Table, name string) (*schema.Field, error) {
 	return nil, sqlerr.New(sqlerr.UndefinedColumn, "column %q of relation %q does not exist", name, catalog.BaseName(t.Name))
 }
 
-// Name is where a new relation, function or other object is to be.
+// Name is the resolved name of an object that is about to be created.
 type Name struct {
-	Raw    string // name with the schema, as the state has it
+	Raw    string // as stored in the cluster state; see schema.JoinSchema
 	Base   string
 	Schema string
 }
 
 func (p Name) String() string { return p.Base }
 
-// ResolveNewName resolves the name of what is to be made.
+// ResolveNewName chooses the schema of a new object and validates its name.
 func ResolveNewName(env *stmt.Env, schemaName, name string, loc int) (Name, error) {
 	if schemaName == "" {
 		schemaName = schema.PublicSchema
@@ -61,8 +64,8 @@ func ResolveNewName(env *stmt.Env, schemaName, name string, loc int) (Name, erro
 	return p, nil
 }
 
-// Signature is the name of a function with the types of its parameters, which tell those of
-// one name apart.
+// Signature returns the stored name of a function, which includes its argument types to distinguish
+// overloads.
 func Signature(raw string, args []catalog.Column) string {
 	types := make([]string, len(args))
 	for i, a := range args {
@@ -71,7 +74,7 @@ func Signature(raw string, args []catalog.Column) string {
 	return raw + "(" + strings.Join(types, ",") + ")"
 }
 
-// FindFunction finds the function that DROP and COMMENT name.
+// FindFunction resolves a user-defined function by name and optional argument types.
 func FindFunction(env *stmt.Env, f *pg.ObjectWithArgs) (*pb.SQLObject, error) {
 	name := syntax.RangeVarOf(syntax.StringValues(f.Objname))
 	var found []*pb.SQLObject
@@ -109,7 +112,8 @@ func FindFunction(env *stmt.Env, f *pg.ObjectWithArgs) (*pb.SQLObject, error) {
 		WithHint("Specify the argument list to select the function unambiguously.")
 }
 
-// FindRelation returns the relation that a statement is about, nil for none.
+// FindRelation resolves a relation, or returns nil if it does not exist. It rejects system
+// catalogs.
 func FindRelation(ctx context.Context, env *stmt.Env, r *pg.RangeVar) (*catalog.Known, error) {
 	k, err := env.Catalog().Find(ctx, env.Settings.SearchPath(), r.Schemaname, r.Relname)
 	if err != nil {
@@ -121,7 +125,7 @@ func FindRelation(ctx context.Context, env *stmt.Env, r *pg.RangeVar) (*catalog.
 	return k, nil
 }
 
-// RequireRelation is known for a relation that has to be there.
+// RequireRelation is like FindRelation, but fails if the relation does not exist.
 func RequireRelation(ctx context.Context, env *stmt.Env, r *pg.RangeVar) (*catalog.Known, error) {
 	k, err := FindRelation(ctx, env, r)
 	if k == nil && err == nil {
@@ -134,7 +138,8 @@ func RequireRelation(ctx context.Context, env *stmt.Env, r *pg.RangeVar) (*catal
 	return k, err
 }
 
-// FindOrSkip is RequireRelation for ALTER … IF EXISTS, which leaves out what is not there: nil.
+// FindOrSkip is like RequireRelation. With missingOK (IF EXISTS), a missing relation yields a
+// notice and nil.
 func FindOrSkip(ctx context.Context, env *stmt.Env, r *stmt.Execution, rel *pg.RangeVar, missingOK bool) (*catalog.Known, error) {
 	if !missingOK {
 		return RequireRelation(ctx, env, rel)
@@ -146,8 +151,8 @@ func FindOrSkip(ctx context.Context, env *stmt.Env, r *stmt.Execution, rel *pg.R
 	return k, err
 }
 
-// ResolveUnusedName resolves the name of a new relation. taken tells that IF NOT EXISTS has nothing to
-// do.
+// ResolveUnusedName resolves the name of a new relation, and fails if it exists. With ifNot (IF NOT
+// EXISTS), it adds a notice and reports taken instead.
 func ResolveUnusedName(ctx context.Context, env *stmt.Env, r *stmt.Execution, v *pg.RangeVar, ifNot bool) (at Name, taken bool, err error) {
 	if at, err = ResolveNewName(env, v.Schemaname, v.Relname, int(v.Location)); err != nil {
 		return at, false, err

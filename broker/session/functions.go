@@ -13,6 +13,13 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
+// sessionFuncs implements fn.Session, through which SQL functions access the session.
+type sessionFuncs struct{ s *Session }
+
+var _ catalog.Viewer = sessionFuncs{}
+
+func (s *Session) funcs() fn.Session { return sessionFuncs{s} }
+
 // KnownSince implements fn.Historian.
 func (f sessionFuncs) KnownSince(table uint32) (commit uint64, micros int64) {
 	if w := f.s.eng.cfg.Writer; w != nil {
@@ -49,13 +56,6 @@ func (f sessionFuncs) SequenceState(ctx *fn.Context, oid uint32) (last int64, ca
 }
 
 func (f sessionFuncs) Cursors() []fn.Cursor { return f.s.cursors.List() }
-
-var _ catalog.Viewer = sessionFuncs{}
-
-// sessionFuncs implements fn.Session, through which SQL functions access the session.
-type sessionFuncs struct{ s *Session }
-
-func (s *Session) funcs() fn.Session { return sessionFuncs{s} }
 
 func (f sessionFuncs) Database() string { return f.s.opt.Database }
 

@@ -13,21 +13,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// Dialect returns the dialect in force.
-func (s *Values) Dialect() fn.Dialect { return s.Parsed().Dialect }
-
-// SearchPath returns the schemas of the search path, "$user" left out.
-func (s *Values) SearchPath() []string {
-	out := []string{}
-	for _, p := range strings.Split(s.Parsed().SearchPath, ",") {
-		p = strings.Trim(strings.TrimSpace(p), `"'`)
-		if p != "" && p != "$user" {
-			out = append(out, p)
-		}
-	}
-	return out
-}
-
 // Values holds the settings of a session. It is not safe for concurrent use.
 type Values struct {
 	values map[string]string
@@ -44,6 +29,21 @@ type Values struct {
 // New returns values with every setting at its default.
 func New() *Values {
 	return &Values{values: map[string]string{}, source: map[string]string{}, base: map[string]string{}}
+}
+
+// Dialect returns the dialect in force.
+func (s *Values) Dialect() fn.Dialect { return s.Parsed().Dialect }
+
+// SearchPath returns the schemas of the search path, "$user" left out.
+func (s *Values) SearchPath() []string {
+	out := []string{}
+	for _, p := range strings.Split(s.Parsed().SearchPath, ",") {
+		p = strings.Trim(strings.TrimSpace(p), `"'`)
+		if p != "" && p != "$user" {
+			out = append(out, p)
+		}
+	}
+	return out
 }
 
 // Clone returns a copy that shares only the login values.

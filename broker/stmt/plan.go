@@ -12,38 +12,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// Replan plans a query again if the catalog, the role, system_time or the table sizes have changed.
-// It fails if the parameter types or result columns would change, because the client has cached
-// them.
-func (env *Env) Replan(ctx context.Context, p *Prepared) error {
-	return env.ReplanWith(p, func(next *Prepared) error { return env.PlanQuery(ctx, next, p.Parsed) })
-}
-
-// ReplanWith is Replan for a statement whose query is planned by planInto.
-func (env *Env) ReplanWith(p *Prepared, planInto func(next *Prepared) error) error {
-	moved := p.SystemTime != env.Settings.Parsed().SystemTimeText || p.Query.Moving && !p.StoredAt.IsZero()
-	if p.CatalogVersion == env.Txn.CatalogVersion() && !moved && !p.Query.Outgrown(env.Statistics) {
-		return nil
-	}
-	next := &Prepared{Parsed: p.Parsed, DeclaredTypes: p.ParamTypes}
-	if err := planInto(next); err != nil {
-		return err
-	}
-	if !SameShape(p, next) {
-		return sqlerr.New(sqlerr.FeatureNotSupported, "cached plan must not change result type")
-	}
-	p.Parsed, p.Query, p.CatalogVersion, p.SystemTime, p.Constants, p.locking = next.Parsed, next.Query, next.CatalogVersion, next.SystemTime, next.Constants, next.locking
-	return nil
-}
-
-// ParamTypes returns the parameter types that are known before planning.
-func ParamTypes(p *Prepared, parsed *sql.Statement) []schema.Type {
-	if parsed.Pattern != "" {
-		return constantTypes(parsed.Constants)
-	}
-	return p.DeclaredTypes
-}
-
 // Plan plans a query with the session's settings and privileges, bypassing the plan cache.
 // keepSubqueries disables decorrelation.
 func (env *Env) Plan(ctx context.Context, parsed *sql.Statement, types []schema.Type, keepSubqueries bool) (*plan.Query, error) {
@@ -74,6 +42,38 @@ func (env *Env) PlanIn(ctx context.Context, parsed *sql.Statement, types []schem
 // Compile plans a query.
 func (env *Env) Compile(ctx context.Context, parsed *sql.Statement, opt plan.Options) (*plan.Query, error) {
 	return plan.Prepare(env.FnContext(ctx), parsed, opt)
+}
+
+// Replan plans a query again if the catalog, the role, system_time or the table sizes have changed.
+// It fails if the parameter types or result columns would change, because the client has cached
+// them.
+func (env *Env) Replan(ctx context.Context, p *Prepared) error {
+	return env.ReplanWith(p, func(next *Prepared) error { return env.PlanQuery(ctx, next, p.Parsed) })
+}
+
+// ReplanWith is Replan for a statement whose query is planned by planInto.
+func (env *Env) ReplanWith(p *Prepared, planInto func(next *Prepared) error) error {
+	moved := p.SystemTime != env.Settings.Parsed().SystemTimeText || p.Query.Moving && !p.StoredAt.IsZero()
+	if p.CatalogVersion == env.Txn.CatalogVersion() && !moved && !p.Query.Outgrown(env.Statistics) {
+		return nil
+	}
+	next := &Prepared{Parsed: p.Parsed, DeclaredTypes: p.ParamTypes}
+	if err := planInto(next); err != nil {
+		return err
+	}
+	if !SameShape(p, next) {
+		return sqlerr.New(sqlerr.FeatureNotSupported, "cached plan must not change result type")
+	}
+	p.Parsed, p.Query, p.CatalogVersion, p.SystemTime, p.Constants, p.locking = next.Parsed, next.Query, next.CatalogVersion, next.SystemTime, next.Constants, next.locking
+	return nil
+}
+
+// ParamTypes returns the parameter types that are known before planning.
+func ParamTypes(p *Prepared, parsed *sql.Statement) []schema.Type {
+	if parsed.Pattern != "" {
+		return constantTypes(parsed.Constants)
+	}
+	return p.DeclaredTypes
 }
 
 // Resolve returns the relation that a name in a statement refers to, nil if there is none.

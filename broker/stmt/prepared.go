@@ -15,25 +15,36 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// SameShape reports whether two statements have the same parameter types and result columns.
-func SameShape(a, b *Prepared) bool {
-	return slices.Equal(a.ParamTypes, b.ParamTypes) &&
-		slices.EqualFunc(a.Columns, b.Columns, func(x, y plan.OutCol) bool { return x.Type == y.Type && x.Name == y.Name })
+// Statement is the executable plan of a statement. Each package under broker/stmt implements it for
+// its kinds of statements.
+type Statement interface {
+	// Execute runs the statement p and sets the tag and the rows of r.
+	Execute(ctx context.Context, env *Env, r *Execution, p *Prepared, params []column.Value) error
 }
+
+// Kind classifies a Statement. It decides whether a read-only session may run the statement, how
+// far the broker catches up first, and whether partial results are acceptable.
+type Kind uint8
+
+// The zero value is KindWrite, so a statement is treated as a write unless it declares otherwise.
+const (
+	KindWrite Kind = iota // DML, COPY FROM, COPY TO files, and commands outside PostgreSQL's grammar
+	KindDDL
+	KindRead // EXPLAIN and COPY TO STDOUT; the statement inside has its own kind
+)
 
 // Prepared is a statement that is ready to run. It belongs to one session, and is updated in place
 // when it is planned again. Parsed is nil for the empty statement.
 type Prepared struct {
 	Parsed *sql.Statement
 	// Columns describes the rows; nil for statements that return none.
-	Columns    []plan.OutCol
-	ParamTypes []schema.Type
-	Query      *plan.Query  // SELECT and EXPLAIN
-	Names      plan.Catalog // the catalog of Query, if it is not the session's
-
-	CatalogVersion uint64 // Txn.CatalogVersion at plan time
-	SharedVersion  uint64 // Txn.SharedVersion at plan time; set for writes
-	SystemTime     string // system_time at plan time
+	Columns        []plan.OutCol
+	ParamTypes     []schema.Type
+	Query          *plan.Query  // SELECT and EXPLAIN
+	Names          plan.Catalog // the catalog of Query, if it is not the session's
+	CatalogVersion uint64       // Txn.CatalogVersion at plan time
+	SharedVersion  uint64       // Txn.SharedVersion at plan time; set for writes
+	SystemTime     string       // system_time at plan time
 	DeclaredTypes  []schema.Type
 	// Constants are the parameter values of an auto-parameterized query.
 	Constants []column.Value
@@ -53,6 +64,12 @@ type Prepared struct {
 	// RedactsRows is true if the session cannot read all of the target table, so errors must not
 	// show rows.
 	RedactsRows bool
+}
+
+// SameShape reports whether two statements have the same parameter types and result columns.
+func SameShape(a, b *Prepared) bool {
+	return slices.Equal(a.ParamTypes, b.ParamTypes) &&
+		slices.EqualFunc(a.Columns, b.Columns, func(x, y plan.OutCol) bool { return x.Type == y.Type && x.Name == y.Name })
 }
 
 // Text returns the statement's text, "" for an empty statement.
@@ -101,13 +118,6 @@ func (p *Prepared) readsWritten() bool {
 	return p.IsWrite()
 }
 
-// Statement is the executable plan of a statement. Each package under broker/stmt implements it for
-// its kinds of statements.
-type Statement interface {
-	// Execute runs the statement p and sets the tag and the rows of r.
-	Execute(ctx context.Context, env *Env, r *Execution, p *Prepared, params []column.Value) error
-}
-
 // MaxAttempts bounds the attempts of an autocommit statement that conflicts with a schema change.
 const MaxAttempts = 4
 
@@ -152,17 +162,6 @@ func (env *Env) Reprepare(ctx context.Context, p *Prepared) error {
 	*p = *next
 	return nil
 }
-
-// Kind classifies a Statement. It decides whether a read-only session may run the statement, how
-// far the broker catches up first, and whether partial results are acceptable.
-type Kind uint8
-
-// The zero value is KindWrite, so a statement is treated as a write unless it declares otherwise.
-const (
-	KindWrite Kind = iota // DML, COPY FROM, COPY TO files, and commands outside PostgreSQL's grammar
-	KindDDL
-	KindRead // EXPLAIN and COPY TO STDOUT; the statement inside has its own kind
-)
 
 // Reads reports whether the statement is a SELECT without INTO, which can be bound to a named
 // portal.

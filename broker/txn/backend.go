@@ -41,6 +41,43 @@ type Writer interface {
 	Discard(blocks []*pb.WriteBlock)
 }
 
+// CommitIndex is the part of Writer that tracks the latest commit to temporal tables.
+type CommitIndex interface {
+	// Head returns the number of the latest commit that statements of this broker see.
+	Head() uint64
+}
+
+// CommitLog is the part of Writer that reads the commit records of temporal tables.
+type CommitLog interface {
+	// Commits iterates over all commits, until one cannot be read.
+	Commits(ctx context.Context) iter.Seq2[*pb.Commit, error]
+	// OwnCommits returns a predicate that reports whether a commit to table id belongs to the
+	// history of table. The IDs can differ if table is a clone.
+	OwnCommits(table uint32) func(id uint32, commit uint64) bool
+	// TableThen returns a temporal table with the columns that it had at a commit.
+	TableThen(id uint32, commit uint64) (*schema.Table, error)
+}
+
+// HistoryPruner is the part of Writer that EXPIRE and ERASE use.
+type HistoryPruner interface {
+	// Horizons returns a table's current retention horizon, nil if it has all its history, and the
+	// horizon that its RETAIN clause calls for now, nil if there is none.
+	Horizons(t *schema.Table) (now, due *pb.Horizon)
+	// KnownSince returns the earliest commit at which a table can be read, and its time in Unix
+	// µs. It returns 0 if no history has expired.
+	KnownSince(table uint32) (commit uint64, micros int64)
+	// Erasures returns, in ascending order, the ERASE commits after a given commit. Table 0 means
+	// all tables.
+	Erasures(table uint32, after uint64) []uint64
+	// Objects iterates over the objects of the cluster, in no order.
+	Objects() iter.Seq[*pb.SQLObject]
+	// Undisturbed waits until nothing is being erased from a table.
+	Undisturbed(ctx context.Context, table uint32) error
+	// Erased waits until the rows of an erasure job are no longer visible, and returns their
+	// number.
+	Erased(ctx context.Context, job uint64) (rows uint64, err error)
+}
+
 // DDLApplier sends DDL to the controllers. It is safe for concurrent use.
 type DDLApplier interface {
 	// Define validates commands and, unless r.Check is set, executes them. When it returns, this
@@ -66,32 +103,6 @@ func AllocationError(err error) error {
 	return sqlerr.New(sqlerr.CannotConnectNow, "could not allocate sequence values from any controller: %w", err)
 }
 
-// CommitIndex is the part of Writer that tracks the latest commit to temporal tables.
-type CommitIndex interface {
-	// Head returns the number of the latest commit that statements of this broker see.
-	Head() uint64
-}
-
-// HistoryPruner is the part of Writer that EXPIRE and ERASE use.
-type HistoryPruner interface {
-	// Horizons returns a table's current retention horizon, nil if it has all its history, and the
-	// horizon that its RETAIN clause calls for now, nil if there is none.
-	Horizons(t *schema.Table) (now, due *pb.Horizon)
-	// KnownSince returns the earliest commit at which a table can be read, and its time in Unix
-	// µs. It returns 0 if no history has expired.
-	KnownSince(table uint32) (commit uint64, micros int64)
-	// Erasures returns, in ascending order, the ERASE commits after a given commit. Table 0 means
-	// all tables.
-	Erasures(table uint32, after uint64) []uint64
-	// Objects iterates over the objects of the cluster, in no order.
-	Objects() iter.Seq[*pb.SQLObject]
-	// Undisturbed waits until nothing is being erased from a table.
-	Undisturbed(ctx context.Context, table uint32) error
-	// Erased waits until the rows of an erasure job are no longer visible, and returns their
-	// number.
-	Erased(ctx context.Context, job uint64) (rows uint64, err error)
-}
-
 // HistoryPruner returns the Writer, or an error that says that the feature what is not supported.
 func (tx *Txn) HistoryPruner(what string) (HistoryPruner, error) {
 	f := tx.Writer
@@ -99,17 +110,6 @@ func (tx *Txn) HistoryPruner(what string) (HistoryPruner, error) {
 		return nil, sqlerr.Unsupported(what + " on this server")
 	}
 	return f, nil
-}
-
-// CommitLog is the part of Writer that reads the commit records of temporal tables.
-type CommitLog interface {
-	// Commits iterates over all commits, until one cannot be read.
-	Commits(ctx context.Context) iter.Seq2[*pb.Commit, error]
-	// OwnCommits returns a predicate that reports whether a commit to table id belongs to the
-	// history of table. The IDs can differ if table is a clone.
-	OwnCommits(table uint32) func(id uint32, commit uint64) bool
-	// TableThen returns a temporal table with the columns that it had at a commit.
-	TableThen(id uint32, commit uint64) (*schema.Table, error)
 }
 
 // RandomText returns 16 cryptographically random hexadecimal digits.

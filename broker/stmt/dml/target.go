@@ -18,6 +18,47 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
+// ResolveTarget resolves the table that a statement modifies, and checks the privileges on columns,
+// or on all columns if columns is nil. It records the catalog version in p.
+func ResolveTarget(ctx context.Context, env *stmt.Env, p *stmt.Prepared, r *pg.RangeVar, need access.Privileges, columns []*pg.Node) (*schema.Table, error) {
+	if env.Txn.Writer == nil {
+		return nil, sqlerr.Unsupported("writing to this server").At(int(r.Location))
+	}
+	p.SharedVersion = env.Txn.SharedVersion()
+	p.CatalogVersion, p.SystemTime = env.Txn.CatalogVersion(), env.Settings.Parsed().SystemTimeText
+	own := *p.Parsed // copy, because sessions share parsed statements
+	own.Target, own.TargetFor, p.Parsed = r, uint32(need), &own
+	id, schemaName := sql.Ident{Name: r.Relname, Quoted: true}, r.Schemaname
+	if ids := p.Parsed.Idents(int(r.Location)); len(ids) > 0 {
+		id = ids[len(ids)-1]
+	}
+	rel, err := env.Catalog().In(env.Settings.SearchPath()).Relation(env.FnContext(ctx), schemaName, id.Name, id.Quoted)
+	loc := int(r.Location)
+	switch {
+	case err != nil:
+		return nil, err
+	case rel == nil:
+		return nil, sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", r.Relname).At(loc)
+	case rel.Virtual != nil && rel.Virtual.Schema == catalog.TempSchema:
+		return env.Txn.Temps.Find(rel.Virtual.Name).Table, nil
+	case isMaterialized(env.Catalog(), rel):
+		return nil, sqlerr.New(sqlerr.WrongObjectType, "cannot change materialized view %q", r.Relname).At(loc).WithHint("Write to its underlying tables instead.")
+	case rel.View != nil:
+		return nil, sqlerr.Unsupported("writing to view " + strconv.Quote(r.Relname)).At(loc).WithHint("Write to its underlying table instead.")
+	case rel.Virtual != nil && rel.Virtual.Schema == "pg_catalog":
+		return nil, sqlerr.Unsupported("writing to the system catalog " + r.Relname).At(loc)
+	case rel.Table == nil:
+		return nil, sqlerr.New(sqlerr.WrongObjectType, "cannot write to relation %q because it is a virtual table", r.Relname).At(loc)
+	}
+	if err := AuthorizeWrite(env, p, rel, need, columns); err != nil {
+		return nil, err
+	}
+	if rel.Offline != nil || rel.Table.Config.Consumes() {
+		return nil, sqlerr.New(sqlerr.WrongObjectType, "cannot write to relation %q because it ingests from a stream", r.Relname).At(loc).WithHint("%s", streamHint(rel.Table))
+	}
+	return rel.Table, nil
+}
+
 // rejectSnapshotTarget rejects AS OF SNAPSHOT on the target table.
 func rejectSnapshotTarget(parsed *sql.Statement, r *pg.RangeVar, verb string) error {
 	if parsed.SnapshotOf(int(r.Location)) == "" && parsed.SnapshotOf(-1) == "" {
@@ -75,47 +116,6 @@ func supportsRowSecurity(parsed *sql.Statement, t *schema.Table) bool {
 		return true
 	}
 	return false
-}
-
-// ResolveTarget resolves the table that a statement modifies, and checks the privileges on columns,
-// or on all columns if columns is nil. It records the catalog version in p.
-func ResolveTarget(ctx context.Context, env *stmt.Env, p *stmt.Prepared, r *pg.RangeVar, need access.Privileges, columns []*pg.Node) (*schema.Table, error) {
-	if env.Txn.Writer == nil {
-		return nil, sqlerr.Unsupported("writing to this server").At(int(r.Location))
-	}
-	p.SharedVersion = env.Txn.SharedVersion()
-	p.CatalogVersion, p.SystemTime = env.Txn.CatalogVersion(), env.Settings.Parsed().SystemTimeText
-	own := *p.Parsed // copy, because sessions share parsed statements
-	own.Target, own.TargetFor, p.Parsed = r, uint32(need), &own
-	id, schemaName := sql.Ident{Name: r.Relname, Quoted: true}, r.Schemaname
-	if ids := p.Parsed.Idents(int(r.Location)); len(ids) > 0 {
-		id = ids[len(ids)-1]
-	}
-	rel, err := env.Catalog().In(env.Settings.SearchPath()).Relation(env.FnContext(ctx), schemaName, id.Name, id.Quoted)
-	loc := int(r.Location)
-	switch {
-	case err != nil:
-		return nil, err
-	case rel == nil:
-		return nil, sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", r.Relname).At(loc)
-	case rel.Virtual != nil && rel.Virtual.Schema == catalog.TempSchema:
-		return env.Txn.Temps.Find(rel.Virtual.Name).Table, nil
-	case isMaterialized(env.Catalog(), rel):
-		return nil, sqlerr.New(sqlerr.WrongObjectType, "cannot change materialized view %q", r.Relname).At(loc).WithHint("Write to its underlying tables instead.")
-	case rel.View != nil:
-		return nil, sqlerr.Unsupported("writing to view " + strconv.Quote(r.Relname)).At(loc).WithHint("Write to its underlying table instead.")
-	case rel.Virtual != nil && rel.Virtual.Schema == "pg_catalog":
-		return nil, sqlerr.Unsupported("writing to the system catalog " + r.Relname).At(loc)
-	case rel.Table == nil:
-		return nil, sqlerr.New(sqlerr.WrongObjectType, "cannot write to relation %q because it is a virtual table", r.Relname).At(loc)
-	}
-	if err := AuthorizeWrite(env, p, rel, need, columns); err != nil {
-		return nil, err
-	}
-	if rel.Offline != nil || rel.Table.Config.Consumes() {
-		return nil, sqlerr.New(sqlerr.WrongObjectType, "cannot write to relation %q because it ingests from a stream", r.Relname).At(loc).WithHint("%s", streamHint(rel.Table))
-	}
-	return rel.Table, nil
 }
 
 // streamHint says how the rows of a table with a stream are changed.

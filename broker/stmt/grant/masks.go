@@ -20,6 +20,24 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
+// maskCommand is a prepared CREATE MASK or DROP MASK.
+type maskCommand struct{ *sql.Command }
+
+// PrepareMask prepares CREATE MASK or DROP MASK.
+func PrepareMask(p *stmt.Prepared, c *sql.Command) { p.Statement = maskCommand{c} }
+
+// Execute implements stmt.Statement.
+func (m maskCommand) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, _ []column.Value) error {
+	if err := env.Authz.CheckDDL(); err != nil {
+		return err
+	}
+	env.BeginWithRunner(ctx, r, p.Text(), false)
+	if r.Tag = m.Name; m.Name == "DROP MASK" {
+		return dropMask(env, r, m.Command)
+	}
+	return createMask(env, r, m.Command)
+}
+
 // createMask executes CREATE MASK.
 func createMask(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 	t, err := findPolicyTable(r.Ctx, env, c.Table)
@@ -86,22 +104,4 @@ func dropMask(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 		return err
 	}
 	return object.Apply(r.Ctx, env, r, ddl.DependentObjects, cmd)
-}
-
-// maskCommand is a prepared CREATE MASK or DROP MASK.
-type maskCommand struct{ *sql.Command }
-
-// PrepareMask prepares CREATE MASK or DROP MASK.
-func PrepareMask(p *stmt.Prepared, c *sql.Command) { p.Statement = maskCommand{c} }
-
-// Execute implements stmt.Statement.
-func (m maskCommand) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, _ []column.Value) error {
-	if err := env.Authz.CheckDDL(); err != nil {
-		return err
-	}
-	env.BeginWithRunner(ctx, r, p.Text(), false)
-	if r.Tag = m.Name; m.Name == "DROP MASK" {
-		return dropMask(env, r, m.Command)
-	}
-	return createMask(env, r, m.Command)
 }

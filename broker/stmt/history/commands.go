@@ -22,40 +22,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// commandNeeds lists the database privilege that each command requires.
-var commandNeeds = map[string]access.Privileges{
-	"ALTER TABLE": access.Operate, "CREATE HOLD": access.Operate, "DROP HOLD": access.Operate, "CREATE TAG": access.Operate, "DROP TAG": access.Operate,
-	"EXPIRE": access.Erase, "ERASE": access.Erase, "ROLLBACK TABLE": access.Operate,
-}
-
-// authorizeCommand checks the privileges for a command. Commands on the rows of a table also
-// require unrestricted read access.
-func authorizeCommand(ctx context.Context, env *stmt.Env, c *sql.Command) error {
-	rights := env.Authz.Rights()
-	if rights.Can(access.Administer) {
-		return nil
-	}
-	if need := commandNeeds[c.Name]; need != 0 && !(c.Name == "EXPIRE" && c.DryRun) {
-		if err := env.Authz.Require(need); err != nil {
-			return err
-		}
-	}
-	if c.Table == nil || c.Name == "ALTER TABLE" || c.Name == "CREATE TAG" {
-		return nil
-	}
-	k, err := object.RequireRelation(ctx, env, c.Table)
-	if err != nil {
-		return err
-	}
-	o, ok := env.Catalog().Protected(catalog.OID(k.ID))
-	switch {
-	case !ok, c.Name == "VERIFY" && rights.Can(access.Audit):
-	case !rights.ReadsWholly(o), c.Name == "ROLLBACK TABLE" && !rights.On(o, 0).Has(access.AllCommands):
-		return authz.Denied(o)
-	}
-	return nil
-}
-
 // command is a prepared statement of this package.
 type command struct{ *sql.Command }
 
@@ -93,6 +59,40 @@ func (v command) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, 
 	env.BeginWithRunner(ctx, r, p.Text(), false)
 	r.Tag = v.Name
 	return commandHandlers[v.Name](env, r, v.Command)
+}
+
+// commandNeeds lists the database privilege that each command requires.
+var commandNeeds = map[string]access.Privileges{
+	"ALTER TABLE": access.Operate, "CREATE HOLD": access.Operate, "DROP HOLD": access.Operate, "CREATE TAG": access.Operate, "DROP TAG": access.Operate,
+	"EXPIRE": access.Erase, "ERASE": access.Erase, "ROLLBACK TABLE": access.Operate,
+}
+
+// authorizeCommand checks the privileges for a command. Commands on the rows of a table also
+// require unrestricted read access.
+func authorizeCommand(ctx context.Context, env *stmt.Env, c *sql.Command) error {
+	rights := env.Authz.Rights()
+	if rights.Can(access.Administer) {
+		return nil
+	}
+	if need := commandNeeds[c.Name]; need != 0 && !(c.Name == "EXPIRE" && c.DryRun) {
+		if err := env.Authz.Require(need); err != nil {
+			return err
+		}
+	}
+	if c.Table == nil || c.Name == "ALTER TABLE" || c.Name == "CREATE TAG" {
+		return nil
+	}
+	k, err := object.RequireRelation(ctx, env, c.Table)
+	if err != nil {
+		return err
+	}
+	o, ok := env.Catalog().Protected(catalog.OID(k.ID))
+	switch {
+	case !ok, c.Name == "VERIFY" && rights.Can(access.Audit):
+	case !rights.ReadsWholly(o), c.Name == "ROLLBACK TABLE" && !rights.On(o, 0).Has(access.AllCommands):
+		return authz.Denied(o)
+	}
+	return nil
 }
 
 // temporalTable finds the table of a command.

@@ -1,0 +1,77 @@
+package cursor
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/alluviumdb/alluvium/broker/authz"
+	"github.com/alluviumdb/alluvium/broker/leaf"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// counter is a Source of the numbers 1 to 5, one per batch.
+type counter struct {
+	n      int64
+	closed bool
+}
+
+func (c *counter) Next() (*column.Batch, error) {
+	if c.n++; c.n > 5 {
+		return nil, nil
+	}
+	v := column.New(schema.Int64, 1)
+	v.Append(column.IntValue(schema.Int64, c.n))
+	return &column.Batch{N: 1, Cols: []*column.Vector{v}}, nil
+}
+
+func (c *counter) Finish() error          { return nil }
+func (c *counter) Stats() leaf.Stats      { return leaf.Stats{} }
+func (c *counter) Notices() []stmt.Notice { return nil }
+func (c *counter) Suspend()               {}
+func (c *counter) Resume()                {}
+func (c *counter) Close()                 { c.closed = true }
+
+func TestCursorLifetimes(t *testing.T) {
+	s := NewSet(nil, time.Now)
+	declare := func(name string, savepoints int, options int32) *counter {
+		c := &counter{}
+		spec := Spec{Name: name, Savepoints: savepoints, Start: func() (Source, *authz.Watch, error) { return c, nil, nil }}
+		if err := s.Declare(spec, options, true); err != nil {
+			t.Fatal(err)
+		}
+		return c
+	}
+	plain, hold, nested := declare("plain", 0, 0), declare("hold", 0, OptionHold), declare("nested", 1, OptionHold)
+	if s.RollbackTo(0); !nested.closed || plain.closed || hold.closed {
+		t.Error("ROLLBACK TO closed the wrong cursors")
+	}
+	if err := s.PrepareCommit(); err != nil {
+		t.Fatal(err)
+	}
+	s.Committed()
+	s.EndTransaction()
+	if open := s.List(); len(open) != 1 || open[0].Name != "hold" || !plain.closed || !hold.closed {
+		t.Errorf("after COMMIT: cursors %v, queries closed %t and %t", open, plain.closed, hold.closed)
+	}
+}
+
+func TestStoredResultPages(t *testing.T) {
+	r, err := StoreResult(nil, "id", nil, &counter{}, nil, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Close()
+	for skip, want := range [][]int64{{1, 2}, {2, 3}, {3, 4}, {4, 5}, {5}, nil} {
+		var got []int64
+		err := r.Page(int64(skip), 2, func(b *column.Batch) error {
+			got = append(got, b.Cols[0].Value(0).I)
+			return nil
+		})
+		if err != nil || !slices.Equal(got, want) {
+			t.Errorf("skip %d: got %v, %v; want %v", skip, got, err, want)
+		}
+	}
+}

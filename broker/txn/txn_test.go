@@ -1,0 +1,99 @@
+package txn
+
+import (
+	"context"
+	"slices"
+	"testing"
+
+	"github.com/RoaringBitmap/roaring/v2"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/settings"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+)
+
+// fakeWriter records the row counts of the blocks that are committed and discarded.
+type fakeWriter struct {
+	Writer
+	err                  error
+	committed, discarded []uint64
+}
+
+func (w *fakeWriter) Stage(_ context.Context, _ *schema.Table, rows *column.Batch, _ int) (*pb.WriteBlock, error) {
+	return &pb.WriteBlock{Rows: uint64(rows.N)}, nil
+}
+
+func (w *fakeWriter) Publish(_ context.Context, cmds []*pb.Command) error {
+	if w.err != nil {
+		return w.err
+	}
+	for _, b := range cmds[0].GetCommitWrites().Tables[0].Blocks {
+		w.committed = append(w.committed, b.Rows)
+	}
+	return nil
+}
+
+func (w *fakeWriter) Discard(blocks []*pb.WriteBlock) {
+	for _, b := range blocks {
+		w.discarded = append(w.discarded, b.Rows)
+	}
+}
+
+func TestWriteBufferAndSavepoints(t *testing.T) {
+	w, table := &fakeWriter{}, &schema.Table{ID: 1}
+	tx := New(Config{Writer: w}, settings.New())
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	insert := func(key string) {
+		rows := &column.Batch{N: 1, Cols: []*column.Vector{column.New(schema.Text, 1)}}
+		rows.Cols[0].AppendString(key)
+		must(tx.BufferRows(t.Context(), table, rows, func(f func([]byte)) { f([]byte(key)) }, nil))
+	}
+	tx.Begin()
+	insert("a")
+	insert("b")
+	if !tx.BufferHasKey(1, "a") || tx.BufferHasKey(1, "c") || tx.BufferHasKey(2, "a") {
+		t.Error("the write buffer reports the wrong keys")
+	}
+	must(tx.FlushWrites(t.Context()))
+	savepoint := tx.Savepoint()
+	must(tx.Apply(t.Context(), Change{Table: 1, Block: &pb.WriteBlock{Rows: 7}}))
+	insert("c")
+	tx.RollbackTo(savepoint)
+	insert("d")
+	must(tx.CommitWrites(t.Context()))
+	if !slices.Equal(w.committed, []uint64{2, 1}) || !slices.Equal(w.discarded, []uint64{7}) {
+		t.Errorf("committed %v and discarded %v, want [2 1] and [7]", w.committed, w.discarded)
+	}
+}
+
+func TestAmbiguousCommitKeepsBlocks(t *testing.T) {
+	for code, discarded := range map[string]int{sqlerr.SerializationFailure: 1, sqlerr.TransactionUnknown: 0} {
+		w := &fakeWriter{err: sqlerr.New(code, "failed")}
+		tx := New(Config{Writer: w}, settings.New())
+		err := tx.Atomically(t.Context(), func() error { return tx.Apply(t.Context(), Change{Table: 1, Block: &pb.WriteBlock{Rows: 1}}) })
+		if sqlerr.Code(err) != code || len(w.discarded) != discarded || tx.DefersCommit() {
+			t.Errorf("%s: error %v, discarded %v", code, err, w.discarded)
+		}
+	}
+}
+
+func TestRowSetMapsRowsToOwnBlocks(t *testing.T) {
+	var set RowSet
+	set.AddRow([]byte(api.PrivateSegment("a")), 12)
+	dead, err := set.Encode([]*pb.WriteBlock{{Id: "a", Rows: 10}, {Id: "b", Rows: 10}})
+	if err != nil || len(dead) != 1 || dead[0].Segment != "b" {
+		t.Fatalf("got %v, %v; want rows of block b", dead, err)
+	}
+	rows := roaring.New()
+	if err := rows.UnmarshalBinary(dead[0].Rows); err != nil || !slices.Equal(rows.ToArray(), []uint32{2}) {
+		t.Errorf("got %v, %v; want row 2", rows, err)
+	}
+}

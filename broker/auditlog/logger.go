@@ -17,6 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -125,7 +126,7 @@ func (l *Logger) addContext(e *audit.Entry, p *stmt.Prepared, params []column.Va
 			if fn.TextBytes(column.NewConst(v, 1), 0, 1) > stmt.OutputBatchBytes {
 				return // far above audit.MaxText, and too large to format without a reservation
 			}
-			text := fn.FormatValue(nil, v)
+			text := textio.FormatValue(nil, v)
 			if size += len(text); size > audit.MaxText || audit.IsSecret("", text) {
 				return
 			}

@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/rel"
 	"github.com/alluviumdb/alluvium/query/sql"
@@ -201,7 +202,7 @@ func (s fakeSession) HasRole(_, _, _ string) bool           { return true }
 func (s fakeSession) RowSecurity(uint32) bool               { return false }
 func (s fakeSession) Attribute(string) (string, bool)       { return "", false }
 func (s fakeSession) SessionUser() string                   { return "admin" }
-func (s fakeSession) Allowed(q fn.PrivilegeQuestion) (allowed, known bool) {
+func (s fakeSession) Allowed(q fn.PrivilegeCheck) (allowed, known bool) {
 	return s.c.Allowed(s.c.Access().OfRole(q.User), q)
 }
 func (s fakeSession) RegtypeName(oid uint32) (string, bool)     { return s.c.RegtypeName(oid) }
@@ -247,7 +248,7 @@ func query(c *Catalog, text string) ([]string, error) {
 		for i := range b.N {
 			cells := make([]string, len(b.Cols))
 			for k, v := range b.Cols {
-				cells[k] = string(fn.FormatText(nil, ctx, v, i))
+				cells[k] = string(textio.FormatText(nil, ctx, v, i))
 			}
 			out = append(out, strings.Join(cells, "|"))
 		}

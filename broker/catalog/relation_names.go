@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
 // TempSchema is the schema of temporary tables.
@@ -28,7 +28,7 @@ func QualifiedName(raw string) string {
 	if space == "" {
 		space = schema.PublicSchema
 	}
-	return fn.QuoteIdent(space) + "." + fn.QuoteIdent(name)
+	return pgtype.QuoteIdent(space) + "." + pgtype.QuoteIdent(name)
 }
 
 // IsSystemSchema reports whether a schema name is reserved for the system.

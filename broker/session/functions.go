@@ -163,7 +163,7 @@ func (f sessionFuncs) DatabaseBytes() int64 { return f.s.txn.Catalog().DatabaseB
 func (f sessionFuncs) Rights() *access.Rights { return f.s.authz.Rights() }
 
 // Allowed implements fn.Privileged.
-func (f sessionFuncs) Allowed(q fn.PrivilegeQuestion) (allowed, known bool) {
+func (f sessionFuncs) Allowed(q fn.PrivilegeCheck) (allowed, known bool) {
 	return f.s.txn.Catalog().Allowed(f.s.authz.RightsOf(q.User), q)
 }
 

@@ -7,7 +7,7 @@ import (
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtime"
 )
 
 // SplitSwitches splits the options startup parameter at unescaped whitespace.
@@ -78,7 +78,7 @@ func offsetZone(interval string) (string, error) {
 		sign = "+"
 	}
 	v = sign + strings.TrimLeft(v, "+-")
-	if _, err := fn.LoadZone(v); err != nil {
+	if _, err := pgtime.LoadZone(v); err != nil {
 		return "", sqlerr.New(sqlerr.InvalidParameter, "invalid interval for time zone: %q", interval).WithHint("Specify hours and minutes, such as '+02:00'.")
 	}
 	return v, nil

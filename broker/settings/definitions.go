@@ -11,7 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/snapshot"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtime"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -280,7 +280,7 @@ func normaliseZone(v string, bad func(string) (string, error)) (string, error) {
 		}
 		return "<+" + clock + ">-" + clock, nil
 	}
-	switch _, err := fn.LoadZone(z); {
+	switch _, err := pgtime.LoadZone(z); {
 	case err == nil && z != "":
 		return z, nil // such as UTC+3
 	case err != nil && sqlerr.Code(err) == sqlerr.FeatureNotSupported:

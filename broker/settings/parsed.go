@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -30,7 +31,7 @@ type Parsed struct {
 	RowSecurityOff                bool   // row_security is off
 	RoleHash                      uint64 // hash of Authorization and Role; 0 if neither was changed
 	Dialect                       fn.Dialect
-	Styles                        fn.Styles
+	Styles                        pgtype.Styles
 	// Servers is the result of ForServers.
 	Servers map[string]string
 	// audited caches the result of ForAudit.
@@ -79,7 +80,7 @@ var Severities = []string{"debug5", "debug4", "debug3", "debug2", "debug1", "log
 func (s *Values) invalidate() { s.cache = nil }
 
 // serverSettings are the settings that change what servers do.
-var serverSettings = append([]string{"float_sum", "result_cache", "shared_work", "star_tree", "vector_ef_search", "vector_index"}, fn.StyleSettings...)
+var serverSettings = append([]string{"float_sum", "result_cache", "shared_work", "star_tree", "vector_ef_search", "vector_index"}, pgtype.StyleSettings...)
 
 // ForServers returns the server settings that differ from their defaults; servers get
 // them with each fragment.

@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/audit"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
 // Values holds the settings of a session. It is not safe for concurrent use.
@@ -117,9 +118,9 @@ func (s *Values) style(d *setting, value string) (string, error) {
 }
 
 // styles returns the input and output styles.
-func (s *Values) styles() fn.Styles {
-	var st fn.Styles
-	for _, name := range fn.StyleSettings {
+func (s *Values) styles() pgtype.Styles {
+	var st pgtype.Styles
+	for _, name := range pgtype.StyleSettings {
 		if v, _ := s.Get(name); v != settingByName[name].def {
 			st.Set(name, v) // checked when it was set
 		}
@@ -154,7 +155,7 @@ func UnknownError(name string) error {
 
 // ResultSettings are the settings that affect the result of a query. Callers must not modify the
 // list.
-var ResultSettings = append([]string{"dialect", "float_sum", "search_path", "system_time", "timezone", "transform_null_equals", "valid_time"}, fn.StyleSettings...)
+var ResultSettings = append([]string{"dialect", "float_sum", "search_path", "system_time", "timezone", "transform_null_equals", "valid_time"}, pgtype.StyleSettings...)
 
 // ForAudit returns the ResultSettings that differ from their defaults. Callers must not modify the
 // map.

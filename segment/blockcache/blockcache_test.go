@@ -21,19 +21,19 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const kB = 1 << 10
 
-// far is an object of pieces of one size, with a source that can be watched and broken.
-type far struct {
+// fakeObject is an object with equal-sized pieces and a source that supports fault injection.
+type fakeObject struct {
 	*Object
 	data   []byte
 	pieces []*Piece
 	// before, unless nil, is called by each request and may fail it.
 	before atomic.Pointer[func(context.Context) error]
-	flips  atomic.Int32 // so many answers have a wrong bit
+	flips  atomic.Int32 // number of responses to corrupt
 }
 
-// newFar returns n pieces of size bytes, which begin step bytes after each other.
-func newFar(name string, n, size, step int) *far {
-	f := &far{data: make([]byte, n*step)}
+// newFakeObject returns an object with n pieces of size bytes, one every step bytes.
+func newFakeObject(name string, n, size, step int) *fakeObject {
+	f := &fakeObject{data: make([]byte, n*step)}
 	rand.NewChaCha8([32]byte{name[0]}).Read(f.data)
 	f.Object = &Object{Name: name, Counters: &Counters{}, Read: func(ctx context.Context, off int64, p []byte) error {
 		if before := f.before.Load(); before != nil {
@@ -53,12 +53,12 @@ func newFar(name string, n, size, step int) *far {
 	return f
 }
 
-func (f *far) do(before func(context.Context) error) { f.before.Store(&before) }
+func (f *fakeObject) do(before func(context.Context) error) { f.before.Store(&before) }
 
 func asIs(raw []byte) (any, error) { return raw, nil }
 
-// get reads a piece as readers do, and compares it.
-func (f *far) get(s *Session, p *Piece) error {
+// get reads a piece through the cache and verifies its content.
+func (f *fakeObject) get(s *Session, p *Piece) error {
 	raw := s.Peek(p)
 	if raw == nil {
 		h := s.Hold(f.Object, p)
@@ -75,7 +75,7 @@ func (f *far) get(s *Session, p *Piece) error {
 }
 
 // scan reads all pieces, one after the other, and returns the requests that it took.
-func (f *far) scan(t *testing.T, c *Cache) int64 {
+func (f *fakeObject) scan(t *testing.T, c *Cache) int64 {
 	t.Helper()
 	s := c.Session(context.Background())
 	for _, p := range f.pieces {
@@ -98,7 +98,7 @@ func open(t *testing.T, cfg Config) *Cache {
 func TestRequestsAreCoalesced(t *testing.T) {
 	f := func(n, size, step int, want int64) {
 		t.Helper()
-		o, s := newFar("a", n, size, step), open(t, Config{MemoryBytes: 64 << 20}).Session(context.Background())
+		o, s := newFakeObject("a", n, size, step), open(t, Config{MemoryBytes: 64 << 20}).Session(context.Background())
 		rand.Shuffle(n, func(i, j int) { o.pieces[i], o.pieces[j] = o.pieces[j], o.pieces[i] })
 		h := s.Hold(o.Object, append(o.pieces, o.pieces[0])...)
 		defer h.Release()
@@ -118,10 +118,10 @@ func TestRequestsAreCoalesced(t *testing.T) {
 	f(1, 2*maxRequest+1, 2*maxRequest+1, 3)
 }
 
-// TestSessionsShareARequest has one session give up a request that another waits for too, and
-// then both give up one.
+// TestSessionsShareARequest checks that a shared request is canceled only when its last waiter
+// leaves.
 func TestSessionsShareARequest(t *testing.T) {
-	c, o := open(t, Config{MemoryBytes: 1 << 20}), newFar("a", 2, kB, 1<<20)
+	c, o := open(t, Config{MemoryBytes: 1 << 20}), newFakeObject("a", 2, kB, 1<<20)
 	gate, asked, ended := make(chan struct{}), make(chan struct{}, 2), make(chan error, 1)
 	o.do(func(ctx context.Context) error {
 		asked <- struct{}{}
@@ -160,7 +160,7 @@ func TestSessionsShareARequest(t *testing.T) {
 func TestFailures(t *testing.T) {
 	passing, lasting := errors.New("passing"), errors.New("lasting")
 	c := open(t, Config{MemoryBytes: 1 << 20, Transient: func(err error) bool { return errors.Is(err, passing) }})
-	o := newFar("a", 5, kB, kB)
+	o := newFakeObject("a", 5, kB, kB)
 	f := func(piece int, flips int32, errs []error, want error, requests int64) {
 		t.Helper()
 		o.flips.Store(flips)
@@ -180,7 +180,7 @@ func TestFailures(t *testing.T) {
 	f(0, 0, []error{passing}, nil, 2)
 	f(1, 0, []error{passing, passing}, passing, 2)
 	f(1, 0, []error{lasting}, lasting, 1)
-	f(1, 0, nil, nil, 1) // no error is kept
+	f(1, 0, nil, nil, 1) // errors are not cached
 	f(2, 1, nil, nil, 2)
 	f(3, 2, nil, segment.ErrCorrupt, 2)
 	f(3, 0, nil, nil, 1)
@@ -199,14 +199,14 @@ func TestAdmission(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := open(t, cfg)
-			hot, once, large := newFar("h", 10, 8*kB, 8*kB), newFar("o", 100, 8*kB, 8*kB), newFar("l", 100, 8*kB, 8*kB)
+			hot, once, large := newFakeObject("h", 10, 8*kB, 8*kB), newFakeObject("o", 100, 8*kB, 8*kB), newFakeObject("l", 100, 8*kB, 8*kB)
 			hot.scan(t, c)
 			once.scan(t, c)
 			if n := hot.scan(t, c); n != 0 {
 				t.Errorf("a single scan put out %d pieces", n)
 			}
 			large.scan(t, c)
-			large.scan(t, c) // which takes the place of what was not used since
+			large.scan(t, c) // the second scan evicts colder pieces
 			for range 3 {
 				if n := large.scan(t, c); n > 70 {
 					t.Errorf("a scan that comes again finds %d of its pieces, 30 have room", 100-n)
@@ -225,9 +225,9 @@ func TestAdmission(t *testing.T) {
 func TestDisk(t *testing.T) {
 	fs := vfs.NewMem()
 	cfg := Config{DiskBytes: 1 << 20, FS: fs, Dir: "cache"}
-	f := func(c *Cache, name string, want int64) *far {
+	f := func(c *Cache, name string, want int64) *fakeObject {
 		t.Helper()
-		o := newFar(name, 10, 8*kB, 8*kB)
+		o := newFakeObject(name, 10, 8*kB, 8*kB)
 		if n := o.scan(t, c); n != want {
 			t.Fatalf("%d requests, want %d", n, want)
 		}
@@ -263,15 +263,16 @@ func TestDisk(t *testing.T) {
 	}
 }
 
-// A tail puts pieces out and not the reverse, outlives the process, and goes with its object.
+// A tail evicts pieces but is not evicted by them, survives a restart, and is removed with its
+// object.
 func TestTail(t *testing.T) {
 	cfg := Config{MemoryBytes: 64 * kB, DiskBytes: 64 * kB, FS: vfs.NewMem(), Dir: "cache"}
-	c, a, b := open(t, cfg), newFar("a", 16, 4*kB, 4*kB), newFar("b", 32, 4*kB, 4*kB)
+	c, a, b := open(t, cfg), newFakeObject("a", 16, 4*kB, 4*kB), newFakeObject("b", 32, 4*kB, 4*kB)
 	a.scan(t, c)
 	c.Close()
 	c.KeepTail(a.Object, []byte("an earlier one"))
 	c.KeepTail(a.Object, a.data[:20*kB])
-	c.KeepTail(b.Object, b.data[:20*kB]) // together more than half
+	c.KeepTail(b.Object, b.data[:20*kB]) // both tails would exceed half of the disk
 	for range 3 {
 		b.scan(t, c)
 	}
@@ -293,24 +294,24 @@ func must[T any](x T, err error) T {
 	return x
 }
 
-// fullDisk takes no file.
+// fullDisk fails every Create.
 type fullDisk struct{ vfs.FS }
 
 func (fullDisk) Create(string) (vfs.File, error) { return nil, errors.New("no space left") }
 
 func TestFullDisk(t *testing.T) {
 	c := open(t, Config{DiskBytes: 1 << 20, FS: fullDisk{vfs.NewMem()}, Dir: "cache"})
-	newFar("a", 3, kB, kB).scan(t, c)
+	newFakeObject("a", 3, kB, kB).scan(t, c)
 	if st := c.Stats(); st.DiskBytes != 0 || st.DiskErrors != 3 {
 		t.Errorf("%+v", st)
 	}
 }
 
-// TestManySessions reads, holds and gives up pieces at random through a small cache, from a
-// source that fails now and then.
+// TestManySessions randomly reads, pins and releases pieces through a small cache with a flaky
+// source.
 func TestManySessions(t *testing.T) {
 	c := open(t, Config{MemoryBytes: 40 * kB, DiskBytes: 80 * kB, FS: vfs.NewMem(), Dir: "cache", Requests: 3})
-	o, away := newFar("a", 60, 3*kB, 4*kB), errors.New("away")
+	o, away := newFakeObject("a", 60, 3*kB, 4*kB), errors.New("away")
 	o.do(func(ctx context.Context) error {
 		if rand.IntN(20) == 0 {
 			return away

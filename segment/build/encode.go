@@ -13,24 +13,24 @@ import (
 	"github.com/alluviumdb/alluvium/segment/index"
 )
 
-// pending is a buffer that has not been written yet.
-type pending struct {
+// pendingBuffer is a buffer that has not been written yet.
+type pendingBuffer struct {
 	role     format.Role
 	required bool
 	bytes    []byte
 }
 
-// encoded is a column ready to be written.
-type encoded struct {
+// encodedColumn is a column ready to be written.
+type encodedColumn struct {
 	entry   format.Column
-	buffers []pending
-	child   *encoded
+	buffers []pendingBuffer
+	child   *encodedColumn
 }
 
-func (e *encoded) buffer(role format.Role, b []byte) {
+func (e *encodedColumn) buffer(role format.Role, b []byte) {
 	// Indexes and zone maps can be ignored by a reader; everything else cannot.
 	required := !role.Optional()
-	e.buffers = append(e.buffers, pending{role: role, required: required, bytes: b})
+	e.buffers = append(e.buffers, pendingBuffer{role: role, required: required, bytes: b})
 }
 
 const (
@@ -41,8 +41,8 @@ const (
 )
 
 // encode chooses the encoding of a column and applies it.
-func encode(d *data, p *plan) (*encoded, error) {
-	e := &encoded{entry: format.Column{Meta: &segment.ColumnMeta{Type: d.typ, Nulls: uint32(d.nullCount())}}}
+func encode(d *data, p *plan) (*encodedColumn, error) {
+	e := &encodedColumn{entry: format.Column{Meta: &segment.ColumnMeta{Type: d.typ, Nulls: uint32(d.nullCount())}}}
 	if d.allNull {
 		e.entry.Meta.Encoding = segment.EncodingConst
 		return e, nil
@@ -72,7 +72,7 @@ func encode(d *data, p *plan) (*encoded, error) {
 }
 
 // indexes writes the indexes that a column may have whatever its encoding is.
-func (e *encoded) indexes(d *data, p *plan) error {
+func (e *encodedColumn) indexes(d *data, p *plan) error {
 	e.bloom(d, p)
 	e.ranges(d, p)
 	if err := e.json(d, p); err != nil {
@@ -92,7 +92,7 @@ func useDictionary(d *data, p *plan) (bool, error) {
 		return false, nil
 	}
 	if d.dict == nil && !d.manyValues {
-		if needless, err := d.needlessDictionary(p); needless || err != nil {
+		if needless, err := d.skipDictionary(p); needless || err != nil {
 			return false, err
 		}
 	}
@@ -119,7 +119,7 @@ func useDictionary(d *data, p *plan) (bool, error) {
 		d.materialise()
 		return false, nil
 	}
-	return dictionaryPays(d, p, size+d.idBytes())
+	return preferDictionary(d, p, size+d.idBytes())
 }
 
 // idBytes returns the size of the ids as they will be stored.
@@ -140,10 +140,10 @@ const (
 	shortText = 64
 )
 
-// dictionaryPays compares the size of the dictionary form with that of the
-// values form. A dictionary makes filters and groups cheap, so it may cost a
-// little more; metrics are summed, so for them it must save half.
-func dictionaryPays(d *data, p *plan, size int) (bool, error) {
+// preferDictionary compares the dictionary-encoded size with the raw size. A dictionary speeds up
+// filters and GROUP BY, so it may be somewhat larger. Metrics are only aggregated, so their
+// dictionary must halve the size.
+func preferDictionary(d *data, p *plan, size int) (bool, error) {
 	kind, metric := d.typ.Kind(), p.field.Role == schema.Metric && !p.sorted
 	switch {
 	case d.dict.N <= min(smallCardinality, d.n/4) && !metric:
@@ -176,7 +176,7 @@ func dictionaryPays(d *data, p *plan, size int) (bool, error) {
 	return pays, nil
 }
 
-// isDocument reports whether values of a type are read rather than compared.
+// isDocument reports whether t holds payloads that queries typically return rather than compare.
 func isDocument(t schema.Type) bool {
 	return t.ID == schema.TypeJSON || t.ID == schema.TypeJSONB || t.ID == schema.TypeBytea
 }
@@ -205,7 +205,7 @@ func rawSize(d *data, p *plan) (int, error) {
 	return 0, nil
 }
 
-// intSize returns the size of whole numbers without a dictionary.
+// intSize returns the encoded size of integers without a dictionary.
 func intSize[T int32 | int64](v []T) int {
 	size := min(encoding.SizeFOR(v), encoding.SizeDelta(v), encoding.SizeRaw(v))
 	if runs := intRuns(v, size); runs != nil {
@@ -215,7 +215,7 @@ func intSize[T int32 | int64](v []T) int {
 }
 
 // dictionary encodes the dictionary form.
-func (e *encoded) dictionary(d *data, p *plan) error {
+func (e *encodedColumn) dictionary(d *data, p *plan) error {
 	m := e.entry.Meta
 	card := d.dict.N
 	m.Cardinality = uint32(card)
@@ -235,7 +235,7 @@ func (e *encoded) dictionary(d *data, p *plan) error {
 	if m.Sorted && 4*(card+1) <= encoding.PackedBytes(d.n, w) {
 		m.Encoding = segment.EncodingSortedRuns
 		e.buffer(format.RoleForward, encoding.AppendRuns(nil, d.ids, card))
-		return nil // the runs are the index: an inverted one would repeat them
+		return nil // sorted runs make an inverted index redundant
 	}
 	e.ids(d, p)
 	if d.n > segment.BlockRows {
@@ -247,9 +247,9 @@ func (e *encoded) dictionary(d *data, p *plan) error {
 	return nil
 }
 
-// values writes the dictionary. Those of elements of lists are never packed, since
-// conditions on lists read them as a whole.
-func (e *encoded) values(d *data, p *plan) error {
+// values writes the dictionary. Dictionaries of list elements are never packed, because list
+// predicates read them in full.
+func (e *encodedColumn) values(d *data, p *plan) error {
 	if p.packTexts {
 		packed, err := index.PackDictionary(d.dict)
 		if err != nil {
@@ -265,7 +265,7 @@ func (e *encoded) values(d *data, p *plan) error {
 }
 
 // raw encodes the values form.
-func (e *encoded) raw(d *data, p *plan) error {
+func (e *encodedColumn) raw(d *data, p *plan) error {
 	m, v := e.entry.Meta, d.values
 	e.valueRange(d)
 	switch d.typ.Kind() {
@@ -298,7 +298,7 @@ func (e *encoded) raw(d *data, p *plan) error {
 }
 
 // encodeInts chooses between plain values, frame of reference and deltas.
-func encodeInts[T int32 | int64](e *encoded, v []T, d *data, p *plan) {
+func encodeInts[T int32 | int64](e *encodedColumn, v []T, d *data, p *plan) {
 	m := e.entry.Meta
 	m.Sorted = d.nulls == nil && slices.IsSorted(v)
 	if d.n > segment.BlockRows {
@@ -321,7 +321,7 @@ func encodeInts[T int32 | int64](e *encoded, v []T, d *data, p *plan) {
 	case plain <= frame && plain <= delta:
 		m.Encoding = segment.EncodingRaw
 		e.buffer(format.RoleForward, encoding.AppendRaw(nil, v))
-	case delta < frame-frame/4: // a single value costs decoding its block
+	case delta < frame-frame/4: // random access must decode a whole block
 		m.Encoding = segment.EncodingDelta
 		e.buffer(format.RoleForward, encoding.AppendDelta(nil, v))
 	default:
@@ -330,7 +330,8 @@ func encodeInts[T int32 | int64](e *encoded, v []T, d *data, p *plan) {
 	}
 }
 
-// fillNulls gives NULL rows the value before them, so that they widen no block.
+// fillNulls replaces each NULL with the preceding value, so that NULLs do not increase a block's
+// bit width.
 func fillNulls[T encoding.Number](v []T, nulls column.Bitmap) []T {
 	if nulls == nil {
 		return v
@@ -351,7 +352,7 @@ func fillNulls[T encoding.Number](v []T, nulls column.Bitmap) []T {
 }
 
 // decimals stores decimals of one scale that fit as scaled integers.
-func (e *encoded) decimals(d *data) {
+func (e *encodedColumn) decimals(d *data) {
 	m := e.entry.Meta
 	if ints, scale, ok := scaledInts(d); ok {
 		m.Encoding = segment.EncodingFOR
@@ -390,7 +391,7 @@ func elements(v *column.Vector) (*data, error) {
 }
 
 // setRange sets Min and Max, truncated when they are long.
-func (e *encoded) setRange(lo, hi column.Value) {
+func (e *encodedColumn) setRange(lo, hi column.Value) {
 	m := e.entry.Meta
 	lo, hi, cut, ok := segment.TruncateBounds(lo, hi, maxBound)
 	if !ok {
@@ -401,7 +402,7 @@ func (e *encoded) setRange(lo, hi column.Value) {
 }
 
 // valueRange finds Min and Max of the values form.
-func (e *encoded) valueRange(d *data) {
+func (e *encodedColumn) valueRange(d *data) {
 	if d.typ.Kind() == schema.KindList {
 		return
 	}

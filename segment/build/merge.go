@@ -14,39 +14,39 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Piece is a segment that goes into a merged one.
+// MergeInput is an input segment of a merge.
 type Piece struct {
 	segment.Segment
-	// Drop are the documents that are left out, nil for none.
+	// Drop holds the documents to omit, or nil.
 	Drop *roaring.Bitmap
 }
 
-// Merge writes the rows of several segments as one, piece by piece in their order, as
-// Segment does; cfg.Meta must be set. Rows keep their sequence numbers, which are
-// stored where they do not follow from the rows' positions any more.
+// Merge concatenates segments and writes the result as Segment does. cfg.Meta must be set. Streamed
+// rows keep their sequence numbers, which are stored explicitly if they no longer follow from row
+// positions.
 func Merge(ctx context.Context, fsys vfs.FS, path string, pieces []Piece, cfg Config) (Result, error) {
-	src, err := newMerged(pieces, cfg)
+	src, err := newMergeSource(pieces, cfg)
 	if err != nil {
 		return Result{}, err
 	}
 	return write(ctx, fsys, path, src, cfg)
 }
 
-// merged is the rows of several segments as the source of a build.
-type merged struct {
+// mergeSource is the concatenation of several segments.
+type mergeSource struct {
 	pieces []Piece
-	keep   [][]uint32 // documents of each piece, nil for all
+	keep   [][]uint32 // surviving documents of each input, nil for all
 	plans  []plan
 	meta   *segment.Metadata
 	n      int
 }
 
-func newMerged(pieces []Piece, cfg Config) (*merged, error) {
+func newMergeSource(pieces []Piece, cfg Config) (*mergeSource, error) {
 	plans, err := planColumns(cfg.Table)
 	if err != nil {
 		return nil, err
 	}
-	m := &merged{pieces: pieces, keep: make([][]uint32, len(pieces)), plans: plans, meta: cfg.Meta}
+	m := &mergeSource{pieces: pieces, keep: make([][]uint32, len(pieces)), plans: plans, meta: cfg.Meta}
 	for i, p := range pieces {
 		n := int(p.NumDocs())
 		if p.Drop != nil && !p.Drop.IsEmpty() {
@@ -64,9 +64,9 @@ func newMerged(pieces []Piece, cfg Config) (*merged, error) {
 	return m, nil
 }
 
-func (m *merged) rows() int { return m.n }
+func (m *mergeSource) rows() int { return m.n }
 
-func (m *merged) load(f *schema.Field) (*data, error) {
+func (m *mergeSource) load(f *schema.Field) (*data, error) {
 	at := slices.IndexFunc(m.plans, func(p plan) bool { return p.field.ID == f.ID })
 	if at < 0 {
 		return nil, nil
@@ -112,8 +112,8 @@ func (a *accumulator) addData(d *data) error {
 	return a.add(&v)
 }
 
-// seqs returns the sequence numbers unless they count on from the first row.
-func (m *merged) seqs() ([]int64, error) {
+// seqs returns the sequence numbers, or nil if they are consecutive from FirstSeq.
+func (m *mergeSource) seqs() ([]int64, error) {
 	if !m.meta.Streamed {
 		return nil, nil
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/simd"
 )
 
-// level holds the levels of the kernels that are no variables: through one the
-// slices of all callers would escape.
+// level selects the kernels that are dispatched by a switch, because calling them through a
+// variable would make the callers' slices escape.
 var level struct{ addBase32, addBase64, unscale simd.Level }
 
 func init() {
@@ -38,15 +38,15 @@ func init() {
 		simd.Func("expand-runs64", &expandRuns64, func() { s := samples(); expandRuns64(s.u64[:], s.runs64[:], &s.starts, 0) },
 			simd.For(simd.AVX2, expandRuns64AVX2), simd.For(simd.AVX512, expandRuns64AVX512)),
 		simd.Func("spread-run-bits", &spreadRunBits, func() { s := samples(); spreadRunBits(&s.bits, &s.starts, s.words, 5) },
-			spreadTwins()...),
+			spreadVariants()...),
 		simd.Switch("add-base32", &level.addBase32, func() { s := samples(); addBase32(s.i32, s.ids[:], 7) }, simd.AVX2, simd.AVX512),
 		simd.Switch("add-base64", &level.addBase64, func() { s := samples(); addBase64(s.i64, s.ids[:], 7) }, simd.AVX2, simd.AVX512),
 		simd.Switch("unscale", &level.unscale, func() { s := samples(); unscaleAll(s.f64, s.i64, &alpEntry{E: 2}) }, simd.AVX512),
 	)
 }
 
-// unpackKernel also tells from how many documents of a block on unpacking it is
-// cheaper than fetching them.
+// unpackKernel returns the unpack32 kernel, which also adjusts denseGather to the selected SIMD
+// level.
 func unpackKernel() simd.Kernel {
 	k := simd.Func("unpack32", &unpack32, func() { s := samples(); unpack32(&s.u32, s.words, 11) },
 		simd.For(simd.AVX2, unpack32AVX2), simd.For(simd.AVX512, unpack32AVX512))
@@ -58,8 +58,8 @@ func unpackKernel() simd.Kernel {
 	return k
 }
 
-// spreadTwins has a twin for processors with an extension of AVX-512.
-func spreadTwins() []simd.Twin[func(dst, starts *[blockWords]uint64, runs []uint64, at int)] {
+// spreadVariants returns the SIMD variant of spreadRunBits if the CPU supports AVX-512 VBMI2.
+func spreadVariants() []simd.Twin[func(dst, starts *[blockWords]uint64, runs []uint64, at int)] {
 	if !archsimd.X86.AVX512VBMI2() {
 		return nil
 	}

@@ -11,40 +11,40 @@ import (
 	"github.com/alluviumdb/alluvium/segment/encoding"
 )
 
-// JSON is a JSON index. Each document is flattened to forms: one for each
-// element of its arrays, with the element's scalars and those outside all
-// arrays or around the element. (Arrays beside each other are not multiplied:
-// a condition that joins elements of both gets candidates from the index and is
-// then decided by the document.) The index holds, for each path and scalar that
-// it leads to, the forms that have it, and for each path the forms that have
-// any. Its parts are
+// JSON is a JSON index over flattened records. A document has one record per array element, which
+// holds the element's scalars and the scalars of its enclosing objects. For example,
+// {"a":[1,2],"b":3} becomes {a[0]=1, b=3} and {a[1]=2, b=3}. Sibling arrays are not
+// cross-multiplied, so a predicate that spans two of them yields candidates that must be rechecked.
 //
-//	options          JSONOptions, and the numbers of paths, terms and forms
-//	path offsets     where each path's key begins, frame of reference
-//	path keys        ascending
-//	first terms      of each path, and the number of terms; frame of reference
-//	term offsets     where each scalar's text begins, frame of reference
-//	term texts       ascending within a path
-//	first forms      of each document, and the number of forms; frame of reference
-//	postings         as in an inverted index, over forms: of terms, then of paths
+// There is a posting list of records for each term (a path and a scalar) and for each path. The
+// sections are
 //
-// A path that ends in an array's step followed by keyPosition holds the
-// positions of elements. It is safe for concurrent use.
+//	options        JSONOptions, and the path, term and record counts
+//	path offsets   FOR-encoded
+//	path keys      sorted
+//	first terms    per path, then the term count; FOR-encoded
+//	term offsets   FOR-encoded
+//	term values    sorted within each path
+//	first records  per document, then the record count; FOR-encoded
+//	postings       as in Inverted: terms first, then paths
+//
+// Array indexes are stored as terms of a synthetic path that ends in keyPosition. JSON is safe for
+// concurrent use.
 type JSON struct {
 	options segment.JSONOptions
-	paths   texts
-	terms   texts
-	first   []int64 // of each path, the first term
-	forms   *encoding.FOR[int64]
+	paths   stringList
+	terms   stringList
+	first   []int64 // first term of each path
+	records *encoding.FOR[int64]
 	posts   *Inverted
 	docs    uint32
-	total   uint32 // forms
+	total   uint32 // number of flattened records
 }
 
 var _ segment.JSONIndex = (*JSON)(nil)
 
-// keyPosition follows the key of an array's elements in the path of their
-// positions. No member's key begins so.
+// keyPosition is appended to the key of an array element to record the path of its index. No member
+// key starts with this byte.
 const keyPosition = 0x03
 
 const jsonParts = 8
@@ -60,19 +60,19 @@ func OpenJSON(buf []byte, docs uint32) (*JSON, error) {
 	if err != nil {
 		return nil, err
 	}
-	if x.paths, err = openTexts(s[1], s[2], paths); err != nil {
+	if x.paths, err = openStringList(s[1], s[2], paths); err != nil {
 		return nil, err
 	}
 	if err := x.readFirst(s[3], paths, terms); err != nil {
 		return nil, err
 	}
-	if x.terms, err = openTexts(s[4], s[5], terms); err != nil {
+	if x.terms, err = openStringList(s[4], s[5], terms); err != nil {
 		return nil, err
 	}
 	if docs == 0 && x.total != 0 {
 		return nil, segment.Corruptf("an empty JSON index contains flattened documents")
 	}
-	if x.forms, err = encoding.NewFOR[int64](s[6], int(docs)+1); err != nil {
+	if x.records, err = encoding.NewFOR[int64](s[6], int(docs)+1); err != nil {
 		return nil, err
 	}
 	if x.posts, err = OpenInverted(s[7], terms+paths, x.total); err != nil {
@@ -81,8 +81,7 @@ func OpenJSON(buf []byte, docs uint32) (*JSON, error) {
 	return x, nil
 }
 
-// maxJSONParts bounds the numbers of paths and of terms, so that their sum is
-// an id.
+// maxJSONParts limits the path and term counts, so that their sum fits in a posting list id.
 const maxJSONParts = 1 << 30
 
 func (x *JSON) readOptions(b []byte) (paths, terms int, err error) {
@@ -92,11 +91,11 @@ func (x *JSON) readOptions(b []byte) (paths, terms int, err error) {
 	for _, l := range []*[]string{&x.options.Include, &x.options.Exclude, &x.options.ExcludeFields} {
 		*l = r.strings()
 	}
-	p, t, forms := r.uvarint(), r.uvarint(), r.uvarint()
-	if r.bad || len(r.b) != 0 || p > maxJSONParts || t > maxJSONParts || forms >= 1<<32 {
+	p, t, records := r.uvarint(), r.uvarint(), r.uvarint()
+	if r.bad || len(r.b) != 0 || p > maxJSONParts || t > maxJSONParts || records >= 1<<32 {
 		return 0, 0, segment.Corruptf("invalid JSON index options")
 	}
-	x.total = uint32(forms)
+	x.total = uint32(records)
 	return int(p), int(t), nil
 }
 
@@ -113,18 +112,18 @@ func (x *JSON) readFirst(b []byte, paths, terms int) error {
 	return nil
 }
 
-// Options returns what the index was limited to.
+// Options returns the options that the index was built with.
 func (x *JSON) Options() segment.JSONOptions { return x.options }
 
-// Sizes returns the numbers of paths, terms and forms.
-func (x *JSON) Sizes() (paths, terms int, forms uint32) { return x.paths.n, x.terms.n, x.total }
+// Sizes returns the number of paths, terms and flattened records.
+func (x *JSON) Sizes() (paths, terms int, records uint32) { return x.paths.n, x.terms.n, x.total }
 
 // Path returns the key of a path and the number of its terms.
 func (x *JSON) Path(i int) (key string, terms int) {
 	return string(x.paths.at(i)), int(x.first[i+1] - x.first[i])
 }
 
-// Check reads everything.
+// Check validates the whole index.
 func (x *JSON) Check() error {
 	if err := x.paths.check(); err != nil {
 		return err
@@ -133,7 +132,7 @@ func (x *JSON) Check() error {
 		return err
 	}
 	all := make([]int64, x.docs+1)
-	x.forms.Read(0, all)
+	x.records.Read(0, all)
 	if all[0] != 0 || all[x.docs] != int64(x.total) || !sort.SliceIsSorted(all, func(i, j int) bool { return all[i] < all[j] }) {
 		return segment.Corruptf("the flattened documents of a JSON index do not match its rows")
 	}
@@ -143,12 +142,12 @@ func (x *JSON) Check() error {
 // find returns the position of a path.
 func (x *JSON) find(key string) (int, bool) { return x.paths.find(0, x.paths.n, []byte(key)) }
 
-// toDocs returns the documents that forms belong to.
-func (x *JSON) toDocs(forms *roaring.Bitmap) *roaring.Bitmap {
+// toDocs maps flattened records to their documents.
+func (x *JSON) toDocs(records *roaring.Bitmap) *roaring.Bitmap {
 	out := roaring.New()
-	w := formWalk{x: x}
+	w := recordCursor{x: x}
 	list := make([]uint32, 0, 512)
-	for it := forms.Iterator(); it.HasNext(); {
+	for it := records.Iterator(); it.HasNext(); {
 		doc, end := w.docOf(it.Next())
 		if len(list) == cap(list) {
 			out.AddMany(list)
@@ -161,13 +160,13 @@ func (x *JSON) toDocs(forms *roaring.Bitmap) *roaring.Bitmap {
 	return out
 }
 
-// toForms returns all forms of documents.
-func (x *JSON) toForms(docs *roaring.Bitmap) *roaring.Bitmap {
+// toRecords returns all flattened records of docs.
+func (x *JSON) toRecords(docs *roaring.Bitmap) *roaring.Bitmap {
 	out := roaring.New()
 	var b [2]int64
 	for it := docs.Iterator(); it.HasNext(); {
 		d := it.Next()
-		x.forms.Gather([]uint32{d, d + 1}, b[:])
+		x.records.Gather([]uint32{d, d + 1}, b[:])
 		if b[0] >= 0 && b[0] < b[1] && b[1] <= int64(x.total) {
 			out.AddRange(uint64(b[0]), uint64(b[1]))
 		}
@@ -175,45 +174,45 @@ func (x *JSON) toForms(docs *roaring.Bitmap) *roaring.Bitmap {
 	return out
 }
 
-// formWalk finds the documents of ascending forms. It reads the forms of a
-// stretch of documents at once.
-type formWalk struct {
+// recordCursor maps ascending record numbers to documents, decoding the offsets of 512 documents at
+// a time.
+type recordCursor struct {
 	x     *JSON
-	from  uint32 // the first document of first
+	from  uint32 // the document that first[0] describes
 	first [513]int64
 	n     int // documents in first
 }
 
-// docOf returns the document of a form and the first form of the next document.
-func (w *formWalk) docOf(form uint32) (doc, end uint32) {
-	if w.n == 0 || int64(form) >= w.first[w.n] {
-		w.load(form)
+// docOf returns the document of a record and the first record of the next document.
+func (w *recordCursor) docOf(record uint32) (doc, end uint32) {
+	if w.n == 0 || int64(record) >= w.first[w.n] {
+		w.load(record)
 	}
-	i := sort.Search(w.n, func(i int) bool { return w.first[i+1] > int64(form) })
-	if i == w.n { // corrupt: the form belongs to no document
+	i := sort.Search(w.n, func(i int) bool { return w.first[i+1] > int64(record) })
+	if i == w.n { // corrupt: the record belongs to no document
 		return w.from + uint32(w.n-1), w.x.total
 	}
 	return w.from + uint32(i), uint32(min(w.first[i+1], int64(w.x.total)))
 }
 
-// load reads the stretch that the document of the form lies in.
-func (w *formWalk) load(form uint32) {
+// load decodes the block of offsets that covers record.
+func (w *recordCursor) load(record uint32) {
 	docs := int(w.x.docs)
 	stretch := sort.Search((docs+511)/512, func(i int) bool {
 		var b [1]int64
-		w.x.forms.Gather([]uint32{uint32(min(docs, 512*(i+1)))}, b[:])
-		return b[0] > int64(form)
+		w.x.records.Gather([]uint32{uint32(min(docs, 512*(i+1)))}, b[:])
+		return b[0] > int64(record)
 	})
 	stretch = min(stretch, max(0, (docs-1)/512))
 	w.from = uint32(512 * stretch)
 	w.n = min(512, docs-512*stretch)
-	w.x.forms.Read(w.from, w.first[:w.n+1])
+	w.x.records.Read(w.from, w.first[:w.n+1])
 }
 
 // covers reports whether the index holds all values of a path.
 func (x *JSON) covers(p jsonmatch.Path) bool { return coversPath(&x.options, p) }
 
-// partReader reads numbers and texts; it turns bad at the end of its bytes.
+// partReader decodes varints and strings. It sets bad on truncated input.
 type partReader struct {
 	b   []byte
 	bad bool

@@ -17,7 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -180,7 +180,7 @@ func runLine(ctx context.Context, s *session.Session, text, input string) (strin
 		for i := range b.N {
 			cells := make([]string, len(b.Cols))
 			for c, v := range b.Cols {
-				cells[c] = string(fn.FormatText(nil, r.FnContext(), v, i))
+				cells[c] = string(textio.FormatText(nil, r.FnContext(), v, i))
 			}
 			row := strings.Join(cells, "|")
 			if opt := r.Copy(); opt != nil {

@@ -16,7 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
 
 // load loads all files at the URL atomically.
@@ -85,7 +85,7 @@ func (c *CopyIn) applyPartitions(inFile func(i int) bool) {
 		v := column.NullValue(constraint.UnboundedType(f.Type))
 		if p.Value != nil {
 			var err error
-			if v, err = fn.ParseText(c.r.FnCtx, p.Value, v.Type); err != nil {
+			if v, err = textio.ParseText(c.r.FnCtx, p.Value, v.Type); err != nil {
 				c.partitionErr = constraint.InColumn(err, f)
 			}
 		}

@@ -12,6 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/castfn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
 
 // copyField collects the values of one input column. It has fast paths for the common forms of
@@ -67,7 +69,7 @@ func (f *copyField) add(ctx *fn.Context, text []byte) error {
 			}
 		}
 	}
-	x, err := fn.ParseText(ctx, text, v.Type)
+	x, err := textio.ParseText(ctx, text, v.Type)
 	if err != nil {
 		return err
 	}
@@ -268,7 +270,7 @@ func (f *copyField) addBinary(c *CopyIn, raw []byte) error {
 	default:
 		x, err := c.Binary(raw, constraint.ParamType(f.field.Type))
 		if err == nil && x.Type != v.Type {
-			x, err = fn.CastValue(c.r.FnCtx, x, v.Type)
+			x, err = castfn.CastValue(c.r.FnCtx, x, v.Type)
 		}
 		if err != nil {
 			if sqlerr.Code(err) == sqlerr.InternalError {

@@ -11,6 +11,10 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/castfn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
+	"github.com/alluviumdb/alluvium/query/pgtime"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
 // UnboundedType returns a column type without its length limit. Values are cast to this type before
@@ -37,9 +41,9 @@ func ParamType(t schema.Type) schema.Type {
 // CheckAssignable fails unless there is an assignment cast from a type to the column.
 func CheckAssignable(f *schema.Field, from schema.Type, loc int) error {
 	if from.List && f.Type.List && from.More != f.Type.More {
-		return fn.ErrDimensions()
+		return pgtype.ErrDimensions()
 	}
-	if to := UnboundedType(f.Type); from == to || from.ID == schema.TypeUnknown || fn.CanAssign(from, to) {
+	if to := UnboundedType(f.Type); from == to || from.ID == schema.TypeUnknown || pgtype.CanAssign(from, to) {
 		return nil
 	}
 	return sqlerr.New(sqlerr.DatatypeMismatch, "column %q is of type %s but expression is of type %s", f.Name, f.Type, from).
@@ -51,7 +55,7 @@ func CheckAssignable(f *schema.Field, from schema.Type, loc int) error {
 func Coerce(ctx *fn.Context, t *schema.Table, f *schema.Field, v *column.Vector) (*column.Vector, error) {
 	if to := UnboundedType(f.Type); v.Type != to {
 		out := &column.Vector{}
-		if err := fn.Cast(ctx, v, to, nil, out); err != nil {
+		if err := castfn.Cast(ctx, v, to, nil, out); err != nil {
 			return nil, InColumn(err, f)
 		}
 		v = out
@@ -62,7 +66,7 @@ func Coerce(ctx *fn.Context, t *schema.Table, f *schema.Field, v *column.Vector)
 		}
 	}
 	if f.RoundsTimes() {
-		v = fn.RoundTimes(v, f.TimeDigits())
+		v = pgtime.RoundTimes(v, f.TimeDigits())
 	}
 	if v.Type == f.Type {
 		return v, checkLength(f, v)
@@ -170,7 +174,7 @@ func DefaultValue(ctx *fn.Context, f *schema.Field) (column.Value, error) {
 	if !f.HasDefault {
 		return column.NullValue(to), nil
 	}
-	v, err := fn.ParseText(ctx, []byte(f.Default), to.Elem())
+	v, err := textio.ParseText(ctx, []byte(f.Default), to.Elem())
 	if err != nil {
 		return v, InColumn(err, f)
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
@@ -328,7 +329,7 @@ func rowText(ctx *fn.Context, rows *column.Batch, row int) string {
 		case c.Elems != nil && fn.TextBytes(c, row, row+1) > stmt.OutputBatchBytes:
 			parts[i] = "{...}" // too large to format without a reservation
 		default:
-			parts[i] = syntax.Clip(fn.FormatValue(ctx, c.Value(row)))
+			parts[i] = syntax.Clip(textio.FormatValue(ctx, c.Value(row)))
 		}
 	}
 	return strings.Join(parts, ", ")

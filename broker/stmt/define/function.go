@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/sql"
 	"github.com/alluviumdb/alluvium/query/window"
@@ -33,7 +34,7 @@ func createFunction(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *st
 		return tag, err
 	}
 	name := syntax.RangeVarOf(syntax.StringValues(c.Funcname))
-	if low := strings.ToLower(name.Relname); fn.Exists(low, fn.Postgres) || agg.Exists(low) || window.Exists(low) {
+	if low := strings.ToLower(name.Relname); builtins.Exists(low, fn.Postgres) || agg.Exists(low) || window.Exists(low) {
 		return tag, sqlerr.New(ddl.DuplicateFunction, "%q is a built-in function", name.Relname)
 	}
 	at, err := object.ResolveNewName(env, name.Schemaname, name.Relname, -1)

@@ -13,7 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt/object"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -60,7 +60,7 @@ func bindDefinition(ctx context.Context, env *stmt.Env, t *ddl.Table, old *schem
 // qualifySequence resolves the name of a sequence and returns it with its schema, so that the
 // expression means the same sequence under every search path.
 func qualifySequence(ctx context.Context, env *stmt.Env, t *ddl.Table, name string) (string, error) {
-	parts, ok := fn.SplitName(name)
+	parts, ok := pgtype.SplitName(name)
 	if !ok || len(parts) == 0 {
 		return "", sqlerr.New(ddl.InvalidTableName, "invalid name syntax")
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
 
 // createTemporaryIndex accepts an index that would only affect performance, and remembers its name
@@ -177,7 +177,7 @@ func reshape(env *stmt.Env, x *txn.TempTable, fields []schema.Field) ([]txn.Temp
 			}
 			v := column.NullValue(f.Type)
 			if f.HasDefault {
-				if v, err = fn.ParseText(env.FnContext(context.Background()), []byte(f.Default), f.Type); err != nil {
+				if v, err = textio.ParseText(env.FnContext(context.Background()), []byte(f.Default), f.Type); err != nil {
 					return nil, err
 				}
 				v.Type = f.Type

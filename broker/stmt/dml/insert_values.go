@@ -14,6 +14,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/castfn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -154,7 +156,7 @@ func (x *valueBinder) constant(f *schema.Field, c *pg.A_Const) (v column.Value, 
 	}
 	switch e := c.Val.(type) {
 	case *pg.A_Const_Sval:
-		v, err = fn.ParseText(x.ctx, []byte(e.Sval.Sval), to)
+		v, err = textio.ParseText(x.ctx, []byte(e.Sval.Sval), to)
 		return v, true, withPosition(err, loc)
 	case *pg.A_Const_Ival:
 		v = column.IntValue(schema.Int32, int64(e.Ival.Ival))
@@ -163,7 +165,7 @@ func (x *valueBinder) constant(f *schema.Field, c *pg.A_Const) (v column.Value, 
 	case *pg.A_Const_Fval:
 		if n, err := strconv.ParseInt(e.Fval.Fval, 10, 64); err == nil {
 			v = column.IntValue(schema.Int64, n)
-		} else if v, err = fn.ParseText(x.ctx, []byte(e.Fval.Fval), schema.Numeric); err != nil {
+		} else if v, err = textio.ParseText(x.ctx, []byte(e.Fval.Fval), schema.Numeric); err != nil {
 			return v, true, withPosition(err, loc)
 		}
 	default:
@@ -172,7 +174,7 @@ func (x *valueBinder) constant(f *schema.Field, c *pg.A_Const) (v column.Value, 
 	if err := constraint.CheckAssignable(f, v.Type, loc); err != nil {
 		return v, true, err
 	}
-	v, err = fn.CastValue(x.ctx, v, to)
+	v, err = castfn.CastValue(x.ctx, v, to)
 	return v, true, withPosition(err, loc)
 }
 
@@ -238,7 +240,7 @@ func (ins *insertPlan) gatherCells(ctx *fn.Context, out *column.Vector, field in
 			}
 		}
 		if err == nil && v.Type != to {
-			v, err = fn.CastValue(ctx, v, to)
+			v, err = castfn.CastValue(ctx, v, to)
 		}
 		if err != nil {
 			return constraint.InColumn(err, f)

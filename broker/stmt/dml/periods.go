@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/rel"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
@@ -53,7 +54,7 @@ func normalizePeriods(ctx *fn.Context, t *schema.Table, rows *column.Batch) erro
 	to := rows.Cols[at]
 	if row := firstEmpty(from.Flatten(), to.Flatten()); row >= 0 {
 		return sqlerr.New(sqlerr.InvalidPeriod, "invalid valid time period for table %q: end %s is not after start %s", catalog.BaseName(t.Name),
-			fn.FormatValue(ctx, to.Value(row)), fn.FormatValue(ctx, from.Value(row))).WithHint("The end of a period is exclusive. A row without an end is valid until another row supersedes it.")
+			textio.FormatValue(ctx, to.Value(row)), textio.FormatValue(ctx, from.Value(row))).WithHint("The end of a period is exclusive. A row without an end is valid until another row supersedes it.")
 	}
 	return nil
 }
@@ -109,9 +110,9 @@ func checkNoOverlap(env *stmt.Env, r *stmt.Execution, t *schema.Table, rows *col
 		e := sqlerr.New(sqlerr.PeriodTaken, "%s of table %q already has a value for that valid time", constraint.DescribeKey(r.FnCtx, x.Key, earlier.keys, row), name).
 			WithHint("Use PUT INTO to replace the value. The previous value remains in the history.")
 		if x.Forward {
-			return e.WithDetail("The row is valid from %s.", fn.FormatValue(r.FnCtx, from.Value(row)))
+			return e.WithDetail("The row is valid from %s.", textio.FormatValue(r.FnCtx, from.Value(row)))
 		}
-		return e.WithDetail("The row is valid from %s to %s.", fn.FormatValue(r.FnCtx, from.Value(row)), fn.FormatValue(r.FnCtx, to.Value(row)))
+		return e.WithDetail("The row is valid from %s to %s.", textio.FormatValue(r.FnCtx, from.Value(row)), textio.FormatValue(r.FnCtx, to.Value(row)))
 	}
 	for i := range rows.N {
 		if earlier.overlaps(i) {

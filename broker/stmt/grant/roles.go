@@ -20,7 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/access"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
 
 // roleEdits are the roles that a statement changes.
@@ -280,7 +280,7 @@ func verifierOf(password string) (string, error) {
 
 // validUntil parses VALID UNTIL as Unix µs, with 0 for infinity.
 func validUntil(ctx context.Context, env *stmt.Env, text string) (int64, error) {
-	v, err := fn.ParseText(env.FnContext(ctx), []byte(text), schema.TimestampTZ)
+	v, err := textio.ParseText(env.FnContext(ctx), []byte(text), schema.TimestampTZ)
 	if err != nil || v.I == math.MaxInt64 {
 		return 0, err
 	}

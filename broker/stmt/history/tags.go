@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -69,7 +70,7 @@ func validTimeOf(env *stmt.Env, r *stmt.Execution, x *pg.Node, typ schema.Type) 
 	case v.Null:
 		return "", sqlerr.New(sqlerr.InvalidParameter, "the valid time of a tag must not be null")
 	}
-	return fn.FormatValue(&fn.Context{Context: r.Ctx}, v), nil
+	return textio.FormatValue(&fn.Context{Context: r.Ctx}, v), nil
 }
 
 func dropTag(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {

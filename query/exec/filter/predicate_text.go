@@ -2,18 +2,19 @@ package filter
 
 import (
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textfn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
 const (
-	costTextTerm = 150.0  // look at one word of an index
-	costTextRow  = 1000.0 // cut one text into words
+	costTextTerm = 150.0  // scan one index term
+	costTextRow  = 1000.0 // tokenize one value
 )
 
-// findTextMatch answers TEXT_MATCH(column, query), unless more words would be
-// looked at than it takes to read the texts of the rows that are left.
-func findTextMatch(sp *Filter, _ *fn.Context, col int, e plan.Expr) (*found, error) {
+// findTextMatch uses the text index for TEXT_MATCH(column, query), unless tokenizing the remaining
+// rows is cheaper.
+func findTextMatch(sp *Filter, _ *fn.Context, col int, e plan.Expr) (*indexResult, error) {
 	text, ok := columnCall(e, "text_match", col)
 	if !ok {
 		return nil, nil
@@ -26,7 +27,7 @@ func findTextMatch(sp *Filter, _ *fn.Context, col int, e plan.Expr) (*found, err
 	if x == nil {
 		return nil, nil
 	}
-	q, err := fn.ParseTextMatch(string(text.B))
+	q, err := textfn.ParseTextMatch(string(text.B))
 	if err != nil {
 		return nil, err
 	}
@@ -37,5 +38,5 @@ func findTextMatch(sp *Filter, _ *fn.Context, col int, e plan.Expr) (*found, err
 	if err != nil {
 		return nil, err
 	}
-	return &found{docs: docs, exact: exact, method: "text index"}, nil
+	return &indexResult{docs: docs, exact: exact, method: "text index"}, nil
 }

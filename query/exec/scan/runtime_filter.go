@@ -1,0 +1,67 @@
+package scan
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/RoaringBitmap/roaring/v2"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/kernel"
+)
+
+// RuntimeFilter is a single-column predicate derived from a join's build side. Rows that fail it
+// cannot appear in the join's output.
+type Implied struct {
+	Col int
+	// IDs holds the matching dictionary IDs. If no set is given, the filter is the inclusive range
+	// [Lo, Hi] on a raw column.
+	IDs    column.Bitmap
+	Nulls  bool // with IDs: NULL passes too
+	Lo, Hi int64
+	// Docs, if set, holds the matching documents.
+	Docs *roaring.Bitmap
+	// Keys, if set, holds the matching values. IDs, if also set, is equivalent.
+	Numbers *NumberSet
+	// CachedDocs, if set, is the cached bitmap of the documents that match Keys.
+	Kept column.Bitmap
+	// Share is the selectivity of CachedDocs, or the estimate for Keys on a raw column.
+	Share float64
+}
+
+// IntSet is a read-only bitmap set of integers.
+type NumberSet struct {
+	Least int64
+	// Bit i of Bits represents Least + i. The last bit is never set.
+	Bits column.Bitmap
+
+	hashing sync.Once
+	hash    uint64
+}
+
+// Hash is the same for equal sets.
+func (s *NumberSet) Hash() uint64 {
+	s.hashing.Do(func() {
+		h := kernel.HashWord(uint64(s.Least))
+		for _, w := range s.Bits {
+			h = kernel.HashWord(h ^ w)
+		}
+		s.hash = h
+	})
+	return s.hash
+}
+
+// Equal reports whether both sets have the same base and bits.
+func (s *NumberSet) Equal(o *NumberSet) bool {
+	return s == o || s.Least == o.Least && slices.Equal(s.Bits, o.Bits)
+}
+
+// Match sets bit i of dst to whether row i of v is in the set. Bits of NULL rows are undefined.
+func (s *NumberSet) Match(v *column.Vector, dst column.Bitmap) {
+	if v = v.Flatten(); v.Kind() == schema.KindInt32 {
+		kernel.MatchNumbers(v.Int32s[:v.N], s.Least, s.Bits, dst)
+		return
+	}
+	kernel.MatchNumbers(v.Int64s[:v.N], s.Least, s.Bits, dst)
+}

@@ -1,0 +1,77 @@
+package build
+
+import (
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/encoding"
+	"github.com/alluviumdb/alluvium/segment/format"
+)
+
+// maxBases limits the base columns whose ids stay in memory, at four bytes per row each.
+const maxBases = 4
+
+// bases holds the written columns on which later columns may be functionally dependent.
+type bases struct{ columns []baseColumn }
+
+type baseColumn struct {
+	id   uint32
+	ids  []uint32
+	card int
+}
+
+// add retains a column as a candidate base. Low-cardinality columns are unlikely to be keys and are
+// skipped.
+func (b *bases) add(id uint32, d *data) {
+	if b != nil && len(b.columns) < maxBases && d.nulls == nil && d.dict.N > smallCardinality && d.dict.N <= d.n/4 {
+		b.columns = append(b.columns, baseColumn{id, d.ids, d.dict.N})
+	}
+}
+
+// find returns a base column that functionally determines d, and the id lookup table. A lookup
+// costs a scan about 1 ns per row, so columns with one-byte ids are not derived, and the base may
+// have at most twice the cardinality of d.
+func (b *bases) find(d *data) (*baseColumn, []uint32) {
+	if b == nil || d.nulls != nil || d.dict.N <= smallCardinality {
+		return nil, nil
+	}
+	for i := range b.columns {
+		c := &b.columns[i]
+		if c.card < d.dict.N || c.card > 2*d.dict.N {
+			continue
+		}
+		if table := dependencyTable(c, d.ids); table != nil {
+			return c, table
+		}
+	}
+	return nil, nil
+}
+
+// dependencyTable returns the mapping from the ids of c to ids, or nil if there is no functional
+// dependency.
+func dependencyTable(c *baseColumn, ids []uint32) []uint32 {
+	table := make([]uint32, c.card) // id+1, 0 for unseen
+	for i, from := range c.ids {
+		switch table[from] {
+		case 0:
+			table[from] = ids[i] + 1
+		case ids[i] + 1:
+		default:
+			return nil
+		}
+	}
+	for i := range table {
+		table[i]-- // every id of a dictionary occurs
+	}
+	return table
+}
+
+// derived encodes the ids as a lookup table over a base column and reports whether a base was
+// found.
+func (e *encodedColumn) derived(d *data, p *plan) bool {
+	base, table := p.bases.find(d)
+	if base == nil {
+		return false
+	}
+	e.entry.Meta.Encoding = segment.EncodingDerived
+	e.buffer(format.RoleForward, encoding.AppendDerived(nil, base.id, table, d.dict.N))
+	return true
+}

@@ -1,0 +1,254 @@
+package build
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/segment"
+)
+
+// dictEncoder assigns ids to values in order of first occurrence. It is an open-addressing hash
+// table with inline keys, so a hit on a value of up to 64 bits takes one memory access.
+type dictEncoder struct {
+	values vector
+	slots  []slot
+	exact  bool // equal keys are equal values
+	warm   byte // keeps the loads in prefetch from being optimized away
+}
+
+// slot is empty while next is 0; next is one more than the id.
+type slot struct {
+	key  uint64
+	next uint32
+}
+
+func newDictEncoder(t schema.Type) *dictEncoder {
+	k := t.Kind()
+	return &dictEncoder{
+		values: column.New(t, 0),
+		slots:  make([]slot, 64),
+		exact:  k != schema.KindBytes && k != schema.KindDecimal && k != schema.KindInterval && k != schema.KindList,
+	}
+}
+
+// keyStep is the batch size for hashing.
+const keyStep = 512
+
+// encode appends the ids of part's rows to ids; part's row 0 is row base of
+// nulls, whose rows get id 0.
+func (e *dictEncoder) encode(part vector, nulls column.Bitmap, base int, ids []uint32) []uint32 {
+	var keys [keyStep]uint64
+	ids = slices.Grow(ids, part.N)
+	for from := 0; from < part.N; from += keyStep {
+		n := min(keyStep, part.N-from)
+		hashKeys(part, from, keys[:n])
+		e.prefetch(keys[:n])
+		for i, key := range keys[:n] {
+			if nulls != nil && nulls.Get(base+from+i) {
+				ids = append(ids, 0)
+				continue
+			}
+			ids = append(ids, e.id(part, from+i, key))
+		}
+	}
+	return ids
+}
+
+// hashKeys fills keys with a number for each row from row from on: the value
+// itself for kinds of up to 64 bits, a hash for others.
+func hashKeys(v vector, from int, keys []uint64) {
+	const sign = 1 << 63
+	n := len(keys)
+	switch v.Kind() {
+	case schema.KindInt32:
+		for i, x := range v.Int32s[from : from+n] {
+			keys[i] = uint64(int64(x)) ^ sign
+		}
+	case schema.KindInt64:
+		for i, x := range v.Int64s[from : from+n] {
+			keys[i] = uint64(x) ^ sign
+		}
+	case schema.KindFloat64:
+		for i, x := range v.Float64s[from : from+n] {
+			keys[i] = floatIdentity(x)
+		}
+	case schema.KindFloat32:
+		for i, x := range v.Float32s[from : from+n] {
+			keys[i] = floatIdentity(float64(x))
+		}
+	case schema.KindBytes:
+		for i := range keys {
+			keys[i] = xxhash.Sum64(v.Bytes(from + i))
+		}
+	case schema.KindDecimal:
+		for i, d := range v.Decimals[from : from+n] {
+			keys[i] = d.Coef.Lo ^ uint64(d.Coef.Hi)*31 ^ uint64(d.Scale)<<56
+		}
+	case schema.KindInterval, schema.KindList:
+		h := segment.NewCellHasher(0)
+		for i := range keys {
+			keys[i] = h.Value(v.Value(from + i))
+		}
+	default:
+		key, _ := sortKey(v)
+		for i := range keys {
+			keys[i] = key(from + i)
+		}
+	}
+}
+
+// encodeSelected appends the ids of the selected rows of part to ids.
+func (e *dictEncoder) encodeSelected(part vector, rows, ids []uint32) []uint32 {
+	var keys [keyStep]uint64
+	for len(rows) > 0 {
+		n := min(keyStep, len(rows))
+		for i, row := range rows[:n] {
+			hashKeys(part, int(row), keys[i:i+1])
+		}
+		e.prefetch(keys[:n])
+		for i, row := range rows[:n] {
+			ids = append(ids, e.id(part, int(row), keys[i]))
+		}
+		rows = rows[n:]
+	}
+	return ids
+}
+
+// cachedSlots is the table size that fits in the CPU cache and needs no prefetching.
+const cachedSlots = 1 << 13
+
+// prefetch loads the slots and strings of up to keyStep keys, so that their cache misses overlap.
+func (e *dictEncoder) prefetch(keys []uint64) {
+	if len(e.slots) <= cachedSlots {
+		return
+	}
+	var found [keyStep]uint32
+	mask := uint64(len(e.slots) - 1)
+	for i, key := range keys {
+		found[i] = e.slots[spreadHash(key)&mask].next
+	}
+	if e.values.Kind() != schema.KindBytes {
+		e.warm = byte(found[0])
+		return
+	}
+	for i, next := range found[:len(keys)] {
+		if next > 0 {
+			found[i] = e.values.Offsets[next-1]
+		}
+	}
+	for _, at := range found[:len(keys)] {
+		if int(at) < len(e.values.Data) {
+			e.warm += e.values.Data[at]
+		}
+	}
+}
+
+// id returns the id of row i of part, whose key is given.
+func (e *dictEncoder) id(part vector, i int, key uint64) uint32 {
+	mask := uint64(len(e.slots) - 1)
+	for at := spreadHash(key) & mask; ; at = (at + 1) & mask {
+		s := &e.slots[at]
+		if s.next == 0 {
+			return e.insert(s, part, i, key)
+		}
+		if s.key == key && (e.exact || identical(part, i, e.values, int(s.next-1))) {
+			return s.next - 1
+		}
+	}
+}
+
+func spreadHash(k uint64) uint64 {
+	k *= 0x9e3779b97f4a7c15
+	return k ^ k>>32
+}
+
+// insert gives row i of part, which has the key, the next id.
+func (e *dictEncoder) insert(s *slot, part vector, i int, key uint64) uint32 {
+	appendRow(e.values, part, i)
+	n := e.values.N
+	*s = slot{key: key, next: uint32(n)}
+	if 2*(n+1) > len(e.slots) {
+		e.grow(4 * len(e.slots))
+	}
+	return uint32(n) - 1
+}
+
+// appendRow appends row i of src, which is not NULL, to dst.
+func appendRow(dst, src vector, i int) {
+	switch src.Kind() {
+	case schema.KindInt32:
+		dst.Int32s = append(dst.Int32s, src.Int32s[i])
+	case schema.KindInt64:
+		dst.Int64s = append(dst.Int64s, src.Int64s[i])
+	case schema.KindFloat64:
+		dst.Float64s = append(dst.Float64s, src.Float64s[i])
+	case schema.KindBytes:
+		b := src.Bytes(i)
+		if cap(dst.Data)-len(dst.Data) < len(b) { // append alone would copy large data many times
+			dst.Data = slices.Grow(dst.Data, max(len(dst.Data), len(b)))
+		}
+		dst.AppendBytes(b)
+		return
+	default:
+		dst.AppendFrom(src, i)
+		return
+	}
+	dst.N++
+}
+
+// identical reports whether row i of a and row j of b, neither of which is NULL, have the same
+// representation. Values that only compare equal, such as 2.5 and 2.50, are not identical.
+func identical(a vector, i int, b vector, j int) bool {
+	switch a.Kind() {
+	case schema.KindBytes:
+		return bytes.Equal(a.Bytes(i), b.Bytes(j))
+	case schema.KindDecimal:
+		return a.Decimals[i] == b.Decimals[j]
+	case schema.KindInterval:
+		return a.Intervals[i] == b.Intervals[j]
+	case schema.KindList:
+		x, y, n := int(a.Offsets[i]), int(b.Offsets[j]), a.Offsets[i+1]-a.Offsets[i]
+		if n != b.Offsets[j+1]-b.Offsets[j] {
+			return false
+		}
+		for k := range int(n) {
+			null := a.Elems.IsNull(x + k)
+			if null != b.Elems.IsNull(y+k) || !null && !identical(a.Elems, x+k, b.Elems, y+k) {
+				return false
+			}
+		}
+		return true
+	}
+	return segment.Compare(a.Value(i), b.Value(j)) == 0
+}
+
+// reserve makes room for n values.
+func (e *dictEncoder) reserve(n int) {
+	size := len(e.slots)
+	for 2*(n+1) > size {
+		size *= 2
+	}
+	if size > len(e.slots) {
+		e.grow(size)
+	}
+}
+
+func (e *dictEncoder) grow(size int) {
+	old := e.slots
+	e.slots = make([]slot, size)
+	mask := uint64(len(e.slots) - 1)
+	for _, s := range old {
+		if s.next == 0 {
+			continue
+		}
+		at := spreadHash(s.key) & mask
+		for e.slots[at].next != 0 {
+			at = (at + 1) & mask
+		}
+		e.slots[at] = s
+	}
+}

@@ -1,0 +1,118 @@
+package journal
+
+import (
+	"encoding/binary"
+	"errors"
+	"hash/crc32"
+	"io/fs"
+	"path/filepath"
+	"sync/atomic"
+
+	"github.com/alluviumdb/alluvium/internal/vfs"
+)
+
+// watermarkFile persists an upper bound on the number of rows that queries have seen, which
+// provides monotonic reads across a crash. The bound is raised in large steps before the rows
+// become visible. The last intact entry wins:
+//
+//	0  4  row count
+//	4  4  CRC32C of the row count
+type watermarkFile struct {
+	fs   vfs.FS
+	path string
+	file vfs.File      // nil until something is written
+	rows atomic.Uint32 // current watermark
+}
+
+const (
+	watermarkName       = "shown"
+	watermarkEntryBytes = 8
+)
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// write appends an entry.
+func (s *watermarkFile) write(rows uint32) error {
+	if err := s.open(); err != nil {
+		return err
+	}
+	var b [watermarkEntryBytes]byte
+	binary.LittleEndian.PutUint32(b[:], rows)
+	binary.LittleEndian.PutUint32(b[4:], crc32.Checksum(b[:4], castagnoli))
+	if _, err := s.file.Write(b[:]); err != nil {
+		s.close() // open truncates the partial entry
+		return err
+	}
+	s.rows.Store(rows)
+	return nil
+}
+
+// open opens the file for the next entry.
+func (s *watermarkFile) open() error {
+	if s.file != nil {
+		return nil
+	}
+	f, err := s.fs.OpenReadWrite(s.path)
+	if errors.Is(err, fs.ErrNotExist) {
+		f, err = s.fs.Create(s.path)
+	}
+	if err != nil {
+		return err
+	}
+	size, err := f.Size()
+	if err == nil && size%watermarkEntryBytes != 0 {
+		err = f.Truncate(size - size%watermarkEntryBytes)
+	}
+	if err != nil {
+		f.Close()
+		return err
+	}
+	s.file = f
+	return nil
+}
+
+// read returns the last intact entry, or 0.
+func (s *watermarkFile) read() uint32 {
+	raw, err := vfs.ReadFile(s.fs, s.path)
+	if err != nil {
+		return 0
+	}
+	for n := len(raw) / watermarkEntryBytes; n > 0; n-- {
+		b := raw[(n-1)*watermarkEntryBytes:][:watermarkEntryBytes]
+		if crc32.Checksum(b[:4], castagnoli) == binary.LittleEndian.Uint32(b[4:]) {
+			return binary.LittleEndian.Uint32(b)
+		}
+	}
+	return 0
+}
+
+func (s *watermarkFile) close() {
+	if s.file != nil {
+		s.file.Close() // entries are checked when they are read
+		s.file = nil
+	}
+}
+
+// watermarkStep is the number of extra rows reserved by each watermark write.
+const watermarkStep = 1 << 18
+
+// AdvanceWatermark must be called by the ingesting goroutine before it publishes the first rows
+// rows. It writes about once per watermarkStep rows. A failed write is not retried until the next
+// step, so after a crash, rows that queries had seen may be briefly missing.
+func (j *Journal) Show(rows uint32) error {
+	s := &j.watermark
+	if rows <= s.rows.Load() {
+		return nil
+	}
+	err := s.write(rows + watermarkStep)
+	s.rows.Store(rows + watermarkStep)
+	return err
+}
+
+// Watermark returns the current read watermark, in rows.
+func (j *Journal) Shown() uint32 { return j.watermark.rows.Load() }
+
+// ReadWatermark returns the read watermark stored in dir, or 0 if there is none.
+func ReadShown(fsys vfs.FS, dir string) uint32 {
+	return (&watermarkFile{fs: fsys, path: filepath.Join(dir, watermarkName)}).read()
+}

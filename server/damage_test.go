@@ -18,24 +18,23 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
-// TestTruncatedFileHeals cuts a file short that is mapped and in service: the
-// query that meets it fails, the process lives, and the segment comes back from
-// the deep store.
+// TestTruncatedFileHeals truncates a mapped file. The query fails, the process survives, and the
+// segment is restored from the deep store.
 func TestTruncatedFileHeals(t *testing.T) { testutil.VirtualTime(t, testTruncatedFileHeals) }
 
 func testTruncatedFileHeals(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 2500)
-	c.durable(2)
+	c.awaitDurable(2)
 	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[1]
-	path := c.srv.path(seg.TableId, seg.Name)
+	path := c.srv.env.SegmentPath(seg.TableId, seg.Name)
 	if err := os.Truncate(path, 0); err != nil {
 		t.Fatal(err)
 	}
 	if _, _, err := c.total(); sqlerr.Code(err) != sqlerr.DataCorrupted {
 		t.Errorf("reading a file that was cut short: %v", err)
 	}
-	c.holds(2500)
+	c.awaitEvents(2500)
 	if _, err := os.Stat(path + ".corrupt"); err != nil {
 		t.Errorf("the file was not set aside: %v", err)
 	}
@@ -44,8 +43,7 @@ func testTruncatedFileHeals(t *testing.T) {
 	}
 }
 
-// deniedFS lets no file be mapped for a while, as a process without free file
-// descriptors.
+// deniedFS fails a number of Map calls, like a process that is out of file descriptors.
 type deniedFS struct {
 	vfs.FS
 	denied atomic.Int32
@@ -58,16 +56,16 @@ func (f *deniedFS) Map(name string) (*vfs.Mapping, error) {
 	return f.FS.Map(name)
 }
 
-// TestUnopenedFileIsKept checks that a good file which cannot be opened for a
-// moment is neither set aside nor fetched again.
+// TestUnopenedFileIsKept checks that a transient open error causes neither a quarantine nor a
+// download.
 func TestUnopenedFileIsKept(t *testing.T) { testutil.VirtualTime(t, testUnopenedFileIsKept) }
 
 func testUnopenedFileIsKept(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 250)
-	c.durable(2)
+	c.awaitDurable(2)
 	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
-	path := c.srv.path(seg.TableId, seg.Name)
+	path := c.srv.env.SegmentPath(seg.TableId, seg.Name)
 	c.srv.Close()
 	before, err := os.Stat(path)
 	if err != nil {
@@ -77,7 +75,7 @@ func testUnopenedFileIsKept(t *testing.T) {
 	fs.denied.Store(4)
 	c.fs = fs
 	c.start()
-	c.holds(250)
+	c.awaitEvents(250)
 	after, err := os.Stat(path)
 	if err != nil || !os.SameFile(before, after) {
 		t.Errorf("the file was replaced: %v", err)
@@ -87,8 +85,8 @@ func testUnopenedFileIsKept(t *testing.T) {
 	}
 }
 
-// TestScrubRestores damages each copy of a segment in each way; the other copy
-// brings it back while queries go on.
+// TestScrubRestores damages each copy of a segment in several ways and expects a repair from the
+// other copy.
 func TestScrubRestores(t *testing.T) { testutil.VirtualTime(t, testScrubRestores) }
 
 func testScrubRestores(t *testing.T) {
@@ -96,9 +94,9 @@ func testScrubRestores(t *testing.T) {
 	c.scrub = 20 * time.Millisecond
 	c.restart()
 	c.add(0, 0, 1500)
-	c.durable(1)
+	c.awaitDurable(1)
 	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
-	file := c.srv.path(seg.TableId, seg.Name)
+	file := c.srv.env.SegmentPath(seg.TableId, seg.Name)
 	object := strings.TrimPrefix(seg.Uri, "file://")
 	whole, err := os.ReadFile(file)
 	if err != nil {
@@ -110,7 +108,7 @@ func testScrubRestores(t *testing.T) {
 		return os.WriteFile(path, b, 0o600)
 	}
 	cut := func(path string) error { return os.Truncate(path, int64(len(whole)/2)) }
-	for _, place := range []struct{ name, path string }{{placeFile, file}, {placeObject, object}} {
+	for _, place := range []struct{ name, path string }{{"file", file}, {"object", object}} {
 		for i, damage := range []func(string) error{os.Remove, flip, cut} {
 			if err := damage(place.path); err != nil {
 				t.Fatal(err)
@@ -119,12 +117,12 @@ func testScrubRestores(t *testing.T) {
 				b, err := os.ReadFile(place.path)
 				return err == nil && bytes.Equal(b, whole)
 			})
-			c.holds(1500)
+			c.awaitEvents(1500)
 		}
 	}
 }
 
-// A clone that is dropped while its object is repaired leaves that to the table whose it is.
+// Dropping a clone during a repair must not delete the object that it shares with its source table.
 func TestRepairKeepsObjectOfOwner(t *testing.T) {
 	testutil.VirtualTime(t, testRepairKeepsObjectOfOwner)
 }
@@ -132,13 +130,13 @@ func TestRepairKeepsObjectOfOwner(t *testing.T) {
 func testRepairKeepsObjectOfOwner(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 1500)
-	c.durable(1)
+	c.awaitDurable(1)
 	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
 	dropped := &pb.Segment{Name: "of_a_clone", FileOf: seg.Name, TableId: seg.TableId, Uri: seg.Uri, Crc: seg.Crc, Bytes: seg.Bytes}
-	if err := os.Link(c.srv.path(seg.TableId, seg.Name), c.srv.path(seg.TableId, dropped.Name)); err != nil {
+	if err := os.Link(c.srv.env.SegmentPath(seg.TableId, seg.Name), c.srv.env.SegmentPath(seg.TableId, dropped.Name)); err != nil {
 		t.Fatal(err)
 	}
-	if err := c.srv.repairObject(t.Context(), &scrubbed{seg: dropped, place: placeObject}, nil); err != nil {
+	if err := c.srv.sealed.RepairObject(t.Context(), dropped); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := os.Stat(strings.TrimPrefix(seg.Uri, "file://")); err != nil {
@@ -146,8 +144,7 @@ func testRepairKeepsObjectOfOwner(t *testing.T) {
 	}
 }
 
-// TestScrubReports has damage that cannot be mended for a while: the deep store
-// takes nothing.
+// TestScrubReports checks that damage is reported while the deep store rejects the repair.
 func TestScrubReports(t *testing.T) { testutil.VirtualTime(t, testScrubReports) }
 
 func testScrubReports(t *testing.T) {
@@ -155,7 +152,7 @@ func testScrubReports(t *testing.T) {
 	c.scrub = 20 * time.Millisecond
 	c.restart()
 	c.add(0, 0, 1500)
-	c.durable(1)
+	c.awaitDurable(1)
 	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
 	c.deep.down.Store(true)
 	if err := os.Remove(strings.TrimPrefix(seg.Uri, "file://")); err != nil {
@@ -168,7 +165,7 @@ func testScrubReports(t *testing.T) {
 				return r.Name == seg.Name && strings.Contains(r.Error, "it is missing")
 			})
 	})
-	whole, err := os.ReadFile(c.srv.path(seg.TableId, seg.Name))
+	whole, err := os.ReadFile(c.srv.env.SegmentPath(seg.TableId, seg.Name))
 	if err != nil {
 		t.Fatal(err)
 	}

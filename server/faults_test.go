@@ -11,9 +11,10 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/server/segstore"
 )
 
-// sealedRows counts the rows of all segments whose end is fixed.
+// sealedRows counts the rows of all ended segments.
 func (c *cluster) sealedRows() (n int64) {
 	for _, t := range c.srv.View().State().Tables {
 		for _, seg := range t.Segments {
@@ -25,8 +26,8 @@ func (c *cluster) sealedRows() (n int64) {
 	return n
 }
 
-// Whatever fails meanwhile, a query sees no more than was produced and no less
-// than was sealed before it began; in the end each record is there once.
+// Under injected faults, a query sees at least the rows sealed before it and at most those
+// produced. Each record ends up stored once.
 func TestQueriesDuringFaults(t *testing.T) {
 	testutil.SlowUnlessRace(t)
 	t.Parallel() // on the real clock, so that queries race with the server
@@ -44,7 +45,7 @@ func TestQueriesDuringFaults(t *testing.T) {
 			}
 			least := c.sealedRows()
 			n, _, err := c.total()
-			var miss *MissingError
+			var miss *segstore.MissingError
 			switch most := produced.Load(); {
 			case errors.As(err, &miss):
 			case err != nil:
@@ -80,19 +81,18 @@ func TestQueriesDuringFaults(t *testing.T) {
 	c.link.down.Store(false)
 	c.link.lose.Store(0)
 	c.deep.down.Store(false)
-	c.holds(80 * 40)
+	c.awaitEvents(80 * 40)
 	close(stop)
 	wg.Wait()
 	if answered < 20 {
 		t.Errorf("only %d queries were answered", answered)
 	}
-	c.durableRows(80*40 - 2*99)
-	c.holds(80 * 40)
-	c.contiguous()
+	c.awaitDurableRows(80*40 - 2*99)
+	c.awaitEvents(80 * 40)
+	c.checkContiguous()
 }
 
-// While a controller stands still in the middle of a segment's end, new rows are seen; they
-// belong to the next segment once the answer is there.
+// New rows stay visible while EndSegment hangs, and move to the next segment when it returns.
 func TestRowsWhileEndIsAwaited(t *testing.T) { testutil.VirtualTime(t, testRowsWhileEndIsAwaited) }
 
 func testRowsWhileEndIsAwaited(t *testing.T) {
@@ -102,19 +102,19 @@ func testRowsWhileEndIsAwaited(t *testing.T) {
 	c.add(0, 0, 100)
 	eventually(t, "the end of the segment is proposed", func() bool { return c.link.proposed.Load() != nil })
 	c.add(0, 100, 60)
-	c.holds(160)
+	c.awaitEvents(160)
 	if n := len(c.segments(pb.SegmentStatus_SEGMENT_CONSUMING)); n != 1 {
 		t.Fatalf("%d consuming segments before the answer", n)
 	}
 	c.link.frozen.Store(nil)
 	close(frozen)
 	c.add(0, 160, 240)
-	c.durableRows(300)
-	c.holds(400)
-	c.contiguous()
+	c.awaitDurableRows(300)
+	c.awaitEvents(400)
+	c.checkContiguous()
 }
 
-// When a server has closed, none of its segments is retained by anything.
+// Closing a server releases every segment reference.
 func TestNothingStaysRetained(t *testing.T) {
 	testutil.SlowUnlessRace(t)
 	t.Parallel() // on the real clock, so that queries race with the server
@@ -136,15 +136,14 @@ func TestNothingStaysRetained(t *testing.T) {
 	}
 	seen := map[segment.Segment]bool{}
 	note := func() {
-		for _, h := range c.srv.set.all() {
-			h.mu.Lock()
-			if h.view != nil {
-				seen[h.view] = true
+		for _, h := range c.srv.segments.All() {
+			if !h.IsSealed() {
+				continue
 			}
-			if h.file != nil {
-				seen[h.file] = true
+			if seg, ok := h.Acquire(); ok {
+				seen[seg] = true
+				seg.Release()
 			}
-			h.mu.Unlock()
 		}
 	}
 	for i := range 30 {
@@ -152,7 +151,7 @@ func TestNothingStaysRetained(t *testing.T) {
 		time.Sleep(5 * time.Millisecond)
 		note()
 	}
-	c.holds(1500)
+	c.awaitEvents(1500)
 	eventually(t, "all is built", func() bool { note(); return len(c.segments(pb.SegmentStatus_SEGMENT_COMMITTED)) == 15 })
 	note()
 	close(stop)
@@ -166,7 +165,7 @@ func TestNothingStaysRetained(t *testing.T) {
 			t.Errorf("segment %s is still open", seg.Metadata().Name)
 		}
 	}
-	if n := c.srv.memory.held.Load(); n != 0 {
+	if n := c.srv.segments.Memory.Held.Load(); n != 0 {
 		t.Errorf("%d bytes are still counted", n)
 	}
 }

@@ -12,87 +12,80 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/server/instance"
+	"github.com/alluviumdb/alluvium/server/segstore"
 )
 
-// heartbeats registers this server and reports its state until it closes.
-func (s *Server) heartbeats() {
+// runHeartbeatLoop registers this server and reports its state until it closes.
+func (s *Server) runHeartbeatLoop() {
 	var told registration
-	var wait backoff
-	for s.ctx.Err() == nil {
+	var wait instance.Backoff
+	for s.env.Ctx.Err() == nil {
 		pause := s.cfg.HeartbeatInterval
-		err := s.beat(&told)
-		if err != nil && s.ctx.Err() == nil {
-			s.health.set("controller", err.Error())
-			pause = wait.next()
+		err := s.sendHeartbeat(&told)
+		if err != nil && s.env.Ctx.Err() == nil {
+			s.env.Health.Set("controller", err.Error())
+			pause = wait.Next()
 		} else {
-			s.health.set("controller", "ok")
-			wait.reset()
+			s.env.Health.Set("controller", "ok")
+			wait.Reset()
 		}
-		s.untilBeat(pause)
+		s.waitForHeartbeat(pause)
 	}
 }
 
-// reportSoon makes the next heartbeat go out at once.
-func (s *Server) reportSoon() {
-	select {
-	case s.beatNow <- struct{}{}:
-	default:
-	}
-}
-
-// untilBeat waits for the time of the next heartbeat, a wish for one, or the
-// end.
-func (s *Server) untilBeat(pause time.Duration) {
+// waitForHeartbeat blocks until the pause elapses, a heartbeat is requested, or the server closes.
+func (s *Server) waitForHeartbeat(pause time.Duration) {
 	t := time.NewTimer(pause)
 	defer t.Stop()
 	select {
 	case <-t.C:
-	case <-s.beatNow:
-	case <-s.ctx.Done():
+	case <-s.env.HeartbeatRequests:
+	case <-s.env.Ctx.Done():
 	}
 }
 
-// registration is what the cluster knows of this server.
+// registration is what this server last registered with the cluster.
 type registration struct {
 	known    bool
-	starting bool // or leaving: other replicas are asked first
+	starting bool // also set while leaving; brokers prefer other replicas
 }
 
-func (s *Server) beat(told *registration) error {
-	ctx, cancel := context.WithTimeout(s.ctx, 5*time.Second)
+func (s *Server) sendHeartbeat(told *registration) error {
+	ctx, cancel := context.WithTimeout(s.env.Ctx, 5*time.Second)
 	defer cancel()
-	if now := (registration{true, s.claims.starting.Load() || s.claims.leaving.Load()}); *told != now {
-		inst := proto.Clone(s.cfg.Instance).(*pb.Instance)
+	if now := (registration{true, s.env.Starting.Load() || s.serving.leaving.Load()}); *told != now {
+		inst := proto.Clone(s.env.Instance).(*pb.Instance)
 		inst.ProtocolVersion, inst.FragmentVersion, inst.Starting = api.ProtocolVersion, plan.FragmentVersion, now.starting
 		inst.SegmentFormat = segment.FormatVersion
-		if _, err := s.cfg.Controller.Register(ctx, &pb.RegisterRequest{ProtocolVersion: api.ProtocolVersion, Instance: inst}); err != nil {
+		if _, err := s.env.Controller.Register(ctx, &pb.RegisterRequest{ProtocolVersion: api.ProtocolVersion, Instance: inst}); err != nil {
 			return err
 		}
 		*told = now
 	}
-	res, err := s.cfg.Controller.Heartbeat(ctx, s.beats.shorten(s.named(s.heartbeat())))
+	res, err := s.env.Controller.Heartbeat(ctx, s.deltas.encode(s.withDirIdentity(s.heartbeat())))
 	if err != nil {
-		return s.unwanted(err)
+		return s.notifyIfFenced(err)
 	}
 	told.known = !res.UnknownInstance
-	s.beats.answered(res.Heard)
+	s.deltas.acknowledge(res.Heard)
 	return nil
 }
 
 func (s *Server) heartbeat() *pb.HeartbeatRequest {
 	health, _ := s.Health()
 	r := &pb.HeartbeatRequest{
-		ProtocolVersion: api.ProtocolVersion, InstanceId: s.cfg.Instance.Id, AppliedIndex: s.deletions.applied(s.view.State().Index),
-		Health: health, ResidentBytes: obs.ResidentBytes(), Draining: s.draining.Load(), Wiped: s.wiped.Load(),
+		ProtocolVersion: api.ProtocolVersion, InstanceId: s.env.Instance.Id, AppliedIndex: s.sealed.AppliedIndex(s.env.View.State().Index),
+		Health: health, ResidentBytes: obs.ResidentBytes(), Draining: s.env.Draining.Load(), Wiped: s.wiped.Load(),
 	}
 	r.Usage = &pb.Usage{}
 	r.Usage.Cpu, r.Usage.Queue = s.usage.Read()
-	r.Usage.DiskUsed, r.Usage.DiskTotal = resource.DiskBytes(s.cfg.DataDir)
+	r.Usage.DiskUsed, r.Usage.DiskTotal = resource.DiskBytes(s.env.DataDir)
 	failures := s.failures()
 	var disk, pending float64
-	for _, h := range s.set.all() {
-		info := h.snapshot()
-		sr := &pb.SegmentReport{Name: info.Name, State: h.reportedState(info.State), Bytes: info.Bytes, SupersededRows: h.superseded.Load()}
+	for _, h := range s.segments.All() {
+		info := h.Info()
+		sr := &pb.SegmentReport{Name: info.Name, State: h.ReportedState(info.State), Bytes: info.Bytes, SupersededRows: h.Superseded.Load()}
 		if info.Meta != nil {
 			sr.Rows = uint64(info.Meta.NumDocs)
 		}
@@ -100,34 +93,45 @@ func (s *Server) heartbeat() *pb.HeartbeatRequest {
 			sr.Error = info.Err.Error()
 		} else if err := failures[info.Name]; err != nil {
 			sr.Error = err.Error()
-		} else if sr.State != info.State && sr.State == stateError {
+		} else if sr.State != info.State && sr.State == segstore.StateError {
 			sr.Error = "could not write the rows to disk; this replica holds them only in memory"
 		}
 		delete(failures, info.Name)
 		if info.Remote {
-			sr.Layout = s.reportedLayout(info)
+			sr.Layout = s.sealed.ReportedLayout(info)
 		}
 		if info.Sealed {
 			sr.Layout = info.Meta.Layout
 			disk += float64(info.Bytes)
-			if seg := s.view.State().Segment(info.TableID, info.Name); seg != nil && seg.Status == pb.SegmentStatus_SEGMENT_COMMITTED {
+			if seg := s.env.View.State().Segment(info.TableID, info.Name); seg != nil && seg.Status == pb.SegmentStatus_SEGMENT_COMMITTED {
 				pending++
 			}
 		}
 		r.Segments = append(r.Segments, sr)
 	}
 	for name, err := range failures {
-		r.Segments = append(r.Segments, &pb.SegmentReport{Name: name, State: stateError, Error: err.Error()})
+		r.Segments = append(r.Segments, &pb.SegmentReport{Name: name, State: segstore.StateError, Error: err.Error()})
 	}
 	r.Usage.SegmentBytes = proto.Uint64(uint64(disk))
-	s.metrics.diskBytes.Set(disk)
-	s.metrics.pendingUploads.Set(pending)
-	s.metrics.memoryHeld.Set(float64(s.memory.held.Load()))
-	for _, c := range s.tables.allConsumers() {
-		r.Consumers = append(r.Consumers, c.describe())
+	s.env.Metrics.DiskBytes.Set(disk)
+	s.env.Metrics.PendingUploads.Set(pending)
+	s.env.Metrics.MemoryHeld.Set(float64(s.segments.Memory.Held.Load()))
+	for _, c := range s.consumers.All() {
+		r.Consumers = append(r.Consumers, c.Describe())
 	}
-	for _, rt := range s.tables.runtimes() {
-		r.Consumers = append(r.Consumers, rt.describeFed()...)
-	}
+	r.Consumers = append(r.Consumers, s.consumers.FeedReports()...)
 	return r
+}
+
+// countSupersededRows periodically counts, for each segment of an upsert or deduplicated table,
+// the rows that queries no longer see. Heartbeats report the counts. The heartbeat goroutine must
+// not compute them, because a key index can stay locked while it reads from the deep store.
+func (s *Server) countSupersededRows() {
+	for instance.Sleep(s.env.Ctx, s.cfg.HeartbeatInterval*2) {
+		for _, h := range s.segments.All() {
+			if h.Keys != nil {
+				h.CountSuperseded()
+			}
+		}
+	}
 }

@@ -10,13 +10,13 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// The statistics of a committed segment tell which partitions its values lie in.
+// The statistics of a committed segment list the partitions of its values.
 func TestCommittedPartitions(t *testing.T) { testutil.VirtualTime(t, testCommittedPartitions) }
 
 func testCommittedPartitions(t *testing.T) {
 	c := newCluster(t, 1, 100, `},"segmentPartitionConfig":{"columnPartitionMap":{"n":{"functionName":"Modulo","numPartitions":1000}}`)
 	c.add(0, 0, 150)
-	c.durable(1)
+	c.awaitDurable(1)
 	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
 	s, err := segment.DecodeStats(seg.ColumnStats)
 	if err != nil {

@@ -21,7 +21,7 @@ func TestUpsertPartitionAssignedBack(t *testing.T) {
 		}
 		add(150)
 		a.shows(rows.total())
-		a.durable(1)
+		a.awaitDurable(1)
 		b := a.second()
 		b.kill()
 		a.move(b.id, all)
@@ -29,7 +29,7 @@ func TestUpsertPartitionAssignedBack(t *testing.T) {
 		a.move(a.id, all)
 		add(100)
 		a.shows(rows.total())
-		a.durable(2)
+		a.awaitDurable(2)
 		eventually(t, "the server is ready", func() bool {
 			_, ready := a.srv.Health()
 			return ready
@@ -44,7 +44,7 @@ func TestLosingEndProposalWithStaleView(t *testing.T) {
 		r := newReplicas(t, 2, 1, 100, "")
 		winner, loser := r[0], r[1]
 		winner.add(0, 0, 50)
-		loser.holds(50)
+		loser.awaitEvents(50)
 		time.Sleep(2 * reconcileInterval)
 
 		defer loser.link.lag.hold(t)()
@@ -53,10 +53,10 @@ func TestLosingEndProposalWithStaleView(t *testing.T) {
 		winner.link.down.Store(true)
 		winner.add(0, 50, 50)
 		eventually(t, "the loser proposes an end", func() bool { return loser.link.proposed.Load() != nil })
-		loser.feed.held.Store(true)
+		loser.replica.held.Store(true)
 		time.Sleep(1200 * time.Millisecond) // until the fetch in progress has timed out
 		winner.add(0, 100, 20)
-		winner.holds(120)
+		winner.awaitEvents(120)
 		winner.link.down.Store(false)
 		eventually(t, "the winner ends the segment", func() bool {
 			return winner.srv.View().State().TableByName("events").NumSegments() == 2
@@ -64,8 +64,8 @@ func TestLosingEndProposalWithStaleView(t *testing.T) {
 		close(responses)
 		time.Sleep(time.Second)
 
-		loser.feed.held.Store(false)
+		loser.replica.held.Store(false)
 		winner.add(0, 120, 30)
-		loser.holds(150)
+		loser.awaitEvents(150)
 	})
 }

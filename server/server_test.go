@@ -12,6 +12,10 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/server/segstore"
+	"github.com/alluviumdb/alluvium/server/streams"
 )
 
 func TestSealByRowsAndRestart(t *testing.T) { testutil.VirtualTime(t, testSealByRowsAndRestart) }
@@ -20,18 +24,18 @@ func testSealByRowsAndRestart(t *testing.T) {
 	c := newCluster(t, 2, 200, "")
 	c.add(0, 0, 450)
 	c.add(1, 450, 300)
-	c.holds(750)
-	c.durable(3)
-	c.holds(750)
+	c.awaitEvents(750)
+	c.awaitDurable(3)
+	c.awaitEvents(750)
 	for _, s := range c.segments(pb.SegmentStatus_SEGMENT_DURABLE) {
 		if s.Rows < 200 || s.Rows > 250 || s.Crc == 0 || s.Uri == "" {
 			t.Errorf("segment %v", s)
 		}
 	}
-	// What is sealed is not read again: the stream may forget it.
+	// Sealed rows are not reread, so their records may expire.
 	c.stream.Trim(0, 200)
 	c.restart()
-	c.holds(750)
+	c.awaitEvents(750)
 }
 
 func TestQueriesDuringSealsNeverMissOrDouble(t *testing.T) {
@@ -48,7 +52,7 @@ func TestQueriesDuringSealsNeverMissOrDouble(t *testing.T) {
 			default:
 			}
 			n, _, err := c.total()
-			var miss *MissingError
+			var miss *segstore.MissingError
 			switch {
 			case errors.As(err, &miss):
 			case err != nil:
@@ -69,36 +73,36 @@ func TestQueriesDuringSealsNeverMissOrDouble(t *testing.T) {
 		c.add(0, 50*i, 50)
 		time.Sleep(2 * time.Millisecond)
 	}
-	c.holds(3000)
+	c.awaitEvents(3000)
 	close(stop)
 	wg.Wait()
-	c.durableRows(3000 - 99)
-	c.holds(3000)
+	c.awaitDurableRows(3000 - 99)
+	c.awaitEvents(3000)
 }
 
-func TestLostAnswersToEndSegment(t *testing.T) { testutil.VirtualTime(t, testLostAnswersToEndSegment) }
+func TestLostEndSegmentResponses(t *testing.T) { testutil.VirtualTime(t, testLostEndSegmentResponses) }
 
-func testLostAnswersToEndSegment(t *testing.T) {
+func testLostEndSegmentResponses(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.link.lose.Store(3)
 	for i := range 10 {
 		c.add(0, 50*i, 50)
 		time.Sleep(20 * time.Millisecond)
 	}
-	c.holds(500)
-	c.durableRows(500 - 99)
-	c.holds(500)
+	c.awaitEvents(500)
+	c.awaitDurableRows(500 - 99)
+	c.awaitEvents(500)
 }
 
-func TestControllerAway(t *testing.T) { testutil.VirtualTime(t, testControllerAway) }
+func TestControllerOutage(t *testing.T) { testutil.VirtualTime(t, testControllerOutage) }
 
-func testControllerAway(t *testing.T) {
+func testControllerOutage(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 50)
-	c.holds(50)
+	c.awaitEvents(50)
 	c.link.down.Store(true)
 	c.add(0, 50, 100)
-	c.holds(150) // beyond the threshold: ingestion goes on
+	c.awaitEvents(150) // ingestion continues past the threshold
 	eventually(t, "the fault is visible", func() bool {
 		h, _ := c.srv.Health()
 		return strings.Contains(h["controller"], "away")
@@ -110,9 +114,9 @@ func testControllerAway(t *testing.T) {
 		t.Errorf("%d rows without a controller (%v): the segment grows without bound", n, err)
 	}
 	c.link.down.Store(false)
-	c.holds(550)
-	c.durableRows(550 - 99)
-	c.holds(550)
+	c.awaitEvents(550)
+	c.awaitDurableRows(550 - 99)
+	c.awaitEvents(550)
 }
 
 func TestCrashBeforePublish(t *testing.T) { testutil.VirtualTime(t, testCrashBeforePublish) }
@@ -121,33 +125,33 @@ func testCrashBeforePublish(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 100)
 	c.link.down.Store(false)
-	c.durable(1)
+	c.awaitDurable(1)
 	// The next segment ends, but its publication never reaches the controller.
 	c.deep.down.Store(true)
 	c.add(0, 100, 120)
 	eventually(t, "a committed segment", func() bool { return len(c.segments(pb.SegmentStatus_SEGMENT_COMMITTED)) == 1 })
 	c.restart()
-	c.holds(220)
+	c.awaitEvents(220)
 	c.deep.down.Store(false)
-	c.durable(2)
-	c.holds(220)
+	c.awaitDurable(2)
+	c.awaitEvents(220)
 }
 
-func TestDeepStoreAway(t *testing.T) { testutil.VirtualTime(t, testDeepStoreAway) }
+func TestDeepStoreOutage(t *testing.T) { testutil.VirtualTime(t, testDeepStoreOutage) }
 
-func testDeepStoreAway(t *testing.T) {
+func testDeepStoreOutage(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.deep.down.Store(true)
 	c.add(0, 0, 450)
-	c.holds(450)
+	c.awaitEvents(450)
 	eventually(t, "committed segments", func() bool { return len(c.segments(pb.SegmentStatus_SEGMENT_COMMITTED)) == 4 })
 	eventually(t, "the fault is visible", func() bool {
 		h, _ := c.srv.Health()
 		return strings.Contains(h["deep store"], "away")
 	})
 	c.deep.down.Store(false)
-	c.durable(4)
-	c.holds(450)
+	c.awaitDurable(4)
+	c.awaitEvents(450)
 }
 
 func TestLostDiskIsRefilled(t *testing.T) { testutil.VirtualTime(t, testLostDiskIsRefilled) }
@@ -155,14 +159,14 @@ func TestLostDiskIsRefilled(t *testing.T) { testutil.VirtualTime(t, testLostDisk
 func testLostDiskIsRefilled(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 350)
-	c.durable(3)
+	c.awaitDurable(3)
 	c.srv.Close()
-	if err := os.RemoveAll(c.srv.cfg.DataDir); err != nil {
+	if err := os.RemoveAll(c.srv.env.DataDir); err != nil {
 		t.Fatal(err)
 	}
 	c.stream.Trim(0, 300)
 	c.start()
-	c.holds(350)
+	c.awaitEvents(350)
 }
 
 func TestCorruptFileIsReplaced(t *testing.T) { testutil.VirtualTime(t, testCorruptFileIsReplaced) }
@@ -170,9 +174,9 @@ func TestCorruptFileIsReplaced(t *testing.T) { testutil.VirtualTime(t, testCorru
 func testCorruptFileIsReplaced(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 250)
-	c.durable(2)
+	c.awaitDurable(2)
 	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
-	path := c.srv.path(seg.TableId, seg.Name)
+	path := c.srv.env.SegmentPath(seg.TableId, seg.Name)
 	c.srv.Close()
 	raw, err := os.ReadFile(path)
 	if err != nil {
@@ -185,7 +189,7 @@ func testCorruptFileIsReplaced(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.start()
-	c.holds(250)
+	c.awaitEvents(250)
 	if _, err := os.Stat(path + ".corrupt"); err != nil {
 		t.Errorf("the corrupt file was not set aside: %v", err)
 	}
@@ -196,11 +200,11 @@ func TestGapStopsByDefault(t *testing.T) { testutil.VirtualTime(t, testGapStopsB
 func testGapStopsByDefault(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 100)
-	c.holds(100)
+	c.awaitEvents(100)
 	c.loseRecords()
 	eventually(t, "the partition is stopped", func() bool {
-		for _, x := range c.srv.tables.allConsumers() {
-			if r := x.describe(); r.State == consumerStoppedGap && strings.Contains(r.Error, "50") {
+		for _, x := range c.srv.consumers.All() {
+			if r := x.Describe(); r.State == streams.ConsumerStoppedGap && strings.Contains(r.Error, "50") {
 				return true
 			}
 		}
@@ -216,7 +220,7 @@ func TestGapResumesWithARecord(t *testing.T) { testutil.VirtualTime(t, testGapRe
 func testGapResumesWithARecord(t *testing.T) {
 	c := newCluster(t, 1, 1000, `,"alluvium.on.gap":"resume"`)
 	c.add(0, 0, 100)
-	c.holds(100)
+	c.awaitEvents(100)
 	c.loseRecords()
 	eventually(t, "a durable gap record", func() bool { return len(c.srv.View().State().Gaps) == 1 })
 	g := c.srv.View().State().Gaps[0]
@@ -226,14 +230,14 @@ func testGapResumesWithARecord(t *testing.T) {
 	eventually(t, "the rows behind the gap", func() bool { n, _, err := c.total(); return err == nil && n == 150 })
 }
 
-func TestRefusedRecords(t *testing.T) { testutil.VirtualTime(t, testRefusedRecords) }
+func TestRejectedRecords(t *testing.T) { testutil.VirtualTime(t, testRejectedRecords) }
 
-func testRefusedRecords(t *testing.T) {
+func testRejectedRecords(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 50)
 	c.stream.Add(0, `{"user":`, `{"user":"x","n":"abc"}`, `not json`)
 	c.add(0, 50, 60)
-	c.holds(110)
+	c.awaitEvents(110)
 	check := func() {
 		t.Helper()
 		b, err := c.srv.SystemTable(context.Background(), api.SystemIngestionErrors)
@@ -245,10 +249,10 @@ func testRefusedRecords(t *testing.T) {
 		}
 	}
 	check()
-	c.durable(1)
+	c.awaitDurable(1)
 	check()
 	c.restart()
-	c.holds(110)
+	c.awaitEvents(110)
 	check()
 }
 
@@ -257,10 +261,10 @@ func TestPartitionsAreFound(t *testing.T) { testutil.VirtualTime(t, testPartitio
 func testPartitionsAreFound(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 10)
-	c.holds(10)
+	c.awaitEvents(10)
 	c.stream.AddPartition(1)
 	c.add(1, 10, 10)
-	c.holds(20)
+	c.awaitEvents(20)
 }
 
 func TestReshardingReadsParentsFirst(t *testing.T) {
@@ -272,21 +276,21 @@ func testReshardingReadsParentsFirst(t *testing.T) {
 	c.add(0, 0, 30)
 	c.stream.AddPartition(1, 0)
 	c.add(1, 30, 30)
-	c.holds(30)
+	c.awaitEvents(30)
 	time.Sleep(200 * time.Millisecond)
 	if n, _, _ := c.total(); n != 30 {
 		t.Fatalf("%d rows: the child was read before its parent's end", n)
 	}
 	c.stream.ClosePartition(0)
-	c.holds(60)
+	c.awaitEvents(60)
 }
 
-func TestStreamAway(t *testing.T) { testutil.VirtualTime(t, testStreamAway) }
+func TestStreamOutage(t *testing.T) { testutil.VirtualTime(t, testStreamOutage) }
 
-func testStreamAway(t *testing.T) {
+func testStreamOutage(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 10)
-	c.holds(10)
+	c.awaitEvents(10)
 	c.stream.Fail(errors.New("stream is away"))
 	eventually(t, "the fault is visible", func() bool {
 		h, _ := c.srv.Health()
@@ -294,7 +298,7 @@ func testStreamAway(t *testing.T) {
 	})
 	c.add(0, 10, 10)
 	c.stream.Fail(nil)
-	c.holds(20)
+	c.awaitEvents(20)
 	eventually(t, "health recovers", func() bool { h, _ := c.srv.Health(); return h["stream events"] == "ok" })
 }
 
@@ -302,20 +306,74 @@ func TestMemoryLimitSealsEarly(t *testing.T) { testutil.VirtualTime(t, testMemor
 
 func testMemoryLimitSealsEarly(t *testing.T) {
 	c := newCluster(t, 1, 1_000_000, "")
-	c.srv.memory.limit.Store(1)
+	c.srv.segments.Memory.Limit.Store(1)
 	c.add(0, 0, 500)
-	c.holds(500)
-	c.durable(1)
-	c.holds(500)
+	c.awaitEvents(500)
+	c.awaitDurable(1)
+	c.awaitEvents(500)
 }
 
 func TestMissingSegmentIsNamed(t *testing.T) { testutil.VirtualTime(t, testMissingSegmentIsNamed) }
 
 func testMissingSegmentIsNamed(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
-	_, err := c.srv.acquire(context.Background(), []string{"events__9__9__x"}, nil)
-	var miss *MissingError
+	_, err := c.srv.Execute(t.Context(), "q", &plan.Fragment{Segments: []string{"events__9__9__x"}}, nil)
+	var miss *segstore.MissingError
 	if !errors.As(err, &miss) || miss.MissingSegments()[0] != "events__9__9__x" {
 		t.Errorf("error %v", err)
 	}
+}
+
+func TestConfigReportsAllErrors(t *testing.T) {
+	_, err := New(Config{})
+	for _, want := range []string{"Instance", "DataDir", "Controller", "DeepStore", "OpenSource", "Logger"} {
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("err = %v, want %s in it", err, want)
+		}
+	}
+}
+
+// While builds fail, consumers pause at the memory limit. They resume when builds succeed.
+func TestMemoryIsBoundedWhileBuildsFail(t *testing.T) {
+	testutil.VirtualTime(t, testMemoryIsBoundedWhileBuildsFail)
+}
+
+func testMemoryIsBoundedWhileBuildsFail(t *testing.T) {
+	c := newCluster(t, 2, 1_000_000, "")
+	c.srv.Close()
+	disk := &brokenDisk{FS: vfs.NewMem()}
+	c.fs = disk
+	c.start()
+	c.add(0, 0, 10)
+	c.awaitEvents(10)
+	disk.down.Store(true)
+	limit := c.srv.segments.Memory.Held.Load() + 1
+	c.srv.segments.Memory.Limit.Store(limit)
+	c.add(0, 10, 4000)
+	c.add(1, 4010, 4000)
+	eventually(t, "consumers wait", func() bool {
+		for _, x := range c.srv.consumers.All() {
+			if r := x.Describe(); r.State == streams.ConsumerRetrying && strings.Contains(r.Error, "memory") {
+				return true
+			}
+		}
+		return false
+	})
+	n, _, err := c.total()
+	if err != nil || n >= 8010 {
+		t.Errorf("%d rows, %v", n, err)
+	}
+	var held int64
+	eventually(t, "memory stops growing", func() bool {
+		held = c.srv.segments.Memory.Held.Load()
+		time.Sleep(200 * time.Millisecond)
+		return c.srv.segments.Memory.Held.Load() == held
+	})
+	// An ended segment and one that holds at most a batch, per partition.
+	if most := 8 * limit; held > most {
+		t.Errorf("%d bytes are held, the limit is %d", held, limit)
+	}
+	c.srv.segments.Memory.Limit.Store(1 << 30)
+	disk.down.Store(false)
+	c.awaitEvents(8010)
 }

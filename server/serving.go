@@ -10,73 +10,48 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/safego"
+	"github.com/alluviumdb/alluvium/server/instance"
 )
 
 const (
-	// silentGrace is how long a copy may fail to answer before the cluster hears
-	// of it: ends of segments and damaged files are over sooner.
-	silentGrace = 3 * time.Second
-	// startGrace is how long a start waits for partitions whose stream does not
-	// answer, once all that is sealed is there.
+	// unavailableGrace is how long a replica may be unqueryable before that is reported. Segment
+	// completion and reloads normally take less.
+	unavailableGrace = 3 * time.Second
+	// startGrace is how long startup waits for consuming segments after all sealed segments are
+	// ready.
 	startGrace = time.Minute
-	// maxClaims bounds the segments of one call.
-	maxClaims = 1000
+	// maxServingChanges limits each list of segments in one request.
+	maxServingChanges = 1000
 )
 
-// claims is what this server tells the cluster about its copies: which of them
-// answer queries. Brokers ask no others. The truth is what the state says; every
-// reconcile compares it with what is here, so that nothing has to be remembered.
-type claims struct {
-	busy atomic.Bool // a call is under way
-	// starting is true until the copies that answered queries before the start do
-	// so again.
-	starting atomic.Bool
-	// leaving is true from the moment on at which this server is about to stop.
+// servingReporter tracks the reports of which replicas this server serves. Brokers route only to
+// those. Each reconcile pass compares the cluster state with the local segments, so a lost report
+// is simply sent again.
+type servingReporter struct {
+	busy atomic.Bool // a request is in flight
+	// leaving is true once shutdown has begun.
 	leaving atomic.Bool
 
-	// These belong to reconcile, or to the call that is under way.
-	silent  map[string]time.Time // copies that do not answer though the state says so, since when
-	retryAt time.Time
-	wait    backoff
-	began   time.Time
+	// The fields below are owned by the request in flight, or else by the reconcile loop.
+	unavailable map[string]time.Time // when each replica listed as serving became unqueryable
+	retryAt     time.Time
+	wait        instance.Backoff
+	began       time.Time
 }
 
-// answers tells whether queries get the rows of a segment here, and whether the copy
-// is as good as others: warmed, or near the end of its stream.
-func (s *Server) answers(seg *pb.Segment) (can, good bool) {
-	h := s.set.get(seg.Name)
-	can = h != nil && !h.behind.Load() && (seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING && !h.refilling.Load() || h.isSealed()) && h.keys.has(seg)
-	return can, can && !h.cold.Load()
+// canServe reports whether a segment is queryable here (can), and whether it is also warmed up or
+// caught up (good).
+func (s *Server) canServe(seg *pb.Segment) (can, good bool) {
+	h := s.segments.Get(seg.Name)
+	can = h != nil && !h.Behind.Load() && (seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING && !h.Refilling.Load() || h.IsSealed()) && h.Indexed(seg)
+	return can, can && !h.Cold.Load()
 }
 
 // isOnDisk reports whether this server's copy of a segment survives a restart. A new replica does
 // not report itself as serving before that, because a drain or a rebalance then drops the old one.
 func (s *Server) isOnDisk(seg *pb.Segment) bool {
-	h := s.set.get(seg.Name)
-	return h != nil && (h.hasFile() || h.remoteForm() != nil || h.saved.Load() && s.diskError() == nil)
-}
-
-// reportedState returns the state of a copy for heartbeats. Controllers and system tables count a
-// CONSUMING or BUILDING copy as a replica, so that copy must have its rows, and have them on disk.
-func (h *holder) reportedState(state string) string {
-	switch {
-	case state != stateConsuming && state != stateBuilding:
-		return state
-	case h.saveFailed.Load():
-		return stateError
-	case h.behind.Load() || h.refilling.Load():
-		return stateLoading
-	}
-	return state
-}
-
-// serves tells whether the state has this server among those that answer queries
-// of a segment.
-func (s *Server) serves(seg *pb.Segment) bool { return slices.Contains(seg.Serving, s.cfg.Instance.Id) }
-
-// others tells whether another server answers queries of a segment.
-func (s *Server) others(seg *pb.Segment) bool {
-	return slices.ContainsFunc(seg.Serving, func(id string) bool { return id != s.cfg.Instance.Id })
+	h := s.segments.Get(seg.Name)
+	return h != nil && (h.HasFile() || h.RemoteForm() != nil || h.Saved.Load() && s.diskError() == nil)
 }
 
 // servingCommandVersion is the first command version in which controllers record Segment.Serving.
@@ -92,84 +67,84 @@ func recordsServing(st *clusterview.State) bool {
 	return true
 }
 
-// tellServing lets the cluster know what changed about the copies here. Only
-// reconcile calls it.
-func (s *Server) tellServing(st *clusterview.State) {
-	c := &s.claims
-	if c.busy.Load() || s.draining.Load() {
+// reconcileServing reports changes in serving status asynchronously. Only the reconcile loop calls
+// it.
+func (s *Server) reconcileServing(st *clusterview.State) {
+	c := &s.serving
+	if c.busy.Load() || s.env.Draining.Load() {
 		return
 	}
-	on, off := s.newClaims(st)
+	on, off := s.servingChanges(st)
 	if len(on)+len(off) == 0 || time.Now().Before(c.retryAt) {
 		return
 	}
-	on, off = on[:min(len(on), maxClaims)], off[:min(len(off), maxClaims)]
+	on, off = on[:min(len(on), maxServingChanges)], off[:min(len(off), maxServingChanges)]
 	c.busy.Store(true)
-	safego.Daemon(&s.wg, func() {
-		defer s.poke()
+	safego.Daemon(&s.env.WG, func() {
+		defer s.env.RequestReconcile()
 		defer c.busy.Store(false)
-		if err := s.claim(s.ctx, on, off); err != nil {
-			c.retryAt = time.Now().Add(c.wait.next())
-			if s.ctx.Err() == nil {
-				s.log.Warn("could not report serving status to the controllers", "on", len(on), "off", len(off), "err", err)
+		if err := s.reportServing(s.env.Ctx, on, off); err != nil {
+			c.retryAt = time.Now().Add(c.wait.Next())
+			if s.env.Ctx.Err() == nil {
+				s.env.Log.Warn("could not report serving status to the controllers", "on", len(on), "off", len(off), "err", err)
 			}
 			return
 		}
-		c.wait.reset()
+		c.wait.Reset()
 	})
 }
 
-// newClaims compares the state with what is here.
-func (s *Server) newClaims(st *clusterview.State) (on, off []string) {
-	c, now := &s.claims, time.Now()
+// servingChanges returns the segments to report as serving (on) and as no longer serving (off).
+func (s *Server) servingChanges(st *clusterview.State) (on, off []string) {
+	c, now := &s.serving, time.Now()
 	silent := map[string]time.Time{}
 	for _, t := range st.Tables {
 		for _, seg := range t.Segments {
-			if !s.placedHere(seg) {
+			if !s.env.Assigned(seg) {
 				continue
 			}
-			told := s.serves(seg)
-			switch can, good := s.answers(seg); {
-			case good && !told && !c.leaving.Load() && s.isOnDisk(seg): // what was left to others stays with them
+			told := s.env.Serves(seg)
+			switch can, good := s.canServe(seg); {
+			case good && !told && !c.leaving.Load() && s.isOnDisk(seg): // do not undo a handover
 				on = append(on, seg.Name)
-			case !can && told && (!c.starting.Load() || s.emptyAtStart && seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING):
-				since, known := c.silent[seg.Name]
+			case !can && told && (!s.env.Starting.Load() || s.env.EmptyAtStart && seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING):
+				since, known := c.unavailable[seg.Name]
 				if !known {
 					since = now
 				}
 				silent[seg.Name] = since
-				if now.Sub(since) > silentGrace {
+				if now.Sub(since) > unavailableGrace {
 					off = append(off, seg.Name)
 				}
 			}
 		}
 	}
-	c.silent = silent
+	c.unavailable = silent
 	return on, off
 }
 
-// claim tells the cluster and waits until the state here shows it.
-func (s *Server) claim(ctx context.Context, on, off []string) error {
-	ctx, cancel := context.WithTimeout(ctx, viewLag)
+// reportServing sends serving changes and waits until the view reflects them.
+func (s *Server) reportServing(ctx context.Context, on, off []string) error {
+	ctx, cancel := context.WithTimeout(ctx, instance.ViewLag)
 	defer cancel()
-	res, err := s.cfg.Controller.ServeSegments(ctx, &pb.ServeSegmentsRequest{
-		ProtocolVersion: api.ProtocolVersion, InstanceId: s.cfg.Instance.Id, On: on, Off: off,
+	res, err := s.env.Controller.ServeSegments(ctx, &pb.ServeSegmentsRequest{
+		ProtocolVersion: api.ProtocolVersion, InstanceId: s.env.Instance.Id, On: on, Off: off,
 	})
 	if err != nil {
 		return err
 	}
-	_, err = s.view.WaitFor(ctx, func(st *clusterview.State) bool { return st.Index >= res.Index })
+	_, err = s.env.View.WaitFor(ctx, func(st *clusterview.State) bool { return st.Index >= res.Index })
 	return err
 }
 
-// settleIn ends the time in which brokers ask other replicas first, once this
-// server has what it served before its start. Only reconcile calls it.
-func (s *Server) settleIn(st *clusterview.State) {
-	c := &s.claims
-	if !c.starting.Load() {
+// finishStartup ends the starting phase, in which brokers prefer other replicas, once this server
+// serves what it served before. Only the reconcile loop calls it.
+func (s *Server) finishStartup(st *clusterview.State) {
+	c := &s.serving
+	if !s.env.Starting.Load() {
 		return
 	}
-	sealed, consuming := s.awaited(st)
+	sealed, consuming := s.pendingAtStartup(st)
 	switch {
 	case sealed > 0:
 		c.began = time.Time{}
@@ -180,21 +155,21 @@ func (s *Server) settleIn(st *clusterview.State) {
 	if consuming > 0 && time.Since(c.began) < startGrace {
 		return
 	}
-	c.starting.Store(false)
-	s.reportSoon()
-	s.log.Info("server ready", "behind", consuming)
+	s.env.Starting.Store(false)
+	s.env.RequestHeartbeat()
+	s.env.Log.Info("server ready", "behind", consuming)
 }
 
-// awaited counts the copies that answered queries before the start and do not yet.
-// Those that cannot be loaded are not waited for.
-func (s *Server) awaited(st *clusterview.State) (sealed, consuming int) {
+// pendingAtStartup counts the previously serving replicas that are not ready yet, except those that
+// failed to load.
+func (s *Server) pendingAtStartup(st *clusterview.State) (sealed, consuming int) {
 	for _, t := range st.Tables {
 		if t.Def == nil {
 			continue
 		}
 		for _, seg := range t.Segments {
-			_, good := s.answers(seg)
-			if good || !slices.Contains(api.Serving(seg), s.cfg.Instance.Id) || s.tasks.failed(seg.Name) {
+			_, good := s.canServe(seg)
+			if good || !slices.Contains(api.Serving(seg), s.env.Instance.Id) || s.env.Tasks.Failed(seg.Name) {
 				continue
 			}
 			if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {

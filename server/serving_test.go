@@ -14,13 +14,12 @@ import (
 	"github.com/alluviumdb/alluvium/segment/immutable"
 )
 
-// servedBy waits until the state has exactly these servers answering queries of
-// every segment.
-func (c *cluster) servedBy(ids ...string) {
+// awaitServedBy waits until exactly these servers serve every segment.
+func (c *cluster) awaitServedBy(ids ...string) {
 	c.t.Helper()
 	eventually(c.t, fmt.Sprint("every segment is served by ", ids), func() bool {
 		t := c.srv.View().State().TableByName("events")
-		if t == nil { // this server has not heard of it yet
+		if t == nil { // not in the view yet
 			return false
 		}
 		for _, seg := range t.Segments {
@@ -32,34 +31,34 @@ func (c *cluster) servedBy(ids ...string) {
 	})
 }
 
-// A copy is asked when it has the rows, and no longer when it has them no more.
-func TestCopiesSayWhenTheyServe(t *testing.T) {
+// A replica is listed as serving only while it has the rows.
+func TestServingStatusIsReported(t *testing.T) {
 	testutil.Slow(t)
-	testutil.VirtualTime(t, testCopiesSayWhenTheyServe)
+	testutil.VirtualTime(t, testServingStatusIsReported)
 }
 
-func testCopiesSayWhenTheyServe(t *testing.T) {
+func testServingStatusIsReported(t *testing.T) {
 	r := newReplicas(t, 2, 1, 100, "")
 	a, b := r[0], r[1]
 	a.add(0, 0, 250)
-	a.holds(250)
-	a.durable(2)
+	a.awaitEvents(250)
+	a.awaitDurable(2)
 	a.serveController()
 	a.place([]string{a.id}, 0, all)
-	a.servedBy(a.id, b.id) // the controller gives the second copy back
-	b.holds(250)
+	a.awaitServedBy(a.id, b.id) // the controller restores the second replica
+	b.awaitEvents(250)
 
-	sealed := b.srv.set.get(a.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0].Name)
+	sealed := b.srv.segments.Get(a.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0].Name)
 	serving := func() bool {
-		return slices.Contains(a.srv.View().State().Segment(sealed.tableID, sealed.name).Serving, b.id)
+		return slices.Contains(a.srv.View().State().Segment(sealed.TableID, sealed.Name).Serving, b.id)
 	}
-	sealed.behind.Store(true)
+	sealed.Behind.Store(true)
 	eventually(t, "the copy serves no more", func() bool { return !serving() })
-	sealed.behind.Store(false)
+	sealed.Behind.Store(false)
 	eventually(t, "the copy serves again", serving)
 }
 
-// A server that begins counts as starting until it has what it served before.
+// A server is registered as starting until it serves its previous segments.
 func TestStartingEndsWhenAllIsServed(t *testing.T) {
 	testutil.VirtualTime(t, testStartingEndsWhenAllIsServed)
 }
@@ -67,36 +66,35 @@ func TestStartingEndsWhenAllIsServed(t *testing.T) {
 func testStartingEndsWhenAllIsServed(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 250)
-	c.holds(250)
-	c.durable(2)
+	c.awaitEvents(250)
+	c.awaitDurable(2)
 	starting := func() bool { return c.ctl.State().Instance(c.id).Starting }
 	eventually(t, "the first start is over", func() bool { return !starting() })
 	c.srv.Close()
-	mustRemove(t, c.srv.segmentDir())
+	mustRemove(t, c.srv.env.SegmentDir())
 	release := c.deep.slow.hold(t)
 	c.start()
 	eventually(t, "the server is starting", starting)
-	time.Sleep(200 * time.Millisecond) // it has what consumes by now
+	time.Sleep(200 * time.Millisecond) // the consuming segment is ready by now
 	if !starting() {
 		t.Error("the start is over although segments are missing")
 	}
 	release()
 	eventually(t, "the start is over", func() bool { return !starting() })
-	c.holds(250)
+	c.awaitEvents(250)
 }
 
-// The columns that queries used are read before a copy serves: damage in one shows
-// without a query.
+// Warm-up reads the hot columns, so it detects corruption without a query.
 func TestLoadedCopiesAreWarmed(t *testing.T) { testutil.VirtualTime(t, testLoadedCopiesAreWarmed) }
 
 func testLoadedCopiesAreWarmed(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 150)
-	c.durable(1)
-	c.holds(150) // reads column n
+	c.awaitDurable(1)
+	c.awaitEvents(150) // reads column n
 	c.srv.Close()
 	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
-	path := c.srv.path(seg.TableId, seg.Name)
+	path := c.srv.env.SegmentPath(seg.TableId, seg.Name)
 	def := c.srv.View().State().TableByName("events").Def
 	damageColumn(t, path, def.Schema.Fields[def.Schema.Index("n")].ID)
 	c.start()
@@ -104,8 +102,8 @@ func testLoadedCopiesAreWarmed(t *testing.T) {
 		_, err := os.Stat(path + ".corrupt")
 		return err == nil
 	})
-	c.holds(150)
-	c.servedBy(c.id)
+	c.awaitEvents(150)
+	c.awaitServedBy(c.id)
 }
 
 // damageColumn changes a byte of a column in a segment file.
@@ -130,8 +128,7 @@ func damageColumn(t *testing.T, path string, id uint32) {
 	}
 }
 
-// A server that ends leaves its partitions to the other replicas before it stops
-// reading, and takes them up again when it is back.
+// A draining server hands its partitions over, and serves them again after a restart.
 func TestDrainHandsPartitionsOver(t *testing.T) {
 	testutil.VirtualTime(t, testDrainHandsPartitionsOver)
 }
@@ -140,25 +137,25 @@ func testDrainHandsPartitionsOver(t *testing.T) {
 	r := newReplicas(t, 2, 1, 1000, "")
 	a, b := r[0], r[1]
 	a.add(0, 0, 50)
-	b.holds(50)
-	a.servedBy(a.id, b.id)
+	b.awaitEvents(50)
+	a.awaitServedBy(a.id, b.id)
 	b.srv.Drain(t.Context())
-	a.servedBy(a.id)
+	a.awaitServedBy(a.id)
 	a.add(0, 50, 50)
-	a.holds(100)
+	a.awaitEvents(100)
 	b.restart()
-	a.servedBy(a.id, b.id)
-	b.holds(100)
+	a.awaitServedBy(a.id, b.id)
+	b.awaitEvents(100)
 }
 
-// A server that ends brings what nobody else has into the deep store first.
+// A draining server uploads its sole copies.
 func TestDrainUploadsLastCopies(t *testing.T) { testutil.VirtualTime(t, testDrainUploadsLastCopies) }
 
 func testDrainUploadsLastCopies(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	release := c.deep.slow.hold(t)
 	c.add(0, 0, 150)
-	c.holds(150)
+	c.awaitEvents(150)
 	eventually(t, "a committed segment", func() bool { return len(c.segments(pb.SegmentStatus_SEGMENT_COMMITTED)) == 1 })
 	go func() {
 		time.Sleep(50 * time.Millisecond)
@@ -170,20 +167,20 @@ func testDrainUploadsLastCopies(t *testing.T) {
 	}
 }
 
-// A server that is new to a table hears from the others which columns are used.
+// A server that is new to a table fetches its hot columns from a peer.
 func TestNewServerLearnsColumns(t *testing.T) { testutil.VirtualTime(t, testNewServerLearnsColumns) }
 
 func testNewServerLearnsColumns(t *testing.T) {
 	r := newReplicas(t, 2, 1, 100, "")
 	a, b := r[0], r[1]
 	a.add(0, 0, 150)
-	alike(t, r)
-	a.holds(150) // reads column n
+	awaitSameFiles(t, r)
+	a.awaitEvents(150) // reads column n
 	b.srv.Close()
 	mustRemove(t, b.data)
 	b.start()
 	table := a.srv.View().State().TableByName("events").Def.ID
 	eventually(t, "the columns are known", func() bool {
-		return slices.Equal(b.srv.hot.of(table), a.srv.hot.of(table))
+		return slices.Equal(b.srv.sealed.Hot.Of(table), a.srv.sealed.Hot.Of(table))
 	})
 }

@@ -10,9 +10,10 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/server/servertest"
+	"github.com/alluviumdb/alluvium/server/streams"
 )
 
-// deafStream opens readers that hear nothing, as often as deaf says.
+// deafStream opens a number of readers that never receive anything.
 type deafStream struct {
 	*servertest.Stream
 	deaf *atomic.Int32
@@ -34,14 +35,14 @@ func (deafReader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 func (deafReader) Heard() time.Time { return time.Time{} }
 func (deafReader) Close() error     { return nil }
 
-// A consumer that hears nothing gets another stream; if that does not help, it is
-// reported, until it reads.
+// A stalled consumer reconnects. If that does not help, it is reported as stuck until it makes
+// progress.
 func TestStuckConsumer(t *testing.T) { testutil.VirtualTime(t, testStuckConsumer) }
 
 func testStuckConsumer(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 10)
-	c.holds(10)
+	c.awaitEvents(10)
 	c.srv.Close()
 	deaf := &atomic.Int32{}
 	deaf.Store(2)
@@ -50,8 +51,8 @@ func testStuckConsumer(t *testing.T) {
 	c.add(0, 10, 10)
 	c.start()
 	eventually(t, "the consumer is reported", func() bool {
-		for _, x := range c.srv.tables.allConsumers() {
-			if x.describe().State == consumerStuck {
+		for _, x := range c.srv.consumers.All() {
+			if x.Describe().State == streams.ConsumerStuck {
 				return true
 			}
 		}
@@ -60,9 +61,9 @@ func testStuckConsumer(t *testing.T) {
 	if n := deaf.Load(); n != 0 {
 		t.Errorf("the stream was not opened anew: %d", n)
 	}
-	c.srv.tables.runtimes()[0].reopen() // as another server would
-	c.holds(20)
-	eventually(t, "the consumer is well", func() bool { return c.srv.tables.allConsumers()[0].describe().State == consumerConsuming })
+	c.srv.consumers.ReopenStream(c.ctl.State().TableByName("events").Id) // as another server would
+	c.awaitEvents(20)
+	eventually(t, "the consumer is well", func() bool { return c.srv.consumers.All()[0].Describe().State == streams.ConsumerConsuming })
 }
 
 // panickingStream opens readers that panic.
@@ -82,19 +83,19 @@ func TestConsumerPanic(t *testing.T) { testutil.VirtualTime(t, testConsumerPanic
 func testConsumerPanic(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 10)
-	c.holds(10)
+	c.awaitEvents(10)
 	c.open = func() ingest.Source { return panickingStream{c.stream} }
 	c.restart()
 	eventually(t, "the panic is reported", func() bool {
-		consumers := c.srv.tables.allConsumers()
+		consumers := c.srv.consumers.All()
 		if len(consumers) == 0 {
 			return false
 		}
-		report := consumers[0].describe()
-		return report.State == consumerStuck && strings.Contains(report.Error, "internal error")
+		report := consumers[0].Describe()
+		return report.State == streams.ConsumerStuck && strings.Contains(report.Error, "internal error")
 	})
 	c.add(0, 10, 10)
 	c.open = nil
 	c.restart()
-	c.holds(20)
+	c.awaitEvents(20)
 }

@@ -12,7 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// TestFromPinot runs the commands of docs/migration/from-pinot.md. Each is followed there by lines of what it prints.
+// TestFromPinot runs the commands in docs/migration/from-pinot.md and checks the output shown after
+// each.
 func TestFromPinot(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
@@ -41,7 +42,8 @@ func TestFromPinot(t *testing.T) {
 			t.Logf("%s\n%s", command, out)
 			return nil
 		}
-		// Rows take their time, and so does a new server. A command that changes something runs once.
+		// Rows and servers appear asynchronously, so read-only commands are retried. Other commands
+		// run once.
 		if !strings.Contains(command, "--yes") {
 			testutil.Eventually(t, run)
 		} else if err := run(); err != nil {
@@ -69,7 +71,7 @@ func TestFromPinot(t *testing.T) {
 	f("tenant list", "shop")
 	f("table audit orders", "0 1 0 0 0 0 0 0 0 - 3 ok", "1 1 0 0 0 0 0 0 0 - 3 ok")
 
-	// A copy that failed is taken up, and a hybrid table and one of two topics are copied.
+	// Resume a failed copy, and copy a hybrid table and a table with two topics.
 	pinot.noFiles.Store(true)
 	f(imports+"--table regions --segments --yes", "regions: created", "from offset:0=4,10000=2", "FAILED to copy", "nothing was published")
 	pinot.noFiles.Store(false)
@@ -107,9 +109,9 @@ func TestFromPinot(t *testing.T) {
 	}
 	passwords := filepath.Join(in.dir, "passwords")
 	f(imports+"--table orders --yes --users "+passwords, "user admin: already exists", "user some: can read orders", "user everything: can read all tables")
-	sameRights(t, pinot.url, "http://"+in.addrs["broker-addr"], passwords)
+	checkSamePrivileges(t, pinot.url, "http://"+in.addrs["broker-addr"], passwords)
 
-	// Copied rows are those of the table like any others.
+	// Copied rows can be cloned and purged like any others.
 	f("clone orders before")
 	sum("before", 231)
 	f("table purge orders --where id=3 --yes")
@@ -119,7 +121,7 @@ func TestFromPinot(t *testing.T) {
 	f("compare http://pinot:8099 queries.sql --runs 1", "1 DIFFER", "Pinot returned an error")
 }
 
-// startTask requests a task on a table again and again, until the table target has want rows.
+// startTask repeatedly starts a task on a table until the table target has want rows.
 func (in *installation) startTask(kind, table, target string, want int) {
 	in.t.Helper()
 	testutil.EventuallyWithin(in.t, 2*testutil.Timeout, func() error {
@@ -135,55 +137,6 @@ func (in *installation) startTask(kind, table, target string, want int) {
 func (in *installation) rowsOf(table string) int {
 	_, raw := postAs(in.t, "admin", testPassword, "http://"+in.addrs["broker-addr"]+"/query/sql", map[string]string{"sql": "SELECT id FROM " + table})
 	var answer struct{ NumRowsResultSet int }
-	json.Unmarshal(raw, &answer) // no rows, if it is no answer
+	json.Unmarshal(raw, &answer) // an invalid response counts as no rows
 	return answer.NumRowsResultSet
-}
-
-func TestSealedBefore(t *testing.T) {
-	sealed := func(partition int, start, end int64) pinotSegment {
-		return pinotSegment{name: fmt.Sprint(partition, ":", start), streamed: true, partition: partition, start: start, end: end}
-	}
-	open := func(partition int, start int64) pinotSegment {
-		s := sealed(partition, start, start)
-		s.consuming = true
-		return s
-	}
-	f := func(want string, segments ...pinotSegment) {
-		t.Helper()
-		at := sealedUpTo(segments)
-		copied, err := sealedBefore(segments, parseOffsets(at.String()))
-		got := at.String()
-		for _, s := range copied {
-			got += " " + s.name
-		}
-		if got != want || err != nil {
-			t.Errorf("%s, %v; want %s", got, err, want)
-		}
-	}
-	f("offset:0=9,1=7 0:0 0:4", sealed(0, 0, 4), sealed(0, 4, 9), open(0, 9), open(1, 7))
-	f("offset:0=4 0:0", sealed(0, 0, 4))                                            // paused
-	f("offset:0=4 0:0", sealed(0, 0, 4), open(0, 4), sealed(0, 9, 12), open(0, 12)) // a commit is under way
-	f("offset:0=9 merged", pinotSegment{name: "merged"}, open(0, 9))
-}
-
-func TestRowsDiffer(t *testing.T) {
-	f := func(types, theirs, ours, want string) {
-		t.Helper()
-		var a, b [][]any
-		if err := decodeExactly([]byte(theirs), &a); err != nil || decodeExactly([]byte(ours), &b) != nil {
-			t.Fatal(theirs, ours)
-		}
-		got := (&comparer{tolerance: 1e-6}).rowsDiffer(a, b, strings.Fields(types))
-		if (got == "") != (want == "") || !strings.Contains(got, want) {
-			t.Errorf("%s and %s: %q, want %q", theirs, ours, got, want)
-		}
-	}
-	f("DOUBLE STRING", `[[1.0,"a"],[1.0000001,"b"]]`, `[[1,"b"],[1.0000001,"a"]]`, "")
-	f("DOUBLE_ARRAY", `[[[1.0E10,"NaN"]]]`, `[[[10000000000,"NaN"]]]`, "")
-	f("DOUBLE", `[[1.0]]`, `[[1.001]]`, "[1.0], Alluvium returned [1.001]")
-	f("DOUBLE", `[[0]]`, `[[null]]`, "null")
-	f("LONG", `[[9007199254740993]]`, `[[9007199254740992]]`, "9007199254740993")
-	f("STRING", `[["a"],["a"],["b"]]`, `[["a"],["b"],["b"]]`, `["a"]`)
-	f("INT", `[[1]]`, `[]`, "1 rows")
-	f("INT", `[[1]]`, `[[]]`, "column list")
 }

@@ -24,16 +24,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// pinotAnswers were recorded of Apache Pinot 1.5.1. The test does that when ALLUVIUM_TEST_PINOT has the URLs of the
-// controller and the broker, with a comma between them, of an empty Pinot of one server that takes Groovy
-// (controller.disable.ingestion.groovy=false) and whose controller and broker have ZkBasicAuthAccessControlFactory,
-// and ALLUVIUM_TEST_KAFKA the address of an empty Kafka.
-const pinotAnswers = "testdata/pinot.json"
+// pinotRecording holds responses recorded from Apache Pinot 1.5.1. To record them again, set:
+//
+//   - ALLUVIUM_TEST_PINOT to the comma-separated controller and broker URLs of an empty Pinot
+//     cluster with one server. It must allow Groovy (controller.disable.ingestion.groovy=false),
+//     and its controller and broker must use ZkBasicAuthAccessControlFactory.
+//   - ALLUVIUM_TEST_KAFKA to the address of an empty Kafka cluster.
+const pinotRecording = "testdata/pinot.json"
 
-// pinotLogin is that of Pinot's first user. Each has its name as password.
+// pinotLogin authenticates Pinot's initial user. Every user's password equals the user name.
 const pinotLogin = "Basic YWRtaW46YWRtaW4="
 
-// pinotUsers are those of the broker, with their rights.
+// pinotUsers are the users of Pinot's broker, with their privileges.
 var pinotUsers = map[string]string{
 	"everything": `"role":"USER"`,
 	"some":       `"role":"USER","tables":["orders","stock"]`,
@@ -42,13 +44,14 @@ var pinotUsers = map[string]string{
 	"keeper":     `"role":"ADMIN","tables":["archive"]`,
 }
 
-type pinotAnswer struct {
+type pinotResponse struct {
 	Status int             `json:"status"`
 	JSON   json.RawMessage `json:"json,omitempty"`
 	File   []byte          `json:"file,omitempty"`
 }
 
-// testPinot gives the answers of Pinot's controller and broker, beside a Kafka with the records that Pinot read.
+// testPinot replays the responses of Pinot's controller and broker, and provides a Kafka cluster
+// with the records that Pinot consumed.
 type testPinot struct {
 	t       *testing.T
 	url     string
@@ -56,9 +59,9 @@ type testPinot struct {
 	brokers string
 	noFiles atomic.Bool // segments cannot be downloaded
 
-	controller, broker string // of the Pinot that is recorded, "" for none
+	controller, broker string // URLs of the real Pinot when recording, else ""
 	mu                 sync.Mutex
-	answers            map[string]pinotAnswer // by path, or by query
+	responses          map[string]pinotResponse // by path, or by query
 }
 
 func (p *testPinot) must(err error) {
@@ -69,22 +72,22 @@ func (p *testPinot) must(err error) {
 }
 
 func startPinot(t *testing.T) *testPinot {
-	p := &testPinot{t: t, answers: map[string]pinotAnswer{}, brokers: os.Getenv("ALLUVIUM_TEST_KAFKA")}
+	p := &testPinot{t: t, responses: map[string]pinotResponse{}, brokers: os.Getenv("ALLUVIUM_TEST_KAFKA")}
 	if p.controller, p.broker, _ = strings.Cut(os.Getenv("ALLUVIUM_TEST_PINOT"), ","); p.controller == "" {
 		kafka, err := kfake.NewCluster(kfake.NumBrokers(1))
 		p.must(err)
 		t.Cleanup(kafka.Close)
 		p.brokers = kafka.ListenAddrs()[0]
-		raw, err := os.ReadFile(pinotAnswers)
+		raw, err := os.ReadFile(pinotRecording)
 		p.must(err)
-		p.must(json.Unmarshal(bytes.ReplaceAll(raw, []byte("kafka:9092"), []byte(p.brokers)), &p.answers))
+		p.must(json.Unmarshal(bytes.ReplaceAll(raw, []byte("kafka:9092"), []byte(p.brokers)), &p.responses))
 	}
 	p.fillTopics()
 	if p.controller != "" {
-		p.makeTables()
+		p.createTables()
 		t.Cleanup(p.save)
 	}
-	// The stream forgets the first 6 of each partition's 11 orders.
+	// Simulate retention: delete the first 6 of each partition's 11 orders.
 	var forgotten kadm.Offsets
 	forgotten.AddOffset("orders", 0, 6, -1)
 	forgotten.AddOffset("orders", 1, 6, -1)
@@ -114,12 +117,13 @@ func (p *testPinot) fillTopics() {
 	p.produce("visits", 0, 1, 2, 3, 4, 5)
 }
 
-// event returns a record of the day of its id. Some lack the country.
+// event returns a record whose timestamp is id days after a fixed time. Some records have no
+// country.
 func event(id int) []byte { return eventAt(id, 1_700_000_000_000+id*dayMillis) }
 
 const dayMillis = 86_400_000
 
-// dayOf returns when the day of an event begins.
+// dayOf returns the start of an event's day in Unix milliseconds.
 func dayOf(id int) int { return (1_700_000_000_000/dayMillis + id) * dayMillis }
 
 func eventAt(id, ts int) []byte {
@@ -150,21 +154,21 @@ func (p *testPinot) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.controller != "" {
-		p.answers[key.SQL] = p.call(r.Method, r.URL.RequestURI(), r.Header, body)
+		p.responses[key.SQL] = p.call(r.Method, r.URL.RequestURI(), r.Header, body)
 	}
-	a, ok := p.answers[key.SQL]
+	a, ok := p.responses[key.SQL]
 	if !ok {
 		p.t.Errorf("no answer of Pinot to %s is recorded", key.SQL)
 	}
 	if !ok || a.File != nil && p.noFiles.Load() {
-		a = pinotAnswer{Status: http.StatusInternalServerError}
+		a = pinotResponse{Status: http.StatusInternalServerError}
 	}
 	w.WriteHeader(a.Status)
 	w.Write(append(a.JSON[:len(a.JSON):len(a.JSON)], a.File...))
 }
 
-// call asks the real Pinot.
-func (p *testPinot) call(method, path string, header http.Header, body []byte) (a pinotAnswer) {
+// call sends a request to the real Pinot.
+func (p *testPinot) call(method, path string, header http.Header, body []byte) (a pinotResponse) {
 	base := p.controller
 	if path == "/query/sql" {
 		base = p.broker
@@ -173,7 +177,7 @@ func (p *testPinot) call(method, path string, header http.Header, body []byte) (
 	req.Header = http.Header{"Content-Type": header["Content-Type"], "Accept": header["Accept"], "Authorization": {cmp.Or(header.Get("Authorization"), pinotLogin)}}
 	res, err := http.DefaultClient.Do(req)
 	if err != nil {
-		return pinotAnswer{Status: http.StatusBadGateway, File: []byte(err.Error())}
+		return pinotResponse{Status: http.StatusBadGateway, File: []byte(err.Error())}
 	}
 	defer res.Body.Close()
 	a.Status = res.StatusCode
@@ -185,16 +189,16 @@ func (p *testPinot) call(method, path string, header http.Header, body []byte) (
 
 func (p *testPinot) save() {
 	out := []byte("{")
-	for _, key := range slices.Sorted(maps.Keys(p.answers)) {
-		line, err := json.Marshal(map[string]pinotAnswer{key: p.answers[key]})
+	for _, key := range slices.Sorted(maps.Keys(p.responses)) {
+		line, err := json.Marshal(map[string]pinotResponse{key: p.responses[key]})
 		p.must(err)
 		out = fmt.Appendf(out, "\n%s,", line[1:len(line)-1])
 	}
 	out = append(bytes.TrimSuffix(out, []byte(",")), "\n}\n"...)
-	p.must(os.WriteFile(pinotAnswers, bytes.ReplaceAll(out, []byte(p.brokers), []byte("kafka:9092")), 0o644))
+	p.must(os.WriteFile(pinotRecording, bytes.ReplaceAll(out, []byte(p.brokers), []byte("kafka:9092")), 0o644))
 }
 
-// until repeats a request to the real Pinot until its answer has a text.
+// until repeats a request to the real Pinot until the response contains want.
 func (p *testPinot) until(want, method, path, kind, body string) {
 	p.t.Helper()
 	for end := time.Now().Add(3 * time.Minute); ; time.Sleep(time.Second) {
@@ -208,8 +212,8 @@ func (p *testPinot) until(want, method, path, kind, body string) {
 	}
 }
 
-// makeTables gives the real Pinot its tables, and waits until it has read all.
-func (p *testPinot) makeTables() {
+// createTables creates the tables in the real Pinot and waits until it has ingested all records.
+func (p *testPinot) createTables() {
 	const jsonType = "application/json"
 	var all struct{ Instances []string }
 	p.must(json.Unmarshal(p.call("GET", "/instances", nil, nil).JSON, &all))
@@ -263,7 +267,8 @@ func (p *testPinot) makeTables() {
 	push("visits", event(0), event(1), event(2))
 	push("archive", event(7), event(8), event(9))
 
-	// As a minion leaves a table when it has moved two days, and has pushed the third but not yet told so.
+	// Simulate a minion that has moved two days, and has pushed the third without advancing the
+	// watermark yet.
 	table("moved", "DefaultTenant", cents, 2, "visits")
 	table("moved", "DefaultTenant", cents, 0)
 	push("moved", eventAt(1, dayOf(1)), eventAt(2, dayOf(2)))

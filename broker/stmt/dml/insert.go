@@ -173,9 +173,7 @@ func (ins *insertPlan) prepareQuery(ctx context.Context, env *stmt.Env, p *stmt.
 	}
 	types := slices.Clone(p.DeclaredTypes)
 	ins.typeTargets(own, cols, &types)
-	parsed := *p.Parsed
-	parsed.Node = &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: own}}
-	q, err := env.Plan(ctx, &parsed, types, env.Settings.Parsed().KeepSubqueries)
+	q, err := planSource(ctx, env, p, own, types, nil)
 	if err != nil {
 		return 0, err
 	}
@@ -187,8 +185,7 @@ func (ins *insertPlan) prepareQuery(ctx context.Context, env *stmt.Env, p *stmt.
 			return 0, err
 		}
 	}
-	ins.query = &stmt.Prepared{Parsed: &parsed, Query: q, Columns: q.Columns, ParamTypes: q.ParamTypes, DeclaredTypes: types, CatalogVersion: p.CatalogVersion}
-	p.ParamTypes = q.ParamTypes
+	ins.query, p.ParamTypes = q, q.ParamTypes
 	return len(q.Columns), nil
 }
 

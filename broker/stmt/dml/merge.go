@@ -90,32 +90,15 @@ func PrepareMerge(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.Me
 	sel.FromClause = []*pg.Node{{Node: &pg.Node_JoinExpr{JoinExpr: &pg.JoinExpr{
 		Jointype: pg.JoinType_JOIN_LEFT, Larg: n.SourceRelation, Rarg: &pg.Node{Node: &pg.Node_RangeVar{RangeVar: n.Relation}}, Quals: n.JoinCondition,
 	}}}}
-	parsed := *p.Parsed
-	parsed.Node = &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: sel}}
-	q, err := env.Plan(ctx, &parsed, types, env.Settings.Parsed().KeepSubqueries)
-	if err != nil {
+	var targets []*insertPlan
+	for _, c := range m.clauses {
+		targets = append(targets, c.rows)
+	}
+	if m.query, err = planSource(ctx, env, p, sel, types, nil, targets...); err != nil {
 		return err
 	}
-	for _, c := range m.clauses {
-		for i, from := range c.rows.sources() {
-			if from >= 0 {
-				if err := constraint.CheckAssignable(&t.Schema.Fields[i], q.Columns[from].Type, -1); err != nil {
-					return err
-				}
-			}
-		}
-	}
-	m.query = &stmt.Prepared{Parsed: &parsed, Query: q, Columns: q.Columns, ParamTypes: q.ParamTypes, DeclaredTypes: types, CatalogVersion: p.CatalogVersion}
-	p.ParamTypes, p.Statement = q.ParamTypes, m
+	p.ParamTypes, p.Statement = m.query.ParamTypes, m
 	return nil
-}
-
-// sources returns ins.from, or nil if ins is nil.
-func (ins *insertPlan) sources() []int {
-	if ins == nil {
-		return nil
-	}
-	return ins.from
 }
 
 // ofSource qualifies ambiguous column names in WHEN NOT MATCHED with the source, because there is
@@ -183,21 +166,19 @@ func caseWhen(cond, then *pg.Node) *pg.Node {
 // for it.
 func (m *mergePlan) clause(ctx context.Context, env *stmt.Env, p *stmt.Prepared, name string, c *pg.MergeWhenClause, types *[]schema.Type) ([]*pg.Node, error) {
 	x, sel := &updatePlan{verb: "UPDATE", table: m.table}, &pg.SelectStmt{}
+	var op schema.Op
 	switch c.CommandType {
 	case pg.CmdType_CMD_NOTHING:
 		m.clauses = append(m.clauses, mergeClause{})
 		return nil, nil
 	case pg.CmdType_CMD_DELETE:
-		if x.verb = "DELETE"; isVersioned(m.table) { // write a tombstone
-			var set []*pg.Node
-			if m.table.Temporal() == nil {
-				deleted, err := tombstoneColumn(m.table)
-				if err != nil {
-					return nil, err
-				}
-				set = []*pg.Node{{Node: &pg.Node_ResTarget{ResTarget: &pg.ResTarget{Name: m.table.Schema.Fields[deleted].Name, Val: sql.True(), Location: -1}}}}
-			}
-			if err := x.assign(p, name, sel, set); err != nil {
+		mark, err := strategyOf(m.table).tombstone()
+		if err != nil {
+			return nil, err
+		}
+		if x.verb = "DELETE"; mark != nil {
+			op = mark.op
+			if err := x.assign(p, name, sel, mark.set); err != nil {
 				return nil, err
 			}
 			break
@@ -208,10 +189,8 @@ func (m *mergePlan) clause(ctx context.Context, env *stmt.Env, p *stmt.Prepared,
 		m.clauses = append(m.clauses, mergeClause{old: true})
 		return nil, nil
 	case pg.CmdType_CMD_UPDATE:
-		if isVersioned(m.table) {
-			if _, err := versionAssignments(p.Parsed, m.table, c.TargetList); err != nil {
-				return nil, err
-			}
+		if _, err := strategyOf(m.table).assignments(p.Parsed, c.TargetList); err != nil {
+			return nil, err
 		}
 		if err := x.assign(p, name, sel, c.TargetList); err != nil {
 			return nil, err
@@ -247,20 +226,9 @@ func (m *mergePlan) clause(ctx context.Context, env *stmt.Env, p *stmt.Prepared,
 			}
 		}
 	}
-	var cols []int
-	for i, from := range x.rows.from {
-		if from >= 0 {
-			cols = append(cols, i)
-			x.rows.from[i] += first
-		}
-	}
-	x.rows.typeTargets(sel, cols, types)
-	does := mergeClause{old: c.CommandType != pg.CmdType_CMD_INSERT, rows: x.rows}
-	if c.CommandType == pg.CmdType_CMD_DELETE {
-		if m.table.Temporal() != nil {
-			does.op = schema.OpDelete
-		}
-	} else {
+	x.rows.placeOutputs(sel, first, types)
+	does := mergeClause{old: c.CommandType != pg.CmdType_CMD_INSERT, rows: x.rows, op: op}
+	if c.CommandType != pg.CmdType_CMD_DELETE {
 		var err error
 		if x.rows.rules, err = constraint.RulesOf(ctx, env, m.table); err != nil {
 			return nil, err

@@ -62,10 +62,7 @@ func (m *mergePlan) onceVersioned(env *stmt.Env, r *stmt.Execution, params []col
 	r.Tag = "MERGE " + strconv.FormatInt(n, 10)
 	var changes []txn.Change
 	for _, k := range []*tableWriter{deleted, put} {
-		if err := k.stage(); err != nil {
-			return err
-		}
-		if err := k.awaitStaged(); err != nil {
+		if err := k.flush(); err != nil {
 			return err
 		}
 		changes = append(changes, k.takeChanges()...)

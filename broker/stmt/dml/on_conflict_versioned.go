@@ -193,7 +193,7 @@ func prepareVersionedConflict(ctx context.Context, env *stmt.Env, p *stmt.Prepar
 	if _, err := ResolveTarget(ctx, env, p, to, access.Update, c.TargetList); err != nil {
 		return nil, err
 	}
-	values, err := versionAssignments(p.Parsed, t, c.TargetList)
+	values, err := strategyOf(t).assignments(p.Parsed, c.TargetList)
 	if err != nil {
 		return nil, err
 	}

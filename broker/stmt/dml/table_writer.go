@@ -221,6 +221,14 @@ func (k *tableWriter) stage() error {
 	return nil
 }
 
+// flush stages all remaining rows and waits for them.
+func (k *tableWriter) flush() error {
+	if err := k.stage(); err != nil {
+		return err
+	}
+	return k.awaitStaged()
+}
+
 // awaitStaged waits for the block in flight.
 func (k *tableWriter) awaitStaged() error {
 	if k.inFlight == nil {
@@ -254,10 +262,7 @@ func (k *tableWriter) finish() error {
 			return k.env.Txn.Writer.Insert(k.ctx, k.table, k.rows)
 		}
 	}
-	if err := k.stage(); err != nil {
-		return err
-	}
-	if err := k.awaitStaged(); err != nil {
+	if err := k.flush(); err != nil {
 		return err
 	}
 	return k.env.Txn.Apply(k.ctx, k.takeChanges()...)
@@ -334,10 +339,7 @@ func (k *tableWriter) close() {
 
 // replace applies the deletes and the new rows atomically.
 func (k *tableWriter) replace(dead []*pb.DeadRows, known uint64) error {
-	if err := k.stage(); err != nil {
-		return err
-	}
-	if err := k.awaitStaged(); err != nil {
+	if err := k.flush(); err != nil {
 		return err
 	}
 	return k.env.Txn.Apply(k.ctx, append([]txn.Change{{Table: k.table.ID, Dead: dead, CatalogIndex: known}}, k.takeChanges()...)...)

@@ -20,6 +20,16 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
+// bitmapStrategy marks old rows in delete bitmaps and appends their replacements.
+type bitmapStrategy struct{}
+
+func (bitmapStrategy) prepareUpdate(ctx context.Context, env *stmt.Env, p *stmt.Prepared, u updateClauses) error {
+	return (&updatePlan{verb: u.verb}).prepare(ctx, env, p, u.target, u.sel, u.set, u.returning)
+}
+
+func (bitmapStrategy) assignments(*sql.Statement, []*pg.Node) ([]*pg.Node, error) { return nil, nil }
+func (bitmapStrategy) tombstone() (*tombstone, error)                             { return nil, nil }
+
 // updatePlan is a prepared UPDATE or DELETE of a table with delete bitmaps. A query finds the rows
 // by segment and row number, and computes their replacements. The deletes and the new rows commit
 // atomically.
@@ -42,38 +52,6 @@ type updatePlan struct {
 
 // maxConflictAttempts bounds the attempts of an autocommit statement that loses write conflicts.
 const maxConflictAttempts = 10
-
-// PrepareDelete prepares DELETE.
-func PrepareDelete(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.DeleteStmt) error {
-	x := &updatePlan{verb: "DELETE"}
-	sel := &pg.SelectStmt{WithClause: n.WithClause, WhereClause: n.WhereClause, FromClause: n.UsingClause}
-	t, err := ResolveTarget(ctx, env, p, n.Relation, access.Delete, nil)
-	switch {
-	case err != nil:
-		return err
-	case t.Temporal() != nil:
-		return prepareTemporalUpdate(ctx, env, p, x.verb, t, n.Relation, sel, nil, n.ReturningClause.GetExprs())
-	case isVersioned(t):
-		return prepareUpsertUpdate(ctx, env, p, x.verb, t, n.Relation, sel, nil, n.ReturningClause.GetExprs())
-	}
-	return x.prepare(ctx, env, p, n.Relation, sel, nil, n.ReturningClause.GetExprs())
-}
-
-// PrepareUpdate prepares UPDATE.
-func PrepareUpdate(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.UpdateStmt) error {
-	x := &updatePlan{verb: "UPDATE"}
-	sel := &pg.SelectStmt{WithClause: n.WithClause, WhereClause: n.WhereClause, FromClause: n.FromClause}
-	t, err := ResolveTarget(ctx, env, p, n.Relation, access.Update, n.TargetList)
-	switch {
-	case err != nil:
-		return err
-	case t.Temporal() != nil:
-		return prepareTemporalUpdate(ctx, env, p, x.verb, t, n.Relation, sel, n.TargetList, n.ReturningClause.GetExprs())
-	case isVersioned(t):
-		return prepareUpsertUpdate(ctx, env, p, x.verb, t, n.Relation, sel, n.TargetList, n.ReturningClause.GetExprs())
-	}
-	return x.prepare(ctx, env, p, n.Relation, sel, n.TargetList, n.ReturningClause.GetExprs())
-}
 
 // prepare plans the statement. sel has its WHERE clause and additional tables, and set its
 // assignments.
@@ -117,8 +95,7 @@ func (x *updatePlan) assign(p *stmt.Prepared, name string, sel *pg.SelectStmt, s
 			return err
 		}
 	}
-	x.rows = &insertPlan{table: x.table, from: make([]int, len(x.table.Schema.Fields))}
-	values := make([]*pg.Node, len(x.rows.from))
+	values := make([]*pg.Node, len(x.table.Schema.Fields))
 	for i, c := range cols {
 		x.set = append(x.set, x.table.Schema.Fields[c].Name)
 		v, err := assigned(set[i].GetResTarget().GetVal())
@@ -133,24 +110,17 @@ func (x *updatePlan) assign(p *stmt.Prepared, name string, sel *pg.SelectStmt, s
 			x.set = append(x.set, f.Name)
 		}
 	}
-	for i := range values {
-		if values[i].GetSetToDefault() != nil {
-			x.rows.from[i] = -1
-			continue
-		}
-		if f := &x.table.Schema.Fields[i]; values[i] != nil && f.Identity == "always" {
+	for i, v := range values {
+		switch f := &x.table.Schema.Fields[i]; {
+		case v == nil || v.GetSetToDefault() != nil:
+		case f.Identity == "always":
 			return sqlerr.New(sqlerr.GeneratedAlways, "column %q can only be updated to DEFAULT", f.Name).
 				WithDetail("Column %q is an identity column defined as GENERATED ALWAYS.", f.Name)
-		}
-		if f := &x.table.Schema.Fields[i]; values[i] != nil && ddl.Generated(f) {
+		case ddl.Generated(f):
 			return constraint.GeneratedUpdateError(f)
 		}
-		if values[i] == nil {
-			values[i] = syntax.InternalColumn(name, x.table.Schema.Fields[i].Name)
-		}
-		x.rows.from[i] = len(sel.TargetList)
-		sel.TargetList = append(sel.TargetList, syntax.ResTarget(values[i]))
 	}
+	x.rows = selectRow(x.table, name, sel, values)
 	return nil
 }
 
@@ -173,35 +143,16 @@ func assigned(n *pg.Node) (*pg.Node, error) {
 // plan prepends _segment and _row to the outputs of sel, and plans it.
 func (x *updatePlan) plan(ctx context.Context, env *stmt.Env, p *stmt.Prepared, name string, sel *pg.SelectStmt) error {
 	types := append([]schema.Type(nil), p.DeclaredTypes...)
-	var cols []int
 	if x.rows != nil {
-		for i, from := range x.rows.from {
-			if from >= 0 {
-				cols = append(cols, i)
-				x.rows.from[i] += 2
-			}
-		}
-		x.rows.typeTargets(sel, cols, &types)
+		x.rows.placeOutputs(sel, 2, &types)
 	}
 	x.selectReferencedKeys(env, name, sel)
 	sel.TargetList = append([]*pg.Node{syntax.ResTarget(syntax.InternalColumn(name, "_segment")), syntax.ResTarget(syntax.InternalColumn(name, "_row"))}, sel.TargetList...)
-	parsed := *p.Parsed
-	parsed.Node = &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: sel}}
-	names, keep := env.PlanCatalog(), env.Settings.Parsed().KeepSubqueries
-	if x.extra != nil {
-		names, keep = stmt.WithVirtual(names, x.extra), true
-	}
-	q, err := env.PlanIn(ctx, &parsed, types, keep, names)
+	q, err := planSource(ctx, env, p, sel, types, x.extra, x.rows)
 	if err != nil {
 		return err
 	}
-	for i, c := range cols {
-		if err := constraint.CheckAssignable(&x.table.Schema.Fields[c], q.Columns[i+2].Type, -1); err != nil {
-			return err
-		}
-	}
-	x.query = &stmt.Prepared{Parsed: &parsed, Query: q, Columns: q.Columns, ParamTypes: q.ParamTypes, DeclaredTypes: types, CatalogVersion: p.CatalogVersion}
-	p.ParamTypes = q.ParamTypes
+	x.query, p.ParamTypes = q, q.ParamTypes
 	return nil
 }
 

@@ -8,7 +8,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
 	"github.com/alluviumdb/alluvium/broker/stmt"
-	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -20,51 +19,36 @@ import (
 // DELETE appends tombstones. In a partial upsert table, they contain only the changed columns, so
 // concurrent stream updates to other columns survive.
 
-// isVersioned reports whether SQL modifies a table by appending row versions instead of using
-// delete bitmaps. That is true of temporal tables and of upsert tables with a stream.
-func isVersioned(t *schema.Table) bool { return t.Temporal() != nil || t.Config.Replaces() }
+// upsertStrategy appends rows that supersede those with the same primary key.
+type upsertStrategy struct{ table *schema.Table }
 
-// prepareUpsertUpdate plans a DELETE or UPDATE of an upsert table with a stream; sel and set are as for prepareTemporalUpdate.
-func prepareUpsertUpdate(ctx context.Context, env *stmt.Env, p *stmt.Prepared, verb string, t *schema.Table, r *pg.RangeVar, sel *pg.SelectStmt, set, returning []*pg.Node) error {
-	if err := rejectSnapshotTarget(p.Parsed, r, verb); err != nil {
+func (s upsertStrategy) assignments(parsed *sql.Statement, set []*pg.Node) ([]*pg.Node, error) {
+	return upsertAssignments(parsed, "UPDATE", s.table, set)
+}
+
+func (s upsertStrategy) tombstone() (*tombstone, error) {
+	i, err := tombstoneColumn(s.table)
+	if err != nil {
+		return nil, err
+	}
+	mark := &pg.ResTarget{Name: s.table.Schema.Fields[i].Name, Val: sql.True(), Location: -1}
+	return &tombstone{set: []*pg.Node{{Node: &pg.Node_ResTarget{ResTarget: mark}}}}, nil
+}
+
+func (s upsertStrategy) prepareUpdate(ctx context.Context, env *stmt.Env, p *stmt.Prepared, u updateClauses) error {
+	t, verb := s.table, u.verb
+	if err := rejectSnapshotTarget(p.Parsed, u.target, verb); err != nil {
 		return err
 	}
-	if t.Config.Upsert.Partial && len(returning) > 0 {
+	if t.Config.Upsert.Partial && len(u.returning) > 0 {
 		return sqlerr.Unsupported(verb + " with RETURNING on a partial upsert table").WithHint("Partial rows are merged after they are written. Use SELECT to read the merged rows.")
 	}
-	values, err := upsertAssignments(p.Parsed, verb, t, set)
+	values, err := upsertAssignments(p.Parsed, verb, t, u.set)
 	if err != nil {
 		return err
 	}
 	x := &versionedUpdate{verb: verb, table: t}
-	sel.FromClause = append(sql.From(r), sel.FromClause...)
-	if err := x.pieces.plan(ctx, env, p, t, syntax.AliasOrName(r), sel, values, p.DeclaredTypes); err != nil {
-		return err
-	}
-	if verb == "UPDATE" {
-		if x.pieces.rows.rules, err = constraint.RulesOf(ctx, env, t); err != nil {
-			return err
-		}
-	}
-	p.ParamTypes, p.Statement = x.pieces.rows.query.ParamTypes, x
-	if len(returning) > 0 {
-		x.returning, err = prepareReturning(ctx, env, p, t, r, returning)
-	}
-	return err
-}
-
-// trackConflicts must be called before a statement reads the rows from which it derives new
-// versions. The commit then fails after a concurrent SQL write: to the table since base if it is
-// temporal, and otherwise to the same keys. The comparison columns resolve conflicts with the
-// stream.
-func (k *tableWriter) trackConflicts(r *stmt.Execution, base uint64) {
-	if k.hasBase, k.base = k.table.Temporal() != nil, base; k.hasBase {
-		return
-	}
-	k.keysUnchecked = true
-	k.keys = constraint.NewKeyCollector(k.table, r.FnCtx.Memory)
-	k.keys.Written = k.env.Txn.Writer.Written(k.table.ID)
-	k.keys.AddKey(schema.Unique{Name: schema.PrimaryKeyName(k.table.Name), Columns: k.table.Schema.PrimaryKey})
+	return x.prepare(ctx, env, p, u, values, u.target)
 }
 
 // upsertAssignments returns, by field, the expressions that a DELETE or UPDATE writes. Nil means

@@ -1,0 +1,80 @@
+package dml
+
+import (
+	"context"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// planSource plans the query that produces the rows of the statement p. extra is an additional
+// relation in scope, or nil. The outputs of the query must be assignable as the targets map them. A
+// target may be nil.
+func planSource(ctx context.Context, env *stmt.Env, p *stmt.Prepared, sel *pg.SelectStmt, types []schema.Type, extra *plan.Virtual, targets ...*insertPlan) (*stmt.Prepared, error) {
+	parsed := *p.Parsed
+	parsed.Node = &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: sel}}
+	names, keep := env.PlanCatalog(), env.Settings.Parsed().KeepSubqueries
+	if extra != nil {
+		names, keep = stmt.WithVirtual(names, extra), true
+	}
+	q, err := env.PlanIn(ctx, &parsed, types, keep, names)
+	if err != nil {
+		return nil, err
+	}
+	for _, target := range targets {
+		for i, from := range target.sources() {
+			if from < 0 {
+				continue
+			}
+			if err := constraint.CheckAssignable(&target.table.Schema.Fields[i], q.Columns[from].Type, -1); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return &stmt.Prepared{Parsed: &parsed, Query: q, Columns: q.Columns, ParamTypes: q.ParamTypes, DeclaredTypes: types, CatalogVersion: p.CatalogVersion}, nil
+}
+
+// selectRow appends an output to sel for each field of t that is not set to DEFAULT: values[i], or
+// the stored value if that is nil. name is the table's alias. The returned plan builds table rows
+// from these outputs.
+func selectRow(t *schema.Table, name string, sel *pg.SelectStmt, values []*pg.Node) *insertPlan {
+	ins := &insertPlan{table: t, from: make([]int, len(values))}
+	for i, v := range values {
+		if v.GetSetToDefault() != nil {
+			ins.from[i] = -1
+			continue
+		}
+		if v == nil {
+			v = syntax.InternalColumn(name, t.Schema.Fields[i].Name)
+		}
+		ins.from[i] = len(sel.TargetList)
+		sel.TargetList = append(sel.TargetList, syntax.ResTarget(v))
+	}
+	return ins
+}
+
+// placeOutputs types the outputs of sel, which must be in field order, and adjusts ins.from for
+// offset columns that will precede them.
+func (ins *insertPlan) placeOutputs(sel *pg.SelectStmt, offset int, types *[]schema.Type) {
+	var cols []int
+	for i, from := range ins.from {
+		if from >= 0 {
+			cols = append(cols, i)
+			ins.from[i] += offset
+		}
+	}
+	ins.typeTargets(sel, cols, types)
+}
+
+// sources returns ins.from, or nil if ins is nil.
+func (ins *insertPlan) sources() []int {
+	if ins == nil {
+		return nil
+	}
+	return ins.from
+}

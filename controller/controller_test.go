@@ -12,7 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-func TestNewRefuses(t *testing.T) {
+func TestNewRejectsInvalidConfig(t *testing.T) {
 	f := func(name, want string, change func(*Config)) {
 		t.Helper()
 		cfg := Config{Demo: true, Secret: "s", AdvertiseHTTP: "127.0.0.1:9000", AdvertiseGRPC: "127.0.0.1:9002", RaftAddr: "127.0.0.1:0"}
@@ -95,7 +95,7 @@ func testCompletion(t *testing.T) {
 	}
 }
 
-// TestRestart opens the same folder again.
+// TestRestart reopens a data directory.
 func TestRestart(t *testing.T) { testutil.VirtualTime(t, testRestart) }
 
 func testRestart(t *testing.T) {
@@ -106,18 +106,18 @@ func testRestart(t *testing.T) {
 	register(t, n, serverInstance("Server_a_1", 1))
 	propose(t, n, tab.Id, 0)
 	seg, id := consuming(n, tab.Id, 0), n.State().ClusterID
-	if err := n.node.Snapshot(); err != nil {
+	if err := n.cluster.Node.Snapshot(); err != nil {
 		t.Fatal(err)
 	}
 	propose(t, n, tab.Id, 1)
 	n.stop()
-	// The password is in the state; the folder is not empty.
+	// No password is needed, because the state already has one.
 	n = one(t, func(c *Config) { c.DataDir, c.Demo = dir, false })
 	eventually(t, "the log is replayed", func() bool { return consuming(n, tab.Id, 1) != nil })
 	if got := consuming(n, tab.Id, 0); got == nil || got.Name != seg.Name || n.State().ClusterID != id {
 		t.Errorf("after the restart: %v, cluster %s, want %s of %s", got, n.State().ClusterID, seg.Name, id)
 	}
-	if _, ok := n.Account("admin"); !ok {
+	if _, ok := n.authz.Account("admin"); !ok {
 		t.Error("the user admin is gone")
 	}
 }

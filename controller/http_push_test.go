@@ -18,6 +18,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/httpapi/loadapi"
+	"github.com/alluviumdb/alluvium/controller/loads"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -27,7 +29,7 @@ func formOf(file string) string {
 
 func asForm(r *http.Request) { r.Header.Set("Content-Type", "multipart/form-data; boundary=x") }
 
-// tarGz packs files, of which the name stands before the content.
+// tarGz packs alternating names and contents.
 func tarGz(files ...string) string {
 	var b bytes.Buffer
 	z := gzip.NewWriter(&b)
@@ -41,12 +43,12 @@ func tarGz(files ...string) string {
 	return b.String()
 }
 
-// pinotSegment is an archive with as much of a segment as a pusher reads.
+// pinotSegment returns a minimal Pinot segment archive.
 func pinotSegment(name, rows string) string {
 	return tarGz(name+"/v3/rows", rows, name+"/v3/metadata.properties", "segment.name = "+name+"\nsegment.table.name = events_REALTIME\n")
 }
 
-// pusher is a loader that builds segments of what pinotSegment makes, and has some at addresses.
+// pusher is a loader that converts pinotSegment archives and serves some by URI.
 type pusher struct {
 	*loader
 	at map[string]string
@@ -55,15 +57,15 @@ type pusher struct {
 func newPusher(t *testing.T) *pusher {
 	p := &pusher{newLoader(t), map[string]string{}}
 	p.serve("ONLINE", "a", "a~2", "a~3", "a~4", "b", "c")
-	p.Controller.cfg.OpenFile = func(_ context.Context, uri string) (io.ReadCloser, error) {
+	p.loads.OpenFile = func(_ context.Context, uri string) (io.ReadCloser, error) {
 		if p.at[uri] == "" {
 			return nil, errors.New("nothing is there")
 		}
 		return io.NopCloser(strings.NewReader(p.at[uri])), nil
 	}
-	p.Controller.cfg.BuildFile = func(ctx context.Context, load *FileLoad) (names, unused []string, err error) {
+	p.loads.BuildFile = func(ctx context.Context, load *loads.FileLoad) (names, unused []string, err error) {
 		archive, _ := os.ReadFile(load.Files[0].Path)
-		text, _ := archived(bytes.NewReader(archive), "rows")
+		text, _ := loads.ExtractFile(bytes.NewReader(archive), "rows")
 		rows, err := strconv.Atoi(string(text))
 		if err != nil {
 			return nil, nil, err
@@ -72,12 +74,12 @@ func newPusher(t *testing.T) *pusher {
 		if err := os.WriteFile(path, file, 0o600); err != nil {
 			return nil, nil, err
 		}
-		return []string{load.Name}, nil, load.Emit(ctx, load.Name, path, crc32.Checksum(file, castagnoli))
+		return []string{load.Name}, nil, load.Emit(ctx, load.Name, path, crc32.Checksum(file, crc32.MakeTable(crc32.Castagnoli)))
 	}
 	return p
 }
 
-// push sends a form with headers, of which the name stands before the value.
+// push sends a form with alternating header names and values.
 func (p *pusher) push(path, file string, status int, want string, headers ...string) {
 	p.t.Helper()
 	got, text := p.call(p.t, "POST", path, formOf(file), asForm, func(r *http.Request) {
@@ -104,7 +106,7 @@ func (p *pusher) has(want string) {
 	}
 }
 
-// TestPushAgain pushes segments of one name: the latest takes the place of the one before, and is known by that name.
+// Pushing a name again replaces the segment, which stays addressable by that name.
 func TestPushAgain(t *testing.T) { testutil.VirtualTime(t, testPushAgain) }
 
 func testPushAgain(t *testing.T) {
@@ -121,7 +123,7 @@ func testPushAgain(t *testing.T) {
 	p.push("/v2/segments", pinotSegment("a", "1"), 200, "segment: a of")
 	p.has("a~3:1")
 	p.push("/v2/segments", pinotSegment("a~3", "5"), 400, "reserved for refreshed segments")
-	p.ask(t, []asked{
+	p.ask(t, []requestCase{
 		{"GET", "/segments/events/lineage", "", 200, `"lineageEntries":{}`},
 		{"GET", "/segments/events/a/metadata", "", 200, `"a~3"`},
 		{"DELETE", "/segments/events/a", "", 200, "a~3 deleted"},
@@ -129,17 +131,17 @@ func testPushAgain(t *testing.T) {
 	p.has("")
 	p.push("/v2/segments", pinotSegment("a", "1"), 200, "segment: a of")
 	p.has("a~4:1")
-	p.ask(t, []asked{{"POST", "/segments/events/delete", `["a"]`, 200, "Deleted 1"}})
+	p.ask(t, []requestCase{{"POST", "/segments/events/delete", `["a"]`, 200, "Deleted 1"}})
 	p.has("")
 }
 
-// TestPushAfterDeath finds the open load of a controller that died while it built.
-func TestPushAfterDeath(t *testing.T) { testutil.VirtualTime(t, testPushAfterDeath) }
+// A push supersedes the open load of a crashed controller.
+func TestPushAfterCrash(t *testing.T) { testutil.VirtualTime(t, testPushAfterCrash) }
 
-func testPushAfterDeath(t *testing.T) {
+func testPushAfterCrash(t *testing.T) {
 	p := newPusher(t)
-	left, err := p.beginLoad(t.Context(), &pb.BeginLoad{TableId: p.State().TableOfType("events", "OFFLINE").Id, Key: "k",
-		Mode: pb.LoadMode_LOAD_REPLACE_SEGMENTS, Files: []uint64{placeOfPush("a"), 1}, Announced: []string{"a"}})
+	left, err := p.loads.Begin(t.Context(), &pb.BeginLoad{TableId: p.State().TableOfType("events", "OFFLINE").Id, Key: "k",
+		Mode: pb.LoadMode_LOAD_REPLACE_SEGMENTS, Files: []uint64{loads.PushLocation("a"), 1}, Announced: []string{"a"}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -150,7 +152,7 @@ func testPushAfterDeath(t *testing.T) {
 	}
 }
 
-// TestPushByAddress goes through the ways in which a segment is named and not sent, within a replacement.
+// TestPushByAddress pushes segments by URI during a replacement.
 func TestPushByAddress(t *testing.T) { testutil.VirtualTime(t, testPushByAddress) }
 
 func testPushByAddress(t *testing.T) {
@@ -168,7 +170,7 @@ func testPushByAddress(t *testing.T) {
 	p.push("/v2/segments", tarGz("a/metadata.properties", ""), 200, "segment: a of", "UPLOAD_TYPE", "METADATA", "DOWNLOAD_URI", "s3://x/a")
 
 	_, body := p.call(t, "POST", "/segments/events/startReplaceSegments?type=OFFLINE", `{"segmentsFrom":["a"],"segmentsTo":["b","c"]}`)
-	var entry replaceEntry
+	var entry loadapi.ReplaceEntry
 	if err := json.Unmarshal([]byte(body), &entry); err != nil {
 		t.Fatal(body)
 	}
@@ -177,17 +179,17 @@ func testPushByAddress(t *testing.T) {
 	p.push("/segments/batchUpload?tableName=events", list("b\ns3://x/b\nc\ns3://x/none\n"), 400, "segment c (1 earlier segments were added)")
 	p.push("/segments/batchUpload?tableName=events", list("b\ns3://x/b\nc\ns3://x/c\n"), 200, "segments: [b, c] of")
 	p.has("a:1")
-	p.ask(t, []asked{{"POST", "/segments/events/endReplaceSegments?type=OFFLINE&segmentLineageEntryId=" + entry.ID, "", 200, "Replaced 1"}})
+	p.ask(t, []requestCase{{"POST", "/segments/events/endReplaceSegments?type=OFFLINE&segmentLineageEntryId=" + entry.ID, "", 200, "Replaced 1"}})
 	p.has("b:2 c:3")
 }
 
 func FuzzArchived(f *testing.F) {
 	f.Add([]byte(pinotSegment("a", "1")))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		meta, err := archived(bytes.NewReader(b), "metadata.properties")
+		meta, err := loads.ExtractFile(bytes.NewReader(b), "metadata.properties")
 		if e := (*api.Error)(nil); err != nil && (!errors.As(err, &e) || e.Code != http.StatusBadRequest) {
 			t.Fatal(err)
 		}
-		property(meta, "segment.name")
+		loads.Property(meta, "segment.name")
 	})
 }

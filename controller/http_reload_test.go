@@ -9,6 +9,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/httpapi/segmentapi"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -34,9 +35,9 @@ func (l *loader) layout() string {
 }
 
 // reloaded asks for the status of a job.
-func (l *loader) reloaded(job string) reloadState {
+func (l *loader) reloaded(job string) segmentapi.ReloadState {
 	l.t.Helper()
-	var s reloadState
+	var s segmentapi.ReloadState
 	l.get(l.t, "/segments/segmentReloadStatus/"+url.PathEscape(job), &s)
 	return s
 }
@@ -59,11 +60,11 @@ func testReload(t *testing.T) {
 	l.stage(load.ID, "two", 2)
 	before := l.layout()
 	l.laidOut(before, "one", "two")
-	l.must("POST", "/segments/events/reload", "", 200, `\"numMessagesSent\":\"0\"`) // staged ones are no part of the table
+	l.must("POST", "/segments/events/reload", "", 200, `\"numMessagesSent\":\"0\"`) // staged segments are not counted
 	l.commit(load.ID, 2, 200, nil)
 	l.must("GET", "/segments/events/needReload", "", 200, `{"needReload":false}`)
 
-	l.must("PUT", "/tables/events", strings.Replace(offlineTable, `{"inv`, `{"bloomFilterColumns":["user"],"inv`, 1), 200, "updated")
+	l.must("PUT", "/tables/events", strings.Replace(testOfflineTable, `{"inv`, `{"bloomFilterColumns":["user"],"inv`, 1), 200, "updated")
 	l.must("GET", "/segments/events_OFFLINE/needReload", "", 200, `{"needReload":true}`)
 	var change struct {
 		Status   string
@@ -106,15 +107,15 @@ func testReload(t *testing.T) {
 		t.Errorf("one segment: %+v", s)
 	}
 
-	l.now.Add(int64(time.Hour / time.Microsecond)) // the server is silent: nobody knows what it has
+	l.now.Add(int64(time.Hour / time.Microsecond)) // the server's lease expires
 	if s := l.reloaded(job); s.Done != 0 || s.SilentServers != 1 {
 		t.Errorf("a silent server: %+v", s)
 	}
 }
 
-func TestReloadRefusals(t *testing.T) { testutil.VirtualTime(t, testReloadRefusals) }
+func TestReloadErrors(t *testing.T) { testutil.VirtualTime(t, testReloadErrors) }
 
-func testReloadRefusals(t *testing.T) {
+func testReloadErrors(t *testing.T) {
 	l := newLoader(t)
 	l.must("POST", "/segments/nope/reload", "", 404, `table \"nope\" does not exist`)
 	l.must("POST", "/segments/events/nope/reload", "", 404, "no segment")
@@ -127,13 +128,4 @@ func testReloadRefusals(t *testing.T) {
 	l.must("GET", "/segments/events/elsewhere", "", 404, "no segment")
 	l.must("GET", "/segments/segmentReloadStatus/servers", "", 404, `table \"segmentReloadStatus\" does not exist`) // a table may have the name
 	l.must("GET", "/openapi.json", "", 200, `"/segments/segmentReloadStatus/{jobId}"`)
-}
-
-func TestReloadJobID(t *testing.T) {
-	for _, j := range []reloadJob{{table: 7, millis: 1, pending: 3}, {table: 1, millis: -5, segment: "a.b.1"}} {
-		got, ok := parseReloadJob(j.String())
-		if !ok || *got != j {
-			t.Errorf("%s became %+v", j.String(), got)
-		}
-	}
 }

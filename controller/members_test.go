@@ -13,11 +13,13 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/members"
+	"github.com/alluviumdb/alluvium/controller/settings"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// guestOf starts a controller with an empty disk that knows the others' addresses.
-func guestOf(t *testing.T, id string, others ...*testNode) *testNode {
+// startCandidate starts an empty controller that knows its peers' addresses.
+func startCandidate(t *testing.T, id string, others ...*testNode) *testNode {
 	t.Helper()
 	cfg := Config{ID: id, Demo: true, Secret: "s3cret", DataDir: t.TempDir(), Lease: time.Second, ElectionTimeout: 300 * time.Millisecond}
 	for _, n := range others {
@@ -26,10 +28,10 @@ func guestOf(t *testing.T, id string, others ...*testNode) *testNode {
 	return start(t, cfg)
 }
 
-// changeTo asks until the controllers are changed, or refused with a text.
+// changeTo requests a membership change and expects success or the given error.
 func changeTo(t *testing.T, n *testNode, add, remove, refusal string) *pb.ControllersResponse {
 	t.Helper()
-	res, err := n.Controllers(t.Context(), &pb.ControllersRequest{Add: add, Remove: remove})
+	res, err := n.members.Controllers(t.Context(), &pb.ControllersRequest{Add: add, Remove: remove})
 	var refused *api.Error
 	switch {
 	case refusal == "" && err != nil:
@@ -43,12 +45,12 @@ func changeTo(t *testing.T, n *testNode, add, remove, refusal string) *pb.Contro
 func waits(t *testing.T, n *testNode, id string) {
 	t.Helper()
 	eventually(t, id+" waits to be added", func() bool {
-		res, err := n.Controllers(t.Context(), &pb.ControllersRequest{})
+		res, err := n.members.Controllers(t.Context(), &pb.ControllersRequest{})
 		if err != nil {
 			return false
 		}
 		for _, m := range res.Controllers {
-			if m.Id == id && m.State == memberWaiting {
+			if m.Id == id && m.State == members.StateWaiting {
 				return true
 			}
 		}
@@ -56,8 +58,8 @@ func waits(t *testing.T, n *testNode, id string) {
 	})
 }
 
-// TestChangeVoters grows a lone controller to three, replaces the leader, and asks
-// for what cannot be.
+// TestChangeVoters grows a cluster from one voter to three, replaces the leader, and tries invalid
+// changes.
 func TestChangeVoters(t *testing.T) { testutil.VirtualTime(t, testChangeVoters) }
 
 func testChangeVoters(t *testing.T) {
@@ -69,7 +71,7 @@ func testChangeVoters(t *testing.T) {
 	changeTo(t, a, "", "a", "the only voter")
 	nodes := []*testNode{a}
 	for _, id := range []string{"b", "c", "d"} {
-		n := guestOf(t, id, a)
+		n := startCandidate(t, id, a)
 		waits(t, a, id)
 		if _, ready := n.Health(); ready {
 			t.Errorf("%s is ready without a cluster", id)
@@ -79,7 +81,7 @@ func testChangeVoters(t *testing.T) {
 	if res := changeTo(t, a, "b", "", ""); len(res.Warnings) != 1 || !strings.Contains(res.Warnings[0], "to get an odd number") {
 		t.Errorf("two voters: %v", res.Warnings)
 	}
-	if res := changeTo(t, nodes[1], "c", "", ""); len(res.Warnings) != 0 { // asked of a follower
+	if res := changeTo(t, nodes[1], "c", "", ""); len(res.Warnings) != 0 { // sent to a follower
 		t.Errorf("three voters: %v", res.Warnings)
 	}
 	ready(t, nodes[:3]...)
@@ -93,7 +95,7 @@ func testChangeVoters(t *testing.T) {
 		h, ready := old.Health()
 		return !ready && strings.Contains(h["raft"], "was removed from the cluster")
 	})
-	// The answer may have been lost: the same again is no fault.
+	// A retry after a lost response succeeds.
 	changeTo(t, nodes[2], "d", old.id, "")
 	if res := changeTo(t, nodes[2], "", old.id, ""); !strings.Contains(res.Status, "controller "+old.id+" is not a member") {
 		t.Errorf("removing it again: %s", res.Status)
@@ -101,7 +103,7 @@ func testChangeVoters(t *testing.T) {
 	changeTo(t, nodes[2], "e", "nobody", "controller e because it has not asked to join")
 	rest := 0
 	for _, m := range changeTo(t, nodes[3], "", "", "").Controllers {
-		if m.State == memberLeader || m.State == memberVoter {
+		if m.State == members.StateLeader || m.State == members.StateVoter {
 			rest++
 		}
 	}
@@ -110,16 +112,16 @@ func testChangeVoters(t *testing.T) {
 	}
 }
 
-// TestRemovalsAtOnce removes two of four voters at the same time while a third is
-// down. Each may go, but not both: the last one could not decide anything alone.
-func TestRemovalsAtOnce(t *testing.T) { testutil.VirtualTime(t, testRemovalsAtOnce) }
+// Two of four voters are removed concurrently while a third is down. Only one removal may succeed,
+// or the quorum would be lost.
+func TestConcurrentRemovals(t *testing.T) { testutil.VirtualTime(t, testConcurrentRemovals) }
 
-func testRemovalsAtOnce(t *testing.T) {
+func testConcurrentRemovals(t *testing.T) {
 	nodes := several(t, 4, func(c *Config) { c.Lease = 2 * time.Second })
 	l := leader(t, nodes)
 	down := follower(t, nodes)
 	down.stop()
-	eventually(t, "the leader misses the one that is down", func() bool { return l.leases.silent(down.id) > l.cfg.Lease })
+	eventually(t, "the leader misses the one that is down", func() bool { return l.liveness.Leases.SinceHeartbeat(down.id) > l.cfg.Lease })
 	ctx, cancel := context.WithTimeout(t.Context(), testutil.Timeout/4)
 	defer cancel()
 	var gone atomic.Int32
@@ -129,7 +131,7 @@ func testRemovalsAtOnce(t *testing.T) {
 			continue
 		}
 		all.Go(func() {
-			if _, err := l.Controllers(ctx, &pb.ControllersRequest{Remove: n.id}); err == nil {
+			if _, err := l.members.Controllers(ctx, &pb.ControllersRequest{Remove: n.id}); err == nil {
 				gone.Add(1)
 			}
 		})
@@ -143,8 +145,7 @@ func testRemovalsAtOnce(t *testing.T) {
 	}
 }
 
-// TestEmptyDiskOfVoter starts a voter again whose disk is gone: the others fill it,
-// and its vote counts after that.
+// A voter that restarts with an empty disk replicates the log and then votes again.
 func TestEmptyDiskOfVoter(t *testing.T) { testutil.VirtualTime(t, testEmptyDiskOfVoter) }
 
 func testEmptyDiskOfVoter(t *testing.T) {
@@ -164,7 +165,7 @@ func testEmptyDiskOfVoter(t *testing.T) {
 	if again.State().TableByName("events") == nil {
 		t.Error("the state was not filled in")
 	}
-	eventually(t, "it votes again", func() bool { return len(leader(t, nodes).node.Voters()) == 3 })
+	eventually(t, "it votes again", func() bool { return len(leader(t, nodes).cluster.Node.Voters()) == 3 })
 	leader(t, nodes).stop()
 	nodes = append(nodes, again)
 	eventually(t, "a change without the old leader", func() bool {
@@ -173,15 +174,16 @@ func testEmptyDiskOfVoter(t *testing.T) {
 }
 
 func (n *testNode) putSettingFor(t *testing.T) error {
-	_, err := n.propose(t.Context(), &pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: settingGrace, Value: "1m"}}})
+	_, err := n.cluster.Propose(t.Context(), &pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: settings.ReassignGrace, Value: "1m"}}})
 	return err
 }
 
-// TestOthersAreRefused starts what must not take part: a controller of another
-// cluster, and a copy of a data folder beside its original.
-func TestOthersAreRefused(t *testing.T) { testutil.VirtualTime(t, testOthersAreRefused) }
+// A controller of another cluster, and one with a copied data directory, are rejected.
+func TestForeignControllersAreRejected(t *testing.T) {
+	testutil.VirtualTime(t, testForeignControllersAreRejected)
+}
 
-func testOthersAreRefused(t *testing.T) {
+func testForeignControllersAreRejected(t *testing.T) {
 	nodes := three(t, func(c *Config) { c.DataDir, c.Lease = t.TempDir(), time.Second })
 	f := func(want string, n *testNode) {
 		t.Helper()
@@ -191,26 +193,25 @@ func testOthersAreRefused(t *testing.T) {
 		})
 	}
 	original := follower(t, nodes)
-	eventually(t, "the folder knows its cluster", func() bool { return original.node.Remember() == nil && original.node.Cluster() != "" })
+	eventually(t, "the folder knows its cluster", func() bool { return original.cluster.Node.Remember() == nil && original.cluster.Node.Cluster() != "" })
 	twin := original.cfg
 	twin.DataDir, twin.RaftListener, twin.GRPCListener = copyTree(t, original.cfg.DataDir), nil, nil
 	twin.Others = []string{leader(t, nodes).grpcL.Addr().String()}
 	f("a copy of its data directory", start(t, twin))
 
 	stranger := one(t, func(c *Config) { c.ID, c.Secret, c.DataDir = "x", "s3cret", t.TempDir() })
-	eventually(t, "the folder knows its cluster", func() bool { return stranger.node.Remember() == nil })
+	eventually(t, "the folder knows its cluster", func() bool { return stranger.cluster.Node.Remember() == nil })
 	stranger.stop()
 	cfg := stranger.cfg
 	cfg.ID, cfg.RaftListener, cfg.GRPCListener = "x", nil, nil
 	cfg.Others, cfg.Peers = twin.Others, map[string]string{"x": "127.0.0.1:1", "y": "127.0.0.1:2"}
-	alone := start(t, cfg) // it goes on with its own cluster, and takes nothing of the other
+	alone := start(t, cfg) // it stays in its own cluster
 	ready(t, alone)
 	if alone.State().ClusterID == nodes[0].State().ClusterID {
 		t.Error("a controller changed its cluster")
 	}
 }
 
-// copyTree copies a data folder.
 func copyTree(t *testing.T, from string) string {
 	t.Helper()
 	to := t.TempDir()

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/httpapi/taskapi"
 	"github.com/alluviumdb/alluvium/controller/tasks"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
@@ -24,7 +25,7 @@ type apiDocument struct {
 	Components struct{ Schemas map[string]map[string]any }
 }
 
-// check says where a value does not have a schema, "" if it does.
+// check describes where a value violates a schema, or returns "".
 func (d *apiDocument) check(at string, schema map[string]any, v any) string {
 	if ref, ok := schema["$ref"].(string); ok {
 		return d.check(at, d.Components.Schemas[strings.TrimPrefix(ref, "#/components/schemas/")], v)
@@ -77,15 +78,14 @@ func (d *apiDocument) checkObject(at string, schema, v map[string]any) string {
 	return ""
 }
 
-// wantParameters are operations that answer nothing without parameters, or do something.
+// wantParameters lists the GET operations that need parameters or have side effects.
 var wantParameters = []string{"/sql", "/periodictask/run", "/tasks/scheduler/jobDetails",
-	"/tenants/rebalanceStatus/{job}"} // the job is another one
+	"/tenants/rebalanceStatus/{job}"} // needs another kind of job
 
-// Every operation says what it answers, and what can be asked without changing
-// anything answers so.
-func TestAnswersHaveTheirSchemas(t *testing.T) { testutil.VirtualTime(t, testAnswersHaveTheirSchemas) }
+// Every operation declares a response type, and read-only operations conform to it.
+func TestResponsesMatchOpenAPI(t *testing.T) { testutil.VirtualTime(t, testResponsesMatchOpenAPI) }
 
-func testAnswersHaveTheirSchemas(t *testing.T) {
+func testResponsesMatchOpenAPI(t *testing.T) {
 	n := one(t, nil)
 	tab := n.createTable(t)
 	register(t, n, serverInstance("Server_1", 1))
@@ -106,15 +106,15 @@ func testAnswersHaveTheirSchemas(t *testing.T) {
 	}
 	task, err := tasks.Job("MergeRollupTask", tab, "", tasks.Plan{Units: []tasks.Unit{{Table: tab.Id, Replaces: []string{"x"}}}})
 	if err == nil {
-		task, err = n.beginJob(t.Context(), task)
+		task, err = n.jobs.Begin(t.Context(), task)
 	}
 	if err == nil {
-		_, err = n.propose(t.Context(), &pb.Command{Body: &pb.Command_MarkTask{MarkTask: &pb.TaskMark{TableId: tab.Id, Type: task.Kind, Value: `{"a":1}`}}})
+		_, err = n.cluster.Propose(t.Context(), &pb.Command{Body: &pb.Command_MarkTask{MarkTask: &pb.TaskMark{TableId: tab.Id, Type: task.Kind, Value: `{"a":1}`}}})
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	values := strings.NewReplacer("{taskType}", task.Kind, "{taskName}", pinotTaskName(task), "{job}", task.Id, "{table}", "events", "{schema}", "events", "{segment}", seg.Name, "{instance}", "Server_1",
+	values := strings.NewReplacer("{taskType}", task.Kind, "{taskName}", taskapi.PinotTaskName(task), "{job}", task.Id, "{table}", "events", "{schema}", "events", "{segment}", seg.Name, "{instance}", "Server_1",
 		"{tenant}", "DefaultTenant", "{user}", "bob", "{version}", "1", "{logger}", "root")
 	asked := 0
 	for path, methods := range doc.Paths {
@@ -134,7 +134,7 @@ func testAnswersHaveTheirSchemas(t *testing.T) {
 			}
 			status, body := n.call(t, "GET", at, "", login)
 			if status == http.StatusServiceUnavailable {
-				continue // what the leader has not found out yet
+				continue // the leader has no data yet
 			}
 			if status != 200 {
 				t.Errorf("GET %s: %d %s", at, status, body)

@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/tables"
 )
 
 // Register implements api.Controller.
@@ -18,46 +19,14 @@ func (c *Controller) Register(ctx context.Context, r *pb.RegisterRequest) (*pb.R
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, err
 	}
-	if err := c.checkEncrypts(r.GetInstance()); err != nil {
+	if err := c.encryption.CheckInstance(r.GetInstance()); err != nil {
 		return nil, err
 	}
-	res, err := c.propose(ctx, &pb.Command{Body: &pb.Command_PutInstance{PutInstance: &pb.PutInstance{Instance: r.GetInstance()}}})
+	res, err := c.cluster.Propose(ctx, &pb.Command{Body: &pb.Command_PutInstance{PutInstance: &pb.PutInstance{Instance: r.GetInstance()}}})
 	if err != nil {
 		return nil, err
 	}
 	return &pb.RegisterResponse{ClusterId: c.State().ClusterID, LeaseMillis: c.cfg.Lease.Milliseconds(), Index: res.Index}, nil
-}
-
-// Heartbeat implements api.Controller. Only the leader keeps it; others pass it
-// on.
-func (c *Controller) Heartbeat(ctx context.Context, r *pb.HeartbeatRequest) (*pb.HeartbeatResponse, error) {
-	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
-		return nil, err
-	}
-	if c.node == nil || !c.node.IsLeader() {
-		leader, err := c.leaderClient()
-		if err != nil {
-			return nil, api.Errorf(http.StatusServiceUnavailable, "%v", err)
-		}
-		res, err := leader.Heartbeat(forwarded(ctx), r)
-		return res, api.FromStatus(err)
-	}
-	if err := c.folders.claim(r, c.cfg.Now()); err != nil {
-		return nil, err
-	}
-	if err := c.forgetDropped(ctx, r); err != nil {
-		return nil, err
-	}
-	return c.heartbeatHere(r), nil
-}
-
-func (c *Controller) heartbeatHere(r *pb.HeartbeatRequest) *pb.HeartbeatResponse {
-	known := c.State().Instance(r.InstanceId) != nil
-	res := &pb.HeartbeatResponse{LeaseMillis: c.cfg.Lease.Milliseconds(), UnknownInstance: !known, Brokers: c.brokersFor(r.InstanceId)}
-	if known {
-		res.Heard = c.leases.heard(r)
-	}
-	return res
 }
 
 // Watch implements api.Controller. The messages in the events are shared with
@@ -66,11 +35,11 @@ func (c *Controller) Watch(ctx context.Context, r *pb.WatchRequest, f func(*pb.W
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return err
 	}
-	if c.node == nil {
+	if c.cluster.Node == nil {
 		return api.ErrUnavailable
 	}
 	if r.GetFromIndex() == 0 {
-		if err := c.current(ctx); err != nil {
+		if err := c.liveness.AwaitCurrent(ctx); err != nil {
 			return err
 		}
 	}
@@ -87,14 +56,14 @@ func (c *Controller) Watch(ctx context.Context, r *pb.WatchRequest, f func(*pb.W
 	if r.GetBroker() != nil {
 		of.Broker = state.NewFollowing(r.GetBroker(), r.GetTables())
 	}
-	return c.node.Watch(ctx, r.GetFromIndex(), of, f)
+	return c.cluster.Node.Watch(ctx, r.GetFromIndex(), of, f)
 }
 
-// withoutSecrets returns an event whose tables have none. It does not change ev.
+// withoutSecrets returns ev with table secrets removed. It does not modify ev.
 func withoutSecrets(ev *pb.WatchEvent) *pb.WatchEvent {
 	out := ev
 	for i, change := range ev.Changes {
-		shown := shownChange(change)
+		shown := tables.RedactChange(change)
 		if shown == change {
 			continue
 		}
@@ -111,31 +80,15 @@ func withoutSecrets(ev *pb.WatchEvent) *pb.WatchEvent {
 	return out
 }
 
-// shownChange returns a change without secrets, itself when it has none. Of old
-// definitions watchers need to know only that they exist.
-func shownChange(change *pb.Change) *pb.Change {
-	if v := change.GetTableVersion(); v != nil {
-		return &pb.Change{Deleted: change.Deleted, Entity: &pb.Change_TableVersion{TableVersion: &pb.TableVersion{
-			TableId: v.TableId, Version: v.Version, SchemaVersion: v.SchemaVersion, TimeMicros: v.TimeMicros, User: v.User, Change: v.Change,
-		}}}
-	}
-	tab := change.GetTable()
-	shown := api.WithoutSecrets(tab)
-	if shown == tab {
-		return change
-	}
-	return &pb.Change{Deleted: change.Deleted, Entity: &pb.Change_Table{Table: shown}}
-}
-
 // ProposePartitions implements api.Controller.
 func (c *Controller) ProposePartitions(ctx context.Context, r *pb.ProposePartitionsRequest) (*pb.ApplyResponse, error) {
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, err
 	}
-	if err := c.pauseIfRepartitioned(ctx, r); err != nil {
+	if err := c.offsets.PauseIfRepartitioned(ctx, r); err != nil {
 		return nil, err
 	}
-	return c.propose(ctx, &pb.Command{
+	return c.cluster.Propose(ctx, &pb.Command{
 		TimeMicros: r.TimeMicros,
 		Body:       &pb.Command_ProposePartitions{ProposePartitions: &pb.ProposePartitions{Request: r}},
 	})
@@ -154,8 +107,8 @@ func (c *Controller) EndSegment(ctx context.Context, r *pb.EndSegmentRequest) (*
 	return out, nil
 }
 
-// PublishSegment implements api.Controller. A file that differs from the
-// committed one is refused with ErrConflict and noted in the segment.
+// PublishSegment implements api.Controller. A file that differs from the committed one is recorded
+// as a conflict and rejected with api.ErrConflict.
 func (c *Controller) PublishSegment(ctx context.Context, r *pb.PublishSegmentRequest) (*pb.SegmentResponse, error) {
 	out := &pb.SegmentResponse{}
 	err := c.complete(ctx, r.GetProtocolVersion(), &pb.Command{
@@ -190,15 +143,15 @@ func (c *Controller) StopPartition(ctx context.Context, r *pb.StopPartitionReque
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, err
 	}
-	return c.propose(ctx, &pb.Command{Body: &pb.Command_StopPartition{StopPartition: r}})
+	return c.cluster.Propose(ctx, &pb.Command{Body: &pb.Command_StopPartition{StopPartition: r}})
 }
 
 // Propose implements api.Controller.
 func (c *Controller) Propose(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
-	res, err := c.propose(ctx, cmd)
+	res, err := c.cluster.Propose(ctx, cmd)
 	if err == nil && len(cmd.GetUpdateLocks().GetSession().GetWanted()) > 0 {
 		// The broker waits for this index, and watchers are not woken for entries without changes.
-		c.node.Expect(res.Index)
+		c.cluster.Node.Expect(res.Index)
 	}
 	return res, err
 }
@@ -208,24 +161,95 @@ func (c *Controller) ServeSegments(ctx context.Context, r *pb.ServeSegmentsReque
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, err
 	}
-	return c.propose(ctx, &pb.Command{Body: &pb.Command_ServeSegments{ServeSegments: &pb.ServeSegments{
+	return c.cluster.Propose(ctx, &pb.Command{Body: &pb.Command_ServeSegments{ServeSegments: &pb.ServeSegments{
 		InstanceId: r.InstanceId, On: r.On, Off: r.Off,
 	}}})
 }
 
-// complete proposes a step of a segment's completion and decodes its answer.
+// complete proposes a segment completion command and decodes its result into out.
 func (c *Controller) complete(ctx context.Context, version uint32, cmd *pb.Command, out proto.Message) error {
 	if err := api.CheckVersion(version); err != nil {
 		return err
 	}
-	res, err := c.propose(ctx, cmd)
+	res, err := c.cluster.Propose(ctx, cmd)
 	if err != nil {
 		return err
 	}
 	return proto.Unmarshal(res.Result, out)
 }
 
-// PurgeSegments tells that the deep-store copies of deleted segments are gone.
+// PurgeSegments records that the deep store files of deleted segments have been removed.
 func (c *Controller) PurgeSegments(ctx context.Context, r *pb.PurgeSegmentsRequest) (*pb.ApplyResponse, error) {
-	return c.propose(ctx, &pb.Command{Body: &pb.Command_PurgeSegments{PurgeSegments: r}})
+	return c.cluster.Propose(ctx, &pb.Command{Body: &pb.Command_PurgeSegments{PurgeSegments: r}})
+}
+
+var (
+	_ api.Controller = (*Controller)(nil)
+	_ api.Tasks      = (*Controller)(nil)
+)
+
+// State returns the latest local state, which is immutable.
+func (c *Controller) State() *state.State {
+	return c.cluster.State()
+}
+
+// LatestIndex implements api.Controller.
+func (c *Controller) LatestIndex(ctx context.Context) (uint64, error) {
+	return c.cluster.LatestIndex(ctx)
+}
+
+// Status implements api.Controller.
+func (c *Controller) Status(ctx context.Context) (*pb.StatusResponse, error) {
+	return c.liveness.Status(ctx)
+}
+
+// Heartbeat implements api.Controller.
+func (c *Controller) Heartbeat(ctx context.Context, r *pb.HeartbeatRequest) (*pb.HeartbeatResponse, error) {
+	return c.liveness.Heartbeat(ctx, r)
+}
+
+// ReadAudit implements api.Controller.
+func (c *Controller) ReadAudit(ctx context.Context, r *pb.AuditRequest) (*pb.AuditPage, error) {
+	return c.auditLog.ReadAudit(ctx, r)
+}
+
+// ReadCommits implements api.Controller.
+func (c *Controller) ReadCommits(ctx context.Context, r *pb.CommitRecordsRequest) (*pb.CommitRecords, error) {
+	return c.gc.ReadCommits(ctx, r)
+}
+
+// LeaseUnits implements api.Tasks.
+func (c *Controller) LeaseUnits(ctx context.Context, r *pb.LeaseUnitsRequest) (*pb.LeaseUnitsResponse, error) {
+	return c.subtasks.LeaseUnits(ctx, r)
+}
+
+// ReportUnit implements api.Tasks.
+func (c *Controller) ReportUnit(ctx context.Context, r *pb.ReportUnitRequest) (*pb.ReportUnitResponse, error) {
+	return c.subtasks.ReportUnit(ctx, r)
+}
+
+// ReadUsage implements api.Controller.
+func (c *Controller) ReadUsage(ctx context.Context, r *pb.UsageRequest) (*pb.UsageRows, error) {
+	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
+		return nil, err
+	}
+	if err := c.liveness.AwaitCurrent(ctx); err != nil {
+		return nil, err
+	}
+	return &pb.UsageRows{Rows: slices.Collect(c.State().Usage())}, nil
+}
+
+// Define implements api.Controller. It validates a broker's DDL commands and applies them
+// atomically.
+func (c *Controller) Define(ctx context.Context, r *pb.DefineRequest) (*pb.DefineResponse, error) {
+	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
+		return nil, err
+	}
+	if err := c.cluster.CatchUp(ctx); err != nil {
+		return nil, err
+	}
+	if len(r.Commands) == 1 && r.Commands[0].GetBeginJob() != nil {
+		return c.gc.Erase(ctx, r, r.Commands[0].GetBeginJob().GetJob())
+	}
+	return c.tables.ApplyDDL(ctx, r)
 }

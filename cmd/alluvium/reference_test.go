@@ -15,8 +15,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/alluviumdb/alluvium/broker/ddl"
-	"github.com/alluviumdb/alluvium/broker/settings"
-	"github.com/alluviumdb/alluvium/controller"
+	sessionsettings "github.com/alluviumdb/alluvium/broker/settings"
+	"github.com/alluviumdb/alluvium/controller/settings"
 	"github.com/alluviumdb/alluvium/internal/reference"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -50,12 +50,12 @@ func TestReferenceIsComplete(t *testing.T) {
 	}
 	checkDescribed(t, "data-types", types)
 	checkDescribed(t, "table-options", ddl.OptionNames(), "type", "default")
-	checkDescribed(t, "cluster-settings", controller.SettingNames(), "type", "default")
+	checkDescribed(t, "cluster-settings", settings.Names(), "type", "default")
 	checkFunctionsDescribed(t)
 	for _, e := range loadEntries("sql-statements/*") {
 		checkEntry(t, "sql-statements/*", e, "syntax", "example")
 	}
-	for _, s := range settings.Defaults() {
+	for _, s := range sessionsettings.Defaults() {
 		if s.Doc == "" {
 			t.Errorf("the session setting %s has no description: set its doc in broker/settings/definitions.go", s.Name)
 		}

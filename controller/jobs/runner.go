@@ -1,0 +1,138 @@
+// Package jobs runs long-lived jobs, such as rebalances and purges. A job is stored in the cluster
+// state and advanced by a registered step function, so it survives leader changes.
+package jobs
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/controller/state"
+)
+
+// Runner starts, steps and cancels jobs.
+// Set its exported fields before use; options are documented in controller.Config.
+type Runner struct {
+	Cluster *proposer.Proposer
+
+	Log *slog.Logger
+
+	steps registry
+}
+
+// StepFunc advances a running job and returns the progress or outcome to record, or nil if nothing
+// changed. The leader calls it every Period.
+//
+// A step must not block for long, and must derive the job's position from the state alone, because
+// the previous leader may have died during a step. An error is logged and the step retried; a job
+// that cannot succeed returns the status FAILED.
+type StepFunc func(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error)
+
+// registry holds the steps by job kind. Jobs without a step are advanced by their workers.
+type registry struct {
+	mu    sync.Mutex // guards steps
+	steps map[string]StepFunc
+}
+
+func (s *registry) put(kind string, step StepFunc) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.steps == nil {
+		s.steps = map[string]StepFunc{}
+	}
+	s.steps[kind] = step
+}
+
+func (s *registry) get(kind string) StepFunc {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.steps[kind]
+}
+
+// StepAll runs one step of every running job.
+func (r *Runner) StepAll(ctx context.Context) error {
+	st := r.Cluster.State()
+	var errs []error
+	for job := range st.Jobs() {
+		step := r.steps.get(job.Kind)
+		if job.Status != pb.JobStatus_JOB_RUNNING || step == nil {
+			continue
+		}
+		if err := r.Step(ctx, st, job, step); err != nil {
+			errs = append(errs, err)
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// Step runs one step of a job and records the result, unless the job has changed meanwhile.
+func (r *Runner) Step(ctx context.Context, st *state.State, job *pb.Job, step StepFunc) error {
+	next, err := step(ctx, st, job)
+	if err != nil || next == nil {
+		return err
+	}
+	_, err = r.advance(ctx, job, next)
+	if errors.Is(err, api.ErrConflict) {
+		return nil // it was paused or cancelled meanwhile
+	}
+	if err == nil && next.Status != pb.JobStatus_JOB_STATUS_UNSPECIFIED && next.Status != pb.JobStatus_JOB_RUNNING {
+		r.Log.Info("job ended", "job", job.Id, "subject", job.Subject, "status", state.JobStatusName(next.Status), "err", next.Error)
+	}
+	return err
+}
+
+// Begin starts a job. It returns api.ErrConflict if another job holds one of its locks.
+func (r *Runner) Begin(ctx context.Context, job *pb.Job) (*pb.Job, error) {
+	out, err := r.jobCommand(ctx, &pb.Command{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: job}}})
+	if err == nil {
+		r.Log.Info("job started", "job", out.Id, "subject", out.Subject, "owner", out.Owner)
+	}
+	return out, err
+}
+
+// advance records progress, provided that the job's version is unchanged.
+func (r *Runner) advance(ctx context.Context, job *pb.Job, next *pb.AdvanceJob) (*pb.Job, error) {
+	next.Id, next.ExpectedVersion = job.Id, job.Version
+	return r.jobCommand(ctx, &pb.Command{Body: &pb.Command_AdvanceJob{AdvanceJob: next}})
+}
+
+// SetStatus pauses, resumes or cancels a job.
+func (r *Runner) SetStatus(ctx context.Context, id string, to pb.JobStatus, reason string) (*pb.Job, error) {
+	return r.jobCommand(ctx, &pb.Command{Body: &pb.Command_SteerJob{SteerJob: &pb.SteerJob{Id: id, Status: to, Reason: reason}}})
+}
+
+func (r *Runner) jobCommand(ctx context.Context, cmd *pb.Command) (*pb.Job, error) {
+	cmd.Key = proposer.NewKey()
+	res, err := r.Cluster.Propose(ctx, cmd)
+	if err != nil {
+		return nil, err
+	}
+	job := &pb.Job{}
+	return job, proto.Unmarshal(res.Result, job)
+}
+
+// Period is the interval between two steps of a job.
+const Period = time.Second
+
+// Register sets the step that advances jobs of a kind.
+func (r *Runner) Register(kind string, step StepFunc) { r.steps.put(kind, step) }
+
+// SetStatusAll pauses, resumes or cancels the open jobs in a list.
+func (r *Runner) SetStatusAll(ctx context.Context, jobs []*pb.Job, to pb.JobStatus, reason string) error {
+	for _, job := range jobs {
+		if !state.JobOpen(job) || job.Status == to {
+			continue
+		}
+		if _, err := r.SetStatus(ctx, job.Id, to, reason); err != nil && !errors.Is(err, api.ErrConflict) { // it ended meanwhile
+			return err
+		}
+	}
+	return nil
+}

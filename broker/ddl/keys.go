@@ -12,10 +12,11 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// Keys returns by what no two rows of the table may be alike.
+// Keys returns the table's enforced primary and unique keys.
 func (t *Table) Keys() []schema.Unique { return t.Schema.KeysOf(t.Schema.Name, t.UniqueKey()) }
 
-// keyFields resolves the columns of a key: those that are named, or the one that it stands behind.
+// keyFields resolves the columns of a key: names for a table constraint, or f for a column
+// constraint.
 func (t *Table) keyFields(names []*pg.Node, f *schema.Field, what string, loc int) ([]string, error) {
 	var out []string
 	if f != nil {
@@ -54,8 +55,8 @@ func (t *Table) primaryKey(c *pg.Constraint, f *schema.Field) error {
 	}
 	for _, name := range names {
 		f := &t.Schema.Fields[t.Schema.Index(name)]
-		if t.old && !f.NotNull { // an old column stays as it is: whoever writes to the key checks it
-			t.proveNotNull(f)
+		if t.exists && !f.NotNull { // existing columns stay nullable; writers check the key for NULLs
+			t.requireNotNull(f)
 		} else {
 			f.NotNull = true
 		}
@@ -65,7 +66,7 @@ func (t *Table) primaryKey(c *pg.Constraint, f *schema.Field) error {
 	return nil
 }
 
-func (t *Table) proveNotNull(f *schema.Field) {
+func (t *Table) requireNotNull(f *schema.Field) {
 	t.Prove = append(t.Prove, Proof{NotNull: f.Name, Err: sqlerr.New(sqlerr.NotNullViolation,
 		"column %q of relation %q contains null values", f.Name, t.Schema.Name)})
 }
@@ -89,33 +90,32 @@ func (t *Table) unique(c *pg.Constraint, f *schema.Field) error {
 func (t *Table) addUnique(u schema.Unique) error {
 	if u.Name == "" {
 		u.Name = t.freeName(strings.Join(u.Columns, "_") + "_key")
-	} else if t.constrained(u.Name) {
+	} else if t.hasConstraint(u.Name) {
 		return sqlerr.New(sqlerr.DuplicateTable, "relation %q already exists", u.Name)
 	}
 	t.Schema.Uniques = append(t.Schema.Uniques[:len(t.Schema.Uniques):len(t.Schema.Uniques)], u)
 	return nil
 }
 
-// freeName makes up a name of a constraint as PostgreSQL does.
+// freeName generates an unused constraint name as PostgreSQL does.
 func (t *Table) freeName(about string) string {
 	_, base := schema.SplitSchema(t.Schema.Name)
 	base += "_" + about
 	name := base
-	for i := 1; t.constrained(name); i++ {
+	for i := 1; t.hasConstraint(name); i++ {
 		name = base + strconv.Itoa(i)
 	}
 	return name
 }
 
-// constrained tells whether the table has a constraint of that name.
-func (t *Table) constrained(name string) bool {
+func (t *Table) hasConstraint(name string) bool {
 	return slices.ContainsFunc(t.Schema.Checks, func(k schema.Check) bool { return k.Name == name }) ||
 		slices.ContainsFunc(t.Keys(), func(u schema.Unique) bool { return u.Name == name }) ||
 		slices.ContainsFunc(t.Schema.UniqueIndexes, func(x schema.UniqueIndex) bool { return x.Name == name }) ||
 		slices.ContainsFunc(t.Schema.ForeignKeys, func(f schema.ForeignKey) bool { return f.Name == name })
 }
 
-// dropConstraint takes a constraint away; ok is false if there is none of that name.
+// dropConstraint drops a constraint and reports whether it existed.
 func (t *Table) dropConstraint(name string) (ok bool) {
 	s := t.Schema
 	n := len(s.Checks) + len(s.Uniques) + len(s.ForeignKeys)
@@ -133,9 +133,9 @@ func (t *Table) dropConstraint(name string) (ok bool) {
 	return false
 }
 
-// RenameConstraint gives a constraint another name; ok is false if there is none of the old one.
+// RenameConstraint renames a constraint and reports whether it existed.
 func (t *Table) RenameConstraint(old, now string) (ok bool, err error) {
-	if t.constrained(now) {
+	if t.hasConstraint(now) {
 		return false, sqlerr.New(sqlerr.DuplicateObject, "constraint %q for relation %q already exists", now, t.Schema.Name)
 	}
 	t.Schema.Checks, t.Schema.Uniques, t.Schema.ForeignKeys = slices.Clone(t.Schema.Checks), slices.Clone(t.Schema.Uniques), slices.Clone(t.Schema.ForeignKeys)
@@ -163,8 +163,8 @@ func (t *Table) RenameConstraint(old, now string) (ok bool, err error) {
 	return ok, nil
 }
 
-// forgetKeys takes the keys away that a column was a part of.
-func (t *Table) forgetKeys(column string) {
+// dropKeysOn drops the keys that include a column.
+func (t *Table) dropKeysOn(column string) {
 	s := t.Schema
 	if slices.Contains(s.PrimaryKey, column) {
 		s.PrimaryKey = nil
@@ -175,8 +175,7 @@ func (t *Table) forgetKeys(column string) {
 	s.ForeignKeys = slices.DeleteFunc(slices.Clone(s.ForeignKeys), func(f schema.ForeignKey) bool { return slices.Contains(f.Columns, column) })
 }
 
-// keyed tells whether a column is a part of a key.
-func (t *Table) keyed(column string) bool {
+func (t *Table) isKeyColumn(column string) bool {
 	return slices.ContainsFunc(t.Keys(), func(u schema.Unique) bool { return slices.Contains(u.Columns, column) }) ||
 		slices.ContainsFunc(t.Schema.UniqueIndexes, func(x schema.UniqueIndex) bool { return plan.ReferencesColumn(column, x.Expressions()...) }) ||
 		slices.ContainsFunc(t.Schema.ForeignKeys, func(f schema.ForeignKey) bool { return slices.Contains(f.Columns, column) })
@@ -192,10 +191,9 @@ func (t *Table) Foreign(name string) *schema.ForeignKey {
 	return nil
 }
 
-// Reference is a new foreign key. Which columns it refers to is settled by whoever knows the other
-// table.
+// Reference is a new foreign key. The caller resolves the referenced table and columns.
 type Reference struct {
-	Name string // of the constraint
+	Name string // constraint name
 	To   *pg.RangeVar
 }
 
@@ -220,7 +218,7 @@ func (t *Table) foreign(c *pg.Constraint, f *schema.Field) error {
 	}
 	if k.Name == "" {
 		k.Name = t.freeName(strings.Join(names, "_") + "_fkey")
-	} else if t.constrained(k.Name) {
+	} else if t.hasConstraint(k.Name) {
 		return sqlerr.New(sqlerr.DuplicateObject, "constraint %q for relation %q already exists", k.Name, t.Schema.Name).At(loc)
 	}
 	t.Schema.ForeignKeys = append(t.Schema.ForeignKeys[:len(t.Schema.ForeignKeys):len(t.Schema.ForeignKeys)], k)

@@ -10,13 +10,12 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// state finds what is true at any time. Events are read from the newest on; a cover per key
-// says for which times something newer is known. An event that meets none of it is shown as
-// it is, others with the parts that are left.
+// state resolves all keys over all valid time. It scans newest first and tracks, per key, the spans
+// that newer events cover. The uncovered parts of each event are visible.
 //
-// In FORWARD tables an event decides about the moment at which it begins, until another one
-// for the same moment: whole has the Puts among those that do, and closed the Closes.
-func (r *resolver) state() (*answer, error) {
+// In a FORWARD table, an event is superseded only by a newer one with the same start time. The
+// result lists the effective Puts in whole and the effective Closes in closed.
+func (r *resolver) state() (*result, error) {
 	if err := r.reserve(int64(r.keys)*coverBytes + r.mostReordered()*orderBytes); err != nil {
 		return nil, err
 	}
@@ -28,33 +27,33 @@ func (r *resolver) state() (*answer, error) {
 			return nil, err
 		}
 		w.from, w.to, w.ops, w.docs, w.byKey = nil, nil, nil, nil, nil
-		if err := r.reserve(int64(len(w.known)) * cutBytes); err != nil {
+		if err := r.reserve(int64(len(w.known)) * fragmentBytes); err != nil {
 			return nil, err
 		}
 	}
-	return found(walks), nil
+	return resultOf(walks), nil
 }
 
 const coverBytes = 40
 
-func byDoc(a, b cut) int {
+func byDoc(a, b fragment) int {
 	return cmp.Or(cmp.Compare(a.doc, b.doc), cmp.Compare(a.from, b.from), cmp.Compare(a.since, b.since))
 }
 
-// walk goes through the events of a source from the newest on, and notes what is true.
+// walk scans one source newest first and accumulates its result.
 type walk struct {
 	s             *source
 	whole, closed column.Bitmap
-	// cuts are new, known were there before and are in order.
-	cuts, known   []cut
+	// cuts holds new, unsorted fragments. known holds earlier, sorted ones.
+	cuts, known   []fragment
 	parts         []Span
 	from, to, ops []int64
 	docs          []uint32
 	byKey         [][]uint32 // documents by ranges of keys
 }
 
-// open begins with what was found before, nil for nothing.
-func (w *walk) open(s *source, known *shown) {
+// open initializes the walk from an optional base result.
+func (w *walk) open(s *source, known *sourceResult) {
 	w.s, w.whole = s, column.NewBitmap(int(s.docs))
 	if s.to == nil {
 		w.closed = column.NewBitmap(int(s.docs))
@@ -75,9 +74,9 @@ func putBits(dst column.Bitmap, b *roaring.Bitmap) {
 	copy(dst, all)
 }
 
-// found returns what was noted.
-func found(walks []walk) *answer {
-	a := &answer{of: make([]shown, len(walks))}
+// resultOf collects the output of the walks.
+func resultOf(walks []walk) *result {
+	a := &result{of: make([]sourceResult, len(walks))}
 	for i := range walks {
 		w := &walks[i]
 		a.of[i].whole, a.of[i].closed, a.of[i].cuts = bitmapOf(w.whole), bitmapOf(w.closed), merge(w.known, w.cuts)
@@ -85,13 +84,13 @@ func found(walks []walk) *answer {
 	return a
 }
 
-// merge returns all cuts in order; known are.
-func merge(known, cuts []cut) []cut {
+// merge sorts cuts and merges them with the sorted known.
+func merge(known, cuts []fragment) []fragment {
 	slices.SortFunc(cuts, byDoc)
 	if len(known) == 0 {
 		return cuts
 	}
-	out := make([]cut, 0, len(known)+len(cuts))
+	out := make([]fragment, 0, len(known)+len(cuts))
 	for _, c := range cuts {
 		n, _ := slices.BinarySearchFunc(known, c, byDoc)
 		out, known = append(append(out, known[:n]...), c), known[n:]
@@ -99,21 +98,21 @@ func merge(known, cuts []cut) []cut {
 	return append(out, known...)
 }
 
-// The documents that are looked at together, and the keys whose covers the caches of a core hold.
+// The batch size, the number of covers that fit in a core's cache, and the maximum partition count.
 const (
 	walkRows = 16 * segment.BlockRows
 	nearKeys = 4096
 	maxParts = 64
 )
 
-// run looks at some documents at a time, key range by key range: of a million rows in the order in
-// which they came each would wait for the memory of another key.
+// run scans the source in batches. Each batch is partitioned by key range, because visiting rows in
+// arrival order would miss the cache on every cover.
 func (w *walk) run(covers []cover) error {
 	n := int(w.s.docs)
-	if w.s.reordered() { // the newest rows lie anywhere
+	if w.s.reordered() { // documents are not in sequence order
 		order, _, err := w.s.newestFirst()
 		if err == nil {
-			err = w.look(covers, 0, order)
+			err = w.scanBatch(covers, 0, order)
 		}
 		return err
 	}
@@ -123,7 +122,7 @@ func (w *walk) run(covers []cover) error {
 		for d := end - 1; d >= first; d-- {
 			w.docs = append(w.docs, uint32(d))
 		}
-		if err := w.look(covers, first, w.docs); err != nil {
+		if err := w.scanBatch(covers, first, w.docs); err != nil {
 			return err
 		}
 		end = first
@@ -131,8 +130,8 @@ func (w *walk) run(covers []cover) error {
 	return nil
 }
 
-// look goes through documents, which are all from first on up to some other one, in their order.
-func (w *walk) look(covers []cover, first int, docs []uint32) error {
+// scanBatch processes docs, a newest-first permutation of [first, first+len(docs)).
+func (w *walk) scanBatch(covers []cover, first int, docs []uint32) error {
 	if err := w.read(uint32(first), len(docs)); err != nil {
 		return err
 	}
@@ -159,19 +158,19 @@ func (w *walk) look(covers []cover, first int, docs []uint32) error {
 	return nil
 }
 
-// order puts the cuts of n documents, of which each has its own together, before those of the
-// documents behind them.
+// order sorts the fragments of the current batch by document and prepends them to known. Each
+// document's fragments must be adjacent.
 func (w *walk) order(first, n int) {
 	if len(w.cuts) == 0 {
 		return
 	}
-	at := make([]uint32, n) // by document: one more than the place of its first
+	at := make([]uint32, n) // per document: 1 + the index of its first fragment
 	for i, c := range w.cuts {
 		if i == 0 || w.cuts[i-1].doc != c.doc {
 			at[int(c.doc)-first] = uint32(i) + 1
 		}
 	}
-	out := make([]cut, 0, len(w.cuts)+len(w.known))
+	out := make([]fragment, 0, len(w.cuts)+len(w.known))
 	for _, i := range at {
 		if i == 0 {
 			continue
@@ -203,7 +202,7 @@ func (w *walk) read(first uint32, n int) error {
 	return w.s.op.read(first, w.ops)
 }
 
-// document looks at an event, whose interval is number i of those that were read.
+// document processes doc, whose values are at index i of the batch buffers.
 func (w *walk) document(covers []cover, doc uint32, i int) {
 	span, op := Span{From: w.from[i]}, int64(Put)
 	if w.s.to != nil {
@@ -215,13 +214,13 @@ func (w *walk) document(covers []cover, doc uint32, i int) {
 	w.event(&covers[w.s.keys[doc]], doc, span, op)
 }
 
-// event notes what is true of an event, by what newer ones of its key cover.
+// event records the parts of an event that c does not cover, and adds the event to c.
 func (w *walk) event(c *cover, doc uint32, span Span, op int64) {
 	if w.s.to == nil {
 		span.To = span.From + 1
 	}
 	if span.From >= span.To {
-		return // nothing writes such an event
+		return // empty intervals are never written
 	}
 	w.parts = c.take(span, w.parts[:0])
 	switch {
@@ -232,14 +231,14 @@ func (w *walk) event(c *cover, doc uint32, span Span, op int64) {
 		w.whole.Set(int(doc))
 	default:
 		for _, p := range w.parts {
-			w.cuts = append(w.cuts, cut{doc: doc, from: p.From, to: p.To})
+			w.cuts = append(w.cuts, fragment{doc: doc, from: p.From, to: p.To})
 		}
 	}
 }
 
-// within leaves of what is true at any time what is true in the span that is asked for.
-func (r *resolver) within(all *answer) (*answer, error) {
-	a := &answer{of: make([]shown, len(r.sources))}
+// within filters a result for all valid time to the rows that overlap Query.Valid.
+func (r *resolver) within(all *result) (*result, error) {
+	a := &result{of: make([]sourceResult, len(r.sources))}
 	for i, s := range r.sources {
 		x := &all.of[i]
 		if x.whole != nil {
@@ -249,7 +248,7 @@ func (r *resolver) within(all *answer) (*answer, error) {
 			}
 			a.of[i].whole = bitmapOf(in)
 		}
-		var cuts []cut
+		var cuts []fragment
 		for _, c := range x.cuts {
 			if r.q.Valid.overlaps(c.from, c.to) {
 				cuts = append(cuts, c)
@@ -260,7 +259,7 @@ func (r *resolver) within(all *answer) (*answer, error) {
 	return a, nil
 }
 
-// inSpan returns the documents of a set whose intervals overlap the span that is asked for.
+// inSpan returns the documents in of whose intervals overlap Query.Valid.
 func (r *resolver) inSpan(s *source, of *roaring.Bitmap) (column.Bitmap, error) {
 	out := column.NewBitmap(int(s.seg.NumDocs()))
 	of.WriteDenseTo(out)

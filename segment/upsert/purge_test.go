@@ -14,7 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/build"
 )
 
-// purge writes the files anew without some rows, and those that must go with them.
+// purge rewrites the segments without the named rows and their dead versions.
 func (p *partition) purge(named func(row uint64) bool) {
 	segs := p.segments()[:len(p.files)]
 	gone := make([]*roaring.Bitmap, len(segs))
@@ -38,8 +38,8 @@ func (p *partition) purge(named func(row uint64) bool) {
 	}
 }
 
-// standing returns the rows that a reader of those before end sees.
-func (p *partition) standing(x *Index, end uint64) (rows []uint64) {
+// visibleRows returns the rows visible at read position end.
+func (p *partition) visibleRows(x *Index, end uint64) (rows []uint64) {
 	for _, s := range p.segments() {
 		seen, err := x.Visible(s, end)
 		if err != nil {
@@ -58,15 +58,15 @@ func (p *partition) standing(x *Index, end uint64) (rows []uint64) {
 	return rows
 }
 
-// TestPurged takes random rows out of partitions, now and then all of a segment. The others stand that did
-// before, and no more: for a new index, and for the old one, also when it has gone on.
+// A purge must not change the visibility of the remaining rows, in either the old or a rebuilt
+// index.
 func TestPurged(t *testing.T) {
 	for s := range uint64(*runs) {
 		t.Run(fmt.Sprint("seed=", s+1), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(s+1, 9))
 			p := newPartition(t, rng)
 			for range 3 {
-				p.grow(1+rng.IntN(100), 30) // too few for keys to be forgotten, but by rows that come late
+				p.grow(1+rng.IntN(100), 30) // too few rows to advance the TTL much
 				p.seal()
 			}
 			old := p.index()
@@ -74,27 +74,27 @@ func TestPurged(t *testing.T) {
 			p.follow(old)
 			end, from := old.Next(), p.files[1+rng.IntN(2)].Metadata().FirstSeq+uint64(rng.IntN(2)*rng.IntN(100))
 			named := func(row uint64) bool { return row%7 == s%7 || row >= from && s%2 == 0 }
-			want := slices.DeleteFunc(p.standing(old, end), named)
+			want := slices.DeleteFunc(p.visibleRows(old, end), named)
 			p.purge(named)
 
 			fresh := p.index()
 			defer fresh.Close()
 			p.follow(fresh)
 			fresh.Skip(end)
-			if got := p.standing(fresh, end); !slices.Equal(got, want) && RuleOf(p.def).ttl == 0 {
+			if got := p.visibleRows(fresh, end); !slices.Equal(got, want) && RuleOf(p.def).ttl == 0 {
 				t.Errorf("rows %v stand, want %v", got, want)
 			}
 			p.grow(200, 30)
 			p.follow(old)
-			if got := p.standing(old, end); !slices.Equal(got, want) {
+			if got := p.visibleRows(old, end); !slices.Equal(got, want) {
 				t.Errorf("rows %v stand for the old index, want %v", got, want)
 			}
 		})
 	}
 }
 
-// Nothing is taken from a row of somebody who is erased, or from one that the segments do not have any more.
-func TestNothingIsCompletedByErased(t *testing.T) {
+// A partial upsert must not inherit values from erased or purged rows.
+func TestMergeSkipsErasedRows(t *testing.T) {
 	for _, u := range []*schema.UpsertConfig{{Compare: "at"}, {Comparisons: []string{"at", "other"}}} {
 		u.Partial, u.Default = true, schema.Overwrite
 		def := &schema.Table{Name: "t", Config: &schema.TableConfig{Upsert: u}, Schema: &schema.Schema{PrimaryKey: []string{"k"}, Fields: []schema.Field{

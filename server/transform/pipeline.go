@@ -11,12 +11,12 @@ import (
 	"github.com/alluviumdb/alluvium/query/pgtime"
 )
 
-// pipeline turns what was read of records into rows, a column at a time. It is used by one goroutine.
+// pipeline converts decoded record fields to table rows, one column at a time. It is not safe for
+// concurrent use.
 //
-// A record gives all its rows or none. A fault of a row rejects its record unless the filter drops the row:
-// what a table does not want need not make sense to it.
+// An error in any row rejects the entire record, unless the filter drops that row.
 type pipeline struct {
-	// read are the values that it wants of records, and how.
+	// read and readOptions configure the input decoder.
 	read        *schema.Schema
 	readOptions decode.Options
 	parts       []*recordPart
@@ -25,23 +25,23 @@ type pipeline struct {
 	columns     []output
 	private     []*privacy.Column
 	changes     *changeRules // nil unless the records are change events
-	// withholds tells that reasons must not quote records.
-	withholds bool
-	// pointless names what the config asks for in vain.
-	pointless []error
+	// redactErrors is true if rejection reasons must not contain record data.
+	redactErrors bool
+	// ineffective lists config entries that have no effect. Check reports them.
+	ineffective []error
 
-	// These are of the batch at hand.
+	// Per-batch state.
 	origin, spare []uint32 // the record of each row
-	faults        []fault
-	reasons       map[uint32]string // of the records that are rejected
+	rowErrors     []rowError
+	reasons       map[uint32]string // rejection reason by record
 	times         []uint32
 	rowsPer       []uint32
 	cols          []*column.Vector
 	filled        []bool
-	unwanted      value // the rows that are dropped, where some are of erased people
+	unwanted      value // drop mask that combines the filter with erased data subjects
 }
 
-// value is a column on its way. Whoever makes it sets vec for each batch.
+// value is an input, intermediate or output column. Its producer sets vec for each batch.
 type value struct {
 	name  string
 	typ   schema.Type
@@ -53,25 +53,25 @@ type value struct {
 	own      *value
 	unnested bool
 	metadata bool // it describes the record or change event and is not part of its row
-	// copies take turns as vec when rows repeat or go.
+	// copies double-buffers vec when rows are repeated or dropped.
 	copies [2]column.Vector
 }
 
 // output is a column of the table.
 type output struct {
 	*value
-	field    *schema.Field
-	required string         // why a row needs a value, "" if it does not
-	standIn  *column.Vector // one row: the value of rows without one; nil: NULL
+	field        *schema.Field
+	required     string         // rejection reason for NULL, or "" if NULL is allowed
+	defaultValue *column.Vector // single-row default value, or nil
 }
 
-// fault is what is wrong with a row.
-type fault struct {
+// rowError is an error in one row.
+type rowError struct {
 	row    int
 	reason string
 }
 
-// run replaces what was read of so many records, which are nil for files, by the rows of the table.
+// run transforms count decoded records in out to table rows. records is nil for files.
 func (p *pipeline) run(records []ingest.Record, count int, out *ingest.Decoded) {
 	p.begin(count, out)
 	if p.changes != nil {
@@ -120,7 +120,7 @@ func (p *pipeline) begin(count int, out *ingest.Decoded) {
 	for i, v := range p.levels[0].read {
 		v.vec = out.Rows.Cols[i]
 	}
-	p.origin, p.faults = p.origin[:0], p.faults[:0]
+	p.origin, p.rowErrors = p.origin[:0], p.rowErrors[:0]
 	clear(p.reasons)
 	for i := range uint32(count) {
 		p.origin = append(p.origin, i)
@@ -130,7 +130,7 @@ func (p *pipeline) begin(count int, out *ingest.Decoded) {
 	}
 }
 
-// repeatRows notes that each row is there so many times now.
+// repeatRows updates origin after row i was repeated times[i] times.
 func (p *pipeline) repeatRows(times []uint32) {
 	p.spare = p.spare[:0]
 	for i, n := range times {
@@ -141,7 +141,7 @@ func (p *pipeline) repeatRows(times []uint32) {
 	p.origin, p.spare = p.spare, p.origin
 }
 
-// next returns an empty vector that is not the present one.
+// next resets and returns the inactive buffer.
 func (v *value) next() *column.Vector {
 	to := &v.copies[0]
 	if v.vec == to {
@@ -151,7 +151,7 @@ func (v *value) next() *column.Vector {
 	return to
 }
 
-// take makes a vector the present one, in the form that segments expect: NULLs are told of all rows or of none.
+// take makes vec current. Segments require its null bitmap to be either empty or full-length.
 func (v *value) take(vec *column.Vector) {
 	for part := vec; part != nil && part.Kind() != schema.KindInvalid; part = part.Elems {
 		if !part.HasNulls() {
@@ -165,7 +165,7 @@ func (v *value) take(vec *column.Vector) {
 	v.vec = vec
 }
 
-// repeat has each row so many times.
+// repeat repeats row i times[i] times.
 func (v *value) repeat(times []uint32) {
 	if v.vec != nil {
 		to := v.next()
@@ -177,11 +177,11 @@ func (v *value) repeat(times []uint32) {
 // fail records that a value could not be computed for a row. A marker does without the value.
 func (p *pipeline) fail(row int, v *value, reason string) {
 	if !p.changes.isMarker(p.origin[row]) {
-		p.faults = append(p.faults, fault{row, v.name + ": " + reason})
+		p.rowErrors = append(p.rowErrors, rowError{row, v.name + ": " + reason})
 	}
 }
 
-// reject refuses a record, for the first reason that is found.
+// reject rejects a record. The first reason wins.
 func (p *pipeline) reject(record uint32, reason string) {
 	if p.reasons == nil {
 		p.reasons = map[uint32]string{}
@@ -191,14 +191,14 @@ func (p *pipeline) reject(record uint32, reason string) {
 	}
 }
 
-// settleFaults rejects the records of the faulty rows that a filter, which may be nil, does not drop.
-func (p *pipeline) settleFaults(filter *column.Vector) {
-	for _, f := range p.faults {
+// rejectFailedRows rejects the records of failed rows that the optional filter does not drop.
+func (p *pipeline) rejectFailedRows(filter *column.Vector) {
+	for _, f := range p.rowErrors {
 		if !isTrue(filter, f.row) {
 			p.reject(p.origin[f.row], f.reason)
 		}
 	}
-	p.faults = p.faults[:0]
+	p.rowErrors = p.rowErrors[:0]
 }
 
 func isTrue(v *column.Vector, i int) bool { return v != nil && v.Bools[i] && !v.Nulls.Get(i) }
@@ -211,17 +211,17 @@ func (p *pipeline) kept(row int) uint32 {
 	return 1
 }
 
-// complete sees to the rows that lack a value of a column.
+// complete applies a column's default and NOT NULL constraint.
 func (p *pipeline) complete(col int) {
 	c := &p.columns[col]
 	from := c.vec
-	if c.required == "" && c.standIn == nil || !from.HasNulls() {
+	if c.required == "" && c.defaultValue == nil || !from.HasNulls() {
 		return
 	}
-	if c.standIn == nil {
+	if c.defaultValue == nil {
 		for i := range from.N {
 			if from.Nulls.Get(i) && !p.changes.mayLack(p.origin[i], col) {
-				p.faults = append(p.faults, fault{i, c.name + ": " + c.required})
+				p.rowErrors = append(p.rowErrors, rowError{i, c.name + ": " + c.required})
 			}
 		}
 		return
@@ -229,7 +229,7 @@ func (p *pipeline) complete(col int) {
 	to := c.next()
 	for i := range from.N {
 		if from.Nulls.Get(i) {
-			to.AppendFrom(c.standIn, 0)
+			to.AppendFrom(c.defaultValue, 0)
 		} else {
 			to.AppendFrom(from, i)
 		}
@@ -237,9 +237,9 @@ func (p *pipeline) complete(col int) {
 	c.take(to)
 }
 
-// drop takes out the rows that a filter, which may be nil, names, and those of rejected records.
+// drop removes the rows of rejected records and the rows for which the optional filter is true.
 func (p *pipeline) drop(filter *column.Vector) {
-	p.settleFaults(filter)
+	p.rejectFailedRows(filter)
 	if len(p.reasons) == 0 && (filter == nil || !slices.Contains(filter.Bools[:filter.N], true)) {
 		return
 	}
@@ -259,7 +259,7 @@ func (p *pipeline) drop(filter *column.Vector) {
 
 func (p *pipeline) report(count int, out *ingest.Decoded) {
 	out.Rows, out.RecordRows = column.Batch{N: len(p.origin), Cols: p.cols}, nil
-	if out.Filled = p.filled; p.withholds { // a key can be personal data
+	if out.Filled = p.filled; p.redactErrors { // a key can be personal data
 		out.Unmatched = nil
 	}
 	p.rowsPer = slices.Grow(p.rowsPer[:0], count)[:count]
@@ -273,8 +273,8 @@ func (p *pipeline) report(count int, out *ingest.Decoded) {
 	for record, reason := range p.reasons {
 		out.Rejected = append(out.Rejected, ingest.Rejected{Record: int(record), Reason: reason})
 	}
-	for i := 0; p.withholds && i < len(out.Rejected); i++ {
-		out.Rejected[i].Reason = p.withheld(out.Rejected[i].Reason)
+	for i := 0; p.redactErrors && i < len(out.Rejected); i++ {
+		out.Rejected[i].Reason = p.redactReason(out.Rejected[i].Reason)
 	}
 	slices.SortFunc(out.Rejected, func(a, b ingest.Rejected) int { return a.Record - b.Record })
 }

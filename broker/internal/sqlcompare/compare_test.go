@@ -23,7 +23,7 @@ var (
 	record = flag.Bool("record", false, "write the answers of -postgres into testdata")
 )
 
-// TestRecorded asks the statements of testdata, whose answers PostgreSQL 15 gave.
+// TestRecorded compares the statements in testdata with results recorded from PostgreSQL 15.
 func TestRecorded(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt*")
 	if err != nil || len(files) == 0 {
@@ -35,7 +35,7 @@ func TestRecorded(t *testing.T) {
 			if *record {
 				rerecord(t, name, list)
 			}
-			ours := openHere(t)
+			ours := openLocal(t)
 			step := 1
 			if strings.HasSuffix(name, ".gz") { // thousands of generated, independent statements
 				step = testutil.Scale(13, 1)
@@ -46,14 +46,14 @@ func TestRecorded(t *testing.T) {
 				}
 				compareRecord(t, ours, &list[i])
 				if strings.HasSuffix(name, ".gz") && strings.HasPrefix(list[i].SQL, "SET") {
-					ours.ask("RESET datestyle")
+					ours.query("RESET datestyle")
 				}
 			}
 		})
 	}
 }
 
-// readFile reads records, of a compressed file where its name says so.
+// readFile reads records, decompressing a .gz file.
 func readFile(t *testing.T, name string) []Record {
 	t.Helper()
 	f, err := os.Open(name)
@@ -74,11 +74,10 @@ func readFile(t *testing.T, name string) []Record {
 	return list
 }
 
-// statements make the random ones of a kind, which is the beginning of its record's name.
+// statements maps the base names of record files to their generators.
 var statements = map[string]func(seed uint64) string{"random": Statement, "windows": WindowStatement, "joins": JoinStatement}
 
-// recorded is the number of random statements with a recorded answer, and the length
-// that a recorded answer may have.
+// The number of random statements to record, and the maximum length of a recorded result.
 const (
 	recorded       = 1500
 	recordedLength = 900
@@ -86,7 +85,7 @@ const (
 
 func compareRecord(t *testing.T, ours engine, r *Record) {
 	t.Helper()
-	got := settled(r.SQL, ours.ask(r.SQL))
+	got := normalize(r.SQL, ours.query(r.SQL))
 	// The records call every function of PostgreSQL. One that we lack cannot fail in the same way.
 	missing := got.Error == "0A000" && strings.HasPrefix(got.Text, "the function ") && r.Answer.Error != ""
 	if !missing && !Same(got, &r.Answer) {
@@ -94,7 +93,7 @@ func compareRecord(t *testing.T, ours engine, r *Record) {
 	}
 }
 
-// rerecord asks PostgreSQL anew and writes the file.
+// rerecord regenerates a record file from PostgreSQL.
 func rerecord(t *testing.T, name string, list []Record) {
 	t.Helper()
 	theirs := openPostgres(t, *dsn)
@@ -112,9 +111,9 @@ func rerecord(t *testing.T, name string, list []Record) {
 			b.WriteString(r.SQL + "\n")
 			continue
 		}
-		r.Answer = *settled(r.SQL, theirs.ask(r.SQL))
+		r.Answer = *normalize(r.SQL, theirs.query(r.SQL))
 		if strings.HasPrefix(r.SQL, "SET") && strings.HasSuffix(name, ".gz") {
-			theirs.ask("RESET datestyle")
+			theirs.query("RESET datestyle")
 		}
 		if strings.HasSuffix(name, ".gz") && (r.Answer.Error != "" || len(r.Answer.String()) > recordedLength) {
 			continue
@@ -136,8 +135,8 @@ func rerecord(t *testing.T, name string, list []Record) {
 	}
 }
 
-// settled sorts the rows of a statement that does not.
-func settled(sql string, a *Answer) *Answer {
+// normalize prepares a result for comparison, and sorts it unless the statement has ORDER BY.
+func normalize(sql string, a *Answer) *Answer {
 	for _, word := range []string{"DISTINCT", "GROUP BY", "UNION", "INTERSECT", "EXCEPT"} {
 		a.Merged = a.Merged || strings.Contains(sql, word)
 	}
@@ -180,26 +179,26 @@ func TestFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ours, theirs := openHere(t), openPostgres(t, *dsn)
+	ours, theirs := openLocal(t), openPostgres(t, *dsn)
 	for line := range strings.Lines(string(text)) {
 		sql := strings.TrimSuffix(strings.TrimSpace(line), ";")
 		if sql == "" || strings.HasPrefix(sql, "--") {
 			continue
 		}
-		got, want := settled(sql, ours.ask(sql)), settled(sql, theirs.ask(sql))
+		got, want := normalize(sql, ours.query(sql)), normalize(sql, theirs.query(sql))
 		if !Same(got, want) {
 			t.Error(Difference(sql, got, want))
 		}
 	}
 }
 
-// TestRandom compares random statements with a live PostgreSQL. It prints what differs
-// as short as it can be, with the seed to ask again: -seed N -count-of 1.
+// TestRandom compares random statements with a live PostgreSQL and minimizes each difference.
+// Reproduce one with -seed N -count-of 1.
 func TestRandom(t *testing.T) {
 	if *dsn == "" {
 		t.Skip("needs -postgres: scripts/compat/compare-postgres.sh gives it, in make nightly")
 	}
-	c := comparer{ours: openHere(t), theirs: openPostgres(t, *dsn)}
+	c := comparer{ours: openLocal(t), theirs: openPostgres(t, *dsn)}
 	found, statement := 0, statements[cmp.Or(*only, "random")]
 	if statement == nil {
 		t.Fatalf("no statements are of the kind %q", *only)
@@ -216,30 +215,30 @@ func TestRandom(t *testing.T) {
 			code, ok := c.differs(s)
 			return ok && code == first
 		})
-		got, want := c.ask(short)
+		got, want := c.query(short)
 		t.Errorf("seed %d: %s", n, Difference(short, got, want))
 	}
 }
 
-// comparer asks both sides.
+// comparer runs statements on both engines.
 type comparer struct {
 	ours, theirs engine
 	refused      int
 }
 
-func (c *comparer) ask(sql string) (got, want *Answer) {
-	got, want = settled(sql, c.ours.ask(sql)), settled(sql, c.theirs.ask(sql))
+func (c *comparer) query(sql string) (got, want *Answer) {
+	got, want = normalize(sql, c.ours.query(sql)), normalize(sql, c.theirs.query(sql))
 	if strings.Contains(sql, "SET") {
-		c.ours.ask("RESET datestyle")
-		c.theirs.ask("RESET datestyle")
+		c.ours.query("RESET datestyle")
+		c.theirs.query("RESET datestyle")
 	}
 	return got, want
 }
 
-// differs is true for a statement that PostgreSQL answers and that is answered
-// otherwise here, with the SQLSTATE if that is an error.
+// differs reports whether a statement succeeds on PostgreSQL and has another outcome on Alluvium,
+// whose SQLSTATE it returns.
 func (c *comparer) differs(sql string) (code string, ok bool) {
-	got, want := c.ask(sql)
+	got, want := c.query(sql)
 	if want.Error != "" {
 		c.refused++
 	}

@@ -56,8 +56,8 @@ func putTable(t *testing.T, c *Cluster, table data.Table, parts int) {
 	c.tables = append(c.tables, def)
 }
 
-// ask returns an answer in text.
-func ask(s *session.Session, sql string) (out answer.Rows, err error) {
+// query returns a statement's rows as text.
+func query(s *session.Session, sql string) (out answer.Rows, err error) {
 	stmts, err := s.Parse(sql)
 	if err != nil {
 		return nil, err
@@ -89,8 +89,8 @@ func ask(s *session.Session, sql string) (out answer.Rows, err error) {
 	}
 }
 
-// TestTPCH compares the answers to the 22 queries with those that DuckDB gave over the
-// same rows, with joins inside of leaves and without, and by servers that exchange rows.
+// TestTPCH compares the 22 queries with DuckDB's results, using leaf joins, broker joins and
+// exchanges.
 func TestTPCH(t *testing.T) {
 	want, err := tpch.Answers()
 	if err != nil {
@@ -116,12 +116,12 @@ func TestTPCH(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Cleanup(s.Close)
-		if _, err := ask(s, "SET "+setting); err != nil {
+		if _, err := query(s, "SET "+setting); err != nil {
 			t.Fatal(err)
 		}
 		for _, q := range queries {
 			t.Run(q.Name+" "+setting, func(t *testing.T) {
-				got, err := ask(s, q.SQL)
+				got, err := query(s, q.SQL)
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -1,0 +1,60 @@
+package broker
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+const lateRowsWarning = "has late rows: the segment was sealed after the OFFLINE table had covered its earliest timestamp, " +
+	"so queries on the hybrid table may not see all of its rows"
+
+// offlineCoverage records when the OFFLINE table of a hybrid table first reached each point in time.
+// The zero value, for any other table, covers nothing.
+type offlineCoverage struct {
+	boundary int64
+	steps    []coverageStep // by ascending time and commit
+}
+
+// coverageStep records that the OFFLINE table has covered row timestamps up to time since
+// committedMicros.
+type coverageStep struct{ time, committedMicros int64 }
+
+// coverageOf returns the coverage of the OFFLINE counterpart of the REALTIME table t, if it has
+// one.
+func coverageOf(st *clusterview.State, t *clusterview.Table) offlineCoverage {
+	for _, offline := range st.Tables {
+		if t.Def.Type == schema.Realtime && offline.Name == t.Name && offline != t && offline.Boundary() != nil {
+			return newCoverage(offline.Boundary().Time, offline.Sorted())
+		}
+	}
+	return offlineCoverage{}
+}
+
+func newCoverage(boundary int64, segments []*pb.Segment) offlineCoverage {
+	c := offlineCoverage{boundary: boundary}
+	for _, g := range segments {
+		if api.Visible(g) && g.HasTime {
+			c.steps = append(c.steps, coverageStep{g.MaxTime, g.CommittedMicros})
+		}
+	}
+	slices.SortFunc(c.steps, func(a, b coverageStep) int { return cmp.Compare(a.time, b.time) })
+	for i := len(c.steps) - 2; i >= 0; i-- {
+		c.steps[i].committedMicros = min(c.steps[i].committedMicros, c.steps[i+1].committedMicros)
+	}
+	return c
+}
+
+// hasLateRows reports whether a REALTIME segment has rows at or before the time boundary that were
+// sealed too late to be in the OFFLINE table. Rows sealed earlier are the normal overlap.
+func (c offlineCoverage) hasLateRows(g *pb.Segment) bool {
+	if !g.HasTime || !api.Visible(g) || g.MinTime > c.boundary {
+		return false
+	}
+	i, _ := slices.BinarySearchFunc(c.steps, g.MinTime, func(s coverageStep, t int64) int { return cmp.Compare(s.time, t) })
+	return i < len(c.steps) && g.EndedMicros > c.steps[i].committedMicros
+}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
@@ -24,16 +24,16 @@ const (
 )
 
 // catchUp implements session.Config.CatchUp.
-func (b *Broker) catchUp(mode session.CatchUpMode) error {
-	limit, must := strictCatchUpTimeout, mode == session.CatchUpStrict || mode == session.CatchUpBeforeWrite
-	if mode == session.CatchUpBeforeWrite {
+func (b *Broker) catchUp(mode stmt.CatchUpMode) error {
+	limit, must := strictCatchUpTimeout, mode == stmt.CatchUpStrict || mode == stmt.CatchUpBeforeWrite
+	if mode == stmt.CatchUpBeforeWrite {
 		if b.isOnlyBroker() && b.view.Stale() == 0 {
 			return nil
 		}
 		limit = writeCatchUpTimeout
 	}
 	if !must {
-		if time.Now().UnixNano() < b.skipCatchUpUntil.Load() || mode == session.CatchUpWrites && b.isOnlyBroker() {
+		if time.Now().UnixNano() < b.skipCatchUpUntil.Load() || mode == stmt.CatchUpWrites && b.isOnlyBroker() {
 			return nil
 		}
 		limit = catchUpTimeout
@@ -49,7 +49,7 @@ func (b *Broker) catchUp(mode session.CatchUpMode) error {
 	switch {
 	case known:
 		return nil
-	case mode == session.CatchUpBeforeWrite:
+	case mode == stmt.CatchUpBeforeWrite:
 		return sqlerr.New(sqlerr.CannotConnectNow, "cannot write because no controller is reachable").
 			WithHint("Nothing was written. Retry the statement, or use another broker.")
 	case must:
@@ -66,7 +66,7 @@ func (b *Broker) closeTime(ctx context.Context, micros int64) error {
 	defer cancel()
 	_, err := b.cfg.Controller.Propose(wait, api.TimeBarrier(micros))
 	if err == nil {
-		err = b.catchUp(session.CatchUpStrict)
+		err = b.catchUp(stmt.CatchUpStrict)
 	}
 	if err == nil || ctx.Err() != nil {
 		return ctx.Err()

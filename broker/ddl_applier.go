@@ -14,7 +14,8 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
-	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/ddl"
+	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -38,9 +39,9 @@ type ddlApplier struct {
 	catalogs atomic.Uint64 // number of session catalogs created
 }
 
-var _ session.Definer = (*ddlApplier)(nil)
+var _ txn.DDLApplier = (*ddlApplier)(nil)
 
-// Define implements session.Definer.
+// Define implements txn.DDLApplier.
 func (d *ddlApplier) Define(ctx context.Context, r *pb.DefineRequest) (*pb.DefineResponse, error) {
 	r.ProtocolVersion = api.ProtocolVersion
 	before := d.src.b.view.State()
@@ -55,7 +56,7 @@ func (d *ddlApplier) Define(ctx context.Context, r *pb.DefineRequest) (*pb.Defin
 	return res, err
 }
 
-// Draw implements session.Definer.
+// Draw implements txn.DDLApplier.
 func (d *ddlApplier) Draw(ctx context.Context, sequence uint32, count uint64) (*pb.SQLObject, error) {
 	cmd := &pb.Command{Key: uuid.NewString(), Body: &pb.Command_DrawNumbers{DrawNumbers: &pb.DrawNumbers{ObjectId: sequence, Count: count}}}
 	res, err := callController(ctx, d.src.b.cfg.Controller.Propose, cmd)
@@ -66,22 +67,22 @@ func (d *ddlApplier) Draw(ctx context.Context, sequence uint32, count uint64) (*
 	return o, proto.Unmarshal(res.Result, o)
 }
 
-// Abandon implements session.Definer.
+// Abandon implements txn.DDLApplier.
 func (d *ddlApplier) Abandon(table string) {
 	b := d.src.b
 	safego.BestEffort(&b.wg, func() {
-		_, err := b.cfg.Controller.Define(b.ctx, &pb.DefineRequest{ProtocolVersion: api.ProtocolVersion, Commands: session.DropTable(table)})
+		_, err := b.cfg.Controller.Define(b.ctx, &pb.DefineRequest{ProtocolVersion: api.ProtocolVersion, Commands: ddl.DropTable(table)})
 		if err != nil && !errors.Is(err, api.ErrNotFound) && b.ctx.Err() == nil {
 			b.cfg.Logger.Warn("could not drop table created by a rolled-back transaction", "table", table, "err", err)
 		}
 	})
 }
 
-// Broker implements session.Definer.
+// Broker implements txn.DDLApplier.
 func (d *ddlApplier) Broker() string { return d.src.b.cfg.Instance.Id }
 
-// With implements session.Definer.
-func (d *ddlApplier) With(changes []*pb.Change, temps []*plan.Virtual) session.Catalog {
+// With implements txn.DDLApplier.
+func (d *ddlApplier) With(changes []*pb.Change, temps []*plan.Virtual) catalog.Reader {
 	return catalog.New(&sessionSource{source: d.src, changes: changes, temps: temps, id: d.catalogs.Add(1)})
 }
 
@@ -128,7 +129,7 @@ func (b *Broker) dropOwnPending() {
 	var cmds []*pb.Command
 	for _, t := range st.Tables {
 		if p := t.Pending(); p != nil && p.Broker == b.cfg.Instance.Id && p.TimeMicros < b.started.UnixMicro() {
-			cmds = append(cmds, session.DropTable(t.Name)...)
+			cmds = append(cmds, ddl.DropTable(t.Name)...)
 		}
 	}
 	for len(cmds) > 0 {

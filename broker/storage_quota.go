@@ -37,7 +37,7 @@ type fullTables struct {
 // fullTablesTTL is how long fullTables is cached. Computing it visits every segment.
 const fullTablesTTL = time.Second
 
-// Stage implements session.Writer.
+// Stage implements txn.Writer.
 func (w *quotaWriter) Stage(ctx context.Context, t *schema.Table, rows *column.Batch, carry int) (*pb.WriteBlock, error) {
 	if err := w.checkQuota(t); err != nil {
 		return nil, err
@@ -45,7 +45,7 @@ func (w *quotaWriter) Stage(ctx context.Context, t *schema.Table, rows *column.B
 	return w.Writer.Stage(ctx, t, rows, carry)
 }
 
-// Insert implements session.Writer.
+// Insert implements txn.Writer.
 func (w *quotaWriter) Insert(ctx context.Context, t *schema.Table, rows *column.Batch) error {
 	if err := w.checkQuota(t); err != nil {
 		return err

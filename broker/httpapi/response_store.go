@@ -13,7 +13,9 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/broker/cursor"
 	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/auth"
 	"github.com/alluviumdb/alluvium/internal/certs"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -43,7 +45,7 @@ type storedResponse struct {
 	timer *time.Timer // expires the result
 
 	mu     sync.Mutex // guards the fields below; never acquired before responseStore.mu
-	result *session.Kept
+	result *cursor.StoredResult
 	resp   response // without rows
 }
 
@@ -85,14 +87,14 @@ func wantsCursor(r *http.Request) bool {
 }
 
 // storeResult runs the last statement of a request, stores its result and returns the first page.
-func (h *Handler) storeResult(ctx context.Context, r *http.Request, s *session.Session, a *requestOptions, p *session.Prepared, params []column.Value) (*response, error) {
+func (h *Handler) storeResult(ctx context.Context, r *http.Request, s *session.Session, a *requestOptions, p *stmt.Prepared, params []column.Value) (*response, error) {
 	_, rows, err := pageParams(r)
 	if err != nil {
 		return nil, err
 	}
 	rows = cmp.Or(a.pageRows, rows)
 	start := time.Now()
-	answer, err := s.Keep(ctx, p, params)
+	answer, err := s.StoreResult(ctx, p, params)
 	if err != nil {
 		return nil, err
 	}

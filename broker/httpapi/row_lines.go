@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -123,7 +124,7 @@ func (h *Handler) sendLines(out *streamWriter, res *session.Result, a *requestOp
 }
 
 // addNotice reports a statement's notice to the client as a warning.
-func (a *requestOptions) addNotice(n session.Notice) { a.warn("%s: %s", n.Severity, n.Message) }
+func (a *requestOptions) addNotice(n stmt.Notice) { a.warn("%s: %s", n.Severity, n.Message) }
 
 // rowLimit parses the media type's rows parameter.
 func rowLimit(params map[string]string) int64 {

@@ -8,6 +8,8 @@ import (
 	"github.com/jackc/pgproto3/v2"
 
 	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -15,6 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn/castfn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // simpleQuery runs every statement of a Query message; an error skips the rest.
@@ -30,9 +33,9 @@ func (c *conn) simpleQuery(text string) {
 		c.out.send(&pgproto3.EmptyQueryResponse{})
 		return
 	}
-	scope := session.StatementScope
+	scope := txn.StatementScope
 	if len(stmts) > 1 {
-		scope = session.ScriptScope
+		scope = txn.ScriptScope
 	}
 	for i := range stmts {
 		c.session.BeginImplicit(&stmts[i], scope)
@@ -43,7 +46,7 @@ func (c *conn) simpleQuery(text string) {
 	}
 }
 
-func (c *conn) simpleStatement(stmt *session.Statement, last bool) error {
+func (c *conn) simpleStatement(stmt *sql.Statement, last bool) error {
 	p, err := c.session.Prepare(c.ctx, stmt, nil)
 	if err != nil {
 		return err
@@ -75,7 +78,7 @@ func (c *conn) simpleStatement(stmt *session.Statement, last bool) error {
 type portal struct {
 	// name is the session cursor that owns the rows, or "" if result owns them.
 	name     string
-	prepared *session.Prepared
+	prepared *stmt.Prepared
 	params   []column.Value
 	formats  []int16
 	result   *session.Result

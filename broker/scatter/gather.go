@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/broker/peers"
-	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -19,9 +19,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/rel"
 )
 
-var _ session.Exchanger = (*runner)(nil)
+var _ leaf.Exchanger = (*runner)(nil)
 
-// Exchanging implements session.Exchanger.
+// Exchanging implements leaf.Exchanger.
 func (r *runner) Exchanging(tables []uint32) int {
 	if !fragcodec.ServersExchange(r.FragmentVersion(tables)) {
 		return 0
@@ -29,7 +29,7 @@ func (r *runner) Exchanging(tables []uint32) int {
 	return len(r.s.router.Asked(r.pinned(), tables))
 }
 
-// ExplainGather implements session.Exchanger.
+// ExplainGather implements leaf.Exchanger.
 func (r *runner) ExplainGather(g *plan.Gather) []string {
 	servers := r.s.router.Asked(r.pinned(), plan.TablesBelow(g))
 	slices.Sort(servers)

@@ -52,7 +52,7 @@ func splitHybridAt(leaf *plan.Leaf, snap *snapshot.Snapshot, err error) ([]*plan
 	return []*plan.Leaf{leaf.On(leaf.Table)}, nil
 }
 
-// Explain implements session.LeafRunner.
+// Explain implements leaf.Runner.
 func (r *runner) Explain(leaf *plan.Leaf) []string {
 	if leaf.Offline == nil {
 		return nil

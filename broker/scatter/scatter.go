@@ -21,9 +21,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/broker/peers"
 	"github.com/alluviumdb/alluvium/broker/routing"
-	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/broker/snapshot"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -138,7 +138,7 @@ func (s *Scatter) ping(ctx context.Context, instance string) error {
 }
 
 // NewRunner begins a query.
-func (s *Scatter) NewRunner(o session.LeafOptions) session.LeafRunner {
+func (s *Scatter) NewRunner(o leaf.Options) leaf.Runner {
 	r := &runner{s: s, opt: o, reading: o.Reading}
 	r.charged = r.chargedBuf[:0]
 	if r.reading == nil {
@@ -151,7 +151,7 @@ func (s *Scatter) NewRunner(o session.LeafOptions) session.LeafRunner {
 // runner runs the leaves of one query.
 type runner struct {
 	s   *Scatter
-	opt session.LeafOptions
+	opt leaf.Options
 	// reading tracks the table versions read so far. The statements of a repeatable-read
 	// transaction share it.
 	reading *snapshot.Reading
@@ -168,7 +168,7 @@ type runner struct {
 	responded []string
 	missing   []string
 	stopped   []string
-	erased    []string                // as in session.LeafStats
+	erased    []string                // as in leaf.Stats
 	lines     map[*plan.Leaf][]string // nil without trace
 
 	charged         []string  // tables that were charged for this query
@@ -189,14 +189,14 @@ func (r *runner) pinned() *clusterview.State {
 	})
 }
 
-// Repeats implements session.LeafRunner.
+// Repeats implements leaf.Runner.
 func (r *runner) Repeats(tables []uint32) { r.repeated = tables }
 
-// Stats implements session.LeafRunner.
-func (r *runner) Stats() session.LeafStats {
+// Stats implements leaf.Runner.
+func (r *runner) Stats() leaf.Stats {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	out := session.LeafStats{
+	out := leaf.Stats{
 		Leaf: r.stats, ServersQueried: len(r.servers), ServersResponded: len(r.responded), PrunedByBroker: r.pruned,
 		Missing: slices.Clone(r.missing), Stopped: r.stopped, Erased: r.erased, Leaves: maps.Clone(r.lines),
 		Tables: slices.Clip(r.charged), Commit: r.commit, AllTemporal: r.commit > 0 && !r.readNonTemporal,
@@ -207,7 +207,7 @@ func (r *runner) Stats() session.LeafStats {
 	return out
 }
 
-// Rows implements session.LeafRunner.
+// Rows implements leaf.Runner.
 func (r *runner) Rows(leaf *plan.Leaf) (rows int64) {
 	halves, err := r.splitHybrid(leaf)
 	if err != nil {
@@ -219,7 +219,7 @@ func (r *runner) Rows(leaf *plan.Leaf) (rows int64) {
 	return rows
 }
 
-// FragmentVersion implements session.LeafRunner.
+// FragmentVersion implements leaf.Runner.
 func (r *runner) FragmentVersion(tables []uint32) uint32 {
 	version := fragcodec.FragmentVersion
 	for _, instance := range r.s.router.Asked(r.pinned(), tables) {

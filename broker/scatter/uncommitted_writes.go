@@ -7,7 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/routing"
-	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -18,7 +18,7 @@ import (
 
 // ownWrites returns the transaction's changes to the leaf's table. Explicit snapshots and reads of
 // past commits exclude them.
-func (l *leafRun) ownWrites() (none session.TableChanges) {
+func (l *leafRun) ownWrites() (none txn.TableChanges) {
 	if l.src.explicit || l.leaf.Temporal != nil && l.leaf.Temporal.Past {
 		return none
 	}
@@ -85,7 +85,7 @@ func (l *leafRun) checkOwnConflicts(ctx context.Context) error {
 	if check == nil || l.src.explicit {
 		return nil
 	}
-	return check(ctx, id, session.WriteVersion{DeadIndex: l.src.dead, Written: l.src.st.Tables[id].Written()})
+	return check(ctx, id, txn.WriteVersion{DeadIndex: l.src.dead, Written: l.src.st.Tables[id].Written()})
 }
 
 // ownBlocks converts uncommitted blocks to their form in a fragment.

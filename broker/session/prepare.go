@@ -2,93 +2,37 @@ package session
 
 import (
 	"context"
-	"maps"
-	"slices"
-	"strings"
-	"time"
-	"unicode"
 
 	pg "github.com/sqlc-dev/oliphant"
 
-	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/broker/leaf"
+	"github.com/alluviumdb/alluvium/broker/settings"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/bulk"
+	"github.com/alluviumdb/alluvium/broker/stmt/define"
+	"github.com/alluviumdb/alluvium/broker/stmt/dml"
+	"github.com/alluviumdb/alluvium/broker/stmt/explain"
+	"github.com/alluviumdb/alluvium/broker/stmt/grant"
+	"github.com/alluviumdb/alluvium/broker/stmt/history"
+	"github.com/alluviumdb/alluvium/broker/stmt/inspect"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/compiler"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// Statement is one parsed statement.
-type Statement = sql.Statement
-
-// Prepared is a statement that is ready to run.
-type Prepared struct {
-	stmt *Statement
-	// Columns describes the rows; nil for statements that return none.
-	Columns    []plan.OutCol
-	ParamTypes []schema.Type
-	query      *compiler.Query // SELECT and EXPLAIN
-	names      plan.Catalog    // that query was planned in, if it is not the session's
-	explain    *explainOptions
-	define     definition // of a statement that changes definitions, else nil
-	catalog    uint64     // version that query was planned against
-	shared     uint64     // of a statement that writes: version of what all sessions know then
-	past       string     // the setting system_time then
-	given      []schema.Type
-	// constants are the values of the plan's parameters where these stand for
-	// constants of the text, see alike.
-	constants []column.Value
-	holding   *holding // of a query with a locking clause, else nil
-	shape     string   // the text without constants, once it was asked for
-	writing   writing  // of a statement that writes rows, else nil
-	// inner is the statement within this one: the query of a cursor or of a COPY.
-	inner    *Prepared
-	copy     *CopyOptions
-	storedAt time.Time
-	fromSQL  bool // it was stored by PREPARE
-	// keyLookup is true for a query that need not see the write buffer; see runPlan.
-	keyLookup bool
-	// secretive tells that it writes to a table of which the session does not see everything: errors must not show rows.
-	secretive bool
-}
-
-// Text returns the statement's text, "" for an empty statement.
-func (p *Prepared) Text() string {
-	switch {
-	case p.stmt == nil:
-		return ""
-	case p.stmt.Secret:
-		return shapeOf(p.stmt.Text)
-	}
-	return p.stmt.Text
-}
-
-// Statement returns the parsed statement, nil for an empty one.
-func (p *Prepared) Statement() *Statement { return p.stmt }
-
-// Shape returns the statement without its constants, by which its costs are known.
-func (p *Prepared) Shape() string {
-	if p.shape == "" && p.stmt != nil && p.stmt.Pattern != "" {
-		p.shape = p.stmt.Shape
-	}
-	if p.shape == "" {
-		p.shape = shapeOf(p.Text())
-	}
-	return p.shape
-}
-
-// Parse splits and parses a text of any number of statements, which are
-// read-only.
-func (s *Session) Parse(text string) ([]Statement, error) {
-	if s.settings.known().escapes {
+// Parse parses any number of statements. The result may be cached and must not be modified.
+func (s *Session) Parse(text string) ([]sql.Statement, error) {
+	if s.settings.Parsed().Escapes {
 		text = sql.Unescape(text)
 	}
-	key := textKey{text, s.dialect() == fn.Pinot}
+	key := textKey{text, s.settings.Dialect() == fn.Pinot}
 	if stmts := s.eng.texts.get(key); stmts != nil {
 		return stmts, nil
 	}
-	if stmts := s.alike(key); stmts != nil {
+	if stmts := s.parameterized(key); stmts != nil {
 		return stmts, nil
 	}
 	stmts, err := s.parse(text, key.pinot)
@@ -102,77 +46,80 @@ func (s *Session) Parse(text string) ([]Statement, error) {
 	return stmts, nil
 }
 
-// Prepare resolves a statement; types gives the types of parameters that the
-// client declared, an invalid type (or a missing one) means: infer.
-func (s *Session) Prepare(ctx context.Context, stmt *Statement, types []schema.Type) (*Prepared, error) {
+// Prepare analyzes and plans a statement. types are the parameter types that the client declared;
+// missing or invalid ones are inferred.
+func (s *Session) Prepare(ctx context.Context, parsed *sql.Statement, types []schema.Type) (*stmt.Prepared, error) {
 	start := s.eng.now()
-	p, err := s.prepareKnown(ctx, stmt, types)
+	p, err := s.prepareWithCatchUp(ctx, parsed, types)
 	if err != nil {
 		err = s.explainRowType(ctx, err)
 		s.eng.metrics.failed(err)
-		s.eng.log.add(shapeOf(stmt.Text), start, s.eng.now().Sub(start), 0, &LeafStats{}, true)
-		s.auditFailure(stmt, err, true)
+		s.eng.log.add(syntax.ShapeOf(parsed.Text), start, s.eng.now().Sub(start), 0, &leaf.Stats{}, true)
+		s.audit.LogFailure(parsed, err, true)
 		return nil, err
 	}
 	return p, nil
 }
 
-func (s *Session) prepare(ctx context.Context, stmt *Statement, types []schema.Type) (_ *Prepared, err error) {
-	if s.tx.failed && !endsFailedBlock(stmt.Node) {
+func (s *Session) prepare(ctx context.Context, parsed *sql.Statement, types []schema.Type) (_ *stmt.Prepared, err error) {
+	if s.block.failed && !syntax.EndsFailedBlock(parsed.Node) {
 		return nil, inFailedBlock()
 	}
-	p := &Prepared{stmt: stmt, given: types, define: definitionOf(stmt.Node)}
-	if stmt.Command != nil {
-		return p, s.prepareCommand(ctx, p, stmt.Command)
+	p := &stmt.Prepared{Parsed: parsed, DeclaredTypes: types}
+	if d := define.HandlerOf(parsed.Node); d != nil {
+		p.Statement, p.Kind = d, stmt.KindDDL
 	}
-	if p.define != nil {
-		p.stmt, err = s.ownTree(stmt)
+	if parsed.Command != nil {
+		return p, s.prepareCommand(ctx, p, parsed.Command)
+	}
+	if p.Kind == stmt.KindDDL {
+		p.Parsed, err = s.reparse(parsed)
 		return p, err
 	}
-	if stmt.Node.GetLockStmt() != nil {
+	if parsed.Node.GetLockStmt() != nil {
 		return p, nil
 	}
-	if writesInWith(stmt.Node) {
-		return p, s.prepareCombined(ctx, p)
+	if syntax.WritesInWith(parsed.Node) {
+		return p, dml.PrepareWithCTEs(ctx, s.env, p)
 	}
-	if s.combined == nil && locksForWrite(stmt.Node) {
+	if s.env.CTERelations == nil && dml.LocksForWrite(parsed.Node) {
 		// A correlated subquery cannot be resolved by itself. Preparing the statement as written
 		// distinguishes that case, which checkLocksTaken rejects, from a misspelled name.
 		combined := *p
-		err := s.prepareCombined(ctx, &combined)
+		err := dml.PrepareWithCTEs(ctx, s.env, &combined)
 		if code := sqlerr.Code(err); err == nil || code != sqlerr.UndefinedColumn && code != sqlerr.UndefinedTable {
 			return &combined, err
 		}
 	}
-	switch n := stmt.Node.Node.(type) {
+	switch n := parsed.Node.Node.(type) {
 	case *pg.Node_SelectStmt:
-		return p, s.planQuery(ctx, p, stmt)
+		return p, s.planQuery(ctx, p, parsed)
 	case *pg.Node_ExplainStmt:
-		return p, s.prepareExplain(ctx, p, n.ExplainStmt)
+		return p, explain.Prepare(ctx, s.env, p, n.ExplainStmt, s.resolveExecute)
 	case *pg.Node_InsertStmt:
-		return p, s.prepareInsert(ctx, p, n.InsertStmt)
+		return p, dml.PrepareInsert(ctx, s.env, p, n.InsertStmt)
 	case *pg.Node_DeleteStmt:
-		return p, s.prepareDelete(ctx, p, n.DeleteStmt)
+		return p, dml.PrepareDelete(ctx, s.env, p, n.DeleteStmt)
 	case *pg.Node_UpdateStmt:
-		return p, s.prepareUpdate(ctx, p, n.UpdateStmt)
+		return p, dml.PrepareUpdate(ctx, s.env, p, n.UpdateStmt)
 	case *pg.Node_MergeStmt:
-		return p, s.prepareMerge(ctx, p, n.MergeStmt)
+		return p, dml.PrepareMerge(ctx, s.env, p, n.MergeStmt)
 	case *pg.Node_TruncateStmt:
-		return p, s.prepareTruncate(ctx, p, n.TruncateStmt)
+		return p, define.PrepareTruncate(ctx, s.env, p, n.TruncateStmt)
 	case *pg.Node_VariableShowStmt:
 		cols, err := s.showColumns(n.VariableShowStmt.Name)
 		p.Columns = cols
 		return p, err
 	case *pg.Node_DeclareCursorStmt:
-		if writesInWith(n.DeclareCursorStmt.Query) {
+		if syntax.WritesInWith(n.DeclareCursorStmt.Query) {
 			return nil, sqlerr.New(sqlerr.FeatureNotSupported, "DECLARE CURSOR must not contain data-modifying statements in WITH")
 		}
-		return p, s.prepareInner(ctx, p, n.DeclareCursorStmt.Query, "for")
+		return p, s.env.PrepareInner(ctx, p, n.DeclareCursorStmt.Query, "for")
 	case *pg.Node_CopyStmt:
 		if n.CopyStmt.IsFrom {
-			return p, s.prepareCopyFrom(ctx, p, n.CopyStmt)
+			return p, bulk.PrepareCopyFrom(ctx, s.env, p, n.CopyStmt)
 		}
-		return p, s.prepareCopyTo(ctx, p, n.CopyStmt)
+		return p, bulk.PrepareCopyTo(ctx, s.env, p, n.CopyStmt)
 	case *pg.Node_ExecuteStmt, *pg.Node_FetchStmt:
 		s.describe(p)
 		return p, nil
@@ -182,20 +129,20 @@ func (s *Session) prepare(ctx context.Context, stmt *Statement, types []schema.T
 		*pg.Node_CreateExtensionStmt:
 		return p, nil
 	}
-	refused := sqlerr.Unsupported(writtenName(stmt)).At(stmt.Offset)
-	if stmt.Node.GetCreateEnumStmt() != nil || stmt.Node.GetCreateDomainStmt() != nil {
+	refused := sqlerr.Unsupported(syntax.WrittenName(parsed)).At(parsed.Offset)
+	if parsed.Node.GetCreateEnumStmt() != nil || parsed.Node.GetCreateDomainStmt() != nil {
 		refused = refused.WithHint("Use a text column with a CHECK constraint instead, such as CHECK (state IN ('new', 'done')).")
 	}
 	return nil, refused
 }
 
-// describe finds out which columns a statement returns that depend on what the session has
-// at the moment: those of a cursor or a prepared statement.
-func (s *Session) describe(p *Prepared) {
-	if p.stmt == nil {
+// describe updates the columns of EXECUTE and FETCH, which depend on the session's current prepared
+// statements and cursors.
+func (s *Session) describe(p *stmt.Prepared) {
+	if p.Parsed == nil {
 		return
 	}
-	switch n := p.stmt.Node.Node.(type) {
+	switch n := p.Parsed.Node.Node.(type) {
 	case *pg.Node_ExecuteStmt:
 		p.Columns = nil
 		if named := s.stored[n.ExecuteStmt.Name]; named != nil {
@@ -203,130 +150,97 @@ func (s *Session) describe(p *Prepared) {
 		}
 	case *pg.Node_FetchStmt:
 		p.Columns = nil
-		if c := s.cursors[n.FetchStmt.Portalname]; c != nil && !n.FetchStmt.Ismove {
-			p.Columns = c.columns
+		if c := s.cursors.Find(n.FetchStmt.Portalname); c != nil && !n.FetchStmt.Ismove {
+			p.Columns = c.Columns
 		}
 	}
 }
 
 // planQuery fills p from the plan cache or the planner.
-func (s *Session) planQuery(ctx context.Context, p *Prepared, stmt *Statement) error {
-	if len(stmt.Node.GetSelectStmt().GetLockingClause()) > 0 {
-		return s.planHolding(ctx, p, stmt)
+func (s *Session) planQuery(ctx context.Context, p *stmt.Prepared, parsed *sql.Statement) error {
+	if len(parsed.Node.GetSelectStmt().GetLockingClause()) > 0 {
+		return s.env.PlanLocking(ctx, p, parsed)
 	}
-	if stmt.Built { // The plan cache is keyed by text.
-		q, err := s.plan(ctx, stmt, nil, s.settings.known().keepSubqueries)
+	if parsed.Built { // The plan cache is keyed by text.
+		q, err := s.env.Plan(ctx, parsed, nil, s.settings.Parsed().KeepSubqueries)
 		if err != nil {
 			return err
 		}
-		p.query, p.Columns, p.catalog, p.past = q, q.Columns, s.version(), s.settings.known().past
+		p.Query, p.Columns, p.CatalogVersion, p.SystemTime = q, q.Columns, s.txn.CatalogVersion(), s.settings.Parsed().SystemTimeText
 		return nil
 	}
-	if stmt.Pattern != "" {
-		return s.planAlike(ctx, p, stmt)
+	if parsed.Pattern != "" {
+		return s.planParameterized(ctx, p, parsed)
 	}
-	return s.planCached(ctx, p, stmt, s.planKey(stmt, p.given))
+	return s.planCached(ctx, p, parsed, s.planKey(parsed, p.DeclaredTypes))
 }
 
-func (s *Session) planCached(ctx context.Context, p *Prepared, stmt *Statement, key planKey) error {
-	p.catalog, p.past = key.catalog, key.past
+func (s *Session) planCached(ctx context.Context, p *stmt.Prepared, parsed *sql.Statement, key planKey) error {
+	p.CatalogVersion, p.SystemTime = key.catalog, key.past
 	if q := s.eng.plans.get(key); q != nil && !q.Stale(s.eng.cfg.Statistics) {
 		s.eng.metrics.planHits.Inc()
-		p.query = q
+		p.Query = q
 	} else {
 		s.eng.metrics.planMiss.Inc()
-		q, err := s.plan(ctx, stmt, paramTypes(p, stmt), key.keepSubqueries)
+		q, err := s.env.Plan(ctx, parsed, stmt.ParamTypes(p, parsed), key.keepSubqueries)
 		if err != nil {
 			return err
 		}
-		if s.own.catalog == nil && !q.Uncacheable { // else nobody asks for it again, and it may hold rows
+		if !s.txn.HasLocalCatalog() && !q.Uncacheable { // a session-local plan cannot be shared, and can pin the rows of temporary tables
 			putPlan(s.eng.plans, key, q)
 		}
-		p.query = q
+		p.Query = q
 	}
-	p.Columns, p.ParamTypes = p.query.Columns, p.query.ParamTypes
+	p.Columns, p.ParamTypes = p.Query.Columns, p.Query.ParamTypes
 	if p.Columns == nil {
 		p.Columns = []plan.OutCol{}
 	}
 	return nil
 }
 
-// paramTypes returns the types of a statement's parameters as far as they are given.
-func paramTypes(p *Prepared, stmt *Statement) []schema.Type {
-	if stmt.Pattern != "" {
-		return constantTypes(stmt.Constants)
-	}
-	return p.given
-}
-
-func (s *Session) planKey(stmt *Statement, types []schema.Type) planKey {
-	k, version, rights := s.settings.known(), s.version(), s.rights().Key()
-	if stmt.Unguarded {
+func (s *Session) planKey(parsed *sql.Statement, types []schema.Type) planKey {
+	k, version, rights := s.settings.Parsed(), s.txn.CatalogVersion(), s.authz.Rights().Key()
+	if parsed.Unguarded {
 		rights = ""
-	} else if k.allRows && rights != "" {
+	} else if k.RowSecurityOff && rights != "" {
 		rights += " all rows"
 	}
 	return planKey{
-		text: stmt.Text[stmt.Offset:stmt.End], types: packTypes(types), dialect: k.dialect, searchPath: k.searchPath, zone: k.zone, styles: k.styles,
-		limit: s.defaultLimit(), catalog: version, rights: rights, explaining: s.explaining, keepSubqueries: k.keepSubqueries,
-		past: k.past, pinot: s.pinot, disabledRules: k.disabledRules,
+		text: parsed.Text[parsed.Offset:parsed.End], types: packTypes(types), dialect: k.Dialect, searchPath: k.SearchPath, zone: k.Zone, styles: k.Styles,
+		limit: s.env.DefaultLimit(), catalog: version, rights: rights, explaining: s.authz.Explaining, keepSubqueries: k.KeepSubqueries,
+		past: k.SystemTimeText, pinot: s.env.Pinot, disabledRules: k.DisabledRules,
 	}
-}
-
-func (s *Session) plan(ctx context.Context, stmt *Statement, types []schema.Type, keepSubqueries bool) (*compiler.Query, error) {
-	return s.planIn(ctx, stmt, types, keepSubqueries, s.names())
-}
-
-// planIn is plan for names that a catalog resolves.
-func (s *Session) planIn(ctx context.Context, stmt *Statement, types []schema.Type, keepSubqueries bool, names plan.Catalog) (*compiler.Query, error) {
-	start := s.eng.now()
-	ctx, done, err := s.prepares(ctx, stmt.Text[stmt.Offset:stmt.End])
-	if err != nil {
-		return nil, err
-	}
-	defer done()
-	q, err := s.compile(ctx, stmt, plan.Options{
-		Catalog: names, Dialect: s.dialect(), SearchPath: s.searchPath(),
-		ParamTypes: types, DefaultLimit: s.defaultLimit(), Statistics: s.eng.cfg.Statistics, KeepSubqueries: keepSubqueries,
-		SystemTime: s.settings.known().systemTime, TableAt: s.eng.cfg.TableAt, Pinot: s.pinot, Guard: s.guardOf(ctx, stmt),
-		DisabledRules: s.settings.known().disabledRules,
-	})
-	s.eng.metrics.plan.Observe(s.eng.now().Sub(start).Seconds())
-	if ctx.Err() != nil { // constant folding ignores errors, including this one
-		return nil, s.FnContext(ctx).Canceled()
-	}
-	return q, err
 }
 
 // maxStored bounds the prepared statements of a session.
 const maxStored = 10_000
 
 // Store prepares a statement under a name ("" is the unnamed one).
-func (s *Session) Store(ctx context.Context, name string, stmt *Statement, types []schema.Type) error {
-	if err := s.makeRoom(name); err != nil {
+func (s *Session) Store(ctx context.Context, name string, parsed *sql.Statement, types []schema.Type) error {
+	if err := s.checkCanStore(name); err != nil {
 		return err
 	}
-	p, err := s.Prepare(ctx, stmt, types)
+	p, err := s.Prepare(ctx, parsed, types)
 	if err != nil {
 		return err
 	}
-	p.storedAt = s.eng.now()
+	p.StoredAt = s.eng.now()
 	s.stored[name] = p
 	return nil
 }
 
 // StoreEmpty stores the empty statement under a name.
 func (s *Session) StoreEmpty(name string) error {
-	if err := s.makeRoom(name); err != nil {
+	if err := s.checkCanStore(name); err != nil {
 		return err
 	}
-	s.stored[name] = &Prepared{storedAt: s.eng.now()}
+	s.stored[name] = &stmt.Prepared{StoredAt: s.eng.now()}
 	return nil
 }
 
-// makeRoom checks that a statement of that name can be stored; an unnamed one
-// makes way.
-func (s *Session) makeRoom(name string) error {
+// checkCanStore checks the name and the limit for a new prepared statement. It drops the previous
+// unnamed statement.
+func (s *Session) checkCanStore(name string) error {
 	if name == "" {
 		delete(s.stored, "")
 		return nil
@@ -342,7 +256,7 @@ func (s *Session) makeRoom(name string) error {
 }
 
 // Stored returns a prepared statement by name.
-func (s *Session) Stored(name string) (*Prepared, error) {
+func (s *Session) Stored(name string) (*stmt.Prepared, error) {
 	p := s.stored[name]
 	if p == nil {
 		if name == "" {
@@ -350,71 +264,61 @@ func (s *Session) Stored(name string) (*Prepared, error) {
 		}
 		return nil, sqlerr.New(sqlerr.InvalidStatementName, "prepared statement %q does not exist", name)
 	}
-	if s.tx.failed && p.stmt != nil && !endsFailedBlock(p.stmt.Node) {
+	if s.block.failed && p.Parsed != nil && !syntax.EndsFailedBlock(p.Parsed.Node) {
 		return nil, inFailedBlock()
 	}
 	s.describe(p)
 	return p, nil
 }
 
-// Unstore forgets a prepared statement; an unknown name is no error.
+// Unstore drops a prepared statement, if it exists.
 func (s *Session) Unstore(name string) { delete(s.stored, name) }
 
-// endsFailedBlock tells whether a statement is allowed in a failed transaction.
-func endsFailedBlock(n *pg.Node) bool {
-	t := n.GetTransactionStmt()
-	if t == nil {
-		return false
+// prepareWithCatchUp prepares a statement. After an unknown name or a permission error it catches
+// up with the log and retries, because the DDL may have just committed on another broker.
+func (s *Session) prepareWithCatchUp(ctx context.Context, parsed *sql.Statement, types []schema.Type) (*stmt.Prepared, error) {
+	wait, level := s.eng.cfg.CatchUp, s.settings.Parsed().Consistency
+	if wait == nil {
+		return s.prepare(ctx, parsed, types)
 	}
-	switch t.Kind {
-	case pg.TransactionStmtKind_TRANS_STMT_COMMIT, pg.TransactionStmtKind_TRANS_STMT_ROLLBACK,
-		pg.TransactionStmtKind_TRANS_STMT_ROLLBACK_TO:
-		return true
-	}
-	return false
-}
-
-// statementNames are the names of statements that are refused, as people
-// write them.
-var statementNames = map[string]string{
-	"CreateStmt": "CREATE TABLE over SQL (create the table with POST /tables or alluvium table create)",
-	"DropStmt":   "DROP over SQL (use DELETE /tables/{name} or alluvium table delete)",
-	"InsertStmt": "INSERT", "UpdateStmt": "UPDATE", "DeleteStmt": "DELETE",
-	"CopyStmt": "COPY FROM", "DeclareCursorStmt": "DECLARE CURSOR", "FetchStmt": "FETCH",
-	"PrepareStmt": "PREPARE", "ExecuteStmt": "EXECUTE", "AlterTableStmt": "ALTER TABLE",
-	"IndexStmt": "CREATE INDEX", "ViewStmt": "CREATE VIEW", "TruncateStmt": "TRUNCATE",
-	"CreateTableAsStmt": "CREATE TABLE AS", "CreateFunctionStmt": "CREATE FUNCTION",
-	"CommentStmt": "COMMENT", "LockStmt": "LOCK TABLE", "DoStmt": "DO",
-	"CallStmt": "CALL", "CreateSchemaStmt": "CREATE SCHEMA",
-}
-
-// writtenName is statementName by the words of a statement where it has no better name: CREATE TRIGGER.
-func writtenName(stmt *Statement) string {
-	name := statementName(stmt.Node)
-	words := strings.FieldsFunc(stmt.Text[stmt.Offset:stmt.End], func(r rune) bool { return !unicode.IsLetter(r) && r != '_' })
-	if slices.Contains(slices.Collect(maps.Values(statementNames)), name) || len(words) == 0 {
-		return name
-	}
-	switch first := strings.ToUpper(words[0]); first {
-	case "CREATE", "ALTER", "DROP", "SECURITY", "IMPORT", "REASSIGN":
-		if rest := words[1:]; len(rest) > 2 && strings.EqualFold(rest[0], "or") {
-			words = words[2:]
-		}
-		if len(words) > 1 {
-			return first + " " + strings.ToUpper(words[1])
+	if level == settings.ReadLinearizable {
+		if err := wait(stmt.CatchUpStrict); err != nil {
+			return nil, err
 		}
 	}
-	return strings.ToUpper(words[0])
+	known := s.txn.Catalog().Version()
+	p, err := s.prepare(ctx, parsed, types)
+	switch sqlerr.Code(err) {
+	case sqlerr.UndefinedColumn, sqlerr.UndefinedTable, sqlerr.UndefinedFunction, sqlerr.UndefinedObject, sqlerr.InvalidSchemaName, sqlerr.InsufficientPrivilege:
+	default:
+		return p, err
+	}
+	if level != settings.ReadLatest || wait(stmt.CatchUpDefinitions) != nil || s.txn.Catalog().Version() == known {
+		return p, err
+	}
+	return s.prepare(ctx, parsed, types)
 }
 
-func statementName(n *pg.Node) string {
-	f := n.ProtoReflect().WhichOneof(n.ProtoReflect().Descriptor().Oneofs().Get(0))
-	if f == nil {
-		return "this statement"
+func (s *Session) prepareCommand(ctx context.Context, p *stmt.Prepared, c *sql.Command) error {
+	switch {
+	case c.Name == "REPEAT AUDIT":
+		return s.prepareRepeat(ctx, p, c.From)
+	case c.Mask != nil:
+		grant.PrepareMask(p, c)
+	case !inspect.Prepare(p, c):
+		history.Prepare(p, c)
 	}
-	kind := string(f.Message().Name())
-	if name, ok := statementNames[kind]; ok {
-		return name
+	return nil
+}
+
+// reparse implements stmt.Host.Reparse.
+func (s *Session) reparse(parsed *sql.Statement) (*sql.Statement, error) {
+	if parsed.Pattern == "" {
+		return parsed, nil
 	}
-	return strings.TrimSuffix(kind, "Stmt")
+	list, err := s.parse(parsed.Text, false)
+	if err != nil {
+		return nil, err
+	}
+	return &list[0], nil
 }

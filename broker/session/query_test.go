@@ -15,6 +15,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/internal/testengine"
 	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/settings"
+	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -36,11 +38,11 @@ func openSession(t testing.TB, e *session.Engine, opt session.Options) *session.
 	return s
 }
 
-// answer is what a statement gave: its rows in text form, cells divided by |.
+// answer is the result of a statement. Its rows are formatted with | between cells.
 type answer struct {
 	rows    []string
-	notices []session.Notice
-	changes []session.ParamStatus
+	notices []stmt.Notice
+	changes []settings.ParamStatus
 	columns bool // the statement returns rows
 	tag     string
 }
@@ -66,7 +68,7 @@ func ask(s *session.Session, text string) (*answer, error) {
 	return a, nil
 }
 
-func execute(ctx context.Context, s *session.Session, p *session.Prepared) (*answer, error) {
+func execute(ctx context.Context, s *session.Session, p *stmt.Prepared) (*answer, error) {
 	r, err := s.Execute(ctx, p, nil, session.ExecuteOptions{})
 	if err != nil {
 		return nil, err
@@ -163,8 +165,8 @@ func TestPlansDependOnParameterTypes(t *testing.T) {
 	f([]schema.Type{{}}, schema.Text)
 }
 
-// TestStoredStatementsOutliveTables makes a table anew under a prepared
-// statement: it goes on as long as its result keeps its shape.
+// TestStoredStatementsOutliveTables recreates the table of a prepared statement, which stays valid
+// while its result columns are the same.
 func TestStoredStatementsOutliveTables(t *testing.T) {
 	c := testengine.New(t)
 	s := openSession(t, c.Engine(session.Config{}), session.Options{})
@@ -294,13 +296,13 @@ func TestLimits(t *testing.T) {
 		f("", "SELECT 1 / (id - 1) FROM events", sqlerr.DivisionByZero, "division")
 		// The memory limit covers parsing and planning.
 		f("SET memory_limit = '1MB'", longStatement(), sqlerr.OutOfMemory, "1 MB")
-		// Functions do not make what is beyond the limit.
+		// Functions check the limit before they allocate.
 		f("SET memory_limit = '16MB'", "SELECT length(replace(repeat('x', 100000), 'x', repeat('y', 100000)))", sqlerr.OutOfMemory, "16 MB")
 		f("SET memory_limit = '16MB'", "SELECT repeat('x', 100000000 + id::int) FROM events", sqlerr.OutOfMemory, "16 MB")
 	})
 }
 
-// TestBlockedStatements are refused by the name of the rule.
+// TestBlockedStatements checks that the error names the rule.
 func TestBlockedStatements(t *testing.T) {
 	rules := resource.ParseRules(map[string]string{resource.BlockPrefix + "no_numbers": "user=bob; text=*from numbers*"})
 	e := testengine.New(t).Engine(session.Config{Rules: func() *resource.Rules { return rules }})
@@ -340,8 +342,7 @@ func TestFailedPlansAreCounted(t *testing.T) {
 	}
 }
 
-// TestLaneByRows holds back the statement that reads a table, not the one that reads
-// nothing.
+// TestLaneByRows checks that admission limits a table scan, but not a query without tables.
 func TestLaneByRows(t *testing.T) {
 	rules := resource.ParseRules(map[string]string{resource.LanePrefix + "scans": "rows=10; slots=1; queue=0"})
 	e := testengine.New(t).Engine(session.Config{Rules: func() *resource.Rules { return rules }})
@@ -403,14 +404,14 @@ func TestPartialResults(t *testing.T) {
 		!strings.Contains(a.notices[0].Message, "numbers__0__1") {
 		t.Errorf("notices %v", a.notices)
 	}
-	partial := func(value string) []session.ParamStatus {
-		return []session.ParamStatus{{Name: "alluvium.partial", Value: value}}
+	partial := func(value string) []settings.ParamStatus {
+		return []settings.ParamStatus{{Name: "alluvium.partial", Value: value}}
 	}
 	if fmt.Sprint(a.changes) != fmt.Sprint(partial("on")) {
 		t.Errorf("parameters %v", a.changes)
 	}
 	c.Miss()
-	for i, want := range [][]session.ParamStatus{partial("off"), nil} {
+	for i, want := range [][]settings.ParamStatus{partial("off"), nil} {
 		if a, err = ask(s, "SELECT count(*) FROM numbers"); err != nil || fmt.Sprint(a.changes) != fmt.Sprint(want) {
 			t.Errorf("whole answer %d: parameters %v, %v", i, a.changes, err)
 		}
@@ -470,8 +471,7 @@ func waitForQuery(t *testing.T, e *session.Engine) session.RunningQuery {
 	return running[0]
 }
 
-// TestCallerGoesAway ends the context that the caller gave, as an HTTP client
-// does that hangs up.
+// TestCallerGoesAway cancels the caller's context, as a disconnecting HTTP client does.
 func TestCallerGoesAway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := testengine.New(t).Engine(session.Config{})
@@ -492,8 +492,7 @@ func TestCallerGoesAway(t *testing.T) {
 	})
 }
 
-// TestManySessions runs statements of many sessions at once while tables
-// change and others look at what runs.
+// TestManySessions runs concurrent sessions while tables change and running queries are listed.
 func TestManySessions(t *testing.T) {
 	c := testengine.New(t)
 	e := c.Engine(session.Config{PlanCacheSize: 8})

@@ -45,7 +45,7 @@ const (
 	visibilityTimeout = 10 * time.Second
 )
 
-// Writer implements session.Writer. It is safe for concurrent use.
+// Writer implements txn.Writer. It is safe for concurrent use.
 type Writer struct {
 	view    *clusterview.View
 	ctl     api.Controller
@@ -88,7 +88,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // buffers pools block encoding buffers.
 var buffers = sync.Pool{New: func() any { return new([]byte) }}
 
-// Stage implements session.Writer.
+// Stage implements txn.Writer.
 func (w *Writer) Stage(ctx context.Context, t *schema.Table, rows *column.Batch, carry int) (*pb.WriteBlock, error) {
 	rows = withOp(t, rows)
 	buf := buffers.Get().(*[]byte)
@@ -166,7 +166,7 @@ func (w *Writer) stageOn(ctx context.Context, server string, b *pb.WriteBlock, d
 	return nil
 }
 
-// Discard implements session.Writer. It is best effort: servers eventually expire staged blocks.
+// Discard implements txn.Writer. It is best effort: servers eventually expire staged blocks.
 func (w *Writer) Discard(blocks []*pb.WriteBlock) {
 	ids := map[string][]string{}
 	for _, b := range blocks {
@@ -189,13 +189,13 @@ func (w *Writer) Discard(blocks []*pb.WriteBlock) {
 	}
 }
 
-// Written implements session.Writer.
+// Written implements txn.Writer.
 func (w *Writer) Written(table uint32) uint64 { return w.view.State().Tables[table].Written() }
 
-// Known implements session.Writer.
+// Known implements txn.Writer.
 func (w *Writer) Known() uint64 { return w.view.State().Index }
 
-// Publish implements session.Writer.
+// Publish implements txn.Writer.
 func (w *Writer) Publish(_ context.Context, cmds []*pb.Command) error {
 	if len(cmds) == 1 && cmds[0].GetCommitWrites() != nil {
 		return w.commit(cmds[0].GetCommitWrites())

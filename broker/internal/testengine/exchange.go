@@ -10,8 +10,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/broker/scatter"
-	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
@@ -27,7 +27,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-var _ session.Exchanger = (*runner)(nil)
+var _ leaf.Exchanger = (*runner)(nil)
 
 // Spread distributes segments over in-process servers, which exercises package scatter, fragment
 // encoding and exchanges. The servers spill to spill.
@@ -40,7 +40,7 @@ func (c *Cluster) Spread(servers int, spill *resource.Spill) {
 // Exchanged returns how many plans with exchanges were run.
 func (c *Cluster) Exchanged() int64 { return c.exchanged.Load() }
 
-// Exchanging implements session.Exchanger. It disables exchanges if there is a hybrid table;
+// Exchanging implements leaf.Exchanger. It disables exchanges if there is a hybrid table;
 // package scatter tests those.
 func (r *runner) Exchanging(tables []uint32) int {
 	r.c.mu.Lock()
@@ -53,11 +53,11 @@ func (r *runner) Exchanging(tables []uint32) int {
 	return r.c.servers
 }
 
-// Finished implements session.Exchanger. It returns false although local leaves finalize their
+// Finished implements leaf.Exchanger. It returns false although local leaves finalize their
 // groups, because otherwise exchanges would never be tested.
 func (r *runner) Finished(*plan.Leaf) bool { return false }
 
-// ExplainGather implements session.Exchanger.
+// ExplainGather implements leaf.Exchanger.
 func (r *runner) ExplainGather(*plan.Gather) []string {
 	return []string{fmt.Sprintf("Servers: %d", r.Exchanging(nil))}
 }
@@ -80,7 +80,7 @@ func (r *runner) spread() bool { return !r.opt.NoExchange && r.Exchanging(nil) >
 // RunGather implements rel.Leaves.
 func (r *runner) RunGather(ctx *fn.Context, g *rel.Gathering, emit func(*column.Batch) error) error {
 	r.c.exchanged.Add(1)
-	return r.onServers(ctx, slices.Collect(maps.Values(g.Leaves)), func(on session.LeafRunner) error {
+	return r.onServers(ctx, slices.Collect(maps.Values(g.Leaves)), func(on leaf.Runner) error {
 		return on.RunGather(ctx, g, emit)
 	})
 }
@@ -91,20 +91,20 @@ func exchangesBuildSides(l *plan.Leaf) bool {
 }
 
 // runSpread runs a leaf that several servers read.
-func (r *runner) runSpread(ctx *fn.Context, leaf *plan.Leaf, want *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
-	if exchangesBuildSides(leaf) {
+func (r *runner) runSpread(ctx *fn.Context, node *plan.Leaf, want *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
+	if exchangesBuildSides(node) {
 		r.c.exchanged.Add(1)
 	}
-	return r.onServers(ctx, []*plan.Leaf{leaf}, func(on session.LeafRunner) error {
+	return r.onServers(ctx, []*plan.Leaf{node}, func(on leaf.Runner) error {
 		if want == nil {
-			return on.RunLeaf(ctx, leaf, func(b *column.Batch) error { return emit(b, false) })
+			return on.RunLeaf(ctx, node, func(b *column.Batch) error { return emit(b, false) })
 		}
-		return on.RunGroups(ctx, leaf, want, emit)
+		return on.RunGroups(ctx, node, want, emit)
 	})
 }
 
 // onServers calls f with a scatter runner over temporary servers that hold the leaves' segments.
-func (r *runner) onServers(ctx *fn.Context, leaves []*plan.Leaf, f func(session.LeafRunner) error) error {
+func (r *runner) onServers(ctx *fn.Context, leaves []*plan.Leaf, f func(leaf.Runner) error) error {
 	fleet, changes := r.fleet(leaves)
 	defer fleet.release()
 	inner, cancel := context.WithCancel(ctx.Context)

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/exec"
@@ -17,22 +17,22 @@ import (
 // runner runs the leaves of one query in process.
 type runner struct {
 	c   *Cluster
-	opt session.LeafOptions
+	opt leaf.Options
 
 	mu    sync.Mutex // guards stats
-	stats session.LeafStats
+	stats leaf.Stats
 }
 
-func (c *Cluster) newRunner(o session.LeafOptions) session.LeafRunner { return &runner{c: c, opt: o} }
+func (c *Cluster) newRunner(o leaf.Options) leaf.Runner { return &runner{c: c, opt: o} }
 
-// Stats implements session.LeafRunner.
-func (r *runner) Stats() session.LeafStats {
+// Stats implements leaf.Runner.
+func (r *runner) Stats() leaf.Stats {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.stats
 }
 
-// Rows implements session.LeafRunner.
+// Rows implements leaf.Runner.
 func (r *runner) Rows(leaf *plan.Leaf) (rows int64) {
 	segs, _ := r.c.snapshot(leaf.Table.ID)
 	for _, seg := range segs {
@@ -41,10 +41,10 @@ func (r *runner) Rows(leaf *plan.Leaf) (rows int64) {
 	return rows
 }
 
-// Repeats implements session.LeafRunner. It does nothing, because the runner takes no snapshots.
+// Repeats implements leaf.Runner. It does nothing, because the runner takes no snapshots.
 func (r *runner) Repeats([]uint32) {}
 
-// FragmentVersion implements session.LeafRunner.
+// FragmentVersion implements leaf.Runner.
 func (r *runner) FragmentVersion([]uint32) uint32 { return fragcodec.FragmentVersion }
 
 // RunLeaf implements rel.Leaves.
@@ -84,7 +84,7 @@ func (r *runner) splitHybrid(leaf *plan.Leaf) ([]*plan.Leaf, error) {
 	return leaf.SplitHybrid(r.c.boundaries[leaf.Table.Name])
 }
 
-// Explain implements session.LeafRunner.
+// Explain implements leaf.Runner.
 func (r *runner) Explain(leaf *plan.Leaf) []string {
 	if halves, err := r.splitHybrid(leaf); leaf.Offline != nil && err == nil {
 		return plan.DescribeHybrid(halves)

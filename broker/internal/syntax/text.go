@@ -1,0 +1,22 @@
+package syntax
+
+import (
+	"strings"
+
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// Clip truncates a string to 500 bytes and marks the truncation.
+func Clip(s string) string {
+	if len(s) > 500 {
+		return strings.ToValidUTF8(s[:500], "") + "…"
+	}
+	return s
+}
+
+// maxShaped bounds the bytes of a statement that contribute to its fingerprint.
+const maxShaped = 10_000
+
+// ShapeOf returns the fingerprint of a statement: its truncated text without constants and
+// comments.
+func ShapeOf(text string) string { return Clip(sql.Shape(text[:min(len(text), maxShaped)])) }

@@ -1,0 +1,249 @@
+package dml
+
+import (
+	"math"
+	"slices"
+	"sort"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
+	"github.com/alluviumdb/alluvium/query/rel"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// Temporal tables are append-only. PUT INTO and COPY are blind writes: a row overrides earlier
+// versions in its period. INSERT first checks for overlaps, and UPDATE and DELETE derive new
+// versions from stored ones. These three record the commit at which they read, and conflict with
+// any later commit to the table.
+
+// checkPut rejects PUT INTO for tables that keep no history.
+func checkPut(parsed *sql.Statement, t *schema.Table, n *pg.InsertStmt) error {
+	if t.Temporal() == nil && parsed.Puts() {
+		return sqlerr.New(sqlerr.WrongObjectType, "cannot use PUT INTO because %q is not a temporal table", catalog.BaseName(t.Name)).At(int(n.Relation.Location)).WithHint("Use INSERT instead.")
+	}
+	return nil
+}
+
+// normalizePeriods validates the key and the valid time of rows for a temporal table. A NULL end
+// becomes infinity, and an empty period is an error.
+func normalizePeriods(ctx *fn.Context, t *schema.Table, rows *column.Batch) error {
+	x := t.Temporal()
+	if x == nil {
+		return nil
+	}
+	for _, name := range append(slices.Clone(x.Key), x.ValidFrom) {
+		if i := t.Schema.Index(name); rows.Cols[i].HasNulls() {
+			return constraint.NotNullError(t, &t.Schema.Fields[i])
+		}
+	}
+	if x.Forward {
+		return nil
+	}
+	from, at := rows.Cols[t.Schema.Index(x.ValidFrom)], t.Schema.Index(x.ValidTo)
+	if rows.Cols[at].HasNulls() {
+		rows.Cols[at] = nullToInfinity(rows.Cols[at])
+	}
+	to := rows.Cols[at]
+	if row := firstEmpty(from.Flatten(), to.Flatten()); row >= 0 {
+		return sqlerr.New(sqlerr.InvalidPeriod, "invalid valid time period for table %q: end %s is not after start %s", catalog.BaseName(t.Name),
+			textio.FormatValue(ctx, to.Value(row)), textio.FormatValue(ctx, from.Value(row))).WithHint("The end of a period is exclusive. A row without an end is valid until another row supersedes it.")
+	}
+	return nil
+}
+
+// firstEmpty returns the first row whose period is empty, or -1.
+func firstEmpty(from, to *column.Vector) int {
+	if from.Kind() == schema.KindInt32 {
+		return firstNotLess(from.Int32s[:from.N], to.Int32s)
+	}
+	return firstNotLess(from.Int64s[:from.N], to.Int64s)
+}
+
+func firstNotLess[T int32 | int64](a, b []T) int {
+	for i, x := range a {
+		if x >= b[i] {
+			return i
+		}
+	}
+	return -1
+}
+
+func nullToInfinity(v *column.Vector) *column.Vector {
+	forever := int64(math.MaxInt64)
+	if v.Kind() == schema.KindInt32 {
+		forever = math.MaxInt32
+	}
+	out := column.New(v.Type, v.N)
+	for i := range v.N {
+		x := v.Value(i)
+		if x.Null {
+			x = column.IntValue(v.Type, forever)
+		}
+		out.Append(x)
+	}
+	return out
+}
+
+// checkNoOverlap rejects rows for a temporal table that overlap a stored version of their key, or
+// each other.
+func checkNoOverlap(env *stmt.Env, r *stmt.Execution, t *schema.Table, rows *column.Batch) error {
+	if rows.N == 0 {
+		return nil
+	}
+	x := t.Temporal()
+	earlier := newPeriodIndex(t, rows)
+	from := rows.Cols[t.Schema.Index(x.ValidFrom)]
+	to := from
+	if !x.Forward {
+		to = rows.Cols[t.Schema.Index(x.ValidTo)]
+	}
+	taken := func(row int) error {
+		_, name := schema.SplitSchema(t.Name)
+		e := sqlerr.New(sqlerr.PeriodTaken, "%s of table %q already has a value for that valid time", constraint.DescribeKey(r.FnCtx, x.Key, earlier.keys, row), name).
+			WithHint("Use PUT INTO to replace the value. The previous value remains in the history.")
+		if x.Forward {
+			return e.WithDetail("The row is valid from %s.", textio.FormatValue(r.FnCtx, from.Value(row)))
+		}
+		return e.WithDetail("The row is valid from %s to %s.", textio.FormatValue(r.FnCtx, from.Value(row)), textio.FormatValue(r.FnCtx, to.Value(row)))
+	}
+	for i := range rows.N {
+		if earlier.overlaps(i) {
+			return taken(i)
+		}
+		earlier.add(i)
+	}
+	return eachConflict(env, r, t, rows, false, sql.Int(1), func(b *column.Batch) error { return taken(int(b.Cols[0].Value(0).I)) })
+}
+
+// addAll adds the rows of another batch, and returns false if one overlaps an earlier row.
+func (t *periodIndex) addAll(table *schema.Table, rows *column.Batch) bool {
+	next := newPeriodIndex(table, rows)
+	next.added = t.added
+	for i := range rows.N {
+		if next.overlaps(i) {
+			return false
+		}
+		next.add(i)
+	}
+	return true
+}
+
+// spans is a sorted list of disjoint half-open intervals.
+type spans [][2]int64
+
+func (s spans) firstEndingAfter(at int64) int {
+	return sort.Search(len(s), func(i int) bool { return s[i][1] > at })
+}
+
+func (s spans) overlaps(from, to int64) bool {
+	i := s.firstEndingAfter(from)
+	return i < len(s) && s[i][0] < to
+}
+
+func (s spans) cover(from, to int64) bool {
+	i := s.firstEndingAfter(from)
+	return i < len(s) && s[i][0] <= from && s[i][1] >= to
+}
+
+// gaps returns the parts of [from, to) that no span covers.
+func (s spans) gaps(from, to int64) (out spans) {
+	for _, x := range s[s.firstEndingAfter(from):] {
+		if x[0] >= to {
+			break
+		}
+		if from < x[0] {
+			out = append(out, [2]int64{from, x[0]})
+		}
+		from = x[1]
+	}
+	if from < to {
+		out = append(out, [2]int64{from, to})
+	}
+	return out
+}
+
+func (s *spans) add(from, to int64) {
+	lo := sort.Search(len(*s), func(i int) bool { return (*s)[i][1] >= from })
+	hi := lo
+	for ; hi < len(*s) && (*s)[hi][0] <= to; hi++ {
+		from, to = min(from, (*s)[hi][0]), max(to, (*s)[hi][1])
+	}
+	*s = slices.Replace(*s, lo, hi, [2]int64{from, to})
+}
+
+// periodIndex detects rows of one statement that have the same key and overlapping valid time.
+type periodIndex struct {
+	keys []*column.Vector
+	// from is nil for a table without valid time. to is nil if a row's period is a single instant.
+	from, to *column.Vector
+	added    map[string]*spans
+	buf      []byte
+}
+
+func newPeriodIndex(t *schema.Table, rows *column.Batch) *periodIndex {
+	x := conflictKeyOf(t)
+	out := &periodIndex{added: map[string]*spans{}}
+	if x.from != "" {
+		out.from = rows.Cols[t.Schema.Index(x.from)]
+	}
+	if x.to != "" {
+		out.to = rows.Cols[t.Schema.Index(x.to)]
+	}
+	for _, name := range x.key {
+		out.keys = append(out.keys, rows.Cols[t.Schema.Index(name)])
+	}
+	return out
+}
+
+func (t *periodIndex) of(row int) (from, to int64) {
+	if t.from == nil {
+		return 0, 1
+	}
+	if from = t.from.Value(row).I; t.to == nil {
+		return from, from + 1
+	}
+	return from, t.to.Value(row).I
+}
+
+// overlaps reports whether a row overlaps one that has been added.
+func (t *periodIndex) overlaps(row int) bool {
+	t.buf = rel.AppendRowKey(t.buf[:0], t.keys, row)
+	s := t.added[string(t.buf)]
+	from, to := t.of(row)
+	return s != nil && s.overlaps(from, to)
+}
+
+func (t *periodIndex) add(row int) {
+	t.buf = rel.AppendRowKey(t.buf[:0], t.keys, row)
+	s := t.added[string(t.buf)]
+	if s == nil {
+		s = &spans{}
+		t.added[string(t.buf)] = s
+	}
+	from, to := t.of(row)
+	s.add(from, to)
+}
+
+// appendCut appends a row with its valid time replaced by part.
+func (t *periodIndex) appendCut(table *schema.Table, dst, rows *column.Batch, row int, part [2]int64) {
+	by := conflictKeyOf(table)
+	for c, v := range rows.Cols {
+		switch table.Schema.Fields[c].Name {
+		case by.from:
+			dst.Cols[c].Append(column.IntValue(v.Type, part[0]))
+		case by.to:
+			dst.Cols[c].Append(column.IntValue(v.Type, part[1]))
+		default:
+			dst.Cols[c].AppendFrom(v, row)
+		}
+	}
+	dst.N++
+}

@@ -9,16 +9,16 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
 // laggingWatch is a controller of a cluster with one broker. Its watch delivers the latest change late.
-type laggingWatch struct{ script }
+type laggingWatch struct{ scriptedController }
 
 func (laggingWatch) Watch(ctx context.Context, _ *pb.WatchRequest, f func(*pb.WatchEvent) error) error {
 	f(&pb.WatchEvent{Index: 5, ClusterId: "c", Snapshot: true, SnapshotEnd: true})
-	time.Sleep(catchUpTime / 2)
+	time.Sleep(catchUpTimeout / 2)
 	f(&pb.WatchEvent{Index: 7, ClusterId: "c"})
 	<-ctx.Done()
 	return ctx.Err()
@@ -31,19 +31,19 @@ func TestSingleBrokerCatchesUpWithDefinitions(t *testing.T) {
 		defer b.scatter.Close()
 		go b.view.Run(t.Context(), laggingWatch{})
 		synctest.Wait()
-		f := func(mode session.CatchUpMode, want uint64) {
+		f := func(mode stmt.CatchUpMode, want uint64) {
 			t.Helper()
 			if err := b.catchUp(mode); err != nil || b.view.State().Index != want {
 				t.Errorf("mode %d: index %d, %v; want index %d", mode, b.view.State().Index, err, want)
 			}
 		}
-		f(session.CatchUpWrites, 5)
-		f(session.CatchUpDefinitions, 7)
+		f(stmt.CatchUpWrites, 5)
+		f(stmt.CatchUpDefinitions, 7)
 	})
 }
 
 // unreachable is a controller that does not respond.
-type unreachable struct{ script }
+type unreachable struct{ scriptedController }
 
 func (unreachable) Watch(context.Context, *pb.WatchRequest, func(*pb.WatchEvent) error) error {
 	return api.ErrUnavailable
@@ -62,10 +62,10 @@ func TestCutOffBrokerRejectsWrites(t *testing.T) {
 		defer b.cancel()
 		go b.view.Run(t.Context(), unreachable{})
 		time.Sleep(time.Second)
-		if err := b.catchUp(session.CatchUpWrites); err != nil {
+		if err := b.catchUp(stmt.CatchUpWrites); err != nil {
 			t.Errorf("a read: %v", err)
 		}
-		if err := b.catchUp(session.CatchUpBeforeWrite); sqlerr.Code(err) != sqlerr.CannotConnectNow {
+		if err := b.catchUp(stmt.CatchUpBeforeWrite); sqlerr.Code(err) != sqlerr.CannotConnectNow {
 			t.Errorf("a write: got %v, want SQLSTATE %s", err, sqlerr.CannotConnectNow)
 		}
 	})

@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/compiler"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -24,8 +25,8 @@ type fakeSource struct {
 	tables  []*schema.Table
 	objects []*pb.SQLObject
 	version uint64
-	silent  bool // no leader answers
-	// late is a table that is not heard of before somebody misses it.
+	silent  bool // simulates a missing leader
+	// late is a table that appears only after Missing is called for it.
 	late *schema.Table
 }
 
@@ -155,7 +156,7 @@ func (f *fakeSource) IngestionErrors(context.Context) ([]IngestionError, error) 
 	return []IngestionError{{Table: "events_REALTIME", Offset: "77", At: now, Reason: "bad JSON", Record: []byte("{")}}, nil
 }
 
-// fakeSession is a session over a catalog, as the broker makes one.
+// fakeSession is a minimal session over a catalog.
 type fakeSession struct {
 	fn.Session // nil: the tests call only the methods below
 	c          *Catalog
@@ -226,7 +227,7 @@ func query(c *Catalog, text string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	q, err := plan.Prepare(ctx, &stmts[0], plan.Options{Catalog: c, SearchPath: []string{"public"}})
+	q, err := compiler.Prepare(ctx, &stmts[0], plan.Options{Catalog: c, SearchPath: []string{"public"}})
 	if err != nil {
 		return nil, fmt.Errorf("prepare: %w", err)
 	}

@@ -12,23 +12,23 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// entry is a table as SQL names it: one name for both halves of a hybrid table.
+// entry is a user relation. The OFFLINE and REALTIME tables of a hybrid table share one entry.
 type entry struct {
-	space    string        // its schema
-	name     string        // in the schema
-	view     *object       // of a view; table has its columns
-	temp     *plan.Virtual // a temporary table of the session; table has its columns
-	seq      *object       // of a sequence
-	store    *schema.Table // has the rows of a materialized view, nil without
-	table    *schema.Table // the half that the columns are taken from
-	realtime *schema.Table // nil when there is none
-	offline  *schema.Table
-	oid      uint32
-	indexes  []*index // that of the primary key first
+	namespace string        // schema name
+	name      string        // unqualified
+	view      *object       // set for a view; table has its columns
+	temp      *plan.Virtual // a temporary table of the session; table has its columns
+	seq       *object       // set for a sequence
+	store     *schema.Table // backing table of a materialized view, or nil
+	table     *schema.Table // defines the columns
+	realtime  *schema.Table // nil when there is none
+	offline   *schema.Table
+	oid       uint32
+	indexes   []*index // sorted by OID
 }
 
-// The object ids of a table are 8 apart: the table, the index of its primary
-// key, the constraint, the type of its rows, that of arrays over them, the rule of a view.
+// oidsPerTable is the number of OIDs reserved per table. In order, they identify the table, its
+// primary key's index and constraint, its row type, the array type, and a view's rule.
 const oidsPerTable = 8
 
 func tableOID(id uint32) uint32 { return firstUserOID + id*oidsPerTable }
@@ -36,11 +36,13 @@ func tableOID(id uint32) uint32 { return firstUserOID + id*oidsPerTable }
 func (e *entry) indexOID() uint32      { return e.oid + 1 }
 func (e *entry) constraintOID() uint32 { return e.oid + 2 }
 func (e *entry) rowTypeOID() uint32    { return e.oid + 3 }
-func (e *entry) arrayTypeOID() uint32  { return e.rowTypeOID() + 1 } // as schema.RowOf has it
+func (e *entry) arrayTypeOID() uint32  { return e.rowTypeOID() + 1 } // as in schema.RowOf
 func (e *entry) ruleOID() uint32       { return e.oid + 5 }
 
-// keyed reports whether the table has a primary key to show: one that holds.
-func (e *entry) keyed() bool { return len(e.table.Schema.PrimaryKey) > 0 && e.table.Config.KeyHolds() }
+// hasPrimaryKey reports whether the table has an enforced primary key.
+func (e *entry) hasPrimaryKey() bool {
+	return len(e.table.Schema.PrimaryKey) > 0 && e.table.Config.KeyHolds()
+}
 
 // keyColumns returns the column numbers of the primary key.
 func (e *entry) keyColumns() []int16 {
@@ -51,36 +53,35 @@ func (e *entry) keyColumns() []int16 {
 	return out
 }
 
-// snapshot is the catalog for one set of tables. It is immutable but for the
-// rows that it keeps once they are made.
+// snapshot is one version of the catalog. It is immutable except for its caches.
 type snapshot struct {
 	version uint64
-	entries []*entry // by name
+	entries []*entry // sorted by name
 	exact   map[string]*entry
 	folded  map[string][]*entry   // by lower-case name
 	byOID   map[uint32]*entry     // by the ids of the table, its primary key and that key's index
-	byHalf  map[uint32]*entry     // hybrid tables by the ids of their halves
+	byHalf  map[uint32]*entry     // hybrid tables by OFFLINE and REALTIME table ID
 	indexed map[uint32]*entry     // by the ids of other indexes
-	refers  map[string][]Referrer // foreign keys, by what they refer to
+	refers  map[string][]Referrer // foreign keys by referenced table
 
-	spaces    []space
-	objects   map[uint32]*object
-	functions map[string][]*object // by lower-case name
-	comments  map[commentKey]string
-	settings  map[string]*object // by role@database
+	namespaces []namespace
+	objects    map[uint32]*object
+	functions  map[string][]*object // by lower-case name
+	comments   map[commentKey]string
+	settings   map[string]*object // by role@database
 
-	people func() *people
-	defs   []*relDef                  // the system's relations
-	names  func() map[string][]*entry // tables by their names and those of their indexes
+	roleSet func() *roleSet
+	defs    []*relDef                  // built-in relations
+	names   func() map[string][]*entry // tables by their names and those of their indexes
 
 	mu   sync.Mutex // guards the fields below
 	rows map[*relDef]*column.Batch
-	keys map[schema.Type]*column.Vector // all names
+	keys map[schema.Type]*column.Vector // cache for allNames
 }
 
 func newSnapshot(tables []*schema.Table, version uint64, objects []*pb.SQLObject, temps []*plan.Virtual) *snapshot {
 	s := &snapshot{
-		objects: map[uint32]*object{}, functions: map[string][]*object{}, comments: map[commentKey]string{}, settings: map[string]*object{}, spaces: slices.Clone(schemas),
+		objects: map[uint32]*object{}, functions: map[string][]*object{}, comments: map[commentKey]string{}, settings: map[string]*object{}, namespaces: slices.Clone(schemas),
 		version: version, exact: map[string]*entry{}, folded: map[string][]*entry{},
 		byOID: map[uint32]*entry{}, byHalf: map[uint32]*entry{}, indexed: map[uint32]*entry{}, rows: map[*relDef]*column.Batch{}, defs: relDefs(),
 		keys: map[schema.Type]*column.Vector{},
@@ -90,12 +91,14 @@ func newSnapshot(tables []*schema.Table, version uint64, objects []*pb.SQLObject
 		s.add(t)
 	}
 	s.addObjects(objects, temps)
-	slices.SortFunc(s.entries, func(a, b *entry) int { return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.space, b.space)) })
+	slices.SortFunc(s.entries, func(a, b *entry) int {
+		return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.namespace, b.namespace))
+	})
 	for _, e := range s.entries {
-		low := strings.ToLower(schema.JoinSchema(e.space, e.name))
+		low := strings.ToLower(schema.JoinSchema(e.namespace, e.name))
 		s.folded[low] = append(s.folded[low], e)
 		s.byOID[e.oid] = e
-		if e.keyed() {
+		if e.hasPrimaryKey() {
 			s.byOID[e.indexOID()], s.byOID[e.constraintOID()] = e, e
 		}
 	}
@@ -108,8 +111,8 @@ func (s *snapshot) add(t *schema.Table) {
 	e := s.exact[t.Name]
 	if e == nil {
 		e = &entry{oid: tableOID(t.ID)}
-		if e.space, e.name = schema.SplitSchema(t.Name); e.space == "" {
-			e.space = schema.PublicSchema
+		if e.namespace, e.name = schema.SplitSchema(t.Name); e.namespace == "" {
+			e.namespace = schema.PublicSchema
 		}
 		s.addEntry(t.Name, e)
 	}
@@ -132,19 +135,19 @@ func (s *snapshot) add(t *schema.Table) {
 func (s *snapshot) addEntry(raw string, e *entry) {
 	s.exact[raw] = e
 	s.entries = append(s.entries, e)
-	s.addSpace(impliedSpace(e.space))
+	s.addNamespace(impliedNamespace(e.namespace))
 }
 
-// shown is the name by which the entry is found without a search path.
-func (e *entry) shown() string {
-	if e.space == schema.PublicSchema {
+// displayName returns the name, qualified unless the schema is public.
+func (e *entry) displayName() string {
+	if e.namespace == schema.PublicSchema {
 		return e.name
 	}
-	return e.space + "." + e.name
+	return e.namespace + "." + e.name
 }
 
-// stored tells that the entry is a table of the cluster.
-func (e *entry) stored() bool { return e.view == nil && e.temp == nil && e.seq == nil }
+// isTable reports whether the entry is a permanent table.
+func (e *entry) isTable() bool { return e.view == nil && e.temp == nil && e.seq == nil }
 
 // sequence returns the definition of a sequence, nil for anything else.
 func (e *entry) sequence() *Sequence {
@@ -154,14 +157,13 @@ func (e *entry) sequence() *Sequence {
 	return e.seq.Sequence
 }
 
-// materialized tells that the entry is a materialized view.
 func (e *entry) materialized() bool { return e.view != nil && e.view.Kind == KindMaterialized }
 
-// holder is the raw name of the table that has the rows, "" for none.
-func (e *entry) holder() string {
+// storageTable returns the raw name of the table that stores the rows, or "".
+func (e *entry) storageTable() string {
 	switch {
-	case e.stored():
-		return schema.JoinSchema(e.space, e.name)
+	case e.isTable():
+		return schema.JoinSchema(e.namespace, e.name)
 	case e.store != nil:
 		return e.store.Name
 	}
@@ -182,7 +184,7 @@ func (e *entry) kind() string {
 	return "r"
 }
 
-// relation is what the name of the entry reads.
+// relation returns the planner's relation for a table.
 func (e *entry) relation() *plan.Relation {
 	r := &plan.Relation{Table: e.table, OID: e.oid, RowType: e.rowTypeOID()}
 	if e.realtime != nil {
@@ -191,7 +193,7 @@ func (e *entry) relation() *plan.Relation {
 	return r
 }
 
-// half is what the name of the entry reads with a type at its end, nil if it has no such half.
+// half returns only the OFFLINE or REALTIME table of e, or nil if it does not exist.
 func (e *entry) half(typ schema.TableType) *plan.Relation {
 	t := e.realtime
 	if typ == schema.Offline {
@@ -205,10 +207,10 @@ func (e *entry) half(typ schema.TableType) *plan.Relation {
 
 // find resolves a name of a table: exact when quoted; otherwise the exact
 // lower-case match, else the only one that differs by case. x_REALTIME and
-// x_OFFLINE name one half of x.
+// x_OFFLINE select one physical table of x.
 func (s *snapshot) find(name string, quoted bool) (*entry, *plan.Relation) {
 	if e := s.findEntry(name, quoted); e != nil {
-		if !e.stored() {
+		if !e.isTable() {
 			return e, nil
 		}
 		return e, e.relation()
@@ -240,7 +242,7 @@ func (s *snapshot) findEntry(name string, quoted bool) *entry {
 	return nil
 }
 
-// cached returns the rows of a relation, made at most once.
+// cached returns the rows of a relation, and builds them on first use.
 func (s *snapshot) cached(d *relDef, build func() *column.Batch) *column.Batch {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -1,6 +1,6 @@
-// Package httpapi serves Pinot's broker interface over HTTP: POST and GET
-// /query/sql with Pinot's response shape, listing and cancelling of queries.
-// It turns requests into sessions of broker/session.
+// Package httpapi implements Pinot's broker HTTP API: /query/sql with Pinot's response format,
+// cursors, and listing and canceling queries. It can also stream results as CSV, JSON Lines, Arrow
+// or Parquet. Each request runs in its own session.
 package httpapi
 
 import (
@@ -17,6 +17,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/auth"
 	"github.com/alluviumdb/alluvium/internal/certs"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -33,31 +35,32 @@ type Config struct {
 	Database string
 	// User returns the authenticated user of a request.
 	User func(*http.Request) string
-	// Reader tells that the user is no administrator; nil means that all are.
+	// Reader reports whether the user is not an administrator. If nil, all users are
+	// administrators.
 	Reader func(*http.Request) bool
 	Logger *slog.Logger
 	// MaxBodyBytes bounds a request; 0 means 16 MiB.
 	MaxBodyBytes int64
 	// DefaultLimit is the LIMIT of statements without one; 0 means Pinot's 10.
 	DefaultLimit int64
-	// MaxRows bounds the rows of one JSON answer, which is built in memory; 0
-	// means 1,000,000.
+	// MaxRows bounds the rows of a JSON response, which is built in memory; 0 means 1,000,000.
 	MaxRows int64
-	// Boundary returns where a hybrid table is divided, if the caller may know it; nil knows none.
+	// Boundary returns a hybrid table's time boundary if the caller may see it. It may be nil.
 	Boundary func(r *http.Request, table string) (column, value string, ok bool)
-	// Host and Port are those of this broker, as answers that are kept name them.
+	// Host and Port identify this broker in cursor responses.
 	Host string
 	Port int
-	// Elsewhere returns the HTTP addresses of the other brokers that may have the session with
-	// a process id, for a negative one those of all; nil without any.
+	// PeerAddrs returns the HTTP addresses of the other brokers that may own session pid, or of all
+	// others if pid is negative. It may be nil.
 	Elsewhere func(pid int32) []string
 	// Dial opens connections to other brokers; nil means plain TCP.
 	Dial certs.Dialer
-	// Onward returns the credentials with which a request goes to another broker; nil means its own.
+	// ForwardAuth returns the Authorization header for a forwarded request. If nil, the original
+	// header is used.
 	Onward func(*http.Request) string
 }
 
-// timeBoundary answers as Pinot does where a hybrid table is divided.
+// timeBoundary serves Pinot's GET /debug/timeBoundary/{table}.
 func (h *Handler) timeBoundary(w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("table")
 	if h.cfg.Boundary != nil {
@@ -97,17 +100,16 @@ func New(cfg Config) *Handler {
 	h.mux.HandleFunc("GET /queries", h.list)
 	h.mux.HandleFunc("GET /debug/timeBoundary/{table}", h.timeBoundary)
 	h.mux.HandleFunc("DELETE /query/{id}", h.cancel)
-	h.mux.HandleFunc("GET /responseStore/{id}/results", h.kept(h.keptPage))
-	for _, end := range []string{"", "/{$}"} { // Pinot's Java client writes a slash
-		h.mux.HandleFunc("GET /responseStore"+end, h.keptList)
-		h.mux.HandleFunc("GET /responseStore/{id}"+end, h.kept(h.keptHead))
-		h.mux.HandleFunc("DELETE /responseStore/{id}"+end, h.kept(h.keptDrop))
+	h.mux.HandleFunc("GET /responseStore/{id}/results", h.withStored(h.getStoredPage))
+	for _, end := range []string{"", "/{$}"} { // Pinot's Java client adds a trailing slash
+		h.mux.HandleFunc("GET /responseStore"+end, h.listStored)
+		h.mux.HandleFunc("GET /responseStore/{id}"+end, h.withStored(h.getStoredMetadata))
+		h.mux.HandleFunc("DELETE /responseStore/{id}"+end, h.withStored(h.deleteStored))
 	}
 	return h
 }
 
-// ServeHTTP implements http.Handler. Most requests are queries, which need no search for
-// their route.
+// ServeHTTP implements http.Handler. Queries, the most common requests, bypass the mux.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.Method == http.MethodPost && r.URL.Path == "/query/sql" {
 		h.post(w, r)
@@ -167,23 +169,23 @@ func (h *Handler) post(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	var req request
-	if !readPlain(body, &req) {
+	if !parseRequestFast(body, &req) {
 		req = request{}
 		if err := json.Unmarshal(body, &req); err != nil {
-			h.refuse(w, r, "request body is not a valid JSON query: "+jsontext.Explain(err))
+			h.reject(w, r, "request body is not a valid JSON query: "+jsontext.Explain(err))
 			return
 		}
 	}
 	if strings.TrimSpace(req.SQL) == "" {
-		h.refuse(w, r, `field "sql" is missing or empty`)
+		h.reject(w, r, `field "sql" is missing or empty`)
 		return
 	}
 	h.run(w, r, req)
 }
 
-// refuse answers a request that is none: as Pinot does, with status 200, unless rows are to
-// be streamed, whose reader looks at the status alone.
-func (h *Handler) refuse(w http.ResponseWriter, r *http.Request, why string) {
+// reject responds to a malformed request. Like Pinot it uses status 200, except for streaming
+// clients, which check only the status.
+func (h *Handler) reject(w http.ResponseWriter, r *http.Request, why string) {
 	if f, err := streamFormat(r); f != nil || err != nil {
 		httpError(w, http.StatusBadRequest, why)
 		return
@@ -191,8 +193,8 @@ func (h *Handler) refuse(w http.ResponseWriter, r *http.Request, why string) {
 	h.write(w, failure(errorJSONParsing, why))
 }
 
-// run executes the statements of a request. Pinot answers 200 for failed
-// queries too: errors stand in "exceptions".
+// run executes the statements of a request. Like Pinot, it reports query errors in "exceptions"
+// with status 200.
 func (h *Handler) run(w http.ResponseWriter, r *http.Request, req request) {
 	f, err := streamFormat(r)
 	switch {
@@ -208,8 +210,8 @@ func (h *Handler) run(w http.ResponseWriter, r *http.Request, req request) {
 	if err != nil {
 		resp = failed(err)
 	}
-	if resp.fault != "" {
-		h.cfg.Logger.Error("internal error", "sql", h.cfg.Engine.LoggedSQL(req.SQL), "cause", resp.fault)
+	if resp.internalCause != "" {
+		h.cfg.Logger.Error("internal error", "sql", h.cfg.Engine.LoggedSQL(req.SQL), "cause", resp.internalCause)
 	}
 	resp.TimeUsedMs = time.Since(start).Milliseconds()
 	resp.BrokerID = h.cfg.BrokerID
@@ -223,7 +225,7 @@ func failed(err error) *response {
 		return failure(errorQueryValidation, oe.Error())
 	}
 	resp := failure(pinotCode(err), errorText(err))
-	resp.fault = sqlerr.Cause(err)
+	resp.internalCause = sqlerr.Cause(err)
 	return resp
 }
 
@@ -237,7 +239,7 @@ func (h *Handler) execute(ctx context.Context, r *http.Request, req request) (*r
 		return nil, err
 	}
 	defer s.Close()
-	a := appliedAt(r)
+	a := defaultOptions(r)
 	if err := a.apply(s, opts); err != nil {
 		return nil, err
 	}
@@ -271,8 +273,8 @@ func (h *Handler) open(r *http.Request, limit int64) (*session.Session, error) {
 	})
 }
 
-// statements runs a text; the answer is that of the last statement.
-func (h *Handler) statements(ctx context.Context, r *http.Request, s *session.Session, a *applied, req request) (*response, error) {
+// statements runs the request's SQL and returns the result of the last statement.
+func (h *Handler) statements(ctx context.Context, r *http.Request, s *session.Session, a *requestOptions, req request) (*response, error) {
 	stmts, err := s.Parse(req.SQL)
 	if err != nil {
 		return nil, err
@@ -292,7 +294,7 @@ func (h *Handler) statements(ctx context.Context, r *http.Request, s *session.Se
 			return nil, err
 		}
 		if i == len(stmts)-1 && a.cursor {
-			resp, err = h.keep(ctx, r, s, a, p, params)
+			resp, err = h.storeResult(ctx, r, s, a, p, params)
 		} else {
 			resp, err = h.statement(ctx, s, p, params)
 		}
@@ -304,15 +306,15 @@ func (h *Handler) statements(ctx context.Context, r *http.Request, s *session.Se
 }
 
 // scopeOf returns the scope of a request's implicit transaction.
-func scopeOf(stmts []session.Statement) session.Scope {
+func scopeOf(stmts []sql.Statement) txn.Scope {
 	if len(stmts) > 1 {
-		return session.ScriptScope
+		return txn.ScriptScope
 	}
-	return session.StatementScope
+	return txn.StatementScope
 }
 
-// begin runs a statement whose rows are streamed up to its first rows.
-func (h *Handler) begin(ctx context.Context, s *session.Session, a *applied, stmt *session.Statement, given []json.RawMessage) (*session.Result, error) {
+// begin prepares and starts a statement whose rows will be streamed.
+func (h *Handler) begin(ctx context.Context, s *session.Session, a *requestOptions, stmt *sql.Statement, given []json.RawMessage) (*session.Result, error) {
 	p, params, err := h.prepare(ctx, s, a, stmt, given)
 	if err != nil {
 		return nil, err
@@ -324,7 +326,7 @@ func (h *Handler) begin(ctx context.Context, s *session.Session, a *applied, stm
 }
 
 // prepare plans a statement and reads its parameters.
-func (h *Handler) prepare(ctx context.Context, s *session.Session, a *applied, stmt *session.Statement, given []json.RawMessage) (*session.Prepared, []column.Value, error) {
+func (h *Handler) prepare(ctx context.Context, s *session.Session, a *requestOptions, stmt *sql.Statement, given []json.RawMessage) (*stmt.Prepared, []column.Value, error) {
 	if err := a.apply(s, stmt.Options); err != nil {
 		return nil, nil, err
 	}
@@ -337,7 +339,7 @@ func (h *Handler) prepare(ctx context.Context, s *session.Session, a *applied, s
 	return p, params, err
 }
 
-func (h *Handler) statement(ctx context.Context, s *session.Session, p *session.Prepared, params []column.Value) (*response, error) {
+func (h *Handler) statement(ctx context.Context, s *session.Session, p *stmt.Prepared, params []column.Value) (*response, error) {
 	res, err := s.Execute(ctx, p, params, session.ExecuteOptions{})
 	if err != nil {
 		return nil, err
@@ -351,8 +353,7 @@ func (h *Handler) statement(ctx context.Context, s *session.Session, p *session.
 	return resp, nil
 }
 
-// list answers with the running statements by id, as Pinot's broker does; readers see their own.
-// system.queries tells more.
+// list serves Pinot's GET /queries. Non-administrators see only their own statements.
 func (h *Handler) list(w http.ResponseWriter, r *http.Request) {
 	out := map[string]string{}
 	for _, q := range h.cfg.Engine.Running() {
@@ -365,17 +366,17 @@ func (h *Handler) list(w http.ResponseWriter, r *http.Request) {
 
 func (h *Handler) reader(r *http.Request) bool { return h.cfg.Reader != nil && h.cfg.Reader(r) }
 
-// owner is the user whose statements a reader sees and ends. For a token with filters that is nobody:
-// its maker's name is that of all its other tokens too.
+// owner returns the user whose statements a non-administrator may list and cancel. For a token with
+// row filters it matches no user, because other tokens of the same creator share the user name.
 func (h *Handler) owner(r *http.Request) string {
 	if p := auth.PrincipalOf(r.Context()); p != nil && len(p.Filters) > 0 {
-		return h.asker(r)
+		return h.identity(r)
 	}
 	return h.cfg.User(r)
 }
 
-// cancel ends a statement of any broker, with client=true those to which the client gave the
-// id; readers may end their own.
+// cancel cancels a statement on any broker by query ID, or by clientQueryId if client=true.
+// Non-administrators may cancel only their own statements.
 func (h *Handler) cancel(w http.ResponseWriter, r *http.Request) {
 	id, by := r.PathValue("id"), ""
 	if h.reader(r) {
@@ -387,12 +388,12 @@ func (h *Handler) cancel(w http.ResponseWriter, r *http.Request) {
 	}
 	at := session.PIDOf(id)
 	if r.URL.Query().Get("client") == "true" {
-		at = anywhere
+		at = anyBroker
 	}
 	switch {
 	case cancel(id, by):
 		writeJSON(w, http.StatusOK, map[string]string{"status": "Cancelled query: " + id})
-	case !h.elsewhere(w, r, at):
+	case !h.forward(w, r, at):
 		httpError(w, http.StatusNotFound, "no running query with ID "+strconv.Quote(id))
 	}
 }

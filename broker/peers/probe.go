@@ -8,14 +8,14 @@ import (
 	"github.com/alluviumdb/alluvium/broker/routing"
 )
 
-// probe is a ping that several wait for.
+// probe is a ping shared by concurrent callers.
 type probe struct {
 	done  chan struct{}
 	alive bool // set before done is closed
 }
 
-// Alive asks a server whether it is there. It returns true when ctx ends before that
-// is known. All who ask at a time share one ping.
+// Alive pings the server and reports whether it responded. It returns true if ctx is done first.
+// Concurrent callers share one ping.
 func (p *Peer) Alive(ctx context.Context) bool {
 	x := p.Doubt()
 	if x == nil {
@@ -30,8 +30,8 @@ func (p *Peer) Alive(ctx context.Context) bool {
 	return true
 }
 
-// Doubt has a server pinged, without waiting for it; nil means that it is known to be
-// silent.
+// StartProbe pings the server in the background, unless a ping is in flight. It returns nil if the
+// server is already marked unresponsive.
 func (p *Peer) Doubt() *probe {
 	if p.is(routing.Silent) {
 		return nil
@@ -42,17 +42,16 @@ func (p *Peer) Doubt() *probe {
 	if x == nil {
 		x = &probe{done: make(chan struct{}), alive: true}
 		p.probe = x
-		p.fleet.spawn(func() { p.pinged(x) })
+		p.fleet.spawn(func() { p.runProbe(x) })
 	}
 	return x
 }
 
-// pinged carries out a probe.
-func (p *Peer) pinged(x *probe) {
+func (p *Peer) runProbe(x *probe) {
 	err := p.ping(pingTimeout)
 	x.alive = err == nil || errors.Is(err, ErrNoPing)
 	if !x.alive {
-		p.silent(err)
+		p.markSilent(err)
 	}
 	p.mu.Lock()
 	p.probe = nil
@@ -66,40 +65,40 @@ func (p *Peer) ping(limit time.Duration) error {
 	return p.fleet.ping(ctx, p.instance)
 }
 
-func (p *Peer) is(g routing.Grade) bool { return p.grade.Load() == uint32(g) }
+func (p *Peer) is(g routing.Grade) bool { return p.rank.Load() == uint32(g) }
 
-// silent has a server avoided until it answers again.
-func (p *Peer) silent(err error) {
+// markSilent makes routing avoid the server until it responds again.
+func (p *Peer) markSilent(err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.lastErr, p.failedAt = err.Error(), time.Now()
 	if p.is(routing.Silent) {
 		return
 	}
-	p.become(routing.Silent)
+	p.setRank(routing.Silent)
 	p.fleet.metrics.silent.Inc()
 	p.fleet.spawn(p.watch)
 }
 
-// become changes the grade; p.mu is held.
-func (p *Peer) become(g routing.Grade) {
-	p.grade.Store(uint32(g))
+// setRank requires p.mu.
+func (p *Peer) setRank(g routing.Grade) {
+	p.rank.Store(uint32(g))
 	p.since = time.Now()
-	p.fleet.grade(p.instance, g)
+	p.fleet.publishRank(p.instance, g)
 }
 
-// good ends a lower grade: the server has its share again.
-func (p *Peer) good(from routing.Grade) {
+// recoverFrom marks the server as Good if its rank is still from.
+func (p *Peer) recoverFrom(from routing.Grade) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.is(from) {
-		p.pace.Store(256)
-		p.seen = 0
-		p.become(routing.Good)
+		p.slowdown.Store(256)
+		p.samples = 0
+		p.setRank(routing.Good)
 	}
 }
 
-// watch pings a silent server until it answers, or a query found out that it does.
+// watch pings an unresponsive server until a ping or a query succeeds.
 func (p *Peer) watch() {
 	for pause := minProbe; p.is(routing.Silent); pause = min(2*pause, maxProbe) {
 		if !p.fleet.sleep(pause) {
@@ -108,15 +107,15 @@ func (p *Peer) watch() {
 		err := p.ping(maxProbe)
 		switch {
 		case errors.Is(err, ErrGone):
-			p.fleet.forget(p)
+			p.fleet.remove(p)
 			return
 		case errors.Is(err, ErrNoPing):
-			if !p.fleet.sleep(respite - pause) {
+			if !p.fleet.sleep(noPingBackoff - pause) {
 				return
 			}
-			p.good(routing.Silent)
+			p.recoverFrom(routing.Silent)
 		case err == nil:
-			p.good(routing.Silent)
+			p.recoverFrom(routing.Silent)
 		}
 	}
 }

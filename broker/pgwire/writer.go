@@ -22,13 +22,13 @@ type writer struct {
 	err error
 }
 
-// patientWriter writes to a client that must read something now and then.
-type patientWriter struct {
+// deadlineWriter applies a timeout to each write.
+type deadlineWriter struct {
 	conn  net.Conn
 	limit time.Duration
 }
 
-func (w *patientWriter) Write(b []byte) (int, error) {
+func (w *deadlineWriter) Write(b []byte) (int, error) {
 	if err := w.conn.SetWriteDeadline(time.Now().Add(w.limit)); err != nil {
 		return 0, err
 	}

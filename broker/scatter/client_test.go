@@ -21,28 +21,29 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/batchcodec"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/fragcodec"
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
-// wire is a query service whose answers are scripted.
-type wire struct {
+// fakeQueryService is a gRPC service with scripted responses.
+type fakeQueryService struct {
 	pb.UnimplementedServerServer
 	answer func(*pb.QueryRequest, grpc.ServerStreamingServer[pb.QueryChunk]) error
 	cancel func(id string) (found bool)
 }
 
-func (w *wire) Cancel(ctx context.Context, r *pb.CancelRequest) (*pb.CancelResponse, error) {
+func (w *fakeQueryService) Cancel(ctx context.Context, r *pb.CancelRequest) (*pb.CancelResponse, error) {
 	if w.cancel == nil {
 		return w.UnimplementedServerServer.Cancel(ctx, r)
 	}
 	return &pb.CancelResponse{Found: w.cancel(r.QueryId)}, nil
 }
 
-func (w *wire) Execute(r *pb.QueryRequest, out grpc.ServerStreamingServer[pb.QueryChunk]) error {
+func (w *fakeQueryService) Execute(r *pb.QueryRequest, out grpc.ServerStreamingServer[pb.QueryChunk]) error {
 	return w.answer(r, out)
 }
 
-func (w *wire) SystemTable(_ context.Context, r *pb.SystemTableRequest) (*pb.SystemTableResponse, error) {
+func (w *fakeQueryService) SystemTable(_ context.Context, r *pb.SystemTableRequest) (*pb.SystemTableResponse, error) {
 	if r.Table != "known" {
 		return nil, status.Error(codes.NotFound, "no such table")
 	}
@@ -60,7 +61,7 @@ func oneRow(text string) []byte {
 }
 
 // dial starts w and returns it as a broker reaches it.
-func dial(t *testing.T, w *wire) Server {
+func dial(t *testing.T, w *fakeQueryService) Server {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -109,14 +110,14 @@ func ask(ctx context.Context, s Server) (rows []string, st stats.Leaf, err error
 }
 
 func TestRemoteAnswers(t *testing.T) {
-	w := &wire{}
+	w := &fakeQueryService{}
 	s := dial(t, w)
 	stats, err := json.Marshal(&stats.Leaf{TotalDocs: 7})
 	if err != nil {
 		t.Fatal(err)
 	}
 	w.answer = func(r *pb.QueryRequest, out grpc.ServerStreamingServer[pb.QueryChunk]) error {
-		if f, err := plan.DecodeFragment(r.Fragment); err != nil || r.QueryId != "q" || !slices.Equal(f.Segments, []string{"s1"}) {
+		if f, err := fragcodec.Decode(r.Fragment); err != nil || r.QueryId != "q" || !slices.Equal(f.Segments, []string{"s1"}) {
 			t.Errorf("request %v, %v", r, err)
 		}
 		for _, c := range []*pb.QueryChunk{{Batch: oneRow("a")}, {Batch: oneRow("b")}, {Stats: stats}} {
@@ -144,7 +145,7 @@ func TestRemoteAnswers(t *testing.T) {
 }
 
 func TestRemoteErrors(t *testing.T) {
-	w := &wire{}
+	w := &fakeQueryService{}
 	s := dial(t, w)
 	f := func(answer func(grpc.ServerStreamingServer[pb.QueryChunk]) error) error {
 		t.Helper()
@@ -155,11 +156,11 @@ func TestRemoteErrors(t *testing.T) {
 		}
 		return err
 	}
-	// An answer without its end is never taken for a whole one.
+	// A truncated response must not count as complete.
 	early := f(func(out grpc.ServerStreamingServer[pb.QueryChunk]) error {
 		return out.Send(&pb.QueryChunk{Batch: oneRow("a")})
 	})
-	if sqlerr.Code(named(t.Context(), "a", early)) != sqlerr.ConnectionFailure {
+	if sqlerr.Code(wrapServerError(t.Context(), "a", early)) != sqlerr.ConnectionFailure {
 		t.Errorf("error %v", early)
 	}
 	damaged := f(func(out grpc.ServerStreamingServer[pb.QueryChunk]) error {
@@ -185,18 +186,18 @@ func TestRemoteErrors(t *testing.T) {
 	err = f(func(grpc.ServerStreamingServer[pb.QueryChunk]) error {
 		return status.Error(codes.FailedPrecondition, "protocol version 2 is newer")
 	})
-	if isOutage(named(t.Context(), "a", err)) || !strings.Contains(err.Error(), "protocol version 2") || !strings.Contains(err.Error(), "127.0.0.1:") {
+	if isOutage(wrapServerError(t.Context(), "a", err)) || !strings.Contains(err.Error(), "protocol version 2") || !strings.Contains(err.Error(), "127.0.0.1:") {
 		t.Errorf("error %v", err)
 	}
 	if err = f(func(grpc.ServerStreamingServer[pb.QueryChunk]) error {
 		return status.Error(codes.Unavailable, "going away")
-	}); !isOutage(named(t.Context(), "a", err)) {
+	}); !isOutage(wrapServerError(t.Context(), "a", err)) {
 		t.Errorf("error %v", err)
 	}
 }
 
 func TestRemoteCancel(t *testing.T) {
-	w := &wire{}
+	w := &fakeQueryService{}
 	s := dial(t, w)
 	begun, ended := make(chan struct{}), make(chan struct{})
 	w.answer = func(_ *pb.QueryRequest, out grpc.ServerStreamingServer[pb.QueryChunk]) error {

@@ -11,30 +11,31 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// halves returns what a leaf runs as. The time boundary is that of the query's state,
-// and so the same for all its leaves.
-func (r *runner) halves(leaf *plan.Leaf) ([]*plan.Leaf, error) {
+// splitHybrid splits a leaf on a hybrid table into OFFLINE and REALTIME leaves, and returns other
+// leaves unchanged. The time boundary comes from the pinned state, so all leaves of a query agree
+// on it.
+func (r *runner) splitHybrid(leaf *plan.Leaf) ([]*plan.Leaf, error) {
 	if leaf.Offline == nil {
 		return []*plan.Leaf{leaf}, nil
 	}
-	snap, err := r.named(leaf)
+	snap, err := r.explicitSnapshot(leaf)
 	if snap != nil || err != nil {
-		return halvesOf(leaf, snap, err)
+		return splitHybridAt(leaf, snap, err)
 	}
 	st := r.pinned()
 	offline := st.Tables[leaf.Offline.ID]
 	if st.Tables[leaf.Table.ID] == nil && offline != nil {
-		return []*plan.Leaf{leaf.On(leaf.Offline)}, nil // the other half was deleted since
+		return []*plan.Leaf{leaf.On(leaf.Offline)}, nil // the REALTIME table was dropped after planning
 	}
 	b := offline.Boundary()
 	if b == nil {
 		return []*plan.Leaf{leaf.On(leaf.Table)}, nil
 	}
-	return leaf.Halves(b.Time)
+	return leaf.SplitHybrid(b.Time)
 }
 
-// halvesOf returns what a leaf runs as with the time boundary of a snapshot.
-func halvesOf(leaf *plan.Leaf, snap *snapshot.Snapshot, err error) ([]*plan.Leaf, error) {
+// splitHybridAt splits a hybrid leaf at a snapshot's time boundary.
+func splitHybridAt(leaf *plan.Leaf, snap *snapshot.Snapshot, err error) ([]*plan.Leaf, error) {
 	if err != nil {
 		return nil, err
 	}
@@ -44,41 +45,41 @@ func halvesOf(leaf *plan.Leaf, snap *snapshot.Snapshot, err error) ([]*plan.Leaf
 	}
 	switch {
 	case at != nil && at.Boundary != nil:
-		return leaf.Halves(*at.Boundary)
+		return leaf.SplitHybrid(*at.Boundary)
 	case at != nil && at.ID == leaf.Offline.ID:
 		return []*plan.Leaf{leaf.On(leaf.Offline)}, nil
 	}
 	return []*plan.Leaf{leaf.On(leaf.Table)}, nil
 }
 
-// Explain implements session.LeafRunner.
+// Explain implements leaf.Runner.
 func (r *runner) Explain(leaf *plan.Leaf) []string {
 	if leaf.Offline == nil {
 		return nil
 	}
-	halves, err := r.halves(leaf)
+	halves, err := r.splitHybrid(leaf)
 	if err != nil {
 		return []string{err.Error()}
 	}
-	return plan.DescribeHalves(halves)
+	return plan.DescribeHybrid(halves)
 }
 
-// runHalves runs the halves of a leaf together. Whoever merges the partial results of
-// servers merges theirs as well.
-func (r *runner) runHalves(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, emit func(*column.Batch, bool) error) error {
-	halves, err := r.halves(leaf)
+// runHybrid runs the OFFLINE and REALTIME leaves concurrently. The caller merges their partial
+// results like those of different servers.
+func (r *runner) runHybrid(ctx *fn.Context, leaf *plan.Leaf, want *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
+	halves, err := r.splitHybrid(leaf)
 	if err != nil {
 		return err
 	}
 	if len(halves) == 1 {
 		err := r.runTable(ctx, leaf, halves[0], want, emit)
 		if err == nil {
-			r.noteOther(leaf, halves[0])
+			r.recordOffline(leaf, halves[0])
 		}
 		return err
 	}
-	var mu sync.Mutex // receivers take one batch at a time
-	return abreast(ctx, len(halves), func(ctx *fn.Context, i int) error {
+	var mu sync.Mutex // serializes emit
+	return parallel(ctx, len(halves), func(ctx *fn.Context, i int) error {
 		return r.runTable(ctx, leaf, halves[i], nil, func(b *column.Batch, finished bool) error {
 			mu.Lock()
 			defer mu.Unlock()
@@ -87,21 +88,21 @@ func (r *runner) runHalves(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, 
 	})
 }
 
-// noteOther adds the OFFLINE half of a table to what was read, where only the other had to be:
-// other conditions on the same snapshot may ask for it.
-func (r *runner) noteOther(leaf, half *plan.Leaf) {
+// recordOffline adds the OFFLINE table to the snapshot if only the REALTIME table was read. Another
+// query on the snapshot may need it.
+func (r *runner) recordOffline(leaf, half *plan.Leaf) {
 	b := r.pinned().Tables[leaf.Offline.ID].Boundary()
 	if half.Table.ID == leaf.Table.ID && b != nil && leaf.AsOf == "" && r.opt.Snapshot == "" {
 		r.reading.Note(&snapshot.Table{ID: leaf.Offline.ID, Index: r.pinned().Index, Boundary: &b.Time})
 	}
 }
 
-// stillWhole tells whether a half has in a later state all rows that the query's time
-// boundary assigns to it. Once the boundary has moved, segments may go whose rows the
-// other half has from then on.
-func (r *runner) stillWhole(half *plan.Leaf, now *clusterview.State) bool {
+// coversPinnedBoundary reports whether one table of a hybrid pair still has, in state now, all rows
+// that the query's time boundary assigns to it. After the boundary moves, segments that the other
+// table covers may be deleted.
+func (r *runner) coversPinnedBoundary(half *plan.Leaf, now *clusterview.State) bool {
 	if half.AsOf != "" || r.opt.Snapshot != "" || r.reading.Whole {
-		return true // what went is read as of then
+		return true // snapshot reads include retired segments
 	}
 	was := r.pinned()
 	boundary := func(st *clusterview.State) (at int64, ok bool) {

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/broker/routing"
-	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -23,9 +23,8 @@ func refusing(context.Context, *plan.Fragment, func(*column.Batch) error) (stats
 	return stats.Leaf{}, errors.New("connection refused")
 }
 
-// A segment's other replica is asked at once, and the dead one is spared for a
-// while by the queries that follow.
-func TestOtherReplicaIsAskedAtOnce(t *testing.T) {
+// Failover is immediate, and later queries avoid the dead replica until it recovers.
+func TestImmediateFailover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")
 		for _, s := range []string{"s1", "s2", "s3", "s4", "s5"} {
@@ -36,7 +35,7 @@ func TestOtherReplicaIsAskedAtOnce(t *testing.T) {
 		start := time.Now()
 		ask := func(wantCalls int32) {
 			t.Helper()
-			got, st, err := g.run(t.Context(), session.LeafOptions{})
+			got, st, err := g.run(t.Context(), leaf.Options{})
 			if err != nil || got != all || len(st.Missing) > 0 {
 				t.Fatalf("got %q, missing %v, %v", got, st.Missing, err)
 			}
@@ -50,7 +49,7 @@ func TestOtherReplicaIsAskedAtOnce(t *testing.T) {
 		if d := time.Since(start); d > 0 {
 			t.Errorf("took %v", d)
 		}
-		time.Sleep(time.Minute) // no query tries it out
+		time.Sleep(time.Minute) // only pings probe it, not queries
 		ask(1)
 		g.servers["a"].execute = nil
 		g.servers["a"].setPing(nil)
@@ -60,7 +59,7 @@ func TestOtherReplicaIsAskedAtOnce(t *testing.T) {
 	})
 }
 
-// A part of the answer is given only where there is no other replica.
+// A partial result omits only segments without a live replica.
 func TestPartialAnswersUseOtherReplicas(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")
@@ -68,44 +67,44 @@ func TestPartialAnswersUseOtherReplicas(t *testing.T) {
 		g.place("s2", "a", "b")
 		g.place("s3", "b", "a")
 		g.servers["a"].execute = refusing
-		got, st, err := g.run(t.Context(), session.LeafOptions{AllowPartial: true})
+		got, st, err := g.run(t.Context(), leaf.Options{AllowPartial: true})
 		if err != nil || got != "s2 s3" || strings.Join(st.Missing, " ") != "s1" {
 			t.Errorf("got %q, missing %v, %v", got, st.Missing, err)
 		}
 	})
 }
 
-// With all replicas away each is asked again and again until patience ends.
-func TestAllReplicasAway(t *testing.T) {
+// If all replicas are down, they are retried until retryTimeout.
+func TestAllReplicasDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")
 		g.place("s1", "a", "b")
 		g.servers["a"].execute, g.servers["b"].execute = refusing, refusing
 		start := time.Now()
-		if _, _, err := g.run(t.Context(), session.LeafOptions{}); sqlerr.Code(err) != sqlerr.ConnectionFailure {
+		if _, _, err := g.run(t.Context(), leaf.Options{}); sqlerr.Code(err) != sqlerr.ConnectionFailure {
 			t.Errorf("error %v", err)
 		}
 		a, b := g.servers["a"].calls.Load(), g.servers["b"].calls.Load()
-		if a < 5 || b < 5 || a+b > 40 || time.Since(start) > 2*patience {
+		if a < 5 || b < 5 || a+b > 40 || time.Since(start) > 2*retryTimeout {
 			t.Errorf("%d and %d calls in %v", a, b, time.Since(start))
 		}
-		// The only replica is asked although it is suspected.
+		// The only replica is queried although it is suspected.
 		g.servers["a"].execute = nil
 		g.place("s1", "a")
-		if got, _, err := g.run(t.Context(), session.LeafOptions{}); err != nil || got != "s1" {
+		if got, _, err := g.run(t.Context(), leaf.Options{}); err != nil || got != "s1" {
 			t.Errorf("got %q, %v", got, err)
 		}
 	})
 }
 
-// A receiver that wants no more rows is no fault of the server.
+// An error from the consumer of the rows does not affect the server's health.
 func TestReceiverErrorsArePassedOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a")
 		g.place("s1", "a")
 		gone := errors.New("client is gone")
-		leaf := &plan.Leaf{Table: &schema.Table{ID: 1, Name: "t"}, Limit: -1}
-		err := g.sc.NewRunner(session.LeafOptions{}).RunLeaf(&fn.Context{Context: t.Context()}, leaf, func(*column.Batch) error { return gone })
+		node := &plan.Leaf{Table: &schema.Table{ID: 1, Name: "t"}, Limit: -1}
+		err := g.sc.NewRunner(leaf.Options{}).RunLeaf(&fn.Context{Context: t.Context()}, node, func(*column.Batch) error { return gone })
 		if !errors.Is(err, gone) || sqlerr.Code(err) == sqlerr.ConnectionFailure {
 			t.Errorf("error %v", err)
 		}
@@ -127,7 +126,7 @@ func TestServerReachesTheDeadlineFirst(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		_, _, err := g.run(ctx, session.LeafOptions{})
+		_, _, err := g.run(ctx, leaf.Options{})
 		var se *sqlerr.Error
 		if !errors.As(err, &se) || se.Code != sqlerr.QueryCanceled || !strings.Contains(se.Detail, "slow") {
 			t.Errorf("error %v", err)
@@ -135,9 +134,8 @@ func TestServerReachesTheDeadlineFirst(t *testing.T) {
 	})
 }
 
-// A server that is behind what the query was planned with is passed over, and asked again
-// when nobody else has the rows.
-func TestFencedServersAreAskedAgain(t *testing.T) {
+// A server whose state is older than the plan's is skipped, or retried if it is the only replica.
+func TestFencedServersAreRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")
 		g.place("s1", "a", "b")
@@ -152,11 +150,11 @@ func TestFencedServersAreAskedAgain(t *testing.T) {
 			}
 			return answer(f, emit)
 		}
-		if got, _, err := g.run(t.Context(), session.LeafOptions{}); err != nil || got != "s1 s2" {
+		if got, _, err := g.run(t.Context(), leaf.Options{}); err != nil || got != "s1 s2" {
 			t.Errorf("got %q, %v", got, err)
 		}
 		behind = 1000
-		if _, _, err := g.run(t.Context(), session.LeafOptions{}); !errors.Is(err, plan.ErrFenced) {
+		if _, _, err := g.run(t.Context(), leaf.Options{}); !errors.Is(err, plan.ErrFenced) {
 			t.Errorf("error %v", err)
 		}
 	})

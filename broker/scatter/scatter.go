@@ -1,7 +1,12 @@
-// Package scatter sends the leaves of a query to the servers that hold their
-// segments and gathers the partial results: all of them, or an error that
-// names what is missing. It knows routes, fragments and servers; what the
-// batches mean is the business of the operators above.
+// Package scatter implements scatter-gather execution. It routes each leaf of a query, sends one
+// fragment per part (a server's share of the segments), and passes the batches to the broker's
+// operators. It also coordinates exchanges between servers.
+//
+// Each segment contributes exactly once, despite retries and hedged requests. If a segment is
+// unavailable, the query fails with an error that names the segment or its server, unless partial
+// results are allowed.
+//
+// Lock order: responseBuffer.mu, then hedgeRace.mu, leafRun.mu or readWatermarks.mu.
 package scatter
 
 import (
@@ -16,9 +21,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/broker/peers"
 	"github.com/alluviumdb/alluvium/broker/routing"
-	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/broker/snapshot"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -28,6 +33,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/fragcodec"
 	"github.com/alluviumdb/alluvium/query/rel"
 	"github.com/alluviumdb/alluvium/query/stats"
 )
@@ -35,10 +41,9 @@ import (
 // Server runs fragments and stores written blocks. It is implemented by the server role itself
 // (one process) and by a gRPC client.
 type Server interface {
-	// Execute runs a fragment and hands every batch, which is the receiver's
-	// to keep, to emit, never concurrently. A server that lacks segments
-	// returns an error with a MissingSegments method before anything was
-	// emitted. With an error the figures are those of the work until then.
+	// Execute runs a fragment and calls emit serially for each batch, passing ownership. A server
+	// that lacks segments returns an error with a MissingSegments method before it emits anything.
+	// On error, the statistics cover the work done so far.
 	Execute(ctx context.Context, queryID string, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error)
 	// SystemTable returns the server's rows of a system table.
 	SystemTable(ctx context.Context, name string) (*column.Batch, error)
@@ -55,16 +60,16 @@ type Servers interface {
 
 // Scatter runs leaves. It is safe for concurrent use.
 type Scatter struct {
-	view    *clusterview.View
-	router  *routing.Router
-	servers Servers
-	fleet   *peers.Fleet
-	pasts   pasts
-	quotas  quotas
-	meter   *metering.Meter
-	seen    seen
-	gathers atomic.Uint64 // numbers attempts at exchanges
-	eager   bool
+	view       *clusterview.View
+	router     *routing.Router
+	servers    Servers
+	fleet      *peers.Fleet
+	snapshots  snapshotCache
+	quotas     quotas
+	meter      *metering.Meter
+	watermarks readWatermarks
+	gathers    atomic.Uint64 // numbers attempts at exchanges
+	eager      bool
 
 	closedTime closedTime
 }
@@ -81,21 +86,21 @@ func New(view *clusterview.View, servers Servers, reg prometheus.Registerer) *Sc
 // DisableHedging calls peers.Fleet.DisableHedging.
 func (s *Scatter) DisableHedging() { s.fleet.DisableHedging() }
 
-// ShareQuotas has quotas of tables shared by all brokers, of which the function returns
-// the number. It must be called before the first query.
+// ShareQuotas divides table quotas by the number that brokers returns. It must be called before the
+// first query.
 func (s *Scatter) ShareQuotas(brokers func() int) { s.quotas.brokers = brokers }
 
-// CountBy has the queries of each table counted. It must be called before the first one.
+// SetMeter enables per-table query counts. It must be called before the first query.
 func (s *Scatter) CountBy(m *metering.Meter) { s.meter = m }
 
-// Eager has servers share work however little there is, for tests. It must be called before the
-// first query.
+// Eager disables the size thresholds of partition-wise aggregation, for tests. It must be called
+// before the first query.
 func (s *Scatter) Eager() { s.eager = true }
 
-// Close ends what runs beside queries.
+// Close stops the background health probes.
 func (s *Scatter) Close() { s.fleet.Close() }
 
-// Peers tells what was seen of the servers.
+// Peers returns the health and latency of each server.
 func (s *Scatter) Peers() []peers.State {
 	st := s.view.State()
 	s.fleet.Keep(func(id string) bool { return st.Instances[id] != nil })
@@ -133,9 +138,9 @@ func (s *Scatter) ping(ctx context.Context, instance string) error {
 }
 
 // NewRunner begins a query.
-func (s *Scatter) NewRunner(o session.LeafOptions) session.LeafRunner {
+func (s *Scatter) NewRunner(o leaf.Options) leaf.Runner {
 	r := &runner{s: s, opt: o, reading: o.Reading}
-	r.charged = r.chargedRoom[:0]
+	r.charged = r.chargedBuf[:0]
 	if r.reading == nil {
 		r.reading = &snapshot.Reading{}
 	}
@@ -146,33 +151,34 @@ func (s *Scatter) NewRunner(o session.LeafOptions) session.LeafRunner {
 // runner runs the leaves of one query.
 type runner struct {
 	s   *Scatter
-	opt session.LeafOptions
-	// reading is what was read so far, by the whole transaction where it is to see the same.
+	opt leaf.Options
+	// reading tracks the table versions read so far. The statements of a repeatable-read
+	// transaction share it.
 	reading *snapshot.Reading
-	// repeated are tables that several leaves read, which are to see the same rows.
+	// repeated lists the tables that several leaves read. Those leaves must see the same rows.
 	repeated []uint32
-	// done is told of leaves whose rows servers send each other; nil: nobody asks.
+	// done, if not nil, receives the statistics of build sides that servers exchange.
 	done func(n plan.Node, s rel.Stats)
 
 	mu        sync.Mutex // guards the fields below
-	counted   []uint32   // tables whose quota has this query
+	counted   []uint32   // tables whose rate limit has admitted this query
 	stats     stats.Leaf
 	pruned    int
-	servers   []string // distinct, as responded
+	servers   []string // distinct servers queried
 	responded []string
 	missing   []string
 	stopped   []string
-	erased    []string                // as in session.LeafStats
+	erased    []string                // as in leaf.Stats
 	lines     map[*plan.Leaf][]string // nil without trace
 
-	charged     []string  // tables that were charged for this query
-	chargedRoom [2]string // for most queries
-	commit      uint64    // that temporal tables were read as of
-	timeless    bool      // a table that was read is not temporal
+	charged         []string  // tables that were charged for this query
+	chargedBuf      [2]string // inline storage for charged
+	commit          uint64    // commit at which temporal tables were read
+	readNonTemporal bool      // the query read a non-temporal table
 }
 
-// pinned returns the state that the query's first leaf was routed with: the others
-// see the same segments, whatever a load changes meanwhile.
+// pinned returns the cluster state captured at the query's first read, so that all leaves see the
+// same segments despite concurrent loads.
 func (r *runner) pinned() *clusterview.State {
 	return r.reading.State(func() (*clusterview.State, error) {
 		var err error
@@ -183,17 +189,17 @@ func (r *runner) pinned() *clusterview.State {
 	})
 }
 
-// Repeats implements session.LeafRunner.
+// Repeats implements leaf.Runner.
 func (r *runner) Repeats(tables []uint32) { r.repeated = tables }
 
-// Stats implements session.LeafRunner.
-func (r *runner) Stats() session.LeafStats {
+// Stats implements leaf.Runner.
+func (r *runner) Stats() leaf.Stats {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	out := session.LeafStats{
+	out := leaf.Stats{
 		Leaf: r.stats, ServersQueried: len(r.servers), ServersResponded: len(r.responded), PrunedByBroker: r.pruned,
 		Missing: slices.Clone(r.missing), Stopped: r.stopped, Erased: r.erased, Leaves: maps.Clone(r.lines),
-		Tables: slices.Clip(r.charged), Commit: r.commit, AllTemporal: r.commit > 0 && !r.timeless,
+		Tables: slices.Clip(r.charged), Commit: r.commit, AllTemporal: r.commit > 0 && !r.readNonTemporal,
 	}
 	if len(r.missing) == 0 {
 		out.Snapshot = r.reading.Snapshot()
@@ -201,11 +207,11 @@ func (r *runner) Stats() session.LeafStats {
 	return out
 }
 
-// Rows implements session.LeafRunner.
+// Rows implements leaf.Runner.
 func (r *runner) Rows(leaf *plan.Leaf) (rows int64) {
-	halves, err := r.halves(leaf)
+	halves, err := r.splitHybrid(leaf)
 	if err != nil {
-		return 0 // it is told when the leaf runs
+		return 0 // running the leaf reports the error
 	}
 	for _, half := range halves {
 		rows += r.s.router.Rows(r.pinned(), half)
@@ -213,52 +219,51 @@ func (r *runner) Rows(leaf *plan.Leaf) (rows int64) {
 	return rows
 }
 
-// FragmentVersion implements session.LeafRunner.
+// FragmentVersion implements leaf.Runner.
 func (r *runner) FragmentVersion(tables []uint32) uint32 {
-	version := plan.FragmentVersion
+	version := fragcodec.FragmentVersion
 	for _, instance := range r.s.router.Asked(r.pinned(), tables) {
 		srv, err := r.s.servers.Server(r.pinned(), instance)
 		if old, ok := srv.(*remote); ok && err == nil {
-			version = min(version, plan.CommonFragment(old.inst.FragmentVersion))
+			version = min(version, fragcodec.CommonFragment(old.inst.FragmentVersion))
 		}
 	}
 	return version
 }
 
-// Statistics implements plan.StatisticsOf with what the segments of a table tell.
+// Statistics implements plan.StatisticsOf from segment metadata.
 func (s *Scatter) Statistics(table uint32) plan.Statistics {
 	return s.router.Statistics(s.view.State(), table)
 }
 
-// patience is how long a leaf waits for the state to move on, or a server to
-// come back, before it gives up: a segment that moves, a partition that was just
-// found and has no server yet, a server that restarts.
-const patience = 3 * time.Second
+// retryTimeout is how long a leaf retries transient failures, such as a moving segment, an
+// unassigned new partition or a restarting server.
+const retryTimeout = 3 * time.Second
 
 // RunLeaf implements rel.Leaves.
 func (r *runner) RunLeaf(ctx *fn.Context, leaf *plan.Leaf, emit func(*column.Batch) error) error {
 	return r.run(ctx, leaf, nil, func(b *column.Batch, _ bool) error { return emit(b) })
 }
 
-// RunGroups implements rel.Leaves: a server that has all rows of groups finishes them.
-func (r *runner) RunGroups(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, emit func(*column.Batch, bool) error) error {
+// RunGroups implements rel.Leaves. A server that has all rows of its groups finalizes them.
+func (r *runner) RunGroups(ctx *fn.Context, leaf *plan.Leaf, want *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
 	return r.run(ctx, leaf, want, emit)
 }
 
-// run runs a leaf; one over a hybrid table runs as its halves.
-func (r *runner) run(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, emit func(*column.Batch, bool) error) error {
-	if sidesSent(leaf) {
+// run selects the execution strategy for a leaf.
+func (r *runner) run(ctx *fn.Context, leaf *plan.Leaf, want *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
+	if exchangesBuildSides(leaf) {
 		return r.runJoined(ctx, leaf, want, emit)
 	}
 	if leaf.Offline != nil {
-		return r.runHalves(ctx, leaf, want, emit)
+		return r.runHybrid(ctx, leaf, want, emit)
 	}
 	return r.runTable(ctx, leaf, leaf, want, emit)
 }
 
-// runTable routes a leaf over one table, anew as long as nothing of its answer was
-// given and patience lasts. It is of, or a half of that.
-func (r *runner) runTable(ctx *fn.Context, of, leaf *plan.Leaf, want *plan.Wanted, emit func(*column.Batch, bool) error) error {
+// runTable runs a leaf on one physical table. of is the original leaf, which differs from leaf for
+// a hybrid table.
+func (r *runner) runTable(ctx *fn.Context, of, leaf *plan.Leaf, want *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
 	if err := r.admit(leaf.Table); err != nil {
 		return err
 	}
@@ -266,15 +271,15 @@ func (r *runner) runTable(ctx *fn.Context, of, leaf *plan.Leaf, want *plan.Wante
 	run, err := r.attempt(ctx, st, of != leaf, func() *leafRun { return &leafRun{leaf: leaf, want: want, emit: emit} })
 	r.count(of, leaf, &run.tally)
 	if err == nil {
-		r.note(of, run)
+		r.recordSnapshot(of, run)
 	}
 	return err
 }
 
-// attempt makes and runs a leafRun, anew as long as nothing of its answer was given and patience
-// lasts. It returns the last one.
+// attempt runs a leafRun from make. If the route is stale or incomplete, it retries with a new run
+// until rows have been emitted or retryTimeout has passed. It returns the last run.
 func (r *runner) attempt(ctx *fn.Context, st *clusterview.State, half bool, make func() *leafRun) (*leafRun, error) {
-	until := time.Now().Add(patience)
+	until := time.Now().Add(retryTimeout)
 	for {
 		run := make()
 		run.r, run.until = r, until
@@ -285,7 +290,7 @@ func (r *runner) attempt(ctx *fn.Context, st *clusterview.State, half bool, make
 		var none unserved
 		again := errors.As(err, &none) || errors.Is(err, errStale)
 		if !again || run.emitted() || !time.Now().Before(until) {
-			return run, final(err)
+			return run, clientError(err)
 		}
 		wctx, cancel := context.WithDeadline(ctx, until)
 		old := st.Index
@@ -294,25 +299,25 @@ func (r *runner) attempt(ctx *fn.Context, st *clusterview.State, half bool, make
 		if ctx.Err() != nil {
 			return run, ctx.Err()
 		}
-		if half && !r.stillWhole(run.leaf, st) {
-			return run, final(errStale)
+		if half && !r.coversPinnedBoundary(run.leaf, st) {
+			return run, clientError(errStale)
 		}
 	}
 }
 
-// admit asks for the query's place in the quota of a table, once for all leaves. A
-// table that is out of service has none, and neither has a query that is to see more than this broker knows.
+// admit charges the query to a table's quotas, once for all leaves. It also fails if the table is
+// disabled or a required catch-up has failed.
 func (r *runner) admit(t *schema.Table) error {
 	r.pinned()
 	if err := r.reading.Behind(); err != nil {
 		return err
 	}
-	if err := r.inService(t); err != nil {
+	if err := r.checkEnabled(t); err != nil {
 		return err
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.timeless = r.timeless || t.Temporal() == nil
+	r.readNonTemporal = r.readNonTemporal || t.Temporal() == nil
 	if !slices.Contains(r.charged, t.Name) {
 		if err := r.opt.Tab.Admit(metering.PlaceOf(t)); err != nil {
 			return err
@@ -327,15 +332,15 @@ func (r *runner) admit(t *schema.Table) error {
 	return r.s.quotas.take(t)
 }
 
-// final is the error that the client sees.
-func final(err error) error {
+// clientError converts the error of the last attempt for the client.
+func clientError(err error) error {
 	if errors.Is(err, errStale) {
 		return sqlerr.New(sqlerr.ObjectNotInState, "%w", errStale).WithHint("Run the statement again.")
 	}
 	return outage(err)
 }
 
-// count adds what an attempt at a leaf, or at a half of it, cost.
+// count adds the statistics of a leafRun to the query's.
 func (r *runner) count(of, leaf *plan.Leaf, t *tally) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

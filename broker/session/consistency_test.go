@@ -5,16 +5,17 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/internal/testengine"
 	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// A statement that was prepared before another broker put a table in the place of its own reads the new one.
+// A prepared statement reads the new table after another broker has replaced the old one.
 func TestLinearizableDefinitions(t *testing.T) {
 	c := testengine.New(t)
 	put := func(n string) { c.Put(t, "mine", []schema.Field{{ID: 1, Name: "n", Type: schema.Int64}}, []string{n}) }
 	put("1")
 	hear := func() {}
-	s := openSession(t, c.Engine(session.Config{CatchUp: func(session.CatchUpMode) error { hear(); return nil }}), session.Options{})
+	s := openSession(t, c.Engine(session.Config{CatchUp: func(stmt.CatchUpMode) error { hear(); return nil }}), session.Options{})
 	mustAsk(t, s, "SET read_consistency = linearizable")
 	stmts, err := s.Parse("SELECT n FROM mine")
 	if err != nil {

@@ -6,17 +6,18 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/internal/testengine"
 	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
-// said runs a statement as a client does: an error ends an open block. It returns the
-// rows, or the command tag without any, or the SQLSTATE.
-func said(s *session.Session, text string) string {
+// outcomeOf runs a statement as a front end does. It returns the rows, the command tag or the
+// SQLSTATE.
+func outcomeOf(s *session.Session, text string) string {
 	stmts, err := s.Parse(text)
 	if err == nil {
-		var p *session.Prepared
+		var p *stmt.Prepared
 		if p, err = s.Prepare(ctx, &stmts[0], nil); err == nil {
 			var a *answer
 			if a, err = execute(ctx, s, p); err == nil && a.columns {
@@ -36,7 +37,7 @@ func play(t *testing.T, s *session.Session, script string) {
 	for _, line := range strings.Split(strings.TrimSpace(script), "\n") {
 		text, want, _ := strings.Cut(line, "=>")
 		text, want = strings.TrimSpace(text), strings.TrimSpace(want)
-		if got := said(s, text); got != want {
+		if got := outcomeOf(s, text); got != want {
 			t.Errorf("%s: %q, want %q", text, got, want)
 		}
 	}
@@ -139,8 +140,8 @@ func TestCursorsAndTransactions(t *testing.T) {
 	`)
 }
 
-// TestHeldCursorIsKeptInAFile reads more rows than a cursor keeps in memory.
-func TestHeldCursorIsKeptInAFile(t *testing.T) {
+// TestHoldCursorSpills reads more rows than a cursor keeps in memory.
+func TestHoldCursorSpills(t *testing.T) {
 	s := openSession(t, spillEngine(t), session.Options{})
 	play(t, s, `
 		declare h scroll cursor with hold for select g, repeat('x', 20) from generate_series(1, 100000) g => DECLARE CURSOR

@@ -11,53 +11,58 @@ import (
 
 	pg "github.com/sqlc-dev/oliphant"
 
-	"github.com/alluviumdb/alluvium/broker/snapshot"
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/broker/leaf"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// ExecuteOptions say how a client takes a result.
+// ExecuteOptions describe how the client reads a result.
 type ExecuteOptions struct {
-	// Paused tells that the client takes rows a few at a time, with Suspend and
-	// Resume between: statement_timeout then bounds each turn, and only the
-	// engine's limit the whole.
+	// Paused is true if the client fetches rows incrementally, with Suspend and Resume in between.
+	// statement_timeout then applies to each fetch, and Config.MaxStatementTime to the total.
 	Paused bool
 }
 
-// Execute begins a prepared statement with its parameters. For a query the
-// rows are then pulled from the result; a command is carried out at once.
-func (s *Session) Execute(ctx context.Context, p *Prepared, params []column.Value, opt ExecuteOptions) (*Result, error) {
-	r := &Result{session: s, prepared: p, columns: p.Columns, start: s.eng.now(), paused: opt.Paused}
-	if p.stmt == nil {
+// Execute starts a prepared statement. A command completes before Execute returns; the rows of a
+// query are read from the Result. The caller must close the Result.
+func (s *Session) Execute(ctx context.Context, p *stmt.Prepared, params []column.Value, opt ExecuteOptions) (*Result, error) {
+	r := s.newResult(p)
+	r.exec.Paused = opt.Paused
+	if p.Parsed == nil {
 		r.empty = true
 		return r, nil
 	}
-	if s.tx.failed && !endsFailedBlock(p.stmt.Node) {
+	if s.block.failed && !syntax.EndsFailedBlock(p.Parsed.Node) {
 		return nil, inFailedBlock()
 	}
-	if err := s.locks.Load().Check(); err != nil {
+	if err := s.txn.Locks.Load().Check(); err != nil {
 		return nil, err
 	}
-	err := s.shape(ctx, &p, params)
+	err := s.matchArrayDimensions(ctx, &p, params)
 	if err == nil {
-		r.prepared, r.columns = p, p.Columns
+		r.exec.Prepared, r.exec.Columns = p, p.Columns
 		err = s.run(ctx, r, p, params)
 	}
 	if err != nil {
-		r.failed = r.explain(s.explainRowType(ctx, err))
+		r.exec.Err = r.exec.ClientError(s.explainRowType(ctx, err))
 		r.Close()
-		return nil, r.failed
+		return nil, r.exec.Err
 	}
-	r.auditStarted()
+	if r.CopyIn() == nil {
+		r.auditor.Started()
+	}
 	return r, nil
 }
 
-// shape prepares a statement anew if a parameter is an array of other dimensions than it was planned for: clients
-// know one type for all of them.
-func (s *Session) shape(ctx context.Context, p **Prepared, params []column.Value) error {
+// matchArrayDimensions prepares a statement again if an array parameter has a different number of
+// dimensions than planned. The protocol has one type for all dimensions.
+func (s *Session) matchArrayDimensions(ctx context.Context, p **stmt.Prepared, params []column.Value) error {
 	var types []schema.Type
 	for i, v := range params {
 		if i < len((*p).ParamTypes) && v.Type.List && v.Type.More != (*p).ParamTypes[i].More && v.List != nil && v.List.N > 0 {
@@ -70,122 +75,55 @@ func (s *Session) shape(ctx context.Context, p **Prepared, params []column.Value
 	if types == nil {
 		return nil
 	}
-	next, err := s.prepare(ctx, (*p).stmt, types)
+	next, err := s.prepare(ctx, (*p).Parsed, types)
 	if err == nil {
 		*p = next
 	}
 	return err
 }
 
-func (s *Session) run(ctx context.Context, r *Result, p *Prepared, params []column.Value) error {
-	if err := s.auditBegin(r, p, params); err != nil {
+func (s *Session) run(ctx context.Context, r *Result, p *stmt.Prepared, params []column.Value) error {
+	w, err := s.audit.Begin(&r.exec, p, params)
+	if w != nil {
+		r.auditor = w
+	}
+	if err != nil {
 		return err
 	}
-	if s.opt.ReadsOnly && (p.writing != nil || p.define != nil) { // whatever the user's privileges
-		return errReadsOnly
+	if s.opt.ReadsOnly && (p.IsWrite() || p.Kind == stmt.KindDDL) { // whatever the user's privileges
+		return txn.ErrReadOnlyRequest
 	}
-	if p.writing != nil {
-		s.writeIndex = s.knows()
-		return p.writing.write(ctx, s, r, p, params)
+	if p.IsWrite() {
+		s.txn.WriteIndex = s.txn.CatalogIndex()
 	}
-	if p.define != nil {
-		return s.runDefinition(ctx, r, p)
+	if p.Statement != nil {
+		return p.Statement.Execute(ctx, s.env, &r.exec, p, params)
 	}
-	switch n := p.stmt.Node.Node.(type) {
+	switch n := p.Parsed.Node.Node.(type) {
 	case *pg.Node_SelectStmt:
-		return s.runQuery(ctx, r, p, params)
-	case *pg.Node_ExplainStmt:
-		return s.runExplain(ctx, r, p, params)
+		return s.env.RunQuery(ctx, &r.exec, p, params)
 	case *pg.Node_VariableShowStmt:
 		return s.show(r, n.VariableShowStmt.Name)
 	case *pg.Node_ExecuteStmt:
 		return s.executeNamed(ctx, r, p, n.ExecuteStmt)
 	case *pg.Node_PrepareStmt:
-		r.tag = "PREPARE"
+		r.exec.Tag = "PREPARE"
 		return s.storeNamed(ctx, p, n.PrepareStmt)
 	case *pg.Node_DeclareCursorStmt:
 		return s.declare(ctx, r, p, n.DeclareCursorStmt, params)
 	case *pg.Node_FetchStmt:
 		return s.fetch(r, n.FetchStmt)
-	case *pg.Node_CopyStmt:
-		return s.copyTo(ctx, r, p, params)
 	}
-	return s.command(ctx, r, p.stmt.Node)
+	return s.command(ctx, r, p.Parsed.Node)
 }
 
-// runQuery binds the parameters and starts the operators.
-func (s *Session) runQuery(ctx context.Context, r *Result, p *Prepared, params []column.Value) error {
-	if err := s.hear(r); err != nil {
-		return err
-	}
-	if err := s.replan(ctx, p); err != nil {
-		return err
-	}
-	if p.constants != nil {
-		params = p.constants
-	}
-	if err := s.checkLockable(p); err != nil {
-		return err
-	}
-	s.arm(ctx, r, p.Text(), false)
-	if p.holding != nil {
-		if err := p.holding.look(s, r); err != nil {
-			return err
-		}
-	}
-	root, err := s.bind(r, p, params)
-	if err != nil {
-		return err
-	}
-	r.tag = "SELECT"
-	if r.rows, err = s.start(ctx, r, p, root, params); err != nil {
-		return err
-	}
-	if p.holding != nil {
-		r.rows = &heldRows{r.rows, r, p.holding}
-	}
-	r.rows = &outputRows{Rows: r.rows, ctx: r.fnCtx, memory: resource.Share{Account: r.memory}}
-	return nil
-}
-
-// replan plans a stored statement again when names may resolve differently
-// since, tables have grown, or temporal ones are read as of another time, when they had other columns. The client knows the types of its parameters and the shape of its
-// result: they must stay.
-func (s *Session) replan(ctx context.Context, p *Prepared) error {
-	moved := p.past != s.settings.known().past || p.query.Moving && !p.storedAt.IsZero()
-	if p.catalog == s.version() && !moved && !p.query.Outgrown(s.eng.cfg.Statistics) {
-		return nil
-	}
-	next := &Prepared{stmt: p.stmt, given: p.ParamTypes}
-	var err error
-	if p.explain != nil {
-		err = s.planExplained(ctx, next, p.explain.inner)
-		next.Columns = p.Columns
-	} else {
-		err = s.planQuery(ctx, next, p.stmt)
-	}
-	if err != nil {
-		return err
-	}
-	if !sameShape(p, next) {
-		return sqlerr.New(sqlerr.FeatureNotSupported, "cached plan must not change result type")
-	}
-	p.stmt, p.query, p.catalog, p.past, p.constants, p.holding = next.stmt, next.query, next.catalog, next.past, next.constants, next.holding
-	return nil
-}
-
-func sameShape(a, b *Prepared) bool {
-	return slices.Equal(a.ParamTypes, b.ParamTypes) &&
-		slices.EqualFunc(a.Columns, b.Columns, func(x, y plan.OutCol) bool { return x.Type == y.Type && x.Name == y.Name })
-}
-
-// newID names an execution.
+// newID returns a new query ID, which ends with the session's process ID.
 func (s *Session) newID() string {
 	b := append(strconv.AppendUint(make([]byte, 0, 32), s.eng.nextID.Add(1), 36), '-')
 	return string(strconv.AppendInt(b, int64(s.pid), 10))
 }
 
-// PIDOf returns the process id of the session that ran a statement, 0 if the id is none.
+// PIDOf returns the process ID in a query ID, or 0 if the query ID is malformed.
 func PIDOf(queryID string) int32 {
 	_, pid, _ := strings.Cut(queryID, "-")
 	n, err := strconv.ParseInt(pid, 10, 32)
@@ -195,81 +133,59 @@ func PIDOf(queryID string) int32 {
 	return int32(n)
 }
 
-// arm gives a statement its id, deadline, cancel switch and leaf runner.
-func (s *Session) arm(ctx context.Context, r *Result, text string, trace bool) {
-	s.limit(ctx, r, text)
-	r.runner = s.newRunner(r, trace)
-}
-
-// newRunner returns what runs the leaves of a statement, which all look at one state.
-func (s *Session) newRunner(r *Result, trace bool) LeafRunner {
-	return s.newRunnerOf(r, trace, s.settings.known().snapshot, s.reading(r.paused))
-}
-
-// newRunnerOf is newRunner for tables as of a snapshot, or as the transaction sees them.
-func (s *Session) newRunnerOf(r *Result, trace bool, name string, reading *snapshot.Reading) LeafRunner {
-	k, writes := s.settings.known(), &s.tx.writes
-	if v := s.tx.view; v != nil && reading == v.reading {
-		writes = &v.writes
-	}
-	return s.eng.cfg.NewRunner(LeafOptions{
-		QueryID: r.query.id, User: s.opt.User, AllowPartial: k.allowPartial && r.prepared.writing == nil && r.prepared.define == nil && !r.prepared.policyReads(),
-		NoExchange:  k.exchange == "off",
-		MemoryLimit: k.memoryLimit, Trace: trace, Settings: k.servers,
-		Writes: writes, CheckConflicts: s.conflictCheck(writes), Snapshot: name, Reading: reading, CatchUp: s.catchUp(r), SystemTime: k.systemTime, ValidTime: k.validTime,
-		Present: s.present, Roles: s.payer().Roles, Tab: r.tab,
-	})
-}
-
-// limit is arm for a statement that asks no server for rows.
-func (s *Session) limit(ctx context.Context, r *Result, text string) {
+// beginStatement implements stmt.Host.Begin.
+func (s *Session) beginStatement(ctx context.Context, r *stmt.Execution, text string) {
 	cctx, cancel := context.WithCancelCause(ctx)
-	k := s.settings.known()
-	limit, timeout := s.eng.cfg.MaxStatementTime, k.timeout
-	if timeout > 0 && !r.paused {
+	k := s.settings.Parsed()
+	limit, timeout := s.eng.cfg.MaxStatementTime, k.Timeout
+	if timeout > 0 && !r.Paused {
 		limit = min(limit, timeout)
 	}
 	dctx, stop := context.WithTimeoutCause(cctx, limit, errTimeout)
-	if timeout > 0 && r.paused {
-		r.turn, r.turnTime = time.AfterFunc(timeout, func() { cancel(errTimeout) }), timeout
+	if timeout > 0 && r.Paused {
+		r.FetchTimer, r.FetchTimeout = time.AfterFunc(timeout, func() { cancel(errTimeout) }), timeout
 	}
-	s.tx.queried = s.tx.open
+	s.block.queried = s.txn.IsOpen()
 	id := s.newID()
-	r.query = &runningQuery{id: id, session: s, result: r, app: k.application, client: s.clientID, text: text, start: r.start, cancel: cancel}
-	s.eng.begin(r.query)
-	r.ctx, r.stop = dctx, stop
-	r.tab = s.openTab()
-	r.memory = s.eng.cfg.Memory.Open(dctx.Done(), r.tab.Memory(k.memoryLimit), cancel)
-	r.fnCtx = s.FnContext(dctx)
-	r.fnCtx.Memory = r.memory
+	r.Running = &stmt.Running{ID: id, Execution: r, App: k.Application, Client: s.clientID, Text: text, Start: r.Start, Cancel: cancel}
+	s.eng.begin(s, r.Running)
+	r.Ctx, r.Stop = dctx, stop
+	r.Charge = s.openQuotaCharge()
+	r.Memory = s.eng.cfg.Memory.Open(dctx.Done(), r.Charge.Memory(k.MemoryLimit), cancel)
+	r.FnCtx = s.FnContext(dctx)
+	r.FnCtx.Memory = r.Memory
 }
 
 // record counts a finished statement and logs slow or failed ones.
 func (s *Session) record(r *Result) {
-	s.auditEnd(r)
-	m, log := s.eng.metrics, s.eng.cfg.Logger
-	if r.failed != nil {
-		m.failed(r.failed)
+	if r.auditor != nil {
+		r.auditor.Close()
+	} else if r.exec.Err != nil && r.cursor == nil {
+		s.audit.LogFailure(r.exec.Prepared.Parsed, r.exec.Err, false)
 	}
-	if r.query == nil {
+	m, log := s.eng.metrics, s.eng.cfg.Logger
+	if r.exec.Err != nil {
+		m.failed(r.exec.Err)
+	}
+	if r.exec.Running == nil {
 		return
 	}
-	took := s.eng.now().Sub(r.start)
+	took := s.eng.now().Sub(r.exec.Start)
 	m.total.Observe(took.Seconds())
-	m.rows.Add(float64(r.n))
-	var st LeafStats
-	if r.stats != nil {
-		st = *r.stats
-	} else if r.runner != nil { // it ended before its time
-		st = r.runner.Stats()
+	m.rows.Add(float64(r.exec.RowCount))
+	var st leaf.Stats
+	if r.exec.Stats != nil {
+		st = *r.exec.Stats
+	} else if r.exec.Runner != nil { // closed before Finish
+		st = r.exec.Runner.Stats()
 	}
-	if r.hides { // system.query_stats would tell how many hidden rows there are
-		st = LeafStats{}
+	if r.exec.Hides { // system.query_stats would reveal the number of hidden rows
+		st = leaf.Stats{}
 	}
-	s.eng.log.add(r.prepared.Shape(), r.start, took, r.n, &st, r.failed != nil)
-	if r.failed != nil {
-		log.Info("query failed", "query_id", r.query.id, "user", s.opt.User,
-			"sqlstate", sqlerr.Code(r.failed), "err", s.eng.loggedError(r.failed), "took", took, "sql", s.eng.LoggedSQL(r.query.text))
+	s.eng.log.add(r.exec.Prepared.Shape(), r.exec.Start, took, r.exec.RowCount, &st, r.exec.Err != nil)
+	if r.exec.Err != nil {
+		log.Info("query failed", "query_id", r.exec.Running.ID, "user", s.opt.User,
+			"sqlstate", sqlerr.Code(r.exec.Err), "err", s.eng.loggedError(r.exec.Err), "took", took, "sql", s.eng.LoggedSQL(r.exec.Running.Text))
 		return
 	}
 	m.ok.Inc()
@@ -278,62 +194,55 @@ func (s *Session) record(r *Result) {
 		level, message = slog.LevelWarn, "slow query"
 	}
 	if log.Enabled(context.Background(), level) {
-		log.Log(context.Background(), level, message, "query_id", r.query.id, "user", s.opt.User,
-			"rows", r.n, "took", took, "sql", s.eng.LoggedSQL(r.query.text))
+		log.Log(context.Background(), level, message, "query_id", r.exec.Running.ID, "user", s.opt.User,
+			"rows", r.exec.RowCount, "took", took, "sql", s.eng.LoggedSQL(r.exec.Running.Text))
 	}
 }
 
-func clip(s string) string {
-	if len(s) > 500 {
-		return strings.ToValidUTF8(s[:500], "") + "…"
-	}
-	return s
-}
-
-// command carries out a statement that returns no rows.
+// command executes a statement that returns no rows.
 func (s *Session) command(ctx context.Context, r *Result, n *pg.Node) (err error) {
 	switch st := n.Node.(type) {
 	case *pg.Node_TransactionStmt:
-		r.tag, err = s.transaction(ctx, st.TransactionStmt, r)
+		r.exec.Tag, err = s.transaction(ctx, st.TransactionStmt, r)
 	case *pg.Node_LockStmt:
-		r.tag, err = "LOCK TABLE", s.lockTables(st.LockStmt)
+		r.exec.Tag, err = "LOCK TABLE", s.lockTables(st.LockStmt)
 	case *pg.Node_VacuumStmt:
-		r.tag, err = s.maintain(ctx, st.VacuumStmt)
+		r.exec.Tag, err = s.maintain(ctx, st.VacuumStmt)
 	case *pg.Node_ReindexStmt:
-		r.tag = "REINDEX"
+		r.exec.Tag = "REINDEX"
 		if st.ReindexStmt.Kind == pg.ReindexObjectType_REINDEX_OBJECT_TABLE {
 			err = s.mustExist(ctx, st.ReindexStmt.Relation)
 		}
 	case *pg.Node_ClusterStmt:
-		r.tag, err = "CLUSTER", s.mustExist(ctx, st.ClusterStmt.Relation)
-	case *pg.Node_CheckPointStmt: // what was acknowledged is on disk
-		r.tag = "CHECKPOINT"
+		r.exec.Tag, err = "CLUSTER", s.mustExist(ctx, st.ClusterStmt.Relation)
+	case *pg.Node_CheckPointStmt: // acknowledged writes are already durable
+		r.exec.Tag = "CHECKPOINT"
 	case *pg.Node_CreateExtensionStmt:
-		r.tag, err = "CREATE EXTENSION", createExtension(r, st.CreateExtensionStmt)
+		r.exec.Tag, err = "CREATE EXTENSION", createExtension(r, st.CreateExtensionStmt)
 	case *pg.Node_VariableSetStmt:
-		r.tag, err = s.variableSet(st.VariableSetStmt, r)
+		r.exec.Tag, err = s.variableSet(st.VariableSetStmt, r)
 	case *pg.Node_DiscardStmt:
-		r.tag, err = s.discard(st.DiscardStmt)
+		r.exec.Tag, err = s.discard(st.DiscardStmt)
 	case *pg.Node_DeallocateStmt:
-		r.tag, err = s.deallocate(st.DeallocateStmt)
+		r.exec.Tag, err = s.deallocate(st.DeallocateStmt)
 	case *pg.Node_ListenStmt, *pg.Node_UnlistenStmt, *pg.Node_NotifyStmt:
-		r.tag, err = s.notification(n)
-	case *pg.Node_ConstraintsSetStmt: // each statement checks them anyway
-		r.tag = "SET CONSTRAINTS"
+		r.exec.Tag, err = s.notification(n)
+	case *pg.Node_ConstraintsSetStmt: // constraints are always immediate
+		r.exec.Tag = "SET CONSTRAINTS"
 	case *pg.Node_ClosePortalStmt:
-		r.tag, err = s.closeCursor(st.ClosePortalStmt.Portalname)
+		r.exec.Tag, err = s.cursors.Close(st.ClosePortalStmt.Portalname)
 	default:
-		return sqlerr.Unsupported(statementName(n))
+		return sqlerr.Unsupported(syntax.StatementName(n))
 	}
 	return err
 }
 
-// maintain answers VACUUM and ANALYZE, whose work is done without being asked for: it only finds
-// out whether the tables exist.
+// maintain executes VACUUM and ANALYZE. Their work happens automatically, so it only checks that
+// the tables exist.
 func (s *Session) maintain(ctx context.Context, v *pg.VacuumStmt) (string, error) {
 	tag := "ANALYZE"
 	if v.IsVacuumcmd {
-		if tag = "VACUUM"; s.tx.open {
+		if tag = "VACUUM"; s.txn.IsOpen() {
 			return "", sqlerr.New(sqlerr.ActiveTransaction, "VACUUM cannot run inside a transaction block")
 		}
 	}
@@ -345,28 +254,28 @@ func (s *Session) maintain(ctx context.Context, v *pg.VacuumStmt) (string, error
 	return tag, nil
 }
 
-// mustExist refuses the name of a relation that is not there; nil is fine.
+// mustExist fails if a relation does not exist. name may be nil.
 func (s *Session) mustExist(ctx context.Context, name *pg.RangeVar) error {
 	if name == nil {
 		return nil
 	}
-	k, err := s.catalog().Find(ctx, s.searchPath(), name.Schemaname, name.Relname)
+	k, err := s.txn.Catalog().Find(ctx, s.settings.SearchPath(), name.Schemaname, name.Relname)
 	if err == nil && k == nil {
 		err = sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", name.Relname).At(int(name.Location))
 	}
 	return err
 }
 
-// builtInExtensions have functions that are there without them.
+// builtInExtensions are the extensions for which CREATE EXTENSION is a no-op.
 var builtInExtensions = []string{"plpgsql", "uuid-ossp"}
 
-// createExtension lets scripts go on that ask for an extension before they use what is here.
+// createExtension accepts built-in extensions, so that scripts written for PostgreSQL keep working.
 func createExtension(r *Result, n *pg.CreateExtensionStmt) error {
 	if !slices.Contains(builtInExtensions, n.Extname) {
 		return sqlerr.New(sqlerr.FeatureNotSupported, "extension %q is not available", n.Extname).
 			WithHint("gen_random_uuid, sha256 and many other extension functions are built in. See docs/reference/functions.md.")
 	}
-	r.notice("NOTICE", sqlerr.DuplicateObject, fmt.Sprintf("extension %q already exists, skipping", n.Extname))
+	r.exec.Notice("NOTICE", sqlerr.DuplicateObject, fmt.Sprintf("extension %q already exists, skipping", n.Extname))
 	return nil
 }
 
@@ -385,31 +294,58 @@ func (s *Session) deallocate(d *pg.DeallocateStmt) (string, error) {
 func (s *Session) discard(d *pg.DiscardStmt) (string, error) {
 	switch d.Target {
 	case pg.DiscardMode_DISCARD_ALL:
-		if s.tx.open {
+		if s.txn.IsOpen() {
 			return "", sqlerr.New(sqlerr.ActiveTransaction, "DISCARD ALL cannot run inside a transaction block")
 		}
 		clear(s.stored)
-		s.closeCursor("")
+		s.cursors.Close("")
 		s.resetAll()
-		s.temps.close()
-		s.numbers.forget()
+		s.txn.Temps.Close()
+		s.sequences.Discard()
 		s.listen("", false)
-		s.locks.Load().UnlockAll()
+		s.txn.Locks.Load().UnlockAll()
 		return "DISCARD ALL", nil
 	case pg.DiscardMode_DISCARD_PLANS:
 		return "DISCARD PLANS", nil
 	case pg.DiscardMode_DISCARD_SEQUENCES:
-		s.numbers.forget()
+		s.sequences.Discard()
 		return "DISCARD SEQUENCES", nil
 	}
-	s.rememberTemps()
-	for len(s.temps.tables) > 0 {
-		s.temps.drop(s.temps.tables[0].table.Name)
-	}
-	s.temps.views = nil
-	s.temps.version++
+	s.txn.DiscardTemps()
 	return "DISCARD TEMP", nil
 }
 
-// textColumn describes a column of text made by a utility statement.
-func textColumn(name string) plan.OutCol { return plan.OutCol{Name: name, Type: textType} }
+// openQuotaCharge returns the quota charge of a statement, or nil if no quota applies.
+func (s *Session) openQuotaCharge() *resource.Tab {
+	rules := s.eng.cfg.Rules()
+	if rules == nil || len(rules.Quotas) == 0 || s.eng.cfg.Budgets == nil {
+		return nil
+	}
+	return s.eng.cfg.Budgets.Open(rules, s.authz.Payer())
+}
+
+// runNested implements stmt.Host.RunNested.
+func (s *Session) runNested(ctx context.Context, b *sql.Builder, root *pg.Node) (int64, error) {
+	parsed, err := b.PrintedStatement(root) // The audit log and pg_stat_activity show the text.
+	if err != nil {
+		return 0, err
+	}
+	p, err := s.prepare(ctx, parsed, nil)
+	if err != nil {
+		return 0, err
+	}
+	r := s.newResult(p)
+	defer r.Close()
+	if err := s.run(ctx, r, p, nil); err != nil {
+		return 0, err
+	}
+	n := int64(0)
+	for !p.IsWrite() {
+		b, err := r.Next()
+		if err != nil || b == nil {
+			return n, err
+		}
+		n += int64(b.N)
+	}
+	return n, nil
+}

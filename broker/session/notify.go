@@ -7,6 +7,7 @@ import (
 
 	pg "github.com/sqlc-dev/oliphant"
 
+	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
@@ -19,18 +20,18 @@ type Notification struct {
 const (
 	maxChannelBytes = 63
 	maxPayloadBytes = 7999
-	// maxUnread is how many notifications may wait for one client. Those that are too many
-	// are lost, and the client is told.
+	// maxUnread bounds the queued notifications of one client. Further ones are dropped, and the
+	// client is warned.
 	maxUnread = 100_000
 )
 
-// exchange of notifications among the sessions of a broker.
+// notifier delivers notifications among the sessions of one broker.
 type notifier struct {
 	mu       sync.Mutex // guards channels
 	channels map[string]map[*Session]struct{}
 }
 
-// inbox has the notifications that a client was not sent yet.
+// inbox queues the notifications of one session.
 type inbox struct {
 	mu   sync.Mutex // guards the fields below
 	list []Notification
@@ -38,10 +39,10 @@ type inbox struct {
 	wake func()
 }
 
-// listening is what LISTEN and NOTIFY did in a transaction, which its end makes true.
-type listening struct {
+// pendingNotifications are the NOTIFY, LISTEN and UNLISTEN statements that take effect at commit.
+type pendingNotifications struct {
 	notes []Notification
-	// on has the channels that LISTEN (true) and UNLISTEN (false) named; "" is *.
+	// on lists subscription changes. The channel "" means all.
 	on []listenChange
 }
 
@@ -94,7 +95,6 @@ func (n *notifier) listensTo(s *Session) (out []string) {
 	return out
 }
 
-// send brings notifications to those who listen.
 func (n *notifier) send(notes []Notification) {
 	woken := map[*Session]struct{}{}
 	for _, note := range notes {
@@ -104,7 +104,7 @@ func (n *notifier) send(notes []Notification) {
 		}
 	}
 	for s := range woken {
-		s.inbox.ring()
+		s.inbox.notify()
 	}
 }
 
@@ -118,7 +118,7 @@ func (b *inbox) add(n Notification) {
 	b.list = append(b.list, n)
 }
 
-func (b *inbox) ring() {
+func (b *inbox) notify() {
 	b.mu.Lock()
 	wake := b.wake
 	b.mu.Unlock()
@@ -127,18 +127,18 @@ func (b *inbox) ring() {
 	}
 }
 
-// OnNotification has f called whenever there are notifications for the client. It is called
-// by other goroutines and must not wait.
+// OnNotification registers f to be called when notifications arrive. f runs on other goroutines and
+// must not block.
 func (s *Session) OnNotification(f func()) {
 	s.inbox.mu.Lock()
 	defer s.inbox.mu.Unlock()
 	s.inbox.wake = f
 }
 
-// Notifications returns those that the client is to be sent now, and how many were lost:
-// none within a transaction.
+// Notifications dequeues the pending notifications, and returns how many were dropped. It returns
+// nothing inside a transaction.
 func (s *Session) Notifications() (list []Notification, lost int) {
-	if s.tx.open {
+	if s.txn.IsOpen() {
 		return nil, 0
 	}
 	s.inbox.mu.Lock()
@@ -148,12 +148,11 @@ func (s *Session) Notifications() (list []Notification, lost int) {
 	return list, lost
 }
 
-// Notify sends a notification, at the end of the transaction if there is one: equal ones of a
-// transaction are one.
+// Notify sends a notification. In a transaction, it is deduplicated and deferred until commit.
 func (s *Session) Notify(channel, payload string) error {
 	switch {
 	case s.opt.ReadsOnly:
-		return errReadsOnly
+		return txn.ErrReadOnlyRequest
 	case channel == "":
 		return sqlerr.New(sqlerr.InvalidParameter, "channel name cannot be empty")
 	case len(channel) > maxChannelBytes:
@@ -162,12 +161,12 @@ func (s *Session) Notify(channel, payload string) error {
 		return sqlerr.New(sqlerr.InvalidParameter, "payload string too long")
 	}
 	note := Notification{s.pid, channel, payload}
-	if !s.tx.open {
+	if !s.txn.IsOpen() {
 		s.eng.notifier.send([]Notification{note})
 		return nil
 	}
-	if !slices.Contains(s.tx.notes, note) {
-		s.tx.notes = append(s.tx.notes, note)
+	if !slices.Contains(s.block.notes, note) {
+		s.block.notes = append(s.block.notes, note)
 	}
 	return nil
 }
@@ -175,22 +174,22 @@ func (s *Session) Notify(channel, payload string) error {
 // ListeningChannels returns the channels that the session listens to.
 func (s *Session) ListeningChannels() []string { return s.eng.notifier.listensTo(s) }
 
-// listen carries out LISTEN and UNLISTEN.
+// listen executes LISTEN and UNLISTEN.
 func (s *Session) listen(channel string, on bool) {
 	c := listenChange{channel, on}
-	if s.tx.open {
-		s.tx.on = append(s.tx.on, c)
+	if s.txn.IsOpen() {
+		s.block.on = append(s.block.on, c)
 		return
 	}
 	s.eng.notifier.listen(s, c)
 }
 
-// settleListening does what a committed transaction had of LISTEN and NOTIFY.
-func (s *Session) settleListening() {
-	for _, c := range s.tx.on {
+// commitNotifications applies the pending notifications of a committed transaction.
+func (s *Session) commitNotifications() {
+	for _, c := range s.block.on {
 		s.eng.notifier.listen(s, c)
 	}
-	s.eng.notifier.send(s.tx.notes)
+	s.eng.notifier.send(s.block.notes)
 }
 
 func (s *Session) notification(n *pg.Node) (tag string, err error) {

@@ -8,31 +8,39 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/alluviumdb/alluvium/broker/locks"
+	"github.com/alluviumdb/alluvium/broker/auditlog"
+	"github.com/alluviumdb/alluvium/broker/authz"
+	"github.com/alluviumdb/alluvium/broker/cursor"
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/broker/sequence"
+	"github.com/alluviumdb/alluvium/broker/settings"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/auth"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// Options opens a session.
+// Options configure a session.
 type Options struct {
 	User string
-	// Principal is what the login has told of the user; nil is nothing but the name.
+	// Principal is the authenticated identity. If it is nil, only the name is known.
 	Principal *auth.Principal
-	// Reader tells that the user is no administrator, and reads all tables. It counts where no
-	// roles of the cluster say more: see Session.loginRights.
+	// Reader gives the user read access to all tables instead of administrator privileges. It
+	// applies only if the cluster's roles do not determine the privileges.
 	Reader   bool
 	Database string
 	Remote   string
-	// Params are settings given at login; unknown ones are ignored with the
-	// connection kept, as drivers send what other servers know.
+	// Params are the settings from the startup message. Unknown ones are ignored, because drivers
+	// send settings that are meant for other servers.
 	Params  map[string]string
 	Dialect fn.Dialect
 	// DefaultLimit bounds statements without LIMIT; 0 means no bound.
 	DefaultLimit int64
-	// ReadsOnly tells that the statements are somebody else's, as those of a dashboard: whatever the user may do, they
-	// change nothing and send no notifications.
+	// ReadsOnly forbids writes and notifications regardless of privileges. It is for SQL that
+	// another user wrote, such as a dashboard.
 	ReadsOnly bool
 	// Author wrote the statements, which may read only what both Author and the user may. It is nil
 	// if the user wrote them.
@@ -44,44 +52,33 @@ type Options struct {
 // Session is the state of one client: settings, transaction, prepared
 // statements. It is used by one goroutine; only cancellation comes from others.
 type Session struct {
-	pinot    plan.PinotRules // of the statement at hand
-	eng      *Engine
-	opt      Options
-	pid      int32
-	secret   uint32
-	opened   time.Time
-	settings *settings
-	tx       txState
-	temps    temporaries
-	spare    spareRows
-	lookups  map[lookupOf]*keyLookup // for rows of unique keys
-	own      private                 // the catalog that only this session sees
-	// writeIndex is a log index that all reads of the current data-modifying statement have reached.
-	writeIndex uint64
+	eng       *Engine
+	opt       Options
+	pid       int32
+	secret    uint32
+	opened    time.Time
+	settings  *settings.Values
+	txn       *txn.Txn
+	authz     *authz.Checker
+	env       *stmt.Env
+	sequences *sequence.Sequences
+	audit     *auditlog.Logger
 
-	combined *combined // the statement at hand that has others in its WITH which write, else nil
-	stored   map[string]*Prepared
-	cursors  map[string]*cursor
-	inbox    inbox
-	changed  map[string]bool // reported settings that changed since last asked
-	running  atomic.Pointer[runningQuery]
+	block   blockState
+	stored  map[string]*stmt.Prepared
+	cursors *cursor.Set
+	inbox   inbox
+	changed map[string]bool // reported settings that changed since the last ParamChanges
+	running atomic.Pointer[stmt.Running]
 	// cancelPlanning is set while a statement is planned that is not listed as running.
 	cancelPlanning atomic.Pointer[context.CancelCauseFunc]
 	hangUp         atomic.Pointer[func()] // ends the client's connection
-	rests          resting
-	numbers        lastNumbers
-	// partial is what the client was told last: whether its latest answer was
-	// incomplete.
+	idle           idleState
+
+	// partial is the last value of alluvium.partial that was reported to the client.
 	partial bool
 	// clientID is the id that the client gives its next statements.
 	clientID string
-	// present is LeafOptions.Present.
-	present    uint64
-	acting     atomic.Pointer[acting]
-	authorRole string     // see limitToOwner
-	explaining explaining // of what is being planned
-	// locks is nil until the session requests a lock. Expressions can do so from other goroutines.
-	locks atomic.Pointer[locks.Holder]
 }
 
 // NameQueries lets the client cancel the session's next statements by an id of its own.
@@ -90,27 +87,22 @@ func (s *Session) NameQueries(id string) { s.clientID = id }
 // Key returns the process id and secret that a CancelRequest must carry.
 func (s *Session) Key() (pid int32, secret uint32) { return s.pid, s.secret }
 
-// User returns the name of the user that logged in.
-func (s *Session) User() string { return s.opt.User }
-
 // Close ends the session and cancels what it runs.
 func (s *Session) Close() {
 	if q := s.running.Load(); q != nil {
-		q.cancel(errSessionClosed)
+		q.Cancel(errSessionClosed)
 	}
-	s.closeCursors(func(*cursor) bool { return true })
-	if !s.explicit() {
+	s.cursors.Close("")
+	if !s.txn.Explicit() {
 		s.rollbackImplicit()
 	}
-	s.tx.writes.cut(0, s.eng.cfg.Writer)
-	s.locks.Load().Close()
-	s.temps.close()
+	s.txn.Close()
 	s.eng.notifier.listen(s, listenChange{})
-	s.eng.forget(s)
+	s.eng.unregister(s)
 }
 
-// applyLogin takes over the settings of the startup message: known names by
-// name, `options` as command line switches.
+// applyLogin applies the settings of the startup message, including the switches in its options
+// parameter.
 func (s *Session) applyLogin(params map[string]string) error {
 	for name, value := range params {
 		switch strings.ToLower(name) {
@@ -126,27 +118,23 @@ func (s *Session) applyLogin(params map[string]string) error {
 			return err
 		}
 	}
-	s.settings.base["session_authorization"] = s.opt.User
-	s.settings.changed()
-	if !s.rights().Superuser() {
-		s.settings.base["is_superuser"] = "off"
+	s.settings.SetDefault("session_authorization", s.opt.User)
+	if !s.authz.Rights().Superuser() {
+		s.settings.SetDefault("is_superuser", "off")
 	}
 	if s.opt.Dialect == fn.Pinot {
-		s.settings.base["dialect"] = "pinot"
+		s.settings.SetDefault("dialect", "pinot")
 	} else {
-		// Nobody calls FollowPinot after SET dialect, and what is written must not be computed as DOUBLE.
-		s.pinot.Multistage = true
+		// FollowPinot is not called after SET dialect, and written values must not be computed as
+		// DOUBLE.
+		s.env.Pinot.Multistage = true
 	}
-	for k, v := range s.settings.values {
-		s.settings.base[k] = v
-	}
-	clear(s.settings.values)
-	s.settings.changed()
+	s.settings.EndLogin()
 	return nil
 }
 
 func (s *Session) applyParam(name, value string) error {
-	err := s.settings.set(name, value, "client")
+	err := s.settings.Set(name, value, "client")
 	if code := sqlerr.Code(err); err != nil && (code == sqlerr.UndefinedObject || code == sqlerr.CannotChangeParam) {
 		return nil
 	}
@@ -156,7 +144,7 @@ func (s *Session) applyParam(name, value string) error {
 // applySwitches reads "-c name=value" and "--name=value" pairs; a backslash
 // keeps the next character from separating.
 func (s *Session) applySwitches(text string) error {
-	words := splitSwitches(text)
+	words := settings.SplitSwitches(text)
 	for i := 0; i < len(words); i++ {
 		w := words[i]
 		switch {
@@ -174,53 +162,16 @@ func (s *Session) applySwitches(text string) error {
 		if !ok {
 			return sqlerr.New(sqlerr.InvalidParameter, "-c %s requires a value", w)
 		}
-		if err := s.settings.set(strings.TrimSpace(name), value, "client"); err != nil {
+		if err := s.settings.Set(strings.TrimSpace(name), value, "client"); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func splitSwitches(text string) []string {
-	var words []string
-	var cur strings.Builder
-	in := false
-	for i := 0; i < len(text); i++ {
-		switch ch := text[i]; {
-		case ch == '\\' && i+1 < len(text):
-			i++
-			cur.WriteByte(text[i])
-			in = true
-		case ch == ' ' || ch == '\t' || ch == '\n':
-			if in {
-				words = append(words, cur.String())
-				cur.Reset()
-				in = false
-			}
-		default:
-			cur.WriteByte(ch)
-			in = true
-		}
-	}
-	if in {
-		words = append(words, cur.String())
-	}
-	return words
-}
-
-// ParamStatus is the value of a setting that clients are told about.
-type ParamStatus struct{ Name, Value string }
-
-// ReportedParams returns all settings that clients are told at login.
-func (s *Session) ReportedParams() []ParamStatus {
-	var out []ParamStatus
-	for i := range settingList {
-		if d := &settingList[i]; d.report {
-			v, _ := s.settings.get(d.name)
-			out = append(out, ParamStatus{d.name, v})
-		}
-	}
-	return out
+// ReportedParams returns the settings that are reported to the client at login.
+func (s *Session) ReportedParams() []settings.ParamStatus {
+	return s.settings.Reported()
 }
 
 // set changes a setting and notes that reported ones changed.
@@ -228,7 +179,7 @@ func (s *Session) set(name, value string) error {
 	if err := s.checkTransactionMode(name, value); err != nil {
 		return err
 	}
-	if err := s.settings.set(name, value, "session"); err != nil {
+	if err := s.settings.Set(name, value, "session"); err != nil {
 		return err
 	}
 	s.noteChange(name)
@@ -236,76 +187,52 @@ func (s *Session) set(name, value string) error {
 }
 
 func (s *Session) noteChange(name string) {
-	if d := settingByName[canonicalSetting(name)]; d != nil && d.report {
-		s.changed[d.name] = true
+	if name, ok := settings.ReportedName(name); ok {
+		s.changed[name] = true
 	}
 }
 
 // ParamChanges returns the reported settings that changed since the last call.
-func (s *Session) ParamChanges() []ParamStatus {
+func (s *Session) ParamChanges() []settings.ParamStatus {
 	if len(s.changed) == 0 {
 		return nil
 	}
-	var out []ParamStatus
+	var out []settings.ParamStatus
 	for _, name := range slices.Sorted(maps.Keys(s.changed)) {
-		v, _ := s.settings.get(name)
-		out = append(out, ParamStatus{name, v})
+		v, _ := s.settings.Get(name)
+		out = append(out, settings.ParamStatus{name, v})
 	}
 	clear(s.changed)
 	return out
 }
 
-// FollowPinot says by which of Pinot's options a statement is to be prepared and run. One that is no
-// plain query sees values as they are stored, and computes with their types: it may write them.
-func (s *Session) FollowPinot(stmt *Statement, rules plan.PinotRules) {
-	n := stmt.Node
+// FollowPinot sets Pinot's query options for a statement. They apply only to plain queries: a
+// statement that may write needs stored values and exact types.
+func (s *Session) FollowPinot(parsed *sql.Statement, rules plan.PinotRules) {
+	n := parsed.Node
 	if e := n.GetExplainStmt(); e != nil {
 		n = e.Query
 	}
-	if sel := n.GetSelectStmt(); sel == nil || sel.IntoClause != nil || len(sel.LockingClause) > 0 || writesInWith(n) {
+	if sel := n.GetSelectStmt(); sel == nil || sel.IntoClause != nil || len(sel.LockingClause) > 0 || syntax.WritesInWith(n) {
 		rules = plan.PinotRules{Multistage: true}
 	}
-	s.pinot = rules
-}
-
-// dialect returns the dialect in force.
-func (s *Session) dialect() fn.Dialect { return s.settings.known().dialect }
-
-// defaultLimit returns the LIMIT of a query without one, 0 for none. The default limit is part of
-// Pinot's dialect, so it ends when a session switches to PostgreSQL's.
-func (s *Session) defaultLimit() int64 {
-	if s.opt.Dialect == fn.Pinot && s.dialect() != fn.Pinot {
-		return 0
-	}
-	return s.opt.DefaultLimit
+	s.env.Pinot = rules
 }
 
 // FnContext returns the context in which expressions of a statement that
 // begins now are evaluated.
 func (s *Session) FnContext(ctx context.Context) *fn.Context {
-	k := s.settings.known()
-	zone := k.zone
+	k := s.settings.Parsed()
+	zone := k.Zone
 	if zone == "UTC" {
 		zone = ""
 	}
 	return &fn.Context{
-		Context: ctx, NowMicros: s.tx.now(s.eng.now), Zone: zone, Styles: k.styles,
-		Dialect: k.dialect, User: s.acts().user, Session: s.funcs(),
+		Context: ctx, NowMicros: s.block.now(s.eng.now), Zone: zone, Styles: k.Styles,
+		Dialect: k.Dialect, User: s.authz.Identity().User, Session: s.funcs(),
 	}
-}
-
-// searchPath returns the schemas of the search path, "$user" left out.
-func (s *Session) searchPath() []string {
-	out := []string{}
-	for _, p := range strings.Split(s.settings.known().searchPath, ",") {
-		p = strings.Trim(strings.TrimSpace(p), `"'`)
-		if p != "" && p != "$user" {
-			out = append(out, p)
-		}
-	}
-	return out
 }
 
 // MemoryLimit is the memory that one statement may use on each node, in bytes; 0
 // means no bound.
-func (s *Session) MemoryLimit() int64 { return s.settings.known().memoryLimit }
+func (s *Session) MemoryLimit() int64 { return s.settings.Parsed().MemoryLimit }

@@ -27,7 +27,7 @@ func TestGroupPushdown(t *testing.T) {
 		segs := g.segments(rows, 3)
 		for col := range colList {
 			leaf := groupCounts(t, col)
-			batches, _, err := runLeaf(t, eager(), leaf, segs, Options{Wanted: &plan.Wanted{Limit: -1}})
+			batches, _, err := runLeaf(t, eager(), leaf, segs, Options{Wanted: &plan.GroupPushdown{Limit: -1}})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -44,8 +44,8 @@ func TestGroupPushdown(t *testing.T) {
 }
 
 // randomWanted returns a top-N on column key, sometimes with HAVING count(*) > 1.
-func randomWanted(g *gen, all *column.Batch, key int, limit int64) *plan.Wanted {
-	w := &plan.Wanted{Limit: limit, OrderBy: []plan.SortKey{
+func randomWanted(g *gen, all *column.Batch, key int, limit int64) *plan.GroupPushdown {
+	w := &plan.GroupPushdown{Limit: limit, OrderBy: []plan.SortKey{
 		{Expr: &plan.ColRef{Index: key, Typ: all.Cols[key].Type}, Desc: g.chance(0.5), NullsFirst: g.chance(0.5)}}}
 	if g.chance(0.5) {
 		count := &plan.ColRef{Index: 1, Typ: schema.Int64}
@@ -55,7 +55,7 @@ func randomWanted(g *gen, all *column.Batch, key int, limit int64) *plan.Wanted 
 }
 
 // checkWanted checks that got satisfies HAVING and includes the top N groups.
-func checkWanted(t *testing.T, what string, all *column.Batch, want *plan.Wanted, got []string) {
+func checkWanted(t *testing.T, what string, all *column.Batch, want *plan.GroupPushdown, got []string) {
 	t.Helper()
 	var keep []uint32
 	for i := range all.N {
@@ -90,7 +90,7 @@ func checkWanted(t *testing.T, what string, all *column.Batch, want *plan.Wanted
 func TestPushdownWithoutKeys(t *testing.T) {
 	leaf := &plan.Leaf{Cols: twoCols, Aggregate: true, Limit: -1, Aggs: []plan.AggCall{aggOf(t, "count")}}
 	never := konst(column.BoolValue(false))
-	got := finished(t, New(Config{}), leaf, nil, &plan.Wanted{Having: never, Limit: 0})
+	got := finished(t, New(Config{}), leaf, nil, &plan.GroupPushdown{Having: never, Limit: 0})
 	if !slices.Equal(got, []string{"0"}) {
 		t.Errorf("got %v", got)
 	}

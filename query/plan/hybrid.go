@@ -9,26 +9,25 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// dayMicros is a day in the numbers by which segments bound columns of dates.
-const dayMicros = 86_400_000_000
+// DayMicros is one day in microseconds, the unit of a segment's time bounds for date columns.
+const DayMicros = 86_400_000_000
 
-// On returns the leaf over one half of its hybrid table. Both halves have the same
-// columns under the same ids.
+// On returns a copy of a hybrid table's leaf that scans only its OFFLINE or REALTIME table. Both
+// tables have the same column IDs.
 func (l *Leaf) On(half *schema.Table) *Leaf {
 	out := *l
 	out.Table, out.Offline = half, nil
 	return &out
 }
 
-// Halves returns the leaves that a leaf over a hybrid table stands for: rows up to a
-// time, inclusive and in the numbers of segment.Metadata.MaxTime, are those of the
-// OFFLINE half, later ones and those without a time those of the REALTIME half. What
-// divides them is an ordinary condition, so that segments are pruned by it, and is left
-// out where the filter implies it. A half in which no row can pass is left out too,
-// unless both are.
-func (l *Leaf) Halves(at int64) ([]*Leaf, error) {
+// SplitHybrid splits the leaf of a hybrid table at the time boundary at, in the unit of
+// segment.Metadata.MaxTime. The OFFLINE table serves rows up to and including the boundary. The
+// REALTIME table serves later rows and rows with a NULL time. The boundary becomes an ordinary
+// predicate, so that it prunes segments. If the filter selects only one table, or none, a single
+// leaf without the predicate is returned.
+func (l *Leaf) SplitHybrid(at int64) ([]*Leaf, error) {
 	offline, realtime := l.On(l.Offline), l.On(l.Table)
-	i, err := realtime.needTime()
+	i, err := realtime.ensureTimeColumn()
 	if err != nil {
 		return nil, err
 	}
@@ -51,22 +50,22 @@ func (l *Leaf) Halves(at int64) ([]*Leaf, error) {
 	if err != nil {
 		return nil, err
 	}
-	if asked == everything { // else rows without a time don't pass anyway
+	if asked == everything { // otherwise the filter rejects NULL times anyway
 		behind = &Or{Args: []Expr{behind, &IsNull{Arg: realtime.timeRef(i)}}}
 	}
 	offline.Cols = realtime.Cols
-	offline.Filter, realtime.Filter = also(l.Filter, upTo), also(l.Filter, behind)
+	offline.Filter, realtime.Filter = AddConjunct(l.Filter, upTo), AddConjunct(l.Filter, behind)
 	return []*Leaf{offline, realtime}, nil
 }
 
-// needTime returns the index of the time column in the leaf, which gets it if it lacks it.
-func (l *Leaf) needTime() (int, error) {
+// ensureTimeColumn returns the index of the time column in Cols, and adds the column if necessary.
+func (l *Leaf) ensureTimeColumn() (int, error) {
 	if i := timeColumn(l); i >= 0 {
 		return i, nil
 	}
 	s := l.Table.Schema
 	at := s.Index(l.Table.Config.TimeColumn)
-	if at < 0 || !hasWholeTimes(s.Fields[at].Type) {
+	if at < 0 || !isIntegerTime(s.Fields[at].Type) {
 		return 0, sqlerr.New(sqlerr.ObjectNotInState, "time column %q of hybrid table %q is missing or has a type that cannot be used for the time boundary", l.Table.Config.TimeColumn, l.Table.Name)
 	}
 	f := &s.Fields[at]
@@ -74,7 +73,7 @@ func (l *Leaf) needTime() (int, error) {
 	return len(l.Cols) - 1, nil
 }
 
-func hasWholeTimes(t schema.Type) bool {
+func isIntegerTime(t schema.Type) bool {
 	return !t.List && (t.Kind() == schema.KindInt64 || t.Kind() == schema.KindInt32)
 }
 
@@ -85,8 +84,8 @@ func (l *Leaf) timeRef(i int) *ColRef {
 // boundaryValue returns a time of a segment as a value of the time column.
 func boundaryValue(t schema.Type, at int64) column.Value {
 	if t.ID == schema.TypeDate {
-		days := at / dayMicros
-		if at%dayMicros < 0 {
+		days := at / DayMicros
+		if at%DayMicros < 0 {
 			days--
 		}
 		at = days
@@ -99,26 +98,15 @@ func boundaryValue(t schema.Type, at int64) column.Value {
 
 func compareTime(op string, l *Leaf, i int, bound column.Value) (Expr, error) {
 	args := []Expr{l.timeRef(i), &Const{Value: bound}}
-	f, err := resolveExact(op, exprTypes(args), fn.Postgres)
+	f, err := ResolveExact(op, ExprTypes(args), fn.Postgres)
 	if err != nil {
 		return nil, err
 	}
 	return &Call{Fn: f, Args: args, Typ: schema.Bool}, nil
 }
 
-// also adds a condition to a filter.
-func also(filter, cond Expr) Expr {
-	switch f := filter.(type) {
-	case nil:
-		return cond
-	case *And:
-		return &And{Args: append(f.Args[:len(f.Args):len(f.Args)], cond)}
-	}
-	return &And{Args: []Expr{filter, cond}}
-}
-
-// DescribeHalves says for EXPLAIN what of a hybrid table is read.
-func DescribeHalves(halves []*Leaf) []string {
+// DescribeHybrid returns the EXPLAIN lines for the result of Leaf.SplitHybrid.
+func DescribeHybrid(halves []*Leaf) []string {
 	var out []string
 	for _, l := range halves {
 		line := "Half: " + l.Table.NameWithType()

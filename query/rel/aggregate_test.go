@@ -12,7 +12,7 @@ import (
 // partitionWiseLeaves returns finalized groups for k < 3 and partial states for the rest.
 type partitionWiseLeaves struct{ testLeaves }
 
-func (l *partitionWiseLeaves) RunGroups(ctx *fn.Context, leaf *plan.Leaf, _ *plan.Wanted, emit func(*column.Batch, bool) error) error {
+func (l *partitionWiseLeaves) RunGroups(ctx *fn.Context, leaf *plan.Leaf, _ *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
 	m := reduce.NewMerger(1, typesOf(leaf.Out), leaf.Aggs)
 	err := l.RunLeaf(ctx, leaf, func(b *column.Batch) error {
 		var whole, parts []uint32

@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/compiler"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
@@ -207,7 +208,7 @@ func bind(ctx *fn.Context, text string) (plan.Node, error) {
 	}
 	patient := *ctx // test deadlines apply to execution, not planning
 	patient.Context = context.Background()
-	q, err := plan.Prepare(&patient, &stmts[0], plan.Options{Catalog: newTestCatalog(), Dialect: ctx.Dialect})
+	q, err := compiler.Prepare(&patient, &stmts[0], plan.Options{Catalog: newTestCatalog(), Dialect: ctx.Dialect})
 	if err != nil {
 		return nil, err
 	}
@@ -257,6 +258,6 @@ func errorText(err error) string {
 	return err.Error()
 }
 
-func (l *testLeaves) RunGroups(ctx *fn.Context, leaf *plan.Leaf, _ *plan.Wanted, emit func(*column.Batch, bool) error) error {
+func (l *testLeaves) RunGroups(ctx *fn.Context, leaf *plan.Leaf, _ *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
 	return l.RunLeaf(ctx, leaf, func(b *column.Batch) error { return emit(b, false) })
 }

@@ -107,7 +107,7 @@ func (b *builder) joiner(n *plan.Join, flipped bool) (*joiner, error) {
 	if j.left, err = b.build(n.Left); err != nil {
 		return nil, err
 	}
-	if n.Ask != plan.RightSide && isBlocking(n.Left) {
+	if n.Lookup != plan.RightSide && isBlocking(n.Left) {
 		j.right, err = b.prefetch(n.Right)
 	} else {
 		j.right, err = b.build(n.Right)

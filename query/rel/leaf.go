@@ -88,7 +88,7 @@ func (l *leaf) push(emit func(*column.Batch) error) error {
 }
 
 // pushGroups implements groupPusher.
-func (l *leaf) pushGroups(want *plan.Wanted, emit func(b *column.Batch, finished bool) error) error {
+func (l *leaf) pushGroups(want *plan.GroupPushdown, emit func(b *column.Batch, finished bool) error) error {
 	node, err := l.resolve()
 	if err != nil {
 		return err

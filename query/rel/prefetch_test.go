@@ -97,7 +97,7 @@ func TestCloseStopsPrefetchers(t *testing.T) {
 	})
 }
 
-func (m *barrierLeaves) RunGroups(ctx *fn.Context, leaf *plan.Leaf, _ *plan.Wanted, emit func(*column.Batch, bool) error) error {
+func (m *barrierLeaves) RunGroups(ctx *fn.Context, leaf *plan.Leaf, _ *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
 	return m.RunLeaf(ctx, leaf, func(b *column.Batch) error { return emit(b, false) })
 }
 
@@ -107,7 +107,7 @@ func (panickingLeaves) RunLeaf(*fn.Context, *plan.Leaf, func(*column.Batch) erro
 	panic("bug in a leaf")
 }
 
-func (panickingLeaves) RunGroups(*fn.Context, *plan.Leaf, *plan.Wanted, func(*column.Batch, bool) error) error {
+func (panickingLeaves) RunGroups(*fn.Context, *plan.Leaf, *plan.GroupPushdown, func(*column.Batch, bool) error) error {
 	panic("bug in a leaf")
 }
 

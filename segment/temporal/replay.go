@@ -13,15 +13,15 @@ const (
 	eventBytes  = 64
 )
 
-// replay finds what is shown by going through the events of each key from the oldest on: of
-// few keys, whose rows the indexes tell, or in the form that needs all that was ever true.
-func (r *resolver) replay() (*answer, error) {
-	a := &answer{of: make([]shown, len(r.sources))}
-	p := replay{r: r, cuts: make([][]cut, len(r.sources))}
+// replay resolves a query by applying each key's events in sequence order. It is the general
+// strategy, used for key lookups and system-time ranges.
+func (r *resolver) replay() (*result, error) {
+	a := &result{of: make([]sourceResult, len(r.sources))}
+	p := replay{r: r, cuts: make([][]fragment, len(r.sources))}
 	p.now.forward, p.now.forever = r.t.cols.Forward(), r.t.cols.forever()
 	p.before = p.now
 	if r.q.System != nil {
-		p.now.ended, p.now.perCommit = p.show, r.q.System.PerCommit
+		p.now.ended, p.now.perCommit = p.emit, r.q.System.PerCommit
 		p.before.ended = func(cell, uint64) {}
 	}
 	err := r.eachBatch(func(events []event) error {
@@ -33,7 +33,7 @@ func (r *resolver) replay() (*answer, error) {
 			p.key(events[:n])
 			events = events[n:]
 		}
-		grown := int64(p.shown-p.reserved) * cutBytes
+		grown := int64(p.shown-p.reserved) * fragmentBytes
 		p.reserved = p.shown
 		return r.reserve(grown)
 	})
@@ -47,12 +47,12 @@ func (r *resolver) replay() (*answer, error) {
 	return a, nil
 }
 
-// replay is the work on one key after the other.
+// replay holds the state of resolver.replay.
 type replay struct {
 	r           *resolver
 	now, before fold
-	cuts        [][]cut // by source
-	// shown counts the cuts, reserved those for which there is memory.
+	cuts        [][]fragment // by source
+	// shown counts the emitted fragments, and reserved those whose memory is reserved.
 	shown, reserved int
 }
 
@@ -69,8 +69,8 @@ func (p *replay) key(events []event) {
 		}
 	}
 	if unlike == nil {
-		for _, c := range whole(p.now.cells) {
-			p.show(c, 0)
+		for _, c := range coalesce(p.now.cells) {
+			p.emit(c, 0)
 		}
 		return
 	}
@@ -80,19 +80,19 @@ func (p *replay) key(events []event) {
 			p.before.apply(i)
 		}
 	}
-	other := whole(p.before.cells)
-	for _, c := range whole(p.now.cells) {
+	other := coalesce(p.before.cells)
+	for _, c := range coalesce(p.now.cells) {
 		for len(other) > 0 && other[0].from < c.from {
 			other = other[1:]
 		}
 		if len(other) == 0 || other[0].from != c.from || other[0].to != c.to || other[0].event != c.event {
-			p.show(c, 0)
+			p.emit(c, 0)
 		}
 	}
 }
 
-// whole puts cells together that follow each other and are of one event.
-func whole(cells []cell) []cell {
+// coalesce merges adjacent cells of the same event in place.
+func coalesce(cells []cell) []cell {
 	out := cells[:0]
 	for _, c := range cells {
 		if n := len(out); n > 0 && out[n-1].event == c.event && out[n-1].to == c.from {
@@ -122,8 +122,8 @@ func (p *replay) history(events []event) {
 					p.before.apply(i)
 				}
 			}
-			p.before.cells = whole(p.before.cells) // how it came to be does not matter, and may not be known any more
-			p.now.back(&p.before, epoch.Commit)
+			p.before.cells = coalesce(p.before.cells) // earlier splits may come from expired events
+			p.now.rollBack(&p.before, epoch.Commit)
 		}
 		for i := range events {
 			if ev := &events[i]; uint64(ev.seq) >= epoch.Next && ev.commit < end {
@@ -132,7 +132,7 @@ func (p *replay) history(events []event) {
 		}
 	}
 	for _, c := range p.now.cells {
-		p.show(c, 0)
+		p.emit(c, 0)
 	}
 }
 
@@ -140,8 +140,8 @@ func within(rows []Rows, seq uint64) bool {
 	return slices.ContainsFunc(rows, func(r Rows) bool { return r.From <= seq && seq < r.To })
 }
 
-// show notes a cell that was true until a commit, 0 for one that still is.
-func (p *replay) show(c cell, until uint64) {
+// emit outputs a cell that commit until superseded, or that is current if until is 0.
+func (p *replay) emit(c cell, until uint64) {
 	q, e := p.r.q, &p.now.events[c.event]
 	if !q.Valid.overlaps(c.from, c.to) {
 		return
@@ -152,23 +152,23 @@ func (p *replay) show(c cell, until uint64) {
 		case until <= sys.From:
 			return
 		case until <= c.since && !(sys.Shadowed && (!p.now.forward || c.from == e.from)):
-			return // in a FORWARD table, what a later moment ends was not said of that one
+			return // in a FORWARD table, a later observation does not shadow an earlier one
 		}
 		if sys.Changes && c.since <= sys.From {
 			if c.since = 0; until == 0 {
-				return // nothing happened to it
+				return // unchanged within the range
 			}
 		}
 	}
-	p.cuts[e.source] = append(p.cuts[e.source], cut{doc: e.doc, from: c.from, to: c.to, since: c.since, until: until})
+	p.cuts[e.source] = append(p.cuts[e.source], fragment{doc: e.doc, from: c.from, to: c.to, since: c.since, until: until})
 	p.shown++
 }
 
-// eachBatch calls f with the events of the wanted keys, all of a key at once: by key, and
-// from the oldest on.
+// eachBatch calls f with batches of events sorted by key and sequence number. A key never spans
+// batches.
 func (r *resolver) eachBatch(f func([]event) error) error {
 	if r.q.Keys != nil {
-		events, err := r.eventsAsked()
+		events, err := r.queriedEvents()
 		if err != nil {
 			return err
 		}
@@ -204,12 +204,12 @@ func (r *resolver) eachBatch(f func([]event) error) error {
 	return nil
 }
 
-// sparse is how many numbers there may be for each that is met, so that an array of all of them costs less than to sort
-// those.
+// sparse is the largest ratio of key range to element count at which a direct-indexed array beats
+// sorting or searching.
 const sparse = 64
 
-// sortEvents returns events by key, and those of a key by their numbers. They mostly come in the order of these, so
-// that it is enough to divide them by key.
+// sortEvents sorts by key and sequence number. The input is usually in sequence order, so a
+// counting sort by key does most of the work.
 func sortEvents(events []event) []event {
 	if len(events) == 0 {
 		return events
@@ -247,13 +247,14 @@ func sortEvents(events []event) []event {
 
 func bySeq(a, b event) int { return cmp.Compare(a.seq, b.seq) }
 
-// eventsOf reads the events of some keys, at least those that have a part in some time of each; nil for all.
+// eventsOf reads at least the events of keys[i] that overlap parts[i], or all of them if parts is
+// nil.
 func (r *resolver) eventsOf(keys []uint32, parts [][]Span) (events []event, err error) {
 	var list []uint32
 	var wanted func(key uint32, from, to int64) bool
-	if parts != nil && !r.t.cols.Forward() { // zones tell little of corrections, which are all over the past
-		places := newParts(keys, 0)
-		wanted = func(key uint32, from, to int64) bool { return meets(parts[places.place(key)], from, to) }
+	if parts != nil && !r.t.cols.Forward() { // zone maps prune scattered corrections poorly
+		places := newKeySpans(keys, 0)
+		wanted = func(key uint32, from, to int64) bool { return anyOverlaps(parts[places.indexOf(key)], from, to) }
 	}
 	for i := len(r.sources) - 1; i >= 0; i-- { // the oldest first
 		s := r.sources[i]
@@ -276,7 +277,7 @@ func (r *resolver) eventsOf(keys []uint32, parts [][]Span) (events []event, err 
 	return events, nil
 }
 
-// ascending sorts some of the first n documents, none of which is there twice. Many are sorted as bits.
+// ascending sorts distinct documents below n, using a bitmap if they are dense.
 func ascending(docs []uint32, n uint32) []uint32 {
 	if len(docs) < int(n/64/16) {
 		slices.Sort(docs)
@@ -289,8 +290,7 @@ func ascending(docs []uint32, n uint32) []uint32 {
 	return set.Positions(0, docs[:0])
 }
 
-// load appends the events of some documents of a source, which ascend, as far as they are
-// seen and wanted; nil wants all.
+// load appends the events of the sorted docs that are visible and pass the optional filter wanted.
 func (r *resolver) load(events []event, source int, docs []uint32, wanted func(key uint32, from, to int64) bool) ([]event, error) {
 	s := r.sources[source]
 	if s.live != nil {

@@ -8,17 +8,17 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// maxLanes bounds the segments that a unit fills at once, since they share its memory. Further partitions
-// share segments, each of which still has few of them.
-const maxLanes = 128
+// maxPartitionWriters limits the open segments of a unit, which share its memory budget. Beyond it,
+// partitions share segments.
+const maxPartitionWriters = 128
 
-// partitioning tells which rows a load keeps apart. Its zero value keeps all together.
+// partitioning assigns rows to partition writers. The zero value uses a single writer.
 type partitioning struct {
 	schema.Partitioning
 	column int // index in the fields
 }
 
-// partitioning goes by the first column that the table's config names.
+// partitioning uses the first column in schema order that has more than one partition.
 func (o *Options) partitioning() partitioning {
 	if o.Table.Config == nil || o.Name != "" {
 		return partitioning{}
@@ -33,33 +33,32 @@ func (o *Options) partitioning() partitioning {
 
 func (p partitioning) divides() bool { return p.Count > 1 }
 
-// lanes returns the number of sets of rows that are kept apart.
-func (p partitioning) lanes() int { return min(max(p.Count, 1), maxLanes) }
+func (p partitioning) writerCount() int { return min(max(p.Count, 1), maxPartitionWriters) }
 
-// lane returns the set that row i of a batch is in. NULLs are in the first.
-func (p partitioning) lane(batch *column.Batch, i int) int {
+// writerIndex returns the writer for row i. NULL goes to writer 0.
+func (p partitioning) writerIndex(batch *column.Batch, i int) int {
 	x := batch.Cols[p.column].Value(i)
 	if x.Null {
 		return 0
 	}
-	return int(p.Of(x.B, x.I, x.Type.Kind() == schema.KindBytes) % maxLanes)
+	return int(p.Of(x.B, x.I, x.Type.Kind() == schema.KindBytes) % maxPartitionWriters)
 }
 
-// add gives each row to the lane of its partition.
-func (t *textUnit) add(ctx context.Context, batch *column.Batch) error {
+// add routes each row to its partition's writer.
+func (t *rowLoader) add(ctx context.Context, batch *column.Batch) error {
 	if !t.by.divides() {
-		return t.addTo(ctx, &t.lanes[0], batch)
+		return t.addTo(ctx, &t.writers[0], batch)
 	}
 	for i := range batch.N {
-		l := &t.lanes[t.by.lane(batch, i)]
+		l := &t.writers[t.by.writerIndex(batch, i)]
 		l.picked = append(l.picked, uint32(i))
 	}
 	part := column.Batch{Cols: make([]*column.Vector, len(batch.Cols))}
 	for k, v := range batch.Cols {
 		part.Cols[k] = column.New(v.Type, 0)
 	}
-	for i := range t.lanes {
-		l := &t.lanes[i]
+	for i := range t.writers {
+		l := &t.writers[i]
 		if part.N = len(l.picked); part.N == 0 {
 			continue
 		}
@@ -71,16 +70,16 @@ func (t *textUnit) add(ctx context.Context, batch *column.Batch) error {
 			return err
 		}
 	}
-	return t.relieve(ctx, segmentMemory)
+	return t.flushLargest(ctx, segmentMemory)
 }
 
-// relieve builds the segments of the largest lanes until all together take less than limit.
-func (t *textUnit) relieve(ctx context.Context, limit int64) error {
+// flushLargest flushes the largest writers until their total memory is below limit.
+func (t *rowLoader) flushLargest(ctx context.Context, limit int64) error {
 	for {
-		var largest *lane
+		var largest *partitionWriter
 		var most, sum int64
-		for i := range t.lanes {
-			if l := &t.lanes[i]; l.b != nil {
+		for i := range t.writers {
+			if l := &t.writers[i]; l.b != nil {
 				n := l.b.MemoryBytes()
 				if sum += n; n > most {
 					largest, most = l, n

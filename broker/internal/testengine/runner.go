@@ -4,34 +4,35 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/exec"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/fragcodec"
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
-// runner runs the leaves of one query in place.
+// runner runs the leaves of one query in process.
 type runner struct {
 	c   *Cluster
-	opt session.LeafOptions
+	opt leaf.Options
 
 	mu    sync.Mutex // guards stats
-	stats session.LeafStats
+	stats leaf.Stats
 }
 
-func (c *Cluster) newRunner(o session.LeafOptions) session.LeafRunner { return &runner{c: c, opt: o} }
+func (c *Cluster) newRunner(o leaf.Options) leaf.Runner { return &runner{c: c, opt: o} }
 
-// Stats implements session.LeafRunner.
-func (r *runner) Stats() session.LeafStats {
+// Stats implements leaf.Runner.
+func (r *runner) Stats() leaf.Stats {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.stats
 }
 
-// Rows implements session.LeafRunner.
+// Rows implements leaf.Runner.
 func (r *runner) Rows(leaf *plan.Leaf) (rows int64) {
 	segs, _ := r.c.snapshot(leaf.Table.ID)
 	for _, seg := range segs {
@@ -40,18 +41,18 @@ func (r *runner) Rows(leaf *plan.Leaf) (rows int64) {
 	return rows
 }
 
-// Repeats implements session.LeafRunner. It does nothing, because the runner takes no snapshots.
+// Repeats implements leaf.Runner. It does nothing, because the runner takes no snapshots.
 func (r *runner) Repeats([]uint32) {}
 
-// FragmentVersion implements session.LeafRunner.
-func (r *runner) FragmentVersion([]uint32) uint32 { return plan.FragmentVersion }
+// FragmentVersion implements leaf.Runner.
+func (r *runner) FragmentVersion([]uint32) uint32 { return fragcodec.FragmentVersion }
 
 // RunLeaf implements rel.Leaves.
 func (r *runner) RunLeaf(ctx *fn.Context, leaf *plan.Leaf, emit func(*column.Batch) error) error {
-	if r.spread() && getsSides(leaf) {
+	if r.spread() && exchangesBuildSides(leaf) {
 		return r.runSpread(ctx, leaf, nil, func(b *column.Batch, _ bool) error { return emit(b) })
 	}
-	halves, err := r.halves(leaf)
+	halves, err := r.splitHybrid(leaf)
 	for i := 0; i < len(halves) && err == nil; i++ {
 		err = r.run(ctx, halves[i], nil, emit)
 	}
@@ -59,11 +60,11 @@ func (r *runner) RunLeaf(ctx *fn.Context, leaf *plan.Leaf, emit func(*column.Bat
 }
 
 // RunGroups implements rel.Leaves.
-func (r *runner) RunGroups(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, emit func(*column.Batch, bool) error) error {
-	if r.spread() && (getsSides(leaf) || len(leaf.GroupBy) > 0) {
+func (r *runner) RunGroups(ctx *fn.Context, leaf *plan.Leaf, want *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
+	if r.spread() && (exchangesBuildSides(leaf) || len(leaf.GroupBy) > 0) {
 		return r.runSpread(ctx, leaf, want, emit)
 	}
-	halves, err := r.halves(leaf)
+	halves, err := r.splitHybrid(leaf)
 	if len(halves) > 1 {
 		return r.RunLeaf(ctx, leaf, func(b *column.Batch) error { return emit(b, false) })
 	}
@@ -73,25 +74,25 @@ func (r *runner) RunGroups(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, 
 	return r.run(ctx, halves[0], want, func(b *column.Batch) error { return emit(b, true) })
 }
 
-// halves returns what a leaf over a hybrid table runs as, else the leaf.
-func (r *runner) halves(leaf *plan.Leaf) ([]*plan.Leaf, error) {
+// splitHybrid splits a hybrid leaf at the time boundary, and returns other leaves unchanged.
+func (r *runner) splitHybrid(leaf *plan.Leaf) ([]*plan.Leaf, error) {
 	if leaf.Offline == nil {
 		return []*plan.Leaf{leaf}, nil
 	}
 	r.c.mu.Lock()
 	defer r.c.mu.Unlock()
-	return leaf.Halves(r.c.divided[leaf.Table.Name])
+	return leaf.SplitHybrid(r.c.boundaries[leaf.Table.Name])
 }
 
-// Explain implements session.LeafRunner.
+// Explain implements leaf.Runner.
 func (r *runner) Explain(leaf *plan.Leaf) []string {
-	if halves, err := r.halves(leaf); leaf.Offline != nil && err == nil {
-		return plan.DescribeHalves(halves)
+	if halves, err := r.splitHybrid(leaf); leaf.Offline != nil && err == nil {
+		return plan.DescribeHybrid(halves)
 	}
 	return nil
 }
 
-func (r *runner) run(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, emit func(*column.Batch) error) error {
+func (r *runner) run(ctx *fn.Context, leaf *plan.Leaf, want *plan.GroupPushdown, emit func(*column.Batch) error) error {
 	if leaf.Table.Name == Stuck {
 		<-ctx.Done()
 		return ctx.Err()
@@ -122,7 +123,7 @@ func (r *runner) run(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, emit f
 	return err
 }
 
-// traceLeaf tells for EXPLAIN ANALYZE how a leaf's filter was applied.
+// traceLeaf records each segment's filter methods for EXPLAIN ANALYZE.
 func (r *runner) traceLeaf(leaf *plan.Leaf, st *stats.Leaf) {
 	for i := range st.Segments {
 		s := &st.Segments[i]
@@ -137,6 +138,6 @@ func (r *runner) traceLeaf(leaf *plan.Leaf, st *stats.Leaf) {
 	}
 }
 
-func (r *runner) options(want *plan.Wanted) exec.Options {
+func (r *runner) options(want *plan.GroupPushdown) exec.Options {
 	return exec.Options{Wanted: want, MemoryLimit: r.opt.MemoryLimit, Trace: r.opt.Trace, Settings: r.opt.Settings}
 }

@@ -53,7 +53,7 @@ type Operator struct {
 type input struct {
 	*scan.Task
 	segs    []*filter.Filter
-	want    *plan.Wanted // nil for partial aggregation
+	want    *plan.GroupPushdown // nil for partial aggregation
 	domains *domain.Cache
 	// force always encodes strings by merging dictionaries and uses an array for single-key groups.
 	// For tests.
@@ -74,7 +74,7 @@ type Call struct {
 // New returns the aggregation operator of a leaf. A nil want requests the partial states of all
 // groups. Workers may switch to radix partitioning at partitionThreshold groups; 0 disables it.
 // emit receives the batches that are flushed or streamed before Finish.
-func New(t *scan.Task, want *plan.Wanted, domains *domain.Cache, force bool, partitionThreshold int, emit func(*column.Batch) error) *Operator {
+func New(t *scan.Task, want *plan.GroupPushdown, domains *domain.Cache, force bool, partitionThreshold int, emit func(*column.Batch) error) *Operator {
 	q := &input{Task: t, want: want, domains: domains, force: force}
 	op := &Operator{q: q, partitionThreshold: partitionThreshold, emit: emit}
 	op.splitKeys(q.Leaf.GroupBy)

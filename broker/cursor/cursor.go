@@ -1,0 +1,216 @@
+// Package cursor implements SQL cursors, protocol portals and stored results for paged HTTP
+// responses. All three read a query once and can spool its rows to memory or disk. Its types are
+// not safe for concurrent use.
+package cursor
+
+import (
+	"errors"
+	"time"
+
+	"github.com/alluviumdb/alluvium/broker/authz"
+	"github.com/alluviumdb/alluvium/broker/leaf"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// Source is the running query of a cursor. *session.Result implements it.
+type Source interface {
+	Next() (*column.Batch, error)
+	Finish() error
+	Stats() leaf.Stats
+	Notices() []stmt.Notice
+	Suspend()
+	Resume()
+	Close()
+}
+
+// Cursor is a SQL cursor or a portal. Rows are numbered from 1. The position is on a row, before
+// the first or after the last.
+//
+// The query runs once, forward, so moving backward needs a spool. SCROLL spools all rows. Without
+// an option, rows are spooled as long as they fit in memory, because PostgreSQL also lets plain
+// cursors move backward when that is cheap. NO SCROLL retains only the current batch.
+type Cursor struct {
+	name    string
+	text    string
+	opened  time.Time
+	options int32
+	Columns []plan.OutCol
+	// start runs a portal's query at the first fetch, and is nil afterwards.
+	start func() (Source, *authz.Watch, error)
+	// query is nil once all rows have been read.
+	query Source
+	// watch rechecks privileges before spooled rows are returned.
+	watch *authz.Watch
+	// broken is true if the query failed or the cursor is closed.
+	broken bool
+	// held reports whether the cursor has outlived its transaction.
+	held bool
+	// saves is how many savepoints there were when it was declared.
+	saves int
+
+	spool *spool // nil if only batch is retained
+	// batch is the query's latest batch, which starts at row number first.
+	batch *column.Batch
+	first int64
+	pos   int64 // 0 before the first row, seen+1 after the last
+	seen  int64 // rows read from the query
+	// generation counts fetches. A new fetch invalidates an earlier one that is still being read.
+	generation int
+	// notices and stats come from the finished query. The next fetch reports them.
+	notices []stmt.Notice
+	stats   *leaf.Stats
+}
+
+// Bits of pg.DeclareCursorStmt.Options.
+const (
+	OptionBinary   = 1 << 0
+	optionScroll   = 1 << 1
+	optionNoScroll = 1 << 2
+	OptionHold     = 1 << 5
+)
+
+// Is reports whether the cursor was declared with an option.
+func (c *Cursor) Is(option int32) bool { return c.options&option != 0 }
+
+func (c *Cursor) close() {
+	c.generation++
+	c.spool.close()
+	if c.query != nil {
+		c.query.Close()
+		c.query = nil
+	}
+	c.broken = true
+}
+
+// materialize spools the rest of the query's rows.
+func (c *Cursor) materialize(spill *resource.Spill) error {
+	if c.broken {
+		return c.unusable()
+	}
+	if err := c.spoolRest(spill); err != nil {
+		return err
+	}
+	c.Resume()
+	defer c.Suspend()
+	for c.query != nil {
+		if err := c.pull(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// spoolRest enables spooling to disk, from the current position if the cursor has no spool yet.
+func (c *Cursor) spoolRest(spill *resource.Spill) error {
+	if c.spool != nil {
+		c.spool.inMemory = false
+		return nil
+	}
+	c.spool = &spool{spill: spill}
+	from := max(c.pos, c.first)
+	if c.batch == nil || from > c.seen {
+		return nil
+	}
+	return c.spool.add(c.batch.Slice(int(from-c.first), c.batch.N), from)
+}
+
+// Begin starts a fetch, and invalidates earlier fetches.
+func (c *Cursor) Begin() (err error) {
+	if c.broken {
+		return c.unusable()
+	}
+	if err := c.watch.Check(); err != nil {
+		return err
+	}
+	c.generation++
+	if c.start == nil {
+		c.Resume()
+		return nil
+	}
+	c.query, c.watch, err = c.start()
+	if c.start = nil; err != nil {
+		c.broken = true
+		return err
+	}
+	return nil
+}
+
+// Resume resumes the cursor's query for a fetch.
+func (c *Cursor) Resume() {
+	if c.query != nil {
+		c.query.Resume()
+	}
+}
+
+// Suspend suspends the cursor's query between fetches.
+func (c *Cursor) Suspend() {
+	if c.query != nil {
+		c.query.Suspend()
+	}
+}
+
+func (c *Cursor) unusable() error {
+	return sqlerr.New(sqlerr.ObjectNotInState, "cannot use cursor %q because its query failed", c.name)
+}
+
+// pull reads the next batch of the query, or ends it.
+func (c *Cursor) pull() error {
+	b, err := c.query.Next()
+	if err == nil && b == nil {
+		err = c.query.Finish()
+		stats := c.query.Stats()
+		c.notices, c.stats = c.query.Notices(), &stats
+		c.query.Close()
+	}
+	switch {
+	case err != nil:
+		c.close()
+		return err
+	case b == nil:
+		c.query = nil
+		return nil
+	}
+	first := c.seen + 1
+	c.seen += int64(b.N)
+	if c.spool != nil {
+		if err = c.spool.add(b, first); err == nil {
+			return nil
+		}
+		c.spool.close()
+		if !errors.Is(err, errSpoolFull) {
+			c.close()
+			return err
+		}
+		c.spool = nil // the cursor is now forward-only
+	}
+	c.batch, c.first = b, first
+	return nil
+}
+
+// at returns the batch that contains row n and the row's index in it, or nil after the last row.
+func (c *Cursor) at(n int64) (*column.Batch, int, error) {
+	for n > c.seen {
+		if c.query == nil {
+			return nil, 0, nil
+		}
+		if err := c.pull(); err != nil {
+			return nil, 0, err
+		}
+	}
+	switch {
+	case c.spool != nil && len(c.spool.blocks) > 0 && n >= c.spool.blocks[0].first:
+		return c.spool.at(n)
+	case c.spool == nil && n >= c.first:
+		return c.batch, int(n - c.first), nil
+	}
+	return nil, 0, c.forwardOnly()
+}
+
+func (c *Cursor) forwardOnly() error {
+	return sqlerr.New(sqlerr.ObjectNotInState, "cursor can only scan forward").
+		WithHint("Declare it with SCROLL option to enable backward scan.")
+}

@@ -1,0 +1,363 @@
+package constraint
+
+import (
+	"slices"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/txn"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
+	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
+	"github.com/alluviumdb/alluvium/query/rel"
+)
+
+// Unique keys are enforced optimistically. A statement looks up the keys of its rows before it
+// writes them, and its commit lists their hashes (pb.KeyWrites). The controllers reject the commit
+// if another one has added the same hash since the lookup.
+
+// KeyChecker collects the unique keys of the rows that a statement writes, and checks them. It must
+// be released.
+type KeyChecker struct {
+	table *schema.Table
+	Keys  []UniqueKey
+	cols  []int         // fields that are part of some key
+	rows  *column.Batch // the values of cols
+	// env and ctx evaluate index expressions.
+	env *stmt.Env
+	ctx *fn.Context
+	// Written is the table's committed row count before the statement's first read. All its queries
+	// see at least these rows.
+	Written uint64
+	// Checked names the keys that ON CONFLICT has already looked up. For these keys, only the first
+	// Fresh rows have new values; later rows keep the key of the row they replace.
+	Checked  []string
+	Fresh    int
+	memory   *resource.Account
+	reserved int64 // bytes charged to memory
+}
+
+// UniqueKey is a unique constraint with its values in the new rows.
+type UniqueKey struct {
+	schema.Unique
+	cols   []*column.Vector
+	prefix string              // distinguishes its encoded values from those of other keys
+	index  *schema.UniqueIndex // nil for a key on plain columns
+}
+
+// NewKeyChecker returns a checker for the unique keys that involve a column in set, or for all if
+// set is nil. It returns nil if there is no such key.
+func NewKeyChecker(env *stmt.Env, r *stmt.Execution, t *schema.Table, set []string) *KeyChecker {
+	all := t.Keys()
+	if len(all)+len(t.Schema.UniqueIndexes) == 0 {
+		return nil
+	}
+	k := &KeyChecker{table: t, rows: &column.Batch{}, memory: r.FnCtx.Memory, env: env, ctx: r.FnCtx}
+	for _, u := range all {
+		if set == nil || slices.ContainsFunc(u.Columns, func(c string) bool { return slices.Contains(set, c) }) {
+			k.AddKey(u)
+		}
+	}
+	for i := range t.Schema.UniqueIndexes {
+		x := &t.Schema.UniqueIndexes[i]
+		if set == nil || slices.ContainsFunc(set, func(name string) bool { return storedexpr.ReferencesColumn(name, x.Expressions()...) }) {
+			k.addIndex(x)
+		}
+	}
+	if len(k.Keys) == 0 {
+		return nil
+	}
+	k.Written = env.Txn.Writer.Written(t.ID)
+	return k
+}
+
+// AddKey adds a key on plain columns. It must be called before Add.
+func (k *KeyChecker) AddKey(u schema.Unique) {
+	key := UniqueKey{Unique: u, prefix: keyPrefix(k.table, u.Name)}
+	for _, name := range u.Columns {
+		field := k.table.Schema.Index(name)
+		at := slices.Index(k.cols, field)
+		if at < 0 {
+			at = len(k.cols)
+			k.cols = append(k.cols, field)
+			k.rows.Cols = append(k.rows.Cols, column.New(k.table.Schema.Fields[field].Type, 0))
+		}
+		key.cols = append(key.cols, k.rows.Cols[at])
+	}
+	k.Keys = append(k.Keys, key)
+}
+
+// keyBytes estimates the fixed memory per key. Strings are charged separately, twice.
+const keyBytes = 100
+
+// Add collects the keys of rows that have the columns of the table.
+func (k *KeyChecker) Add(b *column.Batch) error {
+	n := keyBytes * int64(b.N*len(k.Keys))
+	for _, c := range k.cols {
+		n += 2 * int64(len(b.Cols[c].Data))
+	}
+	if err := k.Reserve(n); err != nil {
+		return err
+	}
+	for i, c := range k.cols {
+		k.rows.Cols[i].Extend(b.Cols[c])
+	}
+	k.rows.N += b.N
+	for i := range k.Keys {
+		if key := &k.Keys[i]; key.index != nil {
+			if err := k.compute(key, b); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// Reserve charges n bytes to the statement until Release.
+func (k *KeyChecker) Reserve(n int64) error {
+	if err := k.memory.Take(n); err != nil {
+		return err
+	}
+	k.reserved += n
+	return nil
+}
+
+// Release returns the reserved memory. k may be nil.
+func (k *KeyChecker) Release() {
+	if k != nil {
+		k.memory.Give(k.reserved)
+		k.reserved = 0
+	}
+}
+
+// keyPrefix returns the prefix of a key's encoded values, which is empty for the primary key.
+func keyPrefix(t *schema.Table, name string) string {
+	if t.Config.UniqueKey && name == schema.PrimaryKeyName(t.Name) {
+		return ""
+	}
+	return name + "\x00"
+}
+
+// KeyPrefixOf returns the prefix of the encoded values of the unique key on columns.
+func KeyPrefixOf(t *schema.Table, columns []string) string {
+	for _, u := range t.Keys() {
+		if slices.Equal(u.Columns, columns) {
+			return keyPrefix(t, u.Name)
+		}
+	}
+	return ""
+}
+
+// CheckNotNull rejects NULL in a primary key column.
+func (k *KeyChecker) CheckNotNull() error {
+	for i := range k.Keys {
+		if k.Keys[i].prefix != "" {
+			continue
+		}
+		for c, v := range k.Keys[i].cols {
+			for row := range k.rows.N {
+				if v.IsNull(row) {
+					return NotNullError(k.table, &k.table.Schema.Fields[k.table.Schema.Index(k.Keys[i].Columns[c])])
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// encode appends the prefixed encoding of a row's key. ok is false if the key has a NULL, and
+// therefore cannot conflict.
+func (k *KeyChecker) encode(dst []byte, key *UniqueKey, row int) (_ []byte, ok bool) {
+	for _, v := range key.cols {
+		if v.IsNull(row) {
+			return dst, false
+		}
+	}
+	return rel.AppendRowKey(append(dst, key.prefix...), key.cols, row), true
+}
+
+// EachDuplicate calls f for each row that repeats a key of an earlier row. Duplicates, and rows for
+// which left returns true, do not count as earlier rows. left may be nil.
+func (k *KeyChecker) EachDuplicate(left func(row int) bool, f func(key *UniqueKey, row int) error) error {
+	seen := make(map[string]struct{}, k.rows.N)
+	var buf []byte
+rows:
+	for row := range k.rows.N {
+		if left != nil && left(row) {
+			continue
+		}
+		var own [][]byte
+		for i := range k.Keys {
+			from := len(buf)
+			var ok bool
+			if buf, ok = k.encode(buf, &k.Keys[i], row); !ok {
+				continue
+			}
+			text := buf[from:]
+			if _, again := seen[string(text)]; again {
+				if err := f(&k.Keys[i], row); err != nil {
+					return err
+				}
+				buf = buf[:0]
+				continue rows
+			}
+			own = append(own, text)
+		}
+		for _, text := range own {
+			seen[string(text)] = struct{}{}
+		}
+		buf = buf[:0]
+	}
+	return nil
+}
+
+// each calls f with all keys of all rows.
+func (k *KeyChecker) each(f func(key *UniqueKey, row int, text []byte)) {
+	var buf []byte
+	for i := range k.Keys {
+		for row := range k.rows.N {
+			var ok bool
+			if buf, ok = k.encode(buf[:0], &k.Keys[i], row); ok {
+				f(&k.Keys[i], row, buf)
+			}
+		}
+	}
+}
+
+// KeyWrites returns the key hashes for the commit to validate.
+func (k *KeyChecker) KeyWrites() *pb.KeyWrites {
+	out := &pb.KeyWrites{Written: k.Written, Any: k.rows.N*len(k.Keys) > txn.MaxListedKeys}
+	if !out.Any {
+		var hashes []uint64
+		k.each(func(key *UniqueKey, row int, text []byte) {
+			if row < k.Fresh || !slices.Contains(k.Checked, key.Name) {
+				hashes = append(hashes, xxhash.Sum64(text))
+			}
+		})
+		out.Hashes = txn.SortedHashes(hashes)
+	}
+	return out
+}
+
+// DescribeKey formats a row's key for an error, such as "Key (a, b)=(1, 2)".
+func DescribeKey(ctx *fn.Context, columns []string, cols []*column.Vector, row int) string {
+	var names, values string
+	for i, v := range cols {
+		if i > 0 {
+			names, values = names+", ", values+", "
+		}
+		names += columns[i]
+		values += textio.FormatValue(ctx, v.Value(row))
+	}
+	return "Key (" + names + ")=(" + values + ")"
+}
+
+func (k *KeyChecker) duplicateError(ctx *fn.Context, key *UniqueKey, row int) error {
+	return sqlerr.New(sqlerr.UniqueViolation, "duplicate key value violates unique constraint %q", key.Name).
+		WithDetail("%s already exists.", DescribeKey(ctx, key.Columns, key.cols, row)).On(ErrorFields(k.table, "", key.Name))
+}
+
+// Check rejects duplicate keys, among the new rows or with stored rows that are not in deleted. It
+// returns the hashes for the commit to validate. k may be nil.
+func (k *KeyChecker) Check(env *stmt.Env, r *stmt.Execution, deleted *txn.RowSet) (*pb.KeyWrites, error) {
+	if k == nil || k.rows.N == 0 {
+		return nil, nil
+	}
+	taken := func(key *UniqueKey, row int) error { return k.duplicateError(r.FnCtx, key, row) }
+	if err := k.CheckNotNull(); err != nil {
+		return nil, err
+	}
+	if err := k.EachDuplicate(nil, taken); err != nil {
+		return nil, err
+	}
+	for i := range k.Keys {
+		key := &k.Keys[i]
+		if slices.Contains(k.Checked, key.Name) {
+			continue
+		}
+		if err := k.Find(env, r, key, deleted, func(row int, _ []byte) error { return taken(key, row) }); err != nil {
+			return nil, err
+		}
+	}
+	return k.KeyWrites(), nil
+}
+
+// EachEncoded calls f with every encoded key, which is valid during the call. k may be nil.
+func (k *KeyChecker) EachEncoded(f func([]byte)) {
+	if k != nil {
+		k.each(func(_ *UniqueKey, _ int, text []byte) { f(text) })
+	}
+}
+
+// NewKeyCollector returns a KeyChecker without keys, which charges its memory to an account.
+func NewKeyCollector(t *schema.Table, memory *resource.Account) *KeyChecker {
+	return &KeyChecker{table: t, rows: &column.Batch{}, memory: memory}
+}
+
+// Len returns the number of rows that have been added.
+func (k *KeyChecker) Len() int { return k.rows.N }
+
+// keyMatch receives the number of a new row, and the segment of a stored row with the same key.
+type keyMatch func(row int, segment []byte) error
+
+// Find calls f for each new row whose key exists in the latest data. It ignores the stored rows in
+// deleted, which may be nil.
+func (k *KeyChecker) Find(env *stmt.Env, r *stmt.Execution, key *UniqueKey, deleted *txn.RowSet, f keyMatch) error {
+	defer env.ReadLatest(r)()
+	return k.FindVisible(env, r, key, deleted, f)
+}
+
+// FindVisible is like Find, but reads the statement's snapshot.
+func (k *KeyChecker) FindVisible(env *stmt.Env, r *stmt.Execution, key *UniqueKey, deleted *txn.RowSet, f keyMatch) error {
+	if env.Txn.BufferMayConflict(k.table, k.EachEncoded) { // flush only if a buffered row can match
+		if err := env.Txn.FlushWrites(r.Ctx); err != nil {
+			return err
+		}
+	}
+	var version *pb.TableRead
+	if env.Txn.Serializable() && env.Txn.Temps.Of(k.table) == nil {
+		version = env.Txn.TableVersion(k.table.ID)
+	}
+	found := func(segment []byte, row int64, place int) error {
+		if version != nil {
+			env.Txn.NoteKeyRead(version)
+		}
+		if deleted.Has(segment, row) {
+			return nil
+		}
+		return f(place, segment)
+	}
+	if key.index == nil {
+		return env.LookUpKeys(r, k.table, key.Columns, key.cols, k.rows.N, found)
+	}
+	l, err := lookupByIndex(env, r, k.table, key)
+	if err != nil {
+		return err
+	}
+	return env.RunLookup(r, l, key.cols, k.rows.N, found)
+}
+
+// RequireInSnapshot fails unless the transaction's snapshot has a key of each of the given rows.
+// Otherwise the transaction would skip a row and then not find its key. It modifies rows.
+func (k *KeyChecker) RequireInSnapshot(env *stmt.Env, r *stmt.Execution, rows map[int]bool) error {
+	for i := 0; i < len(k.Keys) && len(rows) > 0; i++ {
+		if err := k.FindVisible(env, r, &k.Keys[i], nil, func(row int, _ []byte) error { delete(rows, row); return nil }); err != nil {
+			return err
+		}
+	}
+	if len(rows) > 0 {
+		return ConcurrentUpdate()
+	}
+	return nil
+}
+
+// ConcurrentUpdate returns the serialization failure for a row that changed after the snapshot.
+func ConcurrentUpdate() error {
+	return sqlerr.New(sqlerr.SerializationFailure, "could not serialize access due to concurrent update").WithHint("The transaction might succeed if retried.")
+}

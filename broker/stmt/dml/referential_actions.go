@@ -1,0 +1,286 @@
+package dml
+
+import (
+	"slices"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
+	"github.com/alluviumdb/alluvium/broker/txn"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/rel"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// freedKey is a foreign key whose referenced values a DELETE or UPDATE can remove.
+type freedKey struct {
+	catalog.Referrer
+	from int // index of the key's first column in the query's output
+}
+
+// freedKeys collects the referenced values that one execution removes. The slices are indexed like
+// of.
+type freedKeys struct {
+	of      []freedKey
+	rows    []*column.Batch // old key values
+	written []uint64        // committed row count of the referencing table before the search
+	next    []*column.Batch // new key values, for an UPDATE
+	// deferred are the referential actions that must run after the statement's own change.
+	deferred []func() error
+}
+
+// selectReferencedKeys adds the columns that foreign keys reference to the query's output. name is
+// the table's alias.
+func (x *updatePlan) selectReferencedKeys(env *stmt.Env, name string, sel *pg.SelectStmt) {
+	if env.Txn.Temps.Of(x.table) != nil {
+		return
+	}
+	for _, ref := range env.Catalog().Referring(x.table.Name) {
+		if x.verb == "UPDATE" && !slices.ContainsFunc(ref.Key.Keys, func(c string) bool { return slices.Contains(x.set, c) }) {
+			continue
+		}
+		x.frees = append(x.frees, freedKey{ref, len(sel.TargetList) + 2})
+		for _, c := range ref.Key.Keys {
+			sel.TargetList = append(sel.TargetList, syntax.ResTarget(syntax.InternalColumn(name, c)))
+		}
+	}
+}
+
+// checkMergeable rejects a MERGE action that would remove referenced keys.
+func (x *updatePlan) checkMergeable(env *stmt.Env) error {
+	if x.selectReferencedKeys(env, "", &pg.SelectStmt{}); len(x.frees) > 0 {
+		return sqlerr.Unsupported("MERGE that deletes or updates keys referenced by a foreign key").WithHint("Use DELETE or UPDATE instead.")
+	}
+	return nil
+}
+
+// newFreed returns a collector for one execution, or nil if no foreign key is affected.
+func (x *updatePlan) newFreed(env *stmt.Env) *freedKeys {
+	if len(x.frees) == 0 {
+		return nil
+	}
+	f := &freedKeys{of: x.frees}
+	for _, key := range x.frees {
+		rows := &column.Batch{}
+		for _, c := range key.Key.Keys {
+			rows.Cols = append(rows.Cols, column.New(x.table.Schema.Fields[x.table.Schema.Index(c)].Type, 0))
+		}
+		next := &column.Batch{}
+		for _, v := range rows.Cols {
+			next.Cols = append(next.Cols, column.New(v.Type, 0))
+		}
+		f.next = append(f.next, next)
+		f.rows, f.written = append(f.rows, rows), append(f.written, env.Txn.Writer.Written(key.Table.ID))
+	}
+	return f
+}
+
+// add collects the old keys of deleted or updated rows.
+func (f *freedKeys) add(b *column.Batch) {
+	if f == nil {
+		return
+	}
+	for i, key := range f.of {
+		for c, v := range f.rows[i].Cols {
+			v.Extend(b.Cols[key.from+c])
+		}
+		f.rows[i].N += b.N
+	}
+}
+
+// addNew collects the new keys of the rows from the last call of add.
+func (f *freedKeys) addNew(t *schema.Table, rows *column.Batch) {
+	if f == nil {
+		return
+	}
+	for i, key := range f.of {
+		for c, name := range key.Key.Keys {
+			f.next[i].Cols[c].Extend(rows.Cols[t.Schema.Index(name)])
+		}
+		f.next[i].N += rows.N
+	}
+}
+
+// nextOf returns the new values of the given old keys.
+func (f *freedKeys) nextOf(i int, values *constraint.KeyRows) (out []*column.Vector) {
+	for _, v := range f.next[i].Cols {
+		next := column.New(v.Type, 0)
+		for _, row := range values.First {
+			next.AppendFrom(v, row)
+		}
+		out = append(out, next)
+	}
+	return out
+}
+
+func (f *freedKeys) runDeferred() error {
+	if f == nil {
+		return nil
+	}
+	for _, do := range f.deferred {
+		if err := do(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// enforce applies the referential action for each removed key that is still referenced, or fails if
+// there is no action. It returns the key hashes for the commit to validate. again has the keys of
+// the new rows.
+func (f *freedKeys) enforce(env *stmt.Env, r *stmt.Execution, x *updatePlan, deleted *txn.RowSet, again *constraint.KeyChecker) (changes []txn.Change, err error) {
+	if f == nil {
+		return nil, nil
+	}
+	stay := map[string]struct{}{}
+	again.EachEncoded(func(text []byte) { stay[string(text)] = struct{}{} })
+	for i := range f.of {
+		ref := &f.of[i]
+		values, err := constraint.DistinctKeys(r.FnCtx, f.rows[i].Cols, f.rows[i].N, x.table, ref.Key.Keys)
+		if err != nil {
+			return nil, err
+		}
+		action, prefix := x.action(ref), constraint.KeyPrefixOf(x.table, ref.Key.Keys)
+		ended := values.Where(func(k int) bool { _, stays := stay[prefix+values.Encoded[k]]; return !stays })
+		if x.verb != "UPDATE" || action == "" {
+			values = ended
+		} else { // referencing rows follow a changed key even if another row takes over the old value
+			values = values.Where(func(k int) bool { return f.changes(i, values.First[k]) })
+		}
+		if values.N == 0 {
+			continue
+		}
+		others := deleted
+		if x.verb == "UPDATE" && !slices.ContainsFunc(ref.Key.Columns, func(c string) bool { return slices.Contains(x.set, c) }) {
+			others = nil // updated rows of a self-referencing table keep their references
+		}
+		found, err := findReferencedKey(env, r, ref, values, x.table, others)
+		if err != nil {
+			return nil, err
+		}
+		switch {
+		case found < 0:
+		case action == "":
+			return nil, f.stillReferred(r, x.table, ref, values, found)
+		case x.verb == "UPDATE":
+			next := f.nextOf(i, values)
+			f.deferred = append(f.deferred, func() error { return runAction(env, r, ref, action, values, next, nil) })
+		case action == setDefault: // the default can reference a row that this statement deletes
+			f.deferred = append(f.deferred, func() error { return runAction(env, r, ref, action, values, nil, nil) })
+		default:
+			if err := runAction(env, r, ref, action, values, nil, deleted); err != nil {
+				return nil, err
+			}
+		}
+		if ended.N == 0 {
+			continue
+		}
+		hashes := make([]uint64, ended.N)
+		for k, text := range ended.Encoded {
+			hashes[k] = constraint.ReferenceHash(&ref.Key, text)
+		}
+		changes = append(changes, txn.Change{Table: ref.Table.ID, Keys: &pb.KeyWrites{Written: f.written[i], Freed: txn.SortedHashes(hashes)}})
+	}
+	return changes, nil
+}
+
+// changes reports whether the UPDATE changes key i of a row.
+func (f *freedKeys) changes(i, row int) bool {
+	return string(rel.AppendRowKey(nil, f.rows[i].Cols, row)) != string(rel.AppendRowKey(nil, f.next[i].Cols, row))
+}
+
+// findReferencedKey returns the index of a key that some row references, or -1. In a
+// self-referencing table it ignores the rows in deleted, which may be nil.
+func findReferencedKey(env *stmt.Env, r *stmt.Execution, ref *freedKey, values *constraint.KeyRows, t *schema.Table, deleted *txn.RowSet) (found int, err error) {
+	defer env.ReadLatest(r)()
+	if err := env.Txn.FlushWrites(r.Ctx); err != nil {
+		return -1, err
+	}
+	cols, err := constraint.CastTo(r.FnCtx, values.Cols, ref.Table, ref.Key.Columns)
+	if err != nil {
+		return -1, nil // the referencing column cannot hold the value
+	}
+	found = -1
+	return found, env.LookUpKeys(r, ref.Table, ref.Key.Columns, cols, values.N, func(segment []byte, row int64, place int) error {
+		if ref.Table.ID != t.ID || deleted == nil || !deleted.Has(segment, row) {
+			found = place
+		}
+		return nil
+	})
+}
+
+func (f *freedKeys) stillReferred(r *stmt.Execution, t *schema.Table, ref *freedKey, values *constraint.KeyRows, at int) error {
+	other := catalog.BaseName(ref.Table.Name)
+	return sqlerr.New(constraint.ForeignKeyViolation, "update or delete on table %q violates foreign key constraint %q on table %q", catalog.BaseName(t.Name), ref.Key.Name, other).
+		WithDetail("%s is still referenced from table %q.", constraint.DescribeKey(r.FnCtx, ref.Key.Keys, values.Cols, at), other).On(constraint.ErrorFields(ref.Table, "", ref.Key.Name))
+}
+
+// Referential actions. The empty string rejects the change.
+const (
+	cascade    = "cascade"
+	setDefault = "set default"
+)
+
+// action returns the ON DELETE or ON UPDATE action of a foreign key.
+func (x *updatePlan) action(ref *freedKey) string {
+	if x.verb == "DELETE" {
+		return ref.Key.OnDelete
+	}
+	return ref.Key.OnUpdate
+}
+
+// runAction executes a referential action as a nested UPDATE or DELETE. next are the new key
+// values, or nil if the keys are deleted. It skips the rows in deleted.
+func runAction(env *stmt.Env, r *stmt.Execution, ref *freedKey, action string, values *constraint.KeyRows, next []*column.Vector, deleted *txn.RowSet) error {
+	cols, err := constraint.CastTo(r.FnCtx, values.Cols, ref.Table, ref.Key.Columns)
+	if err != nil {
+		return err
+	}
+	keys := &column.Batch{N: values.N, Cols: cols}
+	var b sql.Builder
+	table := b.Alias("table")
+	v, where := stmt.KeyRelation(&b, ref.Table, table, ref.Key.Columns, &keys)
+	if next, err = constraint.CastTo(r.FnCtx, next, ref.Table, ref.Key.Columns); err != nil {
+		return err
+	}
+	var set []*pg.Node
+	for i, c := range ref.Key.Columns {
+		to := sql.Null()
+		switch {
+		case action == setDefault:
+			to = sql.Default()
+		case action == cascade && next != nil:
+			to, keys.Cols = stmt.AddColumn(&b, v, next[i].Type), append(keys.Cols, next[i])
+		}
+		set = append(set, sql.As(to, c))
+	}
+	query := sql.Select{From: sql.From(stmt.VirtualRef(v.Name)), Where: where}.Node()
+	x := &updatePlan{verb: "UPDATE", extra: v, except: deleted}
+	if action == cascade && next == nil {
+		x.verb, set = "DELETE", nil
+	}
+	old := r.Runner
+	defer func() { r.Runner = old }()
+	r.Runner = env.OpenRunnerAt(r, false, "", nil) // the query's snapshot must be newer than the row counts
+	own := &stmt.Prepared{Parsed: syntax.Unguarded(b.Statement(query)), CatalogVersion: env.Txn.CatalogVersion()}
+	if err := x.prepare(r.Ctx, env, own, env.TableRef(ref.Table, table), query.GetSelectStmt(), set, nil); err != nil {
+		return err
+	}
+	err = x.once(env, r, nil)
+	if o, ok := env.Catalog().Protected(catalog.OID(ref.Table.ID)); ok && !env.Authz.Rights().ReadsWholly(o) {
+		stmt.RedactRow(err)
+	}
+	return err
+}
+
+// hasActions reports whether the statement can trigger referential actions, which must commit with
+// it.
+func (x *updatePlan) hasActions() bool {
+	return slices.ContainsFunc(x.frees, func(f freedKey) bool { return x.action(&f) != "" })
+}

@@ -1,0 +1,354 @@
+package dml
+
+import (
+	"context"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
+	"github.com/alluviumdb/alluvium/broker/txn"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/privacy"
+	"github.com/alluviumdb/alluvium/internal/safego"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+)
+
+// tableWriter receives the rows that one statement writes to one table. It stages one block in the
+// background while it fills the next. The caller calls finish or finishWithDeletes, and always
+// close.
+type tableWriter struct {
+	env   *stmt.Env
+	temp  *txn.TempTable // working copy of a temporary table, or nil
+	ctx   context.Context
+	table *schema.Table
+	// privacyColumns are the columns with privacyConfigs. They are resolved with the first rows.
+	privacyColumns []*privacy.Column
+	rows           *column.Batch // the block being filled, or nil
+	// borrowed is true if the memory of rows must not be modified or reused.
+	borrowed bool
+	// spare is a batch that is no longer needed, whose memory can be reused.
+	spare    *column.Batch
+	staged   []txn.Change
+	inFlight chan stagedBlock // result of the block being staged, or nil
+	n        int64
+	// retained, if not nil, collects all rows for RETURNING or an overlap check.
+	retained *column.Batch
+	// keys is nil if the table has no unique keys. checkKeys sets keyWrites, which the commit
+	// validates.
+	keys      *constraint.KeyChecker
+	keyWrites *pb.KeyWrites
+	// refs is nil if the table has no foreign keys.
+	refs *constraint.ForeignKeyChecker
+	// more are other changes that must commit with the rows.
+	more []txn.Change
+	// bufferOnly keeps all rows in memory, because a conflict action has yet to decide which are
+	// written.
+	bufferOnly bool
+	// op is the operation of rows in a temporal table. hasBase is true if the rows derive from a
+	// read of that table at commit base.
+	op      schema.Op
+	hasBase bool
+	base    uint64
+	// keysUnchecked is true for an update of an upsert table. Its keys exist already, and are
+	// collected only for conflict detection at commit.
+	keysUnchecked bool
+}
+
+type stagedBlock struct {
+	block *pb.WriteBlock
+	spare *column.Batch // the block's rows, if their memory can be reused
+	err   error
+}
+
+func newTableWriter(ctx context.Context, env *stmt.Env, t *schema.Table) *tableWriter {
+	k := &tableWriter{env: env, ctx: ctx, table: t}
+	if x := env.Txn.Temps.Of(t); x != nil { // write to a copy, so that the rows are invisible until finish
+		own := *x
+		k.temp = &own
+	}
+	return k
+}
+
+// emptyRows returns a batch with the columns of a table.
+func emptyRows(t *schema.Table) *column.Batch {
+	b := &column.Batch{Cols: make([]*column.Vector, len(t.Schema.Fields))}
+	for i := range t.Schema.Fields {
+		b.Cols[i] = column.New(t.Schema.Fields[i].Type, 0)
+	}
+	return b
+}
+
+// add copies rows that have the columns of the table.
+func (k *tableWriter) add(b *column.Batch) error {
+	b, err := k.applyPrivacy(b)
+	if err != nil {
+		return err
+	}
+	if k.rows == nil {
+		k.rows = &column.Batch{Cols: make([]*column.Vector, len(b.Cols))}
+		for i := range k.rows.Cols {
+			k.rows.Cols[i] = VectorFor(k.spare, i, k.table.Schema.Fields[i].Type, 0)
+		}
+		k.spare = nil
+	}
+	k.rows.Extend(b)
+	if k.keys != nil && !(k.keysUnchecked && k.keys.Len() > txn.MaxListedKeys) { // beyond this limit, the commit does not list keys
+		if err := k.keys.Add(b); err != nil {
+			return err
+		}
+	}
+	if k.refs != nil {
+		if err := k.refs.Add(b); err != nil {
+			return err
+		}
+	}
+	if k.bufferOnly { // the rows, plus the copies that the conflict action makes
+		return k.keys.Reserve(2 * txn.BatchSize(b))
+	}
+	if k.retained != nil {
+		k.retained.Extend(b)
+	}
+	k.n += int64(b.N)
+	if k.rows.N < txn.BlockRows && txn.BatchSize(k.rows) < txn.BlockBytes {
+		return nil
+	}
+	return k.stage()
+}
+
+// applyPrivacy transforms rows according to the table's privacyConfigs. Key checks and RETURNING
+// see the transformed values.
+func (k *tableWriter) applyPrivacy(b *column.Batch) (_ *column.Batch, err error) {
+	if k.privacyColumns == nil {
+		if k.privacyColumns, err = privacy.Columns(k.table.Config, k.table.Schema); err != nil {
+			return nil, sqlerr.New(sqlerr.ObjectNotInState, "%w", err).WithHint("Brokers need access to the encryption keys of the tables that are written with SQL.")
+		}
+	}
+	if len(k.privacyColumns) > 0 {
+		b = &column.Batch{N: b.N, Cols: slices.Clone(b.Cols)}
+	}
+	for _, c := range k.privacyColumns {
+		if from := b.Cols[c.Index]; c.Treats() {
+			b.Cols[c.Index] = &column.Vector{}
+			c.Treat(b.Cols[c.Index], from)
+		}
+	}
+	return b, k.check(b)
+}
+
+// check rejects values that segments cannot store, before the rows are batched with those of other
+// statements.
+func (k *tableWriter) check(b *column.Batch) error {
+	for i, v := range b.Cols {
+		if k.temp == nil && (v.Wide() || v.Kind() == schema.KindList && v.Elems.Wide()) {
+			return sqlerr.Unsupported("storing a numeric of more than 38 digits").WithDetail("The value is in column %q.", k.table.Schema.Fields[i].Name)
+		}
+	}
+	return nil
+}
+
+// addOwned is like add, but takes ownership of b to avoid a copy.
+func (k *tableWriter) addOwned(b *column.Batch) error {
+	if k.temp != nil || k.rows != nil || k.keys != nil || k.refs != nil || k.retained != nil {
+		err := k.add(b)
+		k.spare = b
+		return err
+	}
+	b, err := k.applyPrivacy(b)
+	if err != nil {
+		return err
+	}
+	k.rows = b
+	k.n += int64(b.N)
+	if b.N >= txn.MaxBufferedRows || txn.BatchSize(b) >= txn.BlockBytes {
+		return k.stage()
+	}
+	for i, v := range b.Cols { // more rows may be appended
+		b.Cols[i] = v.Flatten()
+	}
+	return nil
+}
+
+// addBorrowed is like add for immutable rows. It stages a large batch without copying it.
+func (k *tableWriter) addBorrowed(b *column.Batch) error {
+	if b.N < txn.MaxBufferedRows || k.temp != nil || k.rows != nil || k.keys != nil || k.refs != nil || k.retained != nil {
+		return k.add(b)
+	}
+	b, err := k.applyPrivacy(b)
+	if err != nil {
+		return err
+	}
+	k.rows, k.borrowed = b, true
+	k.n += int64(b.N)
+	return k.stage()
+}
+
+// VectorFor returns an empty vector, reusing column i of spare if possible. spare may be nil.
+func VectorFor(spare *column.Batch, i int, t schema.Type, capacity int) *column.Vector {
+	if spare == nil || spare.Cols[i].Const {
+		return column.New(t, capacity)
+	}
+	v := spare.Cols[i]
+	v.Reset(t)
+	return v
+}
+
+// stage waits for the previous block, and starts to send the current one to the servers.
+func (k *tableWriter) stage() error {
+	if err := k.awaitStaged(); err != nil || k.rows == nil || k.rows.N == 0 {
+		return err
+	}
+	rows, spare := k.rows, k.rows
+	if k.borrowed {
+		spare = nil
+	}
+	k.rows, k.borrowed = nil, false
+	if k.temp != nil {
+		return k.env.Txn.Temps.Add(k.env.Spill, k.temp, rows)
+	}
+	if k.op != schema.OpPut {
+		rows.Cols = append(rows.Cols, column.NewConst(column.IntValue(schema.Int32, int64(k.op)), rows.N))
+	}
+	flight := make(chan stagedBlock, 1)
+	k.inFlight = flight
+	carry := k.env.Txn.Writes.InlineBudget()
+	var b *pb.WriteBlock
+	safego.Go(nil, func() (err error) {
+		b, err = k.env.Txn.Writer.Stage(k.ctx, k.table, rows, carry)
+		return err
+	}, func(err error) { flight <- stagedBlock{b, spare, err} })
+	return nil
+}
+
+// flush stages all remaining rows and waits for them.
+func (k *tableWriter) flush() error {
+	if err := k.stage(); err != nil {
+		return err
+	}
+	return k.awaitStaged()
+}
+
+// awaitStaged waits for the block in flight.
+func (k *tableWriter) awaitStaged() error {
+	if k.inFlight == nil {
+		return nil
+	}
+	r := <-k.inFlight
+	k.inFlight, k.spare = nil, r.spare
+	if r.err == nil {
+		k.staged = append(k.staged, txn.Change{Table: k.table.ID, Block: r.block})
+	}
+	return r.err
+}
+
+// finish adds the rows to the open transaction, or commits them.
+func (k *tableWriter) finish() error {
+	if k.temp != nil {
+		err := k.stage()
+		if err == nil {
+			k.env.Txn.SetTempRows(k.table, k.temp.Blocks)
+		}
+		return err
+	}
+	if k.inFlight == nil && len(k.staged) == 0 && len(k.more) == 0 && !k.ownCommit() {
+		switch {
+		case k.rows == nil || k.rows.N == 0:
+			return nil
+		case k.env.Txn.DefersCommit() && k.rows.N < txn.MaxBufferedRows:
+			return k.env.Txn.BufferRows(k.ctx, k.table, k.rows, k.keys.EachEncoded, k.keyWrites)
+		case !k.env.Txn.DefersCommit() && k.keyWrites == nil:
+			k.spare = k.rows
+			return k.env.Txn.Writer.Insert(k.ctx, k.table, k.rows)
+		}
+	}
+	if err := k.flush(); err != nil {
+		return err
+	}
+	return k.env.Txn.Apply(k.ctx, k.takeChanges()...)
+}
+
+// ownCommit reports whether the rows must bypass group commit and the write buffer, because a
+// temporal commit has one author and one base.
+func (k *tableWriter) ownCommit() bool {
+	return k.hasBase || k.table.Temporal() != nil && !k.env.Txn.DefersCommit()
+}
+
+// checkKeys enforces unique and foreign keys. deleted, which may be nil, are rows that the statement
+// deletes and that therefore do not conflict.
+func (k *tableWriter) checkKeys(r *stmt.Execution, deleted *txn.RowSet) error {
+	claim, err := k.keys.Check(k.env, r, deleted)
+	if err != nil {
+		return err
+	}
+	refs, held, err := k.refs.Check(k.env, r, k.keys)
+	if err != nil {
+		return err
+	}
+	k.keyWrites = txn.MergeKeys(claim, refs)
+	if k.env.Txn.IsOpen() {
+		k.env.Txn.ReadSet.Merge(held)
+		return nil
+	}
+	changes, err := held.Changes()
+	k.more = append(k.more, changes...)
+	return err
+}
+
+// takeChanges transfers the staged blocks to the caller, who must commit or discard them.
+func (k *tableWriter) takeChanges() []txn.Change {
+	staged := k.staged
+	k.staged = nil
+	if k.keysUnchecked {
+		k.keyWrites = k.keys.KeyWrites()
+	}
+	if len(staged) > 0 {
+		staged[0].Keys, staged[0].HasBase, staged[0].Base = k.keyWrites, k.hasBase, k.base
+	}
+	return append(staged, k.more...)
+}
+
+// finishWithDeletes is like finish, and atomically deletes the rows in deleted, which may be nil.
+// known is txn.Change.CatalogIndex.
+func (k *tableWriter) finishWithDeletes(deleted *txn.RowSet, known uint64) error {
+	switch {
+	case deleted == nil || deleted.N == 0:
+		return k.finish()
+	case k.temp != nil:
+		return k.replaceTemporary(deleted)
+	}
+	dead, err := deleted.Encode(k.env.Txn.Writes.Of(k.table.ID).Blocks)
+	if err != nil {
+		return err
+	}
+	return k.replace(dead, known)
+}
+
+// close releases memory and discards the blocks that were not handed over.
+func (k *tableWriter) close() {
+	k.keys.Release()
+	if k.refs != nil {
+		k.refs.Release()
+	}
+	k.awaitStaged() // the statement has already failed if a block is in flight
+	if len(k.staged) > 0 {
+		k.env.Txn.Discard(k.staged)
+		k.staged = nil
+	}
+}
+
+// replace applies the deletes and the new rows atomically.
+func (k *tableWriter) replace(dead []*pb.DeadRows, known uint64) error {
+	if err := k.flush(); err != nil {
+		return err
+	}
+	return k.env.Txn.Apply(k.ctx, append([]txn.Change{{Table: k.table.ID, Dead: dead, CatalogIndex: known}}, k.takeChanges()...)...)
+}
+
+// replaceTemporary deletes rows from a temporary table and adds the rows that k has received.
+func (k *tableWriter) replaceTemporary(deleted *txn.RowSet) error {
+	if err := k.stage(); err != nil {
+		return err
+	}
+	return k.env.Txn.DeleteTempRows(k.temp, deleted)
+}

@@ -1,0 +1,27 @@
+package stmt
+
+import (
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/distribute"
+)
+
+// mayExchange is a cheap test that rules out exchanges for most queries.
+func (env *Env) mayExchange(p *Prepared) bool {
+	k := env.Settings.Parsed()
+	return p.Query.Exchanges || k.Exchange == "on" || !k.LeafJoins && len(p.Query.JoinsInLeaves()) > 0
+}
+
+// addExchanges moves large joins and aggregations from the broker to the servers. With
+// allow_partial they stay on the broker, which knows what is missing.
+func (env *Env) addExchanges(r *Execution, root plan.Node) plan.Node {
+	k := env.Settings.Parsed()
+	e := r.Runner
+	if k.Exchange == "off" || k.AllowPartial {
+		return root
+	}
+	always := k.Exchange == "on"
+	if n := e.Exchanging(plan.TablesBelow(root)); n == 0 || n == 1 && !always {
+		return root
+	}
+	return distribute.AddExchanges(root, distribute.Options{Statistics: env.Statistics, Dialect: k.Dialect, Always: always, Finished: e.Finished})
+}

@@ -1,0 +1,182 @@
+package txn
+
+import (
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/RoaringBitmap/roaring/v2"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+)
+
+// RowSet is a set of rows of one table, as a bitmap of row numbers for each segment. The zero value
+// is empty.
+type RowSet struct {
+	N         int64
+	BySegment map[string]*roaring.Bitmap
+	last      string // the most recently used segment; rows is its bitmap
+	rows      *roaring.Bitmap
+}
+
+// Add adds the rows whose segment and row number are the first two columns of b, and counts them in
+// N. It returns the rows that were new, because a join can find a row several times.
+func (g *RowSet) Add(b *column.Batch) *column.Batch {
+	var again []int
+	for i := range b.N {
+		if !g.AddRow(b.Cols[0].Value(i).B, b.Cols[1].Value(i).I) {
+			again = append(again, i)
+		}
+	}
+	g.N += int64(b.N - len(again))
+	if len(again) == 0 {
+		return b
+	}
+	return b.Where(func(i int) bool {
+		if len(again) == 0 || again[0] != i {
+			return true
+		}
+		again = again[1:]
+		return false
+	})
+}
+
+// AddRow adds a row and reports whether it was new. It does not update N.
+func (g *RowSet) AddRow(segment []byte, row int64) bool {
+	if g.rows == nil || string(segment) != g.last {
+		g.last = string(segment)
+		if g.rows = g.BySegment[g.last]; g.rows == nil {
+			if g.BySegment == nil {
+				g.BySegment = map[string]*roaring.Bitmap{}
+			}
+			g.rows = roaring.New()
+			g.BySegment[g.last] = g.rows
+		}
+	}
+	return row <= math.MaxUint32 && g.rows.CheckedAdd(uint32(row))
+}
+
+// Has reports whether the set contains a row. g may be nil.
+func (g *RowSet) Has(segment []byte, row int64) bool {
+	if g == nil || row > math.MaxUint32 {
+		return false
+	}
+	rows := g.BySegment[string(segment)]
+	return rows != nil && rows.Contains(uint32(row))
+}
+
+// Encode converts the set to the delete bitmaps of a commit, and consumes the set. blocks are the
+// transaction's own blocks. Servers present a run of them as one segment named after the first, so
+// those row numbers are mapped back to each block.
+func (g *RowSet) Encode(blocks []*pb.WriteBlock) (out []*pb.DeadRows, err error) {
+	for i, b := range blocks {
+		rows := g.BySegment[api.PrivateSegment(b.Id)]
+		if rows == nil {
+			continue
+		}
+		delete(g.BySegment, api.PrivateSegment(b.Id))
+		for _, b := range blocks[i:] {
+			if out, err = appendDead(out, b.Id, below(rows, b.Rows)); err != nil {
+				return nil, err
+			}
+			if rows = roaring.AddOffset64(rows, -int64(b.Rows)); rows.IsEmpty() {
+				break
+			}
+		}
+	}
+	for name, rows := range g.BySegment {
+		if out, err = appendDead(out, name, rows); err != nil {
+			return nil, err
+		}
+	}
+	return out, nil
+}
+
+// below returns the rows below n.
+func below(rows *roaring.Bitmap, n uint64) *roaring.Bitmap {
+	out := rows.Clone()
+	out.RemoveRange(n, 1<<32)
+	return out
+}
+
+func appendDead(out []*pb.DeadRows, name string, rows *roaring.Bitmap) ([]*pb.DeadRows, error) {
+	if rows.IsEmpty() {
+		return out, nil
+	}
+	rows.RunOptimize()
+	raw, err := rows.ToBytes()
+	if err != nil {
+		return nil, sqlerr.New(sqlerr.InternalError, "invalid row numbers: %w", err)
+	}
+	return append(out, &pb.DeadRows{Segment: name, Rows: raw}), nil
+}
+
+// ReadSet holds, by table ID, rows that must be unchanged at commit: those read FOR UPDATE and
+// those that a foreign key references. The zero value is empty.
+type ReadSet map[uint32]*RowSet
+
+// Add adds rows by segment and row number. It skips NULLs, which come from outer joins.
+func (h *ReadSet) Add(table uint32, segments, rows *column.Vector) {
+	for i := range segments.N {
+		if !segments.IsNull(i) {
+			h.AddRow(table, segments.Value(i).B, rows.Value(i).I)
+		}
+	}
+}
+
+// AddRow adds one row.
+func (h *ReadSet) AddRow(table uint32, segment []byte, row int64) {
+	if *h == nil {
+		*h = ReadSet{}
+	}
+	if (*h)[table] == nil {
+		(*h)[table] = &RowSet{}
+	}
+	(*h)[table].AddRow(segment, row)
+}
+
+// Merge adds the rows of others.
+func (h *ReadSet) Merge(others ReadSet) {
+	for table, rows := range others {
+		for segment, list := range rows.BySegment {
+			for _, row := range list.ToArray() {
+				h.AddRow(table, []byte(segment), int64(row))
+			}
+		}
+	}
+}
+
+// Changes converts the set to changes that the commit validates. It omits the transaction's own
+// rows.
+func (h ReadSet) Changes() (out []Change, err error) {
+	for _, table := range slices.Sorted(maps.Keys(h)) {
+		var held []*pb.DeadRows
+		for _, segment := range slices.Sorted(maps.Keys(h[table].BySegment)) {
+			if strings.HasPrefix(segment, api.PrivateSegment("")) {
+				continue
+			}
+			if held, err = appendDead(held, segment, h[table].BySegment[segment]); err != nil {
+				return nil, err
+			}
+		}
+		if len(held) > 0 {
+			out = append(out, Change{Table: table, Held: held})
+		}
+	}
+	return out, nil
+}
+
+// addReadSet adds the read set to the commit. It goes first, because later changes can alter or
+// drop its tables.
+func (tx *Txn) addReadSet() error {
+	if tx.Writes.empty() || len(tx.ReadSet) == 0 {
+		return nil
+	}
+	held, err := tx.ReadSet.Changes()
+	tx.Writes.changes = append(held, tx.Writes.changes...)
+	return err
+}

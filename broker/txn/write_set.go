@@ -1,0 +1,214 @@
+package txn
+
+import (
+	"google.golang.org/protobuf/proto"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+// Change is one step of a transaction: a command (DDL), or what a statement wrote to a table.
+type Change struct {
+	Command *pb.Command
+
+	Table        uint32 // the table that the following fields apply to
+	Truncate     bool
+	Dead         []*pb.DeadRows
+	CatalogIndex uint64         // with Truncate or Dead: Txn.CatalogIndex before foreign keys were resolved
+	Held         []*pb.DeadRows // rows that must be unchanged at commit
+	Block        *pb.WriteBlock
+	Keys         *pb.KeyWrites // key hashes of the whole statement, with its first Block or alone
+	Read         *pb.TableRead // with Keys: the commit fails if the table has changed since this version
+
+	// HasBase is true if the change depends on a read of a temporal table at commit Base. Rollback
+	// is the commit whose state to restore, or api.BackToNothing with Truncate.
+	HasBase  bool
+	Base     uint64
+	Rollback uint64
+	// Horizon is the table's new retention horizon.
+	Horizon *pb.Horizon
+
+	// Effects are the catalog changes of a group of DDL commands, stored with the last of them.
+	Effects []*pb.Change
+
+	// Undo, if not nil, is called when the change is rolled back. It must not block.
+	Undo func()
+
+	checked *checkedVersion // of Dead and Keys; see checkConflicts
+}
+
+// WriteSet is the ordered list of a transaction's changes. Only the transaction's own statements
+// see them before the commit.
+type WriteSet struct{ changes []Change }
+
+// maxInlineBytes bounds the rows that a transaction holds inline, because every query that reads
+// them must send them to the servers.
+const maxInlineBytes = 256 << 10
+
+// InlineBudget returns the unused part of maxInlineBytes.
+func (t *WriteSet) InlineBudget() int {
+	n := maxInlineBytes
+	for i := range t.changes {
+		n -= len(t.changes[i].Block.GetData())
+	}
+	return n
+}
+
+// empty reports whether nothing was written.
+func (t *WriteSet) empty() bool { return t == nil || len(t.changes) == 0 }
+
+// TableChanges are what a transaction has written to one table.
+type TableChanges struct {
+	Truncated bool // committed rows are invisible
+	Dead      []*pb.DeadRows
+	Blocks    []*pb.WriteBlock
+}
+
+// Of returns what the transaction has written to a table.
+func (t *WriteSet) Of(table uint32) (out TableChanges) {
+	if t == nil {
+		return out
+	}
+	for i := range t.changes {
+		c := &t.changes[i]
+		switch {
+		case c.Command != nil || c.Table != table:
+		case c.Truncate:
+			out = TableChanges{Truncated: true}
+		case c.Block != nil:
+			out.Blocks = append(out.Blocks, c.Block)
+		default:
+			out.Dead = append(out.Dead, c.Dead...)
+		}
+	}
+	return out
+}
+
+// Renames reports whether the transaction has created or renamed a table.
+func (t *WriteSet) Renames(table uint32) bool {
+	if t == nil {
+		return false
+	}
+	for i := range t.changes {
+		if c := t.changes[i].Command.GetChangeTable(); c.GetTableId() == table && c.GetName() != "" {
+			return true
+		}
+	}
+	return false
+}
+
+// commands converts the changes to commands, in order. Consecutive row changes share one
+// CommitWrites.
+func (t *WriteSet) commands() (out []*pb.Command) {
+	for i := range t.changes {
+		c := &t.changes[i]
+		if c.Command != nil {
+			out = append(out, c.Command)
+			continue
+		}
+		if c.Table == 0 { // only an undo action for temporary objects
+			continue
+		}
+		var w *pb.CommitWrites
+		if n := len(out); n > 0 {
+			w = out[n-1].GetCommitWrites()
+		}
+		if w == nil {
+			w = &pb.CommitWrites{}
+			out = append(out, &pb.Command{Body: &pb.Command_CommitWrites{CommitWrites: w}})
+		}
+		if c.Truncate && c.Rollback > 0 {
+			removeWrites(out, c.Table)
+		}
+		c.addTo(w)
+	}
+	return out
+}
+
+// removeWrites removes the earlier writes to a truncated temporal table, so that they do not enter
+// its history.
+func removeWrites(cmds []*pb.Command, table uint32) {
+	for _, cmd := range cmds {
+		for _, w := range cmd.GetCommitWrites().GetTables() {
+			if w.TableId == table {
+				w.Blocks, w.Keys = nil, nil
+			}
+		}
+	}
+}
+
+// addTo adds a row change to a commit. A TRUNCATE drops the table's earlier changes.
+func (c *Change) addTo(w *pb.CommitWrites) {
+	var of *pb.TableWrites
+	for _, x := range w.Tables {
+		if x.TableId == c.Table {
+			of = x
+		}
+	}
+	if of == nil {
+		of = &pb.TableWrites{TableId: c.Table}
+		w.Tables = append(w.Tables, of)
+	}
+	if (c.Truncate || len(c.Dead) > 0) && (of.KnownIndex == 0 || c.CatalogIndex < of.KnownIndex) {
+		of.KnownIndex = c.CatalogIndex
+	}
+	switch {
+	case c.Truncate:
+		of.Truncate, of.Rollback, of.Dead, of.Blocks, of.Keys = true, c.Rollback, nil, nil, nil
+	case c.Rollback > 0:
+		of.Rollback = c.Rollback
+	case c.Horizon != nil:
+		of.Horizon = c.Horizon
+	case c.Block != nil:
+		of.Blocks, of.Keys = append(of.Blocks, committed(c.Block)), MergeKeys(of.Keys, c.Keys)
+	default:
+		of.Dead, of.Held, of.Keys = append(of.Dead, c.Dead...), append(of.Held, c.Held...), MergeKeys(of.Keys, c.Keys)
+	}
+}
+
+// committed returns a block without its schema, as it is stored in a commit.
+func committed(b *pb.WriteBlock) *pb.WriteBlock {
+	if b.Schema != nil {
+		b = proto.Clone(b).(*pb.WriteBlock)
+		b.Schema = nil
+	}
+	return b
+}
+
+// rollbackTo undoes all changes after the first n, in reverse order.
+func (t *WriteSet) rollbackTo(n int, w Writer) {
+	var blocks []*pb.WriteBlock
+	for i := len(t.changes) - 1; i >= n; i-- {
+		c := &t.changes[i]
+		if c.Block != nil {
+			blocks = append(blocks, c.Block)
+		}
+		if c.Undo != nil {
+			c.Undo()
+		}
+	}
+	clear(t.changes[n:])
+	t.changes = t.changes[:n]
+	if len(blocks) > 0 && w != nil {
+		w.Discard(blocks)
+	}
+}
+
+// effects returns the last DDL command, and the catalog changes of all of them.
+func (t *WriteSet) effects() (last *pb.Command, effects []*pb.Change) {
+	for i := range t.changes {
+		if c := &t.changes[i]; len(c.Effects) > 0 {
+			last, effects = c.Command, append(effects, c.Effects...)
+		}
+	}
+	return last, effects
+}
+
+// definitions returns the DDL commands.
+func (t *WriteSet) definitions() (out []*pb.Command) {
+	for i := range t.changes {
+		if c := t.changes[i].Command; c != nil {
+			out = append(out, c)
+		}
+	}
+	return out
+}

@@ -1,0 +1,176 @@
+package sqlbind
+
+import (
+	"strings"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/agg"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/scoping"
+	"github.com/alluviumdb/alluvium/query/plan/sqltree"
+	"github.com/alluviumdb/alluvium/query/plan/typecheck"
+	"github.com/alluviumdb/alluvium/query/window"
+)
+
+// userFunctions returns the user-defined candidates for a call, or nil if the name is built in.
+func (x *exprBinder) userFunctions(f *pg.FuncCall) []*plan.Function {
+	c := x.opt.Catalog
+	if c == nil {
+		return nil
+	}
+	parts := sqltree.NameParts(f.Funcname)
+	name, space := parts[len(parts)-1], ""
+	if len(parts) > 1 {
+		space = parts[len(parts)-2]
+	} else if low := strings.ToLower(name); builtins.Exists(low, fn.Postgres) || agg.Exists(low) || window.Exists(low) {
+		return nil
+	}
+	return c.Functions(space, name)
+}
+
+// functionArgs binds the arguments of a call and picks the function.
+func (x *exprBinder) functionArgs(list []*plan.Function, f *pg.FuncCall) (*plan.Function, []plan.Expr, error) {
+	loc := int(f.Location)
+	name := list[0].Name
+	if f.AggStar || f.AggDistinct || f.AggFilter != nil || len(f.AggOrder) > 0 || f.Over != nil || f.FuncVariadic {
+		return nil, nil, sqlerr.New(sqlerr.WrongObjectType, "%s is not an aggregate function", name).At(loc)
+	}
+	given, names, err := x.namedArgs(f.Args)
+	if err != nil {
+		return nil, nil, err
+	}
+	fun, args := typecheck.PickFunction(list, given, names)
+	if fun == nil {
+		e := sqlerr.New(sqlerr.UndefinedFunction, "function %s does not exist for the given %d arguments", name, len(given)).At(loc)
+		return nil, nil, e.WithHint("No function matches the given name and argument types. You might need to add explicit type casts.")
+	}
+	for i := range args {
+		if args[i] == nil {
+			if args[i], err = x.defaultArg(fun, i); err != nil {
+				return nil, nil, err
+			}
+		}
+		if args[i], err = x.Coerce(args[i], fun.Args[i].Type, false, loc); err != nil {
+			return nil, nil, err
+		}
+		if logical.HasVolatile(args[i]) {
+			return nil, nil, sqlerr.Unsupported("passing a volatile argument to a SQL function that would evaluate it more than once").At(loc)
+		}
+	}
+	return fun, args, nil
+}
+
+// namedArgs binds arguments and returns their names, "" for those without one.
+func (x *exprBinder) namedArgs(list []*pg.Node) (args []plan.Expr, names []string, err error) {
+	for i, n := range list {
+		name := ""
+		if named := n.GetNamedArgExpr(); named != nil {
+			name, n = named.Name, named.Arg
+		} else if i > 0 && names[i-1] != "" {
+			return nil, nil, sqlerr.New(sqlerr.SyntaxError, "positional argument cannot follow named argument").At(sqltree.NodeLoc(n))
+		}
+		a, err := x.expr(n)
+		if err != nil {
+			return nil, nil, err
+		}
+		args, names = append(args, a), append(names, name)
+	}
+	return args, names, nil
+}
+
+// defaultArg binds the default of a parameter.
+func (x *exprBinder) defaultArg(f *plan.Function, i int) (out plan.Expr, err error) {
+	err = x.withinFunction(f, f.Args[i].Default, func(sel *pg.SelectStmt) error {
+		value := exprBinder{binder: x.binder, sc: &scoping.Scope{}, clause: "a parameter default"}
+		out, err = value.expr(sel.TargetList[0].GetResTarget().Val)
+		return err
+	})
+	return out, err
+}
+
+// argScope returns the scope that resolves parameter names to arguments.
+func argScope(f *plan.Function, args []plan.Expr) *scoping.Scope {
+	it := &scoping.Item{Name: f.Name, RelVisible: true, ColsVisible: true}
+	for i, a := range f.Args {
+		if a.Name != "" {
+			it.Cols = append(it.Cols, scoping.Column{Name: a.Name, Expr: args[i]})
+		}
+	}
+	return &scoping.Scope{Items: []*scoping.Item{it}}
+}
+
+// inline expands a call of a scalar SQL function.
+func (x *exprBinder) inline(list []*plan.Function, call *pg.FuncCall) (plan.Expr, error) {
+	f, args, err := x.functionArgs(list, call)
+	if err != nil {
+		return nil, err
+	}
+	if f.Set {
+		return nil, sqlerr.Unsupported("calling a set-returning SQL function outside of FROM").At(int(call.Location))
+	}
+	var out plan.Expr
+	err = x.withinFunction(f, f.Stmt, func(sel *pg.SelectStmt) error {
+		x.binder.args = args
+		sc := argScope(f, args)
+		if e := sqltree.LoneExpr(sel); e != nil {
+			body := exprBinder{binder: x.binder, sc: sc, clause: "a function"}
+			if out, err = body.expr(e); err != nil {
+				return err
+			}
+		} else {
+			q, err := x.binder.query(sel, sc)
+			if err != nil {
+				return err
+			}
+			if err := x.ResolveUnknownColumns(q, -1); err != nil {
+				return err
+			}
+			out = &logical.SubqueryExpr{Kind: plan.SubqueryScalar, Query: q, Typ: q.VisibleCols()[0].Typ}
+		}
+		if out, err = x.Coerce(out, f.Returns, true, -1); err != nil {
+			return err
+		}
+		return x.CheckRepeat(out, 1, -1) // the body may use an argument many times
+	})
+	return out, err
+}
+
+// userRelation expands a SQL function in FROM to a derived table.
+func (x *exprBinder) userRelation(list []*plan.Function, call *pg.FuncCall) (*logical.Relation, error) {
+	f, args, err := x.functionArgs(list, call)
+	if err != nil {
+		return nil, err
+	}
+	var q *logical.Query
+	err = x.withinFunction(f, f.Stmt, func(sel *pg.SelectStmt) (err error) {
+		x.binder.args = args
+		if q, err = x.binder.query(sel, argScope(f, args)); err == nil {
+			err = x.ResolveUnknownColumns(q, -1)
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	types, names := []schema.Type{f.Returns}, []string{f.Name}
+	if len(f.Cols) > 0 {
+		types, names = nil, nil
+		for _, c := range f.Cols {
+			types, names = append(types, c.Type), append(names, c.Name)
+		}
+	}
+	if len(types) != len(q.VisibleCols()) {
+		return nil, sqlerr.New(sqlerr.DatatypeMismatch, "the body of function %s returns %d columns, but its return type declares %d", f.Name, len(q.VisibleCols()), len(types))
+	}
+	if err := x.CastColumns(q, types, -1); err != nil {
+		return nil, err
+	}
+	rel := logical.NewQueryRelation(f.Name, q)
+	return rel, rel.Rename(names)
+}

@@ -1,0 +1,120 @@
+package sqlbind
+
+import (
+	"strings"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan/desugar"
+	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/sqltree"
+	"github.com/alluviumdb/alluvium/query/plan/typecheck"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// HISTORY(table) and DIFF(table, a, b) expand to ordinary queries over the states of a temporal
+// table.
+
+// historyOf returns the relation that HISTORY or DIFF in FROM stands for, nil for other functions.
+func (b *binder) historyOf(f *pg.FuncCall) (*logical.Relation, error) {
+	parts := sqltree.NameParts(f.GetFuncname())
+	if len(parts) != 1 || parts[0] != "history" && parts[0] != "diff" || len(f.Args) == 0 || f.Args[0].GetColumnRef() == nil {
+		return nil, nil
+	}
+	loc := int(f.Location)
+	table := sqltree.NameParts(f.Args[0].GetColumnRef().Fields)
+	if len(table) == 0 || len(table) > 2 {
+		return nil, sqlerr.New(sqlerr.SyntaxError, "%s requires a table name", strings.ToUpper(parts[0])).At(loc)
+	}
+	space := ""
+	if len(table) == 2 {
+		space = table[0]
+	}
+	found, err := b.opt.Catalog.Relation(b.Ctx, space, table[len(table)-1], false)
+	switch {
+	case err != nil:
+		return nil, typecheck.ErrorAt(err, loc)
+	case found == nil:
+		return nil, sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", strings.Join(table, ".")).At(loc)
+	case found.Table.Temporal() == nil:
+		return nil, sqlerr.New(sqlerr.WrongObjectType, "%q is not a temporal table", found.Qualifier()).At(loc)
+	}
+	if space, _ = schema.SplitSchema(found.Table.Name); space == "" {
+		space = schema.PublicSchema
+	}
+	expand := b.historyQuery
+	if parts[0] == "diff" {
+		expand = b.diffQuery
+	}
+	stmt, err := expand(found.Table, space, found.Qualifier(), f)
+	if err != nil {
+		return nil, typecheck.ErrorAt(err, loc)
+	}
+	var q *logical.Query
+	err = b.within(stmt, b.opt.Catalog, strings.ToUpper(parts[0]), func(sel *pg.SelectStmt) (err error) {
+		if q, err = b.query(sel, nil); err == nil {
+			err = b.ResolveUnknownColumns(q, -1)
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return logical.NewQueryRelation(parts[0], q), nil
+}
+
+func (b *binder) historyQuery(t *schema.Table, space, name string, f *pg.FuncCall) (*sql.Statement, error) {
+	if len(f.Args) != 1 {
+		return nil, sqlerr.New(sqlerr.SyntaxError, "HISTORY requires a table name")
+	}
+	return desugar.History(t, space, name, b.stmt.Shadowed(int(f.Location))), nil
+}
+
+// diffQuery parses the result of DiffText.
+func (b *binder) diffQuery(t *schema.Table, space, name string, f *pg.FuncCall) (*sql.Statement, error) {
+	d := b.stmt.DiffOf(int(f.Location))
+	if d == nil {
+		return nil, sqlerr.New(sqlerr.SyntaxError, "DIFF requires a table and two points in time, as in DIFF(t, VERSION 1, VERSION 2)")
+	}
+	if d.Keys != "" {
+		if err := b.checkKeysPredicate(d.Keys, t.Temporal().Key, sql.Table(space, name, "")); err != nil {
+			return nil, err
+		}
+	}
+	list, err := sql.Parse(desugar.DiffText(t, sqltree.QuoteIdentifier(space)+"."+sqltree.QuoteIdentifier(name), d, b.hasExpiredHistory(t)), false)
+	if err != nil {
+		return nil, err
+	}
+	return &list[0], nil
+}
+
+// hasExpiredHistory reports whether part of a table's history has expired.
+func (b *binder) hasExpiredHistory(t *schema.Table) bool {
+	b.uncacheable = true // the plan depends on the current horizon
+	if b.Ctx.Session == nil {
+		return false
+	}
+	commit, _ := b.Ctx.Session.KnownSince(t.ID)
+	return commit > 0
+}
+
+// checkKeysPredicate rejects a KEYS WHERE predicate that references non-key columns. Such a
+// predicate could match only one of the two versions of a changed row.
+func (b *binder) checkKeysPredicate(cond string, key []string, table *pg.RangeVar) error {
+	var tree sql.Builder
+	where, err := tree.Expression(cond)
+	if err != nil {
+		return err
+	}
+	keys := sql.Select{From: sql.From(table)}
+	for _, name := range key {
+		keys.Columns = append(keys.Columns, sql.Column(name))
+	}
+	q := sql.Select{From: []*pg.Node{keys.As(tree.Alias("keys"))}, Where: []*pg.Node{where}}
+	return b.within(tree.Statement(q.Node()), b.opt.Catalog, "KEYS WHERE", func(sel *pg.SelectStmt) error {
+		_, err := b.query(sel, nil)
+		return err
+	})
+}

@@ -20,7 +20,7 @@ var _ catalog.Viewer = sessionFuncs{}
 
 func (s *Session) funcs() fn.Session { return sessionFuncs{s} }
 
-// KnownSince implements fn.Historian.
+// KnownSince implements fn.HistoryInfo.
 func (f sessionFuncs) KnownSince(table uint32) (commit uint64, micros int64) {
 	if w := f.s.eng.cfg.Writer; w != nil {
 		return w.KnownSince(table)
@@ -28,7 +28,7 @@ func (f sessionFuncs) KnownSince(table uint32) (commit uint64, micros int64) {
 	return 0, 0
 }
 
-// ErasuresSinceTag implements fn.Historian.
+// ErasuresSinceTag implements fn.HistoryInfo.
 func (f sessionFuncs) ErasuresSinceTag(name string) ([]uint64, error) {
 	w, err := f.s.txn.HistoryPruner("erasures_since_tag")
 	if err != nil {
@@ -162,29 +162,29 @@ func (f sessionFuncs) DatabaseBytes() int64 { return f.s.txn.Catalog().DatabaseB
 // Rights implements catalog.Viewer.
 func (f sessionFuncs) Rights() *access.Rights { return f.s.authz.Rights() }
 
-// Allowed implements fn.Privileged.
+// Allowed implements fn.PrivilegeChecker.
 func (f sessionFuncs) Allowed(q fn.PrivilegeCheck) (allowed, known bool) {
 	return f.s.txn.Catalog().Allowed(f.s.authz.RightsOf(q.User), q)
 }
 
-// HasRole implements fn.Privileged.
+// HasRole implements fn.PrivilegeChecker.
 func (f sessionFuncs) HasRole(user, role, how string) bool {
 	r := f.s.authz.RightsOf(user)
 	return map[string]func(string) bool{"member": r.Member, "usage": r.Has, "set": r.MayBecome, "admin": r.Administers}[how](role)
 }
 
-// RowSecurity implements fn.Privileged.
+// RowSecurity implements fn.PrivilegeChecker.
 func (f sessionFuncs) RowSecurity(table uint32) bool {
 	o, ok := f.s.txn.Catalog().Protected(table)
 	return ok && f.s.authz.Rights().Rows(o, access.Select) != nil
 }
 
-// Attribute implements fn.Privileged.
+// Attribute implements fn.PrivilegeChecker.
 func (f sessionFuncs) Attribute(name string) (string, bool) {
 	return f.s.authz.Rights().Attribute(strings.ToLower(name))
 }
 
-// SessionUser implements fn.Privileged.
+// SessionUser implements fn.PrivilegeChecker.
 func (f sessionFuncs) SessionUser() string { return f.s.authz.Identity().SessionUser }
 
 // SequenceOf implements fn.Sequences.

@@ -27,7 +27,7 @@ const (
 	settingEnum
 	settingZone
 	settingFixed // can be read, and set only to the value that it has
-	settingStyle // an input or output style, parsed by fn.Styles
+	settingStyle // an input or output style, parsed by pgtype.Styles
 	// Numbers with a range, and a unit if the setting has one.
 	settingNumber
 	settingReal

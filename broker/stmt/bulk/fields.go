@@ -17,7 +17,7 @@ import (
 )
 
 // copyField collects the values of one input column. It has fast paths for the common forms of
-// numbers, dates, timestamps and strings, and uses fn.ParseText for the rest.
+// numbers, dates, timestamps and strings, and uses textio.ParseText for the rest.
 type copyField struct {
 	field                   *schema.Field
 	v                       *column.Vector

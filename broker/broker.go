@@ -1,7 +1,6 @@
-// Package broker is the role that answers: it follows the cluster's state,
-// plans statements, scatters their leaves to servers, and speaks to clients
-// over the PostgreSQL wire protocol and Pinot's HTTP interface. It holds no
-// rows and no durable state.
+// Package broker assembles the broker role. A broker watches the cluster state, plans statements,
+// scatters their leaves to servers, and serves clients over the PostgreSQL wire protocol and
+// Pinot's HTTP API. It stores no table data and has no durable state.
 package broker
 
 import (
@@ -30,6 +29,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/pgwire"
 	"github.com/alluviumdb/alluvium/broker/scatter"
 	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/write"
 	"github.com/alluviumdb/alluvium/internal/access"
 	"github.com/alluviumdb/alluvium/internal/audit"
@@ -42,7 +42,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/fragcodec"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -57,35 +57,33 @@ type Config struct {
 	Servers scatter.Servers
 	// DisableHedging turns off hedged requests to slow servers. It is for tests.
 	DisableHedging bool
-	// TLS is offered on the PostgreSQL wire; nil means none. RequireTLS and OnlyTLS are those
-	// of pgwire.Config.
+	// TLS configures the PostgreSQL listener; nil disables TLS. For RequireTLS and OnlyTLS, see
+	// pgwire.Config.
 	TLS                 *tls.Config
 	RequireTLS, OnlyTLS bool
-	// Dial opens connections to the HTTP ports of other brokers, and PeerTLS is asked of their
-	// PostgreSQL wire; nil means plain text.
+	// Dial connects to the HTTP ports of other brokers. PeerTLS is the client configuration for
+	// their PostgreSQL ports. nil means plaintext.
 	Dial    certs.Dialer
 	PeerTLS *tls.Config
-	// Demo lets connections from this host in without a password as long as
-	// the cluster has no user.
+	// Demo accepts local connections without a password while the cluster has no users.
 	Demo bool
 	// Secret is the cluster secret.
 	Secret string
-	// HeartbeatInterval is how often the controller hears of this broker; 0
-	// means 1 s.
+	// HeartbeatInterval is the time between heartbeats to the controller; 0 means 1 s.
 	HeartbeatInterval time.Duration
 	// LogConstants includes the constants of statements in the log.
 	LogConstants bool
 	// SlowQueryThreshold is the duration from which a statement is logged as slow; 0 disables the log.
 	SlowQueryThreshold time.Duration
-	// Files are those that COPY reads and writes beside the client's.
-	Files session.Files
+	// Files gives COPY access to server-side files.
+	Files stmt.Files
 	// KnowsStreamProperty is session.Config.KnowsStreamProperty.
 	KnowsStreamProperty func(cfg *schema.StreamConfig, key string) bool
 	// Meter counts the queries of tables; nil counts nothing.
 	Meter *metering.Meter
-	// Memory is what the statements of this process share; nil has no end.
+	// Memory is the pool shared by all statements of the process; nil means unlimited.
 	Memory *resource.Pool
-	// Spill takes what statements cannot hold in memory; nil: they fail.
+	// Spill provides disk space for statements that exceed their memory. If nil, they fail.
 	Spill      *resource.Spill
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
@@ -93,43 +91,43 @@ type Config struct {
 
 // Broker is one broker instance.
 type Broker struct {
-	cfg      Config
-	view     *clusterview.View
-	engine   *session.Engine
-	scatter  *scatter.Scatter
-	writer   *write.Writer
-	locks    *locks.Manager
-	pg       *pgwire.Server
-	peers    pgwire.Peers
-	gate     *auth.Gate
-	recorder *audit.Recorder
-	budgets  *resource.Budgets
-	usage    resource.Usage
-	http     http.Handler
-	queries  *httpapi.Handler
-	ctx      context.Context
-	cancel   context.CancelFunc
-	wg       sync.WaitGroup
-	started  time.Time
-	news     chan struct{} // has a value when the next heartbeat should not wait
+	cfg          Config
+	view         *clusterview.View
+	engine       *session.Engine
+	scatter      *scatter.Scatter
+	writer       *write.Writer
+	locks        *locks.Manager
+	pg           *pgwire.Server
+	peers        pgwire.Peers
+	gate         *auth.Gate
+	recorder     *audit.Recorder
+	budgets      *resource.Budgets
+	usage        resource.Usage
+	http         http.Handler
+	queries      *httpapi.Handler
+	ctx          context.Context
+	cancel       context.CancelFunc
+	wg           sync.WaitGroup
+	started      time.Time
+	heartbeatNow chan struct{} // triggers an immediate heartbeat
 
-	brokers atomic.Uint32 // that are alive, as the leader last said; 0 unknown
-	latest  *latest
-	quiet   atomic.Int64 // until when catchUp asks nobody, in ns since 1970
+	brokers          atomic.Uint32 // live brokers according to the leader; 0 if unknown
+	latest           *latestIndexFetcher
+	skipCatchUpUntil atomic.Int64 // Unix ns until which best-effort catch-ups are skipped
 
-	mu       sync.Mutex // guards the fields below
-	contact  error      // of the last heartbeat
-	draining bool
+	mu           sync.Mutex // guards the fields below
+	heartbeatErr error      // result of the last heartbeat
+	draining     bool
 }
 
-// New returns a broker that is not yet following the cluster.
+// New returns a broker. Call Start to connect it to the cluster.
 func New(cfg Config) *Broker {
 	if cfg.HeartbeatInterval == 0 {
 		cfg.HeartbeatInterval = time.Second
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	b := &Broker{cfg: cfg, ctx: ctx, cancel: cancel, started: time.Now(), news: make(chan struct{}, 1), view: clusterview.New(cfg.Instance.Id, cfg.Logger),
-		contact: errors.New("not yet connected"), latest: newLatest()}
+	b := &Broker{cfg: cfg, ctx: ctx, cancel: cancel, started: time.Now(), heartbeatNow: make(chan struct{}, 1), view: clusterview.New(cfg.Instance.Id, cfg.Logger),
+		heartbeatErr: errors.New("not yet connected"), latest: newLatestIndexFetcher()}
 	b.view.WantAnswered(cfg.Instance)
 	b.scatter = scatter.New(b.view, cfg.Servers, cfg.Registerer)
 	if cfg.DisableHedging {
@@ -138,7 +136,7 @@ func New(cfg Config) *Broker {
 	b.scatter.ShareQuotas(func() int { return int(b.brokers.Load()) })
 	b.scatter.CountBy(cfg.Meter)
 	b.scatter.CloseTimeWith(b.closeTime)
-	src := &source{b: b, servers: cfg.Servers, seen: observer{status: cfg.Controller.Status,
+	src := &source{b: b, servers: cfg.Servers, observer: observer{status: cfg.Controller.Status,
 		instances: func() iter.Seq[string] { return maps.Keys(b.view.State().Instances) }}}
 	b.writer = write.New(b.view, cfg.Controller, cfg.Servers, cfg.Logger)
 	b.locks = locks.NewManager(locks.Config{Instance: cfg.Instance.Id, Propose: cfg.Controller.Propose, AwaitIndex: b.awaitIndex})
@@ -146,16 +144,16 @@ func New(cfg Config) *Broker {
 	b.budgets = &resource.Budgets{Brokers: func() int { return int(b.brokers.Load()) }, Now: time.Now}
 	cat := catalog.New(src)
 	b.engine = session.New(session.Config{
-		Writer: &boundedWriter{Writer: b.writer, view: b.view, rights: cat.Access}, TableAt: b.scatter.TableAt,
+		Writer: &quotaWriter{Writer: b.writer, view: b.view, rights: cat.Access}, TableAt: b.scatter.TableAt,
 		Catalog: cat, Statistics: b.scatter.Statistics, NewRunner: b.scatter.NewRunner, Memory: cfg.Memory, Spill: cfg.Spill,
-		Definer: &definer{src: src}, Files: cfg.Files, Locks: b.locks, KnowsStreamProperty: cfg.KnowsStreamProperty,
+		Definer: &ddlApplier{src: src}, Files: cfg.Files, Locks: b.locks, KnowsStreamProperty: cfg.KnowsStreamProperty,
 		Audit: b.recorder, AuditEntry: src.auditEntry, Budgets: b.budgets, LogConstants: cfg.LogConstants,
 		SlowQueryThreshold: cfg.SlowQueryThreshold,
 		Rules:              func() *resource.Rules { return b.view.State().Rules }, Logger: cfg.Logger, Registerer: cfg.Registerer,
-		Number: brokerNumber(cfg.Instance.Id), Elsewhere: b.cancelElsewhere, CatchUp: b.catchUp,
+		Number: brokerNumber(cfg.Instance.Id), Elsewhere: b.forwardCancel, CatchUp: b.catchUp,
 	})
 	b.peers = pgwire.Peers{Secret: cfg.Secret, TLS: cfg.PeerTLS}
-	b.gate = auth.NewGate(b.view, cfg.Secret, b.open)
+	b.gate = auth.NewGate(b.view, cfg.Secret, b.trustsLocalClients)
 	b.gate.Observe(func(a auth.Attempt) error { return b.recorder.Attempt(a, true) })
 	b.pg = pgwire.New(pgwire.Config{
 		Engine: b.engine, Gate: b.gate, Secret: cfg.Secret, TLS: cfg.TLS, RequireTLS: cfg.RequireTLS, OnlyTLS: cfg.OnlyTLS,
@@ -191,8 +189,8 @@ func (b *Broker) boundaryFor(cat *catalog.Catalog) func(*http.Request, string) (
 // connectionLimit implements pgwire.Config.ConnectionLimit.
 func (b *Broker) connectionLimit(user string) int { return access.ConnectionLimit(b.view.Role(user)) }
 
-// boundary returns the time column of a hybrid table and up to which value of it the
-// OFFLINE half is read.
+// boundary returns the time column of a hybrid table and its time boundary, the value up to which
+// queries read the OFFLINE table.
 func (b *Broker) boundary(table string) (column, value string, ok bool) {
 	raw, _ := schema.SplitTableName(table)
 	t := b.view.State().TableByName(raw + "_" + string(schema.Offline))
@@ -202,15 +200,15 @@ func (b *Broker) boundary(table string) (column, value string, ok bool) {
 	return t.Def.Config.TimeColumn, api.BoundaryText(t.Def, t.Boundary()), true
 }
 
-// loginEnded is the error of a statement whose login no longer stands.
+// loginEnded returns the error that cancels a statement whose credentials are no longer valid.
 func loginEnded(why error) error {
 	return sqlerr.New(sqlerr.InvalidAuthorization, "canceling statement: %v", why)
 }
 
-// open tells whether connections from this host need no password.
-func (b *Broker) open() bool { return b.cfg.Demo && b.view.NoUsers() }
+// trustsLocalClients reports whether local connections need no password.
+func (b *Broker) trustsLocalClients() bool { return b.cfg.Demo && b.view.NoUsers() }
 
-// syncedOnly puts requests off until the cluster's users are known.
+// syncedOnly responds with 503 until the cluster state, which includes the users, has arrived.
 func (b *Broker) syncedOnly(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !b.view.State().Synced {
@@ -223,13 +221,14 @@ func (b *Broker) syncedOnly(next http.Handler) http.Handler {
 	})
 }
 
-// Gate tells who may come in.
+// Gate returns the broker's authenticator.
 func (b *Broker) Gate() *auth.Gate { return b.gate }
 
-// Start begins to follow the cluster and serves the PostgreSQL protocol on l.
+// Start starts watching the cluster state and serves the PostgreSQL protocol on l. It does not
+// block.
 func (b *Broker) Start(l net.Listener) {
 	safego.Daemon(&b.wg, func() { b.view.Run(b.ctx, b.cfg.Controller) })
-	safego.Daemon(&b.wg, b.heartbeats)
+	safego.Daemon(&b.wg, b.runHeartbeatLoop)
 	safego.Daemon(&b.wg, b.dropOwnPending)
 	b.recorder.Start()
 	safego.Daemon(&b.wg, func() {
@@ -245,25 +244,25 @@ func (b *Broker) Handler() http.Handler { return b.http }
 // View returns the broker's copy of the cluster state.
 func (b *Broker) View() *clusterview.View { return b.view }
 
-// Leave has the controllers name other brokers to those who ask for one.
+// Leave reports the broker as draining, so that the controllers direct clients to other brokers.
 func (b *Broker) Leave() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.draining = true
 	select {
-	case b.news <- struct{}{}:
+	case b.heartbeatNow <- struct{}{}:
 	default:
 	}
 }
 
-// Drain turns new connections away and lets running statements and open transactions
-// end until ctx does.
+// Drain rejects new connections and waits until running statements and open transactions finish or
+// ctx is done.
 func (b *Broker) Drain(ctx context.Context) {
 	b.Leave()
 	b.pg.Drain(ctx)
 }
 
-// Close ends everything.
+// Close closes all connections and stops the broker's goroutines.
 func (b *Broker) Close() error {
 	b.pg.Close()
 	b.queries.Close()
@@ -276,14 +275,14 @@ func (b *Broker) Close() error {
 	return nil
 }
 
-// Health reports the broker's components; it is ready once it has the cluster's
-// state and does not drain.
+// Health returns the status of each component and whether the broker is ready, meaning that it has
+// the cluster state and is not draining.
 func (b *Broker) Health() (map[string]string, bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	h := map[string]string{"controller": "ok", "cluster state": "ok"}
-	if b.contact != nil {
-		h["controller"] = b.contact.Error()
+	if b.heartbeatErr != nil {
+		h["controller"] = b.heartbeatErr.Error()
 	}
 	if err := b.recorder.Fault(); err != nil {
 		h["audit trail"] = err.Error()
@@ -302,14 +301,14 @@ func (b *Broker) Health() (map[string]string, bool) {
 	return h, synced && !b.draining
 }
 
-// heartbeats registers this broker and reports its state until it closes; what
-// failed is tried again soon.
-func (b *Broker) heartbeats() {
+// runHeartbeatLoop registers the broker and sends heartbeats until Close. Failures are retried with
+// backoff.
+func (b *Broker) runHeartbeatLoop() {
 	registered := false
 	for pause := time.Duration(0); ; {
-		err := b.beat(&registered)
+		err := b.sendHeartbeat(&registered)
 		b.mu.Lock()
-		b.contact = err
+		b.heartbeatErr = err
 		b.mu.Unlock()
 		if err == nil {
 			pause = b.cfg.HeartbeatInterval
@@ -318,21 +317,21 @@ func (b *Broker) heartbeats() {
 		}
 		select {
 		case <-time.After(pause):
-		case <-b.news:
+		case <-b.heartbeatNow:
 		case <-b.ctx.Done():
 			return
 		}
 	}
 }
 
-func (b *Broker) beat(registered *bool) error {
+func (b *Broker) sendHeartbeat(registered *bool) error {
 	ctx, cancel := context.WithTimeout(b.ctx, 5*time.Second)
 	defer cancel()
 	if !*registered {
 		inst := proto.Clone(b.cfg.Instance).(*pb.Instance)
-		inst.ProtocolVersion, inst.FragmentVersion = api.ProtocolVersion, plan.FragmentVersion
+		inst.ProtocolVersion, inst.FragmentVersion = api.ProtocolVersion, fragcodec.FragmentVersion
 		inst.Audits = true
-		inst.SegmentFormat = segment.FormatVersion // it tells which tiers this broker knows
+		inst.SegmentFormat = segment.FormatVersion // indicates which tiers this broker supports
 		if _, err := b.cfg.Controller.Register(ctx, &pb.RegisterRequest{ProtocolVersion: api.ProtocolVersion, Instance: inst}); err != nil {
 			return err
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/fragcodec"
 )
 
 // A server rejects a fragment planned with a newer state until it has caught up. The error type
@@ -42,7 +43,7 @@ func testStaleServerRejectsFragment(t *testing.T) {
 	if _, err := ask(); !errors.Is(err, plan.ErrFenced) || sqlerr.Code(err) != sqlerr.IOError || !strings.Contains(err.Error(), c.id) {
 		t.Errorf("error %v", err)
 	}
-	raw, err := plan.EncodeFragment(f)
+	raw, err := fragcodec.Encode(f)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/batchcodec"
 	"github.com/alluviumdb/alluvium/query/exchange"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/fragcodec"
 	"github.com/alluviumdb/alluvium/server/blocks"
 	"github.com/alluviumdb/alluvium/server/segstore"
 )
@@ -43,7 +44,7 @@ func (g grpcServer) Execute(r *pb.QueryRequest, out grpc.ServerStreamingServer[p
 	if err := checkVersion(r.ProtocolVersion); err != nil {
 		return err
 	}
-	f, err := plan.DecodeFragment(r.Fragment)
+	f, err := fragcodec.Decode(r.Fragment)
 	if err != nil {
 		return status.Error(codes.InvalidArgument, err.Error())
 	}

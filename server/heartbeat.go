@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/obs"
 	"github.com/alluviumdb/alluvium/internal/resource"
-	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/fragcodec"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/segstore"
@@ -56,7 +56,7 @@ func (s *Server) sendHeartbeat(registered *registration) error {
 	defer cancel()
 	if now := (registration{true, s.env.Starting.Load() || s.serving.leaving.Load()}); *registered != now {
 		inst := proto.Clone(s.env.Instance).(*pb.Instance)
-		inst.ProtocolVersion, inst.FragmentVersion, inst.Starting = api.ProtocolVersion, plan.FragmentVersion, now.starting
+		inst.ProtocolVersion, inst.FragmentVersion, inst.Starting = api.ProtocolVersion, fragcodec.FragmentVersion, now.starting
 		inst.SegmentFormat = segment.FormatVersion
 		if _, err := s.env.Controller.Register(ctx, &pb.RegisterRequest{ProtocolVersion: api.ProtocolVersion, Instance: inst}); err != nil {
 			return err

@@ -9,15 +9,15 @@ import (
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
-// userProc describes a function that SQL made as a row of pg_proc does.
+// userProc is the pg_proc row of a user-defined function.
 type userProc struct {
 	*object
 	in       []uint32 // types of the parameters
-	all      []uint32 // those of the columns of the result behind them; nil without columns
+	all      []uint32 // parameter types, then result column types; nil without result columns
 	names    []string
 	modes    []string
 	result   uint32
-	defaults []string // of the last parameters
+	defaults []string // for the trailing parameters
 }
 
 const oidRecord = 2249
@@ -53,7 +53,7 @@ func procOf(o *object) userProc {
 	return p
 }
 
-// userProcs returns the functions that SQL made, by name.
+// userProcs returns the user-defined functions, sorted by name.
 func (s *snapshot) userProcs() []userProc {
 	var out []userProc
 	for _, list := range s.functions {
@@ -127,7 +127,7 @@ func (s *snapshot) functionText(o *object, part fn.FunctionPart) string {
 	case fn.FunctionResult:
 		return result
 	case fn.FunctionDefinition:
-		return "CREATE OR REPLACE FUNCTION " + visibleName(o.space, o.name, nil) + "(" + strings.Join(args, ", ") + ")\n RETURNS " + result +
+		return "CREATE OR REPLACE FUNCTION " + visibleName(o.namespace, o.name, nil) + "(" + strings.Join(args, ", ") + ")\n RETURNS " + result +
 			"\n LANGUAGE sql\nAS $function$" + s.definedText(o, nil) + "$function$\n"
 	}
 	return strings.Join(args, ", ")

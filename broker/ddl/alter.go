@@ -10,10 +10,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
-	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
+	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 )
 
-// Alter carries out one command of ALTER TABLE.
+// Alter applies one ALTER TABLE subcommand.
 func (t *Table) Alter(c *pg.AlterTableCmd) error {
 	switch c.Subtype {
 	case pg.AlterTableType_AT_AddColumn:
@@ -21,11 +22,11 @@ func (t *Table) Alter(c *pg.AlterTableCmd) error {
 	case pg.AlterTableType_AT_DropColumn:
 		return t.dropColumn(c)
 	case pg.AlterTableType_AT_AlterColumnType:
-		return t.retype(c)
+		return t.alterType(c)
 	case pg.AlterTableType_AT_ColumnDefault:
 		return t.column(c, func(f *schema.Field) error {
 			if f.Identity != "" {
-				return sqlerr.New(sqlerr.SyntaxError, "column %q of relation %q is %s column", f.Name, t.Schema.Name, numberedOr(f))
+				return sqlerr.New(sqlerr.SyntaxError, "column %q of relation %q is %s column", f.Name, t.Schema.Name, generatedOrIdentity(f))
 			}
 			if c.Def == nil {
 				f.Default, f.HasDefault, f.Computed = "", false, ""
@@ -40,7 +41,7 @@ func (t *Table) Alter(c *pg.AlterTableCmd) error {
 			}
 			if !f.NotNull {
 				f.NotNull = true
-				t.proveNotNull(f)
+				t.requireNotNull(f)
 			}
 			return nil
 		})
@@ -65,11 +66,11 @@ func (t *Table) Alter(c *pg.AlterTableCmd) error {
 	case pg.AlterTableType_AT_ValidateConstraint:
 		for _, k := range t.Schema.Checks {
 			if k.Name == c.Name {
-				t.prove(k)
+				t.requireCheck(k)
 				return nil
 			}
 		}
-		if t.Foreign(c.Name) != nil { // its rows were looked at when it was added
+		if t.Foreign(c.Name) != nil { // validated when it was added
 			return nil
 		}
 		return sqlerr.New(sqlerr.UndefinedObject, "constraint %q of relation %q does not exist", c.Name, t.Schema.Name)
@@ -98,7 +99,7 @@ func (t *Table) Alter(c *pg.AlterTableCmd) error {
 	return sqlerr.Unsupported("ALTER TABLE … " + strings.TrimPrefix(c.Subtype.String(), "AT_"))
 }
 
-// Proof is a constraint that the existing rows must satisfy for a change to be made. If neither
+// Validation is a constraint that existing rows must satisfy before a change is applied. If neither
 // Check nor NotNull is set, the table must be empty.
 type Proof struct {
 	Check   string // an expression that must not be false
@@ -106,21 +107,22 @@ type Proof struct {
 	Err     error  // is returned if a row violates the constraint
 }
 
-// Quote writes a name as SQL.
+// Quote quotes an identifier.
 func Quote(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
 
-// prove has a CHECK constraint validated before the change, unless Rechecks covers it.
-func (t *Table) prove(k schema.Check) {
+// requireCheck schedules the validation of a CHECK constraint before the change, unless Rechecks
+// covers it.
+func (t *Table) requireCheck(k schema.Check) {
 	if !t.usesChangedColumn(k) {
-		t.Prove = append(t.Prove, t.proofOf(k))
+		t.Prove = append(t.Prove, t.validationOf(k))
 	}
 }
 
 func (t *Table) usesChangedColumn(k schema.Check) bool {
-	return slices.ContainsFunc(t.changed, func(column string) bool { return plan.ReferencesColumn(column, k.Expression) })
+	return slices.ContainsFunc(t.changed, func(column string) bool { return storedexpr.ReferencesColumn(column, k.Expression) })
 }
 
-func (t *Table) proofOf(k schema.Check) Proof {
+func (t *Table) validationOf(k schema.Check) Proof {
 	return Proof{Check: k.Expression, Err: sqlerr.New(sqlerr.CheckViolation,
 		"check constraint %q of relation %q is violated by some row", k.Name, t.Schema.Name)}
 }
@@ -130,20 +132,21 @@ func (t *Table) proofOf(k schema.Check) Proof {
 func (t *Table) Rechecks() (proofs []Proof) {
 	for _, k := range t.Schema.Checks {
 		if t.usesChangedColumn(k) {
-			proofs = append(proofs, t.proofOf(k))
+			proofs = append(proofs, t.validationOf(k))
 		}
 	}
 	return proofs
 }
 
-// addConstraint adds a constraint of the table, which its rows fulfil unless it is NOT VALID.
+// addConstraint adds a table constraint. A CHECK is validated against existing rows unless it is
+// NOT VALID.
 func (t *Table) addConstraint(c *pg.Constraint) error {
 	before := len(t.Schema.Checks)
 	if err := t.constraint(c, nil); err != nil {
 		return err
 	}
 	if len(t.Schema.Checks) > before && !c.SkipValidation {
-		t.prove(t.Schema.Checks[before])
+		t.requireCheck(t.Schema.Checks[before])
 	}
 	return t.checkRules()
 }
@@ -162,7 +165,7 @@ func (t *Table) identity(c *pg.AlterTableCmd, f *schema.Field) error {
 		}
 		k := c.Def.GetConstraint()
 		f.Identity = identities[k.GeneratedWhen]
-		return t.number(f, k.Options)
+		return t.addSerial(f, k.Options)
 	case f.Identity == "" && c.MissingOk:
 		t.notice(`column "` + f.Name + `" of relation "` + t.Schema.Name + `" is not an identity column, skipping`)
 		return nil
@@ -206,7 +209,7 @@ func (t *Table) addColumn(c *pg.AlterTableCmd) error {
 	}
 	t.changed = append(t.changed, def.Colname)
 	for _, k := range t.Schema.Checks[checks:] {
-		t.prove(k)
+		t.requireCheck(k)
 	}
 	if err := t.checkNames(); err != nil {
 		return err
@@ -214,7 +217,7 @@ func (t *Table) addColumn(c *pg.AlterTableCmd) error {
 	if err := t.checkGenerated(); err != nil {
 		return err
 	}
-	if t.Type == schema.Realtime { // whose rows nobody can write anew
+	if t.Type == schema.Realtime { // stream tables cannot be backfilled
 		return t.checkRules()
 	}
 	switch f := &t.Schema.Fields[len(t.Schema.Fields)-1]; {
@@ -255,29 +258,29 @@ func (t *Table) dropColumn(c *pg.AlterTableCmd) error {
 	return nil
 }
 
-// remove takes a column away, with the rules and indexes that are about it.
+// remove drops column i with its constraints and indexes.
 func (t *Table) remove(i int) {
 	name := t.Schema.Fields[i].Name
 	t.Schema.Fields = slices.Delete(t.Schema.Fields, i, i+1)
-	t.Schema.Checks = slices.DeleteFunc(t.Schema.Checks, func(k schema.Check) bool { return plan.ReferencesColumn(name, k.Expression) })
-	t.forgetKeys(name)
-	t.forget(name)
+	t.Schema.Checks = slices.DeleteFunc(t.Schema.Checks, func(k schema.Check) bool { return storedexpr.ReferencesColumn(name, k.Expression) })
+	t.dropKeysOn(name)
+	t.removeFromConfig(name)
 	upsert, _ := t.config["upsertConfig"].(map[string]any)
 	strategies, _ := upsert["partialUpsertStrategies"].(map[string]any)
 	delete(strategies, name)
 }
 
-// numberedOr says which kind of column f is that has no default of its own.
-func numberedOr(f *schema.Field) string {
+// generatedOrIdentity names the kind of column for an error message.
+func generatedOrIdentity(f *schema.Field) string {
 	if Generated(f) {
 		return "a generated"
 	}
 	return "an identity"
 }
 
-// retype gives a column another type. Where not every value of the one is one of the other, or
-// an expression says what becomes of them, its rows are written anew.
-func (t *Table) retype(c *pg.AlterTableCmd) error {
+// alterType changes a column's type. It schedules a rewrite unless the types are compatible and
+// USING does not transform the values.
+func (t *Table) alterType(c *pg.AlterTableCmd) error {
 	def := c.Def.GetColumnDef()
 	return t.column(c, func(f *schema.Field) error {
 		def.Colname = c.Name
@@ -307,7 +310,7 @@ func (t *Table) retype(c *pg.AlterTableCmd) error {
 				WithDetail("The values of column %q would have to be converted to type %s.", f.Name, next.Type).
 				WithHint("Create a new table from a query that casts the column, then rename the new table.")
 		}
-		if t.keyed(f.Name) {
+		if t.isKeyColumn(f.Name) {
 			return sqlerr.Unsupported("a type change that rewrites a key column").
 				WithHint("Drop the constraint first, and add it again afterwards.")
 		}
@@ -315,10 +318,10 @@ func (t *Table) retype(c *pg.AlterTableCmd) error {
 	})
 }
 
-// Rewrite is a column that takes the place of another one once all rows have its values.
+// Rewrite is a type change in which the new column Next is backfilled and then replaces Column.
 type Rewrite struct {
 	Column, Next string
-	Using        string // SQL, over the columns of before
+	Using        string // SQL expression over the old columns
 }
 
 func (t *Table) rewrite(f, next *schema.Field, using *pg.Node) error {
@@ -359,7 +362,7 @@ func unbounded(typ schema.Type) schema.Type {
 	return typ
 }
 
-// Replace ends a rewrite: the new column is called like the old one, which goes.
+// Replace completes a rewrite: it drops the old column and gives its name to the new one.
 func (t *Table) Replace(x Rewrite) {
 	i := t.Schema.Index(x.Column)
 	t.Schema.Fields = slices.Delete(t.Schema.Fields, i, i+1)
@@ -371,7 +374,7 @@ func (t *Table) Replace(x Rewrite) {
 // type, which is what ALTER … TYPE does without USING.
 func (t *Table) isSame(n *pg.Node, column string, typ schema.Type) bool {
 	if c := n.GetTypeCast(); c != nil {
-		if to, err := plan.TypeOf(c.TypeName, fn.Postgres); err != nil || to != typ {
+		if to, err := typecheck.TypeOf(c.TypeName, fn.Postgres); err != nil || to != typ {
 			return false
 		}
 		n = c.Arg
@@ -384,7 +387,7 @@ func (t *Table) isSame(n *pg.Node, column string, typ schema.Type) bool {
 	return err == nil && i >= 0 && t.Schema.Fields[i].Name == column
 }
 
-// RenameColumn gives a column another name, also in the config.
+// RenameColumn renames a column in the schema and the config.
 func (t *Table) RenameColumn(old, now string) error {
 	i, err := t.Find(old)
 	if err != nil {
@@ -394,17 +397,19 @@ func (t *Table) RenameColumn(old, now string) error {
 	if at := t.Schema.Index(now); at >= 0 && at != i {
 		return sqlerr.New(sqlerr.DuplicateColumn, "column %q of relation %q already exists", now, t.Schema.Name)
 	}
-	if err := t.Schema.Rename(i, now, plan.RenameColumns); err != nil {
+	if err := t.Schema.Rename(i, now, storedexpr.RenameColumns); err != nil {
 		return err
 	}
 	if err := t.checkNames(); err != nil {
 		return err
 	}
 	t.Renamed[now] = was
-	return t.editConfig(func(doc []byte) ([]byte, error) { return schema.RenameInConfig(doc, was, now, plan.RenameColumns) })
+	return t.editConfig(func(doc []byte) ([]byte, error) {
+		return schema.RenameInConfig(doc, was, now, storedexpr.RenameColumns)
+	})
 }
 
-// reset takes options back to what they are without having been set.
+// reset restores options to their defaults.
 func (t *Table) reset(list []*pg.Node) error {
 	for _, n := range list {
 		name := optionName(n.GetDefElem())

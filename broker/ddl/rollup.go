@@ -6,12 +6,12 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 )
 
 const starTrees = "starTreeIndexConfigs"
 
-// AddRollup has segments keep a star-tree. One that they keep already is shared.
+// AddRollup adds a star-tree to the config unless an identical one exists.
 func (t *Table) AddRollup(c *schema.StarTreeConfig) error {
 	doc, err := treeDocument(c)
 	if err != nil {
@@ -38,7 +38,7 @@ func (t *Table) DropRollup(c *schema.StarTreeConfig) error {
 	return nil
 }
 
-// treeDocument returns a star-tree as a table config has it.
+// treeDocument converts a star-tree to its table config form.
 func treeDocument(c *schema.StarTreeConfig) (any, error) {
 	type aggregation struct {
 		Function   string `json:"aggregationFunction"`
@@ -72,13 +72,13 @@ func sameDocument(want any) func(any) bool {
 	}
 }
 
-// mentions tells whether a star-tree has a column in it.
+// mentions reports whether a star-tree references a column.
 func mentions(tree any, column string) bool {
 	doc, err := json.Marshal(map[string]any{"tableIndexConfig": map[string]any{starTrees: []any{tree}}})
 	if err != nil {
 		return false
 	}
 	// Renaming the column changes the document if and only if the tree refers to the column.
-	renamed, err := schema.RenameInConfig(doc, column, column+"_", plan.RenameColumns)
+	renamed, err := schema.RenameInConfig(doc, column, column+"_", storedexpr.RenameColumns)
 	return err == nil && !bytes.Equal(renamed, doc)
 }

@@ -16,7 +16,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// A time lies below the end of its bucket and at most a quarter below it.
+// A duration is within 25% below the upper bound of its bucket.
 func TestBuckets(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		d := time.Duration(rapid.Int64Range(0, int64(20*time.Minute)).Draw(t, "time"))
@@ -27,19 +27,19 @@ func TestBuckets(t *testing.T) {
 	})
 }
 
-func TestHistoryForgets(t *testing.T) {
+func TestHistoryDecays(t *testing.T) {
 	var h history
 	for i := range 1000 {
 		h.add(time.Duration(i+1) * time.Millisecond)
 	}
-	u := h.usual()
+	u := h.percentiles()
 	if u.p25 < 250*time.Millisecond || u.p25 > 320*time.Millisecond || u.p50 < 500*time.Millisecond || u.p50 > 640*time.Millisecond || u.p99 < 990*time.Millisecond {
 		t.Errorf("%+v", u)
 	}
 	for range 5000 {
 		h.add(time.Millisecond)
 	}
-	if u := h.usual(); u.p99 > 2*time.Millisecond {
+	if u := h.percentiles(); u.p99 > 2*time.Millisecond {
 		t.Errorf("after 5000 short ones: %+v", u)
 	}
 }
@@ -59,8 +59,8 @@ func TestHedgesAreBounded(t *testing.T) {
 	}
 }
 
-// Many who doubt a server share one ping; a silent one comes back by itself, one that
-// left the cluster is forgotten.
+// Concurrent callers share a ping. An unresponsive server recovers automatically, and one that has
+// left the cluster is removed.
 func TestProbes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var pings atomic.Int32

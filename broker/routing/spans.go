@@ -9,8 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Span says within which bounds a column of whole numbers lies in a segment that a server
-// reads.
+// Span is the inclusive range of an integer column in one segment, with the server that reads the
+// segment.
 type Span struct {
 	Instance string
 	Min, Max int64
@@ -18,9 +18,9 @@ type Span struct {
 	Nulls    bool // the column has NULLs as well
 }
 
-// Spans returns what is known of a column in the segments of a leaf's parts.
+// Spans returns a column's span for each segment of parts that has one.
 func (r *Router) Spans(st *clusterview.State, leaf *plan.Leaf, col *plan.LeafCol, parts []Assignment) (out []Span) {
-	r.eachSealed(st, leaf, parts, func(instance string, s *listed) {
+	r.eachSealed(st, leaf, parts, func(instance string, s *listedSegment) {
 		b := s.ranges(col)
 		if k := b.Type.Kind(); b.HasRange && (k == schema.KindInt32 || k == schema.KindInt64) {
 			out = append(out, Span{instance, b.Min.I, b.Max.I, int64(s.seg.Rows), b.HasNulls})
@@ -29,11 +29,11 @@ func (r *Router) Spans(st *clusterview.State, leaf *plan.Leaf, col *plan.LeafCol
 	return out
 }
 
-// Partitioned reports whether no value of a column is in two parts of a leaf, as the partitions
-// tell that its segments have values of.
+// Partitioned reports whether the segments' partition metadata proves that no value of col occurs
+// in two parts.
 func (r *Router) Partitioned(st *clusterview.State, leaf *plan.Leaf, col *plan.LeafCol, parts []Assignment) bool {
 	known, segments := map[string][]*segment.Partitions{}, 0
-	r.eachSealed(st, leaf, parts, func(instance string, s *listed) {
+	r.eachSealed(st, leaf, parts, func(instance string, s *listedSegment) {
 		if c := s.stats.Column(col.ID); c != nil && c.Partitions != nil && c.Nulls == 0 {
 			known[instance] = append(known[instance], c.Partitions)
 			segments++
@@ -52,8 +52,8 @@ func (r *Router) Partitioned(st *clusterview.State, leaf *plan.Leaf, col *plan.L
 	return segments == 0
 }
 
-// eachSealed calls f for the segments of a leaf's parts of which statistics are known.
-func (r *Router) eachSealed(st *clusterview.State, leaf *plan.Leaf, parts []Assignment, f func(instance string, s *listed)) {
+// eachSealed calls f for each segment of parts that has statistics.
+func (r *Router) eachSealed(st *clusterview.State, leaf *plan.Leaf, parts []Assignment, f func(instance string, s *listedSegment)) {
 	at := map[string]string{}
 	for i := range parts {
 		for _, name := range parts[i].Segments {

@@ -2,260 +2,175 @@ package session
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
+	"github.com/alluviumdb/alluvium/broker/auditlog"
+	"github.com/alluviumdb/alluvium/broker/cursor"
+	"github.com/alluviumdb/alluvium/broker/leaf"
+	"github.com/alluviumdb/alluvium/broker/settings"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/bulk"
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/rel"
 )
-
-// Notice is a message beside a result.
-type Notice struct{ Severity, Code, Message string }
 
 // Result is a statement in execution: rows to be pulled, or a command that is
 // already done. It must be closed.
 type Result struct {
-	session  *Session
-	prepared *Prepared
-	columns  []plan.OutCol
-	tag      string // without a row count
-	empty    bool
-	rows     rel.Rows
-	// batches are rows that are already there (SHOW, EXPLAIN).
-	batches []*column.Batch
-	notices []Notice
-	copyIn  *CopyIn // of a COPY … FROM STDIN
-	runner  LeafRunner
-	witness *witness   // nil for a statement that the audit does not record
-	heard   bool       // this broker knows what the statement is to see, see Session.hear
-	stats   *LeafStats // set by Finish
-	query   *runningQuery
-	cursor  *cursor // of a FETCH
-	copy    *CopyOptions
-	fnCtx   *fn.Context
-	memory  *resource.Account
-	lane    *resource.Rule
-	tab     *resource.Tab
-	leave   func() // gives back the place among the running statements; nil without one
-	ctx     context.Context
-	stop    context.CancelFunc // of ctx
-	start   time.Time
-	n       int64
+	exec    stmt.Execution
+	session *Session
+	auditor *auditlog.Auditor // nil if the statement is not audited
+	cursor  *cursor.Cursor    // the cursor that a FETCH reads
+	empty   bool
 	closed  bool
-	failed  error
-	// turn cancels a statement whose turn takes longer than turnTime; nil
-	// without a timeout.
-	paused   bool
-	told     bool // the session knows the snapshot
-	turn     *time.Timer
-	turnTime time.Duration
-	watched  *watched
-	hides    bool // policies keep rows or values from it
 }
 
+func (s *Session) newResult(p *stmt.Prepared) *Result {
+	return &Result{session: s, exec: s.env.NewExecution(p)}
+}
+
+// Next returns the next batch of rows, or nil at the end. The batch is valid until the next call.
+func (r *Result) Next() (*column.Batch, error) { return r.exec.Next() }
+
 // Columns describes the rows; nil for a command.
-func (r *Result) Columns() []plan.OutCol { return r.columns }
+func (r *Result) Columns() []plan.OutCol { return r.exec.Columns }
 
 // FnContext is the context in which values are printed (time zone).
 func (r *Result) FnContext() *fn.Context {
-	if r.fnCtx == nil {
-		r.fnCtx = r.session.FnContext(context.Background())
+	if r.exec.FnCtx == nil {
+		r.exec.FnCtx = r.session.FnContext(context.Background())
 	}
-	return r.fnCtx
+	return r.exec.FnCtx
 }
 
-// Suspend ends a turn of a paused result: its time stands still, and a
-// cancellation of the session means other statements.
+// Suspend ends a fetch from a paused result. It stops the timeout and releases the admission slot.
+// Cancel requests for the session no longer affect the statement.
 func (r *Result) Suspend() {
 	if r.cursor != nil {
-		r.cursor.suspend()
+		r.cursor.Suspend()
 		return
 	}
-	r.leaveGate()
-	if r.turn != nil {
-		r.turn.Stop()
+	r.exec.LeaveAdmission()
+	if r.exec.FetchTimer != nil {
+		r.exec.FetchTimer.Stop()
 	}
-	if r.query != nil {
-		r.session.running.CompareAndSwap(r.query, nil)
+	if r.exec.Running != nil {
+		r.session.running.CompareAndSwap(r.exec.Running, nil)
 	}
 }
 
-// Resume begins the next turn of a suspended result.
+// Resume begins the next fetch from a suspended result. It can wait for admission.
 func (r *Result) Resume() {
 	if r.cursor != nil {
-		r.cursor.resume()
+		r.cursor.Resume()
 		return
 	}
-	if r.query == nil || r.closed {
+	if r.exec.Running == nil || r.closed {
 		return
 	}
-	if r.turn != nil {
-		r.turn.Reset(r.turnTime)
+	if r.exec.FetchTimer != nil {
+		r.exec.FetchTimer.Reset(r.exec.FetchTimeout)
 	}
-	r.session.running.Store(r.query)
-	if err := r.enter(); err != nil {
-		r.query.cancel(err)
+	r.session.running.Store(r.exec.Running)
+	if err := r.exec.Admit(); err != nil {
+		r.exec.Running.Cancel(err)
 	}
 }
 
-// Binary tells that a simple query is to be answered in binary form: it fetches from a
-// cursor that was declared so.
-func (r *Result) Binary() bool { return r.cursor != nil && r.cursor.is(cursorBinary) }
+// Binary reports whether the rows come from a BINARY cursor, so that even a simple query returns
+// the binary format.
+func (r *Result) Binary() bool { return r.cursor != nil && r.cursor.Is(cursor.OptionBinary) }
 
-// Copy returns how the rows are to be sent as a copy; nil where they are a result.
-func (r *Result) Copy() *CopyOptions { return r.copy }
+// Copy returns the options of COPY TO STDOUT, or nil for other statements.
+func (r *Result) Copy() *bulk.Options {
+	opt, _ := r.exec.Transfer.(*bulk.Options)
+	return opt
+}
 
 // QueryID names the execution for cancellation; "" for commands.
 func (r *Result) QueryID() string {
-	if r.query == nil {
+	if r.exec.Running == nil {
 		return ""
 	}
-	return r.query.id
+	return r.exec.Running.ID
 }
 
-// Empty tells that the statement was empty.
+// Empty reports whether the statement was empty.
 func (r *Result) Empty() bool { return r.empty }
 
-// Next returns the next rows, nil at the end. The batch is valid until the
-// following call.
-func (r *Result) Next() (*column.Batch, error) {
-	if len(r.batches) > 0 {
-		b := r.batches[0]
-		r.batches = r.batches[1:]
-		r.n += int64(b.N)
-		return b, nil
-	}
-	if r.rows == nil {
-		return nil, nil
-	}
-	for {
-		b, err := r.rows.Next()
-		if err == nil && b != nil {
-			err = r.watched.stillAllowed()
-		}
-		if err != nil {
-			r.failed = r.explain(err)
-			return nil, r.failed
-		}
-		if b == nil || b.N > 0 {
-			if b != nil {
-				r.n += int64(b.N)
-				r.tellSnapshot()
-			}
-			return b, nil
-		}
-	}
-}
-
-// tellSnapshot has the session know the snapshot of rows that are taken a few at a time.
-func (r *Result) tellSnapshot() {
-	if !r.paused || r.told || r.runner == nil {
-		return
-	}
-	r.told = true
-	if at := r.runner.Stats().Snapshot; at != nil {
-		r.session.settings.last = at
-	}
-}
-
-// explain turns the error of a cancelled context into the reason for it.
-func (r *Result) explain(err error) error {
-	if r.prepared.hidesRows() {
-		dropRowOf(err)
-	}
-	if r.ctx == nil || r.ctx.Err() == nil {
-		return err
-	}
-	var named *sqlerr.Error
-	if errors.As(err, &named) && named.Code == sqlerr.QueryCanceled && named.Detail != "" {
-		return err // it says which server was slow
-	}
-	var cause *sqlerr.Error
-	if errors.As(context.Cause(r.ctx), &cause) {
-		return cause
-	}
-	return errCanceled // the caller's own context ended
-}
-
-// Finish is called when all rows were pulled: it checks that the answer is
-// whole and adds the notice of a partial one.
+// Finish is called after the last row. It collects statistics, and adds notices about missing,
+// stopped or erased data.
 func (r *Result) Finish() error {
-	if r.copyIn != nil {
-		r.auditDone()
+	if r.CopyIn() != nil {
+		r.auditor.Succeeded()
 	}
-	if r.runner == nil { // a cursor's query has its own
+	if r.exec.Runner == nil { // a FETCH has no runner of its own
 		return nil
 	}
-	st := r.runner.Stats()
-	r.stats = &st
+	st := r.exec.Runner.Stats()
+	r.exec.Stats = &st
 	if st.Snapshot != nil {
-		r.session.settings.last = st.Snapshot
+		r.session.settings.LastSnapshot = st.Snapshot
 	}
 	if len(st.Missing) > 0 {
-		r.notice("WARNING", sqlerr.PartialResult, "partial result: missing "+joinLimited(st.Missing, 10))
+		r.exec.Notice("WARNING", sqlerr.PartialResult, "partial result: missing "+joinLimited(st.Missing, 10))
 	}
 	for _, s := range st.Stopped {
-		r.notice("NOTICE", sqlerr.StoppedPartition, s)
+		r.exec.Notice("NOTICE", sqlerr.StoppedPartition, s)
 	}
 	for _, s := range st.Erased {
-		r.notice("WARNING", sqlerr.PastErased, s)
+		r.exec.Notice("WARNING", sqlerr.PastErased, s)
 	}
 	return nil
 }
 
-// Stats returns what the servers did for the statement, up to Finish.
-func (r *Result) Stats() LeafStats {
-	if r.stats == nil {
-		return LeafStats{}
+// Stats returns the execution statistics, which are empty before Finish.
+func (r *Result) Stats() leaf.Stats {
+	if r.exec.Stats == nil {
+		return leaf.Stats{}
 	}
-	if st := r.stats; r.hides { // how many rows were looked at would tell of those that are hidden
-		return LeafStats{ServersQueried: st.ServersQueried, ServersResponded: st.ServersResponded, Missing: st.Missing, Stopped: st.Stopped, Erased: st.Erased, Snapshot: st.Snapshot}
+	if st := r.exec.Stats; r.exec.Hides { // scan counts would reveal hidden rows
+		return leaf.Stats{ServersQueried: st.ServersQueried, ServersResponded: st.ServersResponded, Missing: st.Missing, Stopped: st.Stopped, Erased: st.Erased, Snapshot: st.Snapshot}
 	}
-	return *r.stats
+	return *r.exec.Stats
 }
 
-// Notices returns the notices since the last call, as far as client_min_messages lets the
-// client have them.
-func (r *Result) Notices() []Notice {
-	n := r.notices
-	r.notices = nil
-	if least := r.session.settings.known().notices; n != nil {
-		n = slices.DeleteFunc(n, func(n Notice) bool { return slices.Index(severities, strings.ToLower(n.Severity)) < least })
+// Notices returns the notices since the last call, filtered by client_min_messages.
+func (r *Result) Notices() []stmt.Notice {
+	n := r.exec.Notices
+	r.exec.Notices = nil
+	if least := r.session.settings.Parsed().MinSeverity; n != nil {
+		n = slices.DeleteFunc(n, func(n stmt.Notice) bool {
+			return slices.Index(settings.Severities, strings.ToLower(n.Severity)) < least
+		})
 	}
 	return n
 }
 
-func (r *Result) notice(severity, code, message string) {
-	r.notices = append(r.notices, Notice{severity, code, message})
-}
-
 // ParamChanges returns reported settings that the statement changed, once.
-func (r *Result) ParamChanges() []ParamStatus {
+func (r *Result) ParamChanges() []settings.ParamStatus {
 	ch := r.session.ParamChanges()
-	if r.stats == nil {
+	if r.exec.Stats == nil {
 		return ch
 	}
-	if partial := len(r.stats.Missing) > 0; partial != r.session.partial {
+	if partial := len(r.exec.Stats.Missing) > 0; partial != r.session.partial {
 		r.session.partial = partial
-		ch = append(ch, ParamStatus{"alluvium.partial", onOff(partial)})
+		ch = append(ch, settings.ParamStatus{"alluvium.partial", settings.OnOff(partial)})
 	}
 	return ch
 }
 
 // Tag returns the command tag for a number of rows sent.
 func (r *Result) Tag(rows int64) string {
-	switch r.tag {
+	switch r.exec.Tag {
 	case "SELECT", "FETCH", "COPY":
-		return r.tag + " " + strconv.FormatInt(rows, 10)
+		return r.exec.Tag + " " + strconv.FormatInt(rows, 10)
 	}
-	return r.tag
+	return r.exec.Tag
 }
 
 // Close releases what the statement holds and records its outcome. It may be
@@ -265,18 +180,18 @@ func (r *Result) Close() {
 		return
 	}
 	r.closed = true
-	if r.rows != nil {
-		r.rows.Close()
+	if r.exec.Rows != nil {
+		r.exec.Rows.Close()
 	}
-	if r.turn != nil {
-		r.turn.Stop()
+	if r.exec.FetchTimer != nil {
+		r.exec.FetchTimer.Stop()
 	}
-	if r.query != nil {
-		r.stop()
-		r.query.cancel(nil)
-		r.memory.Close()
-		r.leaveGate()
-		r.session.eng.end(r.query)
+	if r.exec.Running != nil {
+		r.exec.Stop()
+		r.exec.Running.Cancel(nil)
+		r.exec.Memory.Close()
+		r.exec.LeaveAdmission()
+		r.session.eng.end(r.session, r.exec.Running)
 	}
 	r.session.record(r)
 }
@@ -293,4 +208,10 @@ func joinLimited(items []string, limit int) string {
 		out += it
 	}
 	return out
+}
+
+// CopyIn returns the receiver of the input of COPY FROM STDIN, or nil for other statements.
+func (r *Result) CopyIn() *bulk.CopyIn {
+	in, _ := r.exec.Transfer.(*bulk.CopyIn)
+	return in
 }

@@ -2,66 +2,47 @@ package session
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	pg "github.com/sqlc-dev/oliphant"
 
-	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/broker/snapshot"
-	"github.com/alluviumdb/alluvium/internal/audit"
+	"github.com/alluviumdb/alluvium/broker/settings"
+	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// txState is the transaction of a session: its time (now()), the settings, of which
-// ROLLBACK undoes SET and COMMIT undoes SET LOCAL, and what it has written.
-type txState struct {
-	open   bool
-	scope  Scope // of the open transaction
+// blockState is the session-level state of a transaction: its start time, saved settings,
+// savepoints and notifications. txn.Txn holds its reads and writes.
+type blockState struct {
 	failed bool
 	// queried is true once a statement has run that fixes the isolation level.
 	queried bool
 	start   int64 // µs; 0 outside a block
-	// before are the settings at BEGIN, kept are those with SET but without
-	// SET LOCAL applied. Outside a transaction, both are nil until a statement calls set_config.
-	before *settings
-	kept   *settings
-	saves  []savepoint
-	writes Transaction
-	listening
-	loose []*looseRows // written after writes, by table
-	held  heldOf       // rows that were read to be changed
-	// looked are temporal tables that were read to be changed.
-	looked []Change
-	// implicit tells that a statement outside of a block does several things that are
-	// published together.
-	implicit bool
-	// reading is what its statements see, nil where each sees what is there. head is the latest commit
-	// of temporal tables when the first of them began.
-	reading *snapshot.Reading
-	head    uint64
-	// keyReads are the tables in which a serializable transaction has found a unique key.
-	keyReads []*pb.TableRead
-	view     *statementView    // of a statement that has others in its WITH which write, else nil
-	clause   *sql.CommitClause // what COMMIT says of the commit, nil for nothing
-	// audited is the kind of what the audit has recorded of it, "" for nothing: its end is recorded as well.
-	audited audit.Kind
+	// before are the settings that ROLLBACK restores. onCommit are those that COMMIT restores,
+	// which include SET but not SET LOCAL. Outside a transaction, both are nil until a statement
+	// calls set_config.
+	before   *settings.Values
+	onCommit *settings.Values
+	saves    []savepoint
+
+	pendingNotifications
 }
 
 type savepoint struct {
 	name     string
-	settings *settings
-	kept     *settings
-	writes   int // changes before it
-	notes    int // notifications before it
-	listens  int // of LISTEN and UNLISTEN
-	locks    int // advisory locks before it
+	settings *settings.Values
+	onCommit *settings.Values
+	writes   int // position in the write set
+	notes    int // number of pending notifications
+	listens  int // number of pending subscription changes
+	locks    int // position in the list of advisory locks
 }
 
-// now returns the time of the transaction, or outside one the present.
-func (t *txState) now(clock func() time.Time) int64 {
-	if t.open && t.start != 0 {
+// now returns the value of now() in Unix µs: the start of the open transaction, or the current
+// time.
+func (t *blockState) now(clock func() time.Time) int64 {
+	if t.start != 0 {
 		return t.start
 	}
 	return clock().UnixMicro()
@@ -71,9 +52,9 @@ func (t *txState) now(clock func() time.Time) int64 {
 // one, and otherwise 'I'.
 func (s *Session) TxStatus() byte {
 	switch {
-	case s.tx.failed:
+	case s.block.failed:
 		return 'E'
-	case s.explicit():
+	case s.txn.Explicit():
 		return 'T'
 	}
 	return 'I'
@@ -82,30 +63,29 @@ func (s *Session) TxStatus() byte {
 // Fail is called after an error. It marks an explicit transaction as failed, and rolls back an
 // implicit one.
 func (s *Session) Fail() {
-	switch n := len(s.tx.saves); {
-	case !s.explicit():
+	switch n := len(s.block.saves); {
+	case !s.txn.Explicit():
 		s.rollbackImplicit()
 	case n > 0:
-		s.tx.failed = true
-		s.locks.Load().RollbackTo(s.tx.saves[n-1].locks)
+		s.block.failed = true
+		s.txn.Locks.Load().RollbackTo(s.block.saves[n-1].locks)
 	default:
-		s.tx.failed = true
-		s.locks.Load().EndTransaction()
+		s.block.failed = true
+		s.txn.Locks.Load().EndTransaction()
 	}
 }
 
-// IdleLimit is how long the client may send nothing, in an open transaction or outside of
-// one; 0 means without limit.
+// IdleLimit returns the idle timeout for the session's current transaction state, or 0 for none.
 func (s *Session) IdleLimit() time.Duration {
-	if !s.tx.open {
-		return s.settings.known().idle
+	if !s.txn.IsOpen() {
+		return s.settings.Parsed().Idle
 	}
-	return s.settings.duration("idle_in_transaction_session_timeout")
+	return s.settings.Duration("idle_in_transaction_session_timeout")
 }
 
-// transaction carries out a transaction statement and returns its tag.
+// transaction executes a transaction statement and returns its tag.
 func (s *Session) transaction(ctx context.Context, t *pg.TransactionStmt, r *Result) (tag string, err error) {
-	if t.Chain && !s.explicit() {
+	if t.Chain && !s.txn.Explicit() {
 		return "", sqlerr.New(sqlerr.NoActiveTransaction, "AND CHAIN can only be used in transaction blocks")
 	}
 	switch t.Kind {
@@ -130,123 +110,105 @@ func (s *Session) begin(t *pg.TransactionStmt, r *Result) (string, error) {
 	if t.Kind == pg.TransactionStmtKind_TRANS_STMT_START {
 		tag = "START TRANSACTION"
 	}
-	if s.explicit() {
-		r.notice("WARNING", sqlerr.ActiveTransaction, "there is already a transaction in progress")
+	if s.txn.Explicit() {
+		r.exec.Notice("WARNING", sqlerr.ActiveTransaction, "there is already a transaction in progress")
 		return tag, nil
 	}
-	if !s.tx.open {
+	if !s.txn.IsOpen() {
 		s.openBlock()
 	}
-	s.tx.scope = explicitScope // the earlier statements of an implicit transaction become part of it
+	s.txn.Scope = txn.ExplicitScope // the earlier statements of an implicit transaction become part of it
 	return tag, s.setTransactionOptions(t.Options)
 }
 
 func (s *Session) openBlock() {
-	s.tx = txState{open: true, scope: explicitScope, start: s.eng.now().UnixMicro(), before: s.settings.clone(), kept: s.settings.clone()}
-	for _, name := range transactionSettings {
-		s.settings.values[name], _ = s.settings.get("default_" + name)
-	}
+	s.txn.Begin()
+	s.audit.TxnKind = ""
+	s.block = blockState{start: s.eng.now().UnixMicro(), before: s.settings.Clone(), onCommit: s.settings.Clone()}
+	s.settings.BeginTransaction()
 }
 
-// commit ends the block. One that cannot be published has not been.
+// commit executes COMMIT, which rolls back a failed transaction.
 func (s *Session) commit(ctx context.Context, t *pg.TransactionStmt, r *Result) (string, error) {
-	if !s.explicit() {
-		r.notice("WARNING", sqlerr.NoActiveTransaction, "there is no transaction in progress")
+	if !s.txn.Explicit() {
+		r.exec.Notice("WARNING", sqlerr.NoActiveTransaction, "there is no transaction in progress")
 	}
-	if !s.tx.open {
+	if !s.txn.IsOpen() {
 		return "COMMIT", nil
 	}
-	if s.tx.failed {
-		s.endBlock(s.tx.before, t.Chain)
+	if s.block.failed {
+		s.endBlock(s.block.before, t.Chain)
 		return "ROLLBACK", nil
 	}
-	s.tx.clause = clauseOf(r)
+	s.txn.CommitClause = clauseOf(r)
 	return "COMMIT", s.commitBlock(ctx, t.Chain)
 }
 
-// commitBlock publishes the open transaction, or rolls it back if that fails.
+// commitBlock commits the open transaction, or rolls it back if that fails.
 func (s *Session) commitBlock(ctx context.Context, chain bool) error {
-	err := s.holdCursors()
+	err := s.cursors.PrepareCommit()
 	if err == nil {
-		err = s.stageLoose(ctx)
-	}
-	if err == nil {
-		err = s.holdRows()
-	}
-	if err == nil {
-		err = s.publish(ctx, &s.tx.writes)
+		err = s.txn.CommitWrites(ctx)
 	}
 	if err != nil {
-		s.endBlock(s.tx.before, false)
+		s.endBlock(s.block.before, false)
 		return err
 	}
-	s.keepCursors()
-	s.endTemps()
-	s.settleListening()
-	s.endBlock(s.tx.kept, chain)
+	s.cursors.Committed()
+	s.txn.RunOnCommitActions()
+	s.commitNotifications()
+	s.endBlock(s.block.onCommit, chain)
 	return nil
 }
 
 func (s *Session) rollback(t *pg.TransactionStmt, r *Result) string {
-	if !s.explicit() {
-		r.notice("WARNING", sqlerr.NoActiveTransaction, "there is no transaction in progress")
+	if !s.txn.Explicit() {
+		r.exec.Notice("WARNING", sqlerr.NoActiveTransaction, "there is no transaction in progress")
 	}
-	if s.tx.open {
-		s.endBlock(s.tx.before, t.Chain)
+	if s.txn.IsOpen() {
+		s.endBlock(s.block.before, t.Chain)
 	}
 	return "ROLLBACK"
 }
 
-// endBlock restores settings and reports those whose value clients follow. What was written
-// and not published is undone.
-func (s *Session) endBlock(next *settings, chain bool) {
-	s.endCursors()
-	s.tx.writes.cut(0, s.eng.cfg.Writer)
-	s.locks.Load().EndTransaction()
-	ended := s.settings
+// endBlock ends the transaction. It undoes uncommitted writes, releases locks, and continues with
+// the settings in next.
+func (s *Session) endBlock(next *settings.Values, chain bool) {
+	s.cursors.EndTransaction()
+	s.txn.RollbackTo(0)
+	s.txn.Locks.Load().EndTransaction()
+	ended := *s.settings
 	s.restore(next)
-	s.tx = txState{}
+	s.txn.End()
+	s.audit.TxnKind = ""
+	s.block = blockState{}
 	if chain {
 		s.openBlock()
-		for _, name := range transactionSettings {
-			s.settings.values[name], _ = ended.get(name)
-		}
-		s.settings.changed()
+		s.settings.CopyModes(&ended)
 	}
 }
 
-func (s *Session) restore(next *settings) {
-	next.last, next.commit = s.settings.last, s.settings.commit
-	for i := range settingList {
-		d := &settingList[i]
-		if !d.report {
-			continue
-		}
-		before, _ := s.settings.get(d.name)
-		if after, _ := next.get(d.name); after != before {
-			s.changed[d.name] = true
-		}
-	}
-	s.settings = next
+func (s *Session) restore(next *settings.Values) {
+	s.settings.Restore(next, s.changed)
 }
 
 func (s *Session) savepoint(ctx context.Context, name string) error {
-	if !s.explicit() {
+	if !s.txn.Explicit() {
 		return sqlerr.New(sqlerr.NoActiveTransaction, "SAVEPOINT can only be used in transaction blocks")
 	}
-	if err := s.stageLoose(ctx); err != nil {
+	if err := s.txn.FlushWrites(ctx); err != nil {
 		return err
 	}
-	s.tx.saves = append(s.tx.saves, savepoint{name, s.settings.clone(), s.tx.kept.clone(), len(s.tx.writes.changes), len(s.tx.notes), len(s.tx.on), s.locks.Load().Savepoint()})
+	s.block.saves = append(s.block.saves, savepoint{name, s.settings.Clone(), s.block.onCommit.Clone(), s.txn.Savepoint(), len(s.block.notes), len(s.block.on), s.txn.Locks.Load().Savepoint()})
 	return nil
 }
 
 func (s *Session) findSavepoint(name string) (int, error) {
-	if !s.explicit() {
+	if !s.txn.Explicit() {
 		return 0, sqlerr.New(sqlerr.NoActiveTransaction, "savepoints can only be used in transaction blocks")
 	}
-	for i := len(s.tx.saves) - 1; i >= 0; i-- {
-		if s.tx.saves[i].name == name {
+	for i := len(s.block.saves) - 1; i >= 0; i-- {
+		if s.block.saves[i].name == name {
 			return i, nil
 		}
 	}
@@ -258,10 +220,8 @@ func (s *Session) release(name string) error {
 	if err != nil {
 		return err
 	}
-	s.tx.saves = s.tx.saves[:i]
-	for _, c := range s.cursors {
-		c.saves = min(c.saves, i)
-	}
+	s.block.saves = s.block.saves[:i]
+	s.cursors.ReleaseSavepoint(i)
 	return nil
 }
 
@@ -270,44 +230,25 @@ func (s *Session) rollbackTo(name string) error {
 	if err != nil {
 		return err
 	}
-	sp := s.tx.saves[i]
-	s.tx.saves = s.tx.saves[:i+1]
-	s.closeCursors(func(c *cursor) bool { return !c.held && c.saves > i })
-	s.restore(sp.settings.clone())
-	s.tx.kept = sp.kept.clone()
-	s.tx.writes.cut(sp.writes, s.eng.cfg.Writer)
-	s.tx.notes, s.tx.on = s.tx.notes[:sp.notes], s.tx.on[:sp.listens]
-	s.locks.Load().RollbackTo(sp.locks)
-	s.tx.loose = nil
-	s.tx.failed = false
+	sp := s.block.saves[i]
+	s.block.saves = s.block.saves[:i+1]
+	s.cursors.RollbackTo(i)
+	s.restore(sp.settings.Clone())
+	s.block.onCommit = sp.onCommit.Clone()
+	s.txn.RollbackTo(sp.writes)
+	s.block.notes, s.block.on = s.block.notes[:sp.notes], s.block.on[:sp.listens]
+	s.txn.Locks.Load().RollbackTo(sp.locks)
+	s.block.failed = false
 	return nil
-}
-
-// transactionSettings are the settings of the open transaction; each has a
-// default_… one beside it.
-var transactionSettings = []string{"transaction_isolation", "transaction_read_only"}
-
-func isTransactionSetting(name string) bool {
-	return slices.Contains(transactionSettings, canonicalSetting(name))
 }
 
 // checkTransactionMode rejects a change of the isolation level, or to READ WRITE, after the
 // transaction's first query.
 func (s *Session) checkTransactionMode(name, value string) error {
-	if !s.tx.queried || !isTransactionSetting(name) {
+	if !s.block.queried || !settings.IsTransactionMode(name) {
 		return nil
 	}
-	name = canonicalSetting(name)
-	next, err := settingByName[name].normalise(value)
-	switch current, _ := s.settings.get(name); {
-	case err != nil || next == current:
-		return err
-	case name == "transaction_isolation":
-		return sqlerr.New(sqlerr.ActiveTransaction, "SET TRANSACTION ISOLATION LEVEL must be called before any query")
-	case next == "off":
-		return sqlerr.New(sqlerr.ActiveTransaction, "transaction read-write mode must be set before any query")
-	}
-	return nil
+	return s.settings.CheckModeChange(name, value)
 }
 
 // setTransactionOptions applies the options of BEGIN and SET TRANSACTION.
@@ -329,7 +270,7 @@ func (s *Session) eachTransactionOption(opts []*pg.Node, set func(name, value st
 		case "transaction_isolation":
 			err = set(d.Defname, c.GetSval().GetSval())
 		case "transaction_read_only":
-			err = set(d.Defname, onOff(c.GetIval().GetIval() != 0))
+			err = set(d.Defname, settings.OnOff(c.GetIval().GetIval() != 0))
 		}
 		if err != nil {
 			return err
@@ -342,4 +283,12 @@ func (s *Session) eachTransactionOption(opts []*pg.Node, set func(name, value st
 func inFailedBlock() error {
 	return sqlerr.New(sqlerr.FailedTransaction,
 		"current transaction is aborted, commands ignored until end of transaction block")
+}
+
+// clauseOf returns the MESSAGE, TOKEN and IF HEAD clause of a COMMIT, or nil.
+func clauseOf(r *Result) *sql.CommitClause {
+	if r.exec.Prepared == nil || r.exec.Prepared.Parsed == nil {
+		return nil
+	}
+	return r.exec.Prepared.Parsed.CommitClause()
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/alluviumdb/alluvium/broker/ddl"
-	"github.com/alluviumdb/alluvium/broker/session"
+	sessionsettings "github.com/alluviumdb/alluvium/broker/settings"
 	"github.com/alluviumdb/alluvium/controller/settings"
 	"github.com/alluviumdb/alluvium/internal/reference"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -24,7 +24,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/pgtype"
-	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/sqlbind"
 	"github.com/alluviumdb/alluvium/query/window"
 )
 
@@ -55,9 +55,9 @@ func TestReferenceIsComplete(t *testing.T) {
 	for _, e := range loadEntries("sql-statements/*") {
 		checkEntry(t, "sql-statements/*", e, "syntax", "example")
 	}
-	for _, s := range session.DefaultSettings() {
+	for _, s := range sessionsettings.Defaults() {
 		if s.Doc == "" {
-			t.Errorf("the session setting %s has no description: set its doc in broker/session/settings.go", s.Name)
+			t.Errorf("the session setting %s has no description: set its doc in broker/settings/definitions.go", s.Name)
 		}
 	}
 	for _, cmd := range visibleCommands(newRoot()) {
@@ -121,7 +121,7 @@ func compareNames(t *testing.T, where string, existing, described []string) {
 }
 
 func checkFunctionsDescribed(t *testing.T) {
-	aggregates := slices.Concat(agg.Names(), plan.ComposedAggregates(), window.Names())
+	aggregates := slices.Concat(agg.Names(), sqlbind.ComposedAggregates(), window.Names())
 	existing := slices.Clone(aggregates)
 	for _, name := range builtins.Names() {
 		if len(builtins.Overloads(name)) > 0 {

@@ -54,7 +54,7 @@ type Options struct {
 	Settings map[string]string
 	// Wanted, if not nil, declares that the segments are the entire input of the aggregation. The
 	// leaf then finalizes its groups and applies the pushed-down HAVING and top-N.
-	Wanted *plan.Wanted
+	Wanted *plan.GroupPushdown
 }
 
 // Engine executes leaves. It is safe for concurrent use, and all leaves share one limit on helper

@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/exec/pool"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/pruning"
 	"github.com/alluviumdb/alluvium/query/reduce"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -136,7 +137,7 @@ func (far *remoteLeaf) needs(q *query, r segment.Remote) segment.Needs {
 // holdsByBounds reports whether min/max metadata proves a predicate on one integer column for all
 // rows, as is common for time ranges. The filter then need not fetch the column.
 func (q *query) holdsByBounds(cond plan.Expr, cols []int, m *segment.Metadata) bool {
-	return len(cols) == 1 && isInteger(q.Leaf.Cols[cols[0]].Type.Kind()) && plan.MustMatch(q.Leaf, cond, plan.MetadataRanges(m))
+	return len(cols) == 1 && isInteger(q.Leaf.Cols[cols[0]].Type.Kind()) && pruning.MustMatch(q.Leaf, cond, pruning.MetadataRanges(m))
 }
 
 // reads reports whether seg is remote and not pruned by metadata.

@@ -7,15 +7,28 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// Expr is a typed scalar expression over the columns of one input. The set of
-// implementations is closed: the types of this file.
+// Expr is a typed scalar expression over the columns of one input. A finished plan contains only
+// the types of this file. During planning, a tree can also contain a LogicalExpr.
 type Expr interface {
 	// Type is the type of the value.
 	Type() schema.Type
-	expr()
 }
 
-// ColRef is column Index of the input (for a Leaf: of Leaf.Columns).
+// LogicalExpr is an expression that exists only during planning. Package logical implements it, so
+// that the walks of this package cover those expressions too. The methods take no callbacks, because
+// an interface call would make the closures of every walk escape to the heap.
+type LogicalExpr interface {
+	Expr
+	// Children returns the operands, which the caller must not modify. outer is true if an enclosing
+	// query evaluates them. Rewrites visit such operands, but read-only walks do not.
+	Children() (children []Expr, outer bool)
+	// WithChildren returns a copy with other operands. It is called only if there are operands.
+	WithChildren(children []Expr) Expr
+	// Equal reports whether other is structurally equal.
+	Equal(other Expr) bool
+}
+
+// ColRef is column Index of the operator's input. In a Leaf, it indexes Leaf.Cols.
 type ColRef struct {
 	Index int
 	Name  string
@@ -60,8 +73,8 @@ type IsNull struct {
 	Negated bool
 }
 
-// In tests membership in constants of the argument's kind; HasNull tells that
-// the list also held NULL (so a miss is NULL).
+// In tests membership in a list of constants of the argument's kind. If HasNull is set, the list
+// also contained NULL, so a miss yields NULL.
 type In struct {
 	Arg     Expr
 	List    *column.Vector // without NULLs, distinct
@@ -110,7 +123,7 @@ type SubqueryKind uint8
 
 // The uses of a subquery.
 const (
-	SubqueryScalar SubqueryKind = iota // one value, 21000 for more rows
+	SubqueryScalar SubqueryKind = iota // one value; SQLSTATE 21000 if there are several rows
 	SubqueryExists
 	SubqueryAny   // Arg Op ANY (plan): Op compares Arg with column 0
 	SubqueryAll   // Arg Op ALL (plan)
@@ -121,7 +134,7 @@ const (
 type Subquery struct {
 	Kind SubqueryKind
 	Plan Node
-	// Correlated tells that Plan holds OuterRefs and must run per row.
+	// Correlated is true if Plan has outer references and must run once per row.
 	Correlated bool
 	Arg        Expr     // SubqueryAny, SubqueryAll
 	Op         *fn.Func // boolean comparison of (Arg, column 0)
@@ -195,20 +208,3 @@ func (e *Let) Type() schema.Type { return e.Body.Type() }
 
 // Type implements Expr.
 func (e *Variable) Type() schema.Type { return e.Typ }
-
-func (*Let) expr()      {}
-func (*Variable) expr() {}
-func (*ColRef) expr()   {}
-func (*Const) expr()    {}
-func (*Param) expr()    {}
-func (*Call) expr()     {}
-func (*Cast) expr()     {}
-func (*And) expr()      {}
-func (*Or) expr()       {}
-func (*Not) expr()      {}
-func (*IsNull) expr()   {}
-func (*In) expr()       {}
-func (*Case) expr()     {}
-func (*Array) expr()    {}
-func (*OuterRef) expr() {}
-func (*Subquery) expr() {}

@@ -12,7 +12,7 @@ import (
 type Window struct {
 	Input Node
 	Calls []WindowCall
-	// Top, when not nil, tells that not all rows are needed.
+	// Top, if set, is a per-partition top-N hint.
 	Top *WindowTop
 	Out []OutCol
 }
@@ -21,7 +21,7 @@ type Window struct {
 // query/window knows.
 type WindowCall struct {
 	Func        string
-	Args        []Expr // of a function that is no aggregation
+	Args        []Expr // arguments of a non-aggregate function
 	IgnoreNulls bool
 	Agg         *AggCall
 	PartitionBy []Expr
@@ -43,18 +43,18 @@ type WindowFrame struct {
 // FrameBound is an end of a frame.
 type FrameBound struct {
 	Kind window.Bound
-	// Offset is how far away the end is; nil for ends without.
+	// Offset is the distance of PRECEDING or FOLLOWING, otherwise nil.
 	Offset Expr
-	// At is the value at which a frame of RANGE ends. It is nil for whole and
-	// floating point numbers, which are computed without overflow.
+	// At is the key value at a RANGE bound. It is nil for integers and floats, for which the
+	// executor computes the bound without overflow.
 	At Expr
 }
 
-// defaultFrame is RANGE BETWEEN UNBOUNDED PRECEDING AND CURRENT ROW.
-var defaultFrame = WindowFrame{End: FrameBound{Kind: window.CurrentRow}}
+// DefaultFrame is RANGE BETWEEN UNBOUNDED PRECEDING AND CURRENT ROW.
+var DefaultFrame = WindowFrame{End: FrameBound{Kind: window.CurrentRow}}
 
-// refs calls f for each place of an expression, also for empty ones.
-func (c *WindowCall) refs(f func(*Expr)) {
+// eachSlot calls f with a pointer to each expression, including nil ones.
+func (c *WindowCall) eachSlot(f func(*Expr)) {
 	list := func(l []Expr) {
 		for i := range l {
 			f(&l[i])
@@ -81,7 +81,7 @@ func (c *WindowCall) refs(f func(*Expr)) {
 
 // EachExpr calls f for the expressions of a window call.
 func (c *WindowCall) EachExpr(f func(Expr)) {
-	c.refs(func(e *Expr) {
+	c.eachSlot(func(e *Expr) {
 		if *e != nil {
 			f(*e)
 		}
@@ -90,7 +90,7 @@ func (c *WindowCall) EachExpr(f func(Expr)) {
 
 // SameOrder reports whether two calls see the rows in the same order.
 func (c *WindowCall) SameOrder(o *WindowCall) bool {
-	return equalLists(c.PartitionBy, o.PartitionBy) && equalKeys(c.OrderBy, o.OrderBy)
+	return EqualLists(c.PartitionBy, o.PartitionBy) && equalKeys(c.OrderBy, o.OrderBy)
 }
 
 // clone copies the call and the slices of its expressions.
@@ -98,16 +98,16 @@ func (c *WindowCall) clone() WindowCall {
 	out := *c
 	out.Args = slices.Clone(c.Args)
 	if c.Agg != nil {
-		out.Agg = &copyAggs([]AggCall{*c.Agg})[0]
+		out.Agg = &CopyAggs([]AggCall{*c.Agg})[0]
 	}
 	out.PartitionBy, out.OrderBy = slices.Clone(c.PartitionBy), slices.Clone(c.OrderBy)
 	return out
 }
 
-// rewritten returns the call with f applied to its expressions.
-func (c *WindowCall) rewritten(f func(Expr) Expr) (WindowCall, bool) {
+// Rewritten returns the call with f applied to its expressions.
+func (c *WindowCall) Rewritten(f func(Expr) Expr) (WindowCall, bool) {
 	out, changed := c.clone(), false
-	out.refs(func(e *Expr) {
+	out.eachSlot(func(e *Expr) {
 		if *e == nil {
 			return
 		}
@@ -118,29 +118,34 @@ func (c *WindowCall) rewritten(f func(Expr) Expr) (WindowCall, bool) {
 	return out, changed
 }
 
-// windowExpr is a window function, to be computed by an operator below.
-type windowExpr struct{ WindowCall }
-
-func (*windowExpr) expr() {}
-
-// Type implements Expr.
-func (e *windowExpr) Type() schema.Type { return e.Typ }
-
-func (e *windowExpr) rewrite(f func(Expr) Expr) Expr {
-	if c, changed := e.rewritten(f); changed {
-		return &windowExpr{c}
-	}
-	return e
-}
-
-func (e *windowExpr) equal(o *windowExpr) bool {
-	if e.Func != o.Func || e.IgnoreNulls != o.IgnoreNulls || (e.Agg == nil) != (o.Agg == nil) || e.Agg != nil && !equalAgg(e.Agg, o.Agg) {
+// SameCall reports whether two calls compute the same function over the same window.
+func (c *WindowCall) SameCall(o *WindowCall) bool {
+	if c.Func != o.Func || c.IgnoreNulls != o.IgnoreNulls || (c.Agg == nil) != (o.Agg == nil) || c.Agg != nil && !EqualAgg(c.Agg, o.Agg) {
 		return false
 	}
-	return equalLists(e.Args, o.Args) && equalLists(e.PartitionBy, o.PartitionBy) && equalKeys(e.OrderBy, o.OrderBy) && e.Frame.equal(&o.Frame)
+	return EqualLists(c.Args, o.Args) && c.SameOrder(o) && c.Frame.equal(&o.Frame)
 }
 
 func (f *WindowFrame) equal(o *WindowFrame) bool {
-	same := func(a, b FrameBound) bool { return a.Kind == b.Kind && equal(a.Offset, b.Offset) }
+	same := func(a, b FrameBound) bool { return a.Kind == b.Kind && SameExpr(a.Offset, b.Offset) }
 	return f.Mode == o.Mode && f.Exclude == o.Exclude && same(f.Start, o.Start) && same(f.End, o.End)
 }
+
+// WindowTop allows a Window to drop the rows for which the ranking function Calls[Call] exceeds
+// Most.
+type WindowTop struct {
+	Call int
+	Most int64
+}
+
+// PartitionTopN allows a leaf to return only the first Rows rows by OrderBy of each partition, plus
+// their peers if Ties is set. The expressions refer to Leaf.Cols.
+type PartitionTopN struct {
+	PartitionBy []Expr
+	OrderBy     []SortKey
+	Rows        int64
+	Ties        bool
+}
+
+// MaxPartitionTopN is the largest PartitionTopN.Rows.
+const MaxPartitionTopN = 1000

@@ -6,6 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/norm"
 )
 
 // hooks computes the subqueries and outer references of expressions that
@@ -95,10 +96,12 @@ func (h *hooks) resolveLeaf(n *plan.Leaf) (*plan.Leaf, error) {
 		}
 		return &plan.Const{Value: v}
 	}
-	out := mapLeaf(n, settle)
-	out.Of = n
+	out := plan.CopyWithHints(n).(*plan.Leaf)
+	out.Temporal = nil // a subquery in a time clause is rejected when the leaf is routed
+	plan.ReplaceExprs(out, func(e plan.Expr) plan.Expr { return plan.Rewrite(e, settle) })
+	out.Temporal, out.Of = n.Temporal, n
 	if failed == nil {
-		out.NormalizeFilter(h.q.ctx)
+		norm.NormalizeFilter(h.q.ctx, out)
 	}
 	return out, failed
 }

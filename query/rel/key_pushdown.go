@@ -119,7 +119,7 @@ func (s *sources) limit(col int, keys *column.Vector) bool {
 // limitRight reads the left input first and pushes its keys into the right input, if the planner
 // chose that direction.
 func (j *joiner) limitRight() error {
-	if j.node.Ask != plan.RightSide || weightOf(j.right) <= maxKeys {
+	if j.node.Lookup != plan.RightSide || weightOf(j.right) <= maxKeys {
 		return nil
 	}
 	rows := newBuffer(j.q, j.leftTypes)

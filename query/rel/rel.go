@@ -23,7 +23,7 @@ type Leaves interface {
 	// RunGroups is RunLeaf for an aggregating leaf. If finished is true, the batch has keys and
 	// final results, its groups occur in no other batch, and groups excluded by want may be
 	// omitted. Otherwise it has keys and partial states.
-	RunGroups(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, emit func(b *column.Batch, finished bool) error) error
+	RunGroups(ctx *fn.Context, leaf *plan.Leaf, want *plan.GroupPushdown, emit func(b *column.Batch, finished bool) error) error
 	// RunGather runs what is below a Gather on servers and hands each batch to emit, as
 	// RunLeaf does.
 	RunGather(ctx *fn.Context, g *Gathering, emit func(*column.Batch) error) error
@@ -53,7 +53,7 @@ func (NoServers) RunLeaf(*fn.Context, *plan.Leaf, func(*column.Batch) error) err
 }
 
 // RunGroups implements Leaves.
-func (NoServers) RunGroups(*fn.Context, *plan.Leaf, *plan.Wanted, func(*column.Batch, bool) error) error {
+func (NoServers) RunGroups(*fn.Context, *plan.Leaf, *plan.GroupPushdown, func(*column.Batch, bool) error) error {
 	return errNoServers()
 }
 

@@ -9,41 +9,43 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Merger completes rows by those that they take the place of, before they are appended: a
-// partial upsert, or change events that omit values (changes.go). It belongs to one goroutine.
+// Merger merges incoming rows with their previous versions before they are appended. It implements
+// partial upserts, multiple comparison columns and change events with omitted values. It is not
+// safe for concurrent use.
 type Merger struct {
 	fields []schema.Field
-	how    []schema.Strategy // by field, "" for columns that stay as they came
+	how    []schema.Strategy // per field; "" keeps the incoming value
 	at     struct{ keys, compare, deleted []int }
 	out    []*column.Vector
 	keys   hasher
 	values []int64
-	before []before
-	// several tells that rows are compared by several columns, which the index knows nothing of: a late
-	// row becomes a copy of the one that stands, and takes its place.
+	before []priorRow
+	// several is true with multiple comparison columns. The index then orders rows by arrival, so a
+	// late row is rewritten as a copy of the current version. late is true if the batch has such a
+	// row.
 	several, late bool
-	erased        []erasedBy
-	// void tells of each old row of the batch that nothing is taken from it: it was purged, or is about to be.
+	erased        []erasureFilter
+	// void marks the previous versions that must not be merged because they are purged or about to
+	// be.
 	void []bool
 
 	partial bool
 	changes changeBatch
 }
 
-// erasedBy is a column that tells the rows of people who were erased.
-type erasedBy struct {
+// erasureFilter identifies the rows of erased data subjects by one column.
+type erasureFilter struct {
 	field int
 	is    func(column.Value) bool
 }
 
-// before is the row that another one completes: one of the same batch, or one that was
-// taken up. A row without one stays as it came.
-type before struct {
+// priorRow locates the previous version of an incoming row, in the same batch or in a segment.
+type priorRow struct {
 	kind priorKind
-	row  uint64 // its number, or its place in the batch
-	old  int    // its place among the rows that were read
-	late bool   // the other one comes too late
-	// omitted are the columns that the other row takes from this one. If deletes is set, it takes
+	row  uint64 // sequence number, or index in the batch
+	old  int    // index among the fetched rows
+	late bool   // the incoming row is out of order
+	// omitted lists the columns that the incoming row inherits. If deletes is set, it inherits
 	// nothing else.
 	omitted []int
 	deletes bool
@@ -52,12 +54,12 @@ type before struct {
 type priorKind uint8
 
 const (
-	nothing priorKind = iota
+	noPrior priorKind = iota
 	inBatch
-	takenUp
+	inSegment
 )
 
-// NewMerger returns the merger of a table, nil where rows replace others as a whole.
+// NewMerger returns a merger for t, or nil if its rows need no merging.
 func NewMerger(t *schema.Table) *Merger {
 	u := t.Config.Upsert
 	if u == nil || !u.Partial && len(u.Comparisons) == 0 && !t.Config.MergesChanges() || !t.Config.Replaces() {
@@ -78,15 +80,14 @@ func NewMerger(t *schema.Table) *Merger {
 	return m
 }
 
-// Erased has no row completed by one that has such a value in a column. So rows that come while those of
-// a person are purged are the same before and after that, on every replica, and take nothing of them along.
+// Erased excludes stored rows from merging if their value in field satisfies is. Erased data thus
+// cannot propagate to new rows, and replicas agree whether or not they have applied the purge.
 func (m *Merger) Erased(field int, is func(column.Value) bool) {
-	m.erased = append(m.erased, erasedBy{field, is})
+	m.erased = append(m.erased, erasureFilter{field, is})
 }
 
-// Merge returns rows completed by those before them. The first gets the number Next of the
-// index, which must have taken up all rows before it. The result is valid until the next
-// call.
+// Merge merges rows with their previous versions. x must have indexed all earlier rows, so that the
+// batch starts at x.Next(). The result is valid until the next call.
 func (m *Merger) Merge(x *Index, rows column.Batch) (column.Batch, error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -98,7 +99,7 @@ func (m *Merger) Merge(x *Index, rows column.Batch) (column.Batch, error) {
 		find = m.findSeveral
 	}
 	old, err := find(x, &rows)
-	if err != nil || !slices.ContainsFunc(m.before, func(b before) bool { return b.kind != nothing }) {
+	if err != nil || !slices.ContainsFunc(m.before, func(b priorRow) bool { return b.kind != noPrior }) {
 		return rows, err
 	}
 	out := column.Batch{N: rows.N, Cols: slices.Clone(rows.Cols)}
@@ -125,7 +126,7 @@ func (m *Merger) column(i int, how schema.Strategy, fresh, was *column.Vector) *
 	for k := range fresh.N {
 		b := &m.before[k]
 		switch x := fresh.Value(k); {
-		case b.kind == nothing, b.kind == takenUp && m.void[b.old]:
+		case b.kind == noPrior, b.kind == inSegment && m.void[b.old]:
 			out.Append(x)
 		case b.kind == inBatch:
 			out.Append(b.merged(i, how, out.Value(int(b.row)), x))
@@ -136,7 +137,7 @@ func (m *Merger) column(i int, how schema.Strategy, fresh, was *column.Vector) *
 	return out
 }
 
-func (b *before) merged(col int, how schema.Strategy, old, fresh column.Value) column.Value {
+func (b *priorRow) merged(col int, how schema.Strategy, old, fresh column.Value) column.Value {
 	switch {
 	case b.late || slices.Contains(b.omitted, col):
 		return old
@@ -146,7 +147,7 @@ func (b *before) merged(col int, how schema.Strategy, old, fresh column.Value) c
 	return segment.Merged(how, old, fresh)
 }
 
-// find notes the row before each, and returns the numbers of those that must be read.
+// find locates each row's previous version and returns the sequence numbers to fetch.
 func (m *Merger) find(x *Index, rows *column.Batch) (old []uint64, err error) {
 	m.keys.reset(rows.N)
 	for _, c := range m.at.keys {
@@ -168,7 +169,7 @@ func (m *Merger) find(x *Index, rows *column.Batch) (old []uint64, err error) {
 			return nil, err
 		}
 	}
-	// latest are the rows of the batch that stand for their keys so far.
+	// latest maps each key to its current version within the batch.
 	latest, watermark := map[hash]int{}, x.watermark.clone()
 	m.before = m.before[:0]
 	// justDeleted is the row that the previous row deleted.
@@ -189,58 +190,58 @@ func (m *Merger) find(x *Index, rows *column.Batch) (old []uint64, err error) {
 		if deletes && x.isTruncate(h) {
 			if m.changes.admitTruncate(i) {
 				clear(latest)
-				justDeleted, truncated = before{}, true
+				justDeleted, truncated = priorRow{}, true
 				admit(i)
 			}
-			m.before = append(m.before, before{})
+			m.before = append(m.before, priorRow{})
 			continue
 		}
-		prior, late, value := before{}, false, int64(nullValue)
+		prior, late, value := priorRow{}, false, int64(nullValue)
 		if j, ok := latest[h]; ok {
-			prior = before{kind: inBatch, row: uint64(j)}
+			prior = priorRow{kind: inBatch, row: uint64(j)}
 			value = at(m.values, j)
 		} else if p := x.keys.find(h); !truncated && p.found && p.row() >= x.begin {
-			prior = before{kind: takenUp, row: p.row()}
+			prior = priorRow{kind: inSegment, row: p.row()}
 			if x.rule.Compare != 0 {
 				value = x.values.of(b, i, p.row())
 			}
 		}
-		omission, gone := m.changes.Omissions[i], m.gone(x, rows, prior)
+		omission, gone := m.changes.Omissions[i], m.isTombstone(x, rows, prior)
 		if x.rule.Compare != 0 {
-			if deletes && omission.Columns != nil && prior.kind != nothing && !gone && value >= x.rule.oldest(watermark.value, gone) {
+			if deletes && omission.Columns != nil && prior.kind != noPrior && !gone && value >= x.rule.oldest(watermark.value, gone) {
 				m.values[i] = value
 			}
 			if value < x.rule.oldest(watermark.value, gone) {
-				prior = before{} // it is forgotten
+				prior = priorRow{} // expired by TTL
 			}
-			late = prior.kind != nothing && m.values[i] < value
+			late = prior.kind != noPrior && m.values[i] < value
 		}
 		if late || gone {
-			prior = before{}
+			prior = priorRow{}
 		}
-		if omission.Columns != nil && prior.kind == nothing && !late && !deletes {
-			if prior = m.keyChangeSource(i, justDeleted); prior.kind == nothing {
+		if omission.Columns != nil && prior.kind == noPrior && !late && !deletes {
+			if prior = m.keyChangeSource(i, justDeleted); prior.kind == noPrior {
 				m.before = append(m.before, prior) // the row is rejected
 				continue
 			}
 		}
 		admit(i)
-		if justDeleted = (before{}); deletes {
+		if justDeleted = (priorRow{}); deletes {
 			justDeleted = prior
 		}
 		if omission.Columns == nil && (deletes || !m.partial) {
-			prior = before{}
+			prior = priorRow{}
 		}
 		prior.omitted, prior.deletes = omission.Columns, deletes
 		if !late {
 			latest[h] = i
 		}
-		if prior.kind == takenUp {
+		if prior.kind == inSegment {
 			old = append(old, prior.row)
 		}
 		m.before = append(m.before, prior)
 	}
-	return m.places(x, old)
+	return m.prepareFetch(x, old)
 }
 
 func at(values []int64, i int) int64 {
@@ -250,10 +251,10 @@ func at(values []int64, i int) int64 {
 	return values[i]
 }
 
-// gone tells whether a row took its key away: what comes next begins anew.
-func (m *Merger) gone(x *Index, rows *column.Batch, b before) bool {
+// isTombstone reports whether the previous version deleted its key.
+func (m *Merger) isTombstone(x *Index, rows *column.Batch, b priorRow) bool {
 	switch b.kind {
-	case takenUp:
+	case inSegment:
 		return x.dead.has(b.row)
 	case inBatch:
 		return m.deletes(rows, int(b.row))
@@ -270,12 +271,12 @@ func (m *Merger) deletes(rows *column.Batch, i int) bool {
 	return false
 }
 
-// places sorts the numbers of old rows, and notes where each will be and which are of erased people.
-func (m *Merger) places(x *Index, old []uint64) ([]uint64, error) {
+// prepareFetch sorts and deduplicates old, sets priorRow.old, and marks erased rows as void.
+func (m *Merger) prepareFetch(x *Index, old []uint64) ([]uint64, error) {
 	slices.Sort(old)
 	old = slices.Compact(old)
 	for i := range m.before {
-		if b := &m.before[i]; b.kind == takenUp {
+		if b := &m.before[i]; b.kind == inSegment {
 			b.old, _ = slices.BinarySearch(old, b.row)
 		}
 	}
@@ -292,7 +293,7 @@ func (m *Merger) places(x *Index, old []uint64) ([]uint64, error) {
 	return old, nil
 }
 
-// read reads a column of the old rows of the batch. Those that were purged have NULL, and become void.
+// read fetches a column of the previous versions. Purged rows read as NULL and are marked void.
 func (m *Merger) read(x *Index, old []uint64, f schema.Field) (*column.Vector, error) {
 	out := column.New(f.Type, len(old))
 	var part column.Vector
@@ -340,7 +341,7 @@ func gather(seg segment.Segment, rows []uint64, f schema.Field, dst *column.Vect
 		return 0, err
 	}
 	dst.Reset(f.Type)
-	if c == nil { // the column came later
+	if c == nil { // the segment predates the column
 		for range n {
 			dst.AppendNull()
 		}

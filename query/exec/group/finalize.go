@@ -14,14 +14,14 @@ import (
 // decoded only for surviving groups, unless these clauses read them.
 type finalizer struct {
 	s    *Sink
-	want *plan.Wanted
+	want *plan.GroupPushdown
 	n    int
 	in   column.Batch // keys and results of all groups; nil where not needed yet
 }
 
 // finishGroups emits the keys and final values of the groups selected by want. A scalar aggregate's
 // row is always emitted, because the receiver would treat its absence as empty input.
-func (s *Sink) finishGroups(want *plan.Wanted, emit func(*column.Batch) error) error {
+func (s *Sink) finishGroups(want *plan.GroupPushdown, emit func(*column.Batch) error) error {
 	f := &finalizer{s: s, want: want, n: s.table.n}
 	f.in = column.Batch{N: f.n, Cols: make([]*column.Vector, len(s.op.Outs)+len(s.aggs))}
 	var rows []uint32
@@ -141,7 +141,7 @@ func (f *finalizer) topN(rows []uint32) ([]uint32, error) {
 
 // exactOrder reports whether the order is a single integer key, which order words represent
 // exactly. Ties, which are common for counts, can then be dropped arbitrarily.
-func exactOrder(want *plan.Wanted) bool {
+func exactOrder(want *plan.GroupPushdown) bool {
 	k := want.OrderBy[0].Expr.Type().Kind()
 	return len(want.OrderBy) == 1 && (k == schema.KindInt32 || k == schema.KindInt64)
 }

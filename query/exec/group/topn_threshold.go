@@ -24,7 +24,7 @@ type topNThreshold struct {
 const maxThresholdLimit = 1 << 16
 
 // newTopNThreshold returns nil unless want is a small enough top-N.
-func newTopNThreshold(want *plan.Wanted) *topNThreshold {
+func newTopNThreshold(want *plan.GroupPushdown) *topNThreshold {
 	if want == nil || want.Limit < 1 || want.Limit > maxThresholdLimit || len(want.OrderBy) == 0 {
 		return nil
 	}

@@ -120,7 +120,7 @@ func factorial(c *fn.Call, i int) error {
 // roundNumeric rounds half away from zero; negative digits round before the point.
 func roundNumeric(n column.Numeric, digits int) column.Numeric {
 	digits = min(max(digits, -column.MaxWholeDigits-1), column.MaxNumericScale)
-	return wholeScale(n.Rescale(digits))
+	return nonNegativeScale(n.Rescale(digits))
 }
 
 // truncNumeric rounds toward zero.
@@ -133,11 +133,11 @@ func truncNumeric(n column.Numeric, digits int) column.Numeric {
 	if n.WholeDigits()+digits > 0 {
 		coef.Quo(n.Coef, column.Pow10(n.Scale-digits))
 	}
-	return wholeScale(column.Numeric{Coef: coef, Scale: digits})
+	return nonNegativeScale(column.Numeric{Coef: coef, Scale: digits})
 }
 
-// wholeScale returns n with a scale that is not negative.
-func wholeScale(n column.Numeric) column.Numeric {
+// nonNegativeScale rescales n to scale 0 if its scale is negative.
+func nonNegativeScale(n column.Numeric) column.Numeric {
 	if n.Scale >= 0 {
 		return n
 	}
@@ -165,14 +165,14 @@ func divTruncated(x, y column.Numeric) (column.Numeric, error) {
 	return column.Numeric{Coef: new(big.Int).Quo(x.Scaled(scale), y.Scaled(scale))}, nil
 }
 
-// sqrtNumeric has at least 16 significant digits, as in PostgreSQL.
+// sqrtNumeric returns the square root with at least 16 significant digits, as in PostgreSQL.
 func sqrtNumeric(n column.Numeric) (column.Numeric, error) {
 	if n.Coef.Sign() < 0 {
 		return n, errSqrt
 	}
 	scale := 15
 	if n.Coef.Sign() > 0 {
-		// Digits are counted in groups of four.
+		// PostgreSQL derives the scale from the weight of n in base 10,000.
 		weight := int(pgtime.FloorDiv(int64(n.WholeDigits()-1), 4))
 		scale = minDigits - ((weight+1)*2 - 1)
 	}

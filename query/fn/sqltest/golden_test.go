@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/compiler"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -88,13 +89,13 @@ func evaluate(expr, zone string, pinot bool) string {
 	}
 	text, err := run(ctx, "SELECT "+expr)
 	if err != nil {
-		return "ERROR " + sqlerr.Code(err) + oops(err)
+		return "ERROR " + sqlerr.Code(err) + internalErrorText(err)
 	}
 	return text
 }
 
-// oops returns the message of an internal error, and "" for other errors.
-func oops(err error) string {
+// internalErrorText returns the message of an internal error, and "" for other errors.
+func internalErrorText(err error) string {
 	if sqlerr.Code(err) == sqlerr.InternalError {
 		return " " + err.Error()
 	}
@@ -106,7 +107,7 @@ func run(ctx *fn.Context, text string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	q, err := plan.Prepare(ctx, &stmts[0], plan.Options{Catalog: noCatalog{}, Dialect: ctx.Dialect})
+	q, err := compiler.Prepare(ctx, &stmts[0], plan.Options{Catalog: noCatalog{}, Dialect: ctx.Dialect})
 	if err != nil {
 		return "", err
 	}

@@ -1,0 +1,89 @@
+package httpapi
+
+import (
+	"io"
+	"net/http"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+)
+
+// rowBlocks buffers JSON rows until the result is complete, because an error replaces them.
+// Separate blocks avoid copying the whole result as it grows.
+type rowBlocks struct {
+	blocks [][]byte
+	limit  int64 // bytes; 0: none
+	held   int64
+}
+
+// rowBlockBytes is the initial capacity of a block.
+const rowBlockBytes = 64 << 10
+
+// add appends the rows of a batch.
+func (r *rowBlocks) add(ctx *fn.Context, b *column.Batch) error {
+	for i := range b.N {
+		last := len(r.blocks) - 1
+		if last < 0 || len(r.blocks[last]) > rowBlockBytes/2 {
+			if err := r.begin(); err != nil {
+				return err
+			}
+			last++
+		}
+		block := r.blocks[last]
+		room := cap(block)
+		if last > 0 || len(block) > 0 {
+			block = append(block, ',')
+		}
+		block = appendRow(block, ctx, b, i)
+		r.blocks[last] = block
+		r.held += int64(cap(block) - room)
+	}
+	return r.check()
+}
+
+// begin starts a block. The first block is small, because most results are.
+func (r *rowBlocks) begin() error {
+	room := rowBlockBytes
+	if len(r.blocks) == 0 {
+		room = rowBlockBytes / 64
+	}
+	r.held += int64(room)
+	if err := r.check(); err != nil {
+		return err
+	}
+	r.blocks = append(r.blocks, make([]byte, 0, room))
+	return nil
+}
+
+func (r *rowBlocks) check() error {
+	if r.limit > 0 && r.held > r.limit {
+		return sqlerr.New(sqlerr.OutOfMemory, "out of memory: the result exceeds the query memory limit of %d bytes (memory_limit)", r.limit).
+			WithHint("Add a LIMIT, raise memory_limit, or use the PostgreSQL protocol, which streams results.")
+	}
+	return nil
+}
+
+// write writes the rows as an array.
+func (r *rowBlocks) write(w io.Writer) {
+	io.WriteString(w, "[")
+	for _, b := range r.blocks {
+		w.Write(b)
+	}
+	io.WriteString(w, "]")
+}
+
+// write sends a response, splicing in the pre-encoded rows.
+func (h *Handler) write(w http.ResponseWriter, resp *response) {
+	if resp.table == nil {
+		writeJSON(w, http.StatusOK, resp)
+		return
+	}
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(http.StatusOK)
+	b := make([]byte, 0, 1<<10)
+	b = append(resp.table.schema.appendTo(append(b, `{"resultTable":{"dataSchema":`...)), `,"rows":`...)
+	w.Write(b) // an error means that the client is gone
+	resp.table.rows.write(w)
+	w.Write(append(resp.appendTo(append(b[:0], "},"...)), '\n'))
+}

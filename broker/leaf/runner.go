@@ -1,0 +1,101 @@
+// Package leaf is the interface between statements and the servers. A leaf is the part of a plan
+// that servers execute on their segments. Package stmt uses a Runner, and package scatter
+// implements it.
+package leaf
+
+import (
+	"context"
+
+	"github.com/alluviumdb/alluvium/broker/snapshot"
+	"github.com/alluviumdb/alluvium/broker/txn"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/rel"
+	"github.com/alluviumdb/alluvium/query/stats"
+)
+
+// Options configure the execution of one query on the servers.
+type Options struct {
+	QueryID string
+	User    string
+	// Roles are the user's roles. Tab charges the user's quotas, and is nil if there are none.
+	Roles        []string
+	Tab          *resource.Tab
+	AllowPartial bool
+	// NoExchange forbids shuffling rows between servers.
+	NoExchange  bool
+	MemoryLimit int64
+	Trace       bool
+	// Writes are the uncommitted writes that the query must see.
+	Writes *txn.WriteSet
+	// CheckConflicts, when not nil, must be called before a version of a table is read together with
+	// Writes. It fails if the two conflict.
+	CheckConflicts func(ctx context.Context, table uint32, v txn.WriteVersion) error
+	// Settings are the session settings that change results, for servers.
+	Settings map[string]string
+	// Snapshot, when not "", names the snapshot that all tables are read as of.
+	Snapshot string
+	// SystemTime and ValidTime apply to temporal tables that have no time clause. Nil means the
+	// latest commit and all valid time, respectively.
+	SystemTime, ValidTime *plan.TimeClause
+	// Present, if not 0, overrides the latest commit of temporal tables.
+	Present uint64
+	// CatchUp, if not nil, must be called before the query reads the cluster state. It waits for
+	// commits from other brokers.
+	CatchUp func() error
+	// Reading is a snapshot shared with other statements. If it is nil, the query reads the latest
+	// data.
+	Reading *snapshot.Reading
+}
+
+// Runner runs the leaves of one query on the servers and accumulates their statistics.
+type Runner interface {
+	Exchanger
+	Stats() Stats
+	// Repeats names the tables that several leaves read. These leaves must see the same rows.
+	Repeats(tables []uint32)
+	// Rows estimates how many rows a leaf scans: those of the segments that remain after pruning.
+	Rows(leaf *plan.Leaf) int64
+	// Explain describes how the time boundary of a hybrid table divides a leaf.
+	Explain(leaf *plan.Leaf) []string
+	// FragmentVersion returns the newest fragment version that all servers of the tables support.
+	FragmentVersion(tables []uint32) uint32
+}
+
+// Stats are the execution statistics of a query, summed over all servers.
+type Stats struct {
+	stats.Leaf
+	ServersQueried   int
+	ServersResponded int
+	// PrunedByBroker counts segments that no fragment was sent for.
+	PrunedByBroker int
+	// Missing names segments or servers left out under allow_partial.
+	Missing []string
+	// Stopped has a message for each table with stopped partitions, whose newer rows are missing.
+	Stopped []string
+	// Erased has a message for each temporal table that was read at a time before an ERASE, so that
+	// rows may be missing.
+	Erased []string
+	// Leaves holds the lines of EXPLAIN ANALYZE, per leaf.
+	Leaves map[*plan.Leaf][]string
+	// Snapshot identifies the data read so far. It is nil if no table was read or the result is
+	// partial.
+	Snapshot *snapshot.Snapshot
+	// Tables lists the tables read so far. Commit is the latest commit visible in the temporal
+	// ones, and AllTemporal is true if there are no others.
+	Tables      []string
+	Commit      uint64
+	AllTemporal bool
+}
+
+// Exchanger is the part of Runner that shuffles rows between servers.
+type Exchanger interface {
+	rel.Leaves
+	// Exchanging returns the number of servers that the tables are read from, or 0 if one of them
+	// is too old to support exchanges.
+	Exchanging(tables []uint32) int
+	// Finished reports whether servers can finalize most groups of a leaf without an exchange.
+	Finished(l *plan.Leaf) bool
+	// ExplainGather says where the operators below a Gather run.
+	ExplainGather(g *plan.Gather) []string
+}

@@ -1,0 +1,137 @@
+package session
+
+import (
+	"context"
+	"errors"
+	"hash/maphash"
+	"sync/atomic"
+
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// parameterized auto-parameterizes a query. Dashboards and Pinot clients send texts that differ
+// only in the constants of their predicates, and all such texts share one syntax tree and one plan.
+// It returns nil if the text must be parsed on its own.
+func (s *Session) parameterized(key textKey) []sql.Statement {
+	text := key.text
+	if len(text) > maxParsedText || s.eng.latest.seen(text) {
+		return nil
+	}
+	p, ok := sql.PatternOf(text)
+	if !ok {
+		return nil
+	}
+	key.text = p.Text
+	known := s.eng.texts.get(key)
+	if known == nil {
+		known = []sql.Statement{} // an empty entry marks a pattern that cannot be shared
+		if st, ok := sql.ParsePattern(text, key.pinot, &p); ok {
+			st.Shape = syntax.ShapeOf(text)
+			known = append(known, st)
+		}
+		s.eng.texts.put(key, known)
+	}
+	if len(known) == 0 {
+		return nil
+	}
+	return []sql.Statement{known[0].With(text, &p)}
+}
+
+// recentTexts is a direct-mapped set of the hashes of recent query texts. A text that repeats
+// exactly gets a custom plan, which needs no constants bound.
+type recentTexts [64]atomic.Uint64
+
+var textSeed = maphash.MakeSeed()
+
+// seen adds a text and reports whether it was already present.
+func (l *recentTexts) seen(text string) bool {
+	h := maphash.String(textSeed, text) | 1
+	return l[h>>58].Swap(h) == h
+}
+
+// planParameterized fills p from the plan that all statements of a pattern share. If that fails, it
+// parses the original text, so that errors have the right positions and context-dependent constants
+// keep their meaning.
+func (s *Session) planParameterized(ctx context.Context, p *stmt.Prepared, parsed *sql.Statement) error {
+	if len(p.DeclaredTypes) == 0 && s.planPattern(ctx, p, parsed) == nil {
+		return nil
+	}
+	pinot := s.settings.Dialect() == fn.Pinot
+	stmts, err := s.parse(parsed.Text, pinot)
+	if err != nil {
+		return err
+	}
+	p.Parsed, p.Constants = &stmts[0], nil
+	if err := s.planCached(ctx, p, p.Parsed, s.planKey(p.Parsed, p.DeclaredTypes)); err != nil {
+		return err
+	}
+	if len(p.DeclaredTypes) == 0 {
+		s.eng.texts.put(textKey{parsed.Pattern, pinot}, []sql.Statement{})
+	}
+	return nil
+}
+
+func (s *Session) planPattern(ctx context.Context, p *stmt.Prepared, parsed *sql.Statement) error {
+	key := s.planKey(parsed, nil)
+	key.text = parsed.Pattern
+	if err := s.planCached(ctx, p, parsed, key); err != nil {
+		return err
+	}
+	types := p.ParamTypes
+	p.ParamTypes = nil // the client gave no parameters
+	var err error
+	p.Constants, err = s.constants(ctx, parsed.Constants, types)
+	return err
+}
+
+// errCustomPlan is returned if a constant cannot be replaced by a parameter.
+var errCustomPlan = errors.New("session: the constant requires a custom plan")
+
+// constants converts extracted constants to parameter values.
+func (s *Session) constants(ctx context.Context, list []sql.Constant, types []schema.Type) ([]column.Value, error) {
+	if len(types) != len(list) {
+		return nil, errCustomPlan
+	}
+	var fctx *fn.Context
+	out := make([]column.Value, len(list))
+	for i := range list {
+		c, t := &list[i], types[i]
+		if c.Kind != sql.TextConstant {
+			out[i] = column.IntValue(t, c.Int)
+			continue
+		}
+		if !parsesStably(c.Text, t) {
+			return nil, errCustomPlan
+		}
+		if fctx == nil {
+			fctx = s.FnContext(ctx)
+		}
+		v, err := textio.ParseText(fctx, []byte(c.Text), t)
+		if err != nil {
+			return nil, err
+		}
+		v.Type = t
+		out[i] = v
+	}
+	return out, nil
+}
+
+// parsesStably reports whether a string parses to the same value of type t whenever the plan cache
+// key is the same.
+func parsesStably(text string, t schema.Type) bool {
+	switch {
+	case t.List:
+		return false
+	case t.IsText():
+		return true
+	case t.ID == schema.TypeDate, t.ID == schema.TypeTimestamp: // exclude relative values such as 'today'
+		return text != "" && text[0] >= '0' && text[0] <= '9'
+	}
+	return false
+}

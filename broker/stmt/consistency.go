@@ -1,0 +1,59 @@
+package stmt
+
+import "github.com/alluviumdb/alluvium/broker/settings"
+
+// A broker learns of another broker's commit shortly after that broker's client does. Behind a load
+// balancer, a client can therefore reach a broker that has not seen the client's own write. To
+// provide read-your-writes, a statement first gets the log position from the controllers and waits
+// for it. Concurrent statements share one request.
+
+// CatchUpMode says what a statement needs the broker to have caught up with.
+type CatchUpMode int
+
+const (
+	// CatchUpWrites is a best effort to see what other brokers have committed.
+	CatchUpWrites CatchUpMode = iota
+	// CatchUpDefinitions is a best effort that also covers changes through the controller's HTTP
+	// API, so it applies even in a cluster with a single broker.
+	CatchUpDefinitions
+	// CatchUpBeforeWrite is CatchUpWrites for a statement that writes depending on what it reads.
+	// It fails if no controller responds, because a DELETE that finds no row in a stale state has
+	// nothing to commit and would report success.
+	CatchUpBeforeWrite
+	// CatchUpStrict covers every change, and fails if no controller responds.
+	CatchUpStrict
+)
+
+// CatchUpFunc returns leaf.Options.CatchUp for a statement, or nil if the statement need not wait.
+func (env *Env) CatchUpFunc(r *Execution) func() error {
+	if env.CatchUp == nil || r.caughtUp {
+		return nil
+	}
+	switch env.Settings.Parsed().Consistency {
+	case settings.ReadLinearizable:
+		return func() error { return env.CatchUp(CatchUpStrict) }
+	case settings.ReadLatest:
+		if r.Prepared.Kind == KindDDL {
+			return func() error { return env.CatchUp(CatchUpDefinitions) }
+		}
+		if r.Prepared.IsWrite() {
+			return func() error { return env.CatchUp(CatchUpBeforeWrite) }
+		}
+		if r.Prepared.readsWritten() {
+			return func() error { return env.CatchUp(CatchUpWrites) }
+		}
+	}
+	return nil
+}
+
+// catchUpBeforeReplan waits for all committed DDL if read_consistency is linearizable, so that a
+// prepared query notices that its plan is stale. A transaction that already has a snapshot does not
+// wait.
+func (env *Env) catchUpBeforeReplan(r *Execution) error {
+	if env.CatchUp == nil || r.caughtUp || env.Settings.Parsed().Consistency != settings.ReadLinearizable || env.Txn.Repeatable() && env.Txn.Snapshot != nil {
+		return nil
+	}
+	err := env.CatchUp(CatchUpStrict)
+	r.caughtUp = err == nil
+	return err
+}

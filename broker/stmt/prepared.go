@@ -1,0 +1,182 @@
+package stmt
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/compiler"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// Statement is the executable plan of a statement. Each package under broker/stmt implements it for
+// its kinds of statements.
+type Statement interface {
+	// Execute runs the statement p and sets the tag and the rows of r.
+	Execute(ctx context.Context, env *Env, r *Execution, p *Prepared, params []column.Value) error
+}
+
+// Kind classifies a Statement. It decides whether a read-only session may run the statement, how
+// far the broker catches up first, and whether partial results are acceptable.
+type Kind uint8
+
+// The zero value is KindWrite, so a statement is treated as a write unless it declares otherwise.
+const (
+	KindWrite Kind = iota // DML, COPY FROM, COPY TO files, and commands outside PostgreSQL's grammar
+	KindDDL
+	KindRead // EXPLAIN and COPY TO STDOUT; the statement inside has its own kind
+)
+
+// Prepared is a statement that is ready to run. It belongs to one session, and is updated in place
+// when it is planned again. Parsed is nil for the empty statement.
+type Prepared struct {
+	Parsed *sql.Statement
+	// Columns describes the rows; nil for statements that return none.
+	Columns        []plan.OutCol
+	ParamTypes     []schema.Type
+	Query          *compiler.Query // SELECT and EXPLAIN
+	Names          plan.Catalog    // the catalog of Query, if it is not the session's
+	CatalogVersion uint64          // Txn.CatalogVersion at plan time
+	SharedVersion  uint64          // Txn.SharedVersion at plan time; set for writes
+	SystemTime     string          // system_time at plan time
+	DeclaredTypes  []schema.Type
+	// Constants are the parameter values of an auto-parameterized query.
+	Constants []column.Value
+	locking   *lockingPlan // nil without a locking clause
+	shape     string       // caches Shape
+	// Statement executes the statement. It is nil for a query, and for a utility statement that the
+	// session executes itself.
+	Statement Statement
+	Kind      Kind
+	// Inner is the statement within this one: the query of a cursor or of a COPY.
+	Inner *Prepared
+
+	StoredAt time.Time
+	FromSQL  bool // it was stored by PREPARE
+	// keyLookup is true for a query that need not see the write buffer; see RunPlan.
+	keyLookup bool
+	// RedactsRows is true if the session cannot read all of the target table, so errors must not
+	// show rows.
+	RedactsRows bool
+}
+
+// SameShape reports whether two statements have the same parameter types and result columns.
+func SameShape(a, b *Prepared) bool {
+	return slices.Equal(a.ParamTypes, b.ParamTypes) &&
+		slices.EqualFunc(a.Columns, b.Columns, func(x, y plan.OutCol) bool { return x.Type == y.Type && x.Name == y.Name })
+}
+
+// Text returns the statement's text, "" for an empty statement.
+func (p *Prepared) Text() string {
+	switch {
+	case p.Parsed == nil:
+		return ""
+	case p.Parsed.Secret:
+		return syntax.ShapeOf(p.Parsed.Text)
+	}
+	return p.Parsed.Text
+}
+
+// Shape returns the statement's fingerprint: its text without constants.
+func (p *Prepared) Shape() string {
+	if p.shape == "" && p.Parsed != nil && p.Parsed.Pattern != "" {
+		p.shape = p.Parsed.Shape
+	}
+	if p.shape == "" {
+		p.shape = syntax.ShapeOf(p.Text())
+	}
+	return p.shape
+}
+
+// IsWrite reports whether p has a Statement of KindWrite.
+func (p *Prepared) IsWrite() bool { return p.Statement != nil && p.Kind == KindWrite }
+
+// hidesRows reports whether errors of a statement must not show rows.
+func (p *Prepared) hidesRows() bool { return p != nil && (p.RedactsRows || p.Inner.hidesRows()) }
+
+// policyReads reports whether a policy of the statement reads other tables. A partial result of
+// that read could make the policy more permissive.
+func (p *Prepared) policyReads() bool {
+	return p != nil && (p.Query != nil && p.Query.PolicyReads || p.Inner.policyReads())
+}
+
+// readsWritten reports whether a statement reads tables that SQL can write. Stream tables lag
+// behind their source in any case, so they are not worth waiting for.
+func (p *Prepared) readsWritten() bool {
+	switch {
+	case p.Inner != nil:
+		return p.Inner.readsWritten()
+	case p.Query != nil:
+		return p.Query.Written
+	}
+	return p.IsWrite()
+}
+
+// MaxAttempts bounds the attempts of an autocommit statement that conflicts with a schema change.
+const MaxAttempts = 4
+
+// Retry calls once with the statement's plan. In autocommit mode, it prepares the statement again
+// and retries after a serialization failure, for up to times attempts. A failed attempt commits
+// nothing.
+func (env *Env) Retry(r *Execution, p *Prepared, times int, once func(Statement) error) error {
+	if err := env.ReprepareIfStale(r.Ctx, p); err != nil {
+		return err
+	}
+	for attempt := 1; ; attempt++ {
+		err := once(p.Statement)
+		if sqlerr.Code(err) != sqlerr.SerializationFailure || env.Txn.DefersCommit() || attempt == times {
+			return err
+		}
+		r.Runner = env.OpenRunner(r, false) // the old runner is pinned to the old state
+		if err := env.Reprepare(r.Ctx, p); err != nil {
+			return err
+		}
+	}
+}
+
+// ReprepareIfStale prepares a statement again if the committed catalog, the role or system_time has
+// changed. Its table may have new columns or foreign keys.
+func (env *Env) ReprepareIfStale(ctx context.Context, p *Prepared) error {
+	if p.SharedVersion == env.Txn.SharedVersion() && p.SystemTime == env.Settings.Parsed().SystemTimeText {
+		return nil
+	}
+	return env.Reprepare(ctx, p)
+}
+
+// Reprepare prepares p again in place. It fails if the parameter types or result columns would
+// change.
+func (env *Env) Reprepare(ctx context.Context, p *Prepared) error {
+	next, err := env.Prepare(ctx, p.Parsed, p.ParamTypes)
+	if err != nil {
+		return err
+	}
+	if !SameShape(p, next) {
+		return sqlerr.New(sqlerr.FeatureNotSupported, "cached plan must not change result type")
+	}
+	*p = *next
+	return nil
+}
+
+// Reads reports whether the statement is a SELECT without INTO, which can be bound to a named
+// portal.
+func (p *Prepared) Reads() bool {
+	return p.Parsed != nil && p.Parsed.Node.GetSelectStmt() != nil && p.Parsed.Node.GetSelectStmt().IntoClause == nil
+}
+
+// PrepareInner prepares the statement n that is nested in p, such as the query of a cursor. Its
+// text starts after the keyword behind.
+func (env *Env) PrepareInner(ctx context.Context, p *Prepared, n *pg.Node, behind string) error {
+	inner, err := env.Prepare(ctx, p.Parsed.Inner(n, behind), p.DeclaredTypes)
+	if err != nil {
+		return err
+	}
+	p.Inner, p.ParamTypes = inner, inner.ParamTypes
+	return nil
+}

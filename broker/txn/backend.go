@@ -1,0 +1,145 @@
+package txn
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"errors"
+	"iter"
+	"net/http"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/ddl"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// Writer stages rows on servers and commits them through the controllers. It is safe for concurrent
+// use. Its errors have the SQLSTATE for the client.
+type Writer interface {
+	CommitIndex
+	CommitLog
+	HistoryPruner
+	// Stage stores rows on servers, where they are invisible until their block is committed. rows
+	// has the table's columns in schema order. A block of at most carry bytes may hold its rows
+	// inline instead, which saves the round trip.
+	Stage(ctx context.Context, t *schema.Table, rows *column.Batch, carry int) (*pb.WriteBlock, error)
+	// Insert stages and commits rows, in a group commit with concurrent inserts.
+	Insert(ctx context.Context, t *schema.Table, rows *column.Batch) error
+	// Publish commits commands atomically. When it returns, this broker sees them. After an error
+	// with the code TransactionUnknown, they may or may not have committed.
+	Publish(ctx context.Context, cmds []*pb.Command) error
+	// Written returns the number of committed rows of a table that this broker sees.
+	Written(table uint32) uint64
+	// Known returns the log index up to which this broker has applied all DDL.
+	Known() uint64
+	// Discard asynchronously releases staged blocks that will not be committed.
+	Discard(blocks []*pb.WriteBlock)
+}
+
+// CommitIndex is the part of Writer that tracks the latest commit to temporal tables.
+type CommitIndex interface {
+	// Head returns the number of the latest commit that statements of this broker see.
+	Head() uint64
+}
+
+// CommitLog is the part of Writer that reads the commit records of temporal tables.
+type CommitLog interface {
+	// Commits iterates over all commits, until one cannot be read.
+	Commits(ctx context.Context) iter.Seq2[*pb.Commit, error]
+	// OwnCommits returns a predicate that reports whether a commit to table id belongs to the
+	// history of table. The IDs can differ if table is a clone.
+	OwnCommits(table uint32) func(id uint32, commit uint64) bool
+	// TableThen returns a temporal table with the columns that it had at a commit.
+	TableThen(id uint32, commit uint64) (*schema.Table, error)
+}
+
+// HistoryPruner is the part of Writer that EXPIRE and ERASE use.
+type HistoryPruner interface {
+	// Horizons returns a table's current retention horizon, nil if it has all its history, and the
+	// horizon that its RETAIN clause calls for now, nil if there is none.
+	Horizons(t *schema.Table) (now, due *pb.Horizon)
+	// KnownSince returns the earliest commit at which a table can be read, and its time in Unix
+	// µs. It returns 0 if no history has expired.
+	KnownSince(table uint32) (commit uint64, micros int64)
+	// Erasures returns, in ascending order, the ERASE commits after a given commit. Table 0 means
+	// all tables.
+	Erasures(table uint32, after uint64) []uint64
+	// Objects iterates over the objects of the cluster, in no order.
+	Objects() iter.Seq[*pb.SQLObject]
+	// Undisturbed waits until nothing is being erased from a table.
+	Undisturbed(ctx context.Context, table uint32) error
+	// Erased waits until the rows of an erasure job are no longer visible, and returns their
+	// number.
+	Erased(ctx context.Context, job uint64) (rows uint64, err error)
+}
+
+// DDLApplier sends DDL to the controllers. It is safe for concurrent use.
+type DDLApplier interface {
+	// Define validates commands and, unless r.Check is set, executes them. When it returns, this
+	// broker sees the change.
+	Define(ctx context.Context, r *pb.DefineRequest) (*pb.DefineResponse, error)
+	// Draw allocates count values of a sequence and returns the updated sequence. For sequence 0,
+	// it reserves an object ID.
+	Draw(ctx context.Context, sequence uint32, count uint64) (*pb.SQLObject, error)
+	// Abandon asynchronously drops a pending table whose transaction rolled back.
+	Abandon(table string)
+	// Broker is the id of this broker.
+	Broker() string
+	// With returns the catalog overlaid with a session's uncommitted changes and temporary tables.
+	With(changes []*pb.Change, temps []*plan.Virtual) catalog.Reader
+}
+
+// AllocationError converts an error of DDLApplier.Draw to a SQL error.
+func AllocationError(err error) error {
+	var e *api.Error
+	if errors.As(err, &e) {
+		return DDLError(err, sqlerr.SequenceLimit)
+	}
+	return sqlerr.New(sqlerr.CannotConnectNow, "could not allocate sequence values from any controller: %w", err)
+}
+
+// HistoryPruner returns the Writer, or an error that says that the feature what is not supported.
+func (tx *Txn) HistoryPruner(what string) (HistoryPruner, error) {
+	f := tx.Writer
+	if f == nil {
+		return nil, sqlerr.Unsupported(what + " on this server")
+	}
+	return f, nil
+}
+
+// RandomText returns 16 cryptographically random hexadecimal digits.
+func RandomText() string {
+	b := make([]byte, 8)
+	rand.Read(b) // never fails (crypto/rand)
+	return hex.EncodeToString(b)
+}
+
+// DDLError converts a controller's error to a SQL error. whenTaken is the SQLSTATE for a conflict.
+func DDLError(err error, whenTaken string) error {
+	var e *api.Error
+	if err == nil || !errors.As(err, &e) {
+		return err
+	}
+	codes := map[int]string{
+		http.StatusBadRequest: sqlerr.InvalidParameter, http.StatusNotFound: sqlerr.UndefinedTable, http.StatusConflict: whenTaken,
+		http.StatusUnprocessableEntity: sqlerr.FeatureNotSupported, http.StatusServiceUnavailable: sqlerr.CannotConnectNow,
+		api.StillReferred: ddl.DependentObjects, api.NoKeyThere: ddl.InvalidForeignKey, api.Forgotten: sqlerr.PastForgotten,
+	}
+	code := codes[e.Code]
+	if code == "" {
+		code = sqlerr.SystemError
+	}
+	out := sqlerr.New(code, "%s", e.Message)
+	switch code {
+	case sqlerr.CannotConnectNow:
+		return out.WithHint("Check whether the change was applied before you retry.")
+	case sqlerr.SerializationFailure:
+		return out.WithHint("Another session made a conflicting change. Retry the statement or the whole transaction.")
+	}
+	return out
+}

@@ -1,0 +1,184 @@
+package sqlbind
+
+import (
+	"slices"
+	"strings"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/scoping"
+	"github.com/alluviumdb/alluvium/query/plan/sqltree"
+	"github.com/alluviumdb/alluvium/query/plan/temporaljoin"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// extendJoin applies the ASOF, SEQUENCED, SEMI or ANTI keyword, which the parser records outside
+// the syntax tree.
+func (b *binder) extendJoin(item *logical.JoinItem, j *pg.JoinExpr) error {
+	e := b.source().JoinExtension(j)
+	word := e.Text
+	if word == "" {
+		return nil
+	}
+	name := strings.ToUpper(word) + " JOIN"
+	item.Tolerance = e.Tolerance
+	switch {
+	case j.IsNatural:
+		return sqlerr.Unsupported("NATURAL " + name)
+	case item.Kind != plan.JoinInner && item.Kind != plan.JoinLeft:
+		return sqlerr.Unsupported("RIGHT or FULL " + name)
+	case word == "asof":
+		item.Asof = true
+	case word == "sequenced" && item.Kind != plan.JoinInner:
+		return sqlerr.Unsupported("LEFT " + name)
+	case word == "sequenced":
+		item.Sequenced = true
+	case word == "semi":
+		item.Kind = plan.JoinSemi
+	default:
+		item.Kind = plan.JoinAnti
+	}
+	return nil
+}
+
+var joinKinds = map[pg.JoinType]plan.JoinKind{
+	pg.JoinType_JOIN_INNER: plan.JoinInner, pg.JoinType_JOIN_LEFT: plan.JoinLeft,
+	pg.JoinType_JOIN_RIGHT: plan.JoinRight, pg.JoinType_JOIN_FULL: plan.JoinFull,
+}
+
+func (b *binder) join(j *pg.JoinExpr, sc *scoping.Scope) (logical.FromItem, []*scoping.Item, error) {
+	kind, ok := joinKinds[j.Jointype]
+	if !ok {
+		return nil, nil, sqlerr.Unsupported("this kind of join")
+	}
+	left, leftNames, err := b.fromItem(j.Larg, sc)
+	if err != nil {
+		return nil, nil, err
+	}
+	inner := &scoping.Scope{Parent: sc.Parent, CTEs: sc.CTEs, Items: slices.Clone(sc.Items), Pending: sc.Pending}
+	if kind == plan.JoinInner || kind == plan.JoinLeft {
+		if err := scoping.AddItems(inner, leftNames); err != nil {
+			if j.Alias != nil { // the alias hides the inner names, so the statement is valid
+				err = sqlerr.Unsupported("reusing a table name inside a join that has an alias")
+			}
+			return nil, nil, err
+		}
+	}
+	right, rightNames, err := b.fromItem(j.Rarg, inner)
+	if err != nil {
+		return nil, nil, err
+	}
+	demanded := b.horizonCheck
+	b.horizonCheck = nil
+	item := &logical.JoinItem{Kind: kind, Left: left, Right: right}
+	if err := b.extendJoin(item, j); err != nil {
+		return nil, nil, err
+	}
+	all := append(slices.Clone(leftNames), rightNames...)
+	if err := scoping.AddItems(&scoping.Scope{}, all); err != nil {
+		return nil, nil, err
+	}
+	using := sqltree.NameParts(j.UsingClause)
+	if j.IsNatural {
+		using = scoping.NaturalColumns(leftNames, rightNames)
+	}
+	switch {
+	case len(using) > 0 || j.IsNatural:
+		if all, err = b.joinUsing(item, using, leftNames, rightNames, j); err != nil {
+			return nil, nil, err
+		}
+	case j.Quals != nil:
+		// The condition sees the two sides of the join only.
+		x := exprBinder{binder: b, sc: &scoping.Scope{Parent: sc.Parent, CTEs: sc.CTEs, Items: all, Pending: sc.Items}, clause: "JOIN conditions"}
+		cond, err := x.condition(j.Quals, "JOIN/ON")
+		if err != nil {
+			return nil, nil, err
+		}
+		item.On = plan.Conjuncts(cond)
+	}
+	if n := b.source().JoinExtension(j).Match; n != nil {
+		x := exprBinder{binder: b, sc: &scoping.Scope{Parent: sc.Parent, CTEs: sc.CTEs, Items: all, Pending: sc.Items}, clause: "JOIN conditions"}
+		cond, err := x.condition(n.Node, "MATCH_CONDITION")
+		if err != nil {
+			return nil, nil, err
+		}
+		item.On = append(plan.Conjuncts(cond), item.On...) // the first inequality selects the nearest row
+	}
+	if item.Asof {
+		if err := b.addAsofBounds(item); err != nil {
+			return nil, nil, err
+		}
+	}
+	item.On, b.timePredicates = append(item.On, b.timePredicates...), nil
+	if item.Sequenced {
+		if all, err = temporaljoin.Sequenced(b.Checker, item, all, leftNames, rightNames); err != nil {
+			return nil, nil, err
+		}
+	}
+	if item.Kind == plan.JoinSemi || item.Kind == plan.JoinAnti {
+		all = leftNames // the right side is not visible after a semi or anti join
+	}
+	if j.Alias != nil {
+		all, err = scoping.AliasJoin(j.Alias, all)
+	}
+	return demanded.apply(item), all, err
+}
+
+// joinUsing adds the equalities of USING and makes the join's own columns: the
+// merged ones first, then the rest of both sides.
+func (b *binder) joinUsing(item *logical.JoinItem, using []string, left, right []*scoping.Item, j *pg.JoinExpr) ([]*scoping.Item, error) {
+	merged := &scoping.Item{ColsVisible: true}
+	var leftUsed, rightUsed []string
+	for i, written := range using {
+		// The tree does not say whether the name was quoted, but only a quoted one has capitals.
+		id := sql.Ident{Name: written, Quoted: !b.Pinot() && written != strings.ToLower(written)}
+		if j.IsNatural {
+			id.Quoted = true
+		}
+		l, name, err := scoping.UsingColumn(left, id, "left")
+		if err != nil {
+			return nil, err
+		}
+		r, rightName, err := scoping.UsingColumn(right, id, "right")
+		if err != nil {
+			return nil, err
+		}
+		leftUsed, rightUsed = append(leftUsed, name), append(rightUsed, rightName)
+		op := "="
+		if item.Asof && i == len(using)-1 {
+			op = ">="
+		}
+		cond, err := b.Call(op, []plan.Expr{l, r}, -1)
+		if err != nil {
+			return nil, err
+		}
+		item.On = append(item.On, cond)
+		e, err := b.MergedColumn(item.Kind, l, r)
+		if err != nil {
+			return nil, err
+		}
+		merged.Cols = append(merged.Cols, scoping.Column{Name: name, Expr: e})
+	}
+	all := append(slices.Clone(left), right...)
+	if j.JoinUsingAlias != nil { // it names only the merged columns
+		all = append(all, &scoping.Item{Name: j.JoinUsingAlias.Aliasname, RelVisible: true, Cols: slices.Clone(merged.Cols)})
+	}
+	addRest := func(items []*scoping.Item, used []string) {
+		for _, c := range scoping.VisibleColumns(items) {
+			if !slices.Contains(used, c.Name) {
+				merged.Cols = append(merged.Cols, c)
+			}
+		}
+	}
+	addRest(left, leftUsed)
+	addRest(right, rightUsed)
+	for i, it := range all {
+		hidden := *it
+		hidden.ColsVisible = false
+		all[i] = &hidden
+	}
+	return append(all, merged), nil
+}

@@ -65,7 +65,7 @@ type Controller struct {
 
 	cluster    *proposer.Proposer
 	liveness   *liveness.Tracker
-	members    *members.Manager
+	members    *members.Voters
 	authz      *authz.Authorizer
 	proxy      *proxy.Client
 	jobs       *jobs.Runner
@@ -73,13 +73,13 @@ type Controller struct {
 	advisor    *placement.ScaleAdvisor
 	reporter   *status.Reporter
 	usage      *usage.Accountant
-	boundaries *timeboundary.Manager
+	boundaries *timeboundary.Boundaries
 	tables     *tables.Manager
-	encryption *encryption.Monitor
+	encryption *encryption.KeyMonitor
 	archive    *recovery.Archive
-	backups    *backups.Manager
+	backups    *backups.Backups
 	loads      *loads.Manager
-	offsets    *offsets.Manager
+	offsets    *offsets.OffsetMover
 	gc         *gc.Collector
 	subtasks   *subtasks.Scheduler
 	auditLog   *auditlog.Manager

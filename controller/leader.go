@@ -83,18 +83,18 @@ func (c *Controller) lead(ctx context.Context) {
 		}
 	}
 	c.log.Info("became leader", "index", c.State().Index)
-	var beside sync.WaitGroup
-	defer beside.Wait()
-	beside.Go(func() { c.advisor.Run(ctx) })
-	beside.Go(func() { c.reporter.RunActivitySampler(ctx) })
-	beside.Go(func() { c.members.Run(ctx) })
-	beside.Go(func() { c.archive.Run(ctx) })
-	beside.Go(func() { c.subtasks.Run(ctx) })
-	beside.Go(func() { c.gc.RunCommitArchiver(ctx) })
-	beside.Go(func() { c.encryption.Run(ctx) })
-	beside.Go(func() { c.usage.Run(ctx) })
-	beside.Go(func() { c.auditLog.Run(ctx) })
-	beside.Go(func() { c.loads.RunScheduler(ctx) })
+	var loops sync.WaitGroup
+	defer loops.Wait()
+	loops.Go(func() { c.advisor.Run(ctx) })
+	loops.Go(func() { c.reporter.RunActivitySampler(ctx) })
+	loops.Go(func() { c.members.Run(ctx) })
+	loops.Go(func() { c.archive.Run(ctx) })
+	loops.Go(func() { c.subtasks.Run(ctx) })
+	loops.Go(func() { c.gc.RunCommitArchiver(ctx) })
+	loops.Go(func() { c.encryption.Run(ctx) })
+	loops.Go(func() { c.usage.Run(ctx) })
+	loops.Go(func() { c.auditLog.Run(ctx) })
+	loops.Go(func() { c.loads.RunScheduler(ctx) })
 	c.runReconcileLoop(ctx)
 }
 
@@ -178,7 +178,7 @@ func (c *Controller) runReconcileLoop(ctx context.Context) {
 	defer jobs.Stop()
 	c.placement.Reset()
 	c.boundaries.Reset()
-	var lastLook *state.State
+	var lastScanned *state.State
 	for {
 		var err error
 		select {
@@ -190,12 +190,12 @@ func (c *Controller) runReconcileLoop(ctx context.Context) {
 			err = errors.Join(c.gc.Expire(ctx), c.usage.EnforceQuotas(ctx), c.gc.AdvanceHorizons(ctx), c.liveness.RemoveUnresponsive(ctx))
 		case <-loads.C:
 			if err = errors.Join(c.reconcileLoads(ctx), c.tables.DropPending(ctx), c.tables.ActivateContinueOnError(ctx)); err == nil {
-				lastLook, err = c.gc.ForgetDeleted(ctx, lastLook)
+				lastScanned, err = c.gc.ForgetDeleted(ctx, lastScanned)
 			}
 		case <-jobs.C:
 			if err = errors.Join(c.jobs.StepAll(ctx), c.boundaries.Reconcile(ctx)); err == nil && gc.IsErasing(c.State()) {
 				if err = c.gc.DropRetired(ctx); err == nil {
-					lastLook, err = c.gc.ForgetDeleted(ctx, lastLook)
+					lastScanned, err = c.gc.ForgetDeleted(ctx, lastScanned)
 				}
 			}
 		case <-ctx.Done():

@@ -45,11 +45,11 @@ func (c *Controller) wireServices() {
 		Ctx: c.ctx, BeforeAppend: c.beforeAppend, AfterApply: c.afterApply, ID: cfg.ID, Secret: cfg.Secret,
 		Dial: cfg.Dial, Version: cfg.Version, Now: cfg.Now,
 	})
-	c.liveness = liveness.New(liveness.Config{
+	c.liveness = liveness.NewTracker(liveness.Config{
 		Cluster: c.cluster, Log: c.log, ID: cfg.ID, AdvertiseGRPC: cfg.AdvertiseGRPC, Lease: cfg.Lease,
 		ForgetAfter: cfg.ForgetAfter, Now: cfg.Now,
 	})
-	c.members = &members.Manager{
+	c.members = &members.Voters{
 		Cluster: c.cluster, Liveness: c.liveness, Log: c.log, Ctx: c.ctx, ID: cfg.ID,
 		AdvertiseHTTP: cfg.AdvertiseHTTP, AdvertiseGRPC: cfg.AdvertiseGRPC, AdvertiseRaft: cfg.AdvertiseRaft,
 		Peers: cfg.Peers, Others: cfg.Others, Lease: cfg.Lease, Now: cfg.Now,
@@ -78,7 +78,7 @@ func (c *Controller) wireServices() {
 	c.usage = &usage.Accountant{
 		Cluster: c.cluster, Authz: c.authz, Reporter: c.reporter, Log: c.log, Meter: cfg.Meter, Now: cfg.Now,
 	}
-	c.boundaries = &timeboundary.Manager{
+	c.boundaries = &timeboundary.Boundaries{
 		Cluster: c.cluster, Liveness: c.liveness, Log: c.log, Ctx: c.ctx, Now: cfg.Now,
 	}
 	c.tables = &tables.Manager{
@@ -86,7 +86,7 @@ func (c *Controller) wireServices() {
 		DeepStore: cfg.DeepStore, Keys: cfg.Keys, Now: cfg.Now, CheckTable: cfg.CheckTable,
 		TableNames: cfg.TableNames, RenameColumns: cfg.RenameColumns, ReadsOnly: cfg.ReadsOnly,
 	}
-	c.encryption = &encryption.Monitor{
+	c.encryption = &encryption.KeyMonitor{
 		Cluster: c.cluster, Tables: c.tables, Log: c.log, ID: cfg.ID, DeepStore: cfg.DeepStore, Keys: cfg.Keys,
 		KeyCheck: cfg.KeyCheck, TableNames: cfg.TableNames,
 	}
@@ -94,7 +94,7 @@ func (c *Controller) wireServices() {
 		Cluster: c.cluster, Encryption: c.encryption, Log: c.log, UploadDir: c.uploadDir(), Secret: cfg.Secret,
 		DeepStore: cfg.DeepStore, TempFS: cfg.TempFS, Now: cfg.Now,
 	}
-	c.backups = &backups.Manager{
+	c.backups = &backups.Backups{
 		Cluster: c.cluster, Tables: c.tables, Log: c.log, DeepStore: cfg.DeepStore, Now: cfg.Now,
 	}
 	c.loads = loads.New(loads.Config{
@@ -105,7 +105,7 @@ func (c *Controller) wireServices() {
 		BuildFile: cfg.BuildFile, FindPartitions: cfg.FindPartitions, OpenFile: cfg.OpenFile,
 		FindFiles: cfg.FindFiles,
 	})
-	c.offsets = &offsets.Manager{Cluster: c.cluster, Liveness: c.liveness, Log: c.log}
+	c.offsets = &offsets.OffsetMover{Cluster: c.cluster, Liveness: c.liveness, Log: c.log}
 	c.gc = &gc.Collector{
 		Cluster: c.cluster, Liveness: c.liveness, Jobs: c.jobs, Placement: c.placement, Boundaries: c.boundaries,
 		Archive: c.archive, Log: c.log, Ctx: c.ctx, ExpiredSegments: c.metrics.expired, ID: cfg.ID,

@@ -31,9 +31,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Manager creates and restores manifests.
+// Backups creates and restores manifests.
 // Set its exported fields before use; options are documented in controller.Config.
-type Manager struct {
+type Backups struct {
 	Cluster *proposer.Proposer
 	Tables  *tables.Manager
 
@@ -54,7 +54,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // CreateManifest seals a table, waits up to limit for its segments to reach the deep store, and returns
 // their manifest.
-func (mgr *Manager) CreateManifest(ctx context.Context, tab *pb.Table, sealedOnly bool, limit time.Duration) (*pb.Manifest, error) {
+func (mgr *Backups) CreateManifest(ctx context.Context, tab *pb.Table, sealedOnly bool, limit time.Duration) (*pb.Manifest, error) {
 	if tab.Temporal || mgr.Cluster.State().OtherHalf(tab) != nil {
 		if err := mgr.Cluster.RequireSupport("backups, clones and branches of temporal and hybrid tables", supportsAncestors); err != nil {
 			return nil, err
@@ -86,7 +86,7 @@ func (mgr *Manager) CreateManifest(ctx context.Context, tab *pb.Table, sealedOnl
 
 // AwaitState polls until wanted is true or limit has passed. It returns the last state and whether
 // wanted was true.
-func (mgr *Manager) AwaitState(ctx context.Context, limit time.Duration, wanted func(*state.State) bool) (*state.State, bool) {
+func (mgr *Backups) AwaitState(ctx context.Context, limit time.Duration, wanted func(*state.State) bool) (*state.State, bool) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	for {
@@ -98,8 +98,8 @@ func (mgr *Manager) AwaitState(ctx context.Context, limit time.Duration, wanted 
 	}
 }
 
-// FilesOf returns the files of a manifest, their live rows and their size in bytes.
-func FilesOf(m *pb.Manifest) (files []*pb.Segment, rows, size uint64) {
+// ManifestFiles returns the files of a manifest, their live rows and their size in bytes.
+func ManifestFiles(m *pb.Manifest) (files []*pb.Segment, rows, size uint64) {
 	for _, seg := range slices.Concat(m.GetSegments(), m.GetOffline().GetSegments()) {
 		if seg.Uri == "" {
 			continue
@@ -115,7 +115,7 @@ func FilesOf(m *pb.Manifest) (files []*pb.Segment, rows, size uint64) {
 
 // Create uploads a manifest and registers a backup that pins its files. The manifest contains
 // column minimums and maximums, so it is encrypted like the segments.
-func (mgr *Manager) Create(ctx context.Context, name string, m *pb.Manifest) (*pb.Backup, error) {
+func (mgr *Backups) Create(ctx context.Context, name string, m *pb.Manifest) (*pb.Backup, error) {
 	var e schema.Encryption
 	for _, half := range state.Halves(m) {
 		def, err := api.DecodeTable(half.Table)
@@ -132,7 +132,7 @@ func (mgr *Manager) Create(ctx context.Context, name string, m *pb.Manifest) (*p
 	if _, err := objstore.PutEncrypted(ctx, mgr.DeepStore, key, bytes.NewReader(raw), int64(len(raw)), e.SSE, e.KMSKey, objstore.EncryptedBy(e.Key)); err != nil {
 		return nil, api.Errorf(http.StatusBadGateway, "could not write the manifest to the deep store: %v", err)
 	}
-	files, rows, size := FilesOf(m)
+	files, rows, size := ManifestFiles(m)
 	b := &pb.Backup{Name: name, Table: lookup.TypedName(m.Table), Lineage: m.Table.Lineage, Uri: mgr.DeepStore.URI(key),
 		Crc: crc32.Checksum(raw, castagnoli), Rows: rows, Bytes: size}
 	if m.Offline != nil {
@@ -150,7 +150,7 @@ func (mgr *Manager) Create(ctx context.Context, name string, m *pb.Manifest) (*p
 var ErrManifestLost = errors.New("backup manifest is missing or corrupt")
 
 // ReadManifest reads the manifest of a backup.
-func (mgr *Manager) ReadManifest(ctx context.Context, b *pb.Backup) (*pb.Manifest, error) {
+func (mgr *Backups) ReadManifest(ctx context.Context, b *pb.Backup) (*pb.Manifest, error) {
 	key, err := mgr.DeepStore.Key(b.Uri)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrManifestLost, err)
@@ -175,7 +175,7 @@ func (mgr *Manager) ReadManifest(ctx context.Context, b *pb.Backup) (*pb.Manifes
 
 // DefinitionsOf returns the definitions of a manifest's one or two tables under a new name. configs
 // is nil, one replacement config, or an object with configs by table type.
-func (mgr *Manager) DefinitionsOf(ctx context.Context, m *pb.Manifest, name string, configs []byte) ([]*tables.Definition, error) {
+func (mgr *Backups) DefinitionsOf(ctx context.Context, m *pb.Manifest, name string, configs []byte) ([]*tables.Definition, error) {
 	byType, err := configsByType(m, configs)
 	if err != nil {
 		return nil, err
@@ -212,7 +212,7 @@ func configsByType(m *pb.Manifest, configs []byte) (map[string][]byte, error) {
 
 // definitionOf returns the definition of a manifest's table under a new name. A non-nil config
 // replaces the original. Stream secrets come from a table of the same lineage.
-func (mgr *Manager) definitionOf(ctx context.Context, m *pb.Manifest, name string, config []byte) (*tables.Definition, error) {
+func (mgr *Backups) definitionOf(ctx context.Context, m *pb.Manifest, name string, config []byte) (*tables.Definition, error) {
 	was, err := api.DecodeTable(m.Table)
 	if err != nil {
 		return nil, err
@@ -251,7 +251,7 @@ func (mgr *Manager) definitionOf(ctx context.Context, m *pb.Manifest, name strin
 
 // Restore atomically creates the tables in list with the segments of a manifest. words describes the
 // change in the version history.
-func (mgr *Manager) Restore(ctx context.Context, list []*tables.Definition, m *pb.Manifest, words string, consume bool) error {
+func (mgr *Backups) Restore(ctx context.Context, list []*tables.Definition, m *pb.Manifest, words string, consume bool) error {
 	err := mgr.Cluster.RequireSupport("tables that share files", proposer.SupportsSharedFiles)
 	if err == nil && m.Table.Temporal {
 		err = mgr.Cluster.RequireSupport("temporal tables that share history", supportsAncestors)

@@ -18,7 +18,7 @@ func TestReadManifestDetectsLoss(t *testing.T) {
 		t.Fatal(err)
 	}
 	const key = "backups/a.manifest"
-	mgr, backup := &Manager{DeepStore: store}, &pb.Backup{Uri: store.URI(key)}
+	mgr, backup := &Backups{DeepStore: store}, &pb.Backup{Uri: store.URI(key)}
 	_, err = mgr.ReadManifest(t.Context(), backup)
 	if !errors.Is(err, ErrManifestLost) {
 		t.Errorf("got %v, want %v", err, ErrManifestLost)

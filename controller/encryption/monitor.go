@@ -28,9 +28,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/objstore"
 )
 
-// Monitor tracks the status of encryption keys and locks tables accordingly.
+// KeyMonitor tracks the status of encryption keys and locks tables accordingly.
 // Set its exported fields before use; options are documented in controller.Config.
-type Monitor struct {
+type KeyMonitor struct {
 	Cluster *proposer.Proposer
 	Tables  *tables.Manager
 
@@ -123,7 +123,7 @@ func (s *keyCache) status(key string) keyring.Status {
 
 // Survey rechecks the keys whose status is older than fresh. It returns the keys by table ID,
 // and the state that they reflect.
-func (mon *Monitor) Survey(ctx context.Context, fresh time.Duration) (*state.State, map[uint32]*tableKeys) {
+func (mon *KeyMonitor) Survey(ctx context.Context, fresh time.Duration) (*state.State, map[uint32]*tableKeys) {
 	s := &mon.keys
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -161,7 +161,7 @@ func (mon *Monitor) Survey(ctx context.Context, fresh time.Duration) (*state.Sta
 }
 
 // probeKey returns the status of a key, or the zero value if it cannot be checked.
-func (mon *Monitor) probeKey(ctx context.Context, key string, seg *pb.Segment) keyring.Status {
+func (mon *KeyMonitor) probeKey(ctx context.Context, key string, seg *pb.Segment) keyring.Status {
 	switch ofS3 := strings.HasPrefix(key, api.S3Key); {
 	case !ofS3 && mon.Keys != nil:
 		return mon.Keys.Check(ctx, key)
@@ -192,13 +192,13 @@ func (mon *Monitor) probeKey(ctx context.Context, key string, seg *pb.Segment) k
 
 // LacksKey reports whether the cluster is encrypted but this controller has no cluster key, as
 // happens during a rollout. It then cannot check keys and must not archive the state.
-func (mon *Monitor) LacksKey() bool {
+func (mon *KeyMonitor) LacksKey() bool {
 	encrypts, _ := api.Encrypts(mon.Cluster.State().Instances())
 	return encrypts && mon.Keys == nil
 }
 
 // Run calls Reconcile periodically until ctx is done. It runs on the leader.
-func (mon *Monitor) Run(ctx context.Context) {
+func (mon *KeyMonitor) Run(ctx context.Context) {
 	for pause := min(mon.KeyCheck, jobs.Period); mon.Cluster.Sleep(ctx, pause); pause = mon.KeyCheck {
 		if err := mon.Reconcile(ctx); err != nil && ctx.Err() == nil {
 			mon.Log.Warn("could not apply key status to tables; retrying", "err", err)
@@ -208,7 +208,7 @@ func (mon *Monitor) Run(ctx context.Context) {
 
 // Reconcile checks all keys, locks or unlocks tables accordingly, and propagates keys to
 // materialized views.
-func (mon *Monitor) Reconcile(ctx context.Context) (err error) {
+func (mon *KeyMonitor) Reconcile(ctx context.Context) (err error) {
 	if mon.LacksKey() {
 		return api.Errorf(http.StatusServiceUnavailable, "controller %s has no --cluster-key", mon.ID)
 	}
@@ -240,7 +240,7 @@ func (mon *Monitor) Reconcile(ctx context.Context) (err error) {
 }
 
 // lockCommand returns the command that locks or unlocks a table, or nil if no change is needed.
-func (mon *Monitor) lockCommand(tab *pb.Table, needed []string) *pb.DisableTable {
+func (mon *KeyMonitor) lockCommand(tab *pb.Table, needed []string) *pb.DisableTable {
 	was := tab.Disabled
 	if was != nil && was.Code != api.TableLocked {
 		return nil
@@ -278,7 +278,7 @@ func sealForKeyChange(st *state.State, tab *pb.Table, changed int64) *pb.CommitS
 }
 
 // AddHealth adds key errors to a health report.
-func (mon *Monitor) AddHealth(h map[string]string) {
+func (mon *KeyMonitor) AddHealth(h map[string]string) {
 	mon.Keys.Health(h)
 	for key, heard := range mon.keys.statuses.Range {
 		if s := heard.(keyring.Status); s.Err != nil && mon.Cluster.IsLeader() && strings.HasPrefix(s.Key, api.S3Key) {
@@ -292,7 +292,7 @@ func (mon *Monitor) AddHealth(h map[string]string) {
 
 // CheckInstance rejects an instance whose encryption setting differs from the cluster's.
 // Controllers are exempt, so that a key can be rolled out one controller at a time.
-func (mon *Monitor) CheckInstance(in *pb.Instance) error {
+func (mon *KeyMonitor) CheckInstance(in *pb.Instance) error {
 	if in.GetRole() == pb.Role_ROLE_CONTROLLER {
 		return nil
 	}
@@ -304,4 +304,4 @@ func (mon *Monitor) CheckInstance(in *pb.Instance) error {
 }
 
 // KeyStatus returns the cached status of a key, or the zero value.
-func (mon *Monitor) KeyStatus(key string) keyring.Status { return mon.keys.status(key) }
+func (mon *KeyMonitor) KeyStatus(key string) keyring.Status { return mon.keys.status(key) }

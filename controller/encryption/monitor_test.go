@@ -24,7 +24,7 @@ func TestLockCommand(t *testing.T) {
 		"disabled by an operator": {&pb.TablePause{}, keyring.Usable, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			mon, action := &Monitor{}, ""
+			mon, action := &KeyMonitor{}, ""
 			mon.keys.statuses.Store("k", keyring.Status{State: tc.key, Err: &keyring.Error{Key: "k", State: tc.key, Err: errors.New("denied")}})
 			if cmd := mon.lockCommand(&pb.Table{Disabled: tc.disabled}, []string{"k"}); cmd.GetDisabled() {
 				action = "lock"

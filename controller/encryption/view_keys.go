@@ -23,7 +23,7 @@ import (
 
 // viewSources returns the transitive source tables of materialized views, by the ID of the table
 // that stores the view.
-func (mon *Monitor) viewSources(st *state.State) map[uint32][]*pb.Table {
+func (mon *KeyMonitor) viewSources(st *state.State) map[uint32][]*pb.Table {
 	out := map[uint32][]*pb.Table{}
 	for o := range st.Objects() {
 		var def struct{ Store uint32 }
@@ -71,7 +71,7 @@ func keySource(st *state.State, view *pb.Table, sources []*pb.Table) (first *pb.
 }
 
 // propagateKeys calls InheritKey for each unlocked view.
-func (mon *Monitor) propagateKeys(ctx context.Context, views map[uint32][]*pb.Table) (err error) {
+func (mon *KeyMonitor) propagateKeys(ctx context.Context, views map[uint32][]*pb.Table) (err error) {
 	for _, id := range slices.Sorted(maps.Keys(views)) {
 		if view := mon.Cluster.State().Table(id); view != nil && view.Disabled.GetCode() != api.TableLocked {
 			err = errors.Join(err, mon.InheritKey(ctx, view, views[id]))
@@ -81,7 +81,7 @@ func (mon *Monitor) propagateKeys(ctx context.Context, views map[uint32][]*pb.Ta
 }
 
 // InheritKey sets a view's encryption key from its source tables.
-func (mon *Monitor) InheritKey(ctx context.Context, view *pb.Table, sources []*pb.Table) (err error) {
+func (mon *KeyMonitor) InheritKey(ctx context.Context, view *pb.Table, sources []*pb.Table) (err error) {
 	giver := keySource(mon.Cluster.State(), view, sources)
 	if giver == view {
 		return nil

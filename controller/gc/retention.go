@@ -35,7 +35,7 @@ type Collector struct {
 	Liveness   *liveness.Tracker
 	Jobs       *jobs.Runner
 	Placement  *placement.Manager
-	Boundaries *timeboundary.Manager
+	Boundaries *timeboundary.Boundaries
 	Archive    *recovery.Archive
 
 	Log             *slog.Logger

@@ -37,8 +37,8 @@ type Tracker struct {
 	dataDirs dataDirs
 }
 
-// New returns a Tracker for cfg. It starts no goroutines.
-func New(cfg Config) *Tracker {
+// NewTracker returns a Tracker for cfg. It starts no goroutines.
+func NewTracker(cfg Config) *Tracker {
 	return &Tracker{Config: cfg, Leases: newLeases(cfg.Lease, cfg.Now)}
 }
 

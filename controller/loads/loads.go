@@ -40,8 +40,8 @@ type Config struct {
 	Authz      *authz.Authorizer
 	Proxy      *proxy.Client
 	Usage      *usage.Accountant
-	Boundaries *timeboundary.Manager
-	Encryption *encryption.Monitor
+	Boundaries *timeboundary.Boundaries
+	Encryption *encryption.KeyMonitor
 
 	Log              *slog.Logger
 	UploadDir        string

@@ -23,7 +23,7 @@ const electionGrace = 10 * time.Second
 // RunJoinLoop sends join requests whenever this controller has no leader, until shutdown. The causes
 // include an empty disk, removal, a changed address and a copied data directory. If all peers are
 // empty too, it bootstraps a new cluster.
-func (mgr *Manager) RunJoinLoop() {
+func (mgr *Voters) RunJoinLoop() {
 	lastLeader, warned := time.Now(), ""
 	for {
 		if mgr.Cluster.Node.Leader() != "" && !mgr.Cluster.Node.Waiting() {
@@ -45,7 +45,7 @@ func (mgr *Manager) RunJoinLoop() {
 
 // others returns the gRPC addresses of the other controllers, as far as they are
 // known.
-func (mgr *Manager) others() []string {
+func (mgr *Voters) others() []string {
 	out := slices.Clone(mgr.Others)
 	for in := range mgr.Cluster.State().Instances() {
 		if in.Role == pb.Role_ROLE_CONTROLLER && in.GrpcAddr != "" {
@@ -58,7 +58,7 @@ func (mgr *Manager) others() []string {
 }
 
 // requestJoin contacts the other controllers and returns why this one has no leader, if they know.
-func (mgr *Manager) requestJoin(others []string) (why string) {
+func (mgr *Voters) requestJoin(others []string) (why string) {
 	empty := 0
 	for _, addr := range others {
 		res, err := mgr.sendJoinRequest(addr)
@@ -94,13 +94,13 @@ func (mgr *Manager) requestJoin(others []string) (why string) {
 }
 
 // exclude stops this controller from voting, because it was removed or another process has its ID.
-func (mgr *Manager) exclude() {
+func (mgr *Voters) exclude() {
 	if err := mgr.Cluster.Node.Exclude(); err != nil {
 		mgr.Log.Error("could not suspend voting on this controller", "err", err)
 	}
 }
 
-func (mgr *Manager) sendJoinRequest(addr string) (*pb.JoinResponse, error) {
+func (mgr *Voters) sendJoinRequest(addr string) (*pb.JoinResponse, error) {
 	client, err := mgr.Cluster.Peers.Client(addr)
 	if err != nil {
 		return nil, err
@@ -119,13 +119,13 @@ func (mgr *Manager) sendJoinRequest(addr string) (*pb.JoinResponse, error) {
 
 // empty reports whether this controller has never been part of a cluster: its log has at most the
 // initial configuration.
-func (mgr *Manager) empty() bool {
+func (mgr *Voters) empty() bool {
 	return mgr.Cluster.Node.Cluster() == "" && mgr.Cluster.Node.Stats().LastIndex <= 1
 }
 
 // Join handles a join request. A follower forwards it, unless passed shows that it was forwarded
 // already.
-func (mgr *Manager) Join(ctx context.Context, r *pb.JoinRequest, passed bool) (*pb.JoinResponse, error) {
+func (mgr *Voters) Join(ctx context.Context, r *pb.JoinRequest, passed bool) (*pb.JoinResponse, error) {
 	if mgr.Cluster.Node == nil {
 		return nil, api.ErrUnavailable
 	}
@@ -152,7 +152,7 @@ func (mgr *Manager) Join(ctx context.Context, r *pb.JoinRequest, passed bool) (*
 // admit handles a join request on the leader. A voter with an empty disk is demoted first, so that
 // it cannot help elect a leader that lacks entries it once acknowledged. Run promotes it
 // again.
-func (mgr *Manager) admit(ctx context.Context, r *pb.JoinRequest) (index uint64, note string, err error) {
+func (mgr *Voters) admit(ctx context.Context, r *pb.JoinRequest) (index uint64, note string, err error) {
 	members := mgr.Cluster.Node.Members()
 	i := slices.IndexFunc(members, func(m member) bool { return m.ID == r.Id })
 	if i < 0 {
@@ -189,4 +189,4 @@ func (mgr *Manager) admit(ctx context.Context, r *pb.JoinRequest) (index uint64,
 }
 
 // LeaderlessReason returns why this controller has no leader, or nil if it has one or has not asked.
-func (mgr *Manager) LeaderlessReason() *string { return mgr.leaderless.Load() }
+func (mgr *Voters) LeaderlessReason() *string { return mgr.leaderless.Load() }

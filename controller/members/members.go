@@ -22,9 +22,9 @@ import (
 	"github.com/alluviumdb/alluvium/controller/raft"
 )
 
-// Manager adds and removes Raft members.
+// Voters adds and removes Raft members.
 // Set its exported fields before use; options are documented in controller.Config.
-type Manager struct {
+type Voters struct {
 	Cluster  *proposer.Proposer
 	Liveness *liveness.Tracker
 
@@ -104,7 +104,7 @@ func (g *candidates) forget(id string) {
 
 // Run promotes non-voters that have caught up, and updates the leader's own Raft address,
 // until ctx is done.
-func (mgr *Manager) Run(ctx context.Context) {
+func (mgr *Voters) Run(ctx context.Context) {
 	before := mgr.Cluster.State().Index
 	for mgr.Cluster.Sleep(ctx, min(time.Second, mgr.Lease/8)) {
 		now := mgr.Cluster.State().Index
@@ -118,7 +118,7 @@ func (mgr *Manager) Run(ctx context.Context) {
 }
 
 // reconcileMember promotes a member once it has applied index, or updates the leader's address.
-func (mgr *Manager) reconcileMember(ctx context.Context, m member, index uint64) error {
+func (mgr *Voters) reconcileMember(ctx context.Context, m member, index uint64) error {
 	addr := m.Address
 	switch {
 	case m.ID == mgr.ID:
@@ -141,7 +141,7 @@ func (mgr *Manager) reconcileMember(ctx context.Context, m member, index uint64)
 }
 
 // Controllers lists or changes the membership through the leader, retrying across leader changes.
-func (mgr *Manager) Controllers(ctx context.Context, r *pb.ControllersRequest) (*pb.ControllersResponse, error) {
+func (mgr *Voters) Controllers(ctx context.Context, r *pb.ControllersRequest) (*pb.ControllersResponse, error) {
 	if _, has := ctx.Deadline(); !has {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, changeTimeout)
@@ -159,7 +159,7 @@ func (mgr *Manager) Controllers(ctx context.Context, r *pb.ControllersRequest) (
 	}
 }
 
-func (mgr *Manager) controllersOnce(ctx context.Context, r *pb.ControllersRequest) (*pb.ControllersResponse, error) {
+func (mgr *Voters) controllersOnce(ctx context.Context, r *pb.ControllersRequest) (*pb.ControllersResponse, error) {
 	if mgr.Cluster.IsLeader() {
 		return mgr.Change(ctx, r)
 	}
@@ -180,7 +180,7 @@ const changeTimeout = 50 * time.Second
 // Change adds a controller, removes one, or both, on the leader. The new one becomes a
 // voter before the old one is removed, which preserves the quorum. Validation comes first, and each
 // step is idempotent.
-func (mgr *Manager) Change(ctx context.Context, r *pb.ControllersRequest) (*pb.ControllersResponse, error) {
+func (mgr *Voters) Change(ctx context.Context, r *pb.ControllersRequest) (*pb.ControllersResponse, error) {
 	var done []string
 	if err := mgr.checkChange(r); err != nil {
 		return nil, err
@@ -211,7 +211,7 @@ func (mgr *Manager) Change(ctx context.Context, r *pb.ControllersRequest) (*pb.C
 	return mgr.listControllers(strings.Join(done, ", ")), nil
 }
 
-func (mgr *Manager) memberOf(id string) (m member, known bool) {
+func (mgr *Voters) memberOf(id string) (m member, known bool) {
 	members := mgr.Cluster.Node.Members()
 	if i := slices.IndexFunc(members, func(m member) bool { return m.ID == id }); i >= 0 {
 		return members[i], true
@@ -220,7 +220,7 @@ func (mgr *Manager) memberOf(id string) (m member, known bool) {
 }
 
 // checkChange rejects unknown IDs and changes that would lose the quorum.
-func (mgr *Manager) checkChange(r *pb.ControllersRequest) error {
+func (mgr *Voters) checkChange(r *pb.ControllersRequest) error {
 	voters := mgr.Cluster.Node.Voters()
 	_, added := mgr.memberOf(r.Add)
 	_, there := mgr.memberOf(r.Remove)
@@ -245,7 +245,7 @@ func (mgr *Manager) checkChange(r *pb.ControllersRequest) error {
 }
 
 // checkMajority rejects a removal that leaves no live majority.
-func (mgr *Manager) checkMajority(gone string, rest map[string]string) error {
+func (mgr *Voters) checkMajority(gone string, rest map[string]string) error {
 	var silent []string
 	for id := range rest {
 		if _, member := mgr.memberOf(id); member && id != mgr.ID && mgr.Liveness.Leases.SinceHeartbeat(id) > mgr.Lease {
@@ -264,7 +264,7 @@ func (mgr *Manager) checkMajority(gone string, rest map[string]string) error {
 
 // addController adds a candidate and waits for its promotion. It returns false if that takes too
 // long for ctx.
-func (mgr *Manager) addController(ctx context.Context, id string) (voter bool, err error) {
+func (mgr *Voters) addController(ctx context.Context, id string) (voter bool, err error) {
 	if _, known := mgr.memberOf(id); !known {
 		for _, g := range mgr.candidates.all(mgr.Now()) {
 			if g.Id == id {
@@ -300,7 +300,7 @@ func timeLeft(ctx context.Context) time.Duration {
 
 // removeController removes a member. A leader that is to be removed transfers leadership, and the
 // caller retries on its successor.
-func (mgr *Manager) removeController(ctx context.Context, id string) error {
+func (mgr *Voters) removeController(ctx context.Context, id string) error {
 	if id == mgr.ID {
 		if err := mgr.Cluster.Node.StepAside(); err != nil {
 			return fmt.Errorf("%w: %w", raft.ErrNotLeader, err)
@@ -327,7 +327,7 @@ func (mgr *Manager) removeController(ctx context.Context, id string) error {
 }
 
 // listControllers lists the members and candidates.
-func (mgr *Manager) listControllers(status string) *pb.ControllersResponse {
+func (mgr *Voters) listControllers(status string) *pb.ControllersResponse {
 	res := &pb.ControllersResponse{Status: status}
 	st, seen := mgr.Cluster.State(), mgr.Liveness.Leases.All()
 	for _, m := range mgr.Cluster.Node.Members() {

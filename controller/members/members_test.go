@@ -11,7 +11,7 @@ import (
 )
 
 func TestInvalidChanges(t *testing.T) {
-	mgr := &Manager{Cluster: proposertest.New(t), ID: "c1", Now: time.Now}
+	mgr := &Voters{Cluster: proposertest.New(t), ID: "c1", Now: time.Now}
 	if err := mgr.checkChange(&pb.ControllersRequest{Remove: "c1"}); !errors.Is(err, api.ErrConflict) {
 		t.Errorf("got %v, want %v", err, api.ErrConflict)
 	}
@@ -25,7 +25,7 @@ func TestInvalidChanges(t *testing.T) {
 
 func TestJoinRequestExpires(t *testing.T) {
 	now := time.Now()
-	mgr := &Manager{Cluster: proposertest.New(t), ID: "c1", Now: func() time.Time { return now }}
+	mgr := &Voters{Cluster: proposertest.New(t), ID: "c1", Now: func() time.Time { return now }}
 	_, err := mgr.Join(t.Context(), &pb.JoinRequest{Id: "c2", Empty: true}, false)
 	if err != nil {
 		t.Fatal(err)

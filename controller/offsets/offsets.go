@@ -19,9 +19,9 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 )
 
-// Manager moves the stream offsets of tables.
+// OffsetMover moves the stream offsets of tables.
 // Set its exported fields before use; options are documented in controller.Config.
-type Manager struct {
+type OffsetMover struct {
 	Cluster  *proposer.Proposer
 	Liveness *liveness.Tracker
 
@@ -73,7 +73,7 @@ func (p *MovePlan) problem() string {
 }
 
 // Move atomically moves partitions to the wanted positions. A dry run only returns the plan.
-func (mgr *Manager) Move(ctx context.Context, tab *pb.Table, wanted map[uint32]string, dryRun bool) (*MovePlan, error) {
+func (mgr *OffsetMover) Move(ctx context.Context, tab *pb.Table, wanted map[uint32]string, dryRun bool) (*MovePlan, error) {
 	if len(mgr.TransactionalPartitions(tab)) > 0 {
 		return mgr.moveTransactional(ctx, tab, wanted, dryRun)
 	}
@@ -109,7 +109,7 @@ func (mgr *Manager) Move(ctx context.Context, tab *pb.Table, wanted map[uint32]s
 }
 
 // planMoves resolves the positions through a server and plans each partition's move.
-func (mgr *Manager) planMoves(ctx context.Context, tab *pb.Table, wanted map[uint32]string) (*MovePlan, []*pb.OffsetMove, error) {
+func (mgr *OffsetMover) planMoves(ctx context.Context, tab *pb.Table, wanted map[uint32]string) (*MovePlan, []*pb.OffsetMove, error) {
 	st := mgr.Cluster.State()
 	consumers := map[string]*pb.ConsumerReport{} // the most advanced replica, by segment
 	for _, con := range liveness.ConsumersOf(mgr.Liveness.Observe(ctx), tab.Id) {
@@ -225,7 +225,7 @@ func planReread(st *state.State, open *pb.Segment, o *pb.PartitionOffsets, rows 
 }
 
 // streamOffsets resolves offsets on the first live server that succeeds.
-func (mgr *Manager) streamOffsets(ctx context.Context, r *pb.StreamOffsetsRequest) (*pb.StreamOffsetsResponse, error) {
+func (mgr *OffsetMover) streamOffsets(ctx context.Context, r *pb.StreamOffsetsRequest) (*pb.StreamOffsetsResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, liveness.StreamTimeout)
 	defer cancel()
 	var res *pb.StreamOffsetsResponse

@@ -15,7 +15,7 @@ import (
 // PauseIfRepartitioned pauses an upsert or dedup table whose stream has gained partitions, before
 // those partitions are opened. Keys are unique only within a partition, so a key that moves would be
 // stored twice. The whole table is paused because keys also move between the old partitions.
-func (mgr *Manager) PauseIfRepartitioned(ctx context.Context, r *pb.ProposePartitionsRequest) error {
+func (mgr *OffsetMover) PauseIfRepartitioned(ctx context.Context, r *pb.ProposePartitionsRequest) error {
 	tab := mgr.Cluster.State().Table(r.TableId)
 	if tab == nil {
 		return nil

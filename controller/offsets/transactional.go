@@ -21,7 +21,7 @@ const maxMoveAttempts = 10
 
 // TransactionalPartitions returns the stream partitions of a table with transactional ingestion, by number.
 // It is empty for other tables.
-func (mgr *Manager) TransactionalPartitions(tab *pb.Table) map[uint32]*pb.FedPartition {
+func (mgr *OffsetMover) TransactionalPartitions(tab *pb.Table) map[uint32]*pb.FedPartition {
 	out := map[uint32]*pb.FedPartition{}
 	for _, p := range mgr.Cluster.State().Partition(tab.Id, api.WritePartition).GetFed() {
 		out[p.Partition] = p
@@ -30,7 +30,7 @@ func (mgr *Manager) TransactionalPartitions(tab *pb.Table) map[uint32]*pb.FedPar
 }
 
 // moveTransactional is Move for tables with transactional ingestion.
-func (mgr *Manager) moveTransactional(ctx context.Context, tab *pb.Table, wanted map[uint32]string, dryRun bool) (*MovePlan, error) {
+func (mgr *OffsetMover) moveTransactional(ctx context.Context, tab *pb.Table, wanted map[uint32]string, dryRun bool) (*MovePlan, error) {
 	for try := 1; ; try++ {
 		plan, ranges, err := mgr.planTransactional(ctx, tab, wanted)
 		if err != nil {
@@ -55,7 +55,7 @@ func (mgr *Manager) moveTransactional(ctx context.Context, tab *pb.Table, wanted
 }
 
 // planTransactional plans moving partitions to the wanted positions.
-func (mgr *Manager) planTransactional(ctx context.Context, tab *pb.Table, wanted map[uint32]string) (*MovePlan, []*pb.FedRange, error) {
+func (mgr *OffsetMover) planTransactional(ctx context.Context, tab *pb.Table, wanted map[uint32]string) (*MovePlan, []*pb.FedRange, error) {
 	fed := mgr.TransactionalPartitions(tab)
 	r := &pb.StreamOffsetsRequest{ProtocolVersion: api.ProtocolVersion, TableId: tab.Id}
 	for id, at := range wanted {

@@ -29,7 +29,7 @@ import (
 // Set its exported fields before use; options are documented in controller.Config.
 type Archive struct {
 	Cluster    *proposer.Proposer
-	Encryption *encryption.Monitor
+	Encryption *encryption.KeyMonitor
 
 	Log       *slog.Logger
 	UploadDir string

@@ -243,9 +243,9 @@ func (u *tableUnion) boundaryPredicates() (older, later string) {
 	var ends []string
 	for _, name := range config.Boundary.Parameters.Tables {
 		t, f := u.tables[name], &u.schema.Fields[at]
-		step := fmt.Sprint(-f.Earlier(0, timeboundary.Margin(t)))
+		step := fmt.Sprint(-f.Earlier(0, timeboundary.BoundaryMargin(t)))
 		if f.Type.IsTime() {
-			step = fmt.Sprintf("INTERVAL '%d hours'", timeboundary.Margin(t)/time.Hour)
+			step = fmt.Sprintf("INTERVAL '%d hours'", timeboundary.BoundaryMargin(t)/time.Hour)
 		}
 		ends = append(ends, fmt.Sprintf("SELECT max(%s) - %s AS t FROM %s AS %s", lookup.QuoteName(column), step, u.refer(name, t), lookup.QuoteName(schema.BoundaryAlias)))
 	}

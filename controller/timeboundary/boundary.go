@@ -25,9 +25,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Manager moves the time boundaries of hybrid tables.
+// Boundaries moves the time boundaries of hybrid tables.
 // Set its exported fields before use; options are documented in controller.Config.
-type Manager struct {
+type Boundaries struct {
 	Cluster  *proposer.Proposer
 	Liveness *liveness.Tracker
 
@@ -51,7 +51,7 @@ type passState struct {
 // Reconcile updates the time boundaries that no operator has pinned. Loaded segments are
 // served before they become visible, so a boundary never passes the queryable data. Only the leader
 // loop may call it.
-func (mgr *Manager) Reconcile(ctx context.Context) error {
+func (mgr *Boundaries) Reconcile(ctx context.Context) error {
 	st, now := mgr.Cluster.State(), mgr.Now()
 	var changed []uint32
 	all := mgr.lastPass.seen == nil || now.Sub(mgr.lastPass.all) >= boundaryPeriod
@@ -77,7 +77,7 @@ func (mgr *Manager) Reconcile(ctx context.Context) error {
 }
 
 // UpdateBoundary recomputes the boundary of one hybrid pair and proposes any change.
-func (mgr *Manager) UpdateBoundary(ctx context.Context, st *state.State, offline, realtime *pb.Table, observed map[string]liveness.Observation) error {
+func (mgr *Boundaries) UpdateBoundary(ctx context.Context, st *state.State, offline, realtime *pb.Table, observed map[string]liveness.Observation) error {
 	def, err := api.DecodeTable(offline)
 	if err != nil {
 		return err
@@ -124,7 +124,7 @@ func isRetained(def *schema.Table, realtime *pb.Table, from int64, now time.Time
 }
 
 // Move sets a boundary by compare-and-swap against offline.Boundary.
-func (mgr *Manager) Move(ctx context.Context, offline *pb.Table, to *pb.TimeBoundary) error {
+func (mgr *Boundaries) Move(ctx context.Context, offline *pb.Table, to *pb.TimeBoundary) error {
 	_, err := mgr.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_MoveBoundary{MoveBoundary: &pb.MoveBoundary{
 		TableId: offline.Id, Boundary: to, Expected: offline.Boundary}}})
 	if err == nil {
@@ -157,7 +157,7 @@ func boundaryOf(def *schema.Table, f boundaryFacts) (at int64, ok bool) {
 		return 0, false
 	}
 	field := &def.Schema.Fields[def.Schema.Index(def.Config.TimeColumn)]
-	at = field.Earlier(f.newest.at, Margin(def))
+	at = field.Earlier(f.newest.at, BoundaryMargin(def))
 	if f.exact {
 		at = min(f.newest.at, f.moved)
 	}
@@ -172,8 +172,8 @@ func boundaryOf(def *schema.Table, f boundaryFacts) (at int64, ok bool) {
 	return at, true
 }
 
-// Margin returns the period before the newest OFFLINE row that may be incomplete.
-func Margin(def *schema.Table) time.Duration {
+// BoundaryMargin returns the period before the newest OFFLINE row that may be incomplete.
+func BoundaryMargin(def *schema.Table) time.Duration {
 	if def.Config.Hourly {
 		return time.Hour
 	}
@@ -182,7 +182,7 @@ func Margin(def *schema.Table) time.Duration {
 
 // ExtendImportedRange extends the time range of a segment imported from Pinot to the end of its rounding
 // bucket. Otherwise the REALTIME table would return the rows of the last bucket again.
-func (mgr *Manager) ExtendImportedRange(offline *pb.Table, seg *pb.Segment) error {
+func (mgr *Boundaries) ExtendImportedRange(offline *pb.Table, seg *pb.Segment) error {
 	realtime := mgr.Cluster.State().OtherHalf(offline)
 	if offline.Type != string(schema.Offline) || realtime == nil || !seg.HasTime {
 		return nil
@@ -262,7 +262,7 @@ func consumerReports(tab *pb.Table, observed map[string]liveness.Observation) ma
 // have caught up. Once a partition has sealed a row at or after late, its older unsealed rows are
 // ignored; otherwise a few late rows in each segment would block it forever. Times are in
 // microseconds.
-func (mgr *Manager) SealedBefore(tab *pb.Table, before, late int64) bool {
+func (mgr *Boundaries) SealedBefore(tab *pb.Table, before, late int64) bool {
 	def, err := api.DecodeTable(tab)
 	if err != nil {
 		return false
@@ -292,7 +292,7 @@ func (mgr *Manager) SealedBefore(tab *pb.Table, before, late int64) bool {
 
 // withoutUnmoved drops the segments that RealtimeToOfflineSegmentsTask has not processed from names,
 // unless they are older than twice the retention period.
-func (mgr *Manager) withoutUnmoved(tab *pb.Table, names []string) ([]string, error) {
+func (mgr *Boundaries) withoutUnmoved(tab *pb.Table, names []string) ([]string, error) {
 	def, err := api.DecodeTable(tab)
 	if err != nil {
 		return nil, err
@@ -315,7 +315,7 @@ func (mgr *Manager) withoutUnmoved(tab *pb.Table, names []string) ([]string, err
 
 // CoverExpired advances the boundary past expiring REALTIME segments, as far as the OFFLINE table
 // reaches, so that queries see no gap. It returns the segments that may be deleted.
-func (mgr *Manager) CoverExpired(ctx context.Context, tab *pb.Table, names []string) ([]string, error) {
+func (mgr *Boundaries) CoverExpired(ctx context.Context, tab *pb.Table, names []string) ([]string, error) {
 	st := mgr.Cluster.State()
 	offline := st.OtherHalf(tab)
 	if len(names) == 0 || offline == nil || tab.Type != string(schema.Realtime) {
@@ -347,7 +347,7 @@ func (mgr *Manager) CoverExpired(ctx context.Context, tab *pb.Table, names []str
 
 // Pin fixes the boundary at the given time, or at the newest OFFLINE row if at is nil. All
 // OFFLINE segments must be served.
-func (mgr *Manager) Pin(ctx context.Context, offline *pb.Table, at *int64) (*pb.TimeBoundary, error) {
+func (mgr *Boundaries) Pin(ctx context.Context, offline *pb.Table, at *int64) (*pb.TimeBoundary, error) {
 	st := mgr.Cluster.State()
 	observed := mgr.Liveness.Observe(ctx)
 	to := &pb.TimeBoundary{Fixed: true, Time: math.MinInt64}
@@ -378,7 +378,7 @@ func (mgr *Manager) Pin(ctx context.Context, offline *pb.Table, at *int64) (*pb.
 }
 
 // Unpin makes a boundary automatic again and recomputes it.
-func (mgr *Manager) Unpin(ctx context.Context, offline *pb.Table) error {
+func (mgr *Boundaries) Unpin(ctx context.Context, offline *pb.Table) error {
 	if offline.Boundary.GetFixed() {
 		if err := mgr.Move(ctx, offline, &pb.TimeBoundary{Time: offline.Boundary.Time}); err != nil {
 			return err
@@ -388,7 +388,7 @@ func (mgr *Manager) Unpin(ctx context.Context, offline *pb.Table) error {
 }
 
 // ReconcileTable recomputes the boundary of the OFFLINE table with the given ID.
-func (mgr *Manager) ReconcileTable(ctx context.Context, id uint32) error {
+func (mgr *Boundaries) ReconcileTable(ctx context.Context, id uint32) error {
 	st := mgr.Cluster.State()
 	offline := st.Table(id)
 	if offline == nil || offline.Boundary.GetFixed() {
@@ -401,4 +401,4 @@ func (mgr *Manager) ReconcileTable(ctx context.Context, id uint32) error {
 }
 
 // Reset discards the state of the previous term. Only the leader loop may call it.
-func (mgr *Manager) Reset() { mgr.lastPass = passState{} }
+func (mgr *Boundaries) Reset() { mgr.lastPass = passState{} }

@@ -25,7 +25,7 @@ import (
 type Handlers struct {
 	Cluster   *proposer.Proposer
 	Liveness  *liveness.Tracker
-	Members   *members.Manager
+	Members   *members.Voters
 	Authz     *authz.Authorizer
 	Proxy     *proxy.Client
 	Placement *placement.Manager

@@ -22,7 +22,7 @@ type Handlers struct {
 	Liveness *liveness.Tracker
 	Proxy    *proxy.Client
 	Reporter *status.Reporter
-	Offsets  *offsets.Manager
+	Offsets  *offsets.OffsetMover
 	Resolve  *httpapi.Resolver
 
 	Log *slog.Logger

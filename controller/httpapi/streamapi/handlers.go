@@ -20,7 +20,7 @@ type Handlers struct {
 	Cluster  *proposer.Proposer
 	Liveness *liveness.Tracker
 	Reporter *status.Reporter
-	Offsets  *offsets.Manager
+	Offsets  *offsets.OffsetMover
 	Resolve  *httpapi.Resolver
 
 	Log *slog.Logger

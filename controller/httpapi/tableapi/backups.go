@@ -164,7 +164,7 @@ func (h *Handlers) deleteBackup(r *http.Request) (any, error) {
 	} else if err != nil {
 		return nil, api.Errorf(http.StatusBadGateway, "backup %s: %v", b.Name, err)
 	}
-	files, _, _ := backups.FilesOf(m)
+	files, _, _ := backups.ManifestFiles(m)
 	cmd := &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_DeleteBackup{DeleteBackup: &pb.DeleteBackup{Name: b.Name, Uri: b.Uri, Files: files}}}
 	if err := h.Cluster.ProposeLarge(r.Context(), cmd); err != nil {
 		return nil, err
@@ -232,7 +232,7 @@ func (h *Handlers) copyTable(r *http.Request, m *pb.Manifest, req restoreRequest
 	if err := h.Backups.Restore(r.Context(), list, m, words, !req.Paused); err != nil {
 		return nil, err
 	}
-	files, rows, size := backups.FilesOf(m)
+	files, rows, size := backups.ManifestFiles(m)
 	out := copyInfo{Table: list[0].TypedName(), Segments: len(files), Rows: rows, Bytes: size, Paused: req.Paused && list[0].Config.Stream != nil, Warnings: []string{}}
 	if len(list) > 1 {
 		out.Table = req.Name

@@ -32,10 +32,10 @@ type Handlers struct {
 	Jobs       *jobs.Runner
 	Placement  *placement.Manager
 	Reporter   *status.Reporter
-	Boundaries *timeboundary.Manager
+	Boundaries *timeboundary.Boundaries
 	Tables     *tables.Manager
-	Encryption *encryption.Monitor
-	Backups    *backups.Manager
+	Encryption *encryption.KeyMonitor
+	Backups    *backups.Backups
 	Resolve    *httpapi.Resolver
 
 	Log           *slog.Logger

@@ -26,7 +26,7 @@ type Handlers struct {
 	Authz      *authz.Authorizer
 	Proxy      *proxy.Client
 	Jobs       *jobs.Runner
-	Boundaries *timeboundary.Manager
+	Boundaries *timeboundary.Boundaries
 	Loads      *loads.Manager
 	GC         *gc.Collector
 	Subtasks   *subtasks.Scheduler

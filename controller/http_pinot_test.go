@@ -18,7 +18,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
-	"github.com/alluviumdb/alluvium/controller/httpapi/loadapi"
+	"github.com/alluviumdb/alluvium/controller/httpapi/ingestapi"
 	"github.com/alluviumdb/alluvium/controller/httpapi/segmentapi"
 	"github.com/alluviumdb/alluvium/controller/loads"
 	"github.com/alluviumdb/alluvium/controller/lookup"
@@ -320,7 +320,7 @@ func testReplaceSegments(t *testing.T) {
 	l.serve("ONLINE", "a", "b")
 	upload("a", 200, "segment: a")
 	status, body := l.call(t, "POST", segments+"/startReplaceSegments?type=OFFLINE", `{"segmentsFrom":["a"],"segmentsTo":["b"]}`)
-	var entry loadapi.ReplaceEntry
+	var entry ingestapi.ReplaceEntry
 	if err := json.Unmarshal([]byte(body), &entry); err != nil || status != 200 {
 		t.Fatalf("%d %s", status, body)
 	}

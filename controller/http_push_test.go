@@ -18,7 +18,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/httpapi/loadapi"
+	"github.com/alluviumdb/alluvium/controller/httpapi/ingestapi"
 	"github.com/alluviumdb/alluvium/controller/loads"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
@@ -170,7 +170,7 @@ func testPushByAddress(t *testing.T) {
 	p.push("/v2/segments", tarGz("a/metadata.properties", ""), 200, "segment: a of", "UPLOAD_TYPE", "METADATA", "DOWNLOAD_URI", "s3://x/a")
 
 	_, body := p.call(t, "POST", "/segments/events/startReplaceSegments?type=OFFLINE", `{"segmentsFrom":["a"],"segmentsTo":["b","c"]}`)
-	var entry loadapi.ReplaceEntry
+	var entry ingestapi.ReplaceEntry
 	if err := json.Unmarshal([]byte(body), &entry); err != nil {
 		t.Fatal(body)
 	}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/controller/httpapi/clusterapi"
-	"github.com/alluviumdb/alluvium/controller/httpapi/streamapi"
+	"github.com/alluviumdb/alluvium/controller/httpapi/ingestapi"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -37,7 +37,7 @@ func testUnresponsiveServerStatus(t *testing.T) {
 		if h, _ := n.Health(); (h["instance "+id] != "") != (state == "SILENT") {
 			t.Errorf("%s health says %v", when, h)
 		}
-		var c struct{ Partitions []streamapi.ConsumerInfoV1 }
+		var c struct{ Partitions []ingestapi.ConsumerInfoV1 }
 		n.get(t, "/v1/tables/events/consuming", &c)
 		if p := c.Partitions[0]; p.State != "UNKNOWN" || p.Server != id || p.LagRecords != -1 || !strings.Contains(p.Error, strings.TrimPrefix(problem, id+" ")) {
 			t.Errorf("%s the partition is %+v", when, p)

@@ -13,10 +13,9 @@ import (
 	"github.com/alluviumdb/alluvium/controller/httpapi/authapi"
 	"github.com/alluviumdb/alluvium/controller/httpapi/clusterapi"
 	"github.com/alluviumdb/alluvium/controller/httpapi/dashboardapi"
-	"github.com/alluviumdb/alluvium/controller/httpapi/loadapi"
+	"github.com/alluviumdb/alluvium/controller/httpapi/ingestapi"
 	"github.com/alluviumdb/alluvium/controller/httpapi/placementapi"
 	"github.com/alluviumdb/alluvium/controller/httpapi/segmentapi"
-	"github.com/alluviumdb/alluvium/controller/httpapi/streamapi"
 	"github.com/alluviumdb/alluvium/controller/httpapi/tableapi"
 	"github.com/alluviumdb/alluvium/controller/httpapi/taskapi"
 	"github.com/alluviumdb/alluvium/controller/jobs"
@@ -152,12 +151,9 @@ func (c *Controller) routes() []httpapi.Route {
 			Cluster: c.cluster, Liveness: c.liveness, Proxy: c.proxy, Reporter: c.reporter, Offsets: c.offsets,
 			Resolve: resolve, Log: c.log, Now: cfg.Now,
 		}).Routes(),
-		(&streamapi.Handlers{
+		(&ingestapi.Handlers{
 			Cluster: c.cluster, Liveness: c.liveness, Reporter: c.reporter, Offsets: c.offsets, Resolve: resolve,
-			Log: c.log, Now: cfg.Now,
-		}).Routes(),
-		(&loadapi.Handlers{
-			Cluster: c.cluster, Proxy: c.proxy, Loads: c.loads, Resolve: resolve, DeepStore: cfg.DeepStore,
+			Log: c.log, Now: cfg.Now, Proxy: c.proxy, Loads: c.loads, DeepStore: cfg.DeepStore,
 		}).Routes(),
 		(&placementapi.Handlers{
 			Cluster: c.cluster, Liveness: c.liveness, Jobs: c.jobs, Placement: c.placement, Advisor: c.advisor,

@@ -1,6 +1,3 @@
-// Package backups implements table backups, restores, clones and branches. All use a manifest that
-// shares the table's segment files instead of copying them. Package recovery covers the whole
-// cluster.
 package backups
 
 import (

@@ -1,5 +1,3 @@
-// Package encryption monitors the encryption keys of tables. It locks tables whose key is revoked,
-// and propagates keys to materialized views.
 package encryption
 
 import (

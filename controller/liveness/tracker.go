@@ -1,6 +1,3 @@
-// Package liveness tracks heartbeats: which instances are alive, and what they report about their
-// segments and consumers. This is soft state of the leader. It is not replicated, so a new leader
-// waits one lease before it treats any instance as dead.
 package liveness
 
 import (

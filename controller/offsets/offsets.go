@@ -1,5 +1,3 @@
-// Package offsets skips or rewinds the stream partitions of a table, and pauses upsert tables whose
-// stream is repartitioned.
 package offsets
 
 import (

@@ -1,6 +1,3 @@
-// Package timeboundary maintains the time boundary of hybrid tables. Queries read rows up to and
-// including the boundary from the OFFLINE table, and later rows from the REALTIME table. The
-// boundary must move so that no row is missed or counted twice.
 package timeboundary
 
 import (

@@ -1,4 +1,3 @@
-// Package usage meters the storage of tables for cost reports, and enforces storage quotas.
 package usage
 
 import (

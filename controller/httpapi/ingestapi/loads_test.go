@@ -1,4 +1,4 @@
-package loadapi
+package ingestapi
 
 import (
 	"errors"

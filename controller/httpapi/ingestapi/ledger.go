@@ -1,4 +1,4 @@
-package streamapi
+package ingestapi
 
 import (
 	"net/http"

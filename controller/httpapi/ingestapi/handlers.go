@@ -1,6 +1,6 @@
-// Package streamapi serves the endpoints that inspect, pause, resume and reposition stream
-// ingestion.
-package streamapi
+// Package ingestapi serves the ingestion endpoints. They inspect, pause, resume and reposition
+// stream consumers, run batch loads, and upload, download and replace segments.
+package ingestapi
 
 import (
 	"log/slog"
@@ -9,9 +9,12 @@ import (
 
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/liveness"
+	"github.com/alluviumdb/alluvium/controller/loads"
 	"github.com/alluviumdb/alluvium/controller/offsets"
 	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/controller/proxy"
 	"github.com/alluviumdb/alluvium/controller/status"
+	"github.com/alluviumdb/alluvium/internal/objstore"
 )
 
 // Handlers implements this package's routes.
@@ -21,10 +24,13 @@ type Handlers struct {
 	Liveness *liveness.Tracker
 	Reporter *status.Reporter
 	Offsets  *offsets.OffsetMover
+	Proxy    *proxy.Client
+	Loads    *loads.Manager
 	Resolve  *httpapi.Resolver
 
-	Log *slog.Logger
-	Now func() time.Time
+	Log       *slog.Logger
+	DeepStore objstore.Store // may be nil
+	Now       func() time.Time
 }
 
 // Routes returns the routes of this package.
@@ -32,5 +38,9 @@ func (h *Handlers) Routes() []httpapi.Route {
 	return slices.Concat(
 		h.consumptionRoutes(),
 		h.consumerRoutes(),
+		h.loadRoutes(),
+		h.fileRoutes(),
+		h.replaceRoutes(),
+		h.ingestRoutes(),
 	)
 }

@@ -22,16 +22,12 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/auditlog"
 	"github.com/alluviumdb/alluvium/controller/authz"
-	"github.com/alluviumdb/alluvium/controller/backups"
 	"github.com/alluviumdb/alluvium/controller/balance"
-	"github.com/alluviumdb/alluvium/controller/encryption"
 	"github.com/alluviumdb/alluvium/controller/gc"
 	"github.com/alluviumdb/alluvium/controller/jobs"
-	"github.com/alluviumdb/alluvium/controller/liveness"
 	"github.com/alluviumdb/alluvium/controller/loads"
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/members"
-	"github.com/alluviumdb/alluvium/controller/offsets"
 	"github.com/alluviumdb/alluvium/controller/placement"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/proxy"
@@ -42,8 +38,6 @@ import (
 	"github.com/alluviumdb/alluvium/controller/subtasks"
 	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/controller/tasks"
-	"github.com/alluviumdb/alluvium/controller/timeboundary"
-	"github.com/alluviumdb/alluvium/controller/usage"
 	"github.com/alluviumdb/alluvium/internal/audit"
 	"github.com/alluviumdb/alluvium/internal/auth"
 	"github.com/alluviumdb/alluvium/internal/crypt"
@@ -64,7 +58,7 @@ type Controller struct {
 	handler  http.Handler
 
 	cluster    *proposer.Proposer
-	liveness   *liveness.Tracker
+	liveness   *members.Tracker
 	members    *members.Voters
 	authz      *authz.Authorizer
 	proxy      *proxy.Client
@@ -72,14 +66,14 @@ type Controller struct {
 	placement  *placement.Manager
 	advisor    *placement.ScaleAdvisor
 	reporter   *status.Reporter
-	usage      *usage.Accountant
-	boundaries *timeboundary.Boundaries
+	usage      *status.Accountant
+	boundaries *tables.Boundaries
 	tables     *tables.Manager
-	encryption *encryption.KeyMonitor
+	encryption *tables.KeyMonitor
 	archive    *recovery.Archive
-	backups    *backups.Backups
+	backups    *recovery.Backups
 	loads      *loads.Manager
-	offsets    *offsets.OffsetMover
+	offsets    *tables.OffsetMover
 	gc         *gc.Collector
 	subtasks   *subtasks.Scheduler
 	auditLog   *auditlog.Manager
@@ -214,7 +208,7 @@ func (c *Controller) Health() (components map[string]string, ready bool) {
 	}
 	c.encryption.AddHealth(h)
 	ready = h["raft"] == "ok" && h["cluster"] == "ok" && h["disk"] == ""
-	var observed map[string]liveness.Observation // leader only; a health check must not wait for an RPC
+	var observed map[string]members.Observation // leader only; a health check must not wait for an RPC
 	if c.cluster.IsLeader() {
 		observed = c.liveness.Observe(c.ctx)
 	}

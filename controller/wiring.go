@@ -6,8 +6,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/controller/auditlog"
 	"github.com/alluviumdb/alluvium/controller/authz"
-	"github.com/alluviumdb/alluvium/controller/backups"
-	"github.com/alluviumdb/alluvium/controller/encryption"
 	"github.com/alluviumdb/alluvium/controller/gc"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/httpapi/authapi"
@@ -20,10 +18,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/httpapi/taskapi"
 	"github.com/alluviumdb/alluvium/controller/jobs"
 	"github.com/alluviumdb/alluvium/controller/jsondoc"
-	"github.com/alluviumdb/alluvium/controller/liveness"
 	"github.com/alluviumdb/alluvium/controller/loads"
 	"github.com/alluviumdb/alluvium/controller/members"
-	"github.com/alluviumdb/alluvium/controller/offsets"
 	"github.com/alluviumdb/alluvium/controller/placement"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/proxy"
@@ -31,8 +27,6 @@ import (
 	"github.com/alluviumdb/alluvium/controller/status"
 	"github.com/alluviumdb/alluvium/controller/subtasks"
 	"github.com/alluviumdb/alluvium/controller/tables"
-	"github.com/alluviumdb/alluvium/controller/timeboundary"
-	"github.com/alluviumdb/alluvium/controller/usage"
 	"github.com/alluviumdb/alluvium/internal/audit"
 	"github.com/alluviumdb/alluvium/internal/auth"
 )
@@ -44,7 +38,7 @@ func (c *Controller) wireServices() {
 		Ctx: c.ctx, BeforeAppend: c.beforeAppend, AfterApply: c.afterApply, ID: cfg.ID, Secret: cfg.Secret,
 		Dial: cfg.Dial, Version: cfg.Version, Now: cfg.Now,
 	})
-	c.liveness = liveness.NewTracker(liveness.Config{
+	c.liveness = members.NewTracker(members.Config{
 		Cluster: c.cluster, Log: c.log, ID: cfg.ID, AdvertiseGRPC: cfg.AdvertiseGRPC, Lease: cfg.Lease,
 		ForgetAfter: cfg.ForgetAfter, Now: cfg.Now,
 	})
@@ -74,10 +68,10 @@ func (c *Controller) wireServices() {
 	c.reporter = &status.Reporter{
 		Cluster: c.cluster, Liveness: c.liveness, Proxy: c.proxy, Ctx: c.ctx, Secret: cfg.Secret, Now: cfg.Now,
 	}
-	c.usage = &usage.Accountant{
+	c.usage = &status.Accountant{
 		Cluster: c.cluster, Authz: c.authz, Reporter: c.reporter, Log: c.log, Meter: cfg.Meter, Now: cfg.Now,
 	}
-	c.boundaries = &timeboundary.Boundaries{
+	c.boundaries = &tables.Boundaries{
 		Cluster: c.cluster, Liveness: c.liveness, Log: c.log, Ctx: c.ctx, Now: cfg.Now,
 	}
 	c.tables = &tables.Manager{
@@ -85,7 +79,7 @@ func (c *Controller) wireServices() {
 		DeepStore: cfg.DeepStore, Keys: cfg.Keys, Now: cfg.Now, CheckTable: cfg.CheckTable,
 		TableNames: cfg.TableNames, RenameColumns: cfg.RenameColumns, ReadsOnly: cfg.ReadsOnly,
 	}
-	c.encryption = &encryption.KeyMonitor{
+	c.encryption = &tables.KeyMonitor{
 		Cluster: c.cluster, Tables: c.tables, Log: c.log, ID: cfg.ID, DeepStore: cfg.DeepStore, Keys: cfg.Keys,
 		KeyCheck: cfg.KeyCheck, TableNames: cfg.TableNames,
 	}
@@ -93,7 +87,7 @@ func (c *Controller) wireServices() {
 		Cluster: c.cluster, Encryption: c.encryption, Log: c.log, UploadDir: c.uploadDir(), Secret: cfg.Secret,
 		DeepStore: cfg.DeepStore, TempFS: cfg.TempFS, Now: cfg.Now,
 	}
-	c.backups = &backups.Backups{
+	c.backups = &recovery.Backups{
 		Cluster: c.cluster, Tables: c.tables, Log: c.log, DeepStore: cfg.DeepStore, Now: cfg.Now,
 	}
 	c.loads = loads.New(loads.Config{
@@ -104,7 +98,7 @@ func (c *Controller) wireServices() {
 		BuildFile: cfg.BuildFile, FindPartitions: cfg.FindPartitions, OpenFile: cfg.OpenFile,
 		FindFiles: cfg.FindFiles,
 	})
-	c.offsets = &offsets.OffsetMover{Cluster: c.cluster, Liveness: c.liveness, Log: c.log}
+	c.offsets = &tables.OffsetMover{Cluster: c.cluster, Liveness: c.liveness, Log: c.log}
 	c.gc = &gc.Collector{
 		Cluster: c.cluster, Liveness: c.liveness, Jobs: c.jobs, Placement: c.placement, Boundaries: c.boundaries,
 		Archive: c.archive, Log: c.log, Ctx: c.ctx, ExpiredSegments: c.metrics.expired, ID: cfg.ID,

@@ -7,7 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/liveness"
+	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/settings"
 	"github.com/alluviumdb/alluvium/controller/state"
 )
@@ -43,7 +43,7 @@ func (c *Collector) ForgetDeleted(ctx context.Context, before *state.State) (*st
 // acknowledgedDeletions returns the segments that were deleted in before and whose remaining servers have all
 // applied that state. Segments in left have lost a server, so their deep store object may still
 // exist.
-func acknowledgedDeletions(before, now *state.State, observed map[string]liveness.Observation, gone func(id string) bool) (names []string, left []*pb.Segment) {
+func acknowledgedDeletions(before, now *state.State, observed map[string]members.Observation, gone func(id string) bool) (names []string, left []*pb.Segment) {
 	stillThere := map[string]bool{}
 	for seg := range now.Deleted() {
 		stillThere[seg.Name] = true

@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/backups"
+	"github.com/alluviumdb/alluvium/controller/recovery"
 	"github.com/alluviumdb/alluvium/controller/state"
 )
 
@@ -22,7 +22,7 @@ func (c *Collector) Orphans(st *state.State, keys []string) (out []string) {
 	for seg := range st.Deleted() {
 		leaving[seg.Name] = true
 	}
-	alone := backups.Unreferenced(st)
+	alone := recovery.Unreferenced(st)
 	for _, key := range keys {
 		if alone(key) {
 			out = append(out, key)

@@ -12,7 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/archive"
-	"github.com/alluviumdb/alluvium/controller/backups"
+	"github.com/alluviumdb/alluvium/controller/recovery"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/tasks"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -83,7 +83,7 @@ func (c *Collector) BeginPreempting(ctx context.Context, job *pb.Job) (*pb.Job, 
 // HoldersOf returns what may still have rows of a table after a purge: its backups, clones and
 // branches, and other clusters in the deep store, for which files are kept.
 func (c *Collector) HoldersOf(ctx context.Context, st *state.State, tab *pb.Table) []string {
-	holders := backups.Relatives(st, tab)
+	holders := recovery.Relatives(st, tab)
 	if c.DeepStore == nil {
 		return holders
 	}

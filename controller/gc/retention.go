@@ -17,13 +17,13 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/jobs"
-	"github.com/alluviumdb/alluvium/controller/liveness"
+	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/placement"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/recovery"
 	"github.com/alluviumdb/alluvium/controller/settings"
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/controller/timeboundary"
+	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -32,10 +32,10 @@ import (
 // Set its exported fields before use; options are documented in controller.Config.
 type Collector struct {
 	Cluster    *proposer.Proposer
-	Liveness   *liveness.Tracker
+	Liveness   *members.Tracker
 	Jobs       *jobs.Runner
 	Placement  *placement.Manager
-	Boundaries *timeboundary.Boundaries
+	Boundaries *tables.Boundaries
 	Archive    *recovery.Archive
 
 	Log             *slog.Logger

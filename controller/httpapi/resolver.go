@@ -10,9 +10,9 @@ import (
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/assign"
 	"github.com/alluviumdb/alluvium/controller/authz"
-	"github.com/alluviumdb/alluvium/controller/liveness"
 	"github.com/alluviumdb/alluvium/controller/loads"
 	"github.com/alluviumdb/alluvium/controller/lookup"
+	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/internal/access"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -22,7 +22,7 @@ import (
 // Set its exported fields before use; options are documented in controller.Config.
 type Resolver struct {
 	Cluster  *proposer.Proposer
-	Liveness *liveness.Tracker
+	Liveness *members.Tracker
 	Authz    *authz.Authorizer
 }
 

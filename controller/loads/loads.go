@@ -18,15 +18,14 @@ import (
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/archive"
 	"github.com/alluviumdb/alluvium/controller/authz"
-	"github.com/alluviumdb/alluvium/controller/encryption"
-	"github.com/alluviumdb/alluvium/controller/liveness"
 	"github.com/alluviumdb/alluvium/controller/lookup"
+	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/proxy"
 	"github.com/alluviumdb/alluvium/controller/settings"
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/controller/timeboundary"
-	"github.com/alluviumdb/alluvium/controller/usage"
+	"github.com/alluviumdb/alluvium/controller/status"
+	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
@@ -36,12 +35,12 @@ import (
 // Config holds the dependencies of Manager. Options are documented in controller.Config.
 type Config struct {
 	Cluster    *proposer.Proposer
-	Liveness   *liveness.Tracker
+	Liveness   *members.Tracker
 	Authz      *authz.Authorizer
 	Proxy      *proxy.Client
-	Usage      *usage.Accountant
-	Boundaries *timeboundary.Boundaries
-	Encryption *encryption.KeyMonitor
+	Usage      *status.Accountant
+	Boundaries *tables.Boundaries
+	Encryption *tables.KeyMonitor
 
 	Log              *slog.Logger
 	UploadDir        string
@@ -152,7 +151,7 @@ func (mgr *Manager) awaitStaged(ctx context.Context, l *pb.Load, wait time.Durat
 
 // stagedReports returns what live instances report about the segments of a load, by instance and
 // segment name.
-func stagedReports(st *state.State, l *pb.Load, observed map[string]liveness.Observation) map[string]map[string]*pb.SegmentReport {
+func stagedReports(st *state.State, l *pb.Load, observed map[string]members.Observation) map[string]map[string]*pb.SegmentReport {
 	want := map[string]bool{}
 	for seg := range st.LoadSegments(l) {
 		want[seg.Name] = true
@@ -172,7 +171,7 @@ func stagedReports(st *state.State, l *pb.Load, observed map[string]liveness.Obs
 }
 
 // Unloaded describes the staged segments of a load that are not served yet.
-func Unloaded(st *state.State, l *pb.Load, observed map[string]liveness.Observation) []string {
+func Unloaded(st *state.State, l *pb.Load, observed map[string]members.Observation) []string {
 	reports := stagedReports(st, l, observed)
 	var out []string
 	for seg := range st.LoadSegments(l) {
@@ -301,7 +300,7 @@ func (mgr *Manager) deleteLoadLeftovers(ctx context.Context, st *state.State, l 
 
 // Failure describes an error that a live replica reports for a staged segment of a load. It
 // returns "" if there is none.
-func Failure(st *state.State, l *pb.Load, observed map[string]liveness.Observation) string {
+func Failure(st *state.State, l *pb.Load, observed map[string]members.Observation) string {
 	reports := stagedReports(st, l, observed)
 	for seg := range st.LoadSegments(l) {
 		for _, id := range seg.Replicas {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/liveness"
+	"github.com/alluviumdb/alluvium/controller/members"
 )
 
 // maxWaiting limits the reasons that WaitingFor returns.
@@ -26,7 +26,7 @@ func (mgr *Manager) WaitingFor(ctx context.Context, l *pb.Load) []string {
 // original segments were replaced meanwhile, which would duplicate rows.
 func (mgr *Manager) FinishRereads(ctx context.Context) error {
 	st := mgr.Cluster.State()
-	var observed map[string]liveness.Observation
+	var observed map[string]members.Observation
 	for l := range st.Loads() {
 		if l.Mode != pb.LoadMode_LOAD_REREAD || l.Status != pb.LoadStatus_LOAD_OPEN || st.WaitsForEnd(l) {
 			continue

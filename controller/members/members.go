@@ -17,7 +17,6 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
-	"github.com/alluviumdb/alluvium/controller/liveness"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/raft"
 )
@@ -26,7 +25,7 @@ import (
 // Set its exported fields before use; options are documented in controller.Config.
 type Voters struct {
 	Cluster  *proposer.Proposer
-	Liveness *liveness.Tracker
+	Liveness *Tracker
 
 	Log           *slog.Logger
 	Ctx           context.Context // cancelled at shutdown

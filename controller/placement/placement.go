@@ -18,7 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/assign"
 	"github.com/alluviumdb/alluvium/controller/balance"
 	"github.com/alluviumdb/alluvium/controller/jobs"
-	"github.com/alluviumdb/alluvium/controller/liveness"
+	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/settings"
 	"github.com/alluviumdb/alluvium/controller/state"
@@ -28,7 +28,7 @@ import (
 // Set its exported fields before use; options are documented in controller.Config.
 type Manager struct {
 	Cluster  *proposer.Proposer
-	Liveness *liveness.Tracker
+	Liveness *members.Tracker
 	Jobs     *jobs.Runner
 
 	Log                *slog.Logger
@@ -70,7 +70,7 @@ func rebalanceLimits(st *state.State) balance.Limits {
 const diskReserve = 10
 
 // HealthOf converts observations to the input of package assign.
-func (mgr *Manager) HealthOf(st *state.State, observed map[string]liveness.Observation) assign.Health {
+func (mgr *Manager) HealthOf(st *state.State, observed map[string]members.Observation) assign.Health {
 	lost := mgr.Lease + mgr.Grace(st)
 	return assign.Health{
 		Alive: func(id string) bool { return observed[id].Age <= mgr.Lease && !observed[id].Heartbeat.GetDraining() },

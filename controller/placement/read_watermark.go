@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/liveness"
+	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/state"
 )
 
@@ -26,7 +26,7 @@ func (mgr *Manager) setReadWatermarks(cmd *pb.Command, moves []*pb.Assignment) {
 }
 
 // readWatermark returns the highest row count that a departing replica exposed.
-func readWatermark(reports map[string]liveness.Observation, a *pb.Assignment) (rows uint64) {
+func readWatermark(reports map[string]members.Observation, a *pb.Assignment) (rows uint64) {
 	for _, id := range a.Expected {
 		for _, r := range reports[id].Heartbeat.GetConsumers() {
 			if r.Segment == a.Segment && !slices.Contains(a.Replicas, id) {

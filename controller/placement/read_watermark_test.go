@@ -4,15 +4,15 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/liveness"
+	"github.com/alluviumdb/alluvium/controller/members"
 )
 
 // Only departing replicas contribute to the read watermark.
 func TestReadWatermark(t *testing.T) {
-	beat := func(segment string, rows uint64) liveness.Observation {
-		return liveness.Observation{Heartbeat: &pb.HeartbeatRequest{Consumers: []*pb.ConsumerReport{{Segment: "x", ShownRows: 9}, {Segment: segment, ShownRows: rows}}}}
+	beat := func(segment string, rows uint64) members.Observation {
+		return members.Observation{Heartbeat: &pb.HeartbeatRequest{Consumers: []*pb.ConsumerReport{{Segment: "x", ShownRows: 9}, {Segment: segment, ShownRows: rows}}}}
 	}
-	reports := map[string]liveness.Observation{"a": beat("s", 100), "b": beat("s", 300), "c": beat("other", 500), "d": {}}
+	reports := map[string]members.Observation{"a": beat("s", 100), "b": beat("s", 300), "c": beat("other", 500), "d": {}}
 	f := func(want uint64, from, to []string) {
 		t.Helper()
 		if got := readWatermark(reports, &pb.Assignment{Segment: "s", Expected: from, Replicas: to}); got != want {

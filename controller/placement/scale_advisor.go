@@ -13,8 +13,8 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/assign"
-	"github.com/alluviumdb/alluvium/controller/liveness"
 	"github.com/alluviumdb/alluvium/controller/lookup"
+	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/scale"
 	"github.com/alluviumdb/alluvium/controller/state"
@@ -25,7 +25,7 @@ import (
 // Set its exported fields before use; options are documented in controller.Config.
 type ScaleAdvisor struct {
 	Cluster  *proposer.Proposer
-	Liveness *liveness.Tracker
+	Liveness *members.Tracker
 
 	Lease time.Duration
 	Now   func() time.Time
@@ -82,7 +82,7 @@ func (adv *ScaleAdvisor) Run(ctx context.Context) {
 }
 
 // Recommend updates the recommendation from one set of observations. Run must have started.
-func (adv *ScaleAdvisor) Recommend(st *state.State, observed map[string]liveness.Observation) {
+func (adv *ScaleAdvisor) Recommend(st *state.State, observed map[string]members.Observation) {
 	now, settings := adv.Now(), map[string]string{}
 	for k, v := range st.Settings() {
 		settings[k] = v
@@ -124,7 +124,7 @@ func (x *groupIndex) of(role, tenant string) *scale.Group {
 
 // scaleGroups aggregates observations by role and tenant. It includes tenants that have tables but
 // no instances yet.
-func scaleGroups(st *state.State, observed map[string]liveness.Observation) []scale.Group {
+func scaleGroups(st *state.State, observed map[string]members.Observation) []scale.Group {
 	x := &groupIndex{at: map[[2]string]int{}}
 	tenants := map[uint32]string{}
 	for tab := range st.Tables() {

@@ -16,10 +16,10 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/archive"
-	"github.com/alluviumdb/alluvium/controller/encryption"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/raft"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/internal/blockarchive"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/vfs"
@@ -29,7 +29,7 @@ import (
 // Set its exported fields before use; options are documented in controller.Config.
 type Archive struct {
 	Cluster    *proposer.Proposer
-	Encryption *encryption.KeyMonitor
+	Encryption *tables.KeyMonitor
 
 	Log       *slog.Logger
 	UploadDir string

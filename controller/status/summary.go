@@ -13,7 +13,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/liveness"
+	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/proxy"
 	"github.com/alluviumdb/alluvium/controller/state"
@@ -23,7 +23,7 @@ import (
 // Set its exported fields before use; options are documented in controller.Config.
 type Reporter struct {
 	Cluster  *proposer.Proposer
-	Liveness *liveness.Tracker
+	Liveness *members.Tracker
 	Proxy    *proxy.Client
 
 	Ctx    context.Context // cancelled at shutdown
@@ -68,7 +68,7 @@ func (rp *Reporter) Summary(ctx context.Context) *Summary {
 
 func (rp *Reporter) sumUp(ctx context.Context) *Summary {
 	st, observed := rp.Cluster.State(), rp.Liveness.Observe(ctx)
-	reported, consumption := liveness.UnsealedReports(observed), consumptionOf(observed)
+	reported, consumption := members.UnsealedReports(observed), consumptionOf(observed)
 	faults, lost := StreamErrorsOf(observed), lostByTable(st, observed)
 	superseded := supersededRows(st, observed)
 	out := &Summary{Tables: []TableInfo{}, Sum: TableInfo{Lag: -1, Freshness: -1}}
@@ -94,7 +94,7 @@ func (t *TableInfo) add(o *TableInfo) {
 
 // supersededRows returns, by table ID, the number of rows that upserts or deduplication hide from
 // queries and that the state does not already record as deleted.
-func supersededRows(st *state.State, observed map[string]liveness.Observation) map[uint32]uint64 {
+func supersededRows(st *state.State, observed map[string]members.Observation) map[uint32]uint64 {
 	bySegment := map[string]uint64{}
 	for _, o := range observed {
 		for _, s := range o.Heartbeat.GetSegments() {
@@ -115,7 +115,7 @@ func supersededRows(st *state.State, observed map[string]liveness.Observation) m
 // consumption holds the report of the most advanced replica of each partition of a table.
 type consumption map[uint32]*pb.ConsumerReport
 
-func consumptionOf(observed map[string]liveness.Observation) map[uint32]consumption {
+func consumptionOf(observed map[string]members.Observation) map[uint32]consumption {
 	out := map[uint32]consumption{}
 	for _, o := range observed {
 		if !o.Alive {
@@ -166,7 +166,7 @@ type TableInfo struct {
 
 // TableInfo sums up a table, without its deleted rows. The row count of a consuming segment is the
 // highest that a replica reports.
-func (rp *Reporter) TableInfo(t *pb.Table, reported map[string][]liveness.ReplicaReport) TableInfo {
+func (rp *Reporter) TableInfo(t *pb.Table, reported map[string][]members.ReplicaReport) TableInfo {
 	info := TableInfo{Name: t.Name, Type: t.Type, Lag: -1, Freshness: -1}
 	sums := rp.sums.table(rp.Cluster.State(), t.Id)
 	info.Segments, info.Consuming, info.Rows, info.Bytes = sums.segments, len(sums.consuming), sums.sealed.rows-sums.sealed.deleted, sums.sealed.bytes
@@ -200,7 +200,7 @@ func (rp *Reporter) IngestionProblem(st *state.State, tab *pb.Table, faults stre
 type streamErrors map[string]string
 
 // StreamErrorsOf collects the ingestion errors that live servers report, by table name.
-func StreamErrorsOf(observed map[string]liveness.Observation) streamErrors {
+func StreamErrorsOf(observed map[string]members.Observation) streamErrors {
 	out := streamErrors{}
 	for _, id := range slices.Backward(slices.Sorted(maps.Keys(observed))) { // the lowest ID wins
 		if !observed[id].Alive {

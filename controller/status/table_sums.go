@@ -8,7 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/liveness"
+	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/state"
 )
 
@@ -101,7 +101,7 @@ type lostSegments struct {
 }
 
 // lostByTable finds lost segments, scanning only the segments of unresponsive servers.
-func lostByTable(st *state.State, observed map[string]liveness.Observation) map[uint32]*lostSegments {
+func lostByTable(st *state.State, observed map[string]members.Observation) map[uint32]*lostSegments {
 	out := map[uint32]*lostSegments{}
 	for id, o := range observed {
 		if o.State != api.InstanceSilent {
@@ -124,7 +124,7 @@ func lostByTable(st *state.State, observed map[string]liveness.Observation) map[
 	return out
 }
 
-func allSilent(ids []string, observed map[string]liveness.Observation) bool {
+func allSilent(ids []string, observed map[string]members.Observation) bool {
 	for _, id := range ids {
 		if observed[id].State != api.InstanceSilent {
 			return false
@@ -134,7 +134,7 @@ func allSilent(ids []string, observed map[string]liveness.Observation) bool {
 }
 
 // problem describes the outage, or returns "" if l is nil.
-func (l *lostSegments) problem(observed map[string]liveness.Observation) string {
+func (l *lostSegments) problem(observed map[string]members.Observation) string {
 	if l == nil {
 		return ""
 	}
@@ -143,7 +143,7 @@ func (l *lostSegments) problem(observed map[string]liveness.Observation) string 
 }
 
 // Unserved describes a table's segments without a responsive replica, or returns "".
-func Unserved(st *state.State, tab *pb.Table, observed map[string]liveness.Observation) string {
+func Unserved(st *state.State, tab *pb.Table, observed map[string]members.Observation) string {
 	return lostByTable(st, observed)[tab.Id].problem(observed)
 }
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/liveness"
+	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/state"
 )
 
@@ -64,14 +64,14 @@ func TestTableSums(t *testing.T) {
 
 func TestLostByTable(t *testing.T) {
 	st := stateOf(t, 2000, func(i int) bool { return i < 1000 })
-	observed := map[string]liveness.Observation{}
+	observed := map[string]members.Observation{}
 	for i := range 7 {
-		observed[fmt.Sprint("s", i)] = liveness.Observation{State: "ALIVE", Alive: true}
+		observed[fmt.Sprint("s", i)] = members.Observation{State: "ALIVE", Alive: true}
 	}
 	if lost := lostByTable(st, observed); len(lost) != 0 {
 		t.Errorf("%d tables have lost segments", len(lost))
 	}
-	observed["s6"] = liveness.NewObservation(nil, true, time.Hour, time.Second)
+	observed["s6"] = members.NewObservation(nil, true, time.Hour, time.Second)
 	lost := lostByTable(st, observed)
 	if len(lost) != 1 || lost[1].n != 142 || lost[1].first.Name != "t0__0__104" {
 		t.Errorf("lost: %+v", lost[1])

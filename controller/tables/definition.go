@@ -18,8 +18,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/assign"
 	"github.com/alluviumdb/alluvium/controller/authz"
-	"github.com/alluviumdb/alluvium/controller/liveness"
 	"github.com/alluviumdb/alluvium/controller/lookup"
+	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/placement"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
@@ -32,7 +32,7 @@ import (
 // Set its exported fields before use; options are documented in controller.Config.
 type Manager struct {
 	Cluster   *proposer.Proposer
-	Liveness  *liveness.Tracker
+	Liveness  *members.Tracker
 	Authz     *authz.Authorizer
 	Placement *placement.Manager
 

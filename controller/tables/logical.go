@@ -16,7 +16,6 @@ import (
 	"github.com/alluviumdb/alluvium/controller/jsondoc"
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/controller/timeboundary"
 	"github.com/alluviumdb/alluvium/internal/access"
 	"github.com/alluviumdb/alluvium/internal/auth"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -243,9 +242,9 @@ func (u *tableUnion) boundaryPredicates() (older, later string) {
 	var ends []string
 	for _, name := range config.Boundary.Parameters.Tables {
 		t, f := u.tables[name], &u.schema.Fields[at]
-		step := fmt.Sprint(-f.Earlier(0, timeboundary.BoundaryMargin(t)))
+		step := fmt.Sprint(-f.Earlier(0, BoundaryMargin(t)))
 		if f.Type.IsTime() {
-			step = fmt.Sprintf("INTERVAL '%d hours'", timeboundary.BoundaryMargin(t)/time.Hour)
+			step = fmt.Sprintf("INTERVAL '%d hours'", BoundaryMargin(t)/time.Hour)
 		}
 		ends = append(ends, fmt.Sprintf("SELECT max(%s) - %s AS t FROM %s AS %s", lookup.QuoteName(column), step, u.refer(name, t), lookup.QuoteName(schema.BoundaryAlias)))
 	}

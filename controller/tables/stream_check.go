@@ -7,7 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
-	"github.com/alluviumdb/alluvium/controller/liveness"
+	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -44,7 +44,7 @@ func SameStream(tab *pb.Table, d *Definition) (bool, error) {
 
 // ProbeStream has a server connect to a stream and read up to sample records.
 func (mgr *Manager) ProbeStream(ctx context.Context, config []byte, sample uint32) (*pb.CheckStreamResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, liveness.StreamTimeout)
+	ctx, cancel := context.WithTimeout(ctx, members.StreamTimeout)
 	defer cancel()
 	var res *pb.CheckStreamResponse
 	err := mgr.Liveness.TryServers(ctx, func(s pb.ServerClient) (err error) {

@@ -11,7 +11,6 @@ import (
 	"github.com/alluviumdb/alluvium/controller/auditlog"
 	"github.com/alluviumdb/alluvium/controller/authz"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
-	"github.com/alluviumdb/alluvium/controller/liveness"
 	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/placement"
 	"github.com/alluviumdb/alluvium/controller/proposer"
@@ -24,7 +23,7 @@ import (
 // Set its exported fields before use; options are documented in controller.Config.
 type Handlers struct {
 	Cluster   *proposer.Proposer
-	Liveness  *liveness.Tracker
+	Liveness  *members.Tracker
 	Members   *members.Voters
 	Authz     *authz.Authorizer
 	Proxy     *proxy.Client

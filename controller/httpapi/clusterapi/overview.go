@@ -7,8 +7,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/assign"
-	"github.com/alluviumdb/alluvium/controller/liveness"
 	"github.com/alluviumdb/alluvium/controller/lookup"
+	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/status"
 )
 
@@ -35,7 +35,7 @@ type instanceInfo struct {
 	Pool          string            `json:"pool"`
 }
 
-func infoOf(in *pb.Instance, o liveness.Observation, leader string) instanceInfo {
+func infoOf(in *pb.Instance, o members.Observation, leader string) instanceInfo {
 	info := instanceInfo{
 		ID: in.Id, Role: lookup.RoleName(in.Role), Host: in.Host, Port: in.Port, HTTPAddr: in.HttpAddr,
 		Tags: append([]string{}, in.Tags...), Build: in.Build, Alive: o.Alive, State: o.State, Leader: in.Id == leader, LastHeartbeat: -1,

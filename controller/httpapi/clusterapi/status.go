@@ -10,8 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
-	"github.com/alluviumdb/alluvium/controller/liveness"
 	"github.com/alluviumdb/alluvium/controller/lookup"
+	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/status"
 )
@@ -87,7 +87,7 @@ func (h *Handlers) getStatus(r *http.Request) (any, error) {
 }
 
 // problems lists what is wrong, with what to do about it.
-func (h *Handlers) problems(st *state.State, sum *status.Summary, observed map[string]liveness.Observation) (out []problemInfo) {
+func (h *Handlers) problems(st *state.State, sum *status.Summary, observed map[string]members.Observation) (out []problemInfo) {
 	if h.Cluster.Leader() == "" {
 		out = append(out, problemInfo{"cluster", st.ClusterID, "no controller is the leader: changes are rejected and instance status is unknown",
 			"A majority of the controllers must be running and able to reach each other.", true})
@@ -112,7 +112,7 @@ func isReportedElsewhere(part string) bool {
 // diskAlarm is the disk utilization above which a problem is reported.
 const diskAlarm = 0.85
 
-func instanceProblems(in *pb.Instance, o liveness.Observation) (out []problemInfo) {
+func instanceProblems(in *pb.Instance, o members.Observation) (out []problemInfo) {
 	if o.State == api.InstanceSilent {
 		return []problemInfo{{"instance", in.Id, o.Silence(),
 			"Check that the process is running and can reach the controllers. If it is permanently lost, remove it so that its segments are reassigned.", true}}

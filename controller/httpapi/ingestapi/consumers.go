@@ -7,8 +7,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
-	"github.com/alluviumdb/alluvium/controller/liveness"
 	"github.com/alluviumdb/alluvium/controller/lookup"
+	"github.com/alluviumdb/alluvium/controller/members"
 )
 
 func (h *Handlers) consumerRoutes() []httpapi.Route {
@@ -67,7 +67,7 @@ func (h *Handlers) unfinishedSegments(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	reported := liveness.ReportsBySegment(h.Liveness.Observe(r.Context()))
+	reported := members.ReportsBySegment(h.Liveness.Observe(r.Context()))
 	out := unfinished{map[string][]string{}, []string{}}
 	for seg := range h.Cluster.State().TableSegments(tab.Id) {
 		if seg.Status == pb.SegmentStatus_SEGMENT_ENDED {

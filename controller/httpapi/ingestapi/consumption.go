@@ -14,11 +14,11 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
-	"github.com/alluviumdb/alluvium/controller/liveness"
 	"github.com/alluviumdb/alluvium/controller/lookup"
-	"github.com/alluviumdb/alluvium/controller/offsets"
+	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -45,7 +45,7 @@ func (h *Handlers) consumptionRoutes() []httpapi.Route {
 				{"batchSize", "accepted for Pinot compatibility; segments are always built one at a time"}}},
 		{Method: "GET", Path: "/tables/forceCommitStatus/{jobId}", Literal: true, Summary: "Get the progress of a forceCommit", Out: commitStatus{}, Handle: h.forceCommitStatus},
 		{Method: "POST", Path: "/v1" + one + "/offsets", Summary: "Change partition offsets: moving forward skips records, and moving back re-ingests and replaces rows",
-			In: moveRequest{}, Out: offsets.MovePlan{}, Params: [][2]string{{"dryRun", "if true, show the plan without applying it"}}, Handle: h.postOffsets},
+			In: moveRequest{}, Out: tables.MovePlan{}, Params: [][2]string{{"dryRun", "if true, show the plan without applying it"}}, Handle: h.postOffsets},
 	}
 }
 
@@ -101,7 +101,7 @@ func (h *Handlers) pauseStatusOf(ctx context.Context, tableID uint32) pauseStatu
 	observed := h.Liveness.Observe(ctx)
 	resting := map[string]bool{} // by segment and server
 	feeding := false             // whether a server commits stream records to the write partition
-	for _, con := range liveness.ConsumersOf(observed, tableID) {
+	for _, con := range members.ConsumersOf(observed, tableID) {
 		r := con.Report
 		stopped := r.State == "PAUSED" || r.State == "STOPPED_GAP"
 		resting[r.Segment+" "+con.Server] = stopped

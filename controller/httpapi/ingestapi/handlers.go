@@ -8,12 +8,12 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/controller/httpapi"
-	"github.com/alluviumdb/alluvium/controller/liveness"
 	"github.com/alluviumdb/alluvium/controller/loads"
-	"github.com/alluviumdb/alluvium/controller/offsets"
+	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/proxy"
 	"github.com/alluviumdb/alluvium/controller/status"
+	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 )
 
@@ -21,9 +21,9 @@ import (
 // Set its exported fields before use; options are documented in controller.Config.
 type Handlers struct {
 	Cluster  *proposer.Proposer
-	Liveness *liveness.Tracker
+	Liveness *members.Tracker
 	Reporter *status.Reporter
-	Offsets  *offsets.OffsetMover
+	Offsets  *tables.OffsetMover
 	Proxy    *proxy.Client
 	Loads    *loads.Manager
 	Resolve  *httpapi.Resolver

@@ -6,7 +6,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/liveness"
+	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/status"
 )
@@ -39,8 +39,8 @@ type ConsumerInfoV1 struct {
 // v1Consuming lists every partition of a table, with its live consumers if it has any.
 func (h *Handlers) v1Consuming(r *http.Request, tab *pb.Table) (any, error) {
 	st, observed := h.Cluster.State(), h.Liveness.Observe(r.Context())
-	consumers := map[uint32][]liveness.Consumer{}
-	for _, con := range liveness.ConsumersOf(observed, tab.Id) {
+	consumers := map[uint32][]members.Consumer{}
+	for _, con := range members.ConsumersOf(observed, tab.Id) {
 		consumers[con.Report.Partition] = append(consumers[con.Report.Partition], con)
 	}
 	out := []ConsumerInfoV1{}
@@ -55,7 +55,7 @@ func (h *Handlers) v1Consuming(r *http.Request, tab *pb.Table) (any, error) {
 	return consumingList{tab.Name, out, cmp.Or(h.Reporter.IngestionProblem(st, tab, status.StreamErrorsOf(observed)), status.Unserved(st, tab, observed))}, nil
 }
 
-func consumerInfoOf(p *pb.Partition, con liveness.Consumer) ConsumerInfoV1 {
+func consumerInfoOf(p *pb.Partition, con members.Consumer) ConsumerInfoV1 {
 	r := con.Report
 	return ConsumerInfoV1{
 		Partition: p.Id, Name: p.Name, Segment: r.Segment, Server: con.Server, State: r.State, Offset: r.OffsetText,
@@ -66,7 +66,7 @@ func consumerInfoOf(p *pb.Partition, con liveness.Consumer) ConsumerInfoV1 {
 
 // idlePartition describes a partition without a live consumer. The offset is the start of its
 // consuming segment.
-func idlePartition(st *state.State, p *pb.Partition, observed map[string]liveness.Observation) ConsumerInfoV1 {
+func idlePartition(st *state.State, p *pb.Partition, observed map[string]members.Observation) ConsumerInfoV1 {
 	info := ConsumerInfoV1{Partition: p.Id, Name: p.Name, State: "UNASSIGNED", Offset: p.StartOffsetText,
 		LagRecords: -1, LagMillis: -1, Freshness: -1, LossHorizon: -1}
 	switch {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/jobs"
-	"github.com/alluviumdb/alluvium/controller/liveness"
+	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/placement"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 )
@@ -17,7 +17,7 @@ import (
 // Set its exported fields before use; options are documented in controller.Config.
 type Handlers struct {
 	Cluster   *proposer.Proposer
-	Liveness  *liveness.Tracker
+	Liveness  *members.Tracker
 	Jobs      *jobs.Runner
 	Placement *placement.Manager
 	Advisor   *placement.ScaleAdvisor

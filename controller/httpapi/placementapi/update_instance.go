@@ -11,8 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/assign"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
-	"github.com/alluviumdb/alluvium/controller/liveness"
 	"github.com/alluviumdb/alluvium/controller/lookup"
+	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/jsontext"
@@ -79,7 +79,7 @@ func (h *Handlers) unplaceable(ctx context.Context) []string {
 }
 
 // tablesLackingServers names the tables that have too few servers in a state.
-func (h *Handlers) tablesLackingServers(st *state.State, observed map[string]liveness.Observation) []string {
+func (h *Handlers) tablesLackingServers(st *state.State, observed map[string]members.Observation) []string {
 	cluster := assign.Survey(st, h.Placement.HealthOf(st, observed))
 	var out []string
 	for tab := range st.Tables() {

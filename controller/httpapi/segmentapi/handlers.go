@@ -8,21 +8,21 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/controller/httpapi"
-	"github.com/alluviumdb/alluvium/controller/liveness"
-	"github.com/alluviumdb/alluvium/controller/offsets"
+	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/proxy"
 	"github.com/alluviumdb/alluvium/controller/status"
+	"github.com/alluviumdb/alluvium/controller/tables"
 )
 
 // Handlers implements this package's routes.
 // Set its exported fields before use; options are documented in controller.Config.
 type Handlers struct {
 	Cluster  *proposer.Proposer
-	Liveness *liveness.Tracker
+	Liveness *members.Tracker
 	Proxy    *proxy.Client
 	Reporter *status.Reporter
-	Offsets  *offsets.OffsetMover
+	Offsets  *tables.OffsetMover
 	Resolve  *httpapi.Resolver
 
 	Log *slog.Logger

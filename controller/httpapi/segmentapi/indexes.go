@@ -10,8 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
-	"github.com/alluviumdb/alluvium/controller/liveness"
 	"github.com/alluviumdb/alluvium/controller/lookup"
+	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -38,7 +38,7 @@ type TableMetadata struct {
 }
 
 func (h *Handlers) tableMetadata(r *http.Request, tab *pb.Table) (any, error) {
-	info := h.Reporter.TableInfo(tab, liveness.ReportsBySegment(h.Liveness.Observe(r.Context())))
+	info := h.Reporter.TableInfo(tab, members.ReportsBySegment(h.Liveness.Observe(r.Context())))
 	out := TableMetadata{Table: lookup.TypedName(tab), Bytes: info.Bytes, Segments: info.Segments, Rows: info.Rows}
 	wanted := httpapi.SplitList(r.URL.Query().Get("columns"))
 	if len(wanted) == 0 {
@@ -96,7 +96,7 @@ type indexCounts struct {
 // indexCounts counts indexes only in segments with the current layout, because the contents of the
 // others are unknown.
 func (h *Handlers) indexCounts(r *http.Request, tab *pb.Table) (any, error) {
-	reported, layouts := liveness.ReportsBySegment(h.Liveness.Observe(r.Context())), lookup.LayoutsOf(tab)
+	reported, layouts := members.ReportsBySegment(h.Liveness.Observe(r.Context())), lookup.LayoutsOf(tab)
 	byVersion := map[uint32]int{} // by schema version
 	out := indexCounts{Columns: map[string]map[string]int{}}
 	for seg := range h.Cluster.State().TableSegments(tab.Id) {

@@ -9,8 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
-	"github.com/alluviumdb/alluvium/controller/liveness"
 	"github.com/alluviumdb/alluvium/controller/lookup"
+	"github.com/alluviumdb/alluvium/controller/members"
 )
 
 type replicaInfo struct {
@@ -74,7 +74,7 @@ func (h *Handlers) v1Segments(r *http.Request, tab *pb.Table) (any, error) {
 			found = append(found, s)
 		}
 	}
-	reported := liveness.ReportsAbout(observed, found)
+	reported := members.ReportsAbout(observed, found)
 	if faulty {
 		found = slices.DeleteFunc(found, func(s *pb.Segment) bool { return !isFaulty(segmentInfoOf(s, reported[s.Name], observed)) })
 	}
@@ -99,7 +99,7 @@ func isFaulty(s segmentInfo) bool {
 	})
 }
 
-func segmentInfoOf(s *pb.Segment, reports []liveness.ReplicaReport, observed map[string]liveness.Observation) segmentInfo {
+func segmentInfoOf(s *pb.Segment, reports []members.ReplicaReport, observed map[string]members.Observation) segmentInfo {
 	info := segmentInfo{
 		Name: s.Name, Partition: s.Partition, Sequence: s.Sequence, Status: lookup.SegmentStatus(s), Rows: s.Rows, Rejected: s.Rejected,
 		Bytes: s.Bytes, FirstSeq: s.FirstSeq, Start: s.StartOffsetText, End: s.EndOffsetText,

@@ -12,8 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
-	"github.com/alluviumdb/alluvium/controller/liveness"
 	"github.com/alluviumdb/alluvium/controller/lookup"
+	"github.com/alluviumdb/alluvium/controller/members"
 )
 
 // Servers rebuild outdated segments by themselves, so a reload starts nothing and only reports
@@ -85,7 +85,7 @@ const maxReloadErrors = 10
 func (h *Handlers) reloadProgressOf(r *http.Request, tab *pb.Table, segment string) *reloadProgress {
 	p := &reloadProgress{servers: map[string]bool{}}
 	observed := h.Liveness.Observe(r.Context())
-	reports := liveness.ReportsByServer(observed)
+	reports := members.ReportsByServer(observed)
 	layouts := lookup.LayoutsOf(tab)
 	for seg := range h.Cluster.State().TableSegments(tab.Id) {
 		if segment != "" && seg.Name != segment || !api.Visible(seg) || !lookup.HasFile(seg) {

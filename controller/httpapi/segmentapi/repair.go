@@ -11,8 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/jsondoc"
-	"github.com/alluviumdb/alluvium/controller/liveness"
 	"github.com/alluviumdb/alluvium/controller/lookup"
+	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -49,7 +49,7 @@ type staleSegment struct {
 
 func (h *Handlers) staleSegments(r *http.Request, tab *pb.Table) (any, error) {
 	observed := h.Liveness.Observe(r.Context())
-	reports, layouts := liveness.ReportsByServer(observed), lookup.LayoutsOf(tab)
+	reports, layouts := members.ReportsByServer(observed), lookup.LayoutsOf(tab)
 	out := map[string]staleSegments{}
 	for seg := range h.Cluster.State().TableSegments(tab.Id) {
 		if !api.Visible(seg) || !lookup.HasFile(seg) {
@@ -86,10 +86,10 @@ func (h *Handlers) resetSegments(r *http.Request, tab *pb.Table) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	reported := liveness.ReportsBySegment(h.Liveness.Observe(r.Context()))
+	reported := members.ReportsBySegment(h.Liveness.Observe(r.Context()))
 	var list []*pb.Segment
 	for seg := range h.Cluster.State().TableSegments(tab.Id) {
-		inError := func(o liveness.ReplicaReport) bool { return o.Report.State == "ERROR" || o.Report.Error != "" }
+		inError := func(o members.ReplicaReport) bool { return o.Report.State == "ERROR" || o.Report.Error != "" }
 		if !failed || slices.ContainsFunc(reported[seg.Name], inError) {
 			list = append(list, seg)
 		}

@@ -10,8 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/gc"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
-	"github.com/alluviumdb/alluvium/controller/liveness"
 	"github.com/alluviumdb/alluvium/controller/lookup"
+	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -65,7 +65,7 @@ type tableSize struct {
 }
 
 func (h *Handlers) tableSize(r *http.Request, tab *pb.Table) (any, error) {
-	reported := liveness.ReportsBySegment(h.Liveness.Observe(r.Context()))
+	reported := members.ReportsBySegment(h.Liveness.Observe(r.Context()))
 	var total uint64
 	segs := map[string]segmentSize{}
 	for s := range h.Cluster.State().TableSegments(tab.Id) {
@@ -138,7 +138,7 @@ func (h *Handlers) externalView(r *http.Request, tab *pb.Table) (any, error) {
 
 // externalStates returns the placement that servers report.
 func (h *Handlers) externalStates(r *http.Request, tab *pb.Table) segmentStates {
-	reported := liveness.ReportsBySegment(h.Liveness.Observe(r.Context()))
+	reported := members.ReportsBySegment(h.Liveness.Observe(r.Context()))
 	view := segmentStates{}
 	for s := range h.Cluster.State().TableSegments(tab.Id) {
 		for _, rep := range reported[s.Name] {
@@ -187,13 +187,13 @@ func (h *Handlers) consumingInfo(r *http.Request, tab *pb.Table) (any, error) {
 			}
 		}
 	}
-	for _, con := range liveness.ConsumersOf(observed, tab.Id) {
+	for _, con := range members.ConsumersOf(observed, tab.Id) {
 		info[con.Report.Segment] = append(info[con.Report.Segment], consumerInfoOfPinot(con))
 	}
 	return consumingSegments{Silent: len(failing), Segments: info}, nil
 }
 
-func consumerInfoOfPinot(con liveness.Consumer) consumerInfo {
+func consumerInfoOfPinot(con members.Consumer) consumerInfo {
 	p := strconv.Itoa(int(con.Report.Partition))
 	one := func(v string) map[string]string { return map[string]string{p: v} }
 	return consumerInfo{con.Server, con.Report.State, one(con.Report.OffsetText), offsetInfo{

@@ -14,9 +14,9 @@ import (
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/gc"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
-	"github.com/alluviumdb/alluvium/controller/liveness"
 	"github.com/alluviumdb/alluvium/controller/loads"
 	"github.com/alluviumdb/alluvium/controller/lookup"
+	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/status"
 	"github.com/alluviumdb/alluvium/internal/jsontext"
@@ -98,7 +98,7 @@ type serverState struct {
 }
 
 // replicaStates returns a segment's replicas and its status: GOOD, UPDATING, PARTIAL or BAD.
-func replicaStates(s *pb.Segment, reports []liveness.ReplicaReport, observed map[string]liveness.Observation) (out []serverState, status string) {
+func replicaStates(s *pb.Segment, reports []members.ReplicaReport, observed map[string]members.Observation) (out []serverState, status string) {
 	out = []serverState{}
 	served, loading := 0, false
 	for _, id := range s.Replicas {
@@ -130,7 +130,7 @@ func replicaStates(s *pb.Segment, reports []liveness.ReplicaReport, observed map
 
 func (h *Handlers) segmentsStatus(r *http.Request, tab *pb.Table) (any, error) {
 	observed := h.Liveness.Observe(r.Context())
-	reported := liveness.ReportsBySegment(observed)
+	reported := members.ReportsBySegment(observed)
 	out := []segmentStatus{}
 	for s := range h.Cluster.State().TableSegments(tab.Id) {
 		if api.Visible(s) {
@@ -147,7 +147,7 @@ func (h *Handlers) debugSegment(r *http.Request) (any, error) {
 		return nil, err
 	}
 	observed := h.Liveness.Observe(r.Context())
-	states, _ := replicaStates(seg, liveness.ReportsBySegment(observed)[seg.Name], observed)
+	states, _ := replicaStates(seg, members.ReportsBySegment(observed)[seg.Name], observed)
 	return states, nil
 }
 
@@ -170,7 +170,7 @@ type tableDebug struct {
 func (h *Handlers) debugTable(r *http.Request, tab *pb.Table) (any, error) {
 	all := r.URL.Query().Get("verbosity") > "0"
 	observed := h.Liveness.Observe(r.Context())
-	reported := liveness.ReportsBySegment(observed)
+	reported := members.ReportsBySegment(observed)
 	info := h.Reporter.TableInfo(tab, reported)
 	out := tableDebug{Table: lookup.TypedName(tab), Segments: info.Segments, Bytes: info.Bytes, Brokers: len(h.Resolve.BrokersOf(r, api.BrokerTenant(tab))),
 		Ingestion: ingestionOf(cmp.Or(h.Reporter.IngestionProblem(h.Cluster.State(), tab, status.StreamErrorsOf(observed)), status.Unserved(h.Cluster.State(), tab, observed))), Details: []segmentDebug{}}
@@ -329,7 +329,7 @@ func (h *Handlers) unservedByPartition(r *http.Request) (any, error) {
 		return nil, err
 	}
 	observed := h.Liveness.Observe(r.Context())
-	reported := liveness.ReportsBySegment(observed)
+	reported := members.ReportsBySegment(observed)
 	out := map[string][]string{}
 	for p := range h.Cluster.State().TablePartitions(tab.Id) {
 		for seg := range h.Cluster.State().PartitionSegments(tab.Id, p.Id) {

@@ -14,8 +14,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/jsondoc"
-	"github.com/alluviumdb/alluvium/controller/liveness"
 	"github.com/alluviumdb/alluvium/controller/lookup"
+	"github.com/alluviumdb/alluvium/controller/members"
 )
 
 // Pinot's tools read ZooKeeper through the controller. These routes emulate its paths and records
@@ -214,7 +214,7 @@ func (h *Handlers) zkSchemas() *zkNode {
 }
 
 // zkInstances has a child for each instance or, if observed is not nil, each live instance.
-func (h *Handlers) zkInstances(observed map[string]liveness.Observation) *zkNode {
+func (h *Handlers) zkInstances(observed map[string]members.Observation) *zkNode {
 	there := func(in *pb.Instance) bool { return in != nil && (observed == nil || observed[in.Id].Alive) }
 	return &zkNode{
 		list: func() []string {

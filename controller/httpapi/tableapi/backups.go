@@ -15,9 +15,9 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
-	"github.com/alluviumdb/alluvium/controller/backups"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/controller/recovery"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/jsontext"
 	"github.com/alluviumdb/alluvium/internal/objstore"
@@ -159,12 +159,12 @@ func (h *Handlers) deleteBackup(r *http.Request) (any, error) {
 	}
 	var warnings []string
 	m, err := h.Backups.ReadManifest(r.Context(), b)
-	if errors.Is(err, backups.ErrManifestLost) || errors.Is(err, objstore.ErrRefused) { // its key may be permanently lost
+	if errors.Is(err, recovery.ErrManifestLost) || errors.Is(err, objstore.ErrRefused) { // its key may be permanently lost
 		warnings = append(warnings, fmt.Sprintf("%v; its files remain until an OrphanDeletionTask removes them", err))
 	} else if err != nil {
 		return nil, api.Errorf(http.StatusBadGateway, "backup %s: %v", b.Name, err)
 	}
-	files, _, _ := backups.ManifestFiles(m)
+	files, _, _ := recovery.ManifestFiles(m)
 	cmd := &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_DeleteBackup{DeleteBackup: &pb.DeleteBackup{Name: b.Name, Uri: b.Uri, Files: files}}}
 	if err := h.Cluster.ProposeLarge(r.Context(), cmd); err != nil {
 		return nil, err
@@ -232,7 +232,7 @@ func (h *Handlers) copyTable(r *http.Request, m *pb.Manifest, req restoreRequest
 	if err := h.Backups.Restore(r.Context(), list, m, words, !req.Paused); err != nil {
 		return nil, err
 	}
-	files, rows, size := backups.ManifestFiles(m)
+	files, rows, size := recovery.ManifestFiles(m)
 	out := copyInfo{Table: list[0].TypedName(), Segments: len(files), Rows: rows, Bytes: size, Paused: req.Paused && list[0].Config.Stream != nil, Warnings: []string{}}
 	if len(list) > 1 {
 		out.Table = req.Name
@@ -242,7 +242,7 @@ func (h *Handlers) copyTable(r *http.Request, m *pb.Manifest, req restoreRequest
 			out.Warnings = append(out.Warnings, fmt.Sprintf("the retention period of %v also applies to the new table %s", d.Config.Retention, d.TypedName()))
 		}
 	}
-	_, out.Served = h.Backups.AwaitState(r.Context(), waitOf(req.WaitSeconds), func(st *state.State) bool { return backups.IsServed(st, req.Name) })
+	_, out.Served = h.Backups.AwaitState(r.Context(), waitOf(req.WaitSeconds), func(st *state.State) bool { return recovery.IsServed(st, req.Name) })
 	return out, nil
 }
 

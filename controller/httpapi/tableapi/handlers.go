@@ -9,15 +9,13 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/controller/authz"
-	"github.com/alluviumdb/alluvium/controller/backups"
-	"github.com/alluviumdb/alluvium/controller/encryption"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/jobs"
 	"github.com/alluviumdb/alluvium/controller/placement"
 	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/controller/recovery"
 	"github.com/alluviumdb/alluvium/controller/status"
 	"github.com/alluviumdb/alluvium/controller/tables"
-	"github.com/alluviumdb/alluvium/controller/timeboundary"
 	"github.com/alluviumdb/alluvium/internal/keyring"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -32,10 +30,10 @@ type Handlers struct {
 	Jobs       *jobs.Runner
 	Placement  *placement.Manager
 	Reporter   *status.Reporter
-	Boundaries *timeboundary.Boundaries
+	Boundaries *tables.Boundaries
 	Tables     *tables.Manager
-	Encryption *encryption.KeyMonitor
-	Backups    *backups.Backups
+	Encryption *tables.KeyMonitor
+	Backups    *recovery.Backups
 	Resolve    *httpapi.Resolver
 
 	Log           *slog.Logger

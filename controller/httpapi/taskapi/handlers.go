@@ -9,12 +9,12 @@ import (
 	"github.com/alluviumdb/alluvium/controller/gc"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/jobs"
-	"github.com/alluviumdb/alluvium/controller/liveness"
 	"github.com/alluviumdb/alluvium/controller/loads"
+	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/proxy"
 	"github.com/alluviumdb/alluvium/controller/subtasks"
-	"github.com/alluviumdb/alluvium/controller/timeboundary"
+	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -22,11 +22,11 @@ import (
 // Set its exported fields before use; options are documented in controller.Config.
 type Handlers struct {
 	Cluster    *proposer.Proposer
-	Liveness   *liveness.Tracker
+	Liveness   *members.Tracker
 	Authz      *authz.Authorizer
 	Proxy      *proxy.Client
 	Jobs       *jobs.Runner
-	Boundaries *timeboundary.Boundaries
+	Boundaries *tables.Boundaries
 	Loads      *loads.Manager
 	GC         *gc.Collector
 	Subtasks   *subtasks.Scheduler

@@ -1,4 +1,4 @@
-package offsets
+package tables
 
 import (
 	"bytes"
@@ -12,7 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
-	"github.com/alluviumdb/alluvium/controller/liveness"
+	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
 )
@@ -21,7 +21,7 @@ import (
 // Set its exported fields before use; options are documented in controller.Config.
 type OffsetMover struct {
 	Cluster  *proposer.Proposer
-	Liveness *liveness.Tracker
+	Liveness *members.Tracker
 
 	Log *slog.Logger
 }
@@ -110,7 +110,7 @@ func (mgr *OffsetMover) Move(ctx context.Context, tab *pb.Table, wanted map[uint
 func (mgr *OffsetMover) planMoves(ctx context.Context, tab *pb.Table, wanted map[uint32]string) (*MovePlan, []*pb.OffsetMove, error) {
 	st := mgr.Cluster.State()
 	consumers := map[string]*pb.ConsumerReport{} // the most advanced replica, by segment
-	for _, con := range liveness.ConsumersOf(mgr.Liveness.Observe(ctx), tab.Id) {
+	for _, con := range members.ConsumersOf(mgr.Liveness.Observe(ctx), tab.Id) {
 		if old := consumers[con.Report.Segment]; old == nil || con.Report.Rows > old.Rows {
 			consumers[con.Report.Segment] = con.Report
 		}
@@ -224,7 +224,7 @@ func planReread(st *state.State, open *pb.Segment, o *pb.PartitionOffsets, rows 
 
 // streamOffsets resolves offsets on the first live server that succeeds.
 func (mgr *OffsetMover) streamOffsets(ctx context.Context, r *pb.StreamOffsetsRequest) (*pb.StreamOffsetsResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, liveness.StreamTimeout)
+	ctx, cancel := context.WithTimeout(ctx, members.StreamTimeout)
 	defer cancel()
 	var res *pb.StreamOffsetsResponse
 	err := mgr.Liveness.TryServers(ctx, func(s pb.ServerClient) (err error) {

@@ -1,4 +1,4 @@
-package encryption
+package tables
 
 import (
 	"cmp"
@@ -19,7 +19,6 @@ import (
 	"github.com/alluviumdb/alluvium/controller/jobs"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/controller/tasks"
 	"github.com/alluviumdb/alluvium/internal/awsconf"
 	"github.com/alluviumdb/alluvium/internal/keyring"
@@ -30,7 +29,7 @@ import (
 // Set its exported fields before use; options are documented in controller.Config.
 type KeyMonitor struct {
 	Cluster *proposer.Proposer
-	Tables  *tables.Manager
+	Tables  *Manager
 
 	Log        *slog.Logger
 	ID         string

@@ -1,4 +1,4 @@
-package usage
+package status
 
 import (
 	"context"
@@ -9,7 +9,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/authz"
 	"github.com/alluviumdb/alluvium/controller/proposer"
-	"github.com/alluviumdb/alluvium/controller/status"
 	"github.com/alluviumdb/alluvium/internal/metering"
 )
 
@@ -18,7 +17,7 @@ import (
 type Accountant struct {
 	Cluster  *proposer.Proposer
 	Authz    *authz.Authorizer
-	Reporter *status.Reporter
+	Reporter *Reporter
 
 	Log   *slog.Logger
 	Meter *metering.Meter // may be nil

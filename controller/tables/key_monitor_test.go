@@ -1,4 +1,4 @@
-package encryption
+package tables
 
 import (
 	"errors"

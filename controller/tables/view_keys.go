@@ -1,4 +1,4 @@
-package encryption
+package tables
 
 import (
 	"bytes"
@@ -14,7 +14,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -86,7 +85,7 @@ func (mon *KeyMonitor) InheritKey(ctx context.Context, view *pb.Table, sources [
 	if giver == view {
 		return nil
 	}
-	config := struct{ EncryptionConfig tables.KeyChange }{tables.KeyChange{Key: new(""), Mode: new(""), KMSKeyID: new("")}}
+	config := struct{ EncryptionConfig KeyChange }{KeyChange{Key: new(""), Mode: new(""), KMSKeyID: new("")}}
 	if giver != nil {
 		err = json.Unmarshal(giver.ConfigJson, &config)
 	}

@@ -1,4 +1,4 @@
-package timeboundary
+package tables
 
 import (
 	"math"

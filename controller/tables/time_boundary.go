@@ -1,4 +1,4 @@
-package timeboundary
+package tables
 
 import (
 	"context"
@@ -14,8 +14,8 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
-	"github.com/alluviumdb/alluvium/controller/liveness"
 	"github.com/alluviumdb/alluvium/controller/lookup"
+	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/tasks"
@@ -26,7 +26,7 @@ import (
 // Set its exported fields before use; options are documented in controller.Config.
 type Boundaries struct {
 	Cluster  *proposer.Proposer
-	Liveness *liveness.Tracker
+	Liveness *members.Tracker
 
 	Log *slog.Logger
 	Ctx context.Context // cancelled at shutdown
@@ -59,7 +59,7 @@ func (mgr *Boundaries) Reconcile(ctx context.Context) error {
 	}
 	mgr.lastPass.seen = st
 	var errs []error
-	var observed map[string]liveness.Observation
+	var observed map[string]members.Observation
 	for tab := range st.Tables() {
 		other := st.OtherHalf(tab)
 		if tab.Type != string(schema.Offline) || other == nil || tab.Boundary.GetFixed() || !all && !slices.Contains(changed, tab.Id) {
@@ -74,7 +74,7 @@ func (mgr *Boundaries) Reconcile(ctx context.Context) error {
 }
 
 // UpdateBoundary recomputes the boundary of one hybrid pair and proposes any change.
-func (mgr *Boundaries) UpdateBoundary(ctx context.Context, st *state.State, offline, realtime *pb.Table, observed map[string]liveness.Observation) error {
+func (mgr *Boundaries) UpdateBoundary(ctx context.Context, st *state.State, offline, realtime *pb.Table, observed map[string]members.Observation) error {
 	def, err := api.DecodeTable(offline)
 	if err != nil {
 		return err
@@ -216,7 +216,7 @@ func newestRow(st *state.State, def *schema.Table, now time.Time) rowTime {
 
 // oldestRow returns the time of a REALTIME table's oldest visible row. The result can be unknown
 // until servers report their consuming segments.
-func oldestRow(st *state.State, tab *pb.Table, observed map[string]liveness.Observation) rowTime {
+func oldestRow(st *state.State, tab *pb.Table, observed map[string]members.Observation) rowTime {
 	out := rowTime{none: true, known: true}
 	see := func(at int64) {
 		if out.none || at < out.at {
@@ -245,9 +245,9 @@ func oldestRow(st *state.State, tab *pb.Table, observed map[string]liveness.Obse
 }
 
 // consumerReports returns the report of the most advanced replica of each consuming segment.
-func consumerReports(tab *pb.Table, observed map[string]liveness.Observation) map[string]*pb.ConsumerReport {
+func consumerReports(tab *pb.Table, observed map[string]members.Observation) map[string]*pb.ConsumerReport {
 	told := map[string]*pb.ConsumerReport{}
-	for _, con := range liveness.ConsumersOf(observed, tab.Id) {
+	for _, con := range members.ConsumersOf(observed, tab.Id) {
 		if old := told[con.Report.Segment]; old == nil || con.Report.Rows > old.Rows {
 			told[con.Report.Segment] = con.Report
 		}

@@ -80,13 +80,13 @@ func (rp *Reporter) sumUp(ctx context.Context) *Summary {
 			info.RowsPerSecond, info.Lag, info.Freshness = of.sums()
 		}
 		out.Tables = append(out.Tables, info)
-		out.Sum.add(&info)
+		addTableInfo(out.Sum, &info)
 	}
 	slices.SortFunc(out.Tables, func(a, b TableInfo) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Type, b.Type)) })
 	return out
 }
 
-func (t *TableInfo) add(o *TableInfo) {
+func addTableInfo(t *TableInfo, o *TableInfo) {
 	t.Segments, t.Consuming, t.Uncounted = t.Segments+o.Segments, t.Consuming+o.Consuming, t.Uncounted+o.Uncounted
 	t.Rows, t.Bytes, t.RowsPerSecond = t.Rows+o.Rows, t.Bytes+o.Bytes, t.RowsPerSecond+o.RowsPerSecond
 	t.Lag, t.Freshness = max(t.Lag, o.Lag), max(t.Freshness, o.Freshness)

@@ -59,8 +59,8 @@ type MovePlan struct {
 	Moves  []partitionMove `json:"moves"`
 }
 
-// problem names the partitions that cannot be moved, "" when all can.
-func (p *MovePlan) problem() string {
+// moveProblem names the partitions that cannot be moved, "" when all can.
+func moveProblem(p *MovePlan) string {
 	var out []string
 	for _, m := range p.Moves {
 		if m.Problem != "" {
@@ -83,7 +83,7 @@ func (mgr *OffsetMover) Move(ctx context.Context, tab *pb.Table, wanted map[uint
 	if dryRun {
 		return plan, nil
 	}
-	if p := plan.problem(); p != "" {
+	if p := moveProblem(plan); p != "" {
 		return nil, apierr.Conflict("offsets were not changed: %s", p)
 	}
 	if len(moves) == 0 {

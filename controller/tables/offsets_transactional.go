@@ -36,10 +36,10 @@ func (mgr *OffsetMover) moveTransactional(ctx context.Context, tab *pb.Table, wa
 		if err != nil {
 			return nil, err
 		}
-		if plan.DryRun = dryRun; dryRun || len(ranges) == 0 && plan.problem() == "" {
+		if plan.DryRun = dryRun; dryRun || len(ranges) == 0 && moveProblem(plan) == "" {
 			return plan, nil
 		}
-		if p := plan.problem(); p != "" {
+		if p := moveProblem(plan); p != "" {
 			return nil, apierr.Conflict("offsets were not changed: %s", p)
 		}
 		cmd := &pb.CommitWrites{Tables: []*pb.TableWrites{{TableId: tab.Id, Fed: ranges}}}

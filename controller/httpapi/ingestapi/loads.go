@@ -196,7 +196,7 @@ func (h *Handlers) postLoad(r *http.Request, tab *pb.Table) (any, error) {
 	if err := json.Unmarshal(raw, &req); err != nil {
 		return nil, apierr.Invalid(`request body must be JSON with the fields "key", "mode", "from" and "to": %s`, jsontext.Explain(err))
 	}
-	b, err := req.command(tab)
+	b, err := beginCommand(req, tab)
 	if err != nil {
 		return nil, err
 	}
@@ -207,8 +207,8 @@ func (h *Handlers) postLoad(r *http.Request, tab *pb.Table) (any, error) {
 	return h.withStaged(tab, l), nil
 }
 
-// command turns a request into the command to begin a load.
-func (q *beginRequest) command(tab *pb.Table) (*pb.BeginLoad, error) {
+// beginCommand turns a request into the command to begin a load.
+func beginCommand(q *beginRequest, tab *pb.Table) (*pb.BeginLoad, error) {
 	b := &pb.BeginLoad{TableId: tab.Id, Key: q.Key}
 	for mode, name := range loadModes {
 		if name == q.Mode && mode != pb.LoadMode_LOAD_REREAD { // only an offset move starts a reread

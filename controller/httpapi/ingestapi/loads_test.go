@@ -11,7 +11,7 @@ import (
 
 func TestBeginRequest(t *testing.T) {
 	valid := beginRequest{Mode: "replace", Files: []string{fmt.Sprintf("%016x%016x", 1, 2)}}
-	cmd, err := valid.command(&pb.Table{})
+	cmd, err := beginCommand(valid, &pb.Table{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -27,7 +27,7 @@ func TestBeginRequest(t *testing.T) {
 		{Mode: "replace-range", From: "2026-01-01"},
 		{Mode: "append", Files: []string{"ff"}},
 	} {
-		if _, err := req.command(&pb.Table{}); !errors.Is(err, api.ErrInvalid) {
+		if _, err := beginCommand(req, &pb.Table{}); !errors.Is(err, api.ErrInvalid) {
 			t.Errorf("%+v: got %v, want a 400 error", req, err)
 		}
 	}

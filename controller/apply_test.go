@@ -5,16 +5,17 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/httpapi/tableapi"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // apply sends documents, each from a file named by its position.
-func (n *testNode) apply(t *testing.T, query string, status int, docs ...string) tableapi.ApplyResult {
+func (n *testNode) apply(t *testing.T, query string, status int, docs ...string) rest.ApplyResult {
 	t.Helper()
 	req := tableapi.ApplyRequest{}
 	for i, d := range docs {
-		req.Documents = append(req.Documents, tableapi.ApplyDocument{Source: string(rune('a'+i)) + ".json", Document: json.RawMessage(d)})
+		req.Documents = append(req.Documents, rest.ApplyDocument{Source: string(rune('a'+i)) + ".json", Document: json.RawMessage(d)})
 	}
 	body, err := json.Marshal(req)
 	if err != nil {
@@ -24,9 +25,9 @@ func (n *testNode) apply(t *testing.T, query string, status int, docs ...string)
 	if got != status {
 		t.Fatalf("apply %s: %d, want %d: %s", query, got, status, answer)
 	}
-	out := tableapi.ApplyResult{Things: []tableapi.AppliedThing{{Note: answer}}}
+	out := rest.ApplyResult{Things: []rest.AppliedThing{{Note: answer}}}
 	if status == 200 {
-		out = tableapi.ApplyResult{}
+		out = rest.ApplyResult{}
 		if err := json.Unmarshal([]byte(answer), &out); err != nil {
 			t.Fatal(err)
 		}
@@ -35,7 +36,7 @@ func (n *testNode) apply(t *testing.T, query string, status int, docs ...string)
 }
 
 // actionsOf lists the result's actions in order.
-func actionsOf(r tableapi.ApplyResult) string {
+func actionsOf(r rest.ApplyResult) string {
 	var out []string
 	for _, t := range r.Things {
 		out = append(out, t.Action+" "+t.Name)
@@ -49,7 +50,7 @@ func testApply(t *testing.T) {
 	n := one(t, nil)
 	const settings = `{"clusterConfigs":{"alluvium.reassign.grace":"1m"}}`
 	const other = `{"schemaName":"other","dimensionFieldSpecs":[{"name":"a","dataType":"INT"}]}`
-	f := func(query string, changed bool, want string, docs ...string) tableapi.ApplyResult {
+	f := func(query string, changed bool, want string, docs ...string) rest.ApplyResult {
 		t.Helper()
 		res := n.apply(t, query, 200, docs...)
 		if res.Changed != changed || actionsOf(res) != want {

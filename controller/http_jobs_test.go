@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/httpapi"
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
@@ -41,7 +41,7 @@ func testJobLifecycle(t *testing.T) {
 		t.Fatal(err)
 	}
 	status := func() string {
-		var info httpapi.JobInfo
+		var info rest.JobInfo
 		n.get(t, "/v1/jobs/"+job.Id, &info)
 		return info.Status
 	}
@@ -58,7 +58,7 @@ func testJobLifecycle(t *testing.T) {
 	if code, _ := n.call(t, "POST", "/v1/jobs/"+job.Id+"/cancel", ""); code != 409 {
 		t.Errorf("cancelling what is done: %d", code)
 	}
-	var list struct{ Jobs []httpapi.JobInfo }
+	var list struct{ Jobs []rest.JobInfo }
 	n.get(t, "/v1/jobs?kind=count&status=done", &list)
 	if len(list.Jobs) != 1 || list.Jobs[0].Done != 2 {
 		t.Errorf("jobs: %+v", list.Jobs)

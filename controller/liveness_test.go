@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/alluviumdb/alluvium/controller/httpapi/clusterapi"
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/httpapi/ingestapi"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
@@ -29,7 +29,7 @@ func testUnresponsiveServerStatus(t *testing.T) {
 	propose(t, n, tab.Id, 0)
 	f := func(when, state, problem string) {
 		t.Helper()
-		var o clusterapi.Overview
+		var o rest.Overview
 		n.get(t, "/v1/overview", &o)
 		if o.Servers[0].State != state || !strings.Contains(o.Tables[0].Problem, problem) || (problem == "") != (o.Tables[0].Problem == "") {
 			t.Errorf("%s the server is %s and the problem %q", when, o.Servers[0].State, o.Tables[0].Problem)

@@ -15,7 +15,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/httpapi/ingestapi"
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/loads"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/objstore"
@@ -146,9 +146,9 @@ func (l *loader) answer(method, path string, body []byte, status int, out any) s
 	return text
 }
 
-func (l *loader) begin(key, mode string) ingestapi.LoadInfo {
+func (l *loader) begin(key, mode string) rest.LoadInfo {
 	l.t.Helper()
-	var info ingestapi.LoadInfo
+	var info rest.LoadInfo
 	l.answer("POST", "", fmt.Appendf(nil, `{"key":%q,"mode":%q}`, key, mode), 200, &info)
 	return info
 }
@@ -226,7 +226,7 @@ func testLoadOverHTTP(t *testing.T) {
 	if text := l.commit(load.ID, 1, 409, nil); !strings.Contains(text, "2 staged") {
 		t.Errorf("commit of another number: %s", text)
 	}
-	var done ingestapi.LoadInfo
+	var done rest.LoadInfo
 	l.commit(load.ID, 2, 200, &done)
 	if done.Status != "COMMITTED" || done.Rows != 3 || l.visible() != 2 {
 		t.Errorf("%+v, %d visible", done, l.visible())
@@ -299,7 +299,7 @@ func testBeginLoadErrors(t *testing.T) {
 	f(`{"key":"k","mode":"replace-range","from":"2024-01-01","to":"soon"}`, 400, `\"soon\" must be a date or timestamp`)
 	f(`{"key":"k","mode":"replace-range","from":"2024-01-02","to":"2024-01-02"}`, 400, "empty")
 	f(`nonsense`, 400, "must be JSON")
-	var info ingestapi.LoadInfo
+	var info rest.LoadInfo
 	l.answer("POST", "", []byte(`{"key":"k","mode":"replace-range","from":"1970-01-01","to":"1970-01-02T00:00:01Z"}`), 200, &info)
 	if *info.From != 0 || *info.To != 86401e6 {
 		t.Errorf("range %d to %d", *info.From, *info.To)
@@ -371,7 +371,7 @@ func testAbandonedLoadsExpire(t *testing.T) {
 	}
 	l.now.Add((2 * time.Second).Microseconds())
 	keep()
-	var info ingestapi.LoadInfo
+	var info rest.LoadInfo
 	l.answer("GET", fmt.Sprint("/", load.ID), nil, 200, &info)
 	if info.Status != "ABORTED" || !strings.Contains(info.Reason, "24h") || l.State().Segment("a") != nil {
 		t.Errorf("%+v", info)
@@ -389,7 +389,7 @@ func testAbortLoad(t *testing.T) {
 	l := newLoader(t)
 	load := l.begin("k", "append")
 	l.stage(load.ID, "a", 1)
-	var info ingestapi.LoadInfo
+	var info rest.LoadInfo
 	l.answer("DELETE", fmt.Sprintf("/%d?reason=bad+file", load.ID), nil, 200, &info)
 	if info.Status != "ABORTED" || info.Reason != "bad file" || l.State().NumSegments() != 0 {
 		t.Errorf("%+v", info)

@@ -14,29 +14,53 @@ type ApplyOptions struct {
 }
 
 // Apply atomically changes the cluster to match the documents.
-func (c *Client) Apply(ctx context.Context, docs []Document, opt ApplyOptions) (*ApplyResult, error) {
+func (c *Client) Apply(ctx context.Context, docs []ApplyDocument, opt ApplyOptions) (*ApplyResult, error) {
 	res := &ApplyResult{}
 	path := fmt.Sprintf("/v1/apply?dryRun=%t&prune=%t&force=%t", opt.DryRun, opt.Prune, opt.Force)
 	return res, c.Call(ctx, "POST", path, map[string]any{"documents": docs}, res)
 }
 
-// Document is a schema, table config, tenant or set of cluster settings for Apply. Source names the
-// file that it was read from.
-type Document struct {
+// Difference is one difference between two documents. From is nil for an addition, and To for a
+// removal.
+type Difference struct {
+	Path string          `json:"path"`
+	From json.RawMessage `json:"from,omitempty"`
+	To   json.RawMessage `json:"to,omitempty"`
+}
+
+// String formats the difference as one line.
+func (d Difference) String() string {
+	switch {
+	case d.From == nil:
+		return fmt.Sprintf("+ %s: %s", d.Path, d.To)
+	case d.To == nil:
+		return fmt.Sprintf("- %s: %s", d.Path, d.From)
+	}
+	return fmt.Sprintf("~ %s: %s -> %s", d.Path, d.From, d.To)
+}
+
+// ApplyDocument is one document of a set that describes the cluster: Pinot's schema,
+// table config or both together, tenant, role, or {"clusterConfigs": {…}}.
+type ApplyDocument struct {
+	// Source names the document's origin in messages.
 	Source   string          `json:"source"`
 	Document json.RawMessage `json:"document"`
 }
 
-// ApplyResult lists the objects that Apply changed or would change. The Action of an object is
-// create, change, delete or none.
+// AppliedThing is the planned or executed action on one object.
+type AppliedThing struct {
+	Kind        string       `json:"kind" enum:"table,schema,setting,tenant,role"`
+	Name        string       `json:"name"`
+	Source      string       `json:"source,omitempty"`
+	Action      string       `json:"action" enum:"none,create,change,delete"`
+	Differences []Difference `json:"differences"`
+	Warnings    []string     `json:"warnings"`
+	Note        string       `json:"note,omitempty"`
+}
+
+// ApplyResult is the response to POST /v1/apply.
 type ApplyResult struct {
-	DryRun, Changed bool
-	Things          []struct {
-		Kind, Name, Action, Note string
-		Differences              []struct {
-			Path     string
-			From, To json.RawMessage
-		}
-		Warnings []string
-	}
+	DryRun  bool           `json:"dryRun"`
+	Changed bool           `json:"changed"` // in a dry run, whether anything would change
+	Things  []AppliedThing `json:"things"`
 }

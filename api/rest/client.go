@@ -1,9 +1,12 @@
-// Package rest is the client of Alluvium's HTTP API that the command-line tools share.
+// Package rest is the client of Alluvium's HTTP API, and declares the JSON types that the
+// command-line tools share with the controller's handlers. The names of these types appear in the
+// OpenAPI document, so renaming one changes the public API.
 //
 // Client handles addresses, TLS, authentication and error responses. It has typed methods for the
 // main /v1 endpoints, and Do and Call for the others and for Pinot's API. LoadClient adds retries
-// and controller failover for batch loads. Response types declare only the fields that callers
-// read.
+// and controller failover for batch loads.
+//
+// Task and Subtask are subsets of the controller's types, which contain the task planner's state.
 package rest
 
 import (
@@ -138,14 +141,8 @@ func (c *Client) authenticate(req *http.Request) error {
 	return nil
 }
 
-// Status is the response to a request that creates, updates or deletes an object.
-type Status struct {
-	Status   string   `json:"status"`
-	Warnings []string `json:"warnings"`
-}
-
 // Print writes the status and then each warning on its own line.
-func (c Status) Print(w io.Writer) {
+func (c Change) Print(w io.Writer) {
 	fmt.Fprintln(w, c.Status)
 	for _, s := range c.Warnings {
 		fmt.Fprintln(w, "warning:", s)
@@ -163,4 +160,11 @@ func NodeURL(address string, creds *Credentials) string {
 		return "https://" + address
 	}
 	return "http://" + address
+}
+
+// Change is Pinot's response to a successful change, plus warnings.
+type Change struct {
+	Status       string         `json:"status"`
+	Warnings     []string       `json:"warnings"`
+	Unrecognized map[string]any `json:"unrecognizedProperties"`
 }

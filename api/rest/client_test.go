@@ -100,7 +100,7 @@ func TestLoadClientRetries(t *testing.T) {
 			t.Fatal(err)
 		}
 		l.RetryTimeout, l.OnRetry = timeout, func(error) { retries++ }
-		load, err := l.Begin(t.Context(), "t", LoadRequest{})
+		load, err := l.Begin(t.Context(), "t", BeginRequest{})
 		return load.ID, retries, err
 	}
 	if id, retries, err := begin(down+","+up, time.Minute); id != 7 || retries != 1 || err != nil {

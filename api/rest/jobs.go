@@ -7,8 +7,8 @@ import (
 )
 
 // Jobs lists jobs, newest first. An empty table or kind matches all jobs.
-func (c *Client) Jobs(ctx context.Context, table, kind string) ([]Job, error) {
-	var res struct{ Jobs []Job }
+func (c *Client) Jobs(ctx context.Context, table, kind string) ([]JobInfo, error) {
+	var res struct{ Jobs []JobInfo }
 	err := c.Do(ctx, "GET", "/v1/jobs?"+url.Values{"table": {table}, "kind": {kind}}.Encode(), nil, &res)
 	return res.Jobs, err
 }
@@ -24,22 +24,6 @@ func (c *Client) RunTask(ctx context.Context, taskType, table string, settings m
 func (c *Client) Task(ctx context.Context, jobID string) (res Task, err error) {
 	err = c.Do(ctx, "GET", "/v1/jobs/"+url.PathEscape(jobID)+"/pieces", nil, &res)
 	return res, err
-}
-
-// Job is a long-running operation of the controller. Created and Finished are in Unix milliseconds,
-// and Finished is 0 until the job ends. The format of Progress depends on Kind.
-type Job struct {
-	ID       string          `json:"id"`
-	Kind     string          `json:"kind"`
-	Subject  string          `json:"subject"`
-	Status   string          `json:"status"`
-	Owner    string          `json:"owner"`
-	Done     uint64          `json:"done"`
-	Total    uint64          `json:"total"`
-	Error    string          `json:"error"`
-	Created  int64           `json:"createdMillis"`
-	Finished int64           `json:"finishedMillis"`
-	Progress json.RawMessage `json:"progress"`
 }
 
 // Subtask is a unit of work of a background task. Replaces names its input segments. State may be
@@ -60,6 +44,25 @@ type Subtask struct {
 
 // Task is a background task and its subtasks. Job is nil if no job was started.
 type Task struct {
-	Job      *Job      `json:"job"`
+	Job      *JobInfo  `json:"job"`
 	Subtasks []Subtask `json:"pieces"`
+}
+
+// JobInfo describes a long-running operation of the controller. Times are in Unix milliseconds. The
+// formats of Parameters and Progress depend on Kind.
+type JobInfo struct {
+	ID         string          `json:"id"`
+	Kind       string          `json:"kind"`
+	Subject    string          `json:"subject"`
+	Status     string          `json:"status"`
+	Owner      string          `json:"owner"` // "" for the cluster itself
+	Done       uint64          `json:"done"`
+	Total      uint64          `json:"total"`
+	Error      string          `json:"error,omitempty"`
+	Created    int64           `json:"createdMillis"`
+	Changed    int64           `json:"changedMillis"`
+	Finished   int64           `json:"finishedMillis"` // 0 while it is open
+	Parent     uint64          `json:"parent,omitempty"`
+	Parameters json.RawMessage `json:"parameters,omitempty"`
+	Progress   json.RawMessage `json:"progress,omitempty"`
 }

@@ -101,34 +101,15 @@ func (l *LoadClient) Table(ctx context.Context, name string) (*schema.Table, err
 
 // CreateOffline creates a schema and its OFFLINE table, and returns the controller's warnings.
 func (l *LoadClient) CreateOffline(ctx context.Context, name string, schemaJSON, tableJSON json.RawMessage) ([]string, error) {
-	var res Status
+	var res Change
 	body := map[string]any{"tableName": name, "schema": schemaJSON, "offline": tableJSON}
 	err := l.Call(ctx, "POST", "/tableConfigs", body, &res)
 	return res.Warnings, err
 }
 
-// LoadRequest begins a batch load. Key is its idempotency key. Mode is append, replace or
-// replace-range; the last replaces the time range [From, To).
-type LoadRequest struct {
-	Key  string `json:"key"`
-	Mode string `json:"mode"`
-	From string `json:"from,omitempty"`
-	To   string `json:"to,omitempty"`
-
-	Files []string `json:"files"` // fingerprints of the input files
-	Again bool     `json:"again,omitempty"`
-}
-
-// FileStatuses gives the status of each requested file (new, loaded or changed), and the loads that
-// contain the loaded ones.
-type FileStatuses struct {
-	Files []string `json:"files"`
-	Loads []Load   `json:"loads"`
-}
-
 // LoadedFiles looks up files by fingerprint. The statuses are in the order of files.
-func (l *LoadClient) LoadedFiles(ctx context.Context, table string, files []string) (FileStatuses, error) {
-	var out FileStatuses
+func (l *LoadClient) LoadedFiles(ctx context.Context, table string, files []string) (KnownFiles, error) {
+	var out KnownFiles
 	err := l.Call(ctx, "POST", TablePath(table)+"/loadedFiles", map[string]any{"files": files}, &out)
 	if err == nil && len(out.Files) != len(files) {
 		err = fmt.Errorf("the controller returned the status of only %d of %d files", len(out.Files), len(files))
@@ -137,33 +118,17 @@ func (l *LoadClient) LoadedFiles(ctx context.Context, table string, files []stri
 }
 
 // Loads returns the loads of a table.
-func (l *LoadClient) Loads(ctx context.Context, table string) ([]Load, error) {
+func (l *LoadClient) Loads(ctx context.Context, table string) ([]LoadInfo, error) {
 	var out struct {
-		Loads []Load `json:"loads"`
+		Loads []LoadInfo `json:"loads"`
 	}
 	err := l.Call(ctx, "GET", TablePath(table)+"/loads", nil, &out)
 	return out.Loads, err
 }
 
-// Load is the state of a batch load. Status is OPEN, COMMITTED or ABORTED.
-type Load struct {
-	ID       uint64 `json:"id"`
-	Status   string `json:"status"`
-	Mode     string `json:"mode"`
-	Segments uint64 `json:"segments"`
-	Rows     uint64 `json:"rows"`
-	Bytes    uint64 `json:"bytes"`
-	Replaced uint64 `json:"replaced"`
-	Version  uint32 `json:"tableVersion"`  // table version when the load began
-	Format   uint32 `json:"segmentFormat"` // 0 if the controller predates this field
-	Staged   []struct {
-		Name string `json:"name"`
-	} `json:"stagedSegments"`
-}
-
 // Begin opens a load, or returns the existing load with the same key.
-func (l *LoadClient) Begin(ctx context.Context, table string, req LoadRequest) (Load, error) {
-	var st Load
+func (l *LoadClient) Begin(ctx context.Context, table string, req BeginRequest) (LoadInfo, error) {
+	var st LoadInfo
 	err := l.Call(ctx, "POST", TablePath(table)+"/loads", req, &st)
 	return st, err
 }
@@ -210,8 +175,8 @@ func (l *LoadClient) put(ctx context.Context, url, path string) error {
 
 // Commit makes a load of the given number of segments visible. Each attempt waits up to 20 seconds
 // for the servers to load them, and RetryTimeout bounds the retries.
-func (l *LoadClient) Commit(ctx context.Context, table string, id uint64, segments int) (Load, error) {
-	var st Load
+func (l *LoadClient) Commit(ctx context.Context, table string, id uint64, segments int) (LoadInfo, error) {
+	var st LoadInfo
 	path := fmt.Sprintf("%s/commit?segments=%d&timeout=20s", loadPath(table, id), segments)
 	err := l.Call(ctx, "POST", path, nil, &st)
 	return st, err
@@ -226,4 +191,57 @@ func (l *LoadClient) Abort(ctx context.Context, table string, id uint64, why err
 	reason := why.Error()
 	reason = reason[:min(len(reason), maxReasonBytes)]
 	return l.Call(ctx, "DELETE", loadPath(table, id)+"?reason="+url.QueryEscape(strings.ToValidUTF8(reason, "")), nil, nil)
+}
+
+// LoadInfo is the state of a batch load. Status is OPEN, COMMITTED or ABORTED. Times are in Unix
+// milliseconds. Format is 0 if the controller predates that field.
+type LoadInfo struct {
+	ID         uint64          `json:"id"`
+	Table      string          `json:"table"`
+	Key        string          `json:"key"`
+	Mode       string          `json:"mode"`
+	From       *int64          `json:"from,omitempty"` // in the time column's own unit
+	To         *int64          `json:"to,omitempty"`
+	Status     string          `json:"status"`
+	Segments   uint64          `json:"segments"`
+	Rows       uint64          `json:"rows"`
+	Bytes      uint64          `json:"bytes"`
+	Replaced   uint64          `json:"replaced"`
+	Version    uint32          `json:"tableVersion"`            // when the load began
+	Format     uint32          `json:"segmentFormat,omitempty"` // format version to build
+	Superseded bool            `json:"superseded,omitempty"`
+	Reason     string          `json:"reason,omitempty"`
+	Created    int64           `json:"createdMillis"`
+	Touched    int64           `json:"touchedMillis"`
+	Finished   int64           `json:"finishedMillis,omitempty"`
+	Staged     []StagedSegment `json:"stagedSegments,omitempty"`
+	// Waiting lists what blocks the commit of an open load.
+	Waiting []string `json:"waiting,omitempty"`
+}
+
+// StagedSegment is a segment that was uploaded to an open load and is not visible yet.
+type StagedSegment struct {
+	Name     string   `json:"name"`
+	CRC      uint32   `json:"crc"`
+	Rows     uint64   `json:"rows"`
+	Bytes    uint64   `json:"bytes"`
+	Replicas []string `json:"replicas"`
+}
+
+// BeginRequest begins a batch load. Key is its idempotency key. Mode is append, replace or
+// replace-range; the last replaces the time range [From, To).
+type BeginRequest struct {
+	Key   string   `json:"key"`
+	Mode  string   `json:"mode"`
+	From  string   `json:"from,omitempty"`
+	To    string   `json:"to,omitempty"`
+	Files []string `json:"files,omitempty"` // fingerprints of the input files
+	Again bool     `json:"again,omitempty"` // allow files that were already loaded
+}
+
+// KnownFiles gives the status of each requested file (new, loaded or changed), and the loads that
+// contain the loaded ones.
+type KnownFiles struct {
+	Files []string   `json:"files"`
+	Loads []LoadInfo `json:"loads"`
 }

@@ -10,23 +10,14 @@ import (
 func TablePath(table string) string { return "/v1/tables/" + url.PathEscape(table) }
 
 // Backups lists the backups of all tables.
-func (c *Client) Backups(ctx context.Context) ([]Backup, error) {
-	var res struct{ Backups []Backup }
+func (c *Client) Backups(ctx context.Context) ([]BackupInfo, error) {
+	var res struct{ Backups []BackupInfo }
 	err := c.Do(ctx, "GET", "/v1/backups", nil, &res)
 	return res.Backups, err
 }
 
-// PurgeResult is the response to Purge. A dry run has no Job and counts the matching rows, in total
-// and by segment. HeldBy lists the tables, backups and clusters that still reference the rows.
-type PurgeResult struct {
-	Job      *Job              `json:"job"`
-	Rows     uint64            `json:"rows"`
-	Segments map[string]uint64 `json:"segments"`
-	HeldBy   []string          `json:"heldBy"`
-}
-
 // Purge starts a job that permanently removes the rows that match an SQL predicate.
-func (c *Client) Purge(ctx context.Context, table, where string, dryRun bool) (res PurgeResult, err error) {
+func (c *Client) Purge(ctx context.Context, table, where string, dryRun bool) (res PurgeAnswer, err error) {
 	err = c.Call(ctx, "POST", TablePath(table)+"/purge", map[string]any{"where": where, "dryRun": dryRun}, &res)
 	return res, err
 }
@@ -34,35 +25,72 @@ func (c *Client) Purge(ctx context.Context, table, where string, dryRun bool) (r
 // PurgeForErasure is like Purge but returns the job's ID. filtered declares that the table already
 // filters out the matching rows during ingestion.
 func (c *Client) PurgeForErasure(ctx context.Context, table, where string, filtered bool) (string, error) {
-	var res struct{ Job Job }
+	var res struct{ Job JobInfo }
 	err := c.Call(ctx, "POST", TablePath(table)+"/purge", map[string]any{"where": where, "keptOut": filtered}, &res)
 	return res.Job.ID, err
 }
 
 // SeekTable moves the given partitions of a table, or all if there are none, to a stream position:
 // smallest, largest, a timestamp or offset:<position>.
-func (c *Client) SeekTable(ctx context.Context, table, position string, partitions []uint, dryRun bool) (res SeekResult, err error) {
+func (c *Client) SeekTable(ctx context.Context, table, position string, partitions []uint, dryRun bool) (res MovePlan, err error) {
 	path := fmt.Sprintf("%s/offsets?dryRun=%t", TablePath(table), dryRun)
 	err = c.Call(ctx, "POST", path, map[string]any{"to": position, "partitions": partitions}, &res)
 	return res, err
 }
 
-// Backup describes a table backup. CreatedMillis is in Unix milliseconds.
-type Backup struct {
-	Name, Table, User     string
-	CreatedMillis         int64
-	Segments, Rows, Bytes int64
+// PartitionMove is the effect of an offset move on one partition.
+type PartitionMove struct {
+	Partition uint32 `json:"partition"`
+	Name      string `json:"name"`
+	Action    string `json:"action" enum:"skip,reread,again,none"`
+	From      string `json:"from"` // current position
+	To        string `json:"to"`   // new position, or start of the range to re-ingest
+	// Records counts the skipped or re-ingested records (-1 if unknown), and Rows the replaced
+	// rows.
+	Records  int64    `json:"records"`
+	Rows     uint64   `json:"rows"`
+	Segments []string `json:"segments"`
+	Note     string   `json:"note,omitempty"`
+	Problem  string   `json:"problem,omitempty"` // why it cannot be done
 }
 
-// SeekResult describes how SeekTable moves each partition. If records are replayed, Load is the ID of
-// the load that will replace Rows existing rows.
-type SeekResult struct {
-	DryRun bool
-	Load   uint64
-	Rows   int64
-	Moves  []struct {
-		Name, Action, From, To, Note, Problem string
-		Records, Rows                         int64
-		Segments                              []string
-	}
+// MovePlan describes a planned or executed offset move.
+type MovePlan struct {
+	Table  string          `json:"table"`
+	DryRun bool            `json:"dryRun"`
+	Load   uint64          `json:"load,omitempty"` // ID of the reread load
+	Rows   uint64          `json:"rows"`
+	Moves  []PartitionMove `json:"moves"`
+}
+
+// BackupInfo describes a table backup. Created is in Unix milliseconds.
+type BackupInfo struct {
+	Name     string `json:"name"`
+	Table    string `json:"table"`
+	Created  int64  `json:"createdMillis"`
+	User     string `json:"user"`
+	Segments int    `json:"segments"`
+	Rows     uint64 `json:"rows"`
+	Bytes    uint64 `json:"bytes"`
+	Manifest string `json:"manifest"`
+}
+
+// CopyInfo describes a restored, cloned or branched table.
+type CopyInfo struct {
+	Table    string   `json:"table"`
+	Segments int      `json:"segments"`
+	Rows     uint64   `json:"rows"`
+	Bytes    uint64   `json:"bytes"`
+	Paused   bool     `json:"paused"`
+	Served   bool     `json:"served"` // false if servers were still loading at the timeout
+	Warnings []string `json:"warnings"`
+}
+
+// PurgeAnswer holds the job or, for a dry run, the matching row counts.
+type PurgeAnswer struct {
+	Job      *JobInfo          `json:"job"`
+	Rows     uint64            `json:"rows"`     // dry run only; includes consuming segments
+	Segments map[string]uint64 `json:"segments"` // matching rows by segment
+	// HeldBy are the backups, clones and branches of the table. A purge leaves them as they are.
+	HeldBy []string `json:"heldBy,omitempty"`
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/state"
 )
@@ -43,19 +44,12 @@ func WriteError(w http.ResponseWriter, err error) {
 	w.Write(body)
 }
 
-// Change is Pinot's response to a successful change, plus warnings.
-type Change struct {
-	Status       string         `json:"status"`
-	Warnings     []string       `json:"warnings"`
-	Unrecognized map[string]any `json:"unrecognizedProperties"`
-}
-
 // Changed returns the response to a successful change.
-func Changed(status string, warnings []string) Change {
+func Changed(status string, warnings []string) rest.Change {
 	if warnings == nil {
 		warnings = []string{}
 	}
-	return Change{Status: status, Warnings: slices.Compact(warnings), Unrecognized: map[string]any{}}
+	return rest.Change{Status: status, Warnings: slices.Compact(warnings), Unrecognized: map[string]any{}}
 }
 
 // TableList is a response with table names.
@@ -63,27 +57,9 @@ type TableList struct {
 	Tables []string `json:"tables"`
 }
 
-// JobInfo is the API representation of a job.
-type JobInfo struct {
-	ID         string          `json:"id"`
-	Kind       string          `json:"kind"`
-	Subject    string          `json:"subject"`
-	Status     string          `json:"status"`
-	Owner      string          `json:"owner"` // "" for the cluster itself
-	Done       uint64          `json:"done"`
-	Total      uint64          `json:"total"`
-	Error      string          `json:"error,omitempty"`
-	Created    int64           `json:"createdMillis"`
-	Changed    int64           `json:"changedMillis"`
-	Finished   int64           `json:"finishedMillis"` // 0 while it is open
-	Parent     uint64          `json:"parent,omitempty"`
-	Parameters json.RawMessage `json:"parameters,omitempty"`
-	Progress   json.RawMessage `json:"progress,omitempty"`
-}
-
 // JobInfoOf converts a job without redacting it.
-func JobInfoOf(j *pb.Job) JobInfo {
-	return JobInfo{
+func JobInfoOf(j *pb.Job) rest.JobInfo {
+	return rest.JobInfo{
 		ID: j.Id, Kind: j.Kind, Subject: j.Subject, Status: state.JobStatusName(j.Status), Owner: j.Owner, Done: j.Done, Total: j.Total,
 		Error: j.Error, Created: j.CreatedMicros / 1000, Changed: j.ChangedMicros / 1000, Finished: j.FinishedMicros / 1000,
 		Parent: j.Parent, Parameters: j.Parameters, Progress: j.Progress,

@@ -4,34 +4,16 @@ package jsondoc
 import (
 	"bytes"
 	"encoding/json"
-	"fmt"
 	"maps"
 	"reflect"
 	"slices"
+
+	"github.com/alluviumdb/alluvium/api/rest"
 )
-
-// Difference is one difference between two documents. From is nil for an addition, and To for a
-// removal.
-type Difference struct {
-	Path string          `json:"path"`
-	From json.RawMessage `json:"from,omitempty"`
-	To   json.RawMessage `json:"to,omitempty"`
-}
-
-// String formats the difference as one line.
-func (d Difference) String() string {
-	switch {
-	case d.From == nil:
-		return fmt.Sprintf("+ %s: %s", d.Path, d.To)
-	case d.To == nil:
-		return fmt.Sprintf("- %s: %s", d.Path, d.From)
-	}
-	return fmt.Sprintf("~ %s: %s -> %s", d.Path, d.From, d.To)
-}
 
 // Diff compares two JSON documents, ignoring whitespace, key order and null members. Arrays of
 // named objects are matched by name, so an added column is one difference.
-func Diff(path string, from, to []byte) ([]Difference, error) {
+func Diff(path string, from, to []byte) ([]rest.Difference, error) {
 	a, err := decodeJSON(from)
 	if err != nil {
 		return nil, err
@@ -54,17 +36,17 @@ func decodeJSON(doc []byte) (v any, err error) {
 	return v, err
 }
 
-func diffValues(out []Difference, path string, a, b any) []Difference {
+func diffValues(out []rest.Difference, path string, a, b any) []rest.Difference {
 	if reflect.DeepEqual(a, b) {
 		return out
 	}
 	left, okA := childrenByPath(a)
 	right, okB := childrenByPath(b)
 	if !okA || !okB {
-		return append(out, Difference{path, Encode(a), Encode(b)})
+		return append(out, rest.Difference{path, Encode(a), Encode(b)})
 	}
 	if !sameOrder(a, b) {
-		out = append(out, Difference{path + ".order", Encode(names(a)), Encode(names(b))})
+		out = append(out, rest.Difference{path + ".order", Encode(names(a)), Encode(names(b))})
 	}
 	keys := maps.Clone(left)
 	maps.Copy(keys, right)

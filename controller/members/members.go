@@ -1,5 +1,11 @@
-// Package members manages the Raft membership of controllers: bootstrap, join requests, promotion
-// to voter and removal. It rejects changes that would lose the quorum.
+// Package members tracks the instances of the cluster.
+//
+// Tracker records heartbeats: which instances are alive, and what they report about their segments
+// and consumers. This is soft state of the leader. It is not replicated, so a new leader waits one
+// lease before it treats any instance as dead.
+//
+// Voters manages the Raft membership of controllers: bootstrap, join requests, promotion to voter
+// and removal. It rejects changes that would lose the quorum.
 package members
 
 import (

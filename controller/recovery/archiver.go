@@ -1,6 +1,9 @@
 // Package recovery provides disaster recovery for the whole cluster. The leader archives the state
 // and unsealed SQL writes to the deep store; Restore, RecoverQuorum and Recover rebuild a
 // controller's data directory offline. Package archive defines the storage format.
+//
+// Backups implements backups, restores, clones and branches of single tables. All use a manifest
+// that shares the table's segment files instead of copying them.
 package recovery
 
 import (

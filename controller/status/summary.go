@@ -1,5 +1,5 @@
-// Package status computes cached, read-only summaries of table sizes, ingestion problems and
-// cluster load for the API and the console.
+// Package status summarizes table sizes, ingestion problems and cluster load for the API and the
+// console. Accountant meters storage for cost reports and enforces storage quotas.
 package status
 
 import (
@@ -13,6 +13,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/proxy"
@@ -38,8 +39,8 @@ type Reporter struct {
 // Summary holds the size and health of all tables. It is shared and must not be modified.
 type Summary struct {
 	At     time.Time
-	Tables []TableInfo // by name
-	Sum    TableInfo
+	Tables []rest.TableInfo // by name
+	Sum    rest.TableInfo
 }
 
 // summaryCache caches the summary, which takes a scan of all tables and reports.
@@ -71,7 +72,7 @@ func (rp *Reporter) sumUp(ctx context.Context) *Summary {
 	reported, consumption := members.UnsealedReports(observed), consumptionOf(observed)
 	faults, lost := StreamErrorsOf(observed), lostByTable(st, observed)
 	superseded := supersededRows(st, observed)
-	out := &Summary{Tables: []TableInfo{}, Sum: TableInfo{Lag: -1, Freshness: -1}}
+	out := &Summary{Tables: []rest.TableInfo{}, Sum: rest.TableInfo{Lag: -1, Freshness: -1}}
 	for t := range st.Tables() {
 		info := rp.TableInfo(t, reported)
 		info.Rows -= min(superseded[t.Id], info.Rows)
@@ -80,13 +81,13 @@ func (rp *Reporter) sumUp(ctx context.Context) *Summary {
 			info.RowsPerSecond, info.Lag, info.Freshness = of.sums()
 		}
 		out.Tables = append(out.Tables, info)
-		addTableInfo(out.Sum, &info)
+		addTableInfo(&out.Sum, &info)
 	}
-	slices.SortFunc(out.Tables, func(a, b TableInfo) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Type, b.Type)) })
+	slices.SortFunc(out.Tables, func(a, b rest.TableInfo) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Type, b.Type)) })
 	return out
 }
 
-func addTableInfo(t *TableInfo, o *TableInfo) {
+func addTableInfo(t *rest.TableInfo, o *rest.TableInfo) {
 	t.Segments, t.Consuming, t.Uncounted = t.Segments+o.Segments, t.Consuming+o.Consuming, t.Uncounted+o.Uncounted
 	t.Rows, t.Bytes, t.RowsPerSecond = t.Rows+o.Rows, t.Bytes+o.Bytes, t.RowsPerSecond+o.RowsPerSecond
 	t.Lag, t.Freshness = max(t.Lag, o.Lag), max(t.Freshness, o.Freshness)
@@ -146,28 +147,10 @@ func (c consumption) sums() (rate float64, lag, freshness int64) {
 	return rate, lag, freshness
 }
 
-// TableInfo is the size and ingestion status of a table.
-type TableInfo struct {
-	Name      string `json:"name"`
-	Type      string `json:"type"`
-	Segments  int    `json:"segments"`
-	Consuming int    `json:"consuming"`
-	Rows      uint64 `json:"rows"`
-	Bytes     uint64 `json:"bytes"`
-	// Uncounted is the number of consuming segments without a report, which Rows and Bytes omit.
-	Uncounted int `json:"uncounted"`
-	// The ingestion rate, and the lag and freshness of the slowest partition (-1 if unknown).
-	RowsPerSecond float64 `json:"rowsPerSecond"`
-	Lag           int64   `json:"lagMillis"`
-	Freshness     int64   `json:"freshnessMillis"`
-	// Problem explains why rows are missing, or is "".
-	Problem string `json:"problem"`
-}
-
 // TableInfo sums up a table, without its deleted rows. The row count of a consuming segment is the
 // highest that a replica reports.
-func (rp *Reporter) TableInfo(t *pb.Table, reported map[string][]members.ReplicaReport) TableInfo {
-	info := TableInfo{Name: t.Name, Type: t.Type, Lag: -1, Freshness: -1}
+func (rp *Reporter) TableInfo(t *pb.Table, reported map[string][]members.ReplicaReport) rest.TableInfo {
+	info := rest.TableInfo{Name: t.Name, Type: t.Type, Lag: -1, Freshness: -1}
 	sums := rp.sums.table(rp.Cluster.State(), t.Id)
 	info.Segments, info.Consuming, info.Rows, info.Bytes = sums.segments, len(sums.consuming), sums.sealed.rows-sums.sealed.deleted, sums.sealed.bytes
 	for name, known := range sums.consuming {

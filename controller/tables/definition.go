@@ -1,5 +1,11 @@
 // Package tables validates and applies changes to schemas and to physical and logical tables. The
 // HTTP API, SQL DDL and `alluvium apply` all use it, so they enforce the same rules.
+//
+// Boundaries maintains the time boundary of hybrid tables. Queries read rows up to and including
+// the boundary from the OFFLINE table, and later rows from the REALTIME table, so the boundary must
+// move without missing or duplicating a row. KeyMonitor locks tables whose encryption key is
+// revoked, and propagates keys to materialized views. OffsetMover skips or rewinds stream
+// partitions, and pauses upsert tables whose stream is repartitioned.
 package tables
 
 import (

@@ -11,6 +11,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/proposer"
@@ -34,33 +35,8 @@ const (
 	moveNone   = "none"
 )
 
-// partitionMove is the effect of an offset move on one partition.
-type partitionMove struct {
-	Partition uint32 `json:"partition"`
-	Name      string `json:"name"`
-	Action    string `json:"action" enum:"skip,reread,again,none"`
-	From      string `json:"from"` // current position
-	To        string `json:"to"`   // new position, or start of the range to re-ingest
-	// Records counts the skipped or re-ingested records (-1 if unknown), and Rows the replaced
-	// rows.
-	Records  int64    `json:"records"`
-	Rows     uint64   `json:"rows"`
-	Segments []string `json:"segments"`
-	Note     string   `json:"note,omitempty"`
-	Problem  string   `json:"problem,omitempty"` // why it cannot be done
-}
-
-// MovePlan describes a planned or executed offset move.
-type MovePlan struct {
-	Table  string          `json:"table"`
-	DryRun bool            `json:"dryRun"`
-	Load   uint64          `json:"load,omitempty"` // ID of the reread load
-	Rows   uint64          `json:"rows"`
-	Moves  []partitionMove `json:"moves"`
-}
-
 // moveProblem names the partitions that cannot be moved, "" when all can.
-func moveProblem(p *MovePlan) string {
+func moveProblem(p *rest.MovePlan) string {
 	var out []string
 	for _, m := range p.Moves {
 		if m.Problem != "" {
@@ -71,7 +47,7 @@ func moveProblem(p *MovePlan) string {
 }
 
 // Move atomically moves partitions to the wanted positions. A dry run only returns the plan.
-func (mgr *OffsetMover) Move(ctx context.Context, tab *pb.Table, wanted map[uint32]string, dryRun bool) (*MovePlan, error) {
+func (mgr *OffsetMover) Move(ctx context.Context, tab *pb.Table, wanted map[uint32]string, dryRun bool) (*rest.MovePlan, error) {
 	if len(mgr.TransactionalPartitions(tab)) > 0 {
 		return mgr.moveTransactional(ctx, tab, wanted, dryRun)
 	}
@@ -107,7 +83,7 @@ func (mgr *OffsetMover) Move(ctx context.Context, tab *pb.Table, wanted map[uint
 }
 
 // planMoves resolves the positions through a server and plans each partition's move.
-func (mgr *OffsetMover) planMoves(ctx context.Context, tab *pb.Table, wanted map[uint32]string) (*MovePlan, []*pb.OffsetMove, error) {
+func (mgr *OffsetMover) planMoves(ctx context.Context, tab *pb.Table, wanted map[uint32]string) (*rest.MovePlan, []*pb.OffsetMove, error) {
 	st := mgr.Cluster.State()
 	consumers := map[string]*pb.ConsumerReport{} // the most advanced replica, by segment
 	for _, con := range members.ConsumersOf(mgr.Liveness.Observe(ctx), tab.Id) {
@@ -136,7 +112,7 @@ func (mgr *OffsetMover) planMoves(ctx context.Context, tab *pb.Table, wanted map
 	if err != nil {
 		return nil, nil, err
 	}
-	plan := &MovePlan{Table: tab.Name, Moves: []partitionMove{}}
+	plan := &rest.MovePlan{Table: tab.Name, Moves: []rest.PartitionMove{}}
 	var moves []*pb.OffsetMove
 	for _, o := range res.Partitions {
 		seg := open[o.Partition]
@@ -148,13 +124,13 @@ func (mgr *OffsetMover) planMoves(ctx context.Context, tab *pb.Table, wanted map
 			moves = append(moves, move)
 		}
 	}
-	slices.SortFunc(plan.Moves, func(a, b partitionMove) int { return int(a.Partition) - int(b.Partition) })
+	slices.SortFunc(plan.Moves, func(a, b rest.PartitionMove) int { return int(a.Partition) - int(b.Partition) })
 	return plan, moves, nil
 }
 
 // planMove plans one partition's move. rows is the row count of its consuming segment.
-func planMove(st *state.State, open *pb.Segment, o *pb.PartitionOffsets, rows uint64) (partitionMove, *pb.OffsetMove) {
-	m := partitionMove{Partition: open.Partition, Action: moveNone, To: o.AtText, Segments: []string{}, Problem: o.Error}
+func planMove(st *state.State, open *pb.Segment, o *pb.PartitionOffsets, rows uint64) (rest.PartitionMove, *pb.OffsetMove) {
+	m := rest.PartitionMove{Partition: open.Partition, Action: moveNone, To: o.AtText, Segments: []string{}, Problem: o.Error}
 	move := &pb.OffsetMove{Partition: open.Partition, Segment: open.Name, Offset: o.At, OffsetText: o.AtText}
 	m.From = open.StartOffsetText
 	if o.Error != "" {
@@ -184,7 +160,7 @@ func outOfRange(o *pb.PartitionOffsets) string {
 }
 
 // planReread selects the segments that hold the records from an offset onwards.
-func planReread(st *state.State, open *pb.Segment, o *pb.PartitionOffsets, rows uint64, m partitionMove, move *pb.OffsetMove) (partitionMove, *pb.OffsetMove) {
+func planReread(st *state.State, open *pb.Segment, o *pb.PartitionOffsets, rows uint64, m rest.PartitionMove, move *pb.OffsetMove) (rest.PartitionMove, *pb.OffsetMove) {
 	var notes []string
 	take := func(seg *pb.Segment, rows, records uint64) {
 		if len(m.Segments) == 0 {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 )
 
@@ -30,7 +31,7 @@ func (mgr *OffsetMover) TransactionalPartitions(tab *pb.Table) map[uint32]*pb.Fe
 }
 
 // moveTransactional is Move for tables with transactional ingestion.
-func (mgr *OffsetMover) moveTransactional(ctx context.Context, tab *pb.Table, wanted map[uint32]string, dryRun bool) (*MovePlan, error) {
+func (mgr *OffsetMover) moveTransactional(ctx context.Context, tab *pb.Table, wanted map[uint32]string, dryRun bool) (*rest.MovePlan, error) {
 	for try := 1; ; try++ {
 		plan, ranges, err := mgr.planTransactional(ctx, tab, wanted)
 		if err != nil {
@@ -55,7 +56,7 @@ func (mgr *OffsetMover) moveTransactional(ctx context.Context, tab *pb.Table, wa
 }
 
 // planTransactional plans moving partitions to the wanted positions.
-func (mgr *OffsetMover) planTransactional(ctx context.Context, tab *pb.Table, wanted map[uint32]string) (*MovePlan, []*pb.FedRange, error) {
+func (mgr *OffsetMover) planTransactional(ctx context.Context, tab *pb.Table, wanted map[uint32]string) (*rest.MovePlan, []*pb.FedRange, error) {
 	fed := mgr.TransactionalPartitions(tab)
 	r := &pb.StreamOffsetsRequest{ProtocolVersion: api.ProtocolVersion, TableId: tab.Id}
 	for id, at := range wanted {
@@ -68,7 +69,7 @@ func (mgr *OffsetMover) planTransactional(ctx context.Context, tab *pb.Table, wa
 	if err != nil {
 		return nil, nil, err
 	}
-	plan := &MovePlan{Table: tab.Name, Moves: []partitionMove{}}
+	plan := &rest.MovePlan{Table: tab.Name, Moves: []rest.PartitionMove{}}
 	var ranges []*pb.FedRange
 	for _, o := range res.Partitions {
 		m, move := planTransactionalMove(fed[o.Partition], o)
@@ -76,12 +77,12 @@ func (mgr *OffsetMover) planTransactional(ctx context.Context, tab *pb.Table, wa
 			ranges = append(ranges, move)
 		}
 	}
-	slices.SortFunc(plan.Moves, func(a, b partitionMove) int { return int(a.Partition) - int(b.Partition) })
+	slices.SortFunc(plan.Moves, func(a, b rest.PartitionMove) int { return int(a.Partition) - int(b.Partition) })
 	return plan, ranges, nil
 }
 
-func planTransactionalMove(at *pb.FedPartition, o *pb.PartitionOffsets) (partitionMove, *pb.FedRange) {
-	m := partitionMove{Partition: at.Partition, Name: fmt.Sprint(at.Partition), Action: moveNone, From: at.OffsetText, To: o.AtText, Segments: []string{}, Problem: o.Error}
+func planTransactionalMove(at *pb.FedPartition, o *pb.PartitionOffsets) (rest.PartitionMove, *pb.FedRange) {
+	m := rest.PartitionMove{Partition: at.Partition, Name: fmt.Sprint(at.Partition), Action: moveNone, From: at.OffsetText, To: o.AtText, Segments: []string{}, Problem: o.Error}
 	if o.Error != "" {
 		return m, nil
 	}

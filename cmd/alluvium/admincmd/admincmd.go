@@ -24,7 +24,7 @@ func post(cmd *cobra.Command, c *rest.Client, path, file string) error {
 	if err != nil {
 		return err
 	}
-	var res rest.Status
+	var res rest.Change
 	if err := c.Do(cmd.Context(), "POST", path, body, &res); err != nil {
 		return fmt.Errorf("%s: %w", file, err)
 	}
@@ -34,7 +34,7 @@ func post(cmd *cobra.Command, c *rest.Client, path, file string) error {
 
 // sendAndPrint sends a request with an optional JSON body and prints the status in the response.
 func sendAndPrint(cmd *cobra.Command, c *rest.Client, method, path string, body any) error {
-	var res rest.Status
+	var res rest.Change
 	if err := c.Call(cmd.Context(), method, path, body, &res); err != nil {
 		return err
 	}

@@ -73,8 +73,8 @@ The exit status is 0 if nothing changed, 2 if something changed (or would change
 
 // readDocuments reads the named files, and the JSON and YAML files below the named directories, in
 // order. A file may hold several documents.
-func readDocuments(paths []string) ([]rest.Document, error) {
-	var out []rest.Document
+func readDocuments(paths []string) ([]rest.ApplyDocument, error) {
+	var out []rest.ApplyDocument
 	for _, root := range paths {
 		err := filepath.WalkDir(root, func(path string, e fs.DirEntry, err error) error {
 			kind := strings.ToLower(filepath.Ext(path))
@@ -101,8 +101,8 @@ func readDocuments(paths []string) ([]rest.Document, error) {
 
 // splitDocuments parses the documents of a file. JSON files do not go through the YAML parser,
 // which rejects tabs between tokens.
-func splitDocuments(path string, raw []byte) ([]rest.Document, error) {
-	var out []rest.Document
+func splitDocuments(path string, raw []byte) ([]rest.ApplyDocument, error) {
+	var out []rest.ApplyDocument
 	if strings.EqualFold(filepath.Ext(path), ".json") {
 		for d := json.NewDecoder(bytes.NewReader(raw)); ; {
 			var doc json.RawMessage
@@ -112,7 +112,7 @@ func splitDocuments(path string, raw []byte) ([]rest.Document, error) {
 			case err != nil:
 				return nil, fmt.Errorf("%s: %w", path, err)
 			}
-			out = append(out, rest.Document{Source: path, Document: doc})
+			out = append(out, rest.ApplyDocument{Source: path, Document: doc})
 		}
 	}
 	for d := yaml.NewDecoder(bytes.NewReader(raw)); ; {
@@ -129,7 +129,7 @@ func splitDocuments(path string, raw []byte) ([]rest.Document, error) {
 			return nil, fmt.Errorf("%s: %w", path, err)
 		}
 		if doc != nil {
-			out = append(out, rest.Document{Source: path, Document: text})
+			out = append(out, rest.ApplyDocument{Source: path, Document: text})
 		}
 	}
 }
@@ -173,7 +173,7 @@ func printApplyResult(r *rest.ApplyResult, w io.Writer) {
 }
 
 // confirmPrune previews the changes and asks for confirmation if any object would be deleted.
-func confirmPrune(cmd *cobra.Command, c *rest.Client, docs []rest.Document, opt rest.ApplyOptions) error {
+func confirmPrune(cmd *cobra.Command, c *rest.Client, docs []rest.ApplyDocument, opt rest.ApplyOptions) error {
 	opt.DryRun = true
 	res, err := c.Apply(cmd.Context(), docs, opt)
 	if err != nil || !deletesAny(res) {

@@ -35,7 +35,7 @@ func TestApply(t *testing.T) {
 	var asked []string
 	answer := `{"changed":true,"things":[{"kind":"table","name":"t","action":"change","differences":[{"path":"config.x","from":1,"to":2}]},{"kind":"table","name":"u","action":"none"}]}`
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		var req struct{ Documents []rest.Document }
+		var req struct{ Documents []rest.ApplyDocument }
 		if err := json.NewDecoder(r.Body).Decode(&req); err != nil {
 			t.Error(err)
 		}

@@ -54,23 +54,18 @@ func (m *manifestRequest) post(cmd *cobra.Command, path string, out any) (err er
 
 // createTable creates a table from a manifest and prints a summary.
 func (m *manifestRequest) createTable(cmd *cobra.Command, path string) error {
-	var res struct {
-		Table          string
-		Segments, Rows int64
-		Paused, Served bool
-		Warnings       []string
-	}
+	var res rest.CopyInfo
 	if err := m.post(cmd, path, &res); err != nil {
 		return err
 	}
-	status := fmt.Sprintf("Created table %s with %s rows in %s segments. No data was copied.", res.Table, cli.FormatCount(res.Rows), cli.FormatCount(res.Segments))
+	status := fmt.Sprintf("Created table %s with %s rows in %s segments. No data was copied.", res.Table, cli.FormatCount(int64(res.Rows)), cli.FormatCount(int64(res.Segments)))
 	if res.Paused {
 		status += " Ingestion is paused until you resume it."
 	}
 	if !res.Served {
 		res.Warnings = append(res.Warnings, "servers are still loading the table; see system.segments for progress")
 	}
-	rest.Status{Status: status, Warnings: res.Warnings}.Print(cmd.OutOrStdout())
+	rest.Change{Status: status, Warnings: res.Warnings}.Print(cmd.OutOrStdout())
 	return nil
 }
 
@@ -101,11 +96,11 @@ func backupCreate(m *manifestRequest) *cobra.Command {
 			if len(args) > 1 {
 				m.Name = args[1]
 			}
-			var b rest.Backup
+			var b rest.BackupInfo
 			if err := m.post(cmd, "/v1/tables/"+url.PathEscape(args[0])+"/backup", &b); err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "Created backup %s with %s rows of table %s in %s segments.\n", b.Name, cli.FormatCount(b.Rows), b.Table, cli.FormatCount(b.Segments))
+			fmt.Fprintf(cmd.OutOrStdout(), "Created backup %s with %s rows of table %s in %s segments.\n", b.Name, cli.FormatCount(int64(b.Rows)), b.Table, cli.FormatCount(int64(b.Segments)))
 			return nil
 		},
 	}
@@ -123,7 +118,7 @@ func backupList(c *rest.Client) *cobra.Command {
 			}
 			l := cli.NewListing("name", "table", "created", "user", "segments", "rows", "size")
 			for _, b := range backups {
-				l.Add(b.Name, b.Table, time.UnixMilli(b.CreatedMillis).UTC(), b.User, b.Segments, cli.RowCount(b.Rows), cli.ByteCount(b.Bytes))
+				l.Add(b.Name, b.Table, time.UnixMilli(b.Created).UTC(), b.User, b.Segments, cli.RowCount(b.Rows), cli.ByteCount(b.Bytes))
 			}
 			return l.Print(cmd)
 		},

@@ -34,16 +34,7 @@ func AddControllerCommands(parent *cobra.Command) {
 }
 
 func printControllers(cmd *cobra.Command, c *rest.Client, method, path string) error {
-	var res struct {
-		Status      string
-		Controllers []struct {
-			ID, State, Version string
-			Alive              bool
-			Index              uint64
-			Raft               string `json:"raftAddress"`
-		}
-		Warnings []string
-	}
+	var res rest.ControllerList
 	if err := c.Do(cmd.Context(), method, "/v1/controllers"+path, nil, &res); err != nil {
 		return err
 	}
@@ -52,7 +43,7 @@ func printControllers(cmd *cobra.Command, c *rest.Client, method, path string) e
 	}
 	l := cli.NewListing("id", "state", "alive", "index", "raft_address", "version")
 	for _, x := range res.Controllers {
-		l.Add(x.ID, x.State, x.Alive, x.Index, x.Raft, x.Version)
+		l.Add(x.ID, x.State, x.Alive, x.Index, x.Raft, x.Build)
 	}
 	if err := l.Print(cmd); err != nil {
 		return err

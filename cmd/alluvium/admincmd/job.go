@@ -14,7 +14,7 @@ import (
 var jobColumns = []string{"id", "kind", "target", "status", "done", "total", "created", "error"}
 
 // jobRow returns the job's values for jobColumns.
-func jobRow(j *rest.Job) []any {
+func jobRow(j *rest.JobInfo) []any {
 	return []any{j.ID, j.Kind, j.Subject, j.Status, j.Done, j.Total, time.UnixMilli(j.Created).UTC(), j.Error}
 }
 
@@ -51,7 +51,7 @@ func jobCommand(c *rest.Client, use, short, method, verb string) *cobra.Command 
 	return cli.WithOutput(&cobra.Command{
 		Use: use, Short: short, Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			var j rest.Job
+			var j rest.JobInfo
 			if err := c.Do(cmd.Context(), method, "/v1/jobs/"+url.PathEscape(args[0])+verb, nil, &j); err != nil {
 				return err
 			}

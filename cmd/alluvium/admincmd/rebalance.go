@@ -33,7 +33,7 @@ func newRebalance() *cobra.Command {
 			if err := c.Do(cmd.Context(), "POST", "/tables/"+url.PathEscape(args[0])+"/rebalance?"+q.Encode(), nil, &res); err != nil {
 				return err
 			}
-			rest.Status{Status: res.JobID + ": " + res.Status, Warnings: res.Warnings}.Print(cmd.OutOrStdout())
+			rest.Change{Status: res.JobID + ": " + res.Status, Warnings: res.Warnings}.Print(cmd.OutOrStdout())
 			if !wait {
 				return nil
 			}
@@ -48,24 +48,7 @@ func newRebalance() *cobra.Command {
 }
 
 func printPreview(cmd *cobra.Command, c *rest.Client, table string, q url.Values) error {
-	var p struct {
-		Moves []struct {
-			Segment string `json:"segment"`
-		} `json:"moves"`
-		Bytes   int64 `json:"bytes"`
-		Servers []struct {
-			ID       string `json:"id"`
-			Pool     string `json:"pool"`
-			Before   int    `json:"segmentsBefore"`
-			After    int    `json:"segmentsAfter"`
-			Receives int    `json:"segmentsToReceive"`
-			Bytes    int64  `json:"bytesToReceive"`
-		} `json:"servers"`
-		Checks []struct {
-			OK      bool   `json:"ok"`
-			Message string `json:"message"`
-		} `json:"checks"`
-	}
+	var p rest.Preview
 	if err := c.Do(cmd.Context(), "GET", "/v1/tables/"+url.PathEscape(table)+"/rebalance?"+q.Encode(), nil, &p); err != nil {
 		return err
 	}

@@ -100,7 +100,7 @@ replay has caught up, the new rows replace the old rows atomically.`,
 	return cli.WithOutput(cli.Destructive("skip or replay stream records of table $1", cmd))
 }
 
-func printSeekResult(m *rest.SeekResult, cmd *cobra.Command) error {
+func printSeekResult(m *rest.MovePlan, cmd *cobra.Command) error {
 	l := cli.NewListing("partition", "from", "to", "action", "records", "rows_replaced", "segments")
 	var notes []string
 	for _, p := range m.Moves {
@@ -118,7 +118,7 @@ func printSeekResult(m *rest.SeekResult, cmd *cobra.Command) error {
 		fmt.Fprintln(cli.NoteWriter(cmd), strings.Join(notes, "\n"))
 	}
 	if m.Load > 0 {
-		fmt.Fprintf(cli.NoteWriter(cmd), "load %d will replace %s rows when the replay has caught up\n", m.Load, cli.FormatCount(m.Rows))
+		fmt.Fprintf(cli.NoteWriter(cmd), "load %d will replace %s rows when the replay has caught up\n", m.Load, cli.FormatCount(int64(m.Rows)))
 	}
 	return nil
 }

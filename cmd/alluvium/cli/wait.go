@@ -13,7 +13,7 @@ import (
 )
 
 // JobSummary describes a job in one line.
-func JobSummary(j *rest.Job) string {
+func JobSummary(j *rest.JobInfo) string {
 	s := fmt.Sprintf("job %s (%s): %s, %d of %d done, created %s", j.ID, j.Subject, j.Status, j.Done, j.Total, time.UnixMilli(j.Created).Format(time.DateTime))
 	if j.Error != "" {
 		s += ", error: " + j.Error
@@ -26,7 +26,7 @@ func JobSummary(j *rest.Job) string {
 func WaitForJob(cmd *cobra.Command, c *rest.Client, id string) error {
 	last := ""
 	for {
-		var j rest.Job
+		var j rest.JobInfo
 		if err := DoWithRetry(cmd, c, "GET", "/v1/jobs/"+url.PathEscape(id), &j); err != nil {
 			return err
 		}
@@ -77,7 +77,7 @@ func Sleep(ctx context.Context, d time.Duration) error {
 
 // Drain starts a job that moves all segments off a server and, if wait is true, waits for it.
 func Drain(cmd *cobra.Command, c *rest.Client, instance string, wait bool) error {
-	var j rest.Job
+	var j rest.JobInfo
 	path := "/v1/instances/" + url.PathEscape(instance) + "/drain"
 	if !wait {
 		err := c.Do(cmd.Context(), "POST", path, nil, &j)

@@ -142,18 +142,18 @@ func parseByteFlag(flag, text string) (byte, error) {
 }
 
 // request returns a load request with the mode and time range of --replace.
-func (o *ingestOptions) request() (rest.LoadRequest, error) {
+func (o *ingestOptions) request() (rest.BeginRequest, error) {
 	switch o.replace {
 	case "":
-		return rest.LoadRequest{Mode: "append"}, nil
+		return rest.BeginRequest{Mode: "append"}, nil
 	case "all":
-		return rest.LoadRequest{Mode: "replace"}, nil
+		return rest.BeginRequest{Mode: "replace"}, nil
 	}
 	from, to, ok := strings.Cut(o.replace, "..")
 	if !ok || from == "" || to == "" {
-		return rest.LoadRequest{}, fmt.Errorf("--replace must be all or FROM..TO, such as 2024-01-01..2024-02-01, not %q", o.replace)
+		return rest.BeginRequest{}, fmt.Errorf("--replace must be all or FROM..TO, such as 2024-01-01..2024-02-01, not %q", o.replace)
 	}
-	return rest.LoadRequest{Mode: "replace-range", From: from, To: to}, nil
+	return rest.BeginRequest{Mode: "replace-range", From: from, To: to}, nil
 }
 
 // check rejects invalid combinations of flags.
@@ -231,7 +231,7 @@ func Append(ctx context.Context, c *rest.Client, table string, inputs []file.Inp
 		return false, err
 	}
 	in := &ingestion{opt: &ingestOptions{table: table, tempDir: opt.TempDir, retryTimeout: 10 * time.Minute, lenient: true},
-		file: opt, req: rest.LoadRequest{Mode: "append"}, inputs: inputs, c: lc, out: stdout, progress: newProgress(stderr)}
+		file: opt, req: rest.BeginRequest{Mode: "append"}, inputs: inputs, c: lc, out: stdout, progress: newProgress(stderr)}
 	lc.OnRetry = in.progress.retrying
 	if err := in.attempt(ctx); err != nil {
 		return false, err

@@ -176,7 +176,7 @@ func (in *ingestion) createTable(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("could not create table %q: %w", name, err)
 	}
-	rest.Status{Status: "table " + name + "_OFFLINE created", Warnings: warnings}.Print(in.out)
+	rest.Change{Status: "table " + name + "_OFFLINE created", Warnings: warnings}.Print(in.out)
 	return nil
 }
 
@@ -188,11 +188,11 @@ func (in *ingestion) addOfflineTable(ctx context.Context, name string, conf json
 	if err := in.checkSchema(ctx, name); err != nil {
 		return err
 	}
-	var res rest.Status
+	var res rest.Change
 	if err := in.c.Call(ctx, http.MethodPost, "/tables", conf, &res); err != nil {
 		return fmt.Errorf("could not create table %s_OFFLINE: %w", name, err)
 	}
-	rest.Status{Status: "table " + name + "_OFFLINE created", Warnings: res.Warnings}.Print(in.out)
+	rest.Change{Status: "table " + name + "_OFFLINE created", Warnings: res.Warnings}.Print(in.out)
 	return nil
 }
 

@@ -54,7 +54,7 @@ func (in *ingestion) skipLoadedFiles(ctx context.Context) (done bool, err error)
 	return false, nil
 }
 
-func (in *ingestion) nothingToDo(loads []rest.Load) {
+func (in *ingestion) nothingToDo(loads []rest.LoadInfo) {
 	if len(loads) == 1 {
 		l := loads[0]
 		fmt.Fprintf(in.out, "nothing to do: load %d already loaded these files (%s rows in %s); use --again to load them again\n",

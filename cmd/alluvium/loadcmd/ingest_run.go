@@ -29,14 +29,14 @@ import (
 type ingestion struct {
 	opt      *ingestOptions
 	file     file.Options
-	req      rest.LoadRequest
+	req      rest.BeginRequest
 	c        *rest.LoadClient
 	out      io.Writer
 	progress *progress
 
 	inputs []file.Input
 	table  *schema.Table
-	load   rest.Load
+	load   rest.LoadInfo
 	dir    string
 
 	created  bool     // this command created the table
@@ -106,7 +106,7 @@ func (in *ingestion) attempt(ctx context.Context) error {
 	}
 	in.c.RetryTimeout = in.opt.retryTimeout
 	if in.load.Status == "COMMITTED" {
-		in.nothingToDo([]rest.Load{in.load})
+		in.nothingToDo([]rest.LoadInfo{in.load})
 		return nil
 	}
 	if n := len(in.load.Staged); n > 0 {
@@ -157,7 +157,7 @@ func (in *ingestion) cleanUp(ctx context.Context, cause error) error {
 // begin opens the load, or finds the existing load with the same key. If the table was altered
 // since that load began, its staged segments may split the rows differently, so it is aborted and
 // restarted.
-func (in *ingestion) begin(ctx context.Context) (rest.Load, error) {
+func (in *ingestion) begin(ctx context.Context) (rest.LoadInfo, error) {
 	l, err := in.c.Begin(ctx, in.apiName(), in.req)
 	if err != nil || l.Status != "OPEN" || l.Version == in.table.Version {
 		return l, err
@@ -193,10 +193,10 @@ func (in *ingestion) idempotencyKey() string {
 }
 
 // buildAndCommit builds and uploads the segments that are not staged yet, and commits the load.
-func (in *ingestion) buildAndCommit(ctx context.Context) (rest.Load, error) {
+func (in *ingestion) buildAndCommit(ctx context.Context) (rest.LoadInfo, error) {
 	var err error
 	if in.dir, err = makeTempDir(in.opt.tempDir); err != nil {
-		return rest.Load{}, err
+		return rest.LoadInfo{}, err
 	}
 	defer os.RemoveAll(in.dir)
 	defer ballast()()
@@ -212,10 +212,10 @@ func (in *ingestion) buildAndCommit(ctx context.Context) (rest.Load, error) {
 		Strict: in.inferred && !in.readAll, // a mismatch may mean that the types inferred from the sample are wrong
 	}, in.inputs, in.stage)
 	if err != nil {
-		return rest.Load{}, err
+		return rest.LoadInfo{}, err
 	}
 	if len(late.found) > 0 && in.inferred && !in.readAll {
-		return rest.Load{}, fmt.Errorf("%w: %s", file.ErrMismatch, late.found[0])
+		return rest.LoadInfo{}, fmt.Errorf("%w: %s", file.ErrMismatch, late.found[0])
 	}
 	in.unused, in.rejected = append(in.unused, late.found...), sum.Rejected
 	in.progress.committing()
@@ -283,7 +283,7 @@ func (in *ingestion) resumeCommand() string {
 	return "the same command"
 }
 
-func (in *ingestion) printSummary(done rest.Load, took time.Duration) {
+func (in *ingestion) printSummary(done rest.LoadInfo, took time.Duration) {
 	seconds := max(took.Seconds(), 1e-3)
 	replaced := ""
 	if in.req.Mode != "append" {

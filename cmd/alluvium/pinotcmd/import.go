@@ -254,7 +254,7 @@ func (t *tableImport) create(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var answer rest.Status
+	var answer rest.Change
 	if err := t.ours.Do(ctx, http.MethodPost, "/tableConfigs/validate", body, &answer); err != nil {
 		return err
 	}

@@ -194,14 +194,16 @@ func (t *tableImport) resume(ctx context.Context) error {
 }
 
 func (t *tableImport) resumeType(ctx context.Context, typ string, streams []map[string]any) error {
-	var known struct{ Loads []rest.Load }
+	var known struct{ Loads []rest.LoadInfo }
 	if err := t.ours.Do(ctx, http.MethodGet, rest.TablePath(t.name+"_"+typ)+"/loads", nil, &known); err != nil {
 		return err
 	}
 	// Segment merges are also recorded as loads. They add no rows to a REALTIME table, so only
 	// appends count there. Any load counts for an OFFLINE table, because a task may have moved rows
 	// into it.
-	if slices.ContainsFunc(known.Loads, func(l rest.Load) bool { return l.Status == "COMMITTED" && (l.Mode == "append" || len(streams) == 0) }) {
+	if slices.ContainsFunc(known.Loads, func(l rest.LoadInfo) bool {
+		return l.Status == "COMMITTED" && (l.Mode == "append" || len(streams) == 0)
+	}) {
 		t.note("the %s table already has loaded rows, so no segments are copied", typ)
 		return nil
 	}

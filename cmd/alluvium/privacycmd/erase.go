@@ -263,7 +263,7 @@ func privacyWipe(c *rest.Client) *cobra.Command {
 // wipe removes remnants of purged rows from the servers' blocks, the controllers' Raft logs and the
 // state archive. It waits for the job and returns its ID.
 func wipe(cmd *cobra.Command, c *rest.Client) (string, error) {
-	var j rest.Job
+	var j rest.JobInfo
 	err := c.Do(cmd.Context(), "POST", "/v1/wipe", nil, &j)
 	if err == nil {
 		err = cli.WaitForJob(cmd, c, j.ID)

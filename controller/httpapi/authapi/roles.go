@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/authz"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
@@ -20,9 +21,9 @@ func (h *Handlers) roleRoutes() []httpapi.Route {
 		{Method: "GET", Path: "/v1/roles", Summary: "List users and roles with their grants", Out: roleList{}, Handle: h.listRoles},
 		{Method: "GET", Path: one, Summary: "Get a user or role with its grants", Out: authz.RoleDoc{}, Handle: h.getRole},
 		{Method: "PUT", Path: one, Summary: "Create or replace a user or role, including its grants", Needs: access.Administer,
-			In: authz.RoleDoc{}, Out: httpapi.Change{}, Handle: h.putRole},
+			In: authz.RoleDoc{}, Out: rest.Change{}, Handle: h.putRole},
 		{Method: "DELETE", Path: one, Summary: "Drop a user or role and its grants; rejected if it owns objects or a policy refers to it",
-			Needs: access.Roles, Out: httpapi.Change{}, Handle: func(r *http.Request) (any, error) { return h.dropRole(r, r.PathValue("role")) }},
+			Needs: access.Roles, Out: rest.Change{}, Handle: func(r *http.Request) (any, error) { return h.dropRole(r, r.PathValue("role")) }},
 		{Method: "GET", Path: "/v1/policies", Summary: "List row policies and column masks by table", Out: policyList{}, Handle: h.listPolicies},
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/proxy"
@@ -23,8 +24,8 @@ func (h *Handlers) clusterRoutes() []httpapi.Route {
 		{Method: "GET", Path: "/version", Summary: "Get the version", Out: map[string]string{}, Handle: h.version},
 		{Method: "GET", Path: "/cluster/info", Summary: "Get the cluster name", Out: clusterInfo{}, Handle: h.clusterInfo},
 		{Method: "GET", Path: "/cluster/configs", Summary: "List cluster settings", Out: map[string]string{}, Handle: h.getSettings},
-		{Method: "POST", Path: "/cluster/configs", Summary: "Change cluster settings", In: map[string]string{}, Out: httpapi.Change{}, Handle: h.postSettings},
-		{Method: "DELETE", Path: "/cluster/configs/{name}", Summary: "Reset a cluster setting to its default", Out: httpapi.Change{}, Handle: h.removeSetting},
+		{Method: "POST", Path: "/cluster/configs", Summary: "Change cluster settings", In: map[string]string{}, Out: rest.Change{}, Handle: h.postSettings},
+		{Method: "DELETE", Path: "/cluster/configs/{name}", Summary: "Reset a cluster setting to its default", Out: rest.Change{}, Handle: h.removeSetting},
 		{Method: "GET", Path: "/sql", Summary: "Run a query on a broker",
 			Params: [][2]string{{"sql", "SQL statement"}, {"queryOptions", "key=value;…"}}, Out: json.RawMessage{}, Raw: h.SQL.Serve},
 		{Method: "POST", Path: "/sql", Summary: "Run a query on a broker", In: sqlRequest{}, Out: json.RawMessage{}, ReadOnly: true, Raw: h.SQL.Serve},

@@ -4,15 +4,16 @@ import (
 	"net/http"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 )
 
 func (h *Handlers) controllerRoutes() []httpapi.Route {
 	return []httpapi.Route{
-		{Method: "GET", Path: "/v1/controllers", Out: controllerList{}, Summary: "List controllers and their status: leader, voter, catching up or waiting to be added", Handle: h.getControllers},
-		{Method: "POST", Path: "/v1/controllers/{id}", Out: controllerList{}, Summary: "Add a waiting controller as a voter, optionally replacing another controller",
+		{Method: "GET", Path: "/v1/controllers", Out: rest.ControllerList{}, Summary: "List controllers and their status: leader, voter, catching up or waiting to be added", Handle: h.getControllers},
+		{Method: "POST", Path: "/v1/controllers/{id}", Out: rest.ControllerList{}, Summary: "Add a waiting controller as a voter, optionally replacing another controller",
 			Params: [][2]string{{"replaces", "controller to remove once the new one is a voter"}}, Handle: h.postController},
-		{Method: "DELETE", Path: "/v1/controllers/{id}", Out: controllerList{}, Summary: "Remove a controller; rejected if the remaining controllers would have no quorum", Handle: h.deleteController},
+		{Method: "DELETE", Path: "/v1/controllers/{id}", Out: rest.ControllerList{}, Summary: "Remove a controller; rejected if the remaining controllers would have no quorum", Handle: h.deleteController},
 		{Method: "POST", Path: "/v1/state/export", Summary: "Export the cluster state as JSON Lines", Records: true,
 			Params: [][2]string{{"secrets", "if true, include stream secrets and password verifiers"}}, Raw: h.exportState},
 	}
@@ -36,22 +37,6 @@ func (h *Handlers) exportState(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-type controllerList struct {
-	Status      string           `json:"status,omitempty"`
-	Controllers []controllerInfo `json:"controllers"`
-	Warnings    []string         `json:"warnings"`
-}
-
-type controllerInfo struct {
-	ID    string `json:"id"`
-	State string `json:"state"`
-	Alive bool   `json:"alive"`
-	Index uint64 `json:"index"`
-	Raft  string `json:"raftAddress"`
-	HTTP  string `json:"httpAddress"`
-	Build string `json:"version"`
-}
-
 func (h *Handlers) getControllers(r *http.Request) (any, error) {
 	return h.controllerList(r, &pb.ControllersRequest{})
 }
@@ -69,9 +54,9 @@ func (h *Handlers) controllerList(r *http.Request, ask *pb.ControllersRequest) (
 	if err != nil {
 		return nil, err
 	}
-	out := controllerList{Status: res.Status, Controllers: []controllerInfo{}, Warnings: append([]string{}, res.Warnings...)}
+	out := rest.ControllerList{Status: res.Status, Controllers: []rest.ControllerInfo{}, Warnings: append([]string{}, res.Warnings...)}
 	for _, m := range res.Controllers {
-		out.Controllers = append(out.Controllers, controllerInfo{ID: m.Id, State: m.State, Alive: m.Alive, Index: m.Index, Raft: m.RaftAddr, HTTP: m.HttpAddr, Build: m.Build})
+		out.Controllers = append(out.Controllers, rest.ControllerInfo{ID: m.Id, State: m.State, Alive: m.Alive, Index: m.Index, Raft: m.RaftAddr, HTTP: m.HttpAddr, Build: m.Build})
 	}
 	return out, nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/members"
@@ -26,9 +27,9 @@ type ClusterStatus struct {
 	Tenants   int          `json:"tenants"`
 	Tables    int          `json:"tables"`
 	// Sums totals all tables. Lag and freshness are the maximums.
-	Sums      status.TableInfo `json:"sums"`
-	DiskUsed  uint64           `json:"diskUsedBytes"` // of servers, 0 unknown
-	DiskTotal uint64           `json:"diskTotalBytes"`
+	Sums      rest.TableInfo `json:"sums"`
+	DiskUsed  uint64         `json:"diskUsedBytes"` // of servers, 0 unknown
+	DiskTotal uint64         `json:"diskTotalBytes"`
 	// Problems lists up to maxProblems entries, severe ones first. ProblemCount is the total.
 	Problems     []problemInfo `json:"problems"`
 	ProblemCount int           `json:"problemCount"`
@@ -152,17 +153,17 @@ func (h *Handlers) summaryRoutes() []httpapi.Route {
 			Params: [][2]string{{"name", "filter by exact table name"}, {"search", "filter by words in the name"}, {"problem", "if true, list only tables with a problem"},
 				{"sort", "sort key: name (default), type, rows, bytes, segments or lag; prefix with - for descending order"}, {"offset", "number of results to skip"}, {"limit", "maximum number of results; default 100"}}},
 		{Method: "GET", Path: "/v1/instances", Summary: "List all instances with their state, health and load", Out: instanceInfos{}, Handle: h.instanceInfos},
-		{Method: "GET", Path: "/v1/overview", Summary: "Get cluster-wide counters and lists", Out: Overview{}, Handle: h.overview},
+		{Method: "GET", Path: "/v1/overview", Summary: "Get cluster-wide counters and lists", Out: rest.Overview{}, Handle: h.overview},
 	}
 }
 
 type instanceInfos struct {
-	Instances []instanceInfo `json:"instances"`
+	Instances []rest.InstanceInfo `json:"instances"`
 }
 
 func (h *Handlers) instanceInfos(r *http.Request) (any, error) {
 	observed, leader := h.Liveness.Observe(r.Context()), h.Cluster.Leader()
-	out := instanceInfos{[]instanceInfo{}}
+	out := instanceInfos{[]rest.InstanceInfo{}}
 	for in := range h.Cluster.State().Instances() {
 		out.Instances = append(out.Instances, infoOf(in, observed[in.Id], leader))
 	}
@@ -171,18 +172,18 @@ func (h *Handlers) instanceInfos(r *http.Request) (any, error) {
 
 // TablePage is one page of GET /v1/tables.
 type TablePage struct {
-	AsOf   int64              `json:"asOfMillis"`
-	Total  int                `json:"total"` // matches across all pages
-	Tables []status.TableInfo `json:"tables"`
+	AsOf   int64            `json:"asOfMillis"`
+	Total  int              `json:"total"` // matches across all pages
+	Tables []rest.TableInfo `json:"tables"`
 }
 
-var tableOrders = map[string]func(a, b *status.TableInfo) int{
-	"name":     func(a, b *status.TableInfo) int { return cmp.Compare(a.Name, b.Name) },
-	"type":     func(a, b *status.TableInfo) int { return cmp.Compare(a.Type, b.Type) },
-	"rows":     func(a, b *status.TableInfo) int { return cmp.Compare(a.Rows, b.Rows) },
-	"bytes":    func(a, b *status.TableInfo) int { return cmp.Compare(a.Bytes, b.Bytes) },
-	"segments": func(a, b *status.TableInfo) int { return cmp.Compare(a.Segments, b.Segments) },
-	"lag":      func(a, b *status.TableInfo) int { return cmp.Compare(a.Lag, b.Lag) },
+var tableOrders = map[string]func(a, b *rest.TableInfo) int{
+	"name":     func(a, b *rest.TableInfo) int { return cmp.Compare(a.Name, b.Name) },
+	"type":     func(a, b *rest.TableInfo) int { return cmp.Compare(a.Type, b.Type) },
+	"rows":     func(a, b *rest.TableInfo) int { return cmp.Compare(a.Rows, b.Rows) },
+	"bytes":    func(a, b *rest.TableInfo) int { return cmp.Compare(a.Bytes, b.Bytes) },
+	"segments": func(a, b *rest.TableInfo) int { return cmp.Compare(a.Segments, b.Segments) },
+	"lag":      func(a, b *rest.TableInfo) int { return cmp.Compare(a.Lag, b.Lag) },
 }
 
 func (h *Handlers) tablePage(r *http.Request) (any, error) {
@@ -193,7 +194,7 @@ func (h *Handlers) tablePage(r *http.Request) (any, error) {
 	}
 	sum := h.Reporter.Summary(r.Context())
 	words := strings.Fields(strings.ToLower(q.Get("search")))
-	found := []status.TableInfo{}
+	found := []rest.TableInfo{}
 	for _, t := range sum.Tables {
 		if (!problem || t.Problem != "") && httpapi.HasWords(t.Name, words) && (q.Get("name") == "" || q.Get("name") == t.Name) {
 			found = append(found, t)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/dashboard"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
@@ -41,7 +42,7 @@ func (h *handlers) dashboardRoutes() []httpapi.Route {
 		{Method: "GET", Path: one, Summary: "Get a dashboard", Out: keptDashboard{}, Handle: h.getDashboard},
 		{Method: "PUT", Path: one, Summary: "Create a dashboard, or update one that you own", SelfService: true, Params: version,
 			In: dashboard.Dashboard{}, Out: keptDashboard{}, Handle: h.putDashboard},
-		{Method: "DELETE", Path: one, Summary: "Delete a dashboard that you own", SelfService: true, Out: httpapi.Change{}, Handle: h.deleteDoc(kindDashboard, "dashboard")},
+		{Method: "DELETE", Path: one, Summary: "Delete a dashboard that you own", SelfService: true, Out: rest.Change{}, Handle: h.deleteDoc(kindDashboard, "dashboard")},
 		{Method: "POST", Path: one + "/panels/{panel}", Summary: "Run a panel's query (panels are numbered from 0) with filter values; responds like POST /sql, in the format given by Accept",
 			ReadOnly: true, In: dashboard.Selection{}, Records: true, Raw: h.runPanel},
 		{Method: "POST", Path: one + "/links", Summary: "Create an expiring link that gives read-only access to a dashboard without a login", SelfService: true,
@@ -51,7 +52,7 @@ func (h *handlers) dashboardRoutes() []httpapi.Route {
 		{Method: "GET", Path: queries, Summary: "List saved queries", Out: queryList{}, Handle: h.listQueries},
 		{Method: "PUT", Path: queries + "/{name}", Summary: "Save a query, or update one that you own", SelfService: true, Params: version,
 			In: dashboard.Panel{}, Out: savedQuery{}, Handle: h.putQuery},
-		{Method: "DELETE", Path: queries + "/{name}", Summary: "Delete a saved query that you own", SelfService: true, Out: httpapi.Change{}, Handle: h.deleteDoc(kindQuery, "name")},
+		{Method: "DELETE", Path: queries + "/{name}", Summary: "Delete a saved query that you own", SelfService: true, Out: rest.Change{}, Handle: h.deleteDoc(kindQuery, "name")},
 		{Method: "POST", Path: "/v1/tokens", Summary: "Create a short-lived token for a service or an embedded dashboard, with at most the caller's privileges", SelfService: true,
 			In: tokenRequest{}, Out: madeToken{}, Handle: h.createToken},
 	}

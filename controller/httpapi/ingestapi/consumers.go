@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/members"
@@ -16,7 +17,7 @@ func (h *Handlers) consumerRoutes() []httpapi.Route {
 	return []httpapi.Route{
 		{Method: "GET", Path: one + "/consumerWatermarks", Summary: "Get the offset at which each partition would resume if its unsealed rows were lost", Out: watermarks{}, Handle: h.consumerWatermarks},
 		{Method: "GET", Path: one + "/pauselessDebugInfo", Summary: "List segments with errors by server, and completed segments that are not committed", Out: unfinished{}, Handle: h.unfinishedSegments},
-		{Method: "DELETE", Path: one + "/{instance}/ingestionMetrics", Summary: "No-op: partition metrics are removed with their consumer", Out: httpapi.Change{},
+		{Method: "DELETE", Path: one + "/{instance}/ingestionMetrics", Summary: "No-op: partition metrics are removed with their consumer", Out: rest.Change{},
 			Handle: h.Resolve.ForTable(func(_ *http.Request, tab *pb.Table) (any, error) {
 				return httpapi.Changed("Partition metrics are removed with their consumers; nothing to remove for "+lookup.TypedName(tab), nil), nil
 			})},

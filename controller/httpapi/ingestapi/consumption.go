@@ -12,13 +12,13 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -45,7 +45,7 @@ func (h *Handlers) consumptionRoutes() []httpapi.Route {
 				{"batchSize", "accepted for Pinot compatibility; segments are always built one at a time"}}},
 		{Method: "GET", Path: "/tables/forceCommitStatus/{jobId}", Literal: true, Summary: "Get the progress of a forceCommit", Out: commitStatus{}, Handle: h.forceCommitStatus},
 		{Method: "POST", Path: "/v1" + one + "/offsets", Summary: "Change partition offsets: moving forward skips records, and moving back re-ingests and replaces rows",
-			In: moveRequest{}, Out: tables.MovePlan{}, Params: [][2]string{{"dryRun", "if true, show the plan without applying it"}}, Handle: h.postOffsets},
+			In: moveRequest{}, Out: rest.MovePlan{}, Params: [][2]string{{"dryRun", "if true, show the plan without applying it"}}, Handle: h.postOffsets},
 	}
 }
 

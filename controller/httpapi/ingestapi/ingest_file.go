@@ -13,6 +13,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/loads"
@@ -27,8 +28,8 @@ func (h *Handlers) ingestRoutes() []httpapi.Route {
 	common := [][2]string{{"tableNameWithType", "an OFFLINE table"},
 		{"batchConfigMapStr", `JSON such as {"inputFormat":"csv","recordReader.prop.delimiter":"|"}`}}
 	return []httpapi.Route{
-		{Method: "POST", Path: "/ingestFromFile", Summary: "Load a file, sent as a single form part, into an OFFLINE table", Params: common, File: true, Out: httpapi.Change{}, Handle: h.ingestFromFile},
-		{Method: "POST", Path: "/ingestFromURI", Summary: "Load a file from S3 into an OFFLINE table", Params: append(common, [2]string{"sourceURIStr", "s3://bucket/key"}), Out: httpapi.Change{}, Handle: h.ingestFromURI},
+		{Method: "POST", Path: "/ingestFromFile", Summary: "Load a file, sent as a single form part, into an OFFLINE table", Params: common, File: true, Out: rest.Change{}, Handle: h.ingestFromFile},
+		{Method: "POST", Path: "/ingestFromURI", Summary: "Load a file from S3 into an OFFLINE table", Params: append(common, [2]string{"sourceURIStr", "s3://bucket/key"}), Out: rest.Change{}, Handle: h.ingestFromURI},
 	}
 }
 

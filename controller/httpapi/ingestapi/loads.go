@@ -13,6 +13,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/loads"
@@ -26,51 +27,18 @@ func (h *Handlers) loadRoutes() []httpapi.Route {
 	return []httpapi.Route{
 		{Method: "GET", Path: table + "/definition", Summary: "Get a table definition with its versions and column ids", Out: json.RawMessage{}, Handle: h.tableDefinition},
 		{Method: "GET", Path: loads, Summary: "List the batch loads of a table", Out: loadList{}, Handle: h.Resolve.ForTable(h.listLoads)},
-		{Method: "POST", Path: loads, Summary: "Start a batch load, or return the existing load with the same key", In: beginRequest{}, Out: LoadInfo{}, Handle: h.Resolve.ForTable(h.postLoad)},
-		{Method: "POST", Path: table + "/loadedFiles", Summary: "Check which files have already been loaded into a table", In: fileList{}, Out: knownFiles{}, Handle: h.loadedFiles},
-		{Method: "GET", Path: one, Summary: "Get a batch load and its segments", Out: LoadInfo{}, Handle: h.getLoad},
+		{Method: "POST", Path: loads, Summary: "Start a batch load, or return the existing load with the same key", In: rest.BeginRequest{}, Out: rest.LoadInfo{}, Handle: h.Resolve.ForTable(h.postLoad)},
+		{Method: "POST", Path: table + "/loadedFiles", Summary: "Check which files have already been loaded into a table", In: fileList{}, Out: rest.KnownFiles{}, Handle: h.loadedFiles},
+		{Method: "GET", Path: one, Summary: "Get a batch load and its segments", Out: rest.LoadInfo{}, Handle: h.getLoad},
 		{Method: "PUT", Path: one + "/segments/{segment}", Summary: "Stage a segment: servers load it, but it is not yet visible to queries", File: true,
-			Params: [][2]string{{"crc", "CRC32C of the file in hexadecimal, checked on arrival"}}, Out: stagedSegment{}, Handle: h.putStaged},
+			Params: [][2]string{{"crc", "CRC32C of the file in hexadecimal, checked on arrival"}}, Out: rest.StagedSegment{}, Handle: h.putStaged},
 		{Method: "POST", Path: one + "/commit", Summary: "Commit a batch load, making all staged segments visible atomically",
 			Params: [][2]string{
 				{"segments", "expected number of segments; the commit fails if a different number is staged"},
-				{"timeout", "how long to wait for the servers to load them, such as 30s"}}, Out: LoadInfo{}, Handle: h.postCommit},
+				{"timeout", "how long to wait for the servers to load them, such as 30s"}}, Out: rest.LoadInfo{}, Handle: h.postCommit},
 		{Method: "DELETE", Path: one, Summary: "Abort a batch load and discard its segments",
-			Params: [][2]string{{"reason", "reason, stored with the load"}}, Out: LoadInfo{}, Handle: h.deleteLoad},
+			Params: [][2]string{{"reason", "reason, stored with the load"}}, Out: rest.LoadInfo{}, Handle: h.deleteLoad},
 	}
-}
-
-// LoadInfo is a load as the API shows it.
-type LoadInfo struct {
-	ID         uint64          `json:"id"`
-	Table      string          `json:"table"`
-	Key        string          `json:"key"`
-	Mode       string          `json:"mode"`
-	From       *int64          `json:"from,omitempty"` // in the time column's own unit
-	To         *int64          `json:"to,omitempty"`
-	Status     string          `json:"status"`
-	Segments   uint64          `json:"segments"`
-	Rows       uint64          `json:"rows"`
-	Bytes      uint64          `json:"bytes"`
-	Replaced   uint64          `json:"replaced"`
-	Version    uint32          `json:"tableVersion"`            // when the load began
-	Format     uint32          `json:"segmentFormat,omitempty"` // format version to build
-	Superseded bool            `json:"superseded,omitempty"`
-	Reason     string          `json:"reason,omitempty"`
-	Created    int64           `json:"createdMillis"`
-	Touched    int64           `json:"touchedMillis"`
-	Finished   int64           `json:"finishedMillis,omitempty"`
-	Staged     []stagedSegment `json:"stagedSegments,omitempty"`
-	// Waiting lists what blocks the commit of an open load.
-	Waiting []string `json:"waiting,omitempty"`
-}
-
-type stagedSegment struct {
-	Name     string   `json:"name"`
-	CRC      uint32   `json:"crc"`
-	Rows     uint64   `json:"rows"`
-	Bytes    uint64   `json:"bytes"`
-	Replicas []string `json:"replicas"`
 }
 
 var loadModes = map[pb.LoadMode]string{
@@ -78,9 +46,9 @@ var loadModes = map[pb.LoadMode]string{
 	pb.LoadMode_LOAD_REREAD: "reread",
 }
 
-func loadInfoOf(tab *pb.Table, l *pb.Load) LoadInfo {
+func loadInfoOf(tab *pb.Table, l *pb.Load) rest.LoadInfo {
 	const prefix = len("LOAD_")
-	info := LoadInfo{
+	info := rest.LoadInfo{
 		ID: l.Id, Table: tab.Name, Key: l.Key, Mode: loadModes[l.Mode], Status: l.Status.String()[prefix:], Segments: l.Segments,
 		Rows: l.Rows, Bytes: l.Bytes, Replaced: l.Replaced, Version: l.TableVersion, Superseded: l.Superseded, Reason: l.Reason,
 		Created: l.CreatedMicros / 1000, Touched: l.TouchedMicros / 1000, Finished: l.FinishedMicros / 1000,
@@ -91,8 +59,8 @@ func loadInfoOf(tab *pb.Table, l *pb.Load) LoadInfo {
 	return info
 }
 
-func stagedOf(s *pb.Segment) stagedSegment {
-	return stagedSegment{Name: s.Name, CRC: s.Crc, Rows: s.Rows, Bytes: s.Bytes, Replicas: append([]string{}, s.Replicas...)}
+func stagedOf(s *pb.Segment) rest.StagedSegment {
+	return rest.StagedSegment{Name: s.Name, CRC: s.Crc, Rows: s.Rows, Bytes: s.Bytes, Replicas: append([]string{}, s.Replicas...)}
 }
 
 // tableDefinition returns the pb.Table that a client needs to build segments.
@@ -109,26 +77,16 @@ func (h *Handlers) tableDefinition(r *http.Request) (any, error) {
 }
 
 type loadList struct {
-	Table string     `json:"table"`
-	Loads []LoadInfo `json:"loads"`
+	Table string          `json:"table"`
+	Loads []rest.LoadInfo `json:"loads"`
 }
 
 func (h *Handlers) listLoads(_ *http.Request, tab *pb.Table) (any, error) {
-	out := []LoadInfo{}
+	out := []rest.LoadInfo{}
 	for l := range h.Cluster.State().TableLoads(tab.Id) {
 		out = append(out, loadInfoOf(tab, l))
 	}
 	return loadList{tab.Name, out}, nil
-}
-
-// beginRequest is the body of a request to begin a load.
-type beginRequest struct {
-	Key   string   `json:"key"`
-	Mode  string   `json:"mode"`
-	From  string   `json:"from,omitempty"`
-	To    string   `json:"to,omitempty"`
-	Files []string `json:"files,omitempty"` // see fileHashes
-	Again bool     `json:"again,omitempty"` // allow files that were already loaded
 }
 
 // fileHashes parses file IDs of 32 hex digits: a hash of the location, then a hash of location and
@@ -147,12 +105,6 @@ func fileHashes(names []string) ([]uint64, error) {
 
 type fileList struct {
 	Files []string `json:"files"` // see fileHashes
-}
-
-// knownFiles has the load status of each file, and the loads involved.
-type knownFiles struct {
-	Files []string   `json:"files"`
-	Loads []LoadInfo `json:"loads"`
 }
 
 func (h *Handlers) loadedFiles(r *http.Request) (any, error) {
@@ -176,7 +128,7 @@ func (h *Handlers) loadedFiles(r *http.Request) (any, error) {
 		return nil, err
 	}
 	words := [...]string{state.FileNew: "new", state.FileLoaded: "loaded", state.FileChanged: "changed"}
-	states, loads, seen := make([]string, 0, len(req.Files)), []LoadInfo{}, map[uint64]bool{}
+	states, loads, seen := make([]string, 0, len(req.Files)), []rest.LoadInfo{}, map[uint64]bool{}
 	for _, f := range h.Cluster.State().LoadedFiles(tab.Id, hashes) {
 		states = append(states, words[f.State])
 		if f.State == state.FileLoaded && !seen[f.Load] {
@@ -184,7 +136,7 @@ func (h *Handlers) loadedFiles(r *http.Request) (any, error) {
 			loads = append(loads, loadInfoOf(tab, h.Cluster.State().Load(f.Load)))
 		}
 	}
-	return knownFiles{states, loads}, nil
+	return rest.KnownFiles{states, loads}, nil
 }
 
 func (h *Handlers) postLoad(r *http.Request, tab *pb.Table) (any, error) {
@@ -192,11 +144,11 @@ func (h *Handlers) postLoad(r *http.Request, tab *pb.Table) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	var req beginRequest
+	var req rest.BeginRequest
 	if err := json.Unmarshal(raw, &req); err != nil {
 		return nil, apierr.Invalid(`request body must be JSON with the fields "key", "mode", "from" and "to": %s`, jsontext.Explain(err))
 	}
-	b, err := beginCommand(req, tab)
+	b, err := beginCommand(&req, tab)
 	if err != nil {
 		return nil, err
 	}
@@ -208,7 +160,7 @@ func (h *Handlers) postLoad(r *http.Request, tab *pb.Table) (any, error) {
 }
 
 // beginCommand turns a request into the command to begin a load.
-func beginCommand(q *beginRequest, tab *pb.Table) (*pb.BeginLoad, error) {
+func beginCommand(q *rest.BeginRequest, tab *pb.Table) (*pb.BeginLoad, error) {
 	b := &pb.BeginLoad{TableId: tab.Id, Key: q.Key}
 	for mode, name := range loadModes {
 		if name == q.Mode && mode != pb.LoadMode_LOAD_REREAD { // only an offset move starts a reread
@@ -260,7 +212,7 @@ func (h *Handlers) load(r *http.Request) (*pb.Table, *pb.Load, error) {
 }
 
 // withStaged shows a load with its segments.
-func (h *Handlers) withStaged(tab *pb.Table, l *pb.Load) LoadInfo {
+func (h *Handlers) withStaged(tab *pb.Table, l *pb.Load) rest.LoadInfo {
 	info := loadInfoOf(tab, l)
 	info.Format = api.SegmentFormat(h.Cluster.State().Instances())
 	for seg := range h.Cluster.State().LoadSegments(l) {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/loads"
@@ -26,9 +27,9 @@ func (h *Handlers) replaceRoutes() []httpapi.Route {
 		{Method: "POST", Path: segments + "/startReplaceSegments", Summary: "Start a segment replacement; upload the new segments with POST /segments",
 			Params: [][2]string{typ, {"forceCleanup", "if true, abort open replacements of the same segments"}}, In: replaceRequest{}, Out: ReplaceEntry{}, Handle: h.Resolve.ForTable(h.startReplace)},
 		{Method: "POST", Path: segments + "/endReplaceSegments", Summary: "Complete a segment replacement atomically",
-			Params: [][2]string{typ, entry, {"cleanup", "accepted for Pinot compatibility; replaced segments are retained for alluvium.snapshot.retention"}}, Out: httpapi.Change{}, Handle: h.Resolve.ForTable(h.endReplace)},
+			Params: [][2]string{typ, entry, {"cleanup", "accepted for Pinot compatibility; replaced segments are retained for alluvium.snapshot.retention"}}, Out: rest.Change{}, Handle: h.Resolve.ForTable(h.endReplace)},
 		{Method: "POST", Path: segments + "/revertReplaceSegments", Summary: "Revert a segment replacement while the replaced segments are still retained",
-			Params: [][2]string{typ, entry, {"forceRevert", "accepted for Pinot compatibility; an open replacement can always be reverted"}}, Out: httpapi.Change{}, Handle: h.Resolve.ForTable(h.revertReplace)},
+			Params: [][2]string{typ, entry, {"forceRevert", "accepted for Pinot compatibility; an open replacement can always be reverted"}}, Out: rest.Change{}, Handle: h.Resolve.ForTable(h.revertReplace)},
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/loads"
@@ -27,10 +28,10 @@ func (h *Handlers) fileRoutes() []httpapi.Route {
 	const summary = "Upload a Pinot (tar.gz) or Alluvium segment to an OFFLINE table, as the request body, as a single form part, or with the DOWNLOAD_URI header"
 	return []httpapi.Route{
 		{Method: "GET", Path: "/segments/{table}/{segment}", Summary: "Download a segment file", Download: true, Raw: h.getSegmentFile},
-		{Method: "POST", Path: "/segments", Summary: summary, Params: where, File: true, Out: httpapi.Change{}, Handle: h.postSegmentFile},
-		{Method: "POST", Path: "/v2/segments", Summary: summary, Params: where, File: true, Out: httpapi.Change{}, Handle: h.postSegmentFile},
+		{Method: "POST", Path: "/segments", Summary: summary, Params: where, File: true, Out: rest.Change{}, Handle: h.postSegmentFile},
+		{Method: "POST", Path: "/v2/segments", Summary: summary, Params: where, File: true, Out: rest.Change{}, Handle: h.postSegmentFile},
 		{Method: "POST", Path: "/segments/batchUpload", Summary: "Add the segments listed in a Pinot batch metadata push, one at a time",
-			Params: where, File: true, Out: httpapi.Change{}, Handle: h.postSegmentList},
+			Params: where, File: true, Out: rest.Change{}, Handle: h.postSegmentList},
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/assign"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
@@ -25,7 +26,7 @@ func (h *Handlers) partitionRoutes() []httpapi.Route {
 	return []httpapi.Route{
 		{Method: "GET", Path: one + "/instancePartitions", Summary: "List servers by partition and replica group", Params: class, Out: map[string]pinotParts{}, Handle: h.getParts},
 		{Method: "PUT", Path: one + "/instancePartitions", Summary: "Assign servers to replica groups manually", Params: class, Body: true, Out: map[string]pinotParts{}, Handle: h.putParts},
-		{Method: "DELETE", Path: one + "/instancePartitions", Summary: "Return to automatic assignment of servers", Params: class, Out: httpapi.Change{}, Handle: h.deleteParts},
+		{Method: "DELETE", Path: one + "/instancePartitions", Summary: "Return to automatic assignment of servers", Params: class, Out: rest.Change{}, Handle: h.deleteParts},
 		{Method: "POST", Path: one + "/assignInstances", Summary: "Assign servers according to the table config",
 			Params: append(class, [2]string{"dryRun", "if true, do not apply the changes"}), Out: map[string]pinotParts{}, Handle: h.assignInstances},
 		{Method: "POST", Path: one + "/replaceInstance", Summary: "Replace one server with another",

@@ -7,6 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/lookup"
@@ -19,7 +20,7 @@ func (h *Handlers) instanceRoutes() []httpapi.Route {
 	return []httpapi.Route{
 		{Method: "GET", Path: "/instances", Summary: "List instance ids", Out: instanceList{}, Handle: h.listInstances},
 		{Method: "GET", Path: one, Summary: "Get an instance", Out: instanceDoc{}, Handle: h.getInstance},
-		{Method: "DELETE", Path: one, Summary: "Remove an instance that is down and holds no segments", Out: httpapi.Change{}, Handle: h.removeInstance},
+		{Method: "DELETE", Path: one, Summary: "Remove an instance that is down and holds no segments", Out: rest.Change{}, Handle: h.removeInstance},
 		{Method: "GET", Path: "/tenants", Summary: "List tenants", Out: tenantNames{}, Handle: h.listTenants},
 		{Method: "GET", Path: "/brokers", Summary: "List brokers by table and by tenant", Params: state, Out: brokerNamesBy{}, Handle: h.allBrokers},
 		{Method: "GET", Path: "/brokers/tables", Summary: "List brokers by table", Params: state, Out: map[string][]string{}, Handle: h.brokersByTable},

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/assign"
 	"github.com/alluviumdb/alluvium/controller/balance"
@@ -33,43 +34,12 @@ func (h *Handlers) rebalanceRoutes() []httpapi.Route {
 		{Method: "DELETE", Path: one, Summary: "Cancel the rebalance of a table", Params: params[:1], Out: []string{}, Handle: h.Resolve.ForTable(h.cancelRebalance)},
 		{Method: "GET", Path: "/rebalanceStatus/{job}", Summary: "Get the progress of a rebalance", Out: map[string]any{}, Handle: h.rebalanceStatus},
 		{Method: "GET", Path: "/table/{table}/jobs", Summary: "List the jobs of a table by id", Params: params[:1], Out: map[string]pinotJob{}, Handle: h.Resolve.ForTable(h.tableJobs)},
-		{Method: "GET", Path: "/v1/tables/{table}/rebalance", Summary: "Preview a rebalance and run its pre-checks", Out: preview{}, Handle: h.Resolve.ForTable(h.previewRebalance)},
+		{Method: "GET", Path: "/v1/tables/{table}/rebalance", Summary: "Preview a rebalance and run its pre-checks", Out: rest.Preview{}, Handle: h.Resolve.ForTable(h.previewRebalance)},
 	}
 }
 
-// preview is what a rebalance would do.
-type preview struct {
-	Table   string          `json:"table"`
-	Moves   []moveInfo      `json:"moves"`
-	Bytes   int64           `json:"bytes"`
-	Servers []serverPreview `json:"servers"`
-	Checks  []checkInfo     `json:"checks"`
-}
-
-type moveInfo struct {
-	Segment string   `json:"segment"`
-	From    []string `json:"from"`
-	To      []string `json:"to"`
-	Bytes   int64    `json:"bytes"`
-}
-
-type serverPreview struct {
-	ID       string `json:"id"`
-	Pool     string `json:"pool"`
-	Before   int    `json:"segmentsBefore"`
-	After    int    `json:"segmentsAfter"`
-	Receives int    `json:"segmentsToReceive"`
-	Bytes    int64  `json:"bytesToReceive"`
-}
-
-type checkInfo struct {
-	Name    string `json:"name"`
-	OK      bool   `json:"ok"`
-	Message string `json:"message,omitempty"`
-}
-
 // previewOf plans a rebalance of a table and changes nothing.
-func (h *Handlers) previewOf(ctx context.Context, tab *pb.Table, keepConsuming bool) (*preview, error) {
+func (h *Handlers) previewOf(ctx context.Context, tab *pb.Table, keepConsuming bool) (*rest.Preview, error) {
 	rules, err := assign.RulesOf(tab)
 	if err != nil {
 		return nil, err
@@ -78,16 +48,16 @@ func (h *Handlers) previewOf(ctx context.Context, tab *pb.Table, keepConsuming b
 	cluster := h.Placement.Survey(ctx, st)
 	rules = rules.With(rules.Divided(cluster))
 	p := cluster.Table(rules, assign.Scope{Even: true, Consuming: !keepConsuming}, h.Now().UnixMicro())
-	out := &preview{Table: lookup.TypedName(tab), Moves: []moveInfo{}, Bytes: p.Bytes(), Servers: []serverPreview{}}
-	receives := map[string]*serverPreview{}
+	out := &rest.Preview{Table: lookup.TypedName(tab), Moves: []rest.MoveInfo{}, Bytes: p.Bytes(), Servers: []rest.ServerPreview{}}
+	receives := map[string]*rest.ServerPreview{}
 	for in := range st.Instances() {
 		if p.Before[in.Id] > 0 || p.After[in.Id] > 0 {
-			receives[in.Id] = &serverPreview{ID: in.Id, Pool: in.Pool, Before: p.Before[in.Id], After: p.After[in.Id]}
+			receives[in.Id] = &rest.ServerPreview{ID: in.Id, Pool: in.Pool, Before: p.Before[in.Id], After: p.After[in.Id]}
 		}
 	}
 	for i := range p.Moves {
 		m := &p.Moves[i]
-		out.Moves = append(out.Moves, moveInfo{m.Segment.Name, append([]string{}, m.Segment.Replicas...), m.To, m.Bytes * int64(len(m.Added))})
+		out.Moves = append(out.Moves, rest.MoveInfo{m.Segment.Name, append([]string{}, m.Segment.Replicas...), m.To, m.Bytes * int64(len(m.Added))})
 		for _, id := range m.Added {
 			receives[id].Receives++
 			receives[id].Bytes += m.Bytes
@@ -96,19 +66,19 @@ func (h *Handlers) previewOf(ctx context.Context, tab *pb.Table, keepConsuming b
 	for _, s := range receives {
 		out.Servers = append(out.Servers, *s)
 	}
-	slices.SortFunc(out.Servers, func(a, b serverPreview) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(out.Servers, func(a, b rest.ServerPreview) int { return cmp.Compare(a.ID, b.ID) })
 	out.Checks = checksOf(rules.Check(cluster), p, cluster.Gone())
 	return out, nil
 }
 
-func checksOf(rules string, p *assign.Plan, gone []string) []checkInfo {
-	check := func(name string, ok bool, format string, args ...any) checkInfo {
+func checksOf(rules string, p *assign.Plan, gone []string) []rest.CheckInfo {
+	check := func(name string, ok bool, format string, args ...any) rest.CheckInfo {
 		if ok {
-			return checkInfo{Name: name, OK: true}
+			return rest.CheckInfo{Name: name, OK: true}
 		}
-		return checkInfo{Name: name, Message: fmt.Sprintf(format, args...)}
+		return rest.CheckInfo{Name: name, Message: fmt.Sprintf(format, args...)}
 	}
-	return []checkInfo{
+	return []rest.CheckInfo{
 		check("servers", rules == "", "%s", rules),
 		check("copies", p.Short == 0, "%d segments would remain under-replicated: no server has capacity for them", p.Short),
 		check("placement", p.Stuck == 0, "%d segments would remain misplaced: no other server can host them", p.Stuck),

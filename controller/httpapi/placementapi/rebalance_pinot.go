@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/balance"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
@@ -64,7 +65,7 @@ type pinotSegments struct {
 }
 
 // pinotResult puts a preview into Pinot's shape.
-func pinotResult(p *preview, replication int) *pinotRebalance {
+func pinotResult(p *rest.Preview, replication int) *pinotRebalance {
 	out := &pinotRebalance{Status: "IN_PROGRESS", Description: "In progress, check the job's status", Segments: map[string]map[string]string{},
 		Checks: map[string]pinotCheck{}}
 	for _, m := range p.Moves {
@@ -85,7 +86,7 @@ func pinotResult(p *preview, replication int) *pinotRebalance {
 	return out
 }
 
-func (s *pinotSummary) add(srv serverPreview) {
+func (s *pinotSummary) add(srv rest.ServerPreview) {
 	ch := pinotServerChange{Status: "UNCHANGED", After: srv.After, Before: srv.Before, Added: srv.Receives, Unchanged: srv.After - srv.Receives}
 	ch.Deleted = srv.Before - ch.Unchanged
 	list := &s.Servers.Unchanged

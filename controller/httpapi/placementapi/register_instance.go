@@ -8,6 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/assign"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
@@ -15,7 +16,7 @@ import (
 
 func (h *Handlers) registerRoutes() []httpapi.Route {
 	return []httpapi.Route{{Method: "POST", Path: "/instances", Summary: "Register an instance before it starts; its tags and pool override its startup flags",
-		In: announced{}, Out: httpapi.Change{}, Handle: h.registerInstance}}
+		In: announced{}, Out: rest.Change{}, Handle: h.registerInstance}}
 }
 
 // announced is Pinot's request to register an instance before it starts.

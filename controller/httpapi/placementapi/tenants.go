@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/assign"
 	"github.com/alluviumdb/alluvium/controller/balance"
@@ -24,17 +25,17 @@ func (h *Handlers) tenantRoutes() []httpapi.Route {
 	const one = "/tenants/{tenant}"
 	role := [][2]string{{"type", "server or broker"}}
 	return []httpapi.Route{
-		{Method: "POST", Path: "/tenants", Summary: "Create a tenant from untagged instances", Body: true, Out: httpapi.Change{}, Handle: h.postTenant},
-		{Method: "PUT", Path: "/tenants", Summary: "Resize a tenant", Body: true, Out: httpapi.Change{}, Handle: h.postTenant},
+		{Method: "POST", Path: "/tenants", Summary: "Create a tenant from untagged instances", Body: true, Out: rest.Change{}, Handle: h.postTenant},
+		{Method: "PUT", Path: "/tenants", Summary: "Resize a tenant", Body: true, Out: rest.Change{}, Handle: h.postTenant},
 		{Method: "GET", Path: one, Summary: "List the instances of a tenant", Params: role, Out: tenantMembers{}, Handle: h.tenantInstances},
 		{Method: "GET", Path: one + "/metadata", Summary: "List the instances of a tenant by type", Params: role, Out: map[string]any{}, Handle: h.tenantMetadata},
 		{Method: "GET", Path: one + "/tables", Summary: "List the tables of a tenant", Params: role, Out: httpapi.TableList{}, Handle: h.tenantTables},
-		{Method: "DELETE", Path: one, Summary: "Delete a tenant by untagging its instances; rejected if a table uses it", Params: role, Out: httpapi.Change{}, Handle: h.deleteTenant},
+		{Method: "DELETE", Path: one, Summary: "Delete a tenant by untagging its instances; rejected if a table uses it", Params: role, Out: rest.Change{}, Handle: h.deleteTenant},
 		{Method: "POST", Path: one + "/rebalance", Summary: "Rebalance all tables of a tenant",
 			Params: [][2]string{{"degreeOfParallelism", "number of tables to rebalance concurrently; default 1"}, {"dryRun", "if true, only report what would move"}}, Out: map[string]any{}, Handle: h.rebalanceTenant},
-		{Method: "GET", Path: one + "/rebalanceJobs", Summary: "List the rebalances of a tenant", Out: []httpapi.JobInfo{}, Handle: h.tenantJobs},
+		{Method: "GET", Path: one + "/rebalanceJobs", Summary: "List the rebalances of a tenant", Out: []rest.JobInfo{}, Handle: h.tenantJobs},
 		{Method: "GET", Path: "/tenants/rebalanceStatus/{job}", Literal: true, Summary: "Get the progress of a tenant rebalance", Out: map[string]any{}, Handle: h.tenantRebalanceStatus},
-		{Method: "DELETE", Path: "/tenants/rebalance/{job}", Summary: "Cancel the rebalance of a tenant", Out: httpapi.Change{}, Handle: h.cancelTenantRebalance},
+		{Method: "DELETE", Path: "/tenants/rebalance/{job}", Summary: "Cancel the rebalance of a tenant", Out: rest.Change{}, Handle: h.cancelTenantRebalance},
 	}
 }
 
@@ -171,7 +172,7 @@ func (h *Handlers) tenantJobs(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := []httpapi.JobInfo{}
+	out := []rest.JobInfo{}
 	for j := range h.Cluster.State().Jobs() {
 		if j.Kind == balance.KindTenant && j.Subject == name {
 			out = append(out, httpapi.JobInfoOf(j))

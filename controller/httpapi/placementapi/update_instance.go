@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/assign"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
@@ -22,19 +23,19 @@ func (h *Handlers) updateInstanceRoutes() []httpapi.Route {
 	const one = "/instances/{instance}"
 	tags := [][2]string{{"tags", "comma-separated tags; an empty value removes all tags"}, {"updateBrokerResource", "accepted for Pinot compatibility; tag changes take effect on brokers immediately"}}
 	return []httpapi.Route{
-		{Method: "PUT", Path: one + "/updateTags", Summary: "Change the tags of an instance", Params: tags, Out: httpapi.Change{}, Handle: h.updateTags},
-		{Method: "PUT", Path: one, Summary: "Change the tags and pool of an instance", Body: true, Out: httpapi.Change{}, Handle: h.putInstanceConfig},
-		{Method: "PUT", Path: one + "/state", Summary: "Enable (ENABLE), drain (DISABLE) or remove (DROP) an instance", Params: [][2]string{{"state", "ENABLE, DISABLE or DROP"}}, Out: httpapi.Change{}, Handle: h.putInstanceState},
-		{Method: "POST", Path: one + "/state", Summary: "Enable, drain or remove an instance, with the state in the request body", Body: true, Out: httpapi.Change{}, Handle: h.putInstanceState},
-		{Method: "POST", Path: one + "/updateBrokerResource", Summary: "No-op: tag changes take effect on brokers immediately", Out: httpapi.Change{}, Handle: h.brokerResource},
-		{Method: "POST", Path: "/tables/{table}/rebuildBrokerResourceFromHelixTags", Summary: "No-op: tag changes take effect on brokers immediately", Out: httpapi.Change{}, Handle: h.brokerResource},
+		{Method: "PUT", Path: one + "/updateTags", Summary: "Change the tags of an instance", Params: tags, Out: rest.Change{}, Handle: h.updateTags},
+		{Method: "PUT", Path: one, Summary: "Change the tags and pool of an instance", Body: true, Out: rest.Change{}, Handle: h.putInstanceConfig},
+		{Method: "PUT", Path: one + "/state", Summary: "Enable (ENABLE), drain (DISABLE) or remove (DROP) an instance", Params: [][2]string{{"state", "ENABLE, DISABLE or DROP"}}, Out: rest.Change{}, Handle: h.putInstanceState},
+		{Method: "POST", Path: one + "/state", Summary: "Enable, drain or remove an instance, with the state in the request body", Body: true, Out: rest.Change{}, Handle: h.putInstanceState},
+		{Method: "POST", Path: one + "/updateBrokerResource", Summary: "No-op: tag changes take effect on brokers immediately", Out: rest.Change{}, Handle: h.brokerResource},
+		{Method: "POST", Path: "/tables/{table}/rebuildBrokerResourceFromHelixTags", Summary: "No-op: tag changes take effect on brokers immediately", Out: rest.Change{}, Handle: h.brokerResource},
 		{Method: "POST", Path: "/instances/updateTags/validate", Summary: "Check which tables would have too few servers after a tag change", ReadOnly: true,
 			In: []tagWish{}, Out: []dropCheck{}, Handle: h.validateTags},
 		{Method: "GET", Path: "/instances/dropInstance/validate", Summary: "Check whether instances can be safely removed",
 			Params: [][2]string{{"instanceNames", "instance id; can be repeated"}}, Out: []dropCheck{}, Handle: h.validateDrop},
 		{Method: "GET", Path: "/v1/instances/{instance}/drain", Summary: "Preview a drain: what would move, and what would be lost if the server were removed without one", Out: DrainPreview{}, Handle: h.previewDrain},
-		{Method: "POST", Path: "/v1/instances/{instance}/drain", Summary: "Drain a server: move all its segments away and assign no new ones", Out: httpapi.JobInfo{}, Handle: h.drainInstance},
-		{Method: "DELETE", Path: "/v1/instances/{instance}/drain", Summary: "Return a drained server to service", Out: httpapi.Change{}, Handle: h.undrainInstance},
+		{Method: "POST", Path: "/v1/instances/{instance}/drain", Summary: "Drain a server: move all its segments away and assign no new ones", Out: rest.JobInfo{}, Handle: h.drainInstance},
+		{Method: "DELETE", Path: "/v1/instances/{instance}/drain", Summary: "Return a drained server to service", Out: rest.Change{}, Handle: h.undrainInstance},
 	}
 }
 
@@ -158,7 +159,7 @@ func (h *Handlers) putInstanceState(r *http.Request) (any, error) {
 		if err != nil {
 			return nil, err
 		}
-		return httpapi.Changed("Its segments are being moved by job "+job.(httpapi.JobInfo).ID, nil), nil
+		return httpapi.Changed("Its segments are being moved by job "+job.(rest.JobInfo).ID, nil), nil
 	case "DROP":
 		return h.removeInstance(r)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/jsondoc"
@@ -23,13 +24,13 @@ func (h *Handlers) repairRoutes() []httpapi.Route {
 	return []httpapi.Route{
 		{Method: "GET", Path: segments + "/isStale", Summary: "List, by server, the segments whose files do not match the current table config", Out: map[string]staleSegments{}, Handle: h.Resolve.ForTable(h.staleSegments)},
 		{Method: "POST", Path: segments + "/reset", Summary: "Reset a table's segments: verify and refetch files, reopen streams and clear retry backoff",
-			Params: [][2]string{target, {"errorSegmentsOnly", "if true, reset only replicas that report an error"}}, Out: httpapi.Change{}, Handle: h.Resolve.ForTable(h.resetSegments)},
-		{Method: "POST", Path: segments + "/{segment}/reset", Summary: "Reset the replicas of a segment", Params: [][2]string{target}, Out: httpapi.Change{}, Handle: h.resetSegment},
+			Params: [][2]string{target, {"errorSegmentsOnly", "if true, reset only replicas that report an error"}}, Out: rest.Change{}, Handle: h.Resolve.ForTable(h.resetSegments)},
+		{Method: "POST", Path: segments + "/{segment}/reset", Summary: "Reset the replicas of a segment", Params: [][2]string{target}, Out: rest.Change{}, Handle: h.resetSegment},
 		{Method: "POST", Path: segments + "/uploadFromServerToDeepstore", Summary: "Retry uploading segments that are missing from the deep store",
-			Params: [][2]string{{"segmentNames", "segment name; can be repeated"}}, Out: httpapi.Change{}, Handle: h.Resolve.ForTable(h.uploadMissing)},
+			Params: [][2]string{{"segmentNames", "segment name; can be repeated"}}, Out: rest.Change{}, Handle: h.Resolve.ForTable(h.uploadMissing)},
 		{Method: "GET", Path: segments + "/invalidPartitionMetadata", Summary: "List segments that span several partitions of a column (segmentPartitionConfig)",
 			Params: [][2]string{{"partitionColumn", "column name; default: all"}}, Out: map[string]string{}, Handle: h.Resolve.ForTable(h.mixedPartitions)},
-		{Method: "POST", Path: segments + "/updateZKTimeInterval", Summary: "No-op: a segment's time range always matches its rows", Out: httpapi.Change{}, Handle: h.Resolve.ForTable(updateTimeIntervals)},
+		{Method: "POST", Path: segments + "/updateZKTimeInterval", Summary: "No-op: a segment's time range always matches its rows", Out: rest.Change{}, Handle: h.Resolve.ForTable(updateTimeIntervals)},
 		{Method: "DELETE", Path: "/deleteSegmentsFromSequenceNum/{table}", Summary: "Re-ingest partitions from the start of a segment, replacing the existing rows",
 			Params: [][2]string{{"segments", "first segment to re-ingest in a partition; can be repeated"}, {"dryRun", "set to false to apply the change; default true"}}, Out: rewound{}, Handle: h.rewindTo},
 	}

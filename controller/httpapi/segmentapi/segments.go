@@ -7,6 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/gc"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
@@ -27,7 +28,7 @@ func (h *Handlers) segmentRoutes() []httpapi.Route {
 		{Method: "GET", Path: segments, Summary: "List the segments of a table", Params: typ, Out: []map[string][]string{}, Handle: h.Resolve.ForTable(h.listSegments)},
 		{Method: "GET", Path: segments + "/servers", Summary: "List segments by server", Params: typ, Out: []serverSegments{}, Handle: h.Resolve.ForTable(h.segmentServers)},
 		{Method: "GET", Path: segments + "/{segment}/metadata", Summary: "Get the metadata of a segment", Out: map[string]string{}, Handle: h.segmentMetadata},
-		{Method: "DELETE", Path: segments + "/{segment}", Summary: "Delete a sealed segment", Out: httpapi.Change{}, Handle: h.removeSegment,
+		{Method: "DELETE", Path: segments + "/{segment}", Summary: "Delete a sealed segment", Out: rest.Change{}, Handle: h.removeSegment,
 			Params: [][2]string{{"lost", "if true, abandon a segment whose rows are unrecoverable and record the gap"}}},
 		{Method: "GET", Path: "/v1/tables/{table}/segments", Summary: "List the segments of a table with their desired and observed state", Out: SegmentList{}, Handle: h.Resolve.ForTable(h.v1Segments),
 			Params: [][2]string{{"search", "filter by words in the name"}, {"status", "filter by status, such as CONSUMING"}, {"faulty", "if true, list only segments that are missing or failing on a server"},

@@ -11,6 +11,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/gc"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
@@ -39,10 +40,10 @@ func (h *Handlers) statusRoutes() []httpapi.Route {
 		{Method: "GET", Path: segments + "/metadata", Summary: "Get the metadata of all segments of a table", Params: typ, Out: map[string]map[string]string{}, Handle: h.Resolve.ForTable(h.allSegmentMetadata)},
 		{Method: "GET", Path: segments + "/zkmetadata", Summary: "Get the metadata of all segments of a table", Params: typ, Out: map[string]map[string]string{}, Handle: h.Resolve.ForTable(h.allSegmentMetadata)},
 		{Method: "GET", Path: segments + "/select", Summary: "List the segments with rows in a time range", Params: span, Out: []map[string][]string{}, Handle: h.selectSegments},
-		{Method: "DELETE", Path: segments + "/choose", Summary: "Delete the sealed segments that are entirely within a time range", Params: span, Out: httpapi.Change{}, Handle: h.deleteByTime},
+		{Method: "DELETE", Path: segments + "/choose", Summary: "Delete the sealed segments that are entirely within a time range", Params: span, Out: rest.Change{}, Handle: h.deleteByTime},
 		{Method: "GET", Path: segments + "/crc", Summary: "Get the checksums of the sealed segments of a table", Out: map[string]string{}, Handle: h.Resolve.ForTable(h.segmentChecksums)},
-		{Method: "POST", Path: segments + "/delete", Summary: "Delete sealed segments", In: []string{}, Out: httpapi.Change{}, Handle: h.Resolve.ForTable(h.deleteSegments)},
-		{Method: "DELETE", Path: segments, Summary: "Delete all sealed segments of a table", Params: typ, Out: httpapi.Change{}, Handle: h.Resolve.ForTable(h.deleteAllSegments)},
+		{Method: "POST", Path: segments + "/delete", Summary: "Delete sealed segments", In: []string{}, Out: rest.Change{}, Handle: h.Resolve.ForTable(h.deleteSegments)},
+		{Method: "DELETE", Path: segments, Summary: "Delete all sealed segments of a table", Params: typ, Out: rest.Change{}, Handle: h.Resolve.ForTable(h.deleteAllSegments)},
 		{Method: "GET", Path: table + "/badLLCSegmentsPerPartition", Summary: "List segments that no server is serving, by partition", Out: map[string][]string{}, Handle: h.unservedByPartition},
 	}
 }

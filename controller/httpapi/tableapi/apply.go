@@ -13,6 +13,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/authz"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
@@ -24,17 +25,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// ApplyDocument is one document of a set that describes the cluster: Pinot's schema,
-// table config or both together, tenant, role, or {"clusterConfigs": {…}}.
-type ApplyDocument struct {
-	// Source names the document's origin in messages.
-	Source   string          `json:"source"`
-	Document json.RawMessage `json:"document"`
-}
-
 // ApplyRequest is the body of POST /v1/apply.
 type ApplyRequest struct {
-	Documents []ApplyDocument `json:"documents"`
+	Documents []rest.ApplyDocument `json:"documents"`
 }
 
 // The actions that apply can take on an object.
@@ -45,36 +38,18 @@ const (
 	applyDelete = "delete"
 )
 
-// AppliedThing is the planned or executed action on one object.
-type AppliedThing struct {
-	Kind        string               `json:"kind" enum:"table,schema,setting,tenant,role"`
-	Name        string               `json:"name"`
-	Source      string               `json:"source,omitempty"`
-	Action      string               `json:"action" enum:"none,create,change,delete"`
-	Differences []jsondoc.Difference `json:"differences"`
-	Warnings    []string             `json:"warnings"`
-	Note        string               `json:"note,omitempty"`
-}
-
-// ApplyResult is the response to POST /v1/apply.
-type ApplyResult struct {
-	DryRun  bool           `json:"dryRun"`
-	Changed bool           `json:"changed"` // in a dry run, whether anything would change
-	Things  []AppliedThing `json:"things"`
-}
-
 // documentSet indexes the submitted documents by kind and name.
 type documentSet struct {
-	schemas, tables, settings, tenants, roles map[string]ApplyDocument
+	schemas, tables, settings, tenants, roles map[string]rest.ApplyDocument
 
 	any  struct{ schemas, tables, settings bool }
 	errs []error
 }
 
 // indexDocuments classifies documents. Defining an object twice is an error.
-func indexDocuments(docs []ApplyDocument) *documentSet {
-	d := &documentSet{schemas: map[string]ApplyDocument{}, tables: map[string]ApplyDocument{}, settings: map[string]ApplyDocument{},
-		tenants: map[string]ApplyDocument{}, roles: map[string]ApplyDocument{}}
+func indexDocuments(docs []rest.ApplyDocument) *documentSet {
+	d := &documentSet{schemas: map[string]rest.ApplyDocument{}, tables: map[string]rest.ApplyDocument{}, settings: map[string]rest.ApplyDocument{},
+		tenants: map[string]rest.ApplyDocument{}, roles: map[string]rest.ApplyDocument{}}
 	for _, doc := range docs {
 		if err := d.add(doc); err != nil {
 			d.errs = append(d.errs, fmt.Errorf("%s: %w", doc.Source, err))
@@ -83,7 +58,7 @@ func indexDocuments(docs []ApplyDocument) *documentSet {
 	return d
 }
 
-func (d *documentSet) add(doc ApplyDocument) error {
+func (d *documentSet) add(doc rest.ApplyDocument) error {
 	var head struct {
 		SchemaName *string                    `json:"schemaName"`
 		TableName  *string                    `json:"tableName"`
@@ -99,7 +74,7 @@ func (d *documentSet) add(doc ApplyDocument) error {
 	if err := json.Unmarshal(doc.Document, &head); err != nil {
 		return errors.New(jsontext.Explain(err))
 	}
-	part := func(b json.RawMessage) ApplyDocument { return ApplyDocument{doc.Source, b} }
+	part := func(b json.RawMessage) rest.ApplyDocument { return rest.ApplyDocument{doc.Source, b} }
 	switch {
 	case head.Settings != nil:
 		d.any.settings = true
@@ -147,7 +122,7 @@ func (d *documentSet) tableNames() []string {
 	return slices.Compact(out)
 }
 
-func addUnique(m map[string]ApplyDocument, name string, doc ApplyDocument) error {
+func addUnique(m map[string]rest.ApplyDocument, name string, doc rest.ApplyDocument) error {
 	if old, twice := m[name]; twice {
 		return fmt.Errorf("%s is also defined in %s", name, old.Source)
 	}
@@ -159,7 +134,7 @@ func addUnique(m map[string]ApplyDocument, name string, doc ApplyDocument) error
 type applyPlan struct {
 	h      *Handlers
 	drop   bool // allow dropping columns
-	things []AppliedThing
+	things []rest.AppliedThing
 	cmds   []*pb.Command
 	errs   []error
 	// roleDocs are applied after cmds.
@@ -167,9 +142,9 @@ type applyPlan struct {
 	changesRoles bool
 }
 
-func (p *applyPlan) add(t AppliedThing, cmd *pb.Command) {
+func (p *applyPlan) add(t rest.AppliedThing, cmd *pb.Command) {
 	if t.Differences == nil {
-		t.Differences = []jsondoc.Difference{}
+		t.Differences = []rest.Difference{}
 	}
 	t.Warnings = append([]string{}, t.Warnings...)
 	p.things = append(p.things, t)
@@ -179,7 +154,7 @@ func (p *applyPlan) add(t AppliedThing, cmd *pb.Command) {
 }
 
 // fail records an error, so that all errors can be reported together.
-func (p *applyPlan) fail(doc ApplyDocument, err error) {
+func (p *applyPlan) fail(doc rest.ApplyDocument, err error) {
 	p.errs = append(p.errs, fmt.Errorf("%s: %w", doc.Source, err))
 }
 
@@ -204,7 +179,7 @@ func (p *applyPlan) plan(r *http.Request, d *documentSet) {
 // describedTable is a parsed table config.
 type describedTable struct {
 	*tables.Definition
-	doc ApplyDocument
+	doc rest.ApplyDocument
 	tab *pb.Table // the existing table, or nil
 }
 
@@ -249,16 +224,16 @@ func (p *applyPlan) table(r *http.Request, name string, docs *documentSet) {
 		if i+1 < len(there) {
 			l.Other = there[i+1].Definition
 		}
-		p.redefine(r.Context(), AppliedThing{Kind: "table", Name: t.TypedName(), Source: t.doc.Source, Warnings: t.Warnings}, t.doc, t.tab, t.Definition, l, i > 0)
+		p.redefine(r.Context(), rest.AppliedThing{Kind: "table", Name: t.TypedName(), Source: t.doc.Source, Warnings: t.Warnings}, t.doc, t.tab, t.Definition, l, i > 0)
 	}
 	for _, t := range fresh {
-		p.add(AppliedThing{Kind: "table", Name: t.TypedName(), Source: t.doc.Source, Warnings: t.Warnings, Action: applyCreate}, tables.CreateCommand(t.Definition, true))
+		p.add(rest.AppliedThing{Kind: "table", Name: t.TypedName(), Source: t.doc.Source, Warnings: t.Warnings, Action: applyCreate}, tables.CreateCommand(t.Definition, true))
 	}
 }
 
 // redefine plans a change to an existing table. done means that the command for the other table of
 // a hybrid pair already covers it.
-func (p *applyPlan) redefine(ctx context.Context, thing AppliedThing, doc ApplyDocument, tab *pb.Table, d *tables.Definition, l tables.ChangeOptions, done bool) {
+func (p *applyPlan) redefine(ctx context.Context, thing rest.AppliedThing, doc rest.ApplyDocument, tab *pb.Table, d *tables.Definition, l tables.ChangeOptions, done bool) {
 	cmd, err := p.h.Tables.PlanChange(ctx, tab, d, l)
 	if err == nil {
 		thing.Differences, err = diffDefinition(&pb.TableVersion{SchemaJson: tab.SchemaJson, ConfigJson: tab.ConfigJson}, d.SchemaJSON, d.ConfigJSON)
@@ -277,14 +252,14 @@ func (p *applyPlan) redefine(ctx context.Context, thing AppliedThing, doc ApplyD
 }
 
 // schema plans a schema that comes without a table config.
-func (p *applyPlan) schema(r *http.Request, name string, doc ApplyDocument) {
+func (p *applyPlan) schema(r *http.Request, name string, doc rest.ApplyDocument) {
 	d, err := tables.ParseSchema(doc.Document)
 	if err != nil {
 		p.fail(doc, err)
 		return
 	}
 	st := p.h.Cluster.State()
-	thing := AppliedThing{Kind: "schema", Name: name, Source: doc.Source, Warnings: d.Warnings}
+	thing := rest.AppliedThing{Kind: "schema", Name: name, Source: doc.Source, Warnings: d.Warnings}
 	if tab := st.TableByName(name); tab != nil && tab.Name == name { // either table of a hybrid pair
 		if d, err = p.h.Tables.Parse(tab.ConfigJson, doc.Document); err != nil {
 			p.fail(doc, err)
@@ -321,7 +296,7 @@ func (p *applyPlan) tenants(d *documentSet) {
 			p.fail(doc, err)
 			continue
 		}
-		thing := AppliedThing{Kind: "tenant", Name: name, Source: doc.Source, Action: applyNone}
+		thing := rest.AppliedThing{Kind: "tenant", Name: name, Source: doc.Source, Action: applyNone}
 		var cmd *pb.Command
 		if len(tunes) > 0 {
 			thing.Action = applyChange
@@ -329,13 +304,13 @@ func (p *applyPlan) tenants(d *documentSet) {
 		}
 		for _, t := range tunes {
 			taken = append(taken, t.Id)
-			thing.Differences = append(thing.Differences, jsondoc.Difference{Path: t.Id + ".tags", To: jsondoc.Encode(t.Tags.Tags)})
+			thing.Differences = append(thing.Differences, rest.Difference{Path: t.Id + ".tags", To: jsondoc.Encode(t.Tags.Tags)})
 		}
 		p.add(thing, cmd)
 	}
 }
 
-func (p *applyPlan) setting(name string, doc ApplyDocument) {
+func (p *applyPlan) setting(name string, doc rest.ApplyDocument) {
 	value := strings.Trim(string(doc.Document), `"`)
 	if doc.Document[0] == '"' {
 		if err := json.Unmarshal(doc.Document, &value); err != nil {
@@ -348,7 +323,7 @@ func (p *applyPlan) setting(name string, doc ApplyDocument) {
 		return
 	}
 	old := p.h.Cluster.State().Setting(name)
-	thing := AppliedThing{Kind: "setting", Name: name, Source: doc.Source, Action: applyChange}
+	thing := rest.AppliedThing{Kind: "setting", Name: name, Source: doc.Source, Action: applyChange}
 	switch old {
 	case value:
 		thing.Action = applyNone
@@ -356,9 +331,9 @@ func (p *applyPlan) setting(name string, doc ApplyDocument) {
 		return
 	case "":
 		thing.Action = applyCreate
-		thing.Differences = []jsondoc.Difference{{Path: name, To: jsondoc.Encode(value)}}
+		thing.Differences = []rest.Difference{{Path: name, To: jsondoc.Encode(value)}}
 	default:
-		thing.Differences = []jsondoc.Difference{{Path: name, From: jsondoc.Encode(old), To: jsondoc.Encode(value)}}
+		thing.Differences = []rest.Difference{{Path: name, From: jsondoc.Encode(old), To: jsondoc.Encode(value)}}
 	}
 	p.add(thing, &pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: name, Value: value}}})
 }
@@ -377,7 +352,7 @@ func (p *applyPlan) prune(d *documentSet) {
 				drop.Type = tab.Type
 			}
 			info := p.h.Reporter.TableInfo(tab, nil)
-			p.add(AppliedThing{Kind: "table", Name: lookup.TypedName(tab), Action: applyDelete, Note: fmt.Sprintf("with %d segments, %d sealed rows", info.Segments, info.Rows)},
+			p.add(rest.AppliedThing{Kind: "table", Name: lookup.TypedName(tab), Action: applyDelete, Note: fmt.Sprintf("with %d segments, %d sealed rows", info.Segments, info.Rows)},
 				&pb.Command{Body: &pb.Command_DeleteTable{DeleteTable: drop}})
 		}
 	}
@@ -388,14 +363,14 @@ func (p *applyPlan) prune(d *documentSet) {
 			if kept || slices.Contains(tables, s.Name) || !d.any.tables && st.TableByName(s.Name) != nil {
 				continue
 			}
-			p.add(AppliedThing{Kind: "schema", Name: s.Name, Action: applyDelete},
+			p.add(rest.AppliedThing{Kind: "schema", Name: s.Name, Action: applyDelete},
 				&pb.Command{Body: &pb.Command_DeleteSchema{DeleteSchema: &pb.DeleteSchema{Name: s.Name}}})
 		}
 	}
 	if d.any.settings {
 		for name, value := range st.Settings() {
 			if _, kept := d.settings[name]; !kept && !api.InternalSetting(name) {
-				p.add(AppliedThing{Kind: "setting", Name: name, Action: applyDelete, Differences: []jsondoc.Difference{{Path: name, From: jsondoc.Encode(value)}}},
+				p.add(rest.AppliedThing{Kind: "setting", Name: name, Action: applyDelete, Differences: []rest.Difference{{Path: name, From: jsondoc.Encode(value)}}},
 					&pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: name, Deleted: true}}})
 			}
 		}
@@ -427,7 +402,7 @@ func (h *Handlers) postApply(r *http.Request) (any, error) {
 		return nil, err
 	}
 	d := indexDocuments(req.Documents)
-	p := &applyPlan{h: h, drop: flags[2], errs: d.errs, things: []AppliedThing{}}
+	p := &applyPlan{h: h, drop: flags[2], errs: d.errs, things: []rest.AppliedThing{}}
 	p.plan(r, d)
 	if err := errors.Join(p.errs...); err != nil {
 		return nil, api.Errorf(http.StatusBadRequest, "nothing was changed: %s", apierr.OneLine(err))
@@ -440,12 +415,12 @@ func (h *Handlers) postApply(r *http.Request) (any, error) {
 			return nil, err
 		}
 	}
-	return ApplyResult{DryRun: flags[0], Changed: len(p.cmds) > 0 || p.changesRoles, Things: p.things}, nil
+	return rest.ApplyResult{DryRun: flags[0], Changed: len(p.cmds) > 0 || p.changesRoles, Things: p.things}, nil
 }
 
 func (h *Handlers) applyRoutes() []httpapi.Route {
 	return []httpapi.Route{{Method: "POST", Path: "/v1/apply", Summary: "Apply schemas, table configs, roles and clusterConfigs atomically",
-		In: ApplyRequest{}, Out: ApplyResult{}, Handle: h.postApply, Params: [][2]string{
+		In: ApplyRequest{}, Out: rest.ApplyResult{}, Handle: h.postApply, Params: [][2]string{
 			{"dryRun", "if true, show the differences without applying them"},
 			{"prune", "if true, delete objects that no document defines, for the kinds of object that appear in the documents"},
 			{"force", "if true, allow dropping columns from live tables"},

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/authz"
 	"github.com/alluviumdb/alluvium/controller/jsondoc"
@@ -46,7 +47,7 @@ func (p *applyPlan) roles(d *documentSet) {
 	all := func(string) bool { return true }
 	old, next := before.Docs(all), after.Docs(all)
 	for _, name := range names {
-		thing := AppliedThing{Kind: "role", Name: name, Source: d.roles[name].Source, Action: applyCreate}
+		thing := rest.AppliedThing{Kind: "role", Name: name, Source: d.roles[name].Source, Action: applyCreate}
 		if old[name] != nil {
 			thing.Action = applyChange
 			thing.Differences, _ = jsondoc.Diff("", jsondoc.Encode(old[name]), jsondoc.Encode(next[name])) // both are JSON

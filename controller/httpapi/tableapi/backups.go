@@ -14,6 +14,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/proposer"
@@ -28,13 +29,13 @@ func (h *Handlers) backupRoutes() []httpapi.Route {
 	const one = "/v1/backups/{backup}"
 	return []httpapi.Route{
 		{Method: "GET", Path: "/v1/backups", Summary: "List table backups", Out: backupList{}, Handle: h.listBackups},
-		{Method: "POST", Path: "/v1/tables/{table}/backup", Summary: "Back up a table", In: backupRequest{}, Out: backupInfo{}, Handle: h.Resolve.ForTable(h.postBackup)},
-		{Method: "DELETE", Path: one, Summary: "Delete a backup and the files that only it references", Out: httpapi.Change{}, Handle: h.deleteBackup},
-		{Method: "POST", Path: one + "/restore", Summary: "Restore a backup to a new table", In: restoreRequest{}, Out: copyInfo{}, Handle: h.restoreBackup},
+		{Method: "POST", Path: "/v1/tables/{table}/backup", Summary: "Back up a table", In: backupRequest{}, Out: rest.BackupInfo{}, Handle: h.Resolve.ForTable(h.postBackup)},
+		{Method: "DELETE", Path: one, Summary: "Delete a backup and the files that only it references", Out: rest.Change{}, Handle: h.deleteBackup},
+		{Method: "POST", Path: one + "/restore", Summary: "Restore a backup to a new table", In: restoreRequest{}, Out: rest.CopyInfo{}, Handle: h.restoreBackup},
 		{Method: "POST", Path: "/v1/tables/{table}/clone", Summary: "Clone a table's current rows; the clone does not consume the stream",
-			In: cloneRequest{}, Out: copyInfo{}, Handle: h.Resolve.ForTable(h.cloneHandler("clone", false))},
+			In: cloneRequest{}, Out: rest.CopyInfo{}, Handle: h.Resolve.ForTable(h.cloneHandler("clone", false))},
 		{Method: "POST", Path: "/v1/tables/{table}/branch", Summary: "Branch a table from its current rows; the branch continues to consume the stream",
-			In: cloneRequest{}, Out: copyInfo{}, Handle: h.Resolve.ForTable(h.cloneHandler("branch", true))},
+			In: cloneRequest{}, Out: rest.CopyInfo{}, Handle: h.Resolve.ForTable(h.cloneHandler("branch", true))},
 	}
 }
 
@@ -60,34 +61,12 @@ type restoreRequest struct {
 	WaitSeconds uint32          `json:"waitSeconds,omitempty"`
 }
 
-type backupInfo struct {
-	Name     string `json:"name"`
-	Table    string `json:"table"`
-	Created  int64  `json:"createdMillis"`
-	User     string `json:"user"`
-	Segments int    `json:"segments"`
-	Rows     uint64 `json:"rows"`
-	Bytes    uint64 `json:"bytes"`
-	Manifest string `json:"manifest"`
-}
-
 type backupList struct {
-	Backups []backupInfo `json:"backups"`
+	Backups []rest.BackupInfo `json:"backups"`
 }
 
-// copyInfo describes a restored, cloned or branched table.
-type copyInfo struct {
-	Table    string   `json:"table"`
-	Segments int      `json:"segments"`
-	Rows     uint64   `json:"rows"`
-	Bytes    uint64   `json:"bytes"`
-	Paused   bool     `json:"paused"`
-	Served   bool     `json:"served"` // false if servers were still loading at the timeout
-	Warnings []string `json:"warnings"`
-}
-
-func backupInfoOf(b *pb.Backup) backupInfo {
-	return backupInfo{b.GetName(), b.GetTable(), b.GetTimeMicros() / 1000, b.GetUser(), len(b.GetFiles()), b.GetRows(), b.GetBytes(), b.GetUri()}
+func backupInfoOf(b *pb.Backup) rest.BackupInfo {
+	return rest.BackupInfo{b.GetName(), b.GetTable(), b.GetTimeMicros() / 1000, b.GetUser(), len(b.GetFiles()), b.GetRows(), b.GetBytes(), b.GetUri()}
 }
 
 func waitOf(seconds uint32) time.Duration { return time.Duration(cmp.Or(seconds, 300)) * time.Second }
@@ -110,7 +89,7 @@ func (h *Handlers) readManifestRequest(r *http.Request, into any) error {
 }
 
 func (h *Handlers) listBackups(*http.Request) (any, error) {
-	out := backupList{Backups: []backupInfo{}}
+	out := backupList{Backups: []rest.BackupInfo{}}
 	for b := range h.Cluster.State().Backups() {
 		out.Backups = append(out.Backups, backupInfoOf(b))
 	}
@@ -233,7 +212,7 @@ func (h *Handlers) copyTable(r *http.Request, m *pb.Manifest, req restoreRequest
 		return nil, err
 	}
 	files, rows, size := recovery.ManifestFiles(m)
-	out := copyInfo{Table: list[0].TypedName(), Segments: len(files), Rows: rows, Bytes: size, Paused: req.Paused && list[0].Config.Stream != nil, Warnings: []string{}}
+	out := rest.CopyInfo{Table: list[0].TypedName(), Segments: len(files), Rows: rows, Bytes: size, Paused: req.Paused && list[0].Config.Stream != nil, Warnings: []string{}}
 	if len(list) > 1 {
 		out.Table = req.Name
 	}

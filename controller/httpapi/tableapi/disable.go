@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/lookup"
@@ -19,9 +20,9 @@ func (h *Handlers) disableRoutes() []httpapi.Route {
 	return []httpapi.Route{
 		{Method: "GET", Path: table, Summary: "Check whether a table is enabled", Params: [][2]string{typ}, Out: tableState{}, Handle: h.Resolve.ForTable(h.tableState)},
 		{Method: "PUT", Path: table, Summary: "Enable or disable a table; a disabled table does not ingest or serve queries", Params: [][2]string{typ, state, why},
-			Out: httpapi.Change{}, Handle: h.Resolve.ForTable(h.putTableState)},
-		{Method: "POST", Path: tenant, Summary: "Enable or disable all tables of a tenant", Params: [][2]string{role, state, why}, Out: httpapi.Change{}, Handle: h.putTenantState},
-		{Method: "POST", Path: tenant + "/metadata", Summary: "Enable or disable all tables of a tenant", Params: [][2]string{role, state, why}, Out: httpapi.Change{}, Handle: h.putTenantState},
+			Out: rest.Change{}, Handle: h.Resolve.ForTable(h.putTableState)},
+		{Method: "POST", Path: tenant, Summary: "Enable or disable all tables of a tenant", Params: [][2]string{role, state, why}, Out: rest.Change{}, Handle: h.putTenantState},
+		{Method: "POST", Path: tenant + "/metadata", Summary: "Enable or disable all tables of a tenant", Params: [][2]string{role, state, why}, Out: rest.Change{}, Handle: h.putTenantState},
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/dashboard"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
@@ -27,7 +28,7 @@ func (h *Handlers) keyRoutes() []httpapi.Route {
 		{Method: "POST", Path: "/v1/keys/check", Summary: "Check the encryption keys now, and lock or unlock tables accordingly", Needs: access.Keys,
 			Out: keyList{}, Handle: h.postKeyCheck},
 		{Method: "PUT", Path: "/v1/tables/{table}/key", Summary: "Change a table's encryption key and start re-encrypting its segments", Params: typ,
-			Needs: access.Keys, In: tables.KeyChange{}, Out: httpapi.Change{}, Handle: h.Resolve.ForTable(h.putTableKey)},
+			Needs: access.Keys, In: tables.KeyChange{}, Out: rest.Change{}, Handle: h.Resolve.ForTable(h.putTableKey)},
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/jsondoc"
@@ -23,19 +24,19 @@ func (h *Handlers) tableRoutes() []httpapi.Route {
 	const one, config = "/tables/{table}", "/tableConfigs/{table}"
 	return []httpapi.Route{
 		{Method: "GET", Path: "/tables", Summary: "List tables", Params: typ, Out: httpapi.TableList{}, Handle: h.listTables},
-		{Method: "POST", Path: "/tables", Summary: "Create a table from an existing schema", Body: true, Out: httpapi.Change{}, Handle: h.postTable},
+		{Method: "POST", Path: "/tables", Summary: "Create a table from an existing schema", Body: true, Out: rest.Change{}, Handle: h.postTable},
 		{Method: "POST", Path: "/tables/validate", Summary: "Validate a table config", Body: true, Out: tableConfigs{}, Handle: h.validateTable},
 		{Method: "GET", Path: one, Summary: "Get the config of a table by type", Params: typ, Out: tableConfigs{}, Handle: h.getTable},
-		{Method: "PUT", Path: one, Summary: "Update a live table's indexes, stream settings, retention or replication", Body: true, Out: httpapi.Change{}, Handle: h.putTable},
-		{Method: "DELETE", Path: one, Summary: "Delete a table with its segments", Params: typ, Out: httpapi.Change{}, Handle: h.removeTable},
+		{Method: "PUT", Path: one, Summary: "Update a live table's indexes, stream settings, retention or replication", Body: true, Out: rest.Change{}, Handle: h.putTable},
+		{Method: "DELETE", Path: one, Summary: "Delete a table with its segments", Params: typ, Out: rest.Change{}, Handle: h.removeTable},
 		{Method: "GET", Path: one + "/schema", Summary: "Get the schema of a table, using Pinot types", Out: schemaDoc{}, Handle: h.tableSchema},
 		{Method: "GET", Path: "/tableConfigs", Summary: "List tables", Out: []string{}, Handle: h.listTableConfigs},
-		{Method: "POST", Path: "/tableConfigs", Summary: "Create a schema and its table together", In: combined{}, Out: httpapi.Change{}, Handle: h.postTableConfigs},
+		{Method: "POST", Path: "/tableConfigs", Summary: "Create a schema and its table together", In: combined{}, Out: rest.Change{}, Handle: h.postTableConfigs},
 		{Method: "POST", Path: "/tableConfigs/validate", Summary: "Validate a schema and its table config", In: combined{}, Out: checkedTable{}, Handle: h.validateTableConfigs},
 		{Method: "GET", Path: config, Summary: "Get the schema and config of a table", Out: combined{}, Handle: h.Resolve.ForTable(h.getTableConfigs)},
 		{Method: "PUT", Path: config, Summary: "Atomically update the schema and config of a live table", In: combined{}, Out: versionDiff{}, Handle: h.putTableConfigs,
 			Params: [][2]string{{"dryRun", "if true, show the differences without applying them"}, {"force", "if true, allow dropping columns from the table"}}},
-		{Method: "DELETE", Path: config, Summary: "Delete a table and its schema", Out: httpapi.Change{}, Handle: h.Resolve.ForTable(h.removeTableConfigs)},
+		{Method: "DELETE", Path: config, Summary: "Delete a table and its schema", Out: rest.Change{}, Handle: h.Resolve.ForTable(h.removeTableConfigs)},
 		{Method: "POST", Path: "/tableConfigs/tune", Summary: "Validate a schema and table config and return them unchanged; tuners are not supported", In: combined{}, Out: combined{}, ReadOnly: true, Handle: h.tuneTableConfigs},
 	}
 }

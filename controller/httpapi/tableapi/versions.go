@@ -9,6 +9,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/jsondoc"
@@ -55,13 +56,13 @@ type versionDoc struct {
 
 // versionDiff describes a planned or applied change of a table definition.
 type versionDiff struct {
-	Status      string               `json:"status"`
-	Table       string               `json:"table"`
-	From        uint32               `json:"from"`
-	To          uint32               `json:"to"` // 0 in a dry run
-	DryRun      bool                 `json:"dryRun"`
-	Differences []jsondoc.Difference `json:"differences"`
-	Warnings    []string             `json:"warnings"`
+	Status      string            `json:"status"`
+	Table       string            `json:"table"`
+	From        uint32            `json:"from"`
+	To          uint32            `json:"to"` // 0 in a dry run
+	DryRun      bool              `json:"dryRun"`
+	Differences []rest.Difference `json:"differences"`
+	Warnings    []string          `json:"warnings"`
 }
 
 func infoOfVersion(v *pb.TableVersion) versionInfo {
@@ -137,7 +138,7 @@ func (h *Handlers) diffVersions(r *http.Request) (any, error) {
 }
 
 // diffDefinition compares a definition with the documents of another one.
-func diffDefinition(from *pb.TableVersion, schemaJSON, configJSON []byte) ([]jsondoc.Difference, error) {
+func diffDefinition(from *pb.TableVersion, schemaJSON, configJSON []byte) ([]rest.Difference, error) {
 	shown, err := redactedConfig(from)
 	if err != nil {
 		return nil, err
@@ -147,7 +148,7 @@ func diffDefinition(from *pb.TableVersion, schemaJSON, configJSON []byte) ([]jso
 		return nil, err
 	}
 	b, err := jsondoc.Diff("config", shown, configJSON)
-	return append(append([]jsondoc.Difference{}, a...), b...), err
+	return append(append([]rest.Difference{}, a...), b...), err
 }
 
 // changeTable returns the differences that a new definition makes, and applies it unless the request is

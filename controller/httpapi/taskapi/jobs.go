@@ -7,6 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/authz"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
@@ -20,15 +21,15 @@ func (h *Handlers) jobRoutes() []httpapi.Route {
 	reason := [][2]string{{"reason", "reason, stored with the job"}}
 	return []httpapi.Route{
 		{Method: "GET", Path: "/v1/jobs", Summary: "List long-running jobs and their status, newest first", Params: filter, Out: jobList{}, Handle: h.listJobs},
-		{Method: "GET", Path: one, Summary: "Get a job and its progress", Out: httpapi.JobInfo{}, Handle: h.getJob},
-		{Method: "POST", Path: one + "/pause", Summary: "Pause a job after its current step", Params: reason, Out: httpapi.JobInfo{}, Handle: h.setJobStatus(pb.JobStatus_JOB_PAUSED)},
-		{Method: "POST", Path: one + "/resume", Summary: "Resume a paused job", Params: reason, Out: httpapi.JobInfo{}, Handle: h.setJobStatus(pb.JobStatus_JOB_RUNNING)},
-		{Method: "POST", Path: one + "/cancel", Summary: "Cancel a job", Params: reason, Out: httpapi.JobInfo{}, Handle: h.setJobStatus(pb.JobStatus_JOB_CANCELLED)},
+		{Method: "GET", Path: one, Summary: "Get a job and its progress", Out: rest.JobInfo{}, Handle: h.getJob},
+		{Method: "POST", Path: one + "/pause", Summary: "Pause a job after its current step", Params: reason, Out: rest.JobInfo{}, Handle: h.setJobStatus(pb.JobStatus_JOB_PAUSED)},
+		{Method: "POST", Path: one + "/resume", Summary: "Resume a paused job", Params: reason, Out: rest.JobInfo{}, Handle: h.setJobStatus(pb.JobStatus_JOB_RUNNING)},
+		{Method: "POST", Path: one + "/cancel", Summary: "Cancel a job", Params: reason, Out: rest.JobInfo{}, Handle: h.setJobStatus(pb.JobStatus_JOB_CANCELLED)},
 	}
 }
 
 type jobList struct {
-	Jobs []httpapi.JobInfo `json:"jobs"`
+	Jobs []rest.JobInfo `json:"jobs"`
 }
 
 // seesJobValues reports whether the caller may see the parameters and errors of a job.
@@ -41,7 +42,7 @@ func (h *Handlers) seesJobValues(r *http.Request, j *pb.Job) bool {
 }
 
 // redactedJob is JobInfoOf for a job that the caller may not have started.
-func (h *Handlers) redactedJob(r *http.Request, j *pb.Job) httpapi.JobInfo {
+func (h *Handlers) redactedJob(r *http.Request, j *pb.Job) rest.JobInfo {
 	info := httpapi.JobInfoOf(j)
 	if !h.seesJobValues(r, j) {
 		info.Parameters, info.Error = nil, ""
@@ -60,7 +61,7 @@ func (h *Handlers) listJobs(r *http.Request) (any, error) {
 		}
 		table = tab.Id
 	}
-	out := []httpapi.JobInfo{}
+	out := []rest.JobInfo{}
 	for j := range h.Cluster.State().Jobs() {
 		if table != 0 && j.TableId != table || q.Get("kind") != "" && q.Get("kind") != j.Kind ||
 			q.Get("status") != "" && !strings.EqualFold(q.Get("status"), state.JobStatusName(j.Status)) {

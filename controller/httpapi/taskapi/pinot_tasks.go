@@ -14,6 +14,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/lookup"
@@ -43,8 +44,8 @@ func (h *Handlers) pinotTaskRoutes() []httpapi.Route {
 		{Method: "GET", Path: byTable + "/debug", Summary: "List the tasks of a type for a table, with their subtasks", Params: verbosity, Out: map[string]taskDebug{}, Handle: h.tasksDebug},
 		{Method: "GET", Path: byTable + "/metadata", Summary: "Get the watermark of a task type for a table", Out: taskNode{}, Handle: h.taskMetadata},
 		{Method: "PUT", Path: byTable + "/metadata", Summary: "Set the initial RealtimeToOfflineSegmentsTask watermark: rows before it are already in the OFFLINE table",
-			In: tasks.MoveMark{}, Out: httpapi.Change{}, Handle: h.putWatermark},
-		{Method: "DELETE", Path: byTable + "/metadata", Summary: "Reset the watermark of a task type for a table", Out: httpapi.Change{}, Handle: h.deleteTaskMetadata},
+			In: tasks.MoveMark{}, Out: rest.Change{}, Handle: h.putWatermark},
+		{Method: "DELETE", Path: byTable + "/metadata", Summary: "Reset the watermark of a task type for a table", Out: rest.Change{}, Handle: h.deleteTaskMetadata},
 		{Method: "GET", Path: "/tasks/generator/{table}/{taskType}/debug", Summary: "Get the results of recent task generation runs", Out: []taskGenerator{}, Handle: h.taskGeneration},
 		{Method: "GET", Path: task + "/debug", Summary: "Get a task with its subtasks", Params: verbosity, Out: taskDebug{}, Handle: h.taskDebug},
 		{Method: "GET", Path: task + "/state", Summary: "Get the state of a task", Out: "", Handle: h.taskState},
@@ -60,13 +61,13 @@ func (h *Handlers) pinotTaskRoutes() []httpapi.Route {
 		{Method: "GET", Path: "/tasks/scheduler/jobDetails", Summary: "Get the schedule of a task type for a table", Params: [][2]string{{"tableName", "table name with the _OFFLINE or _REALTIME suffix"}, {"taskType", "task type, such as MergeRollupTask"}}, Out: scheduledJob{}, Handle: h.schedulerDetails},
 		{Method: "POST", Path: "/tasks/schedule", Summary: "Generate and start tasks now", Params: [][2]string{{"taskType", "filter by task type"}, {"tableName", "filter by table"}}, Out: map[string]string{}, Handle: h.scheduleTasks},
 		{Method: "POST", Path: "/tasks/execute", Summary: "Start a task with custom settings", In: adhocTask{}, Out: map[string]string{}, Handle: h.executeTask},
-		{Method: "PUT", Path: kind + "/cleanup", Summary: "Delete the finished tasks of a type", Out: httpapi.Change{}, Handle: h.cleanUpTasks},
-		{Method: "PUT", Path: kind + "/stop", Summary: "Pause all tasks of a type and stop scheduling new ones", Out: httpapi.Change{}, Handle: h.stopTasks},
-		{Method: "PUT", Path: kind + "/resume", Summary: "Resume the tasks of a type", Out: httpapi.Change{}, Handle: h.resumeTasks},
-		{Method: "DELETE", Path: kind, Summary: "Cancel and delete all tasks of a type", Out: httpapi.Change{}, Handle: h.deleteTasks},
-		{Method: "DELETE", Path: task, Summary: "Cancel and delete a task", Out: httpapi.Change{}, Handle: h.deleteTask},
+		{Method: "PUT", Path: kind + "/cleanup", Summary: "Delete the finished tasks of a type", Out: rest.Change{}, Handle: h.cleanUpTasks},
+		{Method: "PUT", Path: kind + "/stop", Summary: "Pause all tasks of a type and stop scheduling new ones", Out: rest.Change{}, Handle: h.stopTasks},
+		{Method: "PUT", Path: kind + "/resume", Summary: "Resume the tasks of a type", Out: rest.Change{}, Handle: h.resumeTasks},
+		{Method: "DELETE", Path: kind, Summary: "Cancel and delete all tasks of a type", Out: rest.Change{}, Handle: h.deleteTasks},
+		{Method: "DELETE", Path: task, Summary: "Cancel and delete a task", Out: rest.Change{}, Handle: h.deleteTask},
 		{Method: "DELETE", Path: "/tasks/lock/forceRelease", Summary: "Release a task type's lock on a table by canceling the task that holds it",
-			Params: [][2]string{{"tableNameWithType", "table name"}, {"taskType", "task type, such as MergeRollupTask"}}, Out: httpapi.Change{}, Handle: h.releaseTaskLock},
+			Params: [][2]string{{"tableNameWithType", "table name"}, {"taskType", "task type, such as MergeRollupTask"}}, Out: rest.Change{}, Handle: h.releaseTaskLock},
 		{Method: "GET", Path: "/minions/status", Summary: "List minions and their load", Params: [][2]string{{"status", "ONLINE, OFFLINE or DRAINED"}, {"limit", "maximum number of results"}}, Out: minionsStatus{}, Handle: h.minionsStatus},
 	}
 }

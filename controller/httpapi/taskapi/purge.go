@@ -9,6 +9,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/authz"
 	"github.com/alluviumdb/alluvium/controller/gc"
@@ -37,15 +38,6 @@ type purgeRequest struct {
 	// KeptOut means that privacyConfigs already lists the rows as erased. Partial upserts then
 	// cannot copy their values, so the table need not be paused.
 	KeptOut bool `json:"keptOut,omitempty"`
-}
-
-// purgeAnswer holds the job or, for a dry run, the matching row counts.
-type purgeAnswer struct {
-	Job      *httpapi.JobInfo  `json:"job"`
-	Rows     uint64            `json:"rows"`     // dry run only; includes consuming segments
-	Segments map[string]uint64 `json:"segments"` // matching rows by segment
-	// HeldBy are the backups, clones and branches of the table. A purge leaves them as they are.
-	HeldBy []string `json:"heldBy,omitempty"`
 }
 
 func (h *Handlers) postPurge(r *http.Request) (any, error) {
@@ -97,7 +89,7 @@ func (h *Handlers) postPurge(r *http.Request) (any, error) {
 		return nil, err
 	}
 	info := httpapi.JobInfoOf(job)
-	return purgeAnswer{Job: &info, Segments: map[string]uint64{}, HeldBy: h.GC.HoldersOf(r.Context(), h.Cluster.State(), tab)}, nil
+	return rest.PurgeAnswer{Job: &info, Segments: map[string]uint64{}, HeldBy: h.GC.HoldersOf(r.Context(), h.Cluster.State(), tab)}, nil
 }
 
 // countMatches asks a broker how many rows a purge would delete.
@@ -129,7 +121,7 @@ func (h *Handlers) countMatches(r *http.Request, tab *pb.Table, where string) (a
 		if len(a.Exceptions) > 0 {
 			return nil, apierr.Invalid("where: %s", a.Exceptions[0].Message)
 		}
-		out := purgeAnswer{Segments: map[string]uint64{}, HeldBy: h.GC.HoldersOf(r.Context(), h.Cluster.State(), tab)}
+		out := rest.PurgeAnswer{Segments: map[string]uint64{}, HeldBy: h.GC.HoldersOf(r.Context(), h.Cluster.State(), tab)}
 		for _, row := range a.ResultTable.Rows {
 			var name string
 			var n uint64

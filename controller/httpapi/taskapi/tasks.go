@@ -7,6 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/tasks"
@@ -17,8 +18,8 @@ import (
 func (h *Handlers) taskRoutes() []httpapi.Route {
 	return append([]httpapi.Route{
 		{Method: "POST", Path: "/v1/tasks", Summary: "Start a background task, or preview it with dryRun", In: taskRequest{}, Out: taskPlan{}, Handle: h.postTask},
-		{Method: "POST", Path: "/v1/tables/{table}/purge", Summary: "Permanently delete the rows that match a predicate from all files", In: purgeRequest{}, Out: purgeAnswer{}, Handle: h.postPurge},
-		{Method: "POST", Path: "/v1/wipe", Summary: "Remove remnants of purged rows from shared files: write blocks, the controller log and its archive", Out: httpapi.JobInfo{}, Handle: h.postWipe},
+		{Method: "POST", Path: "/v1/tables/{table}/purge", Summary: "Permanently delete the rows that match a predicate from all files", In: purgeRequest{}, Out: rest.PurgeAnswer{}, Handle: h.postPurge},
+		{Method: "POST", Path: "/v1/wipe", Summary: "Remove remnants of purged rows from shared files: write blocks, the controller log and its archive", Out: rest.JobInfo{}, Handle: h.postWipe},
 		{Method: "GET", Path: "/v1/jobs/{job}/pieces", Summary: "List the subtasks of a background task and their workers", Out: taskPlan{}, Handle: h.listSubtasks},
 	}, h.pinotTaskRoutes()...)
 }
@@ -33,8 +34,8 @@ type taskRequest struct {
 
 // taskPlan lists a task's subtasks. Job is nil for a dry run or if there is no work.
 type taskPlan struct {
-	Job    *httpapi.JobInfo `json:"job"`
-	Pieces []taskPiece      `json:"pieces"`
+	Job    *rest.JobInfo `json:"job"`
+	Pieces []taskPiece   `json:"pieces"`
 }
 
 // taskPiece describes a subtask.

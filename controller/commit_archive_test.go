@@ -73,7 +73,7 @@ func testOldCommitsInTheDeepStore(t *testing.T) {
 	}
 }
 
-// temporalTable makes a temporal table that takes rows.
+// temporalTable creates a temporal table that accepts rows.
 func temporalTable(t *testing.T, n *testNode) *pb.Table {
 	t.Helper()
 	if _, err := n.EnsureTable(t.Context(), []byte(`{"schemaName":"r","dimensionFieldSpecs":[{"name":"id","dataType":"INT"},{"name":"vf","dataType":"DATE"}]}`),

@@ -264,7 +264,7 @@ func ParsePeers(s string) (map[string]string, error) {
 	return peers, nil
 }
 
-// instanceID makes an id in Pinot's form from an address.
+// instanceID builds an ID in Pinot's form from an address.
 func instanceID(role, addr string) string {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {

@@ -184,7 +184,7 @@ func (n *testNode) call(t *testing.T, method, path, body string, change ...func(
 	return res.StatusCode, string(b)
 }
 
-// get decodes the answer to a request that must succeed.
+// get decodes the response to a request that must succeed.
 func (n *testNode) get(t *testing.T, path string, out any) {
 	t.Helper()
 	status, body := n.call(t, "GET", path, "")

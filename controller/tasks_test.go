@@ -119,7 +119,7 @@ func testSubtaskLeaseExpires(t *testing.T) {
 // mergeWait exceeds the minimum age for merging.
 const mergeWait = 20 * time.Minute
 
-// json sends a request that must succeed and decodes the answer, unless out is nil.
+// json sends a request that must succeed and decodes the response, unless out is nil.
 func (n *testNode) json(t *testing.T, method, path, body string, out any) {
 	t.Helper()
 	status, raw := n.call(t, method, path, body)

@@ -106,13 +106,13 @@ func jsonContent(schema map[string]any) map[string]any {
 	return map[string]any{"application/json": map[string]any{"schema": schema}}
 }
 
-// operationID makes a name from method and path.
+// operationID derives an OpenAPI operation ID from the method and path.
 func operationID(rt *Route) string {
 	words := strings.FieldsFunc(rt.Path, func(r rune) bool { return strings.ContainsRune("/{}._-", r) })
 	return strings.ToLower(rt.Method) + "_" + strings.Join(words, "_")
 }
 
-// typeSchemas makes JSON schemas of Go types, as encoding/json writes them. Named
+// typeSchemas generates JSON schemas of Go types, as encoding/json writes them. Named
 // structs are components that others refer to.
 type typeSchemas struct {
 	named map[string]any
@@ -153,10 +153,10 @@ func (s *typeSchemas) of(t reflect.Type) map[string]any {
 	case reflect.Struct:
 		return s.object(t)
 	}
-	panic(fmt.Sprintf("openapi: unsupported type %v", t)) // found by any test that makes a controller
+	panic(fmt.Sprintf("openapi: unsupported type %v", t)) // found by any test that creates a controller
 }
 
-// object returns a reference to the schema of a struct, which is made at first use.
+// object returns a reference to the schema of a struct, which is generated on first use.
 func (s *typeSchemas) object(t reflect.Type) map[string]any {
 	if t.Name() == "" {
 		return s.fields(t)
@@ -185,7 +185,7 @@ func (s *typeSchemas) fields(t reflect.Type) map[string]any {
 	return out
 }
 
-// collect adds the fields of a struct, those of embedded ones as its own.
+// collect adds the fields of a struct, flattening embedded structs.
 func (s *typeSchemas) collect(t reflect.Type, properties map[string]any, required *[]string) {
 	for i := range t.NumField() {
 		f := t.Field(i)

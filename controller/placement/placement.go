@@ -42,7 +42,7 @@ type Manager struct {
 	stuck  stuckMoves
 }
 
-// Defaults of those settings.
+// Defaults of the cluster settings that placement reads.
 const (
 	defaultRebalanceDelay   = 30 * time.Second
 	defaultRebalanceMoves   = 4

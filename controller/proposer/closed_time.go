@@ -23,7 +23,7 @@ const maxClockLead = time.Minute
 //
 // INVARIANT: a command that is enqueued after micros was raised has a timestamp greater than micros.
 //
-// Only the leader's memory holds the value. A new leader relies on commands being timestamped anew
+// Only the leader's memory holds the value. A new leader relies on commands being timestamped again
 // for each attempt, which suffices unless clocks differ by more than the leader change takes.
 type closedTime struct {
 	// mu is read-locked from checking the timestamp of a command until the command is enqueued.

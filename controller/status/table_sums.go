@@ -147,7 +147,7 @@ func Unserved(st *state.State, tab *pb.Table, observed map[string]members.Observ
 	return lostByTable(st, observed)[tab.Id].problem(observed)
 }
 
-// SealedBytes returns the size of one replica of a table's visible, sealed segments.
-func (rp *Reporter) SealedBytes(st *state.State, id uint32) uint64 {
+// sealedBytes returns the size of one replica of a table's visible, sealed segments.
+func (rp *Reporter) sealedBytes(st *state.State, id uint32) uint64 {
 	return rp.sums.table(st, id).sealed.bytes
 }

@@ -53,7 +53,7 @@ func (a *Accountant) ChargeStorage(ctx context.Context, now time.Time) (tables i
 	}
 	report := &pb.RecordUsage{Source: storageSource, Number: uint64(now.Unix())}
 	for tab := range st.Tables() {
-		bytes := float64(a.Reporter.SealedBytes(st, tab.Id))
+		bytes := float64(a.Reporter.sealedBytes(st, tab.Id))
 		if bytes == 0 {
 			continue
 		}

@@ -242,9 +242,9 @@ func (u *tableUnion) boundaryPredicates() (older, later string) {
 	var ends []string
 	for _, name := range config.Boundary.Parameters.Tables {
 		t, f := u.tables[name], &u.schema.Fields[at]
-		step := fmt.Sprint(-f.Earlier(0, BoundaryMargin(t)))
+		step := fmt.Sprint(-f.Earlier(0, boundaryMargin(t)))
 		if f.Type.IsTime() {
-			step = fmt.Sprintf("INTERVAL '%d hours'", BoundaryMargin(t)/time.Hour)
+			step = fmt.Sprintf("INTERVAL '%d hours'", boundaryMargin(t)/time.Hour)
 		}
 		ends = append(ends, fmt.Sprintf("SELECT max(%s) - %s AS t FROM %s AS %s", lookup.QuoteName(column), step, u.refer(name, t), lookup.QuoteName(schema.BoundaryAlias)))
 	}

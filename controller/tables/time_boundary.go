@@ -154,7 +154,7 @@ func boundaryOf(def *schema.Table, f boundaryFacts) (at int64, ok bool) {
 		return 0, false
 	}
 	field := &def.Schema.Fields[def.Schema.Index(def.Config.TimeColumn)]
-	at = field.Earlier(f.newest.at, BoundaryMargin(def))
+	at = field.Earlier(f.newest.at, boundaryMargin(def))
 	if f.exact {
 		at = min(f.newest.at, f.moved)
 	}
@@ -169,8 +169,8 @@ func boundaryOf(def *schema.Table, f boundaryFacts) (at int64, ok bool) {
 	return at, true
 }
 
-// BoundaryMargin returns the period before the newest OFFLINE row that may be incomplete.
-func BoundaryMargin(def *schema.Table) time.Duration {
+// boundaryMargin returns the period before the newest OFFLINE row that may be incomplete.
+func boundaryMargin(def *schema.Table) time.Duration {
 	if def.Config.Hourly {
 		return time.Hour
 	}

@@ -128,7 +128,7 @@ func hasLayout(rep *pb.SegmentReport, layout string) bool {
 	return rep.Layout == layout || rep.Layout == api.LayoutKept
 }
 
-// startReload makes the job of a request with its warnings.
+// startReload builds the reload job for a request, and returns it with any warnings.
 func (h *Handlers) startReload(r *http.Request, tab *pb.Table, segment string) (*reloadJob, *reloadProgress, []string, error) {
 	force, err := httpapi.BoolParam(r, "forceDownload", false)
 	if err != nil {

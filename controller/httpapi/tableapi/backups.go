@@ -173,7 +173,7 @@ func (h *Handlers) restoreBackup(r *http.Request) (any, error) {
 	return h.copyTable(r, m, req, "restored from backup "+b.Name)
 }
 
-// cloneHandler returns the operation that makes a clone or a branch.
+// cloneHandler returns the handler that creates a clone or a branch.
 func (h *Handlers) cloneHandler(kind string, consume bool) func(*http.Request, *pb.Table) (any, error) {
 	return func(r *http.Request, tab *pb.Table) (any, error) {
 		var req cloneRequest

@@ -32,7 +32,7 @@ type Suggestion struct {
 	Sample []string `json:"sample,omitempty"`
 }
 
-// streamToSuggest asks for a proposal for the records of a stream.
+// streamToSuggest requests a table definition for the records of a stream.
 type streamToSuggest struct {
 	Table string `json:"table"`
 	// StreamConfigs has the same keys as in a table config.

@@ -43,7 +43,7 @@ type Execution struct {
 	Rows    rel.Rows
 	Batches []*column.Batch // materialized rows, which are returned before Rows
 	Notices []Notice
-	// Transfer is a *bulk.CopyIn for COPY FROM STDIN, and a *bulk.CopyOptions for COPY TO STDOUT.
+	// Transfer is a *bulk.CopyIn for COPY FROM STDIN, and a *bulk.Options for COPY TO STDOUT.
 	Transfer any
 
 	Runner   leaf.Runner

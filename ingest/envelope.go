@@ -2,10 +2,9 @@ package ingest
 
 import "github.com/alluviumdb/alluvium/ingest/kpl"
 
-// EnvelopeReason names the packing in which a stream's producer wrapped a record
-// and that its source did not undo, "" if the bytes show none. A decoder asks it when
-// it cannot read a record, because what it would say itself ("malformed at byte
-// 0") does not help anybody.
+// EnvelopeReason returns a rejection reason if value is still wrapped in a producer's envelope (a
+// KPL aggregate), and "" otherwise. Decoders call it after a parse failure, because their own
+// message ("malformed at byte 0") would hide the cause.
 func EnvelopeReason(value []byte) string {
 	if !kpl.Is(value) {
 		return ""

@@ -17,7 +17,7 @@ type ValueKind uint8
 
 // The kinds of values, with their JSON form.
 const (
-	PlainValue     ValueKind = iota // no more than JSON says
+	PlainValue     ValueKind = iota // no type beyond the JSON type
 	TextValue                       // a string
 	CellValue                       // a string that is a cell of CSV
 	DocumentValue                   // a string that contains JSON

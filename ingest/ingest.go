@@ -1,6 +1,7 @@
-// Package ingest holds what streams and decoders agree on: offsets, raw record
-// batches, the Source interface, and the Decoder that turns records into
-// column vectors. It knows schemas and columns; it never imports segments.
+// Package ingest defines the contract between stream sources, decoders and their consumers. A
+// Source (Kafka, Kinesis, S3) delivers batches of raw records addressed by opaque offsets, and a
+// Decoder converts the records to column vectors. The package depends on schemas and columns but
+// not on segments.
 package ingest
 
 import (
@@ -12,36 +13,33 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// Offset is a position in one partition: opaque bytes made by the source whose
-// byte order is the stream's order. An offset names the next record to read,
-// so ranges are half-open. The empty Offset means "not yet known".
+// Offset is an opaque, source-defined position in one partition. Offsets compare bytewise in stream
+// order. An offset refers to the next record to read, so ranges are half-open. The empty Offset
+// means "not yet known".
 type Offset string
 
 // Partition describes one partition (Kafka) or shard (Kinesis) of a stream.
 type Partition struct {
-	// ID counts the partitions of a stream in the order in which they were made. A
-	// number that is left out is one that the stream has forgotten.
+	// ID numbers the partitions of a stream in creation order. Expired partitions leave gaps.
 	ID   uint32
-	Name string // as the source calls it: "3", "shardId-000000000003"
-	// Parents must have been read to their end before this one is begun
-	// (Kinesis resharding).
+	Name string // source-specific, e.g. "3" or "shardId-000000000003"
+	// Parents must be fully consumed before this partition (Kinesis resharding).
 	Parents []uint32
-	// Closed tells that no record will be added any more.
+	// Closed is true if the partition will receive no more records.
 	Closed bool
-	// Stream is the identity of the stream that the partition belongs to: a
-	// stream that is deleted and made again under the same name has another one.
-	// It is "" where the stream tells none.
+	// Stream is the identity of the partition's stream. It changes when the stream is deleted and
+	// recreated under the same name, and is "" if the source has no identities.
 	Stream string
 }
 
-// Position is a place in one stream. Offsets mean nothing in another one, even
-// if it has the same name.
+// Position is an offset qualified by its stream. An offset is meaningless in any other stream,
+// including a recreated one with the same name.
 type Position struct {
 	// Stream is the identity that the offset belongs to, "" for any.
 	Stream string
 	Offset Offset
-	// Mark stands for a record before Offset, as RawBatch.Mark gave it. It tells
-	// streams without identity apart. It is "" when none is known.
+	// Mark is the fingerprint of a record before Offset (see RawBatch.Mark), or "" if unknown. It
+	// detects the recreation of a stream that has no identity.
 	Mark string
 }
 
@@ -49,15 +47,15 @@ type Position struct {
 // the reader's next Fetch.
 type Record struct {
 	Key []byte
-	// Value is nil for a tombstone: a key without a value, which deletes it in a
-	// compacted topic. It gives no row and is no error.
+	// Value is nil for a tombstone, which deletes its key in a compacted topic. A tombstone
+	// produces neither a row nor an error.
 	Value []byte
 	// Timestamp is the stream's record timestamp, µs since 1970.
 	Timestamp int64
-	// Fault, if not "", says why the source could not make a record of these bytes.
-	// It is refused for that reason.
+	// RejectReason is set if the source could not produce a valid record. The decoder rejects the
+	// record with this reason.
 	Fault string
-	// Schema is the one that the value names in a registry, nil where it names none.
+	// Schema is the registry schema that Value refers to, or nil.
 	Schema *WriterSchema
 	// Meta is nil unless the stream's config asks for metadata.
 	Meta *Metadata
@@ -65,35 +63,35 @@ type Record struct {
 	File *FileInfo
 }
 
-// Metadata is what a stream knows of a record beside its key and time.
+// Metadata holds the stream attributes of a record other than its key and timestamp.
 type Metadata struct {
 	Topic     string
-	Partition string // its number in the topic
-	Offset    string // as the source prints it
+	Partition string // partition number in the topic
+	Offset    string // formatted by the source
 	Headers   []Header
 }
 
-// Header is a header of a record. Its value is nil for none.
+// Header is a record header. Value may be nil.
 type Header struct {
 	Key   string
 	Value []byte
 }
 
-// WriterSchema is a schema of a registry. It never changes, and is shared.
+// WriterSchema is a schema from a schema registry. It is immutable and shared between records.
 type WriterSchema struct {
 	ID uint32
-	// Format is AVRO, PROTOBUF or JSON; "" tells that the registry has no such schema.
+	// Format is AVRO, PROTOBUF or JSON, or "" if the registry has no such schema.
 	Format string
 	Text   string
-	// Imports are the schemas that it refers to, each behind those that it refers to itself.
+	// Imports are the referenced schemas, dependencies first.
 	Imports []SchemaImport
 }
 
-// SchemaImport is a schema under the name by which others refer to it.
+// SchemaImport is a referenced schema and its import name.
 type SchemaImport struct{ Name, Text string }
 
-// FrameBytes is the length of what stands before a value that has its schema in a registry: a zero byte
-// and the schema's id.
+// FrameBytes is the length of the schema registry header that precedes a value: a zero magic byte
+// and the schema ID.
 const FrameBytes = 5
 
 // RawBatch is a run of consecutive records of one partition.
@@ -105,20 +103,19 @@ type RawBatch struct {
 	// Next is the offset that follows the batch. It may be ahead even when
 	// Records is empty (transaction markers, compaction).
 	Next Offset
-	// HighWatermark is the end of the partition when the batch was fetched,
-	// empty if the source does not tell; Lag is the number of records (-1
-	// unknown) and LagMillis the age of the position (-1 unknown) behind it.
+	// HighWatermark is the end of the partition at fetch time, or empty if unknown. Lag and
+	// LagMillis are the consumer lag in records and in milliseconds, or -1 if unknown.
 	HighWatermark Offset
 	Lag           int64
 	LagMillis     int64
-	// Mark stands for the last record, for Position, where the stream has no
-	// identity; else it is "".
+	// Mark is the fingerprint of the last record, for Position.Mark. It is "" if the stream has an
+	// identity.
 	Mark string
-	// Origin is the file that the records are of, "" for those of a stream.
+	// Origin is the file that the records come from, if any.
 	Origin string
 }
 
-// Halves divides a batch of several records. Both are valid as long as it is.
+// Split divides a batch of at least two records in half. The results share memory with b.
 func (b *RawBatch) Halves() (first, second *RawBatch) {
 	x, y, n := *b, *b, len(b.Records)/2
 	x.Records, x.Next, x.Mark = b.Records[:n], b.Offset(n), ""
@@ -129,7 +126,7 @@ func (b *RawBatch) Halves() (first, second *RawBatch) {
 	return &x, &y
 }
 
-// Reason returns why a record was refused, with where it is from.
+// Reason returns the rejection reason, prefixed with the batch's Origin if it has one.
 func (b *RawBatch) Reason(r Rejected) string {
 	if b.Origin == "" {
 		return r.Reason
@@ -137,7 +134,7 @@ func (b *RawBatch) Reason(r Rejected) string {
 	return b.Origin + ": " + r.Reason
 }
 
-// StartKind says where a partition without an offset begins.
+// StartKind selects where to start consuming a partition that has no stored offset.
 type StartKind uint8
 
 // The start positions.
@@ -151,12 +148,11 @@ const (
 // Start is a start position.
 type Start struct {
 	Kind StartKind
-	// Timestamp is in ms since 1970. For StartEarliest it is a time at which the
-	// partition was not there yet, so that all its records are wanted: a source
-	// that cannot tell whether it still has them doubts it from there on. 0 asks
-	// for what is there now.
+	// Timestamp is in Unix milliseconds. For StartEarliest, a nonzero value is a time before the
+	// partition was created: all records are required, and the source uses the time to detect that
+	// some may have expired. Zero accepts whatever is still retained.
 	Timestamp int64
-	Offset    string // StartExplicit: as the source prints offsets; see Source.ParseOffset
+	Offset    string // for StartExplicit, in the format of Source.ParseOffset
 }
 
 // Errors of readers, checked with errors.Is.
@@ -166,17 +162,17 @@ var (
 	ErrEndOfPartition = errors.New("end of partition")
 	// ErrUnknownPartition is returned for a partition that the stream does not have.
 	ErrUnknownPartition = errors.New("unknown partition")
-	// ErrNoStream is returned as long as there is no stream of that name.
+	// ErrNoStream is returned while the stream does not exist.
 	ErrNoStream = errors.New("the stream does not exist")
 )
 
-// ReplacedError is returned by Open and Fetch when another stream has taken the
-// place of the one that the position belongs to. Nothing of it was read.
+// ReplacedError is returned by Open and Fetch if the position's stream was deleted and recreated.
+// No record of the new stream has been returned.
 type ReplacedError struct {
-	// Was and Is are the identities, "" where streams have none.
+	// Was and Is are the old and new stream identities, or "" if the source has none.
 	Was, Is string
-	// Start is the first offset of the partition in the new stream, also when it
-	// has no such partition yet.
+	// Start is the partition's first offset in the new stream, even if the partition does not exist
+	// there yet.
 	Start Offset
 }
 
@@ -193,7 +189,7 @@ type OutOfRangeError struct {
 	Wanted, Earliest, Latest Offset
 	// Missing is the number of lost records, -1 if unknown.
 	Missing int64
-	// Reason says what became of them, "" if they were too old for the stream.
+	// Reason explains the loss. It is "" if the records expired by retention.
 	Reason string
 }
 
@@ -207,8 +203,8 @@ func (e *OutOfRangeError) Error() string {
 	return fmt.Sprintf("offset is out of the stream's range (%d records missing)", e.Missing)
 }
 
-// Source is a stream. It is safe for concurrent use and holds no consumer
-// group: offsets belong to the store.
+// Source gives access to one stream. It is safe for concurrent use. It joins no consumer group,
+// because the caller stores the offsets.
 type Source interface {
 	// Partitions lists the partitions of the stream as they are now.
 	Partitions(ctx context.Context) ([]Partition, error)
@@ -216,10 +212,10 @@ type Source interface {
 	Resolve(ctx context.Context, partition uint32, start Start) (Offset, error)
 	// Bounds returns the earliest offset still held and the end of a partition.
 	Bounds(ctx context.Context, partition uint32) (earliest, end Offset, err error)
-	// Open begins to read a partition at a position. If the stream is another one
-	// than the position's, this or the first Fetch returns a ReplacedError.
+	// Open starts reading a partition. If the position belongs to a different stream, Open or the
+	// first Fetch returns a *ReplacedError.
 	Open(ctx context.Context, partition uint32, at Position) (Reader, error)
-	// FormatOffset prints an offset for people and APIs; ParseOffset reads it back.
+	// FormatOffset returns the human-readable form of an offset. ParseOffset is its inverse.
 	FormatOffset(o Offset) string
 	ParseOffset(s string) (Offset, error)
 	// Distance returns the number of offsets in [from, to), -1 if unknown.
@@ -231,26 +227,25 @@ type Source interface {
 
 // Reader reads one partition in order. It is used by one goroutine.
 type Reader interface {
-	// Fetch waits for records until ctx ends and returns a batch, which is
-	// valid until the next Fetch. Transient faults are retried inside with
-	// backoff and reported through the Events given to the source.
+	// Fetch blocks until a batch is available or ctx is done. The batch is valid until the next
+	// Fetch. Transient errors are retried with backoff and reported to the source's Events.
 	Fetch(ctx context.Context) (*RawBatch, error)
 	Close() error
 }
 
-// Listener is a Reader that knows when the stream last answered, also when it had
-// nothing new. Heard returns the zero time when it never did; it is safe for
-// concurrent use.
+// LivenessReporter is an optional interface of a Reader. LastResponse returns when the stream last
+// responded, even without new records, or the zero time if it never has. It is safe for concurrent
+// use.
 type Listener interface{ Heard() time.Time }
 
-// Events receives what a source does; all methods must be safe for concurrent
-// use and must not block. A nil Events is allowed.
+// Events receives notifications from a source. Its methods must be safe for concurrent use and must
+// not block. A nil Events is allowed.
 type Events interface {
-	// FetchRetry is called when a fetch failed and is tried again after a pause.
+	// FetchRetry is called when a fetch has failed and will be retried after a backoff.
 	FetchRetry(partition uint32, attempt int, err error)
 	// PartitionsChanged is called when the set of partitions was seen to change.
 	PartitionsChanged(count int)
-	// Throttled is called when the stream refused for its rate limit.
+	// Throttled is called when a request exceeds the stream's rate limit.
 	Throttled(partition uint32)
 }
 
@@ -258,16 +253,16 @@ type Events interface {
 // schema's fields, plus the rejected records.
 type Decoded struct {
 	Rows column.Batch
-	// Runs, where not nil, are the columns in the place of those of Rows, whose N holds: of
-	// decoders whose records have dictionaries.
+	// Runs, if not nil, replaces Rows.Cols with columns that may be dictionary-encoded. Rows.N
+	// remains valid.
 	Runs []column.Encoded
-	// RecordRows[i] is the number of rows that record i gave (0 when rejected
-	// or filtered). It is nil when every record gave exactly one row.
+	// RecordRows[i] is the number of rows that record i produced (0 if rejected or filtered). It is
+	// nil if every record produced exactly one row.
 	RecordRows []uint32
 	Rejected   []Rejected
-	// TooLarge tells that the rows of several records, whose values repeat for the elements of their
-	// arrays, would take more than MaxRepeatedBytes, or otherwise expand too far. Nothing else holds then: fewer are to be decoded
-	// at once. It is never set for one record, so that what a record gives does not depend on its batch.
+	// TooLarge is set if the batch expands too much, e.g. if unnesting would repeat more than
+	// MaxRepeatedBytes of values. All other fields are then invalid, and the caller must split the
+	// batch. It is never set for a single record, so a record's rows do not depend on batching.
 	TooLarge bool
 	// Filled[i] reports whether column i received a value, other than NULL or its default.
 	Filled []bool
@@ -299,7 +294,7 @@ type Change struct {
 	Unchanged []int
 }
 
-// MaxRepeatedBytes bounds what the repeated values of a batch take.
+// MaxRepeatedBytes limits the size of the values that unnesting repeats in one batch.
 const MaxRepeatedBytes = 64 << 20
 
 // Rejected is a record that could not be turned into rows.

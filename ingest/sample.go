@@ -17,9 +17,9 @@ const (
 	sampleReaders = 16
 )
 
-// Sample returns the oldest records of every partition of a stream, interleaved: at most most of
-// them, and no more than that many bytes unless the first record has more. A partition with few
-// records leaves its share to the others. A stream without records gives none.
+// Sample returns the oldest records of every partition, interleaved. It returns up to maxRecords
+// records, whose total size exceeds bytes only if the first record does. A partition with few
+// records leaves its share to the others. An empty stream gives an empty sample.
 func Sample(ctx context.Context, src Source, most, bytes int) ([][]byte, error) {
 	parts, err := src.Partitions(ctx)
 	if err != nil {
@@ -42,7 +42,7 @@ func Sample(ctx context.Context, src Source, most, bytes int) ([][]byte, error) 
 	wg.Wait()
 	records := interleave(samplers, most, bytes)
 	for _, err := range errs {
-		if err != nil && (ctx.Err() == nil || len(records) == 0) { // what came in time is a sample, too
+		if err != nil && (ctx.Err() == nil || len(records) == 0) { // a partial sample is acceptable on timeout
 			return nil, err
 		}
 	}
@@ -68,13 +68,13 @@ func interleave(parts []sampler, most, bytes int) (out [][]byte) {
 
 // sampler collects the records of one partition until it has enough.
 type sampler struct {
-	most, bytes int // what is still wanted
+	most, bytes int // remaining budget
 	records     [][]byte
 }
 
 func (s *sampler) full() bool { return s.most <= 0 || s.bytes <= 0 }
 
-// read takes the first records of a partition, up to the end that it has now.
+// read samples a partition from its start, at most up to its current end.
 func (s *sampler) read(ctx context.Context, src Source, part uint32) error {
 	at, end, err := src.Bounds(ctx, part)
 	if err != nil || at == end {
@@ -99,19 +99,19 @@ func (s *sampler) read(ctx context.Context, src Source, part uint32) error {
 			s.take(rec.Value)
 		}
 		if len(b.Records) == 0 && b.Lag == 0 {
-			return nil // the end, as it is now
+			return nil // caught up
 		}
 		at = b.Next
 	}
 	return nil
 }
 
-// take keeps a record, which belongs to the reader.
+// add copies a record into the sample if it fits.
 func (s *sampler) take(value []byte) {
 	switch {
 	case value == nil || s.full():
 	case len(s.records) > 0 && len(value) > s.bytes:
-		s.most = 0 // it is full
+		s.most = 0 // mark the sampler as full
 	default:
 		s.records = append(s.records, slices.Clone(value))
 		s.most, s.bytes = s.most-1, s.bytes-len(value)

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Usage is what the tables of a process have read of a stream that charges for
-// reads, since the first of them opened it.
+// Usage is the cumulative read usage of a metered stream by all tables in this process, since the
+// stream was first opened.
 type Usage struct {
 	Stream string
 	// Billing is how the stream is paid for: PROVISIONED, ON_DEMAND, "" if not known.
@@ -14,28 +14,28 @@ type Usage struct {
 	// Consumer is the registered consumer to which records are pushed, "" for none.
 	Consumer string
 	Since    time.Time
-	// PushedShards and PolledShards count the shards that are read in either way now.
+	// PushedShards and PolledShards count the shards currently read by subscription and by polling.
 	PushedShards, PolledShards int64
-	// Calls counts all requests, Throttled those that were refused for a rate limit.
+	// Calls counts all requests. Throttled counts the rate-limited ones.
 	Calls, Throttled         int64
 	PushedBytes, PolledBytes int64
-	// ShardHours adds up how long shards were subscribed to.
+	// ShardHours is the total subscription time of all shards.
 	ShardHours float64
-	// Dollars is what all this costs at the provider's list prices.
+	// Dollars is the estimated cost at the provider's list prices.
 	Dollars float64
-	// Note says why a shard is polled although it should be pushed.
+	// Note explains a fallback from subscription to polling.
 	Note string
 }
 
 type clusterKey struct{}
 
-// WithCluster returns a context for opening sources on behalf of a cluster. What
-// a source registers with its stream is named after the cluster.
+// WithCluster attaches a cluster ID to a context for opening sources. Sources use it to name the
+// consumers that they register.
 func WithCluster(ctx context.Context, id string) context.Context {
 	return context.WithValue(ctx, clusterKey{}, id)
 }
 
-// ClusterOf returns what WithCluster was given, "" outside of a cluster.
+// ClusterOf returns the ID set by WithCluster, or "".
 func ClusterOf(ctx context.Context) string {
 	id, _ := ctx.Value(clusterKey{}).(string)
 	return id

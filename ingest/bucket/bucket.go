@@ -1,12 +1,13 @@
-// Package bucket reads the files below a prefix of S3 as a stream. It knows which
-// files are finished and new, and in which order they count; their formats are
-// ingest/file's.
+// Package bucket implements ingest.Source for the files under an S3 prefix. It discovers and orders
+// new, complete files; package ingest/file parses them.
 //
-// Files have no order of their own: a name says nothing of when one comes, and its
-// time is that of the start of its upload. So whoever finds new files gives them
-// one, by appending their names to a ledger in the deep store. An offset is a place
-// in the ledger and a row of the file there. From then on all is as with any
-// stream: replicas read the same records, and a crash reads on from its segment.
+// Files have no usable order of their own: names are arbitrary, and the modification time is the
+// start of the upload. A server that discovers files therefore appends them to a ledger in the deep
+// store. An offset is a file's position in the ledger plus a row number. As with any stream,
+// replicas then read the same records and can resume from a stored offset.
+//
+// Lock order: ledger.ioLock, then ledger.mu. Source.mu and content.mu are not nested with other
+// locks of the package.
 package bucket
 
 import (
@@ -36,14 +37,14 @@ type Source struct {
 	mu       sync.Mutex // guards the fields below
 	nextList time.Time
 	probed   bool
-	fault    error // of the latest attempt of a reader
+	fault    error // result of the latest read attempt
 	faultAt  time.Time
 }
 
 var _ ingest.Source = (*Source)(nil)
 
-// Open opens the source without asking S3. It returns warnings for properties without effect.
-// Without WithLedger it is a mere look at some files, of which nothing is noted.
+// Open creates the source without contacting S3, and returns warnings for ignored properties.
+// Without WithLedger, the source only previews some files and persists nothing.
 func Open(ctx context.Context, cfg *schema.StreamConfig, ev ingest.Events) (*Source, []string, error) {
 	o, warnings, err := readOptions(cfg)
 	if err != nil {
@@ -51,7 +52,7 @@ func Open(ctx context.Context, cfg *schema.StreamConfig, ev ingest.Events) (*Sou
 	}
 	s := &Source{options: o, ledger: newLedger(nil, ""), events: ev}
 	if home, ok := ctx.Value(ledgerKey{}).(ledgerHome); ok {
-		address := hashOf(cfg.Topic) // a table may read several
+		address := hashOf(cfg.Topic) // a table may read several prefixes
 		s.ledger = newLedger(home.store, fmt.Sprintf("%s%x/", home.prefix, address[:8]))
 	}
 	if s.store, err = objstore.Open(ctx, "s3://"+o.bucket, o.s3); err != nil {
@@ -73,18 +74,18 @@ type (
 	}
 )
 
-// WithLedger returns a context for Open that says where the files that were found are noted. So it
-// reaches the source through whatever is wrapped around that.
+// WithLedger returns a context for Open that specifies where the ledger is stored. Using the
+// context lets the location pass through wrappers of the source.
 func WithLedger(ctx context.Context, store objstore.Store, prefix string) context.Context {
 	return context.WithValue(ctx, ledgerKey{}, ledgerHome{store, prefix})
 }
 
-// faultLife is how long the failure of a reader is told by Partitions: longer than the pauses
-// between its attempts, and over soon when there is no reader any more.
+// errorTTL is how long Partitions reports a reader's error. It exceeds the retry backoff, but is
+// short enough that the error clears soon after the reader is closed.
 const faultLife = 15 * time.Second
 
-// Partitions implements ingest.Source. It tries the bucket until that has answered once; from then on
-// it tells how readers fare, and costs no request.
+// Partitions implements ingest.Source. It probes the bucket until one probe succeeds. After that it
+// makes no request and returns the readers' recent error, if any.
 func (s *Source) Partitions(ctx context.Context) ([]ingest.Partition, error) {
 	s.mu.Lock()
 	probed, err := s.probed, s.fault
@@ -101,7 +102,7 @@ func (s *Source) Partitions(ctx context.Context) ([]ingest.Partition, error) {
 	return []ingest.Partition{{Name: "files"}}, nil
 }
 
-// errEnough ends a listing.
+// errStopListing ends a listing early.
 var errEnough = errors.New("enough")
 
 func (s *Source) probe(ctx context.Context) error {
@@ -118,7 +119,6 @@ func (s *Source) probe(ctx context.Context) error {
 	return nil
 }
 
-// note keeps how a reader's attempt went.
 func (s *Source) note(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -132,7 +132,7 @@ func checkPartition(partition uint32) error {
 	return nil
 }
 
-// Resolve implements ingest.Source. Any start but the earliest is among the files that are there now.
+// Resolve implements ingest.Source. StartLatest and StartTimestamp list the bucket first.
 func (s *Source) Resolve(ctx context.Context, partition uint32, start ingest.Start) (ingest.Offset, error) {
 	switch err := checkPartition(partition); {
 	case err != nil:
@@ -152,8 +152,8 @@ func (s *Source) Resolve(ctx context.Context, partition uint32, start ingest.Sta
 	return at.offset(), err
 }
 
-// since returns the place of the first file that was written from a time on. Files that
-// were found together stand in the order of their times.
+// searchTime returns the position of the first file modified at or after micros. The files of a
+// ledger entry are sorted by modification time.
 func (s *Source) since(ctx context.Context, micros int64) (position, error) {
 	var failed error
 	first := func(entry int) int { // -1 for none
@@ -172,7 +172,7 @@ func (s *Source) since(ctx context.Context, micros int64) (position, error) {
 	return at, failed
 }
 
-// Bounds implements ingest.Source. The end is behind the files that were found so far.
+// Bounds implements ingest.Source. The end is one past the last file discovered so far.
 func (s *Source) Bounds(ctx context.Context, partition uint32) (earliest, end ingest.Offset, err error) {
 	if err := checkPartition(partition); err != nil {
 		return "", "", err
@@ -205,7 +205,7 @@ func (s *Source) Distance(from, to ingest.Offset) int64 {
 	return -1
 }
 
-// RetentionMillis implements ingest.Source. How long files stay is their owner's matter.
+// RetentionMillis implements ingest.Source. The retention of files is unknown.
 func (s *Source) RetentionMillis(context.Context) (int64, error) { return -1, nil }
 
 // Close implements ingest.Source.

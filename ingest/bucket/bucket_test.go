@@ -26,7 +26,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// world is a bucket with files, and the deep store of those who read them.
+// fixture holds a fake bucket and the deep store that its readers share.
 type world struct {
 	*s3test.Server
 	t      *testing.T
@@ -79,7 +79,7 @@ func (w *world) put(key string, names ...string) {
 	w.Put("in", key, b.String())
 }
 
-// follower reads a source, and keeps what it got with the offsets.
+// follower reads a source and collects the records and their offsets.
 type follower struct {
 	t       *testing.T
 	r       ingest.Reader
@@ -117,7 +117,7 @@ func (f *follower) read(n int) error {
 	return nil
 }
 
-// expect reads on, and wants these records next.
+// expect checks the prefixes of the next records.
 func (f *follower) expect(want ...string) {
 	f.t.Helper()
 	had := len(f.names)
@@ -148,7 +148,7 @@ func TestEachFinishedFileOnce(t *testing.T) {
 	w.Put("in", "p/c.csv", "n,m\nc1,0\nlacks\nc3,0\n")
 	f.expect("c1", "!s3://in/p/c.csv: found 1 fields", "c3")
 
-	// Who begins at any offset gets the rest, and then only what is new.
+	// A reader can resume at any offset.
 	w.put("p/last.json", "last")
 	f.expect("last")
 	for i := 2; i < len(f.names); i++ {
@@ -164,7 +164,7 @@ func notify(c chan<- struct{}) {
 	}
 }
 
-// Servers that look side by side agree on one order, in which no file is twice.
+// Concurrent sources agree on one order without duplicates.
 func TestSourcesAgree(t *testing.T) {
 	w := newWorld(t)
 	const files, filesPerListing = 60, 4
@@ -237,7 +237,7 @@ func TestLedger(t *testing.T) {
 	}
 }
 
-// forgetful writes, and says that it has not.
+// lostAckStore performs a write but reports failure.
 type forgetful struct {
 	objstore.Store
 	now *bool
@@ -272,7 +272,7 @@ func TestFilesThatAreGone(t *testing.T) {
 	w.put("p/d.json", "d")
 	follow(t, s, end).expect("d")
 
-	// A ledger that is lost is not made anew under a reader's feet.
+	// A reader must not rebuild a lost ledger.
 	s = w.source()
 	s.ledger = newLedger(w.deep, "sources/lost/")
 	var out *ingest.OutOfRangeError
@@ -293,7 +293,7 @@ func TestStartAtTime(t *testing.T) {
 	}
 }
 
-// A connection that breaks in a file is no end of the file, and a refusal passes.
+// A broken connection is not treated as EOF, and a permission error is retried.
 func TestFaultsOfTheStore(t *testing.T) {
 	w := newWorld(t)
 	names := make([]string, 20_000)

@@ -13,28 +13,29 @@ import (
 )
 
 const (
-	// smallBytes is the size up to which a file is read whole, before its turn.
+	// smallBytes is the largest file size that is prefetched into memory.
 	smallBytes = 4 << 20
-	// aheadFiles is how many of them are: one after the other they would take two round trips each.
+	// prefetchFiles is the number of concurrent prefetches. It hides the two round trips per file.
 	aheadFiles = 8
 )
 
-// goneError tells that a file of the ledger cannot be had any more.
+// lostFileError reports that a file in the ledger is permanently unreadable.
 type goneError struct{ why string }
 
 func (e *goneError) Error() string { return e.why }
 
-// content is the bytes of a file as it was found. It remembers faults of the store: a parser takes
-// a connection that broke for a file that ends early, and only the latter is the same for all who read it.
+// content reads the version of a file that the ledger recorded. It tracks store errors because a
+// parser cannot distinguish a broken connection from a truncated file. Only truncation is seen by
+// every replica, so a store error must be retried and must not reject records.
 type content struct {
 	store objstore.Store
 	found
-	ready chan struct{} // closed when data is there, or will not be
+	ready chan struct{} // closed when fetch returns
 	data  []byte        // of a small file
 
 	mu     sync.Mutex // guards the fields below
 	fault  error
-	unsure bool // bytes were asked for since the version was compared
+	unsure bool // read since the last version check
 }
 
 // fetch reads a small file.
@@ -45,7 +46,7 @@ func (c *content) fetch(ctx context.Context) {
 	}
 	r, err := c.Stream(ctx)
 	if err != nil {
-		return // check tells
+		return // reported by check
 	}
 	defer r.Close()
 	data := make([]byte, c.Bytes)
@@ -54,7 +55,7 @@ func (c *content) fetch(ctx context.Context) {
 	}
 }
 
-// asked notes how a request went.
+// recordRead marks the content as unverified, saves the first error, and returns err.
 func (c *content) asked(err error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -64,8 +65,8 @@ func (c *content) asked(err error) error {
 	return err
 }
 
-// check tells whether all that was read so far is of the file that was found. The error is a
-// *goneError if that file is no more, and any other one for a fault that may pass.
+// check verifies that all bytes read so far belong to the recorded version. It returns a
+// *lostFileError if that version is no longer available. Other errors are retryable.
 func (c *content) check(ctx context.Context) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -90,7 +91,8 @@ func (c *content) check(ctx context.Context) error {
 	return c.fault
 }
 
-// missing tells a file that is gone from a bucket that is: Head answers both alike.
+// missing distinguishes a deleted file from a missing bucket, for which Head returns the same
+// error.
 func (c *content) missing(ctx context.Context, why string) error {
 	if err := c.store.List(ctx, c.Key, func(objstore.Info) error { return errEnough }); err != nil && !errors.Is(err, errEnough) {
 		return err
@@ -102,7 +104,7 @@ func (c *content) missing(ctx context.Context, why string) error {
 func (c *content) ReadAt(ctx context.Context, p []byte, off int64) error {
 	switch {
 	case off < 0 || off > c.Bytes-int64(len(p)):
-		return io.ErrUnexpectedEOF // the file's own fault
+		return io.ErrUnexpectedEOF // a corrupt file, not a store error
 	case c.data != nil:
 		copy(p, c.data[off:])
 		return nil
@@ -122,7 +124,7 @@ func (c *content) Stream(ctx context.Context) (io.ReadCloser, error) {
 	return &watched{r, c}, nil
 }
 
-// watched is an answer whose faults are noted.
+// trackedBody is a response body that records read errors in its content.
 type watched struct {
 	io.ReadCloser
 	c *content

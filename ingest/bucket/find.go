@@ -12,10 +12,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/safego"
 )
 
-// isNew tells whether a key is that of a finished file which the ledger is not known to have.
+// isNew reports whether key is a complete file that is not in the local copy of the ledger.
 func (s *Source) isNew(key string) bool { return s.wants(key) && !s.ledger.has(key) }
 
-// enter appends files to the ledger, the oldest first. An empty one waits until it has rows.
+// addToLedger appends files, oldest first. Empty files are skipped so that they can be added once
+// they have content.
 func (s *Source) enter(ctx context.Context, objects []objstore.Info) error {
 	var files []found
 	for _, o := range objects {
@@ -27,10 +28,10 @@ func (s *Source) enter(ctx context.Context, objects []objstore.Info) error {
 	return s.ledger.add(ctx, files)
 }
 
-// versionOf leaves out the quotes, which some stores have in one answer and not in the other.
+// versionOf returns the ETag without quotes, which some stores include inconsistently.
 func versionOf(o objstore.Info) string { return strings.Trim(o.Version, `"`) }
 
-// list enters all new files below the prefix; a mere look takes the first of them.
+// list adds all new files under the prefix to the ledger. A preview stops at maxEntryFiles.
 func (s *Source) list(ctx context.Context) error {
 	if err := s.ledger.catchUp(ctx); err != nil {
 		return err
@@ -51,7 +52,8 @@ func (s *Source) list(ctx context.Context) error {
 	return s.enter(ctx, fresh)
 }
 
-// listIfDue lists when the time for it has come, and returns how long it is until the next one.
+// listIfDue lists the bucket if the poll interval has elapsed, and returns the time until the next
+// listing.
 func (s *Source) listIfDue(ctx context.Context) (time.Duration, error) {
 	s.mu.Lock()
 	left := time.Until(s.nextList)
@@ -68,8 +70,8 @@ func (s *Source) listIfDue(ctx context.Context) (time.Duration, error) {
 	return s.poll, nil
 }
 
-// listen enters the files of some notifications, or waits a moment for them. A message is
-// deleted when its files are in the ledger; one that comes again finds them there.
+// pollQueue waits briefly for notifications and adds their files to the ledger. Messages are
+// deleted only afterwards; the ledger deduplicates redeliveries.
 func (s *Source) listen(ctx context.Context) error {
 	messages, err := s.queue.receive(ctx)
 	if err != nil || len(messages) == 0 {
@@ -87,8 +89,8 @@ func (s *Source) listen(ctx context.Context) error {
 	return s.queue.delete(ctx, messages)
 }
 
-// describe asks what files are like now, which a notification may no longer tell. One that is
-// gone or cannot be asked for has no bytes.
+// describe fetches current object metadata, because notifications can be stale. Missing objects and
+// invalid keys get size 0.
 func (s *Source) describe(ctx context.Context, keys []string) ([]objstore.Info, error) {
 	objects := make([]objstore.Info, len(keys))
 	var g safego.Group

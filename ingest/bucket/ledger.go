@@ -17,7 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/objstore"
 )
 
-// found is a file as the ledger has it.
+// ledgerFile identifies one version of a file in the ledger.
 type found struct {
 	Key      string `json:"key"`
 	Version  string `json:"version"`
@@ -25,13 +25,13 @@ type found struct {
 	Modified int64  `json:"modifiedMicros"`
 }
 
-// entry is files that were found together.
+// entry is a group of files that were discovered together.
 type entry struct {
 	Found int64   `json:"foundMicros"`
 	Files []found `json:"files"`
 }
 
-// nameHash stands for the key of a file.
+// nameHash is the truncated SHA-256 of an object key.
 type nameHash [16]byte
 
 func hashOf(key string) nameHash {
@@ -41,23 +41,24 @@ func hashOf(key string) nameHash {
 
 const (
 	maxEntryFiles = 1000
-	// summaryEvery is after how many entries the names in all of them are written down together:
-	// who starts reads that, and no more entries than these.
+	// summaryEvery is the number of entries between summaries. A summary is a checkpoint of all
+	// name hashes, so that startup only has to read the entries after it.
 	summaryEvery = 256
 	summaryName  = "names"
-	// recentEntries are kept in memory, for readers that are near the end.
+	// recentEntries is the number of latest entries that are cached.
 	recentEntries = 8
 )
 
-// ledger is the order of the files: entries 0, 1, 2, … as objects that never change. An entry
-// is written only if its number is free, and by somebody who knows all before it. So no file is
-// in two of them, however many servers look and whichever of them dies.
+// ledger is an append-only log that orders the files. Entries 0, 1, 2, ... are immutable objects.
+//
+// INVARIANT: a file appears in at most one entry, despite concurrent writers and crashes. A writer
+// creates entry n with PutIfAbsent, and only after it has applied all earlier entries.
 type ledger struct {
-	store  objstore.Store // nil: entries are in memory alone
+	store  objstore.Store // nil for an in-memory ledger
 	prefix string
-	// turn is held while the ledger is read or written, and waiting for it can be given up.
+	// ioLock serializes catch-up and appends. It is a channel so that waiting can be canceled.
 	turn  chan struct{}
-	begun bool // the summary was looked for; guarded by turn
+	begun bool // guarded by ioLock
 
 	mu      sync.Mutex // guards the fields below
 	entries uint64
@@ -73,14 +74,14 @@ func (l *ledger) kept() bool { return l.store != nil }
 
 func (l *ledger) key(number uint64) string { return fmt.Sprintf("%s%012d.json", l.prefix, number) }
 
-// length returns how many entries are known here.
+// length returns the number of entries applied locally.
 func (l *ledger) length() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.entries
 }
 
-// has tells whether a file is in the entries that are known here.
+// has reports whether a locally applied entry contains key.
 func (l *ledger) has(key string) bool {
 	h := hashOf(key)
 	l.mu.Lock()
@@ -119,7 +120,7 @@ func (l *ledger) read(ctx context.Context, key string) ([]byte, error) {
 	return io.ReadAll(r)
 }
 
-// inTurn calls f when the ledger is known to its end, and nobody else here changes it.
+// withLock acquires ioLock, catches up with the stored ledger, and calls f.
 func (l *ledger) inTurn(ctx context.Context, f func() error) error {
 	select {
 	case l.turn <- struct{}{}:
@@ -139,7 +140,7 @@ func (l *ledger) inTurn(ctx context.Context, f func() error) error {
 	return f()
 }
 
-// catchUp takes in what others have appended.
+// catchUp applies the entries that other servers have appended.
 func (l *ledger) catchUp(ctx context.Context) error {
 	return l.inTurn(ctx, func() error { return nil })
 }
@@ -168,7 +169,7 @@ func (l *ledger) takeIn(e *entry) {
 	l.entries++
 }
 
-// add appends those of the files that the ledger does not have, in their order. They have different keys.
+// add appends, in order, the files that are not yet in the ledger. Their keys must be distinct.
 func (l *ledger) add(ctx context.Context, files []found) error {
 	if len(files) == 0 {
 		return nil
@@ -189,7 +190,8 @@ func (l *ledger) add(ctx context.Context, files []found) error {
 	})
 }
 
-// append writes the next entry. If another one has its number, that is taken in instead.
+// append writes the next entry. If another writer wins the race, append catches up and returns
+// false.
 func (l *ledger) append(ctx context.Context, e *entry) (won bool, err error) {
 	if len(e.Files) == 0 {
 		return true, nil
@@ -209,13 +211,13 @@ func (l *ledger) append(ctx context.Context, e *entry) (won bool, err error) {
 	}
 	l.takeIn(e)
 	if l.kept() && l.length()%summaryEvery == 0 {
-		_ = l.writeSummary(ctx) // it only saves time, and the next one has all that it lacks
+		_ = l.writeSummary(ctx) // best effort: a summary only speeds up startup
 	}
 	return true, nil
 }
 
-// writeSummary writes the number of entries, the hashes of the names in them, and a checksum. Any
-// summary is true, so it does not matter whose is the last.
+// writeSummary writes the entry count, the name hashes and a checksum. Every summary describes a
+// valid prefix of the ledger, so writers may overwrite each other.
 func (l *ledger) writeSummary(ctx context.Context) error {
 	l.mu.Lock()
 	raw := binary.BigEndian.AppendUint64(make([]byte, 0, 12+len(l.names)*len(nameHash{})), l.entries)
@@ -227,7 +229,8 @@ func (l *ledger) writeSummary(ctx context.Context) error {
 	return l.store.Put(ctx, l.prefix+summaryName, bytes.NewReader(raw), int64(len(raw)))
 }
 
-// readSummary takes in the summary. Without a whole one all entries are read.
+// readSummary loads the summary. A missing or corrupt one is ignored, so that all entries are
+// replayed.
 func (l *ledger) readSummary(ctx context.Context) error {
 	raw, err := l.read(ctx, l.prefix+summaryName)
 	if err != nil && !errors.Is(err, objstore.ErrNotFound) {

@@ -7,7 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 )
 
-// position is a row of a file of an entry of the ledger, each counted from 0.
+// position is a decoded offset. All components are zero-based.
 type position struct {
 	entry uint64
 	file  uint32
@@ -31,7 +31,7 @@ func positionOf(o ingest.Offset) (position, bool) {
 
 func (p position) String() string { return fmt.Sprintf("%d:%d:%d", p.entry, p.file, p.row) }
 
-// nextFile returns the beginning of the next file, given the number of those in the entry.
+// nextFile returns the start of the next file, given the number of files in p's entry.
 func (p position) nextFile(files int) position {
 	if int(p.file)+1 >= files {
 		return position{entry: p.entry + 1}

@@ -19,22 +19,22 @@ import (
 // options are the properties of a stream that this source understands.
 type options struct {
 	bucket, prefix string
-	glob           string // that whole keys must match, "" for none
+	glob           string // matched against the whole key; optional
 	s3             objstore.Options
 	files          file.Options
-	poll           time.Duration // between two listings
+	poll           time.Duration // listing interval
 	queueURL       string
 }
 
 const (
 	defaultPoll = 10 * time.Second
-	// defaultPollWithQueue finds the files of which no notification came.
+	// defaultPollWithQueue is long because listing then only has to catch missed notifications.
 	defaultPollWithQueue = time.Hour
 	leastPoll            = 10 * time.Millisecond
 )
 
-// DefaultEndpoint is the property by which a server says where its S3 is, if that is not at AWS.
-// The table's own endpoint comes first.
+// DefaultEndpoint is the property in which a server passes its own non-AWS S3 endpoint. A table's
+// endpoint takes precedence.
 const DefaultEndpoint = "alluvium.s3.default.endpoint"
 
 // awsNames are the properties that objstore.Options knows. SQL spells them like access_key.
@@ -51,7 +51,7 @@ func KnowsProperty(key string) bool {
 	return known
 }
 
-// readOptions reads the properties, with or without stream.s3. or stream. before them.
+// readOptions parses the properties. The prefixes "stream.s3." and "stream." are optional.
 func readOptions(cfg *schema.StreamConfig) (o options, warnings []string, err error) {
 	if err := o.setAddress(cfg.Topic); err != nil {
 		return o, nil, err
@@ -75,7 +75,7 @@ func readOptions(cfg *schema.StreamConfig) (o options, warnings []string, err er
 	return o, warnings, o.s3.Access.Validate()
 }
 
-// setAddress takes s3://bucket/prefix, which may go on as a glob.
+// setAddress parses s3://bucket/prefix, where the prefix may end in a glob pattern.
 func (o *options) setAddress(address string) error {
 	rest, ok := strings.CutPrefix(address, "s3://")
 	if o.bucket, o.prefix, _ = strings.Cut(rest, "/"); !ok || o.bucket == "" || strings.ContainsAny(o.bucket, "?#@*") {
@@ -120,12 +120,11 @@ func (o *options) set(name, value string) (known bool, err error) {
 	return true, err
 }
 
-// unfinished are the ends of names that writers give files which they have not closed, and of
-// markers of folders.
+// ignoredSuffixes mark directories and files that are still being written.
 var unfinished = []string{"/", "_$folder$", ".tmp", ".temp", ".part", ".partial", ".inprogress", ".pending", "._copying_"}
 
-// wants tells whether a key is that of a finished file of the stream. The names of folders count
-// below the prefix only.
+// matches reports whether key is a complete file of this stream. Only path components below the
+// prefix are checked for hidden names.
 func (o *options) wants(key string) bool {
 	if !strings.HasPrefix(key, o.prefix) || o.glob != "" && !doublestar.MatchUnvalidated(o.glob, key) {
 		return false

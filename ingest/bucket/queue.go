@@ -18,7 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/awsconf"
 )
 
-// queue is a queue of SQS to which S3 tells of new objects.
+// queue is an SQS queue that receives S3 event notifications.
 type queue struct {
 	url    string
 	client *sqs.Client
@@ -27,11 +27,11 @@ type queue struct {
 
 type message struct{ body, receipt string }
 
-// queueTime bounds a call, which a connection that hangs would hold for ever.
+// queueTimeout keeps a hung connection from blocking a call forever.
 const queueTime = 20 * time.Second
 
-// openQueue opens the queue at an address such as https://sqs.eu-west-1.amazonaws.com/123456789012/name,
-// which tells its region.
+// openQueue opens a queue by its URL, from which it also derives the region, e.g.
+// https://sqs.eu-west-1.amazonaws.com/123456789012/name.
 func openQueue(ctx context.Context, address string, access awsconf.Access) (*queue, error) {
 	u, err := url.Parse(address)
 	if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" || strings.Trim(u.Path, "/") == "" {
@@ -49,7 +49,8 @@ func openQueue(ctx context.Context, address string, access awsconf.Access) (*que
 	return &queue{url: address, client: client, conns: conns}, nil
 }
 
-// receive waits for messages no longer than a reader waits for entries of others.
+// receive long-polls for at most ledgerPollInterval, so that the reader still notices new ledger
+// entries in time.
 func (q *queue) receive(ctx context.Context) ([]message, error) {
 	ctx, cancel := context.WithTimeout(ctx, queueTime)
 	defer cancel()
@@ -64,7 +65,7 @@ func (q *queue) receive(ctx context.Context) ([]message, error) {
 	return messages, nil
 }
 
-// delete deletes messages. One that stays comes again, which is no harm.
+// delete deletes messages. It ignores partial failures because redelivery is harmless.
 func (q *queue) delete(ctx context.Context, messages []message) error {
 	ctx, cancel := context.WithTimeout(ctx, queueTime)
 	defer cancel()
@@ -84,9 +85,9 @@ type objectEvent struct {
 	Object struct{ Key string }
 }
 
-// createdKeys returns the keys of a bucket that a message tells of: a notification of S3, the same
-// within one of SNS, or an event of EventBridge. What kind of event it is does not matter, since the
-// object is asked for anyway; any other message tells of none.
+// createdKeys returns the keys in bucket that a message mentions. It understands S3 notifications,
+// plain or wrapped by SNS, and EventBridge events. The event type is ignored because the caller
+// checks each object with Head.
 func createdKeys(body, bucket string) (keys []string) {
 	var m struct {
 		Message string
@@ -105,7 +106,8 @@ func createdKeys(body, bucket string) (keys []string) {
 		}
 	}
 	if m.Detail.Bucket.Name == bucket {
-		// Whether this one is escaped depends on who sends it. The key that is wrong is not found.
+		// Only some senders escape the key, so return both spellings. Head filters out the wrong
+		// one.
 		keys = append(keys, m.Detail.Object.Key)
 		if key, err := url.QueryUnescape(m.Detail.Object.Key); err == nil && key != m.Detail.Object.Key {
 			keys = append(keys, key)

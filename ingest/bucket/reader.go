@@ -19,24 +19,23 @@ import (
 const (
 	batchRecords = 8192
 	batchBytes   = 1 << 20
-	// lookEvery is how often a reader at the end looks for entries that others have appended.
+	// ledgerPollInterval is how often a caught-up reader checks for entries from other servers.
 	lookEvery = time.Second
-	// mostPause bounds the pause after a fault.
 	mostPause = 4 * time.Second
 )
 
-// reader reads the files of the ledger in order, and looks for more when it has none left. A goroutine
-// does so, since a listing or a file may take longer than a Fetch waits.
+// reader reads the ledger's files in order and discovers more when it has caught up. It runs in a
+// goroutine because a listing or a file can outlast the deadline of a Fetch.
 type reader struct {
 	*Source
 	batches chan *ingest.RawBatch // closed when run has ended
-	err     error                 // why it did; read after that
+	err     error                 // result of run; valid once batches is closed
 	stop    context.CancelFunc
 	heard   atomic.Int64 // ns since 1970, 0 for never
 
-	// These belong to run.
+	// Owned by the run goroutine.
 	at      position
-	toldEnd bool // an empty batch has said that there is no more, for a reader that begins at the end
+	toldEnd bool // the empty batch that signals "caught up" has been sent
 }
 
 func (s *Source) startReader(at position) *reader {
@@ -62,7 +61,7 @@ func (r *reader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 	}
 }
 
-// Heard implements ingest.Listener.
+// LastResponse implements ingest.LivenessReporter.
 func (r *reader) Heard() time.Time {
 	if ns := r.heard.Load(); ns != 0 {
 		return time.Unix(0, ns)
@@ -78,7 +77,8 @@ func (r *reader) Close() error {
 	return nil
 }
 
-// run reads until the reader is closed or a file is gone. All other faults are waited out.
+// run reads until the reader is closed or its position is out of range. It retries all other
+// errors.
 func (r *reader) run(ctx context.Context) error {
 	for attempt := 0; ; {
 		err := r.step(ctx)
@@ -117,19 +117,20 @@ func (r *reader) step(ctx context.Context) error {
 	case r.at.entry < length:
 		return r.readEntry(ctx)
 	case r.at != position{entry: length}:
-		// To look for files now would enter them anew, in places that stand for others.
+		// The ledger is shorter than the position. Discovering files now would reuse consumed
+		// offsets for different files.
 		return &ingest.OutOfRangeError{Wanted: r.at.offset(), Earliest: position{}.offset(), Latest: position{entry: length}.offset(), Missing: -1}
 	}
 	return r.look(ctx)
 }
 
-// look looks for new files, and waits a moment if there are none.
+// discover checks for new files and waits briefly if there are none.
 func (r *reader) look(ctx context.Context) error {
 	untilList, err := r.listIfDue(ctx)
 	if r.at.entry < r.ledger.length() {
 		return err
 	}
-	if !r.toldEnd { // all that the table can have is there, even if S3 refuses to tell of more
+	if !r.toldEnd { // report "caught up" even if the listing failed
 		r.toldEnd = true
 		err = errors.Join(err, r.send(ctx, &ingest.RawBatch{}, r.at, nil))
 	}
@@ -144,7 +145,8 @@ func (r *reader) look(ctx context.Context) error {
 	return err
 }
 
-// send hands a batch on that begins where the reader stands, and is of an entry unless it is empty.
+// send delivers a batch that starts at r.at and advances to next. The entry may be nil for an empty
+// batch.
 func (r *reader) send(ctx context.Context, b *ingest.RawBatch, next position, of *entry) error {
 	first, end := r.at, position{entry: r.ledger.length()}
 	b.Offset = func(i int) ingest.Offset { return position{first.entry, first.file, first.row + uint64(i)}.offset() }
@@ -162,13 +164,13 @@ func (r *reader) send(ctx context.Context, b *ingest.RawBatch, next position, of
 	}
 }
 
-// readEntry reads the files of an entry from where the reader stands.
+// readEntry reads the rest of the entry at r.at.
 func (r *reader) readEntry(ctx context.Context) error {
 	e, err := r.ledger.entry(ctx, r.at.entry)
 	if err != nil {
 		return err
 	}
-	if int(r.at.file) >= len(e.Files) { // somebody has set the offset
+	if int(r.at.file) >= len(e.Files) { // the offset was set manually
 		return r.send(ctx, &ingest.RawBatch{}, position{entry: r.at.entry + 1}, e)
 	}
 	var fetches sync.WaitGroup
@@ -193,8 +195,8 @@ func (r *reader) readEntry(ctx context.Context) error {
 	return nil
 }
 
-// readFile reads a file from the row where the reader stands. What keeps the rest of it from being
-// read is its last record, which is refused and counted as any bad one.
+// readFile reads a file from row r.at.row. A parse error that makes the rest of the file unreadable
+// becomes a final rejected record.
 func (r *reader) readFile(ctx context.Context, e *entry, c *content) error {
 	<-c.ready
 	if err := c.check(ctx); err != nil {
@@ -207,7 +209,7 @@ func (r *reader) readFile(ctx context.Context, e *entry, c *content) error {
 		if named := new(file.Error); errors.As(bad, &named) {
 			bad = named.Err
 		}
-		_ = b.add(ctx, ingest.Record{Fault: fmt.Sprintf("the rest of the file was skipped: %v", bad)}) // b.err has it
+		_ = b.add(ctx, ingest.Record{Fault: fmt.Sprintf("the rest of the file was skipped: %v", bad)}) // the error is saved in b.err
 	}
 	if b.err != nil {
 		return b.err
@@ -215,16 +217,16 @@ func (r *reader) readFile(ctx context.Context, e *entry, c *content) error {
 	return b.flush(ctx, r.at.nextFile(len(e.Files)))
 }
 
-// batcher makes batches of the records of a file.
+// batcher groups the records of a file into batches.
 type batcher struct {
 	*reader
 	entry   *entry
 	content *content
 	skip    uint64 // records that were read before
 	records []ingest.Record
-	values  []byte // the room that their bytes are in
+	values  []byte // backing buffer of the record values
 	bytes   int
-	err     error // of handing a batch on
+	err     error // delivery error or cancellation
 }
 
 func (b *batcher) add(ctx context.Context, record ingest.Record) error {
@@ -251,7 +253,7 @@ func (b *batcher) add(ctx context.Context, record ingest.Record) error {
 	return nil
 }
 
-// flush hands the records on, if they are those of the file that was found.
+// flush verifies the file's version and delivers the buffered records.
 func (b *batcher) flush(ctx context.Context, next position) error {
 	if err := cmp.Or(ctx.Err(), b.content.check(ctx)); err != nil {
 		return err

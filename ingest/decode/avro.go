@@ -8,22 +8,21 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 )
 
-// avroRows reads the records of one Avro schema straight into the columns of a decoder. Fields take values
-// by name, so that a table reads all versions of a schema: what one lacks is NULL, what the table lacks is
-// passed over.
+// avroRows decodes the records of one Avro schema directly into a decoder's columns. Fields match
+// by name, which supports schema evolution: missing fields are NULL and extra fields are skipped.
 type avroRows struct {
 	d    *jsonDecoder
 	in   AvroReader
 	root avroStep
-	// envelope is not nil where the records are changes of Debezium.
+	// envelope is set for Debezium change events.
 	envelope *avroEnvelope
 }
 
-// avroStep says what happens to the values at a place of the schema.
+// avroStep is the decoding plan for one position in the schema.
 type avroStep struct {
 	typ  *AvroType
-	node *node // nil: no column wants anything of them
-	// kids are for the fields of a record or the options of a union.
+	node *node // nil if the value is skipped
+	// children are the plans for record fields or union branches.
 	kids []avroStep
 }
 
@@ -49,7 +48,7 @@ func (d *jsonDecoder) avroRows(w *ingest.WriterSchema) (valueReader, error) {
 	return r, nil
 }
 
-// planAvro ends although types may hold themselves, for the tree of nodes does.
+// planAvro builds the plan for t. It terminates on recursive types because the node tree is finite.
 func (d *jsonDecoder) planAvro(t *AvroType, n *node) avroStep {
 	s := avroStep{typ: t, node: n}
 	if n == nil {
@@ -160,7 +159,7 @@ func (r *avroRows) atPlaceholder(t *AvroType) bool {
 	return err == nil && (string(b) == placeholder || string(b) == placeholderMap)
 }
 
-// document reads a value by way of JSON: a map whose keys are columns, or an array whose elements are rows.
+// document decodes a value via JSON: a map whose keys are columns, or an unnested array.
 func (r *avroRows) document(s *avroStep, depth int) (reason string, err error) {
 	if r.in.text, err = r.in.AppendJSON(r.in.text[:0], s.typ, depth); err != nil {
 		return "", err
@@ -174,14 +173,14 @@ func (r *avroRows) document(s *avroStep, depth int) (reason string, err error) {
 	return "", nil
 }
 
-// avroEnvelope is the schema of Debezium's changes.
+// avroEnvelope is the decoding plan for a Debezium change event.
 type avroEnvelope struct {
 	fields []AvroField
-	// These are places in fields; source is -1 where there is none.
+	// Indexes into fields; source is -1 if absent.
 	before, after, op, source int
 	// rows are the steps of before and after.
 	rows [2]avroStep
-	// starts are where the fields begin in the record at hand.
+	// starts holds the start of each field in the current record.
 	starts [][]byte
 }
 
@@ -199,7 +198,7 @@ func (d *jsonDecoder) planEnvelope(t *AvroType) *avroEnvelope {
 	return e
 }
 
-// change reads a change of Debezium; row is false for one that is none of a row.
+// change decodes a Debezium event. row is false if the event produces no row.
 func (r *avroRows) change() (row bool, reason string, err error) {
 	e := r.envelope
 	for i := range e.fields {
@@ -264,7 +263,7 @@ func (r *avroRows) commitTime() (millis int64, known bool) {
 	return 0, false
 }
 
-// absent tells whether the next value is null.
+// absent reports whether the next value is null.
 func (r *avroRows) absent(t *AvroType) bool {
 	if t.Kind != AvroUnion {
 		return false

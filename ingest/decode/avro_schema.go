@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// AvroKind is the form of an Avro value.
+// AvroKind is the base type of an Avro value.
 type AvroKind uint8
 
-// The forms of Avro values.
+// The Avro base types.
 const (
 	AvroNull AvroKind = iota
 	AvroBool
@@ -55,7 +55,7 @@ type AvroField struct {
 // avroParser reads a schema; names holds the types that were given names.
 type avroParser struct{ names map[string]*AvroType }
 
-// Bounds of the nesting of schemas and values, and of the bytes of a fixed.
+// Limits on the nesting depth of schemas and values, and on the size of a fixed type.
 const (
 	MaxAvroDepth = 128
 	maxAvroFixed = 64 << 20
@@ -64,7 +64,8 @@ const (
 // maxAvroSchemaBytes bounds the text of a schema, whose parsed form is many times larger.
 const maxAvroSchemaBytes = 8 << 20
 
-// ParseAvro reads the last of some schemas, which may refer to the types of those before it.
+// ParseAvro parses the schemas in order and returns the last. Each may refer to named types of
+// earlier ones.
 func ParseAvro(texts ...string) (t *AvroType, err error) {
 	p := avroParser{names: map[string]*AvroType{}}
 	for _, text := range texts {
@@ -82,7 +83,7 @@ func ParseAvro(texts ...string) (t *AvroType, err error) {
 	return t, nil
 }
 
-// connectTypes are the logical types that Debezium names in its own way.
+// connectTypes maps Debezium's type names to Avro logical types.
 var connectTypes = map[string]string{
 	"io.debezium.time.Date": "date", "io.debezium.time.Time": "time-millis", "io.debezium.time.MicroTime": "time-micros",
 	"io.debezium.time.Timestamp": "local-timestamp-millis", "io.debezium.time.MicroTimestamp": "local-timestamp-micros",

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// avroTimeText writes a number whose logical type is a time in ISO 8601, and any other as "".
+// avroTimeText formats v in ISO 8601 if t is a temporal logical type, and returns "" otherwise.
 func avroTimeText(t *AvroType, v int64) string {
 	kind, unit, _ := strings.Cut(strings.TrimPrefix(t.Logical, "local-"), "-")
 	var at time.Time

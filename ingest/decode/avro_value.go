@@ -16,32 +16,35 @@ import (
 
 // AvroReader reads Avro's binary encoding.
 type AvroReader struct {
-	// Textual has AppendJSON write times in ISO 8601 and bytes with a leading \x, as for files.
+	// Textual makes AppendJSON use the format of file records: ISO 8601 times and bytes with a
+	// leading \x.
 	Textual bool
 	b       []byte
-	// steps is how many values may still be read. Some take no bytes, so that a few bytes could stand for billions.
+	// steps is the remaining budget of values. Some values occupy zero bytes, so a tiny record
+	// could otherwise declare billions.
 	steps int
 	text  []byte // a value as JSON
-	// misfit is what is wrong with a value that AppendJSON has read all the same.
+	// invalid describes a value that AppendJSON consumed but could not convert.
 	misfit string
 }
 
-// spareAvroSteps is how many values that take no bytes even the shortest input may have.
+// baseAvroSteps is the part of the value budget that is independent of input size.
 const spareAvroSteps = 1 << 12
 
-// Reset begins to read other bytes.
+// Reset starts reading b.
 func (a *AvroReader) Reset(b []byte) { a.b, a.steps, a.misfit = b, 16*len(b)+spareAvroSteps, "" }
 
-// Misfit returns, once, why what AppendJSON wrote is not the value; "" if it is.
+// TakeInvalid returns and clears the reason why AppendJSON could not convert a value faithfully, or
+// "" if it could.
 func (a *AvroReader) Misfit() (reason string) {
 	reason, a.misfit = a.misfit, ""
 	return reason
 }
 
-// Left returns the number of bytes that were not read.
+// Remaining returns the number of unread bytes.
 func (a *AvroReader) Left() int { return len(a.b) }
 
-// step accounts for a value.
+// step charges one value to the budget and checks the depth limit.
 func (a *AvroReader) step(depth int) error {
 	if a.steps--; a.steps < 0 {
 		return errors.New("the record declares more values than are allowed for a record of its size")
@@ -78,7 +81,7 @@ func (a *AvroReader) sized() ([]byte, error) {
 	return a.take(n)
 }
 
-// Branch reads which of the options of a union follows.
+// Branch reads the branch index of a union.
 func (a *AvroReader) Branch(t *AvroType) (int, error) {
 	i, err := a.long()
 	if err == nil && (i < 0 || i >= int64(len(t.Options))) {
@@ -111,7 +114,7 @@ func (a *AvroReader) blocks(f func() error) error {
 	}
 }
 
-// Skip passes over a value.
+// Skip discards the next value.
 func (a *AvroReader) Skip(t *AvroType, depth int) (err error) {
 	if err := a.step(depth); err != nil {
 		return err
@@ -150,7 +153,8 @@ func (a *AvroReader) Skip(t *AvroType, depth int) (err error) {
 	return err
 }
 
-// Fill reads a value into a field. The reason tells of a value that does not fit, which is read all the same.
+// Fill reads a value into f. A nonempty reason means that the value was consumed but could not be
+// converted. An error means that the input is malformed.
 func (a *AvroReader) Fill(t *AvroType, f *Filler, depth int) (reason string, err error) {
 	if err := a.step(depth); err != nil {
 		return "", err
@@ -326,7 +330,8 @@ func fillAvroBytes(t *AvroType, f *Filler, b []byte) string {
 	return f.Binary(b)
 }
 
-// AppendJSON reads a value and appends it as JSON, with bytes in hexadecimal. Its caller asks Misfit.
+// AppendJSON reads a value and appends it as JSON, with bytes in hexadecimal. The caller must check
+// TakeInvalid afterwards.
 func (a *AvroReader) AppendJSON(dst []byte, t *AvroType, depth int) ([]byte, error) {
 	if err := a.step(depth); err != nil {
 		return dst, err
@@ -405,7 +410,8 @@ func (t *AvroType) isDecimal() bool {
 	return t.Logical == "decimal" && t.Scale >= 0 && t.Scale <= schema.MaxPrecision
 }
 
-// appendAvroInt appends a whole number, or the time that it stands for as columns read it from JSON.
+// appendAvroInt appends an integer, converting dates and timestamps to the form that the JSON
+// decoder expects.
 func appendAvroInt(dst []byte, t *AvroType, v int64) []byte {
 	switch t.Logical {
 	case "date":

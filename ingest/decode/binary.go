@@ -7,7 +7,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// maxTextBytes bounds a binary value as JSON, where names and zero values take what the record does not.
+// maxTextBytes limits the JSON form of a binary value. Field names and default values can make it
+// far larger than the record.
 const maxTextBytes = 128 << 20
 
 var errLongText = errors.New("the value would exceed the limit of 128 MB when converted to JSON")
@@ -28,7 +29,7 @@ func NanosToMicros(x int64) int64 {
 
 var errDecimal = errors.New("the decimal has more than 38 digits")
 
-// BigEndianDecimal reads a decimal as Avro and Parquet write it: in two's complement, the highest byte first.
+// BigEndianDecimal decodes a big-endian two's complement decimal, as used by Avro and Parquet.
 func BigEndianDecimal(b []byte, scale uint8) (column.Decimal, error) {
 	if len(b) > 64 {
 		return column.Decimal{}, errDecimal

@@ -10,13 +10,12 @@ import (
 	"github.com/alluviumdb/alluvium/internal/timetext"
 )
 
-// clockReader reads points in time of one field by its format. Events of a
-// stream share their second more often than not, so it remembers the last text
-// and what it meant.
+// timeParser parses timestamps in a field's time format. It caches the last string because
+// consecutive events often have the same timestamp.
 type clockReader struct {
 	kind    schema.TimeFormatKind
 	pattern *timetext.Pattern // FormatSimpleDate
-	loc     *time.Location    // FormatTimestamp: zone of texts without one
+	loc     *time.Location    // FormatTimestamp: the default time zone
 	// nanos is the length of one tick of a number: a millisecond unless the
 	// format is EPOCH.
 	nanos int64

@@ -51,9 +51,9 @@ func (t *target) putSQL(what string, s, raw []byte) string {
 	return ""
 }
 
-// putText appends text. Text over the field's maximum length is cut, as Pinot
-// does by default; text over the length of VARCHAR(n) or CHAR(n) is refused
-// unless only spaces are lost, as in PostgreSQL. NUL is no character of SQL.
+// putText appends a string. It truncates to the field's maximum length, as Pinot does by default.
+// As in PostgreSQL, it rejects NUL characters, and strings too long for VARCHAR(n) or CHAR(n)
+// unless the excess is spaces.
 func (t *target) putText(s []byte) string {
 	if bytes.IndexByte(s, 0) >= 0 {
 		return "text contains the character \\u0000"
@@ -120,7 +120,7 @@ func (t *target) timeFromText(s, raw []byte) string {
 	return t.putInstant(micros, raw)
 }
 
-// date reads a date. Many records that follow each other have the same ones.
+// date parses a date. It caches the last result because consecutive records often share a date.
 func (t *target) date(s []byte) (int32, bool) {
 	if len(s) == len(t.lastDate) && t.lastDate[0] != 0 && [len(t.lastDate)]byte(s) == t.lastDate {
 		return t.lastDays, true
@@ -144,9 +144,8 @@ func (t *target) putInstant(micros int64, raw []byte) string {
 	return ""
 }
 
-// putJSONString appends a string to a JSON field. A string that holds an
-// object or an array is taken as that (events often carry JSON so); any other
-// is a JSON string.
+// putJSONString appends a string to a JSON column. A string that contains a JSON object or array is
+// unwrapped, because events often embed JSON that way.
 func (t *target) putJSONString(s, raw []byte) {
 	inner := bytes.TrimSpace(s)
 	if len(inner) > 0 && (inner[0] == '{' || inner[0] == '[') {
@@ -177,7 +176,7 @@ func (t *target) fromJSON(raw []byte) string {
 	}
 	text := v.Data[start:]
 	v.Data = v.Data[:start]
-	return t.putText(text) // in place: the text lies where it is going to be put
+	return t.putText(text) // text already occupies its destination in v.Data
 }
 
 func (t *target) boolFromText(s, raw []byte) string {
@@ -202,8 +201,7 @@ func (t *target) uuidFromText(s, raw []byte) string {
 	return ""
 }
 
-// parseUUID reads 32 hexadecimal digits, with hyphens between bytes or not, in
-// braces or not.
+// parseUUID parses 32 hexadecimal digits with optional braces and optional hyphens between bytes.
 func parseUUID(dst, s []byte) bool {
 	if n := len(s); n > 2 && s[0] == '{' && s[n-1] == '}' {
 		s = s[1 : n-1]
@@ -314,7 +312,7 @@ func (t *target) putDecimal(d column.Decimal) {
 	t.vec.N++
 }
 
-// fromNumber appends a JSON number. Text keeps its spelling.
+// fromNumber appends a JSON number. Text columns store it verbatim.
 func (t *target) fromNumber(raw []byte) string {
 	switch t.op {
 	case opText:
@@ -342,8 +340,8 @@ func (t *target) fromNumber(raw []byte) string {
 	return t.putNumber(raw, d, fits)
 }
 
-// timeFromNumber appends a point in time given as a number: digits of a
-// pattern, or ticks. A plain date is no number.
+// timeFromNumber appends a timestamp given as a number: epoch ticks, or the digits of a pattern
+// such as yyyyMMdd. A DATE column without such a format rejects numbers.
 func (t *target) timeFromNumber(d decimal, fits bool, raw []byte) string {
 	var micros int64
 	ok := fits
@@ -386,8 +384,8 @@ func (t *target) putNumber(b []byte, d decimal, fits bool) string {
 	return ""
 }
 
-// putWhole appends a whole number; 12.0 and 1e3 are whole, 12.5 is refused
-// because cutting it would lose what the sender meant.
+// putInteger appends an integer. It accepts 12.0 and 1e3, but rejects 12.5 instead of truncating
+// it.
 func (t *target) putWhole(b []byte, d decimal, fits bool) string {
 	if !fits {
 		return t.outOfRange(b)
@@ -434,7 +432,7 @@ func (t *target) putNumeric(b []byte, d decimal, fits bool) string {
 	return ""
 }
 
-// withinDigits tells that a coefficient has at most n decimal digits.
+// withinDigits reports whether c has at most n decimal digits.
 func withinDigits(c column.Int128, n uint8) bool {
 	if c.IsInt64() && n > 18 {
 		return true

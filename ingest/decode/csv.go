@@ -15,9 +15,9 @@ import (
 type csvRows struct {
 	d *jsonDecoder
 	schema.RecordFormat
-	columns [][]*target // that take the cells, by the header
+	columns [][]*target // targets of each CSV field, in header order
 	names   []string    // of the header
-	cell    []byte      // without its quotes
+	cell    []byte      // buffer for an unquoted cell
 }
 
 func newCSV(s *schema.Schema, opt Options) (ingest.Decoder, error) {
@@ -102,7 +102,7 @@ func (r *csvRows) put(f *Filler, cell []byte, quoted bool) string {
 	return f.Cell(cell)
 }
 
-// Cell is Untyped for bytes that may be no text.
+// Cell is like Untyped but first validates UTF-8.
 func (f *Filler) Cell(b []byte) string {
 	if !utf8.Valid(b) {
 		return "text is not valid UTF-8"
@@ -139,7 +139,8 @@ func (r *csvRows) line(b []byte, f func(i int, cell []byte, quoted bool) string)
 	}
 }
 
-// unquote reads a cell behind its opening quote. It is nil where no quote ends it.
+// unquote reads a quoted cell, starting after the opening quote. cell is nil if the quote is
+// unterminated.
 func (r *csvRows) unquote(b []byte) (cell, rest []byte) {
 	if r.cell = r.cell[:0]; r.cell == nil {
 		r.cell = []byte{}

@@ -57,7 +57,7 @@ func TestDebezium(t *testing.T) {
 	f(`{"schema":null,"payload":null}`, "")
 	f(`{"id":3,"name":"x","op":"t","payload":{"id":4}}`, "3 x - - -")
 	f(`{"id":2,"name":"flat","__deleted":"true"}`, "2 flat 1 - -")
-	f("", "") // the tombstone behind a deletion
+	f("", "") // the tombstone that follows a delete
 	f(`{"before":null,"after":{"id":1,`, "malformed JSON at byte 31: unexpected end of record, expected a key")
 }
 

@@ -1,11 +1,10 @@
-// Package decode turns raw stream records into typed column vectors against a
-// schema. It knows record formats, JSON paths, type coercions and time
-// formats; it knows nothing of streams, segments or queries.
+// Package decode converts raw stream records (JSON, Avro, Protobuf, CSV, Debezium) to typed column
+// vectors. It implements JSON paths, array unnesting, type coercion and time formats, and is
+// independent of stream sources, segments and queries.
 //
-// A decoder is a pure function of the record's bytes, the stream's record
-// timestamp and the schema: it never reads the wall clock and never depends on
-// what it decoded before, so that replicas agree. The caches that it keeps
-// (expected field order, last parsed time) change its speed only.
+// Replicas must produce identical rows, so a decoder's rows depend only on the record and the
+// schema, never on the wall clock or on earlier records. Its caches (predicted key order, last
+// parsed time) affect only speed.
 package decode
 
 import (
@@ -46,22 +45,23 @@ type Options struct {
 	IgnoreCase bool
 	// Bytes is the format of BYTES values.
 	Bytes BytesFormat
-	// FillDefault tells for which fields a missing value is the field's default;
-	// nil means for none.
+	// FillDefault reports whether a missing value becomes the field's default instead of NULL. It
+	// may be nil.
 	FillDefault func(*schema.Field) bool
-	// Runs asks for the columns as Decoded.Runs: texts of a record that repeat for each of its rows are
-	// there once, with the places of those of the rows.
+	// Runs requests the columns in Decoded.Runs, where strings repeated by unnesting are
+	// dictionary-encoded.
 	Runs bool
-	// Unknown, if set, is told of the keys of records that no field takes or looks
-	// into, at least once each. It must not keep them.
+	// Unknown, if set, is called at least once for each top-level key that no field uses. It must
+	// not retain key.
 	Unknown func(key []byte)
-	// Lenient keeps a row of which a value does not fit its field, without the value.
+	// Lenient treats an inconvertible value as missing instead of rejecting the record.
 	Lenient bool
 	// Strict names the fields that are exempt from Lenient.
 	Strict map[string]bool
-	// Delimiter, if set, lets a field with a path also take the key that is its keys joined by this.
+	// Delimiter, if set, lets a path also match its flattened key. For example, with "_" the path
+	// a.b matches the key a_b.
 	Delimiter string
-	// Format is what binary records and CSV do not tell of themselves.
+	// Format holds the settings of formats that are not self-describing.
 	Format schema.RecordFormat
 	// ParseSQL, if set, parses the text of types that have no form in JSON, such as interval and inet.
 	ParseSQL func(text []byte, t schema.Type) (column.Value, error)
@@ -75,8 +75,8 @@ var factories = map[string]func(*schema.Schema, Options) (ingest.Decoder, error)
 	"json": NewJSON, "debezium": NewDebezium, "avro": newAvro, "protobuf": newProtobuf, "csv": newCSV,
 }
 
-// New returns a decoder for the record format kind, such as "json". An unknown
-// kind, and a schema that the format cannot fill, is refused by name.
+// New returns a decoder for a record format such as "json". It fails if the format is unknown or
+// cannot fill the schema.
 func New(kind string, s *schema.Schema, opt Options) (ingest.Decoder, error) {
 	f, ok := factories[strings.ToLower(kind)]
 	if !ok {

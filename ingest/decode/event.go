@@ -6,10 +6,10 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// events are the names of what rows of temporal tables do, by their numbers.
+// temporalOps holds the names of a temporal table's row operations, indexed by code.
 var events = [...]string{schema.OpPut: "PUT", schema.OpDelete: "DELETE", schema.OpClose: "CLOSE"}
 
-// eventFromText appends what a record says that its row does. One that says nothing puts it.
+// eventFromText parses the name of a temporal row operation and appends its code.
 func (t *target) eventFromText(s, raw []byte) string {
 	for op, name := range events {
 		if foldEqual(s, name) {

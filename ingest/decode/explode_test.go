@@ -8,7 +8,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// TestJSONExplode reads records whose rows are the elements of arrays in them.
 func TestJSONExplode(t *testing.T) {
 	field := func(name, path string) schema.Field { return schema.Field{Name: name, Path: path, Type: schema.Text} }
 	one := newJSON(t, Options{}, field("id", ""), field("px", "$.quotes[*].px"), field("src", "meta.src"), field("at", "quotes[*].at"))
@@ -34,7 +33,7 @@ func TestJSONExplode(t *testing.T) {
 		"A,p,1,1", "A,p,1,2", "A,p,2,3", "A,r,3,4", "B,NULL,NULL,5")
 	f(`{"a":"A","x":[{"y":[{"z":[1,2]}]}],"x":[{"y":[{"z":[9]},{"z":[1,2]}],"y":[{"z":[3]}]}]}`, "A,NULL,NULL,3")
 
-	// Values that would take very much when they repeat.
+	// A record that expands too much is rejected.
 	wide := fmt.Sprintf(`{"id":%q,"quotes":[{"px":1}%s]}`, strings.Repeat("x", 1<<20), strings.Repeat(`,{"px":2}`, 40))
 	out := decodeAll(one, `{"id":"a","quotes":[{"px":1},{"px":2}]}`, wide, `{"id":"b","quotes":[{"px":3}]}`)
 	if out.Rows.N != 3 || len(out.Rejected) != 1 || !strings.Contains(out.Rejected[0].Reason, "41 rows") {

@@ -52,7 +52,7 @@ func (t *target) scalar() *target {
 	return t
 }
 
-// bind tells the columns at and below a node which types their values have.
+// bind sets the source types of the columns at and below n.
 func (b *fileBinding) bind(n *node, typ *ingest.ValueType) {
 	if typ.Unreadable != nil && (len(n.kids) > 0 || n.items != nil) {
 		b.unreadable = fmt.Errorf("%s: %w", n.key, typ.Unreadable)

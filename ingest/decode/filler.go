@@ -12,24 +12,22 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Filler fills one column with values that have a type of their own (cells of
-// CSV, values of Parquet or Avro), by the rules by which JSON values become
-// values of the field. Its methods append one value and return "", or append
-// nothing and return what is wrong with the value.
+// Filler builds one column from CSV, Parquet, Avro or Protobuf values, using the JSON decoder's
+// coercion rules. Each value method either appends one value and returns "", or appends nothing and
+// returns a rejection reason.
 //
-// A Filler of a multi-value field fills lists: BeginList, the elements, then
-// EndList; a value outside of a list is a list of one. It is used by one
-// goroutine.
+// For a multi-value field, call BeginList, append the elements, and call EndList. A value outside a
+// list becomes a one-element list. A Filler is not safe for concurrent use.
 type Filler struct {
 	t      *target // the field
-	e      *target // what takes values: t, or its elements
+	e      *target // receives scalars: t, or t.elem for a list
 	ticks  *clockReader
 	inList bool
 	buf    []byte
 }
 
-// NewFiller returns a Filler of a field. FromArrival is not looked at: files
-// have no arrival time. Types that cannot be read are refused by name.
+// NewFiller returns a Filler for f, or an error if its type is unsupported. It ignores FromArrival
+// because files have no arrival time.
 func NewFiller(f *schema.Field, opt Options) (*Filler, error) {
 	field := *f
 	field.FromArrival = false
@@ -55,8 +53,8 @@ func fillerOf(t *target, f *schema.Field) (fl *Filler, err error) {
 	return fl, err
 }
 
-// Excuse takes what a method returned. Where a value was refused and Options.Lenient allows it, it appends what
-// a row without the value has, and returns "".
+// Tolerate applies Options.Lenient to the result of a value method. If the rejected value may be
+// treated as missing, it appends NULL or the default and returns "". Otherwise it returns reason.
 func (f *Filler) Excuse(reason string) string {
 	if reason != "" && f.t.excused() {
 		return ""
@@ -67,7 +65,8 @@ func (f *Filler) Excuse(reason string) string {
 // Copy appends row i of a column that was filled by the same field.
 func (f *Filler) Copy(v *column.Vector, i int) { f.t.vec.AppendFrom(v, i) }
 
-// Several appends a list whose values stand between delimiters, as for Untyped.
+// DelimitedList splits b at delimiter and appends the parts as a list, converting each as Untyped
+// does.
 func (f *Filler) Several(b []byte, delimiter byte) string {
 	f.BeginList()
 	for len(b) > 0 {
@@ -82,7 +81,7 @@ func (f *Filler) Several(b []byte, delimiter byte) string {
 	return ""
 }
 
-// Document appends a value that is written as JSON, as if a record had it.
+// Document appends a JSON value as the JSON decoder would. Invalid JSON is treated as a string.
 func (f *Filler) Document(b []byte) string {
 	d := jsonDecoder{scanner: scanner{maxDepth: f.e.maxDepth}}
 	i := skipSpace(b, 0)
@@ -121,20 +120,20 @@ func (f *Filler) Truncate(n int) { truncate(f.t.vec, n) }
 // BeginList begins a list of a multi-value field.
 func (f *Filler) BeginList() { f.inList = true }
 
-// EndList ends it.
+// EndList completes the current list.
 func (f *Filler) EndList() {
 	f.inList = false
 	f.t.vec.Offsets = append(f.t.vec.Offsets, uint32(f.t.vec.Elems.N))
 	f.t.vec.N++
 }
 
-// AbortList ends a list whose element was refused.
+// AbortList discards the current list.
 func (f *Filler) AbortList() {
 	f.inList = false
 	truncate(f.t.vec.Elems, int(f.t.vec.Offsets[f.t.vec.N]))
 }
 
-// done ends a value: one outside of a list is a list of one.
+// done completes a value, wrapping it in a one-element list if necessary.
 func (f *Filler) done(reason string) string {
 	if f.t != f.e && !f.inList && reason == "" {
 		f.EndList()
@@ -142,13 +141,13 @@ func (f *Filler) done(reason string) string {
 	return reason
 }
 
-// TakesBinary tells that the field takes bytes that are no text.
+// TakesBinary reports whether the field accepts raw bytes.
 func (f *Filler) TakesBinary() bool { return f.e.op == opBytes || f.e.op == opUUID }
 
-// List tells that the field has several values.
+// List reports whether the field is multi-valued.
 func (f *Filler) List() bool { return f.t != f.e }
 
-// Null appends NULL, refused where the field must have a value.
+// Null appends NULL or the default. It returns a reason if the field requires a value.
 func (f *Filler) Null() string {
 	if f.inList {
 		f.e.vec.AppendNull()
@@ -161,12 +160,12 @@ func (f *Filler) Null() string {
 	return ""
 }
 
-// Text appends a text value that came as a string of the format.
+// Text appends a value whose source type is string.
 func (f *Filler) Text(s []byte) string {
 	if f.e.op == opText {
 		return f.done(f.e.putText(s))
 	}
-	if f.e.op == opNumeric && f.e.digits == 0 { // records of streams cannot have an infinity
+	if f.e.op == opNumeric && f.e.digits == 0 { // unlike the JSON decoder, accept infinities
 		if v, ok := specialFloat(s); ok && math.IsInf(v, 0) {
 			d, _ := column.Special(v).Decimal()
 			f.e.putDecimal(d)
@@ -222,10 +221,10 @@ func AppendQuoted(dst, s []byte) []byte {
 	return append(dst, '"')
 }
 
-// maxMillis bounds the ms that can be counted in µs.
+// maxMillis is the largest millisecond count whose microseconds fit in an int64.
 const maxMillis = math.MaxInt64 / 1000
 
-// Int appends a whole number.
+// Int appends an integer.
 func (f *Filler) Int(v int64) string {
 	if f.e.op == opInt && f.e.putInt(v) {
 		return f.done("")
@@ -279,8 +278,8 @@ func (f *Filler) Bool(v bool) string {
 	return f.done(f.e.fromBool("false"))
 }
 
-// Binary appends bytes: BYTES fields take them as they are, UUID fields if
-// they are 16, text and JSON fields if they are text.
+// Binary appends raw bytes to a BYTES field, or 16 bytes to a UUID field. Otherwise it behaves like
+// Text.
 func (f *Filler) Binary(b []byte) string {
 	switch {
 	case f.e.op == opBytes, f.e.op == opUUID && len(b) == 16:
@@ -290,8 +289,9 @@ func (f *Filler) Binary(b []byte) string {
 	return f.Text(b)
 }
 
-// Instant appends a point in time in µs since 1970. Whole-number fields take
-// it in the ticks of their EPOCH format (else ms), DOUBLE in ms, text as a timestamp.
+// Instant appends a timestamp in Unix microseconds. Integer fields store ticks of their EPOCH
+// format (milliseconds by default), DOUBLE fields milliseconds, and text fields the formatted
+// timestamp.
 func (f *Filler) Instant(micros int64) string {
 	t := f.e
 	switch {
@@ -303,7 +303,7 @@ func (f *Filler) Instant(micros int64) string {
 	case t.op == opText:
 		f.buf = time.UnixMicro(micros).UTC().AppendFormat(f.buf[:0], "2006-01-02 15:04:05.999999")
 		return f.done(t.putText(f.buf))
-	case t.op == opFloat64: // what a transform computes with
+	case t.op == opFloat64: // the input type of transforms
 		t.putFloat64(float64(micros) / 1000)
 		return f.done("")
 	case t.op == opInt && f.ticks != nil:

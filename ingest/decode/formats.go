@@ -8,27 +8,27 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// valueReader appends the rows of a record's value to the columns of its decoder. It returns the reason why
-// the record is refused, "" if it is not.
+// valueReader decodes a record's value into its decoder's columns. read returns a rejection reason,
+// or "" on success.
 type valueReader interface {
 	read(value []byte) string
 }
 
-// The formats of schemas, as a registry calls them.
+// Schema types, as named by the schema registry.
 const (
 	formatAvro     = "AVRO"
 	formatProtobuf = "PROTOBUF"
 	formatJSON     = "JSON"
 )
 
-// refusal is the reader of values that cannot be read, whatever they are.
+// rejectAll is a valueReader that rejects every value with a fixed reason.
 type refusal string
 
 func (r refusal) read([]byte) string { return string(r) }
 
 const unframed = refusal("the record does not begin with a schema registry header (magic byte and schema id)")
 
-// skipping reads values behind some bytes that mean nothing.
+// prefixSkipper drops the first n bytes of each value.
 type skipping struct {
 	valueReader
 	n int
@@ -49,7 +49,8 @@ func newProtobuf(s *schema.Schema, opt Options) (ingest.Decoder, error) {
 	return newBinary(s, opt, formatProtobuf)
 }
 
-// newBinary returns a decoder of records that need a schema: the one of the options, or those of a registry.
+// newBinary returns a decoder for a format that needs a writer schema, from either the options or a
+// registry.
 func newBinary(s *schema.Schema, opt Options, format string) (ingest.Decoder, error) {
 	d, err := newDecoder(s, opt)
 	if err != nil {
@@ -69,10 +70,10 @@ func newBinary(s *schema.Schema, opt Options, format string) (ingest.Decoder, er
 	return d, nil
 }
 
-// maxNamed bounds the schemas whose readers a decoder keeps.
+// maxCachedReaders limits a decoder's cache of per-schema readers.
 const maxNamed = 256
 
-// readerOf returns the reader of the values that have a schema of a registry.
+// readerOf returns the cached reader for a registry schema, compiling it if necessary.
 func (d *jsonDecoder) readerOf(w *ingest.WriterSchema) valueReader {
 	if r := d.named[w]; r != nil {
 		return r
@@ -106,7 +107,8 @@ func (d *jsonDecoder) compile(w *ingest.WriterSchema) (valueReader, error) {
 	return nil, fmt.Errorf("schemas of type %s are not supported", w.Format)
 }
 
-// begins returns the filler of a column for the value of the row that is being read. Of two the last counts.
+// beginValue returns the column's Filler after discarding any value already set for the current
+// row, so that the last duplicate wins.
 func (t *target) begins() *Filler {
 	if t.vec.N > t.at.row {
 		truncate(t.vec, t.at.row)
@@ -114,7 +116,8 @@ func (t *target) begins() *Filler {
 	return t.filler
 }
 
-// refused words what a method of the column's filler returned as the reason to refuse the record.
+// rejection converts a Filler result to the record's rejection reason, or to "" if the value was
+// accepted or tolerated.
 func (t *target) refused(reason string) string {
 	if t.filler.Excuse(reason) == "" {
 		return ""
@@ -124,7 +127,7 @@ func (t *target) refused(reason string) string {
 
 // endRow finishes a row whose values were put by fillers.
 func (d *jsonDecoder) endRow() string {
-	d.root.at.filled = 0 // nobody has counted
+	d.root.at.filled = 0 // fillers do not maintain the count; force fillMissing
 	if !d.end(d.root.at) {
 		return d.reason()
 	}

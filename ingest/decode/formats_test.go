@@ -18,7 +18,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// avro writes values as Avro does: whole numbers, also of unions and blocks, texts, doubles, and bytes as they are.
+// avro encodes values in Avro. Integers also serve as union indexes and block counts, and []byte is
+// copied verbatim.
 func avro(values ...any) (b []byte) {
 	for _, v := range values {
 		switch v := v.(type) {
@@ -151,7 +152,7 @@ var orderProto = &ingest.WriterSchema{ID: 8, Format: formatProtobuf,
 		repeated string tags = 5; Place to = 6; repeated sint64 sizes = 7; optional fixed32 gift = 8; bytes raw = 9; Order next = 10;
 	} }`}
 
-// orderMessage has the library write an order, behind the way to its message.
+// orderMessage encodes an order with the Protobuf library and prepends its message index.
 func orderMessage(t testing.TB, text string) []byte {
 	r, err := (&jsonDecoder{}).protobufRows(orderProto)
 	if err != nil {
@@ -178,7 +179,7 @@ func TestProtobufRecords(t *testing.T) {
 	expect(t, decodeRecords(decoderOf(t, "protobuf", registered, fields...),
 		framed(orderProto, whole),
 		framed(orderProto, orderMessage(t, `{}`)),
-		// Messages one behind the other are merged.
+		// Concatenated messages are merged.
 		framed(orderProto, append(orderMessage(t, `{"id":1,"to":{"city":"Rome"},"sizes":[1]}`), orderMessage(t, `{"id":3,"to":{"zip":5},"sizes":[2]}`)[3:]...)),
 		framed(orderProto, []byte{0, 9 << 3, 4}),
 		framed(orderProto, whole[:len(whole)-1]),
@@ -200,8 +201,8 @@ func TestProtobufRecords(t *testing.T) {
 	}
 }
 
-// TestProtobufPlainValues compares the values that go straight into their columns with those that go by way of JSON,
-// as all do beside a column for the whole record.
+// TestProtobufPlainValues compares direct decoding with decoding via JSON, which a whole-record
+// column forces.
 func TestProtobufPlainValues(t *testing.T) {
 	kinds := map[string]byte{"int32": 0, "int64": 0, "uint32": 0, "uint64": 0, "sint32": 0, "sint64": 0, "bool": 0,
 		"fixed32": 5, "sfixed32": 5, "float": 5, "fixed64": 1, "sfixed64": 1, "double": 1, "string": 2, "bytes": 2}
@@ -225,7 +226,7 @@ func TestProtobufPlainValues(t *testing.T) {
 	}
 }
 
-// TestProtobufFalseWrappers: whoever may register a schema must not be able to end the servers with it.
+// A registered schema that redefines a well-known wrapper must not crash the server.
 func TestProtobufFalseWrappers(t *testing.T) {
 	w := &ingest.WriterSchema{Format: formatProtobuf,
 		Imports: []ingest.SchemaImport{{Name: "google/protobuf/wrappers.proto", Text: `syntax = "proto3"; package google.protobuf; message Int64Value {}`}},
@@ -253,11 +254,11 @@ func TestLenient(t *testing.T) {
 	expect(t, decodeAll(newJSON(t, Options{Lenient: true, TimeColumn: "at"}, fields...), records...),
 		"1,NULL,NULL,NULL", "2,NULL,NULL,NULL", "3,NULL,NULL,NULL", "4,NULL,NULL,[2]",
 		`#4 at: cannot convert string "x" to LONG`, "#5 malformed JSON at byte 17: unexpected character '}', expected a value")
-	// What a refused list began with is no part of the next one.
+	// Elements of a rejected list must not leak into the next list.
 	expect(t, decodeAll(newJSON(t, Options{}, fields...), records[2:4]...), "4,NULL,NULL,[2]", `#0 l: cannot convert string "x" to INT`)
 }
 
-// FuzzFormats asks that a record, whatever it is, is taken or refused and leaves its neighbours alone.
+// FuzzFormats checks that an arbitrary record does not affect its neighbors in the batch.
 func FuzzFormats(f *testing.F) {
 	whole := orderMessage(f, orderText)
 	f.Add(orderValue, orderAvro.Text)

@@ -9,48 +9,47 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// jsonDecoder decodes JSON records straight into column vectors.
+// jsonDecoder decodes JSON records directly into column vectors. The other formats reuse its
+// columns and path tree through valueReader.
 //
-// A record is one or more objects, one after the other (white space between
-// them is free), or arrays of objects; each object is a row. A record is
-// atomic: if any of its rows cannot be taken, it gives no row and one
-// Rejected. Of a key that occurs twice in an object the last occurrence
-// counts, as in PostgreSQL's jsonb. Keys without a field are skipped, but the
-// whole record must be well-formed JSON (RFC 8259) in valid UTF-8, without
-// unpaired surrogates.
+// A record is a sequence of objects or arrays of objects, and each object is a row. Records are
+// atomic: one invalid row rejects the whole record. The last duplicate key wins, as in PostgreSQL's
+// jsonb. Unknown keys are skipped, but the whole record must be well-formed JSON (RFC 8259) in
+// valid UTF-8, without unpaired surrogates.
 //
-// Fields whose paths go through an array ([*]) have a value for each of its elements, which are the
-// rows then (level). While an element is read, every column of its level has as many values as there
-// were elements before, or one more if its value was already seen; end evens them out.
+// A path with [*] unnests an array into one row per element (see level).
+//
+// INVARIANT: while an element is being read, each column of its level has level.row values, or one
+// more if its value has been seen. The end method pads the shorter columns.
 type jsonDecoder struct {
 	scanner
 	root     node
 	targets  []*target
 	cols     []*column.Vector
-	variable []*column.Vector // the texts and the list elements of cols
+	variable []*column.Vector // variable-size vectors of cols: strings and list elements
 	maxBytes int
 	unknown  func(key []byte)
 
-	// These belong to name matching (names.go).
+	// Name matching state (see name_matching.go).
 	objects     uint64 // counts the JSON objects read
 	foreignKeys int
 	unmatched   []string
 	usedAlias   bool // by the current record
 	lookAhead   bool
 
-	levels []*level // of the records themselves, and of the arrays in them
+	levels []*level // the top level, then one per unnested array
 	record *ingest.Record
 	nth    int // the position of record in its batch
-	// faulty is the field whose value was refused, nil for malformed JSON.
+	// failed is the column whose value was rejected, or nil for malformed JSON.
 	faulty *target
 	// value holds the unescaped form of the string being read.
 	value   []byte
 	rowsPer []uint32
 	filled  []bool
-	runs    []column.Encoded // nil unless asked for
+	runs    []column.Encoded // nil unless Options.Runs is set
 
-	// Other formats fill the same columns. plain reads the values that name no schema, nil for JSON;
-	// named has the readers of the schemas of a registry that records have named.
+	// plain decodes values without a registry schema and is nil for JSON. readers caches one reader
+	// per registry schema.
 	plain valueReader
 	named map[*ingest.WriterSchema]valueReader
 	// changes is nil unless the records are Debezium's change events.
@@ -60,8 +59,7 @@ type jsonDecoder struct {
 	typed Filler      // reused by fromTyped
 }
 
-// NewJSON returns a decoder of JSON records for a schema. Types that JSON
-// cannot fill and paths that are not supported are refused by name.
+// NewJSON returns a JSON decoder for a schema. It fails on unsupported column types and paths.
 func NewJSON(s *schema.Schema, opt Options) (ingest.Decoder, error) {
 	d, err := newDecoder(s, opt)
 	if err != nil {
@@ -122,7 +120,7 @@ func (d *jsonDecoder) addField(f *schema.Field, opt Options) error {
 	return nil
 }
 
-// place returns the node at which the values of a field lie.
+// addPath adds f's path to the tree and returns its last node.
 func (d *jsonDecoder) place(f *schema.Field) (*node, error) {
 	steps, err := pathSteps(f)
 	if err != nil {
@@ -215,8 +213,7 @@ func (d *jsonDecoder) discardRecord() {
 	}
 }
 
-// decodeRecord appends the rows of a record. It returns the reason why the
-// record is refused, "" if it is not.
+// decodeRecord appends a record's rows. It returns a rejection reason, or "" on success.
 func (d *jsonDecoder) decodeRecord(r *ingest.Record) string {
 	if r.File != d.file.info {
 		d.bindFile(r.File)
@@ -267,7 +264,7 @@ func (d *jsonDecoder) read(b []byte) string {
 	return d.tooWide(len(b))
 }
 
-// reason words the fault that made a method return -1.
+// reason formats the error that made a method return -1.
 func (d *jsonDecoder) reason() string {
 	if d.faulty != nil {
 		return d.faulty.name + ": " + d.msg
@@ -275,7 +272,7 @@ func (d *jsonDecoder) reason() string {
 	return fmt.Sprintf("malformed JSON at byte %d: %s", d.at, d.msg)
 }
 
-// refuse fails for the value of a field.
+// reject records a conversion error for t and returns -1.
 func (d *jsonDecoder) refuse(t *target, msg string) int {
 	d.faulty, d.msg = t, msg
 	return -1
@@ -315,8 +312,8 @@ func (d *jsonDecoder) oneRow(b []byte, i, depth int) int {
 	return i
 }
 
-// fillMissing gives the columns that the element had no value for NULL or the
-// arrival time.
+// fillMissing appends NULL, the default or the arrival time to the columns that have no value for
+// the current element. It returns false if the record must be rejected.
 func (d *jsonDecoder) fillMissing(l *level) bool {
 	for _, t := range l.targets {
 		if t.vec.N > l.row {
@@ -378,7 +375,7 @@ func (d *jsonDecoder) object(b []byte, i int, n *node, depth int) int {
 		if i < 0 {
 			return -1
 		}
-		// The usual ends are tested here to save the call.
+		// Fast path: handle the common separator without a call.
 		if i < len(b) && b[i] == ',' {
 			i = skipSpace(b, i+1)
 			continue
@@ -448,7 +445,7 @@ func (d *jsonDecoder) branch(b []byte, i int, n *node, depth int) int {
 	return end
 }
 
-// forget drops what an earlier occurrence of an object or array gave the row.
+// discardDuplicate removes the values that an earlier occurrence of n's key added to the row.
 func (d *jsonDecoder) forget(n *node) {
 	for _, t := range n.leaves {
 		if t.vec.N > n.at.row {

@@ -59,9 +59,8 @@ func reference(record []byte) (objects []map[string]json.RawMessage, ok bool) {
 
 var upperCaseKey = regexp.MustCompile(`"([JOS]|\\u00(4[aAfF]|53))"`)
 
-// strict tells that the record lies outside of what the two decoders are
-// documented to judge differently: invalid UTF-8 and unpaired surrogates, which
-// encoding/json replaces, deep nesting, and keys that match a field only by case.
+// strict reports whether both decoders must agree on the record. Known differences are invalid
+// UTF-8, unpaired surrogates, deep nesting, and keys that match only by case.
 func strict(record []byte) bool {
 	if !utf8.Valid(record) || bytes.Count(record, []byte("["))+bytes.Count(record, []byte("{")) > 100 {
 		return false
@@ -154,8 +153,7 @@ func FuzzJSONScalars(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	text := newJSON(f, Options{}, schema.Field{Name: "f", Type: schema.Text})
-	// One decoder per type: a record that one field refuses gives no row, which
-	// would hide the others from the comparison.
+	// Use one decoder per type, because a rejection by one field would hide the other fields.
 	numbers := []ingest.Decoder{}
 	for _, typ := range []schema.Type{schema.Float64, schema.Float32, schema.Numeric, schema.Int64} {
 		numbers = append(numbers, newJSON(f, Options{}, schema.Field{Name: "f", Type: typ}))
@@ -183,7 +181,7 @@ func FuzzJSONScalars(f *testing.F) {
 	})
 }
 
-// compareNumber checks what one numeric type made of a number, refusals too.
+// compareNumber checks the converted value, or the rejection, for one numeric type.
 func compareNumber(t *testing.T, out *ingest.Decoded, n string) {
 	t.Helper()
 	col := out.Rows.Cols[0]

@@ -275,8 +275,7 @@ func TestJSONRecords(t *testing.T) {
 	f(`{"a":"`+strings.Repeat("y", 200)+`"}`, "#0 record of 208 bytes exceeds the limit of 200 bytes")
 }
 
-// TestJSONBatch checks that a refused record leaves its neighbours alone and
-// that rows are assigned to records.
+// TestJSONBatch checks RecordRows, and that a rejected record does not affect its neighbors.
 func TestJSONBatch(t *testing.T) {
 	d := newJSON(t, Options{},
 		schema.Field{Name: "s", Type: schema.Text},
@@ -432,7 +431,7 @@ func TestJSONAllocations(t *testing.T) {
 	}
 }
 
-// TestJSONManyKeys has more keys than a guess can know, in changing order.
+// TestJSONManyKeys varies the order of many keys, which defeats key prediction.
 func TestJSONManyKeys(t *testing.T) {
 	var fields []schema.Field
 	for i := range 300 {
@@ -460,7 +459,7 @@ func TestJSONManyKeys(t *testing.T) {
 	}
 }
 
-// TestJSONDefaults stores the defaults of fields for which the table says so.
+// TestJSONDefaults checks that Options.FillDefault replaces missing values.
 func TestJSONDefaults(t *testing.T) {
 	field := func(name string, typ schema.Type, def string) schema.Field {
 		return schema.Field{Name: name, Type: typ, Default: def, HasDefault: def != ""}

@@ -9,26 +9,28 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// level are the columns that have a value for each element of an array that paths go through ([*]).
-// The first one is that of the records themselves. Each further one lies in the elements of the one
-// before, so that the elements of the last are the rows, and the columns of the others repeat.
+// level groups the columns at one depth of array unnesting ([*]). The first level is the record,
+// and each further level is an array inside the previous level's elements. The elements of the last
+// level become the rows, and outer values are repeated.
+//
+// For example, the paths id and items[*].price give two levels and one row per item.
 type level struct {
 	targets []*target
-	next    *level // of an array in the elements of this one, nil for none
+	next    *level // the nested level, or nil
 
-	row    int    // index of the element being read; all columns have so many values, or one more
-	stamp  uint64 // counts elements read, rejected ones too
+	row    int    // index of the current element; each column has row or row+1 values
+	stamp  uint64 // serial number of the current element, never reused
 	filled int    // columns that have a value for the element
-	mark   int    // elements before the record being read
-	from   int    // elements before the one of the level above that is being read
-	// counts has for each element how many the next level has in it.
+	mark   int    // value of row at the start of the current record
+	from   int    // value of row at the start of the current parent element
+	// counts[i] is the number of next-level elements in element i.
 	counts []uint32
-	places []uint32 // of the rows, while a batch has columns that name them
+	places []uint32 // element index of each output row, used as dictionary IDs
 }
 
 var errTwoArrays = errors.New("cannot unnest two different arrays ([*]) unless one is nested in the other")
 
-// items returns the node of the elements of an array that lies at n.
+// items returns the element node of the array at n, adding a level if necessary.
 func (d *jsonDecoder) items(n *node) (*node, error) {
 	if n.items != nil {
 		return n.items, nil
@@ -47,7 +49,7 @@ func (l *level) reset() {
 	l.row, l.mark, l.from, l.counts = 0, 0, 0, l.counts[:0]
 }
 
-// cut removes the elements from n on, and what the one being read left.
+// truncate keeps the first n elements and discards the rest, including a partly read one.
 func (l *level) cut(n int) {
 	l.row, l.from = n, min(l.from, n)
 	if l.next != nil {
@@ -58,7 +60,7 @@ func (l *level) cut(n int) {
 	}
 }
 
-// drop removes all elements that an array gave to the one being read at the level above.
+// drop removes all descendants of the current parent element.
 func (l *level) drop() {
 	for n := l.from; l != nil; l = l.next {
 		gone := 0
@@ -74,8 +76,8 @@ func (l *level) drop() {
 	}
 }
 
-// explode reads an array whose elements have columns of their own. NULL has none, any other value is
-// an array of one.
+// unnest reads an array whose elements form a level. NULL counts as an empty array, and any other
+// non-array as one element.
 func (d *jsonDecoder) explode(b []byte, i int, items *node, depth int) int {
 	switch {
 	case b[i] == 'n':
@@ -136,8 +138,8 @@ func (d *jsonDecoder) end(l *level) bool {
 	return true
 }
 
-// rowsIn returns for each element from one on how many rows lie in it, by how many lie in those of the next
-// level. nil means one in each.
+// rowsIn returns the number of output rows of each element, starting at index from. below holds
+// these counts for the next level; nil means one row each.
 func (l *level) rowsIn(from int, below []uint32) []uint32 {
 	if below == nil {
 		return l.counts[from:]
@@ -152,15 +154,15 @@ func (l *level) rowsIn(from int, below []uint32) []uint32 {
 	return sums
 }
 
-// maxRepeated and repeatedTimes bound what the values of a record take that repeat for each of its rows: so many
-// bytes, and so many times the record.
+// The repeated values of one record may use maxRepeated bytes plus repeatedTimes times the record's
+// size.
 const (
 	maxRepeated   = 16 << 20
 	repeatedTimes = 16
 )
 
-// tooWide refuses the record that was read if its values would take too much when they repeat: a long text beside a
-// long array.
+// checkExpansion returns a rejection reason if unnesting the last record would use too much memory,
+// e.g. for a long string next to a long array.
 func (d *jsonDecoder) tooWide(record int) string {
 	last := len(d.levels) - 1
 	rows := d.levels[last]
@@ -175,7 +177,8 @@ func (d *jsonDecoder) tooWide(record int) string {
 	return fmt.Sprintf("the record expands to %d rows, which would use %d MB and exceed the limit of %d MB", rows.row-rows.mark, size>>20, limit>>20)
 }
 
-// repeatedBytes returns what the values of the batch, or of its latest record alone, take when they repeat.
+// repeatedBytes returns the size of the outer-level values after repetition, for the batch or only
+// for its latest record.
 func (d *jsonDecoder) repeatedBytes(latest bool) (size int) {
 	var below []uint32
 	for i := len(d.levels) - 2; i >= 0; i-- {
@@ -206,7 +209,7 @@ func (d *jsonDecoder) overflows(r *ingest.Record, rows int) bool {
 
 func vectorBytes(v *column.Vector) int { return 8*v.N + len(v.Data) }
 
-// ValueBytes returns about how much a value takes.
+// ValueBytes estimates the memory size of value i of v.
 func ValueBytes(v *column.Vector, i int) int {
 	switch v.Kind() {
 	case schema.KindBytes:
@@ -221,10 +224,10 @@ func ValueBytes(v *column.Vector, i int) int {
 	return 8
 }
 
-// widen repeats the columns of all levels but the last for each row below their elements.
+// widen repeats the values of the outer levels so that every column has one value per output row.
 func (d *jsonDecoder) widen() {
 	last := len(d.levels) - 1
-	var below []uint32 // for each element of the level how many rows lie in it
+	var below []uint32 // output rows per element of the level
 	for i := last - 1; i >= 0; i-- {
 		l := d.levels[i]
 		below = l.rowsIn(0, below)
@@ -243,7 +246,7 @@ func (d *jsonDecoder) widen() {
 	}
 }
 
-// placesOf returns for each row in which element of the level it lies.
+// rowElements returns the element index of each output row.
 func (l *level) placesOf(below []uint32) []uint32 {
 	if len(l.places) > 0 {
 		return l.places
@@ -259,7 +262,7 @@ func (l *level) placesOf(below []uint32) []uint32 {
 	return l.places
 }
 
-// widen repeats each value as often as is said at its place.
+// widen fills t.wide by repeating value i below[i] times.
 func (t *target) widen(below []uint32) {
 	if t.wide == nil {
 		t.wide = &column.Vector{}

@@ -29,7 +29,7 @@ func TestJSONNamesInAnyCase(t *testing.T) {
 		check()
 		check() // with the spellings cached
 
-		// A decoder that has no room for further keys gives the same rows.
+		// A decoder with a full key cache produces the same rows.
 		d = decoderOf(t, kind, Options{}, schema.Field{Name: "userid", Type: schema.Int32}, schema.Field{Name: "Quoted", Type: schema.Int32},
 			schema.Field{Name: "city", Path: "home.city", Type: schema.Text}, schema.Field{Name: "größe", Type: schema.Int32})
 		var keys []string

@@ -7,32 +7,31 @@ import (
 	"unicode/utf8"
 )
 
-// node is one key of the tree that the schema's paths span. A record is
-// walked along it: a key without a node is skipped.
+// node is a key in the trie of the schema's paths. The decoder walks the trie along with the record
+// and skips keys without a node.
 //
-// Records of one stream mostly have their keys in one order, so a node
-// remembers which of its siblings followed it last (next) and its first child
-// that was seen (first). A guess costs one comparison; only a wrong one costs
-// a look-up in the hash table.
+// Records of a stream usually have the same key order, so each node predicts its next sibling
+// (next) and first child (first) from the previous record. A correct prediction costs one
+// comparison; a miss costs a hash lookup.
 type node struct {
 	key    string
 	quoted string // key and closing quote as in the record; "" if it needs escapes there
 	// targets are the columns that take the value at this node.
 	targets []*target
 	kids    []*node
-	// items is the node of each element where the value is an array that paths go through.
+	// items is the element node if the value is an unnested array.
 	items *node
 	at    *level
-	// leaves are the columns at and below the node, but for those of elements; explodes tells that
-	// there are such.
+	// leaves are the columns at and below the node on the same level. unnests is true if the
+	// subtree contains an unnested array.
 	leaves   []*target
 	explodes bool
-	row      uint64 // the element in which the node was last seen, to notice duplicates
+	row      uint64 // level.stamp when last seen; detects duplicate keys
 
 	next, first *node
 
-	// foreign marks a key that records have and the schema does not (names.go). It is another
-	// spelling of aliasOf, or matches no column if aliasOf is nil.
+	// foreign marks a key that occurs in records but not in the schema (see name_matching.go). It
+	// is another spelling of aliasOf, or matches no column if aliasOf is nil.
 	foreign bool
 	aliasOf *node
 	// exactIn and absentIn are the latest JSON objects known to contain and to lack this exact key.
@@ -48,7 +47,7 @@ type node struct {
 	stored bool   // a column stores this value or one that contains it
 }
 
-// child returns the node of a key, made if needed.
+// child returns the child for key, creating it if necessary.
 func (n *node) child(key string) *node {
 	for _, k := range n.kids {
 		if k.key == key {
@@ -69,7 +68,7 @@ func newNode(key string) *node {
 	return k
 }
 
-// isPlain tells that a key may stand in a record byte for byte as it is.
+// isPlain reports whether key needs no escaping in JSON.
 func isPlain(key string) bool {
 	for i := range len(key) {
 		if key[i] < ' ' || key[i] == '"' || key[i] == '\\' {
@@ -79,7 +78,7 @@ func isPlain(key string) bool {
 	return utf8.ValidString(key)
 }
 
-// seal builds the look-up tables of the tree once all nodes are there.
+// seal builds the lookup tables after all paths have been added.
 func (n *node) seal(ignoreCase bool) {
 	n.leaves = append(n.leaves, n.targets...)
 	n.stored = n.stored || len(n.targets) > 0

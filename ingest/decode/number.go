@@ -19,9 +19,9 @@ type decimal struct {
 // maxExponent bounds what is read of an exponent, so that it cannot overflow.
 const maxExponent = 100_000
 
-// parseNumber splits a number. ok is false if b is no number, fits is false
-// if it has too many digits. Beyond JSON's grammar it takes a plus sign,
-// leading zeros and a missing digit beside the point, as numbers in strings do.
+// parseNumber parses b into mantissa and exponent. ok is false if b is not a number, and fits is
+// false if it has too many digits. For numbers inside strings, it also accepts non-JSON forms such
+// as +1, 01, .5 and 5. (no fraction digits).
 func parseNumber(b []byte) (d decimal, fits, ok bool) {
 	i := 0
 	if len(b) > 0 && (b[0] == '-' || b[0] == '+') {
@@ -88,7 +88,7 @@ func parseExponent(b []byte) (e int, ok bool) {
 var pow10u = [...]uint64{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10,
 	1e11, 1e12, 1e13, 1e14, 1e15, 1e16, 1e17, 1e18, 1e19}
 
-// scaleResult says how scaled went.
+// scaleResult is the outcome of decimal.scaled.
 type scaleResult uint8
 
 const (
@@ -131,8 +131,7 @@ func divPow10(hi, lo uint64, n int) (uint64, uint64, scaleResult) {
 		if rem != 0 {
 			res = scaleRounded
 		}
-		// Only the last step's remainder decides the rounding: what earlier
-		// steps cut off lies below one unit of it.
+		// Only the last remainder affects rounding. Earlier steps dropped less significant digits.
 		if n == 0 && rem >= div-div/2 {
 			var carry uint64
 			lo, carry = bits.Add64(lo, 1, 0)
@@ -157,8 +156,7 @@ func signed(hi, lo uint64, neg bool, res scaleResult) (int64, scaleResult) {
 	return int64(lo), res
 }
 
-// integerFast reads a whole number of at most 18 digits that ends before a
-// character which cannot go on with it.
+// integerFast is the fast path for integers of at most 18 digits without a fraction or exponent.
 func integerFast(b []byte, i int) (v int64, end int, ok bool) {
 	neg := false
 	if i < len(b) && b[i] == '-' {

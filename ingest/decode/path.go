@@ -8,8 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// PathKeys returns the keys under which the values of a field lie in a record:
-// those of its path, else its name alone. The record itself has none.
+// PathKeys returns the keys of f's path, or its name if it has no path. The path "$" has no keys. A
+// path with [*] is an error.
 func PathKeys(f *schema.Field) ([]string, error) {
 	if f.Path == "" {
 		return []string{f.Name}, nil
@@ -26,8 +26,8 @@ func OuterKeys(f *schema.Field) ([]string, error) {
 	return steps[0], nil
 }
 
-// pathSteps returns the keys of a field's path, divided where it goes through all elements of an
-// array: a.b[*].c is a, b and then c. A field without a path has its name.
+// pathSteps returns the keys of f's path, split at each [*]: a.b[*].c gives [[a b] [c]]. A field
+// without a path uses its name.
 func pathSteps(f *schema.Field) ([][]string, error) {
 	if f.Path == "" {
 		return [][]string{{f.Name}}, nil

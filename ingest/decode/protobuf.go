@@ -22,37 +22,37 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 )
 
-// protobufRows reads the messages of one .proto file. Fields may come in any order and in pieces, so they are
-// gathered first. Plain values of the record itself go straight into their columns; what columns want of the others
-// is written as JSON, which the decoder reads.
+// protobufRows decodes the messages of one .proto file. Fields can be unordered and repeated on the
+// wire, so they are collected first. Top-level scalars go directly into their columns; other needed
+// values are converted to JSON and passed to the JSON decoder.
 //
-// As in Protobuf itself, a field that cannot be absent has its zero value where the message lacks it. Enums
-// are their names, Timestamp is a point in time, and a wrapper such as Int64Value is its value.
+// A missing field without presence tracking has its zero value. Enums decode to their names,
+// Timestamp to a timestamp, and wrappers such as Int64Value to the wrapped value.
 type protobufRows struct {
 	d    *jsonDecoder
 	file protoreflect.FileDescriptor
-	// fixed is the message that all records are, nil where each says which one.
+	// fixed is the message type of all records, or nil if each record has a message index.
 	fixed    protoreflect.MessageDescriptor
 	messages map[protoreflect.MessageDescriptor]*protoMessage
-	values   []protoValue // of the messages that are being read, the innermost last
+	values   []protoValue // stack of the fields of the messages being read
 	text     []byte
-	// last is the message of the latest record, and way what named it.
+	// last caches the latest record's message type, and lastIndex its encoded message index.
 	last *protoMessage
 	way  []byte
 }
 
-// protoMessage and protoField hold what descriptors say, which are slow to ask.
+// protoMessage caches a message descriptor, because protoreflect is slow.
 type protoMessage struct {
 	fields []protoField // by number
 	known  wellKnown
-	// wanted are the fields that columns take something of where the message is a record, once it was one.
+	// wanted lists the fields that columns use. It is computed on first use as a top-level message.
 	wanted []wantedField
 }
 
 type wantedField struct {
 	*protoField
 	node *node
-	to   *target // the one column that takes the value as it is, nil if there is none
+	to   *target // the only target, if it can be filled without JSON; otherwise nil
 }
 
 type protoField struct {
@@ -65,7 +65,7 @@ type protoField struct {
 	enum                   map[int32][]byte // names as JSON
 }
 
-// protoValue is a field as the wire has it: a number or bytes.
+// protoValue is one field occurrence in wire format.
 type protoValue struct {
 	number protowire.Number
 	wire   protowire.Type
@@ -89,9 +89,9 @@ func (d *jsonDecoder) protobufRows(w *ingest.WriterSchema) (valueReader, error) 
 	return &protobufRows{d: d, file: out[0], messages: map[protoreflect.MessageDescriptor]*protoMessage{}}, nil
 }
 
-// only selects the message type of all records: the first one if name is empty. The name is a
+// selectMessage sets the message type of all records: the first one if name is empty. The name is a
 // Protobuf name such as shop.Order.Item, a Java class name such as com.shop.Protos$Order$Item, or
-// an unambiguous end of either.
+// an unambiguous suffix of either.
 func (r *protobufRows) only(name string) error {
 	if name == "" && r.file.Messages().Len() > 0 {
 		r.fixed = r.file.Messages().Get(0)
@@ -169,7 +169,7 @@ func (r *protobufRows) fieldOf(fd protoreflect.FieldDescriptor) protoField {
 		f.wire = protowire.Fixed64Type
 	case protoreflect.EnumKind:
 		f.enum = map[int32][]byte{}
-		for values, i := fd.Enum().Values(), fd.Enum().Values().Len()-1; i >= 0; i-- { // of aliases the first counts
+		for values, i := fd.Enum().Values(), fd.Enum().Values().Len()-1; i >= 0; i-- { // the first alias wins
 			f.enum[int32(values.Get(i).Number())] = AppendQuoted(nil, []byte(values.Get(i).Name()))
 		}
 	}
@@ -239,7 +239,7 @@ func (m *protoMessage) wantedBy(d *jsonDecoder) []wantedField {
 	return m.wanted
 }
 
-// plainFor tells whether a column's filler makes the same of the field's value as the decoder would of its JSON.
+// canFillDirectly reports whether t's Filler gives the same result as conversion via JSON.
 func (f *protoField) plainFor(t *target) bool {
 	if f.list || f.isMap || t.elem != nil {
 		return false
@@ -258,7 +258,7 @@ func (f *protoField) plainFor(t *target) bool {
 	return whole
 }
 
-// put gives columns the values of a field of the record.
+// put appends a top-level field to its columns.
 func (r *protobufRows) put(f wantedField, values []protoValue) (reason string, err error) {
 	v := &protoValue{wire: f.wire}
 	if len(values) > 0 {
@@ -287,7 +287,7 @@ func (r *protobufRows) put(f wantedField, values []protoValue) (reason string, e
 	return f.to.refused(reason), nil
 }
 
-// whole returns the value of a field whose type has whole numbers, all of which an int64 holds.
+// asInt64 decodes x if the field has an integer type that fits in an int64.
 func (f *protoField) whole(x uint64) (int64, bool) {
 	switch f.kind {
 	case protoreflect.Int32Kind, protoreflect.Sfixed32Kind:
@@ -304,7 +304,8 @@ func (f *protoField) whole(x uint64) (int64, bool) {
 	return 0, false
 }
 
-// which reads the way from the file to the record's message, which a registry's serializers put before it.
+// readMessageIndex returns the record's message type. Schema registry serializers prefix the
+// payload with a path of indexes into the file's nested messages.
 func (r *protobufRows) which(b []byte) (m *protoMessage, rest []byte, err error) {
 	if r.fixed != nil {
 		return r.messageOf(r.fixed), b, nil
@@ -324,7 +325,7 @@ func (r *protobufRows) which(b []byte) (m *protoMessage, rest []byte, err error)
 	}
 	in, steps := r.file.Messages(), next()
 	for k := int64(0); k < max(steps, 1); k++ {
-		at := steps // no steps mean the first message
+		at := steps // an empty path selects the first message
 		if steps > 0 {
 			at = next()
 		}
@@ -338,7 +339,8 @@ func (r *protobufRows) which(b []byte) (m *protoMessage, rest []byte, err error)
 	return r.last, b, nil
 }
 
-// consume reads one value of a type of the wire, and returns its length, which is negative for a fault.
+// consume reads one value of wire type v.wire. It returns the length, or a negative number on
+// error.
 func (v *protoValue) consume(b []byte) (n int) {
 	switch v.wire {
 	case protowire.VarintType:
@@ -357,7 +359,7 @@ func (v *protoValue) consume(b []byte) (n int) {
 	return n
 }
 
-// split adds the fields of a message to r.values and returns them, by their numbers.
+// split pushes a message's fields onto r.values and returns them sorted by field number.
 func (r *protobufRows) split(b []byte, depth int) ([]protoValue, error) {
 	if depth > r.d.maxDepth {
 		return nil, errors.New("nested too deeply")
@@ -386,7 +388,7 @@ func (r *protobufRows) split(b []byte, depth int) ([]protoValue, error) {
 	return own, nil
 }
 
-// valuesOf cuts the values of a field, and what stands before them, off those of its message.
+// valuesOf returns the occurrences of f in the sorted slice all, and the values after them.
 func valuesOf(f *protoField, all []protoValue) (own, rest []protoValue) {
 	for len(all) > 0 && all[0].number < f.number {
 		all = all[1:]
@@ -398,7 +400,7 @@ func valuesOf(f *protoField, all []protoValue) (own, rest []protoValue) {
 	return all[:n], all[n:]
 }
 
-// message writes what a node wants of a message; nil wants all.
+// message writes the fields that n needs as JSON, or all fields if n is nil.
 func (r *protobufRows) message(m *protoMessage, b []byte, n *node, depth int) error {
 	values, err := r.split(b, depth)
 	if err != nil {
@@ -438,7 +440,7 @@ func (r *protobufRows) message(m *protoMessage, b []byte, n *node, depth int) er
 	return nil
 }
 
-// close ends an object or array, behind each of whose values stands a comma.
+// close removes a trailing comma and appends the closing bracket.
 func (r *protobufRows) close(bracket byte) {
 	if last := len(r.text) - 1; r.text[last] == ',' {
 		r.text = r.text[:last]
@@ -446,7 +448,7 @@ func (r *protobufRows) close(bracket byte) {
 	r.text = append(r.text, bracket)
 }
 
-// time writes a Timestamp as ms since 1970, without their fraction for a column of whole numbers.
+// time writes a Timestamp in Unix milliseconds, truncated for an integer column.
 func (r *protobufRows) time(m *protoMessage, values []protoValue, n *node) error {
 	seconds, nanos := int64(m.last(0, values).x), int64(m.last(1, values).x)
 	if seconds < -maxMillis/2000 || seconds > maxMillis/2000 || nanos < 0 || nanos >= 1e9 {
@@ -472,7 +474,8 @@ func (r *protobufRows) field(f *protoField, values []protoValue, n *node, depth 
 	return r.single(f, values, n, depth)
 }
 
-// single writes a field that has one value: the last one, or what the pieces of a message make together.
+// single writes a non-repeated field. The last scalar wins, and occurrences of a message are
+// merged.
 func (r *protobufRows) single(f *protoField, values []protoValue, n *node, depth int) error {
 	v := protoValue{wire: f.wire}
 	if len(values) > 0 {

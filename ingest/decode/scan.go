@@ -22,7 +22,7 @@ func (s *scanner) fail(at int, msg string) int {
 	return -1
 }
 
-// unexpected fails at position i, telling what was expected there.
+// unexpected reports a syntax error at position i.
 func (s *scanner) unexpected(b []byte, i int, want string) int {
 	if i >= len(b) {
 		return s.fail(len(b), "unexpected end of record, expected "+want)
@@ -43,20 +43,19 @@ const (
 	highBits = 0x8080808080808080
 )
 
-// stringStops marks, in a word of eight bytes, those that end a run of plain
-// string characters: quote, backslash, control characters. Only the lowest
-// mark is exact, which is all that its caller uses.
+// stringStops uses SWAR to set the high bit of each byte of w that is a quote, backslash or control
+// character. Only the lowest set bit is reliable.
 func stringStops(w uint64) uint64 {
 	quote := w ^ (lowBits * '"')
 	slash := w ^ (lowBits * '\\')
 	return ((quote-lowBits)&^quote | (slash-lowBits)&^slash | (w-lowBits*' ')&^w) & highBits
 }
 
-// text reads a string whose opening quote lies before i. It returns the
-// position of the closing quote and whether the string has escapes.
+// text scans a string, starting after its opening quote. It returns the position of the closing
+// quote and whether the string has escapes.
 func (s *scanner) text(b []byte, i int) (end int, escaped bool) {
 	start := i
-	var seen uint64 // or of all bytes, to notice text beyond ASCII
+	var seen uint64 // bitwise OR of all bytes; detects non-ASCII
 	for i+8 <= len(b) {
 		w := binary.LittleEndian.Uint64(b[i:])
 		if m := stringStops(w); m != 0 {
@@ -75,7 +74,7 @@ func (s *scanner) text(b []byte, i int) (end int, escaped bool) {
 	return s.textEnd(b, start, i, seen)
 }
 
-// textEnd finishes text at the first stop.
+// textEnd continues a string scan at the first special byte, b[i].
 func (s *scanner) textEnd(b []byte, start, i int, seen uint64) (int, bool) {
 	if i < len(b) && b[i] == '"' {
 		if seen&highBits != 0 && !utf8.Valid(b[start:i]) {
@@ -98,7 +97,7 @@ func (s *scanner) badUTF8(b []byte, start, end int) int {
 	return s.fail(start, "invalid UTF-8")
 }
 
-// escapedText goes on where text met its first stop other than a quote.
+// escapedText is the slow path for strings that contain escapes or are malformed.
 func (s *scanner) escapedText(b []byte, start, i int) int {
 	for i < len(b) {
 		switch c := b[i]; {
@@ -120,8 +119,7 @@ func (s *scanner) escapedText(b []byte, start, i int) int {
 	return s.fail(len(b), "unterminated string")
 }
 
-// escape checks the escape sequence at i; a high surrogate takes its low one
-// with it.
+// escape validates the escape sequence at i. It consumes a surrogate pair as a unit.
 func (s *scanner) escape(b []byte, i int) int {
 	if i+1 >= len(b) {
 		return s.fail(len(b), "unterminated string")
@@ -284,7 +282,7 @@ func (s *scanner) literal(b []byte, i int, word string) int {
 	return i + len(word)
 }
 
-// skip reads any value without keeping it, as strictly as one that is kept.
+// skip validates and discards one value.
 func (s *scanner) skip(b []byte, i, depth int) int {
 	if i >= len(b) {
 		return s.unexpected(b, i, "a value")

@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// op says how a value becomes one of a target's type.
+// op selects the conversion to a target's type.
 type op uint8
 
 const (
@@ -27,8 +27,8 @@ const (
 	opJSON              //
 	opBytes             //
 	opUUID              // 16 bytes
-	opEvent             // what a row of a temporal table does, by its name
-	opSQL               // a type that only SQL writes: records may lack the field
+	opEvent             // row operation of a temporal table, given by name
+	opSQL               // a type without a JSON form; see Options.ParseSQL
 )
 
 // target fills one column. Its from… methods append one value to vec and
@@ -38,16 +38,16 @@ type target struct {
 	typ  schema.Type
 	op   op
 	vec  *column.Vector
-	// at is the level that the column belongs to, column its place among all; wide has its values
-	// once for each row where rows come of elements below it.
+	// at is the column's unnesting level and column its index in the schema. For an outer level,
+	// wide holds the values repeated once per output row.
 	at     *level
 	column int
 	wide   *column.Vector
 	// elem fills the elements of a multi-value column; nil for a single value.
 	elem *target
-	// required is the reason to refuse a row without a value, "" if NULL is fine.
+	// required is the rejection reason for a missing value, or "" if it is optional.
 	required    string
-	standIn     *column.Vector // one row: the value of records without one; nil: NULL
+	standIn     *column.Vector // one row that replaces missing values; nil means NULL
 	fromArrival bool
 	lenient     bool                                            // as Options.Lenient
 	filler      *Filler                                         // for formats whose values have types
@@ -58,16 +58,16 @@ type target struct {
 	owner  *target          // the column: the target itself, or the list whose elements it takes
 
 	lo, hi    int64 // opInt; opScaled: the bounds that the precision sets
-	maxLength int   // opText: longer text is cut; 0 means no limit
-	length    int   // opText: the n of VARCHAR(n) and CHAR(n), longer text is refused
+	maxLength int   // opText: longer strings are truncated; 0 means no limit
+	length    int   // opText: n of VARCHAR(n) or CHAR(n); longer strings are rejected
 	padded    bool  // opText: CHAR(n)
 	digits    uint8 // opNumeric: the precision, 0 if unconstrained
 	scale     uint8 // opScaled, opNumeric
 	time      *clockReader
-	lastDate  [10]byte // opDate: the text that was read last, and its days
+	lastDate  [10]byte // opDate: last parsed string; lastDays is its value
 	lastDays  int32
 	bytes     BytesFormat
-	nulls     column.Bitmap // memory of vec.Nulls while vec has none
+	nulls     column.Bitmap // reusable buffer for vec.Nulls
 	maxDepth  int           // opJSON: bounds JSON inside strings
 }
 
@@ -84,7 +84,7 @@ func newTarget(f *schema.Field, opt Options) (*target, error) {
 		t.vec.Elems = elem.vec
 	}
 	switch {
-	case t.op == opEvent: // a record that says nothing puts its row
+	case t.op == opEvent: // optional; defaults to PUT
 	case f.Name == opt.TimeColumn:
 		t.required = "missing time value"
 	case f.NotNull:
@@ -120,11 +120,11 @@ func (t *target) setDefault(f *schema.Field) error {
 	return nil
 }
 
-// putNull appends what a record without a value has.
+// putNull appends the replacement for a missing value: NULL or the default.
 func (t *target) putNull() {
 	t.absent++
 	switch {
-	case t.op == opEvent: // most rows say nothing
+	case t.op == opEvent: // the default operation is PUT
 		t.vec.Int32s = append(t.vec.Int32s, schema.OpPut)
 		t.vec.N++
 		return
@@ -135,7 +135,8 @@ func (t *target) putNull() {
 	t.vec.AppendNull()
 }
 
-// excused appends, where the table allows it, what stands for a value that was refused.
+// tolerate treats a rejected value as missing if the column is lenient and optional, and reports
+// whether it did.
 func (t *target) excused() bool {
 	if !t.lenient || t.required != "" {
 		return false
@@ -213,7 +214,7 @@ func (t *target) setNumeric() {
 	}
 }
 
-// checkArrival refuses fields that cannot hold the arrival time.
+// checkArrival marks t as an arrival time column, and fails if its type is unsuitable.
 func (t *target) checkArrival(f *schema.Field) error {
 	t.fromArrival = true
 	switch {
@@ -244,7 +245,7 @@ func (t *target) appendArrival(micros int64) bool {
 	return t.putInt(t.time.ticks(micros))
 }
 
-// putInt appends a whole number to an opInt target, false if it is out of range.
+// putInt appends v to an opInt target. It returns false if v is out of range.
 func (t *target) putInt(v int64) bool {
 	if v < t.lo || v > t.hi {
 		return false
@@ -289,7 +290,7 @@ func (t *target) putDays(micros int64) bool {
 	return true
 }
 
-// typeName is the name of the type in reasons: Pinot's where it has one.
+// typeName returns the type name for error messages, preferring Pinot's.
 func (t *target) typeName() string {
 	if t.op == opText || t.typ.PinotName() != "STRING" && t.op != opNumeric && t.op != opScaled {
 		return t.typ.PinotName()
@@ -297,17 +298,16 @@ func (t *target) typeName() string {
 	return strings.ToUpper(t.typ.String())
 }
 
-// cannot words the refusal of a value; what is "string", "number", ….
+// cannotConvert formats a conversion error. what is the source type, e.g. "string".
 func (t *target) cannot(what string, value []byte) string {
 	return fmt.Sprintf("cannot convert %s %s to %s", what, clip(value), t.typeName())
 }
 
-// outOfRange words the refusal of a number that the type cannot hold.
 func (t *target) outOfRange(value []byte) string {
 	return fmt.Sprintf("%s is out of range for %s", clip(value), t.typeName())
 }
 
-// clip shortens a value for a reason.
+// clip truncates a value for an error message.
 func clip(b []byte) string {
 	const limit = 64
 	if len(b) <= limit {
@@ -328,8 +328,8 @@ func (t *target) reset() {
 	t.vec.Reset(t.typ)
 }
 
-// finish makes the column what readers expect: a null bitmap that covers all
-// rows, or none.
+// finish canonicalizes jsonb values and makes the null bitmap either nil or long enough for all
+// rows.
 func (t *target) finish() {
 	if t.elem != nil {
 		t.elem.finish()
@@ -350,7 +350,7 @@ func (t *target) finish() {
 	}
 }
 
-// writeCanonically writes documents, which are valid, as SQL does: otherwise equal ones would differ.
+// canonicalizeJSONB normalizes documents as SQL does, so that equal values have equal bytes.
 func writeCanonically(v *column.Vector) {
 	out := column.New(v.Type, v.N)
 	for i := range v.N {

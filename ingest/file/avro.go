@@ -20,8 +20,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// avroReader reads Avro object container files (version 1). The file's own
-// schema says what its bytes are; fields take the values by name.
+// avroReader reads Avro object container files (version 1). It decodes with the embedded writer
+// schema and matches fields by name.
 type avroReader struct {
 	*stream
 	rows  *rowFiller
@@ -30,16 +30,16 @@ type avroReader struct {
 	plan  avroNode
 	codec string
 	sync  [16]byte
-	block decode.AvroReader // of the block at hand
-	left  int64             // objects of the block
+	block decode.AvroReader // the current block
+	left  int64             // objects remaining in the block
 
 	blockBytes int // the memory reserved for a decompressed block
 }
 
-// avroNode says what happens to the value at a place of the record.
+// avroNode is the decoding plan for one position in a record.
 type avroNode struct {
-	fields []int                // that take the value
-	kids   map[string]*avroNode // fields of a record below
+	fields []int                // indexes of the table fields that receive the value
+	kids   map[string]*avroNode // fields of a nested record
 }
 
 func openAvro(ctx context.Context, in Input, s *schema.Schema, opt Options) (*avroReader, error) {
@@ -61,7 +61,7 @@ func openAvro(ctx context.Context, in Input, s *schema.Schema, opt Options) (*av
 	return r, nil
 }
 
-// named puts the file's name on an error that lacks it.
+// wrapError adds the file name and row to an error that lacks them.
 func (r *avroReader) named(err error) error {
 	var own *Error
 	if errors.As(err, &own) || errors.Is(err, io.EOF) {
@@ -88,7 +88,7 @@ func (r *avroReader) take(n int) ([]byte, error) {
 	return b, nil
 }
 
-// long reads a number of the file's frame.
+// long reads a zigzag varint of the container format.
 func (r *avroReader) long() (int64, error) {
 	var word [binary.MaxVarintLen64]byte
 	for i := range word {
@@ -173,7 +173,7 @@ func (r *avroReader) metadata() (map[string][]byte, error) {
 	}
 }
 
-// makePlan finds the field of each value.
+// makePlan maps the file's fields to the table's fields.
 func (r *avroReader) makePlan() error {
 	if r.root.Kind != decode.AvroRecord {
 		return fmt.Errorf("%w: the file's top-level type is not a record", ErrMismatch)
@@ -235,7 +235,8 @@ func (p *avroPlanner) addRecord(n *avroNode, t *decode.AvroType, prefix string) 
 	return nil
 }
 
-// recordOf returns the record that a type is, perhaps beside null.
+// recordOf returns t if it is a record, the first record branch if it is a union, and otherwise
+// nil.
 func recordOf(t *decode.AvroType) *decode.AvroType {
 	if t.Kind == decode.AvroUnion {
 		for _, o := range t.Options {
@@ -287,7 +288,7 @@ func (r *avroReader) next() (*column.Batch, error) {
 	return r.rows.finish()
 }
 
-// missing gives NULL to found fields of nested records that were absent.
+// fillMissing appends NULL to the fields whose enclosing record was absent from the current row.
 func (r *avroReader) missing() error {
 	for i, f := range r.rows.fillers {
 		if !r.rows.found[i] || f.Len() > r.rows.batch.N {
@@ -403,7 +404,7 @@ func unpackSnappy(b []byte, limit int) ([]byte, error) {
 func (r *avroReader) record(t *decode.AvroType, n *avroNode, depth int) error {
 	for i := range t.Fields {
 		kid := n.kids[t.Fields[i].Name]
-		if kid == nil { // of another record of a union
+		if kid == nil { // a field of another union branch
 			kid = &avroNode{}
 		}
 		if err := r.value(t.Fields[i].Type, kid, depth+1); err != nil {
@@ -436,7 +437,7 @@ func (r *avroReader) value(t *decode.AvroType, n *avroNode, depth int) error {
 		case !inside && i == len(n.fields)-1:
 			return nil
 		}
-		r.block = before // other fields take the value or parts of it
+		r.block = before // rewind for the other fields that read the value
 	}
 	if inside {
 		return r.record(t, n, depth)

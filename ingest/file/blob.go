@@ -11,7 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
-// blob is the bytes of an input, read from any place or as a stream.
+// blob provides random and sequential access to the bytes of an input.
 type blob interface {
 	// ReadAt is io.ReaderAt with a context; it is safe for concurrent use.
 	ReadAt(ctx context.Context, p []byte, off int64) error
@@ -55,7 +55,7 @@ func openBlob(ctx context.Context, in Input, opt Options) (blob, error) {
 	return &localFile{f}, nil
 }
 
-// fetched is a blob of Options.Fetch.
+// fetchedBlob reads through Options.Fetch. It has no random access.
 type fetched struct {
 	in    Input
 	fetch func(context.Context, Input) (io.ReadCloser, error)
@@ -93,7 +93,7 @@ func (l *localFile) Stream(context.Context) (io.ReadCloser, error) {
 
 func (l *localFile) Close() error { return l.f.Close() }
 
-// seamFile is a blob of Options.FS.
+// vfsFile is a blob read through Options.FS.
 type seamFile struct{ f vfs.File }
 
 func (s *seamFile) ReadAt(_ context.Context, p []byte, off int64) error {
@@ -108,11 +108,11 @@ func (s *seamFile) Stream(context.Context) (io.ReadCloser, error) {
 
 func (s *seamFile) Close() error { return s.f.Close() }
 
-// object is a blob of S3.
+// s3Object is a blob in S3.
 type object struct {
 	store  objstore.Store
 	key    string
-	shared bool // others use the store, too
+	shared bool // store is owned by Stores
 }
 
 func (o *object) ReadAt(ctx context.Context, p []byte, off int64) error {

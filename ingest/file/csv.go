@@ -21,13 +21,13 @@ type csvReader struct {
 	csvSplitter
 	rows   *rowFiller
 	opt    Options
-	fields [][]int // that read each column of the file
+	fields [][]int // table fields that read each file column
 	length int     // of the current record in bytes
 	// sawQuotes is set once a tab-separated file has had a quoted cell.
 	sawQuotes bool
 }
 
-// openText opens the file and finds out how it is written.
+// openText opens the file and detects its dialect.
 func (r *csvReader) openText(ctx context.Context, in Input) error {
 	var err error
 	if r.stream, err = openStream(ctx, in, r.opt); err != nil {
@@ -39,8 +39,8 @@ func (r *csvReader) openText(ctx context.Context, in Input) error {
 	return nil
 }
 
-// delimiterLine takes up and passes over a first line such as sep=; with which
-// spreadsheets are told the delimiter.
+// delimiterLine consumes a leading spreadsheet directive such as "sep=;". An explicit
+// Options.Delimiter overrides it.
 func (r *csvReader) delimiterLine() {
 	line, _, ok := bytes.Cut(r.buf[r.at:], []byte("\n"))
 	text := bytes.TrimSuffix(line, []byte("\r"))
@@ -70,7 +70,6 @@ func (r *csvReader) names() (names []string, err error) {
 	return names, nil
 }
 
-// notUTF8 is the fault of text in another encoding.
 const notUTF8 = "text is not valid UTF-8; specify the file's encoding, for example --encoding windows-1252"
 
 func openCSV(ctx context.Context, in Input, s *schema.Schema, opt Options) (*csvReader, error) {
@@ -171,8 +170,8 @@ func (r *csvReader) Close() error {
 	return nil
 }
 
-// record reads the cells of the next record, which stay valid until the next
-// call; false means the end. Empty lines are no records.
+// record reads the next record into r.cells, skipping empty lines. The cells are valid until the
+// next call. It returns false at EOF.
 func (r *csvReader) record() (bool, error) {
 	for {
 		end := r.split(r.buf[r.at:])
@@ -182,7 +181,7 @@ func (r *csvReader) record() (bool, error) {
 		if r.err != nil {
 			return false, r.err
 		}
-		if end == needMore { // the last line has no end
+		if end == needMore { // the last line is unterminated
 			end = r.split(append(r.buf[r.at:len(r.buf):len(r.buf)], r.eol))
 			if end > 0 {
 				end--
@@ -190,7 +189,7 @@ func (r *csvReader) record() (bool, error) {
 		}
 		switch {
 		case end == badQuotes && r.slashQuote && r.escape == 0 && r.opt.Escape == 0 && !r.slashes:
-			r.escape = '\\' // no row before would have been read otherwise
+			r.escape = '\\' // No earlier row would have been read differently.
 			continue
 		case (end == badQuotes || end == needMore && r.at < len(r.buf)) && r.delim == '\t' && !r.noQuotes && !r.sawQuotes:
 			r.noQuotes = true // No earlier row would have been read differently.

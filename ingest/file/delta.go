@@ -45,7 +45,7 @@ func readDeltas(b []byte, limit int) (values []int64, rest []byte, err error) {
 		b = b[minis:]
 		for _, w := range widths {
 			if uint64(len(values)) == count {
-				break // the rest of the block is not there
+				break // unused miniblocks are not stored
 			}
 			size := perMini / 8 * int(w)
 			if w > 64 || len(b) < size {
@@ -58,8 +58,8 @@ func readDeltas(b []byte, limit int) (values []int64, rest []byte, err error) {
 	return values, b, nil
 }
 
-// appendDeltas appends n values, each its delta of width bits plus low beyond
-// the one before.
+// appendDeltas decodes n bit-packed deltas. Each value is the previous value plus low plus its
+// delta.
 func appendDeltas(values []int64, b []byte, width, n int, low int64) []int64 {
 	last := values[len(values)-1]
 	for i := range n {

@@ -6,24 +6,22 @@ import (
 	"slices"
 )
 
-// dialect is how a CSV file is written. RFC 4180 has commas, doubled quotes and
-// line feeds; programs write semicolons, tabs and bars, quotes behind
-// backslashes, and on old systems carriage returns alone.
+// dialect describes the syntax of a CSV file. Real files deviate from RFC 4180 with other
+// delimiters, backslash escapes and CR line endings.
 type dialect struct {
 	delim, escape, eol byte // escape 0: quotes are doubled
-	twice              bool // two delimiters stand between cells
+	twice              bool // the delimiter is doubled, e.g. ||
 	noQuotes           bool // a quote is an ordinary character, as in IANA's text/tab-separated-values
 }
 
-// dialectRecords is how many records are looked at to tell a dialect.
+// dialectRecords is the number of records sampled for dialect detection.
 const dialectRecords = 100
 
-// delimiters are the bytes that are tried where the usual one divides nothing:
-// those of spreadsheets and databases, of Hive, and the rarer ones.
+// delimiters are the candidates to try if the default delimiter does not split the file into
+// columns.
 const delimiters = ",;\t|\x01\x1f~^:"
 
-// dialectOf tells the dialect of a file by the beginning of its text; what opt
-// names is not guessed.
+// detectDialect infers a dialect from the start of a file. Explicit options take precedence.
 func dialectOf(name string, head []byte, opt Options) dialect {
 	usual := byte(',')
 	if ext, _ := splitName(path.Base(name)); ext == ".tsv" {
@@ -49,8 +47,8 @@ func dialectOf(name string, head []byte, opt Options) dialect {
 	return d
 }
 
-// isTwice tells whether every other cell of the first records is empty, which is
-// what a delimiter of two bytes, such as ||, looks like.
+// isDoubled reports whether every second cell of the first records is empty, which indicates a
+// doubled delimiter such as ||.
 func (d dialect) isTwice(head []byte) bool {
 	s := csvSplitter{dialect: d}
 	for at, k := 0, 0; at < len(head) && k < dialectRecords; k++ {
@@ -74,8 +72,7 @@ func (d dialect) isTwice(head []byte) bool {
 	return true
 }
 
-// lineEnd returns what ends the first record: a carriage return if no line feed
-// follows it, else a line feed.
+// lineEnd returns '\r' if the first record ends with a lone CR, and '\n' otherwise.
 func lineEnd(head []byte) byte {
 	quoted := false
 	for i, c := range head {
@@ -92,8 +89,7 @@ func lineEnd(head []byte) byte {
 	return '\n'
 }
 
-// withEscape returns the dialect with backslashes before quotes if the text
-// makes no sense otherwise.
+// withEscape enables backslash escapes if head fails to parse at a quote that follows a backslash.
 func (d dialect) withEscape(head []byte, opt Options) dialect {
 	if opt.Escape != 0 {
 		return d
@@ -130,8 +126,8 @@ func (d dialect) withQuoting(head []byte) dialect {
 	return d
 }
 
-// columns returns how many cells each of the first records has, 0 if they differ
-// or are not as many as wanted (0: any).
+// columns returns the number of cells per record in head. It returns 0 if the records disagree with
+// each other or with a nonzero want.
 func (d dialect) columns(head []byte, want int) int {
 	s := csvSplitter{dialect: d}
 	n := want
@@ -141,7 +137,7 @@ func (d dialect) columns(head []byte, want int) int {
 			if size == badQuotes {
 				return 0
 			}
-			break // the rest is not at hand
+			break // incomplete record at the end of head
 		}
 		at += size
 		if s.blank() {
@@ -163,9 +159,9 @@ type csvSplitter struct {
 	cells   [][]byte
 	quoted  []bool
 	scratch []byte // cells that had escaped quotes
-	// slashQuote tells, after badQuotes, that a backslash stands before the quote
-	// that should have ended the cell; slashes that a cell in quotes had two of them
-	// side by side, which an escaping dialect means as one.
+	// slashQuote is true if the last closing quote followed a backslash. slashes is true once a
+	// quoted cell has contained two consecutive backslashes, which an escaping dialect would have
+	// read as one.
 	slashQuote, slashes bool
 }
 
@@ -178,21 +174,20 @@ const (
 // maxCells bounds the cells of a record, each of which takes more memory than its delimiter.
 const maxCells = 1 << 17
 
-// trim drops the empty cell behind the last of n, as some programs end every
-// line with a delimiter.
+// trim drops an empty cell after the first n, because some writers end each line with a delimiter.
 func (s *csvSplitter) trim(n int) {
 	if len(s.cells) == n+1 && len(s.cells[n]) == 0 && !s.quoted[n] {
 		s.cells = s.cells[:n]
 	}
 }
 
-// blank tells a record that is an empty line.
+// blank reports whether the current record is an empty line.
 func (s *csvSplitter) blank() bool {
 	return len(s.cells) == 1 && len(s.cells[0]) == 0 && !s.quoted[0]
 }
 
-// split divides the first record of b into cells and returns its length with
-// the end of its line.
+// split tokenizes the first record of b. It returns the length including the line terminator, or
+// needMore, badQuotes or tooManyCells.
 func (s *csvSplitter) split(b []byte) int {
 	s.cells, s.quoted, s.scratch, s.slashQuote = s.cells[:0], s.quoted[:0], s.scratch[:0], false
 	for i := 0; ; {
@@ -228,7 +223,7 @@ func (s *csvSplitter) split(b []byte) int {
 	}
 }
 
-// halve drops what lies between two delimiters that belong together.
+// halve drops the empty cells inside doubled delimiters.
 func (s *csvSplitter) halve() {
 	if !s.twice {
 		return
@@ -241,8 +236,8 @@ func (s *csvSplitter) halve() {
 	s.cells, s.quoted = s.cells[:n], s.quoted[:n]
 }
 
-// quotedCell reads a cell after its opening quote and returns the position of
-// what ends it.
+// quotedCell reads a cell, starting after its opening quote. next is the position of the following
+// delimiter or line terminator, or a negative status as for split.
 func (s *csvSplitter) quotedCell(b []byte, i int) (cell []byte, next int) {
 	begin, start, from := i, i, len(s.scratch)
 	for {
@@ -255,10 +250,10 @@ func (s *csvSplitter) quotedCell(b []byte, i int) (cell []byte, next int) {
 			if b[i] == '"' {
 				break
 			}
-			i++ // a backslash before anything else is one
+			i++ // any other backslash is literal
 			continue
 		}
-		// The byte behind an escape stands for itself.
+		// Drop the escape and keep the next byte.
 		s.scratch = append(s.scratch, b[start:i]...)
 		start = i + 1
 		i += 2
@@ -267,7 +262,7 @@ func (s *csvSplitter) quotedCell(b []byte, i int) (cell []byte, next int) {
 	s.slashQuote = i > begin && b[i-1] == '\\'
 	s.slashes = s.slashes || s.escape == 0 && hasPair(cell)
 	if len(s.scratch) > from {
-		// Cells before keep the memory that they point to when scratch grows.
+		// Earlier cells stay valid if scratch is reallocated.
 		s.scratch = append(s.scratch, cell...)
 		cell = s.scratch[from:]
 	}

@@ -16,8 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// texts returns the rows of a file as "a|b" with lines between, read as two
-// fields of text.
+// texts reads a file as two text columns and returns one "a|b" line per row.
 func texts(path string, opt Options) (string, error) {
 	s := &schema.Schema{Name: "t", Fields: []schema.Field{{Name: "id", Type: schema.Text}, {Name: "txt", Type: schema.Text}}}
 	b, err := readAll(path, s, opt)
@@ -31,8 +30,7 @@ func texts(path string, opt Options) (string, error) {
 	return strings.Join(rows, "\n"), nil
 }
 
-// TestDialects checks that CSV of all sorts is read without being told how it
-// is written.
+// TestDialects checks CSV dialect detection.
 func TestDialects(t *testing.T) {
 	f := func(name, data, want string) {
 		t.Helper()
@@ -69,7 +67,7 @@ func TestDialects(t *testing.T) {
 	if got, err := texts(writeTemp(t, "a.csv", []byte("id,txt\n1,\"a\"\n")), Options{NoQuotes: true}); got != `1|"a"` {
 		t.Fatalf("without quoting: %q (%v)", got, err)
 	}
-	// The first backslash before a quote comes long after what is looked at first.
+	// The first escaped quote is beyond the detection sample.
 	const many = 60_000
 	long := "id,txt\n" + strings.Repeat("1,\"the text of a row\"\n", many)
 	f("a.csv", long+`2,"say \"b\", c"`+"\n", strings.Repeat("1|the text of a row\n", many)+`2|say "b", c`)
@@ -79,8 +77,7 @@ func TestDialects(t *testing.T) {
 	}
 }
 
-// TestTextForms checks that the first bytes tell compression and encoding,
-// whatever the name says.
+// Compression and encoding are detected from the content, regardless of the file name.
 func TestTextForms(t *testing.T) {
 	const plain, want = "id,txt\n1,größe\n2,b\n", "1|größe\n2|b"
 	f := func(name string, data []byte, opt Options) {
@@ -98,7 +95,7 @@ func TestTextForms(t *testing.T) {
 	}
 	var zipped, framed bytes.Buffer
 	z, l := gzip.NewWriter(&zipped), lz4.NewWriter(&framed)
-	z.Write(encode(unicode.LittleEndian, unicode.UseBOM)) // to memory
+	z.Write(encode(unicode.LittleEndian, unicode.UseBOM)) // in-memory writes cannot fail
 	l.Write([]byte(plain))
 	z.Close()
 	l.Close()

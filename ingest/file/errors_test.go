@@ -17,7 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// TestFaults checks that faults name the file, the column and the row.
+// Errors include the file, column and row.
 func TestFaults(t *testing.T) {
 	s := &schema.Schema{Name: "t", Fields: []schema.Field{
 		{Name: "id", Type: schema.Int32, NotNull: true},
@@ -56,8 +56,7 @@ func TestFaults(t *testing.T) {
 	f("a.parquet", string(writeParquet(testRows(10), true, compress.Codecs.Snappy, false)), ErrMismatch, `column "id"`)
 }
 
-// TestParquetMismatch checks that a value that does not fit is found though
-// only the dictionary is converted, and only if a row has it.
+// An inconvertible dictionary value is reported at the first row that uses it.
 func TestParquetMismatch(t *testing.T) {
 	path := writeTemp(t, "a.parquet", writeParquet(testRows(500), true, compress.Codecs.Snappy, false))
 	s := &schema.Schema{Name: "t", Fields: []schema.Field{{Name: "name", Type: schema.Type{ID: schema.TypeVarchar, Length: 50}}}}
@@ -186,7 +185,7 @@ func TestFlippedBytes(t *testing.T) {
 	}
 }
 
-// TestEncodings decodes what writers of other engines make by hand-made bytes.
+// TestEncodings decodes handwritten examples of Parquet encodings that other writers use.
 func TestEncodings(t *testing.T) {
 	ints := column.New(schema.Int32, 0)
 	// 128-value blocks of 4 mini-blocks; first value 7, then deltas of 1.

@@ -1,11 +1,11 @@
-// Package file reads the files of a batch load – Parquet, CSV, JSON, Avro and
-// segments of Apache Pinot, in local folders or in S3 – as typed columns against
-// a schema, and proposes a schema and a table config for files that have no table
-// yet. It knows file formats and the decoding rules of ingest/decode; it knows
-// nothing of our segments, servers or clusters.
+// Package file reads Parquet, CSV, JSON and Avro files and Apache Pinot segments, from local
+// directories or S3. Find expands paths, Open reads a file as typed columns for batch loads,
+// Records reads it as JSON records for S3 stream sources, and Infer proposes a schema and table
+// config. Values are converted by the rules of ingest/decode. The package is independent of
+// Alluvium's segments and servers.
 //
-// Bad bytes never panic: every fault is an *Error that names the file and,
-// where they are known, the column and the row.
+// Malformed input must not cause a panic. Readers return an *Error with the file and, if known, the
+// column and row.
 package file
 
 import (
@@ -27,22 +27,21 @@ import (
 
 // Errors, checked with errors.Is.
 var (
-	// ErrCorrupt marks a file whose bytes are not what its format says, or
-	// that ends too early.
+	// ErrCorrupt marks a malformed or truncated file.
 	ErrCorrupt = errors.New("corrupt file")
 	// ErrMismatch marks a file whose columns or values do not fit the schema.
 	ErrMismatch = errors.New("file does not match the schema")
-	// ErrUnsupported marks something that the format allows and the reader lacks.
+	// ErrUnsupported marks valid input that the reader does not support.
 	ErrUnsupported = errors.New("not supported")
 	// ErrNoFiles is returned by Find when a path leads to no file.
 	ErrNoFiles = errors.New("no files found")
 )
 
-// Error is a fault of one file.
+// Error is an error with its location in a file.
 type Error struct {
 	Path   string
-	Column string // "" when the fault is not one column's
-	Row    int64  // counted from 1 in the file; 0 when the fault is not one row's
+	Column string // "" if not specific to a column
+	Row    int64  // 1-based; 0 if not specific to a row
 	Err    error
 }
 
@@ -69,15 +68,15 @@ const (
 	CSV     Format = "csv"
 	JSON    Format = "json"
 	Avro    Format = "avro"
-	// Pinot is a sealed segment of Apache Pinot: a tar archive, compressed or not, or a local folder.
+	// Pinot is a sealed Apache Pinot segment: an optionally compressed tar archive, or a local
+	// directory.
 	Pinot Format = "pinot"
 )
 
 // allFormats lists the formats.
 var allFormats = []Format{Parquet, CSV, JSON, Avro, Pinot}
 
-// ParseFormat reads the name of a format; "" stays "", which means that the
-// file's name decides.
+// ParseFormat parses a format name. The empty format means that the file extension decides.
 func ParseFormat(name string) (Format, error) {
 	f := Format(strings.ToLower(name))
 	if f == "" || slices.Contains(allFormats, f) {
@@ -86,26 +85,25 @@ func ParseFormat(name string) (Format, error) {
 	return "", fmt.Errorf("unknown file format %q; the formats are parquet, csv, json, avro, pinot", name)
 }
 
-// Options say how files are found and read. The zero value is useful.
+// Options configure how files are found and read. The zero value is usable.
 type Options struct {
-	// Format is the format of all files; "" means that each name decides
-	// (.parquet, .csv, .tsv, .psv, .tbl, .json, .jsonl, .ndjson, .avro; csv and json also
-	// with .gz, .zst, .bz2 or .lz4 behind; .tar, likewise, and .tgz for Pinot).
+	// Format applies to all files. If it is "", the extension decides: .parquet, .csv, .tsv, .psv,
+	// .tbl, .json, .jsonl, .ndjson, .avro, and .tar or .tgz for Pinot. CSV, JSON and tar files may
+	// have an additional .gz, .zst, .bz2 or .lz4.
 	Format Format
-	// Delimiter separates the fields of CSV; 0 means that the file tells: comma,
-	// semicolon, tab, bar, or a rarer one.
+	// Delimiter separates CSV fields; 0 means auto-detect.
 	Delimiter byte
-	// Null is how CSV spells NULL without quotes; "" means an empty field, or \N
-	// as databases write it.
+	// Null is the unquoted CSV value that means NULL. If it is "", both an empty field and \N are
+	// NULL.
 	Null string
-	// Escape is the byte that stands before quotes within quotes of CSV; 0 means
-	// that the file tells: doubled quotes, or backslashes.
+	// Escape escapes a quote inside a quoted CSV field; 0 auto-detects doubled quotes or
+	// backslashes.
 	Escape byte
 	// NoQuotes makes the quote an ordinary character of CSV. Without it, only tab-separated files
 	// whose quotes make no sense are read that way.
 	NoQuotes bool
-	// Encoding names the encoding of CSV and JSON as the web does, such as
-	// windows-1252; "" means UTF-8, or UTF-16 and UTF-32 where the first bytes say so.
+	// Encoding is the WHATWG name of the CSV or JSON encoding, e.g. windows-1252. If it is "",
+	// UTF-16 and UTF-32 are auto-detected and the default is UTF-8.
 	Encoding string
 	// ListDelimiter separates the values of a multi-value field in a CSV cell;
 	// 0 means a semicolon.
@@ -115,33 +113,32 @@ type Options struct {
 	Header []string
 	// Decode holds the options of ingest/decode.
 	Decode decode.Options
-	// Skipped, if set, is told of the files in folders whose names tell no format.
+	// Skipped, if set, is called for each file that is ignored because its format is unknown.
 	Skipped func(path string)
-	// Unused, if set, is told of the columns that no field takes, in the words of the
-	// function Unused, once or several times for each file. It is safe for concurrent
-	// use.
+	// Unused, if set, receives a message for each file column that no field reads, possibly
+	// repeatedly. It must be safe for concurrent use.
 	Unused func(what string)
-	// Rejected, if set, is told of each row that does not fit the schema, in their order
-	// and no later than with the batch that follows it. The row is left out. Without it
-	// such a row is the error of the reader. ParquetFile.ReadColumn always fails for it.
+	// Rejected, if set, is called for each row that does not fit the schema, and the row is
+	// skipped. Calls are in row order and precede the batch with the following row. If Rejected is
+	// nil, such a row fails the read, as it always does in ParquetFile.ReadColumn.
 	Rejected func(*Error)
-	// Fetch, if set, gives the bytes of all inputs, whose paths then only name them. They must be of
-	// formats that are read from start to end: any but Parquet.
+	// Fetch, if set, supplies the content of all inputs, whose paths are then only labels. It does
+	// not support Parquet, which needs random access.
 	Fetch func(context.Context, Input) (io.ReadCloser, error)
-	// TempDir is where archives are unpacked; "" means the system's folder.
+	// TempDir is where archives are unpacked; "" means the system's temporary directory.
 	TempDir string
 	// S3 says how to reach s3:// paths.
 	S3 objstore.Options
 	// Stores, if set, are shared by all inputs of S3.
 	Stores *Stores
-	// FS, if set, reads the local files: they are encrypted.
+	// FS, if set, is used to read local files, e.g. to decrypt them.
 	FS vfs.FS
 
 	content blob                 // of the one file that Records reads
 	pool    *resource.DecodePool // nil means the pool of the process
 }
 
-// null tells whether a cell of CSV that is not in quotes is NULL.
+// null reports whether an unquoted CSV cell is NULL.
 func (o *Options) null(cell []byte) bool {
 	return string(cell) == o.Null || o.Null == "" && string(cell) == `\N`
 }
@@ -171,11 +168,9 @@ type Reader interface {
 	Close() error
 }
 
-// Find expands paths (files, folders, globs, s3:// addresses, prefixes ending
-// in a slash and globs) into inputs in a fixed order, without repetitions. Globs
-// know *, ?, [a-z], [!a-z], {csv,json} and ** for folders of any depth.
-// Names that begin with a dot or an underscore are left out of folders, as are
-// files of folders whose name tells no format.
+// Find expands files, directories, globs and s3:// URIs into a deduplicated list of inputs in
+// deterministic order. Globs support *, ?, [a-z], [!a-z], {csv,json} and **. Within directories,
+// Find skips files of unknown format and hidden names (see hive.Hidden).
 func Find(ctx context.Context, paths []string, opt Options) ([]Input, error) {
 	return find(ctx, paths, opt)
 }

@@ -482,7 +482,7 @@ func TestFormatsAgree(t *testing.T) {
 	f("a.parquet", writeParquet(rows, false, compress.Codecs.Uncompressed, true))
 }
 
-// TestParquetRanges cuts rows out of row groups.
+// TestParquetRanges reads subranges of row groups.
 func TestParquetRanges(t *testing.T) {
 	rows := testRows(5000)
 	want := wantBatch(rows)
@@ -517,8 +517,7 @@ func TestParquetRanges(t *testing.T) {
 	}
 }
 
-// TestTypesOfSQL: documents of jsonb are written as SQL writes them, and a file need not have the columns whose types
-// only SQL knows.
+// jsonb values are canonicalized, and a file may omit columns of SQL-only types.
 func TestTypesOfSQL(t *testing.T) {
 	s := &schema.Schema{Name: "t", Fields: []schema.Field{{Name: "doc", Type: schema.JSONB}, {Name: "took", Type: schema.Interval}}}
 	read := func(name, text string) (*column.Batch, error) {

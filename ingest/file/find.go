@@ -20,13 +20,13 @@ import (
 	"github.com/alluviumdb/alluvium/internal/objstore"
 )
 
-// formats maps the last part of a name to a format.
+// formats maps file extensions to formats.
 var formats = map[string]Format{
 	".parquet": Parquet, ".csv": CSV, ".tsv": CSV, ".psv": CSV, ".tbl": CSV, ".json": JSON, ".jsonl": JSON, ".ndjson": JSON, ".avro": Avro,
 	".tar": Pinot, ".tgz": Pinot,
 }
 
-// compression is how a text file is compressed.
+// compression indicates whether a file name has a compression extension.
 type compression uint8
 
 const (
@@ -34,11 +34,10 @@ const (
 	packed
 )
 
-// packedNames are the last parts of the names of compressed files. What they hold
-// is told by their bytes.
+// compressedExts are the extensions of compressed files. The codec is detected from the content.
 var packedNames = []string{".gz", ".zst", ".bz2", ".lz4", ".xz"}
 
-// splitName takes the compression off a name and returns the extension below.
+// splitName returns a name's extension after removing any compression extension.
 func splitName(name string) (ext string, c compression) {
 	name = strings.ToLower(name)
 	if ext = path.Ext(name); slices.Contains(packedNames, ext) {
@@ -47,7 +46,7 @@ func splitName(name string) (ext string, c compression) {
 	return path.Ext(name), c
 }
 
-// formatOf tells the format of a file, false if its name does not.
+// formatOf returns the format from the options or the extension, or false if it is unknown.
 func formatOf(name string, opt Options) (Format, bool) {
 	ext, c := splitName(name)
 	f, ok := formats[ext]
@@ -111,8 +110,8 @@ func PartitionsBelow(searched, file string) []hive.Partition {
 	return hive.Parse(root, file)
 }
 
-// skipArchives takes archives out of the inputs from a place on if they lie among files of other formats: the name
-// alone does not make them segments of Pinot.
+// skipArchives removes tar archives from f.list[from:] if they are mixed with other formats,
+// because they are then unlikely to be Pinot segments.
 func (f *finder) skipArchives(from int) {
 	if !slices.ContainsFunc(f.list[from:], func(in Input) bool { return in.Format != Pinot }) {
 		return
@@ -127,7 +126,7 @@ func (f *finder) skipArchives(from int) {
 	f.list = f.list[:from+len(kept)]
 }
 
-// path adds what a path leads to. A file that was named must have a format.
+// path adds the inputs that p matches. For named, see add.
 func (f *finder) path(ctx context.Context, p string, named bool) error {
 	if strings.HasPrefix(p, "s3://") {
 		return f.bucket(ctx, p)
@@ -160,11 +159,10 @@ const globBytes = "*?[{"
 
 func isGlob(p string) bool { return strings.ContainsAny(p, globBytes) }
 
-// anyDepth tells patterns that stand for whole folders, where not every file is
-// one of data.
+// anyDepth reports whether a glob is recursive, and so likely to match non-data files.
 func anyDepth(p string) bool { return strings.Contains(p, "**") }
 
-// bare takes the path off a file system error, as ours name it themselves.
+// stripPath unwraps an *fs.PathError, because Error already includes the path.
 func bare(err error) error {
 	var pe *fs.PathError
 	if errors.As(err, &pe) {
@@ -173,7 +171,7 @@ func bare(err error) error {
 	return err
 }
 
-// folder adds the files below a folder.
+// walkDir adds the files under dir recursively.
 func (f *finder) folder(ctx context.Context, dir string) error {
 	return filepath.WalkDir(dir, func(p string, d fs.DirEntry, err error) error {
 		switch {
@@ -199,7 +197,7 @@ func (f *finder) folder(ctx context.Context, dir string) error {
 	})
 }
 
-// segment adds a folder that is a segment of Pinot.
+// segment adds a Pinot segment directory.
 func (f *finder) segment(dir string) error {
 	in, err := segmentFolder(dir)
 	if err != nil {
@@ -211,7 +209,8 @@ func (f *finder) segment(dir string) error {
 	return nil
 }
 
-// hiddenMatch tells names with a hidden part that the pattern does not ask for.
+// hiddenMatch reports whether name has a hidden component that the pattern does not explicitly
+// request.
 func hiddenMatch(pattern, name string) bool {
 	asked := func(part string) bool {
 		return slices.ContainsFunc(strings.Split(pattern, "/"), func(p string) bool { return strings.HasPrefix(p, part[:1]) })
@@ -226,8 +225,8 @@ func (f *finder) local(p string, st fs.FileInfo, named bool) error {
 	}, named)
 }
 
-// add notes an input. A file that was named must have a format; one that lay
-// in a folder may have none.
+// add adds an input. An unknown format is an error if the user named the file; otherwise the file
+// is skipped.
 func (f *finder) add(in Input, named bool) error {
 	format, ok := formatOf(in.Path, f.opt)
 	if !ok && !named {
@@ -264,7 +263,7 @@ func (f *finder) bucket(ctx context.Context, uri string) error {
 		return &Error{Path: uri, Err: doublestar.ErrBadPattern}
 	}
 	if key != "" && !strings.HasSuffix(key, "/") {
-		info, err := store.Head(ctx, key) // a key may have the bytes of patterns
+		info, err := store.Head(ctx, key) // a literal key may contain glob characters
 		if err == nil {
 			return f.object(base, info, true)
 		}
@@ -301,7 +300,7 @@ func (f *finder) object(base string, i objstore.Info, named bool) error {
 	}, named)
 }
 
-// splitURI divides an address into the bucket's and the key.
+// splitURI splits an s3:// URI into the bucket URI and the key.
 func splitURI(uri string) (base, key string, err error) {
 	bucket, key, _ := strings.Cut(strings.TrimPrefix(uri, "s3://"), "/")
 	if bucket == "" {

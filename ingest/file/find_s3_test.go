@@ -15,7 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// TestFindS3 checks globs and folders over the keys of a bucket.
+// TestFindS3 checks globs and prefixes in a bucket.
 func TestFindS3(t *testing.T) {
 	t.Setenv("AWS_ACCESS_KEY_ID", "test")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "test")
@@ -59,8 +59,7 @@ func TestFindS3(t *testing.T) {
 	f("error", "none*.csv")
 }
 
-// TestAhead checks that small objects are read side by side, whoever opens them,
-// and that nothing waits for ever when a reader ends early.
+// Small objects are prefetched concurrently, and stopping early does not deadlock.
 func TestAhead(t *testing.T) {
 	t.Setenv("AWS_ACCESS_KEY_ID", "test")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "test")
@@ -75,7 +74,7 @@ func TestAhead(t *testing.T) {
 			}
 		}
 		mu.Unlock()
-		<-together // no object is answered before so many are asked for
+		<-together // block until enough requests are in flight
 		fake.ServeHTTP(w, r)
 	}))
 	defer srv.Close()

@@ -14,16 +14,16 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// InferOptions say what Infer shall propose.
+// InferOptions configure Infer.
 type InferOptions struct {
 	// Table is the name of the table and of its schema.
 	Table string
 	// File says how the inputs are read.
 	File Options
-	// SampleRows bounds the rows that are looked at; 0 means 20,000.
+	// SampleRows limits the number of sampled rows; 0 means 20,000.
 	SampleRows int
-	// Stream are the settings of the stream that the inputs are a sample of, as table configs have
-	// them. The proposed table reads it.
+	// Stream holds the streamConfigs of the proposed table if the inputs were sampled from a
+	// stream.
 	Stream map[string]string
 	// All takes the types from all values of all files, not from a sample.
 	All bool
@@ -36,7 +36,7 @@ type Inferred struct {
 	// config with the proposed time column, sorted column and indexes, OFFLINE
 	// unless there is a stream.
 	SchemaJSON, TableJSON json.RawMessage
-	// Notes say in sentences what was guessed and why.
+	// Notes explain the inferred choices to the user.
 	Notes []string
 }
 
@@ -48,16 +48,16 @@ func Infer(ctx context.Context, inputs []Input, opt InferOptions) (*Inferred, er
 
 const (
 	defaultSampleRows = 20_000
-	// sampleFiles bounds the files that are looked into.
+	// sampleFiles limits the number of sampled files.
 	sampleFiles = 8
 )
 
-// found is a column of the inputs.
+// sourceColumn is a column discovered in the inputs.
 type found struct {
-	name  string   // as the files have it
-	keys  []string // under which it lies in a record
+	name  string   // as spelled in the files
+	keys  []string // path within a record
 	guess guess
-	rows  int // that had a value for it, of text files
+	rows  int // sampled CSV and JSON rows with a value
 }
 
 // inferrer collects the columns of the sampled files in order of appearance.
@@ -65,8 +65,8 @@ type inferrer struct {
 	opt     InferOptions
 	cols    []*found
 	index   map[string]*found
-	fields  []*found  // of the schema's fields
-	rows    int       // of text files
+	fields  []*found  // source of each schema field
+	rows    int       // sampled CSV and JSON rows
 	keys    keyCounts // of the file being sampled
 	notes   []string
 	leftOut []string
@@ -117,7 +117,7 @@ func infer(ctx context.Context, inputs []Input, opt InferOptions) (*Inferred, er
 	return f.propose(s, stats)
 }
 
-// look notes the columns of one file.
+// sample collects the columns of one file.
 func (f *inferrer) look(ctx context.Context, in Input, rows int) error {
 	f.keys = keyCounts{}
 	switch in.Format {
@@ -159,7 +159,7 @@ func (f *inferrer) lookParquet(ctx context.Context, in Input) error {
 	return nil
 }
 
-// noteParquet notes the columns of a Parquet file. Each field of a struct is a column.
+// addParquetColumns collects the columns of a Parquet file. Each field of a struct is a column.
 func (f *inferrer) noteParquet(root *parquetNode) {
 	seen := map[string]bool{}
 	f.keys.records++
@@ -227,7 +227,7 @@ func (f *inferrer) lookCSV(ctx context.Context, in Input, rows int) error {
 		r.rows.row++
 		ok, err := r.record()
 		if err != nil || !ok {
-			break // the load says what is wrong with the file
+			break // the load will report the error
 		}
 		f.rows++
 		for i, name := range names {
@@ -266,7 +266,7 @@ func (f *inferrer) lookJSON(ctx context.Context, in Input, rows int) error {
 	return nil
 }
 
-// members notes the members of an object in their order.
+// members collects the members of a JSON object in order.
 func (f *inferrer) members(b []byte) error {
 	d := json.NewDecoder(bytes.NewReader(b))
 	d.UseNumber()
@@ -298,13 +298,12 @@ func (f *inferrer) note(format string, args ...any) {
 	f.notes = append(f.notes, fmt.Sprintf(format, args...))
 }
 
-// leaveOut notes why a column gets no field.
+// skipColumn records why a column is omitted from the schema.
 func (f *inferrer) leaveOut(name, why string) {
 	f.note("Column %q is skipped: %s.", name, why)
 	f.leftOut = append(f.leftOut, fmt.Sprintf("column %q: %s", name, why))
 }
 
-// schema makes a schema of the columns.
 func (f *inferrer) schema() *schema.Schema {
 	s := &schema.Schema{Name: f.opt.Table}
 	n := namer{taken: map[string]bool{}}
@@ -324,7 +323,7 @@ func (f *inferrer) schema() *schema.Schema {
 	return s
 }
 
-// sometimesMissing tells whether a row was seen without a value for a field.
+// sometimesMissing reports whether any sampled row lacks a value for the field.
 func (f *inferrer) sometimesMissing(field int) bool {
 	c := f.fields[field]
 	return c.guess.declared.ID == schema.TypeInvalid && c.rows < f.rows

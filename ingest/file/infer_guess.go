@@ -13,13 +13,12 @@ import (
 	"github.com/alluviumdb/alluvium/internal/timetext"
 )
 
-// shape is what one value could be, as bits so that a column is the union of
-// its values.
+// shape is a bit set of value categories. A column's shape is the union over its values.
 type shape uint16
 
 const (
 	shapeInt shape = 1 << iota
-	shapeBig       // a whole number beyond 64 bits
+	shapeBig       // an integer that overflows int64
 	shapeDouble
 	shapeBool
 	shapeDate
@@ -28,16 +27,16 @@ const (
 	shapeJSON
 )
 
-// guess is what is known of a column's type.
+// typeGuess accumulates evidence about a column's type.
 type guess struct {
 	shapes   shape
-	list     bool // all values were lists of scalars, or NULL
-	single   bool // a value was no list
+	list     bool // some value was a list
+	single   bool // some value was not a list
 	declared schema.Type
 	mixed    bool // files declare different types
 }
 
-// declare notes the type that a file states.
+// declare records the type from a file's own schema.
 func (g *guess) declare(t schema.Type) {
 	if g.declared.ID != schema.TypeInvalid && g.declared != t {
 		g.mixed = true
@@ -64,7 +63,7 @@ func shapeOf(t schema.Type) shape {
 	return shapeText
 }
 
-// cell notes a cell of CSV.
+// cell records a CSV value.
 func (g *guess) cell(b []byte) {
 	g.single = true
 	g.shapes |= cellShape(b)
@@ -85,8 +84,8 @@ func cellShape(b []byte) shape {
 	return timeShape(t)
 }
 
-// numeric tells digits that are a number rather than a code: no leading zeros,
-// no plus sign.
+// numeric reports whether t is a number. A leading zero or plus sign suggests a code, such as a
+// phone number.
 func numeric(t []byte) bool {
 	digits := bytes.TrimPrefix(t, []byte("-"))
 	if len(digits) == 0 || digits[0] < '0' || digits[0] > '9' {
@@ -119,7 +118,7 @@ func timeShape(t []byte) shape {
 	return shapeText
 }
 
-// value notes a value of JSON.
+// value records a JSON value.
 func (g *guess) value(v any) {
 	list, ok := v.([]any)
 	if v == nil {
@@ -151,7 +150,7 @@ func jsonShape(v any) shape {
 	return shapeJSON
 }
 
-// typ is the type that takes all values.
+// typ returns a type that can hold all recorded values.
 func (g *guess) typ() schema.Type {
 	if g.declared.ID != schema.TypeInvalid && !g.mixed {
 		return g.declared

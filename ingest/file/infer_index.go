@@ -9,17 +9,15 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// What inverted indexes are proposed for. One of a dimension with few values
-// serves filters and costs next to nothing. One of a column with many serves
-// look-ups of single values; it takes 2 to 5 bytes a row, so there are only some.
+// Thresholds for proposing inverted indexes. Indexes on low-cardinality dimensions are nearly free.
+// High-cardinality indexes serve point lookups at 2 to 5 bytes per row, so their number is limited.
 const (
 	fewValues   = 1000
-	rowsOfEach  = 20 // on average, of a dimension with few values
+	rowsOfEach  = 20 // on average, for a low-cardinality dimension
 	maxLookUps  = 4
-	lookUpsFrom = 10_000 // rows in the sample; fewer are read as quickly without an index
-	// sameFrom is the number of values from which a column that always changes
-	// together with another, as a customer's name does with the key, needs no
-	// index beside that one's.
+	lookUpsFrom = 10_000 // sampled rows; smaller tables are scanned fast enough
+	// minCorrelatedValues is the cardinality from which a column is not indexed if it correlates
+	// with an indexed one, e.g. a customer's name with the customer key.
 	sameFrom = 100
 )
 
@@ -29,11 +27,11 @@ type candidate struct {
 	why         string
 }
 
-// few is the rank of dimensions with few values, of which all are taken.
+// lowCardinalityRank is the best rank. The number of such indexes is unlimited.
 const few = 0
 
-// inverted names the columns to have inverted indexes, in the order of the schema,
-// and notes why each has one.
+// inverted returns the columns that should get inverted indexes, in schema order, and records the
+// reasons.
 func (f *inferrer) inverted(s *schema.Schema, stats []columnStats, time int) []string {
 	var all []candidate
 	for i := range s.Fields {
@@ -81,9 +79,8 @@ func (f *inferrer) noteList(format string, names []string) {
 	}
 }
 
-// candidateOf tells why a column may need an index. Of those with many values it
-// is one that is named like a key, or whose texts come back, as names of customers
-// do and free text does not.
+// candidateOf ranks a column for indexing. A high-cardinality column qualifies if it is named like
+// a key or has repeated strings, which excludes free text.
 func candidateOf(field *schema.Field, st *columnStats) (c candidate, ok bool) {
 	t, n, rows := field.Type, len(st.distinct), st.rows-st.nulls
 	if field.Role != schema.Dimension || t.List || t.ID == schema.TypeJSON || t.ID == schema.TypeBytea || t.ID == schema.TypeInterval || n < 2 {

@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// statsOf are the statistics of a column with so many values in so many rows.
+// statsOf returns statistics with the given numbers of distinct values and rows.
 func statsOf(values, rows int) columnStats {
 	c := columnStats{rows: rows, distinct: map[uint64]struct{}{}}
 	for i := range values {
@@ -24,7 +24,7 @@ func TestProposedIndexes(t *testing.T) {
 		name   string
 		typ    schema.TypeID
 		values int
-		firsts uint64 // equal for columns that change together
+		firsts uint64 // equal for correlated columns
 	}
 	f := func(rows int, cols []col, want string, notes ...string) {
 		t.Helper()
@@ -54,9 +54,9 @@ func TestProposedIndexes(t *testing.T) {
 	f(20000, orders, "order_id custkey region product region_code session", "region (5 values)",
 		"custkey (name suggests a key, 12000 values in 20000 rows)", "order_id (name suggests a key, nearly unique)",
 		"product (9000 distinct strings in 20000 rows)", "customer (correlated with custkey)")
-	// A small table is read as quickly.
+	// A small table needs no lookup index.
 	f(2000, []col{{"custkey", long, 1200, 1}, {"region", text, 5, 2}}, "region")
-	// Keys go before texts, and there is an end.
+	// Keys rank above strings, and the number of lookup indexes is limited.
 	f(20000, []col{{"name", text, 5000, 1}, {"a_id", long, 5000, 2}, {"b_id", long, 5000, 3}, {"c_id", long, 5000, 4}, {"d_id", long, 5000, 5}},
 		"a_id b_id c_id d_id", "if your queries use them for point lookups: name.")
 }

@@ -15,11 +15,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// columnStats is what a sample tells of a column.
+// columnStats holds the statistics of a column's sample.
 type columnStats struct {
 	rows, nulls int
 	distinct    map[uint64]struct{}
-	firsts      uint64 // a hash of the rows that brought a new value
+	firsts      uint64 // hash of the row numbers of first occurrences; equal for correlated columns
 	descents    int    // rows whose value is below the one before
 	last        int64
 	lo, hi      int64 // of integer kinds
@@ -40,7 +40,7 @@ func measure(ctx context.Context, inputs []Input, s *schema.Schema, opt Options,
 }
 
 func measureFile(ctx context.Context, in Input, s *schema.Schema, opt Options, rows int, stats []columnStats) error {
-	opt.Rejected = func(*Error) {} // the load tells of them
+	opt.Rejected = func(*Error) {} // the load will report rejected rows
 	r, err := Open(ctx, in, s, opt)
 	if err != nil {
 		return err
@@ -113,7 +113,7 @@ func (f *inferrer) propose(s *schema.Schema, stats []columnStats) (*Inferred, er
 	return out, err
 }
 
-// role tells dimensions, metrics and points in time apart.
+// role classifies a field as a dimension, metric or date-time.
 func (f *inferrer) role(field *schema.Field, c *columnStats) {
 	t := field.Type
 	switch {
@@ -134,7 +134,7 @@ func (f *inferrer) role(field *schema.Field, c *columnStats) {
 	}
 }
 
-// timeName tells names that times have.
+// isTimeName reports whether a column name suggests a timestamp.
 func timeName(name string) bool {
 	low := strings.ToLower(name)
 	for _, part := range []string{"time", "date", "epoch", "millis", "timestamp"} {
@@ -145,7 +145,7 @@ func timeName(name string) bool {
 	return low == "ts" || strings.HasSuffix(low, "_ts") || strings.HasSuffix(low, "_at") || strings.HasSuffix(low, "_ms")
 }
 
-// keyName tells names of numbers that name things rather than measure them.
+// isKeyName reports whether a column name suggests an identifier rather than a measure.
 func keyName(name string) bool {
 	low := strings.ToLower(name)
 	for _, end := range []string{"id", "key", "code", "number", "num", "no", "year", "month", "week", "day", "hour", "zip", "phone"} {
@@ -156,7 +156,7 @@ func keyName(name string) bool {
 	return false
 }
 
-// epochUnit finds the unit in which all numbers lie between 2000 and 2100.
+// epochUnit returns the unit in which lo and hi fall between the years 2000 and 2100.
 func epochUnit(lo, hi int64) (schema.TimeUnit, bool) {
 	const from, to = 946_684_800, 4_102_444_800
 	units := []struct {
@@ -171,8 +171,8 @@ func epochUnit(lo, hi int64) (schema.TimeUnit, bool) {
 	return 0, false
 }
 
-// timeColumn returns the field to divide and sort the table by, -1 for none:
-// the first time without NULLs, one in order of the rows before others.
+// timeColumn returns the first date-time field without NULLs, preferring one that is already
+// sorted, or -1 if there is none.
 func (f *inferrer) timeColumn(s *schema.Schema, stats []columnStats) int {
 	best := -1
 	for i := range s.Fields {
@@ -206,10 +206,10 @@ func (f *inferrer) table(s *schema.Schema, time int, inverted []string) (json.Ra
 	return json.MarshalIndent(doc, "", "  ")
 }
 
-// proposedDescription marks table configs that Infer made and nobody changed.
+// proposedDescription marks the table configs that Infer generated.
 const proposedDescription = "Proposed from the table's first files."
 
-// Proposed tells whether Infer made a table config, given as JSON.
+// Proposed reports whether a JSON table config carries the marker set by Infer.
 func Proposed(config []byte) bool {
 	var doc struct {
 		Description string `json:"description"`

@@ -49,7 +49,7 @@ func TestInfer(t *testing.T) {
 		if got := describe(t, inf); got != want {
 			t.Fatalf("%s:\n%s\nwant\n%s", name, got, want)
 		}
-		// What was proposed reads the files.
+		// The inferred schema can read the files.
 		if b, err := readAll(path, inf.Schema, Options{}); err != nil || b.N == 0 {
 			t.Fatalf("%s: %v", name, err)
 		}

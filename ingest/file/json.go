@@ -14,9 +14,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// jsonReader reads JSON objects one after the other – one a line, or spread
-// over lines – or a top-level array of objects. It finds where objects end;
-// their content is for the decoder of stream records.
+// jsonReader reads a sequence or a top-level array of JSON objects. It only finds object boundaries
+// and leaves parsing to ingest/decode.
 type jsonReader struct {
 	*stream
 	path    string
@@ -24,11 +23,11 @@ type jsonReader struct {
 	refill  func() error     // sets todo to the next records, or returns io.EOF
 	decoder ingest.Decoder
 	records []ingest.Record
-	todo    []ingest.Record // those of them that are not decoded yet
-	fitted  int             // so many could be decoded at once lately
+	todo    []ingest.Record // suffix of records not yet decoded
+	fitted  int             // recent batch size that was not TooLarge
 	out     ingest.Decoded
 	state   jsonState
-	rows    int64 // before the batch at hand
+	rows    int64 // records before the current batch
 
 	rejected func(*Error) // as in Options
 }
@@ -129,7 +128,8 @@ func (r *jsonReader) findObjects() error {
 	return nil
 }
 
-// badText tells the faults of JSON that lie within one string, and leave no doubt where the object ends.
+// badText matches JSON errors confined to one string. They leave the object boundaries intact, so
+// the row can be skipped.
 var badText = regexp.MustCompile(`: (invalid UTF-8|unpaired surrogate|invalid (\\u )?escape.*|control character '\\(x..|t)' in a string)$`)
 
 func (r *jsonReader) errorOf(x ingest.Rejected) *Error {
@@ -146,11 +146,10 @@ func (r *jsonReader) errorOf(x ingest.Rejected) *Error {
 	return e
 }
 
-// errWindow tells that the next object needs more of the file while objects of
-// the batch point into the window.
+// errWindow reports that the buffer needs a refill while the current batch still points into it.
 var errWindow = errors.New("the read buffer is full")
 
-// jsonState says what may come next.
+// jsonState is the token that the reader expects next.
 type jsonState uint8
 
 const (
@@ -162,8 +161,8 @@ const (
 	jsonEnd                      // nothing, after the array
 )
 
-// object returns the bytes of the next object, io.EOF after the last. With
-// pinned set the window must stay where it is.
+// object returns the next object, or io.EOF. If pinned is set, it returns errWindow instead of
+// refilling the buffer.
 func (r *jsonReader) object(pinned bool) ([]byte, error) {
 	for {
 		r.at = skipBlank(r.buf, r.at)
@@ -185,7 +184,7 @@ func (r *jsonReader) object(pinned bool) ([]byte, error) {
 	}
 }
 
-// atEnd says what the end of the file means.
+// atEnd returns io.EOF if the file ended cleanly, and an error otherwise.
 func (r *jsonReader) atEnd() error {
 	switch {
 	case r.err != nil:
@@ -206,9 +205,8 @@ func (r *jsonReader) takesObject() bool {
 	return r.state == jsonObjects || r.state == jsonFirst || r.state == jsonObject
 }
 
-// token consumes what lies at the window's position: an object, which it
-// returns, or one separator. It does not move on from an object that is not
-// all there.
+// token consumes the next separator or object. moved is false if the object is only partly
+// buffered.
 func (r *jsonReader) token() (object []byte, moved bool, err error) {
 	c := r.buf[r.at]
 	switch {

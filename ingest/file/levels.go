@@ -5,13 +5,13 @@ import (
 	"fmt"
 )
 
-// errPage returns a fault of a page's bytes.
+// corruptf formats an error that wraps ErrCorrupt.
 func errPage(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrCorrupt, fmt.Sprintf(format, args...))
 }
 
-// appendHybrid appends n numbers of width bits from Parquet's mix of runs and
-// bit-packed groups, and returns the largest.
+// appendHybrid decodes n values of Parquet's RLE/bit-packing hybrid encoding, and also returns
+// their maximum.
 func appendHybrid(dst []uint32, b []byte, width, n int) ([]uint32, uint32, error) {
 	if width > 32 {
 		return dst, 0, errPage("invalid bit width %d", width)
@@ -67,7 +67,7 @@ func appendRun(dst []uint32, v uint32, n int) []uint32 {
 	return dst
 }
 
-// extend lengthens s by n elements of any value.
+// extend grows s by n elements without clearing them.
 func extend[T any](s []T, n int) []T {
 	if cap(s)-len(s) < n {
 		grown := make([]T, len(s), max(len(s)+n, 2*cap(s)))
@@ -77,8 +77,8 @@ func extend[T any](s []T, n int) []T {
 	return s[:len(s)+n]
 }
 
-// appendPacked unpacks n numbers of width bits, least significant bit first;
-// b has them all.
+// appendPacked unpacks n values of width bits, least significant bit first, and returns their
+// maximum. b must contain all of them.
 func appendPacked(dst []uint32, b []byte, width, n int) ([]uint32, uint32) {
 	at := len(dst)
 	dst = extend(dst, n)

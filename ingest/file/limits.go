@@ -79,7 +79,7 @@ const unleasedBytes = 8 << 20
 // reservation charges the memory of one reader to the decode pool. Buffers are reused, so each use
 // is charged at its peak until release. It is used by one goroutine.
 type reservation struct {
-	ctx   context.Context // ends waiting
+	ctx   context.Context // cancels waits for memory
 	lease *resource.Lease
 	peaks [memoryUses]int
 }

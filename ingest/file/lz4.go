@@ -37,8 +37,8 @@ func lz4Any(dst, src []byte) error {
 	return lz4Block(dst, src)
 }
 
-// lz4Hadoop reads blocks that each have their sizes, plain and compressed, in
-// front.
+// lz4Hadoop decodes Hadoop's framing, in which each block is prefixed with its uncompressed and
+// compressed sizes.
 func lz4Hadoop(dst, src []byte) error {
 	for len(src) >= 8 {
 		plain, packed := binary.BigEndian.Uint32(src), binary.BigEndian.Uint32(src[4:])

@@ -11,12 +11,12 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// hashedBytes is the size up to which a local file is known by its content, so
-// that one that was copied or touched is the same file. Larger ones are known by
-// the time of their last change.
+// hashedBytes is the largest size for which a local file is fingerprinted by content, so that
+// touching it does not make it new. Larger files use the modification time.
 const hashedBytes = 16 << 20
 
-// Marks returns a hash of the file's place and one of its place and content, by which a table knows what it has loaded.
+// Fingerprints returns a hash of the file's location and a hash of its location and version. Tables
+// use them to recognize files that are already loaded.
 func (in Input) Marks() (marks [2]uint64, err error) {
 	place, version := in.Path, in.Version
 	if !strings.Contains(place, "://") {

@@ -10,12 +10,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// fieldPath is the name of a field's column in files that are no JSON: the keys
-// of its path, joined by dots.
+// fieldPath returns the dotted column name that a field reads in non-JSON files.
 func fieldPath(f *schema.Field) string {
 	keys, err := decode.PathKeys(f)
 	if err != nil || len(keys) == 0 {
-		return f.Path // no column is called so
+		return f.Path // not expected to match any column
 	}
 	return strings.Join(keys, ".")
 }
@@ -68,8 +67,7 @@ func keyMatches(field, column string) bool {
 	return field == column || field == strings.ToLower(column)
 }
 
-// keyPath writes keys as the path of a field; false means that no path can say
-// them.
+// keyPath formats keys as a JSON path. It returns false if a key cannot be quoted.
 func keyPath(keys []string) (string, bool) {
 	var b strings.Builder
 	b.WriteByte('$')
@@ -91,8 +89,8 @@ func keyPath(keys []string) (string, bool) {
 // maxInferredName bounds the names that are proposed, in bytes.
 const maxInferredName = 200
 
-// namer gives columns the names of fields: as files have them, but for those
-// that SQL keeps for itself and those that differ from others only by case.
+// namer derives field names from column names, avoiding reserved names and case-insensitive
+// duplicates.
 type namer struct{ taken map[string]bool }
 
 // name returns the field's name of column number i.

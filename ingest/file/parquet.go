@@ -34,9 +34,9 @@ type ParquetFile struct {
 	opt    Options
 }
 
-// parquetColumn is where a field's values lie.
+// parquetColumn locates a field's values in the file.
 type parquetColumn struct {
-	standIn *column.Vector // one row: what stands for NULL; nil: NULL
+	standIn *column.Vector // one row that replaces NULLs, or nil
 	node    *parquetNode   // nil if the field is not read from the file
 	// leaf is set if the field is decoded straight from one column chunk. Otherwise node is
 	// assembled, and mapKeys is the rest of the field's path within it.
@@ -90,7 +90,7 @@ func (p *ParquetFile) readMetadata(ctx context.Context) error {
 	return nil
 }
 
-// guard calls f and turns a panic into ErrCorrupt.
+// recoverCorrupt calls f and converts a panic to ErrCorrupt.
 func guard(f func() error) (err error) {
 	defer func() {
 		if recover() != nil {
@@ -100,8 +100,7 @@ func guard(f func() error) (err error) {
 	return f()
 }
 
-// corrupt marks a fault of a decoder as one of the file's bytes, unless it
-// came from reading them.
+// corrupt wraps err in ErrCorrupt unless it is a context error or is already classified.
 func corrupt(err error) error {
 	for _, other := range []error{context.Canceled, context.DeadlineExceeded, ErrUnsupported, ErrCorrupt} {
 		if errors.Is(err, other) {
@@ -199,13 +198,13 @@ func locate(f *schema.Field, columns *columnIndex, nodes []*parquetNode) parquet
 	return parquetColumn{}
 }
 
-// required tells whether a field must have a value.
+// required reports whether a field must have a value.
 func (p *ParquetFile) required(field int) bool {
 	f := &p.schema.Fields[field]
 	return f.NotNull || f.Name == p.opt.Decode.TimeColumn
 }
 
-// check refuses a column that can never fit its field.
+// check rejects a column whose type can never be converted to the field's.
 func (c *parquetColumn) check(f *schema.Field) error {
 	if c.node == nil {
 		return nil
@@ -233,17 +232,16 @@ func (p *ParquetFile) Groups() []int64 { return p.groups }
 // Close releases the file.
 func (p *ParquetFile) Close() error { return p.blob.Close() }
 
-// ReadColumn calls f with rows from…to of a row group of the column of a
-// field, in order and in as many runs as the file has them. A run is valid
-// until f returns, the dictionary of runs until ReadColumn does.
+// ReadColumn calls f with consecutive runs of a field's values for rows [from, to) of a row group.
+// A run is valid until f returns, and its dictionary until ReadColumn returns.
 func (p *ParquetFile) ReadColumn(ctx context.Context, group, field int, from, to int64, f func(*column.Encoded) error) error {
 	memory := p.opt.newReservation(ctx)
 	defer memory.release()
 	return p.readColumn(ctx, memory, group, field, from, to, f, func(row int64, reason string) error { return p.misfit(group, field, row, reason) })
 }
 
-// refusal is told of a row of a row group, counted from 0, whose value does not fit. If it returns nil the read goes
-// on, and the row has any value.
+// rejectFunc is called for an inconvertible value; row is zero-based within the row group. If it
+// returns nil, the read continues and the row's value is unspecified.
 type refusal func(row int64, reason string) error
 
 func (p *ParquetFile) readColumn(ctx context.Context, memory *reservation, group, field int, from, to int64, f func(*column.Encoded) error, refuse refusal) error {
@@ -267,7 +265,7 @@ func (p *ParquetFile) readColumn(ctx context.Context, memory *reservation, group
 	return p.named(field, err)
 }
 
-// named names the file and the field in an error that does not.
+// wrapError adds the file and column to an error that lacks them.
 func (p *ParquetFile) named(field int, err error) error {
 	var own *Error
 	if err == nil || errors.As(err, &own) {
@@ -276,7 +274,7 @@ func (p *ParquetFile) named(field int, err error) error {
 	return &Error{Path: p.in.Path, Column: p.schema.Fields[field].Name, Err: err}
 }
 
-// misfit names a row of a row group, counted from 0, that does not fit.
+// mismatchError returns an ErrMismatch for a zero-based row of a row group.
 func (p *ParquetFile) misfit(group, field int, row int64, reason string) *Error {
 	for _, n := range p.groups[:group] {
 		row += n

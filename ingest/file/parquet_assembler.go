@@ -76,8 +76,8 @@ func (a *assembler) release() {
 	}
 }
 
-// appendRow appends the value of the next row. A fault affects only that row; after an error the
-// assembler is unusable.
+// appendRow appends the value of the next row. A nonempty reason rejects only that row; after an
+// error the assembler is unusable.
 func (a *assembler) appendRow(ctx context.Context, dst []byte) (_ []byte, fault string, err error) {
 	if a.rows++; a.rows%batchRows == 0 && ctx.Err() != nil {
 		return dst, "", ctx.Err()

@@ -78,7 +78,7 @@ func (r *chunkReader) values() (_ *column.Vector, _ []fault, err error) {
 	return r.dict, r.dictFaults, err
 }
 
-// flat passes on a page of single values, cut to the wanted rows.
+// flat emits the requested rows of a page of non-repeated values.
 func (r *chunkReader) flat() error {
 	d, n, first := &r.pages, r.pages.n, r.row
 	if int64(n) > r.p.groups[r.group]-first {
@@ -110,8 +110,8 @@ func (r *chunkReader) flat() error {
 	return r.emit(cut(&e, int(lo), int(hi)))
 }
 
-// spread gives every row its id, NULL rows 0, and returns the NULL rows. Plain
-// values are numbered in their order.
+// spread expands d.ids to one ID per row (0 for NULL) and returns the null bitmap. Values without a
+// dictionary get sequential IDs.
 func (d *pageDecoder) spread() column.Bitmap {
 	n, top := d.n, uint32(d.leaf.maxDef)
 	nulls := column.NewBitmap(n)
@@ -135,7 +135,7 @@ func (d *pageDecoder) spread() column.Bitmap {
 	return nulls
 }
 
-// checkNulls refuses the rows lo…hi of a run that lack a value which they must have. The run begins at row first.
+// checkNulls rejects NULLs of a required field in rows [lo, hi) of a run that starts at row first.
 func (r *chunkReader) checkNulls(nulls column.Bitmap, lo, hi int, first int64) error {
 	if nulls == nil || r.conv.required == "" || r.col.standIn != nil {
 		return nil
@@ -150,7 +150,7 @@ func (r *chunkReader) checkNulls(nulls column.Bitmap, lo, hi int, first int64) e
 	return nil
 }
 
-// cut returns rows lo…hi of a run.
+// sliceRun returns rows [lo, hi) of a run.
 func cut(e *column.Encoded, lo, hi int) *column.Encoded {
 	if lo == 0 && hi == e.N {
 		return e
@@ -172,8 +172,7 @@ func cut(e *column.Encoded, lo, hi int) *column.Encoded {
 	return &out
 }
 
-// checkFaults refuses the rows of lo…hi whose values could not be
-// converted.
+// checkValues rejects the rows in [lo, hi) whose values could not be converted.
 func (r *chunkReader) checkFaults(e *column.Encoded, faults []fault, lo, hi int, first int64) error {
 	if len(faults) == 0 {
 		return nil
@@ -193,7 +192,7 @@ func (r *chunkReader) checkFaults(e *column.Encoded, faults []fault, lo, hi int,
 	return nil
 }
 
-// reasonsOf indexes faults by the position of their value.
+// reasonsOf indexes rejection reasons by value position.
 func reasonsOf(faults []fault) map[uint32]string {
 	reasons := make(map[uint32]string, len(faults))
 	for _, f := range faults {

@@ -14,7 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// logicalKind says what the values of a Parquet column mean.
+// logicalKind identifies a Parquet logical type.
 type logicalKind uint8
 
 const (
@@ -45,7 +45,7 @@ type logical struct {
 	bits      int  // of integers
 }
 
-// physicalLogical is what a column without a logical type means.
+// physicalLogical returns the default logical type of a physical type.
 func physicalLogical(t parquet.Type) logical {
 	switch t {
 	case parquet.Types.Boolean:
@@ -62,15 +62,14 @@ func physicalLogical(t parquet.Type) logical {
 	return logical{kind: logicalBinary}
 }
 
-// fault is a value that does not fit the field.
+// badValue is a value that could not be converted.
 type fault struct {
 	at     int
 	reason string
 }
 
-// converter turns values as the file has them into values of the field. It
-// works on the dictionary where there is one, so mostly once per distinct
-// value.
+// converter converts physical Parquet values to a field's type. A dictionary is converted once
+// instead of once per row.
 type converter struct {
 	leaf     *leaf
 	field    *schema.Field
@@ -100,8 +99,8 @@ func (c *converter) init(l *leaf, f *schema.Field, opt Options) error {
 	return nil
 }
 
-// convert returns the values as those of the field's (element) type. It may
-// reuse the memory of v, but no memory of results before.
+// convert converts v to the field's element type. The result may alias v, but does not overwrite
+// earlier results.
 func (c *converter) convert(v *column.Vector) (*column.Vector, []fault, error) {
 	if c.fast != nil {
 		if out, ok := c.fast(v); ok {
@@ -114,13 +113,13 @@ func (c *converter) convert(v *column.Vector) (*column.Vector, []fault, error) {
 		if reason := c.fill(v, i); reason != "" {
 			faults = append(faults, fault{i, reason})
 			c.filler.Truncate(i)
-			if len(faults) > 1 && len(faults) > v.N/2 && v.N > 1<<16 { // the column is another thing than the field
+			if len(faults) > 1 && len(faults) > v.N/2 && v.N > 1<<16 { // mostly inconvertible: fail early
 				return nil, nil, fmt.Errorf("%w: %s", ErrMismatch, reason)
 			}
 			appendZero(c.filler)
 		}
 	}
-	// The filler is used for the next page while a dictionary must stay.
+	// The result may be a dictionary that outlives this page, so replace the filler.
 	out := *c.filler.Finish()
 	out.Nulls = nil
 	if err := c.renew(); err != nil {
@@ -129,12 +128,12 @@ func (c *converter) convert(v *column.Vector) (*column.Vector, []fault, error) {
 	return &out, faults, nil
 }
 
-// appendZero stands in for a refused value.
+// appendZero appends a placeholder for a rejected value.
 func appendZero(f *decode.Filler) {
-	f.Null() // a field of single values that need not be there takes NULL
+	f.Null() // cannot fail: the filler is scalar and nullable
 }
 
-// renew gives the converter a filler with memory of its own.
+// resetFiller replaces the filler with a newly allocated one.
 func (c *converter) renew() error {
 	single := *c.field
 	single.Type, single.NotNull = c.elem, false
@@ -143,8 +142,7 @@ func (c *converter) renew() error {
 	return err
 }
 
-// fastPath returns a conversion of whole vectors, nil if each value has to be
-// looked at.
+// fastPath returns a vectorized conversion, or nil if values must be converted individually.
 func (c *converter) fastPath() func(*column.Vector) (*column.Vector, bool) {
 	l, t := c.leaf, c.elem
 	switch l.logical.kind {
@@ -192,7 +190,7 @@ func (c *converter) fastInts() func(*column.Vector) (*column.Vector, bool) {
 	return nil
 }
 
-// relabel takes over the memory.
+// relabel changes a vector's type without copying its data.
 func (c *converter) relabel(v *column.Vector) (*column.Vector, bool) {
 	out := *v
 	out.Type, out.Nulls = c.elem, nil
@@ -220,7 +218,7 @@ func (c *converter) scaled(v *column.Vector) (*column.Vector, bool) {
 	return nil, false
 }
 
-// instants scales timestamps to µs; it gives up on one that is out of range.
+// instants scales timestamps to microseconds in place. It returns false on overflow.
 func (c *converter) instants(v *column.Vector) (*column.Vector, bool) {
 	in := v.Int64s[:v.N]
 	switch c.leaf.logical.nanos {
@@ -241,7 +239,7 @@ func (c *converter) instants(v *column.Vector) (*column.Vector, bool) {
 	return c.relabel(v)
 }
 
-// text takes over text that is valid; it gives up on other text.
+// text relabels strings. It returns false if any contains NUL or invalid UTF-8.
 func (c *converter) text(v *column.Vector) (*column.Vector, bool) {
 	if bytes.IndexByte(v.Data, 0) >= 0 {
 		return nil, false

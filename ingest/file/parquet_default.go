@@ -8,8 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// defaultOf returns the value, as a column of one row, that rows without one have in a
-// field; nil for NULL.
+// defaultOf returns a field's default as a one-row vector, or nil if missing values stay NULL.
 func defaultOf(f *schema.Field, opt decode.Options) (*column.Vector, error) {
 	if opt.FillDefault == nil || !opt.FillDefault(f) {
 		return nil, nil
@@ -24,7 +23,7 @@ func defaultOf(f *schema.Field, opt decode.Options) (*column.Vector, error) {
 	return fl.Finish(), nil
 }
 
-// fillNulls gives f runs that have a value in the place of each NULL.
+// fillNulls wraps f so that each NULL is replaced by value.
 func fillNulls(value *column.Vector, f func(*column.Encoded) error) func(*column.Encoded) error {
 	return func(e *column.Encoded) error {
 		nulls := e.Nulls

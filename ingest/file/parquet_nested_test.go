@@ -22,7 +22,7 @@ import (
 // nestedParquet writes rows with values of every depth, two to a row group.
 func nestedParquet(t testing.TB) []byte { return nestedRows(t, 1, 2) }
 
-// nestedRows writes three rows so many times.
+// nestedRows writes three rows, repeated the given number of times.
 func nestedRows(t testing.TB, times int, groupRows int64) []byte {
 	t.Helper()
 	item := arrow.StructOf(arrow.Field{Name: "k", Type: arrow.PrimitiveTypes.Int64, Nullable: true},
@@ -128,7 +128,7 @@ func TestNestedParquetInBatches(t *testing.T) {
 	}
 }
 
-// A group whose members have no levels is read, and one that has far fewer rows than the file says is refused at once.
+// A group without levels is readable, and a grossly overstated row count fails fast.
 func TestNestedParquetRowCount(t *testing.T) {
 	s := arrow.NewSchema([]arrow.Field{{Name: "st", Type: arrow.StructOf(arrow.Field{Name: "a", Type: arrow.PrimitiveTypes.Int64})}}, nil)
 	rec, _, err := array.RecordFromJSON(memory.DefaultAllocator, s, strings.NewReader(`[{"st":{"a":1}},{"st":{"a":2}}]`))
@@ -154,7 +154,7 @@ func TestNestedParquetRowCount(t *testing.T) {
 	}
 }
 
-// No damaged byte of a nested value ends the process that loads it.
+// Corrupt nested values must not crash a load.
 func TestLoadOfFlippedNestedParquet(t *testing.T) {
 	data := nestedParquet(t)
 	for i := 0; i < len(data); i += testutil.Scale(211, 37) {
@@ -190,7 +190,7 @@ func TestLZ4Parquet(t *testing.T) {
 	block = block[:n]
 	var frame bytes.Buffer
 	w := lz4.NewWriter(&frame)
-	w.Write(plain) // to memory
+	w.Write(plain) // in-memory writes cannot fail
 	w.Close()
 	hadoop := binary.BigEndian.AppendUint32(nil, uint32(len(plain)))
 	hadoop = append(binary.BigEndian.AppendUint32(hadoop, uint32(len(block))), block...)

@@ -17,7 +17,7 @@ type parquetRows struct {
 	group  int   // the row group to read next
 	next   int64 // its first row that has not been read
 	cols   []*column.Vector
-	at, n  int // rows handed out and rows of the group at hand
+	at, n  int // rows of cols already returned, and their total
 	rows   int64
 	batch  column.Batch
 	memory *reservation // of cols
@@ -154,7 +154,7 @@ func (p *ParquetFile) readRows(ctx context.Context, memory *reservation, group i
 	return b, nil
 }
 
-// without returns a column that has a stand-in, or NULL if that is nil, in some rows.
+// withDefaults returns v with the given rows replaced by defaultValue, or by NULL if it is nil.
 func without(v *column.Vector, rows map[int]bool, standIn *column.Vector) *column.Vector {
 	if len(rows) == 0 {
 		return v
@@ -173,13 +173,13 @@ func without(v *column.Vector, rows map[int]bool, standIn *column.Vector) *colum
 	return out
 }
 
-// The rows are in memory by now, so that larger batches of them cost nothing, but for what others make of a batch.
+// The rows are already in memory, so these limits only bound the consumer's cost per batch.
 const (
 	largeBatch      = 64 << 10
 	largeBatchBytes = 8 << 20
 )
 
-// step returns how many of the next rows make a batch.
+// step returns the number of rows in the next batch.
 func (r *parquetRows) step() int {
 	for n := largeBatch; n > batchRows; n /= 2 {
 		bytes, to := 0, min(r.at+n, r.n)
@@ -193,7 +193,7 @@ func (r *parquetRows) step() int {
 	return batchRows
 }
 
-// bytesOf returns about how much memory rows of a column take.
+// bytesOf estimates the memory size of rows [from, to).
 func bytesOf(v *column.Vector, from, to int) int {
 	n := 16 * (to - from)
 	switch v.Kind() {

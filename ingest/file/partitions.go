@@ -47,8 +47,8 @@ func (k *keyCounts) add(name string) {
 // lacks reports whether some sampled row of the file does not have a name.
 func (k *keyCounts) lacks(name string) bool { return k.byName[strings.ToLower(name)] < k.records }
 
-// lookPartitions notes the directory values that a load would use, and adds a column for each key
-// that no file has. sampled describes the first inputs.
+// samplePartitions records the directory values that a load would use, and adds a column for each
+// key that no file has. sampled describes the first inputs.
 func (f *inferrer) lookPartitions(inputs []Input, sampled []keyCounts) {
 	inFiles, lacking := map[string]bool{}, map[string]bool{}
 	for _, keys := range sampled {

@@ -21,7 +21,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
-// OpenSegment opens an input of the format Pinot, for what it says of itself.
+// OpenSegment opens a Pinot input as a segment, which exposes its metadata. The caller must close
+// it.
 func OpenSegment(ctx context.Context, in Input, opt Options) (*pinotseg.Segment, error) {
 	if opt.Fetch == nil && isFolder(in.Path) {
 		seg, err := pinotseg.OpenFolder(in.Path)
@@ -43,8 +44,7 @@ func OpenSegment(ctx context.Context, in Input, opt Options) (*pinotseg.Segment,
 	return seg, segmentError(in, "", 0, err)
 }
 
-// newSpool makes a file without a name, which is gone with the process. It is written by way of the file system of
-// the options, which may encrypt it.
+// newSpool creates an unlinked temporary file. It writes through opt.FS, which may encrypt it.
 func newSpool(opt Options) (vfs.File, error) {
 	place, err := os.CreateTemp(opt.TempDir, "pinot-segment-")
 	if err != nil {
@@ -60,7 +60,7 @@ func isFolder(path string) bool {
 	return err == nil && st.IsDir()
 }
 
-// cancellable ends a long read when its context does.
+// contextReader fails reads once its context is done.
 type cancellable struct {
 	ctx context.Context
 	r   io.Reader
@@ -73,7 +73,7 @@ func (c *cancellable) Read(p []byte) (int, error) {
 	return c.r.Read(p)
 }
 
-// classed is an error of pinotseg that is also the one of this package for the same thing.
+// pinotError makes a pinotseg error match this package's ErrCorrupt or ErrUnsupported.
 type classed struct{ error }
 
 func (c classed) Unwrap() error { return c.error }
@@ -82,7 +82,7 @@ func (c classed) Is(target error) bool {
 	return target == ErrCorrupt && errors.Is(c.error, pinotseg.ErrCorrupt) || target == ErrUnsupported && errors.Is(c.error, pinotseg.ErrUnsupported)
 }
 
-// segmentError names the place of an error, which may be nil.
+// segmentError adds a location to err. It returns nil if err is nil.
 func segmentError(in Input, column string, row int64, err error) error {
 	if err == nil {
 		return nil
@@ -90,7 +90,7 @@ func segmentError(in Input, column string, row int64, err error) error {
 	return &Error{Path: in.Path, Column: column, Row: row, Err: classed{err}}
 }
 
-// segmentFolder returns a folder that is a segment as one input, which changes when any of its files does.
+// segmentDir describes a segment directory as one input, versioned by its newest file.
 func segmentFolder(dir string) (Input, error) {
 	in, newest := Input{Path: dir, Format: Pinot}, int64(0)
 	err := filepath.WalkDir(dir+string(filepath.Separator), func(_ string, d fs.DirEntry, err error) error {
@@ -107,7 +107,7 @@ func segmentFolder(dir string) (Input, error) {
 	return in, err
 }
 
-// pinotTypes are the types that are proposed for Pinot's.
+// pinotTypes maps Pinot types to inferred column types.
 var pinotTypes = map[pinotseg.Type]schema.Type{
 	pinotseg.Int: schema.Int32, pinotseg.Long: schema.Int64, pinotseg.Float: schema.Float32, pinotseg.Double: schema.Float64,
 	pinotseg.Boolean: schema.Bool, pinotseg.Timestamp: schema.Timestamp, pinotseg.BigDecimal: schema.Numeric,
@@ -185,8 +185,8 @@ func (r *pinotReader) charge(total int) error {
 	return r.memory.reserve(pageMemory, total)
 }
 
-// resolve finds the column of each field. A segment holds a table's columns, not its records, so the name of a
-// field comes before its path.
+// resolve maps fields to columns. A field's name takes precedence over its path, because a segment
+// holds table columns rather than source records.
 func (r *pinotReader) resolve(opt *Options) error {
 	fields, used, held := r.rows.schema.Fields, map[string]bool{}, 0
 	var names []string
@@ -224,7 +224,8 @@ func (r *pinotReader) resolve(opt *Options) error {
 	return r.rows.anyFound()
 }
 
-// Next implements Reader. A batch is bounded in bytes too: a dictionary makes many long values of few bytes.
+// Next implements Reader. Batches are also limited in bytes, because dictionary decoding can
+// greatly expand the data.
 func (r *pinotReader) Next(ctx context.Context) (*column.Batch, error) {
 	r.rows.begin()
 	for size := 0; r.rows.row < int64(r.seg.Rows) && r.rows.batch.N < batchRows && (size < largeBatchBytes || r.rows.batch.N == 0); {
@@ -253,7 +254,7 @@ func (r *pinotReader) Next(ctx context.Context) (*column.Batch, error) {
 	return r.rows.finish()
 }
 
-// read gives the field of a column its value of the row at hand, and returns the bytes of that.
+// read appends c's value for the current row and returns its size in bytes.
 func (r *pinotReader) read(c *pinotColumn) (size int, err error) {
 	values, null, err := c.cursor.Next()
 	if err != nil {
@@ -264,7 +265,7 @@ func (r *pinotReader) read(c *pinotColumn) (size int, err error) {
 	}
 	f, reason := r.rows.fillers[c.field], ""
 	switch {
-	case null && f.Null() == "": // a field that must have a value takes the default, which Pinot has stored
+	case null && f.Null() == "": // a required field instead gets the default that Pinot stored
 	case size > maxRecordBytes:
 		reason = fmt.Sprintf("value exceeds %d bytes", maxRecordBytes)
 	case c.List:
@@ -275,7 +276,7 @@ func (r *pinotReader) read(c *pinotColumn) (size int, err error) {
 	if f.Excuse(reason) != "" {
 		err = r.rows.refuse(c.field, reason)
 	}
-	return size + 4*len(values), err // empty values have their offsets, too
+	return size + 4*len(values), err // include the offsets
 }
 
 func (r *pinotReader) putList(f *decode.Filler, t pinotseg.Type, values [][]byte) string {
@@ -332,7 +333,7 @@ func (r *pinotReader) put(f *decode.Filler, t pinotseg.Type, v []byte) string {
 	return f.Text(v)
 }
 
-// writeMap makes the text a MAP as an object of JSON.
+// writeMap formats a MAP value as a JSON object in r.text.
 func (r *pinotReader) writeMap(v []byte) bool {
 	r.text = append(r.text[:0], '{')
 	ok := pinotseg.Members(v, func(key, value []byte) {

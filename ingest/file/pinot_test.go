@@ -41,7 +41,7 @@ func untar(t *testing.T, path string) (dir string) {
 	}
 }
 
-// TestPinotSegments reads segments that Pinot made, and the file that it made them of.
+// TestPinotSegments compares segments built by Pinot with their source file.
 func TestPinotSegments(t *testing.T) {
 	f := func(path string, rows, columns int) {
 		t.Helper()
@@ -110,7 +110,7 @@ func TestPinotFaults(t *testing.T) {
 	}
 }
 
-// An archive in a folder of other files is no segment, and does not keep them from being loaded.
+// An archive among files of other formats is skipped.
 func TestArchiveAmongFiles(t *testing.T) {
 	dir := t.TempDir()
 	f := func(name string, want Format, wantSkipped int) {

@@ -28,7 +28,8 @@ func nativeType(t parquet.Type) schema.Type {
 	return schema.Bytea
 }
 
-// fixedWidth returns the bytes of one PLAIN value, 0 for those of any length.
+// fixedWidth returns the size of a PLAIN value in bytes, or 0 for booleans and variable-length
+// types.
 func fixedWidth(t parquet.Type, length int) int {
 	switch t {
 	case parquet.Types.Int32, parquet.Types.Float:
@@ -109,7 +110,7 @@ func appendFixedBytes(v *column.Vector, b []byte, n, width int) error {
 	return nil
 }
 
-// appendByteArrays appends values that have their length in front.
+// appendByteArrays appends length-prefixed values.
 func appendByteArrays(v *column.Vector, b []byte, n int) error {
 	if n > len(b)/4 {
 		return errPage("%d byte arrays cannot fit in %d bytes", n, len(b))

@@ -12,7 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/decode"
 )
 
-// Content is the bytes of a file that the caller reads itself.
+// Content supplies the bytes of a file to Records.
 type Content interface {
 	// ReadAt fills p from an offset on.
 	ReadAt(ctx context.Context, p []byte, off int64) error
@@ -20,18 +20,19 @@ type Content interface {
 	Stream(ctx context.Context) (io.ReadCloser, error)
 }
 
-// borrowed is a Content as a blob.
+// contentBlob adapts a caller-owned Content to blob.
 type borrowed struct{ Content }
 
 func (borrowed) Close() error { return nil }
 
-// EachRecord receives a row of a file as a JSON record, whose Value it must not keep. If Fault is
+// EachRecord receives a file row as a JSON record and must not retain its Value. If RejectReason is
 // set, Value holds what could be read of the row.
 type EachRecord func(ingest.Record) error
 
-// Records reads the rows of a file as records, without a schema: the same bytes give the same records,
-// whatever becomes of a table. A row that is wrong in itself costs no other. The error is that of each, or
-// tells why no further row can be found. The format is that of the options, or of the name.
+// Records calls each for every row of a file. It uses no table schema, so row offsets are stable
+// across schema changes. An invalid row does not affect other rows. Records returns the callback's
+// error, or the error that makes the rest of the file unreadable. The format comes from opt or the
+// file extension.
 func Records(ctx context.Context, in Input, content Content, opt Options, each EachRecord) error {
 	opt.content = borrowed{content}
 	format, ok := formatOf(in.Path, opt)
@@ -82,8 +83,8 @@ func jsonRecords(ctx context.Context, in Input, opt Options, each EachRecord) er
 	}
 }
 
-// hasLines tells a file with an object on each line. Where objects span lines, nothing tells
-// where the next one begins after a broken one.
+// hasLines reports whether a file is newline-delimited JSON. Only then can reading resume after a
+// malformed object.
 func hasLines(name string, head []byte) bool {
 	if ext, _ := splitName(name); ext == ".jsonl" || ext == ".ndjson" {
 		return true
@@ -93,7 +94,7 @@ func hasLines(name string, head []byte) bool {
 	return ok && len(line) > 0 && line[0] == '{' && objectEnd(line, 0) == len(line)
 }
 
-// lines tells the lines that are not blank.
+// lines calls each for every non-blank line.
 func (s *stream) lines(each func([]byte) error) error {
 	for {
 		line, _, whole := bytes.Cut(s.buf[s.at:], []byte("\n"))
@@ -116,7 +117,7 @@ func (s *stream) lines(each func([]byte) error) error {
 	}
 }
 
-// csvRecords makes an object of each row, whose values are texts: decoders read those as their fields' types.
+// csvRecords converts each row to a JSON object of strings, which decoders parse by column type.
 func csvRecords(ctx context.Context, in Input, opt Options, each EachRecord) error {
 	r := &csvReader{rows: &rowFiller{in: in}, opt: opt}
 	if err := r.openText(ctx, in); err != nil {
@@ -149,7 +150,7 @@ func csvRecords(ctx context.Context, in Input, opt Options, each EachRecord) err
 	}
 }
 
-// appendObject appends the cells at hand under their keys.
+// appendObject appends the current record as a JSON object.
 func (r *csvReader) appendObject(dst []byte, keys [][]byte) (_ []byte, fault string) {
 	if r.trim(len(keys)); len(r.cells) != len(keys) {
 		return dst, fmt.Sprintf("found %d fields, but the header has %d", len(r.cells), len(keys))

@@ -14,7 +14,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// recordsOf returns the records of a file, with "!" before faults and "!!" before what ends it.
+// recordsOf returns a file's records, prefixing rejection reasons with "!" and a fatal error with
+// "!!".
 func recordsOf(name string, data []byte, opt Options) (out []string) {
 	err := Records(context.Background(), Input{Path: name, Bytes: int64(len(data))}, whole(data), opt, func(r ingest.Record) error {
 		if r.Fault != "" {
@@ -79,7 +80,7 @@ func TestRecordsOfBadFiles(t *testing.T) {
 		`{"id":2,"lists":[],"items":[],"map":{},"st":{"a":8,"in":null}}`, `{"id":3,"lists":null,"items":null,"map":null,"st":null}`)
 }
 
-// No damaged byte of nested Parquet ends the process.
+// Corrupt nested values must not crash Records.
 func TestRecordsOfFlippedParquet(t *testing.T) {
 	data := nestedParquet(t)
 	for i := 0; i < len(data); i += testutil.Scale(149, 29) {

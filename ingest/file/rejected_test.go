@@ -12,7 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// TestRowsThatDoNotFit reads, in each format, rows with a NUL in a text, in an element, and without a value that they must have.
+// Every format rejects rows with a NUL in a string or list element, or without a required value.
 func TestRowsThatDoNotFit(t *testing.T) {
 	s := &schema.Schema{Fields: slices.Clone(testSchema.Fields)}
 	s.Fields[0].NotNull = true
@@ -71,7 +71,8 @@ func TestValuesThatAreExcused(t *testing.T) {
 	f(schema.Field{Name: "id", Type: schema.Int32, NotNull: true, HasDefault: true, Default: "1"}, one, one, one)
 }
 
-// TestBadTextsOfJSON: a string that is no text costs its row. Where an object is broken, the next ones are in doubt too.
+// An invalid string rejects only its row. A malformed object fails the file because later
+// boundaries are unreliable.
 func TestBadTextsOfJSON(t *testing.T) {
 	f := func(name string, rows int) {
 		t.Helper()

@@ -12,7 +12,7 @@ import (
 // row.
 const batchRows = 8192
 
-// rowFiller collects the rows of a file whose values have names.
+// rowFiller builds column batches for readers that decode row by row.
 type rowFiller struct {
 	in      Input
 	schema  *schema.Schema
@@ -20,10 +20,10 @@ type rowFiller struct {
 	fillers []*decode.Filler
 	found   []bool // fields that the file has
 	batch   column.Batch
-	row     int64 // of the file, counted from 1, that is being read
+	row     int64 // current row of the file, 1-based
 
 	rejected func(*Error) // as in Options
-	faulty   bool         // the row at hand is left out
+	faulty   bool         // the current row has been rejected
 }
 
 func newRowFiller(in Input, s *schema.Schema, opt Options) (*rowFiller, error) {
@@ -76,7 +76,7 @@ func (r *rowFiller) fillAbsent(field int) error {
 	return nil
 }
 
-// refuse leaves the row at hand out for the value of a field, or fails for it.
+// reject reports and skips the current row, or returns an error if Options.Rejected is not set.
 func (r *rowFiller) refuse(field int, reason string) error {
 	if r.rejected == nil {
 		return r.misfit(field, reason)
@@ -88,7 +88,7 @@ func (r *rowFiller) refuse(field int, reason string) error {
 	return nil
 }
 
-// endRow adds the row at hand to the batch, or takes back the values of one that is left out.
+// endRow adds the current row to the batch, or rolls it back if it was rejected.
 func (r *rowFiller) endRow() {
 	if !r.faulty {
 		r.batch.N++
@@ -104,7 +104,7 @@ func (r *rowFiller) misfit(field int, reason string) *Error {
 	return &Error{Path: r.in.Path, Column: r.schema.Fields[field].Name, Row: r.row, Err: fmt.Errorf("%w: %s", ErrMismatch, reason)}
 }
 
-// corrupt fails for the row.
+// corrupt returns an ErrCorrupt for the current row.
 func (r *rowFiller) corrupt(format string, args ...any) error {
 	return &Error{Path: r.in.Path, Row: r.row, Err: errPage(format, args...)}
 }
@@ -129,7 +129,7 @@ func (r *rowFiller) full() bool {
 	return r.batch.N >= batchRows || size >= 4*targetBatchBytes
 }
 
-// anyFound refuses a file without a column that the schema knows.
+// anyFound returns an error if no file column matches the schema.
 func (r *rowFiller) anyFound() error {
 	for _, ok := range r.found {
 		if ok {

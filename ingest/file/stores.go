@@ -15,14 +15,12 @@ import (
 const (
 	// smallBytes is the size up to which an object is read by one request.
 	smallBytes = 4 << 20
-	// aheadFiles bounds the small objects that are on their way or wait for their
-	// reader.
+	// prefetchFiles limits the prefetched objects that are in flight or not yet opened.
 	aheadFiles = 16
 )
 
-// Stores holds the connections to S3 that inputs share, and small objects that
-// are read side by side before their turn: one after the other they would take
-// a round trip each. It is safe for concurrent use.
+// Stores shares S3 clients between inputs and prefetches small objects concurrently to hide their
+// latency. It is safe for concurrent use.
 type Stores struct {
 	opt objstore.Options
 
@@ -31,8 +29,8 @@ type Stores struct {
 	ahead map[string]*fetch // by path
 }
 
-// fetch is a small object on its way. done is closed when data or err is there,
-// taken when a reader has it.
+// fetch is one prefetch. done is closed when data or err is set, and taken when a reader has opened
+// the object.
 type fetch struct {
 	in          Input
 	data        []byte
@@ -41,12 +39,12 @@ type fetch struct {
 	once        sync.Once
 }
 
-// NewStores returns stores without connections; Close ends those made later.
+// NewStores returns a Stores that connects lazily. The caller must close it.
 func NewStores(opt objstore.Options) *Stores {
 	return &Stores{opt: opt, open: map[string]objstore.Store{}, ahead: map[string]*fetch{}}
 }
 
-// Close ends the connections.
+// Close closes all clients.
 func (s *Stores) Close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -71,8 +69,8 @@ func (s *Stores) store(ctx context.Context, base string) (objstore.Store, error)
 	return st, err
 }
 
-// Ahead begins to read the small objects among inputs, which are opened soon
-// and in this order. stop drops what was not opened; it must be called.
+// Prefetch starts reading the small S3 objects among inputs, which the caller should open in the
+// same order. The caller must call stop to release them.
 func (s *Stores) Ahead(ctx context.Context, inputs []Input) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var small []*fetch
@@ -112,7 +110,7 @@ func (s *Stores) Ahead(ctx context.Context, inputs []Input) (stop func()) {
 	}
 }
 
-// readAhead reads objects and keeps each until its reader comes.
+// readAhead is a prefetch worker. It waits until each object is opened before it fetches the next.
 func (s *Stores) readAhead(ctx context.Context, next <-chan *fetch) {
 	for f := range next {
 		f.err = safego.Call(func() (err error) {
@@ -148,7 +146,7 @@ func (s *Stores) read(ctx context.Context, in Input) ([]byte, error) {
 	return data, nil
 }
 
-// blob returns an object's bytes, those that were read ahead if there are.
+// blob opens an object, using the prefetched bytes if available.
 func (s *Stores) blob(ctx context.Context, in Input) (blob, error) {
 	s.mu.Lock()
 	f := s.ahead[in.Path]
@@ -163,7 +161,7 @@ func (s *Stores) blob(ctx context.Context, in Input) (blob, error) {
 		if f.err == nil {
 			return whole(f.data), nil
 		}
-		// Whoever began it may have ended; an error of the store comes again.
+		// The prefetch may only have been canceled, so read directly. A real error will recur.
 	}
 	base, key, err := splitURI(in.Path)
 	if err != nil {
@@ -173,7 +171,7 @@ func (s *Stores) blob(ctx context.Context, in Input) (blob, error) {
 	return &object{store: st, key: key, shared: true}, err
 }
 
-// whole is a blob that was read whole.
+// memoryBlob is an in-memory blob.
 type whole []byte
 
 func (m whole) ReadAt(_ context.Context, p []byte, off int64) error {

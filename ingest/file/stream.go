@@ -11,8 +11,8 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// stream is the content of a text file from its start, decompressed, through
-// a window that grows with the longest record.
+// stream reads and decompresses a file sequentially, through a buffer that grows to fit the longest
+// record.
 type stream struct {
 	in     Input
 	blob   blob
@@ -20,11 +20,11 @@ type stream struct {
 	text   io.Reader
 	closer func()
 	raw    counter
-	packed bool // compressed
+	packed bool
 	memory *reservation
 
 	buf []byte
-	at  int   // what is before it was consumed
+	at  int   // read position in buf
 	eof bool  // buf holds the rest
 	err error // of reading
 }
@@ -35,7 +35,7 @@ const (
 	maxRecordBytes = 256 << 20
 )
 
-// counter counts what is read of the file itself.
+// counter counts the bytes read before decompression.
 type counter struct {
 	r io.Reader
 	n int64
@@ -59,7 +59,7 @@ func openStream(ctx context.Context, in Input, opt Options) (*stream, error) {
 	return s, nil
 }
 
-// openPacked opens a stream of bytes that need not be text.
+// openBinary opens a stream without character set conversion.
 func openPacked(ctx context.Context, in Input, opt Options) (*stream, error) {
 	b, err := openBlob(ctx, in, opt)
 	if err != nil {
@@ -77,8 +77,8 @@ func openPacked(ctx context.Context, in Input, opt Options) (*stream, error) {
 	return s, nil
 }
 
-// fault names the file; what a decompressor found is corruption, what storage
-// said is not.
+// readError adds the file name to err and classifies truncation and decompression errors as
+// ErrCorrupt.
 func (s *stream) fault(err error) error {
 	for _, bad := range []error{io.EOF, io.ErrUnexpectedEOF, gzip.ErrHeader, gzip.ErrChecksum, zstd.ErrMagicMismatch,
 		zstd.ErrCRCMismatch, zstd.ErrReservedBlockType, zstd.ErrWindowSizeExceeded, zstd.ErrDecoderSizeExceeded} {
@@ -92,8 +92,7 @@ func (s *stream) fault(err error) error {
 	return &Error{Path: s.in.Path, Err: err}
 }
 
-// fill reads more; false means that there is no more (s.err tells whether for
-// a fault).
+// fill reads more data into buf. It returns false at EOF or on an error, which it stores in s.err.
 func (s *stream) fill() bool {
 	if s.eof || s.err != nil {
 		return false
@@ -108,7 +107,7 @@ func (s *stream) fill() bool {
 	if !s.packed {
 		window = int(min(windowBytes, max(2*s.in.Bytes, 4096))) // a small file needs no more
 	}
-	want := min(max(window, rest), s.in.recordLimit()-rest) // doubling, as a long record is looked at anew
+	want := min(max(window, rest), s.in.recordLimit()-rest) // double, because a long record is rescanned
 	if cap(s.buf)-rest < want {
 		if err := s.memory.reserve(rowMemory, 2*(rest+want)); err != nil {
 			s.err = &Error{Path: s.in.Path, Err: err}
@@ -127,8 +126,8 @@ func (s *stream) fill() bool {
 	return s.err == nil
 }
 
-// ended tells the end of the text, which ReadFull words like a text that was
-// cut, from such a text: there the next read fails again.
+// ended distinguishes a clean EOF from truncated compressed data. io.ReadFull reports both as
+// ErrUnexpectedEOF, but only truncation makes the next read fail that way again.
 func (s *stream) ended() bool {
 	var one [1]byte
 	n, err := s.text.Read(one[:])
@@ -144,7 +143,7 @@ func (s *stream) close() {
 	_ = s.blob.Close()
 }
 
-// skipMark passes over the byte order mark of UTF-8.
+// skipBOM fills the buffer and skips a UTF-8 byte order mark.
 func (s *stream) skipMark() {
 	s.fill()
 	if bytes.HasPrefix(s.buf, []byte("\xef\xbb\xbf")) {

@@ -19,8 +19,8 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// How a text file is compressed and encoded is told by its first bytes: names
-// are often wrong, and browsers decompress what they save.
+// Compression is detected from magic bytes because extensions are unreliable. For example, browsers
+// decompress downloads without renaming them.
 var (
 	magicGzip  = []byte{0x1f, 0x8b}
 	magicZstd  = []byte{0x28, 0xb5, 0x2f, 0xfd}
@@ -28,14 +28,14 @@ var (
 	magicLZ4   = []byte{0x04, 0x22, 0x4d, 0x18}
 )
 
-// archives are forms that hold files rather than a text.
+// archives describes unsupported containers, keyed by their magic bytes.
 var archives = map[string]string{
 	"PK\x03\x04": "a ZIP archive", "\xfd7zXZ\x00": "compressed with xz", "7z\xbc\xaf\x27\x1c": "a 7-Zip archive", "Rar!": "a RAR archive",
 }
 
 const sniffBytes = 512
 
-// decompress finds how the file is compressed.
+// decompress detects the compression and sets s.text to the decompressed stream.
 func (s *stream) decompress() error {
 	raw := bufio.NewReaderSize(&s.raw, 1<<16)
 	head, err := raw.Peek(sniffBytes)
@@ -81,7 +81,7 @@ func looksLikeText(head []byte) bool {
 	if bytes.IndexByte(head, 0) >= 0 {
 		return false
 	}
-	for len(head) >= utf8.UTFMax { // what is cut at the end is not judged
+	for len(head) >= utf8.UTFMax { // ignore a possibly truncated last character
 		r, size := utf8.DecodeRune(head)
 		if r == utf8.RuneError && size == 1 {
 			return false
@@ -91,8 +91,7 @@ func looksLikeText(head []byte) bool {
 	return true
 }
 
-// wideText returns the encoding of text of two or four bytes a character, nil for
-// other text.
+// wideText detects UTF-16 and UTF-32. It returns nil for other text.
 func wideText(head []byte) encoding.Encoding {
 	if bytes.HasPrefix(head, []byte{0xff, 0xfe, 0, 0}) || bytes.HasPrefix(head, []byte{0, 0, 0xfe, 0xff}) {
 		return utf32.UTF32(utf32.BigEndian, utf32.UseBOM)
@@ -103,8 +102,8 @@ func wideText(head []byte) encoding.Encoding {
 	return nil
 }
 
-// utf16Order tells text of two bytes a character, and their order, by its mark
-// or by the zeros that every second byte of mostly Western text is.
+// utf16Order detects UTF-16 and its byte order from a BOM or, for mostly Latin text, from
+// alternating zero bytes.
 func utf16Order(head []byte) (unicode.Endianness, bool) {
 	if bytes.HasPrefix(head, []byte{0xff, 0xfe}) {
 		return unicode.LittleEndian, true
@@ -130,8 +129,7 @@ func utf16Order(head []byte) (unicode.Endianness, bool) {
 	return unicode.BigEndian, false
 }
 
-// decodeText turns the text into UTF-8: from the encoding that was named, or
-// from UTF-16 if it is that.
+// decodeText transcodes CSV and JSON to UTF-8 from the named or detected encoding.
 func (s *stream) decodeText(name string) error {
 	if s.in.Format != CSV && s.in.Format != JSON {
 		return nil

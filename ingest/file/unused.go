@@ -10,11 +10,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// unusedRows is how many rows of a text file are looked at for columns.
+// unusedRows is the number of rows per text file that Unused samples.
 const unusedRows = 1000
 
-// Unused names, in sentences, the columns of the first files that no field of
-// the schema takes. What later files and rows have is told by Options.Unused.
+// Unused samples the first files and returns a message for each column that no field reads.
+// Options.Unused reports columns that appear later.
 func Unused(ctx context.Context, inputs []Input, s *schema.Schema, opt Options) ([]string, error) {
 	f := newInferrer(InferOptions{File: opt})
 	for _, in := range inputs[:min(len(inputs), sampleFiles)] {
@@ -25,8 +25,8 @@ func Unused(ctx context.Context, inputs []Input, s *schema.Schema, opt Options) 
 	return append(unusedOf(s, f.cols), f.leftOut...), nil
 }
 
-// unusedOf names the columns that no field takes. A field whose path is not
-// understood takes none; who reads with it is told.
+// unusedOf returns a message for each column that no field reads. It ignores invalid paths, which
+// readers report.
 func unusedOf(s *schema.Schema, cols []*found) (out []string) {
 	var taken [][]string
 	for i := range s.Fields {
@@ -46,7 +46,7 @@ func unusedOf(s *schema.Schema, cols []*found) (out []string) {
 
 func noField(name string) string { return fmt.Sprintf("column %q does not exist in the table", name) }
 
-// tellUnused tells Unused of the columns of a file that no field takes.
+// reportUnused calls o.Unused for each column that no field reads.
 func (o *Options) tellUnused(s *schema.Schema, cols []*found) {
 	if o.Unused == nil {
 		return
@@ -56,7 +56,7 @@ func (o *Options) tellUnused(s *schema.Schema, cols []*found) {
 	}
 }
 
-// columnsOf returns columns of plain names.
+// columnsOf returns top-level columns with the given names.
 func columnsOf(names []string) []*found {
 	out := make([]*found, len(names))
 	for i, n := range names {
@@ -65,7 +65,7 @@ func columnsOf(names []string) []*found {
 	return out
 }
 
-// overlap tells whether a field's path a lies at or below a column's path b, or above it.
+// overlap reports whether either the field path a or the column path b is a prefix of the other.
 func overlap(a, b []string) bool {
 	n := min(len(a), len(b))
 	return slices.EqualFunc(a[:n], b[:n], keyMatches)

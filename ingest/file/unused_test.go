@@ -12,8 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// TestUnusedColumnsAreTold reads files of columns that the schema lacks, also
-// where they show late.
+// Columns that the schema lacks are reported, even if they first appear late in a file.
 func TestUnusedColumnsAreTold(t *testing.T) {
 	s := &schema.Schema{Name: "t", Fields: []schema.Field{{Name: "id", Type: schema.Int64}}}
 	f := func(name string, data []byte, want string) {

@@ -21,9 +21,7 @@ func persistent(t *testing.T, dir string, port int) *kfake.Cluster {
 	return c
 }
 
-// TestBrokerAwayAndBack stops the broker under a reader at the end of the
-// partition and starts it again: the reader goes on by itself, without a gap or
-// a repeated record.
+// A reader resumes after a broker restart without gaps or duplicates.
 func TestBrokerAwayAndBack(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

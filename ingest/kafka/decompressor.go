@@ -48,7 +48,7 @@ type fetchDecompressor struct {
 	small, large     kgo.Decompressor
 	allowance, limit int64
 	pool             *resource.DecodePool
-	ctx              context.Context // ends waiting for memory
+	ctx              context.Context // cancels waits for memory
 	cancel           context.CancelFunc
 
 	mu      sync.Mutex
@@ -116,7 +116,7 @@ func (d *fetchDecompressor) setBatchInUse(inUse bool) {
 	}
 }
 
-// close ends waiting and releases all memory.
+// close cancels pending waits and releases all memory.
 func (d *fetchDecompressor) close() {
 	d.cancel()
 	d.setBatchInUse(false)

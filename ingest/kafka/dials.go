@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// dials remembers why the last connection to a broker failed. The client goes on
-// dialing until its caller's time is over, and then names only that.
+// dialTracker records the latest connection error. The client redials until the caller's deadline
+// and then reports only the timeout, which hides the cause.
 type dials struct{ last atomic.Pointer[error] }
 
 var _ kgo.HookBrokerConnect = (*dials)(nil)
@@ -27,7 +27,7 @@ func (d *dials) OnBrokerConnect(_ kgo.BrokerMetadata, _ time.Duration, _ net.Con
 	}
 }
 
-// explain adds to an error what the connections failed with.
+// explain adds the latest connection error to err.
 func (d *dials) explain(err error) error {
 	if last := d.last.Load(); err != nil && last != nil && !errors.Is(err, *last) {
 		return fmt.Errorf("no Kafka broker is reachable: %w (%w)", *last, err)

@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 )
 
-// A replica that was cut off must not take the answer that reaches it at last for news.
+// A response delayed by a network partition must not count as fresh.
 func TestHeardOfADelayedAnswer(t *testing.T) {
 	d, err := newFetchDecompressor(minAllowance, minDecompressedBytes, resource.NewDecodePool(0))
 	if err != nil {

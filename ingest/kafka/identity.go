@@ -16,15 +16,15 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 )
 
-// topicInfo is what the brokers say of a topic now.
+// topicInfo is the metadata of a topic.
 type topicInfo struct {
-	// id is the topic's id as Kafka prints it, "" from brokers that tell none.
+	// id is the formatted topic ID, or "" if the brokers do not support topic IDs.
 	id         string
 	partitions []int32 // ascending
 }
 
-// describe asks the brokers for the topic, past the client's cache, so that
-// changes are seen at once.
+// describe fetches topic metadata. It bypasses the client's cache so that changes are seen
+// immediately.
 func (s *Source) describe(ctx context.Context, cl *kgo.Client) (topicInfo, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	rt := kmsg.NewMetadataRequestTopic()
@@ -60,8 +60,7 @@ func formatID(id [16]byte) string {
 	return base64.RawURLEncoding.EncodeToString(id[:])
 }
 
-// identify makes sure that the topic is the one that the reader's position
-// belongs to.
+// identify verifies that the reader's position belongs to the current incarnation of the topic.
 func (r *reader) identify(ctx context.Context) error {
 	t, err := r.src.describe(ctx, r.client)
 	if err != nil {
@@ -82,8 +81,8 @@ func (r *reader) identify(ctx context.Context) error {
 	return nil
 }
 
-// replaced returns the error for a topic that is another one. A partition that
-// it does not have yet would begin at offset 0.
+// replaced returns the ReplacedError for a recreated topic. If the new topic lacks the partition
+// (has is false), its start is offset 0.
 func (r *reader) replaced(ctx context.Context, id string, has bool) error {
 	e := &ingest.ReplacedError{Was: r.stream, Is: id, Start: encodeOffset(0)}
 	if has {
@@ -96,8 +95,8 @@ func (r *reader) replaced(ctx context.Context, id string, has bool) error {
 	return e
 }
 
-// foreign tells whether records were fetched from another topic than the
-// reader's: the client asked for the topic after it had been looked at.
+// fromOtherTopic reports whether a fetch has a different topic ID, which happens if the topic is
+// recreated after identify.
 func (r *reader) foreign(fetches kgo.Fetches) bool {
 	for i := range fetches {
 		for j := range fetches[i].Topics {
@@ -110,10 +109,10 @@ func (r *reader) foreign(fetches kgo.Fetches) bool {
 	return false
 }
 
-// Topics of brokers that tell no ids are told apart by a record that was read:
-// its offset, time and a checksum. What lies at its place must be it.
+// Without topic IDs, a recreated topic is detected by re-reading a consumed record and comparing
+// its timestamp and checksum.
 
-// mark is a record as ingest.Position.Mark has it.
+// mark is a record fingerprint, the decoded form of ingest.Position.Mark.
 type mark struct {
 	offset, millis int64
 	sum            uint32
@@ -133,8 +132,8 @@ func parseMark(text string) (m mark, ok bool) {
 	return m, err == nil && n == 3
 }
 
-// checkMark returns a ReplacedError when the topic cannot be the one that the
-// mark was read from. A record that left the topic proves nothing.
+// checkMark returns a ReplacedError if the topic contradicts the reader's mark. If the marked
+// record has expired, the topic is assumed to be the same.
 func (r *reader) checkMark(ctx context.Context) error {
 	m, ok := parseMark(r.mark)
 	if !ok {
@@ -146,14 +145,14 @@ func (r *reader) checkMark(ctx context.Context) error {
 	}
 	same := false
 	switch {
-	case first == end: // emptied, or empty from the start: nothing can be read twice
+	case first == end: // empty: restarting cannot duplicate records
 	case m.offset < end:
 		rec, err := r.src.recordAt(ctx, r.partition, m.offset)
 		if err != nil {
 			return err
 		}
 		same = rec.Offset != m.offset || markOf(rec) == m // compaction leaves holes
-	default: // shorter than what was read: cut off, or new, which begins later
+	default: // ends before the mark: truncated, or recreated if its first record is newer
 		rec, err := r.src.recordAt(ctx, r.partition, first)
 		if err != nil {
 			return err
@@ -176,7 +175,7 @@ func (s *Source) bounds(ctx context.Context, partition uint32) (first, end int64
 	return first, end, errors.Join(err1, err2)
 }
 
-// recordAt reads the first record at or behind an offset that the partition has.
+// recordAt reads the first record at or after offset.
 func (s *Source) recordAt(ctx context.Context, partition int32, offset int64) (*kgo.Record, error) {
 	cl, err := kgo.NewClient(append([]kgo.Opt{
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{s.topic: {partition: kgo.NoResetOffset().At(offset)}}),

@@ -19,7 +19,7 @@ func (b *bed) drop() {
 	}
 }
 
-// remake makes the topic; brokers refuse it for a moment after it was deleted.
+// recreate creates the topic, retrying while its deletion is in progress.
 func (b *bed) remake(partitions int32) {
 	b.t.Helper()
 	testutil.Eventually(b.t, func() error {
@@ -49,8 +49,7 @@ func (b *bed) stream() string {
 	return parts[0].Stream
 }
 
-// replaced expects the reader to say that the topic is another one, without a
-// record of it.
+// replaced expects a ReplacedError before any record of the new topic.
 func (b *bed) replaced(r ingest.Reader) *ingest.ReplacedError {
 	b.t.Helper()
 	for {
@@ -69,8 +68,8 @@ func (b *bed) replaced(r ingest.Reader) *ingest.ReplacedError {
 
 func TestTopicMadeAnew(t *testing.T) { testTopicMadeAnew(newBed(t, 2, nil)) }
 
-// testTopicMadeAnew has a reader at work, one opened later, and one of a
-// partition that the new topic lacks.
+// testTopicRecreated covers an active reader, a reader opened later, and a partition that the new
+// topic lacks.
 func testTopicMadeAnew(b *bed) {
 	b.produce(0, 10)
 	old := b.stream()
@@ -99,7 +98,7 @@ func testTopicMadeAnew(b *bed) {
 	expect(b.t, "records of the new topic", values, numbers(100, 30))
 }
 
-// Brokers that tell no ids: what was read last stands for the topic.
+// Without topic IDs, the last consumed record identifies the topic.
 func TestTopicWithoutIdentity(t *testing.T) {
 	c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, topic), kfake.MaxVersions(kversion.V2_7_0()))
 	if err != nil {

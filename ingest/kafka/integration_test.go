@@ -16,7 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// realBed makes a topic on the broker that ALLUVIUM_TEST_KAFKA names.
+// realFixture creates a topic on the broker at ALLUVIUM_TEST_KAFKA.
 func realBed(t *testing.T, partitions int32, configs map[string]*string, props map[string]string) *bed {
 	t.Helper()
 	addr := os.Getenv("ALLUVIUM_TEST_KAFKA")
@@ -77,7 +77,7 @@ func TestRealGrowthAndRetention(t *testing.T) {
 	expect(t, "retention", ms, keep)
 	count := func(want int) {
 		t.Helper()
-		testutil.Eventually(t, func() error { // brokers learn of a change a moment later
+		testutil.Eventually(t, func() error { // metadata propagates asynchronously
 			parts, err := b.src.Partitions(b.ctx)
 			if err == nil && len(parts) != want {
 				return fmt.Errorf("%d partitions, want %d", len(parts), want)

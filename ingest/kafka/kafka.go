@@ -1,7 +1,9 @@
-// Package kafka is the ingest.Source over Apache Kafka and its compatibles
-// (MSK, Redpanda), on franz-go. Partitions are consumed directly with the
-// store's own offsets; there is no consumer group. It knows streams and
-// records; it knows nothing of tables or segments.
+// Package kafka implements ingest.Source for Apache Kafka and compatible services (Amazon MSK,
+// Redpanda) using franz-go. Each reader is assigned one partition at a caller-supplied offset;
+// there is no consumer group. The package also handles TLS and SASL settings, detects recreated
+// topics, and provides a simple Producer.
+//
+// The package's mutexes are never nested with each other.
 package kafka
 
 import (
@@ -23,19 +25,19 @@ import (
 type Source struct {
 	topic      string
 	opts       []kgo.Opt
-	committed  bool  // records of open and aborted transactions are not read
-	metadata   bool  // records come with their headers
-	fetchBytes int32 // of one fetch of a reader
+	committed  bool  // isolation level read_committed
+	metadata   bool  // include record headers
+	fetchBytes int32 // size limit of one fetch
 	only       partitionSet
 	client     *kgo.Client // for metadata only; every reader has its own
 	admin      *kadm.Client
 	dials      *dials // of client
 	events     ingest.Events
-	broker     string    // the first, for messages
-	iam        *iamLogin // nil with other logins
+	broker     string    // first seed broker, for error messages
+	iam        *iamLogin // nil unless MSK IAM authentication is used
 
 	mu         sync.Mutex
-	partitions int // seen last, to notice growth
+	partitions int // last observed count; guarded by mu
 }
 
 var _ ingest.Source = (*Source)(nil)
@@ -58,8 +60,7 @@ func Open(ctx context.Context, cfg *schema.StreamConfig, events ingest.Events) (
 	}, warnings, nil
 }
 
-// endOf returns the offset up to which a partition could be read when p was
-// fetched, -1 if unknown.
+// endOf returns the end offset visible at the source's isolation level, or -1 if unknown.
 func (s *Source) endOf(p *kgo.FetchPartition) int64 {
 	if s.committed && p.LastStableOffset >= 0 {
 		return p.LastStableOffset
@@ -67,7 +68,7 @@ func (s *Source) endOf(p *kgo.FetchPartition) int64 {
 	return p.HighWatermark
 }
 
-// Close ends the source; readers must be closed before.
+// Close releases the source's connections. Close its readers first.
 func (s *Source) Close() error {
 	s.client.Close()
 	if s.iam != nil {
@@ -76,7 +77,7 @@ func (s *Source) Close() error {
 	return nil
 }
 
-// Partitions lists the partitions as the brokers know them now, but for those that partition.ids leaves out.
+// Partitions lists the topic's current partitions, filtered by the partition.ids property.
 func (s *Source) Partitions(ctx context.Context) ([]ingest.Partition, error) {
 	t, err := s.describe(ctx, s.client)
 	if err != nil {

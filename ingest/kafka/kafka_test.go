@@ -25,7 +25,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const topic = "events"
 
-// bed is a broker in process with one topic, and a source over it.
+// fixture holds a broker with one topic and a source that reads it.
 type bed struct {
 	t       testing.TB
 	ctx     context.Context
@@ -50,7 +50,7 @@ func newBed(t testing.TB, partitions int32, props map[string]string) *bed {
 	return b
 }
 
-// openBed opens a source and a test client over running brokers.
+// openFixture opens a source and a test client for running brokers.
 func openBed(t testing.TB, brokers []string, topic string, props map[string]string) *bed {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), testutil.Timeout)
@@ -143,7 +143,7 @@ func (b *bed) trim(before int64) {
 	}
 }
 
-// recorder keeps what a source reported.
+// recorder implements ingest.Events and records the calls.
 type recorder struct {
 	mu      sync.Mutex
 	retries int
@@ -209,8 +209,7 @@ func TestReaderReadsInOrder(t *testing.T) {
 	expect(t, "next", next, 53)
 }
 
-// Whether a replica may stand at the end of the stream is measured from Heard: a clock
-// that was set meanwhile must not matter.
+// Replica freshness is measured from LastResponse, so clock adjustments must not affect it.
 func TestHeardKeepsTheMonotonicReading(t *testing.T) {
 	b := newBed(t, 1, nil)
 	b.produce(0, 5)
@@ -392,8 +391,7 @@ func testTransactions(b *bed) {
 	r := b.reader(0)
 	values, next := b.read(r, 6)
 	expect(b.t, "values", values, numbers(0, 6))
-	// The reader passes the aborted records and the markers behind them, or it
-	// would seem to lag for ever.
+	// The reader must skip trailing aborted records and markers, or it would appear to lag forever.
 	for next < 15 {
 		batch, err := r.Fetch(b.ctx)
 		if err != nil {
@@ -465,7 +463,7 @@ func TestFetchErrorsAreRetried(t *testing.T) {
 	f("fatal for the client", kerr.TopicAuthorizationFailed)
 }
 
-// failFetch answers a fetch with an error for each partition.
+// failFetch builds a fetch response with an error for each partition.
 func failFetch(req *kmsg.FetchRequest, fault error) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.FetchResponse)
 	for _, rt := range req.Topics {

@@ -19,18 +19,19 @@ import (
 
 const mechanismIAM = "AWS_MSK_IAM"
 
-// mskBroker finds the region and the port in the address of a broker of Amazon MSK.
+// mskBroker extracts the region and port from an Amazon MSK broker address.
 var mskBroker = regexp.MustCompile(`\.kafka(?:-serverless)?\.([a-z0-9-]+)\.amazonaws\.com(?:\.cn)?:(\d+)$`)
 
-// mskPorts tells how one logs in at the ports of MSK, private and public:
-// security.protocol and sasl.mechanism.
+// mskPorts maps MSK's private and public ports to their required security.protocol and
+// sasl.mechanism.
 var mskPorts = map[string][2]string{
 	"9094": {"SSL"}, "9194": {"SSL"},
 	"9096": {"SASL_SSL", "SCRAM-SHA-512"}, "9196": {"SASL_SSL", "SCRAM-SHA-512"},
 	"9098": {"SASL_SSL", mechanismIAM}, "9198": {"SASL_SSL", mechanismIAM},
 }
 
-// checkMSKPorts refuses a login that a port of MSK would answer by hanging up.
+// checkMSKPorts rejects security settings that do not match the port, because MSK would just close
+// the connection.
 func checkMSKPorts(brokers []string, protocol, mechanism string) error {
 	for _, b := range brokers {
 		m := mskBroker.FindStringSubmatch(b)
@@ -44,8 +45,8 @@ func checkMSKPorts(brokers []string, protocol, mechanism string) error {
 	return nil
 }
 
-// iamLogin signs logins at MSK with credentials of AWS, asked for anew each time,
-// so that rotated ones are taken up.
+// iamLogin authenticates to MSK with AWS IAM. It calls the credentials provider for each login to
+// pick up rotated credentials.
 type iamLogin struct {
 	credentials aws.CredentialsProvider
 	close       func()
@@ -54,17 +55,17 @@ type iamLogin struct {
 	renewed time.Time
 }
 
-// jaasAccess names the options of AWS's login module for Java as awsconf does.
+// jaasAccess maps options of AWS's JAAS login module to awsconf names.
 var jaasAccess = map[string]string{
 	"awsRoleArn": "roleArn", "awsRoleExternalId": "externalId", "awsRoleSessionName": "roleSessionName",
 	"awsStsRegion": "region", "awsRoleAccessKeyId": "accessKey", "awsRoleSecretAccessKey": "secretKey",
 }
 
-// jaasTuning are its options that change nothing about who logs in.
+// jaasTuning lists the JAAS options that can be ignored because they do not affect the identity.
 var jaasTuning = []string{"awsDebugCreds", "awsMaxRetries", "awsMaxBackOffTimeMs"}
 
-// newIAMLogin reads as whom to log in: out of sasl.jaas.config, or out of the
-// properties that a stream of Kinesis has for it.
+// newIAMLogin reads the AWS identity from sasl.jaas.config or from Kinesis-style properties such as
+// roleArn.
 func newIAMLogin(ctx context.Context, p *properties, brokers []string) (*iamLogin, error) {
 	options, err := jaasOptions(p.get("sasl.jaas.config"), "IAMLoginModule")
 	if err != nil {
@@ -103,11 +104,11 @@ func (l *iamLogin) mechanism() sasl.Mechanism {
 	})
 }
 
-// renewEvery bounds how often refusals make all connections ask for credentials.
+// renewEvery is the minimum interval between credential invalidations.
 const renewEvery = 30 * time.Second
 
-// refused forgets the credentials. MSK does not tell those that were revoked from
-// those that lack the permission.
+// invalidate drops the cached credentials after a failed login, because MSK reports revoked
+// credentials and missing permissions identically.
 func (l *iamLogin) refused() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -19,11 +19,11 @@ import (
 type properties struct {
 	values map[string]string
 	used   map[string]bool
-	// warnings are about parts of properties.
+	// warnings concern ignored options within a property's value.
 	warnings []string
 }
 
-// prefixes are tried in turn; a property without one stands for itself.
+// prefixes are the accepted key prefixes, in order of precedence.
 var prefixes = []string{"stream.kafka.consumer.prop.", "stream.kafka.", "kafka.consumer.prop.", "kafka.", "stream.", ""}
 
 // propertyNames lists every name that is passed to properties.get.
@@ -64,8 +64,8 @@ func (p *properties) get(name string) string {
 
 var capital = regexp.MustCompile(`[A-Z]`)
 
-// withoutEffect are properties that tune other clients or are handled before
-// the source is opened.
+// withoutEffect matches known properties that apply to other clients or are handled before the
+// source is opened.
 var withoutEffect = regexp.MustCompile(`(class\.name|factory|fetch\.(timeout|min|max)\..*|group\.id|consumer\.type|auto\.offset\.reset|deserializer|idle\.timeout\.millis|decoder\.prop\..*|topic\.name)$`)
 
 // unused returns warnings for properties without effect.
@@ -85,18 +85,18 @@ func (p *properties) unused() []string {
 	return out
 }
 
-// options are the properties of a stream in the form that a source uses.
+// options are the parsed stream properties.
 type options struct {
 	client     []kgo.Opt
 	committed  bool
 	fetchBytes int32
 	only       partitionSet
-	broker     string    // the first, for messages
-	iam        *iamLogin // nil with other logins
+	broker     string    // first seed broker, for error messages
+	iam        *iamLogin // nil unless MSK IAM authentication is used
 }
 
-// readOptions reads the properties of a stream. Unknown ones give warnings;
-// wrong and contradictory ones are refused.
+// readOptions parses stream properties. Unknown properties produce warnings; invalid or
+// contradictory ones are errors.
 func readOptions(ctx context.Context, cfg *schema.StreamConfig) (options, []string, error) {
 	p := &properties{values: cfg.Properties, used: map[string]bool{}}
 	var o options
@@ -132,8 +132,8 @@ func firstOf(a, b string) string {
 	return b
 }
 
-// fetchBytes bounds one fetch, and with it the memory of a reader. A broker
-// sends a batch that is larger all the same.
+// fetchBytes parses the fetch size, which bounds a reader's memory. The limit is soft: a broker
+// still returns a single larger batch.
 func fetchBytes(v string) (int32, error) {
 	if v == "" {
 		return defaultFetchBytes, nil

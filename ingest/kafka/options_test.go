@@ -160,7 +160,7 @@ func TestSASL(t *testing.T) {
 	}
 }
 
-// certificate makes a self-signed one for loopback, as PEM.
+// certificate returns a self-signed loopback certificate and its key as PEM.
 func certificate(t *testing.T) (cert, key []byte) {
 	t.Helper()
 	priv, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)

@@ -11,10 +11,10 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Producer writes to a topic, logged in as a Source of the same properties would be.
+// Producer writes to a topic. It accepts the same connection properties as a Source.
 type Producer struct {
 	client *kgo.Client
-	iam    *iamLogin // nil with other logins
+	iam    *iamLogin // nil unless MSK IAM authentication is used
 	closed sync.Once
 }
 
@@ -37,10 +37,10 @@ func NewProducer(ctx context.Context, cfg *schema.StreamConfig) (*Producer, erro
 	return p, nil
 }
 
-// Produce writes records of one key, in order, and returns when all replicas that are in sync have them.
-// When ctx ends before, the producer is of no more use.
+// Produce writes values in order under one key and waits for all in-sync replicas to acknowledge
+// them. If ctx is done first, the producer is closed.
 func (p *Producer) Produce(ctx context.Context, key []byte, values [][]byte) error {
-	defer context.AfterFunc(ctx, func() { p.Close() })() // a context does not end the wait for records that were sent
+	defer context.AfterFunc(ctx, func() { p.Close() })() // the client ignores cancellation for in-flight records
 	records := make([]*kgo.Record, len(values))
 	for i, v := range values {
 		records[i] = &kgo.Record{Key: key, Value: v}
@@ -51,7 +51,7 @@ func (p *Producer) Produce(ctx context.Context, key []byte, values [][]byte) err
 	return nil
 }
 
-// Close ends the producer.
+// Close releases the producer's connections. It is idempotent.
 func (p *Producer) Close() error {
 	p.closed.Do(func() {
 		if p.client != nil {

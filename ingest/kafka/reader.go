@@ -16,33 +16,32 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 )
 
-// reader reads one partition with a client of its own, so that the fetch
-// buffer of one partition never holds back another. The client holds at most
-// one fetch that was not polled yet, so a reader's memory is about twice the
-// decompressed size of a fetch, which fetchDecompressor bounds.
+// reader reads one partition. It has its own client so that partitions do not block each other. The
+// client buffers at most one unpolled fetch, so a reader uses about twice the decompressed fetch
+// size, which fetchDecompressor bounds.
 //
-// Control records (the ends of transactions) are asked for, and dropped here:
-// they carry the position over aborted records and over themselves, without
-// which a reader at the end of a transactional topic would seem to lag for ever.
+// The reader requests transaction control records and drops them itself. They advance the offset
+// past aborted records and commit markers; otherwise a caught-up reader of a transactional topic
+// would appear to lag forever.
 type reader struct {
 	src          *Source
 	client       *kgo.Client
 	decompressor *fetchDecompressor
 	partition    int32
 	next         int64
-	// stream is the id of the topic that next belongs to, "" while none is known;
-	// nameless tells that the brokers have none, and mark is what stands for it.
-	// sure is set once the topic was seen to be the right one.
+	// stream is the ID of the topic that next belongs to, or "" if unknown. If the brokers have no
+	// topic IDs, noTopicID is set and mark identifies the topic. verified is set once identify has
+	// succeeded.
 	stream, mark   string
 	nameless, sure bool
 	records        []ingest.Record
 	polled         []*kgo.Record
 	batch          ingest.RawBatch
-	// attempt counts the failures since the last records; the client reports
-	// connections from its own goroutines.
+	// attempt counts consecutive failures. It is atomic because connection hooks run on the
+	// client's goroutines.
 	attempt atomic.Int64
-	// heard is when the latest answer to a fetch was given. It keeps the monotonic reading:
-	// what is known of the stream must not depend on a clock that somebody sets.
+	// lastResponse is the time of the latest fetch response. It is a time.Time so that it keeps the
+	// monotonic reading and is immune to clock adjustments.
 	heard atomic.Pointer[time.Time]
 }
 
@@ -52,20 +51,19 @@ var (
 	_ ingest.Listener       = (*reader)(nil)
 )
 
-// Limits of one fetch. The broker answers as soon as there is a byte, so the
-// wait only bounds idle requests.
+// Fetch limits. The broker responds as soon as it has data, so fetchMaxWait affects only idle
+// partitions.
 const (
 	fetchMaxWait = 500 * time.Millisecond
 	// defaultFetchBytes is used where the stream sets no
 	// max.partition.fetch.bytes.
 	defaultFetchBytes = 8 << 20
-	// maxRecords bounds a batch, and with it what one decode holds.
+	// maxRecords limits the batch size, and thus the decoder's memory.
 	maxRecords = 16384
 	maxBackoff = 5 * time.Second
 )
 
-// Open begins to read a partition at a position. The first Fetch looks whether
-// the topic is still the one that the position belongs to.
+// Open starts reading a partition. The first Fetch verifies that the topic has not been recreated.
 func (s *Source) Open(_ context.Context, partition uint32, at ingest.Position) (ingest.Reader, error) {
 	next, err := decodeOffset(at.Offset)
 	if err != nil {
@@ -102,24 +100,24 @@ func (r *reader) connect() error {
 	return nil
 }
 
-// Close ends the reader.
+// Close implements ingest.Reader.
 func (r *reader) Close() error {
 	r.decompressor.close()
 	r.client.Close()
 	return nil
 }
 
-// OnBrokerConnect implements kgo.HookBrokerConnect: the client goes on dialing
-// by itself while no broker answers, which would otherwise stay unseen.
+// OnBrokerConnect implements kgo.HookBrokerConnect. It reports dial errors, which the client would
+// otherwise retry silently.
 func (r *reader) OnBrokerConnect(_ kgo.BrokerMetadata, _ time.Duration, _ net.Conn, err error) {
 	if err != nil && !errors.Is(err, context.Canceled) {
 		r.report(r.src.explain(askRecords, err))
 	}
 }
 
-// OnBrokerRead implements kgo.HookBrokerRead: an answer to a fetch tells that the
-// stream lives, also when it has nothing new. One that took longer than a broker waits was held up
-// on its way, and what it tells of the stream's end is that much older than its arrival.
+// OnBrokerRead implements kgo.HookBrokerRead. Any fetch response, even an empty one, shows that the
+// stream is reachable. Time beyond fetchMaxWait was spent in transit, so the response is backdated
+// by that amount.
 func (r *reader) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, readWait, timeToRead time.Duration, err error) {
 	if err == nil && kmsg.Key(key) == kmsg.Fetch {
 		given := time.Now().Add(-max(readWait+timeToRead-fetchMaxWait, 0))
@@ -128,7 +126,7 @@ func (r *reader) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, readWait, 
 	}
 }
 
-// Heard implements ingest.Listener.
+// LastResponse implements ingest.LivenessReporter.
 func (r *reader) Heard() time.Time {
 	if at := r.heard.Load(); at != nil {
 		return *at
@@ -144,8 +142,8 @@ func (r *reader) report(err error) (attempt int) {
 	return attempt
 }
 
-// Fetch waits for records. It returns a batch without records where only the
-// ends of transactions were passed.
+// Fetch implements ingest.Reader. The batch is empty if the offset advanced only over transaction
+// markers and aborted records.
 func (r *reader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 	r.decompressor.setBatchInUse(false)
 	for {
@@ -162,8 +160,8 @@ func (r *reader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 			}
 			continue
 		}
-		// Records come before errors and the end of ctx: what was polled is not
-		// polled again, while an error that lasts comes again.
+		// Return records before checking errors and ctx. Polled records are not redelivered,
+		// whereas a persistent error recurs.
 		if b := r.take(fetches); b != nil {
 			r.attempt.Store(0)
 			r.decompressor.setBatchInUse(true)
@@ -182,8 +180,7 @@ func (r *reader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 	}
 }
 
-// find waits until the reader's topic is there. It returns a ReplacedError when
-// another one is.
+// awaitTopic retries identify until it succeeds, returns a ReplacedError, or ctx is done.
 func (r *reader) find(ctx context.Context) error {
 	for {
 		err := r.identify(ctx)
@@ -200,7 +197,7 @@ func (r *reader) find(ctx context.Context) error {
 	}
 }
 
-// retryPause reports a fault and waits, longer each time.
+// retryPause reports an error and sleeps with exponential backoff.
 func (r *reader) retryPause(ctx context.Context, fault error) error {
 	attempt := r.report(fault)
 	return pause(ctx, min(50*time.Millisecond<<min(attempt, 7), maxBackoff))
@@ -213,13 +210,12 @@ func fetchError(fetches kgo.Fetches) error {
 	return nil
 }
 
-// recover decides what an error means: the offset is gone, or the brokers are
-// away and the fetch is tried again after a pause, on a new client where the
-// old one has given the partition up.
+// recover handles a fetch error and returns nil if Fetch should retry. It backs off, and replaces
+// the client if the error made it stop consuming the partition.
 func (r *reader) recover(ctx context.Context, err error) error {
 	var answer *kerr.Error
 	if errors.As(err, &answer) {
-		r.sure = false // a topic that was made anew shows in many ways
+		r.sure = false // a recreated topic can cause many different errors
 	}
 	if errors.Is(err, kerr.OffsetOutOfRange) {
 		return r.outOfRange(ctx)
@@ -258,7 +254,7 @@ func (r *reader) outOfRange(ctx context.Context) error {
 		e.Missing = first - r.next
 	}
 	if last, err := decodeOffset(end); err == nil && e.Missing < 0 && r.next <= last {
-		return r.reconnect(ctx) // within range again: the error was of a moment
+		return r.reconnect(ctx) // the offset is in range, so the error was transient
 	}
 	return e
 }
@@ -271,8 +267,7 @@ func (r *reader) reconnect(ctx context.Context) error {
 	return r.connect()
 }
 
-// take turns fetched records into the batch, nil when the position did not
-// move.
+// buildBatch converts fetched records to a batch. It returns nil if the offset did not advance.
 func (r *reader) take(fetches kgo.Fetches) *ingest.RawBatch {
 	r.records, r.polled = r.records[:0], r.polled[:0]
 	before, end := r.next, int64(-1)
@@ -319,7 +314,7 @@ func (r *reader) takeRecords(records []*kgo.Record) {
 	}
 }
 
-// headers returns the headers of a record, nil if it has none or nobody asks for them.
+// headers returns a record's headers, or nil if it has none or metadata is disabled.
 func (r *reader) headers(rec *kgo.Record) *ingest.Metadata {
 	if !r.src.metadata || len(rec.Headers) == 0 {
 		return nil

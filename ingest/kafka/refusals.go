@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// request is a request of Kafka's protocol with what it needs on a topic: the
-// operation of an ACL, and the action of IAM at MSK.
+// request describes a Kafka request type and the permission that it needs, as an ACL operation and
+// as an MSK IAM action.
 type request struct{ name, operation, action string }
 
 var (
@@ -18,7 +18,8 @@ var (
 	askRecords  = request{"Fetch", "Read", "kafka-cluster:ReadData"}
 )
 
-// explain says what a request that was refused lacks. Other errors stay as they are.
+// explain adds the likely cause to authentication and authorization errors, and returns other
+// errors unchanged. A failed IAM login also invalidates the credentials.
 func (s *Source) explain(r request, err error) error {
 	switch {
 	case errors.Is(err, kerr.TopicAuthorizationFailed) && s.iam != nil:

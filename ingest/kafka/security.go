@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
-// secure reads security.protocol, sasl.* and ssl.*. A setting that the
-// protocol makes meaningless is refused: it was meant to protect something.
+// configureSecurity applies security.protocol, sasl.* and ssl.*. It rejects settings that the
+// protocol would ignore, because the user expects them to protect the connection.
 func (o *options) secure(ctx context.Context, p *properties, brokers []string) error {
 	protocol, mechanism := strings.ToUpper(p.get("security.protocol")), strings.ToUpper(p.get("sasl.mechanism"))
 	wantTLS := protocol == "SSL" || protocol == "SASL_SSL"
@@ -74,7 +74,7 @@ func tlsConfig(p *properties) (*tls.Config, error) {
 	return conf, clientCertificate(p, conf)
 }
 
-// clientCertificate adds the certificate that the client shows, if one is given.
+// clientCertificate adds the mutual TLS certificate to conf, if one is configured.
 func clientCertificate(p *properties, conf *tls.Config) error {
 	keys, err := readStore(p, "keystore", "ssl.keystore.key")
 	if err != nil || keys == nil {
@@ -117,7 +117,8 @@ func (o *options) login(ctx context.Context, p *properties, name string, brokers
 	return scram.Auth{User: user, Pass: pass}.AsSha512Mechanism(), nil
 }
 
-// userOf returns the user and the password, which may also be named as librdkafka does.
+// userOf returns the SASL credentials from sasl.jaas.config or from librdkafka's sasl.username and
+// sasl.password.
 func userOf(p *properties, module string) (user, pass string, err error) {
 	user, pass, jaas := p.get("sasl.username"), p.get("sasl.password"), p.get("sasl.jaas.config")
 	switch {

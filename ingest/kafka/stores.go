@@ -17,8 +17,8 @@ import (
 	"software.sslmate.com/src/go-pkcs12"
 )
 
-// store is a trust store or a key store. As in Java, the types JKS and PKCS12 each
-// take both kinds of files.
+// store is a trust store or key store. As in Java, the types JKS and PKCS12 each accept both file
+// formats.
 type store struct {
 	content  []byte
 	isPEM    bool
@@ -29,12 +29,13 @@ const (
 	// maxStoreBytes is many times the size of Java's own trust store.
 	maxStoreBytes = 4 << 20
 	jksMagic      = "\xfe\xed\xfe\xed"
-	// javaPassword guards Java's own trust store, copies of which are mostly named without it.
+	// javaPassword is the password of Java's default trust store. Configs that use a copy usually
+	// omit it.
 	javaPassword = "changeit"
 )
 
-// readStore returns "truststore" or "keystore": inline text, or the file that its
-// location names; nil if neither is given.
+// readStore loads the "truststore" or "keystore" from an inline property or a file. It returns nil
+// if neither is configured.
 func readStore(p *properties, name, inline string) (*store, error) {
 	kind := cmp.Or(strings.ToUpper(p.get("ssl."+name+".type")), "JKS")
 	text, file := p.get(inline), p.get("ssl."+name+".location")
@@ -117,7 +118,8 @@ func (s *store) trusted(password string) (text []byte, _ error) {
 	return text, err
 }
 
-// certificate returns what the client shows. chain is PEM that is given beside the store.
+// certificate returns the client certificate. chain is an optional PEM chain that overrides the
+// store's.
 func (s *store) certificate(chain, keyPassword string) (tls.Certificate, error) {
 	text, err := s.content, error(nil)
 	switch {
@@ -159,14 +161,14 @@ func (s *store) keyOfJKS(keyPassword string) ([]byte, error) {
 	return text, nil
 }
 
-// keyOfPKCS12 does the same for a file whose key has the password of the whole.
+// keyOfPKCS12 returns the key and its chain as PEM. The key must use the store's password.
 func (s *store) keyOfPKCS12() ([]byte, error) {
 	key, leaf, others, err := pkcs12.DecodeChain(s.content, s.password)
 	if err != nil {
 		return nil, err
 	}
 	raw, err := x509.MarshalPKCS8PrivateKey(key)
-	// The file may hold an authority twice: in the chain, and as one that is trusted.
+	// A CA may appear twice: in the chain and as a trusted entry.
 	chain := []*x509.Certificate{leaf}
 	for _, c := range others {
 		if !slices.ContainsFunc(chain, c.Equal) {

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// partitionSet has the partitions of a topic that a table reads, as ranges with both ends. Empty means all.
+// partitionSet is a list of inclusive partition ranges. The empty set matches all partitions.
 type partitionSet [][2]uint32
 
 // parsePartitionSet reads a list such as 0-3,7.

@@ -68,7 +68,7 @@ func TestRoleIsAssumedAndRenewed(t *testing.T) {
 	})
 }
 
-// A fault that lasts is told every few seconds, and reading goes on when it is over.
+// A persistent error is reported every few seconds, and reading resumes once it clears.
 func TestFaultsAreNamed(t *testing.T) {
 	f := func(operation, code string, want ...string) {
 		t.Helper()
@@ -96,7 +96,7 @@ func TestFaultsAreNamed(t *testing.T) {
 	f("GetRecords", "ProvisionedThroughputExceededException", "are throttled (all consumers of a shard share its read limit)")
 }
 
-// The SDK learns Amazon's time from the refusal, so that one call fails.
+// The SDK corrects its clock from the error response, so only one call fails.
 func TestClockSkew(t *testing.T) {
 	inBubble(t, 1, func(b *bed) {
 		b.putOne("x")

@@ -14,8 +14,8 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/kpl"
 )
 
-// answer is what Kinesis gave of a shard, asked for or pushed. Tables share its
-// records, and nobody changes them.
+// response is a GetRecords result or a subscription event. Its records are shared between tables
+// and must not be modified.
 type answer struct {
 	records []types.Record
 	late    int64 // ms behind the end of the shard
@@ -33,23 +33,22 @@ func answerOf(out *kinesis.GetRecordsOutput) answer {
 // requestTimeKey is the key of the request's time in the metadata of a GetRecords response.
 type requestTimeKey struct{}
 
-// batchRecords is the number of user records at which a batch takes no further
-// record of Kinesis. An answer of aggregates may hold a million.
+// batchRecords is a soft limit on the user records in a batch, checked between Kinesis records. One
+// response of KPL aggregates can contain a million.
 const batchRecords = 16384
 
-// batcher makes batches of an answer, with the user records of aggregates in
-// their place. A record that only looks like an aggregate stays as it is, and is
-// refused by the decoder with the reason.
+// batcher splits a response into batches and deaggregates KPL records. It passes a corrupt
+// aggregate through unchanged for the decoder to reject.
 type batcher struct {
-	answer            // what is left of it
-	from     position // may lie inside of the first record
-	to       position // behind the last one
+	answer            // the unconsumed records
+	from     position // may point inside the first aggregate
+	to       position // after the last record
 	hashKeys *hashRange
 
 	unpacked []kpl.Record
 }
 
-// origin says where a user record came from.
+// origin locates a user record: the Kinesis record and the index within it.
 type origin struct{ record, index uint32 }
 
 // next returns the next batch, nil when there are no records left.
@@ -84,7 +83,7 @@ func (c *batcher) next() *ingest.RawBatch {
 	return b
 }
 
-// add appends the user records of a record that are wanted.
+// add appends r's user records, except those before c.from or outside c.hashKeys.
 func (c *batcher) add(b *ingest.RawBatch, origins []origin, r *types.Record, number uint32) []origin {
 	arrival := aws.ToTime(r.ApproximateArrivalTimestamp).UnixMicro()
 	users, aggregated := c.unpack(r)
@@ -108,13 +107,13 @@ func (c *batcher) unpack(r *types.Record) (users []kpl.Record, aggregated bool) 
 	}
 	data := r.Data
 	if data == nil {
-		data = []byte{} // a stream of AWS has no tombstones
+		data = []byte{} // nil would mean a tombstone, which Kinesis does not have
 	}
 	c.unpacked = append(c.unpacked[:0], kpl.Record{Key: []byte(aws.ToString(r.PartitionKey)), Data: data})
 	return c.unpacked, false
 }
 
-// skipped returns how many user records of r lie before the position.
+// skipped returns the number of r's user records that precede c.from.
 func (c *batcher) skipped(r *types.Record) uint32 {
 	n := c.from.index()
 	if n == 0 {
@@ -133,7 +132,7 @@ func setEnd(b *ingest.RawBatch, at position, late int64) {
 	}
 }
 
-// behind returns the position behind a record.
+// positionAfter returns the position immediately after r.
 func behind(r *types.Record) (position, error) {
 	at, err := sequencePosition(aws.ToString(r.SequenceNumber))
 	at.sub, at.seen = subBehind, uint32(max(aws.ToTime(r.ApproximateArrivalTimestamp).Unix(), 0))
@@ -143,12 +142,12 @@ func behind(r *types.Record) (position, error) {
 	return at, err
 }
 
-// hashRange is the hash keys of a shard, both ends included.
+// hashRange is a shard's inclusive range of hash keys.
 type hashRange struct{ lowest, highest big.Int }
 
-// holds tells whether a user record belongs into the shard. The producer library
-// sends one again that a resharding has led into another. A nil range holds all,
-// and any range a record whose hash key is no number.
+// contains reports whether a user record belongs to the shard. The KPL resends records that land in
+// the wrong shard during resharding, so they would be duplicates. A nil range or an unparsable hash
+// key always matches.
 func (h *hashRange) holds(r *kpl.Record) bool {
 	if h == nil {
 		return true

@@ -44,7 +44,7 @@ func TestAggregatesAreTakenApart(t *testing.T) {
 				expect(t, text, values, numbers(i, 8-i))
 			}
 			expect(t, "sub-sequence numbers", strings.Join(tails, ","), ",,:1,:2,,,,:1")
-			// Releases before stood behind an aggregate as behind any record.
+			// Earlier releases stored the plain "+" offset after an aggregate.
 			b.delay("8", b.follow(src, batch.Next), b.follow(src, b.at(src.FormatOffset(batch.Offset(6))+"+")))
 		})
 	}

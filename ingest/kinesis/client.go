@@ -19,19 +19,20 @@ import (
 	"github.com/alluviumdb/alluvium/internal/awsconf"
 )
 
-// client makes all calls of Kinesis about one stream. It counts them, and its
-// errors name the call, the resource and what is missing.
+// client wraps the Kinesis API for one stream. It meters calls and adds the operation, resource and
+// any missing permission to errors.
 type client struct {
 	access
 	api *kinesis.Client
-	// calls carries requests that are answered at once, pushes subscriptions.
+	// calls is for unary requests, pushes for long-lived subscriptions.
 	calls, pushes *http.Client
-	// The stream is named by one of these: only an ARN reaches another account.
+	// Exactly one is set. Cross-account access requires the ARN.
 	byName, byARN *string
 	meter         meter
 }
 
-// newClient makes no request. A carrier takes the place of the SDK's connections.
+// newClient creates a client without making a request. A non-nil carrier replaces the HTTP
+// transport.
 func newClient(ctx context.Context, a access, carrier http.RoundTripper) (*client, error) {
 	cfg, calls, err := awsconf.Load(ctx, a.Access)
 	if err != nil {
@@ -54,14 +55,14 @@ func newClient(ctx context.Context, a access, carrier http.RoundTripper) (*clien
 		if a.endpoint != "" {
 			k.BaseEndpoint = &a.endpoint
 		}
-		// Retries are made here, where they are counted and seen.
+		// This package retries by itself so that retries are metered and reported.
 		k.Retryer = aws.NopRetryer{}
 	})
 	return c, nil
 }
 
-// pushClient returns a client like calls for answers that last minutes. It speaks
-// HTTP/2, which TLS agrees on, and which a stand-in without TLS is expected to know.
+// pushClient derives an HTTP/2 client for subscriptions from calls. For an http:// endpoint it
+// assumes unencrypted HTTP/2.
 func pushClient(calls *http.Client, endpoint string) *http.Client {
 	t := calls.Transport.(*http.Transport).Clone()
 	t.Protocols = new(http.Protocols)
@@ -71,7 +72,7 @@ func pushClient(calls *http.Client, endpoint string) *http.Client {
 		t.Protocols.SetHTTP1(true)
 		t.Protocols.SetHTTP2(true)
 	}
-	// A connection that died silently must not get the next subscription too.
+	// Pings keep a dead connection from being reused for the next subscription.
 	t.HTTP2 = &http.HTTP2Config{SendPingTimeout: 10 * time.Second, PingTimeout: 10 * time.Second}
 	return &http.Client{Transport: t, CheckRedirect: calls.CheckRedirect}
 }
@@ -148,13 +149,13 @@ func (c *client) deregisterStreamConsumer(ctx context.Context, streamARN, name s
 	return c.done(err, streamARN+"/consumer/"+name+":*")
 }
 
-// subscribeToShard returns events until ctx ends or they are closed.
+// subscribeToShard opens an event stream, which the caller must close.
 func (c *client) subscribeToShard(ctx context.Context, consumerARN, shard string, start *types.StartingPosition) (*kinesis.SubscribeToShardEventStream, error) {
 	in := &kinesis.SubscribeToShardInput{ConsumerARN: &consumerARN, ShardId: &shard, StartingPosition: start}
 	out, err := c.api.SubscribeToShard(ctx, in, func(k *kinesis.Options) {
 		k.HTTPClient = awsconf.ForSDK(c.pushes)
-		// The SDK decodes events in a buffer of the protocol, which subscriptions
-		// that run side by side must not share.
+		// The protocol object holds the SDK's decode buffer, so concurrent subscriptions must not
+		// share one.
 		k.Protocol = lifting{awsjson.New11(schemas.Kinesis_20131202)}
 		if c.isStandIn() {
 			k.Protocol = noGreeting{k.Protocol}
@@ -166,11 +167,11 @@ func (c *client) subscribeToShard(ctx context.Context, consumerARN, shard string
 	return out.GetStream(), nil
 }
 
-// greeting is the empty event with which Amazon begins a subscription.
+// initialResponse is the type of the empty event that starts an AWS subscription.
 const greeting = "initial-response"
 
-// noGreeting is a protocol that does not insist on it: kinesis-local sends none. One
-// that comes is an event of an unknown type then.
+// noInitialResponse makes the initial event optional, because kinesis-local omits it. If it does
+// arrive, it appears as an event of unknown type.
 type noGreeting struct{ smithyhttp.ClientProtocol }
 
 func (noGreeting) HasInitialEventMessage() bool { return false }

@@ -17,30 +17,29 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 )
 
-// consumer is a registered consumer of a stream, to which Kinesis pushes records
-// (enhanced fan-out). All servers of a cluster use the same one. It is registered
-// by the first that misses it, and deregistered with its last table (Hub.Deregister).
+// consumer is a registered enhanced fan-out consumer, shared by all servers of a cluster. It is
+// registered on first use and deregistered when no table needs it (Hub.Deregister).
 type consumer struct {
 	stream *stream
 	name   string // or ARN
 
-	lock     turn // guards the fields below, and asks one question at a time
+	lock     turn // guards the next four fields and serializes lookups
 	arn      string
 	identity string // of the stream that arn belongs to
-	fault    error  // of the last search
+	fault    error  // result of the last lookup
 	searched time.Time
 
 	mu   sync.Mutex
 	taps map[string]*tap // by shard
 }
 
-// searchEvery is how long a search in vain answers for all shards.
+// searchEvery is how long a failed consumer lookup is cached.
 const searchEvery = 2 * time.Second
 
-// errNotActive is returned while Kinesis makes the consumer, which takes seconds.
+// errNotActive is returned while Kinesis is creating the consumer, which takes seconds.
 var errNotActive = errors.New("the consumer is not active yet")
 
-// tap returns the consumer's end of a shard.
+// fanOut returns the fan-out state of a shard, creating it if necessary.
 func (c *consumer) tap(sh *shard) *tap {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -50,7 +49,7 @@ func (c *consumer) tap(sh *shard) *tap {
 	return c.taps[sh.id]
 }
 
-// describe adds how the consumer's shards are read.
+// describe adds the subscribed shards and any fallback reason to u.
 func (c *consumer) describe(u *ingest.Usage) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -64,8 +63,8 @@ func (c *consumer) describe(u *ingest.Usage) {
 	}
 }
 
-// find returns the ARN of the consumer in the stream of that identity. The ARN
-// dies with its stream, so that no subscription ever reads another one.
+// find returns the consumer's ARN for the stream with the given identity. Deleting a stream
+// invalidates the ARN, so a subscription can never read a recreated stream.
 func (c *consumer) find(ctx context.Context, identity string) (string, error) {
 	if err := c.lock.take(ctx); err != nil {
 		return "", err
@@ -81,7 +80,7 @@ func (c *consumer) find(ctx context.Context, identity string) (string, error) {
 	return found, err
 }
 
-// forget has a consumer that Kinesis does not know searched for again.
+// invalidate evicts a cached ARN that Kinesis no longer recognizes.
 func (c *consumer) forget(ctx context.Context, arn string) {
 	if c.lock.take(ctx) != nil {
 		return
@@ -103,7 +102,7 @@ func (c *consumer) search(ctx context.Context, identity string) (string, error) 
 			return "", err
 		}
 	}
-	// Only a stream that is still the same can be the one in which it was found.
+	// Recheck the identity, because the stream may have been recreated during the lookup.
 	switch stream, err = c.stream.summary(ctx, time.Now()); {
 	case err != nil:
 		return "", err
@@ -115,11 +114,12 @@ func (c *consumer) search(ctx context.Context, identity string) (string, error) 
 	return found, nil
 }
 
-// register returns the ARN of the consumer, and has it made if it is missing.
+// register returns the consumer's ARN. If the consumer is missing, it starts the registration and
+// returns errNotActive.
 func (c *consumer) register(ctx context.Context, streamARN string) (string, error) {
 	d, err := c.stream.describeStreamConsumer(ctx, streamARN, c.name)
 	if hasCode(err, codeNotFound) {
-		// Another server may be faster.
+		// Another server may register it concurrently.
 		if err = c.stream.registerStreamConsumer(ctx, streamARN, c.name); err == nil || hasCode(err, codeInUse) {
 			err = errNotActive
 		}

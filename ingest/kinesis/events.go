@@ -15,8 +15,9 @@ import (
 	"github.com/segmentio/asm/base64"
 )
 
-// lifting is the protocol of a subscription. Nearly all bytes of an event are the base64 of its records, which the SDK
-// goes through and copies several times. So they are lifted out and decoded here, and the SDK reads the rest.
+// fastEventProtocol speeds up the decoding of subscription events. Nearly all of an event is base64
+// record data, which the SDK scans and copies several times. This wrapper decodes the data itself
+// and passes only the remainder to the SDK.
 type lifting struct{ smithyhttp.ClientProtocol }
 
 var payloads = sync.Pool{New: func() any { return new([]byte) }}
@@ -28,7 +29,7 @@ func (p lifting) DeserializeEventMessage(schema *smithy.Schema, known *smithy.Ty
 	m, err := eventstream.NewDecoder().Decode(r, *room)
 	switch {
 	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF):
-		return nil, io.EOF // the next subscription begins behind the last whole event
+		return nil, io.EOF // the next subscription resumes after the last complete event
 	case err != nil:
 		return nil, err
 	case cap(m.Payload) > cap(*room):
@@ -50,8 +51,8 @@ func (p lifting) DeserializeEventMessage(schema *smithy.Schema, known *smithy.Ty
 	return bySDK(m.Payload)
 }
 
-// liftData takes the values of the members "Data" out of a JSON text, and leaves short stand-ins in their places. It
-// returns none unless they are all plain base64.
+// extractData decodes the "Data" members of a JSON document and replaces them with short
+// placeholders. It returns nil unless all are plain base64.
 func liftData(text []byte) (rest []byte, data [][]byte) {
 	const key = `"Data":"`
 	for {
@@ -66,7 +67,7 @@ func liftData(text []byte) (rest []byte, data [][]byte) {
 		}
 		value := make([]byte, base64.StdEncoding.DecodedLen(end))
 		n, err := base64.StdEncoding.Decode(value, text[:end])
-		if err != nil || base64.StdEncoding.EncodedLen(n) != end { // the decoder passes over line ends
+		if err != nil || base64.StdEncoding.EncodedLen(n) != end { // the base64 decoder ignores newlines
 			return nil, nil
 		}
 		rest = append(rest, base64.StdEncoding.EncodeToString(standIn(len(data)))...)
@@ -74,12 +75,13 @@ func liftData(text []byte) (rest []byte, data [][]byte) {
 	}
 }
 
-// salt keeps the data of a record that was not lifted from passing for a stand-in.
+// salt keeps real record data from being mistaken for a placeholder.
 var salt = rand.Uint64()
 
 func standIn(i int) []byte { return binary.BigEndian.AppendUint64(nil, salt+uint64(i)) }
 
-// putData gives records what was lifted out of them. It tells whether that was the data of each, and nothing else.
+// restoreData replaces the placeholders with data. It returns false unless the records and
+// placeholders correspond exactly.
 func putData(records []types.Record, data [][]byte) bool {
 	if len(records) != len(data) {
 		return false

@@ -45,7 +45,7 @@ func dataOf(value string) string {
 	return `"Data":"` + base64.StdEncoding.EncodeToString([]byte(value)) + `"`
 }
 
-// FuzzLifting wants the events that the SDK reads by itself, and its errors.
+// FuzzLifting checks that fastEventProtocol returns the same events and errors as the SDK.
 func FuzzLifting(f *testing.F) {
 	long := dataOf(strings.Repeat("\xff\xfe record", 100))
 	for _, records := range [][]string{

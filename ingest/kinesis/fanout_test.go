@@ -24,7 +24,7 @@ import (
 
 const ownStream = "arn:aws:kinesis:us-east-1:000000000000:stream/events"
 
-// pushed opens one more source that asks for fan-out.
+// pushed opens another source with fan-out enabled.
 func (b *bed) pushed(props map[string]string) *Source {
 	b.t.Helper()
 	all := map[string]string{"fanOut": "true"}
@@ -32,7 +32,7 @@ func (b *bed) pushed(props map[string]string) *Source {
 	return b.table(all)
 }
 
-// follow reads shard 0 as a table does: in a stream that it names.
+// follow reads shard 0 with a stream identity, as a table does.
 func (b *bed) follow(src *Source, at ingest.Offset) ingest.Reader {
 	b.t.Helper()
 	parts, err := src.Partitions(b.ctx)
@@ -40,7 +40,7 @@ func (b *bed) follow(src *Source, at ingest.Offset) ingest.Reader {
 	return b.from(src, 0, ingest.Position{Stream: parts[0].Stream, Offset: at})
 }
 
-// quiet lets time pass in which readers are asked, and have no records.
+// quiet fetches from the readers for d and expects no records.
 func (b *bed) quiet(d time.Duration, readers ...ingest.Reader) {
 	b.t.Helper()
 	for end := time.Now().Add(d); time.Now().Before(end); {
@@ -55,7 +55,7 @@ func (b *bed) quiet(d time.Duration, readers ...ingest.Reader) {
 	}
 }
 
-// delay puts a record and returns how long it takes to all readers.
+// delay puts a record and returns the time until all readers have received it.
 func (b *bed) delay(value string, readers ...ingest.Reader) time.Duration {
 	b.t.Helper()
 	b.putOne(value)
@@ -115,7 +115,7 @@ func TestNextSegmentKeepsTheSubscription(t *testing.T) {
 		for i := range 20 {
 			values, last := b.read(r, 1)
 			expect(t, "values", values, []int{i})
-			b.putOne(strconv.Itoa(i + 1)) // which the old reader takes, and nobody of it
+			b.putOne(strconv.Itoa(i + 1)) // prefetched by the old reader but never delivered
 			time.Sleep(700 * time.Millisecond)
 			r.Close()
 			r = b.follow(src, last.Next)
@@ -127,7 +127,7 @@ func TestNextSegmentKeepsTheSubscription(t *testing.T) {
 	})
 }
 
-// Two servers read the same shard: both get every record, and they do not fight.
+// Two servers both receive every record, without repeatedly taking over the subscription.
 func TestServersDoNotFightForASubscription(t *testing.T) {
 	testutil.Slow(t)
 	inBubble(t, 1, func(b *bed) {
@@ -171,7 +171,7 @@ func TestSlowTableAndBacklogHoldNobodyBack(t *testing.T) {
 	})
 }
 
-// A backlog comes by the consumer's own allowance, and no faster than it is taken.
+// A backlog is pushed within the consumer's throughput limit and no faster than it is read.
 func TestBacklogIsPushedWithinBounds(t *testing.T) {
 	testutil.Slow(t)
 	inBubble(t, 1, func(b *bed) {
@@ -272,7 +272,7 @@ func TestEndsArePushed(t *testing.T) {
 	}, func(err error) bool { return errors.As(err, new(*ingest.ReplacedError)) })
 }
 
-// Neither a look at a stream nor a process outside of a cluster registers anything.
+// Neither a preview nor a process outside a cluster registers a consumer.
 func TestLooksRegisterNothing(t *testing.T) {
 	inBubble(t, 1, func(b *bed) {
 		b.putOne("x")
@@ -290,8 +290,7 @@ func TestLooksRegisterNothing(t *testing.T) {
 	})
 }
 
-// Many shards are pushed side by side over real connections of HTTP/2, which is all
-// that the stand-in takes for subscriptions.
+// Many shards are pushed concurrently over real HTTP/2 connections, which the fake requires.
 func TestShardsArePushedOverHTTP2(t *testing.T) {
 	const shards, records = 8, 400
 	b := newBed(t, shards)
@@ -335,7 +334,8 @@ func TestHTTP2IsAgreedOnOverTLS(t *testing.T) {
 	expect(t, "values", values, "[0]")
 }
 
-// The cluster's consumer goes with the last table that is pushed by it. One that a config names stays.
+// The cluster's consumer is deregistered with its last table. A user-specified consumer is
+// retained.
 func TestDeregister(t *testing.T) {
 	b := newBed(t, 1)
 	b.register("alluvium-c1")

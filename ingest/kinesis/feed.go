@@ -17,24 +17,24 @@ import (
 	"github.com/alluviumdb/alluvium/internal/safego"
 )
 
-// shard is what the tables of a process share of a shard: the turns in which it
-// is read, and a feed for those that have caught up.
+// shard is the per-shard state shared by all tables of a process: a rate-limited read lock, and a
+// tailer for the readers that have caught up.
 type shard struct {
 	stream *stream
 	id     string
 
 	turn    turn
-	next    time.Time // of the next read; guarded by turn
-	refused int       // reads refused in a row; guarded by turn
+	next    time.Time // earliest time of the next read; guarded by readLock
+	refused int       // consecutive throttled reads; guarded by readLock
 
-	pollers atomic.Int64 // readers to which it is not pushed
+	pollers atomic.Int64 // readers that are not using fan-out
 
 	mu   sync.Mutex
-	feed *feed // nil while nobody has caught up
-	left *feed // the last one, if it ended for want of subscribers
+	feed *feed // nil if no reader has caught up
+	left *feed // the last tailer, if it stopped for lack of subscribers
 }
 
-// await waits for the turn to read. Whoever gets it gives it back.
+// await acquires readLock and waits for the rate limit. On success the caller must unlock.
 func (s *shard) await(ctx context.Context) error {
 	if err := s.turn.take(ctx); err != nil {
 		return err
@@ -46,9 +46,9 @@ func (s *shard) await(ctx context.Context) error {
 	return nil
 }
 
-// read makes one GetRecords. The caller has the turn. When the shard refuses for
-// its limits, all that read it rest for a growing while; after a large answer for as
-// long as it has used up the shard's allowance.
+// read calls GetRecords and schedules the shard's next read. It backs off after throttling, and
+// waits longer after a large response to stay within the throughput limit. The caller holds
+// readLock.
 func (s *shard) read(ctx context.Context, iterator *string, limit int32) (*kinesis.GetRecordsOutput, error) {
 	wait := time.Duration(float64(time.Second) / s.stream.rate())
 	start := time.Now()
@@ -69,13 +69,13 @@ func (s *shard) read(ctx context.Context, iterator *string, limit int32) (*kines
 	return out, err
 }
 
-// feed reads a shard for all tables that have caught up. It hands out answers as
-// they came; each subscriber takes what lies beyond its own position.
+// tailer polls the tip of a shard once for all caught-up readers and broadcasts the responses. Each
+// subscriber discards the records before its own position.
 //
-// No record slips between a subscriber's own reads and the feed's: both happen in
-// turns, and a subscriber joins in the turn in which it read up to the end of the
-// shard. So it has read all that the feed read before, and gets all that the feed
-// reads from then on.
+// INVARIANT: there is no gap between a poller's own reads and the tailer's. All reads hold
+// shard.readLock, and a poller joins while it still holds the lock for the read that reached the
+// tip. It has therefore seen everything that the tailer read earlier, and receives everything
+// later.
 type feed struct {
 	shard    *shard
 	identity string // of the stream
@@ -83,28 +83,27 @@ type feed struct {
 	limit    int32
 	cancel   context.CancelFunc
 	done     chan struct{}
-	// These are guarded by the shard's mu.
+	// Guarded by shard.mu.
 	subs map[*subscriber]struct{}
 	last *big.Int // sequence number of the last record that was read, nil if unknown
 }
 
-// The bounds of what waits for one subscriber.
+// Limits on the responses queued for one subscriber.
 const (
 	maxWaiting      = 4
 	maxWaitingBytes = 10 << 20
 )
 
-// subscriber gets a feed's answers. One that does not keep up is left behind: its
-// channel is closed, and it reads by itself until it has caught up again.
+// subscriber receives a tailer's responses. If its queue overflows, its channel is closed and it
+// polls by itself until it has caught up again.
 type subscriber struct {
 	poller  *poller
 	answers chan *kinesis.GetRecordsOutput
-	waiting atomic.Int64 // bytes
-	failed  bool         // the feed ended; set before answers is closed
+	waiting atomic.Int64 // queued bytes
+	failed  bool         // the tailer stopped; set before responses is closed
 }
 
-// join subscribes a poller that has just read up to the end of the shard, and
-// still has the turn.
+// join subscribes a poller that has just reached the tip. The caller holds readLock.
 func (s *shard) join(p *poller) *subscriber {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -114,9 +113,8 @@ func (s *shard) join(p *poller) *subscriber {
 	return s.subscribe(p)
 }
 
-// rejoin subscribes a poller that stands where the feed does, as when a table
-// begins its next segment. It returns nil if that is not so: the poller reads by
-// itself then.
+// rejoin subscribes a poller that is exactly at the tailer's position, e.g. when a table starts its
+// next segment. Otherwise it returns nil.
 func (s *shard) rejoin(p *poller) *subscriber {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -130,7 +128,7 @@ func (s *shard) rejoin(p *poller) *subscriber {
 	return s.subscribe(p)
 }
 
-// start begins a feed. The caller holds mu.
+// start starts a tailer. The caller holds mu.
 func (s *shard) start(f *feed) {
 	ctx, cancel := context.WithCancel(context.Background())
 	f.shard, f.cancel, f.done, f.subs = s, cancel, make(chan struct{}), map[*subscriber]struct{}{}
@@ -144,7 +142,7 @@ func (s *shard) subscribe(p *poller) *subscriber {
 	return sub
 }
 
-// leave ends a subscription. The last subscriber ends the feed.
+// leave unsubscribes sub. If it was the last subscriber, leave stops the tailer and waits for it.
 func (s *shard) leave(sub *subscriber) {
 	if f := s.abandon(sub); f != nil {
 		f.cancel()
@@ -152,7 +150,7 @@ func (s *shard) leave(sub *subscriber) {
 	}
 }
 
-// abandon takes a subscriber out and returns the feed if that was its last one.
+// removeSubscriber removes sub and returns the tailer if it has no subscribers left.
 func (s *shard) abandon(sub *subscriber) *feed {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -161,7 +159,7 @@ func (s *shard) abandon(sub *subscriber) *feed {
 		return nil
 	}
 	if _, in := f.subs[sub]; !in {
-		return nil // left behind, or of an earlier feed
+		return nil // already dropped, or subscribed to an earlier tailer
 	}
 	delete(f.subs, sub)
 	if len(f.subs) > 0 {
@@ -171,8 +169,8 @@ func (s *shard) abandon(sub *subscriber) *feed {
 	return f
 }
 
-// run reads until the shard ends, something fails or nobody listens any more.
-// Then its subscribers read by themselves, and find what is wrong.
+// run polls until the shard ends, a read fails, or no subscribers remain. Subscribers then poll by
+// themselves and handle any persistent error.
 func (f *feed) run(ctx context.Context) {
 	defer close(f.done)
 	defer f.end()
@@ -181,7 +179,7 @@ func (f *feed) run(ctx context.Context) {
 			f.rest()
 			return
 		}
-		// After a panic the feed ends, and each subscriber polls the shard itself.
+		// After a panic the tailer stops, and each subscriber polls the shard itself.
 		if safego.Call(func() error { more = f.read(ctx); return nil }) != nil {
 			more = false
 		}
@@ -189,7 +187,7 @@ func (f *feed) run(ctx context.Context) {
 	}
 }
 
-// rest keeps the place of a feed that nobody needs for now.
+// park saves an unused tailer's position for rejoin.
 func (f *feed) rest() {
 	f.shard.mu.Lock()
 	defer f.shard.mu.Unlock()
@@ -207,7 +205,7 @@ func (f *feed) read(ctx context.Context) (more bool) {
 		return true
 	}
 	if err != nil {
-		return errors.Is(ctx.Err(), context.Canceled) // nobody listens
+		return errors.Is(ctx.Err(), context.Canceled) // let run park a canceled tailer
 	}
 	f.iterator = out.NextShardIterator
 	return f.send(out) && f.iterator != nil
@@ -222,20 +220,20 @@ func (f *feed) refused(attempt int, err error) {
 	}
 }
 
-// send gives an answer to all subscribers that have room for it, and tells
-// whether there are any.
+// send queues a response for each subscriber and drops those whose queue is full. It reports
+// whether any remain.
 func (f *feed) send(out *kinesis.GetRecordsOutput) bool {
 	size := sizeOf(out.Records)
 	f.shard.mu.Lock()
 	defer f.shard.mu.Unlock()
 	if n := len(out.Records); n > 0 {
 		at, _ := sequencePosition(aws.ToString(out.Records[n-1].SequenceNumber))
-		f.last = at.seq // nil if it is not understood, which subscribers find
+		f.last = at.seq // nil if malformed; subscribers report the error
 	}
 	nothing := len(out.Records) == 0 && out.NextShardIterator != nil
 	for sub := range f.subs {
 		if nothing && len(sub.answers) > 0 {
-			continue // it has not come to the end yet
+			continue // an empty response is useless to a subscriber with a backlog
 		}
 		if len(sub.answers) == maxWaiting || len(sub.answers) > 0 && sub.waiting.Load()+size > maxWaitingBytes {
 			delete(f.subs, sub)
@@ -261,8 +259,8 @@ func (f *feed) end() {
 	}
 }
 
-// next waits for an answer; nil without an error tells that the subscriber was
-// left behind, or that the feed has ended.
+// next waits for a response. It returns nil, nil if the subscriber was dropped or the tailer
+// stopped.
 func (s *subscriber) next(ctx context.Context) (*kinesis.GetRecordsOutput, error) {
 	select {
 	case out := <-s.answers:

@@ -18,8 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// inBubble runs a test over a stand-in in a time of its own, that passes only
-// while everybody waits.
+// inBubble runs f against the fake with synctest's virtual time.
 func inBubble(t *testing.T, shards int, f func(b *bed)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -33,7 +32,7 @@ func inBubble(t *testing.T, shards int, f func(b *bed)) {
 	})
 }
 
-// table opens one more source over the bed's stream.
+// table opens another source for the fixture's stream.
 func (b *bed) table(props map[string]string) *Source {
 	b.t.Helper()
 	all := map[string]string{"region": "us-east-1", "accessKey": "k", "secretKey": "s"}
@@ -90,7 +89,7 @@ func TestTablesShareTheReadsOfAShard(t *testing.T) {
 	})
 }
 
-// A table that begins its next segment goes on without asking for its place.
+// Starting the next segment does not request a new iterator.
 func TestNextSegmentCostsNoCalls(t *testing.T) {
 	inBubble(t, 1, func(b *bed) {
 		at := ingest.Position{Offset: trimHorizon}
@@ -113,7 +112,7 @@ func TestLowestLimitCounts(t *testing.T) {
 			t.Helper()
 			before := b.fake.Calls("GetRecords")
 			time.Sleep(100 * time.Second)
-			if n := b.fake.Calls("GetRecords") - before; n < want-5 || n > want+5 { // a change counts from the next read on
+			if n := b.fake.Calls("GetRecords") - before; n < want-5 || n > want+5 { // a new limit applies from the next read
 				t.Errorf("%d reads in 100 s, want %d", n, want)
 			}
 		}
@@ -191,8 +190,7 @@ func TestForgottenShardIsAGap(t *testing.T) {
 	})
 }
 
-// A position belongs to one stream: nothing of another one under the same name is
-// read for it, whether or not anybody listed its shards since.
+// Readers detect a recreated stream before returning its records, even without a new shard listing.
 func TestStreamMadeAnewIsToldByItsReaders(t *testing.T) {
 	inBubble(t, 1, func(b *bed) {
 		b.putOne("0")
@@ -259,8 +257,7 @@ func TestEndThatIsNotTold(t *testing.T) {
 	})
 }
 
-// An answer that is not understood is asked for again, and shown, but never
-// skipped.
+// A malformed response is reported and retried, never skipped.
 func TestNumberThatIsNotUnderstood(t *testing.T) {
 	record := func(seq string) types.Record { return types.Record{SequenceNumber: &seq, Data: []byte("x")} }
 	p := &poller{src: &Source{now: time.Now}, iterator: aws.String("here")}
@@ -274,7 +271,7 @@ func TestNumberThatIsNotUnderstood(t *testing.T) {
 	}
 }
 
-// Iterators of some stand-ins go on in another stream of the same name.
+// The iterators of some emulators continue into a recreated stream.
 func TestStandInReplacedAtOnce(t *testing.T) {
 	inBubble(t, 1, func(b *bed) {
 		src := b.table(map[string]string{"endpoint": "http://stand-in"})

@@ -16,14 +16,13 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Hub lets the tables of a process share what they read of a stream. Kinesis
-// gives a shard few reads a second, for all its readers together, so tables
-// that read the same stream with the same credentials take turns, and those that
-// have caught up read each record once for all.
+// Hub shares Kinesis reads between the tables of a process. All consumers of a shard share a limit
+// of five reads per second. Sources with the same stream and credentials therefore share a rate
+// limiter, and caught-up readers share each response. A Hub is safe for concurrent use.
 type Hub struct {
 	mu      sync.Mutex
 	streams map[access]*stream
-	// transport carries calls instead of the SDK's own, if it is set.
+	// transport, if set, replaces the HTTP transport in tests.
 	transport http.RoundTripper
 }
 
@@ -41,8 +40,8 @@ func (h *Hub) Open(ctx context.Context, cfg *schema.StreamConfig, events ingest.
 	if s.stream, err = h.enter(ctx, opt, s); err != nil {
 		return nil, nil, err
 	}
-	// Outside of a cluster nothing is registered: a look at a stream must not leave
-	// something behind that costs money.
+	// There is no default consumer outside a cluster, so that a preview leaves no billable resource
+	// behind.
 	if name := opt.consumer(ctx); name != "" {
 		s.consumer = s.stream.consumer(name)
 	}
@@ -65,8 +64,8 @@ func clusterConsumer(ctx context.Context) string {
 	return ""
 }
 
-// Deregister deletes the cluster's consumer of a stream that left was pushed by, unless one of those that stay
-// is. Streams of the same name count as the same. A consumer that a config names is its owner's matter.
+// Deregister deletes the cluster's fan-out consumer of the removed stream, unless a remaining
+// config with the same stream name still uses it. It does not delete user-specified consumers.
 func (h *Hub) Deregister(ctx context.Context, left *schema.StreamConfig, stay []*schema.StreamConfig) error {
 	name := clusterConsumer(ctx)
 	opt, _, err := readOptions(left)
@@ -98,7 +97,7 @@ func (h *Hub) Deregister(ctx context.Context, left *schema.StreamConfig, stay []
 	return err
 }
 
-// Usage tells what was read of the streams that are open, by their names.
+// Usage returns the read usage of the open streams, sorted by name.
 func (h *Hub) Usage() []ingest.Usage {
 	h.mu.Lock()
 	streams := slices.Collect(maps.Values(h.streams))
@@ -113,7 +112,7 @@ func (h *Hub) Usage() []ingest.Usage {
 	return out
 }
 
-// enter makes s a user of its stream.
+// enter registers s with its shared stream, creating the stream if necessary.
 func (h *Hub) enter(ctx context.Context, opt options, s *Source) (*stream, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -130,7 +129,7 @@ func (h *Hub) enter(ctx context.Context, opt options, s *Source) (*stream, error
 	return st, nil
 }
 
-// leave ends the use of a stream. The last user closes its connections.
+// leave unregisters s and closes its stream if no other source uses it.
 func (h *Hub) leave(s *Source) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -140,7 +139,7 @@ func (h *Hub) leave(s *Source) {
 	}
 }
 
-// stream is what the tables of a process share of a stream.
+// stream is the per-stream state shared by all tables of a process.
 type stream struct {
 	*client
 	said summaries
@@ -150,7 +149,7 @@ type stream struct {
 	running sync.WaitGroup
 
 	mu        sync.Mutex
-	users     map[*Source]float64 // the reads a second that each allows, 0 for no wish
+	users     map[*Source]float64 // each source's limit in reads per second; 0 if unset
 	shards    map[string]*shard
 	consumers map[string]*consumer
 }
@@ -173,7 +172,7 @@ func (st *stream) enter(s *Source, rate float64) {
 	st.users[s] = rate
 }
 
-// leave tells whether s was the last user.
+// leave unregisters s and reports whether it was the last user.
 func (st *stream) leave(s *Source) bool {
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -182,12 +181,12 @@ func (st *stream) leave(s *Source) bool {
 	return used && len(st.users) == 0
 }
 
-// defaultRate is how many reads a second a shard sees of a process whose tables
-// name no limit. Kinesis gives five to all readers of a shard together.
+// defaultRate is the default number of reads per second per shard. It leaves part of the Kinesis
+// limit of five to other consumers.
 const defaultRate = 2
 
-// rate returns how many reads a second the shards may see: the lowest limit that
-// a table names, since each is meant to leave room for other readers.
+// rate returns the allowed reads per second per shard. The lowest configured limit wins, because
+// limits exist to leave capacity to other consumers.
 func (st *stream) rate() float64 {
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -203,7 +202,7 @@ func (st *stream) rate() float64 {
 	return lowest
 }
 
-// shard returns what is shared of a shard.
+// shard returns a shard's shared state, creating it if necessary.
 func (st *stream) shard(id string) *shard {
 	st.mu.Lock()
 	defer st.mu.Unlock()

@@ -19,7 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// realBed makes a stream at the endpoint that ALLUVIUM_TEST_KINESIS names.
+// realFixture creates a stream at the endpoint ALLUVIUM_TEST_KINESIS.
 func realBed(t *testing.T, shards int32) *bed {
 	t.Helper()
 	endpoint := os.Getenv("ALLUVIUM_TEST_KINESIS")
@@ -45,7 +45,7 @@ func realBed(t *testing.T, shards int32) *bed {
 	return b
 }
 
-// settle waits until the stream can be changed and written to.
+// awaitActive waits until the stream can be modified and written to.
 func (b *bed) settle() {
 	b.t.Helper()
 	testutil.Eventually(b.t, func() error {
@@ -66,7 +66,7 @@ func TestRealReadAndResume(t *testing.T) {
 	values, last := b.read(r, 4)
 	expect(t, "values", values, numbers(0, 4))
 
-	// A new reader finds the record it stands behind, and goes on.
+	// A new reader resumes after the last consumed record.
 	values, _ = b.read(b.open(0, last.Next), 6)
 	expect(t, "resumed", values, numbers(4, 6))
 	values, _ = b.read(b.open(0, b.at(seqs[7])), 3)

@@ -1,7 +1,16 @@
-// Package kinesis is the ingest.Source over Amazon Kinesis Data Streams, on
-// the AWS SDK. It reads shards at the store's own sequence numbers, by polling or
-// by enhanced fan-out; there is no lease table. It knows streams and records; it
-// knows nothing of tables or segments.
+// Package kinesis implements ingest.Source for Amazon Kinesis Data Streams. The caller stores the
+// offsets, so there is no lease table.
+//
+// Each reader runs a poller, which switches between three ways of reading a shard: its own
+// GetRecords calls while it lags, a shared tailer once it has caught up, and a shared enhanced
+// fan-out subscription if one is available. A Hub owns the state that tables share.
+//
+// Lock order:
+//
+//   - Hub.mu, stream.mu, consumer.mu, fanOut.mu.
+//   - shard.readLock before summaryCache.lock, stream.mu, shard.mu and Source.mu.
+//   - consumer.lock before summaryCache.lock.
+//   - meter.mu is a leaf.
 package kinesis
 
 import (
@@ -31,12 +40,12 @@ type Source struct {
 	events ingest.Events
 	limit  int32 // records per GetRecords
 	now    func() time.Time
-	// consumer gets the shards pushed, nil if they are polled.
+	// consumer is nil unless enhanced fan-out is enabled.
 	consumer      *consumer
 	checkHashKeys bool
 
 	mu     sync.Mutex
-	shards map[uint32]types.Shard // as they were listed last, by number
+	shards map[uint32]types.Shard // latest listing, by shard number
 }
 
 var _ ingest.Source = (*Source)(nil)
@@ -45,14 +54,13 @@ func newSource(h *Hub, events ingest.Events, opt options) *Source {
 	return &Source{hub: h, events: events, limit: opt.limit, now: time.Now, checkHashKeys: opt.checkHashKeys}
 }
 
-// Close ends the source. Its readers must be closed before.
+// Close releases the source. Close its readers first.
 func (s *Source) Close() error {
 	s.hub.leave(s)
 	return nil
 }
 
-// Partitions lists the shards, closed ones too as long as the stream keeps
-// their records.
+// Partitions lists the shards, including closed ones that have not expired.
 func (s *Source) Partitions(ctx context.Context) ([]ingest.Partition, error) {
 	stream, err := s.stream.summary(ctx, time.Now())
 	if err != nil {
@@ -83,7 +91,7 @@ func (s *Source) Partitions(ctx context.Context) ([]ingest.Partition, error) {
 	return out, nil
 }
 
-// addParents names the parents that the stream still has.
+// addParents adds the unexpired parent shards to p.
 func addParents(p *ingest.Partition, sh *types.Shard, known map[uint32]types.Shard) error {
 	for _, parent := range []string{aws.ToString(sh.ParentShardId), aws.ToString(sh.AdjacentParentShardId)} {
 		if parent == "" {
@@ -104,7 +112,7 @@ func isClosed(sh *types.Shard) bool {
 	return sh.SequenceNumberRange != nil && sh.SequenceNumberRange.EndingSequenceNumber != nil
 }
 
-// listed returns a shard as it was listed last.
+// listed looks up a shard in the latest listing.
 func (s *Source) listed(partition uint32) (types.Shard, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -112,7 +120,7 @@ func (s *Source) listed(partition uint32) (types.Shard, bool) {
 	return sh, ok
 }
 
-// isClosed tells whether a shard was closed when it was listed last.
+// isClosed reports whether a shard is closed according to the latest listing.
 func (s *Source) isClosed(partition uint32) bool {
 	sh, _ := s.listed(partition)
 	return isClosed(&sh)
@@ -144,7 +152,7 @@ func (s *Source) remember(known map[uint32]types.Shard) {
 	}
 }
 
-// shardNumber takes the number out of shardId-000000000012.
+// shardNumber parses the number in an ID such as shardId-000000000012.
 func shardNumber(id string) (uint32, error) {
 	n, err := strconv.ParseUint(strings.TrimPrefix(id, "shardId-"), 10, 32)
 	if err != nil {
@@ -153,7 +161,7 @@ func shardNumber(id string) (uint32, error) {
 	return uint32(n), nil
 }
 
-// isForgotten tells that only newer shards were listed last.
+// isExpired reports whether the latest listing lacks a shard but contains a newer one.
 func (s *Source) isForgotten(partition uint32) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -176,11 +184,10 @@ func (s *Source) shardID(partition uint32) string {
 	return fmt.Sprintf("shardId-%012d", partition)
 }
 
-// Resolve turns a start position into an offset. LATEST becomes the present
-// time, so that a restart before the first record begins at the same place; in a
-// shard that the stream has forgotten it is the end. A time before all that the
-// stream keeps becomes the trim horizon: what it no longer holds was not asked
-// for.
+// Resolve implements ingest.Source. StartLatest becomes the current time, so that a restart before
+// the first record resumes at the same point; for an expired shard it becomes the shard's end. A
+// timestamp older than the retention period becomes the trim horizon and is not reported as data
+// loss.
 func (s *Source) Resolve(ctx context.Context, partition uint32, start ingest.Start) (ingest.Offset, error) {
 	switch start.Kind {
 	case ingest.StartExplicit:
@@ -199,8 +206,8 @@ func (s *Source) Resolve(ctx context.Context, partition uint32, start ingest.Sta
 	return s.horizon(), nil
 }
 
-// horizon is the oldest record that the stream holds now. If it is read so late
-// that some may have gone meanwhile, the position tells.
+// horizon returns the trim horizon stamped with the current time, so that a much later read can
+// detect that records may have expired.
 func (s *Source) horizon() ingest.Offset { return position{seen: s.nowSeconds()}.offset() }
 
 func (s *Source) nowSeconds() uint32 { return uint32(s.now().Unix()) }
@@ -218,8 +225,7 @@ func (s *Source) resolveTime(ctx context.Context, t time.Time) (ingest.Offset, e
 	return timePosition(t.UnixMilli()).offset(), nil
 }
 
-// Bounds returns the ends of a shard as far as Kinesis tells them: the trim
-// horizon and the present.
+// Bounds returns the trim horizon and the current time. It makes no request.
 func (s *Source) Bounds(context.Context, uint32) (earliest, end ingest.Offset, err error) {
 	return trimHorizon, timePosition(s.now().UnixMilli()).offset(), nil
 }
@@ -251,19 +257,19 @@ func (s *Source) ParseOffset(text string) (ingest.Offset, error) {
 	return p.offset(), nil
 }
 
-// Distance is not known: sequence numbers do not count records.
+// Distance returns -1, because sequence numbers are not consecutive.
 func (s *Source) Distance(_, _ ingest.Offset) int64 { return -1 }
 
-// Codes of errors.
+// Kinesis error codes.
 const (
 	codeNotFound = "ResourceNotFoundException"
 	codeInUse    = "ResourceInUseException"
 )
 
-// unknownOperation are the codes of errors that mean "not in this stand-in".
+// unknownOperation lists the codes that emulators return for unimplemented operations.
 var unknownOperation = []string{"UnknownOperationException", "UnknownOperation", "NotImplemented"}
 
-// isThrottle tells that a rate limit was hit.
+// isThrottle reports whether err is a rate limit error.
 func isThrottle(err error) bool { return awsconf.KindOf(err) == awsconf.Throttled }
 
 func hasCode(err error, codes ...string) bool {

@@ -21,7 +21,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// bed is a Kinesis stand-in with one stream, and a source over it.
+// fixture holds a fake Kinesis with one stream and a source that reads it.
 type bed struct {
 	t      testing.TB
 	ctx    context.Context
@@ -34,10 +34,10 @@ type bed struct {
 	src    *Source
 }
 
-// startMillis is when the clock of a bed begins.
+// startMillis is the initial time of a fixture's clock.
 const startMillis = 1_700_000_000_000
 
-// clock is a clock that stands unless it is moved.
+// clock is a manually advanced clock.
 type clock struct {
 	mu  sync.Mutex
 	now time.Time
@@ -107,7 +107,7 @@ func (b *bed) put(first, n int) []string {
 	return seqs
 }
 
-// trim lets a day pass, and the first n records that were put with it.
+// trim advances the clock past the retention period and expires the first n records.
 func (b *bed) trim(n int) {
 	b.clock.advance(25 * time.Hour)
 	b.fake.Trim(b.stream, time.UnixMilli(startMillis).Add(time.Duration(n)*time.Second+time.Millisecond))
@@ -161,7 +161,7 @@ func (b *bed) lost(r ingest.Reader) *ingest.OutOfRangeError {
 	return out
 }
 
-// recorder keeps what a source reported.
+// recorder implements ingest.Events and records the calls.
 type recorder struct {
 	mu                  sync.Mutex
 	retries, throttled  int
@@ -176,7 +176,7 @@ func (r *recorder) FetchRetry(_ uint32, _ int, err error) {
 	r.fault = err
 }
 
-// takeFault returns the last fault since it was called before, "<nil>" for none.
+// takeError returns and clears the last error's message, or "<nil>".
 func (r *recorder) takeFault() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -227,7 +227,7 @@ func TestReaderReadsInOrder(t *testing.T) {
 	expect(t, "values", values, numbers(25, 3))
 	expect(t, "key", string(last.Records[len(last.Records)-1].Key), "k27")
 
-	// A second reader goes on where the first stood.
+	// A second reader resumes at the first reader's offset.
 	b.put(28, 2)
 	values, _ = b.read(b.open(0, last.Next), 2)
 	expect(t, "values", values, numbers(28, 2))
@@ -330,7 +330,7 @@ func TestExpiredIteratorIsReplaced(t *testing.T) {
 
 func (b *bed) split(shard string) {
 	b.t.Helper()
-	// Half of the keys of a stream of one shard.
+	// Split at the middle of the hash key space.
 	_, err := b.client.SplitShard(b.ctx, &kinesis.SplitShardInput{StreamName: &b.stream, ShardToSplit: &shard,
 		NewStartingHashKey: aws.String("170141183460469231731687303715884105728")})
 	b.must(err)

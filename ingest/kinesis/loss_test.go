@@ -24,11 +24,11 @@ func TestTrimmedRecordsAreReported(t *testing.T) {
 	b.trim(6)
 	out := b.lost(b.open(0, stood))
 
-	// Reading goes on behind the gap.
+	// Reading can resume after the gap.
 	values, _ := b.read(b.open(0, out.Earliest), 4)
 	expect(t, "values", values, numbers(6, 4))
 
-	// A fetch that met the gap meets it again.
+	// The error is sticky.
 	gone := b.open(0, stood)
 	b.lost(gone)
 	b.lost(gone)
@@ -53,7 +53,7 @@ func TestIdleShardLosesNothing(t *testing.T) {
 	stood := last.Next
 	var at ingest.Offset
 	for range 3 {
-		b.clock.advance(20 * time.Hour) // iterators expire, and the record read last
+		b.clock.advance(20 * time.Hour) // the iterators and the last consumed record expire
 		b.fake.Trim(b.stream, b.clock.Now().Add(-24*time.Hour))
 		next := b.idle(r)
 		if next <= stood || next <= at {
@@ -67,7 +67,7 @@ func TestIdleShardLosesNothing(t *testing.T) {
 		values, _ := b.read(r, 1)
 		expect(t, "values", values, numbers(3, 1))
 	}
-	// Where nobody looked for a day, nobody knows.
+	// A position that was not refreshed for a day may have lost records.
 	b.lost(old)
 	expect(t, "retries", b.events.retries, 0)
 }
@@ -82,7 +82,7 @@ func TestStartInTheUnreadPast(t *testing.T) {
 	values, _ := b.read(b.open(0, out.Earliest), 3)
 	expect(t, "values", values, numbers(5, 3))
 
-	// Asked for now, the same time means what is still held.
+	// Resolving the same timestamp now gives the trim horizon.
 	from, err := b.src.Resolve(b.ctx, 0, ingest.Start{Kind: ingest.StartTimestamp, Timestamp: startMillis})
 	b.must(err)
 	expect(t, "start", strings.HasPrefix(b.src.FormatOffset(from), "TRIM_HORIZON@"), true)
@@ -124,7 +124,7 @@ func TestStreamMadeAnew(t *testing.T) {
 	values, _ := b.read(r, 9)
 	expect(t, "values", values, numbers(10, 9))
 
-	// A sequence number of the old stream's future is of no use in the new one.
+	// A sequence number beyond the new stream's end is invalid.
 	p, err := decodeOffset(last.Next)
 	b.must(err)
 	p.seq.Lsh(p.seq, 1)

@@ -13,8 +13,7 @@ import (
 // price is what reading costs, in dollars.
 type price struct{ polledGB, pushedGB, shardHour float64 }
 
-// prices are those of AWS's list for us-east-1. Polling is part of what the shards
-// of a provisioned stream cost anyway.
+// prices are the AWS list prices for us-east-1. Polling a provisioned stream costs nothing extra.
 var prices = map[types.StreamMode]price{
 	types.StreamModeProvisioned: {pushedGB: 0.013, shardHour: 0.015},
 	types.StreamModeOnDemand:    {polledGB: 0.04, pushedGB: 0.05},
@@ -22,8 +21,8 @@ var prices = map[types.StreamMode]price{
 
 const gigabyte = 1 << 30
 
-// meter counts what is read of a stream, at the prices of the moment: a stream may
-// change the way it is billed.
+// meter accumulates a stream's usage. It prices each read as it happens, because the billing mode
+// can change.
 type meter struct {
 	since time.Time
 
@@ -56,8 +55,7 @@ func (m *meter) polled(bytes int64) {
 	m.sum.Dollars += float64(bytes) / gigabyte * m.price().polledGB
 }
 
-// pushed counts an event, and the time for which its shard was subscribed to
-// since the one before.
+// pushed records an event's bytes and the subscription time since the previous event.
 func (m *meter) pushed(bytes int64, held time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

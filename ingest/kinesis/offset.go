@@ -14,23 +14,21 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 )
 
-// An offset is a place and a tail of eight bytes, big-endian:
+// An offset has three big-endian parts, so that offsets sort in stream order:
 //
-//	n  the place
-//	4  where in that record: 0 before it and 1 behind it; in an aggregate of the
-//	   Kinesis Producer Library n+1 is before its user record n (the sub-sequence
-//	   number, from 1), and the highest number behind all of them
-//	4  until when, in seconds since 1970, the shard is known to have held
-//	   nothing more before the position's next record; 0 is not known
+//	place  24+ bytes  trim horizon, timestamp, sequence number or shard end
+//	sub    4 bytes    0: before the record; 1: after it
+//	                  n+1: before user record n >= 1 of a KPL aggregate
+//	                  MaxUint32: after the whole aggregate
+//	seen   4 bytes    Unix time in seconds up to which the shard was fully read; 0 if unknown
 //
-// The last part does not move the position. It tells, when reading is taken up
-// again, whether something can have left the stream unread.
+// The seen part does not affect where reading resumes. It shows whether unread records may have
+// expired in the meantime.
 //
-// A place begins with 24 bytes, a number. Zero is the trim horizon, and a number
-// below 2^63 a time in ms since 1970. A sequence number as AWS has them (186
-// bits) stands there as it is. Those of stand-ins may be of any size: one below
-// 2^64 follows the number smallMark, one that has no room follows bytes of 255
-// and its length. The end of a shard that is gone sorts behind all of them.
+// A place starts with a 24-byte number: zero for the trim horizon, Unix milliseconds if it is below
+// 2^63, or an AWS sequence number (186 bits). Emulators use sequence numbers of other sizes. One
+// below 2^64 follows the prefix smallMark, and an oversized one follows largeMark and a length
+// byte. The end of an expired shard sorts last.
 const (
 	placeBytes = 24
 	wordBytes  = 8
@@ -40,11 +38,11 @@ const (
 	// maxSeqBytes is the size of a number of 129 digits, the most that Kinesis'
 	// protocol allows.
 	maxSeqBytes = 54
-	endMark     = 255 // in the place of a length
+	endMark     = 255 // replaces the length byte
 )
 
-// The places behind a record. Both mean that nothing of it is wanted; that of an
-// aggregate has to sort behind its user records.
+// Values of position.sub that mean "after the record". An aggregate needs its own value, which
+// sorts after its user records.
 const (
 	subBehind    = 1
 	subBehindAll = math.MaxUint32
@@ -55,14 +53,14 @@ var (
 	largeMark = new(big.Int).Sub(new(big.Int).Lsh(big.NewInt(1), 8*placeBytes), big.NewInt(1))
 )
 
-// kind says what a position is.
+// kind is the type of a position.
 type kind uint8
 
 const (
 	atHorizon kind = iota // the oldest record still held
 	atTime
 	atRecord
-	atEnd // behind the last record of a shard that the stream has forgotten
+	atEnd // the end of an expired shard
 )
 
 // position is a decoded offset.
@@ -81,11 +79,10 @@ var (
 
 func (p position) time() time.Time { return time.UnixMilli(p.millis).UTC() }
 
-// isBehind tells that nothing of the position's record is wanted.
+// isAfter reports whether the position's record has been fully consumed.
 func (p position) isBehind() bool { return p.sub == subBehind || p.sub == subBehindAll }
 
-// index returns how many user records lie before a position inside of an
-// aggregate, else 0.
+// index returns the user record index of a position inside an aggregate, and 0 otherwise.
 func (p position) index() uint32 {
 	if p.sub == 0 || p.isBehind() {
 		return 0
@@ -101,7 +98,7 @@ func (p position) within(index uint32) position {
 	return p
 }
 
-// whole returns the position as Kinesis knows it, which has no user records.
+// whole returns the position at Kinesis record granularity, without the user record index and seen.
 func (p position) whole() position {
 	w := position{kind: p.kind, millis: p.millis, seq: p.seq}
 	if p.isBehind() {
@@ -112,7 +109,7 @@ func (p position) whole() position {
 
 func (p position) before(q position) bool { return p.offset() < q.offset() }
 
-// start says to Kinesis where reading begins.
+// start converts the position to a Kinesis StartingPosition.
 func (p position) start() *types.StartingPosition {
 	switch {
 	case p.kind == atHorizon:
@@ -125,8 +122,7 @@ func (p position) start() *types.StartingPosition {
 	return &types.StartingPosition{Type: types.ShardIteratorTypeAtSequenceNumber, SequenceNumber: aws.String(p.seq.String())}
 }
 
-// known returns until when everything before the position was read, in seconds
-// since 1970; 0 is not known.
+// readUntil returns the Unix time in seconds up to which the shard was fully read, or 0 if unknown.
 func (p position) known() int64 {
 	if p.kind == atTime {
 		return max(p.time().Unix(), int64(p.seen))
@@ -182,7 +178,7 @@ func decodeOffset(o ingest.Offset) (position, error) {
 	return p, err
 }
 
-// decodePlace reads the number that a place begins with, and what follows it.
+// decodePlace decodes a place from its leading number and the remaining bytes.
 func decodePlace(n *big.Int, more []byte) (position, error) {
 	switch {
 	case n.Cmp(smallMark) == 0 && len(more) == wordBytes:

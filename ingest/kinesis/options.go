@@ -18,25 +18,25 @@ import (
 type options struct {
 	access
 	limit int32   // records per GetRecords
-	rate  float64 // reads of a shard a second, 0 for the default
-	// fanOut asks for records to be pushed: to the consumer of that ARN, else to
-	// the one of that name, else to the cluster's.
+	rate  float64 // reads per second per shard; 0 for the default
+	// fanOut enables enhanced fan-out through consumerARN, consumerName or, by default, the
+	// cluster's consumer.
 	fanOut                    bool
 	consumerARN, consumerName string
-	// checkHashKeys drops user records that lie in the wrong shard.
+	// checkHashKeys drops user records outside the shard's hash key range.
 	checkHashKeys bool
 	// roleSwitch is Pinot's iamRoleBasedAccessEnabled, nil if it is not given.
 	roleSwitch *bool
 }
 
-// access says which stream is read, and as whom.
+// access identifies a stream and its credentials. Sources with equal access share state.
 type access struct {
 	awsconf.Access
 	name     string // or ARN
 	endpoint string
 }
 
-// isStandIn tells that the stream is not Amazon's.
+// isEmulator reports whether the endpoint is outside AWS.
 func (a access) isStandIn() bool {
 	return a.endpoint != "" && !strings.Contains(a.endpoint, ".amazonaws.")
 }
@@ -44,27 +44,26 @@ func (a access) isStandIn() bool {
 // maxLimit is the most records that one GetRecords returns.
 const maxLimit = 10_000
 
-// The bounds of requests_per_second_limit. An iterator lasts five minutes, and
-// stand-ins may allow more than Amazon.
+// Bounds of requests_per_second_limit. The minimum keeps iterators, which last five minutes, from
+// expiring. Emulators may allow higher rates than AWS.
 const (
 	leastRate = 0.01
 	mostRate  = 10_000
 )
 
-// iteratorTypes are the values of shardIteratorType. The first two say where the
-// table begins, which is made of them elsewhere. The others say how Pinot goes on
-// at a sequence number that it has: this store always goes on behind the last
-// record that it has read.
+// iteratorTypes are the accepted values of shardIteratorType. The first two select the table's
+// start position and are interpreted elsewhere. The others are accepted for Pinot compatibility;
+// reading always resumes after the last consumed record.
 var iteratorTypes = []string{"LATEST", "TRIM_HORIZON", "AT_SEQUENCE_NUMBER", "AFTER_SEQUENCE_NUMBER"}
 
-// How many reads and bytes a second Kinesis gives all that poll a shard.
+// AWS's limits on reads and bytes per second, shared by all pollers of a shard.
 const (
 	amazonRate  = 5
 	amazonBytes = 2 << 20
 )
 
-// properties are the names of all that have an effect. shardIteratorType has its
-// own only as Pinot spells it, and is not among them.
+// properties lists the effective properties that accept alternative spellings. It omits
+// shardIteratorType, which works only in Pinot's spelling.
 var properties = []string{
 	"region", "endpoint", "accessKey", "secretKey", "roleArn", "externalId", "roleSessionName", "stsEndpoint", "iamRoleBasedAccessEnabled",
 	"maxRecordsToFetch", "requests_per_second_limit", "fanOut", "consumerName", "consumerArn", "checkHashKeys",
@@ -112,8 +111,8 @@ func readOptions(cfg *schema.StreamConfig) (options, []string, error) {
 	return o, warnings, nil
 }
 
-// set takes one property. A warning says why it has no effect, or another one
-// than expected.
+// set applies one property. It returns a warning if the property is ignored or may not work as
+// expected.
 func (o *options) set(name, value string) (warning string, err error) {
 	switch name {
 	case "endpoint":
@@ -189,7 +188,7 @@ var (
 	consumerARNText  = regexp.MustCompile(`^(arn:.*:stream/(` + nameText + `))/consumer/` + nameText + `:\d+$`)
 )
 
-// checkStream takes the region out of the stream's ARN.
+// checkStream validates the stream name and derives the region from an ARN.
 func (o *options) checkStream() error {
 	if o.name == "" {
 		return errors.New("the stream name is missing")
@@ -208,8 +207,8 @@ func (o *options) checkStream() error {
 	return nil
 }
 
-// checkRole follows Pinot, where a role counts only while its switch is on.
-// Without the switch a role that is named is assumed.
+// checkRole drops the role if iamRoleBasedAccessEnabled is false, as Pinot does. If the property is
+// absent, a configured role is used.
 func (o *options) checkRole() error {
 	switch {
 	case o.roleSwitch == nil:

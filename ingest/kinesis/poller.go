@@ -18,64 +18,62 @@ import (
 const (
 	// callTimeout bounds one call, for connections that died silently.
 	callTimeout = 30 * time.Second
-	// idleSeconds is how often a reader at the end of a shard tells so.
+	// idleSeconds is the interval between the empty batches of a caught-up reader.
 	idleSeconds = 60
-	// leastRetention is how long any stream keeps its records, and clockSlack
-	// what its clock may differ from ours.
+	// minRetention is the shortest retention of any stream. clockSlack allows for clock skew.
 	leastRetention = 24 * time.Hour
 	clockSlack     = 10 * time.Minute
-	// lastReads is how often a closed shard is asked for more at its end before it
-	// counts as ended. Kinesis tells the end itself; some stand-ins never do.
+	// lastReads is the number of empty reads after which a closed shard counts as finished. Kinesis
+	// signals the end, but some emulators do not.
 	lastReads = 10
 )
 
-// poller reads one shard for one table, in one goroutine: by itself until it
-// comes to the end of the shard, from then on what the shard's feed reads. With
-// fan-out it reads what is pushed, whenever the shard's subscription has that.
+// poller reads one shard for one table on a single goroutine. It calls GetRecords until it has
+// caught up and then joins the shard's tailer. With fan-out, it uses the subscription whenever that
+// covers its position.
 //
-// Asked for a position whose records were trimmed, Kinesis silently begins at
-// the oldest one still held, so a loss would stay unseen. The position therefore
-// tells until when everything was read. If that is longer ago than the stream
-// keeps records, the poller does not ask for what is behind the last record, but
-// for that record itself, and expects it as the first answer: if another one
-// comes, records may be missing, which is reported as out of range. This errs on
-// the side of reporting: nobody can tell what an idle shard did not hold.
+// Kinesis silently skips to the trim horizon if the requested records have expired. To detect the
+// loss, a position records when the shard was last fully read. If that time is older than the
+// retention period, the poller re-requests its last consumed record. Receiving any other record
+// first is reported as an OutOfRangeError. This is conservative: the shard may merely have been
+// idle.
 type poller struct {
 	src       *Source
 	partition uint32
 	shard     *shard
 	identity  string // of the stream that the position belongs to
 	at        position
-	feed      *subscriber // nil while the poller reads by itself
+	feed      *subscriber // nil unless subscribed to the tailer
 	iterator  *string
 	ended     bool
-	batches   batcher // of the last answer
+	batches   batcher // holds the last response
 
 	tap      *tap    // nil without fan-out
 	cursor   *cursor // nil while the poller polls
-	failures int     // of the tap, as they were reported
-	// doubt is when something last spoke for another stream under the same name.
+	failures int     // last reported value of fanOut.failures
+	// suspectAt is the time of the latest hint that the stream was recreated. Older cached
+	// summaries are not trusted.
 	doubt time.Time
 
-	// check tells that the first answer of the iterator is to be verified: it
-	// must begin with the record expected, which is dropped if skip is set;
-	// with none expected, any record shows that others may be missing.
+	// check is set while the iterator's first record must be verified. The record must have the
+	// sequence number expected, and is dropped if skip is set. If expected is nil, any record
+	// indicates possible loss.
 	check    bool
 	expected *big.Int
 	skip     bool
 
-	// answered is the time that the latest response describes. heard is that of the latest
-	// response whose records have all been handed to the reader.
+	// responseAt is the time that the latest response describes. lastResponse is that of the latest
+	// response whose records have all been delivered.
 	answered time.Time
 	heard    atomic.Pointer[time.Time]
 
-	told   uint32 // the end's time in the last batch without records
+	told   uint32 // position.seen of the last reported position
 	behind bool   // the last batch was not at the shard's end
-	quiet  int    // answers without records at the end of a closed shard
+	quiet  int    // consecutive empty responses from a closed shard
 }
 
-// poll waits for one answer, whose records go to the batcher. It returns a batch
-// when there is something to tell without records.
+// poll waits for one response and passes its records to the batcher. It returns a batch only to
+// report an idle position.
 func (p *poller) poll(ctx context.Context) (*ingest.RawBatch, error) {
 	if err := p.subscribe(ctx); err != nil {
 		return nil, err
@@ -116,8 +114,8 @@ func (p *poller) poll(ctx context.Context) (*ingest.RawBatch, error) {
 	return b, err
 }
 
-// subscribe enters the shard's subscription if that is possible. A position in
-// doubt is checked by polling.
+// subscribe joins the fan-out subscription if possible. A position that may have expired must first
+// be verified by polling.
 func (p *poller) subscribe(ctx context.Context) error {
 	if p.tap == nil {
 		return nil
@@ -137,7 +135,7 @@ func (p *poller) subscribe(ctx context.Context) error {
 		p.iterator = nil
 		p.shard.pollers.Add(-1)
 	}
-	// A single failure is the ordinary business of long connections.
+	// A single failure is normal for a long-lived connection.
 	if _, n, why := p.tap.state(); n != p.failures {
 		if p.failures = n; n > 1 && p.src.events != nil {
 			p.src.events.FetchRetry(p.partition, n-1, why)
@@ -146,7 +144,7 @@ func (p *poller) subscribe(ctx context.Context) error {
 	return nil
 }
 
-// receive waits for what is pushed.
+// receive waits for events from the subscription.
 func (p *poller) receive(ctx context.Context) (b *ingest.RawBatch, err error) {
 	a, ok, err := p.cursor.read(ctx)
 	if ok {
@@ -170,8 +168,8 @@ func (p *poller) leaveSubscription() {
 	p.shard.pollers.Add(1)
 }
 
-// trust checks that records are of the position's stream, where iterators may
-// outlive a stream: those of some stand-ins only name it.
+// checkEmulatorStream rechecks the stream's identity after a read, because the iterators of some
+// emulators continue into a recreated stream.
 func (p *poller) trust(ctx context.Context, out *kinesis.GetRecordsOutput) error {
 	if len(out.Records) == 0 || !p.shard.stream.isStandIn() {
 		return nil
@@ -180,8 +178,7 @@ func (p *poller) trust(ctx context.Context, out *kinesis.GetRecordsOutput) error
 	return p.sameStream(ctx)
 }
 
-// read makes one GetRecords in its turn, and joins the shard's feed at the end of
-// the shard.
+// read calls GetRecords under the shard's read lock, and joins the tailer if it reaches the tip.
 func (p *poller) read(ctx context.Context) (*ingest.RawBatch, error) {
 	if err := p.shard.await(ctx); err != nil {
 		return nil, err
@@ -215,7 +212,7 @@ func (p *poller) read(ctx context.Context) (*ingest.RawBatch, error) {
 	return b, nil
 }
 
-// leave lets the poller read by itself.
+// leave unsubscribes from the tailer.
 func (p *poller) leave() {
 	if p.feed != nil {
 		p.shard.leave(p.feed)
@@ -223,7 +220,7 @@ func (p *poller) leave() {
 	}
 }
 
-// beyond returns the records that lie at the position or behind it.
+// unread returns the records at or after the poller's position.
 func (p *poller) beyond(records []types.Record) []types.Record {
 	for i := range records {
 		if p.reaches(&records[i]) {
@@ -240,7 +237,7 @@ func (p *poller) reaches(r *types.Record) bool {
 	case atRecord:
 		at, err := sequencePosition(aws.ToString(r.SequenceNumber))
 		if err != nil {
-			return true // which take refuses
+			return true // handleResponse validates sequence numbers
 		}
 		order := at.seq.Cmp(p.at.seq)
 		return order > 0 || order == 0 && !p.at.isBehind()
@@ -248,8 +245,8 @@ func (p *poller) reaches(r *types.Record) bool {
 	return true
 }
 
-// pollError gives up an iterator that is of no use any more: the next poll gets
-// one from the position reached. An expired one is no fault.
+// pollError discards an unusable iterator so that the next poll requests a new one. It returns nil
+// for an expired iterator.
 func (p *poller) pollError(err error) error {
 	var expired *types.ExpiredIteratorException
 	var invalid *types.InvalidArgumentException
@@ -264,8 +261,8 @@ func (p *poller) pollError(err error) error {
 	return err
 }
 
-// seek gets an iterator at the position reached, in the stream that it belongs to.
-// With a doubt whether records behind it were trimmed, the next answer is checked.
+// seek verifies the stream's identity and gets an iterator at the current position. If mayBeTrimmed
+// is set, the next response is checked for data loss.
 func (p *poller) seek(ctx context.Context, doubt bool) error {
 	if err := p.sameStream(ctx); err != nil {
 		return err
@@ -283,8 +280,7 @@ func (p *poller) seek(ctx context.Context, doubt bool) error {
 	return nil
 }
 
-// sameStream returns a ReplacedError when the stream is another one than the
-// position's.
+// sameStream returns a ReplacedError if the stream has been recreated.
 func (p *poller) sameStream(ctx context.Context) error {
 	if p.identity == "" {
 		return nil
@@ -296,20 +292,19 @@ func (p *poller) sameStream(ctx context.Context) error {
 	return &ingest.ReplacedError{Was: p.identity, Is: now.identity, Start: p.src.horizon()}
 }
 
-// isOld tells whether the position was last known to be complete so long ago
-// that some stream may have trimmed what was behind it, or if nothing is known.
+// isOld reports whether the position's age is unknown or exceeds the shortest possible retention.
 func (p *poller) isOld() bool { return p.age() >= leastRetention }
 
 func (p *poller) age() time.Duration {
 	known := p.at.known()
 	if known == 0 && p.at.kind == atHorizon {
-		return 0 // nothing is expected of it
+		return 0 // a plain trim horizon accepts whatever is retained
 	}
 	return p.src.now().Sub(time.Unix(known, 0)) + clockSlack
 }
 
-// doubtful tells whether records behind the position may have been trimmed: it is
-// older than what the stream keeps.
+// mayBeTrimmed reports whether the position is older than the stream's retention, so that unread
+// records may have expired.
 func (p *poller) doubtful(ctx context.Context) (bool, error) {
 	if !p.isOld() {
 		return false, nil
@@ -318,8 +313,8 @@ func (p *poller) doubtful(ctx context.Context) (bool, error) {
 	return p.age().Milliseconds() > keep, err
 }
 
-// seekError tells a sequence number that the stream does not hold, a shard that
-// is gone and a stream that was made anew from passing faults.
+// seekError distinguishes a trimmed sequence number, an expired shard and a recreated stream from
+// transient errors.
 func (p *poller) seekError(ctx context.Context, err error) error {
 	var missing *types.ResourceNotFoundException
 	var invalid *types.InvalidArgumentException
@@ -344,9 +339,8 @@ func (p *poller) seekError(ctx context.Context, err error) error {
 	return p.outOfRange(first)
 }
 
-// missing tells a shard that the stream has forgotten, with all that it held,
-// from one that it does not have yet, and from a stream that is gone. Shards are
-// numbered in the order in which they were made.
+// missing classifies a not-found error. Shards are numbered in creation order, so an unlisted shard
+// has expired if a higher number is listed, and otherwise does not exist yet.
 func (p *poller) missing(ctx context.Context, err error) error {
 	shards, lerr := p.shard.stream.listShards(ctx)
 	if lerr != nil {
@@ -382,16 +376,16 @@ func (p *poller) first(ctx context.Context) (position, error) {
 	return sequencePosition(aws.ToString(out.Records[0].SequenceNumber))
 }
 
-// outOfRange tells that what lies between the position and earliest is not, or
-// may not be, in the stream any more. Kinesis does not say how much that was.
+// outOfRange reports possible data loss between the position and earliest. The number of lost
+// records is unknown.
 func (p *poller) outOfRange(earliest position) error {
 	return &ingest.OutOfRangeError{
 		Wanted: p.at.offset(), Earliest: earliest.offset(), Latest: timePosition(p.src.now().UnixMilli()).offset(), Missing: -1,
 	}
 }
 
-// verify checks what came first from an iterator in doubt. In a closed shard
-// that has nothing left, the expected record was trimmed too.
+// verify performs the data loss check that seek set up. If a closed shard returns nothing, the
+// expected record has been trimmed too.
 func (p *poller) verify(records []types.Record, last bool) ([]types.Record, error) {
 	if !p.check || len(records) == 0 && !last {
 		return records, nil
@@ -413,8 +407,8 @@ func (p *poller) verify(records []types.Record, last bool) ([]types.Record, erro
 	return records, nil
 }
 
-// take gives an answer, or what the poller wants of it, to the batcher. An answer
-// that is not understood changes nothing, so that it is asked for again.
+// handleResponse passes a response to the batcher and advances the position. An invalid response
+// leaves the position unchanged, so the read is retried.
 func (p *poller) take(ctx context.Context, a answer) (_ *ingest.RawBatch, err error) {
 	if p.src.checkHashKeys && p.batches.hashKeys == nil && len(a.records) > 0 {
 		if p.batches.hashKeys, err = p.src.hashKeys(ctx, p.partition); err != nil {
@@ -441,8 +435,8 @@ func (p *poller) take(ctx context.Context, a answer) (_ *ingest.RawBatch, err er
 	return nil, nil
 }
 
-// idle takes an answer without records. It returns a batch when the reader has
-// just reached the shard's end, or has been there for some time.
+// idle handles an empty response. It returns an empty batch when the reader has just caught up, and
+// every idleSeconds after that.
 func (p *poller) idle(late int64) *ingest.RawBatch {
 	if late > 0 || p.check || p.ended {
 		return nil

@@ -17,9 +17,13 @@ const (
 	seenMark    = "@"
 )
 
-// String prints a sequence number, a time, TRIM_HORIZON or SHARD_END; "+" when it
-// is the position behind that record; in an aggregate ":" and the sub-sequence
-// number, or ":end" behind it; "@" and the time until which it was the end.
+// String formats a position as a sequence number, a timestamp, TRIM_HORIZON or SHARD_END, with
+// optional suffixes:
+//
+//   - after the record
+//     :n     before user record n of an aggregate
+//     :end   after an aggregate
+//     @time  the shard was fully read at this time
 func (p position) String() string {
 	var text string
 	switch p.kind {

@@ -18,7 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// programme is a random life of a stream and of some tables that read it.
+// simulation applies random operations to a stream and to the tables that read it.
 type programme struct {
 	*bed
 	rnd     *rand.Rand
@@ -27,13 +27,13 @@ type programme struct {
 	days    int
 }
 
-// written is a record, by its name, and where it lies.
+// written is the location of a produced record.
 type written struct {
 	shard uint32
 	at    ingest.Offset
 }
 
-// consumption is how a server reads a stream for a table.
+// consumption models a server's read state for one table.
 type consumption struct {
 	src   *Source
 	parts map[uint32]*reading
@@ -51,12 +51,12 @@ type reading struct {
 
 var lives = flag.Int("lives", 8, "number of random lives of a stream")
 
-// Each record comes to each table once, or lies in a gap that is reported.
+// Each table receives each record exactly once, unless the record is in a reported gap.
 func TestRandomLivesOfAStream(t *testing.T) {
 	for seed := range uint64(testutil.ScaleFlag("lives", 2, *lives)) {
 		inBubble(t, 1+int(seed%3), func(b *bed) {
 			p := &programme{bed: b, rnd: rand.New(rand.NewPCG(seed, 0))}
-			b.src.Close() // its limit would count for all
+			b.src.Close() // its rate limit would apply to all sources
 			for range 1 + p.rnd.IntN(3) {
 				src := b.table(map[string]string{"requests_per_second_limit": "0.05", "maxRecordsToFetch": strconv.Itoa(1 + p.rnd.IntN(9)),
 					"fanOut": strconv.FormatBool(seed%2 == 1 && p.rnd.IntN(4) > 0)})
@@ -68,7 +68,7 @@ func TestRandomLivesOfAStream(t *testing.T) {
 			for range 60 {
 				p.step()
 			}
-			p.write(200) // what is missing shows with the next record of a shard
+			p.write(200) // a gap is detected only at the shard's next record
 			for i, c := range p.tables {
 				wrong := "unread"
 				for n := 0; n < 2000 && wrong != ""; n++ {
@@ -147,8 +147,8 @@ func (p *programme) reshard() {
 	p.must(err)
 }
 
-// day lets more than a day pass, in which most tables are not read, and with it
-// all records and closed shards of before.
+// day skips past the retention period while most tables are stopped, and expires the earlier
+// records and closed shards.
 func (p *programme) day() {
 	p.days++
 	for _, c := range p.tables {
@@ -167,13 +167,13 @@ func (p *programme) day() {
 	}
 }
 
-// discover takes up new shards, and those that came and went unseen.
+// discover adds new shards, including those that expired before they were listed.
 func (p *programme) discover(c *consumption) {
 	now := time.Now().UnixMilli()
 	defer func() { c.since = now }()
 	parts, err := c.src.Partitions(p.ctx)
 	p.must(err)
-	next := uint32(len(c.parts)) // which are numbered without a hole
+	next := uint32(len(c.parts)) // shard numbers are consecutive
 	for _, part := range parts {
 		for ; part.ID > next; next++ {
 			c.parts[next] = p.begin(c, ingest.Partition{ID: next, Stream: part.Stream})
@@ -245,7 +245,7 @@ func (p *programme) stop(c *consumption) {
 	}
 }
 
-// check says what is wrong with one of the records, "" if nothing is.
+// check describes the first incorrectly delivered record, or returns "".
 func (p *programme) check(c *consumption) string {
 	for i, w := range p.records {
 		got, gaps := c.got[strconv.Itoa(i)], 0

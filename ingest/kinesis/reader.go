@@ -12,17 +12,15 @@ import (
 	"github.com/alluviumdb/alluvium/internal/safego"
 )
 
-// reader hands over what its poller fetched. The poller runs ahead by one
-// answer, and on its own: a call to Kinesis may take longer than the caller of
-// Fetch waits, and must not be begun anew each time. A reader's memory is that
-// of two answers, each of at most 10 MiB of records, and what waits for it in the
-// shard's feed or subscription.
+// reader delivers the batches of a poller, which runs one response ahead in its own goroutine. A
+// Kinesis call can outlast the deadline of a Fetch and must not be restarted each time. A reader
+// holds two responses of up to 10 MiB each, plus its queue in the tailer or subscription.
 type reader struct {
 	heard   *atomic.Pointer[time.Time] // the poller's
 	results chan result
 	cancel  context.CancelFunc
 	done    chan struct{}
-	err     error // of the poller's end
+	err     error // the error that stopped the poller
 }
 
 // result is a batch, or the error that ended the poller.
@@ -41,7 +39,8 @@ func (s *Source) Open(_ context.Context, partition uint32, from ingest.Position)
 	r := &reader{results: make(chan result), cancel: cancel, done: make(chan struct{})}
 	p := &poller{src: s, partition: partition, shard: s.stream.shard(s.shardID(partition)), identity: from.Stream, at: at, ended: at.kind == atEnd}
 	r.heard = &p.heard
-	// Who names no stream only looks at it, as for a sample.
+	// A position without a stream identity is a preview, such as a sample, and does not use
+	// fan-out.
 	if s.consumer != nil && from.Stream != "" {
 		p.tap = s.consumer.tap(p.shard)
 	}
@@ -56,8 +55,7 @@ func (s *Source) Open(_ context.Context, partition uint32, from ingest.Position)
 	return r, nil
 }
 
-// Fetch waits for records. A batch without records tells that the reader has
-// come to the end of the shard, or is still there.
+// Fetch implements ingest.Reader. An empty batch signals that the reader is caught up.
 func (r *reader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 	if r.err != nil {
 		return nil, r.err
@@ -71,7 +69,7 @@ func (r *reader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 	}
 }
 
-// Heard implements ingest.Listener.
+// LastResponse implements ingest.LivenessReporter.
 func (r *reader) Heard() time.Time {
 	if at := r.heard.Load(); at != nil {
 		return *at
@@ -79,14 +77,14 @@ func (r *reader) Heard() time.Time {
 	return time.Time{}
 }
 
-// Close ends the reader.
+// Close stops the poller and waits for it.
 func (r *reader) Close() error {
 	r.cancel()
 	<-r.done
 	return nil
 }
 
-// run fetches batches until something final happens or ctx ends.
+// run sends batches until a permanent error occurs or ctx is done.
 func (p *poller) run(ctx context.Context, out chan<- result) {
 	for {
 		var b *ingest.RawBatch
@@ -108,7 +106,7 @@ func (p *poller) run(ctx context.Context, out chan<- result) {
 	}
 }
 
-// fetch polls until there is something to tell. Passing faults are waited out.
+// fetch polls until it has a batch, retrying transient errors.
 func (p *poller) fetch(ctx context.Context) (*ingest.RawBatch, error) {
 	for attempt := 0; ; {
 		if b := p.batches.next(); b != nil {
@@ -141,12 +139,11 @@ func (p *poller) fetch(ctx context.Context) (*ingest.RawBatch, error) {
 
 const (
 	minPause = 100 * time.Millisecond
-	// maxPause is so short that a fault which lasts is told without a break.
+	// maxPause is short so that a persistent error is reported continuously.
 	maxPause = 4 * time.Second
 )
 
-// backoff doubles from try to try, and scatters, so that the shards of a stream
-// do not come back together.
+// backoff returns an exponential delay with jitter, so that shards do not retry in lockstep.
 func backoff(attempt int) time.Duration {
 	d := min(minPause<<min(attempt-1, 8), maxPause)
 	return d*3/4 + rand.N(d/2)
@@ -163,15 +160,15 @@ func pause(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// isFinal tells errors that waiting does not mend.
+// isPermanent reports whether retrying cannot fix err.
 func isFinal(err error) bool {
 	var gone *ingest.OutOfRangeError
 	var other *ingest.ReplacedError
 	return errors.As(err, &gone) || errors.As(err, &other) || errors.Is(err, ingest.ErrUnknownPartition)
 }
 
-// patience is how many refusals in a row are the ordinary business of a shard
-// with several readers. More are shown as a fault.
+// throttleErrorThreshold is the number of consecutive throttled reads that is reported as an error.
+// Occasional throttling is normal with several consumers.
 const patience = 3
 
 func (p *poller) report(attempt int, err error) {

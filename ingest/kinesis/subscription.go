@@ -8,14 +8,15 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 )
 
-// subscription keeps what Kinesis pushed lately, for all tables of the process.
-// Its tap's mu guards it.
+// subscription buffers a shard's recent fan-out events for all tables of the process. It is guarded
+// by fanOut.mu.
 //
-// It holds, or will get, every record from base on. So any reader whose position
-// is not before base may read it from its first event, and leave out what it has:
-// that is how a table's next segment, and a reader that has polled, come in without
-// a call. The fastest reader sets the pace. One that is too far behind it loses its
-// place, and polls until it is near again.
+// INVARIANT: every record from base onward is buffered or still to arrive. Any reader at or after
+// base can therefore join without an API call, start at the first event and skip what it has
+// consumed.
+//
+// The fastest reader sets the pace. A reader whose next event has been evicted polls until it has
+// caught up.
 type subscription struct {
 	tap      *tap
 	identity string // of the stream
@@ -28,15 +29,15 @@ type subscription struct {
 
 	events []event
 	first  int   // number of events[0]
-	taken  int   // number of the first event that no reader has taken
+	taken  int   // number of the first event that no reader has read
 	bytes  int64 // of events
 	base   position
-	oldest *big.Int // sequence number of the first record that came
-	head   position // behind the last record that came
-	near   bool     // to the end of the shard
+	oldest *big.Int // sequence number of the first record received
+	head   position // after the last record received
+	near   bool     // the lag is at most nearMillis
 
 	readers int
-	alone   time.Time // since when it has none
+	alone   time.Time // when readers became 0
 }
 
 type event struct {
@@ -46,13 +47,13 @@ type event struct {
 }
 
 const (
-	// keepFor is how long an event is kept that a reader has taken, unless there are
-	// more than maxWaitingBytes.
+	// keepFor is the age at which an event that has been read is evicted. Eviction is earlier if
+	// the buffer exceeds maxWaitingBytes.
 	keepFor = 3 * time.Second
-	// eventBytes is counted for an event and for each record beside their data.
+	// eventBytes is the estimated overhead per event and per record.
 	eventBytes = 128
-	// nearMillis is how far behind a subscription may be for a reader that is
-	// ahead of it to wait for it.
+	// nearMillis is the largest lag at which a reader that is ahead of the subscription still joins
+	// it.
 	nearMillis = 1000
 )
 
@@ -68,7 +69,7 @@ func newSubscription(t *tap, identity string, at position, cancel context.Cancel
 	return s
 }
 
-// serves tells whether all that lies beyond a position comes here, and soon.
+// serves reports whether the subscription will deliver all records after at without much delay.
 func (s *subscription) serves(identity string, at position) bool {
 	if identity != s.identity || !s.near && s.head.before(at.whole()) {
 		return false
@@ -79,12 +80,12 @@ func (s *subscription) serves(identity string, at position) bool {
 	return s.base.kind == atTime && at.kind == atRecord && s.oldest != nil && s.oldest.Cmp(at.seq) <= 0
 }
 
-// isSpare tells that nobody reads the subscription, or is about to.
+// isUnused reports whether the subscription has had no readers for reservedFor.
 func (s *subscription) isSpare() bool {
 	return s.live && s.readers == 0 && time.Since(s.alone) > reservedFor
 }
 
-// wait waits for a change. The caller holds the tap's mu, also afterwards.
+// wait blocks until signal is called. The caller holds fanOut.mu, which is released while waiting.
 func (s *subscription) wait(ctx context.Context) error {
 	changed := s.changed
 	s.tap.mu.Unlock()
@@ -102,7 +103,7 @@ func (s *subscription) signal() {
 	s.changed = make(chan struct{})
 }
 
-// opened notes that Kinesis has taken a SubscribeToShard.
+// opened records a successful SubscribeToShard call.
 func (s *subscription) opened() {
 	s.tap.mu.Lock()
 	defer s.tap.mu.Unlock()
@@ -119,7 +120,7 @@ func (s *subscription) beAlone() {
 	s.linger.Reset(lingerFor)
 }
 
-// add appends an event, and waits until there is room for another.
+// add buffers an event, then applies backpressure by blocking while the buffer is full.
 func (s *subscription) add(ctx context.Context, a answer) error {
 	s.tap.mu.Lock()
 	defer s.tap.mu.Unlock()
@@ -148,12 +149,12 @@ func (s *subscription) add(ctx context.Context, a answer) error {
 	return nil
 }
 
-// trim drops the events that were taken, and that are old or too many.
+// trim evicts events that some reader has read, if they are old or the buffer is full.
 func (s *subscription) trim() {
 	for s.first < s.taken && (s.bytes > maxWaitingBytes || time.Since(s.events[0].came) > keepFor) {
 		e := &s.events[0]
 		if n := len(e.records); n > 0 {
-			at, _ := behind(&e.records[n-1]) // add has understood it
+			at, _ := behind(&e.records[n-1]) // validated by add
 			s.base = at.whole()
 		}
 		s.bytes -= e.bytes
@@ -162,14 +163,14 @@ func (s *subscription) trim() {
 	}
 }
 
-// cursor is a reader's place in a subscription.
+// cursor is a reader's position in a subscription.
 type cursor struct {
 	sub  *subscription
-	next int // number of an event
+	next int // number of the next event to read
 }
 
-// read waits for events, and returns all that are there as one. Without ok the
-// reader has lost its place, or the subscription has ended.
+// read waits for events and merges all available ones into one response. ok is false if the
+// cursor's next event was evicted or the subscription has ended.
 func (c *cursor) read(ctx context.Context) (a answer, ok bool, err error) {
 	s := c.sub
 	s.tap.mu.Lock()
@@ -189,11 +190,11 @@ func (c *cursor) read(ctx context.Context) (a answer, ok bool, err error) {
 	if s.taken = c.next; s.bytes > maxWaitingBytes {
 		s.signal()
 	}
-	// That there was nothing new when the subscription ended says nothing of now.
+	// An empty event of an ended subscription is stale and must not signal "caught up".
 	return a, !s.ended || len(a.records) > 0 || a.last, nil
 }
 
-// leave gives the place up, and tells whether the subscription has failed.
+// leave releases the cursor and reports whether the subscription failed.
 func (c *cursor) leave() (failed bool) {
 	s := c.sub
 	s.tap.mu.Lock()

@@ -10,24 +10,24 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 )
 
-// summary is what a stream says of itself.
+// summary is the result of DescribeStreamSummary.
 type summary struct {
-	// identity is the ARN and when the stream was made, since one that is made
-	// again has the same ARN. It is "" where a stand-in doesn't tell.
+	// identity combines the ARN and the creation time, because a recreated stream has the same ARN.
+	// It is "" if an emulator omits either.
 	identity string
 	arn      string
-	keep     time.Duration // how long records are kept, -1 if not told
+	keep     time.Duration // -1 if unknown
 }
 
-// summaries keeps what a stream said last. Kinesis answers few such questions a
-// second, and all shards of all tables have them.
+// summaryCache caches a stream's summary, because every reader needs it and the API has a low rate
+// limit.
 type summaries struct {
-	lock  turn // guards the rest, and asks one question at a time
+	lock  turn // guards the other fields and serializes requests
 	last  summary
-	asked time.Time // when the answer was asked for
+	asked time.Time // when last was requested
 }
 
-// summary returns what the stream says of itself, as it was at a time or later.
+// summary returns a stream summary that was requested no earlier than since.
 func (st *stream) summary(ctx context.Context, since time.Time) (summary, error) {
 	s := &st.said
 	if err := s.lock.take(ctx); err != nil {

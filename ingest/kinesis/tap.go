@@ -17,31 +17,31 @@ import (
 	"github.com/alluviumdb/alluvium/internal/safego"
 )
 
-// tap is a consumer's end of one shard in this process: it decides when the shard
-// is subscribed to, and at which position.
+// fanOut manages this process's enhanced fan-out subscription for one consumer and shard: when to
+// subscribe, and at which position.
 //
-// Kinesis gives a consumer one subscription of a shard, and a second one takes the
-// place of the first. So the tables of a process share it, and of several servers
-// that read a shard the last to ask has it. Whoever has none polls: a reader has
-// its own position, so that it may change between the two at any record.
+// Kinesis allows one subscription per consumer and shard, and a new one replaces the old. The
+// tables of a process therefore share it, and among servers the latest subscriber wins while the
+// others poll. Readers track their own positions, so they can switch at any record.
 type tap struct {
 	consumer *consumer
 	shard    *shard
 
 	mu        sync.Mutex    // guards these fields, and those of its subscriptions
 	sub       *subscription // nil while there is none
-	notBefore time.Time     // of the next one
-	why       error         // the last one ended with, nil once another gets events
-	failures  int           // in a row, that are somebody's fault
+	notBefore time.Time     // earliest start of the next subscription
+	why       error         // why the last subscription ended; cleared by the next event
+	failures  int           // consecutive unexpected errors
 	short     int           // subscriptions in a row that Kinesis ended early
 }
 
 const (
-	// subscribeEvery is how soon Kinesis lets one subscription follow another.
+	// subscribeEvery is the minimum interval that Kinesis requires between subscriptions.
 	subscribeEvery = 5*time.Second + 100*time.Millisecond
-	// shortLife is less than a subscription lasts that nobody takes over: five minutes.
+	// shortLife is the lifetime below which a takeover is suspected. A subscription normally lasts
+	// five minutes.
 	shortLife = time.Minute
-	// yieldFor is how long a subscription is left to the server that took it.
+	// yieldFor is how long to poll after another server takes over the subscription.
 	yieldFor = 5 * time.Minute
 	// setUpTime is how long a reader waits for a subscription before it polls.
 	setUpTime = 2 * time.Second
@@ -56,9 +56,8 @@ var (
 	errEnded = errors.New("the subscription ended prematurely")
 )
 
-// join returns a place in the shard's subscription from which on all that lies
-// beyond a position comes, or nil if the reader has to poll for now. It begins a
-// subscription if there is none, or none that anybody reads.
+// join returns a cursor that covers all records after at, or nil if the reader must poll for now.
+// It starts a subscription if there is none, and cancels an unused one that does not cover at.
 func (t *tap) join(ctx context.Context, identity string, at position) *cursor {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -95,14 +94,14 @@ func (t *tap) begin(identity string, at position) {
 	safego.Go(&st.running, func() error { return t.run(ctx, s, at.start()) }, func(err error) {
 		defer cancel()
 		if ctx.Err() != nil {
-			err = nil // nobody needs it
+			err = nil // canceled on purpose
 		}
 		t.end(s, err)
 	})
 }
 
-// run subscribes, and again whenever the time of a subscription is over, until
-// the shard ends or something fails.
+// run subscribes and renews the subscription when it expires, until the shard ends or an error
+// occurs.
 func (t *tap) run(ctx context.Context, s *subscription, start *types.StartingPosition) error {
 	for {
 		began := time.Now()
@@ -117,8 +116,8 @@ func (t *tap) run(ctx context.Context, s *subscription, start *types.StartingPos
 	}
 }
 
-// mayRenew judges a subscription that Kinesis ended without a word, which is also
-// one of the ways in which it tells of another server.
+// mayRenew returns nil if a subscription that ended without an error should be renewed. Two
+// short-lived subscriptions in a row indicate a takeover by another server.
 func (t *tap) mayRenew(lasted time.Duration) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -135,8 +134,8 @@ func (t *tap) mayRenew(lasted time.Duration) error {
 	return nil
 }
 
-// subscribe makes one SubscribeToShard, and returns where the next begins: nil at
-// the end of the shard.
+// subscribe runs one SubscribeToShard call. It returns the continuation position, or nil at the end
+// of the shard.
 func (t *tap) subscribe(ctx context.Context, s *subscription, start *types.StartingPosition) (*types.StartingPosition, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -162,7 +161,7 @@ func (t *tap) subscribe(ctx context.Context, s *subscription, start *types.Start
 	return start, err
 }
 
-// streamError explains an error that came in the place of an event.
+// streamError adds context to an error received on the event stream.
 func streamError(err error, consumerARN string) error {
 	switch {
 	case err == nil:
@@ -193,7 +192,7 @@ func (t *tap) receive(ctx context.Context, s *subscription, events *kinesis.Subs
 		if a.last && len(v.ChildShards) == 0 {
 			return nil, errors.New("an event has neither a continuation sequence number nor child shards")
 		}
-		silence.Stop() // readers may keep it waiting
+		silence.Stop() // add may block on slow readers
 		if err := s.add(ctx, a); err != nil || a.last {
 			return nil, err
 		}
@@ -203,8 +202,8 @@ func (t *tap) receive(ctx context.Context, s *subscription, events *kinesis.Subs
 	return next, events.Err()
 }
 
-// end lets the readers of a subscription go when they have read what it holds, and
-// says when the next one may begin.
+// end marks a subscription as ended, so that its readers drain it and leave, and schedules the next
+// attempt.
 func (t *tap) end(s *subscription, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -218,12 +217,12 @@ func (t *tap) end(s *subscription, err error) {
 	case errors.Is(err, errTaken):
 		wait = yieldFor + rand.N(yieldFor/5)
 	case hasCode(err, codeInUse):
-		err, wait = errTaken, subscribeEvery // it may be this server's own of before a restart
+		err, wait = errTaken, subscribeEvery // possibly this server's own subscription from before a restart
 	case errors.Is(err, errNotActive), errors.Is(err, errEnded):
 		wait = searchEvery
 	default:
 		t.failures++
-		wait = backoff(t.failures + 3) // Kinesis takes one call a second
+		wait = backoff(t.failures + 3) // Kinesis allows one call per second
 	}
 	t.why = fmt.Errorf("shard %s is falling back from enhanced fan-out to polling: %w", t.shard.id, err)
 	if at := time.Now().Add(wait); at.After(t.notBefore) {
@@ -231,8 +230,8 @@ func (t *tap) end(s *subscription, err error) {
 	}
 }
 
-// state tells whether the shard is pushed, else why not, and how many
-// subscriptions have failed in a row.
+// state returns whether fan-out is active, the number of consecutive failures, and the reason for
+// polling.
 func (t *tap) state() (pushed bool, failures int, why error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

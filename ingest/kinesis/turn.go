@@ -2,8 +2,7 @@ package kinesis
 
 import "context"
 
-// turn is a lock that is given in the order in which it was asked for, and that
-// can be waited for until a context ends.
+// fifoMutex is a fair mutex whose acquisition can be canceled by a context.
 type turn chan struct{}
 
 func newTurn() turn {

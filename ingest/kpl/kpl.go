@@ -1,15 +1,15 @@
-// Package kpl reads and writes the records into which the Kinesis Producer Library
-// packs several of its user's. It knows the format, and no stream.
+// Package kpl encodes and decodes the aggregated record format of the Kinesis Producer Library
+// (KPL), which packs several user records into one Kinesis record.
 //
-// An aggregate is four magic bytes, a message of Protocol Buffers and its MD5:
+// An aggregate consists of four magic bytes, the following Protobuf message, and the message's MD5:
 //
-//	1  repeated string  partition keys
-//	2  repeated string  explicit hash keys
-//	3  repeated message user records:
-//	   1  uint64  index of its partition key
-//	   2  uint64  index of its explicit hash key, if it has one
-//	   3  bytes   data
-//	   4  tags, which no producer writes
+//	1 repeated string   partition keys
+//	2 repeated string   explicit hash keys
+//	3 repeated message  user records:
+//	    1 uint64  partition key index
+//	    2 uint64  explicit hash key index (optional)
+//	    3 bytes   data
+//	    4         tags (ignored)
 package kpl
 
 import (
@@ -24,21 +24,20 @@ import (
 
 const magic = "\xf3\x89\x9a\xc2"
 
-// The numbers of fields: of the aggregate, and of a user record.
+// Protobuf field numbers of the aggregate and of a user record.
 const (
 	fieldKey, fieldHashKey, fieldRecord         = 1, 2, 3
 	fieldKeyIndex, fieldHashKeyIndex, fieldData = 1, 2, 3
 )
 
-// Record is a user record. HashKey is a decimal number, or nil if the MD5 of Key
-// says which shard it belongs to.
+// Record is a user record. HashKey is a decimal number, or nil if the MD5 of Key selects the shard.
 type Record struct{ Key, HashKey, Data []byte }
 
-// Is tells whether data begins as an aggregate does.
+// Is reports whether data starts with the magic bytes of an aggregate.
 func Is(data []byte) bool { return bytes.HasPrefix(data, []byte(magic)) }
 
-// Unpack appends the user records of an aggregate to dst. They point into data.
-// With an error dst comes back as it was.
+// Unpack appends an aggregate's user records to dst. The records alias data. On error it returns
+// dst unchanged.
 func Unpack(dst []Record, data []byte) ([]Record, error) {
 	if !Is(data) || len(data) < len(magic)+md5.Size {
 		return dst, errors.New("record is too short")
@@ -47,7 +46,7 @@ func Unpack(dst []Record, data []byte) ([]Record, error) {
 	if md5.Sum(message) != [md5.Size]byte(sum) {
 		return dst, errors.New("checksum mismatch")
 	}
-	// The tables may stand behind the records that refer to them.
+	// Use two passes, because the key tables may follow the records.
 	var t tables
 	if err := eachField(message, t.take); err != nil {
 		return dst, err
@@ -106,7 +105,7 @@ func entry(table [][]byte, i uint64) ([]byte, error) {
 	return table[i], nil
 }
 
-// field is a field of a message, with the value that its type has.
+// field is a decoded Protobuf field. Its wire type selects number or bytes.
 type field struct {
 	id     protowire.Number
 	typ    protowire.Type
@@ -158,7 +157,7 @@ func Pack(records []Record) []byte {
 		}
 		one = protowire.AppendVarint(protowire.AppendTag(one, by, protowire.VarintType), i)
 	}
-	const around = 16 // about the bytes of a record beside its data
+	const around = 16 // estimated overhead per record
 	heads, size := make([][2]int, len(records)), md5.Size
 	for i, r := range records { // the tables of keys come first
 		heads[i][0] = len(one)

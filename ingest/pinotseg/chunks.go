@@ -7,42 +7,45 @@ import (
 	"io"
 )
 
-// chunks reads a column without a dictionary, whose values lie in chunks that are compressed each by itself.
+// chunkReader reads a raw (non-dictionary) forward index, which consists of independently
+// compressed chunks. There are two layouts.
 //
-// Up to version 3, and in all versions for single numbers, the header has: version, number of chunks, rows of a
-// chunk, longest value; from version 2 on also rows, codec, and where the offsets of the chunks begin. A chunk has
-// numbers side by side, or an offset for each row and then the values.
+// Fixed row count (up to version 3, and all versions for single-value numbers): the header holds
+// the version, chunk count, rows per chunk and maximum value length. Version 2 adds the total rows,
+// the codec and the start of the chunk offsets. A chunk holds either fixed-width values, or one
+// offset per row followed by the values.
 //
-// Other values are, from version 4 on, in chunks of about one size. The header has: version, that size, codec, and
-// where the chunks begin; then for each chunk its first row and its offset, little-endian. A chunk has, little-endian
-// too, the number of its rows, their offsets, and the values. A value that is larger than the size is a chunk by itself.
+// Target size (other values from version 4): the header holds the version, target chunk size, codec
+// and start of the chunks, followed by each chunk's first row and offset (little-endian). A chunk
+// holds its row count and offsets (little-endian) and the values. An oversized value gets its own
+// chunk.
 type chunks struct {
 	r       *io.SectionReader
 	col     Column
 	version int64
 	codec   codec
-	bySize  bool  // the second form
-	step    int   // bytes of each row's value, 0 if they differ
-	rows    int   // of a chunk of the first form
-	bound   int64 // of the bytes of a chunk
+	bySize  bool  // the target size layout
+	step    int   // bytes per value; 0 for variable length
+	rows    int   // rows per chunk, unless bySize
+	bound   int64 // maximum decompressed chunk size
 	places  []place
-	left    int // rows that no chunk has given yet
+	left    int // rows in the chunks not yet loaded
 
-	held int      // bytes of memory that the chunk at hand takes
-	data []byte   // of the chunk at hand
-	ends []uint32 // where its further values begin, and the last one ends; nil with step
+	held int      // memory of the current chunk in bytes
+	data []byte   // the current chunk
+	ends []uint32 // boundaries of the unread values in data; nil if step > 0
 }
 
-// place is where a chunk lies.
+// chunkExtent is the byte range of a chunk.
 type place struct {
 	start, end int64
-	bare       bool // it is one value
+	bare       bool // a single value without a chunk header
 }
 
-// newestChunks is the newest version of the writers of chunks.
+// maxChunkVersion is the newest supported raw forward index version.
 const newestChunks = 5
 
-// maxChunks bounds the chunks of a column, whose places are in memory.
+// maxChunks bounds the in-memory list of a column's chunks.
 const maxChunks = 1 << 24
 
 func openChunks(r *io.SectionReader, col Column, rows int, reserve func(int) error) (*chunks, error) {
@@ -169,7 +172,7 @@ func (c *chunks) load() error {
 	return err
 }
 
-// readEnds returns the offsets of so many values in a chunk of a size, and that size.
+// readEnds returns the start offset of each row, followed by size.
 func readEnds(offsets []byte, rows, size int, order binary.ByteOrder) ([]uint32, error) {
 	if rows < 1 || rows > len(offsets)/4 {
 		return nil, corrupt("invalid chunk of %d bytes for %d rows", size, rows)
@@ -184,8 +187,8 @@ func readEnds(offsets []byte, rows, size int, order binary.ByteOrder) ([]uint32,
 	return ends, nil
 }
 
-// split appends the values of a list. It begins with their number, which version 5 spares for numbers. Texts and
-// bytes have all their lengths behind that.
+// split appends the elements of a multi-value row. The row starts with a count, which version 5
+// omits for fixed-width types. For variable-length types, all lengths follow the count.
 func (c *chunks) split(dst [][]byte, list []byte) ([][]byte, error) {
 	width := widths[c.col.Type]
 	var n int

@@ -15,14 +15,14 @@ import (
 	"github.com/pierrec/lz4/v4"
 )
 
-// The codecs of chunks, by Pinot's numbers.
+// Chunk codecs, numbered as in Pinot.
 const (
 	passThrough = iota
 	snappyCodec
 	zstdCodec
 	lz4Codec
 	lz4WithLength // the length before the block, little-endian
-	gzipCodec     // a stream of zlib, in spite of its name, and the length
+	gzipCodec     // despite the name, a zlib stream followed by the length
 	deltaCodec
 	deltaDeltaCodec
 )
@@ -30,12 +30,13 @@ const (
 // maxChunkBytes bounds a chunk once it is decompressed. Pinot's are of 1 MB unless one value is larger.
 const maxChunkBytes = 256 << 20
 
-// maxRatio is more than LZ4 and Snappy can make of a byte, so that a few bytes cannot ask for much memory.
+// maxRatio exceeds the best compression ratio of LZ4 and Snappy. It keeps a tiny chunk from causing
+// a huge allocation.
 const maxRatio = 256
 
 var errSize = errors.New("invalid length")
 
-// codec decompresses the chunks of a column into memory that it uses again.
+// codec decompresses a column's chunks into a reusable buffer.
 type codec struct {
 	id         int64
 	buf        []byte
@@ -61,11 +62,12 @@ func (c *codec) check() error {
 }
 
 var zstdDecoder = sync.OnceValue(func() *zstd.Decoder {
-	d, _ := zstd.NewReader(nil, zstd.WithDecoderMaxMemory(maxChunkBytes), zstd.WithDecodeAllCapLimit(true)) // only options can be wrong
+	d, _ := zstd.NewReader(nil, zstd.WithDecoderMaxMemory(maxChunkBytes), zstd.WithDecodeAllCapLimit(true)) // fails only for invalid options
 	return d
 })
 
-// decompress returns the content of a chunk. bound is the most that it has, for codecs that do not tell.
+// decompress returns a chunk's content, valid until the next call. bound is the maximum size, for
+// codecs that do not store one.
 func (c *codec) decompress(src []byte, bound int64) (out []byte, err error) {
 	switch c.id {
 	case passThrough:
@@ -149,9 +151,9 @@ func (c *codec) inflate(src []byte) ([]byte, error) {
 	}
 }
 
-// sums reads a chunk of differences: 1 for words of 8 bytes and else 0, their number, the first word, and then the
-// size of a block of LZ4 and that block. It has the difference of each further word from the one before, or for
-// DELTADELTA by how much that difference changes. The width of the words is not that of the column's values.
+// decodeDeltas decodes a DELTA or DELTADELTA chunk: a flag (1 for 8-byte words, 0 for 4-byte
+// words), the word count, the first word, and a length-prefixed LZ4 block of first or second
+// differences. The word width is independent of the column's type.
 func (c *codec) sums(src []byte) (out []byte, err error) {
 	width := 4
 	if len(src) > 0 && src[0] == 1 {
@@ -177,7 +179,7 @@ func (c *codec) sums(src []byte) (out []byte, err error) {
 	return out, nil
 }
 
-// addUp puts the sum of all up to it in the place of each word.
+// prefixSum replaces each word with the running total.
 func addUp(words []byte, width int) {
 	for sum := uint64(0); len(words) > 0; words = words[width:] {
 		if width == 8 {

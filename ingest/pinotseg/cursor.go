@@ -14,7 +14,7 @@ type Cursor struct {
 	row    uint32
 	nulls  *roaring.Bitmap // nil for none
 	values [][]byte
-	held   int // bytes of memory that it took to open the column
+	held   int // bytes allocated when the column was opened
 
 	// A column has either ids and a dictionary, or chunks.
 	ids    idReader
@@ -22,7 +22,7 @@ type Cursor struct {
 	chunks *chunks
 }
 
-// Cursor opens a column. One that cannot be read is ErrUnsupported, and does not harm the others.
+// Cursor opens a column. ErrUnsupported applies only to that column.
 func (s *Segment) Cursor(col Column) (*Cursor, error) {
 	if _, known := widths[col.Type]; !known {
 		return nil, unsupported("columns of type %s", col.Type)
@@ -68,8 +68,8 @@ func (s *Segment) Cursor(col Column) (*Cursor, error) {
 	return c, nil
 }
 
-// Bytes returns about how much memory the cursor takes now. Few bytes of an archive can make that gigabytes, for
-// each of its columns: who opens several adds it up.
+// Bytes estimates the cursor's current memory. A small archive can expand to gigabytes per column,
+// so callers must limit the total over their cursors.
 func (c *Cursor) Bytes() int {
 	n := c.held + 24*cap(c.values)
 	if c.chunks != nil {
@@ -78,7 +78,7 @@ func (c *Cursor) Bytes() int {
 	return n
 }
 
-// says tells whether a property of a column has a value.
+// propertyIs reports whether a column property equals value, ignoring case.
 func (s *Segment) says(col Column, property, value string) bool {
 	return strings.EqualFold(s.meta["column."+col.Name+"."+property], value)
 }
@@ -87,8 +87,8 @@ func (s *Segment) count(col Column, property string) (int, error) {
 	return s.meta.count("column." + col.Name + "." + property)
 }
 
-// Next returns the values of the next row, which are valid until the next call: one, unless the column is a list.
-// A row that is NULL has the column's default value. It is called once for each of the segment's Rows.
+// Next returns the next row's values: exactly one unless the column is multi-valued. They are valid
+// until the next call. A NULL row holds the column's default. Call Next at most Segment.Rows times.
 func (c *Cursor) Next() (values [][]byte, null bool, err error) {
 	c.values = c.values[:0]
 	if c.chunks != nil {
@@ -125,14 +125,15 @@ func readBitmap(r *io.SectionReader, start, size int64) (*roaring.Bitmap, error)
 	return m, nil
 }
 
-// dictionary has the values of a column by their ids. Those of one width lie side by side, texts padded with
-// NULs. Else it begins with .vl;, the version 1, the number of values, and where their n+1 offsets begin.
+// dictionary maps IDs to values. The fixed-width format concatenates the values and pads strings
+// with NULs. The variable-length format starts with ".vl;", version 1, the count n, and the
+// position of n+1 offsets.
 type dictionary struct {
 	data    []byte
 	n       int
 	width   int
 	padded  bool
-	offsets []byte // nil for values of one width
+	offsets []byte // nil for the fixed-width format
 }
 
 const varLengthMagic = ".vl;\x00\x00\x00\x01"

@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// IsFolder tells whether a folder is a segment.
+// IsDir reports whether dir is a segment directory.
 func IsFolder(dir string) bool {
 	for _, name := range []string{"v3/" + metadataFile, metadataFile} {
 		if st, err := os.Stat(filepath.Join(dir, name)); err == nil && st.Mode().IsRegular() {
@@ -20,8 +20,8 @@ func IsFolder(dir string) bool {
 	return false
 }
 
-// nameIn returns the name that the file at a path has in its segment, and the segment's folder. The name is ""
-// for a file that is not needed.
+// splitPath splits a file path into its segment-relative name and the segment directory. The name
+// is "" if the reader does not need the file.
 func nameIn(p string) (name, folder string) {
 	dir, base := path.Split(path.Clean("/" + p))
 	if folder, ok := strings.CutSuffix(dir, "/v3/"); ok {
@@ -36,13 +36,13 @@ func nameIn(p string) (name, folder string) {
 			needed = needed || strings.HasSuffix(base, ext)
 		}
 	}
-	if !needed || strings.HasPrefix(base, "._") { // what the tar of macOS adds
+	if !needed || strings.HasPrefix(base, "._") { // AppleDouble files added by macOS tar
 		return "", ""
 	}
 	return base, dir
 }
 
-// OpenFolder opens the segment in a folder, which may also be its folder v3.
+// OpenDir opens a segment, given its directory or its v3 subdirectory.
 func OpenFolder(dir string) (*Segment, error) {
 	if filepath.Base(dir) == "v3" {
 		dir = filepath.Dir(filepath.Clean(dir))
@@ -85,15 +85,15 @@ const (
 	maxFiles         = 1 << 18
 )
 
-// Spool is an empty file.
+// Spool is an initially empty temporary file for Unpack.
 type Spool interface {
 	io.Writer
 	io.ReaderAt
 	io.Closer
 }
 
-// Unpack opens the segment in a tar archive that is not compressed. Columns are read side by side, so that what is
-// needed of it is kept in the spool, which the segment closes, or its failure.
+// Unpack opens the segment in an uncompressed tar archive. Cursors need random access, so it copies
+// the required files to spool. It takes ownership of spool, even on error.
 func Unpack(archive io.Reader, spool Spool) (*Segment, error) {
 	found, err := unpack(archive, spool)
 	if err != nil {

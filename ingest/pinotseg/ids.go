@@ -11,7 +11,7 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 )
 
-// idReader reads the dictionary ids of one row after the other. They are valid until the next call.
+// idReader returns the dictionary IDs of successive rows. They are valid until the next call.
 type idReader interface {
 	next() ([]uint32, error)
 }
@@ -43,7 +43,8 @@ func (s *Segment) idReader(col Column, forward *io.SectionReader, n int) (idRead
 	return openLists(forward, total, width)
 }
 
-// bitReader reads numbers of one width that are packed with their highest bits first. After a fault it reads zeros.
+// bitReader reads fixed-width integers packed most significant bit first. On error it returns zero
+// and sets err.
 type bitReader struct {
 	r           *bufio.Reader
 	held        uint64
@@ -70,7 +71,7 @@ func (b *bitReader) next() uint32 {
 
 func packedBytes(n int64, width int) int64 { return (n*int64(width) + 7) / 8 }
 
-// packed has one id for each row.
+// packedIDs reads a bit-packed single-value forward index.
 type packed struct {
 	ids *bitReader
 	id  [1]uint32
@@ -81,11 +82,11 @@ func (p *packed) next() ([]uint32, error) {
 	return p.id[:], p.ids.err
 }
 
-// runs is a sorted column: the first and the last row of each id.
+// sortedIDs reads a sorted index, which stores the first and last row of each ID.
 type runs struct {
 	bounds   *bitReader
 	id       [1]uint32
-	ids      uint32 // that were begun
+	ids      uint32 // number of ranges read
 	row, end int64
 }
 
@@ -110,11 +111,11 @@ func (r *runs) next() ([]uint32, error) {
 // maxListValues bounds the values of one row.
 const maxListValues = 1 << 22
 
-// lists is a multi-value column: some offsets for random access, a bit for each value that is set at the first of
-// a row, and the ids.
+// multiValueIDs reads a multi-value forward index: offsets for random access (unused), a bitmap
+// that marks each row's first value, and the IDs.
 type lists struct {
 	starts, ids *bitReader
-	left        int // values
+	left        int // unread values
 	row         []uint32
 }
 
@@ -144,8 +145,8 @@ func (l *lists) next() ([]uint32, error) {
 	return nil, unsupported("a list of more than %d values", maxListValues)
 }
 
-// entries is a multi-value column that has each distinct list once (MV_ENTRY_DICT). Behind its header it has
-// the number of each row's list, the offsets of the lists, and their ids.
+// entryDictIDs reads an MV_ENTRY_DICT index, which stores each distinct list once. The header is
+// followed by each row's list number, the list offsets, and the IDs.
 type entries struct {
 	rows         *bitReader
 	offsets, ids []uint32
@@ -199,7 +200,7 @@ func (e *entries) next() ([]uint32, error) {
 	return e.ids[e.offsets[i]:e.offsets[i+1]], e.rows.err
 }
 
-// inverted has the ids of a column whose forward index is disabled, as its inverted index tells them.
+// invertedIDs holds IDs rebuilt from the inverted index of a column without a forward index.
 type inverted struct{ ids []uint32 }
 
 // invert reads an inverted index: n+1 offsets, then a bitmap of rows for each id.
@@ -227,7 +228,7 @@ func (s *Segment) invert(col Column, n int) (*inverted, error) {
 	if err := s.Reserve(4 * s.Rows); err != nil {
 		return nil, err
 	}
-	ids := slices.Repeat([]uint32{math.MaxUint32}, s.Rows) // a row that none has is found when it is looked up
+	ids := slices.Repeat([]uint32{math.MaxUint32}, s.Rows) // an uncovered row fails the dictionary lookup
 	for id, rows := range postings {
 		for row := range rows.Iterate { // roaring.Values panics at a container without runs
 			if int(row) < len(ids) {

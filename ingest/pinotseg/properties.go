@@ -6,7 +6,7 @@ import (
 	"unicode/utf16"
 )
 
-// properties are the entries of a file in Java's form, of which Pinot writes one a line.
+// properties holds the entries of a Java properties file. Pinot writes one entry per line.
 type properties map[string]string
 
 // maxPropertiesBytes is enough for some ten thousand columns.
@@ -27,7 +27,7 @@ func readProperties(f files, name string) (p properties, keys []string, err erro
 	}
 	p = properties{}
 	for line := range strings.Lines(string(text)) {
-		// Names of columns may have a bare = in them, but no blanks around it.
+		// A column name may contain an unescaped "=", but not " = ".
 		key, value, ok := strings.Cut(line, " = ")
 		if !ok {
 			key, value, ok = strings.Cut(line, "=")
@@ -44,7 +44,7 @@ func readProperties(f files, name string) (p properties, keys []string, err erro
 	return p, keys, nil
 }
 
-// unescape takes the backslashes out of a key or a value.
+// unescape decodes Java backslash escapes.
 func unescape(s string) string {
 	if !strings.Contains(s, `\`) {
 		return s
@@ -69,7 +69,7 @@ func unescape(s string) string {
 	return string(utf16.Decode(units))
 }
 
-// count returns a number that is not negative.
+// count parses a property as a non-negative integer.
 func (p properties) count(key string) (int, error) {
 	n, err := strconv.ParseUint(p[key], 10, 31)
 	if err != nil {

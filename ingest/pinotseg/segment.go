@@ -1,11 +1,12 @@
-// Package pinotseg reads the rows of Apache Pinot's sealed segments, of the versions v1 and v3, from folders and
-// from tar archives. It reads what holds values – dictionaries, forward indexes, null vectors – and passes over
-// all other indexes. It knows nothing of tables.
+// Package pinotseg reads the rows of sealed Apache Pinot segments (formats v1 and v3) from
+// directories and tar archives, so that ingest/file can import them. It reads dictionaries, forward
+// indexes and null vectors, and an inverted index only if the forward index is disabled.
 //
-// A segment is a folder with metadata.properties. In v1 each index is a file beside that. In v3 all lie in a folder
-// v3, one after the other in columns.psf, and index_map says where. Numbers are big-endian unless it is said otherwise.
+// A segment is a directory with a metadata.properties file. In v1, each index is a separate file.
+// In v3, the indexes are concatenated in v3/columns.psf and located by v3/index_map. Integers are
+// big-endian unless stated otherwise.
 //
-// No byte is trusted: sizes are checked against those of the files before memory is taken for them.
+// Input is untrusted: declared sizes are validated before memory is allocated.
 package pinotseg
 
 import (
@@ -19,7 +20,7 @@ import (
 
 // Errors, checked with errors.Is.
 var (
-	// ErrCorrupt marks bytes that are not what Pinot writes.
+	// ErrCorrupt marks a malformed segment.
 	ErrCorrupt = errors.New("corrupt Pinot segment")
 	// ErrUnsupported marks something that Pinot writes and this package does not read.
 	ErrUnsupported = errors.New("not supported")
@@ -33,7 +34,7 @@ func unsupported(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrUnsupported, fmt.Sprintf(format, args...))
 }
 
-// Type is a data type of Pinot, by its name there.
+// Type is the name of a Pinot data type.
 type Type string
 
 // The types whose values can be read. A Cursor gives each value as the bytes that Pinot stores.
@@ -51,12 +52,13 @@ const (
 	Map        Type = "MAP" // see Members
 )
 
-// widths has the bytes of a value of each type, 0 where values differ in length.
+// widths holds the value size of each type in bytes, or 0 for variable length.
 var widths = map[Type]int{Int: 4, Long: 8, Float: 4, Double: 8, Boolean: 4, Timestamp: 8, BigDecimal: 0, String: 0, JSON: 0, Bytes: 0, Map: 0}
 
-// Segment is an open segment. Cursors of it may be used by several goroutines, each by one.
+// Segment is an open Pinot segment. Different cursors may be used concurrently, each by one
+// goroutine.
 type Segment struct {
-	// Name and Table are what the segment says of itself; the table may have _OFFLINE or _REALTIME behind it.
+	// Name and Table come from the metadata. Table may end in _OFFLINE or _REALTIME.
 	Name, Table string
 	Rows        int
 	Columns     []Column
@@ -67,7 +69,7 @@ type Segment struct {
 
 	meta    properties
 	files   files
-	indexes properties // of v3: where the indexes lie in columns.psf
+	indexes properties // v3/index_map; nil for v1
 	close   func() error
 }
 
@@ -75,11 +77,11 @@ type Segment struct {
 type Column struct {
 	Name string
 	Type Type
-	// List tells a multi-value column.
+	// List is true for a multi-value column.
 	List bool
 }
 
-// files are those of a segment by their names, which begin with v3/ in that folder.
+// files maps segment-relative paths to file contents.
 type files map[string]*io.SectionReader
 
 const (
@@ -88,7 +90,7 @@ const (
 	indexesFile  = "v3/columns.psf"
 )
 
-// open reads the metadata. The segment, or its failure, closes the files.
+// open reads the metadata. closeFiles is called on error or by Segment.Close.
 func open(f files, closeFiles func() error) (*Segment, error) {
 	s := &Segment{files: f, close: closeFiles, Reserve: func(int) error { return nil }}
 	if err := s.readMetadata(); err != nil {
@@ -145,7 +147,7 @@ const (
 	nullIndex       = "nullvalue_vector"
 )
 
-// extensions are those of the files of each kind of index in v1.
+// extensions maps index kinds to their v1 file extensions.
 var extensions = map[string][]string{
 	dictionaryIndex: {".dict"},
 	forwardIndex:    {".sv.unsorted.fwd", ".sv.sorted.fwd", ".sv.raw.fwd", ".mv.raw.fwd", ".mv.fwd"},
@@ -153,7 +155,7 @@ var extensions = map[string][]string{
 	nullIndex:       {".bitmap.nullvalue"},
 }
 
-// indexMarker stands before each index in columns.psf.
+// indexMarker precedes each index in columns.psf.
 const indexMarker = 0xdeadbeefdeafbead
 
 // index returns the bytes of an index of a column, nil if it has none of that kind.
@@ -192,7 +194,7 @@ func (s *Segment) index(column, kind string) (*io.SectionReader, error) {
 	return section(whole, 8, size-8)
 }
 
-// section returns a part of r that must lie within it.
+// section returns a bounds-checked range of r.
 func section(r *io.SectionReader, start, size int64) (*io.SectionReader, error) {
 	if start < 0 || size < 0 || start > r.Size() || size > r.Size()-start {
 		return nil, corrupt("cannot read %d bytes at offset %d: the data is only %d bytes long", size, start, r.Size())
@@ -200,7 +202,7 @@ func section(r *io.SectionReader, start, size int64) (*io.SectionReader, error) 
 	return io.NewSectionReader(r, start, size), nil
 }
 
-// maxBufferBytes bounds what is read in one piece. Pinot's own buffers on the heap end there, too.
+// maxBufferBytes limits a single read. Pinot's heap buffers have the same limit.
 const maxBufferBytes = 2 << 30
 
 // read returns a part of r.
@@ -227,7 +229,7 @@ func readReserved(r *io.SectionReader, start, size int64, reserve func(int) erro
 	return read(r, start, size)
 }
 
-// early words the end of bytes that should go on.
+// eofAsCorrupt converts an unexpected EOF to ErrCorrupt.
 func early(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return corrupt("unexpected end of data")
@@ -235,5 +237,5 @@ func early(err error) error {
 	return err
 }
 
-// word returns the number of 4 bytes at an offset.
+// word reads a big-endian uint32 at b[at].
 func word(b []byte, at int) int64 { return int64(binary.BigEndian.Uint32(b[at:])) }

@@ -57,7 +57,7 @@ func parts(t testing.TB, name string) (out [3][]byte) {
 	return out
 }
 
-// readAll reads the first rows of all columns of such files.
+// readAll reads the first rows of every column of a v3 segment.
 func readAll(meta, indexMap, indexes []byte) (err error) {
 	f := files{}
 	for name, b := range map[string][]byte{"v3/" + metadataFile: meta, indexMapFile: indexMap, indexesFile: indexes} {
@@ -152,7 +152,7 @@ func checkClass(t *testing.T, err error) {
 	}
 }
 
-// TestEachByteWrong reaches the offsets and counts that a fuzzer finds only slowly.
+// TestCorruptEachByte covers offsets and counts that a fuzzer reaches only slowly.
 func TestEachByteWrong(t *testing.T) {
 	s := sample(t, "few")
 	b := parts(t, "few")[2]
@@ -178,7 +178,7 @@ func FuzzSegment(f *testing.F) {
 	f.Fuzz(func(t *testing.T, meta, indexMap, indexes []byte) { checkClass(t, readAll(meta, indexMap, indexes)) })
 }
 
-// Roaring's reader takes a container of runs that has none.
+// The Roaring library accepts an empty run container, which must not cause a panic.
 func TestEmptyRuns(t *testing.T) {
 	meta := "segment.total.docs = 1\ncolumn.c.dataType = INT\ncolumn.c.cardinality = 1\n"
 	const marker = "\xde\xad\xbe\xef\xde\xaf\xbe\xad"

@@ -9,8 +9,8 @@ import (
 // maxDecimalBytes bounds the digits of a BIG_DECIMAL, whose printing takes more than linear time.
 const maxDecimalBytes = 1 << 12
 
-// AppendDecimal appends a BIG_DECIMAL as a number of JSON; false means that the bytes are none, or of thousands
-// of digits. They are the scale in 2 bytes and the digits as a whole number with a sign.
+// AppendDecimal appends a BIG_DECIMAL as a JSON number. The encoding is a 2-byte scale followed by
+// the unscaled two's complement value. It returns false if value is malformed or too long.
 func AppendDecimal(dst, value []byte) ([]byte, bool) {
 	if len(value) < 3 || len(value) > maxDecimalBytes {
 		return dst, false
@@ -26,8 +26,8 @@ func AppendDecimal(dst, value []byte) ([]byte, bool) {
 	return dst, true
 }
 
-// Members calls f with each key of a MAP and its value, which is JSON; false means that the bytes are no map.
-// They are the number of members, and then keys and values in turn, each behind its length.
+// Members calls f with each key and JSON value of a MAP, and returns false if value is malformed.
+// The encoding is a count followed by alternating length-prefixed keys and values.
 func Members(value []byte, f func(key, value []byte)) bool {
 	if len(value) < 4 {
 		return false

@@ -1,8 +1,8 @@
-// Package registry asks a schema registry with Confluent's interface for the schemas that records name. It
-// knows the registry's protocol and how values name a schema; it does not know what schemas mean.
+// Package registry is a caching client for Confluent-compatible schema registries. It attaches to
+// each record the writer schema named in its header; ingest/decode interprets the schemas.
 //
-// A record waits for its schema: whether it becomes a row must not depend on when it was read, or replicas
-// would differ.
+// A registry outage stalls ingestion instead of rejecting records. Otherwise the outcome would
+// depend on when a record was read, and replicas would diverge.
 package registry
 
 import (
@@ -29,22 +29,21 @@ import (
 )
 
 const (
-	// askTime bounds one request.
 	askTime = 5 * time.Second
-	// grace is how long a record waits for a schema that the registry says it does not have. A schema is there
-	// before its first record, but one of several nodes of a registry may be behind.
+	// grace is how long a record waits for a schema that the registry reports as missing. Schemas
+	// are registered before use, but a registry node may lag.
 	grace = 10 * time.Second
-	// That an id has no schema is believed for askPause, and for askAllowance more for each such id of the batch:
-	// the first answers must still hold when the last ones come.
+	// A "not found" result is cached for negativeTTL plus negativeTTLPerID for each unresolved ID
+	// in the batch, so that the first results are still valid when the last arrive.
 	askPause, askAllowance = time.Second, 20 * time.Millisecond
 	asksAtOnce             = 16
-	// Bounds of what is kept and read.
+	// Limits on the caches and on responses.
 	maxSchemas, maxUnknown, maxImports, maxAnswerBytes = 4096, 1 << 19, 256, 16 << 20
-	// codeNoSchema is the error of a registry that works and has no schema with an id.
+	// codeNoSchema is the registry's "schema not found" error code.
 	codeNoSchema = 40403
 )
 
-// Client asks one registry, which may have several addresses. It is safe for concurrent use.
+// Client accesses one registry through one or more URLs. It is safe for concurrent use.
 type Client struct {
 	urls   []*url.URL
 	header http.Header
@@ -52,11 +51,11 @@ type Client struct {
 	now    func() time.Time
 
 	mu sync.Mutex
-	// Ids without a schema are kept apart: who makes up many must not push out the schemas.
+	// The negative cache is separate so that a flood of bogus IDs cannot evict real schemas.
 	known, unknown map[uint32]*answer
 }
 
-// answer is what the registry said of an id, when it did so last and first.
+// cacheEntry is a lookup result with the times of the latest and the first lookup.
 type answer struct {
 	schema       *ingest.WriterSchema
 	asked, since time.Time
@@ -73,8 +72,8 @@ func KnowsProperty(key string) bool {
 	return slices.Contains(propertyNames, key) || slices.Contains(propertyNames, strings.TrimPrefix(key, "schema.registry."))
 }
 
-// New returns a client by the properties of a decoder, without their prefix, and deletes those that it took.
-// It does not wait for the registry.
+// New creates a client from unprefixed decoder properties, and deletes the properties that it uses
+// from the map. It makes no request.
 func New(properties map[string]string) (*Client, error) {
 	take := func(name string) (value string) {
 		for _, key := range []string{name, "schema.registry." + name} {
@@ -138,11 +137,12 @@ func secure(t *http.Transport, take func(string) string) error {
 	return nil
 }
 
-// Close gives up the connections.
+// Close closes idle connections.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
-// Resolve gives the records that name a schema their Schema. After an error they are to be read again; what was
-// learnt is kept, so that each attempt gets further, however many ids are made up.
+// Resolve sets Schema on each record that has a registry header. After an error the caller must
+// retry with the same records. Results are cached, so retries make progress even with many bogus
+// IDs.
 func (c *Client) Resolve(ctx context.Context, records []ingest.Record) error {
 	now := c.now()
 	wanted, doubt := c.give(records, now)
@@ -159,14 +159,14 @@ func (c *Client) Resolve(ctx context.Context, records []ingest.Record) error {
 	if err := asking.Wait(); err != nil {
 		return err
 	}
-	if wanted, doubt = c.give(records, now); doubt == nil && len(wanted) > 0 { // time ran out, or room
+	if wanted, doubt = c.give(records, now); doubt == nil && len(wanted) > 0 { // timed out or evicted
 		return fmt.Errorf("schema registry: schema %d is no longer cached and must be fetched again", wanted[0])
 	}
 	return doubt
 }
 
-// give gives records what is known of their schemas at a time. It returns the ids that are to be asked for, and an
-// error if a record waits for a schema that was not there a moment ago.
+// resolveCached sets schemas from the caches. It returns the IDs that must be fetched, and an error
+// if a record is still in the grace period for a missing schema.
 func (c *Client) give(records []ingest.Record, now time.Time) (wanted []uint32, doubt error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -191,7 +191,8 @@ func (c *Client) give(records []ingest.Record, now time.Time) (wanted []uint32, 
 	return wanted, doubt
 }
 
-// giveKnown gives records the schemas that there are, and returns the others by their ids.
+// resolveKnown sets schemas from the positive cache and returns the other records by ID. The caller
+// holds mu.
 func (c *Client) giveKnown(records []ingest.Record) (open map[uint32][]*ingest.Record) {
 	var a *answer
 	for i := range records {
@@ -215,7 +216,7 @@ func (c *Client) giveKnown(records []ingest.Record) (open map[uint32][]*ingest.R
 	return open
 }
 
-// learn asks for a schema and keeps the answer.
+// load fetches a schema and caches the result.
 func (c *Client) learn(ctx context.Context, id uint32) error {
 	now := c.now()
 	s, err := c.fetch(ctx, id)
@@ -237,7 +238,7 @@ func (c *Client) learn(ctx context.Context, id uint32) error {
 	return nil
 }
 
-// keep adds an answer to others, of which the older half goes when there are so many.
+// cachePut adds an entry. If the cache is full, it first evicts the older half.
 func keep(answers map[uint32]*answer, a *answer, most int) {
 	if len(answers) >= most {
 		byAge := slices.SortedFunc(maps.Values(answers), func(x, y *answer) int { return x.asked.Compare(y.asked) })
@@ -248,7 +249,7 @@ func keep(answers map[uint32]*answer, a *answer, most int) {
 	answers[a.schema.ID] = a
 }
 
-// document is an answer of the registry.
+// document is the JSON body of a registry response.
 type document struct {
 	Schema, SchemaType string
 	References         []struct {
@@ -261,7 +262,7 @@ type document struct {
 
 func (c *Client) fetch(ctx context.Context, id uint32) (*ingest.WriterSchema, error) {
 	s := &ingest.WriterSchema{ID: id}
-	if int32(id) < 0 { // ids are Java's int, and a registry would take this one for a wrong address
+	if int32(id) < 0 { // IDs are Java ints; the registry would reject the URL as invalid
 		return s, nil
 	}
 	doc, err := c.get(ctx, fmt.Sprintf("schemas/ids/%d", id))
@@ -275,7 +276,7 @@ func (c *Client) fetch(ctx context.Context, id uint32) (*ingest.WriterSchema, er
 	return s, c.imports(ctx, s, doc, map[string]bool{})
 }
 
-// imports adds the schemas that a document refers to, and before each those that it refers to.
+// imports adds doc's transitive references to s, dependencies first.
 func (c *Client) imports(ctx context.Context, s *ingest.WriterSchema, doc document, seen map[string]bool) error {
 	for _, ref := range doc.References {
 		if seen[ref.Name] {
@@ -296,7 +297,7 @@ func (c *Client) imports(ctx context.Context, s *ingest.WriterSchema, doc docume
 	return nil
 }
 
-// get asks the addresses in turn until one has a schema. That there is none counts only if all say so.
+// get tries each URL until one returns a schema. It reports "not found" only if all URLs do.
 func (c *Client) get(ctx context.Context, path string) (doc document, err error) {
 	var outage error
 	for _, base := range c.urls {
@@ -321,7 +322,8 @@ func (c *Client) ask(ctx context.Context, base *url.URL, path string) (doc docum
 	req.Header = c.header.Clone()
 	res, err := c.http.Do(req)
 	if err != nil {
-		// Not wrapped: readers take the end of a context for a fetch that found nothing. The address, which may hold a password, is left out.
+		// Do not wrap the error: callers treat a context error as an empty fetch. Also drop the
+		// URL, which may contain a password.
 		return doc, errors.New(errors.Unwrap(err).Error())
 	}
 	defer res.Body.Close()

@@ -21,7 +21,7 @@ func record(id uint32, at time.Time) []ingest.Record {
 	return []ingest.Record{{Value: []byte("{}")}, {Value: binary.BigEndian.AppendUint32([]byte{0}, id), Timestamp: at.UnixMicro()}}
 }
 
-// serve is a registry that answers with fault, unless that is 0.
+// serve starts a fake registry that fails with the status in fault, if nonzero.
 func serve(t *testing.T, fault *atomic.Int32) *httptest.Server {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		answer, known := map[string]string{
@@ -66,7 +66,7 @@ func TestOutageRejectsNothing(t *testing.T) {
 		}
 	}
 	fault.Store(0)
-	for range 2 { // what is known needs no registry
+	for range 2 { // the second round is served from the cache
 		records := record(2, time.Now())
 		if err := c.Resolve(ctx, records); err != nil || records[0].Schema != nil || fmt.Sprint(*records[1].Schema) != "{2 PROTOBUF two [{b B} {a A}]}" {
 			t.Fatalf("%v, %v", records[1].Schema, err)
@@ -115,7 +115,7 @@ func TestSettings(t *testing.T) {
 	}
 }
 
-// TestManyUnknownSchemas lets each attempt end before it has asked for all ids, and long after its first answers.
+// Resolve makes progress even if each attempt is slow and ends before all IDs are fetched.
 func TestManyUnknownSchemas(t *testing.T) {
 	const ids, perAttempt = 600, 150
 	var asked atomic.Int32

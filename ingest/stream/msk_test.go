@@ -42,8 +42,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// msk stands in for a cluster of Amazon MSK with one record: brokers behind TLS, and
-// an IAM that verifies signatures with the signer of AWS's own SDK.
+// msk fakes an Amazon MSK cluster with one record: TLS brokers, and IAM authentication verified
+// with the AWS SDK's signer.
 type msk struct {
 	*kfake.Cluster
 	t    *testing.T
@@ -53,9 +53,9 @@ type msk struct {
 
 	mu      sync.Mutex
 	key     string // the access key that may connect
-	refusal string // of logins with other keys
+	refusal string // error message for logins with other keys
 	denied  kmsg.Key
-	fault   error // the last that the source told
+	fault   error // last error reported by the source
 }
 
 const (
@@ -127,7 +127,7 @@ func (m *msk) makeStores() {
 	}
 }
 
-// iam answers logins, and the request that is denied.
+// iam intercepts logins and the denied request type.
 func (m *msk) iam(req kmsg.Request) (kmsg.Response, error, bool) {
 	m.KeepControl()
 	m.mu.Lock()
@@ -189,8 +189,8 @@ func (m *msk) FetchRetry(_ uint32, _ int, err error) { m.set(func() { m.fault = 
 func (m *msk) PartitionsChanged(int)                 {}
 func (m *msk) Throttled(uint32)                      {}
 
-// open opens the first streamConfigs below a heading of the page about MSK, with
-// the stand-in in the place of its brokers and of Amazon's authority.
+// open opens the first streamConfigs example under a heading of the MSK documentation, substituting
+// the fake's brokers and CA.
 func (m *msk) open(heading string, more ...string) (ingest.Source, error) {
 	m.t.Helper()
 	page := string(must(os.ReadFile("../../docs/ingestion/kinesis-msk.md")))
@@ -201,7 +201,7 @@ func (m *msk) open(heading string, more ...string) (ingest.Source, error) {
 		m.t.Fatal(err)
 	}
 	refs := &References{EnvPrefixes: []string{"KAFKA_"}, Dirs: []string{m.dir}}
-	src, warnings, err := refs.Open(m.t.Context(), cfg.Stream, nil) // as it stands, which makes no request
+	src, warnings, err := refs.Open(m.t.Context(), cfg.Stream, nil) // the unmodified example; makes no request
 	if err != nil || len(warnings) > 0 {
 		m.t.Fatal(err, warnings)
 	}
@@ -217,7 +217,7 @@ func (m *msk) open(heading string, more ...string) (ingest.Source, error) {
 	return src, err
 }
 
-// reads expects the record, or an error with these words.
+// reads expects the record, or an error that contains want.
 func (m *msk) reads(want, heading string, more ...string) {
 	m.t.Helper()
 	ctx, cancel := context.WithTimeout(m.t.Context(), time.Minute)
@@ -258,7 +258,7 @@ func TestMSKWithMutualTLS(t *testing.T) {
 	m.reads("found 0 private keys", "Mutual TLS", "ssl.keystore.location", "DIR/ca.jks", "ssl.keystore.password", "changeit")
 }
 
-// A reader tells what it lacks, and goes on by itself when that is mended.
+// A reader reports the missing permission and recovers once it is granted.
 func TestMSKRefusals(t *testing.T) {
 	testutil.Slow(t)
 	m := newMSK(t, "IAM")

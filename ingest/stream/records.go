@@ -15,15 +15,15 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// described is a source whose records come with their schemas and metadata, so that a decoder needs nothing
-// but the record.
+// enrichedSource attaches registry schemas and stream metadata to records, so that decoders need no
+// other input.
 type described struct {
 	ingest.Source
 	registry *registry.Client // nil for none
-	topic    string           // "" where no metadata is asked for
+	topic    string           // "" if metadata is disabled
 }
 
-// openDescribed opens the source of one stream with what its decoder needs.
+// openEnriched opens one stream and wraps it in an enrichedSource if necessary.
 func openDescribed(ctx context.Context, open opener, cfg *schema.StreamConfig, ev ingest.Events) (ingest.Source, []string, error) {
 	if !cfg.Format.Registry && !cfg.Metadata {
 		return open(ctx, cfg, ev)
@@ -82,11 +82,11 @@ type describedReader struct {
 	ingest.Reader
 	src       *described
 	partition string
-	// Records may belong to several readers, so that these are copies.
+	// Copies, because the underlying records may be shared between readers.
 	batch   ingest.RawBatch
 	records []ingest.Record
 	meta    []ingest.Metadata
-	// held is a batch that was fetched and lacks schemas.
+	// pending is a fetched batch whose schemas are not yet resolved.
 	held *ingest.RawBatch
 }
 
@@ -95,10 +95,11 @@ type listeningReader struct {
 	ingest.Listener
 }
 
-// resolveTime bounds how long the schemas of a batch are asked for at once.
+// resolveTimeout limits one attempt to resolve a batch's schemas.
 const resolveTime = 15 * time.Second
 
-// Fetch implements ingest.Reader. While the registry does not answer it fails, and gives no later records.
+// Fetch implements ingest.Reader. While the registry is unavailable, it fails and retries the same
+// batch on the next call.
 func (r *describedReader) Fetch(ctx context.Context) (b *ingest.RawBatch, err error) {
 	if r.held == nil {
 		if r.held, err = r.Reader.Fetch(ctx); err != nil {
@@ -117,7 +118,8 @@ func (r *describedReader) Fetch(ctx context.Context) (b *ingest.RawBatch, err er
 	return &r.batch, nil
 }
 
-// resolve outlasts the deadline of a fetch, which only says how long to wait for records and may be a few ms.
+// resolve looks up the schemas of r.records. It honors cancellation but not the fetch deadline,
+// which is a poll timeout and may be only milliseconds.
 func (r *describedReader) resolve(fetch context.Context) error {
 	if r.src.registry == nil {
 		return nil

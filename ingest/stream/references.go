@@ -19,17 +19,15 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// References opens streams whose properties refer to secrets of this machine:
-// ${env:NAME} is an environment variable, ${file:/path} the text of a file.
-// Whoever may create a table chooses the names, so that only what is meant for
-// streams can be read.
+// References opens streams whose properties refer to local secrets: ${env:NAME} for an environment
+// variable, or ${file:/path} for a file's content. Any user who can create a table controls these
+// names, so access is restricted to allowlists.
 type References struct {
-	// EnvPrefixes begin the names of the variables that may be read.
+	// EnvPrefixes are the allowed prefixes of environment variable names.
 	EnvPrefixes []string
-	// Dirs are the folders whose files may be read; those of folders in them
-	// may not.
+	// Dirs are the directories whose files may be read. Subdirectories are excluded.
 	Dirs []string
-	// S3Endpoint is where prefixes of S3 are read whose table names no endpoint; "" means AWS.
+	// S3Endpoint is the default endpoint of S3 sources; "" means AWS.
 	S3Endpoint string
 }
 
@@ -56,8 +54,8 @@ func (r *References) Producer(ctx context.Context, topic string, properties map[
 	return p, redact(err, secrets)
 }
 
-// Open opens the source of a stream as the function Open does, with references
-// replaced by what they stand for now. Neither errors nor events show secrets.
+// Open is like the package-level Open, but first expands secret references. It redacts secrets from
+// its error, its warnings and the source's events.
 func (r *References) Open(ctx context.Context, cfg *schema.StreamConfig, ev ingest.Events) (ingest.Source, []string, error) {
 	own, secrets, err := r.resolve(cfg)
 	if err != nil {
@@ -73,8 +71,8 @@ func (r *References) Open(ctx context.Context, cfg *schema.StreamConfig, ev inge
 	return src, warnings, redact(err, secrets)
 }
 
-// Leave deregisters the cluster's consumers of the streams that a table does not read any more, unless
-// others are pushed to them.
+// Deregister deletes the cluster's Kinesis fan-out consumers for a config that is no longer read,
+// except those that others still use.
 func (r *References) Leave(ctx context.Context, left *schema.StreamConfig, others []*schema.StreamConfig) error {
 	if !isKinesis(left) {
 		return nil
@@ -136,7 +134,7 @@ func (r *References) resolve(cfg *schema.StreamConfig) (_ *schema.StreamConfig, 
 	return all[0], secrets, nil
 }
 
-// expand replaces the references in a value and returns what they stood for.
+// expand replaces the references in value and also returns the substituted secrets.
 func (r *References) expand(value string) (out string, found []string, err error) {
 	var errs []error
 	out = referenceText.ReplaceAllStringFunc(value, func(ref string) string {
@@ -227,7 +225,7 @@ func (r *References) file(path string) (string, error) {
 	return strings.TrimRight(string(b), "\r\n"), err
 }
 
-// quietEvents passes events on without secrets.
+// redactingEvents removes secrets from the errors that it forwards.
 type quietEvents struct {
 	ingest.Events
 	secrets []string
@@ -238,7 +236,7 @@ func (q quietEvents) FetchRetry(partition uint32, attempt int, err error) {
 	q.Events.FetchRetry(partition, attempt, redact(err, q.secrets))
 }
 
-// quietError is an error whose text has no secrets.
+// redactedError is an error with secrets removed from its message.
 type quietError struct {
 	error
 	text string
@@ -246,7 +244,7 @@ type quietError struct {
 
 func (e *quietError) Error() string { return e.text }
 
-// Unwrap returns the error as it was.
+// Unwrap returns the original, unredacted error.
 func (e *quietError) Unwrap() error { return e.error }
 
 func redact(err error, secrets []string) error {

@@ -51,7 +51,7 @@ func TestReferences(t *testing.T) {
 	f("${file:"+dir+"/sub}", "", "not a regular file")
 }
 
-// Open gives the source what references stand for, and tells nobody.
+// Open passes expanded secrets to the source without leaking them.
 func TestReferencesStaySecret(t *testing.T) {
 	t.Setenv("KAFKA_PASSWORD", "s3cr3t")
 	r := &References{EnvPrefixes: []string{"KAFKA_"}}

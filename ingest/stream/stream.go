@@ -1,5 +1,7 @@
-// Package stream opens the source that a table's stream config names. Adding a
-// kind of stream is one line in its table.
+// Package stream opens the ingest.Source for a table's stream config. It selects the implementation
+// (Kafka, Kinesis or S3), expands secret references, attaches registry schemas and metadata to
+// records, and combines several topics into one source. To add a source type, register it in
+// openers and KnowsProperty.
 package stream
 
 import (
@@ -21,7 +23,7 @@ type opener func(ctx context.Context, cfg *schema.StreamConfig, ev ingest.Events
 // hub lets the tables of a process share their reads of Kinesis.
 var hub = kinesis.NewHub()
 
-// Usage tells what this process has read of streams that charge for it.
+// Usage returns this process's read usage of metered (Kinesis) streams.
 func Usage() []ingest.Usage { return hub.Usage() }
 
 var openers = map[string]opener{
@@ -30,8 +32,8 @@ var openers = map[string]opener{
 	"s3":      source(bucket.Open),
 }
 
-// source adapts a package's Open. With an error the source is nil as an
-// interface too, not a nil pointer inside one.
+// source adapts a package's Open function. On error it returns a nil interface rather than a typed
+// nil.
 func source[S ingest.Source](open func(context.Context, *schema.StreamConfig, ingest.Events) (S, []string, error)) opener {
 	return func(ctx context.Context, cfg *schema.StreamConfig, ev ingest.Events) (ingest.Source, []string, error) {
 		src, warnings, err := open(ctx, cfg, ev)
@@ -42,7 +44,7 @@ func source[S ingest.Source](open func(context.Context, *schema.StreamConfig, in
 	}
 }
 
-// Kinds lists the kinds of streams that exist.
+// Kinds returns the supported stream types, sorted.
 func Kinds() []string {
 	var out []string
 	for k := range openers {
@@ -52,7 +54,8 @@ func Kinds() []string {
 	return out
 }
 
-// Open opens the source of a stream. It does not wait for the stream to answer.
+// Open returns the source for cfg and warnings for ignored properties. It does not wait for the
+// stream to respond.
 func Open(ctx context.Context, cfg *schema.StreamConfig, ev ingest.Events) (ingest.Source, []string, error) {
 	open, ok := openers[strings.ToLower(cfg.Kind)]
 	if !ok {

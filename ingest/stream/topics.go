@@ -9,8 +9,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// topics shows several streams of one kind as one. Partition p of stream i is its partition
-// i × schema.TopicPartitions + p. Offsets are written alike in all, so the first one prints and reads them.
+// multiSource presents several streams of the same kind as one. Partition p of stream i becomes
+// partition i*schema.TopicPartitions + p. All streams share an offset format, so the embedded first
+// source formats and parses offsets.
 type topics struct {
 	ingest.Source
 	all   []ingest.Source
@@ -35,8 +36,8 @@ func openTopics(ctx context.Context, open opener, cfg *schema.StreamConfig, ev i
 	return t, warnings, nil
 }
 
-// Partitions implements ingest.Source. It fails unless all streams answer: a partition that was left out
-// would count as gone, and one that came later would begin at its first record, whatever the table's start is.
+// Partitions implements ingest.Source. It fails unless all streams respond. An omitted partition
+// would be treated as expired or, on appearing later, as new and read from its start.
 func (t *topics) Partitions(ctx context.Context) (out []ingest.Partition, err error) {
 	for i, src := range t.all {
 		parts, err := src.Partitions(ctx)
@@ -53,7 +54,7 @@ func (t *topics) Partitions(ctx context.Context) (out []ingest.Partition, err er
 			for _, id := range parents {
 				p.Parents = append(p.Parents, first+id)
 			}
-			if i > 0 { // those of the first one are called as they were when it was alone
+			if i > 0 { // the first stream keeps its single-stream partition names
 				p.Name = t.names[i] + "-" + p.Name
 			}
 			out = append(out, p)
@@ -62,7 +63,7 @@ func (t *topics) Partitions(ctx context.Context) (out []ingest.Partition, err er
 	return out, nil
 }
 
-// of returns the stream of a partition, and its number there.
+// of returns the source of a partition and its number in that source.
 func (t *topics) of(partition uint32) (ingest.Source, uint32, error) {
 	if i := int(partition / schema.TopicPartitions); i < len(t.all) {
 		return t.all[i], partition % schema.TopicPartitions, nil
@@ -97,7 +98,7 @@ func (t *topics) Open(ctx context.Context, partition uint32, at ingest.Position)
 	return src.Open(ctx, p, at)
 }
 
-// RetentionMillis implements ingest.Source, by the stream that forgets first.
+// RetentionMillis implements ingest.Source. It returns the shortest known retention.
 func (t *topics) RetentionMillis(ctx context.Context) (int64, error) {
 	least := int64(-1)
 	for _, src := range t.all {
@@ -120,7 +121,7 @@ func (t *topics) Close() (err error) {
 	return err
 }
 
-// topicEvents tells of the partitions of one of several streams by their numbers in the table.
+// topicEvents translates one stream's partition numbers to the table's.
 type topicEvents struct {
 	ingest.Events
 	first uint32

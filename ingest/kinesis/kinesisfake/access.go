@@ -8,27 +8,27 @@ import (
 	"time"
 )
 
-// ownAccount is that of callers who have assumed no role, and of new streams.
+// ownAccount is the account of new streams and of callers without an assumed role.
 const ownAccount = "000000000000"
 
-// maxSkew is how far the time of a signature may be from Amazon's.
+// maxSkew is the clock skew that AWS tolerates in a signature.
 const maxSkew = 5 * time.Minute
 
-// session is what AssumeRole gave out under an access key.
+// session is a temporary credential issued by AssumeRole.
 type session struct {
 	account string
 	expires time.Time
 }
 
-// AddRole makes a role that callers who know its external id may assume. The server
-// answers AssumeRole of STS at its own address.
+// AddRole creates a role that can be assumed with externalID. The server also acts as the STS
+// endpoint.
 func (s *Server) AddRole(arn, externalID string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.roles[arn] = externalID
 }
 
-// ExpireSessions ends all sessions of roles before their time.
+// ExpireSessions immediately expires all assumed-role sessions.
 func (s *Server) ExpireSessions() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -37,8 +37,8 @@ func (s *Server) ExpireSessions() {
 	}
 }
 
-// Give moves a stream to another account, and returns its ARN. Its name then
-// reaches it only with a role of that account.
+// SetAccount moves a stream to another account and returns its new ARN. Access by name then
+// requires a role in that account.
 func (s *Server) Give(stream, account string) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -46,15 +46,15 @@ func (s *Server) Give(stream, account string) string {
 	return s.streams[stream].arn()
 }
 
-// SetSkew puts the clock that signatures are checked by ahead of the machine's.
+// SetSkew offsets the clock that validates signatures by d.
 func (s *Server) SetSkew(d time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.skew = d
 }
 
-// Refuse lets all calls of an operation fail with an error code from now on, and
-// work again if the code is "". Refusing SubscribeToShard ends the subscriptions too.
+// FailAlways makes every call of an operation fail with code, or succeed again if code is "". For
+// SubscribeToShard it also ends active subscriptions.
 func (s *Server) Refuse(operation, code string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -62,7 +62,8 @@ func (s *Server) Refuse(operation, code string) {
 	s.signal()
 }
 
-// admit counts a call and returns the account of its caller, or why it is refused.
+// admit counts and authenticates a call and applies injected faults. It returns the caller's
+// account.
 func (s *Server) admit(operation string, r *http.Request) (account string, err error) {
 	s.calls[operation]++
 	signed, err := time.Parse("20060102T150405Z", r.Header.Get("X-Amz-Date"))
@@ -91,8 +92,8 @@ func (s *Server) admit(operation string, r *http.Request) (account string, err e
 	return account, nil
 }
 
-// address checks that a request reaches the stream that it means, and returns it
-// with the stream's name in the place of an ARN.
+// address checks that the account can see the requested stream, and adds StreamName to a request
+// that uses an ARN.
 func (s *Server) address(body json.RawMessage, account string) (json.RawMessage, error) {
 	var in struct{ StreamName, StreamARN, NextToken, ShardIterator string }
 	if err := json.Unmarshal(body, &in); err != nil {
@@ -119,7 +120,7 @@ func (s *Server) address(body json.RawMessage, account string) (json.RawMessage,
 	return fmt.Appendf(nil, `{"StreamName":%q,%s`, name, fields), nil
 }
 
-// assumeRole answers in the protocol of STS.
+// assumeRole implements the STS AssumeRole call.
 func (s *Server) assumeRole(w http.ResponseWriter, r *http.Request) {
 	arn, externalID := r.FormValue("RoleArn"), r.FormValue("ExternalId")
 	s.mu.Lock()

@@ -17,7 +17,7 @@ type consumer struct {
 	latest    map[string]*subscription // by shard
 }
 
-// SetConsumerDelay says how long new consumers are CREATING.
+// SetConsumerDelay sets how long new consumers stay in the CREATING state.
 func (s *Server) SetConsumerDelay(d time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -65,7 +65,7 @@ func (s *Server) registerStreamConsumer(in consumerName) (any, error) {
 	case len(st.consumers) == maxConsumers:
 		return nil, refuse("LimitExceededException", "Stream %s has %d consumers.", st.name, maxConsumers)
 	}
-	s.registered++ // keeps ARNs apart where the clock stands
+	s.registered++ // keeps ARNs unique under a frozen clock
 	c := &consumer{name: in.ConsumerName, arn: fmt.Sprintf("%s/consumer/%s:%d", st.arn(), in.ConsumerName, s.now().Unix()+s.registered),
 		active: time.Now().Add(s.consumerDelay), latest: map[string]*subscription{}}
 	st.consumers[c.name] = c

@@ -15,7 +15,8 @@ import (
 
 var messages = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
-// send writes one message of an event stream. It is put together in one buffer, since benchmarks share their cores with the stand-in.
+// send writes one event stream message. It uses a single pooled buffer because benchmarks share
+// CPUs with the fake.
 func send(w http.ResponseWriter, class, kindHeader, kind string, body any) error {
 	const prelude = 12 // the lengths of the message and of its headers, and their checksum
 	var headers eventstream.Headers
@@ -43,7 +44,7 @@ func send(w http.ResponseWriter, class, kindHeader, kind string, body any) error
 	return http.NewResponseController(w).Flush()
 }
 
-// writePayload writes the JSON of a body. That of records is made here, which is several times as fast.
+// writePayload writes body as JSON. It encodes records by hand, which is several times faster.
 func writePayload(b *bytes.Buffer, body any) error {
 	text, err := json.Marshal(body)
 	e, ok := body.(*shardEvent)
@@ -56,7 +57,7 @@ func writePayload(b *bytes.Buffer, body any) error {
 		if i > 0 {
 			b.WriteByte(',')
 		}
-		key, _ := json.Marshal(r.PartitionKey) // a string
+		key, _ := json.Marshal(r.PartitionKey) // cannot fail for a string
 		fmt.Fprintf(b, `{"ApproximateArrivalTimestamp":%.3f,"PartitionKey":%s,"SequenceNumber":%q,"Data":"`, r.ApproximateArrivalTimestamp, key, r.SequenceNumber)
 		n := base64.StdEncoding.EncodedLen(len(r.Data))
 		b.Grow(n)

@@ -194,7 +194,7 @@ func (s *Server) listShards(in struct{ StreamName, NextToken string }) (any, err
 	return map[string]any{"Shards": rest[:s.pageSize], "NextToken": next}, nil
 }
 
-// seal makes an opaque token, which open reads.
+// encodeToken returns v as an opaque token.
 func seal(v any) string {
 	raw, err := json.Marshal(v)
 	if err != nil {
@@ -229,7 +229,7 @@ func (s *Server) put(st *stream, e putEntry) (putResult, error) {
 	return putResult{sh.id(), sh.sequence(r.counter)}, nil
 }
 
-// Put is PutRecord without a request, for benchmarks whose producer must cost little. It keeps data.
+// Put is PutRecord without HTTP overhead, for benchmarks. It takes ownership of data.
 func (s *Server) Put(stream, key string, data []byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -2,15 +2,14 @@ package kinesisfake
 
 import "time"
 
-// iteratorLife is how long an iterator can be used, readLimit how many reads a
-// second a shard allows.
+// Kinesis service limits. readLimit is in reads per second per shard.
 const (
 	iteratorLife   = 5 * time.Minute
 	readLimit      = 5
 	bytesPerSecond = 2 << 20
 	maxRecords     = 10_000
 	maxReadBytes   = 10 << 20
-	pretendBehind  = 1000 // ms, of reads that pretend to find nothing
+	pretendBehind  = 1000 // MillisBehindLatest of injected empty reads
 )
 
 // iterator is the content of an iterator token: the first counter not read yet.
@@ -25,8 +24,8 @@ func (s *Server) iterator(stream string, sh *shard, next uint64) string {
 	return seal(iterator{stream, sh.id(), next, s.generation, s.now().UnixMilli()})
 }
 
-// getShardIterator takes sequence numbers that were trimmed without a word, as
-// Amazon does; the reads then begin at the trim horizon.
+// getShardIterator silently accepts trimmed sequence numbers, as AWS does. Reads then start at the
+// trim horizon.
 func (s *Server) getShardIterator(in struct {
 	StreamName, ShardId, ShardIteratorType, StartingSequenceNumber string
 	Timestamp                                                      float64
@@ -112,7 +111,7 @@ func (s *Server) getRecords(in struct {
 	return res, nil
 }
 
-// allowanceOf returns the time in which a shard gives out so many bytes.
+// transferTime returns how long records take at a shard's throughput limit.
 func allowanceOf(records []readRecord) time.Duration {
 	bytes := 0
 	for _, r := range records {
@@ -121,7 +120,7 @@ func allowanceOf(records []readRecord) time.Duration {
 	return time.Duration(bytes) * time.Second / bytesPerSecond
 }
 
-// read returns records from a counter on, and the counter behind them.
+// read returns the records starting at counter next, and the counter after them.
 func (s *Server) read(st *stream, sh *shard, next uint64, limit int) (readResult, uint64) {
 	if limit < 1 || limit > maxRecords {
 		limit = maxRecords
@@ -147,7 +146,7 @@ func (s *Server) read(st *stream, sh *shard, next uint64, limit int) (readResult
 	return res, next
 }
 
-// allowRead counts reads within a second of real time.
+// allowRead enforces the read limits over a one-second sliding window of real time.
 func (sh *shard) allowRead(now time.Time) bool {
 	for len(sh.reads) > 0 && now.Sub(sh.reads[0]) >= time.Second {
 		sh.reads = sh.reads[1:]

@@ -1,8 +1,7 @@
-// Package kinesisfake is a stand-in for Amazon Kinesis Data Streams in the
-// process of a test or an example: streams, shards, resharding, reads and
-// subscriptions over Amazon's JSON protocol, accounts and their roles, with the faults
-// of the real service on demand. It knows nothing of this project's sources; it
-// keeps everything in memory and verifies no signature.
+// Package kinesisfake is an in-memory fake of Amazon Kinesis Data Streams for tests and examples.
+// It implements streams, resharding, polling, enhanced fan-out and assumed roles over the AWS JSON
+// protocol, and supports fault injection. It does not verify signatures and does not depend on
+// package kinesis. Server.mu guards all state.
 package kinesisfake
 
 import (
@@ -32,10 +31,10 @@ type Server struct {
 	calls      map[string]int
 	generation int  // iterators of earlier generations have expired
 	pageSize   int  // shards on one page of ListShards, 0 for all
-	limited    bool // five reads and 2 MiB a second and shard
+	limited    bool // see LimitReads
 	delay      time.Duration
-	short      bool // sequence numbers of new streams
-	endless    bool // closed shards do not tell their end
+	short      bool // see ShortNumbers
+	endless    bool // see HideEnds
 
 	refused       map[string]string  // error codes of all calls, by operation
 	roles         map[string]string  // external ids, by ARN
@@ -43,7 +42,7 @@ type Server struct {
 	skew          time.Duration
 	consumerDelay time.Duration
 	registered    int64
-	changed       chan struct{} // closed when subscriptions may have something to tell
+	changed       chan struct{} // closed to wake the subscriptions
 }
 
 // Start starts a server on a free port.
@@ -64,8 +63,7 @@ func Start() (*Server, error) {
 	return s, nil
 }
 
-// New returns a server that listens nowhere: it answers as an http.Handler, and
-// as an http.RoundTripper in the place of a client's connections.
+// New returns a server without a listener, for use as an http.Handler or http.RoundTripper.
 func New() *Server {
 	return &Server{now: time.Now, streams: map[string]*stream{}, faults: map[string][]string{}, calls: map[string]int{},
 		refused: map[string]string{}, roles: map[string]string{}, sessions: map[string]session{}, changed: make(chan struct{})}
@@ -90,7 +88,7 @@ func (s *Server) RoundTrip(r *http.Request) (*http.Response, error) {
 	return w.res, nil
 }
 
-// pipeWriter hands an answer over while it is written.
+// pipeWriter is an http.ResponseWriter that streams the response through a pipe.
 type pipeWriter struct {
 	res   *http.Response
 	out   io.Writer
@@ -113,7 +111,7 @@ func (w *pipeWriter) Write(b []byte) (int, error) {
 
 func (w *pipeWriter) Flush() {}
 
-// pipeBody ends the call when it is closed.
+// pipeBody cancels the request when it is closed.
 type pipeBody struct {
 	io.Reader
 	cancel context.CancelFunc
@@ -124,7 +122,7 @@ func (b pipeBody) Close() error {
 	return nil
 }
 
-// Close ends the server and its connections.
+// Close stops a server that was created by Start.
 func (s *Server) Close() error {
 	err := s.http.Close()
 	<-s.done
@@ -148,24 +146,23 @@ func (s *Server) SetPageSize(n int) {
 	s.pageSize = n
 }
 
-// LimitReads makes a shard refuse more than five reads or 2 MiB a second, and push
-// no more than 2 MiB a second to a consumer, as Amazon's do.
+// LimitReads enables the AWS limits per shard: five reads and 2 MiB per second for polling, and 2
+// MiB per second for each fan-out consumer.
 func (s *Server) LimitReads() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.limited = true
 }
 
-// ShortNumbers gives the streams that are made from now on sequence numbers of a
-// few digits, as some stand-ins have them.
+// ShortNumbers gives new streams short sequence numbers, as some emulators do.
 func (s *Server) ShortNumbers() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.short = true
 }
 
-// HideEnds lets reads of closed shards go on behind the last record, as those of
-// some stand-ins do.
+// HideEnds makes closed shards keep returning iterators after their last record, as some emulators
+// do.
 func (s *Server) HideEnds() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -179,8 +176,7 @@ func (s *Server) SetDelay(d time.Duration) {
 	s.delay = d
 }
 
-// Fail lets the next n calls of an operation ("GetRecords") fail with an error
-// code ("ProvisionedThroughputExceededException").
+// Fail makes the next n calls of an operation, e.g. "GetRecords", fail with an error code.
 func (s *Server) Fail(operation string, n int, code string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -189,14 +185,14 @@ func (s *Server) Fail(operation string, n int, code string) {
 	}
 }
 
-// Calls returns how often an operation was called, refused calls included.
+// Calls returns the number of calls of an operation, including failed ones.
 func (s *Server) Calls(operation string) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.calls[operation]
 }
 
-// ExpireIterators makes all iterators given out so far useless.
+// ExpireIterators expires all iterators issued so far.
 func (s *Server) ExpireIterators() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -208,8 +204,7 @@ func (s *Server) Trim(stream string, before time.Time) {
 	s.each(stream, func(sh *shard) { sh.trim(before) })
 }
 
-// ReadEmpty lets the next n reads of each shard find nothing although there is
-// something, as reads over a sparse shard do.
+// ReadEmpty makes the next n reads of each shard return no records, as reads of a sparse shard can.
 func (s *Server) ReadEmpty(stream string, n int) {
 	s.each(stream, func(sh *shard) { sh.pretendEmpty = n })
 }
@@ -224,7 +219,7 @@ func (s *Server) each(stream string, f func(*shard)) {
 	}
 }
 
-// Forget drops a closed shard, as retention does in the end.
+// ExpireShard removes a closed shard, as retention eventually does.
 func (s *Server) Forget(stream, shardID string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -237,7 +232,7 @@ func (s *Server) Forget(stream, shardID string) {
 	}
 }
 
-// apiError is an answer in Amazon's error form.
+// apiError is an AWS error response.
 type apiError struct{ code, message string }
 
 func (e *apiError) Error() string { return e.code + ": " + e.message }
@@ -248,10 +243,10 @@ func refuse(code, format string, args ...any) error {
 
 const contentType = "application/x-amz-json-1.1"
 
-// maxBody bounds a request: 500 records of 1 MiB would be more than Amazon takes.
+// maxBody limits the request size. It exceeds the AWS limit.
 const maxBody = 64 << 20
 
-// ServeHTTP answers one call; the operation stands in the X-Amz-Target header.
+// ServeHTTP handles the operation named by the X-Amz-Target header.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.mu.Lock()
 	delay, skew := s.delay, s.skew
@@ -285,7 +280,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if out == nil {
 		return
 	}
-	_ = json.NewEncoder(w).Encode(out) // the client sees a short answer
+	_ = json.NewEncoder(w).Encode(out) // on error the client sees a truncated response
 }
 
 func (s *Server) call(operation string, r *http.Request, body json.RawMessage) (any, error) {

@@ -103,7 +103,7 @@ func TestPutAndRead(t *testing.T) {
 	}
 }
 
-// TestRefusals names the error code of each refusal as Amazon's client sees it.
+// TestErrorCodes checks error codes as the AWS SDK sees them.
 func TestRefusals(t *testing.T) {
 	ctx := context.Background()
 	s, cl := connect(t, 1)

@@ -35,8 +35,8 @@ type shard struct {
 	records      []record
 	changed      chan struct{} // closed at the next record, nil while no subscription waits for one
 	reads        []time.Time
-	spent        time.Time // until when the bytes of reads have used up the allowance
-	pretendEmpty int       // reads that find nothing although there is something
+	spent        time.Time // the throughput limit blocks reads until this time
+	pretendEmpty int       // remaining injected empty reads
 }
 
 type record struct {
@@ -68,22 +68,21 @@ func newStream(name string, count int, now time.Time, base *big.Int) *stream {
 
 func (s *stream) arn() string { return "arn:aws:kinesis:us-east-1:" + s.account + ":stream/" + s.name }
 
-// An on-demand stream begins with onDemandShards, and splits a shard that gets half
-// of the thousand records a second that it can take.
+// An on-demand stream starts with onDemandShards and splits a shard at onDemandRecords per second,
+// half of a shard's write limit.
 const (
 	onDemandShards  = 4
 	onDemandRecords = 500
 )
 
-// scale splits a shard of an on-demand stream that is busy. Amazon takes minutes
-// for that.
+// scale splits a busy shard of an on-demand stream immediately. AWS takes minutes.
 func (s *stream) scale(sh *shard) {
 	n := len(sh.records)
 	if !s.onDemand || n < onDemandRecords || sh.records[n-1].arrival.Sub(sh.records[n-onDemandRecords].arrival) > time.Second {
 		return
 	}
 	middle := new(big.Int).Add(sh.lowest, sh.highest)
-	_ = s.split(sh, middle.Rsh(middle, 1).Add(middle, big.NewInt(1))) // a single hash key stays as it is
+	_ = s.split(sh, middle.Rsh(middle, 1).Add(middle, big.NewInt(1))) // a shard with one hash key cannot be split
 }
 
 func (s *stream) addShard(lowest, highest *big.Int, parent, adjacent string) *shard {

@@ -10,8 +10,8 @@ import (
 	"github.com/aws/smithy-go/eventstream"
 )
 
-// The times of a subscription: how long it lasts, how long no other may take its
-// place, and how often it gets an event when there are no records.
+// A subscription's lifetime, the period in which it cannot be taken over, and the interval between
+// empty events.
 const (
 	subscriptionLife = 5 * time.Minute
 	subscriptionSafe = 5 * time.Second
@@ -41,7 +41,7 @@ type shardEvent struct {
 	ChildShards                []childShard `json:",omitempty"`
 }
 
-// CutSubscriptions ends all subscriptions without a word.
+// CutSubscriptions closes all subscriptions without an error event.
 func (s *Server) CutSubscriptions() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -117,11 +117,11 @@ func (s *Server) push(ctx context.Context, w http.ResponseWriter, sub *subscript
 		await(ctx, wakers{}, s.rest(e.Records))
 	}
 	if known := new(apiError); errors.As(err, &known) {
-		_ = send(w, eventstream.ExceptionMessageType, eventstream.ExceptionTypeHeader, known.code, map[string]string{"message": known.message}) // it ends anyway
+		_ = send(w, eventstream.ExceptionMessageType, eventstream.ExceptionTypeHeader, known.code, map[string]string{"message": known.message}) // best effort
 	}
 }
 
-// rest returns how long a consumer gets nothing after these records.
+// throttleDelay returns the delay that the throughput limit imposes after sending records.
 func (s *Server) rest(records []readRecord) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -148,7 +148,7 @@ func await(ctx context.Context, changed wakers, most time.Duration) {
 	}
 }
 
-// event returns what a subscription has not got yet.
+// event returns a subscription's next event.
 func (s *Server) event(sub *subscription) (*shardEvent, wakers, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -169,7 +169,7 @@ func (s *Server) event(sub *subscription) (*shardEvent, wakers, error) {
 		e.ChildShards = st.children(sh)
 		return e, wakers{}, nil
 	}
-	// As at Amazon, a continuation need not be the number of a record.
+	// As in AWS, the continuation need not be a record's sequence number.
 	if sub.next = next; res.MillisBehindLatest == 0 {
 		sub.next = st.counter + 1
 	}

@@ -57,7 +57,7 @@ type Record struct {
 	Fault string
 	// Schema is the registry schema that Value refers to, or nil.
 	Schema *WriterSchema
-	// Meta is nil unless the stream's config asks for metadata.
+	// Meta is nil unless the stream's config enables metadata.
 	Meta *Metadata
 	// File is set if the record is a row of a file.
 	File *FileInfo

@@ -20,7 +20,7 @@ const (
 // Sample returns the oldest records of every partition, interleaved. It returns up to maxRecords
 // records, whose total size exceeds bytes only if the first record does. A partition with few
 // records leaves its share to the others. An empty stream gives an empty sample.
-func Sample(ctx context.Context, src Source, most, bytes int) ([][]byte, error) {
+func Sample(ctx context.Context, src Source, maxRecords, bytes int) ([][]byte, error) {
 	parts, err := src.Partitions(ctx)
 	if err != nil {
 		return nil, err
@@ -32,7 +32,7 @@ func Sample(ctx context.Context, src Source, most, bytes int) ([][]byte, error) 
 	slots := make(chan struct{}, sampleReaders)
 	var wg sync.WaitGroup
 	for i, p := range parts {
-		samplers[i] = sampler{most: (most + shares - 1) / shares, bytes: (bytes + shares - 1) / shares}
+		samplers[i] = sampler{maxRecords: (maxRecords + shares - 1) / shares, bytes: (bytes + shares - 1) / shares}
 		slots <- struct{}{}
 		safego.Go(&wg, func() error { return samplers[i].read(ctx, src, p.ID) }, func(err error) {
 			errs[i] = err
@@ -40,7 +40,7 @@ func Sample(ctx context.Context, src Source, most, bytes int) ([][]byte, error) 
 		})
 	}
 	wg.Wait()
-	records := interleave(samplers, most, bytes)
+	records := interleave(samplers, maxRecords, bytes)
 	for _, err := range errs {
 		if err != nil && (ctx.Err() == nil || len(records) == 0) { // a partial sample is acceptable on timeout
 			return nil, err
@@ -51,12 +51,12 @@ func Sample(ctx context.Context, src Source, most, bytes int) ([][]byte, error) 
 
 // interleave takes one record from each partition in turn until the sample is full. A partition
 // whose next record does not fit drops out.
-func interleave(parts []sampler, most, bytes int) (out [][]byte) {
+func interleave(parts []sampler, maxRecords, bytes int) (out [][]byte) {
 	for more := true; more; {
 		more = false
 		for i := range parts {
 			p := &parts[i]
-			if len(p.records) == 0 || len(out) >= most || len(out) > 0 && len(p.records[0]) > bytes {
+			if len(p.records) == 0 || len(out) >= maxRecords || len(out) > 0 && len(p.records[0]) > bytes {
 				continue
 			}
 			out, bytes, more = append(out, p.records[0]), bytes-len(p.records[0]), true
@@ -68,11 +68,11 @@ func interleave(parts []sampler, most, bytes int) (out [][]byte) {
 
 // sampler collects the records of one partition until it has enough.
 type sampler struct {
-	most, bytes int // remaining budget
-	records     [][]byte
+	maxRecords, bytes int // remaining budget
+	records           [][]byte
 }
 
-func (s *sampler) full() bool { return s.most <= 0 || s.bytes <= 0 }
+func (s *sampler) full() bool { return s.maxRecords <= 0 || s.bytes <= 0 }
 
 // read samples a partition from its start, at most up to its current end.
 func (s *sampler) read(ctx context.Context, src Source, part uint32) error {
@@ -96,7 +96,7 @@ func (s *sampler) read(ctx context.Context, src Source, part uint32) error {
 			return err
 		}
 		for _, rec := range b.Records {
-			s.take(rec.Value)
+			s.add(rec.Value)
 		}
 		if len(b.Records) == 0 && b.Lag == 0 {
 			return nil // caught up
@@ -107,13 +107,13 @@ func (s *sampler) read(ctx context.Context, src Source, part uint32) error {
 }
 
 // add copies a record into the sample if it fits.
-func (s *sampler) take(value []byte) {
+func (s *sampler) add(value []byte) {
 	switch {
 	case value == nil || s.full():
 	case len(s.records) > 0 && len(value) > s.bytes:
-		s.most = 0 // mark the sampler as full
+		s.maxRecords = 0 // mark the sampler as full
 	default:
 		s.records = append(s.records, slices.Clone(value))
-		s.most, s.bytes = s.most-1, s.bytes-len(value)
+		s.maxRecords, s.bytes = s.maxRecords-1, s.bytes-len(value)
 	}
 }

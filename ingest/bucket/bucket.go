@@ -34,11 +34,11 @@ type Source struct {
 	ledger *ledger
 	events ingest.Events // may be nil
 
-	mu       sync.Mutex // guards the fields below
-	nextList time.Time
-	probed   bool
-	fault    error // result of the latest read attempt
-	faultAt  time.Time
+	mu        sync.Mutex // guards the fields below
+	nextList  time.Time
+	probed    bool
+	lastErr   error // result of the latest read attempt
+	lastErrAt time.Time
 }
 
 var _ ingest.Source = (*Source)(nil)
@@ -51,7 +51,7 @@ func Open(ctx context.Context, cfg *schema.StreamConfig, ev ingest.Events) (*Sou
 		return nil, nil, fmt.Errorf("s3: %w", err)
 	}
 	s := &Source{options: o, ledger: newLedger(nil, ""), events: ev}
-	if home, ok := ctx.Value(ledgerKey{}).(ledgerHome); ok {
+	if home, ok := ctx.Value(ledgerKey{}).(ledgerLocation); ok {
 		address := hashOf(cfg.Topic) // a table may read several prefixes
 		s.ledger = newLedger(home.store, fmt.Sprintf("%s%x/", home.prefix, address[:8]))
 	}
@@ -67,8 +67,8 @@ func Open(ctx context.Context, cfg *schema.StreamConfig, ev ingest.Events) (*Sou
 }
 
 type (
-	ledgerKey  struct{}
-	ledgerHome struct {
+	ledgerKey      struct{}
+	ledgerLocation struct {
 		store  objstore.Store
 		prefix string
 	}
@@ -77,19 +77,19 @@ type (
 // WithLedger returns a context for Open that specifies where the ledger is stored. Using the
 // context lets the location pass through wrappers of the source.
 func WithLedger(ctx context.Context, store objstore.Store, prefix string) context.Context {
-	return context.WithValue(ctx, ledgerKey{}, ledgerHome{store, prefix})
+	return context.WithValue(ctx, ledgerKey{}, ledgerLocation{store, prefix})
 }
 
 // errorTTL is how long Partitions reports a reader's error. It exceeds the retry backoff, but is
 // short enough that the error clears soon after the reader is closed.
-const faultLife = 15 * time.Second
+const errorTTL = 15 * time.Second
 
 // Partitions implements ingest.Source. It probes the bucket until one probe succeeds. After that it
 // makes no request and returns the readers' recent error, if any.
 func (s *Source) Partitions(ctx context.Context) ([]ingest.Partition, error) {
 	s.mu.Lock()
-	probed, err := s.probed, s.fault
-	if time.Since(s.faultAt) > faultLife {
+	probed, err := s.probed, s.lastErr
+	if time.Since(s.lastErrAt) > errorTTL {
 		err = nil
 	}
 	s.mu.Unlock()
@@ -103,14 +103,14 @@ func (s *Source) Partitions(ctx context.Context) ([]ingest.Partition, error) {
 }
 
 // errStopListing ends a listing early.
-var errEnough = errors.New("enough")
+var errStopListing = errors.New("enough")
 
 func (s *Source) probe(ctx context.Context) error {
-	err := s.store.List(ctx, s.prefix, func(objstore.Info) error { return errEnough })
+	err := s.store.List(ctx, s.prefix, func(objstore.Info) error { return errStopListing })
 	switch {
 	case awsconf.KindOf(err) == awsconf.Missing:
 		return fmt.Errorf("%w: %w", ingest.ErrNoStream, err)
-	case err != nil && !errors.Is(err, errEnough):
+	case err != nil && !errors.Is(err, errStopListing):
 		return err
 	}
 	s.mu.Lock()
@@ -119,10 +119,10 @@ func (s *Source) probe(ctx context.Context) error {
 	return nil
 }
 
-func (s *Source) note(err error) {
+func (s *Source) recordAttempt(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.fault, s.faultAt = err, time.Now()
+	s.lastErr, s.lastErrAt = err, time.Now()
 }
 
 func checkPartition(partition uint32) error {
@@ -148,13 +148,13 @@ func (s *Source) Resolve(ctx context.Context, partition uint32, start ingest.Sta
 	if start.Kind == ingest.StartLatest {
 		return position{entry: s.ledger.length()}.offset(), nil
 	}
-	at, err := s.since(ctx, start.Timestamp*1000)
+	at, err := s.searchTime(ctx, start.Timestamp*1000)
 	return at.offset(), err
 }
 
 // searchTime returns the position of the first file modified at or after micros. The files of a
 // ledger entry are sorted by modification time.
-func (s *Source) since(ctx context.Context, micros int64) (position, error) {
+func (s *Source) searchTime(ctx context.Context, micros int64) (position, error) {
 	var failed error
 	first := func(entry int) int { // -1 for none
 		e, err := s.ledger.entry(ctx, uint64(entry))
@@ -162,7 +162,7 @@ func (s *Source) since(ctx context.Context, micros int64) (position, error) {
 			failed = err
 			return 0
 		}
-		return slices.IndexFunc(e.Files, func(f found) bool { return f.Modified >= micros })
+		return slices.IndexFunc(e.Files, func(f ledgerFile) bool { return f.Modified >= micros })
 	}
 	length := int(s.ledger.length())
 	at := position{entry: uint64(sort.Search(length, func(i int) bool { return first(i) >= 0 }))}
@@ -177,7 +177,7 @@ func (s *Source) Bounds(ctx context.Context, partition uint32) (earliest, end in
 	if err := checkPartition(partition); err != nil {
 		return "", "", err
 	}
-	if s.ledger.kept() {
+	if s.ledger.persistent() {
 		err = s.ledger.catchUp(ctx)
 	} else {
 		err = s.list(ctx)

@@ -27,17 +27,17 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // fixture holds a fake bucket and the deep store that its readers share.
-type world struct {
+type fixture struct {
 	*s3test.Server
 	t      *testing.T
 	deep   objstore.Store
 	faults chan error
 }
 
-func newWorld(t *testing.T) *world {
+func newFixture(t *testing.T) *fixture {
 	deep, err := objstore.Open(t.Context(), "file://"+t.TempDir(), objstore.Options{})
 	must(t, err)
-	return &world{s3test.Start(t, "in"), t, deep, make(chan error, 1)}
+	return &fixture{s3test.Start(t, "in"), t, deep, make(chan error, 1)}
 }
 
 func must(t *testing.T, err error) {
@@ -47,16 +47,16 @@ func must(t *testing.T, err error) {
 	}
 }
 
-func (w *world) FetchRetry(_ uint32, _ int, err error) {
+func (w *fixture) FetchRetry(_ uint32, _ int, err error) {
 	select {
 	case w.faults <- err:
 	default:
 	}
 }
-func (*world) PartitionsChanged(int) {}
-func (*world) Throttled(uint32)      {}
+func (*fixture) PartitionsChanged(int) {}
+func (*fixture) Throttled(uint32)      {}
 
-func (w *world) source(properties ...string) *Source {
+func (w *fixture) source(properties ...string) *Source {
 	w.t.Helper()
 	cfg := &schema.StreamConfig{Topic: "s3://in/p/", Properties: map[string]string{DefaultEndpoint: w.URL, "stream.s3.poll": "10ms"}}
 	for pair := range slices.Chunk(properties, 2) {
@@ -71,7 +71,7 @@ func (w *world) source(properties ...string) *Source {
 }
 
 // put writes a file with a record for each name.
-func (w *world) put(key string, names ...string) {
+func (w *fixture) put(key string, names ...string) {
 	var b strings.Builder
 	for _, n := range names {
 		fmt.Fprintf(&b, "{\"n\":%q}\n", n)
@@ -128,7 +128,7 @@ func (f *follower) expect(want ...string) {
 }
 
 func TestEachFinishedFileOnce(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	w.put("p/m.json", "m1", "m2")
 	for _, key := range []string{"p/_a.json", "p/.a.json", "p/_temporary/0/a.json", "p/a.json.tmp", "p/a.json._COPYING_", "q/a.json"} {
 		w.put(key, key)
@@ -166,7 +166,7 @@ func notify(c chan<- struct{}) {
 
 // Concurrent sources agree on one order without duplicates.
 func TestSourcesAgree(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	const files, filesPerListing = 60, 4
 	listed := make(chan struct{}, 1)
 	w.Intercept(func(_ http.ResponseWriter, r *http.Request) bool {
@@ -208,22 +208,22 @@ func TestSourcesAgree(t *testing.T) {
 }
 
 func TestLedger(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	reads, loseAnswer := 0, false
 	store := objstore.WithHooks(w.deep, objstore.Hooks{After: func(c objstore.Call) {
 		if c.Op == objstore.OpGet {
 			reads++
 		}
 	}})
-	a, b := newLedger(store, "l/"), newLedger(forgetful{store, &loseAnswer}, "l/")
+	a, b := newLedger(store, "l/"), newLedger(lostAckStore{store, &loseAnswer}, "l/")
 	for i := range summaryEvery + 2 {
-		must(t, []*ledger{a, b}[i%2].add(t.Context(), []found{{Key: fmt.Sprint(max(i-1, 0), "-")}, {Key: fmt.Sprint(i)}}))
+		must(t, []*ledger{a, b}[i%2].add(t.Context(), []ledgerFile{{Key: fmt.Sprint(max(i-1, 0), "-")}, {Key: fmt.Sprint(i)}}))
 	}
-	if loseAnswer = true; b.add(t.Context(), []found{{Key: "x"}}) == nil {
+	if loseAnswer = true; b.add(t.Context(), []ledgerFile{{Key: "x"}}) == nil {
 		t.Fatal("no answer was lost")
 	}
 	loseAnswer = false
-	must(t, b.add(t.Context(), []found{{Key: "x"}, {Key: "7"}}))
+	must(t, b.add(t.Context(), []ledgerFile{{Key: "x"}, {Key: "7"}}))
 	reads = 0
 	c := newLedger(store, "l/")
 	must(t, c.catchUp(t.Context()))
@@ -238,20 +238,20 @@ func TestLedger(t *testing.T) {
 }
 
 // lostAckStore performs a write but reports failure.
-type forgetful struct {
+type lostAckStore struct {
 	objstore.Store
 	now *bool
 }
 
-func (f forgetful) PutIfAbsent(ctx context.Context, key string, r io.ReadSeeker, size int64, opts ...objstore.PutOption) error {
+func (f lostAckStore) PutIfAbsent(ctx context.Context, key string, r io.ReadSeeker, size int64, opts ...objstore.PutOption) error {
 	if err := f.Store.PutIfAbsent(ctx, key, r, size, opts...); err != nil || !*f.now {
 		return err
 	}
 	return errors.New("the answer was lost")
 }
 
-func TestFilesThatAreGone(t *testing.T) {
-	w := newWorld(t)
+func TestLostFiles(t *testing.T) {
+	w := newFixture(t)
 	for _, name := range []string{"a", "b", "c"} {
 		w.put("p/"+name+".json", name)
 	}
@@ -282,9 +282,9 @@ func TestFilesThatAreGone(t *testing.T) {
 }
 
 func TestStartAtTime(t *testing.T) {
-	s := newWorld(t).source()
-	must(t, s.ledger.add(t.Context(), []found{{Key: "a", Modified: 1000}}))
-	must(t, s.ledger.add(t.Context(), []found{{Key: "b", Modified: 2000}, {Key: "c", Modified: 3000}}))
+	s := newFixture(t).source()
+	must(t, s.ledger.add(t.Context(), []ledgerFile{{Key: "a", Modified: 1000}}))
+	must(t, s.ledger.add(t.Context(), []ledgerFile{{Key: "b", Modified: 2000}, {Key: "c", Modified: 3000}}))
 	for millis, want := range []string{"0:0:0", "0:0:0", "1:0:0", "1:1:0", "2:0:0"} {
 		at, err := s.Resolve(t.Context(), 0, ingest.Start{Kind: ingest.StartTimestamp, Timestamp: int64(millis)})
 		if parsed, _ := s.ParseOffset(want); err != nil || at != parsed {
@@ -294,8 +294,8 @@ func TestStartAtTime(t *testing.T) {
 }
 
 // A broken connection is not treated as EOF, and a permission error is retried.
-func TestFaultsOfTheStore(t *testing.T) {
-	w := newWorld(t)
+func TestStoreErrors(t *testing.T) {
+	w := newFixture(t)
 	names := make([]string, 20_000)
 	for i := range names {
 		names[i] = fmt.Sprintf("%0250d", i)
@@ -327,7 +327,7 @@ func TestFaultsOfTheStore(t *testing.T) {
 	const want = "s3:ListObjectsV2 on s3://in/p/: missing permission s3:ListBucket"
 	for !strings.Contains((<-w.faults).Error(), want) {
 	}
-	// A listing that began before the refusals must not find this file, or no further listing would fail.
+	// A listing that began before access was denied must not find this file, or no further listing would fail.
 	w.put("p/later.json", "later")
 	if _, err := s.Partitions(t.Context()); err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("partitions: %v", err)
@@ -390,7 +390,7 @@ func notification(bucket, key string) string {
 }
 
 func TestQueue(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	q := &fakeQueue{messages: map[string]string{}, sent: make(chan struct{}, 1)}
 	srv := httptest.NewServer(q)
 	t.Cleanup(srv.Close)
@@ -426,7 +426,7 @@ func TestOptions(t *testing.T) {
 	f := func(address, key, value, want string) {
 		t.Helper()
 		o, warnings, err := readOptions(&schema.StreamConfig{Topic: address, Properties: map[string]string{key: value}})
-		if got := fmt.Sprintln(err, warnings, o.prefix, o.poll, o.s3.Access.RoleARN, o.wants("_d/x/1.csv")); !strings.Contains(got, want) {
+		if got := fmt.Sprintln(err, warnings, o.prefix, o.poll, o.s3.Access.RoleARN, o.matches("_d/x/1.csv")); !strings.Contains(got, want) {
 			t.Errorf("%s, %s = %s: got %s", address, key, value, got)
 		}
 	}

@@ -18,7 +18,7 @@ import (
 )
 
 // ledgerFile identifies one version of a file in the ledger.
-type found struct {
+type ledgerFile struct {
 	Key      string `json:"key"`
 	Version  string `json:"version"`
 	Bytes    int64  `json:"bytes"`
@@ -27,8 +27,8 @@ type found struct {
 
 // entry is a group of files that were discovered together.
 type entry struct {
-	Found int64   `json:"foundMicros"`
-	Files []found `json:"files"`
+	Found int64        `json:"foundMicros"`
+	Files []ledgerFile `json:"files"`
 }
 
 // nameHash is the truncated SHA-256 of an object key.
@@ -57,8 +57,8 @@ type ledger struct {
 	store  objstore.Store // nil for an in-memory ledger
 	prefix string
 	// ioLock serializes catch-up and appends. It is a channel so that waiting can be canceled.
-	turn  chan struct{}
-	begun bool // guarded by ioLock
+	ioLock      chan struct{}
+	summaryRead bool // guarded by ioLock
 
 	mu      sync.Mutex // guards the fields below
 	entries uint64
@@ -67,10 +67,10 @@ type ledger struct {
 }
 
 func newLedger(store objstore.Store, prefix string) *ledger {
-	return &ledger{store: store, prefix: prefix, turn: make(chan struct{}, 1), names: map[nameHash]struct{}{}, recent: map[uint64]*entry{}}
+	return &ledger{store: store, prefix: prefix, ioLock: make(chan struct{}, 1), names: map[nameHash]struct{}{}, recent: map[uint64]*entry{}}
 }
 
-func (l *ledger) kept() bool { return l.store != nil }
+func (l *ledger) persistent() bool { return l.store != nil }
 
 func (l *ledger) key(number uint64) string { return fmt.Sprintf("%s%012d.json", l.prefix, number) }
 
@@ -109,7 +109,7 @@ func (l *ledger) entry(ctx context.Context, number uint64) (*entry, error) {
 }
 
 func (l *ledger) read(ctx context.Context, key string) ([]byte, error) {
-	if !l.kept() {
+	if !l.persistent() {
 		return nil, objstore.ErrNotFound
 	}
 	r, err := l.store.Get(ctx, key)
@@ -121,20 +121,20 @@ func (l *ledger) read(ctx context.Context, key string) ([]byte, error) {
 }
 
 // withLock acquires ioLock, catches up with the stored ledger, and calls f.
-func (l *ledger) inTurn(ctx context.Context, f func() error) error {
+func (l *ledger) withLock(ctx context.Context, f func() error) error {
 	select {
-	case l.turn <- struct{}{}:
-		defer func() { <-l.turn }()
+	case l.ioLock <- struct{}{}:
+		defer func() { <-l.ioLock }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	if !l.begun {
+	if !l.summaryRead {
 		if err := l.readSummary(ctx); err != nil {
 			return err
 		}
-		l.begun = true
+		l.summaryRead = true
 	}
-	if err := l.readOn(ctx); err != nil {
+	if err := l.readNewEntries(ctx); err != nil {
 		return err
 	}
 	return f()
@@ -142,10 +142,10 @@ func (l *ledger) inTurn(ctx context.Context, f func() error) error {
 
 // catchUp applies the entries that other servers have appended.
 func (l *ledger) catchUp(ctx context.Context) error {
-	return l.inTurn(ctx, func() error { return nil })
+	return l.withLock(ctx, func() error { return nil })
 }
 
-func (l *ledger) readOn(ctx context.Context) error {
+func (l *ledger) readNewEntries(ctx context.Context) error {
 	for {
 		e, err := l.entry(ctx, l.length())
 		if errors.Is(err, objstore.ErrNotFound) {
@@ -153,31 +153,31 @@ func (l *ledger) readOn(ctx context.Context) error {
 		} else if err != nil {
 			return err
 		}
-		l.takeIn(e)
+		l.apply(e)
 	}
 }
 
-func (l *ledger) takeIn(e *entry) {
+func (l *ledger) apply(e *entry) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, f := range e.Files {
 		l.names[hashOf(f.Key)] = struct{}{}
 	}
-	if l.recent[l.entries] = e; l.kept() {
+	if l.recent[l.entries] = e; l.persistent() {
 		delete(l.recent, l.entries-recentEntries)
 	}
 	l.entries++
 }
 
 // add appends, in order, the files that are not yet in the ledger. Their keys must be distinct.
-func (l *ledger) add(ctx context.Context, files []found) error {
+func (l *ledger) add(ctx context.Context, files []ledgerFile) error {
 	if len(files) == 0 {
 		return nil
 	}
-	return l.inTurn(ctx, func() error {
+	return l.withLock(ctx, func() error {
 		for len(files) > 0 {
 			next := files[:min(len(files), maxEntryFiles)]
-			e := &entry{Found: time.Now().UnixMicro(), Files: slices.DeleteFunc(slices.Clone(next), func(f found) bool { return l.has(f.Key) })}
+			e := &entry{Found: time.Now().UnixMicro(), Files: slices.DeleteFunc(slices.Clone(next), func(f ledgerFile) bool { return l.has(f.Key) })}
 			won, err := l.append(ctx, e)
 			if err != nil {
 				return err
@@ -196,7 +196,7 @@ func (l *ledger) append(ctx context.Context, e *entry) (won bool, err error) {
 	if len(e.Files) == 0 {
 		return true, nil
 	}
-	if l.kept() {
+	if l.persistent() {
 		raw, err := json.Marshal(e)
 		if err != nil {
 			return false, err
@@ -204,13 +204,13 @@ func (l *ledger) append(ctx context.Context, e *entry) (won bool, err error) {
 		number := l.length()
 		switch err := l.store.PutIfAbsent(ctx, l.key(number), bytes.NewReader(raw), int64(len(raw))); {
 		case errors.Is(err, objstore.ErrExists):
-			return false, l.readOn(ctx)
+			return false, l.readNewEntries(ctx)
 		case err != nil:
 			return false, fmt.Errorf("file ledger: %w", err)
 		}
 	}
-	l.takeIn(e)
-	if l.kept() && l.length()%summaryEvery == 0 {
+	l.apply(e)
+	if l.persistent() && l.length()%summaryEvery == 0 {
 		_ = l.writeSummary(ctx) // best effort: a summary only speeds up startup
 	}
 	return true, nil

@@ -30,7 +30,7 @@ const (
 	defaultPoll = 10 * time.Second
 	// defaultPollWithQueue is long because listing then only has to catch missed notifications.
 	defaultPollWithQueue = time.Hour
-	leastPoll            = 10 * time.Millisecond
+	minPoll              = 10 * time.Millisecond
 )
 
 // DefaultEndpoint is the property in which a server passes its own non-AWS S3 endpoint. A table's
@@ -109,8 +109,8 @@ func (o *options) set(name, value string) (known bool, err error) {
 	case "null":
 		o.files.Null = value
 	case "poll":
-		if o.poll, err = time.ParseDuration(value); err != nil || o.poll < leastPoll {
-			return true, fmt.Errorf("%q must be a duration such as 10s or 5m, and at least %v", value, leastPoll)
+		if o.poll, err = time.ParseDuration(value); err != nil || o.poll < minPoll {
+			return true, fmt.Errorf("%q must be a duration such as 10s or 5m, and at least %v", value, minPoll)
 		}
 	case "queue":
 		o.queueURL = value
@@ -121,11 +121,11 @@ func (o *options) set(name, value string) (known bool, err error) {
 }
 
 // ignoredSuffixes mark directories and files that are still being written.
-var unfinished = []string{"/", "_$folder$", ".tmp", ".temp", ".part", ".partial", ".inprogress", ".pending", "._copying_"}
+var ignoredSuffixes = []string{"/", "_$folder$", ".tmp", ".temp", ".part", ".partial", ".inprogress", ".pending", "._copying_"}
 
 // matches reports whether key is a complete file of this stream. Only path components below the
 // prefix are checked for hidden names.
-func (o *options) wants(key string) bool {
+func (o *options) matches(key string) bool {
 	if !strings.HasPrefix(key, o.prefix) || o.glob != "" && !doublestar.MatchUnvalidated(o.glob, key) {
 		return false
 	}
@@ -135,5 +135,5 @@ func (o *options) wants(key string) bool {
 		}
 	}
 	lower := strings.ToLower(key)
-	return !slices.ContainsFunc(unfinished, func(end string) bool { return strings.HasSuffix(lower, end) })
+	return !slices.ContainsFunc(ignoredSuffixes, func(end string) bool { return strings.HasSuffix(lower, end) })
 }

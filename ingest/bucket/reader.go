@@ -20,22 +20,22 @@ const (
 	batchRecords = 8192
 	batchBytes   = 1 << 20
 	// ledgerPollInterval is how often a caught-up reader checks for entries from other servers.
-	lookEvery = time.Second
-	mostPause = 4 * time.Second
+	ledgerPollInterval = time.Second
+	maxBackoff         = 4 * time.Second
 )
 
 // reader reads the ledger's files in order and discovers more when it has caught up. It runs in a
 // goroutine because a listing or a file can outlast the deadline of a Fetch.
 type reader struct {
 	*Source
-	batches chan *ingest.RawBatch // closed when run has ended
-	err     error                 // result of run; valid once batches is closed
-	stop    context.CancelFunc
-	heard   atomic.Int64 // ns since 1970, 0 for never
+	batches      chan *ingest.RawBatch // closed when run has ended
+	err          error                 // result of run; valid once batches is closed
+	stop         context.CancelFunc
+	lastResponse atomic.Int64 // ns since 1970, 0 for never
 
 	// Owned by the run goroutine.
 	at      position
-	toldEnd bool // the empty batch that signals "caught up" has been sent
+	sentEnd bool // the empty batch that signals "caught up" has been sent
 }
 
 func (s *Source) startReader(at position) *reader {
@@ -63,7 +63,7 @@ func (r *reader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 
 // LastResponse implements ingest.LivenessReporter.
 func (r *reader) Heard() time.Time {
-	if ns := r.heard.Load(); ns != 0 {
+	if ns := r.lastResponse.Load(); ns != 0 {
 		return time.Unix(0, ns)
 	}
 	return time.Time{}
@@ -85,7 +85,7 @@ func (r *reader) run(ctx context.Context) error {
 		if out := new(ingest.OutOfRangeError); errors.As(err, &out) || ctx.Err() != nil {
 			return errors.Join(err, ctx.Err())
 		}
-		if r.note(err); err == nil {
+		if r.recordAttempt(err); err == nil {
 			attempt = 0
 			continue
 		}
@@ -93,7 +93,7 @@ func (r *reader) run(ctx context.Context) error {
 		if r.events != nil {
 			r.events.FetchRetry(0, attempt, err)
 		}
-		pause(ctx, min(50*time.Millisecond<<min(attempt, 10), mostPause))
+		pause(ctx, min(50*time.Millisecond<<min(attempt, 10), maxBackoff))
 	}
 }
 
@@ -121,26 +121,26 @@ func (r *reader) step(ctx context.Context) error {
 		// offsets for different files.
 		return &ingest.OutOfRangeError{Wanted: r.at.offset(), Earliest: position{}.offset(), Latest: position{entry: length}.offset(), Missing: -1}
 	}
-	return r.look(ctx)
+	return r.discover(ctx)
 }
 
 // discover checks for new files and waits briefly if there are none.
-func (r *reader) look(ctx context.Context) error {
+func (r *reader) discover(ctx context.Context) error {
 	untilList, err := r.listIfDue(ctx)
 	if r.at.entry < r.ledger.length() {
 		return err
 	}
-	if !r.toldEnd { // report "caught up" even if the listing failed
-		r.toldEnd = true
+	if !r.sentEnd { // report "caught up" even if the listing failed
+		r.sentEnd = true
 		err = errors.Join(err, r.send(ctx, &ingest.RawBatch{}, r.at, nil))
 	}
-	if r.queue != nil && r.ledger.kept() {
-		err = errors.Join(err, r.listen(ctx))
+	if r.queue != nil && r.ledger.persistent() {
+		err = errors.Join(err, r.pollQueue(ctx))
 	} else if err == nil {
-		pause(ctx, min(untilList, lookEvery))
+		pause(ctx, min(untilList, ledgerPollInterval))
 	}
 	if err == nil && r.at.entry == r.ledger.length() {
-		r.heard.Store(time.Now().UnixNano())
+		r.lastResponse.Store(time.Now().UnixNano())
 	}
 	return err
 }
@@ -154,7 +154,7 @@ func (r *reader) send(ctx context.Context, b *ingest.RawBatch, next position, of
 	if next != end && of != nil {
 		b.Lag, b.LagMillis = -1, max(time.Since(time.UnixMicro(of.Found)).Milliseconds(), 1)
 	}
-	r.heard.Store(time.Now().UnixNano())
+	r.lastResponse.Store(time.Now().UnixNano())
 	select {
 	case r.batches <- b:
 		r.at = next
@@ -179,13 +179,13 @@ func (r *reader) readEntry(ctx context.Context) error {
 	defer cancel()
 	var ahead []*content
 	for todo := e.Files[r.at.file:]; len(todo)+len(ahead) > 0; ahead = slices.Delete(ahead, 0, 1) {
-		for ; len(todo) > 0 && len(ahead) < aheadFiles; todo = todo[1:] {
-			c := &content{store: r.store, found: todo[0], ready: make(chan struct{})}
+		for ; len(todo) > 0 && len(ahead) < prefetchFiles; todo = todo[1:] {
+			c := &content{store: r.store, ledgerFile: todo[0], ready: make(chan struct{})}
 			ahead = append(ahead, c)
 			safego.BestEffort(&fetches, func() { c.fetch(ctx) })
 		}
 		err := r.readFile(ctx, e, ahead[0])
-		if gone := new(goneError); errors.As(err, &gone) {
+		if gone := new(lostFileError); errors.As(err, &gone) {
 			return &ingest.OutOfRangeError{Wanted: r.at.offset(), Earliest: r.at.nextFile(len(e.Files)).offset(),
 				Latest: position{entry: r.ledger.length()}.offset(), Missing: -1, Reason: gone.why}
 		} else if err != nil {

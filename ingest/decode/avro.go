@@ -23,7 +23,7 @@ type avroStep struct {
 	typ  *AvroType
 	node *node // nil if the value is skipped
 	// children are the plans for record fields or union branches.
-	kids []avroStep
+	children []avroStep
 }
 
 func (d *jsonDecoder) avroRows(w *ingest.WriterSchema) (valueReader, error) {
@@ -55,9 +55,9 @@ func (d *jsonDecoder) planAvro(t *AvroType, n *node) avroStep {
 		return s
 	}
 	for _, o := range t.Options {
-		s.kids = append(s.kids, d.planAvro(o, n))
+		s.children = append(s.children, d.planAvro(o, n))
 	}
-	if len(n.kids) == 0 {
+	if len(n.children) == 0 {
 		return s
 	}
 	names := make([]string, len(t.Fields))
@@ -65,7 +65,7 @@ func (d *jsonDecoder) planAvro(t *AvroType, n *node) avroStep {
 		names[i] = t.Fields[i].Name
 	}
 	for i, kid := range d.matchNames(n, names) {
-		s.kids = append(s.kids, d.planAvro(t.Fields[i].Type, kid))
+		s.children = append(s.children, d.planAvro(t.Fields[i].Type, kid))
 	}
 	return s
 }
@@ -91,7 +91,7 @@ func (r *avroRows) read(b []byte) (reason string) {
 	if reason := r.d.endRow(); reason != "" {
 		return reason
 	}
-	return r.d.tooWide(len(b))
+	return r.d.checkExpansion(len(b))
 }
 
 func (r *avroRows) value(s *avroStep, depth int) (reason string, err error) {
@@ -104,28 +104,28 @@ func (r *avroRows) value(s *avroStep, depth int) (reason string, err error) {
 		if err != nil {
 			return "", err
 		}
-		return r.value(&s.kids[i], depth+1)
-	case n.items != nil || t.Kind == AvroMap && len(n.kids) > 0:
+		return r.value(&s.children[i], depth+1)
+	case n.items != nil || t.Kind == AvroMap && len(n.children) > 0:
 		return r.document(s, depth)
 	}
 	at := r.in.b
 	for _, to := range n.targets {
 		r.in.b = at
-		if reason, err = r.in.Fill(t, to.begins(), depth); err != nil {
+		if reason, err = r.in.Fill(t, to.beginValue(), depth); err != nil {
 			return "", err
 		}
-		if reason = to.refused(reason); reason != "" {
+		if reason = to.rejection(reason); reason != "" {
 			return reason, nil
 		}
 	}
-	if len(s.kids) == 0 && len(n.targets) > 0 {
+	if len(s.children) == 0 && len(n.targets) > 0 {
 		return "", nil
 	}
-	if r.in.b = at; len(s.kids) == 0 {
+	if r.in.b = at; len(s.children) == 0 {
 		return "", r.in.Skip(t, depth)
 	}
-	for i := 0; i < len(s.kids) && reason == "" && err == nil; i++ {
-		kid := &s.kids[i]
+	for i := 0; i < len(s.children) && reason == "" && err == nil; i++ {
+		kid := &s.children[i]
 		if c := r.d.changes; c != nil && n == &r.d.root && kid.node != nil && r.atPlaceholder(kid.typ) {
 			reason, err = c.noteUnchanged(kid.node), r.in.Skip(kid.typ, depth+1)
 		} else {

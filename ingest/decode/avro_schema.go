@@ -138,7 +138,7 @@ func (p *avroParser) object(d map[string]any, space string, depth int) (*AvroTyp
 	if t.Logical, _ = d["logicalType"].(string); t.Logical == "" {
 		t.Logical = connectTypes[t.connect]
 	}
-	t.Scale, t.Precision = wholeOf(d["scale"]), wholeOf(d["precision"])
+	t.Scale, t.Precision = intOf(d["scale"]), intOf(d["precision"])
 	if name, ok := d["name"].(string); ok {
 		if dot := strings.LastIndexByte(name, '.'); dot >= 0 {
 			space, name = name[:dot], name[dot+1:]
@@ -164,7 +164,7 @@ func (p *avroParser) object(d map[string]any, space string, depth int) (*AvroTyp
 		t.Kind = AvroMap
 		t.Items, err = p.parse(d["values"], space, depth+1)
 	case "fixed":
-		t.Kind, t.size = AvroFixed, wholeOf(d["size"])
+		t.Kind, t.size = AvroFixed, intOf(d["size"])
 		if t.size < 0 || t.size > maxAvroFixed {
 			return nil, fmt.Errorf("schema: invalid fixed size of %d bytes", t.size)
 		}
@@ -178,7 +178,7 @@ func (p *avroParser) object(d map[string]any, space string, depth int) (*AvroTyp
 	return t, err
 }
 
-func wholeOf(v any) int {
+func intOf(v any) int {
 	f, ok := v.(float64)
 	if !ok || f != float64(int32(f)) {
 		return 0

@@ -41,11 +41,11 @@ func (t *target) fromText(s, raw []byte) string {
 // putSQL appends a value that is given in the text form of its SQL type.
 func (t *target) putSQL(what string, s, raw []byte) string {
 	if t.parseSQL == nil {
-		return t.cannot(what, raw)
+		return t.cannotConvert(what, raw)
 	}
 	v, err := t.parseSQL(s, t.typ)
 	if err != nil {
-		return t.cannot(what, raw)
+		return t.cannotConvert(what, raw)
 	}
 	t.vec.Append(v)
 	return ""
@@ -101,7 +101,7 @@ func (t *target) timeFromText(s, raw []byte) string {
 	if t.op == opTime {
 		micros, ok := timetext.ParseTimeOfDay(bytes.TrimSpace(s))
 		if !ok {
-			return t.cannot("string", raw)
+			return t.cannotConvert("string", raw)
 		}
 		t.putInt64(micros)
 		return ""
@@ -115,7 +115,7 @@ func (t *target) timeFromText(s, raw []byte) string {
 	}
 	micros, ok := t.time.text(s)
 	if !ok {
-		return t.cannot("string", raw)
+		return t.cannotConvert("string", raw)
 	}
 	return t.putInstant(micros, raw)
 }
@@ -165,7 +165,7 @@ func (t *target) fromJSON(raw []byte) string {
 		if raw[0] == '[' {
 			what = "array"
 		}
-		return t.cannot(what, raw)
+		return t.cannotConvert(what, raw)
 	}
 	v := t.vec
 	start := len(v.Data)
@@ -187,7 +187,7 @@ func (t *target) boolFromText(s, raw []byte) string {
 	case foldEqual(s, "false") || string(s) == "0":
 		t.putBool(false)
 	default:
-		return t.cannot("string", raw)
+		return t.cannotConvert("string", raw)
 	}
 	return ""
 }
@@ -195,7 +195,7 @@ func (t *target) boolFromText(s, raw []byte) string {
 func (t *target) uuidFromText(s, raw []byte) string {
 	var id [16]byte
 	if !parseUUID(id[:], bytes.TrimSpace(s)) {
-		return t.cannot("string", raw)
+		return t.cannotConvert("string", raw)
 	}
 	t.vec.AppendBytes(id[:])
 	return ""
@@ -232,7 +232,7 @@ func (t *target) bytesFromText(s, raw []byte) string {
 	data, ok := t.appendBinary(v.Data, s)
 	if !ok {
 		v.Data = v.Data[:start]
-		return t.cannot("string", raw)
+		return t.cannotConvert("string", raw)
 	}
 	v.Data = data
 	v.AppendBytes(nil)
@@ -269,7 +269,7 @@ func (t *target) numberFromText(s, raw []byte) string {
 	}
 	d, fits, ok := parseNumber(s)
 	if !ok {
-		return t.cannot("string", raw)
+		return t.cannotConvert("string", raw)
 	}
 	return t.putNumber(s, d, fits)
 }
@@ -302,7 +302,7 @@ func (t *target) putSpecial(f float64, raw []byte) string {
 	case math.IsNaN(f):
 		t.putDecimal(column.NaN)
 	default:
-		return t.cannot("string", raw)
+		return t.cannotConvert("string", raw)
 	}
 	return ""
 }
@@ -324,7 +324,7 @@ func (t *target) fromNumber(raw []byte) string {
 		if t.typ.ID == schema.TypeMoney {
 			return t.putSQL("number", raw, raw)
 		}
-		return t.cannot("number", raw)
+		return t.cannotConvert("number", raw)
 	}
 	d, fits, _ := parseNumber(raw)
 	switch t.op {
@@ -333,7 +333,7 @@ func (t *target) fromNumber(raw []byte) string {
 			t.putBool(v == 1)
 			return ""
 		}
-		return t.cannot("number", raw)
+		return t.cannotConvert("number", raw)
 	case opDate, opInstant:
 		return t.timeFromNumber(d, fits, raw)
 	}
@@ -354,7 +354,7 @@ func (t *target) timeFromNumber(d decimal, fits bool, raw []byte) string {
 		micros, ok = t.time.number(d)
 	}
 	if !ok {
-		return t.cannot("number", raw)
+		return t.cannotConvert("number", raw)
 	}
 	return t.putInstant(micros, raw)
 }
@@ -363,7 +363,7 @@ func (t *target) timeFromNumber(d decimal, fits bool, raw []byte) string {
 func (t *target) putNumber(b []byte, d decimal, fits bool) string {
 	switch t.op {
 	case opInt:
-		return t.putWhole(b, d, fits)
+		return t.putInteger(b, d, fits)
 	case opFloat64:
 		f, ok := float64Of(b, d, fits)
 		if !ok {
@@ -386,14 +386,14 @@ func (t *target) putNumber(b []byte, d decimal, fits bool) string {
 
 // putInteger appends an integer. It accepts 12.0 and 1e3, but rejects 12.5 instead of truncating
 // it.
-func (t *target) putWhole(b []byte, d decimal, fits bool) string {
+func (t *target) putInteger(b []byte, d decimal, fits bool) string {
 	if !fits {
 		return t.outOfRange(b)
 	}
 	v, res := d.scaled(1, 0)
 	switch {
 	case res == scaleRounded:
-		return t.cannot("number", b)
+		return t.cannotConvert("number", b)
 	case res == scaleOverflow || !t.putInt(v):
 		return t.outOfRange(b)
 	}
@@ -459,7 +459,7 @@ func (t *target) fromBool(word string) string {
 		}
 		return t.putNumber([]byte(word), d, true)
 	default:
-		return t.cannot("boolean", []byte(word))
+		return t.cannotConvert("boolean", []byte(word))
 	}
 	return ""
 }

@@ -77,7 +77,7 @@ func (r *csvRows) row(b []byte) (rest []byte, reason string) {
 			return ""
 		}
 		for _, t := range r.columns[i] {
-			if reason := t.refused(r.put(t.begins(), cell, quoted)); reason != "" {
+			if reason := t.rejection(r.put(t.beginValue(), cell, quoted)); reason != "" {
 				return reason
 			}
 		}

@@ -122,7 +122,7 @@ func (c *debezium) fillMetadata(op []byte, millis int64, known bool) (reason str
 	fill := func(key string, put func(*Filler) string) {
 		for _, t := range c.d.root.targetsOf(key) {
 			if reason == "" {
-				reason = t.refused(put(t.begins()))
+				reason = t.rejection(put(t.beginValue()))
 			}
 		}
 	}
@@ -146,7 +146,7 @@ func (c *debezium) noteFlattened() {
 
 // noteUnchanged records that the event has a placeholder for the value at n.
 func (c *debezium) noteUnchanged(n *node) (reason string) {
-	if n.explodes {
+	if n.unnests {
 		return n.key + ": the event omits this unchanged array, so it cannot be unnested into rows"
 	}
 	change := c.current()
@@ -270,7 +270,7 @@ func (c *debezium) read(b []byte) (reason string) {
 		reason = c.d.endRow()
 	}
 	if reason == "" {
-		reason = c.d.tooWide(size)
+		reason = c.d.checkExpansion(size)
 	}
 	return reason
 }
@@ -325,7 +325,7 @@ func (c *debezium) schemaOf(text []byte) (typ *connectType, reason string) {
 // value reads a valid JSON value into the columns at and below n. typ is nil without a schema.
 func (c *debezium) value(b []byte, typ *connectType, n *node) (reason string) {
 	d := c.d
-	hasPaths := len(n.kids) > 0 || n.items != nil
+	hasPaths := len(n.children) > 0 || n.items != nil
 	switch {
 	case typ == nil && isImplausibleTime(b, n) && c.current().Op != ingest.ChangeDelete:
 		return fmt.Sprintf("%s: %s is not a time in milliseconds, and the event has no schema to specify another unit", n.targets[0].name, b)
@@ -337,7 +337,7 @@ func (c *debezium) value(b []byte, typ *connectType, n *node) (reason string) {
 			return n.key + ": the value is not valid JSON"
 		}
 		return c.plain(doc, n)
-	case b[0] == '{' && (len(n.kids) > 0 || n == &d.root):
+	case b[0] == '{' && (len(n.children) > 0 || n == &d.root):
 		reason = c.fields(b, typ, n)
 	case b[0] == '[' && n.items != nil:
 		reason = d.eachElement(b, func(element []byte) string {
@@ -351,7 +351,7 @@ func (c *debezium) value(b []byte, typ *connectType, n *node) (reason string) {
 	}
 	for _, t := range n.targets {
 		if reason == "" {
-			reason = t.refused(c.fill(t.begins(), b, typ))
+			reason = t.rejection(c.fill(t.beginValue(), b, typ))
 		}
 	}
 	return reason

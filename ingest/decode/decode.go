@@ -22,7 +22,7 @@ import (
 // when Options.MaxDepth is zero.
 const DefaultMaxDepth = 256
 
-// BytesFormat says how BYTES values are written in text records.
+// BytesFormat is the encoding of BYTES values in text records.
 type BytesFormat uint8
 
 // The formats of BYTES values.

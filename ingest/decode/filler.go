@@ -21,7 +21,7 @@ import (
 type Filler struct {
 	t      *target // the field
 	e      *target // receives scalars: t, or t.elem for a list
-	ticks  *clockReader
+	ticks  *timeParser
 	inList bool
 	buf    []byte
 }
@@ -48,7 +48,7 @@ func fillerOf(t *target, f *schema.Field) (fl *Filler, err error) {
 		fl.e = t.elem
 	}
 	if fl.e.op == opInt && f.Format.Kind != schema.FormatSimpleDate {
-		fl.ticks, err = newClockReader(f.Format)
+		fl.ticks, err = newTimeParser(f.Format)
 	}
 	return fl, err
 }
@@ -56,7 +56,7 @@ func fillerOf(t *target, f *schema.Field) (fl *Filler, err error) {
 // Tolerate applies Options.Lenient to the result of a value method. If the rejected value may be
 // treated as missing, it appends NULL or the default and returns "". Otherwise it returns reason.
 func (f *Filler) Excuse(reason string) string {
-	if reason != "" && f.t.excused() {
+	if reason != "" && f.t.tolerate() {
 		return ""
 	}
 	return reason
@@ -200,7 +200,7 @@ func (f *Filler) Untyped(s []byte) string {
 	return f.done("")
 }
 
-// AppendQuoted appends s as a JSON string; bytes that are no UTF-8 are replaced.
+// AppendQuoted appends s as a JSON string, replacing invalid UTF-8.
 func AppendQuoted(dst, s []byte) []byte {
 	const hex = "0123456789abcdef"
 	dst = append(dst, '"')
@@ -311,7 +311,7 @@ func (f *Filler) Instant(micros int64) string {
 			return f.done("")
 		}
 	}
-	return t.cannot("timestamp", time.UnixMicro(micros).UTC().AppendFormat(nil, time.RFC3339Nano))
+	return t.cannotConvert("timestamp", time.UnixMicro(micros).UTC().AppendFormat(nil, time.RFC3339Nano))
 }
 
 // Date appends a date in days since 1970.
@@ -326,7 +326,7 @@ func (f *Filler) Date(days int32) string {
 		f.buf = time.Unix(int64(days)*86400, 0).UTC().AppendFormat(f.buf[:0], time.DateOnly)
 		return f.done(t.putText(f.buf))
 	case opFloat64: // it could mean days or ms
-		return t.cannot("date", time.Unix(int64(days)*86400, 0).UTC().AppendFormat(nil, time.DateOnly))
+		return t.cannotConvert("date", time.Unix(int64(days)*86400, 0).UTC().AppendFormat(nil, time.DateOnly))
 	}
 	return f.Instant(int64(days) * microsPerDay)
 }

@@ -22,19 +22,19 @@ const (
 )
 
 // rejectAll is a valueReader that rejects every value with a fixed reason.
-type refusal string
+type rejectAll string
 
-func (r refusal) read([]byte) string { return string(r) }
+func (r rejectAll) read([]byte) string { return string(r) }
 
-const unframed = refusal("the record does not begin with a schema registry header (magic byte and schema id)")
+const unframed = rejectAll("the record does not begin with a schema registry header (magic byte and schema id)")
 
 // prefixSkipper drops the first n bytes of each value.
-type skipping struct {
+type prefixSkipper struct {
 	valueReader
 	n int
 }
 
-func (s skipping) read(b []byte) string {
+func (s prefixSkipper) read(b []byte) string {
 	if len(b) < s.n {
 		return fmt.Sprintf("record of %d bytes is shorter than the %d-byte prefix to skip", len(b), s.n)
 	}
@@ -61,31 +61,31 @@ func newBinary(s *schema.Schema, opt Options, format string) (ingest.Decoder, er
 	}
 	r, err := d.compile(&ingest.WriterSchema{Format: format, Text: opt.Format.Schema})
 	if p, ok := r.(*protobufRows); ok && err == nil {
-		err = p.only(opt.Format.Message)
+		err = p.selectMessage(opt.Format.Message)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("invalid decoder schema: %w", err)
 	}
-	d.plain = skipping{r, opt.Format.Skip}
+	d.plain = prefixSkipper{r, opt.Format.Skip}
 	return d, nil
 }
 
 // maxCachedReaders limits a decoder's cache of per-schema readers.
-const maxNamed = 256
+const maxCachedReaders = 256
 
 // readerOf returns the cached reader for a registry schema, compiling it if necessary.
 func (d *jsonDecoder) readerOf(w *ingest.WriterSchema) valueReader {
-	if r := d.named[w]; r != nil {
+	if r := d.readers[w]; r != nil {
 		return r
 	}
-	if d.named == nil || len(d.named) == maxNamed {
-		d.named = map[*ingest.WriterSchema]valueReader{}
+	if d.readers == nil || len(d.readers) == maxCachedReaders {
+		d.readers = map[*ingest.WriterSchema]valueReader{}
 	}
 	r, err := d.compile(w)
 	if err != nil {
-		r = refusal(fmt.Sprintf("schema %d: %v", w.ID, err))
+		r = rejectAll(fmt.Sprintf("schema %d: %v", w.ID, err))
 	}
-	d.named[w] = r
+	d.readers[w] = r
 	return r
 }
 
@@ -109,7 +109,7 @@ func (d *jsonDecoder) compile(w *ingest.WriterSchema) (valueReader, error) {
 
 // beginValue returns the column's Filler after discarding any value already set for the current
 // row, so that the last duplicate wins.
-func (t *target) begins() *Filler {
+func (t *target) beginValue() *Filler {
 	if t.vec.N > t.at.row {
 		truncate(t.vec, t.at.row)
 	}
@@ -118,7 +118,7 @@ func (t *target) begins() *Filler {
 
 // rejection converts a Filler result to the record's rejection reason, or to "" if the value was
 // accepted or tolerated.
-func (t *target) refused(reason string) string {
+func (t *target) rejection(reason string) string {
 	if t.filler.Excuse(reason) == "" {
 		return ""
 	}

@@ -41,7 +41,7 @@ type jsonDecoder struct {
 	record *ingest.Record
 	nth    int // the position of record in its batch
 	// failed is the column whose value was rejected, or nil for malformed JSON.
-	faulty *target
+	failed *target
 	// value holds the unescaped form of the string being read.
 	value   []byte
 	rowsPer []uint32
@@ -50,8 +50,8 @@ type jsonDecoder struct {
 
 	// plain decodes values without a registry schema and is nil for JSON. readers caches one reader
 	// per registry schema.
-	plain valueReader
-	named map[*ingest.WriterSchema]valueReader
+	plain   valueReader
+	readers map[*ingest.WriterSchema]valueReader
 	// changes is nil unless the records are Debezium's change events.
 	changes *debezium
 
@@ -106,7 +106,7 @@ func (d *jsonDecoder) addField(f *schema.Field, opt Options) error {
 	}
 	n := &d.root
 	if !f.FromArrival {
-		if n, err = d.place(f); err != nil {
+		if n, err = d.addPath(f); err != nil {
 			return err
 		}
 		n.targets = append(n.targets, t)
@@ -121,7 +121,7 @@ func (d *jsonDecoder) addField(f *schema.Field, opt Options) error {
 }
 
 // addPath adds f's path to the tree and returns its last node.
-func (d *jsonDecoder) place(f *schema.Field) (*node, error) {
+func (d *jsonDecoder) addPath(f *schema.Field) (*node, error) {
 	steps, err := pathSteps(f)
 	if err != nil {
 		return nil, err
@@ -209,7 +209,7 @@ func (d *jsonDecoder) retry(r *ingest.Record, reason string) string {
 
 func (d *jsonDecoder) discardRecord() {
 	for _, l := range d.levels {
-		l.cut(l.mark)
+		l.truncate(l.mark)
 	}
 }
 
@@ -231,7 +231,7 @@ func (d *jsonDecoder) decodeRecord(r *ingest.Record) string {
 	if d.maxBytes > 0 && len(b) > d.maxBytes {
 		return fmt.Sprintf("record of %d bytes exceeds the limit of %d bytes", len(b), d.maxBytes)
 	}
-	d.record, d.faulty = r, nil
+	d.record, d.failed = r, nil
 	switch {
 	case r.Schema != nil:
 		return d.readerOf(r.Schema).read(b[ingest.FrameBytes:])
@@ -261,20 +261,20 @@ func (d *jsonDecoder) read(b []byte) string {
 		}
 		i = skipSpace(b, i)
 	}
-	return d.tooWide(len(b))
+	return d.checkExpansion(len(b))
 }
 
 // reason formats the error that made a method return -1.
 func (d *jsonDecoder) reason() string {
-	if d.faulty != nil {
-		return d.faulty.name + ": " + d.msg
+	if d.failed != nil {
+		return d.failed.name + ": " + d.msg
 	}
 	return fmt.Sprintf("malformed JSON at byte %d: %s", d.at, d.msg)
 }
 
 // reject records a conversion error for t and returns -1.
-func (d *jsonDecoder) refuse(t *target, msg string) int {
-	d.faulty, d.msg = t, msg
+func (d *jsonDecoder) reject(t *target, msg string) int {
+	d.failed, d.msg = t, msg
 	return -1
 }
 
@@ -322,11 +322,11 @@ func (d *jsonDecoder) fillMissing(l *level) bool {
 		switch {
 		case t.fromArrival:
 			if !t.appendArrival(d.record.Timestamp) {
-				d.refuse(t, "the record's timestamp is out of range")
+				d.reject(t, "the record's timestamp is out of range")
 				return false
 			}
 		case t.required != "":
-			d.refuse(t, t.required)
+			d.reject(t, t.required)
 			return false
 		default:
 			t.putNull()
@@ -352,7 +352,7 @@ func (d *jsonDecoder) object(b []byte, i int, n *node, depth int) int {
 		}
 		i++
 		kid := *guess
-		if q := kidQuoted(kid); len(q) > 0 && len(b)-i >= len(q) && string(b[i:i+len(q)]) == q {
+		if q := quotedKey(kid); len(q) > 0 && len(b)-i >= len(q) && string(b[i:i+len(q)]) == q {
 			i += len(q)
 		} else if kid, i = d.key(b, i, n); i < 0 {
 			return -1
@@ -387,7 +387,7 @@ func (d *jsonDecoder) object(b []byte, i int, n *node, depth int) int {
 	}
 }
 
-func kidQuoted(n *node) string {
+func quotedKey(n *node) string {
 	if n == nil {
 		return ""
 	}
@@ -414,7 +414,7 @@ func (d *jsonDecoder) member(b []byte, i int, n *node, depth int) int {
 	if i >= len(b) {
 		return d.unexpected(b, i, "a value")
 	}
-	if len(n.targets) == 1 && len(n.kids) == 0 && n.items == nil {
+	if len(n.targets) == 1 && len(n.children) == 0 && n.items == nil {
 		return d.field(b, i, n.targets[0], depth)
 	}
 	return d.branch(b, i, n, depth)
@@ -423,16 +423,16 @@ func (d *jsonDecoder) member(b []byte, i int, n *node, depth int) int {
 // branch reads the value at a node that has fields below it or several fields
 // that take the value itself.
 func (d *jsonDecoder) branch(b []byte, i int, n *node, depth int) int {
-	if (len(n.kids) > 0 || n.items != nil) && n.row == n.at.stamp {
-		d.forget(n)
+	if (len(n.children) > 0 || n.items != nil) && n.row == n.at.stamp {
+		d.discardDuplicate(n)
 	}
 	n.row = n.at.stamp
 	var end int
 	switch {
-	case len(n.kids) > 0 && b[i] == '{':
+	case len(n.children) > 0 && b[i] == '{':
 		end = d.object(b, i+1, n, depth+1)
 	case n.items != nil:
-		end = d.explode(b, i, n.items, depth)
+		end = d.unnest(b, i, n.items, depth)
 	default:
 		end = d.skip(b, i, depth)
 	}
@@ -446,14 +446,14 @@ func (d *jsonDecoder) branch(b []byte, i int, n *node, depth int) int {
 }
 
 // discardDuplicate removes the values that an earlier occurrence of n's key added to the row.
-func (d *jsonDecoder) forget(n *node) {
+func (d *jsonDecoder) discardDuplicate(n *node) {
 	for _, t := range n.leaves {
 		if t.vec.N > n.at.row {
 			truncate(t.vec, n.at.row)
 			n.at.filled--
 		}
 	}
-	if n.explodes {
+	if n.unnests {
 		n.at.next.drop()
 	}
 }
@@ -471,8 +471,8 @@ func (d *jsonDecoder) field(b []byte, i int, t *target, depth int) int {
 	} else {
 		end = d.list(b, i, t, depth)
 	}
-	if end < 0 && d.faulty != nil && t.excused() {
-		d.faulty = nil
+	if end < 0 && d.failed != nil && t.tolerate() {
+		d.failed = nil
 		return d.skip(b, i, depth)
 	}
 	return end
@@ -522,7 +522,7 @@ func (d *jsonDecoder) null(b []byte, i int, t *target) int {
 		return -1
 	}
 	if t.required != "" {
-		return d.refuse(t, t.required)
+		return d.reject(t, t.required)
 	}
 	t.putNull()
 	return i
@@ -564,7 +564,7 @@ func (d *jsonDecoder) stringValue(b []byte, i int, t *target) int {
 		msg = d.fromTyped(t, s)
 	}
 	if msg != "" {
-		return d.refuse(t, msg)
+		return d.reject(t, msg)
 	}
 	return end + 1
 }
@@ -586,7 +586,7 @@ func (d *jsonDecoder) numberValue(b []byte, i int, t *target) int {
 		msg = d.fromTyped(t, b[i:end])
 	}
 	if msg != "" {
-		return d.refuse(t, msg)
+		return d.reject(t, msg)
 	}
 	return end
 }
@@ -601,7 +601,7 @@ func (d *jsonDecoder) boolean(b []byte, i int, t *target) int {
 		return -1
 	}
 	if msg := t.fromBool(word); msg != "" {
-		return d.refuse(t, msg)
+		return d.reject(t, msg)
 	}
 	return end
 }
@@ -614,7 +614,7 @@ func (d *jsonDecoder) composite(b []byte, i int, t *target, depth int) int {
 		return -1
 	}
 	if msg := t.fromJSON(b[i:end]); msg != "" {
-		return d.refuse(t, msg)
+		return d.reject(t, msg)
 	}
 	return end
 }

@@ -44,7 +44,7 @@ func reference(record []byte) (objects []map[string]json.RawMessage, ok bool) {
 		if json.Unmarshal(raw, &elems) != nil || raw[0] != '[' {
 			elems = []json.RawMessage{raw}
 		} else if len(elems) == 0 {
-			objects = append(objects, nil) // an empty array is no error
+			objects = append(objects, nil) // an empty array is valid
 			continue
 		}
 		for _, e := range elems {
@@ -199,7 +199,7 @@ func compareNumber(t *testing.T, out *ingest.Decoded, n string) {
 			t.Errorf("%s as float32: %s, want %v (%v)", n, rows(out), want, err)
 		}
 	case schema.KindDecimal:
-		// ParseDecimal refuses exponents of five digits, even of zero.
+		// ParseDecimal rejects exponents of five digits, even of zero.
 		if exactErr == nil && (!taken || exact.Cmp(col.Decimals[0]) != 0) {
 			t.Errorf("%s as numeric: %s, want %v", n, rows(out), exact)
 		}

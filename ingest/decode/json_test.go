@@ -69,7 +69,7 @@ func show(v column.Value) string {
 	return "[" + strings.Join(parts, "|") + "]"
 }
 
-// rows prints all rows of a result, and the reasons of refused records.
+// rows prints all rows of a result, and the rejection reasons.
 func rows(out *ingest.Decoded) string {
 	var b strings.Builder
 	for i := range out.Rows.N {
@@ -382,7 +382,7 @@ func TestJSONArrival(t *testing.T) {
 	expect(t, decodeAll(d, `{"a":1,"ts":"ignored"}`), "2023-11-14T22:13:20.123456,2023-11-14,1700000000123,5666666,1")
 }
 
-func TestNewRefuses(t *testing.T) {
+func TestNewRejects(t *testing.T) {
 	f := func(want string, opt Options, field schema.Field) {
 		t.Helper()
 		_, err := NewJSON(&schema.Schema{Fields: []schema.Field{field}}, opt)

@@ -37,8 +37,8 @@ type protobufRows struct {
 	values   []protoValue // stack of the fields of the messages being read
 	text     []byte
 	// last caches the latest record's message type, and lastIndex its encoded message index.
-	last *protoMessage
-	way  []byte
+	last      *protoMessage
+	lastIndex []byte
 }
 
 // protoMessage caches a message descriptor, because protoreflect is slow.
@@ -92,7 +92,7 @@ func (d *jsonDecoder) protobufRows(w *ingest.WriterSchema) (valueReader, error) 
 // selectMessage sets the message type of all records: the first one if name is empty. The name is a
 // Protobuf name such as shop.Order.Item, a Java class name such as com.shop.Protos$Order$Item, or
 // an unambiguous suffix of either.
-func (r *protobufRows) only(name string) error {
+func (r *protobufRows) selectMessage(name string) error {
 	if name == "" && r.file.Messages().Len() > 0 {
 		r.fixed = r.file.Messages().Get(0)
 		return nil
@@ -185,13 +185,13 @@ func (r *protobufRows) read(b []byte) string {
 }
 
 func (r *protobufRows) record(b []byte) (reason string, err error) {
-	m, b, err := r.which(b)
+	m, b, err := r.readMessageIndex(b)
 	if err != nil {
 		return "", err
 	}
 	r.text, r.values = r.text[:0], r.values[:0]
 	root := &r.d.root
-	if len(root.targets) > 0 || root.items != nil || m.known == knownStruct { // the record as a whole is wanted
+	if len(root.targets) > 0 || root.items != nil || m.known == knownStruct { // a column needs the whole record
 		if err := r.message(m, b, root, 0); err != nil {
 			return "", err
 		}
@@ -214,7 +214,7 @@ func (r *protobufRows) record(b []byte) (reason string, err error) {
 	if reason := r.d.endRow(); reason != "" {
 		return reason, nil
 	}
-	return r.d.tooWide(max(len(b), len(r.text))), nil
+	return r.d.checkExpansion(max(len(b), len(r.text))), nil
 }
 
 func (m *protoMessage) wantedBy(d *jsonDecoder) []wantedField {
@@ -231,7 +231,7 @@ func (m *protoMessage) wantedBy(d *jsonDecoder) []wantedField {
 		if f.node == nil {
 			continue
 		}
-		if n := f.node; len(n.targets) == 1 && len(n.kids) == 0 && n.items == nil && f.plainFor(n.targets[0]) {
+		if n := f.node; len(n.targets) == 1 && len(n.children) == 0 && n.items == nil && f.canFillDirectly(n.targets[0]) {
 			f.to = n.targets[0]
 		}
 		m.wanted = append(m.wanted, f)
@@ -240,7 +240,7 @@ func (m *protoMessage) wantedBy(d *jsonDecoder) []wantedField {
 }
 
 // canFillDirectly reports whether t's Filler gives the same result as conversion via JSON.
-func (f *protoField) plainFor(t *target) bool {
+func (f *protoField) canFillDirectly(t *target) bool {
 	if f.list || f.isMap || t.elem != nil {
 		return false
 	}
@@ -254,7 +254,7 @@ func (f *protoField) plainFor(t *target) bool {
 	case protoreflect.BoolKind:
 		return t.op == opBool
 	}
-	_, whole := f.whole(0)
+	_, whole := f.asInt64(0)
 	return whole
 }
 
@@ -271,7 +271,7 @@ func (r *protobufRows) put(f wantedField, values []protoValue) (reason string, e
 		}
 		return reason, err
 	}
-	switch fill := f.to.begins(); f.kind {
+	switch fill := f.to.beginValue(); f.kind {
 	case protoreflect.StringKind:
 		reason = fill.Text(v.b)
 	case protoreflect.DoubleKind:
@@ -281,14 +281,14 @@ func (r *protobufRows) put(f wantedField, values []protoValue) (reason string, e
 	case protoreflect.BoolKind:
 		reason = fill.Bool(v.x != 0)
 	default:
-		x, _ := f.whole(v.x)
+		x, _ := f.asInt64(v.x)
 		reason = fill.Int(x)
 	}
-	return f.to.refused(reason), nil
+	return f.to.rejection(reason), nil
 }
 
 // asInt64 decodes x if the field has an integer type that fits in an int64.
-func (f *protoField) whole(x uint64) (int64, bool) {
+func (f *protoField) asInt64(x uint64) (int64, bool) {
 	switch f.kind {
 	case protoreflect.Int32Kind, protoreflect.Sfixed32Kind:
 		return int64(int32(x)), true
@@ -306,12 +306,12 @@ func (f *protoField) whole(x uint64) (int64, bool) {
 
 // readMessageIndex returns the record's message type. Schema registry serializers prefix the
 // payload with a path of indexes into the file's nested messages.
-func (r *protobufRows) which(b []byte) (m *protoMessage, rest []byte, err error) {
+func (r *protobufRows) readMessageIndex(b []byte) (m *protoMessage, rest []byte, err error) {
 	if r.fixed != nil {
 		return r.messageOf(r.fixed), b, nil
 	}
-	if r.last != nil && bytes.HasPrefix(b, r.way) {
-		return r.last, b[len(r.way):], nil
+	if r.last != nil && bytes.HasPrefix(b, r.lastIndex) {
+		return r.last, b[len(r.lastIndex):], nil
 	}
 	var md protoreflect.MessageDescriptor
 	all := b
@@ -335,7 +335,7 @@ func (r *protobufRows) which(b []byte) (m *protoMessage, rest []byte, err error)
 		md = in.Get(int(at))
 		in = md.Messages()
 	}
-	r.last, r.way = r.messageOf(md), append(r.way[:0], all[:len(all)-len(b)]...)
+	r.last, r.lastIndex = r.messageOf(md), append(r.lastIndex[:0], all[:len(all)-len(b)]...)
 	return r.last, b, nil
 }
 
@@ -407,7 +407,7 @@ func (r *protobufRows) message(m *protoMessage, b []byte, n *node, depth int) er
 		return err
 	}
 	defer func(before int) { r.values = r.values[:before] }(len(r.values) - len(values))
-	parts := n != nil && len(n.kids) > 0
+	parts := n != nil && len(n.children) > 0
 	if m.known != notKnown && (!parts || m.known.isJSON()) {
 		if done, err := r.wellKnown(m, values, n, depth); done || err != nil {
 			return err
@@ -570,7 +570,7 @@ func (f *protoField) appendScalar(dst []byte, v protoValue) []byte {
 	case protoreflect.Uint64Kind, protoreflect.Fixed64Kind:
 		return strconv.AppendUint(dst, v.x, 10)
 	}
-	if x, ok := f.whole(v.x); ok {
+	if x, ok := f.asInt64(v.x); ok {
 		return strconv.AppendInt(dst, x, 10)
 	}
 	if name := f.enum[int32(v.x)]; name != nil {

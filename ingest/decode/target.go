@@ -14,21 +14,21 @@ import (
 type op uint8
 
 const (
-	opInt     op = iota // int32 or int64 within [lo, hi]
-	opBool              //
-	opFloat32           //
-	opFloat64           //
-	opScaled            // NUMERIC as a scaled int64
-	opNumeric           // NUMERIC as a column.Decimal
-	opDate              // days
-	opTime              // µs since midnight
-	opInstant           // TIMESTAMP, TIMESTAMPTZ: µs since 1970
-	opText              //
-	opJSON              //
-	opBytes             //
-	opUUID              // 16 bytes
-	opEvent             // row operation of a temporal table, given by name
-	opSQL               // a type without a JSON form; see Options.ParseSQL
+	opInt op = iota // int32 or int64 within [lo, hi]
+	opBool
+	opFloat32
+	opFloat64
+	opScaled  // NUMERIC as a scaled int64
+	opNumeric // NUMERIC as a column.Decimal
+	opDate    // days
+	opTime    // µs since midnight
+	opInstant // TIMESTAMP, TIMESTAMPTZ: µs since 1970
+	opText
+	opJSON
+	opBytes
+	opUUID  // 16 bytes
+	opEvent // row operation of a temporal table, given by name
+	opSQL   // a type without a JSON form; see Options.ParseSQL
 )
 
 // target fills one column. Its from… methods append one value to vec and
@@ -46,13 +46,13 @@ type target struct {
 	// elem fills the elements of a multi-value column; nil for a single value.
 	elem *target
 	// required is the rejection reason for a missing value, or "" if it is optional.
-	required    string
-	standIn     *column.Vector // one row that replaces missing values; nil means NULL
-	fromArrival bool
-	lenient     bool                                            // as Options.Lenient
-	filler      *Filler                                         // for formats whose values have types
-	absent      int                                             // rows of the batch without a value, including rejected ones
-	parseSQL    func([]byte, schema.Type) (column.Value, error) // opSQL: as Options.ParseSQL
+	required     string
+	defaultValue *column.Vector // one row that replaces missing values; nil means NULL
+	fromArrival  bool
+	lenient      bool                                            // as Options.Lenient
+	filler       *Filler                                         // for formats whose values have types
+	absent       int                                             // rows of the batch without a value, including rejected ones
+	parseSQL     func([]byte, schema.Type) (column.Value, error) // opSQL: as Options.ParseSQL
 
 	source ingest.ValueKind // of the values in the current file
 	owner  *target          // the column: the target itself, or the list whose elements it takes
@@ -63,7 +63,7 @@ type target struct {
 	padded    bool  // opText: CHAR(n)
 	digits    uint8 // opNumeric: the precision, 0 if unconstrained
 	scale     uint8 // opScaled, opNumeric
-	time      *clockReader
+	time      *timeParser
 	lastDate  [10]byte // opDate: last parsed string; lastDays is its value
 	lastDays  int32
 	bytes     BytesFormat
@@ -99,7 +99,7 @@ func newTarget(f *schema.Field, opt Options) (*target, error) {
 	return t, nil
 }
 
-// setDefault makes the field's default the value of records without one.
+// setDefault makes the field's default replace missing values.
 func (t *target) setDefault(f *schema.Field) error {
 	e := t
 	if t.elem != nil {
@@ -113,8 +113,8 @@ func (t *target) setDefault(f *schema.Field) error {
 		t.vec.Offsets = append(t.vec.Offsets, 1)
 		t.vec.N = 1
 	}
-	t.standIn = column.New(t.typ, 1)
-	t.standIn.AppendFrom(t.vec, 0)
+	t.defaultValue = column.New(t.typ, 1)
+	t.defaultValue.AppendFrom(t.vec, 0)
 	t.required = ""
 	t.reset()
 	return nil
@@ -128,8 +128,8 @@ func (t *target) putNull() {
 		t.vec.Int32s = append(t.vec.Int32s, schema.OpPut)
 		t.vec.N++
 		return
-	case t.standIn != nil:
-		t.vec.AppendFrom(t.standIn, 0)
+	case t.defaultValue != nil:
+		t.vec.AppendFrom(t.defaultValue, 0)
 		return
 	}
 	t.vec.AppendNull()
@@ -137,7 +137,7 @@ func (t *target) putNull() {
 
 // tolerate treats a rejected value as missing if the column is lenient and optional, and reports
 // whether it did.
-func (t *target) excused() bool {
+func (t *target) tolerate() bool {
 	if !t.lenient || t.required != "" {
 		return false
 	}
@@ -196,7 +196,7 @@ func newScalarTarget(f *schema.Field, typ schema.Type, opt Options) (*target, er
 		t.op, t.parseSQL = opSQL, opt.ParseSQL
 	}
 	if t.op == opDate || t.op == opInstant || f.FromArrival {
-		reader, err := newClockReader(f.Format)
+		reader, err := newTimeParser(f.Format)
 		if err != nil {
 			return nil, err
 		}
@@ -299,7 +299,7 @@ func (t *target) typeName() string {
 }
 
 // cannotConvert formats a conversion error. what is the source type, e.g. "string".
-func (t *target) cannot(what string, value []byte) string {
+func (t *target) cannotConvert(what string, value []byte) string {
 	return fmt.Sprintf("cannot convert %s %s to %s", what, clip(value), t.typeName())
 }
 
@@ -336,7 +336,7 @@ func (t *target) finish() {
 	}
 	v := t.vec
 	if t.typ.ID == schema.TypeJSONB {
-		writeCanonically(v)
+		canonicalizeJSONB(v)
 	}
 	if !v.Nulls.Any() {
 		if v.Nulls != nil {
@@ -351,7 +351,7 @@ func (t *target) finish() {
 }
 
 // canonicalizeJSONB normalizes documents as SQL does, so that equal values have equal bytes.
-func writeCanonically(v *column.Vector) {
+func canonicalizeJSONB(v *column.Vector) {
 	out := column.New(v.Type, v.N)
 	for i := range v.N {
 		if v.IsNull(i) {

@@ -60,7 +60,7 @@ func readEveryWay(t *testing.T, name string, data []byte, fields ...schema.Field
 
 	var records []ingest.Record
 	in := Input{Path: name, Bytes: int64(len(data)), Partitions: PartitionsBelow(".", name)}
-	sourceErr := Records(t.Context(), in, whole(data), Options{}, func(r ingest.Record) error {
+	sourceErr := Records(t.Context(), in, memoryBlob(data), Options{}, func(r ingest.Record) error {
 		r.Value = []byte(string(r.Value))
 		records = append(records, r)
 		return nil

@@ -38,8 +38,8 @@ type avroReader struct {
 
 // avroNode is the decoding plan for one position in a record.
 type avroNode struct {
-	fields []int                // indexes of the table fields that receive the value
-	kids   map[string]*avroNode // fields of a nested record
+	fields   []int                // indexes of the table fields that receive the value
+	children map[string]*avroNode // fields of a nested record
 }
 
 func openAvro(ctx context.Context, in Input, s *schema.Schema, opt Options) (*avroReader, error) {
@@ -56,13 +56,13 @@ func openAvro(ctx context.Context, in Input, s *schema.Schema, opt Options) (*av
 	}
 	if err != nil {
 		r.close()
-		return nil, r.named(err)
+		return nil, r.wrapError(err)
 	}
 	return r, nil
 }
 
 // wrapError adds the file name and row to an error that lacks them.
-func (r *avroReader) named(err error) error {
+func (r *avroReader) wrapError(err error) error {
 	var own *Error
 	if errors.As(err, &own) || errors.Is(err, io.EOF) {
 		return err
@@ -73,14 +73,14 @@ func (r *avroReader) named(err error) error {
 // take returns the next n bytes of the file.
 func (r *avroReader) take(n int) ([]byte, error) {
 	if n < 0 || n > r.in.recordLimit() {
-		return nil, errPage("invalid block size of %d bytes", n)
+		return nil, corruptf("invalid block size of %d bytes", n)
 	}
 	for len(r.buf)-r.at < n {
 		if !r.fill() {
 			if r.err != nil {
 				return nil, r.err
 			}
-			return nil, errPage("unexpected end of file")
+			return nil, corruptf("unexpected end of file")
 		}
 	}
 	b := r.buf[r.at : r.at+n]
@@ -105,7 +105,7 @@ func (r *avroReader) long() (int64, error) {
 			return v, nil
 		}
 	}
-	return 0, errPage("invalid number")
+	return 0, corruptf("invalid number")
 }
 
 func (r *avroReader) header() error {
@@ -114,7 +114,7 @@ func (r *avroReader) header() error {
 		return err
 	}
 	if string(magic) != "Obj\x01" {
-		return errPage("not an Avro object container file")
+		return corruptf("not an Avro object container file")
 	}
 	meta, err := r.metadata()
 	if err != nil {
@@ -158,7 +158,7 @@ func (r *avroReader) metadata() (map[string][]byte, error) {
 					return nil, err
 				}
 				if size < 0 || size > maxRecordBytes {
-					return nil, errPage("invalid metadata size of %d bytes", size)
+					return nil, corruptf("invalid metadata size of %d bytes", size)
 				}
 				b, err := r.take(int(size))
 				if err != nil {
@@ -182,7 +182,7 @@ func (r *avroReader) makePlan() error {
 	for i, f := range r.root.Fields {
 		names[i] = f.Name
 	}
-	r.opt.tellUnused(r.rows.schema, columnsOf(names))
+	r.opt.reportUnused(r.rows.schema, columnsOf(names))
 	p := avroPlanner{prefixes: map[string]bool{}}
 	for i := range r.rows.schema.Fields {
 		path := strings.ToLower(fieldPath(&r.rows.schema.Fields[i]))
@@ -214,10 +214,10 @@ type avroPlanner struct {
 }
 
 func (p *avroPlanner) addRecord(n *avroNode, t *decode.AvroType, prefix string) error {
-	n.kids = map[string]*avroNode{}
+	n.children = map[string]*avroNode{}
 	for _, f := range t.Fields {
 		kid, name := &avroNode{}, prefix+f.Name
-		n.kids[f.Name], p.names, p.nodes = kid, append(p.names, name), append(p.nodes, kid)
+		n.children[f.Name], p.names, p.nodes = kid, append(p.names, name), append(p.nodes, kid)
 		if !p.prefixes[strings.ToLower(name)] {
 			continue
 		}
@@ -258,7 +258,7 @@ func (r *avroReader) Next(ctx context.Context) (*column.Batch, error) {
 	}
 	b, err := r.next()
 	if err != nil {
-		return nil, r.named(err)
+		return nil, r.wrapError(err)
 	}
 	return b, nil
 }
@@ -277,25 +277,25 @@ func (r *avroReader) next() (*column.Batch, error) {
 		if err := r.record(r.root, &r.plan, 0); err != nil {
 			return nil, err
 		}
-		if err := r.missing(); err != nil {
+		if err := r.fillMissing(); err != nil {
 			return nil, err
 		}
 		r.rows.endRow()
 		if r.left--; r.left == 0 && r.block.Left() > 0 {
-			return nil, errPage("%d unexpected bytes at the end of a block", r.block.Left())
+			return nil, corruptf("%d unexpected bytes at the end of a block", r.block.Left())
 		}
 	}
 	return r.rows.finish()
 }
 
 // fillMissing appends NULL to the fields whose enclosing record was absent from the current row.
-func (r *avroReader) missing() error {
+func (r *avroReader) fillMissing() error {
 	for i, f := range r.rows.fillers {
 		if !r.rows.found[i] || f.Len() > r.rows.batch.N {
 			continue
 		}
 		if reason := f.Null(); reason != "" {
-			return r.rows.refuse(i, reason)
+			return r.rows.reject(i, reason)
 		}
 	}
 	return nil
@@ -320,14 +320,14 @@ func (r *avroReader) nextBlock() error {
 		return err
 	}
 	if count < 0 || size < 0 || size > maxRecordBytes || size == 0 && count > 1<<20 {
-		return errPage("invalid block of %d objects in %d bytes", count, size)
+		return corruptf("invalid block of %d objects in %d bytes", count, size)
 	}
 	data, err := r.take(int(size) + len(r.sync))
 	if err != nil {
 		return err
 	}
 	if !bytes.Equal(data[size:], r.sync[:]) {
-		return errPage("a block is not followed by the sync marker")
+		return corruptf("a block is not followed by the sync marker")
 	}
 	data, err = r.unpack(data[:size])
 	r.block.Reset(data)
@@ -382,11 +382,11 @@ func (r *avroReader) unpackWithin(b []byte, limit int) ([]byte, error) {
 // unpackSnappy reads a block that ends in a checksum of its content.
 func unpackSnappy(b []byte, limit int) ([]byte, error) {
 	if len(b) < 4 {
-		return nil, errPage("invalid snappy block size of %d bytes", len(b))
+		return nil, corruptf("invalid snappy block size of %d bytes", len(b))
 	}
 	body, sum := b[:len(b)-4], binary.BigEndian.Uint32(b[len(b)-4:])
 	if n, err := snappy.DecodedLen(body); err != nil {
-		return nil, errPage("invalid snappy block")
+		return nil, corruptf("invalid snappy block")
 	} else if n > limit {
 		return nil, tooLarge("a block", limit)
 	}
@@ -395,7 +395,7 @@ func unpackSnappy(b []byte, limit int) ([]byte, error) {
 		return nil, corrupt(err)
 	}
 	if crc32.ChecksumIEEE(out) != sum {
-		return nil, errPage("snappy block checksum mismatch")
+		return nil, corruptf("snappy block checksum mismatch")
 	}
 	return out, nil
 }
@@ -403,7 +403,7 @@ func unpackSnappy(b []byte, limit int) ([]byte, error) {
 // record reads the fields of a record into the fields of the schema.
 func (r *avroReader) record(t *decode.AvroType, n *avroNode, depth int) error {
 	for i := range t.Fields {
-		kid := n.kids[t.Fields[i].Name]
+		kid := n.children[t.Fields[i].Name]
 		if kid == nil { // a field of another union branch
 			kid = &avroNode{}
 		}
@@ -416,7 +416,7 @@ func (r *avroReader) record(t *decode.AvroType, n *avroNode, depth int) error {
 
 func (r *avroReader) value(t *decode.AvroType, n *avroNode, depth int) error {
 	if depth > decode.MaxAvroDepth {
-		return errPage("nested too deeply")
+		return corruptf("nested too deeply")
 	}
 	if t.Kind == decode.AvroUnion {
 		i, err := r.block.Branch(t)
@@ -425,7 +425,7 @@ func (r *avroReader) value(t *decode.AvroType, n *avroNode, depth int) error {
 		}
 		return r.value(t.Options[i], n, depth+1)
 	}
-	inside := t.Kind == decode.AvroRecord && n.kids != nil
+	inside := t.Kind == decode.AvroRecord && n.children != nil
 	for i, field := range n.fields {
 		before, f := r.block, r.rows.fillers[field]
 		reason, err := r.block.Fill(t, f, depth)
@@ -433,7 +433,7 @@ func (r *avroReader) value(t *decode.AvroType, n *avroNode, depth int) error {
 		case err != nil:
 			return corrupt(err)
 		case f.Excuse(reason) != "":
-			return r.rows.refuse(field, reason)
+			return r.rows.reject(field, reason)
 		case !inside && i == len(n.fields)-1:
 			return nil
 		}

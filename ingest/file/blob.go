@@ -25,7 +25,7 @@ func openBlob(ctx context.Context, in Input, opt Options) (blob, error) {
 		return opt.content, nil
 	}
 	if opt.Fetch != nil {
-		return fetched{in, opt.Fetch}, nil
+		return fetchedBlob{in, opt.Fetch}, nil
 	}
 	if strings.HasPrefix(in.Path, "s3://") && opt.Stores != nil {
 		return opt.Stores.blob(ctx, in)
@@ -39,43 +39,43 @@ func openBlob(ctx context.Context, in Input, opt Options) (blob, error) {
 		if err != nil {
 			return nil, err
 		}
-		return &object{store: store, key: key}, nil
+		return &s3Object{store: store, key: key}, nil
 	}
 	if opt.FS != nil {
 		f, err := opt.FS.Open(in.Path)
 		if err != nil {
-			return nil, bare(err)
+			return nil, stripPath(err)
 		}
-		return &seamFile{f}, nil
+		return &vfsFile{f}, nil
 	}
 	f, err := os.Open(in.Path)
 	if err != nil {
-		return nil, bare(err)
+		return nil, stripPath(err)
 	}
 	return &localFile{f}, nil
 }
 
 // fetchedBlob reads through Options.Fetch. It has no random access.
-type fetched struct {
+type fetchedBlob struct {
 	in    Input
 	fetch func(context.Context, Input) (io.ReadCloser, error)
 }
 
-func (fetched) ReadAt(context.Context, []byte, int64) error { return ErrUnsupported }
+func (fetchedBlob) ReadAt(context.Context, []byte, int64) error { return ErrUnsupported }
 
-func (f fetched) Stream(ctx context.Context) (io.ReadCloser, error) { return f.fetch(ctx, f.in) }
+func (f fetchedBlob) Stream(ctx context.Context) (io.ReadCloser, error) { return f.fetch(ctx, f.in) }
 
-func (fetched) Close() error { return nil }
+func (fetchedBlob) Close() error { return nil }
 
 // localFile is a blob of the local file system.
 type localFile struct{ f *os.File }
 
 func (l *localFile) ReadAt(_ context.Context, p []byte, off int64) error {
 	_, err := l.f.ReadAt(p, off)
-	return endsEarly(err)
+	return unexpectedEOF(err)
 }
 
-func endsEarly(err error) error {
+func unexpectedEOF(err error) error {
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF
 	}
@@ -86,7 +86,7 @@ func endsEarly(err error) error {
 func (l *localFile) Stream(context.Context) (io.ReadCloser, error) {
 	f, err := os.Open(l.f.Name())
 	if err != nil {
-		return nil, bare(err)
+		return nil, stripPath(err)
 	}
 	return f, nil
 }
@@ -94,28 +94,28 @@ func (l *localFile) Stream(context.Context) (io.ReadCloser, error) {
 func (l *localFile) Close() error { return l.f.Close() }
 
 // vfsFile is a blob read through Options.FS.
-type seamFile struct{ f vfs.File }
+type vfsFile struct{ f vfs.File }
 
-func (s *seamFile) ReadAt(_ context.Context, p []byte, off int64) error {
+func (s *vfsFile) ReadAt(_ context.Context, p []byte, off int64) error {
 	_, err := s.f.ReadAt(p, off)
-	return endsEarly(err)
+	return unexpectedEOF(err)
 }
 
-func (s *seamFile) Stream(context.Context) (io.ReadCloser, error) {
+func (s *vfsFile) Stream(context.Context) (io.ReadCloser, error) {
 	size, err := s.f.Size()
 	return io.NopCloser(io.NewSectionReader(s.f, 0, size)), err
 }
 
-func (s *seamFile) Close() error { return s.f.Close() }
+func (s *vfsFile) Close() error { return s.f.Close() }
 
 // s3Object is a blob in S3.
-type object struct {
+type s3Object struct {
 	store  objstore.Store
 	key    string
 	shared bool // store is owned by Stores
 }
 
-func (o *object) ReadAt(ctx context.Context, p []byte, off int64) error {
+func (o *s3Object) ReadAt(ctx context.Context, p []byte, off int64) error {
 	err := o.store.GetRange(ctx, o.key, off, p)
 	if errors.Is(err, objstore.ErrRange) {
 		return io.ErrUnexpectedEOF
@@ -123,9 +123,9 @@ func (o *object) ReadAt(ctx context.Context, p []byte, off int64) error {
 	return err
 }
 
-func (o *object) Stream(ctx context.Context) (io.ReadCloser, error) { return o.store.Get(ctx, o.key) }
+func (o *s3Object) Stream(ctx context.Context) (io.ReadCloser, error) { return o.store.Get(ctx, o.key) }
 
-func (o *object) Close() error {
+func (o *s3Object) Close() error {
 	if o.shared {
 		return nil
 	}

@@ -33,9 +33,9 @@ func (r *csvReader) openText(ctx context.Context, in Input) error {
 	if r.stream, err = openStream(ctx, in, r.opt); err != nil {
 		return err
 	}
-	r.skipMark()
+	r.skipBOM()
 	r.delimiterLine()
-	r.dialect = dialectOf(in.Path, r.buf[r.at:], r.opt)
+	r.dialect = detectDialect(in.Path, r.buf[r.at:], r.opt)
 	return nil
 }
 
@@ -94,7 +94,7 @@ func (r *csvReader) header() error {
 	if err != nil || names == nil {
 		return err
 	}
-	r.opt.tellUnused(r.rows.schema, columnsOf(names))
+	r.opt.reportUnused(r.rows.schema, columnsOf(names))
 	r.fields = r.rows.bind(names)
 	taken := map[string]bool{}
 	for i, name := range names {
@@ -138,7 +138,7 @@ func (r *csvReader) addRow() error {
 	for i, fields := range r.fields {
 		for _, f := range fields {
 			if reason := r.rows.fillers[f].Excuse(r.cell(f, r.cells[i], r.quoted[i])); reason != "" {
-				if err := r.rows.refuse(f, reason); err != nil {
+				if err := r.rows.reject(f, reason); err != nil {
 					return err
 				}
 			}

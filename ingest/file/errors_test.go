@@ -18,7 +18,7 @@ import (
 )
 
 // Errors include the file, column and row.
-func TestFaults(t *testing.T) {
+func TestErrorLocations(t *testing.T) {
 	s := &schema.Schema{Name: "t", Fields: []schema.Field{
 		{Name: "id", Type: schema.Int32, NotNull: true},
 		{Name: "name", Type: schema.Text},

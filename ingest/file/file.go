@@ -127,7 +127,7 @@ type Options struct {
 	Fetch func(context.Context, Input) (io.ReadCloser, error)
 	// TempDir is where archives are unpacked; "" means the system's temporary directory.
 	TempDir string
-	// S3 says how to reach s3:// paths.
+	// S3 configures access to s3:// paths.
 	S3 objstore.Options
 	// Stores, if set, are shared by all inputs of S3.
 	Stores *Stores

@@ -518,7 +518,7 @@ func TestParquetRanges(t *testing.T) {
 }
 
 // jsonb values are canonicalized, and a file may omit columns of SQL-only types.
-func TestTypesOfSQL(t *testing.T) {
+func TestSQLOnlyTypes(t *testing.T) {
 	s := &schema.Schema{Name: "t", Fields: []schema.Field{{Name: "doc", Type: schema.JSONB}, {Name: "took", Type: schema.Interval}}}
 	read := func(name, text string) (*column.Batch, error) {
 		path := filepath.Join(t.TempDir(), name)

@@ -31,17 +31,17 @@ type compression uint8
 
 const (
 	plain compression = iota
-	packed
+	compressed
 )
 
 // compressedExts are the extensions of compressed files. The codec is detected from the content.
-var packedNames = []string{".gz", ".zst", ".bz2", ".lz4", ".xz"}
+var compressedExts = []string{".gz", ".zst", ".bz2", ".lz4", ".xz"}
 
 // splitName returns a name's extension after removing any compression extension.
 func splitName(name string) (ext string, c compression) {
 	name = strings.ToLower(name)
-	if ext = path.Ext(name); slices.Contains(packedNames, ext) {
-		name, c = strings.TrimSuffix(name, ext), packed
+	if ext = path.Ext(name); slices.Contains(compressedExts, ext) {
+		name, c = strings.TrimSuffix(name, ext), compressed
 	}
 	return path.Ext(name), c
 }
@@ -80,10 +80,10 @@ func find(ctx context.Context, paths []string, opt Options) ([]Input, error) {
 		slices.SortFunc(f.list[before:], func(a, b Input) int { return strings.Compare(a.Path, b.Path) })
 	}
 	for i := range f.list {
-		if in := &f.list[i]; opt.FS != nil && !strings.HasPrefix(in.Path, "s3://") && !isFolder(in.Path) {
+		if in := &f.list[i]; opt.FS != nil && !strings.HasPrefix(in.Path, "s3://") && !isDir(in.Path) {
 			info, err := opt.FS.Stat(in.Path)
 			if err != nil {
-				return nil, &Error{Path: in.Path, Err: bare(err)}
+				return nil, &Error{Path: in.Path, Err: stripPath(err)}
 			}
 			in.Bytes = info.Size
 		}
@@ -117,7 +117,7 @@ func (f *finder) skipArchives(from int) {
 		return
 	}
 	kept := slices.DeleteFunc(f.list[from:], func(in Input) bool {
-		archive := in.Format == Pinot && !isFolder(in.Path)
+		archive := in.Format == Pinot && !isDir(in.Path)
 		if archive && f.opt.Skipped != nil {
 			f.opt.Skipped(in.Path)
 		}
@@ -134,11 +134,11 @@ func (f *finder) path(ctx context.Context, p string, named bool) error {
 	st, err := os.Stat(p)
 	switch {
 	case err == nil && st.IsDir():
-		return f.folder(ctx, p)
+		return f.walkDir(ctx, p)
 	case err == nil:
 		return f.local(p, st, named)
 	case !errors.Is(err, fs.ErrNotExist) || !isGlob(p):
-		return &Error{Path: p, Err: bare(err)}
+		return &Error{Path: p, Err: stripPath(err)}
 	}
 	names, err := doublestar.FilepathGlob(p, doublestar.WithFailOnIOErrors())
 	if err != nil {
@@ -163,7 +163,7 @@ func isGlob(p string) bool { return strings.ContainsAny(p, globBytes) }
 func anyDepth(p string) bool { return strings.Contains(p, "**") }
 
 // stripPath unwraps an *fs.PathError, because Error already includes the path.
-func bare(err error) error {
+func stripPath(err error) error {
 	var pe *fs.PathError
 	if errors.As(err, &pe) {
 		return pe.Err
@@ -172,11 +172,11 @@ func bare(err error) error {
 }
 
 // walkDir adds the files under dir recursively.
-func (f *finder) folder(ctx context.Context, dir string) error {
+func (f *finder) walkDir(ctx context.Context, dir string) error {
 	return filepath.WalkDir(dir, func(p string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
-			return &Error{Path: p, Err: bare(err)}
+			return &Error{Path: p, Err: stripPath(err)}
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case p != dir && hive.Hidden(d.Name()) && d.IsDir():
@@ -188,7 +188,7 @@ func (f *finder) folder(ctx context.Context, dir string) error {
 		}
 		st, err := os.Stat(p) // follows links
 		if err != nil {
-			return &Error{Path: p, Err: bare(err)}
+			return &Error{Path: p, Err: stripPath(err)}
 		}
 		if !st.Mode().IsRegular() {
 			return nil
@@ -199,9 +199,9 @@ func (f *finder) folder(ctx context.Context, dir string) error {
 
 // segment adds a Pinot segment directory.
 func (f *finder) segment(dir string) error {
-	in, err := segmentFolder(dir)
+	in, err := segmentDir(dir)
 	if err != nil {
-		return &Error{Path: dir, Err: bare(err)}
+		return &Error{Path: dir, Err: stripPath(err)}
 	}
 	if !f.seen[dir] {
 		f.seen[dir], f.list = true, append(f.list, in)

@@ -60,7 +60,7 @@ func TestFindS3(t *testing.T) {
 }
 
 // Small objects are prefetched concurrently, and stopping early does not deadlock.
-func TestAhead(t *testing.T) {
+func TestPrefetch(t *testing.T) {
 	t.Setenv("AWS_ACCESS_KEY_ID", "test")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "test")
 	backend := s3mem.New()
@@ -69,7 +69,7 @@ func TestAhead(t *testing.T) {
 	waiting, together := 0, make(chan struct{})
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if mu.Lock(); r.Method == http.MethodGet {
-			if waiting++; waiting == aheadFiles {
+			if waiting++; waiting == prefetchFiles {
 				close(together)
 			}
 		}
@@ -82,7 +82,7 @@ func TestAhead(t *testing.T) {
 		t.Fatal(err)
 	}
 	var inputs []Input
-	for i := range 3 * aheadFiles {
+	for i := range 3 * prefetchFiles {
 		key, text := fmt.Sprintf("%03d.csv", i), fmt.Sprintf("id\n%d\n", i)
 		if _, err := backend.PutObject("b", key, nil, strings.NewReader(text), int64(len(text)), nil); err != nil {
 			t.Fatal(err)
@@ -94,7 +94,7 @@ func TestAhead(t *testing.T) {
 	stop := stores.Ahead(t.Context(), inputs)
 	other := stores.Ahead(t.Context(), inputs[:3])
 	s := &schema.Schema{Name: "t", Fields: []schema.Field{{Name: "id", Type: schema.Int64}}}
-	for i, in := range inputs[:2*aheadFiles] {
+	for i, in := range inputs[:2*prefetchFiles] {
 		for range 1 + i%2 { // some are read twice
 			r, err := Open(t.Context(), in, s, Options{Stores: stores})
 			if err != nil {

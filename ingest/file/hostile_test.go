@@ -100,7 +100,7 @@ func TestHostileFiles(t *testing.T) {
 					for _, read := range []func(context.Context) error{
 						func(ctx context.Context) error { return drain(ctx, in, inferred.Schema, opt) },
 						func(ctx context.Context) error {
-							return Records(ctx, in, whole(data), opt, func(ingest.Record) error { return ctx.Err() })
+							return Records(ctx, in, memoryBlob(data), opt, func(ingest.Record) error { return ctx.Err() })
 						},
 						func(ctx context.Context) error {
 							_, err := Infer(ctx, []Input{in}, InferOptions{Table: "t", File: opt})
@@ -139,7 +139,7 @@ func TestReadersWaitForTheDecodePool(t *testing.T) {
 		opt := Options{pool: resource.NewDecodePool(1)}
 		in := Input{Path: writeTemp(t, name, data), Bytes: int64(len(data))}
 		in.Format, _ = formatOf(name, opt)
-		err := Records(t.Context(), in, whole(data), opt, func(ingest.Record) error {
+		err := Records(t.Context(), in, memoryBlob(data), opt, func(ingest.Record) error {
 			if poolIsFree(opt.pool) {
 				t.Errorf("%s: the record is not charged to the pool", name)
 			}
@@ -160,7 +160,7 @@ func TestLaterZstdFramesAreCharged(t *testing.T) {
 	csv := writeCSV(testRows(100))
 	data := append(zstdBytes(csv), skippable+rleAndRaw+largeWindow...)
 	opt := Options{pool: resource.NewDecodePool(1)}
-	s, err := openPacked(t.Context(), Input{Path: writeTemp(t, "a.csv.zst", data), Bytes: int64(len(data))}, opt)
+	s, err := openBinary(t.Context(), Input{Path: writeTemp(t, "a.csv.zst", data), Bytes: int64(len(data))}, opt)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -18,7 +18,7 @@ import (
 type InferOptions struct {
 	// Table is the name of the table and of its schema.
 	Table string
-	// File says how the inputs are read.
+	// File configures how the inputs are read.
 	File Options
 	// SampleRows limits the number of sampled rows; 0 means 20,000.
 	SampleRows int
@@ -53,27 +53,27 @@ const (
 )
 
 // sourceColumn is a column discovered in the inputs.
-type found struct {
+type sourceColumn struct {
 	name  string   // as spelled in the files
 	keys  []string // path within a record
-	guess guess
+	guess typeGuess
 	rows  int // sampled CSV and JSON rows with a value
 }
 
 // inferrer collects the columns of the sampled files in order of appearance.
 type inferrer struct {
 	opt     InferOptions
-	cols    []*found
-	index   map[string]*found
-	fields  []*found  // source of each schema field
-	rows    int       // sampled CSV and JSON rows
-	keys    keyCounts // of the file being sampled
+	cols    []*sourceColumn
+	index   map[string]*sourceColumn
+	fields  []*sourceColumn // source of each schema field
+	rows    int             // sampled CSV and JSON rows
+	keys    keyCounts       // of the file being sampled
 	notes   []string
-	leftOut []string
+	skipped []string
 }
 
 func newInferrer(opt InferOptions) *inferrer {
-	return &inferrer{opt: opt, index: map[string]*found{}}
+	return &inferrer{opt: opt, index: map[string]*sourceColumn{}}
 }
 
 func infer(ctx context.Context, inputs []Input, opt InferOptions) (*Inferred, error) {
@@ -92,7 +92,7 @@ func infer(ctx context.Context, inputs []Input, opt InferOptions) (*Inferred, er
 	}
 	var sampled []keyCounts
 	for _, in := range looked {
-		if err := f.look(ctx, in, rows); err != nil {
+		if err := f.sample(ctx, in, rows); err != nil {
 			return nil, err
 		}
 		sampled = append(sampled, f.keys)
@@ -100,7 +100,7 @@ func infer(ctx context.Context, inputs []Input, opt InferOptions) (*Inferred, er
 	if len(f.cols) == 0 {
 		return nil, &Error{Path: inputs[0].Path, Err: fmt.Errorf("%w: the file has no columns to create a table from", ErrMismatch)}
 	}
-	f.lookPartitions(inputs, sampled)
+	f.samplePartitions(inputs, sampled)
 	for _, c := range f.cols {
 		if strings.ContainsRune(c.name, 0) {
 			return nil, &Error{Path: inputs[0].Path, Column: c.name, Err: fmt.Errorf("%w: a column name contains a NUL character", ErrMismatch)}
@@ -118,49 +118,49 @@ func infer(ctx context.Context, inputs []Input, opt InferOptions) (*Inferred, er
 }
 
 // sample collects the columns of one file.
-func (f *inferrer) look(ctx context.Context, in Input, rows int) error {
+func (f *inferrer) sample(ctx context.Context, in Input, rows int) error {
 	f.keys = keyCounts{}
 	switch in.Format {
 	case Parquet:
-		return f.lookParquet(ctx, in)
+		return f.sampleParquet(ctx, in)
 	case Avro:
-		return f.lookAvro(ctx, in)
+		return f.sampleAvro(ctx, in)
 	case Pinot:
-		return f.lookPinot(ctx, in)
+		return f.samplePinot(ctx, in)
 	case CSV:
-		return f.lookCSV(ctx, in, rows)
+		return f.sampleCSV(ctx, in, rows)
 	case JSON:
-		return f.lookJSON(ctx, in, rows)
+		return f.sampleJSON(ctx, in, rows)
 	}
 	return &Error{Path: in.Path, Err: ErrUnsupported}
 }
 
 // column returns the column of that name, made if needed.
-func (f *inferrer) column(name string, keys ...string) *found {
+func (f *inferrer) column(name string, keys ...string) *sourceColumn {
 	c := f.index[name]
 	if c == nil {
 		if keys == nil {
 			keys = []string{name}
 		}
-		c = &found{name: name, keys: keys}
+		c = &sourceColumn{name: name, keys: keys}
 		f.index[name] = c
 		f.cols = append(f.cols, c)
 	}
 	return c
 }
 
-func (f *inferrer) lookParquet(ctx context.Context, in Input) error {
+func (f *inferrer) sampleParquet(ctx context.Context, in Input) error {
 	p, err := OpenParquet(ctx, in, nil, f.opt.File)
 	if err != nil {
 		return err
 	}
 	defer p.Close()
-	f.noteParquet(p.root)
+	f.addParquetColumns(p.root)
 	return nil
 }
 
 // addParquetColumns collects the columns of a Parquet file. Each field of a struct is a column.
-func (f *inferrer) noteParquet(root *parquetNode) {
+func (f *inferrer) addParquetColumns(root *parquetNode) {
 	seen := map[string]bool{}
 	f.keys.records++
 	root.walk(nil, func(n *parquetNode, path []string) bool {
@@ -170,11 +170,11 @@ func (f *inferrer) noteParquet(root *parquetNode) {
 		name := strings.Join(path, ".")
 		switch {
 		case n.unsupported != nil:
-			f.leaveOut(name, n.unsupported.Error())
+			f.skipColumn(name, n.unsupported.Error())
 		case n.kind == structNode:
 			return true
 		case seen[name]:
-			f.leaveOut(name, "an earlier column in the file has the same name")
+			f.skipColumn(name, "an earlier column in the file has the same name")
 		default:
 			f.column(name, path...).guess.declare(n.fieldType())
 		}
@@ -183,7 +183,7 @@ func (f *inferrer) noteParquet(root *parquetNode) {
 	})
 }
 
-func (f *inferrer) lookAvro(ctx context.Context, in Input) error {
+func (f *inferrer) sampleAvro(ctx context.Context, in Input) error {
 	r := &avroReader{opt: f.opt.File}
 	var err error
 	if r.stream, err = openStream(ctx, in, f.opt.File); err != nil {
@@ -192,7 +192,7 @@ func (f *inferrer) lookAvro(ctx context.Context, in Input) error {
 	defer r.close()
 	r.rows = &rowFiller{in: in}
 	if err := r.header(); err != nil {
-		return r.named(err)
+		return r.wrapError(err)
 	}
 	if r.root.Kind != decode.AvroRecord {
 		return &Error{Path: in.Path, Err: fmt.Errorf("%w: the file's top-level type is not a record", ErrMismatch)}
@@ -205,7 +205,7 @@ func (f *inferrer) lookAvro(ctx context.Context, in Input) error {
 	return nil
 }
 
-func (f *inferrer) lookCSV(ctx context.Context, in Input, rows int) error {
+func (f *inferrer) sampleCSV(ctx context.Context, in Input, rows int) error {
 	r := &csvReader{rows: &rowFiller{in: in}, opt: f.opt.File}
 	if err := r.openText(ctx, in); err != nil {
 		return err
@@ -241,14 +241,14 @@ func (f *inferrer) lookCSV(ctx context.Context, in Input, rows int) error {
 	return r.err
 }
 
-func (f *inferrer) lookJSON(ctx context.Context, in Input, rows int) error {
+func (f *inferrer) sampleJSON(ctx context.Context, in Input, rows int) error {
 	r := &jsonReader{}
 	var err error
 	if r.stream, err = openStream(ctx, in, f.opt.File); err != nil {
 		return err
 	}
 	defer r.close()
-	r.skipMark()
+	r.skipBOM()
 	for range rows {
 		b, err := r.object(false)
 		if errors.Is(err, io.EOF) {
@@ -299,9 +299,9 @@ func (f *inferrer) note(format string, args ...any) {
 }
 
 // skipColumn records why a column is omitted from the schema.
-func (f *inferrer) leaveOut(name, why string) {
+func (f *inferrer) skipColumn(name, why string) {
 	f.note("Column %q is skipped: %s.", name, why)
-	f.leftOut = append(f.leftOut, fmt.Sprintf("column %q: %s", name, why))
+	f.skipped = append(f.skipped, fmt.Sprintf("column %q: %s", name, why))
 }
 
 func (f *inferrer) schema() *schema.Schema {
@@ -312,7 +312,7 @@ func (f *inferrer) schema() *schema.Schema {
 		if field.Name != c.name {
 			var ok bool
 			if field.Path, ok = keyPath(c.keys); !ok {
-				f.leaveOut(c.name, "its name cannot be expressed as a path")
+				f.skipColumn(c.name, "its name cannot be expressed as a path")
 				continue
 			}
 			f.note("Column %q is renamed to %s.", c.name, field.Name)

@@ -12,13 +12,13 @@ import (
 // Thresholds for proposing inverted indexes. Indexes on low-cardinality dimensions are nearly free.
 // High-cardinality indexes serve point lookups at 2 to 5 bytes per row, so their number is limited.
 const (
-	fewValues   = 1000
-	rowsOfEach  = 20 // on average, for a low-cardinality dimension
-	maxLookUps  = 4
-	lookUpsFrom = 10_000 // sampled rows; smaller tables are scanned fast enough
+	maxLowCardinality = 1000
+	minRowsPerValue   = 20 // on average, for a low-cardinality dimension
+	maxLookupIndexes  = 4
+	minLookupRows     = 10_000 // sampled rows; smaller tables are scanned fast enough
 	// minCorrelatedValues is the cardinality from which a column is not indexed if it correlates
 	// with an indexed one, e.g. a customer's name with the customer key.
-	sameFrom = 100
+	minCorrelatedValues = 100
 )
 
 // candidate is a column that may get an inverted index.
@@ -28,7 +28,7 @@ type candidate struct {
 }
 
 // lowCardinalityRank is the best rank. The number of such indexes is unlimited.
-const few = 0
+const lowCardinalityRank = 0
 
 // inverted returns the columns that should get inverted indexes, in schema order, and records the
 // reasons.
@@ -47,12 +47,12 @@ func (f *inferrer) inverted(s *schema.Schema, stats []columnStats, time int) []s
 		name, st := s.Fields[c.field].Name, &stats[c.field]
 		other, same := by[st.firsts]
 		switch {
-		case same && len(st.distinct) >= sameFrom:
+		case same && len(st.distinct) >= minCorrelatedValues:
 			alike = append(alike, name+" (correlated with "+other+")")
 			continue
-		case c.rank == few:
+		case c.rank == lowCardinalityRank:
 			filters = append(filters, name+" ("+c.why+")")
-		case len(lookUps) == maxLookUps:
+		case len(lookUps) == maxLookupIndexes:
 			beyond = append(beyond, name)
 			continue
 		default:
@@ -86,12 +86,12 @@ func candidateOf(field *schema.Field, st *columnStats) (c candidate, ok bool) {
 	if field.Role != schema.Dimension || t.List || t.ID == schema.TypeJSON || t.ID == schema.TypeBytea || t.ID == schema.TypeInterval || n < 2 {
 		return c, false
 	}
-	if n <= fewValues && n <= st.rows/rowsOfEach {
-		return candidate{rank: few, why: fmt.Sprintf("%d values", n)}, true
+	if n <= maxLowCardinality && n <= st.rows/minRowsPerValue {
+		return candidate{rank: lowCardinalityRank, why: fmt.Sprintf("%d values", n)}, true
 	}
-	key, comesBack := keyName(field.Name) || t.ID == schema.TypeUUID, n <= rows-rows/50
+	key, comesBack := isKeyName(field.Name) || t.ID == schema.TypeUUID, n <= rows-rows/50
 	switch {
-	case rows < lookUpsFrom:
+	case rows < minLookupRows:
 		return c, false
 	case key && comesBack:
 		c = candidate{rank: 1, why: fmt.Sprintf("name suggests a key, %d values in %d rows", n, rows)}

@@ -61,7 +61,7 @@ func TestProposedIndexes(t *testing.T) {
 		"a_id b_id c_id d_id", "if your queries use them for point lookups: name.")
 }
 
-func TestColumnsThatChangeTogether(t *testing.T) {
+func TestCorrelatedColumns(t *testing.T) {
 	keys, names, other := column.New(schema.Int64, 0), column.New(schema.Text, 0), column.New(schema.Int64, 0)
 	for i := range int64(5000) {
 		keys.Append(column.Value{I: i * i % 997})

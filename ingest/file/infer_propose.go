@@ -120,7 +120,7 @@ func (f *inferrer) role(field *schema.Field, c *columnStats) {
 	case t.IsTime():
 		field.Role = schema.DateTime
 	case t.List:
-	case t.ID == schema.TypeInt64 && timeName(field.Name) && c.rows > c.nulls:
+	case t.ID == schema.TypeInt64 && isTimeName(field.Name) && c.rows > c.nulls:
 		if unit, ok := epochUnit(c.lo, c.hi); ok {
 			field.Role = schema.DateTime
 			field.Format = schema.TimeFormat{Kind: schema.FormatEpoch, Unit: unit, Size: 1}
@@ -129,13 +129,13 @@ func (f *inferrer) role(field *schema.Field, c *columnStats) {
 	case t.ID == schema.TypeFloat32, t.ID == schema.TypeFloat64, t.ID == schema.TypeNumeric:
 		field.Role = schema.Metric
 	}
-	if field.Role == schema.Dimension && t.IsInteger() && !keyName(field.Name) && len(c.distinct) > 256 {
+	if field.Role == schema.Dimension && t.IsInteger() && !isKeyName(field.Name) && len(c.distinct) > 256 {
 		field.Role = schema.Metric
 	}
 }
 
 // isTimeName reports whether a column name suggests a timestamp.
-func timeName(name string) bool {
+func isTimeName(name string) bool {
 	low := strings.ToLower(name)
 	for _, part := range []string{"time", "date", "epoch", "millis", "timestamp"} {
 		if strings.Contains(low, part) {
@@ -146,7 +146,7 @@ func timeName(name string) bool {
 }
 
 // isKeyName reports whether a column name suggests an identifier rather than a measure.
-func keyName(name string) bool {
+func isKeyName(name string) bool {
 	low := strings.ToLower(name)
 	for _, end := range []string{"id", "key", "code", "number", "num", "no", "year", "month", "week", "day", "hour", "zip", "phone"} {
 		if strings.HasSuffix(low, end) {

@@ -40,7 +40,7 @@ func openJSON(ctx context.Context, in Input, s *schema.Schema, opt Options) (*js
 	if r.stream, err = openStream(ctx, in, opt); err != nil {
 		return nil, err
 	}
-	r.skipMark()
+	r.skipBOM()
 	r.refill, r.info = r.findObjects, &ingest.FileInfo{Partitions: in.Partitions}
 	return r, nil
 }
@@ -198,7 +198,7 @@ func (r *jsonReader) atEnd() error {
 }
 
 func (r *jsonReader) bad(format string, args ...any) error {
-	return &Error{Path: r.in.Path, Row: r.rows + int64(len(r.records)) + 1, Err: errPage(format, args...)}
+	return &Error{Path: r.in.Path, Row: r.rows + int64(len(r.records)) + 1, Err: corruptf(format, args...)}
 }
 
 func (r *jsonReader) takesObject() bool {

@@ -36,8 +36,8 @@ type ParquetFile struct {
 
 // parquetColumn locates a field's values in the file.
 type parquetColumn struct {
-	standIn *column.Vector // one row that replaces NULLs, or nil
-	node    *parquetNode   // nil if the field is not read from the file
+	defaultValue *column.Vector // one row that replaces NULLs, or nil
+	node         *parquetNode   // nil if the field is not read from the file
 	// leaf is set if the field is decoded straight from one column chunk. Otherwise node is
 	// assembled, and mapKeys is the rest of the field's path within it.
 	leaf    *leaf
@@ -80,10 +80,10 @@ func (p *ParquetFile) readMetadata(ctx context.Context) error {
 	}
 	for _, g := range footer.groups {
 		if len(g.chunks) != leaves {
-			return errPage("row group has %d columns, but the file has %d", len(g.chunks), leaves)
+			return corruptf("row group has %d columns, but the file has %d", len(g.chunks), leaves)
 		}
 		if p.rows += g.rows; p.rows > maxGroupRows {
-			return errPage("the file declares more than %d rows", int64(maxGroupRows))
+			return corruptf("the file declares more than %d rows", int64(maxGroupRows))
 		}
 		p.groups, p.chunks = append(p.groups, g.rows), append(p.chunks, g.chunks)
 	}
@@ -91,10 +91,10 @@ func (p *ParquetFile) readMetadata(ctx context.Context) error {
 }
 
 // recoverCorrupt calls f and converts a panic to ErrCorrupt.
-func guard(f func() error) (err error) {
+func recoverCorrupt(f func() error) (err error) {
 	defer func() {
 		if recover() != nil {
-			err = errPage("malformed data")
+			err = corruptf("malformed data")
 		}
 	}()
 	return f()
@@ -114,8 +114,8 @@ func corrupt(err error) error {
 func (p *ParquetFile) resolve() error {
 	if p.opt.Unused != nil {
 		f := newInferrer(InferOptions{})
-		f.noteParquet(p.root)
-		p.opt.tellUnused(p.schema, f.cols)
+		f.addParquetColumns(p.root)
+		p.opt.reportUnused(p.schema, f.cols)
 	}
 	columns, nodes := p.indexColumns(p.schema)
 	found := false
@@ -132,13 +132,13 @@ func (p *ParquetFile) resolve() error {
 		}
 		switch {
 		case partition == nil:
-			if c.standIn, err = defaultOf(f, p.opt.Decode); err == nil {
+			if c.defaultValue, err = defaultOf(f, p.opt.Decode); err == nil {
 				err = c.check(f)
 			}
 		case !partition.IsNull(0):
-			c.standIn = partition
+			c.defaultValue = partition
 		}
-		if err == nil && c.node == nil && c.standIn == nil && p.rows > 0 && p.required(i) {
+		if err == nil && c.node == nil && c.defaultValue == nil && p.rows > 0 && p.required(i) {
 			err = fmt.Errorf("%w: required column is missing from the file", ErrMismatch)
 		}
 		if err != nil {
@@ -237,15 +237,15 @@ func (p *ParquetFile) Close() error { return p.blob.Close() }
 func (p *ParquetFile) ReadColumn(ctx context.Context, group, field int, from, to int64, f func(*column.Encoded) error) error {
 	memory := p.opt.newReservation(ctx)
 	defer memory.release()
-	return p.readColumn(ctx, memory, group, field, from, to, f, func(row int64, reason string) error { return p.misfit(group, field, row, reason) })
+	return p.readColumn(ctx, memory, group, field, from, to, f, func(row int64, reason string) error { return p.mismatchError(group, field, row, reason) })
 }
 
 // rejectFunc is called for an inconvertible value; row is zero-based within the row group. If it
 // returns nil, the read continues and the row's value is unspecified.
-type refusal func(row int64, reason string) error
+type rejectFunc func(row int64, reason string) error
 
-func (p *ParquetFile) readColumn(ctx context.Context, memory *reservation, group, field int, from, to int64, f func(*column.Encoded) error, refuse refusal) error {
-	if v := p.cols[field].standIn; v != nil {
+func (p *ParquetFile) readColumn(ctx context.Context, memory *reservation, group, field int, from, to int64, f func(*column.Encoded) error, reject rejectFunc) error {
+	if v := p.cols[field].defaultValue; v != nil {
 		f = fillNulls(v, f)
 	}
 	switch c := &p.cols[field]; {
@@ -254,19 +254,19 @@ func (p *ParquetFile) readColumn(ctx context.Context, memory *reservation, group
 	case c.node == nil:
 		return f(allNull(p.schema.Fields[field].Type, int(to-from)))
 	case c.leaf == nil:
-		return p.named(field, p.readNested(ctx, memory, group, field, from, to, f, refuse))
+		return p.wrapError(field, p.readNested(ctx, memory, group, field, from, to, f, reject))
 	}
 	r, err := p.chunkReader(field)
 	if err == nil {
-		r.refuse = refuse
+		r.reject = reject
 		err = r.read(ctx, memory, group, from, to, f)
 		p.states.Put(r)
 	}
-	return p.named(field, err)
+	return p.wrapError(field, err)
 }
 
 // wrapError adds the file and column to an error that lacks them.
-func (p *ParquetFile) named(field int, err error) error {
+func (p *ParquetFile) wrapError(field int, err error) error {
 	var own *Error
 	if err == nil || errors.As(err, &own) {
 		return err
@@ -275,7 +275,7 @@ func (p *ParquetFile) named(field int, err error) error {
 }
 
 // mismatchError returns an ErrMismatch for a zero-based row of a row group.
-func (p *ParquetFile) misfit(group, field int, row int64, reason string) *Error {
+func (p *ParquetFile) mismatchError(group, field int, row int64, reason string) *Error {
 	for _, n := range p.groups[:group] {
 		row += n
 	}

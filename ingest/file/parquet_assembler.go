@@ -21,12 +21,12 @@ import (
 // ISO 8601, bytes in hexadecimal, and NaN and infinities as strings. Maps become objects. Fields of
 // a struct that are unsupported are omitted. The assembler holds one page of each leaf at a time.
 type assembler struct {
-	root    valueCursor
-	cursors []*leafCursor
-	limit   int // of the length of a record
-	memory  *reservation
-	rows    int
-	fault   string // why the current row is invalid
+	root         valueCursor
+	cursors      []*leafCursor
+	limit        int // of the length of a record
+	memory       *reservation
+	rows         int
+	rejectReason string // why the current row is invalid
 }
 
 // valueCursor is a node together with the cursors of the leaves below it.
@@ -78,13 +78,13 @@ func (a *assembler) release() {
 
 // appendRow appends the value of the next row. A nonempty reason rejects only that row; after an
 // error the assembler is unusable.
-func (a *assembler) appendRow(ctx context.Context, dst []byte) (_ []byte, fault string, err error) {
+func (a *assembler) appendRow(ctx context.Context, dst []byte) (_ []byte, reason string, err error) {
 	if a.rows++; a.rows%batchRows == 0 && ctx.Err() != nil {
 		return dst, "", ctx.Err()
 	}
-	a.fault = ""
+	a.rejectReason = ""
 	dst, err = a.appendValue(dst, &a.root, 0)
-	return dst, a.fault, err
+	return dst, a.rejectReason, err
 }
 
 // checkEnd verifies that no leaf has entries beyond the last row.
@@ -93,7 +93,7 @@ func (a *assembler) checkEnd() error {
 		if more, err := c.more(); err != nil {
 			return err
 		} else if more {
-			return errPage("a column has more values than the row count of its row group")
+			return corruptf("a column has more values than the row count of its row group")
 		}
 	}
 	return nil
@@ -124,9 +124,9 @@ func (c *leafCursor) peek(rep int) (def int, err error) {
 	case err != nil:
 		return 0, err
 	case !more:
-		return 0, errPage("a column has fewer values than the row count of its row group")
+		return 0, corruptf("a column has fewer values than the row count of its row group")
 	case levelAt(c.reps, c.entry) != rep:
-		return 0, errPage("the repetition levels of a nested value are inconsistent")
+		return 0, corruptf("the repetition levels of a nested value are inconsistent")
 	}
 	return levelAt(c.defs, c.entry), nil
 }
@@ -172,7 +172,7 @@ func (v *valueCursor) skipEntry(rep int) error {
 		if def, err := c.peek(rep); err != nil {
 			return err
 		} else if def == c.leaf.maxDef {
-			return errPage("the definition levels of a nested value are inconsistent")
+			return corruptf("the definition levels of a nested value are inconsistent")
 		}
 		c.entry++
 	}
@@ -238,7 +238,7 @@ func (a *assembler) appendNext(dst []byte, c *leafCursor) ([]byte, error) {
 	case l.kind == logicalDecimal:
 		d, err := decode.BigEndianDecimal(b, l.scale)
 		if err != nil {
-			a.fault = err.Error()
+			a.rejectReason = err.Error()
 		}
 		return append(dst, d.String()...), nil
 	case l.kind == logicalUUID:
@@ -246,7 +246,7 @@ func (a *assembler) appendNext(dst []byte, c *leafCursor) ([]byte, error) {
 	case l.kind == logicalBinary:
 		return append(hex.AppendEncode(append(dst, `"\\x`...), b), '"'), nil
 	case !utf8.Valid(b):
-		a.fault = "text is not valid UTF-8"
+		a.rejectReason = "text is not valid UTF-8"
 	}
 	return decode.AppendQuoted(dst, b), nil
 }

@@ -19,10 +19,10 @@ type chunkReader struct {
 	row      int64 // the row group's row that the next page begins with
 	from, to int64
 	emit     func(*column.Encoded) error
-	refuse   refusal
+	reject   rejectFunc
 
-	dict       *column.Vector // converted; nil until a page uses it
-	dictFaults []fault
+	dict          *column.Vector // converted; nil until a page uses it
+	badDictValues []badValue
 }
 
 func (p *ParquetFile) chunkReader(field int) (*chunkReader, error) {
@@ -37,7 +37,7 @@ func (p *ParquetFile) chunkReader(field int) (*chunkReader, error) {
 func (r *chunkReader) read(ctx context.Context, memory *reservation, group int, from, to int64, f func(*column.Encoded) error) error {
 	r.group, r.row, r.from, r.to, r.emit = group, 0, from, to, f
 	defer func() {
-		r.emit, r.refuse, r.pages.rest, r.pages.dict, r.dict, r.dictFaults = nil, nil, nil, nil, nil, nil
+		r.emit, r.reject, r.pages.rest, r.pages.dict, r.dict, r.badDictValues = nil, nil, nil, nil, nil, nil
 	}()
 	if err := r.pages.open(ctx, r.p, group, r.col.leaf, r.p.in.pageBudget(memory)); err != nil {
 		return err
@@ -51,7 +51,7 @@ func (r *chunkReader) read(ctx context.Context, memory *reservation, group int, 
 			return err
 		}
 		if !ok {
-			return errPage("column chunk ends after %d of %d rows", r.row, r.p.groups[group])
+			return corruptf("column chunk ends after %d of %d rows", r.row, r.p.groups[group])
 		}
 		if err := r.flat(); err != nil {
 			return err
@@ -68,21 +68,21 @@ func (r *chunkReader) nextPage(ctx context.Context, skip int64) (bool, error) {
 }
 
 // values returns the converted values of the current page, or the dictionary if the page has ids.
-func (r *chunkReader) values() (_ *column.Vector, _ []fault, err error) {
+func (r *chunkReader) values() (_ *column.Vector, _ []badValue, err error) {
 	if !r.pages.byID {
 		return r.conv.convert(&r.pages.native)
 	}
 	if r.dict == nil {
-		r.dict, r.dictFaults, err = r.conv.convert(r.pages.dict)
+		r.dict, r.badDictValues, err = r.conv.convert(r.pages.dict)
 	}
-	return r.dict, r.dictFaults, err
+	return r.dict, r.badDictValues, err
 }
 
 // flat emits the requested rows of a page of non-repeated values.
 func (r *chunkReader) flat() error {
 	d, n, first := &r.pages, r.pages.n, r.row
 	if int64(n) > r.p.groups[r.group]-first {
-		return errPage("column chunk has more values than the %d rows of its row group", r.p.groups[r.group])
+		return corruptf("column chunk has more values than the %d rows of its row group", r.p.groups[r.group])
 	}
 	r.row += int64(n)
 	lo, hi := max(r.from-first, 0), min(r.to-first, int64(n))
@@ -104,10 +104,10 @@ func (r *chunkReader) flat() error {
 	if err := r.checkNulls(e.Nulls, int(lo), int(hi), first); err != nil {
 		return err
 	}
-	if err := r.checkFaults(&e, faults, int(lo), int(hi), first); err != nil {
+	if err := r.checkValues(&e, faults, int(lo), int(hi), first); err != nil {
 		return err
 	}
-	return r.emit(cut(&e, int(lo), int(hi)))
+	return r.emit(sliceRun(&e, int(lo), int(hi)))
 }
 
 // spread expands d.ids to one ID per row (0 for NULL) and returns the null bitmap. Values without a
@@ -137,12 +137,12 @@ func (d *pageDecoder) spread() column.Bitmap {
 
 // checkNulls rejects NULLs of a required field in rows [lo, hi) of a run that starts at row first.
 func (r *chunkReader) checkNulls(nulls column.Bitmap, lo, hi int, first int64) error {
-	if nulls == nil || r.conv.required == "" || r.col.standIn != nil {
+	if nulls == nil || r.conv.required == "" || r.col.defaultValue != nil {
 		return nil
 	}
 	for i := lo; i < hi; i++ {
 		if nulls.Get(i) {
-			if err := r.refuse(first+int64(i), r.conv.required); err != nil {
+			if err := r.reject(first+int64(i), r.conv.required); err != nil {
 				return err
 			}
 		}
@@ -151,7 +151,7 @@ func (r *chunkReader) checkNulls(nulls column.Bitmap, lo, hi int, first int64) e
 }
 
 // sliceRun returns rows [lo, hi) of a run.
-func cut(e *column.Encoded, lo, hi int) *column.Encoded {
+func sliceRun(e *column.Encoded, lo, hi int) *column.Encoded {
 	if lo == 0 && hi == e.N {
 		return e
 	}
@@ -173,7 +173,7 @@ func cut(e *column.Encoded, lo, hi int) *column.Encoded {
 }
 
 // checkValues rejects the rows in [lo, hi) whose values could not be converted.
-func (r *chunkReader) checkFaults(e *column.Encoded, faults []fault, lo, hi int, first int64) error {
+func (r *chunkReader) checkValues(e *column.Encoded, faults []badValue, lo, hi int, first int64) error {
 	if len(faults) == 0 {
 		return nil
 	}
@@ -184,7 +184,7 @@ func (r *chunkReader) checkFaults(e *column.Encoded, faults []fault, lo, hi int,
 			id = e.IDs[i]
 		}
 		if reason, bad := reasons[id]; bad && !e.Nulls.Get(i) {
-			if err := r.refuse(first+int64(i), reason); err != nil {
+			if err := r.reject(first+int64(i), reason); err != nil {
 				return err
 			}
 		}
@@ -193,7 +193,7 @@ func (r *chunkReader) checkFaults(e *column.Encoded, faults []fault, lo, hi int,
 }
 
 // reasonsOf indexes rejection reasons by value position.
-func reasonsOf(faults []fault) map[uint32]string {
+func reasonsOf(faults []badValue) map[uint32]string {
 	reasons := make(map[uint32]string, len(faults))
 	for _, f := range faults {
 		reasons[uint32(f.at)] = f.reason

@@ -63,7 +63,7 @@ func physicalLogical(t parquet.Type) logical {
 }
 
 // badValue is a value that could not be converted.
-type fault struct {
+type badValue struct {
 	at     int
 	reason string
 }
@@ -86,7 +86,7 @@ func (c *converter) init(l *leaf, f *schema.Field, opt Options) error {
 	c.leaf, c.field, c.elem, c.required = l, f, f.Type.Elem(), ""
 	c.opt = opt.Decode
 	c.opt.TimeColumn = ""
-	if err := c.renew(); err != nil {
+	if err := c.resetFiller(); err != nil {
 		return err
 	}
 	switch {
@@ -101,17 +101,17 @@ func (c *converter) init(l *leaf, f *schema.Field, opt Options) error {
 
 // convert converts v to the field's element type. The result may alias v, but does not overwrite
 // earlier results.
-func (c *converter) convert(v *column.Vector) (*column.Vector, []fault, error) {
+func (c *converter) convert(v *column.Vector) (*column.Vector, []badValue, error) {
 	if c.fast != nil {
 		if out, ok := c.fast(v); ok {
 			return out, nil, nil
 		}
 	}
 	c.filler.Reset()
-	var faults []fault
+	var faults []badValue
 	for i := range v.N {
 		if reason := c.fill(v, i); reason != "" {
-			faults = append(faults, fault{i, reason})
+			faults = append(faults, badValue{i, reason})
 			c.filler.Truncate(i)
 			if len(faults) > 1 && len(faults) > v.N/2 && v.N > 1<<16 { // mostly inconvertible: fail early
 				return nil, nil, fmt.Errorf("%w: %s", ErrMismatch, reason)
@@ -122,7 +122,7 @@ func (c *converter) convert(v *column.Vector) (*column.Vector, []fault, error) {
 	// The result may be a dictionary that outlives this page, so replace the filler.
 	out := *c.filler.Finish()
 	out.Nulls = nil
-	if err := c.renew(); err != nil {
+	if err := c.resetFiller(); err != nil {
 		return nil, nil, err
 	}
 	return &out, faults, nil
@@ -134,7 +134,7 @@ func appendZero(f *decode.Filler) {
 }
 
 // resetFiller replaces the filler with a newly allocated one.
-func (c *converter) renew() error {
+func (c *converter) resetFiller() error {
 	single := *c.field
 	single.Type, single.NotNull = c.elem, false
 	var err error

@@ -40,7 +40,7 @@ const (
 func readFooter(ctx context.Context, b blob, size int64) (*parquetFooter, error) {
 	var tail [8]byte
 	if size <= int64(len(tail)) {
-		return nil, errPage("file of %d bytes is too small to be a Parquet file", size)
+		return nil, corruptf("file of %d bytes is too small to be a Parquet file", size)
 	}
 	size -= int64(len(tail))
 	if err := b.ReadAt(ctx, tail[:], size); err != nil {
@@ -51,9 +51,9 @@ func readFooter(ctx context.Context, b blob, size int64) (*parquetFooter, error)
 	case magic == "PARE":
 		return nil, fmt.Errorf("%w: encrypted Parquet files", ErrUnsupported)
 	case magic != "PAR1":
-		return nil, errPage("the file does not end with Parquet's magic bytes")
+		return nil, corruptf("the file does not end with Parquet's magic bytes")
 	case length > size:
-		return nil, errPage("footer length %d exceeds the file size of %d bytes", length, size)
+		return nil, corruptf("footer length %d exceeds the file size of %d bytes", length, size)
 	case length > maxFooterBytes:
 		return nil, tooLarge("the footer", maxFooterBytes)
 	}

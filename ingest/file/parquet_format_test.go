@@ -205,7 +205,7 @@ func TestLargeParquetPage(t *testing.T) {
 	data := buildParquet(rows, []thriftValue{groupElement("root", 1), encodeThrift(1, 6, 4, "a")},
 		testChunk{rows, compress.Codecs.Zstd, plainPage(rows, len(body), z.EncodeAll(body, nil))})
 	s := &schema.Schema{Fields: []schema.Field{{Name: "a", Type: schema.Text}}}
-	p, err := OpenParquet(t.Context(), Input{Path: "a.parquet", Bytes: int64(len(data))}, s, Options{content: whole(data)})
+	p, err := OpenParquet(t.Context(), Input{Path: "a.parquet", Bytes: int64(len(data))}, s, Options{content: memoryBlob(data)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -219,7 +219,7 @@ func TestLargeParquetPage(t *testing.T) {
 func TestReadRowsIsBounded(t *testing.T) {
 	rows := testRows(1000)
 	data := writeParquet(rows, true, compress.Codecs.Uncompressed, false)
-	p, err := OpenParquet(t.Context(), Input{Path: "a.parquet", Bytes: int64(len(data))}, &schema.Schema{Fields: testSchema.Fields[1:2]}, Options{content: whole(data)})
+	p, err := OpenParquet(t.Context(), Input{Path: "a.parquet", Bytes: int64(len(data))}, &schema.Schema{Fields: testSchema.Fields[1:2]}, Options{content: memoryBlob(data)})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,7 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// readLists passes on the wanted rows of a column of lists. A page may end within a row, so a list
+// readLists emits the requested rows of a column of lists. A page may end within a row, so a list
 // is complete only when the next one begins or the chunk ends.
 func (r *chunkReader) readLists(ctx context.Context) error {
 	d, list := &r.pages, r.col.node
@@ -52,13 +52,13 @@ func (r *chunkReader) readLists(ctx context.Context) error {
 					return err
 				}
 				if row++; row == r.p.groups[r.group] {
-					return errPage("column chunk has more lists than the %d rows of its row group", row)
+					return corruptf("column chunk has more lists than the %d rows of its row group", row)
 				} else if row == r.to {
 					return nil
 				}
 				null = def < list.def
 			} else if row < 0 {
-				return errPage("list element appears before the first list")
+				return corruptf("list element appears before the first list")
 			}
 			at := uint32(present)
 			if def == d.leaf.maxDef {
@@ -70,7 +70,7 @@ func (r *chunkReader) readLists(ctx context.Context) error {
 			case row < r.from:
 			case def == d.leaf.maxDef:
 				if reason, bad := reasons[at]; bad {
-					if err := r.refuse(row, reason); err != nil {
+					if err := r.reject(row, reason); err != nil {
 						return err
 					}
 				}
@@ -90,7 +90,7 @@ func (r *chunkReader) readLists(ctx context.Context) error {
 		}
 	}
 	if row+1 < r.p.groups[r.group] {
-		return errPage("column chunk ends after %d of %d lists", row+1, r.p.groups[r.group])
+		return corruptf("column chunk ends after %d of %d lists", row+1, r.p.groups[r.group])
 	}
 	return endRow()
 }

@@ -15,7 +15,7 @@ const nestedKey = "v"
 
 // readNested calls f with rows from…to of a field whose values do not map to a single column chunk.
 // Each value is assembled as JSON and decoded as a record, exactly as an S3 source does it.
-func (p *ParquetFile) readNested(ctx context.Context, memory *reservation, group, field int, from, to int64, f func(*column.Encoded) error, refuse refusal) error {
+func (p *ParquetFile) readNested(ctx context.Context, memory *reservation, group, field int, from, to int64, f func(*column.Encoded) error, reject rejectFunc) error {
 	c := &p.cols[field]
 	// The caller handles defaults and rejected values, so here the field accepts NULL.
 	optional := p.schema.Fields[field]
@@ -47,11 +47,11 @@ func (p *ParquetFile) readNested(ctx context.Context, memory *reservation, group
 		if decoder.Decode(records, &decoded); len(decoded.Rejected) > 0 {
 			reason = strings.TrimPrefix(decoded.Rejected[0].Reason, optional.Name+": ")
 			out.AppendNull()
-		} else if out.AppendFrom(decoded.Rows.Cols[0], 0); decoded.Rows.Cols[0].IsNull(0) && c.standIn == nil && p.required(field) {
+		} else if out.AppendFrom(decoded.Rows.Cols[0], 0); decoded.Rows.Cols[0].IsNull(0) && c.defaultValue == nil && p.required(field) {
 			reason = missingValue
 		}
 		if reason != "" {
-			if err := refuse(row, reason); err != nil {
+			if err := reject(row, reason); err != nil {
 				return err
 			}
 		}

@@ -140,7 +140,7 @@ func TestNestedParquetRowCount(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, data := range [][]byte{required.Bytes(), nestedParquet(t)} {
-		p, err := OpenParquet(t.Context(), Input{Path: "a.parquet", Bytes: int64(len(data))}, nestedSchema, Options{content: whole(data)})
+		p, err := OpenParquet(t.Context(), Input{Path: "a.parquet", Bytes: int64(len(data))}, nestedSchema, Options{content: memoryBlob(data)})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -160,7 +160,7 @@ func TestLoadOfFlippedNestedParquet(t *testing.T) {
 	for i := 0; i < len(data); i += testutil.Scale(211, 37) {
 		data[i] ^= 0x55
 		in := Input{Path: "a.parquet", Format: Parquet, Bytes: int64(len(data))}
-		if p, err := OpenParquet(t.Context(), in, nestedSchema, Options{content: whole(data)}); err == nil {
+		if p, err := OpenParquet(t.Context(), in, nestedSchema, Options{content: memoryBlob(data)}); err == nil {
 			for group, rows := range p.Groups() {
 				for field := range nestedSchema.Fields {
 					var named *Error

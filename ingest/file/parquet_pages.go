@@ -124,7 +124,7 @@ func (d *pageDecoder) open(ctx context.Context, p *ParquetFile, group int, l *le
 		return fmt.Errorf("%w: Parquet columns that are encrypted or stored in another file", ErrUnsupported)
 	}
 	if l.maxRep == 0 && c.values != p.groups[group] {
-		return errPage("column chunk has %d values, but its row group has %d rows", c.values, p.groups[group])
+		return corruptf("column chunk has %d values, but its row group has %d rows", c.values, p.groups[group])
 	}
 	b.chunkBytes += int(c.size)
 	if err := b.memory.reserve(inputMemory, b.chunkBytes); err != nil {
@@ -148,20 +148,20 @@ func (d *pageDecoder) next(skip int64) (bool, error) {
 		}
 		d.rest = r.b
 		if h.hasCRC && crc32.ChecksumIEEE(stored) != h.crc {
-			return false, errPage("page checksum mismatch")
+			return false, corruptf("page checksum mismatch")
 		}
 		d.budget.used -= d.pageBytes
 		d.pageBytes = 0
 		switch h.typ {
 		case dictionaryPage:
-			if err := guard(func() error { return d.readDictionary(&h, stored) }); err != nil {
+			if err := recoverCorrupt(func() error { return d.readDictionary(&h, stored) }); err != nil {
 				return false, err
 			}
 		case dataPageV1, dataPageV2:
 			if d.n, d.left = h.values, d.left-int64(h.values); skip > 0 && int64(d.n) <= skip {
 				return true, nil
 			}
-			return true, guard(func() error { return d.readData(&h, stored) })
+			return true, recoverCorrupt(func() error { return d.readData(&h, stored) })
 		}
 	}
 	return false, nil
@@ -184,7 +184,7 @@ func (d *pageDecoder) release() {
 
 func (d *pageDecoder) readDictionary(h *pageHeader, stored []byte) error {
 	if d.dict != nil {
-		return errPage("duplicate dictionary page")
+		return corruptf("duplicate dictionary page")
 	}
 	b, err := d.decompress(stored, h.size)
 	if err != nil {
@@ -239,7 +239,7 @@ func (d *pageDecoder) readLevelsV1(h *pageHeader, stored []byte) ([]byte, error)
 func (d *pageDecoder) readLevelsV2(h *pageHeader, stored []byte) (values []byte, err error) {
 	levels := h.repBytes + h.defBytes
 	if levels > len(stored) || levels > h.size {
-		return nil, errPage("repetition or definition levels are truncated")
+		return nil, corruptf("repetition or definition levels are truncated")
 	}
 	if d.leaf.maxRep > 0 {
 		d.reps, err = readLevels(d.reps, stored[:h.repBytes], d.leaf.maxRep, d.n)
@@ -258,7 +258,7 @@ func prefixedLevels(dst []uint32, b []byte, enc parquet.Encoding, highest, n int
 		return dst, nil, fmt.Errorf("%w: levels encoded as %v", ErrUnsupported, enc)
 	}
 	if len(b) < 4 || uint64(binary.LittleEndian.Uint32(b)) > uint64(len(b)-4) {
-		return dst, nil, errPage("repetition or definition levels are truncated")
+		return dst, nil, corruptf("repetition or definition levels are truncated")
 	}
 	size := binary.LittleEndian.Uint32(b)
 	dst, err := readLevels(dst, b[4:4+size], highest, n)
@@ -268,7 +268,7 @@ func prefixedLevels(dst []uint32, b []byte, enc parquet.Encoding, highest, n int
 func readLevels(dst []uint32, b []byte, highest, n int) ([]uint32, error) {
 	dst, top, err := appendHybrid(dst, b, bits.Len(uint(highest)), n)
 	if err == nil && int(top) > highest {
-		err = errPage("repetition or definition level %d exceeds the maximum of %d", top, highest)
+		err = corruptf("repetition or definition level %d exceeds the maximum of %d", top, highest)
 	}
 	return dst, err
 }
@@ -297,7 +297,7 @@ func (d *pageDecoder) readValues(b []byte, enc parquet.Encoding) error {
 		return appendSplit(native, b, n, d.leaf.physical, d.leaf.length)
 	case parquet.Encodings.DeltaLengthByteArray, parquet.Encodings.DeltaByteArray:
 		if d.leaf.physical != parquet.Types.ByteArray && d.leaf.physical != parquet.Types.FixedLenByteArray {
-			return errPage("%v cannot be encoded as %v", d.leaf.physical, enc)
+			return corruptf("%v cannot be encoded as %v", d.leaf.physical, enc)
 		}
 		if enc == parquet.Encodings.DeltaByteArray {
 			return appendDeltaStrings(native, b, n, d.reserve)
@@ -310,23 +310,23 @@ func (d *pageDecoder) readValues(b []byte, enc parquet.Encoding) error {
 func (d *pageDecoder) readIDs(b []byte) error {
 	switch {
 	case d.dict == nil:
-		return errPage("dictionary-encoded page has no dictionary")
+		return corruptf("dictionary-encoded page has no dictionary")
 	case len(b) == 0:
-		return errPage("dictionary ids are truncated")
+		return corruptf("dictionary ids are truncated")
 	}
 	if err := d.reserve(4 * d.present); err != nil {
 		return err
 	}
 	ids, top, err := appendHybrid(d.ids, b[1:], int(b[0]), d.present)
 	if d.ids = ids; err == nil && int(top) >= d.dict.N {
-		err = errPage("id %d is out of range for a dictionary of %d values", top, d.dict.N)
+		err = corruptf("id %d is out of range for a dictionary of %d values", top, d.dict.N)
 	}
 	return err
 }
 
 func (d *pageDecoder) readBoolRuns(b []byte) (err error) {
 	if d.leaf.physical != parquet.Types.Boolean || len(b) < 4 {
-		return errPage("run-length encoding is invalid for %v", d.leaf.physical)
+		return corruptf("run-length encoding is invalid for %v", d.leaf.physical)
 	}
 	d.ids, _, err = appendHybrid(d.ids, b[4:], 1, d.present)
 	for _, x := range d.ids {

@@ -69,7 +69,7 @@ func (r *parquetRows) load(ctx context.Context) error {
 }
 
 // ReadRows returns rows from…end of a row group, where end is to unless that many rows would take
-// too much memory. Values that do not fit are treated as the options say.
+// too much memory. Options.Rejected and Options.Decode govern inconvertible values.
 func (p *ParquetFile) ReadRows(ctx context.Context, group int, from, to int64) (b *column.Batch, end int64, err error) {
 	memory := p.opt.newReservation(ctx)
 	defer memory.release()
@@ -124,19 +124,19 @@ func (p *ParquetFile) readRows(ctx context.Context, memory *reservation, group i
 			return nil
 		}, func(row int64, reason string) error {
 			switch {
-			case p.opt.Decode.LenientFor(&p.schema.Fields[i]) && (p.cols[i].standIn != nil || !p.required(i)):
+			case p.opt.Decode.LenientFor(&p.schema.Fields[i]) && (p.cols[i].defaultValue != nil || !p.required(i)):
 				excused[int(row-from)] = true
 			case p.opt.Rejected == nil:
-				return p.misfit(group, i, row, reason)
+				return p.mismatchError(group, i, row, reason)
 			case leftOut[row] == nil:
-				leftOut[row] = p.misfit(group, i, row, reason)
+				leftOut[row] = p.mismatchError(group, i, row, reason)
 			}
 			return nil
 		})
 		if err != nil {
 			return nil, err
 		}
-		b.Cols = append(b.Cols, without(v, excused, p.cols[i].standIn))
+		b.Cols = append(b.Cols, withDefaults(v, excused, p.cols[i].defaultValue))
 	}
 	if len(leftOut) == 0 {
 		return b, nil
@@ -155,7 +155,7 @@ func (p *ParquetFile) readRows(ctx context.Context, memory *reservation, group i
 }
 
 // withDefaults returns v with the given rows replaced by defaultValue, or by NULL if it is nil.
-func without(v *column.Vector, rows map[int]bool, standIn *column.Vector) *column.Vector {
+func withDefaults(v *column.Vector, rows map[int]bool, defaultValue *column.Vector) *column.Vector {
 	if len(rows) == 0 {
 		return v
 	}
@@ -164,8 +164,8 @@ func without(v *column.Vector, rows map[int]bool, standIn *column.Vector) *colum
 		switch {
 		case !rows[i]:
 			out.AppendFrom(v, i)
-		case standIn != nil:
-			out.AppendFrom(standIn, 0)
+		case defaultValue != nil:
+			out.AppendFrom(defaultValue, 0)
 		default:
 			out.AppendNull()
 		}

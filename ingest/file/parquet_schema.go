@@ -225,7 +225,7 @@ type schemaBuilder struct {
 	err       error
 }
 
-// position is where an element lies in the schema.
+// position is an element's location in the schema.
 type position struct{ def, rep, depth, pathBytes int }
 
 // below returns the position of e as a child of the element at p.
@@ -246,14 +246,14 @@ func buildSchema(elements []schemaElement) (*parquetNode, int, error) {
 	b := &schemaBuilder{rest: elements}
 	root := b.structOf(b.take(), position{})
 	if b.err == nil && len(b.rest) > 0 {
-		b.err = errPage("schema has %d elements that are not descendants of the root element", len(b.rest))
+		b.err = corruptf("schema has %d elements that are not descendants of the root element", len(b.rest))
 	}
 	return root, b.leaves, b.err
 }
 
 func (b *schemaBuilder) take() *schemaElement {
 	if len(b.rest) == 0 {
-		b.err = cmp.Or(b.err, errPage("schema has fewer elements than it declares"))
+		b.err = cmp.Or(b.err, corruptf("schema has fewer elements than it declares"))
 		return &schemaElement{}
 	}
 	e := &b.rest[0]

@@ -24,11 +24,11 @@ import (
 // OpenSegment opens a Pinot input as a segment, which exposes its metadata. The caller must close
 // it.
 func OpenSegment(ctx context.Context, in Input, opt Options) (*pinotseg.Segment, error) {
-	if opt.Fetch == nil && isFolder(in.Path) {
+	if opt.Fetch == nil && isDir(in.Path) {
 		seg, err := pinotseg.OpenFolder(in.Path)
 		return seg, segmentError(in, "", 0, err)
 	}
-	s, err := openPacked(ctx, in, opt)
+	s, err := openBinary(ctx, in, opt)
 	if err != nil {
 		return nil, err
 	}
@@ -37,9 +37,9 @@ func OpenSegment(ctx context.Context, in Input, opt Options) (*pinotseg.Segment,
 	if err != nil {
 		return nil, &Error{Path: in.Path, Err: err}
 	}
-	seg, err := pinotseg.Unpack(&cancellable{ctx, s.text}, spool)
+	seg, err := pinotseg.Unpack(&contextReader{ctx, s.text}, spool)
 	if err != nil && !errors.Is(err, pinotseg.ErrCorrupt) && !errors.Is(err, pinotseg.ErrUnsupported) && !errors.As(err, new(*fs.PathError)) {
-		return nil, s.fault(err)
+		return nil, s.readError(err)
 	}
 	return seg, segmentError(in, "", 0, err)
 }
@@ -55,18 +55,18 @@ func newSpool(opt Options) (vfs.File, error) {
 	return cmp.Or(opt.FS, vfs.OS).Create(place.Name())
 }
 
-func isFolder(path string) bool {
+func isDir(path string) bool {
 	st, err := os.Stat(path)
 	return err == nil && st.IsDir()
 }
 
 // contextReader fails reads once its context is done.
-type cancellable struct {
+type contextReader struct {
 	ctx context.Context
 	r   io.Reader
 }
 
-func (c *cancellable) Read(p []byte) (int, error) {
+func (c *contextReader) Read(p []byte) (int, error) {
 	if err := c.ctx.Err(); err != nil {
 		return 0, err
 	}
@@ -74,11 +74,11 @@ func (c *cancellable) Read(p []byte) (int, error) {
 }
 
 // pinotError makes a pinotseg error match this package's ErrCorrupt or ErrUnsupported.
-type classed struct{ error }
+type pinotError struct{ error }
 
-func (c classed) Unwrap() error { return c.error }
+func (c pinotError) Unwrap() error { return c.error }
 
-func (c classed) Is(target error) bool {
+func (c pinotError) Is(target error) bool {
 	return target == ErrCorrupt && errors.Is(c.error, pinotseg.ErrCorrupt) || target == ErrUnsupported && errors.Is(c.error, pinotseg.ErrUnsupported)
 }
 
@@ -87,11 +87,11 @@ func segmentError(in Input, column string, row int64, err error) error {
 	if err == nil {
 		return nil
 	}
-	return &Error{Path: in.Path, Column: column, Row: row, Err: classed{err}}
+	return &Error{Path: in.Path, Column: column, Row: row, Err: pinotError{err}}
 }
 
 // segmentDir describes a segment directory as one input, versioned by its newest file.
-func segmentFolder(dir string) (Input, error) {
+func segmentDir(dir string) (Input, error) {
 	in, newest := Input{Path: dir, Format: Pinot}, int64(0)
 	err := filepath.WalkDir(dir+string(filepath.Separator), func(_ string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
@@ -114,7 +114,7 @@ var pinotTypes = map[pinotseg.Type]schema.Type{
 	pinotseg.String: schema.Text, pinotseg.JSON: schema.JSON, pinotseg.Bytes: schema.Bytea, pinotseg.Map: schema.JSON,
 }
 
-func (f *inferrer) lookPinot(ctx context.Context, in Input) error {
+func (f *inferrer) samplePinot(ctx context.Context, in Input) error {
 	seg, err := OpenSegment(ctx, in, f.opt.File)
 	if err != nil {
 		return err
@@ -122,7 +122,7 @@ func (f *inferrer) lookPinot(ctx context.Context, in Input) error {
 	for _, c := range seg.Columns {
 		switch t, ok := pinotTypes[c.Type]; {
 		case !ok:
-			f.leaveOut(c.Name, fmt.Sprintf("type %s is not supported", c.Type))
+			f.skipColumn(c.Name, fmt.Sprintf("type %s is not supported", c.Type))
 		case c.List:
 			f.column(c.Name).guess.declare(t.AsList())
 		default:
@@ -274,7 +274,7 @@ func (r *pinotReader) read(c *pinotColumn) (size int, err error) {
 		reason = r.put(f, c.Type, values[0])
 	}
 	if f.Excuse(reason) != "" {
-		err = r.rows.refuse(c.field, reason)
+		err = r.rows.reject(c.field, reason)
 	}
 	return size + 4*len(values), err // include the offsets
 }

@@ -81,7 +81,7 @@ func TestPinotSegments(t *testing.T) {
 	f(untar(t, pinotSamples+"few.tar.gz")+"/few/v3", 20, 14)
 }
 
-func TestPinotFaults(t *testing.T) {
+func TestPinotErrors(t *testing.T) {
 	f := func(path string, field schema.Field, class error, want string) {
 		t.Helper()
 		_, err := readAll(path, &schema.Schema{Fields: []schema.Field{field}}, Options{Format: Pinot})

@@ -21,9 +21,9 @@ type Content interface {
 }
 
 // contentBlob adapts a caller-owned Content to blob.
-type borrowed struct{ Content }
+type contentBlob struct{ Content }
 
-func (borrowed) Close() error { return nil }
+func (contentBlob) Close() error { return nil }
 
 // EachRecord receives a file row as a JSON record and must not retain its Value. If RejectReason is
 // set, Value holds what could be read of the row.
@@ -34,7 +34,7 @@ type EachRecord func(ingest.Record) error
 // error, or the error that makes the rest of the file unreadable. The format comes from opt or the
 // file extension.
 func Records(ctx context.Context, in Input, content Content, opt Options, each EachRecord) error {
-	opt.content = borrowed{content}
+	opt.content = contentBlob{content}
 	format, ok := formatOf(in.Path, opt)
 	if !ok {
 		return fmt.Errorf("%w: cannot infer the format from the file name", ErrUnsupported)
@@ -63,7 +63,7 @@ func jsonRecords(ctx context.Context, in Input, opt Options, each EachRecord) er
 		return err
 	}
 	defer s.close()
-	s.skipMark()
+	s.skipBOM()
 	info := &ingest.FileInfo{Partitions: in.Partitions}
 	emit := func(object []byte) error { return each(ingest.Record{Value: object, File: info}) }
 	if hasLines(in.Path, s.buf[s.at:]) {

@@ -17,7 +17,7 @@ import (
 // recordsOf returns a file's records, prefixing rejection reasons with "!" and a fatal error with
 // "!!".
 func recordsOf(name string, data []byte, opt Options) (out []string) {
-	err := Records(context.Background(), Input{Path: name, Bytes: int64(len(data))}, whole(data), opt, func(r ingest.Record) error {
+	err := Records(context.Background(), Input{Path: name, Bytes: int64(len(data))}, memoryBlob(data), opt, func(r ingest.Record) error {
 		if r.Fault != "" {
 			r.Value = []byte("!" + r.Fault)
 		}

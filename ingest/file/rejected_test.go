@@ -13,7 +13,7 @@ import (
 )
 
 // Every format rejects rows with a NUL in a string or list element, or without a required value.
-func TestRowsThatDoNotFit(t *testing.T) {
+func TestRejectedRows(t *testing.T) {
 	s := &schema.Schema{Fields: slices.Clone(testSchema.Fields)}
 	s.Fields[0].NotNull = true
 	rows := testRows(testutil.Scale(50, batchRows+50))
@@ -51,7 +51,7 @@ func TestRowsThatDoNotFit(t *testing.T) {
 	}
 }
 
-func TestValuesThatAreExcused(t *testing.T) {
+func TestLenientValues(t *testing.T) {
 	rows := testRows(3)
 	rows[0].id, rows[1].id, rows[2].id = ptr[int64](1), ptr[int64](1<<40), nil
 	path := writeTemp(t, "a.parquet", writeParquet(rows, true, compress.Codecs.Uncompressed, false))
@@ -73,7 +73,7 @@ func TestValuesThatAreExcused(t *testing.T) {
 
 // An invalid string rejects only its row. A malformed object fails the file because later
 // boundaries are unreliable.
-func TestBadTextsOfJSON(t *testing.T) {
+func TestInvalidJSONStrings(t *testing.T) {
 	f := func(name string, rows int) {
 		t.Helper()
 		b, err := readAll(writeTemp(t, "a.json", []byte(`{"id":1}{"name":`+name+`}{"id":3}`)), testSchema, Options{Rejected: func(*Error) {}})

@@ -14,14 +14,14 @@ import (
 // stream reads and decompresses a file sequentially, through a buffer that grows to fit the longest
 // record.
 type stream struct {
-	in     Input
-	blob   blob
-	src    io.ReadCloser
-	text   io.Reader
-	closer func()
-	raw    counter
-	packed bool
-	memory *reservation
+	in         Input
+	blob       blob
+	src        io.ReadCloser
+	text       io.Reader
+	closer     func()
+	raw        counter
+	compressed bool
+	memory     *reservation
 
 	buf []byte
 	at  int   // read position in buf
@@ -48,19 +48,19 @@ func (c *counter) Read(p []byte) (int, error) {
 }
 
 func openStream(ctx context.Context, in Input, opt Options) (*stream, error) {
-	s, err := openPacked(ctx, in, opt)
+	s, err := openBinary(ctx, in, opt)
 	if err != nil {
 		return nil, err
 	}
 	if err := s.decodeText(opt.Encoding); err != nil {
 		s.close()
-		return nil, s.fault(err)
+		return nil, s.readError(err)
 	}
 	return s, nil
 }
 
 // openBinary opens a stream without character set conversion.
-func openPacked(ctx context.Context, in Input, opt Options) (*stream, error) {
+func openBinary(ctx context.Context, in Input, opt Options) (*stream, error) {
 	b, err := openBlob(ctx, in, opt)
 	if err != nil {
 		return nil, &Error{Path: in.Path, Err: err}
@@ -72,21 +72,21 @@ func openPacked(ctx context.Context, in Input, opt Options) (*stream, error) {
 	}
 	if err != nil {
 		s.close()
-		return nil, s.fault(err)
+		return nil, s.readError(err)
 	}
 	return s, nil
 }
 
 // readError adds the file name to err and classifies truncation and decompression errors as
 // ErrCorrupt.
-func (s *stream) fault(err error) error {
+func (s *stream) readError(err error) error {
 	for _, bad := range []error{io.EOF, io.ErrUnexpectedEOF, gzip.ErrHeader, gzip.ErrChecksum, zstd.ErrMagicMismatch,
 		zstd.ErrCRCMismatch, zstd.ErrReservedBlockType, zstd.ErrWindowSizeExceeded, zstd.ErrDecoderSizeExceeded} {
 		if errors.Is(err, bad) {
 			return &Error{Path: s.in.Path, Err: fmt.Errorf("%w: %w", ErrCorrupt, err)}
 		}
 	}
-	if s.packed && !errors.Is(err, context.Canceled) {
+	if s.compressed && !errors.Is(err, context.Canceled) {
 		err = corrupt(err)
 	}
 	return &Error{Path: s.in.Path, Err: err}
@@ -104,7 +104,7 @@ func (s *stream) fill() bool {
 		return false
 	}
 	window := windowBytes
-	if !s.packed {
+	if !s.compressed {
 		window = int(min(windowBytes, max(2*s.in.Bytes, 4096))) // a small file needs no more
 	}
 	want := min(max(window, rest), s.in.recordLimit()-rest) // double, because a long record is rescanned
@@ -121,7 +121,7 @@ func (s *stream) fill() bool {
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF) && s.ended():
 		s.eof = true
 	case err != nil:
-		s.err = s.fault(err)
+		s.err = s.readError(err)
 	}
 	return s.err == nil
 }
@@ -144,7 +144,7 @@ func (s *stream) close() {
 }
 
 // skipBOM fills the buffer and skips a UTF-8 byte order mark.
-func (s *stream) skipMark() {
+func (s *stream) skipBOM() {
 	s.fill()
 	if bytes.HasPrefix(s.buf, []byte("\xef\xbb\xbf")) {
 		s.at = 3

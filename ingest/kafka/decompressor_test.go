@@ -15,7 +15,7 @@ import (
 // A fetch of well-compressed batches is decompressed in parts, and no record is lost or repeated.
 func TestFetchIsBoundedAfterDecompression(t *testing.T) {
 	testutil.Slow(t)
-	b := newBed(t, 1, nil)
+	b := newFixture(t, 1, nil)
 	cl, err := kgo.NewClient(kgo.SeedBrokers(b.brokers...), kgo.DefaultProduceTopic(topic), kgo.ProducerBatchCompression(kgo.ZstdCompression()))
 	if err != nil {
 		t.Fatal(err)

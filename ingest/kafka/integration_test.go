@@ -17,13 +17,13 @@ import (
 )
 
 // realFixture creates a topic on the broker at ALLUVIUM_TEST_KAFKA.
-func realBed(t *testing.T, partitions int32, configs map[string]*string, props map[string]string) *bed {
+func realFixture(t *testing.T, partitions int32, configs map[string]*string, props map[string]string) *fixture {
 	t.Helper()
 	addr := os.Getenv("ALLUVIUM_TEST_KAFKA")
 	if addr == "" {
 		t.Fatal("ALLUVIUM_TEST_KAFKA is not set; scripts/kafka.sh starts a broker")
 	}
-	b := openBed(t, []string{addr}, fmt.Sprintf("test-%d", time.Now().UnixNano()), props)
+	b := openFixture(t, []string{addr}, fmt.Sprintf("test-%d", time.Now().UnixNano()), props)
 	if _, err := b.admin.CreateTopic(b.ctx, partitions, 1, configs, b.topic); err != nil {
 		t.Fatal(err)
 	}
@@ -31,12 +31,12 @@ func realBed(t *testing.T, partitions int32, configs map[string]*string, props m
 	return b
 }
 
-func TestRealTopicMadeAnew(t *testing.T) { testTopicMadeAnew(realBed(t, 2, nil, nil)) }
+func TestRealTopicRecreated(t *testing.T) { testTopicRecreated(realFixture(t, 2, nil, nil)) }
 
-func TestRealTransactions(t *testing.T) { testTransactions(realBed(t, 1, nil, nil)) }
+func TestRealTransactions(t *testing.T) { testTransactions(realFixture(t, 1, nil, nil)) }
 
 func TestRealPositions(t *testing.T) {
-	b := realBed(t, 1, nil, nil)
+	b := realFixture(t, 1, nil, nil)
 	b.produce(0, 20)
 	b.trim(5)
 	f := func(start ingest.Start, want int64) {
@@ -69,7 +69,7 @@ func TestRealPositions(t *testing.T) {
 
 func TestRealGrowthAndRetention(t *testing.T) {
 	keep := "3600000"
-	b := realBed(t, 2, map[string]*string{"retention.ms": &keep}, nil)
+	b := realFixture(t, 2, map[string]*string{"retention.ms": &keep}, nil)
 	ms, err := b.src.RetentionMillis(b.ctx)
 	if err != nil {
 		t.Fatal(err)
@@ -93,7 +93,7 @@ func TestRealGrowthAndRetention(t *testing.T) {
 }
 
 func TestRealCompression(t *testing.T) {
-	b := realBed(t, 1, nil, nil)
+	b := realFixture(t, 1, nil, nil)
 	n := 0
 	for _, codec := range []kgo.CompressionCodec{
 		kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression(),
@@ -118,7 +118,7 @@ func TestRealCompression(t *testing.T) {
 // TestRealFreshness measures the time from the producer's acknowledgement to
 // the return of Fetch.
 func TestRealFreshness(t *testing.T) {
-	b := realBed(t, 1, nil, nil)
+	b := realFixture(t, 1, nil, nil)
 	b.produce(0, 1)
 	r := b.reader(0)
 	b.read(r, 1)

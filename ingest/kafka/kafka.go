@@ -31,7 +31,7 @@ type Source struct {
 	only       partitionSet
 	client     *kgo.Client // for metadata only; every reader has its own
 	admin      *kadm.Client
-	dials      *dials // of client
+	dials      *dialTracker // of client
 	events     ingest.Events
 	broker     string    // first seed broker, for error messages
 	iam        *iamLogin // nil unless MSK IAM authentication is used
@@ -49,7 +49,7 @@ func Open(ctx context.Context, cfg *schema.StreamConfig, events ingest.Events) (
 	if err != nil {
 		return nil, nil, err
 	}
-	d := &dials{}
+	d := &dialTracker{}
 	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.WithHooks(d)}, o.client...)...)
 	if err != nil {
 		return nil, nil, fmt.Errorf("kafka: %w", err)
@@ -128,14 +128,14 @@ func (s *Source) Resolve(ctx context.Context, partition uint32, start ingest.Sta
 
 func (s *Source) listed(l kadm.ListedOffsets, err error, partition uint32) (ingest.Offset, error) {
 	if err != nil {
-		return "", fmt.Errorf("kafka: could not list the offsets of %s: %w", s.topic, s.explain(askOffsets, err))
+		return "", fmt.Errorf("kafka: could not list the offsets of %s: %w", s.topic, s.explain(offsetsRequest, err))
 	}
 	o, ok := l.Lookup(s.topic, int32(partition))
 	if !ok {
 		return "", fmt.Errorf("kafka: %s partition %d: %w", s.topic, partition, ingest.ErrUnknownPartition)
 	}
 	if o.Err != nil {
-		return "", fmt.Errorf("kafka: %s partition %d: %w", s.topic, partition, s.explain(askOffsets, o.Err))
+		return "", fmt.Errorf("kafka: %s partition %d: %w", s.topic, partition, s.explain(offsetsRequest, o.Err))
 	}
 	return encodeOffset(o.Offset), nil
 }

@@ -26,7 +26,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 const topic = "events"
 
 // fixture holds a broker with one topic and a source that reads it.
-type bed struct {
+type fixture struct {
 	t       testing.TB
 	ctx     context.Context
 	cluster *kfake.Cluster
@@ -38,24 +38,24 @@ type bed struct {
 	src     *Source
 }
 
-func newBed(t testing.TB, partitions int32, props map[string]string) *bed {
+func newFixture(t testing.TB, partitions int32, props map[string]string) *fixture {
 	t.Helper()
 	c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(partitions, topic))
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(c.Close)
-	b := openBed(t, c.ListenAddrs(), topic, props)
+	b := openFixture(t, c.ListenAddrs(), topic, props)
 	b.cluster = c
 	return b
 }
 
 // openFixture opens a source and a test client for running brokers.
-func openBed(t testing.TB, brokers []string, topic string, props map[string]string) *bed {
+func openFixture(t testing.TB, brokers []string, topic string, props map[string]string) *fixture {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), testutil.Timeout)
 	t.Cleanup(cancel)
-	b := &bed{t: t, ctx: ctx, brokers: brokers, topic: topic, events: &recorder{}}
+	b := &fixture{t: t, ctx: ctx, brokers: brokers, topic: topic, events: &recorder{}}
 	var err error
 	b.client, err = kgo.NewClient(kgo.SeedBrokers(brokers...), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DefaultProduceTopic(topic))
 	if err != nil {
@@ -67,7 +67,7 @@ func openBed(t testing.TB, brokers []string, topic string, props map[string]stri
 	return b
 }
 
-func (b *bed) open(props map[string]string) *Source {
+func (b *fixture) open(props map[string]string) *Source {
 	b.t.Helper()
 	all := map[string]string{"stream.kafka.broker.list": b.brokers[0]}
 	for k, v := range props {
@@ -85,7 +85,7 @@ func (b *bed) open(props map[string]string) *Source {
 }
 
 // produce appends records named first..first+n-1 to partition 0.
-func (b *bed) produce(first, n int) {
+func (b *fixture) produce(first, n int) {
 	b.t.Helper()
 	for i := range n {
 		rec := &kgo.Record{Value: []byte(strconv.Itoa(first + i)), Timestamp: time.UnixMilli(int64(1000 * (first + i)))}
@@ -95,7 +95,7 @@ func (b *bed) produce(first, n int) {
 	}
 }
 
-func (b *bed) reader(from int64) ingest.Reader {
+func (b *fixture) reader(from int64) ingest.Reader {
 	b.t.Helper()
 	r, err := b.src.Open(b.ctx, 0, ingest.Position{Offset: encodeOffset(from)})
 	if err != nil {
@@ -107,7 +107,7 @@ func (b *bed) reader(from int64) ingest.Reader {
 
 // read fetches until n records came, and returns their values and the last
 // batch's position.
-func (b *bed) read(r ingest.Reader, n int) (values []string, next int64) {
+func (b *fixture) read(r ingest.Reader, n int) (values []string, next int64) {
 	b.t.Helper()
 	for len(values) < n {
 		batch, err := r.Fetch(b.ctx)
@@ -125,7 +125,7 @@ func (b *bed) read(r ingest.Reader, n int) (values []string, next int64) {
 	return values, next
 }
 
-func (b *bed) offset(o ingest.Offset) int64 {
+func (b *fixture) offset(o ingest.Offset) int64 {
 	b.t.Helper()
 	n, err := decodeOffset(o)
 	if err != nil {
@@ -134,7 +134,7 @@ func (b *bed) offset(o ingest.Offset) int64 {
 	return n
 }
 
-func (b *bed) trim(before int64) {
+func (b *fixture) trim(before int64) {
 	b.t.Helper()
 	offsets := kadm.Offsets{}
 	offsets.Add(kadm.Offset{Topic: b.topic, At: before})
@@ -171,7 +171,7 @@ func (r *recorder) retryCount() int {
 }
 
 // awaitRetry waits until the source has reported a retry.
-func (b *bed) awaitRetry() {
+func (b *fixture) awaitRetry() {
 	b.t.Helper()
 	testutil.Eventually(b.t, func() error {
 		if b.events.retryCount() == 0 {
@@ -197,7 +197,7 @@ func expect(t testing.TB, what string, got, want any) {
 }
 
 func TestReaderReadsInOrder(t *testing.T) {
-	b := newBed(t, 1, nil)
+	b := newFixture(t, 1, nil)
 	b.produce(0, 50)
 	r := b.reader(20)
 	values, next := b.read(r, 30)
@@ -210,8 +210,8 @@ func TestReaderReadsInOrder(t *testing.T) {
 }
 
 // Replica freshness is measured from LastResponse, so clock adjustments must not affect it.
-func TestHeardKeepsTheMonotonicReading(t *testing.T) {
-	b := newBed(t, 1, nil)
+func TestLastResponseIsMonotonic(t *testing.T) {
+	b := newFixture(t, 1, nil)
 	b.produce(0, 5)
 	r := b.reader(0)
 	b.read(r, 5)
@@ -221,8 +221,8 @@ func TestHeardKeepsTheMonotonicReading(t *testing.T) {
 	}
 }
 
-func TestBatchTellsLagAndTimestamps(t *testing.T) {
-	b := newBed(t, 1, nil)
+func TestBatchLagAndTimestamps(t *testing.T) {
+	b := newFixture(t, 1, nil)
 	b.produce(1, 5)
 	r := b.reader(0)
 	batch, err := r.Fetch(b.ctx)
@@ -236,7 +236,7 @@ func TestBatchTellsLagAndTimestamps(t *testing.T) {
 }
 
 func TestResolve(t *testing.T) {
-	b := newBed(t, 1, nil)
+	b := newFixture(t, 1, nil)
 	b.produce(0, 10)
 	b.trim(2)
 	f := func(start ingest.Start, want int64) {
@@ -265,7 +265,7 @@ func TestResolve(t *testing.T) {
 }
 
 func TestBoundsAndRetention(t *testing.T) {
-	b := newBed(t, 1, nil)
+	b := newFixture(t, 1, nil)
 	b.produce(0, 10)
 	b.trim(4)
 	earliest, end, err := b.src.Bounds(b.ctx, 0)
@@ -282,7 +282,7 @@ func TestBoundsAndRetention(t *testing.T) {
 }
 
 func TestLostOffsetIsReportedNotReset(t *testing.T) {
-	b := newBed(t, 1, nil)
+	b := newFixture(t, 1, nil)
 	b.produce(0, 10)
 	b.trim(6)
 	_, err := b.reader(2).Fetch(b.ctx)
@@ -295,7 +295,7 @@ func TestLostOffsetIsReportedNotReset(t *testing.T) {
 }
 
 func TestOffsetLostWhileReading(t *testing.T) {
-	b := newBed(t, 1, nil)
+	b := newFixture(t, 1, nil)
 	b.produce(0, 10)
 	r := b.reader(0)
 	b.read(r, 10)
@@ -311,7 +311,7 @@ func TestOffsetLostWhileReading(t *testing.T) {
 }
 
 func TestOffsetBeyondTheEnd(t *testing.T) {
-	b := newBed(t, 1, nil)
+	b := newFixture(t, 1, nil)
 	b.produce(0, 3)
 	_, err := b.reader(100).Fetch(b.ctx)
 	var out *ingest.OutOfRangeError
@@ -324,7 +324,7 @@ func TestOffsetBeyondTheEnd(t *testing.T) {
 }
 
 func TestPartitionGrowthIsNoticed(t *testing.T) {
-	b := newBed(t, 2, nil)
+	b := newFixture(t, 2, nil)
 	list := func() int {
 		t.Helper()
 		parts, err := b.src.Partitions(b.ctx)
@@ -347,7 +347,7 @@ func TestPartitionGrowthIsNoticed(t *testing.T) {
 }
 
 func TestUnknownTopic(t *testing.T) {
-	b := newBed(t, 1, nil)
+	b := newFixture(t, 1, nil)
 	src, _, err := Open(b.ctx, &schema.StreamConfig{Topic: "none", Properties: map[string]string{"stream.kafka.broker.list": b.brokers[0]}}, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -359,7 +359,7 @@ func TestUnknownTopic(t *testing.T) {
 }
 
 // transact produces n records in a transaction and commits or aborts it.
-func (b *bed) transact(first, n int, end kgo.TransactionEndTry) {
+func (b *fixture) transact(first, n int, end kgo.TransactionEndTry) {
 	b.t.Helper()
 	cl, err := kgo.NewClient(kgo.SeedBrokers(b.brokers...), kgo.DefaultProduceTopic(b.topic),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.TransactionalID("tx-"+b.topic))
@@ -380,9 +380,9 @@ func (b *bed) transact(first, n int, end kgo.TransactionEndTry) {
 	}
 }
 
-func TestTransactions(t *testing.T) { testTransactions(newBed(t, 1, nil)) }
+func TestTransactions(t *testing.T) { testTransactions(newFixture(t, 1, nil)) }
 
-func testTransactions(b *bed) {
+func testTransactions(b *fixture) {
 	b.produce(0, 2)                  // offsets 0, 1
 	b.transact(2, 3, kgo.TryCommit)  // 2..4, marker 5
 	b.transact(100, 4, kgo.TryAbort) // 6..9, marker 10
@@ -408,7 +408,7 @@ func testTransactions(b *bed) {
 }
 
 func TestReadUncommitted(t *testing.T) {
-	b := newBed(t, 1, map[string]string{"stream.kafka.isolation.level": "read_uncommitted"})
+	b := newFixture(t, 1, map[string]string{"stream.kafka.isolation.level": "read_uncommitted"})
 	b.transact(0, 3, kgo.TryAbort)
 	values, _ := b.read(b.reader(0), 3)
 	expect(t, "values", values, numbers(0, 3))
@@ -419,7 +419,7 @@ func TestCompressedTopics(t *testing.T) {
 		"gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := newBed(t, 1, nil)
+			b := newFixture(t, 1, nil)
 			cl, err := kgo.NewClient(kgo.SeedBrokers(b.brokers...), kgo.DefaultProduceTopic(topic), kgo.ProducerBatchCompression(codec))
 			if err != nil {
 				t.Fatal(err)
@@ -441,7 +441,7 @@ func TestFetchErrorsAreRetried(t *testing.T) {
 	t.Parallel()
 	f := func(name string, fault error) {
 		t.Run(name, func(t *testing.T) {
-			b := newBed(t, 1, nil)
+			b := newFixture(t, 1, nil)
 			b.produce(0, 5)
 			var left = 3
 			b.cluster.ControlKey(int16(kmsg.Fetch), func(req kmsg.Request) (kmsg.Response, error, bool) {
@@ -481,7 +481,7 @@ func failFetch(req *kmsg.FetchRequest, fault error) kmsg.Response {
 }
 
 func TestFetchEndsWithItsContext(t *testing.T) {
-	b := newBed(t, 1, nil)
+	b := newFixture(t, 1, nil)
 	r := b.reader(0)
 	ctx, cancel := context.WithTimeout(b.ctx, 50*time.Millisecond)
 	defer cancel()
@@ -493,8 +493,8 @@ func TestFetchEndsWithItsContext(t *testing.T) {
 	expect(t, "values", values, numbers(0, 2))
 }
 
-func TestBrokerAwayIsReported(t *testing.T) {
-	b := newBed(t, 1, nil)
+func TestBrokerOutageIsReported(t *testing.T) {
+	b := newFixture(t, 1, nil)
 	src, _, err := Open(b.ctx, &schema.StreamConfig{Topic: topic, Properties: map[string]string{"stream.kafka.broker.list": "127.0.0.1:1"}}, b.events)
 	if err != nil {
 		t.Fatal(err)
@@ -521,7 +521,7 @@ func TestBrokerAwayIsReported(t *testing.T) {
 
 func BenchmarkFetch(b *testing.B) {
 	const n = 200_000
-	bed := newBed(b, 1, nil)
+	bed := newFixture(b, 1, nil)
 	cl, err := kgo.NewClient(kgo.SeedBrokers(bed.brokers...), kgo.DefaultProduceTopic(topic), kgo.ProducerBatchMaxBytes(1<<20),
 		kgo.ProducerBatchCompression(kgo.NoCompression()))
 	if err != nil {

@@ -109,7 +109,7 @@ const renewEvery = 30 * time.Second
 
 // invalidate drops the cached credentials after a failed login, because MSK reports revoked
 // credentials and missing permissions identically.
-func (l *iamLogin) refused() {
+func (l *iamLogin) invalidate() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if cache, ok := l.credentials.(*aws.CredentialsCache); ok && time.Since(l.renewed) > renewEvery {

@@ -47,7 +47,7 @@ func spellings(name string) []string {
 	for _, prefix := range prefixes {
 		keys = append(keys, prefix+name)
 	}
-	// SQL says stream.security_protocol and stream.role_arn.
+	// SQL uses names such as stream.security_protocol and stream.role_arn.
 	return append(keys, "stream."+strings.ToLower(strings.ReplaceAll(capital.ReplaceAllString(name, "_$0"), ".", "_")))
 }
 
@@ -119,7 +119,7 @@ func readOptions(ctx context.Context, cfg *schema.StreamConfig) (options, []stri
 	}
 	o.committed, o.broker = committed, brokers[0]
 	o.client = []kgo.Opt{kgo.SeedBrokers(brokers...), kgo.ClientID("alluvium"), kgo.FetchIsolationLevel(isolation)}
-	if err := o.secure(ctx, p, brokers); err != nil {
+	if err := o.configureSecurity(ctx, p, brokers); err != nil {
 		return o, nil, err
 	}
 	return o, p.unused(), nil

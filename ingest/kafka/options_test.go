@@ -23,7 +23,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-func TestOptionsRefuse(t *testing.T) {
+func TestInvalidOptions(t *testing.T) {
 	f := func(want string, props ...string) {
 		t.Helper()
 		all := map[string]string{"stream.kafka.broker.list": "h:1"}

@@ -32,17 +32,17 @@ type reader struct {
 	// stream is the ID of the topic that next belongs to, or "" if unknown. If the brokers have no
 	// topic IDs, noTopicID is set and mark identifies the topic. verified is set once identify has
 	// succeeded.
-	stream, mark   string
-	nameless, sure bool
-	records        []ingest.Record
-	polled         []*kgo.Record
-	batch          ingest.RawBatch
+	stream, mark        string
+	noTopicID, verified bool
+	records             []ingest.Record
+	polled              []*kgo.Record
+	batch               ingest.RawBatch
 	// attempt counts consecutive failures. It is atomic because connection hooks run on the
 	// client's goroutines.
 	attempt atomic.Int64
 	// lastResponse is the time of the latest fetch response. It is a time.Time so that it keeps the
 	// monotonic reading and is immune to clock adjustments.
-	heard atomic.Pointer[time.Time]
+	lastResponse atomic.Pointer[time.Time]
 }
 
 var (
@@ -80,7 +80,7 @@ func (s *Source) Open(_ context.Context, partition uint32, at ingest.Position) (
 	return r, nil
 }
 
-// connect makes a client that starts at r.next. An offset out of range is an
+// connect creates a client that starts at r.next. An offset out of range is an
 // error, never a silent reset.
 func (r *reader) connect() error {
 	opts := append([]kgo.Opt{
@@ -111,7 +111,7 @@ func (r *reader) Close() error {
 // otherwise retry silently.
 func (r *reader) OnBrokerConnect(_ kgo.BrokerMetadata, _ time.Duration, _ net.Conn, err error) {
 	if err != nil && !errors.Is(err, context.Canceled) {
-		r.report(r.src.explain(askRecords, err))
+		r.report(r.src.explain(fetchRequest, err))
 	}
 }
 
@@ -121,14 +121,14 @@ func (r *reader) OnBrokerConnect(_ kgo.BrokerMetadata, _ time.Duration, _ net.Co
 func (r *reader) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, readWait, timeToRead time.Duration, err error) {
 	if err == nil && kmsg.Key(key) == kmsg.Fetch {
 		given := time.Now().Add(-max(readWait+timeToRead-fetchMaxWait, 0))
-		r.heard.Store(&given)
+		r.lastResponse.Store(&given)
 		r.decompressor.beginResponse()
 	}
 }
 
 // LastResponse implements ingest.LivenessReporter.
 func (r *reader) Heard() time.Time {
-	if at := r.heard.Load(); at != nil {
+	if at := r.lastResponse.Load(); at != nil {
 		return *at
 	}
 	return time.Time{}
@@ -147,14 +147,14 @@ func (r *reader) report(err error) (attempt int) {
 func (r *reader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 	r.decompressor.setBatchInUse(false)
 	for {
-		if !r.sure {
-			if err := r.find(ctx); err != nil {
+		if !r.verified {
+			if err := r.awaitTopic(ctx); err != nil {
 				return nil, err
 			}
 		}
 		fetches := r.client.PollRecords(ctx, maxRecords)
-		if r.foreign(fetches) {
-			r.sure = false
+		if r.fromOtherTopic(fetches) {
+			r.verified = false
 			if err := r.reconnect(ctx); err != nil {
 				return nil, err
 			}
@@ -162,7 +162,7 @@ func (r *reader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 		}
 		// Return records before checking errors and ctx. Polled records are not redelivered,
 		// whereas a persistent error recurs.
-		if b := r.take(fetches); b != nil {
+		if b := r.buildBatch(fetches); b != nil {
 			r.attempt.Store(0)
 			r.decompressor.setBatchInUse(true)
 			return b, nil
@@ -173,7 +173,7 @@ func (r *reader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 		// errFetchFull surfaces if all batches before the limit were aborted. The client has moved
 		// past them, and a new client would not.
 		if err := fetchError(fetches); err != nil && !errors.Is(err, errFetchFull) {
-			if err := r.recover(ctx, r.src.explain(askRecords, r.decompressor.explainTooLarge(err))); err != nil {
+			if err := r.recover(ctx, r.src.explain(fetchRequest, r.decompressor.explainTooLarge(err))); err != nil {
 				return nil, err
 			}
 		}
@@ -181,7 +181,7 @@ func (r *reader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 }
 
 // awaitTopic retries identify until it succeeds, returns a ReplacedError, or ctx is done.
-func (r *reader) find(ctx context.Context) error {
+func (r *reader) awaitTopic(ctx context.Context) error {
 	for {
 		err := r.identify(ctx)
 		var other *ingest.ReplacedError
@@ -215,7 +215,7 @@ func fetchError(fetches kgo.Fetches) error {
 func (r *reader) recover(ctx context.Context, err error) error {
 	var answer *kerr.Error
 	if errors.As(err, &answer) {
-		r.sure = false // a recreated topic can cause many different errors
+		r.verified = false // a recreated topic can cause many different errors
 	}
 	if errors.Is(err, kerr.OffsetOutOfRange) {
 		return r.outOfRange(ctx)
@@ -242,7 +242,7 @@ func pause(ctx context.Context, d time.Duration) error {
 }
 
 func (r *reader) outOfRange(ctx context.Context) error {
-	if err := r.find(ctx); err != nil {
+	if err := r.awaitTopic(ctx); err != nil {
 		return err
 	}
 	earliest, end, err := r.src.Bounds(ctx, uint32(r.partition))
@@ -268,7 +268,7 @@ func (r *reader) reconnect(ctx context.Context) error {
 }
 
 // buildBatch converts fetched records to a batch. It returns nil if the offset did not advance.
-func (r *reader) take(fetches kgo.Fetches) *ingest.RawBatch {
+func (r *reader) buildBatch(fetches kgo.Fetches) *ingest.RawBatch {
 	r.records, r.polled = r.records[:0], r.polled[:0]
 	before, end := r.next, int64(-1)
 	fetches.EachPartition(func(p kgo.FetchTopicPartition) {
@@ -285,7 +285,7 @@ func (r *reader) take(fetches kgo.Fetches) *ingest.RawBatch {
 		b.HighWatermark, b.Lag = encodeOffset(max(end, r.next)), max(end-r.next, 0)
 	}
 	b.Mark = ""
-	if n := len(r.polled); r.nameless && n > 0 {
+	if n := len(r.polled); r.noTopicID && n > 0 {
 		r.mark = markOf(r.polled[n-1]).String()
 		b.Mark = r.mark
 	}

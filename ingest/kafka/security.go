@@ -16,7 +16,7 @@ import (
 
 // configureSecurity applies security.protocol, sasl.* and ssl.*. It rejects settings that the
 // protocol would ignore, because the user expects them to protect the connection.
-func (o *options) secure(ctx context.Context, p *properties, brokers []string) error {
+func (o *options) configureSecurity(ctx context.Context, p *properties, brokers []string) error {
 	protocol, mechanism := strings.ToUpper(p.get("security.protocol")), strings.ToUpper(p.get("sasl.mechanism"))
 	wantTLS := protocol == "SSL" || protocol == "SASL_SSL"
 	wantSASL := protocol == "SASL_PLAINTEXT" || protocol == "SASL_SSL"

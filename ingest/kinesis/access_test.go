@@ -24,7 +24,7 @@ const (
 )
 
 func TestStreamOfAnotherAccountByARN(t *testing.T) {
-	inBubble(t, 3, func(b *bed) {
+	inBubble(t, 3, func(b *fixture) {
 		b.fake.SetPageSize(2)
 		b.putOne("x")
 		arn := b.fake.Give(b.stream, otherAccount)
@@ -46,7 +46,7 @@ func TestStreamOfAnotherAccountByARN(t *testing.T) {
 
 func TestRoleIsAssumedAndRenewed(t *testing.T) {
 	testutil.Slow(t)
-	inBubble(t, 1, func(b *bed) {
+	inBubble(t, 1, func(b *fixture) {
 		b.fake.AddRole(role, "agreed")
 		b.fake.Give(b.stream, otherAccount)
 		_, err := b.table(map[string]string{"roleArn": role, "externalId": "guessed"}).Partitions(b.ctx)
@@ -57,22 +57,22 @@ func TestRoleIsAssumedAndRenewed(t *testing.T) {
 		r := b.follow(src, trimHorizon)
 		b.quiet(70*time.Minute, r)
 		b.delay("after the first session", r)
-		expect(t, "fault", b.events.takeFault(), nil)
+		expect(t, "fault", b.events.takeError(), nil)
 
 		b.fake.Refuse("AssumeRole", "AccessDenied")
 		b.fake.ExpireSessions()
 		b.quiet(30*time.Second, r)
-		contains(t, b.events.takeFault(), "sts:AssumeRole on "+role+": missing permission sts:AssumeRole")
+		contains(t, b.events.takeError(), "sts:AssumeRole on "+role+": missing permission sts:AssumeRole")
 		b.fake.Refuse("AssumeRole", "")
 		b.delay("with a new session", r)
 	})
 }
 
 // A persistent error is reported every few seconds, and reading resumes once it clears.
-func TestFaultsAreNamed(t *testing.T) {
+func TestErrorsAreExplained(t *testing.T) {
 	f := func(operation, code string, want ...string) {
 		t.Helper()
-		inBubble(t, 1, func(b *bed) {
+		inBubble(t, 1, func(b *fixture) {
 			r := b.follow(b.src, trimHorizon)
 			b.delay("before", r)
 			b.fake.Refuse(operation, code)
@@ -80,7 +80,7 @@ func TestFaultsAreNamed(t *testing.T) {
 			b.putOne("meanwhile")
 			for range 10 {
 				b.quiet(5800*time.Millisecond, r)
-				contains(t, b.events.takeFault(), append(want, "kinesis:"+operation+" on events")...)
+				contains(t, b.events.takeError(), append(want, "kinesis:"+operation+" on events")...)
 			}
 			b.fake.Refuse(operation, "")
 			values, _ := b.read(r, 1)
@@ -98,18 +98,18 @@ func TestFaultsAreNamed(t *testing.T) {
 
 // The SDK corrects its clock from the error response, so only one call fails.
 func TestClockSkew(t *testing.T) {
-	inBubble(t, 1, func(b *bed) {
+	inBubble(t, 1, func(b *fixture) {
 		b.putOne("x")
 		b.fake.SetSkew(20 * time.Minute)
 		values, _ := b.read(b.open(0, trimHorizon), 1)
 		expect(t, "values", values, "[x]")
-		contains(t, b.events.takeFault(), "kinesis:GetShardIterator on events: the system clock is 20m0s behind")
+		contains(t, b.events.takeError(), "kinesis:GetShardIterator on events: the system clock is 20m0s behind")
 	})
 }
 
-func TestBacklogIsPolledWithinTheAllowance(t *testing.T) {
+func TestBacklogPollingRespectsThroughputLimit(t *testing.T) {
 	testutil.Slow(t)
-	inBubble(t, 1, func(b *bed) {
+	inBubble(t, 1, func(b *fixture) {
 		b.fake.LimitReads()
 		for range 12 {
 			b.putOne(strings.Repeat(" ", 1<<20))
@@ -122,7 +122,7 @@ func TestBacklogIsPolledWithinTheAllowance(t *testing.T) {
 func TestCost(t *testing.T) {
 	f := func(mode types.StreamMode, fanOut string, perGB, perHour float64) {
 		t.Helper()
-		inBubble(t, 1, func(b *bed) {
+		inBubble(t, 1, func(b *fixture) {
 			b.stream = "priced"
 			_, err := b.client.CreateStream(b.ctx, &kinesis.CreateStreamInput{StreamName: &b.stream, StreamModeDetails: &types.StreamModeDetails{StreamMode: mode}})
 			b.must(err)

@@ -16,18 +16,18 @@ import (
 
 // response is a GetRecords result or a subscription event. Its records are shared between tables
 // and must not be modified.
-type answer struct {
-	records []types.Record
-	late    int64 // ms behind the end of the shard
-	last    bool  // the shard has ended
+type response struct {
+	records   []types.Record
+	lagMillis int64 // ms behind the end of the shard
+	last      bool  // the shard has ended
 	// requested is when the records were requested; zero if they were pushed. The response may have
 	// been delayed, so it describes the shard's end only as of that time.
 	requested time.Time
 }
 
-func answerOf(out *kinesis.GetRecordsOutput) answer {
+func responseOf(out *kinesis.GetRecordsOutput) response {
 	requested, _ := out.ResultMetadata.Get(requestTimeKey{}).(time.Time)
-	return answer{records: out.Records, late: aws.ToInt64(out.MillisBehindLatest), last: out.NextShardIterator == nil, requested: requested}
+	return response{records: out.Records, lagMillis: aws.ToInt64(out.MillisBehindLatest), last: out.NextShardIterator == nil, requested: requested}
 }
 
 // requestTimeKey is the key of the request's time in the metadata of a GetRecords response.
@@ -40,7 +40,7 @@ const batchRecords = 16384
 // batcher splits a response into batches and deaggregates KPL records. It passes a corrupt
 // aggregate through unchanged for the decoder to reject.
 type batcher struct {
-	answer            // the unconsumed records
+	response          // the unconsumed records
 	from     position // may point inside the first aggregate
 	to       position // after the last record
 	hashKeys *hashRange
@@ -59,14 +59,14 @@ func (c *batcher) next() *ingest.RawBatch {
 	}
 	b := &ingest.RawBatch{Records: make([]ingest.Record, 0, len(records))}
 	origins := make([]origin, 0, len(records))
-	to, late := c.to, c.late
+	to, late := c.to, c.lagMillis
 	c.records = nil
 	for i := range records {
 		origins = c.add(b, origins, &records[i], uint32(i))
 		if len(b.Records) < batchRecords || i == len(records)-1 {
 			continue
 		}
-		if at, err := behind(&records[i]); err == nil {
+		if at, err := positionAfter(&records[i]); err == nil {
 			to, late, c.records = at, max(late, 1), records[i+1:]
 			break
 		}
@@ -89,7 +89,7 @@ func (c *batcher) add(b *ingest.RawBatch, origins []origin, r *types.Record, num
 	users, aggregated := c.unpack(r)
 	b.Records, origins = slices.Grow(b.Records, len(users)), slices.Grow(origins, len(users))
 	for i := c.skipped(r); i < uint32(len(users)); i++ {
-		if u := &users[i]; !aggregated || c.hashKeys.holds(u) {
+		if u := &users[i]; !aggregated || c.hashKeys.contains(u) {
 			b.Records = append(b.Records, ingest.Record{Key: u.Key, Value: u.Data, Timestamp: arrival})
 			origins = append(origins, origin{number, i})
 		}
@@ -133,11 +133,11 @@ func setEnd(b *ingest.RawBatch, at position, late int64) {
 }
 
 // positionAfter returns the position immediately after r.
-func behind(r *types.Record) (position, error) {
+func positionAfter(r *types.Record) (position, error) {
 	at, err := sequencePosition(aws.ToString(r.SequenceNumber))
-	at.sub, at.seen = subBehind, uint32(max(aws.ToTime(r.ApproximateArrivalTimestamp).Unix(), 0))
+	at.sub, at.seen = subAfter, uint32(max(aws.ToTime(r.ApproximateArrivalTimestamp).Unix(), 0))
 	if kpl.Is(r.Data) {
-		at.sub = subBehindAll
+		at.sub = subAfterAll
 	}
 	return at, err
 }
@@ -148,7 +148,7 @@ type hashRange struct{ lowest, highest big.Int }
 // contains reports whether a user record belongs to the shard. The KPL resends records that land in
 // the wrong shard during resharding, so they would be duplicates. A nil range or an unparsable hash
 // key always matches.
-func (h *hashRange) holds(r *kpl.Record) bool {
+func (h *hashRange) contains(r *kpl.Record) bool {
 	if h == nil {
 		return true
 	}

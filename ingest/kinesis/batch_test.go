@@ -19,9 +19,9 @@ func aggregate(values ...string) string {
 }
 
 // Reading may begin at the offset of any user record, and at the end of any batch.
-func TestAggregatesAreTakenApart(t *testing.T) {
+func TestDeaggregation(t *testing.T) {
 	for _, fanOut := range []string{"false", "true"} {
-		inBubble(t, 1, func(b *bed) {
+		inBubble(t, 1, func(b *fixture) {
 			src := b.table(map[string]string{"fanOut": fanOut})
 			for _, r := range []string{"0", aggregate("1", "2", "3"), aggregate(), aggregate("4"), "5", aggregate("6", "7")} {
 				b.putOne(r)
@@ -51,7 +51,7 @@ func TestAggregatesAreTakenApart(t *testing.T) {
 }
 
 func TestDamagedAggregateStaysWhole(t *testing.T) {
-	inBubble(t, 1, func(b *bed) {
+	inBubble(t, 1, func(b *fixture) {
 		damaged := strings.Replace(aggregate("one", "two"), "two", "owt", 1)
 		b.putOne(damaged)
 		b.putOne("next")
@@ -61,7 +61,7 @@ func TestDamagedAggregateStaysWhole(t *testing.T) {
 }
 
 func TestBatchesOfAggregatesAreBounded(t *testing.T) {
-	inBubble(t, 1, func(b *bed) {
+	inBubble(t, 1, func(b *fixture) {
 		const each, n = 5000, 9
 		for i := range n {
 			b.putOne(aggregate(numbers(i*each, each)...))
@@ -80,7 +80,7 @@ func TestBatchesOfAggregatesAreBounded(t *testing.T) {
 }
 
 func TestUserRecordsOfOtherShards(t *testing.T) {
-	inBubble(t, 2, func(b *bed) {
+	inBubble(t, 2, func(b *fixture) {
 		// The MD5 of "a" begins with 0c, that of "b" with 92.
 		b.putOne(string(kpl.Pack([]kpl.Record{
 			{Key: []byte("a"), Data: []byte("0")}, {Key: []byte("b"), Data: []byte("1")},

@@ -156,9 +156,9 @@ func (c *client) subscribeToShard(ctx context.Context, consumerARN, shard string
 		k.HTTPClient = awsconf.ForSDK(c.pushes)
 		// The protocol object holds the SDK's decode buffer, so concurrent subscriptions must not
 		// share one.
-		k.Protocol = lifting{awsjson.New11(schemas.Kinesis_20131202)}
-		if c.isStandIn() {
-			k.Protocol = noGreeting{k.Protocol}
+		k.Protocol = fastEventProtocol{awsjson.New11(schemas.Kinesis_20131202)}
+		if c.isEmulator() {
+			k.Protocol = noInitialResponse{k.Protocol}
 		}
 	})
 	if err = c.done(err, consumerARN); err != nil {
@@ -168,13 +168,13 @@ func (c *client) subscribeToShard(ctx context.Context, consumerARN, shard string
 }
 
 // initialResponse is the type of the empty event that starts an AWS subscription.
-const greeting = "initial-response"
+const initialResponse = "initial-response"
 
 // noInitialResponse makes the initial event optional, because kinesis-local omits it. If it does
 // arrive, it appears as an event of unknown type.
-type noGreeting struct{ smithyhttp.ClientProtocol }
+type noInitialResponse struct{ smithyhttp.ClientProtocol }
 
-func (noGreeting) HasInitialEventMessage() bool { return false }
+func (noInitialResponse) HasInitialEventMessage() bool { return false }
 
 // sizeOf returns the bytes of records that Kinesis charges for.
 func sizeOf(records []types.Record) (n int64) {

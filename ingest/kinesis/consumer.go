@@ -23,14 +23,14 @@ type consumer struct {
 	stream *stream
 	name   string // or ARN
 
-	lock     turn // guards the next four fields and serializes lookups
+	lock     fifoMutex // guards the next four fields and serializes lookups
 	arn      string
 	identity string // of the stream that arn belongs to
-	fault    error  // result of the last lookup
+	err      error  // result of the last lookup
 	searched time.Time
 
-	mu   sync.Mutex
-	taps map[string]*tap // by shard
+	mu      sync.Mutex
+	fanOuts map[string]*fanOut // by shard
 }
 
 // searchEvery is how long a failed consumer lookup is cached.
@@ -40,24 +40,24 @@ const searchEvery = 2 * time.Second
 var errNotActive = errors.New("the consumer is not active yet")
 
 // fanOut returns the fan-out state of a shard, creating it if necessary.
-func (c *consumer) tap(sh *shard) *tap {
+func (c *consumer) fanOut(sh *shard) *fanOut {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.taps[sh.id] == nil {
-		c.taps[sh.id] = &tap{consumer: c, shard: sh}
+	if c.fanOuts[sh.id] == nil {
+		c.fanOuts[sh.id] = &fanOut{consumer: c, shard: sh}
 	}
-	return c.taps[sh.id]
+	return c.fanOuts[sh.id]
 }
 
 // describe adds the subscribed shards and any fallback reason to u.
 func (c *consumer) describe(u *ingest.Usage) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, id := range slices.Sorted(maps.Keys(c.taps)) {
-		switch pushed, _, why := c.taps[id].state(); {
+	for _, id := range slices.Sorted(maps.Keys(c.fanOuts)) {
+		switch pushed, _, why := c.fanOuts[id].state(); {
 		case pushed:
 			u.PushedShards++
-		case why != nil && u.Note == "" && c.taps[id].shard.pollers.Load() > 0:
+		case why != nil && u.Note == "" && c.fanOuts[id].shard.pollers.Load() > 0:
 			u.Note = why.Error()
 		}
 	}
@@ -66,26 +66,26 @@ func (c *consumer) describe(u *ingest.Usage) {
 // find returns the consumer's ARN for the stream with the given identity. Deleting a stream
 // invalidates the ARN, so a subscription can never read a recreated stream.
 func (c *consumer) find(ctx context.Context, identity string) (string, error) {
-	if err := c.lock.take(ctx); err != nil {
+	if err := c.lock.lock(ctx); err != nil {
 		return "", err
 	}
-	defer c.lock.give()
+	defer c.lock.unlock()
 	if c.identity == identity && (c.arn != "" || time.Since(c.searched) < searchEvery) {
-		return c.arn, c.fault
+		return c.arn, c.err
 	}
 	found, err := c.search(ctx, identity)
 	if ctx.Err() == nil {
-		c.arn, c.fault, c.identity, c.searched = found, err, identity, time.Now()
+		c.arn, c.err, c.identity, c.searched = found, err, identity, time.Now()
 	}
 	return found, err
 }
 
 // invalidate evicts a cached ARN that Kinesis no longer recognizes.
-func (c *consumer) forget(ctx context.Context, arn string) {
-	if c.lock.take(ctx) != nil {
+func (c *consumer) invalidate(ctx context.Context, arn string) {
+	if c.lock.lock(ctx) != nil {
 		return
 	}
-	defer c.lock.give()
+	defer c.lock.unlock()
 	if c.arn == arn {
 		c.arn, c.identity = "", ""
 	}

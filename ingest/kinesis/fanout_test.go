@@ -25,7 +25,7 @@ import (
 const ownStream = "arn:aws:kinesis:us-east-1:000000000000:stream/events"
 
 // pushed opens another source with fan-out enabled.
-func (b *bed) pushed(props map[string]string) *Source {
+func (b *fixture) pushed(props map[string]string) *Source {
 	b.t.Helper()
 	all := map[string]string{"fanOut": "true"}
 	maps.Copy(all, props)
@@ -33,7 +33,7 @@ func (b *bed) pushed(props map[string]string) *Source {
 }
 
 // follow reads shard 0 with a stream identity, as a table does.
-func (b *bed) follow(src *Source, at ingest.Offset) ingest.Reader {
+func (b *fixture) follow(src *Source, at ingest.Offset) ingest.Reader {
 	b.t.Helper()
 	parts, err := src.Partitions(b.ctx)
 	b.must(err)
@@ -41,7 +41,7 @@ func (b *bed) follow(src *Source, at ingest.Offset) ingest.Reader {
 }
 
 // quiet fetches from the readers for d and expects no records.
-func (b *bed) quiet(d time.Duration, readers ...ingest.Reader) {
+func (b *fixture) quiet(d time.Duration, readers ...ingest.Reader) {
 	b.t.Helper()
 	for end := time.Now().Add(d); time.Now().Before(end); {
 		for _, r := range readers {
@@ -56,7 +56,7 @@ func (b *bed) quiet(d time.Duration, readers ...ingest.Reader) {
 }
 
 // delay puts a record and returns the time until all readers have received it.
-func (b *bed) delay(value string, readers ...ingest.Reader) time.Duration {
+func (b *fixture) delay(value string, readers ...ingest.Reader) time.Duration {
 	b.t.Helper()
 	b.putOne(value)
 	put := time.Now()
@@ -67,13 +67,13 @@ func (b *bed) delay(value string, readers ...ingest.Reader) time.Duration {
 	return time.Since(put)
 }
 
-func (b *bed) register(consumer string) {
+func (b *fixture) register(consumer string) {
 	b.t.Helper()
 	_, err := b.client.RegisterStreamConsumer(b.ctx, &kinesis.RegisterStreamConsumerInput{StreamARN: aws.String(ownStream), ConsumerName: &consumer})
 	b.must(err)
 }
 
-func (b *bed) usage() ingest.Usage { return b.hub.Usage()[0] }
+func (b *fixture) usage() ingest.Usage { return b.hub.Usage()[0] }
 
 func contains(t testing.TB, got string, want ...string) {
 	t.Helper()
@@ -85,7 +85,7 @@ func contains(t testing.TB, got string, want ...string) {
 }
 
 func TestTablesShareASubscriptionThatIsRenewed(t *testing.T) {
-	inBubble(t, 1, func(b *bed) {
+	inBubble(t, 1, func(b *fixture) {
 		b.fake.SetConsumerDelay(10 * time.Second)
 		readers := []ingest.Reader{b.follow(b.pushed(nil), trimHorizon), b.follow(b.pushed(nil), trimHorizon)}
 		b.delay("polled while the consumer is made", readers...)
@@ -99,14 +99,14 @@ func TestTablesShareASubscriptionThatIsRenewed(t *testing.T) {
 		expect(t, "polls", b.fake.Calls("GetRecords"), polls)
 		expect(t, "subscriptions", b.fake.Calls("SubscribeToShard"), 3)
 		expect(t, "consumers", b.fake.Consumers(b.stream), "[alluvium-c1]")
-		expect(t, "fault", b.events.takeFault(), nil)
+		expect(t, "fault", b.events.takeError(), nil)
 		u := b.usage()
 		expect(t, "usage", []any{u.PushedShards, u.PolledShards, u.Note, math.Round(u.ShardHours * 60)}, "[1 0  11]")
 	})
 }
 
 func TestNextSegmentKeepsTheSubscription(t *testing.T) {
-	inBubble(t, 1, func(b *bed) {
+	inBubble(t, 1, func(b *fixture) {
 		src := b.pushed(nil)
 		r := b.follow(src, trimHorizon)
 		b.quiet(5*time.Second, r)
@@ -130,7 +130,7 @@ func TestNextSegmentKeepsTheSubscription(t *testing.T) {
 // Two servers both receive every record, without repeatedly taking over the subscription.
 func TestServersDoNotFightForASubscription(t *testing.T) {
 	testutil.Slow(t)
-	inBubble(t, 1, func(b *bed) {
+	inBubble(t, 1, func(b *fixture) {
 		other := *b
 		other.hub = NewHub()
 		other.hub.transport = b.fake
@@ -147,12 +147,12 @@ func TestServersDoNotFightForASubscription(t *testing.T) {
 		expect(t, "consumers", b.fake.Consumers(b.stream), "[alluvium-c1]")
 		expect(t, "pushed", b.usage().PushedShards+other.usage().PushedShards, 1)
 		contains(t, b.usage().Note+other.usage().Note, "another server holds this consumer's subscription")
-		expect(t, "fault", b.events.takeFault(), nil)
+		expect(t, "fault", b.events.takeError(), nil)
 	})
 }
 
-func TestSlowTableAndBacklogHoldNobodyBack(t *testing.T) {
-	inBubble(t, 1, func(b *bed) {
+func TestSlowTableDoesNotBlockFanOut(t *testing.T) {
+	inBubble(t, 1, func(b *fixture) {
 		fast, slow := b.follow(b.pushed(nil), trimHorizon), b.follow(b.pushed(nil), trimHorizon)
 		b.quiet(5*time.Second, fast, slow)
 		var want []string
@@ -174,7 +174,7 @@ func TestSlowTableAndBacklogHoldNobodyBack(t *testing.T) {
 // A backlog is pushed within the consumer's throughput limit and no faster than it is read.
 func TestBacklogIsPushedWithinBounds(t *testing.T) {
 	testutil.Slow(t)
-	inBubble(t, 1, func(b *bed) {
+	inBubble(t, 1, func(b *fixture) {
 		const n, size = 16, 1 << 20
 		src := b.pushed(nil)
 		r := b.follow(src, trimHorizon)
@@ -196,17 +196,17 @@ func TestBacklogIsPushedWithinBounds(t *testing.T) {
 	})
 }
 
-func TestFaultsOfSubscriptions(t *testing.T) {
+func TestSubscriptionErrors(t *testing.T) {
 	f := func(operation, code string, want ...string) {
 		t.Helper()
-		inBubble(t, 1, func(b *bed) {
+		inBubble(t, 1, func(b *fixture) {
 			b.fake.Refuse(operation, code)
 			r := b.follow(b.pushed(nil), trimHorizon)
 			for range 2 {
 				b.quiet(10*time.Second, r)
-				b.events.takeFault()
+				b.events.takeError()
 				b.quiet(6*time.Second, r)
-				contains(t, b.events.takeFault(), append(want, "shardId-000000000000 is falling back from enhanced fan-out to polling")...)
+				contains(t, b.events.takeError(), append(want, "shardId-000000000000 is falling back from enhanced fan-out to polling")...)
 				contains(t, b.usage().Note, want...)
 				b.delay("polled", r)
 				b.fake.Refuse(operation, "")
@@ -226,7 +226,7 @@ func TestFaultsOfSubscriptions(t *testing.T) {
 }
 
 func TestSubscriptionComesBack(t *testing.T) {
-	inBubble(t, 1, func(b *bed) {
+	inBubble(t, 1, func(b *fixture) {
 		r := b.follow(b.pushed(map[string]string{"stream.consumer_name": "mine"}), trimHorizon)
 		f := func(harm func()) {
 			t.Helper()
@@ -247,9 +247,9 @@ func TestSubscriptionComesBack(t *testing.T) {
 }
 
 func TestEndsArePushed(t *testing.T) {
-	f := func(end func(*bed), want func(error) bool) {
+	f := func(end func(*fixture), want func(error) bool) {
 		t.Helper()
-		inBubble(t, 1, func(b *bed) {
+		inBubble(t, 1, func(b *fixture) {
 			r := b.follow(b.pushed(nil), trimHorizon)
 			b.quiet(5*time.Second, r)
 			b.putOne("last")
@@ -260,11 +260,11 @@ func TestEndsArePushed(t *testing.T) {
 			}
 		})
 	}
-	f(func(b *bed) {
+	f(func(b *fixture) {
 		b.fake.Refuse("GetRecords", "InternalFailure")
 		b.split("shardId-000000000000")
 	}, func(err error) bool { return errors.Is(err, ingest.ErrEndOfPartition) })
-	f(func(b *bed) {
+	f(func(b *fixture) {
 		_, err := b.client.DeleteStream(b.ctx, &kinesis.DeleteStreamInput{StreamName: &b.stream})
 		b.must(err)
 		b.create(1)
@@ -273,8 +273,8 @@ func TestEndsArePushed(t *testing.T) {
 }
 
 // Neither a preview nor a process outside a cluster registers a consumer.
-func TestLooksRegisterNothing(t *testing.T) {
-	inBubble(t, 1, func(b *bed) {
+func TestPreviewRegistersNoConsumer(t *testing.T) {
+	inBubble(t, 1, func(b *fixture) {
 		b.putOne("x")
 		sample, err := ingest.Sample(b.ctx, b.pushed(nil), 10, 100)
 		b.must(err)
@@ -293,7 +293,7 @@ func TestLooksRegisterNothing(t *testing.T) {
 // Many shards are pushed concurrently over real HTTP/2 connections, which the fake requires.
 func TestShardsArePushedOverHTTP2(t *testing.T) {
 	const shards, records = 8, 400
-	b := newBed(t, shards)
+	b := newFixture(t, shards)
 	b.register("c")
 	b.src.consumer = b.src.stream.consumer("c")
 	b.fake.Refuse("GetShardIterator", "InternalFailure")
@@ -315,8 +315,8 @@ func TestShardsArePushedOverHTTP2(t *testing.T) {
 	}
 }
 
-func TestHTTP2IsAgreedOnOverTLS(t *testing.T) {
-	b := newBed(t, 1)
+func TestHTTP2IsNegotiatedOverTLS(t *testing.T) {
+	b := newFixture(t, 1)
 	b.put(0, 1)
 	front := httptest.NewUnstartedServer(b.fake)
 	front.EnableHTTP2 = true
@@ -337,7 +337,7 @@ func TestHTTP2IsAgreedOnOverTLS(t *testing.T) {
 // The cluster's consumer is deregistered with its last table. A user-specified consumer is
 // retained.
 func TestDeregister(t *testing.T) {
-	b := newBed(t, 1)
+	b := newFixture(t, 1)
 	b.register("alluvium-c1")
 	b.register("guest")
 	config := func(topic string, more ...string) *schema.StreamConfig {

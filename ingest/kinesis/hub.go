@@ -66,14 +66,14 @@ func clusterConsumer(ctx context.Context) string {
 
 // Deregister deletes the cluster's fan-out consumer of the removed stream, unless a remaining
 // config with the same stream name still uses it. It does not delete user-specified consumers.
-func (h *Hub) Deregister(ctx context.Context, left *schema.StreamConfig, stay []*schema.StreamConfig) error {
+func (h *Hub) Deregister(ctx context.Context, removed *schema.StreamConfig, remaining []*schema.StreamConfig) error {
 	name := clusterConsumer(ctx)
-	opt, _, err := readOptions(left)
+	opt, _, err := readOptions(removed)
 	if err != nil || name == "" || opt.consumer(ctx) != name {
 		return nil
 	}
-	for _, cfg := range stay {
-		if path.Base(cfg.Topic) != path.Base(left.Topic) {
+	for _, cfg := range remaining {
+		if path.Base(cfg.Topic) != path.Base(removed.Topic) {
 			continue
 		}
 		if other, _, err := readOptions(cfg); err != nil || strings.Contains(other.consumer(ctx), name) {
@@ -142,7 +142,7 @@ func (h *Hub) leave(s *Source) {
 // stream is the per-stream state shared by all tables of a process.
 type stream struct {
 	*client
-	said summaries
+	summaries summaryCache
 	// Subscriptions outlive their readers, and end with ctx.
 	ctx     context.Context
 	cancel  context.CancelFunc
@@ -156,7 +156,7 @@ type stream struct {
 
 func newStream(c *client) *stream {
 	ctx, cancel := context.WithCancel(context.Background())
-	return &stream{client: c, said: summaries{lock: newTurn()}, ctx: ctx, cancel: cancel,
+	return &stream{client: c, summaries: summaryCache{lock: newFIFOMutex()}, ctx: ctx, cancel: cancel,
 		users: map[*Source]float64{}, shards: map[string]*shard{}, consumers: map[string]*consumer{}}
 }
 
@@ -208,7 +208,7 @@ func (st *stream) shard(id string) *shard {
 	defer st.mu.Unlock()
 	sh := st.shards[id]
 	if sh == nil {
-		sh = &shard{stream: st, id: id, turn: newTurn()}
+		sh = &shard{stream: st, id: id, readLock: newFIFOMutex()}
 		st.shards[id] = sh
 	}
 	return sh
@@ -219,7 +219,7 @@ func (st *stream) consumer(name string) *consumer {
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	if st.consumers[name] == nil {
-		st.consumers[name] = &consumer{stream: st, name: name, lock: newTurn(), taps: map[string]*tap{}}
+		st.consumers[name] = &consumer{stream: st, name: name, lock: newFIFOMutex(), fanOuts: map[string]*fanOut{}}
 	}
 	return st.consumers[name]
 }

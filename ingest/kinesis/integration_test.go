@@ -20,7 +20,7 @@ import (
 )
 
 // realFixture creates a stream at the endpoint ALLUVIUM_TEST_KINESIS.
-func realBed(t *testing.T, shards int32) *bed {
+func realFixture(t *testing.T, shards int32) *fixture {
 	t.Helper()
 	endpoint := os.Getenv("ALLUVIUM_TEST_KINESIS")
 	if endpoint == "" {
@@ -28,7 +28,7 @@ func realBed(t *testing.T, shards int32) *bed {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	t.Cleanup(cancel)
-	b := &bed{t: t, ctx: ctx, events: &recorder{}, clock: &clock{}, stream: fmt.Sprintf("test-%d", time.Now().UnixNano())}
+	b := &fixture{t: t, ctx: ctx, events: &recorder{}, clock: &clock{}, stream: fmt.Sprintf("test-%d", time.Now().UnixNano())}
 	src, _, err := NewHub().Open(ctx, &schema.StreamConfig{Kind: "kinesis", Topic: b.stream, Properties: map[string]string{
 		"region": "us-east-1", "endpoint": endpoint, "accessKey": "k", "secretKey": "s", "requests_per_second_limit": "100",
 	}}, b.events)
@@ -36,7 +36,7 @@ func realBed(t *testing.T, shards int32) *bed {
 	b.src, b.client = src, src.stream.api
 	t.Cleanup(func() { src.Close() })
 	b.create(int(shards))
-	b.settle()
+	b.awaitActive()
 	t.Cleanup(func() {
 		if _, err := b.client.DeleteStream(b.ctx, &kinesis.DeleteStreamInput{StreamName: &b.stream, EnforceConsumerDeletion: aws.Bool(true)}); err != nil {
 			t.Error(err)
@@ -46,7 +46,7 @@ func realBed(t *testing.T, shards int32) *bed {
 }
 
 // awaitActive waits until the stream can be modified and written to.
-func (b *bed) settle() {
+func (b *fixture) awaitActive() {
 	b.t.Helper()
 	testutil.Eventually(b.t, func() error {
 		out, err := b.client.DescribeStreamSummary(b.ctx, &kinesis.DescribeStreamSummaryInput{StreamName: &b.stream})
@@ -59,7 +59,7 @@ func (b *bed) settle() {
 }
 
 func TestRealReadAndResume(t *testing.T) {
-	b := realBed(t, 1)
+	b := realFixture(t, 1)
 	seqs := b.put(0, 10)
 	b.src.limit = 4
 	r := b.open(0, trimHorizon)
@@ -76,7 +76,7 @@ func TestRealReadAndResume(t *testing.T) {
 }
 
 func TestRealTimestamps(t *testing.T) {
-	b := realBed(t, 1)
+	b := realFixture(t, 1)
 	b.put(0, 2)
 	time.Sleep(1100 * time.Millisecond)
 	from, err := b.src.Resolve(b.ctx, 0, ingest.Start{Kind: ingest.StartLatest})
@@ -88,12 +88,12 @@ func TestRealTimestamps(t *testing.T) {
 }
 
 func TestRealResharding(t *testing.T) {
-	b := realBed(t, 1)
+	b := realFixture(t, 1)
 	b.put(0, 3)
 	_, err := b.client.SplitShard(b.ctx, &kinesis.SplitShardInput{StreamName: &b.stream, ShardToSplit: aws.String("shardId-000000000000"),
 		NewStartingHashKey: aws.String("170141183460469231731687303715884105728")})
 	b.must(err)
-	b.settle()
+	b.awaitActive()
 	b.put(3, 2)
 	parts := b.partitions()
 	if len(parts) != 3 || !parts[0].Closed || parts[1].Closed || fmt.Sprint(parts[1].Parents) != "[0]" || fmt.Sprint(parts[2].Parents) != "[0]" {
@@ -110,7 +110,7 @@ func TestRealResharding(t *testing.T) {
 }
 
 func TestRealRetention(t *testing.T) {
-	b := realBed(t, 2)
+	b := realFixture(t, 2)
 	ms, err := b.src.RetentionMillis(b.ctx)
 	b.must(err)
 	expect(t, "retention", ms, 24*time.Hour.Milliseconds())
@@ -119,7 +119,7 @@ func TestRealRetention(t *testing.T) {
 
 // Aggregates are pushed by a stream that is named by its ARN, up to the end of the shard.
 func TestRealFanOut(t *testing.T) {
-	b := realBed(t, 1)
+	b := realFixture(t, 1)
 	b.putOne(aggregate("0", "1", "2"))
 	b.putOne("3")
 	stream, err := b.src.stream.summary(b.ctx, time.Now())
@@ -142,7 +142,7 @@ func TestRealFanOut(t *testing.T) {
 	values, _ = b.read(b.follow(src, first.Offset(2)), 3)
 	expect(t, "from inside of the aggregate", values, numbers(2, 3))
 	b.split("shardId-000000000000")
-	b.settle()
+	b.awaitActive()
 	_, err = src.Partitions(b.ctx) // kinesis-local does not push the end, but lists the shard as closed
 	for err == nil {
 		_, err = r.Fetch(b.ctx)

@@ -87,7 +87,7 @@ func (s *Source) Partitions(ctx context.Context) ([]ingest.Partition, error) {
 		out = append(out, p)
 	}
 	slices.SortFunc(out, func(a, b ingest.Partition) int { return cmp.Compare(a.ID, b.ID) })
-	s.remember(known)
+	s.setShards(known)
 	return out, nil
 }
 
@@ -142,7 +142,7 @@ func (s *Source) hashKeys(ctx context.Context, partition uint32) (*hashRange, er
 	return h, nil
 }
 
-func (s *Source) remember(known map[uint32]types.Shard) {
+func (s *Source) setShards(known map[uint32]types.Shard) {
 	s.mu.Lock()
 	changed := len(s.shards) != 0 && len(s.shards) != len(known)
 	s.shards = known
@@ -162,7 +162,7 @@ func shardNumber(id string) (uint32, error) {
 }
 
 // isExpired reports whether the latest listing lacks a shard but contains a newer one.
-func (s *Source) isForgotten(partition uint32) bool {
+func (s *Source) isExpired(partition uint32) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if _, listed := s.shards[partition]; listed {
@@ -195,7 +195,7 @@ func (s *Source) Resolve(ctx context.Context, partition uint32, start ingest.Sta
 	case ingest.StartTimestamp:
 		return s.resolveTime(ctx, time.UnixMilli(start.Timestamp))
 	case ingest.StartLatest:
-		if s.isForgotten(partition) {
+		if s.isExpired(partition) {
 			return shardEnd, nil
 		}
 		return timePosition(s.now().UnixMilli()).offset(), nil
@@ -213,7 +213,7 @@ func (s *Source) horizon() ingest.Offset { return position{seen: s.nowSeconds()}
 func (s *Source) nowSeconds() uint32 { return uint32(s.now().Unix()) }
 
 func (s *Source) resolveTime(ctx context.Context, t time.Time) (ingest.Offset, error) {
-	if age := s.now().Sub(t) + clockSlack; age >= leastRetention {
+	if age := s.now().Sub(t) + clockSlack; age >= minRetention {
 		keep, err := s.RetentionMillis(ctx)
 		if err != nil {
 			return "", err
@@ -233,10 +233,10 @@ func (s *Source) Bounds(context.Context, uint32) (earliest, end ingest.Offset, e
 // RetentionMillis returns how long the stream keeps records.
 func (s *Source) RetentionMillis(ctx context.Context) (int64, error) {
 	stream, err := s.stream.summary(ctx, time.Now().Add(-time.Minute))
-	if err != nil || stream.keep < 0 {
+	if err != nil || stream.retention < 0 {
 		return -1, err
 	}
-	return stream.keep.Milliseconds(), nil
+	return stream.retention.Milliseconds(), nil
 }
 
 // FormatOffset prints a position: a sequence number, a time or TRIM_HORIZON.

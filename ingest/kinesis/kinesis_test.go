@@ -22,7 +22,7 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // fixture holds a fake Kinesis with one stream and a source that reads it.
-type bed struct {
+type fixture struct {
 	t      testing.TB
 	ctx    context.Context
 	fake   *kinesisfake.Server
@@ -55,7 +55,7 @@ func (c *clock) advance(d time.Duration) {
 	c.now = c.now.Add(d)
 }
 
-func newBed(t testing.TB, shards int) *bed {
+func newFixture(t testing.TB, shards int) *fixture {
 	t.Helper()
 	fake, err := kinesisfake.Start()
 	if err != nil {
@@ -64,7 +64,7 @@ func newBed(t testing.TB, shards int) *bed {
 	t.Cleanup(func() { fake.Close() })
 	ctx, cancel := context.WithTimeout(context.Background(), testutil.Timeout)
 	t.Cleanup(cancel)
-	b := &bed{t: t, ctx: ctx, fake: fake, stream: "events", events: &recorder{}, clock: &clock{now: time.UnixMilli(startMillis)}}
+	b := &fixture{t: t, ctx: ctx, fake: fake, stream: "events", events: &recorder{}, clock: &clock{now: time.UnixMilli(startMillis)}}
 	fake.SetClock(b.clock.Now)
 	b.src, _, err = NewHub().Open(ctx, &schema.StreamConfig{Kind: "kinesis", Topic: b.stream, Properties: map[string]string{
 		"region": "us-east-1", "endpoint": fake.URL(), "accessKey": "k", "secretKey": "s", "requests_per_second_limit": "1000",
@@ -79,14 +79,14 @@ func newBed(t testing.TB, shards int) *bed {
 	return b
 }
 
-func (b *bed) must(err error) {
+func (b *fixture) must(err error) {
 	b.t.Helper()
 	if err != nil {
 		b.t.Fatal(err)
 	}
 }
 
-func (b *bed) create(shards int) {
+func (b *fixture) create(shards int) {
 	b.t.Helper()
 	_, err := b.client.CreateStream(b.ctx, &kinesis.CreateStreamInput{StreamName: &b.stream, ShardCount: aws.Int32(int32(shards))})
 	b.must(err)
@@ -94,7 +94,7 @@ func (b *bed) create(shards int) {
 
 // put adds records named first..first+n-1 to the shard of the lowest hash keys,
 // one each second, and returns their sequence numbers.
-func (b *bed) put(first, n int) []string {
+func (b *fixture) put(first, n int) []string {
 	b.t.Helper()
 	var seqs []string
 	for i := range n {
@@ -108,12 +108,12 @@ func (b *bed) put(first, n int) []string {
 }
 
 // trim advances the clock past the retention period and expires the first n records.
-func (b *bed) trim(n int) {
+func (b *fixture) trim(n int) {
 	b.clock.advance(25 * time.Hour)
 	b.fake.Trim(b.stream, time.UnixMilli(startMillis).Add(time.Duration(n)*time.Second+time.Millisecond))
 }
 
-func (b *bed) open(partition uint32, from ingest.Offset) ingest.Reader {
+func (b *fixture) open(partition uint32, from ingest.Offset) ingest.Reader {
 	b.t.Helper()
 	r, err := b.src.Open(b.ctx, partition, ingest.Position{Offset: from})
 	b.must(err)
@@ -121,7 +121,7 @@ func (b *bed) open(partition uint32, from ingest.Offset) ingest.Reader {
 	return r
 }
 
-func (b *bed) at(text string) ingest.Offset {
+func (b *fixture) at(text string) ingest.Offset {
 	b.t.Helper()
 	o, err := b.src.ParseOffset(text)
 	b.must(err)
@@ -129,7 +129,7 @@ func (b *bed) at(text string) ingest.Offset {
 }
 
 // read fetches until n records came.
-func (b *bed) read(r ingest.Reader, n int) (values []string, last *ingest.RawBatch) {
+func (b *fixture) read(r ingest.Reader, n int) (values []string, last *ingest.RawBatch) {
 	b.t.Helper()
 	for len(values) < n {
 		batch, err := r.Fetch(b.ctx)
@@ -148,7 +148,7 @@ func (b *bed) read(r ingest.Reader, n int) (values []string, last *ingest.RawBat
 }
 
 // lost expects the next fetch to find records missing, and returns the error.
-func (b *bed) lost(r ingest.Reader) *ingest.OutOfRangeError {
+func (b *fixture) lost(r ingest.Reader) *ingest.OutOfRangeError {
 	b.t.Helper()
 	batch, err := r.Fetch(b.ctx)
 	var out *ingest.OutOfRangeError
@@ -177,7 +177,7 @@ func (r *recorder) FetchRetry(_ uint32, _ int, err error) {
 }
 
 // takeError returns and clears the last error's message, or "<nil>".
-func (r *recorder) takeFault() string {
+func (r *recorder) takeError() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	err := r.fault
@@ -215,7 +215,7 @@ func expect(t testing.TB, what string, got, want any) {
 }
 
 func TestReaderReadsInOrder(t *testing.T) {
-	b := newBed(t, 1)
+	b := newFixture(t, 1)
 	b.put(0, 25)
 	b.src.limit = 10
 	r := b.open(0, trimHorizon)
@@ -233,8 +233,8 @@ func TestReaderReadsInOrder(t *testing.T) {
 	expect(t, "values", values, numbers(28, 2))
 }
 
-func TestBehindIsTold(t *testing.T) {
-	b := newBed(t, 1)
+func TestLagIsReported(t *testing.T) {
+	b := newFixture(t, 1)
 	b.put(0, 2)
 	b.clock.advance(90 * time.Second)
 	b.src.limit = 1
@@ -248,7 +248,7 @@ func TestBehindIsTold(t *testing.T) {
 }
 
 func TestStartPositions(t *testing.T) {
-	b := newBed(t, 1)
+	b := newFixture(t, 1)
 	seqs := b.put(0, 6)
 	f := func(start ingest.Start, want ...string) {
 		t.Helper()
@@ -271,8 +271,8 @@ func TestStartPositions(t *testing.T) {
 	expect(t, "latest", values, numbers(6, 1))
 }
 
-func TestThrottlingIsWaitedOut(t *testing.T) {
-	b := newBed(t, 1)
+func TestThrottlingIsRetried(t *testing.T) {
+	b := newFixture(t, 1)
 	b.put(0, 3)
 	b.fake.Fail("GetRecords", 1, "ProvisionedThroughputExceededException")
 	b.fake.Fail("GetRecords", 1, "KMSThrottlingException")
@@ -283,7 +283,7 @@ func TestThrottlingIsWaitedOut(t *testing.T) {
 }
 
 func TestFaultsAreRetried(t *testing.T) {
-	b := newBed(t, 1)
+	b := newFixture(t, 1)
 	b.put(0, 3)
 	b.fake.Fail("GetShardIterator", 1, "InternalFailure")
 	b.fake.Fail("GetRecords", 1, "InternalFailure")
@@ -292,8 +292,8 @@ func TestFaultsAreRetried(t *testing.T) {
 	expect(t, "retries", b.events.retries, 2)
 }
 
-func TestImpatientFetchesGetRecords(t *testing.T) {
-	b := newBed(t, 1)
+func TestShortFetchDeadlines(t *testing.T) {
+	b := newFixture(t, 1)
 	b.put(0, 3)
 	b.fake.SetDelay(30 * time.Millisecond)
 	r := b.open(0, trimHorizon)
@@ -313,7 +313,7 @@ func TestImpatientFetchesGetRecords(t *testing.T) {
 }
 
 func TestExpiredIteratorIsReplaced(t *testing.T) {
-	b := newBed(t, 1)
+	b := newFixture(t, 1)
 	b.src.limit = 2
 	b.put(0, 6)
 	r := b.open(0, trimHorizon)
@@ -328,7 +328,7 @@ func TestExpiredIteratorIsReplaced(t *testing.T) {
 	expect(t, "retries", b.events.retries, 0)
 }
 
-func (b *bed) split(shard string) {
+func (b *fixture) split(shard string) {
 	b.t.Helper()
 	// Split at the middle of the hash key space.
 	_, err := b.client.SplitShard(b.ctx, &kinesis.SplitShardInput{StreamName: &b.stream, ShardToSplit: &shard,
@@ -336,7 +336,7 @@ func (b *bed) split(shard string) {
 	b.must(err)
 }
 
-func (b *bed) partitions() []ingest.Partition {
+func (b *fixture) partitions() []ingest.Partition {
 	b.t.Helper()
 	parts, err := b.src.Partitions(b.ctx)
 	b.must(err)
@@ -356,7 +356,7 @@ func shards(parts []ingest.Partition) (out []string) {
 }
 
 func TestReshardingParentsBeforeChildren(t *testing.T) {
-	b := newBed(t, 1)
+	b := newFixture(t, 1)
 	b.fake.SetPageSize(2)
 	expect(t, "partitions", shards(b.partitions()), "[0 []]")
 	b.put(0, 3)
@@ -396,7 +396,7 @@ func TestReshardingParentsBeforeChildren(t *testing.T) {
 }
 
 func TestEmptyReadsOfASparseShard(t *testing.T) {
-	b := newBed(t, 1)
+	b := newFixture(t, 1)
 	b.put(0, 5)
 	b.src.limit = 2
 	_, last := b.read(b.open(0, trimHorizon), 2)
@@ -406,20 +406,20 @@ func TestEmptyReadsOfASparseShard(t *testing.T) {
 }
 
 func TestUnknownShard(t *testing.T) {
-	b := newBed(t, 1)
+	b := newFixture(t, 1)
 	if _, err := b.open(7, trimHorizon).Fetch(b.ctx); !errors.Is(err, ingest.ErrUnknownPartition) {
 		t.Errorf("got %v", err)
 	}
 }
 
 func TestRetention(t *testing.T) {
-	b := newBed(t, 1)
+	b := newFixture(t, 1)
 	ms, err := b.src.RetentionMillis(b.ctx)
 	b.must(err)
 	expect(t, "retention", ms, 24*time.Hour.Milliseconds())
 }
 
-func TestOptionsRefuse(t *testing.T) {
+func TestInvalidOptions(t *testing.T) {
 	f := func(topic string, props map[string]string) {
 		t.Helper()
 		if _, _, err := readOptions(&schema.StreamConfig{Topic: topic, Properties: props}); err == nil {

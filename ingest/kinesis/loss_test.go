@@ -15,7 +15,7 @@ import (
 )
 
 func TestTrimmedRecordsAreReported(t *testing.T) {
-	b := newBed(t, 1)
+	b := newFixture(t, 1)
 	b.put(0, 10)
 	b.src.limit = 4
 	r := b.open(0, trimHorizon)
@@ -35,7 +35,7 @@ func TestTrimmedRecordsAreReported(t *testing.T) {
 }
 
 // idle fetches a batch without records and returns its position.
-func (b *bed) idle(r ingest.Reader) ingest.Offset {
+func (b *fixture) idle(r ingest.Reader) ingest.Offset {
 	b.t.Helper()
 	batch, err := r.Fetch(b.ctx)
 	b.must(err)
@@ -46,7 +46,7 @@ func (b *bed) idle(r ingest.Reader) ingest.Offset {
 }
 
 func TestIdleShardLosesNothing(t *testing.T) {
-	b := newBed(t, 1)
+	b := newFixture(t, 1)
 	b.put(0, 3)
 	r := b.open(0, trimHorizon)
 	_, last := b.read(r, 3)
@@ -73,7 +73,7 @@ func TestIdleShardLosesNothing(t *testing.T) {
 }
 
 func TestStartInTheUnreadPast(t *testing.T) {
-	b := newBed(t, 1)
+	b := newFixture(t, 1)
 	latest, err := b.src.Resolve(b.ctx, 0, ingest.Start{Kind: ingest.StartLatest})
 	b.must(err)
 	b.put(0, 8)
@@ -91,7 +91,7 @@ func TestStartInTheUnreadPast(t *testing.T) {
 }
 
 func TestExplicitOffsetThatWasTrimmed(t *testing.T) {
-	b := newBed(t, 1)
+	b := newFixture(t, 1)
 	seqs := b.put(0, 4)
 	b.trim(2)
 	b.lost(b.open(0, b.at(seqs[0])))
@@ -101,7 +101,7 @@ func TestExplicitOffsetThatWasTrimmed(t *testing.T) {
 }
 
 // awaitRetries waits until the source has reported n retries in total.
-func (b *bed) awaitRetries(n int) {
+func (b *fixture) awaitRetries(n int) {
 	b.t.Helper()
 	testutil.Eventually(b.t, func() error {
 		if got := b.events.retryCount(); got < n {
@@ -111,8 +111,8 @@ func (b *bed) awaitRetries(n int) {
 	})
 }
 
-func TestStreamMadeAnew(t *testing.T) {
-	b := newBed(t, 1)
+func TestStreamRecreated(t *testing.T) {
+	b := newFixture(t, 1)
 	b.put(0, 3)
 	_, last := b.read(b.open(0, trimHorizon), 3)
 	_, err := b.client.DeleteStream(b.ctx, &kinesis.DeleteStreamInput{StreamName: &b.stream})
@@ -139,7 +139,7 @@ func TestStreamMadeAnew(t *testing.T) {
 }
 
 func TestClosedShardTrimmedWhole(t *testing.T) {
-	b := newBed(t, 1)
+	b := newFixture(t, 1)
 	b.put(0, 4)
 	b.src.limit = 2
 	_, last := b.read(b.open(0, trimHorizon), 2)

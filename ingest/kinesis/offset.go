@@ -44,8 +44,8 @@ const (
 // Values of position.sub that mean "after the record". An aggregate needs its own value, which
 // sorts after its user records.
 const (
-	subBehind    = 1
-	subBehindAll = math.MaxUint32
+	subAfter    = 1
+	subAfterAll = math.MaxUint32
 )
 
 var (
@@ -80,11 +80,11 @@ var (
 func (p position) time() time.Time { return time.UnixMilli(p.millis).UTC() }
 
 // isAfter reports whether the position's record has been fully consumed.
-func (p position) isBehind() bool { return p.sub == subBehind || p.sub == subBehindAll }
+func (p position) isAfter() bool { return p.sub == subAfter || p.sub == subAfterAll }
 
 // index returns the user record index of a position inside an aggregate, and 0 otherwise.
 func (p position) index() uint32 {
-	if p.sub == 0 || p.isBehind() {
+	if p.sub == 0 || p.isAfter() {
 		return 0
 	}
 	return p.sub - 1
@@ -101,8 +101,8 @@ func (p position) within(index uint32) position {
 // whole returns the position at Kinesis record granularity, without the user record index and seen.
 func (p position) whole() position {
 	w := position{kind: p.kind, millis: p.millis, seq: p.seq}
-	if p.isBehind() {
-		w.sub = subBehind
+	if p.isAfter() {
+		w.sub = subAfter
 	}
 	return w
 }
@@ -116,14 +116,14 @@ func (p position) start() *types.StartingPosition {
 		return &types.StartingPosition{Type: types.ShardIteratorTypeTrimHorizon}
 	case p.kind == atTime:
 		return &types.StartingPosition{Type: types.ShardIteratorTypeAtTimestamp, Timestamp: aws.Time(p.time())}
-	case p.isBehind():
+	case p.isAfter():
 		return &types.StartingPosition{Type: types.ShardIteratorTypeAfterSequenceNumber, SequenceNumber: aws.String(p.seq.String())}
 	}
 	return &types.StartingPosition{Type: types.ShardIteratorTypeAtSequenceNumber, SequenceNumber: aws.String(p.seq.String())}
 }
 
 // readUntil returns the Unix time in seconds up to which the shard was fully read, or 0 if unknown.
-func (p position) known() int64 {
+func (p position) readUntil() int64 {
 	if p.kind == atTime {
 		return max(p.time().Unix(), int64(p.seen))
 	}

@@ -37,7 +37,7 @@ type access struct {
 }
 
 // isEmulator reports whether the endpoint is outside AWS.
-func (a access) isStandIn() bool {
+func (a access) isEmulator() bool {
 	return a.endpoint != "" && !strings.Contains(a.endpoint, ".amazonaws.")
 }
 
@@ -47,8 +47,8 @@ const maxLimit = 10_000
 // Bounds of requests_per_second_limit. The minimum keeps iterators, which last five minutes, from
 // expiring. Emulators may allow higher rates than AWS.
 const (
-	leastRate = 0.01
-	mostRate  = 10_000
+	minRate = 0.01
+	maxRate = 10_000
 )
 
 // iteratorTypes are the accepted values of shardIteratorType. The first two select the table's
@@ -70,7 +70,7 @@ var properties = []string{
 }
 
 // propertyOf returns the name of a property without its prefix and in Pinot's
-// spelling. SQL folds names to lower case, so it says stream.role_arn for roleArn.
+// spelling. SQL folds names to lower case, so it uses stream.role_arn for roleArn.
 func propertyOf(key string) string {
 	name := strings.TrimPrefix(strings.TrimPrefix(key, "stream."), "kinesis.")
 	for _, p := range properties {
@@ -171,8 +171,8 @@ func (o *options) setLimit(value string) error {
 
 func (o *options) setRate(value string) (warning string, err error) {
 	o.rate, err = strconv.ParseFloat(value, 64)
-	if err != nil || !(o.rate >= leastRate && o.rate <= mostRate) {
-		return "", fmt.Errorf("requests_per_second_limit %q is not a number from %v to %v", value, leastRate, mostRate)
+	if err != nil || !(o.rate >= minRate && o.rate <= maxRate) {
+		return "", fmt.Errorf("requests_per_second_limit %q is not a number from %v to %v", value, minRate, maxRate)
 	}
 	if o.rate > amazonRate {
 		return fmt.Sprintf("is %s, but Kinesis allows only %d reads per second per shard across all consumers", value, amazonRate), nil

@@ -21,8 +21,8 @@ const (
 	// idleSeconds is the interval between the empty batches of a caught-up reader.
 	idleSeconds = 60
 	// minRetention is the shortest retention of any stream. clockSlack allows for clock skew.
-	leastRetention = 24 * time.Hour
-	clockSlack     = 10 * time.Minute
+	minRetention = 24 * time.Hour
+	clockSlack   = 10 * time.Minute
 	// lastReads is the number of empty reads after which a closed shard counts as finished. Kinesis
 	// signals the end, but some emulators do not.
 	lastReads = 10
@@ -43,17 +43,17 @@ type poller struct {
 	shard     *shard
 	identity  string // of the stream that the position belongs to
 	at        position
-	feed      *subscriber // nil unless subscribed to the tailer
+	tail      *subscriber // nil unless subscribed to the tailer
 	iterator  *string
 	ended     bool
 	batches   batcher // holds the last response
 
-	tap      *tap    // nil without fan-out
+	fanOut   *fanOut // nil without fan-out
 	cursor   *cursor // nil while the poller polls
 	failures int     // last reported value of fanOut.failures
 	// suspectAt is the time of the latest hint that the stream was recreated. Older cached
 	// summaries are not trusted.
-	doubt time.Time
+	suspectAt time.Time
 
 	// check is set while the iterator's first record must be verified. The record must have the
 	// sequence number expected, and is dropped if skip is set. If expected is nil, any record
@@ -64,12 +64,12 @@ type poller struct {
 
 	// responseAt is the time that the latest response describes. lastResponse is that of the latest
 	// response whose records have all been delivered.
-	answered time.Time
-	heard    atomic.Pointer[time.Time]
+	responseAt   time.Time
+	lastResponse atomic.Pointer[time.Time]
 
-	told   uint32 // position.seen of the last reported position
-	behind bool   // the last batch was not at the shard's end
-	quiet  int    // consecutive empty responses from a closed shard
+	reportedSeen uint32 // position.seen of the last reported position
+	behind       bool   // the last batch was not at the shard's end
+	emptyReads   int    // consecutive empty responses from a closed shard
 }
 
 // poll waits for one response and passes its records to the batcher. It returns a batch only to
@@ -81,33 +81,33 @@ func (p *poller) poll(ctx context.Context) (*ingest.RawBatch, error) {
 	if p.cursor != nil {
 		return p.receive(ctx)
 	}
-	if p.feed == nil && p.iterator == nil && !p.isOld() {
+	if p.tail == nil && p.iterator == nil && !p.isOld() {
 		if err := p.sameStream(ctx); err != nil {
 			return nil, err
 		}
-		p.feed = p.shard.rejoin(p)
+		p.tail = p.shard.rejoin(p)
 	}
-	if p.feed == nil {
+	if p.tail == nil {
 		return p.read(ctx)
 	}
-	out, err := p.feed.next(ctx)
+	out, err := p.tail.next(ctx)
 	switch {
 	case err != nil:
 		return nil, err
 	case out == nil:
-		if p.feed.failed {
-			p.doubt = time.Now()
+		if p.tail.failed {
+			p.suspectAt = time.Now()
 		}
-		p.feed, p.iterator = nil, nil
+		p.tail, p.iterator = nil, nil
 		return nil, nil
 	}
-	if err := p.trust(ctx, out); err != nil {
+	if err := p.checkEmulatorStream(ctx, out); err != nil {
 		p.leave()
 		return nil, err
 	}
-	a := answerOf(out)
-	a.records = p.beyond(a.records)
-	b, err := p.take(ctx, a)
+	a := responseOf(out)
+	a.records = p.unread(a.records)
+	b, err := p.handleResponse(ctx, a)
 	if err != nil {
 		p.leave()
 	}
@@ -117,10 +117,10 @@ func (p *poller) poll(ctx context.Context) (*ingest.RawBatch, error) {
 // subscribe joins the fan-out subscription if possible. A position that may have expired must first
 // be verified by polling.
 func (p *poller) subscribe(ctx context.Context) error {
-	if p.tap == nil {
+	if p.fanOut == nil {
 		return nil
 	}
-	if doubt, err := p.doubtful(ctx); err != nil || doubt || p.check {
+	if mayBeTrimmed, err := p.mayBeTrimmed(ctx); err != nil || mayBeTrimmed || p.check {
 		p.leaveSubscription()
 		return err
 	}
@@ -130,13 +130,13 @@ func (p *poller) subscribe(ctx context.Context) error {
 	if err := p.sameStream(ctx); err != nil {
 		return err
 	}
-	if p.cursor = p.tap.join(ctx, p.identity, p.at); p.cursor != nil {
+	if p.cursor = p.fanOut.join(ctx, p.identity, p.at); p.cursor != nil {
 		p.leave()
 		p.iterator = nil
 		p.shard.pollers.Add(-1)
 	}
 	// A single failure is normal for a long-lived connection.
-	if _, n, why := p.tap.state(); n != p.failures {
+	if _, n, why := p.fanOut.state(); n != p.failures {
 		if p.failures = n; n > 1 && p.src.events != nil {
 			p.src.events.FetchRetry(p.partition, n-1, why)
 		}
@@ -148,8 +148,8 @@ func (p *poller) subscribe(ctx context.Context) error {
 func (p *poller) receive(ctx context.Context) (b *ingest.RawBatch, err error) {
 	a, ok, err := p.cursor.read(ctx)
 	if ok {
-		a.records = p.beyond(a.records)
-		b, err = p.take(ctx, a)
+		a.records = p.unread(a.records)
+		b, err = p.handleResponse(ctx, a)
 	}
 	if !ok || err != nil {
 		p.leaveSubscription()
@@ -162,7 +162,7 @@ func (p *poller) leaveSubscription() {
 		return
 	}
 	if p.cursor.leave() {
-		p.doubt = time.Now()
+		p.suspectAt = time.Now()
 	}
 	p.cursor = nil
 	p.shard.pollers.Add(1)
@@ -170,11 +170,11 @@ func (p *poller) leaveSubscription() {
 
 // checkEmulatorStream rechecks the stream's identity after a read, because the iterators of some
 // emulators continue into a recreated stream.
-func (p *poller) trust(ctx context.Context, out *kinesis.GetRecordsOutput) error {
-	if len(out.Records) == 0 || !p.shard.stream.isStandIn() {
+func (p *poller) checkEmulatorStream(ctx context.Context, out *kinesis.GetRecordsOutput) error {
+	if len(out.Records) == 0 || !p.shard.stream.isEmulator() {
 		return nil
 	}
-	p.doubt = time.Now()
+	p.suspectAt = time.Now()
 	return p.sameStream(ctx)
 }
 
@@ -183,15 +183,15 @@ func (p *poller) read(ctx context.Context) (*ingest.RawBatch, error) {
 	if err := p.shard.await(ctx); err != nil {
 		return nil, err
 	}
-	defer p.shard.turn.give()
+	defer p.shard.readLock.unlock()
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	doubt, err := p.doubtful(ctx)
+	mayBeTrimmed, err := p.mayBeTrimmed(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if p.iterator == nil || doubt && !p.check {
-		if err := p.seek(ctx, doubt); err != nil {
+	if p.iterator == nil || mayBeTrimmed && !p.check {
+		if err := p.seek(ctx, mayBeTrimmed); err != nil {
 			return nil, err
 		}
 	}
@@ -199,29 +199,29 @@ func (p *poller) read(ctx context.Context) (*ingest.RawBatch, error) {
 	if err != nil {
 		return nil, p.pollError(err)
 	}
-	if err := p.trust(ctx, out); err != nil {
+	if err := p.checkEmulatorStream(ctx, out); err != nil {
 		return nil, err
 	}
-	b, err := p.take(ctx, answerOf(out))
+	b, err := p.handleResponse(ctx, responseOf(out))
 	if err != nil {
 		return nil, err
 	}
 	if p.iterator = out.NextShardIterator; !p.ended && !p.check && aws.ToInt64(out.MillisBehindLatest) == 0 {
-		p.feed = p.shard.join(p)
+		p.tail = p.shard.join(p)
 	}
 	return b, nil
 }
 
 // leave unsubscribes from the tailer.
 func (p *poller) leave() {
-	if p.feed != nil {
-		p.shard.leave(p.feed)
-		p.feed, p.iterator = nil, nil
+	if p.tail != nil {
+		p.shard.leave(p.tail)
+		p.tail, p.iterator = nil, nil
 	}
 }
 
 // unread returns the records at or after the poller's position.
-func (p *poller) beyond(records []types.Record) []types.Record {
+func (p *poller) unread(records []types.Record) []types.Record {
 	for i := range records {
 		if p.reaches(&records[i]) {
 			return records[i:]
@@ -240,7 +240,7 @@ func (p *poller) reaches(r *types.Record) bool {
 			return true // handleResponse validates sequence numbers
 		}
 		order := at.seq.Cmp(p.at.seq)
-		return order > 0 || order == 0 && !p.at.isBehind()
+		return order > 0 || order == 0 && !p.at.isAfter()
 	}
 	return true
 }
@@ -256,21 +256,21 @@ func (p *poller) pollError(err error) error {
 		p.iterator = nil
 		return nil
 	case errors.As(err, &invalid), errors.As(err, &missing):
-		p.iterator, p.doubt = nil, time.Now()
+		p.iterator, p.suspectAt = nil, time.Now()
 	}
 	return err
 }
 
 // seek verifies the stream's identity and gets an iterator at the current position. If mayBeTrimmed
 // is set, the next response is checked for data loss.
-func (p *poller) seek(ctx context.Context, doubt bool) error {
+func (p *poller) seek(ctx context.Context, mayBeTrimmed bool) error {
 	if err := p.sameStream(ctx); err != nil {
 		return err
 	}
-	p.check, p.expected, p.skip = doubt, nil, false
+	p.check, p.expected, p.skip = mayBeTrimmed, nil, false
 	from := p.at
-	if doubt && from.kind == atRecord {
-		from, p.expected, p.skip = from.within(0), from.seq, from.isBehind()
+	if mayBeTrimmed && from.kind == atRecord {
+		from, p.expected, p.skip = from.within(0), from.seq, from.isAfter()
 	}
 	iterator, err := p.shard.stream.getShardIterator(ctx, p.shard.id, from)
 	if err != nil {
@@ -285,7 +285,7 @@ func (p *poller) sameStream(ctx context.Context) error {
 	if p.identity == "" {
 		return nil
 	}
-	now, err := p.shard.stream.summary(ctx, p.doubt)
+	now, err := p.shard.stream.summary(ctx, p.suspectAt)
 	if err != nil || now.identity == "" || now.identity == p.identity {
 		return err
 	}
@@ -293,10 +293,10 @@ func (p *poller) sameStream(ctx context.Context) error {
 }
 
 // isOld reports whether the position's age is unknown or exceeds the shortest possible retention.
-func (p *poller) isOld() bool { return p.age() >= leastRetention }
+func (p *poller) isOld() bool { return p.age() >= minRetention }
 
 func (p *poller) age() time.Duration {
-	known := p.at.known()
+	known := p.at.readUntil()
 	if known == 0 && p.at.kind == atHorizon {
 		return 0 // a plain trim horizon accepts whatever is retained
 	}
@@ -305,7 +305,7 @@ func (p *poller) age() time.Duration {
 
 // mayBeTrimmed reports whether the position is older than the stream's retention, so that unread
 // records may have expired.
-func (p *poller) doubtful(ctx context.Context) (bool, error) {
+func (p *poller) mayBeTrimmed(ctx context.Context) (bool, error) {
 	if !p.isOld() {
 		return false, nil
 	}
@@ -322,7 +322,7 @@ func (p *poller) seekError(ctx context.Context, err error) error {
 	if !isMissing && !errors.As(err, &invalid) {
 		return err
 	}
-	p.doubt = time.Now()
+	p.suspectAt = time.Now()
 	if other := p.sameStream(ctx); other != nil {
 		return other
 	}
@@ -409,7 +409,7 @@ func (p *poller) verify(records []types.Record, last bool) ([]types.Record, erro
 
 // handleResponse passes a response to the batcher and advances the position. An invalid response
 // leaves the position unchanged, so the read is retried.
-func (p *poller) take(ctx context.Context, a answer) (_ *ingest.RawBatch, err error) {
+func (p *poller) handleResponse(ctx context.Context, a response) (_ *ingest.RawBatch, err error) {
 	if p.src.checkHashKeys && p.batches.hashKeys == nil && len(a.records) > 0 {
 		if p.batches.hashKeys, err = p.src.hashKeys(ctx, p.partition); err != nil {
 			return nil, err
@@ -418,20 +418,20 @@ func (p *poller) take(ctx context.Context, a answer) (_ *ingest.RawBatch, err er
 	if a.records, err = p.verify(a.records, a.last); err != nil {
 		return nil, err
 	}
-	if p.answered = a.requested; p.answered.IsZero() {
-		p.answered = time.Now()
+	if p.responseAt = a.requested; p.responseAt.IsZero() {
+		p.responseAt = time.Now()
 	}
 	if len(a.records) == 0 {
 		p.ended = a.last
-		return p.idle(a.late), nil
+		return p.idle(a.lagMillis), nil
 	}
-	to, err := behind(&a.records[len(a.records)-1])
+	to, err := positionAfter(&a.records[len(a.records)-1])
 	if err != nil {
 		return nil, err
 	}
-	p.batches.answer, p.batches.from, p.batches.to = a, p.at, to
-	p.at, p.ended, p.quiet = to, a.last, 0
-	p.behind, p.told = a.late > 0, to.seen
+	p.batches.response, p.batches.from, p.batches.to = a, p.at, to
+	p.at, p.ended, p.emptyReads = to, a.last, 0
+	p.behind, p.reportedSeen = a.lagMillis > 0, to.seen
 	return nil, nil
 }
 
@@ -442,15 +442,15 @@ func (p *poller) idle(late int64) *ingest.RawBatch {
 		return nil
 	}
 	if p.src.isClosed(p.partition) {
-		p.quiet++
-		p.ended = p.quiet >= lastReads
+		p.emptyReads++
+		p.ended = p.emptyReads >= lastReads
 	}
 	p.at.seen = max(p.at.seen, p.src.nowSeconds())
-	if !p.behind && p.at.seen-p.told < idleSeconds {
+	if !p.behind && p.at.seen-p.reportedSeen < idleSeconds {
 		return nil
 	}
 	b := &ingest.RawBatch{}
 	setEnd(b, p.at, 0)
-	p.behind, p.told = false, p.at.seen
+	p.behind, p.reportedSeen = false, p.at.seen
 	return b
 }

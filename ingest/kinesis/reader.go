@@ -16,11 +16,11 @@ import (
 // Kinesis call can outlast the deadline of a Fetch and must not be restarted each time. A reader
 // holds two responses of up to 10 MiB each, plus its queue in the tailer or subscription.
 type reader struct {
-	heard   *atomic.Pointer[time.Time] // the poller's
-	results chan result
-	cancel  context.CancelFunc
-	done    chan struct{}
-	err     error // the error that stopped the poller
+	lastResponse *atomic.Pointer[time.Time] // the poller's
+	results      chan result
+	cancel       context.CancelFunc
+	done         chan struct{}
+	err          error // the error that stopped the poller
 }
 
 // result is a batch, or the error that ended the poller.
@@ -38,11 +38,11 @@ func (s *Source) Open(_ context.Context, partition uint32, from ingest.Position)
 	ctx, cancel := context.WithCancel(context.Background())
 	r := &reader{results: make(chan result), cancel: cancel, done: make(chan struct{})}
 	p := &poller{src: s, partition: partition, shard: s.stream.shard(s.shardID(partition)), identity: from.Stream, at: at, ended: at.kind == atEnd}
-	r.heard = &p.heard
+	r.lastResponse = &p.lastResponse
 	// A position without a stream identity is a preview, such as a sample, and does not use
 	// fan-out.
 	if s.consumer != nil && from.Stream != "" {
-		p.tap = s.consumer.tap(p.shard)
+		p.fanOut = s.consumer.fanOut(p.shard)
 	}
 	p.shard.pollers.Add(1)
 	safego.Daemon(nil, func() {
@@ -71,7 +71,7 @@ func (r *reader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 
 // LastResponse implements ingest.LivenessReporter.
 func (r *reader) Heard() time.Time {
-	if at := r.heard.Load(); at != nil {
+	if at := r.lastResponse.Load(); at != nil {
 		return *at
 	}
 	return time.Time{}
@@ -112,8 +112,8 @@ func (p *poller) fetch(ctx context.Context) (*ingest.RawBatch, error) {
 		if b := p.batches.next(); b != nil {
 			return b, nil
 		}
-		answered := p.answered
-		p.heard.Store(&answered)
+		answered := p.responseAt
+		p.lastResponse.Store(&answered)
 		if p.ended {
 			return nil, ingest.ErrEndOfPartition
 		}
@@ -126,7 +126,7 @@ func (p *poller) fetch(ctx context.Context) (*ingest.RawBatch, error) {
 		case err == nil:
 			attempt = 0
 			continue
-		case isFinal(err):
+		case isPermanent(err):
 			return nil, err
 		}
 		attempt++
@@ -161,7 +161,7 @@ func pause(ctx context.Context, d time.Duration) error {
 }
 
 // isPermanent reports whether retrying cannot fix err.
-func isFinal(err error) bool {
+func isPermanent(err error) bool {
 	var gone *ingest.OutOfRangeError
 	var other *ingest.ReplacedError
 	return errors.As(err, &gone) || errors.As(err, &other) || errors.Is(err, ingest.ErrUnknownPartition)
@@ -169,7 +169,7 @@ func isFinal(err error) bool {
 
 // throttleErrorThreshold is the number of consecutive throttled reads that is reported as an error.
 // Occasional throttling is normal with several consumers.
-const patience = 3
+const throttleErrorThreshold = 3
 
 func (p *poller) report(attempt int, err error) {
 	if p.src.events == nil {
@@ -177,7 +177,7 @@ func (p *poller) report(attempt int, err error) {
 	}
 	if isThrottle(err) {
 		p.src.events.Throttled(p.partition)
-		if attempt < patience {
+		if attempt < throttleErrorThreshold {
 			return
 		}
 		err = fmt.Errorf("kinesis: reads of shard %s are throttled (all consumers of a shard share its read limit): %w", p.shard.id, err)

@@ -18,7 +18,7 @@ import (
 // The fastest reader sets the pace. A reader whose next event has been evicted polls until it has
 // caught up.
 type subscription struct {
-	tap      *tap
+	fanOut   *fanOut
 	identity string // of the stream
 	begun    time.Time
 	cancel   context.CancelFunc
@@ -36,14 +36,14 @@ type subscription struct {
 	head   position // after the last record received
 	near   bool     // the lag is at most nearMillis
 
-	readers int
-	alone   time.Time // when readers became 0
+	readers   int
+	idleSince time.Time // when readers became 0
 }
 
 type event struct {
-	answer
-	bytes int64
-	came  time.Time
+	response
+	bytes    int64
+	received time.Time
 }
 
 const (
@@ -57,8 +57,8 @@ const (
 	nearMillis = 1000
 )
 
-func newSubscription(t *tap, identity string, at position, cancel context.CancelFunc) *subscription {
-	s := &subscription{tap: t, identity: identity, begun: time.Now(), cancel: cancel, changed: make(chan struct{}), base: at.whole(), head: at.whole()}
+func newSubscription(t *fanOut, identity string, at position, cancel context.CancelFunc) *subscription {
+	s := &subscription{fanOut: t, identity: identity, begun: time.Now(), cancel: cancel, changed: make(chan struct{}), base: at.whole(), head: at.whole()}
 	s.linger = time.AfterFunc(lingerFor, func() {
 		t.mu.Lock()
 		defer t.mu.Unlock()
@@ -81,15 +81,15 @@ func (s *subscription) serves(identity string, at position) bool {
 }
 
 // isUnused reports whether the subscription has had no readers for reservedFor.
-func (s *subscription) isSpare() bool {
-	return s.live && s.readers == 0 && time.Since(s.alone) > reservedFor
+func (s *subscription) isUnused() bool {
+	return s.live && s.readers == 0 && time.Since(s.idleSince) > reservedFor
 }
 
 // wait blocks until signal is called. The caller holds fanOut.mu, which is released while waiting.
 func (s *subscription) wait(ctx context.Context) error {
 	changed := s.changed
-	s.tap.mu.Unlock()
-	defer s.tap.mu.Lock()
+	s.fanOut.mu.Unlock()
+	defer s.fanOut.mu.Lock()
 	select {
 	case <-changed:
 		return nil
@@ -105,31 +105,31 @@ func (s *subscription) signal() {
 
 // opened records a successful SubscribeToShard call.
 func (s *subscription) opened() {
-	s.tap.mu.Lock()
-	defer s.tap.mu.Unlock()
-	s.tap.notBefore = time.Now().Add(subscribeEvery)
+	s.fanOut.mu.Lock()
+	defer s.fanOut.mu.Unlock()
+	s.fanOut.notBefore = time.Now().Add(subscribeEvery)
 	if !s.live {
 		s.live = true
-		s.beAlone()
+		s.markIdle()
 		s.signal()
 	}
 }
 
-func (s *subscription) beAlone() {
-	s.alone = time.Now()
+func (s *subscription) markIdle() {
+	s.idleSince = time.Now()
 	s.linger.Reset(lingerFor)
 }
 
 // add buffers an event, then applies backpressure by blocking while the buffer is full.
-func (s *subscription) add(ctx context.Context, a answer) error {
-	s.tap.mu.Lock()
-	defer s.tap.mu.Unlock()
+func (s *subscription) add(ctx context.Context, a response) error {
+	s.fanOut.mu.Lock()
+	defer s.fanOut.mu.Unlock()
 	if n := len(a.records); n > 0 {
 		first, err := sequencePosition(aws.ToString(a.records[0].SequenceNumber))
 		if err != nil {
 			return err
 		}
-		head, err := behind(&a.records[n-1])
+		head, err := positionAfter(&a.records[n-1])
 		if err != nil {
 			return err
 		}
@@ -137,9 +137,9 @@ func (s *subscription) add(ctx context.Context, a answer) error {
 			s.oldest = first.seq
 		}
 	}
-	e := event{answer: a, bytes: sizeOf(a.records) + eventBytes*int64(1+len(a.records)), came: time.Now()}
-	s.events, s.bytes, s.near = append(s.events, e), s.bytes+e.bytes, a.late <= nearMillis
-	s.tap.why, s.tap.failures = nil, 0
+	e := event{response: a, bytes: sizeOf(a.records) + eventBytes*int64(1+len(a.records)), received: time.Now()}
+	s.events, s.bytes, s.near = append(s.events, e), s.bytes+e.bytes, a.lagMillis <= nearMillis
+	s.fanOut.fallbackErr, s.fanOut.failures = nil, 0
 	s.signal()
 	for s.trim(); s.bytes > maxWaitingBytes && !a.last; s.trim() {
 		if err := s.wait(ctx); err != nil {
@@ -151,10 +151,10 @@ func (s *subscription) add(ctx context.Context, a answer) error {
 
 // trim evicts events that some reader has read, if they are old or the buffer is full.
 func (s *subscription) trim() {
-	for s.first < s.taken && (s.bytes > maxWaitingBytes || time.Since(s.events[0].came) > keepFor) {
+	for s.first < s.taken && (s.bytes > maxWaitingBytes || time.Since(s.events[0].received) > keepFor) {
 		e := &s.events[0]
 		if n := len(e.records); n > 0 {
-			at, _ := behind(&e.records[n-1]) // validated by add
+			at, _ := positionAfter(&e.records[n-1]) // validated by add
 			s.base = at.whole()
 		}
 		s.bytes -= e.bytes
@@ -171,10 +171,10 @@ type cursor struct {
 
 // read waits for events and merges all available ones into one response. ok is false if the
 // cursor's next event was evicted or the subscription has ended.
-func (c *cursor) read(ctx context.Context) (a answer, ok bool, err error) {
+func (c *cursor) read(ctx context.Context) (a response, ok bool, err error) {
 	s := c.sub
-	s.tap.mu.Lock()
-	defer s.tap.mu.Unlock()
+	s.fanOut.mu.Lock()
+	defer s.fanOut.mu.Unlock()
 	for c.next == s.first+len(s.events) && !s.ended {
 		if err := s.wait(ctx); err != nil {
 			return a, false, err
@@ -184,7 +184,7 @@ func (c *cursor) read(ctx context.Context) (a answer, ok bool, err error) {
 		return a, false, nil
 	}
 	for _, e := range s.events[c.next-s.first:] {
-		a = answer{records: append(a.records, e.records...), late: e.late, last: e.last}
+		a = response{records: append(a.records, e.records...), lagMillis: e.lagMillis, last: e.last}
 	}
 	c.next = s.first + len(s.events)
 	if s.taken = c.next; s.bytes > maxWaitingBytes {
@@ -197,10 +197,10 @@ func (c *cursor) read(ctx context.Context) (a answer, ok bool, err error) {
 // leave releases the cursor and reports whether the subscription failed.
 func (c *cursor) leave() (failed bool) {
 	s := c.sub
-	s.tap.mu.Lock()
-	defer s.tap.mu.Unlock()
+	s.fanOut.mu.Lock()
+	defer s.fanOut.mu.Unlock()
 	if s.readers--; s.readers == 0 && !s.ended {
-		s.beAlone()
+		s.markIdle()
 	}
 	return s.failed
 }

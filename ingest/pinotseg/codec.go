@@ -89,7 +89,7 @@ func (c *codec) decompress(src []byte, bound int64) (out []byte, err error) {
 	case gzipCodec:
 		out, err = c.inflate(src)
 	default:
-		out, err = c.sums(src)
+		out, err = c.decodeDeltas(src)
 	}
 	if err != nil {
 		return nil, cmp.Or(c.reserveErr, corrupt("could not decompress chunk: %v", err))
@@ -154,7 +154,7 @@ func (c *codec) inflate(src []byte) ([]byte, error) {
 // decodeDeltas decodes a DELTA or DELTADELTA chunk: a flag (1 for 8-byte words, 0 for 4-byte
 // words), the word count, the first word, and a length-prefixed LZ4 block of first or second
 // differences. The word width is independent of the column's type.
-func (c *codec) sums(src []byte) (out []byte, err error) {
+func (c *codec) decodeDeltas(src []byte) (out []byte, err error) {
 	width := 4
 	if len(src) > 0 && src[0] == 1 {
 		width = 8
@@ -173,14 +173,14 @@ func (c *codec) sums(src []byte) (out []byte, err error) {
 		return nil, errSize
 	}
 	if c.id == deltaDeltaCodec {
-		addUp(out[width:], width)
+		prefixSum(out[width:], width)
 	}
-	addUp(out, width)
+	prefixSum(out, width)
 	return out, nil
 }
 
 // prefixSum replaces each word with the running total.
-func addUp(words []byte, width int) {
+func prefixSum(words []byte, width int) {
 	for sum := uint64(0); len(words) > 0; words = words[width:] {
 		if width == 8 {
 			sum += binary.BigEndian.Uint64(words)

@@ -19,7 +19,7 @@ type Cursor struct {
 	// A column has either ids and a dictionary, or chunks.
 	ids    idReader
 	dict   dictionary
-	chunks *chunks
+	chunks *chunkReader
 }
 
 // Cursor opens a column. ErrUnsupported applies only to that column.
@@ -43,7 +43,7 @@ func (s *Segment) Cursor(col Column) (*Cursor, error) {
 	if err != nil {
 		return nil, err
 	}
-	switch raw := s.says(col, "hasDictionary", "false") || s.says(col, "forwardIndexEncoding", "RAW"); {
+	switch raw := s.propertyIs(col, "hasDictionary", "false") || s.propertyIs(col, "forwardIndexEncoding", "RAW"); {
 	case raw && forward == nil:
 		err = unsupported("a column that has neither a forward index nor a dictionary")
 	case raw:
@@ -58,12 +58,12 @@ func (s *Segment) Cursor(col Column) (*Cursor, error) {
 	}
 	c.held += len(c.dict.data)
 	switch ids := c.ids.(type) {
-	case *entries:
+	case *entryDictIDs:
 		c.held += 4 * (len(ids.offsets) + len(ids.ids))
-	case *inverted:
+	case *invertedIDs:
 		c.held += 4 * len(ids.ids)
 	case nil:
-		c.held += 24 * len(c.chunks.places)
+		c.held += 24 * len(c.chunks.extents)
 	}
 	return c, nil
 }
@@ -79,7 +79,7 @@ func (c *Cursor) Bytes() int {
 }
 
 // propertyIs reports whether a column property equals value, ignoring case.
-func (s *Segment) says(col Column, property, value string) bool {
+func (s *Segment) propertyIs(col Column, property, value string) bool {
 	return strings.EqualFold(s.meta["column."+col.Name+"."+property], value)
 }
 

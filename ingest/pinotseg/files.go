@@ -22,7 +22,7 @@ func IsFolder(dir string) bool {
 
 // splitPath splits a file path into its segment-relative name and the segment directory. The name
 // is "" if the reader does not need the file.
-func nameIn(p string) (name, folder string) {
+func splitPath(p string) (name, folder string) {
 	dir, base := path.Split(path.Clean("/" + p))
 	if folder, ok := strings.CutSuffix(dir, "/v3/"); ok {
 		if name = "v3/" + base; name == indexMapFile || name == indexesFile || base == metadataFile {
@@ -60,7 +60,7 @@ func OpenFolder(dir string) (*Segment, error) {
 			return nil, errors.Join(err, closeAll())
 		}
 		for _, e := range entries {
-			name, _ := nameIn(path.Join(sub, e.Name()))
+			name, _ := splitPath(path.Join(sub, e.Name()))
 			if name == "" || e.IsDir() {
 				continue
 			}
@@ -109,13 +109,13 @@ func unpack(archive io.Reader, spool Spool) (files, error) {
 		switch {
 		case errors.Is(err, io.EOF):
 			_, err = io.Copy(io.Discard, archive) // the checksum of a compressed archive is at its end
-			return found, early(err)
+			return found, eofAsCorrupt(err)
 		case errors.Is(err, tar.ErrHeader), err != nil && len(found) == 0 && errors.Is(err, io.ErrUnexpectedEOF):
 			return nil, corrupt("not a tar archive")
 		case err != nil:
-			return nil, early(err)
+			return nil, eofAsCorrupt(err)
 		}
-		name, folder := nameIn(h.Name)
+		name, folder := splitPath(h.Name)
 		switch {
 		case name == "" || h.Typeflag != tar.TypeReg:
 			continue
@@ -125,7 +125,7 @@ func unpack(archive io.Reader, spool Spool) (files, error) {
 			return nil, unsupported("a segment of more than %d GiB or %d files", maxUnpackedBytes>>30, maxFiles)
 		}
 		if _, err := io.Copy(spool, r); err != nil {
-			return nil, early(err)
+			return nil, eofAsCorrupt(err)
 		}
 		found[name], root, end = io.NewSectionReader(spool, end, h.Size), folder, end+h.Size
 	}

@@ -216,7 +216,7 @@ func read(r *io.SectionReader, start, size int64) ([]byte, error) {
 	}
 	b := make([]byte, size)
 	_, err = io.ReadFull(part, b)
-	return b, early(err)
+	return b, eofAsCorrupt(err)
 }
 
 // readReserved is read for blocks that can be large.
@@ -230,7 +230,7 @@ func readReserved(r *io.SectionReader, start, size int64, reserve func(int) erro
 }
 
 // eofAsCorrupt converts an unexpected EOF to ErrCorrupt.
-func early(err error) error {
+func eofAsCorrupt(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return corrupt("unexpected end of data")
 	}

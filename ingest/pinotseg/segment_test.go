@@ -91,7 +91,7 @@ func readColumn(s *Segment, col Column) error {
 	return err
 }
 
-func TestRefusedByName(t *testing.T) {
+func TestUnsupportedFeatures(t *testing.T) {
 	s := sample(t, "refused")
 	if s.Name != "refused" || s.Table != "samples" || s.Rows != 20 || len(s.Columns) != 3 {
 		t.Fatalf("%+v", s)
@@ -153,7 +153,7 @@ func checkClass(t *testing.T, err error) {
 }
 
 // TestCorruptEachByte covers offsets and counts that a fuzzer reaches only slowly.
-func TestEachByteWrong(t *testing.T) {
+func TestCorruptEachByte(t *testing.T) {
 	s := sample(t, "few")
 	b := parts(t, "few")[2]
 	s.files[indexesFile] = io.NewSectionReader(bytes.NewReader(b), 0, int64(len(b)))

@@ -29,16 +29,16 @@ import (
 )
 
 const (
-	askTime = 5 * time.Second
+	requestTimeout = 5 * time.Second
 	// grace is how long a record waits for a schema that the registry reports as missing. Schemas
 	// are registered before use, but a registry node may lag.
 	grace = 10 * time.Second
 	// A "not found" result is cached for negativeTTL plus negativeTTLPerID for each unresolved ID
 	// in the batch, so that the first results are still valid when the last arrive.
-	askPause, askAllowance = time.Second, 20 * time.Millisecond
-	asksAtOnce             = 16
+	negativeTTL, negativeTTLPerID = time.Second, 20 * time.Millisecond
+	maxConcurrentRequests         = 16
 	// Limits on the caches and on responses.
-	maxSchemas, maxUnknown, maxImports, maxAnswerBytes = 4096, 1 << 19, 256, 16 << 20
+	maxSchemas, maxUnknown, maxImports, maxResponseBytes = 4096, 1 << 19, 256, 16 << 20
 	// codeNoSchema is the registry's "schema not found" error code.
 	codeNoSchema = 40403
 )
@@ -52,13 +52,13 @@ type Client struct {
 
 	mu sync.Mutex
 	// The negative cache is separate so that a flood of bogus IDs cannot evict real schemas.
-	known, unknown map[uint32]*answer
+	known, unknown map[uint32]*cacheEntry
 }
 
 // cacheEntry is a lookup result with the times of the latest and the first lookup.
-type answer struct {
-	schema       *ingest.WriterSchema
-	asked, since time.Time
+type cacheEntry struct {
+	schema           *ingest.WriterSchema
+	fetchedAt, since time.Time
 }
 
 // propertyNames lists the properties that New reads.
@@ -83,9 +83,9 @@ func New(properties map[string]string) (*Client, error) {
 		return value
 	}
 	transport := http.DefaultTransport.(*http.Transport).Clone()
-	transport.MaxIdleConnsPerHost = asksAtOnce
+	transport.MaxIdleConnsPerHost = maxConcurrentRequests
 	c := &Client{header: http.Header{"Accept": {"application/vnd.schemaregistry.v1+json, application/json"}},
-		http: &http.Client{Transport: transport, Timeout: askTime}, now: time.Now, known: map[uint32]*answer{}, unknown: map[uint32]*answer{}}
+		http: &http.Client{Transport: transport, Timeout: requestTimeout}, now: time.Now, known: map[uint32]*cacheEntry{}, unknown: map[uint32]*cacheEntry{}}
 	for _, text := range strings.Split(take(schema.RegistryURL), ",") {
 		u, err := url.Parse(strings.TrimSpace(text))
 		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
@@ -93,7 +93,7 @@ func New(properties map[string]string) (*Client, error) {
 		}
 		c.urls = append(c.urls, u)
 	}
-	err := errors.Join(c.signIn(take), secure(transport, take))
+	err := errors.Join(c.configureAuth(take), configureTLS(transport, take))
 	for _, key := range slices.Sorted(maps.Keys(properties)) {
 		if strings.HasPrefix(key, "schema.registry.ssl.") && strings.HasSuffix(key, ".location") {
 			err = errors.Join(err, fmt.Errorf("%s is not supported: supply PEM in schema.registry.ssl.truststore.certificates, …keystore.certificate.chain and …keystore.key, which accept ${file:/path}", key))
@@ -102,7 +102,7 @@ func New(properties map[string]string) (*Client, error) {
 	return c, err
 }
 
-func (c *Client) signIn(take func(string) string) error {
+func (c *Client) configureAuth(take func(string) string) error {
 	user, token := take("basic.auth.user.info"), take("bearer.auth.token")
 	if source := take("basic.auth.credentials.source"); source != "" && source != "URL" && source != "USER_INFO" {
 		return fmt.Errorf("basic.auth.credentials.source %s is not supported; use USER_INFO or URL", source)
@@ -119,7 +119,7 @@ func (c *Client) signIn(take func(string) string) error {
 	return nil
 }
 
-func secure(t *http.Transport, take func(string) string) error {
+func configureTLS(t *http.Transport, take func(string) string) error {
 	t.TLSClientConfig = &tls.Config{}
 	if pem := take("ssl.truststore.certificates"); pem != "" {
 		t.TLSClientConfig.RootCAs = x509.NewCertPool()
@@ -145,56 +145,56 @@ func (c *Client) Close() { c.http.CloseIdleConnections() }
 // IDs.
 func (c *Client) Resolve(ctx context.Context, records []ingest.Record) error {
 	now := c.now()
-	wanted, doubt := c.give(records, now)
+	wanted, pending := c.resolveCached(records, now)
 	if len(wanted) == 0 {
-		return doubt
+		return pending
 	}
-	asking, ctx := safego.NewGroup(ctx)
-	asking.SetLimit(asksAtOnce)
+	group, ctx := safego.NewGroup(ctx)
+	group.SetLimit(maxConcurrentRequests)
 	for _, id := range wanted {
-		if asking.Start(func() error { return c.learn(ctx, id) }); ctx.Err() != nil {
+		if group.Start(func() error { return c.load(ctx, id) }); ctx.Err() != nil {
 			break
 		}
 	}
-	if err := asking.Wait(); err != nil {
+	if err := group.Wait(); err != nil {
 		return err
 	}
-	if wanted, doubt = c.give(records, now); doubt == nil && len(wanted) > 0 { // timed out or evicted
+	if wanted, pending = c.resolveCached(records, now); pending == nil && len(wanted) > 0 { // timed out or evicted
 		return fmt.Errorf("schema registry: schema %d is no longer cached and must be fetched again", wanted[0])
 	}
-	return doubt
+	return pending
 }
 
 // resolveCached sets schemas from the caches. It returns the IDs that must be fetched, and an error
 // if a record is still in the grace period for a missing schema.
-func (c *Client) give(records []ingest.Record, now time.Time) (wanted []uint32, doubt error) {
+func (c *Client) resolveCached(records []ingest.Record, now time.Time) (wanted []uint32, pending error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	open := c.giveKnown(records)
-	believed := askPause + time.Duration(len(open))*askAllowance
+	open := c.resolveKnown(records)
+	ttl := negativeTTL + time.Duration(len(open))*negativeTTLPerID
 	for id, waiting := range open {
 		a := c.unknown[id]
-		waits := func(r *ingest.Record) bool { return a.asked.Sub(time.UnixMicro(r.Timestamp)) < grace }
+		waits := func(r *ingest.Record) bool { return a.fetchedAt.Sub(time.UnixMicro(r.Timestamp)) < grace }
 		switch {
-		case a == nil || now.Sub(a.asked) >= believed:
+		case a == nil || now.Sub(a.fetchedAt) >= ttl:
 			wanted = append(wanted, id)
-		case a.asked.Sub(a.since) >= grace || !slices.ContainsFunc(waiting, waits):
+		case a.fetchedAt.Sub(a.since) >= grace || !slices.ContainsFunc(waiting, waits):
 			for _, r := range waiting {
 				r.Schema = a.schema
 			}
-		case now.Sub(a.asked) >= askPause:
+		case now.Sub(a.fetchedAt) >= negativeTTL:
 			wanted = append(wanted, id)
-		case doubt == nil:
-			doubt = fmt.Errorf("schema registry: schema %d does not exist yet", id)
+		case pending == nil:
+			pending = fmt.Errorf("schema registry: schema %d does not exist yet", id)
 		}
 	}
-	return wanted, doubt
+	return wanted, pending
 }
 
 // resolveKnown sets schemas from the positive cache and returns the other records by ID. The caller
 // holds mu.
-func (c *Client) giveKnown(records []ingest.Record) (open map[uint32][]*ingest.Record) {
-	var a *answer
+func (c *Client) resolveKnown(records []ingest.Record) (open map[uint32][]*ingest.Record) {
+	var a *cacheEntry
 	for i := range records {
 		r := &records[i]
 		if len(r.Value) < ingest.FrameBytes || r.Value[0] != 0 {
@@ -217,7 +217,7 @@ func (c *Client) giveKnown(records []ingest.Record) (open map[uint32][]*ingest.R
 }
 
 // load fetches a schema and caches the result.
-func (c *Client) learn(ctx context.Context, id uint32) error {
+func (c *Client) load(ctx context.Context, id uint32) error {
 	now := c.now()
 	s, err := c.fetch(ctx, id)
 	if err != nil {
@@ -225,28 +225,28 @@ func (c *Client) learn(ctx context.Context, id uint32) error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	a := &answer{schema: s, asked: now, since: now}
+	a := &cacheEntry{schema: s, fetchedAt: now, since: now}
 	if old := c.unknown[id]; old != nil {
 		a.since = old.since
 		delete(c.unknown, id)
 	}
 	if s.Format == "" {
-		keep(c.unknown, a, maxUnknown)
+		cachePut(c.unknown, a, maxUnknown)
 	} else {
-		keep(c.known, a, maxSchemas)
+		cachePut(c.known, a, maxSchemas)
 	}
 	return nil
 }
 
 // cachePut adds an entry. If the cache is full, it first evicts the older half.
-func keep(answers map[uint32]*answer, a *answer, most int) {
-	if len(answers) >= most {
-		byAge := slices.SortedFunc(maps.Values(answers), func(x, y *answer) int { return x.asked.Compare(y.asked) })
-		for _, old := range byAge[:most/2] {
-			delete(answers, old.schema.ID)
+func cachePut(cache map[uint32]*cacheEntry, a *cacheEntry, limit int) {
+	if len(cache) >= limit {
+		byAge := slices.SortedFunc(maps.Values(cache), func(x, y *cacheEntry) int { return x.fetchedAt.Compare(y.fetchedAt) })
+		for _, old := range byAge[:limit/2] {
+			delete(cache, old.schema.ID)
 		}
 	}
-	answers[a.schema.ID] = a
+	cache[a.schema.ID] = a
 }
 
 // document is the JSON body of a registry response.
@@ -301,7 +301,7 @@ func (c *Client) imports(ctx context.Context, s *ingest.WriterSchema, doc docume
 func (c *Client) get(ctx context.Context, path string) (doc document, err error) {
 	var outage error
 	for _, base := range c.urls {
-		if doc, err = c.ask(ctx, base, path); err == nil {
+		if doc, err = c.request(ctx, base, path); err == nil {
 			return doc, nil
 		}
 		if err = fmt.Errorf("%s: %w", base.Host, err); doc.Code != codeNoSchema {
@@ -314,7 +314,7 @@ func (c *Client) get(ctx context.Context, path string) (doc document, err error)
 	return doc, err
 }
 
-func (c *Client) ask(ctx context.Context, base *url.URL, path string) (doc document, err error) {
+func (c *Client) request(ctx context.Context, base *url.URL, path string) (doc document, err error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(base.String(), "/")+"/"+path, nil)
 	if err != nil {
 		return doc, errors.New("invalid request URL")
@@ -327,7 +327,7 @@ func (c *Client) ask(ctx context.Context, base *url.URL, path string) (doc docum
 		return doc, errors.New(errors.Unwrap(err).Error())
 	}
 	defer res.Body.Close()
-	err = json.NewDecoder(io.LimitReader(res.Body, maxAnswerBytes)).Decode(&doc)
+	err = json.NewDecoder(io.LimitReader(res.Body, maxResponseBytes)).Decode(&doc)
 	switch {
 	case res.StatusCode != http.StatusOK:
 		return doc, errors.New(strings.TrimSpace(res.Status + " " + doc.Message))

@@ -259,7 +259,7 @@ func TestMSKWithMutualTLS(t *testing.T) {
 }
 
 // A reader reports the missing permission and recovers once it is granted.
-func TestMSKRefusals(t *testing.T) {
+func TestMSKPermissionErrors(t *testing.T) {
 	testutil.Slow(t)
 	m := newMSK(t, "IAM")
 	f := func(heading string, harm, mend func(), want string) {

@@ -64,5 +64,5 @@ func Open(ctx context.Context, cfg *schema.StreamConfig, ev ingest.Events) (inge
 	if len(cfg.Others) > 0 {
 		return openTopics(ctx, open, cfg, ev)
 	}
-	return openDescribed(ctx, open, cfg, ev)
+	return openEnriched(ctx, open, cfg, ev)
 }

@@ -58,7 +58,7 @@ func (s *Server) SetSkew(d time.Duration) {
 func (s *Server) Refuse(operation, code string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.refused[operation] = code
+	s.failing[operation] = code
 	s.signal()
 }
 
@@ -70,24 +70,24 @@ func (s *Server) admit(operation string, r *http.Request) (account string, err e
 	switch late := time.Now().Add(s.skew).Sub(signed); {
 	case err != nil:
 	case late > maxSkew:
-		return "", refuse("InvalidSignatureException", "Signature expired: it was made %v ago", late.Round(time.Minute))
+		return "", apiErrorf("InvalidSignatureException", "Signature expired: it was made %v ago", late.Round(time.Minute))
 	case late < -maxSkew:
-		return "", refuse("InvalidSignatureException", "Signature not yet current: it is %v early", -late.Round(time.Minute))
+		return "", apiErrorf("InvalidSignatureException", "Signature not yet current: it is %v early", -late.Round(time.Minute))
 	}
 	account = ownAccount
 	_, key, _ := strings.Cut(r.Header.Get("Authorization"), "Credential=")
 	key, _, _ = strings.Cut(key, "/")
 	if role, ok := s.sessions[key]; ok {
 		if account = role.account; time.Now().After(role.expires) {
-			return "", refuse("ExpiredTokenException", "The security token included in the request is expired")
+			return "", apiErrorf("ExpiredTokenException", "The security token included in the request is expired")
 		}
 	}
-	if code := s.refused[operation]; code != "" {
-		return "", refuse(code, "injected")
+	if code := s.failing[operation]; code != "" {
+		return "", apiErrorf(code, "injected")
 	}
 	if codes := s.faults[operation]; len(codes) > 0 {
 		s.faults[operation] = codes[1:]
-		return "", refuse(codes[0], "injected")
+		return "", apiErrorf(codes[0], "injected")
 	}
 	return account, nil
 }
@@ -101,17 +101,17 @@ func (s *Server) address(body json.RawMessage, account string) (json.RawMessage,
 	}
 	if in.StreamARN == "" {
 		var token struct{ Stream string }
-		if open(in.ShardIterator, &token) {
+		if decodeToken(in.ShardIterator, &token) {
 			in.StreamName = token.Stream
 		}
 		if st := s.streams[in.StreamName]; st != nil && st.account != account {
-			return nil, refuse("ResourceNotFoundException", "Stream %s under account %s not found.", st.name, account)
+			return nil, apiErrorf("ResourceNotFoundException", "Stream %s under account %s not found.", st.name, account)
 		}
 		return body, nil
 	}
 	_, name, _ := strings.Cut(in.StreamARN, ":stream/")
 	if st := s.streams[name]; st == nil || st.arn() != in.StreamARN {
-		return nil, refuse("ResourceNotFoundException", "Stream %s not found.", in.StreamARN)
+		return nil, apiErrorf("ResourceNotFoundException", "Stream %s not found.", in.StreamARN)
 	}
 	if in.NextToken != "" || in.StreamName != "" {
 		return body, nil
@@ -127,7 +127,7 @@ func (s *Server) assumeRole(w http.ResponseWriter, r *http.Request) {
 	defer s.mu.Unlock()
 	s.calls["AssumeRole"]++
 	want, known := s.roles[arn]
-	if !known || want != externalID || s.refused["AssumeRole"] != "" {
+	if !known || want != externalID || s.failing["AssumeRole"] != "" {
 		w.WriteHeader(http.StatusForbidden)
 		fmt.Fprint(w, "<ErrorResponse><Error><Code>AccessDenied</Code></Error></ErrorResponse>")
 		return

@@ -52,7 +52,7 @@ func (s *Server) findConsumer(in consumerName) (*stream, *consumer, error) {
 			}
 		}
 	}
-	return nil, nil, refuse("ResourceNotFoundException", "Consumer %s%s not found.", in.ConsumerName, in.ConsumerARN)
+	return nil, nil, apiErrorf("ResourceNotFoundException", "Consumer %s%s not found.", in.ConsumerName, in.ConsumerARN)
 }
 
 func (s *Server) registerStreamConsumer(in consumerName) (any, error) {
@@ -61,9 +61,9 @@ func (s *Server) registerStreamConsumer(in consumerName) (any, error) {
 	case err != nil:
 		return nil, err
 	case st.consumers[in.ConsumerName] != nil:
-		return nil, refuse("ResourceInUseException", "Consumer %s already exists.", in.ConsumerName)
+		return nil, apiErrorf("ResourceInUseException", "Consumer %s already exists.", in.ConsumerName)
 	case len(st.consumers) == maxConsumers:
-		return nil, refuse("LimitExceededException", "Stream %s has %d consumers.", st.name, maxConsumers)
+		return nil, apiErrorf("LimitExceededException", "Stream %s has %d consumers.", st.name, maxConsumers)
 	}
 	s.registered++ // keeps ARNs unique under a frozen clock
 	c := &consumer{name: in.ConsumerName, arn: fmt.Sprintf("%s/consumer/%s:%d", st.arn(), in.ConsumerName, s.now().Unix()+s.registered),

@@ -30,7 +30,7 @@ func operation[In any](f func(*Server, In) (any, error)) func(*Server, json.RawM
 	return func(s *Server, body json.RawMessage) (any, error) {
 		var in In
 		if err := json.Unmarshal(body, &in); err != nil {
-			return nil, refuse("SerializationException", "%v", err)
+			return nil, apiErrorf("SerializationException", "%v", err)
 		}
 		return f(s, in)
 	}
@@ -45,7 +45,7 @@ const modeOnDemand = "ON_DEMAND"
 func (s *Server) find(name string) (*stream, error) {
 	st := s.streams[name]
 	if st == nil {
-		return nil, refuse("ResourceNotFoundException", "Stream %s under account 000000000000 not found.", name)
+		return nil, apiErrorf("ResourceNotFoundException", "Stream %s under account 000000000000 not found.", name)
 	}
 	return st, nil
 }
@@ -57,7 +57,7 @@ func (s *Server) findShard(name, id string) (*stream, *shard, error) {
 	}
 	sh := st.shard(id)
 	if sh == nil {
-		return nil, nil, refuse("ResourceNotFoundException", "Shard %s in stream %s under account 000000000000 does not exist", id, name)
+		return nil, nil, apiErrorf("ResourceNotFoundException", "Shard %s in stream %s under account 000000000000 does not exist", id, name)
 	}
 	return st, sh, nil
 }
@@ -68,7 +68,7 @@ func (s *Server) createStream(in struct {
 	StreamModeDetails streamMode
 }) (any, error) {
 	if s.streams[in.StreamName] != nil {
-		return nil, refuse("ResourceInUseException", "Stream %s already exists", in.StreamName)
+		return nil, apiErrorf("ResourceInUseException", "Stream %s already exists", in.StreamName)
 	}
 	base := sequenceBase
 	if s.short {
@@ -135,7 +135,7 @@ type streamDescription struct {
 func (st *stream) summary() streamDescription {
 	d := streamDescription{
 		StreamName: st.name, StreamARN: st.arn(), StreamModeDetails: streamMode{"PROVISIONED"},
-		StreamCreationTimestamp: float64(st.made.Unix()), StreamStatus: "ACTIVE", RetentionPeriodHours: int(st.retention / time.Hour),
+		StreamCreationTimestamp: float64(st.created.Unix()), StreamStatus: "ACTIVE", RetentionPeriodHours: int(st.retention / time.Hour),
 	}
 	if st.onDemand {
 		d.StreamModeDetails.StreamMode = modeOnDemand
@@ -176,10 +176,10 @@ func (s *Server) listShards(in struct{ StreamName, NextToken string }) (any, err
 	at := page{Stream: in.StreamName}
 	if in.NextToken != "" {
 		if in.StreamName != "" {
-			return nil, refuse("InvalidArgumentException", "NextToken and StreamName cannot be provided together.")
+			return nil, apiErrorf("InvalidArgumentException", "NextToken and StreamName cannot be provided together.")
 		}
-		if !open(in.NextToken, &at) {
-			return nil, refuse("ExpiredNextTokenException", "NextToken is not valid")
+		if !decodeToken(in.NextToken, &at) {
+			return nil, apiErrorf("ExpiredNextTokenException", "NextToken is not valid")
 		}
 	}
 	st, err := s.find(at.Stream)
@@ -190,12 +190,12 @@ func (s *Server) listShards(in struct{ StreamName, NextToken string }) (any, err
 	if s.pageSize == 0 || len(rest) <= s.pageSize {
 		return map[string]any{"Shards": rest}, nil
 	}
-	next := seal(page{at.Stream, at.From + s.pageSize})
+	next := encodeToken(page{at.Stream, at.From + s.pageSize})
 	return map[string]any{"Shards": rest[:s.pageSize], "NextToken": next}, nil
 }
 
 // encodeToken returns v as an opaque token.
-func seal(v any) string {
+func encodeToken(v any) string {
 	raw, err := json.Marshal(v)
 	if err != nil {
 		return ""
@@ -203,7 +203,7 @@ func seal(v any) string {
 	return base64.StdEncoding.EncodeToString(raw)
 }
 
-func open(token string, v any) bool {
+func decodeToken(token string, v any) bool {
 	raw, err := base64.StdEncoding.DecodeString(token)
 	return err == nil && json.Unmarshal(raw, v) == nil
 }
@@ -220,7 +220,7 @@ type putResult struct {
 func (s *Server) put(st *stream, e putEntry) (putResult, error) {
 	sh, r, err := st.put(e.PartitionKey, e.ExplicitHashKey, e.Data, s.now())
 	if err != nil {
-		return putResult{}, refuse("InvalidArgumentException", "%v", err)
+		return putResult{}, apiErrorf("InvalidArgumentException", "%v", err)
 	}
 	if st.scale(sh); sh.changed != nil {
 		close(sh.changed)
@@ -277,11 +277,11 @@ func (s *Server) splitShard(in struct{ StreamName, ShardToSplit, NewStartingHash
 	}
 	at, ok := new(big.Int).SetString(in.NewStartingHashKey, 10)
 	if !ok {
-		return nil, refuse("InvalidArgumentException", "hash key %q is not a number", in.NewStartingHashKey)
+		return nil, apiErrorf("InvalidArgumentException", "hash key %q is not a number", in.NewStartingHashKey)
 	}
 	defer s.signal()
 	if err := st.split(sh, at); err != nil {
-		return nil, refuse("InvalidArgumentException", "%v", err)
+		return nil, apiErrorf("InvalidArgumentException", "%v", err)
 	}
 	return nil, nil
 }
@@ -297,7 +297,7 @@ func (s *Server) mergeShards(in struct{ StreamName, ShardToMerge, AdjacentShardT
 	}
 	defer s.signal()
 	if err := st.merge(a, b); err != nil {
-		return nil, refuse("InvalidArgumentException", "%v", err)
+		return nil, apiErrorf("InvalidArgumentException", "%v", err)
 	}
 	return nil, nil
 }

@@ -21,7 +21,7 @@ type iterator struct {
 }
 
 func (s *Server) iterator(stream string, sh *shard, next uint64) string {
-	return seal(iterator{stream, sh.id(), next, s.generation, s.now().UnixMilli()})
+	return encodeToken(iterator{stream, sh.id(), next, s.generation, s.now().UnixMilli()})
 }
 
 // getShardIterator silently accepts trimmed sequence numbers, as AWS does. Reads then start at the
@@ -50,13 +50,13 @@ func (s *Server) start(st *stream, sh *shard, kind, sequence string, seconds flo
 	case "AT_TIMESTAMP":
 		at := time.UnixMilli(int64(seconds*1000 + 0.5))
 		if at.After(s.now()) {
-			return 0, refuse("InvalidArgumentException", "The timestampInMillis parameter cannot be greater than the currentTimestampInMillis.")
+			return 0, apiErrorf("InvalidArgumentException", "The timestampInMillis parameter cannot be greater than the currentTimestampInMillis.")
 		}
 		next = sh.at(at, st.counter+1)
 	case "AT_SEQUENCE_NUMBER", "AFTER_SEQUENCE_NUMBER":
 		counter, ok := sh.counterOf(sequence)
 		if !ok || counter > st.counter {
-			return 0, refuse("InvalidArgumentException",
+			return 0, apiErrorf("InvalidArgumentException",
 				"StartingSequenceNumber %s used in GetShardIterator on shard %s in stream %s under account 000000000000 is invalid because it did not come from this stream.",
 				sequence, sh.id(), st.name)
 		}
@@ -65,7 +65,7 @@ func (s *Server) start(st *stream, sh *shard, kind, sequence string, seconds flo
 			next++
 		}
 	default:
-		return 0, refuse("InvalidArgumentException", "ShardIteratorType %q", kind)
+		return 0, apiErrorf("InvalidArgumentException", "ShardIteratorType %q", kind)
 	}
 	return next, nil
 }
@@ -88,18 +88,18 @@ func (s *Server) getRecords(in struct {
 	Limit         int
 }) (any, error) {
 	var it iterator
-	if !open(in.ShardIterator, &it) {
-		return nil, refuse("InvalidArgumentException", "Invalid ShardIterator.")
+	if !decodeToken(in.ShardIterator, &it) {
+		return nil, apiErrorf("InvalidArgumentException", "Invalid ShardIterator.")
 	}
 	st, sh, err := s.findShard(it.Stream, it.Shard)
 	if err != nil {
 		return nil, err
 	}
 	if it.Generation < s.generation || s.now().Sub(time.UnixMilli(it.IssuedMillis)) > iteratorLife {
-		return nil, refuse("ExpiredIteratorException", "Iterator expired.")
+		return nil, apiErrorf("ExpiredIteratorException", "Iterator expired.")
 	}
 	if s.limited && !sh.allowRead(time.Now()) {
-		return nil, refuse("ProvisionedThroughputExceededException", "Rate exceeded for shard %s in stream %s.", sh.id(), st.name)
+		return nil, apiErrorf("ProvisionedThroughputExceededException", "Rate exceeded for shard %s in stream %s.", sh.id(), st.name)
 	}
 	if sh.pretendEmpty > 0 {
 		sh.pretendEmpty--
@@ -107,12 +107,12 @@ func (s *Server) getRecords(in struct {
 		return readResult{MillisBehindLatest: pretendBehind, NextShardIterator: &next, Records: []readRecord{}}, nil
 	}
 	res, _ := s.read(st, sh, it.Next, in.Limit)
-	sh.spent = time.Now().Add(allowanceOf(res.Records) - time.Second)
+	sh.spent = time.Now().Add(transferTime(res.Records) - time.Second)
 	return res, nil
 }
 
 // transferTime returns how long records take at a shard's throughput limit.
-func allowanceOf(records []readRecord) time.Duration {
+func transferTime(records []readRecord) time.Duration {
 	bytes := 0
 	for _, r := range records {
 		bytes += len(r.Data)

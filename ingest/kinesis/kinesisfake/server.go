@@ -36,7 +36,7 @@ type Server struct {
 	short      bool // see ShortNumbers
 	endless    bool // see HideEnds
 
-	refused       map[string]string  // error codes of all calls, by operation
+	failing       map[string]string  // error codes of all calls, by operation
 	roles         map[string]string  // external ids, by ARN
 	sessions      map[string]session // by access key
 	skew          time.Duration
@@ -66,7 +66,7 @@ func Start() (*Server, error) {
 // New returns a server without a listener, for use as an http.Handler or http.RoundTripper.
 func New() *Server {
 	return &Server{now: time.Now, streams: map[string]*stream{}, faults: map[string][]string{}, calls: map[string]int{},
-		refused: map[string]string{}, roles: map[string]string{}, sessions: map[string]session{}, changed: make(chan struct{})}
+		failing: map[string]string{}, roles: map[string]string{}, sessions: map[string]session{}, changed: make(chan struct{})}
 }
 
 // RoundTrip implements http.RoundTripper.
@@ -237,7 +237,7 @@ type apiError struct{ code, message string }
 
 func (e *apiError) Error() string { return e.code + ": " + e.message }
 
-func refuse(code, format string, args ...any) error {
+func apiErrorf(code, format string, args ...any) error {
 	return &apiError{code, fmt.Sprintf(format, args...)}
 }
 
@@ -292,10 +292,10 @@ func (s *Server) call(operation string, r *http.Request, body json.RawMessage) (
 	}
 	f, ok := operations[operation]
 	if !ok {
-		return nil, refuse("UnknownOperationException", "operation %q", operation)
+		return nil, apiErrorf("UnknownOperationException", "operation %q", operation)
 	}
 	if operation == "SubscribeToShard" && s.http != nil && r.ProtoMajor != 2 {
-		return nil, refuse("InvalidArgumentException", "SubscribeToShard needs HTTP/2.")
+		return nil, apiErrorf("InvalidArgumentException", "SubscribeToShard needs HTTP/2.")
 	}
 	if body, err = s.address(body, account); err != nil {
 		return nil, err

@@ -104,7 +104,7 @@ func TestPutAndRead(t *testing.T) {
 }
 
 // TestErrorCodes checks error codes as the AWS SDK sees them.
-func TestRefusals(t *testing.T) {
+func TestErrorCodes(t *testing.T) {
 	ctx := context.Background()
 	s, cl := connect(t, 1)
 	shard := aws.String("shardId-000000000000")

@@ -12,7 +12,7 @@ import (
 // shards share; a record's sequence number is made of its counter and its shard.
 type stream struct {
 	name      string
-	made      time.Time
+	created   time.Time
 	retention time.Duration
 	shards    []*shard
 	counter   uint64
@@ -53,7 +53,7 @@ var hashSpace = new(big.Int).Lsh(big.NewInt(1), 128)
 var sequenceBase = new(big.Int).Lsh(big.NewInt(2), 184)
 
 func newStream(name string, count int, now time.Time, base *big.Int) *stream {
-	s := &stream{name: name, made: now, base: base, retention: 24 * time.Hour, counter: 1, account: ownAccount, consumers: map[string]*consumer{}}
+	s := &stream{name: name, created: now, base: base, retention: 24 * time.Hour, counter: 1, account: ownAccount, consumers: map[string]*consumer{}}
 	size := new(big.Int).Div(hashSpace, big.NewInt(int64(count)))
 	for i := range count {
 		low := new(big.Int).Mul(size, big.NewInt(int64(i)))

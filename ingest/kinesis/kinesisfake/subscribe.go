@@ -77,7 +77,7 @@ func (s *Server) subscribeToShard(in struct {
 		return nil, err
 	}
 	if !c.isActive() {
-		return nil, refuse("ResourceInUseException", "Consumer %s is not ACTIVE.", c.name)
+		return nil, apiErrorf("ResourceInUseException", "Consumer %s is not ACTIVE.", c.name)
 	}
 	if old := c.latest[sh.id()]; old != nil && time.Since(old.began) < subscriptionSafe {
 		return nil, errTaken
@@ -92,7 +92,7 @@ func (s *Server) subscribeToShard(in struct {
 	return sub, nil
 }
 
-var errTaken = refuse("ResourceInUseException", "Another active subscription exists for this consumer.")
+var errTaken = apiErrorf("ResourceInUseException", "Another active subscription exists for this consumer.")
 
 // push sends the events of a subscription until it ends.
 func (s *Server) push(ctx context.Context, w http.ResponseWriter, sub *subscription) {
@@ -114,7 +114,7 @@ func (s *Server) push(ctx context.Context, w http.ResponseWriter, sub *subscript
 		if due = time.Now().Add(heartbeat); e.ContinuationSequenceNumber == nil {
 			return
 		}
-		await(ctx, wakers{}, s.rest(e.Records))
+		await(ctx, wakers{}, s.throttleDelay(e.Records))
 	}
 	if known := new(apiError); errors.As(err, &known) {
 		_ = send(w, eventstream.ExceptionMessageType, eventstream.ExceptionTypeHeader, known.code, map[string]string{"message": known.message}) // best effort
@@ -122,13 +122,13 @@ func (s *Server) push(ctx context.Context, w http.ResponseWriter, sub *subscript
 }
 
 // throttleDelay returns the delay that the throughput limit imposes after sending records.
-func (s *Server) rest(records []readRecord) time.Duration {
+func (s *Server) throttleDelay(records []readRecord) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.limited {
 		return 0
 	}
-	return allowanceOf(records)
+	return transferTime(records)
 }
 
 // wakers are closed when there may be more for a subscription.
@@ -153,13 +153,13 @@ func (s *Server) event(sub *subscription) (*shardEvent, wakers, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	st, sh := sub.stream, sub.shard
-	switch code := s.refused["SubscribeToShard"]; {
+	switch code := s.failing["SubscribeToShard"]; {
 	case sub.cut:
 		return nil, wakers{}, io.EOF
 	case code != "":
-		return nil, wakers{}, refuse(code, "injected")
+		return nil, wakers{}, apiErrorf(code, "injected")
 	case s.streams[st.name] != st || st.consumers[sub.consumer.name] != sub.consumer:
-		return nil, wakers{}, refuse("ResourceNotFoundException", "Consumer %s not found.", sub.consumer.arn)
+		return nil, wakers{}, apiErrorf("ResourceNotFoundException", "Consumer %s not found.", sub.consumer.arn)
 	case sub.consumer.latest[sh.id()] != sub:
 		return nil, wakers{}, errTaken
 	}

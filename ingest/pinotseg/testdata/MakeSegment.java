@@ -8,7 +8,7 @@ import org.apache.pinot.spi.data.Schema;
 import org.apache.pinot.spi.data.readers.FileFormat;
 import org.apache.pinot.spi.utils.JsonUtils;
 
-/** Has Pinot make OUT/NAME.tar.gz of DIR/NAME.{schema,table,rows}.json. Arguments: DIR OUT [NAME VERSION]... */
+/** Builds the Pinot segment OUT/NAME.tar.gz from DIR/NAME.{schema,table,rows}.json. Arguments: DIR OUT [NAME VERSION]... */
 public class MakeSegment {
   public static void main(String[] args) throws Exception {
     for (int i = 2; i < args.length; i += 2) {

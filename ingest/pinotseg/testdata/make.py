@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""Has Apache Pinot make the segments of this folder of rows.jsonl, which is written too.
+"""Generates rows.jsonl and builds this directory's segments from it with Apache Pinot.
 
     PINOT_CLASSPATH='/opt/pinot/lib/*:/opt/pinot/plugins/pinot-input-format/pinot-json/*' ./make.py
 
-Those here are of Pinot 1.5.1. A column has the values of the key of rows.jsonl that its name begins with; what
-follows the underscore says how they are stored.
+The checked-in segments were built by Pinot 1.5.1. A column named KEY_ENCODING holds the values of
+KEY in rows.jsonl, stored with that encoding.
 """
 import json, os, random, subprocess, tempfile
 

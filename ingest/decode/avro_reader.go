@@ -1,0 +1,482 @@
+package decode
+
+import (
+	"encoding/binary"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+	"time"
+	"unicode/utf8"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// AvroReader reads Avro's binary encoding.
+type AvroReader struct {
+	// Textual makes AppendJSON use the format of file records: ISO 8601 times and bytes with a
+	// leading \x.
+	Textual bool
+	b       []byte
+	// steps is the remaining budget of values. Some values occupy zero bytes, so a tiny record
+	// could otherwise declare billions.
+	steps int
+	text  []byte // a value as JSON
+	// invalid describes a value that AppendJSON consumed but could not convert.
+	invalid string
+}
+
+// baseAvroSteps is the part of the value budget that is independent of input size.
+const baseAvroSteps = 1 << 12
+
+// Reset starts reading b.
+func (a *AvroReader) Reset(b []byte) { a.b, a.steps, a.invalid = b, 16*len(b)+baseAvroSteps, "" }
+
+// TakeInvalid returns and clears the reason why AppendJSON could not convert a value faithfully, or
+// "" if it could.
+func (a *AvroReader) Misfit() (reason string) {
+	reason, a.invalid = a.invalid, ""
+	return reason
+}
+
+// Remaining returns the number of unread bytes.
+func (a *AvroReader) Left() int { return len(a.b) }
+
+// step charges one value to the budget and checks the depth limit.
+func (a *AvroReader) step(depth int) error {
+	if a.steps--; a.steps < 0 {
+		return errors.New("the record declares more values than are allowed for a record of its size")
+	}
+	if depth > MaxAvroDepth {
+		return errors.New("nested too deeply")
+	}
+	return nil
+}
+
+func (a *AvroReader) long() (int64, error) {
+	v, n := binary.Varint(a.b)
+	if n <= 0 {
+		return 0, fmt.Errorf("a value is truncated")
+	}
+	a.b = a.b[n:]
+	return v, nil
+}
+
+func (a *AvroReader) take(n int64) ([]byte, error) {
+	if n < 0 || n > int64(len(a.b)) {
+		return nil, fmt.Errorf("value length %d exceeds the remaining %d bytes", n, len(a.b))
+	}
+	b := a.b[:n]
+	a.b = a.b[n:]
+	return b, nil
+}
+
+func (a *AvroReader) sized() ([]byte, error) {
+	n, err := a.long()
+	if err != nil {
+		return nil, err
+	}
+	return a.take(n)
+}
+
+// Branch reads the branch index of a union.
+func (a *AvroReader) Branch(t *AvroType) (int, error) {
+	i, err := a.long()
+	if err == nil && (i < 0 || i >= int64(len(t.Options))) {
+		err = fmt.Errorf("union branch index %d is out of range: the union has %d types", i, len(t.Options))
+	}
+	return int(i), err
+}
+
+// blocks calls f for each item of an array or map.
+func (a *AvroReader) blocks(f func() error) error {
+	for {
+		n, err := a.long()
+		if err != nil || n == 0 {
+			return err
+		}
+		if n < 0 {
+			if _, err := a.long(); err != nil {
+				return err
+			}
+			n = -n
+		}
+		if n < 0 || n > int64(len(a.b)) && n > 1<<16 {
+			return fmt.Errorf("the declared item count %d is invalid for the remaining %d bytes", n, len(a.b))
+		}
+		for ; n > 0; n-- {
+			if err := f(); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// Skip discards the next value.
+func (a *AvroReader) Skip(t *AvroType, depth int) (err error) {
+	if err := a.step(depth); err != nil {
+		return err
+	}
+	switch t.Kind {
+	case AvroBool:
+		_, err = a.take(1)
+	case AvroInt, AvroLong, AvroEnum:
+		_, err = a.long()
+	case AvroFloat:
+		_, err = a.take(4)
+	case AvroDouble:
+		_, err = a.take(8)
+	case AvroBytes, AvroString, AvroFixed:
+		_, err = a.binary(t)
+	case AvroUnion:
+		i, err := a.Branch(t)
+		if err != nil {
+			return err
+		}
+		return a.Skip(t.Options[i], depth+1)
+	case AvroRecord:
+		for i := 0; i < len(t.Fields) && err == nil; i++ {
+			err = a.Skip(t.Fields[i].Type, depth+1)
+		}
+	case AvroArray, AvroMap:
+		return a.blocks(func() error {
+			if t.Kind == AvroMap {
+				if _, err := a.sized(); err != nil {
+					return err
+				}
+			}
+			return a.Skip(t.Items, depth+1)
+		})
+	}
+	return err
+}
+
+// Fill reads a value into f. A nonempty reason means that the value was consumed but could not be
+// converted. An error means that the input is malformed.
+func (a *AvroReader) Fill(t *AvroType, f *Filler, depth int) (reason string, err error) {
+	if err := a.step(depth); err != nil {
+		return "", err
+	}
+	switch t.Kind {
+	case AvroUnion:
+		i, err := a.Branch(t)
+		if err != nil {
+			return "", err
+		}
+		return a.Fill(t.Options[i], f, depth+1)
+	case AvroNull:
+		return f.Null(), nil
+	case AvroArray:
+		if f.List() && !f.inList {
+			return a.list(t, f, depth)
+		}
+	case AvroRecord:
+		if t.connect == connectVariableDecimal && len(t.Fields) == 2 && t.Fields[0].Type.Kind == AvroInt && t.Fields[1].Type.Kind == AvroBytes {
+			scale, err := a.long()
+			if err != nil {
+				return "", err
+			}
+			unscaled, err := a.sized()
+			if err != nil {
+				return "", err
+			}
+			return fillConnectDecimal(f, unscaled, scale), nil
+		}
+	}
+	if t.Kind == AvroArray || t.Kind == AvroMap || t.Kind == AvroRecord {
+		if a.text, err = a.AppendJSON(a.text[:0], t, depth); err != nil {
+			return "", err
+		}
+		if reason := a.Misfit(); reason != "" {
+			return reason, nil
+		}
+		return f.Untyped(a.text), nil
+	}
+	return a.scalar(t, f)
+}
+
+func (a *AvroReader) list(t *AvroType, f *Filler, depth int) (reason string, err error) {
+	f.BeginList()
+	limit := f.Bytes() + maxTextBytes
+	err = a.blocks(func() error {
+		if f.Bytes() > limit {
+			return errLongList
+		}
+		r, err := a.Fill(t.Items, f, depth+1)
+		if r != "" && reason == "" {
+			reason = r
+		}
+		return err
+	})
+	if err != nil || reason != "" {
+		f.AbortList()
+		return reason, err
+	}
+	f.EndList()
+	return "", nil
+}
+
+func (a *AvroReader) scalar(t *AvroType, f *Filler) (reason string, err error) {
+	switch t.Kind {
+	case AvroBool:
+		b, err := a.take(1)
+		if err != nil {
+			return "", err
+		}
+		return f.Bool(b[0] != 0), nil
+	case AvroInt, AvroLong:
+		v, err := a.long()
+		if err != nil {
+			return "", err
+		}
+		return fillAvroInt(t, f, v), nil
+	case AvroFloat:
+		b, err := a.take(4)
+		if err != nil {
+			return "", err
+		}
+		return f.Float(float64(math.Float32frombits(binary.LittleEndian.Uint32(b))), 32), nil
+	case AvroDouble:
+		b, err := a.take(8)
+		if err != nil {
+			return "", err
+		}
+		return f.Float(math.Float64frombits(binary.LittleEndian.Uint64(b)), 64), nil
+	case AvroEnum:
+		s, err := a.symbol(t)
+		if err != nil {
+			return "", err
+		}
+		return f.Text([]byte(s)), nil
+	case AvroString:
+		b, err := a.sized()
+		switch {
+		case err != nil:
+			return "", err
+		case !utf8.Valid(b):
+			return "text is not valid UTF-8", nil
+		case t.connect != "":
+			return fillConnectString(f, t.connect, b), nil
+		}
+		return f.Text(b), nil
+	}
+	b, err := a.binary(t)
+	if err != nil {
+		return "", err
+	}
+	return fillAvroBytes(t, f, b), nil
+}
+
+func (a *AvroReader) symbol(t *AvroType) (string, error) {
+	i, err := a.long()
+	if err != nil {
+		return "", err
+	}
+	if i < 0 || i >= int64(len(t.symbols)) {
+		return "", fmt.Errorf("enum index %d is out of range: the enum has %d symbols", i, len(t.symbols))
+	}
+	return t.symbols[i], nil
+}
+
+func (a *AvroReader) binary(t *AvroType) ([]byte, error) {
+	if t.Kind == AvroFixed {
+		return a.take(int64(t.size))
+	}
+	return a.sized()
+}
+
+func fillAvroInt(t *AvroType, f *Filler, v int64) string {
+	if t.connect != "" {
+		if reason, ok := fillConnectInt(f, t.connect, v); ok {
+			return reason
+		}
+	}
+	switch t.Logical {
+	case "date":
+		if int64(int32(v)) != v {
+			return "the date is out of range"
+		}
+		return f.Date(int32(v))
+	case "time-millis":
+		return f.TimeOfDay(v * 1000)
+	case "time-micros":
+		return f.TimeOfDay(v)
+	case "timestamp-millis", "local-timestamp-millis":
+		if v > math.MaxInt64/1000 || v < math.MinInt64/1000 {
+			return "the timestamp is out of range"
+		}
+		return f.Instant(v * 1000)
+	case "timestamp-micros", "local-timestamp-micros":
+		return f.Instant(v)
+	case "timestamp-nanos", "local-timestamp-nanos":
+		return f.Instant(NanosToMicros(v))
+	}
+	return f.Int(v)
+}
+
+func fillAvroBytes(t *AvroType, f *Filler, b []byte) string {
+	if t.isDecimal() {
+		d, err := BigEndianDecimal(b, uint8(t.Scale))
+		if err != nil {
+			return err.Error()
+		}
+		return f.Decimal(d)
+	}
+	if !f.TakesBinary() && !utf8.Valid(b) {
+		return "bytes are not valid text"
+	}
+	return f.Binary(b)
+}
+
+// AppendJSON reads a value and appends it as JSON, with bytes in hexadecimal. The caller must check
+// TakeInvalid afterwards.
+func (a *AvroReader) AppendJSON(dst []byte, t *AvroType, depth int) ([]byte, error) {
+	if err := a.step(depth); err != nil {
+		return dst, err
+	}
+	if len(dst) > maxTextBytes {
+		return dst, errLongText
+	}
+	switch t.Kind {
+	case AvroNull:
+		return append(dst, "null"...), nil
+	case AvroBool:
+		b, err := a.take(1)
+		if err != nil {
+			return dst, err
+		}
+		return strconv.AppendBool(dst, b[0] != 0), nil
+	case AvroInt, AvroLong:
+		v, err := a.long()
+		if a.Textual && t.Logical != "" {
+			if text := avroTimeText(t, v); text != "" {
+				return AppendQuoted(dst, []byte(text)), err
+			}
+		}
+		return appendAvroInt(dst, t, v), err
+	case AvroFloat:
+		b, err := a.take(4)
+		if err != nil {
+			return dst, err
+		}
+		return AppendFloat(dst, float64(math.Float32frombits(binary.LittleEndian.Uint32(b))), 32), nil
+	case AvroDouble:
+		b, err := a.take(8)
+		if err != nil {
+			return dst, err
+		}
+		return AppendFloat(dst, math.Float64frombits(binary.LittleEndian.Uint64(b)), 64), nil
+	case AvroEnum:
+		s, err := a.symbol(t)
+		return AppendQuoted(dst, []byte(s)), err
+	case AvroUnion:
+		i, err := a.Branch(t)
+		if err != nil {
+			return dst, err
+		}
+		return a.AppendJSON(dst, t.Options[i], depth+1)
+	case AvroRecord:
+		return a.appendRecord(dst, t, depth)
+	case AvroArray, AvroMap:
+		return a.appendItems(dst, t, depth)
+	}
+	b, err := a.binary(t)
+	switch {
+	case t.Kind == AvroString || err != nil:
+		return a.appendText(dst, b), err
+	case t.isDecimal():
+		d, err := BigEndianDecimal(b, uint8(t.Scale))
+		if err != nil {
+			a.invalid = err.Error()
+		}
+		return append(dst, d.String()...), nil
+	}
+	if dst = append(dst, '"'); a.Textual {
+		dst = append(dst, `\\x`...)
+	}
+	return append(hex.AppendEncode(dst, b), '"'), nil
+}
+
+func (a *AvroReader) appendText(dst, text []byte) []byte {
+	if !utf8.Valid(text) {
+		a.invalid = "text is not valid UTF-8"
+	}
+	return AppendQuoted(dst, text)
+}
+
+func (t *AvroType) isDecimal() bool {
+	return t.Logical == "decimal" && t.Scale >= 0 && t.Scale <= schema.MaxPrecision
+}
+
+// appendAvroInt appends an integer, converting dates and timestamps to the form that the JSON
+// decoder expects.
+func appendAvroInt(dst []byte, t *AvroType, v int64) []byte {
+	switch t.Logical {
+	case "date":
+		return time.Unix(int64(int32(v))*86400, 0).UTC().AppendFormat(dst, `"2006-01-02"`)
+	case "timestamp-micros", "local-timestamp-micros":
+		return appendMillis(dst, v)
+	case "timestamp-nanos", "local-timestamp-nanos":
+		return appendMillis(dst, NanosToMicros(v))
+	}
+	return strconv.AppendInt(dst, v, 10)
+}
+
+// appendMillis appends a point in time as ms since 1970, with a fraction if it has one.
+func appendMillis(dst []byte, micros int64) []byte {
+	if micros%1000 == 0 {
+		return strconv.AppendInt(dst, micros/1000, 10)
+	}
+	return append(dst, column.Decimal{Coef: column.Int128From(micros), Scale: 3}.String()...)
+}
+
+// AppendFloat appends a number; NaN and the infinities become strings.
+func AppendFloat(dst []byte, f float64, bits int) []byte {
+	if math.IsNaN(f) || math.IsInf(f, 0) {
+		return append(strconv.AppendFloat(append(dst, '"'), f, 'g', -1, bits), '"')
+	}
+	return strconv.AppendFloat(dst, f, 'g', -1, bits)
+}
+
+func (a *AvroReader) appendRecord(dst []byte, t *AvroType, depth int) ([]byte, error) {
+	dst = append(dst, '{')
+	var err error
+	for i := range t.Fields {
+		if i > 0 {
+			dst = append(dst, ',')
+		}
+		dst = append(AppendQuoted(dst, []byte(t.Fields[i].Name)), ':')
+		if dst, err = a.AppendJSON(dst, t.Fields[i].Type, depth+1); err != nil {
+			return dst, err
+		}
+	}
+	return append(dst, '}'), nil
+}
+
+func (a *AvroReader) appendItems(dst []byte, t *AvroType, depth int) ([]byte, error) {
+	opening, closing := byte('['), byte(']')
+	if t.Kind == AvroMap {
+		opening, closing = '{', '}'
+	}
+	dst = append(dst, opening)
+	first := true
+	err := a.blocks(func() error {
+		if !first {
+			dst = append(dst, ',')
+		}
+		first = false
+		if t.Kind == AvroMap {
+			key, err := a.sized()
+			if err != nil {
+				return err
+			}
+			dst = append(a.appendText(dst, key), ':')
+		}
+		var err error
+		dst, err = a.AppendJSON(dst, t.Items, depth+1)
+		return err
+	})
+	return append(dst, closing), err
+}

@@ -1,0 +1,249 @@
+package decode
+
+import (
+	"bytes"
+	"encoding/hex"
+	"fmt"
+	"strconv"
+	"time"
+	"unicode/utf8"
+
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/hive"
+	"github.com/alluviumdb/alluvium/internal/timetext"
+)
+
+// fileBinding is an ingest.FileInfo resolved against the columns of a decoder.
+type fileBinding struct {
+	info       *ingest.FileInfo
+	partitions []boundPartition
+	unreadable error // rejects every record: a column needs a value that cannot be read
+}
+
+// boundPartition holds the columns that a partition directory fills if a record lacks their key.
+type boundPartition struct {
+	targets []*target
+	value   []byte
+}
+
+// bindFile prepares the decoder for the records of a file, or for other records if info is nil.
+func (d *jsonDecoder) bindFile(info *ingest.FileInfo) {
+	for _, t := range d.targets {
+		t.scalar().source = ingest.PlainValue
+	}
+	if d.file = (fileBinding{info: info}); info == nil {
+		return
+	}
+	for _, n := range d.root.children {
+		if p, ok := hive.Lookup(info.Partitions, n.key); ok {
+			d.file.partitions = append(d.file.partitions, boundPartition{n.targets, p.Value})
+		}
+	}
+	if info.Row != nil {
+		d.file.bind(&d.root, info.Row)
+	}
+}
+
+// scalar returns the target that takes single values: t, or that of its elements.
+func (t *target) scalar() *target {
+	if t.elem != nil {
+		return t.elem
+	}
+	return t
+}
+
+// bind sets the source types of the columns at and below n.
+func (b *fileBinding) bind(n *node, typ *ingest.ValueType) {
+	if typ.Unreadable != nil && (len(n.children) > 0 || n.items != nil) {
+		b.unreadable = fmt.Errorf("%s: %w", n.key, typ.Unreadable)
+	}
+	elem := typ // Any value counts as a list of one.
+	if typ.Elem != nil {
+		elem = typ.Elem
+	}
+	for _, t := range n.targets {
+		if err := firstUnreadable(typ); err != nil {
+			b.unreadable = fmt.Errorf("%s: %w", t.name, err)
+		}
+		if t.source = typ.Kind; t.elem != nil {
+			t.elem.source = elem.Kind
+		}
+	}
+	if n.items != nil {
+		b.bind(n.items, elem)
+	}
+	for i := 0; i < len(n.children) && typ.Values != nil; i++ {
+		b.bind(n.children[i], typ.Values)
+	}
+	// A field whose name matches exactly wins over one that differs in case.
+	fields := map[*node]*ingest.ValueType{}
+	for _, f := range typ.Fields {
+		if kid := n.find([]byte(f.Name)); kid != nil && (fields[kid] == nil || kid.key == f.Name) {
+			fields[kid] = f.Type
+		}
+	}
+	for _, kid := range n.children {
+		if fields[kid] != nil {
+			b.bind(kid, fields[kid])
+		}
+	}
+}
+
+// firstUnreadable returns why a part of a value is missing from the records, or nil. Lists and maps
+// are unreadable only as a whole.
+func firstUnreadable(typ *ingest.ValueType) error {
+	seen := map[*ingest.ValueType]bool{typ: true}
+	for todo := []*ingest.ValueType{typ}; len(todo) > 0; todo = todo[1:] {
+		if todo[0].Unreadable != nil {
+			return todo[0].Unreadable
+		}
+		for _, f := range todo[0].Fields {
+			if !seen[f.Type] {
+				seen[f.Type], todo = true, append(todo, f.Type)
+			}
+		}
+	}
+	return nil
+}
+
+// fillPartitions gives the values of the file's partition directories to the columns that the
+// current row has no value for. An explicit null is a value.
+func (d *jsonDecoder) fillPartitions() bool {
+	for _, p := range d.file.partitions {
+		for _, t := range p.targets {
+			if t.vec.N > t.at.row {
+				continue
+			}
+			if reason := t.filler.Excuse(t.filler.Partition(p.value)); reason != "" {
+				d.reject(t, "partition directory: "+reason)
+				return false
+			}
+			t.at.filled++
+		}
+	}
+	return true
+}
+
+// Partition appends the value of a Hive-style partition directory, which is nil for NULL.
+func (f *Filler) Partition(value []byte) string {
+	switch {
+	case value == nil:
+		return f.Null()
+	case f.List():
+		return "an array cannot be a partition key"
+	case f.e.op == opBool && (string(value) == "t" || string(value) == "f"): // as COPY TO writes it
+		return f.Bool(value[0] == 't')
+	}
+	return f.Cell(value)
+}
+
+// fromTyped appends a JSON string or number whose type in the file is t.source. It restores the
+// value and hands it to the Filler method that a file load calls.
+func (d *jsonDecoder) fromTyped(t *target, s []byte) string {
+	column := t.owner.filler
+	f := &d.typed
+	f.t, f.e, f.ticks = t, t, column.ticks
+	switch t.source {
+	case ingest.CellValue:
+		if !column.List() {
+			return f.Untyped(s)
+		}
+		for len(s) > 0 {
+			var element []byte
+			element, s, _ = bytes.Cut(s, []byte{';'})
+			if reason := f.Untyped(element); reason != "" {
+				return reason
+			}
+		}
+		return ""
+	case ingest.DocumentValue:
+		return f.Untyped(s)
+	case ingest.BinaryValue:
+		if b, err := hex.AppendDecode(nil, bytes.TrimPrefix(s, []byte(`\x`))); err == nil {
+			if !f.TakesBinary() && !utf8.Valid(b) {
+				return "text is not valid UTF-8"
+			}
+			return f.Binary(b)
+		}
+	case ingest.UUIDValue:
+		if id := make([]byte, 16); f.TakesBinary() && parseUUID(id, s) {
+			return f.Binary(id)
+		}
+	case ingest.DateValue:
+		if days, ok := timetext.ParseDate(s); ok {
+			return f.Date(days)
+		}
+	case ingest.TimeValue:
+		if micros, ok := timetext.ParseTimeOfDay(s); ok {
+			return f.TimeOfDay(micros)
+		}
+	case ingest.TimestampValue:
+		if micros, ok := timetext.ParseTimestamp(s, time.UTC); ok {
+			return f.Instant(micros)
+		}
+	case ingest.Float32Value:
+		if v, err := strconv.ParseFloat(string(s), 32); err == nil {
+			return f.Float(v, 32)
+		}
+	case ingest.Float64Value:
+		if v, err := strconv.ParseFloat(string(s), 64); err == nil {
+			return f.Float(v, 64)
+		}
+	}
+	return f.Text(s)
+}
+
+var avroValueKinds = map[string]ingest.ValueKind{
+	"date": ingest.DateValue, "time-millis": ingest.TimeValue, "time-micros": ingest.TimeValue,
+	"timestamp-millis": ingest.TimestampValue, "timestamp-micros": ingest.TimestampValue, "timestamp-nanos": ingest.TimestampValue,
+	"local-timestamp-millis": ingest.TimestampValue, "local-timestamp-micros": ingest.TimestampValue, "local-timestamp-nanos": ingest.TimestampValue,
+}
+
+// ValueType describes the JSON that a Textual AvroReader writes for the type.
+func (t *AvroType) ValueType() *ingest.ValueType {
+	types := map[*AvroType]*ingest.ValueType{}
+	var todo []*AvroType // Named types can form chains of any length, so this does not recurse.
+	of := func(t *AvroType) *ingest.ValueType {
+		if t = t.withoutNull(); types[t] == nil {
+			types[t], todo = &ingest.ValueType{}, append(todo, t)
+		}
+		return types[t]
+	}
+	root := of(t)
+	for ; len(todo) > 0; todo = todo[1:] {
+		switch t, v := todo[0], types[todo[0]]; t.Kind {
+		case AvroInt, AvroLong:
+			v.Kind = avroValueKinds[t.Logical]
+		case AvroFloat:
+			v.Kind = ingest.Float32Value
+		case AvroDouble:
+			v.Kind = ingest.Float64Value
+		case AvroString, AvroEnum:
+			v.Kind = ingest.TextValue
+		case AvroBytes, AvroFixed:
+			if !t.isDecimal() {
+				v.Kind = ingest.BinaryValue
+			}
+		case AvroArray:
+			v.Elem = of(t.Items)
+		case AvroMap:
+			v.Values = of(t.Items)
+		case AvroRecord:
+			for _, f := range t.Fields {
+				v.Fields = append(v.Fields, ingest.FieldType{Name: f.Name, Type: of(f.Type)})
+			}
+		}
+	}
+	return root
+}
+
+// withoutNull returns the other option of a union with null, and any other type as it is.
+func (t *AvroType) withoutNull() *AvroType {
+	switch o := t.Options; {
+	case len(o) == 1, len(o) == 2 && o[1].Kind == AvroNull:
+		return o[0]
+	case len(o) == 2 && o[0].Kind == AvroNull:
+		return o[1]
+	}
+	return t
+}

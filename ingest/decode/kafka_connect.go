@@ -1,0 +1,258 @@
+package decode
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"math"
+	"math/big"
+	"strconv"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/timetext"
+)
+
+// The logical types of Kafka Connect and Debezium that are not integers.
+const (
+	connectDecimal         = "org.apache.kafka.connect.data.Decimal"
+	connectVariableDecimal = "io.debezium.data.VariableScaleDecimal"
+	connectJSON            = "io.debezium.data.Json"
+	connectZonedTimestamp  = "io.debezium.time.ZonedTimestamp"
+)
+
+// timeKind is what an integer of a logical type counts.
+type timeKind uint8
+
+const (
+	kindDate timeKind = iota
+	kindTimeOfDay
+	kindTimestamp
+	kindDuration
+)
+
+// connectTimes describes the logical types that are integers; nanos is the length of their unit.
+var connectTimes = map[string]struct {
+	kind  timeKind
+	nanos int64
+}{
+	"io.debezium.time.Date":                   {kind: kindDate},
+	"org.apache.kafka.connect.data.Date":      {kind: kindDate},
+	"io.debezium.time.Time":                   {kindTimeOfDay, 1e6},
+	"org.apache.kafka.connect.data.Time":      {kindTimeOfDay, 1e6},
+	"io.debezium.time.MicroTime":              {kindTimeOfDay, 1e3},
+	"io.debezium.time.NanoTime":               {kindTimeOfDay, 1},
+	"io.debezium.time.Timestamp":              {kindTimestamp, 1e6},
+	"org.apache.kafka.connect.data.Timestamp": {kindTimestamp, 1e6},
+	"io.debezium.time.MicroTimestamp":         {kindTimestamp, 1e3},
+	"io.debezium.time.NanoTimestamp":          {kindTimestamp, 1},
+	"io.debezium.time.MicroDuration":          {kindDuration, 1e3},
+	"io.debezium.time.NanoDuration":           {kindDuration, 1},
+}
+
+// How Debezium's PostgreSQL connector writes infinite timestamps and dates.
+const (
+	connectInfinity          = 9223372036825200000
+	connectMinusInfinity     = -9223372036832400000
+	connectDateInfinity      = -2147472692
+	connectDateMinusInfinity = -2147472691
+)
+
+// connectType is a Kafka Connect schema as the JSON converter embeds it in each record.
+type connectType struct {
+	Type       string
+	Name       string
+	Field      string // its name in the enclosing struct
+	Fields     []*connectType
+	Items      *connectType
+	Parameters struct{ Scale json.Number }
+
+	byName map[string]*connectType
+	// logical is true if the JSON form of the value, or of a part of it, needs conversion.
+	logical bool
+}
+
+// index computes the unexported fields.
+func (t *connectType) index() {
+	_, isTime := connectTimes[t.Name]
+	t.logical = isTime || t.Type == "bytes" || t.Name == connectVariableDecimal || t.Name == connectJSON || t.Name == connectZonedTimestamp
+	if t.Items != nil {
+		t.Items.index()
+		t.logical = t.logical || t.Items.logical
+	}
+	if len(t.Fields) > 0 {
+		t.byName = make(map[string]*connectType, len(t.Fields))
+	}
+	for _, f := range t.Fields {
+		if f != nil {
+			f.index()
+			t.byName[f.Field], t.logical = f, t.logical || f.logical
+		}
+	}
+}
+
+// field returns the type of a struct's field, nil if it is unknown. t may be nil.
+func (t *connectType) field(name []byte) *connectType {
+	if t == nil {
+		return nil
+	}
+	return t.byName[string(name)]
+}
+
+// fillScalar appends a valid JSON value of this type to a column.
+func (t *connectType) fillScalar(f *Filler, b []byte) string {
+	switch {
+	case b[0] == '"':
+		return t.fillString(f, b)
+	case b[0] == '{' && t.Name == connectVariableDecimal:
+		var d struct {
+			Scale int64
+			Value []byte
+		}
+		if err := json.Unmarshal(b, &d); err != nil {
+			return f.e.cannotConvert("object", b)
+		}
+		return fillConnectDecimal(f, d.Value, d.Scale)
+	}
+	if v, ok := parseInt(b); ok {
+		if reason, ok := fillConnectInt(f, t.Name, v); ok {
+			return reason
+		}
+	}
+	return f.Document(b)
+}
+
+func (t *connectType) fillString(f *Filler, raw []byte) string {
+	s := raw[1 : len(raw)-1]
+	if bytes.IndexByte(s, '\\') >= 0 {
+		s = unescape(nil, s)
+	}
+	if t.Name != connectDecimal && (t.Type != "bytes" || !f.TakesBinary()) {
+		return fillConnectString(f, t.Name, s)
+	}
+	b, err := base64.StdEncoding.AppendDecode(nil, s)
+	if err != nil {
+		return f.e.cannotConvert("string", raw)
+	}
+	if t.Name != connectDecimal {
+		return f.Binary(b)
+	}
+	scale, err := t.Parameters.Scale.Int64()
+	if err != nil {
+		return "the decimal's schema has no scale"
+	}
+	return fillConnectDecimal(f, b, scale)
+}
+
+func parseInt(b []byte) (int64, bool) {
+	v, err := strconv.ParseInt(string(b), 10, 64)
+	return v, err == nil
+}
+
+// fillConnectInt appends an integer of a temporal logical type. ok is false if the type is not
+// temporal or the column takes the plain number, which a transform may then interpret.
+func fillConnectInt(f *Filler, name string, v int64) (reason string, ok bool) {
+	unit, ok := connectTimes[name]
+	switch op := f.e.op; {
+	case !ok, op != opInstant && op != opDate && op != opTime && op != opText && op != opSQL:
+		return "", false
+	case unit.kind == kindDate && (v == connectDateInfinity || v == connectDateMinusInfinity):
+		return fillInfinity(f, v == connectDateInfinity), true
+	case unit.kind == kindDate && int64(int32(v)) == v && (op == opDate || max(v, -v) < math.MaxInt64/microsPerDay):
+		return f.Date(int32(v)), true
+	case unit.kind == kindDate, unit.nanos == 1e6 && (v > maxMillis || v < -maxMillis):
+		return f.e.outOfRange(strconv.AppendInt(nil, v, 10)), true
+	}
+	micros := v * (unit.nanos / 1000)
+	if unit.nanos == 1 {
+		micros = NanosToMicros(v)
+	}
+	switch {
+	case unit.kind == kindTimestamp && (micros == connectInfinity || micros == connectMinusInfinity):
+		return fillInfinity(f, micros > 0), true
+	case unit.kind == kindTimestamp:
+		return f.Instant(micros), true
+	case unit.kind == kindTimeOfDay && f.e.typ.ID != schema.TypeInterval:
+		if micros < 0 || micros > microsPerDay { // MySQL's TIME is a duration
+			return f.e.outOfRange(strconv.AppendInt(nil, v, 10)), true
+		}
+		return f.TimeOfDay(micros), true
+	}
+	return f.Text(fmt.Appendf(nil, "%d days %d microseconds", micros/microsPerDay, micros%microsPerDay)), true
+}
+
+func fillInfinity(f *Filler, positive bool) string {
+	text, micros, days := "infinity", int64(math.MaxInt64), int32(math.MaxInt32)
+	if !positive {
+		text, micros, days = "-infinity", math.MinInt64, math.MinInt32
+	}
+	switch f.e.op {
+	case opInstant:
+		return f.Instant(micros)
+	case opDate:
+		return f.Date(days)
+	}
+	return f.Text([]byte(text))
+}
+
+// fillConnectString appends a string of a logical type.
+func fillConnectString(f *Filler, name string, s []byte) string {
+	switch {
+	case name == connectJSON && f.e.op == opJSON:
+		return f.Untyped(s)
+	case name == connectJSON && f.List() && !f.inList:
+		return f.Document(s)
+	case name != connectZonedTimestamp || f.e.op != opInstant && f.e.op != opDate:
+		return f.Text(s)
+	case string(s) == "infinity" || string(s) == "-infinity":
+		return fillInfinity(f, s[0] != '-')
+	}
+	if micros, ok := parseZonedTimestamp(s); ok {
+		return f.Instant(micros)
+	}
+	return f.Text(s)
+}
+
+// parseZonedTimestamp parses ISO 8601 as Java writes it: years outside 0 to 9999 have a sign.
+func parseZonedTimestamp(s []byte) (micros int64, ok bool) {
+	if len(s) == 0 || s[0] != '+' && s[0] != '-' {
+		return timetext.ParseTimestamp(s, nil)
+	}
+	end := 1 + bytes.IndexByte(s[1:], '-')
+	year, ok := parseInt(s[:end])
+	if !ok || year < -290_000 || year > 290_000 {
+		return 0, false
+	}
+	const cycleYears, cycleDays = 400, 146_097 // after which the Gregorian calendar repeats
+	cycles := floorDiv(year-2000, cycleYears)
+	micros, ok = timetext.ParseTimestamp(append(strconv.AppendInt(nil, year-cycles*cycleYears, 10), s[end:]...), nil)
+	return micros + cycles*cycleDays*microsPerDay, ok
+}
+
+// maxDecimalBytes bounds the unscaled value of a decimal, whose conversion takes quadratic time.
+const maxDecimalBytes = 512
+
+// decimalText formats unscaled × 10^-scale, where unscaled is big-endian two's complement.
+func decimalText(unscaled []byte, scale int64) ([]byte, error) {
+	if scale >= 0 && scale <= schema.MaxPrecision {
+		if d, err := BigEndianDecimal(unscaled, uint8(scale)); err == nil {
+			return []byte(d.String()), nil
+		}
+	}
+	if len(unscaled) > maxDecimalBytes || scale < math.MinInt16 || scale > math.MaxInt16 {
+		return nil, errDecimal
+	}
+	x := new(big.Int).SetBytes(unscaled)
+	if len(unscaled) > 0 && unscaled[0]&0x80 != 0 {
+		x.Sub(x, new(big.Int).Lsh(big.NewInt(1), uint(8*len(unscaled))))
+	}
+	return fmt.Appendf(nil, "%de%d", x, -scale), nil
+}
+
+func fillConnectDecimal(f *Filler, unscaled []byte, scale int64) string {
+	text, err := decimalText(unscaled, scale)
+	if err != nil {
+		return err.Error()
+	}
+	return f.Number(text)
+}

@@ -1,0 +1,128 @@
+package decode
+
+import (
+	"slices"
+	"strings"
+	"unicode/utf8"
+)
+
+// Name matching. SQL folds an unquoted name to lower case, so a column whose name has no upper-case
+// letter matches a field in any case. A field that is spelled exactly like the column wins, wherever
+// it is in the record.
+//
+// Keys that the schema does not contain are added to the tree as foreign nodes when they are first
+// seen. From then on they are predicted and looked up like the schema's own keys, so case folding
+// and the report of unmatched fields cost nothing per record.
+
+// Bounds on the foreign keys of one decoder. Further keys are still matched, but more slowly, and
+// are not reported.
+const (
+	maxForeignKeys     = 512
+	maxForeignKeyBytes = 128
+)
+
+// isFolded reports whether a name could be an unquoted SQL identifier after case folding.
+func isFolded(name string) bool {
+	return !strings.ContainsFunc(name, func(r rune) bool { return 'A' <= r && r <= 'Z' })
+}
+
+// alias returns an alias of the child that matches a key in any case, nil if there is none.
+func (n *node) alias(key []byte) *node {
+	var buf [64]byte
+	low := buf[:0]
+	for _, c := range key {
+		switch {
+		case c >= utf8.RuneSelf:
+			return n.folded[strings.ToLower(string(key))]
+		case 'A' <= c && c <= 'Z':
+			c += 'a' - 'A'
+		}
+		low = append(low, c)
+	}
+	return n.folded[string(low)]
+}
+
+// find returns the child that a key matches, nil if there is none.
+func (n *node) find(key []byte) *node {
+	k := n.entry(key)
+	if k == nil {
+		k = n.alias(key)
+	}
+	if k != nil && k.foreign {
+		return k.aliasOf
+	}
+	return k
+}
+
+// lookup returns the node of a key that a record has at n: a child, a foreign node, or nil for an
+// unmatched key that is not cached.
+func (d *jsonDecoder) lookup(n *node, key []byte) *node {
+	if k := n.entry(key); k != nil || len(n.children) == 0 && n != &d.root {
+		return k
+	}
+	alias := n.alias(key)
+	if alias == nil && n == &d.root && d.unknown != nil {
+		d.unknown(key)
+	}
+	if d.foreignKeys == maxForeignKeys || len(key) > maxForeignKeyBytes {
+		return alias
+	}
+	k := newNode(string(key))
+	k.foreign = true
+	if alias != nil {
+		k.aliasOf = alias.aliasOf
+	} else if !n.stored {
+		d.unmatched = append(d.unmatched, strings.ToValidUTF8(strings.ReplaceAll(n.path+k.key, "\x00", ""), ""))
+	}
+	n.insert(k)
+	d.foreignKeys++
+	return k
+}
+
+// aliased returns the node that receives the value of the foreign key k, nil if the value is to be
+// skipped. The JSON object that contains the key begins at b[start]; object is its serial number.
+func (d *jsonDecoder) aliased(k *node, object uint64, b []byte, start int) *node {
+	to := k.aliasOf
+	if to == nil || to.exactIn == object {
+		return nil
+	}
+	// An exact key that follows normally just overwrites the value. Only if the record was
+	// rejected does Decode retry it with look-ahead, because the overwritten value may be the cause.
+	if d.usedAlias = true; d.lookAhead && d.hasKey(b, start, object, to) {
+		to.exactIn = object
+		return nil
+	}
+	return to
+}
+
+// hasKey reports whether the JSON object at b[start] contains the exact key of n.
+func (d *jsonDecoder) hasKey(b []byte, start int, object uint64, n *node) bool {
+	if n.absentIn == object {
+		return false
+	}
+	found, s := false, scanner{maxDepth: d.maxDepth}
+	s.members(b, start, func(key, _ []byte) bool {
+		found = string(key) == n.key
+		return !found
+	})
+	if !found {
+		n.absentIn = object
+	}
+	return found
+}
+
+// matchNames returns the child of n that receives each field of a format with a fixed list of
+// fields, nil for a field that no column takes.
+func (d *jsonDecoder) matchNames(n *node, names []string) []*node {
+	out := make([]*node, len(names))
+	for i, name := range names {
+		k := d.lookup(n, []byte(name))
+		if k != nil && k.foreign {
+			if k = k.aliasOf; k != nil && slices.Contains(names, k.key) {
+				k = nil
+			}
+		}
+		out[i] = k
+	}
+	return out
+}

@@ -1,0 +1,162 @@
+package decode
+
+import (
+	"encoding/binary"
+	"math/bits"
+	"strings"
+	"unicode/utf8"
+)
+
+// node is a key in the trie of the schema's paths. The decoder walks the trie along with the record
+// and skips keys without a node.
+//
+// Records of a stream usually have the same key order, so each node predicts its next sibling
+// (next) and first child (first) from the previous record. A correct prediction costs one
+// comparison; a miss costs a hash lookup.
+type node struct {
+	key    string
+	quoted string // key and closing quote as in the record; "" if it needs escapes there
+	// targets are the columns that take the value at this node.
+	targets  []*target
+	children []*node
+	// items is the element node if the value is an unnested array.
+	items *node
+	at    *level
+	// leaves are the columns at and below the node on the same level. unnests is true if the
+	// subtree contains an unnested array.
+	leaves  []*target
+	unnests bool
+	row     uint64 // level.stamp when last seen; detects duplicate keys
+
+	next, first *node
+
+	// foreign marks a key that occurs in records but not in the schema (see name_matching.go). It
+	// is another spelling of aliasOf, or matches no column if aliasOf is nil.
+	foreign bool
+	aliasOf *node
+	// exactIn and absentIn are the latest JSON objects known to contain and to lack this exact key.
+	exactIn, absentIn uint64
+
+	table   []*node // the children and foreign keys; open addressing by keyHash, a power of two
+	shift   uint
+	entries int // in table
+	// folded maps lower-case keys to aliases of the children that match in any case.
+	folded map[string]*node
+
+	path   string // of the children in reports: empty, or ending in a dot
+	stored bool   // a column stores this value or one that contains it
+}
+
+// child returns the child for key, creating it if necessary.
+func (n *node) child(key string) *node {
+	for _, k := range n.children {
+		if k.key == key {
+			return k
+		}
+	}
+	k := newNode(key)
+	k.at = n.at
+	n.children = append(n.children, k)
+	return k
+}
+
+func newNode(key string) *node {
+	k := &node{key: key}
+	if isPlain(key) {
+		k.quoted = key + `"`
+	}
+	return k
+}
+
+// isPlain reports whether key needs no escaping in JSON.
+func isPlain(key string) bool {
+	for i := range len(key) {
+		if key[i] < ' ' || key[i] == '"' || key[i] == '\\' {
+			return false
+		}
+	}
+	return utf8.ValidString(key)
+}
+
+// seal builds the lookup tables after all paths have been added.
+func (n *node) seal(ignoreCase bool) {
+	n.leaves = append(n.leaves, n.targets...)
+	n.stored = n.stored || len(n.targets) > 0
+	if n.items != nil {
+		n.items.path, n.items.stored = strings.TrimSuffix(n.path, ".")+"[*].", n.stored
+		n.items.seal(ignoreCase)
+		n.unnests = true
+	}
+	if len(n.children) == 0 {
+		return
+	}
+	n.resize(len(n.children))
+	n.folded = map[string]*node{}
+	for i, k := range n.children {
+		k.path, k.stored = n.path+k.key+".", n.stored
+		k.seal(ignoreCase)
+		n.leaves = append(n.leaves, k.leaves...)
+		n.unnests = n.unnests || k.unnests
+		n.insert(k)
+		k.next = n.children[(i+1)%len(n.children)]
+		// Of keys that differ only by case the first in the schema wins.
+		if low := strings.ToLower(k.key); (ignoreCase || isFolded(k.key)) && n.folded[low] == nil {
+			n.folded[low] = &node{foreign: true, aliasOf: k}
+		}
+	}
+	n.first = n.children[0]
+}
+
+// resize rebuilds the hash table so that it is at most half full with that many keys.
+func (n *node) resize(keys int) {
+	old, width := n.table, bits.Len(uint(2*keys-1))
+	n.table, n.shift, n.entries = make([]*node, 1<<width), uint(64-width), 0
+	for _, k := range old {
+		if k != nil {
+			n.insert(k)
+		}
+	}
+}
+
+func (n *node) insert(k *node) {
+	if 2*(n.entries+1) > len(n.table) {
+		n.resize(n.entries + 1)
+	}
+	h := keyHash([]byte(k.key)) >> n.shift
+	for n.table[h] != nil {
+		h = (h + 1) & uint64(len(n.table)-1)
+	}
+	n.table[h] = k
+	n.entries++
+}
+
+// entry returns the child or foreign key with exactly that spelling, nil if there is none.
+func (n *node) entry(key []byte) *node {
+	if len(n.table) == 0 {
+		return nil
+	}
+	for h := keyHash(key) >> n.shift; ; h = (h + 1) & uint64(len(n.table)-1) {
+		if k := n.table[h]; k == nil || k.key == string(key) {
+			return k
+		}
+	}
+}
+
+// keyHash hashes a key. It covers the middle of long keys, because generated keys often differ only
+// there and hundreds of them can be cached.
+func keyHash(key []byte) uint64 {
+	var a, b uint64
+	switch n := len(key); {
+	case n >= 8:
+		a, b = binary.LittleEndian.Uint64(key), binary.LittleEndian.Uint64(key[n-8:])
+		for i := 8; i < n-8; i += 8 {
+			a = bits.RotateLeft64(a*0x9E3779B97F4A7C15, 29) ^ binary.LittleEndian.Uint64(key[i:])
+		}
+	case n >= 4:
+		a, b = uint64(binary.LittleEndian.Uint32(key)), uint64(binary.LittleEndian.Uint32(key[n-4:]))
+	case n > 0:
+		a, b = uint64(key[0]), uint64(key[n/2])<<8|uint64(key[n-1])
+	}
+	hi, lo := bits.Mul64(a^0x9E3779B97F4A7C15, (b+uint64(len(key)))^0xD1B54A32D192ED03)
+	return (hi ^ lo) * 0x9E3779B97F4A7C15
+}

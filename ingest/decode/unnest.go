@@ -1,0 +1,277 @@
+package decode
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// level groups the columns at one depth of array unnesting ([*]). The first level is the record,
+// and each further level is an array inside the previous level's elements. The elements of the last
+// level become the rows, and outer values are repeated.
+//
+// For example, the paths id and items[*].price give two levels and one row per item.
+type level struct {
+	targets []*target
+	next    *level // the nested level, or nil
+
+	row    int    // index of the current element; each column has row or row+1 values
+	stamp  uint64 // serial number of the current element, never reused
+	filled int    // columns that have a value for the element
+	mark   int    // value of row at the start of the current record
+	from   int    // value of row at the start of the current parent element
+	// counts[i] is the number of next-level elements in element i.
+	counts     []uint32
+	elementIDs []uint32 // element index of each output row, used as dictionary IDs
+}
+
+var errTwoArrays = errors.New("cannot unnest two different arrays ([*]) unless one is nested in the other")
+
+// items returns the element node of the array at n, adding a level if necessary.
+func (d *jsonDecoder) items(n *node) (*node, error) {
+	if n.items != nil {
+		return n.items, nil
+	}
+	if n.at.next != nil {
+		return nil, errTwoArrays
+	}
+	l := &level{}
+	n.at.next = l
+	d.levels = append(d.levels, l)
+	n.items = &node{at: l}
+	return n.items, nil
+}
+
+func (l *level) reset() {
+	l.row, l.mark, l.from, l.counts = 0, 0, 0, l.counts[:0]
+}
+
+// truncate keeps the first n elements and discards the rest, including a partly read one.
+func (l *level) truncate(n int) {
+	l.row, l.from = n, min(l.from, n)
+	if l.next != nil {
+		l.counts = l.counts[:n]
+	}
+	for _, t := range l.targets {
+		truncate(t.vec, n)
+	}
+}
+
+// drop removes all descendants of the current parent element.
+func (l *level) drop() {
+	for n := l.from; l != nil; l = l.next {
+		gone := 0
+		if l.next != nil {
+			for _, c := range l.counts[n:] {
+				gone += int(c)
+			}
+		}
+		l.truncate(n)
+		if l.next != nil {
+			n = l.next.row - gone
+		}
+	}
+}
+
+// unnest reads an array whose elements form a level. NULL counts as an empty array, and any other
+// non-array as one element.
+func (d *jsonDecoder) unnest(b []byte, i int, items *node, depth int) int {
+	switch {
+	case b[i] == 'n':
+		return d.literal(b, i, "null")
+	case b[i] != '[':
+		return d.element(b, i, items, depth)
+	case depth+1 > d.maxDepth:
+		return d.tooDeep(i)
+	}
+	if i = skipSpace(b, i+1); i < len(b) && b[i] == ']' {
+		return i + 1
+	}
+	for {
+		if i = d.element(b, i, items, depth+1); i < 0 {
+			return -1
+		}
+		var last bool
+		if i, last = d.comma(b, i, ']'); i < 0 || last {
+			return i
+		}
+	}
+}
+
+func (d *jsonDecoder) element(b []byte, i int, items *node, depth int) int {
+	items.at.begin()
+	if i = d.member(b, i, items, depth); i < 0 || !d.end(items.at) {
+		return -1
+	}
+	return i
+}
+
+func (l *level) begin() {
+	l.stamp++
+	l.filled = 0
+}
+
+// An empty JSON object gives every column a NULL, so a short record can fill a wide table with many
+// values. These constants bound the values of one record and of one batch.
+const (
+	maxRecordValues = 1 << 24
+	maxBatchValues  = 2 * maxRecordValues
+)
+
+// end finishes an element, false if it lacks a value or the record has too many.
+func (d *jsonDecoder) end(l *level) bool {
+	if (l.row-l.mark)*len(l.targets) > maxRecordValues {
+		d.reject(l.targets[0], fmt.Sprintf("the record has more than %d values", maxRecordValues))
+		return false
+	}
+	if l.filled < len(l.targets) && !d.fillMissing(l) {
+		return false
+	}
+	if l.next != nil {
+		l.counts = append(l.counts, uint32(l.next.row-l.next.from))
+		l.next.from = l.next.row
+	}
+	l.row++
+	return true
+}
+
+// rowsIn returns the number of output rows of each element, starting at index from. below holds
+// these counts for the next level; nil means one row each.
+func (l *level) rowsIn(from int, below []uint32) []uint32 {
+	if below == nil {
+		return l.counts[from:]
+	}
+	sums, at := make([]uint32, len(l.counts)-from), 0
+	for k, n := range l.counts[from:] {
+		for range n {
+			sums[k] += below[at]
+			at++
+		}
+	}
+	return sums
+}
+
+// The repeated values of one record may use maxRepeated bytes plus repeatedTimes times the record's
+// size.
+const (
+	maxRepeated   = 16 << 20
+	repeatedTimes = 16
+)
+
+// checkExpansion returns a rejection reason if unnesting the last record would use too much memory,
+// e.g. for a long string next to a long array.
+func (d *jsonDecoder) checkExpansion(record int) string {
+	last := len(d.levels) - 1
+	rows := d.levels[last]
+	limit := maxRepeated + repeatedTimes*record
+	if last == 0 || (rows.row-rows.mark)*(record+8*len(d.targets)) <= limit {
+		return ""
+	}
+	size := d.repeatedBytes(true)
+	if size <= limit {
+		return ""
+	}
+	return fmt.Sprintf("the record expands to %d rows, which would use %d MB and exceed the limit of %d MB", rows.row-rows.mark, size>>20, limit>>20)
+}
+
+// repeatedBytes returns the size of the outer-level values after repetition, for the batch or only
+// for its latest record.
+func (d *jsonDecoder) repeatedBytes(latest bool) (size int) {
+	var below []uint32
+	for i := len(d.levels) - 2; i >= 0; i-- {
+		l, from := d.levels[i], 0
+		if latest {
+			from = l.mark
+		}
+		below = l.rowsIn(from, below)
+		for _, t := range l.targets {
+			for k, n := range below {
+				size += int(n) * ValueBytes(t.vec, from+k)
+			}
+		}
+	}
+	return size
+}
+
+// overflows reports whether the batch has become too large with the record that was just decoded.
+func (d *jsonDecoder) overflows(r *ingest.Record, rows int) bool {
+	size := 0
+	if r.Schema != nil || d.plain != nil { // A few bytes of a binary format can be a long list or text.
+		for _, v := range d.variable {
+			size += vectorBytes(v)
+		}
+	}
+	return size > ingest.MaxRepeatedBytes || rows*len(d.targets) > maxBatchValues
+}
+
+func vectorBytes(v *column.Vector) int { return 8*v.N + len(v.Data) }
+
+// ValueBytes estimates the memory size of value i of v.
+func ValueBytes(v *column.Vector, i int) int {
+	switch v.Kind() {
+	case schema.KindBytes:
+		return 4 + int(v.Offsets[i+1]-v.Offsets[i])
+	case schema.KindList:
+		n := 4
+		for k := v.Offsets[i]; k < v.Offsets[i+1]; k++ {
+			n += ValueBytes(v.Elems, int(k))
+		}
+		return n
+	}
+	return 8
+}
+
+// widen repeats the values of the outer levels so that every column has one value per output row.
+func (d *jsonDecoder) widen() {
+	last := len(d.levels) - 1
+	var below []uint32 // output rows per element of the level
+	for i := last - 1; i >= 0; i-- {
+		l := d.levels[i]
+		below = l.rowsIn(0, below)
+		l.elementIDs = l.elementIDs[:0]
+		for _, t := range l.targets {
+			if d.runs != nil && t.vec.Kind() == schema.KindBytes && !t.vec.HasNulls() {
+				d.runs[t.column].Values, d.runs[t.column].IDs = t.vec, l.rowElements(below)
+				continue
+			}
+			t.widen(below)
+			d.cols[t.column] = t.wide
+			if d.runs != nil {
+				d.runs[t.column].Values = t.wide
+			}
+		}
+	}
+}
+
+// rowElements returns the element index of each output row.
+func (l *level) rowElements(below []uint32) []uint32 {
+	if len(l.elementIDs) > 0 {
+		return l.elementIDs
+	}
+	for i, n := range below {
+		for range n {
+			l.elementIDs = append(l.elementIDs, uint32(i))
+		}
+	}
+	if l.elementIDs == nil {
+		l.elementIDs = []uint32{} // nil would mean a value for each row
+	}
+	return l.elementIDs
+}
+
+// widen fills t.wide by repeating value i below[i] times.
+func (t *target) widen(below []uint32) {
+	if t.wide == nil {
+		t.wide = &column.Vector{}
+	}
+	t.wide.Reset(t.typ)
+	t.wide.ExtendEach(t.vec, below)
+	if v := t.wide; !v.HasNulls() {
+		v.Nulls = nil
+	} else if missing := column.Words(v.N) - len(v.Nulls); missing > 0 {
+		v.Nulls = append(v.Nulls, make(column.Bitmap, missing)...)
+	}
+}

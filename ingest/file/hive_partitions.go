@@ -1,0 +1,101 @@
+package file
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/ingest/decode"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/hive"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// partitionValue returns, as a vector of one row, the value that the directories of the input
+// supply for a field that the file lacks. It returns nil if they supply none.
+func (in Input) partitionValue(f *schema.Field, opt decode.Options) (*column.Vector, error) {
+	keys, err := decode.PathKeys(f)
+	if err != nil || len(keys) != 1 {
+		return nil, nil //nolint:nilerr // A path through an array is not a partition key.
+	}
+	p, ok := hive.Lookup(in.Partitions, keys[0])
+	if !ok {
+		return nil, nil
+	}
+	fill, err := decode.NewFiller(f, opt)
+	if err != nil {
+		return nil, &Error{Path: in.Path, Column: f.Name, Err: err}
+	}
+	if reason := fill.Excuse(fill.Partition(p.Value)); reason != "" {
+		return nil, &Error{Path: in.Path, Column: f.Name, Err: fmt.Errorf("%w: partition directory: %s", ErrMismatch, reason)}
+	}
+	return fill.Finish(), nil
+}
+
+// keyCounts counts the top-level names in the sample of one file.
+type keyCounts struct {
+	records int            // the sampled JSON objects, or 1 for a schema or header
+	byName  map[string]int // in lower case
+}
+
+func (k *keyCounts) add(name string) {
+	if k.byName == nil {
+		k.byName = map[string]int{}
+	}
+	k.byName[strings.ToLower(name)]++
+}
+
+// lacks reports whether some sampled row of the file does not have a name.
+func (k *keyCounts) lacks(name string) bool { return k.byName[strings.ToLower(name)] < k.records }
+
+// samplePartitions records the directory values that a load would use, and adds a column for each
+// key that no file has. sampled describes the first inputs.
+func (f *inferrer) samplePartitions(inputs []Input, sampled []keyCounts) {
+	inFiles, lacking := map[string]bool{}, map[string]bool{}
+	for _, keys := range sampled {
+		for name := range keys.byName {
+			inFiles[name] = true
+		}
+	}
+	fileColumns := map[string][]*sourceColumn{}
+	for _, c := range f.cols {
+		name := strings.ToLower(c.name)
+		inFiles[name], fileColumns[name] = true, append(fileColumns[name], c)
+	}
+	for i, in := range inputs {
+		if in.Format == Pinot {
+			continue
+		}
+		for _, p := range in.Partitions {
+			name := strings.ToLower(p.Key)
+			if !inFiles[name] {
+				f.column(p.Key).guess.partition(p.Value)
+				continue
+			}
+			// A file outside the sample is assumed to lack the column if a sampled one does.
+			if i < len(sampled) && !sampled[i].lacks(name) || i >= len(sampled) && !lacking[name] {
+				continue
+			}
+			lacking[name] = true
+			for _, c := range fileColumns[name] {
+				if c.name == p.Key || c.name == name {
+					c.guess.partition(p.Value)
+				}
+			}
+		}
+	}
+}
+
+// partition records the value of a partition directory, which is nil for NULL. A type that files
+// declare is kept if it accepts the value.
+func (g *typeGuess) partition(value []byte) {
+	switch {
+	case value == nil:
+	case g.declared.ID == schema.TypeInvalid || g.mixed:
+		g.cell(value)
+	default:
+		fill, err := decode.NewFiller(&schema.Field{Type: g.declared}, decode.Options{})
+		if err != nil || fill.Partition(value) != "" {
+			g.declare(schema.Text)
+		}
+	}
+}

@@ -1,0 +1,311 @@
+package file
+
+import (
+	"bytes"
+	"encoding/json"
+	"strconv"
+	"strings"
+
+	"github.com/apache/arrow/go/v17/parquet"
+
+	"github.com/alluviumdb/alluvium/ingest/decode"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/timetext"
+)
+
+// shape is a bit set of value categories. A column's shape is the union over its values.
+type shape uint16
+
+const (
+	shapeInt shape = 1 << iota
+	shapeBig       // an integer that overflows int64
+	shapeDouble
+	shapeBool
+	shapeDate
+	shapeTimestamp
+	shapeText
+	shapeJSON
+)
+
+// typeGuess accumulates evidence about a column's type.
+type typeGuess struct {
+	shapes   shape
+	list     bool // some value was a list
+	single   bool // some value was not a list
+	declared schema.Type
+	mixed    bool // files declare different types
+}
+
+// declare records the type from a file's own schema.
+func (g *typeGuess) declare(t schema.Type) {
+	if g.declared.ID != schema.TypeInvalid && g.declared != t {
+		g.mixed = true
+		g.shapes |= shapeOf(g.declared) | shapeOf(t)
+		return
+	}
+	g.declared = t
+}
+
+// shapeOf is the shape of a declared type, for files that disagree.
+func shapeOf(t schema.Type) shape {
+	switch {
+	case t.IsInteger():
+		return shapeInt
+	case t.IsNumeric():
+		return shapeDouble
+	case t.ID == schema.TypeBool && !t.List:
+		return shapeBool
+	case t.ID == schema.TypeDate && !t.List:
+		return shapeDate
+	case t.IsTime():
+		return shapeTimestamp
+	}
+	return shapeText
+}
+
+// cell records a CSV value.
+func (g *typeGuess) cell(b []byte) {
+	g.single = true
+	g.shapes |= cellShape(b)
+}
+
+func cellShape(b []byte) shape {
+	t := bytes.TrimSpace(b)
+	switch {
+	case len(t) == 0:
+		return shapeText
+	case bytes.EqualFold(t, []byte("true")) || bytes.EqualFold(t, []byte("false")):
+		return shapeBool
+	case (t[0] == '{' || t[0] == '[') && json.Valid(t):
+		return shapeJSON
+	case numeric(t):
+		return numberShape(string(t))
+	}
+	return timeShape(t)
+}
+
+// numeric reports whether t is a number. A leading zero or plus sign suggests a code, such as a
+// phone number.
+func numeric(t []byte) bool {
+	digits := bytes.TrimPrefix(t, []byte("-"))
+	if len(digits) == 0 || digits[0] < '0' || digits[0] > '9' {
+		return false
+	}
+	if len(digits) > 1 && digits[0] == '0' && digits[1] >= '0' && digits[1] <= '9' {
+		return false
+	}
+	_, err := strconv.ParseFloat(string(t), 64)
+	return err == nil && !bytes.ContainsAny(t, "xX_pP")
+}
+
+func numberShape(s string) shape {
+	if strings.ContainsAny(s, ".eE") {
+		return shapeDouble
+	}
+	if _, err := strconv.ParseInt(s, 10, 64); err != nil {
+		return shapeBig
+	}
+	return shapeInt
+}
+
+func timeShape(t []byte) shape {
+	if _, ok := timetext.ParseDate(t); ok {
+		return shapeDate
+	}
+	if _, ok := timetext.ParseTimestamp(t, nil); ok {
+		return shapeTimestamp
+	}
+	return shapeText
+}
+
+// value records a JSON value.
+func (g *typeGuess) value(v any) {
+	list, ok := v.([]any)
+	if v == nil {
+		return
+	}
+	if !ok {
+		g.single = true
+		g.shapes |= jsonShape(v)
+		return
+	}
+	g.list = true
+	for _, e := range list {
+		if e == nil {
+			continue
+		}
+		g.shapes |= jsonShape(e)
+	}
+}
+
+func jsonShape(v any) shape {
+	switch x := v.(type) {
+	case bool:
+		return shapeBool
+	case json.Number:
+		return numberShape(string(x))
+	case string:
+		return timeShape([]byte(x))
+	}
+	return shapeJSON
+}
+
+// typ returns a type that can hold all recorded values.
+func (g *typeGuess) typ() schema.Type {
+	if g.declared.ID != schema.TypeInvalid && !g.mixed {
+		return g.declared
+	}
+	if g.list && (g.single || g.shapes&shapeJSON != 0) {
+		return schema.JSON
+	}
+	t := g.shapes.typ()
+	if g.list {
+		return t.AsList()
+	}
+	return t
+}
+
+func (s shape) typ() schema.Type {
+	switch {
+	case s == 0:
+		return schema.Text
+	case s == shapeInt:
+		return schema.Int64
+	case s&^(shapeInt|shapeBig) == 0:
+		return schema.Numeric
+	case s&^(shapeInt|shapeBig|shapeDouble) == 0:
+		return schema.Float64
+	case s == shapeBool:
+		return schema.Bool
+	case s == shapeDate:
+		return schema.Date
+	case s&^(shapeDate|shapeTimestamp) == 0:
+		return schema.Timestamp
+	case s == shapeJSON:
+		return schema.JSON
+	}
+	return schema.Text
+}
+
+// fieldType is the type of a field for a Parquet column that can be read.
+func (n *parquetNode) fieldType() schema.Type {
+	switch l := n.columnLeaf(); {
+	case l == nil: // maps, and lists of lists or structs
+		return schema.JSON
+	case n.kind == listNode:
+		return l.scalarType().AsList()
+	default:
+		return l.scalarType()
+	}
+}
+
+func (l *leaf) scalarType() schema.Type {
+	g := &l.logical
+	switch g.kind {
+	case logicalBool:
+		return schema.Bool
+	case logicalInt:
+		if l.physical == parquet.Types.Int32 {
+			return schema.Int32
+		}
+		return schema.Int64
+	case logicalUnsigned:
+		switch {
+		case g.bits < 32:
+			return schema.Int32
+		case g.bits == 32:
+			return schema.Int64
+		}
+		return schema.Numeric
+	case logicalFloat:
+		if l.physical == parquet.Types.Float {
+			return schema.Float32
+		}
+		return schema.Float64
+	case logicalDecimal:
+		return schema.Type{ID: schema.TypeNumeric, Precision: g.precision, Scale: g.scale}
+	case logicalDate:
+		return schema.Date
+	case logicalTime:
+		return schema.Time
+	case logicalTimestamp:
+		if g.utc {
+			return schema.TimestampTZ
+		}
+		return schema.Timestamp
+	case logicalText:
+		return schema.Text
+	case logicalJSON:
+		return schema.JSON
+	case logicalUUID:
+		return schema.UUID
+	case logicalBinary:
+		return schema.Bytea
+	}
+	return schema.Type{}
+}
+
+// avroFieldType is the type of a field for values of an Avro type.
+func avroFieldType(t *decode.AvroType) schema.Type {
+	switch t.Kind {
+	case decode.AvroUnion:
+		var only *decode.AvroType
+		for _, o := range t.Options {
+			if o.Kind == decode.AvroNull {
+				continue
+			}
+			if only != nil && avroFieldType(only) != avroFieldType(o) {
+				return schema.Text
+			}
+			only = o
+		}
+		if only == nil {
+			return schema.Text
+		}
+		return avroFieldType(only)
+	case decode.AvroArray:
+		e := avroFieldType(t.Items)
+		if e.List || e.ID == schema.TypeJSON {
+			return schema.JSON
+		}
+		return e.AsList()
+	case decode.AvroRecord, decode.AvroMap:
+		return schema.JSON
+	}
+	return avroScalarType(t)
+}
+
+func avroScalarType(t *decode.AvroType) schema.Type {
+	switch t.Logical {
+	case "date":
+		return schema.Date
+	case "time-millis", "time-micros":
+		return schema.Time
+	case "timestamp-millis", "timestamp-micros", "timestamp-nanos":
+		return schema.TimestampTZ
+	case "local-timestamp-millis", "local-timestamp-micros", "local-timestamp-nanos":
+		return schema.Timestamp
+	case "uuid":
+		return schema.UUID
+	case "decimal":
+		if t.Precision < 1 || t.Precision > schema.MaxPrecision || t.Scale < 0 || t.Scale > t.Precision {
+			return schema.Numeric
+		}
+		return schema.Type{ID: schema.TypeNumeric, Precision: uint8(t.Precision), Scale: uint8(t.Scale)}
+	}
+	switch t.Kind {
+	case decode.AvroBool:
+		return schema.Bool
+	case decode.AvroInt:
+		return schema.Int32
+	case decode.AvroLong:
+		return schema.Int64
+	case decode.AvroFloat:
+		return schema.Float32
+	case decode.AvroDouble:
+		return schema.Float64
+	case decode.AvroBytes, decode.AvroFixed:
+		return schema.Bytea
+	}
+	return schema.Text
+}

@@ -1,0 +1,140 @@
+package file
+
+import (
+	"fmt"
+
+	"github.com/alluviumdb/alluvium/ingest/decode"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// batchRows is the number of rows of a batch of a format that is read row by
+// row.
+const batchRows = 8192
+
+// rowFiller builds column batches for readers that decode row by row.
+type rowFiller struct {
+	in      Input
+	schema  *schema.Schema
+	opt     decode.Options
+	fillers []*decode.Filler
+	found   []bool // fields that the file has
+	batch   column.Batch
+	row     int64 // current row of the file, 1-based
+
+	rejected func(*Error) // as in Options
+	skipRow  bool         // the current row has been rejected
+}
+
+func newRowFiller(in Input, s *schema.Schema, opt Options) (*rowFiller, error) {
+	r := &rowFiller{in: in, schema: s, opt: opt.Decode, found: make([]bool, len(s.Fields)), rejected: opt.Rejected}
+	for i := range s.Fields {
+		f, err := decode.NewFiller(&s.Fields[i], opt.Decode)
+		if err != nil {
+			return nil, &Error{Path: in.Path, Column: s.Fields[i].Name, Err: err}
+		}
+		r.fillers = append(r.fillers, f)
+	}
+	r.batch.Cols = make([]*column.Vector, len(s.Fields))
+	return r, nil
+}
+
+// begin starts a batch.
+func (r *rowFiller) begin() {
+	r.batch.N = 0
+	for _, f := range r.fillers {
+		f.Reset()
+	}
+}
+
+// finish fills the fields that the file lacks and returns the batch.
+func (r *rowFiller) finish() (*column.Batch, error) {
+	for i, f := range r.fillers {
+		if !r.found[i] && r.batch.N > 0 {
+			if err := r.fillAbsent(i); err != nil {
+				return nil, err
+			}
+		}
+		r.batch.Cols[i] = f.Finish()
+	}
+	return &r.batch, nil
+}
+
+// fillAbsent gives a field that the file lacks the value of its partition directory, or else NULL.
+func (r *rowFiller) fillAbsent(field int) error {
+	partition, err := r.in.partitionValue(&r.schema.Fields[field], r.opt)
+	if err != nil {
+		return err
+	}
+	for f := r.fillers[field]; f.Len() < r.batch.N; {
+		if partition != nil {
+			f.Copy(partition, 0)
+		} else if reason := f.Null(); reason != "" {
+			return r.mismatchError(field, "the file has no such column: "+reason)
+		}
+	}
+	return nil
+}
+
+// reject reports and skips the current row, or returns an error if Options.Rejected is not set.
+func (r *rowFiller) reject(field int, reason string) error {
+	if r.rejected == nil {
+		return r.mismatchError(field, reason)
+	}
+	if !r.skipRow {
+		r.skipRow = true
+		r.rejected(r.mismatchError(field, reason))
+	}
+	return nil
+}
+
+// endRow adds the current row to the batch, or rolls it back if it was rejected.
+func (r *rowFiller) endRow() {
+	if !r.skipRow {
+		r.batch.N++
+		return
+	}
+	r.skipRow = false
+	for _, f := range r.fillers {
+		f.Truncate(r.batch.N)
+	}
+}
+
+func (r *rowFiller) mismatchError(field int, reason string) *Error {
+	return &Error{Path: r.in.Path, Column: r.schema.Fields[field].Name, Row: r.row, Err: fmt.Errorf("%w: %s", ErrMismatch, reason)}
+}
+
+// corrupt returns an ErrCorrupt for the current row.
+func (r *rowFiller) corrupt(format string, args ...any) error {
+	return &Error{Path: r.in.Path, Row: r.row, Err: corruptf(format, args...)}
+}
+
+// bind returns the fields that read each column of the file, and marks these fields as found.
+func (r *rowFiller) bind(names []string) [][]int {
+	fields, columns := make([][]int, len(names)), newColumnIndex(names, r.schema)
+	for f := range r.schema.Fields {
+		if i := columns.find(fieldPath(&r.schema.Fields[f])); i >= 0 {
+			fields[i], r.found[f] = append(fields[i], f), true
+		}
+	}
+	return fields
+}
+
+// full reports whether the batch should end before the next row.
+func (r *rowFiller) full() bool {
+	size := 0
+	for _, f := range r.fillers {
+		size += f.Bytes()
+	}
+	return r.batch.N >= batchRows || size >= 4*targetBatchBytes
+}
+
+// anyFound returns an error if no file column matches the schema.
+func (r *rowFiller) anyFound() error {
+	for _, ok := range r.found {
+		if ok {
+			return nil
+		}
+	}
+	return &Error{Path: r.in.Path, Err: fmt.Errorf("%w: no column in the file matches a table column", ErrMismatch)}
+}

@@ -1,0 +1,72 @@
+package file
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/ingest/decode"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// unusedRows is the number of rows per text file that Unused samples.
+const unusedRows = 1000
+
+// Unused samples the first files and returns a message for each column that no field reads.
+// Options.Unused reports columns that appear later.
+func Unused(ctx context.Context, inputs []Input, s *schema.Schema, opt Options) ([]string, error) {
+	f := newInferrer(InferOptions{File: opt})
+	for _, in := range inputs[:min(len(inputs), sampleFiles)] {
+		if err := f.sample(ctx, in, unusedRows); err != nil {
+			return nil, err
+		}
+	}
+	return append(unusedOf(s, f.cols), f.skipped...), nil
+}
+
+// unusedOf returns a message for each column that no field reads. It ignores invalid paths, which
+// readers report.
+func unusedOf(s *schema.Schema, cols []*sourceColumn) (out []string) {
+	var taken [][]string
+	for i := range s.Fields {
+		if keys, err := decode.OuterKeys(&s.Fields[i]); err == nil {
+			taken = append(taken, keys)
+		}
+	}
+	for _, c := range cols {
+		if !slices.ContainsFunc(taken, func(keys []string) bool {
+			return overlap(keys, c.keys) || nameMatches(strings.Join(keys, "."), c.name)
+		}) {
+			out = append(out, noField(c.name))
+		}
+	}
+	return out
+}
+
+func noField(name string) string { return fmt.Sprintf("column %q does not exist in the table", name) }
+
+// reportUnused calls o.Unused for each column that no field reads.
+func (o *Options) reportUnused(s *schema.Schema, cols []*sourceColumn) {
+	if o.Unused == nil {
+		return
+	}
+	for _, what := range unusedOf(s, cols) {
+		o.Unused(what)
+	}
+}
+
+// columnsOf returns top-level columns with the given names.
+func columnsOf(names []string) []*sourceColumn {
+	out := make([]*sourceColumn, len(names))
+	for i, n := range names {
+		out[i] = &sourceColumn{name: n, keys: []string{n}}
+	}
+	return out
+}
+
+// overlap reports whether either the field path a or the column path b is a prefix of the other.
+func overlap(a, b []string) bool {
+	n := min(len(a), len(b))
+	return slices.EqualFunc(a[:n], b[:n], keyMatches)
+}

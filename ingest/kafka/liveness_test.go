@@ -1,0 +1,29 @@
+package kafka
+
+import (
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/alluviumdb/alluvium/internal/resource"
+)
+
+// A response delayed by a network partition must not count as fresh.
+func TestDelayedResponseIsBackdated(t *testing.T) {
+	d, err := newFetchDecompressor(minAllowance, minDecompressedBytes, resource.NewDecodePool(0))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := reader{decompressor: d}
+	before := time.Now()
+	r.OnBrokerRead(kgo.BrokerMetadata{}, int16(kmsg.Fetch), 0, 0, time.Hour, nil)
+	if !r.Heard().Before(before) {
+		t.Errorf("an answer that took an hour is of %v", r.Heard())
+	}
+	r.OnBrokerRead(kgo.BrokerMetadata{}, int16(kmsg.Fetch), 0, 0, fetchMaxWait, nil)
+	if r.Heard().Before(before) {
+		t.Errorf("an answer in time is of %v", r.Heard())
+	}
+}

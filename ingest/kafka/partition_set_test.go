@@ -1,0 +1,31 @@
+package kafka
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func TestSubsetOfPartitions(t *testing.T) {
+	b := newFixture(t, 6, nil)
+	f := func(ids, want string) {
+		t.Helper()
+		list, err := b.open(map[string]string{"stream.kafka.partition.ids": ids}).Partitions(b.ctx)
+		var names []string
+		for _, p := range list {
+			names = append(names, p.Name)
+		}
+		if got := fmt.Sprint(names, err); !strings.Contains(got, want) {
+			t.Errorf("%q: %s", ids, got)
+		}
+	}
+	f("1", "[1] <nil>")
+	f("4-99, 0,1 - 2,1", "[0 1 2 4 5] <nil>")
+	f(" ", "[0 1 2 3 4 5] <nil>")
+	f("6-9", "none of the 6 partitions")
+	for _, ids := range []string{"x", "-1", "3-1", "1-", "1-2-3", "4294967296"} {
+		if _, err := parsePartitionSet(ids); err == nil {
+			t.Errorf("%q is taken", ids)
+		}
+	}
+}

@@ -1,0 +1,199 @@
+package kafka
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/alluviumdb/alluvium/ingest"
+)
+
+// topicInfo is the metadata of a topic.
+type topicInfo struct {
+	// id is the formatted topic ID, or "" if the brokers do not support topic IDs.
+	id         string
+	partitions []int32 // ascending
+}
+
+// describe fetches topic metadata. It bypasses the client's cache so that changes are seen
+// immediately.
+func (s *Source) describe(ctx context.Context, cl *kgo.Client) (topicInfo, error) {
+	req := kmsg.NewPtrMetadataRequest()
+	rt := kmsg.NewMetadataRequestTopic()
+	rt.Topic = kmsg.StringPtr(s.topic)
+	req.Topics = append(req.Topics, rt)
+	resp, err := req.RequestWith(ctx, cl)
+	if err != nil {
+		return topicInfo{}, fmt.Errorf("kafka: topic %s: %w", s.topic, s.explain(metadataRequest, s.dials.explain(err)))
+	}
+	if len(resp.Topics) != 1 {
+		return topicInfo{}, fmt.Errorf("kafka: topic %s: %w", s.topic, ingest.ErrNoStream)
+	}
+	answer := resp.Topics[0]
+	if err := kerr.ErrorForCode(answer.ErrorCode); err != nil {
+		if errors.Is(err, kerr.UnknownTopicOrPartition) {
+			err = ingest.ErrNoStream
+		}
+		return topicInfo{}, fmt.Errorf("kafka: topic %s: %w", s.topic, s.explain(metadataRequest, err))
+	}
+	t := topicInfo{id: formatID(answer.TopicID)}
+	for _, p := range answer.Partitions {
+		t.partitions = append(t.partitions, p.Partition)
+	}
+	slices.Sort(t.partitions)
+	return t, nil
+}
+
+// formatID prints a topic id as Kafka's tools do.
+func formatID(id [16]byte) string {
+	if id == [16]byte{} {
+		return ""
+	}
+	return base64.RawURLEncoding.EncodeToString(id[:])
+}
+
+// identify verifies that the reader's position belongs to the current incarnation of the topic.
+func (r *reader) identify(ctx context.Context) error {
+	t, err := r.src.describe(ctx, r.client)
+	if err != nil {
+		return err
+	}
+	has := slices.Contains(t.partitions, r.partition)
+	switch {
+	case r.stream != "" && t.id != "" && t.id != r.stream:
+		return r.replaced(ctx, t.id, has)
+	case !has:
+		return fmt.Errorf("kafka: topic %q no longer has partition %d: %w", r.src.topic, r.partition, ingest.ErrUnknownPartition)
+	case t.id == "":
+		if err := r.checkMark(ctx); err != nil {
+			return err
+		}
+	}
+	r.stream, r.noTopicID, r.verified = cmp.Or(r.stream, t.id), t.id == "", true
+	return nil
+}
+
+// replaced returns the ReplacedError for a recreated topic. If the new topic lacks the partition
+// (has is false), its start is offset 0.
+func (r *reader) replaced(ctx context.Context, id string, has bool) error {
+	e := &ingest.ReplacedError{Was: r.stream, Is: id, Start: encodeOffset(0)}
+	if has {
+		start, err := r.src.Resolve(ctx, uint32(r.partition), ingest.Start{Kind: ingest.StartEarliest})
+		if err != nil {
+			return err
+		}
+		e.Start = start
+	}
+	return e
+}
+
+// fromOtherTopic reports whether a fetch has a different topic ID, which happens if the topic is
+// recreated after identify.
+func (r *reader) fromOtherTopic(fetches kgo.Fetches) bool {
+	for i := range fetches {
+		for j := range fetches[i].Topics {
+			id := formatID(fetches[i].Topics[j].TopicID)
+			if id != "" && r.stream != "" && id != r.stream {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// Without topic IDs, a recreated topic is detected by re-reading a consumed record and comparing
+// its timestamp and checksum.
+
+// mark is a record fingerprint, the decoded form of ingest.Position.Mark.
+type mark struct {
+	offset, millis int64
+	sum            uint32
+}
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+func markOf(rec *kgo.Record) mark {
+	sum := crc32.Update(crc32.Checksum(rec.Key, castagnoli), castagnoli, rec.Value)
+	return mark{rec.Offset, rec.Timestamp.UnixMilli(), sum}
+}
+
+func (m mark) String() string { return fmt.Sprintf("%d:%d:%08x", m.offset, m.millis, m.sum) }
+
+func parseMark(text string) (m mark, ok bool) {
+	n, err := fmt.Sscanf(text, "%d:%d:%x", &m.offset, &m.millis, &m.sum)
+	return m, err == nil && n == 3
+}
+
+// checkMark returns a ReplacedError if the topic contradicts the reader's mark. If the marked
+// record has expired, the topic is assumed to be the same.
+func (r *reader) checkMark(ctx context.Context) error {
+	m, ok := parseMark(r.mark)
+	if !ok {
+		return nil
+	}
+	first, end, err := r.src.bounds(ctx, uint32(r.partition))
+	if err != nil || first > m.offset {
+		return err
+	}
+	same := false
+	switch {
+	case first == end: // empty: restarting cannot duplicate records
+	case m.offset < end:
+		rec, err := r.src.recordAt(ctx, r.partition, m.offset)
+		if err != nil {
+			return err
+		}
+		same = rec.Offset != m.offset || markOf(rec) == m // compaction leaves holes
+	default: // ends before the mark: truncated, or recreated if its first record is newer
+		rec, err := r.src.recordAt(ctx, r.partition, first)
+		if err != nil {
+			return err
+		}
+		same = rec.Timestamp.UnixMilli() <= m.millis
+	}
+	if same {
+		return nil
+	}
+	return &ingest.ReplacedError{Start: encodeOffset(first)}
+}
+
+func (s *Source) bounds(ctx context.Context, partition uint32) (first, end int64, err error) {
+	a, b, err := s.Bounds(ctx, partition)
+	if err != nil {
+		return 0, 0, err
+	}
+	first, err1 := decodeOffset(a)
+	end, err2 := decodeOffset(b)
+	return first, end, errors.Join(err1, err2)
+}
+
+// recordAt reads the first record at or after offset.
+func (s *Source) recordAt(ctx context.Context, partition int32, offset int64) (*kgo.Record, error) {
+	cl, err := kgo.NewClient(append([]kgo.Opt{
+		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{s.topic: {partition: kgo.NoResetOffset().At(offset)}}),
+		kgo.ConsumeResetOffset(kgo.NoResetOffset()), kgo.FetchMaxWait(fetchMaxWait),
+		kgo.FetchMaxBytes(1 << 10), kgo.FetchMaxPartitionBytes(1 << 10), kgo.KeepControlRecords(),
+		kgo.MaxDecompressBatchBytes(decompressedLimit(s.fetchBytes)),
+	}, s.opts...)...)
+	if err != nil {
+		return nil, fmt.Errorf("kafka: %w", err)
+	}
+	defer cl.Close()
+	for {
+		fetches := cl.PollRecords(ctx, 1)
+		if records := fetches.Records(); len(records) > 0 {
+			return records[0], nil
+		}
+		if err := errors.Join(ctx.Err(), fetchError(fetches)); err != nil {
+			return nil, err
+		}
+	}
+}

@@ -1,0 +1,239 @@
+package kinesis
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/kinesis"
+	"github.com/aws/aws-sdk-go-v2/service/kinesis/types"
+	"github.com/aws/smithy-go"
+
+	"github.com/alluviumdb/alluvium/internal/awsconf"
+	"github.com/alluviumdb/alluvium/internal/safego"
+)
+
+// fanOut manages this process's enhanced fan-out subscription for one consumer and shard: when to
+// subscribe, and at which position.
+//
+// Kinesis allows one subscription per consumer and shard, and a new one replaces the old. The
+// tables of a process therefore share it, and among servers the latest subscriber wins while the
+// others poll. Readers track their own positions, so they can switch at any record.
+type fanOut struct {
+	consumer *consumer
+	shard    *shard
+
+	mu          sync.Mutex    // guards these fields, and those of its subscriptions
+	sub         *subscription // nil while there is none
+	notBefore   time.Time     // earliest start of the next subscription
+	fallbackErr error         // why the last subscription ended; cleared by the next event
+	failures    int           // consecutive unexpected errors
+	short       int           // subscriptions in a row that Kinesis ended early
+}
+
+const (
+	// subscribeEvery is the minimum interval that Kinesis requires between subscriptions.
+	subscribeEvery = 5*time.Second + 100*time.Millisecond
+	// shortLife is the lifetime below which a takeover is suspected. A subscription normally lasts
+	// five minutes.
+	shortLife = time.Minute
+	// yieldFor is how long to poll after another server takes over the subscription.
+	yieldFor = 5 * time.Minute
+	// setUpTime is how long a reader waits for a subscription before it polls.
+	setUpTime = 2 * time.Second
+	// A subscription without readers is kept for the next segment of its table for
+	// reservedFor, and ended after lingerFor.
+	reservedFor = time.Second
+	lingerFor   = 15 * time.Second
+)
+
+var (
+	errTaken = errors.New("another server holds this consumer's subscription")
+	errEnded = errors.New("the subscription ended prematurely")
+)
+
+// join returns a cursor that covers all records after at, or nil if the reader must poll for now.
+// It starts a subscription if there is none, and cancels an unused one that does not cover at.
+func (t *fanOut) join(ctx context.Context, identity string, at position) *cursor {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if s := t.sub; s != nil && s.isUnused() && !s.serves(identity, at) {
+		s.cancel()
+		return nil
+	}
+	if t.sub == nil && !time.Now().Before(t.notBefore) {
+		t.begin(identity, at)
+	}
+	s := t.sub
+	if s == nil {
+		return nil
+	}
+	if !s.live && t.fallbackErr == nil {
+		ctx, cancel := context.WithDeadline(ctx, s.begun.Add(setUpTime))
+		defer cancel()
+		for !s.live && !s.ended && s.wait(ctx) == nil {
+		}
+	}
+	if !s.live || s.ended || !s.serves(identity, at) {
+		return nil
+	}
+	s.readers++
+	return &cursor{sub: s, next: s.first}
+}
+
+// begin starts a subscription. The caller holds mu.
+func (t *fanOut) begin(identity string, at position) {
+	st := t.consumer.stream
+	ctx, cancel := context.WithCancel(st.ctx)
+	s := newSubscription(t, identity, at, cancel)
+	t.sub = s
+	safego.Go(&st.running, func() error { return t.run(ctx, s, at.start()) }, func(err error) {
+		defer cancel()
+		if ctx.Err() != nil {
+			err = nil // canceled on purpose
+		}
+		t.end(s, err)
+	})
+}
+
+// run subscribes and renews the subscription when it expires, until the shard ends or an error
+// occurs.
+func (t *fanOut) run(ctx context.Context, s *subscription, start *types.StartingPosition) error {
+	for {
+		began := time.Now()
+		next, err := t.subscribe(ctx, s, start)
+		if err != nil || next == nil {
+			return err
+		}
+		if err := t.mayRenew(time.Since(began)); err != nil {
+			return err
+		}
+		start = next
+	}
+}
+
+// mayRenew returns nil if a subscription that ended without an error should be renewed. Two
+// short-lived subscriptions in a row indicate a takeover by another server.
+func (t *fanOut) mayRenew(lasted time.Duration) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.short++; lasted >= shortLife {
+		t.short = 0
+	}
+	switch {
+	case t.short > 1:
+		t.short = 0
+		return errTaken
+	case time.Now().Before(t.notBefore):
+		return errEnded
+	}
+	return nil
+}
+
+// subscribe runs one SubscribeToShard call. It returns the continuation position, or nil at the end
+// of the shard.
+func (t *fanOut) subscribe(ctx context.Context, s *subscription, start *types.StartingPosition) (*types.StartingPosition, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	// Kinesis sends an event every five seconds, also without records.
+	silence := time.AfterFunc(callTimeout, func() { cancel(fmt.Errorf("no event received for %v", callTimeout)) })
+	defer silence.Stop()
+	arn, err := t.consumer.find(ctx, s.identity)
+	if err != nil {
+		return nil, errors.Join(context.Cause(ctx), err)
+	}
+	events, err := t.consumer.stream.subscribeToShard(ctx, arn, t.shard.id, start)
+	if err == nil {
+		s.opened()
+		start, err = t.receive(ctx, s, events, start, silence)
+		err = streamError(err, arn)
+	}
+	if ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
+	if hasCode(err, codeNotFound) {
+		t.consumer.invalidate(ctx, arn)
+	}
+	return start, err
+}
+
+// streamError adds context to an error received on the event stream.
+func streamError(err error, consumerARN string) error {
+	switch {
+	case err == nil:
+		return nil
+	case hasCode(err, codeInUse):
+		return errTaken
+	}
+	return awsconf.Explain(&smithy.OperationError{ServiceID: kinesis.ServiceID, OperationName: "SubscribeToShard", Err: err}, consumerARN)
+}
+
+func (t *fanOut) receive(ctx context.Context, s *subscription, events *kinesis.SubscribeToShardEventStream,
+	next *types.StartingPosition, silence *time.Timer) (*types.StartingPosition, error) {
+	defer events.Close()
+	meter, counted := &t.consumer.stream.meter, time.Now()
+	defer func() { meter.pushed(0, time.Since(counted)) }()
+	for e := range events.Events() {
+		if unknown, ok := e.(*types.UnknownUnionMember); ok && unknown.Tag == initialResponse {
+			continue
+		}
+		event, ok := e.(*types.SubscribeToShardEventStreamMemberSubscribeToShardEvent)
+		if !ok {
+			return nil, fmt.Errorf("unexpected event type %T", e) // it might hold records
+		}
+		v, now := &event.Value, time.Now()
+		meter.pushed(sizeOf(v.Records), now.Sub(counted))
+		counted = now
+		a := response{records: v.Records, lagMillis: aws.ToInt64(v.MillisBehindLatest), last: aws.ToString(v.ContinuationSequenceNumber) == ""}
+		if a.last && len(v.ChildShards) == 0 {
+			return nil, errors.New("an event has neither a continuation sequence number nor child shards")
+		}
+		silence.Stop() // add may block on slow readers
+		if err := s.add(ctx, a); err != nil || a.last {
+			return nil, err
+		}
+		silence.Reset(callTimeout)
+		next = &types.StartingPosition{Type: types.ShardIteratorTypeAfterSequenceNumber, SequenceNumber: v.ContinuationSequenceNumber}
+	}
+	return next, events.Err()
+}
+
+// end marks a subscription as ended, so that its readers drain it and leave, and schedules the next
+// attempt.
+func (t *fanOut) end(s *subscription, err error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	s.ended, s.failed, t.sub = true, err != nil, nil
+	s.linger.Stop()
+	s.signal()
+	var wait time.Duration
+	switch {
+	case err == nil:
+		return
+	case errors.Is(err, errTaken):
+		wait = yieldFor + rand.N(yieldFor/5)
+	case hasCode(err, codeInUse):
+		err, wait = errTaken, subscribeEvery // possibly this server's own subscription from before a restart
+	case errors.Is(err, errNotActive), errors.Is(err, errEnded):
+		wait = searchEvery
+	default:
+		t.failures++
+		wait = backoff(t.failures + 3) // Kinesis allows one call per second
+	}
+	t.fallbackErr = fmt.Errorf("shard %s is falling back from enhanced fan-out to polling: %w", t.shard.id, err)
+	if at := time.Now().Add(wait); at.After(t.notBefore) {
+		t.notBefore = at
+	}
+}
+
+// state returns whether fan-out is active, the number of consecutive failures, and the reason for
+// polling.
+func (t *fanOut) state() (pushed bool, failures int, why error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.sub != nil && t.sub.live && t.fallbackErr == nil, t.failures, t.fallbackErr
+}

@@ -1,0 +1,264 @@
+package kinesis
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"math/big"
+	"math/rand/v2"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/kinesis"
+
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+)
+
+// simulation applies random operations to a stream and to the tables that read it.
+type simulation struct {
+	*fixture
+	rnd     *rand.Rand
+	tables  []*consumption
+	records []written
+	days    int
+}
+
+// written is the location of a produced record.
+type written struct {
+	shard uint32
+	at    ingest.Offset
+}
+
+// consumption models a server's read state for one table.
+type consumption struct {
+	src   *Source
+	parts map[uint32]*reading
+	got   map[string]int
+	since int64 // when the shards were listed last, ms
+}
+
+type reading struct {
+	parents []uint32
+	at      ingest.Position
+	reader  ingest.Reader
+	done    bool
+	gaps    []ingest.OutOfRangeError
+}
+
+var lives = flag.Int("lives", 8, "number of random lives of a stream")
+
+// Each table receives each record exactly once, unless the record is in a reported gap.
+func TestRandomStreamHistories(t *testing.T) {
+	for seed := range uint64(testutil.ScaleFlag("lives", 2, *lives)) {
+		inBubble(t, 1+int(seed%3), func(b *fixture) {
+			p := &simulation{fixture: b, rnd: rand.New(rand.NewPCG(seed, 0))}
+			b.src.Close() // its rate limit would apply to all sources
+			for range 1 + p.rnd.IntN(3) {
+				src := b.table(map[string]string{"requests_per_second_limit": "0.05", "maxRecordsToFetch": strconv.Itoa(1 + p.rnd.IntN(9)),
+					"fanOut": strconv.FormatBool(seed%2 == 1 && p.rnd.IntN(4) > 0)})
+				p.tables = append(p.tables, &consumption{src: src, parts: map[uint32]*reading{}, got: map[string]int{}})
+			}
+			for _, c := range p.tables {
+				p.discover(c)
+			}
+			for range 60 {
+				p.step()
+			}
+			p.write(200) // a gap is detected only at the shard's next record
+			for i, c := range p.tables {
+				wrong := "unread"
+				for n := 0; n < 2000 && wrong != ""; n++ {
+					p.discover(c)
+					p.read(c)
+					wrong = p.check(c)
+				}
+				if wrong != "" {
+					t.Errorf("seed %d, table %d: %s", seed, i, wrong)
+				}
+				p.stop(c)
+			}
+		})
+	}
+}
+
+func (p *simulation) step() {
+	c := p.tables[p.rnd.IntN(len(p.tables))]
+	switch n := p.rnd.IntN(100); {
+	case n < 45:
+		p.write(1 + p.rnd.IntN(20))
+	case n < 47:
+		p.fake.CutSubscriptions()
+	case n < 75:
+		p.read(c)
+	case n < 82:
+		p.stop(c)
+	case n < 88:
+		p.discover(c)
+	case n < 96:
+		p.reshard()
+	default:
+		p.day()
+	}
+}
+
+func (p *simulation) write(n int) {
+	for range n {
+		values := numbers(len(p.records), 1+p.rnd.IntN(2)*p.rnd.IntN(4))
+		data := values[0]
+		if len(values) > 1 {
+			data = aggregate(values...)
+		}
+		out, err := p.client.PutRecord(p.ctx, &kinesis.PutRecordInput{StreamName: &p.stream, Data: []byte(data),
+			PartitionKey: aws.String(strconv.Itoa(p.rnd.Int()))})
+		p.must(err)
+		shard, err := shardNumber(*out.ShardId)
+		p.must(err)
+		for i := range values {
+			p.records = append(p.records, written{shard, p.at(fmt.Sprint(*out.SequenceNumber, ":", i))})
+		}
+	}
+}
+
+// reshard splits a shard in the middle, or merges it with its neighbour.
+func (p *simulation) reshard() {
+	list, err := p.client.ListShards(p.ctx, &kinesis.ListShardsInput{StreamName: &p.stream})
+	p.must(err)
+	sh := list.Shards[p.rnd.IntN(len(list.Shards))]
+	low, _ := new(big.Int).SetString(*sh.HashKeyRange.StartingHashKey, 10)
+	high, _ := new(big.Int).SetString(*sh.HashKeyRange.EndingHashKey, 10)
+	if isClosed(&sh) {
+		return
+	}
+	next := high.String()
+	for _, other := range list.Shards {
+		from, _ := new(big.Int).SetString(*other.HashKeyRange.StartingHashKey, 10)
+		if !isClosed(&other) && from.Sub(from, big.NewInt(1)).String() == next && p.rnd.IntN(2) == 0 {
+			_, err = p.client.MergeShards(p.ctx, &kinesis.MergeShardsInput{StreamName: &p.stream, ShardToMerge: sh.ShardId, AdjacentShardToMerge: other.ShardId})
+			p.must(err)
+			return
+		}
+	}
+	middle := low.Add(low, high).Rsh(low, 1).String()
+	_, err = p.client.SplitShard(p.ctx, &kinesis.SplitShardInput{StreamName: &p.stream, ShardToSplit: sh.ShardId, NewStartingHashKey: &middle})
+	p.must(err)
+}
+
+// day skips past the retention period while most tables are stopped, and expires the earlier
+// records and closed shards.
+func (p *simulation) day() {
+	p.days++
+	for _, c := range p.tables {
+		if p.rnd.IntN(4) > 0 {
+			p.stop(c)
+		}
+	}
+	list, err := p.client.ListShards(p.ctx, &kinesis.ListShardsInput{StreamName: &p.stream})
+	p.must(err)
+	time.Sleep(25 * time.Hour)
+	p.fake.Trim(p.stream, time.Now().Add(-24*time.Hour))
+	for _, sh := range list.Shards {
+		if isClosed(&sh) {
+			p.fake.Forget(p.stream, *sh.ShardId)
+		}
+	}
+}
+
+// discover adds new shards, including those that expired before they were listed.
+func (p *simulation) discover(c *consumption) {
+	now := time.Now().UnixMilli()
+	defer func() { c.since = now }()
+	parts, err := c.src.Partitions(p.ctx)
+	p.must(err)
+	next := uint32(len(c.parts)) // shard numbers are consecutive
+	for _, part := range parts {
+		for ; part.ID > next; next++ {
+			c.parts[next] = p.begin(c, ingest.Partition{ID: next, Stream: part.Stream})
+		}
+		if part.ID == next {
+			c.parts[next] = p.begin(c, part)
+			next++
+		}
+	}
+}
+
+func (p *simulation) begin(c *consumption, part ingest.Partition) *reading {
+	at, err := c.src.Resolve(p.ctx, part.ID, ingest.Start{Kind: ingest.StartEarliest, Timestamp: c.since})
+	p.must(err)
+	return &reading{parents: part.Parents, at: ingest.Position{Stream: part.Stream, Offset: at}}
+}
+
+// read fetches once from each shard whose parents are done.
+func (p *simulation) read(c *consumption) {
+	for id, r := range c.parts {
+		ready := !r.done
+		for _, parent := range r.parents {
+			ready = ready && c.parts[parent].done
+		}
+		if ready {
+			p.fetch(c, id, r)
+		}
+	}
+}
+
+func (p *simulation) fetch(c *consumption, id uint32, r *reading) {
+	if r.reader == nil {
+		var err error
+		r.reader, err = c.src.Open(p.ctx, id, r.at)
+		p.must(err)
+	}
+	ctx, cancel := context.WithTimeout(p.ctx, time.Duration(p.rnd.IntN(60))*time.Second)
+	defer cancel()
+	b, err := r.reader.Fetch(ctx)
+	var out *ingest.OutOfRangeError
+	switch {
+	case errors.As(err, &out):
+		r.gaps = append(r.gaps, *out)
+		r.at.Offset = out.Earliest
+		r.close()
+	case errors.Is(err, ingest.ErrEndOfPartition):
+		r.done = true
+		r.close()
+	case errors.Is(err, context.DeadlineExceeded):
+	default:
+		p.must(err)
+		for _, rec := range b.Records {
+			c.got[string(rec.Value)]++
+		}
+		r.at.Offset = b.Next
+	}
+}
+
+func (r *reading) close() {
+	if r.reader != nil {
+		r.reader.Close()
+		r.reader = nil
+	}
+}
+
+func (p *simulation) stop(c *consumption) {
+	for _, r := range c.parts {
+		r.close()
+	}
+}
+
+// check describes the first incorrectly delivered record, or returns "".
+func (p *simulation) check(c *consumption) string {
+	for i, w := range p.records {
+		got, gaps := c.got[strconv.Itoa(i)], 0
+		if r := c.parts[w.shard]; r != nil {
+			for _, g := range r.gaps {
+				if g.Wanted <= w.at && w.at < g.Earliest {
+					gaps++
+				}
+			}
+		}
+		if got+gaps != 1 || gaps > 0 && p.days == 0 {
+			return fmt.Sprintf("record %d of shard %d came %d times and lies in %d gaps", i, w.shard, got, gaps)
+		}
+	}
+	return ""
+}

@@ -1,0 +1,150 @@
+package stream
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/ingest/registry"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// enrichedSource attaches registry schemas and stream metadata to records, so that decoders need no
+// other input.
+type enrichedSource struct {
+	ingest.Source
+	registry *registry.Client // nil for none
+	topic    string           // "" if metadata is disabled
+}
+
+// openEnriched opens one stream and wraps it in an enrichedSource if necessary.
+func openEnriched(ctx context.Context, open opener, cfg *schema.StreamConfig, ev ingest.Events) (ingest.Source, []string, error) {
+	if !cfg.Format.Registry && !cfg.Metadata {
+		return open(ctx, cfg, ev)
+	}
+	d, own := &enrichedSource{}, *cfg
+	if cfg.Metadata {
+		d.topic = cfg.Topic
+	}
+	decoder := map[string]string{}
+	if cfg.Format.Registry {
+		own.Properties = maps.Clone(cfg.Properties)
+		for key, value := range cfg.Properties {
+			if name, ok := strings.CutPrefix(key, cfg.DecoderPrefix()); ok {
+				decoder[name] = value
+				delete(own.Properties, key)
+			}
+		}
+		var err error
+		if d.registry, err = registry.New(decoder); err != nil {
+			return nil, nil, err
+		}
+	}
+	src, warnings, err := open(ctx, &own, ev)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, name := range slices.Sorted(maps.Keys(decoder)) {
+		warnings = append(warnings, fmt.Sprintf("stream property %s%s has no effect", cfg.DecoderPrefix(), name))
+	}
+	d.Source = src
+	return d, warnings, nil
+}
+
+// Open implements ingest.Source.
+func (d *enrichedSource) Open(ctx context.Context, partition uint32, at ingest.Position) (ingest.Reader, error) {
+	r, err := d.Source.Open(ctx, partition, at)
+	if err != nil {
+		return nil, err
+	}
+	own := &enrichedReader{Reader: r, src: d, partition: strconv.Itoa(int(partition))}
+	if l, ok := r.(ingest.Listener); ok {
+		return livenessReader{own, l}, nil
+	}
+	return own, nil
+}
+
+// Close implements ingest.Source.
+func (d *enrichedSource) Close() error {
+	if d.registry != nil {
+		d.registry.Close()
+	}
+	return d.Source.Close()
+}
+
+type enrichedReader struct {
+	ingest.Reader
+	src       *enrichedSource
+	partition string
+	// Copies, because the underlying records may be shared between readers.
+	batch   ingest.RawBatch
+	records []ingest.Record
+	meta    []ingest.Metadata
+	// pending is a fetched batch whose schemas are not yet resolved.
+	pending *ingest.RawBatch
+}
+
+type livenessReader struct {
+	*enrichedReader
+	ingest.Listener
+}
+
+// resolveTimeout limits one attempt to resolve a batch's schemas.
+const resolveTimeout = 15 * time.Second
+
+// Fetch implements ingest.Reader. While the registry is unavailable, it fails and retries the same
+// batch on the next call.
+func (r *enrichedReader) Fetch(ctx context.Context) (b *ingest.RawBatch, err error) {
+	if r.pending == nil {
+		if r.pending, err = r.Reader.Fetch(ctx); err != nil {
+			r.pending = nil
+			return nil, err
+		}
+	}
+	r.records = append(r.records[:0], r.pending.Records...)
+	if err := r.resolve(ctx); err != nil {
+		return nil, err
+	}
+	r.batch, r.pending = *r.pending, nil
+	if r.batch.Records = r.records; r.src.topic != "" {
+		r.addMetadata()
+	}
+	return &r.batch, nil
+}
+
+// resolve looks up the schemas of r.records. It honors cancellation but not the fetch deadline,
+// which is a poll timeout and may be only milliseconds.
+func (r *enrichedReader) resolve(fetch context.Context) error {
+	if r.src.registry == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(fetch), resolveTimeout)
+	defer cancel()
+	defer context.AfterFunc(fetch, func() {
+		if errors.Is(fetch.Err(), context.Canceled) {
+			cancel()
+		}
+	})()
+	err := r.src.registry.Resolve(ctx, r.records)
+	if err != nil && errors.Is(ctx.Err(), context.Canceled) {
+		return context.Canceled
+	}
+	return err
+}
+
+func (r *enrichedReader) addMetadata() {
+	r.meta = slices.Grow(r.meta[:0], len(r.records))[:len(r.records)]
+	for i := range r.records {
+		r.meta[i] = ingest.Metadata{Topic: r.src.topic, Partition: r.partition, Offset: r.src.FormatOffset(r.batch.Offset(i))}
+		if m := r.records[i].Meta; m != nil {
+			r.meta[i].Headers = m.Headers
+		}
+		r.records[i].Meta = &r.meta[i]
+	}
+}

@@ -1,0 +1,136 @@
+package stream
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// multiSource presents several streams of the same kind as one. Partition p of stream i becomes
+// partition i*schema.TopicPartitions + p. All streams share an offset format, so the embedded first
+// source formats and parses offsets.
+type multiSource struct {
+	ingest.Source
+	all   []ingest.Source
+	names []string
+}
+
+func openTopics(ctx context.Context, open opener, cfg *schema.StreamConfig, ev ingest.Events) (ingest.Source, []string, error) {
+	t := &multiSource{}
+	var warnings []string
+	for i, one := range cfg.All() {
+		var own ingest.Events
+		if ev != nil {
+			own = topicEvents{ev, uint32(i * schema.TopicPartitions)}
+		}
+		src, more, err := openEnriched(ctx, open, one, own)
+		if err != nil {
+			return nil, nil, errors.Join(fmt.Errorf("stream %s: %w", one.Topic, err), t.Close())
+		}
+		t.all, t.names, warnings = append(t.all, src), append(t.names, one.Topic), append(warnings, more...)
+	}
+	t.Source = t.all[0]
+	return t, warnings, nil
+}
+
+// Partitions implements ingest.Source. It fails unless all streams respond. An omitted partition
+// would be treated as expired or, on appearing later, as new and read from its start.
+func (t *multiSource) Partitions(ctx context.Context) (out []ingest.Partition, err error) {
+	for i, src := range t.all {
+		parts, err := src.Partitions(ctx)
+		if err != nil {
+			return nil, err
+		}
+		first := uint32(i * schema.TopicPartitions)
+		for _, p := range parts {
+			if p.ID >= schema.TopicPartitions {
+				return nil, fmt.Errorf("stream %s exceeds the limit of %d partitions per stream in a multi-stream table", t.names[i], schema.TopicPartitions)
+			}
+			parents := p.Parents
+			p.ID, p.Parents = first+p.ID, nil
+			for _, id := range parents {
+				p.Parents = append(p.Parents, first+id)
+			}
+			if i > 0 { // the first stream keeps its single-stream partition names
+				p.Name = t.names[i] + "-" + p.Name
+			}
+			out = append(out, p)
+		}
+	}
+	return out, nil
+}
+
+// of returns the source of a partition and its number in that source.
+func (t *multiSource) of(partition uint32) (ingest.Source, uint32, error) {
+	if i := int(partition / schema.TopicPartitions); i < len(t.all) {
+		return t.all[i], partition % schema.TopicPartitions, nil
+	}
+	return nil, 0, fmt.Errorf("partition %d: %w", partition, ingest.ErrUnknownPartition)
+}
+
+// Resolve implements ingest.Source.
+func (t *multiSource) Resolve(ctx context.Context, partition uint32, start ingest.Start) (ingest.Offset, error) {
+	src, p, err := t.of(partition)
+	if err != nil {
+		return "", err
+	}
+	return src.Resolve(ctx, p, start)
+}
+
+// Bounds implements ingest.Source.
+func (t *multiSource) Bounds(ctx context.Context, partition uint32) (earliest, end ingest.Offset, err error) {
+	src, p, err := t.of(partition)
+	if err != nil {
+		return "", "", err
+	}
+	return src.Bounds(ctx, p)
+}
+
+// Open implements ingest.Source.
+func (t *multiSource) Open(ctx context.Context, partition uint32, at ingest.Position) (ingest.Reader, error) {
+	src, p, err := t.of(partition)
+	if err != nil {
+		return nil, err
+	}
+	return src.Open(ctx, p, at)
+}
+
+// RetentionMillis implements ingest.Source. It returns the shortest known retention.
+func (t *multiSource) RetentionMillis(ctx context.Context) (int64, error) {
+	least := int64(-1)
+	for _, src := range t.all {
+		ms, err := src.RetentionMillis(ctx)
+		if err != nil {
+			return -1, err
+		}
+		if ms >= 0 && (least < 0 || ms < least) {
+			least = ms
+		}
+	}
+	return least, nil
+}
+
+// Close implements ingest.Source.
+func (t *multiSource) Close() (err error) {
+	for _, src := range t.all {
+		err = errors.Join(err, src.Close())
+	}
+	return err
+}
+
+// topicEvents translates one stream's partition numbers to the table's.
+type topicEvents struct {
+	ingest.Events
+	first uint32
+}
+
+// FetchRetry implements ingest.Events.
+func (e topicEvents) FetchRetry(partition uint32, attempt int, err error) {
+	e.Events.FetchRetry(e.first+partition, attempt, err)
+}
+
+// Throttled implements ingest.Events.
+func (e topicEvents) Throttled(partition uint32) { e.Events.Throttled(e.first + partition) }

@@ -1,12 +1,13 @@
-// Package bucket reads the files below a prefix of S3 as a stream. It knows which
-// files are finished and new, and in which order they count; their formats are
-// ingest/file's.
+// Package bucket implements ingest.Source for the files under an S3 prefix. It discovers and orders
+// new, complete files; package ingest/file parses them.
 //
-// Files have no order of their own: a name says nothing of when one comes, and its
-// time is that of the start of its upload. So whoever finds new files gives them
-// one, by appending their names to a ledger in the deep store. An offset is a place
-// in the ledger and a row of the file there. From then on all is as with any
-// stream: replicas read the same records, and a crash reads on from its segment.
+// Files have no usable order of their own: names are arbitrary, and the modification time is the
+// start of the upload. A server that discovers files therefore appends them to a ledger in the deep
+// store. An offset is a file's position in the ledger plus a row number. As with any stream,
+// replicas then read the same records and can resume from a stored offset.
+//
+// Lock order: ledger.ioLock, then ledger.mu. Source.mu and content.mu are not nested with other
+// locks of the package.
 package bucket
 
 import (
@@ -33,25 +34,25 @@ type Source struct {
 	ledger *ledger
 	events ingest.Events // may be nil
 
-	mu       sync.Mutex // guards the fields below
-	nextList time.Time
-	probed   bool
-	fault    error // of the latest attempt of a reader
-	faultAt  time.Time
+	mu        sync.Mutex // guards the fields below
+	nextList  time.Time
+	probed    bool
+	lastErr   error // result of the latest read attempt
+	lastErrAt time.Time
 }
 
 var _ ingest.Source = (*Source)(nil)
 
-// Open opens the source without asking S3. It returns warnings for properties without effect.
-// Without WithLedger it is a mere look at some files, of which nothing is noted.
+// Open creates the source without contacting S3, and returns warnings for ignored properties.
+// Without WithLedger, the source only previews some files and persists nothing.
 func Open(ctx context.Context, cfg *schema.StreamConfig, ev ingest.Events) (*Source, []string, error) {
 	o, warnings, err := readOptions(cfg)
 	if err != nil {
 		return nil, nil, fmt.Errorf("s3: %w", err)
 	}
 	s := &Source{options: o, ledger: newLedger(nil, ""), events: ev}
-	if home, ok := ctx.Value(ledgerKey{}).(ledgerHome); ok {
-		address := hashOf(cfg.Topic) // a table may read several
+	if home, ok := ctx.Value(ledgerKey{}).(ledgerLocation); ok {
+		address := hashOf(cfg.Topic) // a table may read several prefixes
 		s.ledger = newLedger(home.store, fmt.Sprintf("%s%x/", home.prefix, address[:8]))
 	}
 	if s.store, err = objstore.Open(ctx, "s3://"+o.bucket, o.s3); err != nil {
@@ -66,29 +67,29 @@ func Open(ctx context.Context, cfg *schema.StreamConfig, ev ingest.Events) (*Sou
 }
 
 type (
-	ledgerKey  struct{}
-	ledgerHome struct {
+	ledgerKey      struct{}
+	ledgerLocation struct {
 		store  objstore.Store
 		prefix string
 	}
 )
 
-// WithLedger returns a context for Open that says where the files that were found are noted. So it
-// reaches the source through whatever is wrapped around that.
+// WithLedger returns a context for Open that specifies where the ledger is stored. Using the
+// context lets the location pass through wrappers of the source.
 func WithLedger(ctx context.Context, store objstore.Store, prefix string) context.Context {
-	return context.WithValue(ctx, ledgerKey{}, ledgerHome{store, prefix})
+	return context.WithValue(ctx, ledgerKey{}, ledgerLocation{store, prefix})
 }
 
-// faultLife is how long the failure of a reader is told by Partitions: longer than the pauses
-// between its attempts, and over soon when there is no reader any more.
-const faultLife = 15 * time.Second
+// errorTTL is how long Partitions reports a reader's error. It exceeds the retry backoff, but is
+// short enough that the error clears soon after the reader is closed.
+const errorTTL = 15 * time.Second
 
-// Partitions implements ingest.Source. It tries the bucket until that has answered once; from then on
-// it tells how readers fare, and costs no request.
+// Partitions implements ingest.Source. It probes the bucket until one probe succeeds. After that it
+// makes no request and returns the readers' recent error, if any.
 func (s *Source) Partitions(ctx context.Context) ([]ingest.Partition, error) {
 	s.mu.Lock()
-	probed, err := s.probed, s.fault
-	if time.Since(s.faultAt) > faultLife {
+	probed, err := s.probed, s.lastErr
+	if time.Since(s.lastErrAt) > errorTTL {
 		err = nil
 	}
 	s.mu.Unlock()
@@ -101,15 +102,15 @@ func (s *Source) Partitions(ctx context.Context) ([]ingest.Partition, error) {
 	return []ingest.Partition{{Name: "files"}}, nil
 }
 
-// errEnough ends a listing.
-var errEnough = errors.New("enough")
+// errStopListing ends a listing early.
+var errStopListing = errors.New("enough")
 
 func (s *Source) probe(ctx context.Context) error {
-	err := s.store.List(ctx, s.prefix, func(objstore.Info) error { return errEnough })
+	err := s.store.List(ctx, s.prefix, func(objstore.Info) error { return errStopListing })
 	switch {
 	case awsconf.KindOf(err) == awsconf.Missing:
 		return fmt.Errorf("%w: %w", ingest.ErrNoStream, err)
-	case err != nil && !errors.Is(err, errEnough):
+	case err != nil && !errors.Is(err, errStopListing):
 		return err
 	}
 	s.mu.Lock()
@@ -118,11 +119,10 @@ func (s *Source) probe(ctx context.Context) error {
 	return nil
 }
 
-// note keeps how a reader's attempt went.
-func (s *Source) note(err error) {
+func (s *Source) recordAttempt(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.fault, s.faultAt = err, time.Now()
+	s.lastErr, s.lastErrAt = err, time.Now()
 }
 
 func checkPartition(partition uint32) error {
@@ -132,7 +132,7 @@ func checkPartition(partition uint32) error {
 	return nil
 }
 
-// Resolve implements ingest.Source. Any start but the earliest is among the files that are there now.
+// Resolve implements ingest.Source. StartLatest and StartTimestamp list the bucket first.
 func (s *Source) Resolve(ctx context.Context, partition uint32, start ingest.Start) (ingest.Offset, error) {
 	switch err := checkPartition(partition); {
 	case err != nil:
@@ -148,13 +148,13 @@ func (s *Source) Resolve(ctx context.Context, partition uint32, start ingest.Sta
 	if start.Kind == ingest.StartLatest {
 		return position{entry: s.ledger.length()}.offset(), nil
 	}
-	at, err := s.since(ctx, start.Timestamp*1000)
+	at, err := s.searchTime(ctx, start.Timestamp*1000)
 	return at.offset(), err
 }
 
-// since returns the place of the first file that was written from a time on. Files that
-// were found together stand in the order of their times.
-func (s *Source) since(ctx context.Context, micros int64) (position, error) {
+// searchTime returns the position of the first file modified at or after micros. The files of a
+// ledger entry are sorted by modification time.
+func (s *Source) searchTime(ctx context.Context, micros int64) (position, error) {
 	var failed error
 	first := func(entry int) int { // -1 for none
 		e, err := s.ledger.entry(ctx, uint64(entry))
@@ -162,7 +162,7 @@ func (s *Source) since(ctx context.Context, micros int64) (position, error) {
 			failed = err
 			return 0
 		}
-		return slices.IndexFunc(e.Files, func(f found) bool { return f.Modified >= micros })
+		return slices.IndexFunc(e.Files, func(f ledgerFile) bool { return f.Modified >= micros })
 	}
 	length := int(s.ledger.length())
 	at := position{entry: uint64(sort.Search(length, func(i int) bool { return first(i) >= 0 }))}
@@ -172,12 +172,12 @@ func (s *Source) since(ctx context.Context, micros int64) (position, error) {
 	return at, failed
 }
 
-// Bounds implements ingest.Source. The end is behind the files that were found so far.
+// Bounds implements ingest.Source. The end is one past the last file discovered so far.
 func (s *Source) Bounds(ctx context.Context, partition uint32) (earliest, end ingest.Offset, err error) {
 	if err := checkPartition(partition); err != nil {
 		return "", "", err
 	}
-	if s.ledger.kept() {
+	if s.ledger.persistent() {
 		err = s.ledger.catchUp(ctx)
 	} else {
 		err = s.list(ctx)
@@ -205,7 +205,7 @@ func (s *Source) Distance(from, to ingest.Offset) int64 {
 	return -1
 }
 
-// RetentionMillis implements ingest.Source. How long files stay is their owner's matter.
+// RetentionMillis implements ingest.Source. The retention of files is unknown.
 func (s *Source) RetentionMillis(context.Context) (int64, error) { return -1, nil }
 
 // Close implements ingest.Source.

@@ -26,18 +26,18 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// world is a bucket with files, and the deep store of those who read them.
-type world struct {
+// fixture holds a fake bucket and the deep store that its readers share.
+type fixture struct {
 	*s3test.Server
 	t      *testing.T
 	deep   objstore.Store
 	faults chan error
 }
 
-func newWorld(t *testing.T) *world {
+func newFixture(t *testing.T) *fixture {
 	deep, err := objstore.Open(t.Context(), "file://"+t.TempDir(), objstore.Options{})
 	must(t, err)
-	return &world{s3test.Start(t, "in"), t, deep, make(chan error, 1)}
+	return &fixture{s3test.Start(t, "in"), t, deep, make(chan error, 1)}
 }
 
 func must(t *testing.T, err error) {
@@ -47,16 +47,16 @@ func must(t *testing.T, err error) {
 	}
 }
 
-func (w *world) FetchRetry(_ uint32, _ int, err error) {
+func (w *fixture) FetchRetry(_ uint32, _ int, err error) {
 	select {
 	case w.faults <- err:
 	default:
 	}
 }
-func (*world) PartitionsChanged(int) {}
-func (*world) Throttled(uint32)      {}
+func (*fixture) PartitionsChanged(int) {}
+func (*fixture) Throttled(uint32)      {}
 
-func (w *world) source(properties ...string) *Source {
+func (w *fixture) source(properties ...string) *Source {
 	w.t.Helper()
 	cfg := &schema.StreamConfig{Topic: "s3://in/p/", Properties: map[string]string{DefaultEndpoint: w.URL, "stream.s3.poll": "10ms"}}
 	for pair := range slices.Chunk(properties, 2) {
@@ -71,7 +71,7 @@ func (w *world) source(properties ...string) *Source {
 }
 
 // put writes a file with a record for each name.
-func (w *world) put(key string, names ...string) {
+func (w *fixture) put(key string, names ...string) {
 	var b strings.Builder
 	for _, n := range names {
 		fmt.Fprintf(&b, "{\"n\":%q}\n", n)
@@ -79,7 +79,7 @@ func (w *world) put(key string, names ...string) {
 	w.Put("in", key, b.String())
 }
 
-// follower reads a source, and keeps what it got with the offsets.
+// follower reads a source and collects the records and their offsets.
 type follower struct {
 	t       *testing.T
 	r       ingest.Reader
@@ -117,7 +117,7 @@ func (f *follower) read(n int) error {
 	return nil
 }
 
-// expect reads on, and wants these records next.
+// expect checks the prefixes of the next records.
 func (f *follower) expect(want ...string) {
 	f.t.Helper()
 	had := len(f.names)
@@ -128,7 +128,7 @@ func (f *follower) expect(want ...string) {
 }
 
 func TestEachFinishedFileOnce(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	w.put("p/m.json", "m1", "m2")
 	for _, key := range []string{"p/_a.json", "p/.a.json", "p/_temporary/0/a.json", "p/a.json.tmp", "p/a.json._COPYING_", "q/a.json"} {
 		w.put(key, key)
@@ -148,7 +148,7 @@ func TestEachFinishedFileOnce(t *testing.T) {
 	w.Put("in", "p/c.csv", "n,m\nc1,0\nlacks\nc3,0\n")
 	f.expect("c1", "!s3://in/p/c.csv: found 1 fields", "c3")
 
-	// Who begins at any offset gets the rest, and then only what is new.
+	// A reader can resume at any offset.
 	w.put("p/last.json", "last")
 	f.expect("last")
 	for i := 2; i < len(f.names); i++ {
@@ -164,9 +164,9 @@ func notify(c chan<- struct{}) {
 	}
 }
 
-// Servers that look side by side agree on one order, in which no file is twice.
+// Concurrent sources agree on one order without duplicates.
 func TestSourcesAgree(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	const files, filesPerListing = 60, 4
 	listed := make(chan struct{}, 1)
 	w.Intercept(func(_ http.ResponseWriter, r *http.Request) bool {
@@ -208,22 +208,22 @@ func TestSourcesAgree(t *testing.T) {
 }
 
 func TestLedger(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	reads, loseAnswer := 0, false
 	store := objstore.WithHooks(w.deep, objstore.Hooks{After: func(c objstore.Call) {
 		if c.Op == objstore.OpGet {
 			reads++
 		}
 	}})
-	a, b := newLedger(store, "l/"), newLedger(forgetful{store, &loseAnswer}, "l/")
+	a, b := newLedger(store, "l/"), newLedger(lostAckStore{store, &loseAnswer}, "l/")
 	for i := range summaryEvery + 2 {
-		must(t, []*ledger{a, b}[i%2].add(t.Context(), []found{{Key: fmt.Sprint(max(i-1, 0), "-")}, {Key: fmt.Sprint(i)}}))
+		must(t, []*ledger{a, b}[i%2].add(t.Context(), []ledgerFile{{Key: fmt.Sprint(max(i-1, 0), "-")}, {Key: fmt.Sprint(i)}}))
 	}
-	if loseAnswer = true; b.add(t.Context(), []found{{Key: "x"}}) == nil {
+	if loseAnswer = true; b.add(t.Context(), []ledgerFile{{Key: "x"}}) == nil {
 		t.Fatal("no answer was lost")
 	}
 	loseAnswer = false
-	must(t, b.add(t.Context(), []found{{Key: "x"}, {Key: "7"}}))
+	must(t, b.add(t.Context(), []ledgerFile{{Key: "x"}, {Key: "7"}}))
 	reads = 0
 	c := newLedger(store, "l/")
 	must(t, c.catchUp(t.Context()))
@@ -237,21 +237,21 @@ func TestLedger(t *testing.T) {
 	}
 }
 
-// forgetful writes, and says that it has not.
-type forgetful struct {
+// lostAckStore performs a write but reports failure.
+type lostAckStore struct {
 	objstore.Store
 	now *bool
 }
 
-func (f forgetful) PutIfAbsent(ctx context.Context, key string, r io.ReadSeeker, size int64, opts ...objstore.PutOption) error {
+func (f lostAckStore) PutIfAbsent(ctx context.Context, key string, r io.ReadSeeker, size int64, opts ...objstore.PutOption) error {
 	if err := f.Store.PutIfAbsent(ctx, key, r, size, opts...); err != nil || !*f.now {
 		return err
 	}
 	return errors.New("the answer was lost")
 }
 
-func TestFilesThatAreGone(t *testing.T) {
-	w := newWorld(t)
+func TestLostFiles(t *testing.T) {
+	w := newFixture(t)
 	for _, name := range []string{"a", "b", "c"} {
 		w.put("p/"+name+".json", name)
 	}
@@ -272,7 +272,7 @@ func TestFilesThatAreGone(t *testing.T) {
 	w.put("p/d.json", "d")
 	follow(t, s, end).expect("d")
 
-	// A ledger that is lost is not made anew under a reader's feet.
+	// A reader must not rebuild a lost ledger.
 	s = w.source()
 	s.ledger = newLedger(w.deep, "sources/lost/")
 	var out *ingest.OutOfRangeError
@@ -282,9 +282,9 @@ func TestFilesThatAreGone(t *testing.T) {
 }
 
 func TestStartAtTime(t *testing.T) {
-	s := newWorld(t).source()
-	must(t, s.ledger.add(t.Context(), []found{{Key: "a", Modified: 1000}}))
-	must(t, s.ledger.add(t.Context(), []found{{Key: "b", Modified: 2000}, {Key: "c", Modified: 3000}}))
+	s := newFixture(t).source()
+	must(t, s.ledger.add(t.Context(), []ledgerFile{{Key: "a", Modified: 1000}}))
+	must(t, s.ledger.add(t.Context(), []ledgerFile{{Key: "b", Modified: 2000}, {Key: "c", Modified: 3000}}))
 	for millis, want := range []string{"0:0:0", "0:0:0", "1:0:0", "1:1:0", "2:0:0"} {
 		at, err := s.Resolve(t.Context(), 0, ingest.Start{Kind: ingest.StartTimestamp, Timestamp: int64(millis)})
 		if parsed, _ := s.ParseOffset(want); err != nil || at != parsed {
@@ -293,9 +293,9 @@ func TestStartAtTime(t *testing.T) {
 	}
 }
 
-// A connection that breaks in a file is no end of the file, and a refusal passes.
-func TestFaultsOfTheStore(t *testing.T) {
-	w := newWorld(t)
+// A broken connection is not treated as EOF, and a permission error is retried.
+func TestStoreErrors(t *testing.T) {
+	w := newFixture(t)
 	names := make([]string, 20_000)
 	for i := range names {
 		names[i] = fmt.Sprintf("%0250d", i)
@@ -327,7 +327,7 @@ func TestFaultsOfTheStore(t *testing.T) {
 	const want = "s3:ListObjectsV2 on s3://in/p/: missing permission s3:ListBucket"
 	for !strings.Contains((<-w.faults).Error(), want) {
 	}
-	// A listing that began before the refusals must not find this file, or no further listing would fail.
+	// A listing that began before access was denied must not find this file, or no further listing would fail.
 	w.put("p/later.json", "later")
 	if _, err := s.Partitions(t.Context()); err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("partitions: %v", err)
@@ -390,7 +390,7 @@ func notification(bucket, key string) string {
 }
 
 func TestQueue(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	q := &fakeQueue{messages: map[string]string{}, sent: make(chan struct{}, 1)}
 	srv := httptest.NewServer(q)
 	t.Cleanup(srv.Close)
@@ -426,7 +426,7 @@ func TestOptions(t *testing.T) {
 	f := func(address, key, value, want string) {
 		t.Helper()
 		o, warnings, err := readOptions(&schema.StreamConfig{Topic: address, Properties: map[string]string{key: value}})
-		if got := fmt.Sprintln(err, warnings, o.prefix, o.poll, o.s3.Access.RoleARN, o.wants("_d/x/1.csv")); !strings.Contains(got, want) {
+		if got := fmt.Sprintln(err, warnings, o.prefix, o.poll, o.s3.Access.RoleARN, o.matches("_d/x/1.csv")); !strings.Contains(got, want) {
 			t.Errorf("%s, %s = %s: got %s", address, key, value, got)
 		}
 	}

@@ -8,23 +8,22 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 )
 
-// avroRows reads the records of one Avro schema straight into the columns of a decoder. Fields take values
-// by name, so that a table reads all versions of a schema: what one lacks is NULL, what the table lacks is
-// passed over.
+// avroRows decodes the records of one Avro schema directly into a decoder's columns. Fields match
+// by name, which supports schema evolution: missing fields are NULL and extra fields are skipped.
 type avroRows struct {
 	d    *jsonDecoder
 	in   AvroReader
 	root avroStep
-	// envelope is not nil where the records are changes of Debezium.
+	// envelope is set for Debezium change events.
 	envelope *avroEnvelope
 }
 
-// avroStep says what happens to the values at a place of the schema.
+// avroStep is the decoding plan for one position in the schema.
 type avroStep struct {
 	typ  *AvroType
-	node *node // nil: no column wants anything of them
-	// kids are for the fields of a record or the options of a union.
-	kids []avroStep
+	node *node // nil if the value is skipped
+	// children are the plans for record fields or union branches.
+	children []avroStep
 }
 
 func (d *jsonDecoder) avroRows(w *ingest.WriterSchema) (valueReader, error) {
@@ -49,16 +48,16 @@ func (d *jsonDecoder) avroRows(w *ingest.WriterSchema) (valueReader, error) {
 	return r, nil
 }
 
-// planAvro ends although types may hold themselves, for the tree of nodes does.
+// planAvro builds the plan for t. It terminates on recursive types because the node tree is finite.
 func (d *jsonDecoder) planAvro(t *AvroType, n *node) avroStep {
 	s := avroStep{typ: t, node: n}
 	if n == nil {
 		return s
 	}
 	for _, o := range t.Options {
-		s.kids = append(s.kids, d.planAvro(o, n))
+		s.children = append(s.children, d.planAvro(o, n))
 	}
-	if len(n.kids) == 0 {
+	if len(n.children) == 0 {
 		return s
 	}
 	names := make([]string, len(t.Fields))
@@ -66,7 +65,7 @@ func (d *jsonDecoder) planAvro(t *AvroType, n *node) avroStep {
 		names[i] = t.Fields[i].Name
 	}
 	for i, kid := range d.matchNames(n, names) {
-		s.kids = append(s.kids, d.planAvro(t.Fields[i].Type, kid))
+		s.children = append(s.children, d.planAvro(t.Fields[i].Type, kid))
 	}
 	return s
 }
@@ -92,7 +91,7 @@ func (r *avroRows) read(b []byte) (reason string) {
 	if reason := r.d.endRow(); reason != "" {
 		return reason
 	}
-	return r.d.tooWide(len(b))
+	return r.d.checkExpansion(len(b))
 }
 
 func (r *avroRows) value(s *avroStep, depth int) (reason string, err error) {
@@ -105,28 +104,28 @@ func (r *avroRows) value(s *avroStep, depth int) (reason string, err error) {
 		if err != nil {
 			return "", err
 		}
-		return r.value(&s.kids[i], depth+1)
-	case n.items != nil || t.Kind == AvroMap && len(n.kids) > 0:
+		return r.value(&s.children[i], depth+1)
+	case n.items != nil || t.Kind == AvroMap && len(n.children) > 0:
 		return r.document(s, depth)
 	}
 	at := r.in.b
 	for _, to := range n.targets {
 		r.in.b = at
-		if reason, err = r.in.Fill(t, to.begins(), depth); err != nil {
+		if reason, err = r.in.Fill(t, to.beginValue(), depth); err != nil {
 			return "", err
 		}
-		if reason = to.refused(reason); reason != "" {
+		if reason = to.rejection(reason); reason != "" {
 			return reason, nil
 		}
 	}
-	if len(s.kids) == 0 && len(n.targets) > 0 {
+	if len(s.children) == 0 && len(n.targets) > 0 {
 		return "", nil
 	}
-	if r.in.b = at; len(s.kids) == 0 {
+	if r.in.b = at; len(s.children) == 0 {
 		return "", r.in.Skip(t, depth)
 	}
-	for i := 0; i < len(s.kids) && reason == "" && err == nil; i++ {
-		kid := &s.kids[i]
+	for i := 0; i < len(s.children) && reason == "" && err == nil; i++ {
+		kid := &s.children[i]
 		if c := r.d.changes; c != nil && n == &r.d.root && kid.node != nil && r.atPlaceholder(kid.typ) {
 			reason, err = c.noteUnchanged(kid.node), r.in.Skip(kid.typ, depth+1)
 		} else {
@@ -160,7 +159,7 @@ func (r *avroRows) atPlaceholder(t *AvroType) bool {
 	return err == nil && (string(b) == placeholder || string(b) == placeholderMap)
 }
 
-// document reads a value by way of JSON: a map whose keys are columns, or an array whose elements are rows.
+// document decodes a value via JSON: a map whose keys are columns, or an unnested array.
 func (r *avroRows) document(s *avroStep, depth int) (reason string, err error) {
 	if r.in.text, err = r.in.AppendJSON(r.in.text[:0], s.typ, depth); err != nil {
 		return "", err
@@ -174,14 +173,14 @@ func (r *avroRows) document(s *avroStep, depth int) (reason string, err error) {
 	return "", nil
 }
 
-// avroEnvelope is the schema of Debezium's changes.
+// avroEnvelope is the decoding plan for a Debezium change event.
 type avroEnvelope struct {
 	fields []AvroField
-	// These are places in fields; source is -1 where there is none.
+	// Indexes into fields; source is -1 if absent.
 	before, after, op, source int
 	// rows are the steps of before and after.
 	rows [2]avroStep
-	// starts are where the fields begin in the record at hand.
+	// starts holds the start of each field in the current record.
 	starts [][]byte
 }
 
@@ -199,7 +198,7 @@ func (d *jsonDecoder) planEnvelope(t *AvroType) *avroEnvelope {
 	return e
 }
 
-// change reads a change of Debezium; row is false for one that is none of a row.
+// change decodes a Debezium event. row is false if the event produces no row.
 func (r *avroRows) change() (row bool, reason string, err error) {
 	e := r.envelope
 	for i := range e.fields {
@@ -264,7 +263,7 @@ func (r *avroRows) commitTime() (millis int64, known bool) {
 	return 0, false
 }
 
-// absent tells whether the next value is null.
+// absent reports whether the next value is null.
 func (r *avroRows) absent(t *AvroType) bool {
 	if t.Kind != AvroUnion {
 		return false

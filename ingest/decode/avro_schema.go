@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// AvroKind is the form of an Avro value.
+// AvroKind is the base type of an Avro value.
 type AvroKind uint8
 
-// The forms of Avro values.
+// The Avro base types.
 const (
 	AvroNull AvroKind = iota
 	AvroBool
@@ -55,7 +55,7 @@ type AvroField struct {
 // avroParser reads a schema; names holds the types that were given names.
 type avroParser struct{ names map[string]*AvroType }
 
-// Bounds of the nesting of schemas and values, and of the bytes of a fixed.
+// Limits on the nesting depth of schemas and values, and on the size of a fixed type.
 const (
 	MaxAvroDepth = 128
 	maxAvroFixed = 64 << 20
@@ -64,7 +64,8 @@ const (
 // maxAvroSchemaBytes bounds the text of a schema, whose parsed form is many times larger.
 const maxAvroSchemaBytes = 8 << 20
 
-// ParseAvro reads the last of some schemas, which may refer to the types of those before it.
+// ParseAvro parses the schemas in order and returns the last. Each may refer to named types of
+// earlier ones.
 func ParseAvro(texts ...string) (t *AvroType, err error) {
 	p := avroParser{names: map[string]*AvroType{}}
 	for _, text := range texts {
@@ -82,7 +83,7 @@ func ParseAvro(texts ...string) (t *AvroType, err error) {
 	return t, nil
 }
 
-// connectTypes are the logical types that Debezium names in its own way.
+// connectTypes maps Debezium's type names to Avro logical types.
 var connectTypes = map[string]string{
 	"io.debezium.time.Date": "date", "io.debezium.time.Time": "time-millis", "io.debezium.time.MicroTime": "time-micros",
 	"io.debezium.time.Timestamp": "local-timestamp-millis", "io.debezium.time.MicroTimestamp": "local-timestamp-micros",
@@ -137,7 +138,7 @@ func (p *avroParser) object(d map[string]any, space string, depth int) (*AvroTyp
 	if t.Logical, _ = d["logicalType"].(string); t.Logical == "" {
 		t.Logical = connectTypes[t.connect]
 	}
-	t.Scale, t.Precision = wholeOf(d["scale"]), wholeOf(d["precision"])
+	t.Scale, t.Precision = intOf(d["scale"]), intOf(d["precision"])
 	if name, ok := d["name"].(string); ok {
 		if dot := strings.LastIndexByte(name, '.'); dot >= 0 {
 			space, name = name[:dot], name[dot+1:]
@@ -163,7 +164,7 @@ func (p *avroParser) object(d map[string]any, space string, depth int) (*AvroTyp
 		t.Kind = AvroMap
 		t.Items, err = p.parse(d["values"], space, depth+1)
 	case "fixed":
-		t.Kind, t.size = AvroFixed, wholeOf(d["size"])
+		t.Kind, t.size = AvroFixed, intOf(d["size"])
 		if t.size < 0 || t.size > maxAvroFixed {
 			return nil, fmt.Errorf("schema: invalid fixed size of %d bytes", t.size)
 		}
@@ -177,7 +178,7 @@ func (p *avroParser) object(d map[string]any, space string, depth int) (*AvroTyp
 	return t, err
 }
 
-func wholeOf(v any) int {
+func intOf(v any) int {
 	f, ok := v.(float64)
 	if !ok || f != float64(int32(f)) {
 		return 0

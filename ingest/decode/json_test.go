@@ -69,7 +69,7 @@ func show(v column.Value) string {
 	return "[" + strings.Join(parts, "|") + "]"
 }
 
-// rows prints all rows of a result, and the reasons of refused records.
+// rows prints all rows of a result, and the rejection reasons.
 func rows(out *ingest.Decoded) string {
 	var b strings.Builder
 	for i := range out.Rows.N {
@@ -275,8 +275,7 @@ func TestJSONRecords(t *testing.T) {
 	f(`{"a":"`+strings.Repeat("y", 200)+`"}`, "#0 record of 208 bytes exceeds the limit of 200 bytes")
 }
 
-// TestJSONBatch checks that a refused record leaves its neighbours alone and
-// that rows are assigned to records.
+// TestJSONBatch checks RecordRows, and that a rejected record does not affect its neighbors.
 func TestJSONBatch(t *testing.T) {
 	d := newJSON(t, Options{},
 		schema.Field{Name: "s", Type: schema.Text},
@@ -383,7 +382,7 @@ func TestJSONArrival(t *testing.T) {
 	expect(t, decodeAll(d, `{"a":1,"ts":"ignored"}`), "2023-11-14T22:13:20.123456,2023-11-14,1700000000123,5666666,1")
 }
 
-func TestNewRefuses(t *testing.T) {
+func TestNewRejects(t *testing.T) {
 	f := func(want string, opt Options, field schema.Field) {
 		t.Helper()
 		_, err := NewJSON(&schema.Schema{Fields: []schema.Field{field}}, opt)
@@ -432,7 +431,7 @@ func TestJSONAllocations(t *testing.T) {
 	}
 }
 
-// TestJSONManyKeys has more keys than a guess can know, in changing order.
+// TestJSONManyKeys varies the order of many keys, which defeats key prediction.
 func TestJSONManyKeys(t *testing.T) {
 	var fields []schema.Field
 	for i := range 300 {
@@ -460,7 +459,7 @@ func TestJSONManyKeys(t *testing.T) {
 	}
 }
 
-// TestJSONDefaults stores the defaults of fields for which the table says so.
+// TestJSONDefaults checks that Options.FillDefault replaces missing values.
 func TestJSONDefaults(t *testing.T) {
 	field := func(name string, typ schema.Type, def string) schema.Field {
 		return schema.Field{Name: name, Type: typ, Default: def, HasDefault: def != ""}

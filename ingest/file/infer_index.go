@@ -9,18 +9,16 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// What inverted indexes are proposed for. One of a dimension with few values
-// serves filters and costs next to nothing. One of a column with many serves
-// look-ups of single values; it takes 2 to 5 bytes a row, so there are only some.
+// Thresholds for proposing inverted indexes. Indexes on low-cardinality dimensions are nearly free.
+// High-cardinality indexes serve point lookups at 2 to 5 bytes per row, so their number is limited.
 const (
-	fewValues   = 1000
-	rowsOfEach  = 20 // on average, of a dimension with few values
-	maxLookUps  = 4
-	lookUpsFrom = 10_000 // rows in the sample; fewer are read as quickly without an index
-	// sameFrom is the number of values from which a column that always changes
-	// together with another, as a customer's name does with the key, needs no
-	// index beside that one's.
-	sameFrom = 100
+	maxLowCardinality = 1000
+	minRowsPerValue   = 20 // on average, for a low-cardinality dimension
+	maxLookupIndexes  = 4
+	minLookupRows     = 10_000 // sampled rows; smaller tables are scanned fast enough
+	// minCorrelatedValues is the cardinality from which a column is not indexed if it correlates
+	// with an indexed one, e.g. a customer's name with the customer key.
+	minCorrelatedValues = 100
 )
 
 // candidate is a column that may get an inverted index.
@@ -29,11 +27,11 @@ type candidate struct {
 	why         string
 }
 
-// few is the rank of dimensions with few values, of which all are taken.
-const few = 0
+// lowCardinalityRank is the best rank. The number of such indexes is unlimited.
+const lowCardinalityRank = 0
 
-// inverted names the columns to have inverted indexes, in the order of the schema,
-// and notes why each has one.
+// inverted returns the columns that should get inverted indexes, in schema order, and records the
+// reasons.
 func (f *inferrer) inverted(s *schema.Schema, stats []columnStats, time int) []string {
 	var all []candidate
 	for i := range s.Fields {
@@ -49,12 +47,12 @@ func (f *inferrer) inverted(s *schema.Schema, stats []columnStats, time int) []s
 		name, st := s.Fields[c.field].Name, &stats[c.field]
 		other, same := by[st.firsts]
 		switch {
-		case same && len(st.distinct) >= sameFrom:
+		case same && len(st.distinct) >= minCorrelatedValues:
 			alike = append(alike, name+" (correlated with "+other+")")
 			continue
-		case c.rank == few:
+		case c.rank == lowCardinalityRank:
 			filters = append(filters, name+" ("+c.why+")")
-		case len(lookUps) == maxLookUps:
+		case len(lookUps) == maxLookupIndexes:
 			beyond = append(beyond, name)
 			continue
 		default:
@@ -81,20 +79,19 @@ func (f *inferrer) noteList(format string, names []string) {
 	}
 }
 
-// candidateOf tells why a column may need an index. Of those with many values it
-// is one that is named like a key, or whose texts come back, as names of customers
-// do and free text does not.
+// candidateOf ranks a column for indexing. A high-cardinality column qualifies if it is named like
+// a key or has repeated strings, which excludes free text.
 func candidateOf(field *schema.Field, st *columnStats) (c candidate, ok bool) {
 	t, n, rows := field.Type, len(st.distinct), st.rows-st.nulls
 	if field.Role != schema.Dimension || t.List || t.ID == schema.TypeJSON || t.ID == schema.TypeBytea || t.ID == schema.TypeInterval || n < 2 {
 		return c, false
 	}
-	if n <= fewValues && n <= st.rows/rowsOfEach {
-		return candidate{rank: few, why: fmt.Sprintf("%d values", n)}, true
+	if n <= maxLowCardinality && n <= st.rows/minRowsPerValue {
+		return candidate{rank: lowCardinalityRank, why: fmt.Sprintf("%d values", n)}, true
 	}
-	key, comesBack := keyName(field.Name) || t.ID == schema.TypeUUID, n <= rows-rows/50
+	key, comesBack := isKeyName(field.Name) || t.ID == schema.TypeUUID, n <= rows-rows/50
 	switch {
-	case rows < lookUpsFrom:
+	case rows < minLookupRows:
 		return c, false
 	case key && comesBack:
 		c = candidate{rank: 1, why: fmt.Sprintf("name suggests a key, %d values in %d rows", n, rows)}

@@ -19,10 +19,10 @@ type chunkReader struct {
 	row      int64 // the row group's row that the next page begins with
 	from, to int64
 	emit     func(*column.Encoded) error
-	refuse   refusal
+	reject   rejectFunc
 
-	dict       *column.Vector // converted; nil until a page uses it
-	dictFaults []fault
+	dict          *column.Vector // converted; nil until a page uses it
+	badDictValues []badValue
 }
 
 func (p *ParquetFile) chunkReader(field int) (*chunkReader, error) {
@@ -37,7 +37,7 @@ func (p *ParquetFile) chunkReader(field int) (*chunkReader, error) {
 func (r *chunkReader) read(ctx context.Context, memory *reservation, group int, from, to int64, f func(*column.Encoded) error) error {
 	r.group, r.row, r.from, r.to, r.emit = group, 0, from, to, f
 	defer func() {
-		r.emit, r.refuse, r.pages.rest, r.pages.dict, r.dict, r.dictFaults = nil, nil, nil, nil, nil, nil
+		r.emit, r.reject, r.pages.rest, r.pages.dict, r.dict, r.badDictValues = nil, nil, nil, nil, nil, nil
 	}()
 	if err := r.pages.open(ctx, r.p, group, r.col.leaf, r.p.in.pageBudget(memory)); err != nil {
 		return err
@@ -51,7 +51,7 @@ func (r *chunkReader) read(ctx context.Context, memory *reservation, group int, 
 			return err
 		}
 		if !ok {
-			return errPage("column chunk ends after %d of %d rows", r.row, r.p.groups[group])
+			return corruptf("column chunk ends after %d of %d rows", r.row, r.p.groups[group])
 		}
 		if err := r.flat(); err != nil {
 			return err
@@ -68,21 +68,21 @@ func (r *chunkReader) nextPage(ctx context.Context, skip int64) (bool, error) {
 }
 
 // values returns the converted values of the current page, or the dictionary if the page has ids.
-func (r *chunkReader) values() (_ *column.Vector, _ []fault, err error) {
+func (r *chunkReader) values() (_ *column.Vector, _ []badValue, err error) {
 	if !r.pages.byID {
 		return r.conv.convert(&r.pages.native)
 	}
 	if r.dict == nil {
-		r.dict, r.dictFaults, err = r.conv.convert(r.pages.dict)
+		r.dict, r.badDictValues, err = r.conv.convert(r.pages.dict)
 	}
-	return r.dict, r.dictFaults, err
+	return r.dict, r.badDictValues, err
 }
 
-// flat passes on a page of single values, cut to the wanted rows.
+// flat emits the requested rows of a page of non-repeated values.
 func (r *chunkReader) flat() error {
 	d, n, first := &r.pages, r.pages.n, r.row
 	if int64(n) > r.p.groups[r.group]-first {
-		return errPage("column chunk has more values than the %d rows of its row group", r.p.groups[r.group])
+		return corruptf("column chunk has more values than the %d rows of its row group", r.p.groups[r.group])
 	}
 	r.row += int64(n)
 	lo, hi := max(r.from-first, 0), min(r.to-first, int64(n))
@@ -104,14 +104,14 @@ func (r *chunkReader) flat() error {
 	if err := r.checkNulls(e.Nulls, int(lo), int(hi), first); err != nil {
 		return err
 	}
-	if err := r.checkFaults(&e, faults, int(lo), int(hi), first); err != nil {
+	if err := r.checkValues(&e, faults, int(lo), int(hi), first); err != nil {
 		return err
 	}
-	return r.emit(cut(&e, int(lo), int(hi)))
+	return r.emit(sliceRun(&e, int(lo), int(hi)))
 }
 
-// spread gives every row its id, NULL rows 0, and returns the NULL rows. Plain
-// values are numbered in their order.
+// spread expands d.ids to one ID per row (0 for NULL) and returns the null bitmap. Values without a
+// dictionary get sequential IDs.
 func (d *pageDecoder) spread() column.Bitmap {
 	n, top := d.n, uint32(d.leaf.maxDef)
 	nulls := column.NewBitmap(n)
@@ -135,14 +135,14 @@ func (d *pageDecoder) spread() column.Bitmap {
 	return nulls
 }
 
-// checkNulls refuses the rows lo…hi of a run that lack a value which they must have. The run begins at row first.
+// checkNulls rejects NULLs of a required field in rows [lo, hi) of a run that starts at row first.
 func (r *chunkReader) checkNulls(nulls column.Bitmap, lo, hi int, first int64) error {
-	if nulls == nil || r.conv.required == "" || r.col.standIn != nil {
+	if nulls == nil || r.conv.required == "" || r.col.defaultValue != nil {
 		return nil
 	}
 	for i := lo; i < hi; i++ {
 		if nulls.Get(i) {
-			if err := r.refuse(first+int64(i), r.conv.required); err != nil {
+			if err := r.reject(first+int64(i), r.conv.required); err != nil {
 				return err
 			}
 		}
@@ -150,8 +150,8 @@ func (r *chunkReader) checkNulls(nulls column.Bitmap, lo, hi int, first int64) e
 	return nil
 }
 
-// cut returns rows lo…hi of a run.
-func cut(e *column.Encoded, lo, hi int) *column.Encoded {
+// sliceRun returns rows [lo, hi) of a run.
+func sliceRun(e *column.Encoded, lo, hi int) *column.Encoded {
 	if lo == 0 && hi == e.N {
 		return e
 	}
@@ -172,9 +172,8 @@ func cut(e *column.Encoded, lo, hi int) *column.Encoded {
 	return &out
 }
 
-// checkFaults refuses the rows of lo…hi whose values could not be
-// converted.
-func (r *chunkReader) checkFaults(e *column.Encoded, faults []fault, lo, hi int, first int64) error {
+// checkValues rejects the rows in [lo, hi) whose values could not be converted.
+func (r *chunkReader) checkValues(e *column.Encoded, faults []badValue, lo, hi int, first int64) error {
 	if len(faults) == 0 {
 		return nil
 	}
@@ -185,7 +184,7 @@ func (r *chunkReader) checkFaults(e *column.Encoded, faults []fault, lo, hi int,
 			id = e.IDs[i]
 		}
 		if reason, bad := reasons[id]; bad && !e.Nulls.Get(i) {
-			if err := r.refuse(first+int64(i), reason); err != nil {
+			if err := r.reject(first+int64(i), reason); err != nil {
 				return err
 			}
 		}
@@ -193,8 +192,8 @@ func (r *chunkReader) checkFaults(e *column.Encoded, faults []fault, lo, hi int,
 	return nil
 }
 
-// reasonsOf indexes faults by the position of their value.
-func reasonsOf(faults []fault) map[uint32]string {
+// reasonsOf indexes rejection reasons by value position.
+func reasonsOf(faults []badValue) map[uint32]string {
 	reasons := make(map[uint32]string, len(faults))
 	for _, f := range faults {
 		reasons[uint32(f.at)] = f.reason

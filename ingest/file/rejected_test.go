@@ -12,8 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// TestRowsThatDoNotFit reads, in each format, rows with a NUL in a text, in an element, and without a value that they must have.
-func TestRowsThatDoNotFit(t *testing.T) {
+// Every format rejects rows with a NUL in a string or list element, or without a required value.
+func TestRejectedRows(t *testing.T) {
 	s := &schema.Schema{Fields: slices.Clone(testSchema.Fields)}
 	s.Fields[0].NotNull = true
 	rows := testRows(testutil.Scale(50, batchRows+50))
@@ -51,7 +51,7 @@ func TestRowsThatDoNotFit(t *testing.T) {
 	}
 }
 
-func TestValuesThatAreExcused(t *testing.T) {
+func TestLenientValues(t *testing.T) {
 	rows := testRows(3)
 	rows[0].id, rows[1].id, rows[2].id = ptr[int64](1), ptr[int64](1<<40), nil
 	path := writeTemp(t, "a.parquet", writeParquet(rows, true, compress.Codecs.Uncompressed, false))
@@ -71,8 +71,9 @@ func TestValuesThatAreExcused(t *testing.T) {
 	f(schema.Field{Name: "id", Type: schema.Int32, NotNull: true, HasDefault: true, Default: "1"}, one, one, one)
 }
 
-// TestBadTextsOfJSON: a string that is no text costs its row. Where an object is broken, the next ones are in doubt too.
-func TestBadTextsOfJSON(t *testing.T) {
+// An invalid string rejects only its row. A malformed object fails the file because later
+// boundaries are unreliable.
+func TestInvalidJSONStrings(t *testing.T) {
 	f := func(name string, rows int) {
 		t.Helper()
 		b, err := readAll(writeTemp(t, "a.json", []byte(`{"id":1}{"name":`+name+`}{"id":3}`)), testSchema, Options{Rejected: func(*Error) {}})

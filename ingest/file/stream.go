@@ -11,20 +11,20 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// stream is the content of a text file from its start, decompressed, through
-// a window that grows with the longest record.
+// stream reads and decompresses a file sequentially, through a buffer that grows to fit the longest
+// record.
 type stream struct {
-	in     Input
-	blob   blob
-	src    io.ReadCloser
-	text   io.Reader
-	closer func()
-	raw    counter
-	packed bool // compressed
-	memory *reservation
+	in         Input
+	blob       blob
+	src        io.ReadCloser
+	text       io.Reader
+	closer     func()
+	raw        counter
+	compressed bool
+	memory     *reservation
 
 	buf []byte
-	at  int   // what is before it was consumed
+	at  int   // read position in buf
 	eof bool  // buf holds the rest
 	err error // of reading
 }
@@ -35,7 +35,7 @@ const (
 	maxRecordBytes = 256 << 20
 )
 
-// counter counts what is read of the file itself.
+// counter counts the bytes read before decompression.
 type counter struct {
 	r io.Reader
 	n int64
@@ -48,19 +48,19 @@ func (c *counter) Read(p []byte) (int, error) {
 }
 
 func openStream(ctx context.Context, in Input, opt Options) (*stream, error) {
-	s, err := openPacked(ctx, in, opt)
+	s, err := openBinary(ctx, in, opt)
 	if err != nil {
 		return nil, err
 	}
 	if err := s.decodeText(opt.Encoding); err != nil {
 		s.close()
-		return nil, s.fault(err)
+		return nil, s.readError(err)
 	}
 	return s, nil
 }
 
-// openPacked opens a stream of bytes that need not be text.
-func openPacked(ctx context.Context, in Input, opt Options) (*stream, error) {
+// openBinary opens a stream without character set conversion.
+func openBinary(ctx context.Context, in Input, opt Options) (*stream, error) {
 	b, err := openBlob(ctx, in, opt)
 	if err != nil {
 		return nil, &Error{Path: in.Path, Err: err}
@@ -72,28 +72,27 @@ func openPacked(ctx context.Context, in Input, opt Options) (*stream, error) {
 	}
 	if err != nil {
 		s.close()
-		return nil, s.fault(err)
+		return nil, s.readError(err)
 	}
 	return s, nil
 }
 
-// fault names the file; what a decompressor found is corruption, what storage
-// said is not.
-func (s *stream) fault(err error) error {
+// readError adds the file name to err and classifies truncation and decompression errors as
+// ErrCorrupt.
+func (s *stream) readError(err error) error {
 	for _, bad := range []error{io.EOF, io.ErrUnexpectedEOF, gzip.ErrHeader, gzip.ErrChecksum, zstd.ErrMagicMismatch,
 		zstd.ErrCRCMismatch, zstd.ErrReservedBlockType, zstd.ErrWindowSizeExceeded, zstd.ErrDecoderSizeExceeded} {
 		if errors.Is(err, bad) {
 			return &Error{Path: s.in.Path, Err: fmt.Errorf("%w: %w", ErrCorrupt, err)}
 		}
 	}
-	if s.packed && !errors.Is(err, context.Canceled) {
+	if s.compressed && !errors.Is(err, context.Canceled) {
 		err = corrupt(err)
 	}
 	return &Error{Path: s.in.Path, Err: err}
 }
 
-// fill reads more; false means that there is no more (s.err tells whether for
-// a fault).
+// fill reads more data into buf. It returns false at EOF or on an error, which it stores in s.err.
 func (s *stream) fill() bool {
 	if s.eof || s.err != nil {
 		return false
@@ -105,10 +104,10 @@ func (s *stream) fill() bool {
 		return false
 	}
 	window := windowBytes
-	if !s.packed {
+	if !s.compressed {
 		window = int(min(windowBytes, max(2*s.in.Bytes, 4096))) // a small file needs no more
 	}
-	want := min(max(window, rest), s.in.recordLimit()-rest) // doubling, as a long record is looked at anew
+	want := min(max(window, rest), s.in.recordLimit()-rest) // double, because a long record is rescanned
 	if cap(s.buf)-rest < want {
 		if err := s.memory.reserve(rowMemory, 2*(rest+want)); err != nil {
 			s.err = &Error{Path: s.in.Path, Err: err}
@@ -122,13 +121,13 @@ func (s *stream) fill() bool {
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF) && s.ended():
 		s.eof = true
 	case err != nil:
-		s.err = s.fault(err)
+		s.err = s.readError(err)
 	}
 	return s.err == nil
 }
 
-// ended tells the end of the text, which ReadFull words like a text that was
-// cut, from such a text: there the next read fails again.
+// ended distinguishes a clean EOF from truncated compressed data. io.ReadFull reports both as
+// ErrUnexpectedEOF, but only truncation makes the next read fail that way again.
 func (s *stream) ended() bool {
 	var one [1]byte
 	n, err := s.text.Read(one[:])
@@ -144,8 +143,8 @@ func (s *stream) close() {
 	_ = s.blob.Close()
 }
 
-// skipMark passes over the byte order mark of UTF-8.
-func (s *stream) skipMark() {
+// skipBOM fills the buffer and skips a UTF-8 byte order mark.
+func (s *stream) skipBOM() {
 	s.fill()
 	if bytes.HasPrefix(s.buf, []byte("\xef\xbb\xbf")) {
 		s.at = 3

@@ -23,7 +23,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-func TestOptionsRefuse(t *testing.T) {
+func TestInvalidOptions(t *testing.T) {
 	f := func(want string, props ...string) {
 		t.Helper()
 		all := map[string]string{"stream.kafka.broker.list": "h:1"}
@@ -160,7 +160,7 @@ func TestSASL(t *testing.T) {
 	}
 }
 
-// certificate makes a self-signed one for loopback, as PEM.
+// certificate returns a self-signed loopback certificate and its key as PEM.
 func certificate(t *testing.T) (cert, key []byte) {
 	t.Helper()
 	priv, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)

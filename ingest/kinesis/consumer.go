@@ -17,76 +17,75 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 )
 
-// consumer is a registered consumer of a stream, to which Kinesis pushes records
-// (enhanced fan-out). All servers of a cluster use the same one. It is registered
-// by the first that misses it, and deregistered with its last table (Hub.Deregister).
+// consumer is a registered enhanced fan-out consumer, shared by all servers of a cluster. It is
+// registered on first use and deregistered when no table needs it (Hub.Deregister).
 type consumer struct {
 	stream *stream
 	name   string // or ARN
 
-	lock     turn // guards the fields below, and asks one question at a time
+	lock     fifoMutex // guards the next four fields and serializes lookups
 	arn      string
 	identity string // of the stream that arn belongs to
-	fault    error  // of the last search
+	err      error  // result of the last lookup
 	searched time.Time
 
-	mu   sync.Mutex
-	taps map[string]*tap // by shard
+	mu      sync.Mutex
+	fanOuts map[string]*fanOut // by shard
 }
 
-// searchEvery is how long a search in vain answers for all shards.
+// searchEvery is how long a failed consumer lookup is cached.
 const searchEvery = 2 * time.Second
 
-// errNotActive is returned while Kinesis makes the consumer, which takes seconds.
+// errNotActive is returned while Kinesis is creating the consumer, which takes seconds.
 var errNotActive = errors.New("the consumer is not active yet")
 
-// tap returns the consumer's end of a shard.
-func (c *consumer) tap(sh *shard) *tap {
+// fanOut returns the fan-out state of a shard, creating it if necessary.
+func (c *consumer) fanOut(sh *shard) *fanOut {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.taps[sh.id] == nil {
-		c.taps[sh.id] = &tap{consumer: c, shard: sh}
+	if c.fanOuts[sh.id] == nil {
+		c.fanOuts[sh.id] = &fanOut{consumer: c, shard: sh}
 	}
-	return c.taps[sh.id]
+	return c.fanOuts[sh.id]
 }
 
-// describe adds how the consumer's shards are read.
+// describe adds the subscribed shards and any fallback reason to u.
 func (c *consumer) describe(u *ingest.Usage) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, id := range slices.Sorted(maps.Keys(c.taps)) {
-		switch pushed, _, why := c.taps[id].state(); {
+	for _, id := range slices.Sorted(maps.Keys(c.fanOuts)) {
+		switch pushed, _, why := c.fanOuts[id].state(); {
 		case pushed:
 			u.PushedShards++
-		case why != nil && u.Note == "" && c.taps[id].shard.pollers.Load() > 0:
+		case why != nil && u.Note == "" && c.fanOuts[id].shard.pollers.Load() > 0:
 			u.Note = why.Error()
 		}
 	}
 }
 
-// find returns the ARN of the consumer in the stream of that identity. The ARN
-// dies with its stream, so that no subscription ever reads another one.
+// find returns the consumer's ARN for the stream with the given identity. Deleting a stream
+// invalidates the ARN, so a subscription can never read a recreated stream.
 func (c *consumer) find(ctx context.Context, identity string) (string, error) {
-	if err := c.lock.take(ctx); err != nil {
+	if err := c.lock.lock(ctx); err != nil {
 		return "", err
 	}
-	defer c.lock.give()
+	defer c.lock.unlock()
 	if c.identity == identity && (c.arn != "" || time.Since(c.searched) < searchEvery) {
-		return c.arn, c.fault
+		return c.arn, c.err
 	}
 	found, err := c.search(ctx, identity)
 	if ctx.Err() == nil {
-		c.arn, c.fault, c.identity, c.searched = found, err, identity, time.Now()
+		c.arn, c.err, c.identity, c.searched = found, err, identity, time.Now()
 	}
 	return found, err
 }
 
-// forget has a consumer that Kinesis does not know searched for again.
-func (c *consumer) forget(ctx context.Context, arn string) {
-	if c.lock.take(ctx) != nil {
+// invalidate evicts a cached ARN that Kinesis no longer recognizes.
+func (c *consumer) invalidate(ctx context.Context, arn string) {
+	if c.lock.lock(ctx) != nil {
 		return
 	}
-	defer c.lock.give()
+	defer c.lock.unlock()
 	if c.arn == arn {
 		c.arn, c.identity = "", ""
 	}
@@ -103,7 +102,7 @@ func (c *consumer) search(ctx context.Context, identity string) (string, error) 
 			return "", err
 		}
 	}
-	// Only a stream that is still the same can be the one in which it was found.
+	// Recheck the identity, because the stream may have been recreated during the lookup.
 	switch stream, err = c.stream.summary(ctx, time.Now()); {
 	case err != nil:
 		return "", err
@@ -115,11 +114,12 @@ func (c *consumer) search(ctx context.Context, identity string) (string, error) 
 	return found, nil
 }
 
-// register returns the ARN of the consumer, and has it made if it is missing.
+// register returns the consumer's ARN. If the consumer is missing, it starts the registration and
+// returns errNotActive.
 func (c *consumer) register(ctx context.Context, streamARN string) (string, error) {
 	d, err := c.stream.describeStreamConsumer(ctx, streamARN, c.name)
 	if hasCode(err, codeNotFound) {
-		// Another server may be faster.
+		// Another server may register it concurrently.
 		if err = c.stream.registerStreamConsumer(ctx, streamARN, c.name); err == nil || hasCode(err, codeInUse) {
 			err = errNotActive
 		}

@@ -24,24 +24,24 @@ import (
 
 const ownStream = "arn:aws:kinesis:us-east-1:000000000000:stream/events"
 
-// pushed opens one more source that asks for fan-out.
-func (b *bed) pushed(props map[string]string) *Source {
+// pushed opens another source with fan-out enabled.
+func (b *fixture) pushed(props map[string]string) *Source {
 	b.t.Helper()
 	all := map[string]string{"fanOut": "true"}
 	maps.Copy(all, props)
 	return b.table(all)
 }
 
-// follow reads shard 0 as a table does: in a stream that it names.
-func (b *bed) follow(src *Source, at ingest.Offset) ingest.Reader {
+// follow reads shard 0 with a stream identity, as a table does.
+func (b *fixture) follow(src *Source, at ingest.Offset) ingest.Reader {
 	b.t.Helper()
 	parts, err := src.Partitions(b.ctx)
 	b.must(err)
 	return b.from(src, 0, ingest.Position{Stream: parts[0].Stream, Offset: at})
 }
 
-// quiet lets time pass in which readers are asked, and have no records.
-func (b *bed) quiet(d time.Duration, readers ...ingest.Reader) {
+// quiet fetches from the readers for d and expects no records.
+func (b *fixture) quiet(d time.Duration, readers ...ingest.Reader) {
 	b.t.Helper()
 	for end := time.Now().Add(d); time.Now().Before(end); {
 		for _, r := range readers {
@@ -55,8 +55,8 @@ func (b *bed) quiet(d time.Duration, readers ...ingest.Reader) {
 	}
 }
 
-// delay puts a record and returns how long it takes to all readers.
-func (b *bed) delay(value string, readers ...ingest.Reader) time.Duration {
+// delay puts a record and returns the time until all readers have received it.
+func (b *fixture) delay(value string, readers ...ingest.Reader) time.Duration {
 	b.t.Helper()
 	b.putOne(value)
 	put := time.Now()
@@ -67,13 +67,13 @@ func (b *bed) delay(value string, readers ...ingest.Reader) time.Duration {
 	return time.Since(put)
 }
 
-func (b *bed) register(consumer string) {
+func (b *fixture) register(consumer string) {
 	b.t.Helper()
 	_, err := b.client.RegisterStreamConsumer(b.ctx, &kinesis.RegisterStreamConsumerInput{StreamARN: aws.String(ownStream), ConsumerName: &consumer})
 	b.must(err)
 }
 
-func (b *bed) usage() ingest.Usage { return b.hub.Usage()[0] }
+func (b *fixture) usage() ingest.Usage { return b.hub.Usage()[0] }
 
 func contains(t testing.TB, got string, want ...string) {
 	t.Helper()
@@ -85,7 +85,7 @@ func contains(t testing.TB, got string, want ...string) {
 }
 
 func TestTablesShareASubscriptionThatIsRenewed(t *testing.T) {
-	inBubble(t, 1, func(b *bed) {
+	inBubble(t, 1, func(b *fixture) {
 		b.fake.SetConsumerDelay(10 * time.Second)
 		readers := []ingest.Reader{b.follow(b.pushed(nil), trimHorizon), b.follow(b.pushed(nil), trimHorizon)}
 		b.delay("polled while the consumer is made", readers...)
@@ -99,14 +99,14 @@ func TestTablesShareASubscriptionThatIsRenewed(t *testing.T) {
 		expect(t, "polls", b.fake.Calls("GetRecords"), polls)
 		expect(t, "subscriptions", b.fake.Calls("SubscribeToShard"), 3)
 		expect(t, "consumers", b.fake.Consumers(b.stream), "[alluvium-c1]")
-		expect(t, "fault", b.events.takeFault(), nil)
+		expect(t, "fault", b.events.takeError(), nil)
 		u := b.usage()
 		expect(t, "usage", []any{u.PushedShards, u.PolledShards, u.Note, math.Round(u.ShardHours * 60)}, "[1 0  11]")
 	})
 }
 
 func TestNextSegmentKeepsTheSubscription(t *testing.T) {
-	inBubble(t, 1, func(b *bed) {
+	inBubble(t, 1, func(b *fixture) {
 		src := b.pushed(nil)
 		r := b.follow(src, trimHorizon)
 		b.quiet(5*time.Second, r)
@@ -115,7 +115,7 @@ func TestNextSegmentKeepsTheSubscription(t *testing.T) {
 		for i := range 20 {
 			values, last := b.read(r, 1)
 			expect(t, "values", values, []int{i})
-			b.putOne(strconv.Itoa(i + 1)) // which the old reader takes, and nobody of it
+			b.putOne(strconv.Itoa(i + 1)) // prefetched by the old reader but never delivered
 			time.Sleep(700 * time.Millisecond)
 			r.Close()
 			r = b.follow(src, last.Next)
@@ -127,10 +127,10 @@ func TestNextSegmentKeepsTheSubscription(t *testing.T) {
 	})
 }
 
-// Two servers read the same shard: both get every record, and they do not fight.
+// Two servers both receive every record, without repeatedly taking over the subscription.
 func TestServersDoNotFightForASubscription(t *testing.T) {
 	testutil.Slow(t)
-	inBubble(t, 1, func(b *bed) {
+	inBubble(t, 1, func(b *fixture) {
 		other := *b
 		other.hub = NewHub()
 		other.hub.transport = b.fake
@@ -147,12 +147,12 @@ func TestServersDoNotFightForASubscription(t *testing.T) {
 		expect(t, "consumers", b.fake.Consumers(b.stream), "[alluvium-c1]")
 		expect(t, "pushed", b.usage().PushedShards+other.usage().PushedShards, 1)
 		contains(t, b.usage().Note+other.usage().Note, "another server holds this consumer's subscription")
-		expect(t, "fault", b.events.takeFault(), nil)
+		expect(t, "fault", b.events.takeError(), nil)
 	})
 }
 
-func TestSlowTableAndBacklogHoldNobodyBack(t *testing.T) {
-	inBubble(t, 1, func(b *bed) {
+func TestSlowTableDoesNotBlockFanOut(t *testing.T) {
+	inBubble(t, 1, func(b *fixture) {
 		fast, slow := b.follow(b.pushed(nil), trimHorizon), b.follow(b.pushed(nil), trimHorizon)
 		b.quiet(5*time.Second, fast, slow)
 		var want []string
@@ -171,10 +171,10 @@ func TestSlowTableAndBacklogHoldNobodyBack(t *testing.T) {
 	})
 }
 
-// A backlog comes by the consumer's own allowance, and no faster than it is taken.
+// A backlog is pushed within the consumer's throughput limit and no faster than it is read.
 func TestBacklogIsPushedWithinBounds(t *testing.T) {
 	testutil.Slow(t)
-	inBubble(t, 1, func(b *bed) {
+	inBubble(t, 1, func(b *fixture) {
 		const n, size = 16, 1 << 20
 		src := b.pushed(nil)
 		r := b.follow(src, trimHorizon)
@@ -196,17 +196,17 @@ func TestBacklogIsPushedWithinBounds(t *testing.T) {
 	})
 }
 
-func TestFaultsOfSubscriptions(t *testing.T) {
+func TestSubscriptionErrors(t *testing.T) {
 	f := func(operation, code string, want ...string) {
 		t.Helper()
-		inBubble(t, 1, func(b *bed) {
+		inBubble(t, 1, func(b *fixture) {
 			b.fake.Refuse(operation, code)
 			r := b.follow(b.pushed(nil), trimHorizon)
 			for range 2 {
 				b.quiet(10*time.Second, r)
-				b.events.takeFault()
+				b.events.takeError()
 				b.quiet(6*time.Second, r)
-				contains(t, b.events.takeFault(), append(want, "shardId-000000000000 is falling back from enhanced fan-out to polling")...)
+				contains(t, b.events.takeError(), append(want, "shardId-000000000000 is falling back from enhanced fan-out to polling")...)
 				contains(t, b.usage().Note, want...)
 				b.delay("polled", r)
 				b.fake.Refuse(operation, "")
@@ -226,7 +226,7 @@ func TestFaultsOfSubscriptions(t *testing.T) {
 }
 
 func TestSubscriptionComesBack(t *testing.T) {
-	inBubble(t, 1, func(b *bed) {
+	inBubble(t, 1, func(b *fixture) {
 		r := b.follow(b.pushed(map[string]string{"stream.consumer_name": "mine"}), trimHorizon)
 		f := func(harm func()) {
 			t.Helper()
@@ -247,9 +247,9 @@ func TestSubscriptionComesBack(t *testing.T) {
 }
 
 func TestEndsArePushed(t *testing.T) {
-	f := func(end func(*bed), want func(error) bool) {
+	f := func(end func(*fixture), want func(error) bool) {
 		t.Helper()
-		inBubble(t, 1, func(b *bed) {
+		inBubble(t, 1, func(b *fixture) {
 			r := b.follow(b.pushed(nil), trimHorizon)
 			b.quiet(5*time.Second, r)
 			b.putOne("last")
@@ -260,11 +260,11 @@ func TestEndsArePushed(t *testing.T) {
 			}
 		})
 	}
-	f(func(b *bed) {
+	f(func(b *fixture) {
 		b.fake.Refuse("GetRecords", "InternalFailure")
 		b.split("shardId-000000000000")
 	}, func(err error) bool { return errors.Is(err, ingest.ErrEndOfPartition) })
-	f(func(b *bed) {
+	f(func(b *fixture) {
 		_, err := b.client.DeleteStream(b.ctx, &kinesis.DeleteStreamInput{StreamName: &b.stream})
 		b.must(err)
 		b.create(1)
@@ -272,9 +272,9 @@ func TestEndsArePushed(t *testing.T) {
 	}, func(err error) bool { return errors.As(err, new(*ingest.ReplacedError)) })
 }
 
-// Neither a look at a stream nor a process outside of a cluster registers anything.
-func TestLooksRegisterNothing(t *testing.T) {
-	inBubble(t, 1, func(b *bed) {
+// Neither a preview nor a process outside a cluster registers a consumer.
+func TestPreviewRegistersNoConsumer(t *testing.T) {
+	inBubble(t, 1, func(b *fixture) {
 		b.putOne("x")
 		sample, err := ingest.Sample(b.ctx, b.pushed(nil), 10, 100)
 		b.must(err)
@@ -290,11 +290,10 @@ func TestLooksRegisterNothing(t *testing.T) {
 	})
 }
 
-// Many shards are pushed side by side over real connections of HTTP/2, which is all
-// that the stand-in takes for subscriptions.
+// Many shards are pushed concurrently over real HTTP/2 connections, which the fake requires.
 func TestShardsArePushedOverHTTP2(t *testing.T) {
 	const shards, records = 8, 400
-	b := newBed(t, shards)
+	b := newFixture(t, shards)
 	b.register("c")
 	b.src.consumer = b.src.stream.consumer("c")
 	b.fake.Refuse("GetShardIterator", "InternalFailure")
@@ -316,8 +315,8 @@ func TestShardsArePushedOverHTTP2(t *testing.T) {
 	}
 }
 
-func TestHTTP2IsAgreedOnOverTLS(t *testing.T) {
-	b := newBed(t, 1)
+func TestHTTP2IsNegotiatedOverTLS(t *testing.T) {
+	b := newFixture(t, 1)
 	b.put(0, 1)
 	front := httptest.NewUnstartedServer(b.fake)
 	front.EnableHTTP2 = true
@@ -335,9 +334,10 @@ func TestHTTP2IsAgreedOnOverTLS(t *testing.T) {
 	expect(t, "values", values, "[0]")
 }
 
-// The cluster's consumer goes with the last table that is pushed by it. One that a config names stays.
+// The cluster's consumer is deregistered with its last table. A user-specified consumer is
+// retained.
 func TestDeregister(t *testing.T) {
-	b := newBed(t, 1)
+	b := newFixture(t, 1)
 	b.register("alluvium-c1")
 	b.register("guest")
 	config := func(topic string, more ...string) *schema.StreamConfig {

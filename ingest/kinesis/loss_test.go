@@ -15,7 +15,7 @@ import (
 )
 
 func TestTrimmedRecordsAreReported(t *testing.T) {
-	b := newBed(t, 1)
+	b := newFixture(t, 1)
 	b.put(0, 10)
 	b.src.limit = 4
 	r := b.open(0, trimHorizon)
@@ -24,18 +24,18 @@ func TestTrimmedRecordsAreReported(t *testing.T) {
 	b.trim(6)
 	out := b.lost(b.open(0, stood))
 
-	// Reading goes on behind the gap.
+	// Reading can resume after the gap.
 	values, _ := b.read(b.open(0, out.Earliest), 4)
 	expect(t, "values", values, numbers(6, 4))
 
-	// A fetch that met the gap meets it again.
+	// The error is sticky.
 	gone := b.open(0, stood)
 	b.lost(gone)
 	b.lost(gone)
 }
 
 // idle fetches a batch without records and returns its position.
-func (b *bed) idle(r ingest.Reader) ingest.Offset {
+func (b *fixture) idle(r ingest.Reader) ingest.Offset {
 	b.t.Helper()
 	batch, err := r.Fetch(b.ctx)
 	b.must(err)
@@ -46,14 +46,14 @@ func (b *bed) idle(r ingest.Reader) ingest.Offset {
 }
 
 func TestIdleShardLosesNothing(t *testing.T) {
-	b := newBed(t, 1)
+	b := newFixture(t, 1)
 	b.put(0, 3)
 	r := b.open(0, trimHorizon)
 	_, last := b.read(r, 3)
 	stood := last.Next
 	var at ingest.Offset
 	for range 3 {
-		b.clock.advance(20 * time.Hour) // iterators expire, and the record read last
+		b.clock.advance(20 * time.Hour) // the iterators and the last consumed record expire
 		b.fake.Trim(b.stream, b.clock.Now().Add(-24*time.Hour))
 		next := b.idle(r)
 		if next <= stood || next <= at {
@@ -67,13 +67,13 @@ func TestIdleShardLosesNothing(t *testing.T) {
 		values, _ := b.read(r, 1)
 		expect(t, "values", values, numbers(3, 1))
 	}
-	// Where nobody looked for a day, nobody knows.
+	// A position that was not refreshed for a day may have lost records.
 	b.lost(old)
 	expect(t, "retries", b.events.retries, 0)
 }
 
 func TestStartInTheUnreadPast(t *testing.T) {
-	b := newBed(t, 1)
+	b := newFixture(t, 1)
 	latest, err := b.src.Resolve(b.ctx, 0, ingest.Start{Kind: ingest.StartLatest})
 	b.must(err)
 	b.put(0, 8)
@@ -82,7 +82,7 @@ func TestStartInTheUnreadPast(t *testing.T) {
 	values, _ := b.read(b.open(0, out.Earliest), 3)
 	expect(t, "values", values, numbers(5, 3))
 
-	// Asked for now, the same time means what is still held.
+	// Resolving the same timestamp now gives the trim horizon.
 	from, err := b.src.Resolve(b.ctx, 0, ingest.Start{Kind: ingest.StartTimestamp, Timestamp: startMillis})
 	b.must(err)
 	expect(t, "start", strings.HasPrefix(b.src.FormatOffset(from), "TRIM_HORIZON@"), true)
@@ -91,7 +91,7 @@ func TestStartInTheUnreadPast(t *testing.T) {
 }
 
 func TestExplicitOffsetThatWasTrimmed(t *testing.T) {
-	b := newBed(t, 1)
+	b := newFixture(t, 1)
 	seqs := b.put(0, 4)
 	b.trim(2)
 	b.lost(b.open(0, b.at(seqs[0])))
@@ -101,7 +101,7 @@ func TestExplicitOffsetThatWasTrimmed(t *testing.T) {
 }
 
 // awaitRetries waits until the source has reported n retries in total.
-func (b *bed) awaitRetries(n int) {
+func (b *fixture) awaitRetries(n int) {
 	b.t.Helper()
 	testutil.Eventually(b.t, func() error {
 		if got := b.events.retryCount(); got < n {
@@ -111,8 +111,8 @@ func (b *bed) awaitRetries(n int) {
 	})
 }
 
-func TestStreamMadeAnew(t *testing.T) {
-	b := newBed(t, 1)
+func TestStreamRecreated(t *testing.T) {
+	b := newFixture(t, 1)
 	b.put(0, 3)
 	_, last := b.read(b.open(0, trimHorizon), 3)
 	_, err := b.client.DeleteStream(b.ctx, &kinesis.DeleteStreamInput{StreamName: &b.stream})
@@ -124,7 +124,7 @@ func TestStreamMadeAnew(t *testing.T) {
 	values, _ := b.read(r, 9)
 	expect(t, "values", values, numbers(10, 9))
 
-	// A sequence number of the old stream's future is of no use in the new one.
+	// A sequence number beyond the new stream's end is invalid.
 	p, err := decodeOffset(last.Next)
 	b.must(err)
 	p.seq.Lsh(p.seq, 1)
@@ -139,7 +139,7 @@ func TestStreamMadeAnew(t *testing.T) {
 }
 
 func TestClosedShardTrimmedWhole(t *testing.T) {
-	b := newBed(t, 1)
+	b := newFixture(t, 1)
 	b.put(0, 4)
 	b.src.limit = 2
 	_, last := b.read(b.open(0, trimHorizon), 2)

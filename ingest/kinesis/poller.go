@@ -18,64 +18,62 @@ import (
 const (
 	// callTimeout bounds one call, for connections that died silently.
 	callTimeout = 30 * time.Second
-	// idleSeconds is how often a reader at the end of a shard tells so.
+	// idleSeconds is the interval between the empty batches of a caught-up reader.
 	idleSeconds = 60
-	// leastRetention is how long any stream keeps its records, and clockSlack
-	// what its clock may differ from ours.
-	leastRetention = 24 * time.Hour
-	clockSlack     = 10 * time.Minute
-	// lastReads is how often a closed shard is asked for more at its end before it
-	// counts as ended. Kinesis tells the end itself; some stand-ins never do.
+	// minRetention is the shortest retention of any stream. clockSlack allows for clock skew.
+	minRetention = 24 * time.Hour
+	clockSlack   = 10 * time.Minute
+	// lastReads is the number of empty reads after which a closed shard counts as finished. Kinesis
+	// signals the end, but some emulators do not.
 	lastReads = 10
 )
 
-// poller reads one shard for one table, in one goroutine: by itself until it
-// comes to the end of the shard, from then on what the shard's feed reads. With
-// fan-out it reads what is pushed, whenever the shard's subscription has that.
+// poller reads one shard for one table on a single goroutine. It calls GetRecords until it has
+// caught up and then joins the shard's tailer. With fan-out, it uses the subscription whenever that
+// covers its position.
 //
-// Asked for a position whose records were trimmed, Kinesis silently begins at
-// the oldest one still held, so a loss would stay unseen. The position therefore
-// tells until when everything was read. If that is longer ago than the stream
-// keeps records, the poller does not ask for what is behind the last record, but
-// for that record itself, and expects it as the first answer: if another one
-// comes, records may be missing, which is reported as out of range. This errs on
-// the side of reporting: nobody can tell what an idle shard did not hold.
+// Kinesis silently skips to the trim horizon if the requested records have expired. To detect the
+// loss, a position records when the shard was last fully read. If that time is older than the
+// retention period, the poller re-requests its last consumed record. Receiving any other record
+// first is reported as an OutOfRangeError. This is conservative: the shard may merely have been
+// idle.
 type poller struct {
 	src       *Source
 	partition uint32
 	shard     *shard
 	identity  string // of the stream that the position belongs to
 	at        position
-	feed      *subscriber // nil while the poller reads by itself
+	tail      *subscriber // nil unless subscribed to the tailer
 	iterator  *string
 	ended     bool
-	batches   batcher // of the last answer
+	batches   batcher // holds the last response
 
-	tap      *tap    // nil without fan-out
+	fanOut   *fanOut // nil without fan-out
 	cursor   *cursor // nil while the poller polls
-	failures int     // of the tap, as they were reported
-	// doubt is when something last spoke for another stream under the same name.
-	doubt time.Time
+	failures int     // last reported value of fanOut.failures
+	// suspectAt is the time of the latest hint that the stream was recreated. Older cached
+	// summaries are not trusted.
+	suspectAt time.Time
 
-	// check tells that the first answer of the iterator is to be verified: it
-	// must begin with the record expected, which is dropped if skip is set;
-	// with none expected, any record shows that others may be missing.
+	// check is set while the iterator's first record must be verified. The record must have the
+	// sequence number expected, and is dropped if skip is set. If expected is nil, any record
+	// indicates possible loss.
 	check    bool
 	expected *big.Int
 	skip     bool
 
-	// answered is the time that the latest response describes. heard is that of the latest
-	// response whose records have all been handed to the reader.
-	answered time.Time
-	heard    atomic.Pointer[time.Time]
+	// responseAt is the time that the latest response describes. lastResponse is that of the latest
+	// response whose records have all been delivered.
+	responseAt   time.Time
+	lastResponse atomic.Pointer[time.Time]
 
-	told   uint32 // the end's time in the last batch without records
-	behind bool   // the last batch was not at the shard's end
-	quiet  int    // answers without records at the end of a closed shard
+	reportedSeen uint32 // position.seen of the last reported position
+	behind       bool   // the last batch was not at the shard's end
+	emptyReads   int    // consecutive empty responses from a closed shard
 }
 
-// poll waits for one answer, whose records go to the batcher. It returns a batch
-// when there is something to tell without records.
+// poll waits for one response and passes its records to the batcher. It returns a batch only to
+// report an idle position.
 func (p *poller) poll(ctx context.Context) (*ingest.RawBatch, error) {
 	if err := p.subscribe(ctx); err != nil {
 		return nil, err
@@ -83,46 +81,46 @@ func (p *poller) poll(ctx context.Context) (*ingest.RawBatch, error) {
 	if p.cursor != nil {
 		return p.receive(ctx)
 	}
-	if p.feed == nil && p.iterator == nil && !p.isOld() {
+	if p.tail == nil && p.iterator == nil && !p.isOld() {
 		if err := p.sameStream(ctx); err != nil {
 			return nil, err
 		}
-		p.feed = p.shard.rejoin(p)
+		p.tail = p.shard.rejoin(p)
 	}
-	if p.feed == nil {
+	if p.tail == nil {
 		return p.read(ctx)
 	}
-	out, err := p.feed.next(ctx)
+	out, err := p.tail.next(ctx)
 	switch {
 	case err != nil:
 		return nil, err
 	case out == nil:
-		if p.feed.failed {
-			p.doubt = time.Now()
+		if p.tail.failed {
+			p.suspectAt = time.Now()
 		}
-		p.feed, p.iterator = nil, nil
+		p.tail, p.iterator = nil, nil
 		return nil, nil
 	}
-	if err := p.trust(ctx, out); err != nil {
+	if err := p.checkEmulatorStream(ctx, out); err != nil {
 		p.leave()
 		return nil, err
 	}
-	a := answerOf(out)
-	a.records = p.beyond(a.records)
-	b, err := p.take(ctx, a)
+	a := responseOf(out)
+	a.records = p.unread(a.records)
+	b, err := p.handleResponse(ctx, a)
 	if err != nil {
 		p.leave()
 	}
 	return b, err
 }
 
-// subscribe enters the shard's subscription if that is possible. A position in
-// doubt is checked by polling.
+// subscribe joins the fan-out subscription if possible. A position that may have expired must first
+// be verified by polling.
 func (p *poller) subscribe(ctx context.Context) error {
-	if p.tap == nil {
+	if p.fanOut == nil {
 		return nil
 	}
-	if doubt, err := p.doubtful(ctx); err != nil || doubt || p.check {
+	if mayBeTrimmed, err := p.mayBeTrimmed(ctx); err != nil || mayBeTrimmed || p.check {
 		p.leaveSubscription()
 		return err
 	}
@@ -132,13 +130,13 @@ func (p *poller) subscribe(ctx context.Context) error {
 	if err := p.sameStream(ctx); err != nil {
 		return err
 	}
-	if p.cursor = p.tap.join(ctx, p.identity, p.at); p.cursor != nil {
+	if p.cursor = p.fanOut.join(ctx, p.identity, p.at); p.cursor != nil {
 		p.leave()
 		p.iterator = nil
 		p.shard.pollers.Add(-1)
 	}
-	// A single failure is the ordinary business of long connections.
-	if _, n, why := p.tap.state(); n != p.failures {
+	// A single failure is normal for a long-lived connection.
+	if _, n, why := p.fanOut.state(); n != p.failures {
 		if p.failures = n; n > 1 && p.src.events != nil {
 			p.src.events.FetchRetry(p.partition, n-1, why)
 		}
@@ -146,12 +144,12 @@ func (p *poller) subscribe(ctx context.Context) error {
 	return nil
 }
 
-// receive waits for what is pushed.
+// receive waits for events from the subscription.
 func (p *poller) receive(ctx context.Context) (b *ingest.RawBatch, err error) {
 	a, ok, err := p.cursor.read(ctx)
 	if ok {
-		a.records = p.beyond(a.records)
-		b, err = p.take(ctx, a)
+		a.records = p.unread(a.records)
+		b, err = p.handleResponse(ctx, a)
 	}
 	if !ok || err != nil {
 		p.leaveSubscription()
@@ -164,37 +162,36 @@ func (p *poller) leaveSubscription() {
 		return
 	}
 	if p.cursor.leave() {
-		p.doubt = time.Now()
+		p.suspectAt = time.Now()
 	}
 	p.cursor = nil
 	p.shard.pollers.Add(1)
 }
 
-// trust checks that records are of the position's stream, where iterators may
-// outlive a stream: those of some stand-ins only name it.
-func (p *poller) trust(ctx context.Context, out *kinesis.GetRecordsOutput) error {
-	if len(out.Records) == 0 || !p.shard.stream.isStandIn() {
+// checkEmulatorStream rechecks the stream's identity after a read, because the iterators of some
+// emulators continue into a recreated stream.
+func (p *poller) checkEmulatorStream(ctx context.Context, out *kinesis.GetRecordsOutput) error {
+	if len(out.Records) == 0 || !p.shard.stream.isEmulator() {
 		return nil
 	}
-	p.doubt = time.Now()
+	p.suspectAt = time.Now()
 	return p.sameStream(ctx)
 }
 
-// read makes one GetRecords in its turn, and joins the shard's feed at the end of
-// the shard.
+// read calls GetRecords under the shard's read lock, and joins the tailer if it reaches the tip.
 func (p *poller) read(ctx context.Context) (*ingest.RawBatch, error) {
 	if err := p.shard.await(ctx); err != nil {
 		return nil, err
 	}
-	defer p.shard.turn.give()
+	defer p.shard.readLock.unlock()
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	doubt, err := p.doubtful(ctx)
+	mayBeTrimmed, err := p.mayBeTrimmed(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if p.iterator == nil || doubt && !p.check {
-		if err := p.seek(ctx, doubt); err != nil {
+	if p.iterator == nil || mayBeTrimmed && !p.check {
+		if err := p.seek(ctx, mayBeTrimmed); err != nil {
 			return nil, err
 		}
 	}
@@ -202,29 +199,29 @@ func (p *poller) read(ctx context.Context) (*ingest.RawBatch, error) {
 	if err != nil {
 		return nil, p.pollError(err)
 	}
-	if err := p.trust(ctx, out); err != nil {
+	if err := p.checkEmulatorStream(ctx, out); err != nil {
 		return nil, err
 	}
-	b, err := p.take(ctx, answerOf(out))
+	b, err := p.handleResponse(ctx, responseOf(out))
 	if err != nil {
 		return nil, err
 	}
 	if p.iterator = out.NextShardIterator; !p.ended && !p.check && aws.ToInt64(out.MillisBehindLatest) == 0 {
-		p.feed = p.shard.join(p)
+		p.tail = p.shard.join(p)
 	}
 	return b, nil
 }
 
-// leave lets the poller read by itself.
+// leave unsubscribes from the tailer.
 func (p *poller) leave() {
-	if p.feed != nil {
-		p.shard.leave(p.feed)
-		p.feed, p.iterator = nil, nil
+	if p.tail != nil {
+		p.shard.leave(p.tail)
+		p.tail, p.iterator = nil, nil
 	}
 }
 
-// beyond returns the records that lie at the position or behind it.
-func (p *poller) beyond(records []types.Record) []types.Record {
+// unread returns the records at or after the poller's position.
+func (p *poller) unread(records []types.Record) []types.Record {
 	for i := range records {
 		if p.reaches(&records[i]) {
 			return records[i:]
@@ -240,16 +237,16 @@ func (p *poller) reaches(r *types.Record) bool {
 	case atRecord:
 		at, err := sequencePosition(aws.ToString(r.SequenceNumber))
 		if err != nil {
-			return true // which take refuses
+			return true // handleResponse validates sequence numbers
 		}
 		order := at.seq.Cmp(p.at.seq)
-		return order > 0 || order == 0 && !p.at.isBehind()
+		return order > 0 || order == 0 && !p.at.isAfter()
 	}
 	return true
 }
 
-// pollError gives up an iterator that is of no use any more: the next poll gets
-// one from the position reached. An expired one is no fault.
+// pollError discards an unusable iterator so that the next poll requests a new one. It returns nil
+// for an expired iterator.
 func (p *poller) pollError(err error) error {
 	var expired *types.ExpiredIteratorException
 	var invalid *types.InvalidArgumentException
@@ -259,21 +256,21 @@ func (p *poller) pollError(err error) error {
 		p.iterator = nil
 		return nil
 	case errors.As(err, &invalid), errors.As(err, &missing):
-		p.iterator, p.doubt = nil, time.Now()
+		p.iterator, p.suspectAt = nil, time.Now()
 	}
 	return err
 }
 
-// seek gets an iterator at the position reached, in the stream that it belongs to.
-// With a doubt whether records behind it were trimmed, the next answer is checked.
-func (p *poller) seek(ctx context.Context, doubt bool) error {
+// seek verifies the stream's identity and gets an iterator at the current position. If mayBeTrimmed
+// is set, the next response is checked for data loss.
+func (p *poller) seek(ctx context.Context, mayBeTrimmed bool) error {
 	if err := p.sameStream(ctx); err != nil {
 		return err
 	}
-	p.check, p.expected, p.skip = doubt, nil, false
+	p.check, p.expected, p.skip = mayBeTrimmed, nil, false
 	from := p.at
-	if doubt && from.kind == atRecord {
-		from, p.expected, p.skip = from.within(0), from.seq, from.isBehind()
+	if mayBeTrimmed && from.kind == atRecord {
+		from, p.expected, p.skip = from.within(0), from.seq, from.isAfter()
 	}
 	iterator, err := p.shard.stream.getShardIterator(ctx, p.shard.id, from)
 	if err != nil {
@@ -283,34 +280,32 @@ func (p *poller) seek(ctx context.Context, doubt bool) error {
 	return nil
 }
 
-// sameStream returns a ReplacedError when the stream is another one than the
-// position's.
+// sameStream returns a ReplacedError if the stream has been recreated.
 func (p *poller) sameStream(ctx context.Context) error {
 	if p.identity == "" {
 		return nil
 	}
-	now, err := p.shard.stream.summary(ctx, p.doubt)
+	now, err := p.shard.stream.summary(ctx, p.suspectAt)
 	if err != nil || now.identity == "" || now.identity == p.identity {
 		return err
 	}
 	return &ingest.ReplacedError{Was: p.identity, Is: now.identity, Start: p.src.horizon()}
 }
 
-// isOld tells whether the position was last known to be complete so long ago
-// that some stream may have trimmed what was behind it, or if nothing is known.
-func (p *poller) isOld() bool { return p.age() >= leastRetention }
+// isOld reports whether the position's age is unknown or exceeds the shortest possible retention.
+func (p *poller) isOld() bool { return p.age() >= minRetention }
 
 func (p *poller) age() time.Duration {
-	known := p.at.known()
+	known := p.at.readUntil()
 	if known == 0 && p.at.kind == atHorizon {
-		return 0 // nothing is expected of it
+		return 0 // a plain trim horizon accepts whatever is retained
 	}
 	return p.src.now().Sub(time.Unix(known, 0)) + clockSlack
 }
 
-// doubtful tells whether records behind the position may have been trimmed: it is
-// older than what the stream keeps.
-func (p *poller) doubtful(ctx context.Context) (bool, error) {
+// mayBeTrimmed reports whether the position is older than the stream's retention, so that unread
+// records may have expired.
+func (p *poller) mayBeTrimmed(ctx context.Context) (bool, error) {
 	if !p.isOld() {
 		return false, nil
 	}
@@ -318,8 +313,8 @@ func (p *poller) doubtful(ctx context.Context) (bool, error) {
 	return p.age().Milliseconds() > keep, err
 }
 
-// seekError tells a sequence number that the stream does not hold, a shard that
-// is gone and a stream that was made anew from passing faults.
+// seekError distinguishes a trimmed sequence number, an expired shard and a recreated stream from
+// transient errors.
 func (p *poller) seekError(ctx context.Context, err error) error {
 	var missing *types.ResourceNotFoundException
 	var invalid *types.InvalidArgumentException
@@ -327,7 +322,7 @@ func (p *poller) seekError(ctx context.Context, err error) error {
 	if !isMissing && !errors.As(err, &invalid) {
 		return err
 	}
-	p.doubt = time.Now()
+	p.suspectAt = time.Now()
 	if other := p.sameStream(ctx); other != nil {
 		return other
 	}
@@ -344,9 +339,8 @@ func (p *poller) seekError(ctx context.Context, err error) error {
 	return p.outOfRange(first)
 }
 
-// missing tells a shard that the stream has forgotten, with all that it held,
-// from one that it does not have yet, and from a stream that is gone. Shards are
-// numbered in the order in which they were made.
+// missing classifies a not-found error. Shards are numbered in creation order, so an unlisted shard
+// has expired if a higher number is listed, and otherwise does not exist yet.
 func (p *poller) missing(ctx context.Context, err error) error {
 	shards, lerr := p.shard.stream.listShards(ctx)
 	if lerr != nil {
@@ -382,16 +376,16 @@ func (p *poller) first(ctx context.Context) (position, error) {
 	return sequencePosition(aws.ToString(out.Records[0].SequenceNumber))
 }
 
-// outOfRange tells that what lies between the position and earliest is not, or
-// may not be, in the stream any more. Kinesis does not say how much that was.
+// outOfRange reports possible data loss between the position and earliest. The number of lost
+// records is unknown.
 func (p *poller) outOfRange(earliest position) error {
 	return &ingest.OutOfRangeError{
 		Wanted: p.at.offset(), Earliest: earliest.offset(), Latest: timePosition(p.src.now().UnixMilli()).offset(), Missing: -1,
 	}
 }
 
-// verify checks what came first from an iterator in doubt. In a closed shard
-// that has nothing left, the expected record was trimmed too.
+// verify performs the data loss check that seek set up. If a closed shard returns nothing, the
+// expected record has been trimmed too.
 func (p *poller) verify(records []types.Record, last bool) ([]types.Record, error) {
 	if !p.check || len(records) == 0 && !last {
 		return records, nil
@@ -413,9 +407,9 @@ func (p *poller) verify(records []types.Record, last bool) ([]types.Record, erro
 	return records, nil
 }
 
-// take gives an answer, or what the poller wants of it, to the batcher. An answer
-// that is not understood changes nothing, so that it is asked for again.
-func (p *poller) take(ctx context.Context, a answer) (_ *ingest.RawBatch, err error) {
+// handleResponse passes a response to the batcher and advances the position. An invalid response
+// leaves the position unchanged, so the read is retried.
+func (p *poller) handleResponse(ctx context.Context, a response) (_ *ingest.RawBatch, err error) {
 	if p.src.checkHashKeys && p.batches.hashKeys == nil && len(a.records) > 0 {
 		if p.batches.hashKeys, err = p.src.hashKeys(ctx, p.partition); err != nil {
 			return nil, err
@@ -424,39 +418,39 @@ func (p *poller) take(ctx context.Context, a answer) (_ *ingest.RawBatch, err er
 	if a.records, err = p.verify(a.records, a.last); err != nil {
 		return nil, err
 	}
-	if p.answered = a.requested; p.answered.IsZero() {
-		p.answered = time.Now()
+	if p.responseAt = a.requested; p.responseAt.IsZero() {
+		p.responseAt = time.Now()
 	}
 	if len(a.records) == 0 {
 		p.ended = a.last
-		return p.idle(a.late), nil
+		return p.idle(a.lagMillis), nil
 	}
-	to, err := behind(&a.records[len(a.records)-1])
+	to, err := positionAfter(&a.records[len(a.records)-1])
 	if err != nil {
 		return nil, err
 	}
-	p.batches.answer, p.batches.from, p.batches.to = a, p.at, to
-	p.at, p.ended, p.quiet = to, a.last, 0
-	p.behind, p.told = a.late > 0, to.seen
+	p.batches.response, p.batches.from, p.batches.to = a, p.at, to
+	p.at, p.ended, p.emptyReads = to, a.last, 0
+	p.behind, p.reportedSeen = a.lagMillis > 0, to.seen
 	return nil, nil
 }
 
-// idle takes an answer without records. It returns a batch when the reader has
-// just reached the shard's end, or has been there for some time.
+// idle handles an empty response. It returns an empty batch when the reader has just caught up, and
+// every idleSeconds after that.
 func (p *poller) idle(late int64) *ingest.RawBatch {
 	if late > 0 || p.check || p.ended {
 		return nil
 	}
 	if p.src.isClosed(p.partition) {
-		p.quiet++
-		p.ended = p.quiet >= lastReads
+		p.emptyReads++
+		p.ended = p.emptyReads >= lastReads
 	}
 	p.at.seen = max(p.at.seen, p.src.nowSeconds())
-	if !p.behind && p.at.seen-p.told < idleSeconds {
+	if !p.behind && p.at.seen-p.reportedSeen < idleSeconds {
 		return nil
 	}
 	b := &ingest.RawBatch{}
 	setEnd(b, p.at, 0)
-	p.behind, p.told = false, p.at.seen
+	p.behind, p.reportedSeen = false, p.at.seen
 	return b
 }

@@ -57,7 +57,7 @@ func parts(t testing.TB, name string) (out [3][]byte) {
 	return out
 }
 
-// readAll reads the first rows of all columns of such files.
+// readAll reads the first rows of every column of a v3 segment.
 func readAll(meta, indexMap, indexes []byte) (err error) {
 	f := files{}
 	for name, b := range map[string][]byte{"v3/" + metadataFile: meta, indexMapFile: indexMap, indexesFile: indexes} {
@@ -91,7 +91,7 @@ func readColumn(s *Segment, col Column) error {
 	return err
 }
 
-func TestRefusedByName(t *testing.T) {
+func TestUnsupportedFeatures(t *testing.T) {
 	s := sample(t, "refused")
 	if s.Name != "refused" || s.Table != "samples" || s.Rows != 20 || len(s.Columns) != 3 {
 		t.Fatalf("%+v", s)
@@ -152,8 +152,8 @@ func checkClass(t *testing.T, err error) {
 	}
 }
 
-// TestEachByteWrong reaches the offsets and counts that a fuzzer finds only slowly.
-func TestEachByteWrong(t *testing.T) {
+// TestCorruptEachByte covers offsets and counts that a fuzzer reaches only slowly.
+func TestCorruptEachByte(t *testing.T) {
 	s := sample(t, "few")
 	b := parts(t, "few")[2]
 	s.files[indexesFile] = io.NewSectionReader(bytes.NewReader(b), 0, int64(len(b)))
@@ -178,7 +178,7 @@ func FuzzSegment(f *testing.F) {
 	f.Fuzz(func(t *testing.T, meta, indexMap, indexes []byte) { checkClass(t, readAll(meta, indexMap, indexes)) })
 }
 
-// Roaring's reader takes a container of runs that has none.
+// The Roaring library accepts an empty run container, which must not cause a panic.
 func TestEmptyRuns(t *testing.T) {
 	meta := "segment.total.docs = 1\ncolumn.c.dataType = INT\ncolumn.c.cardinality = 1\n"
 	const marker = "\xde\xad\xbe\xef\xde\xaf\xbe\xad"

@@ -8,27 +8,27 @@ import (
 	"time"
 )
 
-// ownAccount is that of callers who have assumed no role, and of new streams.
+// ownAccount is the account of new streams and of callers without an assumed role.
 const ownAccount = "000000000000"
 
-// maxSkew is how far the time of a signature may be from Amazon's.
+// maxSkew is the clock skew that AWS tolerates in a signature.
 const maxSkew = 5 * time.Minute
 
-// session is what AssumeRole gave out under an access key.
+// session is a temporary credential issued by AssumeRole.
 type session struct {
 	account string
 	expires time.Time
 }
 
-// AddRole makes a role that callers who know its external id may assume. The server
-// answers AssumeRole of STS at its own address.
+// AddRole creates a role that can be assumed with externalID. The server also acts as the STS
+// endpoint.
 func (s *Server) AddRole(arn, externalID string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.roles[arn] = externalID
 }
 
-// ExpireSessions ends all sessions of roles before their time.
+// ExpireSessions immediately expires all assumed-role sessions.
 func (s *Server) ExpireSessions() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -37,8 +37,8 @@ func (s *Server) ExpireSessions() {
 	}
 }
 
-// Give moves a stream to another account, and returns its ARN. Its name then
-// reaches it only with a role of that account.
+// SetAccount moves a stream to another account and returns its new ARN. Access by name then
+// requires a role in that account.
 func (s *Server) Give(stream, account string) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -46,53 +46,54 @@ func (s *Server) Give(stream, account string) string {
 	return s.streams[stream].arn()
 }
 
-// SetSkew puts the clock that signatures are checked by ahead of the machine's.
+// SetSkew offsets the clock that validates signatures by d.
 func (s *Server) SetSkew(d time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.skew = d
 }
 
-// Refuse lets all calls of an operation fail with an error code from now on, and
-// work again if the code is "". Refusing SubscribeToShard ends the subscriptions too.
+// FailAlways makes every call of an operation fail with code, or succeed again if code is "". For
+// SubscribeToShard it also ends active subscriptions.
 func (s *Server) Refuse(operation, code string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.refused[operation] = code
+	s.failing[operation] = code
 	s.signal()
 }
 
-// admit counts a call and returns the account of its caller, or why it is refused.
+// admit counts and authenticates a call and applies injected faults. It returns the caller's
+// account.
 func (s *Server) admit(operation string, r *http.Request) (account string, err error) {
 	s.calls[operation]++
 	signed, err := time.Parse("20060102T150405Z", r.Header.Get("X-Amz-Date"))
 	switch late := time.Now().Add(s.skew).Sub(signed); {
 	case err != nil:
 	case late > maxSkew:
-		return "", refuse("InvalidSignatureException", "Signature expired: it was made %v ago", late.Round(time.Minute))
+		return "", apiErrorf("InvalidSignatureException", "Signature expired: it was made %v ago", late.Round(time.Minute))
 	case late < -maxSkew:
-		return "", refuse("InvalidSignatureException", "Signature not yet current: it is %v early", -late.Round(time.Minute))
+		return "", apiErrorf("InvalidSignatureException", "Signature not yet current: it is %v early", -late.Round(time.Minute))
 	}
 	account = ownAccount
 	_, key, _ := strings.Cut(r.Header.Get("Authorization"), "Credential=")
 	key, _, _ = strings.Cut(key, "/")
 	if role, ok := s.sessions[key]; ok {
 		if account = role.account; time.Now().After(role.expires) {
-			return "", refuse("ExpiredTokenException", "The security token included in the request is expired")
+			return "", apiErrorf("ExpiredTokenException", "The security token included in the request is expired")
 		}
 	}
-	if code := s.refused[operation]; code != "" {
-		return "", refuse(code, "injected")
+	if code := s.failing[operation]; code != "" {
+		return "", apiErrorf(code, "injected")
 	}
 	if codes := s.faults[operation]; len(codes) > 0 {
 		s.faults[operation] = codes[1:]
-		return "", refuse(codes[0], "injected")
+		return "", apiErrorf(codes[0], "injected")
 	}
 	return account, nil
 }
 
-// address checks that a request reaches the stream that it means, and returns it
-// with the stream's name in the place of an ARN.
+// address checks that the account can see the requested stream, and adds StreamName to a request
+// that uses an ARN.
 func (s *Server) address(body json.RawMessage, account string) (json.RawMessage, error) {
 	var in struct{ StreamName, StreamARN, NextToken, ShardIterator string }
 	if err := json.Unmarshal(body, &in); err != nil {
@@ -100,17 +101,17 @@ func (s *Server) address(body json.RawMessage, account string) (json.RawMessage,
 	}
 	if in.StreamARN == "" {
 		var token struct{ Stream string }
-		if open(in.ShardIterator, &token) {
+		if decodeToken(in.ShardIterator, &token) {
 			in.StreamName = token.Stream
 		}
 		if st := s.streams[in.StreamName]; st != nil && st.account != account {
-			return nil, refuse("ResourceNotFoundException", "Stream %s under account %s not found.", st.name, account)
+			return nil, apiErrorf("ResourceNotFoundException", "Stream %s under account %s not found.", st.name, account)
 		}
 		return body, nil
 	}
 	_, name, _ := strings.Cut(in.StreamARN, ":stream/")
 	if st := s.streams[name]; st == nil || st.arn() != in.StreamARN {
-		return nil, refuse("ResourceNotFoundException", "Stream %s not found.", in.StreamARN)
+		return nil, apiErrorf("ResourceNotFoundException", "Stream %s not found.", in.StreamARN)
 	}
 	if in.NextToken != "" || in.StreamName != "" {
 		return body, nil
@@ -119,14 +120,14 @@ func (s *Server) address(body json.RawMessage, account string) (json.RawMessage,
 	return fmt.Appendf(nil, `{"StreamName":%q,%s`, name, fields), nil
 }
 
-// assumeRole answers in the protocol of STS.
+// assumeRole implements the STS AssumeRole call.
 func (s *Server) assumeRole(w http.ResponseWriter, r *http.Request) {
 	arn, externalID := r.FormValue("RoleArn"), r.FormValue("ExternalId")
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.calls["AssumeRole"]++
 	want, known := s.roles[arn]
-	if !known || want != externalID || s.refused["AssumeRole"] != "" {
+	if !known || want != externalID || s.failing["AssumeRole"] != "" {
 		w.WriteHeader(http.StatusForbidden)
 		fmt.Fprint(w, "<ErrorResponse><Error><Code>AccessDenied</Code></Error></ErrorResponse>")
 		return

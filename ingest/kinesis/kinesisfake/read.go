@@ -2,15 +2,14 @@ package kinesisfake
 
 import "time"
 
-// iteratorLife is how long an iterator can be used, readLimit how many reads a
-// second a shard allows.
+// Kinesis service limits. readLimit is in reads per second per shard.
 const (
 	iteratorLife   = 5 * time.Minute
 	readLimit      = 5
 	bytesPerSecond = 2 << 20
 	maxRecords     = 10_000
 	maxReadBytes   = 10 << 20
-	pretendBehind  = 1000 // ms, of reads that pretend to find nothing
+	pretendBehind  = 1000 // MillisBehindLatest of injected empty reads
 )
 
 // iterator is the content of an iterator token: the first counter not read yet.
@@ -22,11 +21,11 @@ type iterator struct {
 }
 
 func (s *Server) iterator(stream string, sh *shard, next uint64) string {
-	return seal(iterator{stream, sh.id(), next, s.generation, s.now().UnixMilli()})
+	return encodeToken(iterator{stream, sh.id(), next, s.generation, s.now().UnixMilli()})
 }
 
-// getShardIterator takes sequence numbers that were trimmed without a word, as
-// Amazon does; the reads then begin at the trim horizon.
+// getShardIterator silently accepts trimmed sequence numbers, as AWS does. Reads then start at the
+// trim horizon.
 func (s *Server) getShardIterator(in struct {
 	StreamName, ShardId, ShardIteratorType, StartingSequenceNumber string
 	Timestamp                                                      float64
@@ -51,13 +50,13 @@ func (s *Server) start(st *stream, sh *shard, kind, sequence string, seconds flo
 	case "AT_TIMESTAMP":
 		at := time.UnixMilli(int64(seconds*1000 + 0.5))
 		if at.After(s.now()) {
-			return 0, refuse("InvalidArgumentException", "The timestampInMillis parameter cannot be greater than the currentTimestampInMillis.")
+			return 0, apiErrorf("InvalidArgumentException", "The timestampInMillis parameter cannot be greater than the currentTimestampInMillis.")
 		}
 		next = sh.at(at, st.counter+1)
 	case "AT_SEQUENCE_NUMBER", "AFTER_SEQUENCE_NUMBER":
 		counter, ok := sh.counterOf(sequence)
 		if !ok || counter > st.counter {
-			return 0, refuse("InvalidArgumentException",
+			return 0, apiErrorf("InvalidArgumentException",
 				"StartingSequenceNumber %s used in GetShardIterator on shard %s in stream %s under account 000000000000 is invalid because it did not come from this stream.",
 				sequence, sh.id(), st.name)
 		}
@@ -66,7 +65,7 @@ func (s *Server) start(st *stream, sh *shard, kind, sequence string, seconds flo
 			next++
 		}
 	default:
-		return 0, refuse("InvalidArgumentException", "ShardIteratorType %q", kind)
+		return 0, apiErrorf("InvalidArgumentException", "ShardIteratorType %q", kind)
 	}
 	return next, nil
 }
@@ -89,18 +88,18 @@ func (s *Server) getRecords(in struct {
 	Limit         int
 }) (any, error) {
 	var it iterator
-	if !open(in.ShardIterator, &it) {
-		return nil, refuse("InvalidArgumentException", "Invalid ShardIterator.")
+	if !decodeToken(in.ShardIterator, &it) {
+		return nil, apiErrorf("InvalidArgumentException", "Invalid ShardIterator.")
 	}
 	st, sh, err := s.findShard(it.Stream, it.Shard)
 	if err != nil {
 		return nil, err
 	}
 	if it.Generation < s.generation || s.now().Sub(time.UnixMilli(it.IssuedMillis)) > iteratorLife {
-		return nil, refuse("ExpiredIteratorException", "Iterator expired.")
+		return nil, apiErrorf("ExpiredIteratorException", "Iterator expired.")
 	}
 	if s.limited && !sh.allowRead(time.Now()) {
-		return nil, refuse("ProvisionedThroughputExceededException", "Rate exceeded for shard %s in stream %s.", sh.id(), st.name)
+		return nil, apiErrorf("ProvisionedThroughputExceededException", "Rate exceeded for shard %s in stream %s.", sh.id(), st.name)
 	}
 	if sh.pretendEmpty > 0 {
 		sh.pretendEmpty--
@@ -108,12 +107,12 @@ func (s *Server) getRecords(in struct {
 		return readResult{MillisBehindLatest: pretendBehind, NextShardIterator: &next, Records: []readRecord{}}, nil
 	}
 	res, _ := s.read(st, sh, it.Next, in.Limit)
-	sh.spent = time.Now().Add(allowanceOf(res.Records) - time.Second)
+	sh.spent = time.Now().Add(transferTime(res.Records) - time.Second)
 	return res, nil
 }
 
-// allowanceOf returns the time in which a shard gives out so many bytes.
-func allowanceOf(records []readRecord) time.Duration {
+// transferTime returns how long records take at a shard's throughput limit.
+func transferTime(records []readRecord) time.Duration {
 	bytes := 0
 	for _, r := range records {
 		bytes += len(r.Data)
@@ -121,7 +120,7 @@ func allowanceOf(records []readRecord) time.Duration {
 	return time.Duration(bytes) * time.Second / bytesPerSecond
 }
 
-// read returns records from a counter on, and the counter behind them.
+// read returns the records starting at counter next, and the counter after them.
 func (s *Server) read(st *stream, sh *shard, next uint64, limit int) (readResult, uint64) {
 	if limit < 1 || limit > maxRecords {
 		limit = maxRecords
@@ -147,7 +146,7 @@ func (s *Server) read(st *stream, sh *shard, next uint64, limit int) (readResult
 	return res, next
 }
 
-// allowRead counts reads within a second of real time.
+// allowRead enforces the read limits over a one-second sliding window of real time.
 func (sh *shard) allowRead(now time.Time) bool {
 	for len(sh.reads) > 0 && now.Sub(sh.reads[0]) >= time.Second {
 		sh.reads = sh.reads[1:]

@@ -103,8 +103,8 @@ func TestPutAndRead(t *testing.T) {
 	}
 }
 
-// TestRefusals names the error code of each refusal as Amazon's client sees it.
-func TestRefusals(t *testing.T) {
+// TestErrorCodes checks error codes as the AWS SDK sees them.
+func TestErrorCodes(t *testing.T) {
 	ctx := context.Background()
 	s, cl := connect(t, 1)
 	shard := aws.String("shardId-000000000000")

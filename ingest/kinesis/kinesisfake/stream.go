@@ -12,7 +12,7 @@ import (
 // shards share; a record's sequence number is made of its counter and its shard.
 type stream struct {
 	name      string
-	made      time.Time
+	created   time.Time
 	retention time.Duration
 	shards    []*shard
 	counter   uint64
@@ -35,8 +35,8 @@ type shard struct {
 	records      []record
 	changed      chan struct{} // closed at the next record, nil while no subscription waits for one
 	reads        []time.Time
-	spent        time.Time // until when the bytes of reads have used up the allowance
-	pretendEmpty int       // reads that find nothing although there is something
+	spent        time.Time // the throughput limit blocks reads until this time
+	pretendEmpty int       // remaining injected empty reads
 }
 
 type record struct {
@@ -53,7 +53,7 @@ var hashSpace = new(big.Int).Lsh(big.NewInt(1), 128)
 var sequenceBase = new(big.Int).Lsh(big.NewInt(2), 184)
 
 func newStream(name string, count int, now time.Time, base *big.Int) *stream {
-	s := &stream{name: name, made: now, base: base, retention: 24 * time.Hour, counter: 1, account: ownAccount, consumers: map[string]*consumer{}}
+	s := &stream{name: name, created: now, base: base, retention: 24 * time.Hour, counter: 1, account: ownAccount, consumers: map[string]*consumer{}}
 	size := new(big.Int).Div(hashSpace, big.NewInt(int64(count)))
 	for i := range count {
 		low := new(big.Int).Mul(size, big.NewInt(int64(i)))
@@ -68,22 +68,21 @@ func newStream(name string, count int, now time.Time, base *big.Int) *stream {
 
 func (s *stream) arn() string { return "arn:aws:kinesis:us-east-1:" + s.account + ":stream/" + s.name }
 
-// An on-demand stream begins with onDemandShards, and splits a shard that gets half
-// of the thousand records a second that it can take.
+// An on-demand stream starts with onDemandShards and splits a shard at onDemandRecords per second,
+// half of a shard's write limit.
 const (
 	onDemandShards  = 4
 	onDemandRecords = 500
 )
 
-// scale splits a shard of an on-demand stream that is busy. Amazon takes minutes
-// for that.
+// scale splits a busy shard of an on-demand stream immediately. AWS takes minutes.
 func (s *stream) scale(sh *shard) {
 	n := len(sh.records)
 	if !s.onDemand || n < onDemandRecords || sh.records[n-1].arrival.Sub(sh.records[n-onDemandRecords].arrival) > time.Second {
 		return
 	}
 	middle := new(big.Int).Add(sh.lowest, sh.highest)
-	_ = s.split(sh, middle.Rsh(middle, 1).Add(middle, big.NewInt(1))) // a single hash key stays as it is
+	_ = s.split(sh, middle.Rsh(middle, 1).Add(middle, big.NewInt(1))) // a shard with one hash key cannot be split
 }
 
 func (s *stream) addShard(lowest, highest *big.Int, parent, adjacent string) *shard {

@@ -10,8 +10,8 @@ import (
 	"github.com/aws/smithy-go/eventstream"
 )
 
-// The times of a subscription: how long it lasts, how long no other may take its
-// place, and how often it gets an event when there are no records.
+// A subscription's lifetime, the period in which it cannot be taken over, and the interval between
+// empty events.
 const (
 	subscriptionLife = 5 * time.Minute
 	subscriptionSafe = 5 * time.Second
@@ -41,7 +41,7 @@ type shardEvent struct {
 	ChildShards                []childShard `json:",omitempty"`
 }
 
-// CutSubscriptions ends all subscriptions without a word.
+// CutSubscriptions closes all subscriptions without an error event.
 func (s *Server) CutSubscriptions() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -77,7 +77,7 @@ func (s *Server) subscribeToShard(in struct {
 		return nil, err
 	}
 	if !c.isActive() {
-		return nil, refuse("ResourceInUseException", "Consumer %s is not ACTIVE.", c.name)
+		return nil, apiErrorf("ResourceInUseException", "Consumer %s is not ACTIVE.", c.name)
 	}
 	if old := c.latest[sh.id()]; old != nil && time.Since(old.began) < subscriptionSafe {
 		return nil, errTaken
@@ -92,7 +92,7 @@ func (s *Server) subscribeToShard(in struct {
 	return sub, nil
 }
 
-var errTaken = refuse("ResourceInUseException", "Another active subscription exists for this consumer.")
+var errTaken = apiErrorf("ResourceInUseException", "Another active subscription exists for this consumer.")
 
 // push sends the events of a subscription until it ends.
 func (s *Server) push(ctx context.Context, w http.ResponseWriter, sub *subscription) {
@@ -114,21 +114,21 @@ func (s *Server) push(ctx context.Context, w http.ResponseWriter, sub *subscript
 		if due = time.Now().Add(heartbeat); e.ContinuationSequenceNumber == nil {
 			return
 		}
-		await(ctx, wakers{}, s.rest(e.Records))
+		await(ctx, wakers{}, s.throttleDelay(e.Records))
 	}
 	if known := new(apiError); errors.As(err, &known) {
-		_ = send(w, eventstream.ExceptionMessageType, eventstream.ExceptionTypeHeader, known.code, map[string]string{"message": known.message}) // it ends anyway
+		_ = send(w, eventstream.ExceptionMessageType, eventstream.ExceptionTypeHeader, known.code, map[string]string{"message": known.message}) // best effort
 	}
 }
 
-// rest returns how long a consumer gets nothing after these records.
-func (s *Server) rest(records []readRecord) time.Duration {
+// throttleDelay returns the delay that the throughput limit imposes after sending records.
+func (s *Server) throttleDelay(records []readRecord) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.limited {
 		return 0
 	}
-	return allowanceOf(records)
+	return transferTime(records)
 }
 
 // wakers are closed when there may be more for a subscription.
@@ -148,18 +148,18 @@ func await(ctx context.Context, changed wakers, most time.Duration) {
 	}
 }
 
-// event returns what a subscription has not got yet.
+// event returns a subscription's next event.
 func (s *Server) event(sub *subscription) (*shardEvent, wakers, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	st, sh := sub.stream, sub.shard
-	switch code := s.refused["SubscribeToShard"]; {
+	switch code := s.failing["SubscribeToShard"]; {
 	case sub.cut:
 		return nil, wakers{}, io.EOF
 	case code != "":
-		return nil, wakers{}, refuse(code, "injected")
+		return nil, wakers{}, apiErrorf(code, "injected")
 	case s.streams[st.name] != st || st.consumers[sub.consumer.name] != sub.consumer:
-		return nil, wakers{}, refuse("ResourceNotFoundException", "Consumer %s not found.", sub.consumer.arn)
+		return nil, wakers{}, apiErrorf("ResourceNotFoundException", "Consumer %s not found.", sub.consumer.arn)
 	case sub.consumer.latest[sh.id()] != sub:
 		return nil, wakers{}, errTaken
 	}
@@ -169,7 +169,7 @@ func (s *Server) event(sub *subscription) (*shardEvent, wakers, error) {
 		e.ChildShards = st.children(sh)
 		return e, wakers{}, nil
 	}
-	// As at Amazon, a continuation need not be the number of a record.
+	// As in AWS, the continuation need not be a record's sequence number.
 	if sub.next = next; res.MillisBehindLatest == 0 {
 		sub.next = st.counter + 1
 	}

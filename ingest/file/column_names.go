@@ -1,0 +1,115 @@
+package file
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/alluviumdb/alluvium/ingest/decode"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// fieldPath returns the dotted column name that a field reads in non-JSON files.
+func fieldPath(f *schema.Field) string {
+	keys, err := decode.PathKeys(f)
+	if err != nil || len(keys) == 0 {
+		return f.Path // not expected to match any column
+	}
+	return strings.Join(keys, ".")
+}
+
+// columnIndex finds the column of a file that a dotted name refers to, by the rule of the record
+// decoders: an exact match wins, and otherwise a name that SQL may have folded matches in any case.
+// A column that some field names exactly belongs to that field. Of equal candidates the first wins.
+type columnIndex struct {
+	names  []string
+	exact  map[string]int
+	folded map[string][]int
+}
+
+func newColumnIndex(names []string, s *schema.Schema) *columnIndex {
+	claimed := map[string]bool{}
+	for i := range s.Fields {
+		claimed[fieldPath(&s.Fields[i])] = true
+	}
+	x := &columnIndex{names: names, exact: map[string]int{}, folded: map[string][]int{}}
+	for i, name := range names {
+		if _, seen := x.exact[name]; !seen {
+			x.exact[name] = i
+		}
+		if lower := strings.ToLower(name); !claimed[name] {
+			x.folded[lower] = append(x.folded[lower], i)
+		}
+	}
+	return x
+}
+
+// find returns the position of a column, or -1.
+func (x *columnIndex) find(name string) int {
+	if i, ok := x.exact[name]; ok {
+		return i
+	}
+	for _, i := range x.folded[strings.ToLower(name)] {
+		if nameMatches(name, x.names[i]) {
+			return i
+		}
+	}
+	return -1
+}
+
+// nameMatches reports whether each part of a field's dotted name matches that of a column.
+func nameMatches(field, column string) bool {
+	return slices.EqualFunc(strings.Split(field, "."), strings.Split(column, "."), keyMatches)
+}
+
+func keyMatches(field, column string) bool {
+	return field == column || field == strings.ToLower(column)
+}
+
+// keyPath formats keys as a JSON path. It returns false if a key cannot be quoted.
+func keyPath(keys []string) (string, bool) {
+	var b strings.Builder
+	b.WriteByte('$')
+	for _, k := range keys {
+		switch {
+		case k != "" && !strings.ContainsAny(k, ".[]'\"*"):
+			b.WriteString("." + k)
+		case !strings.Contains(k, "']"):
+			b.WriteString("['" + k + "']")
+		case !strings.Contains(k, `"]`):
+			b.WriteString(`["` + k + `"]`)
+		default:
+			return "", false
+		}
+	}
+	return b.String(), true
+}
+
+// maxInferredName bounds the names that are proposed, in bytes.
+const maxInferredName = 200
+
+// namer derives field names from column names, avoiding reserved names and case-insensitive
+// duplicates.
+type namer struct{ taken map[string]bool }
+
+// name returns the field's name of column number i.
+func (n *namer) name(column string, i int) string {
+	name := strings.TrimLeft(strings.ReplaceAll(column, ".", "_"), "$")
+	if schema.ReservedName(name) {
+		name = strings.TrimLeft(name, "_")
+	}
+	for len(name) > maxInferredName {
+		_, size := utf8.DecodeLastRuneInString(name)
+		name = name[:len(name)-size]
+	}
+	if name == "" {
+		name = fmt.Sprintf("column_%d", i+1)
+	}
+	free := name
+	for k := 2; n.taken[strings.ToLower(free)]; k++ {
+		free = fmt.Sprintf("%s_%d", name, k)
+	}
+	n.taken[strings.ToLower(free)] = true
+	return free
+}

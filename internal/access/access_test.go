@@ -9,7 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/auth"
 )
 
-// What SQL makes of this package is compared with PostgreSQL in internal/node. Here is what SQL cannot bring about.
+// These tests cover states that SQL cannot produce. End-to-end tests compare the SQL behavior with
+// PostgreSQL.
 
 var orders = Object{Kind: Table, ID: 7, Name: "orders", Schema: "public"}
 

@@ -20,19 +20,19 @@ const (
 // Object is something that privileges are granted on.
 type Object struct {
 	Kind Kind
-	// ID is that of the table or object in the cluster's state: of a hybrid table the lower one. It is 0 for the
-	// database, tenants and schemas that were not made by SQL.
+	// ID is the object's ID in the cluster state; a hybrid table uses the lower of its two. It is 0
+	// for the database, tenants and schemas not created by SQL.
 	ID uint32
-	// Name is for messages, and tells objects without an ID apart.
+	// Name appears in messages and identifies objects that have no ID.
 	Name string
-	// Schema is that of a table, sequence or function; Tenant that of the servers of a stored table.
+	// Schema contains the table, sequence or function. Tenant is a stored table's server tenant.
 	Schema, Tenant string
 }
 
 // Cluster is the database, on which actions are granted.
 var Cluster = Object{Kind: Database}
 
-// TenantNamed returns a tenant as an object. Its name counts without its case, which SQL would fold.
+// TenantNamed returns the object for a tenant. The name is case-insensitive because SQL folds it.
 func TenantNamed(name string) Object { return Object{Kind: Tenant, Name: strings.ToLower(name)} }
 
 // key names the ACL of an object.
@@ -46,46 +46,46 @@ func (o Object) key() string {
 	return string(o.Kind) + ":" + o.Name
 }
 
-// Defaults stands for the objects of a kind that a role will make, in a schema or, with "", in any.
-// Their ACL is what they begin with.
+// Defaults returns the pseudo-object whose ACL holds the default privileges for objects of a kind
+// that role creates. An empty schemaName means any schema.
 func Defaults(role, schemaName string, kind Kind) Object {
 	return Object{Kind: kind, Name: defaultsMark + strconv.Quote(role) + ":" + schemaName}
 }
 
 const defaultsMark = "of "
 
-// aclBit makes the id of an ACL of that of its object. So it is the same in a transaction and at its end.
+// aclBit derives an ACL's ID from its object's ID, so the ID does not change at commit.
 const aclBit = 1 << 31
 
 // ACLID returns the id of the ACL of a table or object.
 func ACLID(id uint32) uint32 { return id | aclBit }
 
-// Grant is what a role has got from another.
+// Grant is a set of privileges that one role granted to another.
 type Grant struct {
 	Role string `json:"role"`
-	// By is who granted it with a grant option of its own; "" for the owner and administrators.
+	// By is the grantor that used a grant option, or "" for the owner and administrators.
 	By string `json:"by,omitempty"`
 	// Column is the id of a column, 0 for the whole object.
 	Column     uint32     `json:"column,omitempty"`
 	Privileges Privileges `json:"privileges"`
-	// Options are those of the privileges that the role may grant to others.
+	// Options are the privileges held WITH GRANT OPTION.
 	Options Privileges `json:"options,omitempty"`
 }
 
-// ACL says who has which privileges on one object.
+// ACL is the access control list of one object.
 type ACL struct {
 	// Owner may change and drop the object; "" leaves that to administrators.
 	Owner  string  `json:"owner,omitempty"`
 	Grants []Grant `json:"grants,omitempty"`
 	// Waived are privileges that the owner has revoked from itself.
 	Waived Privileges `json:"waived,omitempty"`
-	// RowSecurity tells that policies decide which rows of a table are seen, Forced that they do for its owner too.
+	// RowSecurity enables row-level security. Forced applies it to the owner too.
 	RowSecurity bool `json:"rowSecurity,omitempty"`
 	Forced      bool `json:"forced,omitempty"`
 	// For is the role whose future objects the ACL is about, see Defaults.
 	For string `json:"for,omitempty"`
 
-	dropped bool // it is of a role that is to go
+	dropped bool // the For role is being dropped
 }
 
 // initial returns the ACL of an object on which nothing was granted or revoked.
@@ -121,12 +121,12 @@ func (a *ACL) Add(g Grant) {
 	a.Grants[i].Options |= g.Options
 }
 
-// ErrDependent tells that others have privileges from a role that is to lose its grant option.
+// ErrDependent is returned when other grants depend on a grant option being revoked.
 var ErrDependent = errors.New("dependent privileges exist")
 
-// Remove takes back what g.By has granted to g.Role: g.Privileges, and the grant options g.Options. What is
-// revoked on a whole table is revoked on its columns, too. What others have by an option that ends is revoked with
-// cascade; without, the error is ErrDependent and the ACL is left in any state.
+// Remove revokes g.Privileges and the grant options g.Options that g.By granted to g.Role. Revoking
+// on a table also revokes on its columns. Dependent grants are revoked if cascade is set; otherwise
+// Remove returns ErrDependent and the caller must discard the ACL.
 func (a *ACL) Remove(g Grant, cascade bool) error {
 	if g.Role == a.Owner && g.By == "" && g.Column == 0 {
 		a.Waived |= g.Privileges &^ (Operate | Monitor)
@@ -143,7 +143,8 @@ func (a *ACL) Remove(g Grant, cascade bool) error {
 	return nil
 }
 
-// dropUnfounded takes away what no chain of grant options leads to from the owner, and tells whether there was any.
+// dropOrphanedGrants removes privileges that no chain of grant options connects to the owner, and
+// reports whether there were any.
 func (a *ACL) dropUnfounded() (found bool) {
 	founded := make([]Privileges, len(a.Grants))
 	for more := true; more; {
@@ -172,7 +173,7 @@ func (a *ACL) dropUnfounded() (found bool) {
 	return found
 }
 
-// Forget takes all privileges of a role away, with those that others have from it.
+// RemoveRole revokes all privileges of a role and the grants that depend on them.
 func (a *ACL) Forget(role string) {
 	if a.Owner == role {
 		a.Owner = ""
@@ -184,7 +185,7 @@ func (a *ACL) Forget(role string) {
 	a.dropUnfounded()
 }
 
-// Replace makes some grants all that a role has from the owner. Those that stay keep their place.
+// Replace replaces the owner's grants to a role, preserving the order of existing entries.
 func (a *ACL) Replace(role string, grants []Grant) {
 	for i := range a.Grants {
 		if g := &a.Grants[i]; g.Role == role && g.By == "" {
@@ -197,7 +198,7 @@ func (a *ACL) Replace(role string, grants []Grant) {
 	a.dropUnfounded()
 }
 
-// GiveTo makes a role the owner. What it was granted and has granted is the owner's from now on.
+// SetOwner makes role the owner and merges the grants to and by role into its ownership.
 func (a *ACL) GiveTo(role string) {
 	grants := a.Grants
 	a.Owner, a.Grants = role, nil
@@ -209,7 +210,7 @@ func (a *ACL) GiveTo(role string) {
 	}
 }
 
-// Roles returns the roles that an ACL names, some of them twice.
+// Roles returns the roles that the ACL references, possibly with duplicates.
 func (a *ACL) Roles() []string {
 	out := []string{a.Owner, a.For}
 	for _, g := range a.Grants {
@@ -218,8 +219,8 @@ func (a *ACL) Roles() []string {
 	return slices.DeleteFunc(out, func(r string) bool { return r == "" || r == Public })
 }
 
-// Items returns the grants on a column, or with 0 on the whole, as PostgreSQL's type aclitem shows them;
-// admin is the name for the owner where there is none.
+// Items formats the grants on a column (0 for the object) as PostgreSQL aclitems. admin is shown as
+// the owner if there is none.
 func (a *ACL) Items(kind Kind, column uint32, admin string, quote func(string) string) (out []string) {
 	owner := cmp.Or(a.Owner, admin)
 	list := a.Grants
@@ -247,7 +248,7 @@ func (a *ACL) Items(kind Kind, column uint32, admin string, quote func(string) s
 	return out
 }
 
-// object returns an ACL as the state keeps it; old is what it has now, nil for nothing.
+// object encodes the ACL for the cluster state. old is the stored version, or nil.
 func (a *ACL) object(o Object, old *pb.SQLObject) *pb.SQLObject {
 	definition, _ := json.Marshal(a) // cannot fail for this type
 	out := &pb.SQLObject{Id: old.GetId(), Version: old.GetVersion(), Kind: KindACL, Name: o.key(), Definition: definition}
@@ -263,8 +264,9 @@ func ReadACL(o *pb.SQLObject) (*ACL, error) {
 	return a, json.Unmarshal(o.Definition, a)
 }
 
-// Initial returns the ACL that a new object begins with, nil if it needs none. maker is the role that makes it,
-// owner the same, or "" for an administrator. find returns the ACL of a name in the state, nil for none.
+// Initial returns the ACL of a new object, or nil if none needs storing. maker is the creating
+// role; owner is the same role, or "" for an administrator. find looks up a stored ACL by name and
+// may return nil.
 func Initial(o Object, maker, owner string, find func(name string) *pb.SQLObject) *pb.SQLObject {
 	a, needed := initial(o), owner != ""
 	a.Owner = owner
@@ -274,10 +276,10 @@ func Initial(o Object, maker, owner string, find func(name string) *pb.SQLObject
 			continue
 		}
 		d, err := ReadACL(stored)
-		if err != nil || d.For != maker { // names in the state are told apart without their case
+		if err != nil || d.For != maker { // the lookup is case-insensitive
 			continue
 		}
-		if needed = true; in == "" { // those of a schema only add
+		if needed = true; in == "" { // per-schema defaults only add to the global ones
 			a.Grants = nil
 		}
 		for _, g := range d.Grants {

@@ -7,10 +7,10 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// failureLimit is the attribute that says after how many wrong passwords in a row a user gets NOLOGIN.
+// failureLimit is the attribute that stores how many consecutive failed logins set NOLOGIN.
 const failureLimit = "failed_login_limit"
 
-// CheckAttributes refuses values that an attribute with a meaning of its own cannot have.
+// CheckAttributes validates the values of built-in attributes.
 func CheckAttributes(attributes map[string]string) error {
 	if text, ok := attributes[failureLimit]; ok {
 		if _, err := strconv.ParseUint(text, 10, 31); err != nil {
@@ -25,15 +25,16 @@ func CheckAttributes(attributes map[string]string) error {
 	return nil
 }
 
-// FailureLimit returns after how many wrong passwords in a row a user is locked out: what it says itself, or else the nearest of its
-// roles. It is 0 for no limit, and for who has no password or may not log in. find returns a role, nil for none.
+// FailureLimit returns how many consecutive failed logins lock a user out, taken from the user or
+// its nearest role with a limit. It returns 0 if there is no limit or the user cannot log in by
+// password. find returns nil for an unknown role.
 func FailureLimit(find func(name string) *pb.User, user string) int {
 	if u := find(user); u.GetScramVerifier() == "" || u.NoLogin {
 		return 0
 	}
 	for _, role := range Reach(find, []string{user}, AnyMembership) {
 		if text, ok := find(role).GetAttributes()[failureLimit]; ok {
-			limit, _ := strconv.Atoi(text) // CheckAttributes has read it
+			limit, _ := strconv.Atoi(text) // validated by CheckAttributes
 			return limit
 		}
 	}

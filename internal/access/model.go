@@ -11,13 +11,13 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// Model is the roles, privileges and policies of a cluster at one moment. It is immutable, and safe for
+// Model is an immutable snapshot of a cluster's roles, privileges and policies. It is safe for
 // concurrent use.
 type Model struct {
 	roles    map[string]*pb.User
 	acls     map[string]*entry // by Object.key
 	policies map[uint32][]*entry
-	schemas  map[string]uint32 // ids of those that SQL made
+	schemas  map[string]uint32 // IDs of schemas created by SQL
 	named    map[string]bool   // roles that an ACL or a policy names
 	read     map[*pb.SQLObject]*entry
 
@@ -25,8 +25,8 @@ type Model struct {
 	rights map[rightsOf]*Rights
 }
 
-// entry is an object of the state that was read. One that could not be is broken: nobody but
-// administrators gets at what it is about.
+// entry is a decoded ACL or policy. If decoding failed, it is marked broken and access checks fail
+// closed for everyone but administrators.
 type entry struct {
 	object *pb.SQLObject
 	acl    *ACL
@@ -35,7 +35,7 @@ type entry struct {
 	broken bool
 }
 
-// New returns the model of roles and objects. What is the same in an earlier one, which may be nil, is not read again.
+// New builds a Model. It reuses unchanged decoded objects from earlier, which may be nil.
 func New(roles iter.Seq[*pb.User], objects iter.Seq[*pb.SQLObject], earlier *Model) *Model {
 	m := &Model{
 		roles: map[string]*pb.User{}, acls: map[string]*entry{}, policies: map[uint32][]*entry{}, schemas: map[string]uint32{},
@@ -91,13 +91,13 @@ func (m *Model) add(e *entry) {
 	}
 }
 
-// Role returns a role of the state, nil if there is none. It must not be changed.
+// Role returns a stored role, or nil. The caller must not modify it.
 func (m *Model) Role(name string) *pb.User { return m.roles[name] }
 
-// Exists tells whether a name is that of a role, of the state or predefined.
+// Exists reports whether name is a stored or predefined role.
 func (m *Model) Exists(name string) bool { return m.roles[name] != nil || Predefined(name) }
 
-// Roles returns those of the state, by name.
+// Roles returns the stored roles, sorted by name.
 func (m *Model) Roles() []*pb.User {
 	return slices.SortedFunc(maps.Values(m.roles), func(a, b *pb.User) int { return strings.Compare(a.Name, b.Name) })
 }
@@ -138,8 +138,8 @@ func (m *Model) Owner(id uint32) string {
 	return ""
 }
 
-// ACLs iterates over the ACLs of the state by their names, each with a copy that may be changed. Of the objects
-// only the ID is known, or else Kind and Name.
+// ACLs yields a copy of each stored ACL in key order. Each Object has either only ID, or only Kind
+// and Name set.
 func (m *Model) ACLs() iter.Seq2[Object, ACL] {
 	return func(yield func(Object, ACL) bool) {
 		for _, key := range slices.Sorted(maps.Keys(m.acls)) {
@@ -155,10 +155,10 @@ func (m *Model) ACLs() iter.Seq2[Object, ACL] {
 	}
 }
 
-// DefaultsSchema returns the schema of an object that Defaults has made.
+// DefaultsSchema returns the schema name that was passed to Defaults.
 func DefaultsSchema(o Object) string { return o.Name[strings.LastIndex(o.Name, `":`)+2:] }
 
-// putACL returns the command that replaces the ACL of an object unless others do so first, nil if that is no change.
+// putACL returns a compare-and-swap command that replaces an ACL, or nil if it is unchanged.
 func (m *Model) putACL(o Object, a ACL) *pb.Command {
 	var old *pb.SQLObject
 	if e := m.acls[o.key()]; e != nil {
@@ -175,7 +175,7 @@ func (m *Model) putACL(o Object, a ACL) *pb.Command {
 	return &pb.Command{Body: &pb.Command_PutObject{PutObject: &pb.PutObject{Object: next, ExpectedVersion: old.GetVersion()}}}
 }
 
-// Policies returns those of a table, masks among them, by name; with 0 those of all tables.
+// Policies returns a table's policies and masks, sorted by name. Table 0 means all tables.
 func (m *Model) Policies(table uint32) (out []*Policy) {
 	tables := []uint32{table}
 	if table == 0 {
@@ -189,26 +189,26 @@ func (m *Model) Policies(table uint32) (out []*Policy) {
 	return out
 }
 
-// Guarded tells whether anybody sees less than all of a table by a policy.
+// HasRestrictions reports whether a table has row-level security or column masks.
 func (m *Model) Guarded(table uint32) bool {
 	e := m.acls[Object{ID: table}.key()]
 	return e != nil && (e.acl.RowSecurity || e.broken) || slices.ContainsFunc(m.policies[table], func(e *entry) bool { return e.broken || e.policy.Mask != nil })
 }
 
-// Empty tells that the state has no role.
+// Empty reports whether there are no stored roles.
 func (m *Model) Empty() bool { return len(m.roles) == 0 }
 
-// Edits are ACLs that are changed in one step.
+// Edits collects ACL changes to be applied together.
 type Edits struct {
 	m       *Model
 	objects []Object
 	acls    map[string]*ACL
 }
 
-// Edit begins changes of the model's ACLs.
+// Edit returns an empty set of ACL changes.
 func (m *Model) Edit() *Edits { return &Edits{m: m, acls: map[string]*ACL{}} }
 
-// Of returns the ACL of an object to be changed.
+// Of returns the mutable working copy of an object's ACL.
 func (e *Edits) Of(o Object) *ACL {
 	if e.acls[o.key()] == nil {
 		a, _ := e.m.ACL(o)
@@ -217,7 +217,7 @@ func (e *Edits) Of(o Object) *ACL {
 	return e.acls[o.key()]
 }
 
-// Commands returns those that make the changes, unless others change the same ACLs first.
+// Commands returns compare-and-swap commands that apply the changes.
 func (e *Edits) Commands() (out []*pb.Command) {
 	for _, o := range e.objects {
 		if cmd := e.m.putACL(o, *e.acls[o.key()]); cmd != nil {

@@ -12,33 +12,33 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// Policy says which rows of a table some roles see and write, or, with Mask, what they see of a column. The first of
-// the Uses of its object is the table.
+// Policy is a row-level security policy or, if Mask is set, a column mask. Uses[0] of its stored
+// object is the table.
 type Policy struct {
 	Name string `json:"name"`
-	// Roles are those that it is for, with their members, but for members of Except.
+	// The policy applies to members of Roles that are not members of Except.
 	Roles  []string `json:"roles"`
 	Except []string `json:"except,omitempty"`
 	// Commands are some of Select, Insert, Update and Delete.
 	Commands Privileges `json:"commands,omitempty"`
-	// Restrictive tells that rows must fulfil it beside one of the other policies.
+	// Restrictive policies are ANDed with the OR of the permissive policies.
 	Restrictive bool `json:"restrictive,omitempty"`
-	// Using is the condition for rows that are there, Check for those that are written; SQL, "" for none.
+	// Using is the SQL predicate for existing rows and Check for new rows. Either may be empty.
 	Using string `json:"using,omitempty"`
 	Check string `json:"check,omitempty"`
 	Mask  *Mask  `json:"mask,omitempty"`
-	// Reads are the columns that its SQL names: the names that they had then, by their ids.
+	// Reads maps the IDs of referenced columns to their names when the SQL was written.
 	Reads map[uint32]string `json:"reads,omitempty"`
 
-	// ID and Table are those of its object and its table.
+	// ID identifies the stored object and Table its table.
 	ID    uint32 `json:"-"`
 	Table uint32 `json:"-"`
 }
 
-// AllCommands are those of a policy FOR ALL.
+// AllCommands is the command set of a FOR ALL policy.
 const AllCommands = Select | Insert | Update | Delete
 
-// Mask is what stands in the place of the values of a column.
+// Mask describes how a column's values are masked.
 type Mask struct {
 	Column uint32   `json:"column"`
 	Kind   MaskKind `json:"kind"`
@@ -46,7 +46,7 @@ type Mask struct {
 	Length int `json:"length,omitempty"`
 	// SQL is the expression of MaskExpression.
 	SQL string `json:"sql,omitempty"`
-	// Salt is the secret of MaskHash: without it anybody could hash all likely values and compare.
+	// Salt is the secret that protects MaskHash against dictionary attacks.
 	Salt string `json:"salt,omitempty"`
 }
 
@@ -61,10 +61,10 @@ const (
 	MaskExpression MaskKind = "expression"
 )
 
-// maskOrder says which of several masks of a column counts: the first.
+// maskOrder lists mask kinds by descending precedence.
 var maskOrder = []MaskKind{MaskNull, MaskHash, MaskTruncate, MaskExpression}
 
-// String is the mask as CREATE MASK has it behind AS.
+// String returns the AS clause of CREATE MASK.
 func (m *Mask) String() string {
 	switch m.Kind {
 	case MaskHash:
@@ -77,13 +77,13 @@ func (m *Mask) String() string {
 	return "NULL"
 }
 
-// before tells whether a mask goes before another one of the same column.
+// before reports whether m takes precedence over o.
 func (m *Mask) before(o *Mask) bool {
 	a, b := slices.Index(maskOrder, m.Kind), slices.Index(maskOrder, o.Kind)
 	return a < b || a == b && m.Length < o.Length
 }
 
-// PolicyName returns the name of a policy's object: those of each table have names of their own.
+// PolicyName returns the stored name of a policy. Policy names are scoped to their table.
 func PolicyName(table uint32, name string) string { return fmt.Sprintf("%d:%s", table, name) }
 
 // ReadPolicy decodes an object of the kind KindPolicy.
@@ -96,7 +96,7 @@ func ReadPolicy(o *pb.SQLObject) (*Policy, error) {
 	return p, json.Unmarshal(o.Definition, p)
 }
 
-// RolesOf returns the roles that an object of the state names; those of other kinds than this package's name none.
+// RolesOf returns the roles that an ACL or policy references, and nil for other objects.
 func RolesOf(o *pb.SQLObject) ([]string, error) {
 	switch o.Kind {
 	case KindACL:
@@ -109,7 +109,7 @@ func RolesOf(o *pb.SQLObject) ([]string, error) {
 	return nil, nil
 }
 
-// Moved returns the ACL or a policy of a table as that of another with the same columns.
+// Moved returns a copy of an ACL or policy attached to another table with the same columns.
 func Moved(o *pb.SQLObject, table uint32) *pb.SQLObject {
 	out := proto.CloneOf(o)
 	out.Uses[0] = table

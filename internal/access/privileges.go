@@ -1,10 +1,10 @@
-// Package access decides who may do what: roles and their members, privileges on tables, columns, schemas,
-// tenants and the cluster, and the policies by which a role sees some rows only, or masked values.
+// Package access implements authorization: roles, privileges, row-level security policies and
+// column masks. It is independent of SQL parsing and HTTP.
 //
-// The cluster's state holds roles (pb.User), and objects of two kinds: an ACL for each thing that something
-// was granted on, and policies. A Model is all of that at one moment, Rights are what follows from it for one
-// login. Where PostgreSQL has a rule (chapters "Privileges", "Database Roles" and "Row Security Policies" of its
-// manual) it holds here; docs/security/authorization.md lists the differences. The package knows no SQL and no HTTP.
+// The cluster state stores roles (pb.User), ACLs and policies. A Model is a snapshot of them, and
+// Rights are the effective privileges of one login. The rules follow the PostgreSQL manual
+// ("Privileges", "Database Roles", "Row Security Policies"); docs/security/authorization.md lists
+// the differences.
 package access
 
 import (
@@ -14,7 +14,7 @@ import (
 	"strings"
 )
 
-// Privileges is a set of things that may be done. In JSON it is a list of their names in one text.
+// Privileges is a bit set of privileges. Its JSON form is a string of comma-separated names.
 type Privileges uint32
 
 // The privileges that PostgreSQL has, in the order in which it shows them.
@@ -32,19 +32,19 @@ const (
 	Temporary
 	Connect
 
-	// Operate is to change the cluster, tables, their streams and tasks. It is not to read their rows.
+	// Operate allows managing the cluster, tables, streams and tasks, but not reading rows.
 	Operate
-	// Monitor is to look at the cluster: instances, tasks, configs, sizes and costs.
+	// Monitor allows viewing instances, tasks, configs, sizes and costs.
 	Monitor
-	// Keys is to say by which keys tables are encrypted.
+	// Keys allows managing the encryption keys of tables.
 	Keys
-	// Audit is to read and verify the audit log.
+	// Audit allows reading and verifying the audit log.
 	Audit
-	// Erase is to take rows away for good.
+	// Erase allows erasing rows permanently.
 	Erase
-	// Roles is to make roles. It is not granted: roles have it as their attribute CREATEROLE.
+	// Roles allows creating roles. It comes from the CREATEROLE attribute and cannot be granted.
 	Roles
-	// Administer is what only administrators may do. It is not granted either.
+	// Administer is reserved for administrators and cannot be granted.
 	Administer
 )
 
@@ -59,11 +59,11 @@ var (
 		"INSERT", "SELECT", "UPDATE", "DELETE", "TRUNCATE", "REFERENCES", "TRIGGER", "EXECUTE", "USAGE", "CREATE", "TEMPORARY", "CONNECT",
 		"OPERATE", "MONITOR", "KEYS", "AUDIT", "ERASE", "CREATEROLE", "SUPERUSER",
 	}
-	// privilegeLetters are those of PostgreSQL's type aclitem.
+	// privilegeLetters are PostgreSQL's aclitem abbreviations.
 	privilegeLetters = "arwdDxtXUCTc"
 )
 
-// Named returns the privilege with a name in any case; ok is false if there is none.
+// Named looks up a privilege by case-insensitive name.
 func Named(name string) (p Privileges, ok bool) {
 	if name = strings.ToUpper(strings.TrimSpace(name)); name == "TEMP" {
 		return Temporary, true
@@ -75,7 +75,7 @@ func Named(name string) (p Privileges, ok bool) {
 	return 1 << i, true
 }
 
-// Has tells whether the set has all of some privileges.
+// Has reports whether p includes every privilege in some.
 func (p Privileges) Has(some Privileges) bool { return p&some == some }
 
 // Each returns the privileges of the set one by one.
@@ -114,17 +114,17 @@ func (p *Privileges) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// Kind is a kind of things that privileges are granted on, as messages name it.
+// Kind is a type of grantable object, spelled as in error messages.
 type Kind string
 
-// The kinds. Views, materialized ones too, are of the kind Table.
+// Object kinds. Views and materialized views have kind Table.
 const (
 	Table    Kind = "table"
 	Sequence Kind = "sequence"
 	Function Kind = "function"
 	Schema   Kind = "schema"
 	Database Kind = "database"
-	// Tenant stands for all tables, also future ones, that the servers of a tenant hold.
+	// Tenant covers all current and future tables on a tenant's servers.
 	Tenant Kind = "tenant"
 )
 
@@ -145,7 +145,7 @@ func (k Kind) All() Privileges {
 	return Create | Temporary | Connect
 }
 
-// Grantable returns what can be granted on a kind. Actions are no part of All: they are only granted by name.
+// Grantable returns All plus the actions, which must be granted by name.
 func (k Kind) Grantable() Privileges {
 	switch k {
 	case Table, Tenant:
@@ -156,18 +156,19 @@ func (k Kind) Grantable() Privileges {
 	return k.All()
 }
 
-// Public is the role that everybody has.
+// Public is the pseudo-role that includes every user.
 const Public = "public"
 
 // The roles that every cluster has. They cannot log in, and are granted like others.
 const (
-	// Administrator makes who has it a superuser: for groups of a provider, which have no attributes.
+	// Administrator makes its members superusers. It exists for identity provider groups, which
+	// have no role attributes.
 	Administrator = "alluvium_admin"
-	// Analyst reads all tables, as far as their policies allow, and looks at the cluster.
+	// Analyst reads all tables, subject to policies, and monitors the cluster.
 	Analyst = "alluvium_analyst"
-	// Auditor reads the audit log and looks at the cluster.
+	// Auditor reads the audit log and monitors the cluster.
 	Auditor = "alluvium_auditor"
-	// KeyAdministrator says by which keys tables are encrypted.
+	// KeyAdministrator manages the encryption keys of tables.
 	KeyAdministrator = "alluvium_key_admin"
 	// Operator runs the cluster and reads no rows.
 	Operator = "alluvium_operator"
@@ -189,5 +190,5 @@ var predefined = map[string]builtIn{
 	WriteAll:         {0, Insert | Update | Delete},
 }
 
-// Predefined tells whether a role is one that every cluster has.
+// Predefined reports whether a role is built in.
 func Predefined(role string) bool { _, ok := predefined[role]; return ok }

@@ -11,19 +11,20 @@ import (
 	"github.com/alluviumdb/alluvium/internal/auth"
 )
 
-// Rights are what one login may do by one Model. They are immutable, and safe for concurrent use.
+// Rights are the effective privileges of one login under one Model. They are immutable and safe for
+// concurrent use.
 type Rights struct {
 	m *Model
-	// name is the role that owns what is made; "" where the state has none for the login.
+	// name is the role that owns new objects, or "" if the login has no stored role.
 	name   string
-	given  []string        // the roles from which all others are reached
-	roles  []string        // those whose privileges it has, the nearest first
+	given  []string        // directly assigned roles
+	roles  []string        // direct and inherited roles, nearest first
 	has    map[string]bool // the same, and Public
 	super  bool
 	bypass bool
-	// actions are those on the cluster, tables the privileges on all tables.
+	// actions apply to the cluster; tables apply to every table.
 	actions, tables Privileges
-	// login is who has become this role by SET ROLE, nil for an administrator and without it.
+	// login holds the rights before SET ROLE. It is nil for administrators and without SET ROLE.
 	login *Rights
 	// author wrote the statements that the login runs, see LimitedTo. It is nil if the login did.
 	author     *Rights
@@ -33,17 +34,16 @@ type Rights struct {
 	key        string
 }
 
-// rightsOf says whose rights are kept.
 type rightsOf struct {
 	name, more string
 	super      bool
 }
 
-// maxRights bounds the rights that a model keeps.
+// maxRights bounds a Model's cache of Rights.
 const maxRights = 10_000
 
-// Of returns the rights of who has logged in. A principal that needed no account is an administrator;
-// one whose account is gone or disabled has no rights at all.
+// Of returns a principal's rights. A trusted principal is an administrator. A principal whose
+// account was dropped or disabled has no privileges.
 func (m *Model) Of(p *auth.Principal) *Rights {
 	var r *Rights
 	switch u := m.roles[p.User]; {
@@ -68,7 +68,7 @@ func (m *Model) Of(p *auth.Principal) *Rights {
 	return &own
 }
 
-// OfRole returns the rights of a role, whether it can log in or not; with "" those of an administrator.
+// OfRole returns a role's rights, even if it cannot log in. An empty name means an administrator.
 func (m *Model) OfRole(name string) *Rights {
 	if name == Public {
 		return m.kept(rightsOf{}, nil)
@@ -121,29 +121,30 @@ func (m *Model) compute(of rightsOf, more []string) *Rights {
 	return r
 }
 
-// Key is the same for rights of one model by which all statements mean the same. Attributes are no part of it.
-// It is "" for those of an administrator without filters.
+// Key returns a plan cache key: within one Model, statements mean the same under equal keys. It
+// excludes attributes, and is "" for an administrator without filters.
 func (r *Rights) Key() string { return r.key }
 
-// Model returns what the rights follow from.
+// Model returns the Model that r was derived from.
 func (r *Rights) Model() *Model { return r.m }
 
-// Name returns the role of the state that acts, "" if there is none.
+// Name returns the current role, or "" if the login has no stored role.
 func (r *Rights) Name() string { return r.name }
 
-// Superuser tells that no privilege is checked, and no policy counts. The filters of a token do.
+// Superuser reports whether privilege checks and policies are bypassed. Token filters still apply.
 func (r *Rights) Superuser() bool { return r.super }
 
-// Roles returns those whose privileges the login has, its own among them.
+// Roles returns the login's own and inherited roles.
 func (r *Rights) Roles() []string { return r.roles }
 
-// OwnFilters tells that the user has written the Filters, so that they must see no more than its statements do.
+// OwnFilters reports whether the user wrote the Filters, which must then see no more data than the
+// user's statements do.
 func (r *Rights) OwnFilters() bool { return r.ownFilters }
 
-// Filters returns the conditions of a token by the names of their tables.
+// Filters returns the token's row predicates by table name.
 func (r *Rights) Filters() map[string]string { return r.filters }
 
-// Can tells whether the login may do something to the cluster. One with filters may only read.
+// Can reports whether the login may perform a cluster action. A login with filters never may.
 func (r *Rights) Can(a Action) bool {
 	return len(r.filters) == 0 && (r.super || r.actions.Has(a)) && (r.author == nil || r.author.Can(a))
 }
@@ -154,9 +155,9 @@ func (r *Rights) Trusts(author *Rights) bool {
 	return author.super || author.name != "" && author.name == r.name
 }
 
-// LimitedTo returns the rights for running statements that author wrote. Can, ReadsWholly,
-// SeesFigures and SeesRole then hold only if they hold for both. Privileges on objects are not
-// combined here: the caller must check them against Author as well.
+// LimitedTo returns the rights for running statements that author wrote. Can, ReadsAll, SeesStats
+// and SeesRole then hold only if they hold for both. Privileges on objects are not combined here:
+// the caller must check them against Author as well.
 func (r *Rights) LimitedTo(author *Rights) *Rights {
 	own := *r
 	own.author, own.key = author, r.key+" by "+author.key
@@ -179,21 +180,21 @@ func (r *Rights) SeesRole(name string) bool {
 	return slices.ContainsFunc(Memberships(r.m.roles[name]), func(m *pb.Membership) bool { return r.Administers(m.Role) })
 }
 
-// Has tells whether the login has the privileges of a role.
+// Has reports whether the login has the privileges of a role.
 func (r *Rights) Has(role string) bool { return r.super || r.has[role] }
 
-// Member tells whether the login is a member of a role in any way.
+// Member reports whether the login is a member of a role in any way.
 func (r *Rights) Member(role string) bool {
 	return r.super || slices.Contains(Reach(r.m.Role, r.given, AnyMembership), role)
 }
 
-// MayBecome tells whether SET ROLE is allowed.
+// MayBecome reports whether SET ROLE is allowed.
 func (r *Rights) MayBecome(role string) bool {
 	return r.super || slices.Contains(Reach(r.m.Role, r.given, maySet), role)
 }
 
-// Administers tells whether the login may say who is a member of a role. Roles that lead to a superuser
-// are for superusers alone.
+// Administers reports whether the login may grant and revoke membership in role. Only superusers
+// administer roles that confer superuser status.
 func (r *Rights) Administers(role string) bool {
 	if r.super || len(r.filters) > 0 {
 		return r.Can(Administer)
@@ -203,8 +204,8 @@ func (r *Rights) Administers(role string) bool {
 		slices.ContainsFunc(r.roles, func(own string) bool { return MembershipOf(r.m.roles[own], role).GetAdmin() })
 }
 
-// As returns the rights after SET ROLE. Masks, attributes and filters of the login stay: they are about who
-// looks, whatever role it takes.
+// As returns the rights after SET ROLE. The login's masks, attributes and filters still apply,
+// because they belong to the user rather than the role.
 func (r *Rights) As(role string) *Rights {
 	own := *r.m.OfRole(role)
 	if !r.super {
@@ -214,7 +215,7 @@ func (r *Rights) As(role string) *Rights {
 	return &own
 }
 
-// Attribute returns what the login has told of the user, or else the nearest of its roles has.
+// Attribute returns an attribute supplied at login, or else from the nearest role that has it.
 func (r *Rights) Attribute(name string) (value string, ok bool) {
 	if value, ok = r.attributes[name]; ok {
 		return value, true
@@ -232,7 +233,7 @@ func (r *Rights) Attribute(name string) (value string, ok bool) {
 	return "", false
 }
 
-// Owns tells whether the login may change and drop an object.
+// Owns reports whether the login may change and drop an object.
 func (r *Rights) Owns(o Object) bool {
 	if r.super {
 		return true
@@ -265,7 +266,7 @@ func (r *Rights) eachGrant(o Object, f func(Grant)) {
 	}
 }
 
-// granted sums up the grants on a column, or with 0 on the whole of an object.
+// granted returns the union of the grants on a column (0 for the object).
 func (r *Rights) granted(o Object, column uint32) (sum Grant) {
 	r.eachGrant(o, func(g Grant) {
 		if g.Column == 0 || g.Column == column {
@@ -275,7 +276,7 @@ func (r *Rights) granted(o Object, column uint32) (sum Grant) {
 	return sum
 }
 
-// On returns the privileges on a column of an object, or with 0 on the whole.
+// On returns the privileges on a column, or on the whole object if column is 0.
 func (r *Rights) On(o Object, column uint32) Privileges {
 	if r.super {
 		return o.Kind.Grantable()
@@ -309,8 +310,7 @@ func (r *Rights) OnAnyColumn(o Object) Privileges {
 	return p
 }
 
-// Grantor returns in whose name the login grants privileges on a column or a whole object (Grant.By), and which
-// of the wanted ones it can.
+// Grantor returns the role to record in Grant.By and the subset of want that it can grant.
 func (r *Rights) Grantor(o Object, column uint32, want Privileges) (by string, can Privileges) {
 	switch {
 	case len(r.filters) > 0:
@@ -334,17 +334,17 @@ func (r *Rights) Grantor(o Object, column uint32, want Privileges) (by string, c
 	return by, can
 }
 
-// applies tells whether a policy is for the login.
+// applies reports whether a policy is for the login.
 func (r *Rights) applies(p *Policy) bool {
 	has := func(role string) bool { return r.has[role] }
 	return slices.ContainsFunc(p.Roles, has) && !slices.ContainsFunc(p.Except, has)
 }
 
-// exempt tells that the policies of a table are not for the login, since it is the login's own.
+// exempt reports whether the login bypasses a table's policies as a superuser or owner.
 func (r *Rights) exempt(o Object) bool { return r.super || r.Owns(o) && !r.m.acls[o.key()].acl.Forced }
 
-// RowPolicies are the policies about rows that count for a login, a table and a command. A row must fulfil one of
-// the permissive and all of the restrictive ones.
+// RowPolicies are the policies that apply to a login, table and command. A row must satisfy at
+// least one permissive policy and all restrictive policies.
 type RowPolicies struct{ Permissive, Restrictive []*Policy }
 
 // Rows returns the policies for one of Select, Insert, Update and Delete; nil where all rows are allowed.
@@ -371,7 +371,7 @@ func (r *Rights) Rows(o Object, command Privileges) *RowPolicies {
 	return out
 }
 
-// Masks returns those of a table that count for the login, by the ids of their columns.
+// Masks returns the masks that apply to the login, by column ID.
 func (r *Rights) Masks(o Object) (out map[uint32]*Policy) {
 	if r.login != nil {
 		out = r.login.Masks(o)
@@ -391,10 +391,10 @@ func (r *Rights) Masks(o Object) (out map[uint32]*Policy) {
 	return out
 }
 
-// Restricted tells whether policies keep rows or values of a table from the login.
+// Restricted reports whether policies hide rows or values of a table from the login.
 func (r *Rights) Restricted(o Object) bool { return r.Rows(o, Select) != nil || len(r.Masks(o)) > 0 }
 
-// ReadsWholly tells whether the login may see all rows and values of a table, and so all that is made of them.
+// ReadsAll reports whether the login may read a table unrestricted, and hence any derived data.
 func (r *Rights) ReadsWholly(o Object) bool {
 	if r.author != nil && !r.author.ReadsWholly(o) {
 		return false
@@ -402,8 +402,8 @@ func (r *Rights) ReadsWholly(o Object) bool {
 	return len(r.filters) == 0 && r.On(o, 0).Has(Select) && r.On(r.m.Schema(o.Schema), 0).Has(Usage) && !r.Restricted(o)
 }
 
-// SeesFigures tells whether counts and sizes of a table may be shown. Who reads some of its rows would learn of
-// the others, and gets them only as an operator.
+// SeesStats reports whether the login may see a table's counts and sizes. They leak information
+// about hidden rows, so a restricted reader needs Operate.
 func (r *Rights) SeesFigures(o Object) bool {
 	if r.author != nil && !r.author.SeesFigures(o) {
 		return false
@@ -415,7 +415,7 @@ func (r *Rights) SeesFigures(o Object) bool {
 	return r.ReadsWholly(o) || len(r.filters) == 0 && r.On(o, 0).Has(need)
 }
 
-// Fingerprint changes when what the login may see of an object does.
+// Fingerprint returns a string that changes whenever the login's read access to o changes.
 func (r *Rights) Fingerprint(o Object) string {
 	var columns []uint32
 	r.eachGrant(o, func(g Grant) {
@@ -442,8 +442,8 @@ func (r *Rights) Fingerprint(o Object) string {
 	return fmt.Sprint(r.On(o, 0).Has(Select), r.On(r.m.Schema(o.Schema), 0).Has(Usage), slices.Compact(columns), rows != nil, texts, attributes)
 }
 
-// MayChangeRole returns why the login may not replace a role by another, nil if it may. old is nil for a new role,
-// next for one that is dropped. Memberships are not looked at: see Administers.
+// MayChangeRole returns an error unless the login may replace old (nil to create) with next (nil to
+// drop). It does not check memberships; see Administers.
 func (r *Rights) MayChangeRole(old, next *pb.User) error {
 	switch {
 	case r.Can(Administer):

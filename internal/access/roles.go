@@ -17,7 +17,7 @@ import (
 // maxRoleName is the length of names in PostgreSQL.
 const maxRoleName = 63
 
-// CheckName returns what is wrong with the name of a new role.
+// CheckName validates the name of a new role.
 func CheckName(name string) error {
 	bad := func(r rune) bool { return r == ':' || r == unicode.ReplacementChar || !unicode.IsPrint(r) }
 	switch {
@@ -31,7 +31,7 @@ func CheckName(name string) error {
 	return nil
 }
 
-// Reserved tells that no role can be made with a name.
+// Reserved reports whether a role name is reserved.
 func Reserved(name string) bool {
 	return name == Public || name == "none" || strings.HasPrefix(name, "pg_") || Predefined(name)
 }
@@ -44,7 +44,8 @@ func Account(u *pb.User, now time.Time) (a auth.Account, ok bool) {
 	return auth.Account{ID: accountID(u), Verifier: u.ScramVerifier, Admin: u.Admin}, true
 }
 
-// Verifier returns what is kept of a password. Clients such as psql send that ready.
+// Verifier returns the SCRAM verifier to store. A precomputed verifier, as psql sends, is returned
+// unchanged.
 func Verifier(password string) (string, error) {
 	if _, err := auth.ParseVerifier(password); err == nil {
 		return password, nil
@@ -52,7 +53,7 @@ func Verifier(password string) (string, error) {
 	return auth.NewVerifier(password)
 }
 
-// Attributes returns attributes under their names in lower case, by which they are asked for; nil for none.
+// Attributes returns a copy of given with lower-case keys, or nil if it is empty.
 func Attributes(given map[string]string) map[string]string {
 	if len(given) == 0 {
 		return nil
@@ -64,7 +65,8 @@ func Attributes(given map[string]string) map[string]string {
 	return out
 }
 
-// Superuser is Rights.Can(Administer) for who has no Model; find returns a role, nil for none.
+// Superuser is Rights.Can(Administer) for callers without a Model. find returns nil for an unknown
+// role.
 func Superuser(find func(name string) *pb.User, p *auth.Principal) bool {
 	roles := p.Roles
 	switch u := find(p.User); {
@@ -83,8 +85,8 @@ func Superuser(find func(name string) *pb.User, p *auth.Principal) bool {
 	return slices.Contains(Reach(find, roles, inherits), Administrator)
 }
 
-// Memberships returns the roles that a role is a member of. Users that were made before there
-// were privileges read everything, as they always did.
+// Memberships returns a role's direct memberships. Legacy users that predate privileges are
+// implicit members of Analyst.
 func Memberships(u *pb.User) []*pb.Membership {
 	if u == nil || u.Admin || u.Limited {
 		return u.GetMemberOf()
@@ -92,26 +94,26 @@ func Memberships(u *pb.User) []*pb.Membership {
 	return append([]*pb.Membership{{Role: Analyst}}, u.MemberOf...)
 }
 
-// Editable returns a copy of a role that says all that it is a member of.
+// Editable returns a copy of a role with implicit memberships made explicit.
 func Editable(u *pb.User) *pb.User {
 	out := proto.CloneOf(u)
 	out.MemberOf, out.Limited = Memberships(out), true
 	return out
 }
 
-// WithoutPassword returns a copy of a role that has none.
+// WithoutPassword returns a copy of a role with its verifier removed.
 func WithoutPassword(u *pb.User) *pb.User {
 	out := proto.CloneOf(u)
 	out.ScramVerifier = ""
 	return out
 }
 
-// Closes tells that a cluster with a role asks everybody for a password. A demo stays open while its roles are only
-// there to be tried by SET ROLE.
+// RequiresAuth reports whether the existence of u makes the cluster require passwords. A demo stays
+// open while its roles serve only for SET ROLE.
 func Closes(u *pb.User) bool { return u.ScramVerifier != "" || u.Admin || !u.Limited }
 
-// PutRole returns the command that replaces a role, unless it is another one than old by then. old is nil for a new role,
-// next for one that is dropped. A new role is given its ID.
+// PutRole returns a compare-and-swap command that replaces old (nil to create) with next (nil to
+// drop). It assigns a new role its ID.
 func PutRole(old, next *pb.User) *pb.Command {
 	if old == nil {
 		AssignID(next)
@@ -123,7 +125,7 @@ func PutRole(old, next *pb.User) *pb.Command {
 	return &pb.Command{Body: &pb.Command_PutUser{PutUser: put}}
 }
 
-// Join makes a role a member of another, or changes how it is one. It tells whether that is a change.
+// Join adds or updates a membership and reports whether u changed.
 func Join(u *pb.User, m *pb.Membership) bool {
 	i := slices.IndexFunc(u.MemberOf, func(x *pb.Membership) bool { return x.Role == m.Role })
 	if i < 0 {
@@ -135,7 +137,7 @@ func Join(u *pb.User, m *pb.Membership) bool {
 	return !same
 }
 
-// MembershipOf returns how a role is itself a member of another, nil if it is none.
+// MembershipOf returns u's direct membership in role, or nil.
 func MembershipOf(u *pb.User, role string) *pb.Membership {
 	for _, m := range Memberships(u) {
 		if m.Role == role {
@@ -150,8 +152,8 @@ func Leave(u *pb.User, role string) {
 	u.MemberOf = slices.DeleteFunc(u.MemberOf, func(m *pb.Membership) bool { return m.Role == role })
 }
 
-// Reach returns some roles and those that they are members of, directly or not, the nearest first. Only
-// memberships count for which follow holds.
+// Reach returns the transitive closure of from over the memberships that follow accepts, in
+// breadth-first order.
 func Reach(find func(name string) *pb.User, from []string, follow func(member *pb.User, m *pb.Membership) bool) []string {
 	out, seen := slices.Clone(from), map[string]bool{}
 	for _, name := range from {

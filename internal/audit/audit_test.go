@@ -87,11 +87,11 @@ func FuzzLines(f *testing.F) {
 	})
 }
 
-// controllers take commands as the state does, or fail: before or after they have.
+// controllers is a fake state machine that can fail before or after applying a command.
 type controllers struct {
 	mu       sync.Mutex
 	away     bool
-	deaf     int // so many answers are lost
+	deaf     int // number of responses to drop
 	number   uint64
 	commands int
 	text     []byte
@@ -127,7 +127,7 @@ func (c *controllers) count(part string) int {
 }
 
 func recording(t *testing.T, test func(t *testing.T, r *Recorder, c *controllers)) {
-	Unpack(nil, Pack([]byte("x"))) // their channels must not belong to a bubble
+	Unpack(nil, Pack([]byte("x"))) // create the zstd channels outside the synctest bubble
 	synctest.Test(t, func(t *testing.T) {
 		c, p := &controllers{}, policy(SettingEvents, "all")
 		r := NewRecorder(Config{Instance: "b", Policy: func() *Policy { return p }, Propose: c.propose, Logger: slog.New(slog.DiscardHandler)})

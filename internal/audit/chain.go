@@ -16,12 +16,13 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// A line of the trail is the JSON of an entry between its number, the hash of the line before, and its own:
+// An audit log line is an entry's JSON plus its sequence number, the previous line's hash and its
+// own hash:
 //
 //	{"seq":7,"prev":"9f…","at":"…",…,"hash":"c4…"}
 //
-// The hash is the SHA-256 of the text before ,"hash": in hexadecimal. Blocks hold the entries alone: numbers
-// and hashes follow from the block's first and prev.
+// The hash is the hex SHA-256 of the bytes before ,"hash":. Blocks store only the entries; sequence
+// numbers and hashes are recomputed from the block's First and Prev.
 const (
 	seqField  = `{"seq":`
 	prevField = `,"prev":"`
@@ -32,13 +33,13 @@ const (
 // Origin is the hash before the first entry.
 var Origin = strings.Repeat("0", hashChars)
 
-// ErrBroken is returned for entries that are not what the chain says.
+// ErrBroken is returned when entries do not match the hash chain.
 var ErrBroken = errors.New("the audit log hash chain is broken")
 
-// maxBlockText bounds what a block unpacks to.
+// maxBlockText bounds a block's decompressed size in bytes.
 const maxBlockText = 64 << 20
 
-// The options of both are valid.
+// The constructors cannot fail with these options.
 var (
 	packer = sync.OnceValue(func() *zstd.Encoder {
 		z, _ := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(2), zstd.WithWindowSize(1<<20))
@@ -50,10 +51,10 @@ var (
 	})
 )
 
-// Pack makes the data of a block of entries, each of which is JSON on a line.
+// Pack compresses newline-delimited JSON entries into block data.
 func Pack(entries []byte) []byte { return packer().EncodeAll(entries, nil) }
 
-// Unpack appends the entries that Pack was given.
+// Unpack decompresses block data and appends it to dst.
 func Unpack(dst, data []byte) ([]byte, error) {
 	out, err := unpacker().DecodeAll(data, dst)
 	if err != nil {
@@ -68,11 +69,11 @@ type Link struct {
 	Hash string
 }
 
-// String is the form in which people note a link.
+// String formats the link as seq:hash.
 func (l Link) String() string { return strconv.FormatUint(l.Seq, 10) + ":" + l.Hash }
 
-// Chain puts entries behind a link and returns the last one's. It gives each line to f, if there is
-// one, which must not keep it.
+// Chain extends the hash chain from at and returns the last link. It passes each line to f, which
+// may be nil and must not retain the line.
 func Chain(at Link, entries []byte, f func(seq uint64, line []byte)) (Link, error) {
 	var line []byte
 	hash := []byte(at.Hash)
@@ -95,7 +96,7 @@ func Chain(at Link, entries []byte, f func(seq uint64, line []byte)) (Link, erro
 	return at, nil
 }
 
-// Lines returns the lines of a block's entries, by their numbers from the first on, if they lead to its hash.
+// Lines returns a block's lines in order, or ErrBroken if they do not match the block's hash.
 func Lines(b *pb.AuditBlock) ([][]byte, error) {
 	entries, err := Unpack(nil, b.Data)
 	if err != nil {
@@ -112,7 +113,7 @@ func Lines(b *pb.AuditBlock) ([][]byte, error) {
 	return lines, nil
 }
 
-// Line is an entry in its place.
+// Line is an entry with its position in the hash chain.
 type Line struct {
 	Seq  uint64 `json:"seq"`
 	Prev string `json:"prev"`
@@ -120,20 +121,20 @@ type Line struct {
 	Hash string `json:"hash"`
 }
 
-// Verifier checks lines one after the other, needing nothing but them. The zero value is ready.
+// Verifier verifies a sequence of lines offline. The zero value is ready to use.
 type Verifier struct {
-	// First and Last are the ends of what was checked, zero before the first line.
+	// First and Last delimit the verified range. They are zero before the first line.
 	First, Last Link
-	// Again counts lines that came a second time, as they may at receivers.
+	// Duplicates counts repeated lines, which at-least-once delivery can produce.
 	Again int
-	// recent has hashes by their numbers, modulo its length.
+	// recent is a ring buffer of hashes, indexed by sequence number.
 	recent []string
 }
 
-// maxAgain is how far back a line may repeat one that was checked: further than is sent at once.
+// duplicateWindow is how many lines back a duplicate is recognized. It exceeds one delivery batch.
 const maxAgain = 1 << 18
 
-// Add checks the next line, before which may stand what syslog puts there.
+// Add verifies the next line, ignoring any syslog header.
 func (v *Verifier) Add(text []byte) (*Line, error) {
 	l, err := parseLine(text)
 	switch {
@@ -159,7 +160,7 @@ func (v *Verifier) Add(text []byte) (*Line, error) {
 	return l, nil
 }
 
-// parseLine reads a line and holds it against its own hash.
+// parseLine decodes a line and verifies its hash.
 func parseLine(text []byte) (*Line, error) {
 	text = bytes.TrimSpace(text[max(bytes.Index(text, []byte(seqField)), 0):])
 	l := &Line{}

@@ -1,6 +1,6 @@
-// Package audit is the audit trail as all roles know it: what an entry says, which ones the cluster's
-// settings ask for, how a process makes them safe, and the chain of hashes that binds them. Where they
-// are kept is the controllers' business; see docs/security/audit-log.md.
+// Package audit defines audit log entries, the policy that selects them, the Recorder that makes
+// them durable, and the hash chain that makes them tamper-evident. The controllers store the log;
+// see docs/security/audit-log.md.
 package audit
 
 import (
@@ -11,19 +11,19 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Kind is what sort of thing an entry tells of.
+// Kind is the category of an audited event.
 type Kind string
 
-// The kinds of entries. All but Trail can be asked for by the setting of events.
+// Event kinds. SettingEvents can select any of them except Trail.
 const (
 	Login   Kind = "login"   // also failed ones, and SET ROLE
 	Rights  Kind = "rights"  // users, roles, grants, policies
-	DDL     Kind = "ddl"     // other definitions
-	Admin   Kind = "admin"   // other calls of the controllers' API that change something
-	Erasure Kind = "erasure" // rows that go for good
+	DDL     Kind = "ddl"     // other DDL
+	Admin   Kind = "admin"   // other mutating controller API calls
+	Erasure Kind = "erasure" // permanent removal of rows
 	Write   Kind = "write"   // INSERT, UPDATE, DELETE, MERGE, COPY FROM, TRUNCATE
 	Query   Kind = "query"   // also exports
-	Trail   Kind = "trail"   // the audit itself: who read it, what retention took, what was dropped
+	Trail   Kind = "trail"   // the audit log itself: reads, retention, dropped entries
 )
 
 // Outcome says how something ended.
@@ -33,12 +33,13 @@ type Outcome string
 const (
 	Begun     Outcome = "begun"
 	OK        Outcome = "ok"
-	Refused   Outcome = "refused" // for want of a right, or of credentials
+	Refused   Outcome = "refused" // missing privilege or credentials
 	Failed    Outcome = "failed"
-	Abandoned Outcome = "abandoned" // the client did not take all rows, or did not send all
+	Abandoned Outcome = "abandoned" // the client stopped reading or sending rows
 )
 
-// Entry is one thing that happened. Its JSON is what is hashed, kept and sent on: names of fields do not change.
+// Entry is one audited event. Its JSON is hashed, stored and exported, so field names must not
+// change.
 type Entry struct {
 	At      time.Time `json:"at"`
 	Kind    Kind      `json:"kind"`
@@ -52,10 +53,10 @@ type Entry struct {
 	Client      string `json:"client,omitempty"`
 	Application string `json:"application,omitempty"`
 	Session     int32  `json:"session,omitempty"`
-	// Statement is SQL, or the address and body of a call; without secrets.
+	// Statement is the SQL, or the URL and body of a request, with secrets removed.
 	Statement string   `json:"statement,omitempty"`
 	Tables    []string `json:"tables,omitempty"`
-	// Rows were answered or written.
+	// Rows is the number of rows returned or written.
 	Rows     *int64 `json:"rows,omitempty"`
 	Snapshot string `json:"snapshot,omitempty"`
 	// Commit is the one as of which temporal tables were read.
@@ -65,20 +66,20 @@ type Entry struct {
 	Code   string `json:"code,omitempty"`
 	Detail string `json:"detail,omitempty"`
 	Micros int64  `json:"micros,omitempty"` // how long it took
-	// Count is how many like events the entry stands for; 0 means one.
+	// Count is the number of similar events that the entry summarizes; 0 means one.
 	Count int64 `json:"count,omitempty"`
-	// Context is nil where the statement cannot be run again.
+	// Context is nil if the statement cannot be replayed.
 	Context *Context `json:"context,omitempty"`
 }
 
-// Context is what an answer depends on beside its statement and the rows of tables.
+// Context holds the inputs needed to replay a query, other than its SQL and table data.
 type Context struct {
 	NowMicros int64 `json:"now"`
-	// Temporal tells that all tables were temporal, and read as of Commit.
+	// Temporal is true if all tables were temporal, and read as of Commit.
 	Temporal   bool              `json:"temporal,omitempty"`
 	Parameters []Parameter       `json:"parameters,omitempty"`
 	Settings   map[string]string `json:"settings,omitempty"`
-	// The rest are the rules of Pinot's interface.
+	// The remaining fields are options of the Pinot query API.
 	Limit       int64 `json:"limit,omitempty"`
 	Defaults    bool  `json:"defaults,omitempty"`
 	SingleStage bool  `json:"single_stage,omitempty"`
@@ -90,13 +91,13 @@ type Parameter struct {
 	Value *string `json:"value"` // nil is NULL
 }
 
-// Bounds of what clients choose, in bytes.
+// Limits on client-supplied strings, in bytes.
 const (
 	MaxText = 16 << 10
 	maxName = 128
 )
 
-// Clip cuts a text to about so many bytes.
+// Clip truncates s to most bytes and marks the truncation with an ellipsis.
 func Clip(s string, most int) string {
 	if len(s) <= most {
 		return s
@@ -104,7 +105,7 @@ func Clip(s string, most int) string {
 	return strings.ToValidUTF8(s[:most], "") + "…"
 }
 
-// bound cuts what a client could make as long as it likes.
+// truncate limits the length of client-supplied fields.
 func (e *Entry) bound() {
 	e.User, e.Role, e.Application, e.Action = Clip(e.User, maxName), Clip(e.Role, maxName), Clip(e.Application, maxName), Clip(e.Action, maxName)
 	e.Statement, e.Detail = Clip(e.Statement, MaxText), Clip(e.Detail, 4*maxName)
@@ -116,7 +117,7 @@ func (e *Entry) bound() {
 	}
 }
 
-// IsSecret tells whether a value is a secret, by its name or by its looks.
+// IsSecret reports whether a property's name or value looks like a secret.
 func IsSecret(name, value string) bool {
 	if !strings.ContainsAny(value, ":=. ") { // no address, pair, key or token: the name decides, which is cheaper
 		value = ""

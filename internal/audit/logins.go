@@ -9,9 +9,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/auth"
 )
 
-// Whoever reaches a port can be refused as often as he likes, so refusals at the door are counted once there
-// are many. In a window a process writes at most perWindow of them one by one, perVisitor for one user and
-// address, and then sums for maxSums visitors and one for all others.
+// Unauthenticated clients could flood the log, so rejections are rate-limited. In each window a
+// process logs at most perWindow of them individually, and at most perClient per user and address.
+// The rest are summarized: one count each for maxSums clients, and one for all others.
 const (
 	window     = time.Minute
 	perVisitor = 5
@@ -19,18 +19,17 @@ const (
 	maxSums    = 20
 )
 
-// HTTP brings credentials with each request: those of a user and address are one login for revisit. No more
-// than maxVisitors are remembered.
+// HTTP authenticates every request, so requests from one user and address count as one login for
+// httpLoginTTL. At most maxClients are tracked.
 const (
 	revisit     = 10 * time.Minute
 	maxVisitors = 10_000
 )
 
-// visitor is who comes from where.
 type visitor struct {
 	kind       Kind
 	user, host string
-	method     auth.Method // of one who was let in
+	method     auth.Method // set for successful logins only
 }
 
 func visitorOf(e *Entry) visitor {
@@ -41,7 +40,7 @@ func visitorOf(e *Entry) visitor {
 	return visitor{kind: e.Kind, user: Clip(e.User, maxName), host: host}
 }
 
-// doors is what a Recorder remembers of those who came.
+// loginTracker holds the state for rate-limiting and deduplicating login entries.
 type doors struct {
 	mu      sync.Mutex // guards the fields below
 	seen    map[visitor]time.Time
@@ -51,8 +50,8 @@ type doors struct {
 	sums    map[visitor]int64
 }
 
-// Turned records that somebody was turned away: a failed login, or a call without the right to it. It waits
-// like Keep for the entries that it writes.
+// RecordRejection records a failed login or unauthorized request. Unless the policy is buffered or
+// the entry is rate-limited, it waits like AddSync.
 func (r *Recorder) Turned(e Entry) { r.turned(e, true) }
 
 func (r *Recorder) turned(e Entry, wait bool) {
@@ -64,10 +63,10 @@ func (r *Recorder) turned(e Entry, wait bool) {
 		r.Add(e)
 		return
 	}
-	_ = r.Keep(e) // he is turned away all the same
+	_ = r.Keep(e) // the client is rejected regardless
 }
 
-// singly tells whether a refusal gets an entry of its own; else it is counted.
+// logIndividually reports whether a rejection gets its own entry, and counts it otherwise.
 func (r *Recorder) singly(v visitor) bool {
 	d := &r.doors
 	d.mu.Lock()
@@ -87,7 +86,7 @@ func (r *Recorder) singly(v visitor) bool {
 	return false
 }
 
-// sumUp ends the window.
+// flushWindow logs the summaries and ends the window.
 func (r *Recorder) sumUp() {
 	d := &r.doors
 	d.mu.Lock()
@@ -102,15 +101,15 @@ func (r *Recorder) sumUp() {
 	d.timer, d.written, d.sums = nil, nil, nil
 }
 
-// Attempt records an attempt to log in. After an error the user must not be let in. Without wait the entry is only
-// queued, whatever the policy says.
+// Attempt records a login attempt. If it fails, the caller must reject the login. If wait is false,
+// the entry is only queued, regardless of the policy.
 func (r *Recorder) Attempt(a auth.Attempt, wait bool) error {
 	p := r.Policy()
 	if p == nil {
 		return nil
 	}
 	e := Entry{Kind: Login, Action: a.Protocol, Outcome: OK, User: a.User, Client: a.Addr, Detail: string(a.Method)}
-	emergency := a.Method == auth.ByEmergency // always recorded, and never hindered
+	emergency := a.Method == auth.ByEmergency // always recorded, never rejected
 	switch {
 	case a.Ended:
 		e.Action, e.Outcome, e.Detail = "session ended", Refused, a.Err.Error()

@@ -24,7 +24,7 @@ const (
 	SendPrefix = SettingPrefix + "send."
 )
 
-// Defaults and bounds of retention. Each object of the trail takes some room in the cluster's state.
+// Retention defaults and limits. Size is capped because the cluster state tracks every log object.
 const (
 	defaultRetention = 400 * 24 * time.Hour
 	leastRetention   = time.Hour
@@ -39,13 +39,13 @@ var (
 	allKinds    = append(slices.Clone(changeKinds), Write, Query)
 )
 
-// Policy is what the settings say. It is read-only. A nil Policy records nothing.
+// Policy holds the parsed audit settings. It is read-only. A nil Policy records nothing.
 type Policy struct {
-	// Kinds are recorded; refusals of all kinds are, too.
+	// Kinds lists the recorded events. Rejections are recorded for every kind.
 	Kinds []Kind
-	// Buffered tells that logins, writes and queries do not wait for their entries.
+	// Buffered is true if logins, writes and queries do not wait for their entries.
 	Buffered bool
-	// Shapes tells that queries are kept without their constants.
+	// Shapes strips constants from logged queries.
 	Shapes bool
 	// Except are patterns of users whose queries are left out.
 	Except    []string
@@ -76,14 +76,14 @@ var settings = map[string]func(p *Policy, value string) error{
 	},
 }
 
-// Settings returns the names of the settings, but for those of receivers.
+// Settings returns the setting names, excluding SendPrefix settings.
 func Settings() []string { return slices.Sorted(maps.Keys(settings)) }
 
-// Check returns what is wrong with the value of one of Settings.
+// Check validates a value. name must be one of Settings.
 func Check(name, value string) error { return settings[name](&Policy{}, value) }
 
-// Read returns what the settings say, also where nothing is to be recorded: retention goes on then.
-// A value that a newer release took and this one does not understand counts as the default.
+// Read parses the settings even if auditing is off, because retention still applies. Invalid
+// values, such as ones written by a newer release, fall back to the default.
 func Read(setting func(name string) string) *Policy {
 	p := &Policy{Retention: defaultRetention, MaxBytes: defaultMaxBytes}
 	for name, set := range settings {
@@ -148,7 +148,7 @@ func (p *Policy) setExcept(v string) error {
 	return nil
 }
 
-// Records tells whether things of a kind that a user does are recorded.
+// Records reports whether events of a kind are recorded for a user.
 func (p *Policy) Records(kind Kind, user string) bool {
 	if p == nil || kind != Trail && !slices.Contains(p.Kinds, kind) {
 		return false
@@ -159,10 +159,10 @@ func (p *Policy) Records(kind Kind, user string) bool {
 	})
 }
 
-// Waits tells whether things of a kind wait until their entries are safe.
+// Waits reports whether operations of a kind block until their entries are durable.
 func (p *Policy) Waits(kind Kind) bool {
 	return !p.Buffered || kind != Login && kind != Write && kind != Query
 }
 
-// KeepsShapes tells whether queries are kept without their constants and parameters.
+// KeepsShapes reports whether queries are logged without constants and parameters.
 func (p *Policy) KeepsShapes() bool { return p != nil && p.Shapes }

@@ -18,57 +18,59 @@ import (
 )
 
 const (
-	// Patience is how long anybody waits for an entry to be safe: longer than the election of a leader takes.
+	// SyncTimeout bounds the wait for an entry to be durable. It outlasts a leader election.
 	Patience = 10 * time.Second
-	// Linger is how long an entry that nobody waits for waits for others.
+	// Linger is the batching delay for asynchronous entries.
 	Linger = 200 * time.Millisecond
-	// batchBytes of entries are sent at once, maxQueued wait at most.
+	// batchBytes is the target batch size and maxQueued the queue limit, in bytes.
 	batchBytes = 1 << 20
 	maxQueued  = 32 << 20
-	// lastTimeout is the patience of a process that stops.
+	// shutdownTimeout bounds the final flush.
 	lastTimeout = 5 * time.Second
 	retryPause  = 100 * time.Millisecond
 )
 
-// ErrUnsafe is returned when an entry could not be made safe in time. It may still become so.
+// ErrNotDurable is returned when an entry was not committed in time. It may still commit later.
 var ErrUnsafe = errors.New("could not write to the audit log")
 
 // Config configures a Recorder.
 type Config struct {
 	Instance string
-	// Policy returns what holds now.
+	// Policy returns the current policy.
 	Policy func() *Policy
-	// Propose brings a command into the cluster's log.
+	// Propose commits a command to the cluster's Raft log.
 	Propose func(context.Context, *pb.Command) (*pb.ApplyResponse, error)
-	// Reserved lets entries use the room that is kept for calls of administrators.
+	// Reserved lets entries use the capacity reserved for administrator requests.
 	Reserved bool
 	Logger   *slog.Logger
 }
 
-// Recorder brings the entries of a process into the cluster's log, where they are safe. It is safe for
-// concurrent use; a nil Recorder has no Policy, and nothing else is asked of it then.
+// Recorder makes a process's entries durable in the cluster's Raft log. It is safe for concurrent
+// use. A nil Recorder has a nil Policy and must not be given entries.
 //
-// One batch is under way at a time, and what comes meanwhile shares the next. Batches are numbered, and one
-// whose answer was lost is sent again as it was: the state takes each number of a source once.
+// It uses group commit with one batch in flight. Batches are numbered and retried unchanged, and
+// the state machine deduplicates them by source and number.
+//
+// Lock order: logins.mu, then mu.
 type Recorder struct {
 	cfg    Config
 	source string
 	ids    atomic.Uint64
 	wake   chan struct{} // there are entries
-	hurry  chan struct{} // somebody waits for them
+	hurry  chan struct{} // skips the Linger delay
 	doors  doors
 	stop   func() // ends run and waits for it; nil before Start
 
 	mu      sync.Mutex // guards the fields below
-	queue   []*batch   // the first may be under way, the last takes entries unless it is closed
+	queue   []*batch   // the first may be in flight; the last accepts entries until closed
 	queued  int        // bytes
-	dropped int64      // entries for which there was no room, and which no entry tells of yet
+	dropped int64      // dropped entries not yet reported in the log
 	number  uint64     // of the latest batch
-	fault   error      // why the batch under way is not safe, nil before an attempt has failed
-	since   time.Time  // when it was first tried, zero while none is under way
+	fault   error      // last error of the in-flight batch
+	since   time.Time  // first attempt of the in-flight batch, or zero
 }
 
-// batch is entries that become safe together.
+// batch is a group of entries that commit together.
 type batch struct {
 	number         uint64
 	text           []byte
@@ -90,13 +92,14 @@ func (r *Recorder) Policy() *Policy {
 	return r.cfg.Policy()
 }
 
-// NewID returns an Entry.ID that no other process gives out.
+// NewID returns an Entry.ID that is unique across processes.
 func (r *Recorder) NewID() string { return r.source[:8] + "-" + strconv.FormatUint(r.ids.Add(1), 36) }
 
-// Add queues an entry and does not wait. Where there is no room it is dropped, which a later entry tells.
+// Add queues an entry without waiting. If the queue is full, the entry is dropped and a later entry
+// reports the loss.
 func (r *Recorder) Add(e Entry) { r.enqueue(&e) }
 
-// Keep queues the entry of something that has happened, and waits until it is safe.
+// AddSync queues an entry for a completed event and waits until it is durable.
 func (r *Recorder) Keep(e Entry) error {
 	b := r.enqueue(&e)
 	if err := r.Fault(); err != nil {
@@ -116,8 +119,8 @@ func (r *Recorder) Keep(e Entry) error {
 	}
 }
 
-// Require is Keep for something that is not going to happen after an error: while entries are known
-// not to get through it queues none.
+// Require is AddSync for an operation that the caller aborts on error. It queues nothing while the
+// log is known to be unavailable.
 func (r *Recorder) Require(e Entry) error {
 	if err := r.Fault(); err != nil {
 		return err
@@ -125,7 +128,7 @@ func (r *Recorder) Require(e Entry) error {
 	return r.Keep(e)
 }
 
-// Fault returns why entries have not got through for longer than Patience, nil if they have.
+// Err returns an error if a batch has been in flight for at least SyncTimeout.
 func (r *Recorder) Fault() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -144,7 +147,7 @@ func signal(c chan struct{}) {
 
 var buffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
-// enqueue returns the batch that has the entry, nil if there is no room.
+// enqueue returns the batch that e joined, or nil if e was dropped.
 func (r *Recorder) enqueue(e *Entry) *batch {
 	if e.At.IsZero() {
 		e.At = time.Now()
@@ -199,7 +202,7 @@ func (r *Recorder) Start() {
 	}()
 }
 
-// Close sends the entries that are left, for some seconds at most. It may be called more than once.
+// Close flushes queued entries for up to shutdownTimeout. It is idempotent.
 func (r *Recorder) Close() {
 	if r.stop != nil {
 		r.stop()
@@ -236,7 +239,7 @@ func (r *Recorder) pending() int {
 	return len(r.queue)
 }
 
-// flush sends the batches that there are now. Those that come meanwhile wake run again.
+// flush sends the currently queued batches. Later batches wake run again.
 func (r *Recorder) flush(ctx context.Context) {
 	for range r.pending() {
 		r.mu.Lock()
@@ -259,7 +262,7 @@ func (r *Recorder) flush(ctx context.Context) {
 	}
 }
 
-// send tries until the batch is safe; false means that ctx ended before.
+// send retries until b is durable. It returns false if ctx ends first.
 func (r *Recorder) send(ctx context.Context, b *batch) bool {
 	record := &pb.RecordAudit{Source: r.source, Number: b.number, Data: Pack(b.text), MinMicros: b.oldest, MaxMicros: b.newest, Reserved: r.cfg.Reserved}
 	for pause := retryPause; ; pause = min(2*pause, time.Second) {

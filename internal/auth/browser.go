@@ -11,8 +11,8 @@ import (
 const CallbackPath = "/v1/login/oidc/callback"
 
 const (
-	// flowCookie holds the random text that a Flow is made of, and the page to return to. Any
-	// controller can thus end a login that another has begun.
+	// flowCookie holds a Flow's random seed and the return page, so any controller can finish a
+	// login that another started.
 	flowCookie  = "alluvium_login"
 	flowSeconds = 600
 )
@@ -20,11 +20,11 @@ const (
 // ErrNoIssuer is returned to browsers where no provider is set.
 const ErrNoIssuer = loginError("no OpenID Connect provider is configured: see --identity-file")
 
-// ownPage matches the pages that a browser may be sent to after its login. No path of another
-// site can be made of one by taking steps back.
+// ownPage matches allowed post-login redirects. It excludes dot segments and backslashes to prevent
+// open redirects.
 var ownPage = regexp.MustCompile(`^/ui/[\w/%-]*(\?[^\\\x00-\x20]*)?$`)
 
-// HasIssuer tells whether browsers can log in at a provider.
+// HasIssuer reports whether browsers can log in at a provider.
 func (g *Gate) HasIssuer() bool { return g.providers().Issuer != nil }
 
 func (g *Gate) flow(r *http.Request, seed string) Flow {
@@ -36,14 +36,14 @@ func (g *Gate) flow(r *http.Request, seed string) Flow {
 	return Flow{Callback: scheme + r.Host + CallbackPath, State: part("state"), Nonce: part("nonce"), Verifier: part("verifier")}
 }
 
-// setFlow is lax about sites, since the browser comes back from that of the provider.
+// setFlow uses SameSite=Lax because the browser returns from the provider's site.
 func setFlow(w http.ResponseWriter, r *http.Request, value string, seconds int) {
 	http.SetCookie(w, &http.Cookie{Name: flowCookie, Value: value, Path: CallbackPath, MaxAge: seconds,
 		HttpOnly: true, Secure: overTLS(r), SameSite: http.SameSiteLaxMode})
 }
 
-// SendToIssuer answers a browser with the way to the provider, or returns an error and answers
-// nothing. It returns to the page that the parameter next names.
+// SendToIssuer redirects a browser to the OIDC provider. The "next" parameter names the return
+// page. On error it writes no response.
 func (g *Gate) SendToIssuer(w http.ResponseWriter, r *http.Request) error {
 	if !g.HasIssuer() {
 		return ErrNoIssuer
@@ -61,8 +61,8 @@ func (g *Gate) SendToIssuer(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// BackFromIssuer gives a browser that comes from the provider its session and sends it on, or
-// returns an error and answers nothing.
+// BackFromIssuer handles the OIDC callback: it sets the session cookie and redirects. On error the
+// caller writes the response.
 func (g *Gate) BackFromIssuer(w http.ResponseWriter, r *http.Request) error {
 	if !g.HasIssuer() {
 		return ErrNoIssuer
@@ -80,7 +80,7 @@ func (g *Gate) BackFromIssuer(w http.ResponseWriter, r *http.Request) error {
 	if err := g.remember(w, r, *l); err != nil {
 		return err
 	}
-	next, _ := b64.DecodeString(next64) // then it is no page
+	next, _ := b64.DecodeString(next64) // validated below
 	if !ownPage.Match(next) {
 		next = []byte("/ui/")
 	}

@@ -7,23 +7,22 @@ import (
 	"time"
 )
 
-// CacheTime is how long a Checker remembers that a password was right.
+// CacheTime is how long a verified password is cached.
 const CacheTime = 60 * time.Second
 
-// maxCached bounds the remembered passwords; when full the cache is emptied.
+// maxCached bounds the password cache, which is cleared when full.
 const maxCached = 10_000
 
-// Checker checks passwords and remembers the right ones for CacheTime, as a
-// keyed hash over verifier and password: HTTP basic sends the password with
-// every request, and a derivation costs most of a millisecond. A changed
-// verifier is another key, so a changed password takes effect at once. Wrong
-// passwords are never remembered. It is safe for concurrent use.
+// Checker verifies passwords and caches successes for CacheTime, because HTTP Basic sends the
+// password with every request and key derivation takes almost a millisecond. The cache key is a
+// keyed hash of verifier and password, so password changes take effect immediately. It is safe for
+// concurrent use.
 type Checker struct {
 	key [sha256.Size]byte
 	now func() time.Time
 
 	mu    sync.Mutex
-	known map[[sha256.Size]byte]time.Time // until when
+	known map[[sha256.Size]byte]time.Time // expiry times
 }
 
 // NewChecker returns a Checker; a nil clock means time.Now.
@@ -36,13 +35,12 @@ func NewChecker(now func() time.Time) *Checker {
 	return c
 }
 
-// Remembers reports whether password was found to be the one of the verifier a
-// moment ago.
+// Cached reports whether password matched verifier within the last CacheTime.
 func (c *Checker) Remembers(verifier, password string) bool {
 	return c.remembered(c.hash(verifier, password))
 }
 
-// Check reports whether password is the one of the verifier.
+// Check reports whether password matches verifier, and caches a match.
 func (c *Checker) Check(verifier, password string) bool {
 	if !CheckPassword(verifier, password) {
 		return false
@@ -51,8 +49,8 @@ func (c *Checker) Check(verifier, password string) bool {
 	return true
 }
 
-// hash is asked for each request over HTTP. It never leaves the process, so that a key in
-// front is as good as a MAC.
+// hash runs on every HTTP request. The result never leaves the process, so a key prefix suffices
+// instead of an HMAC.
 func (c *Checker) hash(verifier, password string) [sha256.Size]byte {
 	b := append(make([]byte, 0, 256), c.key[:]...)
 	b = append(append(b, verifier...), 0) // a verifier holds no zero byte
@@ -75,7 +73,7 @@ func (c *Checker) remember(k [sha256.Size]byte) {
 	c.known[k] = c.now().Add(CacheTime)
 }
 
-// Forget drops everything remembered.
+// Clear empties the cache.
 func (c *Checker) Forget() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -12,21 +12,21 @@ import (
 	"time"
 )
 
-// EmergencyUser is the name of who takes the emergency way in.
+// EmergencyUser is the user name for emergency (break-glass) access.
 const EmergencyUser = "emergency"
 
-// MaxEmergencyTime is how long an emergency file may be good.
+// MaxEmergencyTime is the maximum lifetime of an emergency file.
 const MaxEmergencyTime = 24 * time.Hour
 
-// emergencyFile lets somebody do everything at the process that reads it. To be able to write it
-// is the proof: who can, could read the cluster secret as well, and would leave no trace of a login.
+// emergencyFile grants full access at the process that reads it. Write access is sufficient proof:
+// the writer could also read the cluster secret, and use it without leaving a trace.
 type emergencyFile struct {
 	Verifier string    `json:"verifier"`
 	Until    time.Time `json:"until"`
 }
 
-// WriteEmergency opens the emergency way in until a time, and returns the password of
-// EmergencyUser. To remove the file closes it, and ends its sessions.
+// WriteEmergency enables emergency access until the given time and returns EmergencyUser's
+// password. Removing the file disables access and ends its sessions.
 func WriteEmergency(path string, until time.Time) (password string, err error) {
 	password = rand.Text()
 	verifier, err := NewVerifier(password)
@@ -46,7 +46,7 @@ func WriteEmergency(path string, until time.Time) (password string, err error) {
 	return password, nil
 }
 
-// emergency reads the file, if there is one that is good now and that only its owner can change.
+// emergency reads the emergency file if it is unexpired and writable only by its owner.
 func (g *Gate) emergency() (e emergencyFile, ok bool) {
 	f, err := os.Open(g.providers().EmergencyFile)
 	if err != nil {

@@ -4,8 +4,8 @@ import "context"
 
 type whoKey struct{}
 
-// Expect returns a context for a request that has not passed a gate yet. The gate writes the name of the user
-// that it lets in to user, so that what stands before it knows whom a later check has refused.
+// CaptureUser returns a context in which a Gate stores the authenticated name in *user, so that
+// outer middleware can attribute a later rejection.
 func Expect(ctx context.Context, user *string) context.Context {
 	return context.WithValue(ctx, whoKey{}, user)
 }

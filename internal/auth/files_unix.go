@@ -4,8 +4,7 @@ package auth
 
 import "golang.org/x/sys/unix"
 
-// spareFiles returns how many of the process's files a lobby may take: there is
-// one for each of its listeners.
+// fileBudget returns how many file descriptors one listener's PreAuthLimiter may use.
 func spareFiles() int {
 	var limit unix.Rlimit
 	if unix.Getrlimit(unix.RLIMIT_NOFILE, &limit) != nil {

@@ -11,18 +11,18 @@ import (
 	"time"
 )
 
-// Account is somebody who may log in.
+// Account is a local user that may log in.
 type Account struct {
 	// ID distinguishes the account from earlier and later accounts of the same name.
 	ID string
-	// Verifier is the SCRAM-SHA-256 verifier of the password, "" for who comes by a certificate alone.
+	// Verifier is the SCRAM-SHA-256 verifier, or "" for certificate-only users.
 	Verifier string
-	// Admin may change things; others may only query and look.
+	// Admin marks an administrator.
 	Admin bool
 }
 
-// Accounts finds accounts. It is safe for concurrent use. What it answers
-// counts at once: nothing of an account is remembered beyond a call.
+// Accounts looks up accounts. It must be safe for concurrent use. Results are not cached, so
+// changes take effect immediately.
 type Accounts interface {
 	// Account returns the account of a user; ok is false when there is none.
 	Account(user string) (a Account, ok bool)
@@ -42,7 +42,7 @@ func LoginOf(ctx context.Context) *Login {
 	return l
 }
 
-// PrincipalOf returns who a Gate found the request to come from, nil for nobody.
+// PrincipalOf returns the request's authenticated principal, or nil.
 func PrincipalOf(ctx context.Context) *Principal {
 	if l := LoginOf(ctx); l != nil {
 		return l.Principal
@@ -58,7 +58,7 @@ func User(ctx context.Context) string {
 	return ""
 }
 
-// IsAdmin tells whether a Gate found the request to come from an administrator.
+// IsAdmin reports whether a Gate found the request to come from an administrator.
 func IsAdmin(ctx context.Context) bool {
 	l := LoginOf(ctx)
 	return l != nil && l.Admin
@@ -71,9 +71,9 @@ const LoopbackUser = "admin"
 // clusterUser is the user of a request that proved the cluster secret.
 const clusterUser = "cluster"
 
-// Gate lets people in, over HTTP and the PostgreSQL wire: by the password of an account or of a
-// directory, a client certificate, a token of this cluster or of a provider, the cluster secret,
-// or, while it is open, because they come from this host. It is safe for concurrent use.
+// Gate authenticates HTTP and PostgreSQL clients by local or LDAP password, client certificate,
+// cluster or OIDC token, cluster secret or, in open mode, loopback origin. It is safe for
+// concurrent use.
 type Gate struct {
 	accounts Accounts
 	secret   string
@@ -84,20 +84,19 @@ type Gate struct {
 	bound    bindings
 	trusts   atomic.Pointer[Providers]
 
-	mu        sync.Mutex // held by who replaces observers
+	mu        sync.Mutex // serializes updates of observers
 	observers atomic.Pointer[[]func(Attempt) error]
 }
 
-// NewGate returns a gate. While open says so a request that comes over
-// loopback, is addressed to loopback by name, and was sent by no foreign web
-// page needs no credentials; if it brings some they must be right all the same.
+// NewGate returns a Gate. While open returns true, requests that satisfy TrustedLoopback need no
+// credentials, but any that they send must be valid.
 func NewGate(accounts Accounts, secret string, open func() bool) *Gate {
 	g := &Gate{accounts: accounts, secret: secret, open: open, now: time.Now, checker: NewChecker(nil), pace: NewPace(nil)}
 	g.Trust(Providers{})
 	return g
 }
 
-// Users lets every user in.
+// Users is middleware that requires an authenticated user.
 func (g *Gate) Users(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r, ok := g.enter(w, r); ok {
@@ -106,7 +105,7 @@ func (g *Gate) Users(next http.Handler) http.Handler {
 	})
 }
 
-// Admins lets administrators in.
+// Admins is middleware that requires an administrator.
 func (g *Gate) Admins(next http.Handler) http.Handler {
 	return g.Users(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !IsAdmin(r.Context()) {
@@ -117,20 +116,20 @@ func (g *Gate) Admins(next http.Handler) http.Handler {
 	}))
 }
 
-// Watched ends the context of a request when its login no longer stands, with what cause makes of the
-// reason. It belongs behind Users.
+// Watched is middleware that cancels a request with cause(why) when its login becomes invalid. It
+// must run inside Users.
 func (g *Gate) Watched(next http.Handler, cause func(why error) error) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithCancelCause(r.Context())
 		defer cancel(nil)
 		l, c := LoginOf(ctx), clientOf(r)
-		// Most requests are over long before there is anything to look at.
+		// Start lazily: most requests finish before the first check.
 		defer time.AfterFunc(watchTime/2, func() { g.Watch(ctx, c, l, func(why error) { cancel(cause(why)) }) }).Stop()
 		next.ServeHTTP(w, r.WithContext(ctx))
 	})
 }
 
-// enter finds out who sent a request, and answers those whom it does not let in.
+// authenticate attaches the login to the request, or writes an error response and returns false.
 func (g *Gate) enter(w http.ResponseWriter, r *http.Request) (*http.Request, bool) {
 	l, err := g.identify(r)
 	if err != nil {
@@ -163,8 +162,8 @@ func clientOf(r *http.Request) Client {
 	return Client{Protocol: "http", Addr: r.RemoteAddr, TLS: r.TLS}
 }
 
-// identify goes by the header, and by the certificate where there is none. A request without any
-// credentials is no attempt.
+// identify authenticates by Authorization header, then certificate, then loopback. A request
+// rejected for having no credentials is not reported as an Attempt.
 func (g *Gate) identify(r *http.Request) (*Login, error) {
 	c := clientOf(r)
 	if token, ok := strings.CutPrefix(r.Header.Get("Authorization"), bearerPrefix); ok {
@@ -185,8 +184,8 @@ func (g *Gate) identify(r *http.Request) (*Login, error) {
 	return nil, ErrBadLogin
 }
 
-// Onward returns the Authorization header with which a request is passed on to another process.
-// What every process can check by itself goes as it came; for the rest this one vouches.
+// ForwardHeader returns the Authorization header for proxying r. Credentials that any process can
+// verify are unchanged; others are replaced by a signed ticket.
 func (g *Gate) Onward(r *http.Request) string {
 	l := LoginOf(r.Context())
 	if l == nil || l.Method == ByPassword || l.Method == BySecret || l.Method == ByLoopback {

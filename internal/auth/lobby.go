@@ -11,46 +11,41 @@ import (
 )
 
 const (
-	// LobbyTime is how long a connection may take to show credentials.
+	// PreAuthTimeout is how long a connection has to authenticate.
 	LobbyTime = 10 * time.Second
-	// lobbySeats is the default number of connections without credentials.
+	// defaultSlots is the default limit on unauthenticated connections.
 	lobbySeats = 500
-	// MaxHeaderBytes bounds the header of a request, which is read before there
-	// are credentials: a full lobby takes a bounded amount of memory.
+	// MaxHeaderBytes limits request headers, and so the memory of unauthenticated connections.
 	MaxHeaderBytes = 64 << 10
 )
 
-// Lobby holds the connections of a listener that have shown no credentials yet.
-// They have LobbyTime. There are few seats: when all are taken, who comes gets
-// that of another, whose connection is closed. This is one of the address that has
-// the most seats, and among these one that has said nothing, and the one that
-// sits for the longest. A login takes milliseconds, so that thousands of
-// connections keep nobody out, least of all those from other addresses.
-//
-// It is safe for concurrent use.
+// PreAuthLimiter limits a listener's unauthenticated connections and closes them after
+// PreAuthTimeout. When all slots are taken, a new connection evicts one from the address with the
+// most slots, preferring silent connections, then the oldest. Logins take milliseconds, so a
+// connection flood does not lock out other clients. It is safe for concurrent use.
 type Lobby struct {
 	seats int
 
 	mu     sync.Mutex
-	guests list.List       // of *Seat, the oldest first
-	from   map[string]*int // seats by address
+	guests list.List       // of *Slot, oldest first
+	from   map[string]*int // slot count by address
 }
 
-// Seat is the place of a connection in a Lobby.
+// Slot is a connection's entry in a PreAuthLimiter.
 type Seat struct {
 	lobby *Lobby
 	conn  net.Conn
 	from  string
 	late  *time.Timer
 
-	// The lobby's lock guards these fields.
-	at     *list.Element // nil when it is no longer taken
-	peers  *int          // seats of the same address
+	// limiter.mu guards the fields below.
+	at     *list.Element // nil once released
+	peers  *int          // slot count of this address
 	spoken bool
 }
 
-// NewLobby returns a lobby; zero seats mean as many as the process can spare,
-// 500 at most.
+// NewPreAuthLimiter returns a limiter. If slots is 0, it is derived from the file descriptor limit,
+// up to 500.
 func NewLobby(seats int) *Lobby {
 	if seats == 0 {
 		seats = min(lobbySeats, spareFiles())
@@ -58,7 +53,7 @@ func NewLobby(seats int) *Lobby {
 	return &Lobby{seats: seats, from: map[string]*int{}}
 }
 
-// Enter gives a connection a seat. Whoever closes the connection must leave it.
+// Acquire assigns c a slot. The caller must release it when closing c.
 func (l *Lobby) Enter(c net.Conn) *Seat {
 	s := &Seat{lobby: l, conn: c, from: network(c.RemoteAddr().String())}
 	if out := l.sitDown(s); out != nil {
@@ -67,7 +62,7 @@ func (l *Lobby) Enter(c net.Conn) *Seat {
 	return s
 }
 
-// sitDown takes a seat, and returns the one that had to be left for it.
+// insert adds s and returns the evicted slot, if any.
 func (l *Lobby) sitDown(s *Seat) (out *Seat) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -89,7 +84,7 @@ func (l *Lobby) sitDown(s *Seat) (out *Seat) {
 	return out
 }
 
-// weakest returns the seat that is given to another. The caller holds mu.
+// victim returns the slot to evict. The caller holds mu.
 func (l *Lobby) weakest() *Seat {
 	var out *Seat
 	for e := l.guests.Front(); e != nil; e = e.Next() {
@@ -101,21 +96,21 @@ func (l *Lobby) weakest() *Seat {
 	return out
 }
 
-// Spoken notes that the client has said something.
+// MarkActive records that the client has sent data.
 func (s *Seat) Spoken() {
 	s.lobby.mu.Lock()
 	defer s.lobby.mu.Unlock()
 	s.spoken = true
 }
 
-// Leave frees the seat, and tells whether it was still taken.
+// Release frees the slot and reports whether it was still held.
 func (s *Seat) Leave() bool {
 	s.lobby.mu.Lock()
 	defer s.lobby.mu.Unlock()
 	return s.leave()
 }
 
-// leave is Leave for a caller that holds the lobby's lock.
+// releaseLocked is Release for a caller that holds limiter.mu.
 func (s *Seat) leave() bool {
 	if s.at == nil {
 		return false
@@ -136,8 +131,7 @@ func (l *Lobby) Len() int {
 	return l.guests.Len()
 }
 
-// Listener returns a listener whose connections have a seat until they are
-// admitted or closed.
+// Listener wraps inner so that connections hold a slot until they authenticate or close.
 func (l *Lobby) Listener(inner net.Listener) net.Listener { return &lobbyListener{inner, l} }
 
 type lobbyListener struct {
@@ -154,7 +148,7 @@ func (l *lobbyListener) Accept() (net.Conn, error) {
 	return &guest{Conn: c, seat: l.lobby.Enter(c)}, nil
 }
 
-// guest is a connection that takes a seat of a lobby until it is admitted.
+// pendingConn is a connection that holds a slot until it authenticates.
 type guest struct {
 	net.Conn
 	seat             *Seat
@@ -187,8 +181,7 @@ func (g *guest) admit() {
 
 type guestKey struct{}
 
-// ConnContext makes a connection known to its requests; it is the ConnContext
-// of an http.Server that serves a Lobby's listener.
+// ConnContext is the http.Server.ConnContext hook for a PreAuthLimiter's listener.
 func ConnContext(ctx context.Context, c net.Conn) context.Context {
 	if g, ok := c.(*guest); ok {
 		return context.WithValue(ctx, guestKey{}, g)
@@ -196,8 +189,8 @@ func ConnContext(ctx context.Context, c net.Conn) context.Context {
 	return ctx
 }
 
-// Strangers ends a connection after a request for which it has shown no
-// credentials, so that it keeps no seat. A Gate lifts that.
+// CloseUnauthenticated is middleware that disables keep-alive until a Gate authenticates the
+// connection, so that idle connections hold no slot.
 func Strangers(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if g, ok := r.Context().Value(guestKey{}).(*guest); ok && !g.admitted.Load() {
@@ -207,7 +200,7 @@ func Strangers(next http.Handler) http.Handler {
 	})
 }
 
-// welcome frees the seat of a request's connection, which may stay.
+// admitConn releases the connection's slot and re-enables keep-alive.
 func welcome(w http.ResponseWriter, r *http.Request) {
 	if g, ok := r.Context().Value(guestKey{}).(*guest); ok {
 		g.admit()

@@ -55,8 +55,7 @@ type caller struct {
 
 func (c caller) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.ParseIP(c.from), Port: 1} }
 
-// TestLobbyIsFair fills a lobby from one address and expects that its
-// connections make room for each other, the silent ones first.
+// Connections from a flooding address evict each other, silent ones first.
 func TestLobbyIsFair(t *testing.T) {
 	l := NewLobby(3)
 	enter := func(from string) (*Seat, net.Conn) {
@@ -81,8 +80,7 @@ func TestLobbyIsFair(t *testing.T) {
 	}
 }
 
-// Silent connections keep nobody out, and a connection that has shown
-// credentials stays open.
+// Silent connections do not block logins, and authenticated connections stay open.
 func TestLobbyOverHTTP(t *testing.T) {
 	v, _ := NewVerifier("secret")
 	gate := NewGate(store{"ann": {Verifier: v, Admin: false}}, "s", func() bool { return false })

@@ -8,18 +8,20 @@ import (
 	"time"
 )
 
-// lockTime is how long the attempt that locks a user out waits for that.
+// lockoutTimeout bounds a call to Lockout.Disable.
 const lockTime = 2 * time.Second
 
-// Lock shuts out users for whom too many wrong passwords were given in a row. Its functions are safe for concurrent use.
+// Lockout configures account lockout after consecutive wrong passwords. Its functions must be safe
+// for concurrent use.
 type Lock struct {
-	// Limit returns how many that are; 0 for who is never locked out, or may not log in anyway.
+	// Limit returns the user's failure limit, or 0 if lockout does not apply.
 	Limit func(user string) int
-	// Shut keeps a user from logging in anywhere. After an error it is called again at the next wrong password.
+	// Disable blocks the user cluster-wide. After an error it is retried on the next wrong
+	// password.
 	Shut func(ctx context.Context, user string) error
 }
 
-// LockBy makes the gate count wrong passwords. Observers are told of a user who is locked out as of an ended session.
+// EnableLockout starts counting wrong passwords. Observers see a lockout as an ended session.
 func (g *Gate) LockBy(l Lock) {
 	f := &failures{inRow: map[string]int{}}
 	g.Observe(func(a Attempt) error {
@@ -41,13 +43,13 @@ func (g *Gate) LockBy(l Lock) {
 		if l.Shut(ctx, a.User) == nil {
 			f.forget(a.User)
 			a.Ended, a.Err = true, fmt.Errorf("the user is locked out after %d failed logins", limit)
-			_ = g.tell(a) // it is so all the same
+			_ = g.tell(a) // the lockout applies regardless
 		}
 		return nil
 	})
 }
 
-// failures counts for users who have a limit, so that strangers cannot fill it with names.
+// failures tracks only users with a limit, so attackers cannot grow it with arbitrary names.
 type failures struct {
 	mu    sync.Mutex
 	inRow map[string]int

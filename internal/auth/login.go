@@ -9,10 +9,10 @@ import (
 	"time"
 )
 
-// Method is a way of logging in.
+// Method is an authentication method.
 type Method string
 
-// The ways of logging in.
+// Authentication methods.
 const (
 	ByPassword    Method = "password"
 	ByCertificate Method = "certificate"
@@ -24,22 +24,21 @@ const (
 	ByLoopback    Method = "loopback"
 )
 
-// Login is the outcome of a successful attempt. It is not changed once it is made.
+// Login is the immutable result of successful authentication.
 type Login struct {
 	Principal *Principal
-	// Admin tells that the user could change everything at the time of the login.
+	// Admin is true if the user was an administrator at login.
 	Admin  bool
 	Method Method
-	// Until is when the credentials end; zero is never.
+	// Until is when the credentials expire; zero means never.
 	Until time.Time
 
-	// maker is who made the token, and chosen tells that its roles or attributes are not the
-	// maker's own.
+	// creator minted the token. customRoles is true if the token has its own roles or attributes.
 	maker  *Principal
 	chosen bool
-	// verifier is the password that the login ends with, "" for none.
+	// verifier, if set, invalidates the login when the password changes.
 	verifier string
-	// passed tells that another process of the cluster has checked the credentials.
+	// forwarded is true if another cluster process verified the credentials.
 	passed bool
 }
 
@@ -57,19 +56,19 @@ type Client struct {
 	TLS *tls.ConnectionState
 }
 
-// Attempt is an attempt to log in, or the end of a session whose login no longer stands.
+// Attempt describes a login attempt, or the end of a session whose login became invalid.
 type Attempt struct {
 	Client
-	// User is who has logged in, or the name that was tried: strangers choose it. It is ""
-	// where credentials that are not good name nobody.
+	// User is the authenticated or attempted name, which is untrusted. It is "" if invalid
+	// credentials name no user.
 	User   string
 	Method Method
-	// Again tells of credentials that HTTP sends with every request, and that were not checked
-	// for the first time: a password that was right a moment ago, a cookie, the cluster secret.
+	// Repeated marks credentials that HTTP resends with each request: a cached password, a cookie
+	// or the cluster secret.
 	Again bool
-	// Ended tells that Err has ended an open session.
+	// Ended is true if Err has ended an open session.
 	Ended bool
-	// Err is why it was refused, nil if it was not. It quotes no secret.
+	// Err is the reason for rejection, or nil. It contains no secrets.
 	Err error
 }
 
@@ -78,27 +77,27 @@ type loginError string
 // Error implements error.
 func (e loginError) Error() string { return string(e) }
 
-// Why logins are refused, or end.
+// Errors that reject or end a login.
 const (
 	// ErrBadLogin says no more than that credentials are wrong.
 	ErrBadLogin = loginError("user name or password is missing or wrong")
-	// ErrProviderAway is wrapped where a provider would have to be asked, and does not answer.
+	// ErrProviderUnavailable is wrapped when an identity provider does not respond.
 	ErrProviderAway = loginError("the identity provider is unavailable")
 	// ErrUnobserved wraps the error of an observer.
 	ErrUnobserved = loginError("could not record the login in the audit log")
-	// ErrExpired is the end of credentials that were good.
+	// ErrExpired means that the credentials expired or were revoked.
 	ErrExpired = loginError("the session or token has expired or was revoked: log in again, or get a new token")
 
 	errBarred   = loginError("the user was dropped or is no longer allowed to log in")
 	errNeedsTLS = loginError("token and LDAP authentication require TLS: connect with sslmode=verify-full")
 )
 
-// TokenUser is the name by which a client of the PostgreSQL wire says that its password is a
-// token. A user of that name goes first.
+// TokenUser is the user name with which a PostgreSQL client sends a token as its password. A real
+// user of that name takes precedence.
 const TokenUser = "token"
 
-// Observe adds a function that is told of every attempt, of any protocol and method. It is
-// called on the way of the request, which waits for it. Its error keeps the user out.
+// Observe registers f to be called synchronously for every Attempt. An error from f rejects the
+// login.
 func (g *Gate) Observe(f func(Attempt) error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -110,12 +109,12 @@ func (g *Gate) Observe(f func(Attempt) error) {
 	g.observers.Store(&all)
 }
 
-// conclude is the place that every attempt passes. A login is let in only if it stands now.
+// conclude finishes every attempt: it validates the login and notifies observers.
 func (g *Gate) conclude(a Attempt, l *Login, err error) (*Login, error) {
 	if err == nil {
 		a.User, a.Method = l.Principal.User, l.Method
 		if p := l.Principal; !p.Trusted && !p.External && p.AccountID == "" {
-			account, _ := g.accounts.Account(p.User) // stands rejects an unknown user
+			account, _ := g.accounts.Account(p.User) // validate rejects an unknown user
 			p.AccountID = account.ID
 		}
 		err = g.stands(l)
@@ -139,13 +138,13 @@ func (g *Gate) tell(a Attempt) error {
 	return nil
 }
 
-// trusted is the login of somebody who is no user of the state, and may do everything.
+// trusted returns a superuser login that has no account.
 func trusted(user string, m Method) *Login {
 	return &Login{Principal: &Principal{User: user, Trusted: true}, Method: m}
 }
 
-// claim is what a name may be proven with: a verifier, and the login that its password gives.
-// Without a login the verifier is that of nobody.
+// lookupVerifier returns a user's verifier and the login that a correct password yields. For an
+// unknown user it returns a mock verifier and nil.
 func (g *Gate) claim(user string) (verifier string, l *Login) {
 	if user == EmergencyUser {
 		if e, ok := g.emergency(); ok {
@@ -160,8 +159,8 @@ func (g *Gate) claim(user string) (verifier string, l *Login) {
 	return MockVerifier(g.secret, user), nil
 }
 
-// password checks a password that came in clear. Those that were right a moment ago pass at
-// once; an unknown user costs what a known one does.
+// password verifies a plaintext password, using the cache. Unknown users take as long as known
+// ones, to prevent enumeration.
 func (g *Gate) password(ctx context.Context, c Client, user, password string) (*Login, error) {
 	verifier, l := g.claim(user)
 	if l == nil && g.providers().Directory != nil {
@@ -191,7 +190,7 @@ func wrongUnless(right bool) error {
 	return ErrBadLogin
 }
 
-// paced makes a check when it is the turn of the user and address.
+// throttled runs check subject to the login throttle.
 func (g *Gate) paced(ctx context.Context, c Client, user string, check func() error) error {
 	done, err := g.pace.Wait(ctx, user, c.Addr)
 	if err != nil {
@@ -219,19 +218,17 @@ func (g *Gate) bearer(ctx context.Context, c Client, token string) (*Login, erro
 	return g.conclude(a, l, err)
 }
 
-// A Dialogue asks a client for what a protocol lets it ask. An error of a method ends the
-// login, and is no attempt: clients hang up in order to ask a person for the password.
+// Dialogue is the protocol-specific part of a login. An error aborts the login without counting as
+// an attempt, because clients disconnect to prompt for a password.
 type Dialogue interface {
-	// Prove has the client prove the password of a verifier by SCRAM. It does not tell the
-	// client whether it was right.
+	// Prove runs a SCRAM exchange without revealing the outcome to the client.
 	Prove(verifier string) (right bool, err error)
-	// Password asks for a password in clear.
+	// Password requests a plaintext password.
 	Password() (string, error)
 }
 
-// Converse logs in the client of a protocol that names the user first. local tells that the
-// client is on this machine. Unless there is a directory, an unknown user goes through the same
-// exchange as a known one.
+// Handshake authenticates a client whose protocol sends the user name first. local is true for
+// clients on this machine. Without LDAP, unknown and known users see the same exchange.
 func (g *Gate) Converse(ctx context.Context, c Client, local bool, user string, d Dialogue) (*Login, error) {
 	if local && g.open() {
 		return g.conclude(Attempt{Client: c}, trusted(user, ByLoopback), nil)
@@ -250,7 +247,7 @@ func (g *Gate) Converse(ctx context.Context, c Client, local bool, user string, 
 	return g.conclude(attemptOf(c, user, l), l, g.paced(ctx, c, user, func() error { return wrongUnless(right && l != nil) }))
 }
 
-// inClear asks for a token, or for a password of the directory.
+// plaintextLogin requests a token or LDAP password. It requires TLS.
 func (g *Gate) inClear(ctx context.Context, c Client, user string, d Dialogue) (*Login, error) {
 	a := Attempt{Client: c, User: user, Method: ByLDAP}
 	if user == TokenUser {
@@ -269,11 +266,11 @@ func (g *Gate) inClear(ctx context.Context, c Client, user string, d Dialogue) (
 	return g.directory(ctx, c, user, password)
 }
 
-// Refused tells that an error is the refusal of a login, whose text is for the client.
+// IsRejection reports whether err is a login rejection that may be shown to the client.
 func Refused(err error) bool {
 	var e loginError
 	return errors.As(err, &e)
 }
 
-// Refusal returns an error that refuses a login with a text for the client.
+// Rejectf returns a login rejection with a message for the client.
 func Refusal(format string, args ...any) error { return loginError(fmt.Sprintf(format, args...)) }

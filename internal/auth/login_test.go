@@ -18,8 +18,7 @@ import (
 	"time"
 )
 
-// people are the accounts of a cluster and the entries of a directory, which tests change while
-// sessions are watched.
+// fakeUsers implements Accounts and Directory, and may change while sessions are watched.
 type people struct {
 	mu       sync.Mutex
 	accounts store
@@ -67,7 +66,7 @@ func (p *people) Lookup(_ context.Context, was *Principal) (*Principal, error) {
 	return nil, ErrBadLogin
 }
 
-// bench is a gate with the administrator root, the user ann, and eve in a directory.
+// gateFixture is a Gate with administrator root, user ann and LDAP user eve.
 type bench struct {
 	*people
 	t    *testing.T
@@ -215,7 +214,7 @@ func FuzzTicket(f *testing.F) {
 }
 
 func TestOpenSessionsEnd(t *testing.T) {
-	// f opens a session, does something after a while, and looks how soon the session ends; zero is never.
+	// f opens a session, applies then, and checks that the session ends in time (0 means never).
 	f := func(name string, open func(*bench) *Login, then func(*bench), within time.Duration) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -373,7 +372,7 @@ func TestEmergencyFile(t *testing.T) {
 	f("that others may write", time.Hour, 0o666)
 }
 
-// echoIssuer logs in whoever brings the verifier as the code.
+// echoIssuer accepts the PKCE verifier as the authorization code.
 type echoIssuer struct{ Issuer }
 
 func (echoIssuer) Begin(_ context.Context, f Flow) (string, error) {

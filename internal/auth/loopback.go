@@ -36,16 +36,15 @@ var ownHost = sync.OnceValue(func() string {
 	return name
 })
 
-// Misled tells that a request came over loopback with a foreign name in its Host
-// header. So do those of a web page whose name was made to lead to this machine
-// (DNS rebinding), and some that a proxy of this machine passes on.
+// HostMismatch reports whether a loopback request has a foreign Host header. That indicates DNS
+// rebinding or a local proxy.
 func Misled(r *http.Request) bool {
 	peer, _, _ := net.SplitHostPort(r.RemoteAddr)
 	host := hostOnly(r.Host)
 	return isLoopbackHost(peer) && net.ParseIP(host) == nil && !isLoopbackHost(host) && !strings.EqualFold(host, ownHost())
 }
 
-// MeantForHost refuses misled requests for what needs no credentials.
+// RequireOwnHost is middleware for unauthenticated endpoints that rejects a HostMismatch.
 func MeantForHost(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if Misled(r) {
@@ -56,9 +55,9 @@ func MeantForHost(next http.Handler) http.Handler {
 	})
 }
 
-// SameSite refuses what a browser sends for the page of another site, unless it
-// only reads: the browser may add credentials that it remembers. A GET with a statement may do anything, but for a
-// page of the console, which runs none by itself.
+// SameSite is CSRF middleware that rejects cross-site requests unless they are read-only. A GET
+// with an "sql" parameter counts as a write, except for console pages, which do not run it
+// automatically.
 func SameSite(next http.Handler) http.Handler {
 	protection := http.NewCrossOriginProtection()
 	protection.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

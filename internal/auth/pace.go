@@ -8,50 +8,44 @@ import (
 	"time"
 )
 
-// ErrTooManyFailures is returned to a login that would have to wait for longer
-// than maxPaceWait behind wrong passwords from its own address.
+// ErrTooManyFailures is returned when a login would be throttled for longer than maxThrottleWait.
 const ErrTooManyFailures = loginError("too many failed logins from this address: try again in a moment")
 
-// What a wrong password costs: after paceBurst worth of them the next attempts
-// wait for their turn, one in userPace for a user and address, one in
-// addressPace for an address.
+// Each wrong password adds userPenalty for the user and address, and addressPenalty for the
+// address. Attempts wait once the debt exceeds throttleBurst.
 const (
 	userPace    = 50 * time.Millisecond
 	addressPace = 10 * time.Millisecond
 	paceBurst   = time.Second
 	maxPaceWait = 5 * time.Second
-	// maxPaceKeys is when paid debts are looked for and dropped.
+	// maxThrottleKeys is the map size at which expired entries are pruned.
 	maxPaceKeys = 4096
-	// regularTime is how long a login frees a user from the debts of others at the
-	// same address: many may come through one proxy.
+	// exemptionTTL is how long a successful login exempts a user from the address's debt, because
+	// many users may share a proxy.
 	regularTime = 12 * time.Hour
 )
 
-// Pace slows the guessing of passwords. Wrong ones run up a debt of time, by
-// user and address and by address alone, and attempts wait until it is nearly
-// paid. Right ones cost nothing. Nobody is locked out: other addresses do not
-// notice, at the attacker's own address a login waits its turn, and there a user
-// who logged in before waits only behind guesses of the own password.
-//
-// It is safe for concurrent use.
+// Throttle slows password guessing with leaky buckets per user and address, and per address. Wrong
+// passwords add a time debt that later attempts wait out; correct ones are free. Other addresses
+// are unaffected, and a user who recently logged in from the address waits only for failures on
+// that user name. It is safe for concurrent use.
 type Pace struct {
 	now  func() time.Time
 	seed maphash.Seed
 
 	mu      sync.Mutex
 	debt    map[paceKey]time.Time // when it will be paid
-	regular map[paceKey]time.Time // users who logged in from an address, until when that counts
+	regular map[paceKey]time.Time // expiry of each user's exemption from the address debt
 }
 
-// paceKey stands for a user at an address. It is a hash: those who have no
-// credentials choose the name, and could fill the memory with long ones.
+// throttleKey is a hash of user and address, so that long names cannot exhaust memory.
 type paceKey uint64
 
 func (p *Pace) key(user, address string) paceKey {
 	return paceKey(maphash.Comparable(p.seed, [2]string{user, address}))
 }
 
-// NewPace returns a Pace; a nil clock means time.Now.
+// NewThrottle returns a Throttle. A nil clock means time.Now.
 func NewPace(now func() time.Time) *Pace {
 	if now == nil {
 		now = time.Now
@@ -59,8 +53,8 @@ func NewPace(now func() time.Time) *Pace {
 	return &Pace{now: now, seed: maphash.MakeSeed(), debt: map[paceKey]time.Time{}, regular: map[paceKey]time.Time{}}
 }
 
-// Wait waits for the turn of an attempt to log in. Afterwards done must be
-// told, once, whether the password was right. addr is the client's host:port.
+// Wait blocks until an attempt from addr (host:port) may proceed. The caller must call done once
+// with the outcome.
 func (p *Pace) Wait(ctx context.Context, user, addr string) (done func(right bool), err error) {
 	from := network(addr)
 	keys := []paceKey{p.key(user, from), p.key("", from)}
@@ -83,7 +77,7 @@ func (p *Pace) Wait(ctx context.Context, user, addr string) (done func(right boo
 		return nil, ErrTooManyFailures
 	}
 	for i, k := range keys {
-		if charged[i] { // in advance, so that attempts side by side queue
+		if charged[i] { // charge in advance so that concurrent attempts queue
 			p.debt[k] = p.debt[k].Add(costs[i])
 		}
 	}
@@ -121,8 +115,7 @@ func (p *Pace) add(k paceKey, d time.Duration) {
 	}
 }
 
-// greet notes a login; the caller holds mu. When there are too many to remember,
-// all are forgotten: they pay for others again until their next login.
+// recordSuccess grants an exemption, clearing all others if the map is full. The caller holds mu.
 func (p *Pace) greet(k paceKey) {
 	now := p.now()
 	dropPast(p.regular, now)
@@ -132,7 +125,7 @@ func (p *Pace) greet(k paceKey) {
 	p.regular[k] = now.Add(regularTime)
 }
 
-// dropPast makes room in a full map.
+// dropPast removes expired entries from a full map.
 func dropPast(m map[paceKey]time.Time, now time.Time) {
 	if len(m) < maxPaceKeys {
 		return
@@ -158,8 +151,7 @@ func pause(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// network returns what one customer of a provider has: an IPv4 address, or the
-// first half of an IPv6 address.
+// network returns the unit of rate limiting: an IPv4 address or an IPv6 /64 prefix.
 func network(addr string) string {
 	ap, err := netip.ParseAddrPort(addr)
 	if err != nil {

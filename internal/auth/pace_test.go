@@ -76,7 +76,7 @@ func TestPaceLeavesTheRightAlone(t *testing.T) {
 	})
 }
 
-// Who came through a proxy before is not kept out by others that guess there.
+// A returning user is not throttled by attackers that share the same proxy.
 func TestPaceKnowsRegulars(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := NewPace(nil)
@@ -101,8 +101,7 @@ func TestPaceKnowsRegulars(t *testing.T) {
 	})
 }
 
-// Attempts side by side queue, and those at the end of a long queue are turned
-// away instead of piling up.
+// Concurrent attempts queue, and are rejected once the queue is too long.
 func TestPaceQueues(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := NewPace(nil)
@@ -133,7 +132,7 @@ func TestPaceQueues(t *testing.T) {
 	})
 }
 
-// Who has no credentials cannot fill the memory with names.
+// Unauthenticated clients cannot exhaust memory with long names.
 func TestPaceKeepsNoNames(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := NewPace(nil)

@@ -9,57 +9,55 @@ import (
 	"time"
 )
 
-// Providers are the ways of logging in beside the passwords of the cluster's own users. The zero
-// value has none.
+// Providers configures authentication methods other than local passwords. The zero value has none.
 //
-// The names of the principals that providers return have a prefix with a colon, such as oidc:ann.
-// What belongs to a user by name is thus out of reach for who picks that name at a provider.
+// Provider user names have a prefix, as in oidc:ann, so they cannot collide with local users.
 type Providers struct {
 	Issuer    Issuer
 	Directory Directory
 	// ClientCAs returns the authorities whose certificates name users; nil means none.
 	ClientCAs func() *x509.CertPool
-	// SessionTime is how long a browser stays logged in for which a provider has vouched.
+	// SessionTime is the browser session lifetime for external users.
 	SessionTime time.Duration
-	// EmergencyFile is where WriteEmergency may open a way in; "" means nowhere.
+	// EmergencyFile is the path of WriteEmergency's file; "" disables emergency access.
 	EmergencyFile string
 }
 
-// Issuer is a provider of OpenID Connect. It is safe for concurrent use. Its errors are made by
-// Refusal, or wrap ErrProviderAway.
+// Issuer is an OpenID Connect provider. It is safe for concurrent use. Its errors come from Rejectf
+// or wrap ErrProviderUnavailable.
 type Issuer interface {
-	// Verify returns whom a token names, and when it ends.
+	// Verify returns a token's principal and expiry.
 	Verify(ctx context.Context, token string) (*Principal, time.Time, error)
-	// Begin returns the address at which a browser logs in.
+	// Begin returns the authorization URL.
 	Begin(ctx context.Context, f Flow) (string, error)
-	// Finish returns who has logged in, by the code that the browser has brought back.
+	// Finish exchanges an authorization code for a principal.
 	Finish(ctx context.Context, f Flow, code string) (*Principal, error)
 }
 
-// Flow is one login of a browser: the same at its beginning and its end.
+// Flow holds the parameters of one authorization code flow, shared by Begin and Finish.
 type Flow struct {
 	// Callback is where the provider sends the browser back to.
 	Callback string
-	// State, Nonce and Verifier tie the answer, the token and the code to the browser.
+	// State, Nonce and the PKCE Verifier bind the response, token and code to the browser.
 	State, Nonce, Verifier string
 }
 
-// Directory is an LDAP server. It is safe for concurrent use. Its errors are ErrBadLogin, are
-// made by Refusal, or wrap ErrProviderAway.
+// Directory is an LDAP server. It is safe for concurrent use. Its errors are ErrBadLogin, come from
+// Rejectf or wrap ErrProviderUnavailable.
 type Directory interface {
 	// Bind checks a password.
 	Bind(ctx context.Context, user, password string) (*Principal, error)
-	// Lookup returns what the directory says now of a principal that it has returned.
+	// Lookup refreshes a principal that Bind returned.
 	Lookup(ctx context.Context, p *Principal) (*Principal, error)
 }
 
-// Trust sets the providers, in place of those before.
+// Trust replaces the providers.
 func (g *Gate) Trust(p Providers) { g.trusts.Store(&p) }
 
 func (g *Gate) providers() *Providers { return g.trusts.Load() }
 
-// certificate returns the user whom the client's certificate names, "" if it has none of an
-// authority that is trusted. One that is no longer good has a name and an error.
+// certificate returns the user named by a trusted client certificate, or "". An expired certificate
+// yields both a name and an error.
 func (g *Gate) certificate(c Client) (user string, l *Login, err error) {
 	cas := g.providers().ClientCAs
 	if cas == nil || c.TLS == nil || len(c.TLS.PeerCertificates) == 0 {
@@ -81,8 +79,8 @@ func (g *Gate) certificate(c Client) (user string, l *Login, err error) {
 	return user, &Login{Principal: &Principal{User: user}, Method: ByCertificate, Until: leaf.NotAfter}, err
 }
 
-// directory has the directory check a password. What it has answered counts for CacheTime, and no
-// longer when it is away.
+// directory verifies a password with LDAP. Successes are cached for CacheTime, which an outage does
+// not extend.
 func (g *Gate) directory(ctx context.Context, c Client, user, password string) (*Login, error) {
 	a := Attempt{Client: c, User: user, Method: ByLDAP}
 	key := g.checker.hash(MockVerifier(g.secret, user), password)
@@ -99,7 +97,7 @@ func (g *Gate) directory(ctx context.Context, c Client, user, password string) (
 	return g.conclude(a, l, err)
 }
 
-// bindings are the answers of a directory, by a keyed hash of name and password.
+// bindings caches LDAP binds by a keyed hash of name and password.
 type bindings struct {
 	mu    sync.Mutex
 	known map[[sha256.Size]byte]binding
@@ -128,8 +126,8 @@ func (b *bindings) put(key [sha256.Size]byte, p *Principal, until time.Time) {
 	b.known[key] = binding{p, until}
 }
 
-// listed returns why the directory no longer says of a user what it said at the login. One that
-// is away changes nothing for a session that is open.
+// recheckDirectory returns an error if the user's LDAP entry changed since login. An outage does
+// not end sessions.
 func (g *Gate) listed(ctx context.Context, p *Principal) error {
 	now, err := g.providers().Directory.Lookup(ctx, p)
 	switch {

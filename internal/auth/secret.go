@@ -44,9 +44,8 @@ func (t clusterToken) GetRequestMetadata(context.Context, ...string) (map[string
 // operator's choice.
 func (t clusterToken) RequireTransportSecurity() bool { return false }
 
-// ServerOptions returns options of a gRPC server that refuse calls without the
-// cluster secret, before anything of their messages is read. A connection that
-// has proven it leaves the lobby of its listener.
+// ServerOptions returns gRPC options that reject calls without the cluster secret before reading
+// their messages. An authenticated connection releases its PreAuthLimiter slot.
 func ServerOptions(secret string) []grpc.ServerOption {
 	return []grpc.ServerOption{
 		grpc.Creds(lobbyCredentials{insecure.NewCredentials()}),
@@ -76,13 +75,12 @@ func checkCall(ctx context.Context, secret string) error {
 	return status.Error(codes.Unauthenticated, "the cluster secret is missing or wrong")
 }
 
-// lobbyCredentials are credentials that tell the calls of a connection its seat
-// in a lobby.
+// limiterCredentials exposes a connection's slot to its RPCs.
 type lobbyCredentials struct {
 	credentials.TransportCredentials
 }
 
-// guestInfo is the AuthInfo of a connection with a seat.
+// pendingConnInfo is the AuthInfo of a pendingConn.
 type guestInfo struct {
 	credentials.AuthInfo
 	*guest
@@ -97,8 +95,7 @@ func (l lobbyCredentials) ServerHandshake(c net.Conn) (net.Conn, credentials.Aut
 	return conn, info, err
 }
 
-// SecretEqual tells whether a given secret is the wanted one, in a time that
-// does not depend on where they differ. An empty one is never right.
+// SecretEqual compares secrets in constant time. An empty secret never matches.
 func SecretEqual(a, b string) bool {
 	if b == "" {
 		return false

@@ -17,8 +17,8 @@ const sessionTime = 12 * time.Hour
 // sessionPrefix begins the tokens of sessions.
 const sessionPrefix = "session."
 
-// Session returns a token that stands for a user of the state until a time, "" for one without
-// an account. It is a ticket in the form that brokers of all releases take.
+// Session returns a session token for a local user, or "" if the user is unknown. Brokers of all
+// releases accept its format.
 func (g *Gate) Session(user string, until time.Time) string {
 	account, known := g.accounts.Account(user)
 	if !known {
@@ -28,7 +28,7 @@ func (g *Gate) Session(user string, until time.Time) string {
 	return claim + "." + b64.EncodeToString(g.sign(account, claim))
 }
 
-// sign proves a claim with a key of the cluster and the account's password.
+// sign computes the HMAC of claim with a key derived from the cluster secret and the verifier.
 func (g *Gate) sign(account Account, claim string) []byte {
 	return mac(mac([]byte(g.secret), "session key of "+account.Verifier), claim)
 }
@@ -59,9 +59,8 @@ func (g *Gate) resume(token string) (*Login, error) {
 	return &Login{Principal: &Principal{User: string(user)}, Method: ByPassword, Until: time.Unix(until, 0)}, nil
 }
 
-// Cookies takes the cookie of a session for credentials where a request brings no
-// others, and lets next pass them on. One that is no longer good counts as none:
-// it must not keep out who needs no credentials.
+// Cookies is middleware that copies a valid session cookie into a missing Authorization header.
+// Invalid cookies are ignored so that they do not block open access.
 func (g *Gate) Cookies(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if c, err := r.Cookie(SessionCookie); err == nil && r.Header.Get("Authorization") == "" {
@@ -73,8 +72,8 @@ func (g *Gate) Cookies(next http.Handler) http.Handler {
 	})
 }
 
-// Remember gives the browser of a request that has brought a password the cookie of a session. A
-// session makes no other one: it would never end.
+// StartSession sets a session cookie if the request carried a password. A session cannot renew
+// itself, or it would never expire.
 func (g *Gate) Remember(w http.ResponseWriter, r *http.Request) error {
 	if _, _, password := r.BasicAuth(); !password {
 		return nil
@@ -104,7 +103,7 @@ func (g *Gate) remember(w http.ResponseWriter, r *http.Request, l Login) (err er
 	return nil
 }
 
-// earlier returns the earlier of two ends, of which the first may be zero for never.
+// earlier returns the earlier expiry. A zero a means never.
 func earlier(a, b time.Time) time.Time {
 	if a.IsZero() || b.Before(a) {
 		return b
@@ -112,7 +111,7 @@ func earlier(a, b time.Time) time.Time {
 	return a
 }
 
-// Forget has a browser drop the cookie of its session.
+// ClearSession deletes the session cookie.
 func Forget(w http.ResponseWriter, r *http.Request) { setSession(w, r, "", -1) }
 
 func setSession(w http.ResponseWriter, r *http.Request, token string, seconds int) {
@@ -120,7 +119,7 @@ func setSession(w http.ResponseWriter, r *http.Request, token string, seconds in
 		HttpOnly: true, Secure: overTLS(r), SameSite: http.SameSiteStrictMode})
 }
 
-// overTLS tells whether the browser speaks TLS, with this process or with a proxy in front of it.
+// overTLS reports whether the browser speaks TLS, with this process or with a proxy in front of it.
 func overTLS(r *http.Request) bool {
 	return r.TLS != nil || r.Header.Get("X-Forwarded-Proto") == "https"
 }

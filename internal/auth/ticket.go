@@ -8,9 +8,8 @@ import (
 	"time"
 )
 
-// ticket is a login as text that the cluster has signed. Nothing is stored: whoever has the cluster
-// secret and the accounts can check it, and it ends early with the password that it rests on.
-// Its holder can read it.
+// ticket is a signed, unencrypted, stateless login. Any process with the cluster secret and the
+// accounts can verify it. Changing the owner's password revokes it.
 type ticket struct {
 	Use       string     `json:"use"`
 	Method    Method     `json:"method"`
@@ -20,8 +19,8 @@ type ticket struct {
 	// AccountID binds the ticket to the account of its owner, so that a later account of the same
 	// name does not inherit it. The signature cannot ensure that for an account without a password.
 	AccountID string `json:"account,omitempty"`
-	// Until is when the login ends, Before until when the ticket is taken, in seconds since
-	// 1970; zero is no bound.
+	// Until is the login's expiry and Before the deadline for redeeming the ticket, in Unix
+	// seconds. Zero means no limit.
 	Until  int64 `json:"until,omitempty"`
 	Before int64 `json:"before,omitempty"`
 }
@@ -30,12 +29,12 @@ type ticket struct {
 const (
 	useLogin  = "login"  // by people and services
 	usePassed = "passed" // from one process of the cluster to another
-	useOnly   = "only "  // for the one thing that is named behind this
+	useOnly   = "only "  // followed by the only resource allowed
 )
 
 const ticketPrefix = "alluvium1."
 
-// passedTime is how long a ticket is taken that goes from one process to another: clocks differ.
+// forwardedTTL is the lifetime of a ticket between processes. It allows for clock skew.
 const passedTime = 2 * time.Minute
 
 // errForeignToken is a token that this cluster has not made.
@@ -76,8 +75,8 @@ func (g *Gate) seal(verifier, claim string) []byte {
 	return mac(mac([]byte(g.secret), "ticket key of "+verifier), claim)
 }
 
-// redeem returns the login of a ticket and what it is for. Whether the login stands is not
-// looked at.
+// redeem verifies a ticket's signature and returns its login and use. The caller must still call
+// validate.
 func (g *Gate) redeem(token string) (l *Login, use string, err error) {
 	body, proof64, _ := strings.Cut(strings.TrimPrefix(token, ticketPrefix), ".")
 	text, err1 := b64.DecodeString(body)
@@ -88,7 +87,7 @@ func (g *Gate) redeem(token string) (l *Login, use string, err error) {
 	}
 	l = t.login()
 	l.owner().AccountID = t.AccountID
-	// One error for both: a forged ticket must not tell which users there are.
+	// Use one error for both cases, so forged tickets cannot enumerate users.
 	if l.verifier, err = g.basis(l); err != nil || !hmac.Equal(proof, g.seal(l.verifier, ticketPrefix+body)) {
 		return nil, "", ErrExpired
 	}

@@ -15,36 +15,36 @@ import (
 // Bounds of tokens.
 const (
 	MaxTokenTime = 24 * time.Hour
-	// maxTokenBytes leaves room in the header of a request, and in a message before a login.
+	// maxTokenBytes keeps tokens within the limits on HTTP headers and pre-login messages.
 	maxTokenBytes   = 16 << 10
 	maxSubjectBytes = 128
 )
 
-// tokenPrefix begins the names of those whom a token gives roles of their own.
+// tokenPrefix starts the user name of a token that has its own roles.
 const tokenPrefix = "token:"
 
-// TokenRequest asks for a token.
+// TokenRequest describes a token to mint.
 //
-// Without Roles the token is its maker, with Filters added. With Roles it is somebody else, whom
-// only an administrator may make up: fewer roles than one's own could mean fewer masks, and
-// other attributes other rows.
+// Without Roles, the token acts as its creator with Filters added. With Roles it is a new identity,
+// which only administrators may create: dropping roles could remove masks, and other attributes
+// could expose other rows.
 type TokenRequest struct {
 	Life time.Duration
-	// Subject names who gets the Roles; "" means a random name.
+	// Subject names the new identity; "" means a random name.
 	Subject    string
 	Roles      []string
 	Attributes map[string]string
 	Filters    map[string]string
-	// Only is the one thing that the token is good for, see Linked; "" means all but to make tokens.
+	// Only restricts the token to one resource (see Linked); "" means no restriction.
 	Only string
 }
 
-// ErrNotAllowed is wrapped by the refusal of a token that would give more than its maker has.
+// ErrNotAllowed is wrapped when a token would exceed its creator's privileges.
 var ErrNotAllowed = errors.New("not allowed")
 
-// Mint returns a token, and the login that it gives. It ends with its maker's account and
-// password, and for a maker without an account no later than the maker's own credentials, or
-// than a browser's session where these have no end.
+// Mint returns a token and its login. Dropping the creator or changing its password revokes the
+// token. For an external creator, it expires no later than the creator's credentials or, if they do
+// not expire, SessionTime.
 func (g *Gate) Mint(by *Login, req TokenRequest) (token string, l *Login, err error) {
 	if err := req.check(); err != nil {
 		return "", nil, err
@@ -52,7 +52,7 @@ func (g *Gate) Mint(by *Login, req TokenRequest) (token string, l *Login, err er
 	maker := by.Principal
 	l = &Login{Method: ByToken, Until: g.now().Add(req.Life).Truncate(time.Second), maker: maker, chosen: len(req.Roles) > 0}
 	switch {
-	case maker.External && by.Until.IsZero(): // a password of the directory, which nobody asks again about the token
+	case maker.External && by.Until.IsZero(): // LDAP is not rechecked for tokens
 		l.Until = earlier(g.now().Add(g.providers().SessionTime).Truncate(time.Second), l.Until)
 	case maker.External:
 		l.Until = earlier(by.Until, l.Until)
@@ -95,11 +95,11 @@ func (req *TokenRequest) check() error {
 	return nil
 }
 
-// IsToken tells whether a text has the form of what Mint returns.
+// IsToken reports whether a string has the form of what Mint returns.
 func IsToken(text string) bool { return strings.HasPrefix(text, ticketPrefix) }
 
-// Linked lets in a request that has a token in its address, and returns the one thing that the
-// token is good for. The caller sees to it that nothing else is done with the login.
+// Linked authenticates a token from a URL and returns the one resource it allows. The caller must
+// enforce that restriction.
 func (g *Gate) Linked(r *http.Request, token string) (l *Login, only string, err error) {
 	l, use, err := g.redeem(token)
 	only, ok := strings.CutPrefix(use, useOnly)
@@ -110,8 +110,8 @@ func (g *Gate) Linked(r *http.Request, token string) (l *Login, only string, err
 	return l, only, err
 }
 
-// Vouch returns the Authorization header by which another process takes a login that this one has
-// checked. For a user who was dropped meanwhile it is one that is refused.
+// Vouch returns an Authorization header that forwards a verified login to another process. The
+// header is invalid if the user was dropped.
 func (g *Gate) Vouch(l *Login) string {
 	token, _ := g.issue(l, usePassed)
 	return bearerPrefix + token

@@ -1,7 +1,6 @@
-// Package auth holds how people and roles prove who they are: SCRAM-SHA-256
-// verifiers, the Gate that all logins pass, tokens, and the cluster secret between
-// roles. It knows no tables, no privileges and no state: where verifiers are
-// kept is the caller's business.
+// Package auth authenticates users and cluster processes with SCRAM-SHA-256, tokens and the cluster
+// secret. All user logins go through a Gate. The caller stores accounts, and package access handles
+// authorization.
 package auth
 
 import (
@@ -34,14 +33,13 @@ const (
 	saltBytes        = 16
 )
 
-// ErrBadVerifier is returned for text that is no SCRAM-SHA-256 verifier.
+// ErrBadVerifier is returned for a malformed SCRAM-SHA-256 verifier.
 var ErrBadVerifier = errors.New("malformed SCRAM-SHA-256 verifier")
 
-// ErrEmptyPassword is returned when a verifier is asked for an empty password.
+// ErrEmptyPassword is returned by NewVerifier for an empty password.
 var ErrEmptyPassword = errors.New("the password is empty")
 
-// ErrLongPassword is returned when a verifier is asked for a password that
-// nobody types.
+// ErrLongPassword is returned by NewVerifier for an oversized password.
 var ErrLongPassword = fmt.Errorf("the password is longer than %d bytes", maxPasswordBytes)
 
 // NewVerifier returns the verifier of a password in PostgreSQL's form:
@@ -86,8 +84,8 @@ func mac(key []byte, text string) []byte {
 	return h.Sum(nil)
 }
 
-// prepare normalises a password by SASLprep; text that SASLprep refuses is
-// used as it is, as PostgreSQL does.
+// prepare normalises a password by SASLprep; text that SASLprep rejects is used as it is, as
+// PostgreSQL does.
 func prepare(password string) string {
 	if p, err := stringprep.SASLprep.Prepare(password); err == nil {
 		return p
@@ -124,8 +122,8 @@ func ParseVerifier(verifier string) (scram.StoredCredentials, error) {
 	}, nil
 }
 
-// CheckPassword reports whether password is the one of the verifier. It costs
-// a full key derivation; Checker remembers answers for a while.
+// CheckPassword reports whether password matches verifier. It runs a full key derivation; Checker
+// adds a cache.
 func CheckPassword(verifier, password string) bool {
 	c, err := ParseVerifier(verifier)
 	if err != nil || len(password) > maxPasswordBytes {

@@ -8,13 +8,13 @@ import (
 )
 
 const (
-	// watchTime is how often an open session's login is looked at.
+	// watchTime is the interval between validations of a session's login.
 	watchTime = 400 * time.Millisecond
-	// lookupTime is how often a directory is asked about the user of an open session.
+	// lookupTime is the interval between LDAP lookups of a session's user.
 	lookupTime = time.Minute
 )
 
-// stands returns why a login would no longer be let in.
+// validate returns an error if a login is no longer valid.
 func (g *Gate) stands(l *Login) error {
 	if !l.Until.IsZero() && !g.now().Before(l.Until) {
 		return ErrExpired
@@ -31,8 +31,8 @@ func (g *Gate) stands(l *Login) error {
 	return nil
 }
 
-// basis returns the verifier of the password that a login rests on now: that of its user, of
-// the maker of its token, or of the emergency file. It is "" where there is none.
+// currentVerifier returns the verifier of the login's user, token creator or emergency file, or ""
+// if there is none.
 func (g *Gate) basis(l *Login) (verifier string, err error) {
 	if l.Method == ByEmergency && !l.passed {
 		e, ok := g.emergency()
@@ -58,16 +58,16 @@ func (g *Gate) basis(l *Login) (verifier string, err error) {
 	return account.Verifier, nil
 }
 
-// Watch calls end, once and within half a second, when a login no longer stands: its user was
-// dropped or disabled, or its credentials have expired. A changed password ends no session of
-// its user. Watching ends with ctx, and takes no goroutine meanwhile.
+// Watch calls end once, within half a second of the user being dropped or disabled or the
+// credentials expiring. A password change does not end password logins. Watch uses timers rather
+// than a goroutine, and stops with ctx.
 func (g *Gate) Watch(ctx context.Context, c Client, l *Login, end func(error)) {
 	if l.Method == BySecret || l.Method == ByLoopback {
 		return
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	w := &watch{ctx: ctx, cancel: cancel, end: func(err error) {
-		_ = g.tell(Attempt{Client: c, User: l.Principal.User, Method: l.Method, Ended: true, Err: err}) // it ends all the same
+		_ = g.tell(Attempt{Client: c, User: l.Principal.User, Method: l.Method, Ended: true, Err: err}) // the session ends regardless
 		end(err)
 	}}
 	w.every(watchTime, func() error { return g.stands(l) })
@@ -83,8 +83,7 @@ type watch struct {
 	end    func(error)
 }
 
-// every makes a check again and again, until one fails. A timer that is left when the watch has
-// ended does nothing.
+// every runs check at interval d until it fails or the watch is canceled.
 func (w *watch) every(d time.Duration, check func() error) {
 	time.AfterFunc(d, func() {
 		if w.ctx.Err() != nil {

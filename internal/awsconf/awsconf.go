@@ -1,5 +1,5 @@
-// Package awsconf says as whom AWS is called, and why a call failed. It knows
-// credentials, roles and the codes of errors; it knows no bucket and no stream.
+// Package awsconf configures AWS credentials and assumed roles, and turns SDK errors into
+// actionable messages. It is shared by all AWS clients.
 package awsconf
 
 import (
@@ -22,10 +22,9 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 )
 
-// Access says where and as whom AWS is called. The zero value takes all from the
-// environment. It can be compared, and be the key of a map.
+// Access selects an AWS region and identity. The zero value uses the environment. It is comparable.
 type Access struct {
-	// Region is "" for that of the environment.
+	// Region defaults to the environment's region.
 	Region string
 	// AccessKey and SecretKey replace the default chain of credentials.
 	AccessKey, SecretKey string
@@ -38,19 +37,17 @@ type Access struct {
 	STSEndpoint string
 }
 
-// DefaultRegion serves where any region will do: for stand-ins, and for services
-// that tell the right one.
+// DefaultRegion is used when any region works: for emulators and services that redirect.
 const DefaultRegion = "us-east-1"
 
 const (
-	// roleLife is the most that AWS gives a role that assumes another.
+	// roleLife is AWS's maximum session duration for role chaining.
 	roleLife = time.Hour
-	// renewAhead leaves time for an outage of STS, and for clocks that differ.
+	// renewAhead allows for STS outages and clock skew.
 	renewAhead = 10 * time.Minute
 )
 
-// Set takes a property by the name that it has in table configs, and tells
-// whether it is one of Access.
+// Set sets a field by its table config property name and reports whether the name is known.
 func (a *Access) Set(name, value string) bool {
 	field, ok := map[string]*string{
 		"region": &a.Region, "accessKey": &a.AccessKey, "secretKey": &a.SecretKey, "roleArn": &a.RoleARN,
@@ -62,7 +59,7 @@ func (a *Access) Set(name, value string) bool {
 	return ok
 }
 
-// Validate reports what does not go together.
+// Validate rejects inconsistent settings.
 func (a Access) Validate() error {
 	if (a.AccessKey == "") != (a.SecretKey == "") {
 		return errors.New("accessKey and secretKey must be set together")
@@ -120,9 +117,9 @@ func closable(loaded aws.HTTPClient) *http.Client {
 	}
 }
 
-// ForSDK returns a client that loses no answer for having come early. The SDK closes the body of a request when the
-// answer begins, at which time the transport may still be looking for bytes behind its end. Read then tells of an
-// end, but the body's WriteTo fails, and the transport drops the connection with the answer. So WriteTo is hidden.
+// ForSDK wraps c to hide WriteTo on request bodies. The SDK closes the body when the response
+// starts, possibly while the transport is still checking for trailing bytes. Read then returns EOF,
+// but WriteTo fails, and the transport would drop the connection and the response.
 func ForSDK(c *http.Client) aws.HTTPClient {
 	return smithyhttp.ClientDoFunc(func(r *http.Request) (*http.Response, error) {
 		if _, ok := r.Body.(io.WriterTo); ok && r.Body != http.NoBody {
@@ -132,7 +129,7 @@ func ForSDK(c *http.Client) aws.HTTPClient {
 	})
 }
 
-// assume returns the credentials of the role, which those of cfg ask for.
+// assume returns credentials for the role, obtained with cfg's credentials.
 func (a Access) assume(cfg aws.Config) *aws.CredentialsCache {
 	client := sts.NewFromConfig(cfg, func(o *sts.Options) {
 		if o.Region == "" {
@@ -163,8 +160,8 @@ func (a Access) assume(cfg aws.Config) *aws.CredentialsCache {
 	})
 }
 
-// renewExpired forgets credentials that AWS calls expired before their time, by a
-// clock that is behind or after a revocation: the next call gets new ones.
+// renewExpired invalidates cached credentials that AWS reports as expired, for example after
+// revocation or with clock skew.
 func renewExpired(cache *aws.CredentialsCache) func(*middleware.Stack) error {
 	watch := middleware.InitializeMiddlewareFunc("RenewExpired", func(ctx context.Context, in middleware.InitializeInput,
 		next middleware.InitializeHandler) (middleware.InitializeOutput, middleware.Metadata, error) {

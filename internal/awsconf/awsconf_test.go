@@ -39,7 +39,7 @@ func TestValidate(t *testing.T) {
 	f("is not of the form", "roleArn", "arn:aws:iam::123456789012:user/me")
 }
 
-// fakeSTS gives out the keys role-1, role-2, … and tells callers who they are.
+// fakeSTS issues keys role-1, role-2, … and implements GetCallerIdentity.
 type fakeSTS struct {
 	mu      sync.Mutex
 	given   int
@@ -136,7 +136,7 @@ func TestExplain(t *testing.T) {
 	}
 }
 
-// early answers a request whose body it has not looked behind yet.
+// early responds before reading the request body's EOF.
 type early struct{ body io.Reader }
 
 func (e *early) RoundTrip(r *http.Request) (*http.Response, error) {

@@ -13,12 +13,12 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 )
 
-// Kind is what went wrong with a call, as far as the cure depends on it.
+// Kind classifies a failure by its remedy.
 type Kind int
 
 // The kinds of failures.
 const (
-	Other       Kind = iota // the network, a fault of the service, a bad request
+	Other       Kind = iota // network error, service error or bad request
 	Denied                  // a permission is missing
 	BadIdentity             // there are no credentials, or AWS does not know them
 	Expired                 // the credentials of a role are too old
@@ -58,7 +58,7 @@ var kinds = map[string]Kind{
 	"RequestTimeTooSkewed": ClockSkew, "RequestExpired": ClockSkew, "RequestInTheFuture": ClockSkew,
 }
 
-// permissions holds the calls whose IAM action has another name than they.
+// permissions maps API calls to IAM actions where the names differ.
 var permissions = map[string]string{
 	"s3:HeadObject": "s3:GetObject", "s3:ListObjectsV2": "s3:ListBucket", "s3:HeadBucket": "s3:ListBucket",
 	"s3:CreateMultipartUpload": "s3:PutObject", "s3:UploadPart": "s3:PutObject", "s3:CompleteMultipartUpload": "s3:PutObject",
@@ -66,24 +66,23 @@ var permissions = map[string]string{
 	"sqs:DeleteMessageBatch": "sqs:DeleteMessage",
 }
 
-// Error is a failed call of AWS in the words of those who have to mend it.
+// Error describes a failed AWS call for an operator.
 type Error struct {
 	Kind Kind
 	// Call is like "s3:GetObject", and Resource what it was about.
 	Call, Resource string
-	// Code and Message are the service's; "" if it did not answer. Status is 0 then.
+	// Code, Message and Status come from the response, and are zero without one.
 	Code, Message string
 	Status        int
-	// Region is where the resource is, if the answer tells.
+	// Region is the resource's region, if the response names it.
 	Region string
 
-	ahead time.Duration // of this machine's clock
+	ahead time.Duration // local clock minus AWS's clock
 	cause error
 }
 
-// Explain returns an error of the SDK as an *Error about a resource. Nil, a
-// cancellation and what is explained already stay as they are; a role that could
-// not be assumed for the call is what the result is about.
+// Explain converts an SDK error to an *Error about resource. Nil, cancellations and explained
+// errors are unchanged. If assuming a role failed, the *Error is about the role.
 func Explain(err error, resource string) error {
 	if err == nil || errors.Is(err, context.Canceled) {
 		return err
@@ -102,7 +101,7 @@ func Explain(err error, resource string) error {
 	return e
 }
 
-// KindOf tells the kind of an error of the SDK, explained or not.
+// KindOf classifies an SDK error or *Error.
 func KindOf(err error) Kind {
 	if err == nil {
 		return Other
@@ -117,7 +116,7 @@ func callOf(op *smithy.OperationError) string {
 	return strings.ToLower(op.ServiceID) + ":" + op.OperationName
 }
 
-// read takes from an error what the service answered.
+// read extracts the service's response from err.
 func read(err error) *Error {
 	e := &Error{cause: err}
 	if api := smithy.APIError(nil); errors.As(err, &api) {
@@ -153,8 +152,7 @@ func (e *Error) Error() string {
 // Unwrap returns the error of the SDK.
 func (e *Error) Unwrap() error { return e.cause }
 
-// answer is what the service or the network said, without the ids of requests,
-// so that a failure that lasts keeps its words.
+// detail returns the underlying message without request IDs, so repeated failures compare equal.
 func (e *Error) answer() string {
 	switch op := new(smithy.OperationError); {
 	case e.Code != "" && e.Message != "" && e.Message != e.Code:
@@ -197,7 +195,7 @@ func (e *Error) why() string {
 	return ""
 }
 
-// refusedAction finds the action where AWS names it, which may be one of KMS.
+// deniedAction extracts the IAM action, possibly a KMS one, from an AWS error message.
 var refusedAction = regexp.MustCompile(`not authorized to perform:? ([a-z0-9-]+:\w+)`)
 
 func (e *Error) denial() string {

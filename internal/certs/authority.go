@@ -18,12 +18,12 @@ import (
 	"time"
 )
 
-// CAKeyFile is the key of an authority, beside its CAFile. No process of the cluster needs it.
+// CAKeyFile is the CA's private key, stored next to CAFile. Cluster processes do not need it.
 const CAKeyFile = "ca.key"
 
 const (
 	authorityLife = 10 * 365 * 24 * time.Hour
-	// backdate is how long before it is made a certificate is good: clocks differ.
+	// backdate moves NotBefore back to allow for clock skew.
 	backdate = time.Hour
 )
 
@@ -31,12 +31,12 @@ const (
 type Authority struct {
 	cert *x509.Certificate
 	key  crypto.PrivateKey
-	// trusted is its CAFile, which may have other authorities behind this one.
+	// trusted is the content of CAFile, which may list more CAs after this one.
 	trusted []byte
 	now     time.Time
 }
 
-// OpenAuthority returns the authority of a folder, which signs at the time now.
+// OpenAuthority loads the CA in dir. now is the issue time of its certificates.
 func OpenAuthority(dir string, now time.Time) (*Authority, error) {
 	trusted, err := os.ReadFile(filepath.Join(dir, CAFile))
 	if err != nil {
@@ -58,8 +58,8 @@ func OpenAuthority(dir string, now time.Time) (*Authority, error) {
 	return &Authority{pair.Leaf, pair.PrivateKey, trusted, now}, nil
 }
 
-// CreateAuthority makes an authority in a folder that has none, and otherwise opens it: the
-// certificates that it has signed stay good.
+// CreateAuthority creates a CA in dir, or opens the existing one so that its certificates stay
+// valid.
 func CreateAuthority(dir string, now time.Time) (a *Authority, created bool, err error) {
 	for _, name := range []string{CAFile, CAKeyFile} {
 		if _, err := os.Stat(filepath.Join(dir, name)); !errors.Is(err, fs.ErrNotExist) {
@@ -86,15 +86,14 @@ func subject(name string) pkix.Name {
 	return pkix.Name{CommonName: name, Organization: []string{"Alluvium"}}
 }
 
-// IssueRole writes a folder for --cluster-certs. Clients may know the processes that have it by
-// any of the hosts, names or addresses.
+// IssueRole writes a directory for --cluster-certs, valid for the given DNS names or IP addresses.
 func (a *Authority) IssueRole(dir string, hosts []string, life time.Duration) (until time.Time, err error) {
 	t := &x509.Certificate{Subject: subject("role: " + filepath.Base(dir)), ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}}
 	AddHosts(t, append([]string{RoleName}, hosts...))
 	return a.issue(dir, t, life)
 }
 
-// IssueUser writes a folder with the certificate that a user logs in by.
+// IssueUser writes a user's client certificate to dir.
 func (a *Authority) IssueUser(dir, user string, life time.Duration) (until time.Time, err error) {
 	return a.issue(dir, &x509.Certificate{Subject: subject(user), ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}, life)
 }
@@ -112,7 +111,7 @@ func (a *Authority) issue(dir string, t *x509.Certificate, life time.Duration) (
 	return t.NotAfter, writeFiles(dir, file{CAFile, a.trusted, 0o644}, file{KeyFile, key, 0o600}, file{CertFile, cert, 0o644})
 }
 
-// AddHosts makes a certificate one of some names or addresses.
+// AddHosts adds DNS names or IP addresses as subject alternative names.
 func AddHosts(t *x509.Certificate, hosts []string) {
 	for _, h := range hosts {
 		if ip := net.ParseIP(h); ip != nil {
@@ -147,7 +146,7 @@ type file struct {
 	mode fs.FileMode
 }
 
-// writeFiles writes each file whole or not at all, since a process may be reading them.
+// writeFiles replaces each file atomically, because a process may be reading it.
 func writeFiles(dir string, files ...file) error {
 	if err := os.MkdirAll(dir, 0o750); err != nil {
 		return err

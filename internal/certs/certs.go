@@ -1,6 +1,5 @@
-// Package certs is TLS for the listeners of a process and its connections to other roles: which
-// certificate is shown to whom, who must show one, and files that change while the process runs.
-// It also makes a cluster's own authority. It knows no users and no protocol above TLS.
+// Package certs configures TLS for client listeners and mutual TLS between cluster processes
+// (roles). It reloads changed certificates and can create a cluster CA.
 package certs
 
 import (
@@ -16,26 +15,26 @@ import (
 	"time"
 )
 
-// RoleName is the DNS name that makes a certificate one of a role. Roles ask for it in place of
-// a host's name: they all trust each other alike, and their addresses change. The same authority
-// can thus sign certificates of users, which are good for no port between roles.
+// RoleName is the DNS name that identifies a cluster process's certificate. Peers verify it instead
+// of a host name, because they are equally trusted and their addresses change. User certificates
+// from the same CA lack it, so internal ports reject them.
 const RoleName = "role.alluvium.internal"
 
-// The files of a folder of certificates, named as Kubernetes has them.
+// File names in a certificate directory, as in Kubernetes TLS secrets.
 const (
 	CAFile   = "ca.crt"
 	CertFile = "tls.crt"
 	KeyFile  = "tls.key"
 )
 
-// Mode says how far a process with certificates has gone from plain text to TLS. Processes whose
-// modes are next to each other work together, so that a cluster gets there without stopping.
+// Mode is a step in the migration from plaintext to TLS. Adjacent modes interoperate, which allows
+// a rolling migration.
 type Mode string
 
 // The modes, in the order in which a running cluster takes them.
 const (
-	Allow   Mode = "allow"   // listeners take both; other roles are called in plain text
-	Prefer  Mode = "prefer"  // listeners take both; other roles are called by TLS
+	Allow   Mode = "allow"   // accept both, dial plaintext
+	Prefer  Mode = "prefer"  // accept both, dial TLS
 	Require Mode = "require" // nothing but TLS
 )
 
@@ -43,26 +42,25 @@ const (
 type Config struct {
 	// Dir has CAFile, CertFile and KeyFile; "" means that roles talk in plain text.
 	Dir string
-	// Mode counts with a Dir; "" means Require.
+	// Mode requires Dir; "" means Require.
 	Mode Mode
-	// Cert and Key are what clients are shown in place of the certificate in Dir.
+	// Cert and Key override the certificate presented to clients.
 	Cert, Key string
-	// ClientCAs returns the authorities whose certificates clients are asked for; nil asks for none.
-	// What they show is not checked here.
+	// ClientCAs, if set, enables client certificate requests. The caller verifies the certificates.
 	ClientCAs func() *x509.CertPool
 	Logger    *slog.Logger
 	// Now is the clock; nil means time.Now.
 	Now func() time.Time
 }
 
-// TLS is the certificates of a process. Their files are read again when they have changed.
-// Connections that are open stay as they are. It is safe for concurrent use.
+// TLS holds a process's certificates and reloads them on change, without affecting open
+// connections. It is safe for concurrent use.
 type TLS struct {
 	cfg    Config
 	role   *watched[*tls.Certificate] // nil without a Dir, as is ca
 	ca     *watched[*authorities]
 	public *watched[*tls.Certificate] // nil without Cert
-	warned atomic.Int64               // when a refused role was last logged, in s since 1970
+	warned atomic.Int64               // time of the last warning, in Unix seconds
 }
 
 // Open reads the certificates. With an empty Config all stays plain text.
@@ -97,7 +95,7 @@ func (t *TLS) openDir() (err error) {
 	if t.ca, err = watch(t.cfg.Logger, t.cfg.Now, parseAuthorities, in(CAFile)); err != nil {
 		return err
 	}
-	// A certificate that other roles would refuse does not replace one that they take.
+	// Do not load a certificate that peers would reject.
 	t.role, err = watch(t.cfg.Logger, t.cfg.Now, func(files [][]byte) (*tls.Certificate, error) {
 		cert, err := parsePair(files)
 		if err != nil {
@@ -115,10 +113,10 @@ func (t *TLS) openDir() (err error) {
 	return err
 }
 
-// renewal is what to do about the end of a role's certificate.
+// renewal is the hint for an expired cluster certificate.
 const renewal = "renew it with `alluvium certs create` and replace the old files; no restart is needed"
 
-// verify tells why a chain is not that of a role of this cluster.
+// verify checks that chain belongs to a process of this cluster.
 func (t *TLS) verify(chain []*x509.Certificate, usage x509.ExtKeyUsage) error {
 	if len(chain) == 0 {
 		return errors.New("no certificate was presented")
@@ -142,22 +140,22 @@ func (t *TLS) verify(chain []*x509.Certificate, usage x509.ExtKeyUsage) error {
 
 func day(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 MST") }
 
-// Required tells that nothing is served in plain text.
+// Required reports whether plaintext connections are rejected.
 func (t *TLS) Required() bool { return t.cfg.Mode == Require }
 
-// Offered tells that there is a certificate for clients.
+// Offered reports whether a certificate is available for clients.
 func (t *TLS) Offered() bool { return t.public != nil || t.role != nil }
 
-// suites are those of TLS 1.2 that keep past traffic secret and authenticate what they encrypt.
+// suites are the TLS 1.2 AEAD cipher suites with forward secrecy.
 var suites = []uint16{
 	tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256, tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,
 	tls.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384, tls.TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384,
 	tls.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256, tls.TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256,
 }
 
-// ForClients returns the settings of a port that people and their tools use, nil without a
-// certificate. One that asks for RoleName is treated as at a port between roles. otherwise gives the
-// certificate where this process has none; it may be nil.
+// ForClients returns the config for a client-facing port, or nil without a certificate. Clients
+// that send RoleName as SNI are treated as peers. otherwise optionally supplies a fallback
+// certificate.
 func (t *TLS) ForClients(otherwise func(*tls.ClientHelloInfo) (*tls.Certificate, error)) *tls.Config {
 	shown := otherwise
 	switch {
@@ -180,7 +178,7 @@ func (t *TLS) ForClients(otherwise func(*tls.ClientHelloInfo) (*tls.Certificate,
 	}}
 }
 
-// forRoles returns the settings of a port between roles.
+// forRoles returns the mutual TLS config for internal ports.
 func (t *TLS) forRoles() *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13, ClientAuth: tls.RequireAnyClientCert, SessionTicketsDisabled: true,
@@ -195,7 +193,7 @@ func (t *TLS) forRoles() *tls.Config {
 	}
 }
 
-// warn logs what strangers can cause as well, and so at most every few seconds.
+// warn is rate-limited because unauthenticated clients can trigger it.
 func (t *TLS) warn(msg string, args ...any) {
 	const pause = 10
 	if now, last := t.cfg.Now().Unix(), t.warned.Load(); now-last >= pause && t.warned.CompareAndSwap(last, now) {
@@ -203,14 +201,14 @@ func (t *TLS) warn(msg string, args ...any) {
 	}
 }
 
-// ToRoles returns the settings with which other roles are called, nil for plain text.
+// ToRoles returns the config for dialing peers, or nil for plaintext.
 func (t *TLS) ToRoles() *tls.Config {
 	if t.role == nil || t.cfg.Mode == Allow {
 		return nil
 	}
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13, ServerName: RoleName,
-		// The check is made below, since RootCAs could not follow their file.
+		// VerifyConnection verifies instead, because RootCAs cannot be reloaded.
 		InsecureSkipVerify: true,
 		VerifyConnection:   func(s tls.ConnectionState) error { return t.verify(s.PeerCertificates, x509.ExtKeyUsageServerAuth) },
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
@@ -223,14 +221,13 @@ func (t *TLS) ToRoles() *tls.Config {
 	}
 }
 
-// Dialer opens connections to other roles; what is spoken over them need not know of TLS. A nil
-// one dials plain TCP.
+// Dialer connects to peers with transparent TLS. A nil Dialer uses plain TCP.
 type Dialer func(ctx context.Context, addr string) (net.Conn, error)
 
-// dialTime bounds a connection and its handshake: of a machine that is gone nothing is heard for minutes.
+// dialTime bounds the dial and handshake, which would hang for minutes on a dead host.
 const dialTime = 3 * time.Second
 
-// DialContext is that of an http.Transport.
+// DialContext has the signature of http.Transport.DialContext.
 func (d Dialer) DialContext(ctx context.Context, network, addr string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTime)
 	defer cancel()
@@ -264,7 +261,7 @@ func (t *TLS) Dialer() Dialer {
 	}
 }
 
-// Expiry is the end of a certificate that is in use.
+// Expiry is the expiration time of a certificate in use.
 type Expiry struct {
 	// Of is "role", "authority" or "clients".
 	Of   string
@@ -272,7 +269,7 @@ type Expiry struct {
 	At   time.Time
 }
 
-// Expiries lists the ends of the certificates; of several authorities the last.
+// Expiries lists certificate expirations. For several CAs it reports the latest.
 func (t *TLS) Expiries() (all []Expiry) {
 	if t.role != nil {
 		all = append(all, Expiry{"role", t.role.paths[0], t.role.get().Leaf.NotAfter}, Expiry{"authority", t.ca.paths[0], t.ca.get().until})

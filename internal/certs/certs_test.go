@@ -26,7 +26,7 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// world is an authority and a clock that tests move.
+// world is a test CA with a fake clock.
 type world struct {
 	t     *testing.T
 	dir   string
@@ -54,8 +54,7 @@ func (w *world) config(dir string, m Mode) Config {
 
 func (w *world) open(dir string, m Mode) *TLS { return must(Open(w.config(dir, m))) }
 
-// call has one process send a text to a port between roles of another, which sends it back. It
-// returns how that went: plain, tls, or an error.
+// call echoes text through an internal port and returns "plain", "tls" or the error.
 func call(t *testing.T, from Dialer, to *TLS, text string) string {
 	l := to.Roles(must(net.Listen("tcp", "127.0.0.1:0")))
 	done := make(chan struct{})
@@ -117,7 +116,7 @@ func TestOnlyRolesOfTheClusterAreTaken(t *testing.T) {
 	ours, theirs := w.open(w.issue("roles", time.Hour), ""), other.open(other.issue("roles", time.Hour), "")
 	expect(t, ours, theirs, "against the CAs in ca.crt")
 
-	// Neither a stranger who does not look at whom it talks to, nor a user who has the name of roles.
+	// Reject a foreign client that skips verification, and a user named RoleName.
 	user := filepath.Join(w.dir, "user")
 	must(w.authority().IssueUser(user, RoleName, time.Hour))
 	for _, dir := range []string{theirs.cfg.Dir, user} {
@@ -150,7 +149,7 @@ func TestExpiryAndRenewal(t *testing.T) {
 		t.Errorf("%v after the renewal", e)
 	}
 
-	// Half of a new pair, and a pair of another authority, leave the one that works.
+	// A partial update or a foreign certificate does not replace the working one.
 	foreign := newWorld(t).issue("roles", 100*time.Hour)
 	for _, name := range []string{CertFile, KeyFile} {
 		if err := os.Rename(filepath.Join(foreign, name), filepath.Join(short.cfg.Dir, name)); err != nil {

@@ -14,12 +14,12 @@ import (
 	"time"
 )
 
-// reloadTime is how long the content of files is taken to be what it was.
+// reloadTime is the minimum interval between checks for changed files.
 const reloadTime = time.Second
 
-// watched is a value that is made of files, and anew when they have changed. They are looked at
-// when the value is needed, by content: Kubernetes swaps links, and copies keep their times.
-// Files that give no value, such as a certificate whose key is yet to come, leave the old one.
+// watched is a value parsed from files and reloaded on access. It compares contents, because
+// Kubernetes swaps symlinks and copies may preserve mtimes. If parsing fails, such as halfway
+// through a rotation, the old value stays.
 type watched[T any] struct {
 	paths []string
 	parse func(files [][]byte) (T, error)
@@ -30,7 +30,7 @@ type watched[T any] struct {
 	value  T
 	files  [][]byte // of value
 	looked time.Time
-	fault  string // the last that was logged
+	fault  string // last logged error
 }
 
 func watch[T any](log *slog.Logger, now func() time.Time, parse func([][]byte) (T, error), paths ...string) (*watched[T], error) {
@@ -85,10 +85,10 @@ func chainOf(cert *tls.Certificate) ([]*x509.Certificate, error) {
 	return x509.ParseCertificates(slices.Concat(cert.Certificate...))
 }
 
-// authorities are the certificates of a file.
+// authorities is a parsed CA bundle.
 type authorities struct {
 	pool  *x509.CertPool
-	until time.Time // of the one that lasts longest
+	until time.Time // latest expiry
 }
 
 func parseAuthorities(files [][]byte) (*authorities, error) {
@@ -106,7 +106,7 @@ func parseAuthorities(files [][]byte) (*authorities, error) {
 	return a, nil
 }
 
-// Parse returns the certificates of a text in PEM, of which there must be one.
+// Parse parses one or more PEM certificates.
 func Parse(text []byte) (list []*x509.Certificate, err error) {
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type != "CERTIFICATE" {
@@ -124,7 +124,7 @@ func Parse(text []byte) (list []*x509.Certificate, err error) {
 	return list, nil
 }
 
-// WatchPool returns a function that gives the authorities that a file has at the time.
+// WatchPool returns a function that yields a file's current CA pool.
 func WatchPool(path string, log *slog.Logger) (func() *x509.CertPool, error) {
 	w, err := watch(log, time.Now, parseAuthorities, path)
 	if err != nil {
@@ -133,8 +133,8 @@ func WatchPool(path string, log *slog.Logger) (func() *x509.CertPool, error) {
 	return func() *x509.CertPool { return w.get().pool }, nil
 }
 
-// Client returns the settings of a client that trusts the authorities of a file, or with "" those
-// of the system, and shows a certificate unless cert and key are "".
+// Client returns a client config that trusts the CA file ("" for system roots). cert and key are
+// optional.
 func Client(ca, cert, key string) (*tls.Config, error) {
 	conf := &tls.Config{MinVersion: tls.VersionTLS12}
 	if ca != "" {

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// Roles returns a listener for a port between roles.
+// Roles wraps the listener of an internal port with mutual TLS.
 func (t *TLS) Roles(l net.Listener) net.Listener {
 	if t.role == nil {
 		return l
@@ -27,8 +27,8 @@ func (t *TLS) Roles(l net.Listener) net.Listener {
 	return x
 }
 
-// HTTP returns a listener for a port of HTTP, whose server needs ConnContext and Guard. It takes
-// plain text in every mode, so that clients can be told what is wrong.
+// HTTP wraps an HTTP listener, whose server must use ConnContext and Guard. It always accepts
+// plaintext so that Guard can return a helpful error.
 func (t *TLS) HTTP(l net.Listener) net.Listener {
 	if !t.Offered() {
 		return l
@@ -39,7 +39,7 @@ func (t *TLS) HTTP(l net.Listener) net.Listener {
 type listener struct {
 	net.Listener
 	conf *tls.Config
-	// refuse is told of connections in plain text, which then fail; nil takes them.
+	// reject, if set, is called for plaintext connections, which then fail.
 	refuse func(from net.Addr)
 }
 
@@ -52,8 +52,7 @@ func (l *listener) Accept() (net.Conn, error) {
 	return &Conn{Conn: c, from: l}, nil
 }
 
-// Conn is a connection that speaks TLS if its client begins so. That is found out by the first Read
-// or Write, within their deadlines, so that a silent client holds up nobody else.
+// Conn detects TLS on its first Read or Write, so a silent client does not block Accept.
 type Conn struct {
 	net.Conn
 	from *listener
@@ -67,8 +66,8 @@ type Conn struct {
 
 var errPlain = errors.New("the connection is not encrypted, but TLS is required")
 
-// A ClientHello begins with the type of a handshake's record, a version 3.x, a length, and its own
-// type. All of that is looked at because a connection of Raft begins with random bytes.
+// A ClientHello starts with the record type, version 3.x, a length and the message type. Checking
+// one byte is not enough, because Raft connections start with random bytes.
 const (
 	recordHandshake = 0x16
 	helloBytes      = 6
@@ -102,7 +101,7 @@ func (c *Conn) begin() {
 // Read implements net.Conn.
 func (c *Conn) Read(p []byte) (int, error) {
 	if c.once.Do(c.begin); c.err != nil {
-		return 0, &net.OpError{Op: "read", Net: "tcp", Addr: c.RemoteAddr(), Err: c.err} // which servers do not answer
+		return 0, &net.OpError{Op: "read", Net: "tcp", Addr: c.RemoteAddr(), Err: c.err} // servers send no response to this error type
 	}
 	return c.stream.Read(p)
 }
@@ -115,7 +114,7 @@ func (c *Conn) Write(p []byte) (int, error) {
 	return c.stream.Write(p)
 }
 
-// closeTime bounds the wait for room for TLS's last message, which is 5 s by itself.
+// closeTime bounds the write of close_notify, which defaults to 5 s.
 const closeTime = 100 * time.Millisecond
 
 // Close implements net.Conn.
@@ -143,8 +142,7 @@ func (r *rewound) Read(p []byte) (int, error) {
 
 type connKey struct{}
 
-// ConnContext makes a connection known to Guard. Others may be wrapped around it, if they have
-// NetConn as a tls.Conn has.
+// ConnContext exposes a connection to Guard, unwrapping it through NetConn methods.
 func ConnContext(ctx context.Context, c net.Conn) context.Context {
 	for {
 		switch x := c.(type) {
@@ -158,9 +156,8 @@ func ConnContext(ctx context.Context, c net.Conn) context.Context {
 	}
 }
 
-// Guard gives requests that came by TLS their field TLS. Where TLS is required it refuses the
-// others, but for the two probes of those who restart processes and steer traffic: these bring
-// no credentials, and seldom know the cluster's authority.
+// Guard sets Request.TLS and rejects plaintext if TLS is required. Liveness and readiness probes
+// are exempt: they carry no credentials and rarely trust the cluster CA.
 func (t *TLS) Guard(next http.Handler) http.Handler {
 	if !t.Offered() {
 		return next

@@ -22,10 +22,10 @@ func (b Bitmap) Get(i int) bool {
 	return w < len(b) && b[w]>>(uint(i)&63)&1 != 0
 }
 
-// Set sets bit i, which must lie within the words.
+// Set sets bit i, which must be in range.
 func (b Bitmap) Set(i int) { b[i>>6] |= 1 << (uint(i) & 63) }
 
-// Clear clears bit i, which must lie within the words.
+// Clear clears bit i, which must be in range.
 func (b Bitmap) Clear(i int) { b[i>>6] &^= 1 << (uint(i) & 63) }
 
 // Count returns the number of set bits.

@@ -184,7 +184,7 @@ func (d Decimal) String() string {
 	return pointed(d.Coef.Big().String(), int(d.Scale))
 }
 
-// ErrNumericSyntax is returned by ParseDecimal for text that is no number.
+// ErrNumericSyntax is returned by ParseDecimal for malformed input.
 var ErrNumericSyntax = errors.New("invalid input syntax for type numeric")
 
 // ParseDecimal reads [+-]digits[.digits][e[+-]digits], NaN or [+-]Infinity. Numbers that only a
@@ -210,8 +210,8 @@ func ParseDecimal(s string) (Decimal, error) {
 	return Decimal{Coef: c, Scale: uint8(scale)}, err
 }
 
-// splitNumber returns the digits of a number with their sign and the power of ten
-// that they are to be divided by; NaN and infinities have no digits, but the sign of the infinity there.
+// splitNumber returns a number's signed digits and scale. For special values, digits is empty and
+// scale is the infinity's sign, or 0 for NaN.
 func splitNumber(s string) (digits string, scale int, err error) {
 	s = strings.TrimSpace(s)
 	if sign, ok := specialText(s); ok {
@@ -273,8 +273,8 @@ func (d Decimal) Rescale(scale uint8) (Decimal, error) {
 	return Decimal{Coef: c, Scale: scale}, err
 }
 
-// rescaled returns the coefficient × 10^up, rounded, where 64 bits do for a division
-// and 38 digits for a product.
+// rescaled is the fast path for coefficient × 10^up, rounded. It fails if a dividend exceeds 64
+// bits or a product exceeds 38 digits.
 func (d Decimal) rescaled(up int) (Int128, bool) {
 	if up >= 0 {
 		c, ok := d.Coef.scaledUp(up)

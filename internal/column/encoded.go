@@ -6,14 +6,12 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Encoded is a run of N rows of one column in the form in which a file has
-// them: plain values, or positions in a dictionary of the run.
+// Encoded is a run of N rows of one column, either plain or dictionary-encoded.
 //
-// With IDs nil, Values has N rows and its own Nulls say which are NULL.
-// Otherwise row i is row IDs[i] of Values, which holds no NULL, may hold values
-// that no row has and may hold a value twice; Nulls has a bit per row, set for
-// NULL, nil when no row is NULL, and the id of a NULL row is 0 even when Values
-// is empty. Runs with the same Values pointer share a dictionary.
+// If IDs is nil, Values holds the rows and their null bitmap. Otherwise row i is Values[IDs[i]].
+// The dictionary has no NULLs but may have unused or duplicate entries. Nulls, which may be nil,
+// marks NULL rows, whose ID is 0 even if Values is empty. Runs with the same Values pointer share a
+// dictionary.
 type Encoded struct {
 	N      int
 	Values *Vector
@@ -21,7 +19,7 @@ type Encoded struct {
 	Nulls  Bitmap
 }
 
-// Flatten returns rows from..to as a vector of their own.
+// Flatten returns rows [from, to) as a plain vector, which may share memory with e.
 func (e *Encoded) Flatten(from, to int) *Vector {
 	if e.IDs == nil {
 		return e.Values.Slice(from, to)
@@ -63,7 +61,7 @@ func (e *Encoded) appendTo(v *Vector, from, to int) {
 	}
 }
 
-// pick appends the values with some numbers, if it can do that without a look at each one's type.
+// gather appends values[ids] and reports whether a typed fast path applied.
 func (v *Vector) pick(values *Vector, ids []uint32) bool {
 	if values.Const || values.N == 0 || values.HasNulls() { // without values all rows are NULL
 		return false
@@ -105,7 +103,7 @@ func picked[T any](dst, values []T, ids []uint32) []T {
 	return dst
 }
 
-// Bytes returns the length of the values of all rows together, of a column of bytes.
+// Bytes returns the total decoded length of a KindBytes column.
 func (e *Encoded) Bytes() (n int) {
 	if e.IDs == nil {
 		return int(e.Values.Offsets[e.N] - e.Values.Offsets[0])

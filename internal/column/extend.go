@@ -63,7 +63,7 @@ func (b *Batch) Slice(from, to int) *Batch {
 	return out
 }
 
-// EmptyLike returns a batch without rows that has the types of b's columns, and room for n rows.
+// EmptyLike returns an empty batch with b's types and capacity for n rows.
 func (b *Batch) EmptyLike(n int) *Batch {
 	out := &Batch{Cols: make([]*Vector, len(b.Cols))}
 	for i, v := range b.Cols {
@@ -72,7 +72,7 @@ func (b *Batch) EmptyLike(n int) *Batch {
 	return out
 }
 
-// Where copies the rows that keep is true for. It asks once for each row, in their order.
+// Where copies the rows for which keep returns true. It calls keep once per row, in order.
 func (b *Batch) Where(keep func(i int) bool) *Batch {
 	out := b.EmptyLike(0)
 	for i := range b.N {

@@ -7,7 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Rows appended together are those appended one by one.
+// Extend is equivalent to appending row by row.
 func TestExtend(t *testing.T) {
 	values := map[schema.Type][]Value{
 		schema.Bool:           {BoolValue(true), NullValue(schema.Bool), BoolValue(false)},
@@ -22,7 +22,7 @@ func TestExtend(t *testing.T) {
 	}
 	for typ, list := range values {
 		src, want, got := New(typ, 0), New(typ, 0), New(typ, 0)
-		src.Append(list[0]) // which is left out, so that the slice begins behind it
+		src.Append(list[0]) // skipped, to give the slice a nonzero offset
 		for _, v := range list {
 			src.Append(v)
 		}

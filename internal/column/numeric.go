@@ -12,13 +12,13 @@ const (
 	MaxNumericScale = 16383
 )
 
-// Numeric is a NUMERIC value of any length: Coef × 10^-Scale. It stands in for
-// Decimal where 38 digits may not do: in results of arithmetic, never in
-// stored columns. Coef is nil for NaN and infinities, and is not changed by anyone.
+// Numeric is an arbitrary-precision NUMERIC, Coef × 10^-Scale, for arithmetic results that may
+// exceed 38 digits. It is never stored in segments. Coef is immutable, and nil for NaN and
+// infinities.
 type Numeric struct {
 	Coef     *big.Int
 	Scale    int
-	Infinity int8 // its sign, 0 for others
+	Infinity int8 // ±1 for infinities, else 0
 }
 
 // NumericOf returns d, which is not wide, as a Numeric.
@@ -29,7 +29,7 @@ func NumericOf(d Decimal) Numeric {
 	return Numeric{Coef: d.Coef.Big(), Scale: int(d.Scale)}
 }
 
-// Decimal returns n as a Decimal if it has room there.
+// Decimal converts n and reports whether it fits.
 func (n Numeric) Decimal() (Decimal, bool) {
 	if n.IsSpecial() {
 		return Decimal{Coef: Int128From(int64(n.Infinity)), Scale: DecimalSpecial}, true
@@ -51,8 +51,8 @@ func (n Numeric) Checked() (Numeric, error) {
 	return Numeric{}, ErrNumericOverflow
 }
 
-// WholeDigits is the number of digits before the point; it is negative by the
-// zeros that follow the point in a smaller number.
+// WholeDigits returns the number of digits before the point. It is negative below 0.1: for 0.001 it
+// is -2.
 func (n Numeric) WholeDigits() int { return DigitCount(n.Coef) - n.Scale }
 
 // DigitCount returns the number of decimal digits of b, 1 for zero.
@@ -141,7 +141,7 @@ func (n Numeric) String() string {
 	return pointed(n.Coef.String(), n.Scale)
 }
 
-// pointed sets the point into the digits of a coefficient.
+// insertPoint inserts the decimal point into a coefficient's digits.
 func pointed(s string, scale int) string {
 	if scale == 0 {
 		return s

@@ -2,17 +2,16 @@ package column
 
 import "encoding/binary"
 
-// RecordField is a field of a row that is a value.
+// RecordField is a field of a composite (record) value.
 type RecordField struct {
 	Name  string
 	Value Value
 }
 
-// A value of type record holds its fields one after the other: the length of the
-// name as uvarint, the name, the value as AppendValue writes it. It describes itself,
-// since the type of a row does not say what is in it.
+// A record is encoded as a sequence of fields: uvarint name length, name, AppendValue encoding. It
+// is self-describing because the record type has no field list.
 
-// AppendRecord appends the encoding of a row with one more field.
+// AppendRecord appends one field to an encoded record.
 func AppendRecord(dst []byte, name string, v Value) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(name)))
 	dst = append(dst, name...)

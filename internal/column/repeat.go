@@ -6,7 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// ExtendEach appends each value of src, which has the same kind, as often as times says at its place.
+// ExtendEach appends row i of src times[i] times. src must have the same kind.
 func (v *Vector) ExtendEach(src *Vector, times []uint32) {
 	total := 0
 	for _, n := range times {

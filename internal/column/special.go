@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// NUMERIC has three values that are no finite numbers: NaN and the two infinities. A Decimal has DecimalSpecial
-// for its scale then, and the sign of the infinity for its coefficient, 0 for NaN. In a Numeric they have no Coef.
+// NUMERIC has three special values: NaN and ±Infinity. In a Decimal, Scale is DecimalSpecial and
+// Coef is the infinity's sign, or 0 for NaN. In a Numeric, Coef is nil.
 
-// DecimalSpecial in Scale marks what is no finite number.
+// DecimalSpecial is the Scale of NaN and infinities.
 const DecimalSpecial = 255
 
 // NaN is NUMERIC 'NaN'.
@@ -24,8 +24,8 @@ func (n Numeric) IsSpecial() bool { return n.Coef == nil }
 // IsNaN reports whether n is NaN.
 func (n Numeric) IsNaN() bool { return n.Coef == nil && n.Infinity == 0 }
 
-// Special returns the numeric that equals a result of float arithmetic over Signs: NaN, an infinity, or a small
-// whole number.
+// Special converts the result of float arithmetic on Sign values: NaN, an infinity or a small
+// integer.
 func Special(f float64) Numeric {
 	switch {
 	case f != f:
@@ -69,8 +69,7 @@ func (d Decimal) rank() int {
 	return 1
 }
 
-// specialText returns the scale of the special value that a text names, as splitNumber gives it: the sign of an
-// infinity, 0 for NaN.
+// specialText parses NaN (sign 0) or an infinity (sign ±1).
 func specialText(s string) (sign int, ok bool) {
 	s = strings.ToLower(s)
 	if s == "nan" {

@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// ErrValueCodec is returned when bytes are no encoded value or type.
+// ErrValueCodec is returned for a malformed encoded value or type.
 var ErrValueCodec = errors.New("malformed encoded value")
 
 // A type is encoded as its id with the high bit set when modifiers follow:
@@ -143,7 +143,7 @@ func DecodeValueOf(src []byte, t schema.Type) (Value, int, error) {
 	return v, d.pos, nil
 }
 
-// valueDecoder reads values and remembers the first fault.
+// valueDecoder decodes values with a sticky error flag.
 type valueDecoder struct {
 	src []byte
 	pos int

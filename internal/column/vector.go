@@ -13,11 +13,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Vector is a column of N values of one type. Only the slices of its kind are
-// used. Values at NULL positions are zero values and must not be relied on.
+// Vector is a column of N values of one type. Only the slices of its kind are used. Values at NULL
+// positions must not be relied on.
 //
-// A Vector does not own the memory it points to unless its maker says so;
-// readers treat it as read-only. It is not safe for concurrent writes.
+// A Vector borrows its memory unless its producer says otherwise, so consumers treat it as
+// read-only. It is not safe for concurrent writes.
 type Vector struct {
 	Type schema.Type
 	N    int
@@ -44,7 +44,7 @@ type Vector struct {
 	Elems *Vector
 }
 
-// New returns an empty vector of type t with room for capacity rows.
+// New returns an empty vector of type t with capacity for capacity rows.
 func New(t schema.Type, capacity int) *Vector {
 	v := &Vector{Type: t}
 	v.Reset(t)
@@ -124,7 +124,7 @@ func grow[T any](s []T, n int) []T {
 	return append(s[:cap(s)], make([]T, n-cap(s))...)
 }
 
-// MemoryBytes returns the memory of the vector's arrays, their spare room included.
+// MemoryBytes returns the allocated size of the vector, including unused capacity.
 func (v *Vector) MemoryBytes() int64 {
 	n := int64(cap(v.Nulls))*8 + int64(cap(v.Bools)) + int64(cap(v.Int32s)+cap(v.Float32s)+cap(v.Offsets))*4 +
 		int64(cap(v.Int64s)+cap(v.Float64s))*8 + int64(cap(v.Decimals))*24 + int64(cap(v.Intervals))*16 + int64(cap(v.Data))
@@ -239,7 +239,7 @@ func (v *Vector) AppendFrom(src *Vector, i int) { v.Append(src.Value(i)) }
 
 // AppendAll appends the rows of src, which has the same kind.
 func (v *Vector) AppendAll(src *Vector) {
-	// Embeddings are long lists of these.
+	// Fast path for embeddings.
 	if src.Kind() == schema.KindFloat32 && v.Kind() == schema.KindFloat32 && !src.Const && !src.HasNulls() && len(v.Nulls) == 0 {
 		v.Float32s = append(v.Float32s, src.Float32s[:src.N]...)
 		v.N += src.N

@@ -11,23 +11,21 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Numerics of more than 38 digits are rare, so vectors keep their 24 bytes a
-// row for what a Decimal holds. A wide value has DecimalWide for its scale and
-// lies in the vector's Data, which is empty otherwise; its Decimal says where.
-// In a Value its digits are B. Each number has one form only: it is wide if no
-// Decimal holds it.
+// Numerics that do not fit a Decimal are rare, so they are stored out of line. Such a "wide" value
+// has Scale DecimalWide, and its Coef holds an offset and length into Vector.Data. In a Value the
+// digits are in B. A number that fits a Decimal is never wide.
 //
-// Who reads Decimals directly looks at Wide first, or works on stored columns,
-// which never have wide values (segments refuse them).
+// Code that reads Decimals directly must check Wide first, except on stored columns: segments
+// reject wide values.
 
 const (
-	// DecimalWide in Scale marks a number whose digits lie beside.
+	// DecimalWide is the Scale of a number stored out of line.
 	DecimalWide = 254
 	// MaxDecimalScale is the largest scale of a Decimal.
 	MaxDecimalScale = DecimalWide - 1
 )
 
-// IsWide reports whether the digits of d lie beside it, in a Vector or Value.
+// IsWide reports whether d's digits are stored out of line.
 func (d Decimal) IsWide() bool { return d.Scale == DecimalWide }
 
 // Wide reports whether v may have numerics of more than 38 digits.
@@ -46,8 +44,7 @@ func appendWide(dst []byte, n Numeric) []byte {
 	return append(append(dst, sign), n.Coef.Bytes()...)
 }
 
-// readWide is the inverse of appendWide. What is too short, as the rest of a
-// number at a NULL position may be, is zero.
+// readWide is the inverse of appendWide. Short input, possible at NULL positions, reads as zero.
 func readWide(b []byte) Numeric {
 	if len(b) < wideHeader {
 		return Numeric{Coef: new(big.Int)}
@@ -59,7 +56,7 @@ func readWide(b []byte) Numeric {
 	return Numeric{Coef: c, Scale: int(binary.LittleEndian.Uint16(b))}
 }
 
-// NumericValue returns n as a value of type t, which Decimals hold.
+// NumericValue returns n as a value of type t, which must have KindDecimal.
 func NumericValue(t schema.Type, n Numeric) Value {
 	if d, ok := n.Decimal(); ok {
 		return Value{Type: t, D: d}
@@ -67,7 +64,7 @@ func NumericValue(t schema.Type, n Numeric) Value {
 	return Value{Type: t, D: Decimal{Scale: DecimalWide}, B: appendWide(nil, n)}
 }
 
-// Numeric returns a number that is no float.
+// Numeric converts an integer or decimal value.
 func (x Value) Numeric() Numeric {
 	switch {
 	case x.Type.Kind() != schema.KindDecimal && x.Type.ID == schema.TypeNumeric:
@@ -121,7 +118,7 @@ func (x Value) magnitude() (sign int, log2 float64) {
 	return sign, float64(8*len(coef)-bits.LeadingZeros8(coef[0])) - bitsPerDigit*float64(scale)
 }
 
-// Numeric returns row i of a vector of numbers that are no floats.
+// Numeric returns row i of an integer or decimal vector.
 func (v *Vector) Numeric(i int) Numeric {
 	if v.Const {
 		i = 0
@@ -147,7 +144,7 @@ func (v *Vector) digits(i int) []byte {
 	at := v.Decimals[i].Coef
 	from, to := at.Hi, at.Hi+int64(at.Lo)
 	if from < 0 || to < from || to > int64(len(v.Data)) {
-		return nil // what a NULL left behind
+		return nil // stale entry at a NULL position
 	}
 	return v.Data[from:to:to]
 }
@@ -174,8 +171,8 @@ func (v *Vector) appendDecimal(d Decimal, digits []byte) {
 	v.Decimals = append(v.Decimals, d)
 }
 
-// AdoptWide completes a copy: the Decimals of v from row on are those of some
-// rows of src, and get digits of their own. What many rows share is copied once.
+// AdoptWide copies the out-of-line digits for v.Decimals[row:], which the caller copied from src.
+// Shared digits are copied once.
 func (v *Vector) AdoptWide(src *Vector, row int) {
 	if !src.Wide() {
 		return
@@ -208,8 +205,7 @@ func (v *Vector) AdoptWide(src *Vector, row int) {
 	}
 }
 
-// CheckWide reports whether all wide values have digits: what a decoder asks of
-// bytes that it did not write.
+// CheckWide reports whether all wide values are valid. Decoders call it on untrusted input.
 func (v *Vector) CheckWide() bool {
 	for i, d := range v.Decimals {
 		if !d.IsWide() || v.Nulls.Get(i) {

@@ -12,9 +12,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
-// Box encrypts messages and streams by the cluster's key, for the log of the controllers. It keeps the data keys that it
-// has once had: the log must go on while the key is away, for it is there that the cluster notes so. It is safe
-// for concurrent use. A nil Box leaves all in clear, and refuses what is encrypted.
+// LogCipher encrypts the controllers' log with the cluster key. It never evicts data keys, because
+// a key outage is itself recorded in the log. It is safe for concurrent use. A nil LogCipher passes
+// plaintext through and rejects ciphertext.
 type Box struct {
 	keys *kept
 
@@ -22,16 +22,16 @@ type Box struct {
 	head    header
 	aead    cipher.AEAD
 	left    int                    // messages until the next salt
-	ciphers map[string]cipher.AEAD // of messages that were opened, by header
+	ciphers map[string]cipher.AEAD // decryption cache, by header
 }
 
 // maxMessages is how many messages share a key: far fewer than random nonces allow.
 const maxMessages = 1 << 24
 
-// errNoKey is the answer of a nil Box to what is encrypted.
+// errNoKey is returned when a nil LogCipher is given ciphertext.
 var errNoKey = fmt.Errorf("%w: it is encrypted, and this process has no --cluster-key", vfs.ErrLocked)
 
-// NewBox returns a box, nil for a nil ring.
+// NewLogCipher returns a LogCipher, or nil if ring is nil.
 func NewBox(ctx context.Context, ring *keyring.Ring) (*Box, error) {
 	if ring == nil {
 		return nil, nil
@@ -45,7 +45,7 @@ func NewBox(ctx context.Context, ring *keyring.Ring) (*Box, error) {
 	return &Box{keys: k, ciphers: map[string]cipher.AEAD{}}, nil
 }
 
-// kept are data keys that are never given up.
+// pinnedKeys caches data keys without eviction.
 type kept struct {
 	ring    *keyring.Ring
 	current *keyring.DataKey
@@ -67,7 +67,7 @@ func (k *kept) Open(ctx context.Context, name string, wrapped []byte) ([]byte, e
 	return secret, err
 }
 
-// Encrypt returns a message that Decrypt opens when it is given the same place.
+// Encrypt encrypts a message. place is associated data that must also be passed to Decrypt.
 func (b *Box) Encrypt(plain, place []byte) ([]byte, error) {
 	if b == nil {
 		return plain, nil
@@ -93,7 +93,7 @@ func (b *Box) next() (_ header, _ cipher.AEAD, err error) {
 	return b.head, b.aead, nil
 }
 
-// Decrypt returns what a message has; one in clear stays as it is.
+// Decrypt decrypts a message. Plaintext is returned unchanged.
 func (b *Box) Decrypt(msg, place []byte) ([]byte, error) {
 	switch {
 	case !Encrypted(msg):
@@ -136,7 +136,7 @@ func (b *Box) cipherOf(h header) (cipher.AEAD, error) {
 	return aead, nil
 }
 
-// Writer returns what encrypts a stream into w. Closing it ends the stream, and leaves w open.
+// Writer returns an encrypting writer. Closing it finishes the stream but leaves w open.
 func (b *Box) Writer(w io.Writer) (io.WriteCloser, error) {
 	if b == nil {
 		return unclosed{w}, nil
@@ -153,7 +153,8 @@ type unclosed struct{ io.Writer }
 // Close implements io.Closer.
 func (unclosed) Close() error { return nil }
 
-// Reader returns what a stream of stored bytes has, and its size; one in clear stays as it is. Closing it closes r.
+// Reader returns a decrypting reader and the plaintext size. Plaintext passes through. Closing the
+// reader closes r.
 func (b *Box) Reader(r io.ReadCloser, stored int64) (io.ReadCloser, int64, error) {
 	var from keys
 	if b != nil {

@@ -1,28 +1,28 @@
-// Package crypt encrypts what a process keeps, at the three places through which all of it goes: its file system (FS),
-// the deep store (Store), and the log of the controllers (Box). It knows bytes and the names of keys; it does not know
-// what the bytes are. With a nil ring each of them is what it was given, so that who does not encrypt pays nothing.
+// Package crypt implements encryption at rest for local files (FS), the deep store (Store) and the
+// controllers' log (LogCipher). With a nil key ring, each is a pass-through.
 //
-// All that is encrypted begins with a header, little-endian:
+// Encrypted data starts with a little-endian header:
 //
 //	 0   7  magic "\x00ALVENC"
-//	 7   1  form of what follows
-//	 8  32  salt, random
-//	40   2  length of the name of the key
-//	42   2  length of the wrapped data key
-//	44      name, wrapped data key
-//	     4  CRC32C of all before it
-//	        zeros up to 1,024 bytes, but for a message
+//	 7   1  Form
+//	 8  32  random salt
+//	40   2  key name length
+//	42   2  wrapped data key length
+//	44      key name, wrapped data key
+//	     4  CRC32C of the preceding bytes
+//	        zero padding to 1,024 bytes, except in messages
 //
-// What follows is encrypted by AES-256-GCM with a key of its own: HKDF-SHA-256 of the data key, the salt and the header.
-// The CRC only tells damage from a key that is away.
+// The body uses AES-256-GCM with a key derived by HKDF-SHA-256 (RFC 5869) from the data key, salt
+// and header. The CRC only distinguishes corruption from an unavailable key.
 //
-// A whole file is written once. It is chunks of 16 KiB, each followed by its tag, with their number as the nonce.
-// The last one is shorter, if need be empty, so that a file which was cut is found out.
+// A WriteOnce file consists of 16 KiB chunks, each followed by its tag, with the chunk number as
+// nonce. The last chunk is always short, possibly empty, so truncation is detected.
 //
-// A growing file may be read, and its writer killed, after any write. It is records of at most 16 KiB: their length in
-// four bytes, a random nonce, the bytes, the tag. Each is bound to its offset. Nothing that was written is written again.
+// An Appendable file can be read, or its writer killed, after any write. It consists of records of
+// up to 16 KiB: a 4-byte length, random nonce, ciphertext and tag. The offset is the associated
+// data. Appends never rewrite earlier records.
 //
-// A message is a random nonce, the bytes, the tag.
+// A message consists of a random nonce, ciphertext and tag.
 package crypt
 
 import (
@@ -50,9 +50,9 @@ type Form byte
 const (
 	// Clear is a file that is not encrypted.
 	Clear Form = iota
-	// Whole is one that is written front to back, and read once it was synced or closed.
+	// WriteOnce files are written sequentially and are readable after Sync or Close.
 	Whole
-	// Growing is one that can do all that a vfs.File can. Opening it reads all of it.
+	// Appendable files support all of vfs.File. Opening one scans it entirely.
 	Growing
 	message
 )
@@ -70,10 +70,9 @@ const (
 // The longest header must fit.
 var _ [headerBytes - fixedBytes - keyring.MaxName - keyring.MaxWrapped - crc32.Size]struct{}
 
-// damaged returns an error of class segment.ErrCorrupt, as which its readers know bytes that are not as they were written.
 func damaged(format string, args ...any) error { return segment.Corruptf(format, args...) }
 
-// Encrypted tells whether bytes begin as those do that this package has encrypted.
+// Encrypted reports whether b starts with the encryption magic.
 func Encrypted(b []byte) bool { return bytes.HasPrefix(b, []byte(magic)) }
 
 // keys is where data keys come from: a ring, or memory.
@@ -84,7 +83,7 @@ type keys interface {
 
 // header is the beginning of what is encrypted.
 type header struct {
-	raw     []byte // without the zeros behind it
+	raw     []byte // without padding
 	form    Form
 	key     string
 	wrapped []byte
@@ -92,7 +91,7 @@ type header struct {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// begin returns the header and the cipher of something new.
+// begin returns a new header and its cipher.
 func begin(ctx context.Context, from keys, name string, form Form) (header, cipher.AEAD, error) {
 	d, err := from.Current(ctx, name)
 	if err != nil {
@@ -116,7 +115,7 @@ func (h header) padded() []byte {
 	return out
 }
 
-// parseHeader reads the header that b begins with. It keeps nothing of b.
+// parseHeader parses the header at the start of b without retaining b.
 func parseHeader(b []byte) (header, error) {
 	if len(b) < fixedBytes || !Encrypted(b) {
 		return header{}, damaged("encryption header is truncated")
@@ -144,7 +143,7 @@ func parsePadded(b []byte) (header, error) {
 	return h, err
 }
 
-// parseWhole is parsePadded where only a whole file can be.
+// parseWriteOnce is parsePadded, but requires the WriteOnce form.
 func parseWhole(b []byte) (header, error) {
 	h, err := parsePadded(b)
 	if err == nil && h.form != Whole {
@@ -177,7 +176,7 @@ func (h header) cipher(secret []byte) (cipher.AEAD, error) {
 	return cipher.NewGCMWithRandomNonce(block)
 }
 
-// batchChunks is how many chunks or records go to or come from a disk together.
+// batchChunks is the number of chunks or records per I/O.
 const batchChunks = 16
 
 // scratch is the memory of one read or write.
@@ -189,7 +188,7 @@ type scratch struct {
 
 var scratches = sync.Pool{New: func() any { return new(scratch) }}
 
-// room returns n bytes for what is stored.
+// buffer returns an n-byte buffer for ciphertext.
 func (s *scratch) room(n int64) []byte {
 	if int64(cap(s.stored)) < n {
 		s.stored = make([]byte, max(n, batchChunks*(chunkBytes+recordOverhead)))

@@ -30,7 +30,7 @@ func check(err error) {
 	}
 }
 
-// keysIn returns a ring with the keys file:a, that of the cluster, and file:b, and their folder.
+// keysIn returns a ring with the cluster key file:a and the key file:b, and their directory.
 func keysIn(t testing.TB) (*keyring.Ring, string) {
 	dir := t.TempDir()
 	for _, name := range []string{"a", "b"} {
@@ -121,7 +121,7 @@ func TestMappingTakesWhatIsRead(t *testing.T) {
 	}
 }
 
-// No change of a whole file goes unnoticed: no flipped bit, no cut, no chunk in the place of another.
+// Bit flips, truncation and reordered chunks are all detected.
 func TestWholeDamaged(t *testing.T) {
 	ring, _ := keysIn(t)
 	mem := vfs.NewMem()
@@ -159,7 +159,7 @@ func TestWholeDamaged(t *testing.T) {
 	f("swapped", 0, swapped)
 }
 
-// A growing file that was cut anywhere has the writes that are whole, and takes further ones.
+// A truncated appendable file keeps its complete writes and accepts more.
 func TestGrowingTorn(t *testing.T) {
 	ring, _ := keysIn(t)
 	mem := vfs.NewMem()
@@ -264,7 +264,7 @@ func TestStore(t *testing.T) {
 		defer r.Close()
 		return io.ReadAll(iotest.HalfReader(r))
 	}
-	for _, size := range sizes { // under one name, so that what b knows of it is out of date each time
+	for _, size := range sizes { // reuse the name so that b's header cache is stale
 		want := random(size)
 		kept := must(objstore.PutEncrypted(ctx, a, "o", bytes.NewReader(want), int64(size), "", "", objstore.EncryptedBy("file:b")))
 		info := must(b.Head(ctx, "o"))
@@ -300,7 +300,7 @@ func TestStore(t *testing.T) {
 	checkRanges(t, "object in clear", text(5000), rng, func(p []byte, off int64) error { return b.GetRange(ctx, "clear", off, p) })
 }
 
-// A connection that breaks is no damage of the object, which would be written anew.
+// A broken connection is not reported as corruption, which would trigger a rewrite.
 func TestBrokenStream(t *testing.T) {
 	ring, _ := keysIn(t)
 	box, stored := must(NewBox(t.Context(), ring)), &bytes.Buffer{}
@@ -372,7 +372,7 @@ func FuzzRead(f *testing.F) {
 	})
 }
 
-// BenchmarkCold decrypts a file that the system has in memory into memory that was never used, as the first query does.
+// BenchmarkCold decrypts from the page cache into fresh memory, as a first query does.
 func BenchmarkCold(b *testing.B) {
 	ring, _ := keysIn(b)
 	fsys, name := FS(ring, vfs.OS, always(Whole, "")), filepath.Join(b.TempDir(), "f")

@@ -12,12 +12,13 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Rule tells the form of a new file and its key, "" for that of the cluster. It is safe for concurrent use.
+// Rule chooses a new file's form and key ("" for the cluster key). It must be safe for concurrent
+// use.
 type Rule func(name string) (form Form, key string)
 
-// FS returns a file system that encrypts new files as a rule says, and reads files as their headers say; those in clear
-// too. Errors are a vfs.ErrLocked while the key of a file is away, and of class segment.ErrCorrupt for its damage.
-// What is open stays so whatever becomes of its key.
+// FS returns a file system that encrypts new files according to rule, and reads both encrypted and
+// plaintext files. It returns vfs.ErrLocked if a key is unavailable and segment.ErrCorrupt for
+// corruption. Open files stay usable if their key is revoked.
 func FS(ring *keyring.Ring, inner vfs.FS, rule Rule) vfs.FS {
 	if ring == nil {
 		return inner
@@ -25,8 +26,8 @@ func FS(ring *keyring.Ring, inner vfs.FS, rule Rule) vfs.FS {
 	return &fileSystem{inner, ring, rule}
 }
 
-// Temporary returns a file system for files that nobody reads after this process. They are encrypted by
-// a key that is nowhere but in its memory.
+// Temporary returns a file system for temporary files, encrypted with a key that exists only in
+// memory.
 func Temporary(ring *keyring.Ring, inner vfs.FS, form Form) vfs.FS {
 	if ring == nil {
 		return inner
@@ -36,7 +37,7 @@ func Temporary(ring *keyring.Ring, inner vfs.FS, form Form) vfs.FS {
 	return &fileSystem{inner, secret, func(string) (Form, string) { return form, "" }}
 }
 
-// passing is a data key that no key wraps.
+// ephemeralKey is an unwrapped, in-memory data key.
 type passing []byte
 
 // Current implements keys.
@@ -47,7 +48,7 @@ func (p passing) Current(context.Context, string) (*keyring.DataKey, error) {
 // Open implements keys.
 func (p passing) Open(context.Context, string, []byte) ([]byte, error) { return p, nil }
 
-// fileSystem asks for keys without a context, which files do not have. The ring bounds the time.
+// fileSystem fetches keys with a background context and relies on the ring's timeout.
 type fileSystem struct {
 	vfs.FS
 	keys keys
@@ -69,7 +70,7 @@ func (s *fileSystem) Create(name string) (vfs.File, error) {
 	if form == Clear {
 		return s.FS.Create(name)
 	}
-	h, aead, err := begin(context.Background(), s.keys, key, form) // first: without a key nothing is cut
+	h, aead, err := begin(context.Background(), s.keys, key, form) // first, so a key failure does not truncate the file
 	if err != nil {
 		return nil, pathError("create", name, err)
 	}
@@ -86,8 +87,8 @@ func (s *fileSystem) Create(name string) (vfs.File, error) {
 	return &growing{File: f, aead: aead, starts: []int64{0}}, nil
 }
 
-// readHeader returns the header of a file and the size that is stored; the form is Clear if there is none. A file whose
-// header is torn was being made: it is empty.
+// readHeader returns a file's header and on-disk size. The form is Clear without a header. A file
+// with a torn header counts as empty.
 func readHeader(f vfs.File) (h header, stored int64, err error) {
 	if stored, err = f.Size(); err != nil {
 		return h, 0, err
@@ -125,7 +126,7 @@ func (s *fileSystem) OpenReadWrite(name string) (vfs.File, error) {
 	return s.wrap(name, f)
 }
 
-// wrap returns the file that an open one stands for, and closes it on an error.
+// wrap returns the plaintext view of f, and closes f on error.
 func (s *fileSystem) wrap(name string, f vfs.File) (out vfs.File, err error) {
 	defer func() {
 		if err != nil {
@@ -150,13 +151,13 @@ func (s *fileSystem) wrap(name string, f vfs.File) (out vfs.File, err error) {
 		return openGrowing(f, aead, stored)
 	}
 	size, err := plainBytes(stored)
-	if err == nil && size == 0 { // no read would prove it
+	if err == nil && size == 0 { // no later read would authenticate an empty file
 		_, err = io.ReadAll(&reader{from: io.NewSectionReader(f, headerBytes, tagBytes), aead: aead})
 	}
 	return &wholeFile{File: f, w: &writer{aead: aead, size: size, err: errFinished}}, err
 }
 
-// Stat implements vfs.FS. Of a file that cannot be read it tells the size that is stored.
+// Stat implements vfs.FS. For an unreadable file it reports the on-disk size.
 func (s *fileSystem) Stat(name string) (vfs.Info, error) {
 	info, err := s.FS.Stat(name)
 	if err != nil || info.Dir {
@@ -172,7 +173,7 @@ func (s *fileSystem) Stat(name string) (vfs.Info, error) {
 		}
 	case h.form == Growing:
 		if f, err := s.Open(name); err == nil {
-			info.Size, _ = f.Size() // it is known
+			info.Size, _ = f.Size() // cannot fail
 			f.Close()
 		}
 	}
@@ -188,7 +189,8 @@ func (s *fileSystem) header(name string) (header, int64, error) {
 	return readHeader(f)
 }
 
-// Outdated tells whether a file is in clear or under another key than a new one of its name would be.
+// Outdated reports whether a file needs re-encryption because it is plaintext or uses another key
+// than the Rule selects.
 func Outdated(fsys vfs.FS, ring *keyring.Ring, name string) (bool, error) {
 	s, ok := fsys.(*fileSystem)
 	if !ok {
@@ -227,7 +229,6 @@ func (s *fileSystem) MapSparse(name string) (*vfs.Mapping, error) {
 	return m, pathError("map", name, err)
 }
 
-// wholeFile is a whole file that is written, or was.
 type wholeFile struct {
 	vfs.File
 	w *writer

@@ -18,23 +18,22 @@ const (
 	recordOverhead = lengthBytes + nonceBytes + tagBytes
 )
 
-// growing is an open growing file.
+// appendableFile is an open file in the Appendable form.
 type growing struct {
 	vfs.File
 	aead cipher.AEAD
-	// torn tells that bytes may lie behind the last record, which go before the next one is written.
+	// torn is true if garbage may follow the last record. The next write truncates it.
 	torn bool
 
 	mu sync.RWMutex // guards starts: the writer appends while others read
-	// starts has the offset of each record, and behind them the size.
+	// starts holds each record's plaintext offset, followed by the file size.
 	starts []int64
 }
 
-// storedAt returns where the record of a number and an offset is stored.
+// storedAt returns the on-disk position of record i, whose plaintext offset is off.
 func storedAt(i int, off int64) int64 { return headerBytes + off + int64(i)*recordOverhead }
 
-// openGrowing finds the records of a file. Those at its end that are not whole were being written when the process or
-// the machine stopped, and do not count.
+// openAppendable indexes a file's records, ignoring a tail torn by a crash.
 func openGrowing(f vfs.File, aead cipher.AEAD, stored int64) (*growing, error) {
 	g := &growing{File: f, aead: aead, starts: []int64{0}, torn: true}
 	in := bufio.NewReaderSize(io.NewSectionReader(f, headerBytes, stored-headerBytes), int(min(stored, 64<<10)))
@@ -120,7 +119,7 @@ func (g *growing) Write(p []byte) (n int, err error) {
 		return 0, err
 	}
 	for batch := range slices.Chunk(p, batchChunks*chunkBytes) {
-		starts := g.records() // readers do not look at what is appended to it
+		starts := g.records() // readers cannot see appended elements yet
 		out := s.room(batchChunks * (chunkBytes + recordOverhead))[:0]
 		for record := range slices.Chunk(batch, chunkBytes) {
 			off := starts[len(starts)-1]
@@ -143,7 +142,7 @@ func (g *growing) set(starts []int64) {
 	g.starts = starts
 }
 
-// mend cuts off what lies behind the last record.
+// truncateTornTail removes any bytes after the last record.
 func (g *growing) mend() error {
 	if !g.torn {
 		return nil
@@ -154,7 +153,7 @@ func (g *growing) mend() error {
 	return err
 }
 
-// Truncate implements vfs.File. Where it cuts a record, a crash may take all of that.
+// Truncate implements vfs.File. If it splits a record, a crash may lose that whole record.
 func (g *growing) Truncate(size int64) error {
 	starts := g.records()
 	if size < 0 {

@@ -11,7 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// pager decrypts the chunks of a mapped whole file into memory that no file backs, each once and when it is first wanted.
+// pager decrypts the chunks of a mapped WriteOnce file into anonymous memory on first use.
 type pager struct {
 	whole
 	stored *vfs.Mapping
@@ -20,7 +20,7 @@ type pager struct {
 	mu     sync.Mutex
 }
 
-// sparse returns the mapping that a mapped file stands for, which owns that; nil for a form that has none.
+// sparse returns a plaintext mapping that owns stored, or nil if the form does not support one.
 func (s *fileSystem) sparse(stored *vfs.Mapping) (*vfs.Mapping, error) {
 	var head []byte
 	err := segment.Guard(func() error {
@@ -50,7 +50,7 @@ func (s *fileSystem) sparse(stored *vfs.Mapping) (*vfs.Mapping, error) {
 	return m, nil
 }
 
-// chunksOf returns the first chunk of a range, and the one behind its last.
+// chunksOf returns the chunks [first, end) that cover a range.
 func chunksOf(off, n int64) (first, end int64) {
 	if n == 0 {
 		return 0, 0
@@ -75,8 +75,8 @@ func (p *pager) Fill(off, n int64) error {
 	return nil
 }
 
-// fillFrom decrypts the chunks from first on that are not there, up to end or one that is. It takes few,
-// so that readers of other columns get their turn.
+// fillFrom decrypts the run of missing chunks at first, up to end. Runs are kept short so that
+// other readers can take the lock.
 func (p *pager) fillFrom(first, end int64) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()

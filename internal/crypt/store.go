@@ -14,9 +14,9 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Store returns a deep store that encrypts every object as a whole file: by the key that objstore.EncryptedBy names, else by
-// that of the cluster. Objects in clear count as damaged, since whoever can write to the bucket could have made them,
-// unless acceptClear says that there are some from before. List then tells the sizes that are stored.
+// Store returns a deep store that encrypts objects with the objstore.EncryptedBy key or the cluster
+// key. Plaintext objects count as corrupt, because anyone with bucket access could forge them.
+// acceptClear allows them for migration; List then reports stored sizes.
 func Store(ring *keyring.Ring, inner objstore.Store, acceptClear bool) objstore.Store {
 	if ring == nil {
 		return inner
@@ -30,16 +30,16 @@ type store struct {
 	acceptClear bool
 
 	mu    sync.Mutex
-	known map[string]object // of those that ranges were read of, by key
+	known map[string]object // header cache for range reads, by key
 }
 
-// object is what it takes to read ranges of one.
+// object is the metadata needed for range reads.
 type object struct {
 	header
 	size int64
 }
 
-// maxKnown bounds the objects that are known, at some 600 bytes each.
+// maxCachedHeaders bounds the header cache. Each entry takes about 600 bytes.
 const maxKnown = 1 << 16
 
 var _ objstore.Encrypter = (*store)(nil)
@@ -47,7 +47,7 @@ var _ objstore.Encrypter = (*store)(nil)
 // ClusterKey implements objstore.Encrypter.
 func (s *store) ClusterKey() string { return s.ring.ClusterKey() }
 
-// explain names the object of an error of this package, and marks those that waiting does not mend.
+// explain adds the object's URI to err and marks permanent key failures.
 func (s *store) explain(key string, err error) error {
 	var e *keyring.Error
 	switch locked := errors.As(err, &e); {
@@ -90,7 +90,7 @@ func (s *store) put(ctx context.Context, put putFunc, key string, r io.ReadSeeke
 	return put(ctx, key, body, stored, append(slices.Clip(opts), objstore.EncryptedBy(""))...)
 }
 
-// headerOf reads the first bytes of an object; the form is Clear if they are no header.
+// headerOf parses an object's header. The form is Clear for accepted plaintext.
 func (s *store) headerOf(b []byte) (header, error) {
 	if !Encrypted(b) {
 		if s.acceptClear {
@@ -120,7 +120,7 @@ type readCloser struct {
 	io.Closer
 }
 
-// decrypting returns the bytes of a whole file, or of one in clear, and its form.
+// decrypting returns a plaintext reader for a WriteOnce or Clear file, and its form.
 func decrypting(ctx context.Context, from keys, r io.Reader, parse func([]byte) (header, error)) (io.Reader, Form, error) {
 	head := make([]byte, headerBytes)
 	n, err := fill(r, head)
@@ -135,7 +135,7 @@ func decrypting(ctx context.Context, from keys, r io.Reader, parse func([]byte) 
 	return &reader{from: r, aead: aead}, h.form, err
 }
 
-// describe asks the store about an object.
+// describe fetches an object's metadata and header.
 func (s *store) describe(ctx context.Context, key string) (objstore.Info, object, error) {
 	info, err := s.Store.Head(ctx, key)
 	if err != nil {
@@ -172,13 +172,13 @@ func (s *store) GetRange(ctx context.Context, key string, off int64, p []byte) e
 		if !errors.Is(err, segment.ErrCorrupt) && !errors.Is(err, objstore.ErrRange) && !errors.Is(err, objstore.ErrRefused) {
 			return err
 		}
-		s.forget(key) // another process may have written it anew, with another salt or key
+		s.forget(key) // another process may have rewritten it with a new salt or key
 	}
 	_, o, err := s.describe(ctx, key)
 	if err != nil {
 		return err
 	}
-	if o.form == Clear { // not kept in mind: nothing would tell that it was encrypted since
+	if o.form == Clear { // not cached, because later encryption would go undetected
 		return s.Store.GetRange(ctx, key, off, p)
 	}
 	s.remember(key, o)

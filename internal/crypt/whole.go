@@ -8,7 +8,7 @@ import (
 
 const storedChunk = chunkBytes + tagBytes
 
-// StoredBytes returns the size of a whole file, or an object, of size bytes once it is encrypted.
+// StoredBytes returns the encrypted size of a WriteOnce file or object.
 func StoredBytes(size int64) int64 { return headerBytes + size + (size/chunkBytes+1)*tagBytes }
 
 // plainBytes is the reverse of StoredBytes.
@@ -20,14 +20,14 @@ func plainBytes(stored int64) (int64, error) {
 	return body - (body/storedChunk+1)*tagBytes, nil
 }
 
-// whole reads ranges of a whole file.
+// chunkCipher reads ranges of a WriteOnce file.
 type whole struct {
 	aead cipher.AEAD
 	size int64
 }
 
-// span returns where the chunks are stored that have n bytes from off on. Who reads up to the end gets the last
-// chunk even if it is empty: it proves that this is the end.
+// span returns the stored range for n plaintext bytes at off. A read to the end includes the last
+// chunk, even if empty, to authenticate the length.
 func (w whole) span(off, n int64) (at, length int64) {
 	at = headerBytes + off/chunkBytes*storedChunk
 	if off+n == w.size {
@@ -36,7 +36,7 @@ func (w whole) span(off, n int64) (at, length int64) {
 	return at, min(headerBytes+(off+n+chunkBytes-1)/chunkBytes*storedChunk, StoredBytes(w.size)) - at
 }
 
-// decrypt fills p with the bytes from off on, of which stored is the span.
+// decrypt fills p with the plaintext at off. stored must be the range that span returned.
 func (w whole) decrypt(p []byte, off int64, stored []byte, s *scratch) error {
 	for i, skip := off/chunkBytes, int(off%chunkBytes); len(stored) > 0; i, skip = i+1, 0 {
 		chunk := stored[:min(len(stored), storedChunk)]
@@ -58,7 +58,7 @@ func (w whole) decrypt(p []byte, off int64, stored []byte, s *scratch) error {
 	return nil
 }
 
-// readAt is io.ReaderAt over what stored has.
+// readAt implements io.ReaderAt over the ciphertext in stored.
 func (w whole) readAt(stored io.ReaderAt, p []byte, off int64) (int, error) {
 	s := scratches.Get().(*scratch)
 	defer scratches.Put(s)
@@ -76,7 +76,7 @@ func (w whole) readAt(stored io.ReaderAt, p []byte, off int64) (int, error) {
 	})
 }
 
-// readBatches keeps the contract of io.ReaderAt for size bytes, of which read gives some at a time.
+// readBatches implements io.ReaderAt semantics for size bytes on top of partial reads.
 func readBatches(p []byte, off, size int64, read func(part []byte, off int64) (int, error)) (n int, err error) {
 	if off < 0 {
 		return 0, errors.New("negative offset")
@@ -92,7 +92,7 @@ func readBatches(p []byte, off, size int64, read func(part []byte, off int64) (i
 	return n, err
 }
 
-// readFull fills p. An end before that is damage: the bytes were there when the file was opened.
+// readFull fills p. An early EOF is corruption, because the size was checked on open.
 func readFull(r io.ReaderAt, p []byte, off int64) error {
 	switch n, err := r.ReadAt(p, off); {
 	case n == len(p):
@@ -104,14 +104,14 @@ func readFull(r io.ReaderAt, p []byte, off int64) error {
 	}
 }
 
-// writer writes a whole file behind its header.
+// writer writes the body of a WriteOnce file.
 type writer struct {
 	to     io.Writer
 	aead   cipher.AEAD
-	open   []byte // what does not fill a chunk yet
+	open   []byte // incomplete chunk
 	chunks int64
 	size   int64
-	err    error // once there is one, nothing is written: a nonce must not serve twice
+	err    error // sticky, so that a nonce is never reused
 }
 
 var errFinished = errors.New("cannot append to a finished encrypted file")
@@ -161,7 +161,7 @@ func (w *writer) Close() error {
 	return w.err
 }
 
-// reader reads a whole file behind its header, front to back. It gives no byte that is not proved.
+// reader streams the body of a WriteOnce file, returning only authenticated bytes.
 type reader struct {
 	from   io.Reader
 	aead   cipher.AEAD
@@ -204,7 +204,8 @@ func (r *reader) next() ([]byte, error) {
 	return plain, nil
 }
 
-// fill reads until p is full or r ends. Other than io.ReadFull it tells an end from a connection that broke.
+// fill reads until p is full or r ends. Unlike io.ReadFull, it distinguishes EOF from a broken
+// connection.
 func fill(r io.Reader, p []byte) (n int, err error) {
 	for n < len(p) && err == nil {
 		var got int
@@ -217,8 +218,8 @@ func fill(r io.Reader, p []byte) (n int, err error) {
 	return n, err
 }
 
-// encrypting shows size bytes as the whole file that they make, at any offset: uploads go in parts, and again. The bytes
-// must not change meanwhile.
+// encryptingReader provides random access to the ciphertext, for multipart uploads and retries. The
+// plaintext must not change while it is in use.
 type encrypting struct {
 	whole
 	head  []byte

@@ -2,8 +2,7 @@ package fulltext
 
 import "strings"
 
-// Matcher evaluates a query for texts. It keeps its memory between texts and is
-// not safe for concurrent use.
+// Matcher evaluates a query against strings. It reuses buffers and is not safe for concurrent use.
 type Matcher struct {
 	query *Query
 	words []string

@@ -142,7 +142,7 @@ func (p *parser) clause(depth int) (*Query, error) {
 	return p.term()
 }
 
-// suffix refuses what Lucene allows after a clause and is not supported.
+// suffix rejects Lucene's unsupported ~ and ^ modifiers.
 func (p *parser) suffix() error {
 	if p.pos < len(p.s) && (p.s[p.pos] == '~' || p.s[p.pos] == '^') {
 		what := map[byte]string{'~': "fuzzy and proximity matching (~)", '^': "boosting (^)"}[p.s[p.pos]]
@@ -194,7 +194,7 @@ func (p *parser) regexp() (*Query, error) {
 	return &Query{Pattern: &Pattern{Prefix: literalPrefix(text), Regexp: re}}, p.suffix()
 }
 
-// literalPrefix returns a text with which all matches of an expression begin.
+// literalPrefix returns the literal prefix of a regular expression.
 func literalPrefix(expr string) string {
 	re, err := regexp.Compile(expr)
 	if err != nil {
@@ -204,7 +204,7 @@ func literalPrefix(expr string) string {
 	return prefix
 }
 
-// anyWord matches texts with one of the words; without words nothing.
+// anyWord returns the OR of words. An empty list matches nothing.
 func anyWord(words []string) *Query {
 	if len(words) == 1 {
 		return &Query{Word: words[0]}
@@ -277,7 +277,7 @@ func wildcards(text []rune, wild []bool) *Query {
 	re.WriteString(")$")
 	p := &Pattern{Prefix: prefix.String()}
 	if last := len(text) - 1; stars != 1 || !wild[last] || text[last] != '*' || hasQuestion(text, wild) {
-		p.Regexp = regexp.MustCompile(re.String()) // of quoted text and dots
+		p.Regexp = regexp.MustCompile(re.String()) // cannot fail: literals are quoted
 	}
 	return &Query{Pattern: p}
 }

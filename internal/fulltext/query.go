@@ -7,7 +7,7 @@ type Occur uint8
 
 // The occurrences.
 const (
-	Should  Occur = iota // one of these must match when none is a Must
+	Should  Occur = iota // at least one must match unless there is a Must clause
 	Must                 // all of these must match
 	MustNot              // none of these may match
 )
@@ -18,7 +18,7 @@ type Query struct {
 	All     bool     // matches every text
 	Word    string   // one word
 	Phrase  []string // words one after the other, at least two
-	Pattern *Pattern // words of a shape
+	Pattern *Pattern // a wildcard or regular expression
 	Clauses []Clause // a boolean query; none matches nothing
 }
 
@@ -28,14 +28,13 @@ type Clause struct {
 	Query *Query
 }
 
-// Pattern matches whole words that begin with Prefix; of these, when Regexp is
-// not nil, only those that it matches.
+// Pattern matches words that start with Prefix and, if it is set, match Regexp.
 type Pattern struct {
 	Prefix string
 	Regexp *regexp.Regexp
 }
 
-// Match reports whether a word, which begins with the prefix, fits.
+// Match reports whether a word matches. The caller has checked Prefix.
 func (p *Pattern) Match(word []byte) bool { return p.Regexp == nil || p.Regexp.Match(word) }
 
 // HasPhrase reports whether the order of words matters to the query.
@@ -48,7 +47,7 @@ func (q *Query) HasPhrase() bool {
 	return len(q.Phrase) > 0
 }
 
-// Combine decides a boolean query by the answers of its clauses.
+// Combine evaluates a boolean query, calling match for its clauses.
 func (q *Query) Combine(match func(*Query) bool) bool {
 	must, should, hit := false, false, false
 	for _, c := range q.Clauses {

@@ -1,16 +1,9 @@
-// Package fulltext holds the words of texts and the language of TEXT_MATCH: a
-// tokenizer, a parser of Lucene's core query syntax, and the evaluation of a
-// query for one text. Text indexes and the functions of queries share it, so
-// that both give the same answers. It knows nothing of columns, segments or
-// queries over tables.
+// Package fulltext implements TEXT_MATCH: a tokenizer, a parser for Lucene's core query syntax and
+// a matcher. Text indexes and scans share it so that their results agree.
 //
-// # Words
-//
-// A word is a run of letters, marks, digits and underscores, lower-cased. An
-// apostrophe or full stop between letters, and a full stop or comma between
-// digits, belong to the word around them (don't, example.com, 3.14). Chinese
-// and Japanese characters are words of their own. No word is left out: there
-// are no stop words.
+// A word is a lower-cased run of letters, marks, digits and underscores. It may contain an
+// apostrophe or period between letters, and a period or comma between digits (don't, example.com,
+// 3.14). Each Chinese or Japanese character is one word. There are no stop words.
 package fulltext
 
 import (

@@ -7,15 +7,13 @@ import (
 	"github.com/golang/geo/s2"
 )
 
-// Cells are those of S2: quarters of quarters of the six faces of a cube around
-// the earth, down to MaxCellLevel. The cells of one level that lie in a cell
-// follow each other.
+// Cells are S2 cells: a quadtree on each face of a cube around the earth. The descendants of a cell
+// have a contiguous ID range.
 
 // MaxCellLevel is the finest level of MakeCell: cells of about half a metre.
 const MaxCellLevel = 24
 
-// H3Level returns the level whose cells have about the area that those of H3
-// have at a resolution from 0 to 15: a seventh of the area with each.
+// H3Level returns the S2 level closest in area to an H3 resolution (0 to 15).
 func H3Level(resolution int) int {
 	const faces, areas = 85010937.0, 4357449.0 // square kilometres, of S2 at level 0 and of H3 at 0
 	level := (math.Log(faces/areas) + float64(resolution)*math.Log(7)) / math.Log(4)
@@ -42,12 +40,11 @@ type Cells interface {
 // Span is positions From to To-1 of Cells.
 type Span struct{ From, To int }
 
-// coverBudget bounds how many cells times edges of a polygon are looked at for
-// one region; what is left undecided then is covered in part.
+// coverBudget bounds the work (cells × edges) per region. Undecided cells count as partially
+// covered.
 const coverBudget = 1 << 18
 
-// Cover returns the cells of which all points are in the region, and those of
-// which some may be.
+// Cover returns the cells fully inside the region (sure) and those that may intersect it (maybe).
 func (r *Region) Cover(cells Cells, level int) (sure, maybe []Span) {
 	v := coverage{region: r, cells: cells, level: level, budget: coverBudget}
 	n := cells.Len()
@@ -77,7 +74,7 @@ func (v *coverage) end(id s2.CellID, from, to int) int {
 	return from + sort.Search(to-from, func(i int) bool { return v.cells.At(from+i) > last })
 }
 
-// visit decides for cells from..to-1, which lie in id.
+// visit classifies cells [from, to), which are descendants of id.
 func (v *coverage) visit(id s2.CellID, from, to int) {
 	if from == to {
 		return

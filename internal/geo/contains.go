@@ -54,7 +54,7 @@ func contains(a, b *Geometry) bool {
 	return false
 }
 
-// Locate finds a point in a geometry that is no collection.
+// Locate returns p's position relative to g, which must not be a collection.
 func (g *Geometry) Locate(p Point) Place {
 	if g.dimension() == 1 {
 		return locateOnLines(g, p)
@@ -73,8 +73,7 @@ func (g *Geometry) Locate(p Point) Place {
 	return best
 }
 
-// locateOnLines finds a point on lines. Their boundary is the ends that an odd
-// number of them have.
+// locateOnLines locates p on lines. An endpoint is boundary if an odd number of lines end there.
 func locateOnLines(g *Geometry, p Point) Place {
 	where, ends := Outside, 0
 	g.eachSimple(func(s *Geometry) {
@@ -198,15 +197,15 @@ func linesContainLines(a, b *Geometry) bool {
 	return all
 }
 
-// cut is a place where an edge is cut, as a share of its length; run ends
-// there ("+1") or begins ("-1") a stretch that runs along another edge.
+// cut is a split point, as a fraction of an edge's length. run marks the start or end of an overlap
+// with another edge.
 type cut struct {
 	at  float64
 	run int
 }
 
-// eachPiece cuts the edges of g where those of by meet them, and calls f with
-// the middle of each piece and whether it runs along an edge of by.
+// eachPiece splits the edges of g where they intersect by. It calls f with each piece's midpoint
+// and whether the piece overlaps an edge of by.
 func eachPiece(g, by *Geometry, f func(mid Point, along bool)) {
 	var cuts []cut
 	g.eachSimple(func(s *Geometry) {
@@ -223,7 +222,7 @@ func eachPiece(g, by *Geometry, f func(mid Point, along bool)) {
 	})
 }
 
-// rounding is the length of pieces that only come from rounding.
+// rounding is the length below which a piece is a rounding artifact.
 const rounding = 1e-12
 
 func eachCut(cuts []cut, a, b Point, f func(mid Point, along bool)) {
@@ -265,7 +264,7 @@ func appendCut(cuts []cut, t float64) []cut {
 	return cuts
 }
 
-// share is the position of a point of the line through a and b.
+// fractionAlong returns p's position on a line, where a is 0 and b is 1.
 func share(a, b, p Point) float64 {
 	dx, dy := b.X-a.X, b.Y-a.Y
 	if dx*dx > dy*dy {

@@ -223,8 +223,7 @@ func TestMeasures(t *testing.T) {
 	}
 }
 
-// A polygon contains a point exactly if the lines from it in all directions say
-// so; checked on random stars around a centre, where that is known.
+// Locate is checked on random star-shaped polygons, for which containment is known.
 func TestLocateInStars(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for range 200 {
@@ -257,8 +256,7 @@ func randomStar(r *rand.Rand) (*Geometry, []float64) {
 	return &Geometry{Kind: KindPolygon, Rings: [][]Point{append(ring, ring[0])}}, radii
 }
 
-// FuzzParseWKT reads any text; what is read prints to a text that reads back as
-// the same.
+// FuzzParseWKT checks that parsed geometries round-trip.
 func FuzzParseWKT(f *testing.F) {
 	for _, s := range samples {
 		f.Add(s)

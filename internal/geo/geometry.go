@@ -1,7 +1,5 @@
-// Package geo knows points, lines and polygons: their texts (WKT, GeoJSON) and
-// bytes (WKB), distance and area in the plane and on the sphere, containment,
-// and the cells that cover places on the earth. It must not know of columns,
-// SQL or segments.
+// Package geo implements geometries for SQL functions and geospatial indexes: WKT, WKB and GeoJSON
+// encodings, planar and spherical measures, containment and S2 cell coverings.
 package geo
 
 import (
@@ -15,14 +13,13 @@ var (
 	ErrText = errors.New("invalid WKT")
 	// ErrBytes is returned for malformed WKB.
 	ErrBytes = errors.New("invalid WKB")
-	// ErrArgument is returned when a measure is asked of geometries that do not
-	// have it.
+	// ErrArgument is returned when an operation is undefined for a geometry.
 	ErrArgument = errors.New("invalid geometry")
-	// ErrUnsupported is returned for what geometries may be but here are not.
+	// ErrUnsupported is returned for valid geometries or operations that are not implemented.
 	ErrUnsupported = errors.New("unsupported geometry")
 )
 
-// Kind is the form of a geometry, with the numbers of WKB.
+// Kind is a WKB geometry type code.
 type Kind uint8
 
 // The kinds.
@@ -57,8 +54,7 @@ func (k Kind) element() Kind {
 	return 0
 }
 
-// Point is a position: longitude and latitude in degrees where it is one of a
-// geography.
+// Point is a position. In a geography, X is longitude and Y is latitude, in degrees.
 type Point struct{ X, Y float64 }
 
 // Geometry is a geometry of the plane or, as a geography, of the earth.
@@ -93,7 +89,7 @@ func (g *Geometry) Empty() bool {
 	return true
 }
 
-// SetGeography makes the geometry and its parts a geography, or none.
+// SetGeography sets Geography on g and its parts.
 func (g *Geometry) SetGeography(geography bool) {
 	g.Geography = geography
 	for i := range g.Parts {
@@ -131,7 +127,7 @@ func finite(p Point) bool {
 	return !math.IsNaN(p.X) && !math.IsInf(p.X, 0) && !math.IsNaN(p.Y) && !math.IsInf(p.Y, 0)
 }
 
-// checkLine tells what a line or ring lacks.
+// checkLine returns why a line or ring is invalid, or "".
 func checkLine(points []Point, ring bool) string {
 	switch {
 	case len(points) == 0:

@@ -6,8 +6,7 @@ import (
 	"math/big"
 )
 
-// orient tells on which side of the line from a to b the point c lies: 1 left,
-// -1 right, 0 on it. It is exact.
+// orient is an exact orientation test: 1 if c is left of a→b, -1 if right, 0 if collinear.
 func orient(a, b, c Point) int {
 	l := (a.X - c.X) * (b.Y - c.Y)
 	r := (a.Y - c.Y) * (b.X - c.X)
@@ -109,7 +108,7 @@ func (g *Geometry) planarArea() float64 {
 	for i, ring := range g.Rings {
 		a := 0.0
 		for k := range len(ring) - 1 {
-			// Relative to the first point, which keeps the digits.
+			// Translate to the first point to preserve precision.
 			p, q := ring[k], ring[k+1]
 			a += (p.X-ring[0].X)*(q.Y-ring[0].Y) - (q.X-ring[0].X)*(p.Y-ring[0].Y)
 		}
@@ -202,8 +201,7 @@ func simpleDistance(s, t *Geometry) float64 {
 	return least
 }
 
-// holds reports whether polygon s has the first point of t in it, which it has
-// if all of t lies in it.
+// containsFirstPoint reports whether polygon s covers the first point of t.
 func holds(s, t *Geometry) bool {
 	return s.Kind == KindPolygon && locateInPolygon(s, t.first()) != Outside
 }

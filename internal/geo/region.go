@@ -6,10 +6,9 @@ import (
 	"github.com/golang/geo/s2"
 )
 
-// Region is a set of points that a condition asks for: those near a point,
-// those far from it, or those in a polygon.
+// Region is the set of points that match a distance or containment predicate.
 type Region struct {
-	// Geography tells of which kind the points must be.
+	// Geography selects geography rather than geometry points.
 	Geography bool
 
 	polygon *Geometry // nil for distances
@@ -21,9 +20,8 @@ type Region struct {
 	beyond bool
 }
 
-// Near returns the points with a distance from p below the radius, or with
-// beyond those above it; whether those at the radius belong to it is left open.
-// It returns nil for what it cannot tell.
+// Near returns the region within radius of p, or outside it if beyond is set. The boundary is
+// unspecified. It returns nil for invalid arguments.
 func Near(p Point, geography bool, radius float64, beyond bool) *Region {
 	if math.IsNaN(radius) || geography && !OnEarth(p) {
 		return nil
@@ -44,10 +42,10 @@ func Within(g *Geometry) *Region {
 	return r
 }
 
-// cost is about what looking at a cell takes, as a share of coverBudget.
+// cost estimates the work to classify a cell, in coverBudget units.
 func (r *Region) cost() int { return 32 + r.edges }
 
-// overlap is how a cell and a region lie to each other.
+// overlap is the relation between a cell and a region.
 type overlap uint8
 
 const (
@@ -56,8 +54,7 @@ const (
 	covered
 )
 
-// The margins that make up for rounding: points may lie outside their cell, and
-// distances differ, by less.
+// Margins that absorb rounding errors in cell assignment and distances.
 const (
 	marginMetres  = 2.0
 	marginDegrees = 1e-9
@@ -119,7 +116,7 @@ func (b box) distances(p Point) (near, far float64) {
 	return math.Hypot(dx, dy), math.Hypot(fx, fy)
 }
 
-// inPolygon: a box that no edge reaches lies on one side of all of them.
+// inPolygon classifies a box. A box that no edge touches is entirely inside or outside.
 func (r *Region) inPolygon(b box) overlap {
 	touched := false
 	r.polygon.eachSimple(func(s *Geometry) {

@@ -33,7 +33,7 @@ func randomPoint(r *rand.Rand) Point {
 	return Point{r.Float64()*360 - 180, r.Float64()*180 - 90}
 }
 
-// TestCover compares the covering of random regions with each point's own answer.
+// TestCover compares coverings of random regions with per-point evaluation.
 func TestCover(t *testing.T) {
 	for seed := range uint64(60) {
 		r := rand.New(rand.NewPCG(seed, 3))

@@ -36,8 +36,8 @@ func NewOrigin(p Point) (Origin, error) {
 	return Origin{p.X * radians, sin, cos}, nil
 }
 
-// Distance returns the distance to p in metres. The form of the formula is the
-// one that is exact for near and for opposite points alike.
+// Distance returns the distance to p in meters. The formula is accurate for both nearby and
+// antipodal points.
 func (o *Origin) Distance(p Point) (float64, error) {
 	if !OnEarth(p) {
 		return 0, errOffEarth(p)

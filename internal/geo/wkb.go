@@ -139,7 +139,7 @@ func ParseBytes(b []byte) (*Geometry, error) {
 	return &g, nil
 }
 
-// wkbReader reads from the front of b and remembers the first fault.
+// wkbReader consumes b and records the first error.
 type wkbReader struct {
 	b     []byte
 	order binary.ByteOrder
@@ -153,7 +153,7 @@ func (r *wkbReader) fail(format string, args ...any) {
 	}
 }
 
-// take returns the next n bytes, zeros after a fault.
+// take returns the next n bytes, zeros after an error.
 func (r *wkbReader) take(n int) []byte {
 	if r.err == nil && len(r.b) < n {
 		r.fail("unexpected end of input")
@@ -210,7 +210,7 @@ func (r *wkbReader) head(depth int) Kind {
 // partSize is the least size of a part.
 const partSize = 9
 
-// geometry reads a geometry, of the kind only if that is not 0.
+// geometry reads a geometry. A nonzero only is the required kind.
 func (r *wkbReader) geometry(only Kind, depth int) Geometry {
 	g := Geometry{Kind: r.head(depth)}
 	if only != 0 && r.err == nil && g.Kind != only {

@@ -69,7 +69,7 @@ func ParseWKT(text string) (*Geometry, error) {
 	return &g, nil
 }
 
-// wktParser reads from at on and remembers the first fault.
+// wktParser parses WKT and records the first error.
 type wktParser struct {
 	text string
 	at   int
@@ -95,8 +95,7 @@ func (p *wktParser) space() {
 	}
 }
 
-// srid skips the reference system. Which one it is decides the function that
-// reads the text.
+// srid skips the SRID. The calling function determines the reference system.
 func (p *wktParser) srid() {
 	p.space()
 	rest := p.text[p.at:]

@@ -10,7 +10,7 @@ import (
 	"github.com/golang/geo/r3"
 )
 
-// What H3 has fixed; all else follows from it.
+// Constants defined by H3, from which the grid is derived.
 var (
 	// northern are latitude and longitude of six vertices of the icosahedron, from north to south.
 	// Vertex 11-i is opposite vertex i.
@@ -23,7 +23,8 @@ var (
 		{0, 4, 2}, {0, 2, 1}, {0, 1, 3}, {0, 3, 5}, {0, 5, 4}, {8, 2, 4}, {6, 1, 2}, {7, 3, 1}, {9, 5, 3}, {10, 4, 5},
 		{2, 8, 6}, {1, 6, 7}, {3, 7, 9}, {5, 9, 10}, {4, 10, 8}, {11, 6, 8}, {11, 7, 6}, {11, 9, 7}, {11, 10, 9}, {11, 8, 10},
 	}
-	// homes are the faces by whose axes the digits of each base cell count. Base cells are numbered from north to south.
+	// homes gives each base cell's home face, whose axes define its digits. Base cells are numbered
+	// from north to south.
 	homes = [baseCells]uint8{
 		1, 2, 1, 2, 0, 1, 1, 2, 0, 2, 1, 1, 3, 3, 11, 4, 0, 6, 0, 2, 7, 2, 0, 6, 10, 6, 3, 11, 4, 3, 0, 4, 5, 0, 7, 11, 7, 10, 12, 6, 7,
 		4, 3, 3, 4, 6, 11, 8, 5, 14, 5, 12, 10, 4, 12, 7, 11, 10, 13, 10, 11, 9, 8, 6, 8, 9, 14, 5, 16, 8, 5, 12, 7, 12, 10, 9, 13, 16, 15, 15, 16, 14,
@@ -33,7 +34,7 @@ var (
 
 const baseCells = 122
 
-// lattice is a + bω, where ω is a third of a turn: the centre of a cell, counted in cells.
+// lattice is a cell center as an Eisenstein integer a + bω, where ω is a rotation by 120°.
 type lattice struct{ a, b int64 }
 
 // units are the steps to the six neighbours, counterclockwise.
@@ -51,7 +52,7 @@ func (p lattice) point() complex128 {
 	return complex(float64(p.a)-float64(p.b)/2, float64(p.b)*math.Sqrt(3)/2)
 }
 
-// nearest rounds three coordinates whose sum is 0, and lets the other two decide the one that was furthest off.
+// nearest returns the closest lattice point, by rounding in cube coordinates.
 func nearest(z complex128) lattice {
 	y := imag(z) * 2 / math.Sqrt(3)
 	x := real(z) + y/2
@@ -74,20 +75,20 @@ type face struct {
 	bases [5][5]seenBase
 }
 
-// edge lays the plane of a face into that of its neighbour.
+// edge transforms a face's coordinates to its neighbor's.
 type edge struct {
 	to          *face
 	turn, shift complex128
 }
 
-// seenBase is a base cell as a face sees it.
+// faceBaseCell is a base cell in one face's coordinates.
 type seenBase struct {
 	number uint8
-	// turns says, by the first digit that is not 0, by how many sixths all digits are turned to count as at home.
+	// turns gives, by leading digit, the number of 60° rotations to the home face's orientation.
 	turns [7]uint8
 }
 
-// place is a point of the plane of a face, with the step to the next cell along the real axis of the face where it was first.
+// place is a point z on a face's plane. unit is one cell step along the original face's real axis.
 type place struct {
 	face    *face
 	z, unit complex128
@@ -98,7 +99,7 @@ func (p place) across(e *edge) place { return place{e.to, p.z*e.turn + e.shift, 
 // outwards are the conjugates of the normals of the edges, which are at a distance of 1.
 var outwards = [3]complex128{units[5].point(), units[3].point(), units[1].point()}
 
-// settled returns the same place on the face that has it.
+// normalized returns p in the coordinates of the face that contains it.
 func (p place) settled() place {
 	for {
 		k, most := -1, 1+1e-12
@@ -130,7 +131,7 @@ func vectorOf(lat, lng float64) r3.Vector {
 	return r3.Vector{X: cosLat * cosLng, Y: cosLat * sinLng, Z: sinLat}
 }
 
-// grid is what is derived once.
+// grid holds the precomputed geometry.
 type grid struct {
 	faces [len(corners)]face
 	// bases are the centres of the base cells on their home faces.
@@ -200,7 +201,7 @@ func (g *grid) baseCentres() (centres []r3.Vector) {
 	return slices.CompactFunc(centres, same)
 }
 
-// see finds the base cell at a point of a face, and for each of its children the digit that it has at home.
+// mapBaseCell records the base cell at a point of a face and its children's rotations.
 func (g *grid) see(f *face, at lattice, centres []r3.Vector) {
 	if cmplx.Abs(at.point()) > 2.5 { // no part of it is on the face
 		return

@@ -1,8 +1,8 @@
-// Package h3 computes cells of H3, the grid of hexagons whose numbers Pinot's geoToH3 gives: the
-// cell of a place, the cells around one, and the steps between two. It knows nothing of columns or SQL.
+// Package h3 implements the parts of the H3 hexagonal grid that Pinot's functions need: cell
+// lookup, grid disks and grid distance.
 //
-// The grid lies on the faces of an icosahedron, which are projected to the sphere from its middle. Each
-// resolution has seven cells for one of the one before. The twelve cells at the vertices are pentagons.
+// The grid covers an icosahedron under gnomonic projection. Each resolution has seven times as many
+// cells as the previous one. The twelve cells at the vertices are pentagons.
 package h3
 
 import (
@@ -13,10 +13,10 @@ import (
 	"slices"
 )
 
-// MaxResolution is that of the smallest cells, of about a square metre.
+// MaxResolution is the finest resolution, about one square meter per cell.
 const MaxResolution = 15
 
-// ErrArgument is returned (wrapped) for what is no place, resolution or cell, and for cells that have no distance.
+// ErrArgument is wrapped for invalid coordinates, resolutions or cells, and undefined distances.
 var ErrArgument = errors.New("invalid H3 argument")
 
 // Cell is, from its highest bit on: 0, 0001, 000, the resolution (4 bits), the base cell (7 bits), and
@@ -24,7 +24,7 @@ var ErrArgument = errors.New("invalid H3 argument")
 type Cell uint64
 
 var (
-	// digits are those of the children at the units; the one in the middle has 0.
+	// digits maps each direction in units to its child digit. The center child is 0.
 	digits = [6]uint8{4, 6, 2, 3, 1, 5}
 	// sixths is the inverse of digits.
 	sixths = [7]uint8{0, 4, 2, 3, 0, 5, 1}
@@ -84,7 +84,7 @@ func (g *grid) locate(c Cell) place {
 	}
 	p := g.bases[c.base()]
 	p.unit = g.unit[c.resolution()]
-	// Around a vertex a sixth of the plane is missing: what lies behind the gap moves up to close it.
+	// A pentagon lacks a 60° sector. Rotate the cells past the gap to close it.
 	if lead := c.leading(); g.atVertex(c) && (lead == 5 || lead == 4 && cmplx.Phase(at.point()*p.unit) < 0.1) {
 		p.unit *= units[5].point()
 	}
@@ -97,7 +97,7 @@ func (g *grid) cellAt(p place, resolution int) Cell {
 	p = p.settled()
 	c, at := newCell(resolution, 0), nearest(p.z/g.unit[resolution])
 	for res := resolution; res > 0; res-- {
-		// The division by the aperture, whose norm is 7, leaves no rest for the child in the middle.
+		// Divide by the aperture, whose norm is 7. The center child has remainder 0.
 		inverse, step, d := apertures[1-res%2], lattice{}, uint8(0)
 		rest := ((at.a+at.b*[2]int64{4, 2}[res%2])%7 + 7) % 7
 		if rest != 0 {
@@ -117,7 +117,7 @@ func (g *grid) cellAt(p place, resolution int) Cell {
 	return c | Cell(seen.number)<<45
 }
 
-// unitOfRest tells the units by what is left of them modulo an aperture, where ω is 4 or 2.
+// unitByRemainder maps a remainder modulo an aperture, where ω is 4 or 2, to a direction.
 var unitOfRest = [2][7]uint8{{0, 0, 4, 5, 2, 1, 3}, {0, 0, 2, 1, 4, 5, 3}}
 
 // CellAt returns the cell of a latitude and a longitude in degrees.
@@ -139,7 +139,7 @@ func CellAt(lat, lng float64, resolution int) (Cell, error) {
 	return g.cellAt(place{face: own, z: own.project(v)}, resolution), nil
 }
 
-// moved returns a place so many cells further.
+// moved translates p by a lattice offset.
 func (p place) moved(by lattice) place {
 	p.z += by.point() * p.unit
 	return p
@@ -172,7 +172,7 @@ func AppendDisk(dst []Cell, origin Cell, k int) ([]Cell, error) {
 	return dst, nil
 }
 
-// flood is AppendDisk from neighbour to neighbour, for disks that have a pentagon and so do not lie in a plane.
+// flood is AppendDisk by breadth-first search, for disks that contain a pentagon.
 func (g *grid) flood(dst []Cell, origin Cell, k int) []Cell {
 	seen, from := map[Cell]bool{origin: true}, len(dst)
 	for dst = append(dst, origin); k > 0 && from < len(dst); k-- {
@@ -206,8 +206,8 @@ func Distance(from, to Cell) (int64, error) {
 	return shortest(g.locate(from), g.locate(to), nil, 3), nil
 }
 
-// shortest tries the ways from one place to another over so many edges, but not back to a face.
-// Three edges lead either way around a vertex.
+// shortest returns the minimum distance over paths that cross up to edges face edges without
+// backtracking. Three suffice to pass a vertex on either side.
 func shortest(from, to place, back *face, edges int) int64 {
 	if from.face == to.face {
 		return nearest((from.z - to.z) / to.unit).steps()

@@ -13,7 +13,7 @@ import (
 
 var answers = flag.String("answers", "testdata/answers.txt", "what H3's own library answers, as scripts/compat/sketches/Peer.java writes it")
 
-// digest stands for cells, in their order.
+// digest is an order-sensitive hash.
 func digest(cells []Cell) (h uint64) {
 	for _, c := range cells {
 		h = h*1000003 + uint64(c)
@@ -48,7 +48,7 @@ func TestAnswersOfH3(t *testing.T) {
 	}
 }
 
-// Around the pentagons H3 has no distances: they must be the rings in which cells are found.
+// H3 defines no distances around pentagons, so compare with ring numbers instead.
 func TestDistancesAreRings(t *testing.T) {
 	g := theGrid()
 	for _, vertex := range northern {

@@ -1,6 +1,5 @@
-// Package identity asks those who vouch for people that are no users of the cluster: a provider of
-// OpenID Connect, an LDAP directory. It turns their groups into roles and their claims into
-// attributes, as a file says. It knows nothing of what roles may do, nor of sessions.
+// Package identity implements the OpenID Connect and LDAP providers of package auth. It maps groups
+// to roles and claims to attributes as the identity file specifies.
 package identity
 
 import (
@@ -30,27 +29,25 @@ type Config struct {
 	OIDC         *OIDCConfig `yaml:"oidc"`
 	LDAP         *LDAPConfig `yaml:"ldap"`
 	Certificates *struct {
-		// CA is a file of the authorities whose certificates name users.
+		// CA is the CA bundle for user certificates.
 		CA string `yaml:"ca"`
 	} `yaml:"certificates"`
 	// SessionTime is how long a browser stays logged in; zero means an hour.
 	SessionTime time.Duration `yaml:"sessionTime"`
 }
 
-// Mapping says what a provider's groups and claims are in the cluster.
+// Mapping maps a provider's groups and claims to roles and attributes.
 type Mapping struct {
-	// Roles are those of each group. The group "*" has everybody whom the provider knows.
+	// Roles maps groups to roles. The group "*" matches every user.
 	Roles map[string][]string `yaml:"roles"`
-	// Attributes name the claim, or the attribute of the directory, that each is taken from. Their own
-	// names count without case.
+	// Attributes maps case-insensitive attribute names to claims or LDAP attributes.
 	Attributes map[string]string `yaml:"attributes"`
 }
 
-// askTime bounds what a provider is asked for one login, which has auth.LobbyTime in all.
+// requestTimeout bounds provider requests, which must fit within auth.PreAuthTimeout.
 const askTime = 5 * time.Second
 
-// Load reads a file and returns its providers. None of them is asked yet: a process starts while
-// they are away.
+// Load reads an identity file. It contacts no provider, so a process can start during an outage.
 func Load(path string, log *slog.Logger) (p auth.Providers, err error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -104,9 +101,8 @@ func goodName(name string) bool {
 	return name != "" && len(name) <= maxNameBytes && utf8.ValidString(name) && !strings.ContainsFunc(name, unicode.IsControl)
 }
 
-// principal returns a person as the cluster sees it. Who gets no role is kept out: to be known to
-// the provider is not yet to be welcome. member tells whether the person is in a group of the
-// mapping; values returns those of a claim.
+// principal maps an external user, and rejects one that gets no role. member tests group membership
+// and values reads a claim.
 func (m *Mapping) principal(prefix, name string, member func(group string) bool, values func(claim string) []string) (*auth.Principal, error) {
 	if !goodName(name) {
 		return nil, auth.Refusal("the identity provider did not return a usable user name")
@@ -136,7 +132,7 @@ func (m *Mapping) principal(prefix, name string, member func(group string) bool,
 	return p, nil
 }
 
-// readSecret returns the line that a file has, "" for no file.
+// readSecret reads a one-line file. An empty path yields "".
 func readSecret(path string) (string, error) {
 	if path == "" {
 		return "", nil
@@ -145,11 +141,10 @@ func readSecret(path string) (string, error) {
 	return strings.TrimRight(string(b), "\r\n"), err
 }
 
-// onThisMachine tells whether an address is one that no network lies in front of.
 func onThisMachine(u *url.URL) bool { return auth.IsLoopback(net.JoinHostPort(u.Hostname(), "0")) }
 
-// away logs why a provider could not be asked, and returns the error for who wanted to log in:
-// addresses and messages of the provider are not for strangers.
+// unavailable logs a provider failure and returns an error that is safe for unauthenticated
+// clients.
 func away(log *slog.Logger, what string, err error) error {
 	log.Warn("identity provider is unavailable", "provider", what, "err", err)
 	return fmt.Errorf("%w (%s): try again later; users with a local password can still log in", auth.ErrProviderAway, what)

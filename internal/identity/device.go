@@ -9,21 +9,21 @@ import (
 	"golang.org/x/oauth2"
 )
 
-// Device logs a person in at a terminal (RFC 8628): the terminal shows a code, and any browser
-// confirms it. It is used by one goroutine.
+// Device implements the OAuth device flow (RFC 8628) for terminal logins. It is not safe for
+// concurrent use.
 type Device struct {
 	Issuer, ClientID string
-	// CA is a file of authorities; "" means those of the system.
+	// CA is the path of a CA bundle; "" means system roots.
 	CA string
-	// Scopes are asked for beside openid; none means profile and email.
+	// Scopes are requested in addition to openid. The default is profile and email.
 	Scopes []string
-	// Out is where the person is told what to do.
+	// Out receives instructions for the user.
 	Out io.Writer
 
 	refresh string
 }
 
-// Token returns a new ID token. The person is asked at first, and when the provider renews no more.
+// Token returns a new ID token. It prompts the user unless a refresh succeeds.
 func (d *Device) Token(ctx context.Context) (string, error) {
 	client, err := newClient(d.CA)
 	if err != nil {
@@ -56,7 +56,7 @@ func (d *Device) Token(ctx context.Context) (string, error) {
 	return d.take(c.DeviceAccessToken(ctx, code, oauth2.VerifierOption(verifier)))
 }
 
-// take returns the ID token of an answer. Its access token may be one that only the provider can read.
+// take saves the refresh token and returns the ID token. The access token may be opaque.
 func (d *Device) take(t *oauth2.Token, err error) (string, error) {
 	if err != nil {
 		return "", err

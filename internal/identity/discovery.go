@@ -15,7 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/certs"
 )
 
-// discovery is what a provider says of itself (OpenID Connect Discovery 1.0).
+// discovery is the provider metadata (OpenID Connect Discovery 1.0).
 type discovery struct {
 	Issuer    string `json:"issuer"`
 	Authorize string `json:"authorization_endpoint"`
@@ -38,7 +38,7 @@ func (d *discovery) endpoint() oauth2.Endpoint {
 	return oauth2.Endpoint{AuthURL: d.Authorize, TokenURL: d.Token, DeviceAuthURL: d.Device}
 }
 
-// maxDocumentBytes bounds what is read of a provider.
+// maxDocumentBytes bounds a provider's response.
 const maxDocumentBytes = 1 << 20
 
 func getJSON(ctx context.Context, client *http.Client, addr string, out any) error {
@@ -60,7 +60,7 @@ func getJSON(ctx context.Context, client *http.Client, addr string, out any) err
 	return nil
 }
 
-// newClient returns the client of a provider, with the authorities of a file or of the system.
+// newClient returns an HTTP client that trusts the CA file or the system roots.
 func newClient(ca string) (*http.Client, error) {
 	conf, err := certs.Client(ca, "", "")
 	if err != nil {
@@ -70,8 +70,8 @@ func newClient(ca string) (*http.Client, error) {
 		DialContext: (&net.Dialer{Timeout: askTime}).DialContext, TLSHandshakeTimeout: askTime, ResponseHeaderTimeout: askTime}}}, nil
 }
 
-// secureOnly sends nothing over a network in plain text, wherever documents and redirects lead: who
-// could answer in the provider's place could log in as anybody.
+// secureOnly rejects non-local plaintext requests, including redirects. An attacker who
+// impersonated the provider could log in as any user.
 type secureOnly struct{ http.RoundTripper }
 
 // RoundTrip implements http.RoundTripper.

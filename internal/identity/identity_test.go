@@ -126,7 +126,7 @@ func TestKeysOfTheProvider(t *testing.T) {
 	i.Away.Store(false)
 	now = now.Add(fetchPause)
 	verify(t, o, second, "oidc:ann")
-	i.Rotate() // withdrawn, and nobody brings the new one
+	i.Rotate() // revokes the key; no token uses the new one
 	now = now.Add(keysTime)
 	verify(t, o, second, "not signed by")
 }

@@ -19,23 +19,23 @@ import (
 	"github.com/alluviumdb/alluvium/internal/certs"
 )
 
-// LDAPConfig names a directory.
+// LDAPConfig configures an LDAP server.
 type LDAPConfig struct {
 	// URL is ldaps://host, or ldap://host for StartTLS.
 	URL string `yaml:"url"`
-	// CA is a file of authorities; "" means those of the system.
+	// CA is the path of a CA bundle; "" means system roots.
 	CA string `yaml:"ca"`
-	// BindDN is who searches; "" means nobody.
+	// BindDN is the service account for searches; "" binds anonymously.
 	BindDN           string `yaml:"bindDn"`
 	BindPasswordFile string `yaml:"bindPasswordFile"`
-	// A person is the one entry below UserBase that has the name in UserAttribute ("" means uid)
-	// and fulfils UserFilter, if there is one.
+	// A user is the unique entry below UserBase whose UserAttribute (default uid) equals the name
+	// and that matches the optional UserFilter.
 	UserBase      string `yaml:"userBase"`
 	UserAttribute string `yaml:"userAttribute"`
 	UserFilter    string `yaml:"userFilter"`
-	// Groups are the entries below GroupBase that fulfil GroupFilter ("" means (member={dn})), in which
-	// {dn} and {user} stand for the person. Without a GroupBase they are the person's memberOf. The
-	// mapping names them by their DN: anybody may be able to make another group of the same cn.
+	// Groups are the entries below GroupBase that match GroupFilter, by default (member={dn}), with
+	// {dn} and {user} substituted. Without GroupBase, memberOf is used. Mapping uses full DNs
+	// because a user might create another group with the same cn.
 	GroupBase   string `yaml:"groupBase"`
 	GroupFilter string `yaml:"groupFilter"`
 	Mapping     `yaml:",inline"`
@@ -44,24 +44,23 @@ type LDAPConfig struct {
 const (
 	// ldapPrefix begins the names of the directory's users.
 	ldapPrefix = "ldap:"
-	// maxAsking bounds the connections to the directory.
-	maxAsking = 16
+	maxAsking  = 16
 )
 
-// LDAP implements auth.Directory. Each question has a connection of its own, so that nothing is
-// ever asked as the person before.
+// LDAP implements auth.Directory. Each request uses a new connection, so it never inherits another
+// user's bind.
 type LDAP struct {
 	cfg      LDAPConfig
 	addr     string
 	startTLS bool
 	tls      *tls.Config
 	password string
-	groups   map[string]*ldap.DN // of the mapping
+	groups   map[string]*ldap.DN // parsed group names of the Mapping
 	asking   chan struct{}
 	log      *slog.Logger
 }
 
-// NewLDAP returns a directory that was not asked yet.
+// NewLDAP returns an LDAP client without connecting.
 func NewLDAP(cfg LDAPConfig, log *slog.Logger) (*LDAP, error) {
 	u, err := url.Parse(cfg.URL)
 	if err != nil || u.Hostname() == "" || u.Scheme != "ldap" && u.Scheme != "ldaps" {
@@ -112,20 +111,19 @@ func (d *LDAP) groupFilter(dn, user string) string {
 	return strings.NewReplacer("{dn}", ldap.EscapeFilter(dn), "{user}", ldap.EscapeFilter(user)).Replace(d.cfg.GroupFilter)
 }
 
-// nobody is the entry below UserBase as which the password of an unknown name is tried, so that
-// the answer takes as long as for a known one.
+// dummyRDN is bound for unknown users, so that timing does not reveal which users exist.
 const nobody = "cn=no such user of Alluvium,"
 
 // Bind implements auth.Directory.
 func (d *LDAP) Bind(ctx context.Context, user, password string) (p *auth.Principal, err error) {
-	// A directory takes an empty password for a login as nobody, and one that is written in C may end it at a zero.
+	// LDAP treats an empty password as an anonymous bind, and C servers may truncate at NUL.
 	if password == "" || strings.ContainsRune(password, 0) || !goodName(user) {
 		return nil, auth.ErrBadLogin
 	}
 	err = d.ask(ctx, func(c *ldap.Conn) error {
 		e, err := d.person(c, user)
 		if errors.Is(err, auth.ErrBadLogin) {
-			c.Bind(nobody+d.cfg.UserBase, password) // whatever it says
+			c.Bind(nobody+d.cfg.UserBase, password) // for timing only
 		}
 		if err != nil {
 			return err
@@ -144,7 +142,7 @@ func (d *LDAP) Bind(ctx context.Context, user, password string) (p *auth.Princip
 	return p, err
 }
 
-// refusesLogin tells an answer about the person, such as a locked account, from a fault.
+// rejectsLogin distinguishes a rejection, such as a locked account, from a server failure.
 func refusesLogin(err error) bool {
 	return ldap.IsErrorAnyOf(err, ldap.LDAPResultInvalidCredentials, ldap.LDAPResultInappropriateAuthentication,
 		ldap.LDAPResultUnwillingToPerform, ldap.LDAPResultConstraintViolation)
@@ -162,8 +160,8 @@ func (d *LDAP) Lookup(ctx context.Context, was *auth.Principal) (p *auth.Princip
 	return p, err
 }
 
-// ask gives f a connection on which this cluster is logged in. Errors that refuse no login mean
-// that the directory is away.
+// withConn calls f with a connection bound as the service account. Errors other than login
+// rejections mean that LDAP is unavailable.
 func (d *LDAP) ask(ctx context.Context, f func(*ldap.Conn) error) error {
 	limited, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
@@ -210,7 +208,7 @@ func (d *LDAP) connect(ctx context.Context, f func(*ldap.Conn) error) error {
 	return f(c)
 }
 
-// bindSelf makes a connection this cluster's, so that groups are those that Lookup will see.
+// bindSelf binds as the service account, so that Bind and Lookup see the same groups.
 func (d *LDAP) bindSelf(c *ldap.Conn) error {
 	if _, err := c.SimpleBind(&ldap.SimpleBindRequest{Username: d.cfg.BindDN, Password: d.password, AllowEmptyPassword: true}); err != nil {
 		return fmt.Errorf("could not bind as bindDn: %w", err)
@@ -226,7 +224,7 @@ func search(c *ldap.Conn, base, filter string, attributes ...string) ([]*ldap.En
 	return res.Entries, nil
 }
 
-// person returns the entry of a name; of several it is none.
+// findUser returns a user's entry and rejects ambiguous names.
 func (d *LDAP) person(c *ldap.Conn, user string) (*ldap.Entry, error) {
 	wanted := slices.AppendSeq([]string{d.cfg.UserAttribute, "memberOf"}, maps.Values(d.cfg.Attributes))
 	found, err := search(c, d.cfg.UserBase, d.userFilter(user), wanted...)
@@ -242,7 +240,7 @@ func (d *LDAP) person(c *ldap.Conn, user string) (*ldap.Entry, error) {
 // noAttributes asks a search for names alone (RFC 4511, 4.5.1.8).
 const noAttributes = "1.1"
 
-// principal names a person as the directory does, which takes "Ann " for "ann" too.
+// principal uses the entry's canonical name, because LDAP also matches "Ann " to "ann".
 func (d *LDAP) principal(c *ldap.Conn, e *ldap.Entry) (*auth.Principal, error) {
 	name, groups := e.GetEqualFoldAttributeValue(d.cfg.UserAttribute), e.GetEqualFoldAttributeValues("memberOf")
 	if d.cfg.GroupBase != "" {

@@ -22,21 +22,21 @@ import (
 	"github.com/alluviumdb/alluvium/internal/auth"
 )
 
-// OIDCConfig names a provider of OpenID Connect.
+// OIDCConfig configures an OpenID Connect provider.
 type OIDCConfig struct {
 	Issuer   string `yaml:"issuer"`
 	ClientID string `yaml:"clientId"`
 	// ClientSecretFile is "" for a public client.
 	ClientSecretFile string `yaml:"clientSecretFile"`
-	// CA is a file of authorities; "" means those of the system.
+	// CA is the path of a CA bundle; "" means system roots.
 	CA string `yaml:"ca"`
-	// Audiences are those beside ClientID for which bearer tokens may be made.
+	// Audiences are accepted in bearer tokens in addition to ClientID.
 	Audiences []string `yaml:"audiences"`
-	// Scopes are asked for beside openid; none means profile and email.
+	// Scopes are requested in addition to openid. The default is profile and email.
 	Scopes []string `yaml:"scopes"`
-	// RedirectURL is where browsers come back; "" means the address that they came to.
+	// RedirectURL is the callback URL; "" derives it from the request.
 	RedirectURL string `yaml:"redirectUrl"`
-	// UserClaim is preferred_username and GroupsClaim is groups, unless they say otherwise.
+	// UserClaim defaults to preferred_username and GroupsClaim to groups.
 	UserClaim   string `yaml:"userClaim"`
 	GroupsClaim string `yaml:"groupsClaim"`
 	Mapping     `yaml:",inline"`
@@ -45,17 +45,17 @@ type OIDCConfig struct {
 const (
 	// oidcPrefix begins the names of the provider's users.
 	oidcPrefix = "oidc:"
-	// keysTime is after how long the provider's keys are fetched again, and staleTime how long they
-	// count when it is away: one that it has withdrawn must not count for ever.
+	// keysTime is the JWKS refresh interval. staleTime bounds the use of cached keys during an
+	// outage, so that revoked keys eventually stop working.
 	keysTime  = 5 * time.Minute
 	staleTime = 24 * time.Hour
-	// fetchPause is the least time between two fetches: anybody can send a token with an unknown key.
+	// minFetchInterval rate-limits fetches, which any client can trigger with an unknown key ID.
 	fetchPause = 5 * time.Second
-	// clockSkew is how far the provider's clock may be ahead. No token counts after its end.
+	// clockSkew is how far ahead the provider's clock may be. Expiry has no leeway.
 	clockSkew = time.Minute
 )
 
-// algorithms are those with a public key. With a shared one, the key that checks could also sign.
+// algorithms are all asymmetric, because a symmetric verification key could also sign.
 var algorithms = []jose.SignatureAlgorithm{jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512, jose.ES256, jose.ES384, jose.ES512, jose.EdDSA}
 
 // OIDC implements auth.Issuer.
@@ -65,21 +65,21 @@ type OIDC struct {
 	client *http.Client
 	log    *slog.Logger
 	now    func() time.Time
-	known  atomic.Pointer[published] // nil until the provider has answered
+	known  atomic.Pointer[published] // nil until the first successful fetch
 
-	mu    sync.Mutex // is held while the provider is asked, and guards the fields below
+	mu    sync.Mutex // held during fetches; guards the fields below
 	asked time.Time
-	fault error // of that time
+	fault error // result of the last fetch
 }
 
-// published is what a provider has said of itself at a time.
+// providerMetadata is a fetched discovery document and key set.
 type published struct {
 	discovery
 	keys []jose.JSONWebKey
 	at   time.Time
 }
 
-// NewOIDC returns a provider that was not asked yet.
+// NewOIDC returns an OIDC client without contacting the provider.
 func NewOIDC(cfg OIDCConfig, log *slog.Logger) (o *OIDC, err error) {
 	if err := checkSecure(cfg.Issuer); err != nil {
 		return nil, fmt.Errorf("issuer: %w", err)
@@ -101,8 +101,8 @@ func NewOIDC(cfg OIDCConfig, log *slog.Logger) (o *OIDC, err error) {
 	return o, cfg.check()
 }
 
-// current returns what the provider says of itself. It is asked where that is old, or lacks
-// something. While one login asks for the first reason, the others go on with what there is.
+// current returns the metadata, refreshing it if it is old or lacks returns true. During a routine
+// refresh, other logins use the cached copy.
 func (o *OIDC) current(ctx context.Context, lacks func(*published) bool) (*published, error) {
 	p := o.known.Load()
 	switch usable := p != nil && o.now().Sub(p.at) < staleTime && !lacks(p); {
@@ -113,17 +113,17 @@ func (o *OIDC) current(ctx context.Context, lacks func(*published) bool) (*publi
 		return o.known.Load(), err
 	case o.now().Sub(p.at) >= keysTime && o.mu.TryLock():
 		defer o.mu.Unlock()
-		o.refresh(ctx) // it is logged, and what there is still counts
+		o.refresh(ctx) // errors are logged; the cache stays valid
 	}
 	return o.known.Load(), nil
 }
 
-// refresh asks the provider, unless that was just done. The caller holds mu.
+// refresh fetches the metadata, at most once per minFetchInterval. The caller holds mu.
 func (o *OIDC) refresh(ctx context.Context) error {
 	if o.now().Sub(o.asked) < fetchPause {
 		return o.fault
 	}
-	// The answer is for all who wait, whether or not this client does.
+	// Other waiters share the result, so ignore this caller's cancellation.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), askTime)
 	defer cancel()
 	p, err := o.fetch(ctx)
@@ -147,7 +147,7 @@ func (o *OIDC) fetch(ctx context.Context) (*published, error) {
 	p := &published{discovery: d, at: o.now()}
 	for _, raw := range set.Keys {
 		var k jose.JSONWebKey
-		if k.UnmarshalJSON(raw) == nil && k.IsPublic() && k.Use != "enc" { // one of an unknown kind spoils no other
+		if k.UnmarshalJSON(raw) == nil && k.IsPublic() && k.Use != "enc" { // skip unsupported keys
 			p.keys = append(p.keys, k)
 		}
 	}
@@ -164,8 +164,7 @@ func (o *OIDC) Verify(ctx context.Context, token string) (*auth.Principal, time.
 	return p, until, err
 }
 
-// check returns the claims of a token that the provider has signed for one of the audiences, and
-// that is good now.
+// check verifies a token's signature, audience and validity period, and returns its claims.
 func (o *OIDC) check(ctx context.Context, token string, audiences jwt.Audience) (all claims, until time.Time, err error) {
 	t, err := jwt.ParseSigned(token, algorithms)
 	if err != nil {
@@ -221,7 +220,7 @@ func scopes(given []string) []string {
 	return append([]string{"openid"}, slices.DeleteFunc(slices.Clone(given), func(s string) bool { return s == "openid" })...)
 }
 
-// withSecret says how a client names itself. Left to find out, the library would send a code twice.
+// withSecret sets the client authentication style. Autodetection could send a code twice.
 func withSecret(c *oauth2.Config) *oauth2.Config {
 	if c.Endpoint.AuthStyle = oauth2.AuthStyleInParams; c.ClientSecret != "" {
 		c.Endpoint.AuthStyle = oauth2.AuthStyleInHeader
@@ -266,7 +265,7 @@ func (o *OIDC) Finish(ctx context.Context, f auth.Flow, code string) (*auth.Prin
 // claims are the content of a token.
 type claims map[string]any
 
-// find returns the claim of a name, or where there is none, the one that its dots lead to.
+// find looks up a claim by exact name, then as a dotted path.
 func (c claims) find(name string) any {
 	if v, ok := c[name]; ok {
 		return v
@@ -278,11 +277,10 @@ func (c claims) find(name string) any {
 	return nil
 }
 
-// maxExact is the number from which those of JSON may have been rounded to a neighbour, which
-// would be somebody else's id.
+// maxExact is where float64 starts rounding integers, which could yield another user's ID.
 const maxExact = 1 << 53
 
-// values returns a claim, or its elements, as texts.
+// values returns a claim, or its elements, as strings.
 func (c claims) values(name string) (out []string) {
 	v := c.find(name)
 	list, ok := v.([]any)

@@ -1,6 +1,6 @@
-// Package jsonb reads JSON documents and writes them in the form in which values of the type jsonb are kept, so
-// that equal documents without numbers are equal texts: keys by length and bytes, the last of equal keys, one
-// space after : and ,.
+// Package jsonb converts JSON to the canonical text that stores jsonb values: keys sorted by length
+// and then bytes, the last duplicate kept, and one space after each colon and comma. Equal
+// documents without numbers are byte-identical.
 package jsonb
 
 import (
@@ -15,7 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// Canonical returns a JSON text in that form.
+// Canonical returns the canonical form of a JSON document.
 func Canonical(s []byte) ([]byte, error) {
 	v, err := Decode(s)
 	if err != nil {

@@ -15,7 +15,7 @@ const (
 	OpTest Op = iota // Path leads to a scalar that passes Test
 	OpAnd
 	OpOr
-	OpNot // no form fulfils Args[0]
+	OpNot // no form satisfies Args[0]
 )
 
 // Cond is a condition over a JSON document. It is read-only once parsed and
@@ -26,11 +26,10 @@ type Cond struct {
 	Path Path    // of OpTest
 	Test Test    // of OpTest
 
-	atom int // the number of a test among those of the condition
+	atom int // index of this test within the condition
 }
 
-// Test decides about the text of one scalar: of a string without quotes, of
-// numbers, true and false as the document spells them.
+// Test is a predicate on a scalar's text: a string without quotes, or a literal as written.
 type Test interface {
 	Match(text []byte) bool
 }
@@ -38,19 +37,19 @@ type Test interface {
 type (
 	// Exists passes every scalar.
 	Exists struct{}
-	// Equals passes the texts in Values, or with Not the others.
+	// Equals matches the strings in Values. Not negates it.
 	Equals struct {
 		Values map[string]bool
 		Not    bool
 	}
-	// Range passes values between two bounds, or with Not the others. Bounds
-	// that are numbers are compared with values that are; texts by their bytes.
+	// Range matches values between two bounds. Not negates it. Numeric bounds match only numbers;
+	// strings compare bytewise.
 	Range struct {
 		Lo, Hi         *Bound // nil is unbounded
 		LoOpen, HiOpen bool
 		Not            bool
 	}
-	// Matches passes texts in which the pattern is found, or with Not the others.
+	// Matches matches strings that contain Pattern. Not negates it.
 	Matches struct {
 		Pattern *regexp.Regexp
 		Not     bool
@@ -87,8 +86,8 @@ func (r *Range) Match(text []byte) bool {
 	return in != r.Not
 }
 
-// compareBound compares a value with a bound; none gives absent. ok is false
-// when the bound is a number and the value is not.
+// compareBound compares text with b, and returns absent if b is nil. ok is false if only the bound
+// is numeric.
 func compareBound(text []byte, b *Bound, absent int) (c int, ok bool) {
 	switch {
 	case b == nil:
@@ -138,16 +137,15 @@ func (c *Cond) Tests(f func(*Cond)) {
 	}
 }
 
-// Joins reports whether every AND joins only tests whose arrays lie within each
-// other, so that a flattened form that chooses elements along one chain of
-// nested arrays can decide it.
+// Joins reports whether the arrays under every AND form one nesting chain, so that flattening along
+// that chain is enough to evaluate c.
 func (c *Cond) Joins() bool {
 	_, ok := c.arrays()
 	return ok
 }
 
-// arrays returns the keys of the arrays that a condition's answer depends on;
-// ok is false when an AND joins some that do not lie within each other.
+// arrays returns the keys of the arrays that c depends on. ok is false if an AND combines unrelated
+// arrays.
 func (c *Cond) arrays() (keys []string, ok bool) {
 	switch c.Op {
 	case OpTest:

@@ -61,7 +61,7 @@ func (l *lexer) next() (token, error) {
 	return l.sign()
 }
 
-// run takes the longest text of bytes that fit, at least one.
+// run consumes one byte, then every byte for which fits is true.
 func (l *lexer) run(kind tokenKind, fits func(byte) bool) token {
 	start := l.pos
 	for l.pos++; l.pos < len(l.s) && fits(l.s[l.pos]); {

@@ -7,24 +7,21 @@ import (
 	"github.com/alluviumdb/alluvium/internal/jsontext"
 )
 
-// ErrTooManyForms is returned when the flattened forms of a document differ in
-// more ways than can be told apart in reasonable memory.
+// ErrTooManyForms is returned when a document has too many distinct flattened forms.
 var ErrTooManyForms = errors.New("cannot evaluate the condition: the document has too many combinations of array elements")
 
-// maxForms bounds the distinct answers of a document's flattened forms.
+// maxForms bounds the distinct sets of test results per document.
 const maxForms = 1 << 14
 
-// Matcher evaluates a condition for documents. It walks only what the paths of
-// the condition lead to, and instead of the flattened forms, whose number is
-// the product of the arrays' lengths, it keeps the distinct sets of tests that
-// forms pass. It is not safe for concurrent use; it keeps its memory between
-// documents.
+// Matcher evaluates a condition against documents, visiting only the referenced paths. The number
+// of flattened forms is the product of the array lengths, so it tracks only the distinct bit sets
+// of passed tests. It is not safe for concurrent use.
 type Matcher struct {
 	cond *Cond
 	root *pathNode
 }
 
-// pathNode is a step that paths of the condition have in common.
+// pathNode is a node in the trie of the condition's paths.
 type pathNode struct {
 	tests    []*Cond // that end here
 	members  []memberNode
@@ -73,8 +70,7 @@ func (n *pathNode) child(s Step) *pathNode {
 	return n.members[len(n.members)-1].node
 }
 
-// Match reports whether the condition is TRUE for a document. Text that is no
-// JSON has no values.
+// Match reports whether doc satisfies the condition. Invalid JSON has no values.
 func (m *Matcher) Match(doc []byte) (bool, error) {
 	forms, err := m.root.forms(doc)
 	if err != nil {
@@ -83,8 +79,8 @@ func (m *Matcher) Match(doc []byte) (bool, error) {
 	return anyForm(m.cond, forms), nil
 }
 
-// anyForm reports whether a form fulfils the condition. forms are the sets of
-// passed tests, a bit each.
+// anyForm reports whether a form satisfies the condition. forms are the sets of passed tests, a bit
+// each.
 func anyForm(c *Cond, forms []uint64) bool {
 	return slices.ContainsFunc(forms, func(f uint64) bool { return c.holds(f, forms) })
 }
@@ -211,8 +207,7 @@ func (n *pathNode) arrayForms(value []byte) (out []uint64, err error) {
 	return distinct(out)
 }
 
-// elementForms returns the forms of element k, which the steps to it and those
-// to any element lead into.
+// elementForms returns the forms of element k under the steps [k] and [*].
 func (n *pathNode) elementForms(v []byte, k int) ([]uint64, error) {
 	out := nothing
 	for _, e := range n.elements {

@@ -10,7 +10,7 @@ import (
 // The limits of a condition.
 const (
 	maxCondBytes = 1 << 20
-	maxTests     = 64 // a flattened form's answers fit one word
+	maxTests     = 64 // test results fit a uint64
 	maxNesting   = 200
 )
 
@@ -89,7 +89,7 @@ func (p *parser) expect(word string) error {
 func (p *parser) or() (*Cond, error)  { return p.list("OR", OpOr, p.and) }
 func (p *parser) and() (*Cond, error) { return p.list("AND", OpAnd, p.not) }
 
-// list reads one or more conditions between which a word stands.
+// list parses conditions separated by a keyword.
 func (p *parser) list(word string, op Op, part func() (*Cond, error)) (*Cond, error) {
 	first, err := part()
 	if err != nil {
@@ -191,7 +191,7 @@ func (p *parser) isNull(path Path) (*Cond, error) {
 	return c, err
 }
 
-// pathTest reads what follows a path; neg tells that NOT came before.
+// pathTest parses the test after a path. neg is true after NOT.
 func (p *parser) pathTest(neg bool) (Test, error) {
 	word := p.tok
 	if err := p.advance(); err != nil {

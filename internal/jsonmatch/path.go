@@ -1,16 +1,10 @@
-// Package jsonmatch holds the language of JSON_MATCH: paths into JSON documents,
-// conditions over them, their parser, and their evaluation for one document.
-// JSON indexes and the functions of queries share it, so that both give the
-// same answers. It knows nothing of columns, segments or queries.
+// Package jsonmatch parses and evaluates JSON_MATCH conditions. JSON indexes and scans share it so
+// that their results agree.
 //
-// # What a condition means
-//
-// A document stands for the set of its flattened forms: one for each way to
-// choose an element of every array in it. In a form a path leads to one value
-// at most, and [*] and [2] say which element was chosen. A condition is TRUE
-// for a document when it is TRUE for one of its forms: so AND asks for values
-// beside each other in one element of an array. NOT and IS NULL ask that no
-// form fulfils what they negate.
+// A document is treated as the set of its flattened forms, one for each way to choose an element of
+// every array. Within a form, a path has at most one value. A document matches if any form does, so
+// "$.a[*].x" = 1 AND "$.a[*].y" = 2 requires both values in the same element. NOT and IS NULL
+// require that no form satisfies the negated condition.
 package jsonmatch
 
 import (
@@ -19,7 +13,7 @@ import (
 	"strings"
 )
 
-// AnyElement is the Index of a step to whichever element.
+// AnyElement is the Index of a [*] step.
 const AnyElement = -1
 
 // Step is one step of a path: to the member Key of an object, or to an element
@@ -134,9 +128,7 @@ const (
 	keyEscape  = 0x00
 )
 
-// AppendMember and AppendElement build keys of paths: texts that are equal when
-// the paths are, positions in arrays left out, and of which one begins with the
-// other when the paths do.
+// A path key encodes a path without its array indexes. It preserves equality and prefixes.
 
 // AppendMember appends the step to a member.
 func AppendMember(key []byte, name []byte) []byte {

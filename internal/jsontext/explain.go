@@ -8,8 +8,7 @@ import (
 	"strings"
 )
 
-// Explain says what is wrong with a document that encoding/json refused, in the
-// words of the document: without names of Go's types.
+// Explain describes an encoding/json error without mentioning Go types.
 func Explain(err error) string {
 	var syntax *json.SyntaxError
 	var typ *json.UnmarshalTypeError

@@ -1,6 +1,5 @@
-// Package jsontext walks valid JSON text without decoding it: a value is a part
-// of the text. On invalid text its functions find nothing; they never read
-// beyond it. It knows nothing of columns, segments or queries.
+// Package jsontext navigates JSON without decoding it; values are subslices of the input. It does
+// not validate, but never reads out of bounds on invalid input.
 package jsontext
 
 import (
@@ -8,7 +7,7 @@ import (
 	"encoding/json"
 )
 
-// SkipSpace returns the position of the next byte that is no white space.
+// SkipSpace returns the position of the next non-whitespace byte.
 func SkipSpace(b []byte, i int) int {
 	for i < len(b) && (b[i] == ' ' || b[i] == '\n' || b[i] == '\t' || b[i] == '\r') {
 		i++
@@ -136,8 +135,7 @@ func Unquote(b []byte) []byte {
 	return []byte(s)
 }
 
-// Field returns the value of a key of an object, nil when there is none; of
-// equal keys the last counts.
+// Field returns the value of key, or nil. The last duplicate wins.
 func Field(b []byte, key string) []byte {
 	var found []byte
 	EachMember(b, func(k, v []byte) bool {

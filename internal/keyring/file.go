@@ -15,11 +15,11 @@ import (
 	"strings"
 )
 
-// folder keeps each key as a file of 64 hexadecimal digits. The file is read at each call, so that
-// taking it away disables the key.
+// fileProvider stores each key as a file of 64 hex digits. It rereads the file on every call, so
+// removing it disables the key.
 type folder string
 
-// plainName is a name that leads nowhere else, in a folder or in an address.
+// plainName matches names that cannot traverse a file path or URL.
 var plainName = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.-]*$`)
 
 func (folder) checkID(id string) error {
@@ -78,5 +78,5 @@ func (f folder) unwrap(_ context.Context, id string, wrapped []byte) ([]byte, er
 	return secret, nil
 }
 
-// purpose is bound to wrapped data keys, so that nothing else that a key has encrypted is taken for one.
+// purpose is associated data that keeps other ciphertexts from being accepted as data keys.
 const purpose = "alluvium data key"

@@ -1,9 +1,10 @@
-// Package keyring has data keys made and opened by keys that never leave their keeper: AWS KMS, the transit
-// engine of Vault, or files of this machine. It knows what state each key is in; it knows nothing of what is
-// encrypted with it.
+// Package keyring manages data keys for envelope encryption. Master keys stay in a key provider:
+// AWS KMS, Vault's transit engine or local files.
 //
-// A process has one data key for each key and day. Whatever it encrypts carries that data key in wrapped form, so that the
-// keeper is asked once for many files, and nothing but the keeper is needed to read them.
+// A process uses one data key per master key per day. Encrypted files embed the wrapped data key,
+// so one provider call serves many files, and reading them needs only the provider.
+//
+// Lock order: key.callSlot, then Ring.mu.
 package keyring
 
 import (
@@ -28,44 +29,45 @@ const (
 	MaxWrapped = 640
 )
 
-// DefaultCheckEvery is how often keys are checked unless Config says so.
+// DefaultCheckEvery is the default of Config.CheckEvery.
 const DefaultCheckEvery = 30 * time.Second
 
 const (
-	// dataKeyLife is for how long new files get the same data key.
+	// dataKeyLife is the data key rotation interval.
 	dataKeyLife = 24 * time.Hour
-	// idleLife is for how long the data keys of a key stay in memory when nobody asks for them.
+	// idleLife is how long an unused master key's data keys stay cached.
 	idleLife = 10 * time.Minute
-	// callTime bounds a call of a keeper, and retryPause is for how long its failure is the answer to all who ask.
+	// callTime bounds a provider call. errorTTL is how long a failure is cached.
 	callTime   = 10 * time.Second
 	retryPause = time.Second
 )
 
 // Config configures a Ring.
 type Config struct {
-	// ClusterKey encrypts what has no key of its own.
+	// ClusterKey is the default master key.
 	ClusterKey string
-	// Dir is the folder of the keys that are named file:<name>; "" means that there are none.
+	// Dir holds the file:<name> keys; "" disables them.
 	Dir   string
 	Vault Vault
 	// KMSEndpoint replaces the address of AWS KMS.
 	KMSEndpoint string
-	// CheckEvery is how often Watch asks whether keys can still be used; zero means DefaultCheckEvery.
+	// CheckEvery is Watch's poll interval; zero means DefaultCheckEvery.
 	CheckEvery time.Duration
 	Logger     *slog.Logger     // nil logs nothing
 	Now        func() time.Time // nil means time.Now
 }
 
-// keeper is where keys are. id is what follows the colon in the name of a key. Errors are *Error without a Key.
+// provider holds master keys. id is the part of a key name after the colon. Returned *Error values
+// have no Key.
 type keeper interface {
-	// checkID refuses what cannot be the name of a key, without asking anybody.
+	// checkID validates the syntax of id locally.
 	checkID(id string) error
 	newKey(ctx context.Context, id string) (secret, wrapped []byte, err error)
 	unwrap(ctx context.Context, id string, wrapped []byte) (secret []byte, err error)
 	close()
 }
 
-// DataKey is a secret with what it takes to get it again. It is never changed.
+// DataKey is an immutable data key in plaintext and wrapped form.
 type DataKey struct {
 	// Key names the key that opens Wrapped.
 	Key     string
@@ -73,11 +75,11 @@ type DataKey struct {
 	Secret  []byte
 }
 
-// Ring holds the data keys of a process. It is safe for concurrent use. A nil Ring is that of a process that
-// does not encrypt: ClusterKey, Statuses, Health and Close may be called.
+// Ring caches a process's data keys. It is safe for concurrent use. A nil Ring means no encryption,
+// and supports ClusterKey, Statuses, Health and Close.
 //
-// A keeper that does not answer costs nothing that is in memory: files are read and written as before. One that says
-// no has all data keys of the key forgotten, until it says yes again.
+// Cached keys remain usable while a provider is unreachable. If the provider rejects a master key,
+// its data keys are evicted until it is accepted again.
 type Ring struct {
 	cfg     Config
 	keepers map[string]keeper
@@ -86,11 +88,11 @@ type Ring struct {
 	keys map[string]*key
 }
 
-// key is what is known of one key.
+// key is the cached state of a master key.
 type key struct {
 	name, id string
 	keeper   keeper
-	turn     chan struct{} // one call of the keeper at a time
+	turn     chan struct{} // serializes provider calls
 
 	// Guarded by Ring.mu.
 	status  Status
@@ -98,11 +100,11 @@ type key struct {
 	current []byte // wrapped: the data key of new files
 	made    time.Time
 	secrets map[string][]byte // by their wrapped forms
-	// refused are wrapped forms that the keeper did not open a moment ago.
+	// rejected caches recent unwrap failures by wrapped key.
 	refused map[string]Status
 }
 
-// New returns a ring. It asks no keeper.
+// New returns a Ring without contacting any provider.
 func New(cfg Config) (*Ring, error) {
 	cfg.CheckEvery = cmp.Or(cfg.CheckEvery, DefaultCheckEvery)
 	if cfg.CheckEvery < 0 {
@@ -136,7 +138,7 @@ func (r *Ring) Close() {
 	}
 }
 
-// ClusterKey names the key of what has none of its own.
+// ClusterKey returns the name of the default master key.
 func (r *Ring) ClusterKey() string {
 	if r == nil {
 		return ""
@@ -144,7 +146,7 @@ func (r *Ring) ClusterKey() string {
 	return r.cfg.ClusterKey
 }
 
-// CheckName refuses what cannot be the name of a key.
+// CheckName validates the syntax of a key name.
 func (r *Ring) CheckName(name string) error {
 	kind, id, _ := strings.Cut(name, ":")
 	k := r.keepers[kind]
@@ -160,7 +162,7 @@ func (r *Ring) CheckName(name string) error {
 	return nil
 }
 
-// use returns what is known of a key, and notes that it is wanted.
+// use returns a key's state and updates its last-use time.
 func (r *Ring) use(name string) (*key, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -178,7 +180,8 @@ func (r *Ring) use(name string) (*key, error) {
 	return k, nil
 }
 
-// Current returns the data key for a new file. An empty name means the cluster's key. Errors are *Error, or those of ctx.
+// Current returns the data key for a new file. An empty name means the cluster key. Errors are
+// *Error or context errors.
 func (r *Ring) Current(ctx context.Context, name string) (*DataKey, error) {
 	k, err := r.use(cmp.Or(name, r.cfg.ClusterKey))
 	if err != nil {
@@ -195,7 +198,7 @@ func (r *Ring) Current(ctx context.Context, name string) (*DataKey, error) {
 	return d, err
 }
 
-// Open returns the secret of a data key. Errors are *Error, or those of ctx.
+// Open unwraps a data key. Errors are *Error or context errors.
 func (r *Ring) Open(ctx context.Context, name string, wrapped []byte) (secret []byte, err error) {
 	k, err := r.use(name)
 	if err != nil {
@@ -210,7 +213,7 @@ func (r *Ring) Open(ctx context.Context, name string, wrapped []byte) (secret []
 	return secret, err
 }
 
-// lately returns the error of a status unless it is time to ask again.
+// cachedError returns s.Err if it is newer than errorTTL.
 func (r *Ring) lately(s Status) error {
 	if s.Err != nil && r.cfg.Now().Sub(s.Checked) < retryPause {
 		return s.Err
@@ -218,8 +221,8 @@ func (r *Ring) lately(s Status) error {
 	return nil
 }
 
-// obtain asks the keeper until known, which is called under the lock, has an answer or an error. Of many
-// that come together one asks.
+// obtain calls ask until known, which runs under mu, reports a result or error. Concurrent callers
+// share one provider call.
 func (r *Ring) obtain(ctx context.Context, k *key, known func() (bool, error), ask func(context.Context)) error {
 	look := func() (bool, error) {
 		r.mu.Lock()
@@ -241,7 +244,7 @@ func (r *Ring) obtain(ctx context.Context, k *key, known func() (bool, error), a
 	}
 }
 
-// inTurn runs calls of the keeper, and fails if ctx ends first.
+// serialized runs call while holding callSlot, and fails if ctx ends first.
 func (k *key) inTurn(ctx context.Context, call func(context.Context)) error {
 	select {
 	case k.turn <- struct{}{}:
@@ -257,12 +260,13 @@ func (k *key) inTurn(ctx context.Context, call func(context.Context)) error {
 
 var errSlow = errors.New("timed out waiting for the key provider")
 
-// abandoned tells that a call ended because its caller left, which says nothing of the key.
+// abandoned reports whether the caller canceled, which says nothing about the key.
 func abandoned(ctx context.Context) bool {
 	return ctx.Err() != nil && !errors.Is(context.Cause(ctx), errSlow)
 }
 
-// unwrap asks for one data key. That the keeper refuses it says nothing of the others: an alias may have moved.
+// unwrap decrypts one data key. A rejection does not affect the others, because an alias may have
+// been retargeted.
 func (r *Ring) unwrap(ctx context.Context, k *key, wrapped []byte) {
 	secret, err := sized(k.keeper.unwrap(ctx, k.id, wrapped))
 	r.mu.Lock()
@@ -279,7 +283,7 @@ func (r *Ring) unwrap(ctx context.Context, k *key, wrapped []byte) {
 	}
 }
 
-// check has the keeper open the current data key, which it makes first if one is due.
+// check unwraps the current data key, rotating it first if due.
 func (r *Ring) check(ctx context.Context, k *key) {
 	r.mu.Lock()
 	wrapped, made := k.current, k.made
@@ -292,7 +296,7 @@ func (r *Ring) check(ctx context.Context, k *key) {
 			err = fmt.Errorf("the wrapped data key has %d bytes, but only 1 to %d are supported", len(wrapped), MaxWrapped)
 		}
 	}
-	if err == nil { // also a new one: who may make data keys and not open them must write nothing
+	if err == nil { // even a new key: never write data that cannot be decrypted
 		secret, err = sized(k.keeper.unwrap(ctx, k.id, wrapped))
 	}
 	if err != nil && abandoned(ctx) {
@@ -313,7 +317,8 @@ func sized(secret []byte, err error) ([]byte, error) {
 	return secret, err
 }
 
-// note keeps what the keeper said of a key. A no holds until a yes: silence does not lift it.
+// updateStatus records a provider's response. Only a success clears a rejection; an outage does
+// not.
 func (r *Ring) note(k *key, e *Error) {
 	now, was := r.cfg.Now(), k.status
 	k.status.Checked = now
@@ -337,7 +342,7 @@ func (r *Ring) note(k *key, e *Error) {
 	}
 }
 
-// Check asks the keeper now whether data keys of a key can be made and opened.
+// Check queries the provider for whether a key is usable now.
 func (r *Ring) Check(ctx context.Context, name string) Status {
 	k, err := r.use(name)
 	if err != nil {
@@ -382,7 +387,8 @@ func (r *Ring) checkAll(ctx context.Context) {
 	wg.Wait()
 }
 
-// inUse returns the keys that were asked for lately. Nobody watches the others, so their data keys are forgotten.
+// inUse returns the recently used keys and evicts the data keys of the rest, which are not
+// monitored.
 func (r *Ring) inUse() (out []*key) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -397,7 +403,7 @@ func (r *Ring) inUse() (out []*key) {
 	return out
 }
 
-// Statuses tells what was last heard of the keys that are in use.
+// Statuses returns the last known status of each key in use.
 func (r *Ring) Statuses() (out []Status) {
 	if r == nil {
 		return nil

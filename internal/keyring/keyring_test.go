@@ -86,9 +86,9 @@ func TestStates(t *testing.T) {
 			}
 		}
 		f(keyfake.Enabled, Usable, Usable)
-		f(keyfake.Away, Unreachable, Usable) // what is in memory serves
+		f(keyfake.Away, Unreachable, Usable) // cached keys still work
 		f(keyfake.Disabled, Disabled, Disabled)
-		f(keyfake.Away, Disabled, Disabled) // silence does not lift a no
+		f(keyfake.Away, Disabled, Disabled) // an outage does not clear a rejection
 		f(keyfake.Enabled, Usable, Usable)
 		f(keyfake.Denied, Denied, Denied)
 		f(keyfake.PendingDeletion, Deleted, Deleted)
@@ -171,7 +171,7 @@ func TestCalls(t *testing.T) {
 	clock.add(retryPause)
 	calls("a while after it", 1, write)
 
-	// A key that nobody uses any more is not watched, and so not kept.
+	// An unused key is not monitored, so it is evicted.
 	fake.Set("old", keyfake.Enabled)
 	old, err := r.Current(t.Context(), "aws-kms:old")
 	if err != nil {
@@ -197,7 +197,7 @@ func TestCallerLeaves(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	current(t, r) // at once: that said nothing of the key
+	current(t, r) // succeeds immediately: the key's state is unaffected
 }
 
 func TestVaultToken(t *testing.T) {

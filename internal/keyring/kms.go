@@ -17,7 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/awsconf"
 )
 
-// awsKMS keeps keys in AWS KMS, which is called as the environment says.
+// awsKMS is the AWS KMS provider. It takes credentials from the environment.
 type awsKMS struct {
 	endpoint string
 
@@ -48,7 +48,7 @@ func (a *awsKMS) open(ctx context.Context) (*kms.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg.Region, cfg.RetryMaxAttempts = cmp.Or(cfg.Region, awsconf.DefaultRegion), 2 // callers come again
+	cfg.Region, cfg.RetryMaxAttempts = cmp.Or(cfg.Region, awsconf.DefaultRegion), 2 // callers retry
 	a.transport, a.client = transport, kms.NewFromConfig(cfg, func(o *kms.Options) {
 		if a.endpoint != "" {
 			o.BaseEndpoint = &a.endpoint
@@ -65,7 +65,7 @@ func (a *awsKMS) close() {
 	}
 }
 
-// inRegion sends a call to where a key is, if its name tells.
+// inRegion routes a call to the region in the key's ARN, if any.
 func inRegion(id string) func(*kms.Options) {
 	return func(o *kms.Options) {
 		if name, err := arn.Parse(id); err == nil && name.Region != "" {
@@ -92,7 +92,7 @@ func (a *awsKMS) unwrap(ctx context.Context, id string, wrapped []byte) ([]byte,
 		return nil, err
 	}
 	in := &kms.DecryptInput{CiphertextBlob: wrapped, EncryptionContext: kmsContext}
-	if !strings.Contains(id, "alias/") { // an alias may have moved on; the wrapped key knows which one it was
+	if !strings.Contains(id, "alias/") { // an alias may have been retargeted; the ciphertext identifies its key
 		in.KeyId = aws.String(id)
 	}
 	out, err := c.Decrypt(ctx, in, inRegion(id))
@@ -102,8 +102,7 @@ func (a *awsKMS) unwrap(ctx context.Context, id string, wrapped []byte) ([]byte,
 	return out.Plaintext, nil
 }
 
-// kmsStates are the answers of KMS that waiting does not change. Credentials that are missing or
-// have expired are none of them: they are renewed, and say nothing of the key.
+// kmsStates maps permanent KMS errors to states. Credential errors are transient and excluded.
 var kmsStates = map[string]State{
 	"DisabledException": Disabled, "InvalidKeyUsageException": Disabled,
 	"KMSInvalidStateException": Deleted, "NotFoundException": Deleted,

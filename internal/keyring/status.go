@@ -8,23 +8,23 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
-// State is what a key is to this process.
+// State is a key's availability to this process.
 type State string
 
 // The states of keys.
 const (
 	Usable      State = "USABLE"
 	Disabled    State = "DISABLED"
-	Deleted     State = "DELETED"     // or about to be, or never there
+	Deleted     State = "DELETED"     // also pending deletion or nonexistent
 	Denied      State = "DENIED"      // this process may not use it
-	Replaced    State = "REPLACED"    // it does not open what a key of its name has wrapped
-	Unreachable State = "UNREACHABLE" // its keeper does not answer, or nothing that tells
+	Replaced    State = "REPLACED"    // different key material under the same name
+	Unreachable State = "UNREACHABLE" // no conclusive response from the provider
 )
 
-// Locks tells whether the keeper has said no, so that nothing may be read or written by the key.
+// Locks reports whether the provider rejected the key, which blocks reads and writes.
 func (s State) Locks() bool { return s == Disabled || s == Deleted || s == Denied || s == Replaced }
 
-// Status is what was last heard of a key.
+// Status is a key's last known state.
 type Status struct {
 	Key   string
 	State State
@@ -33,7 +33,7 @@ type Status struct {
 	Since, Checked time.Time
 }
 
-// Error tells why a key cannot be used. It is a vfs.ErrLocked.
+// Error explains why a key is unusable. It wraps vfs.ErrLocked.
 type Error struct {
 	Key   string
 	State State
@@ -48,11 +48,11 @@ var words = map[State]string{
 // Error implements error.
 func (e *Error) Error() string { return fmt.Sprintf("key %s %s: %v", e.Key, words[e.State], e.Err) }
 
-// Unwrap returns the class of the error. The keeper's own is left out: a file of a key that is missing
-// must not look like a missing file of those that it encrypts.
+// Unwrap returns vfs.ErrLocked. It hides the cause so that a missing key file is not mistaken for a
+// missing data file.
 func (e *Error) Unwrap() error { return vfs.ErrLocked }
 
-// explain makes the error of a keeper one of the key; nil stays nil.
+// explain converts a provider error to an *Error. Nil stays nil.
 func (k *key) explain(err error) *Error {
 	if err == nil {
 		return nil

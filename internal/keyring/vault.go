@@ -21,9 +21,9 @@ type Vault struct {
 	// Addr is like https://vault.example.com:8200; "" means that there is none.
 	Addr      string
 	Namespace string
-	// TokenFile is read at each call, so that an agent can renew the token in it. Token serves without one.
+	// TokenFile is reread on each call so that an agent can renew it. Token is the fallback.
 	TokenFile, Token string
-	// CAFile has the certificates that the server's is checked against; "" means those of the system.
+	// CAFile is the CA bundle that verifies the server; "" means system roots.
 	CAFile string
 }
 
@@ -49,7 +49,7 @@ func newVault(cfg Vault) (*vault, error) {
 		}
 		transport.TLSClientConfig = &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}
 	}
-	// A redirect would take the token to whoever it names.
+	// Following a redirect would leak the token.
 	stay := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	return &vault{cfg, &http.Client{Transport: transport, CheckRedirect: stay}}, nil
 }
@@ -66,13 +66,13 @@ func (*vault) checkID(id string) error {
 
 func (v *vault) close() { v.client.CloseIdleConnections() }
 
-// vaultData is what the transit engine answers.
+// vaultData is the payload of a transit engine response.
 type vaultData struct {
 	Plaintext  []byte `json:"plaintext"`
 	Ciphertext string `json:"ciphertext"`
 }
 
-// newKey does not call encrypt, which would make a key that is not there.
+// newKey avoids the encrypt endpoint, which would create a missing key.
 func (v *vault) newKey(ctx context.Context, id string) (secret, wrapped []byte, err error) {
 	d, err := v.call(ctx, id, "datakey/plaintext", map[string]any{"bits": 8 * SecretBytes})
 	return d.Plaintext, []byte(d.Ciphertext), err
@@ -83,7 +83,6 @@ func (v *vault) unwrap(ctx context.Context, id string, wrapped []byte) ([]byte, 
 	return d.Plaintext, err
 }
 
-// maxVaultAnswer bounds what is read of an answer.
 const maxVaultAnswer = 1 << 20
 
 func (v *vault) call(ctx context.Context, id, operation string, body map[string]any) (vaultData, error) {
@@ -139,7 +138,8 @@ func (v *vault) request(ctx context.Context, route string, body map[string]any) 
 	return req, nil
 }
 
-// vaultError tells the state of a key by a refusal. One without Vault's list of errors is of a proxy, and tells nothing.
+// vaultError maps an error response to a key state. A response without Vault's error list is from a
+// proxy and is inconclusive.
 func vaultError(res *http.Response, said []string) error {
 	text := strings.Join(strings.Fields(strings.Join(said, "; ")), " ")
 	err := fmt.Errorf("POST %s: Vault returned %d %s", res.Request.URL.Path, res.StatusCode, text)

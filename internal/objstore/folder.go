@@ -15,17 +15,16 @@ import (
 	"time"
 )
 
-// folder keeps objects as files below a root. A file is written in tempDir,
-// synced and moved into place, so a key holds whole objects only, and what a
-// killed process left behind is found in one place.
+// dirStore stores objects as files below a root. Files are written to tempDir, synced and moved, so
+// objects appear atomically and crash leftovers are easy to find.
 type folder struct {
 	root string
 }
 
 const (
 	tempDir = ".tmp"
-	// tempLife is the age from which an unfinished file is nobody's. Several
-	// processes may share the folder, so younger ones may still be written.
+	// tempLife is the age at which a temporary file is abandoned. Another process may still be
+	// writing younger ones.
 	tempLife = 24 * time.Hour
 )
 
@@ -102,8 +101,7 @@ func (f *folder) put(ctx context.Context, key string, r io.ReadSeeker, size int6
 	return syncDir(dir)
 }
 
-// check refuses encryption, which a folder cannot give. A class is a matter of
-// price, and a folder has one price.
+// check rejects encryption options. Storage classes affect only price and are ignored.
 func (f *folder) check(opts []PutOption) error {
 	s, err := Storage{}.with(opts)
 	if err == nil && s.SSE != "" {
@@ -159,7 +157,7 @@ func (c ctxReader) Read(p []byte) (int, error) {
 	return c.r.Read(p)
 }
 
-// makeDir makes a folder and its parents so that they survive a crash.
+// makeDir durably creates a directory and its parents.
 func makeDir(dir string) error {
 	if _, err := os.Stat(dir); err == nil {
 		return nil

@@ -25,7 +25,7 @@ const (
 // object, not the end of its reading.
 type Call struct {
 	Op    Op
-	Key   string // of List the prefix
+	Key   string // the prefix, for List
 	Bytes int64  // written or read; 0 where unknown
 	Took  time.Duration
 	Err   error
@@ -34,8 +34,7 @@ type Call struct {
 // Hooks are called around every operation, from the goroutine that makes it.
 // Either may be nil.
 type Hooks struct {
-	// Before may fail the operation, which is then not made. Tests inject faults
-	// with it.
+	// Before can abort the operation with an error, for fault injection.
 	Before func(ctx context.Context, op Op, key string) error
 	// After sees what was done, for metrics.
 	After func(Call)
@@ -44,14 +43,13 @@ type Hooks struct {
 // WithHooks returns a store that passes operations on to inner and calls hooks.
 func WithHooks(inner Store, hooks Hooks) Store { return &hooked{inner, hooks} }
 
-// hooked is a Store with hooks. What makes no request (URI, Key, Close) is the
-// inner store's own.
+// hooked is a Store with hooks. URI, Key and Close bypass them.
 type hooked struct {
 	Store
 	hooks Hooks
 }
 
-// do makes an operation between its hooks.
+// do runs f between the hooks.
 func (h *hooked) do(ctx context.Context, op Op, key string, bytes int64, f func() error) error {
 	start := time.Now()
 	var err error

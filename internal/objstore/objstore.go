@@ -1,6 +1,5 @@
-// Package objstore is the deep store: a flat space of immutable objects in S3
-// or in a local folder. It knows keys and bytes; it does not know what they
-// are.
+// Package objstore provides the deep store: immutable objects in S3 or a local directory, addressed
+// by key.
 package objstore
 
 import (
@@ -29,13 +28,11 @@ var (
 	ErrRange = errors.New("range is beyond the object's end")
 	// ErrKey is returned for a key with an empty part, a backslash, . or .. in it.
 	ErrKey = errors.New("invalid object key")
-	// ErrRefused is returned when the store refuses for a reason that waiting
-	// does not mend: access, a missing bucket, a bad request.
+	// ErrRefused marks permanent failures, such as denied access or a missing bucket.
 	ErrRefused = errors.New("the object store rejected the request")
 )
 
-// IsTransient tells whether an error may pass (network, throttling, a fault of
-// the server), so that the operation should be tried again.
+// IsTransient reports whether err is retryable, such as a network error or throttling.
 func IsTransient(err error) bool {
 	if err == nil {
 		return false
@@ -52,25 +49,22 @@ func IsTransient(err error) bool {
 type Info struct {
 	Key   string
 	Bytes int64
-	// Version changes when the content does: the entity tag of S3, in a folder
-	// the modification time. Modified is that time.
+	// Version changes with the content. It is the S3 ETag or the file's modification time.
 	Version  string
 	Modified time.Time
-	// Storage is how S3 keeps the object. List tells its class alone, and a folder
-	// nothing.
+	// Storage is set only by S3. List fills in only Class.
 	Storage
 }
 
-// Store holds objects. Keys are slash-separated and relative. It is safe for
-// concurrent use. IsTransient tells which errors are worth another try.
+// Store holds objects under relative, slash-separated keys. It is safe for concurrent use.
+// IsTransient identifies retryable errors.
 type Store interface {
 	// Put writes an object of size bytes; it is visible whole or not at all.
 	Put(ctx context.Context, key string, r io.ReadSeeker, size int64, opts ...PutOption) error
 	// PutIfAbsent is Put that fails with ErrExists if the key is taken.
 	PutIfAbsent(ctx context.Context, key string, r io.ReadSeeker, size int64, opts ...PutOption) error
-	// Rewrite changes class or encryption of an object without moving its bytes
-	// through this process. What no option names stays; so may all, which then costs
-	// a Head. The object can be read all the time. Its Version may change.
+	// Rewrite changes an object's class or encryption by server-side copy, preserving unspecified
+	// attributes. A no-op costs one Head. The object stays readable, but its Version may change.
 	Rewrite(ctx context.Context, key string, opts ...PutOption) error
 	// Get opens an object for reading from its start.
 	Get(ctx context.Context, key string) (io.ReadCloser, error)
@@ -80,7 +74,7 @@ type Store interface {
 	Head(ctx context.Context, key string) (Info, error)
 	// List calls f for every object whose key begins with prefix, in order.
 	List(ctx context.Context, prefix string, f func(Info) error) error
-	// Delete removes an object; a missing one is no error.
+	// Delete removes an object. A missing object is not an error.
 	Delete(ctx context.Context, key string) error
 	// URI returns the full address of a key, and Key the key of such an address.
 	URI(key string) string
@@ -92,20 +86,19 @@ type Store interface {
 type Options struct {
 	// S3Endpoint replaces AWS's endpoint (path-style addressing is used then).
 	S3Endpoint string
-	// Region is where the bucket is looked for first; "" means the environment's,
-	// else us-east-1. A bucket of another region is found there.
+	// Region is tried first, and defaults to the environment's or us-east-1. Redirects to other
+	// regions are followed.
 	Region string
-	// Access says as whom S3 is called, where not as the environment says. Its
-	// region comes before Region.
+	// Access overrides the environment's credentials. Its region overrides Region.
 	Access awsconf.Access
 	// RequesterPays agrees to pay for the requests to a bucket that asks for it.
 	RequesterPays bool
-	// Storage holds for puts whose options do not say otherwise.
+	// Storage is the default for puts.
 	Storage Storage
 }
 
-// Set takes a property by the name that it has in addresses and table configs:
-// those of awsconf.Access, endpoint and requesterPays. It tells whether it is one.
+// Set sets an awsconf.Access property, endpoint or requesterPays by name, and reports whether the
+// name is known.
 func (o *Options) Set(name, value string) (known bool, err error) {
 	switch name {
 	case "endpoint":
@@ -120,7 +113,7 @@ func (o *Options) Set(name, value string) (known bool, err error) {
 	return true, nil
 }
 
-// setQuery takes the properties behind the "?" of an address.
+// setQuery applies a URL's query parameters.
 func (o *Options) setQuery(query string) error {
 	values, err := url.ParseQuery(query)
 	if err != nil {
@@ -148,8 +141,8 @@ func (o *Options) setQuery(query string) error {
 	return o.Storage.Validate()
 }
 
-// Open opens a store: file:///dir or s3://bucket/prefix. The latter may end
-// with options, as in ?roleArn=…&kmsKey=…, which are no part of its objects' addresses.
+// Open opens file:///dir or s3://bucket/prefix. An S3 URI may have options such as
+// ?roleArn=…&kmsKey=…, which are omitted from object URIs.
 func Open(ctx context.Context, uri string, o Options) (Store, error) {
 	u, err := url.Parse(uri)
 	if err != nil {
@@ -173,7 +166,7 @@ func Open(ctx context.Context, uri string, o Options) (Store, error) {
 	return nil, fmt.Errorf("deep store %q: scheme %q is not supported; use file or s3", uri, u.Scheme)
 }
 
-// cleanKey refuses keys that would leave the store's space.
+// cleanKey rejects keys that would escape the store.
 func cleanKey(key string) error {
 	if key == "" || strings.HasPrefix(key, "/") || strings.Contains(key, "\\") {
 		return fmt.Errorf("%w %q", ErrKey, key)
@@ -186,12 +179,11 @@ func cleanKey(key string) error {
 	return nil
 }
 
-// segmentKey is how the addresses of segments end.
+// segmentKey matches the key at the end of a segment or manifest URI.
 var segmentKey = regexp.MustCompile(`/(segments/[^/]+/[^/]+\.seg|backups/[^/]+\.manifest|loads/[^/]+/\d+/[^/]+\.seg)$`)
 
-// keyOf takes the key out of an address below base (which ends without slash).
-// Segments below another base are the same ones: the store was moved, copied, or
-// is written differently now.
+// keyOf returns the key of uri below base, which has no trailing slash. It accepts segments under
+// another base, because the store may have been moved or copied.
 func keyOf(base, uri string) (string, error) {
 	key, ok := strings.CutPrefix(uri, base+"/")
 	if !ok {

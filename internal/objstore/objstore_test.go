@@ -200,7 +200,7 @@ func TestFolderKeepsNothingUnfinished(t *testing.T) {
 	}
 }
 
-// faultyS3 answers the first n requests with a status, and then from a store.
+// faultyS3 returns a store whose first n requests fail with status.
 func faultyS3(t *testing.T, n int32, status int, code string) Store {
 	t.Helper()
 	backend := s3mem.New()

@@ -28,8 +28,7 @@ type s3Store struct {
 	parts          partSizes
 }
 
-// attempts is how often the SDK tries a call, with growing pauses. It is few,
-// as callers try again themselves and say meanwhile that the store is away.
+// attempts is the SDK's attempt limit. It is low because callers retry and report the outage.
 const attempts = 3
 
 // idleConnections is the number of connections that stay open for the next requests.
@@ -47,7 +46,7 @@ func openS3(ctx context.Context, bucket, prefix string, o Options) (*s3Store, er
 	impatient(transport.Transport.(*http.Transport), stallTime)
 	s := &s3Store{transport: transport, bucket: bucket, prefix: prefix, storage: o.Storage, parts: defaultParts}
 	s.client.Store(s3.NewFromConfig(cfg, func(opt *s3.Options) {
-		// An answer without a checksum is no news: what is stored has its own.
+		// Missing checksums are harmless: stored data has its own.
 		opt.DisableLogOutputChecksumValidationSkipped = true
 		if o.S3Endpoint != "" {
 			opt.BaseEndpoint = aws.String(o.S3Endpoint)
@@ -60,8 +59,7 @@ func openS3(ctx context.Context, bucket, prefix string, o Options) (*s3Store, er
 	return s, nil
 }
 
-// call makes a request about a key. If the answer is that the bucket lies in another
-// region, this request and all later ones go there.
+// call runs a request. On a region redirect it switches the client and retries.
 func call[T any](s *s3Store, key string, request func(*s3.Client) (T, error)) (T, error) {
 	client := s.client.Load()
 	out, err := request(client)
@@ -82,7 +80,7 @@ func (s *s3Store) full(key string) (*string, error) {
 	return aws.String(path.Join(s.prefix, key)), nil
 }
 
-// translate maps S3's errors, which are explained, to those of this package.
+// translate maps an error from awsconf.Explain to this package's errors.
 func (s *s3Store) translate(key string, err error) error {
 	if err == nil {
 		return nil
@@ -105,8 +103,8 @@ func (s *s3Store) translate(key string, err error) error {
 	return err
 }
 
-// refused tells answers that do not change by waiting: 4xx but for timeouts,
-// throttling, and clocks or tokens that are put right.
+// isPermanent reports whether a retry is pointless: a wrong region, or 4xx other than timeouts,
+// throttling, clock skew and expired tokens.
 func refused(e *awsconf.Error) bool {
 	switch {
 	case e.Kind == awsconf.Throttled, e.Kind == awsconf.ClockSkew, e.Kind == awsconf.Expired, e.Code == "RequestTimeout":
@@ -154,8 +152,8 @@ func (s *s3Store) GetRange(ctx context.Context, key string, off int64, p []byte)
 	return err
 }
 
-// wholeObjectsOnly skips the check of a checksum, which is that of the object,
-// not of the range.
+// wholeObjectsOnly disables checksum validation for range reads, because the checksum covers the
+// whole object.
 func wholeObjectsOnly(o *s3.Options) {
 	o.ResponseChecksumValidation = aws.ResponseChecksumValidationWhenRequired
 }

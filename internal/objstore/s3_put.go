@@ -15,15 +15,15 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// partSizes says which objects go in parts, and in which.
+// partSizes holds the multipart thresholds and part size.
 type partSizes struct {
-	// Objects above putBytes are uploaded in parts, those above copyBytes copied so.
+	// putBytes and copyBytes are the sizes above which uploads and copies use multipart.
 	putBytes, copyBytes int64
 	partBytes           int64
 }
 
-// defaultParts sends what takes more than a second or so in parts: they go side by
-// side, and a fault costs one of them. S3 copies at most 5 GiB at once.
+// defaultParts uses multipart for uploads longer than about a second, because parts are sent in
+// parallel and retried separately. S3 copies at most 5 GiB at once.
 var defaultParts = partSizes{putBytes: 64 << 20, copyBytes: 5 << 30, partBytes: 16 << 20}
 
 const (
@@ -49,8 +49,8 @@ func (t *target) kmsKey() *string {
 	return &t.KMSKey
 }
 
-// bucketKey lets S3 keep a data key for a while: without it each ranged read is a
-// call of KMS, which is slow, dear and rationed.
+// bucketKey enables S3 Bucket Keys. Otherwise each range read makes a slow, billed, rate-limited
+// KMS call.
 func (t *target) bucketKey() *bool {
 	if t.SSE != SSEKMS {
 		return nil
@@ -111,8 +111,8 @@ type part struct {
 	off, size int64
 }
 
-// inParts makes an object of the parts that send sends. An upload that fails is
-// aborted, since S3 keeps its parts unseen and charges for them.
+// multipartUpload builds an object from the parts that send uploads. It aborts on failure because
+// S3 bills for orphaned parts.
 func (s *s3Store) inParts(ctx context.Context, t *target, send func(context.Context, *s3.Client, part) (types.CompletedPart, error)) (err error) {
 	var checksum types.ChecksumAlgorithm
 	if s.client.Load().Options().RequestChecksumCalculation != aws.RequestChecksumCalculationWhenRequired {
@@ -160,7 +160,7 @@ func (s *s3Store) inParts(ctx context.Context, t *target, send func(context.Cont
 	return err
 }
 
-// abort gives up an upload, and returns the cause with what became of its parts.
+// abort aborts an upload and returns cause, annotated if the abort failed.
 func (s *s3Store) abort(ctx context.Context, t *target, upload *string, cause error) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTime)
 	defer cancel()
@@ -168,13 +168,13 @@ func (s *s3Store) abort(ctx context.Context, t *target, upload *string, cause er
 		return c.AbortMultipartUpload(ctx, &s3.AbortMultipartUploadInput{Bucket: &s.bucket, Key: t.name, UploadId: upload})
 	})
 	if gone := new(types.NoSuchUpload); err != nil && !errors.As(err, &gone) {
-		return fmt.Errorf("%w; could not abort the multipart upload: %s", cause, err.Error()) // the cause alone says whether to try again
+		return fmt.Errorf("%w; could not abort the multipart upload: %s", cause, err.Error()) // only the cause determines retryability
 	}
 	return cause
 }
 
-// Rewrite copies the object onto itself. A copy gets the bucket's class and key
-// unless it names others, so those that the object has are named again.
+// Rewrite copies the object onto itself. It repeats the current class and key, because a copy
+// defaults to the bucket's.
 func (s *s3Store) Rewrite(ctx context.Context, key string, opts ...PutOption) error {
 	info, err := s.Head(ctx, key)
 	if err != nil {
@@ -194,7 +194,7 @@ func (s *s3Store) Rewrite(ctx context.Context, key string, opts ...PutOption) er
 	_, err = call(s, key, func(c *s3.Client) (*s3.CopyObjectOutput, error) {
 		return c.CopyObject(ctx, &s3.CopyObjectInput{
 			Bucket: &s.bucket, Key: t.name, CopySource: &source,
-			MetadataDirective: types.MetadataDirectiveReplace, // some stores see no change in a class or a key
+			MetadataDirective: types.MetadataDirectiveReplace, // some stores otherwise see no change
 			StorageClass:      types.StorageClass(t.Class), ServerSideEncryption: types.ServerSideEncryption(t.SSE),
 			SSEKMSKeyId: t.kmsKey(), BucketKeyEnabled: t.bucketKey(),
 		})
@@ -218,7 +218,7 @@ func (s *s3Store) copyParts(ctx context.Context, t *target, source string) error
 	})
 }
 
-// ReaderAt returns the source of a put as one that is read at offsets, if it has the size that was announced.
+// ReaderAt adapts r to io.ReaderAt. It returns ErrSize unless r has size bytes.
 func ReaderAt(r io.ReadSeeker, size int64) (io.ReaderAt, error) {
 	if end, err := r.Seek(0, io.SeekEnd); err != nil {
 		return nil, err

@@ -14,8 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/objstore/s3test"
 )
 
-// watchedS3 opens a store whose requests go to before first, one at a time, which
-// tells whether it has answered them.
+// watchedS3 opens a store whose requests are intercepted by before.
 func watchedS3(t *testing.T, query string, before s3test.Interceptor) *s3Store {
 	t.Helper()
 	srv := s3test.Start(t, "deep")
@@ -158,7 +157,7 @@ func TestOptionsOfAddresses(t *testing.T) {
 	}
 }
 
-// A store that takes the headers and does not encrypt is an error. The object may be that of a replica, and stays.
+// Ignored encryption headers are an error. The object stays, because it may be a replica's.
 func TestPutEncrypted(t *testing.T) {
 	ignores := false
 	s := watchedS3(t, "", func(_ http.ResponseWriter, r *http.Request) bool {

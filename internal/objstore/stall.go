@@ -7,13 +7,12 @@ import (
 	"time"
 )
 
-// stallTime is how long a store may take nothing and say nothing while a request
-// is on its way. A store that hangs would otherwise hold an upload for ever, and
-// seem well.
+// stallTime is how long a request may make no progress. Without it, a hung store would block
+// uploads forever and appear healthy.
 const stallTime = 30 * time.Second
 
-// impatient makes the connections of a transport fail when no byte passes for
-// limit. Requests may take as long as they want.
+// withStallTimeout makes t's connections fail after limit without traffic. Total request time is
+// unbounded.
 func impatient(t *http.Transport, limit time.Duration) *http.Transport {
 	dial := t.DialContext
 	if dial == nil {
@@ -29,8 +28,8 @@ func impatient(t *http.Transport, limit time.Duration) *http.Transport {
 	return t
 }
 
-// movingConn has a deadline that each byte puts off, in either direction: while a
-// request is sent, its answer is waited for.
+// stallConn extends both deadlines on traffic in either direction, because a read is pending while
+// the request is being sent.
 type movingConn struct {
 	net.Conn
 	limit time.Duration

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// A store that hangs is given up, one that is slow is not.
+// A hung store times out; a slow one does not.
 func TestImpatient(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const limit = time.Second

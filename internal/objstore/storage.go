@@ -18,26 +18,26 @@ const (
 // Standard is the storage class of objects that were given none.
 const Standard = "STANDARD"
 
-// classes are the storage classes whose objects are read at once.
+// classes are the storage classes with immediate access.
 var classes = []string{Standard, "STANDARD_IA", "ONEZONE_IA", "INTELLIGENT_TIERING", "GLACIER_IR"}
 
-// Storage says how S3 keeps an object. What is empty is left to the bucket.
+// Storage holds an object's storage class and encryption. Empty fields use the bucket's defaults.
 type Storage struct {
 	Class string
-	// SSE is SSES3 or SSEKMS. KMSKey, an id, ARN or alias, goes with the latter;
-	// without it that is the key which AWS manages.
+	// SSE is SSES3 or SSEKMS. KMSKey is an ID, ARN or alias for SSEKMS; "" means the AWS-managed
+	// key.
 	SSE, KMSKey string
 	// EncryptedBy is the key by which an Encrypter encrypts the object before S3 sees it.
 	EncryptedBy string
 }
 
-// Encrypter is a store that encrypts all objects by itself (internal/crypt).
+// Encrypter is a store with client-side encryption; see package crypt.
 type Encrypter interface {
 	// ClusterKey names the key of objects that are put without one.
 	ClusterKey() string
 }
 
-// Validate reports what S3 does not have, or would not give back at once.
+// Validate rejects unsupported options and archival storage classes.
 func (s Storage) Validate() error {
 	switch {
 	case s.EncryptedBy != "":
@@ -52,10 +52,10 @@ func (s Storage) Validate() error {
 	return nil
 }
 
-// PutOption says something about how an object is kept.
+// PutOption modifies an object's Storage.
 type PutOption func(*Storage)
 
-// InClass asks for a storage class; "" asks for nothing.
+// InClass sets the storage class, unless class is empty.
 func InClass(class string) PutOption {
 	return func(s *Storage) {
 		if class != "" {
@@ -64,7 +64,7 @@ func InClass(class string) PutOption {
 	}
 }
 
-// Encrypted asks for server-side encryption; an empty sse asks for nothing.
+// Encrypted sets server-side encryption, unless sse is empty.
 func Encrypted(sse, kmsKey string) PutOption {
 	return func(s *Storage) {
 		if sse != "" {
@@ -73,7 +73,7 @@ func Encrypted(sse, kmsKey string) PutOption {
 	}
 }
 
-// EncryptedBy names the key of an Encrypter; "" is that of the cluster. Other stores refuse a key.
+// EncryptedBy selects an Encrypter's key; "" means the cluster key. Other stores reject a key.
 func EncryptedBy(key string) PutOption { return func(s *Storage) { s.EncryptedBy = key } }
 
 // with returns the storage as options change it.
@@ -87,10 +87,10 @@ func (s Storage) with(opts []PutOption) (Storage, error) {
 	return s, nil
 }
 
-// PutEncrypted is Put with server-side encryption, unless sse is "". It returns what the store
-// says of the object afterwards: the ARN of the key, where an alias was given. Some stores that
-// speak S3 take the request and do not encrypt: that is an error. The object is left alone then,
-// for it may as well be that of a replica which wrote the same key by an older config, and its only copy.
+// PutEncrypted is Put with server-side encryption, unless sse is "". It returns the resulting
+// Storage, with aliases resolved to ARNs. It fails if an S3-compatible store ignored the
+// encryption, but leaves the object: a replica with an older config may have written it, and it may
+// be the only copy.
 func PutEncrypted(ctx context.Context, s Store, key string, r io.ReadSeeker, size int64, sse, kmsKey string, opts ...PutOption) (Storage, error) {
 	if err := s.Put(ctx, key, r, size, append(slices.Clip(opts), Encrypted(sse, kmsKey))...); err != nil {
 		return Storage{}, err
@@ -105,7 +105,7 @@ func PutEncrypted(ctx context.Context, s Store, key string, r io.ReadSeeker, siz
 	return info.Storage, err
 }
 
-// encrypterKey returns the key by which a store encrypts what is put with some options, "" if it does not.
+// encrypterKey returns the client-side key that s would use with opts, or "".
 func encrypterKey(s Store, opts []PutOption) string {
 	e, ok := s.(Encrypter)
 	if !ok {

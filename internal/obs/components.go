@@ -21,7 +21,7 @@ type components struct {
 	desc   *prometheus.Desc
 }
 
-// Describe implements prometheus.Collector; which components there are changes.
+// Describe implements prometheus.Collector. It is empty because the components vary.
 func (*components) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
@@ -34,7 +34,6 @@ func (c *components) Collect(out chan<- prometheus.Metric) {
 	out <- prometheus.MustNewConstMetric(c.desc, prometheus.GaugeValue, value[ready], c.role, "readiness")
 }
 
-// faulty tells whether a component is not well.
 func faulty(states map[string]string) bool {
 	for _, s := range states {
 		if s != "ok" {

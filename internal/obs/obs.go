@@ -1,5 +1,5 @@
-// Package obs is what every role shows about itself: metrics, health, profiles
-// and flags, at the same paths on every HTTP listener. It knows no role.
+// Package obs provides the observability shared by all roles: logging, panic recovery, and HTTP
+// endpoints for metrics, health, profiles and flags.
 package obs
 
 import (
@@ -20,28 +20,26 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
-// Health reports the state of the components of a process: name to "ok" or
-// what is wrong. ready tells whether it may take traffic.
+// Health reports the state of the components of a process: name to "ok" or what is wrong. ready
+// reports whether it may take traffic.
 type Health func() (components map[string]string, ready bool)
 
 // Options configures Register.
 type Options struct {
 	Gatherer prometheus.Gatherer
-	// Broker gathers the broker's part of it, for /metrics?role=broker. Controllers ask for that every few
-	// seconds, and a server in the same process has metrics for each table.
+	// Broker serves /metrics?role=broker. Controllers poll it often and do not need a colocated
+	// server's per-table metrics.
 	Broker prometheus.Gatherer
 	Health Health
-	// Strict makes /health answer 503 when any component is not well, though the
-	// role may take traffic: for roles that no load balancer asks there.
+	// Strict makes /health return 503 if any component is unhealthy, even when ready. Use it only
+	// where no load balancer probes /health.
 	Strict bool
-	// Misled tells the requests that learn whether the process is well, but not
-	// what is wrong; nil means none.
+	// HideDetails, if set, selects requests that get the health status without details.
 	Misled func(*http.Request) bool
-	// Flags are the settings in force, secrets left out; CommandLine is that of
-	// the process, likewise.
+	// Flags and CommandLine are the effective settings and arguments, with secrets removed.
 	Flags       map[string]string
 	CommandLine []string
-	// Admins wraps what only administrators may see, Metrics what reads metrics.
+	// Admins and Metrics are the authorization middleware for /debug/ and /metrics.
 	Admins, Metrics func(http.Handler) http.Handler
 }
 
@@ -50,12 +48,12 @@ type Options struct {
 //	GET /metrics            Prometheus text format
 //	GET /health/readiness, /-/ready            200 when ready, else 503, with the components
 //	GET /health             the same, and see Options.Strict
-//	GET /health/liveness, /-/healthy           200 as long as the process answers
+//	GET /health/liveness, /-/healthy           200 as long as the process responds
 //	GET /debug/flags        settings in force
 //	GET /debug/pprof/…      profiles
 //
-// Health is for everybody, what begins with /debug/ for administrators. A role's
-// own paths are its own to protect.
+// Health endpoints are public and /debug/ requires an administrator. Each role must
+// protect its own paths.
 func Register(mux *http.ServeMux, o Options) {
 	mux.Handle("GET /metrics", o.Metrics(o.metrics()))
 	mux.Handle("GET /health", o.health(o.Strict))
@@ -77,14 +75,14 @@ func Register(mux *http.ServeMux, o Options) {
 	}
 }
 
-// commandLine answers as pprof.Cmdline does, but for secrets.
+// commandLine is pprof.Cmdline without secrets.
 func (o *Options) commandLine(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	w.Write([]byte(strings.Join(o.CommandLine, "\x00")))
 }
 
-// Readiness answers whether a process is ready: as JSON where that is asked for
-// or it is not, else OK, with a line for each component that is not well.
+// Readiness returns a readiness handler. It responds with JSON if requested or not ready, and
+// otherwise with OK and a line per unhealthy component.
 func Readiness(h Health) http.HandlerFunc { return (&Options{Health: h}).health(false) }
 
 func (o *Options) health(strict bool) http.HandlerFunc {
@@ -106,7 +104,7 @@ func (o *Options) health(strict bool) http.HandlerFunc {
 	}
 }
 
-// unwell lists the components that are not well, a line each.
+// listUnhealthy returns one line per unhealthy component.
 func unwell(components map[string]string) string {
 	var out strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(components)) {
@@ -145,8 +143,7 @@ func NewRegistry() *prometheus.Registry {
 	return reg
 }
 
-// logLevel is that of all loggers of the process, so that it can be changed while
-// they are in use.
+// logLevel is shared by all loggers so that it can change at run time.
 var logLevel slog.LevelVar
 
 // LogLevel returns the level of the process's loggers.

@@ -49,7 +49,7 @@ func TestEndpoints(t *testing.T) {
 	}
 }
 
-// A role that answers queries while something else fails is ready, but not well.
+// A role can be ready while a component is unhealthy.
 func TestStrictHealth(t *testing.T) {
 	state := "ok"
 	h := func() (map[string]string, bool) { return map[string]string{"seals": state}, true }

@@ -14,8 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Fault logs what a recovered panic was and returns the text for the client,
-// who learns nothing but the id by which the log is found.
+// LogPanic logs a recovered panic and returns a client message that reveals only a log ID.
 func Fault(log *slog.Logger, where string, panicked any) string {
 	raw := make([]byte, 6)
 	rand.Read(raw) // crypto/rand.Read never fails
@@ -24,7 +23,7 @@ func Fault(log *slog.Logger, where string, panicked any) string {
 	return "internal error " + id + "; see the log of this process for details"
 }
 
-// Recover answers a request whose handler panics with an internal error.
+// Recover is middleware that converts panics to HTTP 500 responses.
 func Recover(next http.Handler, log *slog.Logger) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		defer func() {
@@ -43,8 +42,7 @@ func Recover(next http.Handler, log *slog.Logger) http.Handler {
 	})
 }
 
-// RecoverCalls returns options of a gRPC server that answer calls whose handler
-// panics with an internal error; without them the process would end.
+// RecoverCalls returns gRPC options that convert handler panics to Internal errors.
 func RecoverCalls(log *slog.Logger) []grpc.ServerOption {
 	caught := func(method string, err *error) {
 		if p := recover(); p != nil {

@@ -20,7 +20,7 @@ import (
 
 var faultID = regexp.MustCompile(`internal error ([0-9a-f]{12})`)
 
-// checkFault expects that a client learns an id, and the log the rest.
+// checkPanicReport checks that the client gets only an ID and the log gets the details.
 func checkFault(t *testing.T, told, log string) {
 	t.Helper()
 	m := faultID.FindStringSubmatch(told)

@@ -6,8 +6,7 @@ import (
 	"strings"
 )
 
-// ResidentBytes returns the process's resident memory, 0 where the system does
-// not tell.
+// ResidentBytes returns the process's RSS, or 0 if it is unavailable.
 func ResidentBytes() uint64 {
 	raw, err := os.ReadFile("/proc/self/statm")
 	if err != nil {

@@ -1,5 +1,5 @@
-// Package pages carries out the blocks of Markdown pages, so that what a page says is what happens. It knows
-// pages and the PostgreSQL wire, and nothing of the store.
+// Package pages executes the fenced code blocks of Markdown pages and checks their documented
+// output.
 package pages
 
 import (
@@ -13,12 +13,11 @@ import (
 
 // Block is a fenced block of a page.
 type Block struct {
-	// Kind is what stands behind the fence, such as "sql".
+	// Kind is the fence's info string, such as "sql".
 	Kind, Text string
-	// Want is the text of the next block, if it follows at once and has no kind: the answer
-	// that the page gives. In it … stands for any text.
+	// Want is the expected output, from an untagged block that follows directly. … is a wildcard.
 	Want string
-	// Answered tells that there is such a block.
+	// HasWant is true if the page gives expected output.
 	Answered bool
 }
 
@@ -40,7 +39,7 @@ func Blocks(page string) []Block {
 	return out
 }
 
-// Right tells whether an answer is that of the page, which may give none.
+// Matches reports whether got matches Want, or there is no expected output.
 func (b *Block) Right(got string) bool {
 	if !b.Answered {
 		return true
@@ -56,19 +55,16 @@ func (b *Block) Right(got string) bool {
 	return ok && rest == ""
 }
 
-// Action carries out a kind of blocks.
+// Action executes one kind of block.
 type Action struct {
 	Do func(ctx context.Context, text string) (answer string, err error)
-	// Patience is how long the block is done again until its answer is that of the page: for
-	// rows that are on their way.
+	// RetryFor is how long to retry until the output matches, for asynchronous ingestion.
 	Patience time.Duration
 }
 
-// pause is that between two attempts.
 const pause = 30 * time.Millisecond
 
-// Run carries out a block. The error is that of the last attempt, or says that the answer is
-// another one than that of the page.
+// Run executes a block. It returns the last attempt's error or an output mismatch.
 func (a *Action) Run(ctx context.Context, b *Block) (answer string, err error) {
 	for end := time.Now().Add(a.Patience); ; {
 		if answer, err = a.Do(ctx, b.Text); b.Right(answer) && (err == nil || b.Answered) {
@@ -85,8 +81,8 @@ func (a *Action) Run(ctx context.Context, b *Block) (answer string, err error) {
 	return answer, err
 }
 
-// Answers runs statements one by one and returns their rows, a line each, with ERROR and its SQLSTATE behind
-// them if one failed.
+// RunSQL runs statements in order and returns one line per row, followed by ERROR and the SQLSTATE
+// on failure.
 func Answers(ctx context.Context, conn *pgconn.PgConn, sql string) (string, error) {
 	var results []*pgconn.Result
 	var err error

@@ -1,9 +1,8 @@
-// Package privacy treats the values of columns before they are stored, as a table's privacyConfigs
-// say: it hashes, truncates or drops them, and knows those of people who were erased. It knows
-// vectors and configs, not where rows come from.
+// Package privacy applies a table's privacyConfigs before rows are stored: it hashes, truncates or
+// drops values, and recognizes erased data subjects.
 //
-// Every treatment leaves its own results as they are. So rows may pass again, as those do that
-// UPDATE writes anew or that go from one table to another.
+// Every treatment is idempotent, so rows can pass through again on UPDATE or when copied between
+// tables.
 package privacy
 
 import (
@@ -24,7 +23,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// ErrKey is returned (wrapped) when a key cannot be had. Rows must wait or fail then: none is stored untreated.
+// ErrKey is wrapped when a key is unavailable. Callers must wait or fail, never store raw values.
 var ErrKey = errors.New("could not read the pseudonymization key")
 
 const (
@@ -34,7 +33,7 @@ const (
 	minKeyBytes, maxKeyBytes = 16, 4096
 )
 
-// Column treats the values of one column. One goroutine uses it.
+// Column applies one column's privacy rule. It is not safe for concurrent use.
 type Column struct {
 	// Index is its place in the schema.
 	Index  int
@@ -44,7 +43,7 @@ type Column struct {
 	sum    []byte
 }
 
-// Columns returns those of a schema that have a rule, with their keys as they are now.
+// Columns returns a Column for each rule that applies to s, reading the current keys.
 func Columns(cfg *schema.TableConfig, s *schema.Schema) (columns []*Column, err error) {
 	if cfg == nil {
 		return nil, nil
@@ -66,7 +65,7 @@ func Columns(cfg *schema.TableConfig, s *schema.Schema) (columns []*Column, err 
 	return columns, nil
 }
 
-// Erased returns IsErased of the columns of a schema that have values of erased people, by their places. It needs no keys.
+// Erased returns, by column index, IsErased for each column with erased subjects. It needs no keys.
 func Erased(cfg *schema.TableConfig, s *schema.Schema) map[int]func(column.Value) bool {
 	out := map[int]func(column.Value) bool{}
 	for _, rule := range cfg.Ingestion.Privacy {
@@ -111,7 +110,7 @@ func readKey(reference string) (key []byte, err error) {
 // Treats reports whether values are changed.
 func (c *Column) Treats() bool { return c.rule.Treatment != "" }
 
-// Treat makes dst the values of v as they are stored.
+// Treat overwrites dst with the treated values of v.
 func (c *Column) Treat(dst, v *column.Vector) {
 	dst.Reset(v.Type)
 	for i := range v.N {
@@ -156,7 +155,8 @@ func prefix(b []byte, characters int) []byte {
 	return b[:end]
 }
 
-// floorTo returns the multiple of a step at or below x, or that above where the type has none. Infinite times stay.
+// floorTo rounds x down to a multiple of step, or up if that would underflow. Infinite times are
+// unchanged.
 func floorTo(t schema.Type, x, step int64) int64 {
 	least := int64(math.MinInt64)
 	switch {
@@ -177,10 +177,10 @@ func floorTo(t schema.Type, x, step int64) int64 {
 	return x
 }
 
-// Erases reports whether there are values of erased people.
+// Erases reports whether the column has erased subjects.
 func (c *Column) Erases() bool { return len(c.erased) > 0 }
 
-// IsErased reports whether a stored value is one of them.
+// IsErased reports whether a stored value belongs to an erased subject.
 func (c *Column) IsErased(x column.Value) bool { return !x.Null && c.erased[digestOf(x)] }
 
 func digestOf(x column.Value) [digestBytes]byte {
@@ -193,14 +193,14 @@ func digestOf(x column.Value) [digestBytes]byte {
 	return [digestBytes]byte(sum[:])
 }
 
-// Digest returns the entry of erased for a stored value.
+// Digest returns the erased-list entry for a stored value.
 func Digest(x column.Value) string {
 	digest := digestOf(x)
 	return hex.EncodeToString(digest[:])
 }
 
-// Withholds reports whether a table tells nothing of what is in the records that it refuses.
+// Withholds reports whether a table's rejected records must be redacted.
 func Withholds(cfg *schema.TableConfig) bool { return cfg != nil && len(cfg.Ingestion.Privacy) > 0 }
 
-// Withheld stands in the place of such a record, and of the words that would quote it.
+// Withheld replaces a redacted record and messages that would quote it.
 const Withheld = "(withheld: the table has privacyConfigs)"

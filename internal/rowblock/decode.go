@@ -14,7 +14,7 @@ import (
 // ErrMalformed is returned (wrapped) by Decode for bytes that Append has not written.
 var ErrMalformed = errors.New("malformed row block")
 
-// reader takes a block apart. After a fault it gives zero values, and err tells of it.
+// reader decodes a block. After an error it returns zero values.
 type reader struct {
 	data []byte
 	err  error
@@ -46,7 +46,7 @@ func (r *reader) fail(what string) {
 	r.data = nil
 }
 
-// bytes takes the next n bytes, none after a fault.
+// bytes takes the next n bytes, none after an error.
 func (r *reader) bytes(n int) []byte {
 	if n < 0 || n > len(r.data) {
 		r.fail("unexpected end of input")
@@ -163,7 +163,7 @@ func (r *reader) values(t schema.Type, n int) *column.Vector {
 // maxElements bounds the elements of the lists of a column.
 const maxElements = 1 << 28
 
-// offsets reads n lengths as the positions that they make, and returns the last of them too.
+// offsets reads n lengths and returns their prefix sums and total.
 func (r *reader) offsets(n int) ([]uint32, int) {
 	lengths, sum := numbers[uint32](r, n), uint64(0)
 	out := make([]uint32, len(lengths)+1)

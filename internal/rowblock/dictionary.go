@@ -11,23 +11,23 @@ import (
 )
 
 const (
-	// worthDictionary is the number of rows from which on texts are looked at for repetitions.
+	// minDictionaryRows is the row count from which dictionary encoding is tried.
 	worthDictionary = 1024
-	// A column in which more than half of the first tried rows have a text of their own, or that
-	// has more than maxDistinct texts, is written as it is.
+	// A column is written plain if over half of its first sampleRows values are distinct, or it has
+	// more than maxDistinct values.
 	tried       = 4096
 	maxDistinct = 1 << 16
 )
 
-// dictionary finds the distinct texts of a column. It keeps its memory from one to the next.
+// dictionary dictionary-encodes string columns, reusing its buffers.
 type dictionary struct {
 	slots []uint64 // upper half: hash; lower half: id + 1, 0 if free
 	ids   []uint32
 	vals  column.Vector
-	known []uint32 // of a run with a dictionary: id + 1 of each value that was met, else 0
+	known []uint32 // input dictionary ID to output ID + 1; 0 if unseen
 }
 
-// Seeds make the hashes unpredictable, so that nobody can prepare texts that collide.
+// Random seeds prevent hash flooding.
 var (
 	seeds    = [2]uint64{rand.Uint64(), rand.Uint64()}
 	longSeed = maphash.MakeSeed()
@@ -49,8 +49,8 @@ func hash(b []byte) uint64 {
 	return high ^ low
 }
 
-// of returns the distinct texts of the first n rows and the position of each row's; values is
-// nil where they hardly repeat. Both are good until the next call.
+// encode returns the IDs and dictionary of the first n rows, valid until the next call. values is
+// nil if cardinality is too high.
 func (d *dictionary) of(c *column.Encoded, n int) (ids []uint32, values *column.Vector) {
 	if len(d.slots) == 0 {
 		d.slots = make([]uint64, 4*tried)
@@ -82,7 +82,7 @@ func (d *dictionary) of(c *column.Encoded, n int) (ids []uint32, values *column.
 	return d.ids, &d.vals
 }
 
-// again returns the id of a value that may have been met before.
+// remap translates an input dictionary ID, caching the result.
 func (d *dictionary) again(v *column.Vector, at uint32) uint32 {
 	if d.known[at] == 0 {
 		d.known[at] = d.id(v.Bytes(int(at))) + 1

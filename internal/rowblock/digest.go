@@ -12,15 +12,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// packedDigest begins digests whose values were hashed as this file packs them. Those of the first version are
-// a SHA-256 without anything before it.
+// packedDigest is the version byte of current digests. Version 1 is a bare SHA-256.
 const packedDigest = 2
 
-// Digest returns a proof of the values of a batch: a version and a SHA-256. It depends on nothing else, so that
-// rows are known again in whatever form they lie by then.
-//
-// Hashing takes time by the byte, so numbers are written by how much they are above the least of those beside
-// them, as in blocks.
+// Digest returns a version byte and the SHA-256 of a batch's values, independent of their physical
+// encoding. Integers are frame-of-reference packed first, to hash fewer bytes.
 func Digest(b *column.Batch) []byte {
 	d := digesters.Get().(*digester)
 	defer digesters.Put(d)
@@ -33,7 +29,7 @@ func Digest(b *column.Batch) []byte {
 	return d.sum.Sum([]byte{packedDigest})
 }
 
-// HasDigest tells whether a digest, of whatever version, is that of a batch.
+// HasDigest reports whether b matches a digest of any version.
 func HasDigest(b *column.Batch, digest []byte) bool {
 	if len(digest) == sha256.Size {
 		return bytes.Equal(plainDigest(b), digest)
@@ -56,7 +52,7 @@ type digester struct {
 	lengths []uint32
 }
 
-// flush hashes what was written, if it is worth a call.
+// flush hashes the buffer once it is large enough.
 func (d *digester) flush() {
 	if len(d.buf) >= 2*digestRows {
 		d.sum.Write(d.buf)
@@ -82,7 +78,7 @@ func (d *digester) column(v *column.Vector, n int) {
 	d.values(v, n)
 }
 
-// present returns those of the first n values that are not NULL.
+// present returns the non-NULL values among the first n.
 func present(v *column.Vector, n int) *column.Vector {
 	out := column.New(v.Type, n)
 	for i := range n {
@@ -151,7 +147,7 @@ func (d *digester) values(v *column.Vector, n int) {
 	}
 }
 
-// ends adds the lengths of texts or lists, and returns where the first begins and the last ends.
+// ends adds the lengths of strings or lists, and returns where the first begins and the last ends.
 func (d *digester) ends(v *column.Vector, n int) (from, to int) {
 	if n == 0 {
 		return 0, 0
@@ -167,7 +163,7 @@ func (d *digester) ends(v *column.Vector, n int) (from, to int) {
 // longDecimal stands for the scale of a decimal that is written as text.
 const longDecimal = math.MaxUint8
 
-// decimal adds a number without the zeros at its end, which depend on the column that it is in.
+// decimal adds a number without trailing zeros, which depend on the column's scale.
 func (d *digester) decimal(x column.Decimal) {
 	if x.IsSpecial() || !x.Coef.IsInt64() {
 		short := column.NumericOf(x).Trimmed()
@@ -185,7 +181,7 @@ func (d *digester) decimal(x column.Decimal) {
 	d.buf = binary.AppendVarint(append(d.buf, scale), c)
 }
 
-// packed writes numbers, some at a time.
+// packed adds integers in groups of digestRows.
 func packed[T number](d *digester, v []T) {
 	for len(v) > 0 {
 		n := min(len(v), digestRows)

@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// TestDigestIsOfValues: whatever form the rows have, their digest is the same, and that of others is another one.
+// Digests depend on values but not on their encoding.
 func TestDigestIsOfValues(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 4))
 	for _, n := range []int{0, 1, 65, digestRows + 7} {
@@ -35,7 +35,7 @@ func TestDigestIsOfValues(t *testing.T) {
 			for row := range n {
 				x := b.Cols[i].Value(row)
 				for was := textOf(x); row == changed && textOf(x) == was; {
-					one := column.New(x.Type, 1) // values have more than vectors keep of them
+					one := column.New(x.Type, 1) // normalize the value through a vector
 					one.Append(randomValue(r, x.Type))
 					x = one.Value(0)
 				}
@@ -78,7 +78,7 @@ func TestDigestsOfDecimals(t *testing.T) {
 	f("100000000000000000000", "10000000000000000000", false)
 }
 
-// TestDigestsStay: commits keep the digests that they were written with.
+// Digests are persisted, so they must never change.
 func TestDigestsStay(t *testing.T) {
 	b := &column.Batch{N: 3, Cols: []*column.Vector{column.New(schema.Int32, 0), column.New(schema.Text, 0), column.New(schema.Float64, 0)}}
 	for i, text := range []string{"one", "", "three"} {

@@ -7,22 +7,22 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// Once rows of a commit are gone, the digests of its blocks prove nothing any more. What is left of it is proven
-// by a Leftover, which whoever leaves rows out notes, and whoever verifies the table makes again.
+// Once rows of a commit are removed, its block digests cannot be verified. The remover records a
+// RemainderDigest of the surviving rows, which verification recomputes.
 
-// leftoverRows is how many row numbers are hashed together.
+// remainderPartRows is the range of sequence numbers hashed together.
 const leftoverRows = 1 << 16
 
-// Leftover is the digest of rows of one commit, which are added in the order of their numbers.
+// RemainderDigest hashes a commit's surviving rows, added in sequence order.
 type Leftover struct {
-	// First is the number of the commit's first row, whether it is there or not.
+	// First is the sequence number of the commit's first row, even if removed.
 	First uint64
 	sum   []byte
 	part  uint64
 	rows  *column.Batch // of the part
 }
 
-// Add adds rows of which seq tells the numbers. Their columns are those that they were written with.
+// Add adds rows with sequence numbers seq(i). b must have the columns originally written.
 func (l *Leftover) Add(b *column.Batch, seq func(i int) uint64) {
 	for from := 0; from < b.N; {
 		part, to := (seq(from)-l.First)/leftoverRows, from+1
@@ -54,7 +54,7 @@ func (l *Leftover) Sum() []byte {
 	return l.sum
 }
 
-// Join adds a digest to those before it. Each may be nil for none.
+// Join chains two digests. Either may be nil.
 func Join(before, next []byte) []byte {
 	if next == nil {
 		return before

@@ -9,8 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// plainDigest returns the SHA-256 of the values of a batch as the first version did: eight bytes for each
-// number. Commits that have such digests stay verifiable by it.
+// plainDigest computes the version 1 digest, with eight bytes per number, to verify old commits.
 func plainDigest(b *column.Batch) []byte {
 	d := plainDigester{sum: sha256.New(), buf: make([]byte, 0, plainBytes+64)}
 	d.number(uint64(b.N))
@@ -54,7 +53,7 @@ func (d *plainDigester) bytes(b []byte) {
 	d.buf = append(d.buf, b...)
 }
 
-// column adds the first n values. A NULL has a number that its place in the column makes clear.
+// column adds the positions of NULLs, then the first n values.
 func (d *plainDigester) column(v *column.Vector, n int) {
 	if nulls := v.Nulls; nulls.Any() {
 		for i := range n {

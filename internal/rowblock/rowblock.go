@@ -1,29 +1,24 @@
-// Package rowblock is the form in which the rows of SQL statements travel to servers, where they
-// lie in files until segments hold them. It knows vectors; it knows neither tables nor files.
+// Package rowblock encodes the rows that SQL statements send to servers, which stage them in files
+// until they are in segments.
 //
-// Texts that repeat are written once, with the position of each row's text behind them: so
-// brokers, of which there are many, hash the texts, and the one consumer of a partition looks up
-// each of them once a block. A block is
+// Repeated strings are dictionary-encoded. That moves hashing to the brokers, so a partition's
+// single consumer looks up each string once per block.
 //
-//	0  1  version = 1
-//	1     rows, columns (uvarints)
-//	      columns
+// A block is a version byte (1), the row and column counts (uvarints) and the columns. A column is
+// its type (column.AppendType), null bitmap, dictionary size + 1 (0 if plain), values and, with a
+// dictionary, each row's ID. Values are encoded by kind:
 //
-// and a column its type (column.AppendType), the NULLs of its rows, the number of its distinct
-// values + 1 (0 for a value in each row), the values, and where they are distinct the position of
-// each row's value. Values are
-//
-//	int32, int64      numbers
-//	bool              a byte each
+//	int32, int64      packed integers
+//	bool              1 byte each
 //	float32, float64  4 or 8 bytes each
 //	decimal           coefficient (16 bytes), scale
 //	interval          months, days (4 bytes each), microseconds (8)
-//	bytes             lengths as numbers, bytes
-//	list              lengths as numbers, then the number of elements, their NULLs and values
+//	bytes             packed lengths, data
+//	list              packed lengths, element count, null bitmap, values
 //
-// Numbers are the bytes that each takes (0, 1, 2, 4 or 8), the least of them (varint), and for
-// each how much more it is. NULLs are the number of their words (uvarint, 0 for none) and the
-// words. All is little-endian.
+// Packed integers use frame-of-reference encoding: byte width (0, 1, 2, 4 or 8), minimum (varint),
+// then each value minus the minimum. A null bitmap is a word count (uvarint, 0 for none) and the
+// words. Everything is little-endian.
 package rowblock
 
 import (
@@ -39,14 +34,14 @@ import (
 
 const version = 1
 
-// MaxRows is the number of rows that a block may have: those of a column that are all alike take
-// no bytes, so a reader needs a bound.
+// MaxRows limits the rows per block. Constant columns take no bytes per row, so input size is no
+// bound.
 const MaxRows = 1 << 24
 
 // ErrWide is returned by Append for a numeric of more than 38 digits, which segments do not hold.
 var ErrWide = errors.New("cannot store a numeric value with more than 38 digits")
 
-// encoder has the memory that blocks are made with.
+// encoder holds reusable buffers.
 type encoder struct {
 	numbers []uint32
 	dict    dictionary
@@ -99,7 +94,7 @@ func (e *encoder) column(dst []byte, c *column.Encoded, n int) []byte {
 	return e.values(append(dst, 0), v, n)
 }
 
-// constant writes a column whose rows have the same value: that, and positions without bytes.
+// constant writes a constant column as a dictionary with zero-width IDs.
 func (e *encoder) constant(dst []byte, v *column.Vector, n int) []byte {
 	if !v.IsNull(0) {
 		return append(e.values(append(dst, 0, 2), v, 1), 0, 0)
@@ -185,7 +180,7 @@ func (e *encoder) lengths(dst []byte, v *column.Vector, n int) []byte {
 
 type number interface{ int32 | int64 | uint32 }
 
-// appendNumbers writes numbers by how much they are above the least of them.
+// appendNumbers appends integers in frame-of-reference encoding.
 func appendNumbers[T number](dst []byte, v []T) []byte {
 	if len(v) == 0 {
 		return append(dst, 0, 0)

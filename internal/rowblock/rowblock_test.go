@@ -42,7 +42,7 @@ func randomValue(r *rand.Rand, t schema.Type) column.Value {
 	return v
 }
 
-// randomBatch has constants, slices of longer vectors, and texts that repeat or do not.
+// randomBatch has constants, slices of longer vectors, and strings that repeat or do not.
 func randomBatch(r *rand.Rand, n int) *column.Batch {
 	b := &column.Batch{N: n}
 	for _, t := range types {

@@ -9,9 +9,8 @@ import (
 	"strings"
 )
 
-// CheckChange says what of a live table's config cannot be changed, and why. The
-// rest takes effect at once: indexes, all that says how and where the stream is
-// read, retention, replication.
+// CheckChange rejects config changes that are not allowed on a live table. Indexes, stream
+// connection settings, retention and replication may change.
 func CheckChange(old, next *TableConfig) error {
 	var errs []error
 	refuse := func(changed bool, format string, args ...any) {
@@ -46,19 +45,19 @@ func CheckChange(old, next *TableConfig) error {
 	return errors.Join(errs...)
 }
 
-// keepsTopics tells whether the streams of a table that has or gets several stay where they are.
+// keepsTopics reports whether a multi-stream table keeps its existing topics in order. Partition
+// numbers depend on that order.
 func keepsTopics(old, next *StreamConfig) bool {
 	was, is := old.All(), next.All()
 	return len(was)+len(is) == 2 ||
 		len(is) >= len(was) && slices.EqualFunc(was, is[:len(was)], func(a, b *StreamConfig) bool { return a.Topic == b.Topic })
 }
 
-// ResumeLast asks a stopped partition to go on behind the last consumed record,
-// or at the first one after it that the stream still has.
+// ResumeLast resumes a stopped partition at the first available record after the last consumed one.
 const ResumeLast = "lastConsumed"
 
-// ParseResume reads the position at which a stopped partition is to go on, in
-// Pinot's words or as a start of the stream. It is ResumeLast without any.
+// ParseResume parses the position at which to resume a stopped partition. An empty string means
+// ResumeLast.
 func ParseResume(text string) (string, error) {
 	switch low := strings.ToLower(text); low {
 	case "", strings.ToLower(ResumeLast):
@@ -75,8 +74,8 @@ func ParseResume(text string) (string, error) {
 	return "", fmt.Errorf("%q must be lastConsumed, smallest, largest, a timestamp such as 2024-05-01T00:00:00Z, or offset:<position>", text)
 }
 
-// Rename gives field i another name, in keys and stored expressions too. Records keep the key that
-// they had for it.
+// Rename renames field i, including in keys and stored expressions. The field is still read from
+// its old key in input records.
 func (s *Schema) Rename(i int, name string, rename ExpressionRenamer) error {
 	r := &renamer{old: s.Fields[i].Name, now: name, rename: rename}
 	s.Checks, s.UniqueIndexes = slices.Clone(s.Checks), slices.Clone(s.UniqueIndexes)
@@ -121,7 +120,7 @@ func (s *Schema) renameFields(names map[string]string) {
 	}
 }
 
-// keyPath returns the path of a key of the record itself.
+// keyPath returns the JSON path of a top-level key.
 func keyPath(key string) string {
 	switch {
 	case !strings.ContainsAny(key, ".[]$*"):
@@ -132,9 +131,8 @@ func keyPath(key string) string {
 	return "$['" + key + "']"
 }
 
-// CheckField says why the column of a live table cannot become what a schema says,
-// nil if it can: rows that are sealed keep the type and the reading that they were
-// written by, and are cast when they are asked.
+// CheckField rejects column changes that are not allowed on a live table. Sealed rows keep their
+// original type and format and are cast at query time.
 func CheckField(old, next *Field) error {
 	was, is := *old, *next
 	refuse := func(what string, from, to any) error {
@@ -156,7 +154,7 @@ func CheckField(old, next *Field) error {
 	return nil
 }
 
-// widenings lists the types that hold every value of a type.
+// widenings maps each type to the types that it converts to without loss.
 var widenings = map[TypeID][]TypeID{
 	TypeInt16:   {TypeInt32, TypeInt64, TypeFloat32, TypeFloat64, TypeNumeric},
 	TypeInt32:   {TypeInt64, TypeFloat64, TypeNumeric},
@@ -167,7 +165,7 @@ var widenings = map[TypeID][]TypeID{
 	TypeText:    {TypeVarchar},
 }
 
-// Widens tells whether a type holds every value of another one.
+// Widens reports whether every value of from is representable in to.
 func Widens(from, to Type) bool {
 	if from.List != to.List {
 		return false

@@ -8,8 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/timetext"
 )
 
-// CanDivide tells whether the order of a column's values is that of their times, and
-// segments know their bounds: then a time can divide rows into older and later ones.
+// IsTimeOrdered reports whether the column is stored as integers that sort chronologically, so that
+// it can serve as a time boundary.
 func (f *Field) CanDivide() bool {
 	if f.Type.List || f.Type.Kind() != KindInt64 && f.Type.Kind() != KindInt32 {
 		return false
@@ -17,8 +17,8 @@ func (f *Field) CanDivide() bool {
 	return f.Type.IsTime() || f.Format.Kind != FormatSimpleDate || ordered(f.Format.Pattern)
 }
 
-// ordered tells whether a pattern of digits puts larger units of time before smaller
-// ones, each with all its digits: yyyyMMdd and yyyyMMddHH are, ddMMyyyy is not.
+// sortsChronologically reports whether a date pattern has fixed-width fields from largest to
+// smallest: yyyyMMdd does, ddMMyyyy does not.
 func ordered(pattern string) bool {
 	const units = "yMdHmsS"
 	at := -1
@@ -36,8 +36,8 @@ func ordered(pattern string) bool {
 	return at >= 0
 }
 
-// Earlier returns a time that lies d before one of the column, in the same numbers: µs
-// for timestamps and dates, else the column's own. It is earlier by one of them at least.
+// Earlier returns at minus d. Timestamps and dates are in µs. Other columns use their own unit,
+// and the result is at least one unit earlier.
 func (f *Field) Earlier(at int64, d time.Duration) int64 {
 	switch {
 	case f.Type.IsTime():
@@ -45,7 +45,7 @@ func (f *Field) Earlier(at int64, d time.Duration) int64 {
 	case f.Format.Kind == FormatSimpleDate:
 		return f.earlierDigits(at, d)
 	}
-	unit, size := time.Millisecond, int64(1) // numbers of the format TIMESTAMP
+	unit, size := time.Millisecond, int64(1) // the TIMESTAMP format is epoch milliseconds
 	if f.Format.Kind == FormatEpoch {
 		unit, size = f.Format.Unit.Duration(), max(f.Format.Size, 1)
 	}
@@ -63,7 +63,7 @@ func (f *Field) earlierDigits(at int64, d time.Duration) int64 {
 		return at - 1
 	}
 	const day = 24 * time.Hour
-	for _, d := range []time.Duration{d, 31 * day, 366 * day} { // the pattern may know months or years only
+	for _, d := range []time.Duration{d, 31 * day, 366 * day} { // the pattern may have only month or year resolution
 		n, err := strconv.ParseInt(string(p.Append(nil, micros-d.Microseconds())), 10, 64)
 		if err == nil && n < at {
 			return n
@@ -72,12 +72,12 @@ func (f *Field) earlierDigits(at int64, d time.Duration) int64 {
 	return at - 1
 }
 
-// CountsTime tells whether the column's values are times or numbers since 1970.
+// IsEpochBased reports whether the column holds dates, timestamps or units since the Unix epoch.
 func (f *Field) CountsTime() bool {
 	return f.CanDivide() && (f.Type.IsTime() || f.Format.Kind != FormatSimpleDate)
 }
 
-// Tick is how far two neighbouring values of a column that counts time are apart.
+// Tick returns the resolution of an epoch-based column.
 func (f *Field) Tick() time.Duration {
 	switch {
 	case f.Type.ID == TypeDate:
@@ -90,8 +90,8 @@ func (f *Field) Tick() time.Duration {
 	return time.Millisecond
 }
 
-// FromMicros returns the last time of a column that counts time which is not later than
-// one in µs, in the numbers of TimeText.
+// FromMicros converts Unix µs to the units that TimeText takes, rounding down. The column must be
+// epoch-based.
 func (f *Field) FromMicros(at int64) int64 {
 	if f.Type.IsTime() {
 		return at
@@ -108,8 +108,8 @@ func (f *Field) FromMicros(at int64) int64 {
 	return n
 }
 
-// TimeText prints a time of the column as records have it: segments bound dates and
-// timestamps by µs.
+// TimeText formats a time bound. at is in µs for dates and timestamps, and otherwise in the
+// column's unit.
 func (f *Field) TimeText(at int64) string {
 	switch t := time.UnixMicro(at).UTC(); {
 	case f.Type.ID == TypeDate:

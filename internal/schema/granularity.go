@@ -19,7 +19,7 @@ const (
 	GranularityMinute
 	GranularityHour
 	GranularityDay
-	GranularityWeek // from Monday on
+	GranularityWeek // weeks start on Monday
 	GranularityMonth
 	GranularityQuarter
 	GranularityYear
@@ -55,8 +55,7 @@ var granularityMicros = map[Granularity]int64{
 // monday is a Monday before 1970 in µs.
 const monday = -3 * 86_400_000_000
 
-// Truncate returns the beginning of the unit that a point in time (µs since
-// 1970, UTC) lies in. The infinities stay.
+// Truncate rounds a time in Unix µs down to g, in UTC. Infinities are unchanged.
 func (g Granularity) Truncate(us int64) int64 {
 	if us == math.MaxInt64 || us == math.MinInt64 {
 		return us
@@ -97,7 +96,7 @@ func ParseTruncated(name string) (column string, g Granularity, ok bool) {
 	return name[1:end], g, ok
 }
 
-// baseColumn returns the column of the schema whose values a dimension of a star-tree has.
+// baseColumn returns the schema column that a star-tree dimension derives from.
 func baseColumn(dimension string) string {
 	if column, _, ok := ParseTruncated(dimension); ok {
 		return column
@@ -130,8 +129,7 @@ func (r *tableReader) addGranularity(column string, g Granularity) {
 	}
 }
 
-// CheckTimestampIndex tells why columns of a type cannot have granularities, nil
-// if they can.
+// CheckTimestampIndex returns an error if t does not support a timestamp index.
 func CheckTimestampIndex(t Type) error {
 	if t.List || t.ID != TypeTimestamp && t.ID != TypeTimestampTZ {
 		return fmt.Errorf("a timestamp index needs a TIMESTAMP column, not %s", dataTypeName(t))

@@ -8,25 +8,25 @@ import (
 	"strings"
 )
 
-// Ingestion says how records become rows, beyond that each column takes the value of its
-// name. The zero value says nothing else.
+// Ingestion holds the rules that turn records into rows. With the zero value, each column takes the
+// record field of the same name.
 type Ingestion struct {
 	// Transforms compute columns, or values that only other expressions use.
 	Transforms []Transform `json:",omitempty"`
 	// Filter is an expression that is true for the rows that are dropped; "" keeps all.
 	Filter string `json:",omitempty"`
-	// SourceTypes are the types of values of records that expressions use and no column keeps.
-	// Those that it lacks follow from their use.
+	// SourceTypes declares the types of record fields that only expressions use. Undeclared types
+	// are inferred.
 	SourceTypes map[string]Type `json:",omitempty"`
-	// Complex is not nil where names of columns reach into nested records.
+	// Complex, if set, flattens nested records.
 	Complex *ComplexTypes `json:",omitempty"`
 	// Aggregations say what each record contributes to the metrics.
 	Aggregations []Aggregation `json:",omitempty"`
-	// SumMetrics lets rows that differ in nothing but their metrics be added up.
+	// SumMetrics enables rollup: rows that differ only in metrics may be summed.
 	SumMetrics bool `json:",omitempty"`
-	// Lenient keeps a row of which a value does not fit, without that value.
+	// Lenient keeps a row with an invalid value and drops only that value.
 	Lenient bool `json:",omitempty"`
-	// Privacy says what becomes of columns in the end. It also holds for rows that SQL writes.
+	// Privacy rules are applied last, and also to rows written by SQL.
 	Privacy []Protection `json:",omitempty"`
 	// ExpressionNames is set in older rules whose columns were renamed since. It maps the names in
 	// the expressions above to the current names of the columns.
@@ -38,24 +38,24 @@ type Transform struct {
 	Column, Expression string
 }
 
-// ComplexTypes says how nested records are made flat.
+// ComplexTypes configures the flattening of nested records.
 type ComplexTypes struct {
-	// Delimiter stands between the keys in a name.
+	// Delimiter joins nested keys in a column name.
 	Delimiter string
 	// Unnest are the arrays that give a row for each element, outer ones first.
 	Unnest []string `json:",omitempty"`
-	// Prefixes maps beginnings of names in records to those that columns have in their place.
+	// Prefixes maps record field prefixes to the column name prefixes that replace them.
 	Prefixes map[string]string `json:",omitempty"`
 }
 
-// Aggregation is a metric that sums up the records which are equal in all other columns.
+// Aggregation is a metric that is rolled up over records with equal dimensions.
 type Aggregation struct {
 	Column string
 	// Combine is sum, min or max; Expression is what one record contributes.
 	Combine, Expression string
 }
 
-// RollsUp tells whether rows that differ in nothing but their metrics may become one.
+// RollsUp reports whether rows that differ only in metrics may be merged.
 func (n *Ingestion) RollsUp() bool { return n.SumMetrics || len(n.Aggregations) > 0 }
 
 // Combines returns for each aggregated metric how its values are combined.
@@ -67,7 +67,7 @@ func (n *Ingestion) Combines() map[string]string {
 	return out
 }
 
-// Aggregation returns that of a metric, nil if it has none.
+// Aggregation returns a metric's aggregation, or nil.
 func (n *Ingestion) Aggregation(column string) *Aggregation {
 	if i := slices.IndexFunc(n.Aggregations, func(a Aggregation) bool { return a.Column == column }); i >= 0 {
 		return &n.Aggregations[i]
@@ -75,7 +75,7 @@ func (n *Ingestion) Aggregation(column string) *Aggregation {
 	return nil
 }
 
-// Equal tells whether both make the same rows of any records.
+// Equal reports whether the rules are identical.
 func (n *Ingestion) Equal(o *Ingestion) bool { return reflect.DeepEqual(n, o) }
 
 // Renamed returns the rules under new column names. names maps new names to old ones. Expressions
@@ -106,14 +106,14 @@ func (n Ingestion) Renamed(names map[string]string) Ingestion {
 	return n
 }
 
-// Names of what a stream knows of a record beside its value, as Pinot spells them.
+// Pinot's names for a stream record's key, headers and metadata.
 const (
 	RecordKey    = "__key"
 	HeaderPrefix = "__header$"
 	MetaPrefix   = "__metadata$"
 )
 
-// IsRecordPart tells the names of a record's key, headers and metadata.
+// IsRecordPart reports whether name refers to a record's key, headers or metadata.
 func IsRecordPart(name string) bool {
 	return name == RecordKey || strings.HasPrefix(name, HeaderPrefix) || strings.HasPrefix(name, MetaPrefix)
 }
@@ -121,7 +121,7 @@ func IsRecordPart(name string) bool {
 // GeneratedStored is Field.Identity of a column that is GENERATED ALWAYS AS (Computed) STORED.
 const GeneratedStored = "stored"
 
-// ingestion checks what the rules say of columns. Their expressions are for the query engine.
+// ingestion validates the columns in ingestion rules. The query engine validates the expressions.
 func (v *validator) ingestion(cfg *TableConfig) {
 	const path = "ingestionConfig.aggregationConfigs"
 	n := &cfg.Ingestion

@@ -6,17 +6,15 @@ import (
 	"slices"
 )
 
-// Unique is a UNIQUE constraint or a unique index: no two rows that SQL writes have the same values
-// in its columns. A row with NULL in one of them is like no other.
+// Unique is a UNIQUE constraint or plain unique index, enforced on SQL writes. NULLs are distinct.
 type Unique struct {
 	Name    string   `json:"name"`
 	Columns []string `json:"columns"`
-	// Index tells that CREATE UNIQUE INDEX made it, and not a constraint.
+	// Index is true if it was created by CREATE UNIQUE INDEX.
 	Index bool `json:"index,omitempty"`
 }
 
-// UniqueIndex is a unique index of expressions or of some rows: no two rows that fulfil its condition
-// have the same values. One of columns and all rows is a Unique.
+// UniqueIndex is a partial or expression unique index. A plain one is a Unique.
 type UniqueIndex struct {
 	Name string `json:"name"`
 	// Parts are SQL expressions over a row, such as the names of columns.
@@ -39,24 +37,23 @@ type ForeignKey struct {
 	Columns []string `json:"columns"`
 	Table   string   `json:"table,omitempty"` // "" for the table itself
 	Keys    []string `json:"keys"`
-	// OnDelete and OnUpdate say what becomes of rows whose counterpart goes or gets another key:
-	// "" refuses, or cascade, set null, set default.
+	// OnDelete and OnUpdate are referential actions: cascade, set null, set default, or "" to
+	// reject the change.
 	OnDelete string `json:"onDelete,omitempty"`
 	OnUpdate string `json:"onUpdate,omitempty"`
 }
 
-// PrimaryKeyName is the name of the constraint, as PostgreSQL makes it up.
+// PrimaryKeyName returns PostgreSQL's default name for a primary key constraint.
 func PrimaryKeyName(table string) string {
 	_, name := SplitSchema(table)
 	return name + "_pkey"
 }
 
-// Keys returns by what no two rows of the table are alike, the primary key first if it is enforced.
+// Keys returns the table's unique keys, starting with the primary key if it is enforced.
 func (t *Table) Keys() []Unique { return t.Schema.KeysOf(t.Name, t.Config.UniqueKey) }
 
-// KeysOf returns the unique keys of a table with the schema. primary tells whether the primary key is
-// enforced.
-// The caller must not modify the result.
+// KeysOf returns the unique keys of a table with the schema. primary reports whether the primary
+// key is enforced. The caller must not modify the result.
 func (s *Schema) KeysOf(table string, primary bool) []Unique {
 	if !primary {
 		return s.Uniques
@@ -64,7 +61,8 @@ func (s *Schema) KeysOf(table string, primary bool) []Unique {
 	return append([]Unique{{Name: PrimaryKeyName(table), Columns: s.PrimaryKey}}, s.Uniques...)
 }
 
-// Guarded tells whether rows can only come by SQL, which looks whether they may be there.
+// HasKeyConstraints reports whether the table has unique or foreign keys, and so must be written
+// through SQL.
 func (t *Table) Guarded() bool {
 	return len(t.Keys())+len(t.Schema.ForeignKeys)+len(t.Schema.UniqueIndexes) > 0
 }
@@ -91,7 +89,7 @@ func (s *Schema) renameKeys(renames map[string]string) {
 	}
 }
 
-// checkKeys returns what is wrong with the columns of keys.
+// checkKeys validates the columns of key constraints.
 func (s *Schema) checkKeys() (errs []error) {
 	look := func(what string, names []string) {
 		if len(names) == 0 {
@@ -123,7 +121,7 @@ func (s *Schema) checkKeys() (errs []error) {
 	return errs
 }
 
-// Keyable tells whether rows can be told apart by values of the type.
+// Keyable reports whether the type can be part of a key.
 func (t Type) Keyable() bool {
 	return !t.List && t.ID != TypeJSON && t.ID != TypeJSONB && t.ID != TypeNested
 }

@@ -8,15 +8,14 @@ import (
 	"slices"
 )
 
-// Layout names how the table's config asks for sealed segments to be encoded
-// and indexed: a digest of IndexingConfig and PartitionBy, the same for equal configs and, but
-// for chance, only for them. It is "" without a config.
+// Layout returns a hash of IndexingConfig and PartitionBy, which identifies how sealed segments
+// should be encoded and indexed. It is "" without a config.
 func (t *Table) Layout() string {
 	if t.Config == nil {
 		return ""
 	}
 	ix := t.Config.Indexing
-	ix.Partition = nil // it says where rows come from
+	ix.Partition = nil // describes the stream, not the segment layout
 	b, err := json.Marshal(struct {
 		*IndexingConfig
 		PartitionBy []PartitionTerm `json:",omitempty"`
@@ -28,9 +27,8 @@ func (t *Table) Layout() string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// For returns the part of the config that a schema has the columns for: rows of
-// an older schema are sealed without the indexes of columns added since. A
-// star-tree needs all of its columns.
+// For restricts the config to the columns of s, so that rows of an older schema are sealed without
+// indexes on newer columns. A star-tree is dropped if any of its columns is missing.
 func (ix *IndexingConfig) For(s *Schema) IndexingConfig {
 	has := func(name string) bool { return s.Index(name) >= 0 }
 	out := *ix
@@ -64,7 +62,7 @@ func (t *StarTreeConfig) within(has func(string) bool) bool {
 	return !slices.ContainsFunc(t.Dimensions, func(n string) bool { return !has(n) && !has(baseColumn(n)) })
 }
 
-// kept returns the names that has knows, the list itself when it knows all.
+// filterNames returns the names for which has is true, without copying if that is all of them.
 func kept(names []string, has func(string) bool) []string {
 	missing := func(n string) bool { return !has(n) }
 	if !slices.ContainsFunc(names, missing) {

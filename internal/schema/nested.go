@@ -1,13 +1,13 @@
 package schema
 
-// An array of several dimensions is kept by columns as its text, {{1,2},{3,4}}, so that segments, streams and all
-// between roles meet another kind of text. The column's type tells the elements and the dimensions, and queries see
-// the array that it stands for.
+// Multidimensional arrays are stored as text, such as {{1,2},{3,4}}, so segments, streams and RPCs
+// treat them as strings. The column type records the element type and dimensions, and queries see
+// an array.
 
 // MaxDimensions is how many dimensions an array has at most, as in PostgreSQL.
 const MaxDimensions = 6
 
-// NestedOf returns the type in which a column keeps arrays of type t, which has several dimensions.
+// NestedOf returns the storage type for the multidimensional array type t.
 func NestedOf(t Type) Type {
 	return Type{ID: TypeNested, Length: int32(t.ID) | int32(t.More)<<8}
 }

@@ -11,16 +11,16 @@ type PartitionFunction uint8
 
 // The partition functions. The numbers are part of the statistics of segments.
 const (
-	PartitionMurmur   PartitionFunction = 1 // as Kafka's producers do with keys
-	PartitionModulo   PartitionFunction = 2 // of whole numbers
-	PartitionHashCode PartitionFunction = 3 // of Java's strings
+	PartitionMurmur   PartitionFunction = 1 // Kafka's default key hash
+	PartitionModulo   PartitionFunction = 2 // of integers
+	PartitionHashCode PartitionFunction = 3 // Java's String.hashCode
 )
 
 // MaxPartitions bounds the partitions of a column.
 const MaxPartitions = 100_000
 
-// Partitioning tells that the values of a column decide which partition of the stream,
-// and so which segments, a row is in.
+// Partitioning declares that a column's value determines a row's stream partition, and so its
+// segments.
 type Partitioning struct {
 	Function PartitionFunction
 	Count    int
@@ -78,7 +78,7 @@ func (v *validator) partitions(ix *IndexingConfig) {
 	}
 }
 
-// Of returns the partition of a text, or of a whole number by its digits.
+// Of returns the partition of a string or integer. Hash functions use an integer's decimal digits.
 func (p Partitioning) Of(text []byte, n int64, isText bool) uint32 {
 	if p.Function == PartitionModulo {
 		m := n % int64(p.Count)

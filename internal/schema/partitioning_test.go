@@ -2,7 +2,7 @@ package schema
 
 import "testing"
 
-// The hashes are those of Kafka's producers and of Java.
+// The hashes match Kafka's and Java's.
 func TestPartitionFunctions(t *testing.T) {
 	for text, want := range map[string]int32{
 		"21": -973932308, "foobar": -790332482, "a-little-bit-long-string": -985981536, "a-little-bit-longer-string": -1486304829,

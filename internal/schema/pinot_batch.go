@@ -5,22 +5,22 @@ import (
 	"strings"
 )
 
-// BatchSource is a place from which the cluster loads files by itself.
+// BatchSource is a location from which the cluster loads files automatically.
 type BatchSource struct {
-	// URI is a prefix in S3 or a folder.
+	// URI is a prefix in S3 or a directory.
 	URI string
 	// Include and Exclude are globs of the paths of files; "" means all and none.
 	Include, Exclude string
-	// Format is that of the files; "" means that their names tell.
+	// Format is the file format; "" infers it from file names.
 	Format string
-	// Delimiter, Header and Null are about CSV; "" means that the files tell.
+	// Delimiter, Header and Null are CSV options; "" autodetects.
 	Delimiter, Header, Null string
 }
 
 // BatchConfig says which files SegmentGenerationAndPushTask loads.
 type BatchConfig struct {
 	Sources []BatchSource
-	// Refresh tells that the files are all that the table has: they take the place of its rows.
+	// Refresh makes each load replace all rows of the table.
 	Refresh bool
 }
 
@@ -48,7 +48,7 @@ func (r *tableReader) readBatchIngestion(o *object) {
 	if len(b.Sources) > 0 {
 		r.cfg.Batch = b
 	}
-	o.silent("consistentDataPush") // every load is seen whole or not at all
+	o.silent("consistentDataPush") // loads are always atomic
 	o.ignoreFilled("segmentNameSpec", "pushSpec")
 	o.done()
 }
@@ -87,7 +87,7 @@ func readBatchSource(o *object) (s BatchSource) {
 	return s
 }
 
-// glob reads a pattern as Java's file systems write them.
+// glob reads a pattern in Java's PathMatcher syntax.
 func (o *object) glob(key string) string {
 	text, _ := o.str(key)
 	if strings.HasPrefix(text, "regex:") {

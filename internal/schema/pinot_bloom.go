@@ -43,7 +43,7 @@ func (r *tableReader) readBloom(o *object, column string) {
 	}
 }
 
-// share reads a number between 0 and 1, both excluded.
+// fraction reads a number in (0, 1).
 func (o *object) share(key string) (float64, bool) {
 	s, ok := o.str(key)
 	if !ok {
@@ -57,7 +57,7 @@ func (o *object) share(key string) (float64, bool) {
 	return f, true
 }
 
-// setBloom adds a filter; parameters replace the lack of any.
+// setBloom adds a filter. An empty config does not overwrite an existing one.
 func (r *tableReader) setBloom(column string, c BloomConfig) {
 	ix := &r.cfg.Indexing
 	if ix.Bloom == nil {
@@ -83,8 +83,7 @@ func (v *validator) blooms(ix *IndexingConfig) {
 	}
 }
 
-// CheckBloom tells why columns of a type cannot have a Bloom filter, nil if
-// they can.
+// CheckBloom returns an error if t does not support a Bloom filter.
 func CheckBloom(t Type) error {
 	switch {
 	case t.List:

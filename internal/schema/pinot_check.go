@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// Validate checks a table config against the schema: every named column
-// exists, once, and has a type that suits its use. It reports all faults.
+// Validate checks a table config against the schema: every named column exists, once, and has a
+// type that suits its use. It reports all errors.
 func Validate(cfg *TableConfig, s *Schema) error {
 	v := validator{schema: s}
 	ix := &cfg.Indexing
@@ -63,7 +63,7 @@ func (v *validator) fail(format string, args ...any) {
 	v.errs = append(v.errs, fmt.Errorf(format, args...))
 }
 
-// uniqueKey checks the columns by which rows are told apart.
+// uniqueKey validates key constraints.
 func (v *validator) uniqueKey(cfg *TableConfig) {
 	if cfg.Stream != nil && len(v.schema.Uniques)+len(v.schema.ForeignKeys)+len(v.schema.UniqueIndexes) > 0 {
 		v.fail("unique constraints and foreign keys are supported only for tables without a stream")
@@ -82,7 +82,7 @@ func (v *validator) primaryKey(path string) {
 	for _, name := range v.schema.PrimaryKey {
 		i := v.schema.Index(name)
 		if i < 0 {
-			continue // the schema says so itself
+			continue // reported by Schema.Validate
 		}
 		if t := v.schema.Fields[i].Type; !t.Keyable() {
 			v.fail("%s: column %q of type %s cannot be part of a key", path, name, t)
@@ -90,7 +90,7 @@ func (v *validator) primaryKey(path string) {
 	}
 }
 
-// records refuses columns that the records of a stream cannot fill.
+// records rejects columns that the records of a stream cannot fill.
 func (v *validator) records(cfg *TableConfig) {
 	for i := range v.schema.Fields {
 		if f := &v.schema.Fields[i]; cfg.Stream != nil && f.Type.OnlySQL() && !decodesType(cfg.Stream.Decoder, f.Type) {
@@ -118,7 +118,7 @@ func (v *validator) columns(path string, names []string) {
 	}
 }
 
-// hint names a column that was perhaps meant.
+// hint returns a "did you mean" suffix, or "".
 func (v *validator) hint(name string) string {
 	var names []string
 	for i := range v.schema.Fields {
@@ -176,7 +176,8 @@ func (v *validator) timeColumn(cfg *TableConfig) {
 	}
 }
 
-// tasks checks the metrics whose aggregation is set: under a wrong name they would be summed.
+// tasks validates the metric names in aggregationType settings. With a typo, the metric would
+// silently be summed.
 func (v *validator) tasks(all map[string]TaskConfig) {
 	for kind, c := range all {
 		for key := range c {

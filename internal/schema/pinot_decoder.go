@@ -5,31 +5,32 @@ import (
 	"strings"
 )
 
-// RecordFormat says what a decoder has to be told of records beside their format's name.
+// RecordFormat holds a decoder's format-specific options.
 type RecordFormat struct {
-	// Schema is the Avro schema or the text of the .proto file that all records have, where
-	// no registry tells. Message names the message of Protobuf; "" means the first one.
+	// Schema is the Avro schema or .proto source, if no registry is used. Message is the Protobuf
+	// message name; "" means the first.
 	Schema, Message string
 	// Skip is the number of bytes before the value in each record.
 	Skip int
-	// Registry tells that records name their schemas in a registry.
+	// Registry is true if records carry schema registry IDs.
 	Registry bool
-	// Header has the names of the cells of CSV as a line; "" means that each record begins with one.
+	// Header is the CSV header line; "" means that each record starts with one.
 	Header string
-	// Delimiter separates cells, and ListDelimiter the values in one; Quote stands around cells.
+	// Delimiter separates CSV fields, ListDelimiter separates values within a field, and Quote
+	// encloses fields.
 	Delimiter, ListDelimiter, Quote byte
-	// Null is how CSV spells NULL; an empty cell without quotes always is.
+	// Null is the CSV NULL string. An unquoted empty field is always NULL.
 	Null string
 }
 
 // RegistryURL is the property of a decoder that has the addresses of a schema registry.
 const RegistryURL = "schema.registry.rest.url"
 
-// DecoderPrefix begins the keys of the properties of a stream's decoder.
+// DecoderPrefix returns the key prefix of decoder properties.
 func (s *StreamConfig) DecoderPrefix() string { return "stream." + s.Kind + ".decoder.prop." }
 
-// decoderClasses maps the names of decoders, and the last parts of those of Pinot's classes, to
-// formats. Those that end in + need a registry.
+// decoderClasses maps decoder names and Pinot's simple class names to formats. A trailing +
+// requires a schema registry.
 var decoderClasses = map[string]string{
 	"": "json", "json": "json", "debezium": "debezium", "avro": "avro", "protobuf": "protobuf", "csv": "csv",
 	"jsonmessagedecoder": "json", "kafkajsonmessagedecoder": "json", "csvmessagedecoder": "csv",
@@ -39,7 +40,7 @@ var decoderClasses = map[string]string{
 	"kafkaconfluentschemaregistryjsonmessagedecoder":     "json+",
 }
 
-// readDecoder maps decoder class names to decoders, and reads what these need to know.
+// readDecoder reads the decoder class and its options.
 func (r *tableReader) readDecoder(o *object) {
 	s := r.cfg.Stream
 	key, prefix := "stream."+s.Kind+".decoder.class.name", s.DecoderPrefix()
@@ -57,7 +58,7 @@ func (r *tableReader) readDecoder(o *object) {
 		o.warn(key, "records are read by the built-in JSON decoder")
 	}
 	format, registered := strings.CutSuffix(format, "+")
-	url, _ := scalarText(o.keys[prefix+RegistryURL]) // it stays among the properties, for who asks the registry
+	url, _ := scalarText(o.keys[prefix+RegistryURL]) // left in Properties for the registry client
 	s.Decoder, s.Format.Registry = format, url != "" && format != "csv"
 	switch {
 	case s.Kind == "s3" && (registered || url != "" || format != "json" && format != "debezium"):
@@ -111,15 +112,15 @@ func readCSVFormat(o *object, prefix string, f *RecordFormat) {
 	}
 }
 
-// MaxTopics bounds the streams of one table, and TopicPartitions the partitions of each of several:
-// partition p of stream i is the table's partition i × TopicPartitions + p, as in Pinot.
+// MaxTopics limits the streams per table and TopicPartitions the partitions per stream. As in
+// Pinot, partition p of stream i is table partition i × TopicPartitions + p.
 const (
 	MaxTopics       = 64
 	TopicPartitions = 10_000
 )
 
-// readOthers reads the streams that a table has beside its first one, which decides all but where records
-// come from.
+// readOthers reads a table's additional streams. They inherit everything but their source from the
+// first.
 func (r *tableReader) readOthers(root *object) {
 	first := r.cfg.Stream
 	if len(r.others) >= MaxTopics {
@@ -155,5 +156,5 @@ func (r *tableReader) readOthers(root *object) {
 	}
 }
 
-// All returns the stream and those that the table has beside it.
+// All returns s followed by its additional streams.
 func (s *StreamConfig) All() []*StreamConfig { return append([]*StreamConfig{s}, s.Others...) }

@@ -16,8 +16,7 @@ import (
 // maxDocumentBytes bounds a schema or table-config document.
 const maxDocumentBytes = 16 << 20
 
-// document collects what is wrong and what has no effect while a JSON document
-// is read, so that all of it is told at once.
+// document accumulates errors and warnings while parsing, so that all are reported together.
 type document struct {
 	errs     []error
 	warnings []string
@@ -36,8 +35,8 @@ func (d *document) result() ([]string, error) {
 	return d.warnings, errors.Join(d.errs...)
 }
 
-// object is one JSON object being read. Every key must be taken, ignored or
-// refused; the rest is named as unknown by done.
+// object is a JSON object being parsed. done warns about keys that were not read, ignored or
+// rejected.
 type object struct {
 	doc   *document
 	path  string // "" for the root
@@ -107,8 +106,7 @@ func (o *object) take(key string) (any, bool) {
 	return v, v != nil
 }
 
-// str reads a text. Numbers and booleans are taken by their spelling, as
-// Pinot's own reader does.
+// str reads a string. As in Pinot, numbers and booleans are converted.
 func (o *object) str(key string) (string, bool) {
 	v, ok := o.take(key)
 	if !ok {
@@ -146,7 +144,7 @@ func (o *object) boolean(key string, def bool) bool {
 	return b
 }
 
-// integer reads a whole number of at least lo, also written as text.
+// integer reads an integer of at least lo, also written as text.
 func (o *object) integer(key string, lo int) (int, bool) {
 	s, ok := o.str(key)
 	if !ok {
@@ -221,13 +219,13 @@ func (o *object) children(key string) []*object {
 	return out
 }
 
-// untaken lists the keys that nobody has read yet.
+// unreadKeys returns the keys not yet read, sorted.
 func (o *object) untaken() []string {
 	keys := slices.Sorted(maps.Keys(o.keys))
 	return slices.DeleteFunc(keys, func(k string) bool { return o.taken[k] })
 }
 
-// ignore names keys that are known and have no effect here.
+// ignore warns that known keys have no effect.
 func (o *object) ignore(keys ...string) {
 	for _, k := range keys {
 		if _, ok := o.take(k); ok {
@@ -236,15 +234,14 @@ func (o *object) ignore(keys ...string) {
 	}
 }
 
-// silent takes keys that describe and do nothing anywhere.
+// silent accepts keys without a warning.
 func (o *object) silent(keys ...string) {
 	for _, k := range keys {
 		o.taken[k] = true
 	}
 }
 
-// refuse rejects keys that ask for what does not exist yet. An empty value,
-// false, or an object of such values asks for nothing.
+// reject fails on unsupported keys, unless the value is empty, false or an object of such values.
 func (o *object) refuse(keys ...string) {
 	for _, k := range keys {
 		if v, ok := o.take(k); ok && !isEmpty(v) {
@@ -274,7 +271,7 @@ func isEmpty(v any) bool {
 	return false
 }
 
-// done names the keys that nobody took.
+// done warns about unknown keys.
 func (o *object) done() {
 	known := slices.Sorted(maps.Keys(o.taken))
 	for k := range o.keys {
@@ -305,8 +302,8 @@ func jsonKind(v any) string {
 	return "null"
 }
 
-// nearest returns the candidate that differs from name in fewest letters, if
-// in no more than a third, or that name is the beginning of.
+// nearest returns the candidate closest to name by edit distance, within a third of its length, or
+// one that starts with name.
 func nearest(name string, candidates []string) (best string, ok bool) {
 	limit := min(len(name)/3, 4)
 	low := strings.ToLower(name)
@@ -326,7 +323,7 @@ func nearest(name string, candidates []string) (best string, ok bool) {
 	return best, ok
 }
 
-// distance is the number of single-letter edits between two texts.
+// distance returns the Levenshtein distance.
 func distance(a, b string) int {
 	row := make([]int, len(b)+1)
 	for j := range row {

@@ -9,8 +9,8 @@ type Encryption struct {
 	SSE string `json:",omitempty"`
 	// KMSKey is the id, ARN or alias of a key; "" means the one that AWS manages.
 	KMSKey string `json:",omitempty"`
-	// Key is the one by which the cluster itself encrypts, before S3 or a disk sees a byte, such as
-	// "vault:transit/orders"; "" means the cluster's key, if it has one.
+	// Key is the master key for client-side encryption, such as "vault:transit/orders". "" means
+	// the cluster key, if any.
 	Key string `json:",omitempty"`
 }
 
@@ -34,7 +34,7 @@ func (r *tableReader) readEncryption(o *object) {
 		o.fail("mode", "%q is not supported; the modes are SSE-S3 and SSE-KMS", mode)
 	}
 	for key := range o.keys {
-		if !o.taken[key] { // a mere warning would leave the rows to another key than was meant
+		if !o.taken[key] { // an error, because a typo would select the wrong key
 			o.fail(key, "unknown key; use key, mode or kmsKeyId")
 		}
 	}

@@ -32,7 +32,7 @@ func (r *tableReader) readIndexing(o *object) {
 		r.addFST(o, "fstIndexColumns", column)
 	}
 	r.readPartitions(o.child("segmentPartitionConfig"))
-	if m := o.child("multiColumnTextIndexConfig"); m != nil { // answers are those of an index for each
+	if m := o.child("multiColumnTextIndexConfig"); m != nil { // equivalent to one index per column
 		for _, column := range m.names("columns") {
 			addOnce(&ix.Text, column)
 		}
@@ -139,8 +139,8 @@ func (r *tableReader) readEncoding(o *object, column string) {
 	case strings.EqualFold(encoding, "RAW"):
 		addOnce(&r.cfg.Indexing.NoDictionary, column)
 	case strings.EqualFold(encoding, "DICTIONARY"):
-		// Pinot writes DICTIONARY as its default, so it forces nothing; but it
-		// must not contradict.
+		// Pinot emits DICTIONARY by default, so it does not force a dictionary. Only check for
+		// conflicts.
 		if slices.Contains(r.cfg.Indexing.NoDictionary, column) {
 			o.fail("encodingType", "DICTIONARY conflicts with noDictionaryColumns")
 		}
@@ -173,7 +173,7 @@ func (r *tableReader) addIndex(o *object, key, kind, column string) {
 		r.cfg.Indexing.SortedColumn = column
 	case "JSON":
 		r.addJSON(column, JSONIndexConfig{})
-	case "TIMESTAMP": // timestampConfig tells the granularities
+	case "TIMESTAMP": // configured by timestampConfig
 	case "BLOOM":
 		r.setBloom(column, BloomConfig{})
 	case "RANGE":

@@ -15,7 +15,7 @@ type GeoIndexConfig struct {
 
 const finestH3 = 15
 
-// addGeo notes the geo index of a column. Its resolutions follow.
+// addGeo registers a geo index. Its resolutions are read later.
 func (r *tableReader) addGeo(column string) {
 	ix := &r.cfg.Indexing
 	if ix.Geo == nil {
@@ -96,8 +96,7 @@ func (v *validator) geoIndexes(ix *IndexingConfig) {
 	}
 }
 
-// CheckGeoIndex tells why columns of a type cannot have a geo index, nil if
-// they can.
+// CheckGeoIndex returns an error if t does not support a geo index.
 func CheckGeoIndex(t Type) error {
 	if t.ID == TypeBytea && !t.List {
 		return nil

@@ -8,12 +8,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/jsonmatch"
 )
 
-// JSONIndexConfig is Pinot's configuration of a JSON index: what it leaves out.
+// JSONIndexConfig limits which parts of a document a JSON index covers.
 type JSONIndexConfig struct {
-	MaxLevels     int // steps of a path, members and arrays alike; 0 means any number
+	MaxLevels     int // maximum depth of objects and arrays; 0 means unlimited
 	ExcludeArrays bool
-	// IncludePaths and ExcludePaths are paths such as $.a.b[*]; what is below
-	// them counts as well. Only one of the two may be given.
+	// IncludePaths and ExcludePaths select subtrees, such as $.a.b[*]. They are mutually exclusive.
 	IncludePaths, ExcludePaths []string
 	ExcludeFields              []string
 }
@@ -92,8 +91,7 @@ func (v *validator) jsonIndexes(ix *IndexingConfig) {
 	}
 }
 
-// CheckJSONIndex tells why columns of a type cannot have a JSON index, nil if
-// they can.
+// CheckJSONIndex returns an error if t does not support a JSON index.
 func CheckJSONIndex(t Type) error {
 	if !t.List && (t.ID == TypeJSON || t.ID == TypeJSONB || t.ID == TypeText || t.ID == TypeVarchar) {
 		return nil

@@ -18,9 +18,8 @@ func (r *tableReader) readTextIndex(o *object, column string) {
 	o.done()
 }
 
-// addFST asks for a dictionary that LIKE and regular expressions are looked up
-// in. Dictionaries are sorted, so that a prefix is a range of them: no automaton
-// is built beside.
+// addFST implements Pinot's FST index with a dictionary. Dictionaries are sorted, so a LIKE or
+// regexp prefix is a range and needs no automaton.
 func (r *tableReader) addFST(o *object, key, column string) {
 	addOnce(&r.cfg.Indexing.FST, column)
 	o.warn(key, "the FST index of %q is implemented by the sorted dictionary", column)
@@ -52,8 +51,7 @@ func (v *validator) fstIndexes(ix *IndexingConfig) {
 	}
 }
 
-// CheckTextIndex tells why columns of a type cannot have a text index, nil if
-// they can.
+// CheckTextIndex returns an error if t does not support a text index.
 func CheckTextIndex(t Type) error {
 	if isString(t) || !t.List && t.ID == TypeJSON {
 		return nil

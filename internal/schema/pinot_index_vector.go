@@ -7,12 +7,12 @@ import (
 	"strings"
 )
 
-// Distance says which vectors are near each other. The numbers are part of the segment format.
+// Distance is a vector distance metric. The values are part of the segment format.
 type Distance uint8
 
 // The distances.
 const (
-	DistanceL2           Distance = 1 // the length of the difference
+	DistanceL2           Distance = 1 // Euclidean
 	DistanceCosine       Distance = 2 // the angle
 	DistanceInnerProduct Distance = 3 // the larger the product, the nearer
 )
@@ -34,14 +34,14 @@ var distances = map[string]Distance{
 	"EUCLIDEAN": DistanceL2, "L2": DistanceL2, "COSINE": DistanceCosine, "INNER_PRODUCT": DistanceInnerProduct, "DOT_PRODUCT": DistanceInnerProduct,
 }
 
-// VectorIndexConfig describes the graph (HNSW) by which the nearest vectors of a column are found.
+// VectorIndexConfig configures an HNSW index for nearest-neighbor search.
 type VectorIndexConfig struct {
 	Distance Distance
 	// Dimensions is the length of the vectors; 0 means the one that most rows of a segment have.
 	Dimensions int
-	// Links is the number of neighbours of a vector in the upper layers; the lowest has twice as many.
+	// Links is HNSW's M: the neighbors per node in upper layers. The base layer has twice as many.
 	Links int
-	// Breadth is the number of candidates among which they are chosen.
+	// Breadth is HNSW's efConstruction: the candidate list size during construction.
 	Breadth int
 }
 
@@ -54,7 +54,7 @@ const (
 	MaxVectorDimensions  = 16000
 )
 
-// addVector notes the vector index of a column. Its settings follow.
+// addVector registers a vector index with default settings.
 func (r *tableReader) addVector(column string) {
 	ix := &r.cfg.Indexing
 	if ix.Vector == nil {
@@ -109,7 +109,7 @@ func (r *tableReader) readVectorSettings(o *object, column string) {
 	r.cfg.Indexing.Vector[column] = c
 }
 
-// bounded reads a whole number from lo to hi into dst, which stays as it is without one.
+// bounded reads an integer in [lo, hi] into dst, which is unchanged if the key is absent.
 func (o *object) bounded(key string, lo, hi int, dst *int) {
 	switch n, ok := o.integer(key, lo); {
 	case ok && n > hi:
@@ -132,7 +132,7 @@ func (v *validator) vectorIndexes(ix *IndexingConfig) {
 	}
 }
 
-// CheckVectorIndex tells why columns of a type cannot have a vector index, nil if they can.
+// CheckVectorIndex returns an error if t does not support a vector index.
 func CheckVectorIndex(t Type) error {
 	if t.List && t.Elem().Kind() == KindFloat32 {
 		return nil

@@ -50,7 +50,7 @@ func (r *tableReader) readIngestion(o *object) {
 	o.done()
 }
 
-// combinedLater tells how a table that aggregates its records differs from Pinot's.
+// deferredRollupWarning explains how ingestion aggregation differs from Pinot's.
 const combinedLater = "rows are aggregated a few minutes after their segment is sealed, not during consumption. Until then each record is a separate row, so count(*), row-level results and filters on metrics differ from Pinot; querying a metric with its own aggregation, such as sum, gives the same result"
 
 var groovy = regexp.MustCompile(`(?i)^groovy\s*\(`)
@@ -81,7 +81,7 @@ func (r *tableReader) readTransform(o *object) {
 	o.done()
 }
 
-// computes tells whether something that was read says what a column has.
+// computes reports whether a rule read so far already defines column.
 func (r *tableReader) computes(column string) bool {
 	n := &r.cfg.Ingestion
 	return slices.Contains(r.cfg.ArrivalColumns, column) ||
@@ -95,7 +95,7 @@ func (r *tableReader) readEnrichment(o *object) {
 		o.fail("enricherType", "%q is not supported; use generateColumn", kind)
 		return
 	}
-	o.silent("preComplexTypeTransform") // each value is computed as soon as what it needs is there
+	o.silent("preComplexTypeTransform") // values are computed in dependency order
 	properties := o.child("properties")
 	o.done()
 	var functions *object
@@ -133,7 +133,7 @@ func (r *tableReader) readSourceField(o *object) {
 		r.cfg.Ingestion.SourceTypes = map[string]Type{}
 	}
 	r.cfg.Ingestion.SourceTypes[name] = t
-	o.silent("preComplexTypeTransform") // values are converted when they are read, whenever that is
+	o.silent("preComplexTypeTransform") // values are converted on read
 	o.done()
 }
 
@@ -211,7 +211,7 @@ func (r *tableReader) readStreamIngestion(o *object) {
 	o.done()
 }
 
-// readDimension reads what makes a table one that LOOKUP is meant for.
+// readDimension reads the settings of a dimension table for LOOKUP.
 func (r *tableReader) readDimension(o *object) {
 	if r.cfg.Dimension = o.boolean("isDimTable", false); r.cfg.Dimension && r.typ != Offline {
 		o.fail("isDimTable", "a dimension table must be OFFLINE; to look up stream data, use LOOKUP on an upsert table without isDimTable")

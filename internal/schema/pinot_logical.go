@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// LogicalTable is Pinot's config of a name for the rows of several tables together. Names of tables have their types.
+// LogicalTable is a Pinot logical table, a union of physical tables. Physical table names include
+// their type suffix.
 type LogicalTable struct {
 	Name         string              `json:"tableName"`
 	Tables       map[string]struct{} `json:"physicalTableConfigMap"`
@@ -16,7 +17,7 @@ type LogicalTable struct {
 	Boundary     *LogicalBoundary    `json:"timeBoundaryConfig,omitempty"`
 }
 
-// LogicalBoundary says which OFFLINE tables tell from when on the REALTIME ones answer.
+// LogicalBoundary lists the OFFLINE tables that determine the time boundary.
 type LogicalBoundary struct {
 	Strategy   string `json:"boundaryStrategy"`
 	Parameters struct {
@@ -58,12 +59,12 @@ func ParsePinotLogicalTable(b []byte) (t *LogicalTable, warnings []string, err e
 	return t, warnings, err
 }
 
-// Of returns the names of the tables of a type, in their order.
+// Of returns the sorted names of the physical tables of a type.
 func (t *LogicalTable) Of(typ TableType) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(t.Tables)), func(name string) bool { _, is := SplitTableName(name); return is != typ })
 }
 
-// Hybrid tells whether there are tables of both types.
+// Hybrid reports whether there are tables of both types.
 func (t *LogicalTable) Hybrid() bool { return len(t.Of(Offline)) > 0 && len(t.Of(Realtime)) > 0 }
 
 // Rename gives the physical tables the names that now returns for them.

@@ -10,54 +10,52 @@ import (
 
 // PlacementConfig says which servers hold the segments of a table.
 type PlacementConfig struct {
-	// ConsumingTag and CompletedTag are the tags of the servers that hold consuming
-	// and sealed segments of a REALTIME table; "" means that of the table's tenant.
+	// ConsumingTag and CompletedTag select the servers for a REALTIME table's consuming and sealed
+	// segments. "" means the tenant's tag.
 	ConsumingTag string `json:",omitempty"`
 	CompletedTag string `json:",omitempty"`
-	// Tiers take sealed segments away from there: the first that a segment belongs to.
+	// Tiers override the placement of sealed segments. The first match wins.
 	Tiers []TierConfig `json:",omitempty"`
 	// Groups says how servers are divided among replicas and partitions, by
 	// CONSUMING, COMPLETED, OFFLINE or the name of a tier.
 	Groups map[string]GroupConfig `json:",omitempty"`
-	// Rebalance is on or off: whether segments move by themselves when servers come
-	// and go; "" means what the cluster's setting says.
+	// Rebalance is "on" or "off" for automatic rebalancing; "" uses the cluster setting.
 	Rebalance string `json:",omitempty"`
 }
 
-// TierConfig says on which servers, and how, segments of some age or of some names are kept.
+// TierConfig is a storage tier for segments selected by age or name.
 type TierConfig struct {
 	Name     string
-	Tag      string        // "" leaves them on the servers that they would have without the tier
+	Tag      string        // "" keeps the default servers
 	Age      time.Duration `json:",omitempty"` // of the newest row
 	Segments []string      `json:",omitempty"` // instead of an age
-	// Remote has servers read them from the deep store and keep no files of them.
+	// Remote serves segments from the deep store, without local segment files.
 	Remote bool `json:",omitempty"`
-	// StorageClass is that of their objects in S3; "" means the one they were written with.
+	// StorageClass is the S3 storage class; "" leaves it unchanged.
 	StorageClass string `json:",omitempty"`
 }
 
-// storageClasses are those of S3 whose objects can be read at once.
+// storageClasses are the S3 classes with immediate access.
 var storageClasses = []string{"STANDARD", "STANDARD_IA", "ONEZONE_IA", "INTELLIGENT_TIERING", "GLACIER_IR"}
 
-// GroupConfig divides the servers of a tag. Zero numbers are to be chosen.
+// GroupConfig divides a tag's servers into replica groups. Zero counts are chosen automatically.
 type GroupConfig struct {
-	Tag   string   `json:",omitempty"` // "" means that of the segments' class
-	Pools []string `json:",omitempty"` // those that may be used; none means all
+	Tag   string   `json:",omitempty"` // "" means the default tag for these segments
+	Pools []string `json:",omitempty"` // allowed pools; empty means all
 	// NumPools bounds how many pools are used, 0 for all.
 	NumPools int `json:",omitempty"`
-	// ReplicaGroups is how many groups there are, each with a whole copy of the
-	// table; 0 means that the copies of each segment lie anywhere.
+	// ReplicaGroups is the number of groups, each with a full copy of the table. 0 disables replica
+	// groups.
 	ReplicaGroups int `json:",omitempty"`
 	// Instances is how many servers are used; PerReplicaGroup how many of them are in a group.
 	Instances       int `json:",omitempty"`
 	PerReplicaGroup int `json:",omitempty"`
-	// Partitions divides a replica group further: a segment lies on the PerPartition
-	// servers of its partition.
+	// Partitions subdivides a replica group. Each partition has PerPartition servers.
 	Partitions   int `json:",omitempty"`
 	PerPartition int `json:",omitempty"`
 }
 
-// Keys of instanceAssignmentConfigMap beside the names of tiers.
+// Keys of instanceAssignmentConfigMap, other than tier names.
 const (
 	GroupsConsuming = "CONSUMING"
 	GroupsCompleted = "COMPLETED"
@@ -67,7 +65,7 @@ const (
 // Keys of metadata.customConfigs.
 const (
 	keyRebalance = "alluvium.rebalance"
-	// KeySnapshotRetention says how long the past of a table can be read.
+	// KeySnapshotRetention holds TableConfig.SnapshotRetention.
 	KeySnapshotRetention = "alluvium.snapshot.retention"
 	// KeyImportWatermark holds TableConfig.ImportWatermark.
 	KeyImportWatermark = "alluvium.import.watermarkMs"
@@ -76,7 +74,7 @@ const (
 // MaxSnapshotRetention bounds TableConfig.SnapshotRetention.
 const MaxSnapshotRetention = 24 * time.Hour
 
-// readSnapshots reads how long the past of the table can be read.
+// readSnapshots reads the snapshot retention.
 func (r *tableReader) readSnapshots(custom *object) {
 	v, ok := custom.str(KeySnapshotRetention)
 	if !ok {
@@ -159,7 +157,7 @@ func (r *tableReader) readTiers(list []*object) {
 		o.done()
 		r.cfg.Placement.Tiers = append(r.cfg.Placement.Tiers, t)
 	}
-	// Segments of fixed lists come first, then the oldest: Pinot's order.
+	// As in Pinot, fixed-list tiers come first, then tiers by descending age.
 	slices.SortStableFunc(r.cfg.Placement.Tiers, func(a, b TierConfig) int {
 		switch {
 		case (a.Age == 0) != (b.Age == 0):
@@ -173,7 +171,7 @@ func (r *tableReader) readTiers(list []*object) {
 	})
 }
 
-// readBackend reads how the segments of a tier are kept.
+// readBackend reads a tier's storage backend.
 func (o *object) readBackend(t *TierConfig) {
 	backend, _ := o.str("tierBackend")
 	if t.Remote = strings.EqualFold(backend, "s3"); !t.Remote && backend != "" && !strings.EqualFold(backend, "local") {
@@ -236,7 +234,7 @@ func (o *object) readGroup() GroupConfig {
 	var g GroupConfig
 	if p := o.child("tagPoolConfig"); p != nil {
 		g.Tag, _ = p.str("tag")
-		p.boolean("poolBased", true) // pools are always heeded
+		p.boolean("poolBased", true) // pools always apply
 		g.NumPools, _ = p.integer("numPools", 0)
 		for i, v := range p.list("pools") {
 			s, ok := scalarText(v)
@@ -254,7 +252,7 @@ func (o *object) readGroup() GroupConfig {
 		o.fail("partitionSelector", "%q is not supported", s)
 	}
 	o.refuse("constraintConfig")
-	o.silent("minimizeDataMovement") // always
+	o.silent("minimizeDataMovement") // always on
 	o.done()
 	return g
 }
@@ -278,6 +276,6 @@ func (o *object) readReplicaGroups(p *object, g *GroupConfig) {
 		p.fail("numInstancesPerPartition", "%d exceeds numInstancesPerReplicaGroup (%d)", g.PerPartition, g.PerReplicaGroup)
 	}
 	p.silent("minimizeDataMovement")
-	p.ignore("partitionColumn") // partitions are those of the segments
+	p.ignore("partitionColumn") // the segments' own partitions are used
 	p.done()
 }

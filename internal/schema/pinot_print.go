@@ -58,8 +58,7 @@ func (s *Schema) order() []string {
 	return out
 }
 
-// PinotClientJSON is PinotJSON for Pinot's clients, which know only Pinot's
-// types: others are shown as the type that query answers give them.
+// PinotClientJSON is PinotJSON with each type replaced by the Pinot type that query results report.
 func (s *Schema) PinotClientJSON() ([]byte, error) {
 	return s.document(func(t Type) string { return t.Elem().info().pinot }, nil)
 }

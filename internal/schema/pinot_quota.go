@@ -6,10 +6,9 @@ import (
 	"strings"
 )
 
-// Quota is what a table may take of the cluster. Zero means no bound.
+// Quota limits a table's resource usage. Zero means unlimited.
 type Quota struct {
-	// StorageBytes bounds the segments of the table, each counted once whatever
-	// the replication is.
+	// StorageBytes limits total segment size, excluding replication.
 	StorageBytes int64 `json:",omitempty"`
 	// QueriesPerSecond bounds the queries of all brokers together.
 	QueriesPerSecond float64 `json:",omitempty"`

@@ -19,8 +19,7 @@ func (v *validator) ranges(ix *IndexingConfig) {
 	}
 }
 
-// CheckRange tells why columns of a type (kept without a dictionary if raw)
-// cannot have a range index, nil if they can.
+// CheckRange returns an error if t does not support a range index. raw means no dictionary.
 func CheckRange(t Type, raw bool) error {
 	switch t.Kind() {
 	case KindInt32, KindInt64, KindFloat32, KindFloat64:

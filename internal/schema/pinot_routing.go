@@ -9,7 +9,7 @@ type InstanceSelector uint8
 const (
 	// SelectBalanced spreads the segments of each query over all replicas.
 	SelectBalanced InstanceSelector = iota
-	// SelectReplicaGroup asks as few servers as hold all segments.
+	// SelectReplicaGroup queries as few servers as possible.
 	SelectReplicaGroup
 	// SelectStrictReplicaGroup also reads a partition on one server, if one has all of it.
 	SelectStrictReplicaGroup
@@ -20,8 +20,8 @@ var instanceSelectors = map[string]InstanceSelector{
 	"replicagroup": SelectReplicaGroup, "multistagereplicagroup": SelectReplicaGroup, "strictreplicagroup": SelectStrictReplicaGroup,
 }
 
-// readRouting reads how queries find their servers. Segments are pruned by all that
-// is known of them, so the list of pruners is only checked.
+// readRouting reads the routing section. All pruners are always enabled, so their list is only
+// validated.
 func (r *tableReader) readRouting(o *object) {
 	if o == nil {
 		return

@@ -8,9 +8,8 @@ import (
 	"strings"
 )
 
-// ParsePinotSchema reads a Pinot schema document. Keys without effect are
-// named in the warnings. All faults are told at once, each with the path of
-// its field; then the schema is nil. Column ids are left 0.
+// ParsePinotSchema parses a Pinot schema and warns about ineffective keys. On failure it returns a
+// nil schema and all errors with their paths. Column IDs are left 0.
 func ParsePinotSchema(b []byte) (*Schema, []string, error) {
 	d := &document{}
 	root, err := d.parseObject(b)
@@ -61,18 +60,16 @@ func readSchema(o *object) *Schema {
 	return s
 }
 
-// keyOrder names the columns in their order, where it is not that of the lists of specs.
-// It is ours: in Pinot columns have no order.
+// keyOrder is an Alluvium extension that records column order if it differs from the field specs.
 const keyOrder = "columnOrder"
 
-// keyChecks has the CHECK constraints. It is ours, too, as are defaultExpression and identity
-// of a field: they are for rows that SQL writes.
+// keyChecks is an Alluvium extension for CHECK constraints.
 const keyChecks = "checkConstraints"
 
-// keyUniques and keyForeign have the UNIQUE and FOREIGN KEY constraints, ours as well.
+// keyUniques and keyForeign are Alluvium extensions for UNIQUE and FOREIGN KEY constraints.
 const keyUniques, keyForeign = "uniqueConstraints", "foreignKeys"
 
-// keyUniqueIndexes has unique indexes of expressions and of some rows, which are ours, too.
+// keyUniqueIndexes is an Alluvium extension for partial and expression unique indexes.
 const keyUniqueIndexes = "uniqueIndexes"
 
 func (s *Schema) readKeys(o *object) {
@@ -103,7 +100,7 @@ func (s *Schema) readKeys(o *object) {
 	}
 }
 
-// reorder puts fields into an order by name; those that it lacks come last.
+// reorder sorts the fields in the order of names, with unlisted fields last.
 func (s *Schema) reorder(names []string) {
 	at := map[string]int{}
 	for i, name := range names {

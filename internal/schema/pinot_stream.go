@@ -8,11 +8,11 @@ import (
 	"time"
 )
 
-// Keys of streamConfigs that are ours.
+// Keys of streamConfigs. All but keyRate are Alluvium extensions.
 const (
 	keyOnGap     = "alluvium.on.gap"
 	keyMaxRecord = "alluvium.max.record.bytes"
-	// keyRate is Pinot's: records a second of the whole topic.
+	// keyRate limits records per second across the topic.
 	keyRate = "topic.consumption.rate.limit"
 	// These are for temporal tables, see StreamCommits.
 	keyCommitRows   = "alluvium.commit.rows"
@@ -24,7 +24,7 @@ const (
 
 const flushPrefix = "realtime.segment.flush."
 
-// readStream turns the stream's keys, wherever they stood, into StreamConfig.
+// readStream builds StreamConfig from r.stream.
 func (r *tableReader) readStream(root *object) {
 	o := r.stream
 	switch {
@@ -62,8 +62,7 @@ func (r *tableReader) readStream(root *object) {
 	}
 }
 
-// brokersOf returns the brokers that some property names, with or without one of
-// Pinot's prefixes.
+// brokersOf returns the Kafka broker list, under any property prefix.
 func brokersOf(properties map[string]string) (list string) {
 	for k, v := range properties {
 		if strings.HasSuffix(k, "broker.list") || strings.HasSuffix(k, "bootstrap.servers") {
@@ -122,8 +121,8 @@ func isTimestamp(v string) bool {
 	return err == nil
 }
 
-// kinesisStart keeps the key for the source, which knows the positions that
-// need more than a word.
+// kinesisStart maps simple shardIteratorType values. It leaves the key for the source, which
+// handles the rest.
 func (r *tableReader) kinesisStart(o *object) string {
 	v, _ := scalarText(o.keys["shardIteratorType"])
 	switch strings.ToUpper(v) {
@@ -189,7 +188,7 @@ func (r *tableReader) readSize(o *object, key, v string) int64 {
 
 func (r *tableReader) readPolicies(o *object) {
 	if r.cfg.Stream.Kind == "s3" {
-		r.cfg.OnGap = GapResume // a file that is gone holds no other back
+		r.cfg.OnGap = GapResume // a deleted file must not block the others
 	}
 	if v, ok := o.str(keyOnGap); ok {
 		switch p := GapPolicy(strings.ToLower(v)); p {
@@ -234,8 +233,7 @@ func (r *tableReader) readCommits(o *object) {
 	r.cfg.Stream.Writable = o.boolean(keyWritable, false)
 }
 
-// keepProperties hands all other keys to the source, which names those that it
-// does not know.
+// keepProperties passes the remaining keys to the source, which reports unknown ones.
 func (r *tableReader) keepProperties(o *object) {
 	for k := range o.keys {
 		if o.taken[k] {

@@ -9,10 +9,9 @@ import (
 	"time"
 )
 
-// ParsePinotTable reads a Pinot table config. It returns the config, the raw
-// table name without _REALTIME or _OFFLINE, and the table's type. Keys without
-// effect are named in the warnings, what does not exist yet is refused by its
-// path; all faults are told at once.
+// ParsePinotTable parses a Pinot table config. It returns the config, the name without its type
+// suffix, the type and warnings about ineffective keys. All errors, including unsupported features,
+// are reported together.
 func ParsePinotTable(b []byte) (*TableConfig, string, TableType, []string, error) {
 	cfg, name, typ, warnings, err := ParseFaultyPinotTable(b)
 	if err != nil {
@@ -21,8 +20,8 @@ func ParsePinotTable(b []byte) (*TableConfig, string, TableType, []string, error
 	return cfg, name, typ, warnings, err
 }
 
-// ParseFaultyPinotTable is ParsePinotTable, but beside an error it returns what could be read, nil if the
-// document is no JSON object. That serves only to look for further faults.
+// ParsePartialPinotTable is ParsePinotTable, but also returns the partial config on error, so that
+// the caller can find more errors. The config is nil if b is not a JSON object.
 func ParseFaultyPinotTable(b []byte) (*TableConfig, string, TableType, []string, error) {
 	d := &document{}
 	root, err := d.parseObject(b)
@@ -42,7 +41,7 @@ type tableReader struct {
 	typ  TableType
 	// stream is where the stream's keys were found, nil if nowhere.
 	stream *object
-	others []*object // of further streams
+	others []*object // additional streams
 	// refresh is segmentPushType REFRESH, which batchIngestionConfig may overrule.
 	refresh bool
 }
@@ -77,8 +76,7 @@ func (r *tableReader) read(o *object) {
 	o.done()
 }
 
-// ignoreFilled names keys without effect, unless their value asks for nothing:
-// Pinot's documents carry many such sections empty.
+// ignoreFilled is ignore for non-empty values only. Pinot configs contain many empty sections.
 func (o *object) ignoreFilled(keys ...string) {
 	for _, k := range keys {
 		if v, ok := o.take(k); ok && !isEmpty(v) {
@@ -118,7 +116,8 @@ func SplitTableName(name string) (raw string, typ TableType) {
 	return name, ""
 }
 
-// Mentioned tells whether a relation may be meant by one of the names in a query of Pinot's, which have no case and may have a type.
+// Mentioned reports whether any of names refers to relation under Pinot's rules: case-insensitive,
+// with an optional type suffix.
 func Mentioned(names []string, relation string) bool {
 	for _, name := range names {
 		for _, typ := range []TableType{"", "_" + Realtime, "_" + Offline} {
@@ -130,7 +129,7 @@ func Mentioned(names []string, relation string) bool {
 	return false
 }
 
-// PublicSchema is the schema of tables whose raw name has no other in it.
+// PublicSchema is the SQL schema of unqualified tables.
 const PublicSchema = "public"
 
 // SplitSchema returns the SQL schema of a raw table name, "" for public, and the name in
@@ -155,8 +154,7 @@ func JoinSchema(space, name string) string {
 // maxNameBytes bounds table names, which become parts of file names.
 const maxNameBytes = 128
 
-// CheckTableName refuses raw table names that cannot be told apart in SQL,
-// URLs, or segment names.
+// CheckTableName rejects raw names that would be ambiguous in SQL, URLs or segment names.
 func CheckTableName(raw string) error {
 	_, suffix := SplitTableName(raw)
 	switch {
@@ -199,7 +197,7 @@ func (r *tableReader) readSegments(o *object) {
 	o.ignoreFilled("replicaGroupStrategyConfig")
 	push, _ := o.keys["segmentPushType"].(string)
 	r.refresh = strings.EqualFold(push, "REFRESH")
-	if push != "" && r.cfg.TimeColumn == "" && r.cfg.Retention > 0 { // a config of Pinot, which passes over this
+	if push != "" && r.cfg.TimeColumn == "" && r.cfg.Retention > 0 { // Pinot ignores retention in this case
 		r.cfg.Retention = 0
 		o.warn("retentionTimeValue", "has no effect without timeColumnName")
 	}

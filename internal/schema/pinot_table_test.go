@@ -222,7 +222,7 @@ func FuzzParsePinotTable(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		cfg, name, typ, _, err := ParseFaultyPinotTable(b)
 		if cfg != nil {
-			_ = Validate(cfg, indexedSchema) // it is given faulty ones too
+			_ = Validate(cfg, indexedSchema) // Validate must tolerate partial configs
 		}
 		if err != nil {
 			return

@@ -19,26 +19,25 @@ const (
 	TaskPurge             = "PurgeTask"
 	TaskRealtimeToOffline = "RealtimeToOfflineSegmentsTask"
 	TaskLoadFiles         = "SegmentGenerationAndPushTask" // the leader loads what TableConfig.Batch names
-	TaskMaterializedView  = "MaterializedViewTask"         // the leader loads the answer of a query
+	TaskMaterializedView  = "MaterializedViewTask"         // the leader loads the result of a query
 	TaskRetention         = "RetentionTask"
 	TaskOrphans           = "OrphanDeletionTask"
-	TaskForget            = "ForgetTask"    // rows of temporal tables that nobody can ask for any more
+	TaskForget            = "ForgetTask"    // expired history of temporal tables
 	TaskErase             = "EraseTask"     // rows of keys that ERASE names
-	TaskReencrypt         = "ReencryptTask" // segments that are encrypted otherwise than their table asks
+	TaskReencrypt         = "ReencryptTask" // segments whose encryption differs from the config
 )
 
 // Settings that the config of any type of task may have.
 const (
-	TaskSchedule = "schedule"         // when it runs, as a cron expression of Quartz; always without one
-	TaskEnabled  = "enabled"          // false keeps it from running by itself
-	TaskMaxUnits = "tableMaxNumTasks" // pieces of one run
+	TaskSchedule = "schedule"         // Quartz cron expression; unrestricted if absent
+	TaskEnabled  = "enabled"          // false disables automatic runs
+	TaskMaxUnits = "tableMaxNumTasks" // subtasks per run
 )
 
-// TaskConfig is what a table's config says of a type of task: keys and values.
+// TaskConfig holds a table's settings for one task type.
 type TaskConfig map[string]string
 
-// taskTypes has for each type that a config may name what its settings may be; nil
-// for types that do not exist yet.
+// taskTypes maps each configurable task type to its setting validator, or nil if it is unsupported.
 var taskTypes = map[string]func(key, value string) (known bool, err error){
 	TaskMerge:                mergeSetting,
 	TaskRefresh:              noSetting,
@@ -61,7 +60,7 @@ func loadSetting(key, value string) (bool, error) {
 	return true, err
 }
 
-// withoutEffect are settings of Pinot's minions that have no meaning here.
+// ignoredTaskSettings are Pinot minion settings that have no effect.
 var withoutEffect = setOf("minionInstanceTag", "maxNumParallelBuckets", "push.mode", "push.controllerUri", "maxAttemptsPerTask", "timeoutMs",
 	"maxNumRecordsPerTask", "segmentMapperFileSizeThresholdInBytes", "numConcurrentTasksPerInstance", "ignoreCase", "maxTasksPerBatch", "stalenessThresholdMs",
 	"bucketTimePeriod", "bufferTimePeriod", "maxNumRecordsPerSegment")
@@ -131,8 +130,7 @@ func readTask(o *object, check func(key, value string) (bool, error)) TaskConfig
 	return out
 }
 
-// CheckTask refuses settings of a request for a task that it does not know, or that are
-// wrong.
+// CheckTask rejects unknown or invalid settings in a task request.
 func CheckTask(kind string, settings map[string]string) error {
 	for key, value := range settings {
 		known, err := true, error(nil)
@@ -158,7 +156,7 @@ func CheckTask(kind string, settings map[string]string) error {
 	return nil
 }
 
-// Whole returns a setting that is a whole number, def where it is not set.
+// Int returns a positive integer setting, or def.
 func (c TaskConfig) Whole(key string, def int) int {
 	if n, err := positive(c[key]); err == nil {
 		return n
@@ -166,7 +164,7 @@ func (c TaskConfig) Whole(key string, def int) int {
 	return def
 }
 
-// Period returns a setting that is a time, def where it is not set.
+// Period returns a duration setting, or def.
 func (c TaskConfig) Period(key string, def time.Duration) time.Duration {
 	if d, err := ParsePeriod(c[key]); err == nil {
 		return d
@@ -174,7 +172,7 @@ func (c TaskConfig) Period(key string, def time.Duration) time.Duration {
 	return def
 }
 
-// Off tells whether a task is not to run by itself.
+// Off reports whether automatic runs are disabled.
 func (c TaskConfig) Off() bool {
 	on, err := strconv.ParseBool(c[TaskEnabled])
 	return err == nil && !on
@@ -195,8 +193,7 @@ func positive(v string) (int, error) {
 	return n, nil
 }
 
-// mergeSetting checks a setting of MergeRollupTask. Those of a level have its name
-// before them: 1day.bucketTimePeriod.
+// mergeSetting validates a MergeRollupTask setting, such as 1day.bucketTimePeriod.
 func mergeSetting(key, value string) (bool, error) {
 	_, name, ok := strings.Cut(key, ".")
 	if !ok {
@@ -225,8 +222,7 @@ func mergeSetting(key, value string) (bool, error) {
 	return false, nil
 }
 
-// moveSetting checks a setting of RealtimeToOfflineSegmentsTask. Aggregations have the
-// name of their column before them.
+// moveSetting validates a RealtimeToOfflineSegmentsTask setting.
 func moveSetting(key, value string) (bool, error) {
 	switch key {
 	case "mergeType", "collectorType":
@@ -242,7 +238,7 @@ func moveSetting(key, value string) (bool, error) {
 
 var periodPart = regexp.MustCompile(`^(\d+)\s*(ms|d|h|m|s)`)
 
-// ParsePeriod reads a time as Pinot's tasks write it, such as 1d or 2h30m.
+// ParsePeriod parses a Pinot duration such as 1d or 2h30m.
 func ParsePeriod(text string) (time.Duration, error) {
 	units := map[string]time.Duration{"ms": time.Millisecond, "s": time.Second, "m": time.Minute, "h": time.Hour, "d": 24 * time.Hour}
 	var out time.Duration
@@ -294,7 +290,7 @@ func fromSunday(days string) string {
 			if n, err := strconv.Atoi(d); err == nil && n >= 1 && n <= 7 {
 				return strconv.Itoa(n - 1)
 			}
-			return "x" // which the parser refuses
+			return "x" // which the parser rejects
 		})
 		if stepped {
 			from += "/" + step

@@ -42,7 +42,7 @@ var pinotTypes = []struct {
 	{"VARBIT", Type{ID: TypeVarbit}},
 }
 
-// OnlySQL tells that SQL alone writes values of the type: records of streams and files have no form of it.
+// OnlySQL reports whether the type has no general representation in stream records or files.
 func (t Type) OnlySQL() bool {
 	switch t.ID {
 	case TypeJSONB, TypeInterval, TypeMoney, TypeInet, TypeCIDR, TypeMacaddr, TypeMacaddr8, TypeTimeTZ, TypeBit, TypeVarbit, TypeNested:

@@ -7,7 +7,7 @@ const ViewQuery = "definedSQL"
 
 func viewSetting(key, _ string) (bool, error) { return key == ViewQuery, nil }
 
-// readView reads isMaterializedView, which says of a table what its task says as well.
+// readView reads isMaterializedView, which must agree with the task config.
 func (r *tableReader) readView(o *object) {
 	task := r.cfg.Tasks[TaskMaterializedView]
 	const path = "task.taskTypeConfigsMap." + TaskMaterializedView

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Treatment is what becomes of the values of a column before they are stored.
+// Treatment is a privacy transformation applied before storage.
 type Treatment string
 
 // The treatments.
@@ -16,25 +16,25 @@ const (
 	TreatDrop     Treatment = "DROP"
 )
 
-// PseudonymLength is that of what TreatHash makes of a text.
+// PseudonymLength is the length of TreatHash output, in bytes.
 const PseudonymLength = 33
 
 // Protection is an entry of privacyConfigs.
 type Protection struct {
 	Column string
-	// Treatment is "" for a column that is stored as it comes.
+	// Treatment is "" if values are stored unchanged.
 	Treatment Treatment `json:",omitempty"`
 	// Key refers to the key of TreatHash: see ParseKeyReference.
 	Key string `json:",omitempty"`
-	// TreatTruncate keeps Length characters of a text, and of a number the multiple of Step below it.
-	// Step counts milliseconds for timestamps and days for dates.
+	// TreatTruncate keeps Length characters of a string, or rounds a number down to a multiple of
+	// Step. Step is in milliseconds for timestamps and days for dates.
 	Length, Step int `json:",omitempty"`
-	// Erased are digests of stored values: rows of streams and files that would have one are left out.
+	// Erased holds digests of erased values. Matching rows from streams and files are dropped.
 	Erased []string `json:",omitempty"`
 }
 
-// Whoever may make a table can have any secret of streams sent to a server of their choice. So keys of pseudonyms
-// have names of their own, which are none of those.
+// A user who can create a table can send any stream secret to a server of their choice.
+// Pseudonymization keys therefore use a separate namespace.
 var (
 	keyReference = regexp.MustCompile(`^\$\{(?:env:(PRIVACY_KEY\w*)|file:(/[^{}]*\.privacy-key))\}$`)
 	erasedDigest = regexp.MustCompile(`^[0-9a-f]{32}$`)
@@ -52,7 +52,7 @@ func ParseKeyReference(text string) (variable, file string, ok bool) {
 	return m[1], m[2], true
 }
 
-// NamesPeople reports whether values of a type can be erased by their digests.
+// Erasable reports whether values of a type can be erased by digest.
 func NamesPeople(t Type) bool { return t.IsInteger() || t == UUID || t.IsText() && t.ID != TypeChar }
 
 func (r *tableReader) readProtection(o *object) {
@@ -76,7 +76,7 @@ func (r *tableReader) readProtection(o *object) {
 	case slices.ContainsFunc(p.Erased, func(d string) bool { return !erasedDigest.MatchString(d) }):
 		o.fail("erased", "must contain digests written by `alluvium privacy erase`, not plain values")
 	}
-	for _, key := range o.untaken() { // a key that is misspelt must not leave values as they are
+	for _, key := range o.untaken() { // a typo must not leave values unprotected
 		o.fail(key, "unknown key")
 	}
 	n.Privacy = append(n.Privacy, p)

@@ -30,7 +30,7 @@ const (
 // the implementation (plan.RenameColumns).
 type ExpressionRenamer func(text string, kind ExpressionKind, names map[string]string) (string, error)
 
-// editObject changes a JSON object and writes it anew, numbers as they were.
+// editObject applies edit to a JSON object, preserving the spelling of numbers.
 func editObject(doc []byte, edit func(root map[string]any)) ([]byte, error) {
 	d := json.NewDecoder(strings.NewReader(string(doc)))
 	d.UseNumber()
@@ -42,8 +42,7 @@ func editObject(doc []byte, edit func(root map[string]any)) ([]byte, error) {
 	return json.Marshal(root)
 }
 
-// RenameField returns a schema document in which a column has another name and is read
-// from the records' key of before. All else in it stays.
+// RenameField renames a column in a schema document. It is still read from its old record key.
 func RenameField(doc []byte, old, now string, rename ExpressionRenamer) ([]byte, error) {
 	s, _, err := ParsePinotSchema(doc)
 	if err != nil {
@@ -116,7 +115,7 @@ func RenameSchema(doc []byte, name string) ([]byte, error) {
 	return editObject(doc, func(root map[string]any) { root["schemaName"] = name })
 }
 
-// RenameTable returns a table config with another name of the table.
+// RenameTable changes the table name in a table config.
 func RenameTable(doc []byte, name string) ([]byte, error) {
 	return editObject(doc, func(config map[string]any) {
 		old, _ := config["tableName"].(string)
@@ -131,8 +130,7 @@ func RenameTable(doc []byte, name string) ([]byte, error) {
 	})
 }
 
-// RenameInConfig returns a table config in which all that names a column names it
-// anew. What is left of the old name is found when the config is checked.
+// RenameInConfig renames a column throughout a table config. Validate catches any missed reference.
 func RenameInConfig(doc []byte, old, now string, rename ExpressionRenamer) ([]byte, error) {
 	r := &renamer{old: old, now: now, rename: rename}
 	out, err := editObject(doc, func(config map[string]any) {
@@ -150,8 +148,8 @@ func RenameInConfig(doc []byte, old, now string, rename ExpressionRenamer) ([]by
 	return out, cmp.Or(err, r.err)
 }
 
-// Renamed returns the config with the times of rows and of versions under new names of columns, each with its
-// old one.
+// Renamed returns the config with its arrival, temporal and ingestion columns renamed. names maps
+// new names to old ones.
 func (c *TableConfig) Renamed(names map[string]string) *TableConfig {
 	if len(names) == 0 {
 		return c
@@ -177,7 +175,7 @@ type renamer struct {
 	err      error // the first expression that could not be renamed
 }
 
-// foreign are the keys whose values name no columns.
+// nonColumnKeys are the keys whose values never name columns.
 var foreign = map[string]bool{
 	"streamConfigs": true, "streamConfigMaps": true, "schemaName": true, "replication": true, "encodingType": true, "indexType": true,
 	"indexTypes": true, "compressionCodec": true, "batchIngestionConfig": true, "complexTypeConfig": true, "sourceFieldConfigs": true,

@@ -8,17 +8,16 @@ import (
 	"time"
 )
 
-// Period is a length of time as people say it: months and days have no fixed length. The zero value is
-// for ever.
+// Period is a calendar interval. The zero value means forever.
 type Period struct {
 	Months, Days int
 	Time         time.Duration
 }
 
-// Forever tells that the period never ends.
+// Forever is true if the period never ends.
 func (p Period) Forever() bool { return p == Period{} }
 
-// Before returns the moment that lies the period before another one.
+// Before returns t minus the period.
 func (p Period) Before(t time.Time) time.Time {
 	return t.AddDate(0, -p.Months, -p.Days).Add(-p.Time)
 }
@@ -32,7 +31,7 @@ var retainUnits = map[string]Period{
 // maxPeriod bounds the numbers of a Period.
 const maxPeriod = 100_000
 
-// ReadPeriod reads a period such as 7 years, or 1 year 6 months; FOREVER or nothing is for ever.
+// ReadPeriod parses a period such as "1 year 6 months". FOREVER or "" yields the zero value.
 func ReadPeriod(text string) (p Period, err error) {
 	words := strings.Fields(strings.ToLower(text))
 	if len(words) == 0 || len(words) == 1 && words[0] == "forever" {

@@ -60,20 +60,19 @@ type Field struct {
 	Name string
 	Type Type
 	Role Role
-	// NotNull refuses rows without a value for the field (they go to the error log).
+	// NotNull rejects rows without a value for the field (they go to the error log).
 	NotNull bool
-	// Default is the value of `defaultNullValue` as text; HasDefault tells
-	// whether one was given. Table.FillsDefault says where it is stored in the
-	// place of NULL.
+	// Default is the value of `defaultNullValue` as text; HasDefault reports whether one was given.
+	// Table.FillsDefault says where it is stored instead of NULL.
 	Default    string
 	HasDefault bool
-	// Computed is the SQL expression of a DEFAULT that is computed for each row that SQL
-	// writes without the field; "" means that Default is all.
+	// Computed is a DEFAULT expression that is evaluated per row on SQL writes, or "".
 	Computed string `json:",omitempty"`
-	// Identity is always or default for GENERATED … AS IDENTITY, else "".
+	// Identity is "always" or "default" for GENERATED … AS IDENTITY, GeneratedStored for a
+	// generated column, or "".
 	Identity string `json:",omitempty"`
-	// MaxLength bounds text in characters; 0 means the default of 512 for
-	// Pinot STRING does not apply: text is unbounded.
+	// MaxLength limits strings, in characters. 0 means unlimited; Pinot's default of 512 does not
+	// apply.
 	MaxLength int
 	// TimePrecision is p of time(p), timestamp(p) and their variants with a time zone, if
 	// HasTimePrecision is set. Values are rounded to p fractional digits when they are written.
@@ -97,15 +96,15 @@ type Schema struct {
 	Version    uint32 // rises with each change
 	Fields     []Field
 	PrimaryKey []string
-	// ColumnNulls tells that NotNull of each field, and not the table's
-	// configuration, decides whether NULLs are kept.
+	// ColumnNulls enables column-based null handling: each field's NotNull, rather than the table
+	// config, decides whether NULLs are stored.
 	ColumnNulls bool `json:",omitempty"`
-	// Checks are conditions of the rows that SQL writes.
+	// Checks are enforced on SQL writes.
 	Checks []Check `json:",omitempty"`
-	// Uniques and ForeignKeys are what rows that SQL writes keep to among each other.
+	// Uniques and ForeignKeys are enforced on SQL writes.
 	Uniques     []Unique     `json:",omitempty"`
 	ForeignKeys []ForeignKey `json:",omitempty"`
-	// UniqueIndexes are unique indexes that are more than a Unique.
+	// UniqueIndexes are the partial and expression unique indexes.
 	UniqueIndexes []UniqueIndex `json:",omitempty"`
 	// ExpressionNames is set in an older version of a schema whose columns were renamed since. It
 	// maps the names in the schema's expressions to the current names of the fields.
@@ -166,8 +165,8 @@ func (s *Schema) Lookup(name string, quoted bool) (int, error) {
 	return found, nil
 }
 
-// Validate checks names, duplicates (also by case) and the primary key. It
-// reports all faults at once.
+// Validate checks names, duplicates (also by case) and the primary key. It reports all errors at
+// once.
 func (s *Schema) Validate() error {
 	var errs []error
 	if s.Name == "" {

@@ -8,8 +8,8 @@ import (
 	"unicode"
 )
 
-// secretWords make a key that has one of them a secret's. secretParts do it
-// where words are not set apart, or are secrets only together.
+// A key is secret if it contains one of secretWords as a word, or one of secretParts once
+// separators are removed.
 var (
 	secretWords = setOf("pass", "pwd", "pw", "passwd", "passcode", "pin", "secret", "secrets", "token", "tokens", "jwt", "jaas",
 		"credential", "credentials", "creds", "authorization", "cookie", "bearer")
@@ -17,13 +17,12 @@ var (
 		"accountkey", "sharedkey", "sharedaccess", "signingkey", "encryptionkey", "authkey", "masterkey", "clientkey", "servicekey",
 		"gcpkey", "sslkey", "storekey", "hmackey", "authtoken", "accesstoken", "sessiontoken", "sastoken", "securitytoken",
 		"userinfo", "connectionstring"}
-	// publicWords end keys that say where a secret is or of what kind, not what
-	// it is.
+	// publicWords are key suffixes that denote a secret's location or type rather than its value.
 	publicWords = setOf("location", "type", "class", "mechanism", "path", "url", "uri", "file", "source", "provider", "enabled")
 )
 
-// isSecretKey tells whether the value of a key is a secret, whatever way the
-// key is written: sasl.jaas.config, SASL_JAAS_CONFIG, secretKey, secret-key.
+// isSecretKey reports whether the value of a key is a secret, whatever way the key is written:
+// sasl.jaas.config, SASL_JAAS_CONFIG, secretKey, secret-key.
 func isSecretKey(key string) bool {
 	words := keyWords(key)
 	joined := strings.Join(words, "")
@@ -39,7 +38,7 @@ func isSecretKey(key string) bool {
 	return slices.ContainsFunc(words, func(w string) bool { return secretWords[w] })
 }
 
-// keyWords splits a key at signs and where small letters turn to capitals.
+// keyWords splits a key at punctuation and camelCase boundaries.
 func keyWords(key string) []string {
 	var b strings.Builder
 	small := false
@@ -56,15 +55,14 @@ func keyWords(key string) []string {
 	return strings.Fields(b.String())
 }
 
-// holdsSecret tells whether a value carries a secret whatever its key is: URLs
-// with a password, login modules, connection strings, JSON in a text, headers,
-// keys and tokens that are known by their form.
+// holdsSecret reports whether v looks like a secret regardless of its key, such as a URL with a
+// password, a JAAS config, a private key or a token.
 func holdsSecret(v string) bool {
 	return userInfo.MatchString(v) || secretForm.MatchString(v) || len(secretPairs(v)) > 0
 }
 
 var (
-	// userInfo is that of a URL: user, password.
+	// userInfo captures a URL's user and password.
 	userInfo   = regexp.MustCompile(`://([^/\s?#:@]*)(?::([^/\s?#]*))?@`)
 	secretForm = regexp.MustCompile(`(?i)LoginModule\s|PRIVATE KEY-----|^(basic|bearer)\s+[\w+/=.~-]{8,}$|\beyJ[\w-]{8,}\.[\w-]+\.`)
 	// pair is a name with its value in a text: a=b, a: b, "a": "b".
@@ -72,10 +70,10 @@ var (
 	port = regexp.MustCompile(`^\d{1,5}$`)
 )
 
-// secretPairs returns the values in a text whose names are those of secrets.
+// secretPairs returns the values of name/value pairs with secret names.
 func secretPairs(text string) []string {
 	var out []string
-	text = strings.ReplaceAll(text, "://", " ") // no name with a value
+	text = strings.ReplaceAll(text, "://", " ") // a URL scheme is not a pair
 	for _, m := range pair.FindAllStringSubmatch(text, -1) {
 		v := cmp.Or(m[2], m[3], m[4])
 		if v != "" && !isReference(v) && !port.MatchString(v) && (isSecretKey(m[1]) || strings.EqualFold(m[1], "sig")) {
@@ -87,5 +85,5 @@ func secretPairs(text string) []string {
 
 var reference = regexp.MustCompile(`^\$\{(env|file):([^{}]+)\}$`)
 
-// isReference tells whether a value is nothing but a reference to a secret.
+// isReference reports whether a value is nothing but a reference to a secret.
 func isReference(v string) bool { return reference.MatchString(v) }

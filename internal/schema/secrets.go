@@ -14,17 +14,15 @@ import (
 	"strings"
 )
 
-// HiddenSecret stands in a document for a secret that is kept apart from it.
+// HiddenSecret is the placeholder for a secret that is stored separately.
 const HiddenSecret = "********"
 
-// Secrets are the values taken out of a document, as JSON, by their place.
+// Secrets maps document paths to the JSON values removed from them.
 type Secrets map[string]string
 
-// HideSecrets returns a table config with HiddenSecret in the place of its
-// secrets, and the secrets. All else of the text stays as it was written. A
-// value is a secret when its key says so, at any depth and in any spelling, or
-// when the value itself holds a password, as some URLs do. References to
-// secrets (${env:…}, ${file:…}) are none.
+// HideSecrets replaces a table config's secrets with HiddenSecret and returns them, preserving all
+// other text. Secrets are recognized by key at any depth, or by value. References such as
+// ${env:…} are not secrets.
 func HideSecrets(doc []byte) ([]byte, Secrets, error) {
 	found := Secrets{}
 	out, err := editSecrets(doc, func(place, value string) (string, error) {
@@ -37,8 +35,7 @@ func HideSecrets(doc []byte) ([]byte, Secrets, error) {
 	return out, found, err
 }
 
-// RestoreSecrets puts secrets back where HiddenSecret stands for them. One that
-// was moved is found by its key.
+// RestoreSecrets reverses HideSecrets. A placeholder that has moved is matched by its key.
 func RestoreSecrets(doc []byte, kept Secrets) ([]byte, error) {
 	var errs []error
 	out, err := editSecrets(doc, func(place, value string) (string, error) {
@@ -56,7 +53,7 @@ func RestoreSecrets(doc []byte, kept Secrets) ([]byte, error) {
 
 const quotedHidden = `"` + HiddenSecret + `"`
 
-// find returns the secret of a place, else the only one with the same key.
+// find returns the secret at a path, or else the only one with the same key.
 func (s Secrets) find(place string) (string, bool) {
 	if v, ok := s[place]; ok {
 		return v, true
@@ -99,8 +96,7 @@ func SecretValues(properties map[string]string) []string {
 	return out
 }
 
-// parts returns a secret, and the passwords in it where it is a text such as
-// sasl.jaas.config or a URL, since messages often name these alone.
+// parts returns v and the passwords embedded in it, which error messages often quote separately.
 func parts(v string) []string {
 	out := append([]string{v}, secretPairs(v)...)
 	for _, m := range userInfo.FindAllStringSubmatch(v, -1) {
@@ -114,8 +110,7 @@ func parts(v string) []string {
 	return out
 }
 
-// minRedacted is the length from which a secret is looked for in texts: shorter
-// ones would garble them and are no secrets.
+// minRedacted is the shortest secret that is redacted. Shorter ones would garble messages.
 const minRedacted = 3
 
 // RedactAll replaces every given secret in a text, also where it is quoted or
@@ -139,8 +134,7 @@ func RedactAll(text string, secrets []string) string {
 	return re.ReplaceAllLiteralString(text, HiddenSecret)
 }
 
-// editSecrets replaces the secrets of a document by what edit makes of them:
-// their place as a path of keys, and their JSON.
+// editSecrets replaces each secret with the result of edit, given its path and JSON value.
 func editSecrets(doc []byte, edit func(place, value string) (string, error)) ([]byte, error) {
 	e := &secretEditor{doc: doc, dec: json.NewDecoder(bytes.NewReader(doc)), edit: edit}
 	e.dec.UseNumber()
@@ -156,21 +150,21 @@ func editSecrets(doc []byte, edit func(place, value string) (string, error)) ([]
 	return append(e.out, doc[e.copied:]...), nil
 }
 
-// secretEditor walks over a document and copies it but for its secrets.
+// secretEditor copies a document while replacing its secrets.
 type secretEditor struct {
 	doc    []byte
 	dec    *json.Decoder
 	edit   func(place, value string) (string, error)
 	out    []byte
-	copied int // bytes of doc that out has, or stands for
+	copied int // bytes of doc already processed
 	depth  int
 }
 
-// rules tell what counts as a secret below a key.
+// rules control secret detection within a subtree.
 type rules struct {
-	secret bool // everything
-	names  bool // the next keys are names of columns, which say nothing
-	code   bool // texts are expressions
+	secret bool // every value is secret
+	names  bool // child keys are column names, so they do not mark secrets
+	code   bool // strings are expressions
 }
 
 // maxDepth bounds the nesting of a document.
@@ -210,7 +204,7 @@ func (e *secretEditor) object(place string, r rules) error {
 		if err != nil {
 			return err
 		}
-		key, _ := tok.(string) // the decoder takes nothing else
+		key, _ := tok.(string) // object keys are always strings
 		if err := e.value(place+"/"+key, r.below(key)); err != nil {
 			return err
 		}

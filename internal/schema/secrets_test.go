@@ -6,8 +6,7 @@ import (
 	"testing"
 )
 
-// hidden returns the texts of a document that HideSecrets hides, and checks
-// that restoring gives the document back.
+// hidden runs HideSecrets and checks that RestoreSecrets reverses it.
 func hidden(t *testing.T, doc string) (string, Secrets) {
 	t.Helper()
 	shown, secrets, err := HideSecrets([]byte(doc))

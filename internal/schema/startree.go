@@ -11,7 +11,7 @@ type StarTreeConfig struct {
 	// Dimensions are the columns that the tree splits by, in that order. $ts$DAY is the
 	// column ts truncated to days.
 	Dimensions []string
-	// SkipStar are those of them over which records are never aggregated.
+	// SkipStar lists the dimensions that get no star node.
 	SkipStar []string
 	// Metrics are the aggregations that the tree holds; count(*) is always
 	// among them.
@@ -65,7 +65,7 @@ func (r *tableReader) readStarTrees(o *object) {
 	for _, o := range trees {
 		t := readStarTree(o)
 		ix.StarTrees = append(ix.StarTrees, t)
-		for _, n := range t.Dimensions { // its column is made for the timestamp index
+		for _, n := range t.Dimensions { // the timestamp index creates the derived column
 			if column, g, ok := ParseTruncated(n); ok {
 				r.addGranularity(column, g)
 			}
@@ -162,8 +162,7 @@ func (t *StarTreeConfig) add(o *object, key string, m StarTreeMetric) {
 	t.Metrics = append(t.Metrics, m)
 }
 
-// starTrees checks what the schema says of star-trees. Which aggregations there
-// are and what types they take is left to the query engine.
+// starTrees validates star-tree columns. The query engine validates the aggregations.
 func (v *validator) starTrees(ix *IndexingConfig) {
 	for i := range ix.StarTrees {
 		path := fmt.Sprintf("tableIndexConfig.starTreeIndexConfigs[%d]", i)

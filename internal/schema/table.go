@@ -26,7 +26,7 @@ type Table struct {
 	Type    TableType
 	Schema  *Schema
 	Config  *TableConfig
-	shown   *Table // see Shown; nil for the table itself
+	shown   *Table // see Visible; nil if there are no hidden columns
 }
 
 // NameWithType is Pinot's physical table name, such as "events_REALTIME".
@@ -96,7 +96,7 @@ var pinotNullValues = map[TypeID]string{
 type TableConfig struct {
 	TimeColumn   string
 	Replication  int           // 0 means 1
-	Retention    time.Duration // 0 means for ever
+	Retention    time.Duration // 0 means forever
 	BrokerTenant string        // "" means DefaultTenant
 	ServerTenant string        // "" means DefaultTenant
 	Placement    PlacementConfig
@@ -108,38 +108,36 @@ type TableConfig struct {
 	Ingestion      Ingestion `json:",omitzero"`
 	// Batch is not nil where the config names files to load.
 	Batch *BatchConfig `json:",omitempty"`
-	// Dimension is Pinot's isDimTable: a small table whose rows others look up by its primary key.
+	// Dimension is Pinot's isDimTable: a small lookup table with a primary key.
 	Dimension     bool       `json:",omitempty"`
 	Quota         Quota      `json:",omitzero"`
 	Encryption    Encryption `json:",omitzero"`
 	MaxRecordSize int        // bytes of one stream record; 0 means 1 MiB × 8
-	// Hourly tells that files are loaded every hour, not every day: the last hour, or
-	// day, of the OFFLINE half of a hybrid table counts as incomplete.
+	// Hourly selects an hourly rather than daily push frequency. The last such period of a hybrid
+	// table's OFFLINE data counts as incomplete.
 	Hourly bool `json:",omitzero"`
-	// UniqueKey tells that no two rows have the same values in the schema's primary key.
-	// Only tables that SQL writes to have that: streams and files bring rows as they are.
+	// UniqueKey enforces the primary key. It applies only to tables written by SQL.
 	UniqueKey bool `json:",omitempty"`
-	// Upsert and Dedup say what becomes of rows whose primary key was there before; both
-	// are nil where all rows stay.
+	// Upsert and Dedup handle rows with an existing primary key. If both are nil, all rows are
+	// retained.
 	Upsert *UpsertConfig `json:",omitempty"`
 	Dedup  *DedupConfig  `json:",omitempty"`
-	// Temporal is not nil for tables that keep all that was ever written to them.
+	// Temporal is set for bitemporal tables.
 	Temporal *Temporal `json:",omitempty"`
 	// Selector says how queries choose among replicas.
 	Selector InstanceSelector `json:",omitempty"`
-	// SnapshotRetention is how long the past of the table can be read; nil means as long as that
-	// of the cluster.
+	// SnapshotRetention is how long old snapshots stay readable; nil uses the cluster setting.
 	SnapshotRetention *time.Duration `json:",omitempty"`
-	// ImportWatermark is, while alluvium import copies a hybrid table, the time in ms before which Pinot has moved
-	// its rows to the OFFLINE half; else 0.
+	// ImportWatermark is set while alluvium import copies a hybrid table. Pinot has moved rows
+	// before this time, in Unix ms, to the OFFLINE table.
 	ImportWatermark int64 `json:",omitempty"`
 	// Tasks are the background tasks that the config asks for, by type.
 	Tasks map[string]TaskConfig `json:",omitempty"`
 	Raw   json.RawMessage
 }
 
-// Consumes tells whether the partitions of the table are those of a stream, so that its rows come from
-// there alone. The stream of a temporal table is committed to it, as what SQL writes is.
+// Consumes reports whether the table's partitions consume a stream directly. Temporal and writable
+// tables instead ingest their stream through transactions.
 func (c *TableConfig) Consumes() bool {
 	return c.Stream != nil && c.Temporal == nil && !c.Stream.Writable
 }
@@ -160,14 +158,14 @@ type IndexingConfig struct {
 	Inverted     []string
 	NoDictionary []string
 	Dictionary   []string               // forced dictionary
-	Range        []string               // buckets of ascending values
+	Range        []string               // range indexes
 	Bloom        map[string]BloomConfig // by column
 	JSON         map[string]JSONIndexConfig
-	Text         []string                     `json:",omitempty"` // words of texts
+	Text         []string                     `json:",omitempty"` // full-text indexes
 	FST          []string                     `json:",omitempty"` // a dictionary for LIKE
 	Geo          map[string]GeoIndexConfig    `json:",omitempty"`
 	Vector       map[string]VectorIndexConfig `json:",omitempty"`
-	Timestamps   map[string][]Granularity     `json:",omitempty"` // by column: times kept truncated
+	Timestamps   map[string][]Granularity     `json:",omitempty"` // timestamp indexes, by column
 	Compression  map[string]string            // column -> codec of raw chunks
 	Partition    map[string]Partitioning      // by column: how rows are spread over partitions
 	StarTrees    []StarTreeConfig             `json:",omitempty"`
@@ -179,7 +177,7 @@ type IndexingConfig struct {
 
 // BloomConfig says how large the Bloom filter of a column is.
 type BloomConfig struct {
-	FPP      float64 // share of absent values that pass; 0 means 0.05
+	FPP      float64 // false positive probability; 0 means 0.05
 	MaxBytes int     // 0 means no bound
 }
 
@@ -190,7 +188,7 @@ type StreamConfig struct {
 	// Decoder is the format of records: json, avro, protobuf, csv or debezium.
 	Decoder string
 	Format  RecordFormat `json:",omitzero"`
-	// Metadata asks for the headers of records and their places in the stream.
+	// Metadata enables record headers and stream positions.
 	Metadata bool `json:",omitempty"`
 	// Others are further streams of the table. They differ from this one in topic and properties.
 	Others []*StreamConfig `json:",omitempty"`
@@ -205,8 +203,8 @@ type StreamConfig struct {
 	// RowsPerSecond bounds how fast all partitions of the topic are read
 	// together; 0 means no bound.
 	RowsPerSecond float64
-	// Writable tells of an upsert table that SQL writes to it as well. Its records are committed like rows of SQL,
-	// which gives all of them one order.
+	// Writable allows SQL writes to a stream-fed upsert table. Records are then committed like SQL
+	// rows, which gives both a single order.
 	Writable bool `json:",omitempty"`
 	// Commits says how the records of a temporal or Writable table become commits.
 	Commits StreamCommits `json:",omitzero"`
@@ -214,17 +212,17 @@ type StreamConfig struct {
 	Properties map[string]string
 }
 
-// StreamCommits says how records of a stream become commits of a temporal table. A record, with all
-// rows that it has, is in one commit.
+// StreamCommits configures how stream records are batched into commits. A record never spans
+// commits.
 type StreamCommits struct {
-	// Rows and Time end a commit, whichever comes first; Time counts from its first record. Zero means
-	// DefaultCommitRows and DefaultCommitTime, but with a Marker: no such end.
+	// Rows and Time end a commit, whichever is reached first; Time starts at the first record. Zero
+	// means the default, or no limit if Marker is set.
 	Rows int
 	Time time.Duration
-	// Marker is the key of records that end a commit of all before them in their partition. They give no
-	// rows; the text that such a record has there is the commit's message. "" means that there are none.
+	// Marker, if set, is the field that marks a commit record. Such a record yields no rows,
+	// commits the preceding records of its partition and supplies the commit message.
 	Marker string
-	// Op is the path of what a row does: PUT, DELETE or CLOSE. "" means op.
+	// Op is the path of the field with the operation: PUT, DELETE or CLOSE. It defaults to "op".
 	Op string
 }
 
@@ -244,8 +242,7 @@ const (
 // DefaultTenant is the tenant of tables and instances that name none.
 const DefaultTenant = "DefaultTenant"
 
-// NewTable puts a table together from its documents: what the config says of
-// columns (arrival time, bounds) is taken over into a copy of the schema.
+// NewTable builds a Table, applying the config's per-column settings to a copy of the schema.
 func NewTable(id, version uint32, name string, typ TableType, s *Schema, cfg *TableConfig) *Table {
 	c := *s
 	c.Fields = append([]Field(nil), s.Fields...)

@@ -6,26 +6,25 @@ import (
 	"slices"
 )
 
-// Temporal says that a table keeps all that was ever written to it: what is true when, and what was
-// known of it when (docs/querying/bitemporal.md). It is `temporalConfig` of a table config.
+// Temporal is the temporalConfig of a bitemporal table, which tracks valid time and system time.
+// See docs/querying/bitemporal.md.
 type Temporal struct {
-	// Key are the columns that name what a row tells of.
+	// Key lists the columns that identify an entity.
 	Key []string
-	// Forward tells that a row is true from its ValidFrom until the next one of its key; else it
-	// says itself until when, in ValidTo, which is not part of it.
+	// If Forward is set, a row is valid from ValidFrom until the next row of its key. Otherwise it
+	// is valid in [ValidFrom, ValidTo).
 	Forward            bool
 	ValidFrom, ValidTo string
-	// RetainSystem is for how long it is known what was known, RetainValid for how long what was true.
+	// RetainSystem and RetainValid are the retention periods in system time and valid time.
 	RetainSystem, RetainValid Period
-	// PartitionBy says which rows lie together in sealed segments; no answer depends on it.
+	// PartitionBy clusters rows in sealed segments. It does not affect results.
 	PartitionBy []PartitionTerm
 }
 
-// OpColumn is a hidden column that every temporal table has behind those of its schema: what a row
-// does to the rows of its key before it. It is an INT of the values of Op.
+// OpColumn is the hidden last column of a temporal table. It holds each row's Op.
 const OpColumn = "_op"
 
-// OpColumnID is its id. It is above all that the state gives to columns, and has no derived columns.
+// OpColumnID is the ID of OpColumn. It exceeds all assigned IDs and has no derived columns.
 const OpColumnID = 1 << 30
 
 // Op is what a row of a temporal table does.
@@ -33,12 +32,12 @@ type Op = int32
 
 // The values of OpColumn.
 const (
-	OpPut    Op = 0 // the row is true from now on, in its time
-	OpDelete Op = 1 // nothing is true in its time; of a Forward table, the row at its time is gone
-	OpClose  Op = 2 // of a Forward table: nothing is true from its time on, until the next row
+	OpPut    Op = 0 // asserts the row for its valid time
+	OpDelete Op = 1 // retracts the period or, in a Forward table, the row at this time
+	OpClose  Op = 2 // Forward only: the key has no value from this time until the next row
 )
 
-// Shown returns the table as people see it: without hidden columns. It is the same each time.
+// Visible returns the table without hidden columns. It always returns the same pointer.
 func (t *Table) Shown() *Table {
 	if t == nil || t.shown == nil {
 		return t
@@ -54,7 +53,7 @@ func (t *Table) Temporal() *Temporal {
 	return t.Config.Temporal
 }
 
-// InKey tells whether a column is part of the key.
+// InKey reports whether a column is part of the key.
 func (t *Temporal) InKey(column string) bool { return slices.Contains(t.Key, column) }
 
 // withOp returns a temporal table with its hidden column.
@@ -101,8 +100,8 @@ func (r *tableReader) readTemporal(o *object) {
 	r.cfg.Temporal = t
 }
 
-// temporal checks the columns of a temporal table, and refuses what would take rows away or out of
-// their order.
+// temporal validates a temporal table's columns and rejects settings that would drop or reorder
+// rows.
 func (v *validator) temporal(cfg *TableConfig) {
 	t := cfg.Temporal
 	if t == nil {
@@ -163,16 +162,15 @@ func (v *validator) temporal(cfg *TableConfig) {
 	}
 }
 
-// numbered tells whether a column of a type can be part of a key: equal values of it are told by their
-// bytes.
+// isTemporalKeyType reports whether equal values of t have equal bytes, as a key requires.
 func numbered(t Type) bool {
 	k := t.Kind()
 	return k != KindInvalid && k != KindList && k != KindInterval && t.ID != TypeJSON && t.ID != TypeJSONB
 }
 
-// CheckHistory refuses a schema by which a temporal table would tell its past in another way: without a
-// column by which rows are told apart, or with keys that are others than in the segments that there are. Other
-// columns may go: the past keeps them. renamed has the new names of columns by their old ones.
+// CheckHistory rejects schema changes that would alter a temporal table's history: dropping a key
+// or valid-time column, or changing a key's encoding. Other columns may be dropped, and remain in
+// history. renamed maps old names to new ones.
 func (t *Temporal) CheckHistory(old, next *Schema, renamed map[string]string) error {
 	was := map[string]string{}
 	for from, to := range renamed {
@@ -200,7 +198,7 @@ func (t *Temporal) CheckHistory(old, next *Schema, renamed map[string]string) er
 	return nil
 }
 
-// sameKeys tells whether equal values of two types, of which the second is wider, are the same key.
+// sameKeys reports whether widening a to b preserves the key encoding.
 func sameKeys(a, b Type) bool {
 	switch is := b.Kind(); a.Kind() {
 	case KindInt32:
@@ -208,11 +206,11 @@ func sameKeys(a, b Type) bool {
 	case KindFloat32:
 		return is == KindFloat32 || is == KindFloat64
 	default:
-		return is == a.Kind() && (a == b || a.ID != TypeChar) // which has spaces up to its length
+		return is == a.Kind() && (a == b || a.ID != TypeChar) // char(n) is blank-padded
 	}
 }
 
-// Renamed returns the config under new names of columns, each with its old one.
+// Renamed returns the config with columns renamed. names maps new names to old ones.
 func (t *Temporal) Renamed(names map[string]string) *Temporal {
 	if t == nil || len(names) == 0 {
 		return t
@@ -237,7 +235,7 @@ func (t *Temporal) Renamed(names map[string]string) *Temporal {
 	return &out
 }
 
-// checkTemporal says why a live table cannot become, or cease to be, temporal in another way.
+// checkTemporal rejects changes to a live table's temporal mode, key or valid-time columns.
 func checkTemporal(old, next *Temporal) error {
 	switch {
 	case old == nil && next == nil:

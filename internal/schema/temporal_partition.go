@@ -2,16 +2,16 @@ package schema
 
 import "slices"
 
-// PartitionTerm is a part of the PARTITION BY of a temporal table: a column of its key, or the
-// beginning of its valid time, truncated. Rows that agree in all terms lie together in a segment.
+// PartitionTerm is a PARTITION BY term of a temporal table: a key column or the truncated start of
+// valid time. Rows with equal terms are adjacent in a segment.
 type PartitionTerm struct {
 	Column string
 	// Unit is what valid time is truncated to, in UTC; 0 leaves the values as they are.
 	Unit Granularity `json:",omitempty"`
 }
 
-// PartitionBy returns the terms by which the rows of sealed segments are grouped, the most
-// significant first; nil if they lie as they were written.
+// PartitionBy returns the clustering terms of sealed segments, most significant first, or nil for
+// write order.
 func (t *Table) PartitionBy() []PartitionTerm {
 	if x := t.Temporal(); x != nil {
 		return x.PartitionBy
@@ -37,8 +37,8 @@ func readPartitionBy(list []*object) (terms []PartitionTerm) {
 	return terms
 }
 
-// partitionBy checks the terms of a temporal table. They are about columns that it cannot lose,
-// and in which a correction agrees with what it corrects.
+// partitionBy allows only key and ValidFrom columns. They cannot be dropped, and keep a correction
+// with the row it corrects.
 func (v *validator) partitionBy(t *Temporal) {
 	const path = "temporalConfig.partitionBy"
 	for i, term := range t.PartitionBy {

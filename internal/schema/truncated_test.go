@@ -4,7 +4,7 @@ import (
 	"testing"
 )
 
-// A star-tree over truncated times asks for their column.
+// A star-tree over truncated times implies a timestamp index.
 func TestStarTreeOfTruncatedTimes(t *testing.T) {
 	const doc = `{"tableName":"t","tableType":"OFFLINE","segmentsConfig":{"replication":"1"},"tableIndexConfig":{"starTreeIndexConfigs":[
 		{"dimensionsSplitOrder":["shop","$at$HOUR"],"aggregationConfigs":[{"aggregationFunction":"SUM","expression":"\"price\" * lower('price') + price(at)"}]}]}}`

@@ -1,6 +1,5 @@
-// Package schema holds the logical types, fields, schemas and table configs of
-// Alluvium. It knows names, types and their storage kinds; it knows nothing of
-// values, segments, streams or queries, and imports nothing of this module.
+// Package schema defines logical types, fields, schemas and table configs, and parses and validates
+// their Pinot JSON forms. It sits below the packages for values, segments, streams and queries.
 package schema
 
 import (
@@ -10,8 +9,8 @@ import (
 	"strings"
 )
 
-// Kind is the storage kind of a value: how it lies in a vector, a dictionary
-// or a forward index. Several logical types share one kind.
+// Kind is a value's physical representation in vectors, dictionaries and forward indexes. Several
+// logical types share one kind.
 type Kind uint8
 
 // The storage kinds. Their numbers are part of the segment format.
@@ -100,8 +99,8 @@ const (
 	TypeMacaddr  // 6 raw bytes
 	TypeMacaddr8 // 8 raw bytes
 	TypeTimeTZ   // a time of day with its zone: 12 bytes
-	TypeNested   // an array of several dimensions as a column keeps it: see NestedOf
-	typeEnd      // the number of types; new ones stand before it
+	TypeNested   // storage form of a multidimensional array; see NestedOf
+	typeEnd      // the number of types; add new types above
 )
 
 // TypeCount is the number of logical types: their ids are below it.
@@ -110,18 +109,18 @@ const TypeCount = int(typeEnd)
 // Type is a logical type with its modifiers. Types are comparable with ==.
 type Type struct {
 	ID        TypeID
-	Precision uint8 // NUMERIC(p,s): p; 0 means unconstrained, wideModifiers that Digits knows
+	Precision uint8 // NUMERIC(p,s): p; 0 means unconstrained; see also wideModifiers
 	Scale     uint8 // NUMERIC(p,s): s
 	List      bool  // an array of this type (SQL) or a multi-value column (Pinot)
-	More      uint8 // of an array: its dimensions beyond the first. Columns keep such as a NestedOf
+	More      uint8 // array dimensions beyond the first; see NestedOf
 	Length    int32 // VARCHAR(n), CHAR(n): n; 0 means unlimited. Of a record: see RowOf
 }
 
-// wideModifiers in Precision marks a NUMERIC(p,s) that no column has, of more digits
-// than fit there or rounded before the point: Length is PostgreSQL's modifier.
+// wideModifiers in Precision marks a NUMERIC(p,s) whose p or s does not fit a byte, including
+// negative scales. Length then holds both. Stored columns never use it.
 const wideModifiers = 255
 
-// The largest precision of a NUMERIC(p,s), and the largest scale either way.
+// The maximum precision and absolute scale of NUMERIC(p,s).
 const (
 	MostDigits = 1000
 	MostScale  = 1000
@@ -135,7 +134,7 @@ func NumericOf(precision, scale int) Type {
 	return Type{ID: TypeNumeric, Precision: wideModifiers, Length: int32(precision)<<16 | int32(scale)&scaleBits}
 }
 
-// scaleBits are those of a modifier that hold the scale, in two's complement.
+// scaleBits masks the two's complement scale in a type modifier.
 const scaleBits = 0x7ff
 
 // Digits returns the precision and scale of a NUMERIC(p,s), 0 and 0 for one without.
@@ -149,14 +148,13 @@ func (t Type) Digits() (precision, scale int) {
 // MaxInt64Precision is the largest NUMERIC precision stored as a scaled int64.
 const MaxInt64Precision = 18
 
-// ScaledNumeric returns the type of numerics that are whole numbers × 10^-scale: what
-// a computation over such columns gives. Its values may take all of 64 bits.
+// ScaledNumeric returns the type of int64 × 10^-scale intermediate results, which may use all 64
+// bits.
 func ScaledNumeric(scale uint8) Type {
 	return Type{ID: TypeNumeric, Precision: MaxInt64Precision, Scale: scale}
 }
 
-// IsScaled reports whether values of the type are numerics stored as whole numbers
-// of one scale.
+// IsScaled reports whether values of the type are numerics stored as integers of one scale.
 func (t Type) IsScaled() bool { return t.ID == TypeNumeric && t.Kind() == KindInt64 }
 
 // Shorthands for the types without modifiers.
@@ -185,8 +183,7 @@ var (
 	OID         = Type{ID: TypeOID}
 )
 
-// typeInfo is one row of the type table: PostgreSQL's object ids and names
-// beside Pinot's name. An empty Pinot name means that Pinot clients see STRING.
+// typeInfo holds a type's PostgreSQL and Pinot metadata. An empty Pinot name means STRING.
 type typeInfo struct {
 	kind     Kind
 	oid      uint32
@@ -309,9 +306,8 @@ func (t Type) AsList() Type {
 	return t
 }
 
-// RowOf returns the type of a table's rows: a record with an object id of its own, behind
-// which that of arrays over it follows. Ids that a modifier has no room for, those of
-// temporary tables, give a record like any other.
+// RowOf returns a table's row type with the given OID; its array type has OID + 1. OIDs that do not
+// fit an int32, as for temporary tables, yield a generic record.
 func RowOf(oid uint32) Type {
 	if oid >= math.MaxInt32 {
 		oid = 0
@@ -394,7 +390,7 @@ func (t Type) IsNumeric() bool {
 	return !t.List && t.ID >= TypeInt16 && t.ID <= TypeNumeric
 }
 
-// IsInteger reports whether the type is a whole number.
+// IsInteger reports whether the type is an integer.
 func (t Type) IsInteger() bool {
 	return !t.List && t.ID >= TypeInt16 && t.ID <= TypeInt64
 }

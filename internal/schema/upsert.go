@@ -7,50 +7,48 @@ import (
 	"strings"
 )
 
-// UpsertConfig makes a row take the place of the one before it that has the same
-// primary key. Rows of one key must come in one partition of the stream.
+// UpsertConfig makes each row supersede the previous row with its primary key. All rows of a key
+// must be in one stream partition.
 type UpsertConfig struct {
-	// Partial merges each row with the one before it, by column: Strategies, and
-	// Default for columns that it lacks.
+	// Partial merges each row with the previous one, using Strategies by column and Default for the
+	// rest.
 	Partial    bool                `json:",omitempty"`
 	Strategies map[string]Strategy `json:",omitempty"`
 	Default    Strategy            `json:",omitempty"`
-	// Compare is the column that tells which of two rows is newer: a late row whose
-	// value is lower changes nothing. "" means the order of arrival.
+	// Compare is the comparison column. A late row with a lower value is ignored. "" means arrival
+	// order.
 	Compare string `json:",omitempty"`
-	// Comparisons are used in the place of Compare where several sources write rows, each with a column of
-	// its own: a row is compared by those of them that it has, and the others keep their values.
+	// Comparisons replaces Compare when several producers each have their own column. A row is
+	// compared on the columns it sets, and the others keep their values.
 	Comparisons []string `json:",omitempty"`
-	// Deleted is a BOOLEAN column; a row where it is true takes its key away.
+	// Deleted is a BOOLEAN column that marks tombstones.
 	Deleted string `json:",omitempty"`
-	// TTL is how far the value of Compare may fall behind the highest one until a key is
-	// forgotten, DeletedTTL the same for deleted keys; 0 means never.
+	// TTL is how far a key's Compare value may trail the maximum before the key is evicted from the
+	// index. DeletedTTL is the same for deleted keys. 0 means never.
 	TTL        float64 `json:",omitempty"`
 	DeletedTTL float64 `json:",omitempty"`
 }
 
-// ComparedBy tells whether a column says which of two rows is newer.
+// ComparedBy reports whether column is a comparison column.
 func (u *UpsertConfig) ComparedBy(column string) bool {
 	return column == u.Compare || slices.Contains(u.Comparisons, column)
 }
 
-// DedupConfig leaves out rows whose primary key a row before them has.
+// DedupConfig drops rows whose primary key was already seen.
 type DedupConfig struct {
 	// Time is the column that TTL is about, as in UpsertConfig.
 	Time string  `json:",omitempty"`
 	TTL  float64 `json:",omitempty"`
 }
 
-// Together reports whether all segments of a partition have the same servers, and a
-// query reads them on one of these: which rows it sees depends on all of them.
+// Colocated reports whether all segments of a partition must be placed and queried together,
+// because row visibility depends on all of them.
 func (c *TableConfig) Together() bool { return c.Replaces() || c.Temporal != nil }
 
-// Replaces reports whether rows of a stream take the place of others that have the same primary key:
-// whoever reads them finds out which ones stand.
+// Replaces reports whether upsert or dedup is resolved on read, as for stream tables.
 func (c *TableConfig) Replaces() bool { return (c.Upsert != nil || c.Dedup != nil) && !c.UniqueKey }
 
-// Overwrites reports whether rows that SQL inserts take the place of others that have the same primary
-// key, or are left out: who writes sees to it.
+// Overwrites reports whether upsert or dedup is resolved on write, as for SQL tables.
 func (c *TableConfig) Overwrites() bool { return (c.Upsert != nil || c.Dedup != nil) && c.UniqueKey }
 
 // ReadsChanges reports whether the records of the table's stream are change events of a database.
@@ -72,8 +70,7 @@ func (t *Table) AppliesTruncate() bool {
 // KeyHolds reports whether queries never see two rows with the same primary key.
 func (c *TableConfig) KeyHolds() bool { return c != nil && (c.UniqueKey || c.Replaces()) }
 
-// MergedBy returns for each column how a row takes over what the one before it had: "" for columns that
-// stay as they come.
+// MergedBy returns each column's partial upsert strategy, or "" if the column is not merged.
 func (t *Table) MergedBy() []Strategy {
 	u, out := t.Config.Upsert, make([]Strategy, len(t.Schema.Fields))
 	for i := range out {
@@ -93,25 +90,25 @@ func (t *Table) MergedBy() []Strategy {
 	return out
 }
 
-// Strategy says how a partial upsert makes one value of two.
+// Strategy defines how a partial upsert merges the old and new value.
 type Strategy string
 
-// The strategies, by Pinot's names. A NULL leaves the other value.
+// Pinot's merge strategies. Except with ForceOverwrite, merging with NULL yields the other value.
 const (
 	Overwrite      Strategy = "OVERWRITE"
-	ForceOverwrite Strategy = "FORCE_OVERWRITE" // also by NULL
+	ForceOverwrite Strategy = "FORCE_OVERWRITE" // NULL overwrites too
 	Ignore         Strategy = "IGNORE"          // keeps the old value
 	Increment      Strategy = "INCREMENT"       // their sum
 	Append         Strategy = "APPEND"          // the elements of both
-	Union          Strategy = "UNION"           // without repetitions
+	Union          Strategy = "UNION"           // Append without duplicates
 	Max            Strategy = "MAX"
 	Min            Strategy = "MIN"
 )
 
 var strategies = []Strategy{Overwrite, ForceOverwrite, Ignore, Increment, Append, Union, Max, Min}
 
-// withoutMeaning are keys about how Pinot keeps its keys, which are kept in one way here:
-// some 20 bytes each beside the heap, and found again from the segments at each start.
+// ignoredUpsertKeys tune Pinot's primary-key index. Alluvium has a single implementation, so they
+// have no effect.
 var withoutMeaning = []string{"hashFunction", "enableSnapshot", "snapshot", "enablePreload", "preload", "metadataManagerClass", "metadataManagerConfigs",
 	"allowPartialUpsertConsumptionDuringCommit", "allowDedupConsumptionDuringCommit", "consistencyMode", "upsertViewRefreshIntervalMs",
 	"newSegmentTrackingTimeMs", "enableDeletedKeysCompactionConsistency", "ignoreNonDefaultTiers"}
@@ -140,8 +137,8 @@ func (r *tableReader) readKeys(o *object) {
 	r.keptTogether(o)
 }
 
-// written has the rows that SQL inserts into a table without a stream take the place of others. Who writes
-// them looks for their keys, so that none of what is kept of keys has a meaning.
+// configureSQLUpsert sets up upsert or dedup for a table without a stream. The writer resolves
+// conflicts, so TTLs and tombstones do not apply.
 func (r *tableReader) written(o *object) {
 	r.cfg.UniqueKey = true
 	if u := r.cfg.Upsert; u != nil {
@@ -158,7 +155,7 @@ func (r *tableReader) written(o *object) {
 	}
 }
 
-// keptTogether refuses what would tear partitions apart.
+// checkColocation rejects placement settings that would split a partition across servers.
 func (r *tableReader) keptTogether(o *object) {
 	const why = "the segments of a partition are always colocated, because upserts can affect any of them"
 	p := &r.cfg.Placement
@@ -206,7 +203,7 @@ func (r *tableReader) readUpsert(o *object) {
 	}
 	u.Deleted, _ = o.str("deleteRecordColumn")
 	o.readStrategies(u)
-	o.silent("dropOutOfOrderRecord") // nobody sees them in any case
+	o.silent("dropOutOfOrderRecord") // out-of-order records are never visible
 	if c, ok := o.str("outOfOrderRecordColumn"); ok && c != "" {
 		o.warn("outOfOrderRecordColumn", "has no effect: out-of-order records never appear in query results")
 	}
@@ -246,7 +243,7 @@ func (o *object) strategy(key string, def Strategy) Strategy {
 	return s
 }
 
-// period reads a length in the unit of a column, 0 for none.
+// period reads a duration in a column's units, or 0 if absent.
 func (o *object) period(key string) float64 {
 	s, ok := o.str(key)
 	if !ok {

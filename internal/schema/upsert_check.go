@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// replaced checks the columns by which rows take the place of others.
+// upsertColumns validates the columns of upsertConfig and dedupConfig.
 func (v *validator) replaced(cfg *TableConfig) {
 	if u := cfg.Upsert; u != nil {
 		v.primaryKey("upsertConfig")
@@ -38,7 +38,7 @@ func (v *validator) replaced(cfg *TableConfig) {
 	}
 }
 
-// ordered checks the column that rows of one key are compared by.
+// comparisonColumn validates a column that orders the rows of a key.
 func (v *validator) ordered(path, column string, needed bool) {
 	if column == "" {
 		if needed {
@@ -56,8 +56,8 @@ func (v *validator) ordered(path, column string, needed bool) {
 	}
 }
 
-// Comparable reports whether rows can be compared by a column of a type: its values have
-// the order of whole numbers, or of floats.
+// Comparable reports whether t can be a comparison column: it must be stored as an integer or
+// float.
 func Comparable(t Type) bool {
 	k := t.Kind()
 	return !t.List && (k == KindInt32 || k == KindInt64 || k == KindFloat32 || k == KindFloat64)
@@ -74,7 +74,7 @@ func (v *validator) deleted(column string) {
 	}
 }
 
-// fixed tells whether a column is none of those that are merged.
+// isKeyOrComparison reports whether column is exempt from merging.
 func (v *validator) fixed(column string, u *UpsertConfig) bool {
 	for _, k := range v.schema.PrimaryKey {
 		if k == column {
@@ -97,7 +97,7 @@ func (v *validator) merged(column string, s Strategy, u *UpsertConfig) {
 	}
 }
 
-// fits tells whether a strategy has a meaning for a type.
+// fits reports whether the strategy applies to t.
 func (s Strategy) fits(t Type) bool {
 	switch s {
 	case Append, Union:
@@ -108,8 +108,8 @@ func (s Strategy) fits(t Type) bool {
 	return true
 }
 
-// CheckKey refuses another primary key than that by which rows have replaced others.
-// renamed has the new names of columns by their old ones.
+// CheckKey rejects a change to the primary key of an upsert or dedup table. renamed maps old names
+// to new ones.
 func CheckKey(old, next *Schema, renamed map[string]string) error {
 	changed := len(old.PrimaryKey) != len(next.PrimaryKey)
 	for i := 0; !changed && i < len(old.PrimaryKey); i++ {

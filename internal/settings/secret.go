@@ -38,8 +38,7 @@ func OnCommandLine(flags *pflag.FlagSet) []string {
 	return out
 }
 
-// sources tells which flags were given on the command line: there a secret and
-// its file stand for each other.
+// sources is the set of flags given on the command line. A secret and its -file flag count as one.
 type sources map[string]bool
 
 func givenBy(flags *pflag.FlagSet) sources {
@@ -80,7 +79,7 @@ func readSecrets(flags *pflag.FlagSet) error {
 	return errors.Join(errs...)
 }
 
-// Shown returns a command line without the values of secrets.
+// RedactArgs returns a command line with secrets hidden.
 func Shown(args []string, flags *pflag.FlagSet) []string {
 	out := append([]string{}, args...)
 	for i := range out {
@@ -97,5 +96,5 @@ func Shown(args []string, flags *pflag.FlagSet) []string {
 	return out
 }
 
-// hidden stands for a secret where settings are shown.
+// hidden is displayed in place of a secret.
 const hidden = "(set)"

@@ -1,7 +1,5 @@
-// Package settings makes flags, environment variables and a config file say
-// the same things: every flag --name can also be given as ALLUVIUM_NAME and as
-// the key name of a YAML file. A flag wins over the environment, which wins
-// over the file, which wins over the default.
+// Package settings lets every flag --name also be set by the environment variable ALLUVIUM_NAME or
+// a YAML key. Precedence is flag, environment, file, default.
 package settings
 
 import (
@@ -25,9 +23,9 @@ func EnvName(flag string) string {
 	return Prefix + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 }
 
-// Apply fills the flags that were not given on the command line from the
-// environment and from the YAML file at path ("" means no file). Unknown keys
-// in the file are errors; all faults are reported at once.
+// Apply fills the flags that were not given on the command line from the environment and from the
+// YAML file at path ("" means no file). Unknown keys in the file are errors; all errors are
+// reported at once.
 func Apply(flags *pflag.FlagSet, path string) error {
 	fromFile, err := readFile(path)
 	if err != nil {

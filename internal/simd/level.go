@@ -2,7 +2,7 @@ package simd
 
 import "fmt"
 
-// Level is a set of vector instructions; each one includes those below.
+// Level is a SIMD instruction set. Each level includes the lower ones.
 type Level uint8
 
 // The levels.
@@ -12,7 +12,7 @@ const (
 	AVX512              // registers of 512 bits
 )
 
-// String returns the level's name, as ParseLimit takes it but for Plain.
+// String returns the level's name. ParseLimit accepts it, except that Plain is "off" there.
 func (l Level) String() string { return [...]string{"plain", "avx2", "avx512"}[l] }
 
 // ParseLimit returns the highest level that a setting allows: "auto" or nothing

@@ -1,12 +1,8 @@
-// Package simd decides which loops run as vector instructions. Packages with
-// such loops register them: each has a plain version, which runs everywhere,
-// and twins for some levels of a processor's instructions. It knows nothing of
-// what the loops do.
+// Package simd selects SIMD implementations at run time. Packages register kernels, each with a
+// portable scalar (Plain) version and variants for some instruction sets.
 //
-// From the start of a process each loop has the twin of the highest level that
-// the processor has, so that tests always run the same. Choose then times them
-// all and takes the fastest, since a twin may lose to its plain version on a
-// processor that nobody has tried.
+// A kernel initially uses the highest supported level, which keeps tests deterministic. Choose then
+// benchmarks the variants, because SIMD can be slower on some processors.
 package simd
 
 import (
@@ -20,29 +16,27 @@ import (
 type Kernel struct {
 	// Name is made of the package and the loop.
 	Name string
-	// Levels are those that have a version, ascending, beginning with Plain.
+	// Levels lists the implemented levels in ascending order, starting with Plain.
 	Levels []Level
-	// Set puts the version of one of the levels in place. It must not run
-	// beside callers of the loop.
+	// Set activates a level. It must not run concurrently with the kernel.
 	Set func(Level)
-	// Run does a fixed piece of work with the version in place, a microsecond
-	// or less.
+	// Run executes a fixed workload of at most a microsecond with the active variant.
 	Run func()
 
-	clock func() time.Duration // of tests; nil is the machine's
+	clock func() time.Duration // for tests; nil means the real clock
 }
 
-// Twin is the version of a function for a level.
+// Variant is a function's implementation for one level.
 type Twin[F any] struct {
 	level Level
 	f     F
 }
 
-// For returns the twin of a function for a level.
+// For returns f as the variant for level l.
 func For[F any](l Level, f F) Twin[F] { return Twin[F]{l, f} }
 
-// Func returns a kernel that callers reach by a variable, which holds the plain
-// version now. The twins ascend.
+// Func returns a kernel that is called through *slot, which must hold the scalar version. Variants
+// must be in ascending order.
 func Func[F any](name string, slot *F, run func(), twins ...Twin[F]) Kernel {
 	versions := map[Level]F{Plain: *slot}
 	k := Kernel{Name: name, Levels: []Level{Plain}, Run: run, Set: func(l Level) { *slot = versions[l] }}
@@ -53,8 +47,8 @@ func Func[F any](name string, slot *F, run func(), twins ...Twin[F]) Kernel {
 	return k
 }
 
-// Switch returns a kernel, or several that are alike, whose callers ask a
-// variable for the level: called directly, their arguments do not escape.
+// Switch returns a kernel whose callers branch on *slot. Unlike with Func, direct calls keep
+// arguments from escaping.
 func Switch(name string, slot *Level, run func(), twins ...Level) Kernel {
 	return Kernel{Name: name, Levels: append([]Level{Plain}, twins...), Run: run, Set: func(l Level) { *slot = l }}
 }
@@ -77,8 +71,8 @@ var registry struct {
 	choices []Choice
 }
 
-// Register adds kernels and puts those of the highest level in place that the
-// processor has and ALLUVIUM_SIMD allows. It is called by init functions.
+// Register adds kernels and activates the highest level that the processor and ALLUVIUM_SIMD allow.
+// Call it from init.
 func Register(kernels ...Kernel) {
 	limit, err := ParseLimit(os.Getenv("ALLUVIUM_SIMD"))
 	if err != nil {
@@ -91,16 +85,15 @@ func Register(kernels ...Kernel) {
 	}
 }
 
-// Use puts the versions of the highest level up to a limit in place, however fast
-// they are. Like Choose it must not run beside kernels.
+// Use activates the highest level up to limit, without benchmarking. It must not run concurrently
+// with kernels.
 func Use(limit Level) {
 	for i, k := range registry.kernels {
 		registry.choices[i] = k.use(limit)
 	}
 }
 
-// With calls f with the versions of the highest level up to a limit in place, and
-// puts back what was there.
+// With runs f under Use(limit), then restores the previous choices.
 func With(limit Level, f func()) {
 	before := slices.Clone(registry.choices)
 	defer func() {
@@ -129,9 +122,8 @@ func (k *Kernel) within(limit Level) []Level {
 	return k.Levels[:n]
 }
 
-// Choose times the kernels and puts the fastest versions in place, which takes a
-// few milliseconds. Limit is what ParseLimit takes. It must be called before
-// kernels run.
+// Choose benchmarks the kernels for a few milliseconds and activates the fastest variants. limit is
+// parsed by ParseLimit. Call it before any kernel runs.
 func Choose(limit string) error {
 	highest, err := ParseLimit(limit)
 	if err != nil {
@@ -163,9 +155,8 @@ const (
 	runs   = 4  // runs in a sample
 )
 
-// Time returns the shortest of several samples of each level. They are so short
-// that on a busy machine some are not interrupted, and taken in turn, so that a
-// change of the processor's clock hits all alike. The last level stays in place.
+// Time returns each level's fastest sample. Samples are short so that some avoid preemption, and
+// interleaved so that frequency scaling affects all levels equally. The last level stays active.
 func (k *Kernel) Time(levels []Level, rounds int) []time.Duration {
 	clock := k.clock
 	if begin := time.Now(); clock == nil {
@@ -190,11 +181,11 @@ func (k *Kernel) Time(levels []Level, rounds int) []time.Duration {
 // Kernels returns all kernels.
 func Kernels() []Kernel { return registry.kernels }
 
-// Choices returns the version of each kernel that is in place.
+// Choices returns each kernel's active variant.
 func Choices() []Choice { return registry.choices }
 
-// Summary names the highest level in place and the kernels that stay below what
-// the processor has for them: "avx2 but unpack64 plain".
+// Summary names the highest active level and the kernels below their maximum, as in "avx2 but
+// unpack64 plain".
 func Summary() string {
 	top := Plain
 	var below []string

@@ -7,8 +7,7 @@ import (
 	"time"
 )
 
-// fake returns a kernel whose versions take the given times of a clock that only
-// they move, and the level in place.
+// fake returns a kernel with the given timings on a fake clock, and its active level.
 func fake(name string, times map[Level]time.Duration) (Kernel, *Level) {
 	now, in := time.Duration(0), new(Level)
 	k := Kernel{Name: name, Set: func(l Level) { *in = l }, Run: func() { now += times[*in] }}

@@ -16,11 +16,11 @@ const (
 	MaxLgK     = 18
 )
 
-// CPC is the compressed probabilistic counting of Apache DataSketches. It is always written as the
-// result of a union, which does not depend on the order of the values.
+// CPC is the Apache DataSketches compressed probabilistic counting sketch (Lang, 2017). Append
+// writes a union result, which is independent of input order.
 //
-// The library's calls fail for sizes out of range, for sketches of two seeds and for broken
-// ones. None of these get past NewCPC and ReadCPC, so that their errors are not looked at elsewhere.
+// The library fails only for invalid sizes, mismatched seeds or corrupt input. NewCPC and ReadCPC
+// exclude all three, so other calls ignore its errors.
 type CPC struct {
 	lgK   int
 	added *cpc.CpcSketch // nil without values
@@ -30,7 +30,8 @@ type CPC struct {
 	coupons int64
 }
 
-// NewCPC returns an empty sketch of 2^lgK rows, from MinLgK to MaxLgK. Merging a smaller one makes it as small.
+// NewCPC returns an empty sketch of 2^lgK rows, with lgK in [MinLgK, MaxLgK]. Merging a smaller
+// sketch reduces lgK.
 func NewCPC(lgK int) *CPC {
 	union, _ := cpc.NewCpcUnionSketchWithDefault(lgK)
 	return &CPC{lgK: lgK, union: union}
@@ -58,7 +59,8 @@ func cpcCoupons(b []byte) int {
 	return int(binary.LittleEndian.Uint32(b[8:]))
 }
 
-// ReadCPC decodes a sketch. The library allocates what the first bytes ask for, so these are checked here.
+// ReadCPC decodes a sketch. It validates the header first, because the library allocates based on
+// it.
 func ReadCPC(b []byte) (s *cpc.CpcSketch, err error) {
 	if len(b) == 0 {
 		return cpc.NewCpcSketchWithDefault(DefaultLgK)
@@ -78,7 +80,7 @@ func ReadCPC(b []byte) (s *cpc.CpcSketch, err error) {
 		return nil, malformed(b, cpcKind)
 	}
 	err = guarded(b, cpcKind, func() error {
-		if s, err = cpc.NewCpcSketchFromSliceWithDefault(b); err != nil || 32*coupons < 3<<lgK { // a list only
+		if s, err = cpc.NewCpcSketchFromSliceWithDefault(b); err != nil || 32*coupons < 3<<lgK { // sparse form
 			return err
 		}
 		return checkCoupons(s, coupons)
@@ -130,7 +132,7 @@ func (s *CPC) Append(dst []byte) []byte {
 	return append(dst, b...)
 }
 
-// AppendAdded appends the sketch of the values that were added, with the closer estimate that it has before any union.
+// AppendAdded encodes only the added values, preserving the more accurate pre-union estimator.
 func (s *CPC) AppendAdded(dst []byte) []byte {
 	if s.added == nil {
 		s.added, _ = cpc.NewCpcSketchWithDefault(s.lgK)
@@ -151,5 +153,5 @@ func EstimateCPC(encoded []byte) (int64, error) {
 	return rounded(s.GetEstimate()), nil
 }
 
-// Bytes implements Sketch. Few bits are in a table, many in a word for each row.
+// Bytes implements Sketch. A sparse sketch uses a hash table; a dense one uses a word per row.
 func (s *CPC) Bytes() int64 { return 400 + min(110*s.coupons, 10<<s.lgK) }

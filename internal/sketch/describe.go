@@ -9,7 +9,7 @@ import (
 	"github.com/apache/datasketches-go/theta"
 )
 
-// report is a text for people, with the labels that the libraries of Java print.
+// report builds a summary in the Java libraries' format.
 type report struct {
 	text   []byte
 	format string // of a label
@@ -77,7 +77,7 @@ func DescribeCPC(encoded []byte) ([]byte, error) {
 	}
 	k, coupons := len(rows), int(state.NumCoupons)
 	offset, pairs := max(0, (8*coupons-19*k)/(8*k)), coupons
-	if state.WindowIsValid { // of eight columns; pairs are the clear bits before it and the set ones behind
+	if state.WindowIsValid { // pairs are the clear bits before the 8-column window and the set bits after it
 		pairs = 0
 		for _, row := range rows {
 			pairs += bits.OnesCount64(row&^(0xff<<offset) ^ (1<<offset - 1))
@@ -105,7 +105,7 @@ func DescribeCPC(encoded []byte) ([]byte, error) {
 	return append(r.text, "### END CPC SKETCH"...), nil
 }
 
-// cpcFlavor names the way in which a sketch of k rows keeps so many bits.
+// cpcFlavor names the representation for a coupon count and k rows.
 func cpcFlavor(coupons, k int) string {
 	switch {
 	case coupons == 0:

@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// The sizes of the tables of sketches of frequent items, which are powers of two.
+// Map sizes of frequent items sketches. They must be powers of two.
 const (
 	DefaultMapSize = 256
 	MinMapSize     = 8
@@ -19,7 +19,7 @@ const (
 
 const frequentKind = "frequent items sketch"
 
-// checkFrequent looks at the sizes that an encoded sketch would have the library allocate, and at its counts.
+// checkFrequent validates sizes and counts before the library allocates for them.
 func checkFrequent(b []byte) error {
 	if len(b) < 8 || b[4] > maxLgMapSize || len(b) > 8 && len(b) < 32 {
 		return malformed(b, frequentKind)
@@ -40,8 +40,8 @@ func checkFrequent(b []byte) error {
 	return nil
 }
 
-// FrequentLongs is the sketch of Apache DataSketches for the whole numbers that occur most often. The
-// library's calls fail for negative counts and sizes out of range, which it is never given.
+// FrequentLongs is the Apache DataSketches frequent items sketch for integers. Library errors are
+// ignored because counts and sizes are always valid.
 type FrequentLongs struct{ s *frequencies.LongsSketch }
 
 // NewFrequentLongs returns an empty sketch whose table grows to a size.
@@ -80,10 +80,10 @@ func (s *FrequentLongs) Append(dst []byte) []byte { return append(dst, s.s.ToSli
 // Bytes implements Sketch.
 func (s *FrequentLongs) Bytes() int64 { return 160 + 24*int64(s.s.GetCurrentMapCapacity()) }
 
-// FrequentStrings is FrequentLongs for texts.
+// FrequentStrings is FrequentLongs for strings.
 type FrequentStrings struct {
 	s *frequencies.ItemsSketch[string]
-	// given is the size of all texts so far, and longest that of one: both bound what is kept.
+	// given and longest are the total and maximum input string lengths. Both bound memory use.
 	given, longest int64
 }
 

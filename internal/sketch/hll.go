@@ -24,7 +24,8 @@ type HLL struct {
 	registers []uint8 // nil while it is empty
 }
 
-// NewHLL returns an empty sketch of 2^log2m registers. It takes the size of the first that it is merged with.
+// NewHLL returns an empty sketch of 2^log2m registers. While empty, it adopts the size of a merged
+// sketch.
 func NewHLL(log2m int) *HLL { return &HLL{log2m: log2m} }
 
 // Add implements Sketch.
@@ -49,7 +50,7 @@ func hllHash(x column.Value) uint32 {
 	return murmurEnd(murmurRound(murmurRound(0, uint32(x.I)), uint32(x.I>>32)))
 }
 
-// textHash is Murmur2, but that the last bytes are signed and the very last is the lowest.
+// textHash is stream-lib's Murmur2 variant, with sign-extended, big-endian tail bytes.
 func textHash(b []byte) uint32 {
 	h := math.MaxUint32 ^ uint32(len(b))
 	for ; len(b) >= 4; b = b[4:] {
@@ -64,7 +65,8 @@ func textHash(b []byte) uint32 {
 	return murmurEnd(h)
 }
 
-// hllWords is the number of words of so many registers. A multiple of 32 gets no last one.
+// hllWords returns the encoded word count. As in stream-lib, it is not rounded up if it is a
+// multiple of 32.
 func hllWords(log2m int) int {
 	n := 1 << log2m / 6
 	if n%32 != 0 {
@@ -118,7 +120,8 @@ func (s *HLL) appendWords(dst []byte) []byte {
 	return dst
 }
 
-// Estimate implements Counter: that of Flajolet and others, with linear counting for few values.
+// Estimate implements Counter, following Flajolet et al. (2007), with linear counting for small
+// cardinalities.
 func (s *HLL) Estimate() int64 {
 	if s.registers == nil {
 		return 0

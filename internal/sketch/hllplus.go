@@ -13,33 +13,34 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// The precisions of an HLLPlus: that of its registers, which are bounded as those of an HLL, and of its sparse form.
+// HLLPlus precisions. The dense precision has the same limits as an HLL's log2m.
 const (
 	DefaultPlusPrecision = 14
 	MaxSparsePrecision   = 25 // an entry has 32 bits
 )
 
-// HLLPlus is stream-lib's HyperLogLog++, over hashes of 64 bits. With a sparse precision it
-// begins as a list of the first sp bits of hashes, and gets registers when that is 3/4 as long.
+// HLLPlus is stream-lib's HyperLogLog++ (Heule et al., 2013) over 64-bit hashes. If sp > 0, it
+// starts as a list of sp-bit hash prefixes and turns dense at 3/4 of the register count.
 //
-// Encoded it is -2 (32 bits), then as uvarints p, sp, and either 0 and the number of bytes of the
-// words of an HLL, which follow, or 1, the number of entries, and each as its distance to the one before.
-// An entry is the sp bits and a 0; where those behind the first p are all zeros, it is the sp
-// bits, six with the complement of the register's value, and a 1.
+// The encoding is int32 -2, then the uvarints p, sp and format. Format 0 is followed by a byte
+// count and HLL words, and format 1 by a count and delta-encoded entries. An entry is the prefix
+// and a 0 bit. If the prefix is zero after its first p bits, the entry is instead the prefix, the
+// complemented 6-bit register value and a 1 bit.
 type HLLPlus struct {
 	dense  HLL
 	sp     int
 	sparse []uint32
-	// settled is how many of the first entries are ascending and distinct.
+	// compacted is the length of the sorted, distinct prefix of sparse.
 	settled int
 }
 
 const plusVersion = 0xfffffffe
 
-// NewHLLPlus returns an empty sketch; sp is 0 or at least p. It takes the sizes of the first that it is merged with.
+// NewHLLPlus returns an empty sketch. sp must be 0 or at least p. While empty, it adopts the
+// precisions of a merged sketch.
 func NewHLLPlus(p, sp int) *HLLPlus { return &HLLPlus{dense: HLL{log2m: p}, sp: sp} }
 
-// Add implements Sketch. Numbers are hashed as their texts.
+// Add implements Sketch. Numbers are hashed in decimal form.
 func (s *HLLPlus) Add(v *column.Vector, i int) {
 	var buf [32]byte
 	x := v.Value(i)
@@ -75,7 +76,7 @@ func (s *HLLPlus) raise(at, rank uint32) {
 // firstBits returns the sp bits of an entry.
 func firstBits(entry uint32) uint32 { return entry >> (1 + 6*(entry&1)) }
 
-// raiseBy counts an entry of a sparse precision in the registers.
+// raiseBy applies a sparse entry to the registers.
 func (s *HLLPlus) raiseBy(entry uint32, sp int) {
 	p, rank := s.dense.log2m, entry>>1&63^63
 	if entry&1 == 0 {
@@ -92,7 +93,7 @@ func (s *HLLPlus) insert(entry uint32) {
 	}
 }
 
-// settle leaves of entries with the same first bits that of the greatest value.
+// compact keeps the highest-ranked entry per prefix, and turns dense if too many remain.
 func (s *HLLPlus) settle() {
 	slices.SortFunc(s.sparse, func(a, b uint32) int { return cmp.Or(cmp.Compare(firstBits(a), firstBits(b)), cmp.Compare(a, b)) })
 	s.sparse = slices.CompactFunc(s.sparse, func(a, b uint32) bool { return firstBits(a) == firstBits(b) })
@@ -109,7 +110,7 @@ func (s *HLLPlus) expand() {
 	s.sparse, s.settled = nil, 0
 }
 
-// uvarints reads numbers of 32 bits, as many as there are.
+// uvarints fills dst with 32-bit uvarints.
 func uvarints(b []byte, dst []uint32) (rest []byte, ok bool) {
 	for i := range dst {
 		x, n := binary.Uvarint(b)
@@ -165,7 +166,7 @@ func (s *HLLPlus) Merge(b []byte) error {
 func (s *HLLPlus) Append(dst []byte) []byte {
 	s.settle()
 	dst = append(binary.BigEndian.AppendUint32(dst, plusVersion), byte(s.dense.log2m))
-	if s.sp == 0 || s.dense.registers != nil { // the library forgets sp when it reads registers, so that Pinot's have none
+	if s.sp == 0 || s.dense.registers != nil { // the library drops sp when it reads the dense form, so Pinot's sketches have none
 		return s.dense.appendWords(binary.AppendUvarint(append(dst, 0, 0), uint64(4*hllWords(s.dense.log2m))))
 	}
 	dst = binary.AppendUvarint(append(dst, byte(s.sp), 1), uint64(len(s.sparse)))

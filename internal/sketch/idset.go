@@ -15,16 +15,14 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// IDSet is a set of values as Pinot's IDSET writes it and IN_ID_SET reads it. Encoded it is a byte
-// that says its form, and
-//   - 0: nothing, for no values;
-//   - 1: a Roaring bitmap of INTs;
-//   - 2: LONGs by their high halves: whether these are in signed order (a byte), their number, and each
-//     (big-endian) with a Roaring bitmap of the low halves;
-//   - 3: a Bloom filter of Guava: a byte for the type of the values, one for the way to hash, one
-//     for the number of hashes, the number of words, and these, all big-endian.
-//
-// Many goroutines may ask one.
+// IDSet is the set that Pinot's IDSET writes and IN_ID_SET reads. It is safe for concurrent reads.
+// The first encoded byte selects the format:
+//   - 0: empty.
+//   - 1: a Roaring bitmap of INTs.
+//   - 2: LONGs: a signed-order flag byte, a count, and big-endian high words, each with a Roaring
+//     bitmap of low words.
+//   - 3: a Guava Bloom filter: one byte each for value type, hash strategy and hash count, then the
+//     big-endian word count and words.
 type IDSet struct {
 	form    byte
 	bitmaps map[uint32]*roaring.Bitmap
@@ -35,16 +33,16 @@ const (
 	idsNone, idsInts, idsLongs, idsFilter = 0, 1, 2, 3
 
 	ofInts, ofLongs, ofTexts, ofBytes = 0, 1, 2, 3
-	// wideHashes is Guava's number of the way to hash, with both halves of MurmurHash3.
+	// wideHashes is Guava's ID for the strategy that uses all 128 bits of MurmurHash3.
 	wideHashes = 1
 )
 
 // IDSetOptions say when a set becomes a Bloom filter, and its size.
 type IDSetOptions struct {
-	// ThresholdBytes is the size up to which whole numbers are kept exactly.
+	// ThresholdBytes is the size up to which integers are kept exactly.
 	ThresholdBytes     int
 	ExpectedInsertions int
-	// FalsePositives is their probability with so many values.
+	// FalsePositives is the false positive rate at ExpectedInsertions.
 	FalsePositives float64
 }
 
@@ -58,8 +56,8 @@ func (o IDSetOptions) bits() float64 {
 // FilterBytes is the size of the Bloom filter.
 func (o IDSetOptions) FilterBytes() int { return 8 * max(1, int(math.Ceil(o.bits()/64))) }
 
-// AppendIDSet appends the encoded set of a vector of numbers, texts or bytes, without its NULLs. It
-// calls room with the size of a Bloom filter before it makes one.
+// AppendIDSet appends the encoded set of v's non-NULL values. It calls reserve before allocating a
+// Bloom filter.
 func AppendIDSet(dst []byte, v *column.Vector, o IDSetOptions, room func(bytes int) error) ([]byte, error) {
 	var rows []int
 	for i := range v.N {
@@ -150,7 +148,7 @@ func (f *bloomFilter) probe(x column.Value, set bool) bool {
 	return true
 }
 
-// ReadIDSet decodes a set, which refers to the bytes.
+// ReadIDSet decodes a set that aliases b.
 func ReadIDSet(b []byte) (*IDSet, error) {
 	s, be := &IDSet{bitmaps: map[uint32]*roaring.Bitmap{}}, binary.BigEndian
 	err := guarded(b, "id set", func() error {
@@ -190,7 +188,7 @@ func (s *IDSet) readBitmap(high uint32, r *bytes.Reader) error {
 	return b.Validate()
 }
 
-// Fits fails if the set is not one of values of a type. INTs and LONGs stand for each other.
+// Fits returns an error unless the set holds values of type t. INT and LONG are interchangeable.
 func (s *IDSet) Fits(t schema.Type) error {
 	if s.form == idsNone || t.IsInteger() && s.filter.of <= ofLongs || s.form == idsFilter && s.filter.of == funnelOf(t) {
 		return nil
@@ -198,7 +196,8 @@ func (s *IDSet) Fits(t schema.Type) error {
 	return fmt.Errorf("%w: the id set is not of type %s", ErrMalformed, t)
 }
 
-// Contains reports whether the set has a value of a type that fits. A Bloom filter has some that it was never given.
+// Contains reports whether the set has x, whose type must pass Fits. Bloom filters can give false
+// positives.
 func (s *IDSet) Contains(x column.Value) bool {
 	narrow := s.form == idsInts || s.form == idsFilter && s.filter.of == ofInts
 	switch {

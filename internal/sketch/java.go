@@ -11,9 +11,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// The libraries hash values in the forms that these have in Java.
+// For compatibility, values are hashed in their Java representations.
 
-// AppendJavaFloat prints 1.0, 0.001, 1.0E7 and 1.5E-4.
+// AppendJavaFloat formats x as Java does: 1.0, 0.001, 1.0E7, 1.5E-4.
 func AppendJavaFloat(dst []byte, x float64, bits int) []byte {
 	switch {
 	case math.IsNaN(x):
@@ -39,7 +39,7 @@ func AppendJavaFloat(dst []byte, x float64, bits int) []byte {
 	return dst
 }
 
-// JavaLong cuts the fraction off; what does not fit becomes the nearest LONG, NaN 0.
+// JavaLong is Java's (long) cast: it truncates, saturates and maps NaN to 0.
 func JavaLong(x float64) int64 {
 	switch {
 	case x >= math.MaxInt64:
@@ -52,7 +52,7 @@ func JavaLong(x float64) int64 {
 	return int64(x)
 }
 
-// appendJavaBits appends a number as it lies in memory, and a text as its units of UTF-16.
+// appendJavaBits appends a number in little-endian, or a string as UTF-16.
 func appendJavaBits(dst []byte, x column.Value) []byte {
 	le := binary.LittleEndian
 	switch x.Type.Kind() {

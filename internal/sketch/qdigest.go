@@ -10,17 +10,17 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// QDigest is the q-digest (Shrivastava and others, 2004) behind Pinot's PERCENTILEEST: counts of
-// whole numbers in a binary tree of ranges, in which light ranges give their counts to those above.
+// QDigest is the q-digest (Shrivastava et al., 2004) of Pinot's PERCENTILEEST: a binary tree of
+// integer ranges in which low-count nodes merge into their parents.
 //
-// Encoded it is the error, a rate of decay and its beginning, the least and the greatest value (8
-// bytes each), the number of nodes (4), and the nodes, each behind its children: which of these it
-// has, its level, a value of its range and its count as a float. All are big-endian.
+// The big-endian encoding is the error, decay rate, decay landmark, minimum and maximum (8 bytes
+// each), the node count (4) and the nodes in post-order. A node has child flags, a level, a value
+// and a float count.
 type QDigest struct {
 	maxError        float64
 	least, greatest int64
 	total           float64
-	// nodes are those with counts. The first so many as are settled are distinct, each before those within it.
+	// nodes have nonzero counts. nodes[:compacted] are distinct and in pre-order.
 	nodes   []qnode
 	settled int
 }
@@ -40,7 +40,7 @@ const (
 	hasLeft, hasRight = 1, 2
 )
 
-// NewQDigest returns an empty digest. It takes the error of the first that it is merged with.
+// NewQDigest returns an empty digest. While empty, it adopts the error bound of a merged digest.
 func NewQDigest() *QDigest {
 	return &QDigest{maxError: qdigestError, least: math.MaxInt64, greatest: math.MinInt64}
 }
@@ -66,7 +66,7 @@ func outerFirst(a, b qnode) int {
 	return cmp.Or(cmp.Compare(a.low, b.low), cmp.Compare(b.level, a.level))
 }
 
-// settle joins equal nodes and those that are light.
+// compact merges duplicate and low-count nodes.
 func (s *QDigest) settle() {
 	if s.settled == len(s.nodes) {
 		return
@@ -92,13 +92,13 @@ func (s *QDigest) settle() {
 	s.settled = len(s.nodes)
 }
 
-// spanOf is the level of the least range that holds nodes which are in order.
+// spanOf returns the level of the smallest range that covers the sorted nodes.
 func spanOf(nodes []qnode) uint8 {
 	return max(nodes[0].level, uint8(bits.Len64(nodes[0].low^nodes[len(nodes)-1].low)))
 }
 
-// appendTree appends nodes behind their children, with empty ones where the tree branches. A node
-// takes the counts of its children if all three are lighter than a limit.
+// appendTree appends nodes in post-order, adding empty branch nodes. A node absorbs its children if
+// their combined count is below light.
 func appendTree(dst, nodes []qnode, light float64) []qnode {
 	level := spanOf(nodes)
 	root := qnode{low: nodes[0].low >> level << level, level: level}
@@ -166,7 +166,7 @@ func (s *QDigest) Append(dst []byte) []byte {
 	return dst
 }
 
-// Quantile returns the end of the first range up to which more than a fraction of the values lie; false without values.
+// Quantile returns the approximate p-quantile, or false if the digest is empty.
 func (s *QDigest) Quantile(p float64) (int64, bool) {
 	sum := 0.0
 	for _, n := range s.tree() {

@@ -7,9 +7,9 @@ import (
 	"slices"
 )
 
-// KLL and TDigest are only what the encoded forms say: query/agg has the sketches that compute.
+// KLL and TDigest are only serialization formats. The algorithms are in query/agg.
 
-// maxWeight bounds the number of values of an encoded sketch, so that sums of such stay in range.
+// maxWeight bounds a decoded sketch's count, so that sums do not overflow.
 const maxWeight = 1 << 47
 
 func bigFloat(b []byte) float64    { return math.Float64frombits(binary.BigEndian.Uint64(b)) }
@@ -21,7 +21,7 @@ func appendBigFloat(dst []byte, x float64) []byte {
 
 // KLL is the compact form of the KLL sketch of doubles of Apache DataSketches.
 type KLL struct {
-	// K is its size, and MinK the least of those that were merged into it, which says its error.
+	// K is the size parameter. MinK is the smallest K merged in, which determines the error.
 	K, MinK         int
 	N               int64
 	Least, Greatest float64
@@ -36,7 +36,7 @@ const (
 	kllHead                                 = 4 * kllFull
 )
 
-// KLLCapacity is the number of items for which the library has room.
+// KLLCapacity returns the library's item capacity for k and a number of levels.
 func KLLCapacity(k, levels int) (n int) {
 	num, den := uint64(2*k), uint64(1)
 	for range levels {
@@ -113,7 +113,7 @@ func (s *KLL) Append(dst []byte) []byte {
 	begin(kllFull, 1, kllFlagSorted)
 	dst = append(le.AppendUint16(le.AppendUint64(dst, uint64(s.N)), uint16(s.MinK)), byte(len(s.Levels)), 0)
 	items := slices.Concat(s.Levels...)
-	start := KLLCapacity(s.K, len(s.Levels)) - len(items) // the items lie at the end of the room
+	start := KLLCapacity(s.K, len(s.Levels)) - len(items) // items are aligned to the end of the buffer
 	for _, level := range s.Levels {
 		dst, start = le.AppendUint32(dst, uint32(start)), start+len(level)
 	}
@@ -123,7 +123,7 @@ func (s *KLL) Append(dst []byte) []byte {
 	return dst
 }
 
-// TDigest is what a merging digest of Dunning's library writes.
+// TDigest is the serialized form of Dunning's MergingDigest.
 type TDigest struct {
 	Compression     float64
 	Least, Greatest float64
@@ -166,7 +166,7 @@ func ReadTDigest(b []byte) (s TDigest, err error) {
 		if total += weight; !(weight > 0 && total <= maxWeight) || math.IsNaN(mean) {
 			return s, bad
 		}
-		// A float may have been rounded beyond the ends.
+		// Clamp the mean, which float32 rounding may have pushed out of range.
 		s.Centroids = append(s.Centroids, Centroid{max(s.Least, min(mean, s.Greatest)), max(1, rounded(weight))})
 	}
 	slices.SortStableFunc(s.Centroids, func(a, b Centroid) int { return cmp.Compare(a.Mean, b.Mean) })

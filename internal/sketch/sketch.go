@@ -1,8 +1,7 @@
-// Package sketch holds sketches in the forms that Pinot stores and hands out, so that columns of
-// them can be loaded, merged, and given to the programs that made them: those of Apache DataSketches
-// (theta, tuple, CPC, KLL, frequent items), stream-lib (HLL, HLL++), hash4j (UltraLogLog), t-digest,
-// and Pinot's own q-digest and sets of ids. Aggregations that only estimate have faster ones of
-// their own, in query/agg.
+// Package sketch implements sketches that are binary-compatible with Pinot's, so that stored
+// sketches can be loaded, merged and exported: Apache DataSketches (theta, tuple, CPC, KLL,
+// frequent items), stream-lib (HLL, HLL++), hash4j (UltraLogLog), t-digest, q-digest and ID sets.
+// Aggregates that return only an estimate use faster sketches in query/agg.
 package sketch
 
 import (
@@ -14,25 +13,25 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// ErrMalformed is returned (wrapped) for bytes that are no sketch of the kind, or none that fits another.
+// ErrMalformed is wrapped for invalid or incompatible encoded sketches.
 var ErrMalformed = errors.New("malformed sketch")
 
-// Sketch is what the kinds have in common. One goroutine uses it.
+// Sketch is a mergeable summary. It is not safe for concurrent use.
 type Sketch interface {
-	// Add counts row i of a vector of numbers or texts, which is not NULL.
+	// Add counts row i of a vector of numbers or strings, which is not NULL.
 	Add(v *column.Vector, i int)
-	// Merge counts what an encoded sketch has counted. No bytes, which stand for a missing value, are an empty one.
+	// Merge merges an encoded sketch. Empty input is an empty sketch.
 	Merge(encoded []byte) error
 	// Append appends the encoded sketch.
 	Append(dst []byte) []byte
-	// Bytes is the memory that it holds.
+	// Bytes returns the approximate memory usage.
 	Bytes() int64
 }
 
 // Counter is a sketch of distinct values.
 type Counter interface {
 	Sketch
-	// Estimate is their number.
+	// Estimate returns the approximate number of distinct values.
 	Estimate() int64
 }
 
@@ -40,7 +39,7 @@ func malformed(b []byte, kind string) error {
 	return fmt.Errorf("%w: a value of %d bytes is not a valid %s", ErrMalformed, len(b), kind)
 }
 
-// guarded calls a decoder of a library, which trusts its input, and makes an error of its panic.
+// safeDecode runs a library decoder and converts its error or panic to ErrMalformed.
 func guarded(b []byte, kind string, decode func() error) (err error) {
 	defer func() {
 		if recover() != nil || err != nil {
@@ -50,7 +49,7 @@ func guarded(b []byte, kind string, decode func() error) (err error) {
 	return decode()
 }
 
-// rounded makes a count of an estimate.
+// rounded converts an estimate to a non-negative count.
 func rounded(estimate float64) int64 {
 	if !(estimate > 0) {
 		return 0

@@ -60,7 +60,7 @@ func TestHLLsOfTwoSizesDoNotMerge(t *testing.T) {
 	}
 }
 
-// The library's HLL++ corrects its bias by tables, so that its estimates cannot be compared.
+// The library corrects bias with tables, so compare with the true count instead.
 func TestHLLPlusHasNoBias(t *testing.T) {
 	s, from := NewHLLPlus(DefaultPlusPrecision, 0), int64(0)
 	for _, n := range []int64{10_000, 12_000, 25_000, 42_000, 80_000, 300_000} {
@@ -71,7 +71,7 @@ func TestHLLPlusHasNoBias(t *testing.T) {
 	}
 }
 
-// What is accepted is written so that it is read again, to the same.
+// Any accepted input must round-trip.
 func FuzzMerge(f *testing.F) {
 	all := maps.Clone(kinds)
 	maps.Copy(all, otherKinds)

@@ -12,7 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// DefaultEntries is how many hashes a Theta keeps unless it is told.
+// DefaultEntries is a Theta's default nominal size.
 const DefaultEntries = 4096
 
 // Theta is the theta sketch of Apache DataSketches: the hashes, of 63 bits, that are below a
@@ -21,7 +21,7 @@ type Theta struct {
 	entries int
 	theta   uint64
 	hashes  []uint64
-	// settled is how many of the first hashes are ascending, distinct, and below theta.
+	// compacted is the length of the prefix that is sorted, distinct and below theta.
 	settled int
 }
 
@@ -35,7 +35,7 @@ const (
 	flagReadOnly, flagEmpty, flagCompact, flagOrdered = 2, 4, 8, 16
 )
 
-// NewTheta returns an empty sketch that keeps so many hashes.
+// NewTheta returns an empty sketch that retains up to entries hashes.
 func NewTheta(entries int) *Theta { return &Theta{entries: entries, theta: noThreshold} }
 
 // Add implements Sketch. An empty text does not count.
@@ -74,7 +74,7 @@ func (s *Theta) insert(h uint64) {
 	}
 }
 
-// settle leaves the least distinct hashes below the threshold.
+// compact retains the smallest distinct hashes and lowers theta to match.
 func (s *Theta) settle() {
 	if s.settled < len(s.hashes) {
 		slices.Sort(s.hashes)
@@ -87,7 +87,7 @@ func (s *Theta) settle() {
 	s.hashes = s.hashes[:s.settled]
 }
 
-// readTheta returns the threshold of an encoded sketch, and its hashes as they are there.
+// readTheta returns an encoded sketch's theta and raw hash bytes.
 func readTheta(b []byte) (theta uint64, hashes []byte, err error) {
 	if len(b) == 0 {
 		return noThreshold, nil, nil
@@ -98,7 +98,7 @@ func readTheta(b []byte) (theta uint64, hashes []byte, err error) {
 	return readEntries(b, 8)
 }
 
-// readEntries reads what compact theta and tuple sketches have in common, behind their first bytes.
+// readEntries parses the layout shared by compact theta and tuple sketches.
 func readEntries(b []byte, width int) (theta uint64, entries []byte, err error) {
 	if b[5]&flagEmpty != 0 {
 		return noThreshold, nil, nil
@@ -128,7 +128,7 @@ func (s *Theta) Merge(b []byte) error {
 	return nil
 }
 
-// Keep leaves the values that an encoded sketch has too, or with shared false those that it has not.
+// Keep intersects s with an encoded sketch if shared is true, and subtracts the sketch otherwise.
 func (s *Theta) Keep(encoded []byte, shared bool) error {
 	other := NewTheta(math.MaxInt32)
 	if err := other.Merge(encoded); err != nil {

@@ -9,18 +9,18 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// DefaultTupleEntries is how many hashes a Tuple keeps unless it is told.
+// DefaultTupleEntries is a Tuple's default nominal size.
 const DefaultTupleEntries = 1 << 14
 
-// Tuple is the tuple sketch of Apache DataSketches with whole numbers as summaries: a theta sketch
-// that has a value beside each hash. Encoded it is the compact sketch of version 3, whose entries
-// are the hash, the value (32 bits) and a byte that says how updates would change it.
+// Tuple is the Apache DataSketches integer tuple sketch: a theta sketch with a value per hash. It
+// is encoded in compact format version 3, where an entry is the hash, an int32 and an update mode
+// byte.
 type Tuple struct {
 	most    int
 	combine func(a, b int32) int32
 	theta   uint64
 	entries []tupleEntry
-	// settled is how many of the first entries are ascending, distinct, and below theta.
+	// compacted is the length of the prefix that is sorted, distinct and below theta.
 	settled int
 }
 
@@ -32,14 +32,15 @@ type tupleEntry struct {
 const (
 	tupleFamily = 9
 	tupleWidth  = 8 + 4 + 1
-	// The number of the compact form, and the one that it had in early releases.
+	// Current and legacy type codes of the compact format.
 	tupleCompact, tupleEarlyCompact = 1, 5
 )
 
 // Sum combines the values of a Tuple by adding them. They overflow as they do in Java.
 func Sum(a, b int32) int32 { return a + b }
 
-// NewTuple returns an empty sketch that keeps so many hashes, and combines the values of equal ones.
+// NewTuple returns an empty sketch that retains up to entries hashes and merges values with
+// combine.
 func NewTuple(entries int, combine func(a, b int32) int32) *Tuple {
 	return &Tuple{most: entries, combine: combine, theta: noThreshold}
 }
@@ -63,7 +64,7 @@ func (s *Tuple) insert(e tupleEntry) {
 
 func byHash(e tupleEntry, hash uint64) int { return cmp.Compare(e.hash, hash) }
 
-// settle leaves one entry for each of the least hashes below the threshold.
+// compact combines duplicates and retains the smallest hashes.
 func (s *Tuple) settle() {
 	if s.settled < len(s.entries) {
 		slices.SortFunc(s.entries, func(a, b tupleEntry) int { return byHash(a, b.hash) })
@@ -103,8 +104,8 @@ func (s *Tuple) Merge(b []byte) error {
 	return nil
 }
 
-// Keep leaves the keys that an encoded sketch has too, with the values of both combined, or with
-// shared false those that it has not.
+// Keep intersects s with an encoded sketch, combining values, if shared is true. Otherwise it
+// subtracts the sketch.
 func (s *Tuple) Keep(encoded []byte, shared bool) error {
 	other := NewTuple(math.MaxInt32, s.combine)
 	if err := other.Merge(encoded); err != nil {
@@ -132,15 +133,15 @@ func (s *Tuple) Append(dst []byte) []byte {
 	s.settle()
 	flags := len(dst) + 5
 	dst = appendPreamble(dst, tupleFamily, tupleCompact, s.theta, len(s.entries))
-	dst[flags] &^= flagOrdered // the library never says so of tuples
+	dst[flags] &^= flagOrdered // the library never marks tuple sketches as ordered
 	le := binary.LittleEndian
 	for _, e := range s.entries {
-		dst = append(le.AppendUint32(le.AppendUint64(dst, e.hash), uint32(e.value)), 0) // updates add
+		dst = append(le.AppendUint32(le.AppendUint64(dst, e.hash), uint32(e.value)), 0) // update mode Sum
 	}
 	return dst
 }
 
-// Sample returns the number of the keys that are kept, the sum of their values, and which part of all they are.
+// Sample returns the number of retained keys, the sum of their values and the sampling fraction.
 func (s *Tuple) Sample() (keys int, sum int64, part float64) {
 	s.settle()
 	for _, e := range s.entries {

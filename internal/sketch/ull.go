@@ -24,8 +24,8 @@ type ULL struct {
 	key       []byte
 }
 
-// NewULL returns an empty sketch of 2^p registers. It takes the size of the first that it is merged
-// with, and of any smaller one.
+// NewULL returns an empty sketch of 2^p registers. It adopts the precision of a merged sketch while
+// empty, or if that precision is lower.
 func NewULL(p int) *ULL { return &ULL{p: p} }
 
 func unpackULL(register byte) uint64 {
@@ -77,8 +77,8 @@ func (s *ULL) Merge(b []byte) error {
 	return nil
 }
 
-// fold takes in the registers of a precision that is not lower. The last bits of their numbers
-// become the first of those whose zeros are counted.
+// fold merges registers of equal or higher precision p. Their extra index bits become the leading
+// bits of the hash remainder.
 func (s *ULL) fold(registers []byte, p int) {
 	for at, r := range registers {
 		if r == 0 {
@@ -136,7 +136,7 @@ func (s *ULL) Estimate() int64 {
 	for r := first; r < len(count); r++ {
 		sum += count[r] * ullEta[r&3] * math.Exp2(-ullTau*float64(3+(r-first)/4))
 	}
-	// Registers that are too low to have both bits count by what these would probably be.
+	// Registers too small to hold both low bits contribute their expected weight.
 	if c0, c4, c8, c10 := count[0], count[first-8], count[first-4], count[first-2]; c0+c4+c8+c10 > 0 {
 		a, b, c := m+3*(c0+c4+c8+c10), m-c0-c4, 4*c0+2*c4+3*c8+c10
 		z := math.Pow((math.Sqrt(b*b+4*a*c)-b)/(2*a), 4)
@@ -156,7 +156,7 @@ func wyMix(a, b uint64) uint64 {
 	return hi ^ lo
 }
 
-// wyhash is that of the version "final 4", with the seed 0.
+// wyhash implements wyhash "final 4" with seed 0.
 func wyhash(key []byte) uint64 {
 	le, n := binary.LittleEndian, len(key)
 	seed := wyMix(wySecret[0], wySecret[1])

@@ -8,7 +8,7 @@ import (
 	"runtime/debug"
 )
 
-// panicked is what a recovered panic was, for the log.
+// panicError holds a recovered panic's value and stack for logging.
 type panicked struct {
 	what  string
 	stack []byte
@@ -16,9 +16,8 @@ type panicked struct {
 
 func (p *panicked) Error() string { return p.what }
 
-// Panic returns the internal error that stands for a recovered panic. It must
-// be called by the deferred function that recovers. Its message shows an id and
-// nothing of the program; whoever reports the error logs Cause under that id.
+// Panic converts a recovered panic to an internal error. Call it from the deferred function, so
+// that it captures the stack. The message reveals only an ID, under which the caller logs Cause.
 func Panic(recovered any) *Error {
 	raw := make([]byte, 6)
 	rand.Read(raw) // crypto/rand.Read never fails
@@ -29,7 +28,7 @@ func Panic(recovered any) *Error {
 	}
 }
 
-// Cause returns what a recovered panic was and where, "" for other errors.
+// Cause returns a recovered panic's value and stack, or "" for other errors.
 func Cause(err error) string {
 	var p *panicked
 	if !errors.As(err, &p) {

@@ -84,7 +84,7 @@ const (
 	StoppedPartition       = "01A02"
 	PastErased             = "01A03"
 
-	// Those of temporal tables alone.
+	// Codes specific to temporal tables.
 	PeriodTaken   = "TM001"
 	InvalidPeriod = "TM002"
 	HeadMoved     = "TM003"
@@ -105,16 +105,16 @@ type Error struct {
 	Detail   string
 	Hint     string
 	Position int
-	// Where says in what the error was met, such as a line of a COPY; "" for nothing more.
+	// Where is optional context, such as a COPY line number.
 	Where string
 	About About
 	Err   error // wrapped cause, may be nil
 }
 
-// About names what an error is about, for programs that act by it; "" where it is about none.
+// About holds the optional object names of a PostgreSQL ErrorResponse.
 type About struct{ Schema, Table, Column, Constraint string }
 
-// ErrQuota is wrapped by the errors of queries that came too fast.
+// ErrQuota is wrapped when a query exceeds a rate limit.
 var ErrQuota = errors.New("too many queries")
 
 // ErrDisabled is wrapped by the errors of queries of a table that is out of service.
@@ -134,10 +134,10 @@ func New(code, format string, args ...any) *Error {
 	return &Error{Code: code, Message: err.Error(), Err: errors.Unwrap(err)}
 }
 
-// longestArg is what a message shows of a text, in bytes: values can be large.
+// longestArg limits each string argument of a message, in bytes.
 const longestArg = 1000
 
-// clip shortens the long texts among the arguments of a message.
+// clip shortens the long strings among the arguments of a message.
 func clip(args []any) []any {
 	cut := false
 	for i, a := range args {
@@ -146,7 +146,7 @@ func clip(args []any) []any {
 			continue
 		}
 		if !cut {
-			args, cut = slices.Clone(args), true // the caller's own
+			args, cut = slices.Clone(args), true // do not modify the caller's slice
 		}
 		args[i] = strings.ToValidUTF8(s[:longestArg], "") + "…"
 	}
@@ -175,7 +175,7 @@ func (e *Error) WithDetail(format string, args ...any) *Error {
 	return e
 }
 
-// On returns e with what it is about.
+// On sets e.About and returns e.
 func (e *Error) On(a About) *Error {
 	e.About = a
 	return e

@@ -5,9 +5,8 @@ import "strings"
 // maxEdits bounds how far a hint may be from a long name.
 const maxEdits = 4
 
-// Nearest returns the candidate whose spelling is closest to name, for a "did
-// you mean" hint; ok is false when none is near: more than a third of the
-// letters differ. So a name of one or two letters is near only to itself in another case.
+// Nearest returns the candidate closest to name, for a "did you mean" hint. At most a third of the
+// letters may differ, ignoring case; otherwise ok is false.
 func Nearest(name string, candidates []string) (best string, ok bool) {
 	limit := min(len(name)/3, maxEdits)
 	bestDist := limit + 1
@@ -20,8 +19,8 @@ func Nearest(name string, candidates []string) (best string, ok bool) {
 	return best, bestDist <= limit && best != ""
 }
 
-// editDistance counts letters that are added, left out or changed, and neighbours that are
-// swapped; it is more than limit when it exceeds it.
+// editDistance counts insertions, deletions, substitutions and adjacent transpositions. Results
+// above limit are inexact.
 func editDistance(a, b string, limit int) int {
 	if d := len(a) - len(b); d > limit || -d > limit {
 		return limit + 1

@@ -1,6 +1,5 @@
-// Package timetext reads and writes points in time as text: by the patterns of
-// Java's formatters, as Pinot's schemas and functions have them, and in the forms of
-// ISO 8601. It knows nothing of this module.
+// Package timetext parses and formats times in ISO 8601 and in the Java date patterns that Pinot's
+// schemas and functions use.
 package timetext
 
 import (
@@ -18,7 +17,7 @@ import (
 // fraction of a second, a AM/PM, E day name, z zone name, Z ±hhmm (ZZ: ±hh:mm, ZZZ: the
 // zone's id), X ±hh[[:]mm] or Z; text between apostrophes and other characters stand
 // for themselves. A 12-hour clock without AM/PM counts as AM, so hour 12 is hour 0.
-// Values outside their range are refused (nothing is lenient).
+// Values outside their range are rejected (nothing is lenient).
 type Pattern struct {
 	ops []patternOp
 	loc *time.Location // nil means UTC
@@ -30,7 +29,7 @@ type Pattern struct {
 // characters that it reads, or literal text (letter 0).
 type patternOp struct {
 	letter   byte
-	count    int // of the letter in the pattern
+	count    int // repetitions of the letter
 	min, max int
 	literal  string
 }
@@ -40,8 +39,8 @@ type patternOp struct {
 var numericWidths = map[byte]int{'y': 6, 'Y': 6, 'u': 6, 'x': 6, 'w': 2, 'e': 1, 'M': 2, 'd': 2, 'D': 3,
 	'H': 2, 'k': 2, 'K': 2, 'h': 2, 'm': 2, 's': 2, 'S': 9}
 
-// CompilePattern compiles a pattern for texts in a zone (an IANA name; empty
-// means UTC). A letter that is not supported is refused by name.
+// CompilePattern compiles a pattern for strings in a zone (an IANA name; empty means UTC). A letter
+// that is not supported is rejected by name.
 func CompilePattern(pattern, zone string) (*Pattern, error) {
 	p, err := CompileFormat(pattern, zone)
 	if err == nil {
@@ -79,7 +78,7 @@ func CompileFormat(pattern, zone string) (*Pattern, error) {
 	return p, nil
 }
 
-// In returns the pattern for texts in another zone.
+// In returns the pattern for strings in another zone.
 func (p *Pattern) In(loc *time.Location) *Pattern {
 	c := *p
 	c.loc = loc
@@ -152,15 +151,14 @@ func (p *Pattern) addLiteral(s string) {
 	p.ops = append(p.ops, patternOp{literal: s})
 }
 
-// finish fixes the widths of numbers that touch.
+// finish gives adjacent numeric fields a fixed width.
 func (p *Pattern) finish() {
 	for i := range p.ops {
 		op := &p.ops[i]
 		if op.isNumber() && i+1 < len(p.ops) && p.ops[i+1].isNumber() {
 			op.max = op.min
 		}
-		// Two-letter numbers are mostly written with two digits but one is
-		// taken too, as Java does, where nothing touches.
+		// As in Java, a two-letter field also accepts one digit unless it adjoins another number.
 		if op.isNumber() && op.min == 2 && op.max == 2 && !p.touches(i) && op.letter|0x20 != 'y' {
 			op.min = 1
 		}
@@ -168,7 +166,7 @@ func (p *Pattern) finish() {
 	p.size = p.fixedSize()
 }
 
-// contradiction refuses patterns that say a date in two ways.
+// checkConflicts rejects patterns that specify the date in two ways.
 func (p *Pattern) contradiction() error {
 	seen := map[byte]bool{}
 	for i := range p.ops {
@@ -190,9 +188,8 @@ func (p *Pattern) touches(i int) bool {
 
 func (op *patternOp) isNumber() bool { return numericWidths[op.letter] > 0 }
 
-// fixedSize is the length of texts in which every number has its usual width,
-// 0 when the pattern has other parts than numbers of two or four digits and
-// literals. Parse tries this form first.
+// fixedSize is the length of strings in which every number has its usual width, 0 when the pattern
+// has other parts than numbers of two or four digits and literals. Parse tries this form first.
 func (p *Pattern) fixedSize() int {
 	size := 0
 	for i := range p.ops {

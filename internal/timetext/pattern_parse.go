@@ -7,18 +7,17 @@ import (
 	_ "time/tzdata" // hosts and images without a zone database
 )
 
-// clock is what the parts of a pattern add up to.
+// clock accumulates parsed fields.
 type clock struct {
 	civil
 	yearDay int
 	week    int // ISO week of year, with the day of the week
 	weekDay int
 	pm      bool
-	loc     *time.Location // the zone that the text names, if it is no offset
+	loc     *time.Location // named time zone, if the input has no offset
 }
 
-// Parse reads text and returns µs since 1970. Parts that the pattern lacks are
-// those of 1970-01-01 00:00:00.
+// Parse returns b as Unix µs. Missing fields default to 1970-01-01 00:00:00.
 func (p *Pattern) Parse(b []byte) (micros int64, ok bool) {
 	c := clock{civil: civil{year: 1970, month: 1, day: 1}, loc: p.loc}
 	if p.size == 0 || p.size != len(b) || !p.parseFixed(b, &c) {
@@ -42,8 +41,7 @@ func (p *Pattern) Parse(b []byte) (micros int64, ok bool) {
 	return c.resolve(c.loc), true
 }
 
-// settleWeek finds the date of a day in an ISO week: week 1 has the year's first
-// Thursday.
+// resolveWeek converts an ISO week date. Week 1 contains the year's first Thursday.
 func (c *clock) settleWeek() {
 	first := daysFromCivil(c.year, 1, 4)
 	monday := first - (first+3)%7
@@ -73,8 +71,7 @@ func (c *clock) resolveYearDay() (int64, bool) {
 	return c.resolve(c.loc), true
 }
 
-// parseFixed reads a text whose parts all have their usual width. False may
-// only mean that some part is written otherwise.
+// parseFixed is the fast path for fixed-width input. If it fails, parse may still succeed.
 func (p *Pattern) parseFixed(b []byte, c *clock) bool {
 	i := 0
 	for k := range p.ops {

@@ -69,10 +69,9 @@ func (c *civil) resolve(loc *time.Location) int64 {
 	return s*microsPerSecond + int64(c.micros)
 }
 
-// OffsetAtLocal returns the seconds east of UTC of a zone when its clocks show a time,
-// in seconds since 1970 by those clocks. A time that a forward change skips has the
-// offset before it, one that a backward change repeats the offset after it, as in
-// PostgreSQL.
+// OffsetAtLocal returns a zone's offset, in seconds east of UTC, for a wall-clock time in seconds
+// since 1970. As in PostgreSQL, a skipped time uses the offset before the transition and a repeated
+// time the offset after it.
 func OffsetAtLocal(loc *time.Location, local int64) int64 {
 	const day = 86400
 	before, after := OffsetAt(loc, local-day), OffsetAt(loc, local+day)

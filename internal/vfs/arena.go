@@ -5,11 +5,11 @@ import (
 	"sync/atomic"
 )
 
-// Arena gives memory as Allocate does, up to a limit. Beyond it the memory is that of files without a name, of which
-// the system keeps as much in memory as it can spare: what lies there gets slower as it grows, but does not end the
-// process. A nil Arena has no limit. It is safe for concurrent use.
+// Arena allocates off-heap memory up to Limit, then falls back to mapping unlinked files. The
+// kernel can page out file-backed memory, so excess use is slow rather than fatal. A nil Arena has
+// no limit. It is safe for concurrent use.
 type Arena struct {
-	// Limit is the bytes that may lie in memory alone, Dir the folder for the rest.
+	// Limit is the anonymous memory budget in bytes. Dir holds the overflow files.
 	Limit int64
 	Dir   string
 
@@ -23,7 +23,7 @@ type Block struct {
 	filed bool
 }
 
-// Allocate returns size zeroed bytes, which whoever has them gives back with Free.
+// Allocate returns size zeroed bytes. The caller must Free the block.
 func (a *Arena) Allocate(size int) (Block, error) {
 	if a == nil {
 		b, err := Allocate(size)
@@ -45,7 +45,7 @@ func (a *Arena) Allocate(size int) (Block, error) {
 	return Block{Bytes: b, arena: a, filed: true}, nil
 }
 
-// Filed returns the bytes that lie in files.
+// FileBackedBytes returns the number of bytes allocated in files.
 func (a *Arena) Filed() int64 {
 	if a == nil {
 		return 0
@@ -53,7 +53,7 @@ func (a *Arena) Filed() int64 {
 	return a.filed.Load()
 }
 
-// Free gives a block back. Nobody may use its bytes any more.
+// Free releases the block. Its bytes must not be used afterward.
 func (b Block) Free() error {
 	if b.filed {
 		b.arena.filed.Add(-int64(len(b.Bytes)))

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 )
 
-// ErrInjected is the error that an ErrorFS returns when its turn has come.
+// ErrInjected is the error that an ErrorFS injects.
 var ErrInjected = errors.New("injected fault")
 
 // ErrorFS passes operations on to another file system and fails at the n-th

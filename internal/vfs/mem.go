@@ -16,7 +16,7 @@ import (
 // would leave.
 //
 // One mutex guards everything. A name maps to a node; the durable map holds
-// the names as of the last SyncDir of their folder, each node the bytes as of
+// the names as of the last SyncDir of their directory, each node the bytes as of
 // its last Sync.
 type MemFS struct {
 	mu      sync.Mutex
@@ -33,7 +33,7 @@ type memNode struct {
 
 var _ FS = (*MemFS)(nil)
 
-// NewMem returns an empty MemFS with a root folder.
+// NewMem returns an empty MemFS with a root directory.
 func NewMem() *MemFS {
 	return &MemFS{
 		names:   map[string]*memNode{},
@@ -42,8 +42,8 @@ func NewMem() *MemFS {
 	}
 }
 
-// CrashClone returns a copy that holds only what was durable: names as of the
-// last SyncDir of their folder, contents as of the last Sync. Folders survive.
+// CrashClone returns a copy that holds only what was durable: names as of the last SyncDir of their
+// directory, contents as of the last Sync. Directories survive.
 func (m *MemFS) CrashClone() *MemFS {
 	m.mu.Lock()
 	defer m.mu.Unlock()

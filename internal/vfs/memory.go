@@ -4,6 +4,6 @@ import "sync/atomic"
 
 var beside atomic.Int64
 
-// Beside returns how much memory of this process Allocate gave that was not given back: Go's collector
-// does not see it.
+// OffHeapBytes returns the anonymous memory allocated by this package, which the garbage collector
+// does not see.
 func Beside() int64 { return beside.Load() }

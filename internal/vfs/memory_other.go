@@ -5,7 +5,7 @@ package vfs
 // Allocate returns zeroed memory.
 func Allocate(size int) ([]byte, error) { return make([]byte, size), nil }
 
-// Free gives memory of Allocate back.
+// Free releases memory from Allocate.
 func Free([]byte) error { return nil }
 
 func allocateInFile(_ string, size int) ([]byte, error) { return Allocate(size) }

@@ -8,22 +8,22 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Allocate returns zeroed memory that the garbage collector knows nothing of: it neither
-// looks into it nor lets the heap grow with it. Whoever has it gives it back with Free.
+// Allocate returns zeroed off-heap memory, which the garbage collector neither scans nor counts.
+// The caller must Free it.
 func Allocate(size int) ([]byte, error) {
 	b, err := unix.Mmap(-1, 0, size, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANON)
 	beside.Add(int64(len(b)))
 	return b, err
 }
 
-// Free gives memory of Allocate back. Nobody may use it any more.
+// Free releases memory from Allocate. It must not be used afterward.
 func Free(b []byte) error {
 	beside.Add(-int64(len(b)))
 	return unix.Munmap(b)
 }
 
-// allocateInFile maps a new file of zeros, which ends with the mapping or the process. The zeros are written, so that a
-// full disk is an error here and no signal later.
+// allocateInFile maps an unlinked temporary file. It writes the zeros up front, so a full disk
+// causes an error now rather than SIGBUS later.
 func allocateInFile(dir string, size int) ([]byte, error) {
 	f, err := os.CreateTemp(dir, "memory-*.tmp")
 	if err != nil {
@@ -41,7 +41,7 @@ func allocateInFile(dir string, size int) ([]byte, error) {
 	}
 	b, err := unix.Mmap(int(f.Fd()), 0, size, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
 	if err == nil {
-		_ = unix.Madvise(b, unix.MADV_RANDOM) // only a hint: what lies around a page is not needed with it
+		_ = unix.Madvise(b, unix.MADV_RANDOM) // hint to disable readahead
 	}
 	return b, err
 }

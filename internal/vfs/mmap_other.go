@@ -7,7 +7,7 @@ import (
 	"os"
 )
 
-// mmap reads the file where the platform has no mapping that we use.
+// mmap falls back to reading the whole file.
 func mmap(f *os.File, size int) ([]byte, error) {
 	b := make([]byte, size)
 	_, err := io.ReadFull(f, b)

@@ -6,12 +6,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// populate gets the pages of b by one call in place of a fault for each.
+// populate prefaults the pages of b with one system call.
 func populate(b []byte) {
 	_ = unix.Madvise(b, unix.MADV_POPULATE_WRITE) // only a hint, which old kernels do not know
 }
 
-// preferHuge asks for huge pages for those that lie wholly within b.
+// preferHuge requests huge pages for the aligned part of b.
 func preferHuge(b []byte) {
 	const huge = 2 << 20
 	skip := int(-uintptr(unsafe.Pointer(unsafe.SliceData(b))) % huge)

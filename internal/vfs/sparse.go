@@ -6,19 +6,20 @@ import (
 	"sync/atomic"
 )
 
-// ErrLocked is returned for a file that is there and may be good, but cannot be read or made now: its
-// key is not to be had. Nobody may take it for a damaged one.
+// ErrLocked is returned when a file's encryption key is unavailable. Callers must not treat the
+// file as corrupt.
 var ErrLocked = errors.New("the encryption key is unavailable")
 
-// SparseFS is a file system whose files are not stored as they are read, so that a mapping is a copy in
-// the memory of the process.
+// SparseFS is a file system whose files must be decoded, for example decrypted, so mappings are
+// private copies.
 type SparseFS interface {
 	FS
-	// MapSparse is Map of which only what Mapping.Fill was asked for can be read.
+	// MapSparse is like Map, but only ranges passed to Mapping.Fill are readable.
 	MapSparse(name string) (*Mapping, error)
 }
 
-// MapSparse maps a file for somebody who calls Mapping.Fill before he reads.
+// MapSparse maps a file lazily if fsys supports it. The caller must call Mapping.Fill before
+// reading.
 func MapSparse(fsys FS, name string) (*Mapping, error) {
 	if s, ok := fsys.(SparseFS); ok {
 		return s.MapSparse(name)
@@ -26,21 +27,21 @@ func MapSparse(fsys FS, name string) (*Mapping, error) {
 	return fsys.Map(name)
 }
 
-// Pager brings the bytes of a sparse mapping into memory. It is safe for concurrent use until Unmap.
-// Reading a disk that fails is a fault as with any mapping.
+// Pager loads a sparse mapping on demand. It is safe for concurrent use until Unmap. As with any
+// mapping, a disk error causes a memory fault.
 type Pager interface {
-	// ReadAt reads the file and takes no memory of the mapping.
+	// ReadAt reads without populating the mapping.
 	io.ReaderAt
-	// Fill makes n bytes from off on readable, until Unmap.
+	// Fill makes n bytes at off readable until Unmap.
 	Fill(off, n int64) error
-	// Lacking returns the memory that Fill would take, and Held what it has taken.
+	// Lacking returns the bytes that Fill would allocate, and Held the bytes already allocated.
 	Lacking(off, n int64) int64
 	Held() int64
-	// Holds tells whether an address lies in the stored file.
+	// Holds reports whether addr is inside the mapping of the stored file.
 	Holds(addr uintptr) bool
 }
 
-// Fill makes n bytes of Data from off on readable, if they are not.
+// Fill ensures that Data[off:off+n] is readable.
 func (m *Mapping) Fill(off, n int64) error {
 	if m.Pager == nil {
 		return nil
@@ -48,40 +49,42 @@ func (m *Mapping) Fill(off, n int64) error {
 	return m.Pager.Fill(off, n)
 }
 
-// Reserved is address space beside the heap that takes memory only where it is used.
+// Reserved is off-heap address space that consumes memory only where it is written.
 type Reserved struct {
 	Bytes []byte
 	taken atomic.Int64
 }
 
-// Reserve returns size zeroed bytes, which whoever has them gives back with Free.
+// Reserve returns size zeroed bytes. The caller must Free them.
 func Reserve(size int) (*Reserved, error) {
 	b, err := reserve(size)
 	return &Reserved{Bytes: b}, err
 }
 
-// leastExpected keeps the ranges few that Expect has the kernel treat apart: a process may only have so many.
+// minHugePageRange limits how often Expect splits the mapping, because the kernel caps mappings per
+// process.
 const leastExpected = 8 << 20
 
-// Expect tells that all of n bytes from off on will be taken. Getting them in huge pages is several times as fast.
+// Expect hints that n bytes at off will be populated, which is several times faster with huge
+// pages.
 func (r *Reserved) Expect(off, n int64) {
 	if n >= leastExpected {
 		preferHuge(r.Bytes[off:min(off+n, int64(len(r.Bytes)))])
 	}
 }
 
-// Take tells that n bytes from off on, a multiple of the size of pages, are about to be written for
-// the first time.
+// Populate prefaults and accounts for n bytes at the page-aligned offset off, before their first
+// write.
 func (r *Reserved) Take(off, n int64) {
 	populate(r.Bytes[off : off+n])
 	r.taken.Add(n)
 	beside.Add(n)
 }
 
-// Taken returns the sum of what Take was told.
+// Populated returns the total bytes passed to Populate.
 func (r *Reserved) Taken() int64 { return r.taken.Load() }
 
-// Free gives the memory back. Nobody may use it any more.
+// Free releases the memory. It must not be used afterward.
 func (r *Reserved) Free() error {
 	beside.Add(-r.taken.Swap(0))
 	return munmap(r.Bytes)

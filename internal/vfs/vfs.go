@@ -1,7 +1,5 @@
-// Package vfs is the seam through which segments and local stores reach files:
-// the operating system's file system, one in memory that can forget what was
-// not synced, and one that fails on demand. It knows files and folders; it
-// knows nothing of what is written in them.
+// Package vfs abstracts the file system for segments and local stores. OS is the real one, MemFS
+// simulates crashes and ErrorFS injects faults. It also allocates off-heap memory.
 package vfs
 
 import (
@@ -27,18 +25,17 @@ type FS interface {
 	// Rename moves a file, replacing what had the new name. It also moves a directory to an
 	// unused name. The change survives a crash only after SyncDir of the parent directory.
 	Rename(oldName, newName string) error
-	// Remove deletes a file or an empty folder.
+	// Remove deletes a file or an empty directory.
 	Remove(name string) error
-	// RemoveAll deletes a file or a folder with all in it; a missing one is
-	// no error.
+	// RemoveAll deletes a path recursively. A missing path is not an error.
 	RemoveAll(name string) error
-	// MkdirAll makes a folder and its parents.
+	// MkdirAll creates a directory and its parents.
 	MkdirAll(dir string) error
-	// List returns the names of a folder's entries in order.
+	// List returns the names of a directory's entries in order.
 	List(dir string) ([]string, error)
-	// Stat describes a file or folder.
+	// Stat describes a file or directory.
 	Stat(name string) (Info, error)
-	// SyncDir makes creations, renames and removals in a folder durable.
+	// SyncDir makes creations, renames and removals in a directory durable.
 	SyncDir(dir string) error
 }
 
@@ -57,7 +54,7 @@ type File interface {
 	Sync() error
 }
 
-// Info describes a file or a folder.
+// Info describes a file or a directory.
 type Info struct {
 	Name    string
 	Size    int64
@@ -79,7 +76,7 @@ func NewMapping(data []byte, unmap func([]byte) error) *Mapping {
 	return &Mapping{Data: data, unmap: unmap}
 }
 
-// Holds tells whether an address lies in the mapping.
+// Holds reports whether addr is inside the mapping.
 func (m *Mapping) Holds(addr uintptr) bool {
 	start := uintptr(unsafe.Pointer(unsafe.SliceData(m.Data)))
 	return addr >= start && addr-start < uintptr(len(m.Data)) || m.Pager != nil && m.Pager.Holds(addr)
@@ -95,7 +92,7 @@ func (m *Mapping) Unmap() error {
 	return unmap(data)
 }
 
-// ReadFile returns the content of a file; with an error, what could be read before it.
+// ReadFile returns a file's content. On error it also returns the bytes read so far.
 func ReadFile(fsys FS, name string) ([]byte, error) {
 	f, err := fsys.Open(name)
 	if err != nil {
@@ -113,8 +110,8 @@ func ReadFile(fsys FS, name string) ([]byte, error) {
 	return b, nil
 }
 
-// WriteFile replaces a file atomically and durably: a temporary file is
-// written and synced, renamed over name, and the folder is synced.
+// WriteFile replaces a file atomically and durably: a temporary file is written and synced, renamed
+// over name, and the directory is synced.
 func WriteFile(fsys FS, name string, data []byte) error {
 	tmp := name + ".tmp"
 	if err := writeSynced(fsys, tmp, data); err != nil {

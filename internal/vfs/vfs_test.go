@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// implementations are tested alike; each gets an empty folder.
+// implementations returns each FS under test with an empty directory.
 func implementations(t *testing.T) map[string]struct {
 	fs  FS
 	dir string

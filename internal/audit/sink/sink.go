@@ -1,5 +1,5 @@
-// Package sink sends lines of the audit trail to other systems: syslog, S3, Kafka. It knows nothing of where
-// they come from, nor of how far a receiver is.
+// Package sink exports audit log lines to syslog, S3 and Kafka. The caller reads the log and tracks
+// each receiver's progress.
 package sink
 
 import (
@@ -14,10 +14,10 @@ import (
 	"github.com/alluviumdb/alluvium/internal/objstore"
 )
 
-// Sink is a receiver of lines. One goroutine uses it.
+// Sink delivers lines to a receiver. It is not safe for concurrent use.
 type Sink interface {
-	// Send hands on lines, the first of which has a number, and returns when the receiver has them. After an
-	// error it may have some, and the Sink is closed.
+	// Send delivers lines numbered from first and waits for the receiver. After an error, some may
+	// have been delivered and the caller closes the Sink.
 	Send(ctx context.Context, first uint64, lines [][]byte) error
 	Close() error
 }
@@ -31,14 +31,14 @@ type Producer interface {
 // Options say how receivers are reached.
 type Options struct {
 	S3 objstore.Options
-	// Kafka opens a topic with the properties of a stream; nil means that there is no such receiver.
+	// Kafka opens a producer from stream properties. If nil, Kafka is unsupported.
 	Kafka func(ctx context.Context, topic string, properties map[string]string) (Producer, error)
 }
 
 // Target is the address of a receiver.
 type Target struct{ u *url.URL }
 
-// Parse reads an address. Settings are shown to everybody, so that it must hold no secret.
+// Parse parses a receiver URL. It rejects inline secrets because settings are visible to all users.
 func Parse(address string) (Target, error) {
 	u, err := url.Parse(address)
 	if err != nil || u.Host == "" {
@@ -66,7 +66,8 @@ func Parse(address string) (Target, error) {
 
 var errAddress = fmt.Errorf("must be syslog+tcp://host:port (or +tls, +udp), s3://bucket/prefix or kafka://host:port/topic")
 
-// Pause is how long a receiver that has all entries is left alone: each request to S3 has a price.
+// Pause returns the poll interval for a caught-up receiver. It is longer for S3, which bills per
+// request.
 func (t Target) Pause() time.Duration {
 	if t.u.Scheme == "s3" {
 		return 30 * time.Second
@@ -74,7 +75,7 @@ func (t Target) Pause() time.Duration {
 	return time.Second
 }
 
-// Open connects to the receiver for the trail of a cluster.
+// Open returns a Sink for a cluster's audit log.
 func (t Target) Open(ctx context.Context, cluster string, o Options) (Sink, error) {
 	switch t.u.Scheme {
 	case "s3":
@@ -107,7 +108,7 @@ func (o objects) Send(ctx context.Context, first uint64, lines [][]byte) error {
 	return o.Put(ctx, key, bytes.NewReader(text), int64(len(text)))
 }
 
-// topic writes a record for each line. The cluster is their key, so that they lie in one partition, in order.
+// topic writes one record per line, keyed by cluster so that they stay ordered in one partition.
 type topic struct {
 	Producer
 	cluster string

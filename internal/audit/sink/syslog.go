@@ -12,19 +12,19 @@ import (
 	"time"
 )
 
-// networks are those of syslog, by scheme.
+// networks maps syslog URL schemes to dial networks.
 var networks = map[string]string{"syslog+tcp": "tcp", "syslog+tls": "tcp", "syslog+udp": "udp"}
 
 // priority is the facility "log audit" with the severity "informational".
 const priority = 13*8 + 6
 
-// maxDatagram is where a message over UDP is cut: a longer one would hold up all behind it.
+// maxDatagram truncates UDP messages, because an oversized one would block all later entries.
 const maxDatagram = 65_000
 
-// syslog sends messages of RFC 5424: over TCP and TLS each behind its length (RFC 6587, 5425).
+// syslog sends RFC 5424 messages, length-prefixed over TCP and TLS (RFC 6587, RFC 5425).
 //
-// Syslog acknowledges nothing, and a write succeeds long after the receiver is gone. So each Send has a
-// connection of its own, and succeeds when the receiver has read it to its end and closed it.
+// Syslog has no acknowledgments, and writes can succeed after the receiver has died. Each Send
+// therefore uses a new connection and waits for the receiver to close it.
 type syslog struct {
 	u       *url.URL
 	cluster string
@@ -58,7 +58,7 @@ func (s syslog) Send(ctx context.Context, _ uint64, lines [][]byte) error {
 	if err := stream.CloseWrite(); err != nil {
 		return err
 	}
-	if _, err := io.Copy(io.Discard, conn); err != nil && !errors.Is(err, io.ErrUnexpectedEOF) { // TLS that ends without a word
+	if _, err := io.Copy(io.Discard, conn); err != nil && !errors.Is(err, io.ErrUnexpectedEOF) { // TLS closed without close_notify
 		return fmt.Errorf("the receiver did not read all entries: %w", err)
 	}
 	return nil

@@ -20,12 +20,12 @@ import (
 // Entry is the attributes of an entry of a directory. Its password is userPassword.
 type Entry map[string][]string
 
-// Directory is an LDAP server over TLS that binds, and searches by and, equality and presence. As
-// others do, it takes an empty password for a login as nobody, and compares without case.
+// Directory is a fake LDAPS server with AND, equality and presence filters. Like real servers, it
+// ignores case and treats an empty password as an anonymous bind.
 type Directory struct {
 	// URL is its address, CA the file of the authority that has signed its certificate.
 	URL, CA string
-	// Away makes it hang up.
+	// Away simulates an outage by closing connections.
 	Away atomic.Bool
 
 	mu      sync.Mutex

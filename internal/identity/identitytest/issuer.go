@@ -1,4 +1,4 @@
-// Package identitytest has a provider of OpenID Connect and an LDAP directory for tests.
+// Package identitytest provides fake OpenID Connect and LDAP servers.
 package identitytest
 
 import (
@@ -26,12 +26,12 @@ const ClientID = "alluvium"
 // Claims are the content of a token.
 type Claims = map[string]any
 
-// Issuer is a provider at which one person is logged in already. It insists on PKCE.
+// Issuer is a fake OIDC provider with one logged-in user. It requires PKCE.
 type Issuer struct {
 	URL string
-	// Away makes it answer with 503.
+	// Away simulates an outage by responding with 503.
 	Away atomic.Bool
-	// Fetches counts how often it was asked for its keys, Devices for codes of devices.
+	// Fetches counts JWKS requests and Devices counts device code requests.
 	Fetches, Devices atomic.Int64
 
 	t      testing.TB
@@ -69,8 +69,7 @@ func (i *Issuer) Key() jose.JSONWebKey {
 	return i.key
 }
 
-// Token returns a token of the person that is good for two days, with some claims changed; nil
-// takes one out.
+// Token returns a token valid for two days. changed overrides claims; a nil value removes one.
 func (i *Issuer) Token(changed Claims) string {
 	return i.SignedBy(jose.SigningKey{Algorithm: jose.ES256, Key: i.Key()}, changed)
 }
@@ -132,7 +131,7 @@ func (i *Issuer) grant(request url.Values) string {
 	return code
 }
 
-// redeem returns the tokens for a code, which is good once; nil for none.
+// redeem exchanges a single-use code for tokens, or returns nil.
 func (i *Issuer) redeem(form url.Values) any {
 	code := form.Get("code") + form.Get("device_code") + form.Get("refresh_token")
 	i.mu.Lock()

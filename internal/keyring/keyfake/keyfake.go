@@ -1,5 +1,5 @@
-// Package keyfake stands in for AWS KMS and for the transit engine of Vault in tests, at one address. Its keys can be
-// disabled, deleted and denied, which public stand-ins of KMS do not act on.
+// Package keyfake fakes AWS KMS and Vault's transit engine at one address. Unlike public KMS
+// emulators, it enforces disabled, deleted and denied keys.
 package keyfake
 
 import (
@@ -14,7 +14,7 @@ import (
 	"testing"
 )
 
-// State is how a key answers.
+// State is a fake key's state.
 type State int
 
 // The states of keys. One that was never set is Deleted.
@@ -24,13 +24,13 @@ const (
 	Disabled
 	PendingDeletion
 	Denied
-	Away // its keeper fails
+	Away // provider outage
 )
 
 // Token is the one that the stand-in of Vault accepts.
 const Token = "keyfake-token"
 
-// Server is the stand-in. Keys of KMS have any id, those of Vault are in the mount "transit".
+// Server is the fake. KMS keys may have any ID; Vault keys are in the "transit" mount.
 type Server struct {
 	URL string
 
@@ -45,7 +45,7 @@ type dataKey struct {
 	secret       []byte
 }
 
-// Start runs a server with some keys that are enabled until the test ends, and gives the process credentials of AWS.
+// Start runs a server with the given keys enabled until the test ends, and sets AWS credentials.
 func Start(t testing.TB, keys ...string) *Server {
 	s := &Server{states: map[string]State{}, wrapped: map[string]dataKey{}}
 	for _, key := range keys {
@@ -75,7 +75,7 @@ func (s *Server) Calls() int {
 	return s.calls
 }
 
-// refusal is a status with a code of KMS or a text of Vault.
+// errorResponse is an HTTP status with a KMS code or Vault message.
 type refusal struct {
 	status int
 	text   string

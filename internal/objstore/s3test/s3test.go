@@ -1,4 +1,4 @@
-// Package s3test is an S3 in the process of a test, whose answers the test can replace.
+// Package s3test provides an in-process S3 server with request interception.
 package s3test
 
 import (
@@ -24,7 +24,7 @@ type Server struct {
 	before Interceptor
 }
 
-// Interceptor sees a request first, and tells whether it has answered it.
+// Interceptor runs before each request and reports whether it handled it.
 type Interceptor func(http.ResponseWriter, *http.Request) bool
 
 // Start starts a server with buckets for the time of a test, with Credentials.
@@ -73,7 +73,7 @@ func (s *Server) Intercept(f Interceptor) {
 	s.before = f
 }
 
-// Refuse answers with an error of S3, and returns true.
+// Reject writes an S3 error response and returns true.
 func Refuse(w http.ResponseWriter, status int, code, message string) bool {
 	w.WriteHeader(status)
 	fmt.Fprintf(w, "<Error><Code>%s</Code><Message>%s</Message></Error>", code, message)

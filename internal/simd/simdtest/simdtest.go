@@ -1,4 +1,4 @@
-// Package simdtest tests that vector instructions pay.
+// Package simdtest provides helpers for testing SIMD kernels.
 package simdtest
 
 import (
@@ -43,8 +43,7 @@ func CheckInPlace(t *testing.T, names ...string) {
 	}
 }
 
-// EachLevel calls f with the kernels of each level of the processor in place,
-// beginning with the plain ones.
+// EachLevel calls f with each supported level active, starting with Plain.
 func EachLevel(f func(simd.Level)) {
 	for l := simd.Plain; l <= simd.Highest(); l++ {
 		simd.With(l, func() { f(l) })

@@ -48,7 +48,7 @@ func TestPrincipals(t *testing.T) {
 	}
 }
 
-func TestDamageGivesNothing(t *testing.T) {
+func TestCorruptObjectsFailClosed(t *testing.T) {
 	for _, o := range []*pb.SQLObject{
 		{Kind: KindACL, Name: "7", Uses: []uint32{7}, Definition: []byte(`{"grants": [{"role": "public", "privileges": "FLY"}]}`)},
 		{Kind: KindPolicy, Name: "7:p", Uses: []uint32{7}, Definition: []byte(`{"mask": 5}`)},
@@ -60,7 +60,7 @@ func TestDamageGivesNothing(t *testing.T) {
 	}
 }
 
-func TestCircleOfGrantOptions(t *testing.T) {
+func TestGrantOptionCycle(t *testing.T) {
 	a := ACL{}
 	for _, g := range [][2]string{{"ann", ""}, {"bob", "ann"}, {"ann", "bob"}} {
 		a.Add(Grant{Role: g[0], By: g[1], Privileges: Select, Options: Select})

@@ -137,7 +137,7 @@ func (a *ACL) Remove(g Grant, cascade bool) error {
 			x.Options &^= g.Privileges | g.Options
 		}
 	}
-	if a.dropUnfounded() && !cascade {
+	if a.dropOrphanedGrants() && !cascade {
 		return ErrDependent
 	}
 	return nil
@@ -145,7 +145,7 @@ func (a *ACL) Remove(g Grant, cascade bool) error {
 
 // dropOrphanedGrants removes privileges that no chain of grant options connects to the owner, and
 // reports whether there were any.
-func (a *ACL) dropUnfounded() (found bool) {
+func (a *ACL) dropOrphanedGrants() (found bool) {
 	founded := make([]Privileges, len(a.Grants))
 	for more := true; more; {
 		more = false
@@ -182,7 +182,7 @@ func (a *ACL) Forget(role string) {
 		*a = ACL{For: role, dropped: true}
 	}
 	a.Grants = slices.DeleteFunc(a.Grants, func(g Grant) bool { return g.Role == role })
-	a.dropUnfounded()
+	a.dropOrphanedGrants()
 }
 
 // Replace replaces the owner's grants to a role, preserving the order of existing entries.
@@ -195,7 +195,7 @@ func (a *ACL) Replace(role string, grants []Grant) {
 	for _, g := range grants {
 		a.Add(g)
 	}
-	a.dropUnfounded()
+	a.dropOrphanedGrants()
 }
 
 // SetOwner makes role the owner and merges the grants to and by role into its ownership.

@@ -132,7 +132,7 @@ type Verifier struct {
 }
 
 // duplicateWindow is how many lines back a duplicate is recognized. It exceeds one delivery batch.
-const maxAgain = 1 << 18
+const duplicateWindow = 1 << 18
 
 // Add verifies the next line, ignoring any syslog header.
 func (v *Verifier) Add(text []byte) (*Line, error) {
@@ -144,9 +144,9 @@ func (v *Verifier) Add(text []byte) (*Line, error) {
 		if l.Seq == 1 && l.Prev != Origin {
 			return nil, fmt.Errorf("%w: entry 1 must start the chain, but refers to a previous entry", ErrBroken)
 		}
-		v.First, v.recent = Link{l.Seq, l.Hash}, make([]string, maxAgain)
+		v.First, v.recent = Link{l.Seq, l.Hash}, make([]string, duplicateWindow)
 	case l.Seq <= v.Last.Seq:
-		if v.recent[l.Seq%maxAgain] != l.Hash {
+		if v.recent[l.Seq%duplicateWindow] != l.Hash {
 			return nil, fmt.Errorf("%w: entry %d is followed by an unexpected entry %d", ErrBroken, v.Last.Seq, l.Seq)
 		}
 		v.Again++
@@ -156,7 +156,7 @@ func (v *Verifier) Add(text []byte) (*Line, error) {
 	case l.Prev != v.Last.Hash:
 		return nil, fmt.Errorf("%w: entry %d does not contain the hash of the preceding entry %d", ErrBroken, l.Seq, v.Last.Seq)
 	}
-	v.Last, v.recent[l.Seq%maxAgain] = Link{l.Seq, l.Hash}, l.Hash
+	v.Last, v.recent[l.Seq%duplicateWindow] = Link{l.Seq, l.Hash}, l.Hash
 	return l, nil
 }
 

@@ -106,7 +106,7 @@ func Clip(s string, most int) string {
 }
 
 // truncate limits the length of client-supplied fields.
-func (e *Entry) bound() {
+func (e *Entry) truncate() {
 	e.User, e.Role, e.Application, e.Action = Clip(e.User, maxName), Clip(e.Role, maxName), Clip(e.Application, maxName), Clip(e.Action, maxName)
 	e.Statement, e.Detail = Clip(e.Statement, MaxText), Clip(e.Detail, 4*maxName)
 	if slices.ContainsFunc(e.Tables, func(t string) bool { return len(t) > maxName }) {

@@ -13,50 +13,50 @@ import (
 // process logs at most perWindow of them individually, and at most perClient per user and address.
 // The rest are summarized: one count each for maxSums clients, and one for all others.
 const (
-	window     = time.Minute
-	perVisitor = 5
-	perWindow  = 60
-	maxSums    = 20
+	window    = time.Minute
+	perClient = 5
+	perWindow = 60
+	maxSums   = 20
 )
 
 // HTTP authenticates every request, so requests from one user and address count as one login for
 // httpLoginTTL. At most maxClients are tracked.
 const (
-	revisit     = 10 * time.Minute
-	maxVisitors = 10_000
+	httpLoginTTL = 10 * time.Minute
+	maxClients   = 10_000
 )
 
-type visitor struct {
+type clientKey struct {
 	kind       Kind
 	user, host string
 	method     auth.Method // set for successful logins only
 }
 
-func visitorOf(e *Entry) visitor {
+func clientKeyOf(e *Entry) clientKey {
 	host, _, err := net.SplitHostPort(e.Client)
 	if err != nil {
 		host = e.Client
 	}
-	return visitor{kind: e.Kind, user: Clip(e.User, maxName), host: host}
+	return clientKey{kind: e.Kind, user: Clip(e.User, maxName), host: host}
 }
 
 // loginTracker holds the state for rate-limiting and deduplicating login entries.
-type doors struct {
+type loginTracker struct {
 	mu      sync.Mutex // guards the fields below
-	seen    map[visitor]time.Time
+	seen    map[clientKey]time.Time
 	timer   *time.Timer // ends the window; nil outside of one
-	written map[visitor]int
+	written map[clientKey]int
 	total   int
-	sums    map[visitor]int64
+	sums    map[clientKey]int64
 }
 
 // RecordRejection records a failed login or unauthorized request. Unless the policy is buffered or
 // the entry is rate-limited, it waits like AddSync.
-func (r *Recorder) Turned(e Entry) { r.turned(e, true) }
+func (r *Recorder) Turned(e Entry) { r.recordRejection(e, true) }
 
-func (r *Recorder) turned(e Entry, wait bool) {
+func (r *Recorder) recordRejection(e Entry, wait bool) {
 	p := r.Policy()
-	if p == nil || !r.singly(visitorOf(&e)) {
+	if p == nil || !r.logIndividually(clientKeyOf(&e)) {
 		return
 	}
 	if e.Outcome = Refused; p.Buffered || !wait {
@@ -67,28 +67,28 @@ func (r *Recorder) turned(e Entry, wait bool) {
 }
 
 // logIndividually reports whether a rejection gets its own entry, and counts it otherwise.
-func (r *Recorder) singly(v visitor) bool {
-	d := &r.doors
+func (r *Recorder) logIndividually(v clientKey) bool {
+	d := &r.logins
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.timer == nil {
-		d.timer, d.written, d.total, d.sums = time.AfterFunc(window, r.sumUp), map[visitor]int{}, 0, map[visitor]int64{}
+		d.timer, d.written, d.total, d.sums = time.AfterFunc(window, r.flushWindow), map[clientKey]int{}, 0, map[clientKey]int64{}
 	}
-	if d.total < perWindow && d.written[v] < perVisitor {
+	if d.total < perWindow && d.written[v] < perClient {
 		d.total++
 		d.written[v]++
 		return true
 	}
 	if d.sums[v] == 0 && len(d.sums) >= maxSums {
-		v = visitor{kind: Login}
+		v = clientKey{kind: Login}
 	}
 	d.sums[v]++
 	return false
 }
 
 // flushWindow logs the summaries and ends the window.
-func (r *Recorder) sumUp() {
-	d := &r.doors
+func (r *Recorder) flushWindow() {
+	d := &r.logins
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.timer == nil {
@@ -117,14 +117,14 @@ func (r *Recorder) Attempt(a auth.Attempt, wait bool) error {
 		return nil
 	case a.Err != nil:
 		e.Detail = strings.TrimPrefix(e.Detail+": "+a.Err.Error(), ": ")
-		r.turned(e, wait)
+		r.recordRejection(e, wait)
 		return nil
 	case !emergency && !p.Records(Login, a.User):
 		return nil
 	}
-	v := visitorOf(&e)
+	v := clientKeyOf(&e)
 	v.method = a.Method
-	if a.Protocol == "http" && r.doors.lately(v) {
+	if a.Protocol == "http" && r.logins.seenRecently(v) {
 		return nil
 	}
 	if !wait || !p.Waits(Login) {
@@ -135,23 +135,23 @@ func (r *Recorder) Attempt(a auth.Attempt, wait bool) error {
 		return err
 	}
 	if a.Protocol == "http" {
-		r.doors.remember(v)
+		r.logins.remember(v)
 	}
 	return nil
 }
 
-func (d *doors) lately(v visitor) bool {
+func (d *loginTracker) seenRecently(v clientKey) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	at, ok := d.seen[v]
-	return ok && time.Since(at) < revisit
+	return ok && time.Since(at) < httpLoginTTL
 }
 
-func (d *doors) remember(v visitor) {
+func (d *loginTracker) remember(v clientKey) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.seen == nil || len(d.seen) >= maxVisitors {
-		d.seen = map[visitor]time.Time{}
+	if d.seen == nil || len(d.seen) >= maxClients {
+		d.seen = map[clientKey]time.Time{}
 	}
 	d.seen[v] = time.Now()
 }

@@ -26,8 +26,8 @@ const (
 	batchBytes = 1 << 20
 	maxQueued  = 32 << 20
 	// shutdownTimeout bounds the final flush.
-	lastTimeout = 5 * time.Second
-	retryPause  = 100 * time.Millisecond
+	shutdownTimeout = 5 * time.Second
+	minBackoff      = 100 * time.Millisecond
 )
 
 // ErrNotDurable is returned when an entry was not committed in time. It may still commit later.
@@ -58,7 +58,7 @@ type Recorder struct {
 	ids    atomic.Uint64
 	wake   chan struct{} // there are entries
 	hurry  chan struct{} // skips the Linger delay
-	doors  doors
+	logins loginTracker
 	stop   func() // ends run and waits for it; nil before Start
 
 	mu      sync.Mutex // guards the fields below
@@ -66,7 +66,7 @@ type Recorder struct {
 	queued  int        // bytes
 	dropped int64      // dropped entries not yet reported in the log
 	number  uint64     // of the latest batch
-	fault   error      // last error of the in-flight batch
+	lastErr error      // last error of the in-flight batch
 	since   time.Time  // first attempt of the in-flight batch, or zero
 }
 
@@ -76,7 +76,7 @@ type batch struct {
 	text           []byte
 	oldest, newest int64 // µs
 	closed         bool
-	safe           chan struct{}
+	durable        chan struct{}
 }
 
 // NewRecorder returns a Recorder whose entries wait until Start is called.
@@ -112,7 +112,7 @@ func (r *Recorder) Keep(e Entry) error {
 	t := time.NewTimer(Patience)
 	defer t.Stop()
 	select {
-	case <-b.safe:
+	case <-b.durable:
 		return nil
 	case <-t.C:
 		return cmp.Or(r.Fault(), fmt.Errorf("%w within %s", ErrUnsafe, Patience))
@@ -135,7 +135,7 @@ func (r *Recorder) Fault() error {
 	if r.since.IsZero() || time.Since(r.since) < Patience {
 		return nil
 	}
-	return fmt.Errorf("%w: %w", ErrUnsafe, cmp.Or(r.fault, errors.New("no controller is responding")))
+	return fmt.Errorf("%w: %w", ErrUnsafe, cmp.Or(r.lastErr, errors.New("no controller is responding")))
 }
 
 func signal(c chan struct{}) {
@@ -153,7 +153,7 @@ func (r *Recorder) enqueue(e *Entry) *batch {
 		e.At = time.Now()
 	}
 	e.At, e.Instance = e.At.UTC().Truncate(time.Microsecond), r.cfg.Instance
-	e.bound()
+	e.truncate()
 	buf := buffers.Get().(*bytes.Buffer)
 	defer buffers.Put(buf)
 	buf.Reset()
@@ -185,7 +185,7 @@ func (r *Recorder) open() *batch {
 		return r.queue[n-1]
 	}
 	r.number++
-	b := &batch{number: r.number, safe: make(chan struct{})}
+	b := &batch{number: r.number, durable: make(chan struct{})}
 	r.queue = append(r.queue, b)
 	signal(r.wake)
 	return b
@@ -222,8 +222,8 @@ func (r *Recorder) run(ctx context.Context) {
 		}
 		r.flush(ctx)
 	}
-	r.sumUp()
-	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastTimeout)
+	r.flushWindow()
+	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
 	defer cancel()
 	for r.pending() > 0 && last.Err() == nil {
 		r.flush(last)
@@ -251,11 +251,11 @@ func (r *Recorder) flush(ctx context.Context) {
 		}
 		r.mu.Lock()
 		r.queue[0] = nil
-		r.queue, r.queued, r.fault, r.since = r.queue[1:], r.queued-len(b.text), nil, time.Time{}
+		r.queue, r.queued, r.lastErr, r.since = r.queue[1:], r.queued-len(b.text), nil, time.Time{}
 		dropped := r.dropped
 		r.dropped = 0
 		r.mu.Unlock()
-		close(b.safe)
+		close(b.durable)
 		if dropped > 0 {
 			r.Add(Entry{Kind: Trail, Action: "dropped", Outcome: Failed, Count: dropped, Detail: "the queue was full while the controllers were not accepting entries"})
 		}
@@ -265,7 +265,7 @@ func (r *Recorder) flush(ctx context.Context) {
 // send retries until b is durable. It returns false if ctx ends first.
 func (r *Recorder) send(ctx context.Context, b *batch) bool {
 	record := &pb.RecordAudit{Source: r.source, Number: b.number, Data: Pack(b.text), MinMicros: b.oldest, MaxMicros: b.newest, Reserved: r.cfg.Reserved}
-	for pause := retryPause; ; pause = min(2*pause, time.Second) {
+	for pause := minBackoff; ; pause = min(2*pause, time.Second) {
 		attempt, cancel := context.WithTimeout(ctx, Patience)
 		_, err := r.cfg.Propose(attempt, &pb.Command{Body: &pb.Command_RecordAudit{RecordAudit: record}})
 		cancel()
@@ -273,8 +273,8 @@ func (r *Recorder) send(ctx context.Context, b *batch) bool {
 			return true
 		}
 		r.mu.Lock()
-		first := r.fault == nil
-		r.fault = err
+		first := r.lastErr == nil
+		r.lastErr = err
 		r.mu.Unlock()
 		if first && ctx.Err() == nil {
 			r.cfg.Logger.Warn("could not send audit log entries to the controllers; retrying", "err", err)

@@ -47,7 +47,7 @@ func TestKnownVerifier(t *testing.T) {
 	}
 }
 
-func TestParseVerifierRefuses(t *testing.T) {
+func TestParseVerifierRejectsMalformed(t *testing.T) {
 	good, _ := NewVerifier("x")
 	for _, bad := range []string{"", "x", strings.Replace(good, "256", "1", 1), strings.Replace(good, "4096", "0", 1),
 		strings.Replace(good, "4096", "99999999999", 1), good + "$", good[:len(good)-4], strings.Replace(good, ":", "", 1),
@@ -82,7 +82,7 @@ func TestMockVerifier(t *testing.T) {
 	}
 }
 
-func TestCheckerRemembers(t *testing.T) {
+func TestCheckerCache(t *testing.T) {
 	now := time.Unix(0, 0)
 	c := NewChecker(func() time.Time { return now })
 	v, _ := NewVerifier("secret")
@@ -197,7 +197,7 @@ func TestIsLoopback(t *testing.T) {
 	}
 }
 
-func TestMeantForHost(t *testing.T) {
+func TestRequireOwnHost(t *testing.T) {
 	f := func(peer, host string, want int) {
 		t.Helper()
 		r := httptest.NewRequest("GET", "/metrics", nil)

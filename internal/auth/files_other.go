@@ -2,4 +2,4 @@
 
 package auth
 
-func spareFiles() int { return lobbySeats }
+func fileBudget() int { return defaultSlots }

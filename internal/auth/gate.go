@@ -80,7 +80,7 @@ type Gate struct {
 	open     func() bool
 	now      func() time.Time
 	checker  *Checker
-	pace     *Pace
+	throttle *Pace
 	bound    bindings
 	trusts   atomic.Pointer[Providers]
 
@@ -91,7 +91,7 @@ type Gate struct {
 // NewGate returns a Gate. While open returns true, requests that satisfy TrustedLoopback need no
 // credentials, but any that they send must be valid.
 func NewGate(accounts Accounts, secret string, open func() bool) *Gate {
-	g := &Gate{accounts: accounts, secret: secret, open: open, now: time.Now, checker: NewChecker(nil), pace: NewPace(nil)}
+	g := &Gate{accounts: accounts, secret: secret, open: open, now: time.Now, checker: NewChecker(nil), throttle: NewPace(nil)}
 	g.Trust(Providers{})
 	return g
 }
@@ -99,7 +99,7 @@ func NewGate(accounts Accounts, secret string, open func() bool) *Gate {
 // Users is middleware that requires an authenticated user.
 func (g *Gate) Users(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r, ok := g.enter(w, r); ok {
+		if r, ok := g.authenticate(w, r); ok {
 			next.ServeHTTP(w, r)
 		}
 	})
@@ -109,7 +109,7 @@ func (g *Gate) Users(next http.Handler) http.Handler {
 func (g *Gate) Admins(next http.Handler) http.Handler {
 	return g.Users(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !IsAdmin(r.Context()) {
-			refuse(w, http.StatusForbidden, "permission denied: user "+User(r.Context())+" is not an administrator")
+			writeError(w, http.StatusForbidden, "permission denied: user "+User(r.Context())+" is not an administrator")
 			return
 		}
 		next.ServeHTTP(w, r)
@@ -130,17 +130,17 @@ func (g *Gate) Watched(next http.Handler, cause func(why error) error) http.Hand
 }
 
 // authenticate attaches the login to the request, or writes an error response and returns false.
-func (g *Gate) enter(w http.ResponseWriter, r *http.Request) (*http.Request, bool) {
+func (g *Gate) authenticate(w http.ResponseWriter, r *http.Request) (*http.Request, bool) {
 	l, err := g.identify(r)
 	if err != nil {
 		status := StatusOf(err)
 		if status == http.StatusUnauthorized && r.Header.Get("X-Requested-With") == "" { // a web page asks for the password itself
 			w.Header().Set("WWW-Authenticate", `Basic realm="alluvium", charset="UTF-8"`)
 		}
-		refuse(w, status, err.Error())
+		writeError(w, status, err.Error())
 		return nil, false
 	}
-	welcome(w, r)
+	admitConn(w, r)
 	announce(r.Context(), l)
 	return r.WithContext(context.WithValue(r.Context(), loginKey{}, l)), true
 }
@@ -194,7 +194,7 @@ func (g *Gate) Onward(r *http.Request) string {
 	return g.Vouch(l)
 }
 
-func refuse(w http.ResponseWriter, status int, text string) {
+func writeError(w http.ResponseWriter, status int, text string) {
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
 	w.WriteHeader(status)

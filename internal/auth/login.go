@@ -34,17 +34,17 @@ type Login struct {
 	Until time.Time
 
 	// creator minted the token. customRoles is true if the token has its own roles or attributes.
-	maker  *Principal
-	chosen bool
+	creator     *Principal
+	customRoles bool
 	// verifier, if set, invalidates the login when the password changes.
 	verifier string
 	// forwarded is true if another cluster process verified the credentials.
-	passed bool
+	forwarded bool
 }
 
 // owner returns the principal whose account the login depends on: the creator of its token, or
 // else its user.
-func (l *Login) owner() *Principal { return cmp.Or(l.maker, l.Principal) }
+func (l *Login) owner() *Principal { return cmp.Or(l.creator, l.Principal) }
 
 // Client is the other end of a connection.
 type Client struct {
@@ -117,17 +117,17 @@ func (g *Gate) conclude(a Attempt, l *Login, err error) (*Login, error) {
 			account, _ := g.accounts.Account(p.User) // validate rejects an unknown user
 			p.AccountID = account.ID
 		}
-		err = g.stands(l)
+		err = g.validate(l)
 	}
 	a.Err = err
-	if err = cmp.Or(err, g.tell(a)); err != nil {
+	if err = cmp.Or(err, g.notify(a)); err != nil {
 		return nil, err
 	}
 	l.Admin = g.accounts.Superuser(l.Principal) && len(l.Principal.Filters) == 0
 	return l, nil
 }
 
-func (g *Gate) tell(a Attempt) error {
+func (g *Gate) notify(a Attempt) error {
 	if all := g.observers.Load(); all != nil {
 		for _, f := range *all {
 			if err := f(a); err != nil {
@@ -145,7 +145,7 @@ func trusted(user string, m Method) *Login {
 
 // lookupVerifier returns a user's verifier and the login that a correct password yields. For an
 // unknown user it returns a mock verifier and nil.
-func (g *Gate) claim(user string) (verifier string, l *Login) {
+func (g *Gate) lookupVerifier(user string) (verifier string, l *Login) {
 	if user == EmergencyUser {
 		if e, ok := g.emergency(); ok {
 			l = trusted(user, ByEmergency)
@@ -162,7 +162,7 @@ func (g *Gate) claim(user string) (verifier string, l *Login) {
 // password verifies a plaintext password, using the cache. Unknown users take as long as known
 // ones, to prevent enumeration.
 func (g *Gate) password(ctx context.Context, c Client, user, password string) (*Login, error) {
-	verifier, l := g.claim(user)
+	verifier, l := g.lookupVerifier(user)
 	if l == nil && g.providers().Directory != nil {
 		return g.directory(ctx, c, user, password)
 	}
@@ -171,7 +171,7 @@ func (g *Gate) password(ctx context.Context, c Client, user, password string) (*
 		a.Again = true
 		return g.conclude(a, l, nil)
 	}
-	return g.conclude(a, l, g.paced(ctx, c, user, func() error {
+	return g.conclude(a, l, g.throttled(ctx, c, user, func() error {
 		return wrongUnless(g.checker.Check(verifier, password) && l != nil)
 	}))
 }
@@ -191,8 +191,8 @@ func wrongUnless(right bool) error {
 }
 
 // throttled runs check subject to the login throttle.
-func (g *Gate) paced(ctx context.Context, c Client, user string, check func() error) error {
-	done, err := g.pace.Wait(ctx, user, c.Addr)
+func (g *Gate) throttled(ctx context.Context, c Client, user string, check func() error) error {
+	done, err := g.throttle.Wait(ctx, user, c.Addr)
 	if err != nil {
 		return err
 	}
@@ -207,7 +207,7 @@ func (g *Gate) bearer(ctx context.Context, c Client, token string) (*Login, erro
 	l, err := g.resume(token)
 	switch issuer := g.providers().Issuer; {
 	case err == nil:
-		a.Again = l.Method != ByToken || l.passed
+		a.Again = l.Method != ByToken || l.forwarded
 	case errors.Is(err, errForeignToken) && issuer != nil:
 		a.Method = ByOIDC
 		l = &Login{Method: ByOIDC}
@@ -236,19 +236,19 @@ func (g *Gate) Converse(ctx context.Context, c Client, local bool, user string, 
 	if name, l, err := g.certificate(c); name != "" && name == user {
 		return g.conclude(Attempt{Client: c, User: user, Method: ByCertificate}, l, err)
 	}
-	verifier, l := g.claim(user)
+	verifier, l := g.lookupVerifier(user)
 	if l == nil && (user == TokenUser || g.providers().Directory != nil) {
-		return g.inClear(ctx, c, user, d)
+		return g.plaintextLogin(ctx, c, user, d)
 	}
 	right, err := d.Prove(verifier)
 	if err != nil {
 		return nil, err
 	}
-	return g.conclude(attemptOf(c, user, l), l, g.paced(ctx, c, user, func() error { return wrongUnless(right && l != nil) }))
+	return g.conclude(attemptOf(c, user, l), l, g.throttled(ctx, c, user, func() error { return wrongUnless(right && l != nil) }))
 }
 
 // plaintextLogin requests a token or LDAP password. It requires TLS.
-func (g *Gate) inClear(ctx context.Context, c Client, user string, d Dialogue) (*Login, error) {
+func (g *Gate) plaintextLogin(ctx context.Context, c Client, user string, d Dialogue) (*Login, error) {
 	a := Attempt{Client: c, User: user, Method: ByLDAP}
 	if user == TokenUser {
 		a.Method = ByToken

@@ -19,7 +19,7 @@ import (
 )
 
 // fakeUsers implements Accounts and Directory, and may change while sessions are watched.
-type people struct {
+type fakeUsers struct {
 	mu       sync.Mutex
 	accounts store
 	listed   map[string][]string // roles in the directory
@@ -27,25 +27,25 @@ type people struct {
 	binds    int
 }
 
-func (p *people) change(f func()) {
+func (p *fakeUsers) change(f func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	f()
 }
 
-func (p *people) Account(user string) (a Account, ok bool) {
+func (p *fakeUsers) Account(user string) (a Account, ok bool) {
 	p.change(func() { a, ok = p.accounts[user] })
 	return a, ok
 }
 
-func (p *people) Superuser(who *Principal) (ok bool) {
+func (p *fakeUsers) Superuser(who *Principal) (ok bool) {
 	p.change(func() { ok = p.accounts.Superuser(who) })
 	return ok
 }
 
-func (*people) Disabled(string) bool { return false }
+func (*fakeUsers) Disabled(string) bool { return false }
 
-func (p *people) Bind(ctx context.Context, user, password string) (*Principal, error) {
+func (p *fakeUsers) Bind(ctx context.Context, user, password string) (*Principal, error) {
 	p.change(func() { p.binds++ })
 	found, err := p.Lookup(ctx, &Principal{User: "ldap:" + user})
 	if err == nil && password != "listed" {
@@ -54,7 +54,7 @@ func (p *people) Bind(ctx context.Context, user, password string) (*Principal, e
 	return found, err
 }
 
-func (p *people) Lookup(_ context.Context, was *Principal) (*Principal, error) {
+func (p *fakeUsers) Lookup(_ context.Context, was *Principal) (*Principal, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch roles := p.listed[was.User]; {
@@ -67,29 +67,29 @@ func (p *people) Lookup(_ context.Context, was *Principal) (*Principal, error) {
 }
 
 // gateFixture is a Gate with administrator root, user ann and LDAP user eve.
-type bench struct {
-	*people
+type gateFixture struct {
+	*fakeUsers
 	t    *testing.T
 	gate *Gate
 	seen chan Attempt
 }
 
-func newBench(t *testing.T) *bench {
+func newGateFixture(t *testing.T) *gateFixture {
 	v, _ := NewVerifier("secret")
-	b := &bench{t: t, seen: make(chan Attempt, 1000),
-		people: &people{accounts: store{"root": {Verifier: v, Admin: true}, "ann": {Verifier: v}}, listed: map[string][]string{"ldap:eve": {"sales"}}}}
+	b := &gateFixture{t: t, seen: make(chan Attempt, 1000),
+		fakeUsers: &fakeUsers{accounts: store{"root": {Verifier: v, Admin: true}, "ann": {Verifier: v}}, listed: map[string][]string{"ldap:eve": {"sales"}}}}
 	b.gate = b.another()
-	b.gate.Trust(Providers{Directory: b.people, SessionTime: time.Hour, EmergencyFile: filepath.Join(t.TempDir(), "emergency")})
+	b.gate.Trust(Providers{Directory: b.fakeUsers, SessionTime: time.Hour, EmergencyFile: filepath.Join(t.TempDir(), "emergency")})
 	b.gate.Observe(func(a Attempt) error { b.seen <- a; return nil })
 	return b
 }
 
 // another returns the gate of another process, which knows no provider.
-func (b *bench) another() *Gate {
-	return NewGate(b.people, "cluster secret", func() bool { return false })
+func (b *gateFixture) another() *Gate {
+	return NewGate(b.fakeUsers, "cluster secret", func() bool { return false })
 }
 
-func (b *bench) login(user, password string) *Login {
+func (b *gateFixture) login(user, password string) *Login {
 	b.t.Helper()
 	l, err := b.gate.password(b.t.Context(), Client{}, user, password)
 	if err != nil {
@@ -98,7 +98,7 @@ func (b *bench) login(user, password string) *Login {
 	return l
 }
 
-func (b *bench) mint(by *Login, req TokenRequest) string {
+func (b *gateFixture) mint(by *Login, req TokenRequest) string {
 	b.t.Helper()
 	if req.Life == 0 {
 		req.Life = time.Hour
@@ -111,7 +111,7 @@ func (b *bench) mint(by *Login, req TokenRequest) string {
 }
 
 // expect checks what a token is at another process: a principal in JSON, or an error.
-func (b *bench) expect(token, want string) *Login {
+func (b *gateFixture) expect(token, want string) *Login {
 	b.t.Helper()
 	l, err := b.another().bearer(b.t.Context(), Client{}, strings.TrimPrefix(token, bearerPrefix))
 	got := fmt.Sprint(err)
@@ -125,12 +125,12 @@ func (b *bench) expect(token, want string) *Login {
 	return l
 }
 
-func (b *bench) setPassword(user string) {
+func (b *gateFixture) setPassword(user string) {
 	v, _ := NewVerifier("another")
 	b.change(func() { b.accounts[user] = Account{Verifier: v, Admin: b.accounts[user].Admin} })
 }
 
-func (b *bench) emergency() *Login {
+func (b *gateFixture) emergency() *Login {
 	password, err := WriteEmergency(b.gate.providers().EmergencyFile, time.Now().Add(time.Hour))
 	if err != nil {
 		b.t.Fatal(err)
@@ -138,8 +138,8 @@ func (b *bench) emergency() *Login {
 	return b.login(EmergencyUser, password)
 }
 
-func TestTokensGiveNoMoreThanTheirMaker(t *testing.T) {
-	b := newBench(t)
+func TestTokensCannotEscalatePrivileges(t *testing.T) {
+	b := newGateFixture(t)
 	root, ann, eve := b.login("root", "secret"), b.login("ann", "secret"), b.login("eve", "listed")
 	filters, shop := map[string]string{"t": "a = 1"}, TokenRequest{Subject: "acme", Roles: []string{"shop"}, Attributes: map[string]string{"tenant": "acme"}}
 	ofAnn, ofRoot := b.mint(ann, TokenRequest{Filters: filters}), b.mint(root, shop)
@@ -184,7 +184,7 @@ func TestTokensGiveNoMoreThanTheirMaker(t *testing.T) {
 }
 
 func TestTokenEndsWhenItsUserNameIsReused(t *testing.T) {
-	b := newBench(t)
+	b := newGateFixture(t)
 	b.accounts["bot"] = Account{ID: "first", Admin: true}
 	l, err := b.gate.conclude(Attempt{}, &Login{Principal: &Principal{User: "bot"}, Method: ByCertificate}, nil)
 	if err != nil {
@@ -215,10 +215,10 @@ func FuzzTicket(f *testing.F) {
 
 func TestOpenSessionsEnd(t *testing.T) {
 	// f opens a session, applies then, and checks that the session ends in time (0 means never).
-	f := func(name string, open func(*bench) *Login, then func(*bench), within time.Duration) {
+	f := func(name string, open func(*gateFixture) *Login, then func(*gateFixture), within time.Duration) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b := newBench(t)
+				b := newGateFixture(t)
 				ctx, end := context.WithCancelCause(t.Context())
 				defer end(nil)
 				b.gate.Watch(ctx, Client{}, open(b), end)
@@ -237,24 +237,26 @@ func TestOpenSessionsEnd(t *testing.T) {
 		})
 	}
 	const soon = time.Second / 2
-	ann, eve := func(b *bench) *Login { return b.login("ann", "secret") }, func(b *bench) *Login { return b.login("eve", "listed") }
-	token := func(b *bench) *Login { return b.expect(b.mint(ann(b), TokenRequest{Life: 30 * time.Minute}), "ann") }
-	drop := func(b *bench) { b.change(func() { delete(b.accounts, "ann") }) }
+	ann, eve := func(b *gateFixture) *Login { return b.login("ann", "secret") }, func(b *gateFixture) *Login { return b.login("eve", "listed") }
+	token := func(b *gateFixture) *Login {
+		return b.expect(b.mint(ann(b), TokenRequest{Life: 30 * time.Minute}), "ann")
+	}
+	drop := func(b *gateFixture) { b.change(func() { delete(b.accounts, "ann") }) }
 	f("dropped", ann, drop, soon)
-	f("another password", ann, func(b *bench) { b.setPassword("ann") }, 0)
-	f("token expires", token, func(*bench) { time.Sleep(20 * time.Minute) }, soon)
+	f("another password", ann, func(b *gateFixture) { b.setPassword("ann") }, 0)
+	f("token expires", token, func(*gateFixture) { time.Sleep(20 * time.Minute) }, soon)
 	f("maker dropped", token, drop, soon)
-	f("maker has another password", token, func(b *bench) { b.setPassword("ann") }, soon)
-	f("emergency closed", (*bench).emergency, func(b *bench) { os.Remove(b.gate.providers().EmergencyFile) }, soon)
-	f("emergency opened anew", (*bench).emergency, func(b *bench) { b.emergency() }, soon)
-	f("out of the directory", eve, func(b *bench) { b.change(func() { clear(b.listed) }) }, lookupTime)
-	f("other groups", eve, func(b *bench) { b.change(func() { b.listed["ldap:eve"] = []string{"other"} }) }, lookupTime)
-	f("directory away", eve, func(b *bench) { b.change(func() { b.away = true }) }, 0)
+	f("maker has another password", token, func(b *gateFixture) { b.setPassword("ann") }, soon)
+	f("emergency closed", (*gateFixture).emergency, func(b *gateFixture) { os.Remove(b.gate.providers().EmergencyFile) }, soon)
+	f("emergency opened anew", (*gateFixture).emergency, func(b *gateFixture) { b.emergency() }, soon)
+	f("out of the directory", eve, func(b *gateFixture) { b.change(func() { clear(b.listed) }) }, lookupTime)
+	f("other groups", eve, func(b *gateFixture) { b.change(func() { b.listed["ldap:eve"] = []string{"other"} }) }, lookupTime)
+	f("directory away", eve, func(b *gateFixture) { b.change(func() { b.away = true }) }, 0)
 }
 
-func TestDirectoryThatIsAway(t *testing.T) {
+func TestLDAPOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t)
+		b := newGateFixture(t)
 		passed := b.gate.Vouch(b.login("eve", "listed"))
 		b.change(func() { b.away = true })
 		b.login("eve", "listed")
@@ -270,7 +272,7 @@ func TestDirectoryThatIsAway(t *testing.T) {
 		f("eve", "listed", ErrProviderAway)
 		f("ann", "secret", nil)
 		f("ann", "listed", ErrBadLogin) // the directory is not asked about users of the cluster
-		time.Sleep(passedTime)
+		time.Sleep(forwardedTTL)
 		b.expect(passed, ErrExpired.Error())
 	})
 }
@@ -293,8 +295,8 @@ func (s *script) Password() (string, error) {
 	return s.password, nil
 }
 
-func TestEveryAttemptIsToldOnce(t *testing.T) {
-	b := newBench(t)
+func TestEveryAttemptIsObservedOnce(t *testing.T) {
+	b := newGateFixture(t)
 	token, secure := b.mint(b.login("ann", "secret"), TokenRequest{}), &tls.ConnectionState{}
 	<-b.seen
 	told := func() (all string) {
@@ -335,13 +337,13 @@ func TestEveryAttemptIsToldOnce(t *testing.T) {
 	web("Bearer cluster secret", "cluster by cluster secret, again true: <nil>")
 }
 
-func TestGuessesAtTheDirectoryAreSlowed(t *testing.T) {
+func TestLDAPGuessesAreThrottled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, start := newBench(t), time.Now()
+		b, start := newGateFixture(t), time.Now()
 		for i := range 200 {
 			b.gate.password(t.Context(), Client{Addr: "10.0.0.1:1"}, "eve", fmt.Sprint(i))
 		}
-		if took := time.Since(start); took < 150*userPace || b.binds != 200 {
+		if took := time.Since(start); took < 150*userPenalty || b.binds != 200 {
 			t.Errorf("%d guesses took %v", b.binds, took)
 		}
 		start = time.Now()
@@ -352,7 +354,7 @@ func TestGuessesAtTheDirectoryAreSlowed(t *testing.T) {
 }
 
 func TestEmergencyFile(t *testing.T) {
-	b := newBench(t)
+	b := newGateFixture(t)
 	path := b.gate.providers().EmergencyFile
 	if l := b.emergency(); !l.Admin || l.Method != ByEmergency {
 		t.Errorf("%+v", l)
@@ -384,7 +386,7 @@ func (echoIssuer) Finish(_ context.Context, f Flow, code string) (*Principal, er
 }
 
 func TestBrowserLogin(t *testing.T) {
-	b := newBench(t)
+	b := newGateFixture(t)
 	b.gate.Trust(Providers{Issuer: echoIssuer{}, SessionTime: time.Hour})
 	begin := func(next string) *http.Response {
 		w := httptest.NewRecorder()

@@ -48,7 +48,7 @@ func Misled(r *http.Request) bool {
 func MeantForHost(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if Misled(r) {
-			refuse(w, http.StatusForbidden, "the Host header does not refer to this machine")
+			writeError(w, http.StatusForbidden, "the Host header does not refer to this machine")
 			return
 		}
 		next.ServeHTTP(w, r)
@@ -61,7 +61,7 @@ func MeantForHost(next http.Handler) http.Handler {
 func SameSite(next http.Handler) http.Handler {
 	protection := http.NewCrossOriginProtection()
 	protection.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		refuse(w, http.StatusForbidden, "the request comes from another site")
+		writeError(w, http.StatusForbidden, "the request comes from another site")
 	}))
 	guarded := protection.Handler(next)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -69,7 +69,7 @@ func SameSite(next http.Handler) http.Handler {
 		if reads && r.URL.RawQuery != "" && !strings.HasPrefix(r.URL.Path, "/ui/") && r.URL.Query().Has("sql") {
 			asked := *r
 			if asked.Method = http.MethodPost; protection.Check(&asked) != nil {
-				refuse(w, http.StatusForbidden, "the request comes from another site")
+				writeError(w, http.StatusForbidden, "the request comes from another site")
 				return
 			}
 		}

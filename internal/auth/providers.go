@@ -88,7 +88,7 @@ func (g *Gate) directory(ctx context.Context, c Client, user, password string) (
 	if a.Again = l.Principal != nil; a.Again {
 		return g.conclude(a, l, nil)
 	}
-	err := g.paced(ctx, c, user, func() (err error) {
+	err := g.throttled(ctx, c, user, func() (err error) {
 		if l.Principal, err = g.providers().Directory.Bind(ctx, user, password); err == nil {
 			g.bound.put(key, l.Principal, g.now().Add(CacheTime))
 		}
@@ -128,7 +128,7 @@ func (b *bindings) put(key [sha256.Size]byte, p *Principal, until time.Time) {
 
 // recheckDirectory returns an error if the user's LDAP entry changed since login. An outage does
 // not end sessions.
-func (g *Gate) listed(ctx context.Context, p *Principal) error {
+func (g *Gate) recheckDirectory(ctx context.Context, p *Principal) error {
 	now, err := g.providers().Directory.Lookup(ctx, p)
 	switch {
 	case errors.Is(err, ErrProviderAway):

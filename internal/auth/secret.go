@@ -48,7 +48,7 @@ func (t clusterToken) RequireTransportSecurity() bool { return false }
 // their messages. An authenticated connection releases its PreAuthLimiter slot.
 func ServerOptions(secret string) []grpc.ServerOption {
 	return []grpc.ServerOption{
-		grpc.Creds(lobbyCredentials{insecure.NewCredentials()}),
+		grpc.Creds(limiterCredentials{insecure.NewCredentials()}),
 		grpc.ConnectionTimeout(LobbyTime),
 		grpc.MaxHeaderListSize(MaxHeaderBytes),
 		grpc.InTapHandle(func(ctx context.Context, _ *tap.Info) (context.Context, error) {
@@ -56,7 +56,7 @@ func ServerOptions(secret string) []grpc.ServerOption {
 				return nil, err
 			}
 			if p, ok := peer.FromContext(ctx); ok {
-				if g, ok := p.AuthInfo.(guestInfo); ok {
+				if g, ok := p.AuthInfo.(pendingConnInfo); ok {
 					g.admit()
 				}
 			}
@@ -76,21 +76,21 @@ func checkCall(ctx context.Context, secret string) error {
 }
 
 // limiterCredentials exposes a connection's slot to its RPCs.
-type lobbyCredentials struct {
+type limiterCredentials struct {
 	credentials.TransportCredentials
 }
 
 // pendingConnInfo is the AuthInfo of a pendingConn.
-type guestInfo struct {
+type pendingConnInfo struct {
 	credentials.AuthInfo
-	*guest
+	*pendingConn
 }
 
 // ServerHandshake implements credentials.TransportCredentials.
-func (l lobbyCredentials) ServerHandshake(c net.Conn) (net.Conn, credentials.AuthInfo, error) {
+func (l limiterCredentials) ServerHandshake(c net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	conn, info, err := l.TransportCredentials.ServerHandshake(c)
-	if g, ok := c.(*guest); ok && err == nil {
-		info = guestInfo{info, g}
+	if g, ok := c.(*pendingConn); ok && err == nil {
+		info = pendingConnInfo{info, g}
 	}
 	return conn, info, err
 }

@@ -37,7 +37,7 @@ func (g *Gate) sign(account Account, claim string) []byte {
 func (g *Gate) resume(token string) (*Login, error) {
 	if strings.HasPrefix(token, ticketPrefix) {
 		l, use, err := g.redeem(token)
-		if err == nil && use != useLogin && use != usePassed {
+		if err == nil && use != useLogin && use != useForwarded {
 			return nil, loginError("the token is valid only for the dashboard that it was issued for")
 		}
 		return l, err
@@ -64,7 +64,7 @@ func (g *Gate) resume(token string) (*Login, error) {
 func (g *Gate) Cookies(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if c, err := r.Cookie(SessionCookie); err == nil && r.Header.Get("Authorization") == "" {
-			if l, err := g.resume(c.Value); err == nil && g.stands(l) == nil {
+			if l, err := g.resume(c.Value); err == nil && g.validate(l) == nil {
 				r.Header.Set("Authorization", bearerPrefix+c.Value)
 			}
 		}
@@ -78,13 +78,13 @@ func (g *Gate) Remember(w http.ResponseWriter, r *http.Request) error {
 	if _, _, password := r.BasicAuth(); !password {
 		return nil
 	}
-	return g.remember(w, r, *LoginOf(r.Context()))
+	return g.startSession(w, r, *LoginOf(r.Context()))
 }
 
 // maxCookieBytes is what browsers keep of a cookie's value.
 const maxCookieBytes = 4000
 
-func (g *Gate) remember(w http.ResponseWriter, r *http.Request, l Login) (err error) {
+func (g *Gate) startSession(w http.ResponseWriter, r *http.Request, l Login) (err error) {
 	life := sessionTime
 	if l.Principal.External {
 		life = g.providers().SessionTime

@@ -27,15 +27,15 @@ type ticket struct {
 
 // Uses of tickets.
 const (
-	useLogin  = "login"  // by people and services
-	usePassed = "passed" // from one process of the cluster to another
-	useOnly   = "only "  // followed by the only resource allowed
+	useLogin     = "login"  // by people and services
+	useForwarded = "passed" // from one process of the cluster to another
+	useOnly      = "only "  // followed by the only resource allowed
 )
 
 const ticketPrefix = "alluvium1."
 
 // forwardedTTL is the lifetime of a ticket between processes. It allows for clock skew.
-const passedTime = 2 * time.Minute
+const forwardedTTL = 2 * time.Minute
 
 // errForeignToken is a token that this cluster has not made.
 const errForeignToken = loginError("the token was not issued by this cluster")
@@ -44,14 +44,14 @@ var b64 = base64.RawURLEncoding
 
 // issue returns the ticket of a login.
 func (g *Gate) issue(l *Login, use string) (string, error) {
-	t := ticket{Use: use, Method: l.Method, Principal: l.Principal, Maker: l.maker, Chosen: l.chosen, AccountID: l.owner().AccountID}
+	t := ticket{Use: use, Method: l.Method, Principal: l.Principal, Maker: l.creator, Chosen: l.customRoles, AccountID: l.owner().AccountID}
 	if !l.Until.IsZero() {
 		t.Until = l.Until.Unix()
 	}
-	if use == usePassed {
-		t.Before = g.now().Add(passedTime).Unix()
+	if use == useForwarded {
+		t.Before = g.now().Add(forwardedTTL).Unix()
 	}
-	verifier, err := g.basis(t.login())
+	verifier, err := g.currentVerifier(t.login())
 	if err != nil {
 		return "", err
 	}
@@ -64,7 +64,7 @@ func (g *Gate) issue(l *Login, use string) (string, error) {
 }
 
 func (t *ticket) login() *Login {
-	l := &Login{Principal: t.Principal, Method: t.Method, maker: t.Maker, chosen: t.Chosen, passed: t.Use == usePassed}
+	l := &Login{Principal: t.Principal, Method: t.Method, creator: t.Maker, customRoles: t.Chosen, forwarded: t.Use == useForwarded}
 	if t.Until != 0 {
 		l.Until = time.Unix(t.Until, 0)
 	}
@@ -88,7 +88,7 @@ func (g *Gate) redeem(token string) (l *Login, use string, err error) {
 	l = t.login()
 	l.owner().AccountID = t.AccountID
 	// Use one error for both cases, so forged tickets cannot enumerate users.
-	if l.verifier, err = g.basis(l); err != nil || !hmac.Equal(proof, g.seal(l.verifier, ticketPrefix+body)) {
+	if l.verifier, err = g.currentVerifier(l); err != nil || !hmac.Equal(proof, g.seal(l.verifier, ticketPrefix+body)) {
 		return nil, "", ErrExpired
 	}
 	if t.Before != 0 && g.now().Unix() >= t.Before {

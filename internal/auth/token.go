@@ -50,7 +50,7 @@ func (g *Gate) Mint(by *Login, req TokenRequest) (token string, l *Login, err er
 		return "", nil, err
 	}
 	maker := by.Principal
-	l = &Login{Method: ByToken, Until: g.now().Add(req.Life).Truncate(time.Second), maker: maker, chosen: len(req.Roles) > 0}
+	l = &Login{Method: ByToken, Until: g.now().Add(req.Life).Truncate(time.Second), creator: maker, customRoles: len(req.Roles) > 0}
 	switch {
 	case maker.External && by.Until.IsZero(): // LDAP is not rechecked for tokens
 		l.Until = earlier(g.now().Add(g.providers().SessionTime).Truncate(time.Second), l.Until)
@@ -61,9 +61,9 @@ func (g *Gate) Mint(by *Login, req TokenRequest) (token string, l *Login, err er
 	switch {
 	case maker.Token || by.Method == ByEmergency:
 		return "", nil, fmt.Errorf("%w: a user who logged in with a token or an emergency password cannot create tokens, because they could outlive that login", ErrNotAllowed)
-	case l.chosen && !g.accounts.Superuser(maker):
+	case l.customRoles && !g.accounts.Superuser(maker):
 		return "", nil, fmt.Errorf("%w: only administrators can set roles and attributes on a token; other users can only add filters", ErrNotAllowed)
-	case l.chosen:
+	case l.customRoles:
 		p = Principal{User: tokenPrefix + cmp.Or(req.Subject, rand.Text()), External: true, Roles: slices.Compact(slices.Sorted(slices.Values(req.Roles))), Attributes: req.Attributes}
 	}
 	p.Token, p.Filters = true, req.Filters
@@ -113,6 +113,6 @@ func (g *Gate) Linked(r *http.Request, token string) (l *Login, only string, err
 // Vouch returns an Authorization header that forwards a verified login to another process. The
 // header is invalid if the user was dropped.
 func (g *Gate) Vouch(l *Login) string {
-	token, _ := g.issue(l, usePassed)
+	token, _ := g.issue(l, useForwarded)
 	return bearerPrefix + token
 }

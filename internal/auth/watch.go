@@ -15,17 +15,17 @@ const (
 )
 
 // validate returns an error if a login is no longer valid.
-func (g *Gate) stands(l *Login) error {
+func (g *Gate) validate(l *Login) error {
 	if !l.Until.IsZero() && !g.now().Before(l.Until) {
 		return ErrExpired
 	}
-	verifier, err := g.basis(l)
+	verifier, err := g.currentVerifier(l)
 	switch {
 	case err != nil:
 		return err
 	case l.verifier != "" && l.verifier != verifier:
 		return ErrExpired
-	case l.chosen && !g.accounts.Superuser(l.maker):
+	case l.customRoles && !g.accounts.Superuser(l.creator):
 		return loginError("the token's creator is no longer an administrator")
 	}
 	return nil
@@ -33,8 +33,8 @@ func (g *Gate) stands(l *Login) error {
 
 // currentVerifier returns the verifier of the login's user, token creator or emergency file, or ""
 // if there is none.
-func (g *Gate) basis(l *Login) (verifier string, err error) {
-	if l.Method == ByEmergency && !l.passed {
+func (g *Gate) currentVerifier(l *Login) (verifier string, err error) {
+	if l.Method == ByEmergency && !l.forwarded {
 		e, ok := g.emergency()
 		if !ok {
 			return "", ErrExpired
@@ -42,7 +42,7 @@ func (g *Gate) basis(l *Login) (verifier string, err error) {
 		return e.Verifier, nil
 	}
 	p := l.owner()
-	if l.maker != nil && p.Trusted && p.User == LoopbackUser && !g.open() {
+	if l.creator != nil && p.Trusted && p.User == LoopbackUser && !g.open() {
 		return "", errBarred // the demo has users now
 	}
 	if _, name, _ := strings.Cut(p.User, ":"); p.External && g.accounts.Disabled(name) {
@@ -67,12 +67,12 @@ func (g *Gate) Watch(ctx context.Context, c Client, l *Login, end func(error)) {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	w := &watch{ctx: ctx, cancel: cancel, end: func(err error) {
-		_ = g.tell(Attempt{Client: c, User: l.Principal.User, Method: l.Method, Ended: true, Err: err}) // the session ends regardless
+		_ = g.notify(Attempt{Client: c, User: l.Principal.User, Method: l.Method, Ended: true, Err: err}) // the session ends regardless
 		end(err)
 	}}
-	w.every(watchTime, func() error { return g.stands(l) })
+	w.every(watchTime, func() error { return g.validate(l) })
 	if l.Method == ByLDAP && g.providers().Directory != nil {
-		w.every(lookupTime, func() error { return g.listed(ctx, l.Principal) })
+		w.every(lookupTime, func() error { return g.recheckDirectory(ctx, l.Principal) })
 	}
 }
 

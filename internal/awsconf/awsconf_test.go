@@ -145,7 +145,7 @@ func (e *early) RoundTrip(r *http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: http.StatusOK, Header: http.Header{}, Body: http.NoBody}, err
 }
 
-func TestAnswerBeforeTheEndOfTheRequest(t *testing.T) {
+func TestResponseBeforeRequestEOF(t *testing.T) {
 	cfg, client, err := Load(t.Context(), Access{Region: DefaultRegion, AccessKey: "key", SecretKey: "secret"})
 	if err != nil {
 		t.Fatal(err)

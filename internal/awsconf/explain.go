@@ -144,16 +144,16 @@ func read(err error) *Error {
 func (e *Error) Error() string {
 	text := e.Call + " on " + e.Resource + ": "
 	if why := e.why(); why != "" {
-		return text + why + " (" + e.answer() + ")"
+		return text + why + " (" + e.detail() + ")"
 	}
-	return text + e.answer()
+	return text + e.detail()
 }
 
 // Unwrap returns the error of the SDK.
 func (e *Error) Unwrap() error { return e.cause }
 
 // detail returns the underlying message without request IDs, so repeated failures compare equal.
-func (e *Error) answer() string {
+func (e *Error) detail() string {
 	switch op := new(smithy.OperationError); {
 	case e.Code != "" && e.Message != "" && e.Message != e.Code:
 		return e.Code + ": " + e.Message
@@ -196,11 +196,11 @@ func (e *Error) why() string {
 }
 
 // deniedAction extracts the IAM action, possibly a KMS one, from an AWS error message.
-var refusedAction = regexp.MustCompile(`not authorized to perform:? ([a-z0-9-]+:\w+)`)
+var deniedAction = regexp.MustCompile(`not authorized to perform:? ([a-z0-9-]+:\w+)`)
 
 func (e *Error) denial() string {
 	permission := e.Call
-	if m := refusedAction.FindStringSubmatch(e.Message); m != nil {
+	if m := deniedAction.FindStringSubmatch(e.Message); m != nil {
 		permission = m[1]
 	} else if strings.HasPrefix(strings.ToUpper(e.Code), "KMS") {
 		permission = "kms:Decrypt or kms:GenerateDataKey for its key"

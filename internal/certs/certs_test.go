@@ -92,7 +92,7 @@ func expect(t *testing.T, from, to *TLS, want string) {
 	}
 }
 
-func TestModesNextToEachOtherWork(t *testing.T) {
+func TestAdjacentModesInteroperate(t *testing.T) {
 	w := newWorld(t)
 	dir := w.issue("roles", time.Hour)
 	off, allow, prefer, require := w.open("", ""), w.open(dir, Allow), w.open(dir, Prefer), w.open(dir, "")
@@ -111,7 +111,7 @@ func TestModesNextToEachOtherWork(t *testing.T) {
 	}
 }
 
-func TestOnlyRolesOfTheClusterAreTaken(t *testing.T) {
+func TestOnlyClusterPeersAreAccepted(t *testing.T) {
 	w, other := newWorld(t), newWorld(t)
 	ours, theirs := w.open(w.issue("roles", time.Hour), ""), other.open(other.issue("roles", time.Hour), "")
 	expect(t, ours, theirs, "against the CAs in ca.crt")
@@ -160,7 +160,7 @@ func TestExpiryAndRenewal(t *testing.T) {
 	}
 }
 
-func TestAnotherAuthorityWithoutRestart(t *testing.T) {
+func TestCARotationWithoutRestart(t *testing.T) {
 	w, next := newWorld(t), newWorld(t)
 	a, b := w.open(w.issue("a", time.Hour), ""), w.open(w.issue("b", time.Hour), "")
 	fresh := next.issue("roles", time.Hour)

@@ -20,7 +20,7 @@ func (t *TLS) Roles(l net.Listener) net.Listener {
 	}
 	x := &listener{Listener: l, conf: t.forRoles()}
 	if t.Required() {
-		x.refuse = func(from net.Addr) {
+		x.reject = func(from net.Addr) {
 			t.warn("rejected plaintext connection: the peer needs --cluster-certs with --cluster-tls=prefer or require", "remote", from.String())
 		}
 	}
@@ -40,7 +40,7 @@ type listener struct {
 	net.Listener
 	conf *tls.Config
 	// reject, if set, is called for plaintext connections, which then fail.
-	refuse func(from net.Addr)
+	reject func(from net.Addr)
 }
 
 // Accept implements net.Listener.
@@ -90,8 +90,8 @@ func (c *Conn) begin() {
 		c.tls = tls.Server(again, c.from.conf)
 		c.secure.Store(true)
 		c.stream, c.err = c.tls, c.tls.Handshake()
-	case c.from.refuse != nil:
-		c.from.refuse(c.RemoteAddr())
+	case c.from.reject != nil:
+		c.from.reject(c.RemoteAddr())
 		c.err = errPlain
 	default:
 		c.stream = again

@@ -179,9 +179,9 @@ func (d Decimal) String() string {
 		return NumericOf(d).String()
 	}
 	if d.Coef.IsInt64() {
-		return pointed(strconv.FormatInt(int64(d.Coef.Lo), 10), int(d.Scale))
+		return insertPoint(strconv.FormatInt(int64(d.Coef.Lo), 10), int(d.Scale))
 	}
-	return pointed(d.Coef.Big().String(), int(d.Scale))
+	return insertPoint(d.Coef.Big().String(), int(d.Scale))
 }
 
 // ErrNumericSyntax is returned by ParseDecimal for malformed input.

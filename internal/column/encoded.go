@@ -41,7 +41,7 @@ func (e *Encoded) AppendTo(v *Vector) {
 // appendTo appends rows from..to, which have ids.
 func (e *Encoded) appendTo(v *Vector, from, to int) {
 	first, ids, text := v.N, e.IDs[from:to], v.Kind() == schema.KindBytes
-	if !(text && e.Nulls.Any()) && v.pick(e.Values, ids) {
+	if !(text && e.Nulls.Any()) && v.gather(e.Values, ids) {
 		for i := range ids {
 			if e.Nulls.Get(from + i) {
 				v.SetNull(first + i)
@@ -62,7 +62,7 @@ func (e *Encoded) appendTo(v *Vector, from, to int) {
 }
 
 // gather appends values[ids] and reports whether a typed fast path applied.
-func (v *Vector) pick(values *Vector, ids []uint32) bool {
+func (v *Vector) gather(values *Vector, ids []uint32) bool {
 	if values.Const || values.N == 0 || values.HasNulls() { // without values all rows are NULL
 		return false
 	}

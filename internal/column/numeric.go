@@ -138,11 +138,11 @@ func (n Numeric) String() string {
 	case n.IsSpecial():
 		return "NaN"
 	}
-	return pointed(n.Coef.String(), n.Scale)
+	return insertPoint(n.Coef.String(), n.Scale)
 }
 
 // insertPoint inserts the decimal point into a coefficient's digits.
-func pointed(s string, scale int) string {
+func insertPoint(s string, scale int) string {
 	if scale == 0 {
 		return s
 	}

@@ -70,7 +70,7 @@ const (
 // The longest header must fit.
 var _ [headerBytes - fixedBytes - keyring.MaxName - keyring.MaxWrapped - crc32.Size]struct{}
 
-func damaged(format string, args ...any) error { return segment.Corruptf(format, args...) }
+func corruptf(format string, args ...any) error { return segment.Corruptf(format, args...) }
 
 // Encrypted reports whether b starts with the encryption magic.
 func Encrypted(b []byte) bool { return bytes.HasPrefix(b, []byte(magic)) }
@@ -118,13 +118,13 @@ func (h header) padded() []byte {
 // parseHeader parses the header at the start of b without retaining b.
 func parseHeader(b []byte) (header, error) {
 	if len(b) < fixedBytes || !Encrypted(b) {
-		return header{}, damaged("encryption header is truncated")
+		return header{}, corruptf("encryption header is truncated")
 	}
 	le := binary.LittleEndian
 	name := fixedBytes + int(le.Uint16(b[fixedBytes-4:]))
 	end := name + int(le.Uint16(b[fixedBytes-2:]))
 	if end+crc32.Size > min(len(b), headerBytes) || crc32.Checksum(b[:end], castagnoli) != le.Uint32(b[end:]) {
-		return header{}, damaged("encryption header checksum mismatch")
+		return header{}, corruptf("encryption header checksum mismatch")
 	}
 	raw := bytes.Clone(b[:end+crc32.Size])
 	h := header{raw: raw, form: Form(raw[len(magic)]), key: string(raw[fixedBytes:name]), wrapped: raw[name:end]}
@@ -138,16 +138,16 @@ func parseHeader(b []byte) (header, error) {
 func parsePadded(b []byte) (header, error) {
 	h, err := parseHeader(b)
 	if err == nil && (h.form == message || !bytes.Equal(b, h.padded())) {
-		return header{}, damaged("invalid encrypted file header")
+		return header{}, corruptf("invalid encrypted file header")
 	}
 	return h, err
 }
 
 // parseWriteOnce is parsePadded, but requires the WriteOnce form.
-func parseWhole(b []byte) (header, error) {
+func parseWriteOnce(b []byte) (header, error) {
 	h, err := parsePadded(b)
 	if err == nil && h.form != Whole {
-		return header{}, damaged("invalid encrypted file header")
+		return header{}, corruptf("invalid encrypted file header")
 	}
 	return h, err
 }
@@ -189,7 +189,7 @@ type scratch struct {
 var scratches = sync.Pool{New: func() any { return new(scratch) }}
 
 // buffer returns an n-byte buffer for ciphertext.
-func (s *scratch) room(n int64) []byte {
+func (s *scratch) buffer(n int64) []byte {
 	if int64(cap(s.stored)) < n {
 		s.stored = make([]byte, max(n, batchChunks*(chunkBytes+recordOverhead)))
 	}

@@ -105,7 +105,7 @@ func TestFiles(t *testing.T) {
 	}
 }
 
-func TestMappingTakesWhatIsRead(t *testing.T) {
+func TestMappingDecryptsOnDemand(t *testing.T) {
 	ring, _ := keysIn(t)
 	fsys, before := FS(ring, vfs.OS, always(Whole, "")), vfs.Beside()
 	name := filepath.Join(t.TempDir(), "f")
@@ -122,7 +122,7 @@ func TestMappingTakesWhatIsRead(t *testing.T) {
 }
 
 // Bit flips, truncation and reordered chunks are all detected.
-func TestWholeDamaged(t *testing.T) {
+func TestWriteOnceCorruption(t *testing.T) {
 	ring, _ := keysIn(t)
 	mem := vfs.NewMem()
 	fsys := FS(ring, mem, always(Whole, ""))
@@ -132,7 +132,7 @@ func TestWholeDamaged(t *testing.T) {
 		t.Helper()
 		check(vfs.WriteFile(mem, "f", stored))
 		_, file := vfs.ReadFile(fsys, "f")
-		r, _, stream := decrypting(t.Context(), ring, bytes.NewReader(stored), parseWhole)
+		r, _, stream := decrypting(t.Context(), ring, bytes.NewReader(stored), parseWriteOnce)
 		if stream == nil {
 			_, stream = io.ReadAll(r)
 		}
@@ -160,7 +160,7 @@ func TestWholeDamaged(t *testing.T) {
 }
 
 // A truncated appendable file keeps its complete writes and accepts more.
-func TestGrowingTorn(t *testing.T) {
+func TestAppendableTornWrite(t *testing.T) {
 	ring, _ := keysIn(t)
 	mem := vfs.NewMem()
 	fsys := FS(ring, mem, always(Growing, ""))
@@ -199,7 +199,7 @@ func TestGrowingTorn(t *testing.T) {
 	}
 }
 
-func TestGrowingLikeAnyFile(t *testing.T) {
+func TestAppendableMatchesPlainFile(t *testing.T) {
 	ring, _ := keysIn(t)
 	rng, mem := rand.New(rand.NewPCG(3, 4)), vfs.NewMem()
 	fsys := Temporary(ring, mem, Growing)
@@ -333,7 +333,7 @@ func TestBox(t *testing.T) {
 }
 
 // What this release has written must stay readable.
-func TestWrittenBefore(t *testing.T) {
+func TestFormatCompatibility(t *testing.T) {
 	ring, _ := keysIn(t)
 	for name, form := range map[string]Form{"whole": Whole, "growing": Growing} {
 		fsys, path := FS(ring, vfs.OS, always(form, "")), filepath.Join("testdata", name)

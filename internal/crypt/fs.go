@@ -32,21 +32,21 @@ func Temporary(ring *keyring.Ring, inner vfs.FS, form Form) vfs.FS {
 	if ring == nil {
 		return inner
 	}
-	secret := make(passing, keyring.SecretBytes)
+	secret := make(ephemeralKey, keyring.SecretBytes)
 	rand.Read(secret) // it never fails
 	return &fileSystem{inner, secret, func(string) (Form, string) { return form, "" }}
 }
 
 // ephemeralKey is an unwrapped, in-memory data key.
-type passing []byte
+type ephemeralKey []byte
 
 // Current implements keys.
-func (p passing) Current(context.Context, string) (*keyring.DataKey, error) {
+func (p ephemeralKey) Current(context.Context, string) (*keyring.DataKey, error) {
 	return &keyring.DataKey{Secret: p}, nil
 }
 
 // Open implements keys.
-func (p passing) Open(context.Context, string, []byte) ([]byte, error) { return p, nil }
+func (p ephemeralKey) Open(context.Context, string, []byte) ([]byte, error) { return p, nil }
 
 // fileSystem fetches keys with a background context and relies on the ring's timeout.
 type fileSystem struct {
@@ -82,9 +82,9 @@ func (s *fileSystem) Create(name string) (vfs.File, error) {
 		return nil, errors.Join(err, f.Close(), s.FS.Remove(name))
 	}
 	if form == Whole {
-		return &wholeFile{File: f, w: &writer{to: f, aead: aead}}, nil
+		return &writeOnceFile{File: f, w: &writer{to: f, aead: aead}}, nil
 	}
-	return &growing{File: f, aead: aead, starts: []int64{0}}, nil
+	return &appendableFile{File: f, aead: aead, starts: []int64{0}}, nil
 }
 
 // readHeader returns a file's header and on-disk size. The form is Clear without a header. A file
@@ -139,7 +139,7 @@ func (s *fileSystem) wrap(name string, f vfs.File) (out vfs.File, err error) {
 	case err != nil:
 		return nil, err
 	case stored == 0:
-		return &wholeFile{File: f, w: &writer{err: errFinished}}, nil
+		return &writeOnceFile{File: f, w: &writer{err: errFinished}}, nil
 	case h.form == Clear:
 		return f, nil
 	}
@@ -148,13 +148,13 @@ func (s *fileSystem) wrap(name string, f vfs.File) (out vfs.File, err error) {
 		return nil, err
 	}
 	if h.form == Growing {
-		return openGrowing(f, aead, stored)
+		return openAppendable(f, aead, stored)
 	}
 	size, err := plainBytes(stored)
 	if err == nil && size == 0 { // no later read would authenticate an empty file
 		_, err = io.ReadAll(&reader{from: io.NewSectionReader(f, headerBytes, tagBytes), aead: aead})
 	}
-	return &wholeFile{File: f, w: &writer{aead: aead, size: size, err: errFinished}}, err
+	return &writeOnceFile{File: f, w: &writer{aead: aead, size: size, err: errFinished}}, err
 }
 
 // Stat implements vfs.FS. For an unreadable file it reports the on-disk size.
@@ -229,30 +229,30 @@ func (s *fileSystem) MapSparse(name string) (*vfs.Mapping, error) {
 	return m, pathError("map", name, err)
 }
 
-type wholeFile struct {
+type writeOnceFile struct {
 	vfs.File
 	w *writer
 }
 
 // Write implements vfs.File.
-func (f *wholeFile) Write(p []byte) (int, error) { return f.w.Write(p) }
+func (f *writeOnceFile) Write(p []byte) (int, error) { return f.w.Write(p) }
 
 // Size implements vfs.File.
-func (f *wholeFile) Size() (int64, error) { return f.w.size, nil }
+func (f *writeOnceFile) Size() (int64, error) { return f.w.size, nil }
 
 // ReadAt implements vfs.File.
-func (f *wholeFile) ReadAt(p []byte, off int64) (int, error) {
+func (f *writeOnceFile) ReadAt(p []byte, off int64) (int, error) {
 	if !errors.Is(f.w.err, errFinished) {
 		return 0, errors.New("cannot read an encrypted file before it is finished")
 	}
-	return whole{f.w.aead, f.w.size}.readAt(f.File, p, off)
+	return chunkCipher{f.w.aead, f.w.size}.readAt(f.File, p, off)
 }
 
 // Truncate implements vfs.File.
-func (f *wholeFile) Truncate(int64) error { return errors.ErrUnsupported }
+func (f *writeOnceFile) Truncate(int64) error { return errors.ErrUnsupported }
 
 // Sync implements vfs.File, and finishes the file.
-func (f *wholeFile) Sync() error {
+func (f *writeOnceFile) Sync() error {
 	if err := f.w.Close(); err != nil {
 		return err
 	}
@@ -260,4 +260,4 @@ func (f *wholeFile) Sync() error {
 }
 
 // Close implements vfs.File.
-func (f *wholeFile) Close() error { return errors.Join(f.w.Close(), f.File.Close()) }
+func (f *writeOnceFile) Close() error { return errors.Join(f.w.Close(), f.File.Close()) }

@@ -13,11 +13,11 @@ import (
 
 // pager decrypts the chunks of a mapped WriteOnce file into anonymous memory on first use.
 type pager struct {
-	whole
-	stored *vfs.Mapping
-	memory *vfs.Reserved
-	there  []atomic.Bool // by chunk; set under mu
-	mu     sync.Mutex
+	chunkCipher
+	stored    *vfs.Mapping
+	memory    *vfs.Reserved
+	decrypted []atomic.Bool // by chunk; set under mu
+	mu        sync.Mutex
 }
 
 // sparse returns a plaintext mapping that owns stored, or nil if the form does not support one.
@@ -44,7 +44,7 @@ func (s *fileSystem) sparse(stored *vfs.Mapping) (*vfs.Mapping, error) {
 	if p.memory, err = vfs.Reserve(int(p.size)); err != nil {
 		return nil, err
 	}
-	p.there = make([]atomic.Bool, (p.size+chunkBytes-1)/chunkBytes)
+	p.decrypted = make([]atomic.Bool, (p.size+chunkBytes-1)/chunkBytes)
 	m := vfs.NewMapping(p.memory.Bytes, func([]byte) error { return errors.Join(p.memory.Free(), stored.Unmap()) })
 	m.Pager = p
 	return m, nil
@@ -62,7 +62,7 @@ func chunksOf(off, n int64) (first, end int64) {
 func (p *pager) Fill(off, n int64) error {
 	expected := false
 	for i, end := chunksOf(off, n); i < end; i++ {
-		if !p.there[i].Load() {
+		if !p.decrypted[i].Load() {
 			if !expected {
 				p.memory.Expect(off, n)
 				expected = true
@@ -81,7 +81,7 @@ func (p *pager) fillFrom(first, end int64) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	last := first
-	for last < end && !p.there[last].Load() {
+	for last < end && !p.decrypted[last].Load() {
 		last++
 	}
 	if last == first {
@@ -94,7 +94,7 @@ func (p *pager) fillFrom(first, end int64) error {
 		return err
 	}
 	for i := first; i < last; i++ {
-		p.there[i].Store(true)
+		p.decrypted[i].Store(true)
 	}
 	return nil
 }
@@ -115,7 +115,7 @@ func (p *pager) ReadAt(b []byte, off int64) (int, error) {
 // Lacking implements vfs.Pager.
 func (p *pager) Lacking(off, n int64) (lacking int64) {
 	for i, end := chunksOf(off, n); i < end; i++ {
-		if !p.there[i].Load() {
+		if !p.decrypted[i].Load() {
 			lacking += chunkBytes
 		}
 	}

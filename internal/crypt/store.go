@@ -21,7 +21,7 @@ func Store(ring *keyring.Ring, inner objstore.Store, acceptClear bool) objstore.
 	if ring == nil {
 		return inner
 	}
-	return &store{Store: inner, ring: ring, acceptClear: acceptClear, known: map[string]object{}}
+	return &store{Store: inner, ring: ring, acceptClear: acceptClear, headers: map[string]object{}}
 }
 
 type store struct {
@@ -29,8 +29,8 @@ type store struct {
 	ring        *keyring.Ring
 	acceptClear bool
 
-	mu    sync.Mutex
-	known map[string]object // header cache for range reads, by key
+	mu      sync.Mutex
+	headers map[string]object // header cache for range reads, by key
 }
 
 // object is the metadata needed for range reads.
@@ -40,7 +40,7 @@ type object struct {
 }
 
 // maxCachedHeaders bounds the header cache. Each entry takes about 600 bytes.
-const maxKnown = 1 << 16
+const maxCachedHeaders = 1 << 16
 
 var _ objstore.Encrypter = (*store)(nil)
 
@@ -84,9 +84,9 @@ func (s *store) put(ctx context.Context, put putFunc, key string, r io.ReadSeeke
 	if err != nil {
 		return s.explain(key, err)
 	}
-	defer s.forget(key)
+	defer s.evict(key)
 	stored := StoredBytes(size)
-	body := io.NewSectionReader(&encrypting{whole{aead, size}, h.padded(), plain}, 0, stored)
+	body := io.NewSectionReader(&encryptingReader{chunkCipher{aead, size}, h.padded(), plain}, 0, stored)
 	return put(ctx, key, body, stored, append(slices.Clip(opts), objstore.EncryptedBy(""))...)
 }
 
@@ -96,9 +96,9 @@ func (s *store) headerOf(b []byte) (header, error) {
 		if s.acceptClear {
 			return header{}, nil
 		}
-		return header{}, damaged("the object is not encrypted; use --accept-clear to read objects written before encryption was enabled")
+		return header{}, corruptf("the object is not encrypted; use --accept-clear to read objects written before encryption was enabled")
 	}
-	return parseWhole(b)
+	return parseWriteOnce(b)
 }
 
 // Get implements objstore.Store.
@@ -165,14 +165,14 @@ func (s *store) GetRange(ctx context.Context, key string, off int64, p []byte) e
 		return nil
 	}
 	s.mu.Lock()
-	o, known := s.known[key]
+	o, known := s.headers[key]
 	s.mu.Unlock()
 	if known {
 		err := s.readRange(ctx, key, o, off, p)
 		if !errors.Is(err, segment.ErrCorrupt) && !errors.Is(err, objstore.ErrRange) && !errors.Is(err, objstore.ErrRefused) {
 			return err
 		}
-		s.forget(key) // another process may have rewritten it with a new salt or key
+		s.evict(key) // another process may have rewritten it with a new salt or key
 	}
 	_, o, err := s.describe(ctx, key)
 	if err != nil {
@@ -195,9 +195,9 @@ func (s *store) readRange(ctx context.Context, key string, o object, off int64, 
 	}
 	buf := scratches.Get().(*scratch)
 	defer scratches.Put(buf)
-	w := whole{aead, o.size}
+	w := chunkCipher{aead, o.size}
 	at, length := w.span(off, int64(len(p)))
-	stored := buf.room(length)
+	stored := buf.buffer(length)
 	if err := s.Store.GetRange(ctx, key, at, stored); err != nil {
 		return err
 	}
@@ -207,24 +207,24 @@ func (s *store) readRange(ctx context.Context, key string, o object, off int64, 
 func (s *store) remember(key string, o object) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for other := range s.known {
-		if len(s.known) < maxKnown {
+	for other := range s.headers {
+		if len(s.headers) < maxCachedHeaders {
 			break
 		}
-		delete(s.known, other)
+		delete(s.headers, other)
 	}
-	s.known[key] = o
+	s.headers[key] = o
 }
 
-func (s *store) forget(key string) {
+func (s *store) evict(key string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	delete(s.known, key)
+	delete(s.headers, key)
 }
 
 // Delete implements objstore.Store.
 func (s *store) Delete(ctx context.Context, key string) error {
-	s.forget(key)
+	s.evict(key)
 	return s.Store.Delete(ctx, key)
 }
 

@@ -242,15 +242,15 @@ func appendCuts(cuts []cut, a, b, c, d Point) []cut {
 	oc, od := orient(a, b, c), orient(a, b, d)
 	switch {
 	case oc == 0 && od == 0:
-		t, u := share(a, b, c), share(a, b, d)
+		t, u := fractionAlong(a, b, c), fractionAlong(a, b, d)
 		t, u = max(min(t, u), 0), min(max(t, u), 1)
 		if t < u {
 			cuts = append(cuts, cut{t, 1}, cut{u, -1})
 		}
 	case oc == 0:
-		cuts = appendCut(cuts, share(a, b, c))
+		cuts = appendCut(cuts, fractionAlong(a, b, c))
 	case od == 0:
-		cuts = appendCut(cuts, share(a, b, d))
+		cuts = appendCut(cuts, fractionAlong(a, b, d))
 	case oc != od && orient(c, d, a)*orient(c, d, b) <= 0:
 		cuts = appendCut(cuts, crossing(a, b, c, d))
 	}
@@ -265,7 +265,7 @@ func appendCut(cuts []cut, t float64) []cut {
 }
 
 // fractionAlong returns p's position on a line, where a is 0 and b is 1.
-func share(a, b, p Point) float64 {
+func fractionAlong(a, b, p Point) float64 {
 	dx, dy := b.X-a.X, b.Y-a.Y
 	if dx*dx > dy*dy {
 		return (p.X - a.X) / dx

@@ -187,7 +187,7 @@ func planarDistance(a, b *Geometry) float64 {
 }
 
 func simpleDistance(s, t *Geometry) float64 {
-	if holds(s, t) || holds(t, s) {
+	if containsFirstPoint(s, t) || containsFirstPoint(t, s) {
 		return 0
 	}
 	least := math.Inf(1)
@@ -202,7 +202,7 @@ func simpleDistance(s, t *Geometry) float64 {
 }
 
 // containsFirstPoint reports whether polygon s covers the first point of t.
-func holds(s, t *Geometry) bool {
+func containsFirstPoint(s, t *Geometry) bool {
 	return s.Kind == KindPolygon && locateInPolygon(s, t.first()) != Outside
 }
 

@@ -72,7 +72,7 @@ type face struct {
 	// edges[k] is between corner k and the next.
 	edges [3]edge
 	// bases are the base cells at a + bω, from -2 to 2.
-	bases [5][5]seenBase
+	bases [5][5]faceBaseCell
 }
 
 // edge transforms a face's coordinates to its neighbor's.
@@ -82,7 +82,7 @@ type edge struct {
 }
 
 // faceBaseCell is a base cell in one face's coordinates.
-type seenBase struct {
+type faceBaseCell struct {
 	number uint8
 	// turns gives, by leading digit, the number of 60° rotations to the home face's orientation.
 	turns [7]uint8
@@ -100,7 +100,7 @@ func (p place) across(e *edge) place { return place{e.to, p.z*e.turn + e.shift, 
 var outwards = [3]complex128{units[5].point(), units[3].point(), units[1].point()}
 
 // normalized returns p in the coordinates of the face that contains it.
-func (p place) settled() place {
+func (p place) normalized() place {
 	for {
 		k, most := -1, 1+1e-12
 		for i, normal := range outwards {
@@ -116,7 +116,7 @@ func (p place) settled() place {
 }
 
 func (p place) onSphere() r3.Vector {
-	p = p.settled()
+	p = p.normalized()
 	return p.face.centre.Add(p.face.re.Mul(real(p.z))).Add(p.face.im.Mul(imag(p.z))).Normalize()
 }
 
@@ -154,7 +154,7 @@ var theGrid = sync.OnceValue(func() *grid {
 	}
 	for i := range g.faces {
 		for at := range 25 {
-			g.see(&g.faces[i], lattice{int64(at/5 - 2), int64(at%5 - 2)}, centres)
+			g.mapBaseCell(&g.faces[i], lattice{int64(at/5 - 2), int64(at%5 - 2)}, centres)
 		}
 	}
 	return g
@@ -202,7 +202,7 @@ func (g *grid) baseCentres() (centres []r3.Vector) {
 }
 
 // mapBaseCell records the base cell at a point of a face and its children's rotations.
-func (g *grid) see(f *face, at lattice, centres []r3.Vector) {
+func (g *grid) mapBaseCell(f *face, at lattice, centres []r3.Vector) {
 	if cmplx.Abs(at.point()) > 2.5 { // no part of it is on the face
 		return
 	}

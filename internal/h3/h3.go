@@ -89,19 +89,19 @@ func (g *grid) locate(c Cell) place {
 		p.unit *= units[5].point()
 	}
 	p.z += at.point() * p.unit
-	return p.settled()
+	return p.normalized()
 }
 
 // cellAt returns the cell of a place.
 func (g *grid) cellAt(p place, resolution int) Cell {
-	p = p.settled()
+	p = p.normalized()
 	c, at := newCell(resolution, 0), nearest(p.z/g.unit[resolution])
 	for res := resolution; res > 0; res-- {
 		// Divide by the aperture, whose norm is 7. The center child has remainder 0.
 		inverse, step, d := apertures[1-res%2], lattice{}, uint8(0)
 		rest := ((at.a+at.b*[2]int64{4, 2}[res%2])%7 + 7) % 7
 		if rest != 0 {
-			k := unitOfRest[res%2][rest]
+			k := unitByRemainder[res%2][rest]
 			step, d = units[(k+3)%6], digits[k]
 		}
 		at = at.plus(step).times(inverse)
@@ -118,7 +118,7 @@ func (g *grid) cellAt(p place, resolution int) Cell {
 }
 
 // unitByRemainder maps a remainder modulo an aperture, where ω is 4 or 2, to a direction.
-var unitOfRest = [2][7]uint8{{0, 0, 4, 5, 2, 1, 3}, {0, 0, 2, 1, 4, 5, 3}}
+var unitByRemainder = [2][7]uint8{{0, 0, 4, 5, 2, 1, 3}, {0, 0, 2, 1, 4, 5, 3}}
 
 // CellAt returns the cell of a latitude and a longitude in degrees.
 func CellAt(lat, lng float64, resolution int) (Cell, error) {

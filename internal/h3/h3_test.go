@@ -21,7 +21,7 @@ func digest(cells []Cell) (h uint64) {
 	return h
 }
 
-func TestAnswersOfH3(t *testing.T) {
+func TestMatchesReferenceH3(t *testing.T) {
 	text, err := os.ReadFile(*answers)
 	if err != nil {
 		t.Fatal(err)

@@ -45,7 +45,7 @@ type Mapping struct {
 }
 
 // requestTimeout bounds provider requests, which must fit within auth.PreAuthTimeout.
-const askTime = 5 * time.Second
+const requestTimeout = 5 * time.Second
 
 // Load reads an identity file. It contacts no provider, so a process can start during an outage.
 func Load(path string, log *slog.Logger) (p auth.Providers, err error) {
@@ -141,11 +141,11 @@ func readSecret(path string) (string, error) {
 	return strings.TrimRight(string(b), "\r\n"), err
 }
 
-func onThisMachine(u *url.URL) bool { return auth.IsLoopback(net.JoinHostPort(u.Hostname(), "0")) }
+func isLoopback(u *url.URL) bool { return auth.IsLoopback(net.JoinHostPort(u.Hostname(), "0")) }
 
 // unavailable logs a provider failure and returns an error that is safe for unauthenticated
 // clients.
-func away(log *slog.Logger, what string, err error) error {
+func unavailable(log *slog.Logger, what string, err error) error {
 	log.Warn("identity provider is unavailable", "provider", what, "err", err)
 	return fmt.Errorf("%w (%s): try again later; users with a local password can still log in", auth.ErrProviderAway, what)
 }

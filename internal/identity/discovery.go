@@ -67,7 +67,7 @@ func newClient(ca string) (*http.Client, error) {
 		return nil, fmt.Errorf("ca: %w", err)
 	}
 	return &http.Client{Transport: secureOnly{&http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: conf, DisableKeepAlives: true,
-		DialContext: (&net.Dialer{Timeout: askTime}).DialContext, TLSHandshakeTimeout: askTime, ResponseHeaderTimeout: askTime}}}, nil
+		DialContext: (&net.Dialer{Timeout: requestTimeout}).DialContext, TLSHandshakeTimeout: requestTimeout, ResponseHeaderTimeout: requestTimeout}}}, nil
 }
 
 // secureOnly rejects non-local plaintext requests, including redirects. An attacker who
@@ -86,7 +86,7 @@ func (s secureOnly) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func checkSecure(addr string) error {
-	if u, err := url.Parse(addr); err != nil || u.Host == "" || u.Scheme != "https" && (u.Scheme != "http" || !onThisMachine(u)) {
+	if u, err := url.Parse(addr); err != nil || u.Host == "" || u.Scheme != "https" && (u.Scheme != "http" || !isLoopback(u)) {
 		return fmt.Errorf("%q is not an https:// URL", addr)
 	}
 	return nil

@@ -101,7 +101,7 @@ func TestKeysOfTheProvider(t *testing.T) {
 	i.Away.Store(true)
 	verify(t, o, first, isAway)
 	i.Away.Store(false)
-	now = now.Add(fetchPause)
+	now = now.Add(minFetchInterval)
 	verify(t, o, first, "oidc:ann")
 
 	i.Rotate()
@@ -112,7 +112,7 @@ func TestKeysOfTheProvider(t *testing.T) {
 	if n := i.Fetches.Load(); n != 1 {
 		t.Errorf("unknown keys had them fetched %d times", n)
 	}
-	now = now.Add(fetchPause)
+	now = now.Add(minFetchInterval)
 	verify(t, o, second, "oidc:ann")
 	verify(t, o, first, "not signed by")
 
@@ -124,7 +124,7 @@ func TestKeysOfTheProvider(t *testing.T) {
 	verify(t, o, second, isAway)
 
 	i.Away.Store(false)
-	now = now.Add(fetchPause)
+	now = now.Add(minFetchInterval)
 	verify(t, o, second, "oidc:ann")
 	i.Rotate() // revokes the key; no token uses the new one
 	now = now.Add(keysTime)

@@ -43,8 +43,8 @@ type LDAPConfig struct {
 
 const (
 	// ldapPrefix begins the names of the directory's users.
-	ldapPrefix = "ldap:"
-	maxAsking  = 16
+	ldapPrefix     = "ldap:"
+	maxConnections = 16
 )
 
 // LDAP implements auth.Directory. Each request uses a new connection, so it never inherits another
@@ -56,7 +56,7 @@ type LDAP struct {
 	tls      *tls.Config
 	password string
 	groups   map[string]*ldap.DN // parsed group names of the Mapping
-	asking   chan struct{}
+	slots    chan struct{}
 	log      *slog.Logger
 }
 
@@ -67,7 +67,7 @@ func NewLDAP(cfg LDAPConfig, log *slog.Logger) (*LDAP, error) {
 		return nil, fmt.Errorf("url: %q is neither ldaps://host nor ldap://host", cfg.URL)
 	}
 	cfg.UserAttribute, cfg.GroupFilter = cmp.Or(cfg.UserAttribute, "uid"), cmp.Or(cfg.GroupFilter, "(member={dn})")
-	d := &LDAP{cfg: cfg, startTLS: u.Scheme == "ldap", groups: map[string]*ldap.DN{}, asking: make(chan struct{}, maxAsking), log: log,
+	d := &LDAP{cfg: cfg, startTLS: u.Scheme == "ldap", groups: map[string]*ldap.DN{}, slots: make(chan struct{}, maxConnections), log: log,
 		addr: net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), map[string]string{"ldap": ldap.DefaultLdapPort, "ldaps": ldap.DefaultLdapsPort}[u.Scheme]))}
 	if d.tls, err = certs.Client(cfg.CA, "", ""); err != nil {
 		return nil, fmt.Errorf("ca: %w", err)
@@ -112,7 +112,7 @@ func (d *LDAP) groupFilter(dn, user string) string {
 }
 
 // dummyRDN is bound for unknown users, so that timing does not reveal which users exist.
-const nobody = "cn=no such user of Alluvium,"
+const dummyRDN = "cn=no such user of Alluvium,"
 
 // Bind implements auth.Directory.
 func (d *LDAP) Bind(ctx context.Context, user, password string) (p *auth.Principal, err error) {
@@ -120,15 +120,15 @@ func (d *LDAP) Bind(ctx context.Context, user, password string) (p *auth.Princip
 	if password == "" || strings.ContainsRune(password, 0) || !goodName(user) {
 		return nil, auth.ErrBadLogin
 	}
-	err = d.ask(ctx, func(c *ldap.Conn) error {
-		e, err := d.person(c, user)
+	err = d.withConn(ctx, func(c *ldap.Conn) error {
+		e, err := d.findUser(c, user)
 		if errors.Is(err, auth.ErrBadLogin) {
-			c.Bind(nobody+d.cfg.UserBase, password) // for timing only
+			c.Bind(dummyRDN+d.cfg.UserBase, password) // for timing only
 		}
 		if err != nil {
 			return err
 		}
-		if err := c.Bind(e.DN, password); refusesLogin(err) {
+		if err := c.Bind(e.DN, password); rejectsLogin(err) {
 			return auth.ErrBadLogin
 		} else if err != nil {
 			return err
@@ -143,15 +143,15 @@ func (d *LDAP) Bind(ctx context.Context, user, password string) (p *auth.Princip
 }
 
 // rejectsLogin distinguishes a rejection, such as a locked account, from a server failure.
-func refusesLogin(err error) bool {
+func rejectsLogin(err error) bool {
 	return ldap.IsErrorAnyOf(err, ldap.LDAPResultInvalidCredentials, ldap.LDAPResultInappropriateAuthentication,
 		ldap.LDAPResultUnwillingToPerform, ldap.LDAPResultConstraintViolation)
 }
 
 // Lookup implements auth.Directory.
 func (d *LDAP) Lookup(ctx context.Context, was *auth.Principal) (p *auth.Principal, err error) {
-	err = d.ask(ctx, func(c *ldap.Conn) error {
-		e, err := d.person(c, strings.TrimPrefix(was.User, ldapPrefix))
+	err = d.withConn(ctx, func(c *ldap.Conn) error {
+		e, err := d.findUser(c, strings.TrimPrefix(was.User, ldapPrefix))
 		if err == nil {
 			p, err = d.principal(c, e)
 		}
@@ -162,8 +162,8 @@ func (d *LDAP) Lookup(ctx context.Context, was *auth.Principal) (p *auth.Princip
 
 // withConn calls f with a connection bound as the service account. Errors other than login
 // rejections mean that LDAP is unavailable.
-func (d *LDAP) ask(ctx context.Context, f func(*ldap.Conn) error) error {
-	limited, cancel := context.WithTimeout(ctx, askTime)
+func (d *LDAP) withConn(ctx context.Context, f func(*ldap.Conn) error) error {
+	limited, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	err := d.connect(limited, f)
 	switch {
@@ -172,13 +172,13 @@ func (d *LDAP) ask(ctx context.Context, f func(*ldap.Conn) error) error {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	}
-	return away(d.log, "LDAP", err)
+	return unavailable(d.log, "LDAP", err)
 }
 
 func (d *LDAP) connect(ctx context.Context, f func(*ldap.Conn) error) error {
 	select {
-	case d.asking <- struct{}{}:
-		defer func() { <-d.asking }()
+	case d.slots <- struct{}{}:
+		defer func() { <-d.slots }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
@@ -192,7 +192,7 @@ func (d *LDAP) connect(ctx context.Context, f func(*ldap.Conn) error) error {
 		stream = tls.Client(raw, d.tls)
 	}
 	c := ldap.NewConn(stream, !d.startTLS)
-	c.SetTimeout(askTime)
+	c.SetTimeout(requestTimeout)
 	c.Start()
 	defer c.Close()
 	if d.startTLS {
@@ -225,7 +225,7 @@ func search(c *ldap.Conn, base, filter string, attributes ...string) ([]*ldap.En
 }
 
 // findUser returns a user's entry and rejects ambiguous names.
-func (d *LDAP) person(c *ldap.Conn, user string) (*ldap.Entry, error) {
+func (d *LDAP) findUser(c *ldap.Conn, user string) (*ldap.Entry, error) {
 	wanted := slices.AppendSeq([]string{d.cfg.UserAttribute, "memberOf"}, maps.Values(d.cfg.Attributes))
 	found, err := search(c, d.cfg.UserBase, d.userFilter(user), wanted...)
 	switch {

@@ -50,7 +50,7 @@ const (
 	keysTime  = 5 * time.Minute
 	staleTime = 24 * time.Hour
 	// minFetchInterval rate-limits fetches, which any client can trigger with an unknown key ID.
-	fetchPause = 5 * time.Second
+	minFetchInterval = 5 * time.Second
 	// clockSkew is how far ahead the provider's clock may be. Expiry has no leeway.
 	clockSkew = time.Minute
 )
@@ -65,15 +65,15 @@ type OIDC struct {
 	client *http.Client
 	log    *slog.Logger
 	now    func() time.Time
-	known  atomic.Pointer[published] // nil until the first successful fetch
+	cached atomic.Pointer[providerMetadata] // nil until the first successful fetch
 
-	mu    sync.Mutex // held during fetches; guards the fields below
-	asked time.Time
-	fault error // result of the last fetch
+	mu        sync.Mutex // held during fetches; guards the fields below
+	lastFetch time.Time
+	lastErr   error // result of the last fetch
 }
 
 // providerMetadata is a fetched discovery document and key set.
-type published struct {
+type providerMetadata struct {
 	discovery
 	keys []jose.JSONWebKey
 	at   time.Time
@@ -103,39 +103,39 @@ func NewOIDC(cfg OIDCConfig, log *slog.Logger) (o *OIDC, err error) {
 
 // current returns the metadata, refreshing it if it is old or lacks returns true. During a routine
 // refresh, other logins use the cached copy.
-func (o *OIDC) current(ctx context.Context, lacks func(*published) bool) (*published, error) {
-	p := o.known.Load()
+func (o *OIDC) current(ctx context.Context, lacks func(*providerMetadata) bool) (*providerMetadata, error) {
+	p := o.cached.Load()
 	switch usable := p != nil && o.now().Sub(p.at) < staleTime && !lacks(p); {
 	case !usable:
 		o.mu.Lock()
 		defer o.mu.Unlock()
 		err := o.refresh(ctx)
-		return o.known.Load(), err
+		return o.cached.Load(), err
 	case o.now().Sub(p.at) >= keysTime && o.mu.TryLock():
 		defer o.mu.Unlock()
 		o.refresh(ctx) // errors are logged; the cache stays valid
 	}
-	return o.known.Load(), nil
+	return o.cached.Load(), nil
 }
 
 // refresh fetches the metadata, at most once per minFetchInterval. The caller holds mu.
 func (o *OIDC) refresh(ctx context.Context) error {
-	if o.now().Sub(o.asked) < fetchPause {
-		return o.fault
+	if o.now().Sub(o.lastFetch) < minFetchInterval {
+		return o.lastErr
 	}
 	// Other waiters share the result, so ignore this caller's cancellation.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), askTime)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
 	defer cancel()
 	p, err := o.fetch(ctx)
-	if o.asked, o.fault = o.now(), nil; err != nil {
-		o.fault = away(o.log, "OpenID Connect", err)
-		return o.fault
+	if o.lastFetch, o.lastErr = o.now(), nil; err != nil {
+		o.lastErr = unavailable(o.log, "OpenID Connect", err)
+		return o.lastErr
 	}
-	o.known.Store(p)
+	o.cached.Store(p)
 	return nil
 }
 
-func (o *OIDC) fetch(ctx context.Context) (*published, error) {
+func (o *OIDC) fetch(ctx context.Context) (*providerMetadata, error) {
 	d, err := discover(ctx, o.client, o.cfg.Issuer)
 	if err != nil {
 		return nil, err
@@ -144,7 +144,7 @@ func (o *OIDC) fetch(ctx context.Context) (*published, error) {
 	if err := getJSON(ctx, o.client, d.Keys, &set); err != nil {
 		return nil, err
 	}
-	p := &published{discovery: d, at: o.now()}
+	p := &providerMetadata{discovery: d, at: o.now()}
 	for _, raw := range set.Keys {
 		var k jose.JSONWebKey
 		if k.UnmarshalJSON(raw) == nil && k.IsPublic() && k.Use != "enc" { // skip unsupported keys
@@ -172,7 +172,7 @@ func (o *OIDC) check(ctx context.Context, token string, audiences jwt.Audience) 
 	}
 	id := t.Headers[0].KeyID
 	named := func(k jose.JSONWebKey) bool { return id == "" || k.KeyID == id }
-	p, err := o.current(ctx, func(p *published) bool { return !slices.ContainsFunc(p.keys, named) })
+	p, err := o.current(ctx, func(p *providerMetadata) bool { return !slices.ContainsFunc(p.keys, named) })
 	if err != nil {
 		return nil, until, err
 	}
@@ -205,7 +205,7 @@ func (o *OIDC) principal(c claims) (*auth.Principal, error) {
 }
 
 func (o *OIDC) oauth(ctx context.Context, f auth.Flow) (*oauth2.Config, error) {
-	p, err := o.current(ctx, func(*published) bool { return false })
+	p, err := o.current(ctx, func(*providerMetadata) bool { return false })
 	if err != nil {
 		return nil, err
 	}
@@ -243,13 +243,13 @@ func (o *OIDC) Finish(ctx context.Context, f auth.Flow, code string) (*auth.Prin
 	if err != nil {
 		return nil, err
 	}
-	limited, cancel := context.WithTimeout(context.WithValue(ctx, oauth2.HTTPClient, o.client), askTime)
+	limited, cancel := context.WithTimeout(context.WithValue(ctx, oauth2.HTTPClient, o.client), requestTimeout)
 	defer cancel()
 	t, err := withSecret(c).Exchange(limited, code, oauth2.VerifierOption(f.Verifier))
 	if refused, ok := errors.AsType[*oauth2.RetrieveError](err); ok && refused.ErrorCode != "" {
 		return nil, auth.Refusal("the identity provider denied the login: %.80q", refused.ErrorCode)
 	} else if err != nil {
-		return nil, away(o.log, "OpenID Connect", err)
+		return nil, unavailable(o.log, "OpenID Connect", err)
 	}
 	token, _ := t.Extra("id_token").(string)
 	all, _, err := o.check(ctx, token, jwt.Audience{o.cfg.ClientID})

@@ -17,21 +17,21 @@ import (
 
 // fileProvider stores each key as a file of 64 hex digits. It rereads the file on every call, so
 // removing it disables the key.
-type folder string
+type fileProvider string
 
 // plainName matches names that cannot traverse a file path or URL.
 var plainName = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.-]*$`)
 
-func (folder) checkID(id string) error {
+func (fileProvider) checkID(id string) error {
 	if !plainName.MatchString(id) {
 		return errors.New("expected the name of a file in --key-dir, containing only letters, digits, underscores, periods and hyphens")
 	}
 	return nil
 }
 
-func (folder) close() {}
+func (fileProvider) close() {}
 
-func (f folder) read(id string) (cipher.AEAD, error) {
+func (f fileProvider) read(id string) (cipher.AEAD, error) {
 	if f == "" {
 		return nil, &Error{State: Denied, Err: errors.New("no key directory is configured (--key-dir)")}
 	}
@@ -56,7 +56,7 @@ func (f folder) read(id string) (cipher.AEAD, error) {
 	return cipher.NewGCMWithRandomNonce(block)
 }
 
-func (f folder) newKey(_ context.Context, id string) (secret, wrapped []byte, err error) {
+func (f fileProvider) newKey(_ context.Context, id string) (secret, wrapped []byte, err error) {
 	aead, err := f.read(id)
 	if err != nil {
 		return nil, nil, err
@@ -66,7 +66,7 @@ func (f folder) newKey(_ context.Context, id string) (secret, wrapped []byte, er
 	return secret, aead.Seal(nil, nil, secret, []byte(purpose)), nil
 }
 
-func (f folder) unwrap(_ context.Context, id string, wrapped []byte) ([]byte, error) {
+func (f fileProvider) unwrap(_ context.Context, id string, wrapped []byte) ([]byte, error) {
 	aead, err := f.read(id)
 	if err != nil {
 		return nil, err

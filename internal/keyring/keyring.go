@@ -38,8 +38,8 @@ const (
 	// idleLife is how long an unused master key's data keys stay cached.
 	idleLife = 10 * time.Minute
 	// callTime bounds a provider call. errorTTL is how long a failure is cached.
-	callTime   = 10 * time.Second
-	retryPause = time.Second
+	callTime = 10 * time.Second
+	errorTTL = time.Second
 )
 
 // Config configures a Ring.
@@ -59,7 +59,7 @@ type Config struct {
 
 // provider holds master keys. id is the part of a key name after the colon. Returned *Error values
 // have no Key.
-type keeper interface {
+type provider interface {
 	// checkID validates the syntax of id locally.
 	checkID(id string) error
 	newKey(ctx context.Context, id string) (secret, wrapped []byte, err error)
@@ -81,8 +81,8 @@ type DataKey struct {
 // Cached keys remain usable while a provider is unreachable. If the provider rejects a master key,
 // its data keys are evicted until it is accepted again.
 type Ring struct {
-	cfg     Config
-	keepers map[string]keeper
+	cfg       Config
+	providers map[string]provider
 
 	mu   sync.Mutex // guards keys, and the fields of each that say so
 	keys map[string]*key
@@ -91,8 +91,8 @@ type Ring struct {
 // key is the cached state of a master key.
 type key struct {
 	name, id string
-	keeper   keeper
-	turn     chan struct{} // serializes provider calls
+	provider provider
+	callSlot chan struct{} // serializes provider calls
 
 	// Guarded by Ring.mu.
 	status  Status
@@ -101,7 +101,7 @@ type key struct {
 	made    time.Time
 	secrets map[string][]byte // by their wrapped forms
 	// rejected caches recent unwrap failures by wrapped key.
-	refused map[string]Status
+	rejected map[string]Status
 }
 
 // New returns a Ring without contacting any provider.
@@ -121,7 +121,7 @@ func New(cfg Config) (*Ring, error) {
 		return nil, err
 	}
 	r := &Ring{cfg: cfg, keys: map[string]*key{},
-		keepers: map[string]keeper{"aws-kms": &awsKMS{endpoint: cfg.KMSEndpoint}, "vault": vault, "file": folder(cfg.Dir)}}
+		providers: map[string]provider{"aws-kms": &awsKMS{endpoint: cfg.KMSEndpoint}, "vault": vault, "file": fileProvider(cfg.Dir)}}
 	if err := r.CheckName(cfg.ClusterKey); err != nil {
 		return nil, err
 	}
@@ -133,7 +133,7 @@ func (r *Ring) Close() {
 	if r == nil {
 		return
 	}
-	for _, k := range r.keepers {
+	for _, k := range r.providers {
 		k.close()
 	}
 }
@@ -149,7 +149,7 @@ func (r *Ring) ClusterKey() string {
 // CheckName validates the syntax of a key name.
 func (r *Ring) CheckName(name string) error {
 	kind, id, _ := strings.Cut(name, ":")
-	k := r.keepers[kind]
+	k := r.providers[kind]
 	switch {
 	case k == nil || id == "":
 		return fmt.Errorf("invalid key %q: use aws-kms:<id, ARN or alias/name>, vault:<mount>/<name> or file:<name>", name)
@@ -172,8 +172,8 @@ func (r *Ring) use(name string) (*key, error) {
 			return nil, &Error{Key: name, State: Deleted, Err: err}
 		}
 		kind, id, _ := strings.Cut(name, ":")
-		k = &key{name: name, id: id, keeper: r.keepers[kind], turn: make(chan struct{}, 1), status: Status{Key: name},
-			secrets: map[string][]byte{}, refused: map[string]Status{}}
+		k = &key{name: name, id: id, provider: r.providers[kind], callSlot: make(chan struct{}, 1), status: Status{Key: name},
+			secrets: map[string][]byte{}, rejected: map[string]Status{}}
 		r.keys[name] = k
 	}
 	k.used = r.cfg.Now()
@@ -193,7 +193,7 @@ func (r *Ring) Current(ctx context.Context, name string) (*DataKey, error) {
 			d = &DataKey{Key: k.name, Wrapped: k.current, Secret: secret}
 			return true, nil
 		}
-		return false, r.lately(k.status)
+		return false, r.cachedError(k.status)
 	}, func(ctx context.Context) { r.check(ctx, k) })
 	return d, err
 }
@@ -208,14 +208,14 @@ func (r *Ring) Open(ctx context.Context, name string, wrapped []byte) (secret []
 		if secret = k.secrets[string(wrapped)]; secret != nil {
 			return true, nil
 		}
-		return false, cmp.Or(r.lately(k.refused[string(wrapped)]), r.lately(k.status))
+		return false, cmp.Or(r.cachedError(k.rejected[string(wrapped)]), r.cachedError(k.status))
 	}, func(ctx context.Context) { r.unwrap(ctx, k, wrapped) })
 	return secret, err
 }
 
 // cachedError returns s.Err if it is newer than errorTTL.
-func (r *Ring) lately(s Status) error {
-	if s.Err != nil && r.cfg.Now().Sub(s.Checked) < retryPause {
+func (r *Ring) cachedError(s Status) error {
+	if s.Err != nil && r.cfg.Now().Sub(s.Checked) < errorTTL {
 		return s.Err
 	}
 	return nil
@@ -233,7 +233,7 @@ func (r *Ring) obtain(ctx context.Context, k *key, known func() (bool, error), a
 		if ok, err := look(); ok || err != nil {
 			return err
 		}
-		err := k.inTurn(ctx, func(ctx context.Context) {
+		err := k.serialized(ctx, func(ctx context.Context) {
 			if ok, err := look(); !ok && err == nil {
 				ask(ctx)
 			}
@@ -245,13 +245,13 @@ func (r *Ring) obtain(ctx context.Context, k *key, known func() (bool, error), a
 }
 
 // serialized runs call while holding callSlot, and fails if ctx ends first.
-func (k *key) inTurn(ctx context.Context, call func(context.Context)) error {
+func (k *key) serialized(ctx context.Context, call func(context.Context)) error {
 	select {
-	case k.turn <- struct{}{}:
+	case k.callSlot <- struct{}{}:
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	defer func() { <-k.turn }()
+	defer func() { <-k.callSlot }()
 	limited, cancel := context.WithTimeoutCause(ctx, callTime, errSlow)
 	defer cancel()
 	call(limited)
@@ -268,18 +268,18 @@ func abandoned(ctx context.Context) bool {
 // unwrap decrypts one data key. A rejection does not affect the others, because an alias may have
 // been retargeted.
 func (r *Ring) unwrap(ctx context.Context, k *key, wrapped []byte) {
-	secret, err := sized(k.keeper.unwrap(ctx, k.id, wrapped))
+	secret, err := sized(k.provider.unwrap(ctx, k.id, wrapped))
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch e := k.explain(err); {
 	case e == nil:
 		k.secrets[string(wrapped)] = secret
-		delete(k.refused, string(wrapped))
+		delete(k.rejected, string(wrapped))
 	case abandoned(ctx):
 	case e.State == Unreachable:
-		r.note(k, e)
+		r.updateStatus(k, e)
 	default:
-		k.refused[string(wrapped)] = Status{Err: e, Checked: r.cfg.Now()}
+		k.rejected[string(wrapped)] = Status{Err: e, Checked: r.cfg.Now()}
 	}
 }
 
@@ -292,12 +292,12 @@ func (r *Ring) check(ctx context.Context, k *key) {
 	var err error
 	if now := r.cfg.Now(); wrapped == nil || now.Sub(made) >= dataKeyLife {
 		made = now
-		if _, wrapped, err = k.keeper.newKey(ctx, k.id); err == nil && (len(wrapped) == 0 || len(wrapped) > MaxWrapped) {
+		if _, wrapped, err = k.provider.newKey(ctx, k.id); err == nil && (len(wrapped) == 0 || len(wrapped) > MaxWrapped) {
 			err = fmt.Errorf("the wrapped data key has %d bytes, but only 1 to %d are supported", len(wrapped), MaxWrapped)
 		}
 	}
 	if err == nil { // even a new key: never write data that cannot be decrypted
-		secret, err = sized(k.keeper.unwrap(ctx, k.id, wrapped))
+		secret, err = sized(k.provider.unwrap(ctx, k.id, wrapped))
 	}
 	if err != nil && abandoned(ctx) {
 		return
@@ -307,7 +307,7 @@ func (r *Ring) check(ctx context.Context, k *key) {
 	if err == nil {
 		k.current, k.made, k.secrets[string(wrapped)] = wrapped, made, secret
 	}
-	r.note(k, k.explain(err))
+	r.updateStatus(k, k.explain(err))
 }
 
 func sized(secret []byte, err error) ([]byte, error) {
@@ -319,7 +319,7 @@ func sized(secret []byte, err error) ([]byte, error) {
 
 // updateStatus records a provider's response. Only a success clears a rejection; an outage does
 // not.
-func (r *Ring) note(k *key, e *Error) {
+func (r *Ring) updateStatus(k *key, e *Error) {
 	now, was := r.cfg.Now(), k.status
 	k.status.Checked = now
 	switch {
@@ -352,7 +352,7 @@ func (r *Ring) Check(ctx context.Context, name string) Status {
 }
 
 func (r *Ring) checkNow(ctx context.Context, k *key) Status {
-	if err := k.inTurn(ctx, func(ctx context.Context) { r.check(ctx, k) }); err != nil {
+	if err := k.serialized(ctx, func(ctx context.Context) { r.check(ctx, k) }); err != nil {
 		return Status{Key: k.name, State: Unreachable, Err: k.explain(err), Checked: r.cfg.Now()}
 	}
 	r.mu.Lock()
@@ -397,7 +397,7 @@ func (r *Ring) inUse() (out []*key) {
 			out = append(out, k)
 		} else {
 			clear(k.secrets)
-			clear(k.refused)
+			clear(k.rejected)
 		}
 	}
 	return out

@@ -77,7 +77,7 @@ func TestStates(t *testing.T) {
 		f := func(set keyfake.State, checked, used State) {
 			t.Helper()
 			fake.Set("k", set)
-			clock.add(retryPause)
+			clock.add(errorTTL)
 			s := r.Check(t.Context(), key)
 			_, writing := r.Current(t.Context(), "")
 			_, reading := r.Open(t.Context(), key, d.Wrapped)
@@ -168,7 +168,7 @@ func TestCalls(t *testing.T) {
 	clock.add(DefaultCheckEvery)
 	r.checkAll(t.Context())
 	calls("right after a no", 0, write)
-	clock.add(retryPause)
+	clock.add(errorTTL)
 	calls("a while after it", 1, write)
 
 	// An unused key is not monitored, so it is evicted.
@@ -188,7 +188,7 @@ func TestCalls(t *testing.T) {
 	}
 }
 
-func TestCallerLeaves(t *testing.T) {
+func TestCallerCancellation(t *testing.T) {
 	r, _ := ringOf(t, faked(keyfake.Start(t, "k"), "aws-kms:k"))
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()

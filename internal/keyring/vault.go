@@ -83,7 +83,7 @@ func (v *vault) unwrap(ctx context.Context, id string, wrapped []byte) ([]byte, 
 	return d.Plaintext, err
 }
 
-const maxVaultAnswer = 1 << 20
+const maxVaultResponseBytes = 1 << 20
 
 func (v *vault) call(ctx context.Context, id, operation string, body map[string]any) (vaultData, error) {
 	mount, name := path.Split(id)
@@ -100,7 +100,7 @@ func (v *vault) call(ctx context.Context, id, operation string, body map[string]
 		Data   vaultData `json:"data"`
 		Errors []string  `json:"errors"`
 	}
-	err = json.NewDecoder(io.LimitReader(res.Body, maxVaultAnswer)).Decode(&answer)
+	err = json.NewDecoder(io.LimitReader(res.Body, maxVaultResponseBytes)).Decode(&answer)
 	if res.StatusCode != http.StatusOK {
 		return vaultData{}, vaultError(res, answer.Errors)
 	}

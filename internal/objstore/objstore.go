@@ -153,7 +153,7 @@ func Open(ctx context.Context, uri string, o Options) (Store, error) {
 		if u.Host != "" || u.Path == "" {
 			return nil, fmt.Errorf("deep store %q: specify a directory as file:///path", uri)
 		}
-		return openFolder(u.Path)
+		return openDir(u.Path)
 	case "s3":
 		if u.Host == "" {
 			return nil, fmt.Errorf("deep store %q has no bucket", uri)

@@ -158,7 +158,7 @@ func testRace(t *testing.T, s Store) {
 	}
 }
 
-func TestFolderKeepsNothingUnfinished(t *testing.T) {
+func TestDirStoreRemovesPartialFiles(t *testing.T) {
 	root := t.TempDir()
 	open := func() Store {
 		t.Helper()
@@ -307,7 +307,7 @@ func TestHooks(t *testing.T) {
 	}
 }
 
-func TestOpenRefusesOtherSchemes(t *testing.T) {
+func TestOpenRejectsOtherSchemes(t *testing.T) {
 	for _, uri := range []string{"gs://x/y", "file://host/x", "s3:///x", "%%"} {
 		if _, err := Open(context.Background(), uri, Options{}); err == nil {
 			t.Errorf("%s was opened", uri)

@@ -43,7 +43,7 @@ func openS3(ctx context.Context, bucket, prefix string, o Options) (*s3Store, er
 	cfg.Region, cfg.RetryMaxAttempts = cmp.Or(cfg.Region, awsconf.DefaultRegion), attempts
 	// Queries read many ranges at a time, and a new connection costs more than a request.
 	transport.Transport.(*http.Transport).MaxIdleConnsPerHost = idleConnections
-	impatient(transport.Transport.(*http.Transport), stallTime)
+	withStallTimeout(transport.Transport.(*http.Transport), stallTime)
 	s := &s3Store{transport: transport, bucket: bucket, prefix: prefix, storage: o.Storage, parts: defaultParts}
 	s.client.Store(s3.NewFromConfig(cfg, func(opt *s3.Options) {
 		// Missing checksums are harmless: stored data has its own.
@@ -97,7 +97,7 @@ func (s *s3Store) translate(key string, err error) error {
 	case "InvalidRange":
 		return fmt.Errorf("%w: %s", ErrRange, s.URI(key))
 	}
-	if refused(e) {
+	if isPermanent(e) {
 		return fmt.Errorf("%w: %w", ErrRefused, err)
 	}
 	return err
@@ -105,7 +105,7 @@ func (s *s3Store) translate(key string, err error) error {
 
 // isPermanent reports whether a retry is pointless: a wrong region, or 4xx other than timeouts,
 // throttling, clock skew and expired tokens.
-func refused(e *awsconf.Error) bool {
+func isPermanent(e *awsconf.Error) bool {
 	switch {
 	case e.Kind == awsconf.Throttled, e.Kind == awsconf.ClockSkew, e.Kind == awsconf.Expired, e.Code == "RequestTimeout":
 		return false

@@ -91,7 +91,7 @@ func (s *s3Store) put(ctx context.Context, t *target, r io.ReadSeeker, opts []Pu
 }
 
 func (s *s3Store) putParts(ctx context.Context, t *target, r io.ReaderAt) error {
-	return s.inParts(ctx, t, func(ctx context.Context, c *s3.Client, p part) (types.CompletedPart, error) {
+	return s.multipartUpload(ctx, t, func(ctx context.Context, c *s3.Client, p part) (types.CompletedPart, error) {
 		out, err := c.UploadPart(ctx, &s3.UploadPartInput{
 			Bucket: &s.bucket, Key: t.name, UploadId: p.upload, PartNumber: &p.number,
 			Body: io.NewSectionReader(r, p.off, p.size), ContentLength: &p.size, ChecksumAlgorithm: p.checksum,
@@ -113,7 +113,7 @@ type part struct {
 
 // multipartUpload builds an object from the parts that send uploads. It aborts on failure because
 // S3 bills for orphaned parts.
-func (s *s3Store) inParts(ctx context.Context, t *target, send func(context.Context, *s3.Client, part) (types.CompletedPart, error)) (err error) {
+func (s *s3Store) multipartUpload(ctx context.Context, t *target, send func(context.Context, *s3.Client, part) (types.CompletedPart, error)) (err error) {
 	var checksum types.ChecksumAlgorithm
 	if s.client.Load().Options().RequestChecksumCalculation != aws.RequestChecksumCalculationWhenRequired {
 		checksum = types.ChecksumAlgorithmCrc32
@@ -203,7 +203,7 @@ func (s *s3Store) Rewrite(ctx context.Context, key string, opts ...PutOption) er
 }
 
 func (s *s3Store) copyParts(ctx context.Context, t *target, source string) error {
-	return s.inParts(ctx, t, func(ctx context.Context, c *s3.Client, p part) (types.CompletedPart, error) {
+	return s.multipartUpload(ctx, t, func(ctx context.Context, c *s3.Client, p part) (types.CompletedPart, error) {
 		out, err := c.UploadPartCopy(ctx, &s3.UploadPartCopyInput{
 			Bucket: &s.bucket, Key: t.name, UploadId: p.upload, PartNumber: &p.number,
 			CopySource: &source, CopySourceRange: aws.String(fmt.Sprintf("bytes=%d-%d", p.off, p.off+p.size-1)),

@@ -145,7 +145,7 @@ func TestBucketInOtherRegion(t *testing.T) {
 	}
 }
 
-func TestOptionsOfAddresses(t *testing.T) {
+func TestURIOptions(t *testing.T) {
 	for query, want := range map[string]string{
 		"colour=red": "unknown option colour", "secretKey=hush": "credentials are not allowed in the URI", "requesterPays=maybe": "neither true nor false",
 		"sse=rot13": "is not supported", "roleArn=me": "is not of the form",

@@ -13,7 +13,7 @@ const stallTime = 30 * time.Second
 
 // withStallTimeout makes t's connections fail after limit without traffic. Total request time is
 // unbounded.
-func impatient(t *http.Transport, limit time.Duration) *http.Transport {
+func withStallTimeout(t *http.Transport, limit time.Duration) *http.Transport {
 	dial := t.DialContext
 	if dial == nil {
 		dial = new(net.Dialer).DialContext
@@ -23,20 +23,20 @@ func impatient(t *http.Transport, limit time.Duration) *http.Transport {
 		if err != nil {
 			return nil, err
 		}
-		return &movingConn{c, limit}, nil
+		return &stallConn{c, limit}, nil
 	}
 	return t
 }
 
 // stallConn extends both deadlines on traffic in either direction, because a read is pending while
 // the request is being sent.
-type movingConn struct {
+type stallConn struct {
 	net.Conn
 	limit time.Duration
 }
 
 // Read implements net.Conn.
-func (c *movingConn) Read(p []byte) (int, error) {
+func (c *stallConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	if n > 0 {
 		c.SetDeadline(time.Now().Add(c.limit)) // fails when it is closed
@@ -45,7 +45,7 @@ func (c *movingConn) Read(p []byte) (int, error) {
 }
 
 // Write implements net.Conn.
-func (c *movingConn) Write(p []byte) (int, error) {
+func (c *stallConn) Write(p []byte) (int, error) {
 	c.SetDeadline(time.Now().Add(c.limit)) // fails when it is closed
 	return c.Conn.Write(p)
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // A hung store times out; a slow one does not.
-func TestImpatient(t *testing.T) {
+func TestStallTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const limit = time.Second
 		serve := func(conn net.Conn) {
@@ -34,7 +34,7 @@ func TestImpatient(t *testing.T) {
 				io.WriteString(conn, "x")
 			}
 		}
-		tr := impatient(&http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) {
+		tr := withStallTimeout(&http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) {
 			client, server := net.Pipe()
 			go serve(server)
 			return client, nil

@@ -34,7 +34,7 @@ func (c *components) Collect(out chan<- prometheus.Metric) {
 	out <- prometheus.MustNewConstMetric(c.desc, prometheus.GaugeValue, value[ready], c.role, "readiness")
 }
 
-func faulty(states map[string]string) bool {
+func anyUnhealthy(states map[string]string) bool {
 	for _, s := range states {
 		if s != "ok" {
 			return true

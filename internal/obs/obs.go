@@ -88,7 +88,7 @@ func Readiness(h Health) http.HandlerFunc { return (&Options{Health: h}).health(
 func (o *Options) health(strict bool) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		components, ready := o.Health()
-		status, well := http.StatusOK, ready && !(strict && faulty(components))
+		status, well := http.StatusOK, ready && !(strict && anyUnhealthy(components))
 		if !well {
 			status = http.StatusServiceUnavailable
 		}
@@ -97,7 +97,7 @@ func (o *Options) health(strict bool) http.HandlerFunc {
 		}
 		if well && !strings.Contains(r.Header.Get("Accept"), "json") && r.URL.Query().Get("format") != "json" {
 			w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-			io.WriteString(w, "OK"+unwell(components))
+			io.WriteString(w, "OK"+listUnhealthy(components))
 			return
 		}
 		writeJSON(w, status, map[string]any{"ready": ready, "components": components})
@@ -105,7 +105,7 @@ func (o *Options) health(strict bool) http.HandlerFunc {
 }
 
 // listUnhealthy returns one line per unhealthy component.
-func unwell(components map[string]string) string {
+func listUnhealthy(components map[string]string) string {
 	var out strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(components)) {
 		if state := components[name]; state != "ok" {

@@ -74,7 +74,7 @@ func TestStrictHealth(t *testing.T) {
 	f("/metrics", 200, `alluvium_component_healthy{component="readiness",role="server"} 1`)
 }
 
-func TestNewLoggerRefusesUnknownLevel(t *testing.T) {
+func TestNewLoggerRejectsUnknownLevel(t *testing.T) {
 	if _, err := NewLogger("loud", "text"); err == nil {
 		t.Fatal("level loud was accepted")
 	}

@@ -21,7 +21,7 @@ import (
 var faultID = regexp.MustCompile(`internal error ([0-9a-f]{12})`)
 
 // checkPanicReport checks that the client gets only an ID and the log gets the details.
-func checkFault(t *testing.T, told, log string) {
+func checkPanicReport(t *testing.T, told, log string) {
 	t.Helper()
 	m := faultID.FindStringSubmatch(told)
 	if m == nil || strings.Contains(told, "secret thing") || strings.Contains(told, ".go") {
@@ -41,7 +41,7 @@ func TestRecover(t *testing.T) {
 	if rec.Code != http.StatusInternalServerError {
 		t.Errorf("status %d", rec.Code)
 	}
-	checkFault(t, rec.Body.String(), log.String())
+	checkPanicReport(t, rec.Body.String(), log.String())
 }
 
 func TestRecoverCalls(t *testing.T) {
@@ -66,5 +66,5 @@ func TestRecoverCalls(t *testing.T) {
 	if status.Code(err) != codes.Internal {
 		t.Errorf("%v", err)
 	}
-	checkFault(t, err.Error(), log.String())
+	checkPanicReport(t, err.Error(), log.String())
 }

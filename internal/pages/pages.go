@@ -62,7 +62,7 @@ type Action struct {
 	Patience time.Duration
 }
 
-const pause = 30 * time.Millisecond
+const retryInterval = 30 * time.Millisecond
 
 // Run executes a block. It returns the last attempt's error or an output mismatch.
 func (a *Action) Run(ctx context.Context, b *Block) (answer string, err error) {
@@ -73,7 +73,7 @@ func (a *Action) Run(ctx context.Context, b *Block) (answer string, err error) {
 		if !time.Now().Before(end) || ctx.Err() != nil {
 			break
 		}
-		time.Sleep(pause)
+		time.Sleep(retryInterval)
 	}
 	if err == nil {
 		err = errors.New("the result differs from the documented output")

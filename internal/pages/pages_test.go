@@ -40,7 +40,7 @@ func TestRight(t *testing.T) {
 	}
 }
 
-func TestRunWaitsForTheAnswer(t *testing.T) {
+func TestRunRetriesUntilMatch(t *testing.T) {
 	n := 0
 	a := Action{Patience: time.Minute, Do: func(context.Context, string) (string, error) {
 		if n++; n < 2 {

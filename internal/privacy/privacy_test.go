@@ -22,7 +22,7 @@ func open(rule schema.Protection) (*Column, error) {
 	return columns[0], nil
 }
 
-func TestTreatmentsKeepTheirResults(t *testing.T) {
+func TestTreatmentsAreIdempotent(t *testing.T) {
 	t.Setenv("PRIVACY_KEY", strings.Repeat("\x0b", 20))
 	f := func(rule schema.Protection, in, want column.Value) {
 		t.Helper()

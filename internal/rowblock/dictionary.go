@@ -12,10 +12,10 @@ import (
 
 const (
 	// minDictionaryRows is the row count from which dictionary encoding is tried.
-	worthDictionary = 1024
+	minDictionaryRows = 1024
 	// A column is written plain if over half of its first sampleRows values are distinct, or it has
 	// more than maxDistinct values.
-	tried       = 4096
+	sampleRows  = 4096
 	maxDistinct = 1 << 16
 )
 
@@ -51,9 +51,9 @@ func hash(b []byte) uint64 {
 
 // encode returns the IDs and dictionary of the first n rows, valid until the next call. values is
 // nil if cardinality is too high.
-func (d *dictionary) of(c *column.Encoded, n int) (ids []uint32, values *column.Vector) {
+func (d *dictionary) encode(c *column.Encoded, n int) (ids []uint32, values *column.Vector) {
 	if len(d.slots) == 0 {
-		d.slots = make([]uint64, 4*tried)
+		d.slots = make([]uint64, 4*sampleRows)
 	}
 	clear(d.slots)
 	v, nulls := c.Values, c.Values.Nulls
@@ -73,9 +73,9 @@ func (d *dictionary) of(c *column.Encoded, n int) (ids []uint32, values *column.
 		case c.IDs == nil:
 			d.ids[i] = d.id(v.Data[v.Offsets[i]:v.Offsets[i+1]])
 		default:
-			d.ids[i] = d.again(v, c.IDs[i])
+			d.ids[i] = d.remap(v, c.IDs[i])
 		}
-		if d.vals.N > maxDistinct || i == tried && d.vals.N > tried/2 {
+		if d.vals.N > maxDistinct || i == sampleRows && d.vals.N > sampleRows/2 {
 			return nil, nil
 		}
 	}
@@ -83,7 +83,7 @@ func (d *dictionary) of(c *column.Encoded, n int) (ids []uint32, values *column.
 }
 
 // remap translates an input dictionary ID, caching the result.
-func (d *dictionary) again(v *column.Vector, at uint32) uint32 {
+func (d *dictionary) remap(v *column.Vector, at uint32) uint32 {
 	if d.known[at] == 0 {
 		d.known[at] = d.id(v.Bytes(int(at))) + 1
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // Digests depend on values but not on their encoding.
-func TestDigestIsOfValues(t *testing.T) {
+func TestDigestIgnoresEncoding(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 4))
 	for _, n := range []int{0, 1, 65, digestRows + 7} {
 		b := randomBatch(r, n)
@@ -79,7 +79,7 @@ func TestDigestsOfDecimals(t *testing.T) {
 }
 
 // Digests are persisted, so they must never change.
-func TestDigestsStay(t *testing.T) {
+func TestDigestsAreStable(t *testing.T) {
 	b := &column.Batch{N: 3, Cols: []*column.Vector{column.New(schema.Int32, 0), column.New(schema.Text, 0), column.New(schema.Float64, 0)}}
 	for i, text := range []string{"one", "", "three"} {
 		b.Cols[0].Append(column.IntValue(schema.Int32, int64(i-1)))

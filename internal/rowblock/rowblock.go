@@ -82,8 +82,8 @@ func (e *encoder) column(dst []byte, c *column.Encoded, n int) []byte {
 		return e.constant(dst, v, n)
 	}
 	dst = appendNulls(dst, nulls, n)
-	if v.Kind() == schema.KindBytes && n >= worthDictionary {
-		if ids, values := e.dict.of(c, n); values != nil {
+	if v.Kind() == schema.KindBytes && n >= minDictionaryRows {
+		if ids, values := e.dict.encode(c, n); values != nil {
 			dst = e.values(binary.AppendUvarint(dst, uint64(values.N)+1), values, values.N)
 			return appendNumbers(dst, ids)
 		}
@@ -104,7 +104,7 @@ func (e *encoder) constant(dst []byte, v *column.Vector, n int) []byte {
 	return append(e.values(append(appendNulls(dst, nulls, n), 1), column.New(v.Type, 0), 0), 0, 0)
 }
 
-func (e *encoder) room(n int) []uint32 {
+func (e *encoder) buffer(n int) []uint32 {
 	e.numbers = slices.Grow(e.numbers[:0], n)[:n]
 	return e.numbers
 }
@@ -170,7 +170,7 @@ func (e *encoder) values(dst []byte, v *column.Vector, n int) []byte {
 }
 
 func (e *encoder) lengths(dst []byte, v *column.Vector, n int) []byte {
-	out, last := e.room(n), v.Offsets[0]
+	out, last := e.buffer(n), v.Offsets[0]
 	for i, end := range v.Offsets[1 : n+1] {
 		out[i] = end - last
 		last = end

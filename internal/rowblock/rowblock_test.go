@@ -91,7 +91,7 @@ func textOf(v column.Value) string {
 
 func TestRoundTrip(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
-	for _, n := range []int{0, 1, 7, 64, 65, worthDictionary, 2*tried + 3} {
+	for _, n := range []int{0, 1, 7, 64, 65, minDictionaryRows, 2*sampleRows + 3} {
 		b := randomBatch(r, n)
 		data, err := Append([]byte("before"), b)
 		if err != nil {
@@ -111,13 +111,13 @@ func TestRoundTrip(t *testing.T) {
 				}
 			}
 		}
-		if last := len(cols) - 1; n > worthDictionary && (cols[last].IDs != nil || cols[last-6].IDs == nil) {
+		if last := len(cols) - 1; n > minDictionaryRows && (cols[last].IDs != nil || cols[last-6].IDs == nil) {
 			t.Errorf("%d rows: texts that repeat have positions: %t, those that do not: %t", n, cols[last-6].IDs != nil, cols[last].IDs != nil)
 		}
 	}
 }
 
-func TestWideNumericsAreRefused(t *testing.T) {
+func TestWideNumericsAreRejected(t *testing.T) {
 	v := column.New(schema.Numeric, 1)
 	n, err := column.ParseNumeric("1" + fmt.Sprintf("%050d", 0))
 	if err != nil {

@@ -38,12 +38,12 @@ func (ix *IndexingConfig) For(s *Schema) IndexingConfig {
 	// Validate rejects a dictionary that the type cannot have, but earlier releases stored such
 	// configs. Leaving the index out keeps those tables readable.
 	encodable := func(name string) bool { return has(name) && s.Fields[s.Index(name)].Type.AllowsDictionary() }
-	out.Inverted, out.NoDictionary = kept(ix.Inverted, encodable), kept(ix.NoDictionary, has)
-	out.Dictionary, out.Range = kept(ix.Dictionary, encodable), kept(ix.Range, has)
-	out.Text, out.FST, out.Geo = kept(ix.Text, has), kept(ix.FST, has), keptKeys(ix.Geo, has)
-	out.Bloom, out.JSON, out.Timestamps = keptKeys(ix.Bloom, has), keptKeys(ix.JSON, has), keptKeys(ix.Timestamps, has)
-	out.Vector = keptKeys(ix.Vector, has)
-	out.Compression, out.Partition = keptKeys(ix.Compression, has), keptKeys(ix.Partition, has)
+	out.Inverted, out.NoDictionary = filterNames(ix.Inverted, encodable), filterNames(ix.NoDictionary, has)
+	out.Dictionary, out.Range = filterNames(ix.Dictionary, encodable), filterNames(ix.Range, has)
+	out.Text, out.FST, out.Geo = filterNames(ix.Text, has), filterNames(ix.FST, has), filterKeys(ix.Geo, has)
+	out.Bloom, out.JSON, out.Timestamps = filterKeys(ix.Bloom, has), filterKeys(ix.JSON, has), filterKeys(ix.Timestamps, has)
+	out.Vector = filterKeys(ix.Vector, has)
+	out.Compression, out.Partition = filterKeys(ix.Compression, has), filterKeys(ix.Partition, has)
 	out.StarTrees = nil
 	for _, t := range ix.StarTrees {
 		if t.within(has) {
@@ -63,7 +63,7 @@ func (t *StarTreeConfig) within(has func(string) bool) bool {
 }
 
 // filterNames returns the names for which has is true, without copying if that is all of them.
-func kept(names []string, has func(string) bool) []string {
+func filterNames(names []string, has func(string) bool) []string {
 	missing := func(n string) bool { return !has(n) }
 	if !slices.ContainsFunc(names, missing) {
 		return names
@@ -71,7 +71,7 @@ func kept(names []string, has func(string) bool) []string {
 	return slices.DeleteFunc(slices.Clone(names), missing)
 }
 
-func keptKeys[V any](m map[string]V, has func(string) bool) map[string]V {
+func filterKeys[V any](m map[string]V, has func(string) bool) map[string]V {
 	if len(m) == 0 {
 		return m
 	}

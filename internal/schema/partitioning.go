@@ -36,7 +36,7 @@ func (r *tableReader) readPartitions(o *object) {
 		return
 	}
 	if columns := o.child("columnPartitionMap"); columns != nil {
-		for _, name := range columns.untaken() {
+		for _, name := range columns.unreadKeys() {
 			c := columns.child(name)
 			if c == nil {
 				continue
@@ -50,7 +50,7 @@ func (r *tableReader) readPartitions(o *object) {
 			if p.Count == 0 || p.Count > MaxPartitions {
 				c.fail("numPartitions", "must be from 1 to %d", MaxPartitions)
 			}
-			c.refuse("functionConfig")
+			c.reject("functionConfig")
 			c.done()
 			if r.cfg.Indexing.Partition == nil {
 				r.cfg.Indexing.Partition = map[string]Partitioning{}

@@ -73,10 +73,10 @@ func readBatchSource(o *object) (s BatchSource) {
 	}
 	s.Header, _ = o.str(reader + "header")
 	s.Null, _ = o.str(reader + "nullStringValue")
-	for _, key := range o.untaken() {
+	for _, key := range o.unreadKeys() {
 		switch {
 		case strings.HasPrefix(key, reader):
-			o.refuse(key)
+			o.reject(key)
 		case strings.HasPrefix(key, "input.fs.prop."):
 			o.silent(key)
 			o.warn(key, "has no effect: S3 credentials come from the controller's environment")

@@ -29,7 +29,7 @@ func (r *tableReader) readBlooms(o *object) {
 // readBloom reads the parameters of one column's filter.
 func (r *tableReader) readBloom(o *object, column string) {
 	var c BloomConfig
-	if fpp, ok := o.share("fpp"); ok {
+	if fpp, ok := o.fraction("fpp"); ok {
 		c.FPP = fpp
 	}
 	if n, ok := o.integer("maxSizeInBytes", 0); ok {
@@ -44,7 +44,7 @@ func (r *tableReader) readBloom(o *object, column string) {
 }
 
 // fraction reads a number in (0, 1).
-func (o *object) share(key string) (float64, bool) {
+func (o *object) fraction(key string) (float64, bool) {
 	s, ok := o.str(key)
 	if !ok {
 		return 0, false

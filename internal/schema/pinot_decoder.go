@@ -108,7 +108,7 @@ func readCSVFormat(o *object, prefix string, f *RecordFormat) {
 	f.Header, _ = o.str(prefix + "header")
 	f.Null, _ = o.str(prefix + "nullStringValue")
 	for _, key := range []string{"commentMarker", "escapeCharacter", "skipHeader", "ignoreSurroundingSpaces", "recordSeparator"} {
-		o.refuse(prefix + key)
+		o.reject(prefix + key)
 	}
 }
 

@@ -220,7 +220,7 @@ func (o *object) children(key string) []*object {
 }
 
 // unreadKeys returns the keys not yet read, sorted.
-func (o *object) untaken() []string {
+func (o *object) unreadKeys() []string {
 	keys := slices.Sorted(maps.Keys(o.keys))
 	return slices.DeleteFunc(keys, func(k string) bool { return o.taken[k] })
 }
@@ -242,7 +242,7 @@ func (o *object) silent(keys ...string) {
 }
 
 // reject fails on unsupported keys, unless the value is empty, false or an object of such values.
-func (o *object) refuse(keys ...string) {
+func (o *object) reject(keys ...string) {
 	for _, k := range keys {
 		if v, ok := o.take(k); ok && !isEmpty(v) {
 			o.fail(k, "is not supported yet")

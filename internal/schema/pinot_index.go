@@ -41,7 +41,7 @@ func (r *tableReader) readIndexing(o *object) {
 	}
 	if r.typ == Realtime {
 		if r.cfg.Ingestion.SumMetrics = o.boolean("aggregateMetrics", false); r.cfg.Ingestion.SumMetrics {
-			o.warn("aggregateMetrics", combinedLater)
+			o.warn("aggregateMetrics", deferredRollupWarning)
 		}
 	} else {
 		o.ignoreFilled("aggregateMetrics")

@@ -66,7 +66,7 @@ func (r *tableReader) readJSONIndex(o *object, column string) {
 	if n, ok := o.integer("maxValueLength", 0); ok && n > 0 {
 		o.fail("maxValueLength", "is not supported: values are always indexed in full")
 	}
-	o.refuse("indexPaths")
+	o.reject("indexPaths")
 	o.ignore("skipInvalidJson", "maxBytesSize")
 	o.done()
 	r.addJSON(column, c)

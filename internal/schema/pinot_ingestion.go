@@ -38,20 +38,20 @@ func (r *tableReader) readIngestion(o *object) {
 		r.readAggregation(a)
 	}
 	if len(n.Aggregations) > 0 {
-		o.warn("aggregationConfigs", combinedLater)
+		o.warn("aggregationConfigs", deferredRollupWarning)
 	}
 	if s := o.child("streamIngestionConfig"); s != nil {
 		r.readStreamIngestion(s)
 	}
 	r.readBatchIngestion(o.child("batchIngestionConfig"))
 	n.Lenient = o.boolean("continueOnError", false)
-	o.refuse("schemaConformingTransformerConfig", "schemaConformingTransformerV2Config")
+	o.reject("schemaConformingTransformerConfig", "schemaConformingTransformerV2Config")
 	o.ignore("rowTimeValueCheck", "segmentTimeValueCheck", "retryOnSegmentBuildPrecheckFailure")
 	o.done()
 }
 
 // deferredRollupWarning explains how ingestion aggregation differs from Pinot's.
-const combinedLater = "rows are aggregated a few minutes after their segment is sealed, not during consumption. Until then each record is a separate row, so count(*), row-level results and filters on metrics differ from Pinot; querying a metric with its own aggregation, such as sum, gives the same result"
+const deferredRollupWarning = "rows are aggregated a few minutes after their segment is sealed, not during consumption. Until then each record is a separate row, so count(*), row-level results and filters on metrics differ from Pinot; querying a metric with its own aggregation, such as sum, gives the same result"
 
 var groovy = regexp.MustCompile(`(?i)^groovy\s*\(`)
 
@@ -107,7 +107,7 @@ func (r *tableReader) readEnrichment(o *object) {
 		o.fail("properties", "has no fieldToFunctionMap")
 		return
 	}
-	for _, column := range functions.untaken() {
+	for _, column := range functions.unreadKeys() {
 		if r.computes(column) {
 			functions.fail(column, "is specified more than once")
 		}
@@ -146,7 +146,7 @@ func (r *tableReader) readComplexTypes(o *object) {
 	slices.Sort(c.Unnest)
 	if p := o.child("prefixesToRename"); p != nil && len(p.keys) > 0 {
 		c.Prefixes = map[string]string{}
-		for _, from := range p.untaken() {
+		for _, from := range p.unreadKeys() {
 			c.Prefixes[from], _ = p.str(from)
 		}
 		if to := slices.Sorted(maps.Values(c.Prefixes)); len(slices.Compact(to)) < len(c.Prefixes) {
@@ -205,7 +205,7 @@ func (r *tableReader) readStreamIngestion(o *object) {
 			r.others = append(r.others, m)
 		}
 	}
-	o.refuse("throttlingConfig", "topicIngestionPaused")
+	o.reject("throttlingConfig", "topicIngestionPaused")
 	o.ignore("columnMajorSegmentBuilderEnabled", "trackFilteredMessageOffsets", "parallelSegmentConsumptionPolicy",
 		"enforceConsumptionInOrder", "pauselessConsumptionEnabled", "useEarliestOffset")
 	o.done()
@@ -218,7 +218,7 @@ func (r *tableReader) readDimension(o *object) {
 	}
 	if d := o.child("dimensionTableConfig"); d != nil {
 		d.ignore("disablePreload")
-		d.refuse("errorOnDuplicatePrimaryKey")
+		d.reject("errorOnDuplicatePrimaryKey")
 		d.done()
 	}
 }

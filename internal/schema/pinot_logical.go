@@ -88,14 +88,14 @@ func (t *LogicalTable) readTables(o *object) {
 		o.fail(key, "must list at least one table")
 		return
 	}
-	for _, name := range tables.untaken() {
+	for _, name := range tables.unreadKeys() {
 		if _, typ := SplitTableName(name); typ == "" {
 			tables.fail(name, "the name must end with _OFFLINE or _REALTIME")
 			continue
 		}
 		t.Tables[name] = struct{}{}
 		if one := tables.child(name); one != nil {
-			one.refuse("multiCluster")
+			one.reject("multiCluster")
 			one.done()
 		}
 	}

@@ -131,7 +131,7 @@ func (r *tableReader) readPlacement(o *object) {
 			}
 			r.readSnapshots(custom)
 			r.readImport(custom)
-			custom.ignore(custom.untaken()...)
+			custom.ignore(custom.unreadKeys()...)
 		}
 		m.done()
 	}
@@ -185,7 +185,7 @@ func (o *object) readBackend(t *TierConfig) {
 	if t.StorageClass = strings.ToUpper(class); class != "" && !slices.Contains(storageClasses, t.StorageClass) {
 		p.fail("storageClass", "%q is not a storage class with immediate access; valid classes: %s", class, strings.Join(storageClasses, ", "))
 	}
-	for _, key := range p.untaken() {
+	for _, key := range p.unreadKeys() {
 		p.fail(key, "is not supported: only storageClass can be set here, because all tiers share the same deep store and data directory")
 	}
 }
@@ -211,7 +211,7 @@ func (o *object) readSelector(t *TierConfig) {
 
 func (r *tableReader) readGroups(m *object) {
 	r.cfg.Placement.Groups = map[string]GroupConfig{}
-	for _, key := range m.untaken() {
+	for _, key := range m.unreadKeys() {
 		o := m.child(key)
 		if o == nil {
 			continue
@@ -251,7 +251,7 @@ func (o *object) readGroup() GroupConfig {
 	if s, ok := o.str("partitionSelector"); ok && s != "" && s != "INSTANCE_REPLICA_GROUP_PARTITION_SELECTOR" && s != "FD_AWARE_INSTANCE_PARTITION_SELECTOR" {
 		o.fail("partitionSelector", "%q is not supported", s)
 	}
-	o.refuse("constraintConfig")
+	o.reject("constraintConfig")
 	o.silent("minimizeDataMovement") // always on
 	o.done()
 	return g

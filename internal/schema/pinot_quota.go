@@ -33,6 +33,6 @@ func (r *tableReader) readQuota(o *object) {
 		}
 		r.cfg.Quota.QueriesPerSecond = n
 	}
-	o.refuse("rateLimiterUnit", "rateLimiterDuration")
+	o.reject("rateLimiterUnit", "rateLimiterDuration")
 	o.done()
 }

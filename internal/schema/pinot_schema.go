@@ -42,7 +42,7 @@ func readSchema(o *object) *Schema {
 	if v, ok := o.take("timeFieldSpec"); ok && !isEmpty(v) {
 		o.fail("timeFieldSpec", "is not supported; define the column in dateTimeFieldSpecs")
 	}
-	o.refuse("complexFieldSpecs")
+	o.reject("complexFieldSpecs")
 	s.ColumnNulls = o.boolean("enableColumnBasedNullHandling", false)
 	s.reorder(o.names(keyOrder))
 	for _, c := range o.children(keyChecks) {

@@ -66,7 +66,7 @@ func (r *tableReader) read(o *object) {
 	}
 	r.readKeys(o)
 	r.readDimension(o)
-	o.refuse("segmentAssignmentConfigMap", "query")
+	o.reject("segmentAssignmentConfigMap", "query")
 	o.ignoreFilled("instancePartitionsMap", "tableSamplers")
 	r.readTemporal(o.child("temporalConfig"))
 	r.readTasks(o.child("task"))
@@ -193,7 +193,7 @@ func (r *tableReader) readSegments(o *object) {
 	if s, ok := o.str("schemaName"); ok && s != r.name && s != "" {
 		o.fail("schemaName", "%q must match the table name %q", s, r.name)
 	}
-	o.refuse("crypterClassName")
+	o.reject("crypterClassName")
 	o.ignoreFilled("replicaGroupStrategyConfig")
 	push, _ := o.keys["segmentPushType"].(string)
 	r.refresh = strings.EqualFold(push, "REFRESH")

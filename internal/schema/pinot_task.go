@@ -61,7 +61,7 @@ func loadSetting(key, value string) (bool, error) {
 }
 
 // ignoredTaskSettings are Pinot minion settings that have no effect.
-var withoutEffect = setOf("minionInstanceTag", "maxNumParallelBuckets", "push.mode", "push.controllerUri", "maxAttemptsPerTask", "timeoutMs",
+var ignoredTaskSettings = setOf("minionInstanceTag", "maxNumParallelBuckets", "push.mode", "push.controllerUri", "maxAttemptsPerTask", "timeoutMs",
 	"maxNumRecordsPerTask", "segmentMapperFileSizeThresholdInBytes", "numConcurrentTasksPerInstance", "ignoreCase", "maxTasksPerBatch", "stalenessThresholdMs",
 	"bucketTimePeriod", "bufferTimePeriod", "maxNumRecordsPerSegment")
 
@@ -75,7 +75,7 @@ func (r *tableReader) readTasks(o *object) {
 	if types == nil {
 		return
 	}
-	for _, name := range types.untaken() {
+	for _, name := range types.unreadKeys() {
 		check, known := taskTypes[name]
 		switch cfg := types.child(name); {
 		case name == TaskPurge:
@@ -100,7 +100,7 @@ func TaskTypes() []string {
 
 func readTask(o *object, check func(key, value string) (bool, error)) TaskConfig {
 	out := TaskConfig{}
-	for _, key := range o.untaken() {
+	for _, key := range o.unreadKeys() {
 		value, ok := o.str(key)
 		if !ok {
 			continue
@@ -121,7 +121,7 @@ func readTask(o *object, check func(key, value string) (bool, error)) TaskConfig
 			o.fail(key, "%v", err)
 		case known:
 			out[key] = value
-		case withoutEffect[key]:
+		case ignoredTaskSettings[key]:
 			o.warn(key, "has no effect in Alluvium")
 		default:
 			o.warn(key, "unknown key has no effect")

@@ -76,7 +76,7 @@ func (r *tableReader) readProtection(o *object) {
 	case slices.ContainsFunc(p.Erased, func(d string) bool { return !erasedDigest.MatchString(d) }):
 		o.fail("erased", "must contain digests written by `alluvium privacy erase`, not plain values")
 	}
-	for _, key := range o.untaken() { // a typo must not leave values unprotected
+	for _, key := range o.unreadKeys() { // a typo must not leave values unprotected
 		o.fail(key, "unknown key")
 	}
 	n.Privacy = append(n.Privacy, p)

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestPrivacyConfigsThatCannotBe(t *testing.T) {
+func TestInvalidPrivacyConfigs(t *testing.T) {
 	s := &Schema{Name: "t", PrimaryKey: []string{"id"}, Fields: []Field{
 		{Name: "id", Type: Int64}, {Name: "mail", Type: Text}, {Name: "short", Type: Text, MaxLength: 10}, {Name: "x", Type: Float64},
 	}}

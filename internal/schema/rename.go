@@ -176,7 +176,7 @@ type renamer struct {
 }
 
 // nonColumnKeys are the keys whose values never name columns.
-var foreign = map[string]bool{
+var nonColumnKeys = map[string]bool{
 	"streamConfigs": true, "streamConfigMaps": true, "schemaName": true, "replication": true, "encodingType": true, "indexType": true,
 	"indexTypes": true, "compressionCodec": true, "batchIngestionConfig": true, "complexTypeConfig": true, "sourceFieldConfigs": true,
 	"enricherType": true, "functionName": true, "mode": true, "granularity": true, "defaultPartialUpsertStrategy": true,
@@ -199,7 +199,7 @@ func (r *renamer) aggregations(section any) {
 }
 
 func (r *renamer) value(key string, v any, kind ExpressionKind) any {
-	if foreign[key] {
+	if nonColumnKeys[key] {
 		return v
 	}
 	switch v := v.(type) {

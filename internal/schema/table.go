@@ -26,7 +26,7 @@ type Table struct {
 	Type    TableType
 	Schema  *Schema
 	Config  *TableConfig
-	shown   *Table // see Visible; nil if there are no hidden columns
+	visible *Table // see Visible; nil if there are no hidden columns
 }
 
 // NameWithType is Pinot's physical table name, such as "events_REALTIME".

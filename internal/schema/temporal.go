@@ -39,10 +39,10 @@ const (
 
 // Visible returns the table without hidden columns. It always returns the same pointer.
 func (t *Table) Shown() *Table {
-	if t == nil || t.shown == nil {
+	if t == nil || t.visible == nil {
 		return t
 	}
-	return t.shown
+	return t.visible
 }
 
 // Temporal returns how the table keeps its history, nil for one that is not temporal.
@@ -60,7 +60,7 @@ func (t *Temporal) InKey(column string) bool { return slices.Contains(t.Key, col
 func (t *Table) withOp() *Table {
 	full, s := *t, *t.Schema
 	s.Fields = append(slices.Clip(s.Fields), Field{ID: OpColumnID, Name: OpColumn, Type: Int32, NotNull: true})
-	full.Schema, full.shown = &s, t
+	full.Schema, full.visible = &s, t
 	return &full
 }
 
@@ -132,7 +132,7 @@ func (v *validator) temporal(cfg *TableConfig) {
 		seen[name] = true
 	}
 	for _, name := range t.Key {
-		if i := v.schema.Index(name); i >= 0 && !numbered(v.schema.Fields[i].Type) {
+		if i := v.schema.Index(name); i >= 0 && !isTemporalKeyType(v.schema.Fields[i].Type) {
 			v.fail("temporalConfig.keyColumns: column %q of type %s cannot be part of a key", name, v.schema.Fields[i].Type)
 		}
 	}
@@ -163,7 +163,7 @@ func (v *validator) temporal(cfg *TableConfig) {
 }
 
 // isTemporalKeyType reports whether equal values of t have equal bytes, as a key requires.
-func numbered(t Type) bool {
+func isTemporalKeyType(t Type) bool {
 	k := t.Kind()
 	return k != KindInvalid && k != KindList && k != KindInterval && t.ID != TypeJSON && t.ID != TypeJSONB
 }

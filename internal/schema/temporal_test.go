@@ -4,12 +4,12 @@ import "testing"
 
 func TestKeysOfTemporalTables(t *testing.T) {
 	for _, typ := range []Type{Interval, JSON, JSONB, Text.AsList()} {
-		if numbered(typ) {
+		if isTemporalKeyType(typ) {
 			t.Errorf("%s can be part of a key", typ)
 		}
 	}
 	for _, typ := range []Type{Bool, Int64, Numeric, Text, UUID, Date, Float32} {
-		if !numbered(typ) {
+		if !isTemporalKeyType(typ) {
 			t.Errorf("%s cannot be part of a key", typ)
 		}
 	}

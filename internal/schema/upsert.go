@@ -109,7 +109,7 @@ var strategies = []Strategy{Overwrite, ForceOverwrite, Ignore, Increment, Append
 
 // ignoredUpsertKeys tune Pinot's primary-key index. Alluvium has a single implementation, so they
 // have no effect.
-var withoutMeaning = []string{"hashFunction", "enableSnapshot", "snapshot", "enablePreload", "preload", "metadataManagerClass", "metadataManagerConfigs",
+var ignoredUpsertKeys = []string{"hashFunction", "enableSnapshot", "snapshot", "enablePreload", "preload", "metadataManagerClass", "metadataManagerConfigs",
 	"allowPartialUpsertConsumptionDuringCommit", "allowDedupConsumptionDuringCommit", "consistencyMode", "upsertViewRefreshIntervalMs",
 	"newSegmentTrackingTimeMs", "enableDeletedKeysCompactionConsistency", "ignoreNonDefaultTiers"}
 
@@ -125,7 +125,7 @@ func (r *tableReader) readKeys(o *object) {
 		o.fail("dedupConfig", "conflicts with upsertConfig: dedup keeps the first row of a key, and upsert keeps the last")
 	}
 	if r.typ == Offline && (r.cfg.Upsert != nil || r.cfg.Dedup != nil) {
-		r.written(o)
+		r.configureSQLUpsert(o)
 	}
 	if !r.cfg.Together() {
 		return
@@ -134,12 +134,12 @@ func (r *tableReader) readKeys(o *object) {
 		o.doc.warn("tableIndexConfig.sortedColumn", "has no effect: upsert and dedup tables keep rows in arrival order")
 		r.cfg.Indexing.SortedColumn = ""
 	}
-	r.keptTogether(o)
+	r.checkColocation(o)
 }
 
 // configureSQLUpsert sets up upsert or dedup for a table without a stream. The writer resolves
 // conflicts, so TTLs and tombstones do not apply.
-func (r *tableReader) written(o *object) {
+func (r *tableReader) configureSQLUpsert(o *object) {
 	r.cfg.UniqueKey = true
 	if u := r.cfg.Upsert; u != nil {
 		if u.Deleted != "" {
@@ -156,7 +156,7 @@ func (r *tableReader) written(o *object) {
 }
 
 // checkColocation rejects placement settings that would split a partition across servers.
-func (r *tableReader) keptTogether(o *object) {
+func (r *tableReader) checkColocation(o *object) {
 	const why = "the segments of a partition are always colocated, because upserts can affect any of them"
 	p := &r.cfg.Placement
 	if len(p.Tiers) > 0 {
@@ -175,7 +175,7 @@ func (r *tableReader) readUpsert(o *object) {
 	u := &UpsertConfig{}
 	switch strings.ToUpper(mode) {
 	case "", "NONE":
-		o.silent(o.untaken()...)
+		o.silent(o.unreadKeys()...)
 		return
 	case "FULL":
 	case "PARTIAL":
@@ -207,8 +207,8 @@ func (r *tableReader) readUpsert(o *object) {
 	if c, ok := o.str("outOfOrderRecordColumn"); ok && c != "" {
 		o.warn("outOfOrderRecordColumn", "has no effect: out-of-order records never appear in query results")
 	}
-	o.refuse("partialUpsertMergerClass")
-	o.ignoreFilled(withoutMeaning...)
+	o.reject("partialUpsertMergerClass")
+	o.ignoreFilled(ignoredUpsertKeys...)
 	o.done()
 }
 
@@ -216,7 +216,7 @@ func (o *object) readStrategies(u *UpsertConfig) {
 	u.Default = o.strategy("defaultPartialUpsertStrategy", Overwrite)
 	list := o.child("partialUpsertStrategies")
 	if list != nil {
-		for _, column := range list.untaken() {
+		for _, column := range list.unreadKeys() {
 			if u.Strategies == nil {
 				u.Strategies = map[string]Strategy{}
 			}
@@ -263,7 +263,7 @@ func (r *tableReader) readDedup(o *object) {
 	if c, ok := o.str("dedupTimeColumn"); ok && c != "" {
 		d.Time = c
 	}
-	o.ignoreFilled(withoutMeaning...)
+	o.ignoreFilled(ignoredUpsertKeys...)
 	o.done()
 	if on {
 		r.cfg.Dedup = d

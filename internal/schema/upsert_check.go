@@ -7,12 +7,12 @@ import (
 )
 
 // upsertColumns validates the columns of upsertConfig and dedupConfig.
-func (v *validator) replaced(cfg *TableConfig) {
+func (v *validator) upsertColumns(cfg *TableConfig) {
 	if u := cfg.Upsert; u != nil {
 		v.primaryKey("upsertConfig")
-		v.ordered("upsertConfig.comparisonColumns", u.Compare, u.TTL > 0 || u.DeletedTTL > 0)
+		v.comparisonColumn("upsertConfig.comparisonColumns", u.Compare, u.TTL > 0 || u.DeletedTTL > 0)
 		for _, c := range u.Comparisons {
-			v.ordered("upsertConfig.comparisonColumns", c, false)
+			v.comparisonColumn("upsertConfig.comparisonColumns", c, false)
 		}
 		v.deleted(u.Deleted)
 		for column, s := range u.Strategies {
@@ -21,7 +21,7 @@ func (v *validator) replaced(cfg *TableConfig) {
 		if u.Default != "" {
 			for i := range v.schema.Fields {
 				f := &v.schema.Fields[i]
-				if _, own := u.Strategies[f.Name]; !own && !v.fixed(f.Name, u) && !u.Default.fits(f.Type) {
+				if _, own := u.Strategies[f.Name]; !own && !v.isKeyOrComparison(f.Name, u) && !u.Default.fits(f.Type) {
 					v.fail("upsertConfig.defaultPartialUpsertStrategy: %s cannot be applied to column %q of type %s; set a strategy for that column", u.Default, f.Name, dataTypeName(f.Type))
 				}
 			}
@@ -34,12 +34,12 @@ func (v *validator) replaced(cfg *TableConfig) {
 	}
 	if d := cfg.Dedup; d != nil {
 		v.primaryKey("dedupConfig")
-		v.ordered("dedupConfig.dedupTimeColumn", d.Time, d.TTL > 0)
+		v.comparisonColumn("dedupConfig.dedupTimeColumn", d.Time, d.TTL > 0)
 	}
 }
 
 // comparisonColumn validates a column that orders the rows of a key.
-func (v *validator) ordered(path, column string, needed bool) {
+func (v *validator) comparisonColumn(path, column string, needed bool) {
 	if column == "" {
 		if needed {
 			v.fail("%s: a TTL requires exactly one comparison column", path)
@@ -75,7 +75,7 @@ func (v *validator) deleted(column string) {
 }
 
 // isKeyOrComparison reports whether column is exempt from merging.
-func (v *validator) fixed(column string, u *UpsertConfig) bool {
+func (v *validator) isKeyOrComparison(column string, u *UpsertConfig) bool {
 	for _, k := range v.schema.PrimaryKey {
 		if k == column {
 			return true
@@ -90,7 +90,7 @@ func (v *validator) merged(column string, s Strategy, u *UpsertConfig) {
 	i := v.schema.Index(column)
 	switch {
 	case i < 0:
-	case v.fixed(column, u):
+	case v.isKeyOrComparison(column, u):
 		v.fail("%s: primary key and comparison columns cannot have a merge strategy", path)
 	case !s.fits(v.schema.Fields[i].Type):
 		v.fail("%s: %s cannot be applied to type %s", path, s, dataTypeName(v.schema.Fields[i].Type))

@@ -47,7 +47,7 @@ func TestPrecedence(t *testing.T) {
 	}
 }
 
-func TestFaultsAreNamed(t *testing.T) {
+func TestErrorsAreReported(t *testing.T) {
 	f := func(text string, want ...string) {
 		t.Helper()
 		err := Apply(newFlags(), writeFile(t, text))

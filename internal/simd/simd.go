@@ -37,10 +37,10 @@ func For[F any](l Level, f F) Twin[F] { return Twin[F]{l, f} }
 
 // Func returns a kernel that is called through *slot, which must hold the scalar version. Variants
 // must be in ascending order.
-func Func[F any](name string, slot *F, run func(), twins ...Twin[F]) Kernel {
+func Func[F any](name string, slot *F, run func(), variants ...Twin[F]) Kernel {
 	versions := map[Level]F{Plain: *slot}
 	k := Kernel{Name: name, Levels: []Level{Plain}, Run: run, Set: func(l Level) { *slot = versions[l] }}
-	for _, t := range twins {
+	for _, t := range variants {
 		versions[t.level] = t.f
 		k.Levels = append(k.Levels, t.level)
 	}
@@ -49,8 +49,8 @@ func Func[F any](name string, slot *F, run func(), twins ...Twin[F]) Kernel {
 
 // Switch returns a kernel whose callers branch on *slot. Unlike with Func, direct calls keep
 // arguments from escaping.
-func Switch(name string, slot *Level, run func(), twins ...Level) Kernel {
-	return Kernel{Name: name, Levels: append([]Level{Plain}, twins...), Run: run, Set: func(l Level) { *slot = l }}
+func Switch(name string, slot *Level, run func(), variants ...Level) Kernel {
+	return Kernel{Name: name, Levels: append([]Level{Plain}, variants...), Run: run, Set: func(l Level) { *slot = l }}
 }
 
 // Choice is the version of a kernel that was chosen.

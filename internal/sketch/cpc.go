@@ -79,7 +79,7 @@ func ReadCPC(b []byte) (s *cpc.CpcSketch, err error) {
 	if listed > 8*len(b) || coupons > 56<<lgK {
 		return nil, malformed(b, cpcKind)
 	}
-	err = guarded(b, cpcKind, func() error {
+	err = safeDecode(b, cpcKind, func() error {
 		if s, err = cpc.NewCpcSketchFromSliceWithDefault(b); err != nil || 32*coupons < 3<<lgK { // sparse form
 			return err
 		}
@@ -115,7 +115,7 @@ func (s *CPC) Merge(b []byte) error {
 		return err
 	}
 	s.coupons += int64(cpcCoupons(b))
-	return guarded(b, cpcKind, func() error { return s.union.Update(other) })
+	return safeDecode(b, cpcKind, func() error { return s.union.Update(other) })
 }
 
 func (s *CPC) result() *cpc.CpcSketch {

@@ -66,7 +66,7 @@ func DescribeCPC(encoded []byte) ([]byte, error) {
 	}
 	var state *cpc.CpcCompressedState
 	var rows []uint64
-	err = guarded(encoded, cpcKind, func() error {
+	err = safeDecode(encoded, cpcKind, func() error {
 		if state, err = cpc.NewCpcCompressedStateFromSketch(s); err == nil {
 			rows, err = rowsOf(s)
 		}

@@ -71,7 +71,7 @@ func mergeFrequent(b []byte, merge func() error) error {
 	if err := checkFrequent(b); err != nil {
 		return err
 	}
-	return guarded(b, frequentKind, merge)
+	return safeDecode(b, frequentKind, merge)
 }
 
 // Append implements Sketch.

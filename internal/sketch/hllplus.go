@@ -31,7 +31,7 @@ type HLLPlus struct {
 	sp     int
 	sparse []uint32
 	// compacted is the length of the sorted, distinct prefix of sparse.
-	settled int
+	compacted int
 }
 
 const plusVersion = 0xfffffffe
@@ -88,16 +88,16 @@ func (s *HLLPlus) raiseBy(entry uint32, sp int) {
 func (s *HLLPlus) insert(entry uint32) {
 	if s.dense.registers != nil {
 		s.raiseBy(entry, s.sp)
-	} else if s.sparse = append(s.sparse, entry); len(s.sparse) > 2*s.settled+64 {
-		s.settle()
+	} else if s.sparse = append(s.sparse, entry); len(s.sparse) > 2*s.compacted+64 {
+		s.compact()
 	}
 }
 
 // compact keeps the highest-ranked entry per prefix, and turns dense if too many remain.
-func (s *HLLPlus) settle() {
+func (s *HLLPlus) compact() {
 	slices.SortFunc(s.sparse, func(a, b uint32) int { return cmp.Or(cmp.Compare(firstBits(a), firstBits(b)), cmp.Compare(a, b)) })
 	s.sparse = slices.CompactFunc(s.sparse, func(a, b uint32) bool { return firstBits(a) == firstBits(b) })
-	if s.settled = len(s.sparse); s.settled > 3<<s.dense.log2m/4 {
+	if s.compacted = len(s.sparse); s.compacted > 3<<s.dense.log2m/4 {
 		s.expand()
 	}
 }
@@ -107,7 +107,7 @@ func (s *HLLPlus) expand() {
 	for _, entry := range s.sparse {
 		s.raiseBy(entry, s.sp)
 	}
-	s.sparse, s.settled = nil, 0
+	s.sparse, s.compacted = nil, 0
 }
 
 // uvarints fills dst with 32-bit uvarints.
@@ -164,7 +164,7 @@ func (s *HLLPlus) Merge(b []byte) error {
 
 // Append implements Sketch.
 func (s *HLLPlus) Append(dst []byte) []byte {
-	s.settle()
+	s.compact()
 	dst = append(binary.BigEndian.AppendUint32(dst, plusVersion), byte(s.dense.log2m))
 	if s.sp == 0 || s.dense.registers != nil { // the library drops sp when it reads the dense form, so Pinot's sketches have none
 		return s.dense.appendWords(binary.AppendUvarint(append(dst, 0, 0), uint64(4*hllWords(s.dense.log2m))))
@@ -182,7 +182,7 @@ func (s *HLLPlus) Append(dst []byte) []byte {
 // registers count as in Ertl's improved estimator (2017), which needs none.
 func (s *HLLPlus) Estimate() int64 {
 	linear := func(cells, empty float64) int64 { return rounded(cells * math.Log(cells/empty)) }
-	if s.settle(); s.dense.registers == nil {
+	if s.compact(); s.dense.registers == nil {
 		cells := math.Ldexp(1, s.sp)
 		return linear(cells, cells-float64(len(s.sparse)))
 	}

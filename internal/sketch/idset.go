@@ -58,7 +58,7 @@ func (o IDSetOptions) FilterBytes() int { return 8 * max(1, int(math.Ceil(o.bits
 
 // AppendIDSet appends the encoded set of v's non-NULL values. It calls reserve before allocating a
 // Bloom filter.
-func AppendIDSet(dst []byte, v *column.Vector, o IDSetOptions, room func(bytes int) error) ([]byte, error) {
+func AppendIDSet(dst []byte, v *column.Vector, o IDSetOptions, reserve func(bytes int) error) ([]byte, error) {
 	var rows []int
 	for i := range v.N {
 		if !v.IsNull(i) {
@@ -74,7 +74,7 @@ func AppendIDSet(dst []byte, v *column.Vector, o IDSetOptions, room func(bytes i
 		}
 	}
 	size := o.FilterBytes()
-	if err := room(size); err != nil {
+	if err := reserve(size); err != nil {
 		return nil, err
 	}
 	hashes := min(max(1, math.Round(o.bits()/float64(o.ExpectedInsertions)*math.Ln2)), 255)
@@ -151,7 +151,7 @@ func (f *bloomFilter) probe(x column.Value, set bool) bool {
 // ReadIDSet decodes a set that aliases b.
 func ReadIDSet(b []byte) (*IDSet, error) {
 	s, be := &IDSet{bitmaps: map[uint32]*roaring.Bitmap{}}, binary.BigEndian
-	err := guarded(b, "id set", func() error {
+	err := safeDecode(b, "id set", func() error {
 		switch s.form = b[0]; s.form {
 		case idsNone:
 			return nil

@@ -21,8 +21,8 @@ type QDigest struct {
 	least, greatest int64
 	total           float64
 	// nodes have nonzero counts. nodes[:compacted] are distinct and in pre-order.
-	nodes   []qnode
-	settled int
+	nodes     []qnode
+	compacted int
 }
 
 // qnode counts values from low to low + 2^level - 1. Their sign bits are flipped, so that they are in order.
@@ -57,8 +57,8 @@ func (s *QDigest) Add(v *column.Vector, i int) {
 
 func (s *QDigest) insert(n qnode) {
 	s.total += n.count
-	if s.nodes = append(s.nodes, n); len(s.nodes) > 2*s.settled+256 {
-		s.settle()
+	if s.nodes = append(s.nodes, n); len(s.nodes) > 2*s.compacted+256 {
+		s.compact()
 	}
 }
 
@@ -67,8 +67,8 @@ func outerFirst(a, b qnode) int {
 }
 
 // compact merges duplicate and low-count nodes.
-func (s *QDigest) settle() {
-	if s.settled == len(s.nodes) {
+func (s *QDigest) compact() {
+	if s.compacted == len(s.nodes) {
 		return
 	}
 	slices.SortFunc(s.nodes, outerFirst)
@@ -89,7 +89,7 @@ func (s *QDigest) settle() {
 		}
 	}
 	slices.SortFunc(s.nodes, outerFirst)
-	s.settled = len(s.nodes)
+	s.compacted = len(s.nodes)
 }
 
 // spanOf returns the level of the smallest range that covers the sorted nodes.
@@ -124,7 +124,7 @@ func appendTree(dst, nodes []qnode, light float64) []qnode {
 }
 
 func (s *QDigest) tree() []qnode {
-	if s.settle(); len(s.nodes) == 0 {
+	if s.compact(); len(s.nodes) == 0 {
 		return nil
 	}
 	return appendTree(nil, s.nodes, 0)

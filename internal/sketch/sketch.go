@@ -40,7 +40,7 @@ func malformed(b []byte, kind string) error {
 }
 
 // safeDecode runs a library decoder and converts its error or panic to ErrMalformed.
-func guarded(b []byte, kind string, decode func() error) (err error) {
+func safeDecode(b []byte, kind string, decode func() error) (err error) {
 	defer func() {
 		if recover() != nil || err != nil {
 			err = malformed(b, kind)

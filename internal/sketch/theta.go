@@ -22,7 +22,7 @@ type Theta struct {
 	theta   uint64
 	hashes  []uint64
 	// compacted is the length of the prefix that is sorted, distinct and below theta.
-	settled int
+	compacted int
 }
 
 const (
@@ -69,22 +69,22 @@ func (s *Theta) insert(h uint64) {
 	if h >= s.theta || h == 0 {
 		return
 	}
-	if s.hashes = append(s.hashes, h); len(s.hashes) > 2*s.settled+64 {
-		s.settle()
+	if s.hashes = append(s.hashes, h); len(s.hashes) > 2*s.compacted+64 {
+		s.compact()
 	}
 }
 
 // compact retains the smallest distinct hashes and lowers theta to match.
-func (s *Theta) settle() {
-	if s.settled < len(s.hashes) {
+func (s *Theta) compact() {
+	if s.compacted < len(s.hashes) {
 		slices.Sort(s.hashes)
 		s.hashes = slices.Compact(s.hashes)
 	}
 	if len(s.hashes) > s.entries {
 		s.theta = min(s.theta, s.hashes[s.entries])
 	}
-	s.settled, _ = slices.BinarySearch(s.hashes, s.theta)
-	s.hashes = s.hashes[:s.settled]
+	s.compacted, _ = slices.BinarySearch(s.hashes, s.theta)
+	s.hashes = s.hashes[:s.compacted]
 }
 
 // readTheta returns an encoded sketch's theta and raw hash bytes.
@@ -135,19 +135,19 @@ func (s *Theta) Keep(encoded []byte, shared bool) error {
 		return err
 	}
 	s.theta = min(s.theta, other.theta)
-	s.settle()
-	other.settle()
+	s.compact()
+	other.compact()
 	s.hashes = slices.DeleteFunc(s.hashes, func(h uint64) bool {
 		_, found := slices.BinarySearch(other.hashes, h)
 		return found != shared
 	})
-	s.settled = len(s.hashes)
+	s.compacted = len(s.hashes)
 	return nil
 }
 
 // Append implements Sketch.
 func (s *Theta) Append(dst []byte) []byte {
-	s.settle()
+	s.compact()
 	dst = appendPreamble(dst, thetaFamily, 0, s.theta, len(s.hashes))
 	for _, h := range s.hashes {
 		dst = binary.LittleEndian.AppendUint64(dst, h)
@@ -179,7 +179,7 @@ func appendPreamble(dst []byte, family, form byte, theta uint64, n int) []byte {
 
 // Estimate implements Counter.
 func (s *Theta) Estimate() int64 {
-	s.settle()
+	s.compact()
 	return rounded(float64(len(s.hashes)) * (noThreshold / float64(s.theta)))
 }
 

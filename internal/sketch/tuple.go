@@ -21,7 +21,7 @@ type Tuple struct {
 	theta   uint64
 	entries []tupleEntry
 	// compacted is the length of the prefix that is sorted, distinct and below theta.
-	settled int
+	compacted int
 }
 
 type tupleEntry struct {
@@ -57,16 +57,16 @@ func (s *Tuple) insert(e tupleEntry) {
 	if e.hash >= s.theta || e.hash == 0 {
 		return
 	}
-	if s.entries = append(s.entries, e); len(s.entries) > 2*s.settled+64 {
-		s.settle()
+	if s.entries = append(s.entries, e); len(s.entries) > 2*s.compacted+64 {
+		s.compact()
 	}
 }
 
 func byHash(e tupleEntry, hash uint64) int { return cmp.Compare(e.hash, hash) }
 
 // compact combines duplicates and retains the smallest hashes.
-func (s *Tuple) settle() {
-	if s.settled < len(s.entries) {
+func (s *Tuple) compact() {
+	if s.compacted < len(s.entries) {
 		slices.SortFunc(s.entries, func(a, b tupleEntry) int { return byHash(a, b.hash) })
 		out := s.entries[:1]
 		for _, e := range s.entries[1:] {
@@ -81,8 +81,8 @@ func (s *Tuple) settle() {
 	if len(s.entries) > s.most {
 		s.theta = min(s.theta, s.entries[s.most].hash)
 	}
-	s.settled, _ = slices.BinarySearchFunc(s.entries, s.theta, byHash)
-	s.entries = s.entries[:s.settled]
+	s.compacted, _ = slices.BinarySearchFunc(s.entries, s.theta, byHash)
+	s.entries = s.entries[:s.compacted]
 }
 
 // Merge implements Sketch.
@@ -112,8 +112,8 @@ func (s *Tuple) Keep(encoded []byte, shared bool) error {
 		return err
 	}
 	s.theta = min(s.theta, other.theta)
-	s.settle()
-	other.settle()
+	s.compact()
+	other.compact()
 	kept := s.entries[:0]
 	for _, e := range s.entries {
 		at, found := slices.BinarySearchFunc(other.entries, e.hash, byHash)
@@ -124,13 +124,13 @@ func (s *Tuple) Keep(encoded []byte, shared bool) error {
 			kept = append(kept, e)
 		}
 	}
-	s.entries, s.settled = kept, len(kept)
+	s.entries, s.compacted = kept, len(kept)
 	return nil
 }
 
 // Append implements Sketch.
 func (s *Tuple) Append(dst []byte) []byte {
-	s.settle()
+	s.compact()
 	flags := len(dst) + 5
 	dst = appendPreamble(dst, tupleFamily, tupleCompact, s.theta, len(s.entries))
 	dst[flags] &^= flagOrdered // the library never marks tuple sketches as ordered
@@ -143,7 +143,7 @@ func (s *Tuple) Append(dst []byte) []byte {
 
 // Sample returns the number of retained keys, the sum of their values and the sampling fraction.
 func (s *Tuple) Sample() (keys int, sum int64, part float64) {
-	s.settle()
+	s.compact()
 	for _, e := range s.entries {
 		sum += int64(e.value)
 	}

@@ -9,12 +9,12 @@ import (
 )
 
 // panicError holds a recovered panic's value and stack for logging.
-type panicked struct {
+type panicError struct {
 	what  string
 	stack []byte
 }
 
-func (p *panicked) Error() string { return p.what }
+func (p *panicError) Error() string { return p.what }
 
 // Panic converts a recovered panic to an internal error. Call it from the deferred function, so
 // that it captures the stack. The message reveals only an ID, under which the caller logs Cause.
@@ -24,13 +24,13 @@ func Panic(recovered any) *Error {
 	return &Error{
 		Code: InternalError, Message: "internal error " + hex.EncodeToString(raw),
 		Hint: "Search for this id in the log of the process that ran the statement.",
-		Err:  &panicked{fmt.Sprint(recovered), debug.Stack()},
+		Err:  &panicError{fmt.Sprint(recovered), debug.Stack()},
 	}
 }
 
 // Cause returns a recovered panic's value and stack, or "" for other errors.
 func Cause(err error) string {
-	var p *panicked
+	var p *panicError
 	if !errors.As(err, &p) {
 		return ""
 	}

@@ -44,7 +44,7 @@ var numericWidths = map[byte]int{'y': 6, 'Y': 6, 'u': 6, 'x': 6, 'w': 2, 'e': 1,
 func CompilePattern(pattern, zone string) (*Pattern, error) {
 	p, err := CompileFormat(pattern, zone)
 	if err == nil {
-		err = p.contradiction()
+		err = p.checkConflicts()
 	}
 	if err != nil {
 		return nil, fmt.Errorf("time pattern %q: %w", pattern[:min(len(pattern), maxPattern)], err)
@@ -167,7 +167,7 @@ func (p *Pattern) finish() {
 }
 
 // checkConflicts rejects patterns that specify the date in two ways.
-func (p *Pattern) contradiction() error {
+func (p *Pattern) checkConflicts() error {
 	seen := map[byte]bool{}
 	for i := range p.ops {
 		seen[p.ops[i].letter] = true

@@ -28,7 +28,7 @@ func (p *Pattern) Parse(b []byte) (micros int64, ok bool) {
 	}
 	switch {
 	case c.week > 0 || c.weekDay > 0:
-		c.settleWeek()
+		c.resolveWeek()
 	case c.yearDay > 0:
 		return c.resolveYearDay()
 	}
@@ -42,7 +42,7 @@ func (p *Pattern) Parse(b []byte) (micros int64, ok bool) {
 }
 
 // resolveWeek converts an ISO week date. Week 1 contains the year's first Thursday.
-func (c *clock) settleWeek() {
+func (c *clock) resolveWeek() {
 	first := daysFromCivil(c.year, 1, 4)
 	monday := first - (first+3)%7
 	days := monday + int64(7*(max(c.week, 1)-1)+max(c.weekDay, 1)-1)

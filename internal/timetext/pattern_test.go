@@ -93,7 +93,7 @@ func TestPatternAppend(t *testing.T) {
 	f("'o''clock' '' HH'h'", "", "o'clock ' 03h")
 }
 
-func TestCompilePatternRefuses(t *testing.T) {
+func TestCompilePatternErrors(t *testing.T) {
 	f := func(pattern, zone, want string) {
 		t.Helper()
 		if _, err := CompilePattern(pattern, zone); err == nil || err.Error() != want {

@@ -13,14 +13,14 @@ type Arena struct {
 	Limit int64
 	Dir   string
 
-	held, filed atomic.Int64
+	anonymous, fileBacked atomic.Int64
 }
 
 // Block is memory of an Arena.
 type Block struct {
-	Bytes []byte
-	arena *Arena
-	filed bool
+	Bytes      []byte
+	arena      *Arena
+	fileBacked bool
 }
 
 // Allocate returns size zeroed bytes. The caller must Free the block.
@@ -29,20 +29,20 @@ func (a *Arena) Allocate(size int) (Block, error) {
 		b, err := Allocate(size)
 		return Block{Bytes: b}, err
 	}
-	if a.held.Add(int64(size)) <= a.Limit {
+	if a.anonymous.Add(int64(size)) <= a.Limit {
 		b, err := Allocate(size)
 		if err != nil {
-			a.held.Add(-int64(size))
+			a.anonymous.Add(-int64(size))
 		}
 		return Block{Bytes: b, arena: a}, err
 	}
-	a.held.Add(-int64(size))
+	a.anonymous.Add(-int64(size))
 	b, err := allocateInFile(a.Dir, size)
 	if err != nil {
 		return Block{}, fmt.Errorf("memory limit of %d bytes exceeded, and spilling to a file in %s failed: %w", a.Limit, a.Dir, err)
 	}
-	a.filed.Add(int64(size))
-	return Block{Bytes: b, arena: a, filed: true}, nil
+	a.fileBacked.Add(int64(size))
+	return Block{Bytes: b, arena: a, fileBacked: true}, nil
 }
 
 // FileBackedBytes returns the number of bytes allocated in files.
@@ -50,17 +50,17 @@ func (a *Arena) Filed() int64 {
 	if a == nil {
 		return 0
 	}
-	return a.filed.Load()
+	return a.fileBacked.Load()
 }
 
 // Free releases the block. Its bytes must not be used afterward.
 func (b Block) Free() error {
-	if b.filed {
-		b.arena.filed.Add(-int64(len(b.Bytes)))
+	if b.fileBacked {
+		b.arena.fileBacked.Add(-int64(len(b.Bytes)))
 		return munmap(b.Bytes)
 	}
 	if b.arena != nil {
-		b.arena.held.Add(-int64(len(b.Bytes)))
+		b.arena.anonymous.Add(-int64(len(b.Bytes)))
 	}
 	return Free(b.Bytes)
 }

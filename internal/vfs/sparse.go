@@ -51,8 +51,8 @@ func (m *Mapping) Fill(off, n int64) error {
 
 // Reserved is off-heap address space that consumes memory only where it is written.
 type Reserved struct {
-	Bytes []byte
-	taken atomic.Int64
+	Bytes     []byte
+	populated atomic.Int64
 }
 
 // Reserve returns size zeroed bytes. The caller must Free them.
@@ -63,12 +63,12 @@ func Reserve(size int) (*Reserved, error) {
 
 // minHugePageRange limits how often Expect splits the mapping, because the kernel caps mappings per
 // process.
-const leastExpected = 8 << 20
+const minHugePageRange = 8 << 20
 
 // Expect hints that n bytes at off will be populated, which is several times faster with huge
 // pages.
 func (r *Reserved) Expect(off, n int64) {
-	if n >= leastExpected {
+	if n >= minHugePageRange {
 		preferHuge(r.Bytes[off:min(off+n, int64(len(r.Bytes)))])
 	}
 }
@@ -77,15 +77,15 @@ func (r *Reserved) Expect(off, n int64) {
 // write.
 func (r *Reserved) Take(off, n int64) {
 	populate(r.Bytes[off : off+n])
-	r.taken.Add(n)
-	beside.Add(n)
+	r.populated.Add(n)
+	offHeap.Add(n)
 }
 
 // Populated returns the total bytes passed to Populate.
-func (r *Reserved) Taken() int64 { return r.taken.Load() }
+func (r *Reserved) Taken() int64 { return r.populated.Load() }
 
 // Free releases the memory. It must not be used afterward.
 func (r *Reserved) Free() error {
-	beside.Add(-r.taken.Swap(0))
+	offHeap.Add(-r.populated.Swap(0))
 	return munmap(r.Bytes)
 }

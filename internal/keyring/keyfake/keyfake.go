@@ -76,17 +76,17 @@ func (s *Server) Calls() int {
 }
 
 // errorResponse is an HTTP status with a KMS code or Vault message.
-type refusal struct {
+type errorResponse struct {
 	status int
 	text   string
 }
 
 var (
-	kmsRefusals = map[State]refusal{
+	kmsErrors = map[State]errorResponse{
 		Deleted: {400, "NotFoundException"}, Disabled: {400, "DisabledException"}, PendingDeletion: {400, "KMSInvalidStateException"},
 		Denied: {400, "AccessDeniedException"}, Away: {400, "KeyUnavailableException"},
 	}
-	vaultRefusals = map[State]refusal{
+	vaultErrors = map[State]errorResponse{
 		Deleted: {400, "encryption key not found"}, PendingDeletion: {400, "encryption key not found"},
 		Disabled: {400, "ciphertext or signature version is disallowed by policy (too old)"},
 		Denied:   {403, "1 error occurred:\n\t* permission denied\n\n"}, Away: {503, "Vault is sealed"},
@@ -117,46 +117,46 @@ func (s *Server) newKey(key, context string) (wrapped string, secret []byte) {
 	return wrapped, secret
 }
 
-func (s *Server) kms(r *http.Request) (any, refusal) {
+func (s *Server) kms(r *http.Request) (any, errorResponse) {
 	var in struct {
 		KeyID             string
 		CiphertextBlob    []byte
 		EncryptionContext json.RawMessage
 	}
 	if json.NewDecoder(r.Body).Decode(&in) != nil {
-		return nil, refusal{400, "SerializationException"}
+		return nil, errorResponse{400, "SerializationException"}
 	}
 	if strings.HasSuffix(r.Header.Get("X-Amz-Target"), ".GenerateDataKey") {
-		if no, refused := kmsRefusals[s.states[in.KeyID]]; refused {
+		if no, refused := kmsErrors[s.states[in.KeyID]]; refused {
 			return nil, no
 		}
 		wrapped, secret := s.newKey(in.KeyID, string(in.EncryptionContext))
-		return map[string]any{"CiphertextBlob": []byte(wrapped), "Plaintext": secret}, refusal{}
+		return map[string]any{"CiphertextBlob": []byte(wrapped), "Plaintext": secret}, errorResponse{}
 	}
 	d, known := s.wrapped[string(in.CiphertextBlob)]
 	if !known || d.context != string(in.EncryptionContext) {
-		return nil, refusal{400, "InvalidCiphertextException"}
+		return nil, errorResponse{400, "InvalidCiphertextException"}
 	}
-	return map[string]any{"Plaintext": d.secret}, kmsRefusals[s.states[d.key]]
+	return map[string]any{"Plaintext": d.secret}, kmsErrors[s.states[d.key]]
 }
 
-func (s *Server) vault(r *http.Request) (any, refusal) {
+func (s *Server) vault(r *http.Request) (any, errorResponse) {
 	route, key := path.Split(r.URL.Path)
 	var in struct{ Ciphertext string }
-	switch no, refused := vaultRefusals[s.states[key]]; {
+	switch no, refused := vaultErrors[s.states[key]]; {
 	case r.Header.Get("X-Vault-Token") != Token:
-		return nil, vaultRefusals[Denied]
+		return nil, vaultErrors[Denied]
 	case route != "/v1/transit/datakey/plaintext/" && route != "/v1/transit/decrypt/":
-		return nil, refusal{404, "no handler for route"}
+		return nil, errorResponse{404, "no handler for route"}
 	case refused:
 		return nil, no
 	case json.NewDecoder(r.Body).Decode(&in) != nil:
-		return nil, refusal{400, "failed to parse JSON input"}
+		return nil, errorResponse{400, "failed to parse JSON input"}
 	case route != "/v1/transit/decrypt/":
 		in.Ciphertext, _ = s.newKey(key, "")
 	}
 	if d := s.wrapped[in.Ciphertext]; d.key == key {
-		return map[string]any{"data": map[string]any{"plaintext": d.secret, "ciphertext": in.Ciphertext}}, refusal{}
+		return map[string]any{"data": map[string]any{"plaintext": d.secret, "ciphertext": in.Ciphertext}}, errorResponse{}
 	}
-	return nil, refusal{400, "cipher: message authentication failed"}
+	return nil, errorResponse{400, "cipher: message authentication failed"}
 }

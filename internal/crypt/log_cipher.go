@@ -16,7 +16,7 @@ import (
 // a key outage is itself recorded in the log. It is safe for concurrent use. A nil LogCipher passes
 // plaintext through and rejects ciphertext.
 type Box struct {
-	keys *kept
+	keys *pinnedKeys
 
 	mu      sync.Mutex // guards the fields below
 	head    header
@@ -40,23 +40,25 @@ func NewBox(ctx context.Context, ring *keyring.Ring) (*Box, error) {
 	if err != nil {
 		return nil, err
 	}
-	k := &kept{ring: ring, current: d}
+	k := &pinnedKeys{ring: ring, current: d}
 	k.secrets.Store(string(d.Wrapped), d.Secret)
 	return &Box{keys: k, ciphers: map[string]cipher.AEAD{}}, nil
 }
 
 // pinnedKeys caches data keys without eviction.
-type kept struct {
+type pinnedKeys struct {
 	ring    *keyring.Ring
 	current *keyring.DataKey
 	secrets sync.Map // by their wrapped forms
 }
 
 // Current implements keys.
-func (k *kept) Current(context.Context, string) (*keyring.DataKey, error) { return k.current, nil }
+func (k *pinnedKeys) Current(context.Context, string) (*keyring.DataKey, error) {
+	return k.current, nil
+}
 
 // Open implements keys.
-func (k *kept) Open(ctx context.Context, name string, wrapped []byte) ([]byte, error) {
+func (k *pinnedKeys) Open(ctx context.Context, name string, wrapped []byte) ([]byte, error) {
 	if secret, ok := k.secrets.Load(string(wrapped)); ok {
 		return secret.([]byte), nil
 	}
@@ -111,14 +113,14 @@ func (b *Box) Decrypt(msg, place []byte) ([]byte, error) {
 	}
 	plain, err := aead.Open(nil, nil, msg[len(h.raw):], place)
 	if err != nil {
-		return nil, damaged("the encrypted message failed authentication")
+		return nil, corruptf("the encrypted message failed authentication")
 	}
 	return plain, nil
 }
 
 func (b *Box) cipherOf(h header) (cipher.AEAD, error) {
 	if h.form != message {
-		return nil, damaged("invalid encrypted message header")
+		return nil, corruptf("invalid encrypted message header")
 	}
 	b.mu.Lock()
 	aead := b.ciphers[string(h.raw)]
@@ -167,7 +169,7 @@ func (b *Box) Reader(r io.ReadCloser, stored int64) (io.ReadCloser, int64, error
 		case b == nil:
 			return header{}, errNoKey
 		}
-		return parseWhole(head)
+		return parseWriteOnce(head)
 	})
 	if err == nil && form != Clear {
 		stored, err = plainBytes(stored)

@@ -16,7 +16,7 @@ func isClosed(c net.Conn) bool {
 	return err == io.EOF || err == io.ErrClosedPipe
 }
 
-func TestLobbyTurnsTheOldestOut(t *testing.T) {
+func TestPreAuthLimiterEvictsOldest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := NewLobby(2)
 		var ends []net.Conn
@@ -56,7 +56,7 @@ type caller struct {
 func (c caller) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.ParseIP(c.from), Port: 1} }
 
 // Connections from a flooding address evict each other, silent ones first.
-func TestLobbyIsFair(t *testing.T) {
+func TestPreAuthLimiterIsFair(t *testing.T) {
 	l := NewLobby(3)
 	enter := func(from string) (*Seat, net.Conn) {
 		a, b := net.Pipe()
@@ -81,7 +81,7 @@ func TestLobbyIsFair(t *testing.T) {
 }
 
 // Silent connections do not block logins, and authenticated connections stay open.
-func TestLobbyOverHTTP(t *testing.T) {
+func TestPreAuthLimiterOverHTTP(t *testing.T) {
 	v, _ := NewVerifier("secret")
 	gate := NewGate(store{"ann": {Verifier: v, Admin: false}}, "s", func() bool { return false })
 	mux := http.NewServeMux()

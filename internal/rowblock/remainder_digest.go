@@ -11,7 +11,7 @@ import (
 // RemainderDigest of the surviving rows, which verification recomputes.
 
 // remainderPartRows is the range of sequence numbers hashed together.
-const leftoverRows = 1 << 16
+const remainderPartRows = 1 << 16
 
 // RemainderDigest hashes a commit's surviving rows, added in sequence order.
 type Leftover struct {
@@ -25,8 +25,8 @@ type Leftover struct {
 // Add adds rows with sequence numbers seq(i). b must have the columns originally written.
 func (l *Leftover) Add(b *column.Batch, seq func(i int) uint64) {
 	for from := 0; from < b.N; {
-		part, to := (seq(from)-l.First)/leftoverRows, from+1
-		for to < b.N && (seq(to)-l.First)/leftoverRows == part {
+		part, to := (seq(from)-l.First)/remainderPartRows, from+1
+		for to < b.N && (seq(to)-l.First)/remainderPartRows == part {
 			to++
 		}
 		if part != l.part {

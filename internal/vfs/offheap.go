@@ -2,8 +2,8 @@ package vfs
 
 import "sync/atomic"
 
-var beside atomic.Int64
+var offHeap atomic.Int64
 
 // OffHeapBytes returns the anonymous memory allocated by this package, which the garbage collector
 // does not see.
-func Beside() int64 { return beside.Load() }
+func Beside() int64 { return offHeap.Load() }

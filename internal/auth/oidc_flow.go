@@ -77,7 +77,7 @@ func (g *Gate) BackFromIssuer(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if err := g.remember(w, r, *l); err != nil {
+	if err := g.startSession(w, r, *l); err != nil {
 		return err
 	}
 	next, _ := b64.DecodeString(next64) // validated below

@@ -12,13 +12,13 @@ import (
 // The caller must Free it.
 func Allocate(size int) ([]byte, error) {
 	b, err := unix.Mmap(-1, 0, size, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANON)
-	beside.Add(int64(len(b)))
+	offHeap.Add(int64(len(b)))
 	return b, err
 }
 
 // Free releases memory from Allocate. It must not be used afterward.
 func Free(b []byte) error {
-	beside.Add(-int64(len(b)))
+	offHeap.Add(-int64(len(b)))
 	return unix.Munmap(b)
 }
 

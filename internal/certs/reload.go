@@ -26,15 +26,15 @@ type watched[T any] struct {
 	log   *slog.Logger
 	now   func() time.Time
 
-	mu     sync.Mutex // guards the fields below
-	value  T
-	files  [][]byte // of value
-	looked time.Time
-	fault  string // last logged error
+	mu        sync.Mutex // guards the fields below
+	value     T
+	files     [][]byte // of value
+	lastCheck time.Time
+	lastErr   string // last logged error
 }
 
 func watch[T any](log *slog.Logger, now func() time.Time, parse func([][]byte) (T, error), paths ...string) (*watched[T], error) {
-	w := &watched[T]{paths: paths, parse: parse, log: log, now: now, looked: now()}
+	w := &watched[T]{paths: paths, parse: parse, log: log, now: now, lastCheck: now()}
 	_, err := w.load()
 	return w, err
 }
@@ -43,16 +43,16 @@ func (w *watched[T]) get() T {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	now := w.now()
-	if now.Sub(w.looked).Abs() < reloadTime {
+	if now.Sub(w.lastCheck).Abs() < reloadTime {
 		return w.value
 	}
-	w.looked = now
+	w.lastCheck = now
 	switch changed, err := w.load(); {
-	case err != nil && err.Error() != w.fault:
-		w.fault = err.Error()
+	case err != nil && err.Error() != w.lastErr:
+		w.lastErr = err.Error()
 		w.log.Error("could not load changed certificates; keeping the previous ones", "err", err)
 	case changed:
-		w.fault = ""
+		w.lastErr = ""
 		w.log.Info("certificates reloaded", "file", w.paths[0])
 	}
 	return w.value

@@ -15,20 +15,20 @@ func StoredBytes(size int64) int64 { return headerBytes + size + (size/chunkByte
 func plainBytes(stored int64) (int64, error) {
 	body := stored - headerBytes
 	if body < 0 || body%storedChunk < tagBytes {
-		return 0, damaged("invalid encrypted file size of %d bytes", stored)
+		return 0, corruptf("invalid encrypted file size of %d bytes", stored)
 	}
 	return body - (body/storedChunk+1)*tagBytes, nil
 }
 
 // chunkCipher reads ranges of a WriteOnce file.
-type whole struct {
+type chunkCipher struct {
 	aead cipher.AEAD
 	size int64
 }
 
 // span returns the stored range for n plaintext bytes at off. A read to the end includes the last
 // chunk, even if empty, to authenticate the length.
-func (w whole) span(off, n int64) (at, length int64) {
+func (w chunkCipher) span(off, n int64) (at, length int64) {
 	at = headerBytes + off/chunkBytes*storedChunk
 	if off+n == w.size {
 		return at, StoredBytes(w.size) - at
@@ -37,7 +37,7 @@ func (w whole) span(off, n int64) (at, length int64) {
 }
 
 // decrypt fills p with the plaintext at off. stored must be the range that span returned.
-func (w whole) decrypt(p []byte, off int64, stored []byte, s *scratch) error {
+func (w chunkCipher) decrypt(p []byte, off int64, stored []byte, s *scratch) error {
 	for i, skip := off/chunkBytes, int(off%chunkBytes); len(stored) > 0; i, skip = i+1, 0 {
 		chunk := stored[:min(len(stored), storedChunk)]
 		direct := skip == 0 && len(chunk)-tagBytes <= len(p)
@@ -47,7 +47,7 @@ func (w whole) decrypt(p []byte, off int64, stored []byte, s *scratch) error {
 		}
 		plain, err := w.aead.Open(to, s.nonce.of(i), chunk, nil)
 		if err != nil {
-			return damaged("encrypted data at offset %d failed authentication", i*chunkBytes)
+			return corruptf("encrypted data at offset %d failed authentication", i*chunkBytes)
 		}
 		n := len(plain)
 		if !direct {
@@ -59,13 +59,13 @@ func (w whole) decrypt(p []byte, off int64, stored []byte, s *scratch) error {
 }
 
 // readAt implements io.ReaderAt over the ciphertext in stored.
-func (w whole) readAt(stored io.ReaderAt, p []byte, off int64) (int, error) {
+func (w chunkCipher) readAt(stored io.ReaderAt, p []byte, off int64) (int, error) {
 	s := scratches.Get().(*scratch)
 	defer scratches.Put(s)
 	return readBatches(p, off, w.size, func(part []byte, off int64) (int, error) {
 		part = part[:min(int64(len(part)), batchChunks*chunkBytes-off%chunkBytes)]
 		at, length := w.span(off, int64(len(part)))
-		raw := s.room(length)
+		raw := s.buffer(length)
 		if err := readFull(stored, raw, at); err != nil {
 			return 0, err
 		}
@@ -98,7 +98,7 @@ func readFull(r io.ReaderAt, p []byte, off int64) error {
 	case n == len(p):
 		return nil
 	case errors.Is(err, io.EOF):
-		return damaged("file ends after %d bytes", off+int64(n))
+		return corruptf("file ends after %d bytes", off+int64(n))
 	default:
 		return err
 	}
@@ -122,7 +122,7 @@ func (w *writer) Write(p []byte) (int, error) {
 	defer scratches.Put(s)
 	rest := p
 	for w.err == nil && len(w.open)+len(rest) >= chunkBytes {
-		out := s.room(batchChunks * storedChunk)[:0]
+		out := s.buffer(batchChunks * storedChunk)[:0]
 		if len(w.open) > 0 {
 			n := chunkBytes - len(w.open)
 			w.open = append(w.open, rest[:n]...)
@@ -151,7 +151,7 @@ func (w *writer) Close() error {
 	if w.err == nil {
 		s := scratches.Get().(*scratch)
 		defer scratches.Put(s)
-		if _, w.err = w.to.Write(w.seal(s.room(storedChunk)[:0], w.open, s)); w.err == nil {
+		if _, w.err = w.to.Write(w.seal(s.buffer(storedChunk)[:0], w.open, s)); w.err == nil {
 			w.err = errFinished
 		}
 	}
@@ -196,7 +196,7 @@ func (r *reader) next() ([]byte, error) {
 	}
 	plain, err := r.aead.Open(r.buf[:0], r.nonce.of(r.chunks), r.buf[:n], nil)
 	if err != nil {
-		return nil, damaged("encrypted data at offset %d failed authentication", r.chunks*chunkBytes)
+		return nil, corruptf("encrypted data at offset %d failed authentication", r.chunks*chunkBytes)
 	}
 	if r.chunks++; n < storedChunk {
 		return plain, io.EOF
@@ -220,14 +220,14 @@ func fill(r io.Reader, p []byte) (n int, err error) {
 
 // encryptingReader provides random access to the ciphertext, for multipart uploads and retries. The
 // plaintext must not change while it is in use.
-type encrypting struct {
-	whole
+type encryptingReader struct {
+	chunkCipher
 	head  []byte
 	plain io.ReaderAt
 }
 
 // ReadAt implements io.ReaderAt.
-func (e *encrypting) ReadAt(p []byte, off int64) (int, error) {
+func (e *encryptingReader) ReadAt(p []byte, off int64) (int, error) {
 	s := scratches.Get().(*scratch)
 	defer scratches.Put(s)
 	return readBatches(p, off, StoredBytes(e.size), func(part []byte, off int64) (int, error) {
@@ -239,6 +239,6 @@ func (e *encrypting) ReadAt(p []byte, off int64) (int, error) {
 		if err := readFull(e.plain, chunk, i*chunkBytes); err != nil {
 			return 0, err
 		}
-		return copy(part, e.aead.Seal(s.room(storedChunk)[:0], s.nonce.of(i), chunk, nil)[skip:]), nil
+		return copy(part, e.aead.Seal(s.buffer(storedChunk)[:0], s.nonce.of(i), chunk, nil)[skip:]), nil
 	})
 }

@@ -19,7 +19,7 @@ const (
 )
 
 // appendableFile is an open file in the Appendable form.
-type growing struct {
+type appendableFile struct {
 	vfs.File
 	aead cipher.AEAD
 	// torn is true if garbage may follow the last record. The next write truncates it.
@@ -34,8 +34,8 @@ type growing struct {
 func storedAt(i int, off int64) int64 { return headerBytes + off + int64(i)*recordOverhead }
 
 // openAppendable indexes a file's records, ignoring a tail torn by a crash.
-func openGrowing(f vfs.File, aead cipher.AEAD, stored int64) (*growing, error) {
-	g := &growing{File: f, aead: aead, starts: []int64{0}, torn: true}
+func openAppendable(f vfs.File, aead cipher.AEAD, stored int64) (*appendableFile, error) {
+	g := &appendableFile{File: f, aead: aead, starts: []int64{0}, torn: true}
 	in := bufio.NewReaderSize(io.NewSectionReader(f, headerBytes, stored-headerBytes), int(min(stored, 64<<10)))
 	for off := int64(0); ; {
 		head, err := in.Peek(lengthBytes)
@@ -64,14 +64,14 @@ func openGrowing(f vfs.File, aead cipher.AEAD, stored int64) (*growing, error) {
 	return g, nil
 }
 
-func (g *growing) records() []int64 {
+func (g *appendableFile) records() []int64 {
 	g.mu.RLock()
 	defer g.mu.RUnlock()
 	return g.starts
 }
 
 // Size implements vfs.File.
-func (g *growing) Size() (int64, error) {
+func (g *appendableFile) Size() (int64, error) {
 	starts := g.records()
 	return starts[len(starts)-1], nil
 }
@@ -86,7 +86,7 @@ func recordOf(starts []int64, off int64) int {
 }
 
 // ReadAt implements vfs.File.
-func (g *growing) ReadAt(p []byte, off int64) (int, error) {
+func (g *appendableFile) ReadAt(p []byte, off int64) (int, error) {
 	s := scratches.Get().(*scratch)
 	defer scratches.Put(s)
 	starts := g.records()
@@ -94,7 +94,7 @@ func (g *growing) ReadAt(p []byte, off int64) (int, error) {
 		first := recordOf(starts, off)
 		end := min(recordOf(starts, off+int64(len(part))-1)+1, first+batchChunks)
 		at := storedAt(first, starts[first])
-		raw := s.room(storedAt(end, starts[end]) - at)
+		raw := s.buffer(storedAt(end, starts[end]) - at)
 		if err := readFull(g.File, raw, at); err != nil {
 			return 0, err
 		}
@@ -102,7 +102,7 @@ func (g *growing) ReadAt(p []byte, off int64) (int, error) {
 			length := starts[i+1] - starts[i] + recordOverhead
 			plain, err := g.aead.Open(s.plain[:0], nil, raw[lengthBytes:length], s.nonce.of(starts[i]))
 			if err != nil {
-				return n, damaged("encrypted data at offset %d failed authentication", starts[i])
+				return n, corruptf("encrypted data at offset %d failed authentication", starts[i])
 			}
 			n += copy(part[n:], plain[off+int64(n)-starts[i]:])
 			raw = raw[length:]
@@ -112,15 +112,15 @@ func (g *growing) ReadAt(p []byte, off int64) (int, error) {
 }
 
 // Write implements vfs.File.
-func (g *growing) Write(p []byte) (n int, err error) {
+func (g *appendableFile) Write(p []byte) (n int, err error) {
 	s := scratches.Get().(*scratch)
 	defer scratches.Put(s)
-	if err := g.mend(); err != nil {
+	if err := g.truncateTornTail(); err != nil {
 		return 0, err
 	}
 	for batch := range slices.Chunk(p, batchChunks*chunkBytes) {
 		starts := g.records() // readers cannot see appended elements yet
-		out := s.room(batchChunks * (chunkBytes + recordOverhead))[:0]
+		out := s.buffer(batchChunks * (chunkBytes + recordOverhead))[:0]
 		for record := range slices.Chunk(batch, chunkBytes) {
 			off := starts[len(starts)-1]
 			out = g.aead.Seal(binary.LittleEndian.AppendUint32(out, uint32(len(record))), nil, record, s.nonce.of(off))
@@ -136,14 +136,14 @@ func (g *growing) Write(p []byte) (n int, err error) {
 	return n, nil
 }
 
-func (g *growing) set(starts []int64) {
+func (g *appendableFile) set(starts []int64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.starts = starts
 }
 
 // truncateTornTail removes any bytes after the last record.
-func (g *growing) mend() error {
+func (g *appendableFile) truncateTornTail() error {
 	if !g.torn {
 		return nil
 	}
@@ -154,7 +154,7 @@ func (g *growing) mend() error {
 }
 
 // Truncate implements vfs.File. If it splits a record, a crash may lose that whole record.
-func (g *growing) Truncate(size int64) error {
+func (g *appendableFile) Truncate(size int64) error {
 	starts := g.records()
 	if size < 0 {
 		return errors.New("negative size")

@@ -17,7 +17,7 @@ import (
 
 // dirStore stores objects as files below a root. Files are written to tempDir, synced and moved, so
 // objects appear atomically and crash leftovers are easy to find.
-type folder struct {
+type dirStore struct {
 	root string
 }
 
@@ -28,17 +28,17 @@ const (
 	tempLife = 24 * time.Hour
 )
 
-func openFolder(root string) (*folder, error) {
-	f := &folder{root: filepath.Clean(root)}
+func openDir(root string) (*dirStore, error) {
+	f := &dirStore{root: filepath.Clean(root)}
 	if err := os.MkdirAll(f.tempDir(), 0o755); err != nil {
 		return nil, fmt.Errorf("deep store: %w", err)
 	}
 	return f, f.removeOldTemps(time.Now().Add(-tempLife))
 }
 
-func (f *folder) tempDir() string { return filepath.Join(f.root, tempDir) }
+func (f *dirStore) tempDir() string { return filepath.Join(f.root, tempDir) }
 
-func (f *folder) removeOldTemps(before time.Time) error {
+func (f *dirStore) removeOldTemps(before time.Time) error {
 	entries, err := os.ReadDir(f.tempDir())
 	if err != nil {
 		return fmt.Errorf("deep store: %w", err)
@@ -55,19 +55,19 @@ func (f *folder) removeOldTemps(before time.Time) error {
 	return nil
 }
 
-func (f *folder) path(key string) (string, error) {
+func (f *dirStore) path(key string) (string, error) {
 	if err := cleanKey(key); err != nil {
 		return "", err
 	}
 	return filepath.Join(f.root, filepath.FromSlash(key)), nil
 }
 
-func (f *folder) Put(ctx context.Context, key string, r io.ReadSeeker, size int64, opts ...PutOption) error {
+func (f *dirStore) Put(ctx context.Context, key string, r io.ReadSeeker, size int64, opts ...PutOption) error {
 	return f.put(ctx, key, r, size, opts, os.Rename)
 }
 
 // PutIfAbsent uses a hard link, which fails when the name is taken.
-func (f *folder) PutIfAbsent(ctx context.Context, key string, r io.ReadSeeker, size int64, opts ...PutOption) error {
+func (f *dirStore) PutIfAbsent(ctx context.Context, key string, r io.ReadSeeker, size int64, opts ...PutOption) error {
 	return f.put(ctx, key, r, size, opts, func(tmp, path string) error {
 		defer os.Remove(tmp)
 		err := os.Link(tmp, path)
@@ -78,7 +78,7 @@ func (f *folder) PutIfAbsent(ctx context.Context, key string, r io.ReadSeeker, s
 	})
 }
 
-func (f *folder) put(ctx context.Context, key string, r io.ReadSeeker, size int64, opts []PutOption, publish func(tmp, path string) error) error {
+func (f *dirStore) put(ctx context.Context, key string, r io.ReadSeeker, size int64, opts []PutOption, publish func(tmp, path string) error) error {
 	if err := f.check(opts); err != nil {
 		return err
 	}
@@ -102,7 +102,7 @@ func (f *folder) put(ctx context.Context, key string, r io.ReadSeeker, size int6
 }
 
 // check rejects encryption options. Storage classes affect only price and are ignored.
-func (f *folder) check(opts []PutOption) error {
+func (f *dirStore) check(opts []PutOption) error {
 	s, err := Storage{}.with(opts)
 	if err == nil && s.SSE != "" {
 		return fmt.Errorf("%w: %s is a directory, but encryption mode %s requires S3", ErrRefused, f.base(), s.SSE)
@@ -110,7 +110,7 @@ func (f *folder) check(opts []PutOption) error {
 	return err
 }
 
-func (f *folder) Rewrite(ctx context.Context, key string, opts ...PutOption) error {
+func (f *dirStore) Rewrite(ctx context.Context, key string, opts ...PutOption) error {
 	if err := f.check(opts); err != nil {
 		return err
 	}
@@ -124,7 +124,7 @@ func (f *folder) Rewrite(ctx context.Context, key string, opts ...PutOption) err
 // opens its own, and processes in different containers or on different hosts can have the same
 // process ID. Two writers of one temporary file would publish each other's bytes. os.CreateTemp
 // is not used because its mode, 0600, would hide the object from processes of other users.
-func (f *folder) writeTemp(ctx context.Context, r io.Reader, size int64) (string, error) {
+func (f *dirStore) writeTemp(ctx context.Context, r io.Reader, size int64) (string, error) {
 	path := filepath.Join(f.tempDir(), rand.Text())
 	out, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666)
 	if err != nil {
@@ -189,7 +189,7 @@ func notFound(key string, err error) error {
 	return err
 }
 
-func (f *folder) Get(_ context.Context, key string) (io.ReadCloser, error) {
+func (f *dirStore) Get(_ context.Context, key string) (io.ReadCloser, error) {
 	path, err := f.path(key)
 	if err != nil {
 		return nil, err
@@ -201,7 +201,7 @@ func (f *folder) Get(_ context.Context, key string) (io.ReadCloser, error) {
 	return file, nil
 }
 
-func (f *folder) GetRange(_ context.Context, key string, off int64, p []byte) error {
+func (f *dirStore) GetRange(_ context.Context, key string, off int64, p []byte) error {
 	path, err := f.path(key)
 	if err != nil {
 		return err
@@ -219,7 +219,7 @@ func (f *folder) GetRange(_ context.Context, key string, off int64, p []byte) er
 	return nil
 }
 
-func (f *folder) Head(_ context.Context, key string) (Info, error) {
+func (f *dirStore) Head(_ context.Context, key string) (Info, error) {
 	path, err := f.path(key)
 	if err != nil {
 		return Info{}, err
@@ -228,15 +228,15 @@ func (f *folder) Head(_ context.Context, key string) (Info, error) {
 	if err != nil {
 		return Info{}, notFound(key, err)
 	}
-	return folderInfo(key, st), nil
+	return fileInfo(key, st), nil
 }
 
-func folderInfo(key string, st fs.FileInfo) Info {
+func fileInfo(key string, st fs.FileInfo) Info {
 	t := st.ModTime()
 	return Info{Key: key, Bytes: st.Size(), Version: strconv.FormatInt(t.UnixNano(), 10), Modified: t}
 }
 
-func (f *folder) List(ctx context.Context, prefix string, each func(Info) error) error {
+func (f *dirStore) List(ctx context.Context, prefix string, each func(Info) error) error {
 	var infos []Info
 	// The trailing separator makes WalkDir follow a root that is a symbolic link.
 	err := filepath.WalkDir(f.root+string(filepath.Separator), func(path string, d fs.DirEntry, err error) error {
@@ -262,7 +262,7 @@ func (f *folder) List(ctx context.Context, prefix string, each func(Info) error)
 		if err != nil {
 			return nil // deleted meanwhile
 		}
-		infos = append(infos, folderInfo(key, st))
+		infos = append(infos, fileInfo(key, st))
 		return ctx.Err()
 	})
 	if err != nil {
@@ -282,7 +282,7 @@ func (f *folder) List(ctx context.Context, prefix string, each func(Info) error)
 	return nil
 }
 
-func (f *folder) Delete(_ context.Context, key string) error {
+func (f *dirStore) Delete(_ context.Context, key string) error {
 	path, err := f.path(key)
 	if err != nil {
 		return err
@@ -293,10 +293,10 @@ func (f *folder) Delete(_ context.Context, key string) error {
 	return nil
 }
 
-func (f *folder) base() string { return "file://" + filepath.ToSlash(f.root) }
+func (f *dirStore) base() string { return "file://" + filepath.ToSlash(f.root) }
 
-func (f *folder) URI(key string) string { return f.base() + "/" + key }
+func (f *dirStore) URI(key string) string { return f.base() + "/" + key }
 
-func (f *folder) Key(uri string) (string, error) { return keyOf(f.base(), uri) }
+func (f *dirStore) Key(uri string) (string, error) { return keyOf(f.base(), uri) }
 
-func (f *folder) Close() error { return nil }
+func (f *dirStore) Close() error { return nil }

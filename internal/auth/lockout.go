@@ -9,7 +9,7 @@ import (
 )
 
 // lockoutTimeout bounds a call to Lockout.Disable.
-const lockTime = 2 * time.Second
+const lockoutTimeout = 2 * time.Second
 
 // Lockout configures account lockout after consecutive wrong passwords. Its functions must be safe
 // for concurrent use.
@@ -38,12 +38,12 @@ func (g *Gate) LockBy(l Lock) {
 		if limit == 0 || f.add(a.User) < limit {
 			return nil
 		}
-		ctx, cancel := context.WithTimeout(context.Background(), lockTime)
+		ctx, cancel := context.WithTimeout(context.Background(), lockoutTimeout)
 		defer cancel()
 		if l.Shut(ctx, a.User) == nil {
 			f.forget(a.User)
 			a.Ended, a.Err = true, fmt.Errorf("the user is locked out after %d failed logins", limit)
-			_ = g.tell(a) // the lockout applies regardless
+			_ = g.notify(a) // the lockout applies regardless
 		}
 		return nil
 	})

@@ -23,14 +23,14 @@ func attempt(t *testing.T, p *Pace, user, addr string, right bool) time.Duration
 	return time.Since(start)
 }
 
-func TestPaceSlowsGuessing(t *testing.T) {
+func TestThrottleSlowsGuessing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := NewPace(nil)
 		start := time.Now()
 		for range 1000 {
 			attempt(t, p, "admin", "10.0.0.1:5", false)
 		}
-		if took, want := time.Since(start), 900*userPace; took < want {
+		if took, want := time.Since(start), 900*userPenalty; took < want {
 			t.Errorf("1000 wrong passwords took %v, at least %v were expected", took, want)
 		}
 		if d := attempt(t, p, "admin", "10.0.0.1:7", true); d > time.Second {
@@ -46,23 +46,23 @@ func TestPaceSlowsGuessing(t *testing.T) {
 	})
 }
 
-func TestPaceSlowsSpraying(t *testing.T) {
+func TestThrottleSlowsSpraying(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := NewPace(nil)
 		start := time.Now()
 		for i := range 10_000 {
 			attempt(t, p, fmt.Sprint("user", i), fmt.Sprintf("[2001:db8::%x]:5", i), false)
 		}
-		if took, want := time.Since(start), 9000*addressPace; took < want {
+		if took, want := time.Since(start), 9000*addressPenalty; took < want {
 			t.Errorf("10000 names took %v, at least %v were expected", took, want)
 		}
-		if len(p.debt) > maxPaceKeys {
+		if len(p.debt) > maxThrottleKeys {
 			t.Errorf("%d debts are kept", len(p.debt))
 		}
 	})
 }
 
-func TestPaceLeavesTheRightAlone(t *testing.T) {
+func TestThrottleIgnoresCorrectPasswords(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := NewPace(nil)
 		attempt(t, p, "app", "10.0.0.1:5", false)
@@ -77,7 +77,7 @@ func TestPaceLeavesTheRightAlone(t *testing.T) {
 }
 
 // A returning user is not throttled by attackers that share the same proxy.
-func TestPaceKnowsRegulars(t *testing.T) {
+func TestThrottleExemptsReturningUsers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := NewPace(nil)
 		attempt(t, p, "grafana", "10.0.0.1:5", true)
@@ -102,7 +102,7 @@ func TestPaceKnowsRegulars(t *testing.T) {
 }
 
 // Concurrent attempts queue, and are rejected once the queue is too long.
-func TestPaceQueues(t *testing.T) {
+func TestThrottleQueues(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := NewPace(nil)
 		for range 21 {
@@ -126,14 +126,14 @@ func TestPaceQueues(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if most := int(maxPaceWait/userPace) + 2; refused < cap(answers)-most {
+		if most := int(maxThrottleWait/userPenalty) + 2; refused < cap(answers)-most {
 			t.Errorf("%d were refused, at most %d were to wait", refused, most)
 		}
 	})
 }
 
 // Unauthenticated clients cannot exhaust memory with long names.
-func TestPaceKeepsNoNames(t *testing.T) {
+func TestThrottleStoresNoNames(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := NewPace(nil)
 		before := heap()

@@ -34,7 +34,7 @@ type Rights struct {
 	key        string
 }
 
-type rightsOf struct {
+type rightsKey struct {
 	name, more string
 	super      bool
 }
@@ -48,13 +48,13 @@ func (m *Model) Of(p *auth.Principal) *Rights {
 	var r *Rights
 	switch u := m.roles[p.User]; {
 	case p.Trusted:
-		r = m.kept(rightsOf{super: true}, nil)
+		r = m.cachedRights(rightsKey{super: true}, nil)
 	case p.External:
-		r = m.kept(rightsOf{more: strings.Join(p.Roles, ":")}, p.Roles)
+		r = m.cachedRights(rightsKey{more: strings.Join(p.Roles, ":")}, p.Roles)
 	case !logsIn(p, u):
 		return &Rights{m: m, key: "nobody"}
 	default:
-		r = m.kept(rightsOf{name: p.User, more: strings.Join(p.Roles, ":")}, p.Roles)
+		r = m.cachedRights(rightsKey{name: p.User, more: strings.Join(p.Roles, ":")}, p.Roles)
 	}
 	if len(p.Attributes)+len(p.Filters) == 0 {
 		return r
@@ -71,12 +71,12 @@ func (m *Model) Of(p *auth.Principal) *Rights {
 // OfRole returns a role's rights, even if it cannot log in. An empty name means an administrator.
 func (m *Model) OfRole(name string) *Rights {
 	if name == Public {
-		return m.kept(rightsOf{}, nil)
+		return m.cachedRights(rightsKey{}, nil)
 	}
-	return m.kept(rightsOf{name: name, super: name == ""}, nil)
+	return m.cachedRights(rightsKey{name: name, super: name == ""}, nil)
 }
 
-func (m *Model) kept(of rightsOf, more []string) *Rights {
+func (m *Model) cachedRights(of rightsKey, more []string) *Rights {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	r := m.rights[of]
@@ -90,18 +90,18 @@ func (m *Model) kept(of rightsOf, more []string) *Rights {
 	return r
 }
 
-func (m *Model) compute(of rightsOf, more []string) *Rights {
+func (m *Model) compute(of rightsKey, more []string) *Rights {
 	u := m.roles[of.name]
 	r := &Rights{m: m, name: of.name, has: map[string]bool{Public: true}, super: of.super || u.GetAdmin(), bypass: u.GetBypassRowSecurity()}
 	r.given = slices.DeleteFunc(append([]string{of.name}, more...), func(name string) bool { return !m.Exists(name) })
 	r.roles = Reach(m.Role, r.given, inherits)
-	var telling []string
+	var referenced []string
 	for _, name := range r.roles {
 		r.has[name] = true
 		r.super = r.super || name == Administrator
 		r.actions, r.tables = r.actions|predefined[name].actions, r.tables|predefined[name].tables
 		if m.named[name] || Predefined(name) {
-			telling = append(telling, name)
+			referenced = append(referenced, name)
 		}
 	}
 	if u.GetCreateRoles() {
@@ -111,9 +111,9 @@ func (m *Model) compute(of rightsOf, more []string) *Rights {
 	if r.actions.Has(Operate) {
 		r.actions |= Monitor
 	}
-	if slices.Sort(telling); !r.super {
+	if slices.Sort(referenced); !r.super {
 		// An owner and the members of its role differ in which views and functions are their own.
-		r.key = fmt.Sprintf("%t%q", r.bypass, telling)
+		r.key = fmt.Sprintf("%t%q", r.bypass, referenced)
 		if m.named[of.name] {
 			r.key += strconv.Quote(of.name)
 		}
@@ -199,8 +199,8 @@ func (r *Rights) Administers(role string) bool {
 	if r.super || len(r.filters) > 0 {
 		return r.Can(Administer)
 	}
-	mighty := func(name string) bool { return name == Administrator || r.m.roles[name].GetAdmin() }
-	return !slices.ContainsFunc(Reach(r.m.Role, []string{role}, AnyMembership), mighty) &&
+	isSuperuser := func(name string) bool { return name == Administrator || r.m.roles[name].GetAdmin() }
+	return !slices.ContainsFunc(Reach(r.m.Role, []string{role}, AnyMembership), isSuperuser) &&
 		slices.ContainsFunc(r.roles, func(own string) bool { return MembershipOf(r.m.roles[own], role).GetAdmin() })
 }
 

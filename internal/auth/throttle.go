@@ -14,15 +14,15 @@ const ErrTooManyFailures = loginError("too many failed logins from this address:
 // Each wrong password adds userPenalty for the user and address, and addressPenalty for the
 // address. Attempts wait once the debt exceeds throttleBurst.
 const (
-	userPace    = 50 * time.Millisecond
-	addressPace = 10 * time.Millisecond
-	paceBurst   = time.Second
-	maxPaceWait = 5 * time.Second
+	userPenalty     = 50 * time.Millisecond
+	addressPenalty  = 10 * time.Millisecond
+	throttleBurst   = time.Second
+	maxThrottleWait = 5 * time.Second
 	// maxThrottleKeys is the map size at which expired entries are pruned.
-	maxPaceKeys = 4096
+	maxThrottleKeys = 4096
 	// exemptionTTL is how long a successful login exempts a user from the address's debt, because
 	// many users may share a proxy.
-	regularTime = 12 * time.Hour
+	exemptionTTL = 12 * time.Hour
 )
 
 // Throttle slows password guessing with leaky buckets per user and address, and per address. Wrong
@@ -33,16 +33,16 @@ type Pace struct {
 	now  func() time.Time
 	seed maphash.Seed
 
-	mu      sync.Mutex
-	debt    map[paceKey]time.Time // when it will be paid
-	regular map[paceKey]time.Time // expiry of each user's exemption from the address debt
+	mu     sync.Mutex
+	debt   map[throttleKey]time.Time // when it will be paid
+	exempt map[throttleKey]time.Time // expiry of each user's exemption from the address debt
 }
 
 // throttleKey is a hash of user and address, so that long names cannot exhaust memory.
-type paceKey uint64
+type throttleKey uint64
 
-func (p *Pace) key(user, address string) paceKey {
-	return paceKey(maphash.Comparable(p.seed, [2]string{user, address}))
+func (p *Pace) key(user, address string) throttleKey {
+	return throttleKey(maphash.Comparable(p.seed, [2]string{user, address}))
 }
 
 // NewThrottle returns a Throttle. A nil clock means time.Now.
@@ -50,29 +50,29 @@ func NewPace(now func() time.Time) *Pace {
 	if now == nil {
 		now = time.Now
 	}
-	return &Pace{now: now, seed: maphash.MakeSeed(), debt: map[paceKey]time.Time{}, regular: map[paceKey]time.Time{}}
+	return &Pace{now: now, seed: maphash.MakeSeed(), debt: map[throttleKey]time.Time{}, exempt: map[throttleKey]time.Time{}}
 }
 
 // Wait blocks until an attempt from addr (host:port) may proceed. The caller must call done once
 // with the outcome.
 func (p *Pace) Wait(ctx context.Context, user, addr string) (done func(right bool), err error) {
 	from := network(addr)
-	keys := []paceKey{p.key(user, from), p.key("", from)}
-	costs := [...]time.Duration{userPace, addressPace}
+	keys := []throttleKey{p.key(user, from), p.key("", from)}
+	costs := [...]time.Duration{userPenalty, addressPenalty}
 	var charged [len(costs)]bool
 	var wait time.Duration
 	p.mu.Lock()
 	now := p.now()
-	if p.regular[keys[0]].After(now) {
+	if p.exempt[keys[0]].After(now) {
 		keys = keys[:1]
 	}
 	for i, k := range keys {
 		if until, owes := p.debt[k]; owes && until.After(now) {
-			wait = max(wait, until.Sub(now)-paceBurst)
+			wait = max(wait, until.Sub(now)-throttleBurst)
 			charged[i] = true
 		}
 	}
-	if wait > maxPaceWait {
+	if wait > maxThrottleWait {
 		p.mu.Unlock()
 		return nil, ErrTooManyFailures
 	}
@@ -86,7 +86,7 @@ func (p *Pace) Wait(ctx context.Context, user, addr string) (done func(right boo
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		if right {
-			p.greet(keys[0])
+			p.recordSuccess(keys[0])
 		}
 		for i, k := range keys {
 			switch {
@@ -101,7 +101,7 @@ func (p *Pace) Wait(ctx context.Context, user, addr string) (done func(right boo
 }
 
 // add changes a debt; the caller holds mu.
-func (p *Pace) add(k paceKey, d time.Duration) {
+func (p *Pace) add(k throttleKey, d time.Duration) {
 	now := p.now()
 	dropPast(p.debt, now)
 	from := p.debt[k]
@@ -116,18 +116,18 @@ func (p *Pace) add(k paceKey, d time.Duration) {
 }
 
 // recordSuccess grants an exemption, clearing all others if the map is full. The caller holds mu.
-func (p *Pace) greet(k paceKey) {
+func (p *Pace) recordSuccess(k throttleKey) {
 	now := p.now()
-	dropPast(p.regular, now)
-	if len(p.regular) >= maxPaceKeys {
-		clear(p.regular)
+	dropPast(p.exempt, now)
+	if len(p.exempt) >= maxThrottleKeys {
+		clear(p.exempt)
 	}
-	p.regular[k] = now.Add(regularTime)
+	p.exempt[k] = now.Add(exemptionTTL)
 }
 
 // dropPast removes expired entries from a full map.
-func dropPast(m map[paceKey]time.Time, now time.Time) {
-	if len(m) < maxPaceKeys {
+func dropPast(m map[throttleKey]time.Time, now time.Time) {
+	if len(m) < maxThrottleKeys {
 		return
 	}
 	for k, until := range m {

@@ -33,7 +33,7 @@ func TestStoresSharingDirectory(t *testing.T) {
 			var stores [2]Store
 			for i := range stores {
 				var err error
-				if stores[i], err = openFolder(dir); err != nil {
+				if stores[i], err = openDir(dir); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -64,7 +64,7 @@ func TestStoresSharingDirectory(t *testing.T) {
 
 func TestListFailsWithoutRoot(t *testing.T) {
 	root := filepath.Join(t.TempDir(), "deep")
-	store, err := openFolder(root)
+	store, err := openDir(root)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -88,7 +88,7 @@ func TestListFollowsLinkedRoot(t *testing.T) {
 	if err := os.Symlink(t.TempDir(), root); err != nil {
 		t.Fatal(err)
 	}
-	store, err := openFolder(root)
+	store, err := openDir(root)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,12 +14,12 @@ func (f *Field) CanDivide() bool {
 	if f.Type.List || f.Type.Kind() != KindInt64 && f.Type.Kind() != KindInt32 {
 		return false
 	}
-	return f.Type.IsTime() || f.Format.Kind != FormatSimpleDate || ordered(f.Format.Pattern)
+	return f.Type.IsTime() || f.Format.Kind != FormatSimpleDate || sortsChronologically(f.Format.Pattern)
 }
 
 // sortsChronologically reports whether a date pattern has fixed-width fields from largest to
 // smallest: yyyyMMdd does, ddMMyyyy does not.
-func ordered(pattern string) bool {
+func sortsChronologically(pattern string) bool {
 	const units = "yMdHmsS"
 	at := -1
 	for i := 0; i < len(pattern); {

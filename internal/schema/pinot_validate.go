@@ -37,7 +37,7 @@ func Validate(cfg *TableConfig, s *Schema) error {
 	v.privacy(cfg)
 	v.tasks(cfg.Tasks)
 	v.uniqueKey(cfg)
-	v.replaced(cfg)
+	v.upsertColumns(cfg)
 	v.temporal(cfg)
 	v.records(cfg)
 	slices.SortFunc(v.errs, func(a, b error) int { return compareText(a.Error(), b.Error()) })

@@ -14,7 +14,7 @@ const (
 	// PreAuthTimeout is how long a connection has to authenticate.
 	LobbyTime = 10 * time.Second
 	// defaultSlots is the default limit on unauthenticated connections.
-	lobbySeats = 500
+	defaultSlots = 500
 	// MaxHeaderBytes limits request headers, and so the memory of unauthenticated connections.
 	MaxHeaderBytes = 64 << 10
 )
@@ -24,58 +24,58 @@ const (
 // most slots, preferring silent connections, then the oldest. Logins take milliseconds, so a
 // connection flood does not lock out other clients. It is safe for concurrent use.
 type Lobby struct {
-	seats int
+	slots int
 
-	mu     sync.Mutex
-	guests list.List       // of *Slot, oldest first
-	from   map[string]*int // slot count by address
+	mu      sync.Mutex
+	pending list.List       // of *Slot, oldest first
+	from    map[string]*int // slot count by address
 }
 
 // Slot is a connection's entry in a PreAuthLimiter.
 type Seat struct {
-	lobby *Lobby
-	conn  net.Conn
-	from  string
-	late  *time.Timer
+	limiter *Lobby
+	conn    net.Conn
+	from    string
+	late    *time.Timer
 
 	// limiter.mu guards the fields below.
 	at     *list.Element // nil once released
 	peers  *int          // slot count of this address
-	spoken bool
+	active bool
 }
 
 // NewPreAuthLimiter returns a limiter. If slots is 0, it is derived from the file descriptor limit,
 // up to 500.
-func NewLobby(seats int) *Lobby {
-	if seats == 0 {
-		seats = min(lobbySeats, spareFiles())
+func NewLobby(slots int) *Lobby {
+	if slots == 0 {
+		slots = min(defaultSlots, fileBudget())
 	}
-	return &Lobby{seats: seats, from: map[string]*int{}}
+	return &Lobby{slots: slots, from: map[string]*int{}}
 }
 
 // Acquire assigns c a slot. The caller must release it when closing c.
 func (l *Lobby) Enter(c net.Conn) *Seat {
-	s := &Seat{lobby: l, conn: c, from: network(c.RemoteAddr().String())}
-	if out := l.sitDown(s); out != nil {
+	s := &Seat{limiter: l, conn: c, from: network(c.RemoteAddr().String())}
+	if out := l.insert(s); out != nil {
 		out.conn.Close()
 	}
 	return s
 }
 
 // insert adds s and returns the evicted slot, if any.
-func (l *Lobby) sitDown(s *Seat) (out *Seat) {
+func (l *Lobby) insert(s *Seat) (out *Seat) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.guests.Len() >= l.seats {
-		out = l.weakest()
-		out.leave()
+	if l.pending.Len() >= l.slots {
+		out = l.victim()
+		out.releaseLocked()
 	}
 	if s.peers = l.from[s.from]; s.peers == nil {
 		s.peers = new(int)
 		l.from[s.from] = s.peers
 	}
 	*s.peers++
-	s.at = l.guests.PushBack(s)
+	s.at = l.pending.PushBack(s)
 	s.late = time.AfterFunc(LobbyTime, func() {
 		if s.Leave() {
 			s.conn.Close()
@@ -85,11 +85,11 @@ func (l *Lobby) sitDown(s *Seat) (out *Seat) {
 }
 
 // victim returns the slot to evict. The caller holds mu.
-func (l *Lobby) weakest() *Seat {
+func (l *Lobby) victim() *Seat {
 	var out *Seat
-	for e := l.guests.Front(); e != nil; e = e.Next() {
+	for e := l.pending.Front(); e != nil; e = e.Next() {
 		s := e.Value.(*Seat)
-		if out == nil || *s.peers > *out.peers || *s.peers == *out.peers && out.spoken && !s.spoken {
+		if out == nil || *s.peers > *out.peers || *s.peers == *out.peers && out.active && !s.active {
 			out = s
 		}
 	}
@@ -98,28 +98,28 @@ func (l *Lobby) weakest() *Seat {
 
 // MarkActive records that the client has sent data.
 func (s *Seat) Spoken() {
-	s.lobby.mu.Lock()
-	defer s.lobby.mu.Unlock()
-	s.spoken = true
+	s.limiter.mu.Lock()
+	defer s.limiter.mu.Unlock()
+	s.active = true
 }
 
 // Release frees the slot and reports whether it was still held.
 func (s *Seat) Leave() bool {
-	s.lobby.mu.Lock()
-	defer s.lobby.mu.Unlock()
-	return s.leave()
+	s.limiter.mu.Lock()
+	defer s.limiter.mu.Unlock()
+	return s.releaseLocked()
 }
 
 // releaseLocked is Release for a caller that holds limiter.mu.
-func (s *Seat) leave() bool {
+func (s *Seat) releaseLocked() bool {
 	if s.at == nil {
 		return false
 	}
 	s.late.Stop()
-	s.lobby.guests.Remove(s.at)
+	s.limiter.pending.Remove(s.at)
 	s.at = nil
 	if *s.peers--; *s.peers == 0 {
-		delete(s.lobby.from, s.from)
+		delete(s.limiter.from, s.from)
 	}
 	return true
 }
@@ -128,63 +128,63 @@ func (s *Seat) leave() bool {
 func (l *Lobby) Len() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.guests.Len()
+	return l.pending.Len()
 }
 
 // Listener wraps inner so that connections hold a slot until they authenticate or close.
-func (l *Lobby) Listener(inner net.Listener) net.Listener { return &lobbyListener{inner, l} }
+func (l *Lobby) Listener(inner net.Listener) net.Listener { return &limitedListener{inner, l} }
 
-type lobbyListener struct {
+type limitedListener struct {
 	net.Listener
-	lobby *Lobby
+	limiter *Lobby
 }
 
 // Accept implements net.Listener.
-func (l *lobbyListener) Accept() (net.Conn, error) {
+func (l *limitedListener) Accept() (net.Conn, error) {
 	c, err := l.Listener.Accept()
 	if err != nil {
 		return nil, err
 	}
-	return &guest{Conn: c, seat: l.lobby.Enter(c)}, nil
+	return &pendingConn{Conn: c, slot: l.limiter.Enter(c)}, nil
 }
 
 // pendingConn is a connection that holds a slot until it authenticates.
-type guest struct {
+type pendingConn struct {
 	net.Conn
-	seat             *Seat
-	spoken, admitted atomic.Bool
+	slot             *Seat
+	active, admitted atomic.Bool
 }
 
 // Read implements net.Conn.
-func (g *guest) Read(p []byte) (int, error) {
+func (g *pendingConn) Read(p []byte) (int, error) {
 	n, err := g.Conn.Read(p)
-	if n > 0 && !g.spoken.Swap(true) {
-		g.seat.Spoken()
+	if n > 0 && !g.active.Swap(true) {
+		g.slot.Spoken()
 	}
 	return n, err
 }
 
 // NetConn returns the connection as it was accepted.
-func (g *guest) NetConn() net.Conn { return g.Conn }
+func (g *pendingConn) NetConn() net.Conn { return g.Conn }
 
 // Close implements net.Conn.
-func (g *guest) Close() error {
-	g.seat.Leave()
+func (g *pendingConn) Close() error {
+	g.slot.Leave()
 	return g.Conn.Close()
 }
 
-func (g *guest) admit() {
+func (g *pendingConn) admit() {
 	if !g.admitted.Swap(true) {
-		g.seat.Leave()
+		g.slot.Leave()
 	}
 }
 
-type guestKey struct{}
+type pendingConnKey struct{}
 
 // ConnContext is the http.Server.ConnContext hook for a PreAuthLimiter's listener.
 func ConnContext(ctx context.Context, c net.Conn) context.Context {
-	if g, ok := c.(*guest); ok {
-		return context.WithValue(ctx, guestKey{}, g)
+	if g, ok := c.(*pendingConn); ok {
+		return context.WithValue(ctx, pendingConnKey{}, g)
 	}
 	return ctx
 }
@@ -193,7 +193,7 @@ func ConnContext(ctx context.Context, c net.Conn) context.Context {
 // connection, so that idle connections hold no slot.
 func Strangers(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if g, ok := r.Context().Value(guestKey{}).(*guest); ok && !g.admitted.Load() {
+		if g, ok := r.Context().Value(pendingConnKey{}).(*pendingConn); ok && !g.admitted.Load() {
 			w.Header().Set("Connection", "close")
 		}
 		next.ServeHTTP(w, r)
@@ -201,8 +201,8 @@ func Strangers(next http.Handler) http.Handler {
 }
 
 // admitConn releases the connection's slot and re-enables keep-alive.
-func welcome(w http.ResponseWriter, r *http.Request) {
-	if g, ok := r.Context().Value(guestKey{}).(*guest); ok {
+func admitConn(w http.ResponseWriter, r *http.Request) {
+	if g, ok := r.Context().Value(pendingConnKey{}).(*pendingConn); ok {
 		g.admit()
 		w.Header().Del("Connection")
 	}

@@ -4,12 +4,11 @@ package auth
 
 import "golang.org/x/sys/unix"
 
-// spareFiles returns how many of the process's files a lobby may take: there is
-// one for each of its listeners.
-func spareFiles() int {
+// fileBudget returns how many file descriptors one listener's PreAuthLimiter may use.
+func fileBudget() int {
 	var limit unix.Rlimit
 	if unix.Getrlimit(unix.RLIMIT_NOFILE, &limit) != nil {
-		return lobbySeats
+		return defaultSlots
 	}
-	return int(min(max(limit.Cur/16, 16), lobbySeats))
+	return int(min(max(limit.Cur/16, 16), defaultSlots))
 }

@@ -44,12 +44,11 @@ func (t clusterToken) GetRequestMetadata(context.Context, ...string) (map[string
 // operator's choice.
 func (t clusterToken) RequireTransportSecurity() bool { return false }
 
-// ServerOptions returns options of a gRPC server that refuse calls without the
-// cluster secret, before anything of their messages is read. A connection that
-// has proven it leaves the lobby of its listener.
+// ServerOptions returns gRPC options that reject calls without the cluster secret before reading
+// their messages. An authenticated connection releases its PreAuthLimiter slot.
 func ServerOptions(secret string) []grpc.ServerOption {
 	return []grpc.ServerOption{
-		grpc.Creds(lobbyCredentials{insecure.NewCredentials()}),
+		grpc.Creds(limiterCredentials{insecure.NewCredentials()}),
 		grpc.ConnectionTimeout(LobbyTime),
 		grpc.MaxHeaderListSize(MaxHeaderBytes),
 		grpc.InTapHandle(func(ctx context.Context, _ *tap.Info) (context.Context, error) {
@@ -57,7 +56,7 @@ func ServerOptions(secret string) []grpc.ServerOption {
 				return nil, err
 			}
 			if p, ok := peer.FromContext(ctx); ok {
-				if g, ok := p.AuthInfo.(guestInfo); ok {
+				if g, ok := p.AuthInfo.(pendingConnInfo); ok {
 					g.admit()
 				}
 			}
@@ -76,29 +75,27 @@ func checkCall(ctx context.Context, secret string) error {
 	return status.Error(codes.Unauthenticated, "the cluster secret is missing or wrong")
 }
 
-// lobbyCredentials are credentials that tell the calls of a connection its seat
-// in a lobby.
-type lobbyCredentials struct {
+// limiterCredentials exposes a connection's slot to its RPCs.
+type limiterCredentials struct {
 	credentials.TransportCredentials
 }
 
-// guestInfo is the AuthInfo of a connection with a seat.
-type guestInfo struct {
+// pendingConnInfo is the AuthInfo of a pendingConn.
+type pendingConnInfo struct {
 	credentials.AuthInfo
-	*guest
+	*pendingConn
 }
 
 // ServerHandshake implements credentials.TransportCredentials.
-func (l lobbyCredentials) ServerHandshake(c net.Conn) (net.Conn, credentials.AuthInfo, error) {
+func (l limiterCredentials) ServerHandshake(c net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	conn, info, err := l.TransportCredentials.ServerHandshake(c)
-	if g, ok := c.(*guest); ok && err == nil {
-		info = guestInfo{info, g}
+	if g, ok := c.(*pendingConn); ok && err == nil {
+		info = pendingConnInfo{info, g}
 	}
 	return conn, info, err
 }
 
-// SecretEqual tells whether a given secret is the wanted one, in a time that
-// does not depend on where they differ. An empty one is never right.
+// SecretEqual compares secrets in constant time. An empty secret never matches.
 func SecretEqual(a, b string) bool {
 	if b == "" {
 		return false

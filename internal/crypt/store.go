@@ -14,14 +14,14 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Store returns a deep store that encrypts every object as a whole file: by the key that objstore.EncryptedBy names, else by
-// that of the cluster. Objects in clear count as damaged, since whoever can write to the bucket could have made them,
-// unless acceptClear says that there are some from before. List then tells the sizes that are stored.
+// Store returns a deep store that encrypts objects with the objstore.EncryptedBy key or the cluster
+// key. Plaintext objects count as corrupt, because anyone with bucket access could forge them.
+// acceptClear allows them for migration; List then reports stored sizes.
 func Store(ring *keyring.Ring, inner objstore.Store, acceptClear bool) objstore.Store {
 	if ring == nil {
 		return inner
 	}
-	return &store{Store: inner, ring: ring, acceptClear: acceptClear, known: map[string]object{}}
+	return &store{Store: inner, ring: ring, acceptClear: acceptClear, headers: map[string]object{}}
 }
 
 type store struct {
@@ -29,25 +29,25 @@ type store struct {
 	ring        *keyring.Ring
 	acceptClear bool
 
-	mu    sync.Mutex
-	known map[string]object // of those that ranges were read of, by key
+	mu      sync.Mutex
+	headers map[string]object // header cache for range reads, by key
 }
 
-// object is what it takes to read ranges of one.
+// object is the metadata needed for range reads.
 type object struct {
 	header
 	size int64
 }
 
-// maxKnown bounds the objects that are known, at some 600 bytes each.
-const maxKnown = 1 << 16
+// maxCachedHeaders bounds the header cache. Each entry takes about 600 bytes.
+const maxCachedHeaders = 1 << 16
 
 var _ objstore.Encrypter = (*store)(nil)
 
 // ClusterKey implements objstore.Encrypter.
 func (s *store) ClusterKey() string { return s.ring.ClusterKey() }
 
-// explain names the object of an error of this package, and marks those that waiting does not mend.
+// explain adds the object's URI to err and marks permanent key failures.
 func (s *store) explain(key string, err error) error {
 	var e *keyring.Error
 	switch locked := errors.As(err, &e); {
@@ -84,21 +84,21 @@ func (s *store) put(ctx context.Context, put putFunc, key string, r io.ReadSeeke
 	if err != nil {
 		return s.explain(key, err)
 	}
-	defer s.forget(key)
+	defer s.evict(key)
 	stored := StoredBytes(size)
-	body := io.NewSectionReader(&encrypting{whole{aead, size}, h.padded(), plain}, 0, stored)
+	body := io.NewSectionReader(&encryptingReader{chunkCipher{aead, size}, h.padded(), plain}, 0, stored)
 	return put(ctx, key, body, stored, append(slices.Clip(opts), objstore.EncryptedBy(""))...)
 }
 
-// headerOf reads the first bytes of an object; the form is Clear if they are no header.
+// headerOf parses an object's header. The form is Clear for accepted plaintext.
 func (s *store) headerOf(b []byte) (header, error) {
 	if !Encrypted(b) {
 		if s.acceptClear {
 			return header{}, nil
 		}
-		return header{}, damaged("the object is not encrypted; use --accept-clear to read objects written before encryption was enabled")
+		return header{}, corruptf("the object is not encrypted; use --accept-clear to read objects written before encryption was enabled")
 	}
-	return parseWhole(b)
+	return parseWriteOnce(b)
 }
 
 // Get implements objstore.Store.
@@ -120,7 +120,7 @@ type readCloser struct {
 	io.Closer
 }
 
-// decrypting returns the bytes of a whole file, or of one in clear, and its form.
+// decrypting returns a plaintext reader for a WriteOnce or Clear file, and its form.
 func decrypting(ctx context.Context, from keys, r io.Reader, parse func([]byte) (header, error)) (io.Reader, Form, error) {
 	head := make([]byte, headerBytes)
 	n, err := fill(r, head)
@@ -135,7 +135,7 @@ func decrypting(ctx context.Context, from keys, r io.Reader, parse func([]byte) 
 	return &reader{from: r, aead: aead}, h.form, err
 }
 
-// describe asks the store about an object.
+// describe fetches an object's metadata and header.
 func (s *store) describe(ctx context.Context, key string) (objstore.Info, object, error) {
 	info, err := s.Store.Head(ctx, key)
 	if err != nil {
@@ -165,20 +165,20 @@ func (s *store) GetRange(ctx context.Context, key string, off int64, p []byte) e
 		return nil
 	}
 	s.mu.Lock()
-	o, known := s.known[key]
+	o, known := s.headers[key]
 	s.mu.Unlock()
 	if known {
 		err := s.readRange(ctx, key, o, off, p)
 		if !errors.Is(err, segment.ErrCorrupt) && !errors.Is(err, objstore.ErrRange) && !errors.Is(err, objstore.ErrRefused) {
 			return err
 		}
-		s.forget(key) // another process may have written it anew, with another salt or key
+		s.evict(key) // another process may have rewritten it with a new salt or key
 	}
 	_, o, err := s.describe(ctx, key)
 	if err != nil {
 		return err
 	}
-	if o.form == Clear { // not kept in mind: nothing would tell that it was encrypted since
+	if o.form == Clear { // not cached, because later encryption would go undetected
 		return s.Store.GetRange(ctx, key, off, p)
 	}
 	s.remember(key, o)
@@ -195,9 +195,9 @@ func (s *store) readRange(ctx context.Context, key string, o object, off int64, 
 	}
 	buf := scratches.Get().(*scratch)
 	defer scratches.Put(buf)
-	w := whole{aead, o.size}
+	w := chunkCipher{aead, o.size}
 	at, length := w.span(off, int64(len(p)))
-	stored := buf.room(length)
+	stored := buf.buffer(length)
 	if err := s.Store.GetRange(ctx, key, at, stored); err != nil {
 		return err
 	}
@@ -207,24 +207,24 @@ func (s *store) readRange(ctx context.Context, key string, o object, off int64, 
 func (s *store) remember(key string, o object) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for other := range s.known {
-		if len(s.known) < maxKnown {
+	for other := range s.headers {
+		if len(s.headers) < maxCachedHeaders {
 			break
 		}
-		delete(s.known, other)
+		delete(s.headers, other)
 	}
-	s.known[key] = o
+	s.headers[key] = o
 }
 
-func (s *store) forget(key string) {
+func (s *store) evict(key string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	delete(s.known, key)
+	delete(s.headers, key)
 }
 
 // Delete implements objstore.Store.
 func (s *store) Delete(ctx context.Context, key string) error {
-	s.forget(key)
+	s.evict(key)
 	return s.Store.Delete(ctx, key)
 }
 

@@ -15,23 +15,23 @@ import (
 	"strings"
 )
 
-// folder keeps each key as a file of 64 hexadecimal digits. The file is read at each call, so that
-// taking it away disables the key.
-type folder string
+// fileProvider stores each key as a file of 64 hex digits. It rereads the file on every call, so
+// removing it disables the key.
+type fileProvider string
 
-// plainName is a name that leads nowhere else, in a folder or in an address.
+// plainName matches names that cannot traverse a file path or URL.
 var plainName = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.-]*$`)
 
-func (folder) checkID(id string) error {
+func (fileProvider) checkID(id string) error {
 	if !plainName.MatchString(id) {
 		return errors.New("expected the name of a file in --key-dir, containing only letters, digits, underscores, periods and hyphens")
 	}
 	return nil
 }
 
-func (folder) close() {}
+func (fileProvider) close() {}
 
-func (f folder) read(id string) (cipher.AEAD, error) {
+func (f fileProvider) read(id string) (cipher.AEAD, error) {
 	if f == "" {
 		return nil, &Error{State: Denied, Err: errors.New("no key directory is configured (--key-dir)")}
 	}
@@ -56,7 +56,7 @@ func (f folder) read(id string) (cipher.AEAD, error) {
 	return cipher.NewGCMWithRandomNonce(block)
 }
 
-func (f folder) newKey(_ context.Context, id string) (secret, wrapped []byte, err error) {
+func (f fileProvider) newKey(_ context.Context, id string) (secret, wrapped []byte, err error) {
 	aead, err := f.read(id)
 	if err != nil {
 		return nil, nil, err
@@ -66,7 +66,7 @@ func (f folder) newKey(_ context.Context, id string) (secret, wrapped []byte, er
 	return secret, aead.Seal(nil, nil, secret, []byte(purpose)), nil
 }
 
-func (f folder) unwrap(_ context.Context, id string, wrapped []byte) ([]byte, error) {
+func (f fileProvider) unwrap(_ context.Context, id string, wrapped []byte) ([]byte, error) {
 	aead, err := f.read(id)
 	if err != nil {
 		return nil, err
@@ -78,5 +78,5 @@ func (f folder) unwrap(_ context.Context, id string, wrapped []byte) ([]byte, er
 	return secret, nil
 }
 
-// purpose is bound to wrapped data keys, so that nothing else that a key has encrypted is taken for one.
+// purpose is associated data that keeps other ciphertexts from being accepted as data keys.
 const purpose = "alluvium data key"

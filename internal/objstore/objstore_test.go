@@ -158,7 +158,7 @@ func testRace(t *testing.T, s Store) {
 	}
 }
 
-func TestFolderKeepsNothingUnfinished(t *testing.T) {
+func TestDirStoreRemovesPartialFiles(t *testing.T) {
 	root := t.TempDir()
 	open := func() Store {
 		t.Helper()
@@ -200,7 +200,7 @@ func TestFolderKeepsNothingUnfinished(t *testing.T) {
 	}
 }
 
-// faultyS3 answers the first n requests with a status, and then from a store.
+// faultyS3 returns a store whose first n requests fail with status.
 func faultyS3(t *testing.T, n int32, status int, code string) Store {
 	t.Helper()
 	backend := s3mem.New()
@@ -307,7 +307,7 @@ func TestHooks(t *testing.T) {
 	}
 }
 
-func TestOpenRefusesOtherSchemes(t *testing.T) {
+func TestOpenRejectsOtherSchemes(t *testing.T) {
 	for _, uri := range []string{"gs://x/y", "file://host/x", "s3:///x", "%%"} {
 		if _, err := Open(context.Background(), uri, Options{}); err == nil {
 			t.Errorf("%s was opened", uri)

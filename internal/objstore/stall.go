@@ -7,14 +7,13 @@ import (
 	"time"
 )
 
-// stallTime is how long a store may take nothing and say nothing while a request
-// is on its way. A store that hangs would otherwise hold an upload for ever, and
-// seem well.
+// stallTime is how long a request may make no progress. Without it, a hung store would block
+// uploads forever and appear healthy.
 const stallTime = 30 * time.Second
 
-// impatient makes the connections of a transport fail when no byte passes for
-// limit. Requests may take as long as they want.
-func impatient(t *http.Transport, limit time.Duration) *http.Transport {
+// withStallTimeout makes t's connections fail after limit without traffic. Total request time is
+// unbounded.
+func withStallTimeout(t *http.Transport, limit time.Duration) *http.Transport {
 	dial := t.DialContext
 	if dial == nil {
 		dial = new(net.Dialer).DialContext
@@ -24,20 +23,20 @@ func impatient(t *http.Transport, limit time.Duration) *http.Transport {
 		if err != nil {
 			return nil, err
 		}
-		return &movingConn{c, limit}, nil
+		return &stallConn{c, limit}, nil
 	}
 	return t
 }
 
-// movingConn has a deadline that each byte puts off, in either direction: while a
-// request is sent, its answer is waited for.
-type movingConn struct {
+// stallConn extends both deadlines on traffic in either direction, because a read is pending while
+// the request is being sent.
+type stallConn struct {
 	net.Conn
 	limit time.Duration
 }
 
 // Read implements net.Conn.
-func (c *movingConn) Read(p []byte) (int, error) {
+func (c *stallConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	if n > 0 {
 		c.SetDeadline(time.Now().Add(c.limit)) // fails when it is closed
@@ -46,7 +45,7 @@ func (c *movingConn) Read(p []byte) (int, error) {
 }
 
 // Write implements net.Conn.
-func (c *movingConn) Write(p []byte) (int, error) {
+func (c *stallConn) Write(p []byte) (int, error) {
 	c.SetDeadline(time.Now().Add(c.limit)) // fails when it is closed
 	return c.Conn.Write(p)
 }

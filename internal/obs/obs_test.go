@@ -49,7 +49,7 @@ func TestEndpoints(t *testing.T) {
 	}
 }
 
-// A role that answers queries while something else fails is ready, but not well.
+// A role can be ready while a component is unhealthy.
 func TestStrictHealth(t *testing.T) {
 	state := "ok"
 	h := func() (map[string]string, bool) { return map[string]string{"seals": state}, true }
@@ -74,7 +74,7 @@ func TestStrictHealth(t *testing.T) {
 	f("/metrics", 200, `alluvium_component_healthy{component="readiness",role="server"} 1`)
 }
 
-func TestNewLoggerRefusesUnknownLevel(t *testing.T) {
+func TestNewLoggerRejectsUnknownLevel(t *testing.T) {
 	if _, err := NewLogger("loud", "text"); err == nil {
 		t.Fatal("level loud was accepted")
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// TestDigestIsOfValues: whatever form the rows have, their digest is the same, and that of others is another one.
-func TestDigestIsOfValues(t *testing.T) {
+// Digests depend on values but not on their encoding.
+func TestDigestIgnoresEncoding(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 4))
 	for _, n := range []int{0, 1, 65, digestRows + 7} {
 		b := randomBatch(r, n)
@@ -35,7 +35,7 @@ func TestDigestIsOfValues(t *testing.T) {
 			for row := range n {
 				x := b.Cols[i].Value(row)
 				for was := textOf(x); row == changed && textOf(x) == was; {
-					one := column.New(x.Type, 1) // values have more than vectors keep of them
+					one := column.New(x.Type, 1) // normalize the value through a vector
 					one.Append(randomValue(r, x.Type))
 					x = one.Value(0)
 				}
@@ -78,8 +78,8 @@ func TestDigestsOfDecimals(t *testing.T) {
 	f("100000000000000000000", "10000000000000000000", false)
 }
 
-// TestDigestsStay: commits keep the digests that they were written with.
-func TestDigestsStay(t *testing.T) {
+// Digests are persisted, so they must never change.
+func TestDigestsAreStable(t *testing.T) {
 	b := &column.Batch{N: 3, Cols: []*column.Vector{column.New(schema.Int32, 0), column.New(schema.Text, 0), column.New(schema.Float64, 0)}}
 	for i, text := range []string{"one", "", "three"} {
 		b.Cols[0].Append(column.IntValue(schema.Int32, int64(i-1)))

@@ -8,15 +8,14 @@ import (
 	"slices"
 )
 
-// Layout names how the table's config asks for sealed segments to be encoded
-// and indexed: a digest of IndexingConfig and PartitionBy, the same for equal configs and, but
-// for chance, only for them. It is "" without a config.
+// Layout returns a hash of IndexingConfig and PartitionBy, which identifies how sealed segments
+// should be encoded and indexed. It is "" without a config.
 func (t *Table) Layout() string {
 	if t.Config == nil {
 		return ""
 	}
 	ix := t.Config.Indexing
-	ix.Partition = nil // it says where rows come from
+	ix.Partition = nil // describes the stream, not the segment layout
 	b, err := json.Marshal(struct {
 		*IndexingConfig
 		PartitionBy []PartitionTerm `json:",omitempty"`
@@ -28,9 +27,8 @@ func (t *Table) Layout() string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// For returns the part of the config that a schema has the columns for: rows of
-// an older schema are sealed without the indexes of columns added since. A
-// star-tree needs all of its columns.
+// For restricts the config to the columns of s, so that rows of an older schema are sealed without
+// indexes on newer columns. A star-tree is dropped if any of its columns is missing.
 func (ix *IndexingConfig) For(s *Schema) IndexingConfig {
 	has := func(name string) bool { return s.Index(name) >= 0 }
 	out := *ix
@@ -40,12 +38,12 @@ func (ix *IndexingConfig) For(s *Schema) IndexingConfig {
 	// Validate rejects a dictionary that the type cannot have, but earlier releases stored such
 	// configs. Leaving the index out keeps those tables readable.
 	encodable := func(name string) bool { return has(name) && s.Fields[s.Index(name)].Type.AllowsDictionary() }
-	out.Inverted, out.NoDictionary = kept(ix.Inverted, encodable), kept(ix.NoDictionary, has)
-	out.Dictionary, out.Range = kept(ix.Dictionary, encodable), kept(ix.Range, has)
-	out.Text, out.FST, out.Geo = kept(ix.Text, has), kept(ix.FST, has), keptKeys(ix.Geo, has)
-	out.Bloom, out.JSON, out.Timestamps = keptKeys(ix.Bloom, has), keptKeys(ix.JSON, has), keptKeys(ix.Timestamps, has)
-	out.Vector = keptKeys(ix.Vector, has)
-	out.Compression, out.Partition = keptKeys(ix.Compression, has), keptKeys(ix.Partition, has)
+	out.Inverted, out.NoDictionary = filterNames(ix.Inverted, encodable), filterNames(ix.NoDictionary, has)
+	out.Dictionary, out.Range = filterNames(ix.Dictionary, encodable), filterNames(ix.Range, has)
+	out.Text, out.FST, out.Geo = filterNames(ix.Text, has), filterNames(ix.FST, has), filterKeys(ix.Geo, has)
+	out.Bloom, out.JSON, out.Timestamps = filterKeys(ix.Bloom, has), filterKeys(ix.JSON, has), filterKeys(ix.Timestamps, has)
+	out.Vector = filterKeys(ix.Vector, has)
+	out.Compression, out.Partition = filterKeys(ix.Compression, has), filterKeys(ix.Partition, has)
 	out.StarTrees = nil
 	for _, t := range ix.StarTrees {
 		if t.within(has) {
@@ -64,8 +62,8 @@ func (t *StarTreeConfig) within(has func(string) bool) bool {
 	return !slices.ContainsFunc(t.Dimensions, func(n string) bool { return !has(n) && !has(baseColumn(n)) })
 }
 
-// kept returns the names that has knows, the list itself when it knows all.
-func kept(names []string, has func(string) bool) []string {
+// filterNames returns the names for which has is true, without copying if that is all of them.
+func filterNames(names []string, has func(string) bool) []string {
 	missing := func(n string) bool { return !has(n) }
 	if !slices.ContainsFunc(names, missing) {
 		return names
@@ -73,7 +71,7 @@ func kept(names []string, has func(string) bool) []string {
 	return slices.DeleteFunc(slices.Clone(names), missing)
 }
 
-func keptKeys[V any](m map[string]V, has func(string) bool) map[string]V {
+func filterKeys[V any](m map[string]V, has func(string) bool) map[string]V {
 	if len(m) == 0 {
 		return m
 	}

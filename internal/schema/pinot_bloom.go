@@ -29,7 +29,7 @@ func (r *tableReader) readBlooms(o *object) {
 // readBloom reads the parameters of one column's filter.
 func (r *tableReader) readBloom(o *object, column string) {
 	var c BloomConfig
-	if fpp, ok := o.share("fpp"); ok {
+	if fpp, ok := o.fraction("fpp"); ok {
 		c.FPP = fpp
 	}
 	if n, ok := o.integer("maxSizeInBytes", 0); ok {
@@ -43,8 +43,8 @@ func (r *tableReader) readBloom(o *object, column string) {
 	}
 }
 
-// share reads a number between 0 and 1, both excluded.
-func (o *object) share(key string) (float64, bool) {
+// fraction reads a number in (0, 1).
+func (o *object) fraction(key string) (float64, bool) {
 	s, ok := o.str(key)
 	if !ok {
 		return 0, false
@@ -57,7 +57,7 @@ func (o *object) share(key string) (float64, bool) {
 	return f, true
 }
 
-// setBloom adds a filter; parameters replace the lack of any.
+// setBloom adds a filter. An empty config does not overwrite an existing one.
 func (r *tableReader) setBloom(column string, c BloomConfig) {
 	ix := &r.cfg.Indexing
 	if ix.Bloom == nil {
@@ -83,8 +83,7 @@ func (v *validator) blooms(ix *IndexingConfig) {
 	}
 }
 
-// CheckBloom tells why columns of a type cannot have a Bloom filter, nil if
-// they can.
+// CheckBloom returns an error if t does not support a Bloom filter.
 func CheckBloom(t Type) error {
 	switch {
 	case t.List:

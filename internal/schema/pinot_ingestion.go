@@ -38,20 +38,20 @@ func (r *tableReader) readIngestion(o *object) {
 		r.readAggregation(a)
 	}
 	if len(n.Aggregations) > 0 {
-		o.warn("aggregationConfigs", combinedLater)
+		o.warn("aggregationConfigs", deferredRollupWarning)
 	}
 	if s := o.child("streamIngestionConfig"); s != nil {
 		r.readStreamIngestion(s)
 	}
 	r.readBatchIngestion(o.child("batchIngestionConfig"))
 	n.Lenient = o.boolean("continueOnError", false)
-	o.refuse("schemaConformingTransformerConfig", "schemaConformingTransformerV2Config")
+	o.reject("schemaConformingTransformerConfig", "schemaConformingTransformerV2Config")
 	o.ignore("rowTimeValueCheck", "segmentTimeValueCheck", "retryOnSegmentBuildPrecheckFailure")
 	o.done()
 }
 
-// combinedLater tells how a table that aggregates its records differs from Pinot's.
-const combinedLater = "rows are aggregated a few minutes after their segment is sealed, not during consumption. Until then each record is a separate row, so count(*), row-level results and filters on metrics differ from Pinot; querying a metric with its own aggregation, such as sum, gives the same result"
+// deferredRollupWarning explains how ingestion aggregation differs from Pinot's.
+const deferredRollupWarning = "rows are aggregated a few minutes after their segment is sealed, not during consumption. Until then each record is a separate row, so count(*), row-level results and filters on metrics differ from Pinot; querying a metric with its own aggregation, such as sum, gives the same result"
 
 var groovy = regexp.MustCompile(`(?i)^groovy\s*\(`)
 
@@ -81,7 +81,7 @@ func (r *tableReader) readTransform(o *object) {
 	o.done()
 }
 
-// computes tells whether something that was read says what a column has.
+// computes reports whether a rule read so far already defines column.
 func (r *tableReader) computes(column string) bool {
 	n := &r.cfg.Ingestion
 	return slices.Contains(r.cfg.ArrivalColumns, column) ||
@@ -95,7 +95,7 @@ func (r *tableReader) readEnrichment(o *object) {
 		o.fail("enricherType", "%q is not supported; use generateColumn", kind)
 		return
 	}
-	o.silent("preComplexTypeTransform") // each value is computed as soon as what it needs is there
+	o.silent("preComplexTypeTransform") // values are computed in dependency order
 	properties := o.child("properties")
 	o.done()
 	var functions *object
@@ -107,7 +107,7 @@ func (r *tableReader) readEnrichment(o *object) {
 		o.fail("properties", "has no fieldToFunctionMap")
 		return
 	}
-	for _, column := range functions.untaken() {
+	for _, column := range functions.unreadKeys() {
 		if r.computes(column) {
 			functions.fail(column, "is specified more than once")
 		}
@@ -133,7 +133,7 @@ func (r *tableReader) readSourceField(o *object) {
 		r.cfg.Ingestion.SourceTypes = map[string]Type{}
 	}
 	r.cfg.Ingestion.SourceTypes[name] = t
-	o.silent("preComplexTypeTransform") // values are converted when they are read, whenever that is
+	o.silent("preComplexTypeTransform") // values are converted on read
 	o.done()
 }
 
@@ -146,7 +146,7 @@ func (r *tableReader) readComplexTypes(o *object) {
 	slices.Sort(c.Unnest)
 	if p := o.child("prefixesToRename"); p != nil && len(p.keys) > 0 {
 		c.Prefixes = map[string]string{}
-		for _, from := range p.untaken() {
+		for _, from := range p.unreadKeys() {
 			c.Prefixes[from], _ = p.str(from)
 		}
 		if to := slices.Sorted(maps.Values(c.Prefixes)); len(slices.Compact(to)) < len(c.Prefixes) {
@@ -205,20 +205,20 @@ func (r *tableReader) readStreamIngestion(o *object) {
 			r.others = append(r.others, m)
 		}
 	}
-	o.refuse("throttlingConfig", "topicIngestionPaused")
+	o.reject("throttlingConfig", "topicIngestionPaused")
 	o.ignore("columnMajorSegmentBuilderEnabled", "trackFilteredMessageOffsets", "parallelSegmentConsumptionPolicy",
 		"enforceConsumptionInOrder", "pauselessConsumptionEnabled", "useEarliestOffset")
 	o.done()
 }
 
-// readDimension reads what makes a table one that LOOKUP is meant for.
+// readDimension reads the settings of a dimension table for LOOKUP.
 func (r *tableReader) readDimension(o *object) {
 	if r.cfg.Dimension = o.boolean("isDimTable", false); r.cfg.Dimension && r.typ != Offline {
 		o.fail("isDimTable", "a dimension table must be OFFLINE; to look up stream data, use LOOKUP on an upsert table without isDimTable")
 	}
 	if d := o.child("dimensionTableConfig"); d != nil {
 		d.ignore("disablePreload")
-		d.refuse("errorOnDuplicatePrimaryKey")
+		d.reject("errorOnDuplicatePrimaryKey")
 		d.done()
 	}
 }

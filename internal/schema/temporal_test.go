@@ -4,12 +4,12 @@ import "testing"
 
 func TestKeysOfTemporalTables(t *testing.T) {
 	for _, typ := range []Type{Interval, JSON, JSONB, Text.AsList()} {
-		if numbered(typ) {
+		if isTemporalKeyType(typ) {
 			t.Errorf("%s can be part of a key", typ)
 		}
 	}
 	for _, typ := range []Type{Bool, Int64, Numeric, Text, UUID, Date, Float32} {
-		if !numbered(typ) {
+		if !isTemporalKeyType(typ) {
 			t.Errorf("%s cannot be part of a key", typ)
 		}
 	}
@@ -25,7 +25,7 @@ func TestCheckHistory(t *testing.T) {
 		}
 	}
 	f(Int32, Int64, "v", true)
-	f(Int32, Int64, "w", true) // v is gone, and the past keeps it
+	f(Int32, Int64, "w", true) // v is dropped but remains in history
 	f(Int32, Numeric, "v", false)
 	f(Int32, Float64, "v", false)
 	f(Int32, Type{ID: TypeNumeric, Precision: 10}, "v", false)

@@ -6,13 +6,13 @@ import (
 	"strings"
 )
 
-// replaced checks the columns by which rows take the place of others.
-func (v *validator) replaced(cfg *TableConfig) {
+// upsertColumns validates the columns of upsertConfig and dedupConfig.
+func (v *validator) upsertColumns(cfg *TableConfig) {
 	if u := cfg.Upsert; u != nil {
 		v.primaryKey("upsertConfig")
-		v.ordered("upsertConfig.comparisonColumns", u.Compare, u.TTL > 0 || u.DeletedTTL > 0)
+		v.comparisonColumn("upsertConfig.comparisonColumns", u.Compare, u.TTL > 0 || u.DeletedTTL > 0)
 		for _, c := range u.Comparisons {
-			v.ordered("upsertConfig.comparisonColumns", c, false)
+			v.comparisonColumn("upsertConfig.comparisonColumns", c, false)
 		}
 		v.deleted(u.Deleted)
 		for column, s := range u.Strategies {
@@ -21,7 +21,7 @@ func (v *validator) replaced(cfg *TableConfig) {
 		if u.Default != "" {
 			for i := range v.schema.Fields {
 				f := &v.schema.Fields[i]
-				if _, own := u.Strategies[f.Name]; !own && !v.fixed(f.Name, u) && !u.Default.fits(f.Type) {
+				if _, own := u.Strategies[f.Name]; !own && !v.isKeyOrComparison(f.Name, u) && !u.Default.fits(f.Type) {
 					v.fail("upsertConfig.defaultPartialUpsertStrategy: %s cannot be applied to column %q of type %s; set a strategy for that column", u.Default, f.Name, dataTypeName(f.Type))
 				}
 			}
@@ -34,12 +34,12 @@ func (v *validator) replaced(cfg *TableConfig) {
 	}
 	if d := cfg.Dedup; d != nil {
 		v.primaryKey("dedupConfig")
-		v.ordered("dedupConfig.dedupTimeColumn", d.Time, d.TTL > 0)
+		v.comparisonColumn("dedupConfig.dedupTimeColumn", d.Time, d.TTL > 0)
 	}
 }
 
-// ordered checks the column that rows of one key are compared by.
-func (v *validator) ordered(path, column string, needed bool) {
+// comparisonColumn validates a column that orders the rows of a key.
+func (v *validator) comparisonColumn(path, column string, needed bool) {
 	if column == "" {
 		if needed {
 			v.fail("%s: a TTL requires exactly one comparison column", path)
@@ -56,8 +56,8 @@ func (v *validator) ordered(path, column string, needed bool) {
 	}
 }
 
-// Comparable reports whether rows can be compared by a column of a type: its values have
-// the order of whole numbers, or of floats.
+// Comparable reports whether t can be a comparison column: it must be stored as an integer or
+// float.
 func Comparable(t Type) bool {
 	k := t.Kind()
 	return !t.List && (k == KindInt32 || k == KindInt64 || k == KindFloat32 || k == KindFloat64)
@@ -74,8 +74,8 @@ func (v *validator) deleted(column string) {
 	}
 }
 
-// fixed tells whether a column is none of those that are merged.
-func (v *validator) fixed(column string, u *UpsertConfig) bool {
+// isKeyOrComparison reports whether column is exempt from merging.
+func (v *validator) isKeyOrComparison(column string, u *UpsertConfig) bool {
 	for _, k := range v.schema.PrimaryKey {
 		if k == column {
 			return true
@@ -90,14 +90,14 @@ func (v *validator) merged(column string, s Strategy, u *UpsertConfig) {
 	i := v.schema.Index(column)
 	switch {
 	case i < 0:
-	case v.fixed(column, u):
+	case v.isKeyOrComparison(column, u):
 		v.fail("%s: primary key and comparison columns cannot have a merge strategy", path)
 	case !s.fits(v.schema.Fields[i].Type):
 		v.fail("%s: %s cannot be applied to type %s", path, s, dataTypeName(v.schema.Fields[i].Type))
 	}
 }
 
-// fits tells whether a strategy has a meaning for a type.
+// fits reports whether the strategy applies to t.
 func (s Strategy) fits(t Type) bool {
 	switch s {
 	case Append, Union:
@@ -108,8 +108,8 @@ func (s Strategy) fits(t Type) bool {
 	return true
 }
 
-// CheckKey refuses another primary key than that by which rows have replaced others.
-// renamed has the new names of columns by their old ones.
+// CheckKey rejects a change to the primary key of an upsert or dedup table. renamed maps old names
+// to new ones.
 func CheckKey(old, next *Schema, renamed map[string]string) error {
 	changed := len(old.PrimaryKey) != len(next.PrimaryKey)
 	for i := 0; !changed && i < len(old.PrimaryKey); i++ {

@@ -12,7 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// DefaultEntries is how many hashes a Theta keeps unless it is told.
+// DefaultEntries is a Theta's default nominal size.
 const DefaultEntries = 4096
 
 // Theta is the theta sketch of Apache DataSketches: the hashes, of 63 bits, that are below a
@@ -21,8 +21,8 @@ type Theta struct {
 	entries int
 	theta   uint64
 	hashes  []uint64
-	// settled is how many of the first hashes are ascending, distinct, and below theta.
-	settled int
+	// compacted is the length of the prefix that is sorted, distinct and below theta.
+	compacted int
 }
 
 const (
@@ -35,7 +35,7 @@ const (
 	flagReadOnly, flagEmpty, flagCompact, flagOrdered = 2, 4, 8, 16
 )
 
-// NewTheta returns an empty sketch that keeps so many hashes.
+// NewTheta returns an empty sketch that retains up to entries hashes.
 func NewTheta(entries int) *Theta { return &Theta{entries: entries, theta: noThreshold} }
 
 // Add implements Sketch. An empty text does not count.
@@ -69,25 +69,25 @@ func (s *Theta) insert(h uint64) {
 	if h >= s.theta || h == 0 {
 		return
 	}
-	if s.hashes = append(s.hashes, h); len(s.hashes) > 2*s.settled+64 {
-		s.settle()
+	if s.hashes = append(s.hashes, h); len(s.hashes) > 2*s.compacted+64 {
+		s.compact()
 	}
 }
 
-// settle leaves the least distinct hashes below the threshold.
-func (s *Theta) settle() {
-	if s.settled < len(s.hashes) {
+// compact retains the smallest distinct hashes and lowers theta to match.
+func (s *Theta) compact() {
+	if s.compacted < len(s.hashes) {
 		slices.Sort(s.hashes)
 		s.hashes = slices.Compact(s.hashes)
 	}
 	if len(s.hashes) > s.entries {
 		s.theta = min(s.theta, s.hashes[s.entries])
 	}
-	s.settled, _ = slices.BinarySearch(s.hashes, s.theta)
-	s.hashes = s.hashes[:s.settled]
+	s.compacted, _ = slices.BinarySearch(s.hashes, s.theta)
+	s.hashes = s.hashes[:s.compacted]
 }
 
-// readTheta returns the threshold of an encoded sketch, and its hashes as they are there.
+// readTheta returns an encoded sketch's theta and raw hash bytes.
 func readTheta(b []byte) (theta uint64, hashes []byte, err error) {
 	if len(b) == 0 {
 		return noThreshold, nil, nil
@@ -98,7 +98,7 @@ func readTheta(b []byte) (theta uint64, hashes []byte, err error) {
 	return readEntries(b, 8)
 }
 
-// readEntries reads what compact theta and tuple sketches have in common, behind their first bytes.
+// readEntries parses the layout shared by compact theta and tuple sketches.
 func readEntries(b []byte, width int) (theta uint64, entries []byte, err error) {
 	if b[5]&flagEmpty != 0 {
 		return noThreshold, nil, nil
@@ -128,26 +128,26 @@ func (s *Theta) Merge(b []byte) error {
 	return nil
 }
 
-// Keep leaves the values that an encoded sketch has too, or with shared false those that it has not.
+// Keep intersects s with an encoded sketch if shared is true, and subtracts the sketch otherwise.
 func (s *Theta) Keep(encoded []byte, shared bool) error {
 	other := NewTheta(math.MaxInt32)
 	if err := other.Merge(encoded); err != nil {
 		return err
 	}
 	s.theta = min(s.theta, other.theta)
-	s.settle()
-	other.settle()
+	s.compact()
+	other.compact()
 	s.hashes = slices.DeleteFunc(s.hashes, func(h uint64) bool {
 		_, found := slices.BinarySearch(other.hashes, h)
 		return found != shared
 	})
-	s.settled = len(s.hashes)
+	s.compacted = len(s.hashes)
 	return nil
 }
 
 // Append implements Sketch.
 func (s *Theta) Append(dst []byte) []byte {
-	s.settle()
+	s.compact()
 	dst = appendPreamble(dst, thetaFamily, 0, s.theta, len(s.hashes))
 	for _, h := range s.hashes {
 		dst = binary.LittleEndian.AppendUint64(dst, h)
@@ -179,7 +179,7 @@ func appendPreamble(dst []byte, family, form byte, theta uint64, n int) []byte {
 
 // Estimate implements Counter.
 func (s *Theta) Estimate() int64 {
-	s.settle()
+	s.compact()
 	return rounded(float64(len(s.hashes)) * (noThreshold / float64(s.theta)))
 }
 

@@ -8,27 +8,27 @@ import (
 
 const storedChunk = chunkBytes + tagBytes
 
-// StoredBytes returns the size of a whole file, or an object, of size bytes once it is encrypted.
+// StoredBytes returns the encrypted size of a WriteOnce file or object.
 func StoredBytes(size int64) int64 { return headerBytes + size + (size/chunkBytes+1)*tagBytes }
 
 // plainBytes is the reverse of StoredBytes.
 func plainBytes(stored int64) (int64, error) {
 	body := stored - headerBytes
 	if body < 0 || body%storedChunk < tagBytes {
-		return 0, damaged("invalid encrypted file size of %d bytes", stored)
+		return 0, corruptf("invalid encrypted file size of %d bytes", stored)
 	}
 	return body - (body/storedChunk+1)*tagBytes, nil
 }
 
-// whole reads ranges of a whole file.
-type whole struct {
+// chunkCipher reads ranges of a WriteOnce file.
+type chunkCipher struct {
 	aead cipher.AEAD
 	size int64
 }
 
-// span returns where the chunks are stored that have n bytes from off on. Who reads up to the end gets the last
-// chunk even if it is empty: it proves that this is the end.
-func (w whole) span(off, n int64) (at, length int64) {
+// span returns the stored range for n plaintext bytes at off. A read to the end includes the last
+// chunk, even if empty, to authenticate the length.
+func (w chunkCipher) span(off, n int64) (at, length int64) {
 	at = headerBytes + off/chunkBytes*storedChunk
 	if off+n == w.size {
 		return at, StoredBytes(w.size) - at
@@ -36,8 +36,8 @@ func (w whole) span(off, n int64) (at, length int64) {
 	return at, min(headerBytes+(off+n+chunkBytes-1)/chunkBytes*storedChunk, StoredBytes(w.size)) - at
 }
 
-// decrypt fills p with the bytes from off on, of which stored is the span.
-func (w whole) decrypt(p []byte, off int64, stored []byte, s *scratch) error {
+// decrypt fills p with the plaintext at off. stored must be the range that span returned.
+func (w chunkCipher) decrypt(p []byte, off int64, stored []byte, s *scratch) error {
 	for i, skip := off/chunkBytes, int(off%chunkBytes); len(stored) > 0; i, skip = i+1, 0 {
 		chunk := stored[:min(len(stored), storedChunk)]
 		direct := skip == 0 && len(chunk)-tagBytes <= len(p)
@@ -47,7 +47,7 @@ func (w whole) decrypt(p []byte, off int64, stored []byte, s *scratch) error {
 		}
 		plain, err := w.aead.Open(to, s.nonce.of(i), chunk, nil)
 		if err != nil {
-			return damaged("encrypted data at offset %d failed authentication", i*chunkBytes)
+			return corruptf("encrypted data at offset %d failed authentication", i*chunkBytes)
 		}
 		n := len(plain)
 		if !direct {
@@ -58,14 +58,14 @@ func (w whole) decrypt(p []byte, off int64, stored []byte, s *scratch) error {
 	return nil
 }
 
-// readAt is io.ReaderAt over what stored has.
-func (w whole) readAt(stored io.ReaderAt, p []byte, off int64) (int, error) {
+// readAt implements io.ReaderAt over the ciphertext in stored.
+func (w chunkCipher) readAt(stored io.ReaderAt, p []byte, off int64) (int, error) {
 	s := scratches.Get().(*scratch)
 	defer scratches.Put(s)
 	return readBatches(p, off, w.size, func(part []byte, off int64) (int, error) {
 		part = part[:min(int64(len(part)), batchChunks*chunkBytes-off%chunkBytes)]
 		at, length := w.span(off, int64(len(part)))
-		raw := s.room(length)
+		raw := s.buffer(length)
 		if err := readFull(stored, raw, at); err != nil {
 			return 0, err
 		}
@@ -76,7 +76,7 @@ func (w whole) readAt(stored io.ReaderAt, p []byte, off int64) (int, error) {
 	})
 }
 
-// readBatches keeps the contract of io.ReaderAt for size bytes, of which read gives some at a time.
+// readBatches implements io.ReaderAt semantics for size bytes on top of partial reads.
 func readBatches(p []byte, off, size int64, read func(part []byte, off int64) (int, error)) (n int, err error) {
 	if off < 0 {
 		return 0, errors.New("negative offset")
@@ -92,26 +92,26 @@ func readBatches(p []byte, off, size int64, read func(part []byte, off int64) (i
 	return n, err
 }
 
-// readFull fills p. An end before that is damage: the bytes were there when the file was opened.
+// readFull fills p. An early EOF is corruption, because the size was checked on open.
 func readFull(r io.ReaderAt, p []byte, off int64) error {
 	switch n, err := r.ReadAt(p, off); {
 	case n == len(p):
 		return nil
 	case errors.Is(err, io.EOF):
-		return damaged("file ends after %d bytes", off+int64(n))
+		return corruptf("file ends after %d bytes", off+int64(n))
 	default:
 		return err
 	}
 }
 
-// writer writes a whole file behind its header.
+// writer writes the body of a WriteOnce file.
 type writer struct {
 	to     io.Writer
 	aead   cipher.AEAD
-	open   []byte // what does not fill a chunk yet
+	open   []byte // incomplete chunk
 	chunks int64
 	size   int64
-	err    error // once there is one, nothing is written: a nonce must not serve twice
+	err    error // sticky, so that a nonce is never reused
 }
 
 var errFinished = errors.New("cannot append to a finished encrypted file")
@@ -122,7 +122,7 @@ func (w *writer) Write(p []byte) (int, error) {
 	defer scratches.Put(s)
 	rest := p
 	for w.err == nil && len(w.open)+len(rest) >= chunkBytes {
-		out := s.room(batchChunks * storedChunk)[:0]
+		out := s.buffer(batchChunks * storedChunk)[:0]
 		if len(w.open) > 0 {
 			n := chunkBytes - len(w.open)
 			w.open = append(w.open, rest[:n]...)
@@ -151,7 +151,7 @@ func (w *writer) Close() error {
 	if w.err == nil {
 		s := scratches.Get().(*scratch)
 		defer scratches.Put(s)
-		if _, w.err = w.to.Write(w.seal(s.room(storedChunk)[:0], w.open, s)); w.err == nil {
+		if _, w.err = w.to.Write(w.seal(s.buffer(storedChunk)[:0], w.open, s)); w.err == nil {
 			w.err = errFinished
 		}
 	}
@@ -161,7 +161,7 @@ func (w *writer) Close() error {
 	return w.err
 }
 
-// reader reads a whole file behind its header, front to back. It gives no byte that is not proved.
+// reader streams the body of a WriteOnce file, returning only authenticated bytes.
 type reader struct {
 	from   io.Reader
 	aead   cipher.AEAD
@@ -196,7 +196,7 @@ func (r *reader) next() ([]byte, error) {
 	}
 	plain, err := r.aead.Open(r.buf[:0], r.nonce.of(r.chunks), r.buf[:n], nil)
 	if err != nil {
-		return nil, damaged("encrypted data at offset %d failed authentication", r.chunks*chunkBytes)
+		return nil, corruptf("encrypted data at offset %d failed authentication", r.chunks*chunkBytes)
 	}
 	if r.chunks++; n < storedChunk {
 		return plain, io.EOF
@@ -204,7 +204,8 @@ func (r *reader) next() ([]byte, error) {
 	return plain, nil
 }
 
-// fill reads until p is full or r ends. Other than io.ReadFull it tells an end from a connection that broke.
+// fill reads until p is full or r ends. Unlike io.ReadFull, it distinguishes EOF from a broken
+// connection.
 func fill(r io.Reader, p []byte) (n int, err error) {
 	for n < len(p) && err == nil {
 		var got int
@@ -217,16 +218,16 @@ func fill(r io.Reader, p []byte) (n int, err error) {
 	return n, err
 }
 
-// encrypting shows size bytes as the whole file that they make, at any offset: uploads go in parts, and again. The bytes
-// must not change meanwhile.
-type encrypting struct {
-	whole
+// encryptingReader provides random access to the ciphertext, for multipart uploads and retries. The
+// plaintext must not change while it is in use.
+type encryptingReader struct {
+	chunkCipher
 	head  []byte
 	plain io.ReaderAt
 }
 
 // ReadAt implements io.ReaderAt.
-func (e *encrypting) ReadAt(p []byte, off int64) (int, error) {
+func (e *encryptingReader) ReadAt(p []byte, off int64) (int, error) {
 	s := scratches.Get().(*scratch)
 	defer scratches.Put(s)
 	return readBatches(p, off, StoredBytes(e.size), func(part []byte, off int64) (int, error) {
@@ -238,6 +239,6 @@ func (e *encrypting) ReadAt(p []byte, off int64) (int, error) {
 		if err := readFull(e.plain, chunk, i*chunkBytes); err != nil {
 			return 0, err
 		}
-		return copy(part, e.aead.Seal(s.room(storedChunk)[:0], s.nonce.of(i), chunk, nil)[skip:]), nil
+		return copy(part, e.aead.Seal(s.buffer(storedChunk)[:0], s.nonce.of(i), chunk, nil)[skip:]), nil
 	})
 }

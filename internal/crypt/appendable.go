@@ -18,25 +18,24 @@ const (
 	recordOverhead = lengthBytes + nonceBytes + tagBytes
 )
 
-// growing is an open growing file.
-type growing struct {
+// appendableFile is an open file in the Appendable form.
+type appendableFile struct {
 	vfs.File
 	aead cipher.AEAD
-	// torn tells that bytes may lie behind the last record, which go before the next one is written.
+	// torn is true if garbage may follow the last record. The next write truncates it.
 	torn bool
 
 	mu sync.RWMutex // guards starts: the writer appends while others read
-	// starts has the offset of each record, and behind them the size.
+	// starts holds each record's plaintext offset, followed by the file size.
 	starts []int64
 }
 
-// storedAt returns where the record of a number and an offset is stored.
+// storedAt returns the on-disk position of record i, whose plaintext offset is off.
 func storedAt(i int, off int64) int64 { return headerBytes + off + int64(i)*recordOverhead }
 
-// openGrowing finds the records of a file. Those at its end that are not whole were being written when the process or
-// the machine stopped, and do not count.
-func openGrowing(f vfs.File, aead cipher.AEAD, stored int64) (*growing, error) {
-	g := &growing{File: f, aead: aead, starts: []int64{0}, torn: true}
+// openAppendable indexes a file's records, ignoring a tail torn by a crash.
+func openAppendable(f vfs.File, aead cipher.AEAD, stored int64) (*appendableFile, error) {
+	g := &appendableFile{File: f, aead: aead, starts: []int64{0}, torn: true}
 	in := bufio.NewReaderSize(io.NewSectionReader(f, headerBytes, stored-headerBytes), int(min(stored, 64<<10)))
 	for off := int64(0); ; {
 		head, err := in.Peek(lengthBytes)
@@ -65,14 +64,14 @@ func openGrowing(f vfs.File, aead cipher.AEAD, stored int64) (*growing, error) {
 	return g, nil
 }
 
-func (g *growing) records() []int64 {
+func (g *appendableFile) records() []int64 {
 	g.mu.RLock()
 	defer g.mu.RUnlock()
 	return g.starts
 }
 
 // Size implements vfs.File.
-func (g *growing) Size() (int64, error) {
+func (g *appendableFile) Size() (int64, error) {
 	starts := g.records()
 	return starts[len(starts)-1], nil
 }
@@ -87,7 +86,7 @@ func recordOf(starts []int64, off int64) int {
 }
 
 // ReadAt implements vfs.File.
-func (g *growing) ReadAt(p []byte, off int64) (int, error) {
+func (g *appendableFile) ReadAt(p []byte, off int64) (int, error) {
 	s := scratches.Get().(*scratch)
 	defer scratches.Put(s)
 	starts := g.records()
@@ -95,7 +94,7 @@ func (g *growing) ReadAt(p []byte, off int64) (int, error) {
 		first := recordOf(starts, off)
 		end := min(recordOf(starts, off+int64(len(part))-1)+1, first+batchChunks)
 		at := storedAt(first, starts[first])
-		raw := s.room(storedAt(end, starts[end]) - at)
+		raw := s.buffer(storedAt(end, starts[end]) - at)
 		if err := readFull(g.File, raw, at); err != nil {
 			return 0, err
 		}
@@ -103,7 +102,7 @@ func (g *growing) ReadAt(p []byte, off int64) (int, error) {
 			length := starts[i+1] - starts[i] + recordOverhead
 			plain, err := g.aead.Open(s.plain[:0], nil, raw[lengthBytes:length], s.nonce.of(starts[i]))
 			if err != nil {
-				return n, damaged("encrypted data at offset %d failed authentication", starts[i])
+				return n, corruptf("encrypted data at offset %d failed authentication", starts[i])
 			}
 			n += copy(part[n:], plain[off+int64(n)-starts[i]:])
 			raw = raw[length:]
@@ -113,15 +112,15 @@ func (g *growing) ReadAt(p []byte, off int64) (int, error) {
 }
 
 // Write implements vfs.File.
-func (g *growing) Write(p []byte) (n int, err error) {
+func (g *appendableFile) Write(p []byte) (n int, err error) {
 	s := scratches.Get().(*scratch)
 	defer scratches.Put(s)
-	if err := g.mend(); err != nil {
+	if err := g.truncateTornTail(); err != nil {
 		return 0, err
 	}
 	for batch := range slices.Chunk(p, batchChunks*chunkBytes) {
-		starts := g.records() // readers do not look at what is appended to it
-		out := s.room(batchChunks * (chunkBytes + recordOverhead))[:0]
+		starts := g.records() // readers cannot see appended elements yet
+		out := s.buffer(batchChunks * (chunkBytes + recordOverhead))[:0]
 		for record := range slices.Chunk(batch, chunkBytes) {
 			off := starts[len(starts)-1]
 			out = g.aead.Seal(binary.LittleEndian.AppendUint32(out, uint32(len(record))), nil, record, s.nonce.of(off))
@@ -137,14 +136,14 @@ func (g *growing) Write(p []byte) (n int, err error) {
 	return n, nil
 }
 
-func (g *growing) set(starts []int64) {
+func (g *appendableFile) set(starts []int64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.starts = starts
 }
 
-// mend cuts off what lies behind the last record.
-func (g *growing) mend() error {
+// truncateTornTail removes any bytes after the last record.
+func (g *appendableFile) truncateTornTail() error {
 	if !g.torn {
 		return nil
 	}
@@ -154,8 +153,8 @@ func (g *growing) mend() error {
 	return err
 }
 
-// Truncate implements vfs.File. Where it cuts a record, a crash may take all of that.
-func (g *growing) Truncate(size int64) error {
+// Truncate implements vfs.File. If it splits a record, a crash may lose that whole record.
+func (g *appendableFile) Truncate(size int64) error {
 	starts := g.records()
 	if size < 0 {
 		return errors.New("negative size")

@@ -1,0 +1,209 @@
+package auth
+
+import (
+	"container/list"
+	"context"
+	"net"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// PreAuthTimeout is how long a connection has to authenticate.
+	LobbyTime = 10 * time.Second
+	// defaultSlots is the default limit on unauthenticated connections.
+	defaultSlots = 500
+	// MaxHeaderBytes limits request headers, and so the memory of unauthenticated connections.
+	MaxHeaderBytes = 64 << 10
+)
+
+// PreAuthLimiter limits a listener's unauthenticated connections and closes them after
+// PreAuthTimeout. When all slots are taken, a new connection evicts one from the address with the
+// most slots, preferring silent connections, then the oldest. Logins take milliseconds, so a
+// connection flood does not lock out other clients. It is safe for concurrent use.
+type Lobby struct {
+	slots int
+
+	mu      sync.Mutex
+	pending list.List       // of *Slot, oldest first
+	from    map[string]*int // slot count by address
+}
+
+// Slot is a connection's entry in a PreAuthLimiter.
+type Seat struct {
+	limiter *Lobby
+	conn    net.Conn
+	from    string
+	late    *time.Timer
+
+	// limiter.mu guards the fields below.
+	at     *list.Element // nil once released
+	peers  *int          // slot count of this address
+	active bool
+}
+
+// NewPreAuthLimiter returns a limiter. If slots is 0, it is derived from the file descriptor limit,
+// up to 500.
+func NewLobby(slots int) *Lobby {
+	if slots == 0 {
+		slots = min(defaultSlots, fileBudget())
+	}
+	return &Lobby{slots: slots, from: map[string]*int{}}
+}
+
+// Acquire assigns c a slot. The caller must release it when closing c.
+func (l *Lobby) Enter(c net.Conn) *Seat {
+	s := &Seat{limiter: l, conn: c, from: network(c.RemoteAddr().String())}
+	if out := l.insert(s); out != nil {
+		out.conn.Close()
+	}
+	return s
+}
+
+// insert adds s and returns the evicted slot, if any.
+func (l *Lobby) insert(s *Seat) (out *Seat) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.pending.Len() >= l.slots {
+		out = l.victim()
+		out.releaseLocked()
+	}
+	if s.peers = l.from[s.from]; s.peers == nil {
+		s.peers = new(int)
+		l.from[s.from] = s.peers
+	}
+	*s.peers++
+	s.at = l.pending.PushBack(s)
+	s.late = time.AfterFunc(LobbyTime, func() {
+		if s.Leave() {
+			s.conn.Close()
+		}
+	})
+	return out
+}
+
+// victim returns the slot to evict. The caller holds mu.
+func (l *Lobby) victim() *Seat {
+	var out *Seat
+	for e := l.pending.Front(); e != nil; e = e.Next() {
+		s := e.Value.(*Seat)
+		if out == nil || *s.peers > *out.peers || *s.peers == *out.peers && out.active && !s.active {
+			out = s
+		}
+	}
+	return out
+}
+
+// MarkActive records that the client has sent data.
+func (s *Seat) Spoken() {
+	s.limiter.mu.Lock()
+	defer s.limiter.mu.Unlock()
+	s.active = true
+}
+
+// Release frees the slot and reports whether it was still held.
+func (s *Seat) Leave() bool {
+	s.limiter.mu.Lock()
+	defer s.limiter.mu.Unlock()
+	return s.releaseLocked()
+}
+
+// releaseLocked is Release for a caller that holds limiter.mu.
+func (s *Seat) releaseLocked() bool {
+	if s.at == nil {
+		return false
+	}
+	s.late.Stop()
+	s.limiter.pending.Remove(s.at)
+	s.at = nil
+	if *s.peers--; *s.peers == 0 {
+		delete(s.limiter.from, s.from)
+	}
+	return true
+}
+
+// Len returns the number of connections without credentials.
+func (l *Lobby) Len() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.pending.Len()
+}
+
+// Listener wraps inner so that connections hold a slot until they authenticate or close.
+func (l *Lobby) Listener(inner net.Listener) net.Listener { return &limitedListener{inner, l} }
+
+type limitedListener struct {
+	net.Listener
+	limiter *Lobby
+}
+
+// Accept implements net.Listener.
+func (l *limitedListener) Accept() (net.Conn, error) {
+	c, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return &pendingConn{Conn: c, slot: l.limiter.Enter(c)}, nil
+}
+
+// pendingConn is a connection that holds a slot until it authenticates.
+type pendingConn struct {
+	net.Conn
+	slot             *Seat
+	active, admitted atomic.Bool
+}
+
+// Read implements net.Conn.
+func (g *pendingConn) Read(p []byte) (int, error) {
+	n, err := g.Conn.Read(p)
+	if n > 0 && !g.active.Swap(true) {
+		g.slot.Spoken()
+	}
+	return n, err
+}
+
+// NetConn returns the connection as it was accepted.
+func (g *pendingConn) NetConn() net.Conn { return g.Conn }
+
+// Close implements net.Conn.
+func (g *pendingConn) Close() error {
+	g.slot.Leave()
+	return g.Conn.Close()
+}
+
+func (g *pendingConn) admit() {
+	if !g.admitted.Swap(true) {
+		g.slot.Leave()
+	}
+}
+
+type pendingConnKey struct{}
+
+// ConnContext is the http.Server.ConnContext hook for a PreAuthLimiter's listener.
+func ConnContext(ctx context.Context, c net.Conn) context.Context {
+	if g, ok := c.(*pendingConn); ok {
+		return context.WithValue(ctx, pendingConnKey{}, g)
+	}
+	return ctx
+}
+
+// CloseUnauthenticated is middleware that disables keep-alive until a Gate authenticates the
+// connection, so that idle connections hold no slot.
+func Strangers(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if g, ok := r.Context().Value(pendingConnKey{}).(*pendingConn); ok && !g.admitted.Load() {
+			w.Header().Set("Connection", "close")
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+// admitConn releases the connection's slot and re-enables keep-alive.
+func admitConn(w http.ResponseWriter, r *http.Request) {
+	if g, ok := r.Context().Value(pendingConnKey{}).(*pendingConn); ok {
+		g.admit()
+		w.Header().Del("Connection")
+	}
+}

@@ -1,0 +1,167 @@
+package auth
+
+import (
+	"context"
+	"hash/maphash"
+	"net/netip"
+	"sync"
+	"time"
+)
+
+// ErrTooManyFailures is returned when a login would be throttled for longer than maxThrottleWait.
+const ErrTooManyFailures = loginError("too many failed logins from this address: try again in a moment")
+
+// Each wrong password adds userPenalty for the user and address, and addressPenalty for the
+// address. Attempts wait once the debt exceeds throttleBurst.
+const (
+	userPenalty     = 50 * time.Millisecond
+	addressPenalty  = 10 * time.Millisecond
+	throttleBurst   = time.Second
+	maxThrottleWait = 5 * time.Second
+	// maxThrottleKeys is the map size at which expired entries are pruned.
+	maxThrottleKeys = 4096
+	// exemptionTTL is how long a successful login exempts a user from the address's debt, because
+	// many users may share a proxy.
+	exemptionTTL = 12 * time.Hour
+)
+
+// Throttle slows password guessing with leaky buckets per user and address, and per address. Wrong
+// passwords add a time debt that later attempts wait out; correct ones are free. Other addresses
+// are unaffected, and a user who recently logged in from the address waits only for failures on
+// that user name. It is safe for concurrent use.
+type Pace struct {
+	now  func() time.Time
+	seed maphash.Seed
+
+	mu     sync.Mutex
+	debt   map[throttleKey]time.Time // when it will be paid
+	exempt map[throttleKey]time.Time // expiry of each user's exemption from the address debt
+}
+
+// throttleKey is a hash of user and address, so that long names cannot exhaust memory.
+type throttleKey uint64
+
+func (p *Pace) key(user, address string) throttleKey {
+	return throttleKey(maphash.Comparable(p.seed, [2]string{user, address}))
+}
+
+// NewThrottle returns a Throttle. A nil clock means time.Now.
+func NewPace(now func() time.Time) *Pace {
+	if now == nil {
+		now = time.Now
+	}
+	return &Pace{now: now, seed: maphash.MakeSeed(), debt: map[throttleKey]time.Time{}, exempt: map[throttleKey]time.Time{}}
+}
+
+// Wait blocks until an attempt from addr (host:port) may proceed. The caller must call done once
+// with the outcome.
+func (p *Pace) Wait(ctx context.Context, user, addr string) (done func(right bool), err error) {
+	from := network(addr)
+	keys := []throttleKey{p.key(user, from), p.key("", from)}
+	costs := [...]time.Duration{userPenalty, addressPenalty}
+	var charged [len(costs)]bool
+	var wait time.Duration
+	p.mu.Lock()
+	now := p.now()
+	if p.exempt[keys[0]].After(now) {
+		keys = keys[:1]
+	}
+	for i, k := range keys {
+		if until, owes := p.debt[k]; owes && until.After(now) {
+			wait = max(wait, until.Sub(now)-throttleBurst)
+			charged[i] = true
+		}
+	}
+	if wait > maxThrottleWait {
+		p.mu.Unlock()
+		return nil, ErrTooManyFailures
+	}
+	for i, k := range keys {
+		if charged[i] { // charge in advance so that concurrent attempts queue
+			p.debt[k] = p.debt[k].Add(costs[i])
+		}
+	}
+	p.mu.Unlock()
+	done = func(right bool) {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if right {
+			p.recordSuccess(keys[0])
+		}
+		for i, k := range keys {
+			switch {
+			case right && charged[i]:
+				p.add(k, -costs[i])
+			case !right && !charged[i]:
+				p.add(k, costs[i])
+			}
+		}
+	}
+	return done, pause(ctx, wait)
+}
+
+// add changes a debt; the caller holds mu.
+func (p *Pace) add(k throttleKey, d time.Duration) {
+	now := p.now()
+	dropPast(p.debt, now)
+	from := p.debt[k]
+	if from.Before(now) {
+		from = now
+	}
+	if until := from.Add(d); until.After(now) {
+		p.debt[k] = until
+	} else {
+		delete(p.debt, k)
+	}
+}
+
+// recordSuccess grants an exemption, clearing all others if the map is full. The caller holds mu.
+func (p *Pace) recordSuccess(k throttleKey) {
+	now := p.now()
+	dropPast(p.exempt, now)
+	if len(p.exempt) >= maxThrottleKeys {
+		clear(p.exempt)
+	}
+	p.exempt[k] = now.Add(exemptionTTL)
+}
+
+// dropPast removes expired entries from a full map.
+func dropPast(m map[throttleKey]time.Time, now time.Time) {
+	if len(m) < maxThrottleKeys {
+		return
+	}
+	for k, until := range m {
+		if !until.After(now) {
+			delete(m, k)
+		}
+	}
+}
+
+func pause(ctx context.Context, d time.Duration) error {
+	if d <= 0 {
+		return nil
+	}
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-t.C:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// network returns the unit of rate limiting: an IPv4 address or an IPv6 /64 prefix.
+func network(addr string) string {
+	ap, err := netip.ParseAddrPort(addr)
+	if err != nil {
+		return addr
+	}
+	ip := ap.Addr().Unmap().WithZone("")
+	if ip.Is6() {
+		if half, err := ip.Prefix(64); err == nil {
+			return half.String()
+		}
+	}
+	return ip.String()
+}

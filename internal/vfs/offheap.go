@@ -1,0 +1,9 @@
+package vfs
+
+import "sync/atomic"
+
+var offHeap atomic.Int64
+
+// OffHeapBytes returns the anonymous memory allocated by this package, which the garbage collector
+// does not see.
+func Beside() int64 { return offHeap.Load() }

@@ -1,7 +1,6 @@
-// Package api is the protocol between roles: the generated messages in
-// api/pb, the version of the protocol, and Go interfaces that are implemented
-// both by the role itself (one process) and by a gRPC client. It imports
-// nothing of ours but internal/schema.
+// Package api defines the protocol between controllers, brokers, servers and minions. It has the
+// controller's interfaces, their gRPC client, and helpers that interpret the messages in api/pb, so
+// that all roles agree on their meaning. In a single process, roles call the interfaces directly.
 package api
 
 import (
@@ -30,21 +29,22 @@ type Controller interface {
 	PublishSegment(ctx context.Context, r *pb.PublishSegmentRequest) (*pb.SegmentResponse, error)
 	DurableSegment(ctx context.Context, r *pb.DurableSegmentRequest) (*pb.SegmentResponse, error)
 	StopPartition(ctx context.Context, r *pb.StopPartitionRequest) (*pb.ApplyResponse, error)
-	// ServeSegments tells which copies of segments an instance answers queries of.
+	// ServeSegments reports which segments an instance has started or stopped serving.
 	ServeSegments(ctx context.Context, r *pb.ServeSegmentsRequest) (*pb.ApplyResponse, error)
-	// Propose carries out a command of the state machine: it was done, and the answer's
-	// index is that of a state which shows it, or it was refused (*Error). ErrUnavailable
-	// leaves it open; the same command may come again.
+	// Propose applies a state machine command and returns an index at which its effect is visible,
+	// or an *Error. After ErrUnavailable the outcome is unknown, and the same command may be
+	// retried.
 	Propose(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error)
-	// Define changes tables, and what else SQL knows: all of a request or nothing.
+	// Define applies DDL atomically.
 	Define(ctx context.Context, r *pb.DefineRequest) (*pb.DefineResponse, error)
 	// ReadCommits returns the records of old commits (pb.CommitRun).
 	ReadCommits(ctx context.Context, r *pb.CommitRecordsRequest) (*pb.CommitRecords, error)
-	// ReadUsage returns what tables have used, as far as it was reported.
+	// ReadUsage returns the reported resource usage.
 	ReadUsage(ctx context.Context, r *pb.UsageRequest) (*pb.UsageRows, error)
-	// ReadAudit returns a page of the audit trail, which has all that was safe before the call.
+	// ReadAudit returns a page of the audit log, which includes every entry that was durable before
+	// the call.
 	ReadAudit(ctx context.Context, r *pb.AuditRequest) (*pb.AuditPage, error)
-	// Status returns the leader and what it last heard of every instance.
+	// Status returns the leader and the last heartbeat of each instance.
 	Status(ctx context.Context) (*pb.StatusResponse, error)
 	// LatestIndex returns the index of a state that has all that was committed before
 	// the call.
@@ -56,8 +56,8 @@ type Controller interface {
 type Tasks interface {
 	Register(ctx context.Context, r *pb.RegisterRequest) (*pb.RegisterResponse, error)
 	Heartbeat(ctx context.Context, r *pb.HeartbeatRequest) (*pb.HeartbeatResponse, error)
-	// LeaseUnits gives a worker pieces of tasks to work on.
+	// LeaseUnits assigns subtasks to a worker.
 	LeaseUnits(ctx context.Context, r *pb.LeaseUnitsRequest) (*pb.LeaseUnitsResponse, error)
-	// ReportUnit renews the lease of a piece, or ends it.
+	// ReportUnit renews the lease of a subtask or reports its outcome.
 	ReportUnit(ctx context.Context, r *pb.ReportUnitRequest) (*pb.ReportUnitResponse, error)
 }

@@ -25,7 +25,7 @@ type fake struct {
 	lease int64
 	err   error
 	calls int
-	// within is the promise of another event, which never comes.
+	// within is sent as WithinMillis, but no further event follows.
 	within uint32
 }
 
@@ -105,7 +105,7 @@ func TestClientGivesUp(t *testing.T) {
 	}
 }
 
-// TestClientPassesRefusals expects refusals at once and as they were made.
+// TestClientDoesNotRetryErrors checks that permanent errors are returned immediately and unchanged.
 func TestClientPassesRefusals(t *testing.T) {
 	for _, want := range []*Error{ErrInvalid, ErrNotFound, ErrConflict, ErrFenced, ErrUnsupported} {
 		f := &fake{err: Errorf(want.Code, "because")}
@@ -133,7 +133,7 @@ func TestClientWatch(t *testing.T) {
 	}
 }
 
-// A controller that stands still is left for the next one.
+// The client fails over from a controller whose watch goes silent.
 func TestClientLeavesSilentController(t *testing.T) {
 	c := client(t, serve(t, &fake{lease: 5, within: 1}), serve(t, &fake{lease: 6}))
 	var seen []uint64

@@ -25,7 +25,7 @@ import (
 const (
 	// callTimeout bounds a call whose context has no deadline.
 	callTimeout = 15 * time.Second
-	// watchGrace is how late a promised event of a watch may be.
+	// watchGrace is added to WatchEvent.WithinMillis before a watch counts as dead.
 	watchGrace = 2 * time.Second
 	// attemptTimeout bounds one attempt at one controller.
 	attemptTimeout = 5 * time.Second
@@ -35,10 +35,9 @@ const (
 	MaxMessageBytes = 64 << 20
 )
 
-// Client calls the controllers over gRPC. Every controller answers every call
-// (writes are passed on to the leader), so the client stays with one and moves
-// to the next when that fails. All calls are idempotent and are tried again
-// until their context ends. A Client is safe for concurrent use.
+// Client calls the controllers over gRPC. Any controller accepts any call and forwards writes to
+// the leader, so the client sticks to one and fails over to the next. Calls are idempotent and are
+// retried until their context ends. Client is safe for concurrent use.
 type Client struct {
 	addrs   []string
 	conns   []*grpc.ClientConn
@@ -72,8 +71,8 @@ func Dial(addrs []string, secret string, more ...grpc.DialOption) (*Client, erro
 func DialOptions(secret string, more ...grpc.DialOption) []grpc.DialOption {
 	opts := []grpc.DialOption{
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
-		// By default the pause between attempts grows to two minutes. A controller whose machine was
-		// replaced would still count as away when the next one goes.
+		// gRPC's default backoff grows to two minutes. In a rolling replacement, one controller
+		// would still count as down when the next one stops.
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff:           backoff.Config{BaseDelay: time.Second, Multiplier: 1.6, Jitter: 0.2, MaxDelay: 2 * time.Second},
 			MinConnectTimeout: 10 * time.Second,
@@ -87,8 +86,8 @@ func DialOptions(secret string, more ...grpc.DialOption) []grpc.DialOption {
 	return append(opts, more...)
 }
 
-// Over returns the option that opens connections by a dialer. TLS lies below gRPC, as it does
-// below Raft and HTTP, so that one port can take both it and plain text for a while.
+// WithDialer returns an option that dials with d, if it is not nil. TLS is layered below gRPC, as
+// for Raft and HTTP, so that a port can accept both TLS and plaintext during a migration.
 func Over(d certs.Dialer) grpc.DialOption {
 	if d == nil {
 		return grpc.EmptyDialOption{}
@@ -119,10 +118,10 @@ func (c *Client) pick() (pb.ControllerClient, uint32) {
 	return pb.NewControllerClient(c.conns[int(n)%len(c.conns)]), n
 }
 
-// moveOn goes to the next controller unless another call already did.
+// failOver switches to the next controller unless another call already has.
 func (c *Client) moveOn(from uint32) { c.current.CompareAndSwap(from, from+1) }
 
-// call tries a call until it succeeds, is refused, or ctx ends.
+// call retries f until it succeeds, fails permanently, or ctx ends.
 func call[R any](ctx context.Context, c *Client, f func(context.Context, pb.ControllerClient) (R, error)) (R, error) {
 	if _, has := ctx.Deadline(); !has {
 		var cancel context.CancelFunc
@@ -133,7 +132,7 @@ func call[R any](ctx context.Context, c *Client, f func(context.Context, pb.Cont
 		client, n := c.pick()
 		res, err := attempt(ctx, client, f)
 		if status.Code(err) == codes.DeadlineExceeded {
-			c.moveOn(n) // the next call need not wait for this one as well
+			c.moveOn(n) // spare the next call this timeout
 			return res, Errorf(http.StatusServiceUnavailable, "timed out waiting for a controller")
 		}
 		if err == nil || !retryable(ctx, err) {
@@ -238,7 +237,7 @@ func (c *Client) Propose(ctx context.Context, cmd *pb.Command) (*pb.ApplyRespons
 	})
 }
 
-// PurgeSegments tells that the deep-store copies of deleted segments are gone.
+// PurgeSegments reports that the deep store files of deleted segments have been removed.
 func (c *Client) PurgeSegments(ctx context.Context, r *pb.PurgeSegmentsRequest) (*pb.ApplyResponse, error) {
 	return call(ctx, c, func(ctx context.Context, cc pb.ControllerClient) (*pb.ApplyResponse, error) {
 		return cc.PurgeSegments(ctx, r)
@@ -316,7 +315,7 @@ func (c *Client) Watch(ctx context.Context, r *pb.WatchRequest, f func(*pb.Watch
 	var silent atomic.Bool
 	silence := time.AfterFunc(time.Hour, func() { silent.Store(true); cancel() })
 	defer silence.Stop()
-	silence.Stop() // until an event promises another one
+	silence.Stop() // armed by WithinMillis
 	for {
 		ev, err := stream.Recv()
 		silence.Stop()

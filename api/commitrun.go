@@ -17,10 +17,10 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// ErrCommitRecords is returned (wrapped) for records of commits that are not those of their run.
+// ErrCommitRecords is wrapped by errors for records that are corrupt or do not match their run.
 var ErrCommitRecords = errors.New("archived commit records are corrupt")
 
-// maxPackedCommits bounds the records of a run when they are unpacked.
+// maxPackedCommits limits the decompressed size of a run's records, in bytes.
 const maxPackedCommits = 1 << 30
 
 var (
@@ -32,8 +32,8 @@ var (
 	})
 )
 
-// PackCommits makes a run of commits that follow each other, and their records. before is the hash of the
-// one before the first.
+// PackCommits archives a non-empty list of consecutive commits as a run and compressed records.
+// before is the hash of the preceding commit.
 func PackCommits(before []byte, list []*pb.Commit) (*pb.CommitRun, []byte, error) {
 	last := list[len(list)-1]
 	r := &pb.CommitRun{First: list[0].Number, Last: last.Number, LastMicros: last.TimeMicros, LastIndex: last.Index, Hash: last.Hash}
@@ -81,8 +81,7 @@ func addToRun(r *pb.CommitRun, number uint64, c *pb.TableCommit) {
 	t.Last, t.EndSeq = number, c.EndSeq
 }
 
-// UnpackCommits returns the commits of a run from their records. They are those that the run stands for: the
-// hashes that follow from them lead to that of the run.
+// UnpackCommits decodes a run's records and verifies their hash chain against the run.
 func UnpackCommits(r *pb.CommitRun, records []byte) ([]*pb.Commit, error) {
 	z, err := commitUnpacker()
 	if err != nil {
@@ -107,8 +106,8 @@ func UnpackCommits(r *pb.CommitRun, records []byte) ([]*pb.Commit, error) {
 	return packed.Commits, nil
 }
 
-// CommitContent returns a hash of what a commit did to temporal tables. Who sends the same rows by the same
-// statements makes the same blocks of them.
+// CommitContent hashes a commit's changes to temporal tables, in order to recognize retries. The
+// same statements with the same rows yield the same blocks and hash.
 func CommitContent(tables []*pb.TableCommit) []byte {
 	tables = slices.Clone(tables)
 	slices.SortStableFunc(tables, func(a, b *pb.TableCommit) int { return cmp.Compare(a.TableId, b.TableId) })
@@ -124,7 +123,7 @@ func CommitContent(tables []*pb.TableCommit) []byte {
 	return sum[:]
 }
 
-// PastCommit is what a run has of a commit.
+// PastCommit is the number, time (Unix microseconds) and log index of a commit.
 type PastCommit struct {
 	Number uint64
 	Micros int64
@@ -145,7 +144,7 @@ func PastCommits(r *pb.CommitRun) iter.Seq[PastCommit] {
 	}
 }
 
-// PastRows are the rows that a commit gave to a table, as its run has them.
+// PastRows is the range of rows [FirstSeq, EndSeq) that a commit added to a table.
 type PastRows struct{ Number, FirstSeq, EndSeq uint64 }
 
 // PastRowsOf iterates over the commits of a table in a run.
@@ -166,7 +165,7 @@ func PastRowsOf(t *pb.TableRun) iter.Seq[PastRows] {
 	}
 }
 
-// next takes a number from the front of b, which ends where it is damaged.
+// next consumes a uvarint from b. On corrupt input it empties b and returns 0.
 func next(b *[]byte) uint64 {
 	x, n := binary.Uvarint(*b)
 	if n <= 0 {

@@ -11,7 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// manyCommits makes commits of two tables that follow from each other.
+// manyCommits returns a hash chain of n commits on two tables.
 func manyCommits(n int) (before []byte, list []*pb.Commit) {
 	hash := []byte("before")
 	seqs := map[uint32]uint64{1: 100, 2: 0}
@@ -32,7 +32,7 @@ func manyCommits(n int) (before []byte, list []*pb.Commit) {
 	return []byte("before"), list
 }
 
-// TestPackCommits: a run has of each commit what is asked for, and its records are the commits.
+// TestPackCommits checks the run's summaries and the round trip of its records.
 func TestPackCommits(t *testing.T) {
 	before, list := manyCommits(50)
 	r, records, err := PackCommits(before, list)
@@ -79,7 +79,7 @@ func TestPackCommits(t *testing.T) {
 	}
 }
 
-// FuzzCommitRun reads what no PackCommits has written.
+// FuzzCommitRun decodes arbitrary bytes as a run.
 func FuzzCommitRun(f *testing.F) {
 	before, list := manyCommits(9)
 	r, _, err := PackCommits(before, list)

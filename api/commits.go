@@ -9,24 +9,23 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// Codes of refusals that have a SQLSTATE of their own.
+// Values of Error.Code that map to their own SQLSTATE.
 const (
-	// StillReferred: foreign keys refer to a key that would go.
+	// CodeKeyReferenced means that a foreign key references the key being dropped.
 	StillReferred = http.StatusFailedDependency
-	// NoKeyThere: a foreign key would refer to columns that are no unique key.
+	// CodeNoUniqueKey means that the referenced columns are not a unique key.
 	NoKeyThere = http.StatusExpectationFailed
-	// HeadMoved: a table of the transaction has a later commit than the client demands.
+	// CodeHeadMoved means that an IF HEAD condition failed.
 	HeadMoved = http.StatusPreconditionRequired
-	// TokenReused: another commit has the token.
+	// CodeTokenReused means that a different commit has the same idempotency token.
 	TokenReused = http.StatusLocked
 )
 
-// BackToNothing stands for the commit before all others, where a commit takes a table back to an earlier one:
-// nothing was known then.
+// RollbackToEmpty is the rollback target that precedes all commits.
 const BackToNothing = math.MaxUint64
 
-// CommitHash returns the hash of a commit behind one with another hash, nil for the first. It covers
-// all that the commit says, so that the latest hash vouches for the whole history.
+// CommitHash returns the SHA-256 of c chained to the previous commit's hash, which is nil for the
+// first commit. The latest hash therefore authenticates the whole history.
 func CommitHash(before []byte, c *pb.Commit) []byte {
 	var b []byte
 	number := func(n uint64) { b = binary.BigEndian.AppendUint64(b, n) }

@@ -6,7 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// DeadIndex returns the log entry that last took rows of a segment away, 0 for none.
+// DeadIndex returns the log index of the last delete in seg, or 0.
 func DeadIndex(seg *pb.Segment) uint64 {
 	if n := len(seg.GetDead()); n > 0 {
 		return seg.Dead[n-1].Index
@@ -14,7 +14,7 @@ func DeadIndex(seg *pb.Segment) uint64 {
 	return 0
 }
 
-// DeadRows returns how many rows of a segment are dead.
+// DeadRows returns the number of deleted rows in seg.
 func DeadRows(seg *pb.Segment) (n uint64) {
 	for _, d := range seg.GetDead() {
 		n += d.Count
@@ -22,7 +22,7 @@ func DeadRows(seg *pb.Segment) (n uint64) {
 	return n
 }
 
-// ParseDead reads the row numbers of a set of dead rows. It trusts no byte.
+// ParseDead decodes and validates an untrusted delete bitmap.
 func ParseDead(raw []byte) (*roaring.Bitmap, error) {
 	rows := roaring.New()
 	if err := rows.UnmarshalBinary(raw); err != nil {

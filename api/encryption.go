@@ -12,8 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Encrypts tells whether a cluster encrypts what it keeps: whether one of its controllers does. known is false
-// while none has registered.
+// Encrypts reports whether any controller has a cluster key. known is false until a controller has
+// registered.
 func Encrypts(all iter.Seq[*pb.Instance]) (encrypts, known bool) {
 	for i := range all {
 		if i.Role == pb.Role_ROLE_CONTROLLER && !i.Removed {
@@ -23,7 +23,7 @@ func Encrypts(all iter.Seq[*pb.Instance]) (encrypts, known bool) {
 	return encrypts, known
 }
 
-// CheckEncrypts refuses an instance that encrypts in a cluster that does not, and the other way round.
+// CheckEncrypts fails if an instance and its cluster disagree on whether to encrypt.
 func CheckEncrypts(cluster bool, id string, instance bool) error {
 	switch {
 	case cluster && !instance:
@@ -34,8 +34,9 @@ func CheckEncrypts(cluster bool, id string, instance bool) error {
 	return nil
 }
 
-// ClusterKey returns the key of tables that have none, "" if the cluster does not encrypt. With an error the instances
-// that write files differ, as they do while that key is changed; the key is then the one that came last.
+// ClusterKey returns the default encryption key of tables, or "" if the cluster does not encrypt.
+// If instances disagree, as during a key rotation, it returns the newest instance's key and an
+// error.
 func ClusterKey(all iter.Seq[*pb.Instance]) (key string, err error) {
 	var writers []*pb.Instance
 	for i := range all {
@@ -57,17 +58,17 @@ func ClusterKey(all iter.Seq[*pb.Instance]) (key string, err error) {
 	return last.ClusterKey, nil
 }
 
-// S3Key begins the names of the keys of KMS by which S3 encrypts.
+// S3Key prefixes the names of KMS keys used for S3 server-side encryption.
 const S3Key = "sse-kms:"
 
-// KeyUse is what a table has of one key.
+// KeyUse describes a table's use of one encryption key.
 type KeyUse struct {
-	// Key is "" for segments that a cluster has in clear although it encrypts.
+	// Key is "" for plaintext segments in an encrypted cluster.
 	Key string
-	// Current tells that new segments get it.
+	// Current is true if new segments use the key.
 	Current bool
-	// Segments and Bytes are those in the deep store that queries read, or are about to. Retired ones were replaced,
-	// and are kept a while for queries of the past.
+	// Segments and Bytes count visible and staged durable segments. Retired counts the segments
+	// kept only for snapshots.
 	Segments, Bytes, Retired uint64
 	// Newest is the one of Segments that was committed last, nil for none.
 	Newest *pb.Segment
@@ -112,8 +113,8 @@ func KeyUses(e schema.Encryption, clusterKey string, segments iter.Seq[*pb.Segme
 	return uses
 }
 
-// NamesKMSKey tells whether the ARNs that segments have can be compared with the key of a config: they end with
-// its id, and say nothing of an alias.
+// NamesKMSKey reports whether e names a KMS key by ID or ARN. An alias cannot be matched with the
+// ARNs in segments.
 func NamesKMSKey(e schema.Encryption) bool {
 	return e.KMSKey != "" && !strings.Contains(e.KMSKey, "alias/")
 }
@@ -133,8 +134,8 @@ func later(a, b *pb.Segment) *pb.Segment {
 	return a
 }
 
-// Encryption returns what a table's config says of its encryption; nothing if it cannot be read. It costs little for
-// one that says nothing.
+// Encryption returns the encryption settings of a table config, or zero if it has none or is
+// invalid. It skips the full parse if there are none.
 func Encryption(config []byte) schema.Encryption {
 	var parts struct {
 		Encryption json.RawMessage `json:"encryptionConfig"`

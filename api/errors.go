@@ -11,9 +11,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Error is a refusal by a controller: an HTTP-like code and a sentence. It
-// crosses gRPC unchanged; errors.Is matches it with the sentinels below by
-// its code.
+// Error is a controller error with an HTTP-like code. errors.Is compares it with the sentinels
+// below by code. ToStatus and FromStatus carry the codes in codePairs across gRPC.
 type Error struct {
 	Code    int
 	Message string
@@ -32,24 +31,23 @@ func Errorf(code int, format string, args ...any) *Error {
 	return &Error{Code: code, Message: fmt.Sprintf(format, args...)}
 }
 
-// Refusals, for errors.Is.
+// Sentinels for errors.Is.
 var (
-	// ErrInvalid is returned for a request that is wrong in itself.
+	// ErrInvalid is returned for a malformed request.
 	ErrInvalid = &Error{http.StatusBadRequest, "invalid request"}
 	// ErrNotFound is returned when the named thing does not exist (any more):
 	// a segment whose table was deleted, for example.
 	ErrNotFound = &Error{http.StatusNotFound, "not found"}
-	// ErrConflict is returned when the state forbids the request: the name is
-	// taken, or a replica's crc differs from the committed one.
+	// ErrConflict is returned if the request conflicts with the state, for example because a name
+	// is taken.
 	ErrConflict = &Error{http.StatusConflict, "conflict"}
-	// ErrFenced is returned to an instance that acts on what is no longer its
-	// own: the segment was given to another server. It drops its work.
+	// ErrFenced is returned to an instance that has lost ownership, for example of a reassigned
+	// segment. It must abandon the work.
 	ErrFenced = &Error{http.StatusPreconditionFailed, "fenced"}
-	// ErrUnavailable is returned when no leader answered in time. Nothing, or
-	// everything, of the request was done; it may be sent again.
+	// ErrUnavailable is returned if no leader responded in time. The request may or may not have
+	// been applied, and can be retried.
 	ErrUnavailable = &Error{http.StatusServiceUnavailable, "no controller is available"}
-	// ErrUnsupported is returned for what does not exist yet, and for a
-	// request of a newer protocol version.
+	// ErrUnsupported is returned for an unimplemented feature or a newer protocol version.
 	ErrUnsupported = &Error{http.StatusUnprocessableEntity, "not supported"}
 )
 
@@ -97,8 +95,7 @@ func FromStatus(err error) error {
 	return err
 }
 
-// Plain returns an error of a gRPC call with a text for people; it is of the same
-// status.
+// Plain wraps a gRPC error with a readable message, preserving its status.
 func Plain(err error) error {
 	s, ok := status.FromError(err)
 	if err == nil || !ok {
@@ -119,7 +116,7 @@ func (e *plainError) Unwrap() error { return e.error }
 
 var dialing = regexp.MustCompile(`(?i)(?:last )?(?:connection error: )+desc = "(?:transport: )?(?:error while dialing: )?(?:dial )?(.*)"$`)
 
-// plain takes the wrapping off a message of the gRPC library.
+// plain strips gRPC's boilerplate from an error message.
 func plain(text string) string {
 	if strings.Contains(text, "keepalive ping failed") {
 		return "not responding"

@@ -12,24 +12,24 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// A temporal table forgets its past up to a horizon: commits before one, and what was true before a moment.
-// Tags and holds keep stretches of it all the same, as far as they were known when the horizon moved. The
-// horizon of the state alone says what can be read and which rows may go; RETAIN only says when it moves.
+// A temporal table's horizon is the oldest commit and valid time that it retains. Tags and legal
+// holds pin older ranges that were still retained when the horizon moved. The stored horizon alone
+// determines what is readable and what may be removed; RETAIN only determines when it advances.
 
-// The kinds of objects by which people name the past of temporal tables.
+// SQL object kinds that pin the history of temporal tables.
 const (
 	KindTag  = "tag"
 	KindHold = "hold"
 )
 
-// Forgotten is the code of refusals of what lies behind the horizon of a temporal table.
+// CodeHistoryExpired is the Error.Code for a commit before a temporal table's horizon.
 const Forgotten = http.StatusGone
 
 // horizonFragment is the version of fragments (query/plan) that came with horizons and with runs of old commits.
 const horizonFragment = 8
 
-// KnowsHorizons tells whether a broker or a server knows of horizons and of runs of old commits. One that does not
-// would answer from a part of the past as if it were the whole.
+// SupportsHorizons reports whether an instance understands horizons and archived commits. An older
+// broker or server would return wrong results from incomplete history.
 func KnowsHorizons(in *pb.Instance) bool {
 	return in.Role != pb.Role_ROLE_SERVER && in.Role != pb.Role_ROLE_BROKER || in.FragmentVersion >= horizonFragment
 }
@@ -38,28 +38,29 @@ func KnowsHorizons(in *pb.Instance) bool {
 type Tag struct {
 	Commit uint64 `json:"commit"`
 	Valid  string `json:"valid,omitempty"` // valid time, "" for all
-	Table  uint32 `json:"table,omitempty"` // that it was made on, 0 for none: it means all tables alike
+	Table  uint32 `json:"table,omitempty"` // 0 for all tables
 	Note   string `json:"note,omitempty"`
 }
 
-// Hold is the definition of an object of KindHold: rows of a temporal table that stay, whatever else is said.
+// Hold defines a legal hold, which protects rows of a temporal table from expiry and erasure.
 type Hold struct {
 	Table uint32 `json:"table"`
-	// Where is a condition of the keys, in the words of the table's columns at the commit Made; "" for all.
+	// Where is a predicate on the keys, using the column names as of commit Made. "" matches all
+	// keys.
 	Where string `json:"where,omitempty"`
 	Made  uint64 `json:"made"`
-	// From and To are the first and the last commit whose states stay, To 0 for all that come.
+	// From and To are the inclusive range of protected commits. To is 0 for no end.
 	From uint64 `json:"from"`
 	To   uint64 `json:"to,omitempty"`
-	// The valid time that stays, days or µs, nil for all; as text for people.
+	// ValidFrom and ValidTo bound the protected valid time, in days or microseconds; nil is
+	// unbounded. Valid is the range for display.
 	ValidFrom *int64 `json:"validFrom,omitempty"`
 	ValidTo   *int64 `json:"validTo,omitempty"`
 	Valid     string `json:"valid,omitempty"`
 	Reason    string `json:"reason"`
 }
 
-// Names returns the tag or the hold that an object is; both are nil for another one, and for one that
-// cannot be read.
+// ParseTagOrHold decodes a tag or legal hold. Both results are nil for other or malformed objects.
 func Names(o *pb.SQLObject) (*Tag, *Hold) {
 	if o.GetKind() != KindTag && o.GetKind() != KindHold {
 		return nil, nil
@@ -74,7 +75,7 @@ func Names(o *pb.SQLObject) (*Tag, *Hold) {
 	return d.Tag, d.Hold
 }
 
-// CommitTimes tells when commits were made.
+// CommitTimes maps between commit numbers and timestamps.
 type CommitTimes interface {
 	// CommitAt returns the latest commit up to a time in µs, 0 for none.
 	CommitAt(micros int64) uint64
@@ -82,11 +83,11 @@ type CommitTimes interface {
 	CommitMicros(commit uint64) int64
 }
 
-// maxSilence is what counts at most of a time in which nobody committed anything. So a clock that is years ahead has
-// tables forget no more than this too early.
+// maxCommitGap caps how much a period without commits counts toward retention. A clock that jumps
+// years ahead therefore expires history at most this much too early.
 const maxSilence = 92 * 24 * time.Hour
 
-// DueHorizon returns the horizon that RETAIN asks for at a time: its commit and valid time. It is nil for a table that keeps
+// DueHorizon returns the horizon that RETAIN requires at now, or nil if the table retains
 // everything.
 func DueHorizon(t *schema.Table, now time.Time, past CommitTimes) *pb.Horizon {
 	x := t.Temporal()
@@ -107,11 +108,11 @@ func DueHorizon(t *schema.Table, now time.Time, past CommitTimes) *pb.Horizon {
 	return h
 }
 
-// retainedSince returns the beginning of a period up to now, without what is more than maxSilence of any time in it without a
-// commit.
+// retainedSince returns the start of the period p that ends now, counting each gap between commits
+// as at most maxCommitGap.
 func retainedSince(p schema.Period, now time.Time, past CommitTimes) time.Time {
 	for end := now.UnixMicro(); ; {
-		// Between the end and a commit so long before it, only the gap behind that commit can be too long.
+		// Between commit n and end, only the gap directly after n can exceed maxCommitGap.
 		n := past.CommitAt(end - maxSilence.Microseconds())
 		at, next := past.CommitMicros(n), past.CommitMicros(n+1)
 		if n == 0 {
@@ -130,8 +131,8 @@ func retainedSince(p schema.Period, now time.Time, past CommitTimes) time.Time {
 	}
 }
 
-// NextHorizon returns the horizon of a table once it has moved to another one, nil if nothing changes: it never
-// goes back, and keeps what tags and holds name and the table still knows.
+// NextHorizon advances old to the horizon to, or returns nil if nothing changes. It never moves
+// backward, and pins the still-retained ranges that tags and legal holds name.
 func NextHorizon(old, to *pb.Horizon, table uint32, objects iter.Seq[*pb.SQLObject]) *pb.Horizon {
 	next := &pb.Horizon{Commit: max(old.GetCommit(), to.GetCommit()), HasValid: old.GetHasValid() || to.GetHasValid(), Valid: old.GetValid()}
 	if to.GetHasValid() && (!old.GetHasValid() || to.Valid > old.Valid) {
@@ -159,7 +160,7 @@ func NextHorizon(old, to *pb.Horizon, table uint32, objects iter.Seq[*pb.SQLObje
 	return next
 }
 
-// pinOf returns the stretch of a table's past that an object keeps, nil for none.
+// pinOf returns the range of a table's commits that o pins, or nil.
 func pinOf(o *pb.SQLObject, table uint32) *pb.Pin {
 	tag, hold := Names(o)
 	switch {
@@ -178,7 +179,7 @@ func pinOf(o *pb.SQLObject, table uint32) *pb.Pin {
 	return nil
 }
 
-// covered tells whether a horizon keeps a stretch anyway.
+// covered reports whether h already retains p.
 func covered(h *pb.Horizon, p *pb.Pin) bool {
 	reaches := func(hasValid bool, valid int64) bool { return !hasValid || p.HasValid && valid <= p.Valid }
 	if p.From >= h.Commit && reaches(h.HasValid, h.Valid) {
@@ -193,8 +194,8 @@ func samePin(a, b *pb.Pin) bool {
 	return a.From == b.From && a.To == b.To && a.HasValid == b.HasValid && a.Valid == b.Valid && a.Hold == b.Hold
 }
 
-// Retains tells whether a table with a horizon knows the state of a commit, and since when what was true:
-// from the beginning of time where that is math.MinInt64.
+// Retains reports whether a commit is readable under h, and the earliest retained valid time, which
+// is math.MinInt64 if unbounded.
 func Retains(h *pb.Horizon, commit uint64) (valid int64, ok bool) {
 	valid = math.MaxInt64
 	note := func(hasValid bool, from int64) {
@@ -214,14 +215,14 @@ func Retains(h *pb.Horizon, commit uint64) (valid int64, ok bool) {
 	return valid, ok
 }
 
-// Removed is what a task tells of the rows that it has left out of a temporal table for good: the digest of
-// these, and that of what is left of the blocks that they were in.
+// Removed is a task's report on the rows that it physically removed from a temporal table. Digest
+// covers the removed rows, and Rest the remaining rows of their blocks.
 type Removed struct {
 	Rows   uint64 `json:"rows"`
 	Digest []byte `json:"digest"`
 	Rest   []byte `json:"rest"`
-	// End is the number from which on no row was looked at.
+	// End is one past the last sequence number examined.
 	End uint64 `json:"end"`
-	// Holds are the objects of KindHold that the task knew of: none of them keeps what ERASE takes out.
+	// Holds lists the IDs of the legal holds against which an erasure was checked.
 	Holds []uint32 `json:"holds,omitempty"`
 }

@@ -28,7 +28,7 @@ func (c commitTimes) CommitMicros(commit uint64) int64 {
 	return c[commit-1].UnixMicro()
 }
 
-// TestDueHorizonOfWrongClock: who sets a clock years ahead has no table forget years.
+// TestDueHorizonOfWrongClock checks that a clock jump does not expire years of history.
 func TestDueHorizonOfWrongClock(t *testing.T) {
 	table := schema.NewTable(1, 1, "t", schema.Offline, &schema.Schema{Name: "t", Fields: []schema.Field{{ID: 1, Name: "k", Type: schema.Int64}, {ID: 2, Name: "vf", Type: schema.Date}, {ID: 3, Name: "vt", Type: schema.Date}}},
 		&schema.TableConfig{})

@@ -2,16 +2,16 @@ package api
 
 import "time"
 
-// States of an instance, as far as the leader of the controllers can tell.
+// Instance states, as seen by the lead controller.
 const (
 	InstanceAlive    = "ALIVE"
 	InstanceDraining = "DRAINING" // alive, and about to stop
-	InstanceSilent   = "SILENT"   // nothing was heard of it for longer than its lease
-	InstanceUnknown  = "UNKNOWN"  // nobody leads, or not for long enough to tell
+	InstanceSilent   = "SILENT"   // its lease has expired
+	InstanceUnknown  = "UNKNOWN"  // no leader, or no heartbeat since the election
 )
 
-// InstanceState returns the state of an instance that was last heard of before
-// silence. Where the leader never heard of it, silence is how long it leads.
+// InstanceState classifies an instance. silence is the time since its last heartbeat or, if heard
+// is false, since the leader was elected.
 func InstanceState(heard, draining bool, silence, lease time.Duration) string {
 	switch {
 	case silence > lease:
@@ -24,8 +24,9 @@ func InstanceState(heard, draining bool, silence, lease time.Duration) string {
 	return InstanceAlive
 }
 
-// PassedHeader marks an HTTP request that an instance passed on to this one: it goes no further.
+// ForwardedHeader marks a forwarded HTTP request, which must not be forwarded again.
 const PassedHeader = "Alluvium-Passed"
 
-// ReadsOnlyHeader marks a query that somebody else has written than who asks. It may change nothing. The value is 1, or the author's auth.Principal as JSON.
+// ReadsOnlyHeader marks a query that must run read-only because another user wrote it. The value is
+// 1 or the author's auth.Principal as JSON.
 const ReadsOnlyHeader = "Alluvium-Reads-Only"

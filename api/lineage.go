@@ -8,18 +8,18 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// Lineage names a table for good, also over renames and restores of its cluster. Its clones,
-// branches and backups have the same name: they may hold its rows.
+// Lineage returns an ID that survives renames and restores. A table's clones, branches and backups
+// share it, because they may contain its rows.
 func Lineage(t *pb.Table) string {
 	return cmp.Or(t.GetLineage(), fmt.Sprintf("%d-%d", t.GetId(), t.GetCreatedMicros()))
 }
 
-// OwnCommit tells whether what a commit did to the table of an id is a part of the past of t: it is that
-// table, or was made of it later.
+// OwnCommit reports whether a commit to table id is part of t's history: id is t, or an ancestor
+// from which t was later copied.
 func OwnCommit(t *pb.Table, id uint32, commit uint64) bool {
 	return id == t.GetId() || slices.ContainsFunc(t.GetAncestors(), func(a *pb.Ancestor) bool { return a.TableId == id && commit <= a.Last })
 }
 
-// LedgerPrefix is where the deep store has, by lineage, which files the tables have found that read a
-// prefix of S3.
+// LedgerPrefix is the deep store prefix under which tables with an S3 source record the files that
+// they have discovered, by lineage.
 const LedgerPrefix = "sources/"

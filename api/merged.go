@@ -2,10 +2,9 @@ package api
 
 import "github.com/alluviumdb/alluvium/api/pb"
 
-// LastSequence returns the last of the sequence numbers that a segment stands for:
-// one that was merged of others has the place of all of them.
+// LastSequence returns the last segment sequence number that seg covers. A merged segment covers
+// those of all its inputs.
 func LastSequence(seg *pb.Segment) uint64 { return max(seg.GetSequence(), seg.GetLastSequence()) }
 
-// Numbers returns how many row numbers a segment covers. Rows that were purged or
-// rolled up into others keep theirs.
+// SeqCount returns how many row sequence numbers seg covers, including purged and rolled-up rows.
 func Numbers(seg *pb.Segment) uint64 { return seg.GetRows() + seg.GetPurged() + seg.GetRolledUp() }

@@ -6,9 +6,8 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// SegmentFormat returns the newest form of segments that all servers and minions of a
-// cluster read: new segments are built in it. It is 1 while there is none, or one of
-// a release that did not tell.
+// SegmentFormat returns the format for new segments: the newest that all servers and minions can
+// read. It is 1 if there are none, or if one reports no format.
 func SegmentFormat(all iter.Seq[*pb.Instance]) uint32 {
 	format := uint32(0)
 	for i := range all {

@@ -10,13 +10,13 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// TableDisabled is the code of a table that answers no queries either.
+// TableDisabled is the pause code of a table that neither consumes nor serves queries.
 const TableDisabled = "DISABLED"
 
 // TableLocked is the code of a table that is disabled for as long as one of its keys cannot be used.
 const TableLocked = "KEY_UNUSABLE"
 
-// Locked says in a sentence why a table is locked, "" when it is not.
+// Locked returns a message that explains why a table is locked, or "".
 func Locked(table string, p *pb.TablePause) string {
 	if p.GetCode() != TableLocked {
 		return ""
@@ -24,14 +24,14 @@ func Locked(table string, p *pb.TablePause) string {
 	return fmt.Sprintf("table %q has been locked since %s: %s", table, time.UnixMicro(p.TimeMicros).UTC().Format(time.RFC3339), p.Reason)
 }
 
-// Resting says who wants a table to consume nothing, nil when it consumes.
+// PauseOf returns the record of why a table is disabled or paused, or nil.
 func Resting(tab *pb.Table) *pb.TablePause { return cmp.Or(tab.GetDisabled(), tab.GetPause()) }
 
 // TableRepartitioned is the code of the pause of an upsert or dedup table whose stream has gained
 // partitions.
 const TableRepartitioned = "PARTITIONS_ADDED"
 
-// Paused says in a sentence that a table consumes nothing by somebody's wish.
+// Paused returns a message that explains why a table is paused, disabled or locked.
 func Paused(table string, p *pb.TablePause) string {
 	if p.Code == TableLocked {
 		return Locked(table, p)
@@ -48,8 +48,7 @@ func Paused(table string, p *pb.TablePause) string {
 	return text
 }
 
-// Stopped says in a sentence which partitions of a table stand still until
-// somebody acts and why the first of them does, "" when none does.
+// Stopped returns a message about the partitions that are stopped until an operator acts, or "".
 func Stopped(table string, partitions iter.Seq[*pb.Partition]) string {
 	var stopped []*pb.Partition
 	for p := range partitions {

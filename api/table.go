@@ -24,8 +24,7 @@ func DecodeTableAt(t *pb.Table, version uint32) (*schema.Table, error) {
 	return decodeTable(t, version, false)
 }
 
-// DecodeTableThen is DecodeTableAt with the names that the columns had at that version. Nothing but queries
-// about the past can ask by these.
+// DecodeTableThen is DecodeTableAt with the column names of that version, for time travel queries.
 func DecodeTableThen(t *pb.Table, version uint32) (*schema.Table, error) {
 	return decodeTable(t, version, true)
 }
@@ -65,14 +64,13 @@ func decodeTable(t *pb.Table, version uint32, then bool) (*schema.Table, error) 
 	return schema.NewTable(t.GetId(), t.GetVersion(), name, typ, sch, cfg), nil
 }
 
-// KnowsLenience tells whether an instance that reads streams follows continueOnError. That came in one release
-// with horizons.
+// SupportsContinueOnError reports whether an instance honors continueOnError, which was released
+// together with horizons.
 func KnowsLenience(in *pb.Instance) bool {
 	return in.Role != pb.Role_ROLE_SERVER || in.FragmentVersion >= horizonFragment
 }
 
-// ingestionAt gives a config the rules by which records were read at a version of the schema, under the
-// names that columns have today.
+// ingestionAt sets cfg.Ingestion to the rules of a schema version, with current column names.
 func ingestionAt(t *pb.Table, version uint32, cfg *schema.TableConfig) error {
 	for _, h := range t.GetSchemaHistory() {
 		if h.GetVersion() < version || len(h.GetConfigJson()) == 0 {
@@ -123,9 +121,8 @@ func schemaAt(t *pb.Table, version uint32) []byte {
 	return nil
 }
 
-// bindColumnIDs gives the fields of a schema version their ids, and the names that
-// these columns have today: config and queries know no others. The records' keys
-// stay what they were.
+// bindColumnIDs gives the fields of a schema version their IDs and current names, which configs and
+// queries use. Source field names in records do not change.
 func bindColumnIDs(sch *schema.Schema, t *pb.Table, version uint32) error {
 	ids := map[string]uint32{}
 	for _, c := range ColumnIDsAt(t, version) {
@@ -152,8 +149,8 @@ func bindColumnIDs(sch *schema.Schema, t *pb.Table, version uint32) error {
 	return nil
 }
 
-// renameBack gives the fields of an older schema version the names that they had then, and returns the
-// names of today by them.
+// renameBack restores the field names of an older schema version, and returns a map from old to
+// current names.
 func renameBack(sch *schema.Schema, t *pb.Table, version uint32) map[string]string {
 	names, now := map[uint32]string{}, map[string]string{}
 	for _, c := range ColumnIDsAt(t, version) {
@@ -192,7 +189,7 @@ func TableSecrets(t *pb.Table) schema.Secrets {
 	return out
 }
 
-// WithoutSecrets returns a table as it may be shown. It does not change t.
+// WithoutSecrets returns t with its credentials redacted. It does not modify t.
 func WithoutSecrets(t *pb.Table) *pb.Table {
 	shown, inside, err := schema.HideSecrets(t.GetConfigJson())
 	if err != nil || len(inside) == 0 && len(t.GetSecrets()) == 0 {
@@ -203,14 +200,13 @@ func WithoutSecrets(t *pb.Table) *pb.Table {
 	return out
 }
 
-// StreamTable is the smallest config of a table that reads a stream, whose settings are those of
-// streamConfigs: for questions about the stream.
+// StreamTable returns a minimal table config with the given streamConfigs, for inspecting a stream.
 func StreamTable(name string, streamConfigs map[string]string) json.RawMessage {
 	none := struct{}{}
 	out, err := json.Marshal(map[string]any{"tableName": name, "tableType": schema.Realtime, "segmentsConfig": none, "tenants": none, "metadata": none,
 		"tableIndexConfig": map[string]any{"streamConfigs": streamConfigs}})
 	if err != nil {
-		panic(err) // texts are always JSON
+		panic(err) // strings always marshal
 	}
 	return out
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Suffixes of tags say what of a tenant an instance serves, as in Pinot.
+// Tag suffixes name an instance's role in a tenant, as in Pinot.
 const (
 	SuffixBroker   = "_BROKER"
 	SuffixRealtime = "_REALTIME"
@@ -26,9 +26,9 @@ func TenantOf(tag string) string {
 	return tag
 }
 
-// Carries tells whether an instance carries a tag. The bare name of a tenant
-// stands for all of its tags. An instance that was never given tags serves the
-// default tenant; one whose tags were taken away serves nobody.
+// HasTag reports whether an instance has a tag. A bare tenant name implies all tags of that tenant.
+// An instance that never had tags serves the default tenant; one whose tags were cleared serves
+// none.
 func Carries(in *pb.Instance, tag string) bool {
 	if len(in.Tags) == 0 {
 		return !in.TagsSet && TenantOf(tag) == schema.DefaultTenant
@@ -36,7 +36,7 @@ func Carries(in *pb.Instance, tag string) bool {
 	return slices.Contains(in.Tags, tag) || slices.Contains(in.Tags, TenantOf(tag))
 }
 
-// BrokerTenant returns the tenant whose brokers answer for a table.
+// BrokerTenant returns the tenant whose brokers serve a table.
 func BrokerTenant(t *pb.Table) string {
 	var doc struct {
 		Tenants struct {
@@ -49,14 +49,13 @@ func BrokerTenant(t *pb.Table) string {
 	return doc.Tenants.Broker
 }
 
-// Answers tells whether a broker answers for a table.
+// BrokerServes reports whether a broker belongs to the table's broker tenant.
 func Answers(broker *pb.Instance, t *pb.Table) bool {
 	return Carries(broker, BrokerTenant(t)+SuffixBroker)
 }
 
-// TableElsewhere returns what brokers know of a table that others answer for: its
-// name, its type, and whose it is.
+// TableStub returns what brokers of other tenants see of a table: its ID, name, type and tenant.
 func TableElsewhere(t *pb.Table) *pb.Table {
-	config, _ := json.Marshal(map[string]any{"tenants": map[string]string{"broker": BrokerTenant(t)}}) // cannot fail for texts
+	config, _ := json.Marshal(map[string]any{"tenants": map[string]string{"broker": BrokerTenant(t)}}) // strings always marshal
 	return &pb.Table{Id: t.Id, Name: t.Name, Type: t.Type, ConfigJson: config}
 }

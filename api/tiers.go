@@ -8,11 +8,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// LayoutKept is the layout that a server reports of a segment which it reads from the deep
-// store and whose indexes are not those of the table's config: they stay as they are.
+// LayoutKept is the layout reported for a remote segment whose indexes differ from the table config
+// and will not be rebuilt.
 const LayoutKept = "kept"
 
-// InTier tells whether a segment has the age, or a name, that a tier asks for at a time in µs.
+// InTier reports whether seg matches a tier by age or name at now (Unix microseconds).
 func InTier(def *schema.Table, t *schema.TierConfig, seg *pb.Segment, now int64) bool {
 	if t.Age == 0 {
 		return slices.Contains(t.Segments, seg.Name)
@@ -38,8 +38,8 @@ func TierOf(def *schema.Table, seg *pb.Segment, now int64) *schema.TierConfig {
 	return nil
 }
 
-// IsRemote tells whether servers read a segment from the deep store at a time in µs, and keep
-// no file of it.
+// IsRemote reports whether seg is served from the deep store, without a local file, at now (Unix
+// microseconds).
 func IsRemote(def *schema.Table, seg *pb.Segment, now int64) bool {
 	t := TierOf(def, seg, now)
 	return t != nil && t.Remote && seg.Status == pb.SegmentStatus_SEGMENT_DURABLE

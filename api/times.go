@@ -9,9 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// SegmentTimes returns the times of a segment's oldest and newest row in µs. A
-// time column of numbers is turned by its epoch format. ok is false for a
-// segment without a range of times, such as one with textual times.
+// SegmentTimes returns a segment's time range in Unix microseconds. ok is false if it has none, for
+// example because the time column is a string.
 func SegmentTimes(def *schema.Table, seg *pb.Segment) (oldest, newest int64, ok bool) {
 	i := def.Schema.Index(def.Config.TimeColumn)
 	if i < 0 || !seg.HasTime {
@@ -27,8 +26,7 @@ func SegmentTimes(def *schema.Table, seg *pb.Segment) (oldest, newest int64, ok 
 	return 0, 0, false
 }
 
-// epochMicros turns a count of an epoch format into µs, held at the largest
-// number instead of overflowing.
+// epochMicros converts an epoch value to microseconds, saturating on overflow.
 func epochMicros(n int64, f schema.TimeFormat) int64 {
 	tick := f.Unit.Duration()
 	size := max(f.Size, 1)
@@ -45,18 +43,17 @@ func epochMicros(n int64, f schema.TimeFormat) int64 {
 	return n * perTick
 }
 
-// Times of rows outside of these years are taken for numbers of another unit.
+// Row times outside this range are assumed to be in the wrong unit.
 var (
 	earliestTime = time.Date(1971, 1, 1, 0, 0, 0, 0, time.UTC).UnixMicro()
 	latestTime   = time.Date(2072, 1, 1, 0, 0, 0, 0, time.UTC).UnixMicro() - 1
 )
 
-// strayTime is how much older than the retention rows may be when they arrive.
-// Rows that are a little too old are a backfill, and expire; rows that are older
-// by decades have times of another unit: days taken for hours lie in 1972.
+// strayTime is how far beyond the retention newly ingested rows may plausibly be. Slightly older
+// rows are a backfill. Much older rows indicate a wrong unit: days read as hours fall in 1972.
 const strayTime = 10 * 365 * 24 * time.Hour
 
-// Arrived returns when a segment's rows were complete, or began to arrive, in µs.
+// Arrived returns when seg ended, or else when it was created, in Unix microseconds.
 func Arrived(seg *pb.Segment) int64 {
 	if seg.EndedMicros > 0 {
 		return seg.EndedMicros
@@ -64,12 +61,11 @@ func Arrived(seg *pb.Segment) int64 {
 	return seg.CreatedMicros
 }
 
-// PossibleTime tells whether a time in µs can be that of a row, and is no number
-// of another unit.
+// PlausibleTime reports whether micros falls in the years 1971 to 2071.
 func PossibleTime(micros int64) bool { return micros >= earliestTime && micros <= latestTime }
 
-// DoubtfulTimes says why the times of a segment's rows cannot be right, "" when
-// they can. Retention does not go by such times: they would drop fresh rows.
+// ImplausibleTimes returns why a segment's time range looks wrong, or "". Retention ignores such
+// times, which could make it delete fresh rows.
 func DoubtfulTimes(def *schema.Table, seg *pb.Segment) string {
 	oldest, newest, ok := SegmentTimes(def, seg)
 	if !ok {
@@ -93,7 +89,7 @@ const (
 )
 
 // RetentionObstacle returns why retention cannot expire a sealed segment in due time although its
-// times are plausible, or "" if nothing prevents that. now is in µs. Unlike DoubtfulTimes, the
+// times are plausible, or "" if nothing prevents that. now is in µs. Unlike ImplausibleTimes, the
 // result is only reported and never decides whether a segment is deleted.
 func RetentionObstacle(def *schema.Table, seg *pb.Segment, now int64) string {
 	if def.Config.Retention == 0 || !Visible(seg) || seg.Status != pb.SegmentStatus_SEGMENT_COMMITTED && seg.Status != pb.SegmentStatus_SEGMENT_DURABLE {

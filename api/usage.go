@@ -25,7 +25,7 @@ func AddUsage(sum, c *pb.UsageCounts) {
 	sum.MemoryByteSeconds += c.GetMemoryByteSeconds()
 }
 
-// JoinRoles returns the sorted roles of a row of usage together with others. It changes neither list.
+// JoinRoles returns the sorted union of two role lists, up to maxUsageRoles. It modifies neither.
 func JoinRoles(sorted, more []string) []string {
 	for _, role := range more {
 		if at, has := slices.BinarySearch(sorted, role); !has && len(sorted) < maxUsageRoles {
@@ -38,8 +38,7 @@ func JoinRoles(sorted, more []string) []string {
 // maxUsageRoles bounds the roles of a row of usage.
 const maxUsageRoles = 32
 
-// UsageStart returns the beginning of the hour, day or month, in UTC, in which a time lies. Both
-// are seconds since 1970.
+// UsageStart truncates at to its UTC hour, day or month. Both times are Unix seconds.
 func UsageStart(span pb.UsageSpan, at int64) int64 {
 	switch t := time.Unix(at, 0).UTC(); span {
 	case pb.UsageSpan_USAGE_MONTH:
@@ -50,7 +49,7 @@ func UsageStart(span pb.UsageSpan, at int64) int64 {
 	return at - at%3600
 }
 
-// UsageEnd returns when the time of a row ends.
+// UsageEnd returns the end of a usage row's period.
 func UsageEnd(r *pb.UsageRow) time.Time {
 	start := time.Unix(r.Start, 0).UTC()
 	switch r.Span {

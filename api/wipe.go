@@ -8,17 +8,16 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// Kinds of jobs that more than the leader knows.
+// Job kinds that instances other than the leader act on.
 const (
-	// JobPurge takes rows out of the segments of a table.
+	// JobPurge removes rows from a table's segments.
 	JobPurge = "purge"
-	// JobWipe takes what is left of such rows out of the files that all tables share. Each server and
-	// controller does its part when it sees the job, and tells so in its heartbeats.
+	// JobWipe erases the remains of purged rows from files shared by all tables. Each server and
+	// controller wipes its own files and reports completion in its heartbeat.
 	JobWipe = "wipe"
 )
 
-// WantedWipe returns the newest of the running jobs of the kind JobWipe, nil if there is none. To do it
-// is to do the older ones.
+// WantedWipe returns the newest running wipe job, which subsumes older ones, or nil.
 func WantedWipe(jobs iter.Seq[*pb.Job]) (newest *pb.Job) {
 	for j := range jobs {
 		if j.Kind == JobWipe && j.Status == pb.JobStatus_JOB_RUNNING && j.Number > newest.GetNumber() {
@@ -28,12 +27,13 @@ func WantedWipe(jobs iter.Seq[*pb.Job]) (newest *pb.Job) {
 	return newest
 }
 
-// BlockID names the nth block of a writer. It tells the table, of which files of blocks know nothing else.
+// BlockID returns the ID of a writer's nth block. It embeds the table ID, which block files do not
+// otherwise record.
 func BlockID(writer string, n uint64, table uint32) string {
 	return writer + "-" + strconv.FormatUint(n, 36) + "#" + strconv.FormatUint(uint64(table), 10)
 }
 
-// TableOfBlock returns the table that the id of a block tells, 0 for those of older releases.
+// TableOfBlock returns the table ID in a block ID, or 0 for blocks of older releases.
 func TableOfBlock(id string) uint32 {
 	_, text, _ := strings.Cut(id, "#")
 	table, err := strconv.ParseUint(text, 10, 32)

@@ -16,23 +16,21 @@ const WritePartition = schema.WritePartition
 // staged blocks somewhat longer, so that no commit names one that is gone.
 const StagedFor = 6 * time.Hour
 
-// BlockCopies is how many servers have a block of written rows in files, if the table has as many
-// replicas.
+// BlockCopies is how many servers must persist a block, if the table has that many replicas.
 const BlockCopies = 2
 
-// Few rows need not be in a file of a server before they are committed: the commit itself has them
-// (WriteBlock.data).
+// Small blocks are inlined in their commit (WriteBlock.data) instead of being staged on servers.
 const (
-	// SmallBlock is how many bytes such a block has at most.
+	// MaxInlineBlockBytes is the maximum size of an inline block.
 	SmallBlock = 16 << 10
-	// HeldBytes is how many bytes of such rows the state may hold of a table when another commit
-	// brings some, HeldInAll how many of all tables.
+	// Brokers stop inlining when the state holds MaxInlineTableBytes for the table or
+	// MaxInlineTotalBytes overall.
 	HeldBytes = 4 << 20
 	HeldInAll = 64 << 20
 )
 
-// PrivateSegment names the rows of an open transaction that begin with a block, as its own
-// statements see them.
+// UncommittedSegment returns the segment name under which a transaction reads its own rows, given
+// their first block.
 func PrivateSegment(block string) string { return "transaction " + block }
 
 // WriteOffset returns the offset of a row in the write partition: its number.
@@ -52,8 +50,8 @@ func WriteOffsetText(seq uint64) string { return strconv.FormatUint(seq, 10) }
 // LoadPartition is where batch loads put the segments of a table with a stream, apart from the stream's own.
 const LoadPartition = WritePartition + 1
 
-// InPlace tells whether a segment has its place in a partition that is read in order: a
-// stream's, or the one that SQL writes to. Those of batch loads have none.
+// InPlace reports whether seg covers an offset range of a stream partition or the write partition.
+// Batch segments do not.
 func InPlace(tableType string, seg *pb.Segment) bool {
 	return tableType == "REALTIME" && seg.GetPartition() != LoadPartition || seg.GetPartition() == WritePartition
 }

@@ -30,11 +30,11 @@ type QueryRequest struct {
 	Fragment        []byte                 `protobuf:"bytes,3,opt,name=fragment,proto3" json:"fragment,omitempty"`
 	DeadlineMicros  int64                  `protobuf:"varint,4,opt,name=deadline_micros,json=deadlineMicros,proto3" json:"deadline_micros,omitempty"` // wall time left for the fragment, µs; 0 none
 	PlanIndex       uint64                 `protobuf:"varint,5,opt,name=plan_index,json=planIndex,proto3" json:"plan_index,omitempty"`                // state index that the broker planned with
-	ClusterId       string                 `protobuf:"bytes,6,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`                 // that it belongs to; a restored cluster is another one
-	Sides           [][]byte               `protobuf:"bytes,7,rep,name=sides,proto3" json:"sides,omitempty"`                                          // the rows that each join of the leaf is made with, Arrow IPC
-	DeadIndex       uint64                 `protobuf:"varint,30,opt,name=dead_index,json=deadIndex,proto3" json:"dead_index,omitempty"`               // last entry up to plan_index that took rows of the table away
-	Private         []*WriteBlock          `protobuf:"bytes,40,rep,name=private,proto3" json:"private,omitempty"`                                     // rows that the transaction has written, and nobody else sees
-	Dead            []*DeadRows            `protobuf:"bytes,41,rep,name=dead,proto3" json:"dead,omitempty"`                                           // rows that it has deleted, and others still see
+	ClusterId       string                 `protobuf:"bytes,6,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`                 // of the broker; a restored cluster has a new ID
+	Sides           [][]byte               `protobuf:"bytes,7,rep,name=sides,proto3" json:"sides,omitempty"`                                          // broadcast build side of each join, as Arrow IPC
+	DeadIndex       uint64                 `protobuf:"varint,30,opt,name=dead_index,json=deadIndex,proto3" json:"dead_index,omitempty"`               // log index of the table's last delete up to plan_index
+	Private         []*WriteBlock          `protobuf:"bytes,40,rep,name=private,proto3" json:"private,omitempty"`                                     // the transaction's uncommitted inserts
+	Dead            []*DeadRows            `protobuf:"bytes,41,rep,name=dead,proto3" json:"dead,omitempty"`                                           // the transaction's uncommitted deletes
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -208,7 +208,7 @@ type QueryError struct {
 	Hint            string                 `protobuf:"bytes,3,opt,name=hint,proto3" json:"hint,omitempty"`
 	Position        int32                  `protobuf:"varint,4,opt,name=position,proto3" json:"position,omitempty"`
 	MissingSegments []string               `protobuf:"bytes,5,rep,name=missing_segments,json=missingSegments,proto3" json:"missing_segments,omitempty"`
-	Fenced          bool                   `protobuf:"varint,6,opt,name=fenced,proto3" json:"fenced,omitempty"` // the server does not know yet what the broker planned with, or never will
+	Fenced          bool                   `protobuf:"varint,6,opt,name=fenced,proto3" json:"fenced,omitempty"` // the server lacks the state that the broker planned with
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -541,13 +541,12 @@ func (x *CheckStreamRequest) GetSample() uint32 {
 	return 0
 }
 
-// CheckStreamResponse says what is wrong for good, and what may come right
-// without a change of the config.
+// CheckStreamResponse reports a permanent error, and warnings about problems that may be transient.
 type CheckStreamResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Error         string                 `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
 	Warnings      []string               `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	Sample        [][]byte               `protobuf:"bytes,3,rep,name=sample,proto3" json:"sample,omitempty"` // none from servers that know no samples
+	Sample        [][]byte               `protobuf:"bytes,3,rep,name=sample,proto3" json:"sample,omitempty"` // empty from older servers
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -603,7 +602,7 @@ func (x *CheckStreamResponse) GetSample() [][]byte {
 	return nil
 }
 
-// StreamOffsetsRequest asks a server where positions lie in the stream of a table.
+// StreamOffsetsRequest resolves positions in a table's stream to offsets.
 type StreamOffsetsRequest struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	ProtocolVersion uint32                 `protobuf:"varint,1,opt,name=protocol_version,json=protocolVersion,proto3" json:"protocol_version,omitempty"`
@@ -668,7 +667,7 @@ type PartitionWish struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Partition     uint32                 `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
 	At            string                 `protobuf:"bytes,2,opt,name=at,proto3" json:"at,omitempty"`             // smallest, largest, a time, offset:<position>
-	Position      string                 `protobuf:"bytes,3,opt,name=position,proto3" json:"position,omitempty"` // where its consumer stands, "" unknown
+	Position      string                 `protobuf:"bytes,3,opt,name=position,proto3" json:"position,omitempty"` // the consumer's current offset; "" if unknown
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -768,7 +767,7 @@ func (x *StreamOffsetsResponse) GetPartitions() []*PartitionOffsets {
 	return nil
 }
 
-// PartitionOffsets are what the stream answers of a partition.
+// PartitionOffsets holds the resolved offsets of a partition.
 type PartitionOffsets struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Partition     uint32                 `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
@@ -891,10 +890,9 @@ type CopySegmentRequest struct {
 	ProtocolVersion uint32                 `protobuf:"varint,1,opt,name=protocol_version,json=protocolVersion,proto3" json:"protocol_version,omitempty"`
 	TableId         uint32                 `protobuf:"varint,2,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
 	Segment         string                 `protobuf:"bytes,3,opt,name=segment,proto3" json:"segment,omitempty"`
-	// The rows of a segment that consumes, as they lie in the server's data folder, in
-	// place of the committed file.
+	// Send the local files of a consuming segment instead of a committed file.
 	Rows          bool `protobuf:"varint,4,opt,name=rows,proto3" json:"rows,omitempty"`
-	Probe         bool `protobuf:"varint,5,opt,name=probe,proto3" json:"probe,omitempty"` // only whether the server answers queries of it; nothing is sent
+	Probe         bool `protobuf:"varint,5,opt,name=probe,proto3" json:"probe,omitempty"` // only check that the server serves the segment
 	Feeds         bool `protobuf:"varint,6,opt,name=feeds,proto3" json:"feeds,omitempty"` // with probe: only whether the server is there and can read the table's stream
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1025,8 +1023,7 @@ func (x *CopySegmentChunk) GetData() []byte {
 	return nil
 }
 
-// StageBlockRequest gives a server rows to keep in a file, where nobody sees them until their
-// block is committed.
+// StageBlockRequest stores a block on a server. It is invisible until committed.
 type StageBlockRequest struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	ProtocolVersion uint32                 `protobuf:"varint,1,opt,name=protocol_version,json=protocolVersion,proto3" json:"protocol_version,omitempty"`
@@ -1301,8 +1298,8 @@ func (x *FetchBlockResponse) GetData() []byte {
 	return nil
 }
 
-// ExchangeChunk carries rows from one server to operators that run on another. The first
-// one says which these are, the last one has no rows.
+// ExchangeChunk carries rows between servers. The first chunk identifies the receiving operator,
+// and the last has no rows.
 type ExchangeChunk struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	ProtocolVersion uint32                 `protobuf:"varint,1,opt,name=protocol_version,json=protocolVersion,proto3" json:"protocol_version,omitempty"`
@@ -1387,7 +1384,7 @@ func (x *ExchangeChunk) GetLast() bool {
 	return false
 }
 
-// ExchangeReply tells that the rows have arrived, or that no more are wanted.
+// ExchangeReply signals that all rows have arrived or that no more are needed.
 type ExchangeReply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields

@@ -1,20 +1,18 @@
-// Package archive keeps the cluster's state in the deep store: a snapshot now and
-// then, and journals of the commands since. Together they give the state again when
-// every controller is gone. It knows commands only as what package state replays,
-// and decides nothing about the cluster.
+// Package archive copies the cluster state to the deep store as periodic snapshots plus journals of
+// the commands in between, so that the state survives the loss of every controller. Package state
+// replays the commands.
 //
-// Below state/<cluster>/ an object is named by the index of the state that it leads
-// to:
+// Objects under state/<cluster>/ are named after the log index of the state that they produce:
 //
-//	<index>_<term>@<time>.snapshot        the state
-//	<index>-<after>_<term>@<time>.journal the commands behind the state of an earlier index
+//	<index>_<term>@<time>.snapshot          the state at index
+//	<index>-<after>_<term>@<time>.journal   the commands in (after, index]
 //
 // The term is the Raft term of the log entry at the index, and the time is the recovery point of
 // the state in Unix microseconds. Older releases omit both, and ignore them when they parse a key.
 //
-// All writers write what the same log says, so that it does not matter who wrote an
-// object, or whether two did. Secrets of streams and what checks passwords are sealed
-// with a key made of the cluster secret; all else can be read by whoever reads the segments, unless the store encrypts.
+// Every writer copies the same Raft log, so concurrent writers are harmless. Stream credentials and
+// password verifiers are encrypted with a key derived from the cluster secret. Everything else is
+// plaintext unless the store encrypts.
 package archive
 
 import (
@@ -43,9 +41,8 @@ const (
 	journalSuffix  = ".journal"
 )
 
-// ErrOther is returned when the deep store has a later state of the cluster than
-// the log: another cluster of the same id writes there, as a copy of a data folder
-// does.
+// ErrArchiveAhead is returned when the archive is newer than the Raft log, for example because a
+// copy of the data directory is running under the same cluster ID.
 var ErrOther = errors.New("the deep store has a newer cluster state than the controllers")
 
 // object is one file of the archive.
@@ -98,7 +95,7 @@ func parseKey(info objstore.Info) (o object, ok bool) {
 	return o, is && err == nil && n == 2
 }
 
-// list returns the objects of a cluster by index.
+// list returns the objects of a cluster, sorted by index.
 func list(ctx context.Context, store objstore.Store, cluster string) ([]object, error) {
 	var out []object
 	err := store.List(ctx, prefix+cluster+"/", func(info objstore.Info) error {
@@ -127,7 +124,7 @@ func chain(objects []object) (out []object, reached uint64) {
 	return out, reached
 }
 
-// put writes an object in compressed form by way of a file.
+// put compresses the output of write into a temporary file, uploads it and returns its size.
 func put(ctx context.Context, store objstore.Store, key string, file vfs.File, write func(io.Writer) error) (int64, error) {
 	z, err := zstd.NewWriter(file, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1))
 	if err != nil {
@@ -143,7 +140,7 @@ func put(ctx context.Context, store objstore.Store, key string, file vfs.File, w
 	return size, store.Put(ctx, key, io.NewSectionReader(file, 0, size), size)
 }
 
-// get reads an object.
+// get downloads an object and passes its decompressed content to read.
 func get(ctx context.Context, store objstore.Store, key string, read func(io.Reader) error) error {
 	r, err := store.Get(ctx, key)
 	if err != nil {
@@ -151,7 +148,7 @@ func get(ctx context.Context, store objstore.Store, key string, read func(io.Rea
 	}
 	defer r.Close()
 	in := bufio.NewReader(r)
-	if head, _ := in.Peek(16); crypt.Encrypted(head) { // an error comes again
+	if head, _ := in.Peek(16); crypt.Encrypted(head) { // a read error recurs below
 		return fmt.Errorf("%s is encrypted: specify the cluster key with --cluster-key", key)
 	}
 	z, err := zstd.NewReader(in, zstd.WithDecoderConcurrency(1))

@@ -23,7 +23,7 @@ import (
 type history struct {
 	st    *state.State
 	log   map[uint64][]byte
-	floor uint64 // commands up to here are gone
+	floor uint64 // commands up to this index are compacted
 }
 
 // Commands implements Log.
@@ -81,7 +81,7 @@ func (h *history) random(t *testing.T, rng *rand.Rand) {
 	}
 }
 
-// text is the state without what the archive leaves out.
+// text serializes the archived part of a state.
 func text(t *testing.T, st *state.State) string {
 	t.Helper()
 	var b bytes.Buffer
@@ -91,8 +91,8 @@ func text(t *testing.T, st *state.State) string {
 	return b.String()
 }
 
-// TestArchiveLeadsToTheState writes a random history by several writers, two at a
-// time, some of whose writes fail, and reads it again at every step.
+// TestArchiveRestoresState archives a random history through two writers with injected failures,
+// and restores it after every step.
 func TestArchiveLeadsToTheState(t *testing.T) {
 	ctx := t.Context()
 	for seed := range testutil.Scale[uint64](2, 5) {
@@ -153,7 +153,7 @@ func TestArchiveLeadsToTheState(t *testing.T) {
 	}
 }
 
-// checkSealed looks for secrets in the store, and opens them without the cluster secret.
+// checkSealed verifies that a wrong cluster secret reveals no secrets.
 func checkSealed(t *testing.T, store objstore.Store) {
 	t.Helper()
 	st, err := Read(t.Context(), store, "c1", "another")
@@ -194,7 +194,7 @@ func TestWipe(t *testing.T) {
 		if got, err := Read(ctx, store, "", "k"); err != nil || text(t, got) != text(t, h.st) {
 			t.Fatalf("the archive leads to another state: %v", err)
 		}
-		if round == 1 { // else the archive has that state already
+		if round == 1 { // in other rounds, wipe at an already archived index
 			h.random(t, rng)
 		}
 		if err := w.Wipe(ctx, h.st, h.time(), h); err != nil {

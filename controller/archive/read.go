@@ -26,8 +26,8 @@ func Clusters(ctx context.Context, store objstore.Store) ([]string, error) {
 	return out, err
 }
 
-// Read returns the latest state of a cluster that its archive leads to; "" is the
-// only cluster that there is.
+// Read restores the latest archived state of a cluster. cluster may be "" if the store holds only
+// one.
 func Read(ctx context.Context, store objstore.Store, cluster, clusterSecret string) (*state.State, error) {
 	if cluster == "" {
 		ids, err := Clusters(ctx, store)

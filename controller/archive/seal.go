@@ -9,19 +9,19 @@ import (
 	"strings"
 )
 
-// sealedPrefix marks a secret that only the cluster secret opens.
+// sealedPrefix marks an encrypted secret.
 const sealedPrefix = "alluvium-sealed:"
 
-// Seal returns the function that seals secrets, and the one that opens them, with a
-// key made of the cluster secret. What cannot be opened stays as it is.
+// Seal returns functions that encrypt and decrypt secrets with AES-GCM, using a key derived from
+// the cluster secret. open returns its input unchanged if decryption fails.
 func Seal(clusterSecret string) (seal, open func(string) string) {
 	key, err := hkdf.Key(sha256.New, []byte(clusterSecret), nil, "alluvium state archive", 32)
 	if err != nil {
-		panic(err) // the length is one that exists
+		panic(err) // unreachable: the length is valid
 	}
 	block, err := aes.NewCipher(key)
 	if err != nil {
-		panic(err) // so is that of the key
+		panic(err) // unreachable: the key size is valid
 	}
 	aead, err := cipher.NewGCMWithRandomNonce(block)
 	if err != nil {
@@ -45,5 +45,5 @@ func Seal(clusterSecret string) (seal, open func(string) string) {
 		}
 }
 
-// Sealed tells whether a secret could not be opened.
+// Sealed reports whether a secret is still encrypted.
 func Sealed(s string) bool { return strings.HasPrefix(s, sealedPrefix) }

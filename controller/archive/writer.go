@@ -17,28 +17,28 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
-// ErrGone is returned by a Log that no longer has the commands asked for.
+// ErrCompacted is returned by a Log that no longer has the requested commands.
 var ErrGone = errors.New("the requested entries are no longer in the log")
 
-// Log gives the commands behind the index after, up to the index to, in order.
+// Log is the Writer's view of the Raft log. Commands visits the commands in (after, to] in order.
 type Log interface {
 	Commands(after, to uint64, f func(index uint64, command []byte) error) error
 	// Term returns the Raft term of the entry at an index, or 0 if the log no longer has it.
 	Term(index uint64) uint64
 }
 
-// A snapshot is written when the journals behind the last one are larger than it
-// and than minJournals, or are more than maxJournals.
+// A new snapshot is due when the journals since the last one exceed both its size and
+// minJournalBytes, or when there are maxJournals of them.
 const (
 	minJournals = 1 << 20
 	maxJournals = 500
 )
 
-// keptSnapshots is how many snapshots stay, with the journals behind them.
+// retainedSnapshots is the number of snapshots to keep, along with the journals that follow them.
 const keptSnapshots = 2
 
-// Writer keeps the archive of one cluster up to date. It belongs to one goroutine,
-// that of the leader.
+// Writer keeps the archive of one cluster up to date. It runs on the leader and is not safe for
+// concurrent use.
 type Writer struct {
 	store   objstore.Store
 	cluster string
@@ -47,10 +47,10 @@ type Writer struct {
 	dir     string // for temporary files
 
 	begun                   bool
-	reached                 uint64    // the state that the archive leads to
+	reached                 uint64    // last archived log index
 	time                    time.Time // its recovery point
-	snapshotBytes, journals int64     // bytes of the last snapshot, and of what continues it
-	count                   int       // journals behind it
+	snapshotBytes, journals int64     // size of the last snapshot, and of the journals since
+	count                   int       // journals since the last snapshot
 }
 
 // NewWriter returns the writer of a cluster's archive.
@@ -59,14 +59,14 @@ func NewWriter(store objstore.Store, cluster, clusterSecret string, fs vfs.FS, d
 	return &Writer{store: store, cluster: cluster, seal: seal, fs: fs, dir: dir}
 }
 
-// Reached returns the index of the state that the archive leads to.
+// Reached returns the last archived log index.
 func (w *Writer) Reached() uint64 { return w.reached }
 
-// Time returns the recovery point of the state that the archive leads to, zero if it is unknown.
+// Time returns the recovery point of the archived state, or zero if it is unknown.
 func (w *Writer) Time() time.Time { return w.time }
 
-// Open finds out how far the archive is, unless the Writer knows that already. It fails with
-// ErrOther if the archive is ahead of index.
+// Open loads the position of the archive unless it is already loaded. It returns ErrArchiveAhead if
+// the archive is past index.
 func (w *Writer) Open(ctx context.Context, index uint64) error {
 	if w.begun {
 		return nil
@@ -96,7 +96,7 @@ func (w *Writer) Write(ctx context.Context, st *state.State, at time.Time, log L
 	return err
 }
 
-// Wipe puts a snapshot of a state in the place of all that the archive has of earlier ones.
+// Wipe writes a snapshot of st and deletes all earlier snapshots and journals.
 func (w *Writer) Wipe(ctx context.Context, st *state.State, at time.Time, log Log) error {
 	if err := w.begin(ctx, st.Index); err != nil {
 		return err
@@ -107,7 +107,7 @@ func (w *Writer) Wipe(ctx context.Context, st *state.State, at time.Time, log Lo
 	return w.snapshot(ctx, st, at, log, 1)
 }
 
-// begin looks how far the archive is.
+// loadPosition lists the archive to find the last archived index.
 func (w *Writer) begin(ctx context.Context, index uint64) error {
 	objects, err := list(ctx, w.store, w.cluster)
 	if err != nil {
@@ -129,7 +129,7 @@ func (w *Writer) begin(ctx context.Context, index uint64) error {
 	}
 	if e, encrypts := w.store.(objstore.Encrypter); encrypts && len(links) > 0 {
 		if info, err := w.store.Head(ctx, links[0].key); err != nil || info.EncryptedBy != e.ClusterKey() {
-			w.snapshotBytes = 0 // a new one, so that a restore needs neither an older key nor objects in clear
+			w.snapshotBytes = 0 // force a snapshot, so that a restore needs no old key or plaintext object
 		}
 	}
 	w.begun = true
@@ -142,7 +142,7 @@ func (w *Writer) journal(ctx context.Context, st *state.State, at time.Time, log
 		err := log.Commands(w.reached, st.Index, func(index uint64, raw []byte) error {
 			cmd := &pb.Command{}
 			if err := proto.Unmarshal(raw, cmd); err != nil {
-				return nil // it was refused when it was applied
+				return nil // the state machine rejected it too
 			}
 			state.MapSecrets(cmd, w.seal)
 			return j.Add(index, cmd)
@@ -171,14 +171,14 @@ func (w *Writer) snapshot(ctx context.Context, st *state.State, at time.Time, lo
 	return w.tidy(ctx, kept)
 }
 
-// tidy deletes what lies before so many of the last snapshots.
+// prune deletes the objects that precede the newest kept snapshots.
 func (w *Writer) tidy(ctx context.Context, kept int) error {
 	objects, err := list(ctx, w.store, w.cluster)
 	if err != nil {
 		return err
 	}
 	if n := len(objects); n > 0 && objects[n-1].to > w.reached {
-		w.begun = false // look again: another leader, or another cluster of the same id
+		w.begun = false // another writer is ahead: reload the position
 	}
 	snapshots, keep := 0, uint64(0)
 	for i := len(objects) - 1; i >= 0 && snapshots < kept; i-- {

@@ -43,8 +43,7 @@ func TestScaleOutMovesNoMoreThanNeeded(t *testing.T) {
 	}
 }
 
-// TestSmallTablesSpread has tables of one segment each: none of them can be uneven,
-// all together can.
+// TestSmallTablesSpread checks that single-segment tables are balanced by total server load.
 func TestSmallTablesSpread(t *testing.T) {
 	c := newCluster(t, realtime(""), "a", "b")
 	c.sealed(1, []string{"a"})
@@ -101,7 +100,7 @@ func TestLostServers(t *testing.T) {
 	}
 	c.gone["a"] = true
 	repair()
-	f("[b]", "[b a]", "[b]", "[b]", "[b]") // the copy on a may be the only one of 1
+	f("[b]", "[b a]", "[b]", "[b]", "[b]") // a may have the only replica of partition 1
 	if n := repair(); n != 0 {
 		t.Errorf("%d moves after the repair", n)
 	}
@@ -134,7 +133,7 @@ func TestMovesAreMadeBeforeTheyBreak(t *testing.T) {
 	if a := c.survey().Unit(c.rules(), seg()).GiveUp(); len(a) != 1 || fmt.Sprint(a[0].Replicas, a[0].Leaving) != "[a b] []" {
 		t.Errorf("taken back: %v", a)
 	}
-	c.gone["c"] = true // the new one is lost: b is kept instead of looking for another
+	c.gone["c"] = true // the target is lost, so b is retained
 	p := c.plan(Scope{Lost: true})
 	if len(p.Moves) != 1 || fmt.Sprint(p.Moves[0].To) != "[a b]" {
 		t.Fatalf("after the loss of the new server: %+v", p.Moves)
@@ -203,7 +202,7 @@ func TestTiersAndCompleted(t *testing.T) {
 	}
 }
 
-// TestNobodyToTakeIt keeps segments where they are when their rules cannot be met.
+// TestNoEligibleServer checks that segments stay in place if their rules cannot be satisfied.
 func TestNobodyToTakeIt(t *testing.T) {
 	c := newCluster(t, realtime(`,"segmentsConfig":{"replication":2},"tenants":{"server":"x"}`), "a", "b")
 	c.sealed(3, []string{"a", "b"})

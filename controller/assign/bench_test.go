@@ -10,8 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 )
 
-// BenchmarkPlan plans the tables of a cluster whose last 20 of 500 servers have just
-// come. 1,000 such tables have a million segments.
+// BenchmarkPlan rebalances a cluster that has grown from 480 to 500 servers.
 func BenchmarkPlan(b *testing.B) {
 	const tables, segments, servers, fresh = 50, 1000, 500, 20
 	st, err := state.Assemble(many(tables, segments, servers, servers-fresh))
@@ -36,8 +35,7 @@ func BenchmarkPlan(b *testing.B) {
 	b.ReportMetric(float64(b.Elapsed().Milliseconds())/float64(b.N)/tables, "ms/table")
 }
 
-// many yields a cluster whose segments lie on the first of its servers, two copies
-// of each.
+// largeCluster yields a cluster with two replicas per segment, spread over the first used servers.
 func many(tables, segments, servers, used int) iter.Seq[*pb.Change] {
 	return func(yield func(*pb.Change) bool) {
 		id := func(i int) string { return fmt.Sprintf("Server_10.0.%d.%d_8098", i/256, i%256) }

@@ -1,6 +1,5 @@
-// Package assign decides which servers hold which segments. It is a pure
-// function of the cluster's state and of which servers are alive; it knows no
-// clock, no log and no network.
+// Package assign computes the placement of segment replicas on servers. Placement is a pure
+// function of the cluster state and of server health. Package balance decides when to apply it.
 package assign
 
 import (
@@ -12,19 +11,19 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 )
 
-// Health is what the state does not know of servers. Every field may be nil, which
-// stands for a server that is well.
+// Health supplies server status that is not in the replicated state. Any field may be nil, in which
+// case servers are assumed to be healthy.
 type Health struct {
-	// Alive tells whether a server takes new segments: its lease runs and it is not
-	// about to stop.
+	// Alive reports whether a server accepts new segments: its lease is valid and it is not
+	// shutting down.
 	Alive func(id string) bool
-	// Gone tells whether a server is lost, so that others get its segments.
+	// Gone reports whether a server is considered lost, so that its segments must be reassigned.
 	Gone func(id string) bool
 	// Free returns the bytes that may still be put on a server's disk, -1 when that
 	// is not known.
 	Free func(id string) int64
-	// Reports tells whether a server says that it has a segment ready. It is asked
-	// about segments that no server announced in the state, as older ones do not.
+	// Reports returns true if a server has reported the segment as ready. It is used only for
+	// segments whose Serving list is empty.
 	Reports func(id, segment string) bool
 }
 
@@ -35,29 +34,28 @@ type server struct {
 	in    *pb.Instance
 	alive bool
 	gone  bool
-	// leaves: its segments are to go elsewhere.
+	// draining is true if the server is being drained or removed.
 	leaves bool
-	free   int64 // bytes, less what was planned to come; -1 unknown
+	free   int64 // disk bytes left after planned moves; -1 if unknown
 	load   load
 }
 
-// load is what a server holds of all tables.
+// load is a server's total over all tables.
 type load struct {
 	consuming int64
 	bytes     int64
 }
 
-// Cluster is the servers at one moment, with what they hold. Planning moves on it
-// changes the latter, so that the next plan builds upon it. It is not safe for
-// concurrent use.
+// Cluster is a snapshot of the servers and their load. Planning updates the load, so each plan
+// accounts for earlier ones. It is not safe for concurrent use.
 type Cluster struct {
 	st      *state.State
 	health  Health
-	servers []server // by id
+	servers []server // sorted by ID
 	index   map[string]int32
 }
 
-// Survey looks at all servers of a state.
+// Survey builds a Cluster from the servers in st.
 func Survey(st *state.State, h Health) *Cluster {
 	c := &Cluster{st: st, health: h, index: map[string]int32{}}
 	for in := range st.Instances() {
@@ -82,26 +80,25 @@ func Survey(st *state.State, h Health) *Cluster {
 	return c
 }
 
-// leastBytes is what a segment counts beside its bytes: a file costs more than those.
+// segmentOverheadBytes is added to a segment's size to model the fixed cost of a file.
 const leastBytes = 1 << 20
 
 func weight(seg *pb.Segment) int64 { return int64(seg.Bytes) + leastBytes }
 
-// gone tells whether a server is lost, or not one of the cluster any more.
+// gone reports whether a server is lost or no longer a member.
 func (c *Cluster) gone(id string) bool {
 	i, known := c.index[id]
 	return !known || c.servers[i].gone
 }
 
-// up tells whether a server is heard of: one that is silent may come back, but is
-// not relied on.
+// up reports whether a server is a live member.
 func (c *Cluster) up(id string) bool {
 	i, known := c.index[id]
 	return known && c.servers[i].alive
 }
 
-// Unsure tells whether a server is silent and not lost yet: what is planned now would
-// be planned anew in a moment.
+// HasSuspectServers reports whether a server is unresponsive but not yet lost. A plan made now
+// would soon be obsolete.
 func (c *Cluster) Unsure() bool {
 	return slices.ContainsFunc(c.servers, func(s server) bool { return !s.alive && !s.gone && !s.leaves })
 }
@@ -117,7 +114,7 @@ func (c *Cluster) Gone() []string {
 	return out
 }
 
-// serves tells whether a server answers queries of a segment.
+// serves reports whether a server serves queries on seg.
 func (c *Cluster) serves(seg *pb.Segment, id string) bool {
 	if len(seg.Serving) > 0 || c.health.Reports == nil {
 		return slices.Contains(seg.Serving, id)
@@ -125,7 +122,7 @@ func (c *Cluster) serves(seg *pb.Segment, id string) bool {
 	return c.health.Reports(id, seg.Name)
 }
 
-// Carrying returns how many servers carry a tag and are not about to leave.
+// CountTagged returns the number of servers with the tag that are neither lost nor draining.
 func (c *Cluster) Carrying(tag string) int {
 	n := 0
 	for i := range c.servers {
@@ -136,8 +133,8 @@ func (c *Cluster) Carrying(tag string) int {
 	return n
 }
 
-// Signature changes when servers come or go for good, or what operators say of them
-// does; with silent also when one falls silent or is heard again.
+// Signature hashes the servers' IDs, pools, tags, and draining and lost status. If silent is true,
+// it also covers temporary unresponsiveness.
 func (c *Cluster) Signature(silent bool) uint64 {
 	h := fnv.New64a()
 	for i := range c.servers {
@@ -147,5 +144,5 @@ func (c *Cluster) Signature(silent bool) uint64 {
 	return max(h.Sum64(), 1)
 }
 
-// Pools returns how many pools the servers with a tag lie in.
+// Pools returns the number of pools that have a usable server with the tag.
 func (c *Cluster) Pools(tag string) int { return len(c.poolsOf(&Class{Tag: tag})) }

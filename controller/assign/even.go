@@ -2,12 +2,12 @@ package assign
 
 import "slices"
 
-// even moves segments from servers that have more of the group than others, until
-// the numbers differ by no more than one; where they do, servers that hold little
-// of all tables get the one more. It always takes from the fullest and gives to the
-// emptiest, so that no segment moves without need: every move lowers the sum of
-// the squares of the numbers, or leaves it and lowers that of the loads, so that
-// it ends.
+// balance moves replicas from the fullest server to the emptiest until their counts for this group
+// differ by at most one, where constraints allow. The extra replicas go to the servers with the
+// least total load.
+//
+// It terminates because each move either reduces the sum of squared counts, or leaves it unchanged
+// and reduces the sum of squared loads.
 func (g *group) even() {
 	order := slices.DeleteFunc(slices.Clone(g.members), func(s int32) bool { return !g.c.servers[s].alive })
 	if len(order) < 2 {
@@ -33,13 +33,13 @@ func (g *group) even() {
 	e.run()
 }
 
-// slackShare is the part of the mean load by which servers may differ for good.
+// slackDivisor sets the tolerated load difference between servers to 1/20 of the mean.
 const slackShare = 20
 
-// evening is an even at work.
+// balancingPass is the state of one call to balance.
 type evening struct {
 	*group
-	order []int32   // servers, those with the fewest first
+	order []int32   // servers, least loaded first
 	on    [][]int32 // items by server
 	slack int64
 }
@@ -53,7 +53,7 @@ func (e *evening) sort() {
 	})
 }
 
-// resort puts one server back into its place.
+// resort restores the sort order after the load of one server has changed.
 func (e *evening) resort(server int32) {
 	i := slices.Index(e.order, server)
 	for ; i > 0 && e.less(e.order[i], e.order[i-1]); i-- {
@@ -64,7 +64,7 @@ func (e *evening) resort(server int32) {
 	}
 }
 
-// better tells whether things are more even after a copy of some weight moved.
+// improves reports whether moving a replica of the given weight improves the balance.
 func (e *evening) better(from, to int32, weight int64) bool {
 	switch d := e.count[from] - e.count[to]; {
 	case d >= 2:
@@ -88,7 +88,7 @@ func (e *evening) run() {
 	}
 }
 
-// relieve moves one copy from a server to the emptiest that may take it.
+// moveOne moves one replica to the emptiest eligible server, and reports whether it could.
 func (e *evening) relieve(from int32) bool {
 	for _, to := range e.order {
 		if to == from || !e.better(from, to, 1) {

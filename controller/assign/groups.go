@@ -9,9 +9,9 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// Divide gives the servers of a class to its replica groups, and those of each
-// group to partitions. Servers keep the place that they have in old; where one is
-// gone another takes its place, so that no more segments move than those it held.
+// PartitionInstances assigns the servers of a class to replica groups, and the servers of each
+// group to partitions. To minimize data movement, servers keep their slots in old and a replacement
+// inherits the slot of a lost server. It fails if there are too few servers.
 func Divide(c *Cluster, class *Class, old *pb.InstancePartitions) (*pb.InstancePartitions, error) {
 	if old.GetFixed() {
 		return old, nil
@@ -36,8 +36,8 @@ func Divide(c *Cluster, class *Class, old *pb.InstancePartitions) (*pb.InstanceP
 	return d.result(), nil
 }
 
-// Divided returns how the servers of classes with replica groups are to be divided
-// where that is not what the table says. What cannot be divided stays.
+// ChangedPartitions returns the instance partitions that differ from the table's stored ones. It
+// skips classes that have too few servers.
 func (r *Rules) Divided(c *Cluster) []*pb.InstancePartitions {
 	var out []*pb.InstancePartitions
 	for i := range r.Classes {
@@ -47,14 +47,14 @@ func (r *Rules) Divided(c *Cluster) []*pb.InstancePartitions {
 			if next, err := Divide(c, class, class.parts); err == nil && !proto.Equal(next, class.parts) {
 				out = append(out, next)
 			}
-		case class.parts != nil && !class.parts.Fixed: // the config asks for groups no more
+		case class.parts != nil && !class.parts.Fixed: // the config no longer has replica groups
 			out = append(out, &pb.InstancePartitions{Class: class.Name})
 		}
 	}
 	return out
 }
 
-// division is a Divide at work.
+// groupBuilder is the state of one call to PartitionInstances.
 type division struct {
 	c      *Cluster
 	class  *Class
@@ -66,7 +66,7 @@ type division struct {
 
 func (d *division) may(s *server) bool { return d.c.may(d.class, d.pools, s) }
 
-// may tells whether a server is one of a class, whose pools are given.
+// eligible reports whether s may hold segments of a class that uses the given pools.
 func (c *Cluster) may(class *Class, pools []string, s *server) bool {
 	return !s.gone && !s.leaves && Carries(s.in, class.Tag) && slices.Contains(pools, s.pool)
 }
@@ -88,8 +88,8 @@ func (c *Cluster) poolsOf(class *Class) []string {
 	return out
 }
 
-// inPool tells whether a replica group takes servers of a pool. Each group has
-// pools of its own where there are enough of them.
+// inPool reports whether a replica group may use servers of a pool. Groups get disjoint pools if
+// there are enough pools.
 func (d *division) inPool(group int, pool string) bool {
 	i := slices.Index(d.pools, pool)
 	if len(d.pools) >= d.n {
@@ -111,7 +111,7 @@ func (d *division) inPools(group int) string {
 	return fmt.Sprintf(" in pools %q", own)
 }
 
-// keep takes over what can stay of an earlier division.
+// keep copies the slots of old whose servers are still eligible.
 func (d *division) keep(old *pb.InstancePartitions) {
 	d.groups, d.used = make([][]string, d.n), map[string]bool{}
 	if int(old.GetReplicaGroups()) != d.n {
@@ -134,7 +134,7 @@ func (d *division) keep(old *pb.InstancePartitions) {
 	}
 }
 
-// next returns a server for a group that is in none yet, "" when there is none.
+// next returns an unassigned server that is eligible for the group, or "".
 func (d *division) next(group int) string {
 	for i := range d.c.servers {
 		if s := &d.c.servers[i]; !d.used[s.id] && d.may(s) && d.inPool(group, s.pool) {
@@ -144,7 +144,7 @@ func (d *division) next(group int) string {
 	return ""
 }
 
-// put gives a server to a group, into the place of one that is missing.
+// put adds a server to a group, filling a vacant slot first.
 func (d *division) put(group int, id string) {
 	d.used[id] = true
 	if hole := slices.Index(d.groups[group], ""); hole >= 0 {
@@ -158,7 +158,7 @@ func (d *division) closeHoles(group int) {
 	d.groups[group] = slices.DeleteFunc(d.groups[group], func(id string) bool { return id == "" })
 }
 
-// fill brings every group to a given size as far as there are servers.
+// fill grows or shrinks every group to size, as far as servers are available.
 func (d *division) fill(size int) {
 	for group := range d.groups {
 		for count(d.groups[group]) < size {
@@ -173,8 +173,7 @@ func (d *division) fill(size int) {
 	}
 }
 
-// spread gives every server to the smallest group that may have it, and evens out
-// groups that lost more than others.
+// spread adds each unassigned server to the smallest eligible group, then balances the group sizes.
 func (d *division) spread() {
 	for {
 		best, id := -1, ""
@@ -199,7 +198,7 @@ func (d *division) spread() {
 	}
 }
 
-// shift moves a server from a group to one that has two less.
+// shift moves one server to a group with at least two fewer servers, and reports whether it could.
 func (d *division) shift() bool {
 	for from := range d.groups {
 		for to := range d.groups {
@@ -247,7 +246,7 @@ func (d *division) result() *pb.InstancePartitions {
 	return out
 }
 
-// With returns the rules as they are when servers are divided in a new way.
+// With returns a copy of r that uses the given instance partitions.
 func (r *Rules) With(parts []*pb.InstancePartitions) *Rules {
 	out := *r
 	out.Classes = slices.Clone(r.Classes)
@@ -264,6 +263,5 @@ func (r *Rules) With(parts []*pb.InstancePartitions) *Rules {
 	return &out
 }
 
-// Parts returns how the servers of a class are divided: nil where copies may lie on
-// all that carry its tag.
+// Parts returns the instance partitions of the class, or nil if it has none.
 func (c *Class) Parts() *pb.InstancePartitions { return c.parts }

@@ -13,7 +13,7 @@ import (
 const testSchema = `{"schemaName":"t","dimensionFieldSpecs":[{"name":"a","dataType":"INT"}],
  "dateTimeFieldSpecs":[{"name":"ts","dataType":"TIMESTAMP","format":"TIMESTAMP"}]}`
 
-// realtime is a table config with more keys.
+// realtime returns a REALTIME table config with extra JSON keys.
 func realtime(more string) string {
 	return `{"tableName":"t","tableType":"REALTIME","tableIndexConfig":{"streamConfigs":{"streamType":"kafka",
  "stream.kafka.topic.name":"x","stream.kafka.broker.list":"b:1"}}` + more + `}`
@@ -88,7 +88,7 @@ func (c *cluster) seal(id uint32, server string, status pb.SegmentStatus) {
 	}
 }
 
-// sealed makes n durable segments with R copies on the given servers in turn.
+// sealed creates n durable segments, assigned round-robin to the given replica sets.
 func (c *cluster) sealed(n int, servers ...[]string) {
 	for i := range n {
 		on := servers[i%len(servers)]
@@ -124,7 +124,7 @@ func (c *cluster) settle(seg *pb.Segment) []*pb.Assignment {
 	return c.survey().Unit(c.rules(), seg).Settle()
 }
 
-// carryOut does the moves of a plan: all new copies serve, then the old ones go.
+// execute runs the moves of a plan to completion.
 func (c *cluster) carryOut(p *Plan) {
 	for i := range p.Moves {
 		begun := c.survey().Begin(c.rules(), &p.Moves[i])

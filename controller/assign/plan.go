@@ -6,43 +6,42 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// Scope says what a plan may move.
+// Scope restricts which replicas a plan may move.
 type Scope struct {
-	// Lost restricts it to segments that lack copies because of lost servers, or
-	// that never had them: what is misplaced otherwise stays.
+	// Lost only adds missing replicas. Misplaced replicas stay.
 	Lost bool
-	// From restricts it to the copies on one server.
+	// From only moves replicas off this server.
 	From string
-	// Consuming lets segments move that still consume.
+	// Consuming allows consuming segments to move.
 	Consuming bool
-	// Even moves segments also to spread them evenly.
+	// Even also moves replicas to balance the load.
 	Even bool
 }
 
-// Move is a segment with the servers that are to hold it, and all that goes with it.
+// Move gives the target servers of a segment and of the rest of its Unit.
 type Move struct {
 	Segment *pb.Segment
 	To      []string
-	Added   []string // those of To that do not hold it yet
-	Bytes   int64    // of one copy of all that moves
+	Added   []string // servers in To that need a new replica
+	Bytes   int64    // size of one replica of the unit
 }
 
-// Plan is what has to move so that a table lies as its rules say.
+// Plan lists the moves that make a table satisfy its placement rules.
 type Plan struct {
 	Moves []Move
-	// Short counts segments with fewer copies than wanted, because no server can take
-	// them; Stuck those that lie where they should not for the same reason.
+	// Short and Stuck count the segments that remain under-replicated and misplaced, respectively,
+	// for lack of an eligible server.
 	Short, Stuck int
 	// Later counts segments that have to move and cannot yet: their files are being
 	// built.
 	Later int
-	// Segments is how many were looked at.
+	// Segments is the number of segments examined.
 	Segments int
 	// Before and After count the table's segments by server.
 	Before, After map[string]int
 }
 
-// Bytes sums up what has to be copied.
+// Bytes returns the total number of bytes to copy.
 func (p *Plan) Bytes() (n int64) {
 	for i := range p.Moves {
 		n += p.Moves[i].Bytes * int64(len(p.Moves[i].Added))
@@ -65,45 +64,44 @@ func (p *Plan) Join(o *Plan) {
 	}
 }
 
-// item is a segment with the servers that are to hold it, or the lead of a Unit.
+// item is the planned placement of a segment or Unit.
 type item struct {
 	seg    *pb.Segment
-	segs   int // how many the unit has
+	segs   int // segments in the unit
 	bytes  int64
-	torn   bool // not all of the unit have its servers
+	torn   bool // the unit's segments are not all on the same servers
 	at     []int32
 	weight int64
-	remote bool // it takes no room on a disk
-	fixed  bool // it does not move to even things out
-	// lost are servers that had a copy: they keep their claim while no others can
-	// take it, since they may come back.
+	remote bool // needs no local disk space
+	fixed  bool // excluded from balancing
+	// lost lists the lost servers that had a replica. They stay assigned until there is a
+	// replacement, because they may return.
 	lost []string
 }
 
-// groupKey divides the segments of a table into those that share servers.
+// groupKey identifies the segments of a table that have the same candidate servers.
 type groupKey struct {
 	class     int
 	consuming bool
 	part      uint32
 }
 
-// group is segments that share servers, spread evenly by themselves.
+// group is a set of segments with the same candidate servers. Each group is balanced separately.
 type group struct {
 	*site
 	c         *Cluster
 	scope     Scope
 	consuming bool
-	want      int // copies
+	want      int // replication factor
 	items     []item
-	count     []int32 // copies by server
+	count     []int32 // replicas per server
 	short     int
 	stuck     int
 	later     int
 }
 
-// Table plans the moves of a table at a time in µs. What it plans is counted as
-// done in later plans on the same Cluster. Copies stay where they are as long as
-// the rules allow it and no server has too many.
+// Table plans the moves of a table at now (Unix microseconds). Replicas stay in place unless the
+// rules or the balance require a move. Later plans on c treat these moves as done.
 func (c *Cluster) Table(r *Rules, scope Scope, now int64) *Plan {
 	groups := map[groupKey]*group{}
 	var order []*group
@@ -143,7 +141,7 @@ func (r *Rules) keyOf(seg *pb.Segment, now int64) groupKey {
 	return key
 }
 
-// add notes where the copies of a segment, or of a unit that it leads, may stay.
+// add adds a segment, or the unit that it leads, with the replicas that may stay.
 func (g *group) add(seg *pb.Segment, unit []*pb.Segment, remote bool) {
 	it := item{seg: seg, segs: 1, bytes: int64(seg.Bytes), weight: weight(seg), remote: remote, at: make([]int32, 0, g.want)}
 	if remote {
@@ -157,13 +155,13 @@ func (g *group) add(seg *pb.Segment, unit []*pb.Segment, remote bool) {
 		it.segs, it.bytes, it.weight, it.torn = len(unit), 0, 0, torn(seg, unit)
 		for _, s := range unit {
 			it.bytes += int64(s.Bytes)
-			if s.Status != pb.SegmentStatus_SEGMENT_CONSUMING { // else it is none of what servers hold, see Survey
+			if s.Status != pb.SegmentStatus_SEGMENT_CONSUMING { // Survey gives consuming segments no weight
 				it.weight += weight(s)
 			}
 			building = building || s.Status == pb.SegmentStatus_SEGMENT_ENDED
 		}
 	}
-	// The file of an ended segment is being built: it moves when it is there.
+	// An ended segment cannot move until its file is built.
 	it.fixed = building || seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING && !g.scope.Consuming
 	later := false
 	for _, id := range seg.Replicas {
@@ -188,7 +186,7 @@ func (g *group) add(seg *pb.Segment, unit []*pb.Segment, remote bool) {
 	g.items = append(g.items, it)
 }
 
-// stays tells whether a server keeps its copy of a segment.
+// stays reports whether a server keeps its replica.
 func (g *group) stays(it *item, server int32) bool {
 	id := g.c.servers[server].id
 	switch {
@@ -202,7 +200,8 @@ func (g *group) stays(it *item, server int32) bool {
 	return len(it.at) < g.want && g.allows(it, server, -1)
 }
 
-// allows tells whether a server may hold a copy, if the one on except went.
+// allows reports whether the per-domain limit permits a replica on server, not counting the replica
+// on except.
 func (g *group) allows(it *item, server, except int32) bool {
 	d := g.domain[server]
 	if d < 0 {
@@ -220,7 +219,8 @@ func (g *group) allows(it *item, server, except int32) bool {
 	return n < g.each
 }
 
-// loadOf is what a server holds of all tables, in the measure of the group.
+// loadOf returns a server's total load: the number of consuming segments for a consuming group,
+// otherwise bytes.
 func (g *group) loadOf(server int32) int64 {
 	if g.consuming {
 		return g.c.servers[server].load.consuming
@@ -240,7 +240,8 @@ func (g *group) load(server int32, it *item) {
 	}
 }
 
-// unload leaves the free disk as it is: the copy goes last.
+// unload subtracts a replica from a server's load. It frees no disk space, because the replica is
+// deleted only when the move ends.
 func (g *group) unload(server int32, it *item) {
 	if g.consuming {
 		g.c.servers[server].load.consuming--
@@ -249,17 +250,17 @@ func (g *group) unload(server int32, it *item) {
 	g.c.servers[server].load.bytes -= it.weight
 }
 
-// takes tells whether a server can take one more copy now.
+// canAccept reports whether a server is available and has disk space for the item.
 func (g *group) takes(server int32, it *item) bool {
 	s := &g.c.servers[server]
 	return s.alive && !s.gone && !s.leaves && (g.consuming || it.remote || s.free < 0 || s.free >= it.weight)
 }
 
-// complete finds servers for the copies that are missing.
+// complete assigns servers to the missing replicas.
 func (g *group) complete() {
 	for i := range g.items {
 		it := &g.items[i]
-		if it.fixed && !g.scope.Lost && len(it.at) > 0 { // not this time
+		if it.fixed && !g.scope.Lost && len(it.at) > 0 { // left to a later plan
 			continue
 		}
 		for len(it.at) < g.want {
@@ -279,8 +280,8 @@ func (g *group) put(it *item, server int32) {
 	g.load(server, it)
 }
 
-// choose returns the server for one more copy: one that has it already, else the
-// one with the fewest of the group; -1 when none can take it.
+// choose picks a server for one more replica, or returns -1. It prefers a server that already has
+// the data, then the least loaded one.
 func (g *group) choose(it *item) int32 {
 	best := int32(-1)
 	for _, relaxed := range []bool{false, true} {
@@ -306,7 +307,7 @@ func (g *group) choose(it *item) int32 {
 	return best
 }
 
-// less orders servers by how much they hold of the group, then of all.
+// less orders servers by replica count in the group, then by total load.
 func (g *group) less(a, b int32) bool {
 	if g.count[a] != g.count[b] {
 		return g.count[a] < g.count[b]
@@ -320,7 +321,7 @@ func (g *group) less(a, b int32) bool {
 	return a < b
 }
 
-// fallBack leaves copies where they are when there is no better place for them.
+// fallBack leaves misplaced replicas in place if no other server can take them.
 func (g *group) fallBack(it *item) {
 	if len(it.at) >= g.want {
 		return

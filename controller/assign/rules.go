@@ -9,14 +9,14 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Class is a part of a table's segments that has servers of its own.
+// Class is a subset of a table's segments with its own set of servers.
 type Class struct {
 	// Name is CONSUMING, COMPLETED, OFFLINE or that of a tier.
 	Name   string
 	Tag    string
 	Groups schema.GroupConfig
-	// parts are the servers by partition and replica group, nil when copies may lie
-	// on all that carry the tag.
+	// parts lists the servers by partition and replica group. If nil, any server with the tag is
+	// eligible.
 	parts *pb.InstancePartitions
 }
 
@@ -27,19 +27,20 @@ type Rules struct {
 	Replication int
 	// Rebalance is schema.PlacementConfig.Rebalance.
 	Rebalance string
-	// Together is schema.TableConfig.Together: see Unit. There is one class then.
+	// Together colocates the segments of each partition (see Unit). Only the first class is used
+	// then.
 	Together bool
-	// Classes has that of new segments first, that of sealed ones second when it
-	// is another, and then the tiers.
+	// Classes holds the class of new segments, then the class of sealed segments if it differs,
+	// then the tiers.
 	Classes []Class
 
 	def      *schema.Table
 	sealed   int                 // index of the class of sealed segments
-	tiers    []schema.TierConfig // those with servers of their own
+	tiers    []schema.TierConfig // tiers with a server tag
 	firstOne int                 // index of the first tier
 }
 
-// RulesOf reads the rules of a table from its documents.
+// RulesOf derives the placement rules from a table's config.
 func RulesOf(tab *pb.Table) (*Rules, error) {
 	def, err := api.DecodeTable(tab)
 	if err != nil {
@@ -96,11 +97,10 @@ func partsOf(tab *pb.Table, class string) *pb.InstancePartitions {
 	return nil
 }
 
-// Ages tells whether segments change their class as time goes by or when they are
-// sealed.
+// Ages reports whether segments change class when they are sealed or grow older.
 func (r *Rules) Ages() bool { return r.sealed > 0 || len(r.tiers) > 0 }
 
-// Clustered tells whether a class has replica groups.
+// Clustered reports whether the class has replica groups.
 func (c *Class) Clustered() bool { return c.Groups.ReplicaGroups > 0 }
 
 // ClassOf returns where a segment belongs at a time in µs.
@@ -125,12 +125,11 @@ func (r *Rules) TierOf(seg *pb.Segment, now int64) *schema.TierConfig {
 	return api.TierOf(r.def, seg, now)
 }
 
-// remote tells that servers keep no file of a segment.
+// remote reports whether seg is served from the deep store without a local file.
 func (r *Rules) remote(seg *pb.Segment, now int64) bool { return api.IsRemote(r.def, seg, now) }
 
-// Check says why a table cannot be placed by its rules, "" when it can. Servers
-// that do not exist yet are excused for the default tenant: a cluster may get its
-// tables first.
+// Check returns why the rules cannot be satisfied, or "". The default tenant may have no servers
+// yet, so that tables can be created before servers join.
 func (r *Rules) Check(c *Cluster) string {
 	for i := range r.Classes {
 		class := &r.Classes[i]

@@ -6,17 +6,17 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// site is the servers that may hold some segments, in domains: pools, or replica
-// groups. No domain holds more than each copies of a segment.
+// candidates is the set of eligible servers, divided into failure domains (pools or replica
+// groups). A domain holds at most maxPerDomain replicas of a segment.
 type site struct {
-	domain  []int32 // by server, -1 for those that may not
-	members []int32 // servers that may, by id
+	domain  []int32 // by server; -1 if ineligible
+	members []int32 // eligible servers, sorted
 	domains int
 	each    int
-	strict  bool // copies never share a domain, even if one cannot be placed
+	strict  bool // enforce maxPerDomain even if a replica stays unplaced
 }
 
-// siteOf returns the site of a class and of a partition of it.
+// candidatesFor returns the eligible servers for one partition of a class.
 func (c *Cluster) siteOf(class *Class, replication int, partition uint32) *site {
 	s := &site{domain: make([]int32, len(c.servers))}
 	for i := range s.domain {
@@ -24,7 +24,7 @@ func (c *Cluster) siteOf(class *Class, replication int, partition uint32) *site 
 	}
 	parts := class.parts
 	if parts == nil && class.Clustered() {
-		parts, _ = Divide(c, class, nil) // what is wrong with it was told when the table was made
+		parts, _ = Divide(c, class, nil) // Rules.Check reports this error
 	}
 	if parts != nil {
 		s.byGroups(c, parts, partition)

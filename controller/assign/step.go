@@ -6,8 +6,8 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// Begin returns the assignments that start a move. New copies come beside the old
-// ones, which leave once the new ones serve: see Unit.Settle.
+// Begin returns the assignments that start a move. Moves are make-before-break: old replicas are
+// marked as leaving, and Unit.FinishMove drops them once the new ones serve.
 func (c *Cluster) Begin(r *Rules, m *Move) []*pb.Assignment {
 	u := c.Unit(r, m.Segment)
 	seg := u.lead
@@ -21,10 +21,9 @@ func (c *Cluster) Begin(r *Rules, m *Move) []*pb.Assignment {
 	return u.spread(a)
 }
 
-// Settle returns the assignments by which copies go that are to leave a unit: all
-// others serve by then, and they are as many as wanted. If more are wanted than when the
-// move began, copies that were to leave stay. It is nil while the old ones are still
-// needed.
+// FinishMove returns the assignments that drop the leaving replicas once all others serve, or nil
+// while they are still needed. If the replication factor has grown since the move began, leaving
+// replicas are retained instead.
 func (u *Unit) Settle() []*pb.Assignment {
 	seg, c := u.lead, u.c
 	if len(seg.Leaving) == 0 {
@@ -54,8 +53,7 @@ func (u *Unit) Settle() []*pb.Assignment {
 	return u.spread(a)
 }
 
-// keep returns the assignment by which up to n copies that were to leave a unit stay,
-// nil when none of them serves.
+// keep returns an assignment that retains up to n leaving replicas, or nil if none of them serves.
 func (u *Unit) keep(n int) *pb.Assignment {
 	seg := u.lead
 	a := &pb.Assignment{Segment: seg.Name, Expected: seg.Replicas, Replicas: seg.Replicas}
@@ -72,8 +70,8 @@ func (u *Unit) keep(n int) *pb.Assignment {
 	return a
 }
 
-// dispensable tells whether the rows of a segment exist without the copy of a lost
-// server: in the deep store, in the stream, or on another server.
+// dispensable reports whether the rows of seg survive without the replica on server id: in the deep
+// store, in the stream, or on another server.
 func (c *Cluster) dispensable(seg *pb.Segment, id string) bool {
 	if seg.Status != pb.SegmentStatus_SEGMENT_ENDED && seg.Status != pb.SegmentStatus_SEGMENT_COMMITTED {
 		return true
@@ -83,7 +81,7 @@ func (c *Cluster) dispensable(seg *pb.Segment, id string) bool {
 	})
 }
 
-// Waiting tells whether copies of a segment are still being made, and where.
+// Waiting returns the servers whose new replica of seg does not serve yet.
 func (c *Cluster) Waiting(seg *pb.Segment) (added []string) {
 	for _, id := range seg.Replicas {
 		if !slices.Contains(seg.Leaving, id) && !c.serves(seg, id) {
@@ -93,8 +91,9 @@ func (c *Cluster) Waiting(seg *pb.Segment) (added []string) {
 	return added
 }
 
-// GiveUp returns the assignments that take a move back: the copies that were to
-// leave stay, those that do not serve yet go. It is nil for what does not move.
+// AbortMove returns the assignments that roll a move back: leaving replicas stay, and new replicas
+// that do not serve yet are dropped. It returns nil if there is nothing to drop or only lost
+// servers would remain.
 func (u *Unit) GiveUp() []*pb.Assignment {
 	seg := u.lead
 	if len(seg.Leaving) == 0 {
@@ -114,8 +113,8 @@ func (u *Unit) GiveUp() []*pb.Assignment {
 	return u.spread(a)
 }
 
-// Fresh returns the servers for new segments of a table, which have no replicas
-// yet, each in turn. One that comes to others which stay together goes where they are.
+// PlaceNew returns the servers for each of a table's new segments. A segment of a colocated
+// partition gets the servers of that partition.
 func (c *Cluster) Fresh(r *Rules, segments []*pb.Segment, now int64) [][]string {
 	out := make([][]string, 0, len(segments))
 	groups := map[groupKey]*group{}
@@ -143,21 +142,20 @@ func (c *Cluster) Fresh(r *Rules, segments []*pb.Segment, now int64) [][]string 
 	return out
 }
 
-// counted returns an empty group that knows how much servers hold of the table.
+// newCountedGroup returns an empty group with the table's current replica counts.
 func (c *Cluster) counted(r *Rules, key groupKey) *group {
 	g := &group{site: c.siteOf(&r.Classes[key.class], r.Replication, key.part), c: c, consuming: key.consuming,
 		want: r.Replication, count: make([]int32, len(c.servers))}
 	for i := range c.servers {
 		held := c.st.Held(r.TableID, c.servers[i].id)
-		if g.count[i] = int32(held.Sealed); g.consuming || r.Together { // as many partitions as consume
+		if g.count[i] = int32(held.Sealed); g.consuming || r.Together { // one consuming segment per partition
 			g.count[i] = int32(held.Consuming)
 		}
 	}
 	return g
 }
 
-// Another returns a server that could hold a segment in the place of one that does,
-// "" when there is none.
+// Another returns an eligible server that has no replica of seg yet, or "".
 func (c *Cluster) Another(r *Rules, seg *pb.Segment, now int64) string {
 	g, it := c.counted(r, r.keyOf(seg, now)), &item{seg: seg, segs: 1, weight: weight(seg), remote: r.remote(seg, now)}
 	for _, id := range seg.Replicas {

@@ -27,7 +27,7 @@ func orDefault(tenant string) string {
 	return tenant
 }
 
-// Carries tells whether an instance carries a tag, see api.Carries.
+// HasTag is [api.HasTag].
 func Carries(in *pb.Instance, tag string) bool { return api.Carries(in, tag) }
 
 // Tenants returns the tenants that an instance serves.
@@ -44,7 +44,7 @@ func Tenants(in *pb.Instance) []string {
 	return out
 }
 
-// CheckTags refuses tags that no instance of a role can have a use for.
+// CheckTags returns why the tags are invalid for a role, or "".
 func CheckTags(role pb.Role, tags []string) string {
 	for i, tag := range tags {
 		broker, server := strings.HasSuffix(tag, api.SuffixBroker), strings.HasSuffix(tag, api.SuffixRealtime) || strings.HasSuffix(tag, api.SuffixOffline)

@@ -9,20 +9,19 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// Unit is segments that have the same servers and get others together: all of a
-// partition where the table asks for that (schema.TableConfig.Together), else one.
+// Unit is a set of segments that move together: a whole partition if the table requires colocation
+// (schema.TableConfig.Together), otherwise a single segment.
 //
-// The servers of a unit are those of its lead. Whoever changes them changes them for
-// all of it in one command, so that at each moment some server has the whole unit. A
-// segment that comes to it, such as a merged one, gets the servers that the lead has.
+// The lead segment defines the unit's servers, and segments added later inherit them. Callers must
+// reassign the whole unit in one command, so that some server always has all of it.
 type Unit struct {
 	c    *Cluster
-	want int // copies
+	want int // replication factor
 	lead *pb.Segment
 	all  []*pb.Segment
 }
 
-// Unit returns the unit of a segment. Rules that cannot be read are nil.
+// Unit returns the unit of seg. r is nil if the table's rules cannot be parsed.
 func (c *Cluster) Unit(r *Rules, seg *pb.Segment) *Unit {
 	u := &Unit{c: c, want: 1, lead: seg, all: []*pb.Segment{seg}}
 	if r != nil {
@@ -35,10 +34,11 @@ func (c *Cluster) Unit(r *Rules, seg *pb.Segment) *Unit {
 	return u
 }
 
-// units yields the segments of a table by units, the lead of each first.
+// units yields the lead and the segments of each unit. The slice is nil if the table is not
+// colocated.
 func (c *Cluster) units(r *Rules) iter.Seq2[*pb.Segment, []*pb.Segment] {
 	return func(yield func(*pb.Segment, []*pb.Segment) bool) {
-		var part []*pb.Segment // of a partition whose segments stay together
+		var part []*pb.Segment // the current colocated partition
 		for seg := range c.st.TableSegments(r.TableID) {
 			if !r.Together {
 				if !yield(seg, nil) {
@@ -60,8 +60,7 @@ func (c *Cluster) units(r *Rules) iter.Seq2[*pb.Segment, []*pb.Segment] {
 	}
 }
 
-// leadOf returns the segment whose servers are those of a partition: the newest that
-// queries see and that has any.
+// leadOf returns the newest visible segment that has replicas, or else the last segment.
 func leadOf(segs []*pb.Segment) *pb.Segment {
 	for _, seg := range slices.Backward(segs) {
 		if api.Visible(seg) && len(seg.Replicas) > 0 {
@@ -71,7 +70,7 @@ func leadOf(segs []*pb.Segment) *pb.Segment {
 	return segs[len(segs)-1]
 }
 
-// Key names the unit, whatever its segments are by then.
+// Key identifies the unit: by segment name if it has one segment, otherwise by partition.
 func (u *Unit) Key() string {
 	if len(u.all) == 1 {
 		return u.lead.Name
@@ -79,7 +78,7 @@ func (u *Unit) Key() string {
 	return fmt.Sprintf("%d/%d", u.lead.TableId, u.lead.Partition)
 }
 
-// has tells whether a server answers queries of the whole unit.
+// has reports whether a server serves the whole unit.
 func (u *Unit) has(id string) bool {
 	for _, seg := range u.all {
 		if (len(u.all) == 1 || !seg.Staged) && !u.c.serves(seg, id) {
@@ -89,13 +88,12 @@ func (u *Unit) has(id string) bool {
 	return true
 }
 
-// dispensable tells whether the rows of the unit exist without the copies of a lost
-// server.
+// dispensable reports whether the unit's rows survive without the replicas on server id.
 func (u *Unit) dispensable(id string) bool {
 	return !slices.ContainsFunc(u.all, func(seg *pb.Segment) bool { return !u.c.dispensable(seg, id) })
 }
 
-// spread has all of the unit follow its lead.
+// propagate extends the lead's assignment to the whole unit.
 func (u *Unit) spread(a *pb.Assignment) []*pb.Assignment {
 	if a == nil {
 		return nil
@@ -113,7 +111,7 @@ func sameServers(seg *pb.Segment, replicas, leaving []string) bool {
 	return slices.Equal(seg.Replicas, replicas) && slices.Equal(seg.Leaving, leaving)
 }
 
-// torn tells whether segments have other servers than their lead.
+// scattered reports whether any segment is assigned differently from its lead.
 func torn(lead *pb.Segment, all []*pb.Segment) bool {
 	return slices.ContainsFunc(all, func(seg *pb.Segment) bool { return !sameServers(seg, lead.Replicas, lead.Leaving) })
 }

@@ -10,7 +10,7 @@ import (
 
 const together = `,"upsertConfig":{"mode":"FULL"}`
 
-// grow seals n segments of a partition, each behind the last.
+// grow seals n consecutive segments of a partition.
 func (c *cluster) grow(partition uint32, n int, server string) {
 	for range n {
 		var last *pb.Segment
@@ -60,7 +60,7 @@ func TestPartitionsMoveWhole(t *testing.T) {
 		}
 		c.serve(a.Segment)
 	}
-	c.grow(part, 1, "a") // what opens meanwhile moves along
+	c.grow(part, 1, "a") // a segment opened during the move joins it
 	c.assign(c.settle(c.segment(part))...)
 	if got, to := c.where(part), m.To[0]; got != strings.TrimSpace(strings.Repeat(to+" ", 5)) {
 		t.Errorf("the partition lies on %s, not on %s", got, to)
@@ -72,8 +72,8 @@ func TestPartitionsMoveWhole(t *testing.T) {
 	}
 }
 
-// TestTornPartition brings segments together that lie apart, and gives new ones the
-// servers of the others.
+// TestScatteredPartition checks that a scattered partition is colocated again and that new segments
+// inherit its servers.
 func TestTornPartition(t *testing.T) {
 	c := newCluster(t, realtime(together), "a", "b")
 	c.open(0, "a")

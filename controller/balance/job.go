@@ -15,12 +15,12 @@ import (
 
 // The kinds of jobs that move segments.
 const (
-	KindRebalance = "rebalance" // a table lies as its rules say, spread evenly
-	KindDrain     = "drain"     // an instance holds nothing any more
+	KindRebalance = "rebalance" // applies a table's placement rules and balances it
+	KindDrain     = "drain"     // moves all segments off an instance
 	KindTenant    = "tenant-rebalance"
 )
 
-// Params are what a job was asked for. Zero numbers mean the cluster's limits.
+// Params are the parameters of a job. Zero limits default to the cluster's.
 type Params struct {
 	Reason string `json:"reason,omitempty"`
 	// KeepConsuming leaves segments that still consume where they are.
@@ -35,7 +35,7 @@ type Progress struct {
 	Moving []string `json:"moving"` // segments, the first few
 	Bytes  int64    `json:"bytesMoved"`
 	Left   int64    `json:"bytesLeft"`
-	Failed []string `json:"failed,omitempty"` // segments whose new copies never served
+	Failed []string `json:"failed,omitempty"` // segments whose new replicas timed out
 }
 
 // Rebalance returns the job that rebalances a table.
@@ -54,33 +54,32 @@ func encode(v any) []byte {
 	return b
 }
 
-// maxRounds bounds how often a job plans anew: a cluster that changes faster than
-// its segments move would keep it for ever.
+// maxRounds limits re-planning, so that a job ends even if the cluster changes faster than segments
+// move.
 const maxRounds = 30
 
-// mover is a job at work: what it has planned and not begun yet, and what is on
-// its way. All of it can be found out again from the state.
+// mover is the in-memory state of a running job. A new leader rebuilds it from the cluster state.
 type mover struct {
 	params Params
 	plan   []assign.Move
-	moving map[string]trip // segments on their way
-	tries  map[string]int  // of segments that did not arrive
+	moving map[string]trip // by segment name
+	tries  map[string]int  // timeouts per segment
 	failed []string
 	done   uint64
 	bytes  int64
 	rounds int
-	idle   time.Time // since when nothing can be done but wait
+	idle   time.Time // when the job began waiting for segment builds
 }
 
-// trip is a segment on its way.
+// activeMove is a segment move in progress.
 type trip struct {
 	bytes int64
-	added []string // new servers, not known of moves that an earlier leader began
-	// late tells that its new copies did not serve in time and were given up.
+	added []string // new servers; nil if a previous leader began the move
+	// timedOut is true if the move was aborted because its new replicas did not serve in time.
 	late bool
 }
 
-// gaveUp notes that the new copies of segments did not serve in time.
+// markTimedOut records aborted moves in the jobs that own them.
 func (k *Keeper) gaveUp(list []*pb.Assignment) {
 	for _, m := range k.movers {
 		for _, a := range list {
@@ -92,11 +91,11 @@ func (k *Keeper) gaveUp(list []*pb.Assignment) {
 	}
 }
 
-// maxTries is how often a segment is moved whose new copies do not serve in time.
+// maxTries is the number of timeouts after which a segment's move fails.
 const maxTries = 2
 
-// Step carries a job on: it returns the next moves, and what is to be noted of the
-// job, nil for nothing new.
+// Step advances a job. It returns the commands for the next moves and a progress update, which is
+// nil if nothing changed.
 func (k *Keeper) Step(st *state.State, h assign.Health, l Limits, now time.Time, job *pb.Job) ([]*pb.Command, *pb.AdvanceJob) {
 	k.limits = l
 	m := k.movers[job.Id]
@@ -122,10 +121,10 @@ func (k *Keeper) Step(st *state.State, h assign.Health, l Limits, now time.Time,
 	return assignments("rebalance", started), next
 }
 
-// resume takes up a job where the state shows it.
+// resume rebuilds a mover from the job's stored progress.
 func resume(job *pb.Job) *mover {
 	m := &mover{moving: map[string]trip{}, tries: map[string]int{}, done: job.Done}
-	json.Unmarshal(job.Parameters, &m.params) // written by us
+	json.Unmarshal(job.Parameters, &m.params) // written by encode
 	var p Progress
 	if json.Unmarshal(job.Progress, &p) == nil {
 		m.bytes, m.failed = p.Bytes, p.Failed
@@ -133,7 +132,7 @@ func resume(job *pb.Job) *mover {
 	return m
 }
 
-// concerns tells whether a segment on the move belongs to a job.
+// belongsToJob reports whether a moving segment is part of job.
 func concerns(job *pb.Job, seg *pb.Segment) bool {
 	if job.Kind == KindDrain {
 		return slices.Contains(seg.Leaving, job.Subject)
@@ -141,8 +140,7 @@ func concerns(job *pb.Job, seg *pb.Segment) bool {
 	return seg.TableId == job.TableId
 }
 
-// arrived counts the segments whose moves have ended, and finds those that the
-// leader before had begun.
+// refresh accounts for finished moves and adopts the moves that a previous leader began.
 func (m *mover) arrived(st *state.State, job *pb.Job) {
 	for name, t := range m.moving {
 		seg := st.Segment(name)
@@ -157,7 +155,7 @@ func (m *mover) arrived(st *state.State, job *pb.Job) {
 			if m.tries[name] >= maxTries {
 				m.failed = append(m.failed, name)
 			}
-			continue // another job may have overtaken this one: it is planned anew
+			continue // another job may have changed the assignment: re-plan
 		}
 		m.done++
 		m.bytes += t.bytes
@@ -169,8 +167,8 @@ func (m *mover) arrived(st *state.State, job *pb.Job) {
 	}
 }
 
-// replan looks for what is left to do. It returns the end of the job when there is
-// nothing.
+// replan plans the remaining moves. It returns the final update if the job is done or has failed,
+// otherwise nil.
 func (k *Keeper) replan(st *state.State, c *assign.Cluster, now time.Time, job *pb.Job, m *mover) *pb.AdvanceJob {
 	p, err := k.planOf(st, c, now, job, &m.params)
 	if err != nil {
@@ -251,7 +249,7 @@ func (k *Keeper) timeout(m *mover) time.Duration {
 	return k.limits.Timeout
 }
 
-// giveUp takes moves back that last longer than the job allows.
+// abortTimedOut rolls back the moves that exceed the job's own timeout.
 func (k *Keeper) giveUp(st *state.State, c *assign.Cluster, m *mover, now time.Time) []*pb.Assignment {
 	if m.params.TimeoutMillis <= 0 {
 		return nil
@@ -275,9 +273,9 @@ func (k *Keeper) giveUp(st *state.State, c *assign.Cluster, m *mover, now time.T
 	return out
 }
 
-// start begins as many moves as the limits allow, of all jobs together.
+// start begins as many moves as the limits allow, counting the moves of all jobs.
 func (k *Keeper) start(st *state.State, c *assign.Cluster, m *mover) []*pb.Assignment {
-	const ahead = 2000 // of the plan are looked at, so that one full server does not hold up all
+	const ahead = 2000 // lookahead, so that one busy server does not block the plan
 	busy, bytes := map[string]int{}, int64(0)
 	for seg := range st.Unsettled() {
 		for _, id := range c.Waiting(seg) {
@@ -304,7 +302,7 @@ func (k *Keeper) start(st *state.State, c *assign.Cluster, m *mover) []*pb.Assig
 		}
 		seg := st.Segment(mv.Segment.Name)
 		if seg == nil || !slices.Equal(seg.Replicas, mv.Segment.Replicas) || !slices.Equal(seg.Leaving, mv.Segment.Leaving) {
-			continue // planned anew in the next round
+			continue // stale: re-planned in the next round
 		}
 		mv.Segment = seg
 		for _, a := range c.Begin(k.rulesOf(st, seg), &mv) {
@@ -321,7 +319,7 @@ func (k *Keeper) start(st *state.State, c *assign.Cluster, m *mover) []*pb.Assig
 	return out
 }
 
-// report returns what is to be noted of a job.
+// report returns the job's progress update.
 func (m *mover) report(job *pb.Job) *pb.AdvanceJob {
 	const show = 10
 	p := Progress{Moving: []string{}, Bytes: m.bytes, Failed: m.failed}

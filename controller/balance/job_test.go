@@ -12,8 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 )
 
-// newCopies is a cluster of two servers with a table whose segments all lie on the first
-// one and are to have a copy on the second.
+// newCopies returns a cluster of two servers and a job that raises a table's replication from 1 to
+// 2.
 func newCopies(t *testing.T, partitions int) (*sim, *pb.Job) {
 	s := &sim{t: t, rnd: rand.New(rand.NewPCG(1, 1)), now: time.UnixMilli(1_700_000_000_000), st: state.New(), k: NewKeeper(),
 		servers: map[string]*simServer{}, rules: map[[2]uint32]*assign.Rules{}}
@@ -33,8 +33,7 @@ func newCopies(t *testing.T, partitions int) (*sim, *pb.Job) {
 	return nil, nil
 }
 
-// Copies that are added to those that are there count as moves: no server gets more of
-// them at once than the limits say.
+// Additional replicas count against the per-server move limit.
 func TestAddedCopiesAreLimited(t *testing.T) {
 	s, job := newCopies(t, 10)
 	begun := 0
@@ -57,8 +56,7 @@ func TestAddedCopiesAreLimited(t *testing.T) {
 	}
 }
 
-// A move that another job changed is no failure of this one; copies that do not serve in
-// time are.
+// A move that another job overrides is not a failure, but a timeout is.
 func TestOvertakenMoves(t *testing.T) {
 	for _, late := range []bool{false, true} {
 		t.Run(fmt.Sprint("given up ", late), func(t *testing.T) {
@@ -67,7 +65,7 @@ func TestOvertakenMoves(t *testing.T) {
 			m := resume(job)
 			s.k.movers[job.Id] = m
 			for range maxTries {
-				m.moving[seg.Name] = trip{added: []string{"s9"}} // where it never came to lie
+				m.moving[seg.Name] = trip{added: []string{"s9"}} // never became a replica
 				if late {
 					s.k.gaveUp([]*pb.Assignment{{Segment: seg.Name}})
 				}

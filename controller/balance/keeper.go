@@ -1,8 +1,6 @@
-// Package balance decides when segments move: at once when a server is lost, and
-// otherwise as jobs that operators or the cluster itself begin. It is a pure
-// function of the state, of who is alive and of the time, so that whole clusters
-// are simulated in tests; where segments go is the business of assign. It knows no
-// log and no network.
+// Package balance decides when segments move: immediately when a server is lost, otherwise through
+// rebalance and drain jobs. Package assign decides where they go. The package does no I/O: it takes
+// the state, server health and time and returns commands, so tests can simulate whole clusters.
 package balance
 
 import (
@@ -16,74 +14,69 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 )
 
-// Limits bound what is done at once.
+// Limits configures and throttles segment moves.
 type Limits struct {
-	// Auto tells whether segments move by themselves when servers come and go; a
-	// table may say otherwise.
+	// Auto enables automatic rebalancing. A table config may override it.
 	Auto bool
-	// Delay is how long after the last change of servers that begins, so that several
-	// that come together are planned for together.
+	// Delay is how long the set of servers must be stable before automatic rebalancing starts.
 	Delay time.Duration
-	// Moves is how many segments a server receives at once, Bytes how much all
-	// servers receive; 0 means no bound.
+	// Moves limits concurrent incoming segments per server, and Bytes the bytes in flight in the
+	// cluster. Zero means unlimited.
 	Moves int
 	Bytes int64
-	// Timeout is how long a new copy may take until it serves.
+	// Timeout is how long a new replica may take to start serving.
 	Timeout time.Duration
 }
 
-// Bounds of one look, so that it takes a moment also in a cluster of a million
-// segments: the rest is looked at next time.
+// These limits keep one pass short in a large cluster. The next pass continues the work.
 const (
 	segmentsPerLook = 50_000
 	assignmentsOnce = 1000
 	openAutoJobs    = 16
 )
 
-// retryPause is how long tables that lack copies rest until they are tried again
-// although nothing has changed.
+// retryInterval is how often under-replicated tables are retried if no server has changed.
 const retryPause = 30 * time.Second
 
-// agePeriod is how often tables are looked at whose segments change their servers by
-// age or when they are sealed.
+// agePeriod is how often tables are checked for segments that have changed class
+// (assign.Rules.Ages).
 const agePeriod = time.Minute
 
-// Keeper is a leader's memory of what it has looked at. What has not changed since
-// is not looked at again. All that it knows follows from the state: a new leader
-// begins with an empty one. It is not safe for concurrent use.
+// Balancer schedules segment moves on the leader. It remembers which tables it has checked, in
+// order to skip unchanged ones. A new leader starts with an empty Balancer. It is not safe for
+// concurrent use.
 type Keeper struct {
 	limits  Limits
 	tables  map[uint32]*watched
 	movers  map[string]*mover
-	waiting map[string]time.Time // units on the move by assign.Unit.Key, since when
+	waiting map[string]time.Time // start of each move, by assign.Unit.Key
 
-	servers uint64    // what placement depends on, as of the last look
-	changed time.Time // when that was last seen to change
+	servers uint64    // assign.Cluster.Signature in the last pass
+	changed time.Time // when the signature last changed
 }
 
-// watched is what is remembered of a table.
+// tableState caches a table's rules and the results of its last checks.
 type watched struct {
 	rules   *assign.Rules
-	version uint32 // of the table and its instance partitions, that rules are of
+	version uint32 // table version from which rules was built
 	parts   int
-	// fresh is unset until missing copies were looked for; short tells that some
-	// could not be made.
+	// checked is set by the first check for missing replicas. short is true if some could not be
+	// placed.
 	fresh, short bool
-	health       uint64 // the state of all servers then
+	health       uint64 // server signature at that check
 	tried        time.Time
-	// settled is the value of Keeper.servers when it was last checked whether
-	// segments lie as they should.
+	// balancedFor is the value of Balancer.servers at the last placement check.
 	settled uint64
 	aged    time.Time
 }
 
-// NewKeeper returns a keeper that has seen nothing.
+// NewBalancer returns an empty Balancer.
 func NewKeeper() *Keeper {
 	return &Keeper{tables: map[uint32]*watched{}, movers: map[string]*mover{}, waiting: map[string]time.Time{}}
 }
 
-// Look returns what is to be done now that needs no job: copies for those lost,
-// the end of moves whose new copies serve, and new jobs of the cluster's own.
+// Reconcile runs one pass and returns commands that finish moves, replace lost replicas, start
+// automatic rebalance jobs and unregister removed instances.
 func (k *Keeper) Look(st *state.State, h assign.Health, l Limits, now time.Time) []*pb.Command {
 	c := assign.Survey(st, h)
 	k.limits = l
@@ -100,7 +93,7 @@ func (k *Keeper) Look(st *state.State, h assign.Health, l Limits, now time.Time)
 	return out
 }
 
-// assignments makes commands of bounded size.
+// assignments splits list into commands of bounded size.
 func assignments(reason string, list []*pb.Assignment) []*pb.Command {
 	var out []*pb.Command
 	for part := range slices.Chunk(list, assignmentsOnce) {
@@ -109,7 +102,7 @@ func assignments(reason string, list []*pb.Assignment) []*pb.Command {
 	return out
 }
 
-// forget drops what is remembered of tables and jobs that are gone.
+// prune drops the state of deleted tables and finished jobs.
 func (k *Keeper) forget(st *state.State) {
 	for id := range k.tables {
 		if st.Table(id) == nil {
@@ -123,7 +116,7 @@ func (k *Keeper) forget(st *state.State) {
 	}
 }
 
-// settle ends moves whose new copies serve, and takes back those that last too long.
+// finishMoves completes the moves whose new replicas serve, and aborts moves that timed out.
 func (k *Keeper) settle(st *state.State, c *assign.Cluster, now time.Time) []*pb.Assignment {
 	var out []*pb.Assignment
 	still, seen := map[string]time.Time{}, map[string]bool{}
@@ -163,8 +156,8 @@ func (k *Keeper) rulesOf(st *state.State, seg *pb.Segment) *assign.Rules {
 	return nil
 }
 
-// of returns what is known of a table, with its rules as they are now; nil when
-// its documents cannot be read.
+// tableStateOf returns a table's state with up-to-date rules, or nil if its config cannot be
+// parsed.
 func (k *Keeper) of(tab *pb.Table) *watched {
 	w := k.tables[tab.Id]
 	if w == nil {
@@ -196,8 +189,7 @@ func partsSum(tab *pb.Table) int {
 	return int(h.Sum32())
 }
 
-// repair makes copies for those that were on lost servers, and those that no server
-// could take before.
+// repair adds replicas to under-replicated segments.
 func (k *Keeper) repair(st *state.State, c *assign.Cluster, now time.Time) (cmds []*pb.Command) {
 	var out []*pb.Assignment
 	health, gone, bare := c.Signature(true), c.Gone(), map[uint32]bool{}
@@ -230,7 +222,7 @@ func (k *Keeper) repair(st *state.State, c *assign.Cluster, now time.Time) (cmds
 		w := k.of(tab)
 		if cmd := divide(c, tab, w.rules); cmd != nil {
 			cmds = append(cmds, cmd)
-			continue // its segments are looked at when the servers are divided
+			continue // plan after the new instance partitions are applied
 		}
 		p := c.Table(w.rules, assign.Scope{Lost: true}, now.UnixMicro())
 		w.fresh, w.short, w.health, w.tried = true, p.Short > 0, health, now
@@ -242,8 +234,8 @@ func (k *Keeper) repair(st *state.State, c *assign.Cluster, now time.Time) (cmds
 	return append(cmds, assignments("server lost", out)...)
 }
 
-// tidy begins jobs for tables whose segments do not lie as they should since
-// servers, tags or the table changed, or because they have come of age.
+// autoRebalance starts jobs for tables whose segments are misplaced or unbalanced after a change of
+// servers, tags, table config or segment age.
 func (k *Keeper) tidy(st *state.State, c *assign.Cluster, now time.Time) []*pb.Command {
 	if sig := c.Signature(false); sig != k.servers {
 		k.servers, k.changed = sig, now
@@ -273,7 +265,7 @@ func (k *Keeper) tidy(st *state.State, c *assign.Cluster, now time.Time) []*pb.C
 		}
 		if cmd := divide(c, tab, w.rules); cmd != nil {
 			out = append(out, cmd)
-			continue // its segments are looked at when the servers are divided
+			continue // plan after the new instance partitions are applied
 		}
 		w.settled, w.aged = k.servers, now
 		if on := w.rules.Rebalance; on == "off" || on == "" && !k.limits.Auto {
@@ -289,8 +281,8 @@ func (k *Keeper) tidy(st *state.State, c *assign.Cluster, now time.Time) []*pb.C
 	return out
 }
 
-// divide returns the command that notes how the servers of a table are divided into
-// replica groups, nil when that is as it was, or impossible now.
+// repartition returns the command that updates a table's instance partitions, or nil if no update
+// is needed or possible.
 func divide(c *assign.Cluster, tab *pb.Table, r *assign.Rules) *pb.Command {
 	parts := r.Divided(c)
 	if len(parts) == 0 {

@@ -20,10 +20,9 @@ var (
 	seed = flag.Uint64("seed", 0, "run this one alone, with its story")
 )
 
-// TestSimulation lets clusters live through random events in virtual time: servers
-// die, come back, join and are drained, tags change, tables are rebalanced, jobs are
-// paused and cancelled, leaders are lost. What must always hold is checked at each
-// step; at the end the cluster is left in peace and must come to rest in good order.
+// TestSimulation runs random server failures, joins, drains, tag changes, job operations and leader
+// changes in virtual time. It checks invariants at each step, and that the cluster converges after
+// the events stop.
 func TestSimulation(t *testing.T) {
 	if *seed != 0 {
 		simulate(t, *seed, true)
@@ -42,7 +41,7 @@ type simServer struct {
 	up     bool
 	since  time.Time            // when up last changed
 	copies map[string]time.Time // when its copy of a segment is ready
-	breaks bool                 // it never gets a new copy ready
+	breaks bool                 // new replicas never become ready
 }
 
 // sim is a cluster in virtual time.
@@ -52,13 +51,13 @@ type sim struct {
 	now     time.Time
 	st      *state.State
 	k       *Keeper
-	leads   time.Time // since when the present leader does
+	leads   time.Time // when the current leader was elected
 	servers map[string]*simServer
 	log     []string
 	verbose bool
 	joined  int
 	offset  int
-	calm    bool // nothing happens any more
+	calm    bool // random events have stopped
 	moves   int
 	rules   map[[2]uint32]*assign.Rules // by table and version
 }
@@ -105,7 +104,7 @@ func (s *sim) fail(format string, args ...any) {
 	s.t.Errorf(format, args...)
 }
 
-// apply brings a command into the state; a refusal is no fault.
+// apply applies a command, which may be rejected.
 func (s *sim) apply(cmd *pb.Command) *state.Result {
 	cmd.TimeMicros = s.now.UnixMicro()
 	state.SetVersion(cmd, state.CommandVersion)
@@ -123,7 +122,7 @@ func (s *sim) join() {
 	s.say("%s joins in pool %s", id, in.Pool)
 }
 
-// simConfig has the partitions of one table stay together.
+// simConfig returns a table config. Table t1 uses upserts, so its partitions are colocated.
 func simConfig(name string, replication int, tenant string) []byte {
 	mode := map[bool]string{true: "FULL", false: "NONE"}[name == "t1"]
 	return fmt.Appendf(nil, `{"tableName":%q,"tableType":"REALTIME","segmentsConfig":{"replication":%d},"tenants":{"server":%q},"upsertConfig":{"mode":%q},
@@ -150,8 +149,8 @@ func (s *sim) createTable(name string, replication, partitions int) {
 	s.say("table %s with %d partitions, replication %d", name, partitions, replication)
 }
 
-// health is what the present leader knows: it counts no one as lost before it has
-// led for a lease.
+// health returns the leader's view. A new leader waits a full lease before it considers a server
+// lost.
 func (s *sim) health() assign.Health {
 	silent := func(id string) time.Duration {
 		srv := s.servers[id]
@@ -186,7 +185,7 @@ func tuned(t *pb.TuneInstance) *pb.Command {
 
 func isUp(srv *simServer) bool { return srv.up }
 
-// event lets something happen.
+// event injects one random event.
 func (s *sim) event() {
 	up := 0
 	for in := range s.st.Instances() {
@@ -261,7 +260,7 @@ func (s *sim) seal(tab *pb.Table) {
 		if on := s.holder(seg); on != "" {
 			s.apply(&pb.Command{Body: &pb.Command_EndSegment{EndSegment: &pb.EndSegment{Request: &pb.EndSegmentRequest{
 				InstanceId: on, Segment: seg.Name, EndOffset: fmt.Appendf(nil, "%09d", s.offset), Rows: 1, Records: 1}}}})
-			for in, srv := range s.servers { // those who consumed have the rows of the next one, too
+			for in, srv := range s.servers { // consumers continue with the next segment
 				if next := s.following(seg); next != nil && s.ready(in, seg) {
 					srv.copies[next.Name] = s.now
 				}
@@ -352,8 +351,7 @@ func (s *sim) serverWork(seg *pb.Segment) {
 	}
 }
 
-// serving counts the servers that answer queries of a segment, as far as the leader
-// can know.
+// serving counts the replicas that the leader believes to be serving.
 func (s *sim) serving(seg *pb.Segment) int {
 	n, alive := 0, s.health().Alive
 	for _, id := range seg.Serving {
@@ -364,8 +362,7 @@ func (s *sim) serving(seg *pb.Segment) int {
 	return n
 }
 
-// decide applies a decision of the leader and checks that it takes nothing away
-// that is needed.
+// decide applies a leader's command and checks that it drops no needed replica.
 func (s *sim) decide(cmd *pb.Command) {
 	before := s.st
 	if res := s.apply(cmd); res.Code != 0 {
@@ -393,8 +390,7 @@ func (s *sim) decide(cmd *pb.Command) {
 	}
 }
 
-// checkWhole tells when no server has all of a partition any more whose segments are to
-// be read on one.
+// checkWhole fails if a colocated partition lost its last complete replica.
 func (s *sim) checkWhole(before *state.State, tab *pb.Table) {
 	whole := func(st *state.State, partition uint32) bool {
 		var on []string
@@ -414,7 +410,7 @@ func (s *sim) checkWhole(before *state.State, tab *pb.Table) {
 	}
 }
 
-// checkTogether tells when segments of a partition have come to rest in several places.
+// checkTogether fails if the segments of a partition are on different servers.
 func (s *sim) checkTogether(tab *pb.Table) {
 	at := map[uint32]string{}
 	for seg := range s.st.TableSegments(tab.Id) {
@@ -426,7 +422,7 @@ func (s *sim) checkTogether(tab *pb.Table) {
 	}
 }
 
-// checkKept tells when the last copy of rows that are nowhere else is given up.
+// checkKept fails if the last replica of a segment was dropped before its upload.
 func (s *sim) checkKept(old, now *pb.Segment) {
 	if now.Status != pb.SegmentStatus_SEGMENT_COMMITTED {
 		return
@@ -456,8 +452,7 @@ func (s *sim) rulesOf(tab *pb.Table) *assign.Rules {
 	return s.rules[key]
 }
 
-// peace ends all faults, waits, and checks that the cluster comes to rest with every
-// segment where it belongs.
+// converge heals all faults and checks that every segment ends up correctly placed.
 func (s *sim) peace() {
 	s.say("peace")
 	s.calm = true
@@ -480,7 +475,7 @@ func (s *sim) peace() {
 		}
 	}
 	s.rest(400)
-	for tab := range s.st.Tables() { // what somebody cancelled is not begun again by itself
+	for tab := range s.st.Tables() { // cancelled jobs do not restart automatically
 		s.apply(&pb.Command{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: Rebalance(tab, &Params{}, "admin")}}})
 	}
 	s.rest(400)
@@ -500,7 +495,7 @@ func (s *sim) peace() {
 			s.checkTogether(tab)
 		}
 	}
-	// New leaders look at everything again: they must find less and less to do.
+	// Each new leader rechecks every table. The moves must eventually stop.
 	for i := 0; ; i++ {
 		before := s.moves
 		s.k, s.leads = NewKeeper(), s.now
@@ -515,7 +510,7 @@ func (s *sim) peace() {
 	}
 }
 
-// rest lets steps pass until nothing is open any more.
+// quiesce runs steps until the state stops changing.
 func (s *sim) rest(most int) {
 	quiet := 0
 	for i := 0; i < most && quiet < 20; i++ {

@@ -8,10 +8,9 @@ import (
 	"strings"
 )
 
-// Bind makes parameters of the filters in a query: {region} becomes $1, filled up with spaces
-// so that places in errors stay true. It returns the names by number. Only what stands in the
-// query itself counts, not what is in its texts, names and comments; values never become a
-// part of the text.
+// Bind replaces filter references such as {region} with positional parameters, and returns the
+// filter names in parameter order. It pads with spaces to preserve error positions, and skips
+// string literals, quoted identifiers and comments. Values are never interpolated into the SQL.
 func Bind(sql string) (string, []string, error) {
 	var out strings.Builder
 	var names []string
@@ -46,8 +45,8 @@ func Bind(sql string) (string, []string, error) {
 	return out.String(), names, nil
 }
 
-// skip returns the end of the text, quoted name or comment that begins at i; i if none does.
-// What is not closed goes to the end.
+// skip returns the end of the string literal, quoted identifier or comment at i, or i if there is
+// none. An unterminated token extends to the end of sql.
 func skip(sql string, i int) int {
 	rest := sql[i:]
 	switch {
@@ -69,8 +68,8 @@ func skip(sql string, i int) int {
 	return i
 }
 
-// quoted returns the length of what begins with a quote. A doubled quote ends it and begins
-// the next, which comes to the same.
+// quotedLen returns the length of the quoted token that starts s. A doubled quote is treated as the
+// boundary of two adjacent tokens.
 func quoted(s string, escapes bool) int {
 	for i := 1; i < len(s); i++ {
 		switch {
@@ -83,7 +82,7 @@ func quoted(s string, escapes bool) int {
 	return len(s)
 }
 
-// comment returns the length of a comment, in which others may lie.
+// commentLen returns the length of a block comment, which may be nested.
 func comment(s string) int {
 	depth := 0
 	for i := 0; i+1 < len(s); i++ {
@@ -102,7 +101,7 @@ func comment(s string) int {
 	return len(s)
 }
 
-// dollars returns the length of a text between $tag$ and $tag$, 0 if none begins.
+// dollarQuotedLen returns the length of the dollar-quoted string that starts s, or 0.
 func dollars(s string) int {
 	end := strings.IndexByte(s[1:], '$') + 2
 	if end < 2 || len(s) > 1 && isDigit(s[1]) || strings.IndexFunc(s[1:end-1], func(r rune) bool { return r < 0x80 && !isWord(byte(r)) }) >= 0 {
@@ -116,7 +115,7 @@ func dollars(s string) int {
 
 func isDigit(c byte) bool { return '0' <= c && c <= '9' }
 
-// isWord tells whether a byte may stand in a name. All bytes of other scripts may.
+// isWord reports whether c may appear in an identifier. All non-ASCII bytes may.
 func isWord(c byte) bool {
 	return isDigit(c) || c == '_' || 'a' <= c|0x20 && c|0x20 <= 'z' || c >= 0x80
 }

@@ -1,6 +1,5 @@
-// Package dashboard knows what a dashboard is: queries that are shown together, and
-// filters whose values go into them as parameters. It knows nothing of where dashboards
-// are kept and who runs their queries.
+// Package dashboard parses and validates dashboard definitions and binds filter values to their
+// queries. The controller stores dashboards and runs the queries.
 package dashboard
 
 import (
@@ -21,7 +20,7 @@ import (
 // Dashboard is a page of queries.
 type Dashboard struct {
 	Title string `json:"title"`
-	// RefreshSeconds is how often all queries run again; 0: when somebody asks.
+	// RefreshSeconds is the automatic refresh interval. Zero disables it.
 	RefreshSeconds int `json:"refreshSeconds,omitempty"`
 	// TimeRange is the default time range: a duration that ends now, such as "15m", "6h" or "7d", or
 	// two RFC 3339 timestamps separated by a slash. If it is set, queries can use the parameters
@@ -35,16 +34,16 @@ type Dashboard struct {
 type Filter struct {
 	Name  string `json:"name"`
 	Label string `json:"label,omitempty"`
-	// Value counts until another is chosen; "" is NULL.
+	// Value is the default; "" is NULL.
 	Value   string   `json:"value,omitempty"`
 	Options []string `json:"options,omitempty"`
 }
 
-// Panel is a query and how its answer is shown.
+// Panel is a query and the visualization of its result.
 type Panel struct {
 	Title string `json:"title"`
 	SQL   string `json:"sql"`
-	// View is "" for what suits the answer.
+	// View is the chart type; "" chooses one from the result.
 	View string `json:"view,omitempty" enum:",table,number,line,area,bar,scatter,pie"`
 	// Wide is equivalent to a Width of 12. It applies only if Width is 0.
 	Wide bool `json:"wide,omitempty"`
@@ -90,7 +89,7 @@ const (
 	minHeight, maxHeight = 100, 1000
 )
 
-// Bounds of what is kept: the state of the cluster holds all dashboards in memory.
+// Size limits, needed because the cluster state holds all dashboards in memory.
 const (
 	maxPanels  = 40
 	maxFilters = 20
@@ -104,7 +103,7 @@ var views = []string{"", "table", "number", "line", "area", "bar", "scatter", "p
 
 var filterName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]{0,62}$`)
 
-// Parse reads a document and says what is wrong with it. What it returns has no nil list.
+// Parse decodes and validates a dashboard. Filters and Panels of the result are never nil.
 func Parse(raw []byte) (*Dashboard, error) {
 	d := &Dashboard{}
 	if err := Decode(raw, d); err != nil {
@@ -119,7 +118,7 @@ func Parse(raw []byte) (*Dashboard, error) {
 	return d, d.check()
 }
 
-// Decode reads a JSON document and refuses fields that it does not have.
+// Decode decodes JSON, rejecting unknown fields and trailing data.
 func Decode(raw []byte, into any) error {
 	dec := json.NewDecoder(bytes.NewReader(raw))
 	dec.DisallowUnknownFields()
@@ -186,7 +185,7 @@ func (f *Filter) check() error {
 	return nil
 }
 
-// Check looks at a panel by itself, whatever its query asks.
+// Check validates a panel without parsing its SQL.
 func (p *Panel) Check() error {
 	switch {
 	case len(p.SQL) == 0 || len(p.SQL) > maxSQL:
@@ -200,7 +199,7 @@ func (p *Panel) Check() error {
 	return checkText("title", p.Title)
 }
 
-// checkAmong looks at a panel of a dashboard, whose parameters its query may use.
+// checkWithParameters is Check, and also rejects references to undefined parameters.
 func (p *Panel) checkAmong(parameters []string) error {
 	if err := p.Check(); err != nil {
 		return err
@@ -221,8 +220,8 @@ func checkText(what, text string) error {
 	return nil
 }
 
-// Values returns what a query gets for the filters that it names: what was chosen, or else
-// what counts until then. An unknown choice and one beside the options is refused.
+// Values returns the chosen or default value of each named parameter; nil is NULL. It rejects
+// unknown filters and values that are not among a filter's options.
 func (d *Dashboard) Values(names []string, chosen Selection, now time.Time) ([]*string, error) {
 	times, err := d.timeValues(chosen.TimeRange, now)
 	if err != nil {
@@ -258,12 +257,11 @@ func (d *Dashboard) Values(names []string, chosen Selection, now time.Time) ([]*
 	return out, nil
 }
 
-// Digest tells dashboards apart that ask other things: by their queries and filters, not by
-// how they look.
+// Digest hashes the queries and filters. Display options do not affect it.
 func (d *Dashboard) Digest() string {
 	h := sha256.New()
 	enc := json.NewEncoder(h)
-	enc.Encode(d.Filters) // a hash takes everything
+	enc.Encode(d.Filters) // writing to a hash cannot fail
 	for _, p := range d.Panels {
 		enc.Encode(p.SQL)
 	}

@@ -35,7 +35,7 @@ func TestBind(t *testing.T) {
 	bad("a = $1", "{name}")
 }
 
-// FuzzBind checks that places stay true and that nothing but filters is changed.
+// FuzzBind checks that Bind preserves positions and changes only filter references.
 func FuzzBind(f *testing.F) {
 	for _, s := range []string{"a = {x}", "'{x}' {y}", "$a$ {x} $a$", "/*/* {x} */", "E'\\'{x}'", "$", "$$", "{", "e'", "--{x}"} {
 		f.Add(s)

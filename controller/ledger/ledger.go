@@ -1,9 +1,7 @@
-// Package ledger proves from the cluster's state that each stream record of a
-// partition is in exactly one segment: the offset ranges of a partition's
-// segments are contiguous (or separated by recorded gaps), and their row
-// sequences too. A stream that was made anew is a generation of its own: offsets
-// are compared within one only, and a gap is recorded where the next begins. It
-// is a pure function of segments and gaps.
+// Package ledger verifies exactly-once ingestion from segment metadata: the offset ranges and row
+// sequence numbers of a partition's segments must be contiguous, except for recorded gaps. A
+// re-created stream starts a new generation, marked by a gap. Offsets are comparable only within
+// one stream.
 package ledger
 
 import (
@@ -20,7 +18,7 @@ import (
 // gap that is not recorded yet.
 const StoppedFault = "consuming stopped: "
 
-// Partition is the account of one partition.
+// Partition holds the totals and inconsistencies of one partition.
 type Partition struct {
 	Partition uint32 `json:"partition"`
 	Segments  int    `json:"segments"`
@@ -30,8 +28,8 @@ type Partition struct {
 	Records  uint64 `json:"records"`
 	Rejected uint64 `json:"rejected"`
 	NextSeq  uint64 `json:"nextSeq"`
-	// Purged counts rows that were deleted on demand, RolledUp those that tasks added
-	// to others: with Rows they are all that the records gave.
+	// Purged counts purged rows, and RolledUp the rows that a rollup merged into others. Rows +
+	// Purged + RolledUp is the number of ingested rows.
 	Purged   uint64 `json:"purged"`
 	RolledUp uint64 `json:"rolledUp"`
 	// RowSum is the order-free checksum over the rows of committed segments.
@@ -44,12 +42,12 @@ type Partition struct {
 	Missing int64 `json:"missing"`
 	// Generations are the streams that the partition was read from, in order.
 	Generations []Generation `json:"generations"`
-	// Faults lists what does not fit; empty means that the account is exact.
+	// Faults lists the inconsistencies found.
 	Faults []string `json:"faults"`
 }
 
-// Generation is the part of a partition that came from one stream. The same
-// stream may come again, when a table is led back to it.
+// Generation is a run of segments from one stream. A stream can recur if the table is switched back
+// to it.
 type Generation struct {
 	Number uint32 `json:"number"`
 	// Stream is the stream's identity, "" where it has none.
@@ -62,7 +60,7 @@ type Generation struct {
 	end []byte
 }
 
-// Check makes the account of every partition, by partition number.
+// Check verifies every partition and returns the results in partition order.
 func Check(segments []*pb.Segment, gaps []*pb.Gap) []Partition {
 	byPart := map[uint32][]*pb.Segment{}
 	for _, s := range segments {
@@ -114,8 +112,8 @@ func (p *Partition) fault(format string, args ...any) {
 	p.Faults = append(p.Faults, fmt.Sprintf(format, args...))
 }
 
-// generation begins the account of a generation with its first segment. What was
-// read of the same stream before must not be read again.
+// enterGeneration starts a new generation if s is its first segment, and checks that s does not
+// repeat consumed offsets of the same stream.
 func (p *Partition) generation(s *pb.Segment) {
 	n := len(p.Generations)
 	if n > 0 && p.Generations[n-1].Number == s.Generation {
@@ -129,7 +127,7 @@ func (p *Partition) generation(s *pb.Segment) {
 	p.Generations = append(p.Generations, Generation{Number: s.Generation, Stream: s.Stream, Start: s.StartOffsetText, End: s.StartOffsetText})
 }
 
-// add takes a segment into the sums and checks it in itself.
+// add validates a sealed segment and adds it to the totals.
 func (p *Partition) add(s *pb.Segment) {
 	if s.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
 		return
@@ -154,8 +152,7 @@ func (p *Partition) add(s *pb.Segment) {
 	}
 }
 
-// givenUp tells whether gaps lead from a to b: the segments between them were
-// lost and given up.
+// coveredByGaps reports whether recorded gaps cover all segments missing between a and b.
 func (p *Partition) givenUp(a, b *pb.Segment, gaps []*pb.Gap) bool {
 	at := a.EndOffset
 	for range b.Sequence - api.LastSequence(a) - 1 {
@@ -170,11 +167,11 @@ func (p *Partition) givenUp(a, b *pb.Segment, gaps []*pb.Gap) bool {
 	return a.Generation != b.Generation || bytes.Equal(at, b.StartOffset)
 }
 
-// numbersTaken tells whether row numbers between two segments may be missing:
-// those that were set aside for records to be read again.
+// maySkipSeqs reports whether row sequence numbers between a and b may have been reserved for a
+// re-read.
 func numbersTaken(a, b *pb.Segment) bool { return a.Reread != 0 || a.Rereads != "" || b.Rereads != "" }
 
-// follows checks that b begins where a ended, or behind a recorded gap.
+// checkContiguous checks that b starts where a ends, or after a recorded gap.
 func (p *Partition) follows(a, b *pb.Segment, gaps []*pb.Gap) {
 	if b.Sequence != api.LastSequence(a)+1 {
 		if p.givenUp(a, b, gaps) {

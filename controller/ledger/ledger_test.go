@@ -70,7 +70,7 @@ func TestGenerations(t *testing.T) {
 	}
 }
 
-// Segments that were lost and given up leave gaps, which must cover them all.
+// Gaps must cover every abandoned segment.
 func TestGivenUpSegments(t *testing.T) {
 	a, d := seg(0, "00", "10", 0, 5, durable), seg(3, "30", "40", 20, 5, durable)
 	lost := []*pb.Gap{{FromOffset: []byte("10"), ToOffset: []byte("20")}, {FromOffset: []byte("20"), ToOffset: []byte("30")}}

@@ -22,8 +22,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 )
 
-// filled makes the folder of a lone controller with a snapshot and a log, and
-// returns the schemas that its state has.
+// populate writes a single node's snapshot and log to dir and returns the schemas in its state.
 func filled(t *testing.T, dir string) []string {
 	t.Helper()
 	n := open(t, Config{ID: "a", Dir: dir})
@@ -56,7 +55,6 @@ func schemas(n *Node) (out []string) {
 	return out
 }
 
-// copyTree copies a folder.
 func copyTree(t *testing.T, from string) string {
 	t.Helper()
 	to := t.TempDir()
@@ -66,8 +64,7 @@ func copyTree(t *testing.T, from string) string {
 	return to
 }
 
-// used returns the files of a folder with the length of what is in them: the log
-// allocates its files ahead.
+// usedBytes returns the files in dir and their sizes without preallocated zeros.
 func used(t *testing.T, dir string) (names []string, size map[string]int) {
 	t.Helper()
 	size = map[string]int{}
@@ -104,9 +101,8 @@ func flip(t *testing.T, path string, at int, bit uint) {
 	}
 }
 
-// TestFlippedBits flips single bits in all files of a lone controller. It starts
-// with the state that it had, or says that it is damaged and can be recovered; it
-// never has another state.
+// TestFlippedBits checks that after a bit flip a node either starts with the same state or reports
+// recoverable corruption.
 func TestFlippedBits(t *testing.T) { testutil.VirtualTime(t, testFlippedBits) }
 
 func testFlippedBits(t *testing.T) {
@@ -149,8 +145,7 @@ func testFlippedBits(t *testing.T) {
 	}
 }
 
-// recovered checks that a damaged folder starts after Recover, with the beginning
-// of what it had, and that it says what is lost.
+// checkRecovery checks that Recover restores a prefix of the state and reports the rest as lost.
 func recovered(t *testing.T, dir, where string, want []string) {
 	t.Helper()
 	rec, err := Recover(dir, nil, nil)
@@ -201,7 +196,7 @@ func dropSums(t *testing.T, dir string, from uint64) {
 	}
 }
 
-// lastIndex returns the index of the last entry in a folder.
+// lastIndex returns the last log index in dir.
 func lastIndex(t *testing.T, dir string) uint64 {
 	t.Helper()
 	st, err := openLog(dir, nil, newLogger(nil))
@@ -215,8 +210,8 @@ func lastIndex(t *testing.T, dir string) uint64 {
 	return last
 }
 
-// TestOlderProgramInBetween opens a log to which a release without checksums has
-// written. What loses its checksum within a term is damaged all the same.
+// TestLogAfterDowngrade accepts entries without checksums in a new term, but not in the middle of
+// one.
 func TestOlderProgramInBetween(t *testing.T) { testutil.VirtualTime(t, testOlderProgramInBetween) }
 
 func testOlderProgramInBetween(t *testing.T) {
@@ -245,7 +240,7 @@ func testOlderProgramInBetween(t *testing.T) {
 	}
 }
 
-// TestOldFolder opens a log whose entries have no checksums.
+// TestLogWithoutChecksums opens a log written by an older release.
 func TestOldFolder(t *testing.T) { testutil.VirtualTime(t, testOldFolder) }
 
 func testOldFolder(t *testing.T) {
@@ -267,7 +262,7 @@ func testOldFolder(t *testing.T) {
 	}
 }
 
-// three returns three voters, their folders, and a function that starts one again.
+// threeVoters returns three voters, their directories and a restart function.
 func three(t *testing.T) (nodes map[string]*Node, dirs map[string]string, start func(id string) *Node) {
 	dirs, peers, first := map[string]string{}, map[string]string{}, map[string]net.Listener{}
 	for _, id := range []string{"a", "b", "c"} {
@@ -284,8 +279,8 @@ func three(t *testing.T) (nodes map[string]*Node, dirs map[string]string, start 
 	return map[string]*Node{"a": start("a"), "b": start("b"), "c": start("c")}, dirs, start
 }
 
-// TestRefill damages the log of one of three voters: it says so, gets everything
-// from the others, and votes again.
+// TestCatchUpAfterCorruption checks that a voter with a corrupt log replicates it from its peers
+// and votes again.
 func TestRefill(t *testing.T) { testutil.VirtualTime(t, testRefill) }
 
 func testRefill(t *testing.T) {
@@ -314,7 +309,7 @@ func testRefill(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	flip(t, names[0], bytes.Index(log, []byte("x10")), 3) // within an entry: what lies between them is not read
+	flip(t, names[0], bytes.Index(log, []byte("x10")), 3) // inside an entry, because padding is not verified
 	n := start(hurt)
 	nodes[hurt] = n
 	if aside, _ := filepath.Glob(filepath.Join(dirs[hurt], "damaged-*")); len(aside) == 0 {

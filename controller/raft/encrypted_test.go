@@ -17,7 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
-// boxOf returns a box with a key that is made of a digit, and named alike whatever that is.
+// boxOf returns a cipher whose key is derived from digit. All keys have the same name.
 func boxOf(t *testing.T, digit string) *crypt.Box {
 	t.Helper()
 	dir := t.TempDir()
@@ -33,7 +33,8 @@ func boxOf(t *testing.T, digit string) *crypt.Box {
 	return box
 }
 
-// A folder in clear gets a key. What comes then is in no file in clear, and without the key nothing is taken for damaged.
+// After encryption is enabled, no new data is stored in plaintext, and a missing key is not
+// mistaken for corruption.
 func TestEncrypted(t *testing.T) { testutil.VirtualTime(t, testEncrypted) }
 
 func testEncrypted(t *testing.T) {
@@ -76,7 +77,7 @@ func testEncrypted(t *testing.T) {
 	checkSent(t, dir)
 }
 
-// checkSent reads the newest snapshot as a leader does who sends it: the state, of the size that is announced.
+// checkSent checks that Open yields the decrypted snapshot and its decrypted size.
 func checkSent(t *testing.T, dir string) {
 	st, err := openLog(dir, boxOf(t, "1"), newLogger(nil))
 	if err != nil {

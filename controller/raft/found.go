@@ -14,11 +14,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/crypt"
 )
 
-// foundFile holds a state that the first start of a node makes a new cluster of.
+// seedFile holds the state from which the next start bootstraps a new cluster.
 const foundFile = "founded.state"
 
-// Found puts a state into an empty folder. The node that is started with it first is
-// the only voter of a new cluster that begins with that state.
+// Seed writes st to a directory that holds no cluster. The next node opened on it becomes the only
+// voter of a new cluster with that state.
 func Found(dir string, st *state.State, box *crypt.Box) error {
 	if HasState(dir) {
 		return fmt.Errorf("%s already contains a cluster state: a new cluster requires an empty directory", dir)
@@ -49,8 +49,8 @@ func writeFounded(dir string, st *state.State, box *crypt.Box) error {
 	return syncFolder(dir)
 }
 
-// found makes the log of a new cluster of a state that Found put there. What an
-// attempt left that was interrupted is made anew.
+// bootstrapFromSeed converts the seed file, if any, into a Raft snapshot. It starts over after an
+// interrupted attempt.
 func found(dir, id, advertise string, box *crypt.Box, log *slog.Logger) error {
 	path := filepath.Join(dir, foundFile)
 	f, err := os.Open(path)
@@ -86,8 +86,8 @@ func found(dir, id, advertise string, box *crypt.Box, log *slog.Logger) error {
 	if err := os.Remove(path); err != nil {
 		return err
 	}
-	return syncFolder(dir) // if it came back after a crash, the next start would begin anew
+	return syncFolder(dir) // a seed file that reappeared after a crash would reset the cluster
 }
 
-// IsGone tells whether an error of Commands means that a snapshot took their place.
+// IsCompacted reports whether Commands failed because entries are no longer in the log.
 func IsGone(err error) bool { return errors.Is(err, raft.ErrLogNotFound) }

@@ -19,16 +19,13 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 )
 
-// fsm applies the log to the state and keeps the latest changes for watchers.
-// Raft calls Apply, Snapshot and Restore from one goroutine; everything else
-// may be called from anywhere.
+// fsm is the Raft state machine. It also buffers recent changes for watchers. Raft calls Apply,
+// Snapshot and Restore from one goroutine; readers may run concurrently.
 //
-// The state and the ring change together under mu, so that a reader who takes
-// both sees every change up to the state's index in one or the other.
+// st and ring change together under mu, so a reader never misses a change.
 //
-// A command or snapshot of a newer release stops it: the state stays as it was
-// before, and no snapshot is taken, so that the log keeps what a newer program
-// will apply. Only a snapshot that it can read lets it go on.
+// A command or snapshot from a newer release halts the fsm. It then takes no snapshots, so that the
+// log retains the entries for an upgraded binary. Restoring a readable snapshot resumes it.
 type fsm struct {
 	log     *slog.Logger
 	mu      sync.Mutex
@@ -36,7 +33,7 @@ type fsm struct {
 	ring    ring
 	changed chan struct{} // closed and replaced at every step
 	closed  bool
-	stopped error // why nothing is applied any more
+	stopped error // why the fsm is halted
 
 	snapshotIndex atomic.Uint64
 }
@@ -53,8 +50,7 @@ func (f *fsm) state() *state.State {
 	return f.st
 }
 
-// Apply implements raft.FSM. A command that cannot be read is refused; it
-// still takes its index.
+// Apply implements raft.FSM. A malformed command is rejected but still advances the index.
 func (f *fsm) Apply(l *raft.Log) any {
 	cmd := &pb.Command{}
 	if err := proto.Unmarshal(l.Data, cmd); err != nil {
@@ -83,7 +79,7 @@ func (f *fsm) step(next *state.State, keep func(*ring)) {
 	f.wake()
 }
 
-// wake tells those who wait that something changed. The caller holds mu.
+// wake notifies waiters. The caller holds mu.
 func (f *fsm) wake() {
 	if !f.closed {
 		close(f.changed)
@@ -91,7 +87,7 @@ func (f *fsm) wake() {
 	}
 }
 
-// halt stops applying for good.
+// halt stops applying commands.
 func (f *fsm) halt(err error) {
 	f.log.Error("this controller stopped applying the log but is still voting", "err", err)
 	f.mu.Lock()
@@ -100,14 +96,14 @@ func (f *fsm) halt(err error) {
 	f.wake()
 }
 
-// halted returns why nothing is applied any more, nil while all is well.
+// halted returns why the fsm is halted, or nil.
 func (f *fsm) halted() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.stopped
 }
 
-// close wakes all waiters for good.
+// close wakes all current and future waiters.
 func (f *fsm) close() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -117,8 +113,8 @@ func (f *fsm) close() {
 	}
 }
 
-// look returns the state, what changed after an index (ok is false when that
-// is no longer known), and a channel that is closed at the next step.
+// poll returns the state, the changes after an index, and a channel that is closed at the next
+// change. ok is false if some of the changes have been evicted.
 func (f *fsm) look(after uint64) (st *state.State, news []entry, ok bool, changed <-chan struct{}, closed bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -156,8 +152,8 @@ func (s snapshot) Persist(sink raft.SnapshotSink) error {
 // Release implements raft.FSMSnapshot.
 func (snapshot) Release() {}
 
-// Restore implements raft.FSM. A snapshot of a newer release is taken as good:
-// the files are whole, and a newer program will read them.
+// Restore implements raft.FSM. A snapshot from a newer release halts the fsm but is not an error,
+// because an upgraded binary can read it.
 func (f *fsm) Restore(r io.ReadCloser) error {
 	defer r.Close()
 	st, err := state.Read(r)
@@ -171,7 +167,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	}
 	f.snapshotIndex.Store(st.Index)
 	f.step(st, func(r *ring) { r.reset(st.Index) })
-	debug.FreeOSMemory() // reading takes several times what stays
+	debug.FreeOSMemory() // decoding allocates several times the size of the state
 	return nil
 }
 
@@ -196,11 +192,11 @@ func (n *Node) WaitIndex(ctx context.Context, index uint64) error {
 	}
 }
 
-// Halted returns why this node applies nothing any more: the log holds what
-// only a newer release understands, or the log cannot be written. It is nil while all is well.
+// Halted returns an error if the node has stopped applying commands, because the log requires a
+// newer release or cannot be written.
 func (n *Node) Halted() error { return cmp.Or(n.fsm.halted(), n.disk.err()) }
 
-// StepAside gives the leadership to another voter, if there is one.
+// TransferLeadership hands the leadership to another voter, if there is one.
 func (n *Node) StepAside() error {
 	if len(n.Voters()) < 2 {
 		return nil

@@ -31,8 +31,8 @@ func isNewer(err error) bool {
 	return errors.As(err, &e) && strings.Contains(err.Error(), "release 9.9")
 }
 
-// TestStopsAtNewerCommand applies nothing behind a command that it does not
-// know, also after a restart, and takes no snapshot that would drop the log.
+// TestStopsAtNewerCommand checks that an unknown command halts the node, also after a restart, and
+// prevents log compaction.
 func TestStopsAtNewerCommand(t *testing.T) { testutil.VirtualTime(t, testStopsAtNewerCommand) }
 
 func testStopsAtNewerCommand(t *testing.T) {
@@ -66,7 +66,7 @@ func testStopsAtNewerCommand(t *testing.T) {
 	}
 }
 
-// TestNewerSnapshot opens a folder whose snapshot is of a newer release.
+// TestNewerSnapshot restores a snapshot from a newer release.
 func TestNewerSnapshot(t *testing.T) {
 	f := newFSM(nil)
 	st, _ := state.New().Apply(5, &pb.Command{Version: state.CommandVersion + 1, Release: "9.9"})
@@ -83,7 +83,7 @@ func TestNewerSnapshot(t *testing.T) {
 	}
 }
 
-// TestHaltedVoterStepsAside has an old voter that cannot lead, but votes.
+// TestHaltedVoterStepsAside checks that a halted node gives up leadership but still votes.
 func TestHaltedVoterStepsAside(t *testing.T) { testutil.VirtualTime(t, testHaltedVoterStepsAside) }
 
 func testHaltedVoterStepsAside(t *testing.T) {

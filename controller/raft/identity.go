@@ -10,8 +10,7 @@ import (
 	"strings"
 )
 
-// idFile holds the id under which a data folder is a voter. The id is part of
-// the cluster's configuration, so that it stays when addresses change.
+// idFile stores the node's Raft server ID, which stays the same when its address changes.
 const idFile = "id"
 
 // Identity returns the id that a data folder belongs to, "" for a new one.
@@ -26,7 +25,7 @@ func Identity(dir string) (string, error) {
 	return strings.TrimSpace(string(b)), nil
 }
 
-// setIdentity writes the id of a new data folder, and refuses one of another.
+// setIdentity records id in a new directory. It fails if the directory has a different ID.
 func setIdentity(dir, id string) error {
 	old, err := Identity(dir)
 	switch {
@@ -43,12 +42,11 @@ func setIdentity(dir, id string) error {
 	return writeSynced(dir, idFile, id+"\n")
 }
 
-// clusterFile says which cluster a data folder belongs to, and how many voters
-// that had: neither is known from a log before a leader has been heard, or when it
-// is damaged.
+// clusterFile stores the cluster ID and the number of voters. The log cannot supply them before a
+// leader has made contact, or if it is corrupt.
 const clusterFile = "cluster"
 
-// belonging is the content of the file.
+// membership is the content of clusterFile.
 type belonging struct {
 	Cluster string `json:"cluster"`
 	Voters  int    `json:"voters"`
@@ -77,8 +75,8 @@ func (n *Node) Cluster() string {
 	return n.known.Cluster
 }
 
-// Remember writes down the cluster and its size when they have changed. It is
-// called by one goroutine.
+// SaveMembership persists the cluster ID and the number of voters if they have changed. Calls must
+// not be concurrent.
 func (n *Node) Remember() error {
 	now := belonging{Cluster: n.State().ClusterID, Voters: len(n.Voters())}
 	if n.refill.dir == "" || now.Cluster == "" || now == n.noted {
@@ -94,7 +92,7 @@ func (n *Node) Remember() error {
 	return err
 }
 
-// writeSynced writes a file so that it is there, whole, after a crash.
+// writeSynced writes a file atomically and durably.
 func writeSynced(dir, name, content string) error {
 	tmp := filepath.Join(dir, name+".tmp")
 	f, err := os.OpenFile(tmp, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)

@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// newSlog returns a logger that may be used when there is none.
+// newSlog returns log, or a discarding logger if log is nil.
 func newSlog(log *slog.Logger) *slog.Logger {
 	if log == nil {
 		return slog.New(slog.DiscardHandler)

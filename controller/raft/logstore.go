@@ -17,34 +17,31 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
-// ErrDamaged marks what is not as it was written: an entry of the log, a
-// snapshot, or a log that is shorter than it was.
+// ErrDamaged indicates a corrupt log entry, a corrupt snapshot or a truncated log.
 var ErrDamaged = errors.New("damaged")
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// sumMagic begins the checksum that an entry carries in its extensions. With the
-// checksum it has 10 bytes: no single flipped bit makes a length of 0 of that,
-// which would be an entry of a release that wrote no checksums.
+// sumMagic prefixes the checksum in an entry's Extensions. The total length is 10, which no single
+// bit flip turns into 0, the length in legacy entries without a checksum.
 var sumMagic = []byte("crc32c")
 
-// logStore is the log on disk with a checksum per entry, which is checked when
-// the entry is read and never leaves this store. Entries of older releases have
-// none; behind one that has it, all of its term do. Those of a later term may again
-// have none: an older program was started on the folder in between, and each start
-// begins a term.
+// logStore adds per-entry checksums and optional encryption to the on-disk log. Both are local to
+// this node.
 //
-// The file mark holds the index of the last entry: written without a sync after
-// the log was synced, it is never ahead of it, and tells when the end of the log
-// was lost.
+// Entries from older releases have no checksum. Once an entry has one, all later entries of its
+// term must too. A later term may lack them again after a downgrade.
+//
+// The mark file records the last index in order to detect truncation. It is written, without a
+// sync, after the log is synced, so it is never ahead of the log.
 type logStore struct {
 	raft.LogStore
 	box    *crypt.Box
 	mark   *os.File
 	summed termIndex
-	// writing lets nothing change the log while seal does.
+	// writing serializes log changes with seal.
 	writing sync.Mutex
-	filled  bool // seal may have left its filler; guarded by writing
+	filled  bool // seal's filler entry may still be in the log; guarded by writing
 }
 
 // termIndex holds the lowest index of each term that is known to have a checksum.
@@ -74,7 +71,7 @@ func (t *termIndex) covers(term, index uint64) bool {
 	return ok && index >= first
 }
 
-// cut forgets the entries from an index on.
+// truncate removes the records at or after index from.
 func (t *termIndex) cut(from uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -99,8 +96,7 @@ func (s *logStore) Close() error { return s.mark.Close() }
 // IsMonotonic implements raft.MonotonicLogStore.
 func (s *logStore) IsMonotonic() bool { return true }
 
-// marked returns the index of the last entry as far as the mark tells, 0 when it
-// tells nothing.
+// marked returns the index in the mark file, or 0 if it is unreadable.
 func (s *logStore) marked() uint64 {
 	var b [12]byte
 	if _, err := s.mark.ReadAt(b[:], 0); err != nil || crc32.Checksum(b[:8], castagnoli) != binary.LittleEndian.Uint32(b[8:]) {
@@ -109,7 +105,7 @@ func (s *logStore) marked() uint64 {
 	return binary.LittleEndian.Uint64(b[:8])
 }
 
-// markedIn returns what the mark of a folder tells whose log cannot be opened.
+// markedIn reads the mark file of dir without opening the log.
 func markedIn(dir string) uint64 {
 	s, err := newLogStore(nil, dir, nil)
 	if err != nil {
@@ -128,8 +124,8 @@ func (s *logStore) setMark(index uint64) error {
 	return nil
 }
 
-// GetLog implements raft.LogStore. A damaged entry, or one whose key is away, is reported as one that is not
-// there, for which a leader sends a snapshot instead.
+// GetLog implements raft.LogStore. An entry that is corrupt, or whose key is unavailable, is
+// reported as not found, so that the leader sends a snapshot instead.
 func (s *logStore) GetLog(index uint64, out *raft.Log) error {
 	err := s.read(index, out)
 	if errors.Is(err, ErrDamaged) || errors.Is(err, vfs.ErrLocked) {
@@ -138,7 +134,7 @@ func (s *logStore) GetLog(index uint64, out *raft.Log) error {
 	return err
 }
 
-// read is GetLog that tells damage.
+// read is GetLog without hiding corruption and key errors.
 func (s *logStore) read(index uint64, out *raft.Log) (err error) {
 	defer func() {
 		if p := recover(); p != nil { // the library trusts the lengths in the file
@@ -163,18 +159,18 @@ func (s *logStore) read(index uint64, out *raft.Log) (err error) {
 	return nil
 }
 
-// placeOf is what an encrypted command is bound to.
+// associatedData binds an encrypted command to its index and term.
 func placeOf(l *raft.Log) []byte {
 	return binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(make([]byte, 0, 16), l.Index), l.Term)
 }
 
-// checkEntry compares an entry with its checksum and takes that off.
+// checkEntry verifies and strips an entry's checksum.
 func (s *logStore) checkEntry(index uint64, l *raft.Log) error {
 	switch {
 	case l.Index != index:
 		return fmt.Errorf("entry %d of the log is %w: it has index %d", index, ErrDamaged, l.Index)
 	case len(l.Extensions) == 0 && !s.summed.covers(l.Term, index):
-		return nil // of an older release
+		return nil // legacy entry
 	case !bytes.Equal(l.Extensions, entrySum(l)):
 		return fmt.Errorf("entry %d of the log is %w: checksum mismatch", index, ErrDamaged)
 	}
@@ -241,7 +237,7 @@ func (s *logStore) DeleteRange(from, to uint64) error {
 	if err != nil {
 		return err
 	}
-	if to >= last { // the end moves: the mark goes first, so that it is never ahead
+	if to >= last { // lower the mark first, so that it is never ahead
 		end := from - 1
 		if from <= first {
 			end = 0
@@ -254,9 +250,8 @@ func (s *logStore) DeleteRange(from, to uint64) error {
 	return s.LogStore.DeleteRange(from, to)
 }
 
-// verify reads everything that a start needs: all entries behind an index, that
-// of the snapshot. It returns an error of class ErrDamaged, and the last entry
-// that is good.
+// verify reads all entries after the snapshot index and returns the index of the last intact one.
+// Corruption is reported as ErrDamaged.
 func (s *logStore) verify(snapshot uint64) (good uint64, err error) {
 	first, err := s.FirstIndex()
 	if err != nil {

@@ -9,10 +9,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Member is a node that gets the log.
+// Member is a node in the Raft configuration.
 type Member struct {
 	ID, Address string
-	// Voter tells that it counts; the others are on their way to that.
+	// Voter is false for a learner.
 	Voter bool
 }
 
@@ -40,8 +40,8 @@ func (n *Node) Voters() map[string]string {
 	return out
 }
 
-// Bootstrap makes a new cluster of a guest and its peers, each of which does the
-// same. It is only for those that all have nothing.
+// Bootstrap forms a new cluster from nodes opened with Config.Join. Every peer must be empty and
+// make the same call.
 func (n *Node) Bootstrap(peers map[string]string) error {
 	if err := n.raft.BootstrapCluster(voters(peers, n.id, n.advertise)).Error(); err != nil && !errors.Is(err, raft.ErrCantBootstrap) {
 		return fmt.Errorf("could not bootstrap cluster: %w", err)
@@ -50,8 +50,8 @@ func (n *Node) Bootstrap(peers map[string]string) error {
 	return nil
 }
 
-// Admit tells a node that waits that a leader has taken it in with the entry of an
-// index. It votes when it has that entry.
+// Admit records that the leader added this node at the given log index. The node may vote once it
+// has applied that entry.
 func (n *Node) Admit(index uint64) error {
 	if err := n.refill.save(index); err != nil {
 		return err
@@ -60,27 +60,27 @@ func (n *Node) Admit(index uint64) error {
 	return nil
 }
 
-// AddNonvoter has a node get the log, without a vote. This and the other changes
-// of members are the leader's; each returns the index of its entry.
+// AddNonvoter adds a learner. Like all membership changes, it works only on the leader and returns
+// the index of the configuration entry.
 func (n *Node) AddNonvoter(ctx context.Context, id, addr string) (uint64, error) {
 	return n.change(ctx, func(d time.Duration) raft.IndexFuture {
 		return n.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(addr), 0, d)
 	})
 }
 
-// AddVoter gives a node a vote, or a voter another address.
+// AddVoter adds or promotes a voter, or updates its address.
 func (n *Node) AddVoter(ctx context.Context, id, addr string) (uint64, error) {
 	return n.change(ctx, func(d time.Duration) raft.IndexFuture {
 		return n.raft.AddVoter(raft.ServerID(id), raft.ServerAddress(addr), 0, d)
 	})
 }
 
-// Demote takes the vote from a node.
+// Demote turns a voter into a learner.
 func (n *Node) Demote(ctx context.Context, id string) (uint64, error) {
 	return n.change(ctx, func(d time.Duration) raft.IndexFuture { return n.raft.DemoteVoter(raft.ServerID(id), 0, d) })
 }
 
-// Remove takes a node out.
+// Remove removes a node from the configuration.
 func (n *Node) Remove(ctx context.Context, id string) (uint64, error) {
 	return n.change(ctx, func(d time.Duration) raft.IndexFuture { return n.raft.RemoveServer(raft.ServerID(id), 0, d) })
 }
@@ -96,7 +96,7 @@ func (n *Node) change(ctx context.Context, propose func(timeout time.Duration) r
 	return f.Index(), nil
 }
 
-// timeoutOf is how long the library may take to take in a proposal.
+// timeoutOf returns the timeout for enqueueing a proposal.
 func timeoutOf(ctx context.Context) time.Duration {
 	if d, ok := ctx.Deadline(); ok {
 		return max(time.Until(d), time.Millisecond)

@@ -38,8 +38,8 @@ func waitFor(t *testing.T, what string, ok func() bool) {
 	})
 }
 
-// TestGrowFromOne takes two guests into the cluster of a lone node, which then
-// loses its own disk and is taken in again, and in the end goes.
+// TestGrowFromOne grows a cluster from one node to three. The first node then loses its disk,
+// rejoins and is removed.
 func TestGrowFromOne(t *testing.T) { testutil.VirtualTime(t, testGrowFromOne) }
 
 func testGrowFromOne(t *testing.T) {
@@ -99,8 +99,8 @@ func testGrowFromOne(t *testing.T) {
 	set(t, waitLeader(t, nodes), "two are left")
 }
 
-// TestForeignNode has a node of another cluster under a voter's id and address: the
-// two logs do not meet.
+// TestForeignNode checks that a node of another cluster is rejected even with a voter's ID and
+// address.
 func TestForeignNode(t *testing.T) { testutil.VirtualTime(t, testForeignNode) }
 
 func testForeignNode(t *testing.T) {

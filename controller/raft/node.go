@@ -1,7 +1,10 @@
-// Package raft keeps the cluster's state on several controllers: the log on
-// disk, the snapshots, the transport, and the state machine that applies
-// commands with package state. It knows commands only as bytes to agree on and
-// decides nothing about the cluster.
+// Package raft replicates the cluster state across controllers using hashicorp/raft, called "the
+// library" here (Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm",
+// 2014). It provides the log and snapshot stores, the transport, recovery from corruption, and the
+// change stream for watchers. Package state interprets the commands.
+//
+// Lock order: diskGuard.mu, logStore.writing, termIndex.mu. fsm.mu may be acquired under
+// diskGuard.mu.
 package raft
 
 import (
@@ -29,19 +32,17 @@ import (
 // Errors of Apply, checked with errors.Is. After each of them the command may
 // be proposed again: commands are idempotent.
 var (
-	// ErrNotLeader is returned when another node leads, or none does. The
-	// command was not taken in.
+	// ErrNotLeader means that the command was not proposed, because this node is not the leader.
 	ErrNotLeader = errors.New("this controller is not the leader")
-	// ErrUncertain is returned when the leadership was lost, or time ran out,
-	// while the command was on its way: it may or may not be applied.
+	// ErrUncertain means that the command may or may not be applied: it timed out or leadership was
+	// lost.
 	ErrUncertain = errors.New("it is not known whether the command was applied")
 	// ErrClosed is returned after Close.
 	ErrClosed = errors.New("the controller is closed")
 )
 
 const (
-	// walSegmentBytes is the size of one file of the log, which is allocated
-	// at once.
+	// walSegmentBytes is the preallocated size of a log file.
 	walSegmentBytes = 8 << 20
 	// retainSnapshots is how many snapshots are kept.
 	retainSnapshots = 2
@@ -57,7 +58,7 @@ type Config struct {
 	ID string
 	// Dir holds log and snapshots; empty keeps them in memory.
 	Dir string
-	// Box, if not nil, encrypts commands and snapshots on their way into Dir.
+	// Box, if not nil, encrypts commands and snapshots at rest.
 	Box *crypt.Box
 	// Listener accepts the other nodes; the node owns it. Advertise is what
 	// they dial, empty means the listener's address.
@@ -66,15 +67,14 @@ type Config struct {
 	// Peers are the voters, id to address, of a cluster that does not exist
 	// yet. Empty means this node alone.
 	Peers map[string]string
-	// Guest makes a node with an empty Dir wait until Bootstrap is called or a
-	// cluster takes it in, instead of making a cluster.
+	// Join makes a node with an empty Dir wait for Bootstrap or for a leader to add it, instead of
+	// creating a cluster.
 	Guest bool
 	// Secret authenticates the nodes to each other.
 	Secret string
-	// Timeout overrides the time without a leader's word after which an
-	// election begins; zero means 1 s. A single voter does not wait.
+	// Timeout is the election timeout; zero means 1 s. A single voter does not wait.
 	Timeout time.Duration
-	// Dial connects to another node; nil means by TCP. Tests cut connections by it.
+	// Dial connects to another node; nil means TCP. Tests use it to inject partitions.
 	Dial   func(addr string, timeout time.Duration) (net.Conn, error)
 	Logger *slog.Logger
 	// SnapshotEvery overrides after how many log entries a snapshot is taken;
@@ -94,20 +94,20 @@ type Node struct {
 	transport *raft.NetworkTransport
 	votes     *guardedTransport
 	refill    *refilling
-	known     belonging // as of the start
-	noted     belonging // belongs to Remember
+	known     belonging // loaded at startup
+	noted     belonging // last written by SaveMembership
 	closers   []io.Closer
 	disk      *diskGuard
 	logs      raft.LogStore
 	snaps     raft.SnapshotStore
 	watchers  atomic.Int64
-	spread    atomic.Uint64 // the last entry of which followers are told, see Spread
+	spread    atomic.Uint64 // highest index passed to AnnounceCommit
 	expected  atomic.Uint64 // the last entry that brokers wait for, see Expect
 	lead      chan bool
 	pending   pending
 
 	closing   chan struct{}  // closed by Close
-	workers   sync.WaitGroup // end with closing
+	workers   sync.WaitGroup // goroutines that exit when closing is closed
 	usual     raft.ReloadableConfig
 	closeOnce sync.Once
 	closeErr  error
@@ -175,8 +175,8 @@ func (n *Node) open(cfg Config) error {
 	return n.run(conf, st)
 }
 
-// run starts the library. Nothing is elected before the timeouts are the usual
-// ones; a lone voter need not wait for anybody.
+// run starts the library with elections disabled, and enables them unless the node must catch up
+// first.
 func (n *Node) run(conf *raft.Config, st *stores) (err error) {
 	conf.HeartbeatTimeout, conf.ElectionTimeout = never, never
 	transport := &outgrowing{guardedTransport: n.votes, past: make(chan uint64, 1)}
@@ -186,7 +186,7 @@ func (n *Node) run(conf *raft.Config, st *stores) (err error) {
 	n.workers.Go(func() { n.outgrow(transport.past) })
 	members := n.Members()
 	if i := slices.IndexFunc(members, func(m Member) bool { return m.ID == n.id }); i >= 0 && len(members) > 1 && members[i].Address != n.advertise {
-		n.refill.guard() // a copy of a folder, or moved: a leader has to say so
+		n.refill.guard() // the directory was copied or moved: wait for the leader to admit it
 	}
 	if n.Refilling() {
 		n.workers.Go(n.watchRefill)
@@ -263,8 +263,7 @@ func (n *Node) result(ctx context.Context, f raft.ApplyFuture) (*state.Result, e
 	return res, nil
 }
 
-// wait waits for the future of a pending proposal or the end of ctx, and sorts
-// its errors.
+// wait waits for a pending proposal and maps the library's errors to this package's.
 func (n *Node) wait(ctx context.Context, f raft.Future) error {
 	done := make(chan error, 1)
 	go func() {
@@ -288,8 +287,7 @@ func (n *Node) wait(ctx context.Context, f raft.Future) error {
 	return fmt.Errorf("%w: %w", ErrUncertain, err)
 }
 
-// Barrier waits until everything committed so far is applied here. Only the
-// leader can.
+// Barrier waits until all committed entries are applied. It works only on the leader.
 func (n *Node) Barrier(ctx context.Context) error {
 	if !n.pending.begin() {
 		return ErrClosed
@@ -297,14 +295,14 @@ func (n *Node) Barrier(ctx context.Context) error {
 	return n.wait(ctx, n.raft.Barrier(timeoutOf(ctx)))
 }
 
-// LatestIndex returns the index of a state that has all that was committed before the
-// call. Only the leader knows; it asks the others whether it still is the one.
+// LatestIndex implements Raft's ReadIndex: it confirms leadership with a quorum and returns an
+// index that covers every command committed before the call.
 func (n *Node) LatestIndex(ctx context.Context) (uint64, error) {
 	commit := n.raft.CommitIndex()
 	var l raft.Log
 	if err := n.logs.GetLog(commit, &l); err != nil || l.Term != n.raft.CurrentTerm() {
 		err := n.Barrier(ctx)
-		return n.State().Index, err // as long as it has committed nothing itself, it may know too little
+		return n.State().Index, err // the commit index may be stale until this term commits an entry
 	}
 	if !n.pending.begin() {
 		return 0, ErrClosed
@@ -314,7 +312,7 @@ func (n *Node) LatestIndex(ctx context.Context) (uint64, error) {
 	}
 	for i := commit; i > 0; i-- {
 		if err := n.logs.GetLog(i, &l); err != nil {
-			return n.State().Index, nil // the rest is in a snapshot, which is here
+			return n.State().Index, nil // earlier entries are in a snapshot, so already applied
 		}
 		if l.Type == raft.LogCommand {
 			return i, nil
@@ -336,15 +334,16 @@ func (n *Node) Leader() string {
 	return string(id)
 }
 
-// Leadership tells when this node begins (true) and ends (false) to lead.
+// Leadership returns a channel that receives true when the node gains leadership and false when it
+// loses it.
 func (n *Node) Leadership() <-chan bool { return n.lead }
 
-// Stats are figures about a node.
+// Stats holds a node's term and log positions.
 type Stats struct {
 	Term, LastIndex, CommitIndex, AppliedIndex, SnapshotIndex uint64
 }
 
-// Stats returns the node's figures.
+// Stats returns the node's current statistics.
 func (n *Node) Stats() Stats {
 	return Stats{
 		Term: n.raft.CurrentTerm(), LastIndex: n.raft.LastIndex(), CommitIndex: n.raft.CommitIndex(),
@@ -361,7 +360,7 @@ func (n *Node) Snapshot() error {
 	return err
 }
 
-// Close stops the node. Commands on their way are applied before, if it can be.
+// Close waits up to drainTimeout for in-flight proposals and stops the node.
 func (n *Node) Close() error {
 	n.closeOnce.Do(func() {
 		var errs []error
@@ -388,9 +387,8 @@ func (n *Node) Close() error {
 	return n.closeErr
 }
 
-// Commands gives the commands in the log behind the index after, up to the index
-// to, which must be applied. Its error is raft.ErrLogNotFound when a snapshot took
-// the place of some.
+// Commands calls f for each command in (after, to]. to must be applied. It returns
+// raft.ErrLogNotFound if entries have been compacted.
 func (n *Node) Commands(after, to uint64, f func(index uint64, command []byte) error) error {
 	var l raft.Log
 	for i := after + 1; i <= to; i++ {

@@ -8,16 +8,17 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A follower that is sent a snapshot gives up its log, but the library goes on believing where that ended. If
-// that is not before the snapshot, it refuses all entries and is sent the same snapshot over and over. This
-// happens to a former leader with entries that nobody else got, where the others have wiped their logs. So the
-// leader makes its log longer than the follower's was, and takes a snapshot of that.
+// This file works around a snapshot loop in the library. A follower that installs a snapshot
+// discards its log but keeps its cached last index. If that index is not below the snapshot's, the
+// follower rejects all entries and receives the same snapshot forever. This happens to a former
+// leader with unreplicated entries after its peers have wiped their logs. The leader breaks the
+// loop by extending its log past that index and taking a new snapshot.
 
-// outgrowing is a transport that tells of such followers.
+// snapshotLoopDetector is a transport that detects followers in a snapshot loop.
 type outgrowing struct {
 	*guardedTransport
-	ends sync.Map    // by follower: the last index that it told when it refused entries
-	past chan uint64 // an index that a snapshot has to lie behind
+	ends sync.Map    // by follower: its last index when it rejected entries
+	past chan uint64 // an index that the next snapshot must exceed
 }
 
 // AppendEntries implements raft.Transport.
@@ -34,13 +35,13 @@ func (o *outgrowing) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, re
 	if end, told := o.ends.LoadAndDelete(id); told && end.(uint64) >= req.LastLogIndex {
 		select {
 		case o.past <- end.(uint64):
-		default: // it is told again with the next snapshot
+		default: // detected again at the next snapshot
 		}
 	}
 	return o.guardedTransport.InstallSnapshot(id, to, req, res, data)
 }
 
-// outgrow takes snapshots behind the indexes that it is told, until the node closes.
+// breakSnapshotLoops takes a snapshot past each received index, until the node closes.
 func (n *Node) outgrow(past <-chan uint64) {
 	for {
 		select {

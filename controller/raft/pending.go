@@ -5,17 +5,16 @@ import (
 	"time"
 )
 
-// pending counts the proposals on their way. The library forgets those in its
-// queues when it is shut down and never answers them, so that a node waits for
-// its proposals before.
+// pending counts in-flight proposals. The library never completes the futures that are queued at
+// shutdown, so Close drains them first.
 type pending struct {
 	mu     sync.Mutex
 	n      int
 	closed bool
-	idle   chan struct{} // closed when no proposal is on its way after close
+	idle   chan struct{} // closed when n is 0 after close
 }
 
-// begin notes a proposal, and tells whether it may be made.
+// begin registers a proposal. It returns false after close.
 func (p *pending) begin() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -26,7 +25,7 @@ func (p *pending) begin() bool {
 	return true
 }
 
-// end notes that a proposal was answered.
+// end unregisters a completed proposal.
 func (p *pending) end() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -35,9 +34,8 @@ func (p *pending) end() {
 	}
 }
 
-// close refuses further proposals and waits for those on their way. A leader
-// that has lost its followers answers them when its lease ends; the timeout is
-// for a library that does not.
+// close rejects new proposals and waits for in-flight ones. A leader without a quorum fails them
+// when its lease expires, so the timeout is only a safeguard.
 func (p *pending) close(timeout time.Duration) {
 	p.mu.Lock()
 	p.closed, p.idle = true, make(chan struct{})

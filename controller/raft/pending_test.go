@@ -7,8 +7,7 @@ import (
 	"time"
 )
 
-// TestCloseAnswersProposals closes nodes while proposals are made by many:
-// each is answered, and goleak finds none that waits on.
+// TestCloseCompletesProposals checks that concurrent proposals all return when a node closes.
 func TestCloseAnswersProposals(t *testing.T) {
 	t.Parallel() // on the real clock, because the proposers never block
 	for range 5 {

@@ -63,7 +63,7 @@ func ReadSurvivor(dir string, box *crypt.Box, log *slog.Logger) (survivor Surviv
 	return survivor, nil
 }
 
-// Replace is Found for a directory that may hold a log. It moves the log and the snapshots to the
+// Replace is Seed for a directory that may hold a log. It moves the log and the snapshots to the
 // directory aside, which is "" if there were none.
 func Replace(dir string, st *state.State, box *crypt.Box) (aside string, err error) {
 	hadState := HasState(dir)

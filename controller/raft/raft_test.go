@@ -138,7 +138,7 @@ func testApplyErrors(t *testing.T) {
 	}
 }
 
-// TestGarbage puts bytes into the log that are no command.
+// TestGarbage proposes a malformed command.
 func TestGarbage(t *testing.T) { testutil.VirtualTime(t, testGarbage) }
 
 func testGarbage(t *testing.T) {
@@ -209,8 +209,7 @@ func testWatchTooOld(t *testing.T) {
 	}
 }
 
-// TestBrokersHearOfTablesInTime makes a table and something else that brokers are told of:
-// with the index they must have the table.
+// TestBrokerGetsTableWithIndex checks that a broker receives a new table no later than its index.
 func TestBrokersHearOfTablesInTime(t *testing.T) {
 	testutil.VirtualTime(t, testBrokersHearOfTablesInTime)
 }

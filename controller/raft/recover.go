@@ -19,15 +19,15 @@ import (
 
 // Recovery is what Recover did.
 type Recovery struct {
-	// Index is that of the last entry that counts.
+	// Index is the last recovered log index.
 	Index uint64
-	// Lost are the entries behind it, as far as they can be read.
+	// Lost lists the discarded entries after Index.
 	Lost []LostEntry
-	// Aside is the folder that holds what was there before.
+	// Aside is the directory to which the old files were moved.
 	Aside string
 }
 
-// LostEntry is an entry of the log behind a damaged one.
+// LostEntry is a log entry that recovery discarded.
 type LostEntry struct {
 	Index uint64
 	// Command and Time are empty for one that cannot be read.
@@ -37,15 +37,14 @@ type LostEntry struct {
 
 // Errors of Recover.
 var (
-	// ErrNothingDamaged is returned for a folder that a controller can start with.
+	// ErrNothingDamaged is returned for an intact directory.
 	ErrNothingDamaged = errors.New("the log and snapshots are intact: there is nothing to recover")
-	// ErrOthers is returned for a voter of a cluster.
+	// ErrHasPeers is returned if the cluster has other members.
 	ErrOthers = errors.New("recovery applies only to a single-controller cluster, but this data directory belongs to a cluster with several controllers: start the controller normally, and it will replicate the log from its peers")
 )
 
-// Recover makes the folder of a lone controller that is damaged usable again: its
-// state becomes that of the last entry before the damage. What was there is moved
-// aside.
+// Recover repairs the directory of a single-controller cluster by rolling back to the last entry
+// before the corruption. The old files are moved to Recovery.Aside.
 func Recover(dir string, box *crypt.Box, log *slog.Logger) (*Recovery, error) {
 	if _, err := os.Stat(filepath.Join(dir, logDir)); err != nil {
 		return nil, fmt.Errorf("%s does not contain a controller log: %w", dir, err)
@@ -128,7 +127,7 @@ func (s *stores) lastGood(rec *Recovery, log *slog.Logger) (*goodState, error) {
 	return g, nil
 }
 
-// replay applies the good entries behind the snapshot, and notes the others.
+// replay applies the intact entries after the snapshot and adds the rest to rec.Lost.
 func (g *goodState) replay(logs *logStore, rec *Recovery) error {
 	good, cause := logs.verify(g.index)
 	var l raft.Log

@@ -16,24 +16,23 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// refillFile says that this voter lost its log: it holds the index that it had
-// reached. Until the others have brought it there again it neither votes nor
-// stands for election. It may have acknowledged entries that it has no more, and
-// its vote could make a leader who lacks them.
+// catchUpFile marks a node that lost its log, and holds the index that it had reached. The node
+// must not vote or campaign until it reaches that index again: it may have acknowledged entries
+// that it no longer has, so its vote could elect a leader without them.
 const refillFile = "refill"
 
-// refilling is a voter's state while it is refilled, or not taken in yet.
+// catchUp is the state of a node that may not vote yet, because it is joining or lost its log.
 type refilling struct {
 	until atomic.Uint64 // the index to be reached again
 	on    atomic.Bool
-	free  atomic.Bool // it need not wait: the cluster is made anew
+	free  atomic.Bool // set by Bootstrap: there is nothing to wait for
 	dir   string
 }
 
-// notYet is the index of a node that no leader has taken in.
+// notAdmitted is the target index of a node that no leader has added yet.
 const notYet = math.MaxUint64
 
-// load reads the state as the folder tells it.
+// load reads catchUpFile, if it exists.
 func (r *refilling) load() error {
 	if r.dir == "" {
 		return nil
@@ -54,13 +53,13 @@ func (r *refilling) load() error {
 	return nil
 }
 
-// begin makes a node with nothing wait for a cluster, also after a restart.
+// begin is like guard, but survives a restart.
 func (r *refilling) begin() error {
 	r.guard()
 	return r.save(notYet)
 }
 
-// guard makes a node wait until a leader has told an index.
+// guard disables voting until Admit sets a target index and the node reaches it.
 func (r *refilling) guard() {
 	r.until.Store(notYet)
 	r.on.Store(true)
@@ -73,7 +72,7 @@ func (r *refilling) save(until uint64) error {
 	return writeSynced(r.dir, refillFile, strconv.FormatUint(until, 10)+"\n")
 }
 
-// end notes that the node is as good as any other.
+// end enables voting.
 func (r *refilling) end() error {
 	if r.dir != "" {
 		if err := os.Remove(filepath.Join(r.dir, refillFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -84,13 +83,13 @@ func (r *refilling) end() error {
 	return nil
 }
 
-// asideDir is where what is damaged goes, for people to look at.
+// asideDir returns a new path under which corrupt files are kept for inspection.
 func asideDir(dir string) string {
 	return filepath.Join(dir, "damaged-"+time.Now().UTC().Format("20060102T150405.000"))
 }
 
-// beginRefill moves the damaged log and all snapshots aside, so that the others
-// send everything. The term and the vote stay, as far as they can be read.
+// beginCatchUp moves the corrupt log and all snapshots aside, so that the leader resends
+// everything. It preserves the term and vote if they are readable.
 func beginRefill(dir string, good uint64, stable raft.StableStore, closeLog func() error) error {
 	vote := readVote(stable)
 	if err := closeLog(); err != nil {
@@ -118,7 +117,7 @@ func moveAside(dir, aside string) error {
 	return syncFolder(dir)
 }
 
-// vote is what a voter must not forget: the library's own keys and values.
+// vote is the term and vote from the library's stable store.
 type vote struct {
 	numbers map[string]uint64
 	voted   []byte
@@ -140,7 +139,7 @@ func readVote(s raft.StableStore) vote {
 			v.numbers[key] = n
 		}
 	}
-	v.voted, _ = s.Get([]byte(keyVoteFor)) // without it nothing was voted
+	v.voted, _ = s.Get([]byte(keyVoteFor)) // absent if the node never voted
 	return v
 }
 
@@ -160,8 +159,7 @@ func (v vote) save(dir string) error {
 	return errors.Join(append(errs, st.close())...)
 }
 
-// guardedTransport answers for a voter that is refilled: no vote is given, and no
-// leadership taken. All else passes.
+// guardedTransport denies votes and leadership transfers while the node is catching up.
 type guardedTransport struct {
 	*raft.NetworkTransport
 	refill *refilling
@@ -226,8 +224,7 @@ func (g *guardedTransport) run() {
 
 var errRefilling = errors.New("this controller lost its log and cannot vote until it has replicated it")
 
-// refuse answers a request for a vote or for taking over; false means that it is
-// neither.
+// denyElectionRPC denies a vote or leadership transfer request. It returns false for other RPCs.
 func refuse(rpc raft.RPC) bool {
 	switch c := rpc.Command.(type) {
 	case *raft.RequestVoteRequest:
@@ -249,11 +246,10 @@ func (g *guardedTransport) close() {
 	<-g.done
 }
 
-// never is an election timeout that does not end while a voter is refilled.
+// never is a timeout long enough to disable elections.
 const never = 24 * time.Hour
 
-// watchRefill ends the refilling when the log has reached its old end again and
-// that is committed.
+// awaitCatchUp enables voting and elections once the target index is applied.
 func (n *Node) watchRefill() {
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
@@ -281,12 +277,11 @@ func (n *Node) watchRefill() {
 	}
 }
 
-// Refilling tells that this node has no log yet, or lost it, and gets it from the
-// others.
+// CatchingUp reports whether the node must replicate the log before it may vote.
 func (n *Node) Refilling() bool { return n.refill.on.Load() }
 
-// Exclude keeps a node from voting until a leader has taken it in (again): there
-// may be another one with its id. It is called by one goroutine, before Close.
+// Exclude disables voting until a leader admits the node again, because another node may have the
+// same ID. It must not run concurrently with itself or with Close.
 func (n *Node) Exclude() error {
 	if n.Refilling() {
 		return nil
@@ -298,5 +293,5 @@ func (n *Node) Exclude() error {
 	return n.raft.ReloadConfig(conf)
 }
 
-// Waiting tells that no leader has taken this node in yet.
+// Waiting reports whether the node has yet to be admitted by a leader.
 func (n *Node) Waiting() bool { return n.Refilling() && n.refill.until.Load() == notYet }

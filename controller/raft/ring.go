@@ -24,12 +24,11 @@ type entry struct {
 	before  []*pb.Segment // see state.Result
 }
 
-// ring keeps the latest changes in order of their index. It knows everything
-// that changed after floor.
+// ring buffers all changes after index floor, in order.
 type ring struct {
 	floor   uint64
 	entries []entry
-	changes int // in all entries, by weight
+	changes int // total weight of entries
 }
 
 // add appends what a command changed and drops the oldest beyond the bounds.
@@ -38,7 +37,7 @@ func (r *ring) add(index uint64, changes []*pb.Change, before []*pb.Segment) {
 	if len(changes) == 0 {
 		return
 	}
-	// What one command changed is told by one message. If none would hold it, watchers get the whole state.
+	// A command's changes must fit in one message. Otherwise watchers reload the whole state.
 	if len(changes) > eventChanges && proto.Size(&pb.WatchEvent{Changes: changes}) > api.MaxMessageBytes/2 {
 		r.reset(index)
 		return
@@ -63,11 +62,11 @@ func weight(changes []*pb.Change) int {
 	return n
 }
 
-// reset forgets everything: the state was replaced by that of an index.
+// reset empties the ring and sets its floor.
 func (r *ring) reset(index uint64) { *r = ring{floor: index} }
 
-// since returns what changed after an index; ok is false when that is no
-// longer known. The result is not changed later.
+// since returns the entries after index, which are immutable. ok is false if some have been
+// evicted.
 func (r *ring) since(index uint64) (news []entry, ok bool) {
 	if index < r.floor {
 		return nil, false

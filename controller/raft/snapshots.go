@@ -22,9 +22,9 @@ import (
 // snapshotDir is where the library keeps snapshots below the raft folder.
 const snapshotDir = "snapshots"
 
-// snapshotStore is the library's store of snapshots, whose checksum covers the
-// state but not meta.json (index, term, voters). The checksum of that lies in a
-// file beside it; snapshots of older releases have none.
+// snapshotStore adds encryption to the library's store, and a sidecar checksum for meta.json
+// (index, term, voters), which the library's checksum omits. Snapshots from older releases have no
+// sidecar.
 type snapshotStore struct {
 	raft.SnapshotStore
 	dir string
@@ -52,7 +52,7 @@ func (s *snapshotStore) Create(v raft.SnapshotVersion, index, term uint64, c raf
 	return &snapshotSink{SnapshotSink: sink, w: w, dir: filepath.Join(s.dir, sink.ID())}, nil
 }
 
-// Open implements raft.SnapshotStore. Others are sent the state, not what is stored of it.
+// Open implements raft.SnapshotStore. It returns the decrypted state.
 func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	meta, stored, err := s.SnapshotStore.Open(id)
 	if err != nil {
@@ -66,10 +66,10 @@ func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 	return meta, r, nil
 }
 
-// snapshotSink writes the checksum when the snapshot is in its place.
+// snapshotSink writes the sidecar checksum after the snapshot is complete.
 type snapshotSink struct {
 	raft.SnapshotSink
-	w    io.WriteCloser // into the sink
+	w    io.WriteCloser // encrypts into the sink
 	dir  string
 	done bool
 }
@@ -121,7 +121,7 @@ func (s *snapshotStore) readSnapshot(id string) error {
 	_, r, err := s.Open(id)
 	var file *fs.PathError
 	if errors.Is(err, vfs.ErrLocked) || errors.As(err, &file) && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.EIO) {
-		return err // it may be good, and cannot be opened now
+		return err // unavailable, but not necessarily corrupt
 	}
 	if err != nil {
 		return fmt.Errorf("snapshot %s is %w: %w", id, ErrDamaged, err)
@@ -142,7 +142,7 @@ func (s *snapshotStore) newest(aside string) (best *raft.SnapshotMeta, damaged [
 	if err != nil {
 		return nil, nil, fmt.Errorf("snapshots: %w", err)
 	}
-	for _, e := range entries { // the library passes over those whose meta.json it cannot read
+	for _, e := range entries { // List skips snapshots whose meta.json is unreadable
 		if !e.IsDir() || strings.HasSuffix(e.Name(), ".tmp") {
 			continue
 		}

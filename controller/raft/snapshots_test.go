@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// slowSink takes nothing before it is released.
+// slowSink blocks writes until it is released.
 type slowSink struct {
 	bytes.Buffer
 	released chan struct{}
@@ -24,9 +24,8 @@ func (*slowSink) Close() error  { return nil }
 func (*slowSink) Cancel() error { return nil }
 func (*slowSink) ID() string    { return "slow" }
 
-// TestSnapshotHoldsUpNothing writes a snapshot to a disk that stands still, while the
-// node goes on: changes are applied, and a watcher sees them. The snapshot has the state
-// of when it was taken.
+// TestSnapshotDoesNotBlockApply checks that commands are applied while a snapshot is stalled, and
+// do not leak into it.
 func TestSnapshotHoldsUpNothing(t *testing.T) { testutil.VirtualTime(t, testSnapshotHoldsUpNothing) }
 
 func testSnapshotHoldsUpNothing(t *testing.T) {

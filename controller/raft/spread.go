@@ -5,13 +5,14 @@ import (
 	"time"
 )
 
-// The library tells followers that an entry is committed with the next one, or after CommitTimeout. Whoever waits
-// for an entry at a follower, to go on after a write or to read what others wrote, would wait as long.
+// The library piggybacks the commit index on the next entry, or sends it after CommitTimeout. In an
+// idle cluster, that would delay every request that waits for an entry on a follower.
 
-// spreadPause is how long the next entry has to come and to say it by itself.
+// announceDelay is how long to wait for another entry to carry the commit index.
 const spreadPause = time.Millisecond
 
-// Spread has followers hear that an entry is committed. Only the leader can.
+// AnnounceCommit makes followers learn promptly that index is committed, by appending a barrier if
+// no other entry follows. It works only on the leader.
 func (n *Node) Spread(index uint64) {
 	if !raise(&n.spread, index) || !n.pending.begin() {
 		return
@@ -20,13 +21,13 @@ func (n *Node) Spread(index uint64) {
 	time.AfterFunc(spreadPause, func() {
 		defer n.pending.end()
 		if n.raft.LastIndex() == last {
-			n.raft.Barrier(spreadPause).Error() // who waits hears of it later, then
+			n.raft.Barrier(spreadPause).Error() // on failure, followers learn after CommitTimeout
 		}
 	})
 }
 
-// Expect has brokers told of an index as soon as it is here, also where nothing of it concerns them: one of them
-// waits for it.
+// Expect records that a broker is waiting for index. Broker watches then report the index as soon
+// as it is applied, even if it has no changes for them.
 func (n *Node) Expect(index uint64) {
 	if raise(&n.expected, index) {
 		n.fsm.mu.Lock()
@@ -35,7 +36,7 @@ func (n *Node) Expect(index uint64) {
 	}
 }
 
-// raise sets a number that only grows, and tells whether it did.
+// raise atomically increases v to the given value, and reports whether v changed.
 func raise(v *atomic.Uint64, to uint64) bool {
 	for {
 		old := v.Load()

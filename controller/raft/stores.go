@@ -36,14 +36,13 @@ func (s *stores) close() error {
 	return errors.Join(errs...)
 }
 
-// openLog opens the log and the snapshots of a folder without looking whether
-// they are good.
+// openLog opens the log and snapshot stores in dir without verifying them.
 func openLog(dir string, box *crypt.Box, logger hclog.Logger) (*stores, error) {
 	path := filepath.Join(dir, logDir)
 	if err := os.MkdirAll(path, 0o700); err != nil {
 		return nil, fmt.Errorf("could not access the Raft directory: %w", err)
 	}
-	meta := &metadb.BoltMetaDB{} // ours to close: the log does not
+	meta := &metadb.BoltMetaDB{} // the WAL does not close it
 	opened, err := openWAL(path, logger, meta)
 	if isDiskFull(err) {
 		return nil, errors.Join(fmt.Errorf("could not open the Raft log in %s: %w", path, err), meta.Close())
@@ -69,7 +68,7 @@ func openLog(dir string, box *crypt.Box, logger hclog.Logger) (*stores, error) {
 	return st, nil
 }
 
-// openWAL opens the library's log, which trusts some lengths in its files.
+// openWAL opens the library's log, recovering from the panic that a corrupt length can cause.
 func openWAL(path string, logger hclog.Logger, meta *metadb.BoltMetaDB) (log *wal.WAL, err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -79,8 +78,8 @@ func openWAL(path string, logger hclog.Logger, meta *metadb.BoltMetaDB) (log *wa
 	return wal.Open(path, wal.WithSegmentSize(walSegmentBytes), wal.WithLogger(logger), wal.WithMetaStore(sharedMeta{meta}))
 }
 
-// openGood opens a node's stores after reading all that a start needs. What is
-// damaged is set aside where others have it; a lone voter is told what to do.
+// openVerified opens and verifies a node's stores. On corruption, a node with peers moves its files
+// aside and catches up from them; a single node returns an error.
 func openGood(cfg Config, single bool, logger hclog.Logger) (*stores, error) {
 	if cfg.Dir == "" {
 		mem := raft.NewInmemStore()
@@ -113,9 +112,9 @@ func openGood(cfg Config, single bool, logger hclog.Logger) (*stores, error) {
 	return openLog(cfg.Dir, cfg.Box, logger)
 }
 
-// check reads snapshots and log, and returns the last index that was reached, as
-// far as it is known. Snapshots that are damaged are set aside; the log before
-// them may still be there, or an older one.
+// check verifies the snapshots and the log, and returns the highest index that the node is known to
+// have reached. A corrupt snapshot is moved aside, and is not an error if an older snapshot and the
+// log cover it.
 func (s *stores) check(dir string, log *slog.Logger) (reached uint64, err error) {
 	logs := s.logs.(*logStore)
 	last, err := logs.LastIndex()
@@ -132,7 +131,7 @@ func (s *stores) check(dir string, log *slog.Logger) (reached uint64, err error)
 		index = best.Index
 	}
 	if _, err = logs.verify(index); err == nil && last == 0 && index == 0 && len(damaged) > 0 {
-		err = damaged[0] // there was a state, and nothing is left of it
+		err = damaged[0] // the only copy of the state was corrupt
 	}
 	if err != nil {
 		return max(reached, index), errors.Join(append(damaged, err)...)

@@ -16,18 +16,17 @@ import (
 	"github.com/alluviumdb/alluvium/internal/auth"
 )
 
-// streamLayer is TCP between the nodes. Both ends of a connection prove that
-// they know the cluster secret before the first byte of Raft passes:
+// streamLayer is the Raft transport's connection layer. Each connection starts with mutual
+// challenge-response authentication:
 //
 //	dialler → acceptor   nonce A
 //	acceptor → dialler   nonce B, HMAC(secret, "acceptor", A, B)
 //	dialler → acceptor   HMAC(secret, "dialler", A, B)
 //
-// A nonce also says which cluster its sender belongs to, once that is known: a node
-// of another one is turned away before it can mix up two logs.
+// A nonce also identifies its sender's cluster, if known, so that nodes of other clusters are
+// rejected.
 //
-// What follows is neither encrypted nor signed here: that is the work of the
-// listener and the dialer that the node is given, where the cluster has certificates.
+// Later traffic is protected only if the supplied listener and dialer use TLS.
 type streamLayer struct {
 	net.Listener
 	advertise string
@@ -46,7 +45,6 @@ func newStreamLayer(l net.Listener, advertise, secret string, cluster func() str
 	return &streamLayer{Listener: l, advertise: advertise, secret: []byte(secret), cluster: cluster, dial: dialTCP, lobby: auth.NewLobby(0), accepted: map[net.Conn]struct{}{}}
 }
 
-// handshakeTimeout bounds the proof of the secret.
 const handshakeTimeout = 5 * time.Second
 
 var (
@@ -57,7 +55,7 @@ var (
 // Addr returns the address that the other nodes dial.
 func (s *streamLayer) Addr() net.Addr { return address(s.advertise) }
 
-// address is a net.Addr of a text.
+// address is a string that implements net.Addr.
 type address string
 
 // Network implements net.Addr.
@@ -83,8 +81,8 @@ func (s *streamLayer) Dial(addr raft.ServerAddress, timeout time.Duration) (net.
 	return c, nil
 }
 
-// Accept implements net.Listener. The handshake is done by the first Read, so
-// that a silent client holds up nobody else.
+// Accept implements net.Listener. The first Read performs the handshake, so that a slow client
+// cannot block the accept loop.
 func (s *streamLayer) Accept() (net.Conn, error) {
 	c, err := s.Listener.Accept()
 	if err != nil {
@@ -96,8 +94,8 @@ func (s *streamLayer) Accept() (net.Conn, error) {
 	return &acceptedConn{Conn: c, layer: s, seat: s.lobby.Enter(c)}, nil
 }
 
-// hangUp closes the connections that were accepted, which the raft library
-// leaves open when it is shut down. The listener must be closed before.
+// closeAccepted closes the accepted connections, which the library leaves open at shutdown. Close
+// the listener first.
 func (s *streamLayer) hangUp() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -112,8 +110,8 @@ func (s *streamLayer) forget(c net.Conn) {
 	delete(s.accepted, c)
 }
 
-// acceptedConn proves the secret before its first byte is read. Until then it
-// has a seat in the lobby.
+// acceptedConn authenticates its peer on the first Read. Until then it counts against the limit on
+// unauthenticated connections.
 type acceptedConn struct {
 	net.Conn
 	layer *streamLayer
@@ -126,7 +124,7 @@ type acceptedConn struct {
 func (c *acceptedConn) Read(p []byte) (int, error) {
 	c.once.Do(func() {
 		if withDeadline(c.Conn, c.layer.acceptHandshake) != nil {
-			c.err = io.EOF // others would be logged by the library, line by line
+			c.err = io.EOF // the library would log any other error
 		}
 		c.seat.Leave()
 	})
@@ -197,8 +195,8 @@ func (s *streamLayer) acceptHandshake(c net.Conn) error {
 	return nil
 }
 
-// A nonce has 16 random bytes, 8 that say that it names a cluster (those of older
-// releases have random ones there), and 8 that follow from the cluster's id.
+// A nonce consists of 16 random bytes, an 8-byte format marker (random in older releases), and an
+// 8-byte MAC of the cluster ID.
 const (
 	nonceRandom = 16
 	nonceMark   = 24
@@ -215,7 +213,7 @@ func (s *streamLayer) mark(random []byte, text string) []byte {
 	return s.proof("cluster "+text, random, nil)[:nonceBytes-nonceMark]
 }
 
-// foreign tells whether a nonce names another cluster than the one here.
+// foreign reports whether a nonce comes from a different cluster.
 func (s *streamLayer) foreign(n []byte) bool {
 	random, mark, of := n[:nonceRandom], n[nonceRandom:nonceMark], n[nonceMark:]
 	here := s.cluster()

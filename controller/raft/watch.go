@@ -14,31 +14,29 @@ const (
 	// eventChanges is how many changes one event has at most, unless a single
 	// command made more.
 	eventChanges = 512
-	// gatherChanges is how long a watcher lets changes gather where there are more
-	// than fewWatchers: hundreds would else look at every command, each for itself.
+	// batchDelay is how long a watcher batches changes when there are more than fewWatchers, so
+	// that not every command wakes every watcher.
 	gatherChanges = 5 * time.Millisecond
 	fewWatchers   = 16
-	// progressPeriod is how soon a watcher learns of an index by which nothing
-	// changed that concerns it.
+	// progressPeriod is how often a watcher is sent the current index if no change concerns it.
 	progressPeriod = 250 * time.Millisecond
-	// lifePeriod is how soon it hears at least that the controller lives.
+	// keepalivePeriod is the interval between events on an idle watch.
 	lifePeriod = time.Second
 )
 
-// watcher is one watch at work.
+// watcher is the state of one call to Watch.
 type watcher struct {
 	n    *Node
 	of   state.Interest
 	send func(*pb.WatchEvent) error
-	at   uint64    // all up to here was looked at
-	told uint64    // and this the other side knows
+	at   uint64    // last processed index
+	told uint64    // last index sent
 	last time.Time // of the latest event
 }
 
-// Watch calls send for everything of interest that changes after an index, until ctx
-// ends or send fails. It begins with the whole state when the index is 0 or too old.
-// An event may hold what several commands changed, and has all of each. The messages
-// in the events are shared and must not be changed.
+// Watch calls send with the changes after index from that match of, until ctx ends or send fails.
+// It starts with a snapshot if from is 0 or too old. An event may combine several commands. Its
+// messages are shared and must not be modified.
 func (n *Node) Watch(ctx context.Context, from uint64, of state.Interest, send func(*pb.WatchEvent) error) error {
 	at, err := n.watchFrom(ctx, from)
 	if err != nil {
@@ -92,13 +90,13 @@ func (w *watcher) catchUp(first bool) (<-chan struct{}, error) {
 		return nil, api.Errorf(http.StatusServiceUnavailable, "the controller is shutting down")
 	}
 	if err := w.n.Halted(); err != nil && len(w.n.Voters()) > 1 {
-		return nil, api.Errorf(http.StatusServiceUnavailable, "%v", err) // the others know more
+		return nil, api.Errorf(http.StatusServiceUnavailable, "%v", err) // make the client switch controllers
 	}
 	switch {
 	case first && w.at == 0 || !ok:
 		w.at, w.told = st.Index, st.Index
 		return changed, sendSnapshot(st, w.of, w.send)
-	case first && len(news) == 0: // tells the watcher that it follows again
+	case first && len(news) == 0: // confirm that the watch has resumed
 		if err := w.send(&pb.WatchEvent{Index: w.at, ClusterId: st.ClusterID}); err != nil {
 			return nil, err
 		}
@@ -126,11 +124,11 @@ func (w *watcher) catchUp(first bool) (<-chan struct{}, error) {
 	return changed, nil
 }
 
-// settle tells a broker of changes, and which tables are its own by now. That comes
-// together: who knows of an index takes a table that is not there for none.
+// sendToBroker sends changes together with the tables newly assigned to the broker. Otherwise the
+// broker could see a table's creation index and conclude that the table does not exist.
 func (w *watcher) settle(st *state.State, changes []*pb.Change) (err error) {
 	ok := w.of.Broker.Settle(st, time.Now(), lingerTime(st), func(c *pb.Change) bool {
-		// What is in a table comes before it, and both halves of a hybrid one together.
+		// Never split at a table entity: both tables of a hybrid table must arrive together.
 		if changes = append(changes, c); len(changes) >= eventChanges && c.GetTable() == nil {
 			err = w.tell(changes)
 			changes = nil
@@ -143,8 +141,8 @@ func (w *watcher) settle(st *state.State, changes []*pb.Change) (err error) {
 	return err
 }
 
-// SettingLinger is the cluster setting that says how long brokers go on answering for
-// a table that is others' by now.
+// SettingLinger is the cluster setting for how long a broker keeps serving a table that has moved
+// to another tenant.
 const SettingLinger = "alluvium.broker.linger"
 
 const defaultLinger = time.Minute
@@ -156,7 +154,8 @@ func lingerTime(st *state.State) time.Duration {
 	return defaultLinger
 }
 
-// tell sends changes up to where the watcher is; none if it knows that already.
+// sendEvent sends changes with the current index. It skips an event with nothing new unless a
+// keepalive is due.
 func (w *watcher) tell(changes []*pb.Change) error {
 	if len(changes) == 0 && w.told == w.at && time.Since(w.last) < lifePeriod {
 		return nil
@@ -167,14 +166,12 @@ func (w *watcher) tell(changes []*pb.Change) error {
 	})
 }
 
-// watchCatchUp is how long a watcher that knows more than this node waits for
-// it, before it is sent elsewhere.
+// watchCatchUp is how long a watcher that is ahead of this node waits before it is rejected.
 const watchCatchUp = 5 * time.Second
 
-// watchFrom returns the index to watch from. A watcher may have seen more than
-// this node has applied yet; the leader, once it has applied all that is
-// committed, knows that such an index belongs to another cluster and begins
-// with the whole state.
+// watchFrom returns the index at which to start. If the watcher is ahead, a follower waits to catch
+// up. A leader that has applied all commits concludes that the index is from another cluster, and
+// returns 0.
 func (n *Node) watchFrom(ctx context.Context, from uint64) (uint64, error) {
 	if from <= n.State().Index {
 		return from, nil

@@ -11,16 +11,16 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// The log gives up whole files, and never the one that it writes to. So entries leave the disk in two steps:
-// Seal has the log go on in a new file, and Wipe, once the entries before it are applied, puts snapshots in
-// the place of all older files.
+// The WAL deletes only whole files, and never the active one. Physically erasing entries therefore
+// takes two steps: Seal rotates to a new file, and Wipe replaces the older files with snapshots
+// once their entries are applied.
 
-// ErrNotYet is returned by Wipe while entries that are to go are not applied.
+// ErrNotYet is returned by Wipe if the entries to erase have not all been applied.
 var ErrNotYet = errors.New("some log entries have not been applied yet")
 
-// Seal has later entries lie in other files than those so far, and returns the index of the last of these.
+// Seal rotates the log to a new file and returns the last index in the old files.
 func (n *Node) Seal() (uint64, error) {
-	last := n.raft.LastIndex() // of a snapshot, where the log is empty
+	last := n.raft.LastIndex() // the snapshot's index if the log is empty
 	logs, onDisk := n.logs.(*logStore)
 	if !onDisk {
 		return last, nil
@@ -29,8 +29,8 @@ func (n *Node) Seal() (uint64, error) {
 	return max(last, sealed), err
 }
 
-// Wipe leaves no file that has an entry up to an index that Seal returned, or an older state. Followers that
-// lack such entries get a snapshot.
+// Wipe erases from disk all entries up to an index returned by Seal, and all older snapshots.
+// Followers that lack these entries receive a snapshot.
 func (n *Node) Wipe(index uint64) error {
 	logs, onDisk := n.logs.(*logStore)
 	if !onDisk {
@@ -39,7 +39,7 @@ func (n *Node) Wipe(index uint64) error {
 	if n.raft.AppliedIndex() < index {
 		return ErrNotYet
 	}
-	// The store keeps the newest ones. Two are taken, so that one still makes up for the other if it is damaged.
+	// Take enough snapshots to evict all retained ones. The second also serves as a spare.
 	for range retainSnapshots {
 		if err := n.Snapshot(); err != nil {
 			return err
@@ -55,11 +55,11 @@ func (n *Node) Wipe(index uint64) error {
 	return logs.DeleteRange(1, index)
 }
 
-// filler marks an entry that is none of the cluster's log.
+// filler marks a temporary local entry that is not part of the replicated log.
 var filler = []byte("filler")
 
-// seal closes the file that entries are written to, and returns the index of the last one. The library
-// does that only where the end of the log is cut off: so a filler is appended, and cut off.
+// seal rotates the log file and returns the last index. The library has no call for this, but
+// rotates when the tail is truncated, so seal appends a filler entry and truncates it.
 func (s *logStore) seal() (last uint64, err error) {
 	s.writing.Lock()
 	defer s.writing.Unlock()
@@ -76,7 +76,7 @@ func (s *logStore) seal() (last uint64, err error) {
 	return last, s.unfill()
 }
 
-// unfill cuts off the filler that seal has appended, if that is still to be done. The caller holds writing.
+// unfill truncates seal's filler entry if it is still there. The caller holds writing.
 func (s *logStore) unfill() error {
 	if !s.filled {
 		return nil
@@ -88,8 +88,8 @@ func (s *logStore) unfill() error {
 	return nil
 }
 
-// dropFiller cuts the last entry off if it is a filler, as it is after a crash within seal. An entry that
-// cannot be read is left to verify.
+// dropFiller truncates a trailing filler entry, such as one left by a crash in seal. It leaves
+// unreadable entries to verify.
 func (s *logStore) dropFiller() error {
 	last, err := s.LastIndex()
 	if err != nil || last == 0 {
@@ -102,9 +102,9 @@ func (s *logStore) dropFiller() error {
 	return s.LogStore.DeleteRange(last, last)
 }
 
-// removeUnfinished removes the snapshots that were being written at a crash. The library leaves them for good.
+// removeUnfinished deletes partial snapshots left by a crash, which the library never does.
 func removeUnfinished(dir string) error {
-	entries, _ := os.ReadDir(dir) // a new folder has none
+	entries, _ := os.ReadDir(dir) // dir may not exist yet
 	for _, e := range entries {
 		if filepath.Ext(e.Name()) == ".tmp" {
 			if err := os.RemoveAll(filepath.Join(dir, e.Name())); err != nil {

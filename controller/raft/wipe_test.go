@@ -27,8 +27,8 @@ func filesWith(dir, text string) (names []string) {
 	return names
 }
 
-// What has left the state leaves the log and the snapshots. The node goes on, also after a start, whether or
-// not entries came between the two steps.
+// Wipe erases deleted data from the log and snapshots, with or without appends after Seal, and the
+// node can restart.
 func TestWipe(t *testing.T) { testutil.VirtualTime(t, testWipe) }
 
 func testWipe(t *testing.T) {
@@ -69,7 +69,7 @@ func testWipe(t *testing.T) {
 	}
 }
 
-// A crash within Seal leaves an entry that was never agreed on, and one within a snapshot a part of the state.
+// A node recovers from a leftover filler entry and a partial snapshot.
 func TestCrashWithinWipe(t *testing.T) { testutil.VirtualTime(t, testCrashWithinWipe) }
 
 func testCrashWithinWipe(t *testing.T) {
@@ -95,8 +95,8 @@ func testCrashWithinWipe(t *testing.T) {
 	}
 }
 
-// A leader dies with entries that nobody else has, and the others wipe their logs before these are as long.
-// It comes back, and follows them.
+// A former leader with unreplicated entries rejoins after its peers have wiped their shorter logs.
+// See snapshot_loop.go.
 func TestWipeWhileAVoterIsAway(t *testing.T) { testutil.VirtualTime(t, testWipeWhileAVoterIsAway) }
 
 func testWipeWhileAVoterIsAway(t *testing.T) {
@@ -135,12 +135,12 @@ func testWipeWhileAVoterIsAway(t *testing.T) {
 	waitFor(t, "it takes entries", func() bool { return back.State().Schema("later") != nil })
 }
 
-// fullDisk is a log that cannot cut entries off, for which the library makes a new file.
+// fullDisk is a log whose truncation fails, because that needs a new file.
 type fullDisk struct{ raft.LogStore }
 
 func (fullDisk) DeleteRange(_, _ uint64) error { return syscall.ENOSPC }
 
-// A filler that could not be cut off keeps no entry from its place.
+// A filler entry that could not be truncated does not block the next append.
 func TestSealThatFails(t *testing.T) { testutil.VirtualTime(t, testSealThatFails) }
 
 func testSealThatFails(t *testing.T) {

@@ -6,17 +6,15 @@ import (
 )
 
 const (
-	// sampleEvery thins out what is kept of the disks.
+	// sampleEvery is the interval between disk usage samples.
 	sampleEvery = time.Minute
-	// growthWindow is over how long the growth of disks is measured, growthLeast from
-	// when on it means anything.
+	// Disk growth is measured over at most growthWindow and at least minGrowthWindow.
 	growthWindow = 6 * time.Hour
 	growthLeast  = 10 * time.Minute
 )
 
-// History remembers what a decision needs of the past: how the disks filled, and what
-// was asked for lately. It is not safe for concurrent use. The zero value is one that
-// begins now: until a policy's hold has passed no group shrinks.
+// History holds recent disk usage samples and recommendations. The zero value is ready to use, and
+// allows no scale-down until Policy.Hold has passed. It is not safe for concurrent use.
 type History struct {
 	groups map[key]*past
 }
@@ -30,7 +28,7 @@ type past struct {
 	had   []point // instances that were alive
 }
 
-// point is a figure at a time.
+// point is a timestamped sample.
 type point struct {
 	at    time.Time
 	value float64
@@ -71,17 +69,17 @@ func (h *History) Growth(g Group, now time.Time) float64 {
 	return (mean - first.value) * float64(len(g.Instances)) / now.Sub(first.at).Seconds()
 }
 
-// Hold keeps a group from shrinking until a smaller number has been enough for as long
-// as the policy says.
+// Hold applies the stabilization window: it delays a scale-down in a until the lower number has
+// sufficed for p.Hold.
 func (h *History) Hold(g Group, a *Advice, p Policy, now time.Time) {
 	past := h.of(g, now)
 	past.asked = append(since(past.asked, now.Add(-p.Hold)), point{now, float64(a.Desired)})
 	past.had = append(since(past.had, now.Add(-p.Hold)), point{now, float64(a.Current)})
 	highest := largest(past.asked)
 	if now.Sub(past.began) < p.Hold {
-		highest = max(highest, a.Current) // what was asked for before is not known
+		highest = max(highest, a.Current) // the window is not full yet
 	}
-	// Instances that fell silent are no reason to want fewer.
+	// Cap by the recent peak size, not the current one, so that lost instances are replaced.
 	if highest = min(highest, largest(past.had)); a.Desired < highest {
 		a.Desired = highest
 		a.first(Reason{signalHold, highest, "scale-down is delayed until load has stayed low for " + p.Hold.String()})

@@ -9,29 +9,27 @@ import (
 	"time"
 )
 
-// Cluster settings that begin so are policies and schedules. The rest of a policy's
-// name is a role, or a role and a tenant; the rest of a schedule's names it.
+// Prefixes of cluster settings. A policy's name continues with ROLE or ROLE.TENANT, and a
+// schedule's with any name.
 const (
 	PolicyPrefix   = "alluvium.scale.policy."
 	SchedulePrefix = "alluvium.scale.schedule."
 )
 
-// Policy bounds and steers the number of replicas of a group.
+// Policy holds the autoscaling limits and targets of a group.
 type Policy struct {
 	Min, Max int // 0: no bound
-	// CPU is the wanted use of the cores, 0 to 1; Queue how many queries may wait for
-	// each core.
+	// CPU is the target utilization, from 0 to 1. Queue is the limit on queued queries per core.
 	CPU, Queue float64
-	// Lag is how late rows may be, Disk how far ahead disks are looked at, and Hold for
-	// how long a smaller number must have been enough before it is asked for.
+	// Lag is the limit on ingestion lag, Disk the horizon for projecting disk usage, and Hold the
+	// scale-down stabilization window.
 	Lag, Disk, Hold time.Duration
 }
 
-// DefaultPolicy holds where no setting says otherwise.
+// DefaultPolicy applies if no setting overrides it.
 var DefaultPolicy = Policy{CPU: 0.6, Queue: 0.5, Lag: 30 * time.Second, Disk: 72 * time.Hour, Hold: 10 * time.Minute}
 
-// terms reads what policies and schedules are written as: name=value with semicolons
-// between.
+// terms parses semicolon-separated name=value pairs.
 func terms(text string) (map[string]string, error) {
 	out := map[string]string{}
 	for term := range strings.SplitSeq(text, ";") {
@@ -48,7 +46,7 @@ func terms(text string) (map[string]string, error) {
 	return out, nil
 }
 
-// field reads one term into what it is for.
+// field parses one value into its destination.
 type field func(text string) error
 
 func number(to *int) field {
@@ -69,7 +67,7 @@ func duration(to *time.Duration) field {
 	}
 }
 
-// share reads 60% or 0.6.
+// fraction parses a value such as 60% or 0.6.
 func share(to *float64) field {
 	return func(v string) error {
 		digits, percent := strings.CutSuffix(v, "%")
@@ -103,7 +101,7 @@ func text(to *string) field {
 	}
 }
 
-// fill reads the terms of a text by the fields that there are.
+// parseFields parses name=value pairs into fields, and rejects unknown names.
 func fill(written string, fields map[string]field) error {
 	values, err := terms(written)
 	if err != nil {
@@ -121,11 +119,11 @@ func fill(written string, fields map[string]field) error {
 	return nil
 }
 
-// ParsePolicy reads a setting such as
+// ParsePolicy parses a setting such as
 //
 //	alluvium.scale.policy.server.tenantA = min=2; max=10; cpu=60%; queue=0.5; lag=30s; disk=72h; hold=10m
 //
-// What it does not say is as in the default policy.
+// Omitted keys default to DefaultPolicy.
 func ParsePolicy(name, value string) (Policy, error) {
 	p := DefaultPolicy
 	role, _, _ := strings.Cut(strings.TrimPrefix(name, PolicyPrefix), ".")
@@ -166,7 +164,7 @@ func PolicyOf(settings map[string]string, role, tenant string) Policy {
 	return DefaultPolicy
 }
 
-// Check says what is wrong with a cluster setting of this package.
+// Check validates a policy or schedule setting.
 func Check(name, value string) error {
 	if strings.HasPrefix(name, SchedulePrefix) {
 		_, err := ParseSchedule(name, value)

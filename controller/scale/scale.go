@@ -1,6 +1,5 @@
-// Package scale says how many brokers and servers each tenant needs, and why. It is
-// a pure function of what was observed, of policies and of schedules; hooks of clouds
-// and of Kubernetes carry out what it says.
+// Package scale computes autoscaling recommendations per role and tenant from observed load,
+// policies and schedules. It does no I/O. Cloud or Kubernetes hooks act on the recommendations.
 package scale
 
 import (
@@ -10,15 +9,14 @@ import (
 	"time"
 )
 
-// The roles whose number follows the load. Controllers are voters, whose number is
-// chosen by hand.
+// Roles that can be autoscaled. Controllers are Raft voters and are scaled manually.
 const (
 	Broker = "BROKER"
 	Server = "SERVER"
 	Minion = "MINION"
 )
 
-// The signals that ask for a number of replicas.
+// Values of Reason.Signal.
 const (
 	signalCPU         = "cpu"
 	signalQueue       = "queue"
@@ -33,12 +31,11 @@ const (
 )
 
 const (
-	// tolerance is by how much the processor's use may differ from the wanted one
-	// before anything changes, so that the number does not swing.
+	// tolerance is the relative deviation from the CPU target that is ignored, to avoid flapping.
 	tolerance = 0.1
-	// step is by which share a group grows while queries wait or rows are late.
+	// step is the fraction by which a group grows on queueing or ingestion lag.
 	step = 0.25
-	// diskLimit is how full disks may become: builds and downloads need room.
+	// diskLimit is the maximum disk utilization. Builds and downloads need the rest.
 	diskLimit = 0.85
 	// maxOtherShare caps how much of a disk's capacity is written off to other files. Without a cap,
 	// a disk that another process fills would leave no room, and any amount of data would need any
@@ -46,7 +43,7 @@ const (
 	maxOtherShare = 0.5
 )
 
-// Instance is what was observed of a live instance.
+// Instance holds the metrics of a live instance.
 type Instance struct {
 	// CPU is the busy share of its cores over the last minute, from 0 to 1, and
 	// Queue how many queries waited for each core; negative when unknown.
@@ -64,12 +61,11 @@ type Group struct {
 	Instances    []Instance // alive, and not being drained
 	// Lag is the age of the oldest row that was not read yet.
 	Lag time.Duration
-	// Consuming counts copies of partitions that are read: more servers than these do
-	// not read faster.
+	// Consuming counts the replicas of consuming partitions, which bounds ingestion parallelism.
 	Consuming int
-	// Replication is the largest number of copies that a table of the tenant asks for.
+	// Replication is the highest replication factor of the tenant's tables.
 	Replication int
-	// Growth is by how many bytes a second the disks of the group fill.
+	// Growth is the growth of the group's disk usage in bytes per second.
 	Growth float64
 }
 
@@ -86,12 +82,11 @@ type Advice struct {
 	Tenant  string `json:"tenant"`
 	Current int    `json:"current"`
 	Desired int    `json:"desired"`
-	// Reasons are those that asked for a number, the one that decided first.
+	// Reasons lists the contributing signals, starting with the decisive one.
 	Reasons []Reason `json:"reasons"`
 }
 
-// Advise says how many replicas a group needs now, by its policy and the schedules
-// that are about it.
+// Advise returns the recommended size of a group under a policy and the matching schedules.
 func Advise(g Group, p Policy, schedules []Schedule, now time.Time) Advice {
 	a := Advice{Role: g.Role, Tenant: g.Tenant, Current: len(g.Instances), Reasons: []Reason{}}
 	a.processor(g, p)
@@ -120,7 +115,7 @@ func (a *Advice) ask(signal string, replicas int, format string, args ...any) {
 	}
 }
 
-// processor asks for as many replicas as bring the use of the cores to the wanted one.
+// addCPUSignal requests enough replicas to reach the target utilization.
 func (a *Advice) processor(g Group, p Policy) {
 	sum, ok := total(g.Instances, func(i Instance) float64 { return i.CPU })
 	if !ok {
@@ -135,7 +130,7 @@ func (a *Advice) processor(g Group, p Policy) {
 	a.ask(signalCPU, max(need, 1), "CPU utilization is %.0f%% (target %.0f%%)", 100*mean, 100*p.CPU)
 }
 
-// total sums a figure, unless one instance lacks it or there is none.
+// total sums a metric. ok is false if there are no instances or one lacks the metric.
 func total(instances []Instance, figure func(Instance) float64) (sum float64, ok bool) {
 	for _, i := range instances {
 		v := figure(i)
@@ -147,7 +142,7 @@ func total(instances []Instance, figure func(Instance) float64) (sum float64, ok
 	return sum, len(instances) > 0
 }
 
-// waiting asks for more while queries wait for cores.
+// addQueueSignal requests more replicas while too many queries are queued.
 func (a *Advice) waiting(g Group, p Policy) {
 	sum, ok := total(g.Instances, func(i Instance) float64 { return i.Queue })
 	if mean := sum / float64(a.Current); ok && mean > p.Queue {
@@ -155,8 +150,8 @@ func (a *Advice) waiting(g Group, p Policy) {
 	}
 }
 
-// late asks for more servers while rows are late and the cores are what delays them:
-// a stream that is slow by itself is not read faster by more.
+// addLagSignal requests more servers on ingestion lag, unless low CPU utilization shows that the
+// stream is the bottleneck.
 func (a *Advice) late(g Group, p Policy) {
 	busy, ok := total(g.Instances, func(i Instance) float64 { return i.CPU })
 	if g.Lag <= p.Lag || ok && busy/float64(a.Current) < p.CPU/2 {

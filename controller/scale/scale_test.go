@@ -66,8 +66,7 @@ func TestAdvise(t *testing.T) {
 	}
 }
 
-// TestHold lets a load fall and rise again: the group shrinks only when the smaller
-// number was enough for long.
+// TestHold checks that a group shrinks only after the stabilization window.
 func TestHold(t *testing.T) {
 	var h History
 	p := DefaultPolicy
@@ -85,8 +84,7 @@ func TestHold(t *testing.T) {
 	}
 }
 
-// TestLostInstances loses most of a busy group, and then the rest: as many are wanted
-// as before.
+// TestLostInstances checks that losing instances does not lower the recommendation.
 func TestLostInstances(t *testing.T) {
 	for _, role := range []string{Broker, Server} {
 		var h History
@@ -111,7 +109,7 @@ func TestGrowth(t *testing.T) {
 	for minute := range 30 {
 		n := 2
 		if minute > 20 {
-			n = 4 // joined, with as much on each
+			n = 4 // new instances with the same usage
 		}
 		other := uint64(minute) << 20 // the growth of other files does not count
 		g := Group{Instances: alike(n, Instance{DiskUsed: uint64(minute)*60*1000 + other, DiskOther: other, DiskTotal: gb})}

@@ -13,10 +13,9 @@ import (
 // Schedule asks for a number of replicas around known peaks.
 type Schedule struct {
 	Name         string
-	Role, Tenant string // an empty tenant stands for all
+	Role, Tenant string // an empty Tenant matches all
 	Replicas     int
-	// For is how long the peak lasts, Lead how long before it the replicas are to be
-	// there already.
+	// For is the duration of the peak, and Lead how long in advance to scale up.
 	For, Lead time.Duration
 
 	begins cron.Schedule
@@ -57,7 +56,7 @@ func ParseSchedule(name, value string) (Schedule, error) {
 	return s, nil
 }
 
-// Schedules returns those among the cluster settings, by name.
+// Schedules returns the valid schedules in the cluster settings, sorted by name.
 func Schedules(settings map[string]string) (out []Schedule) {
 	for key, value := range settings {
 		if !strings.HasPrefix(key, SchedulePrefix) {
@@ -71,7 +70,7 @@ func Schedules(settings map[string]string) (out []Schedule) {
 	return out
 }
 
-// Active tells whether the replicas are to be there.
+// Active reports whether now is within a peak or its lead time.
 func (s *Schedule) Active(now time.Time) bool { return !s.peak(now).After(now.Add(s.Lead)) }
 
 // peak is the beginning of the peak that has not ended yet, or of the next one.

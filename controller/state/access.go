@@ -12,10 +12,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Who may make a change is decided by its proposer. Here is kept what must hold whatever changes race: an administrator
-// stays, roles form no circle, and no name of a role is left in a grant, where a later role of that name would find it.
+// The proposer authorizes role changes. This file enforces the invariants that concurrent changes
+// could break: an administrator remains, membership has no cycles, and no grant names a dropped
+// role, whose privileges a new role of that name would inherit.
 
-// putUser makes, changes or drops a role.
+// putUser creates, alters or drops a role.
 func (t *tx) putUser(c *pb.PutUser) (proto.Message, error) {
 	name := c.User.GetName()
 	old := t.User(name)
@@ -30,7 +31,7 @@ func (t *tx) putUser(c *pb.PutUser) (proto.Message, error) {
 		return nil, conflict("role %q was modified concurrently", name)
 	case c.Deleted && !access.Closes(old):
 		return nil, t.dropRole(old)
-	case !c.Deleted && !access.Closes(c.User) && !old.GetAdmin(): // which a demo may have without an administrator
+	case !c.Deleted && !access.Closes(c.User) && !old.GetAdmin(): // allowed in a demo cluster without an administrator
 	case t.cmd.Version >= 2 && (c.Deleted || !t.lastingAdmin(c.User)) && !t.otherAdmin(name):
 		if c.Deleted {
 			return nil, conflict("user %q cannot be deleted: there is no other administrator", name)
@@ -51,8 +52,8 @@ func (t *tx) putUser(c *pb.PutUser) (proto.Message, error) {
 	return nil, nil
 }
 
-// lastingAdmin tells whether a user is an administrator who can always log in. Only a password makes sure of that:
-// whether certificates are taken is not in the state.
+// permanentAdmin reports whether u is an administrator who can always log in. That requires a
+// password, because the state does not record whether certificates are accepted.
 func (t *tx) lastingAdmin(u *pb.User) bool {
 	return u.Admin && !u.NoLogin && u.ValidUntilMicros == 0 && (u.ScramVerifier != "" || t.cmd.Version < WithErasure)
 }
@@ -69,7 +70,7 @@ func (t *tx) otherAdmin(name string) bool {
 
 func (s *State) hasRole(name string) bool { return s.User(name) != nil || access.Predefined(name) }
 
-// dropRole drops a role that nothing was granted to, with its memberships and those in it.
+// dropRole drops a role and its memberships. It fails if an object references the role.
 func (t *tx) dropRole(u *pb.User) error {
 	for o := range t.Objects() {
 		if roles, _ := access.RolesOf(o); slices.Contains(roles, u.Name) {
@@ -92,20 +93,21 @@ func aboutAccess(o *pb.SQLObject) bool {
 	return o.GetKind() == access.KindACL || o.GetKind() == access.KindPolicy
 }
 
-// Restricts tells whether a command gives anybody less than brokers of older releases would.
+// Restricts reports whether a command restricts access in a way that older brokers would not
+// enforce.
 func Restricts(cmd *pb.Command) bool {
 	u := cmd.GetPutUser().GetUser()
 	return aboutAccess(cmd.GetPutObject().GetObject()) || u.GetLimited() || u.GetNoLogin() || u.GetValidUntilMicros() != 0 ||
 		slices.ContainsFunc(cmd.GetBatch().GetCommands(), Restricts)
 }
 
-// knowsRoles refuses grants, policies and owners that name roles which are not there.
+// checkRolesExist rejects grants, policies and owners that name unknown roles.
 func (t *tx) knowsRoles(o *pb.SQLObject) error {
 	roles, err := access.RolesOf(o)
 	if err != nil {
 		return invalid("could not read %s %s: %v", o.Kind, o.Name, err)
 	}
-	if t.cmd.Owner != "" { // a view without its owner would be the administrators', and read everything
+	if t.cmd.Owner != "" { // a view without an owner would run with administrator privileges
 		roles = append(roles, t.cmd.Owner)
 	}
 	if i := slices.IndexFunc(roles, func(name string) bool { return !t.hasRole(name) }); i >= 0 {
@@ -119,12 +121,12 @@ var grantedKinds = map[string]access.Kind{
 	"view": access.Table, "materialized view": access.Table, "sequence": access.Sequence, "function": access.Function, "schema": access.Schema,
 }
 
-// GrantedKind returns as what privileges are granted on an object, "" if none are.
+// GrantedKind returns the privilege kind of an object, or "" if it has no privileges.
 func GrantedKind(o *pb.SQLObject) access.Kind { return grantedKinds[o.Kind] }
 
-// giveACL gives a new table or object its owner, and the default privileges of who makes it.
+// initACL sets the owner of a new table or object and applies its creator's default privileges.
 func (t *tx) giveACL(kind access.Kind, id uint32, raw string) {
-	raw, _, _ = strings.Cut(raw, "(") // the parameters of a function
+	raw, _, _ = strings.Cut(raw, "(") // strip a function's parameter list
 	space, name := schema.SplitSchema(raw)
 	o := access.Object{Kind: kind, ID: id, Name: name, Schema: cmp.Or(space, schema.PublicSchema)}
 	acl := access.Initial(o, cmp.Or(t.cmd.Owner, t.cmd.User), t.cmd.Owner, func(name string) *pb.SQLObject { return t.objectNamed(access.KindACL, name) })
@@ -139,7 +141,8 @@ func (t *tx) setObject(o *pb.SQLObject) {
 	t.changed(objectEntity(o))
 }
 
-// leaveAccess hands the grants and policies of a hybrid table to the half that stays.
+// transferAccess moves grants and policies to the remaining table when one table of a hybrid table
+// is dropped.
 func (t *tx) leaveAccess(tab *pb.Table) {
 	other := t.OtherHalf(tab)
 	if other == nil {
@@ -152,7 +155,7 @@ func (t *tx) leaveAccess(tab *pb.Table) {
 	}
 }
 
-// guarded tells whether policies keep rows or values of a table from anybody.
+// hasSecurityPolicies reports whether policies hide rows or values of a table.
 func (s *State) guarded(tab *pb.Table) bool {
 	id := tab.Id
 	if other := s.OtherHalf(tab); other != nil {
@@ -161,7 +164,8 @@ func (s *State) guarded(tab *pb.Table) bool {
 	return access.New(s.Users(), s.Objects(), nil).Guarded(id)
 }
 
-// shut leaves the rows of a copy of a guarded table to administrators, until somebody says who else sees which.
+// enableRowSecurity enables row-level security without policies (default deny), so that a copy of a
+// protected table does not expose its rows.
 func (t *tx) shut(tab *pb.Table) {
 	o, edits := access.Object{Kind: access.Table, ID: tab.Id}, access.New(t.Users(), t.Objects(), nil).Edit()
 	if other := t.OtherHalf(tab); other != nil {

@@ -10,25 +10,25 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// maxAnswers bounds the answers that are kept for repeated commands.
+// maxCachedResults limits the results kept to deduplicate retried commands.
 const maxAnswers = 1024
 
-// Result is what applying a command gave.
+// Result is the outcome of applying a command.
 type Result struct {
 	Index uint64
-	// Code is 0 for success, otherwise HTTP-like; then Error says why and the
-	// state has not changed.
+	// Code is 0 on success. Otherwise it is an HTTP-like status, Error explains it, and the command
+	// had no effect.
 	Code  uint32
 	Error string
-	// Answer is the encoded message of the answer, may be empty.
+	// Answer is the encoded response message, if any.
 	Answer []byte
-	// Changes are the entities that the command changed, for watchers, and Before
-	// has for each the segment as it was, nil for what is new or no segment.
+	// Changes lists the changed entities, for watchers. If Changes[i] updates a segment, Before[i]
+	// is its previous version, otherwise nil.
 	Changes []*pb.Change
 	Before  []*pb.Segment
 }
 
-// Err returns the refusal as an error, nil for success.
+// Err returns an *api.Error if the command was rejected, otherwise nil.
 func (r *Result) Err() error {
 	if r.Code == 0 {
 		return nil
@@ -36,15 +36,15 @@ func (r *Result) Err() error {
 	return &api.Error{Code: int(r.Code), Message: r.Error}
 }
 
-// Apply returns the state after a command at a log index, and the answer. It
-// never changes s. A refused command changes nothing but the index. The caller
-// has asked CheckVersion before.
+// Apply applies a command at a log index and returns the new state and the result. It never
+// modifies s. A rejected command changes no entity, and a recently used idempotency key returns the
+// cached result. Call CheckVersion first.
 func (s *State) Apply(index uint64, cmd *pb.Command) (*State, *Result) {
 	return s.apply(index, cmd, (*tx).referencesStand)
 }
 
-// ApplyPart is Apply for one of several commands that are to be one: what they have to leave behind
-// together is not looked at.
+// ApplyPart is Apply for one command of an incomplete batch. It skips the check of foreign key
+// definitions, which applies only to the whole batch.
 func (s *State) ApplyPart(index uint64, cmd *pb.Command) (*State, *Result) {
 	return s.apply(index, cmd, func(*tx) error { return nil })
 }
@@ -80,7 +80,7 @@ func (s *State) apply(index uint64, cmd *pb.Command, stands func(*tx) error) (*S
 		res.Answer, err = proto.MarshalOptions{Deterministic: true}.Marshal(answer)
 	}
 	if err != nil {
-		tx = newTx(s, index, cmd) // drop what was done before the refusal
+		tx = newTx(s, index, cmd) // roll back
 		res.Code, res.Error = refusal(err)
 	}
 	res.Changes, res.Before = tx.changes, tx.before
@@ -96,17 +96,16 @@ func refusal(err error) (uint32, string) {
 	return http.StatusInternalServerError, err.Error()
 }
 
-// tx is one command at work: a copy of the state that it may change, and the
-// list of what it changed.
+// tx applies one command to a private copy of the state and collects the changes.
 type tx struct {
 	State
 	cmd     *pb.Command
 	changes []*pb.Change
 	before  []*pb.Segment
-	made    *pb.Commit        // what the command has done to temporal tables so far, nil for nothing
+	made    *pb.Commit        // temporal commit being built, or nil
 	own     map[uint32]uint64 // rows that the command has written, by table
-	refers  []string          // tables to which others refer by what the command defines
-	lost    []string          // names of tables whose unique keys changed or went
+	refers  []string          // tables referenced by foreign keys that the command defines
+	lost    []string          // tables whose unique keys were changed or dropped
 }
 
 func newTx(s *State, index uint64, cmd *pb.Command) *tx {
@@ -221,7 +220,7 @@ func (t *tx) runTask(cmd *pb.Command) (proto.Message, error) {
 	return t.runPlacement(cmd)
 }
 
-// runPlacement runs the commands about where segments may lie.
+// runPlacement runs placement, write, lock, SQL object, usage and audit commands.
 func (t *tx) runPlacement(cmd *pb.Command) (proto.Message, error) {
 	switch b := cmd.Body.(type) {
 	case *pb.Command_TuneInstances:
@@ -275,7 +274,7 @@ func (t *tx) runManifest(cmd *pb.Command) (proto.Message, error) {
 	return nil, api.Errorf(http.StatusUnprocessableEntity, "unknown command type")
 }
 
-// remember keeps the answer of a command with a key and forgets the oldest.
+// cacheResult stores a result under its idempotency key and evicts the oldest results.
 func (t *tx) remember(key string, res *Result) {
 	if key == "" {
 		return

@@ -11,19 +11,19 @@ import (
 	"github.com/alluviumdb/alluvium/internal/audit"
 )
 
-// The state holds so many bytes of the audit trail that are not in the deep store yet, and for entries of the
-// controllers more: an administrator must be able to act when it is full. Changing these changes what applying
-// record_audit does.
+// Limits on audit log bytes awaiting upload to the deep store. Controller entries have the higher
+// limit, so that an administrator can still act when the buffer is full. Changing these constants
+// changes the semantics of record_audit.
 const (
 	maxAuditHeld      = 64 << 20
 	maxAuditReserved  = 2 * maxAuditHeld
 	auditMarkLifetime = 30 * 24 * time.Hour
 )
 
-// AuditHead returns where the audit trail stands, nil before its first entry.
+// AuditHead returns the head of the audit log, or nil if the log is empty.
 func (s *State) AuditHead() *pb.AuditHead { return s.auditHead }
 
-// AuditBlocks iterates over the blocks of the audit trail, from the one that has an entry on.
+// AuditBlocks iterates over the audit log blocks, starting with the block that contains entry from.
 func (s *State) AuditBlocks(from uint64) iter.Seq[*pb.AuditBlock] {
 	return func(yield func(*pb.AuditBlock) bool) {
 		for _, b := range s.audit.from(indexKey(from)) {
@@ -40,7 +40,7 @@ func (t *tx) changeAuditHead() *pb.AuditHead {
 	return t.auditHead
 }
 
-// recordAudit numbers and chains entries, unless it has done so before. No watcher hears of it.
+// recordAudit appends entries to the hash chain. It is idempotent and not visible to watchers.
 func (t *tx) recordAudit(c *pb.RecordAudit) error {
 	mark, known := t.auditMarks.get(c.Source)
 	if c.Number <= mark.GetNumber() {
@@ -71,22 +71,22 @@ func (t *tx) recordAudit(c *pb.RecordAudit) error {
 	return nil
 }
 
-// forgetAuditSources forgets processes that have been silent for long.
+// expireAuditSources drops the deduplication marks of inactive processes.
 func (t *tx) forgetAuditSources() {
-	for source, mark := range t.auditMarks.all("") { // of the state before
+	for source, mark := range t.auditMarks.all("") { // safe to modify: the map is persistent
 		if t.cmd.TimeMicros-mark.TimeMicros > auditMarkLifetime.Microseconds() {
 			t.auditMarks.delete(source)
 		}
 	}
 }
 
-// tendAudit does nothing more when it comes again.
+// tendAudit records the expiry, forwarding and archiving of audit entries. It is idempotent.
 func (t *tx) tendAudit(c *pb.TendAudit) error {
 	if t.auditHead == nil {
 		return conflict("the audit log is empty")
 	}
 	head := t.changeAuditHead()
-	for b := range t.AuditBlocks(0) { // of the state before
+	for b := range t.AuditBlocks(0) { // safe to modify: the map is persistent
 		if b.Last > min(c.Forget, head.Archived) {
 			break
 		}
@@ -108,7 +108,8 @@ func (t *tx) tendAudit(c *pb.TendAudit) error {
 	return t.archiveAudit(head, c.Archived)
 }
 
-// archiveAudit puts an object in the place of the blocks whose entries it has.
+// archiveAudit replaces inline blocks with a reference to the deep store object that holds their
+// entries.
 func (t *tx) archiveAudit(head *pb.AuditHead, run *pb.AuditBlock) error {
 	last, _ := t.audit.get(indexKey(run.Last))
 	if run.Object != "" && last.GetObject() == run.Object {
@@ -117,7 +118,7 @@ func (t *tx) archiveAudit(head *pb.AuditHead, run *pb.AuditBlock) error {
 	if run.Object == "" || run.First != head.Archived+1 || run.Last < run.First || last == nil || last.Hash != run.Hash {
 		return conflict("cannot archive audit log entries %d to %d: they are not the oldest unarchived entries", run.First, run.Last)
 	}
-	for b := range t.AuditBlocks(run.First) { // of the state before
+	for b := range t.AuditBlocks(run.First) { // safe to modify: the map is persistent
 		if b.Last > run.Last {
 			break
 		}
@@ -129,7 +130,7 @@ func (t *tx) archiveAudit(head *pb.AuditHead, run *pb.AuditBlock) error {
 	return nil
 }
 
-// auditRecords are those of a snapshot.
+// auditRecords emits the snapshot records of the audit log.
 func (s *State) auditRecords(put func(*pb.SnapshotRecord) bool) {
 	if s.auditHead != nil {
 		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_AuditHead{AuditHead: s.auditHead}})
@@ -142,7 +143,7 @@ func (s *State) auditRecords(put func(*pb.SnapshotRecord) bool) {
 	}
 }
 
-// isAudit tells whether a record is of the audit trail.
+// isAudit reports whether r belongs to the audit log.
 func isAudit(r *pb.SnapshotRecord) bool {
 	return r.GetAuditHead() != nil || r.GetAuditBlock() != nil || r.GetAuditMark() != nil
 }

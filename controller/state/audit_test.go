@@ -45,7 +45,7 @@ func TestAuditTrail(t *testing.T) {
 	}
 	run := &pb.AuditBlock{First: 1, Last: 3, Hash: hash, Object: "o", Bytes: 7}
 	f(http.StatusBadRequest, recordAudit("c", 1, "no entry\n"), "1-2 3-3 4-4 ")
-	f(0, tendAudit(&pb.TendAudit{Forget: 4}), "1-2 3-3 4-4 ") // only objects go
+	f(0, tendAudit(&pb.TendAudit{Forget: 4}), "1-2 3-3 4-4 ") // only archived blocks expire
 	f(http.StatusConflict, tendAudit(&pb.TendAudit{Archived: &pb.AuditBlock{First: 1, Last: 3, Hash: "other", Object: "o"}}), "1-2 3-3 4-4 ")
 	f(0, tendAudit(&pb.TendAudit{Archived: run}), "1-3o 4-4 ")
 	f(0, tendAudit(&pb.TendAudit{Archived: run}), "1-3o 4-4 ")

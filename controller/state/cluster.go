@@ -8,8 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// bootstrap names the cluster. A second one changes nothing, so that several
-// controllers may try.
+// bootstrap sets the cluster ID. Only the first call has an effect, so controllers may race.
 func (t *tx) bootstrap(c *pb.Bootstrap) (proto.Message, error) {
 	if t.ClusterID != "" {
 		return nil, nil
@@ -47,7 +46,7 @@ func (t *tx) putInstance(c *pb.PutInstance) (proto.Message, error) {
 	return nil, nil
 }
 
-// removeInstance forgets an instance that holds nothing.
+// removeInstance unregisters an instance that holds no segments.
 func (t *tx) removeInstance(c *pb.RemoveInstance) (proto.Message, error) {
 	in := t.Instance(c.Id)
 	if in == nil {

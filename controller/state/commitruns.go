@@ -10,21 +10,21 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// A stream that never rests makes some hundred thousand commits a day. So the state has only the latest of
-// them whole. Runs stand for the others: a few bytes for each commit, by which everybody finds what was true
-// when. Who made a commit, why, and the digests of its rows are in records, which lie in the deep store; they
-// stay in the state where there is none.
+// A busy stream produces hundreds of thousands of commits a day, so the state keeps only recent
+// commits in full. Older commits are archived into runs, which take a few bytes per commit and
+// suffice for time travel. Authors, messages and digests move to records in the deep store, or stay
+// in the state if there is no deep store.
 
 func runEntity(r *pb.CommitRun) *pb.Change {
 	return &pb.Change{Entity: &pb.Change_CommitRun{CommitRun: r}}
 }
 
-// commitEntities are the commits, old ones as runs.
+// commitEntities yields the archived runs, then the unarchived commits.
 func (s *State) commitEntities(yield func(*pb.Change) bool) bool {
 	return each(s.runs.values(""), yield, runEntity) && each(s.Commits(), yield, commitEntity)
 }
 
-// keepRun adds a run behind the others.
+// addRun stores a run and indexes its tokens and tables.
 func (s *State) keepRun(r *pb.CommitRun) {
 	s.runs.set(indexKey(r.GetLast()), r)
 	s.head = max(s.head, r.GetLast())
@@ -38,7 +38,7 @@ func (s *State) keepRun(r *pb.CommitRun) {
 	}
 }
 
-// runOf returns the run with a commit, nil if the state has that whole or not at all.
+// runOf returns the run that contains a commit, or nil if the commit is not archived.
 func (s *State) runOf(number uint64) *pb.CommitRun {
 	for _, r := range s.runs.from(indexKey(number)) {
 		if r.First <= number {
@@ -49,7 +49,8 @@ func (s *State) runOf(number uint64) *pb.CommitRun {
 	return nil
 }
 
-// PastCommit returns the place of a commit, in a run or not. It is zero if there is none.
+// PastCommit returns the time and log index of a commit, archived or not, or zero if it does not
+// exist.
 func (s *State) PastCommit(number uint64) api.PastCommit {
 	for c := range api.PastCommits(s.runOf(number)) {
 		if c.Number == number {
@@ -60,8 +61,8 @@ func (s *State) PastCommit(number uint64) api.PastCommit {
 	return api.PastCommit{Number: c.GetNumber(), Micros: c.GetTimeMicros(), Index: c.GetIndex()}
 }
 
-// CommitRecords returns the run that begins with a commit, and its records unless they are in the deep store.
-// There is none for other commits.
+// CommitRecords returns the run that starts at commit first, or nil, and its records if they are
+// stored inline.
 func (s *State) CommitRecords(first uint64) (*pb.CommitRun, []byte) {
 	r := s.runOf(first)
 	if r.GetFirst() != first {
@@ -71,8 +72,8 @@ func (s *State) CommitRecords(first uint64) (*pb.CommitRun, []byte) {
 	return r, packed.GetData()
 }
 
-// OldCommits returns the oldest n commits that the state has whole, and the hash of the one before: none if
-// fewer than keep would stay.
+// OldCommits returns the oldest n unarchived commits and the hash of their predecessor. It returns
+// nil if fewer than keep would remain.
 func (s *State) OldCommits(n, keep int) (before []byte, list []*pb.Commit) {
 	if s.commits.len() < n+keep {
 		return nil, nil
@@ -86,7 +87,7 @@ func (s *State) OldCommits(n, keep int) (before []byte, list []*pb.Commit) {
 	return last.GetHash(), list
 }
 
-// archiveCommits puts a run in the place of the oldest commits.
+// archiveCommits replaces the oldest commits with a run.
 func (t *tx) archiveCommits(c *pb.ArchiveCommits) (proto.Message, error) {
 	r := c.GetRun()
 	if old, ok := t.runs.get(indexKey(r.GetLast())); ok && old.First == r.First {

@@ -26,7 +26,7 @@ func (h *history) archive(n int, object string) *pb.Command {
 	return &pb.Command{Body: &pb.Command_ArchiveCommits{ArchiveCommits: &pb.ArchiveCommits{Run: r, Records: records}}}
 }
 
-// TestOldCommits: what a commit may rely on does not depend on whether the older ones are in runs.
+// TestOldCommits checks that archiving does not affect tokens, IF HEAD or rollbacks.
 func TestOldCommits(t *testing.T) {
 	h := newHistory(t)
 	for i := range 10 {
@@ -38,7 +38,7 @@ func TestOldCommits(t *testing.T) {
 	}
 	first := h.archive(4, "")
 	h.must(first)
-	h.must(first) // comes again
+	h.must(first) // retry
 	h.must(h.archive(3, "commits/c/1"))
 	gap := h.archive(2, "x")
 	gap.GetArchiveCommits().Run.First++
@@ -85,7 +85,7 @@ func TestOldCommits(t *testing.T) {
 	h.refused(api.ErrNotFound, "commit 12 does not exist", h.command(1, nil, &pb.TableWrites{TableId: h.a, Rollback: 12}))
 }
 
-// BenchmarkStreamedCommits tells how much a day of a stream adds to the state: four commits a second.
+// BenchmarkStreamedCommits measures the daily growth of the state at four commits per second.
 func BenchmarkStreamedCommits(b *testing.B) {
 	const commits, perDay = 4096, 4 * 86400
 	h := newHistory(b)

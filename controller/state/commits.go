@@ -11,25 +11,24 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// Temporal tables keep every row that was ever written, and tell states of the past apart by
-// commits. One entry of the log makes at most one commit, whatever number of tables it writes to.
-// Its number, time and hash follow from the commit before: they are what the proposer cannot know,
-// and the only things here that are not chosen by it.
+// Temporal tables are append-only, and commits identify their past versions. A log entry creates at
+// most one commit, however many tables it writes. The state machine assigns the commit's number,
+// time and hash, because they depend on the previous commit, which the proposer cannot know.
 
 func commitEntity(c *pb.Commit) *pb.Change {
 	return &pb.Change{Entity: &pb.Change_Commit{Commit: c}}
 }
 
-// Commits iterates over the commits that the state has whole, the first one first.
+// Commits iterates over the unarchived commits in order.
 func (s *State) Commits() iter.Seq[*pb.Commit] { return s.commits.values("") }
 
-// Commit returns the commit of a number, nil if there is none or it is an old one.
+// Commit returns a commit, or nil if it is archived or does not exist.
 func (s *State) Commit(number uint64) *pb.Commit {
 	c, _ := s.commits.get(indexKey(number))
 	return c
 }
 
-// keepCommit adds a commit behind the others.
+// addCommit stores a commit and indexes its token and tables.
 func (s *State) keepCommit(c *pb.Commit) {
 	s.commits.set(indexKey(c.GetNumber()), c)
 	s.head = max(s.head, c.GetNumber())
@@ -43,14 +42,15 @@ func (s *State) keepCommit(c *pb.Commit) {
 	}
 }
 
-// onlyForgets tells that a commit changed nothing that a transaction may have read: RETAIN moves
-// horizons by itself, and must not get in its way. What was erased could be written back.
+// onlyExpires reports whether a commit only expired history. RETAIN does that in the background, so
+// it must not conflict with transactions. An erasure must, because a transaction could write the
+// erased data back.
 func onlyForgets(t *pb.TableCommit) bool {
 	r := t.GetRemoval()
 	return r != nil && !r.Erased && t.FirstSeq == t.EndSeq && t.Rollback == 0
 }
 
-// record notes what the command does to a temporal table.
+// record adds a temporal table's change to the commit being built.
 func (t *tx) record(c *pb.TableCommit) {
 	if t.made == nil {
 		t.made = &pb.Commit{Author: t.cmd.User}
@@ -59,7 +59,7 @@ func (t *tx) record(c *pb.TableCommit) {
 		if old.TableId != c.TableId {
 			continue
 		}
-		// Definitions stand between writes of one transaction: its rows are one range all the same.
+		// Merge writes that DDL separated within one transaction into one row range.
 		old.EndSeq, old.SchemaVersion, old.Blocks = c.EndSeq, c.SchemaVersion, append(old.Blocks, c.Blocks...)
 		if c.Rollback != 0 {
 			old.Rollback, old.FirstSeq, old.Blocks = c.Rollback, c.FirstSeq, c.Blocks
@@ -72,7 +72,7 @@ func (t *tx) record(c *pb.TableCommit) {
 	t.made.Tables = append(t.made.Tables, c)
 }
 
-// recordWrites notes rows that were written to a temporal table from a number on.
+// recordWrites records the rows written to a temporal table, starting at sequence number first.
 func (t *tx) recordWrites(tab *pb.Table, w *pb.TableWrites, first uint64) error {
 	if w.Rollback > t.head && w.Rollback != api.BackToNothing {
 		return notFound("commit %d does not exist", w.Rollback)
@@ -90,8 +90,8 @@ func (t *tx) recordWrites(tab *pb.Table, w *pb.TableWrites, first uint64) error 
 	return nil
 }
 
-// beginCommit checks what a client demands of its commit. done tells that the commit was made
-// before, by the same token.
+// beginCommit checks the idempotency token, IF HEAD and the read set. done is true if the token
+// shows that the commit is already applied.
 func (t *tx) beginCommit(c *pb.CommitWrites) (done bool, err error) {
 	info := c.GetInfo()
 	if info == nil {
@@ -99,7 +99,7 @@ func (t *tx) beginCommit(c *pb.CommitWrites) (done bool, err error) {
 	}
 	if t.made == nil {
 		t.made = &pb.Commit{}
-	} else if t.made.Token != "" { // the second part of a transaction that was checked
+	} else if t.made.Token != "" { // an earlier part of this transaction was checked
 		return false, nil
 	}
 	if old, ok := t.tokens.get(info.Token); ok && !fed(c) {
@@ -127,7 +127,7 @@ func (t *tx) beginCommit(c *pb.CommitWrites) (done bool, err error) {
 	return false, nil
 }
 
-// repeats tells whether a commit did what is to be done now.
+// isRetryOf reports whether c has the same content as the commit with that number.
 func (t *tx) repeats(number uint64, c *pb.CommitWrites) bool {
 	is := t.toBe(c)
 	if t.cmd.Version >= withHorizons {
@@ -136,9 +136,9 @@ func (t *tx) repeats(number uint64, c *pb.CommitWrites) bool {
 	return bytes.Equal(t.contentOf(number), api.CommitContent(is))
 }
 
-// sameDigests gives blocks the digests that they had where those are of another length, which is that of another
-// release: they cannot be compared, and a client that tries again while brokers are upgraded must not hear that it
-// wrote something else. The numbers of rows have to do.
+// adoptLegacyDigests copies a digest from was to is if their lengths differ, so that only row
+// counts are compared. Such digests come from different releases, and a retry during a rolling
+// upgrade must not fail because of that.
 func sameDigests(was, is []*pb.TableCommit) {
 	for _, tab := range is {
 		i := slices.IndexFunc(was, func(x *pb.TableCommit) bool { return x.TableId == tab.TableId })
@@ -153,7 +153,7 @@ func sameDigests(was, is []*pb.TableCommit) {
 	}
 }
 
-// contentOf tells what a commit did to temporal tables. Of other tables it knows nothing.
+// contentOf returns the api.CommitContent of a commit. It covers temporal tables only.
 func (s *State) contentOf(number uint64) []byte {
 	if c := s.Commit(number); c != nil {
 		return api.CommitContent(c.Tables)
@@ -166,7 +166,7 @@ func (s *State) contentOf(number uint64) []byte {
 	return nil
 }
 
-// toBe is what a commit will say that it did to temporal tables.
+// proposedTableCommits returns the temporal table changes that c would record.
 func (s *State) toBe(c *pb.CommitWrites) (out []*pb.TableCommit) {
 	for _, w := range c.Tables {
 		if !s.Table(w.TableId).GetTemporal() || len(w.Blocks) == 0 && w.Rollback == 0 {
@@ -181,8 +181,8 @@ func (s *State) toBe(c *pb.CommitWrites) (out []*pb.TableCommit) {
 	return out
 }
 
-// seal gives the commit of a command its number, time and hash. It is the answer of commands that
-// have no other.
+// finishCommit assigns the commit's number, time and hash and stores it. It returns answer, or the
+// commit if answer is nil.
 func (t *tx) seal(answer proto.Message) proto.Message {
 	c := t.made
 	if len(c.Tables) == 0 {

@@ -45,7 +45,7 @@ func (h *history) command(micros int64, info *pb.CommitInfo, tables ...*pb.Table
 	return &pb.Command{TimeMicros: micros, Body: &pb.Command_CommitWrites{CommitWrites: &pb.CommitWrites{Tables: tables, Info: info}}}
 }
 
-// commit makes one and returns it.
+// commit applies and returns a commit.
 func (h *history) commit(micros int64, info *pb.CommitInfo, tables ...*pb.TableWrites) *pb.Commit {
 	h.t.Helper()
 	c := &pb.Commit{}
@@ -55,8 +55,7 @@ func (h *history) commit(micros int64, info *pb.CommitInfo, tables ...*pb.TableW
 	return c
 }
 
-// TestCommits: numbers without gaps, times that rise though clocks go back, and hashes that follow from
-// each other.
+// TestCommits checks consecutive numbers, monotonic times and the hash chain.
 func TestCommits(t *testing.T) {
 	h := newHistory(t)
 	first := h.commit(1000, &pb.CommitInfo{Author: "ann", Message: "feed"}, h.writes(h.a, 3, "x"), h.writes(h.b, 2, "y"))
@@ -86,13 +85,13 @@ func TestCommits(t *testing.T) {
 		}
 		before = c.Hash
 	}
-	h.st = st // what is read back goes on
+	h.st = st // continue from the restored state
 	if next := h.commit(1, nil, h.writes(h.b, 1, "q")); next.Number != 4 || next.TimeMicros != 5001 {
 		t.Errorf("behind a snapshot comes %v", next)
 	}
 }
 
-// TestCommitConditions: tokens, IF HEAD, and statements that have looked at what others changed.
+// TestCommitConditions covers tokens, IF HEAD and read conflicts.
 func TestCommitConditions(t *testing.T) {
 	h := newHistory(t)
 	code := func(want int, cmd *pb.Command) {
@@ -115,7 +114,7 @@ func TestCommitConditions(t *testing.T) {
 	code(api.TokenReused, h.command(3, token, h.writes(h.b, 3, "x")))
 
 	h.commit(4, nil, h.writes(h.b, 1, "y"))
-	h.commit(5, &pb.CommitInfo{HasHead: true, IfHead: 1}, h.writes(h.a, 1, "z")) // the other table has the later one
+	h.commit(5, &pb.CommitInfo{HasHead: true, IfHead: 1}, h.writes(h.a, 1, "z")) // the later commit changed only the other table
 	code(api.HeadMoved, h.command(6, &pb.CommitInfo{HasHead: true, IfHead: 2}, h.writes(h.a, 1, "w")))
 
 	h.refused(api.ErrConflict, "concurrent", h.command(7, &pb.CommitInfo{Base: 2, Reads: []uint32{h.a}}, h.writes(h.b, 1, "v")))
@@ -125,7 +124,7 @@ func TestCommitConditions(t *testing.T) {
 	}
 }
 
-// TestCommitOfDefinition: what a schema change does to a temporal table is a commit.
+// TestCommitOfDefinition checks that a schema change of a temporal table creates a commit.
 func TestCommitOfDefinition(t *testing.T) {
 	h := newHistory(t)
 	h.commit(1, nil, h.writes(h.a, 3, "x"))
@@ -139,7 +138,8 @@ func TestCommitOfDefinition(t *testing.T) {
 	}
 }
 
-// TestTokenOfMixedCommit: a token is of the temporal tables of a transaction, and of what was done to them.
+// TestTokenOfMixedCommit checks that a token is compared by the transaction's changes to temporal
+// tables.
 func TestTokenOfMixedCommit(t *testing.T) {
 	h := newHistory(t)
 	cmd := createTable("plain", "k")
@@ -166,8 +166,7 @@ func TestTokenOfMixedCommit(t *testing.T) {
 	}
 }
 
-// TestHistoryStays: no segment of a temporal table goes before a merged one has its rows, but one that is
-// lost.
+// TestHistoryStays checks that only retired or lost segments of a temporal table can be deleted.
 func TestHistoryStays(t *testing.T) {
 	h := newHistory(t)
 	sealed := &pb.Segment{Name: "old", TableId: h.a, Partition: api.WritePartition, Status: pb.SegmentStatus_SEGMENT_DURABLE, Rows: 5, Records: 5}

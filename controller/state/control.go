@@ -10,11 +10,9 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// What operators want of the consumption of a table stands in the state, where
-// every replica of a partition finds it: a pause at the table, the end of a
-// segment before its time at the segment, a skip at the partition. Consumers
-// carry it out and the log shows what came of it, so that nothing needs to be
-// sent to a server and nothing is forgotten when one is away.
+// Operators control consumption through desired state: a pause on the table, a forced commit on the
+// segment, an offset skip on the partition. Consumers watch the state and act on it, so a request
+// also reaches a server that is down at the time.
 
 // streamed returns a table that consumes a stream.
 func (t *tx) streamed(id uint32) (*pb.Table, error) {
@@ -28,15 +26,14 @@ func (t *tx) streamed(id uint32) (*pb.Table, error) {
 	return tab, nil
 }
 
-// Why tables are paused, in Pinot's words.
+// Reason codes for a pause, as in Pinot.
 const (
 	PauseByHand  = "ADMINISTRATIVE"
 	PauseByQuota = "STORAGE_QUOTA_EXCEEDED"
 )
 
-// pauseTable stops the consumption of a table or lets it go on. Asking twice is
-// asking once. The cluster neither takes a pause over that somebody wanted, nor
-// ends it.
+// pauseTable pauses or resumes consumption. It is idempotent. Quota enforcement never replaces or
+// lifts a manual pause.
 func (t *tx) pauseTable(c *pb.PauseTable) (proto.Message, error) {
 	tab, err := t.streamed(c.TableId)
 	if err != nil {
@@ -67,10 +64,10 @@ func (s *State) consumingSegments(tableID uint32, partitions []uint32) []*pb.Seg
 	return out
 }
 
-// commitSegments asks for the end of consuming segments.
+// commitSegments requests that consuming segments be sealed (Pinot's force commit).
 func (t *tx) commitSegments(c *pb.CommitSegments) (proto.Message, error) {
 	tab := t.Table(c.TableId)
-	if tab == nil || t.Partition(tab.Id, api.WritePartition) == nil { // else it consumes what SQL writes
+	if tab == nil || t.Partition(tab.Id, api.WritePartition) == nil { // a table with a write partition needs no stream
 		var err error
 		if tab, err = t.streamed(c.TableId); err != nil {
 			return nil, err
@@ -86,12 +83,12 @@ func (t *tx) commitSegments(c *pb.CommitSegments) (proto.Message, error) {
 	return nil, nil
 }
 
-// maxCommitJobs bounds the entries that a segment remembers: one whose consumer
-// is away may be asked for over and over.
+// maxCommitJobs limits the seal requests kept per segment, which pile up while its consumer is
+// down.
 const maxCommitJobs = 16
 
-// askForEnd notes the wish that a segment ends, and the load that reads it again
-// from then on, if any.
+// requestSeal records a request to seal seg. reread is the ID of the load that will re-ingest it,
+// or 0.
 func (t *tx) askForEnd(seg *pb.Segment, reread uint64) {
 	seg = clone(seg)
 	if n := len(seg.CommitJobs); n >= maxCommitJobs {
@@ -104,8 +101,7 @@ func (t *tx) askForEnd(seg *pb.Segment, reread uint64) {
 	t.setSegment(seg)
 }
 
-// CommitJob returns the segments that a log entry asked to end and that are
-// still there.
+// CommitJob returns the existing segments whose seal was requested by the log entry at index.
 func (s *State) CommitJob(tableID uint32, index uint64) []*pb.Segment {
 	var out []*pb.Segment
 	for seg := range s.TableSegments(tableID) {
@@ -116,7 +112,7 @@ func (s *State) CommitJob(tableID uint32, index uint64) []*pb.Segment {
 	return out
 }
 
-// moveOffsets lets partitions be read from other offsets, all of them or none.
+// moveOffsets atomically requests offset skips and rewinds.
 func (t *tx) moveOffsets(c *pb.MoveOffsets) (proto.Message, error) {
 	tab, err := t.streamed(c.TableId)
 	if err != nil {
@@ -143,8 +139,8 @@ func (t *tx) moveOffsets(c *pb.MoveOffsets) (proto.Message, error) {
 	return t.beginReread(tab, again)
 }
 
-// keepSkip hands a skip that was not carried out on to the next segment of the
-// partition: the old one ended for another reason.
+// carrySkip passes a pending offset skip to the next segment if the old one ended before the skip
+// took effect.
 func (t *tx) keepSkip(wish *pb.PartitionResume, ended, next *pb.Segment) {
 	if len(wish.GetSkipTo()) == 0 || next.Generation != ended.Generation || bytes.Compare(next.StartOffset, wish.SkipTo) >= 0 {
 		return

@@ -72,7 +72,7 @@ func TestCommitJobs(t *testing.T) {
 	count(one, 1)
 	count(all, 2)
 	m.must(end(m.last(id, 1).Name, "010", 10))
-	count(one, 1) // it is of the segment, not of those that follow
+	count(one, 1) // the next segment does not inherit the request
 	count(all, 2)
 	for range 2 * maxCommitJobs {
 		m.must(commitSegments(id, 0))
@@ -82,8 +82,7 @@ func TestCommitJobs(t *testing.T) {
 	}
 }
 
-// A skip that comes too late for its segment goes over to the next one, unless
-// that begins behind it.
+// A pending skip carries over to the next segment, unless that starts past the target.
 func TestSkip(t *testing.T) {
 	m := newMachine(t)
 	id := m.table()
@@ -106,8 +105,7 @@ func TestSkip(t *testing.T) {
 	wish("")
 }
 
-// A rewind reads sealed segments again while they answer, and takes their place
-// in one step; the account of the partition is exact before and after.
+// A rewind replaces segments atomically, and the ledger is consistent before and after.
 func TestReread(t *testing.T) {
 	m := newMachine(t)
 	id := m.table()
@@ -161,8 +159,7 @@ func TestReread(t *testing.T) {
 	audit(38)
 }
 
-// The records of a small gap are read with the segment before it, and the gap is
-// none any more.
+// Re-ingesting a segment also fills a small gap after it.
 func TestRereadOfAGap(t *testing.T) {
 	m := newMachine(t)
 	id := m.table()
@@ -186,7 +183,7 @@ func TestRereadOfAGap(t *testing.T) {
 	}
 }
 
-// What changed its place meanwhile is not replaced: its rows would be there twice.
+// A reread fails if an original segment was removed concurrently.
 func TestRereadOfWhatIsGone(t *testing.T) {
 	m := newMachine(t)
 	id := m.table()

@@ -10,22 +10,23 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// Rows that DELETE and UPDATE take away are noted with their segment, by the entry of the
-// log that did it: so a reader at an older state still sees them. Files never change; a
-// merge leaves out what is dead by then.
+// Segment files are immutable, so DELETE and UPDATE add delete bitmaps (pb.DeadSet) to the
+// segment's metadata. Each bitmap carries its log index, so that older snapshots still see the
+// rows. A merge removes them physically.
 
 const (
-	// maxDeadBytes bounds the sets of one commit: they are kept in the log and the state.
+	// maxDeadBytes limits a commit's bitmaps per table, because they are stored in the log and the
+	// state.
 	maxDeadBytes = 16 << 20
-	// deadApart is how long the sets of a segment are told apart, and maxDeadSets how many:
-	// each further one tells all of them to servers again. Snapshots from before those that
-	// were put together are not read any more.
+	// A segment's bitmaps are merged when they are older than deadSetRetention or number
+	// maxDeadSets, because every delete resends all of them to servers. Merging invalidates older
+	// snapshots.
 	deadApart   = 24 * time.Hour
 	maxDeadSets = 1000
 )
 
-// kill takes rows away. A segment that another one took the place of meanwhile, or a row
-// that is dead by now, is a conflict: whoever chose the rows must choose again.
+// markDeleted deletes rows. It returns a conflict if a row was deleted or its segment replaced
+// concurrently.
 func (t *tx) kill(tab *pb.Table, dead []*pb.DeadRows) error {
 	size := 0
 	for _, d := range dead {
@@ -60,13 +61,13 @@ func (t *tx) recordsLateRows(tab *pb.Table, w *pb.TableWrites) bool {
 		tab.Type != "OFFLINE" && !tab.Temporal && !t.takesBoth(tab) && t.OtherHalf(tab) == nil
 }
 
-// freshDead are rows of a block that died before their transaction was committed.
+// blockDeletes holds rows that one transaction both inserted and deleted.
 type freshDead struct {
 	rows     *pb.DeadRows
-	firstSeq uint64 // of the block, once it has its place
+	firstSeq uint64 // of the block, once assigned
 }
 
-// divideDead tells the rows of segments from those of blocks of the same commit.
+// splitDeletes separates deletes in existing segments from deletes in the blocks of w.
 func divideDead(w *pb.TableWrites) (old []*pb.DeadRows, fresh []*freshDead) {
 	for _, d := range w.Dead {
 		if slices.ContainsFunc(w.Blocks, func(b *pb.WriteBlock) bool { return b.Id == d.Segment }) {
@@ -78,8 +79,8 @@ func divideDead(w *pb.TableWrites) (old []*pb.DeadRows, fresh []*freshDead) {
 	return old, fresh
 }
 
-// placed names the segments of rows that a transaction knows by their blocks, which it committed
-// before it changed the table once more.
+// resolveBlockDeletes converts deletes that address a block, committed by an earlier part of the
+// same transaction, to segment positions.
 func (t *tx) placed(tab *pb.Table, dead []*pb.DeadRows) []*pb.DeadRows {
 	out := slices.Clone(dead)
 	for i, d := range out {
@@ -93,7 +94,7 @@ func (t *tx) placed(tab *pb.Table, dead []*pb.DeadRows) []*pb.DeadRows {
 			rows, err := api.ParseDead(d.Rows)
 			seg := t.segmentAt(tab.Id, b.FirstSeq)
 			if err != nil || seg == nil {
-				break // kill refuses it
+				break // markDeleted rejects it
 			}
 			raw, _ := roaring.AddOffset64(rows, int64(b.FirstSeq-seg.FirstSeq)).ToBytes() // writes to memory
 			out[i] = &pb.DeadRows{Segment: seg.Name, Rows: raw, Version: t.Index}
@@ -112,8 +113,8 @@ func (s *State) segmentAt(table uint32, seq uint64) (found *pb.Segment) {
 	return found
 }
 
-// killFresh takes rows away that were committed in this very step: they get their numbers,
-// and nobody sees them.
+// deleteNewRows deletes rows inserted by this commit. They use up sequence numbers but are never
+// visible.
 func (t *tx) killFresh(tab *pb.Table, dead []*freshDead) error {
 	for _, d := range dead {
 		seg := t.writeSegment(tab.Id)
@@ -135,7 +136,8 @@ func (t *tx) killIn(seg *pb.Segment, d *pb.DeadRows) error {
 	return nil
 }
 
-// alive returns rows of a segment if nobody has taken one of them away.
+// checkLive parses the bitmap in d, and returns a conflict if any of its rows was deleted after
+// d.Version.
 func alive(seg *pb.Segment, d *pb.DeadRows) (*roaring.Bitmap, error) {
 	rows, err := api.ParseDead(d.Rows)
 	switch {
@@ -144,14 +146,14 @@ func alive(seg *pb.Segment, d *pb.DeadRows) (*roaring.Bitmap, error) {
 	case rows.IsEmpty():
 		return rows, nil
 	case seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING || uint64(rows.Maximum()) < api.Numbers(seg):
-	case seg.Partition == api.WritePartition: // whoever chose the rows read them where it still consumes
+	case seg.Partition == api.WritePartition: // the transaction read a replica that was still consuming
 		return nil, conflict("segment %s was sealed concurrently, and row %d moved to the next segment", seg.Name, rows.Maximum())
 	default:
 		return nil, invalid("segment %s has no row %d", seg.Name, rows.Maximum())
 	}
 	for _, old := range seg.Dead {
 		if old.Index <= d.Version {
-			continue // whoever chose the rows knew them
+			continue // already in the transaction's snapshot
 		}
 		gone, err := api.ParseDead(old.Rows)
 		if err != nil {
@@ -164,8 +166,8 @@ func alive(seg *pb.Segment, d *pb.DeadRows) (*roaring.Bitmap, error) {
 	return rows, nil
 }
 
-// holds refuses a commit that counts on rows which somebody has taken away. What the transaction
-// itself did to them before this step does not matter.
+// checkReadSet returns a conflict if another transaction has deleted rows on which the commit
+// depends.
 func (t *tx) holds(tab *pb.Table, held []*pb.DeadRows) error {
 	for _, d := range held {
 		seg, err := t.chosenSegment(tab, d)
@@ -183,8 +185,7 @@ func (t *tx) holds(tab *pb.Table, held []*pb.DeadRows) error {
 	return nil
 }
 
-// addDead notes rows as dead from this entry on, and puts the sets together that need not
-// be told apart any more.
+// addDead adds a delete bitmap at the current index and merges old bitmaps.
 func (t *tx) addDead(seg *pb.Segment, rows *roaring.Bitmap) {
 	seg = clone(seg)
 	n := 0
@@ -211,14 +212,14 @@ func (t *tx) addDead(seg *pb.Segment, rows *roaring.Bitmap) {
 	t.setSegment(seg)
 }
 
-// deadSet returns rows as a set of the time of another one.
+// deadSet encodes rows with the index and time of at.
 func deadSet(rows *roaring.Bitmap, at *pb.DeadSet) *pb.DeadSet {
 	rows.RunOptimize()
 	raw, _ := rows.ToBytes() // writes to memory
 	return &pb.DeadSet{Index: at.Index, TimeMicros: at.TimeMicros, Written: at.Written, United: at.United, Count: rows.GetCardinality(), Rows: raw}
 }
 
-// unionOf returns all rows of sets, which the state made itself.
+// unionOf returns the union of stored bitmaps, which are known to be valid.
 func unionOf(sets []*pb.DeadSet) *roaring.Bitmap {
 	out, err := api.UnionOfDead(sets)
 	if err != nil {
@@ -227,15 +228,15 @@ func unionOf(sets []*pb.DeadSet) *roaring.Bitmap {
 	return out
 }
 
-// passDead gives the dead rows behind the end of a segment to the next one, which has the
-// rows.
+// carryDeletes removes deletes past the end of a sealed segment. In the write partition they move
+// to the next segment, along with their rows.
 func (t *tx) passDead(ended, next *pb.Segment) {
 	if len(ended.Dead) == 0 || next == nil {
 		return
 	}
 	first := ended.Rows // the row that next begins with
 	if ended.Partition == api.WritePartition {
-		first = next.FirstSeq - ended.FirstSeq // behind those that were lost
+		first = next.FirstSeq - ended.FirstSeq // accounts for lost rows
 	}
 	var stay, pass []*pb.DeadSet
 	moved := false
@@ -265,8 +266,7 @@ func (t *tx) passDead(ended, next *pb.Segment) {
 	t.setSegment(next)
 }
 
-// withoutDeadRows is a segment as brokers are told it: which rows are dead concerns those
-// who read them.
+// withoutDeadRows strips the bitmaps from a segment change. Brokers need only the counts.
 func withoutDeadRows(c *pb.Change) *pb.Change {
 	seg := c.GetSegment()
 	if len(seg.GetDead()) == 0 {

@@ -46,7 +46,7 @@ func TestDeadRows(t *testing.T) {
 	m.must(deleteRows(tab, "one", 0, 1, 2))
 	seen := api.DeadIndex(m.st.Segment("one"))
 	m.refused(api.ErrConflict, "concurrent", deleteRows(tab, "one", 0, 2, 3)) // chosen while 2 was alive
-	m.must(deleteRows(tab, "one", 0, 3))                                      // others' rows are no conflict
+	m.must(deleteRows(tab, "one", 0, 3))                                      // disjoint rows do not conflict
 	m.refused(api.ErrConflict, "concurrent", deleteRows(tab, "one", seen, 3))
 	m.refused(api.ErrInvalid, "has no row", deleteRows(tab, "one", seen, 1<<30))
 	m.refused(api.ErrConflict, "concurrent", deleteRows(tab, "gone", 0, 0))
@@ -62,8 +62,7 @@ func TestDeadRows(t *testing.T) {
 	}
 }
 
-// The written rows behind the end of a segment are in the next one, and so are the dead among them. A
-// stream can give their numbers to other rows.
+// Deletes past the end of a segment move to the next one, but only in the write partition.
 func TestDeadRowsBehindAnEnd(t *testing.T) {
 	for partition, want := range map[uint32]string{api.WritePartition: "[2 9][0] [0][2]", 0: "[2 9][0] "} {
 		m := newMachine(t)
@@ -82,8 +81,7 @@ func TestDeadRowsBehindAnEnd(t *testing.T) {
 	}
 }
 
-// What a snapshot needs stays: the sets of many entries are put together only with a note that
-// the past of the table begins later, and so is a segment that goes for good.
+// Merging delete bitmaps or dropping a segment advances the oldest readable index.
 func TestHistory(t *testing.T) {
 	m, tab := offline(t)
 	l := m.load(begin(tab, "a", pb.LoadMode_LOAD_APPEND))
@@ -127,6 +125,6 @@ func TestHistory(t *testing.T) {
 	// Retention may have chosen the segment before it was retired.
 	m.must(&pb.Command{Body: &pb.Command_DeleteSegments{DeleteSegments: &pb.DeleteSegments{TableId: tab, Segments: []string{"two"}, Keep: true, Reason: ReasonRetention}}})
 	from(first)
-	m.must(drop) // a second time: for good
+	m.must(drop) // the second delete drops the retired segment
 	from(retired)
 }

@@ -32,8 +32,7 @@ func (s *State) TableVersion(tableID, version uint32) *pb.TableVersion {
 	return v
 }
 
-// define puts a table with a changed definition into the state and remembers who
-// changed it.
+// define stores a new version of a table's definition and adds it to the version history.
 func (t *tx) define(tab *pb.Table, change string) {
 	old := t.Table(tab.Id)
 	tab.Version = old.GetVersion() + 1
@@ -123,8 +122,8 @@ func (t *tx) changeTable(c *pb.ChangeTable) (proto.Message, error) {
 	return tab, nil
 }
 
-// takeSchema gives a table the schema of a change. One that only says the new name of the
-// table has the columns of before, and is no new version.
+// applySchema sets the table's schema. A change without columns is a rename and keeps the schema
+// version.
 func (t *tx) takeSchema(tab *pb.Table, c *pb.ChangeTable, known map[string]uint32) {
 	if len(c.Columns) == 0 {
 		tab.SchemaJson = c.SchemaJson
@@ -139,8 +138,7 @@ func (t *tx) takeSchema(tab *pb.Table, c *pb.ChangeTable, known map[string]uint3
 	}
 }
 
-// changeOther gives the other half of a hybrid table the same schema, and the config
-// that goes with it.
+// changeOther applies the schema and config change to the other table of a hybrid table.
 func (t *tx) changeOther(tab *pb.Table, c *pb.ChangeTable) error {
 	other := t.OtherHalf(tab)
 	switch {
@@ -179,7 +177,7 @@ func knownColumns(tab *pb.Table, c *pb.ChangeTable) (map[string]uint32, error) {
 			out[old.Name] = old.Id
 		}
 	}
-	for _, next := range slices.Sorted(maps.Keys(c.Renamed)) { // a refusal is part of the state
+	for _, next := range slices.Sorted(maps.Keys(c.Renamed)) { // sorted, because errors must be deterministic
 		old := c.Renamed[next]
 		for _, col := range tab.ColumnIds {
 			if col.Name == old {
@@ -193,7 +191,7 @@ func knownColumns(tab *pb.Table, c *pb.ChangeTable) (map[string]uint32, error) {
 	return out, nil
 }
 
-// batch applies several commands as one: a refusal of one undoes all.
+// batch applies several commands atomically.
 func (t *tx) batch(c *pb.Batch) (proto.Message, error) {
 	outer := t.cmd
 	defer func() { t.cmd = outer }()

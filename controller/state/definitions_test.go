@@ -60,7 +60,7 @@ func TestChangeTable(t *testing.T) {
 		withColumns("y")(c)
 		c.Renamed = map[string]string{"y": "z"}
 	}))
-	for range 20 { // every controller keeps the same answer
+	for range 20 { // the error must be deterministic
 		m.refused(api.ErrNotFound, `no column "p"`, changeTable(tab, func(c *pb.ChangeTable) {
 			withColumns("x", "y")(c)
 			c.Renamed = map[string]string{"x": "p", "y": "q"}
@@ -78,7 +78,7 @@ func TestChangeTable(t *testing.T) {
 	}
 }
 
-// All of a batch is done or nothing.
+// A batch is atomic.
 func TestBatch(t *testing.T) {
 	m := newMachine(t)
 	batch := func(cmds ...*pb.Command) *pb.Command {

@@ -9,8 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// disableTable takes a table out of service or brings it back. Asking twice is
-// asking once. A pause beside it stays: what was paused before is paused after.
+// disableTable disables or enables a table. It is idempotent and does not affect a pause.
 func (t *tx) disableTable(c *pb.DisableTable) (proto.Message, error) {
 	tab := t.Table(c.TableId)
 	if tab == nil {
@@ -35,7 +34,8 @@ func (t *tx) disableTable(c *pb.DisableTable) (proto.Message, error) {
 	return nil, nil
 }
 
-// lockTable disables a table because of a key, or takes that back. What an operator has disabled stays so.
+// lockTable disables a table while its encryption key is unavailable, or enables it again. It does
+// not override an operator's decision to disable the table.
 func (t *tx) lockTable(tab *pb.Table, c *pb.DisableTable) {
 	was := tab.Disabled
 	if was != nil && was.Code != api.TableLocked || was == nil && !c.Disabled {

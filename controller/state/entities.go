@@ -2,7 +2,7 @@ package state
 
 import "github.com/alluviumdb/alluvium/api/pb"
 
-// What exists, as the changes that tell of it.
+// These functions wrap entities as changes for watchers and snapshots.
 
 func userEntity(v *pb.User) *pb.Change { return &pb.Change{Entity: &pb.Change_User{User: v}} }
 

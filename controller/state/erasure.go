@@ -5,7 +5,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// notePurged tells the partitions of segments that a purge has replaced these.
+// notePurged records the index of a purge in the partitions of the replaced segments.
 func (t *tx) notePurged(replaced []*pb.Segment) {
 	if t.cmd.Version < WithErasure {
 		return
@@ -19,9 +19,9 @@ func (t *tx) notePurged(replaced []*pb.Segment) {
 	}
 }
 
-// fenceBlocks lets servers give up the blocks that were staged for a table before it was purged. By themselves
-// they cannot tell those whose rows are long in segments from those of open transactions, which fail from now
-// on. Blocks that are committed and still needed stay in front of the fence.
+// fenceBlocks advances Partition.StagedFromMicros so that servers can delete blocks staged before a
+// purge. Servers cannot distinguish obsolete blocks from those of open transactions, so such
+// transactions fail from now on. The fence never passes a committed block that is still needed.
 func (t *tx) fenceBlocks() {
 	for job := range t.Jobs() {
 		p := t.Partition(job.TableId, api.WritePartition)

@@ -7,8 +7,8 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// After a wipe no block is committed that was staged before a purge of its table, so that servers may drop
-// these. The fence stays behind those that were committed in time and are still needed.
+// After a wipe, blocks staged before the purge cannot be committed. The fence does not pass
+// committed blocks that are still needed.
 func TestFenceOfBlocks(t *testing.T) {
 	m, tab := writable(t)
 	begin := func(kind string, table uint32) *pb.Command {
@@ -26,7 +26,7 @@ func TestFenceOfBlocks(t *testing.T) {
 	m.must(&pb.Command{Body: &pb.Command_AdvanceJob{AdvanceJob: &pb.AdvanceJob{Id: purge.Id, ExpectedVersion: purge.Version, Status: pb.JobStatus_JOB_DONE}}})
 	m.must(begin(api.JobWipe, 0))
 	m.refused(api.ErrConflict, "were erased after", write(purge.CreatedMicros-11))
-	held := write(purge.CreatedMicros - 11) // servers put these into files, too
+	held := write(purge.CreatedMicros - 11) // inline blocks are fenced too
 	held.GetCommitWrites().Tables[0].Blocks[0].Data = []byte("rows")
 	m.refused(api.ErrConflict, "were erased after", held)
 	m.must(write(purge.CreatedMicros - 10))

@@ -15,10 +15,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/access"
 )
 
-// Export writes the state as text: a SnapshotRecord of api/pb/cluster.proto in
-// protobuf's JSON per line, the first of them the header. Without secrets it has
-// neither those of streams nor what checks users' passwords, nor the audit trail. The answers of
-// commands are no part of it.
+// Export writes the state as JSON lines of pb.SnapshotRecord, header first, without cached command
+// results. If secrets is false, it also omits stream credentials, password verifiers and the audit
+// log.
 func (s *State) Export(w io.Writer, secrets bool) error {
 	out := bufio.NewWriter(w)
 	var err error
@@ -54,8 +53,8 @@ func withoutSecrets(r *pb.SnapshotRecord) *pb.SnapshotRecord {
 	return r
 }
 
-// shownVersion returns an old definition without the secrets of streams, which those of
-// older releases may hold in their config. It does not change v.
+// redactVersion returns v without the stream credentials that older releases stored in the config.
+// It does not modify v.
 func shownVersion(v *pb.TableVersion) *pb.TableVersion {
 	whole := &pb.Table{ConfigJson: v.ConfigJson}
 	shown := api.WithoutSecrets(whole)
@@ -67,7 +66,7 @@ func shownVersion(v *pb.TableVersion) *pb.TableVersion {
 	return v
 }
 
-// Of returns the state of records as a snapshot has them, the header first.
+// FromRecords builds a state from snapshot records, header first.
 func Of(records iter.Seq[*pb.SnapshotRecord]) (*State, error) {
 	s := New()
 	for rec := range records {

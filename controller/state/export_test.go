@@ -51,8 +51,8 @@ func TestExport(t *testing.T) {
 	}
 }
 
-// TestOldDefinitionsShowNoSecrets gives a table a version of a release that kept the
-// secrets of streams in configs. Neither exports nor the archive may have them.
+// TestOldDefinitionsShowNoSecrets checks that credentials in legacy configs reach neither exports
+// nor the archive.
 func TestOldDefinitionsShowNoSecrets(t *testing.T) {
 	s := New()
 	v := &pb.TableVersion{TableId: 1, Version: 1, ConfigJson: []byte(`{"tableIndexConfig":{"streamConfigs":{"sasl.password":"hidden"}}}`)}

@@ -7,18 +7,17 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// A table that SQL writes to may have a stream, if it is temporal or shows the latest row of each key. It gets the rows of
-// that as others do: by commits, which a server makes of the
-// stream's records. Each says which part of the stream it is of, and is refused unless that begins
-// where the one before ended. So a record is committed once, whatever number of servers try, and
-// whatever becomes of their answers.
+// Transactional stream ingestion lets a temporal or upsert table take both SQL writes and a stream.
+// A server turns stream records into ordinary commits that carry their offset range. A commit is
+// rejected unless its range starts where the previous one ended, so each record is committed
+// exactly once despite retries and competing servers.
 
-// fed tells whether a commit has rows of a stream.
+// fromStream reports whether a commit carries stream offsets.
 func fed(c *pb.CommitWrites) bool {
 	return slices.ContainsFunc(c.Tables, func(w *pb.TableWrites) bool { return len(w.Fed) > 0 })
 }
 
-// feed moves the write partition of a table on in its stream.
+// advanceOffsets validates ranges and advances the committed stream offsets in p.
 func (t *tx) feed(tab *pb.Table, p *pb.Partition, ranges []*pb.FedRange) error {
 	if len(ranges) == 0 {
 		return nil

@@ -8,28 +8,24 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// Following is what one broker is told of: all of the tables whose broker tenant it
-// serves, and who serves the others. Its memory, and what the watch sends, follow from
-// its own tables.
+// BrokerFilter selects the changes for one broker's watch: everything about the tables of its
+// tenants, and a stub for each other table. It is not safe for concurrent use.
 //
-// Which tables these are may change at any time, by the config of a table or the tags of
-// the broker. A table that comes to the broker is sent whole, the table itself behind
-// what is in it, so that nobody sees a part of it. One that goes is told of for a while
-// longer: clients that know the old brokers are answered until they have asked anew.
+// A config or tag change can reassign a table at any time. A newly assigned table is sent contents
+// first and table entity last, so that it appears atomically. An unassigned table lingers, which
+// gives clients time to find the new brokers.
 //
-// A broker that answers for one half of a hybrid table has both: neither is the whole.
-//
-// It belongs to one watch.
+// A broker that serves either table of a hybrid table gets both.
 type Following struct {
-	self   *pb.Instance         // the broker as it was started, for as long as the state does not know it
+	self   *pb.Instance         // used until the broker is registered
 	has    map[uint32]bool      // tables that the broker has
-	leaves map[uint32]time.Time // those of them that are others' by now, and since when
-	// look names tables that may be another's than before, all tells that all may.
+	leaves map[uint32]time.Time // lingering tables, and when they were unassigned
+	// dirty names the tables whose assignment must be rechecked. all marks every table.
 	look map[string]bool
 	all  bool
 }
 
-// NewFollowing returns what a broker is to be told of that has some tables already.
+// NewBrokerFilter returns a filter for a broker that already has the given tables.
 func NewFollowing(self *pb.Instance, tables []uint32) *Following {
 	f := &Following{self: self, has: map[uint32]bool{}, leaves: map[uint32]time.Time{}, look: map[string]bool{}, all: true}
 	for _, id := range tables {
@@ -45,8 +41,7 @@ func (f *Following) in(s *State) *pb.Instance {
 	return f.self
 }
 
-// pass tells whether a change concerns the broker; what it means for its tables is
-// found out by Settle.
+// pass reports whether to send c, and marks affected tables for SyncTables.
 func (f *Following) pass(c *pb.Change) bool {
 	switch e := c.Entity.(type) {
 	case *pb.Change_Table:
@@ -68,15 +63,15 @@ func (f *Following) pass(c *pb.Change) bool {
 	case *pb.Change_History:
 		return f.has[e.History.TableId]
 	case *pb.Change_Schema, *pb.Change_WriteBlock:
-		return false // the tables have theirs; servers read blocks
+		return false // tables embed their schema, and only servers read blocks
 	case *pb.Change_Instance:
 		f.all = f.all || e.Instance.Id == f.self.Id
 	}
 	return true
 }
 
-// Settle tells of tables that have come to the broker, and of those that are others'
-// for longer than a time. The broker knows all that was before the state.
+// SyncTables yields newly assigned tables, and stubs for tables that have lingered long enough. All
+// changes up to s must have been filtered. It returns false if yield does.
 func (f *Following) Settle(s *State, now time.Time, linger time.Duration, yield func(*pb.Change) bool) bool {
 	in := f.in(s)
 	if f.all {
@@ -104,7 +99,7 @@ func (f *Following) Settle(s *State, now time.Time, linger time.Duration, yield 
 	return true
 }
 
-// settle looks at a table, or both halves of a hybrid one.
+// syncTable rechecks the assignment of a table, or of both tables of a hybrid table.
 func (f *Following) settle(s *State, in *pb.Instance, halves []*pb.Table, now time.Time, yield func(*pb.Change) bool) bool {
 	own := answersAny(in, halves)
 	var fresh []*pb.Table
@@ -125,7 +120,7 @@ func (f *Following) settle(s *State, in *pb.Instance, halves []*pb.Table, now ti
 			f.leaves[t.Id] = now
 		}
 	}
-	for _, t := range fresh { // of an earlier try there may be a part
+	for _, t := range fresh { // clear partial contents from an interrupted watch
 		if !yield(elsewhere(t)) {
 			return false
 		}
@@ -133,13 +128,12 @@ func (f *Following) settle(s *State, in *pb.Instance, halves []*pb.Table, now ti
 	return s.whole(fresh, yield)
 }
 
-// answersAny tells whether a broker answers for one of the halves of a table.
+// servesAny reports whether a broker serves any of the tables.
 func answersAny(in *pb.Instance, halves []*pb.Table) bool {
 	return slices.ContainsFunc(halves, func(t *pb.Table) bool { return api.Answers(in, t) })
 }
 
-// entities are all that the broker is told of, as a snapshot. Tables that it has stay
-// for as long as Settle says.
+// entities yields the broker's snapshot, including tables that it already has and that may linger.
 func (f *Following) entities(s *State, yield func(*pb.Change) bool) {
 	in, had := f.in(s), f.has
 	f.has, f.leaves, f.look, f.all = map[uint32]bool{}, map[uint32]time.Time{}, map[string]bool{}, false
@@ -158,7 +152,7 @@ func (f *Following) entities(s *State, yield func(*pb.Change) bool) {
 	}
 }
 
-// whole tells all of some tables, the tables themselves last.
+// yieldTables yields the contents of the tables, then the table entities.
 func (s *State) whole(tables []*pb.Table, yield func(*pb.Change) bool) bool {
 	for _, t := range tables {
 		key := tableKey(t.Id)
@@ -170,7 +164,7 @@ func (s *State) whole(tables []*pb.Table, yield func(*pb.Change) bool) bool {
 	return each(slices.Values(tables), yield, tableEntity)
 }
 
-// elsewhere tells that a table is others'.
+// tableStub returns the change that marks a table as served by other brokers.
 func elsewhere(t *pb.Table) *pb.Change {
 	c := tableEntity(api.TableElsewhere(t))
 	c.Hidden = true

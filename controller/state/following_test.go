@@ -14,7 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// brokerView is what a broker knows: its tables with what is in them, and those of others.
+// brokerView models the tables and stubs that a broker has received.
 type brokerView struct {
 	own    map[uint32]map[string]string
 	others map[uint32]string // tenant by table
@@ -89,9 +89,8 @@ func tuned(id string, tags ...string) *pb.Command {
 	return &pb.Command{Body: &pb.Command_TuneInstances{TuneInstances: &pb.TuneInstances{Instances: []*pb.TuneInstance{{Id: id, Tags: &pb.TagList{Tags: tags}}}}}}
 }
 
-// TestBrokersKnowTheirTables lets a broker follow random changes, over watches that break
-// and some that begin anew. It always has all of its own tables, nothing of others but
-// their tenant, and each table as a whole.
+// TestBrokersKnowTheirTables applies random changes and watch restarts. The broker must always have
+// its own tables in full and only stubs of others.
 func TestBrokersKnowTheirTables(t *testing.T) {
 	for seed := range uint64(40) {
 		rng := rand.New(rand.NewPCG(seed, 7))
@@ -106,9 +105,9 @@ func TestBrokersKnowTheirTables(t *testing.T) {
 				cmd = &pb.Command{Body: &pb.Command_PutInstance{PutInstance: &pb.PutInstance{Instance: self}}}
 			}
 			switch rng.IntN(20) {
-			case 0: // the watch breaks and goes on
+			case 0: // resume the watch
 				of.Broker = NewFollowing(self, slices.Collect(maps.Keys(v.own)))
-			case 1: // it begins anew, of a broker that has tables
+			case 1: // restart from a snapshot, with existing tables
 				of.Broker = NewFollowing(self, slices.Collect(maps.Keys(v.own)))
 				v.own, v.others = map[uint32]map[string]string{}, map[uint32]string{}
 				m.st.EntitiesOf(of, v.take)
@@ -149,7 +148,7 @@ func checkTenancy(t *testing.T, st *State, self *pb.Instance, v *brokerView) {
 	}
 }
 
-// A table that is others' now is followed for a while, so that clients find the way.
+// An unassigned table lingers, so that clients can find the new brokers.
 func TestTablesLinger(t *testing.T) {
 	m := newMachine(t)
 	m.must(&pb.Command{Body: &pb.Command_CreateTable{CreateTable: &pb.CreateTable{Columns: []string{"a"}, Schema: &pb.Schema{Name: "t", Json: []byte("a")},

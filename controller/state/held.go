@@ -7,21 +7,20 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// Held is what the segments placed on an instance amount to.
+// Held totals the segments assigned to an instance.
 type Held struct {
 	Consuming, Sealed int
 	Bytes             int64
 }
 
-// Held returns what an instance should hold of a table, or of all when the table's
-// id is 0. It is kept up with every command, so that placing a segment does not
-// take a look at all others.
+// Held returns an instance's totals for a table, or for all tables if tableID is 0. They are
+// maintained incrementally, so that placement need not scan segments.
 func (s *State) Held(tableID uint32, instance string) Held {
 	h, _ := s.held.get(tableKey(tableID) + instance)
 	return h
 }
 
-// Holds returns the instances that should hold something of a table, by id.
+// Holds iterates over a table's totals per instance, in ID order.
 func (s *State) Holds(tableID uint32) iter.Seq2[string, Held] {
 	return func(yield func(string, Held) bool) {
 		key := tableKey(tableID)
@@ -33,8 +32,8 @@ func (s *State) Holds(tableID uint32) iter.Seq2[string, Held] {
 	}
 }
 
-// Unsettled iterates over the segments that are on the move, have no replica, or have
-// copies that are still being made.
+// Unsettled iterates over the segments that are moving, have no replica, or are served by only some
+// of their replicas.
 func (s *State) Unsettled() iter.Seq[*pb.Segment] {
 	return func(yield func(*pb.Segment) bool) {
 		for name := range s.unsettled.all("") {
@@ -52,7 +51,7 @@ func isUnsettled(seg *pb.Segment) bool {
 	return seg != nil && (len(seg.Leaving) > 0 || len(seg.Replicas) == 0 || len(seg.Serving) > 0 && len(seg.Serving) < len(seg.Replicas))
 }
 
-// count keeps held and unsettled up when a segment changes; either may be nil.
+// count updates held and unsettled for a segment change. Either argument may be nil.
 func (t *tx) count(old, next *pb.Segment) {
 	if was, is := isUnsettled(old), isUnsettled(next); is && !was {
 		t.unsettled.set(next.Name, struct{}{})
@@ -92,7 +91,7 @@ func (s *State) hold(tableID uint32, instance string, h Held, sign int) {
 	}
 }
 
-// loaded makes what follows from the segments of a state that was read whole.
+// buildIndexes builds the derived segment indexes after a snapshot is read.
 func (s *State) loaded() {
 	if s.load != nil {
 		s.segments.finish(s.load)
@@ -101,7 +100,7 @@ func (s *State) loaded() {
 	s.countAll()
 }
 
-// countAll counts the segments of a state that was read whole.
+// countAll computes held, unsettled and the file reference counts from all segments.
 func (s *State) countAll() {
 	sums := map[string]Held{}
 	for seg := range s.Segments() {

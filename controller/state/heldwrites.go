@@ -8,12 +8,11 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// Few rows come with their commit (WriteBlock.data): they are as durable as the log, and their
-// commit waits for one sync in the place of two. Servers put them into files afterwards and tell
-// so, and the state gives them up. It holds the rows of the last seconds, then; brokers bring
-// no more this way while servers are behind (api.HeldBytes).
+// Small writes are inlined in their commit (WriteBlock.data), so that they need one fsync instead
+// of two. Servers later write them to files and report that, and the state then drops the data.
+// Brokers stop inlining while too much is pending (api.MaxInlineTableBytes).
 
-// keepWrites notes which written rows a server has in its files. To be told again changes nothing.
+// keepWrites records which inline rows a server has persisted. It is idempotent.
 func (t *tx) keepWrites(k *pb.KeepWrites) error {
 	for _, in := range k.Kept {
 		p := t.Partition(in.TableId, api.WritePartition)
@@ -33,8 +32,8 @@ func (t *tx) keepWrites(k *pb.KeepWrites) error {
 	return nil
 }
 
-// giveUp forgets the rows that as many servers have in files as a block needs. Only those count
-// that read the partition: others drop their blocks.
+// dropInlineData drops the data of blocks that enough servers have persisted. Only current replicas
+// count, because other servers delete their blocks.
 func (t *tx) giveUp(p *pb.Partition) {
 	replicas := t.writeSegment(p.TableId).GetReplicas()
 	keepOf(p, replicas)
@@ -74,8 +73,8 @@ func keepOf(p *pb.Partition, replicas []string) {
 	p.Kept = slices.DeleteFunc(p.Kept, func(k *pb.KeptWrites) bool { return !slices.Contains(replicas, k.Server) })
 }
 
-// keepReaders forgets what servers had in files that do not read the partition of a segment any more: one
-// that comes back has dropped it.
+// prunePersisted drops the persistence reports of former replicas, which will have deleted their
+// blocks if they are ever reassigned.
 func (t *tx) keepReaders(seg *pb.Segment) {
 	if seg.Partition != api.WritePartition || seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
 		return

@@ -25,7 +25,7 @@ func (m *machine) writes(table uint32, w *pb.TableWrites) *pb.Command {
 	return &pb.Command{Body: &pb.Command_CommitWrites{CommitWrites: &pb.CommitWrites{Tables: []*pb.TableWrites{w}}}}
 }
 
-// Rows that came with their commit stay until as many servers have them in files as they need.
+// Inline rows stay in the state until enough replicas have persisted them.
 func TestHeldRows(t *testing.T) {
 	m, tab := writable(t)
 	write := func(id string, rows uint64, data string) {
@@ -55,7 +55,7 @@ func TestHeldRows(t *testing.T) {
 	m.must(m.writes(tab, &pb.TableWrites{Blocks: []*pb.WriteBlock{{Id: "3", Rows: 1, Servers: []string{"b"}, StagedMicros: int64(m.index) * 1_000_000}}}))
 	check(5, "1=xx 2=yyy 3=b ")
 	keep("a", 6)
-	keep("c", 6) // which does not read the partition
+	keep("c", 6) // not a replica
 	check(5, "1=xx 2=yyy 3=b ")
 	keep("b", 2)
 	check(3, "1=ab 2=yyy 3=b ")
@@ -74,7 +74,7 @@ func TestHeldRows(t *testing.T) {
 	}
 }
 
-// A commit that counts on rows is refused when somebody has taken one away, unless it was the commit itself.
+// A commit fails if another transaction has deleted a row in its read set.
 func TestRowsThatACommitCountsOn(t *testing.T) {
 	m, tab := writable(t)
 	m.must(m.writes(tab, &pb.TableWrites{Blocks: []*pb.WriteBlock{{Id: "1", Rows: 9, Data: []byte("x")}}}))
@@ -90,8 +90,8 @@ func TestRowsThatACommitCountsOn(t *testing.T) {
 	m.refused(api.ErrConflict, "concurrent", held(1))
 }
 
-// A server that gets the write partition back, while it has an older segment of it, is told of the rows that
-// came since, and what it had of them in files before does not count.
+// A server that regains the write partition receives the blocks it missed, and its old persistence
+// reports do not count.
 func TestWritePartitionComesBack(t *testing.T) {
 	m, tab := writable(t)
 	a, known := Interest{Server: "a"}, map[string]bool{}
@@ -122,7 +122,7 @@ func TestWritePartitionComesBack(t *testing.T) {
 	write("1")
 	first := m.st.writeSegment(tab).Name
 	follow(end(first, string(api.WriteOffset(2)), 2, func(r *pb.EndSegmentRequest) { r.InstanceId = "a" }))
-	m.refused(api.ErrConflict, "moved to the next segment", deleteRows(tab, first, 0, 3)) // chosen where it still consumes
+	m.refused(api.ErrConflict, "moved to the next segment", deleteRows(tab, first, 0, 3)) // read on a replica that is still consuming
 	follow(&pb.Command{Body: &pb.Command_PublishSegment{PublishSegment: &pb.PublishSegmentRequest{Segment: first, InstanceId: "a", Crc: 1}}})
 	follow(durable(first, "there"))
 	write("2")

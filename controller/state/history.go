@@ -5,12 +5,11 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// Snapshots are read of what a table had at an earlier entry of the log: segments that were
-// replaced, truncated or deleted since stay for a while, and dead rows are told apart by the
-// entries that took them away. When some of that goes for good, the table's history begins
-// later.
+// A snapshot reads a table as of an earlier log index. To allow that, replaced, truncated and
+// deleted segments are retired before they are dropped, and delete bitmaps carry their index.
+// Dropping either advances the oldest readable index.
 
-// History returns from where on the past of a table is there, nil for from its beginning.
+// History returns the oldest readable point of a table, or nil if nothing has expired.
 func (s *State) History(tableID uint32) *pb.TableHistory {
 	h, _ := s.histories.get(tableKey(tableID))
 	return h
@@ -20,7 +19,7 @@ func historyEntity(h *pb.TableHistory) *pb.Change {
 	return &pb.Change{Entity: &pb.Change_History{History: h}}
 }
 
-// forgetBefore has the history of a table begin at a later entry than before.
+// expireBefore advances a table's oldest readable point to h.
 func (t *tx) forgetBefore(h *pb.TableHistory) {
 	if t.Table(h.TableId) == nil || t.History(h.TableId).GetFromIndex() >= h.FromIndex {
 		return
@@ -29,12 +28,12 @@ func (t *tx) forgetBefore(h *pb.TableHistory) {
 	t.changed(historyEntity(h))
 }
 
-// forgetPast has no snapshot of a table read that is older than this entry.
+// expireSnapshots invalidates all snapshots of a table before the current index.
 func (t *tx) forgetPast(tableID uint32) {
 	t.forgetBefore(&pb.TableHistory{TableId: tableID, FromIndex: t.Index, FromMicros: t.cmd.TimeMicros, Written: t.written(tableID)})
 }
 
-// forgetSegment notes that the rows of a segment go for good.
+// expireSnapshotsOf invalidates the snapshots that need seg.
 func (t *tx) forgetSegment(seg *pb.Segment) {
 	switch {
 	case seg.Staged || seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING && seg.Rows == 0:
@@ -50,14 +49,14 @@ func (s *State) written(tableID uint32) uint64 {
 	return s.Partition(tableID, api.WritePartition).GetWritten()
 }
 
-// retire takes a segment from queries. It stays for snapshots.
+// retire hides a segment from new queries but keeps it for snapshots.
 func (t *tx) retire(seg *pb.Segment) {
 	seg = clone(seg)
 	seg.RetiredMicros, seg.RetiredIndex, seg.RetiredWritten = t.cmd.TimeMicros, t.Index, t.written(seg.TableId)
 	t.setSegment(seg)
 }
 
-// show has queries see a segment from now on.
+// makeVisible makes a segment visible from the current index.
 func (t *tx) show(seg *pb.Segment) {
 	seg = clone(seg)
 	if seg.Staged {

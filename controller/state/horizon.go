@@ -10,11 +10,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// A temporal table forgets in two steps, each of which is a commit. First its horizon moves: from then on
-// nobody can ask for what lies behind it, so that it does not matter when, how often or by whom the rows
-// are left out that only such questions need. The swap that leaves them out tells their digest.
+// A temporal table expires history in two commits. The first advances the horizon, before which
+// queries are rejected. A task can then remove the unreachable rows at any time; its segment swap
+// is the second commit and records their digest.
 
-// moveHorizon has a temporal table forget the past before a commit, and before a valid time.
+// moveHorizon advances a temporal table's horizon in commits and in valid time.
 func (t *tx) moveHorizon(tab *pb.Table, to *pb.Horizon) error {
 	switch {
 	case !tab.Temporal:
@@ -35,13 +35,14 @@ func (t *tx) moveHorizon(tab *pb.Table, to *pb.Horizon) error {
 	return nil
 }
 
-// forgets tells whether a task may leave rows of a temporal table out, and whether it erases them.
+// removesHistory reports whether the load's task may remove rows of a temporal table, and whether
+// it is an erasure.
 func (s *State) forgets(l *pb.Load) (may, erases bool) {
 	kind := s.JobNumbered(l.GetJob()).GetKind()
 	return kind == schema.TaskForget || kind == schema.TaskErase, kind == schema.TaskErase
 }
 
-// recordRemoval makes a commit of the swap of a task that has left rows out of a temporal table.
+// recordRemoval records a commit for a swap that removes rows from a temporal table.
 func (t *tx) recordRemoval(l *pb.Load, made, replaced []*pb.Segment) error {
 	tab := t.Table(l.TableId)
 	if !tab.GetTemporal() {
@@ -92,15 +93,15 @@ func (s *State) CommitAt(micros int64) uint64 {
 			}
 		}
 	}
-	// All old commits are earlier, and the state has the others whole.
+	// All archived commits are earlier. They read as time 0, which keeps the search monotonic.
 	return uint64(sort.Search(int(s.head), func(i int) bool { return s.Commit(uint64(i)+1).GetTimeMicros() > micros }))
 }
 
 // CommitMicros returns the time of a commit, 0 for none.
 func (s *State) CommitMicros(commit uint64) int64 { return s.PastCommit(commit).Micros }
 
-// Changed tells whether a temporal table got rows, or went back, in commits behind one up to another. Of old
-// commits it may be that the table only forgot something.
+// Changed reports whether a commit in (after, last] changed a temporal table other than by a
+// removal. Archived commits can cause false positives.
 func (s *State) Changed(table uint32, after, last uint64) bool {
 	tab := s.Table(table)
 	for n := last; n > after; {
@@ -119,7 +120,7 @@ func (s *State) Changed(table uint32, after, last uint64) bool {
 	return false
 }
 
-// remembers refuses a tag or a hold of what its table has forgotten.
+// checkRetained rejects a tag or legal hold on an expired commit.
 func (s *State) remembers(o *pb.SQLObject) error {
 	tag, hold := api.Names(o)
 	id, commit := uint32(0), uint64(0)

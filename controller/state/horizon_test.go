@@ -11,7 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// TestNextHorizon: a horizon never goes back, and what a tag or a hold names stays known as far as it was.
+// TestNextHorizon checks that horizons are monotonic and preserve what tags and legal holds pin.
 func TestNextHorizon(t *testing.T) {
 	object := func(id uint32, kind string, d map[string]any) *pb.SQLObject {
 		raw, err := json.Marshal(d)
@@ -46,12 +46,12 @@ func TestNextHorizon(t *testing.T) {
 	objects = append(objects, object(1, api.KindTag, map[string]any{"tag": api.Tag{Commit: 3}}), object(2, api.KindTag, map[string]any{"tag": api.Tag{Commit: 4, Table: 8}}))
 	a := next(nil, &pb.Horizon{Commit: 5, HasValid: true, Valid: 100})
 	known(a, 3, math.MinInt64) // the tag
-	known(a, 4, -1)            // that of another table
+	known(a, 4, -1)            // another table's tag
 	known(a, 5, 100)
 	if h := next(a, &pb.Horizon{Commit: 2}); h != nil {
 		t.Errorf("the horizon goes back to %v", h)
 	}
-	// A tag that comes later, of what is forgotten, brings nothing back; a hold begins where the table does.
+	// A later tag or hold cannot restore expired history.
 	objects = append(objects, object(3, api.KindTag, map[string]any{"tag": api.Tag{Commit: 2}}), object(4, api.KindHold, map[string]any{"hold": api.Hold{Table: 7, From: 4, To: 6}}),
 		object(5, api.KindHold, map[string]any{"hold": api.Hold{Table: 7, From: 6, Where: "k = 1"}}))
 	b := next(a, &pb.Horizon{Commit: 9, HasValid: true, Valid: 200})
@@ -60,7 +60,7 @@ func TestNextHorizon(t *testing.T) {
 	known(b, 4, -1)
 	known(b, 5, 100)
 	known(b, 6, 100)
-	known(b, 7, -1) // of some keys alone
+	known(b, 7, -1) // retained only for some keys
 	known(b, 9, 200)
 	objects = nil
 	c := next(b, &pb.Horizon{Commit: 9})
@@ -70,7 +70,7 @@ func TestNextHorizon(t *testing.T) {
 	}
 }
 
-// TestCommitAt finds commits by their time, whether the state has them whole or in runs.
+// TestCommitAt looks up archived and unarchived commits by time.
 func TestCommitAt(t *testing.T) {
 	h := newHistory(t)
 	for i := range int64(12) {
@@ -97,8 +97,8 @@ func TestCommitAt(t *testing.T) {
 	check()
 }
 
-// TestPastCommit: the place of a commit is known, whether the state has it whole or in a run. Controllers that know
-// no runs get none.
+// TestPastCommit looks up archived and unarchived commits, and checks that archiving requires
+// upgraded voters.
 func TestPastCommit(t *testing.T) {
 	h := newHistory(t)
 	for i := range 6 {
@@ -120,7 +120,7 @@ func TestPastCommit(t *testing.T) {
 	}
 }
 
-// TestEraseKnowsHolds: rows are not erased if the task has not known of a hold, whatever clocks say.
+// TestEraseKnowsHolds checks that an erasure fails if it missed a legal hold, regardless of clocks.
 func TestEraseKnowsHolds(t *testing.T) {
 	h := newHistory(t)
 	h.commit(1, nil, h.writes(h.a, 3, "x"))

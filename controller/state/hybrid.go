@@ -10,14 +10,14 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// A hybrid table is two tables of one name and one schema. Both always have the same
-// columns under the same ids and schema versions, so that a query is planned once for
-// both. The OFFLINE half holds the time boundary.
+// A hybrid table is a REALTIME and an OFFLINE table (its halves) with the same name. Both always
+// have the same column IDs and schema versions, so that one plan serves both. The OFFLINE table
+// stores the time boundary.
 
-// tableTypes are the types of tables, the half that new rows come to first.
+// tableTypes lists the table types in lookup order.
 var tableTypes = []string{"REALTIME", "OFFLINE"}
 
-// nameKey is where a table is found by its name.
+// nameKey returns a table's key in tableNames.
 func nameKey(name, typ string) string { return strings.ToLower(name) + "_" + typ }
 
 // TableOfType returns the table with that raw name and type, nil if there is none.
@@ -51,7 +51,7 @@ func (s *State) TableByName(name string) *pb.Table {
 	return nil
 }
 
-// OtherHalf returns the other half of a hybrid table, nil if it is none.
+// OtherHalf returns the other table of a hybrid table, or nil if tab is not hybrid.
 func (s *State) OtherHalf(tab *pb.Table) *pb.Table {
 	if tab.GetType() == tableTypes[0] {
 		return s.TableOfType(tab.GetName(), tableTypes[1])
@@ -59,8 +59,8 @@ func (s *State) OtherHalf(tab *pb.Table) *pb.Table {
 	return s.TableOfType(tab.GetName(), tableTypes[0])
 }
 
-// joinHalf makes a new table the other half of one that exists: what is known of
-// columns is taken over, and rows that queries saw stay visible.
+// joinHalf makes tab and other a hybrid table. It copies the column metadata and sets a boundary
+// that keeps existing OFFLINE rows visible.
 func (t *tx) joinHalf(tab, other *pb.Table) {
 	tab.SchemaVersion, tab.SchemaHistory = other.SchemaVersion, other.SchemaHistory
 	tab.ColumnIds, tab.NextColumnId = other.ColumnIds, other.NextColumnId
@@ -69,7 +69,7 @@ func (t *tx) joinHalf(tab, other *pb.Table) {
 	}
 }
 
-// setBoundary changes the boundary alone, which is no new version of the table.
+// setBoundary sets the time boundary without changing the table version.
 func (t *tx) setBoundary(offline *pb.Table, b *pb.TimeBoundary) {
 	if b != nil {
 		b.MovedMicros = t.cmd.TimeMicros
@@ -79,7 +79,8 @@ func (t *tx) setBoundary(offline *pb.Table, b *pb.TimeBoundary) {
 	t.setTable(offline)
 }
 
-// lastBoundary is at the newest row of an OFFLINE table, nil when no row has a time.
+// lastBoundary returns a boundary at the newest row of an OFFLINE table, or nil if no row has a
+// time.
 func (s *State) lastBoundary(tableID uint32) *pb.TimeBoundary {
 	var b *pb.TimeBoundary
 	for seg := range s.TableSegments(tableID) {
@@ -90,8 +91,8 @@ func (s *State) lastBoundary(tableID uint32) *pb.TimeBoundary {
 	return b
 }
 
-// moveBoundary moves the time boundary of a hybrid table. It never goes beyond the
-// rows of the OFFLINE half: what lies between would be seen in neither.
+// moveBoundary moves the time boundary. It must not pass the newest OFFLINE row, because rows in
+// between would be read from neither table.
 func (t *tx) moveBoundary(c *pb.MoveBoundary) (proto.Message, error) {
 	tab := t.Table(c.TableId)
 	switch {
@@ -111,8 +112,7 @@ func (t *tx) moveBoundary(c *pb.MoveBoundary) (proto.Message, error) {
 	return t.Table(tab.Id), nil
 }
 
-// keepBoundary moves the boundary of a hybrid table back when the OFFLINE half has lost
-// its newest rows, in the step in which it loses them. gone are the segments that went.
+// clampBoundary moves the time boundary back if the removed segments held the newest OFFLINE rows.
 func (t *tx) keepBoundary(tableID uint32, gone []*pb.Segment) {
 	tab := t.Table(tableID)
 	b := tab.GetBoundary()

@@ -27,8 +27,8 @@ func moveBoundary(m *machine, offline uint32, to int64) *pb.Command {
 		TableId: offline, Boundary: &pb.TimeBoundary{Time: to}, Expected: m.st.Table(offline).Boundary}}}
 }
 
-// hybrid returns a machine with both halves of t, the OFFLINE one made first and with
-// rows of the times 0 to 9 and 10 to 19 in the segments old and new.
+// hybrid returns a machine with hybrid table t. Its OFFLINE table is created first and has the
+// segments old (times 0 to 9) and new (10 to 19).
 func hybrid(t *testing.T) (m *machine, offlineID, realtimeID uint32) {
 	m, offlineID = offline(t)
 	l := m.load(begin(offlineID, "k", pb.LoadMode_LOAD_APPEND))
@@ -72,7 +72,7 @@ func TestHalvesShareNameAndColumns(t *testing.T) {
 	if len(a.SchemaHistory) != len(b.SchemaHistory) || columnIDs(a) != "a=1 d=3" {
 		t.Errorf("columns %s", columnIDs(a))
 	}
-	for _, typ := range tableTypes { // made anew, a half has what the other knows
+	for _, typ := range tableTypes { // a re-created table inherits the other's columns
 		m.must(deleteHalf("t", typ))
 		m.refused(api.ErrConflict, "is used", &pb.Command{Body: &pb.Command_DeleteSchema{DeleteSchema: &pb.DeleteSchema{Name: "t"}}})
 		m.must(createHalf("t", typ, "a", "d"))
@@ -92,7 +92,7 @@ func TestHalvesShareNameAndColumns(t *testing.T) {
 
 func TestBoundaryNeverLeavesAHole(t *testing.T) {
 	m, off, _ := hybrid(t)
-	m.boundary(off, 19) // what was seen before the other half came is seen still
+	m.boundary(off, 19) // existing OFFLINE rows stay visible
 	m.must(moveBoundary(m, off, 5))
 	m.refused(api.ErrConflict, "ends before the requested time boundary", moveBoundary(m, off, 20))
 	stale := moveBoundary(m, off, 7)
@@ -109,7 +109,7 @@ func TestBoundaryNeverLeavesAHole(t *testing.T) {
 	m.must(stage(l.Id, "anew", 1, 0, 24))
 	m.must(stage(l.Id, "anew2", 1, 3, 12))
 	m.must(commitOf(l.Id, 2))
-	m.boundary(off, 24) // in the step in which the rows behind it went
+	m.boundary(off, 24) // moved back by the command that removed the later rows
 	m.must(deleteOf(off, "anew"))
 	m.boundary(off, 12)
 	m.must(deleteOf(off, "anew2"))
@@ -125,8 +125,7 @@ func TestBoundaryGoesWithTheOtherHalf(t *testing.T) {
 	m.refused(api.ErrNotFound, "t_REALTIME", deleteHalf("t", "REALTIME"))
 }
 
-// TestMarksGoWithTheOtherHalf: rows that were moved to files which are gone are to be moved
-// again when the OFFLINE half is made anew.
+// TestMarksGoWithTheOtherHalf checks that dropping the OFFLINE table resets the task watermarks.
 func TestMarksGoWithTheOtherHalf(t *testing.T) {
 	m, _, real := hybrid(t)
 	m.must(&pb.Command{Body: &pb.Command_MarkTask{MarkTask: &pb.TaskMark{TableId: real, Type: "T", Value: "5"}}})
@@ -136,7 +135,8 @@ func TestMarksGoWithTheOtherHalf(t *testing.T) {
 	}
 }
 
-// TestOlderCommandsMakeNoHybridTables: voters of the last release refused them.
+// TestOlderCommandsMakeNoHybridTables checks that old command versions keep rejecting hybrid
+// tables.
 func TestOlderCommandsMakeNoHybridTables(t *testing.T) {
 	m, _ := offline(t)
 	cmd := createHalf("t", "REALTIME", "a")

@@ -5,15 +5,13 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// Interest says what a watcher wants to know of the state. The zero value is all.
+// Interest filters the state for a watcher. The zero value passes everything.
 type Interest struct {
-	// Server is one that wants of the segments in the deep store only those that it
-	// holds or is to hold, and the past of the partitions that it consumes. The others
-	// are those of everybody: where one goes on, and whether a copy may be the last
-	// one, concerns more than its holders.
+	// Server, if set, limits durable segments to that server's own and those of the partitions that
+	// it consumes. Segments that are not durable yet go to all servers, which need them to see
+	// where a partition continues and whether a local copy may be the last.
 	Server string
-	// Broker, when not nil, is a broker that wants no more than the tables it answers
-	// for.
+	// Broker, if set, limits the watch to the tables that a broker serves.
 	Broker *Following
 }
 
@@ -21,8 +19,8 @@ func (i Interest) wants(seg *pb.Segment) bool {
 	return i.Server == "" || pending(seg) || Holds(seg, i.Server)
 }
 
-// In returns what a change is to the watcher, nothing when it does not concern it. s
-// is the state after it, or a later one; before is the segment as it was.
+// Filter returns the changes to send for c, if any. s is a state that includes c, and before is the
+// previous version of a changed segment.
 func (i Interest) In(s *State, c *pb.Change, before *pb.Segment) []*pb.Change {
 	seg := c.GetSegment()
 	switch block := c.GetWriteBlock(); {
@@ -44,9 +42,9 @@ func (i Interest) In(s *State, c *pb.Change, before *pb.Segment) []*pb.Change {
 	return nil
 }
 
-// past returns the segments of others in a partition that a server begins to consume, and the blocks
-// of written rows: none when it consumed the segment before, which a new one follows. Whoever gets a
-// segment that others consumed may have an older one, and was not told what came since.
+// backlog returns the blocks and earlier segments of a partition that a server starts to consume.
+// It returns nil if seg was just opened and the server holds its predecessor. For a reassigned
+// segment, holding the predecessor does not imply that the server is up to date.
 func (i Interest) past(s *State, seg *pb.Segment, opened bool) (out []*pb.Change) {
 	at := spot{seg.TableId, seg.Partition, seg.Sequence - 1}
 	for last := range s.segments.from(at, func(o spot) bool { return o == at }) {
@@ -81,8 +79,7 @@ func (s *State) consumes(server string, seg *pb.Segment) bool {
 	return false
 }
 
-// EntitiesOf is Entities for one watcher. Its time does not follow from the segments
-// of others.
+// EntitiesOf is Entities filtered by i. It does not scan unrelated durable segments.
 func (s *State) EntitiesOf(i Interest, yield func(*pb.Change) bool) {
 	if i.Broker != nil {
 		i.Broker.entities(s, yield)
@@ -96,10 +93,10 @@ func (s *State) EntitiesOf(i Interest, yield func(*pb.Change) bool) {
 		each(s.SegmentsOf(i.Server), yield, segmentEntity) && each(i.others(s), yield, segmentEntity)
 }
 
-// others iterates over what a server is told of segments that it does not hold.
+// others iterates over the segments that a server watches but does not hold.
 func (i Interest) others(s *State) func(yield func(*pb.Segment) bool) {
 	return func(yield func(*pb.Segment) bool) {
-		var last spot // of the partition whose past was told
+		var last spot // the last partition whose backlog was sent
 		for p := range s.segments.pending.All() {
 			seg := s.Segment(p.name)
 			if !Holds(seg, i.Server) {

@@ -13,22 +13,22 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// Jobs that ended are kept for people to look at: so many of each kind and
-// table, so that frequent ones do not push out rare ones, and so many in all.
+// Limits on the history of finished jobs: per kind and table, so that frequent jobs do not evict
+// rare ones, and in total.
 const (
 	keptJobsOfOne = 50
 	keptJobs      = 2000
 )
 
-// JobOpen tells whether a job is neither done nor given up.
+// JobOpen reports whether a job is running or paused.
 func JobOpen(j *pb.Job) bool {
 	return j.GetStatus() == pb.JobStatus_JOB_RUNNING || j.GetStatus() == pb.JobStatus_JOB_PAUSED
 }
 
-// JobStatusName is a job's status in a word.
+// JobStatusName returns the status without its JOB_ prefix.
 func JobStatusName(s pb.JobStatus) string { return strings.TrimPrefix(s.String(), "JOB_") }
 
-// Jobs iterates over the jobs in the order of their begin.
+// Jobs iterates over the jobs, oldest first.
 func (s *State) Jobs() iter.Seq[*pb.Job] { return s.jobs.values("") }
 
 // Job returns the job with that id, nil if there is none.
@@ -95,7 +95,7 @@ func (t *tx) openJob(id string) (*pb.Job, error) {
 	return clone(j), nil
 }
 
-// advanceJob notes a step of a job.
+// advanceJob records a job's progress or completion.
 func (t *tx) advanceJob(c *pb.AdvanceJob) (proto.Message, error) {
 	j, err := t.openJob(c.Id)
 	if err != nil {
@@ -116,7 +116,7 @@ func (t *tx) advanceJob(c *pb.AdvanceJob) (proto.Message, error) {
 	return j, nil
 }
 
-// steerJob pauses, resumes or cancels a job, and the open parts of it.
+// steerJob pauses, resumes or cancels a job and its open child jobs.
 func (t *tx) steerJob(c *pb.SteerJob) (proto.Message, error) {
 	j, err := t.openJob(c.Id)
 	if err != nil {
@@ -145,7 +145,7 @@ func (t *tx) steer(j *pb.Job, c *pb.SteerJob) error {
 	return nil
 }
 
-// finishJob ends a job and forgets old ones.
+// finishJob ends a job and trims the job history.
 func (t *tx) finishJob(j *pb.Job, status pb.JobStatus, why string) {
 	j.Status, j.Error, j.FinishedMicros = status, why, t.cmd.TimeMicros
 	t.setJob(j)
@@ -175,7 +175,7 @@ func (t *tx) forgetJob(j *pb.Job) {
 	t.changed(c)
 }
 
-// forgetJobs forgets jobs that are over.
+// forgetJobs deletes finished jobs.
 func (t *tx) forgetJobs(c *pb.ForgetJobs) error {
 	for _, number := range c.Jobs {
 		switch j := t.JobNumbered(number); {
@@ -189,7 +189,7 @@ func (t *tx) forgetJobs(c *pb.ForgetJobs) error {
 	return nil
 }
 
-// endJobsOf cancels what is at work on a table that is deleted.
+// endJobsOf cancels the open jobs of a dropped table.
 func (t *tx) endJobsOf(tab *pb.Table) {
 	for _, j := range slices.Collect(t.Jobs()) {
 		if j.TableId == tab.Id && JobOpen(j) {

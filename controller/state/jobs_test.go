@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// jobs drives jobs of a state and counts refusals as errors.
+// jobs applies job commands and checks their status codes.
 type jobs struct {
 	t  *testing.T
 	st *State

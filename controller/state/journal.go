@@ -12,12 +12,10 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// JournalWriter writes commands one behind the other, in the form of a snapshot:
-// with the state before the first of them they give the state after the last.
+// JournalWriter writes a sequence of commands in the snapshot file format, for State.Replay.
 type JournalWriter struct{ w *snapshotWriter }
 
-// NewJournalWriter begins a journal of the commands with indexes after from, up to
-// to, of a cluster.
+// NewJournalWriter starts a journal of the commands in (from, to].
 func NewJournalWriter(w io.Writer, cluster string, from, to uint64) *JournalWriter {
 	j := &JournalWriter{&snapshotWriter{w: bufio.NewWriterSize(w, 1<<16)}}
 	j.w.put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_Header{Header: &pb.SnapshotHeader{
@@ -36,15 +34,15 @@ func (j *JournalWriter) Add(index uint64, cmd *pb.Command) error {
 	return j.w.err
 }
 
-// Close writes the end. It does not close the writer below.
+// Close writes the trailer. It does not close the underlying writer.
 func (j *JournalWriter) Close() error {
 	j.w.trailer()
 	_, err := j.w.finish()
 	return err
 }
 
-// Replay returns the state after the commands of a journal, which begins at the
-// state's index or before. open makes the commands readable that were sealed.
+// Replay applies a journal that starts at or before s.Index. open decrypts the secrets in each
+// command.
 func (s *State) Replay(r io.Reader, open func(*pb.Command)) (*State, error) {
 	in := newSnapshotReader(r)
 	head, err := in.next()
@@ -88,8 +86,7 @@ func (s *State) Replay(r io.Reader, open func(*pb.Command)) (*State, error) {
 	}
 }
 
-// MapSecrets puts other values in the place of all secrets in a message, which belongs
-// to the caller: those of streams, and what checks the passwords of users.
+// MapSecrets applies f, in place, to every stream credential and password verifier in m.
 func MapSecrets(m proto.Message, f func(string) string) { mapSecrets(m.ProtoReflect(), f) }
 
 func mapSecrets(m protoreflect.Message, f func(string) string) {
@@ -114,9 +111,8 @@ func mapSecrets(m protoreflect.Message, f func(string) string) {
 	})
 }
 
-// WithSecrets returns the state with other values in the place of all secrets, as
-// MapSecrets has them. The answers of earlier commands, which may hold some, are left out of it;
-// that the commands were applied stays known.
+// WithSecrets returns a copy of s with f applied to every secret. Cached responses may contain
+// secrets and are dropped, but their idempotency keys and statuses remain.
 func (s *State) WithSecrets(f func(string) string) *State {
 	out := *s
 	for k, tab := range s.tables.all("") {
@@ -127,7 +123,7 @@ func (s *State) WithSecrets(f func(string) string) *State {
 		out.tables.set(k, tab)
 	}
 	for k, v := range s.versions.all("") {
-		if shown := shownVersion(v); shown != v { // a rollback takes the secrets of today
+		if shown := shownVersion(v); shown != v { // a rollback uses the current secrets
 			out.versions.set(k, shown)
 		}
 	}
@@ -142,8 +138,8 @@ func (s *State) WithSecrets(f func(string) string) *State {
 	return &out
 }
 
-// Founded returns the state as the first one of a new cluster: no instance is
-// known, so that no segment has a place.
+// ForNewCluster returns s as the initial state of a new cluster, with no instances and no segments
+// assigned.
 func (s *State) Founded(clusterID string) *State {
 	t := newTx(s, s.Index, &pb.Command{})
 	t.succeed(clusterID)

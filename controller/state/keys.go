@@ -7,17 +7,17 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// A table with a unique key has no two rows of one key. Brokers look for the keys of new rows
-// before they commit them; what was committed in between is found here. The state knows no rows,
-// so it remembers hashes of the keys that came last. Two keys of one hash cost a repetition of
-// the statement, never a wrong answer.
+// Unique and foreign keys are enforced optimistically. A broker checks keys against its snapshot,
+// and this file checks them against the commits since. The state has no rows, so it keeps hashes of
+// recently written keys. A hash collision causes only a retry.
 
-// maxKeptKeys bounds the hashes that are remembered for a table. A transaction that looked at
-// the table before them must look again.
+// maxRecentKeys limits the hashes kept per table. A transaction whose snapshot predates them must
+// retry.
 const maxKeptKeys = 1 << 17
 
-// keysStand refuses new rows of which another commit may have brought the keys meanwhile, and the end of
-// rows that others refer to by now. own is the number of rows that the same log entry has already added.
+// checkKeyConflicts returns a conflict if a concurrent commit may have inserted one of the new keys
+// or referenced one of the deleted keys. own is the number of rows that the same log entry has
+// already added.
 func (s *State) keysStand(tab *pb.Table, w *pb.KeyWrites, own uint64) error {
 	if w == nil {
 		return nil
@@ -44,14 +44,14 @@ func (s *State) keysStand(tab *pb.Table, w *pb.KeyWrites, own uint64) error {
 	return nil
 }
 
-// claimKeys remembers the keys of new rows for the commits to come.
+// recordKeys records the keys of new rows for later conflict checks.
 func (t *tx) claimKeys(tab *pb.Table, p *pb.Partition, w *pb.KeyWrites) {
 	if w != nil {
 		t.keepKeys(p, &pb.WrittenKeys{TableId: tab.Id, FirstSeq: p.Written, Hashes: w.Hashes, Any: w.Any, Refers: w.Refers})
 	}
 }
 
-// keepKeys remembers the keys of the rows that come next, and forgets the oldest ones.
+// addKeys stores key hashes and evicts the oldest.
 func (t *tx) keepKeys(p *pb.Partition, k *pb.WrittenKeys) {
 	t.keys.set(blockKey(k.TableId, k.FirstSeq), k)
 	p.KeysKept += weightOfKeys(k)
@@ -69,10 +69,10 @@ func (t *tx) keepKeys(p *pb.Partition, k *pb.WrittenKeys) {
 	}
 }
 
-// weightOfKeys counts the entry itself like a few keys.
+// weightOfKeys returns the number of hashes in k plus a fixed overhead.
 func weightOfKeys(k *pb.WrittenKeys) uint64 { return uint64(len(k.Hashes)+len(k.Refers))/8 + 8 }
 
-// forgetKeys is called when a table goes.
+// dropKeys deletes the key hashes of a dropped table.
 func (t *tx) forgetKeys(tableID uint32) {
 	var gone []string
 	for key := range t.keys.all(tableKey(tableID)) {
@@ -83,7 +83,7 @@ func (t *tx) forgetKeys(tableID uint32) {
 	}
 }
 
-// intersect tells whether two rising lists of hashes have one in common.
+// intersect reports whether two sorted lists of 8-byte hashes share an element.
 func intersect(a, b []byte) bool {
 	for len(a) > 0 && len(b) > 0 {
 		switch x, y := binary.LittleEndian.Uint64(a), binary.LittleEndian.Uint64(b); {

@@ -18,7 +18,7 @@ func keysOf(written uint64, hashes ...uint64) *pb.KeyWrites {
 	return out
 }
 
-// Rows whose keys others may have written since somebody looked are refused.
+// Keys that may have been written since the transaction's snapshot conflict.
 func TestKeys(t *testing.T) {
 	m := newMachine(t)
 	tx := newTx(m.st, 9, &pb.Command{})
@@ -34,7 +34,7 @@ func TestKeys(t *testing.T) {
 		}
 	}
 	write(2, keysOf(0, 3, 8), nil)
-	write(1, keysOf(2, 8), nil) // whoever saw the first rows knows better
+	write(1, keysOf(2, 8), nil) // the snapshot includes the first rows
 	write(1, keysOf(0, 1, 8), api.ErrConflict)
 	write(1, keysOf(0, 1, 9), nil)
 	write(5, keysOf(3), api.ErrConflict)
@@ -43,7 +43,7 @@ func TestKeys(t *testing.T) {
 	write(1, &pb.KeyWrites{Written: 9, Hashes: make([]byte, 7)}, api.ErrInvalid)
 	write(0, &pb.KeyWrites{Written: 8, Still: true}, api.ErrConflict)
 	write(0, &pb.KeyWrites{Written: 9, Still: true}, nil)
-	tx.own = map[uint32]uint64{7: 5} // its own rows are not those of others
+	tx.own = map[uint32]uint64{7: 5} // a transaction does not conflict with itself
 	write(0, &pb.KeyWrites{Written: 4, Still: true}, nil)
 	write(0, keysOf(4, 77), nil)
 	tx.own = nil
@@ -68,14 +68,14 @@ func TestKeys(t *testing.T) {
 		many[i] = uint64(100 + i)
 	}
 	write(maxKeptKeys, keysOf(9, many...), nil)
-	write(1, keysOf(4, 1), api.ErrConflict) // what came then is forgotten
+	write(1, keysOf(4, 1), api.ErrConflict) // the hashes since that snapshot were evicted
 	tx.forgetKeys(7)
 	if tx.keys.len() != 0 {
 		t.Errorf("%d entries of a table that is gone", tx.keys.len())
 	}
 }
 
-// Rows go only by the word of somebody who knows who refers to their table.
+// A writer may delete rows only if it knows all foreign keys to the table.
 func TestReferred(t *testing.T) {
 	m, tab := writable(t)
 	m.must(m.writes(tab, &pb.TableWrites{Blocks: []*pb.WriteBlock{{Id: "1", Rows: 9, Data: []byte("x")}}}))

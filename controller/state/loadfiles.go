@@ -7,7 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// FileState tells whether a file is in a table.
+// FileState is the load status of an input file.
 type FileState uint8
 
 // The states of a file.
@@ -15,19 +15,18 @@ const (
 	FileNew FileState = iota
 	// FileLoaded is a file whose rows are in the table.
 	FileLoaded
-	// FileChanged is one that was loaded when it had other content.
+	// FileChanged is a file that has changed since it was loaded.
 	FileChanged
 )
 
-// LoadedFile is what a table knows of a file.
+// LoadedFile is the result of looking up an input file in a table's loads.
 type LoadedFile struct {
 	State FileState
-	Load  uint64 // the latest that brought it, 0 for a new file
+	Load  uint64 // ID of the load; 0 for a new file
 }
 
-// LoadedFiles looks up files as Load.files names them. A file counts as long as
-// any row of its load may be there, so that loading what is new never doubles
-// rows.
+// LoadedFiles looks up files, given as pairs of location hash and content hash. A file counts as
+// loaded while any row of its load may be visible, so that incremental loads never duplicate rows.
 func (s *State) LoadedFiles(tableID uint32, files []uint64) []LoadedFile {
 	out := make([]LoadedFile, len(files)/2)
 	at := make(map[uint64][]int, len(out))
@@ -53,8 +52,8 @@ func (s *State) LoadedFiles(tableID uint32, files []uint64) []LoadedFile {
 	return out
 }
 
-// SegmentsOfFile returns the visible segments with rows of loads that brought only the file with that hash of its place.
-// mixed tells that some have rows of other loads too.
+// SegmentsOfFile returns the visible segments from single-file loads of the file with that location
+// hash. mixed is true if a segment has rows from several loads.
 func (s *State) SegmentsOfFile(tableID uint32, place uint64) (out []*pb.Segment, mixed bool) {
 	loads := map[uint64]bool{}
 	for l := range s.TableLoads(tableID) {
@@ -73,7 +72,7 @@ func (s *State) SegmentsOfFile(tableID uint32, place uint64) (out []*pb.Segment,
 	return out, mixed
 }
 
-// visibleLoads returns the loads of which queries see rows.
+// visibleLoads returns the IDs of the loads that have visible segments.
 func (s *State) visibleLoads(tableID uint32) map[uint64]bool {
 	out := map[uint64]bool{}
 	for seg := range s.TableSegments(tableID) {
@@ -86,7 +85,7 @@ func (s *State) visibleLoads(tableID uint32) map[uint64]bool {
 	return out
 }
 
-// checkFiles refuses to add files that another load brought meanwhile.
+// checkFiles rejects an append whose files were loaded concurrently.
 func (s *State) checkFiles(l *pb.Load) error {
 	if l.Mode != pb.LoadMode_LOAD_APPEND || l.Again {
 		return nil

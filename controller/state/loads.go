@@ -14,7 +14,7 @@ import (
 // maxFinishedLoads bounds the finished loads that are remembered per table.
 const maxFinishedLoads = 100
 
-// loadKey is where a table's latest load of a key is found.
+// loadKey returns a key of loadKeys.
 func loadKey(tableID uint32, key string) string { return tableKey(tableID) + key }
 
 // Load returns the load with that id, nil if there is none.
@@ -37,8 +37,7 @@ func (s *State) TableLoads(tableID uint32) iter.Seq[*pb.Load] {
 	}
 }
 
-// LoadSegments iterates over the segments that a load brought and that are
-// still there.
+// LoadSegments iterates over the remaining segments of a load.
 func (s *State) LoadSegments(l *pb.Load) iter.Seq[*pb.Segment] {
 	return func(yield func(*pb.Segment) bool) {
 		for seg := range s.TableSegments(l.TableId) {
@@ -72,15 +71,14 @@ func (s *State) forgetLoad(l *pb.Load) {
 	}
 }
 
-// dropLoads forgets all loads of a table.
 func (t *tx) dropLoads(tableID uint32) {
 	for _, l := range slices.Collect(t.TableLoads(tableID)) {
 		t.forgetLoad(l)
 	}
 }
 
-// beginLoad opens a load. A load of the same key that is open, or whose
-// segments all stand, is the answer instead: asking twice is loading once.
+// beginLoad opens a load. It is idempotent: it returns an existing load with the same key if that
+// load is open or intact.
 func (t *tx) beginLoad(c *pb.BeginLoad) (proto.Message, error) {
 	tab := t.Table(c.TableId)
 	switch {
@@ -114,14 +112,14 @@ func (t *tx) beginLoad(c *pb.BeginLoad) (proto.Message, error) {
 		Files: c.Files, Again: c.Again, Replaces: c.Replaces, Announced: c.Announced,
 	}
 	if _, err := t.replacedBy(l); err != nil {
-		return nil, err // better now than after all was built
+		return nil, err // fail before any segment is built
 	}
 	t.trimLoads(tab.Id)
 	t.setLoad(l)
 	return l, nil
 }
 
-// touchLoad notes that somebody goes on with a load, if it is open.
+// touchLoad updates the last activity time of an open load.
 func (t *tx) touchLoad(l *pb.Load) *pb.Load {
 	if l.Status != pb.LoadStatus_LOAD_OPEN {
 		return l
@@ -132,13 +130,12 @@ func (t *tx) touchLoad(l *pb.Load) *pb.Load {
 	return l
 }
 
-// standing tells whether a load is open, or all that it brought is still there.
+// openOrIntact reports whether a load is open, or committed and not superseded.
 func standing(l *pb.Load) bool {
 	return l.Status == pb.LoadStatus_LOAD_OPEN || l.Status == pb.LoadStatus_LOAD_COMMITTED && !l.Superseded
 }
 
-// trimLoads forgets the oldest finished loads of a table, but for those that
-// know the files of rows that are still there.
+// trimLoads deletes a table's oldest finished loads, except those that LoadedFiles needs.
 func (t *tx) trimLoads(tableID uint32) {
 	var finished []*pb.Load
 	visible := t.visibleLoads(tableID)
@@ -153,7 +150,7 @@ func (t *tx) trimLoads(tableID uint32) {
 	}
 }
 
-// openLoad returns a load that takes commands.
+// openLoad returns the load, or an error if it is not open.
 func (t *tx) openLoad(id uint64) (*pb.Load, error) {
 	l := t.Load(id)
 	switch {
@@ -207,8 +204,7 @@ func (t *tx) stageSegment(c *pb.StageSegment) (proto.Message, error) {
 	return seg, nil
 }
 
-// checkRange refuses rows outside of the range that a load replaces: the same
-// load again would not replace them.
+// checkRange rejects rows outside the replaced range, which a repeated load would duplicate.
 func checkRange(l *pb.Load, seg *pb.Segment) error {
 	switch {
 	case l.Mode != pb.LoadMode_LOAD_REPLACE_RANGE || seg.Rows == 0:
@@ -222,8 +218,8 @@ func checkRange(l *pb.Load, seg *pb.Segment) error {
 	return nil
 }
 
-// commitLoad makes all segments of a load visible and retires those that it
-// replaces, in one step. A second commit gives the same answer.
+// commitLoad atomically makes a load's segments visible and retires the segments that it replaces.
+// It is idempotent.
 func (t *tx) commitLoad(c *pb.CommitLoad) (proto.Message, error) {
 	if l := t.Load(c.Load); l.GetStatus() == pb.LoadStatus_LOAD_COMMITTED {
 		return l, nil
@@ -253,7 +249,7 @@ func (t *tx) commitLoad(c *pb.CommitLoad) (proto.Message, error) {
 	}
 	t.closeGaps(l)
 	for _, seg := range replaced {
-		if l.Mode != pb.LoadMode_LOAD_SWAP { // else its rows are still there
+		if l.Mode != pb.LoadMode_LOAD_SWAP { // a swap preserves the rows
 			t.supersede(seg)
 		}
 		t.retire(seg)
@@ -262,7 +258,7 @@ func (t *tx) commitLoad(c *pb.CommitLoad) (proto.Message, error) {
 		t.show(seg)
 	}
 	if kind := t.JobNumbered(l.Job).GetKind(); (kind == schema.TaskPurge || kind == schema.TaskErase) && len(replaced) > 0 {
-		t.forgetPast(l.TableId) // what is purged is not to be read by any snapshot
+		t.forgetPast(l.TableId) // no snapshot may read purged rows
 		t.notePurged(replaced)
 	}
 	t.keepBoundary(l.TableId, replaced)
@@ -273,9 +269,8 @@ func (t *tx) commitLoad(c *pb.CommitLoad) (proto.Message, error) {
 	return l, nil
 }
 
-// replacedBy returns the visible segments that a load takes the place of. A
-// segment that lies only partly in the range is refused: its other rows would
-// be lost.
+// replacedBy returns the visible segments that a load replaces. A segment that is only partly in
+// the range is an error, because its other rows would be lost.
 func (s *State) replacedBy(l *pb.Load) ([]*pb.Segment, error) {
 	switch l.Mode {
 	case pb.LoadMode_LOAD_APPEND:
@@ -304,7 +299,7 @@ func (s *State) replacedBy(l *pb.Load) ([]*pb.Segment, error) {
 	return out, nil
 }
 
-// supersede notes that the segments which loads brought are no longer what they were.
+// supersede marks the loads that contributed rows to seg as no longer intact.
 func (t *tx) supersede(seg *pb.Segment) {
 	for _, id := range originsOf(seg) {
 		if l := t.Load(id); l != nil && !l.Superseded {
@@ -315,8 +310,7 @@ func (t *tx) supersede(seg *pb.Segment) {
 	}
 }
 
-// abortLoad drops the staged segments of a load; their files are deleted like
-// those of any dropped segment. Aborting twice is aborting once.
+// abortLoad drops a load's staged segments and queues their files for deletion. It is idempotent.
 func (t *tx) abortLoad(c *pb.AbortLoad) (proto.Message, error) {
 	l := t.Load(c.Load)
 	if l.GetStatus() == pb.LoadStatus_LOAD_ABORTED || l != nil && c.TouchedMicros != 0 && l.TouchedMicros > c.TouchedMicros {
@@ -351,12 +345,12 @@ func (t *tx) abortFileLoads(tableID uint32, reason string) error {
 	return nil
 }
 
-// tidyLoads notes that nothing of finished loads is left over.
+// tidyLoads records that the leftover files of finished loads have been deleted.
 func (t *tx) tidyLoads(c *pb.TidyLoads) (proto.Message, error) {
 	for _, id := range c.Loads {
 		if l := t.Load(id); l != nil && l.Status != pb.LoadStatus_LOAD_OPEN && !l.Tidied {
 			if l.Mode == pb.LoadMode_LOAD_SWAP && !JobOpen(t.JobNumbered(l.Job)) {
-				t.forgetLoad(l) // its job tells what became of it
+				t.forgetLoad(l) // the job records the outcome
 				continue
 			}
 			l = clone(l)

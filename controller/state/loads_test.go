@@ -51,7 +51,7 @@ func offline(t *testing.T) (*machine, uint32) {
 	return m, m.st.TableByName("t").Id
 }
 
-// load decodes the load that a command answered.
+// load applies cmd and decodes its response.
 func (m *machine) load(cmd *pb.Command) *pb.Load {
 	m.t.Helper()
 	l := &pb.Load{}
@@ -85,7 +85,7 @@ func TestLoadBecomesVisibleTogether(t *testing.T) {
 	l := m.load(begin(tab, "k", pb.LoadMode_LOAD_APPEND))
 	m.must(stage(l.Id, "a", 1))
 	m.must(stage(l.Id, "b", 1))
-	m.must(stage(l.Id, "a", 1)) // once more: nothing new
+	m.must(stage(l.Id, "a", 1)) // a retry is a no-op
 	m.sees(tab)
 	m.refused(api.ErrConflict, "different content", stage(l.Id, "a", 2))
 	m.refused(api.ErrConflict, "2 staged segments, not 1", commitOf(l.Id, 1))

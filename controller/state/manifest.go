@@ -15,11 +15,12 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// A manifest is made in two steps. SealTable fixes its moment and has all rows of then go into
-// sealed segments. When these are in the deep store, Manifest reads it off a later state.
+// Backups, clones and branches use a manifest, which is built in two steps. SealTable fixes the
+// point in time and seals all rows up to it. Once those segments are in the deep store, Manifest
+// builds the manifest from a later state.
 
-// sealTable ends the segment of written rows, and asks for the end of those of a stream. Of a hybrid
-// table it seals both halves.
+// sealTable ends the write segment and requests that stream segments be sealed, in both tables of a
+// hybrid table.
 func (t *tx) sealTable(c *pb.SealTable) (proto.Message, error) {
 	tab := t.Table(c.TableId)
 	switch {
@@ -41,7 +42,7 @@ func (t *tx) sealTable(c *pb.SealTable) (proto.Message, error) {
 	return out, nil
 }
 
-// sealHalf returns the segments that are yet to get into the deep store.
+// sealHalf seals one table and returns its segments that are not durable yet.
 func (t *tx) sealHalf(tab *pb.Table, leaveStream bool) (awaited []string) {
 	if seg := t.writeSegment(tab.Id); seg != nil && seg.FirstSeq < t.written(tab.Id) {
 		t.endWritten(tab, "manifest")
@@ -61,7 +62,7 @@ func (t *tx) sealHalf(tab *pb.Table, leaveStream bool) (awaited []string) {
 	return awaited
 }
 
-// moment returns the seal of a table whose written rows are all in segments that have ended.
+// sealPoint returns the current position of a table whose written rows are all sealed.
 func (s *State) moment(tab *pb.Table) *pb.Seal {
 	out := &pb.Seal{TableId: tab.Id, Index: s.Index, Written: s.Partition(tab.Id, api.WritePartition), Next: s.writeSegment(tab.Id)}
 	if tab.Temporal {
@@ -80,7 +81,7 @@ func (s *State) Awaited(seal *pb.Seal) *pb.Segment {
 	return nil
 }
 
-// Manifest describes a table as of a seal for which nothing is awaited any more.
+// Manifest describes a table as of seal. Call it once Awaited returns nil.
 func (s *State) Manifest(seal *pb.Seal) (*pb.Manifest, error) {
 	tab := s.Table(seal.TableId)
 	if tab == nil {
@@ -91,7 +92,8 @@ func (s *State) Manifest(seal *pb.Seal) (*pb.Manifest, error) {
 		if tab.Type != "REALTIME" {
 			return nil, conflict("table %q became a hybrid table concurrently: retry the request", tab.Name)
 		}
-		// Tasks move rows from one half to the other, so both are of this very state. SQL writes to neither.
+		// Tasks move rows between the two tables, so both must be read from the same state. SQL
+		// writes to neither.
 		if m.Offline, err = s.halfManifest(offline, s.moment(offline)); err == nil {
 			m.Table.TaskMarks, m.Offline.Table.TaskMarks, m.Offline.Table.Boundary = tab.TaskMarks, offline.TaskMarks, offline.Boundary
 		}
@@ -141,7 +143,8 @@ func (s *State) halfManifest(tab *pb.Table, seal *pb.Seal) (*pb.Manifest, error)
 	return m, nil
 }
 
-// withoutHolds returns a horizon without what is kept for the holds of some keys, which stay with their table.
+// withoutHolds returns h without the pins of key-specific legal holds, which a copy does not
+// inherit.
 func withoutHolds(h *pb.Horizon) *pb.Horizon {
 	if h == nil {
 		return nil
@@ -151,7 +154,7 @@ func withoutHolds(h *pb.Horizon) *pb.Horizon {
 	return h
 }
 
-// filesBehind returns the files of the loads that brought rows of segments.
+// sourceFiles returns the input files of the loads that contributed to segs.
 func (s *State) filesBehind(segs []*pb.Segment) (files []uint64) {
 	seen := map[uint64]bool{}
 	for _, seg := range segs {
@@ -164,8 +167,8 @@ func (s *State) filesBehind(segs []*pb.Segment) (files []uint64) {
 	return files
 }
 
-// addStreamed adds a partition of a stream up to its first segment that is not in the deep store.
-// Rows of streams only ever come, so that any later moment than the seal's is as good.
+// addStreamed adds a stream partition up to its first non-durable segment. Streams are append-only,
+// so a point after the seal is also consistent.
 func (s *State) addStreamed(m *pb.Manifest, p *pb.Partition) {
 	p = clone(p)
 	p.Stop, p.Resume = nil, nil
@@ -183,8 +186,8 @@ func (s *State) addStreamed(m *pb.Manifest, p *pb.Partition) {
 	}
 }
 
-// addWritten adds what a table that SQL or loads write to had at the very entry of the seal: an
-// UPDATE since then has taken rows out of these segments, and put others into none of them.
+// addWritten adds a table's segments exactly as of the seal's index. A later point could include an
+// UPDATE's deletes without its inserts.
 func (s *State) addWritten(m *pb.Manifest, seal *pb.Seal) error {
 	if s.History(seal.TableId).GetFromIndex() > seal.Index {
 		return conflict("the history of table %q that the manifest refers to has expired: retry the request", m.Table.Name)
@@ -207,8 +210,7 @@ func (s *State) addWritten(m *pb.Manifest, seal *pb.Seal) error {
 	return nil
 }
 
-// shared returns a durable segment as of an entry of the log, without what belongs to its table
-// or to its servers.
+// manifestSegment returns a copy of a durable segment as of index, without its name and placement.
 func shared(seg *pb.Segment, index uint64) *pb.Segment {
 	seg = clone(seg)
 	seg.FileOf, seg.Name = cmp.Or(seg.FileOf, seg.Name), ""
@@ -229,7 +231,7 @@ func begun(seg *pb.Segment) *pb.Segment {
 	}
 }
 
-// behindManifest tells a gap that lies behind where its partition goes on.
+// afterManifest reports whether a gap ends after the offset at which its partition resumes.
 func behindManifest(m *pb.Manifest, g *pb.Gap) bool {
 	return slices.ContainsFunc(m.Segments, func(seg *pb.Segment) bool {
 		return seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING && seg.Partition == g.Partition &&
@@ -237,11 +239,11 @@ func behindManifest(m *pb.Manifest, g *pb.Gap) bool {
 	})
 }
 
-// noLoad stands for a load of which nothing is known.
+// noLoad is a placeholder ID for an unknown load.
 const noLoad = math.MaxUint64
 
-// adoptManifest gives a new table, or both halves of one, the columns and segments of a manifest. No
-// segment has a server: the leader finds them, as it does when one was lost.
+// adoptManifest populates a new, possibly hybrid, table from a manifest. The segments have no
+// replicas until the leader's repair pass assigns them.
 func (t *tx) adoptManifest(c *pb.AdoptManifest) error {
 	halves, named := Halves(c.Manifest), 0
 	for _, m := range halves {
@@ -254,7 +256,7 @@ func (t *tx) adoptManifest(c *pb.AdoptManifest) error {
 		}
 		t.adoptDefinition(tab, m, c)
 		load := t.Index
-		if m.Offline != nil { // the other half has the load of this entry
+		if m.Offline != nil { // the OFFLINE table uses this index as its load ID
 			load = noLoad
 		}
 		if err := t.adoptSegments(t.Table(tab.Id), m, named, load); err != nil {
@@ -268,8 +270,8 @@ func (t *tx) adoptManifest(c *pb.AdoptManifest) error {
 	return nil
 }
 
-// adoptDefinition gives a table all of a manifest but its gaps and segments. For a temporal table that is
-// a commit, before which lie those of its ancestors.
+// adoptDefinition copies everything but gaps and segments from a manifest. For a temporal table it
+// records a commit that continues the history of its ancestors.
 func (t *tx) adoptDefinition(tab *pb.Table, m *pb.Manifest, c *pb.AdoptManifest) {
 	for _, p := range m.Partitions {
 		p = clone(p)
@@ -291,7 +293,8 @@ func (t *tx) adoptDefinition(tab *pb.Table, m *pb.Manifest, c *pb.AdoptManifest)
 	}
 }
 
-// adoptSegments numbers the names of segments from first on, so that those of two halves differ.
+// adoptSegments copies gaps and segments. Names are numbered from first, to keep them unique within
+// a hybrid table.
 func (t *tx) adoptSegments(tab *pb.Table, m *pb.Manifest, first int, load uint64) error {
 	for _, g := range m.Gaps {
 		g = clone(g)
@@ -311,7 +314,7 @@ func (t *tx) adoptSegments(tab *pb.Table, m *pb.Manifest, first int, load uint64
 	return nil
 }
 
-// adoptFiles notes all loads of a manifest as one, so that the new table does not take their files again.
+// adoptFiles records the manifest's input files as one load, so that they are not loaded again.
 func (t *tx) adoptFiles(tab *pb.Table, m *pb.Manifest) {
 	if len(m.LoadedFiles) == 0 {
 		return
@@ -340,7 +343,7 @@ func (t *tx) adoptSegment(tab *pb.Table, seg *pb.Segment, number int, load uint6
 	seg.TableId, seg.VisibleIndex = tab.Id, t.Index
 	for _, id := range []*uint64{&seg.Load, &seg.Reread} {
 		if *id != 0 {
-			*id = load // that there was one still counts; which one is the other table's matter
+			*id = load // must stay nonzero, but the old ID belongs to the source table
 		}
 	}
 	if len(seg.Origins) > 0 {

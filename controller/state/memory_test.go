@@ -10,8 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// TestMemoryOfSegments bounds what a packed segment takes, with statistics of 20
-// columns and two copies. ALLUVIUM_SEGMENTS names another number of them.
+// TestMemoryOfSegments bounds the memory of a packed segment with 20 columns and two replicas.
+// ALLUVIUM_SEGMENTS overrides the number of segments.
 func TestMemoryOfSegments(t *testing.T) {
 	n, _ := strconv.Atoi(os.Getenv("ALLUVIUM_SEGMENTS"))
 	n = max(n, 20_000)

@@ -14,14 +14,14 @@ import (
 	"github.com/alluviumdb/alluvium/internal/access"
 )
 
-// The kinds of objects that share their names with tables.
+// relationKinds are the object kinds that share a namespace with tables.
 var relationKinds = []string{"view", "materialized view", "sequence"}
 
 func objectEntity(o *pb.SQLObject) *pb.Change {
 	return &pb.Change{Entity: &pb.Change_Object{Object: o}}
 }
 
-// Objects iterates over what SQL knows beside tables, by id.
+// Objects iterates over the SQL objects other than tables, in ID order.
 func (s *State) Objects() iter.Seq[*pb.SQLObject] { return s.objects.values("") }
 
 // Object returns the object with that id, nil if there is none.
@@ -30,8 +30,8 @@ func (s *State) Object(id uint32) *pb.SQLObject {
 	return o
 }
 
-// objectNamed returns the object of a kind with a name, which may differ by case. There
-// are few objects, and few changes of them.
+// objectNamed finds an object by kind and case-insensitive name. A scan suffices, because objects
+// are few and DDL is rare.
 func (s *State) objectNamed(kind, name string) *pb.SQLObject {
 	for o := range s.Objects() {
 		if o.Kind == kind && strings.EqualFold(o.Name, name) {
@@ -41,7 +41,7 @@ func (s *State) objectNamed(kind, name string) *pb.SQLObject {
 	return nil
 }
 
-// checkRelationName refuses a name that an object has which shares its names with tables.
+// checkRelationName rejects a name used by a view or sequence other than self.
 func (s *State) checkRelationName(name string, self uint32) error {
 	for _, kind := range relationKinds {
 		if o := s.objectNamed(kind, name); o != nil && o.Id != self {
@@ -51,7 +51,7 @@ func (s *State) checkRelationName(name string, self uint32) error {
 	return nil
 }
 
-// putObject makes an object, or changes the one with its id.
+// putObject creates or updates an object.
 func (t *tx) putObject(c *pb.PutObject) (proto.Message, error) {
 	if c.Object.GetKind() == "" || c.Object.GetName() == "" {
 		return nil, invalid("the object has no kind or no name")
@@ -91,7 +91,7 @@ func (t *tx) putObject(c *pb.PutObject) (proto.Message, error) {
 		next.Drawn = old.Drawn
 	case next.Drawn != 0 && next.Drawn != old.Drawn:
 		return nil, conflict("values of %s %q were allocated concurrently", old.Kind, old.Name)
-	default: // its numbers are counted anew
+	default: // a new definition restarts the sequence counter
 		next.Drawn = 0
 	}
 	if old == nil {
@@ -108,9 +108,9 @@ func (t *tx) putObject(c *pb.PutObject) (proto.Message, error) {
 	return next, nil
 }
 
-// drawNumbers gives numbers of a sequence away. Nobody but who asks has to hear of it.
+// drawNumbers allocates sequence values. Watchers are not notified.
 func (t *tx) drawNumbers(c *pb.DrawNumbers) (proto.Message, error) {
-	if c.ObjectId == 0 { // an id for an object that a transaction makes
+	if c.ObjectId == 0 { // reserve an object ID for an open transaction
 		t.nextTableID++
 		return &pb.SQLObject{Id: t.nextTableID - 1}, nil
 	}
@@ -150,7 +150,7 @@ func (t *tx) dropObject(o *pb.SQLObject) {
 	t.dropParts(o.Id)
 }
 
-// belongs tells that an object is a part of something that it uses, and goes with it.
+// droppedWith reports whether o is dropped automatically with its dependency to.
 func belongs(o *pb.SQLObject, to uint32) bool {
 	if o.Kind == access.KindPolicy {
 		return slices.Index(o.Uses, to) == 0
@@ -158,7 +158,7 @@ func belongs(o *pb.SQLObject, to uint32) bool {
 	return o.Kind == "comment" || o.Kind == "index" || o.Kind == "sequence" || o.Kind == access.KindACL
 }
 
-// checkUnused refuses to drop what an object cannot be without.
+// checkUnused fails if a dependent object prevents dropping id.
 func (t *tx) checkUnused(id uint32, what string) error {
 	for o := range t.Objects() {
 		if !belongs(o, id) && slices.Contains(o.Uses, id) {
@@ -168,9 +168,9 @@ func (t *tx) checkUnused(id uint32, what string) error {
 	return nil
 }
 
-// dropParts drops what belongs to a table or an object.
+// dropDependents drops the objects owned by a table or object.
 func (t *tx) dropParts(id uint32) {
-	for o := range t.Objects() { // of the state before
+	for o := range t.Objects() { // safe to modify: the map is persistent
 		if belongs(o, id) && slices.Contains(o.Uses, id) {
 			t.dropObject(o)
 		}

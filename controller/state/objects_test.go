@@ -83,7 +83,7 @@ func TestRenameTable(t *testing.T) {
 	}
 }
 
-// Numbers of a sequence are given out once, whatever else happens to it.
+// Sequence values are never allocated twice.
 func TestDrawNumbers(t *testing.T) {
 	m := newMachine(t)
 	table := m.table()
@@ -105,6 +105,6 @@ func TestDrawNumbers(t *testing.T) {
 	m.refused(api.ErrConflict, "allocated concurrently", putObject(&pb.SQLObject{Id: id, Kind: "sequence", Name: "s", Definition: []byte("2"), Drawn: 95}, 2))
 	f(putObject(&pb.SQLObject{Id: id, Kind: "sequence", Name: "s", Uses: []uint32{table}, Definition: []byte("2"), Drawn: 96}, 2), 0)
 	m.refused(api.ErrConflict, "already exists", createTable("s", "a"))
-	m.must(deleteTable("t")) // which has the sequence
+	m.must(deleteTable("t")) // t owns the sequence
 	m.refused(api.ErrNotFound, "dropped", draw(1))
 }

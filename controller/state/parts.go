@@ -8,10 +8,11 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// An entry of the log holds all others up while it is written and sent. So a large command comes in parts,
-// between which others are applied, and takes effect all at once with a last, small entry.
+// A large log entry blocks all others while it is written and replicated. Large commands are
+// therefore split into parts that interleave with other entries, and a final small entry applies
+// them atomically.
 
-// partsLast is how long parts wait for that. Older ones are those of a proposer that has died.
+// partTTL is the age at which the parts of an unfinished command count as abandoned.
 const partsLast = time.Hour
 
 func partKey(key string, number uint32) string { return key + "/" + tableKey(number) }
@@ -33,7 +34,8 @@ func (t *tx) dropCommandParts(which func(*pb.CommandPart) bool) {
 	}
 }
 
-// joinParts applies a command whose parts have come. If it is refused they stay, as all else does.
+// joinParts reassembles and applies a multipart command. If it is rejected, the rollback also keeps
+// the parts.
 func (t *tx) joinParts(c *pb.JoinParts) (proto.Message, error) {
 	var raw []byte
 	for n := range c.Parts {

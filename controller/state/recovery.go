@@ -9,7 +9,7 @@ import (
 )
 
 // Recovered returns the state as the first state of a cluster that replaces this one after a loss
-// of quorum. In contrast to Founded, servers keep their segments.
+// of quorum. Unlike with ForNewCluster, servers keep their segments.
 //
 // Servers may have applied commits that this state lacks, and the new cluster assigns the same row
 // numbers to other rows. Every consuming write segment therefore ends here, so that a segment name

@@ -9,11 +9,11 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// A foreign key needs the unique key that it refers to. Brokers look before they change definitions, each by
-// what it has heard of the others; what holds is decided here, where all changes have one order. A command is judged
-// by what it leaves behind, so the tables of a transaction may come and go in any order.
+// A foreign key requires the unique key that it references. Brokers check that against catalogs
+// that may be stale, so the authoritative check is here. It runs at the end of a command, so a
+// transaction may create and drop tables in any order.
 
-// takeKeys gives a table the keys of its new definition.
+// setKeys sets a table's keys and marks the affected tables for checkForeignKeys.
 func (t *tx) takeKeys(tab *pb.Table, k *pb.TableKeys) {
 	if !proto.Equal(&pb.TableKeys{Unique: tab.Keys.GetUnique()}, &pb.TableKeys{Unique: k.GetUnique()}) {
 		t.losesKeys(tab)
@@ -24,15 +24,15 @@ func (t *tx) takeKeys(tab *pb.Table, k *pb.TableKeys) {
 	}
 }
 
-// losesKeys notes that a table may be without keys that it had under its name.
+// markKeysChanged records that foreign keys to tab may now dangle.
 func (t *tx) losesKeys(tab *pb.Table) {
 	if len(tab.Keys.GetUnique()) > 0 {
 		t.lost = append(t.lost, tab.Name)
 	}
 }
 
-// referencesStand refuses what leaves a foreign key without its counterpart. Tables of open transactions
-// may refer to others of them that have no name yet.
+// checkForeignKeys rejects a command that leaves a foreign key without its unique key. It skips
+// uncommitted tables, which may reference tables that do not have their final names yet.
 func (t *tx) referencesStand() error {
 	if len(t.lost)+len(t.refers) == 0 {
 		return nil
@@ -74,8 +74,8 @@ func (t *tx) refersToKey(tab *pb.Table, f *pb.KeyReference) error {
 	return api.Errorf(api.NoKeyThere, "there is no unique constraint matching given keys for referenced table %q (foreign key %s of table %s)", f.Table, f.Name, tab.Name)
 }
 
-// noteReferred notes to which tables others refer by now. What the command itself took away of them went by
-// what it defines.
+// markReferenced sets ReferredIndex on newly referenced tables. It runs last, because the command's
+// own deletes were already checked against the foreign keys that it defines.
 func (t *tx) noteReferred() {
 	for _, name := range t.refers {
 		for _, tab := range t.TablesNamed(name) {
@@ -88,8 +88,8 @@ func (t *tx) noteReferred() {
 	}
 }
 
-// knowsReferrers refuses to take rows away for a writer that does not know who refers to their table: nobody
-// looked whether these rows may go.
+// checkReferrersKnown rejects deletes by a writer whose catalog predates a foreign key to the
+// table, and that therefore did not enforce it.
 func knowsReferrers(tab *pb.Table, w *pb.TableWrites) error {
 	if (w.Truncate || len(w.Dead) > 0) && w.KnownIndex < tab.ReferredIndex {
 		return conflict("table %q: a foreign key that references it was added concurrently", tab.Name)

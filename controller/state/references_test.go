@@ -23,7 +23,7 @@ func together(cmds ...*pb.Command) *pb.Command {
 	return &pb.Command{Body: &pb.Command_Batch{Batch: &pb.Batch{Commands: cmds}}}
 }
 
-// What a broker did not hear of yet cannot leave a foreign key without its counterpart.
+// DDL from a stale broker cannot leave a dangling foreign key.
 func TestReferencesStand(t *testing.T) {
 	m := newMachine(t)
 	missing := &api.Error{Code: 404}
@@ -49,7 +49,7 @@ func TestReferencesStand(t *testing.T) {
 	m.must(change("q", &pb.TableKeys{}, ""))
 	m.refused(code(api.NoKeyThere), "no unique constraint matching", change("c", keyed("", "q").GetCreateTable().Table.Keys, ""))
 
-	// The order within a transaction does not matter, and one that is still open binds nobody.
+	// Order within a transaction does not matter, and uncommitted tables impose no constraints.
 	m.must(together(keyed("b", "a"), keyed("a", "b")))
 	pending := keyed("x", "a")
 	pending.GetCreateTable().Table.Pending = &pb.PendingTable{Broker: "b"}
@@ -57,7 +57,7 @@ func TestReferencesStand(t *testing.T) {
 	m.must(together(deleteTable("a"), deleteTable("b")))
 	m.refused(missing, `"a" does not exist`, change("x", keyed("", "a").GetCreateTable().Table.Keys, "y"))
 
-	// What an older release defined is not known to lack a key.
+	// A table without key metadata is assumed to have the key.
 	m.must(putSchema("old", "id"))
 	m.must(createTable("old", "id"))
 	m.must(keyed("new", "old"))

@@ -2,8 +2,7 @@ package state
 
 import "github.com/alluviumdb/alluvium/api/pb"
 
-// checkRename refuses a new name of a table that is taken, or that its documents do not
-// have.
+// checkRename rejects a rename to a name in use, or one without a new schema and config.
 func (t *tx) checkRename(tab *pb.Table, c *pb.ChangeTable) error {
 	if c.Name == "" {
 		return nil
@@ -20,9 +19,8 @@ func (t *tx) checkRename(tab *pb.Table, c *pb.ChangeTable) error {
 	return t.checkRelationName(c.Name, tab.Id)
 }
 
-// rename gives a table, or one half of it, another name; the schema of the old name goes.
-// Its segments keep theirs: they belong to the table by its id. A table that an open
-// transaction made is there for all from then on.
+// rename renames a table and deletes the schema of the old name. Segments refer to the table by ID
+// and keep their names. Renaming also publishes a table created in a transaction.
 func (t *tx) rename(tab *pb.Table, name string) {
 	t.losesKeys(tab)
 	if sch := t.Schema(tab.Name); sch != nil {

@@ -9,11 +9,10 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// A load of the mode LOAD_REPLACE_SEGMENTS names the segments that it takes the place of
-// and those that it brings. Unlike other loads it can be taken back as long as the old
-// segments are kept.
+// A LOAD_REPLACE_SEGMENTS load names its old and new segments in advance. Unlike other loads, it
+// can be reverted while the old segments are retained.
 
-// checkAnnounced refuses segments that exist, or that an open load brings already.
+// checkAnnounced rejects new names that exist, and names that another open load adds or replaces.
 func (s *State) checkAnnounced(c *pb.BeginLoad) error {
 	if c.Mode != pb.LoadMode_LOAD_REPLACE_SEGMENTS {
 		return nil
@@ -44,8 +43,8 @@ func (s *State) checkAnnounced(c *pb.BeginLoad) error {
 	return nil
 }
 
-// revertLoad puts segments back that a load replaced, and retires those that it brought.
-// An open load is aborted. Doing it twice is doing it once.
+// revertLoad restores the segments that a load replaced and retires its own, or aborts the load if
+// it is open. It is idempotent.
 func (t *tx) revertLoad(c *pb.RevertLoad) (proto.Message, error) {
 	l := t.Load(c.Load)
 	switch {
@@ -81,7 +80,7 @@ func (t *tx) revertLoad(c *pb.RevertLoad) (proto.Message, error) {
 	for _, seg := range old {
 		t.show(seg)
 	}
-	t.forgetPast(l.TableId) // a segment stands once, from an entry to an entry
+	t.forgetPast(l.TableId) // a segment can record only one visibility interval
 	t.standAgain(l.TableId, old)
 	t.keepBoundary(l.TableId, brought)
 	l = clone(l)
@@ -90,9 +89,8 @@ func (t *tx) revertLoad(c *pb.RevertLoad) (proto.Message, error) {
 	return l, nil
 }
 
-// standAgain notes which loads are whole again now that segments were put back: the same
-// load once more is then still one load. Where tasks have merged segments of several
-// loads that is not known.
+// unsupersede marks loads as intact again after their segments are restored, so that repeating them
+// stays idempotent. Segments merged from several loads are not counted.
 func (t *tx) standAgain(tableID uint32, back []*pb.Segment) {
 	rows := map[uint64]uint64{} // by load
 	for seg := range t.TableSegments(tableID) {
@@ -111,7 +109,7 @@ func (t *tx) standAgain(tableID uint32, back []*pb.Segment) {
 	}
 }
 
-// AnnouncedBy returns the open load that is to bring a segment, nil for none.
+// AnnouncedBy returns the open load that has reserved a segment name, or nil.
 func (s *State) AnnouncedBy(tableID uint32, name string) *pb.Load {
 	for l := range s.TableLoads(tableID) {
 		if l.Status == pb.LoadStatus_LOAD_OPEN && slices.Contains(l.Announced, name) {

@@ -36,8 +36,7 @@ func TestReplaceSegments(t *testing.T) {
 	m.refused(api.ErrNotFound, "load 999 does not exist", revert(999))
 }
 
-// TestRevertedSegmentsCountAsLoaded repeats a load whose segments were replaced and put
-// back: its rows must not come twice.
+// TestRevertedSegmentsCountAsLoaded checks that repeating a load after a revert adds no duplicates.
 func TestRevertedSegmentsCountAsLoaded(t *testing.T) {
 	m, id := offline(t)
 	first := m.load(begin(id, "file", pb.LoadMode_LOAD_APPEND))
@@ -63,8 +62,7 @@ func TestRevertedSegmentsCountAsLoaded(t *testing.T) {
 	}
 }
 
-// TestAnnouncedSegmentsComeWithTheirLoad refuses a segment that would be visible before
-// those that it replaces are gone.
+// TestAnnouncedSegmentsComeWithTheirLoad checks that another load cannot stage a reserved segment.
 func TestAnnouncedSegmentsComeWithTheirLoad(t *testing.T) {
 	m, id := offline(t)
 	l := m.load(&pb.Command{Body: &pb.Command_BeginLoad{BeginLoad: &pb.BeginLoad{TableId: id, Key: "r", Mode: pb.LoadMode_LOAD_REPLACE_SEGMENTS, Announced: []string{"b"}}}})
@@ -73,8 +71,8 @@ func TestAnnouncedSegmentsComeWithTheirLoad(t *testing.T) {
 	m.must(stage(l.Id, "b", 1))
 }
 
-// TestRevertMovesTheBoundary takes back the newest files of a hybrid table: their times
-// belong to the stream again.
+// TestRevertMovesTheBoundary checks that reverting the newest OFFLINE segments moves the time
+// boundary back.
 func TestRevertMovesTheBoundary(t *testing.T) {
 	m, off, _ := hybrid(t)
 	l := m.load(&pb.Command{Body: &pb.Command_BeginLoad{BeginLoad: &pb.BeginLoad{TableId: off, Key: "r", Mode: pb.LoadMode_LOAD_REPLACE_SEGMENTS, Announced: []string{"later"}}}})

@@ -8,8 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// serveSegments notes which segments an instance answers queries of. Segments
-// that were taken from it meanwhile are passed over: it will learn of that.
+// serveSegments records which segments an instance serves. It ignores segments that are no longer
+// assigned to it.
 func (t *tx) serveSegments(c *pb.ServeSegments) (proto.Message, error) {
 	if c.InstanceId == "" {
 		return nil, invalid("the instance has no id")
@@ -35,8 +35,7 @@ func (t *tx) serveSegments(c *pb.ServeSegments) (proto.Message, error) {
 	return nil, nil
 }
 
-// keepServing drops servers from those that serve a segment which no longer hold
-// a copy.
+// pruneServing removes former replicas from seg.Serving.
 func (t *tx) keepServing(seg *pb.Segment) {
 	seg.Serving = slices.DeleteFunc(slices.Clone(seg.Serving), func(id string) bool { return !slices.Contains(seg.Replicas, id) })
 }

@@ -11,7 +11,7 @@ func serve(instance string, on, off []string) *pb.Command {
 	return &pb.Command{Version: withReplicas, Body: &pb.Command_ServeSegments{ServeSegments: &pb.ServeSegments{InstanceId: instance, On: on, Off: off}}}
 }
 
-// TestServing follows one segment whose copies are told apart from its servers.
+// TestServing checks that serving replicas are tracked separately from assigned ones.
 func TestServing(t *testing.T) {
 	s := New()
 	tx := newTx(s, 1, &pb.Command{Version: withReplicas})

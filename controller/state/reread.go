@@ -13,16 +13,13 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// A partition is read again behind its consumer's back. The segment that consumes
-// ends, and consumption goes on in the next one as always. Each sealed segment of
-// the range gets a twin of the same offsets, staged and without rows; servers
-// read it from the stream by the schema of today. When all twins of the load are
-// served, one entry makes them visible and retires the segments that they stand
-// for, so that no query misses a row or counts one twice.
+// A reread re-ingests part of a partition while consumption continues. The consuming segment is
+// sealed, and each sealed segment in the range gets an empty staged replacement with the same
+// offsets, which servers fill from the stream using the current schema. Once all replacements are
+// served, one log entry swaps them in, so no query misses a row or sees it twice.
 //
-// Twins have row numbers of their own, above all that were given: the rows of a
-// range may be others than before. One number for each record is set aside, since
-// a record gives at most one row.
+// The rows may differ from the originals, so replacements get new sequence numbers. One is reserved
+// per record, because a record yields at most one row.
 
 // beginReread opens the load and asks the consuming segments to end.
 func (t *tx) beginReread(tab *pb.Table, moves []*pb.OffsetMove) (proto.Message, error) {
@@ -62,8 +59,8 @@ func rangeOf(l *pb.Load, partition uint32) *pb.RereadRange {
 	return nil
 }
 
-// readAgain makes the twins of a range whose last segment has ended. It returns
-// how many row numbers they take behind those of that segment.
+// stageReplacements creates the replacements once the last segment of the range has ended. It
+// returns how many sequence numbers they reserve after that segment.
 func (t *tx) readAgain(tab *pb.Table, ended *pb.Segment) (numbers uint64) {
 	l := t.Load(ended.Reread)
 	r := rangeOf(l, ended.Partition)
@@ -93,8 +90,8 @@ func (t *tx) readAgain(tab *pb.Table, ended *pb.Segment) (numbers uint64) {
 	return numbers
 }
 
-// maxRereadGap bounds the records of a gap that are read with the segment before
-// it: they are in memory together.
+// maxRereadGap limits the records of a gap that are re-ingested with the preceding segment, because
+// all must fit in memory.
 const maxRereadGap = 5_000_000
 
 // gapBehind returns the gap that follows a sealed segment, nil if none does.
@@ -107,9 +104,8 @@ func (s *State) gapBehind(seg *pb.Segment) *pb.Gap {
 	return nil
 }
 
-// RereadEnd returns where the twin of a segment ends: behind the gap that follows
-// it, when the records that were left out are known to be few enough. more is their
-// number.
+// RereadEnd returns the end offset of seg's replacement. It includes the following gap if that is
+// known to be small, and more is then the number of records in the gap.
 func (s *State) RereadEnd(seg *pb.Segment) (end []byte, text string, more uint64) {
 	if g := s.gapBehind(seg); g != nil && g.Missing >= 0 && g.Missing <= maxRereadGap {
 		return g.ToOffset, g.ToText, uint64(g.Missing)
@@ -117,7 +113,7 @@ func (s *State) RereadEnd(seg *pb.Segment) (end []byte, text string, more uint64
 	return seg.EndOffset, seg.EndOffsetText, 0
 }
 
-// closeGaps forgets the gaps whose records a load brought after all.
+// closeGaps deletes the gaps that a reread has filled.
 func (t *tx) closeGaps(l *pb.Load) {
 	for twin := range t.LoadSegments(l) {
 		old := t.Segment(twin.Rereads)
@@ -131,7 +127,7 @@ func (t *tx) closeGaps(l *pb.Load) {
 	}
 }
 
-// freeName returns a name for the twin of a segment.
+// freeName returns an unused name for seg's replacement.
 func (t *tx) freeName(tab *pb.Table, seg *pb.Segment) string {
 	for at := time.UnixMicro(t.cmd.TimeMicros).UTC(); ; at = at.Add(time.Millisecond) {
 		name := segment.Name(tab.Name, seg.Partition, seg.Sequence, at.Format(createdForm))
@@ -141,7 +137,7 @@ func (t *tx) freeName(tab *pb.Table, seg *pb.Segment) string {
 	}
 }
 
-// readRows takes over what a segment turned out to hold when it was read again.
+// recordRereadCounts stores the row counts of a re-ingested segment.
 func (t *tx) readRows(seg *pb.Segment, r *pb.PublishSegmentRequest) {
 	if seg.Rereads == "" {
 		return
@@ -154,15 +150,13 @@ func (t *tx) readRows(seg *pb.Segment, r *pb.PublishSegmentRequest) {
 	}
 }
 
-// WaitsForEnd tells whether a load that reads partitions again still waits for
-// one of them to end its segment.
+// WaitsForEnd reports whether a reread is waiting for a consuming segment to end.
 func (s *State) WaitsForEnd(l *pb.Load) bool {
 	return slices.ContainsFunc(s.consumingSegments(l.TableId, nil), func(seg *pb.Segment) bool { return seg.Reread == l.Id })
 }
 
-// originals returns the segments whose place the twins of a load take. Each must
-// be as it was: the rows of one that was merged or expired are elsewhere, or gone
-// for good.
+// originals returns the segments that a reread replaces. It fails if one was merged or deleted,
+// because its rows would be duplicated or resurrected.
 func (s *State) originals(l *pb.Load) ([]*pb.Segment, error) {
 	if s.WaitsForEnd(l) {
 		return nil, conflict("load %d is waiting for a segment to be sealed", l.Id)

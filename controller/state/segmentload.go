@@ -8,21 +8,20 @@ import (
 	"github.com/alluviumdb/alluvium/internal/treemap"
 )
 
-// segmentLoad gathers the segments of a state that is read whole, whose maps are made
-// at once in the end.
+// segmentLoad collects the segments of a snapshot in order to bulk-load the maps.
 type segmentLoad struct {
 	at      []place
 	entries []entry
 	held    []holding
 	pending []place
 	retired []place
-	twice   bool // a name or place came twice: something is wrong, and the last one counts
+	twice   bool // duplicate or unsorted input: insert one by one, last wins
 }
 
 func (m *segmentMap) load(l *segmentLoad, seg *pb.Segment) {
 	at := place{spotOf(seg), strings.Clone(seg.Name)}
 	if n := len(l.at); n > 0 && at.Compare(l.at[n-1]) <= 0 {
-		l.twice = true // or they are in no order; either way one by one
+		l.twice = true
 	}
 	l.at, l.entries = append(l.at, at), append(l.entries, m.entryOf(seg, len(l.at)))
 	for _, id := range holders(seg) {
@@ -36,7 +35,7 @@ func (m *segmentMap) load(l *segmentLoad, seg *pb.Segment) {
 	}
 }
 
-// finish makes the maps.
+// finish builds the maps.
 func (m *segmentMap) finish(l *segmentLoad) {
 	names := make([]int, len(l.at))
 	for i := range names {

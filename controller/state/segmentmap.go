@@ -14,28 +14,26 @@ import (
 	"github.com/alluviumdb/alluvium/internal/treemap"
 )
 
-// segmentMap holds the segments of a state: by place, by name, and by who holds
-// them.
+// segmentMap indexes segments by position, name and server.
 //
-// A large state keeps its sealed segments encoded, which takes half the memory of
-// the messages and gives the collector next to nothing to look at. Whoever asks for
-// one gets a message of its own then.
+// Beyond maxUnpackedSegments, committed segments are stored serialized, which halves their memory
+// and leaves the garbage collector little to scan. Each lookup of such a segment decodes a new
+// message.
 type segmentMap struct {
 	byPlace treemap.Map[place, entry]
 	byName  treemap.Map[text, spot]
-	// held has an entry for each server and place where it has, or is to have, a
-	// copy. Servers go by numbers, which are this process's own.
+	// held indexes positions by assigned or serving server. numbers interns server IDs and is local
+	// to this process.
 	held    treemap.Map[holding, struct{}]
 	numbers treemap.Map[text, uint32]
-	// pending are those that are not in the deep store yet, retired those that
-	// others have replaced.
+	// pending indexes the non-durable segments, and retired the retired ones.
 	pending, retired treemap.Map[place, struct{}]
 }
 
 // openSegments is how many segments are kept as messages. Tests lower it.
 var openSegments = 50_000
 
-// spot is a position in the order of segments.
+// position orders segments.
 type spot struct {
 	table, partition uint32
 	sequence         uint64
@@ -47,7 +45,7 @@ func (p spot) compare(o spot) int {
 
 func spotOf(s *pb.Segment) spot { return spot{s.TableId, s.Partition, s.Sequence} }
 
-// place is where a segment stands; several may have the same spot.
+// segmentKey identifies a segment. Several segments may share a position.
 type place struct {
 	spot
 	name string
@@ -68,13 +66,13 @@ func (h holding) Compare(o holding) int {
 	return cmp.Or(cmp.Compare(h.server, o.server), h.compare(o.spot))
 }
 
-// entry is a segment: the message, or what it was packed to.
+// entry stores a segment either as a message or packed.
 type entry struct {
 	msg    *pb.Segment
 	packed string
 }
 
-// Marks in packed segments for what is said elsewhere.
+// Placeholders for redundant values in packed segments.
 const (
 	sameAsReplicas = "="
 	ownName        = "\x00"
@@ -131,7 +129,7 @@ func (m *segmentMap) get(name string) *pb.Segment {
 	return e.open(name)
 }
 
-// from iterates over the segments from a spot on, as long as more says so.
+// from iterates over the segments from first while more returns true.
 func (m *segmentMap) from(first spot, more func(spot) bool) iter.Seq[*pb.Segment] {
 	return func(yield func(*pb.Segment) bool) {
 		for p, e := range m.byPlace.From(place{spot: first}) {
@@ -151,7 +149,7 @@ func (m *segmentMap) set(seg *pb.Segment) {
 	at := place{spotOf(seg), seg.Name}
 	e := m.entryOf(seg, m.len())
 	if old == nil {
-		at.name = strings.Clone(seg.Name) // the message may go
+		at.name = strings.Clone(seg.Name) // do not retain the message's memory
 		m.byName = m.byName.Set(text(at.name), at.spot)
 	}
 	m.byPlace = m.byPlace.Set(at, e)
@@ -165,7 +163,7 @@ func (m *segmentMap) set(seg *pb.Segment) {
 	}
 }
 
-// entryOf returns what is kept of a segment when there are others already.
+// entryOf returns the entry for seg, given the number of segments already stored.
 func (m *segmentMap) entryOf(seg *pb.Segment, others int) entry {
 	if others >= openSegments && seg.Status >= pb.SegmentStatus_SEGMENT_COMMITTED {
 		return entry{packed: pack(seg)}
@@ -173,7 +171,7 @@ func (m *segmentMap) entryOf(seg *pb.Segment, others int) entry {
 	return entry{msg: seg}
 }
 
-// mark returns a set with a place in it or not.
+// mark adds at to the set or removes it.
 func mark(set treemap.Map[place, struct{}], at place, in bool) treemap.Map[place, struct{}] {
 	switch _, is := set.Get(at); {
 	case is == in:
@@ -215,8 +213,8 @@ func sameHolders(a, b *pb.Segment) bool {
 	return slices.Equal(a.Replicas, b.Replicas) && slices.Equal(a.Serving, b.Serving)
 }
 
-// letGo forgets who held a segment and does not any more, unless it holds another
-// one of the same spot.
+// unindexHolders removes the held entries of servers that no longer have any segment at old's
+// position.
 func (m *segmentMap) letGo(old, now *pb.Segment) {
 	for _, id := range holders(old) {
 		if slices.Contains(holders(now), id) {
@@ -262,13 +260,12 @@ func (m *segmentMap) of(id string) iter.Seq[*pb.Segment] {
 	}
 }
 
-// Holds tells whether an instance has, or is to have, a copy of a segment.
+// Holds reports whether an instance is assigned seg or serves it.
 func Holds(seg *pb.Segment, id string) bool {
 	return slices.Contains(seg.GetReplicas(), id) || slices.Contains(seg.GetServing(), id)
 }
 
-// SegmentsOf iterates over the segments that an instance holds, or is to hold. Its
-// time follows from their number alone.
+// SegmentsOf iterates over the segments that an instance holds, without scanning others.
 func (s *State) SegmentsOf(instance string) iter.Seq[*pb.Segment] { return s.segments.of(instance) }
 
 // RetiredSegments iterates over the segments that others have replaced.
@@ -282,9 +279,8 @@ func (s *State) RetiredSegments() iter.Seq[*pb.Segment] {
 	}
 }
 
-// ChangedSegments iterates over the segments that are not the same in an earlier state,
-// as they were and as they are: nil where there is none. Its time follows from what
-// changed.
+// ChangedSegments yields the old and new version, nil if absent, of each segment that changed since
+// before. Its cost depends on the size of the change, not of the state.
 func (s *State) ChangedSegments(before *State) iter.Seq2[*pb.Segment, *pb.Segment] {
 	return func(yield func(old, now *pb.Segment) bool) {
 		for p, c := range treemap.Diff(before.segments.byPlace, s.segments.byPlace) {
@@ -302,8 +298,7 @@ func (s *State) ChangedSegments(before *State) iter.Seq2[*pb.Segment, *pb.Segmen
 	}
 }
 
-// ChangedTables returns the ids of the tables whose segments are not the same in an
-// earlier state, in order. Its time follows from what changed.
+// ChangedTables returns the sorted IDs of the tables with ChangedSegments.
 func (s *State) ChangedTables(before *State) (ids []uint32) {
 	for p := range treemap.Diff(before.segments.byPlace, s.segments.byPlace) {
 		if len(ids) == 0 || ids[len(ids)-1] != p.table {

@@ -15,7 +15,7 @@ import (
 // All tests of this package run with states that keep some segments packed.
 func init() { openSegments = 3 }
 
-// randomSegment is one of a few names and places, whose holders change.
+// randomSegment returns a segment with one of a few names and positions, and random replicas.
 func randomSegment(rng *rand.Rand) *pb.Segment {
 	n := rng.IntN(60)
 	seg := &pb.Segment{
@@ -40,9 +40,8 @@ func textOf(seg *pb.Segment) string {
 	return string(raw)
 }
 
-// TestSegmentMapBesideAMap changes segments at random and compares with a plain map:
-// what is found by name, by place, and by who holds it. A server that follows by its
-// interest knows all that it holds, as one does that asks for a snapshot.
+// TestSegmentMapAgainstModel compares all indexes with a plain map under random changes, and checks
+// that a server's watch and snapshot both contain its segments.
 func TestSegmentMapBesideAMap(t *testing.T) {
 	for seed := range uint64(30) {
 		rng := rand.New(rand.NewPCG(seed, 1))

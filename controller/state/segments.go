@@ -13,12 +13,12 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// createdForm prints the creation time in segment names; milliseconds keep the
-// names of a table that is dropped and made again apart.
+// createdLayout formats the time in segment names. Milliseconds keep names unique if a table is
+// dropped and re-created.
 const createdForm = "20060102T150405.000Z"
 
-// proposePartitions takes in partitions that the state does not know and opens
-// a consuming segment for each whose parents are read to their end.
+// proposePartitions registers new partitions and opens a consuming segment for each whose parents
+// are fully consumed.
 func (t *tx) proposePartitions(c *pb.ProposePartitions) (proto.Message, error) {
 	r := c.Request
 	tab := t.Table(r.GetTableId())
@@ -52,7 +52,7 @@ func (t *tx) openReady(tab *pb.Table, placements []*pb.Placement, fallback []str
 		seg := first(p)
 		seg.Replicas = placementOf(placements, p.Id, fallback)
 		if t.cmd.Version >= withReplicas {
-			seg.Serving = seg.Replicas // there is no row that one of them could lack
+			seg.Serving = seg.Replicas // the segment is empty, so no replica lags
 		}
 		t.openSegment(tab, seg)
 	}
@@ -103,9 +103,8 @@ func (t *tx) openSegment(tab *pb.Table, seg *pb.Segment) *pb.Segment {
 	return seg
 }
 
-// endSegment fixes the end of a consuming segment once and for all replicas.
-// The first proposal wins; any other gets what is fixed. The next segment of
-// the partition is opened in the same step and begins where this one ends.
+// endSegment fixes the end offset of a consuming segment for all replicas, and opens the next
+// segment there. The first proposal wins; later ones receive its result.
 func (t *tx) endSegment(c *pb.EndSegment) (proto.Message, error) {
 	r := c.Request
 	seg, err := t.ownSegment(r.GetSegment(), r.GetInstanceId())
@@ -182,8 +181,8 @@ func (s *State) following(seg *pb.Segment) *pb.Segment {
 	return nil
 }
 
-// openNext opens the segment behind an ended one. taken row numbers between the
-// two belong to segments that are read again.
+// openNext opens the successor of an ended segment, skipping taken sequence numbers that a reread
+// has reserved.
 func (t *tx) openNext(tab *pb.Table, ended *pb.Segment, taken uint64, r *pb.EndSegmentRequest) *pb.Segment {
 	next := &pb.Segment{
 		TableId: ended.TableId, Partition: ended.Partition, Sequence: ended.Sequence + 1, Replicas: ended.Replicas,
@@ -206,8 +205,8 @@ func (t *tx) openNext(tab *pb.Table, ended *pb.Segment, taken uint64, r *pb.EndS
 	return t.openSegment(tab, next)
 }
 
-// recordGap keeps a gap for ever: from the end of the segment before it, so
-// that ranges and gaps together have no hole.
+// recordGap records a gap that starts at the segment's end, so that segments and gaps cover all
+// offsets.
 func (t *tx) recordGap(ended *pb.Segment, in *pb.Gap, generation uint32) {
 	g := clone(in)
 	g.TableId, g.Partition = ended.TableId, ended.Partition
@@ -237,8 +236,8 @@ func (t *tx) finishPartition(tab *pb.Table, ended *pb.Segment, taken uint64, pla
 	t.openReady(tab, placements, ended.Replicas)
 }
 
-// publishSegment fixes checksum and size of an ended segment. A replica whose
-// build differs is refused and recorded.
+// publishSegment commits the checksum and size of an ended segment. A later build that differs is
+// recorded as a conflict.
 func (t *tx) publishSegment(r *pb.PublishSegmentRequest) (proto.Message, error) {
 	seg, err := t.ownSegment(r.GetSegment(), r.GetInstanceId())
 	if err != nil {
@@ -268,8 +267,8 @@ func (t *tx) commit(seg *pb.Segment, r *pb.PublishSegmentRequest) *pb.Segment {
 	return seg
 }
 
-// recordConflict notes that an instance built other bytes. The answer holds
-// the committed crc, by which the instance sees that its own file is not it.
+// recordConflict records that a replica built a different file. The replica detects this from the
+// committed CRC in the response.
 func (t *tx) recordConflict(seg *pb.Segment, r *pb.PublishSegmentRequest) *pb.Segment {
 	note := fmt.Sprintf("%s built crc %08x, %d bytes", r.InstanceId, r.Crc, r.Bytes)
 	if slices.Contains(seg.Conflicts, note) {
@@ -281,11 +280,11 @@ func (t *tx) recordConflict(seg *pb.Segment, r *pb.PublishSegmentRequest) *pb.Se
 	return seg
 }
 
-// durableSegment notes where a committed segment lies in the deep store.
+// durableSegment records a committed segment's deep store location.
 func (t *tx) durableSegment(r *pb.DurableSegmentRequest) (proto.Message, error) {
 	seg := t.Segment(r.GetSegment())
 	switch {
-	case seg == nil && t.Lent(r.GetUri()): // who hears "not found" deletes the file
+	case seg == nil && t.Lent(r.GetUri()): // "not found" would make the caller delete a shared file
 		return &pb.SegmentResponse{}, nil
 	case seg == nil:
 		return nil, notFound("segment %q does not exist", r.GetSegment())
@@ -351,7 +350,7 @@ func (t *tx) deleteSegments(c *pb.DeleteSegments) (proto.Message, error) {
 				FromText: seg.StartOffsetText, ToText: seg.EndOffsetText, Missing: int64(seg.Records), Reason: c.Reason,
 			})
 		}
-		if seg.RetiredMicros == 0 { // else its rows are elsewhere, or its load was told
+		if seg.RetiredMicros == 0 { // already handled for a retired segment
 			t.supersede(seg)
 		}
 		gone = append(gone, seg)
@@ -365,7 +364,7 @@ func (t *tx) deleteSegments(c *pb.DeleteSegments) (proto.Message, error) {
 	return nil, nil
 }
 
-// purgeSegments forgets deleted segments whose deep-store copy is gone.
+// purgeSegments removes segments from the deletion queue once their files are deleted.
 func (t *tx) purgeSegments(c *pb.PurgeSegmentsRequest) (proto.Message, error) {
 	for _, name := range c.Segments {
 		t.deleted.delete(name)

@@ -11,24 +11,25 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// A file in the deep store has an owner, the segment that it was written for, and may be lent to
-// segments of other tables and to backups. It is deleted with the last of them. Nobody can
-// borrow a file that has neither owner nor borrower, so one that is being deleted stays so.
+// Deep store files are reference-counted. A file has an owner, the segment for which it was
+// written, and may also be referenced by clones and backups. It is deleted with the last reference.
+// An unreferenced file cannot gain a reference, so deletion does not race with cloning.
 
-// fileID stands for a file by the end of its address or key, which is the same when the deep store
-// was moved. Two files of one id are kept longer than need be, never shorter.
+// fileID hashes the last three path elements, which survive a move of the deep store. A collision
+// only delays deletion.
 func fileID(uri string) uint64 {
 	parts := strings.Split(uri, "/")
 	return xxhash.Sum64String(strings.Join(parts[max(len(parts)-3, 0):], "/"))
 }
 
-// Lent tells whether a backup, or another segment than its owner, has the file of that address or key.
+// FileShared reports whether a backup or a segment other than its owner references the file with
+// that URI or key.
 func (s *State) Lent(uri string) bool {
 	_, ok := s.lent.get(indexKey(fileID(uri)))
 	return ok
 }
 
-// lend counts one borrower more, or less.
+// addFileRefs adjusts a file's reference count.
 func (s *State) lend(file uint64, more int) {
 	key := indexKey(file)
 	if n, _ := s.lent.get(key); n+more > 0 {
@@ -38,7 +39,7 @@ func (s *State) lend(file uint64, more int) {
 	}
 }
 
-// hasFile tells whether anybody has the file of a segment of a manifest.
+// hasFile reports whether the file of a manifest segment is still referenced.
 func (s *State) hasFile(seg *pb.Segment) bool {
 	if s.Lent(seg.Uri) {
 		return true
@@ -47,7 +48,7 @@ func (s *State) hasFile(seg *pb.Segment) bool {
 	return owner.GetUri() != "" && fileID(owner.Uri) == fileID(seg.Uri)
 }
 
-// borrow adds a borrower to the file of a segment of a manifest.
+// acquireFile adds a reference to the file of a manifest segment.
 func (t *tx) borrow(seg *pb.Segment) error {
 	if seg.FileOf == "" || !t.hasFile(seg) {
 		return conflict("the file of segment %s was deleted concurrently: retry the request", seg.FileOf)
@@ -56,8 +57,8 @@ func (t *tx) borrow(seg *pb.Segment) error {
 	return nil
 }
 
-// releaseFile returns a segment that was taken out of the state as its servers are to hear of it:
-// without the address of a file that others still have.
+// releaseFile drops a removed segment's reference. If the file is still in use, it returns seg
+// without its URI, so that servers do not delete the file.
 func (t *tx) releaseFile(seg *pb.Segment) *pb.Segment {
 	if seg.FileOf != "" {
 		t.lend(fileID(seg.Uri), -1)
@@ -98,8 +99,8 @@ func (t *tx) putBackup(c *pb.PutBackup) error {
 	return nil
 }
 
-// deleteBackup leaves the manifest, and the files that nobody else has, to the leader to delete,
-// as those of deleted segments whose servers are gone.
+// deleteBackup deletes a backup, and queues its manifest and unreferenced files for deletion by the
+// leader.
 func (t *tx) deleteBackup(c *pb.DeleteBackup) error {
 	b := t.Backup(c.Name)
 	switch {
@@ -121,7 +122,7 @@ func (t *tx) deleteBackup(c *pb.DeleteBackup) error {
 	return nil
 }
 
-// restoreBackup takes a backup of a snapshot in.
+// restoreBackup loads a backup record from a snapshot.
 func (s *State) restoreBackup(b *pb.Backup) {
 	s.backups.set(b.GetName(), b)
 	for _, file := range b.GetFiles() {

@@ -46,8 +46,8 @@ func (m *machine) manifestOf(tab *pb.Table) *pb.Manifest {
 	return manifest
 }
 
-// Whatever is loaded, cloned, backed up, restored and deleted, and whenever the state is read anew: a
-// file is to be deleted exactly when nobody has it.
+// Under random loads, clones, backups, deletes and restarts, a file is queued for deletion exactly
+// when it is unreferenced.
 func TestSharedFiles(t *testing.T) {
 	rng, m := rand.New(rand.NewPCG(1, 2)), newMachine(t)
 	backups, ever := map[string]*pb.Manifest{}, map[string]bool{}
@@ -110,7 +110,7 @@ func (m *machine) checkFiles(backups map[string]*pb.Manifest, ever map[string]bo
 	}
 }
 
-// A manifest that waited while its files went is refused, and makes no table.
+// A manifest whose files have been deleted is rejected and creates no table.
 func TestStaleManifest(t *testing.T) {
 	m := newMachine(t)
 	m.must(bareTable("t"))
@@ -135,7 +135,7 @@ func TestCloneKnowsLoadedFiles(t *testing.T) {
 	}
 }
 
-// A command in parts does nothing until the last entry, outlives a snapshot on its way, and leaves nothing behind.
+// A multipart command takes effect only when joined, survives a snapshot, and leaves no parts.
 func TestCommandInParts(t *testing.T) {
 	m := newMachine(t)
 	raw, err := proto.Marshal(bareTable("t"))

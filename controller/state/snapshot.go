@@ -15,23 +15,21 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// maxRecordBytes bounds one record of a snapshot, against a damaged length.
+// maxRecordBytes guards against a corrupt record length.
 const maxRecordBytes = 64 << 20
 
-// ErrSnapshot is returned for a snapshot that is damaged or not one.
+// ErrSnapshot is returned for a corrupt or invalid snapshot.
 var ErrSnapshot = errors.New("damaged cluster state snapshot")
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Entities iterates over everything that watchers see, as changes: first
-// deleted segments whose deep-store copy is still to be deleted (followed by
-// their tables, where these are gone too), then all that exists, tables before
-// what is in them.
+// Entities yields everything that watchers see. Deleted segments whose files await deletion come
+// first, followed by their dropped tables. Existing entities follow, tables before their contents.
 func (s *State) Entities(yield func(*pb.Change) bool) {
 	_ = s.headEntities(yield) && s.storedEntities(yield)
 }
 
-// headEntities are those that belong to no table.
+// headEntities yields pending deletions, settings, users and instances.
 func (s *State) headEntities(yield func(*pb.Change) bool) bool {
 	return s.deletedEntities(yield) && s.eachSetting(yield) &&
 		each(s.Users(), yield, userEntity) &&
@@ -47,12 +45,12 @@ func (s *State) eachSetting(yield func(*pb.Change) bool) bool {
 	return true
 }
 
-// storedEntities are those of schemas and tables.
+// storedEntities yields tableEntities, blocks and segments.
 func (s *State) storedEntities(yield func(*pb.Change) bool) bool {
 	return s.tableEntities(yield) && each(s.blocks.values(""), yield, blockEntity) && each(s.Segments(), yield, segmentEntity)
 }
 
-// tableEntities are those of storedEntities but for segments.
+// tableEntities yields schemas, table metadata, jobs, SQL objects and commits.
 func (s *State) tableEntities(yield func(*pb.Change) bool) bool {
 	return each(s.Schemas(), yield, func(v *pb.Schema) *pb.Change { return &pb.Change{Entity: &pb.Change_Schema{Schema: v}} }) &&
 		each(s.Tables(), yield, tableEntity) &&
@@ -68,7 +66,7 @@ func (s *State) tableEntities(yield func(*pb.Change) bool) bool {
 func (s *State) deletedEntities(yield func(*pb.Change) bool) bool {
 	gone := map[uint32]bool{}
 	for seg := range s.Deleted() {
-		if seg.TableId != 0 && s.Table(seg.TableId) == nil { // files of backups are of no table
+		if seg.TableId != 0 && s.Table(seg.TableId) == nil { // backup files have no table
 			gone[seg.TableId] = true
 		}
 		if !yield(&pb.Change{Deleted: true, Entity: &pb.Change_Segment{Segment: seg}}) {
@@ -83,7 +81,7 @@ func (s *State) deletedEntities(yield func(*pb.Change) bool) bool {
 	return true
 }
 
-// each yields the changes that f makes of a sequence; false when stopped.
+// each yields f(v) for each v in seq. It returns false if yield does.
 func each[V any](seq func(func(V) bool), yield func(*pb.Change) bool, f func(V) *pb.Change) bool {
 	for v := range seq {
 		if !yield(f(v)) {
@@ -93,11 +91,10 @@ func each[V any](seq func(func(V) bool), yield func(*pb.Change) bool, f func(V) 
 	return true
 }
 
-// WriteTo writes the state as a snapshot: length-prefixed records, the last of
-// which counts and checks the others. The same state gives the same bytes. Its
-// version is that of the newest command applied: a new kind of record is
-// written only for what a new command made, so that who knows the one knows the
-// other.
+// WriteTo writes a deterministic snapshot: length-prefixed records, ending with a trailer that
+// holds their count and CRC. The snapshot's version is the highest applied command version. New
+// record kinds arise only from new commands, so a binary that could apply the log can read the
+// snapshot.
 func (s *State) WriteTo(w io.Writer) (int64, error) {
 	sw := &snapshotWriter{w: bufio.NewWriterSize(w, 1<<16)}
 	s.records(func(r *pb.SnapshotRecord) bool {
@@ -108,7 +105,7 @@ func (s *State) WriteTo(w io.Writer) (int64, error) {
 	return sw.finish()
 }
 
-// records tells everything that a snapshot holds, until put returns false.
+// records passes each snapshot record except the trailer to put.
 func (s *State) records(put func(*pb.SnapshotRecord) bool) {
 	entity := func(c *pb.Change) bool { return put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_Entity{Entity: c}}) }
 	put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_Header{Header: &pb.SnapshotHeader{
@@ -242,8 +239,7 @@ func (r *snapshotReader) next() (*pb.SnapshotRecord, error) {
 	return r.record()
 }
 
-// frame reads the bytes of the next record into buf, which keeps the last one at the
-// end of the file.
+// frame reads the next record into buf. At EOF, buf still holds the last record.
 func (r *snapshotReader) frame() error {
 	size, err := binary.ReadUvarint(r.r)
 	if err != nil {
@@ -390,8 +386,8 @@ func (s *State) restoreEntity(c *pb.Change) error {
 	return nil
 }
 
-// Assemble returns a state that holds the given entities, tables before what is in
-// them. Large clusters are made up by it for tests.
+// Assemble builds a state from entities, tables before their contents. Tests use it to create large
+// clusters.
 func Assemble(entities iter.Seq[*pb.Change]) (*State, error) {
 	return Of(func(yield func(*pb.SnapshotRecord) bool) {
 		for c := range entities {

@@ -1,12 +1,10 @@
-// Package state is the cluster's state and the pure function that applies a
-// command to it. It does no I/O, reads no clock and rolls no dice: times, ids
-// and servers are in the commands, chosen by their proposer, so that every
-// replica of the Raft log computes the same state and the same answers.
+// Package state is the controller's replicated state machine. Applying a command is deterministic:
+// it uses no I/O, clock or randomness. The proposer puts timestamps and placements into the
+// command, so that every Raft replica computes the same state and result.
 //
-// A State is an immutable value over persistent maps. Applying a command
-// returns a new State that shares almost everything with the old one, so that
-// readers and snapshots hold one without locks for as long as they like. The
-// protobuf messages in it are never changed once they are in.
+// A State is immutable and built on persistent maps. Apply returns a new State that shares
+// structure with the old one, so readers need no locks. Callers must not modify the protobuf
+// messages that a State returns.
 package state
 
 import (
@@ -25,8 +23,8 @@ type State struct {
 	// ClusterID is "" until the cluster was bootstrapped.
 	ClusterID string
 
-	version     uint32 // the newest of the applied commands'
-	release     string // which proposed it
+	version     uint32 // highest applied command version
+	release     string // release that proposed that command
 	nextTableID uint32
 	schemas     table[*pb.Schema]
 	tables      table[*pb.Table] // by tableKey
@@ -46,20 +44,20 @@ type State struct {
 	loadKeys    table[uint64]         // by loadKey: the latest load of that key
 	jobs        table[*pb.Job]        // by indexKey of the number
 	held        table[Held]           // by tableKey and instance, table 0 for all
-	unsettled   table[struct{}]       // names of segments on the move, or without a replica
+	unsettled   table[struct{}]       // segment names; see Unsettled
 	blocks      table[*pb.WriteBlock] // committed ones, by blockKey
 	writers     table[*pb.Writer]
 	lockLeases  table[*pb.LockLease]     // by id
 	keys        table[*pb.WrittenKeys]   // of rows that were committed lately, by blockKey
 	histories   table[*pb.TableHistory]  // by tableKey
 	objects     table[*pb.SQLObject]     // by tableKey of the id
-	commits     table[*pb.Commit]        // the latest ones, by indexKey of the number
-	runs        table[*pb.CommitRun]     // the others, by indexKey of the last one's number
-	packed      table[*pb.CommitRecords] // of runs without an object, by indexKey of the first one's number
-	head        uint64                   // the number of the latest one, 0 for none
-	tokens      table[uint64]            // of commits, with their numbers
+	commits     table[*pb.Commit]        // unarchived commits, by indexKey of the number
+	runs        table[*pb.CommitRun]     // archived commits, by indexKey of the last number
+	packed      table[*pb.CommitRecords] // inline records of runs, by indexKey of the first number
+	head        uint64                   // latest commit number, or 0
+	tokens      table[uint64]            // idempotency token -> commit number
 	backups     table[*pb.Backup]        // by name
-	lent        table[int]               // borrowers of files, by indexKey of their fileID
+	lent        table[int]               // reference counts, excluding the owner, by indexKey of fileID
 	parts       table[*pb.CommandPart]   // by partKey
 	touched     table[uint64]            // the latest commit of each temporal table, by tableKey
 
@@ -76,7 +74,7 @@ func New() *State {
 	return &State{nextTableID: 1}
 }
 
-// text is a key of a map.
+// stringKey adapts a string to treemap.Key.
 type text string
 
 // Compare implements treemap.Key.

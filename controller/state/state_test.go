@@ -52,7 +52,7 @@ func (m *machine) must(cmd *pb.Command) *Result {
 	return res
 }
 
-// refused expects a refusal that changes nothing.
+// rejected expects cmd to fail without changing the state.
 func (m *machine) refused(want error, text string, cmd *pb.Command) {
 	m.t.Helper()
 	before := snapshotOf(m.t, m.st)
@@ -282,7 +282,7 @@ func TestEndSegment(t *testing.T) {
 	if next.Sequence != 1 || next.FirstSeq != 12 || string(next.StartOffset) != "010" || next.SchemaVersion != 2 || next.Replicas[0] != "s" {
 		t.Errorf("next segment %v", next)
 	}
-	// Nothing in it: it ends all the same, and the chain stays whole.
+	// An empty segment can end without breaking the chain.
 	m.must(end(next.Name, "010", 0))
 	m.must(end(m.last(id, 0).Name, "015", 3, func(r *pb.EndSegmentRequest) {
 		r.Gap = &pb.Gap{FromOffset: []byte("014"), ToOffset: []byte("020"), ToText: "20", Missing: 5}
@@ -495,9 +495,8 @@ func randomCommand(rng *rand.Rand, st *State) *pb.Command {
 		{Segment: seg.Name, Expected: seg.Replicas, Replicas: []string{"s"}}}}}}
 }
 
-// TestDeterminism runs random programs twice, once with a snapshot taken and
-// restored in the middle, and expects the same answers and the same state. The
-// changes, applied in order to what a watcher had, give what a snapshot gives.
+// TestDeterminism runs random programs with and without a snapshot restore, and expects identical
+// results and states. Replaying the watch changes must also reproduce the state.
 func TestDeterminism(t *testing.T) {
 	for seed := range uint64(20) {
 		cmds := program(seed, 300)

@@ -8,14 +8,12 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// Offsets have an order only within one stream. When a stream is made anew
-// under the same name, each of its partitions becomes a new generation: the
-// segment that consumes ends with what it holds, a gap from there to the new
-// stream is recorded, and the next segment begins behind it. Sequence and row
-// numbers go on, so that the account of a partition covers all generations.
+// Offsets are ordered only within one stream. When a stream is re-created under the same name, each
+// partition starts a new generation: the consuming segment ends, a gap leads to the start of the
+// new stream, and the next segment begins there. Segment and row sequence numbers continue, so the
+// ledger covers all generations.
 
-// renew lets a partition that is read begin a new generation with its next
-// segment.
+// startGeneration makes next the first segment of a new generation.
 func (t *tx) renew(next *pb.Segment, stream string) {
 	next.Generation++
 	next.Stream = stream
@@ -28,10 +26,8 @@ func (t *tx) renew(next *pb.Segment, stream string) {
 	t.setPartition(p)
 }
 
-// changePartition takes in what a proposal says of a partition that is known:
-// the stream of one that was found before streams had identities, and a new
-// stream for one that nobody reads any more. A partition that is read is renewed
-// by its consumer, which knows how far it came.
+// changePartition updates the stream identity of a partition that has none yet or is not being
+// consumed. An active partition changes streams through its consumer, which knows the end offset.
 func (t *tx) changePartition(old, in *pb.Partition) {
 	if in.Stream == "" || in.Stream == old.Stream {
 		return
@@ -52,7 +48,7 @@ func (t *tx) changePartition(old, in *pb.Partition) {
 	t.setPartition(p)
 }
 
-// wasRead tells whether some segment of a partition is of a stream.
+// wasRead reports whether p has a segment from the stream.
 func (t *tx) wasRead(p *pb.Partition, stream string) bool {
 	for seg := range t.PartitionSegments(p.TableId, p.Id) {
 		if seg.Stream == stream {
@@ -62,7 +58,7 @@ func (t *tx) wasRead(p *pb.Partition, stream string) bool {
 	return false
 }
 
-// adoptStream names the stream of the segment that consumes.
+// adoptStream sets the stream identity of the consuming segment.
 func (t *tx) adoptStream(p *pb.Partition) {
 	for seg := range t.PartitionSegments(p.TableId, p.Id) {
 		if seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING || seg.Stream != "" {
@@ -99,7 +95,7 @@ func first(p *pb.Partition) *pb.Segment {
 	}
 }
 
-// endOf is what a partition goes on from if it is ever read again.
+// endOf returns the position from which a finished partition would resume.
 func endOf(ended *pb.Segment) *pb.PartitionEnd {
 	return &pb.PartitionEnd{
 		NextSequence: ended.Sequence + 1, NextSeq: ended.FirstSeq + ended.Rows,
@@ -107,8 +103,8 @@ func endOf(ended *pb.Segment) *pb.PartitionEnd {
 	}
 }
 
-// stopPartition notes that the consumer of a segment stands still until somebody
-// acts, or that it goes on.
+// stopPartition records that a consumer has stopped and needs an operator, or that it has resumed
+// if the reason is empty.
 func (t *tx) stopPartition(r *pb.StopPartitionRequest) (proto.Message, error) {
 	seg, err := t.ownSegment(r.GetSegment(), r.GetInstanceId())
 	if err != nil {
@@ -119,7 +115,7 @@ func (t *tx) stopPartition(r *pb.StopPartitionRequest) (proto.Message, error) {
 		return nil, nil
 	}
 	if by := p.Stop.GetInstance(); r.Reason == "" && by != r.InstanceId && slices.Contains(seg.Replicas, by) {
-		return nil, nil // one replica reads, the other still stands where it stood
+		return nil, nil // a different replica is still stopped
 	}
 	p = clone(p)
 	if r.Reason == "" {
@@ -138,7 +134,7 @@ func (t *tx) stopPartition(r *pb.StopPartitionRequest) (proto.Message, error) {
 	return nil, nil
 }
 
-// resumePartitions notes the wish that stopped partitions go on.
+// resumePartitions requests that stopped partitions resume.
 func (t *tx) resumePartitions(c *pb.ResumePartitions) (proto.Message, error) {
 	tab := t.Table(c.TableId)
 	if tab == nil {
@@ -155,7 +151,7 @@ func (t *tx) resumePartitions(c *pb.ResumePartitions) (proto.Message, error) {
 	return nil, nil
 }
 
-// goesOn forgets the stop of a partition whose consuming segment ended.
+// clearStop clears a partition's stop and resume request when its segment ends.
 func (t *tx) goesOn(ended *pb.Segment) {
 	p := t.Partition(ended.TableId, ended.Partition)
 	if p == nil || p.Stop == nil && p.Resume == nil {

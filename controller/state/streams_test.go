@@ -12,8 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/ledger"
 )
 
-// checkLedgers expects the account of every partition of streamed tables to be
-// exact, whatever generations it has.
+// checkLedgers expects a consistent ledger for every stream partition.
 func checkLedgers(t *testing.T, s *State) {
 	t.Helper()
 	gaps := slices.Collect(s.Gaps())
@@ -24,7 +23,7 @@ func checkLedgers(t *testing.T, s *State) {
 		mine := slices.DeleteFunc(slices.Clone(gaps), func(g *pb.Gap) bool { return g.TableId != tab.Id })
 		for _, p := range ledger.Check(slices.Collect(s.TableSegments(tab.Id)), mine) {
 			for _, fault := range p.Faults {
-				if !strings.Contains(fault, " built crc ") { // a replica's file, no matter of offsets
+				if !strings.Contains(fault, " built crc ") { // build conflicts are unrelated to offsets
 					t.Errorf("table %s partition %d: %s", tab.Name, p.Partition, fault)
 				}
 			}
@@ -114,7 +113,7 @@ func TestStreamIsAdopted(t *testing.T) {
 	if p, s := m.st.Partition(id, 0), m.last(id, 0); p.Stream != "x" || s.Stream != "x" || s.Generation != 0 {
 		t.Errorf("partition %v, segment %v", p, s)
 	}
-	// One that is read is renewed by its consumer alone.
+	// Only its consumer may switch an active partition to a new stream.
 	m.must(propose(id, inStream(partition(0), "y")))
 	if p := m.st.Partition(id, 0); p.Stream != "x" {
 		t.Errorf("partition %v", p)
@@ -174,7 +173,7 @@ func TestStopAndResume(t *testing.T) {
 	}
 }
 
-// A replica that reads does not end the stop of another one, nor what was asked for there.
+// A healthy replica clears neither another replica's stop nor its resume request.
 func TestReplicasStopByThemselves(t *testing.T) {
 	m := newMachine(t)
 	id := m.table()
@@ -196,7 +195,7 @@ func TestReplicasStopByThemselves(t *testing.T) {
 	if p := m.st.Partition(id, 0); p.Stop == nil || p.Resume == nil {
 		t.Error("another replica ended the stop")
 	}
-	place("r") // the one that stood still is gone
+	place("r") // removes the stopped replica
 	goesOn("r")
 	if p := m.st.Partition(id, 0); p.Stop != nil || p.Resume != nil {
 		t.Errorf("nobody stands still any more: %v", p)

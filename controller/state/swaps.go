@@ -13,15 +13,13 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// Tasks make new segments of old ones: a task is a job, its units are in the job's
-// parameters, and an attempt at a unit is a load of the mode LOAD_SWAP. What the
-// worker made is staged, so that servers load it and queries do not see it, and the
-// commit of the load puts it in the place of the old segments in one step.
+// Tasks rewrite segments. A task is a job whose parameters list its subtasks, and each attempt at a
+// subtask is a LOAD_SWAP load. The worker stages its output, which servers load but queries do not
+// see, and committing the load swaps it in atomically.
 //
-// An attempt ends by its commit, or is aborted and leaves nothing behind. So whoever
-// works on a unit that was given to another meanwhile does no harm: its load is over.
+// A subtask is reassigned only after its attempt is aborted, which fences the old worker.
 
-// JobLoads iterates over the attempts at units of a job, oldest first.
+// JobLoads iterates over a job's subtask attempts, oldest first.
 func (s *State) JobLoads(job uint64) iter.Seq[*pb.Load] {
 	return func(yield func(*pb.Load) bool) {
 		for _, l := range s.loads.from(indexKey(job)) {
@@ -38,7 +36,7 @@ func (s *State) JobNumbered(number uint64) *pb.Job {
 	return j
 }
 
-// beginSwap opens an attempt at a unit. The same worker gets the same one again.
+// beginSwap opens an attempt at a subtask. It is idempotent per worker.
 func (t *tx) beginSwap(c *pb.BeginSwap) (proto.Message, error) {
 	job := t.JobNumbered(c.Job)
 	switch {
@@ -71,8 +69,7 @@ func (t *tx) beginSwap(c *pb.BeginSwap) (proto.Message, error) {
 	return l, nil
 }
 
-// swapped returns the segments that an attempt replaces. All that it read must be
-// as it was: the rows of a segment that is gone were deleted, or are elsewhere.
+// swapInputs returns the segments that an attempt replaces, or a conflict if an input has changed.
 func (s *State) swapped(l *pb.Load) ([]*pb.Segment, error) {
 	for _, name := range l.Reads {
 		if !api.Visible(s.Segment(name)) || s.Segment(name) == nil {
@@ -100,7 +97,7 @@ func (s *State) swapped(l *pb.Load) ([]*pb.Segment, error) {
 	return out, nil
 }
 
-// stageSwap adds what an attempt made. Servers fetch it from now on.
+// stageSwap validates and stages an attempt's output, which servers then download.
 func (t *tx) stageSwap(c *pb.StageSwap) (proto.Message, error) {
 	l, err := t.openLoad(c.Load)
 	switch {
@@ -138,7 +135,7 @@ func (t *tx) stageSwap(c *pb.StageSwap) (proto.Message, error) {
 	return l, nil
 }
 
-// madeOf completes a segment that an attempt made of others.
+// swapOutput fills in the metadata of an output segment.
 func (t *tx) madeOf(l *pb.Load, in *pb.Segment, old []*pb.Segment) *pb.Segment {
 	seg := clone(in)
 	seg.TableId, seg.Load, seg.Staged, seg.Status = l.TableId, l.Id, true, pb.SegmentStatus_SEGMENT_DURABLE
@@ -159,7 +156,7 @@ func (t *tx) madeOf(l *pb.Load, in *pb.Segment, old []*pb.Segment) *pb.Segment {
 	return seg
 }
 
-// originsOf returns the batch loads that rows of a segment came with.
+// originsOf returns the IDs of the batch loads that contributed rows to seg.
 func originsOf(seg *pb.Segment) []uint64 {
 	switch {
 	case len(seg.Origins) > 0:
@@ -170,11 +167,12 @@ func originsOf(seg *pb.Segment) []uint64 {
 	return []uint64{seg.Load}
 }
 
-// sameAccount checks that new segments stand for the very rows of the old ones, so
-// that no fault of a worker can lose or double any. forgets tells that rows of a temporal table may go.
+// checkRowsPreserved checks that the new segments account for exactly the rows of the old ones, so
+// that a faulty worker cannot lose or duplicate rows. forgets allows removing rows of a temporal
+// table.
 func sameAccount(tab *pb.Table, forgets bool, old, made []*pb.Segment) error {
 	if len(old) == 0 {
-		return nil // they add rows
+		return nil // nothing is replaced
 	}
 	var was, is, dropped, wasSum, isSum uint64
 	known, versions := true, map[uint32]bool{}
@@ -228,14 +226,13 @@ func samePlaces(old, made []*pb.Segment) error {
 	return nil
 }
 
-// Adjoin tells whether a sealed segment of a stream begins exactly where another one
-// of the same partition ends, so that one segment can stand for both.
+// Adjoin reports whether b directly continues a in the same partition, so that they can be merged.
 func Adjoin(a, b *pb.Segment) bool {
 	return a.Partition == b.Partition && a.Generation == b.Generation && a.Stream == b.Stream && api.LastSequence(a)+1 == b.Sequence &&
 		bytes.Equal(a.EndOffset, b.StartOffset) && a.FirstSeq+api.Numbers(a) == b.FirstSeq
 }
 
-// setMarks notes how far tasks have come.
+// setMarks updates task watermarks.
 func (t *tx) setMarks(marks []*pb.TaskMark) error {
 	for _, m := range marks {
 		tab := t.Table(m.TableId)
@@ -259,8 +256,7 @@ func (t *tx) setMarks(marks []*pb.TaskMark) error {
 	return nil
 }
 
-// forgetSwaps forgets the attempts of a job that is over, but for those of which
-// something may be left to tidy up.
+// dropSwaps deletes a finished job's attempts that have been cleaned up.
 func (t *tx) forgetSwaps(j *pb.Job) {
 	for _, l := range slices.Collect(t.JobLoads(j.Number)) {
 		if l.Tidied {
@@ -269,7 +265,7 @@ func (t *tx) forgetSwaps(j *pb.Job) {
 	}
 }
 
-// runsOn tells whether the job of an attempt lets it be committed.
+// checkSwapReady fails unless the attempt's job is running and its output is staged.
 func (t *tx) runsOn(l *pb.Load) error {
 	if l.Mode != pb.LoadMode_LOAD_SWAP {
 		return nil

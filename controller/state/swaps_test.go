@@ -23,7 +23,7 @@ func stageSwap(load uint64, segs ...*pb.Segment) *pb.Command {
 	return &pb.Command{Body: &pb.Command_StageSwap{StageSwap: &pb.StageSwap{Load: load, Segments: segs}}}
 }
 
-// job decodes the job that a command answered.
+// job applies cmd and decodes its response.
 func (m *machine) job(cmd *pb.Command) *pb.Job {
 	m.t.Helper()
 	j := &pb.Job{}
@@ -59,7 +59,7 @@ func streamed(t *testing.T, n int) (m *machine, tab uint32, names []string) {
 
 func offset(n int) []byte { return fmt.Appendf(nil, "%08d", n) }
 
-// merged is what a worker would make of segments that follow one another.
+// merged returns a worker's output for merging consecutive segments.
 func merged(m *machine, name string, of ...string) *pb.Segment {
 	first, last := m.st.Segment(of[0]), m.st.Segment(of[len(of)-1])
 	out := &pb.Segment{Name: name, Uri: "file:///" + name, Partition: first.Partition, Sequence: first.Sequence, LastSequence: api.LastSequence(last),
@@ -109,7 +109,7 @@ func TestSwapMergesSegmentsOfAStream(t *testing.T) {
 	}
 	m.refused(api.ErrConflict, "still in progress", commitOf(l.Id, 0))
 	m.must(stageSwap(l.Id, good))
-	m.must(stageSwap(l.Id, good)) // once more: nothing new
+	m.must(stageSwap(l.Id, good)) // a retry is a no-op
 	m.sees(tab, append(names, m.consuming(tab))...)
 	if done := m.load(commitOf(l.Id, 1)); done.Replaced != 3 {
 		t.Errorf("%v", done)
@@ -129,8 +129,7 @@ func (m *machine) consuming(table uint32) (name string) {
 	return name
 }
 
-// What happens to the old segments or the job while a worker is busy decides what
-// becomes of its work: all of it counts, or nothing.
+// A swap is atomic under concurrent changes to its inputs or its job.
 func TestSwapConflicts(t *testing.T) {
 	steer := func(id string, to pb.JobStatus) *pb.Command {
 		return &pb.Command{Body: &pb.Command_SteerJob{SteerJob: &pb.SteerJob{Id: id, Status: to}}}
@@ -170,8 +169,7 @@ func TestSwapConflicts(t *testing.T) {
 	})
 }
 
-// A batch load whose segments were merged is still there: loading it again would
-// double its rows. One that is replaced is not, whatever it was merged with.
+// A load stays idempotent after its segments are merged, but not after they are replaced.
 func TestMergedLoadsStand(t *testing.T) {
 	m, tab := offline(t)
 	first := m.load(begin(tab, "k", pb.LoadMode_LOAD_APPEND))

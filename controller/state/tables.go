@@ -44,9 +44,8 @@ func (s *State) schemaUsers(name string) []*pb.Table {
 	return slices.DeleteFunc(s.TablesNamed(name), func(tab *pb.Table) bool { return tab.Name != name })
 }
 
-// changeSchema gives a table another schema and keeps the old one, by which its
-// segments were written. known are ids of columns that are not in the old schema
-// under their new names.
+// changeSchema adds a schema version, keeping the old one for existing segments. known holds the
+// IDs of renamed or restored columns.
 func (t *tx) changeSchema(tab *pb.Table, json []byte, columns []string, known map[string]uint32) {
 	old := &pb.Schema{Name: tab.Name, Version: tab.SchemaVersion, Json: tab.SchemaJson}
 	if t.cmd.Version >= withReplicas {
@@ -93,8 +92,8 @@ func (t *tx) deleteSchema(c *pb.DeleteSchema) (proto.Message, error) {
 	return nil, nil
 }
 
-// createTable makes a table of the schema with its name, which may come in the
-// same command. One of the other type with that name becomes the other half.
+// createTable creates a table from the schema of the same name, which the command may include. If a
+// table of the other type has that name, they form a hybrid table.
 func (t *tx) createTable(c *pb.CreateTable) (proto.Message, error) {
 	in := c.Table
 	if in.GetName() == "" || len(c.Columns) == 0 {
@@ -147,8 +146,8 @@ func (t *tx) createTable(c *pb.CreateTable) (proto.Message, error) {
 	return tab, nil
 }
 
-// checkTableName refuses names that are taken, also by case, and returns the table that
-// the new one is to be the other half of, nil for none.
+// checkTableName rejects a name in use, ignoring case. It returns the table with which in would
+// form a hybrid table, or nil.
 func (t *tx) checkTableName(in *pb.Table) (other *pb.Table, err error) {
 	for _, old := range t.TablesNamed(in.Name) {
 		switch {
@@ -164,7 +163,7 @@ func (t *tx) checkTableName(in *pb.Table) (other *pb.Table, err error) {
 	return other, nil
 }
 
-// tableAt returns a table that is still of the version that a change was made for.
+// tableAt returns a table, or a conflict if it does not have the expected version.
 func (t *tx) tableAt(id, version uint32) (*pb.Table, error) {
 	tab := t.Table(id)
 	switch {
@@ -199,7 +198,7 @@ func (t *tx) deleteTable(c *pb.DeleteTable) (proto.Message, error) {
 	if len(list) == 0 {
 		return nil, notFound("table %q does not exist", strings.TrimSuffix(c.Name+"_"+c.Type, "_"))
 	}
-	if other := t.OtherHalf(list[0]); other == nil || len(list) == 2 { // what uses one half goes on with the other
+	if other := t.OtherHalf(list[0]); other == nil || len(list) == 2 { // otherwise dependents use the remaining table
 		if err := t.checkUnused(list[0].Id, "table "+list[0].Name); err != nil {
 			return nil, err
 		}
@@ -209,7 +208,7 @@ func (t *tx) deleteTable(c *pb.DeleteTable) (proto.Message, error) {
 	}
 	if other := t.OtherHalf(list[0]); other.GetBoundary() != nil {
 		t.setBoundary(other, nil)
-	} else if len(other.GetTaskMarks()) > 0 { // what tasks had moved to the half that went
+	} else if len(other.GetTaskMarks()) > 0 { // the watermarks refer to rows in the dropped table
 		other = clone(other)
 		other.TaskMarks = nil
 		t.setTable(other)
@@ -217,9 +216,8 @@ func (t *tx) deleteTable(c *pb.DeleteTable) (proto.Message, error) {
 	return list[0], nil
 }
 
-// dropTable drops a table with everything in it. The segments are told to watchers
-// before the table, each with its replicas and its place in the deep store, so that
-// their holders delete both.
+// dropTable drops a table and its contents. Watchers see the segment deletions first, with replicas
+// and URIs, so that servers delete both local and deep store files.
 func (t *tx) dropTable(tab *pb.Table) {
 	t.losesKeys(tab)
 	for _, seg := range slices.Collect(t.TableSegments(tab.Id)) {

@@ -8,8 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// keepTuned takes over what operators said of an instance into its new
-// registration.
+// keepOverrides preserves operator-set fields when an instance registers again.
 func keepTuned(next, old *pb.Instance) {
 	next.TagsSet, next.PoolSet, next.Draining, next.Removed = old.TagsSet, old.PoolSet, old.Draining, old.Removed
 	if old.TagsSet {
@@ -20,7 +19,7 @@ func keepTuned(next, old *pb.Instance) {
 	}
 }
 
-// tuneInstances changes what operators say of instances.
+// tuneInstances sets the tags, pool, and draining and removed flags of instances.
 func (t *tx) tuneInstances(c *pb.TuneInstances) (proto.Message, error) {
 	for _, one := range c.Instances {
 		if err := t.tuneInstance(one); err != nil {
@@ -54,8 +53,7 @@ func (t *tx) tuneInstance(c *pb.TuneInstance) error {
 	return nil
 }
 
-// divideInstances replaces how the servers of some classes of a table are
-// divided.
+// divideInstances replaces a table's instance partitions for the given classes.
 func (t *tx) divideInstances(c *pb.DivideInstances) (proto.Message, error) {
 	old := t.Table(c.TableId)
 	if old == nil {

@@ -8,13 +8,12 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// usageSpans is the number of lengths of time that usage is kept by.
+// usageSpans is the number of granularities: hour, day and month.
 const usageSpans = 3
 
-// usageBounds say how long, and how many, rows of each span are kept. Beyond that the oldest hours
-// become part of their days and the oldest days of their months, so that sums stay as they are.
-// Months go for their number alone: a wrong clock deletes nothing. Changing these changes what
-// applying record_usage does.
+// usageBounds limits the age and number of rows per granularity. Excess hours roll up into days,
+// and days into months. Months expire only by count, so that a wrong clock deletes nothing.
+// Changing these values changes the semantics of record_usage.
 var usageBounds = [usageSpans]struct {
 	age  time.Duration // 0: for ever
 	rows int
@@ -24,11 +23,11 @@ var usageBounds = [usageSpans]struct {
 	pb.UsageSpan_USAGE_MONTH: {0, 30_000},
 }
 
-// usageMarkAge is how long it is known what a source has reported: longer than it tries.
+// usageMarkAge is how long reports are deduplicated. It must exceed a source's retry period.
 const usageMarkAge = 48 * time.Hour
 
-// Further users of a period that has maxUsageRows are summed up as OtherUsers: tokens may bring any number of them,
-// and must not push the past out.
+// Once a period has maxUsageRows rows, further users are aggregated as OtherUsers. Token
+// authentication allows any number of users, which must not evict history.
 const (
 	maxUsageRows = 2000
 	OtherUsers   = "(others)"
@@ -38,7 +37,7 @@ func usageKey(r *pb.UsageRow) string {
 	return indexKey(uint64(r.GetStart())) + r.GetTable() + "\x00" + r.GetTenant() + "\x00" + r.GetUser()
 }
 
-// Usage iterates over what tables have used: months, days and hours, the oldest first in each.
+// Usage iterates over the monthly, daily and hourly usage rows, each oldest first.
 func (s *State) Usage() iter.Seq[*pb.UsageRow] {
 	return func(yield func(*pb.UsageRow) bool) {
 		for span := usageSpans - 1; span >= 0; span-- {
@@ -57,7 +56,7 @@ func (s *State) UsageReported(source string) uint64 {
 	return mark.GetNumber()
 }
 
-// recordUsage adds a report, unless it was added before. No watcher hears of it.
+// recordUsage adds a report. It is idempotent and not visible to watchers.
 func (t *tx) recordUsage(c *pb.RecordUsage) error {
 	if c.Source == "" {
 		return invalid("the usage report does not name its source")
@@ -66,8 +65,8 @@ func (t *tx) recordUsage(c *pb.RecordUsage) error {
 		return nil
 	}
 	now := time.UnixMicro(t.cmd.TimeMicros)
-	for source, mark := range t.usageMarks.all("") { // of the state before
-		if now.Sub(time.UnixMicro(mark.TimeMicros)).Abs() > usageMarkAge { // also what a wrong clock left
+	for source, mark := range t.usageMarks.all("") { // safe to modify: the map is persistent
+		if now.Sub(time.UnixMicro(mark.TimeMicros)).Abs() > usageMarkAge { // Abs also expires marks in the future
 			t.usageMarks.delete(source)
 		}
 	}
@@ -81,7 +80,7 @@ func (t *tx) recordUsage(c *pb.RecordUsage) error {
 	return nil
 }
 
-// addUsage adds the counts of a row to those of its account in the span around a time.
+// addUsage adds r to its table, tenant and user in the period that contains at (Unix seconds).
 func (t *tx) addUsage(span pb.UsageSpan, at int64, r *pb.UsageRow) {
 	sum := &pb.UsageRow{Span: span, Start: api.UsageStart(span, at), Table: r.Table, Tenant: r.Tenant, User: r.User, Counts: &pb.UsageCounts{}}
 	key, roles := usageKey(sum), r.Roles
@@ -108,7 +107,8 @@ func (t *tx) usageCrowded(span pb.UsageSpan, start int64) bool {
 	return false
 }
 
-// spareUsers leaves out of a report what voters of an older release do not know, so that it need not wait for them.
+// stripUserUsage removes fields unknown to older voters, so that reports are accepted during an
+// upgrade.
 func spareUsers(report *pb.RecordUsage) {
 	for _, r := range report.GetRows() {
 		r.User, r.Roles = "", nil
@@ -118,11 +118,11 @@ func spareUsers(report *pb.RecordUsage) {
 	}
 }
 
-// boundUsage hands the oldest periods of a span on to the next one, each of them whole, until the
-// rest is within its bounds.
+// rollUpUsage merges the oldest whole periods into the next granularity until the rest fits
+// usageBounds.
 func (t *tx) boundUsage(span pb.UsageSpan, now time.Time) {
 	bound, leaving := usageBounds[span], int64(-1)
-	for key, r := range t.usage[span].all("") { // of the state before
+	for key, r := range t.usage[span].all("") { // safe to modify: the map is persistent
 		old := bound.age > 0 && now.Sub(api.UsageEnd(r)) > bound.age
 		if r.Start != leaving && !old && t.usage[span].len() <= bound.rows {
 			return

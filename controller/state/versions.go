@@ -14,38 +14,36 @@ import (
 	"github.com/alluviumdb/alluvium/internal/audit"
 )
 
-// withStreams is the version that tells streams of one name apart.
+// withStreams is the command version that adds stream identities.
 const withStreams = 2
 
-// withReplicas is the version that tells where a copy should be from where it
-// serves.
+// withReplicas is the version that distinguishes assigned from serving replicas.
 const withReplicas = 3
 
-// withHorizons is the version in which temporal tables forget.
+// withHorizons is the version that adds history expiry for temporal tables.
 const withHorizons = 4
 
-// withIngestion is the version in which old versions of a schema keep the rules that records were read by.
+// withIngestion is the version that stores the ingestion config with old schema versions.
 const withIngestion = 5
 
-// withUsage is the version in which the state keeps what tables have used.
+// withUsage is the version that adds usage metering.
 const withUsage = 5
 
-// withBackups is the version in which tables and backups share files, and segments say
-// how theirs are encrypted.
+// withBackups is the version that adds backups, shared files and segment encryption metadata.
 const withBackups = 5
 
-// withEncryption is the version in which the cluster encrypts by itself, and a table is out of service
-// while one of its keys cannot be used.
+// withEncryption is the version that adds client-side encryption and locks tables whose keys are
+// unavailable.
 const withEncryption = 6
 
-// WithAncestors is the version in which manifests are made of temporal and hybrid tables, and commands
-// come in parts.
+// WithAncestors is the version that adds manifests of temporal and hybrid tables, and multipart
+// commands.
 const WithAncestors = 6
 
-// withAudit is the version in which the state keeps the audit trail, and usage by user.
+// withAudit is the version that adds the audit log and per-user usage.
 const withAudit = 6
 
-// withLenience is the version in which a table says since when its consumers follow continueOnError.
+// withContinueOnError is the version that adds Table.LenientFrom.
 const withLenience = 6
 
 // withBackfill is the version in which tables with a stream take batch loads.
@@ -54,11 +52,12 @@ const withBackfill = 6
 // WithPrivileges is the version in which users are roles, and objects have owners, grants and policies.
 const WithPrivileges = 6
 
-// WithPrivacy is the version that reads privacyConfigs: one before would store the values as they come.
+// WithPrivacy is the version that supports privacyConfigs. Older releases would store the values
+// unprotected.
 const WithPrivacy = 6
 
-// WithErasure is the version in which rows that replace others are purged, and shared files wiped. With it
-// came logical tables, and that the last administrator keeps its password.
+// WithErasure is the version that adds purges of upsert tables, wiping of shared files and logical
+// tables, and requires the last administrator to keep a password.
 const WithErasure = 7
 
 // withLateRows is the version in which servers record the late rows of upsert and dedup tables.
@@ -73,14 +72,12 @@ const withLoadAborts = 8
 // withIdempotentExpiry is the version in which retention leaves a retired segment to snapshots.
 const withIdempotentExpiry = 8
 
-// commands lists every command with the version that it came with, and behind
-// it the versions that changed what applying it does. All that is new since the
-// last release shares one number.
+// commands maps each command to the version that introduced it, followed by the versions that
+// changed its semantics. All changes within one release share a version.
 //
-// A new command needs a line here and nothing else: the leader refuses it until
-// all voters know it, and a voter that does not know it stops applying. A
-// command that is to act otherwise gets a further number, and looks at the
-// version of the command at hand: the log may hold entries of both kinds.
+// A new command needs only a line here: the leader rejects it until all voters support it. To
+// change a command's semantics, append a version and branch on Command.Version, because the log may
+// hold both kinds.
 var commands = map[protoreflect.Name][]uint32{
 	"bootstrap":          {1},
 	"put_instance":       {1},
@@ -116,7 +113,7 @@ var commands = map[protoreflect.Name][]uint32{
 	"assign_segments":    {1},
 	"delete_segments":    {1, withIdempotentExpiry},
 	"purge_segments":     {1},
-	"put_user":           {1, 2, WithErasure}, // 2: an administrator stays; then one with a password
+	"put_user":           {1, 2, WithErasure}, // 2 keeps one administrator; WithErasure also its password
 	"put_setting":        {1},
 	"begin_load":         {1},
 	"stage_segment":      {1},
@@ -143,10 +140,9 @@ var commands = map[protoreflect.Name][]uint32{
 	"update_locks":       {withLocks},
 }
 
-// fields lists the fields that were added to messages of a released version,
-// with the version that a command needs when it has one of them set. 0 is for
-// fields that applying a command keeps but does not look at: older voters keep
-// them as well.
+// fields maps each field added to a released message to the version that a command needs if the
+// field is set. 0 marks fields that Apply stores without interpreting, which older voters preserve
+// too.
 var fields = map[protoreflect.FullName]uint32{
 	"alluvium.v1.Command.owner":                    WithPrivileges,
 	"alluvium.v1.Manifest.guarded":                 WithPrivileges,
@@ -344,9 +340,8 @@ func Kind(cmd *pb.Command) string {
 	return "unknown"
 }
 
-// SetVersion notes in a command the version by whose rules it is to be applied,
-// when all voters know the versions up to level. The result is false when some
-// do not know the command; its version is then the one that they need.
+// SetVersion sets cmd.Version, given that all voters support versions up to level. It returns
+// false, with cmd.Version set to the required version, if level is too low.
 func SetVersion(cmd *pb.Command, level uint32) bool {
 	if level < withReplicas {
 		spareKeys(cmd)
@@ -368,8 +363,8 @@ func SetVersion(cmd *pb.Command, level uint32) bool {
 	return cmd.Version <= level
 }
 
-// spareKeys leaves the keys of a table out for voters that do not know of them, unless it has foreign keys: so
-// tables can be defined while a cluster is upgraded. What has no keys in the state is not known to lack one.
+// stripKeys omits the keys of a table without foreign keys, so that DDL works during an upgrade.
+// checkForeignKeys treats missing key metadata as unknown and accepts it.
 func spareKeys(cmd *pb.Command) {
 	spare := func(k **pb.TableKeys) {
 		if len((*k).GetReferences()) == 0 {
@@ -388,12 +383,12 @@ func spareKeys(cmd *pb.Command) {
 	}
 }
 
-// valuesNeed returns the version that a command needs for what its fields say.
+// versionForValues returns the version required by specific field values in cmd.
 func valuesNeed(cmd *pb.Command) uint32 {
 	if whole := cmd.GetJoinParts(); whole != nil {
 		return whole.Version
 	}
-	if strings.HasPrefix(cmd.GetPutSetting().GetKey(), audit.SettingPrefix) { // entries follow
+	if strings.HasPrefix(cmd.GetPutSetting().GetKey(), audit.SettingPrefix) { // causes record_audit commands
 		return withAudit
 	}
 	if cmd.GetBeginJob().GetJob().GetKind() == api.JobWipe {
@@ -402,11 +397,11 @@ func valuesNeed(cmd *pb.Command) uint32 {
 	if aboutAccess(cmd.GetPutObject().GetObject()) {
 		return WithPrivileges
 	}
-	if slices.Contains(cmd.GetResumePartitions().GetPartitions(), api.WritePartition) { // gives up what SQL wrote
+	if slices.Contains(cmd.GetResumePartitions().GetPartitions(), api.WritePartition) { // abandons rows written by SQL
 		return withHorizons
 	}
 	for _, w := range cmd.GetCommitWrites().GetTables() {
-		if w.Truncate && w.Rollback > 0 { // takes all back that a temporal table shows
+		if w.Truncate && w.Rollback > 0 { // TRUNCATE of a temporal table
 			return withHorizons
 		}
 	}
@@ -436,8 +431,8 @@ func fieldsNeed(m protoreflect.Message) uint32 {
 	return need
 }
 
-// versioned has the messages of commands in which, at any depth, fields have versions: the others
-// need not be looked through, which is most of what a commit of many small writes would cost here.
+// versioned is the set of message types that contain a versioned field at any depth. Skipping the
+// others avoids most of the reflection cost for commits of many small writes.
 var versioned = sync.OnceValue(findVersioned)
 
 func findVersioned() map[protoreflect.FullName]bool {
@@ -456,7 +451,7 @@ func findVersioned() map[protoreflect.FullName]bool {
 	}
 	visit((&pb.Command{}).ProtoReflect().Descriptor())
 	out := map[protoreflect.FullName]bool{}
-	for more := true; more; { // messages hold each other
+	for more := true; more; { // iterate to a fixed point, because messages are recursive
 		more = false
 		for _, m := range all {
 			for i := range m.Fields().Len() {
@@ -470,12 +465,11 @@ func findVersioned() map[protoreflect.FullName]bool {
 	return out
 }
 
-// NewerError tells that the log or a snapshot holds what only a newer release
-// understands.
+// NewerError indicates that a log entry or snapshot requires a newer release.
 type NewerError struct {
 	// Index is the log entry's, or the snapshot's.
 	Index uint64
-	// Needs is the version of commands that it takes, 0 when that is not known.
+	// Needs is the required command version, or 0 if unknown.
 	Needs uint32
 	// Release is the one that proposed it, may be empty.
 	Release string
@@ -499,8 +493,7 @@ func CheckVersion(index uint64, cmd *pb.Command) error {
 	return nil
 }
 
-// saw keeps the newest version of all commands: who knows it can read a
-// snapshot of the state.
+// observeVersion tracks the highest command version, which becomes the snapshot version.
 func (s *State) saw(cmd *pb.Command) {
 	if cmd.Version > s.version {
 		s.version, s.release = cmd.Version, cmd.Release

@@ -145,7 +145,7 @@ func TestUnknownCommand(t *testing.T) {
 	}
 }
 
-// Tables can be defined while some voters are of an older release, as long as they need none of the new.
+// DDL that needs no new feature works during a rolling upgrade.
 func TestOldVotersTakeTables(t *testing.T) {
 	for name, cmd := range map[string]func(*pb.TableKeys) *pb.Command{
 		"create": func(k *pb.TableKeys) *pb.Command {
@@ -171,7 +171,7 @@ func TestOldVotersTakeTables(t *testing.T) {
 	}
 }
 
-// What old voters would understand otherwise waits until there are none.
+// Field values that old voters would misinterpret require a newer version.
 func TestValuesNeedVersions(t *testing.T) {
 	f := func(want uint32, cmd *pb.Command) {
 		t.Helper()

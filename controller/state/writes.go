@@ -10,17 +10,16 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// Rows that SQL writes to a table lie in blocks, in files of the servers that consume the
-// table's write partition, or here until they are in one (heldwrites.go). Their commit gives each block its place: offsets of the partition
-// are numbers of rows, so that the state always knows what is in it. It can therefore end the
-// consuming segment by itself, which it does when the columns change: the rows before were
-// written for the old ones. A block is forgotten when the segment with its rows is in the deep
-// store.
+// SQL writes rows in blocks, which are staged on the replicas of the table's write partition or
+// inlined in the commit (inline_writes.go). The commit assigns each block its row sequence numbers,
+// which are also the partition's offsets. The state therefore knows the partition's exact content
+// and can end the consuming segment itself, as it does on a schema change. A block is dropped once
+// its segment is in the deep store.
 
-// maxWriters bounds the processes whose commits are remembered.
+// maxWriters limits the processes whose commits are deduplicated.
 const maxWriters = 1000
 
-// blockKey is where a committed block is found.
+// blockKey orders blocks by table and first row.
 func blockKey(tableID uint32, firstSeq uint64) string { return tableKey(tableID) + indexKey(firstSeq) }
 
 // TableBlocks iterates over the committed blocks of a table whose rows are not in the deep
@@ -29,7 +28,7 @@ func (s *State) TableBlocks(tableID uint32) iter.Seq[*pb.WriteBlock] {
 	return s.blocks.values(tableKey(tableID))
 }
 
-// blockPlace is a segment in the partition of a block.
+// blockPartition returns a dummy segment that identifies the partition of b.
 func blockPlace(b *pb.WriteBlock) *pb.Segment {
 	return &pb.Segment{TableId: b.TableId, Partition: api.WritePartition}
 }
@@ -49,8 +48,7 @@ func (i Interest) blocks(s *State) iter.Seq[*pb.WriteBlock] {
 	}
 }
 
-// commitWrites publishes what transactions wrote, all of it or nothing. The same commit again
-// changes nothing.
+// commitWrites atomically publishes the writes of transactions. It is idempotent.
 func (t *tx) commitWrites(c *pb.CommitWrites) error {
 	if t.wrote(c) {
 		return nil
@@ -69,10 +67,10 @@ func (t *tx) commitWrites(c *pb.CommitWrites) error {
 	return nil
 }
 
-// wrote tells whether a commit was applied before, and notes that it is now.
+// deduplicate reports whether c was already applied, and otherwise records it.
 func (t *tx) wrote(c *pb.CommitWrites) bool {
 	if c.Writer == "" {
-		return false // the command has a key
+		return false // deduplicated by Command.Key instead
 	}
 	old, _ := t.writers.get(c.Writer)
 	if old == nil {
@@ -89,7 +87,7 @@ func (t *tx) wrote(c *pb.CommitWrites) bool {
 	return false
 }
 
-// forgetWriters makes room for another writer in the place of the one that was silent longest.
+// evictWriters evicts the least recently active writers until another fits.
 func (t *tx) forgetWriters() {
 	for t.writers.len() >= maxWriters {
 		oldest := slices.MinFunc(slices.Collect(t.writers.values("")), func(a, b *pb.Writer) int {
@@ -158,7 +156,7 @@ func (t *tx) write(w *pb.TableWrites) error {
 		if len(in.Data) == 0 && t.cmd.TimeMicros-in.StagedMicros > api.StagedFor.Microseconds() {
 			return fenced("cannot commit because the transaction's writes to table %q have expired: they are more than %v old", tab.Name, api.StagedFor)
 		}
-		if in.StagedMicros < p.StagedFromMicros { // also one with its data: servers put it into a file later
+		if in.StagedMicros < p.StagedFromMicros { // also for inline blocks, which servers write to files later
 			return conflict("rows of table %q were erased after the transaction wrote to it", tab.Name)
 		}
 		b := clone(in)
@@ -184,7 +182,7 @@ func (t *tx) write(w *pb.TableWrites) error {
 	return t.killFresh(tab, fresh)
 }
 
-// releaseBlocks forgets the blocks of rows that are in the deep store, or gone.
+// releaseBlocks drops the blocks of a segment that is now durable or deleted.
 func (t *tx) releaseBlocks(seg *pb.Segment) {
 	if seg.Partition != api.WritePartition || seg.Load != 0 {
 		return
@@ -196,7 +194,7 @@ func (t *tx) releaseBlocks(seg *pb.Segment) {
 	t.dropBlocks(seg.TableId, seg.FirstSeq, to)
 }
 
-// dropBlocks forgets the blocks of a table's rows from a number on up to another.
+// dropBlocks drops the blocks whose first row is in [from, to).
 func (t *tx) dropBlocks(tableID uint32, from, to uint64) {
 	var gone []*pb.WriteBlock
 	for _, b := range t.blocks.from(blockKey(tableID, from)) {
@@ -223,20 +221,21 @@ func (t *tx) streamOnly(tab *pb.Table) bool {
 	return tab.Type != "OFFLINE" && !tab.Temporal && !t.takesBoth(tab) || t.OtherHalf(tab) != nil
 }
 
-// takesBoth tells of a table with a stream that SQL writes to as well.
+// hasWritePartition reports whether a table accepts SQL writes even if it has a stream.
 func (t *tx) takesBoth(tab *pb.Table) bool {
 	return t.cmd.Version >= withHorizons && t.Partition(tab.Id, api.WritePartition) != nil
 }
 
-// skipLost has the segment behind a gap of the write partition begin with the first row behind it: offsets are
-// numbers of rows there.
+// skipLost advances next.FirstSeq past a gap in the write partition, where offsets are row sequence
+// numbers.
 func (t *tx) skipLost(next *pb.Segment) {
 	from := next.FirstSeq
 	next.FirstSeq = api.ParseWriteOffset(string(next.StartOffset))
 	t.dropBlocks(next.TableId, from, next.FirstSeq)
 }
 
-// mayLose refuses a gap in the write partition that no operator wants: its rows were acknowledged.
+// checkWriteGap rejects a gap in the write partition unless an operator requested it, because the
+// rows were acknowledged.
 func mayLose(seg *pb.Segment, r *pb.EndSegmentRequest, wish *pb.PartitionResume) error {
 	if seg.Partition != api.WritePartition || r.Gap == nil || wish != nil {
 		return nil
@@ -244,7 +243,7 @@ func mayLose(seg *pb.Segment, r *pb.EndSegmentRequest, wish *pb.PartitionResume)
 	return conflict("segment %s: cannot skip committed rows %s to %s because they have not been marked as lost", seg.Name, r.Gap.FromText, r.Gap.ToText)
 }
 
-// writeSegment returns the segment that takes the written rows of a table, nil if it has none.
+// writeSegment returns the consuming segment of the write partition, or nil.
 func (s *State) writeSegment(tableID uint32) *pb.Segment {
 	for seg := range s.PartitionSegments(tableID, api.WritePartition) {
 		if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
@@ -254,7 +253,7 @@ func (s *State) writeSegment(tableID uint32) *pb.Segment {
 	return nil
 }
 
-// endWritten ends the segment that takes written rows at the last of them.
+// endWritten ends the write segment after the last committed row and opens the next.
 func (t *tx) endWritten(tab *pb.Table, reason string) {
 	seg := t.writeSegment(tab.Id)
 	if seg == nil {
@@ -276,8 +275,7 @@ func (t *tx) endWritten(tab *pb.Table, reason string) {
 	t.openNext(tab, ended, 0, &pb.EndSegmentRequest{})
 }
 
-// truncate takes all rows of a table away. New ones get further numbers, in a segment of their
-// own.
+// truncate retires all rows of a table. Sequence numbers continue in a new segment.
 func (t *tx) truncate(tab *pb.Table) {
 	if seg := t.writeSegment(tab.Id); seg != nil && seg.FirstSeq < t.written(tab.Id) {
 		t.endWritten(tab, "truncate")

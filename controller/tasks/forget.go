@@ -10,13 +10,12 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Rows that a temporal table has forgotten are left out of its segments once for each horizon. One worker looks
-// at all segments together, and all of them are replaced in one step: a row may decide what another one, in
-// any other segment, means.
+// The expiry task removes the expired rows of a temporal table once per horizon. It rewrites all
+// segments in one subtask, because a row can supersede rows in any other segment.
 
 func init() {
 	Add(&Type{Name: schema.TaskForget, Plan: planForget, Always: func(s *Scope) bool { return s.Table.GetHorizon() != nil }})
-	Add(&Type{Name: schema.TaskErase, Urgent: true}) // its plan is made for the condition
+	Add(&Type{Name: schema.TaskErase, Urgent: true}) // planned per request, from its predicate
 }
 
 func planForget(s *Scope) ([]Unit, error) {
@@ -27,16 +26,17 @@ func planForget(s *Scope) ([]Unit, error) {
 	}
 	segs, waits := Past(s.State, s.Table.Id, h.Written)
 	if waits != nil || len(segs) == 0 {
-		return nil, nil // the next look finds them
+		return nil, nil // retried in a later pass
 	}
 	u := Together(s.Table.Id, segs, nil)
 	u.Marks = []Mark{{Table: s.Table.Id, Type: schema.TaskForget, Value: next, Was: was}}
 	return []Unit{u}, nil
 }
 
-// Past returns the segments that have the rows of a temporal table up to a number, in their order, and those behind
-// them that are in the deep store as well: each removal tells what is left of all rows below some number, which must
-// not fall. waits is one of the former that is not there yet, nil for none.
+// DurablePrefix returns the leading durable segments of a temporal table, which must cover the
+// first written rows. If they do not, waits is the first segment still to be uploaded. Later
+// durable segments are included because a removal records a digest of all rows below some sequence
+// number, which must never decrease.
 func Past(st *state.State, table uint32, written uint64) (segs []*pb.Segment, waits *pb.Segment) {
 	for seg := range st.PartitionSegments(table, api.WritePartition) {
 		switch {
@@ -52,7 +52,7 @@ func Past(st *state.State, table uint32, written uint64) (segs []*pb.Segment, wa
 	return segs, nil
 }
 
-// Together makes one unit of segments that are written anew in one step.
+// SingleSubtask returns one subtask that replaces all of segs atomically.
 func Together(table uint32, segs []*pb.Segment, settings json.RawMessage) Unit {
 	u := Unit{Table: table, Settings: settings}
 	for _, seg := range segs {

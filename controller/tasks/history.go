@@ -7,8 +7,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 )
 
-// UnitsOf returns where the units of a task stand, or what became of them. What was
-// not done when a task was cancelled stays WAITING or RUNNING.
+// SubtasksOf returns the subtask states and the plan of an open or finished task. Unfinished
+// subtasks of a cancelled task remain WAITING or RUNNING.
 func UnitsOf(st *state.State, job *pb.Job) ([]UnitState, Plan, error) {
 	plan, err := PlanOf(job)
 	if err != nil {

@@ -9,8 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 )
 
-// Lease is for how long a worker may be silent about a unit before it is given to
-// another one.
+// Lease is how long a worker may go without reporting before its subtask is reassigned.
 const Lease = 30 * time.Second
 
 // LoadRetryTimeout is how long servers may keep failing to load the output of an attempt before the
@@ -22,15 +21,15 @@ const LoadRetryTimeout = 30 * time.Second
 // result cannot be reported, would run forever as a single attempt.
 const MaxGrants = 4
 
-// Report is what a worker last said of an attempt.
+// Report is a worker's progress report on an attempt.
 type Report struct {
 	At          time.Time
 	Note        string
 	Done, Total uint64
 }
 
-// Leases is what the leader last heard of the attempts. It is soft state: a new
-// leader gives every worker a lease from its begin on.
+// Leases tracks worker reports on the leader. It is soft state: a new leader grants every attempt a
+// full lease. It is safe for concurrent use.
 type Leases struct {
 	mu       sync.Mutex // guards the fields below
 	since    time.Time
@@ -44,7 +43,7 @@ type attemptState struct {
 	failingSince time.Time // zero unless a server currently fails to load the output
 }
 
-// Begin forgets everything at the start of a leadership.
+// Begin resets all leases when a controller becomes the leader.
 func (l *Leases) Begin(now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -76,7 +75,7 @@ func (l *Leases) Grant(load uint64, now time.Time) bool {
 	return true
 }
 
-// Heard notes a report about an attempt.
+// Renew records a report, which extends the attempt's lease.
 func (l *Leases) Heard(load uint64, r Report) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -108,8 +107,7 @@ func (l *Leases) ObserveLoading(load uint64, failing bool, now time.Time) (timed
 	return failing && now.Sub(a.failingSince) > LoadRetryTimeout
 }
 
-// Expired returns the attempts whose workers have been silent for too long, and
-// forgets the reports about those that are over.
+// Expired returns the job's attempts whose lease has expired, and drops the state of finished ones.
 func (l *Leases) Expired(st *state.State, job *pb.Job, now time.Time) (out []*pb.Load) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -131,9 +129,8 @@ func (l *Leases) Expired(st *state.State, job *pb.Job, now time.Time) (out []*pb
 	return out
 }
 
-// Next returns the commands that would give a free worker units of the running
-// tasks, the best first. Those that it has already and does not know of come as
-// they are: the answer that told of them was lost.
+// Next returns candidate commands that assign subtasks to a worker, in priority order. They include
+// attempts that the worker owns but is not running, for example after a lost response.
 func Next(st *state.State, r *pb.LeaseUnitsRequest, now time.Time) (begin []*pb.BeginSwap) {
 	var urgent, others []*pb.BeginSwap
 	for job := range st.Jobs() {
@@ -143,11 +140,11 @@ func Next(st *state.State, r *pb.LeaseUnitsRequest, now time.Time) (begin []*pb.
 		}
 		plan, err := PlanOf(job)
 		if err != nil {
-			continue // its step tells
+			continue // reported when the job is advanced
 		}
 		for i, u := range Standing(st, job, plan) {
 			forgotten := u.Status == Running && u.Worker == r.InstanceId && !slices.Contains(r.Working, u.Load)
-			if !forgotten && !u.ready(now) || !stands(st, &plan.Units[i]) { // what has lost a segment expires
+			if !forgotten && !u.ready(now) || !stands(st, &plan.Units[i]) { // an attempt with stale inputs is left to expire
 				continue
 			}
 			cmd := plan.Units[i].begin(job, i, r.InstanceId)

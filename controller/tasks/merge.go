@@ -16,11 +16,10 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Streams make small segments for ever, and each costs every query something. So those
-// of REALTIME tables are merged by themselves: neighbours of a partition, as many as
-// make the new one at least twice as large as the largest of them, so that a row is
-// written again only as often as its segment doubles. Tables with a MergeRollupTask in
-// their config are merged as that says instead.
+// Streams and SQL writes keep producing small segments, each of which adds query overhead, so
+// adjacent segments of a partition are merged automatically. A merge must at least double its
+// largest input, which keeps write amplification logarithmic. Levels in a MergeRollupTask config
+// replace this policy.
 
 func init() {
 	Add(&Type{Name: schema.TaskMerge, Plan: planMerge, Always: func(s *Scope) bool {
@@ -31,25 +30,25 @@ func init() {
 // SettingMergeAge is the cluster setting that overrides mergeAge.
 const SettingMergeAge = "alluvium.merge.age"
 
-// Bounds of merges without a config.
+// Limits of automatic merges.
 const (
-	// mergeAge is how long ago a segment ended: servers and brokers may still be busy
-	// with the ends of younger ones.
+	// mergeAge is the minimum time since a segment ended, so that servers and brokers have finished
+	// the handoff.
 	mergeAge = 10 * time.Minute
-	// mergeFew is the least number of segments that are worth it, unless no younger one can ever join them.
+	// minMergeInputs is the minimum number of inputs, unless no later segment can join them.
 	mergeFew = 8
-	// mergeSpan is the longest time that rows of a segment lie apart, so that
-	// retention stays exact; and at most a tenth of the retention. Temporal tables have none.
+	// mergeSpan limits the time range of a merged segment, as does a tenth of the retention,
+	// because retention drops whole segments. Temporal tables have no limit.
 	mergeSpan = 24 * time.Hour
-	// mergeRows and mergeBytes bound the new segment, mergeMany the old ones.
+	// mergeRows and mergeBytes limit the output, and maxMergeInputs the number of inputs.
 	mergeRows  = 5_000_000
 	mergeBytes = 512 << 20
 	mergeMany  = 100
-	// maxUnits bounds one run.
+	// maxSubtasks is the default limit on subtasks per run.
 	maxUnits = 16
 )
 
-// mergeSettings are for the worker.
+// mergeSettings are the worker's parameters for a merge.
 type mergeSettings struct {
 	Level  string            `json:"level,omitempty"`
 	RollUp bool              `json:"rollUp,omitempty"`
@@ -65,7 +64,7 @@ func planMerge(s *Scope) ([]Unit, error) {
 	}
 	if len(levels) == 0 {
 		for run := range p.runs() {
-			if p.inPlace(run[0]) { // files of batch loads are as large as somebody wanted them
+			if p.inPlace(run[0]) { // batch segments keep the size that the user chose
 				p.grow(run)
 				p.aggregate(run)
 			}
@@ -78,16 +77,16 @@ func planMerge(s *Scope) ([]Unit, error) {
 	return p.units, p.err
 }
 
-// merger collects the units of a plan.
+// merger collects the subtasks of a merge plan.
 type merger struct {
 	s     *Scope
 	most  int
 	units []Unit
-	taken map[string]bool // segments in units
+	taken map[string]bool // segments already in a subtask
 	err   error
 }
 
-// add makes a unit of segments.
+// add adds a subtask that merges segs, unless the plan is full.
 func (p *merger) add(segs []*pb.Segment, how mergeSettings) {
 	if len(p.units) >= p.most {
 		return
@@ -114,11 +113,12 @@ func (p *merger) add(segs []*pb.Segment, how mergeSettings) {
 	p.units = append(p.units, u)
 }
 
-// aggregatedLevel marks a segment whose rows were combined by its table's rules, and by no level of a config.
+// aggregatedLevel marks a segment rolled up by the table's ingestion rules rather than by a
+// configured level.
 const aggregatedLevel = "aggregated"
 
-// aggregate makes a unit of each segment whose rows are yet to be combined, and that no merge takes: it may be too
-// large for one, or never get enough neighbours.
+// aggregate adds a rollup subtask for each eligible segment that no merge covers, because it may be
+// too large or never get enough neighbors.
 func (p *merger) aggregate(run []*pb.Segment) {
 	if !p.s.Def.Config.Ingestion.RollsUp() {
 		return
@@ -130,15 +130,15 @@ func (p *merger) aggregate(run []*pb.Segment) {
 	}
 }
 
-// wasAggregated tells whether the rules that a segment was read by let its rows be combined. Those of before
-// a table had such rules are records, and stay so.
+// wasAggregated reports whether seg was ingested under rollup rules. Earlier rows are never rolled
+// up.
 func (p *merger) wasAggregated(seg *pb.Segment) bool {
 	then, err := api.DecodeTableAt(p.s.Table, seg.SchemaVersion)
 	return err == nil && then.Config.Ingestion.RollsUp()
 }
 
-// runs yields lists of segments that one may stand for: those of a stream that follow
-// one another, and all of an OFFLINE table.
+// runs yields lists of mergeable segments: consecutive segments of a partition, or batch segments
+// with the same schema version.
 func (p *merger) runs() func(yield func([]*pb.Segment) bool) {
 	age := mergeAge
 	if d, err := time.ParseDuration(p.s.State.Setting(SettingMergeAge)); err == nil {
@@ -155,10 +155,10 @@ func (p *merger) runs() func(yield func([]*pb.Segment) bool) {
 		for seg := range p.s.State.TableSegments(p.s.Table.Id) {
 			ready := api.Visible(seg) && seg.Status == pb.SegmentStatus_SEGMENT_DURABLE && seg.EndedMicros <= oldest && !p.taken[seg.Name]
 			if !api.Visible(seg) {
-				continue // it is no part of the partition
+				continue // does not interrupt a run
 			}
 			if n := len(run); n > 0 && seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING && run[n-1].Partition == seg.Partition {
-				run = run[:n-1] // whoever begins to consume looks for the segment before
+				run = run[:n-1] // a starting consumer needs the previous segment
 			}
 			if len(run) > 0 && !(ready && p.joins(run[len(run)-1], seg)) && !flush() {
 				return
@@ -171,7 +171,7 @@ func (p *merger) runs() func(yield func([]*pb.Segment) bool) {
 	}
 }
 
-// joins tells whether one segment can hold the rows of both.
+// joins reports whether a and b can be merged.
 func (p *merger) joins(a, b *pb.Segment) bool {
 	if a.SchemaVersion != b.SchemaVersion {
 		return false
@@ -188,7 +188,7 @@ func (p *merger) grow(run []*pb.Segment) {
 		span = min(span, r/10)
 	}
 	if p.s.Table.GetTemporal() {
-		span = math.MaxInt64 // no segment of it is ever dropped for its age, and each one costs every question about a key
+		span = math.MaxInt64 // retention never drops its segments, and each one slows key lookups
 	}
 	for from := 0; from < len(run); {
 		w := window{span: span, def: p.s.Def}
@@ -201,7 +201,7 @@ func (p *merger) grow(run []*pb.Segment) {
 			continue
 		}
 		if w.largest*2 > w.rows && w.rows > 0 {
-			from += w.at + 1 // it has more than all others together
+			from += w.at + 1 // skip past a segment that the merge would not double
 			continue
 		}
 		if to-from >= mergeFew || w.past && to-from > 1 {
@@ -211,15 +211,15 @@ func (p *merger) grow(run []*pb.Segment) {
 	}
 }
 
-// window is a list of neighbours that grows as long as they may become one.
+// window accumulates adjacent segments up to the merge limits.
 type window struct {
 	span           time.Duration
 	def            *schema.Table
-	n, at          int // at is the place of the largest
+	n, at          int // at is the index of the largest segment
 	rows, bytes    uint64
 	largest        uint64
 	oldest, newest int64
-	past           bool // the next one is of another time
+	past           bool // the next segment would exceed span
 }
 
 func (w *window) take(seg *pb.Segment) bool {
@@ -280,8 +280,8 @@ func mergeLevels(c schema.TaskConfig) []mergeLevel {
 	return out
 }
 
-// level plans the merges of a level: segments of one bucket become one as long as it
-// has not too many rows. Those that were merged by the level alone stay.
+// level plans one level, merging each bucket's segments up to the row limit. It skips groups that
+// this level has already processed.
 func (p *merger) level(levels []mergeLevel, at int) {
 	l := &levels[at]
 	how := mergeSettings{Level: l.name, RollUp: l.rollUp}
@@ -307,7 +307,7 @@ func (p *merger) level(levels []mergeLevel, at int) {
 		for _, seg := range run {
 			b, ok := p.bucketOf(seg, l)
 			fits := ok && rank(seg) <= at && seg.Rows <= l.rows
-			between := !fits && p.inPlace(seg) // its neighbours do not follow one another
+			between := !fits && p.inPlace(seg) // it separates its neighbors
 			if len(list) > 0 && (!ok || between || b != bucket || rows+seg.Rows > l.rows || len(list) == mergeMany) {
 				flush(list)
 				list, rows = nil, 0
@@ -320,9 +320,8 @@ func (p *merger) level(levels []mergeLevel, at int) {
 	}
 }
 
-// bucketOf returns the bucket of a segment, false when it is none of the level's
-// business: it has no times, is too young, or lies in several buckets of an OFFLINE
-// table, which are replaced by ranges of time.
+// bucketOf returns the time bucket of seg. It returns false if seg has no time range, is too
+// recent, or is a batch segment that spans buckets, since batch data is replaced by time range.
 func (p *merger) bucketOf(seg *pb.Segment, l *mergeLevel) (int64, bool) {
 	oldest, newest, ok := api.SegmentTimes(p.s.Def, seg)
 	width := l.bucket.Microseconds()

@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// TestTemporalSegmentsGrowForYears: retention drops no segment of a temporal table, so that one may have the rows of any time.
+// TestTemporalSegmentsGrowForYears checks that mergeSpan does not apply to temporal tables.
 func TestTemporalSegmentsGrowForYears(t *testing.T) {
 	var run []*pb.Segment
 	for week := range 60 {

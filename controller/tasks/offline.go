@@ -16,11 +16,10 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// The sealed rows of a stream become files of the OFFLINE half of a hybrid table, one
-// bucket of time after the other. The mark of the task is the time up to which this is
-// done: it is set in the step in which the new segments become visible, so that no row
-// is moved twice, whoever dies meanwhile. Then the time boundary follows, and until it
-// does the REALTIME half answers for these rows.
+// RealtimeToOfflineSegmentsTask copies sealed rows to the OFFLINE table of a hybrid table, one time
+// bucket at a time. Its watermark advances in the log entry that makes the new segments visible, so
+// a crash never copies a row twice. The REALTIME table serves the rows until the time boundary
+// follows.
 
 func init() { Add(&Type{Name: schema.TaskRealtimeToOffline, Plan: planOffline}) }
 
@@ -30,25 +29,25 @@ const (
 	moveBuffer = 48 * time.Hour
 )
 
-// MoveSettings are for the worker: which rows it takes and what it makes of them.
+// MoveSettings are the worker's parameters for a RealtimeToOfflineSegmentsTask.
 type MoveSettings struct {
-	// From and To bound the time column, as its values are written; To is none of them.
+	// From (inclusive) and To (exclusive) are literals of the time column.
 	From   string            `json:"from"`
 	To     string            `json:"to"`
-	Newest int64             `json:"newest"` // the last time before To, as segments have it
-	Rows   int               `json:"rows"`   // of a new segment, at most
+	Newest int64             `json:"newest"` // last time before To, in the unit of Segment.MaxTime
+	Rows   int               `json:"rows"`   // maximum per new segment
 	RollUp bool              `json:"rollUp,omitempty"`
 	Sums   map[string]string `json:"aggregations,omitempty"`
 	Round  map[string]int64  `json:"round,omitempty"`
 }
 
-// MoveMark is the mark of the task, as Pinot writes it.
+// MoveMark is the task's watermark, in Pinot's format.
 type MoveMark struct {
 	Watermark int64 `json:"watermarkMs"`
 }
 
-// MovedUntil returns the time in µs up to which rows of a REALTIME table are in the other
-// half; ok is false before the first were moved.
+// MovedUntil returns the watermark of a REALTIME table in Unix microseconds. ok is false before the
+// first move.
 func MovedUntil(tab *pb.Table) (at int64, ok bool) {
 	var m MoveMark
 	raw := tab.GetTaskMarks()[schema.TaskRealtimeToOffline]
@@ -80,7 +79,7 @@ func planOffline(s *Scope) ([]Unit, error) {
 	m := &mover{s: s, field: &s.Def.Schema.Fields[at]}
 	tick := m.field.Tick()
 	bucket := max(s.Settings.Period("bucketTimePeriod", moveBucket), tick, time.Millisecond)
-	m.bucket = (bucket + (tick-bucket%tick)%tick).Microseconds() // one that ends within a tick would lose rows
+	m.bucket = (bucket + (tick-bucket%tick)%tick).Microseconds() // round up: a bucket ending within a tick would lose rows
 	m.collect()
 	from, to, ok := m.window(offline)
 	if !ok || to > s.Now.Add(-s.Settings.Period("bufferTimePeriod", moveBuffer)).UnixMicro() || !m.complete(to) {
@@ -89,8 +88,8 @@ func planOffline(s *Scope) ([]Unit, error) {
 	return m.unit(offline, from, to)
 }
 
-// takesFiles tells whether a load is open beside the stream. Its rows are old, and would never be moved once the
-// mark has passed them.
+// hasOpenBackfill reports whether a batch load is open on the REALTIME table. Its rows would never
+// be moved if the watermark passed them.
 func takesFiles(s *Scope) bool {
 	for l := range s.State.TableLoads(s.Table.Id) {
 		if l.Status == pb.LoadStatus_LOAD_OPEN && l.Mode == pb.LoadMode_LOAD_APPEND {
@@ -128,14 +127,13 @@ func (m *mover) collect() {
 	}
 }
 
-// strayBuckets is how many buckets may pass before a segment ends that has rows of the
-// next one. Segments tell only of their oldest and newest row, and a single wrong time,
-// such as 0, would else cost a run for each bucket since 1970: what lies further back
-// than this is moved in one run.
+// strayBuckets guards against outliers. Only a segment's time range is known, so one row at time 0
+// would cause a run for every bucket since 1970. If no segment ends within this many buckets, they
+// are all moved in one run.
 const strayBuckets = 32
 
-// window returns the next bucket with rows: from where the last one ended, or where the
-// OFFLINE half ends that had rows before.
+// window returns the next non-empty time range after the watermark or, on the first run, after the
+// existing OFFLINE rows.
 func (m *mover) window(offline *pb.Table) (from, to int64, ok bool) {
 	from, moved := MovedUntil(m.s.Table)
 	if !moved {
@@ -158,8 +156,8 @@ func (m *mover) window(offline *pb.Table) (from, to int64, ok bool) {
 	return max(start, from), to, true
 }
 
-// begin returns where the first move begins. Files with times that lie ahead say nothing
-// about how far files have come.
+// begin returns the end of the existing OFFLINE data, ignoring segments more than a day in the
+// future.
 func (m *mover) begin(offline *pb.Table) int64 {
 	from, latest := int64(0), m.s.Now.Add(24*time.Hour).UnixMicro()
 	for seg := range m.s.State.TableSegments(offline.Id) {

@@ -34,7 +34,7 @@ func newHalves(t *testing.T) *halves {
 		`,"tableIndexConfig":{"streamConfigs":{"streamType":"kafka","stream.kafka.topic.name":"t","stream.kafka.broker.list":"localhost:9092"}}`)}
 }
 
-// add puts a segment with rows of some hours, both included; status DURABLE.
+// add adds a durable segment that covers the hours [from, to].
 func (h *halves) add(tab *pb.Table, name string, from, to int64) *pb.Segment {
 	seg := &pb.Segment{Name: name, TableId: tab.Id, Sequence: uint64(len(h.segments)), Status: pb.SegmentStatus_SEGMENT_DURABLE, Uri: "file:///" + name,
 		Rows: 1, HasTime: true, MinTime: from, MaxTime: to, SchemaVersion: 1}
@@ -42,7 +42,7 @@ func (h *halves) add(tab *pb.Table, name string, from, to int64) *pb.Segment {
 	return seg
 }
 
-// state returns the cluster's state with the halves that there are.
+// state returns a state with the fixture's tables and segments.
 func (h *halves) state() *state.State {
 	h.t.Helper()
 	st, err := state.Assemble(func(yield func(*pb.Change) bool) {
@@ -63,7 +63,7 @@ func (h *halves) state() *state.State {
 	return st
 }
 
-// units returns the plan of an hour.
+// units plans the subtasks at hour now.
 func (h *halves) units(now int64, sealed func(*pb.Table, int64, int64) bool) ([]Unit, error) {
 	h.t.Helper()
 	def, err := api.DecodeTable(h.realtime)
@@ -133,8 +133,8 @@ func TestMovesBucketAfterBucket(t *testing.T) {
 	f("no other half", 1000, all, "nothing "+errNoOffline.Error())
 }
 
-// TestMovesStrayRowsAtOnce: a row with the time 0 does not cost a run for each bucket since,
-// and one that lies ahead does not end that.
+// TestMovesStrayRowsAtOnce checks that a row at time 0 costs only one run, even if the segment also
+// has a future row.
 func TestMovesStrayRowsAtOnce(t *testing.T) {
 	h := newHalves(t)
 	h.add(h.realtime, "a", 0, 1_000_000).EndedMicros = 5003 * 3600 * 1e6
@@ -148,7 +148,7 @@ func TestMovesStrayRowsAtOnce(t *testing.T) {
 	}
 }
 
-// TestMovesOnce: a plan that was made before another run ended would move its rows again.
+// TestMovesOnce checks that a plan with a stale watermark is not executed.
 func TestMovesOnce(t *testing.T) {
 	h := newHalves(t)
 	h.add(h.realtime, "a", 103, 109)
@@ -167,7 +167,7 @@ func TestMovesOnce(t *testing.T) {
 	f(Overtook)
 	h.realtime.TaskMarks = nil
 	f(Waiting)
-	h.offline = nil // else no worker would get anything to do
+	h.offline = nil // the subtask must not stay queued
 	f(Overtook)
 }
 
@@ -180,8 +180,7 @@ func TestBucketsHoldWholeTicks(t *testing.T) {
 	}
 }
 
-// TestLevelsMergeNeighbours: what a higher level has merged lies between two segments of a
-// stream, so that they cannot become one.
+// TestLevelsMergeNeighbours checks that a level does not merge across a segment of a higher level.
 func TestLevelsMergeNeighbours(t *testing.T) {
 	h := newHalves(t)
 	for i, name := range []string{"a", "b", "c"} {

@@ -7,18 +7,17 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Files that nobody needs stay in the deep store when a process dies between an upload
-// and its entry in the log, or a table is deleted while segments are uploaded.
+// The orphan task deletes unreferenced deep store files. They arise when a process dies between an
+// upload and its log entry, or a table is dropped during an upload.
 
 func init() {
 	Add(&Type{Name: schema.TaskOrphans, Plan: planOrphans, Cluster: true, Every: 24 * time.Hour})
 }
 
-// orphanAge is how old a file must be before it can count as forgotten. What is being
-// uploaded or loaded is younger.
+// orphanAge is the minimum age of an orphan, which protects uploads and loads in progress.
 const orphanAge = 48 * time.Hour
 
-// OrphanSettings are for the worker.
+// OrphanSettings are the worker's parameters for deleting orphaned files.
 type OrphanSettings struct {
 	OlderThan time.Duration `json:"olderThanNanos"`
 	DryRun    bool          `json:"dryRun,omitempty"`

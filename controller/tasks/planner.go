@@ -12,20 +12,20 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// restingTables are looked at so seldom: their segments only become older.
+// idleCheckInterval is how often tables without segment changes are checked.
 const restingTables = 10 * time.Minute
 
-// Planner finds out which tasks are due. It is the leader's memory of when it looked
-// at what; without it, tables are merely looked at once more.
+// Planner finds the tasks that are due. It holds soft state on the leader in order to skip
+// unchanged tables. It is safe for concurrent use.
 type Planner struct {
-	// Sealed is that of Scope. It is set before the first look.
+	// Sealed is passed on as Scope.Sealed. Set it before calling Due.
 	Sealed func(tab *pb.Table, before, late int64) bool
 
 	mu     sync.Mutex
-	last   *state.State          // at the previous look
-	looked map[uint32]time.Time  // by table
+	last   *state.State          // state in the previous pass
+	looked map[uint32]time.Time  // last check, by table
 	turn   map[uint32]string     // by table, the type of task that began last
-	runs   map[subject]time.Time // up to when schedules were looked at
+	runs   map[subject]time.Time // when each schedule was last evaluated
 	notes  map[subject]Note
 	defs   map[uint32]*definition // of tables
 }
@@ -41,31 +41,30 @@ type definition struct {
 	def *schema.Table
 }
 
-// Note is what the last look at a table brought, for people who wonder why there is
-// no task.
+// Note is the outcome of a planning attempt, for diagnostics.
 type Note struct {
 	At    time.Time
 	Units int
 	Error string
 }
 
-// NewPlanner returns a Planner that has looked at nothing.
+// NewPlanner returns an empty Planner.
 func NewPlanner() *Planner {
 	return &Planner{looked: map[uint32]time.Time{}, turn: map[uint32]string{}, runs: map[subject]time.Time{}, notes: map[subject]Note{}, defs: map[uint32]*definition{}}
 }
 
-// LastLook returns what the last look at a table for a type of task brought.
+// LastCheck returns the outcome of the last planning attempt for a task type and table.
 func (p *Planner) LastLook(kind string, table uint32) Note {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.notes[subject{kind, table}]
 }
 
-// SettingTasks is the cluster setting that keeps all tasks from beginning by
-// themselves when it is off; with a dot and a type behind it, those of the type.
+// SettingTasks is the cluster setting that disables automatic tasks if it is "off". With the suffix
+// .TYPE it applies to one type.
 const SettingTasks = "alluvium.tasks"
 
-// Stopped tells whether tasks of a type do not begin by themselves.
+// Stopped reports whether automatic tasks of a type are disabled.
 func Stopped(st *state.State, kind string) bool {
 	return st.Setting(SettingTasks) == "off" || st.Setting(SettingTasks+"."+kind) == "off"
 }
@@ -91,12 +90,12 @@ func (p *Planner) Due(st *state.State, now time.Time) (out []*pb.Job) {
 	p.last = st
 	encrypts, _ := api.Encrypts(st.Instances())
 	for tab := range st.Tables() {
-		if d := p.defs[tab.Id]; encrypts && d != nil && d.msg != tab { // it may have another key, or have got its own back
+		if d := p.defs[tab.Id]; encrypts && d != nil && d.msg != tab { // its key may have changed or become available
 			changed[tab.Id] = true
 		}
 		resting := !changed[tab.Id] && now.Sub(p.looked[tab.Id]) < restingTables
 		if locked[Lock(tab.Id)] {
-			p.looked[tab.Id] = time.Time{} // again when that job is over
+			p.looked[tab.Id] = time.Time{} // recheck when that job ends
 			continue
 		}
 		if job := p.look(st, tab, now, resting); job != nil {
@@ -115,12 +114,12 @@ func (p *Planner) Due(st *state.State, now time.Time) (out []*pb.Job) {
 	return out
 }
 
-// look returns the job of the next type of task that has work on a table. They take
-// turns: one that always has work, or always fails, keeps no other one from running.
+// nextJob returns a job for a table, or nil. Task types are tried round-robin, so that one that
+// always has work or always fails cannot starve the others.
 func (p *Planner) look(st *state.State, tab *pb.Table, now time.Time, resting bool) *pb.Job {
 	def := p.define(tab)
 	if def == nil {
-		return nil // of a newer release
+		return nil // config from a newer release
 	}
 	if !resting {
 		p.looked[tab.Id] = now
@@ -170,7 +169,7 @@ func (p *Planner) plan(t *Type, s *Scope) *pb.Job {
 	return job
 }
 
-// Make returns the job of what there is to do for a type of task, nil for nothing.
+// Make plans a task and returns its job, or nil if there is no work.
 func Make(t *Type, s *Scope, owner string) (*pb.Job, error) {
 	units, err := t.Plan(s)
 	if err != nil || len(units) == 0 {
@@ -179,7 +178,7 @@ func Make(t *Type, s *Scope, owner string) (*pb.Job, error) {
 	return Job(t.Name, s.Table, owner, Plan{Settings: s.Settings, Units: units})
 }
 
-// scheduled tells whether a time of a schedule has come since the last look.
+// scheduled reports whether a cron schedule has fired since the last call.
 func (p *Planner) scheduled(kind string, table uint32, when string, now time.Time) bool {
 	s, err := schema.ParseTaskSchedule(when)
 	if err != nil {
@@ -195,7 +194,7 @@ func (p *Planner) scheduled(kind string, table uint32, when string, now time.Tim
 	return !next.IsZero() && !next.After(now)
 }
 
-// due tells whether a type of task that runs every so often has not done so lately.
+// due reports whether a periodic task type has not started within its period.
 func due(st *state.State, t *Type, now time.Time) bool {
 	for job := range st.Jobs() {
 		if job.Kind == t.Name && now.Sub(time.UnixMicro(job.CreatedMicros)) < t.Every {
@@ -205,7 +204,7 @@ func due(st *state.State, t *Type, now time.Time) bool {
 	return t.Every > 0
 }
 
-// Forget drops what is remembered of tables that are gone.
+// Prune drops the state of deleted tables.
 func (p *Planner) Forget(st *state.State) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -49,7 +49,7 @@ func offline(t *testing.T, tasks string, times ...[2]int64) *state.State {
 	return st
 }
 
-// planned prints the units of the jobs that are due.
+// planned formats the subtasks of the jobs that are due.
 func planned(t *testing.T, p *Planner, st *state.State, now time.Time) string {
 	t.Helper()
 	var out []string
@@ -85,7 +85,7 @@ func TestMergeLevels(t *testing.T) {
 	f(`{"MergeRollupTask":{"1day.bucketTimePeriod":"1d","tableMaxNumTasks":"1"}}`, "s0+s2", two...)
 	f(`{"MergeRollupTask":{"1day.bucketTimePeriod":"1d","1day.maxNumRecordsPerSegment":"150"}}`, "", two...)
 	f(`{"MergeRollupTask":{"1day.bucketTimePeriod":"1d","1day.bufferTimePeriod":"6d"}}`, "s0+s2", two...)
-	f(`{"MergeRollupTask":{"1day.bucketTimePeriod":"1d"}}`, "", at(3, 1), [2]int64{day(3), day(4)}) // one lies in two buckets
+	f(`{"MergeRollupTask":{"1day.bucketTimePeriod":"1d"}}`, "", at(3, 1), [2]int64{day(3), day(4)}) // one spans two buckets
 	f(`{"MergeRollupTask":{"1day.bucketTimePeriod":"1d","1day.mergeType":"rollup"}}`, "s0", at(3, 1))
 	f(`{"MergeRollupTask":{"1week.bucketTimePeriod":"7d","1day.bucketTimePeriod":"1d"}}`, "s0+s2 s1+s3", two...) // a week later
 }
@@ -105,7 +105,7 @@ func TestSchedule(t *testing.T) {
 	}
 }
 
-// TestTypesTakeTurns: a type that always has work, or fails each time, leaves room for others.
+// TestTypesTakeTurns checks that a busy task type does not starve the others.
 func TestTypesTakeTurns(t *testing.T) {
 	st := offline(t, `{"MergeRollupTask":{"1day.bucketTimePeriod":"1d"},"RefreshSegmentTask":{}}`, [2]int64{day(3), day(3) + 1}, [2]int64{day(3), day(3) + 1})
 	p := NewPlanner()

@@ -11,8 +11,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// A table that gets another key keeps its segments, which the old one still opens. This task writes them anew, so that
-// the old key can go. It begins by itself where the cluster encrypts; keys of S3 alone wait until somebody asks.
+// After a key change, existing segments still need the old key. The re-encryption task rewrites
+// them so that it can be retired. It runs automatically if the cluster encrypts, and otherwise (S3
+// encryption only) on request.
 
 func init() {
 	Add(&Type{Name: schema.TaskReencrypt, Plan: planReencrypt, Always: func(s *Scope) bool {
@@ -29,7 +30,7 @@ func planReencrypt(s *Scope) ([]Unit, error) {
 	if e.Key == "" {
 		var err error
 		if e.Key, err = api.ClusterKey(s.State.Instances()); err != nil {
-			return nil, err // minions would write by the one key what is then not by the other
+			return nil, err // instances disagree, so minions might use the wrong key
 		}
 	}
 	var since int64
@@ -46,8 +47,9 @@ func planReencrypt(s *Scope) ([]Unit, error) {
 	return units[:min(len(units), s.Settings.Whole(schema.TaskMaxUnits, maxUnits))], nil
 }
 
-// encryptedAs tells whether a segment is encrypted as a table asks since a time in µs. Which key an alias meant only
-// that time can tell, and nothing of a file that another table wrote.
+// encryptedAs reports whether seg matches e, which has been in effect from since (Unix
+// microseconds). A KMS alias cannot be compared with an ARN, so it matches if this table wrote the
+// file after since.
 func encryptedAs(seg *pb.Segment, e schema.Encryption, since int64) bool {
 	switch {
 	case seg.EncryptedBy != e.Key, seg.Encryption != e.SSE:
@@ -60,12 +62,12 @@ func encryptedAs(seg *pb.Segment, e schema.Encryption, since int64) bool {
 	return seg.FileOf == "" && seg.CommittedMicros >= since
 }
 
-// KeyChangedAt returns when a table got the key that it has, in µs; 0 if it is not known to have had another one.
+// KeyChangedAt returns the time of a table's last known key change in Unix microseconds, or 0.
 func KeyChangedAt(st *state.State, tab *pb.Table) int64 {
 	return changedAt(st, tab, func(e schema.Encryption) string { return e.Key })
 }
 
-// changedAt returns when a part of a table's encryption became what it is.
+// changedAt returns when part of a table's encryption config last changed.
 func changedAt(st *state.State, tab *pb.Table, part func(schema.Encryption) string) (micros int64) {
 	now := part(api.Encryption(tab.ConfigJson))
 	for _, v := range slices.Backward(slices.Collect(st.TableVersions(tab.Id))) {
@@ -77,7 +79,8 @@ func changedAt(st *state.State, tab *pb.Table, part func(schema.Encryption) stri
 	return 0
 }
 
-// EncryptionChanged tells whether the table of a piece asks for another encryption than when the piece began.
+// EncryptionChanged reports whether the table's encryption config has changed since the attempt l
+// began.
 func EncryptionChanged(st *state.State, l *pb.Load) bool {
 	tab := st.Table(l.TableId)
 	if tab == nil || tab.Version == l.TableVersion {

@@ -9,16 +9,16 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Servers read segments of older schemas and configs, and derive files with today's
-// indexes by themselves. This task does it once for all of them, in the deep store: new
-// servers then find the indexes there, and dropped columns cost no space any more.
+// Servers build missing indexes for old segments locally. The refresh task rewrites such segments
+// in the deep store, so that new servers need not repeat that work and dropped columns take no
+// space.
 
 func init() {
 	Add(&Type{Name: schema.TaskRefresh, Plan: planRefresh})
-	Add(&Type{Name: schema.TaskPurge, Urgent: true}) // its plan is made for the condition
+	Add(&Type{Name: schema.TaskPurge, Urgent: true}) // planned per request, from its predicate
 }
 
-// Bounds of a unit of segments that are written anew one by one.
+// Limits of one rewrite subtask.
 const (
 	rewriteMany  = 16
 	rewriteBytes = 256 << 20
@@ -39,14 +39,15 @@ func planRefresh(s *Scope) ([]Unit, error) {
 	return units[:min(len(units), s.Settings.Whole(schema.TaskMaxUnits, maxUnits))], nil
 }
 
-// borrowedKey tells a file of another table that is not known to be encrypted as this one asks: its
-// versions say nothing of how that was written. Segments name keys by their ARN, which ends with the id.
+// borrowedKey reports whether seg shares another table's file whose S3 encryption may differ from
+// e. This table's version history says nothing about that file. A key's ARN ends with its ID.
 func borrowedKey(seg *pb.Segment, e schema.Encryption) bool {
 	return seg.FileOf != "" && e.SSE != "" && (seg.Encryption != e.SSE || !strings.HasSuffix(seg.KmsKey, e.KMSKey))
 }
 
-// Rewrite makes units of segments that are written anew one by one. Those of loads get no unit together with
-// those that have their place in a partition: the log takes a swap of one kind or of the other.
+// Rewrite returns subtasks that rewrite each segment individually. Batch, stream and SQL segments
+// go to separate subtasks, because the state machine rejects a swap that mixes batch segments with
+// others.
 func Rewrite(table uint32, segs []*pb.Segment, settings json.RawMessage) (out []Unit) {
 	for i, seg := range segs {
 		n := len(out)
@@ -60,19 +61,20 @@ func Rewrite(table uint32, segs []*pb.Segment, settings json.RawMessage) (out []
 	return out
 }
 
-// ofOtherSource tells that only one of two segments is in the partition of SQL, or in that of loads beside a stream.
+// ofOtherSource reports whether a and b are in different partitions, one of which is the write or
+// load partition.
 func ofOtherSource(a, b *pb.Segment) bool {
 	return a.Partition != b.Partition && max(a.Partition, b.Partition) >= api.WritePartition
 }
 
-// layouts are those that the versions of a table asked for, oldest first.
+// layouts is the history of a table's layouts, oldest first.
 type layouts struct {
 	now    string
 	since  []int64
 	layout []string
 }
 
-// layoutOf stands for how the files of a table are written: their indexes, and their encryption.
+// layoutOf returns a fingerprint of a table's index and S3 encryption config.
 func layoutOf(def *schema.Table) string {
 	return def.Layout() + " " + def.Config.Encryption.SSE + " " + def.Config.Encryption.KMSKey
 }
@@ -82,7 +84,7 @@ func layoutsOf(s *Scope) (l layouts) {
 	for v := range s.State.TableVersions(s.Table.Id) {
 		old := &pb.Table{Id: s.Table.Id, Name: s.Table.Name, Type: s.Table.Type, SchemaJson: s.Table.SchemaJson, ConfigJson: v.ConfigJson,
 			SchemaVersion: s.Table.SchemaVersion, ColumnIds: s.Table.ColumnIds, NextColumnId: s.Table.NextColumnId}
-		layout := "" // of a config that cannot be read any more: whatever it was, it is old
+		layout := "" // an unparsable config counts as outdated
 		if def, err := api.DecodeTable(old); err == nil {
 			layout = layoutOf(def)
 		}

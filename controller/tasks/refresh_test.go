@@ -20,10 +20,10 @@ func TestBorrowedKey(t *testing.T) {
 	f("s", "AES256", "", true)
 	f("s", "aws:kms", "one", false)
 	f("s", "", "", false)
-	f("", "aws:kms", "alias/one", false) // what was written anew stays
+	f("", "aws:kms", "alias/one", false) // the table's own file
 }
 
-// The log refuses a swap that has segments of loads beside those of a stream or of SQL.
+// The state machine rejects a swap that mixes batch segments with stream or SQL segments.
 func TestRewriteKeepsSourcesApart(t *testing.T) {
 	units := Rewrite(1, []*pb.Segment{{Partition: 0}, {Partition: 1}, {Partition: api.WritePartition}, {Partition: api.LoadPartition}, {Partition: api.LoadPartition}}, nil)
 	if len(units) != 3 || len(units[0].Replaces) != 2 || len(units[2].Replaces) != 2 {

@@ -24,11 +24,9 @@ var (
 	seed = flag.Uint64("seed", 0, "run this one alone, with its story")
 )
 
-// TestSimulation lets a table live in virtual time: streams seal small segments, workers
-// merge them, die, fall silent and go on with units that others have by now, leaders
-// are lost, jobs are paused and cancelled, segments expire. At each
-// moment queries see every row that was not deleted exactly once, and the ledger is
-// exact; in the end all tasks are over and few segments are left.
+// TestSimulation runs merges in virtual time with worker crashes, expired leases, leader changes,
+// job operations and retention. Every live row must always be visible exactly once. In the end, all
+// tasks must finish and leave few segments.
 func TestSimulation(t *testing.T) {
 	if *seed != 0 {
 		simulate(t, *seed, true)
@@ -48,12 +46,12 @@ const (
 	rowsOfOne  = 100
 )
 
-// simWork is a unit in the hands of a worker.
+// simWork is a subtask running on a worker.
 type simWork struct {
 	worker string
 	load   *pb.Load
 	ends   time.Time
-	silent bool // it works on, and nobody hears of it
+	silent bool // keeps working but stops reporting
 }
 
 type sim struct {
@@ -106,7 +104,7 @@ func (s *sim) fail(format string, args ...any) {
 	s.t.Errorf(format, args...)
 }
 
-// apply brings a command into the state and decodes its answer; a refusal is no fault.
+// apply applies a command and decodes its response into out.
 func (s *sim) apply(cmd *pb.Command, out proto.Message) error {
 	cmd.TimeMicros = s.now.UnixMicro()
 	state.SetVersion(cmd, state.CommandVersion)
@@ -124,7 +122,7 @@ func (s *sim) must(cmd *pb.Command) {
 	}
 }
 
-// lead begins a leadership: nothing is remembered.
+// lead simulates a new leader, with empty soft state.
 func (s *sim) lead() {
 	s.planner, s.leases = NewPlanner(), &Leases{}
 	s.leases.Begin(s.now)
@@ -167,7 +165,7 @@ func (s *sim) seal(partition uint32) {
 	s.must(&pb.Command{Body: &pb.Command_DurableSegment{DurableSegment: &pb.DurableSegmentRequest{Segment: seg.Name, Uri: "file:///" + seg.Name}}})
 }
 
-// step is one tick of everybody.
+// step advances the simulation by one tick.
 func (s *sim) step() {
 	s.now = s.now.Add(tick)
 	if !s.calm && s.rnd.IntN(3) == 0 {
@@ -212,7 +210,7 @@ func (s *sim) leader() {
 	}
 }
 
-// tend is the step of a running task.
+// advance runs the leader's step for one task.
 func (s *sim) tend(job *pb.Job) {
 	plan, err := PlanOf(job)
 	if err != nil {
@@ -238,7 +236,7 @@ func (s *sim) tend(job *pb.Job) {
 	}
 }
 
-// lease lets a worker ask for a unit when it has none.
+// lease requests a subtask for an idle worker.
 func (s *sim) lease(worker string) {
 	r := &pb.LeaseUnitsRequest{InstanceId: worker, Kinds: Names(), Free: 1}
 	for _, w := range s.work {
@@ -261,7 +259,7 @@ func (s *sim) lease(worker string) {
 	}
 }
 
-// build lets workers report, and end what they are done with.
+// build renews leases and stages finished work.
 func (s *sim) build() {
 	s.work = slices.DeleteFunc(s.work, func(w *simWork) bool {
 		if s.now.Before(w.ends) {
@@ -305,7 +303,7 @@ func (s *sim) merged(l *pb.Load) *pb.Segment {
 	return out
 }
 
-// event is something that nobody planned.
+// event injects one random event.
 func (s *sim) event() {
 	switch s.rnd.IntN(6) {
 	case 0:

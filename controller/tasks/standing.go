@@ -10,52 +10,51 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 )
 
-// Status is where a unit stands.
+// Status is the status of a subtask.
 type Status string
 
-// The statuses of units.
+// Subtask statuses.
 const (
 	Waiting  Status = "WAITING"   // for a worker
-	Running  Status = "RUNNING"   // a worker makes the new segments
+	Running  Status = "RUNNING"   // a worker is building the new segments
 	Built    Status = "BUILT"     // servers load them
-	Done     Status = "DONE"      // they have taken the place of the old ones
-	Overtook Status = "OVERTAKEN" // the old ones went or changed before: the next task sees to it
-	Failed   Status = "FAILED"    // all attempts did
+	Done     Status = "DONE"      // the swap is committed
+	Overtook Status = "OVERTAKEN" // the inputs changed; left to a later task
+	Failed   Status = "FAILED"    // all attempts failed
 )
 
-// Over tells whether nothing more happens to the unit.
+// Over reports whether the status is terminal.
 func (s Status) Over() bool { return s == Done || s == Overtook || s == Failed }
 
-// MaxAttempts bounds the attempts at a unit, and pause is how long it rests after
-// the first that failed; after the next one twice as long.
+// A subtask is tried up to MaxAttempts times, with exponential backoff from initialBackoff.
 const (
 	MaxAttempts = 4
 	pause       = 20 * time.Second
 )
 
-// UnitState is a unit as people see it.
+// UnitState is the user-visible state of a subtask. Its name appears in the OpenAPI schema.
 type UnitState struct {
 	Status   Status `json:"status"`
 	Attempts int    `json:"attempts"`
 	Worker   string `json:"worker,omitempty"` // of the last attempt
-	Load     uint64 `json:"load,omitempty"`   // by which the last attempt is known
-	// What it made.
+	Load     uint64 `json:"load,omitempty"`   // ID of the last attempt
+	// Size of the output.
 	Segments uint64 `json:"segments,omitempty"`
 	Rows     uint64 `json:"rows,omitempty"`
 	Bytes    uint64 `json:"bytes,omitempty"`
 	Error    string `json:"error,omitempty"` // of the last attempt that failed
-	// Result is what the type of task tells of it.
+	// Result is specific to the task type.
 	Result   json.RawMessage `json:"result,omitempty"`
 	Started  int64           `json:"startedMillis,omitempty"`
 	Finished int64           `json:"finishedMillis,omitempty"`
 }
 
-// Progress is that of a task's job.
+// Progress is the JSON stored in a task's Job.Progress.
 type Progress struct {
 	Units []UnitState `json:"units"`
 }
 
-// Standing tells where the units of an open task stand.
+// SubtaskStates derives the state of each subtask of an open task from its attempts.
 func Standing(st *state.State, job *pb.Job, plan Plan) []UnitState {
 	out := make([]UnitState, len(plan.Units))
 	for i := range out {
@@ -98,8 +97,8 @@ func (u *UnitState) attempt(l *pb.Load) {
 	}
 }
 
-// stands tells whether all that a unit reads is still there, as is the table that it is
-// for, and the task is where it was.
+// inputsValid reports whether a subtask's table and input segments still exist and its watermarks
+// are unchanged.
 func stands(st *state.State, u *Unit) bool {
 	if u.Table != 0 && st.Table(u.Table) == nil {
 		return false
@@ -119,7 +118,7 @@ func stands(st *state.State, u *Unit) bool {
 	return true
 }
 
-// ready tells whether a waiting unit may be given to a worker.
+// ready reports whether a subtask is waiting and its backoff has elapsed.
 func (u *UnitState) ready(now time.Time) bool {
 	if u.Status != Waiting {
 		return false
@@ -127,7 +126,7 @@ func (u *UnitState) ready(now time.Time) bool {
 	return u.Attempts == 0 || now.Sub(time.UnixMilli(u.Finished)) >= pause<<(u.Attempts-1)
 }
 
-// Step returns what is to be noted of a running task, nil for nothing new.
+// Step returns the progress update of a running task, or nil if nothing changed.
 func Step(st *state.State, job *pb.Job, plan Plan) *pb.AdvanceJob {
 	units := Standing(st, job, plan)
 	next := &pb.AdvanceJob{Total: uint64(len(units))}

@@ -1,11 +1,9 @@
-// Package tasks decides about background work on segments: what there is to do, who
-// works on which piece of it, and where a task stands. Like balance it is a pure
-// function of the state and the time; controller carries out what it says, and
-// server/minion does the work.
+// Package tasks plans background work on segments, such as merges, and leases it to workers. It
+// does no I/O: the controller proposes the resulting commands, and server/minion does the work.
 //
-// A task is a job of the state whose kind is the task's type. Its parameters are a
-// Plan: units that are worked on apart. An attempt at a unit is a load that swaps
-// segments (state/swaps.go). So the state alone tells where a task stands.
+// A task is a job whose kind is the task type and whose parameters are a Plan of independent
+// subtasks. Each attempt at a subtask is a load that swaps segments (state/swaps.go), so a task's
+// status follows from the replicated state alone.
 package tasks
 
 import (
@@ -20,69 +18,66 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Unit is a piece of a task that one worker does alone: it reads segments and makes
-// others, which take the place of those in Replaces together.
+// Subtask is the work of one worker: it reads segments and produces new ones that atomically
+// replace those in Replaces.
 type Unit struct {
-	// Table gets what is made; 0 where nothing is.
+	// Table is the ID of the output table, or 0 if there is none.
 	Table    uint32   `json:"table,omitempty"`
 	Replaces []string `json:"replaces,omitempty"`
-	// Reads are further segments, perhaps of Source. When one of them is gone by the
-	// time of the swap, nothing is swapped.
+	// Reads lists inputs that are not replaced, possibly from table Source. The swap fails if one
+	// has been removed.
 	Reads  []string `json:"reads,omitempty"`
 	Source uint32   `json:"source,omitempty"`
-	// Marks are set together with the swap: how far the task has come.
+	// Marks are the watermarks that the swap sets.
 	Marks []Mark `json:"marks,omitempty"`
-	// Settings are for the worker: JSON of the type's own.
+	// Settings holds type-specific parameters for the worker.
 	Settings json.RawMessage `json:"settings,omitempty"`
-	// Rows and Bytes are those of all that is read.
+	// Rows and Bytes are the size of the input.
 	Rows  uint64 `json:"rows"`
 	Bytes uint64 `json:"bytes"`
 }
 
-// Mark is how far a type of task has come with a table.
+// Mark is the watermark of a task type on a table.
 type Mark struct {
 	Table uint32 `json:"table"`
 	Type  string `json:"type"`
 	Value string `json:"value"`
-	// Was is the mark that the plan was made by. When it is another one by the time that
-	// the unit begins, the task had a run in between, and the unit is overtaken.
+	// Was is the watermark at planning time. If it changes before the subtask starts, the subtask
+	// is obsolete.
 	Was string `json:"was,omitempty"`
 }
 
 // Plan is what a task is to do: the parameters of its job.
 type Plan struct {
-	// Settings are those that the plan was made by.
+	// Settings is the config used for planning.
 	Settings schema.TaskConfig `json:"settings,omitempty"`
 	Units    []Unit            `json:"units"`
 }
 
-// Scope is what a type of task looks at to make a plan.
+// Scope is the input of Type.Plan.
 type Scope struct {
 	State *state.State
 	Now   time.Time
-	// Table is the one that the task is about, nil for tasks about the cluster.
+	// Table is nil for cluster-wide tasks.
 	Table *pb.Table
 	Def   *schema.Table
-	// Settings are those of the table's config, with those of a request by hand.
+	// Settings is the table's task config, with any overrides from a manual request.
 	Settings schema.TaskConfig
-	// ByHand tells that somebody asked for the task.
+	// Manual is true if a user requested the task.
 	ByHand bool
-	// Sealed tells whether all rows of a stream's table from before a time in µs are in
-	// sealed segments, but for those that came after rows of the time late; nil: what the
-	// state says must do.
+	// Sealed reports whether all rows older than before are sealed, except those that arrived after
+	// a row with time late. Times are Unix microseconds. If nil, segment metadata decides.
 	Sealed func(tab *pb.Table, before, late int64) bool
 }
 
 // Type is a type of task.
 type Type struct {
 	Name string
-	// Plan returns what there is to do now; nothing is no error. It makes at most
-	// so many units as one run should have: what is left comes with the next.
+	// Plan returns the subtasks of one run, possibly none. Remaining work is left to the next run.
 	Plan func(*Scope) ([]Unit, error)
-	// Always says that tables whose config does not name the type have it, too.
+	// Always, if set, reports whether the type applies to a table that does not configure it.
 	Always func(*Scope) bool
-	// Cluster marks a type that is not about tables. It runs every so often, or only
-	// when somebody asks for it.
+	// Cluster marks a cluster-wide type. It runs once per Every, or only on request if Every is 0.
 	Cluster bool
 	Every   time.Duration
 	// Urgent types come before others when a worker is free.
@@ -91,7 +86,7 @@ type Type struct {
 
 var types = map[string]*Type{}
 
-// Add makes a type of task known. It is called while the program starts.
+// Add registers a task type. Call it only during initialization.
 func Add(t *Type) { types[t.Name] = t }
 
 // ByName returns a type of task, nil if there is none of that name.
@@ -122,7 +117,7 @@ func Job(kind string, tab *pb.Table, owner string, plan Plan) (*pb.Job, error) {
 	return job, nil
 }
 
-// Lock is what a job holds that makes new segments of a table's old ones.
+// Lock returns the name of the job lock for rewriting a table's segments.
 func Lock(table uint32) string { return fmt.Sprintf("rewrite/%d", table) }
 
 // PlanOf reads the plan of a task's job.

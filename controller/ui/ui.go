@@ -1,5 +1,4 @@
-// Package ui embeds the controller's web pages, which are built from the app
-// beside it. It knows nothing of the API that the pages call.
+// Package ui embeds and serves the web console, which is built from the app directory.
 package ui
 
 import (
@@ -18,7 +17,7 @@ import (
 //go:embed all:dist
 var dist embed.FS
 
-// Prefix is the path under which the files of the pages lie.
+// Prefix is the URL path of the console.
 const Prefix = "/ui/"
 
 // fallback is shown when the binary was built without the pages.
@@ -31,11 +30,10 @@ const fallback = `<!doctype html>
 </body></html>
 `
 
-// assets is where the files lie that index.html asks for.
+// assets is the URL path of static files.
 const assets = Prefix + "assets/"
 
-// Handler serves the pages. Below Prefix each path but those of files is the address
-// of a page, which index.html shows.
+// Handler serves static assets, and index.html for every other path (client-side routing).
 func Handler() http.Handler { return handler(dist) }
 
 func handler(files fs.FS) http.Handler {
@@ -59,13 +57,14 @@ func handler(files fs.FS) http.Handler {
 	})
 }
 
-// compressed keeps files in gzip from their first request on: there are few, and they never change.
+// gzipCache caches gzipped assets. They are few and immutable, so it never evicts.
 type compressed struct {
 	root  fs.FS
 	files sync.Map // of []byte, by name
 }
 
-// serve answers with a compressed file; false means that the client takes none, or there is no such file.
+// serve responds with a gzipped file. It returns false if the client does not accept gzip or the
+// file does not exist.
 func (c *compressed) serve(w http.ResponseWriter, r *http.Request) bool {
 	if accepted := r.Header.Get("Accept-Encoding"); !strings.Contains(accepted, "gzip") || strings.Contains(accepted, "gzip;") {
 		return false
@@ -79,7 +78,7 @@ func (c *compressed) serve(w http.ResponseWriter, r *http.Request) bool {
 		}
 		var buf bytes.Buffer
 		z := gzip.NewWriter(&buf)
-		z.Write(plain) // memory takes it
+		z.Write(plain) // writing to a buffer cannot fail
 		z.Close()
 		body, _ = c.files.LoadOrStore(name, buf.Bytes())
 	}
@@ -99,7 +98,7 @@ func serveIndex(w http.ResponseWriter, root fs.FS) {
 	w.Write(page) // an error means that the client is gone
 }
 
-// filesOnly hides folders, which would be listed.
+// filesOnly disables directory listings.
 type filesOnly struct{ fs.FS }
 
 // Open implements fs.FS.

@@ -32,7 +32,7 @@ func TestHandler(t *testing.T) {
 	f("built", "/ui/assets/app-1.js", 200, "let x")
 	f("built", "/ui/assets/", 404, "")
 	f("built", "/ui/assets/nothing.js", 404, "")
-	f("built", "/ui/tables/a.b", 200, "built") // the address of a page
+	f("built", "/ui/tables/a.b", 200, "built") // a client-side route
 	f("bare", "/", 200, "without its web pages")
 	f("bare", "/ui/assets/app-1.js", 404, "")
 	Handler() // the embedded files are there
@@ -46,7 +46,7 @@ func TestCompressed(t *testing.T) {
 		h.ServeHTTP(rec, r)
 		return rec
 	}
-	for range 2 { // made, and kept
+	for range 2 { // a cache miss, then a hit
 		rec := get("/ui/assets/app-1.js")
 		z, err := gzip.NewReader(rec.Body)
 		if err != nil {

@@ -27,7 +27,7 @@ func (v *View) Role(name string) *pb.User { return v.State().Users[name] }
 // Disabled implements auth.Accounts.
 func (v *View) Disabled(name string) bool { return v.Role(name).GetNoLogin() }
 
-// NoUsers tells that the cluster is known to have no user who logs in.
+// NoUsers reports whether the view is synced and the cluster has no login user.
 func (v *View) NoUsers() bool {
 	st := v.State()
 	for _, u := range st.Users {

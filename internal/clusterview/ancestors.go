@@ -7,22 +7,22 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 )
 
-// A temporal table that was made of a manifest has the commits of its ancestors before its own. Commits stay
-// when their table is dropped, so nothing is copied: the table looks at those of the others, up to a number.
+// A cloned or restored temporal table inherits the commits of its ancestors, each up to the point
+// of the copy. Commits outlive their table, so they are referenced instead of copied.
 
-// ancestor is the commits of a table, of which those up to last count.
+// ancestor holds a table's commits, of which those up to last are inherited.
 type ancestor struct {
 	tableCommits
 	last uint64
 }
 
-// past is all commits of a table, whoever made them.
+// commitHistory holds a table's inherited and own commits.
 type past struct {
 	parts []ancestor // the oldest first, and last the table itself
 	turns
 }
 
-// link gives a table that may be changed its past.
+// link rebuilds the commit history of t, which the builder must own.
 func (b *builder) link(t *Table, own tableCommits) {
 	t.past = past{}
 	for _, a := range t.msg.GetAncestors() {
@@ -50,7 +50,8 @@ func appendUpTo[T any](to, list []T, beyond func(T) bool) []T {
 	return append(slices.Clip(to), list...)
 }
 
-// relink shows tables the commits of their ancestors that came after them, as in a snapshot, or have become runs.
+// relink rebuilds inherited histories after ancestor commits have arrived late, as in a snapshot,
+// or have been archived.
 func (b *builder) relink() {
 	for id, t := range b.Tables {
 		if len(t.msg.GetAncestors()) > 0 {

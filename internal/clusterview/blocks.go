@@ -9,8 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/treemap"
 )
 
-// blocks are the committed ones of a table whose rows are not in the deep store yet, by the
-// number of their first row. Only servers that consume the table are told of them.
+// blocks holds a table's committed blocks that are not in a durable segment yet, by first row.
+// Among servers, only the replicas of the write partition receive them.
 type blocks struct {
 	m treemap.Map[seq, *pb.WriteBlock]
 }
@@ -40,7 +40,7 @@ func (t *Table) Blocks(from uint64) iter.Seq[*pb.WriteBlock] {
 	}
 }
 
-// Written returns how many rows SQL has written to a table, nil meaning none.
+// Written returns the number of rows that SQL has written to t, which may be nil.
 func (t *Table) Written() uint64 {
 	if t == nil {
 		return 0
@@ -48,8 +48,7 @@ func (t *Table) Written() uint64 {
 	return t.Partitions[api.WritePartition].GetWritten()
 }
 
-// HeldBytes returns how much of the rows that SQL has written to a table is in no file yet, nil
-// meaning nothing.
+// HeldBytes returns the size of the inline blocks of t, which may be nil.
 func (t *Table) HeldBytes() uint64 {
 	if t == nil {
 		return 0
@@ -57,8 +56,7 @@ func (t *Table) HeldBytes() uint64 {
 	return t.Partitions[api.WritePartition].GetHeldBytes()
 }
 
-// WriteSegment returns the segment that takes the rows which SQL writes, nil while there is
-// none.
+// WriteSegment returns the consuming segment of the write partition, or nil.
 func (t *Table) WriteSegment() *pb.Segment {
 	if t == nil {
 		return nil
@@ -76,13 +74,13 @@ func (t *Table) noteWrites(seg *pb.Segment, gone bool) {
 	}
 }
 
-// Alike tells whether two forms of a table have the same definition and the same segments.
-// Rows may have been written in between.
+// SameLayout reports whether two versions of a table have the same definition and segments. Their
+// written rows may differ.
 func (t *Table) Alike(o *Table) bool {
 	return t.Def == o.Def && t.msg == o.msg && t.segments == o.segments
 }
 
-// written tells whether a change is one of rows that were written.
+// isRowWrite reports whether c only records written rows or commits.
 func written(c *pb.Change) bool {
 	return c.GetWriteBlock() != nil || c.GetCommit() != nil || c.GetCommitRun() != nil || c.GetPartition().GetId() == api.WritePartition && c.GetPartition().GetWritten() > 0
 }

@@ -14,7 +14,7 @@ type tableRun struct {
 	of *pb.CommitRun
 }
 
-// archived puts a run in the place of its commits.
+// addRun replaces commits with their archived run.
 func (b *builder) archived(r *pb.CommitRun) {
 	n := b.nextCommits(r.Last)
 	b.unlinked = b.unlinked || r.First <= n.inherited
@@ -36,10 +36,10 @@ func (b *builder) archived(r *pb.CommitRun) {
 	b.commits = n
 }
 
-// OldCommits returns the runs that stand for old commits, rising.
+// OldCommits returns the runs of archived commits in ascending order.
 func (s *State) OldCommits() []*pb.CommitRun { return s.commits.runs }
 
-// runFrom returns the first run whose last commit is not below what is looked for, nil for none.
+// runFrom returns the first run that satisfies the monotonic predicate, or nil.
 func (s *State) runFrom(reaches func(*pb.CommitRun) bool) *pb.CommitRun {
 	runs := s.commits.runs
 	if i := sort.Search(len(runs), func(i int) bool { return reaches(runs[i]) }); i < len(runs) {
@@ -64,7 +64,7 @@ func (c *tableCommits) firstRun(reaches func(*pb.TableRun) bool) int {
 	return sort.Search(len(c.runs), func(i int) bool { return reaches(c.runs[i].TableRun) })
 }
 
-// runFrom returns the first run that reaches what is looked for, nil for none.
+// runFrom returns the first run that satisfies the monotonic predicate, or nil.
 func (c *tableCommits) runFrom(reaches func(*pb.TableRun) bool) *tableRun {
 	if i := c.firstRun(reaches); i < len(c.runs) {
 		return &c.runs[i]
@@ -72,7 +72,7 @@ func (c *tableCommits) runFrom(reaches func(*pb.TableRun) bool) *tableRun {
 	return nil
 }
 
-// spans yields the commits of a run that wrote rows, from that of a row on; false when stopped.
+// spans yields the run's commits that wrote rows at or after seq. It returns false if yield does.
 func (r *tableRun) spans(seq uint64, yield func(CommitSpan) bool) bool {
 	micros := make([]int64, 0, r.of.Last-r.of.First+1)
 	for c := range api.PastCommits(r.of) {

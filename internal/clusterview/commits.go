@@ -11,16 +11,16 @@ import (
 	"github.com/alluviumdb/alluvium/internal/treemap"
 )
 
-// SeqRange are the rows of a write partition with numbers from From up to To.
+// SeqRange is the range of row sequence numbers [From, To).
 type SeqRange struct{ From, To uint64 }
 
-// commitKey is the place of a commit. Numbers, times, entries of the log and rows all rise with the
-// commits, so that one order serves to look for any of them.
+// commitKey orders commits. Numbers, times, log indexes and row sequence numbers all increase
+// together, so one tree can be searched by any of them.
 type commitKey struct {
 	number, index, end uint64
 	micros             int64
-	// from makes the key one to look for: the first commit that is not below it by one of the
-	// fields. It is equal to none.
+	// from, if set, makes this a search key that sorts just before the first commit for which from
+	// is true.
 	from func(commit, wanted commitKey) bool
 }
 
@@ -42,29 +42,28 @@ func byIndex(c, wanted commitKey) bool  { return c.index >= wanted.index }
 func byTime(c, wanted commitKey) bool   { return c.micros >= wanted.micros }
 func byRow(c, wanted commitKey) bool    { return c.end >= wanted.end }
 
-// commits are those that the state knows: all of them, and for each table its own. Old ones are in runs.
+// commits indexes commits globally and per table. Archived commits are in runs.
 type commits struct {
-	runs []*pb.CommitRun // rising
+	runs []*pb.CommitRun // ascending
 	all  treemap.Map[commitKey, *pb.Commit]
 	head uint64 // the number of the latest, 0 for none
 	of   map[uint32]tableCommits
-	// inherited is the latest one that a table has, or had, of an ancestor.
+	// inherited is the highest commit that any table has inherited.
 	inherited uint64
 }
 
 // tableCommits are the commits of one table.
 type tableCommits struct {
-	runs []tableRun // rising
+	runs []tableRun // ascending
 	m    treemap.Map[commitKey, tableCommit]
 	turns
 }
 
-// turns are the commits of a table that did more than to add rows.
+// commitEvents lists a table's commits that did more than add rows, in ascending order.
 type turns struct {
-	// rollbacks are those that undid others, and schemas those that changed the columns, rising.
 	rollbacks []Rollback
 	schemas   []schemaCommit
-	// erasures are the numbers of those by which ERASE took rows away, rising.
+	// erasures holds the numbers of ERASE commits.
 	erasures []uint64
 }
 
@@ -84,7 +83,7 @@ func keyOfCommit(c *pb.Commit) commitKey {
 	return commitKey{number: c.Number, index: c.Index, micros: c.TimeMicros}
 }
 
-// committed takes a commit in. Tables that are not here yet find theirs when they come.
+// addCommit indexes a commit. Tables that arrive later are linked to it then.
 func (b *builder) committed(c *pb.Commit) {
 	n := b.nextCommits(c.Number)
 	b.unlinked = b.unlinked || c.Number <= n.inherited
@@ -99,7 +98,7 @@ func (b *builder) committed(c *pb.Commit) {
 	b.commits = n
 }
 
-// nextCommits returns those of the state to be changed, with a commit up to which they go.
+// nextCommits returns a mutable copy of the index with a head of at least number.
 func (b *builder) nextCommits(number uint64) commits {
 	n := b.commits
 	n.head, n.of = max(n.head, number), maps.Clone(n.of)
@@ -116,7 +115,7 @@ func (b *builder) keepCommits(n *commits, table uint32, t tableCommits) {
 	}
 }
 
-// turned notes a commit that did more than to add rows, unless that is known.
+// recordEvents records a commit's rollback, erasure or schema change. It is idempotent.
 func (t *tableCommits) turned(m *pb.CommitMark) {
 	if last := len(t.rollbacks) - 1; m.Rollback > 0 && (last < 0 || t.rollbacks[last].Commit < m.Number) {
 		back := Rollback{Commit: m.Number, To: m.Rollback, FirstSeq: m.FirstSeq}
@@ -149,7 +148,7 @@ func (s *State) Commit(number uint64) *pb.Commit {
 	return c
 }
 
-// Commits iterates over the commits from a number on that are in no run.
+// Commits iterates over the unarchived commits, starting at number from.
 func (s *State) Commits(from uint64) iter.Seq[*pb.Commit] {
 	return func(yield func(*pb.Commit) bool) {
 		for _, c := range s.commits.all.From(commitKey{number: from, from: byNumber}) {
@@ -160,7 +159,7 @@ func (s *State) Commits(from uint64) iter.Seq[*pb.Commit] {
 	}
 }
 
-// before returns the number of the last commit before the first one that is not below a key.
+// before returns the number of the last commit that sorts before a search key.
 func (s *State) before(key commitKey) uint64 {
 	is := func(c api.PastCommit) bool {
 		return key.from(commitKey{number: c.Number, index: c.Index, micros: c.Micros}, key)
@@ -200,7 +199,7 @@ func (t *Table) RowsAt(commit uint64) uint64 {
 	return t.Written()
 }
 
-// after returns the first commit behind one.
+// after returns the table's first commit after the given one.
 func (t *tableCommits) after(commit uint64) (api.PastRows, bool) {
 	if r := t.runFrom(func(r *pb.TableRun) bool { return r.Last > commit }); r != nil {
 		for c := range api.PastRowsOf(r.TableRun) {
@@ -215,8 +214,8 @@ func (t *tableCommits) after(commit uint64) (api.PastRows, bool) {
 	return api.PastRows{}, false
 }
 
-// VisibleAt returns the rows of a temporal table that count at a commit, rising. They are all up
-// to it, but for what a rollback took back.
+// VisibleAt returns the ascending row ranges visible at a commit: all rows written by then that
+// were not rolled back.
 func (t *Table) VisibleAt(commit uint64) []SeqRange {
 	var out []SeqRange
 	end := t.RowsAt(commit)
@@ -253,7 +252,7 @@ func (t *Table) CommitOf(seq uint64) (commit uint64, micros int64) {
 	return 0, 0
 }
 
-// CommitRows iterates over the commits of a temporal table that wrote rows, from that of a row on.
+// CommitRows iterates over the commits that wrote rows at or after seq.
 func (t *Table) CommitRows(seq uint64) iter.Seq[CommitSpan] {
 	return func(yield func(CommitSpan) bool) {
 		for i := range t.past.parts {
@@ -272,7 +271,7 @@ func (t *Table) CommitRows(seq uint64) iter.Seq[CommitSpan] {
 	}
 }
 
-// spans yields the commits that wrote rows, from that of a row on.
+// spans yields the commits that wrote rows at or after seq.
 func (t *tableCommits) spans(seq uint64, yield func(CommitSpan) bool) {
 	for _, r := range t.runs[t.firstRun(func(r *pb.TableRun) bool { return r.EndSeq > seq }):] {
 		if !r.spans(seq, yield) {
@@ -286,13 +285,13 @@ func (t *tableCommits) spans(seq uint64, yield func(CommitSpan) bool) {
 	}
 }
 
-// Horizon returns how far back a temporal table knows its past, nil for one that knows all of it.
+// Horizon returns the retention horizon of a temporal table, or nil if nothing has expired.
 func (t *Table) Horizon() *pb.Horizon { return t.msg.GetHorizon() }
 
 // firstSchema is the version of the schema that tables are made with.
 const firstSchema = 1
 
-// SchemaAt returns the version of the schema that a temporal table had at a commit: to change it is a commit.
+// SchemaAt returns the schema version of a temporal table at a commit.
 func (t *Table) SchemaAt(commit uint64) uint32 {
 	for _, c := range slices.Backward(t.past.schemas) {
 		if c.commit <= commit {
@@ -302,11 +301,12 @@ func (t *Table) SchemaAt(commit uint64) uint32 {
 	return firstSchema
 }
 
-// Rollback is a commit that took a temporal table back to an earlier one, 0 for before all of them. FirstSeq is the number of
-// the first row that was written since.
+// Rollback is a commit that reverted a temporal table to commit To, or to empty if To is 0.
+// FirstSeq is the first row written afterwards.
 type Rollback struct{ Commit, To, FirstSeq uint64 }
 
-// Erasures returns the commits after one by which ERASE took rows away: what was known as of that one may lack them.
+// Erasures returns the ERASE commits after the given commit. A read as of that commit may lack the
+// erased rows.
 func (t *Table) Erasures(after uint64) []uint64 {
 	i, found := slices.BinarySearch(t.past.erasures, after)
 	if found {
@@ -315,5 +315,5 @@ func (t *Table) Erasures(after uint64) []uint64 {
 	return t.past.erasures[i:]
 }
 
-// Rollbacks returns those of the table, rising.
+// Rollbacks returns the table's rollbacks in ascending order.
 func (t *Table) Rollbacks() []Rollback { return t.past.rollbacks }

@@ -9,15 +9,15 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// TestCommits compares which rows count at which commit with a list of them for each. Old commits go into runs
-// now and then, which changes nothing. Nor does it that the table is at times followed by a clone, beside which it goes on.
+// TestCommits compares row visibility at each commit with a model, while commits are archived and
+// the table is cloned at random.
 func TestCommits(t *testing.T) {
 	for seed := range uint64(40) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		st := newState().apply(&pb.WatchEvent{Index: 1, Changes: []*pb.Change{{Entity: &pb.Change_Table{Table: &pb.Table{Id: 7}}}}})
-		written, seen := uint64(0), [][]uint64{nil} // the rows that count at each commit
+		written, seen := uint64(0), [][]uint64{nil} // visible rows at each commit
 		owner := []uint64{}
-		var whole []*pb.Commit // in no run
+		var whole []*pb.Commit // unarchived
 		runs := []*pb.Change{}
 		table := &pb.Table{Id: 7}
 		for n := uint64(1); n <= 40; n++ {
@@ -67,7 +67,7 @@ func TestCommits(t *testing.T) {
 			runs = append(runs, &pb.Change{Entity: &pb.Change_CommitRun{CommitRun: r}})
 			st = st.apply(&pb.WatchEvent{Index: 10*n + 1, Changes: runs[len(runs)-1:]})
 		}
-		if seed%4 == 3 { // who comes later has never seen the commits of runs
+		if seed%4 == 3 { // a late watcher sees only the runs
 			for _, c := range whole {
 				runs = append(runs, &pb.Change{Entity: &pb.Change_Commit{Commit: c}})
 			}
@@ -109,7 +109,7 @@ func TestCommits(t *testing.T) {
 	}
 }
 
-// TestCommitsBeforeTable: a broker may hear of commits before it gets the table.
+// TestCommitsBeforeTable checks that commits may arrive before their table.
 func TestCommitsBeforeTable(t *testing.T) {
 	st := newState().apply(&pb.WatchEvent{Index: 5, Changes: []*pb.Change{
 		{Entity: &pb.Change_Commit{Commit: &pb.Commit{Number: 1, Tables: []*pb.TableCommit{{TableId: 7, EndSeq: 4}}}}},

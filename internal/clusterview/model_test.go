@@ -14,8 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// model is a cluster as a map of what exists, each as the change that a
-// snapshot tells it with.
+// model maps each existing entity to its snapshot change.
 type model map[string]*pb.Change
 
 // put records a change and returns it.
@@ -52,7 +51,7 @@ func (m model) gap(table uint32, from string, deleted bool) *pb.Change {
 	return m.put(fmt.Sprintf("gap %d %s", table, from), c)
 }
 
-// table makes or deletes a table; with it goes all that belongs to it.
+// table creates a table, or deletes it with its contents.
 func (m model) table(id uint32, deleted bool) []*pb.Change {
 	out := []*pb.Change{m.put(fmt.Sprintf("table %d", id), tableChange(id, fmt.Sprintf("t%d", id), deleted))}
 	if !deleted {
@@ -138,9 +137,8 @@ func describe(m proto.Message) string {
 	return string(raw)
 }
 
-// Whatever happens, following it step by step, seeing a snapshot of the end, and
-// seeing a snapshot in the middle and following on from there are the same; and
-// no state that was handed out ever changes.
+// Incremental changes, a final snapshot, and a snapshot followed by changes all give the same
+// state, and published states never change.
 func TestFollowingEqualsSnapshots(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := model{}
@@ -201,7 +199,7 @@ func TestUnreadableTableIsVisible(t *testing.T) {
 	}
 }
 
-// What was told as deleted stands before any state that shows it.
+// OnDeleted runs before the deletion is published.
 func TestDeletionsAreToldFirst(t *testing.T) {
 	v := New("i", quiet())
 	told := 0

@@ -7,17 +7,17 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// Past is a table as of an earlier entry of the log. Segments that were replaced since stand
-// in it, and those that replaced them do not.
+// Past is a table as of an earlier log index, with the segments that were visible then.
 type Past struct {
 	*Table
-	// Cut has the partitions in whose segments there may be later rows, and where these begin.
+	// Cut maps each partition whose segments may contain later rows to the first sequence number to
+	// exclude.
 	Cut map[uint32]uint64
-	// Dead is the last entry up to then that took rows away, 0 for none.
+	// Dead is the log index of the last delete up to then, or 0.
 	Dead uint64
 }
 
-// History tells from which entry of the log on the past of the table is there, nil for all.
+// History returns the oldest readable point of the table, or nil if nothing has expired.
 func (t *Table) History() *pb.TableHistory {
 	if t == nil {
 		return nil
@@ -25,8 +25,8 @@ func (t *Table) History() *pb.TableHistory {
 	return t.history
 }
 
-// AsOf returns the table as of an entry of the log. ends says how far partitions went that are
-// read in order: to the row before that number. Whether the past is still there, History tells.
+// AsOf returns the table as of a log index. ends holds the exclusive end sequence number of each
+// ordered partition. The caller must check that History covers index.
 func (t *Table) AsOf(index uint64, ends map[uint32]uint64) *Past {
 	out := *t
 	p := &Past{Table: &out, Cut: map[uint32]uint64{}}
@@ -52,9 +52,8 @@ func (t *Table) AsOf(index uint64, ends map[uint32]uint64) *Past {
 	return p
 }
 
-// stood tells whether a segment belonged to its table as of an entry of the log. One that rows
-// arrived in is told by their numbers: the broker that gave the answer may have heard of it
-// later than the server that it asked.
+// wasVisible reports whether seg belongs to the snapshot. Ingested segments are matched by sequence
+// number, not by index, because the server that read the rows may have been ahead of the broker.
 func stood(seg *pb.Segment, index uint64, ends map[uint32]uint64) bool {
 	if seg.Staged || seg.RetiredMicros != 0 && seg.RetiredIndex <= index {
 		return false
@@ -65,7 +64,7 @@ func stood(seg *pb.Segment, index uint64, ends map[uint32]uint64) bool {
 	return seg.VisibleIndex <= index
 }
 
-// Only returns the state with a single table, in another form.
+// Only returns a copy of s whose only table is t.
 func (s *State) Only(id uint32, t *Table) *State {
 	out := *s
 	out.Tables = map[uint32]*Table{id: t}

@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// A table of which segments were merged, replaced, truncated and opened, as of each entry.
+// TestAsOf reads snapshots of a table whose segments were merged, replaced and opened.
 func TestAsOf(t *testing.T) {
 	const consuming, durable = pb.SegmentStatus_SEGMENT_CONSUMING, pb.SegmentStatus_SEGMENT_DURABLE
 	table := &Table{}

@@ -10,8 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/treemap"
 )
 
-// segments are those of a table, by name and by their place. A change shares what
-// it does not touch with the state before.
+// segments indexes a table's segments by name and position, in persistent maps.
 type segments struct {
 	byName  treemap.Map[name, *pb.Segment]
 	byPlace treemap.Map[place, *pb.Segment]
@@ -22,8 +21,7 @@ type name string
 // Compare implements treemap.Key.
 func (n name) Compare(o name) int { return strings.Compare(string(n), string(o)) }
 
-// place is where a segment stands in its table. Segments of loads may share all
-// but the name.
+// position orders segments. The name breaks ties.
 type place struct {
 	partition uint32
 	sequence  uint64
@@ -79,7 +77,7 @@ func (t *Table) Sorted() []*pb.Segment {
 	return out
 }
 
-// With returns the table with further segments, or other ones of the same names.
+// With returns a copy of t with segs added or replaced.
 func (t *Table) With(segs ...*pb.Segment) *Table {
 	out := *t
 	for _, seg := range segs {
@@ -99,10 +97,8 @@ func (t *Table) From(partition uint32, sequence uint64) iter.Seq[*pb.Segment] {
 	}
 }
 
-// Changed iterates over the segments that differ from those of an earlier (or
-// later) form of the table, as they were and as they are; either is nil for one
-// that is new or gone. Its time follows from what changed, not from the size of
-// the table. Either table may be nil.
+// Changed yields the old and new version, nil if absent, of each segment that differs from before.
+// Its cost depends on the size of the change. Either table may be nil.
 func (t *Table) Changed(before *Table) iter.Seq2[*pb.Segment, *pb.Segment] {
 	return func(yield func(was, is *pb.Segment) bool) {
 		for _, c := range treemap.Diff(before.names(), t.names()) {

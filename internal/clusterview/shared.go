@@ -5,8 +5,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// NameShared gives the metadata of a file that was just opened the name and table of the
-// segment that shares it with the one that it was written for. Any other file stays what it is.
+// NameShared sets the name and table ID in the metadata of a newly opened file if seg shares the
+// file with the segment for which it was written.
 func NameShared(m *segment.Metadata, seg *pb.Segment) {
 	if seg.FileOf != "" && m.Name == seg.FileOf {
 		m.Name, m.TableID = seg.Name, seg.TableId

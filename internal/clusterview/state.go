@@ -1,7 +1,6 @@
-// Package clusterview keeps a watched copy of the cluster's state, as brokers
-// and servers follow it: immutable snapshots behind one atomic pointer. It
-// knows the messages of api and the documents of internal/schema; it decides
-// nothing.
+// Package clusterview maintains a broker's or server's local copy of the cluster state. A View
+// applies the controller's watch stream and publishes immutable State snapshots through an atomic
+// pointer.
 package clusterview
 
 import (
@@ -19,14 +18,13 @@ import (
 // Table is a table with its segments and partitions.
 type Table struct {
 	Def *schema.Table
-	// Err says why Def is nil: the documents cannot be read by this version.
+	// Err is set if Def is nil because this release cannot parse the schema or config.
 	Err        error
 	Name       string
 	Partitions map[uint32]*pb.Partition
-	// Versions are the definitions that the table had, without their documents.
+	// Versions is the history of the table's definition.
 	Versions map[uint32]*pb.TableVersion
-	// Stopped says in a sentence which partitions stand still until somebody
-	// acts, or that the table is paused; "" when neither is so.
+	// Stopped explains why the table is paused or has stopped partitions, or is "".
 	Stopped string
 
 	msg      *pb.Table
@@ -34,14 +32,14 @@ type Table struct {
 	dead     uint64
 	history  *pb.TableHistory
 	blocks   blocks
-	writes   *pb.Segment // takes the rows that SQL writes, nil for none
+	writes   *pb.Segment // consuming segment of the write partition, or nil
 	past     past        // of a temporal table
 }
 
 // Lineage returns api.Lineage of the table.
 func (t *Table) Lineage() string { return api.Lineage(t.msg) }
 
-// DeadIndex returns the last entry of the log that took rows of the table away, 0 for none.
+// DeadIndex returns the log index of the table's last delete, or 0.
 func (t *Table) DeadIndex() uint64 {
 	if t == nil {
 		return 0
@@ -59,7 +57,8 @@ func (t *Table) At(version uint32) (*schema.Table, error) {
 	return api.DecodeTableAt(t.msg, version)
 }
 
-// Then returns a temporal table with the columns that it had at a commit, under the names that they had.
+// DefAtCommit returns a temporal table's definition as of a commit, with the column names of that
+// time.
 func (t *Table) Then(commit uint64) (*schema.Table, error) {
 	version := t.SchemaAt(commit)
 	if t.Def != nil && t.Def.Schema.Version == version {
@@ -68,7 +67,7 @@ func (t *Table) Then(commit uint64) (*schema.Table, error) {
 	return api.DecodeTableThen(t.msg, version)
 }
 
-// describeStop says anew why new rows are missing.
+// describeStop recomputes t.Stopped.
 func (t *Table) describeStop() {
 	t.Stopped = api.Stopped(t.Name, maps.Values(t.Partitions))
 	if p := t.Pause(); p != nil && t.Stopped == "" {
@@ -76,35 +75,35 @@ func (t *Table) describeStop() {
 	}
 }
 
-// Pause says who wants the table to consume nothing, nil when it consumes.
+// Pause returns the record of why the table is paused or disabled, or nil.
 func (t *Table) Pause() *pb.TablePause { return api.Resting(t.msg) }
 
-// Disabled says who took the table out of service, nil when queries may read it.
+// Disabled returns the record of why the table is disabled, or nil.
 func (t *Table) Disabled() *pb.TablePause { return t.msg.GetDisabled() }
 
 // State is the cluster as of Index. It is immutable.
 type State struct {
 	Index     uint64
 	ClusterID string
-	// TablesVersion rises when a table is created, changed or deleted.
+	// TablesVersion increases when a table, role or SQL object changes.
 	TablesVersion uint64
 	Tables        map[uint32]*Table
-	// Elsewhere are the tables that other brokers answer for; see View.WantAnswered.
+	// Elsewhere holds stubs of the tables that other brokers serve; see View.WantServedTables.
 	Elsewhere map[uint32]*pb.Table
 	Instances map[string]*pb.Instance
 	Users     map[string]*pb.User
-	// Rules are about statements, Audit is nil where nothing is recorded; they follow from Settings.
+	// Audit and Rules are derived from Settings. Audit is nil if auditing is off.
 	Audit    *audit.Policy
 	Rules    *resource.Rules
 	Settings map[string]string
 	Gaps     []*pb.Gap
 	Jobs     map[uint64]*pb.Job // by number
-	// Objects are what SQL knows beside tables, by id; TablesVersion is theirs, too.
+	// Objects holds the SQL objects other than tables, by ID.
 	Objects map[uint32]*pb.SQLObject
 	// Synced is false until the first snapshot was received whole.
 	Synced bool
-	// Steady is the index of the latest change other than rows that were written: those
-	// come often, and ask nobody to do anything but to read them.
+	// Steady is the index of the last change other than a row write. Writes are frequent and need
+	// no reconciliation.
 	Steady uint64
 
 	commits commits
@@ -144,7 +143,7 @@ func (s *State) TableByName(name string) *Table {
 	return fold
 }
 
-// Arriving tells whether a table is on its way: parts of it are here.
+// Arriving reports whether any table has been only partially received.
 func (s *State) Arriving() bool {
 	for _, t := range s.Tables {
 		if t.msg == nil {
@@ -159,13 +158,13 @@ func (s *State) Segment(tableID uint32, name string) *pb.Segment {
 	return s.Tables[tableID].Segment(name)
 }
 
-// With returns the state with changes that nobody else sees.
+// With returns a private copy of s with changes applied.
 func (s *State) With(changes []*pb.Change) *State {
 	return s.apply(&pb.WatchEvent{Index: s.Index, Changes: changes})
 }
 
-// Pending says who made the table in a transaction that is still open, nil for one that is
-// there for all.
+// Pending identifies the open transaction that created the table, or is nil once the table is
+// committed.
 func (t *Table) Pending() *pb.PendingTable { return t.msg.GetPending() }
 
 // apply returns the state after an event. Only what the event touches is
@@ -234,7 +233,7 @@ func (b *builder) change(c *pb.Change) {
 		}
 		put(b.Instances, e.Instance.Id, e.Instance, c.Deleted)
 	case *pb.Change_User:
-		b.TablesVersion++ // what a statement means depends on who asks
+		b.TablesVersion++ // plans depend on privileges
 		if !b.ownUser {
 			b.Users, b.ownUser = maps.Clone(b.Users), true
 		}
@@ -299,8 +298,8 @@ func (b *builder) tableFor(id uint32, deleted bool) *Table {
 	return b.table(id)
 }
 
-// table returns a table that may be changed, making an empty one for segments
-// that arrive before their table (parts of a snapshot come in any order).
+// table returns a mutable copy of a table. It creates a placeholder if the table's contents arrive
+// first.
 func (b *builder) table(id uint32) *Table {
 	if !b.ownTableMap {
 		b.Tables, b.ownTableMap = maps.Clone(b.Tables), true
@@ -326,7 +325,7 @@ func (b *builder) ownPartitions(t *Table) {
 	}
 }
 
-// elsewhere notes whether a table is others'.
+// updateStub adds or removes a table's entry in Elsewhere.
 func (b *builder) elsewhere(p *pb.Table, hidden bool) {
 	if _, was := b.Elsewhere[p.Id]; !was && !hidden {
 		return
@@ -344,7 +343,7 @@ func (b *builder) tableChanged(p *pb.Table, deleted bool) {
 		if b.tableFor(p.Id, true) != nil {
 			delete(b.Tables, p.Id)
 		}
-		// Should the table come back, so will they.
+		// Gaps are sent again if the table returns.
 		of := func(g *pb.Gap) bool { return g.TableId == p.Id }
 		if slices.ContainsFunc(b.Gaps, of) {
 			b.Gaps, b.ownGaps = slices.DeleteFunc(slices.Clone(b.Gaps), of), true

@@ -14,19 +14,19 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// Errors that end a watch, which is then begun again.
+// Errors that cause the watch to restart.
 var (
-	// ErrOtherCluster is returned for events of another cluster than the one
-	// that this view belongs to: following it would mean to drop everything.
+	// ErrOtherCluster is returned for events from a different cluster. Following it would drop all
+	// local data.
 	ErrOtherCluster = errors.New("the controller belongs to another cluster")
 	// ErrBehind is returned for a snapshot that is older than what is known.
 	ErrBehind = errors.New("the controller's state is stale")
 )
 
-// View follows the cluster's state. Readers take snapshots without locks.
+// View follows the cluster state. Readers take snapshots without locks.
 //
-// The state never goes back: a snapshot that is older than what was seen, as a
-// controller that lags may send, is refused and another one is asked for.
+// The state is monotonic: an older snapshot from a lagging controller is rejected and the watch
+// restarts.
 type View struct {
 	instance string
 	log      *slog.Logger
@@ -52,23 +52,21 @@ func New(instance string, log *slog.Logger) *View {
 	return v
 }
 
-// Expect makes the view refuse any other cluster than id or one recovered from it. Without it the first
-// one seen is the one. It must be called before Run.
+// Expect restricts the view to cluster id or a cluster recovered from it. By default the view binds
+// to the first cluster that it sees. Call it before Run.
 func (v *View) Expect(id string) { v.cluster = id }
 
-// WantSecrets has tables come with the secrets of their streams. It must be
-// called before Run.
+// WantSecrets requests stream credentials with tables. Call it before Run.
 func (v *View) WantSecrets() { v.secrets = true }
 
-// WantOwn leaves out the segments in the deep store that this instance neither holds
-// nor is to hold. It must be called before Run.
+// WantOwn omits the durable segments that this server does not need. Call it before Run.
 func (v *View) WantOwn() { v.own = true }
 
-// WantAnswered leaves out the tables that a broker does not answer for. It must be
-// called before Run.
+// WantServedTables omits the tables that broker does not serve. Call it before Run.
 func (v *View) WantAnswered(broker *pb.Instance) { v.broker = broker }
 
-// request asks for what is new since the index reached; 0 asks for a snapshot.
+// request returns a request that resumes at the current index, or for a snapshot if the view is not
+// synced.
 func (v *View) request() *pb.WatchRequest {
 	r := &pb.WatchRequest{ProtocolVersion: api.ProtocolVersion, InstanceId: v.instance, Secrets: v.secrets, Own: v.own, Broker: v.broker}
 	st := v.State()
@@ -77,18 +75,16 @@ func (v *View) request() *pb.WatchRequest {
 	}
 	r.FromIndex = st.Index
 	for id, t := range st.Tables {
-		if v.broker != nil && t.msg != nil { // of others only a part has come
+		if v.broker != nil && t.msg != nil { // skip partially received tables
 			r.Tables = append(r.Tables, id)
 		}
 	}
 	return r
 }
 
-// OnDeleted has f called, by the goroutine of Run, for every segment that is
-// deleted, also for those that were deleted while nobody watched and whose
-// copy in the deep store still exists. f is called before State shows the
-// deletion: whoever sees an index knows that all deletions up to it were told.
-// It must be called before Run.
+// OnDeleted registers f, which Run calls for every deleted segment, including earlier deletions
+// whose deep store file still exists. f runs before State reflects the deletion. Call OnDeleted
+// before Run.
 func (v *View) OnDeleted(f func(*pb.Segment)) { v.onDeleted = f }
 
 // State returns the latest snapshot.
@@ -103,8 +99,8 @@ func (v *View) Stale() time.Duration {
 	return time.Since(*at)
 }
 
-// Refused says why the view does not follow the controllers that it reaches,
-// "" when it does.
+// MismatchReason returns the last ErrOtherCluster message, or "" if the view is following its
+// cluster.
 func (v *View) Refused() string {
 	if r := v.refused.Load(); r != nil {
 		return *r
@@ -160,8 +156,7 @@ const (
 	maxBackoff = 5 * time.Second
 )
 
-// Run watches c until ctx ends. A broken watch is begun again from the index
-// reached.
+// Run watches c until ctx ends, resuming with backoff after errors.
 func (v *View) Run(ctx context.Context, c api.Controller) {
 	backoff := minBackoff
 	for ctx.Err() == nil {
@@ -189,9 +184,9 @@ func (v *View) Run(ctx context.Context, c api.Controller) {
 // every restart of a controller interrupts it briefly.
 const reconnectGrace = 10 * time.Second
 
-// broke notes that a watch ended.
+// watchFailed records and logs the end of a watch.
 func (v *View) broke(err error) {
-	now := time.Now() // with its monotonic reading: clocks are set
+	now := time.Now() // monotonic, in case the wall clock is changed
 	v.staleAt.CompareAndSwap(nil, &now)
 	level := slog.LevelInfo
 	if errors.Is(err, ErrOtherCluster) || v.Stale() > reconnectGrace {
@@ -204,13 +199,13 @@ func (v *View) broke(err error) {
 	v.log.Log(context.Background(), level, "cluster state watch failed", "err", err, "index", v.State().Index)
 }
 
-// receiver gathers a snapshot aside; it is shown when it is whole.
+// receiver buffers a snapshot until it is complete.
 type receiver struct {
 	pending *State
 	deleted []*pb.Segment
 }
 
-// receive takes in one event.
+// receive applies one event.
 func (v *View) receive(in *receiver, ev *pb.WatchEvent) error {
 	if !ev.Snapshot {
 		if err := v.checkCluster(ev.ClusterId); err != nil && ev.ClusterId != "" {
@@ -263,7 +258,7 @@ func (v *View) mayJoinRecovered(st *State) bool {
 	return !v.State().Synced && slices.Contains(api.Predecessors(st.Settings[api.SettingRecoveredFrom]), v.cluster)
 }
 
-// show tells of deletions and then publishes the state.
+// publish calls onDeleted and then publishes st.
 func (v *View) show(st *State, deleted []*pb.Segment) {
 	v.staleAt.Store(nil)
 	v.refused.Store(nil)

@@ -257,7 +257,7 @@ func TestWaitFor(t *testing.T) {
 	})
 }
 
-// What changed between two states is told without what did not.
+// Changed yields only the segments that differ.
 func TestChangedSegments(t *testing.T) {
 	base := newState().apply(step(1, tableChange(1, "t", false), tableChange(2, "u", false),
 		segmentChange(1, "s0", 0, false), segmentChange(1, "s1", 1, false), segmentChange(2, "u0", 0, false)))
@@ -279,8 +279,7 @@ func TestChangedSegments(t *testing.T) {
 	}
 }
 
-// A table that is others' leaves nothing behind but whose it is, and is there as a whole
-// when it comes back.
+// A table that moves to other brokers leaves only a stub, and is complete when it returns.
 func TestTablesOfOtherBrokers(t *testing.T) {
 	hidden := func(tenant string) *pb.Change {
 		tab := &pb.Table{Id: 1, Name: "t", Type: "REALTIME", ConfigJson: fmt.Appendf(nil, `{"tenants":{"broker":%q}}`, tenant)}

@@ -17,7 +17,7 @@ import (
 
 var orders = &schema.Table{Name: "orders", Config: &schema.TableConfig{ServerTenant: "shop"}}
 
-// log notes reports as "number: hour table tenant queries", and fails while it is told to.
+// log records reports as "number: hour table tenant queries", and fails while away is set.
 type log struct {
 	away bool
 	got  []string
@@ -53,7 +53,7 @@ func TestReport(t *testing.T) {
 		}
 		l.want(t, reports...)
 	}
-	report() // at rest nothing goes into the log
+	report() // no usage, no report
 
 	query()
 	query()
@@ -61,7 +61,7 @@ func TestReport(t *testing.T) {
 	report("1: 01T08 orders shop 2")
 	now = now.Add(time.Hour)
 	query()
-	report("1: 01T08 orders shop 2") // as it was, for it may have arrived
+	report("1: 01T08 orders shop 2") // retried unchanged, because it may have been applied
 	l.away = false
 	report("1: 01T08 orders shop 2", "2: 01T09 orders shop 1")
 
@@ -72,7 +72,7 @@ func TestReport(t *testing.T) {
 	now = now.Add(MaxDelay + time.Hour)
 	report("3: 01T09 orders shop 1")
 	l.away = false
-	report("3: 01T09 orders shop 1") // what waited for too long is gone
+	report("3: 01T09 orders shop 1") // usage older than MaxDelay was dropped
 }
 
 func TestRun(t *testing.T) {

@@ -6,30 +6,28 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// Account counts what one statement holds in this process. It is safe for
-// concurrent use. The zero value and nil count without any limit.
+// Account tracks the memory of one statement in this process. It is safe for concurrent use. The
+// zero value and nil impose no limit.
 //
-// Whoever is about to allocate much announces it by Take first. The error of
-// Take says that the statement is over its share: who can do with less memory,
-// by writing to disk or by dropping what can be computed again, does so, gives
-// back and asks again; everyone else returns the error, which is 53200 and
-// tells the user what would help.
+// Operators call Reserve before a large allocation. If it fails, an operator that can spill or drop
+// cached data does so, releases the memory and retries. Others return the error (SQLSTATE 53200).
 type Account struct {
 	pool  *Pool
-	limit int64 // 0: the pool's alone
+	limit int64 // 0: limited only by the pool
 	used  atomic.Int64
 	peak  atomic.Int64
-	// end stops the statement when another needs the memory that it has most of.
+	// end cancels the statement when the pool picks it as the victim.
 	end     func(error)
 	done    <-chan struct{} // the statement is over
 	ended   atomic.Bool
 	closing atomic.Bool
 }
 
-// NewAccount returns an account that no pool stands behind.
+// NewAccount returns an account without a pool. A limit of 0 means unlimited.
 func NewAccount(limit int64) *Account { return &Account{limit: limit} }
 
-// Take counts n more bytes, or fails and counts none.
+// Reserve reserves n bytes, or none if it fails. It may block while the pool reclaims memory. A
+// negative n releases memory.
 func (a *Account) Take(n int64) error {
 	if a == nil || n <= 0 {
 		a.Give(-n)
@@ -49,7 +47,7 @@ func (a *Account) Take(n int64) error {
 	return nil
 }
 
-// Give takes back n bytes.
+// Release releases n bytes.
 func (a *Account) Give(n int64) {
 	if a == nil || n <= 0 {
 		return
@@ -82,12 +80,12 @@ func (a *Account) Limit() int64 {
 	return a.limit
 }
 
-// smallShare is what a statement holds in peace though all together hold much.
+// smallShare is the usage up to which a statement ignores pressure in the pool.
 const smallShare = 16 << 20
 
-// Pressed tells whether n bytes more would take the account beyond half of what it may
-// hold, or all statements beyond three quarters of theirs: who can write to disk does so
-// from there on, while there is memory left to do it with.
+// UnderPressure reports whether n more bytes would take the account past half of its limit or of
+// the pool, or the pool past three quarters. Operators start to spill then, while they still have
+// the memory to do so.
 func (a *Account) Pressed(n int64) bool {
 	if a == nil {
 		return false
@@ -99,7 +97,7 @@ func (a *Account) Pressed(n int64) bool {
 	return a.pool != nil && now > smallShare && (now > a.pool.size/2 || a.pool.used.Load()+n > a.pool.size/4*3)
 }
 
-// Close gives back all that is still held. The account is not used afterwards.
+// Close releases all remaining memory. The account must not be used afterwards.
 func (a *Account) Close() {
 	if a == nil || a.closing.Swap(true) {
 		return
@@ -113,16 +111,16 @@ func overLimit(need, limit int64) error {
 		WithHint("Reduce the amount of data that the query holds in memory, or increase memory_limit.")
 }
 
-// Share is the part of an account that one goroutine answers for by its total.
+// Reservation is a resizable part of an Account. It is not safe for concurrent use.
 type Share struct {
 	Account *Account
 	held    int64
 }
 
-// Held returns the part's bytes.
+// Held returns the reserved bytes.
 func (s *Share) Held() int64 { return s.held }
 
-// Set replaces the part by n bytes, or fails and leaves it.
+// Set resizes the reservation to n bytes. On failure it is unchanged.
 func (s *Share) Set(n int64) error {
 	if n <= s.held {
 		s.Account.Give(s.held - n)

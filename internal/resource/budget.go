@@ -9,26 +9,28 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// Budgets are what is left of quotas at one broker, which has an equal part of each. It is safe for concurrent use.
+// QuotaLimiter enforces rate quotas on one broker, which gets an equal share of each. It is safe
+// for concurrent use.
 //
-// What a query costs is known when it has run. So a balance fills at the rate of its allowance, up to the whole
-// amount; queries are let in while it is positive, and may overdraw it. Then none is until it has filled again.
+// Each balance is a token bucket that refills at the allowance's rate, up to its amount. A query's
+// cost is known only afterwards, so a query may overdraw the bucket. Later queries are rejected
+// until it has refilled.
 type Budgets struct {
-	// Brokers returns how many there are; nil means one.
+	// Brokers returns the number of brokers; nil means one.
 	Brokers func() int
 	Now     func() time.Time
 
-	mu       sync.Mutex // guards the fields below, and those of tabs
+	mu       sync.Mutex // guards the fields below and QuotaCharge.in
 	balances map[account]*balance
-	sweepAt  int // so many balances make the full ones go
+	sweepAt  int // number of balances that triggers a sweep
 }
 
-// account is a share of a quota. One that was changed begins anew.
+// balanceKey identifies a bucket. It includes the quota's text, so editing a quota resets it.
 type account struct{ name, written, holder string }
 
 type balance struct {
 	quota   *Quota
-	spent   Cost // and not filled again yet
+	spent   Cost // not yet refilled
 	at      time.Time
 	refused int64
 }
@@ -41,7 +43,7 @@ func (b *Budgets) share() float64 {
 	return 1 / float64(max(b.Brokers(), 1))
 }
 
-// fill brings a balance up to now.
+// fill refills the bucket up to now.
 func (x *balance) fill(now time.Time, share float64) {
 	passed := max(now.Sub(x.at), 0)
 	for m, a := range x.quota.Allowances {
@@ -52,7 +54,8 @@ func (x *balance) fill(now time.Time, share float64) {
 	x.at = now
 }
 
-// wait returns how long it is until the balance lets a query in, and for want of what; false if it does now.
+// wait returns the time until a query would be admitted and the exhausted measure, or false if a
+// query is admitted now.
 func (x *balance) wait(share float64) (time.Duration, Measure, bool) {
 	for m, a := range x.quota.Allowances {
 		over := x.spent[m] - share*a.Amount
@@ -66,7 +69,7 @@ func (x *balance) wait(share float64) (time.Duration, Measure, bool) {
 	return 0, 0, false
 }
 
-// balanceOf returns a balance as it is now; mu is held.
+// balanceOf returns a refilled bucket, creating it if needed. mu is held.
 func (b *Budgets) balanceOf(q *Quota, holder string) *balance {
 	now, key := b.Now(), account{q.Name, q.Written, holder}
 	x := b.balances[key]
@@ -79,7 +82,7 @@ func (b *Budgets) balanceOf(q *Quota, holder string) *balance {
 	return x
 }
 
-// sweep forgets full balances when there are many: a new one is the same.
+// sweep evicts full buckets, which are equivalent to new ones, once there are many.
 func (b *Budgets) sweep(now time.Time) {
 	if b.balances == nil {
 		b.balances = map[account]*balance{}
@@ -95,15 +98,16 @@ func (b *Budgets) sweep(now time.Time) {
 	b.sweepAt = 2 * len(b.balances)
 }
 
-// Tab charges one statement to the quotas of its user. It is safe for concurrent use; a nil Tab bounds nothing.
+// QuotaCharge charges one statement to its user's quotas. It is safe for concurrent use, and nil
+// imposes no limit.
 type Tab struct {
 	b      *Budgets
 	payer  Payer
 	quotas []*Quota
-	in     []account // that have let the statement in
+	in     []account // buckets that have admitted the statement
 }
 
-// Open returns the tab of a statement, nil where no quota is about its user.
+// Open returns a statement's QuotaCharge, or nil if no quota applies to p.
 func (b *Budgets) Open(r *Rules, p Payer) *Tab {
 	var quotas []*Quota
 	for _, q := range r.Quotas {
@@ -117,8 +121,8 @@ func (b *Budgets) Open(r *Rules, p Payer) *Tab {
 	return &Tab{b: b, payer: p, quotas: quotas}
 }
 
-// Memory returns the least of a bound and those of the quotas that name no table or tenant, or have let the
-// statement in; 0 is no bound.
+// Memory lowers bound to the memory limits of the quotas that name no table or tenant or have
+// admitted the statement. 0 means unlimited.
 func (t *Tab) Memory(bound int64) int64 {
 	if t == nil {
 		return bound
@@ -134,7 +138,8 @@ func (t *Tab) Memory(bound int64) int64 {
 	return bound
 }
 
-// Admit lets the statement read a table, or refuses it. It counts as one query in each quota, whatever it reads.
+// Admit fails if a quota on the table is exhausted. A statement counts as one query per bucket,
+// however many tables it reads.
 func (t *Tab) Admit(at Place) error {
 	if t == nil {
 		return nil
@@ -178,7 +183,7 @@ func usedUp(q *Quota, m Measure, wait time.Duration) error {
 	return err
 }
 
-// Charge takes what reading a table has cost from the quotas about it.
+// Charge deducts the cost of reading a table from the matching quotas.
 func (t *Tab) Charge(at Place, c Cost) {
 	if t == nil {
 		return
@@ -192,17 +197,17 @@ func (t *Tab) Charge(at Place, c Cost) {
 	}
 }
 
-// Standing is where a share of a quota stands in one measure, at this broker.
+// QuotaStatus is this broker's balance for one quota, holder and measure.
 type Standing struct {
 	Quota   *Quota
 	Holder  string
 	Measure Measure
 	// Left is negative where the share is overdrawn.
 	Allowed, Left float64
-	Refused       int64 // statements, for want of any measure
+	Refused       int64 // statements rejected on any measure
 }
 
-// Standings returns those of the quotas that there are now, as far as they were used.
+// Statuses returns the balances of the quotas in r that have been used.
 func (b *Budgets) Standings(r *Rules) (out []Standing) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -223,5 +228,5 @@ func (b *Budgets) Standings(r *Rules) (out []Standing) {
 	return out
 }
 
-// PerUser tells that each user has a share of his own.
+// PerUser reports whether each user has a separate allowance.
 func (q *Quota) PerUser() bool { return q.each == "user" }

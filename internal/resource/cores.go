@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 )
 
-// cores is what SpareProcessor found; 0 before.
+// cores is GOMAXPROCS before SpareProcessor raised it, or 0.
 var cores atomic.Int32
 
 // Cores returns how many goroutines can compute at the same time.
@@ -17,14 +17,14 @@ func Cores() int {
 	return runtime.GOMAXPROCS(0)
 }
 
-// SpareProcessor gives Go's scheduler one processor more than there are cores.
+// SpareProcessor raises GOMAXPROCS to one more than the number of cores.
 //
-// While all of its processors compute, Go looks for news from the network every
-// 10 ms only, and who hears from a client waits that long. Long queries take one
-// processor per core at most (Turns), so one is left that listens; the operating
-// system lets its thread run at once, since it has slept until then.
-// GOMAXPROCS in the environment is taken as it is. A limit of the container that
-// changes while the process runs is not followed.
+// While all Ps are busy, the Go runtime polls the network only every 10 ms, which delays requests.
+// CPUScheduler limits long queries to one P per core, so the extra P stays free to poll, and the OS
+// schedules its mostly idle thread promptly.
+//
+// It does nothing if the GOMAXPROCS variable is set. Later changes to the container's CPU limit are
+// ignored.
 func SpareProcessor() {
 	if os.Getenv("GOMAXPROCS") != "" || cores.Load() > 0 {
 		return

@@ -9,14 +9,13 @@ import (
 	"strings"
 )
 
-// fallbackBytes is assumed where the system does not tell its memory.
+// fallbackBytes is assumed if the size of memory or of a disk is unknown.
 const fallbackBytes = 4 << 30
 
-// noLimit is the least number by which cgroups mean that there is no limit.
+// noLimit is the value from which a cgroup limit means unlimited.
 const noLimit = 1 << 60
 
-// MachineBytes returns the memory that this process may use: the least of the
-// machine's and of what the cgroups around the process allow, of version 1 or 2.
+// MachineBytes returns the minimum of physical memory and the process's cgroup (v1 or v2) limits.
 func MachineBytes() int64 { return machineBytes("/") }
 
 func machineBytes(root string) int64 {
@@ -48,9 +47,8 @@ func physicalBytes(file string) int64 {
 	return 0
 }
 
-// cgroupFiles lists the files that may hold a limit: of the process's own group
-// and of every group around it. In a container the group's path is not visible
-// and its limit stands at the top.
+// cgroupFiles lists the memory limit files of the process's cgroup and its ancestors. In a
+// container, the limit appears at the root.
 func cgroupFiles(root string) []string {
 	data, err := os.ReadFile(filepath.Join(root, "proc/self/cgroup"))
 	if err != nil {

@@ -7,35 +7,33 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// Gate lets a bounded number of statements run at once, in all and per lane; the
-// others wait in the order of their arrival. It is safe for concurrent use. A nil
-// gate lets everyone pass.
+// AdmissionQueue limits concurrent statements, in total and per workload class (lane). Statements
+// wait in FIFO order. It is safe for concurrent use, and nil admits everything.
 type Gate struct {
 	mu    sync.Mutex
 	all   queue
 	lanes map[string]*queue
 }
 
-// queue is one bound with those who wait for it.
+// queue is a FIFO semaphore.
 type queue struct {
 	running int
 	waiting []chan struct{} // closed when it is the waiter's turn
 }
 
 const (
-	// slotsPerCore is how many statements run at once for each core: many wait
-	// for servers or for their clients.
+	// slotsPerCore is the concurrency limit per core. It is high because statements mostly wait for
+	// servers or clients.
 	slotsPerCore = 64
-	// maxWaiting is how many may wait besides.
+	// maxWaiting limits the length of the global queue.
 	maxWaiting = 10_000
 )
 
-// NewGate returns a gate for a process.
+// NewAdmissionQueue returns an empty queue.
 func NewGate() *Gate { return &Gate{lanes: map[string]*queue{}} }
 
-// Enter waits until a statement may run and returns what must be called once when
-// it has ended. lane is nil for statements of no lane. It fails with 53300 when too
-// many wait, and when ctx ends with its cause.
+// Enter blocks until a statement may run. lane may be nil. The caller must call leave exactly once.
+// Enter fails with SQLSTATE 53300 if the queue is full, or with the cause of ctx.
 func (g *Gate) Enter(ctx context.Context, lane *Rule) (leave func(), err error) {
 	if g == nil {
 		return func() {}, nil
@@ -101,11 +99,11 @@ func (g *Gate) enter(ctx context.Context, q *queue, slots, room int, name string
 		}
 	}
 	g.mu.Unlock()
-	g.leave(q) // its turn came at the same moment
+	g.leave(q) // the slot was granted concurrently
 	return context.Cause(ctx)
 }
 
-// leave hands the place to the next who waits.
+// leave passes a slot to the first waiter, or frees it.
 func (g *Gate) leave(q *queue) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

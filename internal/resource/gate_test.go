@@ -66,8 +66,8 @@ func TestRules(t *testing.T) {
 	lane(99, "")
 }
 
-// TestGate lets one statement of a lane run, one wait, and refuses the third;
-// others are not held up.
+// TestAdmissionQueue checks that a full lane queues and then rejects statements without blocking
+// other statements.
 func TestGate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, lane := NewGate(), &Rule{Name: "scans", Slots: 1, Queue: 1}

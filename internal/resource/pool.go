@@ -8,21 +8,20 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// Pool is the memory that all statements of a process share. It is safe for
-// concurrent use; a nil pool has no end.
+// Pool is the memory shared by all statements of a process. It is safe for concurrent use, and nil
+// is unlimited.
 //
-// When it is used up the statement that holds most of it fails, not the one
-// that happens to ask: one that asks for little waits until the large one is
-// gone.
+// When the pool is exhausted, the largest statement is canceled, not the one that happens to
+// allocate. Smaller statements wait for its memory.
 type Pool struct {
 	size int64
 	used atomic.Int64
 
 	mu       sync.Mutex
 	accounts map[*Account]struct{}
-	freed    chan struct{} // closed when something was given back while others wait
+	freed    chan struct{} // closed and replaced on a release if there are waiters
 	waiting  atomic.Int32
-	// patience is how long a small statement waits for the end of a large one.
+	// reclaimTimeout is how long a statement waits for the victim's memory.
 	patience time.Duration
 }
 
@@ -31,9 +30,9 @@ func NewPool(size int64) *Pool {
 	return &Pool{size: size, accounts: map[*Account]struct{}{}, freed: make(chan struct{}), patience: 5 * time.Second}
 }
 
-// Open begins the account of a statement. limit bounds it, 0 by the pool alone.
-// end is called with an error if the statement must make room for others; it must
-// stop the statement and may be called from any goroutine. done ends waiting.
+// Open returns a statement's account. A limit of 0 leaves only the pool's. end must cancel the
+// statement, and is called from any goroutine if the statement becomes the victim. Closing done
+// aborts a wait for memory.
 func (p *Pool) Open(done <-chan struct{}, limit int64, end func(error)) *Account {
 	a := &Account{pool: p, limit: limit, end: end, done: done}
 	if p != nil {
@@ -71,10 +70,9 @@ func (p *Pool) take(a *Account, n int64) error {
 	return p.makeRoom(a, n)
 }
 
-// makeRoom ends the largest statement and waits for its memory, or fails if that
-// is the one that asks.
+// reclaim cancels the largest statement and waits for its memory. It fails if a is the largest.
 func (p *Pool) makeRoom(a *Account, n int64) error {
-	if a.Used() > p.size { // with the n bytes that it asks for
+	if a.Used() > p.size { // includes n
 		return p.overPool(a.Used())
 	}
 	p.waiting.Add(1)
@@ -103,8 +101,7 @@ func (p *Pool) makeRoom(a *Account, n int64) error {
 	}
 }
 
-// largest returns the account that holds most, with the channel that tells of
-// memory given back after this moment.
+// largest returns a channel that is closed at the next release, and the largest account.
 func (p *Pool) largest() (<-chan struct{}, *Account) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

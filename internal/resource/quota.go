@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// QuotaPrefix begins the cluster settings that are quotas: the rest of the name names the quota.
+// QuotaPrefix precedes a quota's name in its cluster setting.
 const QuotaPrefix = "alluvium.quota."
 
 // Measure is something that queries use up over time.
@@ -19,8 +19,8 @@ type Measure int
 const (
 	Queries  Measure = iota
 	CPU              // seconds
-	Values           // that servers look at
-	Answered         // bytes that servers hand on
+	Values           // values scanned by servers
+	Answered         // bytes returned by servers
 	measures
 )
 
@@ -32,28 +32,29 @@ func (m Measure) String() string { return measureNames[m] }
 // Cost is an amount of each measure.
 type Cost [measures]float64
 
-// Allowance is how much of a measure may be used in a time. The zero value is no bound.
+// Allowance is a rate limit of Amount per period. The zero value is unlimited.
 type Allowance struct {
 	Amount  float64
 	Per     time.Duration
 	Written string
 }
 
-// Payer is who asks for work, or owns a table.
+// Principal is the user who is charged for a statement or owns a table.
 type Payer struct {
 	User  string
 	Roles []string
 }
 
-// Place is a table with the tenant of its servers.
+// TableRef names a table and its server tenant.
 type Place struct{ Table, Tenant string }
 
-// Quota bounds what some users may have done to some tables. It is written like a Rule:
+// Quota limits the resources that matching users may use on matching tables. Its syntax is that of
+// a Rule:
 //
 //	role=analyst; each=user; cpu=60s/1m; memory=1GB
 //	tenant=shop; storage=2TB
 //
-// All that it is about shares it, unless each says whose it is.
+// All matches share one allowance, unless "each" gives every user, table or tenant its own.
 type Quota struct {
 	Name, Written             string
 	user, role, table, tenant string
@@ -140,18 +141,18 @@ func parseAllowance(m Measure, text string) (Allowance, error) {
 	return a, nil
 }
 
-// binds tells that the quota is about a payer.
+// binds reports whether the quota applies to p.
 func (q *Quota) binds(p Payer) bool {
 	return like(plain(p.User), q.user) &&
 		(q.role == "" || slices.ContainsFunc(p.Roles, func(role string) bool { return like(plain(role), q.role) }))
 }
 
-// covers tells that the quota is about a table.
+// covers reports whether the quota applies to a table.
 func (q *Quota) covers(at Place) bool {
 	return (q.table == "" || like(plain(at.Table), q.table)) && (q.tenant == "" || like(plain(at.Tenant), q.tenant))
 }
 
-// holder returns whose share of the quota is used, "" where all have one.
+// holder returns the user, table or tenant whose allowance is charged, or "" if it is shared.
 func (q *Quota) holder(p Payer, at Place) string {
 	switch q.each {
 	case "user":
@@ -167,17 +168,17 @@ func (q *Quota) holder(p Payer, at Place) string {
 // Stored is a table with the bytes of its segments.
 type Stored struct {
 	Place
-	// Owner is nobody for tables of the administrators: quotas of users and roles are not about these.
+	// Owner is zero for administrators' tables, to which user and role quotas do not apply.
 	Owner Payer
 	Bytes int64
 }
 
-// BoundsStorage tells whether a quota does.
+// BoundsStorage reports whether any quota limits storage.
 func (r *Rules) BoundsStorage() bool {
 	return r != nil && slices.ContainsFunc(r.Quotas, func(q *Quota) bool { return q.Storage > 0 })
 }
 
-// Overfull returns for each table why there is no room for it to grow, "" where there is.
+// Overfull returns, for each table, a message about an exceeded storage quota, or "".
 func (r *Rules) Overfull(tables []Stored) []string {
 	out := make([]string, len(tables))
 	for _, q := range r.Quotas {

@@ -73,7 +73,7 @@ func TestBudgets(t *testing.T) {
 	f(bob, Cost{}, "", shop, Place{"items", "shop"})
 	f(root, Cost{}, "", shop)
 	f(root, Cost{}, "queries=4/s", shop)
-	now = now.Add(time.Hour) // nothing is saved up beyond the amount
+	now = now.Add(time.Hour) // the bucket is capped at the amount
 	f(root, Cost{}, "", shop)
 	f(root, Cost{}, "", shop)
 	f(root, Cost{}, "queries=4/s", shop)

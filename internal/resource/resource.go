@@ -1,8 +1,6 @@
-// Package resource shares out the memory and the processor time of a process:
-// how much the machine or its container has, what queries, consuming segments
-// and caches may take of it, how many statements run at once, and whose turn it
-// is. It knows numbers and waiting; it knows nothing of plans, segments or
-// clients.
+// Package resource manages the memory, CPU and spill space of a process. It provides memory budgets
+// and accounting (Budget, Pool, Account), admission control (AdmissionQueue, Rule), quotas (Quota),
+// CPU scheduling (CPUScheduler) and spill files (Spill). It does not depend on plans or segments.
 package resource
 
 import (
@@ -24,32 +22,32 @@ type Budget struct {
 	Query int64
 	// Consuming is what segments may hold that are not sealed yet.
 	Consuming int64
-	// Caches is what results and other things that can be made again may take.
+	// Caches is the budget of result caches and other recomputable data.
 	Caches int64
 	// Decoding is what the readers of files and streams may hold while they decode (DecodePool).
 	Decoding int64
 }
 
-// Divide shares out total bytes. What is left over belongs to Go's collector,
-// which needs room beside what is in use, and to everything that is not counted.
+// Divide derives a Budget from total bytes. The remainder is headroom for the garbage collector and
+// untracked memory.
 func Divide(total int64) Budget {
 	total = total >> 20 << 20 // whole megabytes are easier to read
 	part := func(n int64) int64 { return total / n >> 20 << 20 }
 	return Budget{Total: total, Queries: part(2), Query: part(4), Consuming: part(8), Caches: part(8), Decoding: part(8)}
 }
 
-// yieldStep is by how much the memory beside the heap changes before the collector is told.
+// offHeapStep is the change in off-heap memory that triggers an update of the GC limit.
 const yieldStep = 64 << 20
 
-// yielded is what Yield has done.
+// gcLimit is the state of AdjustGCLimit.
 var yielded struct {
 	sync.Mutex
-	from int64 // the limit of Go's collector before, 0 until the first change
-	took int64 // of it
+	from int64 // original limit; 0 until the first change
+	took int64 // off-heap bytes at the last change
 }
 
-// Yield lowers the limit of Go's collector by what the process holds beside the heap (vfs.Beside), so that both
-// together stay below it. Half of the limit stays with the heap. It costs next to nothing while little changes.
+// AdjustGCLimit lowers Go's memory limit by the process's off-heap memory, by at most half, so that
+// their sum stays within the original limit. It is cheap if little has changed.
 func Yield() { yield(vfs.Beside()) }
 
 func yield(n int64) {
@@ -79,7 +77,7 @@ var Process = sync.OnceValue(func() Budget {
 	return Divide(total)
 })
 
-// Bytes is a number of bytes that prints itself in a unit that people read.
+// Bytes is a size that prints in human-readable units.
 type Bytes int64
 
 func (n Bytes) String() string {

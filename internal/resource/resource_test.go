@@ -35,7 +35,7 @@ func TestMachineBytes(t *testing.T) {
 	f(8<<30, meminfo...)
 	f(3<<30, with("proc/self/cgroup", "0::/\n", "sys/fs/cgroup/memory.max", "3221225472\n")...)
 	f(8<<30, with("proc/self/cgroup", "0::/\n", "sys/fs/cgroup/memory.max", "max\n")...)
-	// The least of the groups around the process counts.
+	// The lowest ancestor limit applies.
 	f(1<<30, with("proc/self/cgroup", "0::/a/b\n", "sys/fs/cgroup/a/b/memory.max", "max\n", "sys/fs/cgroup/a/memory.max", "1073741824\n")...)
 	f(2<<30, with("proc/self/cgroup", "5:cpu,cpuacct:/x\n4:memory:/docker/1\n", "sys/fs/cgroup/memory/docker/1/memory.limit_in_bytes", "2147483648\n")...)
 	// In a container the group's own path is not there.
@@ -65,7 +65,7 @@ func TestAccount(t *testing.T) {
 	}
 }
 
-// TestPoolEndsTheLargest tells that who asks for little is not the one to fail.
+// TestPoolEndsTheLargest checks that the largest statement is the victim.
 func TestPoolEndsTheLargest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := NewPool(1000)
@@ -136,7 +136,7 @@ func TestBytes(t *testing.T) {
 	f(25<<30+1, "25 GB")
 }
 
-// What lies beside the heap is taken from the limit of Go's collector, and given back.
+// The GC limit shrinks and grows with off-heap memory.
 func TestYield(t *testing.T) {
 	Process()
 	before := debug.SetMemoryLimit(-1)

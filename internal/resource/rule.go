@@ -9,32 +9,31 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// Cluster settings that begin so are rules about statements: the rest of the name
-// names the rule.
+// Prefixes of the cluster settings for blocking rules and workload classes (lanes). The rule's name
+// follows.
 const (
 	BlockPrefix = "alluvium.query.block."
 	LanePrefix  = "alluvium.query.lane."
 )
 
-// Statement is what a rule knows of a statement.
+// Statement holds the attributes that rules match.
 type Statement struct {
 	User, Application, Text string
-	// Shape returns the text without its constants, as system.query_stats has it.
-	// It is called only if a rule asks.
+	// Shape returns the query's fingerprint, as in system.query_stats. It is called only if a rule
+	// needs it.
 	Shape func() string
-	// Rows estimates how many rows are looked at. It is called only if a lane asks.
+	// Rows estimates the rows scanned. It is called only if a rule needs it.
 	Rows func() int64
 }
 
-// Rule says which statements it is about, and for a lane how many of them may run
-// and wait at once on each broker. It is written as terms with semicolons between,
-// all of which must hold:
+// Rule matches statements, either to block them or to assign them to a workload class (lane). It
+// consists of semicolon-separated terms, all of which must match:
 //
 //	user=bob; application=Grafana*; text=*from big_table*; rows=1000000
 //	user=bob; shape=SELECT a FROM t WHERE b = ?
 //
-// A star stands for any characters, except in a shape; case and the kind of spaces do
-// not matter. A shape is taken as it is, up to the end of the rule.
+// Case and whitespace are normalized, and * is a wildcard. A shape is literal and extends to the
+// end of the rule.
 type Rule struct {
 	Name        string
 	Written     string
@@ -42,13 +41,13 @@ type Rule struct {
 	application string
 	text        string
 	shape       string
-	// rows is the least estimate of a statement that belongs to a lane.
+	// rows is the minimum row estimate.
 	rows int64
-	// Slots and Queue are those of a lane.
+	// Slots and Queue limit a lane's running and waiting statements per broker.
 	Slots, Queue int
 }
 
-// defaultQueue is how many statements may wait for a lane that does not say.
+// defaultQueue is the default of Rule.Queue.
 const defaultQueue = 100
 
 // ParseRule reads the value of a setting; key is its name.
@@ -111,7 +110,7 @@ func (r *Rule) term(term string, lane bool) error {
 	return nil
 }
 
-// number sets a number of a lane.
+// number parses a numeric term.
 func (r *Rule) number(key, v string) error {
 	n, err := strconv.Atoi(v)
 	if err != nil || n < 0 || n == 0 && key != "queue" {
@@ -128,7 +127,7 @@ func (r *Rule) number(key, v string) error {
 	return nil
 }
 
-// Matches tells that the rule is about a statement.
+// Matches reports whether s satisfies all terms.
 func (r *Rule) Matches(s Statement) bool {
 	return like(plain(s.User), r.user) && like(plain(s.Application), r.application) &&
 		(r.text == "" || like(plain(s.Text), r.text)) &&
@@ -136,11 +135,10 @@ func (r *Rule) Matches(s Statement) bool {
 		(r.rows == 0 || s.Rows != nil && s.Rows() >= r.rows)
 }
 
-// plainShape is a shape in lower case with single spaces and without the semicolon
-// that some clients send at the end.
+// normalizeShape is normalize, and also strips trailing semicolons.
 func plainShape(s string) string { return strings.TrimRight(plain(s), "; ") }
 
-// plain is a text in lower case with single spaces.
+// normalize lowercases s and collapses whitespace.
 func plain(s string) string { return strings.Join(strings.Fields(strings.ToLower(s)), " ") }
 
 // like matches a pattern in which a star stands for any characters; an empty one
@@ -168,17 +166,17 @@ func like(s, pattern string) bool {
 	return strings.HasSuffix(rest, parts[last])
 }
 
-// Rules are those of a cluster, in the order of their names.
+// Rules holds a cluster's rules and quotas, sorted by name.
 type Rules struct {
 	Blocks, Lanes []*Rule
 	Quotas        []*Quota
 }
 
-// None tells that no statement is blocked or has a lane.
+// None reports whether there are no blocking rules or lanes.
 func (r *Rules) None() bool { return r == nil || len(r.Blocks)+len(r.Lanes) == 0 }
 
-// ParseRules reads the rules among cluster settings. Those that a newer controller
-// took and this process does not understand are left out.
+// ParseRules extracts the rules from cluster settings. It skips invalid ones, which may come from a
+// newer release.
 func ParseRules(settings map[string]string) *Rules {
 	out := &Rules{}
 	for k, v := range settings {

@@ -12,12 +12,10 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
-// Spill is a folder of bounded size for what statements cannot hold in memory. It is safe
-// for concurrent use.
+// Spill is a size-limited directory for spill files. It is safe for concurrent use.
 //
-// A file loses its name as soon as it is open, so that the system takes it back with the
-// process, however that ends. Where open files keep their names, Close removes them, and
-// what a crash left behind goes when the folder is opened again.
+// Files are unlinked right after creation, so the OS reclaims them even after a crash. If that
+// fails, Close or the next OpenSpill removes them.
 type Spill struct {
 	fs    vfs.FS
 	dir   string
@@ -26,8 +24,8 @@ type Spill struct {
 	last  atomic.Uint64
 }
 
-// OpenSpill makes the folder and empties it. All files together take at most limit bytes;
-// 0 means half of what is free on the disk now.
+// OpenSpill creates or empties dir. limit bounds the total size in bytes; 0 means half of the free
+// disk space.
 func OpenSpill(fsys vfs.FS, dir string, limit int64) (*Spill, error) {
 	if err := fsys.MkdirAll(dir); err != nil {
 		return nil, fmt.Errorf("could not access the spill directory: %w", err)
@@ -37,7 +35,7 @@ func OpenSpill(fsys vfs.FS, dir string, limit int64) (*Spill, error) {
 		return nil, fmt.Errorf("could not access the spill directory: %w", err)
 	}
 	for _, name := range old {
-		fsys.Remove(filepath.Join(dir, name)) // best effort: a name in use is not ours
+		fsys.Remove(filepath.Join(dir, name)) // best effort
 	}
 	if limit == 0 {
 		used, total := DiskBytes(dir)
@@ -51,7 +49,7 @@ func OpenSpill(fsys vfs.FS, dir string, limit int64) (*Spill, error) {
 // Used returns the bytes of all files.
 func (s *Spill) Used() int64 { return s.used.Load() }
 
-// Files returns how many files there have been.
+// Files returns the number of files created so far.
 func (s *Spill) Files() uint64 { return s.last.Load() }
 
 // Limit returns the most bytes that all files may take.
@@ -62,12 +60,12 @@ func (s *Spill) Limit() int64 { return s.limit }
 type SpillFile struct {
 	s     *Spill
 	f     vfs.File
-	name  string // "" once it has none
+	name  string // "" once unlinked
 	owner string
 	size  int64
 }
 
-// Create makes a file for an operator, which errors name.
+// Create creates a spill file. owner names the operator in error messages.
 func (s *Spill) Create(owner string) (*SpillFile, error) {
 	name := filepath.Join(s.dir, strconv.FormatUint(s.last.Add(1), 10)+".tmp")
 	f, err := s.fs.Create(name)
@@ -91,7 +89,7 @@ func (s *Spill) failed(owner string, err error) error {
 // Size returns the bytes that were written.
 func (f *SpillFile) Size() int64 { return f.size }
 
-// Write appends p, or fails with 53100 where the folder or its disk has no room for it.
+// Write appends p. It fails with SQLSTATE 53100 if the limit is exceeded or the disk is full.
 func (f *SpillFile) Write(p []byte) (int, error) {
 	if now := f.s.used.Add(int64(len(p))); now > f.s.limit {
 		f.s.used.Add(-int64(len(p)))
@@ -121,9 +119,9 @@ func (f *SpillFile) Close() {
 	if f == nil || f.f == nil {
 		return
 	}
-	f.f.Close() // nothing in it is wanted any more
+	f.f.Close() // the content is discarded
 	if f.name != "" {
-		f.s.fs.Remove(f.name) // the next start does it otherwise
+		f.s.fs.Remove(f.name) // OpenSpill retries on failure
 	}
 	f.s.used.Add(-f.size)
 	f.f, f.size = nil, 0

@@ -58,7 +58,7 @@ func TestSpillFile(t *testing.T) {
 	}
 }
 
-// fullDisk has no room for anything.
+// fullDisk fails every write with ENOSPC.
 type fullDisk struct{ vfs.FS }
 
 type fullFile struct{ vfs.File }

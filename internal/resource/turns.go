@@ -9,44 +9,44 @@ import (
 	"time"
 )
 
-// Turns shares the cores between queries that compute for long, so that they do
-// not delay those that are done in a moment. It is safe for concurrent use.
+// CPUScheduler is a cooperative least-attained-service scheduler that keeps long queries from
+// delaying short ones. It is safe for concurrent use.
 //
-// A query computes as it likes for its first milliseconds: small queries never come
-// here. From then on each of its goroutines needs a place, and there are as many
-// places as cores. Between two pieces of work it hands the place on if a query
-// waits that has computed less; every few times the one that has waited longest gets
-// it, so that nobody waits for ever. No place is free while somebody waits.
+// A query runs unscheduled for its first GracePeriod of work. After that, each of its goroutines
+// must hold a slot, of which there is one per core. Between morsels, a goroutine yields its slot to
+// a waiter that has used less CPU. To prevent starvation, every fourth decision picks the oldest
+// waiter.
 //
-// Backlogs of streams have the same places. They and queries go first by turns, so
-// that each has half of the cores while the other wants them.
+// Consumers with a stream backlog use the same slots. Priority alternates between them and queries,
+// so each gets about half under contention.
+//
+// INVARIANT: len(waiting) > 0 implies taken == slots.
 type Turns struct {
-	// Light is how long a query may compute before it needs places. It is not
-	// changed any more once there are queries.
+	// GracePeriod is how much work a query may do without a slot. Set it before first use.
 	Light  time.Duration
 	places int
 
 	mu      sync.Mutex // guards the fields below
 	taken   int
 	waiting []*turn // in the order of their arrival
-	given   int     // how often places went to one who waited, or might have
+	given   int     // number of scheduling decisions
 
-	waited atomic.Int64 // ns, of all who waited
+	waited atomic.Int64 // total wait time in ns
 }
 
-// turn is a goroutine that waits for a place.
+// slotWaiter is a goroutine that waits for a slot.
 type turn struct {
 	standing
-	come chan struct{} // closed when it has the place
+	come chan struct{} // closed when the slot is granted
 }
 
-// standing is what the order of those who wait depends on.
+// priority orders waiters.
 type standing struct {
 	backlog bool
 	used    time.Duration // by the query, or for the table
 }
 
-// before tells that a goes first while it is the turn of backlogs or of queries.
+// before reports whether a outranks b. backlogs selects the preferred class.
 func (a standing) before(b standing, backlogs bool) bool {
 	if a.backlog != b.backlog {
 		return a.backlog == backlogs
@@ -54,22 +54,20 @@ func (a standing) before(b standing, backlogs bool) bool {
 	return a.magnitude() < b.magnitude()
 }
 
-// magnitude is the work in steps of four times as much. Queries of one step go in the
-// order of their arrival: were the exact work to decide, a stream of like queries would
-// always go before those that have begun, and some of these would wait for seconds.
+// magnitude buckets CPU time by powers of four; a bucket is served FIFO. With exact times, a stream
+// of similar queries would keep preempting those that have already started.
 func (s standing) magnitude() int { return bits.Len64(uint64(s.used)) / 2 }
 
 const (
-	// lightWork is Turns.Light unless somebody says otherwise.
 	lightWork = 25 * time.Millisecond
-	// oldestEvery is how often the place goes to the one that has waited longest.
+	// Every oldestEvery-th decision picks the oldest waiter.
 	oldestEvery = 4
 )
 
-// NewTurns returns places for so many goroutines, at least one.
+// NewCPUScheduler returns a scheduler with the given number of slots, at least one.
 func NewTurns(places int) *Turns { return &Turns{Light: lightWork, places: max(places, 1)} }
 
-// take waits for a place; false means that done was closed before.
+// acquire waits for a slot. It returns false if done is closed first.
 func (t *Turns) take(done <-chan struct{}, who standing) bool {
 	t.mu.Lock()
 	if t.taken < t.places {
@@ -80,7 +78,8 @@ func (t *Turns) take(done <-chan struct{}, who standing) bool {
 	return t.wait(done, who)
 }
 
-// keep is take for one who has a place.
+// maybeYield hands the caller's slot to a waiter that outranks it, if any, and then waits like
+// acquire.
 func (t *Turns) keep(done <-chan struct{}, who standing) bool {
 	t.mu.Lock()
 	if len(t.waiting) == 0 {
@@ -95,7 +94,7 @@ func (t *Turns) keep(done <-chan struct{}, who standing) bool {
 	return true
 }
 
-// wait queues up; mu is held, and free afterwards.
+// wait enqueues the caller and blocks. It is called with mu held and releases it.
 func (t *Turns) wait(done <-chan struct{}, who standing) bool {
 	w := &turn{standing: who, come: make(chan struct{})}
 	t.waiting = append(t.waiting, w)
@@ -114,12 +113,12 @@ func (t *Turns) wait(done <-chan struct{}, who standing) bool {
 	}
 	t.mu.Unlock()
 	if i < 0 {
-		t.give() // it came at the same moment
+		t.give() // the slot was granted concurrently
 	}
 	return false
 }
 
-// waitedFor returns how long all have waited together since the start.
+// waitedFor returns the cumulative wait time.
 func (t *Turns) waitedFor() time.Duration {
 	if t == nil {
 		return 0
@@ -127,7 +126,7 @@ func (t *Turns) waitedFor() time.Duration {
 	return time.Duration(t.waited.Load())
 }
 
-// give hands back a place.
+// release passes a slot to a waiter, or frees it.
 func (t *Turns) give() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -139,8 +138,8 @@ func (t *Turns) give() {
 	t.hand(next)
 }
 
-// next chooses among those who wait; must tells that it has waited longest and goes
-// before all others.
+// next picks a waiter. must is true if it was picked for its age and preempts regardless of
+// priority.
 func (t *Turns) next() (i int, must bool) {
 	t.given++
 	if t.given%oldestEvery == 0 {
@@ -154,7 +153,7 @@ func (t *Turns) next() (i int, must bool) {
 	return i, false
 }
 
-// backlogs tells whether it is their turn.
+// backlogs reports whether backlogs currently outrank queries.
 func (t *Turns) backlogs() bool { return t.given/oldestEvery%2 == 1 }
 
 func (t *Turns) hand(i int) {
@@ -162,13 +161,12 @@ func (t *Turns) hand(i int) {
 	t.waiting = slices.Delete(t.waiting, i, i+1)
 }
 
-// Effort is what the goroutines of one query, or of one table that reads a backlog,
-// have computed together.
+// CPUUsage accumulates the work time of all goroutines of one query, or of one table's backlog.
 type Effort struct {
-	Turns *Turns // nil: it never waits
-	// Done ends waiting.
+	Turns *Turns // nil disables scheduling
+	// Done cancels waits for a slot.
 	Done <-chan struct{}
-	// Backlog needs places from the start.
+	// Backlog marks ingestion, which gets no grace period.
 	Backlog bool
 	used    atomic.Int64 // ns
 }
@@ -178,11 +176,10 @@ type Worker struct {
 	Effort *Effort
 	placed bool
 	start  time.Time
-	spent  time.Duration // in this piece of work
+	spent  time.Duration // in the current morsel
 }
 
-// Begin is called before each piece of work, which takes some milliseconds at most.
-// It waits while it is the turn of others.
+// Begin starts a morsel, which should take at most a few milliseconds. It may wait for a slot.
 func (w *Worker) Begin() {
 	w.spent = 0
 	w.resume()
@@ -191,7 +188,7 @@ func (w *Worker) Begin() {
 func (w *Worker) resume() {
 	e := w.Effort
 	if used := time.Duration(e.used.Load()); e.Turns != nil && (used >= e.Turns.Light || e.Backlog) {
-		runtime.Gosched() // to those who need no place
+		runtime.Gosched() // let goroutines that need no slot run
 		if who := (standing{e.Backlog, used}); w.placed {
 			w.placed = e.Turns.keep(e.Done, who)
 		} else {
@@ -201,10 +198,10 @@ func (w *Worker) resume() {
 	w.start = time.Now()
 }
 
-// Renew forgets what was computed: a backlog begins.
+// Reset clears the usage when a new backlog starts.
 func (e *Effort) Renew() { e.used.Store(0) }
 
-// End is called after each piece of work and returns how long it took.
+// End finishes a morsel and returns its work time.
 func (w *Worker) End() time.Duration {
 	took := time.Since(w.start)
 	w.spent += took
@@ -212,8 +209,7 @@ func (w *Worker) End() time.Duration {
 	return w.spent
 }
 
-// Between is called within a piece of work where it can be interrupted: a query that
-// has a place may have to hand it on. For others it does nothing.
+// MaybeYield is a preemption point within a morsel. It does nothing if the worker holds no slot.
 func (w *Worker) Between() {
 	if w.placed {
 		w.End()
@@ -221,7 +217,7 @@ func (w *Worker) Between() {
 	}
 }
 
-// Leave gives the place back. It must be called when no work is left.
+// Leave releases the worker's slot. It must be called when the work is done.
 func (w *Worker) Leave() {
 	if w.placed {
 		w.placed = false
@@ -229,8 +225,7 @@ func (w *Worker) Leave() {
 	}
 }
 
-// Aside calls f, which may wait for a client, in the middle of a piece of work:
-// others have the place, and the time is not counted.
+// RunBlocking calls f, which may block, without holding a slot or counting the time as work.
 func (w *Worker) Aside(f func() error) error {
 	w.End()
 	w.Leave()

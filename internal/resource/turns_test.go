@@ -7,8 +7,7 @@ import (
 	"time"
 )
 
-// compute is a goroutine of a query that works for some time, in pieces of a
-// millisecond.
+// compute simulates work in morsels of one millisecond.
 func compute(e *Effort, work time.Duration) {
 	w := Worker{Effort: e}
 	defer w.Leave()
@@ -24,8 +23,7 @@ func compute(e *Effort, work time.Duration) {
 	}
 }
 
-// scans begins n queries that compute for a second before others come, until stop
-// is called.
+// scans starts n queries that run until stop is called, and returns after one second.
 func scans(n int, t *Turns) (out []*Effort, stop func()) {
 	done := make(chan struct{})
 	var wg sync.WaitGroup
@@ -48,8 +46,8 @@ func used(all []*Effort) (sum time.Duration) {
 	return sum
 }
 
-// TestTurnsLetSmallQueriesGoFirst compares what queries wait for beside four long
-// ones on one core, in the time of the bubble.
+// TestSchedulerPrefersShortQueries measures latency in virtual time, with four long queries on one
+// core.
 func TestTurnsLetSmallQueriesGoFirst(t *testing.T) {
 	f := func(work, longest time.Duration) {
 		t.Helper()
@@ -64,13 +62,12 @@ func TestTurnsLetSmallQueriesGoFirst(t *testing.T) {
 			}
 		})
 	}
-	f(time.Millisecond, time.Millisecond) // without a place
+	f(time.Millisecond, time.Millisecond) // within the grace period
 	f(4*time.Millisecond, 4*time.Millisecond)
 	f(60*time.Millisecond, 90*time.Millisecond) // 300 ms if all were equal
 }
 
-// TestTurnsStarveNobody has one new query after another, all of which come before
-// the long ones.
+// TestSchedulerPreventsStarvation checks that long queries progress under a stream of shorter ones.
 func TestTurnsStarveNobody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		turns := NewTurns(1)
@@ -88,8 +85,7 @@ func TestTurnsStarveNobody(t *testing.T) {
 	})
 }
 
-// TestTurnsUseAllPlaces lets queries compute all the time, also after others gave
-// up waiting or waited for their clients.
+// TestSchedulerUsesAllSlots checks that canceled and blocked workers hold no slots.
 func TestTurnsUseAllPlaces(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		turns := NewTurns(2)
@@ -121,8 +117,8 @@ func TestTurnsUseAllPlaces(t *testing.T) {
 	})
 }
 
-// TestBacklogsAndQueriesShareTheCores gives half to each, whatever their numbers, and
-// among tables more to the one that had less.
+// TestBacklogsAndQueriesShareTheCores checks that each class gets about half, and that the table
+// with less usage is preferred.
 func TestBacklogsAndQueriesShareTheCores(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		turns := NewTurns(2)

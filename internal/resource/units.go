@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// ParseDuration reads a length of time as Go writes it, or a number of days such as 30d.
+// ParseDuration is time.ParseDuration, and also accepts whole days such as 30d.
 func ParseDuration(text string) (time.Duration, error) {
 	days, ok := strings.CutSuffix(text, "d")
 	if !ok {

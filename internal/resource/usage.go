@@ -6,14 +6,13 @@ import (
 	"time"
 )
 
-// usageWindow is over how long the figures of a Usage are averaged, roughly: newer
-// moments weigh more.
+// usageWindow is the time constant of Usage's exponential moving averages.
 const usageWindow = time.Minute
 
-// Usage measures how busy the process is. It is safe for concurrent use. The zero
-// value is ready; the first figures are there at the second Read.
+// Usage measures CPU utilization and queueing. It is safe for concurrent use. The zero value is
+// ready, and has results from the second Read.
 type Usage struct {
-	// Turns tells how long queries wait for cores, nil for a process without any.
+	// Scheduler supplies wait times. It may be nil.
 	Turns *Turns
 
 	mu          sync.Mutex // guards the fields below
@@ -48,7 +47,7 @@ func (u *Usage) read(now time.Time, cpu, waited time.Duration) (busy, queue floa
 	return u.busy, u.queue
 }
 
-// average takes in the figures of an interval.
+// average adds one interval to the moving averages.
 func (u *Usage) average(passed time.Duration, busy, queue float64) {
 	weight := 1.0
 	if u.known {

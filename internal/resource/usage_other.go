@@ -6,5 +6,5 @@ import "time"
 
 func processorTime() time.Duration { return 0 }
 
-// DiskBytes returns zeros: the system does not tell.
+// DiskBytes returns zeros on this platform.
 func DiskBytes(string) (used, total uint64) { return 0, 0 }

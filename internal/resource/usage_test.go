@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// TestUsage lets all cores be busy for long and then rest.
+// TestUsage checks the averages under full load and as they decay.
 func TestUsage(t *testing.T) {
 	u := &Usage{}
 	now := time.Now()

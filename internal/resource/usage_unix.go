@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// processorTime is what the process has computed since its start.
+// processorTime returns the process's user and system CPU time.
 func processorTime() time.Duration {
 	var r unix.Rusage
 	if unix.Getrusage(unix.RUSAGE_SELF, &r) != nil {
@@ -17,8 +17,7 @@ func processorTime() time.Duration {
 	return time.Duration(r.Utime.Nano() + r.Stime.Nano())
 }
 
-// DiskBytes returns how large the file system of a folder is and how much of it is
-// used, zeros where the system does not tell.
+// DiskBytes returns the used and total bytes of the file system of dir, or zeros on error.
 func DiskBytes(dir string) (used, total uint64) {
 	var s unix.Statfs_t
 	if unix.Statfs(dir, &s) != nil {

@@ -2,15 +2,15 @@ package treemap
 
 import "iter"
 
-// Change is what became of a key between two maps.
+// Change is the difference between two maps at one key.
 type Change[V any] struct {
 	Old, New V
 	// Had and Has tell whether the key was there before, and is there now.
 	Had, Has bool
 }
 
-// Diff iterates in order over the keys whose values differ. It passes over what
-// the maps share, so that its time follows from what changed between them.
+// Diff iterates in order over the keys whose values differ. It skips shared subtrees, so for
+// related maps its cost depends on the size of the change.
 func Diff[K Key[K], V comparable](before, now Map[K, V]) iter.Seq2[K, Change[V]] {
 	return func(yield func(K, Change[V]) bool) {
 		a, b := newCursor(before.root), newCursor(now.root)
@@ -48,7 +48,7 @@ func Diff[K Key[K], V comparable](before, now Map[K, V]) iter.Seq2[K, Change[V]]
 	}
 }
 
-// cursor stands at an entry of a tree: path leads from the root to its leaf.
+// cursor points to an entry by its path from the root.
 type cursor[K Key[K], V any] struct{ path []step[K, V] }
 
 type step[K Key[K], V any] struct {
@@ -85,8 +85,7 @@ func (c *cursor[K, V]) value() V { return c.leaf().n.vals[c.leaf().at] }
 
 func (c *cursor[K, V]) next() { c.pass(0) }
 
-// pass goes behind what the cursor stands at, height levels above the entries: 0
-// is the entry, 1 its leaf.
+// skip advances past the current subtree of the given height: 0 is the entry, 1 its leaf.
 func (c *cursor[K, V]) pass(height int) {
 	c.path = c.path[:len(c.path)-height]
 	for len(c.path) > 0 {
@@ -110,7 +109,7 @@ func (c *cursor[K, V]) start(height int) *node[K, V] {
 	return c.path[len(c.path)-height].n
 }
 
-// skipShared passes over nodes that begin at both cursors, the largest first.
+// skipShared advances both cursors past shared subtrees, largest first.
 func skipShared[K Key[K], V any](a, b *cursor[K, V]) {
 	for {
 		shared := 0

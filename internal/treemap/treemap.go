@@ -1,11 +1,8 @@
-// Package treemap is a sorted map that is a value: a changed map shares all that
-// did not change with the one before it, so that readers hold one for as long as
-// they like, and the difference of two costs what differs. It knows nothing of
-// what it holds.
+// Package treemap implements a persistent sorted map, which the cluster state uses for lock-free
+// snapshots and cheap diffs.
 //
-// A map is a tree of nodes of up to 32 entries, all leaves at the same depth.
-// Changing an entry copies the nodes on the way to it. Nodes have no room to
-// spare, because nothing is ever added to them in place.
+// A map is a B+ tree with up to 32 entries per node. An update copies the path from the root and
+// shares all other nodes. Nodes never grow in place, so they reserve no spare capacity.
 package treemap
 
 import (
@@ -34,9 +31,8 @@ type Map[K Key[K], V any] struct {
 	n    int
 }
 
-// node is a leaf with values or an inner node with kids. keys are those of the
-// entries, or the lowest key of each kid at the time when that was made: no key
-// below a kid is lower.
+// node is a leaf with values or an inner node with children. In an inner node, keys[i] is a lower
+// bound on the keys under children[i].
 type node[K Key[K], V any] struct {
 	keys []K
 	vals []V
@@ -61,7 +57,7 @@ func (n *node[K, V]) search(k K) (int, bool) {
 	return lo, false
 }
 
-// kidOf returns the position of the kid that k belongs to.
+// childIndex returns the index of the child that covers k.
 func (n *node[K, V]) kidOf(k K) int {
 	i, found := n.search(k)
 	if !found && i > 0 {
@@ -104,7 +100,7 @@ func (m Map[K, V]) Set(k K, v V) Map[K, V] {
 	return m
 }
 
-// set returns the node with the entry, in two parts when one would be too large.
+// set returns a copy of n with the entry set, split in two if it overflows.
 func (n *node[K, V]) set(k K, v V) (left, right *node[K, V], added bool) {
 	if n.kids == nil {
 		i, found := n.search(k)
@@ -148,8 +144,7 @@ func without[T any](s []T, i int) []T {
 	return out
 }
 
-// split divides a node that is too large. One that grows at its end, as those of
-// rising keys do, leaves a full node behind.
+// split splits an overfull node 3:1, so that ascending inserts leave nodes mostly full.
 func split[K Key[K], V any](n *node[K, V]) (left, right *node[K, V]) {
 	if len(n.keys) <= maxEntries {
 		return n, nil
@@ -176,7 +171,7 @@ func (m Map[K, V]) Delete(k K) Map[K, V] {
 	return Map[K, V]{root: root, n: m.n - 1}
 }
 
-// remove returns the node without an entry that it has, nil when it was the last.
+// remove returns a copy of n without k, which must exist, or nil if that leaves it empty.
 func (n *node[K, V]) remove(k K) *node[K, V] {
 	if n.kids == nil {
 		if len(n.keys) == 1 {
@@ -201,8 +196,7 @@ func (n *node[K, V]) remove(k K) *node[K, V] {
 	return out
 }
 
-// join puts a small kid and a neighbour into one where they fit. The node is not
-// shared yet.
+// join merges child i with a sibling if they fit in one node. n must not be shared yet.
 func (n *node[K, V]) join(i int) {
 	if i == len(n.kids)-1 {
 		i--
@@ -268,8 +262,8 @@ func (n *node[K, V]) walkFrom(k K, yield func(K, V) bool) bool {
 	return true
 }
 
-// Build returns the map of keys, which rise, with their values. It takes a fraction
-// of the time of setting them one by one, and leaves no room in the nodes.
+// Build bulk-loads a map from strictly ascending keys and their values. It is much faster than
+// repeated Set calls.
 func Build[K Key[K], V any](keys []K, vals []V) Map[K, V] {
 	if len(keys) == 0 {
 		return Map[K, V]{}

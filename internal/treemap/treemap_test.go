@@ -20,8 +20,7 @@ type version struct {
 	want map[number]int
 }
 
-// Random changes give what a map of the language holds, in order; no earlier
-// version changes, and the difference of any two is what differs.
+// TestMapAgainstModel compares every version, and diffs between versions, with a built-in map.
 func TestMapBesideTheLanguages(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		v := version{want: map[number]int{}}
@@ -159,7 +158,7 @@ func BenchmarkSet(b *testing.B) {
 	}
 }
 
-// A map that was built at once is as good as one that grew.
+// A bulk-loaded map supports lookups and updates.
 func TestBuild(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		want := rapid.MapOf(rapid.Custom(func(t *rapid.T) number { return number(rapid.IntRange(0, 5000).Draw(t, "key")) }), rapid.Int()).Draw(t, "entries")

@@ -12,7 +12,7 @@ import (
 //go:generate protoc --go_out=. --go_opt=module=github.com/alluviumdb/alluvium/api --go-grpc_out=. --go-grpc_opt=module=github.com/alluviumdb/alluvium/api pb/cluster.proto pb/server.proto
 
 // ProtocolVersion is the version of the messages between roles. A receiver
-// refuses a request of a newer version than its own.
+// rejects a request of a newer version than its own.
 const ProtocolVersion = 1
 
 // Controller is what brokers and servers need of the controllers. It is

@@ -106,7 +106,7 @@ func TestClientGivesUp(t *testing.T) {
 }
 
 // TestClientDoesNotRetryErrors checks that permanent errors are returned immediately and unchanged.
-func TestClientPassesRefusals(t *testing.T) {
+func TestClientDoesNotRetryErrors(t *testing.T) {
 	for _, want := range []*Error{ErrInvalid, ErrNotFound, ErrConflict, ErrFenced, ErrUnsupported} {
 		f := &fake{err: Errorf(want.Code, "because")}
 		_, err := client(t, serve(t, f)).Heartbeat(t.Context(), &pb.HeartbeatRequest{})

@@ -119,7 +119,7 @@ func (c *Client) pick() (pb.ControllerClient, uint32) {
 }
 
 // failOver switches to the next controller unless another call already has.
-func (c *Client) moveOn(from uint32) { c.current.CompareAndSwap(from, from+1) }
+func (c *Client) failOver(from uint32) { c.current.CompareAndSwap(from, from+1) }
 
 // call retries f until it succeeds, fails permanently, or ctx ends.
 func call[R any](ctx context.Context, c *Client, f func(context.Context, pb.ControllerClient) (R, error)) (R, error) {
@@ -132,13 +132,13 @@ func call[R any](ctx context.Context, c *Client, f func(context.Context, pb.Cont
 		client, n := c.pick()
 		res, err := attempt(ctx, client, f)
 		if status.Code(err) == codes.DeadlineExceeded {
-			c.moveOn(n) // spare the next call this timeout
+			c.failOver(n) // spare the next call this timeout
 			return res, Errorf(http.StatusServiceUnavailable, "timed out waiting for a controller")
 		}
 		if err == nil || !retryable(ctx, err) {
 			return res, err
 		}
-		c.moveOn(n)
+		c.failOver(n)
 		if !sleep(ctx, backoff) {
 			return res, Errorf(http.StatusServiceUnavailable, "timed out waiting for a controller: %v", err)
 		}
@@ -309,7 +309,7 @@ func (c *Client) Watch(ctx context.Context, r *pb.WatchRequest, f func(*pb.Watch
 	client, n := c.pick()
 	stream, err := client.Watch(ctx, r)
 	if err != nil {
-		c.moveOn(n)
+		c.failOver(n)
 		return FromStatus(err)
 	}
 	var silent atomic.Bool
@@ -326,7 +326,7 @@ func (c *Client) Watch(ctx context.Context, r *pb.WatchRequest, f func(*pb.Watch
 			err = Errorf(http.StatusServiceUnavailable, "the controller closed the watch")
 		}
 		if err != nil {
-			c.moveOn(n)
+			c.failOver(n)
 			return FromStatus(err)
 		}
 		if err := f(ev); err != nil {

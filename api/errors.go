@@ -124,7 +124,7 @@ func plain(text string) string {
 	return dialing.ReplaceAllString(text, "$1")
 }
 
-// CheckVersion refuses a request of a newer protocol version than ours.
+// CheckVersion rejects a request of a newer protocol version than ours.
 func CheckVersion(version uint32) error {
 	if version > ProtocolVersion {
 		return Errorf(http.StatusUnprocessableEntity,

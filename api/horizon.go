@@ -85,7 +85,7 @@ type CommitTimes interface {
 
 // maxCommitGap caps how much a period without commits counts toward retention. A clock that jumps
 // years ahead therefore expires history at most this much too early.
-const maxSilence = 92 * 24 * time.Hour
+const maxCommitGap = 92 * 24 * time.Hour
 
 // DueHorizon returns the horizon that RETAIN requires at now, or nil if the table retains
 // everything.
@@ -113,7 +113,7 @@ func DueHorizon(t *schema.Table, now time.Time, past CommitTimes) *pb.Horizon {
 func retainedSince(p schema.Period, now time.Time, past CommitTimes) time.Time {
 	for end := now.UnixMicro(); ; {
 		// Between commit n and end, only the gap directly after n can exceed maxCommitGap.
-		n := past.CommitAt(end - maxSilence.Microseconds())
+		n := past.CommitAt(end - maxCommitGap.Microseconds())
 		at, next := past.CommitMicros(n), past.CommitMicros(n+1)
 		if n == 0 {
 			return p.Before(now)
@@ -121,8 +121,8 @@ func retainedSince(p schema.Period, now time.Time, past CommitTimes) time.Time {
 		if next == 0 || next > end {
 			next = end
 		}
-		if silence := time.Duration(next-at) * time.Microsecond; silence > maxSilence {
-			now = now.Add(maxSilence - silence)
+		if silence := time.Duration(next-at) * time.Microsecond; silence > maxCommitGap {
+			now = now.Add(maxCommitGap - silence)
 		}
 		if since := p.Before(now); at <= since.UnixMicro() {
 			return since

@@ -165,7 +165,7 @@ func renameBack(sch *schema.Schema, t *pb.Table, version uint32) map[string]stri
 	return now
 }
 
-// Visible tells whether queries see a segment: it is not staged by a load that
+// Visible reports whether queries see a segment: it is not staged by a load that
 // is still open, and no load has replaced it.
 func Visible(seg *pb.Segment) bool { return !seg.GetStaged() && seg.GetRetiredMicros() == 0 }
 

@@ -93,7 +93,7 @@ func text(t *testing.T, st *state.State) string {
 
 // TestArchiveRestoresState archives a random history through two writers with injected failures,
 // and restores it after every step.
-func TestArchiveLeadsToTheState(t *testing.T) {
+func TestArchiveRestoresState(t *testing.T) {
 	ctx := t.Context()
 	for seed := range testutil.Scale[uint64](2, 5) {
 		rng := rand.New(rand.NewPCG(seed, 0))

@@ -30,12 +30,12 @@ type Log interface {
 // A new snapshot is due when the journals since the last one exceed both its size and
 // minJournalBytes, or when there are maxJournals of them.
 const (
-	minJournals = 1 << 20
-	maxJournals = 500
+	minJournalBytes = 1 << 20
+	maxJournals     = 500
 )
 
 // retainedSnapshots is the number of snapshots to keep, along with the journals that follow them.
-const keptSnapshots = 2
+const retainedSnapshots = 2
 
 // Writer keeps the archive of one cluster up to date. It runs on the leader and is not safe for
 // concurrent use.
@@ -46,11 +46,11 @@ type Writer struct {
 	fs      vfs.FS
 	dir     string // for temporary files
 
-	begun                   bool
-	reached                 uint64    // last archived log index
-	time                    time.Time // its recovery point
-	snapshotBytes, journals int64     // size of the last snapshot, and of the journals since
-	count                   int       // journals since the last snapshot
+	loaded                      bool
+	reached                     uint64    // last archived log index
+	time                        time.Time // its recovery point
+	snapshotBytes, journalBytes int64     // size of the last snapshot, and of the journals since
+	count                       int       // journals since the last snapshot
 }
 
 // NewWriter returns the writer of a cluster's archive.
@@ -68,10 +68,10 @@ func (w *Writer) Time() time.Time { return w.time }
 // Open loads the position of the archive unless it is already loaded. It returns ErrArchiveAhead if
 // the archive is past index.
 func (w *Writer) Open(ctx context.Context, index uint64) error {
-	if w.begun {
+	if w.loaded {
 		return nil
 	}
-	return w.begin(ctx, index)
+	return w.loadPosition(ctx, index)
 }
 
 // Write brings the archive up to a state whose recovery point is at, or unknown if at is zero.
@@ -86,19 +86,19 @@ func (w *Writer) Write(ctx context.Context, st *state.State, at time.Time, log L
 	switch {
 	case st.Index <= w.reached:
 		return nil
-	case w.snapshotBytes == 0, w.count >= maxJournals, w.journals > max(w.snapshotBytes, minJournals):
-		return w.snapshot(ctx, st, at, log, keptSnapshots)
+	case w.snapshotBytes == 0, w.count >= maxJournals, w.journalBytes > max(w.snapshotBytes, minJournalBytes):
+		return w.snapshot(ctx, st, at, log, retainedSnapshots)
 	}
 	err := w.journal(ctx, st, at, log)
 	if errors.Is(err, ErrGone) {
-		return w.snapshot(ctx, st, at, log, keptSnapshots)
+		return w.snapshot(ctx, st, at, log, retainedSnapshots)
 	}
 	return err
 }
 
 // Wipe writes a snapshot of st and deletes all earlier snapshots and journals.
 func (w *Writer) Wipe(ctx context.Context, st *state.State, at time.Time, log Log) error {
-	if err := w.begin(ctx, st.Index); err != nil {
+	if err := w.loadPosition(ctx, st.Index); err != nil {
 		return err
 	}
 	if at.Before(w.time) {
@@ -108,7 +108,7 @@ func (w *Writer) Wipe(ctx context.Context, st *state.State, at time.Time, log Lo
 }
 
 // loadPosition lists the archive to find the last archived index.
-func (w *Writer) begin(ctx context.Context, index uint64) error {
+func (w *Writer) loadPosition(ctx context.Context, index uint64) error {
 	objects, err := list(ctx, w.store, w.cluster)
 	if err != nil {
 		return err
@@ -117,14 +117,14 @@ func (w *Writer) begin(ctx context.Context, index uint64) error {
 		return fmt.Errorf("%w (the deep store is at log index %d, this controller at %d): this data directory is out of date, or another controller is running on a copy of it", ErrOther, objects[n-1].to, index)
 	}
 	links, reached := chain(objects)
-	w.reached, w.snapshotBytes, w.journals, w.count = reached, 0, 0, 0
+	w.reached, w.snapshotBytes, w.journalBytes, w.count = reached, 0, 0, 0
 	w.time = timeAt(objects, reached)
 	for _, o := range links {
 		if o.snapshot {
 			w.snapshotBytes = max(o.bytes, 1)
 			continue
 		}
-		w.journals += o.bytes
+		w.journalBytes += o.bytes
 		w.count++
 	}
 	if e, encrypts := w.store.(objstore.Encrypter); encrypts && len(links) > 0 {
@@ -132,7 +132,7 @@ func (w *Writer) begin(ctx context.Context, index uint64) error {
 			w.snapshotBytes = 0 // force a snapshot, so that a restore needs no old key or plaintext object
 		}
 	}
-	w.begun = true
+	w.loaded = true
 	return nil
 }
 
@@ -153,7 +153,7 @@ func (w *Writer) journal(ctx context.Context, st *state.State, at time.Time, log
 		return err
 	}
 	w.reached, w.time = st.Index, at
-	w.journals += size
+	w.journalBytes += size
 	w.count++
 	return nil
 }
@@ -166,19 +166,19 @@ func (w *Writer) snapshot(ctx context.Context, st *state.State, at time.Time, lo
 	if err != nil {
 		return err
 	}
-	w.reached, w.snapshotBytes, w.journals, w.count = st.Index, size, 0, 0
+	w.reached, w.snapshotBytes, w.journalBytes, w.count = st.Index, size, 0, 0
 	w.time = at
-	return w.tidy(ctx, kept)
+	return w.prune(ctx, kept)
 }
 
 // prune deletes the objects that precede the newest kept snapshots.
-func (w *Writer) tidy(ctx context.Context, kept int) error {
+func (w *Writer) prune(ctx context.Context, kept int) error {
 	objects, err := list(ctx, w.store, w.cluster)
 	if err != nil {
 		return err
 	}
 	if n := len(objects); n > 0 && objects[n-1].to > w.reached {
-		w.begun = false // another writer is ahead: reload the position
+		w.loaded = false // another writer is ahead: reload the position
 	}
 	snapshots, keep := 0, uint64(0)
 	for i := len(objects) - 1; i >= 0 && snapshots < kept; i-- {

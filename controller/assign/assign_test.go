@@ -11,7 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-func TestFreshIsEven(t *testing.T) {
+func TestNewSegmentsAreBalanced(t *testing.T) {
 	c := newCluster(t, realtime(""), "a", "b", "c")
 	var segs []*pb.Segment
 	for i := range uint32(7) {
@@ -37,7 +37,7 @@ func TestScaleOutMovesNoMoreThanNeeded(t *testing.T) {
 	if len(p.Moves) != 15 || p.Bytes() != 15<<20 {
 		t.Errorf("%d moves of %d bytes, want 15", len(p.Moves), p.Bytes())
 	}
-	c.carryOut(p)
+	c.execute(p)
 	if got := c.copies(); got != "a:15 b:15 c:15 d:15" {
 		t.Errorf("copies %s", got)
 	}
@@ -203,7 +203,7 @@ func TestTiersAndCompleted(t *testing.T) {
 }
 
 // TestNoEligibleServer checks that segments stay in place if their rules cannot be satisfied.
-func TestNobodyToTakeIt(t *testing.T) {
+func TestNoEligibleServer(t *testing.T) {
 	c := newCluster(t, realtime(`,"segmentsConfig":{"replication":2},"tenants":{"server":"x"}`), "a", "b")
 	c.sealed(3, []string{"a", "b"})
 	if p := c.plan(Scope{Even: true}); len(p.Moves) != 0 || p.Stuck != 3 {

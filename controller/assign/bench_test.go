@@ -13,7 +13,7 @@ import (
 // BenchmarkPlan rebalances a cluster that has grown from 480 to 500 servers.
 func BenchmarkPlan(b *testing.B) {
 	const tables, segments, servers, fresh = 50, 1000, 500, 20
-	st, err := state.Assemble(many(tables, segments, servers, servers-fresh))
+	st, err := state.Assemble(largeCluster(tables, segments, servers, servers-fresh))
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -36,7 +36,7 @@ func BenchmarkPlan(b *testing.B) {
 }
 
 // largeCluster yields a cluster with two replicas per segment, spread over the first used servers.
-func many(tables, segments, servers, used int) iter.Seq[*pb.Change] {
+func largeCluster(tables, segments, servers, used int) iter.Seq[*pb.Change] {
 	return func(yield func(*pb.Change) bool) {
 		id := func(i int) string { return fmt.Sprintf("Server_10.0.%d.%d_8098", i/256, i%256) }
 		for i := range servers {

@@ -35,9 +35,9 @@ type server struct {
 	alive bool
 	gone  bool
 	// draining is true if the server is being drained or removed.
-	leaves bool
-	free   int64 // disk bytes left after planned moves; -1 if unknown
-	load   load
+	draining bool
+	free     int64 // disk bytes left after planned moves; -1 if unknown
+	load     load
 }
 
 // load is a server's total over all tables.
@@ -63,8 +63,8 @@ func Survey(st *state.State, h Health) *Cluster {
 			continue
 		}
 		held := st.Held(0, in.Id)
-		s := server{id: in.Id, pool: in.Pool, in: in, alive: true, leaves: in.Draining || in.Removed, free: -1,
-			load: load{consuming: int64(held.Consuming), bytes: held.Bytes + int64(held.Sealed)*leastBytes}}
+		s := server{id: in.Id, pool: in.Pool, in: in, alive: true, draining: in.Draining || in.Removed, free: -1,
+			load: load{consuming: int64(held.Consuming), bytes: held.Bytes + int64(held.Sealed)*segmentOverheadBytes}}
 		if h.Alive != nil {
 			s.alive = h.Alive(in.Id)
 		}
@@ -81,9 +81,9 @@ func Survey(st *state.State, h Health) *Cluster {
 }
 
 // segmentOverheadBytes is added to a segment's size to model the fixed cost of a file.
-const leastBytes = 1 << 20
+const segmentOverheadBytes = 1 << 20
 
-func weight(seg *pb.Segment) int64 { return int64(seg.Bytes) + leastBytes }
+func weight(seg *pb.Segment) int64 { return int64(seg.Bytes) + segmentOverheadBytes }
 
 // gone reports whether a server is lost or no longer a member.
 func (c *Cluster) gone(id string) bool {
@@ -100,7 +100,7 @@ func (c *Cluster) up(id string) bool {
 // HasSuspectServers reports whether a server is unresponsive but not yet lost. A plan made now
 // would soon be obsolete.
 func (c *Cluster) Unsure() bool {
-	return slices.ContainsFunc(c.servers, func(s server) bool { return !s.alive && !s.gone && !s.leaves })
+	return slices.ContainsFunc(c.servers, func(s server) bool { return !s.alive && !s.gone && !s.draining })
 }
 
 // Gone returns the servers that are lost, by id.
@@ -126,7 +126,7 @@ func (c *Cluster) serves(seg *pb.Segment, id string) bool {
 func (c *Cluster) Carrying(tag string) int {
 	n := 0
 	for i := range c.servers {
-		if s := &c.servers[i]; !s.leaves && !s.gone && Carries(s.in, tag) {
+		if s := &c.servers[i]; !s.draining && !s.gone && Carries(s.in, tag) {
 			n++
 		}
 	}
@@ -139,7 +139,7 @@ func (c *Cluster) Signature(silent bool) uint64 {
 	h := fnv.New64a()
 	for i := range c.servers {
 		s := &c.servers[i]
-		fmt.Fprintln(h, s.id, s.pool, s.leaves, s.in.Tags, s.in.TagsSet, s.gone, silent && !s.alive)
+		fmt.Fprintln(h, s.id, s.pool, s.draining, s.in.Tags, s.in.TagsSet, s.gone, silent && !s.alive)
 	}
 	return max(h.Sum64(), 1)
 }

@@ -125,7 +125,7 @@ func (c *cluster) settle(seg *pb.Segment) []*pb.Assignment {
 }
 
 // execute runs the moves of a plan to completion.
-func (c *cluster) carryOut(p *Plan) {
+func (c *cluster) execute(p *Plan) {
 	for i := range p.Moves {
 		begun := c.survey().Begin(c.rules(), &p.Moves[i])
 		c.assign(begun...)

@@ -66,14 +66,14 @@ func (p *Plan) Join(o *Plan) {
 
 // item is the planned placement of a segment or Unit.
 type item struct {
-	seg    *pb.Segment
-	segs   int // segments in the unit
-	bytes  int64
-	torn   bool // the unit's segments are not all on the same servers
-	at     []int32
-	weight int64
-	remote bool // needs no local disk space
-	fixed  bool // excluded from balancing
+	seg       *pb.Segment
+	segs      int // segments in the unit
+	bytes     int64
+	scattered bool // the unit's segments are not all on the same servers
+	at        []int32
+	weight    int64
+	remote    bool // needs no local disk space
+	fixed     bool // excluded from balancing
 	// lost lists the lost servers that had a replica. They stay assigned until there is a
 	// replacement, because they may return.
 	lost []string
@@ -88,7 +88,7 @@ type groupKey struct {
 
 // group is a set of segments with the same candidate servers. Each group is balanced separately.
 type group struct {
-	*site
+	*candidates
 	c         *Cluster
 	scope     Scope
 	consuming bool
@@ -110,7 +110,7 @@ func (c *Cluster) Table(r *Rules, scope Scope, now int64) *Plan {
 		key := r.keyOf(seg, now)
 		g := groups[key]
 		if g == nil {
-			g = &group{site: c.siteOf(&r.Classes[key.class], r.Replication, key.part), c: c, scope: scope, consuming: key.consuming,
+			g = &group{candidates: c.candidatesFor(&r.Classes[key.class], r.Replication, key.part), c: c, scope: scope, consuming: key.consuming,
 				want: r.Replication, count: make([]int32, len(c.servers))}
 			groups[key] = g
 			order = append(order, g)
@@ -120,7 +120,7 @@ func (c *Cluster) Table(r *Rules, scope Scope, now int64) *Plan {
 	for _, g := range order {
 		g.complete()
 		if scope.Even {
-			g.even()
+			g.balance()
 		}
 		out.Short += g.short
 		out.Stuck += g.stuck
@@ -152,7 +152,7 @@ func (g *group) add(seg *pb.Segment, unit []*pb.Segment, remote bool) {
 		it.weight = 1
 	}
 	if unit != nil {
-		it.segs, it.bytes, it.weight, it.torn = len(unit), 0, 0, torn(seg, unit)
+		it.segs, it.bytes, it.weight, it.scattered = len(unit), 0, 0, scattered(seg, unit)
 		for _, s := range unit {
 			it.bytes += int64(s.Bytes)
 			if s.Status != pb.SegmentStatus_SEGMENT_CONSUMING { // Survey gives consuming segments no weight
@@ -216,7 +216,7 @@ func (g *group) allows(it *item, server, except int32) bool {
 			n++
 		}
 	}
-	return n < g.each
+	return n < g.maxPerDomain
 }
 
 // loadOf returns a server's total load: the number of consuming segments for a consuming group,
@@ -251,9 +251,9 @@ func (g *group) unload(server int32, it *item) {
 }
 
 // canAccept reports whether a server is available and has disk space for the item.
-func (g *group) takes(server int32, it *item) bool {
+func (g *group) canAccept(server int32, it *item) bool {
 	s := &g.c.servers[server]
-	return s.alive && !s.gone && !s.leaves && (g.consuming || it.remote || s.free < 0 || s.free >= it.weight)
+	return s.alive && !s.gone && !s.draining && (g.consuming || it.remote || s.free < 0 || s.free >= it.weight)
 }
 
 // complete assigns servers to the missing replicas.
@@ -290,7 +290,7 @@ func (g *group) choose(it *item) int32 {
 		}
 		for _, s := range g.members {
 			has := slices.Contains(it.seg.Replicas, g.c.servers[s].id)
-			if slices.Contains(it.at, s) || g.c.servers[s].id == g.scope.From || !relaxed && !g.allows(it, s, -1) || !has && !g.takes(s, it) {
+			if slices.Contains(it.at, s) || g.c.servers[s].id == g.scope.From || !relaxed && !g.allows(it, s, -1) || !has && !g.canAccept(s, it) {
 				continue
 			}
 			if has {
@@ -363,7 +363,7 @@ func (p *Plan) add(c *Cluster, it *item, want int) {
 			stay++
 		}
 	}
-	if len(m.To) > 0 && (it.torn || len(m.Added) > 0 || stay < len(m.To) || stay != len(it.seg.Replicas)-len(it.seg.Leaving)) {
+	if len(m.To) > 0 && (it.scattered || len(m.Added) > 0 || stay < len(m.To) || stay != len(it.seg.Replicas)-len(it.seg.Leaving)) {
 		p.Moves = append(p.Moves, m)
 	}
 }

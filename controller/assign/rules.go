@@ -34,10 +34,10 @@ type Rules struct {
 	// then the tiers.
 	Classes []Class
 
-	def      *schema.Table
-	sealed   int                 // index of the class of sealed segments
-	tiers    []schema.TierConfig // tiers with a server tag
-	firstOne int                 // index of the first tier
+	def       *schema.Table
+	sealed    int                 // index of the class of sealed segments
+	tiers     []schema.TierConfig // tiers with a server tag
+	firstTier int                 // index of the first tier
 }
 
 // RulesOf derives the placement rules from a table's config.
@@ -78,7 +78,7 @@ func rulesFor(def *schema.Table) *Rules {
 			add(schema.GroupsCompleted, completed)
 		}
 	}
-	r.firstOne = len(r.Classes)
+	r.firstTier = len(r.Classes)
 	for _, t := range p.Tiers {
 		if t.Tag != "" {
 			r.tiers = append(r.tiers, t)
@@ -113,7 +113,7 @@ func (r *Rules) classOf(seg *pb.Segment, now int64) int {
 	}
 	for i := range r.tiers {
 		if api.InTier(r.def, &r.tiers[i], seg, now) {
-			return r.firstOne + i
+			return r.firstTier + i
 		}
 	}
 	return r.sealed

@@ -94,7 +94,7 @@ func (u *Unit) dispensable(id string) bool {
 }
 
 // propagate extends the lead's assignment to the whole unit.
-func (u *Unit) spread(a *pb.Assignment) []*pb.Assignment {
+func (u *Unit) propagate(a *pb.Assignment) []*pb.Assignment {
 	if a == nil {
 		return nil
 	}
@@ -112,6 +112,6 @@ func sameServers(seg *pb.Segment, replicas, leaving []string) bool {
 }
 
 // scattered reports whether any segment is assigned differently from its lead.
-func torn(lead *pb.Segment, all []*pb.Segment) bool {
+func scattered(lead *pb.Segment, all []*pb.Segment) bool {
 	return slices.ContainsFunc(all, func(seg *pb.Segment) bool { return !sameServers(seg, lead.Replicas, lead.Leaving) })
 }

@@ -66,7 +66,7 @@ func TestPartitionsMoveWhole(t *testing.T) {
 		t.Errorf("the partition lies on %s, not on %s", got, to)
 	}
 	p = c.plan(Scope{Even: true, Consuming: true})
-	c.carryOut(p)
+	c.execute(p)
 	if got := c.copies(); !strings.Contains("a:9 b:8 c:8 a:8 b:9 c:8 a:8 b:8 c:9", got) {
 		t.Errorf("copies %s", got)
 	}
@@ -74,7 +74,7 @@ func TestPartitionsMoveWhole(t *testing.T) {
 
 // TestScatteredPartition checks that a scattered partition is colocated again and that new segments
 // inherit its servers.
-func TestTornPartition(t *testing.T) {
+func TestScatteredPartition(t *testing.T) {
 	c := newCluster(t, realtime(together), "a", "b")
 	c.open(0, "a")
 	c.grow(0, 2, "a")

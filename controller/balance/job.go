@@ -62,8 +62,8 @@ const maxRounds = 30
 type mover struct {
 	params Params
 	plan   []assign.Move
-	moving map[string]trip // by segment name
-	tries  map[string]int  // timeouts per segment
+	moving map[string]activeMove // by segment name
+	tries  map[string]int        // timeouts per segment
 	failed []string
 	done   uint64
 	bytes  int64
@@ -72,19 +72,19 @@ type mover struct {
 }
 
 // activeMove is a segment move in progress.
-type trip struct {
+type activeMove struct {
 	bytes int64
 	added []string // new servers; nil if a previous leader began the move
 	// timedOut is true if the move was aborted because its new replicas did not serve in time.
-	late bool
+	timedOut bool
 }
 
 // markTimedOut records aborted moves in the jobs that own them.
-func (k *Keeper) gaveUp(list []*pb.Assignment) {
+func (k *Keeper) markTimedOut(list []*pb.Assignment) {
 	for _, m := range k.movers {
 		for _, a := range list {
 			if t, moving := m.moving[a.Segment]; moving {
-				t.late = true
+				t.timedOut = true
 				m.moving[a.Segment] = t
 			}
 		}
@@ -104,7 +104,7 @@ func (k *Keeper) Step(st *state.State, h assign.Health, l Limits, now time.Time,
 		k.movers[job.Id] = m
 	}
 	c := assign.Survey(st, h)
-	m.arrived(st, job)
+	m.refresh(st, job)
 	var end *pb.AdvanceJob
 	if len(m.plan) == 0 && len(m.moving) == 0 {
 		end = k.replan(st, c, now, job, m)
@@ -113,7 +113,7 @@ func (k *Keeper) Step(st *state.State, h assign.Health, l Limits, now time.Time,
 		delete(k.movers, job.Id)
 		return nil, end
 	}
-	started := append(k.giveUp(st, c, m, now), k.start(st, c, m)...)
+	started := append(k.abortTimedOut(st, c, m, now), k.start(st, c, m)...)
 	next := m.report(job)
 	if next.Done == job.Done && next.Total == job.Total && next.Error == job.Error && string(next.Progress) == string(job.Progress) {
 		next = nil
@@ -123,7 +123,7 @@ func (k *Keeper) Step(st *state.State, h assign.Health, l Limits, now time.Time,
 
 // resume rebuilds a mover from the job's stored progress.
 func resume(job *pb.Job) *mover {
-	m := &mover{moving: map[string]trip{}, tries: map[string]int{}, done: job.Done}
+	m := &mover{moving: map[string]activeMove{}, tries: map[string]int{}, done: job.Done}
 	json.Unmarshal(job.Parameters, &m.params) // written by encode
 	var p Progress
 	if json.Unmarshal(job.Progress, &p) == nil {
@@ -133,7 +133,7 @@ func resume(job *pb.Job) *mover {
 }
 
 // belongsToJob reports whether a moving segment is part of job.
-func concerns(job *pb.Job, seg *pb.Segment) bool {
+func belongsToJob(job *pb.Job, seg *pb.Segment) bool {
 	if job.Kind == KindDrain {
 		return slices.Contains(seg.Leaving, job.Subject)
 	}
@@ -141,7 +141,7 @@ func concerns(job *pb.Job, seg *pb.Segment) bool {
 }
 
 // refresh accounts for finished moves and adopts the moves that a previous leader began.
-func (m *mover) arrived(st *state.State, job *pb.Job) {
+func (m *mover) refresh(st *state.State, job *pb.Job) {
 	for name, t := range m.moving {
 		seg := st.Segment(name)
 		if seg != nil && len(seg.Leaving) > 0 {
@@ -149,7 +149,7 @@ func (m *mover) arrived(st *state.State, job *pb.Job) {
 		}
 		delete(m.moving, name)
 		if seg != nil && slices.ContainsFunc(t.added, func(id string) bool { return !slices.Contains(seg.Replicas, id) }) {
-			if t.late {
+			if t.timedOut {
 				m.tries[name]++
 			}
 			if m.tries[name] >= maxTries {
@@ -161,8 +161,8 @@ func (m *mover) arrived(st *state.State, job *pb.Job) {
 		m.bytes += t.bytes
 	}
 	for seg := range st.Unsettled() {
-		if _, known := m.moving[seg.Name]; !known && len(seg.Leaving) > 0 && concerns(job, seg) {
-			m.moving[seg.Name] = trip{bytes: int64(seg.Bytes)}
+		if _, known := m.moving[seg.Name]; !known && len(seg.Leaving) > 0 && belongsToJob(job, seg) {
+			m.moving[seg.Name] = activeMove{bytes: int64(seg.Bytes)}
 		}
 	}
 }
@@ -222,7 +222,7 @@ func (k *Keeper) planOf(st *state.State, c *assign.Cluster, now time.Time, job *
 	if tab == nil {
 		return nil, fmt.Errorf("the table no longer exists")
 	}
-	w := k.of(tab)
+	w := k.tableStateOf(tab)
 	if w == nil {
 		return nil, fmt.Errorf("could not read the table config")
 	}
@@ -235,7 +235,7 @@ func (k *Keeper) planDrain(st *state.State, c *assign.Cluster, now time.Time, in
 		if st.Held(tab.Id, instance) == (state.Held{}) {
 			continue
 		}
-		if w := k.of(tab); w != nil {
+		if w := k.tableStateOf(tab); w != nil {
 			all.Join(c.Table(w.rules, assign.Scope{From: instance, Consuming: true}, now.UnixMicro()))
 		}
 	}
@@ -250,7 +250,7 @@ func (k *Keeper) timeout(m *mover) time.Duration {
 }
 
 // abortTimedOut rolls back the moves that exceed the job's own timeout.
-func (k *Keeper) giveUp(st *state.State, c *assign.Cluster, m *mover, now time.Time) []*pb.Assignment {
+func (k *Keeper) abortTimedOut(st *state.State, c *assign.Cluster, m *mover, now time.Time) []*pb.Assignment {
 	if m.params.TimeoutMillis <= 0 {
 		return nil
 	}
@@ -265,7 +265,7 @@ func (k *Keeper) giveUp(st *state.State, c *assign.Cluster, m *mover, now time.T
 		since, known := k.waiting[u.Key()]
 		if known && !seen[u.Key()] && now.Sub(since) > k.timeout(m) {
 			a := u.GiveUp()
-			k.gaveUp(a)
+			k.markTimedOut(a)
 			out = append(out, a...)
 		}
 		seen[u.Key()] = true
@@ -294,7 +294,7 @@ func (k *Keeper) start(st *state.State, c *assign.Cluster, m *mover) []*pb.Assig
 	rest := m.plan[:0]
 	for i, mv := range m.plan {
 		size := mv.Bytes * int64(len(mv.Added))
-		full := i >= ahead || len(out) >= assignmentsOnce || atOnce > 0 && bytes > 0 && bytes+size > atOnce ||
+		full := i >= ahead || len(out) >= assignmentsPerCommand || atOnce > 0 && bytes > 0 && bytes+size > atOnce ||
 			perServer > 0 && slices.ContainsFunc(mv.Added, func(id string) bool { return busy[id] >= perServer })
 		if full {
 			rest = append(rest, mv)
@@ -307,7 +307,7 @@ func (k *Keeper) start(st *state.State, c *assign.Cluster, m *mover) []*pb.Assig
 		mv.Segment = seg
 		for _, a := range c.Begin(k.rulesOf(st, seg), &mv) {
 			out = append(out, a)
-			m.moving[a.Segment] = trip{bytes: int64(st.Segment(a.Segment).Bytes) * int64(len(mv.Added)), added: mv.Added}
+			m.moving[a.Segment] = activeMove{bytes: int64(st.Segment(a.Segment).Bytes) * int64(len(mv.Added)), added: mv.Added}
 		}
 		bytes += size
 		for _, id := range mv.Added {

@@ -65,11 +65,11 @@ func TestOvertakenMoves(t *testing.T) {
 			m := resume(job)
 			s.k.movers[job.Id] = m
 			for range maxTries {
-				m.moving[seg.Name] = trip{added: []string{"s9"}} // never became a replica
+				m.moving[seg.Name] = activeMove{added: []string{"s9"}} // never became a replica
 				if late {
-					s.k.gaveUp([]*pb.Assignment{{Segment: seg.Name}})
+					s.k.markTimedOut([]*pb.Assignment{{Segment: seg.Name}})
 				}
-				m.arrived(s.st, job)
+				m.refresh(s.st, job)
 			}
 			if (len(m.failed) > 0) != late || m.done != 0 {
 				t.Errorf("failed %v, done %d", m.failed, m.done)

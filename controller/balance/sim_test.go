@@ -85,7 +85,7 @@ func simulate(t *testing.T, seed uint64, verbose bool) {
 		}
 		s.step()
 	}
-	s.peace()
+	s.converge()
 	if t.Failed() && !verbose {
 		t.Logf("seed %d:\n%s", seed, strings.Join(s.log[max(0, len(s.log)-40):], "\n"))
 	}
@@ -278,7 +278,7 @@ func (s *sim) following(seg *pb.Segment) *pb.Segment {
 	return nil
 }
 
-// ready tells whether a server that is up has a copy of a segment.
+// ready reports whether a server that is up has a copy of a segment.
 func (s *sim) ready(id string, seg *pb.Segment) bool {
 	srv := s.servers[id]
 	at, has := srv.copies[seg.Name]
@@ -453,7 +453,7 @@ func (s *sim) rulesOf(tab *pb.Table) *assign.Rules {
 }
 
 // converge heals all faults and checks that every segment ends up correctly placed.
-func (s *sim) peace() {
+func (s *sim) converge() {
 	s.say("peace")
 	s.calm = true
 	for _, srv := range s.servers {
@@ -474,11 +474,11 @@ func (s *sim) peace() {
 			s.apply(&pb.Command{Body: &pb.Command_SteerJob{SteerJob: &pb.SteerJob{Id: j.Id, Status: pb.JobStatus_JOB_RUNNING}}})
 		}
 	}
-	s.rest(400)
+	s.quiesce(400)
 	for tab := range s.st.Tables() { // cancelled jobs do not restart automatically
 		s.apply(&pb.Command{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: Rebalance(tab, &Params{}, "admin")}}})
 	}
-	s.rest(400)
+	s.quiesce(400)
 	for j := range s.st.Jobs() {
 		if state.JobOpen(j) {
 			s.fail("%s has not ended", j.Id)
@@ -499,7 +499,7 @@ func (s *sim) peace() {
 	for i := 0; ; i++ {
 		before := s.moves
 		s.k, s.leads = NewKeeper(), s.now
-		s.rest(100)
+		s.quiesce(100)
 		if s.moves == before {
 			return
 		}
@@ -511,7 +511,7 @@ func (s *sim) peace() {
 }
 
 // quiesce runs steps until the state stops changing.
-func (s *sim) rest(most int) {
+func (s *sim) quiesce(most int) {
 	quiet := 0
 	for i := 0; i < most && quiet < 20; i++ {
 		before := s.st.Index

@@ -52,25 +52,25 @@ func skip(sql string, i int) int {
 	switch {
 	case rest[0] == '\'':
 		escapes := i > 0 && (sql[i-1] == 'e' || sql[i-1] == 'E') && (i == 1 || !isWord(sql[i-2]))
-		return i + quoted(rest, escapes)
+		return i + quotedLen(rest, escapes)
 	case rest[0] == '"':
-		return i + quoted(rest, false)
+		return i + quotedLen(rest, false)
 	case strings.HasPrefix(rest, "--"):
 		if n := strings.IndexAny(rest, "\r\n"); n >= 0 {
 			return i + n
 		}
 		return len(sql)
 	case strings.HasPrefix(rest, "/*"):
-		return i + comment(rest)
+		return i + commentLen(rest)
 	case rest[0] == '$' && (i == 0 || !isWord(sql[i-1])):
-		return i + dollars(rest)
+		return i + dollarQuotedLen(rest)
 	}
 	return i
 }
 
 // quotedLen returns the length of the quoted token that starts s. A doubled quote is treated as the
 // boundary of two adjacent tokens.
-func quoted(s string, escapes bool) int {
+func quotedLen(s string, escapes bool) int {
 	for i := 1; i < len(s); i++ {
 		switch {
 		case escapes && s[i] == '\\':
@@ -83,7 +83,7 @@ func quoted(s string, escapes bool) int {
 }
 
 // commentLen returns the length of a block comment, which may be nested.
-func comment(s string) int {
+func commentLen(s string) int {
 	depth := 0
 	for i := 0; i+1 < len(s); i++ {
 		switch s[i : i+2] {
@@ -102,7 +102,7 @@ func comment(s string) int {
 }
 
 // dollarQuotedLen returns the length of the dollar-quoted string that starts s, or 0.
-func dollars(s string) int {
+func dollarQuotedLen(s string) int {
 	end := strings.IndexByte(s[1:], '$') + 2
 	if end < 2 || len(s) > 1 && isDigit(s[1]) || strings.IndexFunc(s[1:end-1], func(r rune) bool { return r < 0x80 && !isWord(byte(r)) }) >= 0 {
 		return 0

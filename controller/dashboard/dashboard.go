@@ -163,7 +163,7 @@ func (d *Dashboard) check() error {
 		parameters = append(parameters, f.Name)
 	}
 	for i := range d.Panels {
-		if err := d.Panels[i].checkAmong(parameters); err != nil {
+		if err := d.Panels[i].checkWithParameters(parameters); err != nil {
 			return fmt.Errorf("panel %d (%s): %w", i+1, d.Panels[i].Title, err)
 		}
 	}
@@ -200,7 +200,7 @@ func (p *Panel) Check() error {
 }
 
 // checkWithParameters is Check, and also rejects references to undefined parameters.
-func (p *Panel) checkAmong(parameters []string) error {
+func (p *Panel) checkWithParameters(parameters []string) error {
 	if err := p.Check(); err != nil {
 		return err
 	}

@@ -74,13 +74,13 @@ func Check(segments []*pb.Segment, gaps []*pb.Gap) []Partition {
 	out := make([]Partition, 0, len(byPart))
 	for id, list := range byPart {
 		slices.SortFunc(list, func(a, b *pb.Segment) int { return cmp.Compare(a.Sequence, b.Sequence) })
-		out = append(out, account(id, list, gaps))
+		out = append(out, checkPartition(id, list, gaps))
 	}
 	slices.SortFunc(out, func(a, b Partition) int { return cmp.Compare(a.Partition, b.Partition) })
 	return out
 }
 
-func account(id uint32, list []*pb.Segment, gaps []*pb.Gap) Partition {
+func checkPartition(id uint32, list []*pb.Segment, gaps []*pb.Gap) Partition {
 	p := Partition{Partition: id, Segments: len(list), Faults: []string{}}
 	if len(list) > 0 {
 		p.Start, p.NextSeq = list[0].StartOffsetText, list[0].FirstSeq
@@ -96,10 +96,10 @@ func account(id uint32, list []*pb.Segment, gaps []*pb.Gap) Partition {
 		}
 	}
 	for i, s := range list {
-		p.generation(s)
+		p.enterGeneration(s)
 		p.add(s)
 		if i > 0 {
-			p.follows(list[i-1], s, gaps)
+			p.checkContiguous(list[i-1], s, gaps)
 		}
 		if s.Status == pb.SegmentStatus_SEGMENT_CONSUMING && i < len(list)-1 {
 			p.fault("segment %s is consuming but is not the last segment", s.Name)
@@ -114,7 +114,7 @@ func (p *Partition) fault(format string, args ...any) {
 
 // enterGeneration starts a new generation if s is its first segment, and checks that s does not
 // repeat consumed offsets of the same stream.
-func (p *Partition) generation(s *pb.Segment) {
+func (p *Partition) enterGeneration(s *pb.Segment) {
 	n := len(p.Generations)
 	if n > 0 && p.Generations[n-1].Number == s.Generation {
 		return
@@ -153,7 +153,7 @@ func (p *Partition) add(s *pb.Segment) {
 }
 
 // coveredByGaps reports whether recorded gaps cover all segments missing between a and b.
-func (p *Partition) givenUp(a, b *pb.Segment, gaps []*pb.Gap) bool {
+func (p *Partition) coveredByGaps(a, b *pb.Segment, gaps []*pb.Gap) bool {
 	at := a.EndOffset
 	for range b.Sequence - api.LastSequence(a) - 1 {
 		i := slices.IndexFunc(gaps, func(g *pb.Gap) bool {
@@ -169,12 +169,12 @@ func (p *Partition) givenUp(a, b *pb.Segment, gaps []*pb.Gap) bool {
 
 // maySkipSeqs reports whether row sequence numbers between a and b may have been reserved for a
 // re-read.
-func numbersTaken(a, b *pb.Segment) bool { return a.Reread != 0 || a.Rereads != "" || b.Rereads != "" }
+func maySkipSeqs(a, b *pb.Segment) bool { return a.Reread != 0 || a.Rereads != "" || b.Rereads != "" }
 
 // checkContiguous checks that b starts where a ends, or after a recorded gap.
-func (p *Partition) follows(a, b *pb.Segment, gaps []*pb.Gap) {
+func (p *Partition) checkContiguous(a, b *pb.Segment, gaps []*pb.Gap) {
 	if b.Sequence != api.LastSequence(a)+1 {
-		if p.givenUp(a, b, gaps) {
+		if p.coveredByGaps(a, b, gaps) {
 			return
 		}
 		p.fault("segments between %s and %s are missing", a.Name, b.Name)
@@ -182,7 +182,7 @@ func (p *Partition) follows(a, b *pb.Segment, gaps []*pb.Gap) {
 	if a.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
 		return
 	}
-	if next := a.FirstSeq + api.Numbers(a); b.FirstSeq < next || b.FirstSeq > next && !numbersTaken(a, b) {
+	if next := a.FirstSeq + api.Numbers(a); b.FirstSeq < next || b.FirstSeq > next && !maySkipSeqs(a, b) {
 		p.fault("segment %s begins at row %d, but %s ended at row %d", b.Name, b.FirstSeq, a.Name, next)
 	}
 	if a.Generation == b.Generation && bytes.Equal(a.EndOffset, b.StartOffset) {

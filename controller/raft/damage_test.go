@@ -23,7 +23,7 @@ import (
 )
 
 // populate writes a single node's snapshot and log to dir and returns the schemas in its state.
-func filled(t *testing.T, dir string) []string {
+func populate(t *testing.T, dir string) []string {
 	t.Helper()
 	n := open(t, Config{ID: "a", Dir: dir})
 	lead(t, n)
@@ -65,7 +65,7 @@ func copyTree(t *testing.T, from string) string {
 }
 
 // usedBytes returns the files in dir and their sizes without preallocated zeros.
-func used(t *testing.T, dir string) (names []string, size map[string]int) {
+func usedBytes(t *testing.T, dir string) (names []string, size map[string]int) {
 	t.Helper()
 	size = map[string]int{}
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
@@ -107,8 +107,8 @@ func TestFlippedBits(t *testing.T) { testutil.VirtualTime(t, testFlippedBits) }
 
 func testFlippedBits(t *testing.T) {
 	dir := t.TempDir()
-	want := filled(t, dir)
-	names, size := used(t, dir)
+	want := populate(t, dir)
+	names, size := usedBytes(t, dir)
 	log := slices.IndexFunc(names, func(name string) bool { return strings.HasSuffix(name, ".wal") })
 	rng := rand.New(rand.NewPCG(1, 2))
 	flips, refused := testutil.Scale(6, 30), 0
@@ -131,7 +131,7 @@ func testFlippedBits(t *testing.T) {
 			if !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "alluvium controller recover") {
 				t.Errorf("%s: %v", where, err)
 			}
-			recovered(t, hurt, where, want)
+			checkRecovery(t, hurt, where, want)
 			continue
 		}
 		lead(t, n)
@@ -146,7 +146,7 @@ func testFlippedBits(t *testing.T) {
 }
 
 // checkRecovery checks that Recover restores a prefix of the state and reports the rest as lost.
-func recovered(t *testing.T, dir, where string, want []string) {
+func checkRecovery(t *testing.T, dir, where string, want []string) {
 	t.Helper()
 	rec, err := Recover(dir, nil, nil)
 	if err != nil {
@@ -212,11 +212,11 @@ func lastIndex(t *testing.T, dir string) uint64 {
 
 // TestLogAfterDowngrade accepts entries without checksums in a new term, but not in the middle of
 // one.
-func TestOlderProgramInBetween(t *testing.T) { testutil.VirtualTime(t, testOlderProgramInBetween) }
+func TestLogAfterDowngrade(t *testing.T) { testutil.VirtualTime(t, testLogAfterDowngrade) }
 
-func testOlderProgramInBetween(t *testing.T) {
+func testLogAfterDowngrade(t *testing.T) {
 	dir := t.TempDir()
-	want := filled(t, dir)
+	want := populate(t, dir)
 	for range 2 {
 		last := lastIndex(t, dir)
 		n := open(t, Config{ID: "a", Dir: dir})
@@ -241,11 +241,11 @@ func testOlderProgramInBetween(t *testing.T) {
 }
 
 // TestLogWithoutChecksums opens a log written by an older release.
-func TestOldFolder(t *testing.T) { testutil.VirtualTime(t, testOldFolder) }
+func TestLogWithoutChecksums(t *testing.T) { testutil.VirtualTime(t, testLogWithoutChecksums) }
 
-func testOldFolder(t *testing.T) {
+func testLogWithoutChecksums(t *testing.T) {
 	dir := t.TempDir()
-	want := filled(t, dir)
+	want := populate(t, dir)
 	dropSums(t, dir, 0)
 	if err := os.Remove(filepath.Join(dir, markFile)); err != nil {
 		t.Fatal(err)
@@ -263,7 +263,7 @@ func testOldFolder(t *testing.T) {
 }
 
 // threeVoters returns three voters, their directories and a restart function.
-func three(t *testing.T) (nodes map[string]*Node, dirs map[string]string, start func(id string) *Node) {
+func threeVoters(t *testing.T) (nodes map[string]*Node, dirs map[string]string, start func(id string) *Node) {
 	dirs, peers, first := map[string]string{}, map[string]string{}, map[string]net.Listener{}
 	for _, id := range []string{"a", "b", "c"} {
 		first[id] = memnet.Listen()
@@ -281,10 +281,10 @@ func three(t *testing.T) (nodes map[string]*Node, dirs map[string]string, start 
 
 // TestCatchUpAfterCorruption checks that a voter with a corrupt log replicates it from its peers
 // and votes again.
-func TestRefill(t *testing.T) { testutil.VirtualTime(t, testRefill) }
+func TestCatchUpAfterCorruption(t *testing.T) { testutil.VirtualTime(t, testCatchUpAfterCorruption) }
 
-func testRefill(t *testing.T) {
-	nodes, dirs, start := three(t)
+func testCatchUpAfterCorruption(t *testing.T) {
+	nodes, dirs, start := threeVoters(t)
 	leader := waitLeader(t, nodes)
 	boot, err := proto.Marshal(&pb.Command{Version: 1, Body: &pb.Command_Bootstrap{Bootstrap: &pb.Bootstrap{ClusterId: "c"}}})
 	if err != nil {
@@ -304,7 +304,7 @@ func testRefill(t *testing.T) {
 		t.Fatal(err)
 	}
 	nodes[hurt].Close()
-	names, _ := used(t, filepath.Join(dirs[hurt], logDir))
+	names, _ := usedBytes(t, filepath.Join(dirs[hurt], logDir))
 	log, err := os.ReadFile(names[0])
 	if err != nil {
 		t.Fatal(err)

@@ -39,7 +39,7 @@ func TestEncrypted(t *testing.T) { testutil.VirtualTime(t, testEncrypted) }
 
 func testEncrypted(t *testing.T) {
 	dir := t.TempDir()
-	filled(t, dir)
+	populate(t, dir)
 	var want []string
 	for _, snapshot := range []bool{false, true} {
 		n := open(t, Config{ID: "a", Dir: dir, Box: boxOf(t, "1")})
@@ -61,7 +61,7 @@ func testEncrypted(t *testing.T) {
 			}
 		}
 	}
-	names, _ := used(t, dir)
+	names, _ := usedBytes(t, dir)
 	for _, name := range names {
 		if raw, err := os.ReadFile(name); err != nil || bytes.Contains(raw, []byte("hidden")) {
 			t.Errorf("%s has a command in clear: %v", name, err)

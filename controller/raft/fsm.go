@@ -115,7 +115,7 @@ func (f *fsm) close() {
 
 // poll returns the state, the changes after an index, and a channel that is closed at the next
 // change. ok is false if some of the changes have been evicted.
-func (f *fsm) look(after uint64) (st *state.State, news []entry, ok bool, changed <-chan struct{}, closed bool) {
+func (f *fsm) poll(after uint64) (st *state.State, news []entry, ok bool, changed <-chan struct{}, closed bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	news, ok = f.ring.since(after)
@@ -174,7 +174,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 // WaitIndex waits until the state has reached an index.
 func (n *Node) WaitIndex(ctx context.Context, index uint64) error {
 	for {
-		st, _, _, changed, closed := n.fsm.look(index)
+		st, _, _, changed, closed := n.fsm.poll(index)
 		switch {
 		case st.Index >= index:
 			return nil
@@ -206,6 +206,6 @@ func (n *Node) StepAside() error {
 
 // Changed returns the state and a channel that is closed when it changes.
 func (n *Node) Changed() (*state.State, <-chan struct{}) {
-	st, _, _, changed, _ := n.fsm.look(0)
+	st, _, _, changed, _ := n.fsm.poll(0)
 	return st, changed
 }

@@ -13,7 +13,7 @@ import (
 // idFile stores the node's Raft server ID, which stays the same when its address changes.
 const idFile = "id"
 
-// Identity returns the id that a data folder belongs to, "" for a new one.
+// Identity returns the id that a data directory belongs to, "" for a new one.
 func Identity(dir string) (string, error) {
 	b, err := os.ReadFile(filepath.Join(dir, idFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -47,12 +47,12 @@ func setIdentity(dir, id string) error {
 const clusterFile = "cluster"
 
 // membership is the content of clusterFile.
-type belonging struct {
+type membership struct {
 	Cluster string `json:"cluster"`
 	Voters  int    `json:"voters"`
 }
 
-func loadBelonging(dir string) (b belonging, err error) {
+func loadMembership(dir string) (b membership, err error) {
 	raw, err := os.ReadFile(filepath.Join(dir, clusterFile))
 	if dir == "" || errors.Is(err, fs.ErrNotExist) {
 		return b, nil
@@ -78,13 +78,13 @@ func (n *Node) Cluster() string {
 // SaveMembership persists the cluster ID and the number of voters if they have changed. Calls must
 // not be concurrent.
 func (n *Node) Remember() error {
-	now := belonging{Cluster: n.State().ClusterID, Voters: len(n.Voters())}
-	if n.refill.dir == "" || now.Cluster == "" || now == n.noted {
+	now := membership{Cluster: n.State().ClusterID, Voters: len(n.Voters())}
+	if n.catchUp.dir == "" || now.Cluster == "" || now == n.noted {
 		return nil
 	}
 	raw, err := json.Marshal(now)
 	if err == nil {
-		err = writeSynced(n.refill.dir, clusterFile, string(raw)+"\n")
+		err = writeSynced(n.catchUp.dir, clusterFile, string(raw)+"\n")
 	}
 	if err == nil {
 		n.noted = now
@@ -106,10 +106,10 @@ func writeSynced(dir, name, content string) error {
 	if err := os.Rename(tmp, filepath.Join(dir, name)); err != nil {
 		return err
 	}
-	return syncFolder(dir)
+	return syncDir(dir)
 }
 
-func syncFolder(dir string) error {
+func syncDir(dir string) error {
 	d, err := os.Open(dir)
 	if err != nil {
 		return err

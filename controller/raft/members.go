@@ -46,17 +46,17 @@ func (n *Node) Bootstrap(peers map[string]string) error {
 	if err := n.raft.BootstrapCluster(voters(peers, n.id, n.advertise)).Error(); err != nil && !errors.Is(err, raft.ErrCantBootstrap) {
 		return fmt.Errorf("could not bootstrap cluster: %w", err)
 	}
-	n.refill.free.Store(true)
+	n.catchUp.free.Store(true)
 	return nil
 }
 
 // Admit records that the leader added this node at the given log index. The node may vote once it
 // has applied that entry.
 func (n *Node) Admit(index uint64) error {
-	if err := n.refill.save(index); err != nil {
+	if err := n.catchUp.save(index); err != nil {
 		return err
 	}
-	n.refill.until.Store(index)
+	n.catchUp.until.Store(index)
 	return nil
 }
 

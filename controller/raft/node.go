@@ -93,15 +93,15 @@ type Node struct {
 	stream    *streamLayer
 	transport *raft.NetworkTransport
 	votes     *guardedTransport
-	refill    *refilling
-	known     belonging // loaded at startup
-	noted     belonging // last written by SaveMembership
+	catchUp   *catchUp
+	known     membership // loaded at startup
+	noted     membership // last written by SaveMembership
 	closers   []io.Closer
 	disk      *diskGuard
 	logs      raft.LogStore
 	snaps     raft.SnapshotStore
 	watchers  atomic.Int64
-	spread    atomic.Uint64 // highest index passed to AnnounceCommit
+	announced atomic.Uint64 // highest index passed to AnnounceCommit
 	expected  atomic.Uint64 // the last entry that brokers wait for, see Expect
 	lead      chan bool
 	pending   pending
@@ -115,7 +115,7 @@ type Node struct {
 
 // Open starts a node. On an empty Dir it makes a new cluster of Peers.
 func Open(cfg Config) (*Node, error) {
-	n := &Node{id: cfg.ID, fsm: newFSM(cfg.Logger), lead: make(chan bool, 16), closing: make(chan struct{}), refill: &refilling{dir: cfg.Dir}}
+	n := &Node{id: cfg.ID, fsm: newFSM(cfg.Logger), lead: make(chan bool, 16), closing: make(chan struct{}), catchUp: &catchUp{dir: cfg.Dir}}
 	if err := n.open(cfg); err != nil {
 		return nil, errors.Join(err, n.Close())
 	}
@@ -129,8 +129,8 @@ func (n *Node) open(cfg Config) error {
 		n.advertise = cfg.Listener.Addr().String()
 	}
 	var err error
-	if err = found(cfg.Dir, cfg.ID, n.advertise, cfg.Box, cfg.Logger); err == nil {
-		n.known, err = loadBelonging(cfg.Dir)
+	if err = bootstrapFromSeed(cfg.Dir, cfg.ID, n.advertise, cfg.Box, cfg.Logger); err == nil {
+		n.known, err = loadMembership(cfg.Dir)
 	}
 	if err != nil {
 		return errors.Join(err, cfg.Listener.Close())
@@ -143,16 +143,16 @@ func (n *Node) open(cfg Config) error {
 		Stream: n.stream,
 		Logger: logger, MaxPool: transportPool, Timeout: transportWait,
 	})
-	st, err := openGood(cfg, len(cfg.Peers) <= 1 && !cfg.Guest && n.known.Voters <= 1, logger)
+	st, err := openVerified(cfg, len(cfg.Peers) <= 1 && !cfg.Guest && n.known.Voters <= 1, logger)
 	if err != nil {
 		return err
 	}
 	n.closers, n.logs, n.snaps = st.closers, st.logs, st.snaps
 	n.disk = n.guardDisk(st, cfg.CheckDisk)
-	if err := n.refill.load(); err != nil {
+	if err := n.catchUp.load(); err != nil {
 		return err
 	}
-	n.votes = guardVotes(n.transport, n.refill)
+	n.votes = guardVotes(n.transport, n.catchUp)
 	conf := raftConfig(cfg, logger, n.lead)
 	n.usual = raft.ReloadableConfig{
 		TrailingLogs: conf.TrailingLogs, SnapshotInterval: conf.SnapshotInterval, SnapshotThreshold: conf.SnapshotThreshold,
@@ -165,7 +165,7 @@ func (n *Node) open(cfg Config) error {
 	switch {
 	case n.Refilling():
 	case !has && cfg.Guest:
-		err = n.refill.begin()
+		err = n.catchUp.begin()
 	case !has:
 		err = raft.BootstrapCluster(conf, st.logs, st.stable, st.snaps, n.transport, voters(cfg.Peers, cfg.ID, n.advertise))
 	}
@@ -179,17 +179,17 @@ func (n *Node) open(cfg Config) error {
 // first.
 func (n *Node) run(conf *raft.Config, st *stores) (err error) {
 	conf.HeartbeatTimeout, conf.ElectionTimeout = never, never
-	transport := &outgrowing{guardedTransport: n.votes, past: make(chan uint64, 1)}
+	transport := &snapshotLoopDetector{guardedTransport: n.votes, past: make(chan uint64, 1)}
 	if n.raft, err = raft.NewRaft(conf, n.fsm, n.disk, n.disk, st.snaps, transport); err != nil {
 		return fmt.Errorf("could not start raft: %w", err)
 	}
-	n.workers.Go(func() { n.outgrow(transport.past) })
+	n.workers.Go(func() { n.breakSnapshotLoops(transport.past) })
 	members := n.Members()
 	if i := slices.IndexFunc(members, func(m Member) bool { return m.ID == n.id }); i >= 0 && len(members) > 1 && members[i].Address != n.advertise {
-		n.refill.guard() // the directory was copied or moved: wait for the leader to admit it
+		n.catchUp.guard() // the directory was copied or moved: wait for the leader to admit it
 	}
 	if n.Refilling() {
-		n.workers.Go(n.watchRefill)
+		n.workers.Go(n.awaitCatchUp)
 		return nil
 	}
 	return n.raft.ReloadConfig(n.usual)
@@ -230,10 +230,10 @@ func voters(peers map[string]string, id, advertise string) raft.Configuration {
 	return out
 }
 
-// HasState tells whether a data folder holds a cluster already.
+// HasState reports whether a data directory holds a cluster already.
 func HasState(dir string) bool {
 	entries, err := os.ReadDir(filepath.Join(dir, logDir))
-	_, founded := os.Stat(filepath.Join(dir, foundFile))
+	_, founded := os.Stat(filepath.Join(dir, seedFile))
 	return err == nil && len(entries) > 0 || founded == nil
 }
 
@@ -324,7 +324,7 @@ func (n *Node) LatestIndex(ctx context.Context) (uint64, error) {
 // State returns the latest applied state.
 func (n *Node) State() *state.State { return n.fsm.state() }
 
-// IsLeader tells whether this node believes that it leads.
+// IsLeader reports whether this node believes that it leads.
 func (n *Node) IsLeader() bool { return n.raft.State() == raft.Leader }
 
 // Leader returns the id of the leader, "" if there is none that this node
@@ -376,7 +376,7 @@ func (n *Node) Close() error {
 		if n.transport != nil {
 			n.transport.CloseStreams()
 			errs = append(errs, n.transport.Close())
-			n.stream.hangUp()
+			n.stream.closeAccepted()
 		}
 		for _, c := range n.closers {
 			errs = append(errs, c.Close())

@@ -8,7 +8,7 @@ import (
 )
 
 // TestCloseCompletesProposals checks that concurrent proposals all return when a node closes.
-func TestCloseAnswersProposals(t *testing.T) {
+func TestCloseCompletesProposals(t *testing.T) {
 	t.Parallel() // on the real clock, because the proposers never block
 	for range 5 {
 		n := open(t, Config{ID: "a"})

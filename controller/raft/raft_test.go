@@ -100,9 +100,9 @@ func testSnapshotAndRestart(t *testing.T) {
 	}
 }
 
-func TestRefusesOtherFolders(t *testing.T) { testutil.VirtualTime(t, testRefusesOtherFolders) }
+func TestRejectsForeignDirectory(t *testing.T) { testutil.VirtualTime(t, testRejectsForeignDirectory) }
 
-func testRefusesOtherFolders(t *testing.T) {
+func testRejectsForeignDirectory(t *testing.T) {
 	f := func(want string, cfg Config) {
 		t.Helper()
 		cfg.Listener = memnet.Listen()
@@ -210,7 +210,7 @@ func testWatchTooOld(t *testing.T) {
 }
 
 // TestBrokerGetsTableWithIndex checks that a broker receives a new table no later than its index.
-func TestBrokersHearOfTablesInTime(t *testing.T) {
+func TestBrokerGetsTableWithIndex(t *testing.T) {
 	testutil.VirtualTime(t, testBrokersHearOfTablesInTime)
 }
 
@@ -290,7 +290,7 @@ func TestHandshake(t *testing.T) {
 			}
 			got <- err
 		}()
-		t.Cleanup(func() { s.Close(); s.hangUp() })
+		t.Cleanup(func() { s.Close(); s.closeAccepted() })
 		return s, got
 	}
 	f := func(name, server, client string, ok bool) {

@@ -172,7 +172,7 @@ func describe(raw []byte) (string, time.Time) {
 	return state.Kind(cmd), time.UnixMicro(cmd.TimeMicros).UTC()
 }
 
-// save writes the state as the only snapshot of a new folder.
+// save writes the state as the only snapshot of a new directory.
 func (g *goodState) save(dir string, box *crypt.Box, log *slog.Logger) error {
 	st, err := openLog(dir, box, newLogger(log))
 	if err != nil {

@@ -19,7 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
-// snapshotDir is where the library keeps snapshots below the raft folder.
+// snapshotDir is where the library keeps snapshots below the raft directory.
 const snapshotDir = "snapshots"
 
 // snapshotStore adds encryption to the library's store, and a sidecar checksum for meta.json
@@ -136,7 +136,7 @@ func (s *snapshotStore) readSnapshot(id string) error {
 }
 
 // newest returns the newest good snapshot, nil if there is none. Damaged ones are
-// moved out of the way, into the folder aside, and reported.
+// moved out of the way, into the directory aside, and reported.
 func (s *snapshotStore) newest(aside string) (best *raft.SnapshotMeta, damaged []error, err error) {
 	entries, err := os.ReadDir(s.dir)
 	if err != nil {

@@ -26,9 +26,11 @@ func (*slowSink) ID() string    { return "slow" }
 
 // TestSnapshotDoesNotBlockApply checks that commands are applied while a snapshot is stalled, and
 // do not leak into it.
-func TestSnapshotHoldsUpNothing(t *testing.T) { testutil.VirtualTime(t, testSnapshotHoldsUpNothing) }
+func TestSnapshotDoesNotBlockApply(t *testing.T) {
+	testutil.VirtualTime(t, testSnapshotDoesNotBlockApply)
+}
 
-func testSnapshotHoldsUpNothing(t *testing.T) {
+func testSnapshotDoesNotBlockApply(t *testing.T) {
 	n := open(t, Config{ID: "a"})
 	lead(t, n)
 	set(t, n, "before")

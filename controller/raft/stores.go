@@ -16,7 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/crypt"
 )
 
-// logDir holds the log below the raft folder.
+// logDir holds the log below the raft directory.
 const logDir = "log"
 
 // stores are where a node keeps its log, its vote, and its snapshots.
@@ -80,7 +80,7 @@ func openWAL(path string, logger hclog.Logger, meta *metadb.BoltMetaDB) (log *wa
 
 // openVerified opens and verifies a node's stores. On corruption, a node with peers moves its files
 // aside and catches up from them; a single node returns an error.
-func openGood(cfg Config, single bool, logger hclog.Logger) (*stores, error) {
+func openVerified(cfg Config, single bool, logger hclog.Logger) (*stores, error) {
 	if cfg.Dir == "" {
 		mem := raft.NewInmemStore()
 		return &stores{logs: mem, stable: mem, snaps: raft.NewInmemSnapshotStore()}, nil
@@ -106,7 +106,7 @@ func openGood(cfg Config, single bool, logger hclog.Logger) (*stores, error) {
 		return nil, errors.Join(err, st.close())
 	}
 	newSlog(cfg.Logger).Error("raft log is damaged; moving it aside and recovering from peers", "err", err)
-	if err := beginRefill(cfg.Dir, good, st.stable, st.close); err != nil {
+	if err := beginCatchUp(cfg.Dir, good, st.stable, st.close); err != nil {
 		return nil, err
 	}
 	return openLog(cfg.Dir, cfg.Box, logger)

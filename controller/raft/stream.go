@@ -96,7 +96,7 @@ func (s *streamLayer) Accept() (net.Conn, error) {
 
 // closeAccepted closes the accepted connections, which the library leaves open at shutdown. Close
 // the listener first.
-func (s *streamLayer) hangUp() {
+func (s *streamLayer) closeAccepted() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c := range s.accepted {
@@ -104,7 +104,7 @@ func (s *streamLayer) hangUp() {
 	}
 }
 
-func (s *streamLayer) forget(c net.Conn) {
+func (s *streamLayer) untrack(c net.Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.accepted, c)
@@ -136,7 +136,7 @@ func (c *acceptedConn) Read(p []byte) (int, error) {
 
 // Close implements net.Conn.
 func (c *acceptedConn) Close() error {
-	c.layer.forget(c.Conn)
+	c.layer.untrack(c.Conn)
 	c.seat.Leave()
 	return c.Conn.Close()
 }

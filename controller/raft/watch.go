@@ -16,12 +16,12 @@ const (
 	eventChanges = 512
 	// batchDelay is how long a watcher batches changes when there are more than fewWatchers, so
 	// that not every command wakes every watcher.
-	gatherChanges = 5 * time.Millisecond
-	fewWatchers   = 16
+	batchDelay  = 5 * time.Millisecond
+	fewWatchers = 16
 	// progressPeriod is how often a watcher is sent the current index if no change concerns it.
 	progressPeriod = 250 * time.Millisecond
 	// keepalivePeriod is the interval between events on an idle watch.
-	lifePeriod = time.Second
+	keepalivePeriod = time.Second
 )
 
 // watcher is the state of one call to Watch.
@@ -30,7 +30,7 @@ type watcher struct {
 	of   state.Interest
 	send func(*pb.WatchEvent) error
 	at   uint64    // last processed index
-	told uint64    // last index sent
+	sent uint64    // last index sent
 	last time.Time // of the latest event
 }
 
@@ -42,16 +42,16 @@ func (n *Node) Watch(ctx context.Context, from uint64, of state.Interest, send f
 	if err != nil {
 		return err
 	}
-	w := &watcher{n: n, of: of, send: send, at: at, told: at}
+	w := &watcher{n: n, of: of, send: send, at: at, sent: at}
 	n.watchers.Add(1)
 	defer n.watchers.Add(-1)
 	progress := time.NewTicker(progressPeriod)
 	defer progress.Stop()
 	for first := true; ; first = false {
 		changed, err := w.catchUp(first)
-		awaited := w.of.Broker != nil && w.told < n.expected.Load()
+		awaited := w.of.Broker != nil && w.sent < n.expected.Load()
 		if err == nil && awaited {
-			err = w.tell(nil)
+			err = w.sendEvent(nil)
 		}
 		if err != nil {
 			return err
@@ -59,10 +59,10 @@ func (n *Node) Watch(ctx context.Context, from uint64, of state.Interest, send f
 		select {
 		case <-changed:
 			if n.watchers.Load() > fewWatchers && !awaited {
-				err = pause(ctx, gatherChanges)
+				err = pause(ctx, batchDelay)
 			}
 		case <-progress.C:
-			err = w.tell(nil)
+			err = w.sendEvent(nil)
 		case <-ctx.Done():
 			err = ctx.Err()
 		}
@@ -85,7 +85,7 @@ func pause(ctx context.Context, d time.Duration) error {
 
 // catchUp sends what is new. It returns a channel that is closed at the next change.
 func (w *watcher) catchUp(first bool) (<-chan struct{}, error) {
-	st, news, ok, changed, closed := w.n.fsm.look(w.at)
+	st, news, ok, changed, closed := w.n.fsm.poll(w.at)
 	if closed {
 		return nil, api.Errorf(http.StatusServiceUnavailable, "the controller is shutting down")
 	}
@@ -94,7 +94,7 @@ func (w *watcher) catchUp(first bool) (<-chan struct{}, error) {
 	}
 	switch {
 	case first && w.at == 0 || !ok:
-		w.at, w.told = st.Index, st.Index
+		w.at, w.sent = st.Index, st.Index
 		return changed, sendSnapshot(st, w.of, w.send)
 	case first && len(news) == 0: // confirm that the watch has resumed
 		if err := w.send(&pb.WatchEvent{Index: w.at, ClusterId: st.ClusterID}); err != nil {
@@ -104,7 +104,7 @@ func (w *watcher) catchUp(first bool) (<-chan struct{}, error) {
 	var changes []*pb.Change
 	for _, e := range news {
 		if len(changes) > 0 && len(changes)+len(e.changes) > eventChanges {
-			if err := w.tell(changes); err != nil {
+			if err := w.sendEvent(changes); err != nil {
 				return nil, err
 			}
 			changes = nil
@@ -116,27 +116,27 @@ func (w *watcher) catchUp(first bool) (<-chan struct{}, error) {
 	}
 	w.at = max(w.at, st.Index) // commands that changed nothing have no entry
 	if w.of.Broker != nil {
-		return changed, w.settle(st, changes)
+		return changed, w.sendToBroker(st, changes)
 	}
 	if len(changes) > 0 {
-		return changed, w.tell(changes)
+		return changed, w.sendEvent(changes)
 	}
 	return changed, nil
 }
 
 // sendToBroker sends changes together with the tables newly assigned to the broker. Otherwise the
 // broker could see a table's creation index and conclude that the table does not exist.
-func (w *watcher) settle(st *state.State, changes []*pb.Change) (err error) {
+func (w *watcher) sendToBroker(st *state.State, changes []*pb.Change) (err error) {
 	ok := w.of.Broker.Settle(st, time.Now(), lingerTime(st), func(c *pb.Change) bool {
 		// Never split at a table entity: both tables of a hybrid table must arrive together.
 		if changes = append(changes, c); len(changes) >= eventChanges && c.GetTable() == nil {
-			err = w.tell(changes)
+			err = w.sendEvent(changes)
 			changes = nil
 		}
 		return err == nil
 	})
 	if ok && len(changes) > 0 {
-		err = w.tell(changes)
+		err = w.sendEvent(changes)
 	}
 	return err
 }
@@ -156,13 +156,13 @@ func lingerTime(st *state.State) time.Duration {
 
 // sendEvent sends changes with the current index. It skips an event with nothing new unless a
 // keepalive is due.
-func (w *watcher) tell(changes []*pb.Change) error {
-	if len(changes) == 0 && w.told == w.at && time.Since(w.last) < lifePeriod {
+func (w *watcher) sendEvent(changes []*pb.Change) error {
+	if len(changes) == 0 && w.sent == w.at && time.Since(w.last) < keepalivePeriod {
 		return nil
 	}
-	w.told, w.last = w.at, time.Now()
+	w.sent, w.last = w.at, time.Now()
 	return w.send(&pb.WatchEvent{
-		Index: w.at, Changes: changes, ClusterId: w.n.State().ClusterID, WithinMillis: uint32((lifePeriod + progressPeriod).Milliseconds()),
+		Index: w.at, Changes: changes, ClusterId: w.n.State().ClusterID, WithinMillis: uint32((keepalivePeriod + progressPeriod).Milliseconds()),
 	})
 }
 

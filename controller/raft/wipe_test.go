@@ -74,7 +74,7 @@ func TestCrashWithinWipe(t *testing.T) { testutil.VirtualTime(t, testCrashWithin
 
 func testCrashWithinWipe(t *testing.T) {
 	dir := t.TempDir()
-	want := filled(t, dir)
+	want := populate(t, dir)
 	last := lastIndex(t, dir)
 	st, err := openLog(dir, nil, hclog.NewNullLogger())
 	if err != nil {
@@ -100,7 +100,7 @@ func testCrashWithinWipe(t *testing.T) {
 func TestWipeWhileAVoterIsAway(t *testing.T) { testutil.VirtualTime(t, testWipeWhileAVoterIsAway) }
 
 func testWipeWhileAVoterIsAway(t *testing.T) {
-	nodes, dirs, start := three(t)
+	nodes, dirs, start := threeVoters(t)
 	away := waitLeader(t, nodes)
 	cluster(t, away, "c")
 	for _, n := range nodes {
@@ -145,7 +145,7 @@ func TestSealThatFails(t *testing.T) { testutil.VirtualTime(t, testSealThatFails
 
 func testSealThatFails(t *testing.T) {
 	dir := t.TempDir()
-	filled(t, dir)
+	populate(t, dir)
 	last := lastIndex(t, dir)
 	st, err := openLog(dir, nil, hclog.NewNullLogger())
 	if err != nil {

@@ -9,19 +9,19 @@ const (
 	// sampleEvery is the interval between disk usage samples.
 	sampleEvery = time.Minute
 	// Disk growth is measured over at most growthWindow and at least minGrowthWindow.
-	growthWindow = 6 * time.Hour
-	growthLeast  = 10 * time.Minute
+	growthWindow    = 6 * time.Hour
+	minGrowthWindow = 10 * time.Minute
 )
 
 // History holds recent disk usage samples and recommendations. The zero value is ready to use, and
 // allows no scale-down until Policy.Hold has passed. It is not safe for concurrent use.
 type History struct {
-	groups map[key]*past
+	groups map[key]*groupHistory
 }
 
 type key struct{ role, tenant string }
 
-type past struct {
+type groupHistory struct {
 	began time.Time
 	disks []point // oldest first
 	asked []point
@@ -34,14 +34,14 @@ type point struct {
 	value float64
 }
 
-func (h *History) of(g Group, now time.Time) *past {
+func (h *History) of(g Group, now time.Time) *groupHistory {
 	k := key{g.Role, g.Tenant}
 	p := h.groups[k]
 	if p == nil {
 		if h.groups == nil {
-			h.groups = map[key]*past{}
+			h.groups = map[key]*groupHistory{}
 		}
-		p = &past{began: now}
+		p = &groupHistory{began: now}
 		h.groups[k] = p
 	}
 	return p
@@ -63,7 +63,7 @@ func (h *History) Growth(g Group, now time.Time) float64 {
 		p.disks = append(since(p.disks, now.Add(-growthWindow)), point{now, mean})
 	}
 	first := p.disks[0]
-	if now.Sub(first.at) < growthLeast {
+	if now.Sub(first.at) < minGrowthWindow {
 		return 0
 	}
 	return (mean - first.value) * float64(len(g.Instances)) / now.Sub(first.at).Seconds()

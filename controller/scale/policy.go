@@ -68,7 +68,7 @@ func duration(to *time.Duration) field {
 }
 
 // fraction parses a value such as 60% or 0.6.
-func share(to *float64) field {
+func fraction(to *float64) field {
 	return func(v string) error {
 		digits, percent := strings.CutSuffix(v, "%")
 		x, err := strconv.ParseFloat(strings.TrimSpace(digits), 64)
@@ -102,7 +102,7 @@ func text(to *string) field {
 }
 
 // parseFields parses name=value pairs into fields, and rejects unknown names.
-func fill(written string, fields map[string]field) error {
+func parseFields(written string, fields map[string]field) error {
 	values, err := terms(written)
 	if err != nil {
 		return err
@@ -130,8 +130,8 @@ func ParsePolicy(name, value string) (Policy, error) {
 	if roleOf(role) == "" {
 		return p, fmt.Errorf("does not name a role: use %sserver or %sserver.TENANT", PolicyPrefix, PolicyPrefix)
 	}
-	err := fill(value, map[string]field{
-		"min": number(&p.Min), "max": number(&p.Max), "cpu": share(&p.CPU), "queue": positive(&p.Queue),
+	err := parseFields(value, map[string]field{
+		"min": number(&p.Min), "max": number(&p.Max), "cpu": fraction(&p.CPU), "queue": positive(&p.Queue),
 		"lag": duration(&p.Lag), "disk": duration(&p.Disk), "hold": duration(&p.Hold),
 	})
 	if err == nil && p.Max > 0 && p.Min > p.Max {

@@ -89,37 +89,37 @@ type Advice struct {
 // Advise returns the recommended size of a group under a policy and the matching schedules.
 func Advise(g Group, p Policy, schedules []Schedule, now time.Time) Advice {
 	a := Advice{Role: g.Role, Tenant: g.Tenant, Current: len(g.Instances), Reasons: []Reason{}}
-	a.processor(g, p)
-	a.waiting(g, p)
+	a.addCPUSignal(g, p)
+	a.addQueueSignal(g, p)
 	if g.Role == Server {
-		a.late(g, p)
-		a.disk(g, p)
-		a.ask(signalReplication, max(g.Replication, 1), "tables require %d replicas on different servers", max(g.Replication, 1))
+		a.addLagSignal(g, p)
+		a.addDiskSignal(g, p)
+		a.addReason(signalReplication, max(g.Replication, 1), "tables require %d replicas on different servers", max(g.Replication, 1))
 	}
 	if g.Role == Broker {
-		a.ask(signalMinimum, 1, "at least one broker is required to serve queries")
+		a.addReason(signalMinimum, 1, "at least one broker is required to serve queries")
 	}
 	for _, s := range schedules {
-		if s.about(g) && s.Active(now) {
-			a.ask(signalSchedule, s.Replicas, "required by schedule %s until %s", s.Name, s.until(now).Format(time.RFC3339))
+		if s.appliesTo(g) && s.Active(now) {
+			a.addReason(signalSchedule, s.Replicas, "required by schedule %s until %s", s.Name, s.until(now).Format(time.RFC3339))
 		}
 	}
-	a.ask(signalMinimum, p.Min, "policy minimum")
+	a.addReason(signalMinimum, p.Min, "policy minimum")
 	a.decide(p)
 	return a
 }
 
-func (a *Advice) ask(signal string, replicas int, format string, args ...any) {
+func (a *Advice) addReason(signal string, replicas int, format string, args ...any) {
 	if replicas > 0 {
 		a.Reasons = append(a.Reasons, Reason{signal, replicas, fmt.Sprintf(format, args...)})
 	}
 }
 
 // addCPUSignal requests enough replicas to reach the target utilization.
-func (a *Advice) processor(g Group, p Policy) {
+func (a *Advice) addCPUSignal(g Group, p Policy) {
 	sum, ok := total(g.Instances, func(i Instance) float64 { return i.CPU })
 	if !ok {
-		a.ask(signalCurrent, a.Current, "CPU utilization is unknown")
+		a.addReason(signalCurrent, a.Current, "CPU utilization is unknown")
 		return
 	}
 	mean := sum / float64(a.Current)
@@ -127,7 +127,7 @@ func (a *Advice) processor(g Group, p Policy) {
 	if math.Abs(mean/p.CPU-1) <= tolerance {
 		need = a.Current
 	}
-	a.ask(signalCPU, max(need, 1), "CPU utilization is %.0f%% (target %.0f%%)", 100*mean, 100*p.CPU)
+	a.addReason(signalCPU, max(need, 1), "CPU utilization is %.0f%% (target %.0f%%)", 100*mean, 100*p.CPU)
 }
 
 // total sums a metric. ok is false if there are no instances or one lacks the metric.
@@ -143,34 +143,34 @@ func total(instances []Instance, figure func(Instance) float64) (sum float64, ok
 }
 
 // addQueueSignal requests more replicas while too many queries are queued.
-func (a *Advice) waiting(g Group, p Policy) {
+func (a *Advice) addQueueSignal(g Group, p Policy) {
 	sum, ok := total(g.Instances, func(i Instance) float64 { return i.Queue })
 	if mean := sum / float64(a.Current); ok && mean > p.Queue {
-		a.ask(signalQueue, a.more(), "%.1f queries are queued per core (limit %.1f)", mean, p.Queue)
+		a.addReason(signalQueue, a.more(), "%.1f queries are queued per core (limit %.1f)", mean, p.Queue)
 	}
 }
 
 // addLagSignal requests more servers on ingestion lag, unless low CPU utilization shows that the
 // stream is the bottleneck.
-func (a *Advice) late(g Group, p Policy) {
+func (a *Advice) addLagSignal(g Group, p Policy) {
 	busy, ok := total(g.Instances, func(i Instance) float64 { return i.CPU })
 	if g.Lag <= p.Lag || ok && busy/float64(a.Current) < p.CPU/2 {
 		return
 	}
 	if n := min(a.more(), g.Consuming); n > a.Current {
-		a.ask(signalLag, n, "ingestion lag is %s (limit %s)", g.Lag.Round(time.Second), p.Lag)
+		a.addReason(signalLag, n, "ingestion lag is %s (limit %s)", g.Lag.Round(time.Second), p.Lag)
 	}
 }
 
 func (a *Advice) more() int { return a.Current + max(1, int(math.Round(step*float64(a.Current)))) }
 
-// disk asks for enough servers to hold the segments that exist and those expected within the
+// addDiskSignal asks for enough servers to hold the segments that exist and those expected within the
 // policy's horizon.
-func (a *Advice) disk(g Group, p Policy) {
+func (a *Advice) addDiskSignal(g Group, p Policy) {
 	var stored, capacity float64
 	for _, i := range g.Instances {
 		if i.DiskTotal == 0 {
-			a.ask(signalCurrent, a.Current, "disk usage is unknown")
+			a.addReason(signalCurrent, a.Current, "disk usage is unknown")
 			return
 		}
 		size := float64(i.DiskTotal)
@@ -181,7 +181,7 @@ func (a *Advice) disk(g Group, p Policy) {
 		return
 	}
 	projected := stored + max(g.Growth, 0)*p.Disk.Seconds()
-	a.ask(signalDisk, int(math.Ceil(projected/capacity*float64(a.Current)-1e-9)),
+	a.addReason(signalDisk, int(math.Ceil(projected/capacity*float64(a.Current)-1e-9)),
 		"segments use %.0f%% of the disk space available to them, projected %.0f%% in %g hours",
 		100*stored/capacity, 100*projected/capacity, p.Disk.Hours())
 }

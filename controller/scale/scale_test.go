@@ -10,7 +10,7 @@ const gb = 1 << 30
 
 var noon = time.Date(2026, 3, 4, 12, 0, 0, 0, time.UTC) // a Wednesday
 
-func alike(n int, i Instance) []Instance {
+func repeat(n int, i Instance) []Instance {
 	out := make([]Instance, n)
 	for k := range out {
 		out[k] = i
@@ -33,24 +33,24 @@ func TestAdvise(t *testing.T) {
 		want   int
 		signal string
 	}{
-		{"calm", Group{Instances: alike(4, calm)}, nil, 0, 2, signalCPU},
-		{"near enough", Group{Instances: alike(4, Instance{CPU: 0.62, DiskTotal: gb})}, nil, 0, 4, signalCPU},
-		{"busy", Group{Instances: alike(4, busy)}, nil, 0, 6, signalCPU},
-		{"unknown", Group{Instances: append(alike(3, calm), Instance{CPU: -1, DiskTotal: gb})}, nil, 0, 4, signalCurrent},
-		{"queries wait", Group{Instances: alike(8, Instance{CPU: 0.6, Queue: 2, DiskTotal: gb})}, nil, 0, 10, signalQueue},
-		{"late", Group{Instances: alike(4, Instance{CPU: 0.6, DiskTotal: gb}), Lag: time.Minute, Consuming: 12}, nil, 0, 5, signalLag},
-		{"late, few partitions", Group{Instances: alike(4, Instance{CPU: 0.6, DiskTotal: gb}), Lag: time.Minute, Consuming: 4}, nil, 0, 4, signalCPU},
-		{"late by the stream", Group{Instances: alike(4, Instance{CPU: 0.1, DiskTotal: gb}), Lag: time.Hour, Consuming: 12}, nil, 0, 1, signalCPU},
-		{"full soon", Group{Instances: alike(2, Instance{CPU: 0.1, DiskUsed: 50 * gb, DiskTotal: 100 * gb}), Growth: 100 * gb / (72 * 3600.)}, nil, 0, 3, signalDisk},
-		{"another process fills the disk", Group{Instances: alike(1, Instance{CPU: 0.1, DiskUsed: 99 * gb, DiskOther: 99*gb - 27<<20, DiskTotal: 100 * gb})}, nil, 0, 1, signalCPU},
-		{"other files take space from segments", Group{Instances: alike(2, Instance{CPU: 0.1, DiskUsed: 90 * gb, DiskOther: 30 * gb, DiskTotal: 100 * gb})}, nil, 0, 3, signalDisk},
-		{"copies", Group{Instances: alike(4, Instance{CPU: 0.1, DiskTotal: gb}), Replication: 3}, nil, 0, 3, signalReplication},
-		{"at least", Group{Instances: alike(4, calm)}, func(p *Policy) { p.Min = 3 }, 0, 3, signalMinimum},
-		{"at most", Group{Instances: alike(4, busy)}, func(p *Policy) { p.Max = 5 }, 0, 5, signalMaximum},
-		{"before the peak", Group{Instances: alike(4, calm)}, nil, 29 * time.Minute, 2, signalCPU},
-		{"peak", Group{Instances: alike(4, calm)}, nil, 31 * time.Minute, 9, signalSchedule},
-		{"end of the peak", Group{Instances: alike(4, calm)}, nil, 119 * time.Minute, 9, signalSchedule},
-		{"after the peak", Group{Instances: alike(4, calm)}, nil, 121 * time.Minute, 2, signalCPU},
+		{"calm", Group{Instances: repeat(4, calm)}, nil, 0, 2, signalCPU},
+		{"near enough", Group{Instances: repeat(4, Instance{CPU: 0.62, DiskTotal: gb})}, nil, 0, 4, signalCPU},
+		{"busy", Group{Instances: repeat(4, busy)}, nil, 0, 6, signalCPU},
+		{"unknown", Group{Instances: append(repeat(3, calm), Instance{CPU: -1, DiskTotal: gb})}, nil, 0, 4, signalCurrent},
+		{"queries wait", Group{Instances: repeat(8, Instance{CPU: 0.6, Queue: 2, DiskTotal: gb})}, nil, 0, 10, signalQueue},
+		{"late", Group{Instances: repeat(4, Instance{CPU: 0.6, DiskTotal: gb}), Lag: time.Minute, Consuming: 12}, nil, 0, 5, signalLag},
+		{"late, few partitions", Group{Instances: repeat(4, Instance{CPU: 0.6, DiskTotal: gb}), Lag: time.Minute, Consuming: 4}, nil, 0, 4, signalCPU},
+		{"late by the stream", Group{Instances: repeat(4, Instance{CPU: 0.1, DiskTotal: gb}), Lag: time.Hour, Consuming: 12}, nil, 0, 1, signalCPU},
+		{"full soon", Group{Instances: repeat(2, Instance{CPU: 0.1, DiskUsed: 50 * gb, DiskTotal: 100 * gb}), Growth: 100 * gb / (72 * 3600.)}, nil, 0, 3, signalDisk},
+		{"another process fills the disk", Group{Instances: repeat(1, Instance{CPU: 0.1, DiskUsed: 99 * gb, DiskOther: 99*gb - 27<<20, DiskTotal: 100 * gb})}, nil, 0, 1, signalCPU},
+		{"other files take space from segments", Group{Instances: repeat(2, Instance{CPU: 0.1, DiskUsed: 90 * gb, DiskOther: 30 * gb, DiskTotal: 100 * gb})}, nil, 0, 3, signalDisk},
+		{"copies", Group{Instances: repeat(4, Instance{CPU: 0.1, DiskTotal: gb}), Replication: 3}, nil, 0, 3, signalReplication},
+		{"at least", Group{Instances: repeat(4, calm)}, func(p *Policy) { p.Min = 3 }, 0, 3, signalMinimum},
+		{"at most", Group{Instances: repeat(4, busy)}, func(p *Policy) { p.Max = 5 }, 0, 5, signalMaximum},
+		{"before the peak", Group{Instances: repeat(4, calm)}, nil, 29 * time.Minute, 2, signalCPU},
+		{"peak", Group{Instances: repeat(4, calm)}, nil, 31 * time.Minute, 9, signalSchedule},
+		{"end of the peak", Group{Instances: repeat(4, calm)}, nil, 119 * time.Minute, 9, signalSchedule},
+		{"after the peak", Group{Instances: repeat(4, calm)}, nil, 121 * time.Minute, 2, signalCPU},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			c.group.Role, c.group.Tenant = Server, "DefaultTenant"
@@ -75,7 +75,7 @@ func TestHold(t *testing.T) {
 	}{
 		{0, 2, 5, 5}, {9, 2, 5, 5}, {11, 2, 5, 2}, {12, 4, 5, 4}, {15, 2, 4, 4}, {21, 2, 4, 4}, {23, 2, 4, 2}, {24, 7, 4, 7},
 	} {
-		g := Group{Role: Broker, Instances: alike(c.current, Instance{})}
+		g := Group{Role: Broker, Instances: repeat(c.current, Instance{})}
 		a := Advice{Current: c.current, Desired: c.asked}
 		h.Hold(g, &a, p, noon.Add(time.Duration(c.minute)*time.Minute))
 		if a.Desired != c.want {
@@ -89,7 +89,7 @@ func TestLostInstances(t *testing.T) {
 	for _, role := range []string{Broker, Server} {
 		var h History
 		for minute, alive := range []int{10: 10, 11: 10, 12: 4, 13: 0} {
-			g := Group{Role: role, Instances: alike(alive, Instance{CPU: DefaultPolicy.CPU, DiskTotal: gb})}
+			g := Group{Role: role, Instances: repeat(alive, Instance{CPU: DefaultPolicy.CPU, DiskTotal: gb})}
 			now := noon.Add(time.Duration(minute) * time.Minute)
 			a := Advise(g, DefaultPolicy, nil, now)
 			h.Hold(g, &a, DefaultPolicy, now)
@@ -112,7 +112,7 @@ func TestGrowth(t *testing.T) {
 			n = 4 // new instances with the same usage
 		}
 		other := uint64(minute) << 20 // the growth of other files does not count
-		g := Group{Instances: alike(n, Instance{DiskUsed: uint64(minute)*60*1000 + other, DiskOther: other, DiskTotal: gb})}
+		g := Group{Instances: repeat(n, Instance{DiskUsed: uint64(minute)*60*1000 + other, DiskOther: other, DiskTotal: gb})}
 		got = h.Growth(g, noon.Add(time.Duration(minute)*time.Minute))
 	}
 	if got < 3900 || got > 4100 {

@@ -29,7 +29,7 @@ type Schedule struct {
 func ParseSchedule(name, value string) (Schedule, error) {
 	s := Schedule{Name: strings.TrimPrefix(name, SchedulePrefix), Tenant: ""}
 	var role, when, zone string
-	err := fill(value, map[string]field{
+	err := parseFields(value, map[string]field{
 		"role": text(&role), "tenant": text(&s.Tenant), "replicas": number(&s.Replicas), "cron": text(&when), "zone": text(&zone),
 		"for": duration(&s.For), "lead": duration(&s.Lead),
 	})
@@ -78,6 +78,6 @@ func (s *Schedule) peak(now time.Time) time.Time { return s.begins.Next(now.Add(
 
 func (s *Schedule) until(now time.Time) time.Time { return s.peak(now).Add(s.For) }
 
-func (s *Schedule) about(g Group) bool {
+func (s *Schedule) appliesTo(g Group) bool {
 	return s.Role == g.Role && (s.Tenant == "" || s.Tenant == g.Tenant)
 }

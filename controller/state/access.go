@@ -32,7 +32,7 @@ func (t *tx) putUser(c *pb.PutUser) (proto.Message, error) {
 	case c.Deleted && !access.Closes(old):
 		return nil, t.dropRole(old)
 	case !c.Deleted && !access.Closes(c.User) && !old.GetAdmin(): // allowed in a demo cluster without an administrator
-	case t.cmd.Version >= 2 && (c.Deleted || !t.lastingAdmin(c.User)) && !t.otherAdmin(name):
+	case t.cmd.Version >= 2 && (c.Deleted || !t.permanentAdmin(c.User)) && !t.otherAdmin(name):
 		if c.Deleted {
 			return nil, conflict("user %q cannot be deleted: there is no other administrator", name)
 		}
@@ -54,14 +54,14 @@ func (t *tx) putUser(c *pb.PutUser) (proto.Message, error) {
 
 // permanentAdmin reports whether u is an administrator who can always log in. That requires a
 // password, because the state does not record whether certificates are accepted.
-func (t *tx) lastingAdmin(u *pb.User) bool {
+func (t *tx) permanentAdmin(u *pb.User) bool {
 	return u.Admin && !u.NoLogin && u.ValidUntilMicros == 0 && (u.ScramVerifier != "" || t.cmd.Version < WithErasure)
 }
 
-// otherAdmin tells whether an administrator of another name exists.
+// otherAdmin reports whether an administrator of another name exists.
 func (t *tx) otherAdmin(name string) bool {
 	for u := range t.Users() {
-		if t.lastingAdmin(u) && u.Name != name {
+		if t.permanentAdmin(u) && u.Name != name {
 			return true
 		}
 	}
@@ -89,7 +89,7 @@ func (t *tx) dropRole(u *pb.User) error {
 	return nil
 }
 
-func aboutAccess(o *pb.SQLObject) bool {
+func isAccessObject(o *pb.SQLObject) bool {
 	return o.GetKind() == access.KindACL || o.GetKind() == access.KindPolicy
 }
 
@@ -97,12 +97,12 @@ func aboutAccess(o *pb.SQLObject) bool {
 // enforce.
 func Restricts(cmd *pb.Command) bool {
 	u := cmd.GetPutUser().GetUser()
-	return aboutAccess(cmd.GetPutObject().GetObject()) || u.GetLimited() || u.GetNoLogin() || u.GetValidUntilMicros() != 0 ||
+	return isAccessObject(cmd.GetPutObject().GetObject()) || u.GetLimited() || u.GetNoLogin() || u.GetValidUntilMicros() != 0 ||
 		slices.ContainsFunc(cmd.GetBatch().GetCommands(), Restricts)
 }
 
 // checkRolesExist rejects grants, policies and owners that name unknown roles.
-func (t *tx) knowsRoles(o *pb.SQLObject) error {
+func (t *tx) checkRolesExist(o *pb.SQLObject) error {
 	roles, err := access.RolesOf(o)
 	if err != nil {
 		return invalid("could not read %s %s: %v", o.Kind, o.Name, err)
@@ -125,7 +125,7 @@ var grantedKinds = map[string]access.Kind{
 func GrantedKind(o *pb.SQLObject) access.Kind { return grantedKinds[o.Kind] }
 
 // initACL sets the owner of a new table or object and applies its creator's default privileges.
-func (t *tx) giveACL(kind access.Kind, id uint32, raw string) {
+func (t *tx) initACL(kind access.Kind, id uint32, raw string) {
 	raw, _, _ = strings.Cut(raw, "(") // strip a function's parameter list
 	space, name := schema.SplitSchema(raw)
 	o := access.Object{Kind: kind, ID: id, Name: name, Schema: cmp.Or(space, schema.PublicSchema)}
@@ -143,20 +143,20 @@ func (t *tx) setObject(o *pb.SQLObject) {
 
 // transferAccess moves grants and policies to the remaining table when one table of a hybrid table
 // is dropped.
-func (t *tx) leaveAccess(tab *pb.Table) {
+func (t *tx) transferAccess(tab *pb.Table) {
 	other := t.OtherHalf(tab)
 	if other == nil {
 		return
 	}
 	for _, o := range slices.Collect(t.Objects()) {
-		if aboutAccess(o) && slices.Index(o.Uses, tab.Id) == 0 {
+		if isAccessObject(o) && slices.Index(o.Uses, tab.Id) == 0 {
 			t.setObject(access.Moved(o, other.Id))
 		}
 	}
 }
 
 // hasSecurityPolicies reports whether policies hide rows or values of a table.
-func (s *State) guarded(tab *pb.Table) bool {
+func (s *State) hasSecurityPolicies(tab *pb.Table) bool {
 	id := tab.Id
 	if other := s.OtherHalf(tab); other != nil {
 		id = min(id, other.Id)
@@ -166,7 +166,7 @@ func (s *State) guarded(tab *pb.Table) bool {
 
 // enableRowSecurity enables row-level security without policies (default deny), so that a copy of a
 // protected table does not expose its rows.
-func (t *tx) shut(tab *pb.Table) {
+func (t *tx) enableRowSecurity(tab *pb.Table) {
 	o, edits := access.Object{Kind: access.Table, ID: tab.Id}, access.New(t.Users(), t.Objects(), nil).Edit()
 	if other := t.OtherHalf(tab); other != nil {
 		o.ID = min(o.ID, other.Id)

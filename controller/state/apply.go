@@ -11,7 +11,7 @@ import (
 )
 
 // maxCachedResults limits the results kept to deduplicate retried commands.
-const maxAnswers = 1024
+const maxCachedResults = 1024
 
 // Result is the outcome of applying a command.
 type Result struct {
@@ -40,7 +40,7 @@ func (r *Result) Err() error {
 // modifies s. A rejected command changes no entity, and a recently used idempotency key returns the
 // cached result. Call CheckVersion first.
 func (s *State) Apply(index uint64, cmd *pb.Command) (*State, *Result) {
-	return s.apply(index, cmd, (*tx).referencesStand)
+	return s.apply(index, cmd, (*tx).checkForeignKeys)
 }
 
 // ApplyPart is Apply for one command of an incomplete batch. It skips the check of foreign key
@@ -51,16 +51,16 @@ func (s *State) ApplyPart(index uint64, cmd *pb.Command) (*State, *Result) {
 
 // Applied reports whether a recent command with an idempotency key succeeded, and at which index.
 func (s *State) Applied(key string) (index uint64, ok bool) {
-	a, ok := s.answers.get(key)
+	a, ok := s.results.get(key)
 	return a.GetIndex(), ok && a.Code == 0
 }
 
-func (s *State) apply(index uint64, cmd *pb.Command, stands func(*tx) error) (*State, *Result) {
+func (s *State) apply(index uint64, cmd *pb.Command, validate func(*tx) error) (*State, *Result) {
 	if cmd.Key != "" {
-		if a, ok := s.answers.get(cmd.Key); ok {
+		if a, ok := s.results.get(cmd.Key); ok {
 			next := *s
 			next.Index = index
-			next.saw(cmd)
+			next.observeVersion(cmd)
 			return &next, &Result{Index: a.Index, Code: a.Code, Error: a.Error, Answer: a.Result}
 		}
 	}
@@ -68,27 +68,27 @@ func (s *State) apply(index uint64, cmd *pb.Command, stands func(*tx) error) (*S
 	res := &Result{Index: index}
 	answer, err := tx.run(cmd)
 	if err == nil {
-		err = stands(tx)
+		err = validate(tx)
 	}
 	if err == nil {
-		tx.noteReferred()
+		tx.markReferenced()
 	}
-	if err == nil && tx.made != nil {
-		answer = tx.seal(answer)
+	if err == nil && tx.newCommit != nil {
+		answer = tx.finishCommit(answer)
 	}
 	if err == nil && answer != nil {
 		res.Answer, err = proto.MarshalOptions{Deterministic: true}.Marshal(answer)
 	}
 	if err != nil {
 		tx = newTx(s, index, cmd) // roll back
-		res.Code, res.Error = refusal(err)
+		res.Code, res.Error = errorStatus(err)
 	}
 	res.Changes, res.Before = tx.changes, tx.before
-	tx.remember(cmd.Key, res)
+	tx.cacheResult(cmd.Key, res)
 	return &tx.State, res
 }
 
-func refusal(err error) (uint32, string) {
+func errorStatus(err error) (uint32, string) {
 	var e *api.Error
 	if errors.As(err, &e) {
 		return uint32(e.Code), e.Message
@@ -99,19 +99,19 @@ func refusal(err error) (uint32, string) {
 // tx applies one command to a private copy of the state and collects the changes.
 type tx struct {
 	State
-	cmd     *pb.Command
-	changes []*pb.Change
-	before  []*pb.Segment
-	made    *pb.Commit        // temporal commit being built, or nil
-	own     map[uint32]uint64 // rows that the command has written, by table
-	refers  []string          // tables referenced by foreign keys that the command defines
-	lost    []string          // tables whose unique keys were changed or dropped
+	cmd       *pb.Command
+	changes   []*pb.Change
+	before    []*pb.Segment
+	newCommit *pb.Commit        // temporal commit being built, or nil
+	own       map[uint32]uint64 // rows that the command has written, by table
+	refers    []string          // tables referenced by foreign keys that the command defines
+	lost      []string          // tables whose unique keys were changed or dropped
 }
 
 func newTx(s *State, index uint64, cmd *pb.Command) *tx {
 	t := &tx{State: *s, cmd: cmd}
 	t.Index = index
-	t.saw(cmd)
+	t.observeVersion(cmd)
 	return t
 }
 
@@ -275,16 +275,16 @@ func (t *tx) runManifest(cmd *pb.Command) (proto.Message, error) {
 }
 
 // cacheResult stores a result under its idempotency key and evicts the oldest results.
-func (t *tx) remember(key string, res *Result) {
+func (t *tx) cacheResult(key string, res *Result) {
 	if key == "" {
 		return
 	}
-	t.answers.set(key, &pb.Answer{Key: key, Index: res.Index, Code: res.Code, Error: res.Error, Result: res.Answer})
-	t.answerOrder.set(indexKey(res.Index), key)
-	for t.answers.len() > maxAnswers {
-		for at, old := range t.answerOrder.all("") {
-			t.answerOrder.delete(at)
-			t.answers.delete(old)
+	t.results.set(key, &pb.Answer{Key: key, Index: res.Index, Code: res.Code, Error: res.Error, Result: res.Answer})
+	t.resultOrder.set(indexKey(res.Index), key)
+	for t.results.len() > maxCachedResults {
+		for at, old := range t.resultOrder.all("") {
+			t.resultOrder.delete(at)
+			t.results.delete(old)
 			break
 		}
 	}
@@ -309,7 +309,7 @@ func (t *tx) setSegment(v *pb.Segment) {
 }
 
 func (t *tx) dropSegment(v *pb.Segment) {
-	t.forgetSegment(v)
+	t.expireSnapshotsOf(v)
 	t.count(t.Segment(v.Name), nil)
 	t.segments.delete(v)
 	if v = t.releaseFile(v); v.Uri != "" {

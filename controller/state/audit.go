@@ -65,14 +65,14 @@ func (t *tx) recordAudit(c *pb.RecordAudit) error {
 	t.audit.set(indexKey(b.Last), b)
 	head.Last, head.Hash, head.HeldBytes = b.Last, b.Hash, head.HeldBytes+b.Bytes
 	if !known {
-		t.forgetAuditSources()
+		t.expireAuditSources()
 	}
 	t.auditMarks.set(c.Source, &pb.UsageMark{Source: c.Source, Number: c.Number, TimeMicros: t.cmd.TimeMicros})
 	return nil
 }
 
 // expireAuditSources drops the deduplication marks of inactive processes.
-func (t *tx) forgetAuditSources() {
+func (t *tx) expireAuditSources() {
 	for source, mark := range t.auditMarks.all("") { // safe to modify: the map is persistent
 		if t.cmd.TimeMicros-mark.TimeMicros > auditMarkLifetime.Microseconds() {
 			t.auditMarks.delete(source)

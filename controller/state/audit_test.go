@@ -18,7 +18,7 @@ func tendAudit(c *pb.TendAudit) *pb.Command {
 	return &pb.Command{Body: &pb.Command_TendAudit{TendAudit: c}}
 }
 
-func TestAuditTrail(t *testing.T) {
+func TestAuditLog(t *testing.T) {
 	const entry = "{\"kind\":\"ddl\"}\n"
 	m := newMachine(t)
 	m.must(recordAudit("a", 1, entry+entry))

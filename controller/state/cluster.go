@@ -36,7 +36,7 @@ func (t *tx) putInstance(c *pb.PutInstance) (proto.Message, error) {
 			return nil, conflict("instance %q is already registered with a different role", in.Id)
 		}
 		next.JoinedMicros = old.JoinedMicros
-		keepTuned(next, old)
+		keepOverrides(next, old)
 	} else if next.JoinedMicros == 0 {
 		next.JoinedMicros = t.cmd.TimeMicros
 	}

@@ -29,14 +29,14 @@ func (s *State) Commit(number uint64) *pb.Commit {
 }
 
 // addCommit stores a commit and indexes its token and tables.
-func (s *State) keepCommit(c *pb.Commit) {
+func (s *State) addCommit(c *pb.Commit) {
 	s.commits.set(indexKey(c.GetNumber()), c)
 	s.head = max(s.head, c.GetNumber())
 	if c.GetToken() != "" && !c.GetStreamed() {
 		s.tokens.set(c.GetToken(), c.GetNumber())
 	}
 	for _, t := range c.GetTables() {
-		if !onlyForgets(t) {
+		if !onlyExpires(t) {
 			s.touched.set(tableKey(t.GetTableId()), c.GetNumber())
 		}
 	}
@@ -45,17 +45,17 @@ func (s *State) keepCommit(c *pb.Commit) {
 // onlyExpires reports whether a commit only expired history. RETAIN does that in the background, so
 // it must not conflict with transactions. An erasure must, because a transaction could write the
 // erased data back.
-func onlyForgets(t *pb.TableCommit) bool {
+func onlyExpires(t *pb.TableCommit) bool {
 	r := t.GetRemoval()
 	return r != nil && !r.Erased && t.FirstSeq == t.EndSeq && t.Rollback == 0
 }
 
 // record adds a temporal table's change to the commit being built.
 func (t *tx) record(c *pb.TableCommit) {
-	if t.made == nil {
-		t.made = &pb.Commit{Author: t.cmd.User}
+	if t.newCommit == nil {
+		t.newCommit = &pb.Commit{Author: t.cmd.User}
 	}
-	for _, old := range t.made.Tables {
+	for _, old := range t.newCommit.Tables {
 		if old.TableId != c.TableId {
 			continue
 		}
@@ -69,7 +69,7 @@ func (t *tx) record(c *pb.TableCommit) {
 		}
 		return
 	}
-	t.made.Tables = append(t.made.Tables, c)
+	t.newCommit.Tables = append(t.newCommit.Tables, c)
 }
 
 // recordWrites records the rows written to a temporal table, starting at sequence number first.
@@ -97,17 +97,17 @@ func (t *tx) beginCommit(c *pb.CommitWrites) (done bool, err error) {
 	if info == nil {
 		return false, nil
 	}
-	if t.made == nil {
-		t.made = &pb.Commit{}
-	} else if t.made.Token != "" { // an earlier part of this transaction was checked
+	if t.newCommit == nil {
+		t.newCommit = &pb.Commit{}
+	} else if t.newCommit.Token != "" { // an earlier part of this transaction was checked
 		return false, nil
 	}
-	if old, ok := t.tokens.get(info.Token); ok && !fed(c) {
-		if !t.repeats(old, c) {
+	if old, ok := t.tokens.get(info.Token); ok && !fromStream(c) {
+		if !t.isRetryOf(old, c) {
 			return false, api.Errorf(api.TokenReused, "token %q was already used by commit %d, which wrote different data", info.Token, old)
 		}
-		if len(t.made.Tables) == 0 {
-			t.made = nil
+		if len(t.newCommit.Tables) == 0 {
+			t.newCommit = nil
 		}
 		return true, nil
 	}
@@ -123,15 +123,15 @@ func (t *tx) beginCommit(c *pb.CommitWrites) (done bool, err error) {
 			return false, conflict("table %q was modified concurrently by commit %d", t.Table(id).GetName(), last)
 		}
 	}
-	t.made.Author, t.made.Message, t.made.Token, t.made.Streamed = info.Author, info.Message, info.Token, fed(c) && t.cmd.Version >= withHorizons
+	t.newCommit.Author, t.newCommit.Message, t.newCommit.Token, t.newCommit.Streamed = info.Author, info.Message, info.Token, fromStream(c) && t.cmd.Version >= withHorizons
 	return false, nil
 }
 
 // isRetryOf reports whether c has the same content as the commit with that number.
-func (t *tx) repeats(number uint64, c *pb.CommitWrites) bool {
-	is := t.toBe(c)
+func (t *tx) isRetryOf(number uint64, c *pb.CommitWrites) bool {
+	is := t.proposedTableCommits(c)
 	if t.cmd.Version >= withHorizons {
-		sameDigests(t.Commit(number).GetTables(), is)
+		adoptLegacyDigests(t.Commit(number).GetTables(), is)
 	}
 	return bytes.Equal(t.contentOf(number), api.CommitContent(is))
 }
@@ -139,7 +139,7 @@ func (t *tx) repeats(number uint64, c *pb.CommitWrites) bool {
 // adoptLegacyDigests copies a digest from was to is if their lengths differ, so that only row
 // counts are compared. Such digests come from different releases, and a retry during a rolling
 // upgrade must not fail because of that.
-func sameDigests(was, is []*pb.TableCommit) {
+func adoptLegacyDigests(was, is []*pb.TableCommit) {
 	for _, tab := range is {
 		i := slices.IndexFunc(was, func(x *pb.TableCommit) bool { return x.TableId == tab.TableId })
 		if i < 0 || len(was[i].Blocks) != len(tab.Blocks) {
@@ -167,7 +167,7 @@ func (s *State) contentOf(number uint64) []byte {
 }
 
 // proposedTableCommits returns the temporal table changes that c would record.
-func (s *State) toBe(c *pb.CommitWrites) (out []*pb.TableCommit) {
+func (s *State) proposedTableCommits(c *pb.CommitWrites) (out []*pb.TableCommit) {
 	for _, w := range c.Tables {
 		if !s.Table(w.TableId).GetTemporal() || len(w.Blocks) == 0 && w.Rollback == 0 {
 			continue
@@ -183,8 +183,8 @@ func (s *State) toBe(c *pb.CommitWrites) (out []*pb.TableCommit) {
 
 // finishCommit assigns the commit's number, time and hash and stores it. It returns answer, or the
 // commit if answer is nil.
-func (t *tx) seal(answer proto.Message) proto.Message {
-	c := t.made
+func (t *tx) finishCommit(answer proto.Message) proto.Message {
+	c := t.newCommit
 	if len(c.Tables) == 0 {
 		return answer
 	}
@@ -192,7 +192,7 @@ func (t *tx) seal(answer proto.Message) proto.Message {
 	c.Number, c.Index = t.head+1, t.Index
 	c.TimeMicros = max(t.cmd.TimeMicros, last.GetTimeMicros()+1)
 	c.Hash = api.CommitHash(last.GetHash(), c)
-	t.keepCommit(c)
+	t.addCommit(c)
 	t.changed(commitEntity(c))
 	if answer == nil {
 		return c

@@ -70,9 +70,9 @@ func TestCommits(t *testing.T) {
 	if back.Number != 3 || back.Tables[0].Rollback != 1 || back.Tables[0].FirstSeq != 7 {
 		t.Errorf("a rollback is %v", back)
 	}
-	h.refused(api.ErrNotFound, "commit 9 does not exist", h.command(1, nil, &pb.TableWrites{TableId: h.a, Rollback: 9}))
-	h.refused(api.ErrInvalid, "cannot be physically deleted", h.command(1, nil, &pb.TableWrites{TableId: h.a, Truncate: true}))
-	h.refused(api.ErrConflict, "is temporal", &pb.Command{Body: &pb.Command_BeginLoad{BeginLoad: &pb.BeginLoad{TableId: h.a, Key: "l", Mode: pb.LoadMode_LOAD_APPEND}}})
+	h.rejected(api.ErrNotFound, "commit 9 does not exist", h.command(1, nil, &pb.TableWrites{TableId: h.a, Rollback: 9}))
+	h.rejected(api.ErrInvalid, "cannot be physically deleted", h.command(1, nil, &pb.TableWrites{TableId: h.a, Truncate: true}))
+	h.rejected(api.ErrConflict, "is temporal", &pb.Command{Body: &pb.Command_BeginLoad{BeginLoad: &pb.BeginLoad{TableId: h.a, Key: "l", Mode: pb.LoadMode_LOAD_APPEND}}})
 
 	st, err := Read(bytes.NewReader(snapshotOf(t, h.st)))
 	if err != nil {
@@ -117,7 +117,7 @@ func TestCommitConditions(t *testing.T) {
 	h.commit(5, &pb.CommitInfo{HasHead: true, IfHead: 1}, h.writes(h.a, 1, "z")) // the later commit changed only the other table
 	code(api.HeadMoved, h.command(6, &pb.CommitInfo{HasHead: true, IfHead: 2}, h.writes(h.a, 1, "w")))
 
-	h.refused(api.ErrConflict, "concurrent", h.command(7, &pb.CommitInfo{Base: 2, Reads: []uint32{h.a}}, h.writes(h.b, 1, "v")))
+	h.rejected(api.ErrConflict, "concurrent", h.command(7, &pb.CommitInfo{Base: 2, Reads: []uint32{h.a}}, h.writes(h.b, 1, "v")))
 	h.commit(8, &pb.CommitInfo{Base: 2, Reads: []uint32{h.b}}, h.writes(h.a, 1, "v"))
 	if numbers := slices.Collect(h.st.Commits()); len(numbers) != 4 || numbers[3].Number != 4 {
 		t.Errorf("refusals left %d commits", len(numbers))
@@ -175,7 +175,7 @@ func TestHistoryStays(t *testing.T) {
 	s.setSegment(sealed)
 	s.setSegment(merged)
 	h.st = &s.State
-	h.refused(api.ErrConflict, "DROP TABLE to remove all history", deleteSegments(h.a, "merged", "old"))
+	h.rejected(api.ErrConflict, "DROP TABLE to remove all history", deleteSegments(h.a, "merged", "old"))
 	h.must(deleteSegments(h.a, "merged"))
 	lost := deleteSegments(h.a, "old")
 	lost.GetDeleteSegments().Lost = true
@@ -183,7 +183,7 @@ func TestHistoryStays(t *testing.T) {
 	if h.st.Segment("old") != nil || h.st.Segment("merged") != nil {
 		t.Error("segments that may go stay")
 	}
-	if err := sameAccount(h.st.Table(h.a), false, []*pb.Segment{sealed}, []*pb.Segment{{Rows: 4, Purged: 1}}); err == nil {
+	if err := checkRowsPreserved(h.st.Table(h.a), false, []*pb.Segment{sealed}, []*pb.Segment{{Rows: 4, Purged: 1}}); err == nil {
 		t.Error("a task may take rows of a temporal table away")
 	}
 }

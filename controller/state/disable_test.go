@@ -13,7 +13,7 @@ func TestDisable(t *testing.T) {
 	disable := func(id uint32, disabled bool) *pb.Command {
 		return &pb.Command{User: "ann", Body: &pb.Command_DisableTable{DisableTable: &pb.DisableTable{TableId: id, Disabled: disabled, Reason: "wrong rows"}}}
 	}
-	m.refused(api.ErrNotFound, "table with id 99 does not exist", disable(99, true))
+	m.rejected(api.ErrNotFound, "table with id 99 does not exist", disable(99, true))
 	m.must(pauseTable(id, true))
 	m.must(disable(id, true))
 	if p := api.Resting(m.st.Table(id)); p.GetUser() != "ann" || p.Reason != "wrong rows" || p.Code != api.TableDisabled {

@@ -25,9 +25,9 @@ func TestFenceOfBlocks(t *testing.T) {
 	m.must(write(purge.CreatedMicros - 10)) // the purge is not done
 	m.must(&pb.Command{Body: &pb.Command_AdvanceJob{AdvanceJob: &pb.AdvanceJob{Id: purge.Id, ExpectedVersion: purge.Version, Status: pb.JobStatus_JOB_DONE}}})
 	m.must(begin(api.JobWipe, 0))
-	m.refused(api.ErrConflict, "were erased after", write(purge.CreatedMicros-11))
+	m.rejected(api.ErrConflict, "were erased after", write(purge.CreatedMicros-11))
 	held := write(purge.CreatedMicros - 11) // inline blocks are fenced too
 	held.GetCommitWrites().Tables[0].Blocks[0].Data = []byte("rows")
-	m.refused(api.ErrConflict, "were erased after", held)
+	m.rejected(api.ErrConflict, "were erased after", held)
 	m.must(write(purge.CreatedMicros - 10))
 }

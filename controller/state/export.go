@@ -45,7 +45,7 @@ func withoutSecrets(r *pb.SnapshotRecord) *pb.SnapshotRecord {
 		return entity(&pb.Change{Entity: &pb.Change_Table{Table: api.WithoutSecrets(tab)}})
 	}
 	if v := r.GetEntity().GetTableVersion(); v != nil {
-		return entity(versionChange(shownVersion(v)))
+		return entity(versionChange(redactVersion(v)))
 	}
 	if u := r.GetEntity().GetUser(); u != nil {
 		return entity(&pb.Change{Entity: &pb.Change_User{User: access.WithoutPassword(u)}})
@@ -55,7 +55,7 @@ func withoutSecrets(r *pb.SnapshotRecord) *pb.SnapshotRecord {
 
 // redactVersion returns v without the stream credentials that older releases stored in the config.
 // It does not modify v.
-func shownVersion(v *pb.TableVersion) *pb.TableVersion {
+func redactVersion(v *pb.TableVersion) *pb.TableVersion {
 	whole := &pb.Table{ConfigJson: v.ConfigJson}
 	shown := api.WithoutSecrets(whole)
 	if shown == whole {
@@ -74,7 +74,7 @@ func Of(records iter.Seq[*pb.SnapshotRecord]) (*State, error) {
 			return nil, err
 		}
 	}
-	s.loaded()
+	s.buildIndexes()
 	return s, nil
 }
 
@@ -103,7 +103,7 @@ func Import(r io.Reader) (*State, error) {
 			if n == 1 && len(line) == 0 {
 				return nil, errors.New("the file is empty")
 			}
-			s.loaded()
+			s.buildIndexes()
 			return s, nil
 		}
 	}

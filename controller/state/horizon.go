@@ -37,7 +37,7 @@ func (t *tx) moveHorizon(tab *pb.Table, to *pb.Horizon) error {
 
 // removesHistory reports whether the load's task may remove rows of a temporal table, and whether
 // it is an erasure.
-func (s *State) forgets(l *pb.Load) (may, erases bool) {
+func (s *State) removesHistory(l *pb.Load) (may, erases bool) {
 	kind := s.JobNumbered(l.GetJob()).GetKind()
 	return kind == schema.TaskForget || kind == schema.TaskErase, kind == schema.TaskErase
 }
@@ -62,7 +62,7 @@ func (t *tx) recordRemoval(l *pb.Load, made, replaced []*pb.Segment) error {
 	if err := json.Unmarshal([]byte(l.Result), &told); err != nil || told.Rows != gone || len(told.Digest) == 0 {
 		return invalid("cannot commit load %d: it removes %d rows from table %q, but the task did not report a digest with a matching row count (it reported %d rows)", l.Id, gone, tab.Name, told.Rows)
 	}
-	_, erases := t.forgets(l)
+	_, erases := t.removesHistory(l)
 	job := t.JobNumbered(l.Job)
 	if erases {
 		for o := range t.Objects() {
@@ -74,9 +74,9 @@ func (t *tx) recordRemoval(l *pb.Load, made, replaced []*pb.Segment) error {
 	written := t.written(tab.Id)
 	t.record(&pb.TableCommit{TableId: tab.Id, FirstSeq: written, EndSeq: written, SchemaVersion: tab.SchemaVersion,
 		Removal: &pb.Removal{Rows: gone, Digest: told.Digest, Rest: told.Rest, End: told.End, Erased: erases}})
-	t.made.Author, t.made.Message = job.GetOwner(), "EXPIRE"
+	t.newCommit.Author, t.newCommit.Message = job.GetOwner(), "EXPIRE"
 	if erases {
-		t.made.Message = "ERASE"
+		t.newCommit.Message = "ERASE"
 	}
 	return nil
 }
@@ -121,7 +121,7 @@ func (s *State) Changed(table uint32, after, last uint64) bool {
 }
 
 // checkRetained rejects a tag or legal hold on an expired commit.
-func (s *State) remembers(o *pb.SQLObject) error {
+func (s *State) checkRetained(o *pb.SQLObject) error {
 	tag, hold := api.Names(o)
 	id, commit := uint32(0), uint64(0)
 	switch {

@@ -113,7 +113,7 @@ func (t *tx) moveBoundary(c *pb.MoveBoundary) (proto.Message, error) {
 }
 
 // clampBoundary moves the time boundary back if the removed segments held the newest OFFLINE rows.
-func (t *tx) keepBoundary(tableID uint32, gone []*pb.Segment) {
+func (t *tx) clampBoundary(tableID uint32, gone []*pb.Segment) {
 	tab := t.Table(tableID)
 	b := tab.GetBoundary()
 	if b == nil || !slices.ContainsFunc(gone, func(s *pb.Segment) bool { return s.HasTime && s.MaxTime >= b.Time }) {

@@ -52,8 +52,8 @@ func (m *machine) boundary(offline uint32, want any) {
 
 func TestHalvesShareNameAndColumns(t *testing.T) {
 	m, off, real := hybrid(t)
-	m.refused(api.ErrConflict, "already exists", createHalf("t", "REALTIME", "a"))
-	m.refused(api.ErrConflict, "differs only by case", createHalf("T", "REALTIME", "a"))
+	m.rejected(api.ErrConflict, "already exists", createHalf("t", "REALTIME", "a"))
+	m.rejected(api.ErrConflict, "differs only by case", createHalf("T", "REALTIME", "a"))
 	if m.st.TableByName("t").Id != real || len(m.st.TablesNamed("t")) != 2 || m.st.OtherHalf(m.st.Table(real)).Id != off {
 		t.Fatalf("tables named t: %v", m.st.TablesNamed("t"))
 	}
@@ -64,7 +64,7 @@ func TestHalvesShareNameAndColumns(t *testing.T) {
 	cmd := func() *pb.Command { return &pb.Command{Body: &pb.Command_ChangeTable{ChangeTable: change}} }
 	m.must(cmd())
 	change.ExpectedVersion++
-	m.refused(api.ErrConflict, "t_OFFLINE was modified concurrently", cmd())
+	m.rejected(api.ErrConflict, "t_OFFLINE was modified concurrently", cmd())
 	a, b := m.st.Table(off), m.st.Table(real)
 	if columnIDs(a) != columnIDs(b) || a.SchemaVersion != b.SchemaVersion || string(a.SchemaJson) != "a,d" || string(a.ConfigJson) != `{"x":1}` {
 		t.Errorf("the halves differ: %v and %v", a, b)
@@ -74,7 +74,7 @@ func TestHalvesShareNameAndColumns(t *testing.T) {
 	}
 	for _, typ := range tableTypes { // a re-created table inherits the other's columns
 		m.must(deleteHalf("t", typ))
-		m.refused(api.ErrConflict, "is used", &pb.Command{Body: &pb.Command_DeleteSchema{DeleteSchema: &pb.DeleteSchema{Name: "t"}}})
+		m.rejected(api.ErrConflict, "is used", &pb.Command{Body: &pb.Command_DeleteSchema{DeleteSchema: &pb.DeleteSchema{Name: "t"}}})
 		m.must(createHalf("t", typ, "a", "d"))
 		if a, b := m.st.TablesNamed("t")[0], m.st.TablesNamed("t")[1]; columnIDs(a) != columnIDs(b) || a.SchemaVersion != b.SchemaVersion {
 			t.Errorf("%s made anew: %v and %v", typ, a, b)
@@ -94,10 +94,10 @@ func TestBoundaryNeverLeavesAHole(t *testing.T) {
 	m, off, _ := hybrid(t)
 	m.boundary(off, 19) // existing OFFLINE rows stay visible
 	m.must(moveBoundary(m, off, 5))
-	m.refused(api.ErrConflict, "ends before the requested time boundary", moveBoundary(m, off, 20))
+	m.rejected(api.ErrConflict, "ends before the requested time boundary", moveBoundary(m, off, 20))
 	stale := moveBoundary(m, off, 7)
 	m.must(moveBoundary(m, off, 19))
-	m.refused(api.ErrConflict, "moved concurrently", stale)
+	m.rejected(api.ErrConflict, "moved concurrently", stale)
 
 	l := m.load(begin(off, "later", pb.LoadMode_LOAD_APPEND))
 	m.must(stage(l.Id, "newest", 1, 20, 29))
@@ -114,15 +114,15 @@ func TestBoundaryNeverLeavesAHole(t *testing.T) {
 	m.boundary(off, 12)
 	m.must(deleteOf(off, "anew2"))
 	m.boundary(off, nil)
-	m.refused(api.ErrConflict, "ends before the requested time boundary", moveBoundary(m, off, 0))
+	m.rejected(api.ErrConflict, "ends before the requested time boundary", moveBoundary(m, off, 0))
 }
 
 func TestBoundaryGoesWithTheOtherHalf(t *testing.T) {
 	m, off, _ := hybrid(t)
 	m.must(deleteHalf("t", "REALTIME"))
 	m.boundary(off, nil)
-	m.refused(api.ErrConflict, "not a hybrid table", moveBoundary(m, off, 5))
-	m.refused(api.ErrNotFound, "t_REALTIME", deleteHalf("t", "REALTIME"))
+	m.rejected(api.ErrConflict, "not a hybrid table", moveBoundary(m, off, 5))
+	m.rejected(api.ErrNotFound, "t_REALTIME", deleteHalf("t", "REALTIME"))
 }
 
 // TestMarksGoWithTheOtherHalf checks that dropping the OFFLINE table resets the task watermarks.
@@ -141,7 +141,7 @@ func TestOlderCommandsMakeNoHybridTables(t *testing.T) {
 	m, _ := offline(t)
 	cmd := createHalf("t", "REALTIME", "a")
 	cmd.Version = 1
-	m.refused(api.ErrConflict, "not supported", cmd)
+	m.rejected(api.ErrConflict, "not supported", cmd)
 }
 
 func deleteOf(table uint32, names ...string) *pb.Command {

@@ -16,8 +16,8 @@ import (
 // Limits on the history of finished jobs: per kind and table, so that frequent jobs do not evict
 // rare ones, and in total.
 const (
-	keptJobsOfOne = 50
-	keptJobs      = 2000
+	maxFinishedJobsPerKind = 50
+	maxFinishedJobs        = 2000
 )
 
 // JobOpen reports whether a job is running or paused.
@@ -149,7 +149,7 @@ func (t *tx) steer(j *pb.Job, c *pb.SteerJob) error {
 func (t *tx) finishJob(j *pb.Job, status pb.JobStatus, why string) {
 	j.Status, j.Error, j.FinishedMicros = status, why, t.cmd.TimeMicros
 	t.setJob(j)
-	t.forgetSwaps(j)
+	t.dropSwaps(j)
 	var alike, over []*pb.Job // oldest first
 	for other := range t.Jobs() {
 		if JobOpen(other) {
@@ -161,14 +161,14 @@ func (t *tx) finishJob(j *pb.Job, status pb.JobStatus, why string) {
 		}
 	}
 	switch {
-	case len(alike) > keptJobsOfOne:
-		t.forgetJob(alike[0])
-	case len(over) > keptJobs:
-		t.forgetJob(over[0])
+	case len(alike) > maxFinishedJobsPerKind:
+		t.dropJob(alike[0])
+	case len(over) > maxFinishedJobs:
+		t.dropJob(over[0])
 	}
 }
 
-func (t *tx) forgetJob(j *pb.Job) {
+func (t *tx) dropJob(j *pb.Job) {
 	t.jobs.delete(indexKey(j.Number))
 	c := jobChange(j)
 	c.Deleted = true
@@ -183,7 +183,7 @@ func (t *tx) forgetJobs(c *pb.ForgetJobs) error {
 		case JobOpen(j):
 			return conflict("job %s has not finished", j.Id)
 		default:
-			t.forgetJob(j)
+			t.dropJob(j)
 		}
 	}
 	return nil

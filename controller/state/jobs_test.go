@@ -67,10 +67,10 @@ func TestJobHistoryIsBounded(t *testing.T) {
 	rare := s.begin("rare", 0, 0)
 	s.steer(rare, pb.JobStatus_JOB_CANCELLED, 0)
 	open := s.begin("often", 0, 0)
-	for range keptJobsOfOne + 5 {
+	for range maxFinishedJobsPerKind + 5 {
 		s.steer(s.begin("often", 0, 0), pb.JobStatus_JOB_CANCELLED, 0)
 	}
-	if n := len(slices.Collect(s.st.Jobs())); n != keptJobsOfOne+2 {
+	if n := len(slices.Collect(s.st.Jobs())); n != maxFinishedJobsPerKind+2 {
 		t.Errorf("%d jobs are kept", n)
 	}
 	if s.st.Job(rare) == nil || s.st.Job(open) == nil {

@@ -123,7 +123,7 @@ func (s *State) WithSecrets(f func(string) string) *State {
 		out.tables.set(k, tab)
 	}
 	for k, v := range s.versions.all("") {
-		if shown := shownVersion(v); shown != v { // a rollback uses the current secrets
+		if shown := redactVersion(v); shown != v { // a rollback uses the current secrets
 			out.versions.set(k, shown)
 		}
 	}
@@ -132,8 +132,8 @@ func (s *State) WithSecrets(f func(string) string) *State {
 		MapSecrets(u, f)
 		out.users.set(k, u)
 	}
-	for k, a := range s.answers.all("") {
-		out.answers.set(k, &pb.Answer{Key: a.Key, Index: a.Index, Code: a.Code, Error: a.Error})
+	for k, a := range s.results.all("") {
+		out.results.set(k, &pb.Answer{Key: a.Key, Index: a.Index, Code: a.Code, Error: a.Error})
 	}
 	return &out
 }

@@ -64,7 +64,7 @@ func (s *State) setLoad(l *pb.Load) {
 	}
 }
 
-func (s *State) forgetLoad(l *pb.Load) {
+func (s *State) dropLoad(l *pb.Load) {
 	s.loads.delete(indexKey(l.Id))
 	if id, _ := s.loadKeys.get(loadKey(l.TableId, l.Key)); id == l.Id {
 		s.loadKeys.delete(loadKey(l.TableId, l.Key))
@@ -73,7 +73,7 @@ func (s *State) forgetLoad(l *pb.Load) {
 
 func (t *tx) dropLoads(tableID uint32) {
 	for _, l := range slices.Collect(t.TableLoads(tableID)) {
-		t.forgetLoad(l)
+		t.dropLoad(l)
 	}
 }
 
@@ -97,7 +97,7 @@ func (t *tx) beginLoad(c *pb.BeginLoad) (proto.Message, error) {
 	case len(c.Files)%2 != 0:
 		return nil, invalid("a file in the load has no content hash")
 	}
-	if old := t.loadOfKey(tab.Id, c.Key); old != nil && standing(old) {
+	if old := t.loadOfKey(tab.Id, c.Key); old != nil && openOrIntact(old) {
 		if old.Mode != c.Mode || old.FromTime != c.FromTime || old.ToTime != c.ToTime {
 			return nil, conflict("load %d has the same idempotency key but a different mode or time range", old.Id)
 		}
@@ -131,7 +131,7 @@ func (t *tx) touchLoad(l *pb.Load) *pb.Load {
 }
 
 // openOrIntact reports whether a load is open, or committed and not superseded.
-func standing(l *pb.Load) bool {
+func openOrIntact(l *pb.Load) bool {
 	return l.Status == pb.LoadStatus_LOAD_OPEN || l.Status == pb.LoadStatus_LOAD_COMMITTED && !l.Superseded
 }
 
@@ -145,7 +145,7 @@ func (t *tx) trimLoads(tableID uint32) {
 		}
 	}
 	for len(finished) >= maxFinishedLoads {
-		t.forgetLoad(finished[0])
+		t.dropLoad(finished[0])
 		finished = finished[1:]
 	}
 }
@@ -234,7 +234,7 @@ func (t *tx) commitLoad(c *pb.CommitLoad) (proto.Message, error) {
 	if err := t.checkFiles(l); err != nil {
 		return nil, err
 	}
-	if err := t.runsOn(l); err != nil {
+	if err := t.checkSwapReady(l); err != nil {
 		return nil, err
 	}
 	replaced, err := t.replacedBy(l)
@@ -255,13 +255,13 @@ func (t *tx) commitLoad(c *pb.CommitLoad) (proto.Message, error) {
 		t.retire(seg)
 	}
 	for _, seg := range slices.Collect(t.LoadSegments(l)) {
-		t.show(seg)
+		t.makeVisible(seg)
 	}
 	if kind := t.JobNumbered(l.Job).GetKind(); (kind == schema.TaskPurge || kind == schema.TaskErase) && len(replaced) > 0 {
-		t.forgetPast(l.TableId) // no snapshot may read purged rows
+		t.expireSnapshots(l.TableId) // no snapshot may read purged rows
 		t.notePurged(replaced)
 	}
-	t.keepBoundary(l.TableId, replaced)
+	t.clampBoundary(l.TableId, replaced)
 	l = clone(l)
 	l.Status, l.Replaced = pb.LoadStatus_LOAD_COMMITTED, uint64(len(replaced))
 	l.TouchedMicros, l.FinishedMicros = t.cmd.TimeMicros, t.cmd.TimeMicros
@@ -278,7 +278,7 @@ func (s *State) replacedBy(l *pb.Load) ([]*pb.Segment, error) {
 	case pb.LoadMode_LOAD_REREAD:
 		return s.originals(l)
 	case pb.LoadMode_LOAD_SWAP, pb.LoadMode_LOAD_REPLACE_SEGMENTS:
-		return s.swapped(l)
+		return s.swapInputs(l)
 	}
 	var out []*pb.Segment
 	for seg := range s.TableSegments(l.TableId) {
@@ -350,7 +350,7 @@ func (t *tx) tidyLoads(c *pb.TidyLoads) (proto.Message, error) {
 	for _, id := range c.Loads {
 		if l := t.Load(id); l != nil && l.Status != pb.LoadStatus_LOAD_OPEN && !l.Tidied {
 			if l.Mode == pb.LoadMode_LOAD_SWAP && !JobOpen(t.JobNumbered(l.Job)) {
-				t.forgetLoad(l) // the job records the outcome
+				t.dropLoad(l) // the job records the outcome
 				continue
 			}
 			l = clone(l)

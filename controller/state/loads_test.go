@@ -87,8 +87,8 @@ func TestLoadBecomesVisibleTogether(t *testing.T) {
 	m.must(stage(l.Id, "b", 1))
 	m.must(stage(l.Id, "a", 1)) // a retry is a no-op
 	m.sees(tab)
-	m.refused(api.ErrConflict, "different content", stage(l.Id, "a", 2))
-	m.refused(api.ErrConflict, "2 staged segments, not 1", commitOf(l.Id, 1))
+	m.rejected(api.ErrConflict, "different content", stage(l.Id, "a", 2))
+	m.rejected(api.ErrConflict, "2 staged segments, not 1", commitOf(l.Id, 1))
 	res := m.must(commitOf(l.Id, 2))
 	if len(res.Changes) != 2 {
 		t.Errorf("the commit told of %d changes", len(res.Changes))
@@ -97,8 +97,8 @@ func TestLoadBecomesVisibleTogether(t *testing.T) {
 	if again := m.load(commitOf(l.Id, 2)); again.Status != pb.LoadStatus_LOAD_COMMITTED || again.Rows != 2 || again.Bytes != 20 {
 		t.Errorf("second commit: %v", again)
 	}
-	m.refused(api.ErrConflict, "committed", stage(l.Id, "c", 1))
-	m.refused(api.ErrConflict, "committed", abortOf(l.Id, 0))
+	m.rejected(api.ErrConflict, "committed", stage(l.Id, "c", 1))
+	m.rejected(api.ErrConflict, "committed", abortOf(l.Id, 0))
 }
 
 func TestBeginLoadIsIdempotent(t *testing.T) {
@@ -108,7 +108,7 @@ func TestBeginLoadIsIdempotent(t *testing.T) {
 	if again := m.load(begin(tab, "k", all)); again.Id != first.Id {
 		t.Errorf("an open load was begun again")
 	}
-	m.refused(api.ErrConflict, "a different mode or time range", begin(tab, "k", pb.LoadMode_LOAD_APPEND))
+	m.rejected(api.ErrConflict, "a different mode or time range", begin(tab, "k", pb.LoadMode_LOAD_APPEND))
 	m.must(stage(first.Id, "a", 1))
 	m.must(commitOf(first.Id, 1))
 	if again := m.load(begin(tab, "k", all)); again.Id != first.Id || again.Status != pb.LoadStatus_LOAD_COMMITTED {
@@ -143,7 +143,7 @@ func TestReplaceAll(t *testing.T) {
 	if a := m.st.Segment("a"); a.GetRetiredMicros() == 0 {
 		t.Errorf("a replaced segment is not kept: %v", a)
 	}
-	m.refused(api.ErrConflict, "open load", deleteSegments(tab, "staged0"))
+	m.rejected(api.ErrConflict, "open load", deleteSegments(tab, "staged0"))
 	m.must(deleteSegments(tab, "a", "b"))
 	if m.st.Segment("a") != nil || len(slices.Collect(m.st.Deleted())) != 2 {
 		t.Error("replaced segments cannot be deleted")
@@ -162,22 +162,22 @@ func TestReplaceRange(t *testing.T) {
 	m.must(stage(l.Id, "timeless", 1))
 	m.must(commitOf(l.Id, 3))
 	mode := pb.LoadMode_LOAD_REPLACE_RANGE
-	m.refused(api.ErrInvalid, "empty", begin(tab, "r", mode, 20, 20))
+	m.rejected(api.ErrInvalid, "empty", begin(tab, "r", mode, 20, 20))
 	r := m.load(begin(tab, "r", mode, 20, 30))
-	m.refused(api.ErrInvalid, "outside the range", stage(r.Id, "new2", 1, 20, 30))
-	m.refused(api.ErrInvalid, "without a time", stage(r.Id, "new2", 1))
+	m.rejected(api.ErrInvalid, "outside the range", stage(r.Id, "new2", 1, 20, 30))
+	m.rejected(api.ErrInvalid, "without a time", stage(r.Id, "new2", 1))
 	m.must(stage(r.Id, "new2", 1, 20, 29))
 	m.must(commitOf(r.Id, 1))
 	m.sees(tab, "day1", "new2", "timeless")
 	if !m.st.Load(l.Id).Superseded {
 		t.Error("the load of the replaced segment counts as whole")
 	}
-	m.refused(api.ErrConflict, "only partly", begin(tab, "part", mode, 15, 40))
+	m.rejected(api.ErrConflict, "only partly", begin(tab, "part", mode, 15, 40))
 	later := m.load(begin(tab, "later", mode, 35, 40))
 	between := m.load(begin(tab, "between", pb.LoadMode_LOAD_APPEND))
 	m.must(stage(between.Id, "day3", 1, 30, 39))
 	m.must(commitOf(between.Id, 1))
-	m.refused(api.ErrConflict, "only partly", commitOf(later.Id, 0))
+	m.rejected(api.ErrConflict, "only partly", commitOf(later.Id, 0))
 	m.sees(tab, "day1", "day3", "new2", "timeless")
 }
 
@@ -195,20 +195,20 @@ func TestAbortLoad(t *testing.T) {
 	if m.st.Segment("a") != nil || len(slices.Collect(m.st.Deleted())) != 1 {
 		t.Error("the staged segment is still there, or its file is forgotten")
 	}
-	m.refused(api.ErrConflict, "aborted: by test", stage(l.Id, "a", 1))
-	m.refused(api.ErrConflict, "aborted: by test", commitOf(l.Id, 0))
-	m.refused(api.ErrNotFound, "load 12345 does not exist", abortOf(12345, 0))
+	m.rejected(api.ErrConflict, "aborted: by test", stage(l.Id, "a", 1))
+	m.rejected(api.ErrConflict, "aborted: by test", commitOf(l.Id, 0))
+	m.rejected(api.ErrNotFound, "load 12345 does not exist", abortOf(12345, 0))
 }
 
-func TestLoadRefusals(t *testing.T) {
+func TestLoadErrors(t *testing.T) {
 	m, tab := offline(t)
 	m.must(putSchema("rt", "a"))
 	m.must(createTable("rt", "a"))
-	m.refused(api.ErrConflict, "not OFFLINE", begin(m.st.TableByName("rt").Id, "k", pb.LoadMode_LOAD_APPEND))
-	m.refused(api.ErrNotFound, "table with id 99 does not exist", begin(99, "k", pb.LoadMode_LOAD_APPEND))
-	m.refused(api.ErrInvalid, "no key", begin(tab, "", pb.LoadMode_LOAD_APPEND))
-	m.refused(api.ErrInvalid, "no mode", begin(tab, "k", 0))
-	m.refused(api.ErrNotFound, "load 77 does not exist", stage(77, "a", 1))
+	m.rejected(api.ErrConflict, "not OFFLINE", begin(m.st.TableByName("rt").Id, "k", pb.LoadMode_LOAD_APPEND))
+	m.rejected(api.ErrNotFound, "table with id 99 does not exist", begin(99, "k", pb.LoadMode_LOAD_APPEND))
+	m.rejected(api.ErrInvalid, "no key", begin(tab, "", pb.LoadMode_LOAD_APPEND))
+	m.rejected(api.ErrInvalid, "no mode", begin(tab, "k", 0))
+	m.rejected(api.ErrNotFound, "load 77 does not exist", stage(77, "a", 1))
 }
 
 func TestDeleteTableForgetsLoads(t *testing.T) {
@@ -294,7 +294,7 @@ func TestLoadedFiles(t *testing.T) {
 	f("[{0 0}]", 1, 10)
 	m.must(commitOf(a, 1))
 	f(fmt.Sprintf("[{1 %d} {2 %d} {0 0}]", a, a), 1, 10, 2, 21, 3, 30)
-	m.refused(api.ErrConflict, "files were loaded concurrently", commitOf(other, 1))
+	m.rejected(api.ErrConflict, "files were loaded concurrently", commitOf(other, 1))
 	m.must(tidy(a))
 	for i := range maxFinishedLoads + 5 {
 		l := loadFiles(fmt.Sprint("more", i), uint64(100+i), 1)

@@ -90,7 +90,7 @@ func (t *tx) checkRowsExist(locks []*pb.Lock) error {
 		if tab == nil {
 			return notFound("table with id %d does not exist", l.TableId)
 		}
-		if err := t.holds(tab, []*pb.DeadRows{{Segment: l.Segment, Rows: l.Rows}}); err != nil {
+		if err := t.checkReadSet(tab, []*pb.DeadRows{{Segment: l.Segment, Rows: l.Rows}}); err != nil {
 			return err
 		}
 	}

@@ -33,7 +33,7 @@ func TestLateLockCommands(t *testing.T) {
 	update(6, &pb.SessionLocks{Session: 3, Wanted: lock}, pb.LockOutcome_LOCK_BUSY)
 
 	expired := &pb.Command{TimeMicros: 1e9, Body: &pb.Command_UpdateLocks{UpdateLocks: &pb.UpdateLocks{Lease: "a", Sequence: 7}}}
-	m.refused(api.ErrFenced, "expired", expired)
+	m.rejected(api.ErrFenced, "expired", expired)
 }
 
 func TestValidateReadsRejectsStreamTables(t *testing.T) {
@@ -44,6 +44,6 @@ func TestValidateReadsRejectsStreamTables(t *testing.T) {
 		reads := &pb.ValidateReads{Tables: []*pb.TableRead{{TableId: table, Index: m.index}}}
 		return &pb.Command{Body: &pb.Command_ValidateReads{ValidateReads: reads}}
 	}
-	m.refused(api.ErrUnsupported, "stream table", validate(1))
-	m.refused(api.ErrConflict, "dropped", validate(2))
+	m.rejected(api.ErrUnsupported, "stream table", validate(1))
+	m.rejected(api.ErrConflict, "dropped", validate(2))
 }

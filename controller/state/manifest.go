@@ -37,7 +37,7 @@ func (t *tx) sealTable(c *pb.SealTable) (proto.Message, error) {
 	for _, half := range halves {
 		awaited = append(awaited, t.sealHalf(half, c.LeaveStream)...)
 	}
-	out := t.moment(halves[0])
+	out := t.sealPoint(halves[0])
 	out.Awaited = awaited
 	return out, nil
 }
@@ -55,7 +55,7 @@ func (t *tx) sealHalf(tab *pb.Table, leaveStream bool) (awaited []string) {
 			if leaveStream || seg.Partition == api.WritePartition {
 				continue
 			}
-			t.askForEnd(seg, 0)
+			t.requestSeal(seg, 0)
 		}
 		awaited = append(awaited, seg.Name)
 	}
@@ -63,7 +63,7 @@ func (t *tx) sealHalf(tab *pb.Table, leaveStream bool) (awaited []string) {
 }
 
 // sealPoint returns the current position of a table whose written rows are all sealed.
-func (s *State) moment(tab *pb.Table) *pb.Seal {
+func (s *State) sealPoint(tab *pb.Table) *pb.Seal {
 	out := &pb.Seal{TableId: tab.Id, Index: s.Index, Written: s.Partition(tab.Id, api.WritePartition), Next: s.writeSegment(tab.Id)}
 	if tab.Temporal {
 		out.Head, out.Horizon = s.head, tab.Horizon
@@ -94,12 +94,12 @@ func (s *State) Manifest(seal *pb.Seal) (*pb.Manifest, error) {
 		}
 		// Tasks move rows between the two tables, so both must be read from the same state. SQL
 		// writes to neither.
-		if m.Offline, err = s.halfManifest(offline, s.moment(offline)); err == nil {
+		if m.Offline, err = s.halfManifest(offline, s.sealPoint(offline)); err == nil {
 			m.Table.TaskMarks, m.Offline.Table.TaskMarks, m.Offline.Table.Boundary = tab.TaskMarks, offline.TaskMarks, offline.Boundary
 		}
 	}
 	if err == nil {
-		m.Guarded = s.guarded(tab)
+		m.Guarded = s.hasSecurityPolicies(tab)
 	}
 	return m, err
 }
@@ -128,15 +128,15 @@ func (s *State) halfManifest(tab *pb.Table, seal *pb.Seal) (*pb.Manifest, error)
 		}
 		for seg := range s.PartitionSegments(tab.Id, api.LoadPartition) {
 			if api.Visible(seg) {
-				m.Segments = append(m.Segments, shared(seg, s.Index))
+				m.Segments = append(m.Segments, manifestSegment(seg, s.Index))
 			}
 		}
 	} else if err := s.addWritten(m, seal); err != nil {
 		return nil, err
 	}
-	m.LoadedFiles = s.filesBehind(m.Segments)
+	m.LoadedFiles = s.sourceFiles(m.Segments)
 	for g := range s.gaps.values(tableKey(tab.Id)) {
-		if !behindManifest(m, g) {
+		if !afterManifest(m, g) {
 			m.Gaps = append(m.Gaps, g)
 		}
 	}
@@ -155,7 +155,7 @@ func withoutHolds(h *pb.Horizon) *pb.Horizon {
 }
 
 // sourceFiles returns the input files of the loads that contributed to segs.
-func (s *State) filesBehind(segs []*pb.Segment) (files []uint64) {
+func (s *State) sourceFiles(segs []*pb.Segment) (files []uint64) {
 	seen := map[uint64]bool{}
 	for _, seg := range segs {
 		for _, id := range originsOf(seg) {
@@ -177,10 +177,10 @@ func (s *State) addStreamed(m *pb.Manifest, p *pb.Partition) {
 		switch {
 		case !api.Visible(seg):
 		case seg.Status == pb.SegmentStatus_SEGMENT_DURABLE:
-			m.Segments = append(m.Segments, shared(seg, s.Index))
+			m.Segments = append(m.Segments, manifestSegment(seg, s.Index))
 		default:
 			p.Opened, p.Done, p.End, p.Stream, p.Generation = true, false, nil, seg.Stream, seg.Generation
-			m.Segments = append(m.Segments, begun(seg))
+			m.Segments = append(m.Segments, emptySegmentAt(seg))
 			return
 		}
 	}
@@ -195,7 +195,7 @@ func (s *State) addWritten(m *pb.Manifest, seal *pb.Seal) error {
 	for seg := range s.TableSegments(seal.TableId) {
 		stood := !seg.Staged && seg.VisibleIndex <= seal.Index && (seg.RetiredMicros == 0 || seg.RetiredIndex > seal.Index)
 		if stood && seg.Name != seal.Next.GetName() {
-			m.Segments = append(m.Segments, shared(seg, seal.Index))
+			m.Segments = append(m.Segments, manifestSegment(seg, seal.Index))
 		}
 	}
 	if p := seal.Written; p != nil {
@@ -205,13 +205,13 @@ func (s *State) addWritten(m *pb.Manifest, seal *pb.Seal) error {
 		}}
 	}
 	if seal.Next != nil {
-		m.Segments = append(m.Segments, begun(seal.Next))
+		m.Segments = append(m.Segments, emptySegmentAt(seal.Next))
 	}
 	return nil
 }
 
 // manifestSegment returns a copy of a durable segment as of index, without its name and placement.
-func shared(seg *pb.Segment, index uint64) *pb.Segment {
+func manifestSegment(seg *pb.Segment, index uint64) *pb.Segment {
 	seg = clone(seg)
 	seg.FileOf, seg.Name = cmp.Or(seg.FileOf, seg.Name), ""
 	seg.Replicas, seg.Serving, seg.Leaving, seg.Conflicts, seg.ShownRows = nil, nil, nil, nil, 0
@@ -223,8 +223,8 @@ func shared(seg *pb.Segment, index uint64) *pb.Segment {
 	return seg
 }
 
-// begun returns an empty segment that begins where another one does.
-func begun(seg *pb.Segment) *pb.Segment {
+// emptySegmentAt returns an empty segment that begins where another one does.
+func emptySegmentAt(seg *pb.Segment) *pb.Segment {
 	return &pb.Segment{
 		Status: pb.SegmentStatus_SEGMENT_CONSUMING, Partition: seg.Partition, Sequence: seg.Sequence, FirstSeq: seg.FirstSeq,
 		StartOffset: seg.StartOffset, StartOffsetText: seg.StartOffsetText, StartMark: seg.StartMark, Stream: seg.Stream, Generation: seg.Generation,
@@ -232,7 +232,7 @@ func begun(seg *pb.Segment) *pb.Segment {
 }
 
 // afterManifest reports whether a gap ends after the offset at which its partition resumes.
-func behindManifest(m *pb.Manifest, g *pb.Gap) bool {
+func afterManifest(m *pb.Manifest, g *pb.Gap) bool {
 	return slices.ContainsFunc(m.Segments, func(seg *pb.Segment) bool {
 		return seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING && seg.Partition == g.Partition &&
 			cmp.Or(cmp.Compare(g.Generation, seg.Generation), bytes.Compare(g.ToOffset, seg.StartOffset)) > 0
@@ -265,7 +265,7 @@ func (t *tx) adoptManifest(c *pb.AdoptManifest) error {
 		named += len(m.Segments)
 	}
 	if c.Manifest.GetGuarded() {
-		t.shut(t.TableByName(c.Table))
+		t.enableRowSecurity(t.TableByName(c.Table))
 	}
 	return nil
 }
@@ -289,7 +289,7 @@ func (t *tx) adoptDefinition(tab *pb.Table, m *pb.Manifest, c *pb.AdoptManifest)
 	t.dropVersion(made) // its columns had other ids
 	if tab.Temporal {
 		t.record(&pb.TableCommit{TableId: tab.Id, FirstSeq: t.written(tab.Id), EndSeq: t.written(tab.Id), SchemaVersion: tab.SchemaVersion})
-		t.made.Message = c.Change
+		t.newCommit.Message = c.Change
 	}
 }
 
@@ -310,7 +310,7 @@ func (t *tx) adoptSegments(tab *pb.Table, m *pb.Manifest, first int, load uint64
 	if load != noLoad {
 		t.adoptFiles(tab, m)
 	}
-	t.forgetPast(tab.Id)
+	t.expireSnapshots(tab.Id)
 	return nil
 }
 
@@ -335,10 +335,10 @@ func (t *tx) adoptSegment(tab *pb.Table, seg *pb.Segment, number int, load uint6
 		t.openSegment(tab, seg)
 		return nil
 	}
-	if err := t.borrow(seg); err != nil {
+	if err := t.acquireFile(seg); err != nil {
 		return err
 	}
-	created := time.UnixMicro(t.cmd.TimeMicros).UTC().Format(createdForm)
+	created := time.UnixMicro(t.cmd.TimeMicros).UTC().Format(createdLayout)
 	seg.Name = segment.Name(tab.Name, seg.Partition, seg.Sequence, created+"-"+strconv.Itoa(number))
 	seg.TableId, seg.VisibleIndex = tab.Id, t.Index
 	for _, id := range []*uint64{&seg.Load, &seg.Reread} {

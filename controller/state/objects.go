@@ -81,7 +81,7 @@ func (t *tx) putObject(c *pb.PutObject) (proto.Message, error) {
 			return nil, notFound("%s %q: a dependency was dropped concurrently", next.Kind, next.Name)
 		}
 	}
-	if err := cmp.Or(t.remembers(next), t.knowsRoles(next)); err != nil {
+	if err := cmp.Or(t.checkRetained(next), t.checkRolesExist(next)); err != nil {
 		return nil, err
 	}
 	next.Version = old.GetVersion() + 1
@@ -103,7 +103,7 @@ func (t *tx) putObject(c *pb.PutObject) (proto.Message, error) {
 	}
 	t.setObject(next)
 	if kind, ok := grantedKinds[next.Kind]; ok && old == nil {
-		t.giveACL(kind, next.Id, next.Name)
+		t.initACL(kind, next.Id, next.Name)
 	}
 	return next, nil
 }
@@ -147,11 +147,11 @@ func (t *tx) dropObject(o *pb.SQLObject) {
 	c := objectEntity(o)
 	c.Deleted = true
 	t.changed(c)
-	t.dropParts(o.Id)
+	t.dropDependents(o.Id)
 }
 
 // droppedWith reports whether o is dropped automatically with its dependency to.
-func belongs(o *pb.SQLObject, to uint32) bool {
+func droppedWith(o *pb.SQLObject, to uint32) bool {
 	if o.Kind == access.KindPolicy {
 		return slices.Index(o.Uses, to) == 0
 	}
@@ -161,7 +161,7 @@ func belongs(o *pb.SQLObject, to uint32) bool {
 // checkUnused fails if a dependent object prevents dropping id.
 func (t *tx) checkUnused(id uint32, what string) error {
 	for o := range t.Objects() {
-		if !belongs(o, id) && slices.Contains(o.Uses, id) {
+		if !droppedWith(o, id) && slices.Contains(o.Uses, id) {
 			return conflict("cannot drop %s because %s %s depends on it", what, o.Kind, o.Name)
 		}
 	}
@@ -169,9 +169,9 @@ func (t *tx) checkUnused(id uint32, what string) error {
 }
 
 // dropDependents drops the objects owned by a table or object.
-func (t *tx) dropParts(id uint32) {
+func (t *tx) dropDependents(id uint32) {
 	for o := range t.Objects() { // safe to modify: the map is persistent
-		if belongs(o, id) && slices.Contains(o.Uses, id) {
+		if droppedWith(o, id) && slices.Contains(o.Uses, id) {
 			t.dropObject(o)
 		}
 	}

@@ -27,14 +27,14 @@ func TestObjects(t *testing.T) {
 	m.must(putObject(&pb.SQLObject{Kind: "comment", Name: "c", Uses: []uint32{v.Id}}, 0))
 	m.must(putObject(&pb.SQLObject{Kind: "comment", Name: "d", Uses: []uint32{table}}, 0))
 
-	m.refused(api.ErrConflict, "view v depends on it", deleteTable("t"))
-	m.refused(api.ErrConflict, `view "v" already exists`, putObject(&pb.SQLObject{Kind: "view", Name: "V"}, 0))
-	m.refused(api.ErrConflict, `table "t" already exists`, putObject(&pb.SQLObject{Kind: "view", Name: "t"}, 0))
+	m.rejected(api.ErrConflict, "view v depends on it", deleteTable("t"))
+	m.rejected(api.ErrConflict, `view "v" already exists`, putObject(&pb.SQLObject{Kind: "view", Name: "V"}, 0))
+	m.rejected(api.ErrConflict, `table "t" already exists`, putObject(&pb.SQLObject{Kind: "view", Name: "t"}, 0))
 	m.must(putSchema("v", "a"))
-	m.refused(api.ErrConflict, `view "v" already exists`, createTable("v", "a"))
-	m.refused(api.ErrConflict, "modified concurrently", putObject(&pb.SQLObject{Id: v.Id, Kind: "view", Name: "w"}, 7))
-	m.refused(api.ErrNotFound, "a dependency was dropped", putObject(&pb.SQLObject{Kind: "view", Name: "x", Uses: []uint32{99}}, 0))
-	m.refused(api.ErrNotFound, "object with id 99 does not exist", dropObject(99))
+	m.rejected(api.ErrConflict, `view "v" already exists`, createTable("v", "a"))
+	m.rejected(api.ErrConflict, "modified concurrently", putObject(&pb.SQLObject{Id: v.Id, Kind: "view", Name: "w"}, 7))
+	m.rejected(api.ErrNotFound, "a dependency was dropped", putObject(&pb.SQLObject{Kind: "view", Name: "x", Uses: []uint32{99}}, 0))
+	m.rejected(api.ErrNotFound, "object with id 99 does not exist", dropObject(99))
 
 	m.must(putObject(&pb.SQLObject{Id: v.Id, Kind: "view", Name: "w", Uses: []uint32{table}}, 1))
 	if read, err := Read(bytes.NewReader(snapshotOf(t, m.st))); err != nil || read.Object(v.Id).GetName() != "w" || read.Object(v.Id).Version != 2 {
@@ -66,8 +66,8 @@ func TestRenameTable(t *testing.T) {
 	if next.GetPending() == nil {
 		t.Fatal("the table of a transaction is like any other")
 	}
-	m.refused(api.ErrConflict, `table "t" already exists`, changeTable(next, renamed("T")))
-	m.refused(api.ErrInvalid, "requires both", changeTable(next, func(c *pb.ChangeTable) { c.Name = "u" }))
+	m.rejected(api.ErrConflict, `table "t" already exists`, changeTable(next, renamed("T")))
+	m.rejected(api.ErrInvalid, "requires both", changeTable(next, func(c *pb.ChangeTable) { c.Name = "u" }))
 	m.must(&pb.Command{Body: &pb.Command_Batch{Batch: &pb.Batch{Commands: []*pb.Command{
 		changeTable(m.st.Table(old), renamed("t_backup")), changeTable(next, renamed("t")),
 	}}}})
@@ -102,9 +102,9 @@ func TestDrawNumbers(t *testing.T) {
 	f(draw(0), 32)
 	f(draw(64), 96)
 	f(putObject(&pb.SQLObject{Id: id, Kind: "sequence", Name: "renamed", Uses: []uint32{table}, Definition: []byte("1")}, 1), 96)
-	m.refused(api.ErrConflict, "allocated concurrently", putObject(&pb.SQLObject{Id: id, Kind: "sequence", Name: "s", Definition: []byte("2"), Drawn: 95}, 2))
+	m.rejected(api.ErrConflict, "allocated concurrently", putObject(&pb.SQLObject{Id: id, Kind: "sequence", Name: "s", Definition: []byte("2"), Drawn: 95}, 2))
 	f(putObject(&pb.SQLObject{Id: id, Kind: "sequence", Name: "s", Uses: []uint32{table}, Definition: []byte("2"), Drawn: 96}, 2), 0)
-	m.refused(api.ErrConflict, "already exists", createTable("s", "a"))
+	m.rejected(api.ErrConflict, "already exists", createTable("s", "a"))
 	m.must(deleteTable("t")) // t owns the sequence
-	m.refused(api.ErrNotFound, "dropped", draw(1))
+	m.rejected(api.ErrNotFound, "dropped", draw(1))
 }

@@ -22,7 +22,7 @@ func (t *tx) checkRename(tab *pb.Table, c *pb.ChangeTable) error {
 // rename renames a table and deletes the schema of the old name. Segments refer to the table by ID
 // and keep their names. Renaming also publishes a table created in a transaction.
 func (t *tx) rename(tab *pb.Table, name string) {
-	t.losesKeys(tab)
+	t.markKeysChanged(tab)
 	if sch := t.Schema(tab.Name); sch != nil {
 		t.schemas.delete(tab.Name)
 		t.changed(&pb.Change{Deleted: true, Entity: &pb.Change_Schema{Schema: sch}})

@@ -36,6 +36,6 @@ func (t *tx) serveSegments(c *pb.ServeSegments) (proto.Message, error) {
 }
 
 // pruneServing removes former replicas from seg.Serving.
-func (t *tx) keepServing(seg *pb.Segment) {
+func (t *tx) pruneServing(seg *pb.Segment) {
 	seg.Serving = slices.DeleteFunc(slices.Clone(seg.Serving), func(id string) bool { return !slices.Contains(seg.Replicas, id) })
 }

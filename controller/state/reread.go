@@ -32,7 +32,7 @@ func (t *tx) beginReread(tab *pb.Table, moves []*pb.OffsetMove) (proto.Message, 
 		if other := t.rereading(tab.Id, m.Partition); other != 0 {
 			return nil, conflict("partition %d of table %q is already being re-ingested by load %d", m.Partition, tab.Name, other)
 		}
-		t.askForEnd(seg, l.Id)
+		t.requestSeal(seg, l.Id)
 		l.Ranges = append(l.Ranges, &pb.RereadRange{Partition: m.Partition, FromSequence: m.FromSequence, FromText: m.OffsetText})
 	}
 	t.trimLoads(tab.Id)
@@ -61,7 +61,7 @@ func rangeOf(l *pb.Load, partition uint32) *pb.RereadRange {
 
 // stageReplacements creates the replacements once the last segment of the range has ended. It
 // returns how many sequence numbers they reserve after that segment.
-func (t *tx) readAgain(tab *pb.Table, ended *pb.Segment) (numbers uint64) {
+func (t *tx) stageReplacements(tab *pb.Table, ended *pb.Segment) (numbers uint64) {
 	l := t.Load(ended.Reread)
 	r := rangeOf(l, ended.Partition)
 	if l.GetStatus() != pb.LoadStatus_LOAD_OPEN || r == nil {
@@ -73,7 +73,7 @@ func (t *tx) readAgain(tab *pb.Table, ended *pb.Segment) (numbers uint64) {
 			continue
 		}
 		end, endText, more := t.RereadEnd(seg)
-		twin := &pb.Segment{
+		replacement := &pb.Segment{
 			Name: t.freeName(tab, seg), TableId: seg.TableId, Partition: seg.Partition, Sequence: seg.Sequence, LastSequence: seg.LastSequence,
 			Status: pb.SegmentStatus_SEGMENT_ENDED, StartOffset: seg.StartOffset, EndOffset: end,
 			StartOffsetText: seg.StartOffsetText, EndOffsetText: endText, StartMark: seg.StartMark,
@@ -81,7 +81,7 @@ func (t *tx) readAgain(tab *pb.Table, ended *pb.Segment) (numbers uint64) {
 			SchemaVersion: tab.SchemaVersion, Replicas: seg.Replicas, EndReason: "reread",
 			CreatedMicros: t.cmd.TimeMicros, EndedMicros: t.cmd.TimeMicros, Load: l.Id, Staged: true, Rereads: seg.Name,
 		}
-		t.setSegment(twin)
+		t.setSegment(replacement)
 		numbers += seg.Records + more
 		l.Segments++
 	}
@@ -94,8 +94,8 @@ func (t *tx) readAgain(tab *pb.Table, ended *pb.Segment) (numbers uint64) {
 // all must fit in memory.
 const maxRereadGap = 5_000_000
 
-// gapBehind returns the gap that follows a sealed segment, nil if none does.
-func (s *State) gapBehind(seg *pb.Segment) *pb.Gap {
+// gapAfter returns the gap that follows a sealed segment, nil if none does.
+func (s *State) gapAfter(seg *pb.Segment) *pb.Gap {
 	for g := range s.gaps.values(partitionKey(seg.TableId, seg.Partition) + tableKey(seg.Generation)) {
 		if bytes.Equal(g.FromOffset, seg.EndOffset) {
 			return g
@@ -107,7 +107,7 @@ func (s *State) gapBehind(seg *pb.Segment) *pb.Gap {
 // RereadEnd returns the end offset of seg's replacement. It includes the following gap if that is
 // known to be small, and more is then the number of records in the gap.
 func (s *State) RereadEnd(seg *pb.Segment) (end []byte, text string, more uint64) {
-	if g := s.gapBehind(seg); g != nil && g.Missing >= 0 && g.Missing <= maxRereadGap {
+	if g := s.gapAfter(seg); g != nil && g.Missing >= 0 && g.Missing <= maxRereadGap {
 		return g.ToOffset, g.ToText, uint64(g.Missing)
 	}
 	return seg.EndOffset, seg.EndOffsetText, 0
@@ -115,12 +115,12 @@ func (s *State) RereadEnd(seg *pb.Segment) (end []byte, text string, more uint64
 
 // closeGaps deletes the gaps that a reread has filled.
 func (t *tx) closeGaps(l *pb.Load) {
-	for twin := range t.LoadSegments(l) {
-		old := t.Segment(twin.Rereads)
-		if old == nil || bytes.Equal(old.EndOffset, twin.EndOffset) {
+	for replacement := range t.LoadSegments(l) {
+		old := t.Segment(replacement.Rereads)
+		if old == nil || bytes.Equal(old.EndOffset, replacement.EndOffset) {
 			continue
 		}
-		if g := t.gapBehind(old); g != nil {
+		if g := t.gapAfter(old); g != nil {
 			t.gaps.delete(gapKey(g))
 			t.changed(&pb.Change{Deleted: true, Entity: &pb.Change_Gap{Gap: g}})
 		}
@@ -130,7 +130,7 @@ func (t *tx) closeGaps(l *pb.Load) {
 // freeName returns an unused name for seg's replacement.
 func (t *tx) freeName(tab *pb.Table, seg *pb.Segment) string {
 	for at := time.UnixMicro(t.cmd.TimeMicros).UTC(); ; at = at.Add(time.Millisecond) {
-		name := segment.Name(tab.Name, seg.Partition, seg.Sequence, at.Format(createdForm))
+		name := segment.Name(tab.Name, seg.Partition, seg.Sequence, at.Format(createdLayout))
 		if t.Segment(name) == nil {
 			return name
 		}
@@ -138,7 +138,7 @@ func (t *tx) freeName(tab *pb.Table, seg *pb.Segment) string {
 }
 
 // recordRereadCounts stores the row counts of a re-ingested segment.
-func (t *tx) readRows(seg *pb.Segment, r *pb.PublishSegmentRequest) {
+func (t *tx) recordRereadCounts(seg *pb.Segment, r *pb.PublishSegmentRequest) {
 	if seg.Rereads == "" {
 		return
 	}
@@ -162,12 +162,12 @@ func (s *State) originals(l *pb.Load) ([]*pb.Segment, error) {
 		return nil, conflict("load %d is waiting for a segment to be sealed", l.Id)
 	}
 	var out []*pb.Segment
-	for twin := range s.LoadSegments(l) {
-		old := s.Segment(twin.Rereads)
+	for replacement := range s.LoadSegments(l) {
+		old := s.Segment(replacement.Rereads)
 		switch {
 		case old == nil || !api.Visible(old):
-			return nil, conflict("segment %s was deleted or replaced during re-ingestion", twin.Rereads)
-		case twin.Status == pb.SegmentStatus_SEGMENT_ENDED:
+			return nil, conflict("segment %s was deleted or replaced during re-ingestion", replacement.Rereads)
+		case replacement.Status == pb.SegmentStatus_SEGMENT_ENDED:
 			return nil, conflict("segment %s has not been re-ingested yet", old.Name)
 		}
 		out = append(out, old)

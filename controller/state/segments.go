@@ -15,7 +15,7 @@ import (
 
 // createdLayout formats the time in segment names. Milliseconds keep names unique if a table is
 // dropped and re-created.
-const createdForm = "20060102T150405.000Z"
+const createdLayout = "20060102T150405.000Z"
 
 // proposePartitions registers new partitions and opens a consuming segment for each whose parents
 // are fully consumed.
@@ -58,7 +58,7 @@ func (t *tx) openReady(tab *pb.Table, placements []*pb.Placement, fallback []str
 	}
 }
 
-// parentsDone tells whether all parents that are known were read to their end.
+// parentsDone reports whether all parents that are known were read to their end.
 // A parent that the stream no longer lists was never proposed: there is
 // nothing of it to read.
 func (s *State) parentsDone(p *pb.Partition) bool {
@@ -93,7 +93,7 @@ func placementOf(placements []*pb.Placement, partition uint32, fallback []string
 
 // openSegment fills in a new consuming segment.
 func (t *tx) openSegment(tab *pb.Table, seg *pb.Segment) *pb.Segment {
-	created := time.UnixMicro(t.cmd.TimeMicros).UTC().Format(createdForm)
+	created := time.UnixMicro(t.cmd.TimeMicros).UTC().Format(createdLayout)
 	seg.Name = segment.Name(tab.Name, seg.Partition, seg.Sequence, created)
 	seg.TableId = tab.Id
 	seg.Status = pb.SegmentStatus_SEGMENT_CONSUMING
@@ -114,12 +114,12 @@ func (t *tx) endSegment(c *pb.EndSegment) (proto.Message, error) {
 	if seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
 		return &pb.EndSegmentResponse{Ended: seg, Next: t.following(seg)}, nil
 	}
-	wish := t.Partition(seg.TableId, seg.Partition).GetResume()
+	resume := t.Partition(seg.TableId, seg.Partition).GetResume()
 	if err := checkEnd(seg, r); err != nil {
 		return nil, err
 	}
 	if t.cmd.Version >= withHorizons {
-		if err := mayLose(seg, r, wish); err != nil {
+		if err := checkWriteGap(seg, r, resume); err != nil {
 			return nil, err
 		}
 	}
@@ -130,16 +130,16 @@ func (t *tx) endSegment(c *pb.EndSegment) (proto.Message, error) {
 	ended.Rows, ended.Records, ended.Rejected = r.Rows, r.Records, r.Rejected
 	ended.EndedMicros, ended.EndReason = t.cmd.TimeMicros, r.Reason
 	t.setSegment(ended)
-	t.goesOn(ended)
-	taken := t.readAgain(tab, ended)
+	t.clearStop(ended)
+	taken := t.stageReplacements(tab, ended)
 	res := &pb.EndSegmentResponse{Ended: ended}
 	if r.PartitionDone {
 		t.finishPartition(tab, ended, taken, c.Placements)
 		return res, nil
 	}
 	res.Next = t.openNext(tab, ended, taken, r)
-	t.passDead(ended, res.Next)
-	t.keepSkip(wish, ended, res.Next)
+	t.carryDeletes(ended, res.Next)
+	t.carrySkip(resume, ended, res.Next)
 	return res, nil
 }
 
@@ -174,8 +174,8 @@ func checkEnd(seg *pb.Segment, r *pb.EndSegmentRequest) error {
 
 // following returns the segment after seg in its partition, nil if there is none.
 func (s *State) following(seg *pb.Segment) *pb.Segment {
-	at := spot{seg.TableId, seg.Partition, seg.Sequence + 1}
-	for next := range s.segments.from(at, func(o spot) bool { return o == at }) {
+	at := position{seg.TableId, seg.Partition, seg.Sequence + 1}
+	for next := range s.segments.from(at, func(o position) bool { return o == at }) {
 		return next
 	}
 	return nil
@@ -193,7 +193,7 @@ func (t *tx) openNext(tab *pb.Table, ended *pb.Segment, taken uint64, r *pb.EndS
 		next.Serving, next.Leaving = ended.Serving, ended.Leaving
 	}
 	if r.NewGeneration {
-		t.renew(next, r.Stream)
+		t.startGeneration(next, r.Stream)
 	}
 	if r.Gap != nil {
 		t.recordGap(ended, r.Gap, next.Generation)
@@ -262,7 +262,7 @@ func (t *tx) commit(seg *pb.Segment, r *pb.PublishSegmentRequest) *pb.Segment {
 	seg.HasTime, seg.MinTime, seg.MaxTime = r.HasTime, r.MinTime, r.MaxTime
 	seg.ColumnStats = r.ColumnStats
 	seg.CommittedMicros = t.cmd.TimeMicros
-	t.readRows(seg, r)
+	t.recordRereadCounts(seg, r)
 	t.setSegment(seg)
 	return seg
 }
@@ -312,10 +312,10 @@ func (t *tx) assignSegments(c *pb.AssignSegments) (proto.Message, error) {
 		}
 		seg = clone(seg)
 		seg.Replicas, seg.Leaving = slices.Clone(a.Replicas), slices.Clone(a.Leaving)
-		t.keepServing(seg)
+		t.pruneServing(seg)
 		seg.ShownRows = max(seg.ShownRows, a.ShownRows)
 		t.setSegment(seg)
-		t.keepReaders(seg)
+		t.prunePersisted(seg)
 	}
 	return nil, nil
 }
@@ -360,7 +360,7 @@ func (t *tx) deleteSegments(c *pb.DeleteSegments) (proto.Message, error) {
 		}
 		t.dropSegment(seg)
 	}
-	t.keepBoundary(c.TableId, gone)
+	t.clampBoundary(c.TableId, gone)
 	return nil, nil
 }
 

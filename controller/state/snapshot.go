@@ -148,8 +148,8 @@ func (s *State) records(put func(*pb.SnapshotRecord) bool) {
 	for p := range s.parts.values("") {
 		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_Part{Part: p}})
 	}
-	for _, key := range s.answerOrder.all("") {
-		if a, ok := s.answers.get(key); ok {
+	for _, key := range s.resultOrder.all("") {
+		if a, ok := s.results.get(key); ok {
 			put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_Answer{Answer: a}})
 		}
 	}
@@ -212,7 +212,7 @@ func Read(r io.Reader) (*State, error) {
 			if end.Crc != before || end.Records != in.records-1 {
 				return nil, fmt.Errorf("%w: checksum or record count mismatch", ErrSnapshot)
 			}
-			s.loaded()
+			s.buildIndexes()
 			return s, nil
 		}
 		if err := s.restore(rec); err != nil {
@@ -338,8 +338,8 @@ func (s *State) restore(rec *pb.SnapshotRecord) error {
 	case *pb.SnapshotRecord_Load:
 		s.setLoad(b.Load)
 	case *pb.SnapshotRecord_Answer:
-		s.answers.set(b.Answer.GetKey(), b.Answer)
-		s.answerOrder.set(indexKey(b.Answer.GetIndex()), b.Answer.GetKey())
+		s.results.set(b.Answer.GetKey(), b.Answer)
+		s.resultOrder.set(indexKey(b.Answer.GetIndex()), b.Answer.GetKey())
 	default:
 		return fmt.Errorf("%w: a record of unknown kind", ErrSnapshot)
 	}
@@ -377,9 +377,9 @@ func (s *State) restoreEntity(c *pb.Change) error {
 	case *pb.Change_Object:
 		s.objects.set(tableKey(e.Object.GetId()), e.Object)
 	case *pb.Change_Commit:
-		s.keepCommit(e.Commit)
+		s.addCommit(e.Commit)
 	case *pb.Change_CommitRun:
-		s.keepRun(e.CommitRun)
+		s.addRun(e.CommitRun)
 	default:
 		return fmt.Errorf("%w: an entity of unknown kind", ErrSnapshot)
 	}

@@ -38,8 +38,8 @@ type State struct {
 	users       table[*pb.User]
 	settings    table[string]
 	deleted     table[*pb.Segment]    // deep-store copies still to be deleted, by name
-	answers     table[*pb.Answer]     // by idempotency key
-	answerOrder table[string]         // index -> idempotency key, oldest first
+	results     table[*pb.Answer]     // by idempotency key
+	resultOrder table[string]         // index -> idempotency key, oldest first
 	loads       table[*pb.Load]       // by indexKey of the id
 	loadKeys    table[uint64]         // by loadKey: the latest load of that key
 	jobs        table[*pb.Job]        // by indexKey of the number
@@ -57,7 +57,7 @@ type State struct {
 	head        uint64                   // latest commit number, or 0
 	tokens      table[uint64]            // idempotency token -> commit number
 	backups     table[*pb.Backup]        // by name
-	lent        table[int]               // reference counts, excluding the owner, by indexKey of fileID
+	fileRefs    table[int]               // reference counts, excluding the owner, by indexKey of fileID
 	parts       table[*pb.CommandPart]   // by partKey
 	touched     table[uint64]            // the latest commit of each temporal table, by tableKey
 
@@ -75,10 +75,10 @@ func New() *State {
 }
 
 // stringKey adapts a string to treemap.Key.
-type text string
+type stringKey string
 
 // Compare implements treemap.Key.
-func (t text) Compare(o text) int { return strings.Compare(string(t), string(o)) }
+func (t stringKey) Compare(o stringKey) int { return strings.Compare(string(t), string(o)) }
 
 // table is a persistent sorted map with string keys. The zero value is empty.
 //
@@ -86,11 +86,11 @@ func (t text) Compare(o text) int { return strings.Compare(string(t), string(o))
 // The compiler repeats every instantiation that State refers to in each package that imports
 // State, which made these packages several times more expensive to compile.
 type table[V any] struct {
-	m treemap.Map[text, any]
+	m treemap.Map[stringKey, any]
 }
 
 func (t table[V]) get(key string) (v V, ok bool) {
-	if stored, ok := t.m.Get(text(key)); ok {
+	if stored, ok := t.m.Get(stringKey(key)); ok {
 		return stored.(V), true
 	}
 	return v, false
@@ -98,14 +98,14 @@ func (t table[V]) get(key string) (v V, ok bool) {
 
 func (t table[V]) len() int { return t.m.Len() }
 
-func (t *table[V]) set(key string, v V) { t.m = t.m.Set(text(key), v) }
+func (t *table[V]) set(key string, v V) { t.m = t.m.Set(stringKey(key), v) }
 
-func (t *table[V]) delete(key string) { t.m = t.m.Delete(text(key)) }
+func (t *table[V]) delete(key string) { t.m = t.m.Delete(stringKey(key)) }
 
 // from iterates in key order over the entries whose key is at least start.
 func (t table[V]) from(start string) iter.Seq2[string, V] {
 	return func(yield func(string, V) bool) {
-		t.m.From(text(start))(func(k text, v any) bool { return yield(string(k), v.(V)) })
+		t.m.From(stringKey(start))(func(k stringKey, v any) bool { return yield(string(k), v.(V)) })
 	}
 }
 
@@ -172,7 +172,7 @@ func (s *State) Segment(name string) *pb.Segment {
 
 // Segments iterates over all segments by table, partition and sequence.
 func (s *State) Segments() iter.Seq[*pb.Segment] {
-	return s.segments.from(spot{}, func(spot) bool { return true })
+	return s.segments.from(position{}, func(position) bool { return true })
 }
 
 // NumSegments returns the number of segments.
@@ -180,12 +180,12 @@ func (s *State) NumSegments() int { return s.segments.len() }
 
 // TableSegments iterates over a table's segments by partition and sequence.
 func (s *State) TableSegments(tableID uint32) iter.Seq[*pb.Segment] {
-	return s.segments.from(spot{table: tableID}, func(at spot) bool { return at.table == tableID })
+	return s.segments.from(position{table: tableID}, func(at position) bool { return at.table == tableID })
 }
 
 // PartitionSegments iterates over a partition's segments by sequence.
 func (s *State) PartitionSegments(tableID, partition uint32) iter.Seq[*pb.Segment] {
-	return s.segments.from(spot{table: tableID, partition: partition}, func(at spot) bool { return at.table == tableID && at.partition == partition })
+	return s.segments.from(position{table: tableID, partition: partition}, func(at position) bool { return at.table == tableID && at.partition == partition })
 }
 
 // Partition returns a partition, nil if it is not known.

@@ -53,7 +53,7 @@ func (m *machine) must(cmd *pb.Command) *Result {
 }
 
 // rejected expects cmd to fail without changing the state.
-func (m *machine) refused(want error, text string, cmd *pb.Command) {
+func (m *machine) rejected(want error, text string, cmd *pb.Command) {
 	m.t.Helper()
 	before := snapshotOf(m.t, m.st)
 	res := m.apply(cmd)
@@ -187,12 +187,12 @@ func TestNames(t *testing.T) {
 	m := newMachine(t)
 	m.table()
 	m.must(putSchema("T", "a"))
-	m.refused(api.ErrConflict, "differs only by case", createTable("T", "a"))
-	m.refused(api.ErrConflict, "already exists", createTable("t", "a,b"))
-	m.refused(api.ErrNotFound, `schema "u" does not exist`, createTable("u", "a"))
-	m.refused(api.ErrConflict, "is used by", &pb.Command{Body: &pb.Command_DeleteSchema{DeleteSchema: &pb.DeleteSchema{Name: "t"}}})
+	m.rejected(api.ErrConflict, "differs only by case", createTable("T", "a"))
+	m.rejected(api.ErrConflict, "already exists", createTable("t", "a,b"))
+	m.rejected(api.ErrNotFound, `schema "u" does not exist`, createTable("u", "a"))
+	m.rejected(api.ErrConflict, "is used by", &pb.Command{Body: &pb.Command_DeleteSchema{DeleteSchema: &pb.DeleteSchema{Name: "t"}}})
 	m.must(&pb.Command{Body: &pb.Command_DeleteSchema{DeleteSchema: &pb.DeleteSchema{Name: "T"}}})
-	m.refused(api.ErrNotFound, `table "u" does not exist`, deleteTable("u"))
+	m.rejected(api.ErrNotFound, `table "u" does not exist`, deleteTable("u"))
 	old := m.st.TableByName("t").Id
 	m.must(deleteTable("t"))
 	m.must(createTable("t", "a", "b"))
@@ -206,11 +206,11 @@ func TestSchemaGuards(t *testing.T) {
 	m.must(putSchema("t", "a"))
 	create, stale := putSchema("t", "a", "b"), putSchema("t", "a", "b")
 	create.GetPutSchema().Create = true
-	m.refused(api.ErrConflict, "already exists", create)
+	m.rejected(api.ErrConflict, "already exists", create)
 	stale.GetPutSchema().ExpectedVersion = 7
-	m.refused(api.ErrConflict, "modified concurrently", stale)
-	m.refused(api.ErrInvalid, "no columns", putSchema("t"))
-	m.refused(api.ErrConflict, "modified concurrently", createTable("t", "z"))
+	m.rejected(api.ErrConflict, "modified concurrently", stale)
+	m.rejected(api.ErrInvalid, "no columns", putSchema("t"))
+	m.rejected(api.ErrConflict, "modified concurrently", createTable("t", "z"))
 }
 
 func TestIdempotencyKey(t *testing.T) {
@@ -231,17 +231,17 @@ func TestIdempotencyKey(t *testing.T) {
 	if res := m.apply(other); res.Code != 409 {
 		t.Errorf("a refusal again: %+v", res)
 	}
-	for i := range maxAnswers {
+	for i := range maxCachedResults {
 		m.must(&pb.Command{Key: fmt.Sprint("n", i), Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: "x", Value: "1"}}})
 	}
-	if m.st.answers.len() != maxAnswers || m.st.answerOrder.len() != maxAnswers {
-		t.Errorf("%d answers, %d in order", m.st.answers.len(), m.st.answerOrder.len())
+	if m.st.results.len() != maxCachedResults || m.st.resultOrder.len() != maxCachedResults {
+		t.Errorf("%d answers, %d in order", m.st.results.len(), m.st.resultOrder.len())
 	}
 }
 
 func TestUnknownCommands(t *testing.T) {
 	m := newMachine(t)
-	m.refused(api.ErrUnsupported, "unknown command type", &pb.Command{})
+	m.rejected(api.ErrUnsupported, "unknown command type", &pb.Command{})
 }
 
 func TestBootstrapOnce(t *testing.T) {
@@ -258,23 +258,23 @@ func TestInstances(t *testing.T) {
 	if res := m.must(putServer("s")); len(res.Changes) != 0 {
 		t.Errorf("registering again changes %v", res.Changes)
 	}
-	m.refused(api.ErrInvalid, "no role", &pb.Command{Body: &pb.Command_PutInstance{PutInstance: &pb.PutInstance{Instance: &pb.Instance{Id: "x"}}}})
+	m.rejected(api.ErrInvalid, "no role", &pb.Command{Body: &pb.Command_PutInstance{PutInstance: &pb.PutInstance{Instance: &pb.Instance{Id: "x"}}}})
 	remove := &pb.Command{Body: &pb.Command_RemoveInstance{RemoveInstance: &pb.RemoveInstance{Id: "s"}}}
-	m.refused(api.ErrConflict, m.last(id, 0).Name, remove)
+	m.rejected(api.ErrConflict, m.last(id, 0).Name, remove)
 	m.must(deleteTable("t"))
 	m.must(remove)
-	m.refused(api.ErrNotFound, "does not exist", remove)
+	m.rejected(api.ErrNotFound, "does not exist", remove)
 }
 
 func TestEndSegment(t *testing.T) {
 	m := newMachine(t)
 	id := m.table()
 	seg := m.last(id, 0)
-	m.refused(api.ErrInvalid, "before start", end(seg.Name, "", 0))
-	m.refused(api.ErrInvalid, "offset range is empty", end(seg.Name, "000", 1))
-	m.refused(api.ErrFenced, "is not assigned to", end(seg.Name, "001", 1, func(r *pb.EndSegmentRequest) { r.InstanceId = "x" }))
-	m.refused(api.ErrNotFound, `segment "x" does not exist`, end("x", "001", 1))
-	m.refused(api.ErrInvalid, "gap", end(seg.Name, "005", 5, func(r *pb.EndSegmentRequest) { r.Gap = &pb.Gap{ToOffset: []byte("004")} }))
+	m.rejected(api.ErrInvalid, "before start", end(seg.Name, "", 0))
+	m.rejected(api.ErrInvalid, "offset range is empty", end(seg.Name, "000", 1))
+	m.rejected(api.ErrFenced, "is not assigned to", end(seg.Name, "001", 1, func(r *pb.EndSegmentRequest) { r.InstanceId = "x" }))
+	m.rejected(api.ErrNotFound, `segment "x" does not exist`, end("x", "001", 1))
+	m.rejected(api.ErrInvalid, "gap", end(seg.Name, "005", 5, func(r *pb.EndSegmentRequest) { r.Gap = &pb.Gap{ToOffset: []byte("004")} }))
 
 	m.must(putSchema("t", "a", "b", "c"))
 	m.must(end(seg.Name, "010", 12))
@@ -357,10 +357,10 @@ func TestPublishAndDurable(t *testing.T) {
 	m := newMachine(t)
 	id := m.table()
 	seg := m.last(id, 0).Name
-	m.refused(api.ErrConflict, "still consuming", publish(seg, 1))
-	m.refused(api.ErrConflict, "not committed", durable(seg, "u"))
+	m.rejected(api.ErrConflict, "still consuming", publish(seg, 1))
+	m.rejected(api.ErrConflict, "not committed", durable(seg, "u"))
 	m.must(end(seg, "010", 1))
-	m.refused(api.ErrConflict, "not committed", durable(seg, "u"))
+	m.rejected(api.ErrConflict, "not committed", durable(seg, "u"))
 	m.must(publish(seg, 1))
 	if res := m.must(publish(seg, 1)); len(res.Changes) > 0 {
 		t.Error("publishing again changes something")
@@ -370,7 +370,7 @@ func TestPublishAndDurable(t *testing.T) {
 	if s := m.st.Segment(seg); s.Crc != 1 || len(s.Conflicts) != 1 || !strings.Contains(s.Conflicts[0], "crc 00000002") {
 		t.Errorf("after another crc: %v", s)
 	}
-	m.refused(api.ErrInvalid, "uri is empty", durable(seg, ""))
+	m.rejected(api.ErrInvalid, "uri is empty", durable(seg, ""))
 	m.must(durable(seg, "u"))
 	m.must(durable(seg, "v"))
 	if s := m.st.Segment(seg); s.Uri != "u" || s.Status != pb.SegmentStatus_SEGMENT_DURABLE {
@@ -400,14 +400,14 @@ func TestAssignAndDelete(t *testing.T) {
 		t.Error("a segment was moved that is no longer where it was expected")
 	}
 	m.must(assign(second, "s", "x"))
-	m.refused(api.ErrFenced, "is not assigned to", end(second, "020", 1))
+	m.rejected(api.ErrFenced, "is not assigned to", end(second, "020", 1))
 	if got := m.st.HeldBy("x"); len(got) != 1 || got[0] != second {
 		t.Errorf("held by x: %v", got)
 	}
 	drop := func(names ...string) *pb.Command {
 		return &pb.Command{Body: &pb.Command_DeleteSegments{DeleteSegments: &pb.DeleteSegments{TableId: id, Segments: names}}}
 	}
-	m.refused(api.ErrConflict, "not committed yet", drop(first, second))
+	m.rejected(api.ErrConflict, "not committed yet", drop(first, second))
 	m.must(drop(first, "nothing"))
 	if m.st.Segment(first) != nil {
 		t.Error("the segment is still there")

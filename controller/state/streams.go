@@ -14,7 +14,7 @@ import (
 // ledger covers all generations.
 
 // startGeneration makes next the first segment of a new generation.
-func (t *tx) renew(next *pb.Segment, stream string) {
+func (t *tx) startGeneration(next *pb.Segment, stream string) {
 	next.Generation++
 	next.Stream = stream
 	p := t.Partition(next.TableId, next.Partition)
@@ -152,7 +152,7 @@ func (t *tx) resumePartitions(c *pb.ResumePartitions) (proto.Message, error) {
 }
 
 // clearStop clears a partition's stop and resume request when its segment ends.
-func (t *tx) goesOn(ended *pb.Segment) {
+func (t *tx) clearStop(ended *pb.Segment) {
 	p := t.Partition(ended.TableId, ended.Partition)
 	if p == nil || p.Stop == nil && p.Resume == nil {
 		return

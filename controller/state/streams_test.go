@@ -37,8 +37,8 @@ func inStream(p *pb.Partition, stream string) *pb.Partition {
 	return p
 }
 
-// anew ends a segment for a new stream that begins at an offset.
-func anew(stream, start string) func(*pb.EndSegmentRequest) {
+// withNewStream ends a segment for a new stream that begins at an offset.
+func withNewStream(stream, start string) func(*pb.EndSegmentRequest) {
 	return func(r *pb.EndSegmentRequest) {
 		r.NewGeneration, r.Stream = true, stream
 		r.Gap = &pb.Gap{ToOffset: []byte(start), ToText: start, Missing: -1, Reason: "made anew"}
@@ -52,7 +52,7 @@ func randomEnd(rng *rand.Rand, seg *pb.Segment) *pb.Command {
 		case 0:
 			r.PartitionDone = true
 		case 1, 2, 3:
-			anew(fmt.Sprint("s", rng.Uint32()), fmt.Sprintf("%03d", rng.IntN(500)))(r)
+			withNewStream(fmt.Sprint("s", rng.Uint32()), fmt.Sprintf("%03d", rng.IntN(500)))(r)
 		case 4, 5:
 			r.Gap = &pb.Gap{ToOffset: fmt.Appendf(nil, "%03d", rng.IntN(1000)), Missing: -1}
 		}
@@ -72,7 +72,7 @@ func stop(segment, reason string) *pb.Command {
 	return &pb.Command{Body: &pb.Command_StopPartition{StopPartition: &pb.StopPartitionRequest{InstanceId: "s", Segment: segment, Reason: reason}}}
 }
 
-func TestStreamMadeAnew(t *testing.T) {
+func TestStreamRecreated(t *testing.T) {
 	m := newMachine(t)
 	m.must(putSchema("t", "a"))
 	m.must(createTable("t", "a"))
@@ -82,8 +82,8 @@ func TestStreamMadeAnew(t *testing.T) {
 	if first.Stream != "x" || first.Generation != 0 {
 		t.Fatalf("first segment %v", first)
 	}
-	m.refused(api.ErrInvalid, "has no start offset", end(first.Name, "100", 100, func(r *pb.EndSegmentRequest) { r.NewGeneration = true }))
-	m.must(end(first.Name, "100", 100, anew("y", "000")))
+	m.rejected(api.ErrInvalid, "has no start offset", end(first.Name, "100", 100, func(r *pb.EndSegmentRequest) { r.NewGeneration = true }))
+	m.must(end(first.Name, "100", 100, withNewStream("y", "000")))
 	next := m.last(id, 0)
 	if next.Stream != "y" || next.Generation != 1 || string(next.StartOffset) != "000" || next.FirstSeq != 100 || next.Sequence != 1 {
 		t.Errorf("next segment %v", next)
@@ -92,12 +92,12 @@ func TestStreamMadeAnew(t *testing.T) {
 		t.Errorf("partition %v", p)
 	}
 	// Another replica's late proposal gets the same answer.
-	m.must(end(first.Name, "090", 90, anew("y", "000")))
+	m.must(end(first.Name, "090", 90, withNewStream("y", "000")))
 	if m.last(id, 0).Name != next.Name {
 		t.Error("a second proposal made a second generation")
 	}
 	// Twice in a row, with nothing read in between: two gaps that end at offset 0.
-	m.must(end(next.Name, "000", 0, anew("z", "000")))
+	m.must(end(next.Name, "000", 0, withNewStream("z", "000")))
 	m.must(end(m.last(id, 0).Name, "030", 30))
 	if n := len(slices.Collect(m.st.Gaps())); n != 2 {
 		t.Errorf("%d gaps", n)

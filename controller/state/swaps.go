@@ -62,7 +62,7 @@ func (t *tx) beginSwap(c *pb.BeginSwap) (proto.Message, error) {
 		TableVersion: t.Table(c.TableId).GetVersion(),
 		Job:          c.Job, Unit: c.Unit, Worker: c.Worker, Replaces: c.Replaces, Reads: c.Reads, Marks: c.Marks,
 	}
-	if _, err := t.swapped(l); err != nil {
+	if _, err := t.swapInputs(l); err != nil {
 		return nil, err
 	}
 	t.setLoad(l)
@@ -70,7 +70,7 @@ func (t *tx) beginSwap(c *pb.BeginSwap) (proto.Message, error) {
 }
 
 // swapInputs returns the segments that an attempt replaces, or a conflict if an input has changed.
-func (s *State) swapped(l *pb.Load) ([]*pb.Segment, error) {
+func (s *State) swapInputs(l *pb.Load) ([]*pb.Segment, error) {
 	for _, name := range l.Reads {
 		if !api.Visible(s.Segment(name)) || s.Segment(name) == nil {
 			return nil, conflict("segment %s was deleted or replaced concurrently", name)
@@ -110,12 +110,12 @@ func (t *tx) stageSwap(c *pb.StageSwap) (proto.Message, error) {
 	}
 	l = clone(l)
 	l.Replaces = slices.DeleteFunc(l.Replaces, func(name string) bool { return slices.Contains(c.Unchanged, name) })
-	old, err := t.swapped(l)
+	old, err := t.swapInputs(l)
 	if err != nil {
 		return nil, err
 	}
-	forgets, _ := t.forgets(l)
-	if err := sameAccount(t.Table(l.TableId), forgets && t.cmd.Version >= withHorizons, old, c.Segments); err != nil {
+	forgets, _ := t.removesHistory(l)
+	if err := checkRowsPreserved(t.Table(l.TableId), forgets && t.cmd.Version >= withHorizons, old, c.Segments); err != nil {
 		return nil, err
 	}
 	for _, in := range c.Segments {
@@ -127,7 +127,7 @@ func (t *tx) stageSwap(c *pb.StageSwap) (proto.Message, error) {
 		case t.Segment(in.Name) != nil:
 			return nil, conflict("segment %s already exists", in.Name)
 		}
-		t.setSegment(t.madeOf(l, in, old))
+		t.setSegment(t.swapOutput(l, in, old))
 		l.Segments, l.Rows, l.Bytes = l.Segments+1, l.Rows+in.Rows, l.Bytes+in.Bytes
 	}
 	l.Built, l.Result, l.TouchedMicros = true, c.Result, t.cmd.TimeMicros
@@ -136,7 +136,7 @@ func (t *tx) stageSwap(c *pb.StageSwap) (proto.Message, error) {
 }
 
 // swapOutput fills in the metadata of an output segment.
-func (t *tx) madeOf(l *pb.Load, in *pb.Segment, old []*pb.Segment) *pb.Segment {
+func (t *tx) swapOutput(l *pb.Load, in *pb.Segment, old []*pb.Segment) *pb.Segment {
 	seg := clone(in)
 	seg.TableId, seg.Load, seg.Staged, seg.Status = l.TableId, l.Id, true, pb.SegmentStatus_SEGMENT_DURABLE
 	seg.CommittedMicros = t.cmd.TimeMicros
@@ -170,7 +170,7 @@ func originsOf(seg *pb.Segment) []uint64 {
 // checkRowsPreserved checks that the new segments account for exactly the rows of the old ones, so
 // that a faulty worker cannot lose or duplicate rows. forgets allows removing rows of a temporal
 // table.
-func sameAccount(tab *pb.Table, forgets bool, old, made []*pb.Segment) error {
+func checkRowsPreserved(tab *pb.Table, forgets bool, old, made []*pb.Segment) error {
 	if len(old) == 0 {
 		return nil // nothing is replaced
 	}
@@ -194,12 +194,12 @@ func sameAccount(tab *pb.Table, forgets bool, old, made []*pb.Segment) error {
 	case !slices.ContainsFunc(old, func(s *pb.Segment) bool { return api.InPlace(tab.GetType(), s) }):
 		return nil
 	}
-	return samePlaces(old, made)
+	return checkRangesPreserved(old, made)
 }
 
-// samePlaces checks that each new segment of a stream covers a run of old ones.
-func samePlaces(old, made []*pb.Segment) error {
-	byPlace := func(a, b *pb.Segment) int { return spotOf(a).compare(spotOf(b)) }
+// checkRangesPreserved checks that each new segment of a stream covers a run of old ones.
+func checkRangesPreserved(old, made []*pb.Segment) error {
+	byPlace := func(a, b *pb.Segment) int { return positionOf(a).compare(positionOf(b)) }
 	old, made = slices.SortedFunc(slices.Values(old), byPlace), slices.SortedFunc(slices.Values(made), byPlace)
 	for _, s := range made {
 		n := slices.IndexFunc(old, func(o *pb.Segment) bool {
@@ -257,16 +257,16 @@ func (t *tx) setMarks(marks []*pb.TaskMark) error {
 }
 
 // dropSwaps deletes a finished job's attempts that have been cleaned up.
-func (t *tx) forgetSwaps(j *pb.Job) {
+func (t *tx) dropSwaps(j *pb.Job) {
 	for _, l := range slices.Collect(t.JobLoads(j.Number)) {
 		if l.Tidied {
-			t.forgetLoad(l)
+			t.dropLoad(l)
 		}
 	}
 }
 
 // checkSwapReady fails unless the attempt's job is running and its output is staged.
-func (t *tx) runsOn(l *pb.Load) error {
+func (t *tx) checkSwapReady(l *pb.Load) error {
 	if l.Mode != pb.LoadMode_LOAD_SWAP {
 		return nil
 	}

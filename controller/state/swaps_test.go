@@ -94,7 +94,7 @@ func TestSwapMergesSegmentsOfAStream(t *testing.T) {
 	if again := m.load(beginSwap(job.Number, 0, "w", tab, names[:3]...)); again.Id != l.Id {
 		t.Error("the same worker got another attempt")
 	}
-	m.refused(api.ErrConflict, "assigned to w", beginSwap(job.Number, 0, "x", tab, names[:3]...))
+	m.rejected(api.ErrConflict, "assigned to w", beginSwap(job.Number, 0, "x", tab, names[:3]...))
 	good := merged(m, "m", names[:3]...)
 	for what, change := range map[string]func(*pb.Segment){
 		"cover 29 rows":  func(s *pb.Segment) { s.Rows-- },
@@ -105,9 +105,9 @@ func TestSwapMergesSegmentsOfAStream(t *testing.T) {
 	} {
 		bad := clone(good)
 		change(bad)
-		m.refused(api.ErrInvalid, what, stageSwap(l.Id, bad))
+		m.rejected(api.ErrInvalid, what, stageSwap(l.Id, bad))
 	}
-	m.refused(api.ErrConflict, "still in progress", commitOf(l.Id, 0))
+	m.rejected(api.ErrConflict, "still in progress", commitOf(l.Id, 0))
 	m.must(stageSwap(l.Id, good))
 	m.must(stageSwap(l.Id, good)) // a retry is a no-op
 	m.sees(tab, append(names, m.consuming(tab))...)
@@ -116,7 +116,7 @@ func TestSwapMergesSegmentsOfAStream(t *testing.T) {
 	}
 	m.sees(tab, "m", names[3], m.consuming(tab))
 	m.balanced(tab)
-	m.refused(api.ErrConflict, "is complete", beginSwap(job.Number, 0, "x", tab, names[3]))
+	m.rejected(api.ErrConflict, "is complete", beginSwap(job.Number, 0, "x", tab, names[3]))
 }
 
 // consuming returns the last segment of partition 0.
@@ -142,7 +142,7 @@ func TestSwapConflicts(t *testing.T) {
 		m.must(stageSwap(l.Id, merged(m, "m", names...)))
 		event(m, job, tab, names)
 		before := m.visible(tab)
-		m.refused(api.ErrConflict, what, commitOf(l.Id, 1))
+		m.rejected(api.ErrConflict, what, commitOf(l.Id, 1))
 		if m.visible(tab) != before {
 			t.Errorf("%s: a refused commit changed what queries see", what)
 		}
@@ -170,7 +170,7 @@ func TestSwapConflicts(t *testing.T) {
 }
 
 // A load stays idempotent after its segments are merged, but not after they are replaced.
-func TestMergedLoadsStand(t *testing.T) {
+func TestMergedLoadsStayIdempotent(t *testing.T) {
 	m, tab := offline(t)
 	first := m.load(begin(tab, "k", pb.LoadMode_LOAD_APPEND))
 	m.must(stage(first.Id, "a", 1))

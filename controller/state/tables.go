@@ -32,7 +32,7 @@ func (t *tx) putSchema(c *pb.PutSchema) (proto.Message, error) {
 	t.setSchema(next)
 	for _, tab := range t.schemaUsers(in.Name) {
 		tab = clone(tab)
-		t.takeKeys(tab, c.Keys)
+		t.setKeys(tab, c.Keys)
 		t.changeSchema(tab, in.Json, c.Columns, nil)
 		t.define(tab, "schema")
 	}
@@ -136,12 +136,12 @@ func (t *tx) createTable(c *pb.CreateTable) (proto.Message, error) {
 	if c.Lenient {
 		tab.LenientFrom = 1
 	}
-	t.takeKeys(tab, in.Keys)
+	t.setKeys(tab, in.Keys)
 	t.nextTableID++
 	t.tableNames.set(nameKey(tab.Name, tab.Type), tab.Id)
 	t.define(tab, "created")
 	if other == nil {
-		t.giveACL(access.Table, tab.Id, tab.Name)
+		t.initACL(access.Table, tab.Id, tab.Name)
 	}
 	return tab, nil
 }
@@ -187,7 +187,7 @@ func (t *tx) updateTable(c *pb.UpdateTable) (proto.Message, error) {
 	}
 	tab := clone(old)
 	tab.ConfigJson, tab.Secrets = c.ConfigJson, c.Secrets
-	t.takeKeys(tab, c.Keys)
+	t.setKeys(tab, c.Keys)
 	t.define(tab, "config")
 	return tab, nil
 }
@@ -219,13 +219,13 @@ func (t *tx) deleteTable(c *pb.DeleteTable) (proto.Message, error) {
 // dropTable drops a table and its contents. Watchers see the segment deletions first, with replicas
 // and URIs, so that servers delete both local and deep store files.
 func (t *tx) dropTable(tab *pb.Table) {
-	t.losesKeys(tab)
+	t.markKeysChanged(tab)
 	for _, seg := range slices.Collect(t.TableSegments(tab.Id)) {
 		t.dropSegment(seg)
 	}
 	t.dropLoads(tab.Id)
 	t.endJobsOf(tab)
-	t.forgetKeys(tab.Id)
+	t.dropKeys(tab.Id)
 	t.touched.delete(tableKey(tab.Id))
 	for k, p := range t.partitions.all(tableKey(tab.Id)) {
 		t.partitions.delete(k)
@@ -240,8 +240,8 @@ func (t *tx) dropTable(tab *pb.Table) {
 		t.changed(&pb.Change{Deleted: true, Entity: &pb.Change_History{History: h}})
 	}
 	t.dropVersions(tab.Id)
-	t.leaveAccess(tab)
-	t.dropParts(tab.Id)
+	t.transferAccess(tab)
+	t.dropDependents(tab.Id)
 	t.tables.delete(tableKey(tab.Id))
 	t.tableNames.delete(nameKey(tab.Name, tab.Type))
 	t.changed(&pb.Change{Deleted: true, Entity: &pb.Change_Table{Table: tab}})

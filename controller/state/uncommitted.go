@@ -13,11 +13,11 @@ func (s *State) CheckUncommitted(w *pb.TableWrites) error {
 	for _, d := range w.Dead {
 		seg, err := s.chosenSegment(tab, d)
 		if err == nil {
-			_, err = alive(seg, d)
+			_, err = checkLive(seg, d)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	return s.keysStand(tab, w.Keys, 0)
+	return s.checkKeyConflicts(tab, w.Keys, 0)
 }

@@ -75,7 +75,7 @@ func (t *tx) recordUsage(c *pb.RecordUsage) error {
 		t.addUsage(pb.UsageSpan_USAGE_HOUR, max(min(r.Start, now.Unix()), 0), r) // the clock of a server may be ahead
 	}
 	for span := range pb.UsageSpan(usageSpans) {
-		t.boundUsage(span, now)
+		t.rollUpUsage(span, now)
 	}
 	return nil
 }
@@ -96,7 +96,7 @@ func (t *tx) addUsage(span pb.UsageSpan, at int64, r *pb.UsageRow) {
 	t.usage[span].set(key, sum)
 }
 
-// usageCrowded tells whether a period has maxUsageRows.
+// usageCrowded reports whether a period has maxUsageRows.
 func (t *tx) usageCrowded(span pb.UsageSpan, start int64) bool {
 	n := 0
 	for range t.usage[span].all(indexKey(uint64(start))) {
@@ -109,7 +109,7 @@ func (t *tx) usageCrowded(span pb.UsageSpan, start int64) bool {
 
 // stripUserUsage removes fields unknown to older voters, so that reports are accepted during an
 // upgrade.
-func spareUsers(report *pb.RecordUsage) {
+func stripUserUsage(report *pb.RecordUsage) {
 	for _, r := range report.GetRows() {
 		r.User, r.Roles = "", nil
 		if r.Counts != nil {
@@ -120,7 +120,7 @@ func spareUsers(report *pb.RecordUsage) {
 
 // rollUpUsage merges the oldest whole periods into the next granularity until the rest fits
 // usageBounds.
-func (t *tx) boundUsage(span pb.UsageSpan, now time.Time) {
+func (t *tx) rollUpUsage(span pb.UsageSpan, now time.Time) {
 	bound, leaving := usageBounds[span], int64(-1)
 	for key, r := range t.usage[span].all("") { // safe to modify: the map is persistent
 		old := bound.age > 0 && now.Sub(api.UsageEnd(r)) > bound.age

@@ -44,7 +44,7 @@ const WithAncestors = 6
 const withAudit = 6
 
 // withContinueOnError is the version that adds Table.LenientFrom.
-const withLenience = 6
+const withContinueOnError = 6
 
 // withBackfill is the version in which tables with a stream take batch loads.
 const withBackfill = 6
@@ -292,9 +292,9 @@ var fields = map[protoreflect.FullName]uint32{
 	"alluvium.v1.Segment.kms_key":                  0,
 	"alluvium.v1.Segment.file_of":                  withBackups,
 	"alluvium.v1.SnapshotRecord.backup":            withBackups,
-	"alluvium.v1.Table.lenient_from":               withLenience,
-	"alluvium.v1.CreateTable.lenient":              withLenience,
-	"alluvium.v1.ChangeTable.lenient":              withLenience,
+	"alluvium.v1.Table.lenient_from":               withContinueOnError,
+	"alluvium.v1.CreateTable.lenient":              withContinueOnError,
+	"alluvium.v1.ChangeTable.lenient":              withContinueOnError,
 	"alluvium.v1.BeginLoad.beside_stream":          withBackfill,
 	"alluvium.v1.Table.lineage":                    withBackups,
 
@@ -344,10 +344,10 @@ func Kind(cmd *pb.Command) string {
 // false, with cmd.Version set to the required version, if level is too low.
 func SetVersion(cmd *pb.Command, level uint32) bool {
 	if level < withReplicas {
-		spareKeys(cmd)
+		stripKeys(cmd)
 	}
 	if level < withAudit {
-		spareUsers(cmd.GetRecordUsage())
+		stripUserUsage(cmd.GetRecordUsage())
 	}
 	cmd.Version = 1
 	for i, v := range commands[protoreflect.Name(Kind(cmd))] {
@@ -355,7 +355,7 @@ func SetVersion(cmd *pb.Command, level uint32) bool {
 			cmd.Version = v
 		}
 	}
-	cmd.Version = max(cmd.Version, fieldsNeed(cmd.ProtoReflect()), valuesNeed(cmd))
+	cmd.Version = max(cmd.Version, versionForFields(cmd.ProtoReflect()), versionForValues(cmd))
 	for _, part := range cmd.GetBatch().GetCommands() {
 		SetVersion(part, level)
 		cmd.Version = max(cmd.Version, part.Version)
@@ -365,7 +365,7 @@ func SetVersion(cmd *pb.Command, level uint32) bool {
 
 // stripKeys omits the keys of a table without foreign keys, so that DDL works during an upgrade.
 // checkForeignKeys treats missing key metadata as unknown and accepts it.
-func spareKeys(cmd *pb.Command) {
+func stripKeys(cmd *pb.Command) {
 	spare := func(k **pb.TableKeys) {
 		if len((*k).GetReferences()) == 0 {
 			*k = nil
@@ -384,7 +384,7 @@ func spareKeys(cmd *pb.Command) {
 }
 
 // versionForValues returns the version required by specific field values in cmd.
-func valuesNeed(cmd *pb.Command) uint32 {
+func versionForValues(cmd *pb.Command) uint32 {
 	if whole := cmd.GetJoinParts(); whole != nil {
 		return whole.Version
 	}
@@ -394,7 +394,7 @@ func valuesNeed(cmd *pb.Command) uint32 {
 	if cmd.GetBeginJob().GetJob().GetKind() == api.JobWipe {
 		return WithErasure
 	}
-	if aboutAccess(cmd.GetPutObject().GetObject()) {
+	if isAccessObject(cmd.GetPutObject().GetObject()) {
 		return WithPrivileges
 	}
 	if slices.Contains(cmd.GetResumePartitions().GetPartitions(), api.WritePartition) { // abandons rows written by SQL
@@ -408,9 +408,9 @@ func valuesNeed(cmd *pb.Command) uint32 {
 	return 0
 }
 
-// fieldsNeed returns the newest version of the fields that are set in a message
+// versionForFields returns the newest version of the fields that are set in a message
 // and those in it.
-func fieldsNeed(m protoreflect.Message) uint32 {
+func versionForFields(m protoreflect.Message) uint32 {
 	need := uint32(0)
 	if !versioned()[m.Descriptor().FullName()] {
 		return need
@@ -421,10 +421,10 @@ func fieldsNeed(m protoreflect.Message) uint32 {
 		case f.Message() == nil || f.IsMap():
 		case f.IsList():
 			for i := range v.List().Len() {
-				need = max(need, fieldsNeed(v.List().Get(i).Message()))
+				need = max(need, versionForFields(v.List().Get(i).Message()))
 			}
 		default:
-			need = max(need, fieldsNeed(v.Message()))
+			need = max(need, versionForFields(v.Message()))
 		}
 		return true
 	})
@@ -494,7 +494,7 @@ func CheckVersion(index uint64, cmd *pb.Command) error {
 }
 
 // observeVersion tracks the highest command version, which becomes the snapshot version.
-func (s *State) saw(cmd *pb.Command) {
+func (s *State) observeVersion(cmd *pb.Command) {
 	if cmd.Version > s.version {
 		s.version, s.release = cmd.Version, cmd.Release
 	}

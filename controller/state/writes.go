@@ -29,7 +29,7 @@ func (s *State) TableBlocks(tableID uint32) iter.Seq[*pb.WriteBlock] {
 }
 
 // blockPartition returns a dummy segment that identifies the partition of b.
-func blockPlace(b *pb.WriteBlock) *pb.Segment {
+func blockPartition(b *pb.WriteBlock) *pb.Segment {
 	return &pb.Segment{TableId: b.TableId, Partition: api.WritePartition}
 }
 
@@ -39,7 +39,7 @@ func (i Interest) blocks(s *State) iter.Seq[*pb.WriteBlock] {
 		last, wanted := uint32(0), false
 		for b := range s.blocks.values("") {
 			if b.TableId != last {
-				last, wanted = b.TableId, s.consumes(i.Server, blockPlace(b))
+				last, wanted = b.TableId, s.consumes(i.Server, blockPartition(b))
 			}
 			if wanted && !yield(b) {
 				return
@@ -50,7 +50,7 @@ func (i Interest) blocks(s *State) iter.Seq[*pb.WriteBlock] {
 
 // commitWrites atomically publishes the writes of transactions. It is idempotent.
 func (t *tx) commitWrites(c *pb.CommitWrites) error {
-	if t.wrote(c) {
+	if t.deduplicate(c) {
 		return nil
 	}
 	if done, err := t.beginCommit(c); done || err != nil {
@@ -68,13 +68,13 @@ func (t *tx) commitWrites(c *pb.CommitWrites) error {
 }
 
 // deduplicate reports whether c was already applied, and otherwise records it.
-func (t *tx) wrote(c *pb.CommitWrites) bool {
+func (t *tx) deduplicate(c *pb.CommitWrites) bool {
 	if c.Writer == "" {
 		return false // deduplicated by Command.Key instead
 	}
 	old, _ := t.writers.get(c.Writer)
 	if old == nil {
-		t.forgetWriters()
+		t.evictWriters()
 		old = &pb.Writer{Id: c.Writer}
 	}
 	at, known := slices.BinarySearch(old.Applied, c.Number)
@@ -88,7 +88,7 @@ func (t *tx) wrote(c *pb.CommitWrites) bool {
 }
 
 // evictWriters evicts the least recently active writers until another fits.
-func (t *tx) forgetWriters() {
+func (t *tx) evictWriters() {
 	for t.writers.len() >= maxWriters {
 		oldest := slices.MinFunc(slices.Collect(t.writers.values("")), func(a, b *pb.Writer) int {
 			return cmp.Or(cmp.Compare(a.TimeMicros, b.TimeMicros), cmp.Compare(a.Id, b.Id))
@@ -104,7 +104,7 @@ func (t *tx) write(w *pb.TableWrites) error {
 	case tab == nil:
 		return notFound("table with id %d does not exist", w.TableId)
 	case t.recordsLateRows(tab, w):
-		return t.kill(tab, w.Dead)
+		return t.markDeleted(tab, w.Dead)
 	case t.streamOnly(tab):
 		return invalid("table %q is populated from a stream and does not accept writes", tab.Name)
 	case tab.Disabled.GetCode() == api.TableLocked:
@@ -117,20 +117,20 @@ func (t *tx) write(w *pb.TableWrites) error {
 	if w.Horizon != nil {
 		return t.moveHorizon(tab, w.Horizon)
 	}
-	if err := knowsReferrers(tab, w); err != nil {
+	if err := checkReferrersKnown(tab, w); err != nil {
 		return err
 	}
-	if err := t.holds(tab, w.Held); err != nil {
+	if err := t.checkReadSet(tab, w.Held); err != nil {
 		return err
 	}
-	if err := t.keysStand(tab, w.Keys, t.own[tab.Id]); err != nil {
+	if err := t.checkKeyConflicts(tab, w.Keys, t.own[tab.Id]); err != nil {
 		return err
 	}
 	if w.Truncate && !tab.Temporal {
 		t.truncate(tab)
 	}
-	old, fresh := divideDead(w)
-	if err := t.kill(tab, t.placed(tab, old)); err != nil {
+	old, fresh := splitDeletes(w)
+	if err := t.markDeleted(tab, t.resolveBlockDeletes(tab, old)); err != nil {
 		return err
 	}
 	p := t.Partition(tab.Id, api.WritePartition)
@@ -145,10 +145,10 @@ func (t *tx) write(w *pb.TableWrites) error {
 		return conflict("table %q has no servers ready to accept rows yet", tab.Name)
 	}
 	p = clone(p)
-	if err := t.feed(tab, p, w.Fed); err != nil {
+	if err := t.advanceOffsets(tab, p, w.Fed); err != nil {
 		return err
 	}
-	t.claimKeys(tab, p, w.Keys)
+	t.recordKeys(tab, p, w.Keys)
 	for _, in := range w.Blocks {
 		if in.SchemaVersion != tab.SchemaVersion {
 			return conflict("the columns of table %q were modified concurrently", tab.Name)
@@ -179,7 +179,7 @@ func (t *tx) write(w *pb.TableWrites) error {
 	if tab.Temporal {
 		return t.recordWrites(tab, w, first)
 	}
-	return t.killFresh(tab, fresh)
+	return t.deleteNewRows(tab, fresh)
 }
 
 // releaseBlocks drops the blocks of a segment that is now durable or deleted.
@@ -218,11 +218,11 @@ func (t *tx) dropBlocks(tableID uint32, from, to uint64) {
 
 // streamOnly reports whether a table gets its rows from a stream, without commits in the log.
 func (t *tx) streamOnly(tab *pb.Table) bool {
-	return tab.Type != "OFFLINE" && !tab.Temporal && !t.takesBoth(tab) || t.OtherHalf(tab) != nil
+	return tab.Type != "OFFLINE" && !tab.Temporal && !t.hasWritePartition(tab) || t.OtherHalf(tab) != nil
 }
 
 // hasWritePartition reports whether a table accepts SQL writes even if it has a stream.
-func (t *tx) takesBoth(tab *pb.Table) bool {
+func (t *tx) hasWritePartition(tab *pb.Table) bool {
 	return t.cmd.Version >= withHorizons && t.Partition(tab.Id, api.WritePartition) != nil
 }
 
@@ -236,8 +236,8 @@ func (t *tx) skipLost(next *pb.Segment) {
 
 // checkWriteGap rejects a gap in the write partition unless an operator requested it, because the
 // rows were acknowledged.
-func mayLose(seg *pb.Segment, r *pb.EndSegmentRequest, wish *pb.PartitionResume) error {
-	if seg.Partition != api.WritePartition || r.Gap == nil || wish != nil {
+func checkWriteGap(seg *pb.Segment, r *pb.EndSegmentRequest, resume *pb.PartitionResume) error {
+	if seg.Partition != api.WritePartition || r.Gap == nil || resume != nil {
 		return nil
 	}
 	return conflict("segment %s: cannot skip committed rows %s to %s because they have not been marked as lost", seg.Name, r.Gap.FromText, r.Gap.ToText)

@@ -144,7 +144,7 @@ func Next(st *state.State, r *pb.LeaseUnitsRequest, now time.Time) (begin []*pb.
 		}
 		for i, u := range Standing(st, job, plan) {
 			forgotten := u.Status == Running && u.Worker == r.InstanceId && !slices.Contains(r.Working, u.Load)
-			if !forgotten && !u.ready(now) || !stands(st, &plan.Units[i]) { // an attempt with stale inputs is left to expire
+			if !forgotten && !u.ready(now) || !inputsValid(st, &plan.Units[i]) { // an attempt with stale inputs is left to expire
 				continue
 			}
 			cmd := plan.Units[i].begin(job, i, r.InstanceId)

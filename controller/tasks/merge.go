@@ -36,16 +36,16 @@ const (
 	// the handoff.
 	mergeAge = 10 * time.Minute
 	// minMergeInputs is the minimum number of inputs, unless no later segment can join them.
-	mergeFew = 8
+	minMergeInputs = 8
 	// mergeSpan limits the time range of a merged segment, as does a tenth of the retention,
 	// because retention drops whole segments. Temporal tables have no limit.
 	mergeSpan = 24 * time.Hour
 	// mergeRows and mergeBytes limit the output, and maxMergeInputs the number of inputs.
-	mergeRows  = 5_000_000
-	mergeBytes = 512 << 20
-	mergeMany  = 100
+	mergeRows      = 5_000_000
+	mergeBytes     = 512 << 20
+	maxMergeInputs = 100
 	// maxSubtasks is the default limit on subtasks per run.
-	maxUnits = 16
+	maxSubtasks = 16
 )
 
 // mergeSettings are the worker's parameters for a merge.
@@ -57,7 +57,7 @@ type mergeSettings struct {
 }
 
 func planMerge(s *Scope) ([]Unit, error) {
-	p := &merger{s: s, most: s.Settings.Whole(schema.TaskMaxUnits, maxUnits)}
+	p := &merger{s: s, most: s.Settings.Whole(schema.TaskMaxUnits, maxSubtasks)}
 	levels := mergeLevels(s.Settings)
 	if s.Def.Config.Together() && slices.ContainsFunc(levels, func(l mergeLevel) bool { return l.rollUp }) {
 		return nil, fmt.Errorf("table %q: upsert and dedup tables cannot be rolled up", s.Def.Name)
@@ -204,7 +204,7 @@ func (p *merger) grow(run []*pb.Segment) {
 			from += w.at + 1 // skip past a segment that the merge would not double
 			continue
 		}
-		if to-from >= mergeFew || w.past && to-from > 1 {
+		if to-from >= minMergeInputs || w.past && to-from > 1 {
 			p.add(run[from:to], mergeSettings{})
 		}
 		from = to
@@ -231,7 +231,7 @@ func (w *window) take(seg *pb.Segment) bool {
 		oldest, newest = min(oldest, w.oldest), max(newest, w.newest)
 	}
 	w.past = w.n > 0 && newest-oldest > w.span.Microseconds()
-	if w.past || w.n == mergeMany || w.rows+seg.Rows > mergeRows || w.bytes+seg.Bytes > mergeBytes {
+	if w.past || w.n == maxMergeInputs || w.rows+seg.Rows > mergeRows || w.bytes+seg.Bytes > mergeBytes {
 		return false
 	}
 	if seg.Rows > w.largest {
@@ -308,7 +308,7 @@ func (p *merger) level(levels []mergeLevel, at int) {
 			b, ok := p.bucketOf(seg, l)
 			fits := ok && rank(seg) <= at && seg.Rows <= l.rows
 			between := !fits && p.inPlace(seg) // it separates its neighbors
-			if len(list) > 0 && (!ok || between || b != bucket || rows+seg.Rows > l.rows || len(list) == mergeMany) {
+			if len(list) > 0 && (!ok || between || b != bucket || rows+seg.Rows > l.rows || len(list) == maxMergeInputs) {
 				flush(list)
 				list, rows = nil, 0
 			}

@@ -17,7 +17,7 @@ func TestTemporalSegmentsGrowForYears(t *testing.T) {
 	f := func(temporal bool, want int) {
 		t.Helper()
 		def := &schema.Table{Schema: &schema.Schema{}, Config: &schema.TableConfig{}}
-		p := &merger{s: &Scope{Table: &pb.Table{Id: 1, Temporal: temporal}, Def: def}, most: maxUnits}
+		p := &merger{s: &Scope{Table: &pb.Table{Id: 1, Temporal: temporal}, Def: def}, most: maxSubtasks}
 		p.grow(run)
 		got := 0
 		for _, u := range p.units {
@@ -37,7 +37,7 @@ func TestSlowTablesMerge(t *testing.T) {
 	for i := range 12 {
 		run = append(run, &pb.Segment{Name: fmt.Sprint("s", i), Rows: 1000, EndedMicros: day(1) + int64(i)*6*3600*1e6})
 	}
-	p := &merger{s: &Scope{Table: &pb.Table{Id: 1}, Def: &schema.Table{Schema: &schema.Schema{}, Config: &schema.TableConfig{}}}, most: maxUnits}
+	p := &merger{s: &Scope{Table: &pb.Table{Id: 1}, Def: &schema.Table{Schema: &schema.Schema{}, Config: &schema.TableConfig{}}}, most: maxSubtasks}
 	p.grow(run)
 	if len(p.units) != 2 || len(p.units[0].Replaces) != 5 || len(p.units[1].Replaces) != 5 {
 		t.Errorf("want two merges of five segments, which span a day; the rest waits: %+v, %v", p.units, p.err)

@@ -13,7 +13,7 @@ import (
 )
 
 // idleCheckInterval is how often tables without segment changes are checked.
-const restingTables = 10 * time.Minute
+const idleCheckInterval = 10 * time.Minute
 
 // Planner finds the tasks that are due. It holds soft state on the leader in order to skip
 // unchanged tables. It is safe for concurrent use.
@@ -21,13 +21,13 @@ type Planner struct {
 	// Sealed is passed on as Scope.Sealed. Set it before calling Due.
 	Sealed func(tab *pb.Table, before, late int64) bool
 
-	mu     sync.Mutex
-	last   *state.State          // state in the previous pass
-	looked map[uint32]time.Time  // last check, by table
-	turn   map[uint32]string     // by table, the type of task that began last
-	runs   map[subject]time.Time // when each schedule was last evaluated
-	notes  map[subject]Note
-	defs   map[uint32]*definition // of tables
+	mu      sync.Mutex
+	last    *state.State          // state in the previous pass
+	checked map[uint32]time.Time  // last check, by table
+	turn    map[uint32]string     // by table, the type of task that began last
+	runs    map[subject]time.Time // when each schedule was last evaluated
+	notes   map[subject]Note
+	defs    map[uint32]*definition // of tables
 }
 
 // subject is a type of task for a table, or for the cluster.
@@ -50,7 +50,7 @@ type Note struct {
 
 // NewPlanner returns an empty Planner.
 func NewPlanner() *Planner {
-	return &Planner{looked: map[uint32]time.Time{}, turn: map[uint32]string{}, runs: map[subject]time.Time{}, notes: map[subject]Note{}, defs: map[uint32]*definition{}}
+	return &Planner{checked: map[uint32]time.Time{}, turn: map[uint32]string{}, runs: map[subject]time.Time{}, notes: map[subject]Note{}, defs: map[uint32]*definition{}}
 }
 
 // LastCheck returns the outcome of the last planning attempt for a task type and table.
@@ -93,12 +93,12 @@ func (p *Planner) Due(st *state.State, now time.Time) (out []*pb.Job) {
 		if d := p.defs[tab.Id]; encrypts && d != nil && d.msg != tab { // its key may have changed or become available
 			changed[tab.Id] = true
 		}
-		resting := !changed[tab.Id] && now.Sub(p.looked[tab.Id]) < restingTables
+		idle := !changed[tab.Id] && now.Sub(p.checked[tab.Id]) < idleCheckInterval
 		if locked[Lock(tab.Id)] {
-			p.looked[tab.Id] = time.Time{} // recheck when that job ends
+			p.checked[tab.Id] = time.Time{} // recheck when that job ends
 			continue
 		}
-		if job := p.look(st, tab, now, resting); job != nil {
+		if job := p.nextJob(st, tab, now, idle); job != nil {
 			out = append(out, job)
 		}
 	}
@@ -116,13 +116,13 @@ func (p *Planner) Due(st *state.State, now time.Time) (out []*pb.Job) {
 
 // nextJob returns a job for a table, or nil. Task types are tried round-robin, so that one that
 // always has work or always fails cannot starve the others.
-func (p *Planner) look(st *state.State, tab *pb.Table, now time.Time, resting bool) *pb.Job {
+func (p *Planner) nextJob(st *state.State, tab *pb.Table, now time.Time, idle bool) *pb.Job {
 	def := p.define(tab)
 	if def == nil {
 		return nil // config from a newer release
 	}
-	if !resting {
-		p.looked[tab.Id] = now
+	if !idle {
+		p.checked[tab.Id] = now
 	}
 	kinds := Names()
 	next := slices.Index(kinds, p.turn[tab.Id]) + 1
@@ -136,7 +136,7 @@ func (p *Planner) look(st *state.State, tab *pb.Table, now time.Time, resting bo
 			if !p.scheduled(kind, tab.Id, when, now) {
 				continue
 			}
-		} else if resting {
+		} else if idle {
 			continue
 		}
 		if job := p.plan(t, s); job != nil {
@@ -210,7 +210,7 @@ func (p *Planner) Forget(st *state.State) {
 	defer p.mu.Unlock()
 	gone := func(table uint32) bool { return table != 0 && st.Table(table) == nil }
 	maps.DeleteFunc(p.defs, func(id uint32, _ *definition) bool { return gone(id) })
-	maps.DeleteFunc(p.looked, func(id uint32, _ time.Time) bool { return gone(id) })
+	maps.DeleteFunc(p.checked, func(id uint32, _ time.Time) bool { return gone(id) })
 	maps.DeleteFunc(p.turn, func(id uint32, _ string) bool { return gone(id) })
 	maps.DeleteFunc(p.notes, func(s subject, _ Note) bool { return gone(s.table) })
 	maps.DeleteFunc(p.runs, func(s subject, _ time.Time) bool { return gone(s.table) })

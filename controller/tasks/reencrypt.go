@@ -44,7 +44,7 @@ func planReencrypt(s *Scope) ([]Unit, error) {
 		}
 	}
 	units := Rewrite(s.Table.Id, old, nil)
-	return units[:min(len(units), s.Settings.Whole(schema.TaskMaxUnits, maxUnits))], nil
+	return units[:min(len(units), s.Settings.Whole(schema.TaskMaxUnits, maxSubtasks))], nil
 }
 
 // encryptedAs reports whether seg matches e, which has been in effect from since (Unix

@@ -20,8 +20,8 @@ func init() {
 
 // Limits of one rewrite subtask.
 const (
-	rewriteMany  = 16
-	rewriteBytes = 256 << 20
+	maxRewriteInputs = 16
+	rewriteBytes     = 256 << 20
 )
 
 func planRefresh(s *Scope) ([]Unit, error) {
@@ -36,7 +36,7 @@ func planRefresh(s *Scope) ([]Unit, error) {
 		}
 	}
 	units := Rewrite(s.Table.Id, old, nil)
-	return units[:min(len(units), s.Settings.Whole(schema.TaskMaxUnits, maxUnits))], nil
+	return units[:min(len(units), s.Settings.Whole(schema.TaskMaxUnits, maxSubtasks))], nil
 }
 
 // borrowedKey reports whether seg shares another table's file whose S3 encryption may differ from
@@ -51,7 +51,7 @@ func borrowedKey(seg *pb.Segment, e schema.Encryption) bool {
 func Rewrite(table uint32, segs []*pb.Segment, settings json.RawMessage) (out []Unit) {
 	for i, seg := range segs {
 		n := len(out)
-		if n == 0 || ofOtherSource(segs[i-1], seg) || len(out[n-1].Replaces) == rewriteMany || out[n-1].Bytes+seg.Bytes > rewriteBytes {
+		if n == 0 || ofOtherSource(segs[i-1], seg) || len(out[n-1].Replaces) == maxRewriteInputs || out[n-1].Bytes+seg.Bytes > rewriteBytes {
 			out = append(out, Unit{Table: table, Settings: settings})
 			n++
 		}

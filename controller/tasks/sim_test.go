@@ -188,7 +188,7 @@ func (s *sim) leader() {
 	}
 	for job := range s.st.Jobs() {
 		if job.Status == pb.JobStatus_JOB_RUNNING {
-			s.tend(job)
+			s.advance(job)
 		}
 	}
 	for l := range s.st.Loads() {
@@ -211,7 +211,7 @@ func (s *sim) leader() {
 }
 
 // advance runs the leader's step for one task.
-func (s *sim) tend(job *pb.Job) {
+func (s *sim) advance(job *pb.Job) {
 	plan, err := PlanOf(job)
 	if err != nil {
 		s.fail("%v", err)
@@ -390,7 +390,7 @@ func (s *sim) atRest() {
 			s.fail("%s is left over", seg.Name)
 		}
 	}
-	if n := s.st.NumSegments(); n > partitions*(4*mergeFew) {
+	if n := s.st.NumSegments(); n > partitions*(4*minMergeInputs) {
 		s.fail("%d segments are left", n)
 	}
 }

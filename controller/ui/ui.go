@@ -42,7 +42,7 @@ func handler(files fs.FS) http.Handler {
 		root = files
 	}
 	static := http.StripPrefix(Prefix, http.FileServerFS(filesOnly{root}))
-	packed := &compressed{root: root}
+	packed := &gzipCache{root: root}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !strings.HasPrefix(r.URL.Path, assets) {
 			serveIndex(w, root)
@@ -58,14 +58,14 @@ func handler(files fs.FS) http.Handler {
 }
 
 // gzipCache caches gzipped assets. They are few and immutable, so it never evicts.
-type compressed struct {
+type gzipCache struct {
 	root  fs.FS
 	files sync.Map // of []byte, by name
 }
 
 // serve responds with a gzipped file. It returns false if the client does not accept gzip or the
 // file does not exist.
-func (c *compressed) serve(w http.ResponseWriter, r *http.Request) bool {
+func (c *gzipCache) serve(w http.ResponseWriter, r *http.Request) bool {
 	if accepted := r.Header.Get("Accept-Encoding"); !strings.Contains(accepted, "gzip") || strings.Contains(accepted, "gzip;") {
 		return false
 	}

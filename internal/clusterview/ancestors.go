@@ -17,14 +17,14 @@ type ancestor struct {
 }
 
 // commitHistory holds a table's inherited and own commits.
-type past struct {
+type commitHistory struct {
 	parts []ancestor // the oldest first, and last the table itself
-	turns
+	commitEvents
 }
 
 // link rebuilds the commit history of t, which the builder must own.
 func (b *builder) link(t *Table, own tableCommits) {
-	t.past = past{}
+	t.past = commitHistory{}
 	for _, a := range t.msg.GetAncestors() {
 		t.past.add(b.commits.of[a.TableId], a.Last)
 		b.commits.inherited = max(b.commits.inherited, a.Last)
@@ -32,7 +32,7 @@ func (b *builder) link(t *Table, own tableCommits) {
 	t.past.add(own, math.MaxUint64)
 }
 
-func (p *past) add(c tableCommits, last uint64) {
+func (p *commitHistory) add(c tableCommits, last uint64) {
 	p.parts = append(p.parts, ancestor{c, last})
 	p.rollbacks = appendUpTo(p.rollbacks, c.rollbacks, func(r Rollback) bool { return r.Commit > last })
 	p.schemas = appendUpTo(p.schemas, c.schemas, func(s schemaCommit) bool { return s.commit > last })

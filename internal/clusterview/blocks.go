@@ -81,6 +81,6 @@ func (t *Table) Alike(o *Table) bool {
 }
 
 // isRowWrite reports whether c only records written rows or commits.
-func written(c *pb.Change) bool {
+func isRowWrite(c *pb.Change) bool {
 	return c.GetWriteBlock() != nil || c.GetCommit() != nil || c.GetCommitRun() != nil || c.GetPartition().GetId() == api.WritePartition && c.GetPartition().GetWritten() > 0
 }

@@ -56,11 +56,11 @@ type commits struct {
 type tableCommits struct {
 	runs []tableRun // ascending
 	m    treemap.Map[commitKey, tableCommit]
-	turns
+	commitEvents
 }
 
 // commitEvents lists a table's commits that did more than add rows, in ascending order.
-type turns struct {
+type commitEvents struct {
 	rollbacks []Rollback
 	schemas   []schemaCommit
 	// erasures holds the numbers of ERASE commits.
@@ -84,7 +84,7 @@ func keyOfCommit(c *pb.Commit) commitKey {
 }
 
 // addCommit indexes a commit. Tables that arrive later are linked to it then.
-func (b *builder) committed(c *pb.Commit) {
+func (b *builder) addCommit(c *pb.Commit) {
 	n := b.nextCommits(c.Number)
 	b.unlinked = b.unlinked || c.Number <= n.inherited
 	n.all = n.all.Set(keyOfCommit(c), c)
@@ -92,8 +92,8 @@ func (b *builder) committed(c *pb.Commit) {
 		t, key := n.of[tc.TableId], keyOfCommit(c)
 		key.end = tc.EndSeq
 		t.m = t.m.Set(key, tableCommit{tc, c})
-		t.turned(&pb.CommitMark{Number: c.Number, FirstSeq: tc.FirstSeq, SchemaVersion: tc.SchemaVersion, Rollback: tc.Rollback, Erased: tc.Removal.GetErased()})
-		b.keepCommits(&n, tc.TableId, t)
+		t.recordEvents(&pb.CommitMark{Number: c.Number, FirstSeq: tc.FirstSeq, SchemaVersion: tc.SchemaVersion, Rollback: tc.Rollback, Erased: tc.Removal.GetErased()})
+		b.setTableCommits(&n, tc.TableId, t)
 	}
 	b.commits = n
 }
@@ -108,7 +108,7 @@ func (b *builder) nextCommits(number uint64) commits {
 	return n
 }
 
-func (b *builder) keepCommits(n *commits, table uint32, t tableCommits) {
+func (b *builder) setTableCommits(n *commits, table uint32, t tableCommits) {
 	n.of[table] = t
 	if b.Tables[table] != nil {
 		b.link(b.table(table), t)
@@ -116,7 +116,7 @@ func (b *builder) keepCommits(n *commits, table uint32, t tableCommits) {
 }
 
 // recordEvents records a commit's rollback, erasure or schema change. It is idempotent.
-func (t *tableCommits) turned(m *pb.CommitMark) {
+func (t *tableCommits) recordEvents(m *pb.CommitMark) {
 	if last := len(t.rollbacks) - 1; m.Rollback > 0 && (last < 0 || t.rollbacks[last].Commit < m.Number) {
 		back := Rollback{Commit: m.Number, To: m.Rollback, FirstSeq: m.FirstSeq}
 		if m.Rollback == api.BackToNothing {

@@ -200,7 +200,7 @@ func TestUnreadableTableIsVisible(t *testing.T) {
 }
 
 // OnDeleted runs before the deletion is published.
-func TestDeletionsAreToldFirst(t *testing.T) {
+func TestOnDeletedPrecedesPublish(t *testing.T) {
 	v := New("i", quiet())
 	told := 0
 	v.OnDeleted(func(s *pb.Segment) {

@@ -12,8 +12,8 @@ import (
 
 // segments indexes a table's segments by name and position, in persistent maps.
 type segments struct {
-	byName  treemap.Map[name, *pb.Segment]
-	byPlace treemap.Map[place, *pb.Segment]
+	byName     treemap.Map[name, *pb.Segment]
+	byPosition treemap.Map[position, *pb.Segment]
 }
 
 type name string
@@ -22,29 +22,29 @@ type name string
 func (n name) Compare(o name) int { return strings.Compare(string(n), string(o)) }
 
 // position orders segments. The name breaks ties.
-type place struct {
+type position struct {
 	partition uint32
 	sequence  uint64
 	name      string
 }
 
 // Compare implements treemap.Key.
-func (p place) Compare(o place) int {
+func (p position) Compare(o position) int {
 	return cmp.Or(cmp.Compare(p.partition, o.partition), cmp.Compare(p.sequence, o.sequence), strings.Compare(p.name, o.name))
 }
 
-func placeOf(s *pb.Segment) place { return place{s.Partition, s.Sequence, s.Name} }
+func positionOf(s *pb.Segment) position { return position{s.Partition, s.Sequence, s.Name} }
 
 func (s *segments) put(seg *pb.Segment, deleted bool) {
-	if old, ok := s.byName.Get(name(seg.Name)); ok && (deleted || placeOf(old) != placeOf(seg)) {
-		s.byPlace = s.byPlace.Delete(placeOf(old))
+	if old, ok := s.byName.Get(name(seg.Name)); ok && (deleted || positionOf(old) != positionOf(seg)) {
+		s.byPosition = s.byPosition.Delete(positionOf(old))
 	}
 	if deleted {
 		s.byName = s.byName.Delete(name(seg.Name))
 		return
 	}
 	s.byName = s.byName.Set(name(seg.Name), seg)
-	s.byPlace = s.byPlace.Set(placeOf(seg), seg)
+	s.byPosition = s.byPosition.Set(positionOf(seg), seg)
 }
 
 // Segments iterates over the segments by name: for name, seg := range t.Segments.
@@ -71,7 +71,7 @@ func (t *Table) NumSegments() int { return t.segments.byName.Len() }
 // Sorted returns the segments by partition and sequence.
 func (t *Table) Sorted() []*pb.Segment {
 	out := make([]*pb.Segment, 0, t.NumSegments())
-	for _, seg := range t.segments.byPlace.All() {
+	for _, seg := range t.segments.byPosition.All() {
 		out = append(out, seg)
 	}
 	return out
@@ -89,7 +89,7 @@ func (t *Table) With(segs ...*pb.Segment) *Table {
 // From iterates over the segments of a partition from a sequence on.
 func (t *Table) From(partition uint32, sequence uint64) iter.Seq[*pb.Segment] {
 	return func(yield func(*pb.Segment) bool) {
-		for p, seg := range t.segments.byPlace.From(place{partition: partition, sequence: sequence}) {
+		for p, seg := range t.segments.byPosition.From(position{partition: partition, sequence: sequence}) {
 			if p.partition != partition || !yield(seg) {
 				return
 			}

@@ -32,8 +32,8 @@ type Table struct {
 	dead     uint64
 	history  *pb.TableHistory
 	blocks   blocks
-	writes   *pb.Segment // consuming segment of the write partition, or nil
-	past     past        // of a temporal table
+	writes   *pb.Segment   // consuming segment of the write partition, or nil
+	past     commitHistory // of a temporal table
 }
 
 // Lineage returns api.Lineage of the table.
@@ -174,7 +174,7 @@ func (s *State) apply(ev *pb.WatchEvent) *State {
 	b := builder{State: &n, ownTables: map[uint32]bool{}, ownParts: map[*Table]bool{}}
 	for _, c := range ev.Changes {
 		b.change(c)
-		if !written(c) {
+		if !isRowWrite(c) {
 			n.Steady = ev.Index
 		}
 	}
@@ -201,7 +201,7 @@ type builder struct {
 func (b *builder) change(c *pb.Change) {
 	switch e := c.Entity.(type) {
 	case *pb.Change_Table:
-		b.elsewhere(e.Table, c.Hidden)
+		b.updateStub(e.Table, c.Hidden)
 		b.tableChanged(e.Table, c.Deleted || c.Hidden)
 	case *pb.Change_Segment:
 		if t := b.tableFor(e.Segment.TableId, c.Deleted || c.Hidden); t != nil {
@@ -260,9 +260,9 @@ func (b *builder) change(c *pb.Change) {
 		}
 		put(b.Objects, e.Object.Id, e.Object, c.Deleted)
 	case *pb.Change_Commit:
-		b.committed(e.Commit)
+		b.addCommit(e.Commit)
 	case *pb.Change_CommitRun:
-		b.archived(e.CommitRun)
+		b.addRun(e.CommitRun)
 	case *pb.Change_History:
 		if t := b.tableFor(e.History.TableId, c.Deleted); t != nil {
 			t.history = e.History
@@ -326,7 +326,7 @@ func (b *builder) ownPartitions(t *Table) {
 }
 
 // updateStub adds or removes a table's entry in Elsewhere.
-func (b *builder) elsewhere(p *pb.Table, hidden bool) {
+func (b *builder) updateStub(p *pb.Table, hidden bool) {
 	if _, was := b.Elsewhere[p.Id]; !was && !hidden {
 		return
 	}

@@ -32,7 +32,7 @@ type View struct {
 	log      *slog.Logger
 	state    atomic.Pointer[State]
 	staleAt  atomic.Pointer[time.Time] // when the watch broke, nil while it runs
-	refused  atomic.Pointer[string]
+	mismatch atomic.Pointer[string]
 
 	// These are set before Run.
 	cluster   string
@@ -102,7 +102,7 @@ func (v *View) Stale() time.Duration {
 // MismatchReason returns the last ErrOtherCluster message, or "" if the view is following its
 // cluster.
 func (v *View) Refused() string {
-	if r := v.refused.Load(); r != nil {
+	if r := v.mismatch.Load(); r != nil {
 		return *r
 	}
 	return ""
@@ -171,7 +171,7 @@ func (v *View) Run(ctx context.Context, c api.Controller) {
 		if ctx.Err() != nil {
 			return
 		}
-		v.broke(err)
+		v.watchFailed(err)
 		select {
 		case <-time.After(backoff):
 		case <-ctx.Done():
@@ -185,7 +185,7 @@ func (v *View) Run(ctx context.Context, c api.Controller) {
 const reconnectGrace = 10 * time.Second
 
 // watchFailed records and logs the end of a watch.
-func (v *View) broke(err error) {
+func (v *View) watchFailed(err error) {
 	now := time.Now() // monotonic, in case the wall clock is changed
 	v.staleAt.CompareAndSwap(nil, &now)
 	level := slog.LevelInfo
@@ -194,7 +194,7 @@ func (v *View) broke(err error) {
 	}
 	if errors.Is(err, ErrOtherCluster) {
 		text := err.Error()
-		v.refused.Store(&text)
+		v.mismatch.Store(&text)
 	}
 	v.log.Log(context.Background(), level, "cluster state watch failed", "err", err, "index", v.State().Index)
 }
@@ -211,7 +211,7 @@ func (v *View) receive(in *receiver, ev *pb.WatchEvent) error {
 		if err := v.checkCluster(ev.ClusterId); err != nil && ev.ClusterId != "" {
 			return err
 		}
-		v.show(v.State().apply(ev), deletedSegments(nil, ev))
+		v.publish(v.State().apply(ev), deletedSegments(nil, ev))
 		return nil
 	}
 	if in.pending == nil {
@@ -232,11 +232,11 @@ func (v *View) receive(in *receiver, ev *pb.WatchEvent) error {
 		return fmt.Errorf("%w: it is at log index %d, but this instance has already seen index %d", ErrBehind, st.Index, now)
 	}
 	st.Synced = true
-	v.show(st, deleted)
+	v.publish(st, deleted)
 	return nil
 }
 
-// checkCluster refuses the state of another cluster, and that of a controller
+// checkCluster rejects the state of another cluster, and that of a controller
 // which does not know its cluster yet.
 func (v *View) checkCluster(id string) error {
 	want := v.cluster
@@ -259,9 +259,9 @@ func (v *View) mayJoinRecovered(st *State) bool {
 }
 
 // publish calls onDeleted and then publishes st.
-func (v *View) show(st *State, deleted []*pb.Segment) {
+func (v *View) publish(st *State, deleted []*pb.Segment) {
 	v.staleAt.Store(nil)
-	v.refused.Store(nil)
+	v.mismatch.Store(nil)
 	if v.onDeleted != nil {
 		for _, seg := range deleted {
 			v.onDeleted(seg)

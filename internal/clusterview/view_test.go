@@ -155,7 +155,7 @@ func TestViewExpectsItsCluster(t *testing.T) {
 	})
 }
 
-func TestDeletionsAreTold(t *testing.T) {
+func TestOnDeleted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var told []string
 		v, _ := follow(t, func(v *View) { v.OnDeleted(func(s *pb.Segment) { told = append(told, s.Name) }) },

@@ -106,7 +106,7 @@ func (m *Meter) AddFor(t *schema.Table, p resource.Payer, c *pb.UsageCounts) {
 // Report sends the accumulated usage to the controllers. If it fails, the next call retries.
 func (m *Meter) Report(ctx context.Context, propose Propose) error {
 	if err := m.send(ctx, propose); err != nil {
-		m.forgetBefore(m.now().Add(-MaxDelay))
+		m.dropBefore(m.now().Add(-MaxDelay))
 		return err
 	}
 	m.cut()
@@ -140,7 +140,7 @@ func (m *Meter) cut() {
 	}
 }
 
-func (m *Meter) forgetBefore(t time.Time) {
+func (m *Meter) dropBefore(t time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for at := range m.counts {

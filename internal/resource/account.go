@@ -38,7 +38,7 @@ func (a *Account) Take(n int64) error {
 		a.used.Add(-n)
 		return overLimit(now, a.limit)
 	}
-	if err := a.pool.take(a, n); err != nil {
+	if err := a.pool.reserve(a, n); err != nil {
 		a.used.Add(-n)
 		return err
 	}
@@ -53,7 +53,7 @@ func (a *Account) Give(n int64) {
 		return
 	}
 	a.used.Add(-n)
-	a.pool.give(n)
+	a.pool.release(n)
 }
 
 // Used returns the bytes that are held.

@@ -22,12 +22,12 @@ type Pool struct {
 	freed    chan struct{} // closed and replaced on a release if there are waiters
 	waiting  atomic.Int32
 	// reclaimTimeout is how long a statement waits for the victim's memory.
-	patience time.Duration
+	reclaimTimeout time.Duration
 }
 
 // NewPool returns a pool of size bytes.
 func NewPool(size int64) *Pool {
-	return &Pool{size: size, accounts: map[*Account]struct{}{}, freed: make(chan struct{}), patience: 5 * time.Second}
+	return &Pool{size: size, accounts: map[*Account]struct{}{}, freed: make(chan struct{}), reclaimTimeout: 5 * time.Second}
 }
 
 // Open returns a statement's account. A limit of 0 leaves only the pool's. end must cancel the
@@ -59,7 +59,7 @@ func (p *Pool) Used() int64 {
 	return p.used.Load()
 }
 
-func (p *Pool) take(a *Account, n int64) error {
+func (p *Pool) reserve(a *Account, n int64) error {
 	if p == nil {
 		return nil
 	}
@@ -67,17 +67,17 @@ func (p *Pool) take(a *Account, n int64) error {
 		return nil
 	}
 	p.used.Add(-n)
-	return p.makeRoom(a, n)
+	return p.reclaim(a, n)
 }
 
 // reclaim cancels the largest statement and waits for its memory. It fails if a is the largest.
-func (p *Pool) makeRoom(a *Account, n int64) error {
+func (p *Pool) reclaim(a *Account, n int64) error {
 	if a.Used() > p.size { // includes n
 		return p.overPool(a.Used())
 	}
 	p.waiting.Add(1)
 	defer p.waiting.Add(-1)
-	deadline := time.NewTimer(p.patience)
+	deadline := time.NewTimer(p.reclaimTimeout)
 	defer deadline.Stop()
 	for {
 		freed, largest := p.largest()
@@ -114,7 +114,7 @@ func (p *Pool) largest() (<-chan struct{}, *Account) {
 	return p.freed, most
 }
 
-func (p *Pool) give(n int64) {
+func (p *Pool) release(n int64) {
 	if p == nil {
 		return
 	}

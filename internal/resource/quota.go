@@ -92,7 +92,7 @@ func (q *Quota) term(term string) (err error) {
 		return fmt.Errorf("%q is not a name=value pair", term)
 	}
 	if pattern := map[string]*string{"user": &q.user, "role": &q.role, "table": &q.table, "tenant": &q.tenant}[key]; pattern != nil {
-		*pattern = plain(v)
+		*pattern = normalize(v)
 		return nil
 	}
 	if size := map[string]*int64{"memory": &q.Memory, "storage": &q.Storage}[key]; size != nil {
@@ -143,13 +143,13 @@ func parseAllowance(m Measure, text string) (Allowance, error) {
 
 // binds reports whether the quota applies to p.
 func (q *Quota) binds(p Payer) bool {
-	return like(plain(p.User), q.user) &&
-		(q.role == "" || slices.ContainsFunc(p.Roles, func(role string) bool { return like(plain(role), q.role) }))
+	return like(normalize(p.User), q.user) &&
+		(q.role == "" || slices.ContainsFunc(p.Roles, func(role string) bool { return like(normalize(role), q.role) }))
 }
 
 // covers reports whether the quota applies to a table.
 func (q *Quota) covers(at Place) bool {
-	return (q.table == "" || like(plain(at.Table), q.table)) && (q.tenant == "" || like(plain(at.Tenant), q.tenant))
+	return (q.table == "" || like(normalize(at.Table), q.table)) && (q.tenant == "" || like(normalize(at.Tenant), q.tenant))
 }
 
 // holder returns the user, table or tenant whose allowance is charged, or "" if it is shared.

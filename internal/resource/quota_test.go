@@ -23,7 +23,7 @@ func quotas(t *testing.T, values ...string) *Rules {
 	return r
 }
 
-func TestParseQuotaRefuses(t *testing.T) {
+func TestParseQuotaErrors(t *testing.T) {
 	for value, want := range map[string]string{
 		"cpu=1s/1m": "must name", "user=bob": "must set at least one limit", "user=bob; cpu=10s": "10s/1m", "user=bob; queries=0/s": "100/s", "user=bob; values=NaN/s": "1e9/1h",
 		"user=bob; memory=much": "size", "each=role; cpu=1s/s": `"each" must`, "user=bob; disk=1G": "unknown key", "user": "not a name=value",
@@ -43,7 +43,7 @@ func FuzzParseQuota(f *testing.F) {
 	})
 }
 
-func TestBudgets(t *testing.T) {
+func TestQuotaLimiter(t *testing.T) {
 	now := time.Unix(0, 0)
 	b := &Budgets{Now: func() time.Time { return now }, Brokers: func() int { return 2 }}
 	rules := quotas(t, "role=analyst; each=user; cpu=20s/1m", "tenant=shop; queries=4/s", "table=big*; bytes=2KB/1h")

@@ -37,10 +37,10 @@ func Divide(total int64) Budget {
 }
 
 // offHeapStep is the change in off-heap memory that triggers an update of the GC limit.
-const yieldStep = 64 << 20
+const offHeapStep = 64 << 20
 
 // gcLimit is the state of AdjustGCLimit.
-var yielded struct {
+var gcLimit struct {
 	sync.Mutex
 	from int64 // original limit; 0 until the first change
 	took int64 // off-heap bytes at the last change
@@ -48,20 +48,20 @@ var yielded struct {
 
 // AdjustGCLimit lowers Go's memory limit by the process's off-heap memory, by at most half, so that
 // their sum stays within the original limit. It is cheap if little has changed.
-func Yield() { yield(vfs.Beside()) }
+func Yield() { adjustGCLimit(vfs.Beside()) }
 
-func yield(n int64) {
-	yielded.Lock()
-	defer yielded.Unlock()
-	if d := n - yielded.took; d < yieldStep && d > -yieldStep {
+func adjustGCLimit(n int64) {
+	gcLimit.Lock()
+	defer gcLimit.Unlock()
+	if d := n - gcLimit.took; d < offHeapStep && d > -offHeapStep {
 		return
 	}
-	if yielded.from == 0 {
+	if gcLimit.from == 0 {
 		Process()
-		yielded.from = debug.SetMemoryLimit(-1)
+		gcLimit.from = debug.SetMemoryLimit(-1)
 	}
-	yielded.took = n
-	debug.SetMemoryLimit(max(yielded.from-n, yielded.from/2))
+	gcLimit.took = n
+	debug.SetMemoryLimit(max(gcLimit.from-n, gcLimit.from/2))
 }
 
 // Process returns the budget of this process, which follows from the machine, its

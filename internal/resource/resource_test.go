@@ -111,12 +111,12 @@ func TestPoolDoesNotWaitForEver(t *testing.T) {
 		if err := p.Open(nil, 0, func(error) {}).Take(200); sqlerr.Code(err) != sqlerr.OutOfMemory {
 			t.Errorf("%v", err)
 		}
-		if d := time.Since(start); d != p.patience {
+		if d := time.Since(start); d != p.reclaimTimeout {
 			t.Errorf("waited %v", d)
 		}
 		done := make(chan struct{})
 		close(done)
-		if err := p.Open(done, 0, func(error) {}).Take(200); sqlerr.Code(err) != sqlerr.OutOfMemory || time.Since(start) != p.patience {
+		if err := p.Open(done, 0, func(error) {}).Take(200); sqlerr.Code(err) != sqlerr.OutOfMemory || time.Since(start) != p.reclaimTimeout {
 			t.Errorf("a statement that is over still waits: %v", err)
 		}
 	})
@@ -137,18 +137,18 @@ func TestBytes(t *testing.T) {
 }
 
 // The GC limit shrinks and grows with off-heap memory.
-func TestYield(t *testing.T) {
+func TestAdjustGCLimit(t *testing.T) {
 	Process()
 	before := debug.SetMemoryLimit(-1)
 	defer debug.SetMemoryLimit(before)
 	f := func(beside, want int64) {
 		t.Helper()
-		if yield(beside); debug.SetMemoryLimit(-1) != want {
+		if adjustGCLimit(beside); debug.SetMemoryLimit(-1) != want {
 			t.Errorf("%d bytes beside the heap: the limit is %d, want %d", beside, debug.SetMemoryLimit(-1), want)
 		}
 	}
-	f(yieldStep-1, before)
-	f(yieldStep, before-yieldStep)
+	f(offHeapStep-1, before)
+	f(offHeapStep, before-offHeapStep)
 	f(before, before/2)
 	f(0, before)
 }

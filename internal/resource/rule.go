@@ -95,13 +95,13 @@ func (r *Rule) term(term string, lane bool) error {
 	}
 	switch key = strings.TrimSpace(key); {
 	case key == "user":
-		r.user = plain(v)
+		r.user = normalize(v)
 	case key == "application":
-		r.application = plain(v)
+		r.application = normalize(v)
 	case key == "text":
-		r.text = plain(v)
+		r.text = normalize(v)
 	case key == "shape":
-		r.shape = plainShape(v)
+		r.shape = normalizeShape(v)
 	case lane && (key == "slots" || key == "queue" || key == "rows"):
 		return r.number(key, v)
 	default:
@@ -129,17 +129,17 @@ func (r *Rule) number(key, v string) error {
 
 // Matches reports whether s satisfies all terms.
 func (r *Rule) Matches(s Statement) bool {
-	return like(plain(s.User), r.user) && like(plain(s.Application), r.application) &&
-		(r.text == "" || like(plain(s.Text), r.text)) &&
-		(r.shape == "" || s.Shape != nil && plainShape(s.Shape()) == r.shape) &&
+	return like(normalize(s.User), r.user) && like(normalize(s.Application), r.application) &&
+		(r.text == "" || like(normalize(s.Text), r.text)) &&
+		(r.shape == "" || s.Shape != nil && normalizeShape(s.Shape()) == r.shape) &&
 		(r.rows == 0 || s.Rows != nil && s.Rows() >= r.rows)
 }
 
 // normalizeShape is normalize, and also strips trailing semicolons.
-func plainShape(s string) string { return strings.TrimRight(plain(s), "; ") }
+func normalizeShape(s string) string { return strings.TrimRight(normalize(s), "; ") }
 
 // normalize lowercases s and collapses whitespace.
-func plain(s string) string { return strings.Join(strings.Fields(strings.ToLower(s)), " ") }
+func normalize(s string) string { return strings.Join(strings.Fields(strings.ToLower(s)), " ") }
 
 // like matches a pattern in which a star stands for any characters; an empty one
 // matches all.

@@ -91,7 +91,7 @@ func TestSpillFullDisk(t *testing.T) {
 	}
 }
 
-func TestPressed(t *testing.T) {
+func TestUnderPressure(t *testing.T) {
 	a := NewAccount(100)
 	if err := a.Take(40); err != nil {
 		t.Fatal(err)

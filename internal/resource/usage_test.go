@@ -36,16 +36,16 @@ func TestUsage(t *testing.T) {
 	}
 }
 
-func TestTurnsTellWaiting(t *testing.T) {
+func TestSchedulerReportsWaitTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		turns := NewTurns(1)
 		done := make(chan struct{})
-		turns.take(done, standing{})
+		turns.acquire(done, priority{})
 		go func() {
 			time.Sleep(20 * time.Millisecond)
-			turns.give()
+			turns.release()
 		}()
-		turns.take(done, standing{})
+		turns.acquire(done, priority{})
 		if w := turns.waitedFor(); w != 20*time.Millisecond {
 			t.Errorf("waited %s", w)
 		}

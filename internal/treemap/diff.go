@@ -5,7 +5,7 @@ import "iter"
 // Change is the difference between two maps at one key.
 type Change[V any] struct {
 	Old, New V
-	// Had and Has tell whether the key was there before, and is there now.
+	// Had and Has report whether the key was there before, and is there now.
 	Had, Has bool
 }
 
@@ -68,10 +68,10 @@ func newCursor[K Key[K], V any](root *node[K, V]) *cursor[K, V] {
 func (c *cursor[K, V]) descend(n *node[K, V]) {
 	for {
 		c.path = append(c.path, step[K, V]{n: n})
-		if n.kids == nil {
+		if n.children == nil {
 			return
 		}
-		n = n.kids[0]
+		n = n.children[0]
 	}
 }
 
@@ -83,16 +83,16 @@ func (c *cursor[K, V]) key() K { return c.leaf().n.keys[c.leaf().at] }
 
 func (c *cursor[K, V]) value() V { return c.leaf().n.vals[c.leaf().at] }
 
-func (c *cursor[K, V]) next() { c.pass(0) }
+func (c *cursor[K, V]) next() { c.skip(0) }
 
 // skip advances past the current subtree of the given height: 0 is the entry, 1 its leaf.
-func (c *cursor[K, V]) pass(height int) {
+func (c *cursor[K, V]) skip(height int) {
 	c.path = c.path[:len(c.path)-height]
 	for len(c.path) > 0 {
 		s := c.leaf()
 		if s.at++; s.at < len(s.n.keys) {
-			if s.n.kids != nil {
-				c.descend(s.n.kids[s.at])
+			if s.n.children != nil {
+				c.descend(s.n.children[s.at])
 			}
 			return
 		}
@@ -125,7 +125,7 @@ func skipShared[K Key[K], V any](a, b *cursor[K, V]) {
 		if shared == 0 {
 			return
 		}
-		a.pass(shared)
-		b.pass(shared)
+		a.skip(shared)
+		b.skip(shared)
 	}
 }

@@ -34,9 +34,9 @@ type Map[K Key[K], V any] struct {
 // node is a leaf with values or an inner node with children. In an inner node, keys[i] is a lower
 // bound on the keys under children[i].
 type node[K Key[K], V any] struct {
-	keys []K
-	vals []V
-	kids []*node[K, V]
+	keys     []K
+	vals     []V
+	children []*node[K, V]
 }
 
 // search returns the position of the first key that is not below k, and whether
@@ -58,7 +58,7 @@ func (n *node[K, V]) search(k K) (int, bool) {
 }
 
 // childIndex returns the index of the child that covers k.
-func (n *node[K, V]) kidOf(k K) int {
+func (n *node[K, V]) childIndex(k K) int {
 	i, found := n.search(k)
 	if !found && i > 0 {
 		i--
@@ -69,14 +69,14 @@ func (n *node[K, V]) kidOf(k K) int {
 // Len returns the number of entries.
 func (m Map[K, V]) Len() int { return m.n }
 
-// Get returns the value of a key; ok tells whether there is one.
+// Get returns the value of a key; ok reports whether there is one.
 func (m Map[K, V]) Get(k K) (v V, ok bool) {
 	n := m.root
 	if n == nil {
 		return v, false
 	}
-	for n.kids != nil {
-		n = n.kids[n.kidOf(k)]
+	for n.children != nil {
+		n = n.children[n.childIndex(k)]
 	}
 	if i, found := n.search(k); found {
 		return n.vals[i], true
@@ -91,7 +91,7 @@ func (m Map[K, V]) Set(k K, v V) Map[K, V] {
 	}
 	left, right, added := m.root.set(k, v)
 	if right != nil {
-		left = &node[K, V]{keys: []K{left.keys[0], right.keys[0]}, kids: []*node[K, V]{left, right}}
+		left = &node[K, V]{keys: []K{left.keys[0], right.keys[0]}, children: []*node[K, V]{left, right}}
 	}
 	if added {
 		m.n++
@@ -102,7 +102,7 @@ func (m Map[K, V]) Set(k K, v V) Map[K, V] {
 
 // set returns a copy of n with the entry set, split in two if it overflows.
 func (n *node[K, V]) set(k K, v V) (left, right *node[K, V], added bool) {
-	if n.kids == nil {
+	if n.children == nil {
 		i, found := n.search(k)
 		if found {
 			vals := slices.Clone(n.vals)
@@ -112,9 +112,9 @@ func (n *node[K, V]) set(k K, v V) (left, right *node[K, V], added bool) {
 		left, right = split(&node[K, V]{keys: with(n.keys, i, k), vals: with(n.vals, i, v)})
 		return left, right, true
 	}
-	i := n.kidOf(k)
-	kid, more, added := n.kids[i].set(k, v)
-	keys, kids := n.keys, slices.Clone(n.kids)
+	i := n.childIndex(k)
+	kid, more, added := n.children[i].set(k, v)
+	keys, kids := n.keys, slices.Clone(n.children)
 	kids[i] = kid
 	if kid.keys[0].Compare(keys[i]) < 0 {
 		keys = slices.Clone(keys)
@@ -123,7 +123,7 @@ func (n *node[K, V]) set(k K, v V) (left, right *node[K, V], added bool) {
 	if more != nil {
 		keys, kids = with(keys, i+1, more.keys[0]), with(kids, i+1, more)
 	}
-	left, right = split(&node[K, V]{keys: keys, kids: kids})
+	left, right = split(&node[K, V]{keys: keys, children: kids})
 	return left, right, added
 }
 
@@ -151,10 +151,10 @@ func split[K Key[K], V any](n *node[K, V]) (left, right *node[K, V]) {
 	}
 	at := maxEntries * 3 / 4
 	left, right = &node[K, V]{keys: slices.Clone(n.keys[:at])}, &node[K, V]{keys: slices.Clone(n.keys[at:])}
-	if n.kids == nil {
+	if n.children == nil {
 		left.vals, right.vals = slices.Clone(n.vals[:at]), slices.Clone(n.vals[at:])
 	} else {
-		left.kids, right.kids = slices.Clone(n.kids[:at]), slices.Clone(n.kids[at:])
+		left.children, right.children = slices.Clone(n.children[:at]), slices.Clone(n.children[at:])
 	}
 	return left, right
 }
@@ -165,31 +165,31 @@ func (m Map[K, V]) Delete(k K) Map[K, V] {
 		return m
 	}
 	root := m.root.remove(k)
-	for root != nil && len(root.kids) == 1 {
-		root = root.kids[0]
+	for root != nil && len(root.children) == 1 {
+		root = root.children[0]
 	}
 	return Map[K, V]{root: root, n: m.n - 1}
 }
 
 // remove returns a copy of n without k, which must exist, or nil if that leaves it empty.
 func (n *node[K, V]) remove(k K) *node[K, V] {
-	if n.kids == nil {
+	if n.children == nil {
 		if len(n.keys) == 1 {
 			return nil
 		}
 		i, _ := n.search(k)
 		return &node[K, V]{keys: without(n.keys, i), vals: without(n.vals, i)}
 	}
-	i := n.kidOf(k)
-	kid := n.kids[i].remove(k)
+	i := n.childIndex(k)
+	kid := n.children[i].remove(k)
 	if kid == nil {
-		if len(n.kids) == 1 {
+		if len(n.children) == 1 {
 			return nil
 		}
-		return &node[K, V]{keys: without(n.keys, i), kids: without(n.kids, i)}
+		return &node[K, V]{keys: without(n.keys, i), children: without(n.children, i)}
 	}
-	out := &node[K, V]{keys: n.keys, kids: slices.Clone(n.kids)}
-	out.kids[i] = kid
+	out := &node[K, V]{keys: n.keys, children: slices.Clone(n.children)}
+	out.children[i] = kid
 	if len(kid.keys) < minEntries {
 		out.join(i)
 	}
@@ -198,15 +198,15 @@ func (n *node[K, V]) remove(k K) *node[K, V] {
 
 // join merges child i with a sibling if they fit in one node. n must not be shared yet.
 func (n *node[K, V]) join(i int) {
-	if i == len(n.kids)-1 {
+	if i == len(n.children)-1 {
 		i--
 	}
-	if i < 0 || len(n.kids[i].keys)+len(n.kids[i+1].keys) > maxEntries {
+	if i < 0 || len(n.children[i].keys)+len(n.children[i+1].keys) > maxEntries {
 		return
 	}
-	a, b := n.kids[i], n.kids[i+1]
-	n.kids[i] = &node[K, V]{keys: slices.Concat(a.keys, b.keys), vals: slices.Concat(a.vals, b.vals), kids: slices.Concat(a.kids, b.kids)}
-	n.keys, n.kids = without(n.keys, i+1), without(n.kids, i+1)
+	a, b := n.children[i], n.children[i+1]
+	n.children[i] = &node[K, V]{keys: slices.Concat(a.keys, b.keys), vals: slices.Concat(a.vals, b.vals), children: slices.Concat(a.children, b.children)}
+	n.keys, n.children = without(n.keys, i+1), without(n.children, i+1)
 }
 
 // All iterates over the entries in order.
@@ -218,7 +218,7 @@ func (n *node[K, V]) walk(yield func(K, V) bool) bool {
 	if n == nil {
 		return true
 	}
-	for _, kid := range n.kids {
+	for _, kid := range n.children {
 		if !kid.walk(yield) {
 			return false
 		}
@@ -241,7 +241,7 @@ func (m Map[K, V]) From(k K) iter.Seq2[K, V] {
 }
 
 func (n *node[K, V]) walkFrom(k K, yield func(K, V) bool) bool {
-	if n.kids == nil {
+	if n.children == nil {
 		i, _ := n.search(k)
 		for ; i < len(n.vals); i++ {
 			if !yield(n.keys[i], n.vals[i]) {
@@ -250,11 +250,11 @@ func (n *node[K, V]) walkFrom(k K, yield func(K, V) bool) bool {
 		}
 		return true
 	}
-	i := n.kidOf(k)
-	if !n.kids[i].walkFrom(k, yield) {
+	i := n.childIndex(k)
+	if !n.children[i].walkFrom(k, yield) {
 		return false
 	}
-	for _, kid := range n.kids[i+1:] {
+	for _, kid := range n.children[i+1:] {
 		if !kid.walk(yield) {
 			return false
 		}
@@ -276,7 +276,7 @@ func Build[K Key[K], V any](keys []K, vals []V) Map[K, V] {
 	for len(level) > 1 {
 		var above []*node[K, V]
 		for kids := range slices.Chunk(level, maxEntries) {
-			n := &node[K, V]{kids: slices.Clone(kids)}
+			n := &node[K, V]{children: slices.Clone(kids)}
 			for _, kid := range kids {
 				n.keys = append(n.keys, kid.keys[0])
 			}

@@ -21,7 +21,7 @@ type version struct {
 }
 
 // TestMapAgainstModel compares every version, and diffs between versions, with a built-in map.
-func TestMapBesideTheLanguages(t *testing.T) {
+func TestMapAgainstModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		v := version{want: map[number]int{}}
 		versions := []version{v}
@@ -87,11 +87,11 @@ func (v version) check(t *rapid.T) {
 
 // balanced checks that all leaves have the same depth and returns it.
 func balanced(t *rapid.T, n *node[number, int]) int {
-	if n == nil || n.kids == nil {
+	if n == nil || n.children == nil {
 		return 1
 	}
-	depth := balanced(t, n.kids[0])
-	for _, kid := range n.kids {
+	depth := balanced(t, n.children[0])
+	for _, kid := range n.children {
 		if len(kid.keys) > maxEntries || balanced(t, kid) != depth {
 			t.Fatalf("a node of %d entries, or leaves of different depths", len(kid.keys))
 		}
@@ -118,7 +118,7 @@ func checkDiff(t *rapid.T, a, b version) {
 }
 
 // The difference of two large maps looks at little more than what changed.
-func TestDiffPassesOverWhatIsShared(t *testing.T) {
+func TestDiffSkipsSharedNodes(t *testing.T) {
 	var m Map[counted, int]
 	for i := range 100_000 {
 		m = m.Set(counted(i), i)

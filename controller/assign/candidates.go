@@ -1,0 +1,68 @@
+package assign
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+// candidates is the set of eligible servers, divided into failure domains (pools or replica
+// groups). A domain holds at most maxPerDomain replicas of a segment.
+type candidates struct {
+	domain       []int32 // by server; -1 if ineligible
+	members      []int32 // eligible servers, sorted
+	domains      int
+	maxPerDomain int
+	strict       bool // enforce maxPerDomain even if a replica stays unplaced
+}
+
+// candidatesFor returns the eligible servers for one partition of a class.
+func (c *Cluster) candidatesFor(class *Class, replication int, partition uint32) *candidates {
+	s := &candidates{domain: make([]int32, len(c.servers))}
+	for i := range s.domain {
+		s.domain[i] = -1
+	}
+	parts := class.parts
+	if parts == nil && class.Clustered() {
+		parts, _ = Divide(c, class, nil) // Rules.Check reports this error
+	}
+	if parts != nil {
+		s.byGroups(c, parts, partition)
+	} else {
+		s.byPools(c, class)
+	}
+	s.maxPerDomain = 1
+	if s.domains > 0 {
+		s.maxPerDomain = (replication + s.domains - 1) / s.domains
+	}
+	return s
+}
+
+func (s *candidates) byGroups(c *Cluster, parts *pb.InstancePartitions, partition uint32) {
+	n := int(parts.ReplicaGroups)
+	first := int(partition%max(parts.Partitions, 1)) * n
+	s.strict, s.domains = true, n
+	for d := range n {
+		if first+d >= len(parts.Groups) {
+			return
+		}
+		for _, id := range parts.Groups[first+d].Instances {
+			if i, known := c.index[id]; known && !c.servers[i].draining && s.domain[i] < 0 {
+				s.domain[i] = int32(d)
+				s.members = append(s.members, i)
+			}
+		}
+	}
+	slices.Sort(s.members)
+}
+
+func (s *candidates) byPools(c *Cluster, class *Class) {
+	pools := c.poolsOf(class)
+	for i := range c.servers {
+		if srv := &c.servers[i]; c.eligible(class, pools, srv) {
+			s.domain[i] = int32(slices.Index(pools, srv.pool))
+			s.members = append(s.members, int32(i))
+		}
+	}
+	s.domains = len(pools)
+}

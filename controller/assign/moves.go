@@ -1,0 +1,170 @@
+package assign
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+// Begin returns the assignments that start a move. Moves are make-before-break: old replicas are
+// marked as leaving, and Unit.FinishMove drops them once the new ones serve.
+func (c *Cluster) Begin(r *Rules, m *Move) []*pb.Assignment {
+	u := c.Unit(r, m.Segment)
+	seg := u.lead
+	a := &pb.Assignment{Segment: seg.Name, Expected: seg.Replicas, Replicas: slices.Clone(m.To)}
+	for _, id := range seg.Replicas {
+		if !slices.Contains(m.To, id) && !(c.gone(id) && u.dispensable(id)) {
+			a.Replicas = append(a.Replicas, id)
+			a.Leaving = append(a.Leaving, id)
+		}
+	}
+	return u.propagate(a)
+}
+
+// FinishMove returns the assignments that drop the leaving replicas once all others serve, or nil
+// while they are still needed. If the replication factor has grown since the move began, leaving
+// replicas are retained instead.
+func (u *Unit) Settle() []*pb.Assignment {
+	seg, c := u.lead, u.c
+	if len(seg.Leaving) == 0 {
+		return nil
+	}
+	ready := true
+	for _, id := range seg.Replicas {
+		ready = ready && (slices.Contains(seg.Leaving, id) || c.up(id) && u.has(id))
+	}
+	if lacking := max(u.want, 1) - (len(seg.Replicas) - len(seg.Leaving)); ready && lacking > 0 {
+		return u.propagate(u.keep(lacking))
+	}
+	a := &pb.Assignment{Segment: seg.Name, Expected: seg.Replicas}
+	for _, id := range seg.Replicas {
+		leaving := slices.Contains(seg.Leaving, id)
+		if leaving && (ready || c.gone(id) && u.dispensable(id)) {
+			continue
+		}
+		a.Replicas = append(a.Replicas, id)
+		if leaving {
+			a.Leaving = append(a.Leaving, id)
+		}
+	}
+	if len(a.Replicas) == len(seg.Replicas) {
+		return nil
+	}
+	return u.propagate(a)
+}
+
+// keep returns an assignment that retains up to n leaving replicas, or nil if none of them serves.
+func (u *Unit) keep(n int) *pb.Assignment {
+	seg := u.lead
+	a := &pb.Assignment{Segment: seg.Name, Expected: seg.Replicas, Replicas: seg.Replicas}
+	for _, id := range seg.Leaving {
+		if n > 0 && u.c.up(id) && u.has(id) {
+			n--
+		} else {
+			a.Leaving = append(a.Leaving, id)
+		}
+	}
+	if len(a.Leaving) == len(seg.Leaving) {
+		return nil
+	}
+	return a
+}
+
+// dispensable reports whether the rows of seg survive without the replica on server id: in the deep
+// store, in the stream, or on another server.
+func (c *Cluster) dispensable(seg *pb.Segment, id string) bool {
+	if seg.Status != pb.SegmentStatus_SEGMENT_ENDED && seg.Status != pb.SegmentStatus_SEGMENT_COMMITTED {
+		return true
+	}
+	return slices.ContainsFunc(seg.Replicas, func(other string) bool {
+		return other != id && !c.gone(other) && c.serves(seg, other)
+	})
+}
+
+// Waiting returns the servers whose new replica of seg does not serve yet.
+func (c *Cluster) Waiting(seg *pb.Segment) (added []string) {
+	for _, id := range seg.Replicas {
+		if !slices.Contains(seg.Leaving, id) && !c.serves(seg, id) {
+			added = append(added, id)
+		}
+	}
+	return added
+}
+
+// AbortMove returns the assignments that roll a move back: leaving replicas stay, and new replicas
+// that do not serve yet are dropped. It returns nil if there is nothing to drop or only lost
+// servers would remain.
+func (u *Unit) GiveUp() []*pb.Assignment {
+	seg := u.lead
+	if len(seg.Leaving) == 0 {
+		return nil
+	}
+	a := &pb.Assignment{Segment: seg.Name, Expected: seg.Replicas}
+	safe := false
+	for _, id := range seg.Replicas {
+		if slices.Contains(seg.Leaving, id) || u.has(id) {
+			a.Replicas = append(a.Replicas, id)
+			safe = safe || !u.c.gone(id)
+		}
+	}
+	if len(a.Replicas) == len(seg.Replicas) || !safe {
+		return nil
+	}
+	return u.propagate(a)
+}
+
+// PlaceNew returns the servers for each of a table's new segments. A segment of a colocated
+// partition gets the servers of that partition.
+func (c *Cluster) Fresh(r *Rules, segments []*pb.Segment, now int64) [][]string {
+	out := make([][]string, 0, len(segments))
+	groups := map[groupKey]*group{}
+	for _, seg := range segments {
+		if r.Together {
+			if all := slices.Collect(c.st.PartitionSegments(r.TableID, seg.Partition)); len(all) > 0 && len(leadOf(all).Replicas) > 0 {
+				out = append(out, slices.Clone(leadOf(all).Replicas))
+				continue
+			}
+		}
+		key := r.keyOf(seg, now)
+		g := groups[key]
+		if g == nil {
+			g = c.newCountedGroup(r, key)
+			groups[key] = g
+		}
+		g.items = []item{{seg: seg, segs: 1, weight: weight(seg), remote: r.remote(seg, now)}}
+		g.complete()
+		var ids []string
+		for _, s := range g.items[0].at {
+			ids = append(ids, c.servers[s].id)
+		}
+		out = append(out, ids)
+	}
+	return out
+}
+
+// newCountedGroup returns an empty group with the table's current replica counts.
+func (c *Cluster) newCountedGroup(r *Rules, key groupKey) *group {
+	g := &group{candidates: c.candidatesFor(&r.Classes[key.class], r.Replication, key.part), c: c, consuming: key.consuming,
+		want: r.Replication, count: make([]int32, len(c.servers))}
+	for i := range c.servers {
+		held := c.st.Held(r.TableID, c.servers[i].id)
+		if g.count[i] = int32(held.Sealed); g.consuming || r.Together { // one consuming segment per partition
+			g.count[i] = int32(held.Consuming)
+		}
+	}
+	return g
+}
+
+// Another returns an eligible server that has no replica of seg yet, or "".
+func (c *Cluster) Another(r *Rules, seg *pb.Segment, now int64) string {
+	g, it := c.newCountedGroup(r, r.keyOf(seg, now)), &item{seg: seg, segs: 1, weight: weight(seg), remote: r.remote(seg, now)}
+	for _, id := range seg.Replicas {
+		if i, known := c.index[id]; known {
+			it.at = append(it.at, i)
+		}
+	}
+	if s := g.choose(it); s >= 0 {
+		return c.servers[s].id
+	}
+	return ""
+}

@@ -1,0 +1,267 @@
+package assign
+
+import (
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+// PartitionInstances assigns the servers of a class to replica groups, and the servers of each
+// group to partitions. To minimize data movement, servers keep their slots in old and a replacement
+// inherits the slot of a lost server. It fails if there are too few servers.
+func Divide(c *Cluster, class *Class, old *pb.InstancePartitions) (*pb.InstancePartitions, error) {
+	if old.GetFixed() {
+		return old, nil
+	}
+	d := groupBuilder{c: c, class: class, n: class.Groups.ReplicaGroups, pools: c.poolsOf(class)}
+	d.keep(old)
+	size := class.Groups.PerReplicaGroup
+	if size == 0 {
+		size = class.Groups.Instances / d.n
+	}
+	if size > 0 {
+		d.fill(size)
+	} else {
+		d.spread()
+	}
+	for i, g := range d.groups {
+		if len(g) == 0 || len(g) < size || len(g) < class.Groups.PerPartition {
+			return nil, fmt.Errorf("%s: not enough servers: replica group %d of %d would have %d servers but needs %d with tag %s%s",
+				class.Name, i, d.n, len(g), max(size, class.Groups.PerPartition, 1), class.Tag, d.inPools(i))
+		}
+	}
+	return d.result(), nil
+}
+
+// ChangedPartitions returns the instance partitions that differ from the table's stored ones. It
+// skips classes that have too few servers.
+func (r *Rules) Divided(c *Cluster) []*pb.InstancePartitions {
+	var out []*pb.InstancePartitions
+	for i := range r.Classes {
+		class := &r.Classes[i]
+		switch {
+		case class.Clustered():
+			if next, err := Divide(c, class, class.parts); err == nil && !proto.Equal(next, class.parts) {
+				out = append(out, next)
+			}
+		case class.parts != nil && !class.parts.Fixed: // the config no longer has replica groups
+			out = append(out, &pb.InstancePartitions{Class: class.Name})
+		}
+	}
+	return out
+}
+
+// groupBuilder is the state of one call to PartitionInstances.
+type groupBuilder struct {
+	c      *Cluster
+	class  *Class
+	n      int
+	pools  []string
+	groups [][]string // servers by replica group, "" where one is missing
+	used   map[string]bool
+}
+
+func (d *groupBuilder) eligible(s *server) bool { return d.c.eligible(d.class, d.pools, s) }
+
+// eligible reports whether s may hold segments of a class that uses the given pools.
+func (c *Cluster) eligible(class *Class, pools []string, s *server) bool {
+	return !s.gone && !s.draining && Carries(s.in, class.Tag) && slices.Contains(pools, s.pool)
+}
+
+// poolsOf returns the pools that a class uses, by name.
+func (c *Cluster) poolsOf(class *Class) []string {
+	cfg := &class.Groups
+	var out []string
+	for i := range c.servers {
+		s := &c.servers[i]
+		if !s.gone && !s.draining && !slices.Contains(out, s.pool) && Carries(s.in, class.Tag) && (len(cfg.Pools) == 0 || slices.Contains(cfg.Pools, s.pool)) {
+			out = append(out, s.pool)
+		}
+	}
+	slices.Sort(out)
+	if cfg.NumPools > 0 && len(out) > cfg.NumPools {
+		out = out[:cfg.NumPools]
+	}
+	return out
+}
+
+// inPool reports whether a replica group may use servers of a pool. Groups get disjoint pools if
+// there are enough pools.
+func (d *groupBuilder) inPool(group int, pool string) bool {
+	i := slices.Index(d.pools, pool)
+	if len(d.pools) >= d.n {
+		return i%d.n == group
+	}
+	return i == group%len(d.pools)
+}
+
+func (d *groupBuilder) inPools(group int) string {
+	if len(d.pools) < 2 {
+		return ""
+	}
+	var own []string
+	for _, p := range d.pools {
+		if d.inPool(group, p) {
+			own = append(own, p)
+		}
+	}
+	return fmt.Sprintf(" in pools %q", own)
+}
+
+// keep copies the slots of old whose servers are still eligible.
+func (d *groupBuilder) keep(old *pb.InstancePartitions) {
+	d.groups, d.used = make([][]string, d.n), map[string]bool{}
+	if int(old.GetReplicaGroups()) != d.n {
+		return
+	}
+	seen := map[string]bool{}
+	for i, g := range old.Groups {
+		group := i % d.n
+		for _, id := range g.Instances {
+			if seen[id] {
+				continue
+			}
+			seen[id] = true
+			if at, known := d.c.index[id]; !known || !d.eligible(&d.c.servers[at]) || !d.inPool(group, d.c.servers[at].pool) {
+				id = ""
+			}
+			d.used[id] = true
+			d.groups[group] = append(d.groups[group], id)
+		}
+	}
+}
+
+// next returns an unassigned server that is eligible for the group, or "".
+func (d *groupBuilder) next(group int) string {
+	for i := range d.c.servers {
+		if s := &d.c.servers[i]; !d.used[s.id] && d.eligible(s) && d.inPool(group, s.pool) {
+			return s.id
+		}
+	}
+	return ""
+}
+
+// put adds a server to a group, filling a vacant slot first.
+func (d *groupBuilder) put(group int, id string) {
+	d.used[id] = true
+	if hole := slices.Index(d.groups[group], ""); hole >= 0 {
+		d.groups[group][hole] = id
+		return
+	}
+	d.groups[group] = append(d.groups[group], id)
+}
+
+func (d *groupBuilder) closeHoles(group int) {
+	d.groups[group] = slices.DeleteFunc(d.groups[group], func(id string) bool { return id == "" })
+}
+
+// fill grows or shrinks every group to size, as far as servers are available.
+func (d *groupBuilder) fill(size int) {
+	for group := range d.groups {
+		for count(d.groups[group]) < size {
+			id := d.next(group)
+			if id == "" {
+				break
+			}
+			d.put(group, id)
+		}
+		d.closeHoles(group)
+		d.groups[group] = d.groups[group][:min(size, len(d.groups[group]))]
+	}
+}
+
+// spread adds each unassigned server to the smallest eligible group, then balances the group sizes.
+func (d *groupBuilder) spread() {
+	for {
+		best, id := -1, ""
+		for group := range d.groups {
+			if best >= 0 && count(d.groups[group]) >= count(d.groups[best]) {
+				continue
+			}
+			if next := d.next(group); next != "" {
+				best, id = group, next
+			}
+		}
+		if best < 0 {
+			break
+		}
+		d.put(best, id)
+	}
+	for group := range d.groups {
+		d.closeHoles(group)
+	}
+	for d.shift() {
+		continue
+	}
+}
+
+// shift moves one server to a group with at least two fewer servers, and reports whether it could.
+func (d *groupBuilder) shift() bool {
+	for from := range d.groups {
+		for to := range d.groups {
+			if len(d.groups[from]) < len(d.groups[to])+2 {
+				continue
+			}
+			for i, id := range slices.Backward(d.groups[from]) {
+				if d.inPool(to, d.c.servers[d.c.index[id]].pool) {
+					d.groups[from] = slices.Delete(d.groups[from], i, i+1)
+					d.groups[to] = append(d.groups[to], id)
+					return true
+				}
+			}
+		}
+	}
+	return false
+}
+
+func count(group []string) int {
+	n := 0
+	for _, id := range group {
+		if id != "" {
+			n++
+		}
+	}
+	return n
+}
+
+func (d *groupBuilder) result() *pb.InstancePartitions {
+	parts := max(d.class.Groups.Partitions, 1)
+	out := &pb.InstancePartitions{Class: d.class.Name, Partitions: uint32(parts), ReplicaGroups: uint32(d.n)}
+	for p := range parts {
+		for _, g := range d.groups {
+			per := d.class.Groups.PerPartition
+			if per == 0 {
+				per = len(g)
+			}
+			one := &pb.InstanceGroup{}
+			for i := range per {
+				one.Instances = append(one.Instances, g[(p*per+i)%len(g)])
+			}
+			out.Groups = append(out.Groups, one)
+		}
+	}
+	return out
+}
+
+// With returns a copy of r that uses the given instance partitions.
+func (r *Rules) With(parts []*pb.InstancePartitions) *Rules {
+	out := *r
+	out.Classes = slices.Clone(r.Classes)
+	for i := range out.Classes {
+		for _, p := range parts {
+			if p.Class != out.Classes[i].Name {
+				continue
+			}
+			if out.Classes[i].parts = p; len(p.Groups) == 0 {
+				out.Classes[i].parts = nil
+			}
+		}
+	}
+	return &out
+}
+
+// Parts returns the instance partitions of the class, or nil if it has none.
+func (c *Class) Parts() *pb.InstancePartitions { return c.parts }

@@ -1,0 +1,292 @@
+// Package balance decides when segments move: immediately when a server is lost, otherwise through
+// rebalance and drain jobs. Package assign decides where they go. The package does no I/O: it takes
+// the state, server health and time and returns commands, so tests can simulate whole clusters.
+package balance
+
+import (
+	"fmt"
+	"hash/fnv"
+	"slices"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/assign"
+	"github.com/alluviumdb/alluvium/controller/state"
+)
+
+// Limits configures and throttles segment moves.
+type Limits struct {
+	// Auto enables automatic rebalancing. A table config may override it.
+	Auto bool
+	// Delay is how long the set of servers must be stable before automatic rebalancing starts.
+	Delay time.Duration
+	// Moves limits concurrent incoming segments per server, and Bytes the bytes in flight in the
+	// cluster. Zero means unlimited.
+	Moves int
+	Bytes int64
+	// Timeout is how long a new replica may take to start serving.
+	Timeout time.Duration
+}
+
+// These limits keep one pass short in a large cluster. The next pass continues the work.
+const (
+	segmentsPerPass       = 50_000
+	assignmentsPerCommand = 1000
+	openAutoJobs          = 16
+)
+
+// retryInterval is how often under-replicated tables are retried if no server has changed.
+const retryInterval = 30 * time.Second
+
+// agePeriod is how often tables are checked for segments that have changed class
+// (assign.Rules.Ages).
+const agePeriod = time.Minute
+
+// Balancer schedules segment moves on the leader. It remembers which tables it has checked, in
+// order to skip unchanged ones. A new leader starts with an empty Balancer. It is not safe for
+// concurrent use.
+type Keeper struct {
+	limits  Limits
+	tables  map[uint32]*tableState
+	movers  map[string]*mover
+	waiting map[string]time.Time // start of each move, by assign.Unit.Key
+
+	servers uint64    // assign.Cluster.Signature in the last pass
+	changed time.Time // when the signature last changed
+}
+
+// tableState caches a table's rules and the results of its last checks.
+type tableState struct {
+	rules   *assign.Rules
+	version uint32 // table version from which rules was built
+	parts   int
+	// checked is set by the first check for missing replicas. short is true if some could not be
+	// placed.
+	checked, short bool
+	health         uint64 // server signature at that check
+	tried          time.Time
+	// balancedFor is the value of Balancer.servers at the last placement check.
+	balancedFor uint64
+	aged        time.Time
+}
+
+// NewBalancer returns an empty Balancer.
+func NewKeeper() *Keeper {
+	return &Keeper{tables: map[uint32]*tableState{}, movers: map[string]*mover{}, waiting: map[string]time.Time{}}
+}
+
+// Reconcile runs one pass and returns commands that finish moves, replace lost replicas, start
+// automatic rebalance jobs and unregister removed instances.
+func (k *Keeper) Look(st *state.State, h assign.Health, l Limits, now time.Time) []*pb.Command {
+	c := assign.Survey(st, h)
+	k.limits = l
+	k.prune(st)
+	var out []*pb.Command
+	out = append(out, assignments("moved", k.finishMoves(st, c, now))...)
+	out = append(out, k.repair(st, c, now)...)
+	out = append(out, k.autoRebalance(st, c, now)...)
+	for in := range st.Instances() {
+		if in.Removed && st.Held(0, in.Id) == (state.Held{}) && h.Alive != nil && !h.Alive(in.Id) {
+			out = append(out, &pb.Command{Body: &pb.Command_RemoveInstance{RemoveInstance: &pb.RemoveInstance{Id: in.Id}}})
+		}
+	}
+	return out
+}
+
+// assignments splits list into commands of bounded size.
+func assignments(reason string, list []*pb.Assignment) []*pb.Command {
+	var out []*pb.Command
+	for part := range slices.Chunk(list, assignmentsPerCommand) {
+		out = append(out, &pb.Command{Body: &pb.Command_AssignSegments{AssignSegments: &pb.AssignSegments{Assignments: part, Reason: reason}}})
+	}
+	return out
+}
+
+// prune drops the state of deleted tables and finished jobs.
+func (k *Keeper) prune(st *state.State) {
+	for id := range k.tables {
+		if st.Table(id) == nil {
+			delete(k.tables, id)
+		}
+	}
+	for id := range k.movers {
+		if !state.JobOpen(st.Job(id)) {
+			delete(k.movers, id)
+		}
+	}
+}
+
+// finishMoves completes the moves whose new replicas serve, and aborts moves that timed out.
+func (k *Keeper) finishMoves(st *state.State, c *assign.Cluster, now time.Time) []*pb.Assignment {
+	var out []*pb.Assignment
+	still, seen := map[string]time.Time{}, map[string]bool{}
+	for seg := range st.Unsettled() {
+		u := c.Unit(k.rulesOf(st, seg), seg)
+		key := u.Key()
+		if seen[key] {
+			continue
+		}
+		seen[key] = true
+		if a := u.Settle(); a != nil {
+			out = append(out, a...)
+			continue
+		}
+		since, known := k.waiting[key]
+		if !known {
+			since = now
+		}
+		if k.limits.Timeout > 0 && now.Sub(since) > k.limits.Timeout {
+			if a := u.GiveUp(); a != nil {
+				k.markTimedOut(a)
+				out = append(out, a...)
+				continue
+			}
+		}
+		still[key] = since
+	}
+	k.waiting = still
+	return out
+}
+
+// rulesOf returns the rules of a segment's table, nil when they cannot be read.
+func (k *Keeper) rulesOf(st *state.State, seg *pb.Segment) *assign.Rules {
+	if w := k.tableStateOf(st.Table(seg.TableId)); w != nil {
+		return w.rules
+	}
+	return nil
+}
+
+// tableStateOf returns a table's state with up-to-date rules, or nil if its config cannot be
+// parsed.
+func (k *Keeper) tableStateOf(tab *pb.Table) *tableState {
+	w := k.tables[tab.Id]
+	if w == nil {
+		w = &tableState{}
+		k.tables[tab.Id] = w
+	}
+	if w.rules == nil || w.version != tab.Version || w.parts != partsSum(tab) {
+		rules, err := assign.RulesOf(tab)
+		if err != nil {
+			return nil
+		}
+		*w = tableState{rules: rules, version: tab.Version, parts: partsSum(tab)}
+	}
+	return w
+}
+
+// partsSum changes when the instance partitions of a table do.
+func partsSum(tab *pb.Table) int {
+	if len(tab.InstancePartitions) == 0 {
+		return 0
+	}
+	h := fnv.New32a()
+	for _, p := range tab.InstancePartitions {
+		fmt.Fprint(h, p.Class, p.Fixed)
+		for _, g := range p.Groups {
+			fmt.Fprint(h, g.Instances)
+		}
+	}
+	return int(h.Sum32())
+}
+
+// repair adds replicas to under-replicated segments.
+func (k *Keeper) repair(st *state.State, c *assign.Cluster, now time.Time) (cmds []*pb.Command) {
+	var out []*pb.Assignment
+	health, gone, bare := c.Signature(true), c.Gone(), map[uint32]bool{}
+	for seg := range st.Unsettled() {
+		if len(seg.Replicas) == 0 {
+			bare[seg.TableId] = true
+		}
+	}
+	var urgent, unseen []*pb.Table
+	for tab := range st.Tables() {
+		w := k.tableStateOf(tab)
+		if w == nil {
+			continue
+		}
+		lost := bare[tab.Id] || w.short
+		for _, id := range gone {
+			lost = lost || st.Held(tab.Id, id) != (state.Held{})
+		}
+		if lost && (w.health != health || now.Sub(w.tried) >= retryInterval) {
+			urgent = append(urgent, tab)
+		} else if !w.checked {
+			unseen = append(unseen, tab)
+		}
+	}
+	budget := segmentsPerPass
+	for _, tab := range append(urgent, unseen...) {
+		if budget < 0 {
+			break
+		}
+		w := k.tableStateOf(tab)
+		if cmd := repartition(c, tab, w.rules); cmd != nil {
+			cmds = append(cmds, cmd)
+			continue // plan after the new instance partitions are applied
+		}
+		p := c.Table(w.rules, assign.Scope{Lost: true}, now.UnixMicro())
+		w.checked, w.short, w.health, w.tried = true, p.Short > 0, health, now
+		budget -= p.Segments
+		for i := range p.Moves {
+			out = append(out, c.Begin(w.rules, &p.Moves[i])...)
+		}
+	}
+	return append(cmds, assignments("server lost", out)...)
+}
+
+// autoRebalance starts jobs for tables whose segments are misplaced or unbalanced after a change of
+// servers, tags, table config or segment age.
+func (k *Keeper) autoRebalance(st *state.State, c *assign.Cluster, now time.Time) []*pb.Command {
+	if sig := c.Signature(false); sig != k.servers {
+		k.servers, k.changed = sig, now
+	}
+	if now.Sub(k.changed) < k.limits.Delay || c.Unsure() {
+		return nil
+	}
+	busy, open := map[uint32]bool{}, 0
+	for j := range st.Jobs() {
+		if state.JobOpen(j) && j.Kind == KindRebalance {
+			busy[j.TableId] = true
+			if j.Owner == "" {
+				open++
+			}
+		}
+	}
+	var out []*pb.Command
+	budget := segmentsPerPass
+	for tab := range st.Tables() {
+		w := k.tableStateOf(tab)
+		if w == nil || busy[tab.Id] || budget < 0 || open >= openAutoJobs {
+			continue
+		}
+		aged := w.rules.Ages() && now.Sub(w.aged) >= agePeriod
+		if w.balancedFor == k.servers && !aged {
+			continue
+		}
+		if cmd := repartition(c, tab, w.rules); cmd != nil {
+			out = append(out, cmd)
+			continue // plan after the new instance partitions are applied
+		}
+		w.balancedFor, w.aged = k.servers, now
+		if on := w.rules.Rebalance; on == "off" || on == "" && !k.limits.Auto {
+			continue
+		}
+		p := c.Table(w.rules, assign.Scope{Even: true, Consuming: true}, now.UnixMicro())
+		budget -= p.Segments
+		if len(p.Moves) > 0 {
+			out = append(out, &pb.Command{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: Rebalance(tab, &Params{Reason: "servers, tags, table config or segment ages changed"}, "")}}})
+			open++
+		}
+	}
+	return out
+}
+
+// repartition returns the command that updates a table's instance partitions, or nil if no update
+// is needed or possible.
+func repartition(c *assign.Cluster, tab *pb.Table, r *assign.Rules) *pb.Command {
+	parts := r.Divided(c)
+	if len(parts) == 0 {
+		return nil
+	}
+	return &pb.Command{Body: &pb.Command_DivideInstances{DivideInstances: &pb.DivideInstances{TableId: tab.Id, Partitions: parts}}}
+}

@@ -1,0 +1,50 @@
+package raft
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+// The library piggybacks the commit index on the next entry, or sends it after CommitTimeout. In an
+// idle cluster, that would delay every request that waits for an entry on a follower.
+
+// announceDelay is how long to wait for another entry to carry the commit index.
+const announceDelay = time.Millisecond
+
+// AnnounceCommit makes followers learn promptly that index is committed, by appending a barrier if
+// no other entry follows. It works only on the leader.
+func (n *Node) Spread(index uint64) {
+	if !raise(&n.announced, index) || !n.pending.begin() {
+		return
+	}
+	last := n.raft.LastIndex()
+	time.AfterFunc(announceDelay, func() {
+		defer n.pending.end()
+		if n.raft.LastIndex() == last {
+			n.raft.Barrier(announceDelay).Error() // on failure, followers learn after CommitTimeout
+		}
+	})
+}
+
+// Expect records that a broker is waiting for index. Broker watches then report the index as soon
+// as it is applied, even if it has no changes for them.
+func (n *Node) Expect(index uint64) {
+	if raise(&n.expected, index) {
+		n.fsm.mu.Lock()
+		defer n.fsm.mu.Unlock()
+		n.fsm.wake()
+	}
+}
+
+// raise atomically increases v to the given value, and reports whether v changed.
+func raise(v *atomic.Uint64, to uint64) bool {
+	for {
+		old := v.Load()
+		if old >= to {
+			return false
+		}
+		if v.CompareAndSwap(old, to) {
+			return true
+		}
+	}
+}

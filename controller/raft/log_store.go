@@ -1,0 +1,277 @@
+package raft
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"maps"
+	"os"
+	"path/filepath"
+	"sync"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/alluviumdb/alluvium/internal/crypt"
+	"github.com/alluviumdb/alluvium/internal/vfs"
+)
+
+// ErrDamaged indicates a corrupt log entry, a corrupt snapshot or a truncated log.
+var ErrDamaged = errors.New("damaged")
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// sumMagic prefixes the checksum in an entry's Extensions. The total length is 10, which no single
+// bit flip turns into 0, the length in legacy entries without a checksum.
+var sumMagic = []byte("crc32c")
+
+// logStore adds per-entry checksums and optional encryption to the on-disk log. Both are local to
+// this node.
+//
+// Entries from older releases have no checksum. Once an entry has one, all later entries of its
+// term must too. A later term may lack them again after a downgrade.
+//
+// The mark file records the last index in order to detect truncation. It is written, without a
+// sync, after the log is synced, so it is never ahead of the log.
+type logStore struct {
+	raft.LogStore
+	box    *crypt.Box
+	mark   *os.File
+	summed termIndex
+	// writing serializes log changes with seal.
+	writing sync.Mutex
+	filled  bool // seal's filler entry may still be in the log; guarded by writing
+}
+
+// termIndex holds the lowest index of each term that is known to have a checksum.
+// It is safe for concurrent use.
+type termIndex struct {
+	mu    sync.Mutex
+	first map[uint64]uint64
+}
+
+// add notes that an entry has a checksum.
+func (t *termIndex) add(term, index uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.first == nil {
+		t.first = map[uint64]uint64{}
+	}
+	if first, ok := t.first[term]; !ok || index < first {
+		t.first[term] = index
+	}
+}
+
+// covers reports whether an entry must have a checksum.
+func (t *termIndex) covers(term, index uint64) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	first, ok := t.first[term]
+	return ok && index >= first
+}
+
+// truncate removes the records at or after index from.
+func (t *termIndex) truncate(from uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	maps.DeleteFunc(t.first, func(_, first uint64) bool { return first >= from })
+}
+
+var _ raft.MonotonicLogStore = (*logStore)(nil)
+
+const markFile = "last"
+
+func newLogStore(inner raft.LogStore, dir string, box *crypt.Box) (*logStore, error) {
+	f, err := os.OpenFile(filepath.Join(dir, markFile), os.O_CREATE|os.O_RDWR, 0o600)
+	if err != nil {
+		return nil, fmt.Errorf("could not access the Raft directory: %w", err)
+	}
+	return &logStore{LogStore: inner, box: box, mark: f}, nil
+}
+
+// Close closes the mark, not the log.
+func (s *logStore) Close() error { return s.mark.Close() }
+
+// IsMonotonic implements raft.MonotonicLogStore.
+func (s *logStore) IsMonotonic() bool { return true }
+
+// marked returns the index in the mark file, or 0 if it is unreadable.
+func (s *logStore) marked() uint64 {
+	var b [12]byte
+	if _, err := s.mark.ReadAt(b[:], 0); err != nil || crc32.Checksum(b[:8], castagnoli) != binary.LittleEndian.Uint32(b[8:]) {
+		return 0
+	}
+	return binary.LittleEndian.Uint64(b[:8])
+}
+
+// markedIn reads the mark file of dir without opening the log.
+func markedIn(dir string) uint64 {
+	s, err := newLogStore(nil, dir, nil)
+	if err != nil {
+		return 0
+	}
+	defer s.Close()
+	return s.marked()
+}
+
+func (s *logStore) setMark(index uint64) error {
+	b := binary.LittleEndian.AppendUint64(nil, index)
+	b = binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
+	if _, err := s.mark.WriteAt(b, 0); err != nil {
+		return fmt.Errorf("could not mark the end of the raft log: %w", err)
+	}
+	return nil
+}
+
+// GetLog implements raft.LogStore. An entry that is corrupt, or whose key is unavailable, is
+// reported as not found, so that the leader sends a snapshot instead.
+func (s *logStore) GetLog(index uint64, out *raft.Log) error {
+	err := s.read(index, out)
+	if errors.Is(err, ErrDamaged) || errors.Is(err, vfs.ErrLocked) {
+		return raft.ErrLogNotFound
+	}
+	return err
+}
+
+// read is GetLog without hiding corruption and key errors.
+func (s *logStore) read(index uint64, out *raft.Log) (err error) {
+	defer func() {
+		if p := recover(); p != nil { // the library trusts the lengths in the file
+			err = fmt.Errorf("entry %d of the log is %w: %v", index, ErrDamaged, p)
+		}
+	}()
+	if err := s.LogStore.GetLog(index, out); err != nil {
+		if errors.Is(err, raft.ErrLogNotFound) {
+			return err
+		}
+		return fmt.Errorf("entry %d of the log is %w: %w", index, ErrDamaged, err)
+	}
+	if err := s.checkEntry(index, out); err != nil || out.Type != raft.LogCommand {
+		return err
+	}
+	switch out.Data, err = s.box.Decrypt(out.Data, associatedData(out)); {
+	case errors.Is(err, vfs.ErrLocked):
+		return fmt.Errorf("entry %d of the log: %w", index, err)
+	case err != nil:
+		return fmt.Errorf("entry %d of the log is %w: %w", index, ErrDamaged, err)
+	}
+	return nil
+}
+
+// associatedData binds an encrypted command to its index and term.
+func associatedData(l *raft.Log) []byte {
+	return binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(make([]byte, 0, 16), l.Index), l.Term)
+}
+
+// checkEntry verifies and strips an entry's checksum.
+func (s *logStore) checkEntry(index uint64, l *raft.Log) error {
+	switch {
+	case l.Index != index:
+		return fmt.Errorf("entry %d of the log is %w: it has index %d", index, ErrDamaged, l.Index)
+	case len(l.Extensions) == 0 && !s.summed.covers(l.Term, index):
+		return nil // legacy entry
+	case !bytes.Equal(l.Extensions, entrySum(l)):
+		return fmt.Errorf("entry %d of the log is %w: checksum mismatch", index, ErrDamaged)
+	}
+	l.Extensions = nil
+	s.summed.add(l.Term, index)
+	return nil
+}
+
+// entrySum returns the extensions that an entry is stored with.
+func entrySum(l *raft.Log) []byte {
+	var head [17]byte
+	binary.LittleEndian.PutUint64(head[:8], l.Index)
+	binary.LittleEndian.PutUint64(head[8:16], l.Term)
+	head[16] = byte(l.Type)
+	crc := crc32.Update(crc32.Checksum(head[:], castagnoli), castagnoli, l.Data)
+	return binary.LittleEndian.AppendUint32(bytes.Clone(sumMagic), crc)
+}
+
+// StoreLog implements raft.LogStore.
+func (s *logStore) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
+
+// StoreLogs implements raft.LogStore.
+func (s *logStore) StoreLogs(logs []*raft.Log) error {
+	if len(logs) == 0 {
+		return nil
+	}
+	summed := make([]*raft.Log, len(logs))
+	for i, l := range logs {
+		c := *l
+		if s.box != nil && l.Type == raft.LogCommand {
+			var err error
+			if c.Data, err = s.box.Encrypt(l.Data, associatedData(l)); err != nil {
+				return err
+			}
+		}
+		c.Extensions = entrySum(&c)
+		summed[i] = &c
+	}
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	if err := s.unfill(); err != nil {
+		return err
+	}
+	if err := s.LogStore.StoreLogs(summed); err != nil {
+		return err
+	}
+	for _, l := range logs {
+		s.summed.add(l.Term, l.Index)
+	}
+	// The mark may lag. An error would make the library append the stored entries again, forever.
+	_ = s.setMark(logs[len(logs)-1].Index)
+	return nil
+}
+
+// DeleteRange implements raft.LogStore.
+func (s *logStore) DeleteRange(from, to uint64) error {
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	first, err := s.FirstIndex()
+	if err != nil {
+		return err
+	}
+	last, err := s.LastIndex()
+	if err != nil {
+		return err
+	}
+	if to >= last { // lower the mark first, so that it is never ahead
+		end := from - 1
+		if from <= first {
+			end = 0
+		}
+		if err := s.setMark(end); err != nil {
+			return err
+		}
+		s.summed.truncate(from)
+	}
+	return s.LogStore.DeleteRange(from, to)
+}
+
+// verify reads all entries after the snapshot index and returns the index of the last intact one.
+// Corruption is reported as ErrDamaged.
+func (s *logStore) verify(snapshot uint64) (good uint64, err error) {
+	first, err := s.FirstIndex()
+	if err != nil {
+		return snapshot, err
+	}
+	last, err := s.LastIndex()
+	if err != nil {
+		return snapshot, err
+	}
+	if last > snapshot && first > snapshot+1 {
+		return snapshot, fmt.Errorf("the log is %w: it begins at entry %d, but the snapshot ends at entry %d", ErrDamaged, first, snapshot)
+	}
+	var l raft.Log
+	for i := max(snapshot+1, first); last > 0 && i <= last; i++ {
+		if err := s.read(i, &l); err != nil {
+			return i - 1, err
+		}
+	}
+	if marked := s.marked(); marked > max(last, snapshot) {
+		return max(last, snapshot), fmt.Errorf("the log is %w: it ends at entry %d, expected %d", ErrDamaged, last, marked)
+	}
+	return max(last, snapshot), nil
+}

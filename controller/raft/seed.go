@@ -1,0 +1,93 @@
+package raft
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/crypt"
+)
+
+// seedFile holds the state from which the next start bootstraps a new cluster.
+const seedFile = "founded.state"
+
+// Seed writes st to a directory that holds no cluster. The next node opened on it becomes the only
+// voter of a new cluster with that state.
+func Found(dir string, st *state.State, box *crypt.Box) error {
+	if HasState(dir) {
+		return fmt.Errorf("%s already contains a cluster state: a new cluster requires an empty directory", dir)
+	}
+	return writeSeed(dir, st, box)
+}
+
+func writeSeed(dir string, st *state.State, box *crypt.Box) error {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	path := filepath.Join(dir, seedFile)
+	f, err := os.OpenFile(path+".tmp", os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	w, err := box.Writer(f)
+	if err == nil {
+		_, err = st.WriteTo(w)
+		err = errors.Join(err, w.Close())
+	}
+	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	if err := os.Rename(path+".tmp", path); err != nil {
+		return err
+	}
+	return syncDir(dir)
+}
+
+// bootstrapFromSeed converts the seed file, if any, into a Raft snapshot. It starts over after an
+// interrupted attempt.
+func bootstrapFromSeed(dir, id, advertise string, box *crypt.Box, log *slog.Logger) error {
+	path := filepath.Join(dir, seedFile)
+	f, err := os.Open(path)
+	if dir == "" || errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	r, _, err := box.Reader(f, info.Size())
+	if err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	if err := removeOldCluster(dir); err != nil {
+		return err
+	}
+	g := &goodState{fsm: newFSM(log), term: 1, voters: voters(nil, id, advertise)}
+	if err := g.fsm.Restore(r); err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	if err := g.fsm.halted(); err != nil {
+		return err
+	}
+	g.index = max(g.fsm.state().Index, 1)
+	if err := g.save(dir, box, log); err != nil {
+		return err
+	}
+	if err := os.Remove(path); err != nil {
+		return err
+	}
+	return syncDir(dir) // a seed file that reappeared after a crash would reset the cluster
+}
+
+// IsCompacted reports whether Commands failed because entries are no longer in the log.
+func IsGone(err error) bool { return errors.Is(err, raft.ErrLogNotFound) }

@@ -1,0 +1,70 @@
+package raft
+
+import (
+	"context"
+	"io"
+	"sync"
+
+	"github.com/hashicorp/raft"
+)
+
+// This file works around a snapshot loop in the library. A follower that installs a snapshot
+// discards its log but keeps its cached last index. If that index is not below the snapshot's, the
+// follower rejects all entries and receives the same snapshot forever. This happens to a former
+// leader with unreplicated entries after its peers have wiped their logs. The leader breaks the
+// loop by extending its log past that index and taking a new snapshot.
+
+// snapshotLoopDetector is a transport that detects followers in a snapshot loop.
+type snapshotLoopDetector struct {
+	*guardedTransport
+	ends sync.Map    // by follower: its last index when it rejected entries
+	past chan uint64 // an index that the next snapshot must exceed
+}
+
+// AppendEntries implements raft.Transport.
+func (o *snapshotLoopDetector) AppendEntries(id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, res *raft.AppendEntriesResponse) error {
+	err := o.guardedTransport.AppendEntries(id, to, req, res)
+	if err == nil && !res.Success {
+		o.ends.Store(id, res.LastLog)
+	}
+	return err
+}
+
+// InstallSnapshot implements raft.Transport.
+func (o *snapshotLoopDetector) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, req *raft.InstallSnapshotRequest, res *raft.InstallSnapshotResponse, data io.Reader) error {
+	if end, told := o.ends.LoadAndDelete(id); told && end.(uint64) >= req.LastLogIndex {
+		select {
+		case o.past <- end.(uint64):
+		default: // detected again at the next snapshot
+		}
+	}
+	return o.guardedTransport.InstallSnapshot(id, to, req, res, data)
+}
+
+// breakSnapshotLoops takes a snapshot past each received index, until the node closes.
+func (n *Node) breakSnapshotLoops(past <-chan uint64) {
+	for {
+		select {
+		case index := <-past:
+			if err := n.snapshotPast(index); err != nil {
+				n.fsm.log.Warn("could not take a snapshot to resynchronize a follower whose log is longer than the leader's", "err", err)
+			}
+		case <-n.closing:
+			return
+		}
+	}
+}
+
+func (n *Node) snapshotPast(index uint64) error {
+	if kept, err := n.snaps.List(); err != nil || len(kept) > 0 && kept[0].Index > index {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), drainTimeout) // Close waits for this
+	defer cancel()
+	for n.raft.AppliedIndex() <= index {
+		if err := n.Barrier(ctx); err != nil {
+			return err
+		}
+	}
+	return n.Snapshot()
+}

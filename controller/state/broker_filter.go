@@ -1,0 +1,172 @@
+package state
+
+import (
+	"slices"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+// BrokerFilter selects the changes for one broker's watch: everything about the tables of its
+// tenants, and a stub for each other table. It is not safe for concurrent use.
+//
+// A config or tag change can reassign a table at any time. A newly assigned table is sent contents
+// first and table entity last, so that it appears atomically. An unassigned table lingers, which
+// gives clients time to find the new brokers.
+//
+// A broker that serves either table of a hybrid table gets both.
+type Following struct {
+	self      *pb.Instance         // used until the broker is registered
+	has       map[uint32]bool      // tables that the broker has
+	lingering map[uint32]time.Time // lingering tables, and when they were unassigned
+	// dirty names the tables whose assignment must be rechecked. all marks every table.
+	dirty map[string]bool
+	all   bool
+}
+
+// NewBrokerFilter returns a filter for a broker that already has the given tables.
+func NewFollowing(self *pb.Instance, tables []uint32) *Following {
+	f := &Following{self: self, has: map[uint32]bool{}, lingering: map[uint32]time.Time{}, dirty: map[string]bool{}, all: true}
+	for _, id := range tables {
+		f.has[id] = true
+	}
+	return f
+}
+
+func (f *Following) in(s *State) *pb.Instance {
+	if in := s.Instance(f.self.Id); in != nil {
+		return in
+	}
+	return f.self
+}
+
+// pass reports whether to send c, and marks affected tables for SyncTables.
+func (f *Following) pass(c *pb.Change) bool {
+	switch e := c.Entity.(type) {
+	case *pb.Change_Table:
+		f.dirty[e.Table.Name] = true
+		if c.Deleted {
+			delete(f.has, e.Table.Id)
+			delete(f.lingering, e.Table.Id)
+			return true
+		}
+		return f.has[e.Table.Id]
+	case *pb.Change_Segment:
+		return f.has[e.Segment.TableId]
+	case *pb.Change_Partition:
+		return f.has[e.Partition.TableId]
+	case *pb.Change_TableVersion:
+		return f.has[e.TableVersion.TableId]
+	case *pb.Change_Gap:
+		return f.has[e.Gap.TableId]
+	case *pb.Change_History:
+		return f.has[e.History.TableId]
+	case *pb.Change_Schema, *pb.Change_WriteBlock:
+		return false // tables embed their schema, and only servers read blocks
+	case *pb.Change_Instance:
+		f.all = f.all || e.Instance.Id == f.self.Id
+	}
+	return true
+}
+
+// SyncTables yields newly assigned tables, and stubs for tables that have lingered long enough. All
+// changes up to s must have been filtered. It returns false if yield does.
+func (f *Following) Settle(s *State, now time.Time, linger time.Duration, yield func(*pb.Change) bool) bool {
+	in := f.in(s)
+	if f.all {
+		for t := range s.Tables() {
+			f.dirty[t.Name] = true
+		}
+	}
+	for name := range f.dirty {
+		if !f.syncTable(s, in, s.TablesNamed(name), now, yield) {
+			return false
+		}
+	}
+	f.all = false
+	clear(f.dirty)
+	for id, since := range f.lingering {
+		if now.Sub(since) < linger {
+			continue
+		}
+		delete(f.lingering, id)
+		delete(f.has, id)
+		if !yield(tableStub(s.Table(id))) {
+			return false
+		}
+	}
+	return true
+}
+
+// syncTable rechecks the assignment of a table, or of both tables of a hybrid table.
+func (f *Following) syncTable(s *State, in *pb.Instance, halves []*pb.Table, now time.Time, yield func(*pb.Change) bool) bool {
+	own := servesAny(in, halves)
+	var fresh []*pb.Table
+	for _, t := range halves {
+		_, leaves := f.lingering[t.Id]
+		switch {
+		case own:
+			delete(f.lingering, t.Id)
+			if !f.has[t.Id] {
+				f.has[t.Id] = true
+				fresh = append(fresh, t)
+			}
+		case !f.has[t.Id]:
+			if !yield(tableStub(t)) {
+				return false
+			}
+		case !leaves:
+			f.lingering[t.Id] = now
+		}
+	}
+	for _, t := range fresh { // clear partial contents from an interrupted watch
+		if !yield(tableStub(t)) {
+			return false
+		}
+	}
+	return s.yieldTables(fresh, yield)
+}
+
+// servesAny reports whether a broker serves any of the tables.
+func servesAny(in *pb.Instance, halves []*pb.Table) bool {
+	return slices.ContainsFunc(halves, func(t *pb.Table) bool { return api.Answers(in, t) })
+}
+
+// entities yields the broker's snapshot, including tables that it already has and that may linger.
+func (f *Following) entities(s *State, yield func(*pb.Change) bool) {
+	in, had := f.in(s), f.has
+	f.has, f.lingering, f.dirty, f.all = map[uint32]bool{}, map[uint32]time.Time{}, map[string]bool{}, false
+	ok := s.eachSetting(yield) && each(s.Users(), yield, userEntity) && each(s.Instances(), yield, instanceEntity) && each(s.Jobs(), yield, jobChange) &&
+		each(s.Objects(), yield, objectEntity) && s.commitEntities(yield)
+	for t := range s.Tables() {
+		switch own := servesAny(in, s.TablesNamed(t.Name)); {
+		case !ok:
+			return
+		case own || had[t.Id]:
+			f.has[t.Id], f.dirty[t.Name] = true, true
+			ok = s.yieldTables([]*pb.Table{t}, yield)
+		default:
+			ok = yield(tableStub(t))
+		}
+	}
+}
+
+// yieldTables yields the contents of the tables, then the table entities.
+func (s *State) yieldTables(tables []*pb.Table, yield func(*pb.Change) bool) bool {
+	for _, t := range tables {
+		key := tableKey(t.Id)
+		if !each(s.versions.values(key), yield, versionChange) || !each(s.partitions.values(key), yield, partitionEntity) ||
+			!each(s.gaps.values(key), yield, gapEntity) || !each(s.histories.values(key), yield, historyEntity) || !each(s.TableSegments(t.Id), yield, brokerSegmentEntity) {
+			return false
+		}
+	}
+	return each(slices.Values(tables), yield, tableEntity)
+}
+
+// tableStub returns the change that marks a table as served by other brokers.
+func tableStub(t *pb.Table) *pb.Change {
+	c := tableEntity(api.TableElsewhere(t))
+	c.Hidden = true
+	return c
+}

@@ -1,0 +1,120 @@
+package state
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+// archive returns the command that puts the oldest n commits into a run.
+func (h *history) archive(n int, object string) *pb.Command {
+	h.t.Helper()
+	before, list := h.st.OldCommits(n, 1)
+	r, records, err := api.PackCommits(before, list)
+	if err != nil {
+		h.t.Fatal(err)
+	}
+	if r.Object = object; object != "" {
+		records = nil
+	}
+	return &pb.Command{Body: &pb.Command_ArchiveCommits{ArchiveCommits: &pb.ArchiveCommits{Run: r, Records: records}}}
+}
+
+// TestOldCommits checks that archiving does not affect tokens, IF HEAD or rollbacks.
+func TestOldCommits(t *testing.T) {
+	h := newHistory(t)
+	for i := range 10 {
+		h.commit(int64(1000*i), &pb.CommitInfo{Token: fmt.Sprint("file-", i)}, h.writes(h.a, 2, fmt.Sprint("x", i)))
+	}
+	var whole []*pb.Commit
+	for c := range h.st.Commits() {
+		whole = append(whole, c)
+	}
+	first := h.archive(4, "")
+	h.must(first)
+	h.must(first) // retry
+	h.must(h.archive(3, "commits/c/1"))
+	gap := h.archive(2, "x")
+	gap.GetArchiveCommits().Run.First++
+	h.rejected(api.ErrConflict, "do not match the oldest", gap)
+	if before, list := h.st.OldCommits(2, 2); list != nil {
+		t.Errorf("%d of 3 commits would go, behind %x", len(list), before)
+	}
+	last := h.archive(2, "x").GetArchiveCommits()
+	last.Run.Last, last.Run.Hash = 10, h.st.Commit(10).Hash
+	h.rejected(api.ErrConflict, "the latest", &pb.Command{Body: &pb.Command_ArchiveCommits{ArchiveCommits: last}})
+
+	st, err := Read(bytes.NewReader(snapshotOf(t, h.st)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	h.st = st
+	r, records := h.st.CommitRecords(1)
+	list, err := api.UnpackCommits(r, records)
+	if err != nil || len(list) != 4 || !proto.Equal(list[3], whole[3]) {
+		t.Fatalf("the records have %v: %v", list, err)
+	}
+	if r, records := h.st.CommitRecords(5); r.GetObject() != "commits/c/1" || records != nil {
+		t.Errorf("the second run is %v", r)
+	}
+	if r, _ := h.st.CommitRecords(2); r != nil {
+		t.Error("a run begins with its second commit")
+	}
+	h.must(h.command(1, &pb.CommitInfo{Token: "file-2"}, h.writes(h.a, 2, "x2")))
+	if n := h.st.head; n != 10 {
+		t.Errorf("a token that came again made commit %d", n)
+	}
+	for code, cmd := range map[int]*pb.Command{
+		api.TokenReused: h.command(1, &pb.CommitInfo{Token: "file-2"}, h.writes(h.a, 2, "other")),
+		api.HeadMoved:   h.command(1, &pb.CommitInfo{HasHead: true, IfHead: 9}, h.writes(h.a, 2, "y")),
+	} {
+		var e *api.Error
+		if err := h.apply(cmd).Err(); !errors.As(err, &e) || e.Code != code {
+			t.Errorf("%v, want the code %d", err, code)
+		}
+	}
+	if c := h.commit(99, nil, &pb.TableWrites{TableId: h.a, Rollback: 2}); c.Number != 11 || !bytes.Equal(c.Hash, api.CommitHash(whole[9].Hash, c)) {
+		t.Errorf("behind them comes %v", c)
+	}
+	h.rejected(api.ErrNotFound, "commit 12 does not exist", h.command(1, nil, &pb.TableWrites{TableId: h.a, Rollback: 12}))
+}
+
+// BenchmarkStreamedCommits measures the daily growth of the state at four commits per second.
+func BenchmarkStreamedCommits(b *testing.B) {
+	const commits, perDay = 4096, 4 * 86400
+	h := newHistory(b)
+	for i := range commits + 1 {
+		w := h.writes(h.a, 1000, fmt.Sprintf("%032d", i))
+		from, to := &pb.FedPartition{Offset: []byte{byte(i >> 8), byte(i)}}, &pb.FedPartition{Offset: []byte{byte((i + 1) >> 8), byte(i + 1)}}
+		if w.Fed = []*pb.FedRange{{From: from, To: to}}; i == 0 {
+			w.Fed[0].From = nil
+		}
+		h.must(h.command(int64(i*250_000+i%777), &pb.CommitInfo{Author: "kafka:rates", Token: fmt.Sprintf("0:%d-%d", 100*i, 100*i+100)}, w))
+	}
+	size := func(list ...proto.Message) (n float64) {
+		for _, m := range list {
+			n += float64(proto.Size(m))
+		}
+		return n * perDay / commits / 1e6
+	}
+	whole := 0.0
+	for c := range h.st.Commits() {
+		whole += size(c)
+	}
+	for b.Loop() {
+		before, list := h.st.OldCommits(commits, 1)
+		r, records, err := api.PackCommits(before, list)
+		if err != nil {
+			b.Fatal(err)
+		}
+		b.ReportMetric(whole, "whole-MB/day")
+		b.ReportMetric(size(r), "state-MB/day")
+		b.ReportMetric(float64(len(records))*perDay/commits/1e6, "records-MB/day")
+	}
+}

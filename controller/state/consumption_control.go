@@ -1,0 +1,152 @@
+package state
+
+import (
+	"bytes"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+// Operators control consumption through desired state: a pause on the table, a forced commit on the
+// segment, an offset skip on the partition. Consumers watch the state and act on it, so a request
+// also reaches a server that is down at the time.
+
+// streamed returns a table that consumes a stream.
+func (t *tx) streamed(id uint32) (*pb.Table, error) {
+	tab := t.Table(id)
+	switch {
+	case tab == nil:
+		return nil, notFound("table with id %d does not exist", id)
+	case tab.Type != "REALTIME":
+		return nil, invalid("table %q is %s and has no stream", tab.Name, tab.Type)
+	}
+	return tab, nil
+}
+
+// Reason codes for a pause, as in Pinot.
+const (
+	PauseByHand  = "ADMINISTRATIVE"
+	PauseByQuota = "STORAGE_QUOTA_EXCEEDED"
+)
+
+// pauseTable pauses or resumes consumption. It is idempotent. Quota enforcement never replaces or
+// lifts a manual pause.
+func (t *tx) pauseTable(c *pb.PauseTable) (proto.Message, error) {
+	tab, err := t.streamed(c.TableId)
+	if err != nil {
+		return nil, err
+	}
+	old := tab.Pause
+	if c.Paused && old != nil && (c.Code == PauseByQuota || old.Code == c.Code) || !c.Paused && (old == nil || c.Code != "" && old.Code != c.Code) {
+		return nil, nil
+	}
+	tab = clone(tab)
+	tab.Pause = nil
+	if c.Paused {
+		tab.Pause = &pb.TablePause{Reason: c.Reason, User: t.cmd.User, TimeMicros: t.cmd.TimeMicros, Code: c.Code}
+	}
+	t.setTable(tab)
+	return nil, nil
+}
+
+// consumingSegments returns the segments of a table that consume, of some
+// partitions or of all.
+func (s *State) consumingSegments(tableID uint32, partitions []uint32) []*pb.Segment {
+	var out []*pb.Segment
+	for seg := range s.TableSegments(tableID) {
+		if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING && (len(partitions) == 0 || slices.Contains(partitions, seg.Partition)) {
+			out = append(out, seg)
+		}
+	}
+	return out
+}
+
+// commitSegments requests that consuming segments be sealed (Pinot's force commit).
+func (t *tx) commitSegments(c *pb.CommitSegments) (proto.Message, error) {
+	tab := t.Table(c.TableId)
+	if tab == nil || t.Partition(tab.Id, api.WritePartition) == nil { // a table with a write partition needs no stream
+		var err error
+		if tab, err = t.streamed(c.TableId); err != nil {
+			return nil, err
+		}
+	}
+	segs := t.consumingSegments(tab.Id, c.Partitions)
+	if len(segs) == 0 {
+		return nil, conflict("table %q has no consuming segment in these partitions", tab.Name)
+	}
+	for _, seg := range segs {
+		t.requestSeal(seg, 0)
+	}
+	return nil, nil
+}
+
+// maxCommitJobs limits the seal requests kept per segment, which pile up while its consumer is
+// down.
+const maxCommitJobs = 16
+
+// requestSeal records a request to seal seg. reread is the ID of the load that will re-ingest it,
+// or 0.
+func (t *tx) requestSeal(seg *pb.Segment, reread uint64) {
+	seg = clone(seg)
+	if n := len(seg.CommitJobs); n >= maxCommitJobs {
+		seg.CommitJobs = slices.Delete(seg.CommitJobs, 0, n-maxCommitJobs+1)
+	}
+	seg.CommitJobs = append(seg.CommitJobs, t.Index)
+	if reread != 0 {
+		seg.Reread = reread
+	}
+	t.setSegment(seg)
+}
+
+// CommitJob returns the existing segments whose seal was requested by the log entry at index.
+func (s *State) CommitJob(tableID uint32, index uint64) []*pb.Segment {
+	var out []*pb.Segment
+	for seg := range s.TableSegments(tableID) {
+		if slices.Contains(seg.CommitJobs, index) {
+			out = append(out, seg)
+		}
+	}
+	return out
+}
+
+// moveOffsets atomically requests offset skips and rewinds.
+func (t *tx) moveOffsets(c *pb.MoveOffsets) (proto.Message, error) {
+	tab, err := t.streamed(c.TableId)
+	if err != nil {
+		return nil, err
+	}
+	var again []*pb.OffsetMove
+	for _, m := range c.Moves {
+		p, seg := t.Partition(tab.Id, m.Partition), t.Segment(m.Segment)
+		if p == nil || seg == nil || seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
+			return nil, conflict("partition %d of table %q moved to a new segment concurrently: retry the request", m.Partition, tab.Name)
+		}
+		if m.Reread {
+			again = append(again, m)
+			continue
+		}
+		p = clone(p)
+		p.Resume = &pb.PartitionResume{Segment: seg.Name, From: "offset:" + m.OffsetText, TimeMicros: t.cmd.TimeMicros,
+			SkipTo: m.Offset, SkipToText: m.OffsetText}
+		t.setPartition(p)
+	}
+	if len(again) == 0 {
+		return nil, nil
+	}
+	return t.beginReread(tab, again)
+}
+
+// carrySkip passes a pending offset skip to the next segment if the old one ended before the skip
+// took effect.
+func (t *tx) carrySkip(resume *pb.PartitionResume, ended, next *pb.Segment) {
+	if len(resume.GetSkipTo()) == 0 || next.Generation != ended.Generation || bytes.Compare(next.StartOffset, resume.SkipTo) >= 0 {
+		return
+	}
+	p := clone(t.Partition(next.TableId, next.Partition))
+	p.Resume = clone(resume)
+	p.Resume.Segment = next.Name
+	t.setPartition(p)
+}

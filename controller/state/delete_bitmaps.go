@@ -1,0 +1,283 @@
+package state
+
+import (
+	"slices"
+	"time"
+
+	"github.com/RoaringBitmap/roaring/v2"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+// Segment files are immutable, so DELETE and UPDATE add delete bitmaps (pb.DeadSet) to the
+// segment's metadata. Each bitmap carries its log index, so that older snapshots still see the
+// rows. A merge removes them physically.
+
+const (
+	// maxDeadBytes limits a commit's bitmaps per table, because they are stored in the log and the
+	// state.
+	maxDeadBytes = 16 << 20
+	// A segment's bitmaps are merged when they are older than deadSetRetention or number
+	// maxDeadSets, because every delete resends all of them to servers. Merging invalidates older
+	// snapshots.
+	deadSetRetention = 24 * time.Hour
+	maxDeadSets      = 1000
+)
+
+// markDeleted deletes rows. It returns a conflict if a row was deleted or its segment replaced
+// concurrently.
+func (t *tx) markDeleted(tab *pb.Table, dead []*pb.DeadRows) error {
+	size := 0
+	for _, d := range dead {
+		if size += len(d.Rows); size > maxDeadBytes {
+			return invalid("table %q: the transaction deletes too many non-adjacent rows: the delete bitmap exceeds %d MiB", tab.Name, maxDeadBytes>>20)
+		}
+		seg, err := t.chosenSegment(tab, d)
+		if err != nil {
+			return err
+		}
+		if err := t.markDeletedIn(seg, d); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// chosenSegment returns the segment in which a transaction chose rows, or a conflict if that segment
+// has been replaced.
+func (s *State) chosenSegment(tab *pb.Table, d *pb.DeadRows) (*pb.Segment, error) {
+	seg := s.Segment(d.Segment)
+	if seg == nil || seg.TableId != tab.Id || !api.Visible(seg) {
+		return nil, conflict("table %q: segment %s was replaced by a concurrent write", tab.Name, d.Segment)
+	}
+	return seg, nil
+}
+
+// recordsLateRows reports whether w only deletes rows that came from a stream. SQL never does that.
+// Servers do, for rows of an upsert or dedup table that lost to a row of a deleted segment.
+func (t *tx) recordsLateRows(tab *pb.Table, w *pb.TableWrites) bool {
+	return t.cmd.Version >= withLateRows && len(w.Dead) > 0 && len(w.Blocks) == 0 && !w.Truncate &&
+		tab.Type != "OFFLINE" && !tab.Temporal && !t.hasWritePartition(tab) && t.OtherHalf(tab) == nil
+}
+
+// blockDeletes holds rows that one transaction both inserted and deleted.
+type blockDeletes struct {
+	rows     *pb.DeadRows
+	firstSeq uint64 // of the block, once assigned
+}
+
+// splitDeletes separates deletes in existing segments from deletes in the blocks of w.
+func splitDeletes(w *pb.TableWrites) (old []*pb.DeadRows, fresh []*blockDeletes) {
+	for _, d := range w.Dead {
+		if slices.ContainsFunc(w.Blocks, func(b *pb.WriteBlock) bool { return b.Id == d.Segment }) {
+			fresh = append(fresh, &blockDeletes{rows: d})
+			continue
+		}
+		old = append(old, d)
+	}
+	return old, fresh
+}
+
+// resolveBlockDeletes converts deletes that address a block, committed by an earlier part of the
+// same transaction, to segment positions.
+func (t *tx) resolveBlockDeletes(tab *pb.Table, dead []*pb.DeadRows) []*pb.DeadRows {
+	out := slices.Clone(dead)
+	for i, d := range out {
+		if t.Segment(d.Segment) != nil {
+			continue
+		}
+		for b := range t.TableBlocks(tab.Id) {
+			if b.Id != d.Segment || b.TimeMicros != t.cmd.TimeMicros {
+				continue
+			}
+			rows, err := api.ParseDead(d.Rows)
+			seg := t.segmentAt(tab.Id, b.FirstSeq)
+			if err != nil || seg == nil {
+				break // markDeleted rejects it
+			}
+			raw, _ := roaring.AddOffset64(rows, int64(b.FirstSeq-seg.FirstSeq)).ToBytes() // writes to memory
+			out[i] = &pb.DeadRows{Segment: seg.Name, Rows: raw, Version: t.Index}
+		}
+	}
+	return out
+}
+
+// segmentAt returns the segment that has a written row, or will have it.
+func (s *State) segmentAt(table uint32, seq uint64) (found *pb.Segment) {
+	for seg := range s.PartitionSegments(table, api.WritePartition) {
+		if seg.Load == 0 && api.Visible(seg) && seg.FirstSeq <= seq && (found == nil || seg.FirstSeq >= found.FirstSeq) {
+			found = seg
+		}
+	}
+	return found
+}
+
+// deleteNewRows deletes rows inserted by this commit. They use up sequence numbers but are never
+// visible.
+func (t *tx) deleteNewRows(tab *pb.Table, dead []*blockDeletes) error {
+	for _, d := range dead {
+		seg := t.writeSegment(tab.Id)
+		rows, err := api.ParseDead(d.rows.Rows)
+		if err != nil || seg == nil {
+			return invalid("table %q: invalid delete bitmap for block %s: %v", tab.Name, d.rows.Segment, err)
+		}
+		t.addDead(seg, roaring.AddOffset64(rows, int64(d.firstSeq-seg.FirstSeq)))
+	}
+	return nil
+}
+
+func (t *tx) markDeletedIn(seg *pb.Segment, d *pb.DeadRows) error {
+	rows, err := checkLive(seg, d)
+	if err != nil || rows.IsEmpty() {
+		return err
+	}
+	t.addDead(seg, rows)
+	return nil
+}
+
+// checkLive parses the bitmap in d, and returns a conflict if any of its rows was deleted after
+// d.Version.
+func checkLive(seg *pb.Segment, d *pb.DeadRows) (*roaring.Bitmap, error) {
+	rows, err := api.ParseDead(d.Rows)
+	switch {
+	case err != nil:
+		return nil, invalid("segment %s: invalid delete bitmap: %v", seg.Name, err)
+	case rows.IsEmpty():
+		return rows, nil
+	case seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING || uint64(rows.Maximum()) < api.Numbers(seg):
+	case seg.Partition == api.WritePartition: // the transaction read a replica that was still consuming
+		return nil, conflict("segment %s was sealed concurrently, and row %d moved to the next segment", seg.Name, rows.Maximum())
+	default:
+		return nil, invalid("segment %s has no row %d", seg.Name, rows.Maximum())
+	}
+	for _, old := range seg.Dead {
+		if old.Index <= d.Version {
+			continue // already in the transaction's snapshot
+		}
+		gone, err := api.ParseDead(old.Rows)
+		if err != nil {
+			return nil, err
+		}
+		if gone.Intersects(rows) {
+			return nil, conflict("segment %s: some of the rows were deleted by a concurrent write", seg.Name)
+		}
+	}
+	return rows, nil
+}
+
+// checkReadSet returns a conflict if another transaction has deleted rows on which the commit
+// depends.
+func (t *tx) checkReadSet(tab *pb.Table, held []*pb.DeadRows) error {
+	for _, d := range held {
+		seg, err := t.chosenSegment(tab, d)
+		if err != nil {
+			return err
+		}
+		if n := len(seg.Dead); n > 0 && seg.Dead[n-1].Index == t.Index {
+			seg = clone(seg)
+			seg.Dead = seg.Dead[:n-1]
+		}
+		if _, err := checkLive(seg, d); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// addDead adds a delete bitmap at the current index and merges old bitmaps.
+func (t *tx) addDead(seg *pb.Segment, rows *roaring.Bitmap) {
+	seg = clone(seg)
+	n := 0
+	for n < len(seg.Dead) && t.cmd.TimeMicros-seg.Dead[n].TimeMicros > deadSetRetention.Microseconds() {
+		n++
+	}
+	if len(seg.Dead) >= maxDeadSets {
+		n = max(n, len(seg.Dead)/2)
+	}
+	sets := slices.Clone(seg.Dead[n:])
+	if n > 1 {
+		last := seg.Dead[n-1]
+		t.expireBefore(&pb.TableHistory{TableId: seg.TableId, FromIndex: last.Index, FromMicros: last.TimeMicros, Written: last.Written})
+		sets = slices.Insert(sets, 0, deadSet(unionOf(seg.Dead[:n]), last))
+		sets[0].United = true
+	} else if n == 1 {
+		sets = slices.Insert(sets, 0, seg.Dead[0])
+	}
+	if n := len(sets); n > 0 && sets[n-1].Index == t.Index { // the same transaction
+		rows = roaring.Or(rows, unionOf(sets[n-1:]))
+		sets = sets[:n-1]
+	}
+	seg.Dead = append(sets, deadSet(rows, &pb.DeadSet{Index: t.Index, TimeMicros: t.cmd.TimeMicros, Written: t.written(seg.TableId)}))
+	t.setSegment(seg)
+}
+
+// deadSet encodes rows with the index and time of at.
+func deadSet(rows *roaring.Bitmap, at *pb.DeadSet) *pb.DeadSet {
+	rows.RunOptimize()
+	raw, _ := rows.ToBytes() // writes to memory
+	return &pb.DeadSet{Index: at.Index, TimeMicros: at.TimeMicros, Written: at.Written, United: at.United, Count: rows.GetCardinality(), Rows: raw}
+}
+
+// unionOf returns the union of stored bitmaps, which are known to be valid.
+func unionOf(sets []*pb.DeadSet) *roaring.Bitmap {
+	out, err := api.UnionOfDead(sets)
+	if err != nil {
+		return roaring.New()
+	}
+	return out
+}
+
+// carryDeletes removes deletes past the end of a sealed segment. In the write partition they move
+// to the next segment, along with their rows.
+func (t *tx) carryDeletes(ended, next *pb.Segment) {
+	if len(ended.Dead) == 0 || next == nil {
+		return
+	}
+	first := ended.Rows // the row that next begins with
+	if ended.Partition == api.WritePartition {
+		first = next.FirstSeq - ended.FirstSeq // accounts for lost rows
+	}
+	var stay, pass []*pb.DeadSet
+	moved := false
+	for _, s := range ended.Dead {
+		rows := unionOf([]*pb.DeadSet{s})
+		behind := roaring.New()
+		for _, r := range rows.ToArray() {
+			if uint64(r) >= first {
+				behind.Add(uint32(uint64(r) - first))
+			}
+		}
+		rows.RemoveRange(ended.Rows, 1<<32)
+		if !rows.IsEmpty() {
+			stay = append(stay, deadSet(rows, s))
+		}
+		// The next segment of a stream may give the same numbers to other rows, for example after a gap.
+		if moved = moved || !behind.IsEmpty(); !behind.IsEmpty() && ended.Partition == api.WritePartition {
+			pass = append(pass, deadSet(behind, s))
+		}
+	}
+	if !moved {
+		return
+	}
+	ended, next = clone(ended), clone(next)
+	ended.Dead, next.Dead = stay, pass
+	t.setSegment(ended)
+	t.setSegment(next)
+}
+
+// withoutDeadRows strips the bitmaps from a segment change. Brokers need only the counts.
+func withoutDeadRows(c *pb.Change) *pb.Change {
+	seg := c.GetSegment()
+	if len(seg.GetDead()) == 0 {
+		return c
+	}
+	seg = clone(seg)
+	seg.Dead = slices.Clone(seg.Dead)
+	for i, s := range seg.Dead {
+		seg.Dead[i] = &pb.DeadSet{Index: s.Index, TimeMicros: s.TimeMicros, Count: s.Count, United: s.United}
+	}
+	return &pb.Change{Deleted: c.Deleted, Hidden: c.Hidden, Entity: &pb.Change_Segment{Segment: seg}}
+}
+
+func brokerSegmentEntity(seg *pb.Segment) *pb.Change { return withoutDeadRows(segmentEntity(seg)) }

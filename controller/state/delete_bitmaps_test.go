@@ -1,0 +1,130 @@
+package state
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/RoaringBitmap/roaring/v2"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+func rowsOf(rows ...uint32) []byte {
+	raw, err := roaring.BitmapOf(rows...).ToBytes()
+	if err != nil {
+		panic(err)
+	}
+	return raw
+}
+
+func deleteRows(table uint32, segment string, version uint64, rows ...uint32) *pb.Command {
+	return &pb.Command{Body: &pb.Command_CommitWrites{CommitWrites: &pb.CommitWrites{Tables: []*pb.TableWrites{
+		{TableId: table, Dead: []*pb.DeadRows{{Segment: segment, Version: version, Rows: rowsOf(rows...)}}},
+	}}}}
+}
+
+// deadIn returns the dead rows of a segment, set by set.
+func (m *machine) deadIn(segment string) (out string) {
+	for _, d := range m.st.Segment(segment).Dead {
+		rows, err := api.ParseDead(d.Rows)
+		if err != nil || rows.GetCardinality() != d.Count {
+			m.t.Fatalf("set of entry %d: %v rows, %v", d.Index, d.Count, err)
+		}
+		out += fmt.Sprint(rows.ToArray())
+	}
+	return out
+}
+
+func TestDeadRows(t *testing.T) {
+	m, tab := offline(t)
+	l := m.load(begin(tab, "a", pb.LoadMode_LOAD_APPEND))
+	one := stage(l.Id, "one", 1)
+	one.GetStageSegment().Segment.Rows = 10
+	m.must(one)
+	m.must(commitOf(l.Id, 1))
+	m.must(deleteRows(tab, "one", 0, 1, 2))
+	seen := api.DeadIndex(m.st.Segment("one"))
+	m.rejected(api.ErrConflict, "concurrent", deleteRows(tab, "one", 0, 2, 3)) // chosen while 2 was alive
+	m.must(deleteRows(tab, "one", 0, 3))                                       // disjoint rows do not conflict
+	m.rejected(api.ErrConflict, "concurrent", deleteRows(tab, "one", seen, 3))
+	m.rejected(api.ErrInvalid, "has no row", deleteRows(tab, "one", seen, 1<<30))
+	m.rejected(api.ErrConflict, "concurrent", deleteRows(tab, "gone", 0, 0))
+	bad := deleteRows(tab, "one", 0)
+	bad.GetCommitWrites().Tables[0].Dead[0].Rows = []byte("no bitmap")
+	m.rejected(api.ErrInvalid, "invalid delete bitmap", bad)
+	if got := m.deadIn("one"); got != "[1 2][3]" {
+		t.Errorf("dead are %s", got)
+	}
+	told := withoutDeadRows(segmentEntity(m.st.Segment("one"))).GetSegment()
+	if api.DeadRows(told) != 3 || api.DeadIndex(told) != api.DeadIndex(m.st.Segment("one")) || told.Dead[0].Rows != nil {
+		t.Errorf("brokers are told %v", told.Dead)
+	}
+}
+
+// Deletes past the end of a segment move to the next one, but only in the write partition.
+func TestDeletesPastSegmentEnd(t *testing.T) {
+	for partition, want := range map[uint32]string{api.WritePartition: "[2 9][0] [0][2]", 0: "[2 9][0] "} {
+		m := newMachine(t)
+		ended := &pb.Segment{Name: "a", Partition: partition, Rows: 10, Dead: []*pb.DeadSet{
+			{Index: 1, Rows: rowsOf(2, 9, 10)}, {Index: 2, Rows: rowsOf(12)}, {Index: 3, Rows: rowsOf(0)},
+		}}
+		next := &pb.Segment{Name: "b", Partition: partition, Sequence: 1, FirstSeq: 10}
+		s := newTx(m.st, 9, &pb.Command{})
+		s.setSegment(ended)
+		s.setSegment(next)
+		s.carryDeletes(ended, next)
+		m.st = &s.State
+		if got := m.deadIn("a") + " " + m.deadIn("b"); got != want {
+			t.Errorf("partition %d: dead are %s, want %s", partition, got, want)
+		}
+	}
+}
+
+// Merging delete bitmaps or dropping a segment advances the oldest readable index.
+func TestHistory(t *testing.T) {
+	m, tab := offline(t)
+	l := m.load(begin(tab, "a", pb.LoadMode_LOAD_APPEND))
+	for _, name := range []string{"one", "two"} {
+		s := stage(l.Id, name, 1)
+		s.GetStageSegment().Segment.Rows = 5000
+		m.must(s)
+	}
+	m.must(commitOf(l.Id, 2))
+	from := func(want uint64) {
+		t.Helper()
+		if got := m.st.History(tab).GetFromIndex(); got != want {
+			t.Errorf("the history begins at %d, want %d", got, want)
+		}
+	}
+	if one := m.st.Segment("one"); one.VisibleIndex != m.st.Index {
+		t.Errorf("it is visible from %d on, and became so at %d", one.VisibleIndex, m.st.Index)
+	}
+	var first uint64
+	for i := range uint32(maxDeadSets) {
+		m.must(deleteRows(tab, "one", 0, i))
+		if i == maxDeadSets/2-1 {
+			first = m.st.Index
+		}
+	}
+	from(0)
+	m.must(deleteRows(tab, "one", 0, 4000))
+	from(first)
+	dead := m.st.Segment("one").Dead
+	if len(dead) != maxDeadSets/2+2 || !dead[0].United || dead[0].Count != maxDeadSets/2 || dead[1].United {
+		t.Errorf("%d sets, the first of %d rows", len(dead), dead[0].Count)
+	}
+
+	drop := &pb.Command{Body: &pb.Command_DeleteSegments{DeleteSegments: &pb.DeleteSegments{TableId: tab, Segments: []string{"two"}, Keep: true}}}
+	m.must(drop)
+	retired := m.st.Index
+	if two := m.st.Segment("two"); two == nil || two.RetiredIndex != retired || api.Visible(two) {
+		t.Fatalf("%v", two)
+	}
+	from(first)
+	// Retention may have chosen the segment before it was retired.
+	m.must(&pb.Command{Body: &pb.Command_DeleteSegments{DeleteSegments: &pb.DeleteSegments{TableId: tab, Segments: []string{"two"}, Keep: true, Reason: ReasonRetention}}})
+	from(first)
+	m.must(drop) // the second delete drops the retired segment
+	from(retired)
+}

@@ -1,0 +1,87 @@
+package state
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+// Small writes are inlined in their commit (WriteBlock.data), so that they need one fsync instead
+// of two. Servers later write them to files and report that, and the state then drops the data.
+// Brokers stop inlining while too much is pending (api.MaxInlineTableBytes).
+
+// keepWrites records which inline rows a server has persisted. It is idempotent.
+func (t *tx) keepWrites(k *pb.KeepWrites) error {
+	for _, in := range k.Kept {
+		p := t.Partition(in.TableId, api.WritePartition)
+		if p.GetHeldBytes() == 0 {
+			continue
+		}
+		p = clone(p)
+		at := slices.IndexFunc(p.Kept, func(k *pb.KeptWrites) bool { return k.Server == in.Server })
+		if at < 0 {
+			p.Kept = append(p.Kept, clone(in))
+		} else {
+			p.Kept[at].Below = max(p.Kept[at].Below, in.Below)
+		}
+		t.dropInlineData(p)
+		t.setPartition(p)
+	}
+	return nil
+}
+
+// dropInlineData drops the data of blocks that enough servers have persisted. Only current replicas
+// count, because other servers delete their blocks.
+func (t *tx) dropInlineData(p *pb.Partition) {
+	replicas := t.writeSegment(p.TableId).GetReplicas()
+	retainReportsOf(p, replicas)
+	slices.SortFunc(p.Kept, func(a, b *pb.KeptWrites) int {
+		return cmp.Or(cmp.Compare(b.Below, a.Below), cmp.Compare(a.Server, b.Server))
+	})
+	need := min(api.BlockCopies, len(replicas))
+	if need == 0 || len(p.Kept) < need {
+		return
+	}
+	below := p.Kept[need-1].Below
+	var filed []*pb.WriteBlock
+	for _, b := range t.blocks.from(blockKey(p.TableId, p.HeldFrom)) {
+		if b.TableId != p.TableId || b.FirstSeq >= below {
+			break
+		}
+		if len(b.Data) > 0 {
+			filed = append(filed, b)
+		}
+	}
+	for _, b := range filed {
+		p.HeldBytes -= uint64(len(b.Data))
+		b = clone(b)
+		b.Data = nil
+		for _, k := range p.Kept {
+			if k.Below > b.FirstSeq {
+				b.Servers = append(b.Servers, k.Server)
+			}
+		}
+		t.blocks.set(blockKey(b.TableId, b.FirstSeq), b)
+		t.changed(blockEntity(b))
+	}
+	p.HeldFrom = max(p.HeldFrom, below)
+}
+
+func retainReportsOf(p *pb.Partition, replicas []string) {
+	p.Kept = slices.DeleteFunc(p.Kept, func(k *pb.KeptWrites) bool { return !slices.Contains(replicas, k.Server) })
+}
+
+// prunePersisted drops the persistence reports of former replicas, which will have deleted their
+// blocks if they are ever reassigned.
+func (t *tx) prunePersisted(seg *pb.Segment) {
+	if seg.Partition != api.WritePartition || seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
+		return
+	}
+	if p := t.Partition(seg.TableId, api.WritePartition); len(p.GetKept()) > 0 {
+		p = clone(p)
+		retainReportsOf(p, seg.Replicas)
+		t.setPartition(p)
+	}
+}

@@ -1,0 +1,140 @@
+package state
+
+import (
+	"testing"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+// writable returns a machine with a table to which SQL writes, on two servers.
+func writable(t *testing.T) (*machine, uint32) {
+	m, tab := offline(t)
+	m.must(&pb.Command{Body: &pb.Command_ProposePartitions{ProposePartitions: &pb.ProposePartitions{
+		Request:    &pb.ProposePartitionsRequest{TableId: tab, Partitions: []*pb.Partition{{Id: api.WritePartition, StartOffset: api.WriteOffset(0)}}},
+		Placements: []*pb.Placement{{Partition: api.WritePartition, Replicas: []string{"a", "b"}}},
+	}}})
+	return m, tab
+}
+
+func (m *machine) writes(table uint32, w *pb.TableWrites) *pb.Command {
+	w.TableId = table
+	for _, b := range w.Blocks {
+		b.SchemaVersion = m.st.Table(table).SchemaVersion
+	}
+	return &pb.Command{Body: &pb.Command_CommitWrites{CommitWrites: &pb.CommitWrites{Tables: []*pb.TableWrites{w}}}}
+}
+
+// Inline rows stay in the state until enough replicas have persisted them.
+func TestInlineWrites(t *testing.T) {
+	m, tab := writable(t)
+	write := func(id string, rows uint64, data string) {
+		t.Helper()
+		m.must(m.writes(tab, &pb.TableWrites{Blocks: []*pb.WriteBlock{{Id: id, Rows: rows, Data: []byte(data)}}}))
+	}
+	keep := func(server string, below uint64) {
+		t.Helper()
+		m.must(&pb.Command{Body: &pb.Command_KeepWrites{KeepWrites: &pb.KeepWrites{Kept: []*pb.KeptWrites{{TableId: tab, Server: server, Below: below}}}}})
+	}
+	check := func(held uint64, want string) {
+		t.Helper()
+		got := ""
+		for b := range m.st.TableBlocks(tab) {
+			got += b.Id + "=" + string(b.Data)
+			for _, s := range b.Servers {
+				got += s
+			}
+			got += " "
+		}
+		if p := m.st.Partition(tab, api.WritePartition); p.HeldBytes != held || got != want {
+			t.Errorf("%d bytes in %q, want %d in %q", p.HeldBytes, got, held, want)
+		}
+	}
+	write("1", 2, "xx")
+	write("2", 3, "yyy")
+	m.must(m.writes(tab, &pb.TableWrites{Blocks: []*pb.WriteBlock{{Id: "3", Rows: 1, Servers: []string{"b"}, StagedMicros: int64(m.index) * 1_000_000}}}))
+	check(5, "1=xx 2=yyy 3=b ")
+	keep("a", 6)
+	keep("c", 6) // not a replica
+	check(5, "1=xx 2=yyy 3=b ")
+	keep("b", 2)
+	check(3, "1=ab 2=yyy 3=b ")
+	keep("b", 2)
+	write("4", 1, "z")
+	keep("b", 5)
+	check(1, "1=ab 2=ab 3=b 4=z ")
+	again := snapshotOf(t, m.st)
+	m.must(m.writes(tab, &pb.TableWrites{Truncate: true}))
+	if seg := m.st.writeSegment(tab); seg == nil || again == nil {
+		t.Fatal("no segment takes rows")
+	}
+	m.must(&pb.Command{Body: &pb.Command_DeleteTable{DeleteTable: &pb.DeleteTable{Name: "t"}}})
+	if m.st.blocks.len() != 0 || m.st.Partition(tab, api.WritePartition) != nil {
+		t.Error("something is left of the table")
+	}
+}
+
+// A commit fails if another transaction has deleted a row in its read set.
+func TestReadSetConflicts(t *testing.T) {
+	m, tab := writable(t)
+	m.must(m.writes(tab, &pb.TableWrites{Blocks: []*pb.WriteBlock{{Id: "1", Rows: 9, Data: []byte("x")}}}))
+	seg := m.st.writeSegment(tab).Name
+	held := func(rows ...uint32) *pb.Command {
+		return m.writes(tab, &pb.TableWrites{Held: []*pb.DeadRows{{Segment: seg, Rows: rowsOf(rows...)}}})
+	}
+	m.must(held(1, 2))
+	m.must(deleteRows(tab, seg, 0, 2))
+	m.rejected(api.ErrConflict, "concurrent", held(1, 2))
+	own := &pb.Batch{Commands: []*pb.Command{deleteRows(tab, seg, 0, 1), held(1)}}
+	m.must(&pb.Command{Body: &pb.Command_Batch{Batch: own}})
+	m.rejected(api.ErrConflict, "concurrent", held(1))
+}
+
+// A server that regains the write partition receives the blocks it missed, and its old persistence
+// reports do not count.
+func TestWritePartitionComesBack(t *testing.T) {
+	m, tab := writable(t)
+	a, known := Interest{Server: "a"}, map[string]bool{}
+	follow := func(cmd *pb.Command) {
+		t.Helper()
+		res := m.must(cmd)
+		for i, c := range res.Changes {
+			for _, c := range a.In(m.st, c, res.Before[i]) {
+				if b := c.GetWriteBlock(); b != nil {
+					known[b.Id] = !c.Deleted
+				}
+			}
+		}
+	}
+	write := func(id string) {
+		t.Helper()
+		follow(m.writes(tab, &pb.TableWrites{Blocks: []*pb.WriteBlock{{Id: id, Rows: 2, Data: []byte("x")}}}))
+	}
+	keep := func(server string, below uint64) {
+		t.Helper()
+		follow(&pb.Command{Body: &pb.Command_KeepWrites{KeepWrites: &pb.KeepWrites{Kept: []*pb.KeptWrites{{TableId: tab, Server: server, Below: below}}}}})
+	}
+	move := func(from, to []string) {
+		t.Helper()
+		follow(&pb.Command{Body: &pb.Command_AssignSegments{AssignSegments: &pb.AssignSegments{
+			Assignments: []*pb.Assignment{{Segment: m.st.writeSegment(tab).Name, Expected: from, Replicas: to}}}}})
+	}
+	write("1")
+	first := m.st.writeSegment(tab).Name
+	follow(end(first, string(api.WriteOffset(2)), 2, func(r *pb.EndSegmentRequest) { r.InstanceId = "a" }))
+	m.rejected(api.ErrConflict, "moved to the next segment", deleteRows(tab, first, 0, 3)) // read on a replica that is still consuming
+	follow(&pb.Command{Body: &pb.Command_PublishSegment{PublishSegment: &pb.PublishSegmentRequest{Segment: first, InstanceId: "a", Crc: 1}}})
+	follow(durable(first, "there"))
+	write("2")
+	keep("a", 4)
+	move([]string{"a", "b"}, []string{"b"})
+	write("3")
+	move([]string{"b"}, []string{"a", "b"})
+	if known["1"] || !known["2"] || !known["3"] {
+		t.Errorf("the server knows of the blocks %v", known)
+	}
+	keep("b", 6)
+	if p := m.st.Partition(tab, api.WritePartition); p.HeldBytes != 2 {
+		t.Errorf("%d bytes are held: rows were given up that one server has", p.HeldBytes)
+	}
+}

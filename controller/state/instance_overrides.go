@@ -1,0 +1,77 @@
+package state
+
+import (
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+// keepOverrides preserves operator-set fields when an instance registers again.
+func keepOverrides(next, old *pb.Instance) {
+	next.TagsSet, next.PoolSet, next.Draining, next.Removed = old.TagsSet, old.PoolSet, old.Draining, old.Removed
+	if old.TagsSet {
+		next.Tags = old.Tags
+	}
+	if old.PoolSet {
+		next.Pool = old.Pool
+	}
+}
+
+// tuneInstances sets the tags, pool, and draining and removed flags of instances.
+func (t *tx) tuneInstances(c *pb.TuneInstances) (proto.Message, error) {
+	for _, one := range c.Instances {
+		if err := t.tuneInstance(one); err != nil {
+			return nil, err
+		}
+	}
+	return nil, nil
+}
+
+func (t *tx) tuneInstance(c *pb.TuneInstance) error {
+	old := t.Instance(c.Id)
+	if old == nil {
+		return notFound("instance %q does not exist", c.Id)
+	}
+	in := clone(old)
+	if c.Tags != nil {
+		in.Tags, in.TagsSet = c.Tags.Tags, true
+	}
+	if c.Pool != nil {
+		in.Pool, in.PoolSet = *c.Pool, true
+	}
+	if c.Draining != nil {
+		in.Draining = *c.Draining
+	}
+	if c.Removed != nil {
+		in.Removed = *c.Removed
+	}
+	if !proto.Equal(old, in) {
+		t.setInstance(in)
+	}
+	return nil
+}
+
+// divideInstances replaces a table's instance partitions for the given classes.
+func (t *tx) divideInstances(c *pb.DivideInstances) (proto.Message, error) {
+	old := t.Table(c.TableId)
+	if old == nil {
+		return nil, notFound("table with id %d does not exist", c.TableId)
+	}
+	tab := clone(old)
+	for _, p := range c.Partitions {
+		if p.Class == "" || len(p.Groups) != int(p.Partitions*p.ReplicaGroups) {
+			return nil, invalid("instance partitions of %q have %d server groups, but need one for each combination of %d partitions and %d replica groups",
+				p.Class, len(p.Groups), p.Partitions, p.ReplicaGroups)
+		}
+		tab.InstancePartitions = slices.DeleteFunc(tab.InstancePartitions, func(o *pb.InstancePartitions) bool { return o.Class == p.Class })
+		if len(p.Groups) > 0 {
+			tab.InstancePartitions = append(tab.InstancePartitions, p)
+		}
+	}
+	if !proto.Equal(old, tab) {
+		t.setTable(tab)
+	}
+	return tab, nil
+}

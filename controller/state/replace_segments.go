@@ -1,0 +1,120 @@
+package state
+
+import (
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+// A LOAD_REPLACE_SEGMENTS load names its old and new segments in advance. Unlike other loads, it
+// can be reverted while the old segments are retained.
+
+// checkAnnounced rejects new names that exist, and names that another open load adds or replaces.
+func (s *State) checkAnnounced(c *pb.BeginLoad) error {
+	if c.Mode != pb.LoadMode_LOAD_REPLACE_SEGMENTS {
+		return nil
+	}
+	taken := map[string]uint64{}
+	for l := range s.TableLoads(c.TableId) {
+		if l.Status == pb.LoadStatus_LOAD_OPEN && l.Key != c.Key {
+			for _, name := range l.Announced {
+				taken[name] = l.Id
+			}
+			for _, name := range l.Replaces {
+				taken[name] = l.Id
+			}
+		}
+	}
+	for _, name := range c.Announced {
+		if s.Segment(name) != nil {
+			return conflict("segment %s already exists: new segments must have new names", name)
+		}
+	}
+	for _, names := range [][]string{c.Announced, c.Replaces} {
+		for _, name := range names {
+			if id := taken[name]; id != 0 {
+				return conflict("load %d is already adding or replacing segment %s", id, name)
+			}
+		}
+	}
+	return nil
+}
+
+// revertLoad restores the segments that a load replaced and retires its own, or aborts the load if
+// it is open. It is idempotent.
+func (t *tx) revertLoad(c *pb.RevertLoad) (proto.Message, error) {
+	l := t.Load(c.Load)
+	switch {
+	case l == nil:
+		return nil, notFound("load %d does not exist", c.Load)
+	case l.Status == pb.LoadStatus_LOAD_ABORTED:
+		return l, nil
+	case l.Status == pb.LoadStatus_LOAD_OPEN:
+		return t.abortLoad(&pb.AbortLoad{Load: c.Load, Reason: c.Reason})
+	case l.Mode != pb.LoadMode_LOAD_REPLACE_SEGMENTS:
+		return nil, conflict("load %d did not record the segments that it replaced and cannot be reverted", l.Id)
+	}
+	var old, brought []*pb.Segment
+	for _, name := range l.Replaces {
+		seg := t.Segment(name)
+		if seg == nil || seg.RetiredMicros != l.FinishedMicros {
+			return nil, conflict("segment %s is no longer retained: see cluster setting alluvium.snapshot.retention", name)
+		}
+		old = append(old, seg)
+	}
+	for seg := range t.LoadSegments(l) {
+		if !api.Visible(seg) {
+			return nil, conflict("segment %s has since been replaced: revert that replacement first", seg.Name)
+		}
+		brought = append(brought, seg)
+	}
+	if uint64(len(brought)) != l.Segments {
+		return nil, conflict("cannot revert the replacement: %d segments were added by load %d, but only %d of them still exist", l.Segments, l.Id, len(brought))
+	}
+	for _, seg := range brought {
+		t.retire(seg)
+	}
+	for _, seg := range old {
+		t.makeVisible(seg)
+	}
+	t.expireSnapshots(l.TableId) // a segment can record only one visibility interval
+	t.unsupersede(l.TableId, old)
+	t.clampBoundary(l.TableId, brought)
+	l = clone(l)
+	l.Status, l.Reason, l.TouchedMicros, l.FinishedMicros = pb.LoadStatus_LOAD_ABORTED, c.Reason, t.cmd.TimeMicros, t.cmd.TimeMicros
+	t.setLoad(l)
+	return l, nil
+}
+
+// unsupersede marks loads as intact again after their segments are restored, so that repeating them
+// stays idempotent. Segments merged from several loads are not counted.
+func (t *tx) unsupersede(tableID uint32, back []*pb.Segment) {
+	rows := map[uint64]uint64{} // by load
+	for seg := range t.TableSegments(tableID) {
+		if from := originsOf(seg); len(from) == 1 && api.Visible(seg) {
+			rows[from[0]] += api.Numbers(seg)
+		}
+	}
+	for _, seg := range back {
+		for _, id := range originsOf(seg) {
+			if l := t.Load(id); l != nil && l.Superseded && rows[id] == l.Rows {
+				l = clone(l)
+				l.Superseded = false
+				t.setLoad(l)
+			}
+		}
+	}
+}
+
+// AnnouncedBy returns the open load that has reserved a segment name, or nil.
+func (s *State) AnnouncedBy(tableID uint32, name string) *pb.Load {
+	for l := range s.TableLoads(tableID) {
+		if l.Status == pb.LoadStatus_LOAD_OPEN && slices.Contains(l.Announced, name) {
+			return l
+		}
+	}
+	return nil
+}

@@ -1,0 +1,85 @@
+package state
+
+import (
+	"testing"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+func TestReplaceSegments(t *testing.T) {
+	m, id := offline(t)
+	begin := func(key string, from, to []string) *pb.Command {
+		return &pb.Command{Body: &pb.Command_BeginLoad{BeginLoad: &pb.BeginLoad{TableId: id, Key: key, Mode: pb.LoadMode_LOAD_REPLACE_SEGMENTS, Replaces: from, Announced: to}}}
+	}
+	revert := func(load uint64) *pb.Command {
+		return &pb.Command{Body: &pb.Command_RevertLoad{RevertLoad: &pb.RevertLoad{Load: load, Reason: "wrong"}}}
+	}
+	first := m.must(begin("1", nil, []string{"a"})).Index
+	m.must(stage(first, "a", 1))
+	m.must(commitOf(first, 1))
+	m.rejected(api.ErrConflict, "new names", begin("2", []string{"a"}, []string{"a"}))
+	m.rejected(api.ErrConflict, "none", begin("2", []string{"none"}, []string{"b"}))
+	second := m.must(begin("2", []string{"a"}, []string{"b"})).Index
+	m.rejected(api.ErrConflict, "already adding or replacing segment a", begin("3", []string{"a"}, []string{"c"}))
+	m.must(stage(second, "b", 2))
+	m.sees(id, "a")
+	m.must(commitOf(second, 1))
+	m.sees(id, "b")
+	m.rejected(api.ErrConflict, "has since been replaced", revert(first))
+	m.must(revert(second))
+	m.must(revert(second))
+	m.sees(id, "a")
+	third := m.must(begin("4", []string{"a"}, nil)).Index
+	m.must(revert(third))
+	m.sees(id, "a")
+	m.rejected(api.ErrNotFound, "load 999 does not exist", revert(999))
+}
+
+// TestRevertedSegmentsCountAsLoaded checks that repeating a load after a revert adds no duplicates.
+func TestRevertedSegmentsCountAsLoaded(t *testing.T) {
+	m, id := offline(t)
+	first := m.load(begin(id, "file", pb.LoadMode_LOAD_APPEND))
+	m.must(stage(first.Id, "a", 1))
+	m.must(stage(first.Id, "b", 1))
+	m.must(commitOf(first.Id, 2))
+	replace := func(old, made string) (revert *pb.Command) {
+		l := m.load(&pb.Command{Body: &pb.Command_BeginLoad{BeginLoad: &pb.BeginLoad{TableId: id, Key: made, Mode: pb.LoadMode_LOAD_REPLACE_SEGMENTS,
+			Replaces: []string{old}, Announced: []string{made}}}})
+		m.must(stage(l.Id, made, 1))
+		m.must(commitOf(l.Id, 1))
+		return &pb.Command{Body: &pb.Command_RevertLoad{RevertLoad: &pb.RevertLoad{Load: l.Id}}}
+	}
+	one, two := replace("a", "c"), replace("b", "d")
+	m.must(one)
+	if !m.st.Load(first.Id).Superseded {
+		t.Error("the load counts as whole while one of its segments is replaced")
+	}
+	m.must(two)
+	m.sees(id, "a", "b")
+	if again := m.load(begin(id, "file", pb.LoadMode_LOAD_APPEND)); again.Id != first.Id {
+		t.Error("the same load would bring the rows a second time")
+	}
+}
+
+// TestAnnouncedSegmentsComeWithTheirLoad checks that another load cannot stage a reserved segment.
+func TestAnnouncedSegmentsComeWithTheirLoad(t *testing.T) {
+	m, id := offline(t)
+	l := m.load(&pb.Command{Body: &pb.Command_BeginLoad{BeginLoad: &pb.BeginLoad{TableId: id, Key: "r", Mode: pb.LoadMode_LOAD_REPLACE_SEGMENTS, Announced: []string{"b"}}}})
+	other := m.load(begin(id, "upload", pb.LoadMode_LOAD_APPEND))
+	m.rejected(api.ErrConflict, "has already reserved segment b", stage(other.Id, "b", 1))
+	m.must(stage(l.Id, "b", 1))
+}
+
+// TestRevertMovesTheBoundary checks that reverting the newest OFFLINE segments moves the time
+// boundary back.
+func TestRevertMovesTheBoundary(t *testing.T) {
+	m, off, _ := hybrid(t)
+	l := m.load(&pb.Command{Body: &pb.Command_BeginLoad{BeginLoad: &pb.BeginLoad{TableId: off, Key: "r", Mode: pb.LoadMode_LOAD_REPLACE_SEGMENTS, Announced: []string{"later"}}}})
+	m.must(stage(l.Id, "later", 1, 20, 29))
+	m.must(commitOf(l.Id, 1))
+	m.must(moveBoundary(m, off, 29))
+	m.boundary(off, 29)
+	m.must(&pb.Command{Body: &pb.Command_RevertLoad{RevertLoad: &pb.RevertLoad{Load: l.Id}}})
+	m.boundary(off, 19)
+}

@@ -1,0 +1,61 @@
+package state
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/treemap"
+)
+
+// segmentLoad collects the segments of a snapshot in order to bulk-load the maps.
+type segmentLoad struct {
+	at      []segmentKey
+	entries []entry
+	held    []holderKey
+	pending []segmentKey
+	retired []segmentKey
+	twice   bool // duplicate or unsorted input: insert one by one, last wins
+}
+
+func (m *segmentMap) load(l *segmentLoad, seg *pb.Segment) {
+	at := segmentKey{positionOf(seg), strings.Clone(seg.Name)}
+	if n := len(l.at); n > 0 && at.Compare(l.at[n-1]) <= 0 {
+		l.twice = true
+	}
+	l.at, l.entries = append(l.at, at), append(l.entries, m.entryOf(seg, len(l.at)))
+	for _, id := range holders(seg) {
+		l.held = append(l.held, holderKey{m.number(id), at.position})
+	}
+	if pending(seg) {
+		l.pending = append(l.pending, at)
+	}
+	if seg.RetiredMicros != 0 {
+		l.retired = append(l.retired, at)
+	}
+}
+
+// finish builds the maps.
+func (m *segmentMap) finish(l *segmentLoad) {
+	names := make([]int, len(l.at))
+	for i := range names {
+		names[i] = i
+	}
+	slices.SortFunc(names, func(a, b int) int { return strings.Compare(l.at[a].name, l.at[b].name) })
+	keys, spots := make([]stringKey, len(names)), make([]position, len(names))
+	for i, n := range names {
+		keys[i], spots[i] = stringKey(l.at[n].name), l.at[n].position
+		l.twice = l.twice || i > 0 && keys[i] == keys[i-1]
+	}
+	if l.twice {
+		for i, at := range l.at {
+			m.set(l.entries[i].open(at.name))
+		}
+		return
+	}
+	slices.SortFunc(l.held, holderKey.Compare)
+	l.held = slices.Compact(l.held)
+	m.byKey, m.byName = treemap.Build(l.at, l.entries), treemap.Build(keys, spots)
+	m.held = treemap.Build(l.held, make([]struct{}, len(l.held)))
+	m.pending, m.retired = treemap.Build(l.pending, make([]struct{}, len(l.pending))), treemap.Build(l.retired, make([]struct{}, len(l.retired)))
+}

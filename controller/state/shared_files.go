@@ -1,0 +1,131 @@
+package state
+
+import (
+	"iter"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+// Deep store files are reference-counted. A file has an owner, the segment for which it was
+// written, and may also be referenced by clones and backups. It is deleted with the last reference.
+// An unreferenced file cannot gain a reference, so deletion does not race with cloning.
+
+// fileID hashes the last three path elements, which survive a move of the deep store. A collision
+// only delays deletion.
+func fileID(uri string) uint64 {
+	parts := strings.Split(uri, "/")
+	return xxhash.Sum64String(strings.Join(parts[max(len(parts)-3, 0):], "/"))
+}
+
+// FileShared reports whether a backup or a segment other than its owner references the file with
+// that URI or key.
+func (s *State) Lent(uri string) bool {
+	_, ok := s.fileRefs.get(indexKey(fileID(uri)))
+	return ok
+}
+
+// addFileRefs adjusts a file's reference count.
+func (s *State) addFileRefs(file uint64, more int) {
+	key := indexKey(file)
+	if n, _ := s.fileRefs.get(key); n+more > 0 {
+		s.fileRefs.set(key, n+more)
+	} else {
+		s.fileRefs.delete(key)
+	}
+}
+
+// hasFile reports whether the file of a manifest segment is still referenced.
+func (s *State) hasFile(seg *pb.Segment) bool {
+	if s.Lent(seg.Uri) {
+		return true
+	}
+	owner := s.Segment(seg.FileOf)
+	return owner.GetUri() != "" && fileID(owner.Uri) == fileID(seg.Uri)
+}
+
+// acquireFile adds a reference to the file of a manifest segment.
+func (t *tx) acquireFile(seg *pb.Segment) error {
+	if seg.FileOf == "" || !t.hasFile(seg) {
+		return conflict("the file of segment %s was deleted concurrently: retry the request", seg.FileOf)
+	}
+	t.addFileRefs(fileID(seg.Uri), 1)
+	return nil
+}
+
+// releaseFile drops a removed segment's reference. If the file is still in use, it returns seg
+// without its URI, so that servers do not delete the file.
+func (t *tx) releaseFile(seg *pb.Segment) *pb.Segment {
+	if seg.FileOf != "" {
+		t.addFileRefs(fileID(seg.Uri), -1)
+	}
+	if seg.Uri == "" || !t.hasFile(seg) {
+		return seg
+	}
+	seg = clone(seg)
+	seg.Uri = ""
+	return seg
+}
+
+// Backup returns the backup of that name, nil if there is none.
+func (s *State) Backup(name string) *pb.Backup {
+	b, _ := s.backups.get(name)
+	return b
+}
+
+// Backups iterates over the backups by name.
+func (s *State) Backups() iter.Seq[*pb.Backup] { return s.backups.values("") }
+
+func (t *tx) putBackup(c *pb.PutBackup) error {
+	switch {
+	case c.Backup.GetName() == "" || c.Backup.Uri == "":
+		return invalid("the backup has no name or no manifest")
+	case t.Backup(c.Backup.Name) != nil:
+		return conflict("backup %q already exists", c.Backup.Name)
+	}
+	b := clone(c.Backup)
+	b.TimeMicros, b.User, b.Files = t.cmd.TimeMicros, t.cmd.User, nil
+	for _, seg := range c.Files {
+		if err := t.acquireFile(seg); err != nil {
+			return err
+		}
+		b.Files = append(b.Files, fileID(seg.Uri))
+	}
+	t.backups.set(b.Name, b)
+	return nil
+}
+
+// deleteBackup deletes a backup, and queues its manifest and unreferenced files for deletion by the
+// leader.
+func (t *tx) deleteBackup(c *pb.DeleteBackup) error {
+	b := t.Backup(c.Name)
+	switch {
+	case b == nil:
+		return notFound("backup %q does not exist", c.Name)
+	case b.Uri != c.Uri:
+		return conflict("backup %q was recreated concurrently", c.Name)
+	}
+	t.backups.delete(b.Name)
+	for _, file := range b.Files {
+		t.addFileRefs(file, -1)
+	}
+	for i, seg := range append(slices.Clip(c.Files), &pb.Segment{Uri: b.Uri}) {
+		if !t.hasFile(seg) {
+			name := "backup " + strconv.FormatUint(t.Index, 10) + "/" + strconv.Itoa(i)
+			t.deleted.set(name, &pb.Segment{Name: name, Uri: seg.Uri})
+		}
+	}
+	return nil
+}
+
+// restoreBackup loads a backup record from a snapshot.
+func (s *State) restoreBackup(b *pb.Backup) {
+	s.backups.set(b.GetName(), b)
+	for _, file := range b.GetFiles() {
+		s.addFileRefs(file, 1)
+	}
+}

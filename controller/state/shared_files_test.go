@@ -1,0 +1,170 @@
+package state
+
+import (
+	"bytes"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+func bareTable(name string) *pb.Command {
+	return &pb.Command{Body: &pb.Command_CreateTable{CreateTable: &pb.CreateTable{
+		Table: &pb.Table{Name: name, Type: "OFFLINE", ConfigJson: []byte("{}")}, Schema: &pb.Schema{Name: name, Json: []byte("{}")}, Columns: []string{"a"}}}}
+}
+
+func adoption(name string, m *pb.Manifest) *pb.Command {
+	return &pb.Command{Body: &pb.Command_Batch{Batch: &pb.Batch{Commands: []*pb.Command{
+		bareTable(name), {Body: &pb.Command_AdoptManifest{AdoptManifest: &pb.AdoptManifest{Table: name, Manifest: m}}}}}}}
+}
+
+// loadFile gives a table one more segment.
+func (m *machine) loadFile(tab *pb.Table) {
+	m.must(&pb.Command{Body: &pb.Command_BeginLoad{BeginLoad: &pb.BeginLoad{TableId: tab.Id, Key: fmt.Sprint(m.index), Mode: pb.LoadMode_LOAD_APPEND,
+		Files: []uint64{m.index, 1}}}})
+	load := m.index
+	seg := &pb.Segment{Name: fmt.Sprint("s", load), Uri: fmt.Sprintf("s3://b/loads/t/%d/s.seg", load), Rows: 1}
+	m.must(&pb.Command{Body: &pb.Command_StageSegment{StageSegment: &pb.StageSegment{Load: load, Segment: seg}}})
+	m.must(&pb.Command{Body: &pb.Command_CommitLoad{CommitLoad: &pb.CommitLoad{Load: load, Segments: 1}}})
+}
+
+func (m *machine) manifestOf(tab *pb.Table) *pb.Manifest {
+	seal := &pb.Seal{}
+	if err := proto.Unmarshal(m.must(&pb.Command{Body: &pb.Command_SealTable{SealTable: &pb.SealTable{TableId: tab.Id}}}).Answer, seal); err != nil {
+		m.t.Fatal(err)
+	}
+	manifest, err := m.st.Manifest(seal)
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	return manifest
+}
+
+// Under random loads, clones, backups, deletes and restarts, a file is queued for deletion exactly
+// when it is unreferenced.
+func TestSharedFiles(t *testing.T) {
+	rng, m := rand.New(rand.NewPCG(1, 2)), newMachine(t)
+	backups, ever := map[string]*pb.Manifest{}, map[string]bool{}
+	for step := range 400 {
+		name, tables := fmt.Sprint("n", step), slices.Collect(m.st.Tables())
+		if len(tables) == 0 {
+			m.must(bareTable(name))
+			continue
+		}
+		tab := tables[rng.IntN(len(tables))]
+		switch kept := slices.Collect(m.st.Backups()); rng.IntN(9) {
+		case 0, 1:
+			m.loadFile(tab)
+		case 2:
+			m.must(adoption(name, m.manifestOf(tab)))
+		case 3:
+			backups[name] = m.manifestOf(tab)
+			m.must(&pb.Command{Body: &pb.Command_PutBackup{PutBackup: &pb.PutBackup{Backup: &pb.Backup{Name: name, Uri: name}, Files: backups[name].Segments}}})
+		case 4:
+			for _, b := range kept[:min(len(kept), 1)] {
+				if rng.IntN(3) == 0 {
+					m.must(adoption(name, backups[b.Name]))
+				}
+				m.must(&pb.Command{Body: &pb.Command_DeleteBackup{DeleteBackup: &pb.DeleteBackup{Name: b.Name, Uri: b.Uri, Files: backups[b.Name].Segments}}})
+				delete(backups, b.Name)
+			}
+		case 5:
+			for seg := range m.st.TableSegments(tab.Id) {
+				m.must(&pb.Command{Body: &pb.Command_DeleteSegments{DeleteSegments: &pb.DeleteSegments{TableId: tab.Id, Segments: []string{seg.Name}}}})
+				break
+			}
+		case 6, 7:
+			m.must(&pb.Command{Body: &pb.Command_DeleteTable{DeleteTable: &pb.DeleteTable{Name: tab.Name}}})
+		default:
+			var err error
+			if m.st, err = Read(bytes.NewReader(snapshotOf(t, m.st))); err != nil {
+				t.Fatal(err)
+			}
+		}
+		m.checkFiles(backups, ever)
+	}
+}
+
+func (m *machine) checkFiles(backups map[string]*pb.Manifest, ever map[string]bool) {
+	had, deleted := map[string]bool{}, map[string]bool{}
+	all := slices.Collect(m.st.Segments())
+	for _, b := range backups {
+		all = append(all, b.Segments...)
+	}
+	for _, seg := range all {
+		had[seg.Uri], ever[seg.Uri] = true, true
+	}
+	for seg := range m.st.Deleted() {
+		deleted[seg.Uri] = true
+	}
+	for uri := range ever {
+		if had[uri] == deleted[uri] {
+			m.t.Fatalf("entry %d: somebody has %s: %v; it is deleted: %v", m.index, uri, had[uri], deleted[uri])
+		}
+	}
+}
+
+// A manifest whose files have been deleted is rejected and creates no table.
+func TestStaleManifest(t *testing.T) {
+	m := newMachine(t)
+	m.must(bareTable("t"))
+	tab := m.st.TableOfType("t", "OFFLINE")
+	m.loadFile(tab)
+	manifest := m.manifestOf(tab)
+	m.must(&pb.Command{Body: &pb.Command_DeleteTable{DeleteTable: &pb.DeleteTable{Name: "t"}}})
+	m.rejected(api.ErrConflict, "was deleted concurrently", adoption("u", manifest))
+	m.rejected(api.ErrConflict, "was deleted concurrently", &pb.Command{Body: &pb.Command_PutBackup{PutBackup: &pb.PutBackup{Backup: &pb.Backup{Name: "b", Uri: "u"}, Files: manifest.Segments}}})
+}
+
+// A clone of a clone knows the files that its rows came from, and would not load them again.
+func TestCloneKnowsLoadedFiles(t *testing.T) {
+	m := newMachine(t)
+	m.must(bareTable("t"))
+	file := m.index
+	m.loadFile(m.st.TableOfType("t", "OFFLINE"))
+	m.must(adoption("u", m.manifestOf(m.st.TableOfType("t", "OFFLINE"))))
+	m.must(adoption("v", m.manifestOf(m.st.TableOfType("u", "OFFLINE"))))
+	if got := m.st.LoadedFiles(m.st.TableOfType("v", "OFFLINE").Id, []uint64{file, 1, 99, 1}); got[0].State != FileLoaded || got[1].State != FileNew {
+		t.Errorf("%+v", got)
+	}
+}
+
+// A multipart command takes effect only when joined, survives a snapshot, and leaves no parts.
+func TestCommandInParts(t *testing.T) {
+	m := newMachine(t)
+	raw, err := proto.Marshal(bareTable("t"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	part := func(key string, n uint32, data []byte) *pb.Command {
+		return &pb.Command{Body: &pb.Command_PutPart{PutPart: &pb.CommandPart{Key: key, Number: n, Data: data}}}
+	}
+	join := func(key string, parts uint32) *pb.Command {
+		return &pb.Command{Body: &pb.Command_JoinParts{JoinParts: &pb.JoinParts{Key: key, Parts: parts}}}
+	}
+	m.must(part("a", 0, raw[:5]))
+	m.must(part("b", 0, raw[:5]))
+	m.rejected(api.ErrConflict, "part 2 of 2 of a multipart command is missing", join("a", 2))
+	m.rejected(api.ErrInvalid, "could not reassemble", join("b", 1))
+	m.must(join("b", 0))
+	m.must(part("a", 1, raw[5:]))
+	if m.st, err = Read(bytes.NewReader(snapshotOf(t, m.st))); err != nil || m.st.TableByName("t") != nil {
+		t.Fatalf("before the last entry: %v", err)
+	}
+	m.must(join("a", 2))
+	if m.st.TableByName("t") == nil || m.st.parts.len() > 0 {
+		t.Errorf("%d parts are left, the table is %v", m.st.parts.len(), m.st.TableByName("t"))
+	}
+	m.must(part("forgotten", 0, raw))
+	later := part("c", 0, raw)
+	later.TimeMicros = math.MaxInt64
+	if next, _ := m.st.Apply(m.index+1, later); next.parts.len() != 1 {
+		t.Error("the parts of a proposer that died stay")
+	}
+}

@@ -1,0 +1,67 @@
+package state
+
+import (
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+// A snapshot reads a table as of an earlier log index. To allow that, replaced, truncated and
+// deleted segments are retired before they are dropped, and delete bitmaps carry their index.
+// Dropping either advances the oldest readable index.
+
+// History returns the oldest readable point of a table, or nil if nothing has expired.
+func (s *State) History(tableID uint32) *pb.TableHistory {
+	h, _ := s.histories.get(tableKey(tableID))
+	return h
+}
+
+func historyEntity(h *pb.TableHistory) *pb.Change {
+	return &pb.Change{Entity: &pb.Change_History{History: h}}
+}
+
+// expireBefore advances a table's oldest readable point to h.
+func (t *tx) expireBefore(h *pb.TableHistory) {
+	if t.Table(h.TableId) == nil || t.History(h.TableId).GetFromIndex() >= h.FromIndex {
+		return
+	}
+	t.histories.set(tableKey(h.TableId), h)
+	t.changed(historyEntity(h))
+}
+
+// expireSnapshots invalidates all snapshots of a table before the current index.
+func (t *tx) expireSnapshots(tableID uint32) {
+	t.expireBefore(&pb.TableHistory{TableId: tableID, FromIndex: t.Index, FromMicros: t.cmd.TimeMicros, Written: t.written(tableID)})
+}
+
+// expireSnapshotsOf invalidates the snapshots that need seg.
+func (t *tx) expireSnapshotsOf(seg *pb.Segment) {
+	switch {
+	case seg.Staged || seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING && seg.Rows == 0:
+	case seg.RetiredIndex == 0:
+		t.expireSnapshots(seg.TableId)
+	default:
+		t.expireBefore(&pb.TableHistory{TableId: seg.TableId, FromIndex: seg.RetiredIndex, FromMicros: seg.RetiredMicros, Written: seg.RetiredWritten})
+	}
+}
+
+// written returns how many rows SQL has written to a table.
+func (s *State) written(tableID uint32) uint64 {
+	return s.Partition(tableID, api.WritePartition).GetWritten()
+}
+
+// retire hides a segment from new queries but keeps it for snapshots.
+func (t *tx) retire(seg *pb.Segment) {
+	seg = clone(seg)
+	seg.RetiredMicros, seg.RetiredIndex, seg.RetiredWritten = t.cmd.TimeMicros, t.Index, t.written(seg.TableId)
+	t.setSegment(seg)
+}
+
+// makeVisible makes a segment visible from the current index.
+func (t *tx) makeVisible(seg *pb.Segment) {
+	seg = clone(seg)
+	if seg.Staged {
+		seg.Staged, seg.CommittedMicros = false, t.cmd.TimeMicros
+	}
+	seg.VisibleIndex, seg.RetiredMicros, seg.RetiredIndex, seg.RetiredWritten = t.Index, 0, 0, 0
+	t.setSegment(seg)
+}

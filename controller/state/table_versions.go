@@ -1,0 +1,209 @@
+package state
+
+import (
+	"iter"
+	"maps"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+// maxVersions bounds the definitions that are remembered of a table.
+const maxVersions = 100
+
+func versionKey(v *pb.TableVersion) string { return partitionKey(v.GetTableId(), v.GetVersion()) }
+
+func versionChange(v *pb.TableVersion) *pb.Change {
+	return &pb.Change{Entity: &pb.Change_TableVersion{TableVersion: v}}
+}
+
+// TableVersions iterates over the definitions that a table had, the present one
+// last.
+func (s *State) TableVersions(tableID uint32) iter.Seq[*pb.TableVersion] {
+	return s.versions.values(tableKey(tableID))
+}
+
+// TableVersion returns a definition that a table had, nil if it is not known.
+func (s *State) TableVersion(tableID, version uint32) *pb.TableVersion {
+	v, _ := s.versions.get(partitionKey(tableID, version))
+	return v
+}
+
+// define stores a new version of a table's definition and adds it to the version history.
+func (t *tx) define(tab *pb.Table, change string) {
+	old := t.Table(tab.Id)
+	tab.Version = old.GetVersion() + 1
+	t.setTable(tab)
+	if old != nil && old.SchemaVersion != tab.SchemaVersion {
+		t.endWritten(tab, "schema")
+		if tab.Temporal {
+			t.record(&pb.TableCommit{TableId: tab.Id, FirstSeq: t.written(tab.Id), EndSeq: t.written(tab.Id), SchemaVersion: tab.SchemaVersion})
+		}
+	}
+	if t.cmd.Version < withReplicas {
+		return
+	}
+	if old != nil && t.TableVersion(old.Id, old.Version) == nil {
+		t.setVersion(&pb.TableVersion{Version: old.Version, TimeMicros: old.CreatedMicros, Change: "by an older release"}, old)
+	}
+	t.setVersion(&pb.TableVersion{Version: tab.Version, TimeMicros: t.cmd.TimeMicros, User: t.cmd.User, Change: change}, tab)
+	for v := t.firstVersion(tab.Id); v.Version+maxVersions <= tab.Version; v = t.firstVersion(tab.Id) {
+		t.dropVersion(v)
+	}
+}
+
+func (t *tx) firstVersion(tableID uint32) *pb.TableVersion {
+	for v := range t.TableVersions(tableID) {
+		return v
+	}
+	return nil
+}
+
+func (t *tx) setVersion(v *pb.TableVersion, tab *pb.Table) {
+	v.TableId, v.SchemaVersion, v.SchemaJson, v.ConfigJson = tab.Id, tab.SchemaVersion, tab.SchemaJson, tab.ConfigJson
+	t.versions.set(versionKey(v), v)
+	t.changed(versionChange(v))
+}
+
+func (t *tx) dropVersion(v *pb.TableVersion) {
+	t.versions.delete(versionKey(v))
+	c := versionChange(v)
+	c.Deleted = true
+	t.changed(c)
+}
+
+func (t *tx) dropVersions(tableID uint32) {
+	for v := t.firstVersion(tableID); v != nil; v = t.firstVersion(tableID) {
+		t.dropVersion(v)
+	}
+}
+
+// changeTable replaces schema, config or both of a table. Whether a live table can
+// take the change is checked by the proposer, against the version that it expects.
+func (t *tx) changeTable(c *pb.ChangeTable) (proto.Message, error) {
+	old, err := t.tableAt(c.TableId, c.ExpectedVersion)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(c.SchemaJson) > 0 && len(c.Columns) == 0 && c.Name == "":
+		return nil, invalid("the schema has no columns")
+	}
+	if err := t.checkRename(old, c); err != nil {
+		return nil, err
+	}
+	if err := t.changeOther(old, c); err != nil {
+		return nil, err
+	}
+	tab := clone(old)
+	if c.Name != "" {
+		t.rename(tab, c.Name)
+	}
+	if len(c.SchemaJson) > 0 {
+		known, err := knownColumns(old, c)
+		if err != nil {
+			return nil, err
+		}
+		t.applySchema(tab, c, known)
+		t.setSchema(&pb.Schema{Name: tab.Name, Version: t.Schema(tab.Name).GetVersion() + 1, Json: c.SchemaJson})
+	}
+	if len(c.ConfigJson) > 0 {
+		tab.ConfigJson, tab.Secrets = c.ConfigJson, c.Secrets
+	}
+	if c.Proved && t.cmd.Version >= withLoadAborts {
+		if err := t.abortFileLoads(tab.Id, "ALTER TABLE rewrote or validated the rows of the table during the load"); err != nil {
+			return nil, err
+		}
+	}
+	t.setKeys(tab, c.Keys)
+	t.define(tab, c.Change)
+	return tab, nil
+}
+
+// applySchema sets the table's schema. A change without columns is a rename and keeps the schema
+// version.
+func (t *tx) applySchema(tab *pb.Table, c *pb.ChangeTable, known map[string]uint32) {
+	if len(c.Columns) == 0 {
+		tab.SchemaJson = c.SchemaJson
+		return
+	}
+	t.changeSchema(tab, c.SchemaJson, c.Columns, known)
+	if c.NewIngestion {
+		tab.SchemaHistory[len(tab.SchemaHistory)-1].ConfigJson = tab.ConfigJson
+	}
+	if c.Lenient && tab.LenientFrom == 0 {
+		tab.LenientFrom = tab.SchemaVersion
+	}
+}
+
+// changeOther applies the schema and config change to the other table of a hybrid table.
+func (t *tx) changeOther(tab *pb.Table, c *pb.ChangeTable) error {
+	other := t.OtherHalf(tab)
+	switch {
+	case c.Other != nil && other == nil:
+		return conflict("table %s_%s is not part of a hybrid table", tab.Name, tab.Type)
+	case c.Other != nil && c.Other.ExpectedVersion != other.Version:
+		return conflict("table %s_%s was modified concurrently (version %d, expected %d)", other.Name, other.Type, other.Version, c.Other.ExpectedVersion)
+	case other == nil || len(c.SchemaJson) == 0 && len(c.Other.GetConfigJson()) == 0:
+		return nil
+	}
+	known, err := knownColumns(other, c)
+	if err != nil {
+		return err
+	}
+	other = clone(other)
+	if c.Name != "" {
+		t.rename(other, c.Name)
+	}
+	if len(c.SchemaJson) > 0 {
+		t.applySchema(other, c, known)
+	}
+	if len(c.Other.GetConfigJson()) > 0 {
+		other.ConfigJson, other.Secrets = c.Other.ConfigJson, c.Other.Secrets
+	}
+	t.setKeys(other, c.Keys)
+	t.define(other, c.Change)
+	return nil
+}
+
+// knownColumns returns the ids of columns that were renamed, or that an older
+// schema had.
+func knownColumns(tab *pb.Table, c *pb.ChangeTable) (map[string]uint32, error) {
+	out := map[string]uint32{}
+	if c.LikeSchema != 0 {
+		for _, old := range api.ColumnIDsAt(tab, c.LikeSchema) {
+			out[old.Name] = old.Id
+		}
+	}
+	for _, next := range slices.Sorted(maps.Keys(c.Renamed)) { // sorted, because errors must be deterministic
+		old := c.Renamed[next]
+		for _, col := range tab.ColumnIds {
+			if col.Name == old {
+				out[next] = col.Id
+			}
+		}
+		if out[next] == 0 {
+			return nil, notFound("table %q has no column %q to rename", tab.Name, old)
+		}
+	}
+	return out, nil
+}
+
+// batch applies several commands atomically.
+func (t *tx) batch(c *pb.Batch) (proto.Message, error) {
+	outer := t.cmd
+	defer func() { t.cmd = outer }()
+	for _, part := range c.Commands {
+		if part.GetBatch() != nil {
+			return nil, invalid("batches cannot be nested")
+		}
+		t.cmd = clone(part)
+		t.cmd.User, t.cmd.TimeMicros = outer.User, outer.TimeMicros
+		if _, err := t.run(t.cmd); err != nil {
+			return nil, err
+		}
+	}
+	return nil, nil
+}

@@ -1,0 +1,219 @@
+package tasks
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// RealtimeToOfflineSegmentsTask copies sealed rows to the OFFLINE table of a hybrid table, one time
+// bucket at a time. Its watermark advances in the log entry that makes the new segments visible, so
+// a crash never copies a row twice. The REALTIME table serves the rows until the time boundary
+// follows.
+
+func init() { Add(&Type{Name: schema.TaskRealtimeToOffline, Plan: planOffline}) }
+
+// Defaults of RealtimeToOfflineSegmentsTask, as in Pinot.
+const (
+	moveBucket = 24 * time.Hour
+	moveBuffer = 48 * time.Hour
+)
+
+// MoveSettings are the worker's parameters for a RealtimeToOfflineSegmentsTask.
+type MoveSettings struct {
+	// From (inclusive) and To (exclusive) are literals of the time column.
+	From   string            `json:"from"`
+	To     string            `json:"to"`
+	Newest int64             `json:"newest"` // last time before To, in the unit of Segment.MaxTime
+	Rows   int               `json:"rows"`   // maximum per new segment
+	RollUp bool              `json:"rollUp,omitempty"`
+	Sums   map[string]string `json:"aggregations,omitempty"`
+	Round  map[string]int64  `json:"round,omitempty"`
+}
+
+// MoveMark is the task's watermark, in Pinot's format.
+type MoveMark struct {
+	Watermark int64 `json:"watermarkMs"`
+}
+
+// MovedUntil returns the watermark of a REALTIME table in Unix microseconds. ok is false before the
+// first move.
+func MovedUntil(tab *pb.Table) (at int64, ok bool) {
+	var m MoveMark
+	raw := tab.GetTaskMarks()[schema.TaskRealtimeToOffline]
+	if raw == "" || json.Unmarshal([]byte(raw), &m) != nil {
+		return 0, false
+	}
+	return m.Watermark * 1000, true
+}
+
+var (
+	errNoOffline = errors.New("there is no OFFLINE table of the same name to move rows to")
+	errNoStream  = errors.New("the task must be configured on the REALTIME table")
+	errNoTimes   = errors.New("the time column must hold timestamps, dates or epoch numbers so that rows can be bucketed by time")
+)
+
+func planOffline(s *Scope) ([]Unit, error) {
+	offline := s.State.OtherHalf(s.Table)
+	at := s.Def.Schema.Index(s.Def.Config.TimeColumn)
+	switch {
+	case s.Def.Type != schema.Realtime:
+		return nil, errNoStream
+	case offline == nil:
+		return nil, errNoOffline
+	case at < 0 || !s.Def.Schema.Fields[at].CountsTime():
+		return nil, errNoTimes
+	case hasOpenBackfill(s):
+		return nil, nil
+	}
+	m := &mover{s: s, field: &s.Def.Schema.Fields[at]}
+	tick := m.field.Tick()
+	bucket := max(s.Settings.Period("bucketTimePeriod", moveBucket), tick, time.Millisecond)
+	m.bucket = (bucket + (tick-bucket%tick)%tick).Microseconds() // round up: a bucket ending within a tick would lose rows
+	m.collect()
+	from, to, ok := m.window(offline)
+	if !ok || to > s.Now.Add(-s.Settings.Period("bufferTimePeriod", moveBuffer)).UnixMicro() || !m.complete(to) {
+		return nil, nil
+	}
+	return m.unit(offline, from, to)
+}
+
+// hasOpenBackfill reports whether a batch load is open on the REALTIME table. Its rows would never
+// be moved if the watermark passed them.
+func hasOpenBackfill(s *Scope) bool {
+	for l := range s.State.TableLoads(s.Table.Id) {
+		if l.Status == pb.LoadStatus_LOAD_OPEN && l.Mode == pb.LoadMode_LOAD_APPEND {
+			return true
+		}
+	}
+	return false
+}
+
+// mover plans the next bucket of a table.
+type mover struct {
+	s      *Scope
+	field  *schema.Field
+	bucket int64 // µs
+	sealed []sealedRows
+	open   []*pb.Segment // that consume or are being built
+}
+
+// sealedRows is a sealed segment with the times of its rows.
+type sealedRows struct {
+	seg            *pb.Segment
+	oldest, newest int64
+}
+
+func (m *mover) collect() {
+	for seg := range m.s.State.TableSegments(m.s.Table.Id) {
+		oldest, newest, ok := api.SegmentTimes(m.s.Def, seg)
+		switch {
+		case !api.Visible(seg):
+		case seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING || seg.Status == pb.SegmentStatus_SEGMENT_ENDED:
+			m.open = append(m.open, seg)
+		case ok:
+			m.sealed = append(m.sealed, sealedRows{seg, oldest, newest})
+		}
+	}
+}
+
+// strayBuckets guards against outliers. Only a segment's time range is known, so one row at time 0
+// would cause a run for every bucket since 1970. If no segment ends within this many buckets, they
+// are all moved in one run.
+const strayBuckets = 32
+
+// window returns the next non-empty time range after the watermark or, on the first run, after the
+// existing OFFLINE rows.
+func (m *mover) window(offline *pb.Table) (from, to int64, ok bool) {
+	from, moved := MovedUntil(m.s.Table)
+	if !moved {
+		from = m.begin(offline)
+	}
+	first, ends := int64(math.MaxInt64), int64(math.MaxInt64)
+	for _, r := range m.sealed {
+		if r.newest >= from {
+			first, ends, ok = min(first, max(r.oldest, from)), min(ends, r.newest, cmp.Or(r.seg.EndedMicros, ends)), true
+		}
+	}
+	if !ok {
+		return 0, 0, false
+	}
+	start := floorTo(first, m.bucket)
+	to = start + m.bucket
+	if last := floorTo(ends, m.bucket); (last-start)/m.bucket > strayBuckets {
+		to = last
+	}
+	return max(start, from), to, true
+}
+
+// begin returns the end of the existing OFFLINE data, ignoring segments more than a day in the
+// future.
+func (m *mover) begin(offline *pb.Table) int64 {
+	from, latest := int64(0), m.s.Now.Add(24*time.Hour).UnixMicro()
+	for seg := range m.s.State.TableSegments(offline.Id) {
+		if _, newest, ok := api.SegmentTimes(m.s.Def, seg); ok && api.Visible(seg) && newest <= latest {
+			from = max(from, newest+max(m.field.Tick().Microseconds(), 1))
+		}
+	}
+	return from
+}
+
+func floorTo(at, width int64) int64 {
+	at -= ((at % width) + width) % width
+	return at
+}
+
+// complete reports whether all rows from before a time are in sealed segments.
+func (m *mover) complete(to int64) bool {
+	buffer := m.s.Settings.Period("bufferTimePeriod", moveBuffer).Microseconds()
+	if m.s.Sealed != nil {
+		return m.s.Sealed(m.s.Table, to, to+buffer)
+	}
+	return !slices.ContainsFunc(m.open, func(seg *pb.Segment) bool {
+		return seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING || seg.CreatedMicros < to+buffer
+	})
+}
+
+func (m *mover) unit(offline *pb.Table, from, to int64) ([]Unit, error) {
+	c := m.s.Settings
+	how := MoveSettings{
+		From: m.field.TimeText(m.field.FromMicros(from)), To: m.field.TimeText(m.field.FromMicros(to)), Newest: m.field.FromMicros(to) - 1, Rows: c.Whole("maxNumRecordsPerSegment", mergeRows),
+		RollUp: strings.EqualFold(cmp.Or(c["mergeType"], c["collectorType"]), "rollup"),
+	}
+	if how.RollUp {
+		how.Sums = map[string]string{}
+		for key, value := range c {
+			if column, ok := strings.CutSuffix(key, ".aggregationType"); ok {
+				how.Sums[column] = strings.ToLower(value)
+			}
+		}
+		how.Round = (&merger{s: m.s}).rounding(c.Period("roundBucketTimePeriod", 0))
+	}
+	raw, err := json.Marshal(how)
+	if err != nil {
+		return nil, err
+	}
+	mark := fmt.Sprintf(`{"watermarkMs":%s}`, strconv.FormatInt(to/1000, 10))
+	u := Unit{Table: offline.Id, Source: m.s.Table.Id, Settings: raw, Marks: []Mark{{Table: m.s.Table.Id, Type: schema.TaskRealtimeToOffline, Value: mark,
+		Was: m.s.Table.TaskMarks[schema.TaskRealtimeToOffline]}}}
+	for _, r := range m.sealed {
+		if r.oldest >= to || r.newest < from {
+			continue
+		}
+		if r.seg.Status != pb.SegmentStatus_SEGMENT_DURABLE {
+			return nil, nil // it is being uploaded
+		}
+		u.Reads, u.Rows, u.Bytes = append(u.Reads, r.seg.Name), u.Rows+r.seg.Rows, u.Bytes+r.seg.Bytes
+	}
+	return []Unit{u}, nil
+}

@@ -1,0 +1,158 @@
+package tasks
+
+import (
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state"
+)
+
+// Status is the status of a subtask.
+type Status string
+
+// Subtask statuses.
+const (
+	Waiting  Status = "WAITING"   // for a worker
+	Running  Status = "RUNNING"   // a worker is building the new segments
+	Built    Status = "BUILT"     // servers load them
+	Done     Status = "DONE"      // the swap is committed
+	Overtook Status = "OVERTAKEN" // the inputs changed; left to a later task
+	Failed   Status = "FAILED"    // all attempts failed
+)
+
+// Over reports whether the status is terminal.
+func (s Status) Over() bool { return s == Done || s == Overtook || s == Failed }
+
+// A subtask is tried up to MaxAttempts times, with exponential backoff from initialBackoff.
+const (
+	MaxAttempts    = 4
+	initialBackoff = 20 * time.Second
+)
+
+// UnitState is the user-visible state of a subtask. Its name appears in the OpenAPI schema.
+type UnitState struct {
+	Status   Status `json:"status"`
+	Attempts int    `json:"attempts"`
+	Worker   string `json:"worker,omitempty"` // of the last attempt
+	Load     uint64 `json:"load,omitempty"`   // ID of the last attempt
+	// Size of the output.
+	Segments uint64 `json:"segments,omitempty"`
+	Rows     uint64 `json:"rows,omitempty"`
+	Bytes    uint64 `json:"bytes,omitempty"`
+	Error    string `json:"error,omitempty"` // of the last attempt that failed
+	// Result is specific to the task type.
+	Result   json.RawMessage `json:"result,omitempty"`
+	Started  int64           `json:"startedMillis,omitempty"`
+	Finished int64           `json:"finishedMillis,omitempty"`
+}
+
+// Progress is the JSON stored in a task's Job.Progress.
+type Progress struct {
+	Units []UnitState `json:"units"`
+}
+
+// SubtaskStates derives the state of each subtask of an open task from its attempts.
+func Standing(st *state.State, job *pb.Job, plan Plan) []UnitState {
+	out := make([]UnitState, len(plan.Units))
+	for i := range out {
+		out[i].Status = Waiting
+	}
+	for l := range st.JobLoads(job.Number) {
+		if int(l.Unit) < len(out) {
+			out[l.Unit].attempt(l)
+		}
+	}
+	for i := range out {
+		u := &out[i]
+		switch {
+		case u.Status != Waiting:
+		case !inputsValid(st, &plan.Units[i]):
+			u.Status = Overtook
+		case u.Attempts >= MaxAttempts:
+			u.Status = Failed
+		}
+	}
+	return out
+}
+
+func (u *UnitState) attempt(l *pb.Load) {
+	u.Attempts++
+	u.Worker, u.Load, u.Started, u.Finished = l.Worker, l.Id, l.CreatedMicros/1000, l.FinishedMicros/1000
+	u.Segments, u.Rows, u.Bytes = l.Segments, l.Rows, l.Bytes
+	if json.Valid([]byte(l.Result)) {
+		u.Result = json.RawMessage(l.Result)
+	}
+	switch {
+	case l.Status == pb.LoadStatus_LOAD_COMMITTED:
+		u.Status = Done
+	case l.Status == pb.LoadStatus_LOAD_ABORTED:
+		u.Status, u.Error = Waiting, l.Reason
+	case l.Built:
+		u.Status = Built
+	default:
+		u.Status = Running
+	}
+}
+
+// inputsValid reports whether a subtask's table and input segments still exist and its watermarks
+// are unchanged.
+func inputsValid(st *state.State, u *Unit) bool {
+	if u.Table != 0 && st.Table(u.Table) == nil {
+		return false
+	}
+	for _, names := range [][]string{u.Replaces, u.Reads} {
+		for _, name := range names {
+			if seg := st.Segment(name); seg == nil || !api.Visible(seg) {
+				return false
+			}
+		}
+	}
+	for _, m := range u.Marks {
+		if st.Table(m.Table).GetTaskMarks()[m.Type] != m.Was {
+			return false
+		}
+	}
+	return true
+}
+
+// ready reports whether a subtask is waiting and its backoff has elapsed.
+func (u *UnitState) ready(now time.Time) bool {
+	if u.Status != Waiting {
+		return false
+	}
+	return u.Attempts == 0 || now.Sub(time.UnixMilli(u.Finished)) >= initialBackoff<<(u.Attempts-1)
+}
+
+// Step returns the progress update of a running task, or nil if nothing changed.
+func Step(st *state.State, job *pb.Job, plan Plan) *pb.AdvanceJob {
+	units := Standing(st, job, plan)
+	next := &pb.AdvanceJob{Total: uint64(len(units))}
+	failed, why := 0, ""
+	for i, u := range units {
+		if u.Status.Over() {
+			next.Done++
+		}
+		if u.Status == Failed {
+			failed, why = failed+1, fmt.Sprintf("subtask %d: %s", i, u.Error)
+		}
+	}
+	raw, err := json.Marshal(Progress{units})
+	if err != nil {
+		return &pb.AdvanceJob{Status: pb.JobStatus_JOB_FAILED, Error: err.Error()}
+	}
+	next.Progress = raw
+	switch {
+	case next.Done < next.Total:
+		if string(job.Progress) == string(raw) {
+			return nil
+		}
+	case failed > 0:
+		next.Status, next.Error = pb.JobStatus_JOB_FAILED, fmt.Sprintf("%d of %d subtasks failed, %s", failed, len(units), why)
+	default:
+		next.Status = pb.JobStatus_JOB_DONE
+	}
+	return next
+}

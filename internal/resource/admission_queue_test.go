@@ -1,0 +1,108 @@
+package resource
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+)
+
+func TestRules(t *testing.T) {
+	f := func(rule string, s Statement, want bool) {
+		t.Helper()
+		r, err := ParseRule(BlockPrefix+"r", rule)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := r.Matches(s); got != want {
+			t.Errorf("%s about %+v: %v", rule, s, got)
+		}
+	}
+	s := Statement{User: "Bob", Application: "Grafana 11", Text: "SELECT  *\nFROM Big, small"}
+	f("user=bob", s, true)
+	f("user=bo", s, false)
+	f("user=*o*", s, true)
+	f("application=grafana*; text=*from big*", s, true)
+	f("application=grafana*; text=from big*", s, false)
+	f("user=alice; text=*", s, false)
+	f("text=select*small", s, true)
+	f("text=select*small*small", s, false)
+	s.Shape = func() string { return "SELECT *, count(*) FROM t WHERE b = ? AND c = ?" }
+	f("shape=SELECT *, count(*) FROM t WHERE b = ? AND c = ?", s, true)
+	f("user=bob; shape=select *, count(*) from t where b = ? and c = ?;", s, true)
+	f("user=eve; shape=SELECT *, count(*) FROM t WHERE b = ? AND c = ?", s, false)
+	f("shape=SELECT *", s, false)
+	s.Shape = func() string { return `SELECT ";user=eve" FROM t` }
+	f(`shape=SELECT ";user=eve" FROM t`, s, true)
+	for _, bad := range []string{"", "user", "user=", "shape=", "colour=red", "slots=1", "rows=1", "user=a; slots=2"} {
+		if _, err := ParseRule(BlockPrefix+"r", bad); err == nil {
+			t.Errorf("%q is taken", bad)
+		}
+	}
+	for _, bad := range []string{"user=a", "slots=2", "user=a; slots=0", "user=a; slots=x", "user=a; slots=1; queue=-1", "rows=0; slots=1"} {
+		if _, err := ParseRule(LanePrefix+"r", bad); err == nil {
+			t.Errorf("lane %q is taken", bad)
+		}
+	}
+	rules := ParseRules(map[string]string{BlockPrefix + "big": "text=*from big*", LanePrefix + "a": "user=b*; slots=1", "other": "x", BlockPrefix + "new": "planet=mars"})
+	if err := rules.Blocked(s); sqlerr.Code(err) != sqlerr.InsufficientPrivilege || len(rules.Blocks) != 1 {
+		t.Errorf("blocked: %v", err)
+	}
+	if l := rules.Lane(s); l == nil || l.Name != "a" || rules.Lane(Statement{User: "x"}) != nil {
+		t.Errorf("lane: %v", l)
+	}
+	rules = ParseRules(map[string]string{LanePrefix + "a_huge": "rows=1000; slots=1", LanePrefix + "b": "user=bob; rows=100; slots=2"})
+	lane := func(rows int64, want string) {
+		t.Helper()
+		s.Rows = func() int64 { return rows }
+		if l := rules.Lane(s); (l == nil) != (want == "") || l != nil && l.Name != want {
+			t.Errorf("%d rows: %+v, want %q", rows, l, want)
+		}
+	}
+	lane(1000, "a_huge")
+	lane(999, "b")
+	lane(99, "")
+}
+
+// TestAdmissionQueue checks that a full lane queues and then rejects statements without blocking
+// other statements.
+func TestAdmissionQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, lane := NewGate(), &Rule{Name: "scans", Slots: 1, Queue: 1}
+		ctx := context.Background()
+		leave, err := g.Enter(ctx, lane)
+		if err != nil {
+			t.Fatal(err)
+		}
+		entered := make(chan func())
+		go func() {
+			next, err := g.Enter(ctx, lane)
+			if err != nil {
+				t.Error(err)
+			}
+			entered <- next
+		}()
+		synctest.Wait()
+		if _, err := g.Enter(ctx, lane); sqlerr.Code(err) != sqlerr.TooManyConnections {
+			t.Errorf("a third statement: %v", err)
+		}
+		free, err := g.Enter(ctx, nil)
+		if err != nil {
+			t.Errorf("a dashboard waits for a scan: %v", err)
+		}
+		free()
+		leave()
+		next := <-entered
+		stopped, stop := context.WithCancelCause(ctx)
+		go stop(errors.New("enough"))
+		if _, err := g.Enter(stopped, lane); err == nil || err.Error() != "enough" {
+			t.Errorf("a cancelled one: %v", err)
+		}
+		next()
+		if g.all.running != 0 || g.lane("scans").running != 0 || len(g.lane("scans").waiting) != 0 {
+			t.Errorf("left over: %+v", g.all)
+		}
+	})
+}

@@ -1,0 +1,234 @@
+package resource
+
+import (
+	"math/bits"
+	"runtime"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// CPUScheduler is a cooperative least-attained-service scheduler that keeps long queries from
+// delaying short ones. It is safe for concurrent use.
+//
+// A query runs unscheduled for its first GracePeriod of work. After that, each of its goroutines
+// must hold a slot, of which there is one per core. Between morsels, a goroutine yields its slot to
+// a waiter that has used less CPU. To prevent starvation, every fourth decision picks the oldest
+// waiter.
+//
+// Consumers with a stream backlog use the same slots. Priority alternates between them and queries,
+// so each gets about half under contention.
+//
+// INVARIANT: len(waiting) > 0 implies taken == slots.
+type Turns struct {
+	// GracePeriod is how much work a query may do without a slot. Set it before first use.
+	Light time.Duration
+	slots int
+
+	mu        sync.Mutex // guards the fields below
+	taken     int
+	waiting   []*slotWaiter // in the order of their arrival
+	decisions int           // number of scheduling decisions
+
+	waited atomic.Int64 // total wait time in ns
+}
+
+// slotWaiter is a goroutine that waits for a slot.
+type slotWaiter struct {
+	priority
+	granted chan struct{} // closed when the slot is granted
+}
+
+// priority orders waiters.
+type priority struct {
+	backlog bool
+	used    time.Duration // by the query, or for the table
+}
+
+// before reports whether a outranks b. backlogs selects the preferred class.
+func (a priority) before(b priority, backlogs bool) bool {
+	if a.backlog != b.backlog {
+		return a.backlog == backlogs
+	}
+	return a.magnitude() < b.magnitude()
+}
+
+// magnitude buckets CPU time by powers of four; a bucket is served FIFO. With exact times, a stream
+// of similar queries would keep preempting those that have already started.
+func (s priority) magnitude() int { return bits.Len64(uint64(s.used)) / 2 }
+
+const (
+	defaultGracePeriod = 25 * time.Millisecond
+	// Every oldestEvery-th decision picks the oldest waiter.
+	oldestEvery = 4
+)
+
+// NewCPUScheduler returns a scheduler with the given number of slots, at least one.
+func NewTurns(slots int) *Turns { return &Turns{Light: defaultGracePeriod, slots: max(slots, 1)} }
+
+// acquire waits for a slot. It returns false if done is closed first.
+func (t *Turns) acquire(done <-chan struct{}, who priority) bool {
+	t.mu.Lock()
+	if t.taken < t.slots {
+		t.taken++
+		t.mu.Unlock()
+		return true
+	}
+	return t.wait(done, who)
+}
+
+// maybeYield hands the caller's slot to a waiter that outranks it, if any, and then waits like
+// acquire.
+func (t *Turns) maybeYield(done <-chan struct{}, who priority) bool {
+	t.mu.Lock()
+	if len(t.waiting) == 0 {
+		t.mu.Unlock()
+		return true
+	}
+	if next, must := t.next(); must || t.waiting[next].before(who, t.backlogs()) {
+		t.grant(next)
+		return t.wait(done, who)
+	}
+	t.mu.Unlock()
+	return true
+}
+
+// wait enqueues the caller and blocks. It is called with mu held and releases it.
+func (t *Turns) wait(done <-chan struct{}, who priority) bool {
+	w := &slotWaiter{priority: who, granted: make(chan struct{})}
+	t.waiting = append(t.waiting, w)
+	t.mu.Unlock()
+	start := time.Now()
+	defer func() { t.waited.Add(int64(time.Since(start))) }()
+	select {
+	case <-w.granted:
+		return true
+	case <-done:
+	}
+	t.mu.Lock()
+	i := slices.Index(t.waiting, w)
+	if i >= 0 {
+		t.waiting = slices.Delete(t.waiting, i, i+1)
+	}
+	t.mu.Unlock()
+	if i < 0 {
+		t.release() // the slot was granted concurrently
+	}
+	return false
+}
+
+// waitedFor returns the cumulative wait time.
+func (t *Turns) waitedFor() time.Duration {
+	if t == nil {
+		return 0
+	}
+	return time.Duration(t.waited.Load())
+}
+
+// release passes a slot to a waiter, or frees it.
+func (t *Turns) release() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if len(t.waiting) == 0 {
+		t.taken--
+		return
+	}
+	next, _ := t.next()
+	t.grant(next)
+}
+
+// next picks a waiter. must is true if it was picked for its age and preempts regardless of
+// priority.
+func (t *Turns) next() (i int, must bool) {
+	t.decisions++
+	if t.decisions%oldestEvery == 0 {
+		return 0, true
+	}
+	for k, w := range t.waiting {
+		if w.before(t.waiting[i].priority, t.backlogs()) {
+			i = k
+		}
+	}
+	return i, false
+}
+
+// backlogs reports whether backlogs currently outrank queries.
+func (t *Turns) backlogs() bool { return t.decisions/oldestEvery%2 == 1 }
+
+func (t *Turns) grant(i int) {
+	close(t.waiting[i].granted)
+	t.waiting = slices.Delete(t.waiting, i, i+1)
+}
+
+// CPUUsage accumulates the work time of all goroutines of one query, or of one table's backlog.
+type Effort struct {
+	Turns *Turns // nil disables scheduling
+	// Done cancels waits for a slot.
+	Done <-chan struct{}
+	// Backlog marks ingestion, which gets no grace period.
+	Backlog bool
+	used    atomic.Int64 // ns
+}
+
+// Worker is one goroutine of a query. Only that goroutine uses it.
+type Worker struct {
+	Effort  *Effort
+	hasSlot bool
+	start   time.Time
+	spent   time.Duration // in the current morsel
+}
+
+// Begin starts a morsel, which should take at most a few milliseconds. It may wait for a slot.
+func (w *Worker) Begin() {
+	w.spent = 0
+	w.resume()
+}
+
+func (w *Worker) resume() {
+	e := w.Effort
+	if used := time.Duration(e.used.Load()); e.Turns != nil && (used >= e.Turns.Light || e.Backlog) {
+		runtime.Gosched() // let goroutines that need no slot run
+		if who := (priority{e.Backlog, used}); w.hasSlot {
+			w.hasSlot = e.Turns.maybeYield(e.Done, who)
+		} else {
+			w.hasSlot = e.Turns.acquire(e.Done, who)
+		}
+	}
+	w.start = time.Now()
+}
+
+// Reset clears the usage when a new backlog starts.
+func (e *Effort) Renew() { e.used.Store(0) }
+
+// End finishes a morsel and returns its work time.
+func (w *Worker) End() time.Duration {
+	took := time.Since(w.start)
+	w.spent += took
+	w.Effort.used.Add(int64(took))
+	return w.spent
+}
+
+// MaybeYield is a preemption point within a morsel. It does nothing if the worker holds no slot.
+func (w *Worker) Between() {
+	if w.hasSlot {
+		w.End()
+		w.resume()
+	}
+}
+
+// Leave releases the worker's slot. It must be called when the work is done.
+func (w *Worker) Leave() {
+	if w.hasSlot {
+		w.hasSlot = false
+		w.Effort.Turns.release()
+	}
+}
+
+// RunBlocking calls f, which may block, without holding a slot or counting the time as work.
+func (w *Worker) Aside(f func() error) error {
+	w.End()
+	w.Leave()
+	defer w.resume()
+	return f()
+}

@@ -1,0 +1,147 @@
+package resource
+
+import (
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// compute simulates work in morsels of one millisecond.
+func compute(e *Effort, work time.Duration) {
+	w := Worker{Effort: e}
+	defer w.Leave()
+	for range work / time.Millisecond {
+		select {
+		case <-e.Done:
+			return
+		default:
+		}
+		w.Begin()
+		time.Sleep(time.Millisecond)
+		w.End()
+	}
+}
+
+// scans starts n queries that run until stop is called, and returns after one second.
+func scans(n int, t *Turns) (out []*Effort, stop func()) {
+	done := make(chan struct{})
+	var wg sync.WaitGroup
+	for range n {
+		e := &Effort{Turns: t, Done: done}
+		out = append(out, e)
+		wg.Go(func() { compute(e, time.Hour) })
+	}
+	time.Sleep(time.Second)
+	return out, func() {
+		close(done)
+		wg.Wait()
+	}
+}
+
+func used(all []*Effort) (sum time.Duration) {
+	for _, e := range all {
+		sum += time.Duration(e.used.Load())
+	}
+	return sum
+}
+
+// TestSchedulerPrefersShortQueries measures latency in virtual time, with four long queries on one
+// core.
+func TestSchedulerPrefersShortQueries(t *testing.T) {
+	f := func(work, longest time.Duration) {
+		t.Helper()
+		synctest.Test(t, func(t *testing.T) {
+			turns := NewTurns(1)
+			_, stop := scans(4, turns)
+			defer stop()
+			start := time.Now()
+			compute(&Effort{Turns: turns}, work)
+			if took := time.Since(start); took > longest {
+				t.Errorf("%v of work took %v", work, took)
+			}
+		})
+	}
+	f(time.Millisecond, time.Millisecond) // within the grace period
+	f(4*time.Millisecond, 4*time.Millisecond)
+	f(60*time.Millisecond, 90*time.Millisecond) // 300 ms if all were equal
+}
+
+// TestSchedulerPreventsStarvation checks that long queries progress under a stream of shorter ones.
+func TestSchedulerPreventsStarvation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		turns := NewTurns(1)
+		long, stop := scans(3, turns)
+		defer stop()
+		before, start := used(long), time.Now()
+		for time.Since(start) < time.Second {
+			compute(&Effort{Turns: turns}, 100*time.Millisecond)
+		}
+		for _, e := range long {
+			if got := time.Duration(e.used.Load()) - before/3; got < 50*time.Millisecond {
+				t.Errorf("a long query computed %v of a second", got)
+			}
+		}
+	})
+}
+
+// TestSchedulerUsesAllSlots checks that canceled and blocked workers hold no slots.
+func TestSchedulerUsesAllSlots(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		turns := NewTurns(2)
+		gone := make(chan struct{})
+		close(gone)
+		long, stop := scans(3, turns)
+		defer stop()
+		for range 100 {
+			w := Worker{Effort: &Effort{Turns: turns, Done: gone}}
+			w.Effort.used.Store(int64(time.Minute))
+			w.Begin()
+			w.End()
+			w.Leave()
+		}
+		slow := &Effort{Turns: turns}
+		slow.used.Store(int64(defaultGracePeriod))
+		w := Worker{Effort: slow}
+		w.Begin()
+		w.Aside(func() error {
+			before := used(long)
+			time.Sleep(time.Second)
+			if got := used(long) - before; got < 1990*time.Millisecond {
+				t.Errorf("three queries computed %v on two cores within a second", got)
+			}
+			return nil
+		})
+		w.End()
+		w.Leave()
+	})
+}
+
+// TestBacklogsAndQueriesShareTheCores checks that each class gets about half, and that the table
+// with less usage is preferred.
+func TestBacklogsAndQueriesShareTheCores(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		turns := NewTurns(2)
+		queries, stop := scans(4, turns)
+		defer stop()
+		done := make(chan struct{})
+		var wg sync.WaitGroup
+		defer wg.Wait()
+		defer close(done)
+		old := &Effort{Turns: turns, Done: done, Backlog: true}
+		old.used.Store(int64(time.Hour))
+		fresh := &Effort{Turns: turns, Done: done, Backlog: true}
+		for _, e := range []*Effort{old, old, old, old, old, old, fresh} {
+			wg.Go(func() { compute(e, time.Hour) })
+		}
+		before := used(queries)
+		time.Sleep(time.Second)
+		if got := used(queries) - before; got < 700*time.Millisecond || got > 1300*time.Millisecond {
+			t.Errorf("queries had %v of 2 s", got)
+		}
+		had := time.Duration(old.used.Load()) - time.Hour
+		if got := time.Duration(fresh.used.Load()); got < had/6*2 {
+			t.Errorf("one partition of a fresh table had %v, six of another %v", got, had)
+		}
+	})
+}

@@ -1,0 +1,232 @@
+package resource
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+)
+
+// QuotaLimiter enforces rate quotas on one broker, which gets an equal share of each. It is safe
+// for concurrent use.
+//
+// Each balance is a token bucket that refills at the allowance's rate, up to its amount. A query's
+// cost is known only afterwards, so a query may overdraw the bucket. Later queries are rejected
+// until it has refilled.
+type Budgets struct {
+	// Brokers returns the number of brokers; nil means one.
+	Brokers func() int
+	Now     func() time.Time
+
+	mu       sync.Mutex // guards the fields below and QuotaCharge.in
+	balances map[balanceKey]*balance
+	sweepAt  int // number of balances that triggers a sweep
+}
+
+// balanceKey identifies a bucket. It includes the quota's text, so editing a quota resets it.
+type balanceKey struct{ name, written, holder string }
+
+type balance struct {
+	quota   *Quota
+	spent   Cost // not yet refilled
+	at      time.Time
+	refused int64
+}
+
+// share returns this broker's part of all allowances.
+func (b *Budgets) share() float64 {
+	if b.Brokers == nil {
+		return 1
+	}
+	return 1 / float64(max(b.Brokers(), 1))
+}
+
+// fill refills the bucket up to now.
+func (x *balance) fill(now time.Time, share float64) {
+	passed := max(now.Sub(x.at), 0)
+	for m, a := range x.quota.Allowances {
+		if a.Amount > 0 {
+			x.spent[m] = max(x.spent[m]-share*a.Amount*float64(passed)/float64(a.Per), 0)
+		}
+	}
+	x.at = now
+}
+
+// wait returns the time until a query would be admitted and the exhausted measure, or false if a
+// query is admitted now.
+func (x *balance) wait(share float64) (time.Duration, Measure, bool) {
+	for m, a := range x.quota.Allowances {
+		over := x.spent[m] - share*a.Amount
+		if Measure(m) == Queries {
+			over = x.spent[m] + 1 - max(share*a.Amount, 1)
+		}
+		if a.Amount > 0 && over > 0 {
+			return time.Duration(min(over/(share*a.Amount)*float64(a.Per), 1<<62)), Measure(m), true
+		}
+	}
+	return 0, 0, false
+}
+
+// balanceOf returns a refilled bucket, creating it if needed. mu is held.
+func (b *Budgets) balanceOf(q *Quota, holder string) *balance {
+	now, key := b.Now(), balanceKey{q.Name, q.Written, holder}
+	x := b.balances[key]
+	if x == nil {
+		b.sweep(now)
+		x = &balance{quota: q, at: now}
+		b.balances[key] = x
+	}
+	x.fill(now, b.share())
+	return x
+}
+
+// sweep evicts full buckets, which are equivalent to new ones, once there are many.
+func (b *Budgets) sweep(now time.Time) {
+	if b.balances == nil {
+		b.balances = map[balanceKey]*balance{}
+	}
+	if len(b.balances) < max(b.sweepAt, 1024) {
+		return
+	}
+	for key, x := range b.balances {
+		if x.fill(now, b.share()); x.spent == (Cost{}) {
+			delete(b.balances, key)
+		}
+	}
+	b.sweepAt = 2 * len(b.balances)
+}
+
+// QuotaCharge charges one statement to its user's quotas. It is safe for concurrent use, and nil
+// imposes no limit.
+type Tab struct {
+	b      *Budgets
+	payer  Payer
+	quotas []*Quota
+	in     []balanceKey // buckets that have admitted the statement
+}
+
+// Open returns a statement's QuotaCharge, or nil if no quota applies to p.
+func (b *Budgets) Open(r *Rules, p Payer) *Tab {
+	var quotas []*Quota
+	for _, q := range r.Quotas {
+		if q.binds(p) {
+			quotas = append(quotas, q)
+		}
+	}
+	if quotas == nil {
+		return nil
+	}
+	return &Tab{b: b, payer: p, quotas: quotas}
+}
+
+// Memory lowers bound to the memory limits of the quotas that name no table or tenant or have
+// admitted the statement. 0 means unlimited.
+func (t *Tab) Memory(bound int64) int64 {
+	if t == nil {
+		return bound
+	}
+	t.b.mu.Lock()
+	defer t.b.mu.Unlock()
+	for _, q := range t.quotas {
+		holds := q.table+q.tenant == "" || slices.ContainsFunc(t.in, func(a balanceKey) bool { return a.name == q.Name })
+		if holds && q.Memory > 0 && (bound == 0 || q.Memory < bound) {
+			bound = q.Memory
+		}
+	}
+	return bound
+}
+
+// Admit fails if a quota on the table is exhausted. A statement counts as one query per bucket,
+// however many tables it reads.
+func (t *Tab) Admit(at Place) error {
+	if t == nil {
+		return nil
+	}
+	t.b.mu.Lock()
+	defer t.b.mu.Unlock()
+	var entered []balanceKey
+	for _, q := range t.quotas {
+		key := balanceKey{q.Name, q.Written, q.holder(t.payer, at)}
+		if !q.covers(at) || slices.Contains(t.in, key) {
+			continue
+		}
+		x := t.b.balanceOf(q, key.holder)
+		if wait, m, must := x.wait(t.b.share()); must {
+			x.refused++
+			return quotaExceeded(q, m, wait)
+		}
+		entered = append(entered, key)
+	}
+	t.in = append(t.in, entered...)
+	for _, q := range t.quotas {
+		if holder := q.holder(t.payer, at); slices.Contains(entered, balanceKey{q.Name, q.Written, holder}) {
+			t.b.balanceOf(q, holder).add(Cost{Queries: 1})
+		}
+	}
+	return nil
+}
+
+func (x *balance) add(c Cost) {
+	for m, a := range x.quota.Allowances {
+		if a.Amount > 0 {
+			x.spent[m] += c[m]
+		}
+	}
+}
+
+func quotaExceeded(q *Quota, m Measure, wait time.Duration) error {
+	err := sqlerr.New(sqlerr.ConfigLimitExceeded, "quota %q exceeded: %s=%s", q.Name, m, q.Allowances[m].Written).
+		WithHint("Try again in %s. See system.quotas for the remaining allowance. The quota is defined by cluster setting %s%s.", (wait + time.Millisecond).Round(time.Millisecond), QuotaPrefix, q.Name)
+	err.Err = sqlerr.ErrQuota
+	return err
+}
+
+// Charge deducts the cost of reading a table from the matching quotas.
+func (t *Tab) Charge(at Place, c Cost) {
+	if t == nil {
+		return
+	}
+	t.b.mu.Lock()
+	defer t.b.mu.Unlock()
+	for _, q := range t.quotas {
+		if q.covers(at) {
+			t.b.balanceOf(q, q.holder(t.payer, at)).add(c)
+		}
+	}
+}
+
+// QuotaStatus is this broker's balance for one quota, holder and measure.
+type Standing struct {
+	Quota   *Quota
+	Holder  string
+	Measure Measure
+	// Left is negative where the share is overdrawn.
+	Allowed, Left float64
+	Refused       int64 // statements rejected on any measure
+}
+
+// Statuses returns the balances of the quotas in r that have been used.
+func (b *Budgets) Standings(r *Rules) (out []Standing) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for key, x := range b.balances {
+		if r == nil || !slices.ContainsFunc(r.Quotas, func(q *Quota) bool { return q.Name == key.name && q.Written == key.written }) {
+			continue
+		}
+		x.fill(b.Now(), b.share())
+		for m, a := range x.quota.Allowances {
+			if allowed := a.Amount * b.share(); allowed > 0 {
+				out = append(out, Standing{x.quota, key.holder, Measure(m), allowed, allowed - x.spent[m], x.refused})
+			}
+		}
+	}
+	slices.SortFunc(out, func(a, b Standing) int {
+		return cmp.Or(cmp.Compare(a.Quota.Name, b.Quota.Name), cmp.Compare(a.Holder, b.Holder), cmp.Compare(a.Measure, b.Measure))
+	})
+	return out
+}
+
+// PerUser reports whether each user has a separate allowance.
+func (q *Quota) PerUser() bool { return q.each == "user" }

@@ -17,28 +17,28 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
-// ErrGone is returned by a Log that no longer has the commands asked for.
+// ErrCompacted is returned by a Log that no longer has the requested commands.
 var ErrGone = errors.New("the requested entries are no longer in the log")
 
-// Log gives the commands behind the index after, up to the index to, in order.
+// Log is the Writer's view of the Raft log. Commands visits the commands in (after, to] in order.
 type Log interface {
 	Commands(after, to uint64, f func(index uint64, command []byte) error) error
 	// Term returns the Raft term of the entry at an index, or 0 if the log no longer has it.
 	Term(index uint64) uint64
 }
 
-// A snapshot is written when the journals behind the last one are larger than it
-// and than minJournals, or are more than maxJournals.
+// A new snapshot is due when the journals since the last one exceed both its size and
+// minJournalBytes, or when there are maxJournals of them.
 const (
-	minJournals = 1 << 20
-	maxJournals = 500
+	minJournalBytes = 1 << 20
+	maxJournals     = 500
 )
 
-// keptSnapshots is how many snapshots stay, with the journals behind them.
-const keptSnapshots = 2
+// retainedSnapshots is the number of snapshots to keep, along with the journals that follow them.
+const retainedSnapshots = 2
 
-// Writer keeps the archive of one cluster up to date. It belongs to one goroutine,
-// that of the leader.
+// Writer keeps the archive of one cluster up to date. It runs on the leader and is not safe for
+// concurrent use.
 type Writer struct {
 	store   objstore.Store
 	cluster string
@@ -46,11 +46,11 @@ type Writer struct {
 	fs      vfs.FS
 	dir     string // for temporary files
 
-	begun                   bool
-	reached                 uint64    // the state that the archive leads to
-	time                    time.Time // its recovery point
-	snapshotBytes, journals int64     // bytes of the last snapshot, and of what continues it
-	count                   int       // journals behind it
+	loaded                      bool
+	reached                     uint64    // last archived log index
+	time                        time.Time // its recovery point
+	snapshotBytes, journalBytes int64     // size of the last snapshot, and of the journals since
+	count                       int       // journals since the last snapshot
 }
 
 // NewWriter returns the writer of a cluster's archive.
@@ -59,19 +59,19 @@ func NewWriter(store objstore.Store, cluster, clusterSecret string, fs vfs.FS, d
 	return &Writer{store: store, cluster: cluster, seal: seal, fs: fs, dir: dir}
 }
 
-// Reached returns the index of the state that the archive leads to.
+// Reached returns the last archived log index.
 func (w *Writer) Reached() uint64 { return w.reached }
 
-// Time returns the recovery point of the state that the archive leads to, zero if it is unknown.
+// Time returns the recovery point of the archived state, or zero if it is unknown.
 func (w *Writer) Time() time.Time { return w.time }
 
-// Open finds out how far the archive is, unless the Writer knows that already. It fails with
-// ErrOther if the archive is ahead of index.
+// Open loads the position of the archive unless it is already loaded. It returns ErrArchiveAhead if
+// the archive is past index.
 func (w *Writer) Open(ctx context.Context, index uint64) error {
-	if w.begun {
+	if w.loaded {
 		return nil
 	}
-	return w.begin(ctx, index)
+	return w.loadPosition(ctx, index)
 }
 
 // Write brings the archive up to a state whose recovery point is at, or unknown if at is zero.
@@ -86,19 +86,19 @@ func (w *Writer) Write(ctx context.Context, st *state.State, at time.Time, log L
 	switch {
 	case st.Index <= w.reached:
 		return nil
-	case w.snapshotBytes == 0, w.count >= maxJournals, w.journals > max(w.snapshotBytes, minJournals):
-		return w.snapshot(ctx, st, at, log, keptSnapshots)
+	case w.snapshotBytes == 0, w.count >= maxJournals, w.journalBytes > max(w.snapshotBytes, minJournalBytes):
+		return w.snapshot(ctx, st, at, log, retainedSnapshots)
 	}
 	err := w.journal(ctx, st, at, log)
 	if errors.Is(err, ErrGone) {
-		return w.snapshot(ctx, st, at, log, keptSnapshots)
+		return w.snapshot(ctx, st, at, log, retainedSnapshots)
 	}
 	return err
 }
 
-// Wipe puts a snapshot of a state in the place of all that the archive has of earlier ones.
+// Wipe writes a snapshot of st and deletes all earlier snapshots and journals.
 func (w *Writer) Wipe(ctx context.Context, st *state.State, at time.Time, log Log) error {
-	if err := w.begin(ctx, st.Index); err != nil {
+	if err := w.loadPosition(ctx, st.Index); err != nil {
 		return err
 	}
 	if at.Before(w.time) {
@@ -107,8 +107,8 @@ func (w *Writer) Wipe(ctx context.Context, st *state.State, at time.Time, log Lo
 	return w.snapshot(ctx, st, at, log, 1)
 }
 
-// begin looks how far the archive is.
-func (w *Writer) begin(ctx context.Context, index uint64) error {
+// loadPosition lists the archive to find the last archived index.
+func (w *Writer) loadPosition(ctx context.Context, index uint64) error {
 	objects, err := list(ctx, w.store, w.cluster)
 	if err != nil {
 		return err
@@ -117,22 +117,22 @@ func (w *Writer) begin(ctx context.Context, index uint64) error {
 		return fmt.Errorf("%w (the deep store is at log index %d, this controller at %d): this data directory is out of date, or another controller is running on a copy of it", ErrOther, objects[n-1].to, index)
 	}
 	links, reached := chain(objects)
-	w.reached, w.snapshotBytes, w.journals, w.count = reached, 0, 0, 0
+	w.reached, w.snapshotBytes, w.journalBytes, w.count = reached, 0, 0, 0
 	w.time = timeAt(objects, reached)
 	for _, o := range links {
 		if o.snapshot {
 			w.snapshotBytes = max(o.bytes, 1)
 			continue
 		}
-		w.journals += o.bytes
+		w.journalBytes += o.bytes
 		w.count++
 	}
 	if e, encrypts := w.store.(objstore.Encrypter); encrypts && len(links) > 0 {
 		if info, err := w.store.Head(ctx, links[0].key); err != nil || info.EncryptedBy != e.ClusterKey() {
-			w.snapshotBytes = 0 // a new one, so that a restore needs neither an older key nor objects in clear
+			w.snapshotBytes = 0 // force a snapshot, so that a restore needs no old key or plaintext object
 		}
 	}
-	w.begun = true
+	w.loaded = true
 	return nil
 }
 
@@ -142,7 +142,7 @@ func (w *Writer) journal(ctx context.Context, st *state.State, at time.Time, log
 		err := log.Commands(w.reached, st.Index, func(index uint64, raw []byte) error {
 			cmd := &pb.Command{}
 			if err := proto.Unmarshal(raw, cmd); err != nil {
-				return nil // it was refused when it was applied
+				return nil // the state machine rejected it too
 			}
 			state.MapSecrets(cmd, w.seal)
 			return j.Add(index, cmd)
@@ -153,7 +153,7 @@ func (w *Writer) journal(ctx context.Context, st *state.State, at time.Time, log
 		return err
 	}
 	w.reached, w.time = st.Index, at
-	w.journals += size
+	w.journalBytes += size
 	w.count++
 	return nil
 }
@@ -166,19 +166,19 @@ func (w *Writer) snapshot(ctx context.Context, st *state.State, at time.Time, lo
 	if err != nil {
 		return err
 	}
-	w.reached, w.snapshotBytes, w.journals, w.count = st.Index, size, 0, 0
+	w.reached, w.snapshotBytes, w.journalBytes, w.count = st.Index, size, 0, 0
 	w.time = at
-	return w.tidy(ctx, kept)
+	return w.prune(ctx, kept)
 }
 
-// tidy deletes what lies before so many of the last snapshots.
-func (w *Writer) tidy(ctx context.Context, kept int) error {
+// prune deletes the objects that precede the newest kept snapshots.
+func (w *Writer) prune(ctx context.Context, kept int) error {
 	objects, err := list(ctx, w.store, w.cluster)
 	if err != nil {
 		return err
 	}
 	if n := len(objects); n > 0 && objects[n-1].to > w.reached {
-		w.begun = false // look again: another leader, or another cluster of the same id
+		w.loaded = false // another writer is ahead: reload the position
 	}
 	snapshots, keep := 0, uint64(0)
 	for i := len(objects) - 1; i >= 0 && snapshots < kept; i-- {

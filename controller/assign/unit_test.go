@@ -10,7 +10,7 @@ import (
 
 const together = `,"upsertConfig":{"mode":"FULL"}`
 
-// grow seals n segments of a partition, each behind the last.
+// grow seals n consecutive segments of a partition.
 func (c *cluster) grow(partition uint32, n int, server string) {
 	for range n {
 		var last *pb.Segment
@@ -60,21 +60,21 @@ func TestPartitionsMoveWhole(t *testing.T) {
 		}
 		c.serve(a.Segment)
 	}
-	c.grow(part, 1, "a") // what opens meanwhile moves along
+	c.grow(part, 1, "a") // a segment opened during the move joins it
 	c.assign(c.settle(c.segment(part))...)
 	if got, to := c.where(part), m.To[0]; got != strings.TrimSpace(strings.Repeat(to+" ", 5)) {
 		t.Errorf("the partition lies on %s, not on %s", got, to)
 	}
 	p = c.plan(Scope{Even: true, Consuming: true})
-	c.carryOut(p)
+	c.execute(p)
 	if got := c.copies(); !strings.Contains("a:9 b:8 c:8 a:8 b:9 c:8 a:8 b:8 c:9", got) {
 		t.Errorf("copies %s", got)
 	}
 }
 
-// TestTornPartition brings segments together that lie apart, and gives new ones the
-// servers of the others.
-func TestTornPartition(t *testing.T) {
+// TestScatteredPartition checks that a scattered partition is colocated again and that new segments
+// inherit its servers.
+func TestScatteredPartition(t *testing.T) {
 	c := newCluster(t, realtime(together), "a", "b")
 	c.open(0, "a")
 	c.grow(0, 2, "a")

@@ -22,9 +22,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 )
 
-// filled makes the folder of a lone controller with a snapshot and a log, and
-// returns the schemas that its state has.
-func filled(t *testing.T, dir string) []string {
+// populate writes a single node's snapshot and log to dir and returns the schemas in its state.
+func populate(t *testing.T, dir string) []string {
 	t.Helper()
 	n := open(t, Config{ID: "a", Dir: dir})
 	lead(t, n)
@@ -56,7 +55,6 @@ func schemas(n *Node) (out []string) {
 	return out
 }
 
-// copyTree copies a folder.
 func copyTree(t *testing.T, from string) string {
 	t.Helper()
 	to := t.TempDir()
@@ -66,9 +64,8 @@ func copyTree(t *testing.T, from string) string {
 	return to
 }
 
-// used returns the files of a folder with the length of what is in them: the log
-// allocates its files ahead.
-func used(t *testing.T, dir string) (names []string, size map[string]int) {
+// usedBytes returns the files in dir and their sizes without preallocated zeros.
+func usedBytes(t *testing.T, dir string) (names []string, size map[string]int) {
 	t.Helper()
 	size = map[string]int{}
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
@@ -104,15 +101,14 @@ func flip(t *testing.T, path string, at int, bit uint) {
 	}
 }
 
-// TestFlippedBits flips single bits in all files of a lone controller. It starts
-// with the state that it had, or says that it is damaged and can be recovered; it
-// never has another state.
+// TestFlippedBits checks that after a bit flip a node either starts with the same state or reports
+// recoverable corruption.
 func TestFlippedBits(t *testing.T) { testutil.VirtualTime(t, testFlippedBits) }
 
 func testFlippedBits(t *testing.T) {
 	dir := t.TempDir()
-	want := filled(t, dir)
-	names, size := used(t, dir)
+	want := populate(t, dir)
+	names, size := usedBytes(t, dir)
 	log := slices.IndexFunc(names, func(name string) bool { return strings.HasSuffix(name, ".wal") })
 	rng := rand.New(rand.NewPCG(1, 2))
 	flips, refused := testutil.Scale(6, 30), 0
@@ -135,7 +131,7 @@ func testFlippedBits(t *testing.T) {
 			if !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "alluvium controller recover") {
 				t.Errorf("%s: %v", where, err)
 			}
-			recovered(t, hurt, where, want)
+			checkRecovery(t, hurt, where, want)
 			continue
 		}
 		lead(t, n)
@@ -149,9 +145,8 @@ func testFlippedBits(t *testing.T) {
 	}
 }
 
-// recovered checks that a damaged folder starts after Recover, with the beginning
-// of what it had, and that it says what is lost.
-func recovered(t *testing.T, dir, where string, want []string) {
+// checkRecovery checks that Recover restores a prefix of the state and reports the rest as lost.
+func checkRecovery(t *testing.T, dir, where string, want []string) {
 	t.Helper()
 	rec, err := Recover(dir, nil, nil)
 	if err != nil {
@@ -201,7 +196,7 @@ func dropSums(t *testing.T, dir string, from uint64) {
 	}
 }
 
-// lastIndex returns the index of the last entry in a folder.
+// lastIndex returns the last log index in dir.
 func lastIndex(t *testing.T, dir string) uint64 {
 	t.Helper()
 	st, err := openLog(dir, nil, newLogger(nil))
@@ -215,13 +210,13 @@ func lastIndex(t *testing.T, dir string) uint64 {
 	return last
 }
 
-// TestOlderProgramInBetween opens a log to which a release without checksums has
-// written. What loses its checksum within a term is damaged all the same.
-func TestOlderProgramInBetween(t *testing.T) { testutil.VirtualTime(t, testOlderProgramInBetween) }
+// TestLogAfterDowngrade accepts entries without checksums in a new term, but not in the middle of
+// one.
+func TestLogAfterDowngrade(t *testing.T) { testutil.VirtualTime(t, testLogAfterDowngrade) }
 
-func testOlderProgramInBetween(t *testing.T) {
+func testLogAfterDowngrade(t *testing.T) {
 	dir := t.TempDir()
-	want := filled(t, dir)
+	want := populate(t, dir)
 	for range 2 {
 		last := lastIndex(t, dir)
 		n := open(t, Config{ID: "a", Dir: dir})
@@ -245,12 +240,12 @@ func testOlderProgramInBetween(t *testing.T) {
 	}
 }
 
-// TestOldFolder opens a log whose entries have no checksums.
-func TestOldFolder(t *testing.T) { testutil.VirtualTime(t, testOldFolder) }
+// TestLogWithoutChecksums opens a log written by an older release.
+func TestLogWithoutChecksums(t *testing.T) { testutil.VirtualTime(t, testLogWithoutChecksums) }
 
-func testOldFolder(t *testing.T) {
+func testLogWithoutChecksums(t *testing.T) {
 	dir := t.TempDir()
-	want := filled(t, dir)
+	want := populate(t, dir)
 	dropSums(t, dir, 0)
 	if err := os.Remove(filepath.Join(dir, markFile)); err != nil {
 		t.Fatal(err)
@@ -267,8 +262,8 @@ func testOldFolder(t *testing.T) {
 	}
 }
 
-// three returns three voters, their folders, and a function that starts one again.
-func three(t *testing.T) (nodes map[string]*Node, dirs map[string]string, start func(id string) *Node) {
+// threeVoters returns three voters, their directories and a restart function.
+func threeVoters(t *testing.T) (nodes map[string]*Node, dirs map[string]string, start func(id string) *Node) {
 	dirs, peers, first := map[string]string{}, map[string]string{}, map[string]net.Listener{}
 	for _, id := range []string{"a", "b", "c"} {
 		first[id] = memnet.Listen()
@@ -284,12 +279,12 @@ func three(t *testing.T) (nodes map[string]*Node, dirs map[string]string, start 
 	return map[string]*Node{"a": start("a"), "b": start("b"), "c": start("c")}, dirs, start
 }
 
-// TestRefill damages the log of one of three voters: it says so, gets everything
-// from the others, and votes again.
-func TestRefill(t *testing.T) { testutil.VirtualTime(t, testRefill) }
+// TestCatchUpAfterCorruption checks that a voter with a corrupt log replicates it from its peers
+// and votes again.
+func TestCatchUpAfterCorruption(t *testing.T) { testutil.VirtualTime(t, testCatchUpAfterCorruption) }
 
-func testRefill(t *testing.T) {
-	nodes, dirs, start := three(t)
+func testCatchUpAfterCorruption(t *testing.T) {
+	nodes, dirs, start := threeVoters(t)
 	leader := waitLeader(t, nodes)
 	boot, err := proto.Marshal(&pb.Command{Version: 1, Body: &pb.Command_Bootstrap{Bootstrap: &pb.Bootstrap{ClusterId: "c"}}})
 	if err != nil {
@@ -309,12 +304,12 @@ func testRefill(t *testing.T) {
 		t.Fatal(err)
 	}
 	nodes[hurt].Close()
-	names, _ := used(t, filepath.Join(dirs[hurt], logDir))
+	names, _ := usedBytes(t, filepath.Join(dirs[hurt], logDir))
 	log, err := os.ReadFile(names[0])
 	if err != nil {
 		t.Fatal(err)
 	}
-	flip(t, names[0], bytes.Index(log, []byte("x10")), 3) // within an entry: what lies between them is not read
+	flip(t, names[0], bytes.Index(log, []byte("x10")), 3) // inside an entry, because padding is not verified
 	n := start(hurt)
 	nodes[hurt] = n
 	if aside, _ := filepath.Glob(filepath.Join(dirs[hurt], "damaged-*")); len(aside) == 0 {

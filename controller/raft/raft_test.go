@@ -100,9 +100,9 @@ func testSnapshotAndRestart(t *testing.T) {
 	}
 }
 
-func TestRefusesOtherFolders(t *testing.T) { testutil.VirtualTime(t, testRefusesOtherFolders) }
+func TestRejectsForeignDirectory(t *testing.T) { testutil.VirtualTime(t, testRejectsForeignDirectory) }
 
-func testRefusesOtherFolders(t *testing.T) {
+func testRejectsForeignDirectory(t *testing.T) {
 	f := func(want string, cfg Config) {
 		t.Helper()
 		cfg.Listener = memnet.Listen()
@@ -138,7 +138,7 @@ func testApplyErrors(t *testing.T) {
 	}
 }
 
-// TestGarbage puts bytes into the log that are no command.
+// TestGarbage proposes a malformed command.
 func TestGarbage(t *testing.T) { testutil.VirtualTime(t, testGarbage) }
 
 func testGarbage(t *testing.T) {
@@ -209,9 +209,8 @@ func testWatchTooOld(t *testing.T) {
 	}
 }
 
-// TestBrokersHearOfTablesInTime makes a table and something else that brokers are told of:
-// with the index they must have the table.
-func TestBrokersHearOfTablesInTime(t *testing.T) {
+// TestBrokerGetsTableWithIndex checks that a broker receives a new table no later than its index.
+func TestBrokerGetsTableWithIndex(t *testing.T) {
 	testutil.VirtualTime(t, testBrokersHearOfTablesInTime)
 }
 
@@ -291,7 +290,7 @@ func TestHandshake(t *testing.T) {
 			}
 			got <- err
 		}()
-		t.Cleanup(func() { s.Close(); s.hangUp() })
+		t.Cleanup(func() { s.Close(); s.closeAccepted() })
 		return s, got
 	}
 	f := func(name, server, client string, ok bool) {

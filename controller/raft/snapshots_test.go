@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// slowSink takes nothing before it is released.
+// slowSink blocks writes until it is released.
 type slowSink struct {
 	bytes.Buffer
 	released chan struct{}
@@ -24,12 +24,13 @@ func (*slowSink) Close() error  { return nil }
 func (*slowSink) Cancel() error { return nil }
 func (*slowSink) ID() string    { return "slow" }
 
-// TestSnapshotHoldsUpNothing writes a snapshot to a disk that stands still, while the
-// node goes on: changes are applied, and a watcher sees them. The snapshot has the state
-// of when it was taken.
-func TestSnapshotHoldsUpNothing(t *testing.T) { testutil.VirtualTime(t, testSnapshotHoldsUpNothing) }
+// TestSnapshotDoesNotBlockApply checks that commands are applied while a snapshot is stalled, and
+// do not leak into it.
+func TestSnapshotDoesNotBlockApply(t *testing.T) {
+	testutil.VirtualTime(t, testSnapshotDoesNotBlockApply)
+}
 
-func testSnapshotHoldsUpNothing(t *testing.T) {
+func testSnapshotDoesNotBlockApply(t *testing.T) {
 	n := open(t, Config{ID: "a"})
 	lead(t, n)
 	set(t, n, "before")

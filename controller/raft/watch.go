@@ -14,46 +14,44 @@ const (
 	// eventChanges is how many changes one event has at most, unless a single
 	// command made more.
 	eventChanges = 512
-	// gatherChanges is how long a watcher lets changes gather where there are more
-	// than fewWatchers: hundreds would else look at every command, each for itself.
-	gatherChanges = 5 * time.Millisecond
-	fewWatchers   = 16
-	// progressPeriod is how soon a watcher learns of an index by which nothing
-	// changed that concerns it.
+	// batchDelay is how long a watcher batches changes when there are more than fewWatchers, so
+	// that not every command wakes every watcher.
+	batchDelay  = 5 * time.Millisecond
+	fewWatchers = 16
+	// progressPeriod is how often a watcher is sent the current index if no change concerns it.
 	progressPeriod = 250 * time.Millisecond
-	// lifePeriod is how soon it hears at least that the controller lives.
-	lifePeriod = time.Second
+	// keepalivePeriod is the interval between events on an idle watch.
+	keepalivePeriod = time.Second
 )
 
-// watcher is one watch at work.
+// watcher is the state of one call to Watch.
 type watcher struct {
 	n    *Node
 	of   state.Interest
 	send func(*pb.WatchEvent) error
-	at   uint64    // all up to here was looked at
-	told uint64    // and this the other side knows
+	at   uint64    // last processed index
+	sent uint64    // last index sent
 	last time.Time // of the latest event
 }
 
-// Watch calls send for everything of interest that changes after an index, until ctx
-// ends or send fails. It begins with the whole state when the index is 0 or too old.
-// An event may hold what several commands changed, and has all of each. The messages
-// in the events are shared and must not be changed.
+// Watch calls send with the changes after index from that match of, until ctx ends or send fails.
+// It starts with a snapshot if from is 0 or too old. An event may combine several commands. Its
+// messages are shared and must not be modified.
 func (n *Node) Watch(ctx context.Context, from uint64, of state.Interest, send func(*pb.WatchEvent) error) error {
 	at, err := n.watchFrom(ctx, from)
 	if err != nil {
 		return err
 	}
-	w := &watcher{n: n, of: of, send: send, at: at, told: at}
+	w := &watcher{n: n, of: of, send: send, at: at, sent: at}
 	n.watchers.Add(1)
 	defer n.watchers.Add(-1)
 	progress := time.NewTicker(progressPeriod)
 	defer progress.Stop()
 	for first := true; ; first = false {
 		changed, err := w.catchUp(first)
-		awaited := w.of.Broker != nil && w.told < n.expected.Load()
+		awaited := w.of.Broker != nil && w.sent < n.expected.Load()
 		if err == nil && awaited {
-			err = w.tell(nil)
+			err = w.sendEvent(nil)
 		}
 		if err != nil {
 			return err
@@ -61,10 +59,10 @@ func (n *Node) Watch(ctx context.Context, from uint64, of state.Interest, send f
 		select {
 		case <-changed:
 			if n.watchers.Load() > fewWatchers && !awaited {
-				err = pause(ctx, gatherChanges)
+				err = pause(ctx, batchDelay)
 			}
 		case <-progress.C:
-			err = w.tell(nil)
+			err = w.sendEvent(nil)
 		case <-ctx.Done():
 			err = ctx.Err()
 		}
@@ -87,18 +85,18 @@ func pause(ctx context.Context, d time.Duration) error {
 
 // catchUp sends what is new. It returns a channel that is closed at the next change.
 func (w *watcher) catchUp(first bool) (<-chan struct{}, error) {
-	st, news, ok, changed, closed := w.n.fsm.look(w.at)
+	st, news, ok, changed, closed := w.n.fsm.poll(w.at)
 	if closed {
 		return nil, api.Errorf(http.StatusServiceUnavailable, "the controller is shutting down")
 	}
 	if err := w.n.Halted(); err != nil && len(w.n.Voters()) > 1 {
-		return nil, api.Errorf(http.StatusServiceUnavailable, "%v", err) // the others know more
+		return nil, api.Errorf(http.StatusServiceUnavailable, "%v", err) // make the client switch controllers
 	}
 	switch {
 	case first && w.at == 0 || !ok:
-		w.at, w.told = st.Index, st.Index
+		w.at, w.sent = st.Index, st.Index
 		return changed, sendSnapshot(st, w.of, w.send)
-	case first && len(news) == 0: // tells the watcher that it follows again
+	case first && len(news) == 0: // confirm that the watch has resumed
 		if err := w.send(&pb.WatchEvent{Index: w.at, ClusterId: st.ClusterID}); err != nil {
 			return nil, err
 		}
@@ -106,7 +104,7 @@ func (w *watcher) catchUp(first bool) (<-chan struct{}, error) {
 	var changes []*pb.Change
 	for _, e := range news {
 		if len(changes) > 0 && len(changes)+len(e.changes) > eventChanges {
-			if err := w.tell(changes); err != nil {
+			if err := w.sendEvent(changes); err != nil {
 				return nil, err
 			}
 			changes = nil
@@ -118,33 +116,33 @@ func (w *watcher) catchUp(first bool) (<-chan struct{}, error) {
 	}
 	w.at = max(w.at, st.Index) // commands that changed nothing have no entry
 	if w.of.Broker != nil {
-		return changed, w.settle(st, changes)
+		return changed, w.sendToBroker(st, changes)
 	}
 	if len(changes) > 0 {
-		return changed, w.tell(changes)
+		return changed, w.sendEvent(changes)
 	}
 	return changed, nil
 }
 
-// settle tells a broker of changes, and which tables are its own by now. That comes
-// together: who knows of an index takes a table that is not there for none.
-func (w *watcher) settle(st *state.State, changes []*pb.Change) (err error) {
+// sendToBroker sends changes together with the tables newly assigned to the broker. Otherwise the
+// broker could see a table's creation index and conclude that the table does not exist.
+func (w *watcher) sendToBroker(st *state.State, changes []*pb.Change) (err error) {
 	ok := w.of.Broker.Settle(st, time.Now(), lingerTime(st), func(c *pb.Change) bool {
-		// What is in a table comes before it, and both halves of a hybrid one together.
+		// Never split at a table entity: both tables of a hybrid table must arrive together.
 		if changes = append(changes, c); len(changes) >= eventChanges && c.GetTable() == nil {
-			err = w.tell(changes)
+			err = w.sendEvent(changes)
 			changes = nil
 		}
 		return err == nil
 	})
 	if ok && len(changes) > 0 {
-		err = w.tell(changes)
+		err = w.sendEvent(changes)
 	}
 	return err
 }
 
-// SettingLinger is the cluster setting that says how long brokers go on answering for
-// a table that is others' by now.
+// SettingLinger is the cluster setting for how long a broker keeps serving a table that has moved
+// to another tenant.
 const SettingLinger = "alluvium.broker.linger"
 
 const defaultLinger = time.Minute
@@ -156,25 +154,24 @@ func lingerTime(st *state.State) time.Duration {
 	return defaultLinger
 }
 
-// tell sends changes up to where the watcher is; none if it knows that already.
-func (w *watcher) tell(changes []*pb.Change) error {
-	if len(changes) == 0 && w.told == w.at && time.Since(w.last) < lifePeriod {
+// sendEvent sends changes with the current index. It skips an event with nothing new unless a
+// keepalive is due.
+func (w *watcher) sendEvent(changes []*pb.Change) error {
+	if len(changes) == 0 && w.sent == w.at && time.Since(w.last) < keepalivePeriod {
 		return nil
 	}
-	w.told, w.last = w.at, time.Now()
+	w.sent, w.last = w.at, time.Now()
 	return w.send(&pb.WatchEvent{
-		Index: w.at, Changes: changes, ClusterId: w.n.State().ClusterID, WithinMillis: uint32((lifePeriod + progressPeriod).Milliseconds()),
+		Index: w.at, Changes: changes, ClusterId: w.n.State().ClusterID, WithinMillis: uint32((keepalivePeriod + progressPeriod).Milliseconds()),
 	})
 }
 
-// watchCatchUp is how long a watcher that knows more than this node waits for
-// it, before it is sent elsewhere.
+// watchCatchUp is how long a watcher that is ahead of this node waits before it is rejected.
 const watchCatchUp = 5 * time.Second
 
-// watchFrom returns the index to watch from. A watcher may have seen more than
-// this node has applied yet; the leader, once it has applied all that is
-// committed, knows that such an index belongs to another cluster and begins
-// with the whole state.
+// watchFrom returns the index at which to start. If the watcher is ahead, a follower waits to catch
+// up. A leader that has applied all commits concludes that the index is from another cluster, and
+// returns 0.
 func (n *Node) watchFrom(ctx context.Context, from uint64) (uint64, error) {
 	if from <= n.State().Index {
 		return from, nil

@@ -1,6 +1,5 @@
-// Package scale says how many brokers and servers each tenant needs, and why. It is
-// a pure function of what was observed, of policies and of schedules; hooks of clouds
-// and of Kubernetes carry out what it says.
+// Package scale computes autoscaling recommendations per role and tenant from observed load,
+// policies and schedules. It does no I/O. Cloud or Kubernetes hooks act on the recommendations.
 package scale
 
 import (
@@ -10,15 +9,14 @@ import (
 	"time"
 )
 
-// The roles whose number follows the load. Controllers are voters, whose number is
-// chosen by hand.
+// Roles that can be autoscaled. Controllers are Raft voters and are scaled manually.
 const (
 	Broker = "BROKER"
 	Server = "SERVER"
 	Minion = "MINION"
 )
 
-// The signals that ask for a number of replicas.
+// Values of Reason.Signal.
 const (
 	signalCPU         = "cpu"
 	signalQueue       = "queue"
@@ -33,12 +31,11 @@ const (
 )
 
 const (
-	// tolerance is by how much the processor's use may differ from the wanted one
-	// before anything changes, so that the number does not swing.
+	// tolerance is the relative deviation from the CPU target that is ignored, to avoid flapping.
 	tolerance = 0.1
-	// step is by which share a group grows while queries wait or rows are late.
+	// step is the fraction by which a group grows on queueing or ingestion lag.
 	step = 0.25
-	// diskLimit is how full disks may become: builds and downloads need room.
+	// diskLimit is the maximum disk utilization. Builds and downloads need the rest.
 	diskLimit = 0.85
 	// maxOtherShare caps how much of a disk's capacity is written off to other files. Without a cap,
 	// a disk that another process fills would leave no room, and any amount of data would need any
@@ -46,7 +43,7 @@ const (
 	maxOtherShare = 0.5
 )
 
-// Instance is what was observed of a live instance.
+// Instance holds the metrics of a live instance.
 type Instance struct {
 	// CPU is the busy share of its cores over the last minute, from 0 to 1, and
 	// Queue how many queries waited for each core; negative when unknown.
@@ -64,12 +61,11 @@ type Group struct {
 	Instances    []Instance // alive, and not being drained
 	// Lag is the age of the oldest row that was not read yet.
 	Lag time.Duration
-	// Consuming counts copies of partitions that are read: more servers than these do
-	// not read faster.
+	// Consuming counts the replicas of consuming partitions, which bounds ingestion parallelism.
 	Consuming int
-	// Replication is the largest number of copies that a table of the tenant asks for.
+	// Replication is the highest replication factor of the tenant's tables.
 	Replication int
-	// Growth is by how many bytes a second the disks of the group fill.
+	// Growth is the growth of the group's disk usage in bytes per second.
 	Growth float64
 }
 
@@ -86,45 +82,44 @@ type Advice struct {
 	Tenant  string `json:"tenant"`
 	Current int    `json:"current"`
 	Desired int    `json:"desired"`
-	// Reasons are those that asked for a number, the one that decided first.
+	// Reasons lists the contributing signals, starting with the decisive one.
 	Reasons []Reason `json:"reasons"`
 }
 
-// Advise says how many replicas a group needs now, by its policy and the schedules
-// that are about it.
+// Advise returns the recommended size of a group under a policy and the matching schedules.
 func Advise(g Group, p Policy, schedules []Schedule, now time.Time) Advice {
 	a := Advice{Role: g.Role, Tenant: g.Tenant, Current: len(g.Instances), Reasons: []Reason{}}
-	a.processor(g, p)
-	a.waiting(g, p)
+	a.addCPUSignal(g, p)
+	a.addQueueSignal(g, p)
 	if g.Role == Server {
-		a.late(g, p)
-		a.disk(g, p)
-		a.ask(signalReplication, max(g.Replication, 1), "tables require %d replicas on different servers", max(g.Replication, 1))
+		a.addLagSignal(g, p)
+		a.addDiskSignal(g, p)
+		a.addReason(signalReplication, max(g.Replication, 1), "tables require %d replicas on different servers", max(g.Replication, 1))
 	}
 	if g.Role == Broker {
-		a.ask(signalMinimum, 1, "at least one broker is required to serve queries")
+		a.addReason(signalMinimum, 1, "at least one broker is required to serve queries")
 	}
 	for _, s := range schedules {
-		if s.about(g) && s.Active(now) {
-			a.ask(signalSchedule, s.Replicas, "required by schedule %s until %s", s.Name, s.until(now).Format(time.RFC3339))
+		if s.appliesTo(g) && s.Active(now) {
+			a.addReason(signalSchedule, s.Replicas, "required by schedule %s until %s", s.Name, s.until(now).Format(time.RFC3339))
 		}
 	}
-	a.ask(signalMinimum, p.Min, "policy minimum")
+	a.addReason(signalMinimum, p.Min, "policy minimum")
 	a.decide(p)
 	return a
 }
 
-func (a *Advice) ask(signal string, replicas int, format string, args ...any) {
+func (a *Advice) addReason(signal string, replicas int, format string, args ...any) {
 	if replicas > 0 {
 		a.Reasons = append(a.Reasons, Reason{signal, replicas, fmt.Sprintf(format, args...)})
 	}
 }
 
-// processor asks for as many replicas as bring the use of the cores to the wanted one.
-func (a *Advice) processor(g Group, p Policy) {
+// addCPUSignal requests enough replicas to reach the target utilization.
+func (a *Advice) addCPUSignal(g Group, p Policy) {
 	sum, ok := total(g.Instances, func(i Instance) float64 { return i.CPU })
 	if !ok {
-		a.ask(signalCurrent, a.Current, "CPU utilization is unknown")
+		a.addReason(signalCurrent, a.Current, "CPU utilization is unknown")
 		return
 	}
 	mean := sum / float64(a.Current)
@@ -132,10 +127,10 @@ func (a *Advice) processor(g Group, p Policy) {
 	if math.Abs(mean/p.CPU-1) <= tolerance {
 		need = a.Current
 	}
-	a.ask(signalCPU, max(need, 1), "CPU utilization is %.0f%% (target %.0f%%)", 100*mean, 100*p.CPU)
+	a.addReason(signalCPU, max(need, 1), "CPU utilization is %.0f%% (target %.0f%%)", 100*mean, 100*p.CPU)
 }
 
-// total sums a figure, unless one instance lacks it or there is none.
+// total sums a metric. ok is false if there are no instances or one lacks the metric.
 func total(instances []Instance, figure func(Instance) float64) (sum float64, ok bool) {
 	for _, i := range instances {
 		v := figure(i)
@@ -147,35 +142,35 @@ func total(instances []Instance, figure func(Instance) float64) (sum float64, ok
 	return sum, len(instances) > 0
 }
 
-// waiting asks for more while queries wait for cores.
-func (a *Advice) waiting(g Group, p Policy) {
+// addQueueSignal requests more replicas while too many queries are queued.
+func (a *Advice) addQueueSignal(g Group, p Policy) {
 	sum, ok := total(g.Instances, func(i Instance) float64 { return i.Queue })
 	if mean := sum / float64(a.Current); ok && mean > p.Queue {
-		a.ask(signalQueue, a.more(), "%.1f queries are queued per core (limit %.1f)", mean, p.Queue)
+		a.addReason(signalQueue, a.more(), "%.1f queries are queued per core (limit %.1f)", mean, p.Queue)
 	}
 }
 
-// late asks for more servers while rows are late and the cores are what delays them:
-// a stream that is slow by itself is not read faster by more.
-func (a *Advice) late(g Group, p Policy) {
+// addLagSignal requests more servers on ingestion lag, unless low CPU utilization shows that the
+// stream is the bottleneck.
+func (a *Advice) addLagSignal(g Group, p Policy) {
 	busy, ok := total(g.Instances, func(i Instance) float64 { return i.CPU })
 	if g.Lag <= p.Lag || ok && busy/float64(a.Current) < p.CPU/2 {
 		return
 	}
 	if n := min(a.more(), g.Consuming); n > a.Current {
-		a.ask(signalLag, n, "ingestion lag is %s (limit %s)", g.Lag.Round(time.Second), p.Lag)
+		a.addReason(signalLag, n, "ingestion lag is %s (limit %s)", g.Lag.Round(time.Second), p.Lag)
 	}
 }
 
 func (a *Advice) more() int { return a.Current + max(1, int(math.Round(step*float64(a.Current)))) }
 
-// disk asks for enough servers to hold the segments that exist and those expected within the
+// addDiskSignal asks for enough servers to hold the segments that exist and those expected within the
 // policy's horizon.
-func (a *Advice) disk(g Group, p Policy) {
+func (a *Advice) addDiskSignal(g Group, p Policy) {
 	var stored, capacity float64
 	for _, i := range g.Instances {
 		if i.DiskTotal == 0 {
-			a.ask(signalCurrent, a.Current, "disk usage is unknown")
+			a.addReason(signalCurrent, a.Current, "disk usage is unknown")
 			return
 		}
 		size := float64(i.DiskTotal)
@@ -186,7 +181,7 @@ func (a *Advice) disk(g Group, p Policy) {
 		return
 	}
 	projected := stored + max(g.Growth, 0)*p.Disk.Seconds()
-	a.ask(signalDisk, int(math.Ceil(projected/capacity*float64(a.Current)-1e-9)),
+	a.addReason(signalDisk, int(math.Ceil(projected/capacity*float64(a.Current)-1e-9)),
 		"segments use %.0f%% of the disk space available to them, projected %.0f%% in %g hours",
 		100*stored/capacity, 100*projected/capacity, p.Disk.Hours())
 }

@@ -13,10 +13,9 @@ import (
 // Schedule asks for a number of replicas around known peaks.
 type Schedule struct {
 	Name         string
-	Role, Tenant string // an empty tenant stands for all
+	Role, Tenant string // an empty Tenant matches all
 	Replicas     int
-	// For is how long the peak lasts, Lead how long before it the replicas are to be
-	// there already.
+	// For is the duration of the peak, and Lead how long in advance to scale up.
 	For, Lead time.Duration
 
 	begins cron.Schedule
@@ -30,7 +29,7 @@ type Schedule struct {
 func ParseSchedule(name, value string) (Schedule, error) {
 	s := Schedule{Name: strings.TrimPrefix(name, SchedulePrefix), Tenant: ""}
 	var role, when, zone string
-	err := fill(value, map[string]field{
+	err := parseFields(value, map[string]field{
 		"role": text(&role), "tenant": text(&s.Tenant), "replicas": number(&s.Replicas), "cron": text(&when), "zone": text(&zone),
 		"for": duration(&s.For), "lead": duration(&s.Lead),
 	})
@@ -57,7 +56,7 @@ func ParseSchedule(name, value string) (Schedule, error) {
 	return s, nil
 }
 
-// Schedules returns those among the cluster settings, by name.
+// Schedules returns the valid schedules in the cluster settings, sorted by name.
 func Schedules(settings map[string]string) (out []Schedule) {
 	for key, value := range settings {
 		if !strings.HasPrefix(key, SchedulePrefix) {
@@ -71,7 +70,7 @@ func Schedules(settings map[string]string) (out []Schedule) {
 	return out
 }
 
-// Active tells whether the replicas are to be there.
+// Active reports whether now is within a peak or its lead time.
 func (s *Schedule) Active(now time.Time) bool { return !s.peak(now).After(now.Add(s.Lead)) }
 
 // peak is the beginning of the peak that has not ended yet, or of the next one.
@@ -79,6 +78,6 @@ func (s *Schedule) peak(now time.Time) time.Time { return s.begins.Next(now.Add(
 
 func (s *Schedule) until(now time.Time) time.Time { return s.peak(now).Add(s.For) }
 
-func (s *Schedule) about(g Group) bool {
+func (s *Schedule) appliesTo(g Group) bool {
 	return s.Role == g.Role && (s.Tenant == "" || s.Tenant == g.Tenant)
 }

@@ -13,16 +13,13 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// A partition is read again behind its consumer's back. The segment that consumes
-// ends, and consumption goes on in the next one as always. Each sealed segment of
-// the range gets a twin of the same offsets, staged and without rows; servers
-// read it from the stream by the schema of today. When all twins of the load are
-// served, one entry makes them visible and retires the segments that they stand
-// for, so that no query misses a row or counts one twice.
+// A reread re-ingests part of a partition while consumption continues. The consuming segment is
+// sealed, and each sealed segment in the range gets an empty staged replacement with the same
+// offsets, which servers fill from the stream using the current schema. Once all replacements are
+// served, one log entry swaps them in, so no query misses a row or sees it twice.
 //
-// Twins have row numbers of their own, above all that were given: the rows of a
-// range may be others than before. One number for each record is set aside, since
-// a record gives at most one row.
+// The rows may differ from the originals, so replacements get new sequence numbers. One is reserved
+// per record, because a record yields at most one row.
 
 // beginReread opens the load and asks the consuming segments to end.
 func (t *tx) beginReread(tab *pb.Table, moves []*pb.OffsetMove) (proto.Message, error) {
@@ -35,7 +32,7 @@ func (t *tx) beginReread(tab *pb.Table, moves []*pb.OffsetMove) (proto.Message, 
 		if other := t.rereading(tab.Id, m.Partition); other != 0 {
 			return nil, conflict("partition %d of table %q is already being re-ingested by load %d", m.Partition, tab.Name, other)
 		}
-		t.askForEnd(seg, l.Id)
+		t.requestSeal(seg, l.Id)
 		l.Ranges = append(l.Ranges, &pb.RereadRange{Partition: m.Partition, FromSequence: m.FromSequence, FromText: m.OffsetText})
 	}
 	t.trimLoads(tab.Id)
@@ -62,9 +59,9 @@ func rangeOf(l *pb.Load, partition uint32) *pb.RereadRange {
 	return nil
 }
 
-// readAgain makes the twins of a range whose last segment has ended. It returns
-// how many row numbers they take behind those of that segment.
-func (t *tx) readAgain(tab *pb.Table, ended *pb.Segment) (numbers uint64) {
+// stageReplacements creates the replacements once the last segment of the range has ended. It
+// returns how many sequence numbers they reserve after that segment.
+func (t *tx) stageReplacements(tab *pb.Table, ended *pb.Segment) (numbers uint64) {
 	l := t.Load(ended.Reread)
 	r := rangeOf(l, ended.Partition)
 	if l.GetStatus() != pb.LoadStatus_LOAD_OPEN || r == nil {
@@ -76,7 +73,7 @@ func (t *tx) readAgain(tab *pb.Table, ended *pb.Segment) (numbers uint64) {
 			continue
 		}
 		end, endText, more := t.RereadEnd(seg)
-		twin := &pb.Segment{
+		replacement := &pb.Segment{
 			Name: t.freeName(tab, seg), TableId: seg.TableId, Partition: seg.Partition, Sequence: seg.Sequence, LastSequence: seg.LastSequence,
 			Status: pb.SegmentStatus_SEGMENT_ENDED, StartOffset: seg.StartOffset, EndOffset: end,
 			StartOffsetText: seg.StartOffsetText, EndOffsetText: endText, StartMark: seg.StartMark,
@@ -84,7 +81,7 @@ func (t *tx) readAgain(tab *pb.Table, ended *pb.Segment) (numbers uint64) {
 			SchemaVersion: tab.SchemaVersion, Replicas: seg.Replicas, EndReason: "reread",
 			CreatedMicros: t.cmd.TimeMicros, EndedMicros: t.cmd.TimeMicros, Load: l.Id, Staged: true, Rereads: seg.Name,
 		}
-		t.setSegment(twin)
+		t.setSegment(replacement)
 		numbers += seg.Records + more
 		l.Segments++
 	}
@@ -93,12 +90,12 @@ func (t *tx) readAgain(tab *pb.Table, ended *pb.Segment) (numbers uint64) {
 	return numbers
 }
 
-// maxRereadGap bounds the records of a gap that are read with the segment before
-// it: they are in memory together.
+// maxRereadGap limits the records of a gap that are re-ingested with the preceding segment, because
+// all must fit in memory.
 const maxRereadGap = 5_000_000
 
-// gapBehind returns the gap that follows a sealed segment, nil if none does.
-func (s *State) gapBehind(seg *pb.Segment) *pb.Gap {
+// gapAfter returns the gap that follows a sealed segment, nil if none does.
+func (s *State) gapAfter(seg *pb.Segment) *pb.Gap {
 	for g := range s.gaps.values(partitionKey(seg.TableId, seg.Partition) + tableKey(seg.Generation)) {
 		if bytes.Equal(g.FromOffset, seg.EndOffset) {
 			return g
@@ -107,42 +104,41 @@ func (s *State) gapBehind(seg *pb.Segment) *pb.Gap {
 	return nil
 }
 
-// RereadEnd returns where the twin of a segment ends: behind the gap that follows
-// it, when the records that were left out are known to be few enough. more is their
-// number.
+// RereadEnd returns the end offset of seg's replacement. It includes the following gap if that is
+// known to be small, and more is then the number of records in the gap.
 func (s *State) RereadEnd(seg *pb.Segment) (end []byte, text string, more uint64) {
-	if g := s.gapBehind(seg); g != nil && g.Missing >= 0 && g.Missing <= maxRereadGap {
+	if g := s.gapAfter(seg); g != nil && g.Missing >= 0 && g.Missing <= maxRereadGap {
 		return g.ToOffset, g.ToText, uint64(g.Missing)
 	}
 	return seg.EndOffset, seg.EndOffsetText, 0
 }
 
-// closeGaps forgets the gaps whose records a load brought after all.
+// closeGaps deletes the gaps that a reread has filled.
 func (t *tx) closeGaps(l *pb.Load) {
-	for twin := range t.LoadSegments(l) {
-		old := t.Segment(twin.Rereads)
-		if old == nil || bytes.Equal(old.EndOffset, twin.EndOffset) {
+	for replacement := range t.LoadSegments(l) {
+		old := t.Segment(replacement.Rereads)
+		if old == nil || bytes.Equal(old.EndOffset, replacement.EndOffset) {
 			continue
 		}
-		if g := t.gapBehind(old); g != nil {
+		if g := t.gapAfter(old); g != nil {
 			t.gaps.delete(gapKey(g))
 			t.changed(&pb.Change{Deleted: true, Entity: &pb.Change_Gap{Gap: g}})
 		}
 	}
 }
 
-// freeName returns a name for the twin of a segment.
+// freeName returns an unused name for seg's replacement.
 func (t *tx) freeName(tab *pb.Table, seg *pb.Segment) string {
 	for at := time.UnixMicro(t.cmd.TimeMicros).UTC(); ; at = at.Add(time.Millisecond) {
-		name := segment.Name(tab.Name, seg.Partition, seg.Sequence, at.Format(createdForm))
+		name := segment.Name(tab.Name, seg.Partition, seg.Sequence, at.Format(createdLayout))
 		if t.Segment(name) == nil {
 			return name
 		}
 	}
 }
 
-// readRows takes over what a segment turned out to hold when it was read again.
-func (t *tx) readRows(seg *pb.Segment, r *pb.PublishSegmentRequest) {
+// recordRereadCounts stores the row counts of a re-ingested segment.
+func (t *tx) recordRereadCounts(seg *pb.Segment, r *pb.PublishSegmentRequest) {
 	if seg.Rereads == "" {
 		return
 	}
@@ -154,26 +150,24 @@ func (t *tx) readRows(seg *pb.Segment, r *pb.PublishSegmentRequest) {
 	}
 }
 
-// WaitsForEnd tells whether a load that reads partitions again still waits for
-// one of them to end its segment.
+// WaitsForEnd reports whether a reread is waiting for a consuming segment to end.
 func (s *State) WaitsForEnd(l *pb.Load) bool {
 	return slices.ContainsFunc(s.consumingSegments(l.TableId, nil), func(seg *pb.Segment) bool { return seg.Reread == l.Id })
 }
 
-// originals returns the segments whose place the twins of a load take. Each must
-// be as it was: the rows of one that was merged or expired are elsewhere, or gone
-// for good.
+// originals returns the segments that a reread replaces. It fails if one was merged or deleted,
+// because its rows would be duplicated or resurrected.
 func (s *State) originals(l *pb.Load) ([]*pb.Segment, error) {
 	if s.WaitsForEnd(l) {
 		return nil, conflict("load %d is waiting for a segment to be sealed", l.Id)
 	}
 	var out []*pb.Segment
-	for twin := range s.LoadSegments(l) {
-		old := s.Segment(twin.Rereads)
+	for replacement := range s.LoadSegments(l) {
+		old := s.Segment(replacement.Rereads)
 		switch {
 		case old == nil || !api.Visible(old):
-			return nil, conflict("segment %s was deleted or replaced during re-ingestion", twin.Rereads)
-		case twin.Status == pb.SegmentStatus_SEGMENT_ENDED:
+			return nil, conflict("segment %s was deleted or replaced during re-ingestion", replacement.Rereads)
+		case replacement.Status == pb.SegmentStatus_SEGMENT_ENDED:
 			return nil, conflict("segment %s has not been re-ingested yet", old.Name)
 		}
 		out = append(out, old)

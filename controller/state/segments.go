@@ -13,12 +13,12 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// createdForm prints the creation time in segment names; milliseconds keep the
-// names of a table that is dropped and made again apart.
-const createdForm = "20060102T150405.000Z"
+// createdLayout formats the time in segment names. Milliseconds keep names unique if a table is
+// dropped and re-created.
+const createdLayout = "20060102T150405.000Z"
 
-// proposePartitions takes in partitions that the state does not know and opens
-// a consuming segment for each whose parents are read to their end.
+// proposePartitions registers new partitions and opens a consuming segment for each whose parents
+// are fully consumed.
 func (t *tx) proposePartitions(c *pb.ProposePartitions) (proto.Message, error) {
 	r := c.Request
 	tab := t.Table(r.GetTableId())
@@ -52,13 +52,13 @@ func (t *tx) openReady(tab *pb.Table, placements []*pb.Placement, fallback []str
 		seg := first(p)
 		seg.Replicas = placementOf(placements, p.Id, fallback)
 		if t.cmd.Version >= withReplicas {
-			seg.Serving = seg.Replicas // there is no row that one of them could lack
+			seg.Serving = seg.Replicas // the segment is empty, so no replica lags
 		}
 		t.openSegment(tab, seg)
 	}
 }
 
-// parentsDone tells whether all parents that are known were read to their end.
+// parentsDone reports whether all parents that are known were read to their end.
 // A parent that the stream no longer lists was never proposed: there is
 // nothing of it to read.
 func (s *State) parentsDone(p *pb.Partition) bool {
@@ -93,7 +93,7 @@ func placementOf(placements []*pb.Placement, partition uint32, fallback []string
 
 // openSegment fills in a new consuming segment.
 func (t *tx) openSegment(tab *pb.Table, seg *pb.Segment) *pb.Segment {
-	created := time.UnixMicro(t.cmd.TimeMicros).UTC().Format(createdForm)
+	created := time.UnixMicro(t.cmd.TimeMicros).UTC().Format(createdLayout)
 	seg.Name = segment.Name(tab.Name, seg.Partition, seg.Sequence, created)
 	seg.TableId = tab.Id
 	seg.Status = pb.SegmentStatus_SEGMENT_CONSUMING
@@ -103,9 +103,8 @@ func (t *tx) openSegment(tab *pb.Table, seg *pb.Segment) *pb.Segment {
 	return seg
 }
 
-// endSegment fixes the end of a consuming segment once and for all replicas.
-// The first proposal wins; any other gets what is fixed. The next segment of
-// the partition is opened in the same step and begins where this one ends.
+// endSegment fixes the end offset of a consuming segment for all replicas, and opens the next
+// segment there. The first proposal wins; later ones receive its result.
 func (t *tx) endSegment(c *pb.EndSegment) (proto.Message, error) {
 	r := c.Request
 	seg, err := t.ownSegment(r.GetSegment(), r.GetInstanceId())
@@ -115,12 +114,12 @@ func (t *tx) endSegment(c *pb.EndSegment) (proto.Message, error) {
 	if seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
 		return &pb.EndSegmentResponse{Ended: seg, Next: t.following(seg)}, nil
 	}
-	wish := t.Partition(seg.TableId, seg.Partition).GetResume()
+	resume := t.Partition(seg.TableId, seg.Partition).GetResume()
 	if err := checkEnd(seg, r); err != nil {
 		return nil, err
 	}
 	if t.cmd.Version >= withHorizons {
-		if err := mayLose(seg, r, wish); err != nil {
+		if err := checkWriteGap(seg, r, resume); err != nil {
 			return nil, err
 		}
 	}
@@ -131,16 +130,16 @@ func (t *tx) endSegment(c *pb.EndSegment) (proto.Message, error) {
 	ended.Rows, ended.Records, ended.Rejected = r.Rows, r.Records, r.Rejected
 	ended.EndedMicros, ended.EndReason = t.cmd.TimeMicros, r.Reason
 	t.setSegment(ended)
-	t.goesOn(ended)
-	taken := t.readAgain(tab, ended)
+	t.clearStop(ended)
+	taken := t.stageReplacements(tab, ended)
 	res := &pb.EndSegmentResponse{Ended: ended}
 	if r.PartitionDone {
 		t.finishPartition(tab, ended, taken, c.Placements)
 		return res, nil
 	}
 	res.Next = t.openNext(tab, ended, taken, r)
-	t.passDead(ended, res.Next)
-	t.keepSkip(wish, ended, res.Next)
+	t.carryDeletes(ended, res.Next)
+	t.carrySkip(resume, ended, res.Next)
 	return res, nil
 }
 
@@ -175,15 +174,15 @@ func checkEnd(seg *pb.Segment, r *pb.EndSegmentRequest) error {
 
 // following returns the segment after seg in its partition, nil if there is none.
 func (s *State) following(seg *pb.Segment) *pb.Segment {
-	at := spot{seg.TableId, seg.Partition, seg.Sequence + 1}
-	for next := range s.segments.from(at, func(o spot) bool { return o == at }) {
+	at := position{seg.TableId, seg.Partition, seg.Sequence + 1}
+	for next := range s.segments.from(at, func(o position) bool { return o == at }) {
 		return next
 	}
 	return nil
 }
 
-// openNext opens the segment behind an ended one. taken row numbers between the
-// two belong to segments that are read again.
+// openNext opens the successor of an ended segment, skipping taken sequence numbers that a reread
+// has reserved.
 func (t *tx) openNext(tab *pb.Table, ended *pb.Segment, taken uint64, r *pb.EndSegmentRequest) *pb.Segment {
 	next := &pb.Segment{
 		TableId: ended.TableId, Partition: ended.Partition, Sequence: ended.Sequence + 1, Replicas: ended.Replicas,
@@ -194,7 +193,7 @@ func (t *tx) openNext(tab *pb.Table, ended *pb.Segment, taken uint64, r *pb.EndS
 		next.Serving, next.Leaving = ended.Serving, ended.Leaving
 	}
 	if r.NewGeneration {
-		t.renew(next, r.Stream)
+		t.startGeneration(next, r.Stream)
 	}
 	if r.Gap != nil {
 		t.recordGap(ended, r.Gap, next.Generation)
@@ -206,8 +205,8 @@ func (t *tx) openNext(tab *pb.Table, ended *pb.Segment, taken uint64, r *pb.EndS
 	return t.openSegment(tab, next)
 }
 
-// recordGap keeps a gap for ever: from the end of the segment before it, so
-// that ranges and gaps together have no hole.
+// recordGap records a gap that starts at the segment's end, so that segments and gaps cover all
+// offsets.
 func (t *tx) recordGap(ended *pb.Segment, in *pb.Gap, generation uint32) {
 	g := clone(in)
 	g.TableId, g.Partition = ended.TableId, ended.Partition
@@ -237,8 +236,8 @@ func (t *tx) finishPartition(tab *pb.Table, ended *pb.Segment, taken uint64, pla
 	t.openReady(tab, placements, ended.Replicas)
 }
 
-// publishSegment fixes checksum and size of an ended segment. A replica whose
-// build differs is refused and recorded.
+// publishSegment commits the checksum and size of an ended segment. A later build that differs is
+// recorded as a conflict.
 func (t *tx) publishSegment(r *pb.PublishSegmentRequest) (proto.Message, error) {
 	seg, err := t.ownSegment(r.GetSegment(), r.GetInstanceId())
 	if err != nil {
@@ -263,13 +262,13 @@ func (t *tx) commit(seg *pb.Segment, r *pb.PublishSegmentRequest) *pb.Segment {
 	seg.HasTime, seg.MinTime, seg.MaxTime = r.HasTime, r.MinTime, r.MaxTime
 	seg.ColumnStats = r.ColumnStats
 	seg.CommittedMicros = t.cmd.TimeMicros
-	t.readRows(seg, r)
+	t.recordRereadCounts(seg, r)
 	t.setSegment(seg)
 	return seg
 }
 
-// recordConflict notes that an instance built other bytes. The answer holds
-// the committed crc, by which the instance sees that its own file is not it.
+// recordConflict records that a replica built a different file. The replica detects this from the
+// committed CRC in the response.
 func (t *tx) recordConflict(seg *pb.Segment, r *pb.PublishSegmentRequest) *pb.Segment {
 	note := fmt.Sprintf("%s built crc %08x, %d bytes", r.InstanceId, r.Crc, r.Bytes)
 	if slices.Contains(seg.Conflicts, note) {
@@ -281,11 +280,11 @@ func (t *tx) recordConflict(seg *pb.Segment, r *pb.PublishSegmentRequest) *pb.Se
 	return seg
 }
 
-// durableSegment notes where a committed segment lies in the deep store.
+// durableSegment records a committed segment's deep store location.
 func (t *tx) durableSegment(r *pb.DurableSegmentRequest) (proto.Message, error) {
 	seg := t.Segment(r.GetSegment())
 	switch {
-	case seg == nil && t.Lent(r.GetUri()): // who hears "not found" deletes the file
+	case seg == nil && t.Lent(r.GetUri()): // "not found" would make the caller delete a shared file
 		return &pb.SegmentResponse{}, nil
 	case seg == nil:
 		return nil, notFound("segment %q does not exist", r.GetSegment())
@@ -313,10 +312,10 @@ func (t *tx) assignSegments(c *pb.AssignSegments) (proto.Message, error) {
 		}
 		seg = clone(seg)
 		seg.Replicas, seg.Leaving = slices.Clone(a.Replicas), slices.Clone(a.Leaving)
-		t.keepServing(seg)
+		t.pruneServing(seg)
 		seg.ShownRows = max(seg.ShownRows, a.ShownRows)
 		t.setSegment(seg)
-		t.keepReaders(seg)
+		t.prunePersisted(seg)
 	}
 	return nil, nil
 }
@@ -351,7 +350,7 @@ func (t *tx) deleteSegments(c *pb.DeleteSegments) (proto.Message, error) {
 				FromText: seg.StartOffsetText, ToText: seg.EndOffsetText, Missing: int64(seg.Records), Reason: c.Reason,
 			})
 		}
-		if seg.RetiredMicros == 0 { // else its rows are elsewhere, or its load was told
+		if seg.RetiredMicros == 0 { // already handled for a retired segment
 			t.supersede(seg)
 		}
 		gone = append(gone, seg)
@@ -361,11 +360,11 @@ func (t *tx) deleteSegments(c *pb.DeleteSegments) (proto.Message, error) {
 		}
 		t.dropSegment(seg)
 	}
-	t.keepBoundary(c.TableId, gone)
+	t.clampBoundary(c.TableId, gone)
 	return nil, nil
 }
 
-// purgeSegments forgets deleted segments whose deep-store copy is gone.
+// purgeSegments removes segments from the deletion queue once their files are deleted.
 func (t *tx) purgeSegments(c *pb.PurgeSegmentsRequest) (proto.Message, error) {
 	for _, name := range c.Segments {
 		t.deleted.delete(name)

@@ -1,12 +1,10 @@
-// Package state is the cluster's state and the pure function that applies a
-// command to it. It does no I/O, reads no clock and rolls no dice: times, ids
-// and servers are in the commands, chosen by their proposer, so that every
-// replica of the Raft log computes the same state and the same answers.
+// Package state is the controller's replicated state machine. Applying a command is deterministic:
+// it uses no I/O, clock or randomness. The proposer puts timestamps and placements into the
+// command, so that every Raft replica computes the same state and result.
 //
-// A State is an immutable value over persistent maps. Applying a command
-// returns a new State that shares almost everything with the old one, so that
-// readers and snapshots hold one without locks for as long as they like. The
-// protobuf messages in it are never changed once they are in.
+// A State is immutable and built on persistent maps. Apply returns a new State that shares
+// structure with the old one, so readers need no locks. Callers must not modify the protobuf
+// messages that a State returns.
 package state
 
 import (
@@ -25,8 +23,8 @@ type State struct {
 	// ClusterID is "" until the cluster was bootstrapped.
 	ClusterID string
 
-	version     uint32 // the newest of the applied commands'
-	release     string // which proposed it
+	version     uint32 // highest applied command version
+	release     string // release that proposed that command
 	nextTableID uint32
 	schemas     table[*pb.Schema]
 	tables      table[*pb.Table] // by tableKey
@@ -40,26 +38,26 @@ type State struct {
 	users       table[*pb.User]
 	settings    table[string]
 	deleted     table[*pb.Segment]    // deep-store copies still to be deleted, by name
-	answers     table[*pb.Answer]     // by idempotency key
-	answerOrder table[string]         // index -> idempotency key, oldest first
+	results     table[*pb.Answer]     // by idempotency key
+	resultOrder table[string]         // index -> idempotency key, oldest first
 	loads       table[*pb.Load]       // by indexKey of the id
 	loadKeys    table[uint64]         // by loadKey: the latest load of that key
 	jobs        table[*pb.Job]        // by indexKey of the number
 	held        table[Held]           // by tableKey and instance, table 0 for all
-	unsettled   table[struct{}]       // names of segments on the move, or without a replica
+	unsettled   table[struct{}]       // segment names; see Unsettled
 	blocks      table[*pb.WriteBlock] // committed ones, by blockKey
 	writers     table[*pb.Writer]
 	lockLeases  table[*pb.LockLease]     // by id
 	keys        table[*pb.WrittenKeys]   // of rows that were committed lately, by blockKey
 	histories   table[*pb.TableHistory]  // by tableKey
 	objects     table[*pb.SQLObject]     // by tableKey of the id
-	commits     table[*pb.Commit]        // the latest ones, by indexKey of the number
-	runs        table[*pb.CommitRun]     // the others, by indexKey of the last one's number
-	packed      table[*pb.CommitRecords] // of runs without an object, by indexKey of the first one's number
-	head        uint64                   // the number of the latest one, 0 for none
-	tokens      table[uint64]            // of commits, with their numbers
+	commits     table[*pb.Commit]        // unarchived commits, by indexKey of the number
+	runs        table[*pb.CommitRun]     // archived commits, by indexKey of the last number
+	packed      table[*pb.CommitRecords] // inline records of runs, by indexKey of the first number
+	head        uint64                   // latest commit number, or 0
+	tokens      table[uint64]            // idempotency token -> commit number
 	backups     table[*pb.Backup]        // by name
-	lent        table[int]               // borrowers of files, by indexKey of their fileID
+	fileRefs    table[int]               // reference counts, excluding the owner, by indexKey of fileID
 	parts       table[*pb.CommandPart]   // by partKey
 	touched     table[uint64]            // the latest commit of each temporal table, by tableKey
 
@@ -76,11 +74,11 @@ func New() *State {
 	return &State{nextTableID: 1}
 }
 
-// text is a key of a map.
-type text string
+// stringKey adapts a string to treemap.Key.
+type stringKey string
 
 // Compare implements treemap.Key.
-func (t text) Compare(o text) int { return strings.Compare(string(t), string(o)) }
+func (t stringKey) Compare(o stringKey) int { return strings.Compare(string(t), string(o)) }
 
 // table is a persistent sorted map with string keys. The zero value is empty.
 //
@@ -88,11 +86,11 @@ func (t text) Compare(o text) int { return strings.Compare(string(t), string(o))
 // The compiler repeats every instantiation that State refers to in each package that imports
 // State, which made these packages several times more expensive to compile.
 type table[V any] struct {
-	m treemap.Map[text, any]
+	m treemap.Map[stringKey, any]
 }
 
 func (t table[V]) get(key string) (v V, ok bool) {
-	if stored, ok := t.m.Get(text(key)); ok {
+	if stored, ok := t.m.Get(stringKey(key)); ok {
 		return stored.(V), true
 	}
 	return v, false
@@ -100,14 +98,14 @@ func (t table[V]) get(key string) (v V, ok bool) {
 
 func (t table[V]) len() int { return t.m.Len() }
 
-func (t *table[V]) set(key string, v V) { t.m = t.m.Set(text(key), v) }
+func (t *table[V]) set(key string, v V) { t.m = t.m.Set(stringKey(key), v) }
 
-func (t *table[V]) delete(key string) { t.m = t.m.Delete(text(key)) }
+func (t *table[V]) delete(key string) { t.m = t.m.Delete(stringKey(key)) }
 
 // from iterates in key order over the entries whose key is at least start.
 func (t table[V]) from(start string) iter.Seq2[string, V] {
 	return func(yield func(string, V) bool) {
-		t.m.From(text(start))(func(k text, v any) bool { return yield(string(k), v.(V)) })
+		t.m.From(stringKey(start))(func(k stringKey, v any) bool { return yield(string(k), v.(V)) })
 	}
 }
 
@@ -174,7 +172,7 @@ func (s *State) Segment(name string) *pb.Segment {
 
 // Segments iterates over all segments by table, partition and sequence.
 func (s *State) Segments() iter.Seq[*pb.Segment] {
-	return s.segments.from(spot{}, func(spot) bool { return true })
+	return s.segments.from(position{}, func(position) bool { return true })
 }
 
 // NumSegments returns the number of segments.
@@ -182,12 +180,12 @@ func (s *State) NumSegments() int { return s.segments.len() }
 
 // TableSegments iterates over a table's segments by partition and sequence.
 func (s *State) TableSegments(tableID uint32) iter.Seq[*pb.Segment] {
-	return s.segments.from(spot{table: tableID}, func(at spot) bool { return at.table == tableID })
+	return s.segments.from(position{table: tableID}, func(at position) bool { return at.table == tableID })
 }
 
 // PartitionSegments iterates over a partition's segments by sequence.
 func (s *State) PartitionSegments(tableID, partition uint32) iter.Seq[*pb.Segment] {
-	return s.segments.from(spot{table: tableID, partition: partition}, func(at spot) bool { return at.table == tableID && at.partition == partition })
+	return s.segments.from(position{table: tableID, partition: partition}, func(at position) bool { return at.table == tableID && at.partition == partition })
 }
 
 // Partition returns a partition, nil if it is not known.

@@ -13,15 +13,13 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// Tasks make new segments of old ones: a task is a job, its units are in the job's
-// parameters, and an attempt at a unit is a load of the mode LOAD_SWAP. What the
-// worker made is staged, so that servers load it and queries do not see it, and the
-// commit of the load puts it in the place of the old segments in one step.
+// Tasks rewrite segments. A task is a job whose parameters list its subtasks, and each attempt at a
+// subtask is a LOAD_SWAP load. The worker stages its output, which servers load but queries do not
+// see, and committing the load swaps it in atomically.
 //
-// An attempt ends by its commit, or is aborted and leaves nothing behind. So whoever
-// works on a unit that was given to another meanwhile does no harm: its load is over.
+// A subtask is reassigned only after its attempt is aborted, which fences the old worker.
 
-// JobLoads iterates over the attempts at units of a job, oldest first.
+// JobLoads iterates over a job's subtask attempts, oldest first.
 func (s *State) JobLoads(job uint64) iter.Seq[*pb.Load] {
 	return func(yield func(*pb.Load) bool) {
 		for _, l := range s.loads.from(indexKey(job)) {
@@ -38,7 +36,7 @@ func (s *State) JobNumbered(number uint64) *pb.Job {
 	return j
 }
 
-// beginSwap opens an attempt at a unit. The same worker gets the same one again.
+// beginSwap opens an attempt at a subtask. It is idempotent per worker.
 func (t *tx) beginSwap(c *pb.BeginSwap) (proto.Message, error) {
 	job := t.JobNumbered(c.Job)
 	switch {
@@ -64,16 +62,15 @@ func (t *tx) beginSwap(c *pb.BeginSwap) (proto.Message, error) {
 		TableVersion: t.Table(c.TableId).GetVersion(),
 		Job:          c.Job, Unit: c.Unit, Worker: c.Worker, Replaces: c.Replaces, Reads: c.Reads, Marks: c.Marks,
 	}
-	if _, err := t.swapped(l); err != nil {
+	if _, err := t.swapInputs(l); err != nil {
 		return nil, err
 	}
 	t.setLoad(l)
 	return l, nil
 }
 
-// swapped returns the segments that an attempt replaces. All that it read must be
-// as it was: the rows of a segment that is gone were deleted, or are elsewhere.
-func (s *State) swapped(l *pb.Load) ([]*pb.Segment, error) {
+// swapInputs returns the segments that an attempt replaces, or a conflict if an input has changed.
+func (s *State) swapInputs(l *pb.Load) ([]*pb.Segment, error) {
 	for _, name := range l.Reads {
 		if !api.Visible(s.Segment(name)) || s.Segment(name) == nil {
 			return nil, conflict("segment %s was deleted or replaced concurrently", name)
@@ -100,7 +97,7 @@ func (s *State) swapped(l *pb.Load) ([]*pb.Segment, error) {
 	return out, nil
 }
 
-// stageSwap adds what an attempt made. Servers fetch it from now on.
+// stageSwap validates and stages an attempt's output, which servers then download.
 func (t *tx) stageSwap(c *pb.StageSwap) (proto.Message, error) {
 	l, err := t.openLoad(c.Load)
 	switch {
@@ -113,12 +110,12 @@ func (t *tx) stageSwap(c *pb.StageSwap) (proto.Message, error) {
 	}
 	l = clone(l)
 	l.Replaces = slices.DeleteFunc(l.Replaces, func(name string) bool { return slices.Contains(c.Unchanged, name) })
-	old, err := t.swapped(l)
+	old, err := t.swapInputs(l)
 	if err != nil {
 		return nil, err
 	}
-	forgets, _ := t.forgets(l)
-	if err := sameAccount(t.Table(l.TableId), forgets && t.cmd.Version >= withHorizons, old, c.Segments); err != nil {
+	forgets, _ := t.removesHistory(l)
+	if err := checkRowsPreserved(t.Table(l.TableId), forgets && t.cmd.Version >= withHorizons, old, c.Segments); err != nil {
 		return nil, err
 	}
 	for _, in := range c.Segments {
@@ -130,7 +127,7 @@ func (t *tx) stageSwap(c *pb.StageSwap) (proto.Message, error) {
 		case t.Segment(in.Name) != nil:
 			return nil, conflict("segment %s already exists", in.Name)
 		}
-		t.setSegment(t.madeOf(l, in, old))
+		t.setSegment(t.swapOutput(l, in, old))
 		l.Segments, l.Rows, l.Bytes = l.Segments+1, l.Rows+in.Rows, l.Bytes+in.Bytes
 	}
 	l.Built, l.Result, l.TouchedMicros = true, c.Result, t.cmd.TimeMicros
@@ -138,8 +135,8 @@ func (t *tx) stageSwap(c *pb.StageSwap) (proto.Message, error) {
 	return l, nil
 }
 
-// madeOf completes a segment that an attempt made of others.
-func (t *tx) madeOf(l *pb.Load, in *pb.Segment, old []*pb.Segment) *pb.Segment {
+// swapOutput fills in the metadata of an output segment.
+func (t *tx) swapOutput(l *pb.Load, in *pb.Segment, old []*pb.Segment) *pb.Segment {
 	seg := clone(in)
 	seg.TableId, seg.Load, seg.Staged, seg.Status = l.TableId, l.Id, true, pb.SegmentStatus_SEGMENT_DURABLE
 	seg.CommittedMicros = t.cmd.TimeMicros
@@ -159,7 +156,7 @@ func (t *tx) madeOf(l *pb.Load, in *pb.Segment, old []*pb.Segment) *pb.Segment {
 	return seg
 }
 
-// originsOf returns the batch loads that rows of a segment came with.
+// originsOf returns the IDs of the batch loads that contributed rows to seg.
 func originsOf(seg *pb.Segment) []uint64 {
 	switch {
 	case len(seg.Origins) > 0:
@@ -170,11 +167,12 @@ func originsOf(seg *pb.Segment) []uint64 {
 	return []uint64{seg.Load}
 }
 
-// sameAccount checks that new segments stand for the very rows of the old ones, so
-// that no fault of a worker can lose or double any. forgets tells that rows of a temporal table may go.
-func sameAccount(tab *pb.Table, forgets bool, old, made []*pb.Segment) error {
+// checkRowsPreserved checks that the new segments account for exactly the rows of the old ones, so
+// that a faulty worker cannot lose or duplicate rows. forgets allows removing rows of a temporal
+// table.
+func checkRowsPreserved(tab *pb.Table, forgets bool, old, made []*pb.Segment) error {
 	if len(old) == 0 {
-		return nil // they add rows
+		return nil // nothing is replaced
 	}
 	var was, is, dropped, wasSum, isSum uint64
 	known, versions := true, map[uint32]bool{}
@@ -196,12 +194,12 @@ func sameAccount(tab *pb.Table, forgets bool, old, made []*pb.Segment) error {
 	case !slices.ContainsFunc(old, func(s *pb.Segment) bool { return api.InPlace(tab.GetType(), s) }):
 		return nil
 	}
-	return samePlaces(old, made)
+	return checkRangesPreserved(old, made)
 }
 
-// samePlaces checks that each new segment of a stream covers a run of old ones.
-func samePlaces(old, made []*pb.Segment) error {
-	byPlace := func(a, b *pb.Segment) int { return spotOf(a).compare(spotOf(b)) }
+// checkRangesPreserved checks that each new segment of a stream covers a run of old ones.
+func checkRangesPreserved(old, made []*pb.Segment) error {
+	byPlace := func(a, b *pb.Segment) int { return positionOf(a).compare(positionOf(b)) }
 	old, made = slices.SortedFunc(slices.Values(old), byPlace), slices.SortedFunc(slices.Values(made), byPlace)
 	for _, s := range made {
 		n := slices.IndexFunc(old, func(o *pb.Segment) bool {
@@ -228,14 +226,13 @@ func samePlaces(old, made []*pb.Segment) error {
 	return nil
 }
 
-// Adjoin tells whether a sealed segment of a stream begins exactly where another one
-// of the same partition ends, so that one segment can stand for both.
+// Adjoin reports whether b directly continues a in the same partition, so that they can be merged.
 func Adjoin(a, b *pb.Segment) bool {
 	return a.Partition == b.Partition && a.Generation == b.Generation && a.Stream == b.Stream && api.LastSequence(a)+1 == b.Sequence &&
 		bytes.Equal(a.EndOffset, b.StartOffset) && a.FirstSeq+api.Numbers(a) == b.FirstSeq
 }
 
-// setMarks notes how far tasks have come.
+// setMarks updates task watermarks.
 func (t *tx) setMarks(marks []*pb.TaskMark) error {
 	for _, m := range marks {
 		tab := t.Table(m.TableId)
@@ -259,18 +256,17 @@ func (t *tx) setMarks(marks []*pb.TaskMark) error {
 	return nil
 }
 
-// forgetSwaps forgets the attempts of a job that is over, but for those of which
-// something may be left to tidy up.
-func (t *tx) forgetSwaps(j *pb.Job) {
+// dropSwaps deletes a finished job's attempts that have been cleaned up.
+func (t *tx) dropSwaps(j *pb.Job) {
 	for _, l := range slices.Collect(t.JobLoads(j.Number)) {
 		if l.Tidied {
-			t.forgetLoad(l)
+			t.dropLoad(l)
 		}
 	}
 }
 
-// runsOn tells whether the job of an attempt lets it be committed.
-func (t *tx) runsOn(l *pb.Load) error {
+// checkSwapReady fails unless the attempt's job is running and its output is staged.
+func (t *tx) checkSwapReady(l *pb.Load) error {
 	if l.Mode != pb.LoadMode_LOAD_SWAP {
 		return nil
 	}

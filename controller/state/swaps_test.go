@@ -23,7 +23,7 @@ func stageSwap(load uint64, segs ...*pb.Segment) *pb.Command {
 	return &pb.Command{Body: &pb.Command_StageSwap{StageSwap: &pb.StageSwap{Load: load, Segments: segs}}}
 }
 
-// job decodes the job that a command answered.
+// job applies cmd and decodes its response.
 func (m *machine) job(cmd *pb.Command) *pb.Job {
 	m.t.Helper()
 	j := &pb.Job{}
@@ -59,7 +59,7 @@ func streamed(t *testing.T, n int) (m *machine, tab uint32, names []string) {
 
 func offset(n int) []byte { return fmt.Appendf(nil, "%08d", n) }
 
-// merged is what a worker would make of segments that follow one another.
+// merged returns a worker's output for merging consecutive segments.
 func merged(m *machine, name string, of ...string) *pb.Segment {
 	first, last := m.st.Segment(of[0]), m.st.Segment(of[len(of)-1])
 	out := &pb.Segment{Name: name, Uri: "file:///" + name, Partition: first.Partition, Sequence: first.Sequence, LastSequence: api.LastSequence(last),
@@ -94,7 +94,7 @@ func TestSwapMergesSegmentsOfAStream(t *testing.T) {
 	if again := m.load(beginSwap(job.Number, 0, "w", tab, names[:3]...)); again.Id != l.Id {
 		t.Error("the same worker got another attempt")
 	}
-	m.refused(api.ErrConflict, "assigned to w", beginSwap(job.Number, 0, "x", tab, names[:3]...))
+	m.rejected(api.ErrConflict, "assigned to w", beginSwap(job.Number, 0, "x", tab, names[:3]...))
 	good := merged(m, "m", names[:3]...)
 	for what, change := range map[string]func(*pb.Segment){
 		"cover 29 rows":  func(s *pb.Segment) { s.Rows-- },
@@ -105,18 +105,18 @@ func TestSwapMergesSegmentsOfAStream(t *testing.T) {
 	} {
 		bad := clone(good)
 		change(bad)
-		m.refused(api.ErrInvalid, what, stageSwap(l.Id, bad))
+		m.rejected(api.ErrInvalid, what, stageSwap(l.Id, bad))
 	}
-	m.refused(api.ErrConflict, "still in progress", commitOf(l.Id, 0))
+	m.rejected(api.ErrConflict, "still in progress", commitOf(l.Id, 0))
 	m.must(stageSwap(l.Id, good))
-	m.must(stageSwap(l.Id, good)) // once more: nothing new
+	m.must(stageSwap(l.Id, good)) // a retry is a no-op
 	m.sees(tab, append(names, m.consuming(tab))...)
 	if done := m.load(commitOf(l.Id, 1)); done.Replaced != 3 {
 		t.Errorf("%v", done)
 	}
 	m.sees(tab, "m", names[3], m.consuming(tab))
 	m.balanced(tab)
-	m.refused(api.ErrConflict, "is complete", beginSwap(job.Number, 0, "x", tab, names[3]))
+	m.rejected(api.ErrConflict, "is complete", beginSwap(job.Number, 0, "x", tab, names[3]))
 }
 
 // consuming returns the last segment of partition 0.
@@ -129,8 +129,7 @@ func (m *machine) consuming(table uint32) (name string) {
 	return name
 }
 
-// What happens to the old segments or the job while a worker is busy decides what
-// becomes of its work: all of it counts, or nothing.
+// A swap is atomic under concurrent changes to its inputs or its job.
 func TestSwapConflicts(t *testing.T) {
 	steer := func(id string, to pb.JobStatus) *pb.Command {
 		return &pb.Command{Body: &pb.Command_SteerJob{SteerJob: &pb.SteerJob{Id: id, Status: to}}}
@@ -143,7 +142,7 @@ func TestSwapConflicts(t *testing.T) {
 		m.must(stageSwap(l.Id, merged(m, "m", names...)))
 		event(m, job, tab, names)
 		before := m.visible(tab)
-		m.refused(api.ErrConflict, what, commitOf(l.Id, 1))
+		m.rejected(api.ErrConflict, what, commitOf(l.Id, 1))
 		if m.visible(tab) != before {
 			t.Errorf("%s: a refused commit changed what queries see", what)
 		}
@@ -170,9 +169,8 @@ func TestSwapConflicts(t *testing.T) {
 	})
 }
 
-// A batch load whose segments were merged is still there: loading it again would
-// double its rows. One that is replaced is not, whatever it was merged with.
-func TestMergedLoadsStand(t *testing.T) {
+// A load stays idempotent after its segments are merged, but not after they are replaced.
+func TestMergedLoadsStayIdempotent(t *testing.T) {
 	m, tab := offline(t)
 	first := m.load(begin(tab, "k", pb.LoadMode_LOAD_APPEND))
 	m.must(stage(first.Id, "a", 1))

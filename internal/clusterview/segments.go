@@ -10,11 +10,10 @@ import (
 	"github.com/alluviumdb/alluvium/internal/treemap"
 )
 
-// segments are those of a table, by name and by their place. A change shares what
-// it does not touch with the state before.
+// segments indexes a table's segments by name and position, in persistent maps.
 type segments struct {
-	byName  treemap.Map[name, *pb.Segment]
-	byPlace treemap.Map[place, *pb.Segment]
+	byName     treemap.Map[name, *pb.Segment]
+	byPosition treemap.Map[position, *pb.Segment]
 }
 
 type name string
@@ -22,31 +21,30 @@ type name string
 // Compare implements treemap.Key.
 func (n name) Compare(o name) int { return strings.Compare(string(n), string(o)) }
 
-// place is where a segment stands in its table. Segments of loads may share all
-// but the name.
-type place struct {
+// position orders segments. The name breaks ties.
+type position struct {
 	partition uint32
 	sequence  uint64
 	name      string
 }
 
 // Compare implements treemap.Key.
-func (p place) Compare(o place) int {
+func (p position) Compare(o position) int {
 	return cmp.Or(cmp.Compare(p.partition, o.partition), cmp.Compare(p.sequence, o.sequence), strings.Compare(p.name, o.name))
 }
 
-func placeOf(s *pb.Segment) place { return place{s.Partition, s.Sequence, s.Name} }
+func positionOf(s *pb.Segment) position { return position{s.Partition, s.Sequence, s.Name} }
 
 func (s *segments) put(seg *pb.Segment, deleted bool) {
-	if old, ok := s.byName.Get(name(seg.Name)); ok && (deleted || placeOf(old) != placeOf(seg)) {
-		s.byPlace = s.byPlace.Delete(placeOf(old))
+	if old, ok := s.byName.Get(name(seg.Name)); ok && (deleted || positionOf(old) != positionOf(seg)) {
+		s.byPosition = s.byPosition.Delete(positionOf(old))
 	}
 	if deleted {
 		s.byName = s.byName.Delete(name(seg.Name))
 		return
 	}
 	s.byName = s.byName.Set(name(seg.Name), seg)
-	s.byPlace = s.byPlace.Set(placeOf(seg), seg)
+	s.byPosition = s.byPosition.Set(positionOf(seg), seg)
 }
 
 // Segments iterates over the segments by name: for name, seg := range t.Segments.
@@ -73,13 +71,13 @@ func (t *Table) NumSegments() int { return t.segments.byName.Len() }
 // Sorted returns the segments by partition and sequence.
 func (t *Table) Sorted() []*pb.Segment {
 	out := make([]*pb.Segment, 0, t.NumSegments())
-	for _, seg := range t.segments.byPlace.All() {
+	for _, seg := range t.segments.byPosition.All() {
 		out = append(out, seg)
 	}
 	return out
 }
 
-// With returns the table with further segments, or other ones of the same names.
+// With returns a copy of t with segs added or replaced.
 func (t *Table) With(segs ...*pb.Segment) *Table {
 	out := *t
 	for _, seg := range segs {
@@ -91,7 +89,7 @@ func (t *Table) With(segs ...*pb.Segment) *Table {
 // From iterates over the segments of a partition from a sequence on.
 func (t *Table) From(partition uint32, sequence uint64) iter.Seq[*pb.Segment] {
 	return func(yield func(*pb.Segment) bool) {
-		for p, seg := range t.segments.byPlace.From(place{partition: partition, sequence: sequence}) {
+		for p, seg := range t.segments.byPosition.From(position{partition: partition, sequence: sequence}) {
 			if p.partition != partition || !yield(seg) {
 				return
 			}
@@ -99,10 +97,8 @@ func (t *Table) From(partition uint32, sequence uint64) iter.Seq[*pb.Segment] {
 	}
 }
 
-// Changed iterates over the segments that differ from those of an earlier (or
-// later) form of the table, as they were and as they are; either is nil for one
-// that is new or gone. Its time follows from what changed, not from the size of
-// the table. Either table may be nil.
+// Changed yields the old and new version, nil if absent, of each segment that differs from before.
+// Its cost depends on the size of the change. Either table may be nil.
 func (t *Table) Changed(before *Table) iter.Seq2[*pb.Segment, *pb.Segment] {
 	return func(yield func(was, is *pb.Segment) bool) {
 		for _, c := range treemap.Diff(before.names(), t.names()) {

@@ -58,7 +58,7 @@ func TestSpillFile(t *testing.T) {
 	}
 }
 
-// fullDisk has no room for anything.
+// fullDisk fails every write with ENOSPC.
 type fullDisk struct{ vfs.FS }
 
 type fullFile struct{ vfs.File }
@@ -91,7 +91,7 @@ func TestSpillFullDisk(t *testing.T) {
 	}
 }
 
-func TestPressed(t *testing.T) {
+func TestUnderPressure(t *testing.T) {
 	a := NewAccount(100)
 	if err := a.Take(40); err != nil {
 		t.Fatal(err)

@@ -2,15 +2,15 @@ package treemap
 
 import "iter"
 
-// Change is what became of a key between two maps.
+// Change is the difference between two maps at one key.
 type Change[V any] struct {
 	Old, New V
-	// Had and Has tell whether the key was there before, and is there now.
+	// Had and Has report whether the key was there before, and is there now.
 	Had, Has bool
 }
 
-// Diff iterates in order over the keys whose values differ. It passes over what
-// the maps share, so that its time follows from what changed between them.
+// Diff iterates in order over the keys whose values differ. It skips shared subtrees, so for
+// related maps its cost depends on the size of the change.
 func Diff[K Key[K], V comparable](before, now Map[K, V]) iter.Seq2[K, Change[V]] {
 	return func(yield func(K, Change[V]) bool) {
 		a, b := newCursor(before.root), newCursor(now.root)
@@ -48,7 +48,7 @@ func Diff[K Key[K], V comparable](before, now Map[K, V]) iter.Seq2[K, Change[V]]
 	}
 }
 
-// cursor stands at an entry of a tree: path leads from the root to its leaf.
+// cursor points to an entry by its path from the root.
 type cursor[K Key[K], V any] struct{ path []step[K, V] }
 
 type step[K Key[K], V any] struct {
@@ -68,10 +68,10 @@ func newCursor[K Key[K], V any](root *node[K, V]) *cursor[K, V] {
 func (c *cursor[K, V]) descend(n *node[K, V]) {
 	for {
 		c.path = append(c.path, step[K, V]{n: n})
-		if n.kids == nil {
+		if n.children == nil {
 			return
 		}
-		n = n.kids[0]
+		n = n.children[0]
 	}
 }
 
@@ -83,17 +83,16 @@ func (c *cursor[K, V]) key() K { return c.leaf().n.keys[c.leaf().at] }
 
 func (c *cursor[K, V]) value() V { return c.leaf().n.vals[c.leaf().at] }
 
-func (c *cursor[K, V]) next() { c.pass(0) }
+func (c *cursor[K, V]) next() { c.skip(0) }
 
-// pass goes behind what the cursor stands at, height levels above the entries: 0
-// is the entry, 1 its leaf.
-func (c *cursor[K, V]) pass(height int) {
+// skip advances past the current subtree of the given height: 0 is the entry, 1 its leaf.
+func (c *cursor[K, V]) skip(height int) {
 	c.path = c.path[:len(c.path)-height]
 	for len(c.path) > 0 {
 		s := c.leaf()
 		if s.at++; s.at < len(s.n.keys) {
-			if s.n.kids != nil {
-				c.descend(s.n.kids[s.at])
+			if s.n.children != nil {
+				c.descend(s.n.children[s.at])
 			}
 			return
 		}
@@ -110,7 +109,7 @@ func (c *cursor[K, V]) start(height int) *node[K, V] {
 	return c.path[len(c.path)-height].n
 }
 
-// skipShared passes over nodes that begin at both cursors, the largest first.
+// skipShared advances both cursors past shared subtrees, largest first.
 func skipShared[K Key[K], V any](a, b *cursor[K, V]) {
 	for {
 		shared := 0
@@ -126,7 +125,7 @@ func skipShared[K Key[K], V any](a, b *cursor[K, V]) {
 		if shared == 0 {
 			return
 		}
-		a.pass(shared)
-		b.pass(shared)
+		a.skip(shared)
+		b.skip(shared)
 	}
 }

@@ -1,0 +1,99 @@
+package state
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+// FileState is the load status of an input file.
+type FileState uint8
+
+// The states of a file.
+const (
+	FileNew FileState = iota
+	// FileLoaded is a file whose rows are in the table.
+	FileLoaded
+	// FileChanged is a file that has changed since it was loaded.
+	FileChanged
+)
+
+// LoadedFile is the result of looking up an input file in a table's loads.
+type LoadedFile struct {
+	State FileState
+	Load  uint64 // ID of the load; 0 for a new file
+}
+
+// LoadedFiles looks up files, given as pairs of location hash and content hash. A file counts as
+// loaded while any row of its load may be visible, so that incremental loads never duplicate rows.
+func (s *State) LoadedFiles(tableID uint32, files []uint64) []LoadedFile {
+	out := make([]LoadedFile, len(files)/2)
+	at := make(map[uint64][]int, len(out))
+	for i := range out {
+		at[files[2*i]] = append(at[files[2*i]], i)
+	}
+	visible := s.visibleLoads(tableID)
+	for l := range s.TableLoads(tableID) {
+		if l.Status != pb.LoadStatus_LOAD_COMMITTED || l.Segments > 0 && !visible[l.Id] {
+			continue
+		}
+		for k := 0; k+1 < len(l.Files); k += 2 {
+			for _, i := range at[l.Files[k]] {
+				switch {
+				case l.Files[k+1] == files[2*i+1]:
+					out[i] = LoadedFile{FileLoaded, l.Id}
+				case out[i].State == FileNew:
+					out[i] = LoadedFile{FileChanged, l.Id}
+				}
+			}
+		}
+	}
+	return out
+}
+
+// SegmentsOfFile returns the visible segments from single-file loads of the file with that location
+// hash. mixed is true if a segment has rows from several loads.
+func (s *State) SegmentsOfFile(tableID uint32, place uint64) (out []*pb.Segment, mixed bool) {
+	loads := map[uint64]bool{}
+	for l := range s.TableLoads(tableID) {
+		if len(l.Files) == 2 && l.Files[0] == place {
+			loads[l.Id] = true
+		}
+	}
+	if len(loads) == 0 {
+		return nil, false
+	}
+	for seg := range s.TableSegments(tableID) {
+		if from := originsOf(seg); api.Visible(seg) && slices.ContainsFunc(from, func(id uint64) bool { return loads[id] }) {
+			out, mixed = append(out, seg), mixed || len(from) > 1
+		}
+	}
+	return out, mixed
+}
+
+// visibleLoads returns the IDs of the loads that have visible segments.
+func (s *State) visibleLoads(tableID uint32) map[uint64]bool {
+	out := map[uint64]bool{}
+	for seg := range s.TableSegments(tableID) {
+		if api.Visible(seg) {
+			for _, id := range originsOf(seg) {
+				out[id] = true
+			}
+		}
+	}
+	return out
+}
+
+// checkFiles rejects an append whose files were loaded concurrently.
+func (s *State) checkFiles(l *pb.Load) error {
+	if l.Mode != pb.LoadMode_LOAD_APPEND || l.Again {
+		return nil
+	}
+	for _, f := range s.LoadedFiles(l.TableId, l.Files) {
+		if f.State == FileLoaded {
+			return conflict("some of these files were loaded concurrently by load %d while load %d was in progress", f.Load, l.Id)
+		}
+	}
+	return nil
+}

@@ -13,10 +13,10 @@ var makesFile = regexp.MustCompile(`\bos\.(Create|CreateTemp|OpenFile|WriteFile)
 
 // mayMakeFiles are those that do, and why no row gets there in clear.
 var mayMakeFiles = map[string]string{
-	"controller/raft/seed.go": "it writes through a crypt.Box",
-	"controller/raft/identity.go": "names of the controller and its cluster",
-	"controller/raft/log_store.go": "the index of the last entry",
-	"ingest/file/pinot.go": "it only takes a name",
+	"controller/raft/seed.go":       "it writes through a crypt.Box",
+	"controller/raft/identity.go":   "names of the controller and its cluster",
+	"controller/raft/log_store.go":  "the index of the last entry",
+	"ingest/file/pinot.go":          "it only takes a name",
 	"query/plan/plantest/golden.go": "only tests import it, to rewrite expected plans",
 }
 

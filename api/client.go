@@ -88,7 +88,7 @@ func DialOptions(secret string, more ...grpc.DialOption) []grpc.DialOption {
 
 // WithDialer returns an option that dials with d, if it is not nil. TLS is layered below gRPC, as
 // for Raft and HTTP, so that a port can accept both TLS and plaintext during a migration.
-func Over(d certs.Dialer) grpc.DialOption {
+func WithDialer(d certs.Dialer) grpc.DialOption {
 	if d == nil {
 		return grpc.EmptyDialOption{}
 	}

@@ -12,17 +12,17 @@ import (
 // Values of Error.Code that map to their own SQLSTATE.
 const (
 	// CodeKeyReferenced means that a foreign key references the key being dropped.
-	StillReferred = http.StatusFailedDependency
+	CodeKeyReferenced = http.StatusFailedDependency
 	// CodeNoUniqueKey means that the referenced columns are not a unique key.
-	NoKeyThere = http.StatusExpectationFailed
+	CodeNoUniqueKey = http.StatusExpectationFailed
 	// CodeHeadMoved means that an IF HEAD condition failed.
-	HeadMoved = http.StatusPreconditionRequired
+	CodeHeadMoved = http.StatusPreconditionRequired
 	// CodeTokenReused means that a different commit has the same idempotency token.
-	TokenReused = http.StatusLocked
+	CodeTokenReused = http.StatusLocked
 )
 
 // RollbackToEmpty is the rollback target that precedes all commits.
-const BackToNothing = math.MaxUint64
+const RollbackToEmpty = math.MaxUint64
 
 // CommitHash returns the SHA-256 of c chained to the previous commit's hash, which is nil for the
 // first commit. The latest hash therefore authenticates the whole history.

@@ -23,14 +23,14 @@ const (
 )
 
 // CodeHistoryExpired is the Error.Code for a commit before a temporal table's horizon.
-const Forgotten = http.StatusGone
+const CodeHistoryExpired = http.StatusGone
 
 // horizonFragment is the version of fragments (query/plan) that came with horizons and with runs of old commits.
 const horizonFragment = 8
 
 // SupportsHorizons reports whether an instance understands horizons and archived commits. An older
 // broker or server would return wrong results from incomplete history.
-func KnowsHorizons(in *pb.Instance) bool {
+func SupportsHorizons(in *pb.Instance) bool {
 	return in.Role != pb.Role_ROLE_SERVER && in.Role != pb.Role_ROLE_BROKER || in.FragmentVersion >= horizonFragment
 }
 
@@ -61,7 +61,7 @@ type Hold struct {
 }
 
 // ParseTagOrHold decodes a tag or legal hold. Both results are nil for other or malformed objects.
-func Names(o *pb.SQLObject) (*Tag, *Hold) {
+func ParseTagOrHold(o *pb.SQLObject) (*Tag, *Hold) {
 	if o.GetKind() != KindTag && o.GetKind() != KindHold {
 		return nil, nil
 	}
@@ -162,7 +162,7 @@ func NextHorizon(old, to *pb.Horizon, table uint32, objects iter.Seq[*pb.SQLObje
 
 // pinOf returns the range of a table's commits that o pins, or nil.
 func pinOf(o *pb.SQLObject, table uint32) *pb.Pin {
-	tag, hold := Names(o)
+	tag, hold := ParseTagOrHold(o)
 	switch {
 	case tag != nil && (tag.Table == 0 || tag.Table == table):
 		return &pb.Pin{From: tag.Commit, To: tag.Commit}

@@ -25,7 +25,7 @@ func InstanceState(heard, draining bool, silence, lease time.Duration) string {
 }
 
 // ForwardedHeader marks a forwarded HTTP request, which must not be forwarded again.
-const PassedHeader = "Alluvium-Passed"
+const ForwardedHeader = "Alluvium-Passed"
 
 // ReadsOnlyHeader marks a query that must run read-only because another user wrote it. The value is
 // 1 or the author's auth.Principal as JSON.

@@ -7,4 +7,4 @@ import "github.com/alluviumdb/alluvium/api/pb"
 func LastSequence(seg *pb.Segment) uint64 { return max(seg.GetSequence(), seg.GetLastSequence()) }
 
 // SeqCount returns how many row sequence numbers seg covers, including purged and rolled-up rows.
-func Numbers(seg *pb.Segment) uint64 { return seg.GetRows() + seg.GetPurged() + seg.GetRolledUp() }
+func SeqCount(seg *pb.Segment) uint64 { return seg.GetRows() + seg.GetPurged() + seg.GetRolledUp() }

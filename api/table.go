@@ -66,7 +66,7 @@ func decodeTable(t *pb.Table, version uint32, then bool) (*schema.Table, error) 
 
 // SupportsContinueOnError reports whether an instance honors continueOnError, which was released
 // together with horizons.
-func KnowsLenience(in *pb.Instance) bool {
+func SupportsContinueOnError(in *pb.Instance) bool {
 	return in.Role != pb.Role_ROLE_SERVER || in.FragmentVersion >= horizonFragment
 }
 

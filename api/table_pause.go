@@ -25,7 +25,7 @@ func Locked(table string, p *pb.TablePause) string {
 }
 
 // PauseOf returns the record of why a table is disabled or paused, or nil.
-func Resting(tab *pb.Table) *pb.TablePause { return cmp.Or(tab.GetDisabled(), tab.GetPause()) }
+func PauseOf(tab *pb.Table) *pb.TablePause { return cmp.Or(tab.GetDisabled(), tab.GetPause()) }
 
 // TableRepartitioned is the code of the pause of an upsert or dedup table whose stream has gained
 // partitions.

@@ -29,7 +29,7 @@ func TenantOf(tag string) string {
 // HasTag reports whether an instance has a tag. A bare tenant name implies all tags of that tenant.
 // An instance that never had tags serves the default tenant; one whose tags were cleared serves
 // none.
-func Carries(in *pb.Instance, tag string) bool {
+func HasTag(in *pb.Instance, tag string) bool {
 	if len(in.Tags) == 0 {
 		return !in.TagsSet && TenantOf(tag) == schema.DefaultTenant
 	}
@@ -50,12 +50,12 @@ func BrokerTenant(t *pb.Table) string {
 }
 
 // BrokerServes reports whether a broker belongs to the table's broker tenant.
-func Answers(broker *pb.Instance, t *pb.Table) bool {
-	return Carries(broker, BrokerTenant(t)+SuffixBroker)
+func BrokerServes(broker *pb.Instance, t *pb.Table) bool {
+	return HasTag(broker, BrokerTenant(t)+SuffixBroker)
 }
 
 // TableStub returns what brokers of other tenants see of a table: its ID, name, type and tenant.
-func TableElsewhere(t *pb.Table) *pb.Table {
+func TableStub(t *pb.Table) *pb.Table {
 	config, _ := json.Marshal(map[string]any{"tenants": map[string]string{"broker": BrokerTenant(t)}}) // strings always marshal
 	return &pb.Table{Id: t.Id, Name: t.Name, Type: t.Type, ConfigJson: config}
 }

@@ -62,17 +62,17 @@ func Arrived(seg *pb.Segment) int64 {
 }
 
 // PlausibleTime reports whether micros falls in the years 1971 to 2071.
-func PossibleTime(micros int64) bool { return micros >= earliestTime && micros <= latestTime }
+func PlausibleTime(micros int64) bool { return micros >= earliestTime && micros <= latestTime }
 
 // ImplausibleTimes returns why a segment's time range looks wrong, or "". Retention ignores such
 // times, which could make it delete fresh rows.
-func DoubtfulTimes(def *schema.Table, seg *pb.Segment) string {
+func ImplausibleTimes(def *schema.Table, seg *pb.Segment) string {
 	oldest, newest, ok := SegmentTimes(def, seg)
 	if !ok {
 		return ""
 	}
 	for _, t := range []int64{newest, oldest} {
-		if !PossibleTime(t) {
+		if !PlausibleTime(t) {
 			return fmt.Sprintf("rows ingested on %s have implausible timestamps such as %s: check the time unit of column %q", day(Arrived(seg)), day(t), def.Config.TimeColumn)
 		}
 	}

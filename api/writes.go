@@ -22,16 +22,16 @@ const BlockCopies = 2
 // Small blocks are inlined in their commit (WriteBlock.data) instead of being staged on servers.
 const (
 	// MaxInlineBlockBytes is the maximum size of an inline block.
-	SmallBlock = 16 << 10
+	MaxInlineBlockBytes = 16 << 10
 	// Brokers stop inlining when the state holds MaxInlineTableBytes for the table or
 	// MaxInlineTotalBytes overall.
-	HeldBytes = 4 << 20
-	HeldInAll = 64 << 20
+	MaxInlineTableBytes = 4 << 20
+	MaxInlineTotalBytes = 64 << 20
 )
 
 // UncommittedSegment returns the segment name under which a transaction reads its own rows, given
 // their first block.
-func PrivateSegment(block string) string { return "transaction " + block }
+func UncommittedSegment(block string) string { return "transaction " + block }
 
 // WriteOffset returns the offset of a row in the write partition: its number.
 func WriteOffset(seq uint64) []byte { return binary.BigEndian.AppendUint64(nil, seq) }

@@ -23,7 +23,7 @@ func bigState(o *ControllersOptions) (*state.State, error) {
 	if err != nil {
 		return nil, err
 	}
-	return state.Of(func(yield func(*pb.SnapshotRecord) bool) {
+	return state.FromRecords(func(yield func(*pb.SnapshotRecord) bool) {
 		entity := func(c *pb.Change) bool { return yield(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_Entity{Entity: c}}) }
 		yield(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_Header{Header: &pb.SnapshotHeader{Version: 1, Index: 100, ClusterId: "bench", NextTableId: uint32(o.Tables) + 1}}})
 		entity(&pb.Change{Entity: &pb.Change_User{User: &pb.User{Name: auth.LoopbackUser, ScramVerifier: verifier, Admin: true}}})

@@ -71,7 +71,7 @@ func Controllers(ctx context.Context, w io.Writer, o ControllersOptions) (*Contr
 	if err != nil {
 		return nil, err
 	}
-	if err := raft.Found(filepath.Join(dir, "0", "controller", "raft"), st, nil); err != nil {
+	if err := raft.Seed(filepath.Join(dir, "0", "controller", "raft"), st, nil); err != nil {
 		return nil, err
 	}
 	st = nil

@@ -101,7 +101,7 @@ type Broker struct {
 	peers        pgwire.Peers
 	gate         *auth.Gate
 	recorder     *audit.Recorder
-	budgets      *resource.Budgets
+	budgets      *resource.QuotaLimiter
 	usage        resource.Usage
 	http         http.Handler
 	queries      *httpapi.Handler
@@ -128,20 +128,20 @@ func New(cfg Config) *Broker {
 	ctx, cancel := context.WithCancel(context.Background())
 	b := &Broker{cfg: cfg, ctx: ctx, cancel: cancel, started: time.Now(), heartbeatNow: make(chan struct{}, 1), view: clusterview.New(cfg.Instance.Id, cfg.Logger),
 		heartbeatErr: errors.New("not yet connected"), latest: newLatestIndexFetcher()}
-	b.view.WantAnswered(cfg.Instance)
+	b.view.WantServedTables(cfg.Instance)
 	b.scatter = scatter.New(b.view, cfg.Servers, cfg.Registerer)
 	if cfg.DisableHedging {
 		b.scatter.DisableHedging()
 	}
 	b.scatter.ShareQuotas(func() int { return int(b.brokers.Load()) })
-	b.scatter.CountBy(cfg.Meter)
+	b.scatter.SetMeter(cfg.Meter)
 	b.scatter.CloseTimeWith(b.closeTime)
 	src := &source{b: b, servers: cfg.Servers, observer: observer{status: cfg.Controller.Status,
 		instances: func() iter.Seq[string] { return maps.Keys(b.view.State().Instances) }}}
 	b.writer = write.New(b.view, cfg.Controller, cfg.Servers, cfg.Logger)
 	b.locks = locks.NewManager(locks.Config{Instance: cfg.Instance.Id, Propose: cfg.Controller.Propose, AwaitIndex: b.awaitIndex})
 	b.recorder = b.newRecorder()
-	b.budgets = &resource.Budgets{Brokers: func() int { return int(b.brokers.Load()) }, Now: time.Now}
+	b.budgets = &resource.QuotaLimiter{Brokers: func() int { return int(b.brokers.Load()) }, Now: time.Now}
 	cat := catalog.New(src)
 	b.engine = session.New(session.Config{
 		Writer: &quotaWriter{Writer: b.writer, view: b.view, rights: cat.Access}, TableAt: b.scatter.TableAt,
@@ -164,7 +164,7 @@ func New(cfg Config) *Broker {
 		Engine: b.engine, BrokerID: cfg.Instance.Id, Database: Database, Logger: cfg.Logger,
 		User:     func(r *http.Request) string { return auth.User(r.Context()) },
 		Reader:   func(r *http.Request) bool { return !auth.IsAdmin(r.Context()) },
-		Boundary: b.boundaryFor(cat), Host: cfg.Instance.Host, Port: int(cfg.Instance.Port), Elsewhere: b.httpOf, Onward: b.gate.Onward, Dial: cfg.Dial,
+		Boundary: b.boundaryFor(cat), Host: cfg.Instance.Host, Port: int(cfg.Instance.Port), PeerAddrs: b.httpOf, ForwardAuth: b.gate.ForwardHeader, Dial: cfg.Dial,
 	})
 	b.queries = queries
 	b.http = auth.SameSite(b.syncedOnly(b.gate.Users(b.gate.Watched(queries, loginEnded))))
@@ -178,7 +178,7 @@ func (b *Broker) boundaryFor(cat *catalog.Catalog) func(*http.Request, string) (
 		if !auth.IsAdmin(r.Context()) {
 			raw, _ := schema.SplitTableName(table)
 			o, ok := cat.ProtectedTable(raw)
-			if !ok || !cat.Access().Of(auth.PrincipalOf(r.Context())).SeesFigures(o) {
+			if !ok || !cat.Access().Of(auth.PrincipalOf(r.Context())).SeesStats(o) {
 				return "", "", false
 			}
 		}
@@ -284,7 +284,7 @@ func (b *Broker) Health() (map[string]string, bool) {
 	if b.heartbeatErr != nil {
 		h["controller"] = b.heartbeatErr.Error()
 	}
-	if err := b.recorder.Fault(); err != nil {
+	if err := b.recorder.Err(); err != nil {
 		h["audit trail"] = err.Error()
 	}
 	synced := b.view.State().Synced

@@ -68,7 +68,7 @@ func tablesOf(st *clusterview.State) []*schema.Table {
 	}
 	for _, t := range st.Tables {
 		if !unreadable[t.Name] && t.Pending() == nil {
-			out = append(out, t.Def.Shown())
+			out = append(out, t.Def.Visible())
 		}
 	}
 	slices.SortFunc(out, func(a, b *schema.Table) int { return cmp.Compare(a.ID, b.ID) })
@@ -204,7 +204,7 @@ func segmentOf(t *clusterview.Table, g *pb.Segment) catalog.Segment {
 		c.MinTime, c.MaxTime = micros(oldest), micros(newest)
 	}
 	now := time.Now().UnixMicro()
-	if why := cmp.Or(api.DoubtfulTimes(t.Def, g), api.RetentionObstacle(t.Def, g, now)); why != "" {
+	if why := cmp.Or(api.ImplausibleTimes(t.Def, g), api.RetentionObstacle(t.Def, g, now)); why != "" {
 		c.Warnings = append(c.Warnings, why)
 	}
 	if tier := api.TierOf(t.Def, g, now); tier != nil {
@@ -231,7 +231,7 @@ func (s *source) Routes() []catalog.Route {
 	var out []catalog.Route
 	for _, p := range s.b.scatter.Peers() {
 		out = append(out, catalog.Route{
-			Server: p.Instance, State: p.Grade.String(), Since: p.Since, Running: p.Running, Asked: int64(p.Asked), Failed: int64(p.Failed),
+			Server: p.Instance, State: p.Rank.String(), Since: p.Since, Running: p.Running, Asked: int64(p.Asked), Failed: int64(p.Failed),
 			Outrun: int64(p.Outrun), Pace: p.Pace, P50: p.P50, P99: p.P99, LastError: p.LastError, FailedAt: p.FailedAt,
 		})
 	}
@@ -315,7 +315,7 @@ func (s *source) Settings() []catalog.Setting {
 	var out []catalog.Setting
 	for _, x := range settings.Defaults() {
 		out = append(out, catalog.Setting{Name: x.Name, Default: x.Default, Type: x.Type, Description: x.Doc, Context: x.Context, Enum: x.Enum,
-			Unit: x.Unit, Least: x.Least, Most: x.Most, Base: x.Base})
+			Unit: x.Unit, Min: x.Least, Max: x.Most, Base: x.Base})
 	}
 	return out
 }

@@ -8,8 +8,8 @@ import (
 )
 
 // Lineage implements catalog.Source.
-func (s *source) Lineage() []catalog.Descent {
-	var out []catalog.Descent
+func (s *source) Lineage() []catalog.LineageEntry {
+	var out []catalog.LineageEntry
 	for _, t := range sortedTables(s.b.view.State()) {
 		if t.Def.Temporal() != nil {
 			out = append(out, segmentLineage(t)...)
@@ -19,13 +19,13 @@ func (s *source) Lineage() []catalog.Descent {
 }
 
 // segmentLineage returns the range of commits whose rows each segment contains.
-func segmentLineage(t *clusterview.Table) (out []catalog.Descent) {
+func segmentLineage(t *clusterview.Table) (out []catalog.LineageEntry) {
 	for _, g := range t.Sorted() {
 		if !api.Visible(g) || g.Partition != api.WritePartition {
 			continue
 		}
-		x := catalog.Descent{Table: t.Def.Name, Kind: "segment", Name: g.Name, Rows: g.Rows, Removed: g.Purged, Parts: api.LastSequence(g) - g.Sequence + 1, At: micros(max(g.CommittedMicros, g.CreatedMicros))}
-		end := g.FirstSeq + api.Numbers(g)
+		x := catalog.LineageEntry{Table: t.Def.Name, Kind: "segment", Name: g.Name, Rows: g.Rows, Removed: g.Purged, Parts: api.LastSequence(g) - g.Sequence + 1, At: micros(max(g.CommittedMicros, g.CreatedMicros))}
+		end := g.FirstSeq + api.SeqCount(g)
 		if g.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
 			end = t.Written()
 			x.Rows = end - g.FirstSeq

@@ -17,7 +17,7 @@ import (
 )
 
 // Standings implements catalog.Source.
-func (s *source) Standings() []resource.Standing { return s.b.budgets.Standings(s.Rules()) }
+func (s *source) Standings() []resource.QuotaStatus { return s.b.budgets.Statuses(s.Rules()) }
 
 // quotaWriter rejects writes to tables that exceed a storage quota.
 type quotaWriter struct {

@@ -77,7 +77,7 @@ func wrongTenantError(st *clusterview.State, t *pb.Table) error {
 	tenant := api.BrokerTenant(t)
 	var who []string
 	for _, in := range st.Instances {
-		if in.Role == pb.Role_ROLE_BROKER && api.Answers(in, t) {
+		if in.Role == pb.Role_ROLE_BROKER && api.BrokerServes(in, t) {
 			who = append(who, fmt.Sprintf("%s (SQL at %s, HTTP at %s)", in.Id, in.PgAddr, in.HttpAddr))
 		}
 	}

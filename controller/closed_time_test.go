@@ -23,7 +23,7 @@ func testCommitFollowsTimeBarrier(t *testing.T) {
 	if _, err := n.Propose(t.Context(), api.TimeBarrier(read)); err != nil {
 		t.Fatal(err)
 	}
-	writes := &pb.CommitWrites{Tables: []*pb.TableWrites{{TableId: tab.Id, Rollback: api.BackToNothing}}}
+	writes := &pb.CommitWrites{Tables: []*pb.TableWrites{{TableId: tab.Id, Rollback: api.RollbackToEmpty}}}
 	if _, err := n.Propose(t.Context(), &pb.Command{TimeMicros: proposed, Body: &pb.Command_CommitWrites{CommitWrites: writes}}); err != nil {
 		t.Fatal(err)
 	}

@@ -76,7 +76,7 @@ func dial(t *testing.T, secret string, nodes ...*testNode) *api.Client {
 	for _, n := range nodes {
 		addrs = append(addrs, n.grpcL.Addr().String())
 	}
-	c, err := api.Dial(addrs, secret, api.Over(memnet.Dial))
+	c, err := api.Dial(addrs, secret, api.WithDialer(memnet.Dial))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -123,7 +123,7 @@ func New(cfg Config) (*Controller, error) {
 // Start opens the Raft log and starts the background loops. It does not wait for readiness; see
 // Health and WaitReady.
 func (c *Controller) Start(ctx context.Context) error {
-	box, err := crypt.NewBox(ctx, c.cfg.Keys)
+	box, err := crypt.NewLogCipher(ctx, c.cfg.Keys)
 	if err != nil {
 		return err
 	}
@@ -143,7 +143,7 @@ func (c *Controller) Start(ctx context.Context) error {
 	}
 	node, err := raft.Open(raft.Config{
 		ID: c.cfg.ID, Dir: dir, Box: box, Listener: l, Advertise: c.cfg.AdvertiseRaft, Peers: c.cfg.Peers,
-		Secret: c.cfg.Secret, Timeout: c.cfg.ElectionTimeout, Logger: c.log, Dial: c.cfg.raftDial(), Guest: len(c.cfg.Others) > 0,
+		Secret: c.cfg.Secret, Timeout: c.cfg.ElectionTimeout, Logger: c.log, Dial: c.cfg.raftDial(), Join: len(c.cfg.Others) > 0,
 		CheckDisk: c.cfg.CheckDisk,
 	})
 	if err != nil {
@@ -188,7 +188,7 @@ func (c *Controller) Health() (components map[string]string, ready bool) {
 		}
 	} else if err := c.cluster.Node.Halted(); err != nil {
 		h["raft"] = err.Error()
-	} else if c.cluster.Node.Refilling() {
+	} else if c.cluster.Node.CatchingUp() {
 		h["raft"] = "this controller has no Raft log and is replicating it from its peers"
 	}
 	if err := c.diskError(); err != nil {

@@ -136,7 +136,7 @@ func (g *grpcService) Apply(ctx context.Context, r *pb.ApplyRequest) (*pb.ApplyR
 	if err != nil && proposer.IsRetryable(err) {
 		err = api.Errorf(http.StatusServiceUnavailable, "%v", err)
 	}
-	g.c.cluster.Node.Spread(res.GetIndex()) // the forwarding controller waits for this index
+	g.c.cluster.Node.AnnounceCommit(res.GetIndex()) // the forwarding controller waits for this index
 	return res, api.ToStatus(err)
 }
 
@@ -175,7 +175,7 @@ func (g *grpcService) Status(ctx context.Context, r *pb.StatusRequest) (*pb.Stat
 			return nil, api.ToStatus(api.Errorf(http.StatusServiceUnavailable, "%v", err))
 		}
 		if proposer.WasForwarded(ctx) {
-			g.c.cluster.Node.Spread(index)
+			g.c.cluster.Node.AnnounceCommit(index)
 		}
 		return &pb.StatusResponse{Index: index}, nil
 	}

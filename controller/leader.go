@@ -105,7 +105,7 @@ func (c *Controller) takeOver(ctx context.Context) error {
 	}
 	if err := c.cluster.Node.Halted(); err != nil {
 		c.cluster.CaughtUp.Store(len(c.cluster.Node.Voters()) == 1) // a single voter has the newest state
-		return errors.Join(err, c.cluster.Node.StepAside())
+		return errors.Join(err, c.cluster.Node.TransferLeadership())
 	}
 	st := c.State()
 	if st.ClusterID == "" {
@@ -225,7 +225,7 @@ func (c *Controller) runHeartbeatLoop() {
 
 func (c *Controller) reportOnce() error {
 	c.cluster.Node.RetryDisk()
-	if err := c.cluster.Node.Remember(); err != nil {
+	if err := c.cluster.Node.SaveMembership(); err != nil {
 		c.log.Warn("could not record the cluster id in the data directory", "err", err)
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, c.cfg.Lease)

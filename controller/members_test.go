@@ -193,14 +193,16 @@ func testForeignControllersAreRejected(t *testing.T) {
 		})
 	}
 	original := follower(t, nodes)
-	eventually(t, "the folder knows its cluster", func() bool { return original.cluster.Node.Remember() == nil && original.cluster.Node.Cluster() != "" })
+	eventually(t, "the folder knows its cluster", func() bool {
+		return original.cluster.Node.SaveMembership() == nil && original.cluster.Node.Cluster() != ""
+	})
 	twin := original.cfg
 	twin.DataDir, twin.RaftListener, twin.GRPCListener = copyTree(t, original.cfg.DataDir), nil, nil
 	twin.Others = []string{leader(t, nodes).grpcL.Addr().String()}
 	f("a copy of its data directory", start(t, twin))
 
 	stranger := one(t, func(c *Config) { c.ID, c.Secret, c.DataDir = "x", "s3cret", t.TempDir() })
-	eventually(t, "the folder knows its cluster", func() bool { return stranger.cluster.Node.Remember() == nil })
+	eventually(t, "the folder knows its cluster", func() bool { return stranger.cluster.Node.SaveMembership() == nil })
 	stranger.stop()
 	cfg := stranger.cfg
 	cfg.ID, cfg.RaftListener, cfg.GRPCListener = "x", nil, nil

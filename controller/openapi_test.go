@@ -104,7 +104,7 @@ func testResponsesMatchOpenAPI(t *testing.T) {
 	if err := json.Unmarshal([]byte(raw), doc); err != nil {
 		t.Fatal(err)
 	}
-	task, err := tasks.Job("MergeRollupTask", tab, "", tasks.Plan{Units: []tasks.Unit{{Table: tab.Id, Replaces: []string{"x"}}}})
+	task, err := tasks.Job("MergeRollupTask", tab, "", tasks.Plan{Units: []tasks.Subtask{{Table: tab.Id, Replaces: []string{"x"}}}})
 	if err == nil {
 		task, err = n.jobs.Begin(t.Context(), task)
 	}

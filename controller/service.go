@@ -54,7 +54,7 @@ func (c *Controller) Watch(ctx context.Context, r *pb.WatchRequest, f func(*pb.W
 		of.Server = r.GetInstanceId()
 	}
 	if r.GetBroker() != nil {
-		of.Broker = state.NewFollowing(r.GetBroker(), r.GetTables())
+		of.Broker = state.NewBrokerFilter(r.GetBroker(), r.GetTables())
 	}
 	return c.cluster.Node.Watch(ctx, r.GetFromIndex(), of, f)
 }

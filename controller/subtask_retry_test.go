@@ -39,7 +39,7 @@ func newSubtaskFixture(t *testing.T, marks ...tasks.Mark) *subtaskFixture {
 	table := f.node.createTable(t)
 	register(t, f.node, serverInstance(subtaskServer, 1))
 	register(t, f.node, &pb.Instance{Id: subtaskMinion, Role: pb.Role_ROLE_MINION})
-	f.plan = tasks.Plan{Units: []tasks.Unit{{Table: table.Id, Marks: marks}}}
+	f.plan = tasks.Plan{Units: []tasks.Subtask{{Table: table.Id, Marks: marks}}}
 	job, err := tasks.Job(schema.TaskMerge, table, "", f.plan)
 	if err != nil {
 		t.Fatal(err)
@@ -94,7 +94,7 @@ func (f *subtaskFixture) expectAfter(d time.Duration, want tasks.Status) tasks.U
 	if _, err := f.node.subtasks.Step(f.t.Context(), f.node.State(), f.job); err != nil {
 		f.t.Fatalf("step of the task: %v", err)
 	}
-	got := tasks.Standing(f.node.State(), f.job, f.plan)[0]
+	got := tasks.SubtaskStates(f.node.State(), f.job, f.plan)[0]
 	if got.Status != want {
 		f.t.Fatalf("the subtask is %+v, want %s", got, want)
 	}
@@ -121,7 +121,7 @@ func TestUnloadableOutputIsRetried(t *testing.T) {
 
 	f.expectAfter(time.Minute, tasks.Waiting) // the backoff
 	f.build()
-	if got := tasks.Standing(f.node.State(), f.job, f.plan)[0]; got.Status != tasks.Built || got.Attempts != 2 {
+	if got := tasks.SubtaskStates(f.node.State(), f.job, f.plan)[0]; got.Status != tasks.Built || got.Attempts != 2 {
 		t.Errorf("the subtask is %+v, want a second attempt", got)
 	}
 }

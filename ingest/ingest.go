@@ -54,7 +54,7 @@ type Record struct {
 	Timestamp int64
 	// RejectReason is set if the source could not produce a valid record. The decoder rejects the
 	// record with this reason.
-	Fault string
+	RejectReason string
 	// Schema is the registry schema that Value refers to, or nil.
 	Schema *WriterSchema
 	// Meta is nil unless the stream's config enables metadata.
@@ -116,7 +116,7 @@ type RawBatch struct {
 }
 
 // Split divides a batch of at least two records in half. The results share memory with b.
-func (b *RawBatch) Halves() (first, second *RawBatch) {
+func (b *RawBatch) Split() (first, second *RawBatch) {
 	x, y, n := *b, *b, len(b.Records)/2
 	x.Records, x.Next, x.Mark = b.Records[:n], b.Offset(n), ""
 	y.Records, y.Offset = b.Records[n:], func(i int) Offset { return b.Offset(n + i) }
@@ -236,7 +236,7 @@ type Reader interface {
 // LivenessReporter is an optional interface of a Reader. LastResponse returns when the stream last
 // responded, even without new records, or the zero time if it never has. It is safe for concurrent
 // use.
-type Listener interface{ Heard() time.Time }
+type LivenessReporter interface{ LastResponse() time.Time }
 
 // Events receives notifications from a source. Its methods must be safe for concurrent use and must
 // not block. A nil Events is allowed.

@@ -26,16 +26,16 @@ func (e *FaultError) Is(target error) bool { return target == ErrCorrupt }
 
 // CorruptionPanic is the panic value of a read that finds invalid data in a mapped file and cannot
 // return an error. Guard converts it to a *FaultError.
-type Damage struct {
+type CorruptionPanic struct {
 	At  uintptr
 	Err error // wraps ErrCorrupt
 }
 
 // Addr returns the address of the corrupt data.
-func (d *Damage) Addr() uintptr { return d.At }
+func (d *CorruptionPanic) Addr() uintptr { return d.At }
 
 // Error implements error.
-func (d *Damage) Error() string { return d.Err.Error() }
+func (d *CorruptionPanic) Error() string { return d.Err.Error() }
 
 // Guard calls f and converts memory faults, which would otherwise crash the process, and segment
 // read panics into errors (see Fault). Other panics propagate.
@@ -56,10 +56,10 @@ func Guard(f func() error) (err error) {
 // Fault converts a recovered panic value to an error: a *FaultError for a memory fault or a
 // *CorruptionPanic, and the wrapped error for a *FetchPanic. It returns nil for any other value.
 func Fault(panicked any) error {
-	if u, ok := panicked.(*Unread); ok {
+	if u, ok := panicked.(*FetchPanic); ok {
 		return u.Err
 	}
-	if d, ok := panicked.(*Damage); ok {
+	if d, ok := panicked.(*CorruptionPanic); ok {
 		return &FaultError{Addr: d.At, Damage: d.Err}
 	}
 	if at, ok := panicked.(interface{ Addr() uintptr }); ok {

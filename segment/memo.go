@@ -4,7 +4,7 @@ import "sync/atomic"
 
 // Memo is a small FIFO cache of values derived from a segment, with the lifetime of the segment. It
 // is safe for concurrent use. Cached values are read-only.
-type Shelf struct {
+type Memo struct {
 	slots [memoSlots]atomic.Pointer[memoEntry]
 	next  atomic.Uint32
 }
@@ -14,10 +14,10 @@ const memoSlots = 8
 type memoEntry struct{ key, value any }
 
 // Memoizer is a segment with a Memo.
-type Shelved interface{ Shelf() *Shelf }
+type Memoizer interface{ Memo() *Memo }
 
 // Get returns the value cached under key, or nil.
-func (s *Shelf) Get(key any) any {
+func (s *Memo) Get(key any) any {
 	for i := range s.slots {
 		if x := s.slots[i].Load(); x != nil && x.key == key {
 			return x.value
@@ -27,7 +27,7 @@ func (s *Shelf) Get(key any) any {
 }
 
 // Put caches value under key. It replaces the key's entry, or else evicts the oldest one.
-func (s *Shelf) Put(key, value any) {
+func (s *Memo) Put(key, value any) {
 	for i := range s.slots {
 		if x := s.slots[i].Load(); x != nil && x.key == key {
 			s.slots[i].CompareAndSwap(x, &memoEntry{key, value})

@@ -3,7 +3,7 @@ package segment
 import "testing"
 
 func TestMemo(t *testing.T) {
-	var s Shelf
+	var s Memo
 	keys := make([]int, 3*memoSlots)
 	for i := range keys {
 		if s.Put(&keys[i], i); s.Get(&keys[i]) != i {

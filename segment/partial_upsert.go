@@ -9,7 +9,7 @@ import (
 
 // MergeValues combines an old and a new value using a partial-upsert strategy. If one value is
 // NULL, the result is the other value, except with ForceOverwrite.
-func Merged(how schema.Strategy, old, fresh column.Value) column.Value {
+func MergeValues(how schema.Strategy, old, fresh column.Value) column.Value {
 	switch {
 	case how == schema.ForceOverwrite:
 		return fresh

@@ -23,7 +23,7 @@ type Partitions struct {
 }
 
 // MayContain reports whether the non-NULL value v maps to one of the partitions.
-func (p *Partitions) Holds(v column.Value) bool {
+func (p *Partitions) MayContain(v column.Value) bool {
 	_, ok := slices.BinarySearch(p.Has, p.Of(v.B, v.I, v.Type.Kind() == schema.KindBytes))
 	return ok
 }
@@ -98,7 +98,7 @@ func PartitionsOf(seg Segment, t *schema.Table) (map[uint32]*Partitions, error) 
 
 // UnionPartitions returns the union of list, or nil if an entry is nil or the partitioning schemes
 // differ.
-func UnitePartitions(list []*Partitions) *Partitions {
+func UnionPartitions(list []*Partitions) *Partitions {
 	var out *Partitions
 	for _, p := range list {
 		switch {
@@ -160,6 +160,6 @@ func (d *statsDecoder) partitions(s *Stats) {
 			last += d.uint32()
 			p.Has = append(p.Has, last)
 		}
-		c.Partitions, c.Holds = p, p.Holds
+		c.Partitions, c.Holds = p, p.MayContain
 	}
 }

@@ -18,10 +18,10 @@ type Remote interface {
 	// Unload unpins the loaded data. Open columns remain readable.
 	Unload()
 	// Fetch starts an asynchronous prefetch of row data.
-	Fetch([]Rows) Fetching
+	Fetch([]Rows) Prefetch
 	// CacheUsage returns the memory limit of the shared block cache and the bytes pinned by all
 	// readers.
-	Room() (limit, held int64)
+	CacheUsage() (limit, held int64)
 }
 
 // Needs declares how a query uses the columns of a remote segment.
@@ -46,7 +46,7 @@ type Rows struct {
 
 // Prefetch is a handle to row data of a remote segment that is being fetched or is pinned in
 // memory.
-type Fetching interface {
+type Prefetch interface {
 	// Bytes returns the size of the data.
 	Bytes() int64
 	// Ready reports whether Wait would return immediately.
@@ -72,7 +72,7 @@ func RemoteOf(seg Segment) Remote {
 
 // FetchPanic is the panic value of a remote read that fails and cannot return an error. Guard
 // returns Err.
-type Unread struct{ Err error }
+type FetchPanic struct{ Err error }
 
 // Error implements error.
-func (u *Unread) Error() string { return u.Err.Error() }
+func (u *FetchPanic) Error() string { return u.Err.Error() }

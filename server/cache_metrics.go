@@ -31,7 +31,7 @@ func (m *cacheMetrics) Describe(ch chan<- *prometheus.Desc) { prometheus.Describ
 
 // Collect implements prometheus.Collector.
 func (m *cacheMetrics) Collect(ch chan<- prometheus.Metric) {
-	blocks, held := encoding.KeptTexts()
+	blocks, held := encoding.StringCacheUsage()
 	ch <- prometheus.MustNewConstMetric(m.bytes, prometheus.GaugeValue, float64(held), "texts")
 	ch <- prometheus.MustNewConstMetric(m.entries, prometheus.GaugeValue, float64(blocks), "texts")
 	stats := m.e.CacheStats()

@@ -52,7 +52,7 @@ func testUnreadStreamIsVisible(t *testing.T) {
 		n, state, why, since := rows()
 		return n == 1 && state == streams.ConsumerNoStream && strings.Contains(why, "does not exist") && since > 0
 	})
-	c.stream.Remake(1)
+	c.stream.Recreate(1)
 	c.add(0, 0, 10)
 	c.awaitEvents(10)
 	eventually(t, "the table is read", func() bool {

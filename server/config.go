@@ -130,7 +130,7 @@ func (c *Config) setDefaults() {
 
 // engine configures the executor: on a small machine its caches are smaller than
 // they are by default.
-func (c *Config) engine(turns *resource.Turns) exec.Config {
+func (c *Config) engine(turns *resource.CPUScheduler) exec.Config {
 	e := exec.Config{Workers: c.Workers, CacheBytes: c.CacheBytes, Turns: turns}
 	if e.CacheBytes == 0 {
 		e.CacheBytes = min(resource.Process().Caches, cache.DefaultBytes)

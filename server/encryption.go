@@ -16,7 +16,7 @@ import (
 
 // tableDirs maps the subdirectories whose entries start with a table ID to their encrypted file
 // format.
-var tableDirs = map[string]crypt.Form{"segments": crypt.Whole, "block-cache": crypt.Whole, "keys": crypt.Whole, "consuming": crypt.Growing}
+var tableDirs = map[string]crypt.Form{"segments": crypt.WriteOnce, "block-cache": crypt.WriteOnce, "keys": crypt.WriteOnce, "consuming": crypt.Appendable}
 
 // encryptionRule assigns table keys to table files and the cluster key to all others. The identity
 // files stay in plaintext: they are never rewritten, so they would pin an old key.
@@ -30,7 +30,7 @@ func encryptionRule(dataDir string, view *clusterview.View) crypt.Rule {
 		}
 		form, ofTable := tableDirs[folder]
 		if !ofTable {
-			return crypt.Growing, ""
+			return crypt.Appendable, ""
 		}
 		id, _ := strconv.ParseUint(rest[:len(rest)-len(strings.TrimLeft(rest, "0123456789"))], 10, 32) // no table has the id 0
 		if t := view.State().Tables[uint32(id)]; t != nil && t.Def != nil {

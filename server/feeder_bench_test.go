@@ -14,7 +14,7 @@ func BenchmarkFeed(b *testing.B) {
 	const records, quotes = 50_000, 10
 	c := newController(b, 2)
 	c.start()
-	c.stream.Ragged(4000)
+	c.stream.RandomizeBatches(4000)
 	for i := range records {
 		var q []string
 		for k := range quotes {

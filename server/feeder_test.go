@@ -89,7 +89,7 @@ func testStreamOfTemporalTable(t *testing.T) {
 	c.makeRates("fed", "REALTIME", fmt.Sprintf(rateStream, `,"alluvium.commit.rows":"20","alluvium.commit.time":"20ms"`))
 	c.makeRates("put", "OFFLINE", "")
 	r := rand.New(rand.NewPCG(7, 11))
-	c.stream.Ragged(9)
+	c.stream.RandomizeBatches(9)
 	lose := func() bool { return rand.IntN(4) == 0 } // called concurrently, so it must not use r
 	day := func(n int) string { return time.Date(2024, 1, 1+n, 0, 0, 0, 0, time.UTC).Format(time.DateOnly) }
 	var sql []string
@@ -232,7 +232,7 @@ func testFedPartitionsFollowEachOther(t *testing.T) {
 	c.srv.Close()
 	add(1)
 	c.stream.AddPartition(2, 1)
-	c.stream.Forget(1)
+	c.stream.ExpirePartition(1)
 	add(2)
 	c.start()
 	has(3)

@@ -158,7 +158,7 @@ func (g grpcServer) FetchBlock(_ context.Context, r *pb.FetchBlockRequest) (*pb.
 	}
 	data, err := g.s.writes.Blocks.Get(r.Id)
 	switch {
-	case errors.Is(err, blocks.ErrNone):
+	case errors.Is(err, blocks.ErrNotFound):
 		return nil, api.ToStatus(api.Errorf(http.StatusNotFound, "block %s: %v", r.Id, err))
 	case err != nil: // the block may still exist
 		return nil, api.ToStatus(api.Errorf(http.StatusInternalServerError, "block %s: %v", r.Id, err))
@@ -185,7 +185,7 @@ func (g grpcServer) Exchange(from grpc.ClientStreamingServer[pb.ExchangeChunk, p
 			in.End(nil) // the reading stage already has any error
 		}
 	}
-	if err != nil && !errors.Is(err, exchange.ErrEnough) {
+	if err != nil && !errors.Is(err, exchange.ErrReceiverDone) {
 		return api.ToStatus(err)
 	}
 	return from.SendAndClose(&pb.ExchangeReply{})

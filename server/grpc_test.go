@@ -28,7 +28,7 @@ import (
 
 // dialGRPC connects to an in-memory listener without the cluster secret.
 func dialGRPC(l net.Listener) (*grpc.ClientConn, error) {
-	return grpc.NewClient("passthrough:///"+l.Addr().String(), api.DialOptions("", api.Over(memnet.Dial))...)
+	return grpc.NewClient("passthrough:///"+l.Addr().String(), api.DialOptions("", api.WithDialer(memnet.Dial))...)
 }
 
 // client serves the cluster's server over gRPC and connects to it.

@@ -76,7 +76,7 @@ func (s *Server) components(st *clusterview.State, missing int) map[string]strin
 	if err := s.diskError(); err != nil {
 		h["disk"] = err.Error()
 	}
-	if r := s.env.View.Refused(); r != "" {
+	if r := s.env.View.MismatchReason(); r != "" {
 		h["cluster"] = r
 	}
 	for _, t := range st.Tables {

@@ -253,7 +253,7 @@ func testCarryOverSurvivesStreamLoss(t *testing.T) {
 	})
 	c.add(0, 100, 30)
 	c.awaitEvents(130)
-	c.stream.Remake(1)
+	c.stream.Recreate(1)
 	c.add(0, 130, 20)
 	c.link.lose.Store(0)
 	release()

@@ -186,7 +186,7 @@ type lateReader struct {
 	came time.Time
 }
 
-func (r lateReader) Heard() time.Time { return r.came }
+func (r lateReader) LastResponse() time.Time { return r.came }
 
 // A batch proves the end of the stream only as of its arrival, not as of its processing.
 func TestWatermarkWithBufferedBatch(t *testing.T) {

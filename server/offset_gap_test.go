@@ -92,7 +92,7 @@ func testStreamTruncated(t *testing.T) {
 	c.add(0, 0, 100)
 	c.awaitEvents(100)
 	c.srv.Close()
-	c.stream.Cut(0, 60)
+	c.stream.Truncate(0, 60)
 	c.start()
 	if why := c.awaitStopped(); !strings.Contains(why, "beyond the end of the stream (60)") || !strings.Contains(why, "consumeFrom=largest") {
 		t.Errorf("reason %q", why)
@@ -111,7 +111,7 @@ func testStopEndsByItself(t *testing.T) {
 	c.add(0, 0, 100)
 	c.awaitEvents(100)
 	c.srv.Close()
-	c.stream.Cut(0, 60)
+	c.stream.Truncate(0, 60)
 	c.start()
 	c.awaitStopped()
 	c.srv.Close()

@@ -142,7 +142,7 @@ func (s *Server) dropUnassigned(st *clusterview.State) {
 		s.env.Tasks.Clear(h.Name)
 		s.env.StartTask(h.Name, func(ctx context.Context) error {
 			if r != nil {
-				s.cache.Forget(r.Object())
+				s.cache.Evict(r.Object())
 			}
 			return s.sealed.RemoveFile(h.TableID, h.Name)
 		})

@@ -285,7 +285,7 @@ func TestReadyAfterALostDiskAndALostPartition(t *testing.T) {
 		eventually(t, "both partitions are open", func() bool { return len(c.segments(pb.SegmentStatus_SEGMENT_CONSUMING)) == 2 })
 		c.srv.Close()
 		mustRemove(t, c.data)
-		c.stream.Remake(1)
+		c.stream.Recreate(1)
 		c.add(0, 0, 10)
 		c.start()
 		eventually(t, "the server is ready", c.isReady)

@@ -29,7 +29,7 @@ func consumeAll(b *testing.B, servers, rows, segments int) time.Duration {
 	b.StopTimer()
 	defer b.StartTimer()
 	r := newReplicas(b, servers, 1, rows, "")
-	r[0].stream.Ragged(5000)
+	r[0].stream.RandomizeBatches(5000)
 	for _, c := range r {
 		c.replica.held.Store(true)
 	}

@@ -90,8 +90,8 @@ type replicaReader struct {
 	heard atomic.Int64 // Unix ns of the last unblocked fetch
 }
 
-// Heard implements ingest.Listener. A held stream appears unresponsive.
-func (r *replicaReader) Heard() time.Time {
+// LastResponse implements ingest.Listener. A held stream appears unresponsive.
+func (r *replicaReader) LastResponse() time.Time {
 	if at := r.heard.Load(); at > 0 {
 		return time.Unix(0, at)
 	}
@@ -139,7 +139,7 @@ func TestReplicasComeToTheSameSegments(t *testing.T) {
 	testutil.SlowUnlessRace(t)
 	t.Parallel() // on the real clock, so that faults interrupt work in progress
 	r := newReplicas(t, 3, 2, 100, "")
-	r[0].stream.Ragged(50)
+	r[0].stream.RandomizeBatches(50)
 	rng, rows := rand.New(rand.NewPCG(3, 3)), 0
 	for i := range 60 {
 		n := 1 + rng.IntN(60)
@@ -442,7 +442,7 @@ func TestReplicaDiesAtEveryStep(t *testing.T) {
 func testReplicaDiesAtEveryStep(t *testing.T) {
 	r := newReplicas(t, 2, 1, 100, "")
 	a, b := r[0], r[1]
-	a.stream.Ragged(50)
+	a.stream.RandomizeBatches(50)
 	rows := 0
 	for n := int64(1); n <= 8; n++ {
 		var calls atomic.Int64
@@ -475,7 +475,7 @@ func TestMonotonicReadsAcrossReplicas(t *testing.T) {
 
 func testMonotonicReadsAcrossReplicas(t *testing.T) {
 	r := newReplicas(t, 2, 2, 100, "")
-	r[0].stream.Ragged(50)
+	r[0].stream.RandomizeBatches(50)
 	shown := map[uint32]uint64{0: 0, 1: 0}
 	for _, c := range r {
 		c.shown = shown

@@ -85,15 +85,15 @@ func New(cfg Config) (*Server, error) {
 	view := clusterview.New(cfg.Instance.Id, cfg.Logger)
 	cfg.FS = crypt.FS(cfg.Keys, cfg.FS, encryptionRule(cfg.DataDir, view))
 	ctx, cancel := context.WithCancel(context.Background())
-	encoding.KeepTexts(stringCacheBytes(cfg.engine(nil).CacheBytes))
-	turns := resource.NewTurns(resource.Cores())
+	encoding.SetStringCacheLimit(stringCacheBytes(cfg.engine(nil).CacheBytes))
+	turns := resource.NewCPUScheduler(resource.Cores())
 	env := instance.NewEnv(ctx, instance.Config{
 		Instance: cfg.Instance, DataDir: cfg.DataDir, FS: cfg.FS, Controller: cfg.Controller, DeepStore: cfg.DeepStore,
 		Meter: cfg.Meter, View: view, Log: cfg.Logger.With("instance", cfg.Instance.Id),
 	}, metrics.New(cfg.Registerer))
 	s := &Server{
 		cfg: cfg, env: env, cancel: cancel, cache: cfg.blockCache(),
-		usage: resource.Usage{Turns: turns}, peerSlots: make(chan struct{}, 4),
+		usage: resource.Usage{Scheduler: turns}, peerSlots: make(chan struct{}, 4),
 	}
 	s.cfg.OpenSource = func(ctx context.Context, stream *schema.StreamConfig, ev ingest.Events) (ingest.Source, []string, error) {
 		return cfg.OpenSource(ingest.WithCluster(ctx, view.State().ClusterID), stream, ev)
@@ -107,7 +107,7 @@ func New(cfg Config) (*Server, error) {
 	if cfg.FS == vfs.OS { // arena files bypass FS, so they would not be encrypted
 		s.segments.Memory.Arena = &vfs.Arena{Limit: cfg.MaxConsumingBytes / 4 * 3, Dir: cfg.DataDir}
 	}
-	s.peers = peer.NewPool(env, api.DialOptions(cfg.Secret, api.Over(cfg.Dial)))
+	s.peers = peer.NewPool(env, api.DialOptions(cfg.Secret, api.WithDialer(cfg.Dial)))
 	s.keys = pkindex.NewSet(env, s.segments, func(segs []segment.Segment, cause error) { s.sealed.QuarantineCorrupt(segs, cause) })
 	s.writes = writelog.NewStore(env, s.peers)
 	s.feeds = feed.New(env, s.peers, s.writes, cfg.DiscoveryInterval)

@@ -59,7 +59,7 @@ func TestCompletionSimulated(t *testing.T) {
 func simulate(t *testing.T, rng *rand.Rand) {
 	partitions, servers := 1+rng.IntN(2), 2+rng.IntN(2)
 	log, stream, deep := newSimLog(servers), servertest.NewStream(partitions), &memStore{m: map[string][]byte{}}
-	stream.Ragged(1 + rng.IntN(60))
+	stream.RandomizeBatches(1 + rng.IntN(60))
 	all := make([]*simServer, servers)
 	for i := range all {
 		all[i] = &simServer{cluster: cluster{t: t, id: simID(i), replica: &replicaStream{Stream: stream}}, deep: deep, mem: vfs.NewMem(),

@@ -49,7 +49,7 @@ func testStreamRecreatedWhileConsuming(t *testing.T) {
 		c := newCluster(t, 1, 1000, "")
 		c.add(0, 0, 100)
 		c.awaitEvents(100)
-		c.stream.Remake(1)
+		c.stream.Recreate(1)
 		c.add(0, 100, n)
 		c.awaitEvents(100 + n)
 		g := c.gaps(1)[0]
@@ -75,7 +75,7 @@ func testStreamRecreatedWhileDown(t *testing.T) {
 	c.add(0, 0, 100)
 	c.awaitDurable(1)
 	c.srv.Close()
-	c.stream.Remake(1)
+	c.stream.Recreate(1)
 	c.add(0, 100, 300)
 	c.start()
 	c.awaitEvents(400)
@@ -92,7 +92,7 @@ func testStreamRecreatedBeforeFirstSeal(t *testing.T) {
 	c.add(0, 0, 300)
 	c.awaitEvents(300)
 	c.srv.Close()
-	c.stream.Remake(1)
+	c.stream.Recreate(1)
 	c.add(0, 300, 20)
 	c.start()
 	c.awaitEvents(320)
@@ -117,7 +117,7 @@ func testStreamDeletedAndMadeLater(t *testing.T) {
 		return strings.Contains(h["stream events"], "does not exist")
 	})
 	c.awaitEvents(30)
-	c.stream.Remake(1)
+	c.stream.Recreate(1)
 	c.add(0, 30, 10)
 	c.awaitEvents(40)
 	eventually(t, "no fault is told of partitions that are gone", func() bool {
@@ -149,9 +149,9 @@ func testStreamRecreatedTwice(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 10)
 	c.awaitEvents(10)
-	c.stream.Remake(1)
+	c.stream.Recreate(1)
 	c.add(0, 500, 5)
-	c.stream.Remake(1)
+	c.stream.Recreate(1)
 	c.add(0, 10, 10)
 	eventually(t, "the rows of the last stream", func() bool { n, _, err := c.total(); return err == nil && n >= 20 })
 	c.checkLedger()
@@ -167,7 +167,7 @@ func testOldGenerationIsNotReadFromTheNewStream(t *testing.T) {
 	c.add(0, 0, 100)
 	c.awaitDurable(1)
 	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
-	c.stream.Remake(1)
+	c.stream.Recreate(1)
 	c.add(0, 5000, 150)
 	c.awaitDurable(2)
 	c.srv.Close()
@@ -206,10 +206,10 @@ func testRandomLifeOfAStream(t *testing.T) {
 			c.awaitEvents(next) // consume everything before the stream is deleted
 			switch rng.IntN(4) {
 			case 0:
-				c.stream.Remake(2)
+				c.stream.Recreate(2)
 			case 1:
 				c.stream.Delete()
-				c.stream.Remake(2)
+				c.stream.Recreate(2)
 			case 2:
 				eventually(t, "all built", func() bool { return len(c.segments(pb.SegmentStatus_SEGMENT_ENDED)) == 0 })
 				c.restart()

@@ -32,8 +32,8 @@ func (deafReader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 	<-ctx.Done()
 	return nil, ctx.Err()
 }
-func (deafReader) Heard() time.Time { return time.Time{} }
-func (deafReader) Close() error     { return nil }
+func (deafReader) LastResponse() time.Time { return time.Time{} }
+func (deafReader) Close() error            { return nil }
 
 // A stalled consumer reconnects. If that does not help, it is reported as stuck until it makes
 // progress.

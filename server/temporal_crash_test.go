@@ -54,7 +54,7 @@ func testTemporalWithCrashes(t *testing.T) {
 	c := &crashing{cluster: newController(t, 1), mem: vfs.NewMem()}
 	c.fs = c.mem
 	c.start()
-	servers := scatter.NewDialer(testSecret, api.Over(memnet.Dial))
+	servers := scatter.NewDialer(testSecret, api.WithDialer(memnet.Dial))
 	t.Cleanup(func() { servers.Close() })
 	conn := connectTo(t, c.ctl, servers)
 	if _, err := conn.Exec(t.Context(), "SET read_consistency = linearizable"); err != nil {

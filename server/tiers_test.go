@@ -249,7 +249,7 @@ func testRemoteFailures(t *testing.T) {
 	c.awaitTier(true)
 	for _, h := range c.srv.segments.All() { // so that each query reads all
 		if r := h.RemoteForm(); r != nil {
-			c.srv.cache.Forget(r.Object())
+			c.srv.cache.Evict(r.Object())
 		}
 	}
 	fails := func(code, text string) {

@@ -41,14 +41,14 @@ func BenchmarkRestore(b *testing.B) {
 			b.Fatal(err)
 		}
 		if at%1_000_000 == 0 {
-			blocks, err := j.Step(s, "")
+			blocks, err := j.Checkpoint(s, "")
 			if err != nil {
 				b.Fatal(err)
 			}
 			s.Adopt(blocks)
 		}
 	}
-	if err := j.Settle(s.Snapshot(), "", s.Rows()); err != nil {
+	if err := j.Shutdown(s.Snapshot(), "", s.Rows()); err != nil {
 		b.Fatal(err)
 	}
 	j.Close()

@@ -104,7 +104,7 @@ func decodeAppend(b *testing.B, keep bool) {
 			b.Fatal(err)
 		}
 		if keep && (rows+batch)%stepRows == 0 {
-			blocks, err := j.Step(s, "")
+			blocks, err := j.Checkpoint(s, "")
 			if err != nil {
 				b.Fatal(err)
 			}

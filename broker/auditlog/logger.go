@@ -100,7 +100,7 @@ func (l *Logger) entryOf(policy *audit.Policy, kind audit.Kind, parsed *sql.Stat
 	if kind == audit.Write || kind == audit.Erasure || kind == audit.Query && policy.KeepsShapes() || len(text) > audit.MaxText {
 		text = sql.Shape(text)
 	}
-	e.Statement = sql.Hide(text, kind != audit.Query && kind != audit.Write, audit.IsSecret)
+	e.Statement = sql.Redact(text, kind != audit.Query && kind != audit.Write, audit.IsSecret)
 	return e
 }
 
@@ -213,7 +213,7 @@ func (w *Auditor) outcome(o audit.Outcome) audit.Entry {
 
 func (w *Auditor) record(e audit.Entry) error {
 	if w.synchronous {
-		return w.rec.Keep(e)
+		return w.rec.AddSync(e)
 	}
 	w.rec.Add(e)
 	return nil
@@ -272,7 +272,7 @@ func (l *Logger) AuthorizeRead(q *stmt.Running) error {
 	if l.rec.Policy() != nil {
 		e := l.newEntry(audit.Trail, "read")
 		if e.Outcome = audit.OK; q != nil {
-			e.Statement = sql.Hide(q.Text, true, audit.IsSecret)
+			e.Statement = sql.Redact(q.Text, true, audit.IsSecret)
 		}
 		l.rec.Add(e) // asynchronous, so that the log stays readable while it rejects writes
 	}

@@ -50,7 +50,7 @@ func (g *guard) limitToAuthor(x *plan.Restriction, o access.Object, author *acce
 	}
 	var masks map[uint32]*access.Policy
 	if !author.Owns(o) { // an owner can lift FORCE ROW LEVEL SECURITY
-		from, _, err := g.az.catalog().MadeOf(catalog.OID(o.ID))
+		from, _, err := g.az.catalog().MaterializedSources(catalog.OID(o.ID))
 		if err != nil {
 			return err
 		}

@@ -215,7 +215,7 @@ func (az *Checker) TokenFilters(ctx context.Context, o access.Object) (out []str
 
 // Payer returns the principal whose quotas the session's statements use. SET ROLE only adds roles,
 // so it cannot bypass a quota.
-func (az *Checker) Payer() resource.Payer {
+func (az *Checker) Payer() resource.Principal {
 	a := az.Identity()
 	roles := a.Session.Roles()
 	if len(roles) > 0 && roles[0] == az.User {
@@ -224,5 +224,5 @@ func (az *Checker) Payer() resource.Payer {
 	if a.Current != a.Session {
 		roles = slices.Concat(roles, a.Current.Roles())
 	}
-	return resource.Payer{User: az.User, Roles: roles}
+	return resource.Principal{User: az.User, Roles: roles}
 }

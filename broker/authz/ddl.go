@@ -214,10 +214,10 @@ func (az *Checker) CheckAlter(ctx context.Context, n *pg.Node) error {
 // CheckRefresh rejects a refresh that would store rows which policies hide from the view's owner.
 // The query runs under the caller's policies, and the owner could obtain the rows by replacing a
 // view that it reads.
-func (az *Checker) CheckRefresh(d *catalog.Defined) error {
+func (az *Checker) CheckRefresh(d *catalog.ViewDefinition) error {
 	m := az.Rights().Model()
 	owner := m.Owner(d.ID)
-	from, _, err := az.catalog().MadeOf(catalog.OID(d.ID))
+	from, _, err := az.catalog().MaterializedSources(catalog.OID(d.ID))
 	if owner == az.Rights().Name() || !slices.ContainsFunc(from, m.OfRole(owner).Restricted) {
 		return err
 	}
@@ -246,7 +246,7 @@ var RowSecurityChanges = map[pg.AlterTableType]func(*access.ACL){
 
 // CheckReferences requires the REFERENCES privilege, because a foreign key reveals which values
 // exist.
-func (az *Checker) CheckReferences(k *catalog.Known, columns []string) error {
+func (az *Checker) CheckReferences(k *catalog.ResolvedRelation, columns []string) error {
 	o, ok := az.catalog().Protected(catalog.OID(k.ID))
 	for _, name := range columns {
 		if ok && !az.Rights().On(o, k.Table.Schema.Fields[k.Table.Schema.Index(name)].ID).Has(access.References) {

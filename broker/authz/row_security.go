@@ -145,7 +145,7 @@ func (g *guard) unprotected(r *plan.Relation) error {
 // data that is hidden from the session, and otherwise nil. A Pinot materialized view cannot be
 // expanded, so it is rejected unless its own restriction x covers those of its sources.
 func (g *guard) substituteQuery(oid uint32, x *plan.Restriction) (*plan.Relation, error) {
-	from, query, err := g.az.catalog().MadeOf(oid)
+	from, query, err := g.az.catalog().MaterializedSources(oid)
 	if err != nil {
 		return nil, err
 	}

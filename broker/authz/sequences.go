@@ -8,7 +8,7 @@ import (
 
 // Sequence returns a sequence if the session has any of the given privileges on it. INSERT on the
 // owning table implies USAGE.
-func (az *Checker) Sequence(oid uint32, some access.Privileges) (*catalog.KnownSequence, error) {
+func (az *Checker) Sequence(oid uint32, some access.Privileges) (*catalog.ResolvedSequence, error) {
 	rights := az.Rights()
 	if author := rights.Author(); author != nil {
 		if _, err := az.sequenceFor(author, oid, some); err != nil {
@@ -19,7 +19,7 @@ func (az *Checker) Sequence(oid uint32, some access.Privileges) (*catalog.KnownS
 }
 
 // sequenceFor is like Sequence for the given privileges.
-func (az *Checker) sequenceFor(rights *access.Rights, oid uint32, some access.Privileges) (*catalog.KnownSequence, error) {
+func (az *Checker) sequenceFor(rights *access.Rights, oid uint32, some access.Privileges) (*catalog.ResolvedSequence, error) {
 	q := az.catalog().Sequence(oid)
 	if q == nil {
 		name, _ := az.catalog().RegclassName(oid)

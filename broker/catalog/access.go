@@ -147,7 +147,7 @@ func (c *Catalog) TableID(raw string) uint32 {
 // MaterializedSources returns the source relations and the query of a materialized view that stores
 // its own rows, or nil for any other relation. Sessions cannot run the query of a Pinot view, so
 // that relation carries a permission error.
-func (c *Catalog) MadeOf(oid uint32) (from []access.Object, query *plan.Relation, err error) {
+func (c *Catalog) MaterializedSources(oid uint32) (from []access.Object, query *plan.Relation, err error) {
 	s := c.snapshot()
 	e := s.byOID[oid]
 	if e == nil || e.store == nil && e.pinotQuery() == "" {

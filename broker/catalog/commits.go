@@ -56,7 +56,7 @@ func systemCommits(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error
 		}
 		switch x.Rollback {
 		case 0:
-		case api.BackToNothing:
+		case api.RollbackToEmpty:
 			back = int64(0)
 		default:
 			back = int64(x.Rollback)
@@ -66,7 +66,7 @@ func systemCommits(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error
 		if !values {
 			x.Author, x.Message, x.Token = "", "", ""
 		}
-		counts := values || c.holdsForAll(ctx, (*access.Rights).SeesFigures, x.Tables...)
+		counts := values || c.holdsForAll(ctx, (*access.Rights).SeesStats, x.Tables...)
 		r.add(int64(x.Number), x.At, parent, optional(x.Author), optional(x.Message), optional(x.Token), append([]string{}, x.Tables...),
 			ifKnown(counts, int64(x.Rows)), back, ifKnown(values, x.Hash), ifKnown(counts, int64(x.Removed)))
 	}
@@ -120,7 +120,7 @@ func systemHolds(c *Catalog, _ *fn.Context, d *relDef) (*column.Batch, error) {
 	r := newRowset(d, "hold", "table_name", "condition", "valid_time", "from_commit", "to_commit", "reason", "created_by", "created_at")
 	objects, names := c.objectsOfKind(KindHold)
 	for _, o := range objects {
-		_, h := api.Names(o)
+		_, h := api.ParseTagOrHold(o)
 		if h == nil {
 			return nil, fmt.Errorf("could not read hold %q", o.Name)
 		}
@@ -134,7 +134,7 @@ func systemHolds(c *Catalog, _ *fn.Context, d *relDef) (*column.Batch, error) {
 }
 
 // LineageEntry is a row of system.lineage: the origin of a segment or of a temporal table's state.
-type Descent struct {
+type LineageEntry struct {
 	Table, Kind, Name string
 	From, To          uint64 // range of commits covered, or the target of a rollback
 	Rows, Removed     uint64
@@ -150,9 +150,9 @@ func systemLineage(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error
 	}
 	list := c.src.Lineage()
 	for _, x := range commits {
-		d := Descent{Table: strings.Join(x.Tables, ", "), Name: strconv.FormatUint(x.Number, 10), Rows: x.Rows, Removed: x.Removed, Parts: 1, At: x.At}
+		d := LineageEntry{Table: strings.Join(x.Tables, ", "), Name: strconv.FormatUint(x.Number, 10), Rows: x.Rows, Removed: x.Removed, Parts: 1, At: x.At}
 		switch {
-		case x.Rollback == api.BackToNothing:
+		case x.Rollback == api.RollbackToEmpty:
 			d.Kind = "rollback"
 		case x.Rollback > 0:
 			d.Kind, d.From, d.To = "rollback", x.Rollback, x.Rollback

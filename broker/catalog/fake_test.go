@@ -94,7 +94,7 @@ func (f *fakeSource) Missing(_ context.Context, name string) error {
 	}
 	return nil
 }
-func (f *fakeSource) Standings() []resource.Standing { return nil }
+func (f *fakeSource) Standings() []resource.QuotaStatus { return nil }
 func (f *fakeSource) Audit(context.Context, *pb.AuditRequest) ([]*pb.AuditBlock, error) {
 	return nil, nil
 }
@@ -110,7 +110,7 @@ func (f *fakeSource) Jobs() []Job {
 }
 func (f *fakeSource) Commits(context.Context) ([]Commit, error) { return nil, nil }
 func (f *fakeSource) Erasures(uint32, uint64) []uint64          { return nil }
-func (f *fakeSource) Lineage() []Descent                        { return nil }
+func (f *fakeSource) Lineage() []LineageEntry                   { return nil }
 func (f *fakeSource) Keys() []Key                               { return nil }
 
 func (f *fakeSource) Gaps() []Gap {

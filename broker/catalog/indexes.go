@@ -89,7 +89,7 @@ func (x *index) resolveExpressions(s *schema.Schema) {
 			x.exprIndex = &s.UniqueIndexes[at]
 		}
 	} else {
-		x.exprIndex = x.def.Special(s, x.name)
+		x.exprIndex = x.def.ExpressionIndex(s, x.name)
 	}
 	if x.exprIndex == nil {
 		return
@@ -232,7 +232,7 @@ func (e *entry) options() any {
 			made = append(made, x.def)
 		}
 	}
-	return listOrNull(ddl.Shown(e.table, made))
+	return listOrNull(ddl.TableOptions(e.table, made))
 }
 
 // indexNamed looks up an index by schema and name.

@@ -9,7 +9,7 @@ import (
 )
 
 // ViewDefinition is a parsed view or materialized view.
-type Defined struct {
+type ViewDefinition struct {
 	Definition
 	ID   uint32
 	Name string // raw name
@@ -19,7 +19,7 @@ type Defined struct {
 }
 
 // ViewDefinition returns the view or materialized view with an ID, or nil.
-func (c *Catalog) Defined(id uint32) (*Defined, error) {
+func (c *Catalog) ViewDefinition(id uint32) (*ViewDefinition, error) {
 	o := c.snapshot().objects[id]
 	if o == nil || o.Kind != KindView && o.Kind != KindMaterialized {
 		return nil, nil
@@ -28,16 +28,16 @@ func (c *Catalog) Defined(id uint32) (*Defined, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Defined{Definition: o.Definition, ID: id, Name: o.SQLObject.Name, Stmt: stmt, Catalog: &boundCatalog{c, o.Refs}}, nil
+	return &ViewDefinition{Definition: o.Definition, ID: id, Name: o.SQLObject.Name, Stmt: stmt, Catalog: &boundCatalog{c, o.Refs}}, nil
 }
 
 // Rollups returns the populated materialized views that are pre-aggregated in a table's segments.
-func (c *Catalog) Rollups(table uint32) (out []*Defined) {
+func (c *Catalog) Rollups(table uint32) (out []*ViewDefinition) {
 	for id, o := range c.snapshot().objects {
 		if o.Kind != KindMaterialized || o.Rollup != table || o.Empty {
 			continue
 		}
-		if d, err := c.Defined(id); err == nil {
+		if d, err := c.ViewDefinition(id); err == nil {
 			out = append(out, d)
 		}
 	}
@@ -57,7 +57,7 @@ func (s *snapshot) withUsed(ids []uint32) []uint32 {
 
 // FirstEncrypted returns the first table with its own encryption config among ids and their
 // transitive dependencies, or nil.
-func (c *Catalog) KeyedBelow(ids []uint32) *schema.Table {
+func (c *Catalog) FirstEncrypted(ids []uint32) *schema.Table {
 	for _, id := range c.snapshot().withUsed(ids) {
 		k := c.ByID(id)
 		if k == nil {

@@ -44,17 +44,17 @@ type PrivilegeReader interface {
 	ProtectedIn(space string, kind access.Kind) []access.Object
 	Allowed(*access.Rights, fn.PrivilegeCheck) (allowed, known bool)
 	SeesFigures(rights *access.Rights, oid uint32) bool
-	MadeOf(oid uint32) ([]access.Object, *plan.Relation, error)
-	KeyedBelow(ids []uint32) *schema.Table
+	MaterializedSources(oid uint32) ([]access.Object, *plan.Relation, error)
+	FirstEncrypted(ids []uint32) *schema.Table
 	Policy(id uint32) (*pb.SQLObject, *PolicyDefinition, error)
 	Rule(p *access.Policy, text string, t *schema.Table) (*plan.RowRule, error)
 }
 
 // DefinitionReader is the part of Reader that DDL uses.
 type DefinitionReader interface {
-	Find(ctx context.Context, path []string, schemaName, name string) (*Known, error)
-	ByID(id uint32) *Known
-	Columns(k *Known) *schema.Table
+	Find(ctx context.Context, path []string, schemaName, name string) (*ResolvedRelation, error)
+	ByID(id uint32) *ResolvedRelation
+	Columns(k *ResolvedRelation) *schema.Table
 	Objects() []*pb.SQLObject
 	Object(id uint32) *pb.SQLObject
 	TableID(raw string) uint32
@@ -65,9 +65,9 @@ type DefinitionReader interface {
 	ColumnSummaries(oid uint32) []ColumnSummary
 	CreateTableSQL(oid uint32) (string, error)
 	FunctionByID(id uint32) *plan.Function
-	Defined(id uint32) (*Defined, error)
-	Rollups(table uint32) []*Defined
-	Sequence(oid uint32) *KnownSequence
+	ViewDefinition(id uint32) (*ViewDefinition, error)
+	Rollups(table uint32) []*ViewDefinition
+	Sequence(oid uint32) *ResolvedSequence
 	SequenceOf(table, column uint32) uint32
 	ExpressionUses() map[uint32][]ExpressionUse
 	Referring(table string) []Referrer

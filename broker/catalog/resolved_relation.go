@@ -11,7 +11,7 @@ import (
 )
 
 // ResolvedRelation is a relation that DDL can target.
-type Known struct {
+type ResolvedRelation struct {
 	ID      uint32
 	Raw     string // name in the cluster state; qualified unless the schema is public
 	Table   *schema.Table
@@ -24,7 +24,7 @@ type Known struct {
 
 // Find resolves a name that the parser has case-folded. It returns nil if there is no such
 // relation.
-func (c *Catalog) Find(ctx context.Context, path []string, schemaName, name string) (*Known, error) {
+func (c *Catalog) Find(ctx context.Context, path []string, schemaName, name string) (*ResolvedRelation, error) {
 	quoted := name != strings.ToLower(name)
 	r, err := c.In(path).Relation(ctx, schemaName, name, quoted)
 	if r == nil || err != nil {
@@ -32,13 +32,13 @@ func (c *Catalog) Find(ctx context.Context, path []string, schemaName, name stri
 	}
 	e := c.snapshot().byOID[r.OID]
 	if e == nil {
-		return &Known{System: true, Raw: name}, nil
+		return &ResolvedRelation{System: true, Raw: name}, nil
 	}
 	return e.resolved(), nil
 }
 
 // ByID returns a table or view, nil if there is none.
-func (c *Catalog) ByID(id uint32) *Known {
+func (c *Catalog) ByID(id uint32) *ResolvedRelation {
 	if e := c.snapshot().byOID[tableOID(id)]; e != nil && id != 0 {
 		return e.resolved()
 	}
@@ -46,7 +46,7 @@ func (c *Catalog) ByID(id uint32) *Known {
 }
 
 // Columns returns the columns of any user relation in the form of a table definition.
-func (c *Catalog) Columns(k *Known) *schema.Table {
+func (c *Catalog) Columns(k *ResolvedRelation) *schema.Table {
 	if k.Table != nil {
 		return k.Table
 	}
@@ -56,8 +56,8 @@ func (c *Catalog) Columns(k *Known) *schema.Table {
 	return nil
 }
 
-func (e *entry) resolved() *Known {
-	k := &Known{ID: (e.oid - firstUserOID) / oidsPerTable, Raw: schema.JoinSchema(e.namespace, e.name), Temporary: e.temp != nil}
+func (e *entry) resolved() *ResolvedRelation {
+	k := &ResolvedRelation{ID: (e.oid - firstUserOID) / oidsPerTable, Raw: schema.JoinSchema(e.namespace, e.name), Temporary: e.temp != nil}
 	if e.view != nil {
 		k.Object, k.Store = e.view.SQLObject, e.store
 	} else if e.seq != nil {

@@ -68,7 +68,7 @@ func pgSettingsRows(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, erro
 	for _, s := range sortedSettings(c) {
 		value, source := settingValue(ctx, s)
 		def := s.base(s.Default)
-		r.add(s.Name, s.base(value), optional(s.Unit), s.Description, s.Context, s.Type, source, enumOf(s), def, def, optional(s.Least), optional(s.Most))
+		r.add(s.Name, s.base(value), optional(s.Unit), s.Description, s.Context, s.Type, source, enumOf(s), def, def, optional(s.Min), optional(s.Max))
 	}
 	return r.done(map[string]any{"category": "Alluvium", "pending_restart": false}), nil
 }

@@ -70,7 +70,7 @@ func (q *Sequence) steps(from int64) uint64 {
 }
 
 // MaxPrefetch returns how many values a broker may preallocate without exhausting a short sequence.
-func (q *Sequence) Few() uint64 { return q.steps(q.Last)/1024 + 1 }
+func (q *Sequence) MaxPrefetch() uint64 { return q.steps(q.Last)/1024 + 1 }
 
 // LastOf returns last_value and is_called after n values have been allocated.
 func (q *Sequence) LastOf(n uint64) (last int64, called bool) {
@@ -88,15 +88,15 @@ func (q *Sequence) LastOf(n uint64) (last int64, called bool) {
 }
 
 // ResolvedSequence is a sequence with its SQL object.
-type KnownSequence struct {
+type ResolvedSequence struct {
 	*Sequence
 	Object *pb.SQLObject
 }
 
 // Sequence returns the sequence with an OID, nil if there is none.
-func (c *Catalog) Sequence(oid uint32) *KnownSequence {
+func (c *Catalog) Sequence(oid uint32) *ResolvedSequence {
 	if e := c.snapshot().byOID[oid]; e != nil && e.seq != nil {
-		return &KnownSequence{e.seq.Sequence, e.seq.SQLObject}
+		return &ResolvedSequence{e.seq.Sequence, e.seq.SQLObject}
 	}
 	return nil
 }

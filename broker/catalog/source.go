@@ -52,11 +52,11 @@ type Source interface {
 	// Table 0 means all tables.
 	Erasures(table uint32, after uint64) []uint64
 	// Lineage lists the origin of the segments of temporal tables.
-	Lineage() []Descent
+	Lineage() []LineageEntry
 	// Usage fetches metered table usage from the controllers.
 	Usage(ctx context.Context) ([]*pb.UsageRow, error)
 	// Standings lists the remaining balance of each quota at this broker.
-	Standings() []resource.Standing
+	Standings() []resource.QuotaStatus
 	// Audit asks the controllers for a page of the audit log.
 	Audit(ctx context.Context, r *pb.AuditRequest) ([]*pb.AuditBlock, error)
 	// Gaps lists the ranges of streams that were skipped.
@@ -265,7 +265,7 @@ type Setting struct {
 	Context string
 	Enum    []string
 	// Min and Max bound a numeric setting; "" if unbounded.
-	Least, Most string
+	Min, Max string
 	// Base converts a value to the unitless form of pg_settings. It is nil if no conversion is
 	// needed.
 	Base func(shown string) string

@@ -38,7 +38,7 @@ func systemQuotas(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error)
 	r := newRowset(d, "quota", "holder", "measure", "per_seconds", "allowed", "remaining", "refused", "rule")
 	for _, s := range c.src.Standings() {
 		if q := s.Quota; seesUsageOf(ctx, "") || q.PerUser() && seesUsageOf(ctx, s.Holder) {
-			r.add(q.Name, optional(s.Holder), s.Measure.String(), q.Allowances[s.Measure].Per.Seconds(), s.Allowed, s.Left, s.Refused, q.Written)
+			r.add(q.Name, optional(s.Holder), s.Measure.String(), q.Allowances[s.Measure].Per.Seconds(), s.Allowed, s.Left, s.Rejected, q.Written)
 		}
 	}
 	return r.done(map[string]any{"broker": c.src.Broker()}), nil

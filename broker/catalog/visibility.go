@@ -72,5 +72,5 @@ func (c *Catalog) holdsForAll(ctx *fn.Context, check func(*access.Rights, access
 
 // seesValues reports whether the session may read all rows and columns of the tables.
 func (c *Catalog) seesValues(ctx *fn.Context, tables ...string) bool {
-	return c.holdsForAll(ctx, (*access.Rights).ReadsWholly, tables...)
+	return c.holdsForAll(ctx, (*access.Rights).ReadsAll, tables...)
 }

@@ -101,7 +101,7 @@ func (t *Table) Alter(c *pg.AlterTableCmd) error {
 
 // Validation is a constraint that existing rows must satisfy before a change is applied. If neither
 // Check nor NotNull is set, the table must be empty.
-type Proof struct {
+type Validation struct {
 	Check   string // an expression that must not be false
 	NotNull string // a column that must not be NULL
 	Err     error  // is returned if a row violates the constraint
@@ -114,7 +114,7 @@ func Quote(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`
 // covers it.
 func (t *Table) requireCheck(k schema.Check) {
 	if !t.usesChangedColumn(k) {
-		t.Prove = append(t.Prove, t.validationOf(k))
+		t.Validations = append(t.Validations, t.validationOf(k))
 	}
 }
 
@@ -122,14 +122,14 @@ func (t *Table) usesChangedColumn(k schema.Check) bool {
 	return slices.ContainsFunc(t.changed, func(column string) bool { return storedexpr.ReferencesColumn(column, k.Expression) })
 }
 
-func (t *Table) validationOf(k schema.Check) Proof {
-	return Proof{Check: k.Expression, Err: sqlerr.New(sqlerr.CheckViolation,
+func (t *Table) validationOf(k schema.Check) Validation {
+	return Validation{Check: k.Expression, Err: sqlerr.New(sqlerr.CheckViolation,
 		"check constraint %q of relation %q is violated by some row", k.Name, t.Schema.Name)}
 }
 
 // Rechecks returns the CHECK constraints to validate after the change, because one of their columns
 // is new or has another type.
-func (t *Table) Rechecks() (proofs []Proof) {
+func (t *Table) Rechecks() (proofs []Validation) {
 	for _, k := range t.Schema.Checks {
 		if t.usesChangedColumn(k) {
 			proofs = append(proofs, t.validationOf(k))
@@ -221,10 +221,10 @@ func (t *Table) addColumn(c *pg.AlterTableCmd) error {
 		return t.checkRules()
 	}
 	switch f := &t.Schema.Fields[len(t.Schema.Fields)-1]; {
-	case f.HasDefault || f.Computed != "" || len(t.Numbered) > 0 && t.Numbered[len(t.Numbered)-1].Column == f.Name:
-		t.Fill = append(t.Fill, f.Name)
+	case f.HasDefault || f.Computed != "" || len(t.SerialColumns) > 0 && t.SerialColumns[len(t.SerialColumns)-1].Column == f.Name:
+		t.Backfill = append(t.Backfill, f.Name)
 	case f.NotNull:
-		t.Prove = append(t.Prove, Proof{Err: sqlerr.New(sqlerr.NotNullViolation,
+		t.Validations = append(t.Validations, Validation{Err: sqlerr.New(sqlerr.NotNullViolation,
 			"column %q of relation %q contains null values", f.Name, t.Schema.Name)})
 	}
 	return nil

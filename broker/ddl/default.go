@@ -96,7 +96,7 @@ func ExpressionText(n *pg.Node) (string, error) {
 }
 
 // SerialColumn is a serial or identity column whose sequence must still be created.
-type Numbered struct {
+type SerialColumn struct {
 	Column  string
 	Type    schema.Type
 	Options []*pg.Node
@@ -113,12 +113,12 @@ func (t *Table) addSerial(f *schema.Field, options []*pg.Node) error {
 		return sqlerr.New(sqlerr.SyntaxError, "both default and identity specified for column %q of table %q", f.Name, t.Schema.Name)
 	}
 	f.NotNull = true
-	t.Numbered = append(t.Numbered, Numbered{Column: f.Name, Type: f.Type, Options: options})
+	t.SerialColumns = append(t.SerialColumns, SerialColumn{Column: f.Name, Type: f.Type, Options: options})
 	return nil
 }
 
 // SetSequence sets a column's default to nextval of a sequence, given by its SQL name.
-func (t *Table) TakeNumbers(column, sequence string) {
+func (t *Table) SetSequence(column, sequence string) {
 	f := &t.Schema.Fields[t.Schema.Index(column)]
 	f.Computed = "nextval('" + strings.ReplaceAll(sequence, "'", "''") + "'::regclass)"
 }
@@ -179,7 +179,7 @@ func (t *Table) checkRules() error {
 		return sqlerr.Unsupported("a PRIMARY KEY on a stream table").WithHint("Use WITH (mode = upsert) to keep the latest row for each key, or WITH (mode = dedup) to drop duplicates.")
 	case len(t.Schema.Uniques)+len(t.Schema.UniqueIndexes)+len(t.Schema.ForeignKeys) > 0:
 		return sqlerr.Unsupported("a UNIQUE or FOREIGN KEY constraint on a stream table").WithHint("Use SET enforce_constraints = off to create the table without the constraint.")
-	case len(t.Numbered) > 0:
+	case len(t.SerialColumns) > 0:
 		return sqlerr.Unsupported("a serial or identity column on a stream table").WithHint("Use the _seq column, which holds the sequence number of each row.")
 	case len(t.Schema.Checks) > 0 && t.LooseKeys:
 		t.Schema.Checks = nil

@@ -53,7 +53,7 @@ func (x *Index) describe(s *schema.Schema, special *schema.UniqueIndex) {
 
 // ExpressionIndex returns the parts and predicate of an expression or partial index, using current
 // column names. It returns nil for a plain index.
-func (x *Index) Special(s *schema.Schema, name string) *schema.UniqueIndex {
+func (x *Index) ExpressionIndex(s *schema.Schema, name string) *schema.UniqueIndex {
 	if len(x.Parts) == 0 {
 		return nil
 	}
@@ -78,7 +78,7 @@ func (x *Index) Special(s *schema.Schema, name string) *schema.UniqueIndex {
 
 // UsesDroppedColumn reports whether a column of the index was dropped, in which case PostgreSQL
 // drops the index.
-func (x *Index) Lost(s *schema.Schema) bool {
+func (x *Index) UsesDroppedColumn(s *schema.Schema) bool {
 	gone := func(id uint32) bool { return s.IndexID(id) < 0 }
 	for _, id := range x.Names {
 		if gone(id) {

@@ -67,7 +67,7 @@ func (t *Table) primaryKey(c *pg.Constraint, f *schema.Field) error {
 }
 
 func (t *Table) requireNotNull(f *schema.Field) {
-	t.Prove = append(t.Prove, Proof{NotNull: f.Name, Err: sqlerr.New(sqlerr.NotNullViolation,
+	t.Validations = append(t.Validations, Validation{NotNull: f.Name, Err: sqlerr.New(sqlerr.NotNullViolation,
 		"column %q of relation %q contains null values", f.Name, t.Schema.Name)})
 }
 

@@ -17,7 +17,7 @@ var listOptions = map[string]string{
 
 // TableOptions returns the WITH options that would recreate a table, as name=value sorted by name.
 // It omits the given indexes, which CREATE INDEX recreates.
-func Shown(t *schema.Table, indexes []*Index) []string {
+func TableOptions(t *schema.Table, indexes []*Index) []string {
 	def, err := Open(t)
 	if err != nil {
 		return nil

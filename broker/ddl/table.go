@@ -31,13 +31,13 @@ type Table struct {
 	// LooseKeys omits foreign keys and accepts constraints that cannot be enforced.
 	LooseKeys bool
 	// Backfill lists new columns whose default must be written to existing rows.
-	Fill []string
+	Backfill []string
 	// Rewrites lists type changes that must convert existing rows.
 	Rewrites []Rewrite
 	// Validations lists the constraints to check against existing rows.
-	Prove []Proof
+	Validations []Validation
 	// SerialColumns lists the columns that need sequences.
-	Numbered []Numbered
+	SerialColumns []SerialColumn
 	// References are the new foreign keys.
 	References []Reference
 

@@ -8,7 +8,7 @@ import (
 
 // MakeTemporal configures a temporal table from its key and valid-time clauses. A nil v changes
 // nothing.
-func (t *Table) Version(v *sql.Versioning) error {
+func (t *Table) MakeTemporal(v *sql.Versioning) error {
 	if v == nil {
 		return nil
 	}

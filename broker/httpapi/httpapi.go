@@ -52,12 +52,12 @@ type Config struct {
 	Port int
 	// PeerAddrs returns the HTTP addresses of the other brokers that may own session pid, or of all
 	// others if pid is negative. It may be nil.
-	Elsewhere func(pid int32) []string
+	PeerAddrs func(pid int32) []string
 	// Dial opens connections to other brokers; nil means plain TCP.
 	Dial certs.Dialer
 	// ForwardAuth returns the Authorization header for a forwarded request. If nil, the original
 	// header is used.
-	Onward func(*http.Request) string
+	ForwardAuth func(*http.Request) string
 }
 
 // timeBoundary serves Pinot's GET /debug/timeBoundary/{table}.
@@ -282,7 +282,7 @@ func (h *Handler) statements(ctx context.Context, r *http.Request, s *session.Se
 	if len(stmts) == 0 {
 		return failure(errorSQLParsing, "the statement is empty"), nil
 	}
-	stmts = sql.WithOptionsBehind(stmts)
+	stmts = sql.WithTrailingOptions(stmts)
 	if err := session.CheckRequest(stmts); err != nil {
 		return nil, err
 	}

@@ -310,7 +310,7 @@ func TestListAndCancel(t *testing.T) {
 	srv := httptest.NewServer(h)
 	defer srv.Close()
 	other := newHandler(t, testengine.New(t), func(c *Config) {
-		c.Elsewhere = func(int32) []string { return []string{strings.TrimPrefix(srv.URL, "http://")} }
+		c.PeerAddrs = func(int32) []string { return []string{strings.TrimPrefix(srv.URL, "http://")} }
 	})
 	done := make(chan *reply, 1)
 	go func() { done <- post(t, h, sqlBody{"sql": "SELECT * FROM stuck"}) }()

@@ -285,7 +285,7 @@ const anyBroker = -1
 // forward proxies a request to the brokers that may own session pid, and reports whether one
 // handled it. A request is forwarded at most once.
 func (h *Handler) forward(w http.ResponseWriter, r *http.Request, pid int32) bool {
-	return r.Header.Get(api.PassedHeader) == "" && h.cfg.Elsewhere != nil && h.proxy(w, r, h.cfg.Elsewhere(pid))
+	return r.Header.Get(api.ForwardedHeader) == "" && h.cfg.PeerAddrs != nil && h.proxy(w, r, h.cfg.PeerAddrs(pid))
 }
 
 // proxy sends the request with the caller's credentials to each address in turn, and relays the
@@ -296,10 +296,10 @@ func (h *Handler) proxy(w http.ResponseWriter, r *http.Request, addrs []string) 
 		if err != nil {
 			continue
 		}
-		req.Header.Set(api.PassedHeader, "1")
+		req.Header.Set(api.ForwardedHeader, "1")
 		login := r.Header.Get("Authorization")
-		if h.cfg.Onward != nil {
-			login = h.cfg.Onward(r)
+		if h.cfg.ForwardAuth != nil {
+			login = h.cfg.ForwardAuth(r)
 		}
 		if login != "" {
 			req.Header.Set("Authorization", login)

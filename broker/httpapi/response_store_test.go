@@ -46,7 +46,7 @@ func TestStoredResults(t *testing.T) {
 	t.Cleanup(srv.Close)
 	var asked int32
 	other := newHandler(t, testengine.New(t), func(c *Config) {
-		c.Elsewhere = func(pid int32) []string {
+		c.PeerAddrs = func(pid int32) []string {
 			asked = pid
 			return []string{"127.0.0.1:1", strings.TrimPrefix(srv.URL, "http://")}
 		}

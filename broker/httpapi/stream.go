@@ -272,7 +272,7 @@ func (h *Handler) streamRows(ctx context.Context, r *http.Request, req request, 
 	if len(stmts) == 0 {
 		return sqlerr.New(sqlerr.SyntaxError, "the statement is empty")
 	}
-	stmts = sql.WithOptionsBehind(stmts)
+	stmts = sql.WithTrailingOptions(stmts)
 	if err := session.CheckRequest(stmts); err != nil {
 		return err
 	}

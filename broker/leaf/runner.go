@@ -20,7 +20,7 @@ type Options struct {
 	User    string
 	// Roles are the user's roles. Tab charges the user's quotas, and is nil if there are none.
 	Roles        []string
-	Tab          *resource.Tab
+	Tab          *resource.QuotaCharge
 	AllowPartial bool
 	// NoExchange forbids shuffling rows between servers.
 	NoExchange  bool
@@ -45,7 +45,7 @@ type Options struct {
 	CatchUp func() error
 	// Reading is a snapshot shared with other statements. If it is nil, the query reads the latest
 	// data.
-	Reading *snapshot.Reading
+	Reading *snapshot.Tracker
 }
 
 // Runner runs the leaves of one query on the servers and accumulates their statistics.

@@ -56,7 +56,7 @@ type Fleet struct {
 
 	// mu guards the fields below and serializes updates of peers and health.
 	mu     sync.Mutex
-	ranks  map[string]routing.Grade
+	ranks  map[string]routing.HealthRank
 	closed bool
 
 	hedgingDisabled bool // constant after the first query
@@ -64,7 +64,7 @@ type Fleet struct {
 
 // New returns a Fleet that probes servers with ping. reg may be nil.
 func New(ping func(ctx context.Context, instance string) error, reg prometheus.Registerer) *Fleet {
-	f := &Fleet{ping: ping, metrics: newMetrics(reg), ranks: map[string]routing.Grade{}}
+	f := &Fleet{ping: ping, metrics: newMetrics(reg), ranks: map[string]routing.HealthRank{}}
 	f.ctx, f.cancel = context.WithCancel(context.Background())
 	f.peers.Store(&map[string]*Peer{})
 	f.health.Store(routing.NewHealth(nil))
@@ -117,7 +117,7 @@ func (f *Fleet) Load(instance string) float64 { return f.Peer(instance).Load() }
 func (f *Fleet) Health() *routing.Health { return f.health.Load() }
 
 // publishRank publishes a new Health with the server's rank.
-func (f *Fleet) publishRank(instance string, g routing.Grade) {
+func (f *Fleet) publishRank(instance string, g routing.HealthRank) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	next := maps.Clone(f.ranks)
@@ -140,7 +140,7 @@ func (f *Fleet) remove(p *Peer) {
 }
 
 // Retain drops the idle servers for which exists returns false.
-func (f *Fleet) Keep(exists func(instance string) bool) {
+func (f *Fleet) Retain(exists func(instance string) bool) {
 	for id, p := range *f.peers.Load() {
 		if !exists(id) && p.running.Load() == 0 {
 			f.remove(p)

@@ -25,7 +25,7 @@ const (
 )
 
 // HedgeDelay returns how long to wait before hedging a request: the p99 latency of its kind.
-func (f *Fleet) Patience(kind Kind) time.Duration {
+func (f *Fleet) HedgeDelay(kind Kind) time.Duration {
 	u := f.kinds.of(kind).percentiles()
 	if u.n < minSamples {
 		return unknownHedge
@@ -81,7 +81,7 @@ func (f *Fleet) Hedge() bool { return !f.hedgingDisabled && f.hedges.spend() }
 func (f *Fleet) DisableHedging() { f.hedgingDisabled = true }
 
 // RecordRetry counts a request that is sent to another server.
-func (f *Fleet) Again(why Reason) { f.metrics.retries[why].Inc() }
+func (f *Fleet) RecordRetry(why Reason) { f.metrics.retries[why].Inc() }
 
 // RecordHedgeWin counts a hedged request that beat the first attempt.
-func (f *Fleet) Won() { f.metrics.won.Inc() }
+func (f *Fleet) RecordHedgeWin() { f.metrics.won.Inc() }

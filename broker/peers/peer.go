@@ -59,7 +59,7 @@ func (p *Peer) Load() float64 {
 }
 
 // Succeeded ends a successful request and records its latency.
-func (p *Peer) Answered(kind Kind, start time.Time) {
+func (p *Peer) Succeeded(kind Kind, start time.Time) {
 	took := time.Since(start)
 	p.running.Add(-1)
 	p.times.add(took)
@@ -75,7 +75,7 @@ func (p *Peer) Answered(kind Kind, start time.Time) {
 
 // LostRace ends a request that another replica completed first. The elapsed time is a lower bound
 // of its latency.
-func (p *Peer) Outrun(kind Kind, start time.Time) {
+func (p *Peer) LostRace(kind Kind, start time.Time) {
 	p.running.Add(-1)
 	p.mu.Lock()
 	p.lostRaces++
@@ -85,7 +85,7 @@ func (p *Peer) Outrun(kind Kind, start time.Time) {
 
 // Released ends a request without affecting the server's health, for example after a cancellation
 // or a query error.
-func (p *Peer) Left() {
+func (p *Peer) Released() {
 	p.running.Add(-1)
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -133,7 +133,7 @@ func (p *Peer) updateSlowdown(took time.Duration, u percentiles) {
 // State is a broker's view of a server, as shown in system.routes.
 type State struct {
 	Instance string
-	Grade    routing.Grade
+	Rank     routing.HealthRank
 	Since    time.Time // last rank change, or zero
 	Running  int64
 	// Asked counts completed requests, Failed errors, and Outrun requests that lost a hedge race.
@@ -150,7 +150,7 @@ func (p *Peer) state() State {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return State{
-		Instance: p.instance, Grade: routing.Grade(p.rank.Load()), Since: p.since, Running: p.running.Load(), Asked: p.requests, Failed: p.failed, Outrun: p.lostRaces,
+		Instance: p.instance, Rank: routing.HealthRank(p.rank.Load()), Since: p.since, Running: p.running.Load(), Asked: p.requests, Failed: p.failed, Outrun: p.lostRaces,
 		Pace: float64(p.slowdown.Load()) / 256, P50: u.p50, P99: u.p99, LastError: p.lastErr, FailedAt: p.failedAt,
 	}
 }

@@ -82,12 +82,12 @@ func TestProbes(t *testing.T) {
 				t.Error("alive")
 			}
 		}
-		if pings.Load() != 1 || f.Health().Grade("a") != routing.Silent {
-			t.Errorf("%d pings, grade %s", pings.Load(), f.Health().Grade("a"))
+		if pings.Load() != 1 || f.Health().Rank("a") != routing.Silent {
+			t.Errorf("%d pings, grade %s", pings.Load(), f.Health().Rank("a"))
 		}
 		pingErr.Store(new(error))
 		time.Sleep(2 * time.Second)
-		if f.Health().Grade("a") != routing.Good || !p.Alive(t.Context()) {
+		if f.Health().Rank("a") != routing.Good || !p.Alive(t.Context()) {
 			t.Error("still silent")
 		}
 		pingErr.Store(&ErrGone)

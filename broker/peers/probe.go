@@ -17,7 +17,7 @@ type probe struct {
 // Alive pings the server and reports whether it responded. It returns true if ctx is done first.
 // Concurrent callers share one ping.
 func (p *Peer) Alive(ctx context.Context) bool {
-	x := p.Doubt()
+	x := p.StartProbe()
 	if x == nil {
 		return false
 	}
@@ -32,7 +32,7 @@ func (p *Peer) Alive(ctx context.Context) bool {
 
 // StartProbe pings the server in the background, unless a ping is in flight. It returns nil if the
 // server is already marked unresponsive.
-func (p *Peer) Doubt() *probe {
+func (p *Peer) StartProbe() *probe {
 	if p.is(routing.Silent) {
 		return nil
 	}
@@ -65,7 +65,7 @@ func (p *Peer) ping(limit time.Duration) error {
 	return p.fleet.ping(ctx, p.instance)
 }
 
-func (p *Peer) is(g routing.Grade) bool { return p.rank.Load() == uint32(g) }
+func (p *Peer) is(g routing.HealthRank) bool { return p.rank.Load() == uint32(g) }
 
 // markSilent makes routing avoid the server until it responds again.
 func (p *Peer) markSilent(err error) {
@@ -81,14 +81,14 @@ func (p *Peer) markSilent(err error) {
 }
 
 // setRank requires p.mu.
-func (p *Peer) setRank(g routing.Grade) {
+func (p *Peer) setRank(g routing.HealthRank) {
 	p.rank.Store(uint32(g))
 	p.since = time.Now()
 	p.fleet.publishRank(p.instance, g)
 }
 
 // recoverFrom marks the server as Good if its rank is still from.
-func (p *Peer) recoverFrom(from routing.Grade) {
+func (p *Peer) recoverFrom(from routing.HealthRank) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.is(from) {

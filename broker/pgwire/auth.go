@@ -26,7 +26,7 @@ func (c *conn) authenticate(user string) error {
 		client.TLS = &state
 	}
 	d := &dialogue{c: c}
-	login, err := c.srv.cfg.Gate.Converse(c.ctx, client, isLoopback(c.raw.RemoteAddr()), user, d)
+	login, err := c.srv.cfg.Gate.Handshake(c.ctx, client, isLoopback(c.raw.RemoteAddr()), user, d)
 	if err != nil {
 		return c.loginError(user, err)
 	}
@@ -43,14 +43,14 @@ func (c *conn) authenticate(user string) error {
 
 // loginError maps an authentication failure to its SQLSTATE.
 func (c *conn) loginError(user string, err error) error {
-	if !auth.Refused(err) {
+	if !auth.IsRejection(err) {
 		return err
 	}
 	c.srv.metrics.authFailures.Inc()
 	switch {
 	case errors.Is(err, auth.ErrTooManyFailures):
 		return sqlerr.New(sqlerr.TooManyConnections, "%v", err)
-	case errors.Is(err, auth.ErrProviderAway):
+	case errors.Is(err, auth.ErrProviderUnavailable):
 		return sqlerr.New(sqlerr.ConnectionFailure, "%v", err)
 	case errors.Is(err, auth.ErrUnobserved):
 		return sqlerr.New(sqlerr.CannotConnectNow, "%v", err)
@@ -61,7 +61,7 @@ func (c *conn) loginError(user string, err error) error {
 }
 
 // startupWait is how long a login waits for a starting broker.
-const startupWait = auth.LobbyTime / 2
+const startupWait = auth.PreAuthTimeout / 2
 
 // started waits up to startupWait for the users to be loaded, and reports whether they are.
 func (c *conn) started() bool {

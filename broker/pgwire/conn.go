@@ -38,7 +38,7 @@ type conn struct {
 	session *session.Session
 	// lobby is the connection's slot among the unauthenticated connections. hasSlot is true once it
 	// holds a session slot.
-	lobby     *auth.Seat
+	lobby     *auth.Slot
 	hasSlot   bool
 	reader    bool // the user is not an administrator
 	principal *auth.Principal
@@ -98,7 +98,7 @@ func (c *conn) notifications() bool {
 }
 
 func newConn(s *Server, nc net.Conn) *conn {
-	c := &conn{srv: s, raw: nc, lobby: s.lobby.Enter(nc), portals: map[string]*portal{}}
+	c := &conn{srv: s, raw: nc, lobby: s.lobby.Acquire(nc), portals: map[string]*portal{}}
 	c.ctx, c.cancel = context.WithCancelCause(s.ctx)
 	c.attach(nc)
 	return c
@@ -157,7 +157,7 @@ func (c *conn) close() {
 	if c.hasSlot {
 		c.srv.slots.release(c.principal.User)
 	}
-	c.lobby.Leave()
+	c.lobby.Release()
 	c.net.Close()
 }
 
@@ -204,7 +204,7 @@ func (c *conn) fatal(err error) {
 
 // open does everything up to the first ReadyForQuery.
 func (c *conn) open() error {
-	c.raw.SetDeadline(time.Now().Add(auth.LobbyTime))
+	c.raw.SetDeadline(time.Now().Add(auth.PreAuthTimeout))
 	if c.stopping() { // SetDeadline may have overwritten the deadline of drain or hangUp
 		return errShutdown
 	}
@@ -250,7 +250,7 @@ const maintenanceDatabase = "postgres"
 
 // acquireSlot exchanges the connection's unauthenticated slot for a session slot.
 func (c *conn) acquireSlot() error {
-	c.lobby.Leave()
+	c.lobby.Release()
 	err := c.srv.slots.acquire(&c.srv.cfg, c.principal.User, !c.reader)
 	c.hasSlot = err == nil
 	return err

@@ -44,7 +44,7 @@ type Config struct {
 	ConnectionLimit func(user string) int
 	// WriteTimeout is how long a write to a client may block before the connection is closed; 0
 	// means one minute.
-	WriteTime time.Duration
+	WriteTimeout time.Duration
 	// MaxMessageBytes bounds one message body; 0 means 64 MiB.
 	MaxMessageBytes int
 	Logger          *slog.Logger
@@ -69,7 +69,7 @@ type Server struct {
 	cancel  context.CancelCauseFunc
 	wg      sync.WaitGroup
 	// lobby limits unauthenticated connections.
-	lobby *auth.Lobby
+	lobby *auth.PreAuthLimiter
 	// slots limits authenticated connections.
 	slots connectionSlots
 
@@ -84,8 +84,8 @@ func New(cfg Config) *Server {
 	if cfg.MaxConnections == 0 {
 		cfg.MaxConnections = defaultMaxConnections
 	}
-	if cfg.WriteTime == 0 {
-		cfg.WriteTime = time.Minute
+	if cfg.WriteTimeout == 0 {
+		cfg.WriteTimeout = time.Minute
 	}
 	if cfg.MaxMessageBytes == 0 {
 		cfg.MaxMessageBytes = defaultMaxMessageBytes
@@ -93,7 +93,7 @@ func New(cfg Config) *Server {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	return &Server{
 		cfg: cfg, metrics: newMetrics(cfg.Registerer), ctx: ctx, cancel: cancel,
-		lobby:     auth.NewLobby(0),
+		lobby:     auth.NewPreAuthLimiter(0),
 		listeners: map[net.Listener]struct{}{}, conns: map[*conn]struct{}{},
 	}
 }

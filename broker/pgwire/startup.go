@@ -49,7 +49,7 @@ func (c *conn) negotiate() (*startup, error) {
 		if err != nil {
 			return nil, err
 		}
-		c.lobby.Spoken()
+		c.lobby.MarkActive()
 		switch code := binary.BigEndian.Uint32(packet); {
 		case code == codeSSL:
 			if err := c.startTLS(); err != nil {
@@ -140,7 +140,7 @@ func (c *conn) startTLS() error {
 func (c *conn) attach(nc net.Conn) {
 	c.net = nc
 	c.in = newBoundedReader(nc)
-	c.client = &deadlineWriter{conn: nc, limit: c.srv.cfg.WriteTime}
+	c.client = &deadlineWriter{conn: nc, limit: c.srv.cfg.WriteTimeout}
 	c.out = newWriter(c.client)
 }
 

@@ -107,8 +107,8 @@ func partitionFilter(segs []listedSegment, id uint32) func(column.Value) bool {
 			list[i] = c.Partitions
 		}
 	}
-	if all := segment.UnitePartitions(list); all != nil {
-		return all.Holds
+	if all := segment.UnionPartitions(list); all != nil {
+		return all.MayContain
 	}
 	return nil
 }

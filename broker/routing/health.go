@@ -4,12 +4,12 @@ import "github.com/alluviumdb/alluvium/api/pb"
 
 // HealthRank orders instances by routing preference. Only the highest-ranked replicas of a segment
 // receive queries.
-type Grade uint8
+type HealthRank uint8
 
 // The ranks, worst first.
 const (
 	// Absent instances are not registered and are never queried.
-	Absent Grade = iota
+	Absent HealthRank = iota
 	// Silent instances are unresponsive.
 	Silent
 	// Starting instances are still loading their segments.
@@ -23,19 +23,19 @@ const (
 )
 
 // String returns the name shown in system.routes.
-func (g Grade) String() string {
+func (g HealthRank) String() string {
 	return [...]string{"ABSENT", "SILENT", "STARTING", "SLOW", "LEAVING", "GOOD"}[g]
 }
 
 // Health holds the ranks of the instances that a broker has found to be worse than Good. It is
 // immutable, so cached routes are validated by pointer comparison.
-type Health struct{ ranks map[string]Grade }
+type Health struct{ ranks map[string]HealthRank }
 
 // NewHealth returns a Health that takes ownership of the map.
-func NewHealth(grades map[string]Grade) *Health { return &Health{grades} }
+func NewHealth(grades map[string]HealthRank) *Health { return &Health{grades} }
 
 // Rank returns the observed rank of an instance. A nil Health ranks every instance as Good.
-func (h *Health) Grade(instance string) Grade {
+func (h *Health) Rank(instance string) HealthRank {
 	if h != nil {
 		if g, ok := h.ranks[instance]; ok {
 			return g
@@ -45,11 +45,11 @@ func (h *Health) Grade(instance string) Grade {
 }
 
 // Of returns the lower of an instance's observed and self-reported ranks, or Absent if inst is nil.
-func (h *Health) Of(inst *pb.Instance) Grade {
+func (h *Health) Of(inst *pb.Instance) HealthRank {
 	if inst == nil {
 		return Absent
 	}
-	g := h.Grade(inst.Id)
+	g := h.Rank(inst.Id)
 	switch {
 	case inst.Starting: // or about to stop
 		g = min(g, Starting)

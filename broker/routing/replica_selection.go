@@ -34,7 +34,7 @@ type routingTable struct {
 }
 
 // Servers returns the instances that the given tables are currently routed to.
-func (r *Router) Asked(st *clusterview.State, tables []uint32) (out []string) {
+func (r *Router) Servers(st *clusterview.State, tables []uint32) (out []string) {
 	for _, id := range tables {
 		if st.Tables[id] == nil {
 			continue
@@ -363,7 +363,7 @@ func (w *routingTable) route(x *listing, some []int32) *Route {
 			part[s] = int32(len(out.Parts))
 			from := len(names)
 			names = names[:from+k]
-			out.Parts = append(out.Parts, Assignment{Instance: name, Segments: names[from : from : from+k], Spare: true})
+			out.Parts = append(out.Parts, Assignment{Instance: name, Segments: names[from : from : from+k], Replicated: true})
 		}
 	}
 	for i := range n {
@@ -376,7 +376,7 @@ func (w *routingTable) route(x *listing, some []int32) *Route {
 		p := &out.Parts[part[at]]
 		p.Segments = append(p.Segments, s.seg.Name)
 		p.Rows += int64(s.seg.Rows)
-		p.Spare = p.Spare && len(api.Serving(s.seg)) > 1
+		p.Replicated = p.Replicated && len(api.Serving(s.seg)) > 1
 		if s.seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING { // they come last
 			p.open++
 		}

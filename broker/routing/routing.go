@@ -25,10 +25,10 @@ type Assignment struct {
 	// Rows is the row count of the sealed segments.
 	Rows int64
 	// Replicated is true if every segment has another serving replica.
-	Spare bool
+	Replicated bool
 
 	// Uncommitted is true if the part reads the transaction's uncommitted blocks.
-	Private bool
+	Uncommitted bool
 
 	open int // number of consuming segments
 }
@@ -63,7 +63,7 @@ type Router struct {
 
 // Fork returns a router for other cluster states, such as snapshots. Of r's caches it shares only
 // the decoded statistics.
-func (r *Router) Beside() *Router {
+func (r *Router) Fork() *Router {
 	return &Router{Health: r.Health, Load: r.Load, stats: r.decoded()}
 }
 
@@ -193,12 +193,12 @@ func (r *Router) Place(st *clusterview.State, tableID uint32, lost Assignment, a
 		}
 		i, ok := slices.BinarySearchFunc(parts, inst, func(a Assignment, inst string) int { return strings.Compare(a.Instance, inst) })
 		if !ok {
-			parts = slices.Insert(parts, i, Assignment{Instance: inst, Spare: true})
+			parts = slices.Insert(parts, i, Assignment{Instance: inst, Replicated: true})
 		}
 		p := &parts[i]
 		p.Segments = append(p.Segments, name)
 		p.Rows += int64(seg.Rows)
-		p.Spare = p.Spare && len(api.Serving(seg)) > 1
+		p.Replicated = p.Replicated && len(api.Serving(seg)) > 1
 		if consumed {
 			p.Consuming = append(p.Consuming, name)
 		}

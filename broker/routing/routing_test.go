@@ -59,7 +59,7 @@ func ranged(name string, lo, hi int64) *pb.Segment {
 
 // silent returns the health of a cluster where some instances are unresponsive.
 func silent(instances ...string) func() *Health {
-	grades := map[string]Grade{}
+	grades := map[string]HealthRank{}
 	for _, i := range instances {
 		grades[i] = Silent
 	}

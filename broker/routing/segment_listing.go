@@ -70,7 +70,7 @@ func (l *listings) of(st *clusterview.State, id uint32, stats *statsCache) *list
 	l.mu.RLock()
 	old := l.m[id]
 	l.mu.RUnlock()
-	if old != nil && (old.table == t || old.table.Alike(t)) {
+	if old != nil && (old.table == t || old.table.SameLayout(t)) {
 		return old
 	}
 	x := newListing(t, stats, old)

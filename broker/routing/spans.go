@@ -43,7 +43,7 @@ func (r *Router) Partitioned(st *clusterview.State, leaf *plan.Leaf, col *plan.L
 	var others []uint32
 	for i := range parts {
 		segments -= len(parts[i].Segments)
-		own := segment.UnitePartitions(known[parts[i].Instance])
+		own := segment.UnionPartitions(known[parts[i].Instance])
 		if own == nil || i > 0 && own.Partitioning != how || slices.ContainsFunc(own.Has, func(p uint32) bool { return slices.Contains(others, p) }) {
 			return false
 		}

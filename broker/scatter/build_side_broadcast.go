@@ -78,7 +78,7 @@ func (l *leafRun) encodeBuildSide(p *routing.Assignment, i int) ([]byte, error) 
 // part's segments, or nil if unknown. Segment bounds do not apply to temporal tables, whose periods
 // are computed at query time.
 func (l *leafRun) spansOfKeys(p *routing.Assignment, j *plan.LeafJoin) [][]plan.Interval {
-	if j.NullAware || p.Private || len(p.Consuming) > 0 || l.leaf.Temporal != nil {
+	if j.NullAware || p.Uncommitted || len(p.Consuming) > 0 || l.leaf.Temporal != nil {
 		return nil
 	}
 	out := make([][]plan.Interval, len(j.Keys))
@@ -133,7 +133,7 @@ func filterBuildRows(t *join.Table, spans [][]plan.Interval) ([]uint32, bool) {
 			}
 		}
 		known = true
-		keep = exchange.Near(v, keep, of)
+		keep = exchange.FilterRanges(v, keep, of)
 	}
 	return keep, known && float64(len(keep)) <= maxFilteredFraction*float64(rows.N)
 }

@@ -67,7 +67,7 @@ func TestSpansOfKeys(t *testing.T) {
 		}
 		f("sealed", nil, routing.Assignment{}, false, []plan.Interval{{Min: 10, Max: 20}})
 		f("temporal", &plan.Temporal{}, routing.Assignment{}, false, nil)
-		f("private rows", nil, routing.Assignment{Private: true}, false, nil)
+		f("private rows", nil, routing.Assignment{Uncommitted: true}, false, nil)
 		f("consuming", nil, routing.Assignment{Consuming: []string{"s1"}}, false, nil)
 		f("NOT IN", nil, routing.Assignment{}, true, nil)
 	})

@@ -16,7 +16,7 @@ func TestFailedCatchUp(t *testing.T) {
 		g, all := twoReplicas(t)
 		g.exchangers()
 		behind := errors.New("nobody answers")
-		o := leaf.Options{Reading: &snapshot.Reading{}, CatchUp: func() error { return behind }}
+		o := leaf.Options{Reading: &snapshot.Tracker{}, CatchUp: func() error { return behind }}
 		if _, _, err := g.run(t.Context(), o); !errors.Is(err, behind) {
 			t.Errorf("a leaf: %v", err)
 		}

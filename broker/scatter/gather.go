@@ -26,12 +26,12 @@ func (r *runner) Exchanging(tables []uint32) int {
 	if !fragcodec.ServersExchange(r.FragmentVersion(tables)) {
 		return 0
 	}
-	return len(r.s.router.Asked(r.pinned(), tables))
+	return len(r.s.router.Servers(r.pinned(), tables))
 }
 
 // ExplainGather implements leaf.Exchanger.
 func (r *runner) ExplainGather(g *plan.Gather) []string {
-	servers := r.s.router.Asked(r.pinned(), plan.TablesBelow(g))
+	servers := r.s.router.Servers(r.pinned(), plan.TablesBelow(g))
 	slices.Sort(servers)
 	return []string{"Servers: " + strings.Join(servers, ", ")}
 }
@@ -80,7 +80,7 @@ func (r *runner) runExchange(ctx *fn.Context, leaves []*plan.Leaf, prepare func(
 		if !run.canRetry(err) || !time.Now().Before(until) {
 			return clientError(err)
 		}
-		r.s.fleet.Again(peers.AfterFailure)
+		r.s.fleet.RecordRetry(peers.AfterFailure)
 		if st, err = r.awaitRetry(ctx, st, leaves); err != nil {
 			return err
 		}

@@ -249,7 +249,7 @@ func (x *gatherRun) execute(instance string, f *plan.Fragment, emit func(*column
 	if err != nil && x.ctx.Err() == nil && !exchangeErr && (isOutage(err) || isReplicaSpecific(err)) {
 		peer.Failed(err, sqlerr.Code(err) == sqlerr.ConnectionFailure)
 	} else {
-		peer.Left()
+		peer.Released()
 	}
 	if err != nil {
 		x.fail(err, exchangeErr)
@@ -311,7 +311,7 @@ func (x *gatherRun) watch() {
 
 func (x *gatherRun) silenceTimeout(instance string) time.Duration {
 	for _, s := range x.scans {
-		if slices.ContainsFunc(s.parts, func(p routing.Assignment) bool { return p.Instance == instance && !p.Spare }) {
+		if slices.ContainsFunc(s.parts, func(p routing.Assignment) bool { return p.Instance == instance && !p.Replicated }) {
 			return soleReplicaSilenceTimeout
 		}
 	}

@@ -32,13 +32,13 @@ func (g *rig) exchangers() map[string]*exchange.Hub {
 			fctx := f.Context()
 			fctx.Context = ctx
 			ways := func(to plan.Receiver, port int) (exchange.Outlet, error) {
-				return hubs[to.Instance].Way(fctx, to.Stage, port, "server "+name)
+				return hubs[to.Instance].DialLocal(fctx, to.Stage, port, "server "+name)
 			}
 			if f.Stage != nil {
 				return hub.Run(fctx, f, nil, ways, emit)
 			}
 			if f.Inputs != nil {
-				if err := hub.OpenSides(fctx, f, slices.Clone(f.Leaf.Joins), nil, emit); err != nil {
+				if err := hub.ReceiveBuildSides(fctx, f, slices.Clone(f.Leaf.Joins), nil, emit); err != nil {
 					return stats.Leaf{}, err
 				}
 			}

@@ -35,14 +35,14 @@ type attemptResult struct {
 // is also sent to other replicas, and the first complete response wins.
 func (l *leafRun) sendHedged(ctx *fn.Context, st *clusterview.State, p *routing.Assignment, want *plan.GroupPushdown, tried []string) attemptResult {
 	o := &responseBuffer{l: l}
-	if !p.Spare {
+	if !p.Replicated {
 		return l.runPrimary(ctx, st, p, want, o)
 	}
 	fctx, cancel := withCancel(ctx)
 	defer cancel()
 	r := &hedgeRace{done: make(chan struct{}), first: cancel}
 	o.race = r
-	hedgeDelay := l.r.s.fleet.Patience(l.kind(p))
+	hedgeDelay := l.r.s.fleet.HedgeDelay(l.kind(p))
 	parent := ctx.Context
 	timer := time.AfterFunc(min(hedgeDelay, peers.PingAfter), func() {
 		defer close(r.done)
@@ -109,13 +109,13 @@ func (l *leafRun) runHedge(ctx *fn.Context, p *routing.Assignment, want *plan.Gr
 	if gone || len(missing)+len(stuck) > 0 || l.anySilent(parts) || !r.enter() {
 		return
 	}
-	l.r.s.fleet.Again(why)
+	l.r.s.fleet.RecordRetry(why)
 	o := &responseBuffer{l: l, race: r, why: fmt.Sprintf("%s is %s", p.Instance, why)}
 	if r.err, r.retryable = l.tryAll(fctx, st, parts, want, o); r.err == nil {
 		r.err = o.finish()
 	}
 	if r.err == nil {
-		l.r.s.fleet.Won()
+		l.r.s.fleet.RecordHedgeWin()
 		return
 	}
 	o.fail()
@@ -131,7 +131,7 @@ func (l *leafRun) overdue(ctx context.Context, instance string, hedgeDelay time.
 	peer := f.Peer(instance)
 	for waited := min(hedgeDelay, peers.PingAfter); ctx.Err() == nil; {
 		if waited >= hedgeDelay && hedgeDelay <= peers.MaxHedge && f.Hedge() {
-			peer.Doubt() // it may be down rather than slow
+			peer.StartProbe() // it may be down rather than slow
 			return peers.WhileSlow, true
 		}
 		if !peer.Alive(ctx) {
@@ -152,7 +152,7 @@ func (l *leafRun) overdue(ctx context.Context, instance string, hedgeDelay time.
 
 func (l *leafRun) anySilent(parts []routing.Assignment) bool {
 	h := l.r.s.fleet.Health()
-	return slices.ContainsFunc(parts, func(p routing.Assignment) bool { return h.Grade(p.Instance) == routing.Silent })
+	return slices.ContainsFunc(parts, func(p routing.Assignment) bool { return h.Rank(p.Instance) == routing.Silent })
 }
 
 // tryAll makes one attempt that spans several servers.
@@ -200,7 +200,7 @@ func (l *leafRun) try(ctx *fn.Context, st *clusterview.State, p *routing.Assignm
 	}
 	switch {
 	case err == nil:
-		peer.Answered(l.kind(p), start)
+		peer.Succeeded(l.kind(p), start)
 		a := reply{instance: p.Instance, stats: cost, marks: f.Seen, shared: shared}
 		if l.r.opt.Trace {
 			a.choice = l.choice(st, p, o.why)
@@ -208,13 +208,13 @@ func (l *leafRun) try(ctx *fn.Context, st *clusterview.State, p *routing.Assignm
 		o.addReply(a)
 		return nil, false
 	case o.lostRace():
-		peer.Outrun(l.kind(p), start)
+		peer.LostRace(l.kind(p), start)
 		return errLostRace, false
 	case ctx.Err() != nil || timedOut(ctx, err):
-		peer.Left()
+		peer.Released()
 		return l.interrupted(ctx, err), false
 	case emitErr != nil:
-		peer.Left()
+		peer.Released()
 		return emitErr, false
 	}
 	err = wrapServerError(ctx, p.Instance, err)
@@ -222,7 +222,7 @@ func (l *leafRun) try(ctx *fn.Context, st *clusterview.State, p *routing.Assignm
 	if retryable {
 		peer.Failed(err, sqlerr.Code(err) == sqlerr.ConnectionFailure)
 	} else {
-		peer.Left()
+		peer.Released()
 	}
 	return err, retryable && !o.emitted()
 }

@@ -147,7 +147,7 @@ func TestSlowServerIsAvoided(t *testing.T) {
 		}
 		g.servers["a"].execute = taking(80 * time.Millisecond)
 		start := time.Now()
-		for g.sc.fleet.Health().Grade("a") != routing.Slow {
+		for g.sc.fleet.Health().Rank("a") != routing.Slow {
 			if g.must(all); time.Since(start) > time.Second {
 				t.Fatalf("still asked after %v: %+v", time.Since(start), g.sc.Peers())
 			}

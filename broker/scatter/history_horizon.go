@@ -112,7 +112,7 @@ func expiredError(leaf *plan.Leaf, st *clusterview.State, h *pb.Horizon, commit 
 // leaf's filter must include the hold's condition, because other keys are not retained.
 func heldAt(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.State, h *pb.Horizon, commit uint64) (plan.TimeSpan, bool) {
 	for _, p := range h.Pins {
-		_, hold := api.Names(st.Objects[p.Hold])
+		_, hold := api.ParseTagOrHold(st.Objects[p.Hold])
 		if hold == nil || commit < p.From || commit > p.To {
 			continue
 		}

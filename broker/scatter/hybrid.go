@@ -101,7 +101,7 @@ func (r *runner) recordOffline(leaf, half *plan.Leaf) {
 // that the query's time boundary assigns to it. After the boundary moves, segments that the other
 // table covers may be deleted.
 func (r *runner) coversPinnedBoundary(half *plan.Leaf, now *clusterview.State) bool {
-	if half.AsOf != "" || r.opt.Snapshot != "" || r.reading.Whole {
+	if half.AsOf != "" || r.opt.Snapshot != "" || r.reading.PinBeforeRead {
 		return true // snapshot reads include retired segments
 	}
 	was := r.pinned()

@@ -14,7 +14,7 @@ func (r *runner) Near(leaf *plan.Leaf) bool {
 	if leaf.Offline != nil || s == nil || s.Rows() > maxInlineRows {
 		return false
 	}
-	for _, instance := range r.s.router.Asked(st, []uint32{leaf.Table.ID}) {
+	for _, instance := range r.s.router.Servers(st, []uint32{leaf.Table.ID}) {
 		srv, err := r.s.servers.Server(st, instance)
 		if _, far := srv.(*remote); far || err != nil {
 			return false

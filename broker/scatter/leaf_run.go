@@ -140,7 +140,7 @@ func consumingOnly(route *routing.Route) *routing.Route {
 	out := &routing.Route{Index: route.Index, Unserved: route.Unserved}
 	for _, p := range route.Parts {
 		if len(p.Consuming) > 0 {
-			out.Parts = append(out.Parts, routing.Assignment{Instance: p.Instance, Segments: p.Consuming, Consuming: p.Consuming, Spare: p.Spare})
+			out.Parts = append(out.Parts, routing.Assignment{Instance: p.Instance, Segments: p.Consuming, Consuming: p.Consuming, Replicated: p.Replicated})
 		}
 	}
 	return out
@@ -197,7 +197,7 @@ func (l *leafRun) part(ctx *fn.Context, st *clusterview.State, p routing.Assignm
 		if parts, st, stop = l.failover(ctx, p, tried, a.err); stop != nil {
 			return stop
 		}
-		l.r.s.fleet.Again(peers.AfterFailure)
+		l.r.s.fleet.RecordRetry(peers.AfterFailure)
 		switch len(parts) {
 		case 0:
 			return l.empty()
@@ -238,7 +238,7 @@ const retryBackoff = 200 * time.Millisecond
 // dropped if partial results are allowed; otherwise failover waits before a retry.
 func (l *leafRun) failover(ctx *fn.Context, p routing.Assignment, tried []string, cause error) ([]routing.Assignment, *clusterview.State, error) {
 	st := l.r.s.view.State()
-	if p.Private && len(p.Segments) == 0 {
+	if p.Uncommitted && len(p.Segments) == 0 {
 		return l.failoverOwnWrites(st, tried, cause)
 	}
 	parts, missing, gone := l.place(st, p, tried)
@@ -314,7 +314,7 @@ func (l *leafRun) fragment(ctx *fn.Context, st *clusterview.State, p *routing.As
 	f.Fence.Index, f.Fence.Dead, f.Snapshot = l.src.index, l.src.dead, l.src.cut
 	f.EncodeSides = l.encoder(p)
 	own := l.ownWrites()
-	if p.Private {
+	if p.Uncommitted {
 		f.Private = ownBlocks(own.Blocks)
 	}
 	for _, d := range own.Dead {

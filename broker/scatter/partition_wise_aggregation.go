@@ -58,7 +58,7 @@ func (l *leafRun) groupPartitioning(route *routing.Route) *groupPartitioning {
 func (s *Scatter) groupPartitioning(src *tableSource, leaf *plan.Leaf, parts []routing.Assignment) *groupPartitioning {
 	rows := int64(0)
 	for i := range parts {
-		if parts[i].Private || len(parts[i].Consuming) > 0 {
+		if parts[i].Uncommitted || len(parts[i].Consuming) > 0 {
 			return nil
 		}
 		rows += parts[i].Rows

@@ -22,12 +22,12 @@ func (r *runner) execute(ctx context.Context, srv Server, f *plan.Fragment, emit
 	if tab == nil || f.Leaf == nil {
 		return srv.Execute(ctx, r.opt.QueryID, f, emit)
 	}
-	place := metering.PlaceOf(f.Leaf.Table)
+	place := metering.TableRefOf(f.Leaf.Table)
 	charge := func(st *stats.Leaf) {
 		tab.Charge(place, resource.Cost{
-			resource.CPU:      st.Work.Seconds(),
-			resource.Values:   float64(st.EntriesScannedInFilter + st.EntriesScannedPostFilter),
-			resource.Answered: float64(st.AnswerBytes),
+			resource.CPU:           st.Work.Seconds(),
+			resource.Values:        float64(st.EntriesScannedInFilter + st.EntriesScannedPostFilter),
+			resource.ResponseBytes: float64(st.AnswerBytes),
 		})
 	}
 	if far, ok := srv.(*remote); ok {

@@ -31,14 +31,14 @@ func TestLosingAttemptsAreCharged(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		rules, budgets := &resource.Rules{Quotas: []*resource.Quota{q}}, &resource.Budgets{Now: func() time.Time { return time.Unix(0, 0) }}
+		rules, budgets := &resource.Rules{Quotas: []*resource.Quota{q}}, &resource.QuotaLimiter{Now: func() time.Time { return time.Unix(0, 0) }}
 		for g.servers["a"].calls.Load() == 0 {
-			if got, _, err := g.run(t.Context(), leaf.Options{Tab: budgets.Open(rules, resource.Payer{User: "u"})}); err != nil || got != all {
+			if got, _, err := g.run(t.Context(), leaf.Options{Tab: budgets.Open(rules, resource.Principal{User: "u"})}); err != nil || got != all {
 				t.Fatalf("got %q, %v", got, err)
 			}
 		}
 		synctest.Wait()
-		if got := budgets.Standings(rules); len(got) != 1 || got[0].Left != 93 {
+		if got := budgets.Statuses(rules); len(got) != 1 || got[0].Left != 93 {
 			t.Errorf("%+v", got)
 		}
 	})

@@ -41,7 +41,7 @@ func TestReadWatermarks(t *testing.T) {
 		f(100, "[{0 0}]")
 		f(150, "[{0 100}]")
 		g.servers["a"].setPing(func(context.Context) error { return errors.New("gone") })
-		g.sc.fleet.Peer("a").Doubt()
+		g.sc.fleet.Peer("a").StartProbe()
 		f(120, "[{0 150}]") // the end of a stream that lost rows
 		f(130, "[{0 120}]")
 		f(130, "[{0 130}]")

@@ -108,7 +108,7 @@ func TestReceiverErrorsArePassedOn(t *testing.T) {
 		if !errors.Is(err, gone) || sqlerr.Code(err) == sqlerr.ConnectionFailure {
 			t.Errorf("error %v", err)
 		}
-		if g.sc.fleet.Health().Grade("a") != routing.Good {
+		if g.sc.fleet.Health().Rank("a") != routing.Good {
 			t.Error("the server is suspected")
 		}
 	})

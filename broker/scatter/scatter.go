@@ -91,7 +91,7 @@ func (s *Scatter) DisableHedging() { s.fleet.DisableHedging() }
 func (s *Scatter) ShareQuotas(brokers func() int) { s.quotas.brokers = brokers }
 
 // SetMeter enables per-table query counts. It must be called before the first query.
-func (s *Scatter) CountBy(m *metering.Meter) { s.meter = m }
+func (s *Scatter) SetMeter(m *metering.Meter) { s.meter = m }
 
 // Eager disables the size thresholds of partition-wise aggregation, for tests. It must be called
 // before the first query.
@@ -103,7 +103,7 @@ func (s *Scatter) Close() { s.fleet.Close() }
 // Peers returns the health and latency of each server.
 func (s *Scatter) Peers() []peers.State {
 	st := s.view.State()
-	s.fleet.Keep(func(id string) bool { return st.Instances[id] != nil })
+	s.fleet.Retain(func(id string) bool { return st.Instances[id] != nil })
 	for id, inst := range st.Instances {
 		if inst.Role == pb.Role_ROLE_SERVER {
 			s.fleet.Peer(id)
@@ -112,7 +112,7 @@ func (s *Scatter) Peers() []peers.State {
 	h := s.fleet.Health()
 	out := s.fleet.States()
 	for i := range out {
-		out[i].Grade = h.Of(st.Instances[out[i].Instance])
+		out[i].Rank = h.Of(st.Instances[out[i].Instance])
 	}
 	return out
 }
@@ -142,9 +142,9 @@ func (s *Scatter) NewRunner(o leaf.Options) leaf.Runner {
 	r := &runner{s: s, opt: o, reading: o.Reading}
 	r.charged = r.chargedBuf[:0]
 	if r.reading == nil {
-		r.reading = &snapshot.Reading{}
+		r.reading = &snapshot.Tracker{}
 	}
-	r.reading.Again()
+	r.reading.ResetIfStale()
 	return r
 }
 
@@ -154,7 +154,7 @@ type runner struct {
 	opt leaf.Options
 	// reading tracks the table versions read so far. The statements of a repeatable-read
 	// transaction share it.
-	reading *snapshot.Reading
+	reading *snapshot.Tracker
 	// repeated lists the tables that several leaves read. Those leaves must see the same rows.
 	repeated []uint32
 	// done, if not nil, receives the statistics of build sides that servers exchange.
@@ -222,7 +222,7 @@ func (r *runner) Rows(leaf *plan.Leaf) (rows int64) {
 // FragmentVersion implements leaf.Runner.
 func (r *runner) FragmentVersion(tables []uint32) uint32 {
 	version := fragcodec.FragmentVersion
-	for _, instance := range r.s.router.Asked(r.pinned(), tables) {
+	for _, instance := range r.s.router.Servers(r.pinned(), tables) {
 		srv, err := r.s.servers.Server(r.pinned(), instance)
 		if old, ok := srv.(*remote); ok && err == nil {
 			version = min(version, fragcodec.CommonFragment(old.inst.FragmentVersion))
@@ -309,7 +309,7 @@ func (r *runner) attempt(ctx *fn.Context, st *clusterview.State, half bool, make
 // disabled or a required catch-up has failed.
 func (r *runner) admit(t *schema.Table) error {
 	r.pinned()
-	if err := r.reading.Behind(); err != nil {
+	if err := r.reading.CatchUpError(); err != nil {
 		return err
 	}
 	if err := r.checkEnabled(t); err != nil {
@@ -319,11 +319,11 @@ func (r *runner) admit(t *schema.Table) error {
 	defer r.mu.Unlock()
 	r.readNonTemporal = r.readNonTemporal || t.Temporal() == nil
 	if !slices.Contains(r.charged, t.Name) {
-		if err := r.opt.Tab.Admit(metering.PlaceOf(t)); err != nil {
+		if err := r.opt.Tab.Admit(metering.TableRefOf(t)); err != nil {
 			return err
 		}
 		r.charged = append(r.charged, t.Name)
-		r.s.meter.AddFor(t, resource.Payer{User: r.opt.User, Roles: r.opt.Roles}, &pb.UsageCounts{Queries: 1})
+		r.s.meter.AddFor(t, resource.Principal{User: r.opt.User, Roles: r.opt.Roles}, &pb.UsageCounts{Queries: 1})
 	}
 	if t.Config == nil || t.Config.Quota.QueriesPerSecond == 0 || slices.Contains(r.counted, t.ID) {
 		return nil

@@ -90,17 +90,17 @@ func (r *runner) tableSnapshot(ctx *fn.Context, leaf *plan.Leaf, st *clusterview
 		return at, true, err
 	}
 	id := leaf.Table.ID
-	if r.reading.Whole && !r.opt.Writes.Renames(id) && !r.reading.NoteName(id, leaf.Table.Name, r.s.view.State()) {
+	if r.reading.PinBeforeRead && !r.opt.Writes.Renames(id) && !r.reading.NoteName(id, leaf.Table.Name, r.s.view.State()) {
 		return nil, false, sqlerr.New(sqlerr.SerializationFailure, "could not serialize access due to concurrent replacement of table %q", leaf.Table.Name).
 			WithHint("The transaction might succeed if retried.")
 	}
 	if at := r.reading.Table(id); at != nil {
 		return at, false, nil
 	}
-	if !r.reading.Whole && !slices.Contains(r.repeated, id) {
+	if !r.reading.PinBeforeRead && !slices.Contains(r.repeated, id) {
 		return nil, false, nil
 	}
-	at, err = r.reading.Fix(id, func() (*snapshot.Table, error) { return r.positions(ctx, leaf.Table) })
+	at, err = r.reading.Pin(id, func() (*snapshot.Table, error) { return r.positions(ctx, leaf.Table) })
 	return at, false, err
 }
 
@@ -230,8 +230,8 @@ func (c *snapshotCache) of(router *routing.Router, st *clusterview.State, t *sch
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	p := c.m[key]
-	if p == nil || p.of != now && !p.of.Alike(now) {
-		p = &cachedSnapshot{of: now, table: now.AsOf(at.Index, at.EndsByPartition()), router: router.Beside()}
+	if p == nil || p.of != now && !p.of.SameLayout(now) {
+		p = &cachedSnapshot{of: now, table: now.AsOf(at.Index, at.EndsByPartition()), router: router.Fork()}
 		ends := p.table.Cut
 		if t.Config != nil && t.Config.Replaces() {
 			// Rows in pruned segments still supersede others, so servers need the end of every

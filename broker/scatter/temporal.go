@@ -43,14 +43,14 @@ func (s *Scatter) TableAt(ctx *fn.Context, def *schema.Table, at plan.TimePoint)
 	if err != nil {
 		return def, nil
 	}
-	then, err := t.Then(uint64(commit))
+	then, err := t.DefAtCommit(uint64(commit))
 	if err != nil {
 		return nil, sqlerr.New(sqlerr.InternalError, "could not determine the columns of %s as of commit %d: %w", def.Name, commit, err)
 	}
 	if then == t.Def { // def may include uncommitted DDL
 		return def, nil
 	}
-	return then.Shown(), nil
+	return then.Visible(), nil
 }
 
 // atTimes resolves the time clauses of a temporal leaf, and returns other leaves unchanged. If the
@@ -348,7 +348,7 @@ func (l *leafRun) onSingleServer(route *routing.Route) (*routing.Route, error) {
 		}
 		out.Parts = []routing.Assignment{one}
 	}
-	out.Parts[0].Private = len(own.Blocks) > 0
+	out.Parts[0].Uncommitted = len(own.Blocks) > 0
 	return &out, nil
 }
 
@@ -377,7 +377,7 @@ func (l *leafRun) place(st *clusterview.State, p routing.Assignment, avoid []str
 		return parts, unserved, gone
 	}
 	for i := range parts {
-		parts[i].Private = p.Private
+		parts[i].Uncommitted = p.Uncommitted
 	}
 	return parts, unserved, gone || len(parts) > 1
 }

@@ -41,7 +41,7 @@ func (l *leafRun) withOwnWrites(route *routing.Route) *routing.Route {
 		if servers := l.ownServers(own.Blocks); len(servers) > 0 {
 			first = servers[0]
 		}
-		out.Parts = append(slices.Clip(out.Parts), routing.Assignment{Instance: first, Private: true})
+		out.Parts = append(slices.Clip(out.Parts), routing.Assignment{Instance: first, Uncommitted: true})
 	}
 	return &out
 }
@@ -76,7 +76,7 @@ func rowsMoved(seg *pb.Segment, d *pb.DeadRows) bool {
 		return false
 	}
 	rows, err := api.ParseDead(d.Rows) // Servers report an invalid bitmap.
-	return err == nil && !rows.IsEmpty() && uint64(rows.Maximum()) >= api.Numbers(seg)
+	return err == nil && !rows.IsEmpty() && uint64(rows.Maximum()) >= api.SeqCount(seg)
 }
 
 // checkOwnConflicts fails if the leaf would read commits that conflict with the transaction's writes.
@@ -100,7 +100,7 @@ func ownBlocks(blocks []*pb.WriteBlock) (out []plan.PrivateBlock) {
 func (l *leafRun) failoverOwnWrites(st *clusterview.State, tried []string, cause error) ([]routing.Assignment, *clusterview.State, error) {
 	for _, s := range l.ownServers(l.ownWrites().Blocks) {
 		if !slices.Contains(tried, s) {
-			return []routing.Assignment{{Instance: s, Private: true}}, st, nil
+			return []routing.Assignment{{Instance: s, Uncommitted: true}}, st, nil
 		}
 	}
 	return nil, st, outage(cause)

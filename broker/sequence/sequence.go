@@ -57,14 +57,14 @@ func (d *Cache) get(id uint32) *cachedRange {
 
 // nextValue returns the next value. It allocates a new range, normally twice as large, if the
 // current one is exhausted or the sequence has changed.
-func (d *cachedRange) nextValue(ctx context.Context, def txn.DDLApplier, q *catalog.KnownSequence) (int64, error) {
+func (d *cachedRange) nextValue(ctx context.Context, def txn.DDLApplier, q *catalog.ResolvedSequence) (int64, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.version < q.Object.Version && d.def != nil && *d.def == *q.Sequence { // only renamed
 		d.version = q.Object.Version
 	}
 	if d.next == d.end || d.version < q.Object.Version {
-		count := min(max(2*d.size, minAllocation), maxAllocation, q.Few())
+		count := min(max(2*d.size, minAllocation), maxAllocation, q.MaxPrefetch())
 		count = max(count, min(uint64(q.Cache), maxAllocation))
 		o, err := def.Draw(ctx, q.Object.Id, count)
 		if err != nil {

@@ -72,7 +72,7 @@ type Config struct {
 	// Rules returns the cluster's workload rules. It may be nil.
 	Rules func() *resource.Rules
 	// Budgets tracks quota usage. If it is nil, quotas are not enforced.
-	Budgets *resource.Budgets
+	Budgets *resource.QuotaLimiter
 	// Audit writes the audit log, and AuditEntry reads an entry. Both are nil without an audit log.
 	Audit      *audit.Recorder
 	AuditEntry func(ctx context.Context, seq uint64) (*audit.Line, error)
@@ -134,7 +134,7 @@ func New(cfg Config) *Engine {
 	e.services = &stmt.Services{
 		Statistics: cfg.Statistics, NewRunner: cfg.NewRunner, TableAt: cfg.TableAt, Files: cfg.Files,
 		KnowsStreamProperty: cfg.KnowsStreamProperty, CatchUp: cfg.CatchUp, Spill: cfg.Spill, Rules: cfg.Rules,
-		Gate: resource.NewGate(), Now: cfg.Now, PlanSeconds: e.metrics.plan,
+		Gate: resource.NewAdmissionQueue(), Now: cfg.Now, PlanSeconds: e.metrics.plan,
 	}
 	return e
 }

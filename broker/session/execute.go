@@ -316,7 +316,7 @@ func (s *Session) discard(d *pg.DiscardStmt) (string, error) {
 }
 
 // openQuotaCharge returns the quota charge of a statement, or nil if no quota applies.
-func (s *Session) openQuotaCharge() *resource.Tab {
+func (s *Session) openQuotaCharge() *resource.QuotaCharge {
 	rules := s.eng.cfg.Rules()
 	if rules == nil || len(rules.Quotas) == 0 || s.eng.cfg.Budgets == nil {
 		return nil

@@ -74,7 +74,7 @@ func (s *Session) beginPlanning(ctx context.Context, text string) (_ context.Con
 		memory.Close()
 		s.eng.end(s, q)
 	}
-	if err := memory.Take(int64(len(text)) * treeFactor); err != nil {
+	if err := memory.Reserve(int64(len(text)) * treeFactor); err != nil {
 		done()
 		return nil, nil, err
 	}

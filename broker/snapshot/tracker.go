@@ -10,10 +10,10 @@ import (
 
 // Tracker builds the snapshot of a statement or transaction. It pins each table at its first read,
 // so that later reads see the same rows. It is safe for concurrent use.
-type Reading struct {
+type Tracker struct {
 	// PinBeforeRead pins each table before it is read rather than afterward, so that partial and
 	// concurrent reads are also repeatable.
-	Whole bool
+	PinBeforeRead bool
 
 	mu         sync.Mutex // guards the fields below
 	state      *clusterview.State
@@ -25,7 +25,7 @@ type Reading struct {
 
 // State returns the pinned cluster state, calling now on first use. An error from now means that
 // the state may be stale, and is returned by CatchUpError.
-func (r *Reading) State(now func() (*clusterview.State, error)) *clusterview.State {
+func (r *Tracker) State(now func() (*clusterview.State, error)) *clusterview.State {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.state == nil {
@@ -36,7 +36,7 @@ func (r *Reading) State(now func() (*clusterview.State, error)) *clusterview.Sta
 
 // Version returns the log index at which the state was fixed, and how many rows SQL had committed
 // to a table by then. ok is false if the state is not fixed yet.
-func (r *Reading) Version(table uint32) (index, written uint64, ok bool) {
+func (r *Tracker) Version(table uint32) (index, written uint64, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.state == nil {
@@ -46,14 +46,14 @@ func (r *Reading) Version(table uint32) (index, written uint64, ok bool) {
 }
 
 // CatchUpError returns the error that occurred when the state was pinned.
-func (r *Reading) Behind() error {
+func (r *Tracker) CatchUpError() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.catchUpErr
 }
 
 // ResetIfStale unpins the state if pinning reported an error, so that the next statement retries.
-func (r *Reading) Again() {
+func (r *Tracker) ResetIfStale() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.catchUpErr != nil {
@@ -62,14 +62,14 @@ func (r *Reading) Again() {
 }
 
 // Table returns the pinned version of a table, or nil.
-func (r *Reading) Table(id uint32) *Table {
+func (r *Tracker) Table(id uint32) *Table {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.tables[id]
 }
 
 // Note pins a table at t, unless it is already pinned.
-func (r *Reading) Note(t *Table) {
+func (r *Tracker) Note(t *Table) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.tables[t.ID] != nil {
@@ -83,7 +83,7 @@ func (r *Reading) Note(t *Table) {
 
 // NoteName records the name by which a table is read. It returns false if the name referred to
 // another table earlier, which no longer has that name in the state now.
-func (r *Reading) NoteName(id uint32, name string, now *clusterview.State) bool {
+func (r *Tracker) NoteName(id uint32, name string, now *clusterview.State) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for other, earlier := range r.names {
@@ -100,7 +100,7 @@ func (r *Reading) NoteName(id uint32, name string, now *clusterview.State) bool 
 }
 
 // Name returns the name by which a table was first read, or "" if none was recorded.
-func (r *Reading) Name(id uint32) string {
+func (r *Tracker) Name(id uint32) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.names[id]
@@ -108,7 +108,7 @@ func (r *Reading) Name(id uint32) string {
 
 // Pin returns the pinned version of a table, calling find if there is none. Concurrent calls for
 // the same table wait for the first.
-func (r *Reading) Fix(id uint32, find func() (*Table, error)) (*Table, error) {
+func (r *Tracker) Pin(id uint32, find func() (*Table, error)) (*Table, error) {
 	r.mu.Lock()
 	if r.pinning == nil {
 		r.pinning = map[uint32]*sync.Mutex{}
@@ -132,7 +132,7 @@ func (r *Reading) Fix(id uint32, find func() (*Table, error)) (*Table, error) {
 }
 
 // Snapshot returns the tables pinned so far, or nil if there are none.
-func (r *Reading) Snapshot() *Snapshot {
+func (r *Tracker) Snapshot() *Snapshot {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.tables) == 0 || r.state == nil {

@@ -87,7 +87,7 @@ type Services struct {
 	Rules               func() *resource.Rules
 	Now                 func() time.Time
 
-	Gate        *resource.Gate // admission queue
+	Gate        *resource.AdmissionQueue // admission queue
 	PlanSeconds interface{ Observe(float64) }
 	Constraints TableCache // compiled constraints; used by package constraint
 }

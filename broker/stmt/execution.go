@@ -32,7 +32,7 @@ type Execution struct {
 	Stop    context.CancelFunc // cancels Ctx
 	FnCtx   *fn.Context
 	Memory  *resource.Account
-	Charge  *resource.Tab
+	Charge  *resource.QuotaCharge
 	// FetchTimer cancels a paused statement if one fetch exceeds FetchTimeout. It is nil without a timeout.
 	FetchTimer   *time.Timer
 	FetchTimeout time.Duration

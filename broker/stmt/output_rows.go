@@ -16,7 +16,7 @@ const OutputBatchBytes = 4 << 20
 type outputRows struct {
 	rel.Rows
 	ctx    *fn.Context
-	memory resource.Share
+	memory resource.Reservation
 	batch  *column.Batch // the input batch that is being split, or nil
 	next   int           // the first row of batch that has not been returned
 }

@@ -158,7 +158,7 @@ func (env *Env) RunQuery(ctx context.Context, r *Execution, p *Prepared, params 
 	if p.locking != nil {
 		r.Rows = &lockingRows{r.Rows, r, p.locking}
 	}
-	r.Rows = &outputRows{Rows: r.Rows, ctx: r.FnCtx, memory: resource.Share{Account: r.Memory}}
+	r.Rows = &outputRows{Rows: r.Rows, ctx: r.FnCtx, memory: resource.Reservation{Account: r.Memory}}
 	return nil
 }
 
@@ -175,7 +175,7 @@ func (env *Env) OpenRunner(r *Execution, trace bool) leaf.Runner {
 
 // OpenRunnerAt is like OpenRunner with an explicit named or shared snapshot. With neither, the
 // runner reads the latest data.
-func (env *Env) OpenRunnerAt(r *Execution, trace bool, name string, reading *snapshot.Reading) leaf.Runner {
+func (env *Env) OpenRunnerAt(r *Execution, trace bool, name string, reading *snapshot.Tracker) leaf.Runner {
 	k, writes := env.Settings.Parsed(), env.Txn.VisibleWrites(reading)
 	return env.NewRunner(leaf.Options{
 		QueryID: r.Running.ID, User: env.Authz.User, AllowPartial: k.AllowPartial && !r.Prepared.IsWrite() && r.Prepared.Kind != KindDDL && !r.Prepared.policyReads(),

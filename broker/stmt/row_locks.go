@@ -248,7 +248,7 @@ func (h *lockingRows) lock(t lockedTable, segments, numbers *column.Vector) erro
 	}
 	var rows []locks.Rows
 	for segment, numbers := range batch[t.ID].BySegment {
-		if !strings.HasPrefix(segment, api.PrivateSegment("")) { // other sessions cannot see these
+		if !strings.HasPrefix(segment, api.UncommittedSegment("")) { // other sessions cannot see these
 			rows = append(rows, locks.Rows{Table: t.ID, Segment: segment, Mode: t.mode, Numbers: numbers})
 		}
 	}

@@ -128,7 +128,7 @@ func DDLError(err error, whenTaken string) error {
 	codes := map[int]string{
 		http.StatusBadRequest: sqlerr.InvalidParameter, http.StatusNotFound: sqlerr.UndefinedTable, http.StatusConflict: whenTaken,
 		http.StatusUnprocessableEntity: sqlerr.FeatureNotSupported, http.StatusServiceUnavailable: sqlerr.CannotConnectNow,
-		api.StillReferred: ddl.DependentObjects, api.NoKeyThere: ddl.InvalidForeignKey, api.Forgotten: sqlerr.PastForgotten,
+		api.CodeKeyReferenced: ddl.DependentObjects, api.CodeNoUniqueKey: ddl.InvalidForeignKey, api.CodeHistoryExpired: sqlerr.PastForgotten,
 	}
 	code := codes[e.Code]
 	if code == "" {

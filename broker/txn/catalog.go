@@ -59,7 +59,7 @@ func (tx *Txn) SharedVersion() uint64 {
 
 // UncommittedSequence returns the object in the command that creates q in this transaction, or nil
 // if q is committed. Until the commit, that object counts the allocated values.
-func (tx *Txn) UncommittedSequence(q *catalog.KnownSequence) *pb.SQLObject {
+func (tx *Txn) UncommittedSequence(q *catalog.ResolvedSequence) *pb.SQLObject {
 	for i := range tx.Writes.changes {
 		put := tx.Writes.changes[i].Command.GetPutObject()
 		if put != nil && put.ExpectedVersion == 0 && put.Object.Id == q.Object.Id {

@@ -14,18 +14,18 @@ import (
 // REPEATABLE READ and SERIALIZABLE, all statements share one. A paused statement gets its own at
 // the start, so that last_snapshot is known with the first rows and another session can resume the
 // read.
-func (tx *Txn) ReadSnapshot(paused bool) *snapshot.Reading {
+func (tx *Txn) ReadSnapshot(paused bool) *snapshot.Tracker {
 	switch {
 	case tx.View != nil:
 		return tx.View.reading
 	case tx.Repeatable():
 	case paused:
-		return &snapshot.Reading{Whole: true}
+		return &snapshot.Tracker{PinBeforeRead: true}
 	default:
 		return nil
 	}
 	if tx.Snapshot == nil {
-		tx.Snapshot, tx.snapshotHead = &snapshot.Reading{Whole: true}, tx.Head()
+		tx.Snapshot, tx.snapshotHead = &snapshot.Tracker{PinBeforeRead: true}, tx.Head()
 	}
 	return tx.Snapshot
 }
@@ -96,7 +96,7 @@ func (tx *Txn) ReadsSnapshot() bool {
 }
 
 // VisibleWrites returns the transaction's writes that a query with the given snapshot sees.
-func (tx *Txn) VisibleWrites(reading *snapshot.Reading) *WriteSet {
+func (tx *Txn) VisibleWrites(reading *snapshot.Tracker) *WriteSet {
 	if v := tx.View; v != nil && reading == v.reading {
 		return &v.writes
 	}
@@ -106,7 +106,7 @@ func (tx *Txn) VisibleWrites(reading *snapshot.Reading) *WriteSet {
 // statementView is the snapshot that all parts of a statement with data-modifying CTEs share.
 type statementView struct {
 	writes   WriteSet // the transaction's writes before the statement
-	reading  *snapshot.Reading
+	reading  *snapshot.Tracker
 	head     uint64 // lower bound of the latest temporal commit in the snapshot
 	modified map[uint32]*RowSet
 }
@@ -116,7 +116,7 @@ type statementView struct {
 func (tx *Txn) PinStatementView() (back func()) {
 	v := &statementView{writes: WriteSet{slices.Clip(tx.Writes.changes)}, reading: tx.ReadSnapshot(false), modified: map[uint32]*RowSet{}}
 	if v.reading == nil {
-		v.reading = &snapshot.Reading{Whole: true}
+		v.reading = &snapshot.Tracker{PinBeforeRead: true}
 	}
 	v.head = tx.BaseCommit()
 	tx.View = v

@@ -59,7 +59,7 @@ type current struct {
 	inAtomic bool
 	// Snapshot is shared by the statements of a REPEATABLE READ or SERIALIZABLE transaction, and is
 	// otherwise nil. snapshotHead is the latest temporal commit when it was taken.
-	Snapshot     *snapshot.Reading
+	Snapshot     *snapshot.Tracker
 	snapshotHead uint64
 	// keyReads are the tables in which a serializable transaction has found a unique key.
 	keyReads     []*pb.TableRead

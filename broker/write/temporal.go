@@ -18,7 +18,7 @@ import (
 
 // withOp appends the hidden operation column, set to OpPut, to temporal rows that lack it.
 func withOp(t *schema.Table, rows *column.Batch) *column.Batch {
-	if t.Config.Temporal == nil || len(rows.Cols) > len(t.Shown().Schema.Fields) {
+	if t.Config.Temporal == nil || len(rows.Cols) > len(t.Visible().Schema.Fields) {
 		return rows
 	}
 	op := column.NewConst(column.IntValue(schema.Int32, int64(schema.OpPut)), rows.N)
@@ -66,7 +66,7 @@ func (w *Writer) TableThen(id uint32, commit uint64) (*schema.Table, error) {
 	if t == nil {
 		return nil, sqlerr.New(sqlerr.UndefinedTable, "table %d was concurrently dropped", id)
 	}
-	return t.Then(commit)
+	return t.DefAtCommit(commit)
 }
 
 // Horizons implements txn.HistoryPruner.

@@ -121,7 +121,7 @@ func (w *Writer) Stage(ctx context.Context, t *schema.Table, rows *column.Batch,
 			return nil, err
 		}
 	}
-	if len(data) <= min(carry, api.SmallBlock) && w.inline.hasCapacity(w.view.State(), t.ID) {
+	if len(data) <= min(carry, api.MaxInlineBlockBytes) && w.inline.hasCapacity(w.view.State(), t.ID) {
 		b.Data = bytes.Clone(data)
 		return b, nil
 	}
@@ -271,17 +271,17 @@ func controllerError(err error) error {
 		return unknown(err)
 	}
 	switch e.Code {
-	case api.HeadMoved:
+	case api.CodeHeadMoved:
 		return sqlerr.New(sqlerr.HeadMoved, "%w", err).WithHint("Review the newer commits in system.commits, and retry the transaction.")
-	case api.TokenReused:
+	case api.CodeTokenReused:
 		return sqlerr.New(sqlerr.TokenReused, "%w", err).WithHint("Use a unique token for each commit. Reuse a token only to retry a commit with the same rows.")
-	case api.Forgotten:
+	case api.CodeHistoryExpired:
 		return sqlerr.New(sqlerr.PastForgotten, "%w", err).WithHint("Versions retained by a tag or a hold can still be queried.")
 	case http.StatusNotFound:
 		return sqlerr.New(sqlerr.UndefinedTable, "%w", err)
-	case api.StillReferred:
+	case api.CodeKeyReferenced:
 		return sqlerr.New("2BP01", "%w", err)
-	case api.NoKeyThere:
+	case api.CodeNoUniqueKey:
 		return sqlerr.New("42830", "%w", err)
 	case http.StatusConflict, http.StatusPreconditionFailed:
 		return sqlerr.New(sqlerr.SerializationFailure, "could not serialize access: %w", err).WithHint("The transaction might succeed if retried.")

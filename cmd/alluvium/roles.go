@@ -117,7 +117,7 @@ func (f *roleFlags) run(cmd *cobra.Command, start func(context.Context, node.Con
 	}
 	log := f.cfg.Logger
 	f.cfg.Flags = settings.Dump(cmd.Flags())
-	f.cfg.CommandLine = settings.Shown(os.Args, cmd.Flags())
+	f.cfg.CommandLine = settings.RedactArgs(os.Args, cmd.Flags())
 	n, err := start(cmd.Context(), f.cfg)
 	if err != nil {
 		return err

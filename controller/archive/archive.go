@@ -43,7 +43,7 @@ const (
 
 // ErrArchiveAhead is returned when the archive is newer than the Raft log, for example because a
 // copy of the data directory is running under the same cluster ID.
-var ErrOther = errors.New("the deep store has a newer cluster state than the controllers")
+var ErrArchiveAhead = errors.New("the deep store has a newer cluster state than the controllers")
 
 // object is one file of the archive.
 type object struct {

@@ -29,7 +29,7 @@ type history struct {
 // Commands implements Log.
 func (h *history) Commands(after, to uint64, f func(uint64, []byte) error) error {
 	if after < h.floor {
-		return ErrGone
+		return ErrCompacted
 	}
 	for i := after + 1; i <= to; i++ {
 		if raw := h.log[i]; raw != nil {
@@ -147,7 +147,7 @@ func TestArchiveRestoresState(t *testing.T) {
 		checkSealed(t, inner)
 		older := &history{st: state.New(), log: map[uint64][]byte{}}
 		older.apply(t, &pb.Command{Body: &pb.Command_Bootstrap{Bootstrap: &pb.Bootstrap{ClusterId: "c1"}}})
-		if err := NewWriter(inner, "c1", "k", vfs.OS, t.TempDir()).Write(ctx, older.st, older.time(), older); !errors.Is(err, ErrOther) {
+		if err := NewWriter(inner, "c1", "k", vfs.OS, t.TempDir()).Write(ctx, older.st, older.time(), older); !errors.Is(err, ErrArchiveAhead) {
 			t.Errorf("an older state: %v", err)
 		}
 	}

@@ -139,7 +139,7 @@ func (g *Guard) refresh(ctx context.Context, own string) error {
 
 // needs reports whether the cluster with the state st refers to an object or owns its directory.
 func needs(st *state.State, key string) bool {
-	if st.Lent(key) || slices.Contains(strings.Split(key, "/"), st.ClusterID) {
+	if st.FileShared(key) || slices.Contains(strings.Split(key, "/"), st.ClusterID) {
 		return true
 	}
 	isKey := func(uri string) bool { return strings.HasSuffix("/"+uri, "/"+key) }

@@ -18,7 +18,7 @@ import (
 )
 
 // ErrCompacted is returned by a Log that no longer has the requested commands.
-var ErrGone = errors.New("the requested entries are no longer in the log")
+var ErrCompacted = errors.New("the requested entries are no longer in the log")
 
 // Log is the Writer's view of the Raft log. Commands visits the commands in (after, to] in order.
 type Log interface {
@@ -90,7 +90,7 @@ func (w *Writer) Write(ctx context.Context, st *state.State, at time.Time, log L
 		return w.snapshot(ctx, st, at, log, retainedSnapshots)
 	}
 	err := w.journal(ctx, st, at, log)
-	if errors.Is(err, ErrGone) {
+	if errors.Is(err, ErrCompacted) {
 		return w.snapshot(ctx, st, at, log, retainedSnapshots)
 	}
 	return err
@@ -114,7 +114,7 @@ func (w *Writer) loadPosition(ctx context.Context, index uint64) error {
 		return err
 	}
 	if n := len(objects); n > 0 && objects[n-1].to > index {
-		return fmt.Errorf("%w (the deep store is at log index %d, this controller at %d): this data directory is out of date, or another controller is running on a copy of it", ErrOther, objects[n-1].to, index)
+		return fmt.Errorf("%w (the deep store is at log index %d, this controller at %d): this data directory is out of date, or another controller is running on a copy of it", ErrArchiveAhead, objects[n-1].to, index)
 	}
 	links, reached := chain(objects)
 	w.reached, w.snapshotBytes, w.journalBytes, w.count = reached, 0, 0, 0

@@ -17,11 +17,11 @@ func TestNewSegmentsAreBalanced(t *testing.T) {
 	for i := range uint32(7) {
 		segs = append(segs, &pb.Segment{Partition: i, Status: pb.SegmentStatus_SEGMENT_CONSUMING})
 	}
-	if got := fmt.Sprint(c.survey().Fresh(c.rules(), segs, 0)); got != "[[a] [b] [c] [a] [b] [c] [a]]" {
+	if got := fmt.Sprint(c.survey().PlaceNew(c.rules(), segs, 0)); got != "[[a] [b] [c] [a] [b] [c] [a]]" {
 		t.Errorf("servers of new partitions: %s", got)
 	}
 	c = newCluster(t, realtime(`,"segmentsConfig":{"replication":2}`), "a/x", "b/x", "c/x", "d/y")
-	if got := fmt.Sprint(c.survey().Fresh(c.rules(), segs[:3], 0)); got != "[[a d] [b d] [c d]]" {
+	if got := fmt.Sprint(c.survey().PlaceNew(c.rules(), segs[:3], 0)); got != "[[a d] [b d] [c d]]" {
 		t.Errorf("copies share a pool: %s", got)
 	}
 }
@@ -130,7 +130,7 @@ func TestMovesAreMadeBeforeTheyBreak(t *testing.T) {
 	if c.settle(seg()) != nil || fmt.Sprint(c.survey().Waiting(seg())) != "[c]" {
 		t.Error("b goes before c serves")
 	}
-	if a := c.survey().Unit(c.rules(), seg()).GiveUp(); len(a) != 1 || fmt.Sprint(a[0].Replicas, a[0].Leaving) != "[a b] []" {
+	if a := c.survey().Unit(c.rules(), seg()).AbortMove(); len(a) != 1 || fmt.Sprint(a[0].Replicas, a[0].Leaving) != "[a b] []" {
 		t.Errorf("taken back: %v", a)
 	}
 	c.gone["c"] = true // the target is lost, so b is retained
@@ -156,22 +156,22 @@ func TestReplicaGroups(t *testing.T) {
 		}
 		return strings.Join(out, " ")
 	}
-	parts, err := Divide(c.survey(), class, nil)
+	parts, err := PartitionInstances(c.survey(), class, nil)
 	if err != nil || show(parts) != "a c b d" {
 		t.Fatalf("groups %s, %v", show(parts), err)
 	}
 	c.apply(&pb.Command{Body: &pb.Command_DivideInstances{DivideInstances: &pb.DivideInstances{TableId: c.id, Partitions: []*pb.InstancePartitions{parts}}}})
 	segs := []*pb.Segment{{Partition: 0}, {Partition: 1}, {Partition: 2}, {Partition: 3}}
-	if got := fmt.Sprint(c.survey().Fresh(c.rules(), segs, 0)); got != "[[a c] [b d] [a c] [b d]]" {
+	if got := fmt.Sprint(c.survey().PlaceNew(c.rules(), segs, 0)); got != "[[a c] [b d] [a c] [b d]]" {
 		t.Errorf("partitions lie on %s", got)
 	}
 	c.join("e/x")
 	c.gone["a"] = true
-	if parts, err = Divide(c.survey(), class, parts); err != nil || show(parts) != "e c b d" {
+	if parts, err = PartitionInstances(c.survey(), class, parts); err != nil || show(parts) != "e c b d" {
 		t.Errorf("e does not take the place of a: %s, %v", show(parts), err)
 	}
 	c.gone["c"], c.gone["d"], c.gone["e"] = true, true, true
-	if _, err = Divide(c.survey(), class, parts); err == nil {
+	if _, err = PartitionInstances(c.survey(), class, parts); err == nil {
 		t.Error("a group without servers is no error")
 	}
 }
@@ -235,7 +235,7 @@ func TestFullDisks(t *testing.T) {
 func TestTags(t *testing.T) {
 	f := func(want bool, in *pb.Instance, tag string) {
 		t.Helper()
-		if got := Carries(in, tag); got != want {
+		if got := HasTag(in, tag); got != want {
 			t.Errorf("%v carries %s: %v", in, tag, got)
 		}
 	}

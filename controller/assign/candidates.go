@@ -24,7 +24,7 @@ func (c *Cluster) candidatesFor(class *Class, replication int, partition uint32)
 	}
 	parts := class.parts
 	if parts == nil && class.Clustered() {
-		parts, _ = Divide(c, class, nil) // Rules.Check reports this error
+		parts, _ = PartitionInstances(c, class, nil) // Rules.Check reports this error
 	}
 	if parts != nil {
 		s.byGroups(c, parts, partition)

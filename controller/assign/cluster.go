@@ -99,7 +99,7 @@ func (c *Cluster) up(id string) bool {
 
 // HasSuspectServers reports whether a server is unresponsive but not yet lost. A plan made now
 // would soon be obsolete.
-func (c *Cluster) Unsure() bool {
+func (c *Cluster) HasSuspectServers() bool {
 	return slices.ContainsFunc(c.servers, func(s server) bool { return !s.alive && !s.gone && !s.draining })
 }
 
@@ -123,10 +123,10 @@ func (c *Cluster) serves(seg *pb.Segment, id string) bool {
 }
 
 // CountTagged returns the number of servers with the tag that are neither lost nor draining.
-func (c *Cluster) Carrying(tag string) int {
+func (c *Cluster) CountTagged(tag string) int {
 	n := 0
 	for i := range c.servers {
-		if s := &c.servers[i]; !s.draining && !s.gone && Carries(s.in, tag) {
+		if s := &c.servers[i]; !s.draining && !s.gone && HasTag(s.in, tag) {
 			n++
 		}
 	}

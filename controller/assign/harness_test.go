@@ -121,7 +121,7 @@ func (c *cluster) assign(list ...*pb.Assignment) {
 }
 
 func (c *cluster) settle(seg *pb.Segment) []*pb.Assignment {
-	return c.survey().Unit(c.rules(), seg).Settle()
+	return c.survey().Unit(c.rules(), seg).FinishMove()
 }
 
 // execute runs the moves of a plan to completion.

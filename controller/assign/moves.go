@@ -24,7 +24,7 @@ func (c *Cluster) Begin(r *Rules, m *Move) []*pb.Assignment {
 // FinishMove returns the assignments that drop the leaving replicas once all others serve, or nil
 // while they are still needed. If the replication factor has grown since the move began, leaving
 // replicas are retained instead.
-func (u *Unit) Settle() []*pb.Assignment {
+func (u *Unit) FinishMove() []*pb.Assignment {
 	seg, c := u.lead, u.c
 	if len(seg.Leaving) == 0 {
 		return nil
@@ -94,7 +94,7 @@ func (c *Cluster) Waiting(seg *pb.Segment) (added []string) {
 // AbortMove returns the assignments that roll a move back: leaving replicas stay, and new replicas
 // that do not serve yet are dropped. It returns nil if there is nothing to drop or only lost
 // servers would remain.
-func (u *Unit) GiveUp() []*pb.Assignment {
+func (u *Unit) AbortMove() []*pb.Assignment {
 	seg := u.lead
 	if len(seg.Leaving) == 0 {
 		return nil
@@ -115,7 +115,7 @@ func (u *Unit) GiveUp() []*pb.Assignment {
 
 // PlaceNew returns the servers for each of a table's new segments. A segment of a colocated
 // partition gets the servers of that partition.
-func (c *Cluster) Fresh(r *Rules, segments []*pb.Segment, now int64) [][]string {
+func (c *Cluster) PlaceNew(r *Rules, segments []*pb.Segment, now int64) [][]string {
 	out := make([][]string, 0, len(segments))
 	groups := map[groupKey]*group{}
 	for _, seg := range segments {

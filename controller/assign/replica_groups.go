@@ -12,7 +12,7 @@ import (
 // PartitionInstances assigns the servers of a class to replica groups, and the servers of each
 // group to partitions. To minimize data movement, servers keep their slots in old and a replacement
 // inherits the slot of a lost server. It fails if there are too few servers.
-func Divide(c *Cluster, class *Class, old *pb.InstancePartitions) (*pb.InstancePartitions, error) {
+func PartitionInstances(c *Cluster, class *Class, old *pb.InstancePartitions) (*pb.InstancePartitions, error) {
 	if old.GetFixed() {
 		return old, nil
 	}
@@ -38,13 +38,13 @@ func Divide(c *Cluster, class *Class, old *pb.InstancePartitions) (*pb.InstanceP
 
 // ChangedPartitions returns the instance partitions that differ from the table's stored ones. It
 // skips classes that have too few servers.
-func (r *Rules) Divided(c *Cluster) []*pb.InstancePartitions {
+func (r *Rules) ChangedPartitions(c *Cluster) []*pb.InstancePartitions {
 	var out []*pb.InstancePartitions
 	for i := range r.Classes {
 		class := &r.Classes[i]
 		switch {
 		case class.Clustered():
-			if next, err := Divide(c, class, class.parts); err == nil && !proto.Equal(next, class.parts) {
+			if next, err := PartitionInstances(c, class, class.parts); err == nil && !proto.Equal(next, class.parts) {
 				out = append(out, next)
 			}
 		case class.parts != nil && !class.parts.Fixed: // the config no longer has replica groups
@@ -68,7 +68,7 @@ func (d *groupBuilder) eligible(s *server) bool { return d.c.eligible(d.class, d
 
 // eligible reports whether s may hold segments of a class that uses the given pools.
 func (c *Cluster) eligible(class *Class, pools []string, s *server) bool {
-	return !s.gone && !s.draining && Carries(s.in, class.Tag) && slices.Contains(pools, s.pool)
+	return !s.gone && !s.draining && HasTag(s.in, class.Tag) && slices.Contains(pools, s.pool)
 }
 
 // poolsOf returns the pools that a class uses, by name.
@@ -77,7 +77,7 @@ func (c *Cluster) poolsOf(class *Class) []string {
 	var out []string
 	for i := range c.servers {
 		s := &c.servers[i]
-		if !s.gone && !s.draining && !slices.Contains(out, s.pool) && Carries(s.in, class.Tag) && (len(cfg.Pools) == 0 || slices.Contains(cfg.Pools, s.pool)) {
+		if !s.gone && !s.draining && !slices.Contains(out, s.pool) && HasTag(s.in, class.Tag) && (len(cfg.Pools) == 0 || slices.Contains(cfg.Pools, s.pool)) {
 			out = append(out, s.pool)
 		}
 	}

@@ -62,7 +62,7 @@ func rulesFor(def *schema.Table) *Rules {
 	cfg := def.Config
 	p := &cfg.Placement
 	r := &Rules{TableID: def.ID, Name: def.Name, Replication: max(cfg.Replication, 1), Rebalance: p.Rebalance,
-		Together: cfg.Together(), def: def}
+		Together: cfg.Colocated(), def: def}
 	add := func(name, tag string) {
 		g := p.Groups[name]
 		r.Classes = append(r.Classes, Class{Name: name, Tag: cmp.Or(g.Tag, tag), Groups: g})
@@ -133,7 +133,7 @@ func (r *Rules) remote(seg *pb.Segment, now int64) bool { return api.IsRemote(r.
 func (r *Rules) Check(c *Cluster) string {
 	for i := range r.Classes {
 		class := &r.Classes[i]
-		n := c.Carrying(class.Tag)
+		n := c.CountTagged(class.Tag)
 		switch {
 		case n == 0 && TenantOf(class.Tag) == schema.DefaultTenant:
 		case n == 0:
@@ -143,7 +143,7 @@ func (r *Rules) Check(c *Cluster) string {
 		case class.Clustered() && class.Groups.ReplicaGroups != r.Replication:
 			return fmt.Sprintf("%s: numReplicaGroups (%d) must equal the replication factor (%d), because each group holds one replica", class.Name, class.Groups.ReplicaGroups, r.Replication)
 		case class.Clustered():
-			if _, err := Divide(c, class, nil); err != nil {
+			if _, err := PartitionInstances(c, class, nil); err != nil {
 				return err.Error()
 			}
 		}

@@ -28,7 +28,7 @@ func orDefault(tenant string) string {
 }
 
 // HasTag is [api.HasTag].
-func Carries(in *pb.Instance, tag string) bool { return api.Carries(in, tag) }
+func HasTag(in *pb.Instance, tag string) bool { return api.HasTag(in, tag) }
 
 // Tenants returns the tenants that an instance serves.
 func Tenants(in *pb.Instance) []string {

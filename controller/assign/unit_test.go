@@ -91,7 +91,7 @@ func TestScatteredPartition(t *testing.T) {
 	if got := c.where(0); got != "a a a" {
 		t.Errorf("the partition lies on %s", got)
 	}
-	if got := fmt.Sprint(c.survey().Fresh(c.rules(), []*pb.Segment{{Partition: 0, Status: pb.SegmentStatus_SEGMENT_DURABLE}}, 0)); got != "[[a]]" {
+	if got := fmt.Sprint(c.survey().PlaceNew(c.rules(), []*pb.Segment{{Partition: 0, Status: pb.SegmentStatus_SEGMENT_DURABLE}}, 0)); got != "[[a]]" {
 		t.Errorf("a merged segment goes to %s", got)
 	}
 }

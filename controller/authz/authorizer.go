@@ -44,7 +44,7 @@ func (az *Authorizer) IsOpen() bool {
 
 func hasUsers(st *state.State) bool {
 	for u := range st.Users() {
-		if access.Closes(u) {
+		if access.RequiresAuth(u) {
 			return true
 		}
 	}

@@ -45,7 +45,7 @@ const agePeriod = time.Minute
 // Balancer schedules segment moves on the leader. It remembers which tables it has checked, in
 // order to skip unchanged ones. A new leader starts with an empty Balancer. It is not safe for
 // concurrent use.
-type Keeper struct {
+type Balancer struct {
 	limits  Limits
 	tables  map[uint32]*tableState
 	movers  map[string]*mover
@@ -71,13 +71,13 @@ type tableState struct {
 }
 
 // NewBalancer returns an empty Balancer.
-func NewKeeper() *Keeper {
-	return &Keeper{tables: map[uint32]*tableState{}, movers: map[string]*mover{}, waiting: map[string]time.Time{}}
+func NewBalancer() *Balancer {
+	return &Balancer{tables: map[uint32]*tableState{}, movers: map[string]*mover{}, waiting: map[string]time.Time{}}
 }
 
 // Reconcile runs one pass and returns commands that finish moves, replace lost replicas, start
 // automatic rebalance jobs and unregister removed instances.
-func (k *Keeper) Look(st *state.State, h assign.Health, l Limits, now time.Time) []*pb.Command {
+func (k *Balancer) Reconcile(st *state.State, h assign.Health, l Limits, now time.Time) []*pb.Command {
 	c := assign.Survey(st, h)
 	k.limits = l
 	k.prune(st)
@@ -103,7 +103,7 @@ func assignments(reason string, list []*pb.Assignment) []*pb.Command {
 }
 
 // prune drops the state of deleted tables and finished jobs.
-func (k *Keeper) prune(st *state.State) {
+func (k *Balancer) prune(st *state.State) {
 	for id := range k.tables {
 		if st.Table(id) == nil {
 			delete(k.tables, id)
@@ -117,7 +117,7 @@ func (k *Keeper) prune(st *state.State) {
 }
 
 // finishMoves completes the moves whose new replicas serve, and aborts moves that timed out.
-func (k *Keeper) finishMoves(st *state.State, c *assign.Cluster, now time.Time) []*pb.Assignment {
+func (k *Balancer) finishMoves(st *state.State, c *assign.Cluster, now time.Time) []*pb.Assignment {
 	var out []*pb.Assignment
 	still, seen := map[string]time.Time{}, map[string]bool{}
 	for seg := range st.Unsettled() {
@@ -127,7 +127,7 @@ func (k *Keeper) finishMoves(st *state.State, c *assign.Cluster, now time.Time) 
 			continue
 		}
 		seen[key] = true
-		if a := u.Settle(); a != nil {
+		if a := u.FinishMove(); a != nil {
 			out = append(out, a...)
 			continue
 		}
@@ -136,7 +136,7 @@ func (k *Keeper) finishMoves(st *state.State, c *assign.Cluster, now time.Time) 
 			since = now
 		}
 		if k.limits.Timeout > 0 && now.Sub(since) > k.limits.Timeout {
-			if a := u.GiveUp(); a != nil {
+			if a := u.AbortMove(); a != nil {
 				k.markTimedOut(a)
 				out = append(out, a...)
 				continue
@@ -149,7 +149,7 @@ func (k *Keeper) finishMoves(st *state.State, c *assign.Cluster, now time.Time) 
 }
 
 // rulesOf returns the rules of a segment's table, nil when they cannot be read.
-func (k *Keeper) rulesOf(st *state.State, seg *pb.Segment) *assign.Rules {
+func (k *Balancer) rulesOf(st *state.State, seg *pb.Segment) *assign.Rules {
 	if w := k.tableStateOf(st.Table(seg.TableId)); w != nil {
 		return w.rules
 	}
@@ -158,7 +158,7 @@ func (k *Keeper) rulesOf(st *state.State, seg *pb.Segment) *assign.Rules {
 
 // tableStateOf returns a table's state with up-to-date rules, or nil if its config cannot be
 // parsed.
-func (k *Keeper) tableStateOf(tab *pb.Table) *tableState {
+func (k *Balancer) tableStateOf(tab *pb.Table) *tableState {
 	w := k.tables[tab.Id]
 	if w == nil {
 		w = &tableState{}
@@ -190,7 +190,7 @@ func partsSum(tab *pb.Table) int {
 }
 
 // repair adds replicas to under-replicated segments.
-func (k *Keeper) repair(st *state.State, c *assign.Cluster, now time.Time) (cmds []*pb.Command) {
+func (k *Balancer) repair(st *state.State, c *assign.Cluster, now time.Time) (cmds []*pb.Command) {
 	var out []*pb.Assignment
 	health, gone, bare := c.Signature(true), c.Gone(), map[uint32]bool{}
 	for seg := range st.Unsettled() {
@@ -236,11 +236,11 @@ func (k *Keeper) repair(st *state.State, c *assign.Cluster, now time.Time) (cmds
 
 // autoRebalance starts jobs for tables whose segments are misplaced or unbalanced after a change of
 // servers, tags, table config or segment age.
-func (k *Keeper) autoRebalance(st *state.State, c *assign.Cluster, now time.Time) []*pb.Command {
+func (k *Balancer) autoRebalance(st *state.State, c *assign.Cluster, now time.Time) []*pb.Command {
 	if sig := c.Signature(false); sig != k.servers {
 		k.servers, k.changed = sig, now
 	}
-	if now.Sub(k.changed) < k.limits.Delay || c.Unsure() {
+	if now.Sub(k.changed) < k.limits.Delay || c.HasSuspectServers() {
 		return nil
 	}
 	busy, open := map[uint32]bool{}, 0
@@ -284,7 +284,7 @@ func (k *Keeper) autoRebalance(st *state.State, c *assign.Cluster, now time.Time
 // repartition returns the command that updates a table's instance partitions, or nil if no update
 // is needed or possible.
 func repartition(c *assign.Cluster, tab *pb.Table, r *assign.Rules) *pb.Command {
-	parts := r.Divided(c)
+	parts := r.ChangedPartitions(c)
 	if len(parts) == 0 {
 		return nil
 	}

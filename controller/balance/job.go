@@ -80,7 +80,7 @@ type activeMove struct {
 }
 
 // markTimedOut records aborted moves in the jobs that own them.
-func (k *Keeper) markTimedOut(list []*pb.Assignment) {
+func (k *Balancer) markTimedOut(list []*pb.Assignment) {
 	for _, m := range k.movers {
 		for _, a := range list {
 			if t, moving := m.moving[a.Segment]; moving {
@@ -96,7 +96,7 @@ const maxTries = 2
 
 // Step advances a job. It returns the commands for the next moves and a progress update, which is
 // nil if nothing changed.
-func (k *Keeper) Step(st *state.State, h assign.Health, l Limits, now time.Time, job *pb.Job) ([]*pb.Command, *pb.AdvanceJob) {
+func (k *Balancer) Step(st *state.State, h assign.Health, l Limits, now time.Time, job *pb.Job) ([]*pb.Command, *pb.AdvanceJob) {
 	k.limits = l
 	m := k.movers[job.Id]
 	if m == nil {
@@ -169,7 +169,7 @@ func (m *mover) refresh(st *state.State, job *pb.Job) {
 
 // replan plans the remaining moves. It returns the final update if the job is done or has failed,
 // otherwise nil.
-func (k *Keeper) replan(st *state.State, c *assign.Cluster, now time.Time, job *pb.Job, m *mover) *pb.AdvanceJob {
+func (k *Balancer) replan(st *state.State, c *assign.Cluster, now time.Time, job *pb.Job, m *mover) *pb.AdvanceJob {
 	p, err := k.planOf(st, c, now, job, &m.params)
 	if err != nil {
 		return m.end(job, pb.JobStatus_JOB_FAILED, err.Error())
@@ -214,7 +214,7 @@ func first(names []string) string {
 }
 
 // planOf plans what a job has left to do.
-func (k *Keeper) planOf(st *state.State, c *assign.Cluster, now time.Time, job *pb.Job, params *Params) (*assign.Plan, error) {
+func (k *Balancer) planOf(st *state.State, c *assign.Cluster, now time.Time, job *pb.Job, params *Params) (*assign.Plan, error) {
 	if job.Kind == KindDrain {
 		return k.planDrain(st, c, now, job.Subject), nil
 	}
@@ -229,7 +229,7 @@ func (k *Keeper) planOf(st *state.State, c *assign.Cluster, now time.Time, job *
 	return c.Table(w.rules, assign.Scope{Even: true, Consuming: !params.KeepConsuming}, now.UnixMicro()), nil
 }
 
-func (k *Keeper) planDrain(st *state.State, c *assign.Cluster, now time.Time, instance string) *assign.Plan {
+func (k *Balancer) planDrain(st *state.State, c *assign.Cluster, now time.Time, instance string) *assign.Plan {
 	all := &assign.Plan{Before: map[string]int{}, After: map[string]int{}}
 	for tab := range st.Tables() {
 		if st.Held(tab.Id, instance) == (state.Held{}) {
@@ -242,7 +242,7 @@ func (k *Keeper) planDrain(st *state.State, c *assign.Cluster, now time.Time, in
 	return all
 }
 
-func (k *Keeper) timeout(m *mover) time.Duration {
+func (k *Balancer) timeout(m *mover) time.Duration {
 	if m.params.TimeoutMillis > 0 {
 		return time.Duration(m.params.TimeoutMillis) * time.Millisecond
 	}
@@ -250,7 +250,7 @@ func (k *Keeper) timeout(m *mover) time.Duration {
 }
 
 // abortTimedOut rolls back the moves that exceed the job's own timeout.
-func (k *Keeper) abortTimedOut(st *state.State, c *assign.Cluster, m *mover, now time.Time) []*pb.Assignment {
+func (k *Balancer) abortTimedOut(st *state.State, c *assign.Cluster, m *mover, now time.Time) []*pb.Assignment {
 	if m.params.TimeoutMillis <= 0 {
 		return nil
 	}
@@ -264,7 +264,7 @@ func (k *Keeper) abortTimedOut(st *state.State, c *assign.Cluster, m *mover, now
 		u := c.Unit(k.rulesOf(st, seg), seg)
 		since, known := k.waiting[u.Key()]
 		if known && !seen[u.Key()] && now.Sub(since) > k.timeout(m) {
-			a := u.GiveUp()
+			a := u.AbortMove()
 			k.markTimedOut(a)
 			out = append(out, a...)
 		}
@@ -274,7 +274,7 @@ func (k *Keeper) abortTimedOut(st *state.State, c *assign.Cluster, m *mover, now
 }
 
 // start begins as many moves as the limits allow, counting the moves of all jobs.
-func (k *Keeper) start(st *state.State, c *assign.Cluster, m *mover) []*pb.Assignment {
+func (k *Balancer) start(st *state.State, c *assign.Cluster, m *mover) []*pb.Assignment {
 	const ahead = 2000 // lookahead, so that one busy server does not block the plan
 	busy, bytes := map[string]int{}, int64(0)
 	for seg := range st.Unsettled() {

@@ -15,7 +15,7 @@ import (
 // newCopies returns a cluster of two servers and a job that raises a table's replication from 1 to
 // 2.
 func newCopies(t *testing.T, partitions int) (*sim, *pb.Job) {
-	s := &sim{t: t, rnd: rand.New(rand.NewPCG(1, 1)), now: time.UnixMilli(1_700_000_000_000), st: state.New(), k: NewKeeper(),
+	s := &sim{t: t, rnd: rand.New(rand.NewPCG(1, 1)), now: time.UnixMilli(1_700_000_000_000), st: state.New(), k: NewBalancer(),
 		servers: map[string]*simServer{}, rules: map[[2]uint32]*assign.Rules{}}
 	s.join()
 	s.createTable("t", 1, partitions)

@@ -50,7 +50,7 @@ type sim struct {
 	rnd     *rand.Rand
 	now     time.Time
 	st      *state.State
-	k       *Keeper
+	k       *Balancer
 	leads   time.Time // when the current leader was elected
 	servers map[string]*simServer
 	log     []string
@@ -70,7 +70,7 @@ const simLease = 40 * time.Second
 var simLimits = Limits{Auto: true, Delay: 10 * time.Second, Moves: 3, Timeout: 5 * time.Minute}
 
 func simulate(t *testing.T, seed uint64, verbose bool) {
-	s := &sim{t: t, rnd: rand.New(rand.NewPCG(seed, 1)), now: time.UnixMilli(1_700_000_000_000), st: state.New(), k: NewKeeper(),
+	s := &sim{t: t, rnd: rand.New(rand.NewPCG(seed, 1)), now: time.UnixMilli(1_700_000_000_000), st: state.New(), k: NewBalancer(),
 		servers: map[string]*simServer{}, rules: map[[2]uint32]*assign.Rules{}, verbose: verbose}
 	s.leads = s.now.Add(-time.Hour)
 	for range 3 + s.rnd.IntN(4) {
@@ -142,7 +142,7 @@ func (s *sim) createTable(name string, replication, partitions int) {
 		segs = append(segs, &pb.Segment{Partition: uint32(i), Status: pb.SegmentStatus_SEGMENT_CONSUMING})
 	}
 	p := &pb.ProposePartitions{Request: r}
-	for i, on := range assign.Survey(s.st, s.health()).Fresh(s.rulesOf(tab), segs, s.now.UnixMicro()) {
+	for i, on := range assign.Survey(s.st, s.health()).PlaceNew(s.rulesOf(tab), segs, s.now.UnixMicro()) {
 		p.Placements = append(p.Placements, &pb.Placement{Partition: uint32(i), Replicas: on})
 	}
 	s.apply(&pb.Command{Body: &pb.Command_ProposePartitions{ProposePartitions: p}})
@@ -215,7 +215,7 @@ func (s *sim) event() {
 			s.drain(id)
 		}
 	case 5:
-		s.k, s.leads = NewKeeper(), s.now
+		s.k, s.leads = NewBalancer(), s.now
 		s.say("another controller leads")
 	case 6:
 		s.say("rebalance of %s: %s", tab.Name, s.apply(&pb.Command{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: Rebalance(tab, &Params{}, "admin")}}}).Error)
@@ -301,7 +301,7 @@ func (s *sim) step() {
 	for _, seg := range slices.Collect(s.st.Segments()) {
 		s.serverWork(seg)
 	}
-	for _, cmd := range s.k.Look(s.st, s.health(), simLimits, s.now) {
+	for _, cmd := range s.k.Reconcile(s.st, s.health(), simLimits, s.now) {
 		s.decide(cmd)
 	}
 	for _, job := range slices.Collect(s.st.Jobs()) {
@@ -487,7 +487,7 @@ func (s *sim) converge() {
 	c := assign.Survey(s.st, s.health())
 	for tab := range s.st.Tables() {
 		r := s.rulesOf(tab)
-		able := min(c.Carrying(r.Classes[0].Tag), r.Replication)
+		able := min(c.CountTagged(r.Classes[0].Tag), r.Replication)
 		for seg := range s.st.TableSegments(tab.Id) {
 			s.checkPlaced(c, r, seg, able)
 		}
@@ -498,7 +498,7 @@ func (s *sim) converge() {
 	// Each new leader rechecks every table. The moves must eventually stop.
 	for i := 0; ; i++ {
 		before := s.moves
-		s.k, s.leads = NewKeeper(), s.now
+		s.k, s.leads = NewBalancer(), s.now
 		s.quiesce(100)
 		if s.moves == before {
 			return
@@ -526,7 +526,7 @@ func (s *sim) checkPlaced(c *assign.Cluster, r *assign.Rules, seg *pb.Segment, a
 	right, pools := 0, map[string]bool{}
 	for _, id := range seg.Replicas {
 		in := s.st.Instance(id)
-		if !in.Draining && assign.Carries(in, r.Classes[0].Tag) {
+		if !in.Draining && assign.HasTag(in, r.Classes[0].Tag) {
 			right++
 		}
 		pools[in.Pool] = true

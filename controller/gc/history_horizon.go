@@ -94,7 +94,7 @@ func (c *Collector) SealExpiredHistory(ctx context.Context, st *state.State) err
 		if h == nil || tab.TaskMarks[schema.TaskForget] == strconv.FormatUint(h.Number, 10) {
 			continue
 		}
-		_, seg := tasks.Past(st, tab.Id, h.Written)
+		_, seg := tasks.DurablePrefix(st, tab.Id, h.Written)
 		set := st.PastCommit(h.Number).Index
 		if seg.GetStatus() == pb.SegmentStatus_SEGMENT_CONSUMING && !slices.ContainsFunc(seg.CommitJobs, func(asked uint64) bool { return asked > set }) {
 			_, err := c.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_CommitSegments{CommitSegments: &pb.CommitSegments{TableId: tab.Id}}})

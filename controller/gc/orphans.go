@@ -28,7 +28,7 @@ func (c *Collector) Orphans(st *state.State, keys []string) (out []string) {
 			out = append(out, key)
 		}
 		m := segmentKey.FindStringSubmatch(key)
-		if m == nil || leaving[m[2]] || st.Lent(key) {
+		if m == nil || leaving[m[2]] || st.FileShared(key) {
 			continue
 		}
 		if id, err := strconv.ParseUint(m[1], 10, 64); err == nil && st.Load(id).GetStatus() == pb.LoadStatus_LOAD_OPEN {

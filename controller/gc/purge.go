@@ -121,7 +121,7 @@ func (c *Collector) PurgeStep(ctx context.Context, st *state.State, job *pb.Job)
 		if part.Parent != job.Number {
 			continue
 		}
-		units, plan, err := tasks.UnitsOf(st, part)
+		units, plan, err := tasks.SubtasksOf(st, part)
 		if err != nil {
 			return nil, err
 		}
@@ -185,14 +185,14 @@ func purgeTask(tab *pb.Table, job *pb.Job, segs []*pb.Segment) (*pb.Job, error) 
 	kind, plan := schema.TaskPurge, tasks.Plan{}
 	switch {
 	case tab.Temporal:
-		kind, plan.Units = schema.TaskErase, []tasks.Unit{tasks.Together(tab.Id, segs, job.Parameters)}
+		kind, plan.Units = schema.TaskErase, []tasks.Subtask{tasks.SingleSubtask(tab.Id, segs, job.Parameters)}
 	case def.Config.Replaces():
 		of := map[uint32][]*pb.Segment{}
 		for _, seg := range segs {
 			of[seg.Partition] = append(of[seg.Partition], seg)
 		}
 		for _, partition := range slices.Sorted(maps.Keys(of)) {
-			plan.Units = append(plan.Units, tasks.Together(tab.Id, of[partition], job.Parameters))
+			plan.Units = append(plan.Units, tasks.SingleSubtask(tab.Id, of[partition], job.Parameters))
 		}
 	default:
 		plan.Units = tasks.Rewrite(tab.Id, segs, job.Parameters)
@@ -230,7 +230,7 @@ func (c *Collector) SegmentsToRewrite(ctx context.Context, st *state.State, job 
 			ends = ends || !slices.ContainsFunc(seg.CommitJobs, func(asked uint64) bool { return asked > job.Number })
 		case seg.Status != pb.SegmentStatus_SEGMENT_DURABLE:
 			waits = "segment " + seg.Name + " is being uploaded to the deep store"
-		case seg.Rows > 0 || how.Erasure && seg.Rejected > 0 || temporal && api.Numbers(seg) > 0: // earlier removals must be reported again
+		case seg.Rows > 0 || how.Erasure && seg.Rejected > 0 || temporal && api.SeqCount(seg) > 0: // earlier removals must be reported again
 			todo = append(todo, seg)
 		}
 	}

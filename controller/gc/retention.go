@@ -113,7 +113,7 @@ func (d *unexpirable) health() string {
 func Expired(st *state.State, def *schema.Table, now time.Time, doubtful string) (names, kept []string) {
 	oldest := now.Add(-def.Config.Retention).UnixMicro()
 	// Upsert and dedup partitions expire in order. Otherwise superseded rows could reappear.
-	together, stays := def.Config.Together(), map[uint32]bool{}
+	together, stays := def.Config.Colocated(), map[uint32]bool{}
 	blocked := map[uint32]bool{} // partitions blocked by a reported segment
 	for seg := range st.TableSegments(def.ID) {
 		if seg.Status != pb.SegmentStatus_SEGMENT_COMMITTED && seg.Status != pb.SegmentStatus_SEGMENT_DURABLE {
@@ -144,7 +144,7 @@ func Expired(st *state.State, def *schema.Table, now time.Time, doubtful string)
 // checkExpiry reports whether a segment is older than oldest and, if not, why its timestamps are
 // implausible.
 func checkExpiry(def *schema.Table, seg *pb.Segment, oldest int64, doubtful string) (expires bool, doubt string) {
-	doubt = api.DoubtfulTimes(def, seg)
+	doubt = api.ImplausibleTimes(def, seg)
 	if newest, ok := expiryTime(def, seg, doubt != "", doubtful); ok && newest < oldest {
 		return true, ""
 	}
@@ -167,7 +167,7 @@ func expiryTime(def *schema.Table, seg *pb.Segment, doubt bool, doubtful string)
 		return newest, true
 	case doubtful == settings.DoubtfulArrival:
 		return arrived, arrived > 0
-	case api.PossibleTime(newest) && !api.PossibleTime(oldest):
+	case api.PlausibleTime(newest) && !api.PlausibleTime(oldest):
 		return max(newest, arrived), arrived > 0
 	}
 	return 0, false
@@ -177,7 +177,7 @@ func expiryTime(def *schema.Table, seg *pb.Segment, doubt bool, doubtful string)
 // partition, because superseded rows would reappear.
 func CheckOldestFirst(st *state.State, tab *pb.Table, names []string) error {
 	def, err := api.DecodeTable(tab)
-	if err != nil || !def.Config.Together() {
+	if err != nil || !def.Config.Colocated() {
 		return err
 	}
 	goes, stays := map[string]bool{}, map[uint32]string{}

@@ -22,7 +22,7 @@ func init() { tasks.Add(&tasks.Type{Name: schema.TaskRetention, Plan: planRetent
 // maxListedSegments limits the segment names in a retention plan.
 const maxListedSegments = 200
 
-func planRetention(s *tasks.Scope) ([]tasks.Unit, error) {
+func planRetention(s *tasks.Scope) ([]tasks.Subtask, error) {
 	if s.Def.Config.Retention == 0 {
 		return nil, nil
 	}
@@ -30,11 +30,11 @@ func planRetention(s *tasks.Scope) ([]tasks.Unit, error) {
 	if len(names) == 0 {
 		return nil, nil
 	}
-	return []tasks.Unit{expiredUnit(s.State, s.Table, names)}, nil
+	return []tasks.Subtask{expiredUnit(s.State, s.Table, names)}, nil
 }
 
-func expiredUnit(st *state.State, tab *pb.Table, names []string) tasks.Unit {
-	u := tasks.Unit{Table: tab.Id, Replaces: names[:min(len(names), maxListedSegments)]}
+func expiredUnit(st *state.State, tab *pb.Table, names []string) tasks.Subtask {
+	u := tasks.Subtask{Table: tab.Id, Replaces: names[:min(len(names), maxListedSegments)]}
 	for _, name := range names {
 		seg := st.Segment(name)
 		u.Rows, u.Bytes = u.Rows+seg.GetRows(), u.Bytes+seg.GetBytes()
@@ -44,7 +44,7 @@ func expiredUnit(st *state.State, tab *pb.Table, names []string) tasks.Unit {
 
 // runRetentionJob deletes a table's expired segments under a new job.
 func (c *Collector) runRetentionJob(ctx context.Context, st *state.State, tab *pb.Table, names []string) error {
-	job, err := tasks.Job(schema.TaskRetention, tab, "", tasks.Plan{Units: []tasks.Unit{expiredUnit(st, tab, names)}})
+	job, err := tasks.Job(schema.TaskRetention, tab, "", tasks.Plan{Units: []tasks.Subtask{expiredUnit(st, tab, names)}})
 	if err != nil {
 		return err
 	}

@@ -75,7 +75,7 @@ func (srv *Server) auditOutcome(rt *Route, next http.Handler) http.Handler {
 			at.entry.Tables = []string{name}
 		}
 		answer := &responseHook{ResponseWriter: w, before: func(status int) { srv.recordOutcome(at, r, status) }}
-		next.ServeHTTP(answer, r.WithContext(context.WithValue(auth.Expect(r.Context(), &at.entry.User), callKey{}, at)))
+		next.ServeHTTP(answer, r.WithContext(context.WithValue(auth.CaptureUser(r.Context(), &at.entry.User), callKey{}, at)))
 		answer.once(http.StatusOK)
 	})
 }
@@ -92,10 +92,10 @@ func (srv *Server) recordOutcome(at *auditedCall, r *http.Request, status int) {
 	}
 	switch {
 	case at.begun && (e.ID != "" || auditlog.Policy(srv.Cluster.State()) != nil): // the call may have turned the audit on, or off
-		_ = srv.Recorder.Keep(e) // the call has already run; the entry stays queued
+		_ = srv.Recorder.AddSync(e) // the call has already run; the entry stays queued
 	case !at.begun && status == http.StatusForbidden && e.User != "":
 		e.Statement = audit.Clip(redactedURL(r.URL), maxRejectedURL)
-		srv.Recorder.Turned(e)
+		srv.Recorder.RecordRejection(e)
 	}
 }
 

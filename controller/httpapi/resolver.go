@@ -38,13 +38,13 @@ func (rs *Resolver) CheckAccess(r *http.Request, rt *Route, need access.Action) 
 	case rt.SelfService, rt.ReadOnly, reads && readableByAll[rt.Path]:
 		return nil
 	case reads && exposesRows[rt.Path]:
-		if !ofTable || rights.ReadsWholly(table) && !slices.ContainsFunc(rs.Authz.ViewSources(table.ID), rights.Restricted) {
+		if !ofTable || rights.ReadsAll(table) && !slices.ContainsFunc(rs.Authz.ViewSources(table.ID), rights.Restricted) {
 			return nil
 		}
 		return authz.Forbidden(r.Context(), "the SELECT privilege on all rows and columns of table %q", table.Name)
 	case reads && ofTable:
-		hidden := func(from access.Object) bool { return rights.Restricted(from) && !rights.SeesFigures(from) }
-		if rights.SeesFigures(table) && !slices.ContainsFunc(rs.Authz.ViewSources(table.ID), hidden) {
+		hidden := func(from access.Object) bool { return rights.Restricted(from) && !rights.SeesStats(from) }
+		if rights.SeesStats(table) && !slices.ContainsFunc(rs.Authz.ViewSources(table.ID), hidden) {
 			return nil
 		}
 		return authz.Forbidden(r.Context(), "the SELECT privilege on all rows and columns of table %q (or MONITOR, if no policy hides its rows)", table.Name)
@@ -164,7 +164,7 @@ func (rs *Resolver) BrokersOf(r *http.Request, tenant string) []Broker {
 	observed := rs.Liveness.Observe(r.Context())
 	out := []Broker{}
 	for in := range rs.Cluster.State().Instances() {
-		if in.Role != pb.Role_ROLE_BROKER || !assign.Carries(in, assign.BrokerTag(tenant)) {
+		if in.Role != pb.Role_ROLE_BROKER || !assign.HasTag(in, assign.BrokerTag(tenant)) {
 			continue
 		}
 		if up := observed[in.Id].Serves(); want == "ONLINE" && !up || want == "OFFLINE" && up {

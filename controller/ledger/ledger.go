@@ -145,7 +145,7 @@ func (p *Partition) add(s *pb.Segment) {
 	p.RowSum += s.RowSum
 	p.Purged += s.Purged
 	p.RolledUp += s.RolledUp
-	p.NextSeq = s.FirstSeq + api.Numbers(s)
+	p.NextSeq = s.FirstSeq + api.SeqCount(s)
 	p.End = s.EndOffsetText
 	for _, c := range s.Conflicts {
 		p.fault("segment %s: %s", s.Name, c)
@@ -182,7 +182,7 @@ func (p *Partition) checkContiguous(a, b *pb.Segment, gaps []*pb.Gap) {
 	if a.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
 		return
 	}
-	if next := a.FirstSeq + api.Numbers(a); b.FirstSeq < next || b.FirstSeq > next && !maySkipSeqs(a, b) {
+	if next := a.FirstSeq + api.SeqCount(a); b.FirstSeq < next || b.FirstSeq > next && !maySkipSeqs(a, b) {
 		p.fault("segment %s begins at row %d, but %s ended at row %d", b.Name, b.FirstSeq, a.Name, next)
 	}
 	if a.Generation == b.Generation && bytes.Equal(a.EndOffset, b.StartOffset) {

@@ -85,7 +85,7 @@ func (mgr *Manager) checkAcceptsFiles(b *pb.BeginLoad) error {
 	def, err := api.DecodeTable(tab)
 	switch {
 	case err != nil:
-	case def.Guarded():
+	case def.HasKeyConstraints():
 		return apierr.Invalid("cannot load files into table %q because a file load does not check its key constraints: load a staging table, then run INSERT INTO %s SELECT from the staging table", tab.Name, tab.Name)
 	case def.Type == schema.Offline || tab.Temporal:
 	case !def.Config.Consumes() || def.Config.Replaces():
@@ -287,7 +287,7 @@ func (mgr *Manager) deleteLoadLeftovers(ctx context.Context, st *state.State, l 
 	}
 	var orphans []string
 	err := mgr.DeepStore.List(ctx, KeyPrefix(st.Table(l.TableId).GetName(), l.Id), func(i objstore.Info) error {
-		if !known[i.Key] && !st.Lent(i.Key) {
+		if !known[i.Key] && !st.FileShared(i.Key) {
 			orphans = append(orphans, i.Key)
 		}
 		return nil

@@ -41,7 +41,7 @@ func Tenants(st *state.State, role pb.Role) []string {
 func InstancesWithTag(st *state.State, role pb.Role, tags ...string) []string {
 	out := []string{}
 	for in := range st.Instances() {
-		if in.Role == role && slices.ContainsFunc(tags, func(tag string) bool { return assign.Carries(in, tag) }) {
+		if in.Role == role && slices.ContainsFunc(tags, func(tag string) bool { return assign.HasTag(in, tag) }) {
 			out = append(out, in.Id)
 		}
 	}

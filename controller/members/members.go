@@ -307,7 +307,7 @@ func timeLeft(ctx context.Context) time.Duration {
 // caller retries on its successor.
 func (mgr *Voters) removeController(ctx context.Context, id string) error {
 	if id == mgr.ID {
-		if err := mgr.Cluster.Node.StepAside(); err != nil {
+		if err := mgr.Cluster.Node.TransferLeadership(); err != nil {
 			return fmt.Errorf("%w: %w", raft.ErrNotLeader, err)
 		}
 		return raft.ErrNotLeader

@@ -142,7 +142,7 @@ func (t *Tracker) recordHeartbeat(r *pb.HeartbeatRequest) *pb.HeartbeatResponse 
 // retention.
 func (t *Tracker) RequireHorizons() error {
 	for in := range t.Cluster.State().Instances() {
-		if !api.KnowsHorizons(in) && t.Leases.SinceHeartbeat(in.Id) <= t.Lease {
+		if !api.SupportsHorizons(in) && t.Leases.SinceHeartbeat(in.Id) <= t.Lease {
 			return api.Errorf(http.StatusServiceUnavailable, "%s %s does not support history retention for temporal tables: upgrade it and retry", in.Id, in.Build)
 		}
 	}

@@ -57,7 +57,7 @@ func (mgr *Manager) serversFor(st *state.State, tab *pb.Table, segments []*pb.Se
 	if err != nil {
 		return nil // the config is from a newer release; repair places the segments later
 	}
-	return mgr.Survey(mgr.Ctx, st).Fresh(rules, segments, mgr.Now().UnixMicro())
+	return mgr.Survey(mgr.Ctx, st).PlaceNew(rules, segments, mgr.Now().UnixMicro())
 }
 
 // placeStaged chooses the servers of a staged segment.

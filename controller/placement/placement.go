@@ -38,7 +38,7 @@ type Manager struct {
 	ReassignGrace      time.Duration
 	Now                func() time.Time
 
-	keeper *balance.Keeper // owned by the leader loop
+	keeper *balance.Balancer // owned by the leader loop
 	stuck  stuckMoves
 }
 
@@ -101,7 +101,7 @@ func (mgr *Manager) Survey(ctx context.Context, st *state.State) *assign.Cluster
 // Reconcile runs one pass of balance.Keeper. Only the leader loop may call it.
 func (mgr *Manager) Reconcile(ctx context.Context) error {
 	st := mgr.Cluster.State()
-	return mgr.execute(ctx, mgr.keeper.Look(st, mgr.HealthOf(st, mgr.Liveness.Observe(ctx)), rebalanceLimits(st), mgr.Now()))
+	return mgr.execute(ctx, mgr.keeper.Reconcile(st, mgr.HealthOf(st, mgr.Liveness.Observe(ctx)), rebalanceLimits(st), mgr.Now()))
 }
 
 // execute proposes the keeper's commands. After an error with an unknown outcome it resets the
@@ -118,7 +118,7 @@ func (mgr *Manager) execute(ctx context.Context, cmds []*pb.Command) error {
 		case errors.As(err, &refused) && refused.Code < http.StatusInternalServerError:
 			mgr.Log.Info("discarded stale segment placement decision", "command", state.Kind(cmd), "err", err)
 		case err != nil:
-			mgr.keeper = balance.NewKeeper()
+			mgr.keeper = balance.NewBalancer()
 			return err
 		case moves != nil:
 			mgr.ReassignedSegments.Add(float64(len(moves)))
@@ -136,7 +136,7 @@ func (mgr *Manager) MoveSegments(ctx context.Context, st *state.State, job *pb.J
 }
 
 // Reset discards the state of the previous term. Only the leader loop may call it.
-func (mgr *Manager) Reset() { mgr.keeper = balance.NewKeeper() }
+func (mgr *Manager) Reset() { mgr.keeper = balance.NewBalancer() }
 
 // Grace returns how long a server keeps its segments after its lease expires.
 func (mgr *Manager) Grace(st *state.State) time.Duration {

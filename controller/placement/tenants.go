@@ -64,7 +64,7 @@ func (mgr *Manager) chooseUntagged(role pb.Role, wanted map[string]int, most int
 		}
 		carries := false
 		for tag := range wanted {
-			if assign.Carries(in, tag) {
+			if assign.HasTag(in, tag) {
 				have[tag]++
 				carries = true
 			}

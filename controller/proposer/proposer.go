@@ -53,7 +53,7 @@ type Proposer struct {
 
 // New returns a Proposer for cfg. It starts no goroutines.
 func New(cfg Config) *Proposer {
-	return &Proposer{Config: cfg, Peers: newConnPool(api.DialOptions(cfg.Secret, api.Over(cfg.Dial)))}
+	return &Proposer{Config: cfg, Peers: newConnPool(api.DialOptions(cfg.Secret, api.WithDialer(cfg.Dial)))}
 }
 
 // Timeouts and the backoff range of calls to the leader.

@@ -25,7 +25,7 @@ func (c *Client) BrokersOfQuery(ctx context.Context, text string) []*pb.Instance
 // pair.
 func ServesAll(broker *pb.Instance, tables [][]*pb.Table) bool {
 	return !slices.ContainsFunc(tables, func(halves []*pb.Table) bool {
-		return !slices.ContainsFunc(halves, func(t *pb.Table) bool { return api.Answers(broker, t) })
+		return !slices.ContainsFunc(halves, func(t *pb.Table) bool { return api.BrokerServes(broker, t) })
 	})
 }
 

@@ -74,7 +74,7 @@ func (c *Client) ForwardQuery(r *http.Request, addr string, body []byte) (*http.
 			req.Header.Set(h, v)
 		}
 	}
-	if login := c.Gate.Onward(r); login != "" {
+	if login := c.Gate.ForwardHeader(r); login != "" {
 		req.Header.Set("Authorization", login)
 	}
 	return c.HTTP.Do(req)
@@ -119,8 +119,8 @@ func (c *Client) CallInstance(r *http.Request, method string, in *pb.Instance, p
 	if err != nil {
 		return err
 	}
-	req.Header.Set("Authorization", c.Gate.Onward(r))
-	req.Header.Set(api.PassedHeader, "1") // the instance must not forward it again
+	req.Header.Set("Authorization", c.Gate.ForwardHeader(r))
+	req.Header.Set(api.ForwardedHeader, "1") // the instance must not forward it again
 	res, err := c.HTTP.Do(req)
 	if err != nil {
 		return api.Errorf(http.StatusBadGateway, "could not reach %s: %v", in.Id, err)

@@ -13,7 +13,7 @@ const announceDelay = time.Millisecond
 
 // AnnounceCommit makes followers learn promptly that index is committed, by appending a barrier if
 // no other entry follows. It works only on the leader.
-func (n *Node) Spread(index uint64) {
+func (n *Node) AnnounceCommit(index uint64) {
 	if !raise(&n.announced, index) || !n.pending.begin() {
 		return
 	}

@@ -278,12 +278,12 @@ func (n *Node) awaitCatchUp() {
 }
 
 // CatchingUp reports whether the node must replicate the log before it may vote.
-func (n *Node) Refilling() bool { return n.catchUp.on.Load() }
+func (n *Node) CatchingUp() bool { return n.catchUp.on.Load() }
 
 // Exclude disables voting until a leader admits the node again, because another node may have the
 // same ID. It must not run concurrently with itself or with Close.
 func (n *Node) Exclude() error {
-	if n.Refilling() {
+	if n.CatchingUp() {
 		return nil
 	}
 	n.catchUp.guard()
@@ -294,4 +294,4 @@ func (n *Node) Exclude() error {
 }
 
 // Waiting reports whether the node has yet to be admitted by a leader.
-func (n *Node) Waiting() bool { return n.Refilling() && n.catchUp.until.Load() == notAdmitted }
+func (n *Node) Waiting() bool { return n.CatchingUp() && n.catchUp.until.Load() == notAdmitted }

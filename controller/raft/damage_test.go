@@ -317,7 +317,7 @@ func testCatchUpAfterCorruption(t *testing.T) {
 	}
 	leader = waitLeader(t, nodes)
 	set(t, leader, "later")
-	waitFor(t, hurt+" is refilled", func() bool { return !n.Refilling() && n.State().Schema("later") != nil })
+	waitFor(t, hurt+" is refilled", func() bool { return !n.CatchingUp() && n.State().Schema("later") != nil })
 	if got, want := schemas(n), schemas(leader); strings.Join(got, " ") != strings.Join(want, " ") {
 		t.Errorf("refilled with %v, want %v", got, want)
 	}

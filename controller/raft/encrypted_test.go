@@ -18,7 +18,7 @@ import (
 )
 
 // boxOf returns a cipher whose key is derived from digit. All keys have the same name.
-func boxOf(t *testing.T, digit string) *crypt.Box {
+func boxOf(t *testing.T, digit string) *crypt.LogCipher {
 	t.Helper()
 	dir := t.TempDir()
 	err := os.WriteFile(filepath.Join(dir, "k"), bytes.Repeat([]byte(digit), 64), 0o600)
@@ -26,7 +26,7 @@ func boxOf(t *testing.T, digit string) *crypt.Box {
 	if err = errors.Join(err, nerr); err != nil {
 		t.Fatal(err)
 	}
-	box, err := crypt.NewBox(t.Context(), ring)
+	box, err := crypt.NewLogCipher(t.Context(), ring)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -53,8 +53,8 @@ func testEncrypted(t *testing.T) {
 		if err := n.Close(); err != nil {
 			t.Fatal(err)
 		}
-		for _, box := range []*crypt.Box{nil, boxOf(t, "2")} {
-			_, opened := Open(Config{ID: "a", Dir: dir, Box: box, Listener: memnet.Listen(), Guest: true})
+		for _, box := range []*crypt.LogCipher{nil, boxOf(t, "2")} {
+			_, opened := Open(Config{ID: "a", Dir: dir, Box: box, Listener: memnet.Listen(), Join: true})
 			_, recovered := Recover(dir, box, nil)
 			if !errors.Is(opened, vfs.ErrLocked) || !errors.Is(recovered, vfs.ErrLocked) {
 				t.Fatalf("without the key: opened %v, recovered %v", opened, recovered)

@@ -197,7 +197,7 @@ func (n *Node) WaitIndex(ctx context.Context, index uint64) error {
 func (n *Node) Halted() error { return cmp.Or(n.fsm.halted(), n.disk.err()) }
 
 // TransferLeadership hands the leadership to another voter, if there is one.
-func (n *Node) StepAside() error {
+func (n *Node) TransferLeadership() error {
 	if len(n.Voters()) < 2 {
 		return nil
 	}

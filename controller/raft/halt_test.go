@@ -96,7 +96,7 @@ func testHaltedVoterStepsAside(t *testing.T) {
 		leader, other = b, a
 	}
 	leader.fsm.halt(errors.New("test"))
-	if err := leader.StepAside(); err != nil {
+	if err := leader.TransferLeadership(); err != nil {
 		t.Fatal(err)
 	}
 	lead(t, other)

@@ -77,7 +77,7 @@ func (n *Node) Cluster() string {
 
 // SaveMembership persists the cluster ID and the number of voters if they have changed. Calls must
 // not be concurrent.
-func (n *Node) Remember() error {
+func (n *Node) SaveMembership() error {
 	now := membership{Cluster: n.State().ClusterID, Voters: len(n.Voters())}
 	if n.catchUp.dir == "" || now.Cluster == "" || now == n.noted {
 		return nil

@@ -36,7 +36,7 @@ var sumMagic = []byte("crc32c")
 // sync, after the log is synced, so it is never ahead of the log.
 type logStore struct {
 	raft.LogStore
-	box    *crypt.Box
+	box    *crypt.LogCipher
 	mark   *os.File
 	summed termIndex
 	// writing serializes log changes with seal.
@@ -82,7 +82,7 @@ var _ raft.MonotonicLogStore = (*logStore)(nil)
 
 const markFile = "last"
 
-func newLogStore(inner raft.LogStore, dir string, box *crypt.Box) (*logStore, error) {
+func newLogStore(inner raft.LogStore, dir string, box *crypt.LogCipher) (*logStore, error) {
 	f, err := os.OpenFile(filepath.Join(dir, markFile), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return nil, fmt.Errorf("could not access the Raft directory: %w", err)

@@ -62,14 +62,14 @@ func testGrowFromOne(t *testing.T) {
 		if err := n.Admit(index); err != nil {
 			t.Fatal(err)
 		}
-		waitFor(t, n.id+" has the log", func() bool { return !n.Refilling() && n.State().Index >= leader.State().Index })
+		waitFor(t, n.id+" has the log", func() bool { return !n.CatchingUp() && n.State().Index >= leader.State().Index })
 		if _, err := leader.AddVoter(ctx, n.id, n.advertise); err != nil {
 			t.Fatal(err)
 		}
 		nodes[n.id] = n
 	}
 	for _, id := range []string{"b", "c"} {
-		join(first, open(t, Config{ID: id, Dir: t.TempDir(), Timeout: timeout, Guest: true}))
+		join(first, open(t, Config{ID: id, Dir: t.TempDir(), Timeout: timeout, Join: true}))
 	}
 	if len(first.Voters()) != 3 {
 		t.Fatalf("voters %v", first.Voters())
@@ -83,7 +83,7 @@ func testGrowFromOne(t *testing.T) {
 	if _, err := leader.Demote(ctx, "a"); err != nil {
 		t.Fatal(err)
 	}
-	join(leader, open(t, Config{ID: "a", Dir: t.TempDir(), Timeout: timeout, Guest: true}))
+	join(leader, open(t, Config{ID: "a", Dir: t.TempDir(), Timeout: timeout, Join: true}))
 	if nodes["a"].State().Schema("without a") == nil {
 		t.Error("the state is not whole")
 	}
@@ -108,7 +108,7 @@ func testForeignNode(t *testing.T) {
 	other := open(t, Config{ID: "b", Dir: dir})
 	cluster(t, other, "c2")
 	set(t, other, "foreign")
-	if err := other.Remember(); err != nil {
+	if err := other.SaveMembership(); err != nil {
 		t.Fatal(err)
 	}
 	addr := other.advertise

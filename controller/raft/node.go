@@ -59,7 +59,7 @@ type Config struct {
 	// Dir holds log and snapshots; empty keeps them in memory.
 	Dir string
 	// Box, if not nil, encrypts commands and snapshots at rest.
-	Box *crypt.Box
+	Box *crypt.LogCipher
 	// Listener accepts the other nodes; the node owns it. Advertise is what
 	// they dial, empty means the listener's address.
 	Listener  net.Listener
@@ -69,7 +69,7 @@ type Config struct {
 	Peers map[string]string
 	// Join makes a node with an empty Dir wait for Bootstrap or for a leader to add it, instead of
 	// creating a cluster.
-	Guest bool
+	Join bool
 	// Secret authenticates the nodes to each other.
 	Secret string
 	// Timeout is the election timeout; zero means 1 s. A single voter does not wait.
@@ -143,7 +143,7 @@ func (n *Node) open(cfg Config) error {
 		Stream: n.stream,
 		Logger: logger, MaxPool: transportPool, Timeout: transportWait,
 	})
-	st, err := openVerified(cfg, len(cfg.Peers) <= 1 && !cfg.Guest && n.known.Voters <= 1, logger)
+	st, err := openVerified(cfg, len(cfg.Peers) <= 1 && !cfg.Join && n.known.Voters <= 1, logger)
 	if err != nil {
 		return err
 	}
@@ -163,8 +163,8 @@ func (n *Node) open(cfg Config) error {
 		return fmt.Errorf("could not check for raft state: %w", err)
 	}
 	switch {
-	case n.Refilling():
-	case !has && cfg.Guest:
+	case n.CatchingUp():
+	case !has && cfg.Join:
 		err = n.catchUp.begin()
 	case !has:
 		err = raft.BootstrapCluster(conf, st.logs, st.stable, st.snaps, n.transport, voters(cfg.Peers, cfg.ID, n.advertise))
@@ -188,7 +188,7 @@ func (n *Node) run(conf *raft.Config, st *stores) (err error) {
 	if i := slices.IndexFunc(members, func(m Member) bool { return m.ID == n.id }); i >= 0 && len(members) > 1 && members[i].Address != n.advertise {
 		n.catchUp.guard() // the directory was copied or moved: wait for the leader to admit it
 	}
-	if n.Refilling() {
+	if n.CatchingUp() {
 		n.workers.Go(n.awaitCatchUp)
 		return nil
 	}

@@ -28,7 +28,7 @@ type Survivor struct {
 //
 // Like the library's RecoverCluster, it applies every intact log entry. A follower does not know
 // which of its last entries were committed, and any of them may have been acknowledged.
-func ReadSurvivor(dir string, box *crypt.Box, log *slog.Logger) (survivor Survivor, err error) {
+func ReadSurvivor(dir string, box *crypt.LogCipher, log *slog.Logger) (survivor Survivor, err error) {
 	if !HasState(dir) {
 		return Survivor{}, nil
 	}
@@ -65,7 +65,7 @@ func ReadSurvivor(dir string, box *crypt.Box, log *slog.Logger) (survivor Surviv
 
 // Replace is Seed for a directory that may hold a log. It moves the log and the snapshots to the
 // directory aside, which is "" if there were none.
-func Replace(dir string, st *state.State, box *crypt.Box) (aside string, err error) {
+func Replace(dir string, st *state.State, box *crypt.LogCipher) (aside string, err error) {
 	hadState := HasState(dir)
 	// The new state is written first, so that a crash never leaves the directory without a state.
 	if err := writeSeed(dir, st, box); err != nil || !hadState {

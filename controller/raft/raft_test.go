@@ -35,7 +35,7 @@ func open(t testing.TB, cfg Config) *Node {
 	}
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Logf("node %s: %v, leader %q, refilling %t, %+v, members %+v", n.id, n.raft.State(), n.Leader(), n.Refilling(), n.Stats(), n.Members())
+			t.Logf("node %s: %v, leader %q, refilling %t, %+v, members %+v", n.id, n.raft.State(), n.Leader(), n.CatchingUp(), n.Stats(), n.Members())
 		}
 		n.Close()
 	})
@@ -222,7 +222,7 @@ func testBrokersHearOfTablesInTime(t *testing.T) {
 	apply(t, n, &pb.Command{Body: &pb.Command_CreateTable{CreateTable: &pb.CreateTable{Columns: []string{"a"}, Schema: &pb.Schema{Name: "t", Json: []byte("a")},
 		Table: &pb.Table{Name: "t", Type: "REALTIME", SchemaJson: []byte("a"), ConfigJson: []byte("{}")}}}})
 	apply(t, n, &pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: "k", Value: "v"}}})
-	of := state.Interest{Broker: state.NewFollowing(&pb.Instance{Id: "b", Role: pb.Role_ROLE_BROKER}, nil)}
+	of := state.Interest{Broker: state.NewBrokerFilter(&pb.Instance{Id: "b", Role: pb.Role_ROLE_BROKER}, nil)}
 	stop := errors.New("stop")
 	err := n.Watch(t.Context(), first, of, func(ev *pb.WatchEvent) error {
 		for _, c := range ev.Changes {

@@ -40,12 +40,12 @@ var (
 	// ErrNothingDamaged is returned for an intact directory.
 	ErrNothingDamaged = errors.New("the log and snapshots are intact: there is nothing to recover")
 	// ErrHasPeers is returned if the cluster has other members.
-	ErrOthers = errors.New("recovery applies only to a single-controller cluster, but this data directory belongs to a cluster with several controllers: start the controller normally, and it will replicate the log from its peers")
+	ErrHasPeers = errors.New("recovery applies only to a single-controller cluster, but this data directory belongs to a cluster with several controllers: start the controller normally, and it will replicate the log from its peers")
 )
 
 // Recover repairs the directory of a single-controller cluster by rolling back to the last entry
 // before the corruption. The old files are moved to Recovery.Aside.
-func Recover(dir string, box *crypt.Box, log *slog.Logger) (*Recovery, error) {
+func Recover(dir string, box *crypt.LogCipher, log *slog.Logger) (*Recovery, error) {
 	if _, err := os.Stat(filepath.Join(dir, logDir)); err != nil {
 		return nil, fmt.Errorf("%s does not contain a controller log: %w", dir, err)
 	}
@@ -117,7 +117,7 @@ func (s *stores) lastGood(rec *Recovery, log *slog.Logger) (*goodState, error) {
 	case g.fsm.halted() != nil:
 		return nil, g.fsm.halted()
 	case len(g.voters.Servers) > 1:
-		return nil, ErrOthers
+		return nil, ErrHasPeers
 	case whole:
 		return nil, ErrNothingDamaged
 	case g.index == 0 || g.fsm.state().ClusterID == "":
@@ -173,7 +173,7 @@ func describe(raw []byte) (string, time.Time) {
 }
 
 // save writes the state as the only snapshot of a new directory.
-func (g *goodState) save(dir string, box *crypt.Box, log *slog.Logger) error {
+func (g *goodState) save(dir string, box *crypt.LogCipher, log *slog.Logger) error {
 	st, err := openLog(dir, box, newLogger(log))
 	if err != nil {
 		return err

@@ -19,14 +19,14 @@ const seedFile = "founded.state"
 
 // Seed writes st to a directory that holds no cluster. The next node opened on it becomes the only
 // voter of a new cluster with that state.
-func Found(dir string, st *state.State, box *crypt.Box) error {
+func Seed(dir string, st *state.State, box *crypt.LogCipher) error {
 	if HasState(dir) {
 		return fmt.Errorf("%s already contains a cluster state: a new cluster requires an empty directory", dir)
 	}
 	return writeSeed(dir, st, box)
 }
 
-func writeSeed(dir string, st *state.State, box *crypt.Box) error {
+func writeSeed(dir string, st *state.State, box *crypt.LogCipher) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
@@ -51,7 +51,7 @@ func writeSeed(dir string, st *state.State, box *crypt.Box) error {
 
 // bootstrapFromSeed converts the seed file, if any, into a Raft snapshot. It starts over after an
 // interrupted attempt.
-func bootstrapFromSeed(dir, id, advertise string, box *crypt.Box, log *slog.Logger) error {
+func bootstrapFromSeed(dir, id, advertise string, box *crypt.LogCipher, log *slog.Logger) error {
 	path := filepath.Join(dir, seedFile)
 	f, err := os.Open(path)
 	if dir == "" || errors.Is(err, fs.ErrNotExist) {
@@ -90,4 +90,4 @@ func bootstrapFromSeed(dir, id, advertise string, box *crypt.Box, log *slog.Logg
 }
 
 // IsCompacted reports whether Commands failed because entries are no longer in the log.
-func IsGone(err error) bool { return errors.Is(err, raft.ErrLogNotFound) }
+func IsCompacted(err error) bool { return errors.Is(err, raft.ErrLogNotFound) }

@@ -28,7 +28,7 @@ const snapshotDir = "snapshots"
 type snapshotStore struct {
 	raft.SnapshotStore
 	dir string
-	box *crypt.Box
+	box *crypt.LogCipher
 }
 
 const (

@@ -33,7 +33,7 @@ type streamLayer struct {
 	secret    []byte
 	cluster   func() string // "" while it is not known
 	dial      func(addr string, timeout time.Duration) (net.Conn, error)
-	lobby     *auth.Lobby
+	lobby     *auth.PreAuthLimiter
 
 	mu       sync.Mutex // guards accepted
 	accepted map[net.Conn]struct{}
@@ -42,7 +42,7 @@ type streamLayer struct {
 var _ raft.StreamLayer = (*streamLayer)(nil)
 
 func newStreamLayer(l net.Listener, advertise, secret string, cluster func() string) *streamLayer {
-	return &streamLayer{Listener: l, advertise: advertise, secret: []byte(secret), cluster: cluster, dial: dialTCP, lobby: auth.NewLobby(0), accepted: map[net.Conn]struct{}{}}
+	return &streamLayer{Listener: l, advertise: advertise, secret: []byte(secret), cluster: cluster, dial: dialTCP, lobby: auth.NewPreAuthLimiter(0), accepted: map[net.Conn]struct{}{}}
 }
 
 const handshakeTimeout = 5 * time.Second
@@ -91,7 +91,7 @@ func (s *streamLayer) Accept() (net.Conn, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.accepted[c] = struct{}{}
-	return &acceptedConn{Conn: c, layer: s, seat: s.lobby.Enter(c)}, nil
+	return &acceptedConn{Conn: c, layer: s, seat: s.lobby.Acquire(c)}, nil
 }
 
 // closeAccepted closes the accepted connections, which the library leaves open at shutdown. Close
@@ -115,7 +115,7 @@ func (s *streamLayer) untrack(c net.Conn) {
 type acceptedConn struct {
 	net.Conn
 	layer *streamLayer
-	seat  *auth.Seat
+	seat  *auth.Slot
 	once  sync.Once
 	err   error
 }
@@ -126,7 +126,7 @@ func (c *acceptedConn) Read(p []byte) (int, error) {
 		if withDeadline(c.Conn, c.layer.acceptHandshake) != nil {
 			c.err = io.EOF // the library would log any other error
 		}
-		c.seat.Leave()
+		c.seat.Release()
 	})
 	if c.err != nil {
 		return 0, c.err
@@ -137,7 +137,7 @@ func (c *acceptedConn) Read(p []byte) (int, error) {
 // Close implements net.Conn.
 func (c *acceptedConn) Close() error {
 	c.layer.untrack(c.Conn)
-	c.seat.Leave()
+	c.seat.Release()
 	return c.Conn.Close()
 }
 

@@ -110,7 +110,7 @@ func (w *watcher) catchUp(first bool) (<-chan struct{}, error) {
 			changes = nil
 		}
 		for i, c := range e.changes {
-			changes = append(changes, w.of.In(st, c, e.before[i])...)
+			changes = append(changes, w.of.Filter(st, c, e.before[i])...)
 		}
 		w.at = e.index
 	}
@@ -127,7 +127,7 @@ func (w *watcher) catchUp(first bool) (<-chan struct{}, error) {
 // sendToBroker sends changes together with the tables newly assigned to the broker. Otherwise the
 // broker could see a table's creation index and conclude that the table does not exist.
 func (w *watcher) sendToBroker(st *state.State, changes []*pb.Change) (err error) {
-	ok := w.of.Broker.Settle(st, time.Now(), lingerTime(st), func(c *pb.Change) bool {
+	ok := w.of.Broker.SyncTables(st, time.Now(), lingerTime(st), func(c *pb.Change) bool {
 		// Never split at a table entity: both tables of a hybrid table must arrive together.
 		if changes = append(changes, c); len(changes) >= eventChanges && c.GetTable() == nil {
 			err = w.sendEvent(changes)

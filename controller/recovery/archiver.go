@@ -189,7 +189,7 @@ func (arc *Archive) ArchiveOnClose() {
 	// This controller takes no requests any more, so it must not lead while it waits for the deep store.
 	stepAside := time.AfterFunc(finalArchiveBackoff, func() {
 		if arc.Cluster.Node.IsLeader() {
-			_ = arc.Cluster.Node.StepAside() // the others elect a leader once this controller has closed
+			_ = arc.Cluster.Node.TransferLeadership() // the others elect a leader once this controller has closed
 		}
 	})
 	defer stepAside.Stop()
@@ -206,7 +206,7 @@ func (arc *Archive) ArchiveOnClose() {
 	if err == nil {
 		err = a.states.Write(ctx, st, arc.commandTime(st.Index), archiveLog{arc.Cluster.Node})
 	}
-	if err != nil && !errors.Is(err, archive.ErrOther) { // the leader is ahead of this follower
+	if err != nil && !errors.Is(err, archive.ErrArchiveAhead) { // the leader is ahead of this follower
 		arc.Log.Warn("could not archive the latest commits before shutting down", "archived_index", a.states.Reached(), "index", arc.Cluster.State().Index, "err", err)
 	}
 }
@@ -232,8 +232,8 @@ func (l archiveLog) Term(index uint64) uint64 { return l.node.Term(index) }
 // Commands implements archive.Log.
 func (l archiveLog) Commands(after, to uint64, f func(uint64, []byte) error) error {
 	err := l.node.Commands(after, to, f)
-	if raft.IsGone(err) {
-		return archive.ErrGone
+	if raft.IsCompacted(err) {
+		return archive.ErrCompacted
 	}
 	return err
 }

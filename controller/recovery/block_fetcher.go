@@ -43,7 +43,7 @@ type blockFetcher struct {
 func (f *blockFetcher) source(st *state.State, archived uint64) blockarchive.Source {
 	logged := sync.OnceValue(func() map[string][]byte { return f.readInlineBlocks(archived, st.Index) })
 	return func(ctx context.Context, b *pb.WriteBlock) ([]byte, error) {
-		if b.Bytes <= api.SmallBlock {
+		if b.Bytes <= api.MaxInlineBlockBytes {
 			if data := logged()[b.Id]; blockarchive.Matches(b, data) {
 				return data, nil
 			}

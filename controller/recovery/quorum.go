@@ -30,7 +30,7 @@ type QuorumRecoveryConfig struct {
 	Cluster string
 	// Secret is the cluster secret, which decrypts the credentials in the archive.
 	Secret string
-	Box    *crypt.Box
+	Box    *crypt.LogCipher
 	DryRun bool
 	Logger *slog.Logger
 }
@@ -187,6 +187,6 @@ func (rec *QuorumRecovery) dropDeletedSegments(ctx context.Context, st *state.St
 func RaftDir(dataDir string) string { return filepath.Join(dataDir, "raft") }
 
 // Recover repairs the damaged log of a single-voter cluster. See raft.Recover.
-func Recover(dataDir string, box *crypt.Box, log *slog.Logger) (*raft.Recovery, error) {
+func Recover(dataDir string, box *crypt.LogCipher, log *slog.Logger) (*raft.Recovery, error) {
 	return raft.Recover(RaftDir(dataDir), box, log)
 }

@@ -34,7 +34,7 @@ type Restored struct {
 // Restore initializes an empty data directory as a new cluster with the state st. The cluster has the
 // segments in the deep store and re-ingests later records from the streams. An empty dataDir means
 // a dry run.
-func Restore(ctx context.Context, dataDir string, st *state.State, deep objstore.Store, box *crypt.Box) (*Restored, error) {
+func Restore(ctx context.Context, dataDir string, st *state.State, deep objstore.Store, box *crypt.LogCipher) (*Restored, error) {
 	id := make([]byte, 12)
 	rand.Read(id) // crypto/rand.Read never fails
 	f := &Restored{Cluster: hex.EncodeToString(id), From: st.ClusterID, Index: st.Index}
@@ -71,7 +71,7 @@ func Restore(ctx context.Context, dataDir string, st *state.State, deep objstore
 	if dataDir == "" {
 		return f, nil
 	}
-	return f, raft.Found(RaftDir(dataDir), st.Founded(f.Cluster), box)
+	return f, raft.Seed(RaftDir(dataDir), st.ForNewCluster(f.Cluster), box)
 }
 
 // listKeys returns all keys in a deep store.

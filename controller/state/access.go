@@ -29,9 +29,9 @@ func (t *tx) putUser(c *pb.PutUser) (proto.Message, error) {
 		return nil, conflict("role %q already exists", name)
 	case c.Checked && c.Before != nil && !proto.Equal(c.Before, old):
 		return nil, conflict("role %q was modified concurrently", name)
-	case c.Deleted && !access.Closes(old):
+	case c.Deleted && !access.RequiresAuth(old):
 		return nil, t.dropRole(old)
-	case !c.Deleted && !access.Closes(c.User) && !old.GetAdmin(): // allowed in a demo cluster without an administrator
+	case !c.Deleted && !access.RequiresAuth(c.User) && !old.GetAdmin(): // allowed in a demo cluster without an administrator
 	case t.cmd.Version >= 2 && (c.Deleted || !t.permanentAdmin(c.User)) && !t.otherAdmin(name):
 		if c.Deleted {
 			return nil, conflict("user %q cannot be deleted: there is no other administrator", name)
@@ -161,7 +161,7 @@ func (s *State) hasSecurityPolicies(tab *pb.Table) bool {
 	if other := s.OtherHalf(tab); other != nil {
 		id = min(id, other.Id)
 	}
-	return access.New(s.Users(), s.Objects(), nil).Guarded(id)
+	return access.New(s.Users(), s.Objects(), nil).HasRestrictions(id)
 }
 
 // enableRowSecurity enables row-level security without policies (default deny), so that a copy of a

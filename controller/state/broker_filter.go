@@ -16,7 +16,7 @@ import (
 // gives clients time to find the new brokers.
 //
 // A broker that serves either table of a hybrid table gets both.
-type Following struct {
+type BrokerFilter struct {
 	self      *pb.Instance         // used until the broker is registered
 	has       map[uint32]bool      // tables that the broker has
 	lingering map[uint32]time.Time // lingering tables, and when they were unassigned
@@ -26,15 +26,15 @@ type Following struct {
 }
 
 // NewBrokerFilter returns a filter for a broker that already has the given tables.
-func NewFollowing(self *pb.Instance, tables []uint32) *Following {
-	f := &Following{self: self, has: map[uint32]bool{}, lingering: map[uint32]time.Time{}, dirty: map[string]bool{}, all: true}
+func NewBrokerFilter(self *pb.Instance, tables []uint32) *BrokerFilter {
+	f := &BrokerFilter{self: self, has: map[uint32]bool{}, lingering: map[uint32]time.Time{}, dirty: map[string]bool{}, all: true}
 	for _, id := range tables {
 		f.has[id] = true
 	}
 	return f
 }
 
-func (f *Following) in(s *State) *pb.Instance {
+func (f *BrokerFilter) in(s *State) *pb.Instance {
 	if in := s.Instance(f.self.Id); in != nil {
 		return in
 	}
@@ -42,7 +42,7 @@ func (f *Following) in(s *State) *pb.Instance {
 }
 
 // pass reports whether to send c, and marks affected tables for SyncTables.
-func (f *Following) pass(c *pb.Change) bool {
+func (f *BrokerFilter) pass(c *pb.Change) bool {
 	switch e := c.Entity.(type) {
 	case *pb.Change_Table:
 		f.dirty[e.Table.Name] = true
@@ -72,7 +72,7 @@ func (f *Following) pass(c *pb.Change) bool {
 
 // SyncTables yields newly assigned tables, and stubs for tables that have lingered long enough. All
 // changes up to s must have been filtered. It returns false if yield does.
-func (f *Following) Settle(s *State, now time.Time, linger time.Duration, yield func(*pb.Change) bool) bool {
+func (f *BrokerFilter) SyncTables(s *State, now time.Time, linger time.Duration, yield func(*pb.Change) bool) bool {
 	in := f.in(s)
 	if f.all {
 		for t := range s.Tables() {
@@ -100,7 +100,7 @@ func (f *Following) Settle(s *State, now time.Time, linger time.Duration, yield 
 }
 
 // syncTable rechecks the assignment of a table, or of both tables of a hybrid table.
-func (f *Following) syncTable(s *State, in *pb.Instance, halves []*pb.Table, now time.Time, yield func(*pb.Change) bool) bool {
+func (f *BrokerFilter) syncTable(s *State, in *pb.Instance, halves []*pb.Table, now time.Time, yield func(*pb.Change) bool) bool {
 	own := servesAny(in, halves)
 	var fresh []*pb.Table
 	for _, t := range halves {
@@ -130,11 +130,11 @@ func (f *Following) syncTable(s *State, in *pb.Instance, halves []*pb.Table, now
 
 // servesAny reports whether a broker serves any of the tables.
 func servesAny(in *pb.Instance, halves []*pb.Table) bool {
-	return slices.ContainsFunc(halves, func(t *pb.Table) bool { return api.Answers(in, t) })
+	return slices.ContainsFunc(halves, func(t *pb.Table) bool { return api.BrokerServes(in, t) })
 }
 
 // entities yields the broker's snapshot, including tables that it already has and that may linger.
-func (f *Following) entities(s *State, yield func(*pb.Change) bool) {
+func (f *BrokerFilter) entities(s *State, yield func(*pb.Change) bool) {
 	in, had := f.in(s), f.has
 	f.has, f.lingering, f.dirty, f.all = map[uint32]bool{}, map[uint32]time.Time{}, map[string]bool{}, false
 	ok := s.eachSetting(yield) && each(s.Users(), yield, userEntity) && each(s.Instances(), yield, instanceEntity) && each(s.Jobs(), yield, jobChange) &&
@@ -166,7 +166,7 @@ func (s *State) yieldTables(tables []*pb.Table, yield func(*pb.Change) bool) boo
 
 // tableStub returns the change that marks a table as served by other brokers.
 func tableStub(t *pb.Table) *pb.Change {
-	c := tableEntity(api.TableElsewhere(t))
+	c := tableEntity(api.TableStub(t))
 	c.Hidden = true
 	return c
 }

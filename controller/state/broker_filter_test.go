@@ -97,7 +97,7 @@ func TestBrokersKnowTheirTables(t *testing.T) {
 		m := newMachine(t)
 		self := &pb.Instance{Id: "b", Role: pb.Role_ROLE_BROKER, Tags: []string{"x"}}
 		v := &brokerView{own: map[uint32]map[string]string{}, others: map[uint32]string{}}
-		of := Interest{Broker: NewFollowing(self, nil)}
+		of := Interest{Broker: NewBrokerFilter(self, nil)}
 		m.st.EntitiesOf(of, v.take)
 		for range 150 {
 			cmd := randomTenancy(rng, m.st)
@@ -106,19 +106,19 @@ func TestBrokersKnowTheirTables(t *testing.T) {
 			}
 			switch rng.IntN(20) {
 			case 0: // resume the watch
-				of.Broker = NewFollowing(self, slices.Collect(maps.Keys(v.own)))
+				of.Broker = NewBrokerFilter(self, slices.Collect(maps.Keys(v.own)))
 			case 1: // restart from a snapshot, with existing tables
-				of.Broker = NewFollowing(self, slices.Collect(maps.Keys(v.own)))
+				of.Broker = NewBrokerFilter(self, slices.Collect(maps.Keys(v.own)))
 				v.own, v.others = map[uint32]map[string]string{}, map[uint32]string{}
 				m.st.EntitiesOf(of, v.take)
 			}
 			res := m.apply(cmd)
 			for i, c := range res.Changes {
-				for _, c := range of.In(m.st, c, res.Before[i]) {
+				for _, c := range of.Filter(m.st, c, res.Before[i]) {
 					v.take(c)
 				}
 			}
-			of.Broker.Settle(m.st, time.Now(), 0, v.take)
+			of.Broker.SyncTables(m.st, time.Now(), 0, v.take)
 			checkTenancy(t, m.st, self, v)
 			if t.Failed() {
 				t.Fatalf("seed %d, after %v", seed, cmd)
@@ -154,16 +154,16 @@ func TestTablesLinger(t *testing.T) {
 	m.must(&pb.Command{Body: &pb.Command_CreateTable{CreateTable: &pb.CreateTable{Columns: []string{"a"}, Schema: &pb.Schema{Name: "t", Json: []byte("a")},
 		Table: &pb.Table{Name: "t", Type: "REALTIME", SchemaJson: []byte("a"), ConfigJson: tenantTable("t", "x")}}}})
 	id := m.st.TableByName("t").Id
-	f := NewFollowing(&pb.Instance{Id: "b", Tags: []string{"x"}}, nil)
+	f := NewBrokerFilter(&pb.Instance{Id: "b", Tags: []string{"x"}}, nil)
 	of := Interest{Broker: f}
 	m.st.EntitiesOf(of, func(*pb.Change) bool { return true })
 	res := m.must(&pb.Command{Body: &pb.Command_UpdateTable{UpdateTable: &pb.UpdateTable{TableId: id, ExpectedVersion: m.st.Table(id).Version, ConfigJson: tenantTable("t", "y")}}})
 	for i, c := range res.Changes {
-		of.In(m.st, c, res.Before[i])
+		of.Filter(m.st, c, res.Before[i])
 	}
 	now, hidden := time.Unix(100, 0), 0
 	settle := func() {
-		f.Settle(m.st, now, time.Minute, func(c *pb.Change) bool {
+		f.SyncTables(m.st, now, time.Minute, func(c *pb.Change) bool {
 			if c.Hidden {
 				hidden++
 			}

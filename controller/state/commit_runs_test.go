@@ -71,8 +71,8 @@ func TestOldCommits(t *testing.T) {
 		t.Errorf("a token that came again made commit %d", n)
 	}
 	for code, cmd := range map[int]*pb.Command{
-		api.TokenReused: h.command(1, &pb.CommitInfo{Token: "file-2"}, h.writes(h.a, 2, "other")),
-		api.HeadMoved:   h.command(1, &pb.CommitInfo{HasHead: true, IfHead: 9}, h.writes(h.a, 2, "y")),
+		api.CodeTokenReused: h.command(1, &pb.CommitInfo{Token: "file-2"}, h.writes(h.a, 2, "other")),
+		api.CodeHeadMoved:   h.command(1, &pb.CommitInfo{HasHead: true, IfHead: 9}, h.writes(h.a, 2, "y")),
 	} {
 		var e *api.Error
 		if err := h.apply(cmd).Err(); !errors.As(err, &e) || e.Code != code {

@@ -74,11 +74,11 @@ func (t *tx) record(c *pb.TableCommit) {
 
 // recordWrites records the rows written to a temporal table, starting at sequence number first.
 func (t *tx) recordWrites(tab *pb.Table, w *pb.TableWrites, first uint64) error {
-	if w.Rollback > t.head && w.Rollback != api.BackToNothing {
+	if w.Rollback > t.head && w.Rollback != api.RollbackToEmpty {
 		return notFound("commit %d does not exist", w.Rollback)
 	}
 	if w.Rollback > 0 && w.Rollback < tab.Horizon.GetCommit() {
-		return api.Errorf(api.Forgotten, "table %q retains no history before commit %d and cannot be rolled back to commit %d", tab.Name, tab.Horizon.Commit, w.Rollback)
+		return api.Errorf(api.CodeHistoryExpired, "table %q retains no history before commit %d and cannot be rolled back to commit %d", tab.Name, tab.Horizon.Commit, w.Rollback)
 	}
 	c := &pb.TableCommit{TableId: tab.Id, FirstSeq: first, EndSeq: t.written(tab.Id), SchemaVersion: tab.SchemaVersion, Rollback: w.Rollback}
 	for _, b := range w.Blocks {
@@ -104,7 +104,7 @@ func (t *tx) beginCommit(c *pb.CommitWrites) (done bool, err error) {
 	}
 	if old, ok := t.tokens.get(info.Token); ok && !fromStream(c) {
 		if !t.isRetryOf(old, c) {
-			return false, api.Errorf(api.TokenReused, "token %q was already used by commit %d, which wrote different data", info.Token, old)
+			return false, api.Errorf(api.CodeTokenReused, "token %q was already used by commit %d, which wrote different data", info.Token, old)
 		}
 		if len(t.newCommit.Tables) == 0 {
 			t.newCommit = nil
@@ -114,7 +114,7 @@ func (t *tx) beginCommit(c *pb.CommitWrites) (done bool, err error) {
 	if info.HasHead {
 		for _, w := range c.Tables {
 			if last, _ := t.touched.get(tableKey(w.TableId)); last > info.IfHead {
-				return false, api.Errorf(api.HeadMoved, "table %q was changed by commit %d, which is later than the expected head commit %d", t.Table(w.TableId).GetName(), last, info.IfHead)
+				return false, api.Errorf(api.CodeHeadMoved, "table %q was changed by commit %d, which is later than the expected head commit %d", t.Table(w.TableId).GetName(), last, info.IfHead)
 			}
 		}
 	}

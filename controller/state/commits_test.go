@@ -107,15 +107,15 @@ func TestCommitConditions(t *testing.T) {
 	if h.st.head != 1 || h.st.written(h.a) != 3 {
 		t.Errorf("the same token made commit %d of %d rows", h.st.head, h.st.written(h.a))
 	}
-	code(api.TokenReused, h.command(3, token, h.writes(h.a, 3, "o")))
+	code(api.CodeTokenReused, h.command(3, token, h.writes(h.a, 3, "o")))
 	// A broker of another release makes other digests of the same rows.
 	h.must(h.command(3, token, h.writes(h.a, 3, "x of the next release")))
-	code(api.TokenReused, h.command(3, token, h.writes(h.a, 4, "x of the next release")))
-	code(api.TokenReused, h.command(3, token, h.writes(h.b, 3, "x")))
+	code(api.CodeTokenReused, h.command(3, token, h.writes(h.a, 4, "x of the next release")))
+	code(api.CodeTokenReused, h.command(3, token, h.writes(h.b, 3, "x")))
 
 	h.commit(4, nil, h.writes(h.b, 1, "y"))
 	h.commit(5, &pb.CommitInfo{HasHead: true, IfHead: 1}, h.writes(h.a, 1, "z")) // the later commit changed only the other table
-	code(api.HeadMoved, h.command(6, &pb.CommitInfo{HasHead: true, IfHead: 2}, h.writes(h.a, 1, "w")))
+	code(api.CodeHeadMoved, h.command(6, &pb.CommitInfo{HasHead: true, IfHead: 2}, h.writes(h.a, 1, "w")))
 
 	h.rejected(api.ErrConflict, "concurrent", h.command(7, &pb.CommitInfo{Base: 2, Reads: []uint32{h.a}}, h.writes(h.b, 1, "v")))
 	h.commit(8, &pb.CommitInfo{Base: 2, Reads: []uint32{h.b}}, h.writes(h.a, 1, "v"))

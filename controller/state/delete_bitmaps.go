@@ -145,7 +145,7 @@ func checkLive(seg *pb.Segment, d *pb.DeadRows) (*roaring.Bitmap, error) {
 		return nil, invalid("segment %s: invalid delete bitmap: %v", seg.Name, err)
 	case rows.IsEmpty():
 		return rows, nil
-	case seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING || uint64(rows.Maximum()) < api.Numbers(seg):
+	case seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING || uint64(rows.Maximum()) < api.SeqCount(seg):
 	case seg.Partition == api.WritePartition: // the transaction read a replica that was still consuming
 		return nil, conflict("segment %s was sealed concurrently, and row %d moved to the next segment", seg.Name, rows.Maximum())
 	default:

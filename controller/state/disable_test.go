@@ -16,7 +16,7 @@ func TestDisable(t *testing.T) {
 	m.rejected(api.ErrNotFound, "table with id 99 does not exist", disable(99, true))
 	m.must(pauseTable(id, true))
 	m.must(disable(id, true))
-	if p := api.Resting(m.st.Table(id)); p.GetUser() != "ann" || p.Reason != "wrong rows" || p.Code != api.TableDisabled {
+	if p := api.PauseOf(m.st.Table(id)); p.GetUser() != "ann" || p.Reason != "wrong rows" || p.Code != api.TableDisabled {
 		t.Errorf("disabled %v", p)
 	}
 	if res := m.must(disable(id, true)); len(res.Changes) != 0 {

@@ -67,7 +67,7 @@ func redactVersion(v *pb.TableVersion) *pb.TableVersion {
 }
 
 // FromRecords builds a state from snapshot records, header first.
-func Of(records iter.Seq[*pb.SnapshotRecord]) (*State, error) {
+func FromRecords(records iter.Seq[*pb.SnapshotRecord]) (*State, error) {
 	s := New()
 	for rec := range records {
 		if err := s.restore(rec); err != nil {

@@ -66,7 +66,7 @@ func (t *tx) recordRemoval(l *pb.Load, made, replaced []*pb.Segment) error {
 	job := t.JobNumbered(l.Job)
 	if erases {
 		for o := range t.Objects() {
-			if _, hold := api.Names(o); hold != nil && hold.Table == tab.Id && !slices.Contains(told.Holds, o.Id) {
+			if _, hold := api.ParseTagOrHold(o); hold != nil && hold.Table == tab.Id && !slices.Contains(told.Holds, o.Id) {
 				return conflict("legal hold %q was created concurrently", o.Name)
 			}
 		}
@@ -122,7 +122,7 @@ func (s *State) Changed(table uint32, after, last uint64) bool {
 
 // checkRetained rejects a tag or legal hold on an expired commit.
 func (s *State) checkRetained(o *pb.SQLObject) error {
-	tag, hold := api.Names(o)
+	tag, hold := api.ParseTagOrHold(o)
 	id, commit := uint32(0), uint64(0)
 	switch {
 	case tag != nil:
@@ -132,7 +132,7 @@ func (s *State) checkRetained(o *pb.SQLObject) error {
 	}
 	h := s.Table(id).GetHorizon()
 	if _, known := api.Retains(h, commit); !known {
-		return api.Errorf(api.Forgotten, "%s %s: commit %d has expired; the table retains history from commit %d", o.Kind, o.Name, commit, h.Commit)
+		return api.Errorf(api.CodeHistoryExpired, "%s %s: commit %d has expired; the table retains history from commit %d", o.Kind, o.Name, commit, h.Commit)
 	}
 	return nil
 }

@@ -99,7 +99,7 @@ func TestWritePartitionComesBack(t *testing.T) {
 		t.Helper()
 		res := m.must(cmd)
 		for i, c := range res.Changes {
-			for _, c := range a.In(m.st, c, res.Before[i]) {
+			for _, c := range a.Filter(m.st, c, res.Before[i]) {
 				if b := c.GetWriteBlock(); b != nil {
 					known[b.Id] = !c.Deleted
 				}

@@ -140,7 +140,7 @@ func (s *State) WithSecrets(f func(string) string) *State {
 
 // ForNewCluster returns s as the initial state of a new cluster, with no instances and no segments
 // assigned.
-func (s *State) Founded(clusterID string) *State {
+func (s *State) ForNewCluster(clusterID string) *State {
 	t := newTx(s, s.Index, &pb.Command{})
 	t.succeed(clusterID)
 	t.instances = table[*pb.Instance]{}

@@ -16,7 +16,7 @@ func TestMemoryOfSegments(t *testing.T) {
 	n, _ := strconv.Atoi(os.Getenv("ALLUVIUM_SEGMENTS"))
 	n = max(n, 20_000)
 	before := heap()
-	s, err := Of(func(yield func(*pb.SnapshotRecord) bool) {
+	s, err := FromRecords(func(yield func(*pb.SnapshotRecord) bool) {
 		yield(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_Header{Header: &pb.SnapshotHeader{Version: 1, Index: 1, ClusterId: "c"}}})
 		for i := range n {
 			name := fmt.Sprintf("table_%04d__0__%d__20260115T101112.123Z", i/1000, i)

@@ -95,7 +95,7 @@ func (t *tx) unsupersede(tableID uint32, back []*pb.Segment) {
 	rows := map[uint64]uint64{} // by load
 	for seg := range t.TableSegments(tableID) {
 		if from := originsOf(seg); len(from) == 1 && api.Visible(seg) {
-			rows[from[0]] += api.Numbers(seg)
+			rows[from[0]] += api.SeqCount(seg)
 		}
 	}
 	for _, seg := range back {

@@ -60,7 +60,7 @@ func TestSegmentMapAgainstModel(t *testing.T) {
 			}
 			s = &tx.State
 			for i, c := range tx.changes {
-				for _, c := range of.In(s, c, tx.before[i]) {
+				for _, c := range of.Filter(s, c, tx.before[i]) {
 					if followed[c.GetSegment().Name] = c.GetSegment(); c.Deleted || c.Hidden {
 						delete(followed, c.GetSegment().Name)
 					}

@@ -284,7 +284,7 @@ func (t *tx) recordConflict(seg *pb.Segment, r *pb.PublishSegmentRequest) *pb.Se
 func (t *tx) durableSegment(r *pb.DurableSegmentRequest) (proto.Message, error) {
 	seg := t.Segment(r.GetSegment())
 	switch {
-	case seg == nil && t.Lent(r.GetUri()): // "not found" would make the caller delete a shared file
+	case seg == nil && t.FileShared(r.GetUri()): // "not found" would make the caller delete a shared file
 		return &pb.SegmentResponse{}, nil
 	case seg == nil:
 		return nil, notFound("segment %q does not exist", r.GetSegment())

@@ -24,7 +24,7 @@ func fileID(uri string) uint64 {
 
 // FileShared reports whether a backup or a segment other than its owner references the file with
 // that URI or key.
-func (s *State) Lent(uri string) bool {
+func (s *State) FileShared(uri string) bool {
 	_, ok := s.fileRefs.get(indexKey(fileID(uri)))
 	return ok
 }
@@ -41,7 +41,7 @@ func (s *State) addFileRefs(file uint64, more int) {
 
 // hasFile reports whether the file of a manifest segment is still referenced.
 func (s *State) hasFile(seg *pb.Segment) bool {
-	if s.Lent(seg.Uri) {
+	if s.FileShared(seg.Uri) {
 		return true
 	}
 	owner := s.Segment(seg.FileOf)

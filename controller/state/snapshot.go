@@ -389,7 +389,7 @@ func (s *State) restoreEntity(c *pb.Change) error {
 // Assemble builds a state from entities, tables before their contents. Tests use it to create large
 // clusters.
 func Assemble(entities iter.Seq[*pb.Change]) (*State, error) {
-	return Of(func(yield func(*pb.SnapshotRecord) bool) {
+	return FromRecords(func(yield func(*pb.SnapshotRecord) bool) {
 		for c := range entities {
 			if !yield(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_Entity{Entity: c}}) {
 				return

@@ -177,11 +177,11 @@ func checkRowsPreserved(tab *pb.Table, forgets bool, old, made []*pb.Segment) er
 	var was, is, dropped, wasSum, isSum uint64
 	known, versions := true, map[uint32]bool{}
 	for _, s := range old {
-		was, wasSum, dropped = was+api.Numbers(s), wasSum+s.RowSum, dropped-s.Purged-s.RolledUp
+		was, wasSum, dropped = was+api.SeqCount(s), wasSum+s.RowSum, dropped-s.Purged-s.RolledUp
 		known, versions[s.SchemaVersion] = known && (s.RowSum != 0 || s.Rows == 0), true
 	}
 	for _, s := range made {
-		is, isSum, dropped = is+api.Numbers(s), isSum+s.RowSum, dropped+s.Purged+s.RolledUp
+		is, isSum, dropped = is+api.SeqCount(s), isSum+s.RowSum, dropped+s.Purged+s.RolledUp
 		versions[s.SchemaVersion] = true
 	}
 	switch {
@@ -229,7 +229,7 @@ func checkRangesPreserved(old, made []*pb.Segment) error {
 // Adjoin reports whether b directly continues a in the same partition, so that they can be merged.
 func Adjoin(a, b *pb.Segment) bool {
 	return a.Partition == b.Partition && a.Generation == b.Generation && a.Stream == b.Stream && api.LastSequence(a)+1 == b.Sequence &&
-		bytes.Equal(a.EndOffset, b.StartOffset) && a.FirstSeq+api.Numbers(a) == b.FirstSeq
+		bytes.Equal(a.EndOffset, b.StartOffset) && a.FirstSeq+api.SeqCount(a) == b.FirstSeq
 }
 
 // setMarks updates task watermarks.

@@ -190,5 +190,5 @@ func TestValuesNeedVersions(t *testing.T) {
 	f(withHorizons, &pb.Command{Body: &pb.Command_ArchiveCommits{ArchiveCommits: &pb.ArchiveCommits{}}})
 	f(withReplicas, write(&pb.TableWrites{Truncate: true}))
 	f(withReplicas, write(&pb.TableWrites{Rollback: 1}))
-	f(withHorizons, write(&pb.TableWrites{Rollback: api.BackToNothing, Truncate: true}))
+	f(withHorizons, write(&pb.TableWrites{Rollback: api.RollbackToEmpty, Truncate: true}))
 }

@@ -12,7 +12,7 @@ type Interest struct {
 	// where a partition continues and whether a local copy may be the last.
 	Server string
 	// Broker, if set, limits the watch to the tables that a broker serves.
-	Broker *Following
+	Broker *BrokerFilter
 }
 
 func (i Interest) wants(seg *pb.Segment) bool {
@@ -21,7 +21,7 @@ func (i Interest) wants(seg *pb.Segment) bool {
 
 // Filter returns the changes to send for c, if any. s is a state that includes c, and before is the
 // previous version of a changed segment.
-func (i Interest) In(s *State, c *pb.Change, before *pb.Segment) []*pb.Change {
+func (i Interest) Filter(s *State, c *pb.Change, before *pb.Segment) []*pb.Change {
 	seg := c.GetSegment()
 	switch block := c.GetWriteBlock(); {
 	case i.Broker != nil && !i.Broker.pass(c):

@@ -172,7 +172,7 @@ func (rp *Reporter) IngestionProblem(st *state.State, tab *pb.Table, faults stre
 	if s := api.Stopped(tab.Name, st.TablePartitions(tab.Id)); s != "" {
 		return s
 	}
-	if p := api.Resting(tab); p != nil {
+	if p := api.PauseOf(tab); p != nil {
 		return api.Paused(tab.Name, p)
 	}
 	return faults[tab.Name]

@@ -16,7 +16,7 @@ import (
 // The last segment of each table is consuming.
 func stateOf(t *testing.T, n int, keep func(int) bool) *state.State {
 	t.Helper()
-	st, err := state.Of(func(yield func(*pb.SnapshotRecord) bool) {
+	st, err := state.FromRecords(func(yield func(*pb.SnapshotRecord) bool) {
 		yield(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_Header{Header: &pb.SnapshotHeader{Version: 1, Index: 1, ClusterId: "c"}}})
 		for i := range n {
 			if !keep(i) {

@@ -191,7 +191,7 @@ func (s *Scheduler) ReportUnit(ctx context.Context, r *pb.ReportUnitRequest) (*p
 	if l.GetStatus() != pb.LoadStatus_LOAD_OPEN || l.Worker != r.InstanceId || !state.JobOpen(s.Cluster.State().JobNumbered(l.Job)) {
 		return &pb.ReportUnitResponse{Lost: true}, nil
 	}
-	s.Leases.Heard(l.Id, tasks.Report{At: s.Now(), Note: r.Note, Done: r.Done, Total: r.Total})
+	s.Leases.Renew(l.Id, tasks.Report{At: s.Now(), Note: r.Note, Done: r.Done, Total: r.Total})
 	return s.handleReport(ctx, l, r)
 }
 
@@ -302,7 +302,7 @@ func (s *Scheduler) Run(ctx context.Context) {
 				s.Log.Warn("could not start task", "task", job.Kind, "subject", job.Subject, "err", err)
 			}
 		}
-		s.Planner.Forget(st)
+		s.Planner.Prune(st)
 	}
 }
 

@@ -32,7 +32,7 @@ func EnablesContinueOnError(cmd *pb.Command) bool {
 // because they would return to their segments.
 func (mgr *Manager) RequireContinueOnError() error {
 	for in := range mgr.Cluster.State().Instances() {
-		if !api.KnowsLenience(in) {
+		if !api.SupportsContinueOnError(in) {
 			return fmt.Errorf("%s %s does not support continueOnError and would diverge from its replicas: upgrade or remove it and retry", in.Id, in.Build)
 		}
 	}

@@ -148,7 +148,7 @@ func redacted(err error, secrets schema.Secrets) error {
 // parseUnredacted parses and validates a config that includes its secrets. It continues after errors, so
 // that all are reported together.
 func (mgr *Manager) parseUnredacted(configJSON, schemaJSON []byte) (*Definition, error) {
-	cfg, name, typ, warnings, faults := schema.ParseFaultyPinotTable(configJSON)
+	cfg, name, typ, warnings, faults := schema.ParsePartialPinotTable(configJSON)
 	d, err := schemaFor(mgr.Cluster.State(), name, schemaJSON)
 	switch {
 	case faults != nil && err != nil && schemaJSON != nil && name != "":

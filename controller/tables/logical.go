@@ -235,7 +235,7 @@ func (u *tableUnion) boundaryPredicates() (older, later string) {
 	config := u.view.Config
 	column := u.tables[config.RefOffline].Config.TimeColumn
 	at := u.schema.Index(column)
-	if at < 0 || !u.schema.Fields[at].CountsTime() || u.schema.Fields[at].Type.ID == schema.TypeDate {
+	if at < 0 || !u.schema.Fields[at].IsEpochBased() || u.schema.Fields[at].Type.ID == schema.TypeDate {
 		u.fail("time column %q of %s cannot define the time boundary: it must be a timestamp or epoch column in the logical table's schema", column, config.RefOffline)
 		return "", ""
 	}

@@ -82,7 +82,7 @@ func (mgr *Boundaries) UpdateBoundary(ctx context.Context, st *state.State, offl
 	until, exact := tasks.MovedUntil(realtime)
 	field := &def.Schema.Fields[def.Schema.Index(def.Config.TimeColumn)]
 	facts := boundaryFacts{
-		exact: exact && field.CountsTime(), moved: field.FromMicros(until) - 1,
+		exact: exact && field.IsEpochBased(), moved: field.FromMicros(until) - 1,
 		newest: newestRow(st, def, mgr.Now()), oldest: oldestRow(st, realtime, observed), set: offline.Boundary != nil,
 	}
 	to, ok := boundaryOf(def, facts)
@@ -190,7 +190,7 @@ func (mgr *Boundaries) ExtendImportedRange(offline *pb.Table, seg *pb.Segment) e
 	}
 	field := &def.Schema.Fields[def.Schema.Index(def.Config.TimeColumn)]
 	period := def.Config.Tasks[schema.TaskRealtimeToOffline].Period("roundBucketTimePeriod", 0)
-	if width := field.FromMicros(period.Microseconds()); width > 0 && field.CountsTime() && seg.MaxTime%width == 0 {
+	if width := field.FromMicros(period.Microseconds()); width > 0 && field.IsEpochBased() && seg.MaxTime%width == 0 {
 		seg.MaxTime = max(seg.MaxTime, min(seg.MaxTime+width, field.FromMicros(def.Config.ImportWatermark*1000))-1)
 	}
 	return nil
@@ -204,7 +204,7 @@ func newestRow(st *state.State, def *schema.Table, now time.Time) rowTime {
 		if !api.Visible(seg) || !seg.HasTime {
 			continue
 		}
-		if _, newest, ok := api.SegmentTimes(def, seg); ok && !api.PossibleTime(newest) || isFuture(def, seg.MaxTime, now) {
+		if _, newest, ok := api.SegmentTimes(def, seg); ok && !api.PlausibleTime(newest) || isFuture(def, seg.MaxTime, now) {
 			continue
 		}
 		if out.none || seg.MaxTime > out.at {

@@ -18,26 +18,26 @@ func init() {
 	Add(&Type{Name: schema.TaskErase, Urgent: true}) // planned per request, from its predicate
 }
 
-func planExpiry(s *Scope) ([]Unit, error) {
+func planExpiry(s *Scope) ([]Subtask, error) {
 	h := s.Table.GetHorizon()
 	was, next := s.Table.TaskMarks[schema.TaskForget], strconv.FormatUint(h.GetNumber(), 10)
 	if h == nil || was == next {
 		return nil, nil
 	}
-	segs, waits := Past(s.State, s.Table.Id, h.Written)
+	segs, waits := DurablePrefix(s.State, s.Table.Id, h.Written)
 	if waits != nil || len(segs) == 0 {
 		return nil, nil // retried in a later pass
 	}
-	u := Together(s.Table.Id, segs, nil)
+	u := SingleSubtask(s.Table.Id, segs, nil)
 	u.Marks = []Mark{{Table: s.Table.Id, Type: schema.TaskForget, Value: next, Was: was}}
-	return []Unit{u}, nil
+	return []Subtask{u}, nil
 }
 
 // DurablePrefix returns the leading durable segments of a temporal table, which must cover the
 // first written rows. If they do not, waits is the first segment still to be uploaded. Later
 // durable segments are included because a removal records a digest of all rows below some sequence
 // number, which must never decrease.
-func Past(st *state.State, table uint32, written uint64) (segs []*pb.Segment, waits *pb.Segment) {
+func DurablePrefix(st *state.State, table uint32, written uint64) (segs []*pb.Segment, waits *pb.Segment) {
 	for seg := range st.PartitionSegments(table, api.WritePartition) {
 		switch {
 		case !api.Visible(seg):
@@ -45,7 +45,7 @@ func Past(st *state.State, table uint32, written uint64) (segs []*pb.Segment, wa
 			return segs, nil
 		case seg.Status != pb.SegmentStatus_SEGMENT_DURABLE:
 			return nil, seg
-		case api.Numbers(seg) > 0:
+		case api.SeqCount(seg) > 0:
 			segs = append(segs, seg)
 		}
 	}
@@ -53,8 +53,8 @@ func Past(st *state.State, table uint32, written uint64) (segs []*pb.Segment, wa
 }
 
 // SingleSubtask returns one subtask that replaces all of segs atomically.
-func Together(table uint32, segs []*pb.Segment, settings json.RawMessage) Unit {
-	u := Unit{Table: table, Settings: settings}
+func SingleSubtask(table uint32, segs []*pb.Segment, settings json.RawMessage) Subtask {
+	u := Subtask{Table: table, Settings: settings}
 	for _, seg := range segs {
 		u.Replaces, u.Rows, u.Bytes = append(u.Replaces, seg.Name), u.Rows+seg.Rows, u.Bytes+seg.Bytes
 	}

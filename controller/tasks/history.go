@@ -9,13 +9,13 @@ import (
 
 // SubtasksOf returns the subtask states and the plan of an open or finished task. Unfinished
 // subtasks of a cancelled task remain WAITING or RUNNING.
-func UnitsOf(st *state.State, job *pb.Job) ([]UnitState, Plan, error) {
+func SubtasksOf(st *state.State, job *pb.Job) ([]UnitState, Plan, error) {
 	plan, err := PlanOf(job)
 	if err != nil {
 		return nil, plan, err
 	}
 	if state.JobOpen(job) {
-		return Standing(st, job, plan), plan, nil
+		return SubtaskStates(st, job, plan), plan, nil
 	}
 	var p Progress
 	if len(job.Progress) > 0 {

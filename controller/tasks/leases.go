@@ -76,7 +76,7 @@ func (l *Leases) Grant(load uint64, now time.Time) bool {
 }
 
 // Renew records a report, which extends the attempt's lease.
-func (l *Leases) Heard(load uint64, r Report) {
+func (l *Leases) Renew(load uint64, r Report) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.attempt(load).report = r
@@ -142,7 +142,7 @@ func Next(st *state.State, r *pb.LeaseUnitsRequest, now time.Time) (begin []*pb.
 		if err != nil {
 			continue // reported when the job is advanced
 		}
-		for i, u := range Standing(st, job, plan) {
+		for i, u := range SubtaskStates(st, job, plan) {
 			forgotten := u.Status == Running && u.Worker == r.InstanceId && !slices.Contains(r.Working, u.Load)
 			if !forgotten && !u.ready(now) || !inputsValid(st, &plan.Units[i]) { // an attempt with stale inputs is left to expire
 				continue
@@ -158,7 +158,7 @@ func Next(st *state.State, r *pb.LeaseUnitsRequest, now time.Time) (begin []*pb.
 	return append(urgent, others...)
 }
 
-func (u *Unit) begin(job *pb.Job, number int, worker string) *pb.BeginSwap {
+func (u *Subtask) begin(job *pb.Job, number int, worker string) *pb.BeginSwap {
 	b := &pb.BeginSwap{Job: job.Number, Unit: uint32(number), Worker: worker, TableId: u.Table, Replaces: u.Replaces, Reads: u.Reads}
 	for _, m := range u.Marks {
 		b.Marks = append(b.Marks, &pb.TaskMark{TableId: m.Table, Type: m.Type, Value: m.Value})

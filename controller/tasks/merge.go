@@ -56,10 +56,10 @@ type mergeSettings struct {
 	Round  map[string]int64  `json:"round,omitempty"` // in the columns' own units
 }
 
-func planMerge(s *Scope) ([]Unit, error) {
-	p := &merger{s: s, most: s.Settings.Whole(schema.TaskMaxUnits, maxSubtasks)}
+func planMerge(s *Scope) ([]Subtask, error) {
+	p := &merger{s: s, most: s.Settings.Int(schema.TaskMaxUnits, maxSubtasks)}
 	levels := mergeLevels(s.Settings)
-	if s.Def.Config.Together() && slices.ContainsFunc(levels, func(l mergeLevel) bool { return l.rollUp }) {
+	if s.Def.Config.Colocated() && slices.ContainsFunc(levels, func(l mergeLevel) bool { return l.rollUp }) {
 		return nil, fmt.Errorf("table %q: upsert and dedup tables cannot be rolled up", s.Def.Name)
 	}
 	if len(levels) == 0 {
@@ -81,7 +81,7 @@ func planMerge(s *Scope) ([]Unit, error) {
 type merger struct {
 	s     *Scope
 	most  int
-	units []Unit
+	units []Subtask
 	taken map[string]bool // segments already in a subtask
 	err   error
 }
@@ -101,7 +101,7 @@ func (p *merger) add(segs []*pb.Segment, how mergeSettings) {
 		p.err = err
 		return
 	}
-	u := Unit{Table: p.s.Table.Id, Settings: raw}
+	u := Subtask{Table: p.s.Table.Id, Settings: raw}
 	if p.taken == nil {
 		p.taken = map[string]bool{}
 	}
@@ -271,7 +271,7 @@ func mergeLevels(c schema.TaskConfig) []mergeLevel {
 		out = append(out, mergeLevel{
 			name: name, sums: sums, rollUp: strings.EqualFold(c[name+".mergeType"], "rollup"),
 			bucket: max(c.Period(name+".bucketTimePeriod", 24*time.Hour), time.Second), buffer: c.Period(name+".bufferTimePeriod", 24*time.Hour),
-			round: c.Period(name+".roundBucketTimePeriod", 0), rows: uint64(c.Whole(name+".maxNumRecordsPerSegment", mergeRows)),
+			round: c.Period(name+".roundBucketTimePeriod", 0), rows: uint64(c.Int(name+".maxNumRecordsPerSegment", mergeRows)),
 		})
 	}
 	slices.SortFunc(out, func(a, b mergeLevel) int {

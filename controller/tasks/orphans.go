@@ -23,8 +23,8 @@ type OrphanSettings struct {
 	DryRun    bool          `json:"dryRun,omitempty"`
 }
 
-func planOrphans(s *Scope) ([]Unit, error) {
+func planOrphans(s *Scope) ([]Subtask, error) {
 	o := OrphanSettings{OlderThan: s.Settings.Period("olderThan", orphanAge), DryRun: s.Settings["dryRun"] == "true"}
 	raw, err := json.Marshal(o)
-	return []Unit{{Settings: raw}}, err
+	return []Subtask{{Settings: raw}}, err
 }

@@ -54,7 +54,7 @@ func NewPlanner() *Planner {
 }
 
 // LastCheck returns the outcome of the last planning attempt for a task type and table.
-func (p *Planner) LastLook(kind string, table uint32) Note {
+func (p *Planner) LastCheck(kind string, table uint32) Note {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.notes[subject{kind, table}]
@@ -205,7 +205,7 @@ func due(st *state.State, t *Type, now time.Time) bool {
 }
 
 // Prune drops the state of deleted tables.
-func (p *Planner) Forget(st *state.State) {
+func (p *Planner) Prune(st *state.State) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	gone := func(table uint32) bool { return table != 0 && st.Table(table) == nil }

@@ -63,7 +63,7 @@ var (
 	errNoTimes   = errors.New("the time column must hold timestamps, dates or epoch numbers so that rows can be bucketed by time")
 )
 
-func planOffline(s *Scope) ([]Unit, error) {
+func planOffline(s *Scope) ([]Subtask, error) {
 	offline := s.State.OtherHalf(s.Table)
 	at := s.Def.Schema.Index(s.Def.Config.TimeColumn)
 	switch {
@@ -71,7 +71,7 @@ func planOffline(s *Scope) ([]Unit, error) {
 		return nil, errNoStream
 	case offline == nil:
 		return nil, errNoOffline
-	case at < 0 || !s.Def.Schema.Fields[at].CountsTime():
+	case at < 0 || !s.Def.Schema.Fields[at].IsEpochBased():
 		return nil, errNoTimes
 	case hasOpenBackfill(s):
 		return nil, nil
@@ -184,10 +184,10 @@ func (m *mover) complete(to int64) bool {
 	})
 }
 
-func (m *mover) unit(offline *pb.Table, from, to int64) ([]Unit, error) {
+func (m *mover) unit(offline *pb.Table, from, to int64) ([]Subtask, error) {
 	c := m.s.Settings
 	how := MoveSettings{
-		From: m.field.TimeText(m.field.FromMicros(from)), To: m.field.TimeText(m.field.FromMicros(to)), Newest: m.field.FromMicros(to) - 1, Rows: c.Whole("maxNumRecordsPerSegment", mergeRows),
+		From: m.field.TimeText(m.field.FromMicros(from)), To: m.field.TimeText(m.field.FromMicros(to)), Newest: m.field.FromMicros(to) - 1, Rows: c.Int("maxNumRecordsPerSegment", mergeRows),
 		RollUp: strings.EqualFold(cmp.Or(c["mergeType"], c["collectorType"]), "rollup"),
 	}
 	if how.RollUp {
@@ -204,7 +204,7 @@ func (m *mover) unit(offline *pb.Table, from, to int64) ([]Unit, error) {
 		return nil, err
 	}
 	mark := fmt.Sprintf(`{"watermarkMs":%s}`, strconv.FormatInt(to/1000, 10))
-	u := Unit{Table: offline.Id, Source: m.s.Table.Id, Settings: raw, Marks: []Mark{{Table: m.s.Table.Id, Type: schema.TaskRealtimeToOffline, Value: mark,
+	u := Subtask{Table: offline.Id, Source: m.s.Table.Id, Settings: raw, Marks: []Mark{{Table: m.s.Table.Id, Type: schema.TaskRealtimeToOffline, Value: mark,
 		Was: m.s.Table.TaskMarks[schema.TaskRealtimeToOffline]}}}
 	for _, r := range m.sealed {
 		if r.oldest >= to || r.newest < from {
@@ -215,5 +215,5 @@ func (m *mover) unit(offline *pb.Table, from, to int64) ([]Unit, error) {
 		}
 		u.Reads, u.Rows, u.Bytes = append(u.Reads, r.seg.Name), u.Rows+r.seg.Rows, u.Bytes+r.seg.Bytes
 	}
-	return []Unit{u}, nil
+	return []Subtask{u}, nil
 }

@@ -64,7 +64,7 @@ func (h *halves) state() *state.State {
 }
 
 // units plans the subtasks at hour now.
-func (h *halves) units(now int64, sealed func(*pb.Table, int64, int64) bool) ([]Unit, error) {
+func (h *halves) units(now int64, sealed func(*pb.Table, int64, int64) bool) ([]Subtask, error) {
 	h.t.Helper()
 	def, err := api.DecodeTable(h.realtime)
 	if err != nil {
@@ -158,17 +158,17 @@ func TestMovesOnce(t *testing.T) {
 	}
 	f := func(want Status) {
 		t.Helper()
-		if got := Standing(h.state(), &pb.Job{Number: 9}, Plan{Units: units})[0].Status; got != want {
+		if got := SubtaskStates(h.state(), &pb.Job{Number: 9}, Plan{Units: units})[0].Status; got != want {
 			t.Errorf("the unit is %s, want %s", got, want)
 		}
 	}
 	f(Waiting)
 	h.realtime.TaskMarks = map[string]string{schema.TaskRealtimeToOffline: units[0].Marks[0].Value}
-	f(Overtook)
+	f(Overtaken)
 	h.realtime.TaskMarks = nil
 	f(Waiting)
 	h.offline = nil // the subtask must not stay queued
-	f(Overtook)
+	f(Overtaken)
 }
 
 func TestBucketsHoldWholeTicks(t *testing.T) {

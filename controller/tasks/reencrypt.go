@@ -22,7 +22,7 @@ func init() {
 	}})
 }
 
-func planReencrypt(s *Scope) ([]Unit, error) {
+func planReencrypt(s *Scope) ([]Subtask, error) {
 	if s.Table.Disabled.GetCode() == api.TableLocked {
 		return nil, nil
 	}
@@ -44,7 +44,7 @@ func planReencrypt(s *Scope) ([]Unit, error) {
 		}
 	}
 	units := Rewrite(s.Table.Id, old, nil)
-	return units[:min(len(units), s.Settings.Whole(schema.TaskMaxUnits, maxSubtasks))], nil
+	return units[:min(len(units), s.Settings.Int(schema.TaskMaxUnits, maxSubtasks))], nil
 }
 
 // encryptedAs reports whether seg matches e, which has been in effect from since (Unix

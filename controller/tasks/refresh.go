@@ -24,7 +24,7 @@ const (
 	rewriteBytes     = 256 << 20
 )
 
-func planRefresh(s *Scope) ([]Unit, error) {
+func planRefresh(s *Scope) ([]Subtask, error) {
 	layouts := layoutsOf(s)
 	var old []*pb.Segment
 	for seg := range s.State.TableSegments(s.Table.Id) {
@@ -36,7 +36,7 @@ func planRefresh(s *Scope) ([]Unit, error) {
 		}
 	}
 	units := Rewrite(s.Table.Id, old, nil)
-	return units[:min(len(units), s.Settings.Whole(schema.TaskMaxUnits, maxSubtasks))], nil
+	return units[:min(len(units), s.Settings.Int(schema.TaskMaxUnits, maxSubtasks))], nil
 }
 
 // borrowedKey reports whether seg shares another table's file whose S3 encryption may differ from
@@ -48,11 +48,11 @@ func borrowedKey(seg *pb.Segment, e schema.Encryption) bool {
 // Rewrite returns subtasks that rewrite each segment individually. Batch, stream and SQL segments
 // go to separate subtasks, because the state machine rejects a swap that mixes batch segments with
 // others.
-func Rewrite(table uint32, segs []*pb.Segment, settings json.RawMessage) (out []Unit) {
+func Rewrite(table uint32, segs []*pb.Segment, settings json.RawMessage) (out []Subtask) {
 	for i, seg := range segs {
 		n := len(out)
 		if n == 0 || ofOtherSource(segs[i-1], seg) || len(out[n-1].Replaces) == maxRewriteInputs || out[n-1].Bytes+seg.Bytes > rewriteBytes {
-			out = append(out, Unit{Table: table, Settings: settings})
+			out = append(out, Subtask{Table: table, Settings: settings})
 			n++
 		}
 		u := &out[n-1]

@@ -249,7 +249,7 @@ func (s *sim) lease(worker string) {
 		if err := s.apply(&pb.Command{Body: &pb.Command_BeginSwap{BeginSwap: begin}}, l); err != nil {
 			continue
 		}
-		s.leases.Heard(l.Id, Report{At: s.now})
+		s.leases.Renew(l.Id, Report{At: s.now})
 		if s.rnd.IntN(20) == 0 && !s.calm {
 			s.say("the answer to %s is lost", worker)
 			return
@@ -264,7 +264,7 @@ func (s *sim) build() {
 	s.work = slices.DeleteFunc(s.work, func(w *simWork) bool {
 		if s.now.Before(w.ends) {
 			if !w.silent {
-				s.leases.Heard(w.load.Id, Report{At: s.now})
+				s.leases.Renew(w.load.Id, Report{At: s.now})
 			}
 			return false
 		}

@@ -15,16 +15,16 @@ type Status string
 
 // Subtask statuses.
 const (
-	Waiting  Status = "WAITING"   // for a worker
-	Running  Status = "RUNNING"   // a worker is building the new segments
-	Built    Status = "BUILT"     // servers load them
-	Done     Status = "DONE"      // the swap is committed
-	Overtook Status = "OVERTAKEN" // the inputs changed; left to a later task
-	Failed   Status = "FAILED"    // all attempts failed
+	Waiting   Status = "WAITING"   // for a worker
+	Running   Status = "RUNNING"   // a worker is building the new segments
+	Built     Status = "BUILT"     // servers load them
+	Done      Status = "DONE"      // the swap is committed
+	Overtaken Status = "OVERTAKEN" // the inputs changed; left to a later task
+	Failed    Status = "FAILED"    // all attempts failed
 )
 
 // Over reports whether the status is terminal.
-func (s Status) Over() bool { return s == Done || s == Overtook || s == Failed }
+func (s Status) Over() bool { return s == Done || s == Overtaken || s == Failed }
 
 // A subtask is tried up to MaxAttempts times, with exponential backoff from initialBackoff.
 const (
@@ -55,7 +55,7 @@ type Progress struct {
 }
 
 // SubtaskStates derives the state of each subtask of an open task from its attempts.
-func Standing(st *state.State, job *pb.Job, plan Plan) []UnitState {
+func SubtaskStates(st *state.State, job *pb.Job, plan Plan) []UnitState {
 	out := make([]UnitState, len(plan.Units))
 	for i := range out {
 		out[i].Status = Waiting
@@ -70,7 +70,7 @@ func Standing(st *state.State, job *pb.Job, plan Plan) []UnitState {
 		switch {
 		case u.Status != Waiting:
 		case !inputsValid(st, &plan.Units[i]):
-			u.Status = Overtook
+			u.Status = Overtaken
 		case u.Attempts >= MaxAttempts:
 			u.Status = Failed
 		}
@@ -99,7 +99,7 @@ func (u *UnitState) attempt(l *pb.Load) {
 
 // inputsValid reports whether a subtask's table and input segments still exist and its watermarks
 // are unchanged.
-func inputsValid(st *state.State, u *Unit) bool {
+func inputsValid(st *state.State, u *Subtask) bool {
 	if u.Table != 0 && st.Table(u.Table) == nil {
 		return false
 	}
@@ -128,7 +128,7 @@ func (u *UnitState) ready(now time.Time) bool {
 
 // Step returns the progress update of a running task, or nil if nothing changed.
 func Step(st *state.State, job *pb.Job, plan Plan) *pb.AdvanceJob {
-	units := Standing(st, job, plan)
+	units := SubtaskStates(st, job, plan)
 	next := &pb.AdvanceJob{Total: uint64(len(units))}
 	failed, why := 0, ""
 	for i, u := range units {

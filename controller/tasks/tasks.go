@@ -20,7 +20,7 @@ import (
 
 // Subtask is the work of one worker: it reads segments and produces new ones that atomically
 // replace those in Replaces.
-type Unit struct {
+type Subtask struct {
 	// Table is the ID of the output table, or 0 if there is none.
 	Table    uint32   `json:"table,omitempty"`
 	Replaces []string `json:"replaces,omitempty"`
@@ -51,7 +51,7 @@ type Mark struct {
 type Plan struct {
 	// Settings is the config used for planning.
 	Settings schema.TaskConfig `json:"settings,omitempty"`
-	Units    []Unit            `json:"units"`
+	Units    []Subtask         `json:"units"`
 }
 
 // Scope is the input of Type.Plan.
@@ -64,7 +64,7 @@ type Scope struct {
 	// Settings is the table's task config, with any overrides from a manual request.
 	Settings schema.TaskConfig
 	// Manual is true if a user requested the task.
-	ByHand bool
+	Manual bool
 	// Sealed reports whether all rows older than before are sealed, except those that arrived after
 	// a row with time late. Times are Unix microseconds. If nil, segment metadata decides.
 	Sealed func(tab *pb.Table, before, late int64) bool
@@ -74,7 +74,7 @@ type Scope struct {
 type Type struct {
 	Name string
 	// Plan returns the subtasks of one run, possibly none. Remaining work is left to the next run.
-	Plan func(*Scope) ([]Unit, error)
+	Plan func(*Scope) ([]Subtask, error)
 	// Always, if set, reports whether the type applies to a table that does not configure it.
 	Always func(*Scope) bool
 	// Cluster marks a cluster-wide type. It runs once per Every, or only on request if Every is 0.

@@ -109,7 +109,7 @@ func (f *follower) read(n int) error {
 		for i, rec := range b.Records {
 			var v struct{ N string }
 			if json.Unmarshal(rec.Value, &v) != nil {
-				v.N = "!" + b.Reason(ingest.Rejected{Reason: rec.Fault})
+				v.N = "!" + b.Reason(ingest.Rejected{Reason: rec.RejectReason})
 			}
 			f.names, f.offsets = append(f.names, v.N), append(f.offsets, b.Offset(i))
 		}
@@ -321,7 +321,7 @@ func TestStoreErrors(t *testing.T) {
 	<-w.faults
 
 	w.Intercept(func(rw http.ResponseWriter, _ *http.Request) bool {
-		return s3test.Refuse(rw, http.StatusForbidden, "AccessDenied", "")
+		return s3test.Reject(rw, http.StatusForbidden, "AccessDenied", "")
 	})
 	go f.r.Fetch(t.Context()) // the empty batch at the end
 	const want = "s3:ListObjectsV2 on s3://in/p/: missing permission s3:ListBucket"

@@ -62,7 +62,7 @@ func (r *reader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 }
 
 // LastResponse implements ingest.LivenessReporter.
-func (r *reader) Heard() time.Time {
+func (r *reader) LastResponse() time.Time {
 	if ns := r.lastResponse.Load(); ns != 0 {
 		return time.Unix(0, ns)
 	}
@@ -209,7 +209,7 @@ func (r *reader) readFile(ctx context.Context, e *entry, c *content) error {
 		if named := new(file.Error); errors.As(bad, &named) {
 			bad = named.Err
 		}
-		_ = b.add(ctx, ingest.Record{Fault: fmt.Sprintf("the rest of the file was skipped: %v", bad)}) // the error is saved in b.err
+		_ = b.add(ctx, ingest.Record{RejectReason: fmt.Sprintf("the rest of the file was skipped: %v", bad)}) // the error is saved in b.err
 	}
 	if b.err != nil {
 		return b.err

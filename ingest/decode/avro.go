@@ -85,8 +85,8 @@ func (r *avroRows) read(b []byte) (reason string) {
 		return "malformed Avro: " + err.Error()
 	case reason != "" || !row:
 		return reason
-	case r.in.Left() > 0:
-		return fmt.Sprintf("malformed Avro: %d unexpected bytes after the record", r.in.Left())
+	case r.in.Remaining() > 0:
+		return fmt.Sprintf("malformed Avro: %d unexpected bytes after the record", r.in.Remaining())
 	}
 	if reason := r.d.endRow(); reason != "" {
 		return reason
@@ -164,7 +164,7 @@ func (r *avroRows) document(s *avroStep, depth int) (reason string, err error) {
 	if r.in.text, err = r.in.AppendJSON(r.in.text[:0], s.typ, depth); err != nil {
 		return "", err
 	}
-	if reason := r.in.Misfit(); reason != "" {
+	if reason := r.in.TakeInvalid(); reason != "" {
 		return reason, nil
 	}
 	if r.d.member(r.in.text, 0, s.node, 0) < 0 {

@@ -36,13 +36,13 @@ func (a *AvroReader) Reset(b []byte) { a.b, a.steps, a.invalid = b, 16*len(b)+ba
 
 // TakeInvalid returns and clears the reason why AppendJSON could not convert a value faithfully, or
 // "" if it could.
-func (a *AvroReader) Misfit() (reason string) {
+func (a *AvroReader) TakeInvalid() (reason string) {
 	reason, a.invalid = a.invalid, ""
 	return reason
 }
 
 // Remaining returns the number of unread bytes.
-func (a *AvroReader) Left() int { return len(a.b) }
+func (a *AvroReader) Remaining() int { return len(a.b) }
 
 // step charges one value to the budget and checks the depth limit.
 func (a *AvroReader) step(depth int) error {
@@ -189,7 +189,7 @@ func (a *AvroReader) Fill(t *AvroType, f *Filler, depth int) (reason string, err
 		if a.text, err = a.AppendJSON(a.text[:0], t, depth); err != nil {
 			return "", err
 		}
-		if reason := a.Misfit(); reason != "" {
+		if reason := a.TakeInvalid(); reason != "" {
 			return reason, nil
 		}
 		return f.Untyped(a.text), nil

@@ -97,7 +97,7 @@ func (r *csvRows) put(f *Filler, cell []byte, quoted bool) string {
 	case !quoted && (len(cell) == 0 || string(cell) == r.Null):
 		return f.Null()
 	case f.List() && utf8.Valid(cell):
-		return f.Several(cell, r.ListDelimiter)
+		return f.DelimitedList(cell, r.ListDelimiter)
 	}
 	return f.Cell(cell)
 }

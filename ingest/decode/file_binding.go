@@ -114,7 +114,7 @@ func (d *jsonDecoder) fillPartitions() bool {
 			if t.vec.N > t.at.row {
 				continue
 			}
-			if reason := t.filler.Excuse(t.filler.Partition(p.value)); reason != "" {
+			if reason := t.filler.Tolerate(t.filler.Partition(p.value)); reason != "" {
 				d.reject(t, "partition directory: "+reason)
 				return false
 			}

@@ -55,7 +55,7 @@ func fillerOf(t *target, f *schema.Field) (fl *Filler, err error) {
 
 // Tolerate applies Options.Lenient to the result of a value method. If the rejected value may be
 // treated as missing, it appends NULL or the default and returns "". Otherwise it returns reason.
-func (f *Filler) Excuse(reason string) string {
+func (f *Filler) Tolerate(reason string) string {
 	if reason != "" && f.t.tolerate() {
 		return ""
 	}
@@ -67,7 +67,7 @@ func (f *Filler) Copy(v *column.Vector, i int) { f.t.vec.AppendFrom(v, i) }
 
 // DelimitedList splits b at delimiter and appends the parts as a list, converting each as Untyped
 // does.
-func (f *Filler) Several(b []byte, delimiter byte) string {
+func (f *Filler) DelimitedList(b []byte, delimiter byte) string {
 	f.BeginList()
 	for len(b) > 0 {
 		value, rest, _ := bytes.Cut(b, []byte{delimiter})

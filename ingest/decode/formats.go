@@ -119,7 +119,7 @@ func (t *target) beginValue() *Filler {
 // rejection converts a Filler result to the record's rejection reason, or to "" if the value was
 // accepted or tolerated.
 func (t *target) rejection(reason string) string {
-	if t.filler.Excuse(reason) == "" {
+	if t.filler.Tolerate(reason) == "" {
 		return ""
 	}
 	return t.name + ": " + reason

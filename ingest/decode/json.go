@@ -222,8 +222,8 @@ func (d *jsonDecoder) decodeRecord(r *ingest.Record) string {
 		return d.file.unreadable.Error()
 	}
 	b := r.Value
-	if r.Fault != "" {
-		return r.Fault
+	if r.RejectReason != "" {
+		return r.RejectReason
 	}
 	if b == nil {
 		return "" // a tombstone

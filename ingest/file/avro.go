@@ -281,8 +281,8 @@ func (r *avroReader) next() (*column.Batch, error) {
 			return nil, err
 		}
 		r.rows.endRow()
-		if r.left--; r.left == 0 && r.block.Left() > 0 {
-			return nil, corruptf("%d unexpected bytes at the end of a block", r.block.Left())
+		if r.left--; r.left == 0 && r.block.Remaining() > 0 {
+			return nil, corruptf("%d unexpected bytes at the end of a block", r.block.Remaining())
 		}
 	}
 	return r.rows.finish()
@@ -432,7 +432,7 @@ func (r *avroReader) value(t *decode.AvroType, n *avroNode, depth int) error {
 		switch {
 		case err != nil:
 			return corrupt(err)
-		case f.Excuse(reason) != "":
+		case f.Tolerate(reason) != "":
 			return r.rows.reject(field, reason)
 		case !inside && i == len(n.fields)-1:
 			return nil

@@ -137,7 +137,7 @@ func (r *csvReader) addRow() error {
 	}
 	for i, fields := range r.fields {
 		for _, f := range fields {
-			if reason := r.rows.fillers[f].Excuse(r.cell(f, r.cells[i], r.quoted[i])); reason != "" {
+			if reason := r.rows.fillers[f].Tolerate(r.cell(f, r.cells[i], r.quoted[i])); reason != "" {
 				if err := r.rows.reject(f, reason); err != nil {
 					return err
 				}
@@ -156,7 +156,7 @@ func (r *csvReader) cell(field int, b []byte, quoted bool) string {
 	case !ascii(b) && !utf8.Valid(b):
 		return notUTF8
 	case f.List():
-		return f.Several(b, cmp.Or(r.opt.ListDelimiter, ';'))
+		return f.DelimitedList(b, cmp.Or(r.opt.ListDelimiter, ';'))
 	}
 	return f.Untyped(b)
 }

@@ -181,7 +181,7 @@ func (f *finder) walkDir(ctx context.Context, dir string) error {
 			return ctx.Err()
 		case p != dir && hive.Hidden(d.Name()) && d.IsDir():
 			return fs.SkipDir
-		case d.IsDir() && (f.opt.Format == "" || f.opt.Format == Pinot) && pinotseg.IsFolder(p):
+		case d.IsDir() && (f.opt.Format == "" || f.opt.Format == Pinot) && pinotseg.IsDir(p):
 			return cmp.Or(f.segment(p), fs.SkipDir)
 		case d.IsDir() || hive.Hidden(d.Name()):
 			return nil

@@ -91,8 +91,8 @@ func TestPrefetch(t *testing.T) {
 	}
 	stores := NewStores(objstore.Options{S3Endpoint: srv.URL, Region: "us-east-1"})
 	defer stores.Close()
-	stop := stores.Ahead(t.Context(), inputs)
-	other := stores.Ahead(t.Context(), inputs[:3])
+	stop := stores.Prefetch(t.Context(), inputs)
+	other := stores.Prefetch(t.Context(), inputs[:3])
 	s := &schema.Schema{Name: "t", Fields: []schema.Field{{Name: "id", Type: schema.Int64}}}
 	for i, in := range inputs[:2*prefetchFiles] {
 		for range 1 + i%2 { // some are read twice

@@ -17,7 +17,7 @@ const hashedBytes = 16 << 20
 
 // Fingerprints returns a hash of the file's location and a hash of its location and version. Tables
 // use them to recognize files that are already loaded.
-func (in Input) Marks() (marks [2]uint64, err error) {
+func (in Input) Fingerprints() (marks [2]uint64, err error) {
 	place, version := in.Path, in.Version
 	if !strings.Contains(place, "://") {
 		if place, err = filepath.Abs(place); err != nil {

@@ -25,7 +25,7 @@ func (in Input) partitionValue(f *schema.Field, opt decode.Options) (*column.Vec
 	if err != nil {
 		return nil, &Error{Path: in.Path, Column: f.Name, Err: err}
 	}
-	if reason := fill.Excuse(fill.Partition(p.Value)); reason != "" {
+	if reason := fill.Tolerate(fill.Partition(p.Value)); reason != "" {
 		return nil, &Error{Path: in.Path, Column: f.Name, Err: fmt.Errorf("%w: partition directory: %s", ErrMismatch, reason)}
 	}
 	return fill.Finish(), nil

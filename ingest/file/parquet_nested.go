@@ -36,7 +36,7 @@ func (p *ParquetFile) readNested(ctx context.Context, memory *reservation, group
 	var decoded ingest.Decoded
 	for row := range to {
 		r := &records[0]
-		if r.Value, r.Fault, err = a.appendRow(ctx, append(r.Value[:0], `{"`+nestedKey+`":`...)); err != nil {
+		if r.Value, r.RejectReason, err = a.appendRow(ctx, append(r.Value[:0], `{"`+nestedKey+`":`...)); err != nil {
 			return err
 		}
 		if row < from {

@@ -25,7 +25,7 @@ import (
 // it.
 func OpenSegment(ctx context.Context, in Input, opt Options) (*pinotseg.Segment, error) {
 	if opt.Fetch == nil && isDir(in.Path) {
-		seg, err := pinotseg.OpenFolder(in.Path)
+		seg, err := pinotseg.OpenDir(in.Path)
 		return seg, segmentError(in, "", 0, err)
 	}
 	s, err := openBinary(ctx, in, opt)
@@ -273,7 +273,7 @@ func (r *pinotReader) read(c *pinotColumn) (size int, err error) {
 	default:
 		reason = r.put(f, c.Type, values[0])
 	}
-	if f.Excuse(reason) != "" {
+	if f.Tolerate(reason) != "" {
 		err = r.rows.reject(c.field, reason)
 	}
 	return size + 4*len(values), err // include the offsets

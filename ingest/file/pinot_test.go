@@ -49,7 +49,7 @@ func TestPinotSegments(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := inputs[0].Marks(); err != nil {
+		if _, err := inputs[0].Fingerprints(); err != nil {
 			t.Error(err)
 		}
 		proposed, err := Infer(t.Context(), inputs, InferOptions{Table: "samples"})

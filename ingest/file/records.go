@@ -144,7 +144,7 @@ func csvRecords(ctx context.Context, in Input, opt Options, each EachRecord) err
 		if record, fault = r.appendObject(record[:0], keys); fault != "" {
 			record = bytes.Join(r.cells, []byte{r.delim})
 		}
-		if err := each(ingest.Record{Value: record, Fault: fault, File: info}); err != nil {
+		if err := each(ingest.Record{Value: record, RejectReason: fault, File: info}); err != nil {
 			return err
 		}
 	}
@@ -190,7 +190,7 @@ func avroRecords(ctx context.Context, in Input, opt Options, each EachRecord) (e
 			if record, err = r.block.AppendJSON(record[:0], r.root, 0); err != nil {
 				return corrupt(err)
 			}
-			if err := each(ingest.Record{Value: record, Fault: r.block.Misfit(), File: info}); err != nil {
+			if err := each(ingest.Record{Value: record, RejectReason: r.block.TakeInvalid(), File: info}); err != nil {
 				return err
 			}
 		}

@@ -78,7 +78,7 @@ func (p *ParquetFile) groupRecords(ctx context.Context, group int, info *ingest.
 			}
 		}
 		record = append(record, '}')
-		if err := each(ingest.Record{Value: record, Fault: rowFault, File: info}); err != nil {
+		if err := each(ingest.Record{Value: record, RejectReason: rowFault, File: info}); err != nil {
 			return err
 		}
 	}

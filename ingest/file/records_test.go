@@ -18,8 +18,8 @@ import (
 // "!!".
 func recordsOf(name string, data []byte, opt Options) (out []string) {
 	err := Records(context.Background(), Input{Path: name, Bytes: int64(len(data))}, memoryBlob(data), opt, func(r ingest.Record) error {
-		if r.Fault != "" {
-			r.Value = []byte("!" + r.Fault)
+		if r.RejectReason != "" {
+			r.Value = []byte("!" + r.RejectReason)
 		}
 		if out = append(out, string(r.Value)); len(out) > 100_000 {
 			return context.Canceled

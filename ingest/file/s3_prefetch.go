@@ -71,7 +71,7 @@ func (s *Stores) store(ctx context.Context, base string) (objstore.Store, error)
 
 // Prefetch starts reading the small S3 objects among inputs, which the caller should open in the
 // same order. The caller must call stop to release them.
-func (s *Stores) Ahead(ctx context.Context, inputs []Input) (stop func()) {
+func (s *Stores) Prefetch(ctx context.Context, inputs []Input) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var small []*fetch
 	s.mu.Lock()

@@ -19,11 +19,11 @@ func TestDelayedResponseIsBackdated(t *testing.T) {
 	r := reader{decompressor: d}
 	before := time.Now()
 	r.OnBrokerRead(kgo.BrokerMetadata{}, int16(kmsg.Fetch), 0, 0, time.Hour, nil)
-	if !r.Heard().Before(before) {
-		t.Errorf("an answer that took an hour is of %v", r.Heard())
+	if !r.LastResponse().Before(before) {
+		t.Errorf("an answer that took an hour is of %v", r.LastResponse())
 	}
 	r.OnBrokerRead(kgo.BrokerMetadata{}, int16(kmsg.Fetch), 0, 0, fetchMaxWait, nil)
-	if r.Heard().Before(before) {
-		t.Errorf("an answer in time is of %v", r.Heard())
+	if r.LastResponse().Before(before) {
+		t.Errorf("an answer in time is of %v", r.LastResponse())
 	}
 }

@@ -46,9 +46,9 @@ type reader struct {
 }
 
 var (
-	_ kgo.HookBrokerConnect = (*reader)(nil)
-	_ kgo.HookBrokerRead    = (*reader)(nil)
-	_ ingest.Listener       = (*reader)(nil)
+	_ kgo.HookBrokerConnect   = (*reader)(nil)
+	_ kgo.HookBrokerRead      = (*reader)(nil)
+	_ ingest.LivenessReporter = (*reader)(nil)
 )
 
 // Fetch limits. The broker responds as soon as it has data, so fetchMaxWait affects only idle
@@ -127,7 +127,7 @@ func (r *reader) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, readWait, 
 }
 
 // LastResponse implements ingest.LivenessReporter.
-func (r *reader) Heard() time.Time {
+func (r *reader) LastResponse() time.Time {
 	if at := r.lastResponse.Load(); at != nil {
 		return *at
 	}

@@ -27,7 +27,7 @@ func TestStreamOfAnotherAccountByARN(t *testing.T) {
 	inBubble(t, 3, func(b *fixture) {
 		b.fake.SetPageSize(2)
 		b.putOne("x")
-		arn := b.fake.Give(b.stream, otherAccount)
+		arn := b.fake.SetAccount(b.stream, otherAccount)
 		if _, err := b.src.Partitions(b.ctx); !errors.Is(err, ingest.ErrNoStream) {
 			t.Errorf("by name: %v", err)
 		}
@@ -48,7 +48,7 @@ func TestRoleIsAssumedAndRenewed(t *testing.T) {
 	testutil.Slow(t)
 	inBubble(t, 1, func(b *fixture) {
 		b.fake.AddRole(role, "agreed")
-		b.fake.Give(b.stream, otherAccount)
+		b.fake.SetAccount(b.stream, otherAccount)
 		_, err := b.table(map[string]string{"roleArn": role, "externalId": "guessed"}).Partitions(b.ctx)
 		contains(t, fmt.Sprint(err), "sts:AssumeRole on "+role, "externalId")
 
@@ -59,11 +59,11 @@ func TestRoleIsAssumedAndRenewed(t *testing.T) {
 		b.delay("after the first session", r)
 		expect(t, "fault", b.events.takeError(), nil)
 
-		b.fake.Refuse("AssumeRole", "AccessDenied")
+		b.fake.FailAlways("AssumeRole", "AccessDenied")
 		b.fake.ExpireSessions()
 		b.quiet(30*time.Second, r)
 		contains(t, b.events.takeError(), "sts:AssumeRole on "+role+": missing permission sts:AssumeRole")
-		b.fake.Refuse("AssumeRole", "")
+		b.fake.FailAlways("AssumeRole", "")
 		b.delay("with a new session", r)
 	})
 }
@@ -75,14 +75,14 @@ func TestErrorsAreExplained(t *testing.T) {
 		inBubble(t, 1, func(b *fixture) {
 			r := b.follow(b.src, trimHorizon)
 			b.delay("before", r)
-			b.fake.Refuse(operation, code)
+			b.fake.FailAlways(operation, code)
 			b.fake.ExpireIterators()
 			b.putOne("meanwhile")
 			for range 10 {
 				b.quiet(5800*time.Millisecond, r)
 				contains(t, b.events.takeError(), append(want, "kinesis:"+operation+" on events")...)
 			}
-			b.fake.Refuse(operation, "")
+			b.fake.FailAlways(operation, "")
 			values, _ := b.read(r, 1)
 			expect(t, "values", values, "[meanwhile]")
 		})

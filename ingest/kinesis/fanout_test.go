@@ -179,7 +179,7 @@ func TestBacklogIsPushedWithinBounds(t *testing.T) {
 		src := b.pushed(nil)
 		r := b.follow(src, trimHorizon)
 		b.quiet(5*time.Second, r)
-		b.fake.Refuse("GetRecords", "ProvisionedThroughputExceededException")
+		b.fake.FailAlways("GetRecords", "ProvisionedThroughputExceededException")
 		for i := range n {
 			b.putOne(strconv.Itoa(i) + strings.Repeat(" ", size))
 			time.Sleep(time.Millisecond)
@@ -200,7 +200,7 @@ func TestSubscriptionErrors(t *testing.T) {
 	f := func(operation, code string, want ...string) {
 		t.Helper()
 		inBubble(t, 1, func(b *fixture) {
-			b.fake.Refuse(operation, code)
+			b.fake.FailAlways(operation, code)
 			r := b.follow(b.pushed(nil), trimHorizon)
 			for range 2 {
 				b.quiet(10*time.Second, r)
@@ -209,10 +209,10 @@ func TestSubscriptionErrors(t *testing.T) {
 				contains(t, b.events.takeError(), append(want, "shardId-000000000000 is falling back from enhanced fan-out to polling")...)
 				contains(t, b.usage().Note, want...)
 				b.delay("polled", r)
-				b.fake.Refuse(operation, "")
+				b.fake.FailAlways(operation, "")
 				b.quiet(15*time.Second, r)
 				expect(t, "delay", b.delay("pushed", r), "0s")
-				if b.fake.Refuse(operation, code); operation != "SubscribeToShard" {
+				if b.fake.FailAlways(operation, code); operation != "SubscribeToShard" {
 					return // it is not called again
 				}
 			}
@@ -261,7 +261,7 @@ func TestEndsArePushed(t *testing.T) {
 		})
 	}
 	f(func(b *fixture) {
-		b.fake.Refuse("GetRecords", "InternalFailure")
+		b.fake.FailAlways("GetRecords", "InternalFailure")
 		b.split("shardId-000000000000")
 	}, func(err error) bool { return errors.Is(err, ingest.ErrEndOfPartition) })
 	f(func(b *fixture) {
@@ -296,7 +296,7 @@ func TestShardsArePushedOverHTTP2(t *testing.T) {
 	b := newFixture(t, shards)
 	b.register("c")
 	b.src.consumer = b.src.stream.consumer("c")
-	b.fake.Refuse("GetShardIterator", "InternalFailure")
+	b.fake.FailAlways("GetShardIterator", "InternalFailure")
 	var readers []ingest.Reader
 	for _, p := range b.partitions() {
 		readers = append(readers, b.from(b.src, p.ID, ingest.Position{Stream: p.Stream, Offset: trimHorizon}))
@@ -325,7 +325,7 @@ func TestHTTP2IsNegotiatedOverTLS(t *testing.T) {
 	bundle := filepath.Join(t.TempDir(), "ca.pem")
 	b.must(os.WriteFile(bundle, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: front.Certificate().Raw}), 0o600))
 	t.Setenv("AWS_CA_BUNDLE", bundle)
-	b.fake.Refuse("GetShardIterator", "InternalFailure")
+	b.fake.FailAlways("GetShardIterator", "InternalFailure")
 	b.register("alluvium-c1")
 	b.hub = NewHub()
 	src := b.pushed(map[string]string{"endpoint": front.URL})

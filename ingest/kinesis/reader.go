@@ -70,7 +70,7 @@ func (r *reader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 }
 
 // LastResponse implements ingest.LivenessReporter.
-func (r *reader) Heard() time.Time {
+func (r *reader) LastResponse() time.Time {
 	if at := r.lastResponse.Load(); at != nil {
 		return *at
 	}

@@ -162,7 +162,7 @@ func (p *simulation) day() {
 	p.fake.Trim(p.stream, time.Now().Add(-24*time.Hour))
 	for _, sh := range list.Shards {
 		if isClosed(&sh) {
-			p.fake.Forget(p.stream, *sh.ShardId)
+			p.fake.ExpireShard(p.stream, *sh.ShardId)
 		}
 	}
 }

@@ -174,7 +174,7 @@ func TestExpiredShardIsAGap(t *testing.T) {
 		b.putOne("1")
 		b.split("shardId-000000000000")
 		b.putOne("2")
-		b.fake.Forget(b.stream, "shardId-000000000000")
+		b.fake.ExpireShard(b.stream, "shardId-000000000000")
 		for _, at := range []ingest.Offset{last.Next, trimHorizon} {
 			out := b.lost(b.from(b.src, 0, ingest.Position{Stream: stream, Offset: at}))
 			expect(t, "earliest", b.src.FormatOffset(out.Earliest), "SHARD_END")
@@ -306,7 +306,7 @@ func TestLastResponseIsRequestTime(t *testing.T) {
 		start, err := b.src.Resolve(b.ctx, 0, ingest.Start{})
 		b.must(err)
 		r := b.follow(b.src, start)
-		age := func() time.Duration { return time.Since(r.(ingest.Listener).Heard()) }
+		age := func() time.Duration { return time.Since(r.(ingest.LivenessReporter).LastResponse()) }
 		b.quiet(5*time.Second, r)
 		if age() > 2*time.Second {
 			b.t.Errorf("an idle shard was last heard of %v ago", age())

@@ -11,7 +11,7 @@ import (
 )
 
 // IsDir reports whether dir is a segment directory.
-func IsFolder(dir string) bool {
+func IsDir(dir string) bool {
 	for _, name := range []string{"v3/" + metadataFile, metadataFile} {
 		if st, err := os.Stat(filepath.Join(dir, name)); err == nil && st.Mode().IsRegular() {
 			return true
@@ -43,7 +43,7 @@ func splitPath(p string) (name, folder string) {
 }
 
 // OpenDir opens a segment, given its directory or its v3 subdirectory.
-func OpenFolder(dir string) (*Segment, error) {
+func OpenDir(dir string) (*Segment, error) {
 	if filepath.Base(dir) == "v3" {
 		dir = filepath.Dir(filepath.Clean(dir))
 	}

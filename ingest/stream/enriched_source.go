@@ -64,7 +64,7 @@ func (d *enrichedSource) Open(ctx context.Context, partition uint32, at ingest.P
 		return nil, err
 	}
 	own := &enrichedReader{Reader: r, src: d, partition: strconv.Itoa(int(partition))}
-	if l, ok := r.(ingest.Listener); ok {
+	if l, ok := r.(ingest.LivenessReporter); ok {
 		return livenessReader{own, l}, nil
 	}
 	return own, nil
@@ -92,7 +92,7 @@ type enrichedReader struct {
 
 type livenessReader struct {
 	*enrichedReader
-	ingest.Listener
+	ingest.LivenessReporter
 }
 
 // resolveTimeout limits one attempt to resolve a batch's schemas.

@@ -73,7 +73,7 @@ func (r *References) Open(ctx context.Context, cfg *schema.StreamConfig, ev inge
 
 // Deregister deletes the cluster's Kinesis fan-out consumers for a config that is no longer read,
 // except those that others still use.
-func (r *References) Leave(ctx context.Context, left *schema.StreamConfig, others []*schema.StreamConfig) error {
+func (r *References) Deregister(ctx context.Context, left *schema.StreamConfig, others []*schema.StreamConfig) error {
 	if !isKinesis(left) {
 		return nil
 	}

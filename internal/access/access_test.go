@@ -54,7 +54,7 @@ func TestCorruptObjectsFailClosed(t *testing.T) {
 		{Kind: KindPolicy, Name: "7:p", Uses: []uint32{7}, Definition: []byte(`{"mask": 5}`)},
 	} {
 		m := modelOf(o)
-		if rows := m.OfRole("old").Rows(orders, Select); rows == nil || len(rows.Permissive) > 0 || !m.Guarded(7) || m.OfRole("root").Restricted(orders) {
+		if rows := m.OfRole("old").Rows(orders, Select); rows == nil || len(rows.Permissive) > 0 || !m.HasRestrictions(7) || m.OfRole("root").Restricted(orders) {
 			t.Errorf("%s: %+v", o.Definition, rows)
 		}
 	}

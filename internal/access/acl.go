@@ -174,7 +174,7 @@ func (a *ACL) dropOrphanedGrants() (found bool) {
 }
 
 // RemoveRole revokes all privileges of a role and the grants that depend on them.
-func (a *ACL) Forget(role string) {
+func (a *ACL) RemoveRole(role string) {
 	if a.Owner == role {
 		a.Owner = ""
 	}
@@ -199,7 +199,7 @@ func (a *ACL) Replace(role string, grants []Grant) {
 }
 
 // SetOwner makes role the owner and merges the grants to and by role into its ownership.
-func (a *ACL) GiveTo(role string) {
+func (a *ACL) SetOwner(role string) {
 	grants := a.Grants
 	a.Owner, a.Grants = role, nil
 	for _, g := range grants {

@@ -60,7 +60,7 @@ func (m *Model) Of(p *auth.Principal) *Rights {
 		return r
 	}
 	own := *r
-	own.attributes, own.filters, own.ownFilters = Attributes(p.Attributes), p.Filters, !p.Chosen()
+	own.attributes, own.filters, own.ownFilters = Attributes(p.Attributes), p.Filters, !p.AdminIssued()
 	own.key += strconv.FormatBool(own.ownFilters)
 	for _, table := range slices.Sorted(maps.Keys(p.Filters)) {
 		own.key += strconv.Quote(table) + strconv.Quote(p.Filters[table])
@@ -395,8 +395,8 @@ func (r *Rights) Masks(o Object) (out map[uint32]*Policy) {
 func (r *Rights) Restricted(o Object) bool { return r.Rows(o, Select) != nil || len(r.Masks(o)) > 0 }
 
 // ReadsAll reports whether the login may read a table unrestricted, and hence any derived data.
-func (r *Rights) ReadsWholly(o Object) bool {
-	if r.author != nil && !r.author.ReadsWholly(o) {
+func (r *Rights) ReadsAll(o Object) bool {
+	if r.author != nil && !r.author.ReadsAll(o) {
 		return false
 	}
 	return len(r.filters) == 0 && r.On(o, 0).Has(Select) && r.On(r.m.Schema(o.Schema), 0).Has(Usage) && !r.Restricted(o)
@@ -404,15 +404,15 @@ func (r *Rights) ReadsWholly(o Object) bool {
 
 // SeesStats reports whether the login may see a table's counts and sizes. They leak information
 // about hidden rows, so a restricted reader needs Operate.
-func (r *Rights) SeesFigures(o Object) bool {
-	if r.author != nil && !r.author.SeesFigures(o) {
+func (r *Rights) SeesStats(o Object) bool {
+	if r.author != nil && !r.author.SeesStats(o) {
 		return false
 	}
 	need := Monitor
 	if r.OnAnyColumn(o).Has(Select) && r.Restricted(o) {
 		need = Operate
 	}
-	return r.ReadsWholly(o) || len(r.filters) == 0 && r.On(o, 0).Has(need)
+	return r.ReadsAll(o) || len(r.filters) == 0 && r.On(o, 0).Has(need)
 }
 
 // Fingerprint returns a string that changes whenever the login's read access to o changes.

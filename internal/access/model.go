@@ -190,7 +190,7 @@ func (m *Model) Policies(table uint32) (out []*Policy) {
 }
 
 // HasRestrictions reports whether a table has row-level security or column masks.
-func (m *Model) Guarded(table uint32) bool {
+func (m *Model) HasRestrictions(table uint32) bool {
 	e := m.acls[Object{ID: table}.key()]
 	return e != nil && (e.acl.RowSecurity || e.broken) || slices.ContainsFunc(m.policies[table], func(e *entry) bool { return e.broken || e.policy.Mask != nil })
 }

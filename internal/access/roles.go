@@ -110,7 +110,7 @@ func WithoutPassword(u *pb.User) *pb.User {
 
 // RequiresAuth reports whether the existence of u makes the cluster require passwords. A demo stays
 // open while its roles serve only for SET ROLE.
-func Closes(u *pb.User) bool { return u.ScramVerifier != "" || u.Admin || !u.Limited }
+func RequiresAuth(u *pb.User) bool { return u.ScramVerifier != "" || u.Admin || !u.Limited }
 
 // PutRole returns a compare-and-swap command that replaces old (nil to create) with next (nil to
 // drop). It assigns a new role its ID.

@@ -168,12 +168,12 @@ func TestRecorderKeepsEachEntryOnce(t *testing.T) {
 func TestRecorderWithoutControllers(t *testing.T) {
 	recording(t, func(t *testing.T, r *Recorder, c *controllers) {
 		c.set(true)
-		if err := r.Keep(Entry{User: "done"}); !errors.Is(err, ErrUnsafe) {
+		if err := r.AddSync(Entry{User: "done"}); !errors.Is(err, ErrNotDurable) {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Second)
 		begun := time.Now()
-		if err := r.Attempt(auth.Attempt{User: "refused"}, true); !errors.Is(err, ErrUnsafe) || time.Since(begun) > 0 {
+		if err := r.Attempt(auth.Attempt{User: "refused"}, true); !errors.Is(err, ErrNotDurable) || time.Since(begun) > 0 {
 			t.Fatalf("%v after %s", err, time.Since(begun))
 		}
 		if err := r.Attempt(auth.Attempt{User: "rescuer", Method: auth.ByEmergency}, true); err != nil {
@@ -187,7 +187,7 @@ func TestRecorderWithoutControllers(t *testing.T) {
 		c.set(false)
 		time.Sleep(time.Minute)
 		kept := c.count(`"long"`)
-		if c.count(`"done"`) != 1 || c.count("rescuer") != 1 || c.count(`"refused"`) != 0 || kept == many || c.count(fmt.Sprintf(`"count":%d}`, many-kept)) != 1 || r.Fault() != nil {
+		if c.count(`"done"`) != 1 || c.count("rescuer") != 1 || c.count(`"refused"`) != 0 || kept == many || c.count(fmt.Sprintf(`"count":%d}`, many-kept)) != 1 || r.Err() != nil {
 			t.Errorf("%d of %d are kept, and the trail ends with %s", kept, many, c.text[len(c.text)-300:])
 		}
 	})

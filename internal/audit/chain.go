@@ -126,7 +126,7 @@ type Verifier struct {
 	// First and Last delimit the verified range. They are zero before the first line.
 	First, Last Link
 	// Duplicates counts repeated lines, which at-least-once delivery can produce.
-	Again int
+	Duplicates int
 	// recent is a ring buffer of hashes, indexed by sequence number.
 	recent []string
 }
@@ -149,7 +149,7 @@ func (v *Verifier) Add(text []byte) (*Line, error) {
 		if v.recent[l.Seq%duplicateWindow] != l.Hash {
 			return nil, fmt.Errorf("%w: entry %d is followed by an unexpected entry %d", ErrBroken, v.Last.Seq, l.Seq)
 		}
-		v.Again++
+		v.Duplicates++
 		return l, nil
 	case l.Seq != v.Last.Seq+1:
 		return nil, fmt.Errorf("%w: entries %d to %d are missing", ErrBroken, v.Last.Seq+1, l.Seq-1)

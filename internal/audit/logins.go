@@ -52,7 +52,7 @@ type loginTracker struct {
 
 // RecordRejection records a failed login or unauthorized request. Unless the policy is buffered or
 // the entry is rate-limited, it waits like AddSync.
-func (r *Recorder) Turned(e Entry) { r.recordRejection(e, true) }
+func (r *Recorder) RecordRejection(e Entry) { r.recordRejection(e, true) }
 
 func (r *Recorder) recordRejection(e Entry, wait bool) {
 	p := r.Policy()
@@ -63,7 +63,7 @@ func (r *Recorder) recordRejection(e Entry, wait bool) {
 		r.Add(e)
 		return
 	}
-	_ = r.Keep(e) // the client is rejected regardless
+	_ = r.AddSync(e) // the client is rejected regardless
 }
 
 // logIndividually reports whether a rejection gets its own entry, and counts it otherwise.
@@ -130,7 +130,7 @@ func (r *Recorder) Attempt(a auth.Attempt, wait bool) error {
 	if !wait || !p.Waits(Login) {
 		r.Add(e)
 	} else if emergency {
-		_ = r.Keep(e)
+		_ = r.AddSync(e)
 	} else if err := r.Require(e); err != nil {
 		return err
 	}

@@ -19,7 +19,7 @@ import (
 
 const (
 	// SyncTimeout bounds the wait for an entry to be durable. It outlasts a leader election.
-	Patience = 10 * time.Second
+	SyncTimeout = 10 * time.Second
 	// Linger is the batching delay for asynchronous entries.
 	Linger = 200 * time.Millisecond
 	// batchBytes is the target batch size and maxQueued the queue limit, in bytes.
@@ -31,7 +31,7 @@ const (
 )
 
 // ErrNotDurable is returned when an entry was not committed in time. It may still commit later.
-var ErrUnsafe = errors.New("could not write to the audit log")
+var ErrNotDurable = errors.New("could not write to the audit log")
 
 // Config configures a Recorder.
 type Config struct {
@@ -100,42 +100,42 @@ func (r *Recorder) NewID() string { return r.source[:8] + "-" + strconv.FormatUi
 func (r *Recorder) Add(e Entry) { r.enqueue(&e) }
 
 // AddSync queues an entry for a completed event and waits until it is durable.
-func (r *Recorder) Keep(e Entry) error {
+func (r *Recorder) AddSync(e Entry) error {
 	b := r.enqueue(&e)
-	if err := r.Fault(); err != nil {
+	if err := r.Err(); err != nil {
 		return err
 	}
 	if b == nil {
-		return fmt.Errorf("%w: %d MB of entries are queued", ErrUnsafe, maxQueued>>20)
+		return fmt.Errorf("%w: %d MB of entries are queued", ErrNotDurable, maxQueued>>20)
 	}
 	signal(r.hurry)
-	t := time.NewTimer(Patience)
+	t := time.NewTimer(SyncTimeout)
 	defer t.Stop()
 	select {
 	case <-b.durable:
 		return nil
 	case <-t.C:
-		return cmp.Or(r.Fault(), fmt.Errorf("%w within %s", ErrUnsafe, Patience))
+		return cmp.Or(r.Err(), fmt.Errorf("%w within %s", ErrNotDurable, SyncTimeout))
 	}
 }
 
 // Require is AddSync for an operation that the caller aborts on error. It queues nothing while the
 // log is known to be unavailable.
 func (r *Recorder) Require(e Entry) error {
-	if err := r.Fault(); err != nil {
+	if err := r.Err(); err != nil {
 		return err
 	}
-	return r.Keep(e)
+	return r.AddSync(e)
 }
 
 // Err returns an error if a batch has been in flight for at least SyncTimeout.
-func (r *Recorder) Fault() error {
+func (r *Recorder) Err() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.since.IsZero() || time.Since(r.since) < Patience {
+	if r.since.IsZero() || time.Since(r.since) < SyncTimeout {
 		return nil
 	}
-	return fmt.Errorf("%w: %w", ErrUnsafe, cmp.Or(r.lastErr, errors.New("no controller is responding")))
+	return fmt.Errorf("%w: %w", ErrNotDurable, cmp.Or(r.lastErr, errors.New("no controller is responding")))
 }
 
 func signal(c chan struct{}) {
@@ -266,7 +266,7 @@ func (r *Recorder) flush(ctx context.Context) {
 func (r *Recorder) send(ctx context.Context, b *batch) bool {
 	record := &pb.RecordAudit{Source: r.source, Number: b.number, Data: Pack(b.text), MinMicros: b.oldest, MaxMicros: b.newest, Reserved: r.cfg.Reserved}
 	for pause := minBackoff; ; pause = min(2*pause, time.Second) {
-		attempt, cancel := context.WithTimeout(ctx, Patience)
+		attempt, cancel := context.WithTimeout(ctx, SyncTimeout)
 		_, err := r.cfg.Propose(attempt, &pb.Command{Body: &pb.Command_RecordAudit{RecordAudit: record}})
 		cancel()
 		if err == nil {

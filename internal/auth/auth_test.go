@@ -97,7 +97,7 @@ func TestCheckerCache(t *testing.T) {
 	if c.Check(w, "secret") {
 		t.Error("the password of before a change is taken")
 	}
-	if !c.Remembers(v, "secret") || c.Remembers(v, "wrong") {
+	if !c.Cached(v, "secret") || c.Cached(v, "wrong") {
 		t.Error("Remembers tells something else")
 	}
 	now = now.Add(CacheTime)
@@ -105,7 +105,7 @@ func TestCheckerCache(t *testing.T) {
 		t.Error("remembered for too long")
 	}
 	c.Check(v, "secret")
-	c.Forget()
+	c.Clear()
 	if c.remembered(k) {
 		t.Error("not forgotten")
 	}
@@ -203,7 +203,7 @@ func TestRequireOwnHost(t *testing.T) {
 		r := httptest.NewRequest("GET", "/metrics", nil)
 		r.RemoteAddr, r.Host = peer, host
 		rec := httptest.NewRecorder()
-		MeantForHost(http.NotFoundHandler()).ServeHTTP(rec, r)
+		RequireOwnHost(http.NotFoundHandler()).ServeHTTP(rec, r)
 		if rec.Code != want {
 			t.Errorf("from %s for %s: %d, want %d", peer, host, rec.Code, want)
 		}

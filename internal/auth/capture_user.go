@@ -6,7 +6,7 @@ type whoKey struct{}
 
 // CaptureUser returns a context in which a Gate stores the authenticated name in *user, so that
 // outer middleware can attribute a later rejection.
-func Expect(ctx context.Context, user *string) context.Context {
+func CaptureUser(ctx context.Context, user *string) context.Context {
 	return context.WithValue(ctx, whoKey{}, user)
 }
 

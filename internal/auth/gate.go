@@ -80,7 +80,7 @@ type Gate struct {
 	open     func() bool
 	now      func() time.Time
 	checker  *Checker
-	throttle *Pace
+	throttle *Throttle
 	bound    bindings
 	trusts   atomic.Pointer[Providers]
 
@@ -91,7 +91,7 @@ type Gate struct {
 // NewGate returns a Gate. While open returns true, requests that satisfy TrustedLoopback need no
 // credentials, but any that they send must be valid.
 func NewGate(accounts Accounts, secret string, open func() bool) *Gate {
-	g := &Gate{accounts: accounts, secret: secret, open: open, now: time.Now, checker: NewChecker(nil), throttle: NewPace(nil)}
+	g := &Gate{accounts: accounts, secret: secret, open: open, now: time.Now, checker: NewChecker(nil), throttle: NewThrottle(nil)}
 	g.Trust(Providers{})
 	return g
 }
@@ -150,7 +150,7 @@ func StatusOf(err error) int {
 	switch {
 	case errors.Is(err, ErrTooManyFailures):
 		return http.StatusTooManyRequests
-	case errors.Is(err, ErrProviderAway), errors.Is(err, ErrUnobserved):
+	case errors.Is(err, ErrProviderUnavailable), errors.Is(err, ErrUnobserved):
 		return http.StatusServiceUnavailable
 	case errors.Is(err, ErrNoIssuer):
 		return http.StatusNotFound
@@ -168,7 +168,7 @@ func (g *Gate) identify(r *http.Request) (*Login, error) {
 	c := clientOf(r)
 	if token, ok := strings.CutPrefix(r.Header.Get("Authorization"), bearerPrefix); ok {
 		if SecretEqual(token, g.secret) {
-			return g.conclude(Attempt{Client: c, Again: true}, trusted(clusterUser, BySecret), nil)
+			return g.conclude(Attempt{Client: c, Repeated: true}, trusted(clusterUser, BySecret), nil)
 		}
 		return g.bearer(r.Context(), c, token)
 	}
@@ -179,14 +179,14 @@ func (g *Gate) identify(r *http.Request) (*Login, error) {
 		return g.conclude(Attempt{Client: c, User: user, Method: ByCertificate}, l, err)
 	}
 	if g.open() && TrustedLoopback(r) {
-		return g.conclude(Attempt{Client: c, Again: true}, trusted(LoopbackUser, ByLoopback), nil)
+		return g.conclude(Attempt{Client: c, Repeated: true}, trusted(LoopbackUser, ByLoopback), nil)
 	}
 	return nil, ErrBadLogin
 }
 
 // ForwardHeader returns the Authorization header for proxying r. Credentials that any process can
 // verify are unchanged; others are replaced by a signed ticket.
-func (g *Gate) Onward(r *http.Request) string {
+func (g *Gate) ForwardHeader(r *http.Request) string {
 	l := LoginOf(r.Context())
 	if l == nil || l.Method == ByPassword || l.Method == BySecret || l.Method == ByLoopback {
 		return r.Header.Get("Authorization")

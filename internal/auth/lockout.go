@@ -13,19 +13,19 @@ const lockoutTimeout = 2 * time.Second
 
 // Lockout configures account lockout after consecutive wrong passwords. Its functions must be safe
 // for concurrent use.
-type Lock struct {
+type Lockout struct {
 	// Limit returns the user's failure limit, or 0 if lockout does not apply.
 	Limit func(user string) int
 	// Disable blocks the user cluster-wide. After an error it is retried on the next wrong
 	// password.
-	Shut func(ctx context.Context, user string) error
+	Disable func(ctx context.Context, user string) error
 }
 
 // EnableLockout starts counting wrong passwords. Observers see a lockout as an ended session.
-func (g *Gate) LockBy(l Lock) {
+func (g *Gate) EnableLockout(l Lockout) {
 	f := &failures{inRow: map[string]int{}}
 	g.Observe(func(a Attempt) error {
-		if a.Method != ByPassword || a.Ended || a.Again {
+		if a.Method != ByPassword || a.Ended || a.Repeated {
 			return nil
 		}
 		if a.Err == nil {
@@ -40,7 +40,7 @@ func (g *Gate) LockBy(l Lock) {
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), lockoutTimeout)
 		defer cancel()
-		if l.Shut(ctx, a.User) == nil {
+		if l.Disable(ctx, a.User) == nil {
 			f.forget(a.User)
 			a.Ended, a.Err = true, fmt.Errorf("the user is locked out after %d failed logins", limit)
 			_ = g.notify(a) // the lockout applies regardless

@@ -65,7 +65,7 @@ type Attempt struct {
 	Method Method
 	// Repeated marks credentials that HTTP resends with each request: a cached password, a cookie
 	// or the cluster secret.
-	Again bool
+	Repeated bool
 	// Ended is true if Err has ended an open session.
 	Ended bool
 	// Err is the reason for rejection, or nil. It contains no secrets.
@@ -82,7 +82,7 @@ const (
 	// ErrBadLogin says no more than that credentials are wrong.
 	ErrBadLogin = loginError("user name or password is missing or wrong")
 	// ErrProviderUnavailable is wrapped when an identity provider does not respond.
-	ErrProviderAway = loginError("the identity provider is unavailable")
+	ErrProviderUnavailable = loginError("the identity provider is unavailable")
 	// ErrUnobserved wraps the error of an observer.
 	ErrUnobserved = loginError("could not record the login in the audit log")
 	// ErrExpired means that the credentials expired or were revoked.
@@ -167,8 +167,8 @@ func (g *Gate) password(ctx context.Context, c Client, user, password string) (*
 		return g.directory(ctx, c, user, password)
 	}
 	a := attemptOf(c, user, l)
-	if l != nil && g.checker.Remembers(verifier, password) {
-		a.Again = true
+	if l != nil && g.checker.Cached(verifier, password) {
+		a.Repeated = true
 		return g.conclude(a, l, nil)
 	}
 	return g.conclude(a, l, g.throttled(ctx, c, user, func() error {
@@ -207,7 +207,7 @@ func (g *Gate) bearer(ctx context.Context, c Client, token string) (*Login, erro
 	l, err := g.resume(token)
 	switch issuer := g.providers().Issuer; {
 	case err == nil:
-		a.Again = l.Method != ByToken || l.forwarded
+		a.Repeated = l.Method != ByToken || l.forwarded
 	case errors.Is(err, errForeignToken) && issuer != nil:
 		a.Method = ByOIDC
 		l = &Login{Method: ByOIDC}
@@ -229,7 +229,7 @@ type Dialogue interface {
 
 // Handshake authenticates a client whose protocol sends the user name first. local is true for
 // clients on this machine. Without LDAP, unknown and known users see the same exchange.
-func (g *Gate) Converse(ctx context.Context, c Client, local bool, user string, d Dialogue) (*Login, error) {
+func (g *Gate) Handshake(ctx context.Context, c Client, local bool, user string, d Dialogue) (*Login, error) {
 	if local && g.open() {
 		return g.conclude(Attempt{Client: c}, trusted(user, ByLoopback), nil)
 	}
@@ -267,10 +267,10 @@ func (g *Gate) plaintextLogin(ctx context.Context, c Client, user string, d Dial
 }
 
 // IsRejection reports whether err is a login rejection that may be shown to the client.
-func Refused(err error) bool {
+func IsRejection(err error) bool {
 	var e loginError
 	return errors.As(err, &e)
 }
 
 // Rejectf returns a login rejection with a message for the client.
-func Refusal(format string, args ...any) error { return loginError(fmt.Sprintf(format, args...)) }
+func Rejectf(format string, args ...any) error { return loginError(fmt.Sprintf(format, args...)) }

@@ -59,7 +59,7 @@ func (p *fakeUsers) Lookup(_ context.Context, was *Principal) (*Principal, error
 	defer p.mu.Unlock()
 	switch roles := p.listed[was.User]; {
 	case p.away:
-		return nil, ErrProviderAway
+		return nil, ErrProviderUnavailable
 	case roles != nil:
 		return &Principal{User: was.User, External: true, Roles: roles}, nil
 	}
@@ -207,7 +207,7 @@ func FuzzTicket(f *testing.F) {
 	f.Add(`{"principal":null}`, ".")
 	g := NewGate(store{}, "cluster secret", func() bool { return true })
 	f.Fuzz(func(t *testing.T, body, proof string) {
-		if l, err := g.bearer(context.Background(), Client{}, ticketPrefix+b64.EncodeToString([]byte(body))+"."+proof); !Refused(err) {
+		if l, err := g.bearer(context.Background(), Client{}, ticketPrefix+b64.EncodeToString([]byte(body))+"."+proof); !IsRejection(err) {
 			t.Errorf("%v, %v", l, err)
 		}
 	})
@@ -230,7 +230,7 @@ func TestOpenSessionsEnd(t *testing.T) {
 					time.Sleep(10 * time.Minute)
 				}
 				time.Sleep(within)
-				if synctest.Wait(); Refused(context.Cause(ctx)) != (within > 0) {
+				if synctest.Wait(); IsRejection(context.Cause(ctx)) != (within > 0) {
 					t.Errorf("the session's end: %v", context.Cause(ctx))
 				}
 			})
@@ -267,9 +267,9 @@ func TestLDAPOutage(t *testing.T) {
 				t.Errorf("%s, %s: got %v, want %v", user, password, err, want)
 			}
 		}
-		f("eve", "other", ErrProviderAway)
+		f("eve", "other", ErrProviderUnavailable)
 		time.Sleep(CacheTime)
-		f("eve", "listed", ErrProviderAway)
+		f("eve", "listed", ErrProviderUnavailable)
 		f("ann", "secret", nil)
 		f("ann", "listed", ErrBadLogin) // the directory is not asked about users of the cluster
 		time.Sleep(forwardedTTL)
@@ -302,13 +302,13 @@ func TestEveryAttemptIsObservedOnce(t *testing.T) {
 	told := func() (all string) {
 		for len(b.seen) > 0 {
 			a := <-b.seen
-			all += fmt.Sprintf("%s by %s, again %t: %v", a.User, a.Method, a.Again, a.Err)
+			all += fmt.Sprintf("%s by %s, again %t: %v", a.User, a.Method, a.Repeated, a.Err)
 		}
 		return all
 	}
 	wire := func(user string, s script, state *tls.ConnectionState, asked, want string) {
 		t.Helper()
-		b.gate.Converse(t.Context(), Client{TLS: state}, true, user, &s)
+		b.gate.Handshake(t.Context(), Client{TLS: state}, true, user, &s)
 		if got := told(); got != want || s.asked != asked {
 			t.Errorf("%s was asked for %q: got %q, want %q", user, s.asked, got, want)
 		}

@@ -38,16 +38,16 @@ var ownHost = sync.OnceValue(func() string {
 
 // HostMismatch reports whether a loopback request has a foreign Host header. That indicates DNS
 // rebinding or a local proxy.
-func Misled(r *http.Request) bool {
+func HostMismatch(r *http.Request) bool {
 	peer, _, _ := net.SplitHostPort(r.RemoteAddr)
 	host := hostOnly(r.Host)
 	return isLoopbackHost(peer) && net.ParseIP(host) == nil && !isLoopbackHost(host) && !strings.EqualFold(host, ownHost())
 }
 
 // RequireOwnHost is middleware for unauthenticated endpoints that rejects a HostMismatch.
-func MeantForHost(next http.Handler) http.Handler {
+func RequireOwnHost(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if Misled(r) {
+		if HostMismatch(r) {
 			writeError(w, http.StatusForbidden, "the Host header does not refer to this machine")
 			return
 		}

@@ -94,7 +94,7 @@ func (g *Gate) finish(r *http.Request, seed string) (*Principal, error) {
 	case seed == "" || !SecretEqual(q.Get("state"), f.State):
 		return nil, loginError("the login has expired or was started in another browser: log in again")
 	case q.Has("error"):
-		return nil, Refusal("the identity provider denied the login: %.80q", q.Get("error"))
+		return nil, Rejectf("the identity provider denied the login: %.80q", q.Get("error"))
 	}
 	return g.providers().Issuer.Finish(r.Context(), f, q.Get("code"))
 }

@@ -36,7 +36,7 @@ func NewChecker(now func() time.Time) *Checker {
 }
 
 // Cached reports whether password matched verifier within the last CacheTime.
-func (c *Checker) Remembers(verifier, password string) bool {
+func (c *Checker) Cached(verifier, password string) bool {
 	return c.remembered(c.hash(verifier, password))
 }
 
@@ -74,7 +74,7 @@ func (c *Checker) remember(k [sha256.Size]byte) {
 }
 
 // Clear empties the cache.
-func (c *Checker) Forget() {
+func (c *Checker) Clear() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	clear(c.known)

@@ -12,7 +12,7 @@ import (
 
 const (
 	// PreAuthTimeout is how long a connection has to authenticate.
-	LobbyTime = 10 * time.Second
+	PreAuthTimeout = 10 * time.Second
 	// defaultSlots is the default limit on unauthenticated connections.
 	defaultSlots = 500
 	// MaxHeaderBytes limits request headers, and so the memory of unauthenticated connections.
@@ -23,7 +23,7 @@ const (
 // PreAuthTimeout. When all slots are taken, a new connection evicts one from the address with the
 // most slots, preferring silent connections, then the oldest. Logins take milliseconds, so a
 // connection flood does not lock out other clients. It is safe for concurrent use.
-type Lobby struct {
+type PreAuthLimiter struct {
 	slots int
 
 	mu      sync.Mutex
@@ -32,8 +32,8 @@ type Lobby struct {
 }
 
 // Slot is a connection's entry in a PreAuthLimiter.
-type Seat struct {
-	limiter *Lobby
+type Slot struct {
+	limiter *PreAuthLimiter
 	conn    net.Conn
 	from    string
 	late    *time.Timer
@@ -46,16 +46,16 @@ type Seat struct {
 
 // NewPreAuthLimiter returns a limiter. If slots is 0, it is derived from the file descriptor limit,
 // up to 500.
-func NewLobby(slots int) *Lobby {
+func NewPreAuthLimiter(slots int) *PreAuthLimiter {
 	if slots == 0 {
 		slots = min(defaultSlots, fileBudget())
 	}
-	return &Lobby{slots: slots, from: map[string]*int{}}
+	return &PreAuthLimiter{slots: slots, from: map[string]*int{}}
 }
 
 // Acquire assigns c a slot. The caller must release it when closing c.
-func (l *Lobby) Enter(c net.Conn) *Seat {
-	s := &Seat{limiter: l, conn: c, from: network(c.RemoteAddr().String())}
+func (l *PreAuthLimiter) Acquire(c net.Conn) *Slot {
+	s := &Slot{limiter: l, conn: c, from: network(c.RemoteAddr().String())}
 	if out := l.insert(s); out != nil {
 		out.conn.Close()
 	}
@@ -63,7 +63,7 @@ func (l *Lobby) Enter(c net.Conn) *Seat {
 }
 
 // insert adds s and returns the evicted slot, if any.
-func (l *Lobby) insert(s *Seat) (out *Seat) {
+func (l *PreAuthLimiter) insert(s *Slot) (out *Slot) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.pending.Len() >= l.slots {
@@ -76,8 +76,8 @@ func (l *Lobby) insert(s *Seat) (out *Seat) {
 	}
 	*s.peers++
 	s.at = l.pending.PushBack(s)
-	s.late = time.AfterFunc(LobbyTime, func() {
-		if s.Leave() {
+	s.late = time.AfterFunc(PreAuthTimeout, func() {
+		if s.Release() {
 			s.conn.Close()
 		}
 	})
@@ -85,10 +85,10 @@ func (l *Lobby) insert(s *Seat) (out *Seat) {
 }
 
 // victim returns the slot to evict. The caller holds mu.
-func (l *Lobby) victim() *Seat {
-	var out *Seat
+func (l *PreAuthLimiter) victim() *Slot {
+	var out *Slot
 	for e := l.pending.Front(); e != nil; e = e.Next() {
-		s := e.Value.(*Seat)
+		s := e.Value.(*Slot)
 		if out == nil || *s.peers > *out.peers || *s.peers == *out.peers && out.active && !s.active {
 			out = s
 		}
@@ -97,21 +97,21 @@ func (l *Lobby) victim() *Seat {
 }
 
 // MarkActive records that the client has sent data.
-func (s *Seat) Spoken() {
+func (s *Slot) MarkActive() {
 	s.limiter.mu.Lock()
 	defer s.limiter.mu.Unlock()
 	s.active = true
 }
 
 // Release frees the slot and reports whether it was still held.
-func (s *Seat) Leave() bool {
+func (s *Slot) Release() bool {
 	s.limiter.mu.Lock()
 	defer s.limiter.mu.Unlock()
 	return s.releaseLocked()
 }
 
 // releaseLocked is Release for a caller that holds limiter.mu.
-func (s *Seat) releaseLocked() bool {
+func (s *Slot) releaseLocked() bool {
 	if s.at == nil {
 		return false
 	}
@@ -125,18 +125,18 @@ func (s *Seat) releaseLocked() bool {
 }
 
 // Len returns the number of connections without credentials.
-func (l *Lobby) Len() int {
+func (l *PreAuthLimiter) Len() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.pending.Len()
 }
 
 // Listener wraps inner so that connections hold a slot until they authenticate or close.
-func (l *Lobby) Listener(inner net.Listener) net.Listener { return &limitedListener{inner, l} }
+func (l *PreAuthLimiter) Listener(inner net.Listener) net.Listener { return &limitedListener{inner, l} }
 
 type limitedListener struct {
 	net.Listener
-	limiter *Lobby
+	limiter *PreAuthLimiter
 }
 
 // Accept implements net.Listener.
@@ -145,13 +145,13 @@ func (l *limitedListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &pendingConn{Conn: c, slot: l.limiter.Enter(c)}, nil
+	return &pendingConn{Conn: c, slot: l.limiter.Acquire(c)}, nil
 }
 
 // pendingConn is a connection that holds a slot until it authenticates.
 type pendingConn struct {
 	net.Conn
-	slot             *Seat
+	slot             *Slot
 	active, admitted atomic.Bool
 }
 
@@ -159,7 +159,7 @@ type pendingConn struct {
 func (g *pendingConn) Read(p []byte) (int, error) {
 	n, err := g.Conn.Read(p)
 	if n > 0 && !g.active.Swap(true) {
-		g.slot.Spoken()
+		g.slot.MarkActive()
 	}
 	return n, err
 }
@@ -169,13 +169,13 @@ func (g *pendingConn) NetConn() net.Conn { return g.Conn }
 
 // Close implements net.Conn.
 func (g *pendingConn) Close() error {
-	g.slot.Leave()
+	g.slot.Release()
 	return g.Conn.Close()
 }
 
 func (g *pendingConn) admit() {
 	if !g.admitted.Swap(true) {
-		g.slot.Leave()
+		g.slot.Release()
 	}
 }
 
@@ -191,7 +191,7 @@ func ConnContext(ctx context.Context, c net.Conn) context.Context {
 
 // CloseUnauthenticated is middleware that disables keep-alive until a Gate authenticates the
 // connection, so that idle connections hold no slot.
-func Strangers(next http.Handler) http.Handler {
+func CloseUnauthenticated(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if g, ok := r.Context().Value(pendingConnKey{}).(*pendingConn); ok && !g.admitted.Load() {
 			w.Header().Set("Connection", "close")

@@ -18,32 +18,32 @@ func isClosed(c net.Conn) bool {
 
 func TestPreAuthLimiterEvictsOldest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := NewLobby(2)
+		l := NewPreAuthLimiter(2)
 		var ends []net.Conn
-		var seats []*Seat
+		var seats []*Slot
 		for range 4 {
 			a, b := net.Pipe()
 			defer a.Close()
 			defer b.Close()
 			ends = append(ends, a)
-			seats = append(seats, l.Enter(b))
+			seats = append(seats, l.Acquire(b))
 		}
 		for i, want := range []bool{true, true, false, false} {
 			if isClosed(ends[i]) != want {
 				t.Errorf("connection %d: closed %v", i, !want)
 			}
 		}
-		seats[2].Leave()
-		seats[2].Leave()
+		seats[2].Release()
+		seats[2].Release()
 		if l.Len() != 1 {
 			t.Errorf("%d are left, not 1", l.Len())
 		}
-		time.Sleep(LobbyTime)
+		time.Sleep(PreAuthTimeout)
 		synctest.Wait()
 		if isClosed(ends[2]) || !isClosed(ends[3]) || l.Len() != 0 {
 			t.Error("only who stayed in the lobby is to be turned out in the end")
 		}
-		seats[3].Leave()
+		seats[3].Release()
 	})
 }
 
@@ -57,22 +57,22 @@ func (c caller) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.ParseIP(c.fr
 
 // Connections from a flooding address evict each other, silent ones first.
 func TestPreAuthLimiterIsFair(t *testing.T) {
-	l := NewLobby(3)
-	enter := func(from string) (*Seat, net.Conn) {
+	l := NewPreAuthLimiter(3)
+	enter := func(from string) (*Slot, net.Conn) {
 		a, b := net.Pipe()
 		t.Cleanup(func() { a.Close(); b.Close() })
-		return l.Enter(caller{b, from}), a
+		return l.Acquire(caller{b, from}), a
 	}
 	user, _ := enter("10.0.0.1")
 	speaker, _ := enter("10.0.0.2")
-	speaker.Spoken()
+	speaker.MarkActive()
 	for range 100 {
 		enter("10.0.0.2")
 	}
-	if !user.Leave() {
+	if !user.Release() {
 		t.Error("another address lost its seat")
 	}
-	if !speaker.Leave() {
+	if !speaker.Release() {
 		t.Error("a connection that speaks lost its seat to silent ones")
 	}
 	if n := len(l.from); n != 1 || l.Len() != 1 {
@@ -87,9 +87,9 @@ func TestPreAuthLimiterOverHTTP(t *testing.T) {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/open", func(http.ResponseWriter, *http.Request) {})
 	mux.Handle("/", gate.Users(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})))
-	srv := httptest.NewUnstartedServer(Strangers(mux))
+	srv := httptest.NewUnstartedServer(CloseUnauthenticated(mux))
 	srv.Config.ConnContext = ConnContext
-	lobby := NewLobby(8)
+	lobby := NewPreAuthLimiter(8)
 	srv.Listener = lobby.Listener(srv.Listener)
 	srv.Start()
 	defer srv.Close()

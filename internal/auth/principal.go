@@ -34,7 +34,7 @@ type Principal struct {
 
 // AdminIssued reports whether an administrator chose the token's roles and filters. Filters of
 // other tokens are written by the user they restrict.
-func (p *Principal) Chosen() bool {
+func (p *Principal) AdminIssued() bool {
 	return p.Token && p.External && strings.HasPrefix(p.User, tokenPrefix)
 }
 

@@ -70,7 +70,7 @@ func (g *Gate) certificate(c Client) (user string, l *Login, err error) {
 	}
 	if o.CurrentTime.After(leaf.NotAfter) {
 		o.CurrentTime = leaf.NotAfter // only to learn whether it was one of ours
-		err = Refusal("the client certificate of %q expired on %s: get a new one (alluvium certs user)", leaf.Subject.CommonName, leaf.NotAfter.UTC().Format(time.DateOnly))
+		err = Rejectf("the client certificate of %q expired on %s: get a new one (alluvium certs user)", leaf.Subject.CommonName, leaf.NotAfter.UTC().Format(time.DateOnly))
 	}
 	if _, bad := leaf.Verify(o); bad != nil {
 		return "", nil, nil
@@ -85,7 +85,7 @@ func (g *Gate) directory(ctx context.Context, c Client, user, password string) (
 	a := Attempt{Client: c, User: user, Method: ByLDAP}
 	key := g.checker.hash(MockVerifier(g.secret, user), password)
 	l := &Login{Principal: g.bound.get(key, g.now()), Method: ByLDAP}
-	if a.Again = l.Principal != nil; a.Again {
+	if a.Repeated = l.Principal != nil; a.Repeated {
 		return g.conclude(a, l, nil)
 	}
 	err := g.throttled(ctx, c, user, func() (err error) {
@@ -131,7 +131,7 @@ func (b *bindings) put(key [sha256.Size]byte, p *Principal, until time.Time) {
 func (g *Gate) recheckDirectory(ctx context.Context, p *Principal) error {
 	now, err := g.providers().Directory.Lookup(ctx, p)
 	switch {
-	case errors.Is(err, ErrProviderAway):
+	case errors.Is(err, ErrProviderUnavailable):
 		return nil
 	case err != nil:
 		return errBarred

@@ -49,7 +49,7 @@ func (t clusterToken) RequireTransportSecurity() bool { return false }
 func ServerOptions(secret string) []grpc.ServerOption {
 	return []grpc.ServerOption{
 		grpc.Creds(limiterCredentials{insecure.NewCredentials()}),
-		grpc.ConnectionTimeout(LobbyTime),
+		grpc.ConnectionTimeout(PreAuthTimeout),
 		grpc.MaxHeaderListSize(MaxHeaderBytes),
 		grpc.InTapHandle(func(ctx context.Context, _ *tap.Info) (context.Context, error) {
 			if err := checkCall(ctx, secret); err != nil {

@@ -74,7 +74,7 @@ func (g *Gate) Cookies(next http.Handler) http.Handler {
 
 // StartSession sets a session cookie if the request carried a password. A session cannot renew
 // itself, or it would never expire.
-func (g *Gate) Remember(w http.ResponseWriter, r *http.Request) error {
+func (g *Gate) StartSession(w http.ResponseWriter, r *http.Request) error {
 	if _, _, password := r.BasicAuth(); !password {
 		return nil
 	}
@@ -112,7 +112,7 @@ func earlier(a, b time.Time) time.Time {
 }
 
 // ClearSession deletes the session cookie.
-func Forget(w http.ResponseWriter, r *http.Request) { setSession(w, r, "", -1) }
+func ClearSession(w http.ResponseWriter, r *http.Request) { setSession(w, r, "", -1) }
 
 func setSession(w http.ResponseWriter, r *http.Request, token string, seconds int) {
 	http.SetCookie(w, &http.Cookie{Name: SessionCookie, Value: token, Path: "/", MaxAge: seconds,

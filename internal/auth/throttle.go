@@ -29,7 +29,7 @@ const (
 // passwords add a time debt that later attempts wait out; correct ones are free. Other addresses
 // are unaffected, and a user who recently logged in from the address waits only for failures on
 // that user name. It is safe for concurrent use.
-type Pace struct {
+type Throttle struct {
 	now  func() time.Time
 	seed maphash.Seed
 
@@ -41,21 +41,21 @@ type Pace struct {
 // throttleKey is a hash of user and address, so that long names cannot exhaust memory.
 type throttleKey uint64
 
-func (p *Pace) key(user, address string) throttleKey {
+func (p *Throttle) key(user, address string) throttleKey {
 	return throttleKey(maphash.Comparable(p.seed, [2]string{user, address}))
 }
 
 // NewThrottle returns a Throttle. A nil clock means time.Now.
-func NewPace(now func() time.Time) *Pace {
+func NewThrottle(now func() time.Time) *Throttle {
 	if now == nil {
 		now = time.Now
 	}
-	return &Pace{now: now, seed: maphash.MakeSeed(), debt: map[throttleKey]time.Time{}, exempt: map[throttleKey]time.Time{}}
+	return &Throttle{now: now, seed: maphash.MakeSeed(), debt: map[throttleKey]time.Time{}, exempt: map[throttleKey]time.Time{}}
 }
 
 // Wait blocks until an attempt from addr (host:port) may proceed. The caller must call done once
 // with the outcome.
-func (p *Pace) Wait(ctx context.Context, user, addr string) (done func(right bool), err error) {
+func (p *Throttle) Wait(ctx context.Context, user, addr string) (done func(right bool), err error) {
 	from := network(addr)
 	keys := []throttleKey{p.key(user, from), p.key("", from)}
 	costs := [...]time.Duration{userPenalty, addressPenalty}
@@ -101,7 +101,7 @@ func (p *Pace) Wait(ctx context.Context, user, addr string) (done func(right boo
 }
 
 // add changes a debt; the caller holds mu.
-func (p *Pace) add(k throttleKey, d time.Duration) {
+func (p *Throttle) add(k throttleKey, d time.Duration) {
 	now := p.now()
 	dropPast(p.debt, now)
 	from := p.debt[k]
@@ -116,7 +116,7 @@ func (p *Pace) add(k throttleKey, d time.Duration) {
 }
 
 // recordSuccess grants an exemption, clearing all others if the map is full. The caller holds mu.
-func (p *Pace) recordSuccess(k throttleKey) {
+func (p *Throttle) recordSuccess(k throttleKey) {
 	now := p.now()
 	dropPast(p.exempt, now)
 	if len(p.exempt) >= maxThrottleKeys {

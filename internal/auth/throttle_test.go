@@ -12,7 +12,7 @@ import (
 )
 
 // attempt logs in once and returns how long it had to wait.
-func attempt(t *testing.T, p *Pace, user, addr string, right bool) time.Duration {
+func attempt(t *testing.T, p *Throttle, user, addr string, right bool) time.Duration {
 	t.Helper()
 	start := time.Now()
 	done, err := p.Wait(t.Context(), user, addr)
@@ -25,7 +25,7 @@ func attempt(t *testing.T, p *Pace, user, addr string, right bool) time.Duration
 
 func TestThrottleSlowsGuessing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := NewPace(nil)
+		p := NewThrottle(nil)
 		start := time.Now()
 		for range 1000 {
 			attempt(t, p, "admin", "10.0.0.1:5", false)
@@ -48,7 +48,7 @@ func TestThrottleSlowsGuessing(t *testing.T) {
 
 func TestThrottleSlowsSpraying(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := NewPace(nil)
+		p := NewThrottle(nil)
 		start := time.Now()
 		for i := range 10_000 {
 			attempt(t, p, fmt.Sprint("user", i), fmt.Sprintf("[2001:db8::%x]:5", i), false)
@@ -64,7 +64,7 @@ func TestThrottleSlowsSpraying(t *testing.T) {
 
 func TestThrottleIgnoresCorrectPasswords(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := NewPace(nil)
+		p := NewThrottle(nil)
 		attempt(t, p, "app", "10.0.0.1:5", false)
 		start := time.Now()
 		for range 10_000 {
@@ -79,7 +79,7 @@ func TestThrottleIgnoresCorrectPasswords(t *testing.T) {
 // A returning user is not throttled by attackers that share the same proxy.
 func TestThrottleExemptsReturningUsers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := NewPace(nil)
+		p := NewThrottle(nil)
 		attempt(t, p, "grafana", "10.0.0.1:5", true)
 		for range 10 { // more than can wait
 			for i := range 500 {
@@ -104,7 +104,7 @@ func TestThrottleExemptsReturningUsers(t *testing.T) {
 // Concurrent attempts queue, and are rejected once the queue is too long.
 func TestThrottleQueues(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := NewPace(nil)
+		p := NewThrottle(nil)
 		for range 21 {
 			attempt(t, p, "admin", "10.0.0.1:5", false)
 		}
@@ -135,7 +135,7 @@ func TestThrottleQueues(t *testing.T) {
 // Unauthenticated clients cannot exhaust memory with long names.
 func TestThrottleStoresNoNames(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := NewPace(nil)
+		p := NewThrottle(nil)
 		before := heap()
 		for i := range 100 {
 			attempt(t, p, fmt.Sprint(i)+strings.Repeat("x", 1<<20), "10.0.0.1:5", false)

@@ -113,7 +113,7 @@ func (s *standalone) kill() {
 }
 
 func (s *standalone) ask(ctx context.Context, sql string) (string, error) {
-	return pages.Answers(ctx, s.conn, sql)
+	return pages.RunSQL(ctx, s.conn, sql)
 }
 
 // sh runs commands as the administrator.
@@ -131,8 +131,8 @@ func (s *standalone) sh(ctx context.Context, text string) (string, error) {
 func (s *standalone) stillRight(blocks []pages.Block) (out []*pages.Block) {
 	for i := range blocks {
 		b := &blocks[i]
-		if b.Answered && (strings.HasPrefix(b.Text, "SELECT") || strings.HasPrefix(b.Text, "SET SESSION")) {
-			if answer, _ := s.ask(s.t.Context(), b.Text); b.Right(answer) {
+		if b.HasWant && (strings.HasPrefix(b.Text, "SELECT") || strings.HasPrefix(b.Text, "SET SESSION")) {
+			if answer, _ := s.ask(s.t.Context(), b.Text); b.Matches(answer) {
 				out = append(out, b)
 			}
 		}
@@ -147,8 +147,8 @@ func (s *standalone) run(b *pages.Block) {
 	if strings.HasPrefix(b.Kind, "sh") {
 		action.Do = s.sh
 	}
-	if b.Answered {
-		action.Patience = recoveryTimeout
+	if b.HasWant {
+		action.RetryFor = recoveryTimeout
 	}
 	if answer, err := action.Run(s.t.Context(), b); err != nil {
 		s.t.Fatalf("%s%v\n%sThe page has\n%s", b.Text, err, answer, b.Want)

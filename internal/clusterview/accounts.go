@@ -31,7 +31,7 @@ func (v *View) Disabled(name string) bool { return v.Role(name).GetNoLogin() }
 func (v *View) NoUsers() bool {
 	st := v.State()
 	for _, u := range st.Users {
-		if access.Closes(u) {
+		if access.RequiresAuth(u) {
 			return false
 		}
 	}

@@ -76,7 +76,7 @@ func (t *Table) noteWrites(seg *pb.Segment, gone bool) {
 
 // SameLayout reports whether two versions of a table have the same definition and segments. Their
 // written rows may differ.
-func (t *Table) Alike(o *Table) bool {
+func (t *Table) SameLayout(o *Table) bool {
 	return t.Def == o.Def && t.msg == o.msg && t.segments == o.segments
 }
 

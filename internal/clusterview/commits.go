@@ -119,7 +119,7 @@ func (b *builder) setTableCommits(n *commits, table uint32, t tableCommits) {
 func (t *tableCommits) recordEvents(m *pb.CommitMark) {
 	if last := len(t.rollbacks) - 1; m.Rollback > 0 && (last < 0 || t.rollbacks[last].Commit < m.Number) {
 		back := Rollback{Commit: m.Number, To: m.Rollback, FirstSeq: m.FirstSeq}
-		if m.Rollback == api.BackToNothing {
+		if m.Rollback == api.RollbackToEmpty {
 			back.To = 0
 		}
 		t.rollbacks = append(slices.Clip(t.rollbacks), back)

@@ -59,7 +59,7 @@ func (t *Table) At(version uint32) (*schema.Table, error) {
 
 // DefAtCommit returns a temporal table's definition as of a commit, with the column names of that
 // time.
-func (t *Table) Then(commit uint64) (*schema.Table, error) {
+func (t *Table) DefAtCommit(commit uint64) (*schema.Table, error) {
 	version := t.SchemaAt(commit)
 	if t.Def != nil && t.Def.Schema.Version == version {
 		return t.Def, nil
@@ -76,7 +76,7 @@ func (t *Table) describeStop() {
 }
 
 // Pause returns the record of why the table is paused or disabled, or nil.
-func (t *Table) Pause() *pb.TablePause { return api.Resting(t.msg) }
+func (t *Table) Pause() *pb.TablePause { return api.PauseOf(t.msg) }
 
 // Disabled returns the record of why the table is disabled, or nil.
 func (t *Table) Disabled() *pb.TablePause { return t.msg.GetDisabled() }

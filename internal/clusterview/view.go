@@ -63,7 +63,7 @@ func (v *View) WantSecrets() { v.secrets = true }
 func (v *View) WantOwn() { v.own = true }
 
 // WantServedTables omits the tables that broker does not serve. Call it before Run.
-func (v *View) WantAnswered(broker *pb.Instance) { v.broker = broker }
+func (v *View) WantServedTables(broker *pb.Instance) { v.broker = broker }
 
 // request returns a request that resumes at the current index, or for a snapshot if the view is not
 // synced.
@@ -101,7 +101,7 @@ func (v *View) Stale() time.Duration {
 
 // MismatchReason returns the last ErrOtherCluster message, or "" if the view is following its
 // cluster.
-func (v *View) Refused() string {
+func (v *View) MismatchReason() string {
 	if r := v.mismatch.Load(); r != nil {
 		return *r
 	}

@@ -136,7 +136,7 @@ func TestViewNeverGoesBack(t *testing.T) {
 				t.Fatalf("errors %v, want number %d to be %v", s.errs, i, want)
 			}
 		}
-		if v.Refused() == "" {
+		if v.MismatchReason() == "" {
 			t.Error("the other cluster is not reported")
 		}
 	})
@@ -149,7 +149,7 @@ func TestViewExpectsItsCluster(t *testing.T) {
 			t.Error("another cluster was followed")
 		}
 		v, _ = follow(t, func(v *View) { v.Expect("c1") }, []*pb.WatchEvent{snapshot(3, "c1", true)})
-		if !v.State().Synced || v.Refused() != "" {
+		if !v.State().Synced || v.MismatchReason() != "" {
 			t.Error("the own cluster was refused")
 		}
 	})
@@ -283,10 +283,10 @@ func TestChangedSegments(t *testing.T) {
 func TestTablesOfOtherBrokers(t *testing.T) {
 	hidden := func(tenant string) *pb.Change {
 		tab := &pb.Table{Id: 1, Name: "t", Type: "REALTIME", ConfigJson: fmt.Appendf(nil, `{"tenants":{"broker":%q}}`, tenant)}
-		return &pb.Change{Hidden: true, Entity: &pb.Change_Table{Table: api.TableElsewhere(tab)}}
+		return &pb.Change{Hidden: true, Entity: &pb.Change_Table{Table: api.TableStub(tab)}}
 	}
 	synctest.Test(t, func(t *testing.T) {
-		v, s := follow(t, func(v *View) { v.WantAnswered(&pb.Instance{Id: "Broker_1"}) },
+		v, s := follow(t, func(v *View) { v.WantServedTables(&pb.Instance{Id: "Broker_1"}) },
 			[]*pb.WatchEvent{snapshot(5, "c1", true, segmentChange(1, "s0", 0, false), tableChange(1, "t", false), tableChange(2, "u", false))},
 			[]*pb.WatchEvent{step(6, hidden("x")), step(7, segmentChange(1, "s1", 1, false))}, // a part of the table comes again
 		)

@@ -51,9 +51,9 @@ const (
 	// Clear is a file that is not encrypted.
 	Clear Form = iota
 	// WriteOnce files are written sequentially and are readable after Sync or Close.
-	Whole
+	WriteOnce
 	// Appendable files support all of vfs.File. Opening one scans it entirely.
-	Growing
+	Appendable
 	message
 )
 
@@ -146,7 +146,7 @@ func parsePadded(b []byte) (header, error) {
 // parseWriteOnce is parsePadded, but requires the WriteOnce form.
 func parseWriteOnce(b []byte) (header, error) {
 	h, err := parsePadded(b)
-	if err == nil && h.form != Whole {
+	if err == nil && h.form != WriteOnce {
 		return header{}, corruptf("invalid encrypted file header")
 	}
 	return h, err
@@ -170,7 +170,7 @@ func (h header) cipher(secret []byte) (cipher.AEAD, error) {
 	if err != nil {
 		return nil, err
 	}
-	if h.form == Whole {
+	if h.form == WriteOnce {
 		return cipher.NewGCM(block)
 	}
 	return cipher.NewGCMWithRandomNonce(block)

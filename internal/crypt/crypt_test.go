@@ -77,13 +77,13 @@ func checkRanges(t *testing.T, what string, want []byte, rng *rand.Rand, read fu
 func TestFiles(t *testing.T) {
 	ring, _ := keysIn(t)
 	rng := rand.New(rand.NewPCG(1, 2))
-	for _, form := range []Form{Whole, Growing} {
+	for _, form := range []Form{WriteOnce, Appendable} {
 		for _, size := range sizes {
 			mem, want := vfs.NewMem(), random(size)
 			fsys := FS(ring, mem, always(form, ""))
 			writeInPieces(fsys, "f", want, rng)
 			writeInPieces(fsys, "text", text(size), rng)
-			if stored := must(vfs.ReadFile(mem, "text")); bytes.Contains(stored, []byte(marker)) || form == Whole && int64(len(stored)) != StoredBytes(int64(size)) {
+			if stored := must(vfs.ReadFile(mem, "text")); bytes.Contains(stored, []byte(marker)) || form == WriteOnce && int64(len(stored)) != StoredBytes(int64(size)) {
 				t.Errorf("form %d: %d bytes are stored as %d, or in clear", form, size, len(stored))
 			}
 			f := must(fsys.Open("f"))
@@ -107,17 +107,17 @@ func TestFiles(t *testing.T) {
 
 func TestMappingDecryptsOnDemand(t *testing.T) {
 	ring, _ := keysIn(t)
-	fsys, before := FS(ring, vfs.OS, always(Whole, "")), vfs.Beside()
+	fsys, before := FS(ring, vfs.OS, always(WriteOnce, "")), vfs.OffHeapBytes()
 	name := filepath.Join(t.TempDir(), "f")
 	check(vfs.WriteFile(fsys, name, random(100*chunkBytes)))
 	m := must(vfs.MapSparse(fsys, name))
 	check(errors.Join(m.Fill(chunkBytes+5, chunkBytes), m.Fill(chunkBytes, 9)))
 	must(m.Pager.ReadAt(make([]byte, 50*chunkBytes), 0))
-	if held, lacking := m.Pager.Held(), m.Pager.Lacking(0, 4*chunkBytes); held != 2*chunkBytes || lacking != 2*chunkBytes || vfs.Beside()-before != held {
-		t.Errorf("held %d, lacking %d, counted %d", held, lacking, vfs.Beside()-before)
+	if held, lacking := m.Pager.Held(), m.Pager.Lacking(0, 4*chunkBytes); held != 2*chunkBytes || lacking != 2*chunkBytes || vfs.OffHeapBytes()-before != held {
+		t.Errorf("held %d, lacking %d, counted %d", held, lacking, vfs.OffHeapBytes()-before)
 	}
-	if check(m.Unmap()); vfs.Beside() != before {
-		t.Errorf("%d bytes stay counted", vfs.Beside()-before)
+	if check(m.Unmap()); vfs.OffHeapBytes() != before {
+		t.Errorf("%d bytes stay counted", vfs.OffHeapBytes()-before)
 	}
 }
 
@@ -125,7 +125,7 @@ func TestMappingDecryptsOnDemand(t *testing.T) {
 func TestWriteOnceCorruption(t *testing.T) {
 	ring, _ := keysIn(t)
 	mem := vfs.NewMem()
-	fsys := FS(ring, mem, always(Whole, ""))
+	fsys := FS(ring, mem, always(WriteOnce, ""))
 	check(vfs.WriteFile(fsys, "f", text(2*chunkBytes)))
 	good := must(vfs.ReadFile(mem, "f"))
 	f := func(what string, at int, stored []byte) {
@@ -163,7 +163,7 @@ func TestWriteOnceCorruption(t *testing.T) {
 func TestAppendableTornWrite(t *testing.T) {
 	ring, _ := keysIn(t)
 	mem := vfs.NewMem()
-	fsys := FS(ring, mem, always(Growing, ""))
+	fsys := FS(ring, mem, always(Appendable, ""))
 	f := must(fsys.Create("f"))
 	writes := []string{"one", "two and more", "3"}
 	var ends []int64
@@ -202,7 +202,7 @@ func TestAppendableTornWrite(t *testing.T) {
 func TestAppendableMatchesPlainFile(t *testing.T) {
 	ring, _ := keysIn(t)
 	rng, mem := rand.New(rand.NewPCG(3, 4)), vfs.NewMem()
-	fsys := Temporary(ring, mem, Growing)
+	fsys := Temporary(ring, mem, Appendable)
 	model, f := must(mem.Create("model")), must(fsys.Create("f"))
 	for range 200 {
 		switch n := rng.IntN(1 << rng.IntN(17)); rng.IntN(4) {
@@ -225,10 +225,10 @@ func TestAppendableMatchesPlainFile(t *testing.T) {
 func TestKeyAway(t *testing.T) {
 	ring, dir := keysIn(t)
 	mem := vfs.NewMem()
-	fsys := FS(ring, mem, always(Whole, "file:b"))
+	fsys := FS(ring, mem, always(WriteOnce, "file:b"))
 	check(errors.Join(vfs.WriteFile(fsys, "f", text(99)), vfs.WriteFile(mem, "clear", text(99))))
 	for name, want := range map[string]bool{"f": false, "clear": true} {
-		if must(Outdated(fsys, ring, name)) != want || !must(Outdated(FS(ring, mem, always(Whole, "")), ring, name)) {
+		if must(Outdated(fsys, ring, name)) != want || !must(Outdated(FS(ring, mem, always(WriteOnce, "")), ring, name)) {
 			t.Errorf("%s is taken to have another key than it has", name)
 		}
 	}
@@ -303,7 +303,7 @@ func TestStore(t *testing.T) {
 // A broken connection is not reported as corruption, which would trigger a rewrite.
 func TestBrokenStream(t *testing.T) {
 	ring, _ := keysIn(t)
-	box, stored := must(NewBox(t.Context(), ring)), &bytes.Buffer{}
+	box, stored := must(NewLogCipher(t.Context(), ring)), &bytes.Buffer{}
 	w := must(box.Writer(stored))
 	must(w.Write(text(3 * chunkBytes)))
 	check(w.Close())
@@ -316,7 +316,7 @@ func TestBrokenStream(t *testing.T) {
 
 func TestBox(t *testing.T) {
 	ring, dir := keysIn(t)
-	box := must(NewBox(t.Context(), ring))
+	box := must(NewLogCipher(t.Context(), ring))
 	first := must(box.Encrypt(text(40), []byte("1")))
 	check(os.Remove(filepath.Join(dir, "a")))
 	ring.Check(t.Context(), "file:a")
@@ -326,7 +326,7 @@ func TestBox(t *testing.T) {
 		t.Error("messages do not come back, or are in clear")
 	}
 	_, moved := box.Decrypt(first, []byte("2"))
-	_, keyless := (*Box)(nil).Decrypt(first, []byte("1"))
+	_, keyless := (*LogCipher)(nil).Decrypt(first, []byte("1"))
 	if !errors.Is(moved, segment.ErrCorrupt) || !errors.Is(keyless, vfs.ErrLocked) {
 		t.Errorf("in another place: %v; without a key: %v", moved, keyless)
 	}
@@ -335,7 +335,7 @@ func TestBox(t *testing.T) {
 // What this release has written must stay readable.
 func TestFormatCompatibility(t *testing.T) {
 	ring, _ := keysIn(t)
-	for name, form := range map[string]Form{"whole": Whole, "growing": Growing} {
+	for name, form := range map[string]Form{"whole": WriteOnce, "growing": Appendable} {
 		fsys, path := FS(ring, vfs.OS, always(form, "")), filepath.Join("testdata", name)
 		if *rewrite {
 			check(vfs.WriteFile(fsys, path, text(chunkBytes+5)))
@@ -350,8 +350,8 @@ var rewrite = flag.Bool("rewrite", false, "write the files of testdata anew")
 
 func FuzzRead(f *testing.F) {
 	ring, _ := keysIn(f)
-	box, mem := must(NewBox(context.Background(), ring)), vfs.NewMem()
-	for _, form := range []Form{Whole, Growing} {
+	box, mem := must(NewLogCipher(context.Background(), ring)), vfs.NewMem()
+	for _, form := range []Form{WriteOnce, Appendable} {
 		check(vfs.WriteFile(FS(ring, mem, always(form, "")), "f", text(40)))
 		f.Add(must(vfs.ReadFile(mem, "f")))
 	}
@@ -359,7 +359,7 @@ func FuzzRead(f *testing.F) {
 	f.Fuzz(func(t *testing.T, stored []byte) {
 		mem := vfs.NewMem()
 		check(vfs.WriteFile(mem, "f", stored))
-		fsys := FS(ring, mem, always(Whole, ""))
+		fsys := FS(ring, mem, always(WriteOnce, ""))
 		file, _ := vfs.ReadFile(fsys, "f")
 		msg, _ := box.Decrypt(stored, nil)
 		if Encrypted(stored) && (!bytes.HasPrefix(text(40), file) || !bytes.HasPrefix(text(40), msg)) {
@@ -375,7 +375,7 @@ func FuzzRead(f *testing.F) {
 // BenchmarkCold decrypts from the page cache into fresh memory, as a first query does.
 func BenchmarkCold(b *testing.B) {
 	ring, _ := keysIn(b)
-	fsys, name := FS(ring, vfs.OS, always(Whole, "")), filepath.Join(b.TempDir(), "f")
+	fsys, name := FS(ring, vfs.OS, always(WriteOnce, "")), filepath.Join(b.TempDir(), "f")
 	const size = 64 << 20
 	check(vfs.WriteFile(fsys, name, random(size)))
 	b.SetBytes(size)
@@ -387,7 +387,7 @@ func BenchmarkCold(b *testing.B) {
 
 func BenchmarkEncrypt(b *testing.B) {
 	ring, _ := keysIn(b)
-	w, data := must(must(NewBox(b.Context(), ring)).Writer(io.Discard)), random(1<<20)
+	w, data := must(must(NewLogCipher(b.Context(), ring)).Writer(io.Discard)), random(1<<20)
 	b.SetBytes(int64(len(data)))
 	b.ReportAllocs()
 	for b.Loop() {

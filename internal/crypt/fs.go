@@ -81,7 +81,7 @@ func (s *fileSystem) Create(name string) (vfs.File, error) {
 	if _, err := f.Write(h.padded()); err != nil {
 		return nil, errors.Join(err, f.Close(), s.FS.Remove(name))
 	}
-	if form == Whole {
+	if form == WriteOnce {
 		return &writeOnceFile{File: f, w: &writer{to: f, aead: aead}}, nil
 	}
 	return &appendableFile{File: f, aead: aead, starts: []int64{0}}, nil
@@ -147,7 +147,7 @@ func (s *fileSystem) wrap(name string, f vfs.File) (out vfs.File, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if h.form == Growing {
+	if h.form == Appendable {
 		return openAppendable(f, aead, stored)
 	}
 	size, err := plainBytes(stored)
@@ -167,11 +167,11 @@ func (s *fileSystem) Stat(name string) (vfs.Info, error) {
 	switch {
 	case err != nil && !errors.Is(err, segment.ErrCorrupt):
 		return vfs.Info{}, err
-	case h.form == Whole: // it needs no key
+	case h.form == WriteOnce: // it needs no key
 		if size, err := plainBytes(stored); err == nil {
 			info.Size = size
 		}
-	case h.form == Growing:
+	case h.form == Appendable:
 		if f, err := s.Open(name); err == nil {
 			info.Size, _ = f.Size() // cannot fail
 			f.Close()

@@ -15,7 +15,7 @@ import (
 // LogCipher encrypts the controllers' log with the cluster key. It never evicts data keys, because
 // a key outage is itself recorded in the log. It is safe for concurrent use. A nil LogCipher passes
 // plaintext through and rejects ciphertext.
-type Box struct {
+type LogCipher struct {
 	keys *pinnedKeys
 
 	mu      sync.Mutex // guards the fields below
@@ -32,7 +32,7 @@ const maxMessages = 1 << 24
 var errNoKey = fmt.Errorf("%w: it is encrypted, and this process has no --cluster-key", vfs.ErrLocked)
 
 // NewLogCipher returns a LogCipher, or nil if ring is nil.
-func NewBox(ctx context.Context, ring *keyring.Ring) (*Box, error) {
+func NewLogCipher(ctx context.Context, ring *keyring.Ring) (*LogCipher, error) {
 	if ring == nil {
 		return nil, nil
 	}
@@ -42,7 +42,7 @@ func NewBox(ctx context.Context, ring *keyring.Ring) (*Box, error) {
 	}
 	k := &pinnedKeys{ring: ring, current: d}
 	k.secrets.Store(string(d.Wrapped), d.Secret)
-	return &Box{keys: k, ciphers: map[string]cipher.AEAD{}}, nil
+	return &LogCipher{keys: k, ciphers: map[string]cipher.AEAD{}}, nil
 }
 
 // pinnedKeys caches data keys without eviction.
@@ -70,7 +70,7 @@ func (k *pinnedKeys) Open(ctx context.Context, name string, wrapped []byte) ([]b
 }
 
 // Encrypt encrypts a message. place is associated data that must also be passed to Decrypt.
-func (b *Box) Encrypt(plain, place []byte) ([]byte, error) {
+func (b *LogCipher) Encrypt(plain, place []byte) ([]byte, error) {
 	if b == nil {
 		return plain, nil
 	}
@@ -82,7 +82,7 @@ func (b *Box) Encrypt(plain, place []byte) ([]byte, error) {
 	return aead.Seal(out, nil, plain, place), nil
 }
 
-func (b *Box) next() (_ header, _ cipher.AEAD, err error) {
+func (b *LogCipher) next() (_ header, _ cipher.AEAD, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.left == 0 {
@@ -96,7 +96,7 @@ func (b *Box) next() (_ header, _ cipher.AEAD, err error) {
 }
 
 // Decrypt decrypts a message. Plaintext is returned unchanged.
-func (b *Box) Decrypt(msg, place []byte) ([]byte, error) {
+func (b *LogCipher) Decrypt(msg, place []byte) ([]byte, error) {
 	switch {
 	case !Encrypted(msg):
 		return msg, nil
@@ -118,7 +118,7 @@ func (b *Box) Decrypt(msg, place []byte) ([]byte, error) {
 	return plain, nil
 }
 
-func (b *Box) cipherOf(h header) (cipher.AEAD, error) {
+func (b *LogCipher) cipherOf(h header) (cipher.AEAD, error) {
 	if h.form != message {
 		return nil, corruptf("invalid encrypted message header")
 	}
@@ -139,11 +139,11 @@ func (b *Box) cipherOf(h header) (cipher.AEAD, error) {
 }
 
 // Writer returns an encrypting writer. Closing it finishes the stream but leaves w open.
-func (b *Box) Writer(w io.Writer) (io.WriteCloser, error) {
+func (b *LogCipher) Writer(w io.Writer) (io.WriteCloser, error) {
 	if b == nil {
 		return unclosed{w}, nil
 	}
-	h, aead, err := begin(context.Background(), b.keys, "", Whole)
+	h, aead, err := begin(context.Background(), b.keys, "", WriteOnce)
 	if err == nil {
 		_, err = w.Write(h.padded())
 	}
@@ -157,7 +157,7 @@ func (unclosed) Close() error { return nil }
 
 // Reader returns a decrypting reader and the plaintext size. Plaintext passes through. Closing the
 // reader closes r.
-func (b *Box) Reader(r io.ReadCloser, stored int64) (io.ReadCloser, int64, error) {
+func (b *LogCipher) Reader(r io.ReadCloser, stored int64) (io.ReadCloser, int64, error) {
 	var from keys
 	if b != nil {
 		from = b.keys

@@ -31,7 +31,7 @@ func (s *fileSystem) sparse(stored *vfs.Mapping) (*vfs.Mapping, error) {
 		return stored, err
 	}
 	h, err := parsePadded(head)
-	if err != nil || h.form != Whole {
+	if err != nil || h.form != WriteOnce {
 		return nil, err
 	}
 	p := &pager{stored: stored}
@@ -89,7 +89,7 @@ func (p *pager) fillFrom(first, end int64) error {
 	}
 	off := first * chunkBytes
 	to := p.memory.Bytes[off:min(last*chunkBytes, p.size)]
-	p.memory.Take(off, int64(len(to)))
+	p.memory.Populate(off, int64(len(to)))
 	if _, err := p.ReadAt(to, off); err != nil {
 		return err
 	}
@@ -123,7 +123,7 @@ func (p *pager) Lacking(off, n int64) (lacking int64) {
 }
 
 // Held implements vfs.Pager.
-func (p *pager) Held() int64 { return p.memory.Taken() }
+func (p *pager) Held() int64 { return p.memory.Populated() }
 
 // Holds implements vfs.Pager.
 func (p *pager) Holds(addr uintptr) bool { return p.stored.Holds(addr) }

@@ -80,7 +80,7 @@ func (s *store) put(ctx context.Context, put putFunc, key string, r io.ReadSeeke
 	for _, set := range opts {
 		set(&asked)
 	}
-	h, aead, err := begin(ctx, s.ring, asked.EncryptedBy, Whole)
+	h, aead, err := begin(ctx, s.ring, asked.EncryptedBy, WriteOnce)
 	if err != nil {
 		return s.explain(key, err)
 	}

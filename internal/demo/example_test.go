@@ -22,7 +22,7 @@ func TestExamples(t *testing.T) {
 		}
 		answered := 0
 		for _, b := range pages.Blocks(e.Page) {
-			if b.Answered {
+			if b.HasWant {
 				answered++
 			}
 		}

@@ -105,7 +105,7 @@ func goodName(name string) bool {
 // and values reads a claim.
 func (m *Mapping) principal(prefix, name string, member func(group string) bool, values func(claim string) []string) (*auth.Principal, error) {
 	if !goodName(name) {
-		return nil, auth.Refusal("the identity provider did not return a usable user name")
+		return nil, auth.Rejectf("the identity provider did not return a usable user name")
 	}
 	p := &auth.Principal{User: prefix + name, External: true}
 	for group, roles := range m.Roles {
@@ -115,12 +115,12 @@ func (m *Mapping) principal(prefix, name string, member func(group string) bool,
 	}
 	slices.Sort(p.Roles)
 	if p.Roles = slices.Compact(p.Roles); len(p.Roles) == 0 {
-		return nil, auth.Refusal("none of the groups of %s is mapped to a role in this cluster: contact an administrator", p.User)
+		return nil, auth.Rejectf("none of the groups of %s is mapped to a role in this cluster: contact an administrator", p.User)
 	}
 	for attribute, claim := range m.Attributes {
 		list := values(claim)
 		if len(list) > 1 && slices.ContainsFunc(list, func(v string) bool { return strings.Contains(v, ",") }) {
-			return nil, auth.Refusal("the identity provider returned a value for %s that contains a comma, which is reserved as a separator", claim)
+			return nil, auth.Rejectf("the identity provider returned a value for %s that contains a comma, which is reserved as a separator", claim)
 		}
 		if len(list) > 0 {
 			if p.Attributes == nil {
@@ -147,5 +147,5 @@ func isLoopback(u *url.URL) bool { return auth.IsLoopback(net.JoinHostPort(u.Hos
 // clients.
 func unavailable(log *slog.Logger, what string, err error) error {
 	log.Warn("identity provider is unavailable", "provider", what, "err", err)
-	return fmt.Errorf("%w (%s): try again later; users with a local password can still log in", auth.ErrProviderAway, what)
+	return fmt.Errorf("%w (%s): try again later; users with a local password can still log in", auth.ErrProviderUnavailable, what)
 }

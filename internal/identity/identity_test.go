@@ -50,7 +50,7 @@ func newOIDC(t testing.TB) (*OIDC, *identitytest.Issuer) {
 func verify(t *testing.T, o *OIDC, token, want string) {
 	t.Helper()
 	p, _, err := o.Verify(t.Context(), token)
-	if got := outcome(p, err); !strings.Contains(got, want) || err != nil && !auth.Refused(err) {
+	if got := outcome(p, err); !strings.Contains(got, want) || err != nil && !auth.IsRejection(err) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
@@ -136,7 +136,7 @@ func FuzzVerify(f *testing.F) {
 	f.Add(i.Token(claimSet{"groups": "none"}))
 	f.Add("e30.e30.")
 	f.Fuzz(func(t *testing.T, token string) {
-		if p, _, err := o.Verify(context.Background(), token); !auth.Refused(err) {
+		if p, _, err := o.Verify(context.Background(), token); !auth.IsRejection(err) {
 			t.Errorf("%v, %v", p, err)
 		}
 	})
@@ -241,7 +241,7 @@ func TestLDAP(t *testing.T) {
 		t.Error(got)
 	}
 	dir.Set(sales, nil)
-	if _, err := d.Lookup(t.Context(), was); !auth.Refused(err) || errors.Is(err, auth.ErrProviderAway) {
+	if _, err := d.Lookup(t.Context(), was); !auth.IsRejection(err) || errors.Is(err, auth.ErrProviderUnavailable) {
 		t.Errorf("out of the group: %v", err)
 	}
 	dir.Away.Store(true)

@@ -167,7 +167,7 @@ func (d *LDAP) withConn(ctx context.Context, f func(*ldap.Conn) error) error {
 	defer cancel()
 	err := d.connect(limited, f)
 	switch {
-	case err == nil || auth.Refused(err):
+	case err == nil || auth.IsRejection(err):
 		return err
 	case ctx.Err() != nil:
 		return ctx.Err()

@@ -179,15 +179,15 @@ func (o *OIDC) check(ctx context.Context, token string, audiences jwt.Audience) 
 	var c jwt.Claims
 	switch now := o.now(); {
 	case !slices.ContainsFunc(p.keys, func(k jose.JSONWebKey) bool { return named(k) && t.Claims(k.Key, &c, &all) == nil }):
-		err = auth.Refusal("the token is not signed by the identity provider")
+		err = auth.Rejectf("the token is not signed by the identity provider")
 	case c.Issuer != o.cfg.Issuer:
-		err = auth.Refusal("the token is from a different issuer")
+		err = auth.Rejectf("the token is from a different issuer")
 	case !slices.ContainsFunc(audiences, c.Audience.Contains):
-		err = auth.Refusal("the token is not meant for this cluster: its audience (aud) must be %q", o.cfg.ClientID)
+		err = auth.Rejectf("the token is not meant for this cluster: its audience (aud) must be %q", o.cfg.ClientID)
 	case c.Expiry == nil || !now.Before(c.Expiry.Time()):
-		err = auth.Refusal("the token has expired: get a new one")
+		err = auth.Rejectf("the token has expired: get a new one")
 	case c.NotBefore != nil && now.Add(clockSkew).Before(c.NotBefore.Time()):
-		err = auth.Refusal("the token is not valid yet: check for clock skew")
+		err = auth.Rejectf("the token is not valid yet: check for clock skew")
 	}
 	return all, c.Expiry.Time(), err
 }
@@ -196,9 +196,9 @@ func (o *OIDC) principal(c claims) (*auth.Principal, error) {
 	name, _ := c.find(o.cfg.UserClaim).(string)
 	switch {
 	case name == "":
-		return nil, auth.Refusal("the token has no claim %s", o.cfg.UserClaim)
+		return nil, auth.Rejectf("the token has no claim %s", o.cfg.UserClaim)
 	case o.cfg.UserClaim == "email" && slices.Contains(c.values("email_verified"), "false"):
-		return nil, auth.Refusal("the identity provider has not verified the address %q", name)
+		return nil, auth.Rejectf("the identity provider has not verified the address %q", name)
 	}
 	groups := c.values(o.cfg.GroupsClaim)
 	return o.cfg.principal(oidcPrefix, name, func(g string) bool { return slices.Contains(groups, g) }, c.values)
@@ -247,7 +247,7 @@ func (o *OIDC) Finish(ctx context.Context, f auth.Flow, code string) (*auth.Prin
 	defer cancel()
 	t, err := withSecret(c).Exchange(limited, code, oauth2.VerifierOption(f.Verifier))
 	if refused, ok := errors.AsType[*oauth2.RetrieveError](err); ok && refused.ErrorCode != "" {
-		return nil, auth.Refusal("the identity provider denied the login: %.80q", refused.ErrorCode)
+		return nil, auth.Rejectf("the identity provider denied the login: %.80q", refused.ErrorCode)
 	} else if err != nil {
 		return nil, unavailable(o.log, "OpenID Connect", err)
 	}
@@ -257,7 +257,7 @@ func (o *OIDC) Finish(ctx context.Context, f auth.Flow, code string) (*auth.Prin
 		return nil, err
 	}
 	if nonce, _ := all["nonce"].(string); !auth.SecretEqual(nonce, f.Nonce) {
-		return nil, auth.Refusal("the token was issued for a different login")
+		return nil, auth.Rejectf("the token was issued for a different login")
 	}
 	return o.principal(all)
 }

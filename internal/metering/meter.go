@@ -31,18 +31,18 @@ const (
 
 // Account identifies the table, tenant and user that work is charged to.
 type Account struct {
-	resource.Place
+	resource.TableRef
 	// User is "" for work that does not belong to a statement, such as ingestion.
 	User string
 }
 
 // Of returns the account of a table.
-func Of(t *schema.Table) Account { return Account{Place: PlaceOf(t)} }
+func Of(t *schema.Table) Account { return Account{TableRef: TableRefOf(t)} }
 
-// PlaceOf returns a table's name and server tenant. The OFFLINE and REALTIME tables of a hybrid
+// TableRefOf returns a table's name and server tenant. The OFFLINE and REALTIME tables of a hybrid
 // table share one name.
-func PlaceOf(t *schema.Table) resource.Place {
-	a := resource.Place{Table: t.Name, Tenant: schema.DefaultTenant}
+func TableRefOf(t *schema.Table) resource.TableRef {
+	a := resource.TableRef{Table: t.Name, Tenant: schema.DefaultTenant}
 	if t.Config != nil {
 		a.Tenant = cmp.Or(t.Config.ServerTenant, a.Tenant)
 	}
@@ -84,14 +84,14 @@ func New(now func() time.Time) *Meter {
 }
 
 // Add charges work to table t, or does nothing if t is nil. It does not retain c.
-func (m *Meter) Add(t *schema.Table, c *pb.UsageCounts) { m.AddFor(t, resource.Payer{}, c) }
+func (m *Meter) Add(t *schema.Table, c *pb.UsageCounts) { m.AddFor(t, resource.Principal{}, c) }
 
 // AddFor is like Add, but also charges the work to a user. It may retain p.Roles.
-func (m *Meter) AddFor(t *schema.Table, p resource.Payer, c *pb.UsageCounts) {
+func (m *Meter) AddFor(t *schema.Table, p resource.Principal, c *pb.UsageCounts) {
 	if m == nil || t == nil {
 		return
 	}
-	at := slot{Account{PlaceOf(t), p.User}, api.UsageStart(pb.UsageSpan_USAGE_HOUR, m.now().Unix())}
+	at := slot{Account{TableRefOf(t), p.User}, api.UsageStart(pb.UsageSpan_USAGE_HOUR, m.now().Unix())}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	sum := m.counts[at]
@@ -172,9 +172,9 @@ func (m *Meter) Run(ctx context.Context, propose Propose, log *slog.Logger) {
 
 // StoredOf returns a table with its owner, in the form that storage quotas match against.
 func StoredOf(t *schema.Table, m *access.Model, bytes int64) resource.Stored {
-	s := resource.Stored{Place: PlaceOf(t), Bytes: bytes}
+	s := resource.Stored{TableRef: TableRefOf(t), Bytes: bytes}
 	if owner := m.Owner(t.ID); owner != "" {
-		s.Owner = resource.Payer{User: owner, Roles: m.OfRole(owner).Roles()}
+		s.Owner = resource.Principal{User: owner, Roles: m.OfRole(owner).Roles()}
 	}
 	return s
 }

@@ -49,7 +49,7 @@ func TestAudit(t *testing.T) {
 			if b.Kind != "sql" {
 				continue
 			}
-			if got, err := answers(conn, b.Text); err != nil || !b.Right(got) {
+			if got, err := answers(conn, b.Text); err != nil || !b.Matches(got) {
 				t.Errorf("%s%s%v", b.Text, got, err)
 			}
 		}

@@ -39,7 +39,7 @@ func TestKinesisOfAnotherAccount(t *testing.T) {
 	t.Cleanup(func() { fake.Close() })
 	client := kinesis.New(kinesis.Options{Region: "us-east-1", BaseEndpoint: aws.String(fake.URL())})
 	must(client.CreateStream(t.Context(), &kinesis.CreateStreamInput{StreamName: new("clicks"), StreamModeDetails: &types.StreamModeDetails{StreamMode: types.StreamModeOnDemand}}))
-	arn := fake.Give("clicks", "123456789012")
+	arn := fake.SetAccount("clicks", "123456789012")
 	fake.AddRole(role, "agreed")
 
 	n := start(t, testConfig(t))
@@ -92,15 +92,15 @@ func TestKinesisOfAnotherAccount(t *testing.T) {
 	put(1)
 	until("SELECT count(*) = 3 FROM later")
 
-	fake.Refuse("SubscribeToShard", "AccessDeniedException")
-	fake.Refuse("GetRecords", "AccessDeniedException")
+	fake.FailAlways("SubscribeToShard", "AccessDeniedException")
+	fake.FailAlways("GetRecords", "AccessDeniedException")
 	put(10)
 	until("SELECT count(*) > 0 FROM system.consumers WHERE state = 'RETRYING' AND error LIKE '%%missing permission kinesis:GetRecords%%'")
 	if _, health := get(t, "http://"+n.Addr("server-http-addr")+"/health?format=json"); !strings.Contains(health, "missing permission kinesis:") {
 		t.Errorf("health: %s", health)
 	}
 	fake.ExpireSessions()
-	fake.Refuse("GetRecords", "")
+	fake.FailAlways("GetRecords", "")
 	allRows()
 	until("SELECT note LIKE '%%missing permission kinesis:SubscribeToShard%%'" + reads)
 	if got := fake.Consumers("clicks"); len(got) != 1 {

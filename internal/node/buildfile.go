@@ -55,7 +55,7 @@ func (n *Node) buildFile(ctx context.Context, l *loads.FileLoad) (names, unused 
 	}
 	sum, err := load.Build(ctx, load.Options{Table: l.Table, Dir: l.Dir, FS: n.temp, Load: l.Load, Name: l.Name, Format: l.SegmentFormat, Workers: 1, File: opt}, inputs,
 		func(ctx context.Context, b load.Built) error { return l.Emit(ctx, b.Name, b.Path, b.CRC) })
-	return sum.Names, append(unused, sum.Rejected.Sentences()...), err
+	return sum.Names, append(unused, sum.Rejected.Messages()...), err
 }
 
 // findPartitions reads a segment file for a controller, which knows only footers.
@@ -118,7 +118,7 @@ func (n *Node) findFiles(ctx context.Context, s schema.BatchSource) (out []loads
 		if s.Include != "" && !matches(s.Include, in.Path) || s.Exclude != "" && matches(s.Exclude, in.Path) {
 			continue
 		}
-		marks, err := in.Marks()
+		marks, err := in.Fingerprints()
 		if err != nil {
 			return nil, err
 		}

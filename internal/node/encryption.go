@@ -51,12 +51,12 @@ func (c *Config) ring() (*keyring.Ring, error) {
 }
 
 // box returns the keys for a command that works on the folder of a controller.
-func (c *Config) box(ctx context.Context) (*keyring.Ring, *crypt.Box, error) {
+func (c *Config) box(ctx context.Context) (*keyring.Ring, *crypt.LogCipher, error) {
 	keys, err := c.ring()
 	if err != nil {
 		return nil, nil, err
 	}
-	box, err := crypt.NewBox(ctx, keys)
+	box, err := crypt.NewLogCipher(ctx, keys)
 	if err != nil {
 		keys.Close()
 		return nil, nil, fmt.Errorf("--cluster-key: %w", err)
@@ -78,7 +78,7 @@ func (n *Node) startKeys(ctx context.Context) (err error) {
 			wg.Wait()
 			n.keys.Close()
 		})
-		n.temp = crypt.Temporary(n.keys, vfs.OS, crypt.Growing)
+		n.temp = crypt.Temporary(n.keys, vfs.OS, crypt.Appendable)
 		if err := n.awaitKey(ctx); err != nil {
 			return fmt.Errorf("--cluster-key: %w", err)
 		}

@@ -270,19 +270,19 @@ func (n *Node) serveHTTP(l net.Listener, name string, role httpRole) {
 	gate := role.Gate()
 	metrics := gate.Users
 	if !n.cfg.ProtectMetrics {
-		metrics = auth.MeantForHost
+		metrics = auth.RequireOwnHost
 	}
 	mux := http.NewServeMux()
-	obs.Register(mux, obs.Options{Gatherer: prometheus.Gatherers{n.registry, n.ofBroker}, Broker: n.ofBroker, Health: role.Health, Strict: name == "server", Misled: auth.Misled, Flags: n.cfg.Flags, CommandLine: n.cfg.CommandLine,
+	obs.Register(mux, obs.Options{Gatherer: prometheus.Gatherers{n.registry, n.ofBroker}, Broker: n.ofBroker, Health: role.Health, Strict: name == "server", HideDetails: auth.HostMismatch, Flags: n.cfg.Flags, CommandLine: n.cfg.CommandLine,
 		Admins: gate.Admins, Metrics: metrics})
 	mux.Handle("/", role.Handler())
-	srv := &http.Server{Handler: n.tls.Guard(auth.Strangers(obs.Recover(mux, n.log))),
+	srv := &http.Server{Handler: n.tls.Guard(auth.CloseUnauthenticated(obs.Recover(mux, n.log))),
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
 			return certs.ConnContext(auth.ConnContext(ctx, c), c)
 		},
-		ReadHeaderTimeout: auth.LobbyTime, IdleTimeout: 6 * time.Minute, MaxHeaderBytes: auth.MaxHeaderBytes,
+		ReadHeaderTimeout: auth.PreAuthTimeout, IdleTimeout: 6 * time.Minute, MaxHeaderBytes: auth.MaxHeaderBytes,
 		ErrorLog: slog.NewLogLogger(n.log.Handler(), slog.LevelDebug)}
-	l = auth.NewLobby(0).Listener(n.tls.HTTP(l))
+	l = auth.NewPreAuthLimiter(0).Listener(n.tls.HTTP(l))
 	n.onClose(func(ctx context.Context) {
 		if srv.Shutdown(ctx) != nil {
 			srv.Close()
@@ -306,7 +306,7 @@ type httpRole interface {
 // serveGRPC serves a role's gRPC services. ends tells that all calls end by themselves:
 // they are waited for as long as Close may last.
 func (n *Node) serveGRPC(l net.Listener, ends bool, register func(*grpc.Server), more ...grpc.ServerOption) {
-	l = auth.NewLobby(0).Listener(n.tls.Roles(l))
+	l = auth.NewPreAuthLimiter(0).Listener(n.tls.Roles(l))
 	g := grpc.NewServer(slices.Concat(api.ServerOptions(n.cfg.Secret), obs.RecoverCalls(n.log), more)...)
 	register(g)
 	n.onClose(func(ctx context.Context) {

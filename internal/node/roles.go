@@ -162,7 +162,7 @@ func StartBroker(_ context.Context, cfg Config) (*Node, error) {
 	if err != nil {
 		return n.started1(nil, err)
 	}
-	d := scatter.NewDialer(cfg.Secret, api.Over(n.dialer()))
+	d := scatter.NewDialer(cfg.Secret, api.WithDialer(n.dialer()))
 	n.onClose(func(context.Context) { d.Close() })
 	return n.started1(n.startBroker(client, d))
 }
@@ -176,7 +176,7 @@ func (n *Node) dialControllers() (*api.Client, error) {
 	}
 	fence := &clusterFence{}
 	n.clusterID = fence.clusterID
-	c, err := api.Dial(n.cfg.Controllers, n.cfg.Secret, api.Over(n.dialer()),
+	c, err := api.Dial(n.cfg.Controllers, n.cfg.Secret, api.WithDialer(n.dialer()),
 		grpc.WithChainUnaryInterceptor(fence.sendID), grpc.WithChainStreamInterceptor(fence.learnID))
 	if err != nil {
 		return nil, err
@@ -299,7 +299,7 @@ func (n *Node) startServer(ctx context.Context, ctl api.Controller) (*server.Ser
 	n.report(meter, ctl.Propose)
 	s, err := server.New(server.Config{
 		Instance: inst, DataDir: filepath.Join(n.cfg.DataDir, "server"), Controller: ctl, DeepStore: deep, Dial: n.dialer(),
-		FS: n.cfg.Platform.ServerFS, OpenSource: n.sourceOpener(), LeaveStream: n.references().Leave, Standalone: n.standalone,
+		FS: n.cfg.Platform.ServerFS, OpenSource: n.sourceOpener(), LeaveStream: n.references().Deregister, Standalone: n.standalone,
 		StreamUsage: stream.Usage, ScrubInterval: n.cfg.ScrubInterval, ScrubBytes: n.cfg.ScrubBytes,
 		BlockMemoryBytes: n.cfg.BlockMemoryBytes, BlockDiskBytes: n.cfg.BlockDiskBytes,
 		Keys: n.keys, DecryptedBytes: n.cfg.Encryption.DecryptedBytes,

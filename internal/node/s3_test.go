@@ -49,7 +49,7 @@ func encryptionByTable(t *testing.T) {
 
 	// A disabled key holds the uploads of its table back, and nothing else.
 	c.s3.Intercept(func(w http.ResponseWriter, r *http.Request) bool {
-		return r.Header.Get("X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id") == "key-1" && s3test.Refuse(w, http.StatusBadRequest, "KMS.DisabledException", "key-1 is disabled.")
+		return r.Header.Get("X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id") == "key-1" && s3test.Reject(w, http.StatusBadRequest, "KMS.DisabledException", "key-1 is disabled.")
 	})
 	c.exec(`CREATE TABLE secret (n int) WITH (kms_key = 'key-1'); CREATE TABLE plain (n int)`)
 	for _, table := range []string{"secret", "plain"} {
@@ -69,7 +69,7 @@ func encryptionByTable(t *testing.T) {
 
 	// One that keeps S3 from reading locks the table. With another key its segments are written anew.
 	c.s3.Intercept(func(w http.ResponseWriter, r *http.Request) bool {
-		return r.Method == http.MethodGet && strings.HasPrefix(r.URL.Path, "/deep/segments/secret/") && s3test.Refuse(w, http.StatusBadRequest, "KMS.DisabledException", "key-1 is disabled.")
+		return r.Method == http.MethodGet && strings.HasPrefix(r.URL.Path, "/deep/segments/secret/") && s3test.Reject(w, http.StatusBadRequest, "KMS.DisabledException", "key-1 is disabled.")
 	})
 	c.post("/v1/keys/check", ``)
 	awaitAnswer(t, c.conn, "SELECT count(*) FROM secret", "ERROR 55000")
@@ -95,7 +95,7 @@ func prefixAsSource(t *testing.T) {
 	c.eventually("SELECT count(*) FROM system.ingestion_errors WHERE reason LIKE 's3://in/p/a.csv: %many%' OR reason LIKE 's3://in/p/b.parquet: %corrupt%'", 2)
 
 	c.s3.Intercept(func(w http.ResponseWriter, r *http.Request) bool {
-		return strings.HasPrefix(r.URL.Path, "/in/p/") && s3test.Refuse(w, http.StatusForbidden, "AccessDenied", "Access Denied")
+		return strings.HasPrefix(r.URL.Path, "/in/p/") && s3test.Reject(w, http.StatusForbidden, "AccessDenied", "Access Denied")
 	})
 	c.s3.Put("in", "p/d.json", `{"id":5,"n":500}`)
 	const why = "s3:GetObject on s3://in/p/d.json: missing permission s3:GetObject"
@@ -120,7 +120,7 @@ func prefixAsSource(t *testing.T) {
 func copyAsPayer(t *testing.T) {
 	c := newS3Cluster(t)
 	c.s3.Intercept(func(w http.ResponseWriter, r *http.Request) bool {
-		return strings.HasPrefix(r.URL.Path, "/in") && r.Header.Get("X-Amz-Request-Payer") == "" && s3test.Refuse(w, http.StatusForbidden, "AccessDenied", "Access Denied")
+		return strings.HasPrefix(r.URL.Path, "/in") && r.Header.Get("X-Amz-Request-Payer") == "" && s3test.Reject(w, http.StatusForbidden, "AccessDenied", "Access Denied")
 	})
 	runScript(t, c.conn, `
 CREATE TABLE t AS SELECT 7 AS n

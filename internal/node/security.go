@@ -50,9 +50,9 @@ func (n *Node) equip(g *auth.Gate, find func(name string) *pb.User, propose mete
 		n.noteLogin(a)
 		return nil
 	})
-	g.LockBy(auth.Lock{
-		Limit: func(user string) int { return access.FailureLimit(find, user) },
-		Shut:  func(ctx context.Context, user string) error { return n.lockOut(ctx, find(user), propose) },
+	g.EnableLockout(auth.Lockout{
+		Limit:   func(user string) int { return access.FailureLimit(find, user) },
+		Disable: func(ctx context.Context, user string) error { return n.lockOut(ctx, find(user), propose) },
 	})
 }
 
@@ -79,7 +79,7 @@ func (n *Node) noteLogin(a auth.Attempt) {
 		result = "ended"
 	case a.Err != nil:
 		result = "refused"
-	case a.Again:
+	case a.Repeated:
 		return
 	}
 	n.logins.WithLabelValues(string(a.Method), result).Inc()

@@ -26,7 +26,7 @@ func (n *Node) spill(addr net.Addr) (*resource.Spill, error) {
 		_, port, _ := net.SplitHostPort(addr.String())
 		dir = filepath.Join(os.TempDir(), "alluvium-spill-"+port)
 	}
-	s, err := resource.OpenSpill(crypt.Temporary(n.keys, vfs.OS, crypt.Growing), dir, n.cfg.SpillBytes)
+	s, err := resource.OpenSpill(crypt.Temporary(n.keys, vfs.OS, crypt.Appendable), dir, n.cfg.SpillBytes)
 	if err != nil && n.cfg.SpillDir == "" {
 		n.log.Warn("spilling to disk is disabled; set --spill-dir to a writable directory", "err", err)
 		return nil, nil

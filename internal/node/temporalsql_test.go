@@ -20,7 +20,7 @@ import (
 
 // answers runs statements and returns their rows, a line each.
 func answers(conn *pgx.Conn, sql string) (string, error) {
-	return pages.Answers(context.Background(), conn.PgConn(), sql)
+	return pages.RunSQL(context.Background(), conn.PgConn(), sql)
 }
 
 // runPage runs the statements of a page, and compares their rows with the blocks

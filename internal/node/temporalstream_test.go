@@ -55,7 +55,7 @@ func checkStream(t *testing.T, n *Node) {
 // kind sent.
 func runStreamed(t *testing.T, conn *pgx.Conn, page string, kafka *kfake.Cluster, kind string, send func(line string) error) {
 	t.Helper()
-	ask := pages.Action{Patience: testutil.Timeout, Do: func(_ context.Context, sql string) (string, error) {
+	ask := pages.Action{RetryFor: testutil.Timeout, Do: func(_ context.Context, sql string) (string, error) {
 		return answers(conn, strings.ReplaceAll(sql, "localhost:9092", kafka.ListenAddrs()[0]))
 	}}
 	for _, b := range pages.Blocks(readPage(t, page)) {

@@ -40,7 +40,7 @@ func TestUsage(t *testing.T) {
 		if b.Kind != "sql" {
 			continue
 		}
-		if got, err := answers(conn, b.Text); err != nil || b.Answered && !b.Right(got) {
+		if got, err := answers(conn, b.Text); err != nil || b.HasWant && !b.Matches(got) {
 			t.Errorf("%s%s%v", b.Text, got, err)
 		}
 	}

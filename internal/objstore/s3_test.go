@@ -72,7 +72,7 @@ func TestMultipart(t *testing.T) {
 		if cancels {
 			cancel()
 		}
-		return s3test.Refuse(w, http.StatusForbidden, "AccessDenied", "")
+		return s3test.Reject(w, http.StatusForbidden, "AccessDenied", "")
 	}
 	for i := range 2 {
 		err := s.Put(ctx, "failed", bytes.NewReader(make([]byte, 2500)), 2500)
@@ -90,7 +90,7 @@ func TestStorageHeaders(t *testing.T) {
 	var got string
 	s := watchedS3(t, "?kmsKey=alias/all&requesterPays=true", func(w http.ResponseWriter, r *http.Request) bool {
 		if r.Header.Get("X-Amz-Request-Payer") != "requester" {
-			return s3test.Refuse(w, http.StatusForbidden, "AccessDenied", "")
+			return s3test.Reject(w, http.StatusForbidden, "AccessDenied", "")
 		}
 		if r.Method == http.MethodHead {
 			w.Header().Set("X-Amz-Server-Side-Encryption", SSEKMS)
@@ -137,7 +137,7 @@ func TestBucketInOtherRegion(t *testing.T) {
 		}
 		misled++
 		w.Header().Set("X-Amz-Bucket-Region", "eu-north-1")
-		return s3test.Refuse(w, http.StatusMovedPermanently, "PermanentRedirect", "")
+		return s3test.Reject(w, http.StatusMovedPermanently, "PermanentRedirect", "")
 	})
 	testStore(t, s)
 	if misled != 1 {

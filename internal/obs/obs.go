@@ -35,7 +35,7 @@ type Options struct {
 	// where no load balancer probes /health.
 	Strict bool
 	// HideDetails, if set, selects requests that get the health status without details.
-	Misled func(*http.Request) bool
+	HideDetails func(*http.Request) bool
 	// Flags and CommandLine are the effective settings and arguments, with secrets removed.
 	Flags       map[string]string
 	CommandLine []string
@@ -92,7 +92,7 @@ func (o *Options) health(strict bool) http.HandlerFunc {
 		if !well {
 			status = http.StatusServiceUnavailable
 		}
-		if o.Misled != nil && o.Misled(r) {
+		if o.HideDetails != nil && o.HideDetails(r) {
 			components = nil
 		}
 		if well && !strings.Contains(r.Header.Get("Accept"), "json") && r.URL.Query().Get("format") != "json" {

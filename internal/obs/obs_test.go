@@ -18,7 +18,7 @@ func TestEndpoints(t *testing.T) {
 			return map[string]string{"deep store": map[bool]string{true: "ok", false: "unreachable"}[ready]}, ready
 		},
 		Flags: map[string]string{"pg-addr": "127.0.0.1:5433"}, CommandLine: []string{"alluvium", "standalone"},
-		Admins: header("Admins"), Metrics: header("Metrics"), Misled: func(r *http.Request) bool { return r.Host == "evil.example" },
+		Admins: header("Admins"), Metrics: header("Metrics"), HideDetails: func(r *http.Request) bool { return r.Host == "evil.example" },
 	})
 	f := func(path, accept string, wantStatus int, wantBody string) {
 		t.Helper()

@@ -15,7 +15,7 @@ import (
 )
 
 // LogPanic logs a recovered panic and returns a client message that reveals only a log ID.
-func Fault(log *slog.Logger, where string, panicked any) string {
+func LogPanic(log *slog.Logger, where string, panicked any) string {
 	raw := make([]byte, 6)
 	rand.Read(raw) // crypto/rand.Read never fails
 	id := hex.EncodeToString(raw)
@@ -34,7 +34,7 @@ func Recover(next http.Handler, log *slog.Logger) http.Handler {
 			if p == http.ErrAbortHandler { //nolint:errorlint // net/http compares it like this
 				panic(p)
 			}
-			text := Fault(log, r.Method+" "+r.URL.Path, p)
+			text := LogPanic(log, r.Method+" "+r.URL.Path, p)
 			w.Header().Set("Connection", "close") // something may be sent already
 			writeJSON(w, http.StatusInternalServerError, map[string]any{"code": http.StatusInternalServerError, "error": text})
 		}()
@@ -46,7 +46,7 @@ func Recover(next http.Handler, log *slog.Logger) http.Handler {
 func RecoverCalls(log *slog.Logger) []grpc.ServerOption {
 	caught := func(method string, err *error) {
 		if p := recover(); p != nil {
-			*err = status.Error(codes.Internal, Fault(log, method, p))
+			*err = status.Error(codes.Internal, LogPanic(log, method, p))
 		}
 	}
 	return []grpc.ServerOption{

@@ -18,7 +18,7 @@ type Block struct {
 	// Want is the expected output, from an untagged block that follows directly. … is a wildcard.
 	Want string
 	// HasWant is true if the page gives expected output.
-	Answered bool
+	HasWant bool
 }
 
 // Blocks returns the blocks of a page that have a kind.
@@ -32,7 +32,7 @@ func Blocks(page string) []Block {
 		}
 		b := Block{Kind: kind, Text: text}
 		if i+2 < len(parts) && strings.TrimSpace(parts[i+1]) == "" && strings.HasPrefix(parts[i+2], "\n") {
-			b.Want, b.Answered = parts[i+2][1:], true
+			b.Want, b.HasWant = parts[i+2][1:], true
 		}
 		out = append(out, b)
 	}
@@ -40,8 +40,8 @@ func Blocks(page string) []Block {
 }
 
 // Matches reports whether got matches Want, or there is no expected output.
-func (b *Block) Right(got string) bool {
-	if !b.Answered {
+func (b *Block) Matches(got string) bool {
+	if !b.HasWant {
 		return true
 	}
 	parts := strings.Split(b.Want, "…")
@@ -59,15 +59,15 @@ func (b *Block) Right(got string) bool {
 type Action struct {
 	Do func(ctx context.Context, text string) (answer string, err error)
 	// RetryFor is how long to retry until the output matches, for asynchronous ingestion.
-	Patience time.Duration
+	RetryFor time.Duration
 }
 
 const retryInterval = 30 * time.Millisecond
 
 // Run executes a block. It returns the last attempt's error or an output mismatch.
 func (a *Action) Run(ctx context.Context, b *Block) (answer string, err error) {
-	for end := time.Now().Add(a.Patience); ; {
-		if answer, err = a.Do(ctx, b.Text); b.Right(answer) && (err == nil || b.Answered) {
+	for end := time.Now().Add(a.RetryFor); ; {
+		if answer, err = a.Do(ctx, b.Text); b.Matches(answer) && (err == nil || b.HasWant) {
 			return answer, nil
 		}
 		if !time.Now().Before(end) || ctx.Err() != nil {
@@ -83,7 +83,7 @@ func (a *Action) Run(ctx context.Context, b *Block) (answer string, err error) {
 
 // RunSQL runs statements in order and returns one line per row, followed by ERROR and the SQLSTATE
 // on failure.
-func Answers(ctx context.Context, conn *pgconn.PgConn, sql string) (string, error) {
+func RunSQL(ctx context.Context, conn *pgconn.PgConn, sql string) (string, error) {
 	var results []*pgconn.Result
 	var err error
 	for _, statement := range splitStatements(sql) {

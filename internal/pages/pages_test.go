@@ -24,7 +24,7 @@ func TestBlocks(t *testing.T) {
 func TestRight(t *testing.T) {
 	f := func(want, got string, right bool) {
 		t.Helper()
-		if b := (Block{Want: want, Answered: true}); b.Right(got) != right {
+		if b := (Block{Want: want, HasWant: true}); b.Matches(got) != right {
 			t.Errorf("%q for %q is right: %v", got, want, !right)
 		}
 	}
@@ -35,24 +35,24 @@ func TestRight(t *testing.T) {
 	f("a … b …\n", "a 17 b 18\n", true)
 	f("a … b\n", "a 17 c\n", false)
 	f("a …", "b", false)
-	if b := (Block{}); !b.Right("what it may be") {
+	if b := (Block{}); !b.Matches("what it may be") {
 		t.Error("a page without an answer is wrong")
 	}
 }
 
 func TestRunRetriesUntilMatch(t *testing.T) {
 	n := 0
-	a := Action{Patience: time.Minute, Do: func(context.Context, string) (string, error) {
+	a := Action{RetryFor: time.Minute, Do: func(context.Context, string) (string, error) {
 		if n++; n < 2 {
 			return "", errors.New("not yet")
 		}
 		return string(rune('0' + n)), nil
 	}}
-	if got, err := a.Run(t.Context(), &Block{Want: "3", Answered: true}); got != "3" || err != nil {
+	if got, err := a.Run(t.Context(), &Block{Want: "3", HasWant: true}); got != "3" || err != nil {
 		t.Errorf("%q, %v", got, err)
 	}
-	a.Patience = 0
-	if _, err := a.Run(t.Context(), &Block{Want: "3", Answered: true}); err == nil {
+	a.RetryFor = 0
+	if _, err := a.Run(t.Context(), &Block{Want: "3", HasWant: true}); err == nil {
 		t.Error("a wrong answer is no error")
 	}
 }

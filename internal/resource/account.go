@@ -28,9 +28,9 @@ func NewAccount(limit int64) *Account { return &Account{limit: limit} }
 
 // Reserve reserves n bytes, or none if it fails. It may block while the pool reclaims memory. A
 // negative n releases memory.
-func (a *Account) Take(n int64) error {
+func (a *Account) Reserve(n int64) error {
 	if a == nil || n <= 0 {
-		a.Give(-n)
+		a.Release(-n)
 		return nil
 	}
 	now := a.used.Add(n)
@@ -48,7 +48,7 @@ func (a *Account) Take(n int64) error {
 }
 
 // Release releases n bytes.
-func (a *Account) Give(n int64) {
+func (a *Account) Release(n int64) {
 	if a == nil || n <= 0 {
 		return
 	}
@@ -86,7 +86,7 @@ const smallShare = 16 << 20
 // UnderPressure reports whether n more bytes would take the account past half of its limit or of
 // the pool, or the pool past three quarters. Operators start to spill then, while they still have
 // the memory to do so.
-func (a *Account) Pressed(n int64) bool {
+func (a *Account) UnderPressure(n int64) bool {
 	if a == nil {
 		return false
 	}
@@ -103,7 +103,7 @@ func (a *Account) Close() {
 		return
 	}
 	a.pool.leave(a)
-	a.Give(a.used.Load())
+	a.Release(a.used.Load())
 }
 
 func overLimit(need, limit int64) error {
@@ -112,22 +112,22 @@ func overLimit(need, limit int64) error {
 }
 
 // Reservation is a resizable part of an Account. It is not safe for concurrent use.
-type Share struct {
+type Reservation struct {
 	Account *Account
 	held    int64
 }
 
 // Held returns the reserved bytes.
-func (s *Share) Held() int64 { return s.held }
+func (s *Reservation) Held() int64 { return s.held }
 
 // Set resizes the reservation to n bytes. On failure it is unchanged.
-func (s *Share) Set(n int64) error {
+func (s *Reservation) Set(n int64) error {
 	if n <= s.held {
-		s.Account.Give(s.held - n)
+		s.Account.Release(s.held - n)
 		s.held = n
 		return nil
 	}
-	if err := s.Account.Take(n - s.held); err != nil {
+	if err := s.Account.Reserve(n - s.held); err != nil {
 		return err
 	}
 	s.held = n

@@ -9,7 +9,7 @@ import (
 
 // AdmissionQueue limits concurrent statements, in total and per workload class (lane). Statements
 // wait in FIFO order. It is safe for concurrent use, and nil admits everything.
-type Gate struct {
+type AdmissionQueue struct {
 	mu    sync.Mutex
 	all   queue
 	lanes map[string]*queue
@@ -30,11 +30,11 @@ const (
 )
 
 // NewAdmissionQueue returns an empty queue.
-func NewGate() *Gate { return &Gate{lanes: map[string]*queue{}} }
+func NewAdmissionQueue() *AdmissionQueue { return &AdmissionQueue{lanes: map[string]*queue{}} }
 
 // Enter blocks until a statement may run. lane may be nil. The caller must call leave exactly once.
 // Enter fails with SQLSTATE 53300 if the queue is full, or with the cause of ctx.
-func (g *Gate) Enter(ctx context.Context, lane *Rule) (leave func(), err error) {
+func (g *AdmissionQueue) Enter(ctx context.Context, lane *Rule) (leave func(), err error) {
 	if g == nil {
 		return func() {}, nil
 	}
@@ -59,7 +59,7 @@ func (g *Gate) Enter(ctx context.Context, lane *Rule) (leave func(), err error) 
 	}, nil
 }
 
-func (g *Gate) lane(name string) *queue {
+func (g *AdmissionQueue) lane(name string) *queue {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	q := g.lanes[name]
@@ -70,7 +70,7 @@ func (g *Gate) lane(name string) *queue {
 	return q
 }
 
-func (g *Gate) enter(ctx context.Context, q *queue, slots, maxQueued int, name string) error {
+func (g *AdmissionQueue) enter(ctx context.Context, q *queue, slots, maxQueued int, name string) error {
 	g.mu.Lock()
 	if q.running < slots && len(q.waiting) == 0 {
 		q.running++
@@ -104,7 +104,7 @@ func (g *Gate) enter(ctx context.Context, q *queue, slots, maxQueued int, name s
 }
 
 // leave passes a slot to the first waiter, or frees it.
-func (g *Gate) leave(q *queue) {
+func (g *AdmissionQueue) leave(q *queue) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if len(q.waiting) == 0 {

@@ -70,7 +70,7 @@ func TestRules(t *testing.T) {
 // other statements.
 func TestAdmissionQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g, lane := NewGate(), &Rule{Name: "scans", Slots: 1, Queue: 1}
+		g, lane := NewAdmissionQueue(), &Rule{Name: "scans", Slots: 1, Queue: 1}
 		ctx := context.Background()
 		leave, err := g.Enter(ctx, lane)
 		if err != nil {

@@ -21,10 +21,10 @@ import (
 // so each gets about half under contention.
 //
 // INVARIANT: len(waiting) > 0 implies taken == slots.
-type Turns struct {
+type CPUScheduler struct {
 	// GracePeriod is how much work a query may do without a slot. Set it before first use.
-	Light time.Duration
-	slots int
+	GracePeriod time.Duration
+	slots       int
 
 	mu        sync.Mutex // guards the fields below
 	taken     int
@@ -65,10 +65,12 @@ const (
 )
 
 // NewCPUScheduler returns a scheduler with the given number of slots, at least one.
-func NewTurns(slots int) *Turns { return &Turns{Light: defaultGracePeriod, slots: max(slots, 1)} }
+func NewCPUScheduler(slots int) *CPUScheduler {
+	return &CPUScheduler{GracePeriod: defaultGracePeriod, slots: max(slots, 1)}
+}
 
 // acquire waits for a slot. It returns false if done is closed first.
-func (t *Turns) acquire(done <-chan struct{}, who priority) bool {
+func (t *CPUScheduler) acquire(done <-chan struct{}, who priority) bool {
 	t.mu.Lock()
 	if t.taken < t.slots {
 		t.taken++
@@ -80,7 +82,7 @@ func (t *Turns) acquire(done <-chan struct{}, who priority) bool {
 
 // maybeYield hands the caller's slot to a waiter that outranks it, if any, and then waits like
 // acquire.
-func (t *Turns) maybeYield(done <-chan struct{}, who priority) bool {
+func (t *CPUScheduler) maybeYield(done <-chan struct{}, who priority) bool {
 	t.mu.Lock()
 	if len(t.waiting) == 0 {
 		t.mu.Unlock()
@@ -95,7 +97,7 @@ func (t *Turns) maybeYield(done <-chan struct{}, who priority) bool {
 }
 
 // wait enqueues the caller and blocks. It is called with mu held and releases it.
-func (t *Turns) wait(done <-chan struct{}, who priority) bool {
+func (t *CPUScheduler) wait(done <-chan struct{}, who priority) bool {
 	w := &slotWaiter{priority: who, granted: make(chan struct{})}
 	t.waiting = append(t.waiting, w)
 	t.mu.Unlock()
@@ -119,7 +121,7 @@ func (t *Turns) wait(done <-chan struct{}, who priority) bool {
 }
 
 // waitedFor returns the cumulative wait time.
-func (t *Turns) waitedFor() time.Duration {
+func (t *CPUScheduler) waitedFor() time.Duration {
 	if t == nil {
 		return 0
 	}
@@ -127,7 +129,7 @@ func (t *Turns) waitedFor() time.Duration {
 }
 
 // release passes a slot to a waiter, or frees it.
-func (t *Turns) release() {
+func (t *CPUScheduler) release() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if len(t.waiting) == 0 {
@@ -140,7 +142,7 @@ func (t *Turns) release() {
 
 // next picks a waiter. must is true if it was picked for its age and preempts regardless of
 // priority.
-func (t *Turns) next() (i int, must bool) {
+func (t *CPUScheduler) next() (i int, must bool) {
 	t.decisions++
 	if t.decisions%oldestEvery == 0 {
 		return 0, true
@@ -154,16 +156,16 @@ func (t *Turns) next() (i int, must bool) {
 }
 
 // backlogs reports whether backlogs currently outrank queries.
-func (t *Turns) backlogs() bool { return t.decisions/oldestEvery%2 == 1 }
+func (t *CPUScheduler) backlogs() bool { return t.decisions/oldestEvery%2 == 1 }
 
-func (t *Turns) grant(i int) {
+func (t *CPUScheduler) grant(i int) {
 	close(t.waiting[i].granted)
 	t.waiting = slices.Delete(t.waiting, i, i+1)
 }
 
 // CPUUsage accumulates the work time of all goroutines of one query, or of one table's backlog.
-type Effort struct {
-	Turns *Turns // nil disables scheduling
+type CPUUsage struct {
+	Scheduler *CPUScheduler // nil disables scheduling
 	// Done cancels waits for a slot.
 	Done <-chan struct{}
 	// Backlog marks ingestion, which gets no grace period.
@@ -173,7 +175,7 @@ type Effort struct {
 
 // Worker is one goroutine of a query. Only that goroutine uses it.
 type Worker struct {
-	Effort  *Effort
+	Usage   *CPUUsage
 	hasSlot bool
 	start   time.Time
 	spent   time.Duration // in the current morsel
@@ -186,31 +188,31 @@ func (w *Worker) Begin() {
 }
 
 func (w *Worker) resume() {
-	e := w.Effort
-	if used := time.Duration(e.used.Load()); e.Turns != nil && (used >= e.Turns.Light || e.Backlog) {
+	e := w.Usage
+	if used := time.Duration(e.used.Load()); e.Scheduler != nil && (used >= e.Scheduler.GracePeriod || e.Backlog) {
 		runtime.Gosched() // let goroutines that need no slot run
 		if who := (priority{e.Backlog, used}); w.hasSlot {
-			w.hasSlot = e.Turns.maybeYield(e.Done, who)
+			w.hasSlot = e.Scheduler.maybeYield(e.Done, who)
 		} else {
-			w.hasSlot = e.Turns.acquire(e.Done, who)
+			w.hasSlot = e.Scheduler.acquire(e.Done, who)
 		}
 	}
 	w.start = time.Now()
 }
 
 // Reset clears the usage when a new backlog starts.
-func (e *Effort) Renew() { e.used.Store(0) }
+func (e *CPUUsage) Reset() { e.used.Store(0) }
 
 // End finishes a morsel and returns its work time.
 func (w *Worker) End() time.Duration {
 	took := time.Since(w.start)
 	w.spent += took
-	w.Effort.used.Add(int64(took))
+	w.Usage.used.Add(int64(took))
 	return w.spent
 }
 
 // MaybeYield is a preemption point within a morsel. It does nothing if the worker holds no slot.
-func (w *Worker) Between() {
+func (w *Worker) MaybeYield() {
 	if w.hasSlot {
 		w.End()
 		w.resume()
@@ -221,12 +223,12 @@ func (w *Worker) Between() {
 func (w *Worker) Leave() {
 	if w.hasSlot {
 		w.hasSlot = false
-		w.Effort.Turns.release()
+		w.Usage.Scheduler.release()
 	}
 }
 
 // RunBlocking calls f, which may block, without holding a slot or counting the time as work.
-func (w *Worker) Aside(f func() error) error {
+func (w *Worker) RunBlocking(f func() error) error {
 	w.End()
 	w.Leave()
 	defer w.resume()

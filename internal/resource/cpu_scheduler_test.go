@@ -8,8 +8,8 @@ import (
 )
 
 // compute simulates work in morsels of one millisecond.
-func compute(e *Effort, work time.Duration) {
-	w := Worker{Effort: e}
+func compute(e *CPUUsage, work time.Duration) {
+	w := Worker{Usage: e}
 	defer w.Leave()
 	for range work / time.Millisecond {
 		select {
@@ -24,11 +24,11 @@ func compute(e *Effort, work time.Duration) {
 }
 
 // scans starts n queries that run until stop is called, and returns after one second.
-func scans(n int, t *Turns) (out []*Effort, stop func()) {
+func scans(n int, t *CPUScheduler) (out []*CPUUsage, stop func()) {
 	done := make(chan struct{})
 	var wg sync.WaitGroup
 	for range n {
-		e := &Effort{Turns: t, Done: done}
+		e := &CPUUsage{Scheduler: t, Done: done}
 		out = append(out, e)
 		wg.Go(func() { compute(e, time.Hour) })
 	}
@@ -39,7 +39,7 @@ func scans(n int, t *Turns) (out []*Effort, stop func()) {
 	}
 }
 
-func used(all []*Effort) (sum time.Duration) {
+func used(all []*CPUUsage) (sum time.Duration) {
 	for _, e := range all {
 		sum += time.Duration(e.used.Load())
 	}
@@ -52,11 +52,11 @@ func TestSchedulerPrefersShortQueries(t *testing.T) {
 	f := func(work, longest time.Duration) {
 		t.Helper()
 		synctest.Test(t, func(t *testing.T) {
-			turns := NewTurns(1)
+			turns := NewCPUScheduler(1)
 			_, stop := scans(4, turns)
 			defer stop()
 			start := time.Now()
-			compute(&Effort{Turns: turns}, work)
+			compute(&CPUUsage{Scheduler: turns}, work)
 			if took := time.Since(start); took > longest {
 				t.Errorf("%v of work took %v", work, took)
 			}
@@ -70,12 +70,12 @@ func TestSchedulerPrefersShortQueries(t *testing.T) {
 // TestSchedulerPreventsStarvation checks that long queries progress under a stream of shorter ones.
 func TestSchedulerPreventsStarvation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		turns := NewTurns(1)
+		turns := NewCPUScheduler(1)
 		long, stop := scans(3, turns)
 		defer stop()
 		before, start := used(long), time.Now()
 		for time.Since(start) < time.Second {
-			compute(&Effort{Turns: turns}, 100*time.Millisecond)
+			compute(&CPUUsage{Scheduler: turns}, 100*time.Millisecond)
 		}
 		for _, e := range long {
 			if got := time.Duration(e.used.Load()) - before/3; got < 50*time.Millisecond {
@@ -88,23 +88,23 @@ func TestSchedulerPreventsStarvation(t *testing.T) {
 // TestSchedulerUsesAllSlots checks that canceled and blocked workers hold no slots.
 func TestSchedulerUsesAllSlots(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		turns := NewTurns(2)
+		turns := NewCPUScheduler(2)
 		gone := make(chan struct{})
 		close(gone)
 		long, stop := scans(3, turns)
 		defer stop()
 		for range 100 {
-			w := Worker{Effort: &Effort{Turns: turns, Done: gone}}
-			w.Effort.used.Store(int64(time.Minute))
+			w := Worker{Usage: &CPUUsage{Scheduler: turns, Done: gone}}
+			w.Usage.used.Store(int64(time.Minute))
 			w.Begin()
 			w.End()
 			w.Leave()
 		}
-		slow := &Effort{Turns: turns}
+		slow := &CPUUsage{Scheduler: turns}
 		slow.used.Store(int64(defaultGracePeriod))
-		w := Worker{Effort: slow}
+		w := Worker{Usage: slow}
 		w.Begin()
-		w.Aside(func() error {
+		w.RunBlocking(func() error {
 			before := used(long)
 			time.Sleep(time.Second)
 			if got := used(long) - before; got < 1990*time.Millisecond {
@@ -121,17 +121,17 @@ func TestSchedulerUsesAllSlots(t *testing.T) {
 // with less usage is preferred.
 func TestBacklogsAndQueriesShareTheCores(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		turns := NewTurns(2)
+		turns := NewCPUScheduler(2)
 		queries, stop := scans(4, turns)
 		defer stop()
 		done := make(chan struct{})
 		var wg sync.WaitGroup
 		defer wg.Wait()
 		defer close(done)
-		old := &Effort{Turns: turns, Done: done, Backlog: true}
+		old := &CPUUsage{Scheduler: turns, Done: done, Backlog: true}
 		old.used.Store(int64(time.Hour))
-		fresh := &Effort{Turns: turns, Done: done, Backlog: true}
-		for _, e := range []*Effort{old, old, old, old, old, old, fresh} {
+		fresh := &CPUUsage{Scheduler: turns, Done: done, Backlog: true}
+		for _, e := range []*CPUUsage{old, old, old, old, old, old, fresh} {
 			wg.Go(func() { compute(e, time.Hour) })
 		}
 		before := used(queries)

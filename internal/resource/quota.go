@@ -17,10 +17,10 @@ type Measure int
 
 // The measures, as docs/operations/usage-and-cost.md has them.
 const (
-	Queries  Measure = iota
-	CPU              // seconds
-	Values           // values scanned by servers
-	Answered         // bytes returned by servers
+	Queries       Measure = iota
+	CPU                   // seconds
+	Values                // values scanned by servers
+	ResponseBytes         // bytes returned by servers
 	measures
 )
 
@@ -40,13 +40,13 @@ type Allowance struct {
 }
 
 // Principal is the user who is charged for a statement or owns a table.
-type Payer struct {
+type Principal struct {
 	User  string
 	Roles []string
 }
 
 // TableRef names a table and its server tenant.
-type Place struct{ Table, Tenant string }
+type TableRef struct{ Table, Tenant string }
 
 // Quota limits the resources that matching users may use on matching tables. Its syntax is that of
 // a Rule:
@@ -128,7 +128,7 @@ func parseAllowance(m Measure, text string) (Allowance, error) {
 		var d time.Duration
 		d, bad = time.ParseDuration(amount)
 		a.Amount = d.Seconds()
-	case Answered:
+	case ResponseBytes:
 		var n int64
 		n, bad = ParseSize(amount)
 		a.Amount = float64(n)
@@ -142,18 +142,18 @@ func parseAllowance(m Measure, text string) (Allowance, error) {
 }
 
 // binds reports whether the quota applies to p.
-func (q *Quota) binds(p Payer) bool {
+func (q *Quota) binds(p Principal) bool {
 	return like(normalize(p.User), q.user) &&
 		(q.role == "" || slices.ContainsFunc(p.Roles, func(role string) bool { return like(normalize(role), q.role) }))
 }
 
 // covers reports whether the quota applies to a table.
-func (q *Quota) covers(at Place) bool {
+func (q *Quota) covers(at TableRef) bool {
 	return (q.table == "" || like(normalize(at.Table), q.table)) && (q.tenant == "" || like(normalize(at.Tenant), q.tenant))
 }
 
 // holder returns the user, table or tenant whose allowance is charged, or "" if it is shared.
-func (q *Quota) holder(p Payer, at Place) string {
+func (q *Quota) holder(p Principal, at TableRef) string {
 	switch q.each {
 	case "user":
 		return p.User
@@ -167,9 +167,9 @@ func (q *Quota) holder(p Payer, at Place) string {
 
 // Stored is a table with the bytes of its segments.
 type Stored struct {
-	Place
+	TableRef
 	// Owner is zero for administrators' tables, to which user and role quotas do not apply.
-	Owner Payer
+	Owner Principal
 	Bytes int64
 }
 
@@ -184,17 +184,17 @@ func (r *Rules) Overfull(tables []Stored) []string {
 	for _, q := range r.Quotas {
 		about := func(t *Stored) bool {
 			owned := q.user != "" || q.role != "" || q.each == "user"
-			return q.Storage > 0 && q.covers(t.Place) && (!owned || t.Owner.User != "" && q.binds(t.Owner))
+			return q.Storage > 0 && q.covers(t.TableRef) && (!owned || t.Owner.User != "" && q.binds(t.Owner))
 		}
 		used := map[string]int64{}
 		for i := range tables {
 			if t := &tables[i]; about(t) {
-				used[q.holder(t.Owner, t.Place)] += t.Bytes
+				used[q.holder(t.Owner, t.TableRef)] += t.Bytes
 			}
 		}
 		for i := range tables {
 			t := &tables[i]
-			if n := used[q.holder(t.Owner, t.Place)]; n > q.Storage && about(t) {
+			if n := used[q.holder(t.Owner, t.TableRef)]; n > q.Storage && about(t) {
 				out[i] = fmt.Sprintf("segments use %d bytes, which exceeds quota %q (%s)", n, q.Name, q.Written)
 			}
 		}

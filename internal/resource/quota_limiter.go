@@ -15,7 +15,7 @@ import (
 // Each balance is a token bucket that refills at the allowance's rate, up to its amount. A query's
 // cost is known only afterwards, so a query may overdraw the bucket. Later queries are rejected
 // until it has refilled.
-type Budgets struct {
+type QuotaLimiter struct {
 	// Brokers returns the number of brokers; nil means one.
 	Brokers func() int
 	Now     func() time.Time
@@ -36,7 +36,7 @@ type balance struct {
 }
 
 // share returns this broker's part of all allowances.
-func (b *Budgets) share() float64 {
+func (b *QuotaLimiter) share() float64 {
 	if b.Brokers == nil {
 		return 1
 	}
@@ -70,7 +70,7 @@ func (x *balance) wait(share float64) (time.Duration, Measure, bool) {
 }
 
 // balanceOf returns a refilled bucket, creating it if needed. mu is held.
-func (b *Budgets) balanceOf(q *Quota, holder string) *balance {
+func (b *QuotaLimiter) balanceOf(q *Quota, holder string) *balance {
 	now, key := b.Now(), balanceKey{q.Name, q.Written, holder}
 	x := b.balances[key]
 	if x == nil {
@@ -83,7 +83,7 @@ func (b *Budgets) balanceOf(q *Quota, holder string) *balance {
 }
 
 // sweep evicts full buckets, which are equivalent to new ones, once there are many.
-func (b *Budgets) sweep(now time.Time) {
+func (b *QuotaLimiter) sweep(now time.Time) {
 	if b.balances == nil {
 		b.balances = map[balanceKey]*balance{}
 	}
@@ -100,15 +100,15 @@ func (b *Budgets) sweep(now time.Time) {
 
 // QuotaCharge charges one statement to its user's quotas. It is safe for concurrent use, and nil
 // imposes no limit.
-type Tab struct {
-	b      *Budgets
-	payer  Payer
+type QuotaCharge struct {
+	b      *QuotaLimiter
+	payer  Principal
 	quotas []*Quota
 	in     []balanceKey // buckets that have admitted the statement
 }
 
 // Open returns a statement's QuotaCharge, or nil if no quota applies to p.
-func (b *Budgets) Open(r *Rules, p Payer) *Tab {
+func (b *QuotaLimiter) Open(r *Rules, p Principal) *QuotaCharge {
 	var quotas []*Quota
 	for _, q := range r.Quotas {
 		if q.binds(p) {
@@ -118,12 +118,12 @@ func (b *Budgets) Open(r *Rules, p Payer) *Tab {
 	if quotas == nil {
 		return nil
 	}
-	return &Tab{b: b, payer: p, quotas: quotas}
+	return &QuotaCharge{b: b, payer: p, quotas: quotas}
 }
 
 // Memory lowers bound to the memory limits of the quotas that name no table or tenant or have
 // admitted the statement. 0 means unlimited.
-func (t *Tab) Memory(bound int64) int64 {
+func (t *QuotaCharge) Memory(bound int64) int64 {
 	if t == nil {
 		return bound
 	}
@@ -140,7 +140,7 @@ func (t *Tab) Memory(bound int64) int64 {
 
 // Admit fails if a quota on the table is exhausted. A statement counts as one query per bucket,
 // however many tables it reads.
-func (t *Tab) Admit(at Place) error {
+func (t *QuotaCharge) Admit(at TableRef) error {
 	if t == nil {
 		return nil
 	}
@@ -184,7 +184,7 @@ func quotaExceeded(q *Quota, m Measure, wait time.Duration) error {
 }
 
 // Charge deducts the cost of reading a table from the matching quotas.
-func (t *Tab) Charge(at Place, c Cost) {
+func (t *QuotaCharge) Charge(at TableRef, c Cost) {
 	if t == nil {
 		return
 	}
@@ -198,17 +198,17 @@ func (t *Tab) Charge(at Place, c Cost) {
 }
 
 // QuotaStatus is this broker's balance for one quota, holder and measure.
-type Standing struct {
+type QuotaStatus struct {
 	Quota   *Quota
 	Holder  string
 	Measure Measure
 	// Left is negative where the share is overdrawn.
 	Allowed, Left float64
-	Refused       int64 // statements rejected on any measure
+	Rejected      int64 // statements rejected on any measure
 }
 
 // Statuses returns the balances of the quotas in r that have been used.
-func (b *Budgets) Standings(r *Rules) (out []Standing) {
+func (b *QuotaLimiter) Statuses(r *Rules) (out []QuotaStatus) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for key, x := range b.balances {
@@ -218,11 +218,11 @@ func (b *Budgets) Standings(r *Rules) (out []Standing) {
 		x.fill(b.Now(), b.share())
 		for m, a := range x.quota.Allowances {
 			if allowed := a.Amount * b.share(); allowed > 0 {
-				out = append(out, Standing{x.quota, key.holder, Measure(m), allowed, allowed - x.spent[m], x.refused})
+				out = append(out, QuotaStatus{x.quota, key.holder, Measure(m), allowed, allowed - x.spent[m], x.refused})
 			}
 		}
 	}
-	slices.SortFunc(out, func(a, b Standing) int {
+	slices.SortFunc(out, func(a, b QuotaStatus) int {
 		return cmp.Or(cmp.Compare(a.Quota.Name, b.Quota.Name), cmp.Compare(a.Holder, b.Holder), cmp.Compare(a.Measure, b.Measure))
 	})
 	return out

@@ -38,18 +38,18 @@ func FuzzParseQuota(f *testing.F) {
 	f.Add("role=a*; each=user; cpu=1.5s/m; bytes=1GB/2d; memory=1K")
 	f.Fuzz(func(t *testing.T, value string) {
 		if q, err := ParseQuota(QuotaPrefix+"q", value); err == nil {
-			_ = (&Budgets{Now: time.Now}).Open(&Rules{Quotas: []*Quota{q}}, Payer{}).Admit(Place{})
+			_ = (&QuotaLimiter{Now: time.Now}).Open(&Rules{Quotas: []*Quota{q}}, Principal{}).Admit(TableRef{})
 		}
 	})
 }
 
 func TestQuotaLimiter(t *testing.T) {
 	now := time.Unix(0, 0)
-	b := &Budgets{Now: func() time.Time { return now }, Brokers: func() int { return 2 }}
+	b := &QuotaLimiter{Now: func() time.Time { return now }, Brokers: func() int { return 2 }}
 	rules := quotas(t, "role=analyst; each=user; cpu=20s/1m", "tenant=shop; queries=4/s", "table=big*; bytes=2KB/1h")
-	ann, bob, root := Payer{"ann", []string{"analyst"}}, Payer{"bob", []string{"analyst"}}, Payer{User: "root"}
-	plain, shop, big := Place{"t", "x"}, Place{"orders", "shop"}, Place{"big1", "x"}
-	f := func(who Payer, c Cost, want string, places ...Place) {
+	ann, bob, root := Principal{"ann", []string{"analyst"}}, Principal{"bob", []string{"analyst"}}, Principal{User: "root"}
+	plain, shop, big := TableRef{"t", "x"}, TableRef{"orders", "shop"}, TableRef{"big1", "x"}
+	f := func(who Principal, c Cost, want string, places ...TableRef) {
 		t.Helper()
 		tab := b.Open(rules, who)
 		var err error
@@ -70,7 +70,7 @@ func TestQuotaLimiter(t *testing.T) {
 	now = now.Add(31 * time.Second)
 	f(ann, Cost{}, "", plain)
 
-	f(bob, Cost{}, "", shop, Place{"items", "shop"})
+	f(bob, Cost{}, "", shop, TableRef{"items", "shop"})
 	f(root, Cost{}, "", shop)
 	f(root, Cost{}, "queries=4/s", shop)
 	now = now.Add(time.Hour) // the bucket is capped at the amount
@@ -78,21 +78,21 @@ func TestQuotaLimiter(t *testing.T) {
 	f(root, Cost{}, "", shop)
 	f(root, Cost{}, "queries=4/s", shop)
 
-	f(root, Cost{Answered: 2000}, "", big)
-	f(bob, Cost{}, "bytes=2KB/1h", plain, Place{"big2", "x"})
+	f(root, Cost{ResponseBytes: 2000}, "", big)
+	f(bob, Cost{}, "bytes=2KB/1h", plain, TableRef{"big2", "x"})
 }
 
 func TestMemoryOfQuotas(t *testing.T) {
-	tab := (&Budgets{Now: time.Now}).Open(quotas(t, "user=ann; memory=4K", "table=big; memory=1K", "user=bob; memory=1"), Payer{User: "ann"})
+	tab := (&QuotaLimiter{Now: time.Now}).Open(quotas(t, "user=ann; memory=4K", "table=big; memory=1K", "user=bob; memory=1"), Principal{User: "ann"})
 	before := [2]int64{tab.Memory(0), tab.Memory(2000)}
-	if err := tab.Admit(Place{Table: "big"}); err != nil || before != [2]int64{4096, 2000} || tab.Memory(0) != 1024 {
+	if err := tab.Admit(TableRef{Table: "big"}); err != nil || before != [2]int64{4096, 2000} || tab.Memory(0) != 1024 {
 		t.Errorf("%v, then %d; %v", before, tab.Memory(0), err)
 	}
 }
 
 func TestOverfull(t *testing.T) {
-	ann := Payer{"ann", []string{"analyst"}}
-	tables := []Stored{{Place{"a", "shop"}, ann, 60}, {Place{"b", "shop"}, Payer{}, 50}, {Place{"c", "bank"}, ann, 30}, {Place{"d", "bank"}, Payer{User: "bob"}, 10}}
+	ann := Principal{"ann", []string{"analyst"}}
+	tables := []Stored{{TableRef{"a", "shop"}, ann, 60}, {TableRef{"b", "shop"}, Principal{}, 50}, {TableRef{"c", "bank"}, ann, 30}, {TableRef{"d", "bank"}, Principal{User: "bob"}, 10}}
 	for quota, want := range map[string]string{
 		"tenant=shop; storage=110": "", "tenant=shop; storage=109": "ab", "each=tenant; storage=100": "ab", "each=table; storage=40": "ab",
 		"role=analyst; storage=80": "ac", "each=user; storage=20": "ac", "user=*; storage=99": "acd", "table=c; storage=29": "c", "table=a; memory=1": "",

@@ -48,7 +48,7 @@ var gcLimit struct {
 
 // AdjustGCLimit lowers Go's memory limit by the process's off-heap memory, by at most half, so that
 // their sum stays within the original limit. It is cheap if little has changed.
-func Yield() { adjustGCLimit(vfs.Beside()) }
+func AdjustGCLimit() { adjustGCLimit(vfs.OffHeapBytes()) }
 
 func adjustGCLimit(n int64) {
 	gcLimit.Lock()

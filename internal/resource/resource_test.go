@@ -45,14 +45,14 @@ func TestMachineBytes(t *testing.T) {
 
 func TestAccount(t *testing.T) {
 	a := NewAccount(100)
-	if err := a.Take(60); err != nil {
+	if err := a.Reserve(60); err != nil {
 		t.Fatal(err)
 	}
-	err := a.Take(41)
+	err := a.Reserve(41)
 	if sqlerr.Code(err) != sqlerr.OutOfMemory || !strings.Contains(err.Error(), "101 bytes") || !strings.Contains(err.Error(), "100 bytes") {
 		t.Errorf("beyond the limit: %v", err)
 	}
-	s := Share{Account: a}
+	s := Reservation{Account: a}
 	if err := s.Set(40); err != nil {
 		t.Errorf("the failed request is still counted: %v", err)
 	}
@@ -60,7 +60,7 @@ func TestAccount(t *testing.T) {
 		t.Errorf("%v, %d used, peak %d", err, a.Used(), a.Peak())
 	}
 	var none *Account
-	if err := none.Take(1 << 60); err != nil {
+	if err := none.Reserve(1 << 60); err != nil {
 		t.Errorf("no account: %v", err)
 	}
 }
@@ -78,17 +78,17 @@ func TestPoolEndsTheLargest(t *testing.T) {
 				large.Close()
 			}()
 		})
-		if err := large.Take(900); err != nil {
+		if err := large.Reserve(900); err != nil {
 			t.Fatal(err)
 		}
 		small := p.Open(nil, 0, func(err error) { t.Errorf("the small one is ended: %v", err) })
-		if err := small.Take(200); err != nil {
+		if err := small.Reserve(200); err != nil {
 			t.Errorf("the small one fails: %v", err)
 		}
 		if sqlerr.Code(cause) != sqlerr.OutOfMemory || !strings.Contains(cause.Error(), "900 bytes") {
 			t.Errorf("the large one is told: %v", cause)
 		}
-		if err := small.Take(900); sqlerr.Code(err) != sqlerr.OutOfMemory {
+		if err := small.Reserve(900); sqlerr.Code(err) != sqlerr.OutOfMemory {
 			t.Errorf("more than there is: %v", err)
 		}
 		small.Close()
@@ -104,11 +104,11 @@ func TestPoolDoesNotWaitForEver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := NewPool(1000)
 		large := p.Open(nil, 0, func(error) {})
-		if err := large.Take(900); err != nil {
+		if err := large.Reserve(900); err != nil {
 			t.Fatal(err)
 		}
 		start := time.Now()
-		if err := p.Open(nil, 0, func(error) {}).Take(200); sqlerr.Code(err) != sqlerr.OutOfMemory {
+		if err := p.Open(nil, 0, func(error) {}).Reserve(200); sqlerr.Code(err) != sqlerr.OutOfMemory {
 			t.Errorf("%v", err)
 		}
 		if d := time.Since(start); d != p.reclaimTimeout {
@@ -116,7 +116,7 @@ func TestPoolDoesNotWaitForEver(t *testing.T) {
 		}
 		done := make(chan struct{})
 		close(done)
-		if err := p.Open(done, 0, func(error) {}).Take(200); sqlerr.Code(err) != sqlerr.OutOfMemory || time.Since(start) != p.reclaimTimeout {
+		if err := p.Open(done, 0, func(error) {}).Reserve(200); sqlerr.Code(err) != sqlerr.OutOfMemory || time.Since(start) != p.reclaimTimeout {
 			t.Errorf("a statement that is over still waits: %v", err)
 		}
 	})

@@ -93,24 +93,24 @@ func TestSpillFullDisk(t *testing.T) {
 
 func TestUnderPressure(t *testing.T) {
 	a := NewAccount(100)
-	if err := a.Take(40); err != nil {
+	if err := a.Reserve(40); err != nil {
 		t.Fatal(err)
 	}
-	if a.Pressed(10) || !a.Pressed(11) {
+	if a.UnderPressure(10) || !a.UnderPressure(11) {
 		t.Error("an account is pressed from half of its limit on")
 	}
-	if (*Account)(nil).Pressed(1 << 60) {
+	if (*Account)(nil).UnderPressure(1 << 60) {
 		t.Error("no account, no limit")
 	}
 	p := NewPool(100 << 20)
 	big, small := p.Open(nil, 0, nil), p.Open(nil, 0, nil)
-	if err := big.Take(40 << 20); err != nil {
+	if err := big.Reserve(40 << 20); err != nil {
 		t.Fatal(err)
 	}
-	if big.Pressed(0) || !big.Pressed(11<<20) || small.Pressed(10<<20) {
+	if big.UnderPressure(0) || !big.UnderPressure(11<<20) || small.UnderPressure(10<<20) {
 		t.Error("a statement is pressed with half of the pool, a small one is not")
 	}
-	if !big.Pressed(36 << 20) {
+	if !big.UnderPressure(36 << 20) {
 		t.Error("nobody leaves a quarter of the pool free")
 	}
 }

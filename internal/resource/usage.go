@@ -13,7 +13,7 @@ const usageWindow = time.Minute
 // ready, and has results from the second Read.
 type Usage struct {
 	// Scheduler supplies wait times. It may be nil.
-	Turns *Turns
+	Scheduler *CPUScheduler
 
 	mu          sync.Mutex // guards the fields below
 	at          time.Time
@@ -25,7 +25,7 @@ type Usage struct {
 // Read returns the busy share of the cores, from 0 to 1, and how many queries waited
 // for each core, averaged over the last minute; -1 while they are not known.
 func (u *Usage) Read() (busy, queue float64) {
-	return u.read(time.Now(), processorTime(), u.Turns.waitedFor())
+	return u.read(time.Now(), processorTime(), u.Scheduler.waitedFor())
 }
 
 func (u *Usage) read(now time.Time, cpu, waited time.Duration) (busy, queue float64) {

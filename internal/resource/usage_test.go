@@ -38,7 +38,7 @@ func TestUsage(t *testing.T) {
 
 func TestSchedulerReportsWaitTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		turns := NewTurns(1)
+		turns := NewCPUScheduler(1)
 		done := make(chan struct{})
 		turns.acquire(done, priority{})
 		go func() {

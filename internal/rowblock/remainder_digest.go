@@ -14,7 +14,7 @@ import (
 const remainderPartRows = 1 << 16
 
 // RemainderDigest hashes a commit's surviving rows, added in sequence order.
-type Leftover struct {
+type RemainderDigest struct {
 	// First is the sequence number of the commit's first row, even if removed.
 	First uint64
 	sum   []byte
@@ -23,7 +23,7 @@ type Leftover struct {
 }
 
 // Add adds rows with sequence numbers seq(i). b must have the columns originally written.
-func (l *Leftover) Add(b *column.Batch, seq func(i int) uint64) {
+func (l *RemainderDigest) Add(b *column.Batch, seq func(i int) uint64) {
 	for from := 0; from < b.N; {
 		part, to := (seq(from)-l.First)/remainderPartRows, from+1
 		for to < b.N && (seq(to)-l.First)/remainderPartRows == part {
@@ -41,7 +41,7 @@ func (l *Leftover) Add(b *column.Batch, seq func(i int) uint64) {
 	}
 }
 
-func (l *Leftover) flush() {
+func (l *RemainderDigest) flush() {
 	if l.rows != nil && l.rows.N > 0 {
 		l.sum = Join(l.sum, Digest(l.rows))
 	}
@@ -49,7 +49,7 @@ func (l *Leftover) flush() {
 }
 
 // Sum returns the digest, nil for no rows.
-func (l *Leftover) Sum() []byte {
+func (l *RemainderDigest) Sum() []byte {
 	l.flush()
 	return l.sum
 }

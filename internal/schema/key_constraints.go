@@ -63,7 +63,7 @@ func (s *Schema) KeysOf(table string, primary bool) []Unique {
 
 // HasKeyConstraints reports whether the table has unique or foreign keys, and so must be written
 // through SQL.
-func (t *Table) Guarded() bool {
+func (t *Table) HasKeyConstraints() bool {
 	return len(t.Keys())+len(t.Schema.ForeignKeys)+len(t.Schema.UniqueIndexes) > 0
 }
 

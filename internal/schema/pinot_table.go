@@ -13,7 +13,7 @@ import (
 // suffix, the type and warnings about ineffective keys. All errors, including unsupported features,
 // are reported together.
 func ParsePinotTable(b []byte) (*TableConfig, string, TableType, []string, error) {
-	cfg, name, typ, warnings, err := ParseFaultyPinotTable(b)
+	cfg, name, typ, warnings, err := ParsePartialPinotTable(b)
 	if err != nil {
 		cfg = nil
 	}
@@ -22,7 +22,7 @@ func ParsePinotTable(b []byte) (*TableConfig, string, TableType, []string, error
 
 // ParsePartialPinotTable is ParsePinotTable, but also returns the partial config on error, so that
 // the caller can find more errors. The config is nil if b is not a JSON object.
-func ParseFaultyPinotTable(b []byte) (*TableConfig, string, TableType, []string, error) {
+func ParsePartialPinotTable(b []byte) (*TableConfig, string, TableType, []string, error) {
 	d := &document{}
 	root, err := d.parseObject(b)
 	if err != nil {

@@ -220,7 +220,7 @@ func FuzzParsePinotTable(f *testing.F) {
 	}
 	f.Add([]byte(tableDoc(`,"fieldConfigList":[{"name":"a","indexes":{"inverted":{"disabled":"true"}}}]`, `,"alluvium.on.gap":"stop"`)))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		cfg, name, typ, _, err := ParseFaultyPinotTable(b)
+		cfg, name, typ, _, err := ParsePartialPinotTable(b)
 		if cfg != nil {
 			_ = Validate(cfg, indexedSchema) // Validate must tolerate partial configs
 		}

@@ -157,7 +157,7 @@ func CheckTask(kind string, settings map[string]string) error {
 }
 
 // Int returns a positive integer setting, or def.
-func (c TaskConfig) Whole(key string, def int) int {
+func (c TaskConfig) Int(key string, def int) int {
 	if n, err := positive(c[key]); err == nil {
 		return n
 	}

@@ -53,7 +53,7 @@ func ParseKeyReference(text string) (variable, file string, ok bool) {
 }
 
 // Erasable reports whether values of a type can be erased by digest.
-func NamesPeople(t Type) bool { return t.IsInteger() || t == UUID || t.IsText() && t.ID != TypeChar }
+func Erasable(t Type) bool { return t.IsInteger() || t == UUID || t.IsText() && t.ID != TypeChar }
 
 func (r *tableReader) readProtection(o *object) {
 	p := Protection{Erased: o.names("erased")}
@@ -99,7 +99,7 @@ func (p *Protection) unfit(cfg *TableConfig, s *Schema, f *Field) string {
 	text := f.Type.Elem().IsText() && f.Type.ID != TypeChar
 	short := func(n int) bool { return n > 0 && n < PseudonymLength }
 	switch {
-	case len(p.Erased) > 0 && !NamesPeople(f.Type):
+	case len(p.Erased) > 0 && !Erasable(f.Type):
 		return "is not a string, integer or UUID column, so its values cannot be erased"
 	case (p.Treatment == TreatHash || p.Length > 0) && !text:
 		return "is not a string column"

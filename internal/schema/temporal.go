@@ -38,7 +38,7 @@ const (
 )
 
 // Visible returns the table without hidden columns. It always returns the same pointer.
-func (t *Table) Shown() *Table {
+func (t *Table) Visible() *Table {
 	if t == nil || t.visible == nil {
 		return t
 	}

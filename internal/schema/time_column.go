@@ -10,7 +10,7 @@ import (
 
 // IsTimeOrdered reports whether the column is stored as integers that sort chronologically, so that
 // it can serve as a time boundary.
-func (f *Field) CanDivide() bool {
+func (f *Field) IsTimeOrdered() bool {
 	if f.Type.List || f.Type.Kind() != KindInt64 && f.Type.Kind() != KindInt32 {
 		return false
 	}
@@ -73,8 +73,8 @@ func (f *Field) earlierDigits(at int64, d time.Duration) int64 {
 }
 
 // IsEpochBased reports whether the column holds dates, timestamps or units since the Unix epoch.
-func (f *Field) CountsTime() bool {
-	return f.CanDivide() && (f.Type.IsTime() || f.Format.Kind != FormatSimpleDate)
+func (f *Field) IsEpochBased() bool {
+	return f.IsTimeOrdered() && (f.Type.IsTime() || f.Format.Kind != FormatSimpleDate)
 }
 
 // Tick returns the resolution of an epoch-based column.

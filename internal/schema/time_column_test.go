@@ -20,7 +20,7 @@ func timeField(t *testing.T, typ Type, format string) *Field {
 func TestCanDivide(t *testing.T) {
 	f := func(want bool, typ Type, format string) {
 		t.Helper()
-		if got := timeField(t, typ, format).CanDivide(); got != want {
+		if got := timeField(t, typ, format).IsTimeOrdered(); got != want {
 			t.Errorf("%v %s: %v", typ, format, got)
 		}
 	}

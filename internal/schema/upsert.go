@@ -43,7 +43,7 @@ type DedupConfig struct {
 
 // Colocated reports whether all segments of a partition must be placed and queried together,
 // because row visibility depends on all of them.
-func (c *TableConfig) Together() bool { return c.Replaces() || c.Temporal != nil }
+func (c *TableConfig) Colocated() bool { return c.Replaces() || c.Temporal != nil }
 
 // Replaces reports whether upsert or dedup is resolved on read, as for stream tables.
 func (c *TableConfig) Replaces() bool { return (c.Upsert != nil || c.Dedup != nil) && !c.UniqueKey }
@@ -127,7 +127,7 @@ func (r *tableReader) readKeys(o *object) {
 	if r.typ == Offline && (r.cfg.Upsert != nil || r.cfg.Dedup != nil) {
 		r.configureSQLUpsert(o)
 	}
-	if !r.cfg.Together() {
+	if !r.cfg.Colocated() {
 		return
 	}
 	if r.cfg.Indexing.SortedColumn != "" {

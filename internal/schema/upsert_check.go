@@ -28,7 +28,7 @@ func (v *validator) upsertColumns(cfg *TableConfig) {
 		}
 	}
 	for key, value := range cfg.Tasks[TaskMerge] {
-		if cfg.Together() && strings.HasSuffix(key, "mergeType") && strings.EqualFold(value, "rollup") {
+		if cfg.Colocated() && strings.HasSuffix(key, "mergeType") && strings.EqualFold(value, "rollup") {
 			v.fail("task.taskTypeConfigsMap.%s.%s: upsert and dedup tables cannot be rolled up", TaskMerge, key)
 		}
 	}

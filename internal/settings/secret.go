@@ -80,7 +80,7 @@ func readSecrets(flags *pflag.FlagSet) error {
 }
 
 // RedactArgs returns a command line with secrets hidden.
-func Shown(args []string, flags *pflag.FlagSet) []string {
+func RedactArgs(args []string, flags *pflag.FlagSet) []string {
 	out := append([]string{}, args...)
 	for i := range out {
 		name, _, has := strings.Cut(strings.TrimLeft(out[i], "-"), "=")

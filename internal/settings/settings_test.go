@@ -115,7 +115,7 @@ func TestCommandLineHidesSecrets(t *testing.T) {
 	if got := OnCommandLine(f); len(got) != 1 || got[0] != "secret" {
 		t.Errorf("secrets on the command line: %v", got)
 	}
-	got := strings.Join(Shown([]string{"alluvium", "--secret", "hunter2", "--pg-addr", "x", "--secret=hunter2", "--secret"}, f), " ")
+	got := strings.Join(RedactArgs([]string{"alluvium", "--secret", "hunter2", "--pg-addr", "x", "--secret=hunter2", "--secret"}, f), " ")
 	if want := "alluvium --secret (set) --pg-addr x --secret=(set) --secret"; got != want {
 		t.Errorf("shown as %q, want %q", got, want)
 	}

@@ -27,17 +27,17 @@ type Kernel struct {
 }
 
 // Variant is a function's implementation for one level.
-type Twin[F any] struct {
+type Variant[F any] struct {
 	level Level
 	f     F
 }
 
 // For returns f as the variant for level l.
-func For[F any](l Level, f F) Twin[F] { return Twin[F]{l, f} }
+func For[F any](l Level, f F) Variant[F] { return Variant[F]{l, f} }
 
 // Func returns a kernel that is called through *slot, which must hold the scalar version. Variants
 // must be in ascending order.
-func Func[F any](name string, slot *F, run func(), variants ...Twin[F]) Kernel {
+func Func[F any](name string, slot *F, run func(), variants ...Variant[F]) Kernel {
 	versions := map[Level]F{Plain: *slot}
 	k := Kernel{Name: name, Levels: []Level{Plain}, Run: run, Set: func(l Level) { *slot = versions[l] }}
 	for _, t := range variants {

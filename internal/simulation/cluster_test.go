@@ -270,7 +270,7 @@ func (c *cluster) stream(table string) *servertest.Stream {
 
 func (c *cluster) CreateTopic(table string, partitions int) string {
 	s := servertest.NewStream(partitions)
-	s.Ragged(20) // replicas fetch different batches
+	s.RandomizeBatches(20) // replicas fetch different batches
 	c.streams.Store(table, s)
 	return fmt.Sprintf("stream = kafka, stream.brokers = 'stream:9092', stream.topic = '%s'", table)
 }

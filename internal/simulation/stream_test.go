@@ -78,7 +78,7 @@ type fetchResponse struct {
 	sent  time.Time
 }
 
-func (r *remoteReader) Heard() time.Time {
+func (r *remoteReader) LastResponse() time.Time {
 	if res := r.latest.Load(); res != nil {
 		return res.sent
 	}

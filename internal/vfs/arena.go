@@ -46,7 +46,7 @@ func (a *Arena) Allocate(size int) (Block, error) {
 }
 
 // FileBackedBytes returns the number of bytes allocated in files.
-func (a *Arena) Filed() int64 {
+func (a *Arena) FileBackedBytes() int64 {
 	if a == nil {
 		return 0
 	}

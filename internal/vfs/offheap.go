@@ -6,4 +6,4 @@ var offHeap atomic.Int64
 
 // OffHeapBytes returns the anonymous memory allocated by this package, which the garbage collector
 // does not see.
-func Beside() int64 { return offHeap.Load() }
+func OffHeapBytes() int64 { return offHeap.Load() }

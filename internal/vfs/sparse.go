@@ -75,14 +75,14 @@ func (r *Reserved) Expect(off, n int64) {
 
 // Populate prefaults and accounts for n bytes at the page-aligned offset off, before their first
 // write.
-func (r *Reserved) Take(off, n int64) {
+func (r *Reserved) Populate(off, n int64) {
 	populate(r.Bytes[off : off+n])
 	r.populated.Add(n)
 	offHeap.Add(n)
 }
 
 // Populated returns the total bytes passed to Populate.
-func (r *Reserved) Taken() int64 { return r.populated.Load() }
+func (r *Reserved) Populated() int64 { return r.populated.Load() }
 
 // Free releases the memory. It must not be used afterward.
 func (r *Reserved) Free() error {

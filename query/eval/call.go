@@ -19,7 +19,7 @@ type call struct {
 	vecs []*column.Vector
 	out  column.Vector
 	sel  column.Bitmap
-	held resource.Share // memory charged for a large out
+	held resource.Reservation // memory charged for a large out
 }
 
 func compileCall(e *plan.Call, h scope) (node, error) {

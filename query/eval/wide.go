@@ -13,7 +13,7 @@ import (
 type wide struct {
 	rows int // slice size; 0 disables slicing
 	out  column.Vector
-	held resource.Share
+	held resource.Reservation
 }
 
 // parts evaluates a batch in slices and concatenates the results. The slice size shrinks on

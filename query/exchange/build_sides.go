@@ -11,7 +11,7 @@ import (
 
 // ReceiveBuildSides receives the build sides of f's leaf from other servers and stores their hash
 // tables in joins. It first emits an empty batch, which signals the broker to start the senders.
-func (h *Hub) OpenSides(ctx *fn.Context, f *plan.Fragment, joins []plan.LeafJoin, spill *resource.Spill, emit func(*column.Batch) error) error {
+func (h *Hub) ReceiveBuildSides(ctx *fn.Context, f *plan.Fragment, joins []plan.LeafJoin, spill *resource.Spill, emit func(*column.Batch) error) error {
 	cfg := Config{Memory: ctx.Memory, Spill: spill}
 	for _, s := range f.Inputs.Sides {
 		cfg.Senders = append(cfg.Senders, s.Senders)
@@ -29,12 +29,12 @@ func (h *Hub) OpenSides(ctx *fn.Context, f *plan.Fragment, joins []plan.LeafJoin
 		if err != nil {
 			return err
 		}
-		need := join.Need(rows.N)
-		if err := ctx.Memory.Take(need); err != nil {
+		need := join.MaxBuildBytes(rows.N)
+		if err := ctx.Memory.Reserve(need); err != nil {
 			return err
 		}
 		t := join.Build(rows, joins[s.Join].BuildKeys)
-		ctx.Memory.Give(need - t.Bytes())
+		ctx.Memory.Release(need - t.Bytes())
 		joins[s.Join].Table = t
 	}
 	return nil
@@ -56,15 +56,15 @@ func readBuildSide(ctx *fn.Context, p *Port, s *plan.Input) (*column.Batch, erro
 			return nil, err
 		}
 		n := (&Rows{Batch: b}).bytes()
-		if err := ctx.Memory.Take(n); err != nil {
+		if err := ctx.Memory.Reserve(n); err != nil {
 			return nil, err
 		}
 		parts, bytes = append(parts, b), bytes+n
 	}
-	if err := ctx.Memory.Take(bytes); err != nil { // concatenation briefly holds a second copy
+	if err := ctx.Memory.Reserve(bytes); err != nil { // concatenation briefly holds a second copy
 		return nil, err
 	}
-	defer ctx.Memory.Give(bytes)
+	defer ctx.Memory.Release(bytes)
 	return reduce.Concat(parts), nil
 }
 

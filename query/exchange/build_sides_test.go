@@ -23,7 +23,7 @@ func TestBuildSideBroadcast(t *testing.T) {
 	for i, id := range ids {
 		go func() {
 			f := &plan.Fragment{Inputs: &plan.Inputs{ID: id, Sides: []plan.Input{{Senders: 2, Types: types}}}}
-			done <- h.OpenSides(ctx, f, joins[i], nil, func(b *column.Batch) error {
+			done <- h.ReceiveBuildSides(ctx, f, joins[i], nil, func(b *column.Batch) error {
 				if b.N > 0 || len(b.Cols) > 0 {
 					t.Error("it is ready with rows")
 				}
@@ -38,13 +38,13 @@ func TestBuildSideBroadcast(t *testing.T) {
 		send := &plan.Send{Filters: []*plan.RangeFilter{nil, {In: []plan.Interval{{Min: -5, Max: 2}, {Min: 900, Max: 1100}}}}}
 		var to []Outlet
 		for _, id := range ids {
-			o, err := h.Way(ctx, id, 0, "sender")
+			o, err := h.DialLocal(ctx, id, 0, "sender")
 			if err != nil {
 				t.Fatal(err)
 			}
 			to = append(to, o)
 		}
-		d, err := NewDivider(ctx, send, to)
+		d, err := NewPartitioner(ctx, send, to)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -80,8 +80,8 @@ func TestInterruptedBuildSideFails(t *testing.T) {
 	ctx := &fn.Context{Context: t.Context(), Memory: resource.NewAccount(0)}
 	f := &plan.Fragment{Inputs: &plan.Inputs{ID: "x", Sides: []plan.Input{{Senders: 1, Types: []schema.Type{schema.Int64}}}}}
 	broken := errors.New("gone")
-	err := h.OpenSides(ctx, f, []plan.LeafJoin{{BuildKeys: []int{0}}}, nil, func(*column.Batch) error {
-		to, err := h.Way(ctx, "x", 0, "sender")
+	err := h.ReceiveBuildSides(ctx, f, []plan.LeafJoin{{BuildKeys: []int{0}}}, nil, func(*column.Batch) error {
+		to, err := h.DialLocal(ctx, "x", 0, "sender")
 		if err == nil {
 			err = to.Put(numbers(0, 10))
 		}

@@ -96,7 +96,7 @@ func TestPortSpillsBeforeFirstRead(t *testing.T) {
 	if spill.Used() != 0 || memory.Used() != 0 || h.Running() != 0 {
 		t.Errorf("left: %d bytes in files, %d in memory, %d stages", spill.Used(), memory.Used(), h.Running())
 	}
-	if _, err := h.Inlet(t.Context(), "s", 0, "x"); !errors.Is(err, ErrEnough) {
+	if _, err := h.Inlet(t.Context(), "s", 0, "x"); !errors.Is(err, ErrReceiverDone) {
 		t.Errorf("a stage that is over: %v", err)
 	}
 }
@@ -160,7 +160,7 @@ func TestPortOutOfMemory(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := in.Put(Rows{Batch: numbers(0, 1000)}); !errors.Is(err, ErrEnough) {
+	if err := in.Put(Rows{Batch: numbers(0, 1000)}); !errors.Is(err, ErrReceiverDone) {
 		t.Errorf("the sender got %v", err)
 	}
 	in.End(nil)
@@ -179,7 +179,7 @@ type outbox struct {
 
 func (o *outbox) Put(b *column.Batch) error {
 	if o.n += b.N; o.most > 0 && o.n > o.most {
-		return ErrEnough
+		return ErrReceiverDone
 	}
 	for i := range b.N {
 		o.rows[string(b.Cols[1].Bytes(i))]++
@@ -195,7 +195,7 @@ func (o *outbox) End(err error) error {
 func TestPartitionerByRange(t *testing.T) {
 	a, b := &counter{}, &counter{}
 	send := &plan.Send{Keys: []plan.Expr{&plan.ColRef{Typ: schema.Int64}}, Split: &plan.Split{Bounds: []int64{100, 250}, Owners: []int{0, 1, 0}}}
-	d, err := NewDivider(&fn.Context{Context: t.Context()}, send, []Outlet{a, b})
+	d, err := NewPartitioner(&fn.Context{Context: t.Context()}, send, []Outlet{a, b})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -241,7 +241,7 @@ func TestPartitionerByHash(t *testing.T) {
 			o := &outbox{rows: map[string]int{}, most: m}
 			outs, to = append(outs, o), append(to, o)
 		}
-		d, err := NewDivider(&fn.Context{Context: t.Context()}, &plan.Send{Keys: []plan.Expr{key}}, to)
+		d, err := NewPartitioner(&fn.Context{Context: t.Context()}, &plan.Send{Keys: []plan.Expr{key}}, to)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -304,7 +304,7 @@ func (s *sizes) End(error) error { return nil }
 // The byte threshold triggers a flush before the row threshold does.
 func TestPartitionerFlushesWideRows(t *testing.T) {
 	to := []*sizes{{}, {}}
-	d, err := NewDivider(&fn.Context{Context: t.Context()}, &plan.Send{Keys: []plan.Expr{&plan.ColRef{Typ: schema.Int64}}}, []Outlet{to[0], to[1]})
+	d, err := NewPartitioner(&fn.Context{Context: t.Context()}, &plan.Send{Keys: []plan.Expr{&plan.ColRef{Typ: schema.Int64}}}, []Outlet{to[0], to[1]})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,7 +15,7 @@ import (
 )
 
 // ErrReceiverDone is returned to a sender whose receiver has finished or needs no more rows.
-var ErrEnough = errors.New("the receiver needs no more rows")
+var ErrReceiverDone = errors.New("the receiver needs no more rows")
 
 // Hub is the registry of the stages running in a process. It is safe for concurrent use, and the
 // zero value is ready to use.
@@ -100,7 +100,7 @@ func (h *Hub) Inlet(ctx context.Context, stage string, port int, from string) (*
 	s := h.stages[stage]
 	h.mu.Unlock()
 	if s == nil {
-		return nil, ErrEnough
+		return nil, ErrReceiverDone
 	}
 	if port < 0 || port >= len(s.Ports) {
 		return nil, sqlerr.New(sqlerr.InternalError, "port %d is out of range for a stage with %d ports", port, len(s.Ports))

@@ -30,7 +30,7 @@ const (
 
 // Partitioner distributes rows to receivers by hash, by range or by broadcast. It is not safe for
 // concurrent use.
-type Divider struct {
+type Partitioner struct {
 	ctx   *fn.Context
 	keys  []*eval.Program
 	split *plan.Split
@@ -49,12 +49,12 @@ type receiver struct {
 }
 
 // NewPartitioner returns a Partitioner over the outlets in to, which correspond to send.To.
-func NewDivider(ctx *fn.Context, send *plan.Send, to []Outlet) (*Divider, error) {
+func NewPartitioner(ctx *fn.Context, send *plan.Send, to []Outlet) (*Partitioner, error) {
 	keys, err := eval.CompileAll(send.Keys, nil)
 	if err != nil {
 		return nil, err
 	}
-	d := &Divider{ctx: ctx, keys: keys, split: send.Split, near: send.Filters, left: len(to)}
+	d := &Partitioner{ctx: ctx, keys: keys, split: send.Split, near: send.Filters, left: len(to)}
 	for _, o := range to {
 		d.to = append(d.to, receiver{out: o})
 	}
@@ -63,7 +63,7 @@ func NewDivider(ctx *fn.Context, send *plan.Send, to []Outlet) (*Divider, error)
 
 // Add sends the rows of b, which must not be modified afterwards. It returns ErrReceiverDone once
 // all receivers are done.
-func (d *Divider) Add(b *column.Batch) error {
+func (d *Partitioner) Add(b *column.Batch) error {
 	if b.N == 0 {
 		return nil
 	}
@@ -92,21 +92,21 @@ func (d *Divider) Add(b *column.Batch) error {
 }
 
 // broadcast assigns every row to each receiver, subject to the receiver's range filter.
-func (d *Divider) broadcast(b *column.Batch) error {
+func (d *Partitioner) broadcast(b *column.Batch) error {
 	for i, n := range d.near {
 		r := &d.to[i]
 		for row := range b.N {
 			r.pos = append(r.pos, uint32(row))
 		}
 		if n != nil {
-			r.pos = Near(b.Cols[n.Col], r.pos, n.In)
+			r.pos = FilterRanges(b.Cols[n.Col], r.pos, n.In)
 		}
 	}
 	return nil
 }
 
 // byHash hash-partitions the rows.
-func (d *Divider) byHash(b *column.Batch) error {
+func (d *Partitioner) byHash(b *column.Batch) error {
 	if err := d.hash(b); err != nil {
 		return err
 	}
@@ -120,7 +120,7 @@ func (d *Divider) byHash(b *column.Batch) error {
 }
 
 // bySplit range-partitions the rows. NULLs go to the first range.
-func (d *Divider) bySplit(b *column.Batch) error {
+func (d *Partitioner) bySplit(b *column.Batch) error {
 	v, err := d.keys[d.split.Key].Eval(d.ctx, b, nil)
 	if err != nil {
 		return err
@@ -143,7 +143,7 @@ func (d *Divider) bySplit(b *column.Batch) error {
 	return nil
 }
 
-func (d *Divider) hash(b *column.Batch) error {
+func (d *Partitioner) hash(b *column.Batch) error {
 	if cap(d.hashes) < b.N {
 		d.hashes = make([]uint64, b.N)
 	}
@@ -154,13 +154,13 @@ func (d *Divider) hash(b *column.Batch) error {
 		if err != nil {
 			return err
 		}
-		kernel.SpreadRows(d.hashes, v)
+		kernel.StableHashRows(d.hashes, v)
 	}
 	return nil
 }
 
 // add sends or buffers the rows of b assigned to r.
-func (d *Divider) add(r *receiver, b *column.Batch) error {
+func (d *Partitioner) add(r *receiver, b *column.Batch) error {
 	if len(r.pos) == 0 || r.done {
 		return nil
 	}
@@ -192,7 +192,7 @@ func (d *Divider) add(r *receiver, b *column.Batch) error {
 	return d.flush(r)
 }
 
-func (d *Divider) flush(r *receiver) error {
+func (d *Partitioner) flush(r *receiver) error {
 	b := r.waiting
 	if r.waiting = nil; b == nil || r.done {
 		return nil
@@ -200,9 +200,9 @@ func (d *Divider) flush(r *receiver) error {
 	return d.put(r, b)
 }
 
-func (d *Divider) put(r *receiver, b *column.Batch) error {
+func (d *Partitioner) put(r *receiver, b *column.Batch) error {
 	err := r.out.Put(b)
-	if !errors.Is(err, ErrEnough) {
+	if !errors.Is(err, ErrReceiverDone) {
 		return err
 	}
 	if !r.done {
@@ -210,26 +210,26 @@ func (d *Divider) put(r *receiver, b *column.Batch) error {
 		d.left--
 	}
 	if d.left == 0 {
-		return ErrEnough
+		return ErrReceiverDone
 	}
 	return nil
 }
 
 // End flushes the buffers, unless the sender failed with err, and ends all outlets. It returns err
 // or else the first new error. ErrReceiverDone counts as success.
-func (d *Divider) End(err error) error {
-	if errors.Is(err, ErrEnough) {
+func (d *Partitioner) End(err error) error {
+	if errors.Is(err, ErrReceiverDone) {
 		err = nil
 	}
 	for i := range d.to {
 		if err == nil {
-			if err = d.flush(&d.to[i]); errors.Is(err, ErrEnough) {
+			if err = d.flush(&d.to[i]); errors.Is(err, ErrReceiverDone) {
 				err = nil
 			}
 		}
 	}
 	for i := range d.to {
-		if e := d.to[i].out.End(err); err == nil && !errors.Is(e, ErrEnough) {
+		if e := d.to[i].out.End(err); err == nil && !errors.Is(e, ErrReceiverDone) {
 			err = e
 		}
 	}

@@ -78,23 +78,23 @@ func (p *Port) put(ctx context.Context, r Rows) error {
 	n := r.bytes()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for !p.closed && ctx.Err() == nil && p.ctx.Err() == nil && p.reading && p.bytes > 0 && (p.bytes+n > maxQueuedBytes || p.memory.Pressed(n)) {
+	for !p.closed && ctx.Err() == nil && p.ctx.Err() == nil && p.reading && p.bytes > 0 && (p.bytes+n > maxQueuedBytes || p.memory.UnderPressure(n)) {
 		p.changed.Wait()
 	}
 	switch {
 	case p.closed || p.ctx.Err() != nil:
-		return ErrEnough
+		return ErrReceiverDone
 	case ctx.Err() != nil:
 		return ctx.Err()
 	}
 	var err error
-	if !p.reading && p.spill != nil && p.memory.Pressed(n) {
+	if !p.reading && p.spill != nil && p.memory.UnderPressure(n) {
 		err = p.write(&r)
-	} else if err = p.memory.Take(n); err == nil {
+	} else if err = p.memory.Reserve(n); err == nil {
 		p.waiting, p.bytes = append(p.waiting, r), p.bytes+n
 	}
 	if err != nil { // reported to the reader, not the sender
-		p.err, err = err, ErrEnough
+		p.err, err = err, ErrReceiverDone
 	}
 	p.changed.Broadcast()
 	return err
@@ -156,7 +156,7 @@ func (p *Port) next() (*Rows, error) {
 			n := r.bytes()
 			p.waiting[0] = Rows{}
 			p.waiting, p.bytes = p.waiting[1:], p.bytes-n
-			p.memory.Give(n)
+			p.memory.Release(n)
 			p.changed.Broadcast()
 			return &r, nil
 		case p.file != nil && p.at < p.file.Size():
@@ -189,7 +189,7 @@ func (p *Port) Close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.closed = true
-	p.memory.Give(p.bytes)
+	p.memory.Release(p.bytes)
 	p.waiting, p.bytes = nil, 0
 	p.file.Close()
 	p.file = nil

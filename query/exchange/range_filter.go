@@ -12,7 +12,7 @@ import (
 
 // FilterRanges filters rows in place, keeping those whose integer value in v falls in one of the
 // sorted, disjoint intervals.
-func Near(v *column.Vector, rows []uint32, in []plan.Interval) []uint32 {
+func FilterRanges(v *column.Vector, rows []uint32, in []plan.Interval) []uint32 {
 	if len(in) == 0 {
 		return rows[:0]
 	}

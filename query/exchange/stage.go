@@ -14,18 +14,18 @@ import (
 )
 
 // Dialer opens an Outlet to a port of a receiver.
-type Ways func(to plan.Receiver, port int) (Outlet, error)
+type Dialer func(to plan.Receiver, port int) (Outlet, error)
 
 // Sink sends a fragment's output to the broker or partitions it among servers.
 type Sink struct {
 	emit    func(*column.Batch) error
-	divider *Divider // if not nil, used instead of emit
+	divider *Partitioner // if not nil, used instead of emit
 	rows    int64
 }
 
 // NewSink returns a fragment's sink. If send is nil, batches go to emit, which takes ownership. The
 // caller must call End.
-func NewSink(ctx *fn.Context, send *plan.Send, ways Ways, emit func(*column.Batch) error) (*Sink, error) {
+func NewSink(ctx *fn.Context, send *plan.Send, ways Dialer, emit func(*column.Batch) error) (*Sink, error) {
 	if send == nil {
 		return &Sink{emit: emit}, nil
 	}
@@ -43,7 +43,7 @@ func NewSink(ctx *fn.Context, send *plan.Send, ways Ways, emit func(*column.Batc
 		}
 		to = append(to, o)
 	}
-	d, err := NewDivider(ctx, send, to)
+	d, err := NewPartitioner(ctx, send, to)
 	if err != nil {
 		return fail(err)
 	}
@@ -73,7 +73,7 @@ func (k *Sink) Rows() int64 { return k.rows }
 
 // Run executes f's stage over rows received from other servers. It first emits an empty batch,
 // which signals the broker to start the senders.
-func (h *Hub) Run(ctx *fn.Context, f *plan.Fragment, spill *resource.Spill, ways Ways, emit func(*column.Batch) error) (st stats.Leaf, err error) {
+func (h *Hub) Run(ctx *fn.Context, f *plan.Fragment, spill *resource.Spill, ways Dialer, emit func(*column.Batch) error) (st stats.Leaf, err error) {
 	in, err := h.Open(ctx, f.Stage.ID, Config{Senders: f.Stage.Senders, Memory: ctx.Memory, Spill: spill})
 	if err != nil {
 		return st, err
@@ -104,7 +104,7 @@ func (h *Hub) Run(ctx *fn.Context, f *plan.Fragment, spill *resource.Spill, ways
 
 // send forwards the stage's output. It connects to receivers only after the first Next returns,
 // when all stages are open.
-func send(ctx *fn.Context, f *plan.Fragment, rows rel.Rows, ways Ways, emit func(*column.Batch) error) error {
+func send(ctx *fn.Context, f *plan.Fragment, rows rel.Rows, ways Dialer, emit func(*column.Batch) error) error {
 	first, err := rows.Next()
 	if err != nil {
 		return err
@@ -152,9 +152,9 @@ func (t *tracer) operators(root plan.Node) (out []stats.Operator) {
 }
 
 // DialLocal returns an Outlet to a stage in this process. from names the sender in errors.
-func (h *Hub) Way(ctx *fn.Context, stage string, port int, from string) (Outlet, error) {
+func (h *Hub) DialLocal(ctx *fn.Context, stage string, port int, from string) (Outlet, error) {
 	in, err := h.Inlet(ctx, stage, port, from)
-	if errors.Is(err, ErrEnough) {
+	if errors.Is(err, ErrReceiverDone) {
 		return closedOutlet{}, nil
 	}
 	return localOutlet{in}, err
@@ -163,7 +163,7 @@ func (h *Hub) Way(ctx *fn.Context, stage string, port int, from string) (Outlet,
 // closedOutlet stands in for a receiver that has finished.
 type closedOutlet struct{}
 
-func (closedOutlet) Put(*column.Batch) error { return ErrEnough }
+func (closedOutlet) Put(*column.Batch) error { return ErrReceiverDone }
 func (closedOutlet) End(error) error         { return nil }
 
 type localOutlet struct{ in *Inlet }

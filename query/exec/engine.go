@@ -31,7 +31,7 @@ type Config struct {
 	// Zero means the number of cores minus one; negative means none.
 	Workers int
 	// Turns is the CPU scheduler for long-running leaves. If nil, the engine creates its own.
-	Turns *resource.Turns
+	Turns *resource.CPUScheduler
 	// CacheBytes is the shared budget for cached results, global dictionaries and predicate
 	// matches. Zero means cache.DefaultBytes; negative disables caching.
 	CacheBytes int64
@@ -61,7 +61,7 @@ type Options struct {
 // goroutines. An idle Engine has no goroutines and need not be closed.
 type Engine struct {
 	helpers *pool.Helpers
-	turns   *resource.Turns
+	turns   *resource.CPUScheduler
 	// forceTrees uses star-trees even if a scan is cheaper. For tests.
 	forceTrees bool
 	// forceMerges always encodes strings by merging dictionaries and uses an array for single-key
@@ -84,10 +84,10 @@ func New(cfg Config) *Engine {
 	if n == 0 {
 		n = resource.Cores() - 1
 	}
-	e := &Engine{helpers: pool.NewHelpers(n), turns: cfg.Turns, cache: cache.New(cfg.CacheBytes), seed: maphash.MakeSeed(), partitionThreshold: group.DivideAt}
+	e := &Engine{helpers: pool.NewHelpers(n), turns: cfg.Turns, cache: cache.New(cfg.CacheBytes), seed: maphash.MakeSeed(), partitionThreshold: group.PartitionThreshold}
 	e.flights.init()
 	if e.turns == nil {
-		e.turns = resource.NewTurns(resource.Cores())
+		e.turns = resource.NewCPUScheduler(resource.Cores())
 	}
 	e.domains = domain.New(e.cache)
 	if cfg.CacheBytes < 0 {

@@ -9,11 +9,11 @@ import (
 // remaining morsels.
 func (q *query) fixGroups(op *group.Operator, morsels []morsel, workers int) ([]morsel, error) {
 	first, err := q.worker(0)
-	if err != nil || !op.AnyGroups() {
+	if err != nil || !op.HasGroupLimit() {
 		return morsels, err
 	}
 	base := first.sink.(*group.Sink)
-	for ; len(morsels) > 0 && !base.Enough(); morsels = morsels[1:] {
+	for ; len(morsels) > 0 && !base.Frozen(); morsels = morsels[1:] {
 		if err := first.do(&morsels[0]); err != nil {
 			return nil, err
 		}

@@ -36,7 +36,7 @@ type query struct {
 	workers []*worker // created lazily; may contain nil
 	stats   stats.Leaf
 	cost    leafCost
-	effort  resource.Effort
+	effort  resource.CPUUsage
 }
 
 // operator consumes the rows that pass a leaf's filter.
@@ -54,7 +54,7 @@ type operator interface {
 
 func newQuery(e *Engine, ctx *fn.Context, leaf *plan.Leaf, opt Options) *query {
 	q := &query{Task: scan.NewTask(ctx, leaf, e.helpers, &e.buffers, opt.MemoryLimit), e: e, opt: opt}
-	q.effort.Turns = e.turns
+	q.effort.Scheduler = e.turns
 	if ctx != nil && ctx.Context != nil {
 		q.effort.Done = ctx.Done()
 	}
@@ -68,7 +68,7 @@ func (e *Engine) runLeaf(ctx *fn.Context, leaf *plan.Leaf, segs []segment.Segmen
 	err := pool.Guard(func() error { return q.run(segs, parts, emit) })
 	q.stats.PeakBytes += q.Mem.Peak()
 	if q.remote != nil { // more waves may follow
-		q.Mem.GiveBack()
+		q.Mem.ReleaseAll()
 	}
 	return q.stats, q.cost, err
 }
@@ -77,7 +77,7 @@ func (q *query) run(segs []segment.Segment, parts []*cacheEntry, emit func(*colu
 	if err := q.check(); err != nil {
 		return err
 	}
-	q.OpenSides()
+	q.OpenBuildSides()
 	q.vectors = plan.VectorsOf(q.Leaf, q.Ctx.Dialect, q.opt.Settings)
 	q.joins = probe.New(q.Task)
 	q.op = q.newOperator(emit)
@@ -185,7 +185,7 @@ func (q *query) planSegments(segs []segment.Segment) error {
 		if err := pool.Canceled(q.Ctx); err != nil {
 			return err
 		}
-		if segs[i].NumDocs() == 0 || q.joins.Nothing() || !filter.CanMatch(q.Task, segs[i].Metadata()) {
+		if segs[i].NumDocs() == 0 || q.joins.Empty() || !filter.CanMatch(q.Task, segs[i].Metadata()) {
 			return nil
 		}
 		match, err := filter.BloomsMatch(q.Task, segs[i])
@@ -332,7 +332,7 @@ func (q *query) worker(i int) (*worker, error) {
 		case *partitionTopSink:
 			s.rest.helper, s.rest.turn = i > 0, &w.turn
 		case *group.Sink:
-			s.Lend(i > 0, &w.turn)
+			s.SetWorker(i > 0, &w.turn)
 		}
 		q.workers[i] = w
 	}
@@ -390,7 +390,7 @@ func (q *query) collectSegments() {
 			continue
 		}
 		q.cost.reading += time.Duration(sp.nanos.Load())
-		if sp.matched.Load() > 0 || sp.Answered && sp.Docs > 0 {
+		if sp.matched.Load() > 0 || sp.FromMetadata && sp.Docs > 0 {
 			s.SegmentsMatched++
 			if sp.Meta.Consuming {
 				s.ConsumingMatched++

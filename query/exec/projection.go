@@ -164,9 +164,9 @@ func (s *rowSink) flush() error {
 		return s.op.send(b)
 	}
 	// Yield the CPU slot and pool token, so that a slow client stalls only its own query.
-	return s.turn.Aside(func() error {
+	return s.turn.RunBlocking(func() error {
 		if s.helper {
-			return s.q.Helpers.Aside(func() error { return s.op.send(b) })
+			return s.q.Helpers.WithoutToken(func() error { return s.op.send(b) })
 		}
 		return s.op.send(b)
 	})

@@ -26,7 +26,7 @@ type fetchGroup struct {
 	morsels []morsel
 	// Guarded by readAhead.mu.
 	users   int // unfinished morsels
-	fetched segment.Fetching
+	fetched segment.Prefetch
 }
 
 // add adds document ranges of a column to the group.
@@ -70,7 +70,7 @@ type readAhead struct {
 
 // begin returns the fetch of group i, starting it if needed. It also prefetches later groups within
 // the budget, except those for which useless returns true.
-func (a *readAhead) begin(i int, useless func(*fetchGroup) bool) segment.Fetching {
+func (a *readAhead) begin(i int, useless func(*fetchGroup) bool) segment.Prefetch {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	s := a.groups[i]
@@ -91,7 +91,7 @@ func (a *readAhead) hasBudget(r segment.Remote) bool {
 	if a.held >= a.window || a.slowStart && a.held >= a.read {
 		return false
 	}
-	limit, held := r.Room()
+	limit, held := r.CacheUsage()
 	return held < limit/4*3
 }
 
@@ -200,7 +200,7 @@ func (sp *segPlan) addReads(s *fetchGroup, blocks []scan.Block) (bytes int64) {
 		slices.Sort(cols)
 		for _, i := range slices.Compact(cols) {
 			c := sp.Cols[i]
-			if s.add(c, docs); c.Meta != nil && !c.IsSide() {
+			if s.add(c, docs); c.Meta != nil && !c.IsBuildSide() {
 				bytes += int64(c.Meta.Bytes) * int64(b.N) / int64(sp.Docs)
 			}
 		}
@@ -233,11 +233,11 @@ func (w *worker) skips(m *morsel) bool {
 }
 
 // await waits for a fetch, yielding the CPU slot meanwhile.
-func (w *worker) await(f segment.Fetching) error {
+func (w *worker) await(f segment.Prefetch) error {
 	if f.Ready() {
 		return f.Wait()
 	}
-	return w.turn.Aside(f.Wait)
+	return w.turn.RunBlocking(f.Wait)
 }
 
 // fetchLate fetches all lazy columns for the current chunk. They stay pinned until the next call.

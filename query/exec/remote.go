@@ -58,7 +58,7 @@ func (q *query) expect(segs []segment.Segment) *remoteLeaf {
 
 func (q *query) newRemoteLeaf(r segment.Remote) *remoteLeaf {
 	far := &remoteLeaf{costs: map[segment.Segment]int64{}, charged: map[*scan.Segment]int64{}}
-	limit, _ := r.Room()
+	limit, _ := r.CacheUsage()
 	if q.Mem.Limit > 0 {
 		limit = min(limit, q.Mem.Limit)
 	}
@@ -193,7 +193,7 @@ func (q *query) planRemote(segs []segment.Segment, plans []*segPlan, planOne fun
 		}
 		r := segment.RemoteOf(segs[i])
 		held := r.Held()
-		if err := q.Mem.Take(held); err != nil {
+		if err := q.Mem.Reserve(held); err != nil {
 			return err
 		}
 		if sp.tree == nil {
@@ -236,7 +236,7 @@ func (q *query) uncharge() {
 	}
 	for sp, bytes := range q.remote.charged {
 		if !held[sp] {
-			_ = q.Mem.Take(-bytes) // releasing never fails
+			_ = q.Mem.Reserve(-bytes) // releasing never fails
 			delete(q.remote.charged, sp)
 		}
 	}

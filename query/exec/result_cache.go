@@ -110,7 +110,7 @@ func newResultCache(shared *cache.Cache, minTime time.Duration, seed maphash.See
 }
 
 // maxEntry bounds the bytes of an entry.
-func (c *resultCache) maxEntry() int64 { return c.cache.Room() / resultShare }
+func (c *resultCache) maxEntry() int64 { return c.cache.Capacity() / resultShare }
 
 func (s *segmentSet) add(seed maphash.Seed, id *segment.Identity) {
 	s.ids = append(s.ids, id)
@@ -148,7 +148,7 @@ func (c *resultCache) lookup(r *cachedRun) *cacheEntry {
 	defer c.mu.Unlock()
 	l := c.leaves[string(r.key)]
 	if l == nil {
-		c.cache.Miss(cache.Answers)
+		c.cache.Miss(cache.Results)
 		return nil
 	}
 	for _, e := range l.entries {
@@ -157,7 +157,7 @@ func (c *resultCache) lookup(r *cachedRun) *cacheEntry {
 			return e
 		}
 	}
-	c.cache.Miss(cache.Answers)
+	c.cache.Miss(cache.Results)
 	return nil
 }
 
@@ -167,7 +167,7 @@ func (c *resultCache) cover(r *cachedRun) coverage {
 	defer c.mu.Unlock()
 	l := c.leaves[string(r.key)]
 	if l == nil || !r.leaf.Aggregate {
-		c.cache.Miss(cache.Parts)
+		c.cache.Miss(cache.PartialResults)
 		return coverage{rest: r.sealed, known: l != nil}
 	}
 	out := coverage{known: true}
@@ -186,7 +186,7 @@ func (c *resultCache) cover(r *cachedRun) coverage {
 		}
 	}
 	if len(out.parts) == 0 {
-		c.cache.Miss(cache.Parts)
+		c.cache.Miss(cache.PartialResults)
 	}
 	for i, s := range r.sealed {
 		if open[r.segs.ids[i]] {
@@ -221,9 +221,9 @@ func (c *resultCache) put(key []byte, e *cacheEntry) bool {
 
 // add indexes e and removes the entries that it supersedes.
 func (c *resultCache) add(key []byte, e *cacheEntry) {
-	kind := cache.Answers
+	kind := cache.Results
 	if e.part != nil {
-		kind = cache.Parts
+		kind = cache.PartialResults
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

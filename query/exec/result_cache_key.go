@@ -104,15 +104,15 @@ func cacheable(l *plan.Leaf, want *plan.GroupPushdown) bool {
 	if l.Table == nil || len(l.Joins) > 0 || !l.Aggregate && (len(l.OrderBy) == 0 || l.Limit < 0 || l.Limit > maxTopN) {
 		return false
 	}
-	ok := scan.Steady(l.Filter)
+	ok := scan.Cacheable(l.Filter)
 	for _, e := range l.Output {
-		ok = ok && scan.Steady(e)
+		ok = ok && scan.Cacheable(e)
 	}
 	for _, e := range l.GroupBy {
-		ok = ok && scan.Steady(e)
+		ok = ok && scan.Cacheable(e)
 	}
 	for i := range l.OrderBy {
-		ok = ok && scan.Steady(l.OrderBy[i].Expr)
+		ok = ok && scan.Cacheable(l.OrderBy[i].Expr)
 	}
 	for i := range l.Aggs {
 		ok = ok && cacheableCall(&l.Aggs[i])
@@ -121,18 +121,18 @@ func cacheable(l *plan.Leaf, want *plan.GroupPushdown) bool {
 		return ok
 	}
 	for i := range want.OrderBy {
-		ok = ok && scan.Steady(want.OrderBy[i].Expr)
+		ok = ok && scan.Cacheable(want.OrderBy[i].Expr)
 	}
-	return ok && scan.Steady(want.Having)
+	return ok && scan.Cacheable(want.Having)
 }
 
 func cacheableCall(c *plan.AggCall) bool {
-	ok := scan.Steady(c.Filter)
+	ok := scan.Cacheable(c.Filter)
 	for _, e := range c.Args {
-		ok = ok && scan.Steady(e)
+		ok = ok && scan.Cacheable(e)
 	}
 	for i := range c.OrderBy {
-		ok = ok && scan.Steady(c.OrderBy[i].Expr)
+		ok = ok && scan.Cacheable(c.OrderBy[i].Expr)
 	}
 	return ok
 }

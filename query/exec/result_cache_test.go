@@ -22,7 +22,7 @@ import (
 // results sums the cache statistics of full and partial results.
 func results(e *Engine) cache.Stats {
 	st := e.CacheStats()
-	a, p := st[cache.Answers], st[cache.Parts]
+	a, p := st[cache.Results], st[cache.PartialResults]
 	return cache.Stats{Entries: a.Entries + p.Entries, Bytes: a.Bytes + p.Bytes, Evictions: a.Evictions + p.Evictions}
 }
 
@@ -99,7 +99,7 @@ func TestResultCacheMetamorphic(t *testing.T) {
 				compareNear(t, what, merged(t, cached, leaf, step), want)
 			}
 		}
-		if st := cached.CacheStats(); st[cache.Answers].Hits == 0 || st[cache.Parts].Hits == 0 || st[cache.Parts].Misses == 0 {
+		if st := cached.CacheStats(); st[cache.Results].Hits == 0 || st[cache.PartialResults].Hits == 0 || st[cache.PartialResults].Misses == 0 {
 			t.Errorf("seed %d: %+v", seed, st)
 		}
 	}
@@ -292,7 +292,7 @@ func TestResultCacheBackoff(t *testing.T) {
 	}
 	c.rejectPartial(9, e)
 	f("refused", backoffRuns)
-	if st := c.cache.Stats()[cache.Parts]; st.Entries != 0 || len(c.leaves) != 0 {
+	if st := c.cache.Stats()[cache.PartialResults]; st.Entries != 0 || len(c.leaves) != 0 {
 		t.Errorf("the part is still there: %+v", st)
 	}
 	for range backoffRuns {

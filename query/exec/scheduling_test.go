@@ -17,11 +17,11 @@ import (
 // unless canceled, and must release it while emitting.
 func TestLongLeavesYieldCPU(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		turns := resource.NewTurns(1)
-		turns.Light = 0
+		turns := resource.NewCPUScheduler(1)
+		turns.GracePeriod = 0
 		e := New(Config{Workers: 1, Turns: turns, NoResults: true})
 		segs := []segment.Segment{testseg.New("s", 4, testseg.Col{ID: 1, Name: "a", Vec: intColumn(1, 2, 3, 4)})}
-		other := resource.Worker{Effort: &resource.Effort{Turns: turns, Backlog: true}}
+		other := resource.Worker{Usage: &resource.CPUUsage{Scheduler: turns, Backlog: true}}
 		run := func(ctx context.Context, leaf *plan.Leaf, emit func(*column.Batch) error) (done *bool, result chan error) {
 			done, result = new(bool), make(chan error, 1)
 			leaf.Cols, leaf.Limit = twoCols[:1], -1

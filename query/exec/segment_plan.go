@@ -37,14 +37,14 @@ func newSegPlan(q *query, seg segment.Segment) (*segPlan, error) {
 		filter filter.Filter
 		view   scan.Segment
 	}
-	if err := alloc.view.OpenKnown(q.Task, seg); err != nil {
+	if err := alloc.view.OpenCached(q.Task, seg); err != nil {
 		return nil, err
 	}
 	sp := &alloc.plan
-	var joined []scan.Implied
+	var joined []scan.RuntimeFilter
 	if q.joins != nil {
 		var err error
-		if sp.joins, joined, err = q.joins.Open(&alloc.view, q.e.matches.Joined); err != nil {
+		if sp.joins, joined, err = q.joins.Open(&alloc.view, q.e.matches.JoinDocs); err != nil {
 			return nil, err
 		}
 	}
@@ -62,7 +62,7 @@ func newSegPlan(q *query, seg segment.Segment) (*segPlan, error) {
 
 // blocks returns the candidate blocks. If joined is set, sparse blocks may be coalesced.
 func (sp *segPlan) blocks(joined bool) []scan.Block {
-	if sp.None || sp.Answered {
+	if sp.None || sp.FromMetadata {
 		return nil
 	}
 	if out, ok := sp.ListedBlocks(joined); ok && sp.tree == nil {
@@ -80,7 +80,7 @@ func (sp *segPlan) blocks(joined bool) []scan.Block {
 
 // work estimates the scan time in nanoseconds, to choose the parallelism.
 func (sp *segPlan) work() float64 {
-	if sp.None || sp.Answered {
+	if sp.None || sp.FromMetadata {
 		return 0
 	}
 	w := sp.Rows() * 2 * float64(1+len(sp.Exprs))
@@ -102,7 +102,7 @@ func (sp *segPlan) finishTrace(method string) stats.Segment {
 	} else {
 		t.Filter = sp.Trace()
 	}
-	if sp.Answered {
+	if sp.FromMetadata {
 		t.Method = "metadata"
 	}
 	return t

@@ -56,7 +56,7 @@ func (q *query) spans(op *group.Operator, segs []*segPlan, workers int) ([]span,
 		}
 	}
 	if s.err == nil {
-		op.BySpans()
+		op.EnableStreaming()
 	}
 	return out, s.err
 }

@@ -284,7 +284,7 @@ func (s *topSink) offer(c *scan.Chunk, i int) {
 	if !s.full() {
 		row := topRow{key: slices.Clone(s.key), sp: s.r.Segment, doc: c.Doc(i)}
 		if s.op.q.joins != nil {
-			row.buildRows = c.AppendPartners(make([]uint32, 0, len(s.op.q.Leaf.Joins)), i)
+			row.buildRows = c.AppendBuildRows(make([]uint32, 0, len(s.op.q.Leaf.Joins)), i)
 		}
 		s.mem += int64(len(s.key)) + allocSlack + 4*int64(len(row.buildRows))
 		heap.Push(s, row)
@@ -295,7 +295,7 @@ func (s *topSink) offer(c *scan.Chunk, i int) {
 		return
 	}
 	s.mem += int64(len(s.key) - len(top.key))
-	*top = topRow{key: append(top.key[:0], s.key...), sp: s.r.Segment, doc: c.Doc(i), buildRows: c.AppendPartners(top.buildRows[:0], i)}
+	*top = topRow{key: append(top.key[:0], s.key...), sp: s.r.Segment, doc: c.Doc(i), buildRows: c.AppendBuildRows(top.buildRows[:0], i)}
 	heap.Fix(s, 0)
 }
 
@@ -341,7 +341,7 @@ func (op *topN) Finish(sinks []scan.Sink, emit func(*column.Batch) error) error 
 		total += len(s.(*topSink).rows)
 	}
 	q, need := op.q, int64(total)*topRowBytes
-	if err := q.Mem.Take(need); err != nil {
+	if err := q.Mem.Reserve(need); err != nil {
 		return err
 	}
 	all := make([]topRow, 0, total)

@@ -130,7 +130,7 @@ func (s *partitionTopSink) offer(p *partitionRows, c *scan.Chunk, i int) {
 	}
 	row := topRow{key: slices.Clone(s.key), sp: s.r.Segment, doc: c.Doc(i)}
 	if s.op.q.joins != nil {
-		row.buildRows = c.AppendPartners(make([]uint32, 0, len(s.op.q.Leaf.Joins)), i)
+		row.buildRows = c.AppendBuildRows(make([]uint32, 0, len(s.op.q.Leaf.Joins)), i)
 	}
 	p.rows = append(p.rows, row)
 	s.mem += row.bytes()

@@ -28,7 +28,7 @@ func (s *topSink) textKey(sp *scan.Segment) *scan.Column {
 		return nil
 	}
 	c := sp.Cols[x.Col]
-	if c.IsSide() || !c.IsDict() || c.Cast || !c.Ordered || c.Type.Kind() != schema.KindBytes {
+	if c.IsBuildSide() || !c.IsDict() || c.Cast || !c.Ordered || c.Type.Kind() != schema.KindBytes {
 		return nil
 	}
 	return c
@@ -85,7 +85,7 @@ func (b *stringBound) only(s *topSink, c *scan.Chunk) *scan.Chunk {
 	if len(s.pos) == c.N {
 		return c
 	}
-	if b.rows.Room() == 0 {
+	if b.rows.Available() == 0 {
 		b.rows.Init(s.op.q.Task, len(s.op.q.Leaf.Joins))
 	}
 	b.rows.N = 0

@@ -47,7 +47,7 @@ type worker struct {
 	joins   *probe.Run // nil without joins
 	joining scan.Chunk // current probe input
 	// late holds rows of a remote segment that were fetched for the last chunk.
-	late segment.Fetching
+	late segment.Prefetch
 	// joined counts join output rows since the last yield point.
 	joined int
 	// step is the number of rows per Consume call. It shrinks when computed strings are large.
@@ -58,7 +58,7 @@ type worker struct {
 }
 
 func newWorker(q *query) (*worker, error) {
-	w := &worker{q: q, mem: q.Mem.Share(), turn: resource.Worker{Effort: &q.effort}}
+	w := &worker{q: q, mem: q.Mem.Share(), turn: resource.Worker{Usage: &q.effort}}
 	w.reader = scan.NewReader(q.Task, q.Exprs)
 	w.reader.Mem = &w.mem
 	w.run = filter.NewRun(q.Task)
@@ -103,7 +103,7 @@ func (w *worker) read(m *morsel) error {
 		if w.sink.Done() {
 			return errStop
 		}
-		w.turn.Between()
+		w.turn.MaybeYield()
 		if err := pool.Canceled(w.q.Ctx); err != nil {
 			return err
 		}
@@ -254,7 +254,7 @@ func (w *worker) forward() error {
 			return err
 		}
 	}
-	if w.joins != nil && !w.sp.joins.Settled() {
+	if w.joins != nil && !w.sp.joins.Resolved() {
 		w.joining = w.chunk
 		return w.joins.Push(&w.joining)
 	}
@@ -267,7 +267,7 @@ func (w *worker) takeJoined(c *scan.Chunk) error {
 	w.chunk = *c
 	if w.joined += c.N; w.joined >= segment.BlockRows {
 		w.joined = 0
-		w.turn.Between()
+		w.turn.MaybeYield()
 		if err := pool.Canceled(w.q.Ctx); err != nil {
 			return err
 		}
@@ -317,7 +317,7 @@ func (w *worker) adapt(n int) error {
 	if width < pool.MinReserve {
 		return nil
 	}
-	w.turn.Between()
+	w.turn.MaybeYield()
 	if err := pool.Canceled(w.q.Ctx); err != nil {
 		return err
 	}

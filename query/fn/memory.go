@@ -39,10 +39,10 @@ func (ctx *Context) CheckMemory(n int64) error {
 	if err := ctx.Canceled(); err != nil {
 		return err
 	}
-	if err := ctx.Memory.Take(n); err != nil {
+	if err := ctx.Memory.Reserve(n); err != nil {
 		return err
 	}
-	ctx.Memory.Give(n)
+	ctx.Memory.Release(n)
 	return nil
 }
 
@@ -85,7 +85,7 @@ func (c *Call) Reserve(n int) error {
 	if err := c.Ctx.Canceled(); err != nil {
 		return err
 	}
-	if err := c.Ctx.Memory.Take(int64(n)); err != nil {
+	if err := c.Ctx.Memory.Reserve(int64(n)); err != nil {
 		return err
 	}
 	c.reserved += int64(n)
@@ -96,7 +96,7 @@ func (c *Call) Reserve(n int) error {
 // that creates its own Call must call Release.
 func (c *Call) Release() {
 	if c.reserved > 0 {
-		c.Ctx.Memory.Give(c.reserved)
+		c.Ctx.Memory.Release(c.reserved)
 		c.reserved = 0
 	}
 }

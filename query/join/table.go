@@ -64,7 +64,7 @@ func Bare(rows *column.Batch, keys []int) *Table { return &Table{rows: rows, key
 func (t *Table) IsBare() bool { return t.words == nil && t.wide == nil }
 
 // MaxBuildBytes bounds the memory that Build allocates, excluding the rows.
-func Need(rows int) int64 { return int64(rows)*44 + rankedBytes(rows) + 4<<10 }
+func MaxBuildBytes(rows int) int64 { return int64(rows)*44 + rankedBytes(rows) + 4<<10 }
 
 // rankedBytes is the extra memory allowed for a bitmapIndex, which is cache-friendly for sorted
 // probes.

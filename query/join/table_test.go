@@ -113,7 +113,7 @@ func checkTable(t *testing.T, name string, table *Table, want mapTable, probe []
 	if table.Distinct() != len(want) || table.Unique() != unique {
 		t.Errorf("%s: %d keys, unique %v; want %d, %v", name, table.Distinct(), table.Unique(), len(want), unique)
 	}
-	if got, most := table.Bytes(), Need(table.Rows().N); got > most {
+	if got, most := table.Bytes(), MaxBuildBytes(table.Rows().N); got > most {
 		t.Errorf("%s: %d bytes for %d rows, more than the %d announced", name, got, table.Rows().N, most)
 	}
 	first := make([]uint32, n)

@@ -9,7 +9,7 @@ import (
 
 // StableHashRows is like HashRows, but its hashes are identical across processes. They assign rows
 // to servers, so the function must never change.
-func SpreadRows(h []uint64, v *column.Vector) {
+func StableHashRows(h []uint64, v *column.Vector) {
 	if v.Const {
 		w := stableHashValue(v, 0)
 		for i := range h {

@@ -95,7 +95,7 @@ func (s *broadcastInput) build() (*jointable.Table, error) {
 		s.table = jointable.Bare(rows, s.keys)
 		return s.table, nil
 	}
-	if err := s.q.mem.check(jointable.Need(rows.N)); err != nil {
+	if err := s.q.mem.check(jointable.MaxBuildBytes(rows.N)); err != nil {
 		return nil, err
 	}
 	s.table = jointable.Build(rows, s.keys)

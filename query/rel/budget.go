@@ -13,7 +13,7 @@ import (
 // budget counts the bytes that the operators of a query hold.
 type budget struct {
 	used  int64
-	share resource.Share // amount charged to the statement's account
+	share resource.Reservation // amount charged to the statement's account
 }
 
 // reserve adds n bytes, which may be negative, and updates the statement's account.
@@ -27,15 +27,15 @@ func (b *budget) check(n int64) error {
 	if err := b.share.Set(b.used); err != nil {
 		return err
 	}
-	if err := b.share.Account.Take(n); err != nil {
+	if err := b.share.Account.Reserve(n); err != nil {
 		return err
 	}
-	b.share.Account.Give(n)
+	b.share.Account.Release(n)
 	return nil
 }
 
 // underPressure reports whether the operator should spill instead of reserving n more bytes.
-func (b *budget) underPressure(n int64) bool { return b.share.Account.Pressed(n) }
+func (b *budget) underPressure(n int64) bool { return b.share.Account.UnderPressure(n) }
 
 // batchBytes estimates the memory of a batch.
 func batchBytes(b *column.Batch) int64 {

@@ -82,7 +82,7 @@ func (s *buildSide) index() error {
 	if len(s.keys) == 0 {
 		return nil
 	}
-	if err := s.hold(join.Need(s.rows.N)); err != nil {
+	if err := s.hold(join.MaxBuildBytes(s.rows.N)); err != nil {
 		return err
 	}
 	s.table = join.Build(s.rows, s.keys)

@@ -23,7 +23,7 @@ func (s *buildSide) shouldSpill(b *column.Batch) bool {
 		return false
 	}
 	// Allow for the copy made when the batches are concatenated.
-	return j.q.mem.underPressure(s.input.held/2 + join.Need(s.input.rows+b.N))
+	return j.q.mem.underPressure(s.input.held/2 + join.MaxBuildBytes(s.input.rows+b.N))
 }
 
 // startSpilling moves the buffered build rows to disk.

@@ -79,7 +79,7 @@ func isBlocking(n plan.Node) bool {
 // fork returns a query with a separate memory budget, for use by another goroutine.
 func (q *query) fork() *query {
 	own := *q.ctx
-	f := &query{ctx: &own, env: q.env, mem: budget{share: resource.Share{Account: q.ctx.Memory}}, ctes: map[*plan.CTE]*cteState{}, top: q.top}
+	f := &query{ctx: &own, env: q.env, mem: budget{share: resource.Reservation{Account: q.ctx.Memory}}, ctes: map[*plan.CTE]*cteState{}, top: q.top}
 	q.forks = append(q.forks, f)
 	return f
 }
@@ -131,7 +131,7 @@ func (a *prefetcher) put(b *column.Batch) error {
 	if err := a.q.check(); err != nil {
 		return err
 	}
-	if err := a.q.ctx.Memory.Take(n); err != nil {
+	if err := a.q.ctx.Memory.Reserve(n); err != nil {
 		return err
 	}
 	a.waiting, a.bytes = append(a.waiting, b), a.bytes+n
@@ -151,7 +151,7 @@ func (a *prefetcher) next() (*column.Batch, error) {
 	b := a.waiting[0]
 	n := batchBytes(b)
 	a.waiting, a.bytes = a.waiting[1:], a.bytes-n
-	a.q.ctx.Memory.Give(n)
+	a.q.ctx.Memory.Release(n)
 	a.changed.Broadcast()
 	return b, nil
 }
@@ -175,6 +175,6 @@ func (a *prefetcher) close() {
 	}
 	a.stop()
 	a.wg.Wait()
-	a.q.ctx.Memory.Give(a.bytes)
+	a.q.ctx.Memory.Release(a.bytes)
 	a.stop, a.waiting, a.bytes = nil, nil, 0
 }

@@ -77,7 +77,7 @@ func Run(ctx *fn.Context, root plan.Node, env Env) (Rows, error) {
 		own.Context, stop = context.WithCancel(ctx.Context)
 		ctx = &own
 	}
-	q := &query{ctx: ctx, stop: stop, env: env, mem: budget{share: resource.Share{Account: ctx.Memory}}, ctes: map[*plan.CTE]*cteState{}, top: ctx.Context}
+	q := &query{ctx: ctx, stop: stop, env: env, mem: budget{share: resource.Reservation{Account: ctx.Memory}}, ctes: map[*plan.CTE]*cteState{}, top: ctx.Context}
 	if done := env.OnDone; done != nil {
 		var mu sync.Mutex // operators may end in several goroutines
 		q.env.OnDone = func(n plan.Node, s Stats) {

@@ -173,7 +173,7 @@ func (s *subquery) runList(in *column.Batch, i int) (*subResult, error) {
 	if len(s.refs) > 0 {
 		return r, nil // correlated results are transient and not charged
 	}
-	return r, s.q.mem.reserve(vectorBytes(r.col) + join.Need(r.col.N))
+	return r, s.q.mem.reserve(vectorBytes(r.col) + join.MaxBuildBytes(r.col.N))
 }
 
 // equality reports whether this is an = ANY or <> ALL that a hash lookup can evaluate.

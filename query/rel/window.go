@@ -319,11 +319,11 @@ type windowLimits struct{ q *query }
 
 func (l windowLimits) Check() error { return l.q.check() }
 
-func (l windowLimits) Room(n int64) error {
+func (l windowLimits) CheckMemory(n int64) error {
 	account := l.q.ctx.Memory
-	if err := account.Take(n); err != nil {
+	if err := account.Reserve(n); err != nil {
 		return err
 	}
-	account.Give(n)
+	account.Release(n)
 	return nil
 }

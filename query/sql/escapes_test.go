@@ -42,7 +42,7 @@ func TestEnd(t *testing.T) {
 func TestOpen(t *testing.T) {
 	f := func(text string, want bool) {
 		t.Helper()
-		if got := Open(text); got != want {
+		if got := EndsUnquoted(text); got != want {
 			t.Errorf("Open(%q) = %t", text, got)
 		}
 	}

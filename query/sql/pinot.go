@@ -190,7 +190,7 @@ func locationRange(m protoreflect.Message) (first, last int) {
 
 // WithTrailingOptions turns the SET statements after the last query into options of that query. It
 // is for Pinot sessions that last for one request, where a trailing SET would have no effect.
-func WithOptionsBehind(stmts []Statement) []Statement {
+func WithTrailingOptions(stmts []Statement) []Statement {
 	n := len(stmts)
 	if n < 2 || stmts[n-2].Node.GetSelectStmt() == nil && stmts[n-2].Node.GetExplainStmt() == nil {
 		return stmts

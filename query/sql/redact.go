@@ -6,7 +6,7 @@ import (
 )
 
 // Redacted is the placeholder that Redact substitutes for a secret.
-const Hidden = "'********'"
+const Redacted = "'********'"
 
 // fillers are keywords that can appear between a name and its value.
 var fillers = []string{"to", "as", "is", "in", "not", "like", "ilike"}
@@ -14,7 +14,7 @@ var fillers = []string{"to", "as", "is", "in", "not", "like", "ilike"}
 // Redact replaces the constants and parameters for which secret returns true. secret receives the
 // closest preceding identifier or string as name, for example PASSWORD in CREATE ROLE. If bare is
 // true, an identifier after = also counts as a constant, as in DDL options.
-func Hide(text string, bare bool, secret func(name, value string) bool) string {
+func Redact(text string, bare bool, secret func(name, value string) bool) string {
 	var out strings.Builder
 	scan := scanner{text: text}
 	name, copied, assigned := "", 0, false
@@ -26,7 +26,7 @@ func Hide(text string, bare bool, secret func(name, value string) bool) string {
 		switch {
 		case value && secret(name, inner):
 			out.WriteString(text[copied:t.start])
-			out.WriteString(Hidden)
+			out.WriteString(Redacted)
 			copied = t.end
 		case t.kind == ')':
 			name = ""

@@ -10,7 +10,7 @@ func secretName(name, _ string) bool { return strings.Contains(strings.ToLower(n
 func TestHide(t *testing.T) {
 	f := func(bare bool, in, want string) {
 		t.Helper()
-		if got := Hide(in, bare, secretName); got != strings.ReplaceAll(want, "#", Hidden) {
+		if got := Redact(in, bare, secretName); got != strings.ReplaceAll(want, "#", Redacted) {
 			t.Errorf("%s\n got %s\nwant %s", in, got, want)
 		}
 	}
@@ -28,9 +28,9 @@ func TestHide(t *testing.T) {
 func FuzzHide(f *testing.F) {
 	f.Add(`ALTER ROLE a PASSWORD 'x`)
 	f.Fuzz(func(t *testing.T, text string) {
-		if got := Hide(text, true, func(string, string) bool { return false }); got != text {
+		if got := Redact(text, true, func(string, string) bool { return false }); got != text {
 			t.Errorf("%q became %q", text, got)
 		}
-		Hide(text, true, func(string, string) bool { return true })
+		Redact(text, true, func(string, string) bool { return true })
 	})
 }

@@ -21,7 +21,7 @@ func End(text string) int {
 }
 
 // EndsUnquoted reports whether text ends outside any string literal, quoted identifier or comment.
-func Open(text string) bool {
+func EndsUnquoted(text string) bool {
 	s := scanner{text: text + `\`}
 	for t := s.next(); t.kind != tokEnd; t = s.next() {
 		if t.start == len(text) {

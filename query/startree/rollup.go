@@ -181,7 +181,7 @@ func metricFor(call *plan.AggCall) schema.StarTreeMetric {
 
 // Covers reports whether star-tree t can serve leaf. As in Rollup, predicates on untruncated time
 // columns are assumed constant per segment.
-func Answers(ctx *fn.Context, t *schema.StarTreeConfig, leaf *plan.Leaf) bool {
+func Covers(ctx *fn.Context, t *schema.StarTreeConfig, leaf *plan.Leaf) bool {
 	if !leaf.Aggregate || len(leaf.Joins) > 0 || leaf.Sample != nil || leaf.Temporal != nil {
 		return false
 	}

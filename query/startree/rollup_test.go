@@ -50,7 +50,7 @@ func TestRollup(t *testing.T) {
 		}
 		for _, a := range answers {
 			q, yes := strings.CutPrefix(a, "+")
-			if tree != nil && Answers(ctx, tree, plan.OnlyLeaf(planned(t, q[strings.Index(q, "SELECT"):]))) != yes {
+			if tree != nil && Covers(ctx, tree, plan.OnlyLeaf(planned(t, q[strings.Index(q, "SELECT"):]))) != yes {
 				t.Errorf("%s: answers %s: want %v", text, q, yes)
 			}
 		}

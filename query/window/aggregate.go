@@ -11,7 +11,7 @@ import (
 
 // aggregate computes an aggregation over the frames of all rows.
 func (r *run) aggregate() (*column.Vector, error) {
-	if err := r.limits.Room(int64(r.rows.N) * rowBytes); err != nil {
+	if err := r.limits.CheckMemory(int64(r.rows.N) * rowBytes); err != nil {
 		return nil, err
 	}
 	how := r.method()

@@ -74,7 +74,7 @@ func (m *merger) checkLimits(acc agg.Accumulator) error {
 	if err := m.limits.Check(); err != nil {
 		return err
 	}
-	return m.limits.Room(acc.Bytes() + 2*m.out.MemoryBytes())
+	return m.limits.CheckMemory(acc.Bytes() + 2*m.out.MemoryBytes())
 }
 
 // all folds every row of every frame.

@@ -51,7 +51,7 @@ func (r *run) scorePartition(out *column.Vector, from, to int) error {
 	if err != nil {
 		return err
 	}
-	if err := r.limits.Room(int64(forestTrees*min(sample, to-from)) * int64(2*(32+16*shingle)+4)); err != nil {
+	if err := r.limits.CheckMemory(int64(forestTrees*min(sample, to-from)) * int64(2*(32+16*shingle)+4)); err != nil {
 		return err
 	}
 	trees := make([]*cutTree, forestTrees)

@@ -20,8 +20,8 @@ const hostileMemoryLimit = 8 << 20
 
 type statementLimits struct{ ctx *fn.Context }
 
-func (l statementLimits) Check() error           { return l.ctx.Canceled() }
-func (l statementLimits) Room(bytes int64) error { return l.ctx.Memory.Take(bytes) }
+func (l statementLimits) Check() error                  { return l.ctx.Canceled() }
+func (l statementLimits) CheckMemory(bytes int64) error { return l.ctx.Memory.Reserve(bytes) }
 
 // randomCall resolves a function or an aggregation for random argument types.
 func randomCall(rng *rand.Rand, name string) (c *Call, types []schema.Type) {

@@ -46,7 +46,7 @@ type Limits interface {
 	// Check returns an error if the query was canceled.
 	Check() error
 	// CheckMemory returns an error if that many bytes of temporary memory are not available.
-	Room(bytes int64) error
+	CheckMemory(bytes int64) error
 }
 
 // sectionRows is the target size of a run of whole partitions, chosen so that its working set fits

@@ -16,8 +16,8 @@ import (
 
 type noLimits struct{}
 
-func (noLimits) Check() error     { return nil }
-func (noLimits) Room(int64) error { return nil }
+func (noLimits) Check() error            { return nil }
+func (noLimits) CheckMemory(int64) error { return nil }
 
 // sample is sorted test input with its partitions, peer groups and sort key.
 type sample struct {
@@ -281,7 +281,7 @@ func (s cancelingLimits) Check() error {
 	}
 	return nil
 }
-func (s cancelingLimits) Room(int64) error { return nil }
+func (s cancelingLimits) CheckMemory(int64) error { return nil }
 
 // TestLongFramesCanBeStopped checks that slow aggregates poll for cancellation.
 func TestLongFramesCanBeStopped(t *testing.T) {

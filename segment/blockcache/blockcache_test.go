@@ -61,7 +61,7 @@ func asIs(raw []byte) (any, error) { return raw, nil }
 func (f *fakeObject) get(s *Session, p *Piece) error {
 	raw := s.Peek(p)
 	if raw == nil {
-		h := s.Hold(f.Object, p)
+		h := s.Pin(f.Object, p)
 		defer h.Release()
 		var err error
 		if raw, err = h.Open(0, asIs); err != nil {
@@ -100,7 +100,7 @@ func TestRequestsAreCoalesced(t *testing.T) {
 		t.Helper()
 		o, s := newFakeObject("a", n, size, step), open(t, Config{MemoryBytes: 64 << 20}).Session(context.Background())
 		rand.Shuffle(n, func(i, j int) { o.pieces[i], o.pieces[j] = o.pieces[j], o.pieces[i] })
-		h := s.Hold(o.Object, append(o.pieces, o.pieces[0])...)
+		h := s.Pin(o.Object, append(o.pieces, o.pieces[0])...)
 		defer h.Release()
 		for _, p := range o.pieces {
 			if err := o.get(s, p); err != nil {
@@ -133,7 +133,7 @@ func TestSessionsShareARequest(t *testing.T) {
 		return ctx.Err()
 	})
 	ctx, cancel := context.WithCancelCause(context.Background())
-	first, second := c.Session(ctx).Hold(o.Object, o.pieces[0]), c.Session(context.Background()).Hold(o.Object, o.pieces[0])
+	first, second := c.Session(ctx).Pin(o.Object, o.pieces[0]), c.Session(context.Background()).Pin(o.Object, o.pieces[0])
 	left := errors.New("left")
 	cancel(left)
 	if err := first.Wait(); err != left {
@@ -147,7 +147,7 @@ func TestSessionsShareARequest(t *testing.T) {
 	}
 	second.Release()
 
-	h := c.Session(ctx).Hold(o.Object, o.pieces[1])
+	h := c.Session(ctx).Pin(o.Object, o.pieces[1])
 	<-asked
 	h.Release()
 	<-ended
@@ -249,7 +249,7 @@ func TestDisk(t *testing.T) {
 		t.Errorf("files %v, %+v", names, c.Stats())
 	}
 
-	c.Forget(o.Object)
+	c.Evict(o.Object)
 	o.scan(t, c)
 	c.Retain(func(string) bool { return false })
 	if names, _ := fs.List("cache"); len(names) != 0 || c.Stats().DiskBytes != 0 {
@@ -270,9 +270,9 @@ func TestTail(t *testing.T) {
 	c, a, b := open(t, cfg), newFakeObject("a", 16, 4*kB, 4*kB), newFakeObject("b", 32, 4*kB, 4*kB)
 	a.scan(t, c)
 	c.Close()
-	c.KeepTail(a.Object, []byte("an earlier one"))
-	c.KeepTail(a.Object, a.data[:20*kB])
-	c.KeepTail(b.Object, b.data[:20*kB]) // both tails would exceed half of the disk
+	c.StoreTail(a.Object, []byte("an earlier one"))
+	c.StoreTail(a.Object, a.data[:20*kB])
+	c.StoreTail(b.Object, b.data[:20*kB]) // both tails would exceed half of the disk
 	for range 3 {
 		b.scan(t, c)
 	}
@@ -281,8 +281,8 @@ func TestTail(t *testing.T) {
 	if st := c.Stats(); !bytes.Equal(c.Tail(a.Object), a.data[:20*kB]) || c.Tail(b.Object) != nil || st.DiskBytes > cfg.DiskBytes {
 		t.Errorf("tails of %d and %d bytes; %+v", len(c.Tail(a.Object)), len(c.Tail(b.Object)), st)
 	}
-	c.Forget(a.Object)
-	if c.KeepTail(b.Object, b.data[:20*kB]); c.Tail(a.Object) != nil || c.Tail(b.Object) == nil {
+	c.Evict(a.Object)
+	if c.StoreTail(b.Object, b.data[:20*kB]); c.Tail(a.Object) != nil || c.Tail(b.Object) == nil {
 		t.Error("the tail of an object that is forgotten takes room")
 	}
 }
@@ -323,7 +323,7 @@ func TestManySessions(t *testing.T) {
 		wg.Go(func() {
 			for range 300 {
 				s, at := c.Session(context.Background()), rand.IntN(55)
-				h := s.Hold(o.Object, o.pieces[at:at+rand.IntN(5)]...)
+				h := s.Pin(o.Object, o.pieces[at:at+rand.IntN(5)]...)
 				if err := o.get(s, o.pieces[rand.IntN(at+1)]); err != nil && !errors.Is(err, away) {
 					t.Error(err)
 				}
@@ -333,11 +333,11 @@ func TestManySessions(t *testing.T) {
 	}
 	wg.Wait()
 	c.Close()
-	memory, disk := c.Kept(o.Object)
+	memory, disk := c.CachedBytes(o.Object)
 	if st := c.Stats(); st.HeldBytes != 0 || st.MemoryBytes != memory || st.DiskBytes != disk || memory > 40*kB || disk > 80*kB {
 		t.Errorf("%+v; the object has %d and %d", st, memory, disk)
 	}
-	if c.Forget(o.Object); c.Stats().MemoryBytes != 0 || c.admitted != 0 {
+	if c.Evict(o.Object); c.Stats().MemoryBytes != 0 || c.admitted != 0 {
 		t.Errorf("after Forget: %+v", c.Stats())
 	}
 }

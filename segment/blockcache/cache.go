@@ -158,7 +158,7 @@ func (e *entry) size() int64 { return e.piece.Length + entryOverhead }
 
 // Forgetter is implemented by decoded values that need a callback when their piece is evicted from
 // memory.
-type Forgetter interface{ Forget() }
+type Forgetter interface{ Clear() }
 
 // trash collects the entries and files that were dropped under the lock, for cleanup after
 // unlocking.
@@ -177,7 +177,7 @@ func (c *Cache) unlock() {
 			continue
 		}
 		if f, ok := e.value.(Forgetter); ok {
-			f.Forget()
+			f.Clear()
 		}
 	}
 	for _, name := range t.files {
@@ -284,7 +284,7 @@ func (c *Cache) drop(e *entry) {
 }
 
 // Evict removes an object from both tiers and prevents it from being cached again.
-func (c *Cache) Forget(o *Object) {
+func (c *Cache) Evict(o *Object) {
 	c.mu.Lock()
 	defer c.unlock()
 	o.evicted = true
@@ -302,7 +302,7 @@ func (c *Cache) Forget(o *Object) {
 }
 
 // CachedBytes returns the size of an object's data in memory and on disk.
-func (c *Cache) Kept(o *Object) (memory, disk int64) {
+func (c *Cache) CachedBytes(o *Object) (memory, disk int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if f := c.disk.dirs[o.Name]; f != nil {

@@ -52,8 +52,8 @@ func (s *Session) Peek(p *Piece) any {
 
 // Pin pins pieces in memory until Release and starts fetching the missing ones. Nearby pieces are
 // coalesced, and in-flight fetches are shared between sessions.
-func (s *Session) Hold(o *Object, pieces ...*Piece) *Hold {
-	c, h := s.cache, &Hold{session: s, entries: make([]*entry, len(pieces))}
+func (s *Session) Pin(o *Object, pieces ...*Piece) *Pin {
+	c, h := s.cache, &Pin{session: s, entries: make([]*entry, len(pieces))}
 	var missing []*entry
 	c.mu.Lock()
 	defer c.unlock()
@@ -78,7 +78,7 @@ func (s *Session) Hold(o *Object, pieces ...*Piece) *Hold {
 }
 
 // Pin is a set of pieces that cannot be evicted from memory. It is safe for concurrent use.
-type Hold struct {
+type Pin struct {
 	session  *Session
 	entries  []*entry
 	bytes    int64
@@ -86,10 +86,10 @@ type Hold struct {
 }
 
 // Bytes returns the size of the pieces.
-func (h *Hold) Bytes() int64 { return h.bytes }
+func (h *Pin) Bytes() int64 { return h.bytes }
 
 // Ready reports whether Wait would return immediately.
-func (h *Hold) Ready() bool {
+func (h *Pin) Ready() bool {
 	for _, e := range h.entries {
 		if !e.fetched() {
 			return false
@@ -109,7 +109,7 @@ func (e *entry) fetched() bool {
 
 // Wait blocks until all pieces are fetched. It fails with the cause of the session's context or a
 // *SourceError, which wraps segment.ErrCorrupt on a checksum mismatch.
-func (h *Hold) Wait() error {
+func (h *Pin) Wait() error {
 	for _, e := range h.entries {
 		if err := h.wait(e); err != nil {
 			return err
@@ -118,7 +118,7 @@ func (h *Hold) Wait() error {
 	return nil
 }
 
-func (h *Hold) wait(e *entry) error {
+func (h *Pin) wait(e *entry) error {
 	if e.fetched() {
 		return e.err
 	}
@@ -133,7 +133,7 @@ func (h *Hold) wait(e *entry) error {
 // Open waits for piece i and decodes it with open, which receives verified, 8-byte-aligned,
 // read-only bytes. The result is cached instead of the bytes until eviction. It is accounted at the
 // raw size, so it should not be much larger.
-func (h *Hold) Open(i int, open func(raw []byte) (any, error)) (any, error) {
+func (h *Pin) Open(i int, open func(raw []byte) (any, error)) (any, error) {
 	e := h.entries[i]
 	if err := h.wait(e); err != nil {
 		return nil, err
@@ -148,7 +148,7 @@ func (h *Hold) Open(i int, open func(raw []byte) (any, error)) (any, error) {
 }
 
 // Release unpins the pieces. It is idempotent.
-func (h *Hold) Release() {
+func (h *Pin) Release() {
 	c := h.session.cache
 	c.mu.Lock()
 	defer c.unlock()

@@ -28,7 +28,7 @@ func (c *Cache) Tail(o *Object) []byte {
 
 // StoreTail writes the tail of an object to disk, replacing any previous one. Disk errors are only
 // counted.
-func (c *Cache) KeepTail(o *Object, raw []byte) {
+func (c *Cache) StoreTail(o *Object, raw []byte) {
 	f := c.reserveTail(o, span{tailOffset, int64(len(raw))})
 	if f == nil {
 		return

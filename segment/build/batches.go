@@ -37,7 +37,7 @@ func NewBuilder(cfg Config) (*Builder, error) {
 
 // SetRejected records the number of rejected rows and the first few errors. Config.Meta must not be
 // nil.
-func (b *Builder) Refused(rows uint64, first []segment.RowError) {
+func (b *Builder) SetRejected(rows uint64, first []segment.RowError) {
 	m := *b.cfg.Meta
 	m.Rejected, m.Errors, b.cfg.Meta = rows, first, &m
 }

@@ -73,7 +73,7 @@ func addDocuments(b *index.JSONBuilder, d *data) error {
 			if nulls.Get(i) {
 				f = nil
 			}
-			if err := b.AddForms(f); err != nil {
+			if err := b.AddRecords(f); err != nil {
 				return err
 			}
 		}
@@ -84,7 +84,7 @@ func addDocuments(b *index.JSONBuilder, d *data) error {
 		if !nulls.Get(i) {
 			records = b.Flatten(d.values.Bytes(i))
 		}
-		if err := b.AddForms(records); err != nil {
+		if err := b.AddRecords(records); err != nil {
 			return err
 		}
 	}

@@ -15,7 +15,7 @@ import (
 )
 
 // MergeInput is an input segment of a merge.
-type Piece struct {
+type MergeInput struct {
 	segment.Segment
 	// Drop holds the documents to omit, or nil.
 	Drop *roaring.Bitmap
@@ -24,7 +24,7 @@ type Piece struct {
 // Merge concatenates segments and writes the result as Segment does. cfg.Meta must be set. Streamed
 // rows keep their sequence numbers, which are stored explicitly if they no longer follow from row
 // positions.
-func Merge(ctx context.Context, fsys vfs.FS, path string, pieces []Piece, cfg Config) (Result, error) {
+func Merge(ctx context.Context, fsys vfs.FS, path string, pieces []MergeInput, cfg Config) (Result, error) {
 	src, err := newMergeSource(pieces, cfg)
 	if err != nil {
 		return Result{}, err
@@ -34,14 +34,14 @@ func Merge(ctx context.Context, fsys vfs.FS, path string, pieces []Piece, cfg Co
 
 // mergeSource is the concatenation of several segments.
 type mergeSource struct {
-	pieces []Piece
+	pieces []MergeInput
 	keep   [][]uint32 // surviving documents of each input, nil for all
 	plans  []plan
 	meta   *segment.Metadata
 	n      int
 }
 
-func newMergeSource(pieces []Piece, cfg Config) (*mergeSource, error) {
+func newMergeSource(pieces []MergeInput, cfg Config) (*mergeSource, error) {
 	plans, err := planColumns(cfg.Table)
 	if err != nil {
 		return nil, err

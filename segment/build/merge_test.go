@@ -105,14 +105,14 @@ func TestMergeEqualsBuildingAtOnce(t *testing.T) {
 		def := mergeTable([]string{"", "city", "at"}[rng.IntN(3)])
 		fs := vfs.NewMem()
 		var batches []*column.Batch
-		var pieces []Piece
+		var pieces []MergeInput
 		want := map[string]bool{}
 		rows := 0
 		dropped := rng.IntN(2) == 0
 		for i := range 1 + rng.IntN(4) {
 			b := mergeRows(def, rng, rng.IntN(300), 1+rng.IntN(500))
 			s := buildStreamed(t, fs, fmt.Sprint("p", i), def, uint64(100+rows), b)
-			p := Piece{Segment: s}
+			p := MergeInput{Segment: s}
 			if dropped {
 				p.Drop = roaring.New()
 				for d := range b.N {
@@ -166,7 +166,7 @@ func TestRollUp(t *testing.T) {
 			some bool
 		}
 		want := map[string]sum{}
-		var pieces []Piece
+		var pieces []MergeInput
 		for i := range 1 + rng.IntN(3) {
 			b := mergeRows(def, rng, 1+rng.IntN(400), 6)
 			for r := range b.N {
@@ -179,7 +179,7 @@ func TestRollUp(t *testing.T) {
 				}
 				want[key] = s
 			}
-			pieces = append(pieces, Piece{Segment: buildStreamed(t, fs, fmt.Sprint("p", i), def, 0, b)})
+			pieces = append(pieces, MergeInput{Segment: buildStreamed(t, fs, fmt.Sprint("p", i), def, 0, b)})
 		}
 		_, err := MergeRolledUp(ctx, fs, "/m", pieces, Config{Table: def, Meta: &segment.Metadata{Name: "m"}}, Rollup{Round: map[string]int64{"at": 4}})
 		if err != nil {
@@ -225,7 +225,7 @@ func TestRollUpTypes(t *testing.T) {
 				v.Append(column.IntValue(typ, n.Coef.Int64()))
 			}
 		}
-		pieces := []Piece{{Segment: buildStreamed(t, fs, "p", def, 0, &column.Batch{N: v.N, Cols: []*column.Vector{v}})}}
+		pieces := []MergeInput{{Segment: buildStreamed(t, fs, "p", def, 0, &column.Batch{N: v.N, Cols: []*column.Vector{v}})}}
 		if _, err := MergeRolledUp(ctx, fs, "/m", pieces, Config{Table: def, Meta: &segment.Metadata{Name: "m"}}, Rollup{Metrics: map[string]Aggregate{"n": how}}); err != nil {
 			t.Fatalf("%s of %s: %v", how, values, err)
 		}

@@ -33,7 +33,7 @@ type Rollup struct {
 
 // MergeRolledUp is Merge with rows rolled up. The rows have no sequence numbers any
 // more.
-func MergeRolledUp(ctx context.Context, fsys vfs.FS, path string, pieces []Piece, cfg Config, how Rollup) (Result, error) {
+func MergeRolledUp(ctx context.Context, fsys vfs.FS, path string, pieces []MergeInput, cfg Config, how Rollup) (Result, error) {
 	all, err := newMergeSource(pieces, cfg)
 	if err != nil {
 		return Result{}, err

@@ -23,7 +23,7 @@ func TestRollupKeepsDistinctDimensions(t *testing.T) {
 			counts.Append(column.IntValue(schema.Int64, 1))
 		}
 		rows := &column.Batch{N: dims.N, Cols: []*column.Vector{dims, counts}}
-		pieces := []Piece{{Segment: buildStreamed(t, fs, "a", def, 0, rows)}, {Segment: buildStreamed(t, fs, "b", def, 0, rows)}}
+		pieces := []MergeInput{{Segment: buildStreamed(t, fs, "a", def, 0, rows)}, {Segment: buildStreamed(t, fs, "b", def, 0, rows)}}
 		how := Rollup{Round: map[string]int64{"d": round}}
 		if _, err := MergeRolledUp(ctx, fs, "/m", pieces, Config{Table: def, Meta: &segment.Metadata{Name: "m"}}, how); err != nil {
 			t.Fatalf("%s: %v", typ, err)

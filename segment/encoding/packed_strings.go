@@ -39,7 +39,7 @@ const (
 //
 // A lookup binary-searches the first strings and decompresses one block. Decompressed blocks are
 // cached in stringCache. PackedStrings is safe for concurrent use.
-type Texts struct {
+type PackedStrings struct {
 	typ     schema.Type
 	n       int
 	shift   uint8
@@ -50,14 +50,14 @@ type Texts struct {
 	cached  []atomic.Pointer[stringBlock]
 }
 
-var _ segment.Parts = (*Texts)(nil)
+var _ segment.Parts = (*PackedStrings)(nil)
 
 // NewPackedStrings returns a reader of n strings.
-func NewTexts(buf []byte, n int, t schema.Type) (*Texts, error) {
+func NewPackedStrings(buf []byte, n int, t schema.Type) (*PackedStrings, error) {
 	if len(buf) < stringsHead || n < 1 {
 		return nil, segment.Corruptf("the buffer for %d packed strings is truncated to %d bytes", n, len(buf))
 	}
-	x := &Texts{typ: t, n: n, size: int64(binary.LittleEndian.Uint64(buf)), shift: buf[8]}
+	x := &PackedStrings{typ: t, n: n, size: int64(binary.LittleEndian.Uint64(buf)), shift: buf[8]}
 	if x.size < 0 || x.size > math.MaxUint32 || x.shift > maxStringBlockShift {
 		return nil, segment.Corruptf("invalid packed string header: total size %d bytes, block size 2^%d", x.size, x.shift)
 	}
@@ -94,7 +94,7 @@ func ascendFrom0(offsets []uint32) bool {
 	return offsets[0] == 0
 }
 
-func (x *Texts) checkEntry(i int) bool {
+func (x *PackedStrings) checkEntry(i int) bool {
 	e := &x.entries[i]
 	return uint64(e.Offset) <= uint64(x.end(i)) && x.end(i) <= len(x.body) && (i > 0 || e.Offset == 0) &&
 		(e.Width == 1 || e.Width == 2 || e.Width == 4) && e.Codec <= uint8(CodecZSTD) &&
@@ -102,7 +102,7 @@ func (x *Texts) checkEntry(i int) bool {
 }
 
 // end returns where block i ends in the body.
-func (x *Texts) end(i int) int {
+func (x *PackedStrings) end(i int) int {
 	if i+1 < len(x.entries) {
 		return int(x.entries[i+1].Offset)
 	}
@@ -110,25 +110,25 @@ func (x *Texts) end(i int) int {
 }
 
 // count returns the number of strings in block i.
-func (x *Texts) count(i int) int { return min(1<<x.shift, x.n-i<<x.shift) }
+func (x *PackedStrings) count(i int) int { return min(1<<x.shift, x.n-i<<x.shift) }
 
 // Len returns the number of strings.
-func (x *Texts) Len() int { return x.n }
+func (x *PackedStrings) Len() int { return x.n }
 
 // UnpackedBytes implements segment.Parts.
-func (x *Texts) UnpackedBytes() int64 { return x.size + 4*int64(x.n+1) }
+func (x *PackedStrings) UnpackedBytes() int64 { return x.size + 4*int64(x.n+1) }
 
 // Part implements segment.Parts.
-func (x *Texts) Part(id uint32) (*column.Vector, uint32) {
+func (x *PackedStrings) Part(id uint32) (*column.Vector, uint32) {
 	p, err := x.part(int(id >> x.shift))
 	if err != nil {
-		panic(&segment.Damage{At: uintptr(unsafe.Pointer(unsafe.SliceData(x.body))), Err: err})
+		panic(&segment.CorruptionPanic{At: uintptr(unsafe.Pointer(unsafe.SliceData(x.body))), Err: err})
 	}
 	return &p.values, id >> x.shift << x.shift
 }
 
 // LowerBound returns the smallest id whose string is >= b, or Len if there is none.
-func (x *Texts) LowerBound(b []byte) uint32 {
+func (x *PackedStrings) LowerBound(b []byte) uint32 {
 	block := sort.Search(len(x.entries), func(i int) bool { return bytes.Compare(x.firsts.Bytes(i), b) >= 0 })
 	if block == 0 {
 		return 0
@@ -141,7 +141,7 @@ func (x *Texts) LowerBound(b []byte) uint32 {
 }
 
 // Append appends the strings with the given ids to dst.
-func (x *Texts) Append(dst *column.Vector, ids []uint32) error {
+func (x *PackedStrings) Append(dst *column.Vector, ids []uint32) error {
 	var p *stringBlock
 	at := uint32(math.MaxUint32)
 	for _, id := range ids {
@@ -162,7 +162,7 @@ func (x *Texts) Append(dst *column.Vector, ids []uint32) error {
 }
 
 // Check decompresses all blocks and verifies the sort order.
-func (x *Texts) Check() error {
+func (x *PackedStrings) Check() error {
 	var last []byte
 	size := int64(0)
 	for i := range x.entries {
@@ -188,7 +188,7 @@ func (x *Texts) Check() error {
 var rawBlockPool = sync.Pool{New: func() any { return new([]byte) }}
 
 // unpack decompresses block i into v.
-func (x *Texts) unpack(i int, v *column.Vector) error {
+func (x *PackedStrings) unpack(i int, v *column.Vector) error {
 	e := &x.entries[i]
 	buf := rawBlockPool.Get().(*[]byte)
 	defer rawBlockPool.Put(buf)

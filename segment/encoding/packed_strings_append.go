@@ -16,7 +16,7 @@ const (
 
 // AppendPackedStrings encodes sorted strings. It returns dst unchanged and false if a block would
 // be too large.
-func AppendTexts(dst []byte, v *column.Vector) (_ []byte, ok bool, err error) {
+func AppendPackedStrings(dst []byte, v *column.Vector) (_ []byte, ok bool, err error) {
 	start := len(dst)
 	size := int(v.Offsets[v.N] - v.Offsets[0])
 	shift := stringBlockShift

@@ -41,17 +41,17 @@ func sortedStrings(r *rand.Rand, n, long int) *column.Vector {
 	return v
 }
 
-func packTexts(t testing.TB, v *column.Vector) *Texts {
+func packTexts(t testing.TB, v *column.Vector) *PackedStrings {
 	t.Helper()
-	b, ok, err := AppendTexts(nil, v)
+	b, ok, err := AppendPackedStrings(nil, v)
 	if err != nil || !ok {
 		t.Fatal(ok, err)
 	}
-	x, err := NewTexts(AlignedCopy(b), v.N, schema.Text)
+	x, err := NewPackedStrings(AlignedCopy(b), v.N, schema.Text)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(x.Forget)
+	t.Cleanup(x.Clear)
 	return x
 }
 
@@ -106,9 +106,9 @@ func TestPackedStrings(t *testing.T) {
 
 // TestStringCache concurrently reads more strings than fit in the cache.
 func TestStringCache(t *testing.T) {
-	defer KeepTexts(stringCache.limit)
+	defer SetStringCacheLimit(stringCache.limit)
 	const limit = 1 << 20
-	KeepTexts(limit)
+	SetStringCacheLimit(limit)
 	v := sortedStrings(rand.New(rand.NewPCG(3, 7)), 40_000, 100)
 	x := packTexts(t, v)
 	var readers sync.WaitGroup
@@ -126,11 +126,11 @@ func TestStringCache(t *testing.T) {
 		})
 	}
 	readers.Wait()
-	if blocks, held := KeptTexts(); held > limit || held < limit/2 || blocks == 0 {
+	if blocks, held := StringCacheUsage(); held > limit || held < limit/2 || blocks == 0 {
 		t.Errorf("%d blocks of %d bytes are kept", blocks, held)
 	}
-	x.Forget()
-	if blocks, held := KeptTexts(); held != 0 || blocks != 0 {
+	x.Clear()
+	if blocks, held := StringCacheUsage(); held != 0 || blocks != 0 {
 		t.Errorf("%d blocks of %d bytes are kept of a closed dictionary", blocks, held)
 	}
 }
@@ -154,18 +154,18 @@ func TestStringCacheHitsDoNotAllocate(t *testing.T) {
 func FuzzTexts(f *testing.F) {
 	r := rand.New(rand.NewPCG(5, 7))
 	for _, n := range []int{1, 40, 1500} {
-		b, _, _ := AppendTexts(nil, sortedStrings(r, n, 300))
+		b, _, _ := AppendPackedStrings(nil, sortedStrings(r, n, 300))
 		f.Add(b, uint32(n))
 	}
 	f.Fuzz(func(t *testing.T, b []byte, n uint32) {
-		x, err := NewTexts(AlignedCopy(b), int(n%100_000), schema.Text)
+		x, err := NewPackedStrings(AlignedCopy(b), int(n%100_000), schema.Text)
 		if err != nil {
 			if !errors.Is(err, segment.ErrCorrupt) {
 				t.Fatal(err)
 			}
 			return
 		}
-		defer x.Forget()
+		defer x.Clear()
 		if err := x.Check(); err != nil && !errors.Is(err, segment.ErrCorrupt) {
 			t.Fatal(err)
 		}

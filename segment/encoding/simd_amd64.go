@@ -59,11 +59,11 @@ func unpackKernel() simd.Kernel {
 }
 
 // spreadVariants returns the SIMD variant of spreadRunBits if the CPU supports AVX-512 VBMI2.
-func spreadVariants() []simd.Twin[func(dst, starts *[blockWords]uint64, runs []uint64, at int)] {
+func spreadVariants() []simd.Variant[func(dst, starts *[blockWords]uint64, runs []uint64, at int)] {
 	if !archsimd.X86.AVX512VBMI2() {
 		return nil
 	}
-	return []simd.Twin[func(dst, starts *[blockWords]uint64, runs []uint64, at int)]{simd.For(simd.AVX512, spreadRunBitsVBMI2)}
+	return []simd.Variant[func(dst, starts *[blockWords]uint64, runs []uint64, at int)]{simd.For(simd.AVX512, spreadRunBitsVBMI2)}
 }
 
 // addBase32 sets dst[i] to base + src[i].

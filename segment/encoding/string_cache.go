@@ -10,7 +10,7 @@ import (
 // stringBlock is an immutable decompressed block. It stays valid after eviction.
 type stringBlock struct {
 	values column.Vector
-	of     *Texts
+	of     *PackedStrings
 	block  int
 	used   atomic.Bool // CLOCK reference bit
 }
@@ -29,7 +29,7 @@ type stringBlockCache struct {
 var stringCache = stringBlockCache{limit: 256 << 20}
 
 // SetStringCacheLimit sets the size of the process-wide cache of decompressed dictionary blocks.
-func KeepTexts(bytes int64) {
+func SetStringCacheLimit(bytes int64) {
 	stringCache.mu.Lock()
 	defer stringCache.mu.Unlock()
 	stringCache.limit = max(bytes, 0)
@@ -37,14 +37,14 @@ func KeepTexts(bytes int64) {
 }
 
 // StringCacheUsage returns the number and size of the cached dictionary blocks.
-func KeptTexts() (blocks int, bytes int64) {
+func StringCacheUsage() (blocks int, bytes int64) {
 	stringCache.mu.Lock()
 	defer stringCache.mu.Unlock()
 	return len(stringCache.parts), stringCache.held
 }
 
 // part returns block i unpacked.
-func (x *Texts) part(i int) (*stringBlock, error) {
+func (x *PackedStrings) part(i int) (*stringBlock, error) {
 	if p := x.cached[i].Load(); p != nil {
 		if !p.used.Load() { // avoid dirtying the cache line
 			p.used.Store(true)
@@ -85,8 +85,8 @@ func (r *stringBlockCache) shrink() {
 	}
 }
 
-// Forget evicts the cached blocks of x. Call it when x is no longer in use.
-func (x *Texts) Forget() {
+// Clear evicts the cached blocks of x. Call it when x is no longer in use.
+func (x *PackedStrings) Clear() {
 	r := &stringCache
 	r.mu.Lock()
 	defer r.mu.Unlock()

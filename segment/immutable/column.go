@@ -120,7 +120,7 @@ func (c *Column) openConst() error {
 func (c *Column) openDictionaryBuffer() error {
 	open, role := index.OpenDictionary, format.RoleDictionary
 	if c.entry.Buffer(format.RoleTexts) != nil {
-		open, role = index.OpenTexts, format.RoleTexts
+		open, role = index.OpenPackedDictionary, format.RoleTexts
 	}
 	raw, err := c.seg.required(c.entry, role)
 	if err != nil {

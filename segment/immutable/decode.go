@@ -55,7 +55,7 @@ func prepare(dst *column.Vector, n int) {
 
 // decodeIDs writes the values of ids to rows at, at+1, … of dst.
 func decodeIDs(dict *index.Dictionary, ids []uint32, dst *column.Vector, at int) error {
-	if x := dict.Texts(); x != nil {
+	if x := dict.PackedStrings(); x != nil {
 		return x.Append(dst, ids)
 	}
 	values := dict.Values().Whole()

@@ -44,7 +44,7 @@ func OpenRemote(s *blockcache.Session, o *blockcache.Object, size uint64) (*Remo
 		if f, err = footerOf(tail, size); err != nil {
 			return nil, err
 		}
-		s.Cache().KeepTail(o, tail)
+		s.Cache().StoreTail(o, tail)
 	}
 	r := &Remote{
 		object: o, size: size, footer: f, byID: columnsByID(f), columns: make([]atomic.Pointer[columnPieces], len(f.Columns)),

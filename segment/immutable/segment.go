@@ -42,7 +42,7 @@ type Segment struct {
 	refs    atomic.Int64
 	// identity is allocated separately, so that cache keys do not keep the segment alive.
 	identity *segment.Identity
-	memo     segment.Shelf
+	memo     segment.Memo
 }
 
 // lazyColumn is a column that is opened at its first use.
@@ -56,10 +56,10 @@ type lazyColumn struct {
 
 var _ segment.Segment = (*Segment)(nil)
 var _ segment.Identified = (*Segment)(nil)
-var _ segment.Shelved = (*Segment)(nil)
+var _ segment.Memoizer = (*Segment)(nil)
 
 // Memo implements segment.Memoizer.
-func (s *Segment) Shelf() *segment.Shelf { return &s.memo }
+func (s *Segment) Memo() *segment.Memo { return &s.memo }
 
 // Open maps the file at path and verifies its footer. The caller owns one
 // reference, which Release gives back.
@@ -214,7 +214,7 @@ func (s *Segment) Release() {
 	if n == 0 {
 		for i := range s.columns {
 			if c := s.columns[i].col; c != nil && c.dict != nil {
-				c.dict.Forget()
+				c.dict.Clear()
 			}
 		}
 		s.data = nil

@@ -21,14 +21,14 @@ type View struct {
 
 	mu     sync.Mutex // guards the fields below
 	open   map[uint32]*viewColumn
-	pins   []*blockcache.Hold
+	pins   []*blockcache.Pin
 	pinned map[*blockcache.Piece]pinRef
 	bytes  int64 // total size of pinned
 }
 
 // pinRef locates a piece within a pin.
 type pinRef struct {
-	pin *blockcache.Hold
+	pin *blockcache.Pin
 	i   int
 }
 
@@ -51,8 +51,8 @@ func (v *View) Retain() bool { return false }
 // Release implements segment.Segment.
 func (v *View) Release() { v.Unload() }
 
-// Room implements segment.Remote.
-func (v *View) Room() (limit, held int64) {
+// CacheUsage implements segment.Remote.
+func (v *View) CacheUsage() (limit, held int64) {
 	s := v.session.Cache().Stats()
 	return s.MemoryLimit, s.HeldBytes
 }
@@ -113,18 +113,18 @@ func (v *View) Load() error {
 
 // pin pins pieces until Unload. It returns the pin of the newly pinned pieces, or nil if there are
 // none.
-func (v *View) pin(all []*blockcache.Piece) *blockcache.Hold {
+func (v *View) pin(all []*blockcache.Piece) *blockcache.Pin {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.pinLocked(all)
 }
 
-func (v *View) pinLocked(all []*blockcache.Piece) *blockcache.Hold {
+func (v *View) pinLocked(all []*blockcache.Piece) *blockcache.Pin {
 	all = slices.DeleteFunc(all, func(p *blockcache.Piece) bool { return v.pinned[p].pin != nil })
 	if len(all) == 0 {
 		return nil
 	}
-	h := v.session.Hold(v.object, all...)
+	h := v.session.Pin(v.object, all...)
 	if v.pinned == nil {
 		v.pinned = make(map[*blockcache.Piece]pinRef, len(all))
 	}
@@ -160,7 +160,7 @@ func (v *View) Unload() {
 }
 
 // Fetch implements segment.Remote.
-func (v *View) Fetch(rows []segment.Rows) segment.Fetching {
+func (v *View) Fetch(rows []segment.Rows) segment.Prefetch {
 	var all []*blockcache.Piece
 	for _, r := range rows {
 		p := v.pieces(r.Column)
@@ -172,16 +172,16 @@ func (v *View) Fetch(rows []segment.Rows) segment.Fetching {
 		}
 		all = p.appendRows(all, r.Docs)
 	}
-	return prefetch{v.session.Hold(v.object, all...), v}
+	return prefetch{v.session.Pin(v.object, all...), v}
 }
 
 // prefetch wraps a pin to add the segment name to errors.
 type prefetch struct {
-	*blockcache.Hold
+	*blockcache.Pin
 	view *View
 }
 
-func (f prefetch) Wait() error { return f.view.segmentError(f.Hold.Wait()) }
+func (f prefetch) Wait() error { return f.view.segmentError(f.Pin.Wait()) }
 
 func (v *View) segmentError(err error) error {
 	if err == nil {
@@ -219,7 +219,7 @@ func (v *View) Bloom(columnID uint32) (segment.BloomFilter, error) {
 		return nil, nil
 	}
 	piece := p.buffer(format.RoleBloom)
-	h := v.session.Hold(v.object, piece)
+	h := v.session.Pin(v.object, piece)
 	defer h.Release()
 	x, err := h.Open(0, func(raw []byte) (any, error) { return v.window(piece, raw).openBloom(p.entry) })
 	if err != nil {

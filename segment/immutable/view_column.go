@@ -97,7 +97,7 @@ func (v *View) columnError(p *columnPieces, err error) error {
 // check panics with *segment.FetchPanic if err is not nil.
 func (v *View) check(p *columnPieces, err error) {
 	if err != nil {
-		panic(&segment.Unread{Err: v.columnError(p, err)})
+		panic(&segment.FetchPanic{Err: v.columnError(p, err)})
 	}
 }
 
@@ -137,7 +137,7 @@ func (v *View) openDictionary(c *Column, p *columnPieces) (err error) {
 	switch {
 	case c.meta.Encoding == segment.EncodingConst:
 		if err = c.openConst(); c.dict != nil {
-			c.dict.KnownAs(p.dictionary)
+			c.dict.SetIdentity(p.dictionary)
 		}
 	case !c.hasIDs():
 	case p.values() == nil:
@@ -148,7 +148,7 @@ func (v *View) openDictionary(c *Column, p *columnPieces) (err error) {
 			if err := x.openDictionaryBuffer(); err != nil {
 				return nil, err
 			}
-			x.dict.KnownAs(p.dictionary)
+			x.dict.SetIdentity(p.dictionary)
 			return x.dict, nil
 		})
 	}

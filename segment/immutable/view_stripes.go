@@ -28,7 +28,7 @@ func (s striped) stripe(i int) *Column {
 	if c := v.session.Peek(piece); c != nil {
 		return c.(*Column)
 	}
-	h := v.session.Hold(v.object, appendNonNil([]*blockcache.Piece{piece}, p.head)...)
+	h := v.session.Pin(v.object, appendNonNil([]*blockcache.Piece{piece}, p.head)...)
 	defer h.Release()
 	if piece.Length >= largeStripe && !h.Ready() {
 		v.pin([]*blockcache.Piece{piece})

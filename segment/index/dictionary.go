@@ -25,8 +25,8 @@ import (
 // All kinds except bool and decimal are used in place. Large string dictionaries may use
 // encoding.PackedStrings instead.
 type Dictionary struct {
-	values   *column.Vector  // nil if the values are packed
-	packed   *encoding.Texts // set if the values are packed
+	values   *column.Vector          // nil if the values are packed
+	packed   *encoding.PackedStrings // set if the values are packed
 	all      *segment.Values
 	identity *segment.Identity
 }
@@ -39,11 +39,11 @@ func NewDictionary(values *column.Vector) *Dictionary {
 }
 
 // OpenPackedDictionary opens a dictionary of n packed strings of type t.
-func OpenTexts(buf []byte, n int, t schema.Type) (*Dictionary, error) {
+func OpenPackedDictionary(buf []byte, n int, t schema.Type) (*Dictionary, error) {
 	if t.Kind() != schema.KindBytes {
 		return nil, segment.Corruptf("a column of non-string type %v has a dictionary of packed strings", t)
 	}
-	x, err := encoding.NewTexts(buf, n, t)
+	x, err := encoding.NewPackedStrings(buf, n, t)
 	if err != nil {
 		return nil, err
 	}
@@ -52,15 +52,15 @@ func OpenTexts(buf []byte, n int, t schema.Type) (*Dictionary, error) {
 
 // SetIdentity gives a newly opened dictionary the identity of an earlier instance with the same
 // bytes, so that cached results stay valid.
-func (d *Dictionary) KnownAs(id *segment.Identity) { d.identity = id }
+func (d *Dictionary) SetIdentity(id *segment.Identity) { d.identity = id }
 
 // PackedStrings returns the packed values, or nil if the dictionary is not packed.
-func (d *Dictionary) Texts() *encoding.Texts { return d.packed }
+func (d *Dictionary) PackedStrings() *encoding.PackedStrings { return d.packed }
 
-// Forget evicts the dictionary's decompressed blocks from the string cache.
-func (d *Dictionary) Forget() {
+// Clear evicts the dictionary's decompressed blocks from the string cache.
+func (d *Dictionary) Clear() {
 	if d.packed != nil {
-		d.packed.Forget()
+		d.packed.Clear()
 	}
 }
 
@@ -277,7 +277,7 @@ func PackDictionary(v *column.Vector) ([]byte, error) {
 	if v.Kind() != schema.KindBytes || v.N < minPackedStrings {
 		return nil, nil
 	}
-	b, ok, err := encoding.AppendTexts(nil, v)
+	b, ok, err := encoding.AppendPackedStrings(nil, v)
 	if size, _ := DictionarySize(v); err != nil || !ok || len(b) > size/4*packQuarters {
 		return nil, err
 	}

@@ -122,7 +122,7 @@ func (b *JSONBuilder) Flatten(doc []byte) [][]uint32 {
 }
 
 // AddRecords adds the next document, given the result of Flatten, or nil for NULL.
-func (b *JSONBuilder) AddForms(records [][]uint32) error {
+func (b *JSONBuilder) AddRecords(records [][]uint32) error {
 	next := b.starts[len(b.starts)-1]
 	if next+int64(len(records)) >= math.MaxUint32 || b.terms+len(b.nodes) > maxJSONParts {
 		return ErrIndexTooLarge

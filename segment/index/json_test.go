@@ -53,7 +53,7 @@ func buildJSON(tb testing.TB, o segment.JSONOptions, docs []string) []byte {
 		if d != "" {
 			records = b.Flatten([]byte(d))
 		}
-		if err := b.AddForms(records); err != nil {
+		if err := b.AddRecords(records); err != nil {
 			tb.Fatal(err)
 		}
 	}

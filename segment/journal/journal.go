@@ -93,7 +93,7 @@ var scratches = sync.Pool{New: func() any { return &scratch{out: bufio.NewWriter
 // Checkpoint writes newly closed blocks, the new rows of the open block, the stream position and an
 // opaque note. It returns the newly mapped blocks by number, for mutable.Segment.Adopt. After an
 // error, earlier checkpoints remain valid and the next call retries.
-func (j *Journal) Step(seg *mutable.Segment, note string) (map[int]*mutable.Block, error) {
+func (j *Journal) Checkpoint(seg *mutable.Segment, note string) (map[int]*mutable.Block, error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.closed {
@@ -296,7 +296,7 @@ func (j *Journal) rewind(v *mutable.View) bool {
 
 // Shutdown is End for a graceful stop. It also sets the read watermark to exactly shown rows and
 // fsyncs everything, so that a restart re-reads nothing.
-func (j *Journal) Settle(v *mutable.View, note string, shown uint32) error {
+func (j *Journal) Shutdown(v *mutable.View, note string, shown uint32) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.closed {

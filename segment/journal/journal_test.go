@@ -89,7 +89,7 @@ func checkpoint(t testing.TB, j *Journal, s *mutable.Segment) {
 }
 
 func tryCheckpoint(j *Journal, s *mutable.Segment) error {
-	blocks, err := j.Step(s, fmt.Sprint("note ", s.Rows()))
+	blocks, err := j.Checkpoint(s, fmt.Sprint("note ", s.Rows()))
 	s.Adopt(blocks)
 	return err
 }
@@ -167,7 +167,7 @@ func TestSealBeforeLastCheckpoint(t *testing.T) {
 			checkpoint(t, j, s)
 			end := func() error { return j.End(v, "sealed") }
 			if stop {
-				end = func() error { return j.Settle(v, "sealed", s.Rows()) }
+				end = func() error { return j.Shutdown(v, "sealed", s.Rows()) }
 			}
 			if err := end(); err != nil {
 				t.Fatal(err)
@@ -217,7 +217,7 @@ func TestFaultAtEveryOperation(t *testing.T) {
 				t.Fatalf("fault at %d (sticky: %t): %d rows restored, %d were written", at, sticky, s.Rows(), written)
 			}
 			fill(t, s, 10)
-			if err := j.Settle(s.Snapshot(), "", s.Rows()); err != nil {
+			if err := j.Shutdown(s.Snapshot(), "", s.Rows()); err != nil {
 				t.Fatal(err)
 			}
 			rows := s.Rows()

@@ -46,7 +46,7 @@ func Open(fsys vfs.FS, dir string, cfg mutable.Config, end string) (*Journal, *m
 		return nil, nil, Restored{}, err
 	}
 	j.watermark.rows.Store(j.watermark.read())
-	return j, seg, Restored{Note: o.note, Shown: j.Shown(), Fault: o.err}, nil
+	return j, seg, Restored{Note: o.note, Shown: j.Watermark(), Fault: o.err}, nil
 }
 
 // Remove deletes the journal directory of a segment that was sealed, dropped or moved.

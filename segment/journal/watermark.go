@@ -99,7 +99,7 @@ const watermarkStep = 1 << 18
 // AdvanceWatermark must be called by the ingesting goroutine before it publishes the first rows
 // rows. It writes about once per watermarkStep rows. A failed write is not retried until the next
 // step, so after a crash, rows that queries had seen may be briefly missing.
-func (j *Journal) Show(rows uint32) error {
+func (j *Journal) AdvanceWatermark(rows uint32) error {
 	s := &j.watermark
 	if rows <= s.rows.Load() {
 		return nil
@@ -110,10 +110,10 @@ func (j *Journal) Show(rows uint32) error {
 }
 
 // Watermark returns the current read watermark, in rows.
-func (j *Journal) Shown() uint32 { return j.watermark.rows.Load() }
+func (j *Journal) Watermark() uint32 { return j.watermark.rows.Load() }
 
 // ReadWatermark returns the read watermark stored in dir, or 0 if there is none.
-func ReadShown(fsys vfs.FS, dir string) uint32 {
+func ReadWatermark(fsys vfs.FS, dir string) uint32 {
 	return (&watermarkFile{fs: fsys, path: filepath.Join(dir, watermarkName)}).read()
 }
 

@@ -11,7 +11,7 @@ import (
 )
 
 // Probes are the probe rows of an ASOF JOIN. Each looks up one key at one instant of valid time.
-type Looks struct {
+type Probes struct {
 	N int
 	// Key holds the key columns, in the table's types except for integer width. At holds the
 	// instants, in the valid-time type.
@@ -32,7 +32,7 @@ type Looks struct {
 //
 // If ok is false, the caller must use Resolve. That happens for FORWARD tables, single-instant
 // queries, segments with interleaved sequence numbers, and when the comparison budget runs out.
-func (t *Table) LookUp(segs []segment.Segment, q *Query, probes *Looks) (out []segment.Segment, ok bool, err error) {
+func (t *Table) LookUp(segs []segment.Segment, q *Query, probes *Probes) (out []segment.Segment, ok bool, err error) {
 	if t.cols.Forward() || q.isInstantScan() {
 		return nil, false, nil
 	}
@@ -112,7 +112,7 @@ const (
 )
 
 // lookup groups the probes by key with a counting sort.
-func (r *resolver) lookup(probes *Looks) (*lookup, error) {
+func (r *resolver) lookup(probes *Probes) (*lookup, error) {
 	l := &lookup{r: r, seen: probes.Seen, least: math.MaxInt64, last: math.MinInt64, tests: testsAtLeast}
 	for _, s := range r.sources {
 		l.tests += testsPerRow * int(s.docs)
@@ -376,7 +376,7 @@ func (r *resolver) matchesView(s *source, a *joinMatches) (*view, error) {
 	}
 	for _, x := range r.q.Extra {
 		switch x.Kind {
-		case Asker:
+		case ProbeIndex:
 			meta := metaOf(x.ID(), x.Type)
 			v.add(meta.ID, newIntColumn(&meta, a.rows))
 		case SystemTo: // a missing column reads as NULL

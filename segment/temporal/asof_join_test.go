@@ -20,9 +20,9 @@ type probeCase struct {
 }
 
 // randomProbes generates probes at commit or, if each is true, at a random commit per row.
-func (h *history) randomProbes(r *rand.Rand, commit uint64, each bool) ([]probeCase, *Looks) {
+func (h *history) randomProbes(r *rand.Rand, commit uint64, each bool) ([]probeCase, *Probes) {
 	date := h.def.Schema.Fields[2].Type
-	out, list := &Looks{N: 1 + r.IntN(20), At: column.New(date, 0), Key: []*column.Vector{column.New(schema.Int64, 0)}}, []probeCase(nil)
+	out, list := &Probes{N: 1 + r.IntN(20), At: column.New(date, 0), Key: []*column.Vector{column.New(schema.Int64, 0)}}, []probeCase(nil)
 	if h.pair {
 		out.Key = append(out.Key, column.New(schema.Text, 0))
 	}
@@ -55,7 +55,7 @@ func (h *history) checkLookUp(t *testing.T, r *rand.Rand, commit uint64) {
 	for _, each := range []bool{false, true} {
 		for _, clip := range []bool{false, true} {
 			list, looks := h.randomProbes(r, commit, each)
-			q := &Query{Seen: h.seen(commit), Valid: Always, Extra: []Extra{{Asker, schema.Int32}}}
+			q := &Query{Seen: h.seen(commit), Valid: Always, Extra: []Extra{{ProbeIndex, schema.Int32}}}
 			if each {
 				q.Seen = []Rows{{0, uint64(len(h.Events))}}
 			}
@@ -77,7 +77,7 @@ func (h *history) checkLookUp(t *testing.T, r *rand.Rand, commit uint64) {
 }
 
 // lookUp returns the match of each probe, or nil if LookUp declines the query.
-func (h *history) lookUp(t *testing.T, q *Query, looks *Looks, clip bool) []row {
+func (h *history) lookUp(t *testing.T, q *Query, looks *Probes, clip bool) []row {
 	t.Helper()
 	segs, ok, err := h.table.LookUp(h.segs, q, looks)
 	if err != nil {
@@ -102,7 +102,7 @@ func (h *history) lookUp(t *testing.T, q *Query, looks *Looks, clip bool) []row 
 			}
 			return vals
 		}
-		event, asker := read(colEvent), read(Asker.ID())
+		event, asker := read(colEvent), read(ProbeIndex.ID())
 		from, to := make([]int64, len(event)), make([]int64, len(event))
 		if clip {
 			if from, to = read(ValidFrom.ID()), read(ValidTo.ID()); !slices.Equal(from, read(colFrom)) || !slices.Equal(to, read(colTo)) {

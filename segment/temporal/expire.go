@@ -11,7 +11,7 @@ import (
 )
 
 // RetainedRange is a range of commits that must remain queryable.
-type Kept struct {
+type RetainedRange struct {
 	// States holds the visible rows of the range's first commit and of each rollback target within
 	// the range. Written holds the rows written during the range. Every state in the range consists
 	// of these rows.
@@ -31,7 +31,7 @@ type Kept struct {
 //
 // Expired alone decides which rows of a temporal table can be garbage-collected. Removing them
 // preserves all query results in the retained ranges, and a second call finds nothing more.
-func (t *Table) Forgotten(ctx context.Context, segs []segment.Segment, kept []Kept, reserve func(bytes int64) error) ([]*roaring.Bitmap, error) {
+func (t *Table) Expired(ctx context.Context, segs []segment.Segment, kept []RetainedRange, reserve func(bytes int64) error) ([]*roaring.Bitmap, error) {
 	r, err := t.resolver(segs, &Query{Seen: []Rows{{To: 1 << 63}}, Valid: Always, Reserve: reserve})
 	if err != nil {
 		return nil, err
@@ -88,7 +88,7 @@ func (r *resolver) keysOf(rows []*roaring.Bitmap, at []int) column.Bitmap {
 // collector finds expired events, one key at a time.
 type collector struct {
 	r       *resolver
-	kept    []Kept
+	kept    []RetainedRange
 	keys    []column.Bitmap   // per retained range; nil for all keys
 	expired []*roaring.Bitmap // by source
 
@@ -134,7 +134,7 @@ func (f *collector) key(events []event) {
 	}
 }
 
-func (f *collector) stay(event int, k *Kept) {
+func (f *collector) stay(event int, k *RetainedRange) {
 	f.stays[event] = true
 	f.firm[event] = f.firm[event] || k.Whole
 }
@@ -148,7 +148,7 @@ func (f *collector) span(e *event) Span {
 }
 
 // decide retains each event that is the newest in state for some instant of k.Valid.
-func (f *collector) decide(events []event, state []Rows, k *Kept) {
+func (f *collector) decide(events []event, state []Rows, k *RetainedRange) {
 	var c cover
 	for i, e := range slices.Backward(events) {
 		if !within(state, uint64(e.seq)) {

@@ -26,8 +26,8 @@ type retention struct {
 }
 
 // stretch returns the retained range for commits from through to.
-func (x *retention) stretch(from, to uint64) Kept {
-	k := Kept{States: [][]Rows{x.seen(from)}, Valid: Always, Written: Rows{uint64(x.EndAt(from)), uint64(x.EndAt(to))}}
+func (x *retention) stretch(from, to uint64) RetainedRange {
+	k := RetainedRange{States: [][]Rows{x.seen(from)}, Valid: Always, Written: Rows{uint64(x.EndAt(from)), uint64(x.EndAt(to))}}
 	for i, c := range x.Commits[from:to] {
 		if c.Back > 0 && from+uint64(i) >= from {
 			k.States = append(k.States, x.seen(c.Back))
@@ -49,9 +49,9 @@ func eventsIn(seg segment.Segment) []int64 {
 	return v.Flatten().Int64s
 }
 
-func (x *retention) kept() []Kept {
+func (x *retention) kept() []RetainedRange {
 	last := uint64(len(x.Commits))
-	all := []Kept{x.stretch(x.horizon, last)}
+	all := []RetainedRange{x.stretch(x.horizon, last)}
 	all[0].Valid.From = x.since
 	for _, c := range x.pins {
 		all = append(all, x.stretch(c, c))
@@ -160,7 +160,7 @@ func TestForgotten(t *testing.T) {
 		for _, since := range []uint64{x.horizon, last} { // the second pass advances the horizon
 			x.horizon = since
 			want, kept := x.results(t), x.kept()
-			found, err := NewTable(h.table.cols).Forgotten(t.Context(), h.segs, kept, nil)
+			found, err := NewTable(h.table.cols).Expired(t.Context(), h.segs, kept, nil)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -189,7 +189,7 @@ func TestForgotten(t *testing.T) {
 					t.Errorf("was %s\nis  %s", want[i], got)
 				}
 			}
-			again, err := NewTable(h.table.cols).Forgotten(t.Context(), h.segs, kept, nil)
+			again, err := NewTable(h.table.cols).Expired(t.Context(), h.segs, kept, nil)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -181,7 +181,7 @@ const maxSpanRows = 100_000
 // ProbeSpans converts n probe rows to values for Query.Keys and Query.Parts: the sorted key IDs and
 // the instants probed for each. It skips rows with a NULL or an unknown key. cols must have the
 // key's types, except for integer width, and at must have the valid-time type.
-func (t *Table) Moments(cols []*column.Vector, at *column.Vector, n int) ([]uint32, [][]Span, error) {
+func (t *Table) ProbeSpans(cols []*column.Vector, at *column.Vector, n int) ([]uint32, [][]Span, error) {
 	numbers, err := t.keys.find(cols, n)
 	if err != nil {
 		return nil, nil, err

@@ -101,9 +101,9 @@ func (p *prices) segments(tb testing.TB) (segs []segment.Segment, rows int, byte
 	if !p.merged {
 		return segs, rows, bytes
 	}
-	var pieces []build.Piece
+	var pieces []build.MergeInput
 	for _, seg := range segs {
-		pieces = append(pieces, build.Piece{Segment: seg})
+		pieces = append(pieces, build.MergeInput{Segment: seg})
 	}
 	res, err := build.Merge(context.Background(), fs, "merged", pieces, p.config("merged", 0))
 	return []segment.Segment{openBuilt(tb, fs, res, err)}, rows, res.Bytes

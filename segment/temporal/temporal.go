@@ -204,7 +204,7 @@ const (
 	SystemTo                    // commit that superseded the row, or NULL
 	AssertedAt                  // the commit of the row's event
 	Commit                      // like AssertedAt, so that a query can read both number and timestamp
-	Asker                       // index of the matching probe row in LookUp
+	ProbeIndex                  // index of the matching probe row in LookUp
 )
 
 // ID returns the column id under which segments have the column.

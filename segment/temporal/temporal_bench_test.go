@@ -50,14 +50,14 @@ func BenchmarkResolve(b *testing.B) {
 	run("history", func(i uint64) *Query {
 		return &Query{Seen: seen(i), Valid: Always, Clip: true, Keys: []uint32{uint32(r.IntN(benchKeys))}}
 	})
-	looks := &Looks{N: 4 * benchKeys, Key: []*column.Vector{column.New(schema.Int32, 0)}, At: column.New(t.cols.Time, 0)}
+	looks := &Probes{N: 4 * benchKeys, Key: []*column.Vector{column.New(schema.Int32, 0)}, At: column.New(t.cols.Time, 0)}
 	for range looks.N {
 		looks.Key[0].Append(column.IntValue(schema.Int32, r.Int64N(benchKeys)))
 		looks.At.Append(column.IntValue(t.cols.Time, r.Int64N(days)))
 	}
 	b.Run("200,000 moments", func(b *testing.B) {
 		for b.Loop() {
-			if _, ok, err := t.LookUp(segs, &Query{Seen: seen(0), Valid: Always, Extra: []Extra{{Asker, schema.Int32}}}, looks); err != nil || !ok {
+			if _, ok, err := t.LookUp(segs, &Query{Seen: seen(0), Valid: Always, Extra: []Extra{{ProbeIndex, schema.Int32}}}, looks); err != nil || !ok {
 				b.Fatal(ok, err)
 			}
 		}

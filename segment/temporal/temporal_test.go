@@ -173,7 +173,7 @@ func (h *history) merge(t *testing.T, r *rand.Rand) {
 	}
 	i := r.IntN(len(h.files) - 1)
 	name := h.write(t, r, func(fs vfs.FS, name string) error {
-		pieces := []build.Piece{{Segment: h.segs[i]}, {Segment: h.segs[i+1]}}
+		pieces := []build.MergeInput{{Segment: h.segs[i]}, {Segment: h.segs[i+1]}}
 		meta := &segment.Metadata{Name: name, Streamed: true, FirstSeq: h.segs[i].Metadata().FirstSeq}
 		_, err := build.Merge(t.Context(), fs, name, pieces, build.Config{Table: h.def, Meta: meta})
 		return err

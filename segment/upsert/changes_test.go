@@ -149,7 +149,7 @@ func TestKeyChangeAcrossSegments(t *testing.T) {
 	var saved bytes.Buffer
 	err := l.x.Save(&saved, 3)
 	if err == nil {
-		l.x, err = Restored(&saved, rule, l.find, nil)
+		l.x, err = Restore(&saved, rule, l.find, nil)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -181,7 +181,7 @@ func TestTruncateMarker(t *testing.T) {
 		t.Fatal(err)
 	}
 	rule := *RuleOf(l.def)
-	restored, err := Restored(&saved, rule, l.find, nil)
+	restored, err := Restore(&saved, rule, l.find, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

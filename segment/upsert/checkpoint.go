@@ -296,7 +296,7 @@ func clearBit(block []byte, row uint64) {
 
 // Restore loads a checkpoint written by Save. On error, the caller can rebuild the index from the
 // partition's rows.
-func Restored(r io.Reader, rule Rule, find Find, arena *vfs.Arena) (*Index, error) {
+func Restore(r io.Reader, rule Rule, find Find, arena *vfs.Arena) (*Index, error) {
 	x := New(rule, 0, find, arena)
 	if err := (&restorer{r: r, x: x}).run(); err != nil {
 		x.Close()

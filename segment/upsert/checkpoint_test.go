@@ -41,7 +41,7 @@ func (p *partition) restored(x *Index) *Index {
 	if end, err := SavedAt(bytes.NewReader(w.Bytes())); err != nil || end != at {
 		p.t.Fatalf("saved at %d, %v; want %d", end, err, at)
 	}
-	next, err := Restored(&w.Buffer, x.rule, x.find, nil)
+	next, err := Restore(&w.Buffer, x.rule, x.find, nil)
 	if err != nil {
 		p.t.Fatal(err)
 	}
@@ -73,7 +73,7 @@ func TestKeysBeforeAMerge(t *testing.T) {
 	p.grow(400, 100)
 	p.seal()
 	p.join(0, true)
-	y, err := Restored(&w, x.rule, x.find, nil)
+	y, err := Restore(&w, x.rule, x.find, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -117,14 +117,14 @@ func TestDamagedKeys(t *testing.T) {
 		} else {
 			data[p.rng.IntN(len(data))] ^= 1 << p.rng.IntN(8)
 		}
-		if y, err := Restored(bytes.NewReader(data), x.rule, x.find, nil); err == nil {
+		if y, err := Restore(bytes.NewReader(data), x.rule, x.find, nil); err == nil {
 			y.Close()
 			t.Fatal("damaged bytes were taken for an index")
 		}
 	}
 	other := x.rule
 	other.First = !other.First
-	if _, err := Restored(&w, other, x.find, nil); err == nil {
+	if _, err := Restore(&w, other, x.find, nil); err == nil {
 		t.Error("keys that were found by another rule are taken")
 	}
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // ErrSnapshotTooOld is returned when the undo log no longer reaches back to a read position.
-var ErrForgotten = errors.New("row visibility at that snapshot is no longer available")
+var ErrSnapshotTooOld = errors.New("row visibility at that snapshot is no longer available")
 
 // deadSet is a bitmap of the rows that are invisible as of the partition's latest row. Its undo log
 // records which row superseded each one, so a reader at an earlier position can reconstruct
@@ -154,7 +154,7 @@ func (d *deadSet) trimLog(before time.Time) {
 // since returns the rows in [first, end) that were superseded at or after readSeq.
 func (d *deadSet) since(readSeq, first, end uint64) (out []uint64, err error) {
 	if readSeq < d.known {
-		return nil, ErrForgotten
+		return nil, ErrSnapshotTooOld
 	}
 	for _, x := range d.log[d.from(readSeq):] {
 		for _, one := range x.list {

@@ -73,7 +73,7 @@ func TestHashes(t *testing.T) {
 // Keys beyond the memory limit spill to files and remain accessible.
 func TestKeysBeyondMemory(t *testing.T) {
 	const keys, limit = 200_000, 1 << 20
-	before, arena := vfs.Beside(), &vfs.Arena{Limit: limit, Dir: t.TempDir()}
+	before, arena := vfs.OffHeapBytes(), &vfs.Arena{Limit: limit, Dir: t.TempDir()}
 	m := newKeyMap(arena)
 	m.most = 1 << 13
 	for row := range uint64(keys) {
@@ -87,11 +87,11 @@ func TestKeysBeyondMemory(t *testing.T) {
 			t.Fatalf("the key of row %d is lost", row)
 		}
 	}
-	if held := vfs.Beside() - before; held > limit || arena.Filed() < keys*slotBytes-limit {
-		t.Errorf("%d bytes in memory, %d in files", held, arena.Filed())
+	if held := vfs.OffHeapBytes() - before; held > limit || arena.FileBackedBytes() < keys*slotBytes-limit {
+		t.Errorf("%d bytes in memory, %d in files", held, arena.FileBackedBytes())
 	}
-	if m.free(); arena.Filed() != 0 || vfs.Beside() != before {
-		t.Errorf("%d bytes in memory and %d in files are left", vfs.Beside()-before, arena.Filed())
+	if m.free(); arena.FileBackedBytes() != 0 || vfs.OffHeapBytes() != before {
+		t.Errorf("%d bytes in memory and %d in files are left", vfs.OffHeapBytes()-before, arena.FileBackedBytes())
 	}
 
 	m = newKeyMap(&vfs.Arena{Dir: filepath.Join(t.TempDir(), "gone")})

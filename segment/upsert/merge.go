@@ -144,7 +144,7 @@ func (b *priorRow) merged(col int, how schema.Strategy, old, fresh column.Value)
 	case how == "" || b.deletes:
 		return fresh
 	}
-	return segment.Merged(how, old, fresh)
+	return segment.MergeValues(how, old, fresh)
 }
 
 // find locates each row's previous version and returns the sequence numbers to fetch.

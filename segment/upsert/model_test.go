@@ -220,7 +220,7 @@ func (p *partition) merge() {
 // join merges two adjacent segments, dropping superseded rows if leave is true.
 func (p *partition) join(at int, leave bool) {
 	name := p.name()
-	pieces := []build.Piece{{Segment: p.files[at]}, {Segment: p.files[at+1]}}
+	pieces := []build.MergeInput{{Segment: p.files[at]}, {Segment: p.files[at+1]}}
 	if leave {
 		a, b := p.files[at], p.files[at+1]
 		gone, err := Replaced(*RuleOf(p.def), []segment.Segment{a, b}, []*roaring.Bitmap{p.lateIn(a), p.lateIn(b)})
@@ -434,11 +434,11 @@ func TestSnapshotTooOld(t *testing.T) {
 	p.grow(100, 5)
 	p.follow(x)
 	p.check(x, 150)
-	if _, err := x.Visible(p.live.Snapshot(), 50); !errors.Is(err, ErrForgotten) {
+	if _, err := x.Visible(p.live.Snapshot(), 50); !errors.Is(err, ErrSnapshotTooOld) {
 		t.Errorf("a moment that is not known: %v", err)
 	}
-	x.Forget(time.Now())
-	if _, err := x.Visible(p.live.Snapshot(), 149); !errors.Is(err, ErrForgotten) {
+	x.TrimUndoLog(time.Now())
+	if _, err := x.Visible(p.live.Snapshot(), 149); !errors.Is(err, ErrSnapshotTooOld) {
 		t.Errorf("a moment that was forgotten: %v", err)
 	}
 }

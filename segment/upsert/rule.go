@@ -29,7 +29,7 @@ type Rule struct {
 }
 
 // UndoRetention returns how long past visibility should be retained for snapshots of t.
-func Moments(t *schema.Table) time.Duration {
+func UndoRetention(t *schema.Table) time.Duration {
 	if d := t.Config.SnapshotRetention; d != nil {
 		return max(time.Hour, *d)
 	}

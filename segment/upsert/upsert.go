@@ -98,7 +98,7 @@ func (x *Index) Skip(row uint64) {
 }
 
 // TrimUndoLog drops visibility history older than before.
-func (x *Index) Forget(before time.Time) {
+func (x *Index) TrimUndoLog(before time.Time) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.dead.trimLog(before)

@@ -86,7 +86,7 @@ func BenchmarkRestored(b *testing.B) {
 	b.ReportMetric(float64(w.Len())/float64(keys), "file-B/key")
 	before = testutil.CPUTime()
 	for b.Loop() {
-		y, err := Restored(bytes.NewReader(w.Bytes()), x.rule, nil, nil)
+		y, err := Restore(bytes.NewReader(w.Bytes()), x.rule, nil, nil)
 		if err != nil {
 			b.Fatal(err)
 		}

@@ -110,7 +110,7 @@ func (x *Index) CountSuperseded(seg segment.Segment, previous SupersededCount) (
 }
 
 // PruneMasks evicts the cached masks of segments for which there returns false.
-func (x *Index) Keep(there func(name string) bool) {
+func (x *Index) PruneMasks(there func(name string) bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	maps.DeleteFunc(x.masks, func(name string, _ *cachedMask) bool { return !there(name) })

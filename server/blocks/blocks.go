@@ -51,7 +51,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 func Sum(data []byte) uint32 { return crc32.Checksum(data, castagnoli) }
 
 // ErrNotFound is returned for a missing or corrupt block.
-var ErrNone = errors.New("the block is not on this server")
+var ErrNotFound = errors.New("the block is not on this server")
 
 // Store stores blocks in a directory. It is safe for concurrent use.
 //
@@ -350,16 +350,16 @@ func (s *Store) Get(id string) ([]byte, error) {
 	b := s.byID[id]
 	s.mu.Unlock()
 	if b == nil {
-		return nil, ErrNone
+		return nil, ErrNotFound
 	}
 	data := make([]byte, b.size)
 	if _, err := b.in.f.ReadAt(data, b.at); errors.Is(err, segment.ErrCorrupt) {
-		return nil, fmt.Errorf("%w: %v", ErrNone, err) //nolint:errorlint // a corrupt block counts as missing
+		return nil, fmt.Errorf("%w: %v", ErrNotFound, err) //nolint:errorlint // a corrupt block counts as missing
 	} else if err != nil {
 		return nil, fmt.Errorf("could not read block %s: %w", id, err)
 	}
 	if Sum(data) != b.crc {
-		return nil, fmt.Errorf("%w: checksum mismatch", ErrNone)
+		return nil, fmt.Errorf("%w: checksum mismatch", ErrNotFound)
 	}
 	return data, nil
 }

@@ -46,7 +46,7 @@ func TestAcknowledgedBlocksOutliveACrash(t *testing.T) {
 			t.Errorf("block %d: %d bytes, %v", i, len(got), err)
 		}
 	}
-	if _, err := s.Get("none"); !errors.Is(err, ErrNone) {
+	if _, err := s.Get("none"); !errors.Is(err, ErrNotFound) {
 		t.Errorf("an unknown block: %v", err)
 	}
 	s.Committed("1")

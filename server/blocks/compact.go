@@ -84,7 +84,7 @@ func (s *Store) copyInto(to *file, blocks map[string]*block) (map[string]*block,
 	var buf []byte
 	for id, b := range blocks {
 		data, err := s.Get(id)
-		if errors.Is(err, ErrNone) {
+		if errors.Is(err, ErrNotFound) {
 			continue
 		}
 		if err != nil {

@@ -84,7 +84,7 @@ func TestCompact(t *testing.T) {
 	expect(t, after, all...)
 
 	s.Sweep(func() (map[string]bool, bool) { return nil, true }, time.Unix(0, 0))
-	if _, err := s.Get("bob 2"); !errors.Is(err, ErrNone) {
+	if _, err := s.Get("bob 2"); !errors.Is(err, ErrNotFound) {
 		t.Errorf("a block that was copied is not known to be committed any more: %v", err)
 	}
 }

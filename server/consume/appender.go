@@ -71,7 +71,7 @@ func (a *appender) appendPrefix(b *ingest.RawBatch) (*ingest.RawBatch, error) {
 	start := time.Now()
 	for a.dec.Decode(b.Records, &a.out); a.out.TooLarge; a.dec.Decode(b.Records, &a.out) {
 		var rest *ingest.RawBatch
-		b, rest = b.Halves()
+		b, rest = b.Split()
 		a.reader.Unread(rest)
 	}
 	return b, a.append(b, start)

@@ -15,7 +15,7 @@ import (
 // them.
 func TestBacklogsShareCPUSlots(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		rt := &tableRuntime{Table: &streams.Table{Effort: resource.Effort{Turns: resource.NewTurns(2), Backlog: true}}}
+		rt := &tableRuntime{Table: &streams.Table{Effort: resource.CPUUsage{Scheduler: resource.NewCPUScheduler(2), Backlog: true}}}
 		start := time.Now()
 		batch := func() error {
 			time.Sleep(time.Second)

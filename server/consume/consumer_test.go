@@ -44,7 +44,7 @@ func startReplica(t *testing.T, id, addr string, n int) *Consumer {
 		&pb.Change{Entity: &pb.Change_Partition{Partition: &pb.Partition{TableId: seg.TableId, Stream: "known", Opened: true}}},
 		&pb.Change{Entity: &pb.Change_Segment{Segment: seg}},
 		&pb.Change{Entity: &pb.Change_Instance{Instance: &pb.Instance{Id: "a", Role: pb.Role_ROLE_SERVER, GrpcAddr: addr}}})
-	set, pool := segstore.NewSet(), peer.NewPool(env, api.DialOptions("", api.Over(memnet.Dial)))
+	set, pool := segstore.NewSet(), peer.NewPool(env, api.DialOptions("", api.WithDialer(memnet.Dial)))
 	t.Cleanup(pool.Close)
 	set.Memory.Limit.Store(1 << 30)
 	s := New(env, set, pool, pkindex.NewSet(env, set, nil), nil, feed.New(env, pool, nil, time.Hour), Config{

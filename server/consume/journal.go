@@ -93,7 +93,7 @@ func (c *Consumer) adoptBlocks() {
 
 // FlushJournal journals the rows that were appended since the last call.
 func (c *Consumer) FlushJournal() error {
-	blocks, err := c.journal.file.Step(c.live, c.note())
+	blocks, err := c.journal.file.Checkpoint(c.live, c.note())
 	if len(blocks) > 0 {
 		c.journal.offer(blocks)
 	}
@@ -131,7 +131,7 @@ func (c *Consumer) closeJournal() {
 	}
 	end := func() error { return j.End(view, c.note()) }
 	if c.env.Ctx.Err() != nil {
-		end = func() error { return j.Settle(view, c.note(), c.seenRows()) }
+		end = func() error { return j.Shutdown(view, c.note(), c.seenRows()) }
 	}
 	err := end()
 	c.h.Saved.Store(err == nil)

@@ -119,7 +119,7 @@ func (c *Consumer) Describe() *pb.ConsumerReport {
 		OffsetText: c.report.OffsetText, HighWatermarkText: c.report.HighWatermarkText, LagRecords: c.report.LagRecords,
 		LagMillis: c.report.LagMillis, Error: c.report.Error, FreshnessMillis: -1, LossHorizonMillis: -1,
 		Rows: uint64(c.live.Rows()), RowsPerSecond: c.rate.PerSecond(now), MemoryBytes: uint64(c.live.Bytes()),
-		ShownRows: uint64(c.journal.file.Shown()),
+		ShownRows: uint64(c.journal.file.Watermark()),
 	}
 	r.MinTime, r.HasTime = c.live.Oldest()
 	streams.AssumeCaughtUp(r)

@@ -41,7 +41,7 @@ type Config struct {
 	DiscoveryInterval time.Duration
 	StuckAfter        time.Duration
 	// Scheduler shares the CPUs between backlogs and long queries.
-	Scheduler *resource.Turns
+	Scheduler *resource.CPUScheduler
 }
 
 // Service runs the consumers of a server and the stream connections of their tables. It is safe

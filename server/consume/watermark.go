@@ -64,7 +64,7 @@ func (c *Consumer) initWatermark(rows journal.Restored) {
 	if before := c.svc.predecessor(c.seg); before != nil && rows.Shown == 0 && c.svc.segments.Get(before.Name) == nil {
 		// Before a crash, the previous segment may have served rows past its end that never reached
 		// this journal.
-		c.raiseWatermark(before.FirstSeq + uint64(journal.ReadShown(c.env.FS, c.env.JournalDir(before.TableId, before.Name))))
+		c.raiseWatermark(before.FirstSeq + uint64(journal.ReadWatermark(c.env.FS, c.env.JournalDir(before.TableId, before.Name))))
 		c.restoreUnknownWatermark(before)
 	}
 	if c.watermark != nil && c.watermark.seq != unknownWatermark && c.watermark.seq > c.seg.FirstSeq+uint64(rows.Shown) {
@@ -154,7 +154,7 @@ func (c *Consumer) seenRows() uint32 {
 
 // persistWatermark records in the journal that queries are about to see the given number of rows.
 func (c *Consumer) persistWatermark(rows uint32) {
-	if err := c.journal.file.Show(rows); err != nil {
+	if err := c.journal.file.AdvanceWatermark(rows); err != nil {
 		c.svc.journalFailed(c.Name(), err)
 	}
 }

@@ -25,7 +25,7 @@ func buildJoinTables(ctx *fn.Context, leaf *plan.Leaf, sides [][]byte) error {
 		if len(raw) == 0 {
 			continue // this build side arrives through an exchange
 		}
-		if err := ctx.Memory.Take(int64(len(raw))); err != nil {
+		if err := ctx.Memory.Reserve(int64(len(raw))); err != nil {
 			return err
 		}
 		rows, err := batchcodec.Decode(raw)
@@ -37,12 +37,12 @@ func buildJoinTables(ctx *fn.Context, leaf *plan.Leaf, sides [][]byte) error {
 				return sqlerr.New(sqlerr.InternalError, "the build side of join %d has %d columns, so key column %d is out of range", i+1, len(rows.Cols), k)
 			}
 		}
-		need := join.Need(rows.N)
-		if err := ctx.Memory.Take(need); err != nil {
+		need := join.MaxBuildBytes(rows.N)
+		if err := ctx.Memory.Reserve(need); err != nil {
 			return err
 		}
 		j.Table = join.Build(rows, j.BuildKeys)
-		ctx.Memory.Give(need - j.Table.Bytes())
+		ctx.Memory.Release(need - j.Table.Bytes())
 	}
 	return nil
 }

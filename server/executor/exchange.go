@@ -19,10 +19,10 @@ import (
 )
 
 // senderFactory returns a function that connects to a receiver of the fragment's rows.
-func (s *Service) senderFactory(ctx *fn.Context) exchange.Ways {
+func (s *Service) senderFactory(ctx *fn.Context) exchange.Dialer {
 	return func(to plan.Receiver, port int) (exchange.Outlet, error) {
 		if me := s.env.Instance.Id; to.Instance == me {
-			return s.Stages.Way(ctx, to.Stage, port, "server "+me)
+			return s.Stages.DialLocal(ctx, to.Stage, port, "server "+me)
 		}
 		return s.openSender(ctx, to, port)
 	}
@@ -80,7 +80,7 @@ func (o *exchangeSender) send(c *pb.ExchangeChunk) error {
 	err := o.stream.Send(c)
 	if errors.Is(err, io.EOF) { // the receiver has already responded
 		if err = o.awaitResponse(); err == nil {
-			return exchange.ErrEnough
+			return exchange.ErrReceiverDone
 		}
 		return err
 	}

@@ -163,7 +163,7 @@ func (s *Service) runLeaf(ctx context.Context, end context.CancelCauseFunc, f *p
 	}
 	if f.Inputs != nil {
 		leaf.Joins = slices.Clone(leaf.Joins)
-		if err := s.Stages.OpenSides(fctx, f, leaf.Joins, s.cfg.Spill, emit); err != nil {
+		if err := s.Stages.ReceiveBuildSides(fctx, f, leaf.Joins, s.cfg.Spill, emit); err != nil {
 			return stats.Leaf{}, err
 		}
 	}
@@ -188,7 +188,7 @@ func (s *Service) runLeaf(ctx context.Context, end context.CancelCauseFunc, f *p
 		return err
 	}))
 	st.AnswerBytes = resultBytes
-	s.env.Meter.AddFor(table, resource.Payer{User: f.User}, usageOf(&st, time.Since(begun)))
+	s.env.Meter.AddFor(table, resource.Principal{User: f.User}, usageOf(&st, time.Since(begun)))
 	if f.Trace && f.Send != nil {
 		st.Operators = []stats.Operator{{Rows: to.Rows()}}
 	}

@@ -46,7 +46,7 @@ func Digests(ctx context.Context, t *clusterview.Table, end uint64, segs []segme
 			continue // the commit is intact
 		}
 		if version := t.SchemaAt(c.Number); d.def == nil || d.def.Schema.Version != version {
-			if d.def, err = t.Then(c.Number); err != nil {
+			if d.def, err = t.DefAtCommit(c.Number); err != nil {
 				return out, err
 			}
 		}
@@ -182,7 +182,7 @@ const readRows = 1 << 16
 
 // commit returns the digests of a commit's retained and removed rows.
 func (d *digests) commit(ctx context.Context, from, to uint64) (stay, leave []byte, err error) {
-	sums := [2]rowblock.Leftover{{First: from}, {First: from}}
+	sums := [2]rowblock.RemainderDigest{{First: from}, {First: from}}
 	for ; from < to; from += readRows {
 		if err := ctx.Err(); err != nil {
 			return nil, nil, err

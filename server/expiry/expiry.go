@@ -21,15 +21,15 @@ import (
 
 // Expired returns, per segment, the documents that no query within horizon h can observe. segs must
 // hold a complete prefix of the table. reserve, if not nil, is called before memory is allocated.
-func Forgotten(ctx context.Context, st *clusterview.State, t *clusterview.Table, h *pb.Horizon, segs []segment.Segment, reserve func(bytes int64) error) ([]*roaring.Bitmap, error) {
+func Expired(ctx context.Context, st *clusterview.State, t *clusterview.Table, h *pb.Horizon, segs []segment.Segment, reserve func(bytes int64) error) ([]*roaring.Bitmap, error) {
 	if h == nil {
 		return emptyBitmaps(len(segs)), nil
 	}
-	kept := []temporal.Kept{retainedRange(t, h.Commit, math.MaxUint64, h.HasValid, h.Valid)}
+	kept := []temporal.RetainedRange{retainedRange(t, h.Commit, math.MaxUint64, h.HasValid, h.Valid)}
 	for _, p := range h.Pins {
 		k := retainedRange(t, p.From, p.To, p.HasValid, p.Valid)
 		if p.Hold != 0 {
-			_, hold := api.Names(st.Objects[p.Hold])
+			_, hold := api.ParseTagOrHold(st.Objects[p.Hold])
 			if hold == nil {
 				continue // the hold was dropped
 			}
@@ -40,7 +40,7 @@ func Forgotten(ctx context.Context, st *clusterview.State, t *clusterview.Table,
 		}
 		kept = append(kept, k)
 	}
-	return temporal.NewTable(temporal.ColumnsOf(t.Def)).Forgotten(ctx, segs, kept, reserve)
+	return temporal.NewTable(temporal.ColumnsOf(t.Def)).Expired(ctx, segs, kept, reserve)
 }
 
 func emptyBitmaps(n int) []*roaring.Bitmap {
@@ -52,8 +52,8 @@ func emptyBitmaps(n int) []*roaring.Bitmap {
 }
 
 // retainedRange returns the range that retains commits from through to.
-func retainedRange(t *clusterview.Table, from, to uint64, hasValid bool, valid int64) temporal.Kept {
-	k := temporal.Kept{States: [][]temporal.Rows{rows(t.VisibleAt(from))}, Valid: temporal.Always}
+func retainedRange(t *clusterview.Table, from, to uint64, hasValid bool, valid int64) temporal.RetainedRange {
+	k := temporal.RetainedRange{States: [][]temporal.Rows{rows(t.VisibleAt(from))}, Valid: temporal.Always}
 	k.Written = temporal.Rows{From: t.RowsAt(from), To: t.RowsAt(to)}
 	if to == math.MaxUint64 {
 		k.Written.To = math.MaxInt64
@@ -78,7 +78,7 @@ func rows(list []clusterview.SeqRange) []temporal.Rows {
 }
 
 // restrictToHold narrows k to the keys and valid time of a legal hold.
-func restrictToHold(ctx context.Context, k *temporal.Kept, t *clusterview.Table, h *api.Hold, segs []segment.Segment) (err error) {
+func restrictToHold(ctx context.Context, k *temporal.RetainedRange, t *clusterview.Table, h *api.Hold, segs []segment.Segment) (err error) {
 	k.Whole = true
 	if h.ValidFrom != nil && !t.Def.Temporal().Forward { // in a FORWARD table, earlier events can extend into the hold
 		k.Valid.From = max(k.Valid.From, *h.ValidFrom)
@@ -94,7 +94,7 @@ func restrictToHold(ctx context.Context, k *temporal.Kept, t *clusterview.Table,
 
 // HeldRows returns, per segment, the documents that match a legal hold's predicate.
 func HeldRows(ctx context.Context, t *clusterview.Table, h *api.Hold, segs []segment.Segment) ([]*roaring.Bitmap, error) {
-	def, err := t.Then(h.Made) // the predicate uses the column names at the hold's creation
+	def, err := t.DefAtCommit(h.Made) // the predicate uses the column names at the hold's creation
 	if err != nil {
 		return nil, err
 	}
@@ -138,7 +138,7 @@ func Erased(ctx context.Context, st *clusterview.State, t *clusterview.Table, wh
 	}
 	for _, id := range Holds(st, t) {
 		o := st.Objects[id]
-		_, hold := api.Names(o)
+		_, hold := api.ParseTagOrHold(o)
 		held, err := HeldRows(ctx, t, hold, segs)
 		if err != nil {
 			return nil, err
@@ -155,7 +155,7 @@ func Erased(ctx context.Context, st *clusterview.State, t *clusterview.Table, wh
 // Holds returns the sorted IDs of a table's legal holds.
 func Holds(st *clusterview.State, t *clusterview.Table) (ids []uint32) {
 	for id, o := range st.Objects {
-		if _, hold := api.Names(o); hold != nil && hold.Table == t.Def.ID {
+		if _, hold := api.ParseTagOrHold(o); hold != nil && hold.Table == t.Def.ID {
 			ids = append(ids, id)
 		}
 	}

@@ -14,7 +14,7 @@ func TestValidTimeHold(t *testing.T) {
 	from, to := int64(10), int64(20)
 	for forward, want := range map[bool]temporal.Span{false: {From: from, To: to}, true: {From: temporal.Always.From, To: to}} {
 		def := &schema.Table{Config: &schema.TableConfig{Temporal: &schema.Temporal{Forward: forward}}}
-		k := temporal.Kept{Valid: temporal.Always}
+		k := temporal.RetainedRange{Valid: temporal.Always}
 		if err := restrictToHold(t.Context(), &k, &clusterview.Table{Def: def}, &api.Hold{ValidFrom: &from, ValidTo: &to}, nil); err != nil || k.Valid != want {
 			t.Errorf("forward %v: it keeps what begins in %v, want %v: %v", forward, k.Valid, want, err)
 		}

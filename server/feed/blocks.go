@@ -110,7 +110,7 @@ func (f *feeder) stage(parts []*feedPart, rejected writelog.RejectedRecords, may
 		size += len(x.data)
 	}
 	out[len(out)-1].RefusedBytes = uint32(len(tail))
-	if mayInline && size <= api.SmallBlock && f.svc.canInline(f.table.ID) {
+	if mayInline && size <= api.MaxInlineBlockBytes && f.svc.canInline(f.table.ID) {
 		for i, x := range list {
 			out[i].Data = x.data
 		}
@@ -163,7 +163,7 @@ func (s *Service) canInline(table uint32) bool {
 	for _, t := range tables {
 		held += t.HeldBytes()
 	}
-	return tables[table].HeldBytes() < api.HeldBytes && held < api.HeldInAll
+	return tables[table].HeldBytes() < api.MaxInlineTableBytes && held < api.MaxInlineTotalBytes
 }
 
 // replicate copies blocks to other replicas and returns the servers that stored them. It skips

@@ -66,7 +66,7 @@ func (s *Service) ReserveDecrypted(ctx context.Context, f *plan.Fragment, segs [
 			need += file.Lacking(f.Leaf.Cols[c].ID)
 		}
 		// Primary-key and temporal indexes can only read local files.
-		if d.reserved.Add(need)+d.held.Load() <= s.cfg.DecryptedBytes || need == 0 || t.Def.Config.Together() {
+		if d.reserved.Add(need)+d.held.Load() <= s.cfg.DecryptedBytes || need == 0 || t.Def.Config.Colocated() {
 			reserved += need
 			continue
 		}

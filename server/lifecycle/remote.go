@@ -82,7 +82,7 @@ func (s *Service) OpenRemote(ctx context.Context, seg *pb.Segment) (*immutable.R
 		err = checkIdentity(m, seg)
 	}
 	if err != nil {
-		s.cache.Forget(object) // the correct object may be restored later
+		s.cache.Evict(object) // the correct object may be restored later
 		return nil, err
 	}
 	return r, nil
@@ -190,7 +190,7 @@ func (s *Service) remoteTables() []*remoteTable {
 	}
 	for _, h := range s.segments.All() {
 		if r, t := h.RemoteForm(), byID[h.TableID]; r != nil && t != nil {
-			memory, disk := s.cache.Kept(r.Object())
+			memory, disk := s.cache.CachedBytes(r.Object())
 			t.segments, t.bytes, t.memory, t.disk = t.segments+1, t.bytes+int64(r.SizeBytes()), t.memory+memory, t.disk+disk
 		}
 	}

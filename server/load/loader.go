@@ -141,7 +141,7 @@ func (l *loader) unit(ctx context.Context, i int) error {
 		l.advance(0, u.bytes)
 		return nil
 	}
-	defer l.opt.File.Stores.Ahead(ctx, u.inputs(l.inputs))()
+	defer l.opt.File.Stores.Prefetch(ctx, u.inputs(l.inputs))()
 	src := &parquetColumns{l: l, u: u}
 	defer src.close()
 	if err := src.open(ctx); err != nil {
@@ -300,7 +300,7 @@ func (p *parquetColumns) finish() { p.reportUpTo(p.u.rows, p.u.bytes) }
 // loadByRows builds a unit of whole files. It flushes a segment at RowsPerSegment rows or
 // segmentMemory bytes.
 func (l *loader) loadByRows(ctx context.Context, i int, u *unit) error {
-	defer l.opt.File.Stores.Ahead(ctx, u.inputs(l.inputs))()
+	defer l.opt.File.Stores.Prefetch(ctx, u.inputs(l.inputs))()
 	t := l.newRowLoader(i, u)
 	for _, k := range u.files {
 		if err := t.file(ctx, l.inputs[k]); err != nil {
@@ -456,7 +456,7 @@ func (t *rowLoader) flush(ctx context.Context, l *partitionWriter) error {
 		return err
 	}
 	b, name := l.b, t.name(l)
-	b.Refused(t.rejected, t.errors)
+	b.SetRejected(t.rejected, t.errors)
 	l.b, t.rejected, t.errors = nil, 0, nil
 	l.part++
 	if t.l.skip(t.i, name, 0) {

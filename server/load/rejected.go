@@ -29,7 +29,7 @@ func (r *Rejected) Add(e *file.Error) {
 }
 
 // Messages formats the recorded errors and the count of further ones.
-func (r *Rejected) Sentences() (out []string) {
+func (r *Rejected) Messages() (out []string) {
 	for _, e := range r.First {
 		out = append(out, e.Error())
 	}

@@ -17,7 +17,7 @@ import (
 // expire rewrites the segments of a temporal table without its expired history.
 func expire(ctx context.Context, w *Work) error {
 	return w.removeTemporalRows(ctx, func(st *clusterview.State, t *clusterview.Table, segs []segment.Segment) ([]*roaring.Bitmap, error) {
-		return expiry.Forgotten(ctx, st, t, t.Horizon(), segs, nil)
+		return expiry.Expired(ctx, st, t, t.Horizon(), segs, nil)
 	})
 }
 
@@ -58,7 +58,7 @@ func (w *Work) removeTemporalRows(ctx context.Context, choose func(*clusterview.
 	}
 	end := uint64(0)
 	for _, seg := range w.Unit.Replaces {
-		end = max(end, seg.FirstSeq+api.Numbers(seg))
+		end = max(end, seg.FirstSeq+api.SeqCount(seg))
 	}
 	told, err := expiry.Digests(ctx, t, end, segs, gone)
 	if err != nil {

@@ -68,7 +68,7 @@ func merge(ctx context.Context, w *Work) error {
 
 // rollUp merges pieces and aggregates their rows. It fails if a metric was renamed after planning,
 // because that metric would silently default to SUM.
-func (w *Work) rollUp(ctx context.Context, path string, pieces []build.Piece, cfg build.Config, sums map[string]string, round map[string]int64) (build.Result, error) {
+func (w *Work) rollUp(ctx context.Context, path string, pieces []build.MergeInput, cfg build.Config, sums map[string]string, round map[string]int64) (build.Result, error) {
 	def, err := api.DecodeTable(w.Unit.Table)
 	if err != nil {
 		return build.Result{}, err
@@ -84,7 +84,7 @@ func (w *Work) rollUp(ctx context.Context, path string, pieces []build.Piece, cf
 }
 
 // pieces opens segments. The caller must release the result, even after an error.
-func (w *Work) pieces(ctx context.Context, segs []*pb.Segment) (out []build.Piece, err error) {
+func (w *Work) pieces(ctx context.Context, segs []*pb.Segment) (out []build.MergeInput, err error) {
 	for i, seg := range segs {
 		w.Progress(uint64(i), uint64(len(segs)), "reading "+seg.Name)
 		piece, err := w.piece(ctx, seg)
@@ -98,10 +98,10 @@ func (w *Work) pieces(ctx context.Context, segs []*pb.Segment) (out []build.Piec
 }
 
 // piece opens a segment without its dead rows.
-func (w *Work) piece(ctx context.Context, seg *pb.Segment) (p build.Piece, err error) {
+func (w *Work) piece(ctx context.Context, seg *pb.Segment) (p build.MergeInput, err error) {
 	file, err := w.Open(ctx, seg)
 	if err != nil || len(seg.Dead) == 0 {
-		return build.Piece{Segment: file}, err
+		return build.MergeInput{Segment: file}, err
 	}
 	rows, err := api.UnionOfDead(seg.Dead)
 	if err == nil {
@@ -111,12 +111,12 @@ func (w *Work) piece(ctx context.Context, seg *pb.Segment) (p build.Piece, err e
 		file.Release()
 		return p, fmt.Errorf("segment %s: deleted rows: %w", seg.Name, err)
 	}
-	return build.Piece{Segment: file, Drop: rows}, nil
+	return build.MergeInput{Segment: file, Drop: rows}, nil
 }
 
 // dropReplaced marks the superseded rows of an upsert or dedup table for removal, if all pieces are
 // too old for any snapshot to need them.
-func (w *Work) dropReplaced(pieces []build.Piece) error {
+func (w *Work) dropReplaced(pieces []build.MergeInput) error {
 	def, err := api.DecodeTable(w.Unit.Table)
 	if err != nil {
 		return err
@@ -127,7 +127,7 @@ func (w *Work) dropReplaced(pieces []build.Piece) error {
 	}
 	segs := make([]segment.Segment, len(pieces))
 	for i, p := range pieces {
-		if segs[i] = p.Segment; time.Since(time.UnixMicro(p.Metadata().SealedMicros)) < upsert.Moments(def)+time.Hour { // margin for clock skew
+		if segs[i] = p.Segment; time.Since(time.UnixMicro(p.Metadata().SealedMicros)) < upsert.UndoRetention(def)+time.Hour { // margin for clock skew
 			return nil
 		}
 	}
@@ -161,14 +161,14 @@ func (w *Work) lateRows() (late []*roaring.Bitmap, err error) {
 }
 
 // dropped returns how many rows of a piece are left out.
-func dropped(p build.Piece) uint64 {
+func dropped(p build.MergeInput) uint64 {
 	if p.Drop == nil {
 		return 0
 	}
 	return p.Drop.GetCardinality()
 }
 
-func release(pieces []build.Piece) {
+func release(pieces []build.MergeInput) {
 	for _, p := range pieces {
 		p.Release()
 	}
@@ -186,7 +186,7 @@ func extendMaxTime(seg *pb.Segment, of []*pb.Segment) {
 }
 
 // mergedMetadata describes the segment that replaces consecutive input segments.
-func (w *Work) mergedMetadata(of []*pb.Segment, pieces []build.Piece) (*pb.Segment, *segment.Metadata) {
+func (w *Work) mergedMetadata(of []*pb.Segment, pieces []build.MergeInput) (*pb.Segment, *segment.Metadata) {
 	first, last := of[0], of[len(of)-1]
 	seg := &pb.Segment{SchemaVersion: first.SchemaVersion, CreatedMicros: first.CreatedMicros, EndedMicros: last.EndedMicros}
 	meta := &segment.Metadata{CreatedMicros: first.CreatedMicros, SealedMicros: last.EndedMicros}

@@ -93,7 +93,7 @@ func New(cfg Config) (*Minion, error) {
 	m := &Minion{
 		cfg: cfg, log: cfg.Logger.With("instance", cfg.Instance.Id), view: clusterview.New(cfg.Instance.Id, cfg.Logger),
 		metrics: newMetrics(cfg.Registerer), ctx: ctx, cancel: cancel, wake: make(chan struct{}, 1),
-		fs: crypt.Temporary(cfg.Keys, vfs.OS, crypt.Whole), working: map[uint64]*Work{}, contact: errors.New("not yet connected"),
+		fs: crypt.Temporary(cfg.Keys, vfs.OS, crypt.WriteOnce), working: map[uint64]*Work{}, contact: errors.New("not yet connected"),
 	}
 	m.view.WantOwn() // users and tables, but not the segments of servers
 	m.gate = auth.NewGate(m.view, cfg.Secret, func() bool { return cfg.Demo && m.view.NoUsers() })

@@ -85,7 +85,7 @@ func (w *Work) purgeKeys(ctx context.Context, rule upsert.Rule, cond *match.Cond
 
 // rewriteWithout rewrites each input segment without its documents in gone and its dead rows. It
 // skips segments with nothing to remove.
-func (w *Work) rewriteWithout(ctx context.Context, pieces []build.Piece, gone []*roaring.Bitmap) error {
+func (w *Work) rewriteWithout(ctx context.Context, pieces []build.MergeInput, gone []*roaring.Bitmap) error {
 	for i, seg := range w.Unit.Replaces {
 		w.Progress(uint64(i), uint64(len(w.Unit.Replaces)), "writing "+seg.Name)
 		if gone[i].IsEmpty() && !w.mustDiscardRejected(pieces[i]) {
@@ -153,14 +153,14 @@ func (w *Work) rewrite(ctx context.Context, seg *pb.Segment, version uint32, dro
 
 // mustDiscardRejected reports whether an erasure has to rewrite a segment without matching rows,
 // because the segment stores the contents of a rejected record.
-func (w *Work) mustDiscardRejected(piece build.Piece) bool {
+func (w *Work) mustDiscardRejected(piece build.MergeInput) bool {
 	return w.erasure && slices.ContainsFunc(piece.Metadata().Errors, func(e segment.RowError) bool { return e.Sample != privacy.Withheld })
 }
 
 // buildReplacement builds and uploads a segment from piece. If purging is true, it also discards
 // the samples of rejected records.
-func (w *Work) buildReplacement(ctx context.Context, seg *pb.Segment, piece build.Piece, version uint32, purging bool) error {
-	made, meta := w.mergedMetadata([]*pb.Segment{seg}, []build.Piece{piece})
+func (w *Work) buildReplacement(ctx context.Context, seg *pb.Segment, piece build.MergeInput, version uint32, purging bool) error {
+	made, meta := w.mergedMetadata([]*pb.Segment{seg}, []build.MergeInput{piece})
 	made.MergeLevel = seg.MergeLevel
 	made.Purged += dropped(piece)
 	if purging {
@@ -171,7 +171,7 @@ func (w *Work) buildReplacement(ctx context.Context, seg *pb.Segment, piece buil
 		return err
 	}
 	path := w.file()
-	res, err := build.Merge(ctx, w.m.fs, path, []build.Piece{piece}, cfg)
+	res, err := build.Merge(ctx, w.m.fs, path, []build.MergeInput{piece}, cfg)
 	if err != nil {
 		return fmt.Errorf("segment %s: %w", seg.Name, err)
 	}

@@ -73,7 +73,7 @@ type moveSettings struct {
 type mover struct {
 	w      *Work
 	how    *moveSettings
-	pieces []build.Piece
+	pieces []build.MergeInput
 	rows   int
 }
 
@@ -92,7 +92,7 @@ func (b *mover) take(ctx context.Context, file segment.Segment, drop *roaring.Bi
 		if !file.Retain() {
 			return 0, segment.Corruptf("the segment file was closed while it was still in use")
 		}
-		b.pieces, b.rows, left = append(b.pieces, build.Piece{Segment: file, Drop: part}), b.rows+n, left[n:]
+		b.pieces, b.rows, left = append(b.pieces, build.MergeInput{Segment: file, Drop: part}), b.rows+n, left[n:]
 		if b.rows == b.how.Rows {
 			if err := b.flush(ctx); err != nil {
 				return 0, err

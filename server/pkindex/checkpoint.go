@@ -147,7 +147,7 @@ func (k *Partition) readCheckpoint() (*upsert.Index, error) {
 	if err != nil {
 		return nil, err
 	}
-	return upsert.Restored(bufio.NewReaderSize(io.NewSectionReader(f, 0, size), 1<<20), *upsert.RuleOf(k.def), k.find, k.owner.segments.Memory.Arena)
+	return upsert.Restore(bufio.NewReaderSize(io.NewSectionReader(f, 0, size), 1<<20), *upsert.RuleOf(k.def), k.find, k.owner.segments.Memory.Arena)
 }
 
 // dropCheckpoint deletes the checkpoint. The caller holds k.work.

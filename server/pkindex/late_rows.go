@@ -86,7 +86,7 @@ func (k *Partition) recordLateRows(ctx context.Context, rows []uint64) error {
 		from, _ := slices.BinarySearch(rows, seg.FirstSeq)
 		to := len(rows)
 		if seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
-			to, _ = slices.BinarySearch(rows, seg.FirstSeq+api.Numbers(seg))
+			to, _ = slices.BinarySearch(rows, seg.FirstSeq+api.SeqCount(seg))
 		}
 		if from == to || !api.Visible(seg) {
 			continue

@@ -94,7 +94,7 @@ func (k *Partition) reset() {
 func (k *Partition) Covers(seg *pb.Segment) bool {
 	end := seg.FirstSeq
 	if seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
-		end += api.Numbers(seg)
+		end += api.SeqCount(seg)
 	}
 	return k.Index().Next() >= end
 }
@@ -157,7 +157,7 @@ func (k *Partition) evictDropped() {
 	k.mu.Lock()
 	x, parts := k.x, k.parts
 	k.mu.Unlock()
-	x.Keep(func(name string) bool {
+	x.PruneMasks(func(name string) bool {
 		return slices.ContainsFunc(parts, func(p keyPart) bool { return p.h.Name == name })
 	})
 }
@@ -217,7 +217,7 @@ func (k *Partition) skipGap(row uint64) uint64 {
 		case seg.Staged:
 		case seg.FirstSeq > row:
 			after = min(after, seg.FirstSeq)
-		case seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING || row < seg.FirstSeq+api.Numbers(seg):
+		case seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING || row < seg.FirstSeq+api.SeqCount(seg):
 			return row
 		}
 	}
@@ -230,7 +230,7 @@ func (k *Partition) skipGap(row uint64) uint64 {
 // arrivalTime returns when a segment's rows arrived, or zero if that is before the index's history
 // window. Within the window it also expires older history.
 func (k *Partition) arrivalTime(seg segment.Segment) time.Time {
-	now, keep := time.Now(), upsert.Moments(k.def)
+	now, keep := time.Now(), upsert.UndoRetention(k.def)
 	at := now
 	if sealed := seg.Metadata().SealedMicros; sealed > 0 {
 		at = time.UnixMicro(sealed)
@@ -238,7 +238,7 @@ func (k *Partition) arrivalTime(seg segment.Segment) time.Time {
 	if now.Sub(at) > keep {
 		return time.Time{}
 	}
-	k.Index().Forget(now.Add(-keep))
+	k.Index().TrimUndoLog(now.Add(-keep))
 	return at
 }
 

@@ -31,11 +31,11 @@ import (
 // AccountMemory charges the indexes to the memory budget. Most of their memory is off-heap, so it
 // also adjusts the garbage collector's limit. Only the reconcile loop calls it.
 func (s *Set) AccountMemory() {
-	m, filed := &s.segments.Memory, s.segments.Memory.Arena.Filed()
+	m, filed := &s.segments.Memory, s.segments.Memory.Arena.FileBackedBytes()
 	n := max(s.bytes()-filed, 0)
 	m.Keys.Store(n)
 	s.env.Metrics.KeysHeld.Set(float64(n))
-	resource.Yield()
+	resource.AdjustGCLimit()
 	if crowded := filed > 0 || n > m.Limit.Load()/4*3; crowded != s.crowded {
 		if s.crowded = crowded; crowded {
 			s.env.Log.Warn("primary key indexes use most of the memory for consuming segments; sealing early and spilling keys to disk (add memory or servers, or set a key TTL)",
@@ -190,10 +190,10 @@ func (s *Set) spans(t *clusterview.Table) map[uint32]keySpan {
 			span.end = seg.FirstSeq // the rows in between were abandoned
 		}
 		if seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
-			span.exist = max(span.exist, seg.FirstSeq+api.Numbers(seg))
+			span.exist = max(span.exist, seg.FirstSeq+api.SeqCount(seg))
 		}
 		if h := s.segments.Get(seg.Name); h != nil && h.IsSealed() && seg.FirstSeq <= span.end {
-			span.end = max(span.end, seg.FirstSeq+api.Numbers(seg))
+			span.end = max(span.end, seg.FirstSeq+api.SeqCount(seg))
 		}
 		all[seg.Partition], here[seg.Partition] = span, here[seg.Partition] || s.env.Assigned(seg)
 	}

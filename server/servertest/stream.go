@@ -45,12 +45,12 @@ var _ ingest.Source = (*Stream)(nil)
 // NewStream returns a stream with partitions 0..n-1.
 func NewStream(n int) *Stream {
 	s := &Stream{changed: make(chan struct{})}
-	s.Remake(n)
+	s.Recreate(n)
 	return s
 }
 
 // Recreate replaces the stream with an empty one that has a new identity and n partitions.
-func (s *Stream) Remake(n int) {
+func (s *Stream) Recreate(n int) {
 	s.update(func() {
 		s.made++
 		s.parts = map[uint32]*partition{}
@@ -100,7 +100,7 @@ func (s *Stream) Replace(part uint32, i int, value string) {
 
 // RandomizeBatches makes each fetch return between 1 and most records, so that replicas see
 // different batch boundaries.
-func (s *Stream) Ragged(most int) { s.update(func() { s.ragged = most }) }
+func (s *Stream) RandomizeBatches(most int) { s.update(func() { s.ragged = most }) }
 
 // AddPartition adds a partition that succeeds the given parents.
 func (s *Stream) AddPartition(part uint32, parents ...uint32) {
@@ -111,7 +111,7 @@ func (s *Stream) AddPartition(part uint32, parents ...uint32) {
 func (s *Stream) ClosePartition(part uint32) { s.update(func() { s.parts[part].closed = true }) }
 
 // ExpirePartition removes a partition and its records, like an expired Kinesis shard.
-func (s *Stream) Forget(part uint32) {
+func (s *Stream) ExpirePartition(part uint32) {
 	s.update(func() {
 		p := s.parts[part]
 		p.hidden, p.closed, p.first = true, true, len(p.records)
@@ -122,7 +122,7 @@ func (s *Stream) Forget(part uint32) {
 func (s *Stream) Trim(part uint32, before int) { s.update(func() { s.parts[part].first = before }) }
 
 // Truncate drops the records at and after an offset, simulating broker data loss.
-func (s *Stream) Cut(part uint32, from int) {
+func (s *Stream) Truncate(part uint32, from int) {
 	s.update(func() { s.parts[part].records = s.parts[part].records[:from] })
 }
 

@@ -53,8 +53,8 @@ func (r *Reader) Unread(b *ingest.RawBatch) { r.unread = append(r.unread, b) }
 // LastResponse returns when the stream last responded, which is zero if it never has. If the source
 // does not track responses, it returns the current time and false.
 func (r *Reader) LastResponse() (at time.Time, tracked bool) {
-	if l, ok := r.conn.(ingest.Listener); ok {
-		return l.Heard(), true
+	if l, ok := r.conn.(ingest.LivenessReporter); ok {
+		return l.LastResponse(), true
 	}
 	return time.Now(), false
 }

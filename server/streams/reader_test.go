@@ -34,7 +34,7 @@ func TestReader(t *testing.T) {
 		if err != nil || len(b.Records) != 2 {
 			t.Fatalf("got %v, %v; want two records", b, err)
 		}
-		first, second := b.Halves()
+		first, second := b.Split()
 		r.Unread(second)
 		r.Unread(first)
 		for i, want := range []*ingest.RawBatch{first, second, nil} {

@@ -22,7 +22,7 @@ type Table struct {
 	// Ctx is canceled when the table is dropped or the server closes.
 	Ctx context.Context
 	// Effort is the CPU time spent on backlogs, by which the scheduler ranks tables.
-	Effort resource.Effort
+	Effort resource.CPUUsage
 	Fields FieldUsage
 	Lag    LagProbe
 
@@ -32,9 +32,9 @@ type Table struct {
 }
 
 // NewTable returns the state of a table that is ingested until ctx is canceled.
-func NewTable(ctx context.Context, env *instance.Env, def *schema.Table, open OpenSource, scheduler *resource.Turns) *Table {
+func NewTable(ctx context.Context, env *instance.Env, def *schema.Table, open OpenSource, scheduler *resource.CPUScheduler) *Table {
 	t := &Table{Ctx: ctx, env: env, connect: open}
-	t.Effort.Turns, t.Effort.Done, t.Effort.Backlog = scheduler, ctx.Done(), true
+	t.Effort.Scheduler, t.Effort.Done, t.Effort.Backlog = scheduler, ctx.Done(), true
 	t.definition.Store(def)
 	return t
 }
@@ -47,7 +47,7 @@ func (t *Table) SetDef(def *schema.Table) { t.definition.Store(def) }
 
 // WithCPUSlot calls f, which processes a batch of a backlog, with a slot from the CPU scheduler.
 func (t *Table) WithCPUSlot(f func() error) error {
-	w := resource.Worker{Effort: &t.Effort}
+	w := resource.Worker{Usage: &t.Effort}
 	w.Begin()
 	defer w.Leave()
 	defer w.End()

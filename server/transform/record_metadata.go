@@ -90,7 +90,7 @@ func putBytes(f *decode.Filler, b []byte) string {
 func (r *recordPart) read(p *pipeline, records []ingest.Record) {
 	r.fill.Reset()
 	for i, record := range p.origin {
-		if reason := r.fill.Excuse(r.put(&records[record], r.fill)); reason != "" {
+		if reason := r.fill.Tolerate(r.put(&records[record], r.fill)); reason != "" {
 			r.fill.Null()
 			p.fail(i, r.to, reason)
 		}

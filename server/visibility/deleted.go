@@ -92,7 +92,7 @@ func crossesBoundary(seg segment.Segment, recorded *pb.Segment) bool {
 		return !isUncommitted(seg)
 	}
 	return recorded.Partition == api.WritePartition && recorded.Status != pb.SegmentStatus_SEGMENT_CONSUMING &&
-		uint64(seg.NumDocs()) > api.Numbers(recorded)
+		uint64(seg.NumDocs()) > api.SeqCount(recorded)
 }
 
 // deletedInNeighbors returns the deleted rows of seg that the state records with other segments,
@@ -106,7 +106,7 @@ func deletedInNeighbors(t *clusterview.Table, seg segment.Segment, index uint64)
 	}
 	next, end := m.FirstSeq, m.FirstSeq+uint64(seg.NumDocs())
 	for other := range t.From(m.Partition, 0) {
-		otherEnd := other.FirstSeq + api.Numbers(other)
+		otherEnd := other.FirstSeq + api.SeqCount(other)
 		if other.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
 			otherEnd = end
 		}

@@ -62,7 +62,7 @@ func (s *supersededFilter) maskSuperseded(ctx context.Context, f *plan.Fragment,
 		switch {
 		case !m.Consuming && pkindex.ReplacedByPurge(s.env.View.State().Tables[t.Def.ID], m): // the index may not know which of its rows were replaced
 			return nil, &segstore.MissingError{Segments: []string{m.Name}}
-		case errors.Is(err, upsert.ErrForgotten):
+		case errors.Is(err, upsert.ErrSnapshotTooOld):
 			return nil, sqlerr.New(sqlerr.SnapshotTooOld, "snapshot too old: row visibility for table %q at that snapshot is no longer available", t.Name)
 		case errors.Is(err, upsert.ErrClosed):
 			return nil, k.NotReadyError(f.Segments)
@@ -109,7 +109,7 @@ func readPoints(t *clusterview.Table, f *plan.Fragment, segs []segment.Segment) 
 func lastRow(t *clusterview.Table, partition uint32) (end uint64) {
 	for seg := range t.From(partition, 0) {
 		if api.Visible(seg) && seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
-			end = max(end, seg.FirstSeq+api.Numbers(seg))
+			end = max(end, seg.FirstSeq+api.SeqCount(seg))
 		}
 	}
 	return end

@@ -73,7 +73,7 @@ func (s *temporalFilter) updateCache(t *temporalTable, name string) {
 	room, bytes := s.cache, t.Bytes()
 	room.Put(t.item, bytes)
 	room.Hit(t.item)
-	if limit := room.Room(); limit > 0 && bytes > limit {
+	if limit := room.Capacity(); limit > 0 && bytes > limit {
 		if now, last := time.Now().Unix(), s.warned.Load(); now-last >= 600 && s.warned.CompareAndSwap(last, now) {
 			s.env.Log.Warn("temporal table keys do not fit in the cache and are reread by every query; increase --cache-bytes",
 				"table", name, "needs", resource.Bytes(bytes), "has", resource.Bytes(limit))
@@ -105,7 +105,7 @@ func (s *temporalFilter) resolveTimes(fctx *fn.Context, leaf *plan.Leaf, segs []
 	}
 	t := s.find(leaf.Table)
 	defer s.updateCache(t, leaf.Table.Name)
-	q := &temporal.Query{Valid: validSpan(leaf.Temporal.Valid), Own: uncommittedSeq, Reserve: fctx.Memory.Take}
+	q := &temporal.Query{Valid: validSpan(leaf.Temporal.Valid), Own: uncommittedSeq, Reserve: fctx.Memory.Reserve}
 	if k := leaf.Temporal.Known; k != (plan.TimeSpan{}) {
 		q.Known = temporal.Span{From: k.From, To: k.To}
 	}
@@ -229,7 +229,7 @@ func (s *temporalFilter) expirableRows(ctx *fn.Context, leaf *plan.Leaf, t *clus
 	if next == nil {
 		next = t.Horizon()
 	}
-	gone, err := expiry.Forgotten(ctx, st, t, next, segs, ctx.Memory.Take)
+	gone, err := expiry.Expired(ctx, st, t, next, segs, ctx.Memory.Reserve)
 	if err != nil {
 		return nil, nil, err
 	}

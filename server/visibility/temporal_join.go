@@ -31,7 +31,7 @@ func (t *temporalTable) restrictToProbes(q *temporal.Query, leaf *plan.Leaf, row
 			continue
 		}
 		var err error
-		q.Keys, q.Parts, err = t.Moments(keys, j.Table.Rows().Cols[x.at], j.Table.Rows().N)
+		q.Keys, q.Parts, err = t.ProbeSpans(keys, j.Table.Rows().Cols[x.at], j.Table.Rows().N)
 		return err
 	}
 	return nil
@@ -106,7 +106,7 @@ type timeCond struct {
 }
 
 // noTime stands for any other predicate.
-var noTime = timeCond{temporal.Asker, -1}
+var noTime = timeCond{temporal.ProbeIndex, -1}
 
 func (t *temporalTable) timeCond(leaf *plan.Leaf, join int, e plan.Expr) timeCond {
 	or, ok := e.(*plan.Or)
@@ -189,10 +189,10 @@ func (t *temporalTable) resolveAsOfJoin(fctx *fn.Context, st *clusterview.State,
 			continue
 		}
 		with := j.Table.Rows()
-		if err := fctx.Memory.Take(join.Need(with.N) + 8*int64(with.N)); err != nil {
+		if err := fctx.Memory.Reserve(join.MaxBuildBytes(with.N) + 8*int64(with.N)); err != nil {
 			return nil, nil, err
 		}
-		looks, own := &temporal.Looks{N: with.N, Key: keys, At: with.Cols[x.at]}, *q
+		looks, own := &temporal.Probes{N: with.N, Key: keys, At: with.Cols[x.at]}, *q
 		out := joinByRowNumber(leaf, i, x.rest)
 		own.Extra, own.Clip, own.System = nil, false, nil
 		out.Cols = t.bindColumns(&own, out.Cols)
@@ -205,7 +205,7 @@ func (t *temporalTable) resolveAsOfJoin(fctx *fn.Context, st *clusterview.State,
 			}
 			looks.Seen, looks.Of = visibleAtTimes(st, st.Tables[leaf.Table.ID], with.Cols[x.known], with.N, uint64(sys.To-1))
 		}
-		own.Extra = append(own.Extra, temporal.Extra{Kind: temporal.Asker, Type: schema.Int32})
+		own.Extra = append(own.Extra, temporal.Extra{Kind: temporal.ProbeIndex, Type: schema.Int32})
 		seen, ok, err := t.LookUp(segs, &own, looks)
 		if err != nil || !ok {
 			return nil, nil, err
@@ -220,7 +220,7 @@ func (t *temporalTable) resolveAsOfJoin(fctx *fn.Context, st *clusterview.State,
 func joinByRowNumber(leaf *plan.Leaf, i int, conds []plan.Expr) *plan.Leaf {
 	out := *leaf
 	out.Temporal, out.Joins = nil, slices.Clone(leaf.Joins)
-	out.Cols = append(slices.Clone(leaf.Cols), plan.LeafCol{ID: temporal.Asker.ID(), Name: "asker", Type: schema.Int32})
+	out.Cols = append(slices.Clone(leaf.Cols), plan.LeafCol{ID: temporal.ProbeIndex.ID(), Name: "asker", Type: schema.Int32})
 	j := &out.Joins[i]
 	rows := j.Table.Rows()
 	numbers := column.New(schema.Int32, rows.N)

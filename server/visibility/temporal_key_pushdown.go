@@ -76,7 +76,7 @@ func onlyColumn(e plan.Expr) int {
 		plan.EachChild(e, look)
 	}
 	look(e)
-	if at < 0 || !scan.Steady(e) {
+	if at < 0 || !scan.Cacheable(e) {
 		return -1
 	}
 	return at

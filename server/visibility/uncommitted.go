@@ -115,7 +115,7 @@ func (s *Uncommitted) buildSegment(ctx context.Context, table uint32, firstSeq u
 		}
 		r.ids, r.ends = nil, nil
 		if r.live, err = mutable.New(mutable.Config{
-			Name: api.PrivateSegment(blocks[0].ID), Table: def, Partition: api.WritePartition, FirstSeq: firstSeq, CreatedMicros: time.Now().UnixMicro(),
+			Name: api.UncommittedSegment(blocks[0].ID), Table: def, Partition: api.WritePartition, FirstSeq: firstSeq, CreatedMicros: time.Now().UnixMicro(),
 		}); err != nil {
 			return nil, err
 		}

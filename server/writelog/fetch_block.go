@@ -24,7 +24,7 @@ func (s *Store) Block(ctx context.Context, id string, servers []string, crc uint
 		return data, nil
 	}
 	var unconfirmed []error
-	if !errors.Is(err, blocks.ErrNone) {
+	if !errors.Is(err, blocks.ErrNotFound) {
 		unconfirmed = append(unconfirmed, err)
 	}
 	ctx, cancel := context.WithCancel(ctx)

@@ -87,9 +87,9 @@ func compareRecord(t *testing.T, ours engine, r *Record) {
 	t.Helper()
 	got := normalize(r.SQL, ours.query(r.SQL))
 	// The records call every function of PostgreSQL. One that we lack cannot fail in the same way.
-	missing := got.Error == "0A000" && strings.HasPrefix(got.Text, "the function ") && r.Answer.Error != ""
-	if !missing && !Same(got, &r.Answer) {
-		t.Error(Difference(r.SQL, got, &r.Answer))
+	missing := got.Error == "0A000" && strings.HasPrefix(got.Text, "the function ") && r.Result.Error != ""
+	if !missing && !Same(got, &r.Result) {
+		t.Error(Difference(r.SQL, got, &r.Result))
 	}
 }
 
@@ -111,11 +111,11 @@ func rerecord(t *testing.T, name string, list []Record) {
 			b.WriteString(r.SQL + "\n")
 			continue
 		}
-		r.Answer = *normalize(r.SQL, theirs.query(r.SQL))
+		r.Result = *normalize(r.SQL, theirs.query(r.SQL))
 		if strings.HasPrefix(r.SQL, "SET") && strings.HasSuffix(name, ".gz") {
 			theirs.query("RESET datestyle")
 		}
-		if strings.HasSuffix(name, ".gz") && (r.Answer.Error != "" || len(r.Answer.String()) > recordedLength) {
+		if strings.HasSuffix(name, ".gz") && (r.Result.Error != "" || len(r.Result.String()) > recordedLength) {
 			continue
 		}
 		if err := WriteRecord(&b, r); err != nil {
@@ -136,7 +136,7 @@ func rerecord(t *testing.T, name string, list []Record) {
 }
 
 // normalize prepares a result for comparison, and sorts it unless the statement has ORDER BY.
-func normalize(sql string, a *Answer) *Answer {
+func normalize(sql string, a *Result) *Result {
 	for _, word := range []string{"DISTINCT", "GROUP BY", "UNION", "INTERSECT", "EXCEPT"} {
 		a.Merged = a.Merged || strings.Contains(sql, word)
 	}
@@ -226,7 +226,7 @@ type comparer struct {
 	refused      int
 }
 
-func (c *comparer) query(sql string) (got, want *Answer) {
+func (c *comparer) query(sql string) (got, want *Result) {
 	got, want = normalize(sql, c.ours.query(sql)), normalize(sql, c.theirs.query(sql))
 	if strings.Contains(sql, "SET") {
 		c.ours.query("RESET datestyle")

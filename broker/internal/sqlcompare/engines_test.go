@@ -19,7 +19,7 @@ import (
 )
 
 type engine interface {
-	query(sql string) *Answer
+	query(sql string) *Result
 }
 
 // localEngine runs Alluvium on in-memory tables.
@@ -66,22 +66,22 @@ func putTable(t testing.TB, c *testengine.Cluster, table Table, sealed int) {
 	c.PutParts(t, table.Name, schema.TableConfig{}, fields, rows[:sealed], rows[sealed:])
 }
 
-func (h localEngine) query(sql string) *Answer {
+func (h localEngine) query(sql string) *Result {
 	ctx, cancel := context.WithTimeout(context.Background(), testutil.Timeout)
 	defer cancel()
 	a, err := h.run(ctx, sql)
 	if err != nil {
-		return &Answer{Error: sqlerr.Code(err), Text: err.Error()}
+		return &Result{Error: sqlerr.Code(err), Text: err.Error()}
 	}
 	return a
 }
 
-func (h localEngine) run(ctx context.Context, sql string) (*Answer, error) {
+func (h localEngine) run(ctx context.Context, sql string) (*Result, error) {
 	stmts, err := h.s.Parse(sql)
 	if err != nil {
 		return nil, err
 	}
-	a := &Answer{}
+	a := &Result{}
 	for i := range stmts {
 		p, err := h.s.Prepare(ctx, &stmts[i], nil)
 		if err != nil {
@@ -98,9 +98,9 @@ func (h localEngine) run(ctx context.Context, sql string) (*Answer, error) {
 	return a, nil
 }
 
-func readRows(r *session.Result) (*Answer, error) {
+func readRows(r *session.Result) (*Result, error) {
 	defer r.Close()
-	a := &Answer{}
+	a := &Result{}
 	for _, c := range r.Columns() {
 		a.Floats = append(a.Floats, c.Type == schema.Float64 || c.Type == schema.Float32)
 	}
@@ -147,18 +147,18 @@ func openPostgres(t testing.TB, dsn string) postgres {
 	return p
 }
 
-func (p postgres) query(sql string) *Answer {
-	a := &Answer{}
+func (p postgres) query(sql string) *Result {
+	a := &Result{}
 	results, err := p.conn.Exec(context.Background(), sql).ReadAll()
 	var pe *pgconn.PgError
 	if errors.As(err, &pe) {
-		return &Answer{Error: pe.Code, Text: pe.Message}
+		return &Result{Error: pe.Code, Text: pe.Message}
 	}
 	if err != nil {
-		return &Answer{Error: "XX000", Text: err.Error()}
+		return &Result{Error: "XX000", Text: err.Error()}
 	}
 	for _, r := range results {
-		a = &Answer{}
+		a = &Result{}
 		for _, f := range r.FieldDescriptions {
 			a.Floats = append(a.Floats, f.DataTypeOID == 700 || f.DataTypeOID == 701)
 		}

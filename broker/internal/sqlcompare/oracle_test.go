@@ -180,7 +180,7 @@ func mustRun(t *testing.T, e engine, statements ...string) {
 // outcome is the result of a statement in one configuration.
 type outcome struct {
 	name string
-	*Answer
+	*Result
 }
 
 // check runs a statement and reports a shrunk version if the outcomes disagree. written is the table
@@ -249,7 +249,7 @@ func (o *oracle) run(statement *Syntax, written string, subset optrule.Set) []ou
 const postgresName = "PostgreSQL"
 
 // execute returns the rows of a query, or those of the written table before the write is rolled back.
-func execute(e engine, sql, written string) *Answer {
+func execute(e engine, sql, written string) *Result {
 	if written != "" {
 		e.query("BEGIN")
 		defer e.query("ROLLBACK")

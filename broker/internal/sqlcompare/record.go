@@ -10,7 +10,7 @@ import (
 // Record is a statement with PostgreSQL's result.
 type Record struct {
 	SQL    string
-	Answer Answer
+	Result Result
 }
 
 // Escaping keeps each row on one line and reserves | as the separator.
@@ -24,10 +24,10 @@ var (
 func WriteRecord(w io.Writer, r *Record) error {
 	var b strings.Builder
 	b.WriteString("> " + escape.Replace(r.SQL) + "\n")
-	if r.Answer.Error != "" {
-		b.WriteString("! " + r.Answer.Error + "\n")
+	if r.Result.Error != "" {
+		b.WriteString("! " + r.Result.Error + "\n")
 	}
-	for _, row := range r.Answer.Rows {
+	for _, row := range r.Result.Rows {
 		fields := make([]string, len(row))
 		for i, v := range row {
 			fields[i] = escape.Replace(v)
@@ -54,13 +54,13 @@ func ReadRecords(r io.Reader) ([]Record, error) {
 		case len(out) == 0 || len(s) < 2:
 			return nil, fmt.Errorf("line %q belongs to no statement", s)
 		case strings.HasPrefix(s, "! "):
-			out[len(out)-1].Answer.Error = s[2:]
+			out[len(out)-1].Result.Error = s[2:]
 		default:
 			row := strings.Split(s[2:], "|")
 			for i := range row {
 				row[i] = unescape.Replace(row[i])
 			}
-			a := &out[len(out)-1].Answer
+			a := &out[len(out)-1].Result
 			a.Rows = append(a.Rows, row)
 		}
 	}

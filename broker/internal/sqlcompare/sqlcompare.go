@@ -16,7 +16,7 @@ import (
 const Null = "∅"
 
 // Result is a statement's rows in PostgreSQL's text format, or the SQLSTATE of its error.
-type Answer struct {
+type Result struct {
 	Rows [][]string
 	// Floats marks the floating-point columns, which are compared with a tolerance.
 	Floats []bool
@@ -28,7 +28,7 @@ type Answer struct {
 }
 
 // String returns one line per row, or the SQLSTATE.
-func (a *Answer) String() string {
+func (a *Result) String() string {
 	if a.Error != "" {
 		return "ERROR " + a.Error
 	}
@@ -40,20 +40,20 @@ func (a *Answer) String() string {
 }
 
 // Sort puts the rows in a canonical order, for statements without ORDER BY.
-func (a *Answer) Sort() {
+func (a *Result) Sort() {
 	slices.SortFunc(a.Rows, slices.Compare[[]string])
 }
 
 // Same reports whether two results match. Different errors also match, because PostgreSQL may
 // detect another problem first, unless a is an internal or unsupported-feature error.
-func Same(a, b *Answer) bool {
+func Same(a, b *Result) bool {
 	if a.Error != "" || b.Error != "" {
 		return a.Error == b.Error || a.Error != "" && b.Error != "" && a.Error[:2] != "XX" && a.Error != "0A000"
 	}
 	return slices.EqualFunc(a.Rows, b.Rows, func(x, y []string) bool { return a.sameRow(x, y) })
 }
 
-func (a *Answer) sameRow(x, y []string) bool {
+func (a *Result) sameRow(x, y []string) bool {
 	if len(x) != len(y) {
 		return false
 	}
@@ -77,8 +77,8 @@ func closeTo(x, y string) bool {
 }
 
 // Difference formats a statement with the beginning of both results.
-func Difference(sql string, got, want *Answer) string {
-	clip := func(a *Answer) string {
+func Difference(sql string, got, want *Result) string {
+	clip := func(a *Result) string {
 		s := a.String()
 		if a.Text != "" {
 			s += " " + a.Text

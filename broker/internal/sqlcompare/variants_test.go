@@ -37,8 +37,8 @@ func TestJoinStrategies(t *testing.T) {
 				refused++
 				continue
 			}
-			if !Same(got, &r.Answer) {
-				t.Errorf("%s; %s", setting, Difference(r.SQL, got, &r.Answer))
+			if !Same(got, &r.Result) {
+				t.Errorf("%s; %s", setting, Difference(r.SQL, got, &r.Result))
 			}
 		}
 		if asked < testutil.Scale(10, 100) || refused > asked/20 {

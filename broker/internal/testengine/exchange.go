@@ -228,7 +228,7 @@ func (n *node) Execute(ctx context.Context, _ string, sent *plan.Fragment, emit 
 		f.Leaf.Joins[i].Table = sent.Leaf.Joins[i].Table
 	}
 	if f.Inputs != nil {
-		if err := n.stages.OpenSides(fctx, f, f.Leaf.Joins, n.r.c.spill, emit); err != nil {
+		if err := n.stages.ReceiveBuildSides(fctx, f, f.Leaf.Joins, n.r.c.spill, emit); err != nil {
 			return stats.Leaf{}, err
 		}
 	}
@@ -248,11 +248,11 @@ func (n *node) SystemTable(context.Context, string) (*column.Batch, error) {
 // openSender returns a sender to a stage. Batches for another server are encoded as on the network.
 func (n *node) openSender(ctx *fn.Context, to plan.Receiver, port int) (exchange.Outlet, error) {
 	if to.Instance == n.name {
-		return n.stages.Way(ctx, to.Stage, port, n.name)
+		return n.stages.DialLocal(ctx, to.Stage, port, n.name)
 	}
 	in, err := n.fleet[to.Instance].stages.Inlet(ctx, to.Stage, port, n.name)
-	if errors.Is(err, exchange.ErrEnough) {
-		return n.stages.Way(ctx, "none", port, n.name)
+	if errors.Is(err, exchange.ErrReceiverDone) {
+		return n.stages.DialLocal(ctx, "none", port, n.name)
 	}
 	return wire{in}, err
 }

@@ -25,9 +25,9 @@ func (c *Cluster) mergeSealed(t *testing.T, name string) {
 	if def.Name != name {
 		t.Fatalf("the latest table is %s", def.Name)
 	}
-	var pieces []build.Piece
+	var pieces []build.MergeInput
 	for _, seg := range c.sealed[def.ID] {
-		pieces = append(pieces, build.Piece{Segment: seg})
+		pieces = append(pieces, build.MergeInput{Segment: seg})
 	}
 	fsys := vfs.NewMem()
 	cfg := build.Config{Table: def, Meta: &segment.Metadata{Name: "merged", Table: name, TableID: def.ID}, StarTrees: startree.Compiler{}}

@@ -58,7 +58,7 @@ func (c *Cluster) Keys() []catalog.Key { return nil }
 func (c *Cluster) Gaps() []catalog.Gap { return nil }
 
 // Lineage implements catalog.Source.
-func (c *Cluster) Lineage() []catalog.Descent { return nil }
+func (c *Cluster) Lineage() []catalog.LineageEntry { return nil }
 
 // Jobs implements catalog.Source.
 func (c *Cluster) Jobs() []catalog.Job { return nil }
@@ -80,7 +80,7 @@ func (c *Cluster) Settings() []catalog.Setting {
 	var out []catalog.Setting
 	for _, x := range settings.Defaults() {
 		out = append(out, catalog.Setting{Name: x.Name, Default: x.Default, Type: x.Type, Description: x.Doc, Context: x.Context, Enum: x.Enum,
-			Unit: x.Unit, Least: x.Least, Most: x.Most, Base: x.Base})
+			Unit: x.Unit, Min: x.Least, Max: x.Most, Base: x.Base})
 	}
 	return out
 }
@@ -106,7 +106,7 @@ func (c *Cluster) IngestionErrors(context.Context) ([]catalog.IngestionError, er
 func (c *Cluster) Usage(context.Context) ([]*pb.UsageRow, error) { return nil, nil }
 
 // Standings implements catalog.Source.
-func (c *Cluster) Standings() []resource.Standing { return nil }
+func (c *Cluster) Standings() []resource.QuotaStatus { return nil }
 
 // Audit implements catalog.Source.
 func (c *Cluster) Audit(context.Context, *pb.AuditRequest) ([]*pb.AuditBlock, error) { return nil, nil }

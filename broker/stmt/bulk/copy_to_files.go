@@ -67,7 +67,7 @@ func (k *copyToFiles) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execut
 		return fileError(k.address, err)
 	}
 	defer store.Close()
-	out := &fileSetWriter{copyToFiles: k, ctx: r.Ctx, fn: r.FnCtx, store: store, prefix: prefix, open: map[string]*outputFile{}, memory: resource.Share{Account: r.Memory}}
+	out := &fileSetWriter{copyToFiles: k, ctx: r.Ctx, fn: r.FnCtx, store: store, prefix: prefix, open: map[string]*outputFile{}, memory: resource.Reservation{Account: r.Memory}}
 	n, err := out.all(r)
 	if err != nil {
 		out.undo()
@@ -99,7 +99,7 @@ type fileSetWriter struct {
 	prefix  string
 	open    map[string]*outputFile // by directory
 	size    int64                  // bytes of the rows in all open files
-	memory  resource.Share
+	memory  resource.Reservation
 	written []string // keys of the uploaded objects
 	text    []byte
 }

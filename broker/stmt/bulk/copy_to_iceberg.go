@@ -73,7 +73,7 @@ func (k *copyToIceberg) shape(t *schema.Table) (*iceberg.Shape, error) {
 		}
 	} else {
 		s.Source = "table " + strconv.Itoa(int(t.ID))
-		for _, f := range t.Shown().Schema.Fields {
+		for _, f := range t.Visible().Schema.Fields {
 			if k.columns == nil || slices.Contains(k.columns, f.Name) {
 				s.Columns = append(s.Columns, iceberg.Column{Name: f.Name, Type: f.Type, Source: "column " + strconv.Itoa(int(f.ID))})
 			}
@@ -188,7 +188,7 @@ func (k *copyToIceberg) snapshot(env *stmt.Env, r *stmt.Execution, t *iceberg.Ta
 	} else if rows.Constants != nil {
 		params = rows.Constants
 	}
-	held := resource.Share{Account: r.Memory}
+	held := resource.Reservation{Account: r.Memory}
 	err = env.ForEachBatch(r, rows, params, func(b *column.Batch) error {
 		n += int64(b.N)
 		if err := w.Add(r.Ctx, b); err != nil {

@@ -121,7 +121,7 @@ func (k *KeyChecker) Add(b *column.Batch) error {
 
 // Reserve charges n bytes to the statement until Release.
 func (k *KeyChecker) Reserve(n int64) error {
-	if err := k.memory.Take(n); err != nil {
+	if err := k.memory.Reserve(n); err != nil {
 		return err
 	}
 	k.reserved += n
@@ -131,7 +131,7 @@ func (k *KeyChecker) Reserve(n int64) error {
 // Release returns the reserved memory. k may be nil.
 func (k *KeyChecker) Release() {
 	if k != nil {
-		k.memory.Give(k.reserved)
+		k.memory.Release(k.reserved)
 		k.reserved = 0
 	}
 }

@@ -48,7 +48,7 @@ func alterTableOnce(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *st
 	case k.Temporary:
 		return tag, alterTemporary(ctx, env, r, k, a)
 	case k.Store != nil && a.Objtype == pg.ObjectType_OBJECT_MATVIEW:
-		k = &catalog.Known{ID: k.Store.ID, Raw: k.Store.Name, Table: k.Store}
+		k = &catalog.ResolvedRelation{ID: k.Store.ID, Raw: k.Store.Name, Table: k.Store}
 	case k.Object != nil:
 		return tag, sqlerr.New(sqlerr.WrongObjectType, "%q is not a table", a.Relation.Relname).WithHint("Use CREATE OR REPLACE VIEW to change a view.")
 	}
@@ -76,7 +76,7 @@ func alterTableOnce(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *st
 	})
 	unchanged := env.Txn.RequireUnchanged(k.Table) // must precede every read of the table
 	if err == nil {
-		err = validateRows(ctx, env, k, t.Prove)
+		err = validateRows(ctx, env, k, t.Validations)
 	}
 	if err == nil {
 		err = checkKeysRemain(env, k, t)
@@ -84,7 +84,7 @@ func alterTableOnce(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *st
 	if err != nil || cmd == nil {
 		return tag, err
 	}
-	cmd.GetChangeTable().Proved = len(t.Prove)+len(t.Fill)+len(t.Rewrites) > 0
+	cmd.GetChangeTable().Proved = len(t.Validations)+len(t.Backfill)+len(t.Rewrites) > 0
 	if users := env.Catalog().Dependents(k.ID); len(users) > 0 && len(t.Rewrites) > 0 {
 		return tag, sqlerr.New(sqlerr.FeatureNotSupported, "cannot alter type of a column used by a view or rule").
 			WithDetail("%s %s depends on table %s", users[0].Kind, users[0].Name, k.Raw)
@@ -92,9 +92,9 @@ func alterTableOnce(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *st
 	if err := grant.CheckPolicyColumns(env, k, t.Rewrites); err != nil {
 		return tag, err
 	}
-	rewrites := len(t.Fill)+len(t.Rewrites)+len(t.Rechecks()) > 0
+	rewrites := len(t.Backfill)+len(t.Rewrites)+len(t.Rechecks()) > 0
 	addsKeys := len(newKeysIn(t, k.Table))+len(t.References) > 0
-	if rewrites || addsKeys || len(t.Prove) > 0 {
+	if rewrites || addsKeys || len(t.Validations) > 0 {
 		if err := checkSeesAllRows(ctx, env, k, "ALTER TABLE"); err != nil {
 			return tag, err
 		}
@@ -105,7 +105,7 @@ func alterTableOnce(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *st
 	}
 	cmds = append(append(cmds, dropUnusedSequences(env, k, t)...), lost...)
 	apply := func() error {
-		if rewrites || len(t.Numbered) > 0 {
+		if rewrites || len(t.SerialColumns) > 0 {
 			return alterAndRewrite(ctx, env, r, k, t, cmds)
 		}
 		return object.Apply(ctx, env, r, sqlerr.SerializationFailure, cmds...)
@@ -113,7 +113,7 @@ func alterTableOnce(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *st
 	switch {
 	case addsKeys:
 		return tag, addKeys(ctx, env, r, k.Table, unchanged, t, apply)
-	case rewrites || len(t.Prove) > 0 && env.Txn.DefersCommit():
+	case rewrites || len(t.Validations) > 0 && env.Txn.DefersCommit():
 		// A row that a transaction or a file load commits before this transaction was neither
 		// converted nor validated, so the log must reject this commit. A later transaction is
 		// rejected because of its schema version, and this commit aborts the loads that are open.
@@ -123,18 +123,18 @@ func alterTableOnce(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *st
 			}
 			return apply()
 		})
-	case len(t.Prove) == 0:
+	case len(t.Validations) == 0:
 		return tag, apply()
 	}
 	if err := apply(); err != nil {
 		return tag, err
 	}
-	return tag, revalidateRows(ctx, env, r, k, t.Prove)
+	return tag, revalidateRows(ctx, env, r, k, t.Validations)
 }
 
 // checkSeesAllRows rejects a statement that must convert or validate every row of a table when the
 // session's queries would skip some rows.
-func checkSeesAllRows(ctx context.Context, env *stmt.Env, k *catalog.Known, verb string) error {
+func checkSeesAllRows(ctx context.Context, env *stmt.Env, k *catalog.ResolvedRelation, verb string) error {
 	if err := env.Txn.CheckNoSnapshot(verb); err != nil {
 		return err
 	}
@@ -155,7 +155,7 @@ func checkSeesAllRows(ctx context.Context, env *stmt.Env, k *catalog.Known, verb
 
 // dropUnusedSequences returns commands that drop the sequences of dropped columns and of former
 // identity columns.
-func dropUnusedSequences(env *stmt.Env, k *catalog.Known, t *ddl.Table) (cmds []*pb.Command) {
+func dropUnusedSequences(env *stmt.Env, k *catalog.ResolvedRelation, t *ddl.Table) (cmds []*pb.Command) {
 	for i := range k.Table.Schema.Fields {
 		f := &k.Table.Schema.Fields[i]
 		at := t.Schema.IndexID(f.ID)
@@ -170,7 +170,7 @@ func dropUnusedSequences(env *stmt.Env, k *catalog.Known, t *ddl.Table) (cmds []
 }
 
 // validateRows fails if an existing row violates a new CHECK or NOT NULL constraint.
-func validateRows(ctx context.Context, env *stmt.Env, k *catalog.Known, list []ddl.Proof) error {
+func validateRows(ctx context.Context, env *stmt.Env, k *catalog.ResolvedRelation, list []ddl.Validation) error {
 	for _, p := range list {
 		var b sql.Builder
 		q := sql.Select{Columns: []*pg.Node{sql.Int(1)}, From: sql.From(syntax.PermanentTableRef(k.Raw, "")), Limit: sql.Int(1)}
@@ -198,7 +198,7 @@ func validateRows(ctx context.Context, env *stmt.Env, k *catalog.Known, list []d
 // revalidateRows checks for rows that were committed between the first validation and the schema
 // change. Later rows cannot violate the constraints. If it finds one, it removes the new
 // constraints again.
-func revalidateRows(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *catalog.Known, list []ddl.Proof) error {
+func revalidateRows(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *catalog.ResolvedRelation, list []ddl.Validation) error {
 	failed := validateRows(ctx, env, k, list)
 	now := env.Catalog().ByID(k.ID)
 	if failed == nil || now == nil || now.Table == nil {
@@ -221,11 +221,11 @@ func revalidateRows(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *ca
 
 // alterAndRewrite changes a table and, in the same commit, rewrites its rows to fill new columns
 // and convert changed types.
-func alterAndRewrite(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *catalog.Known, t *ddl.Table, cmds []*pb.Command) error {
+func alterAndRewrite(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *catalog.ResolvedRelation, t *ddl.Table, cmds []*pb.Command) error {
 	fill := func() error {
 		var b sql.Builder
 		var set []*pg.Node
-		for _, name := range t.Fill {
+		for _, name := range t.Backfill {
 			set = append(set, sql.As(sql.Default(), name))
 		}
 		for _, x := range t.Rewrites {
@@ -263,7 +263,7 @@ func alterAndRewrite(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *c
 }
 
 // replaceColumns puts the converted columns of t.Rewrites in the place of the original ones.
-func replaceColumns(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *catalog.Known, t *ddl.Table) error {
+func replaceColumns(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *catalog.ResolvedRelation, t *ddl.Table) error {
 	if len(t.Rewrites) == 0 {
 		return nil
 	}
@@ -281,7 +281,7 @@ func replaceColumns(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *ca
 
 // withDependentDrops returns cmd, preceded by commands that drop the views and policies which need
 // a dropped column. Without CASCADE, such a dependent is an error.
-func withDependentDrops(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *catalog.Known, a *pg.AlterTableStmt, cmd *pb.Command) ([]*pb.Command, error) {
+func withDependentDrops(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *catalog.ResolvedRelation, a *pg.AlterTableStmt, cmd *pb.Command) ([]*pb.Command, error) {
 	column, yes := "", false
 	for _, n := range a.Cmds {
 		if c := n.GetAlterTableCmd(); c.Subtype == pg.AlterTableType_AT_DropColumn {

@@ -42,7 +42,7 @@ func createTable(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.
 	if err := t.Create(c, like); err != nil {
 		return tag, err
 	}
-	if err := t.Version(p.Parsed.Versioning()); err != nil {
+	if err := t.MakeTemporal(p.Parsed.Versioning()); err != nil {
 		return tag, err
 	}
 	if err := resolveForeignKeys(ctx, env, t, at.Raw); err != nil {

@@ -66,7 +66,7 @@ func dropObjects(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.
 	for _, name := range x.temporary {
 		env.Txn.Temps.Drop(name)
 	}
-	x.rollups = slices.DeleteFunc(x.rollups, func(d *catalog.Defined) bool { return x.seen[d.Rollup] }) // the base table is dropped too
+	x.rollups = slices.DeleteFunc(x.rollups, func(d *catalog.ViewDefinition) bool { return x.seen[d.Rollup] }) // the base table is dropped too
 	trees, err := rollupCommands(ctx, env, r, false, x.rollups...)
 	if err != nil {
 		return tag, err
@@ -83,7 +83,7 @@ type dropPlan struct {
 	tables             []string // raw names of the dropped tables
 	temporary          []string
 	seen               map[uint32]bool
-	rollups            []*catalog.Defined // views whose star-trees are no longer needed
+	rollups            []*catalog.ViewDefinition // views whose star-trees are no longer needed
 }
 
 var relationKinds = map[pg.ObjectType]string{
@@ -132,7 +132,7 @@ func (x *dropPlan) table(id uint32, raw string, o *pb.SQLObject) error {
 	}
 	x.seen[id] = true
 	for _, gone := range append(dependents, o) {
-		if d, err := x.env.Catalog().Defined(gone.GetId()); err == nil && d != nil && d.Rollup != 0 && !d.Empty {
+		if d, err := x.env.Catalog().ViewDefinition(gone.GetId()); err == nil && d != nil && d.Rollup != 0 && !d.Empty {
 			x.rollups = append(x.rollups, d)
 		}
 	}
@@ -282,7 +282,7 @@ func dropOwned(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Pr
 			owned = append(owned, o.ID)
 		case slices.ContainsFunc(acl.Roles(), func(role string) bool { return slices.Contains(roles, role) }):
 			for _, role := range roles {
-				edits.Of(o).Forget(role)
+				edits.Of(o).RemoveRole(role)
 			}
 		}
 	}

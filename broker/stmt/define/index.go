@@ -34,10 +34,10 @@ func indexesOf(env *stmt.Env, table uint32) iter.Seq2[*pb.SQLObject, *ddl.Index]
 
 // dropOrphanedIndexes returns commands that drop the indexes on dropped columns, and removes these
 // indexes from t's config.
-func dropOrphanedIndexes(env *stmt.Env, k *catalog.Known, t *ddl.Table) (cmds []*pb.Command) {
+func dropOrphanedIndexes(env *stmt.Env, k *catalog.ResolvedRelation, t *ddl.Table) (cmds []*pb.Command) {
 	all := maps.Collect(indexesOf(env, k.ID))
 	for o, x := range all {
-		if !x.Lost(t.Schema) || x.Lost(k.Table.Schema) { // ignore columns that were dropped earlier
+		if !x.UsesDroppedColumn(t.Schema) || x.UsesDroppedColumn(k.Table.Schema) { // ignore columns that were dropped earlier
 			continue
 		}
 		delete(all, o)
@@ -95,7 +95,7 @@ func createIndex(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.
 	case k.Temporary:
 		return tag, createTemporaryIndex(env, r, k, x)
 	case k.Store != nil:
-		k = &catalog.Known{ID: k.Store.ID, Raw: k.Raw, Table: k.Store}
+		k = &catalog.ResolvedRelation{ID: k.Store.ID, Raw: k.Raw, Table: k.Store}
 	case k.Object != nil && k.Object.Kind == catalog.KindMaterialized:
 		text := "the index has no effect because this view is stored pre-aggregated in the segments of its table"
 		if x.Unique {
@@ -156,7 +156,7 @@ func createIndex(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.
 
 // checkIndexExpressions checks that the keys and the predicate of an index are expressions over one
 // row.
-func checkIndexExpressions(ctx context.Context, env *stmt.Env, k *catalog.Known, x *ddl.Index) error {
+func checkIndexExpressions(ctx context.Context, env *stmt.Env, k *catalog.ResolvedRelation, x *ddl.Index) error {
 	for _, part := range x.Parts {
 		e, err := constraint.CompileRowExpr(ctx, env, k.Table, part, "an index")
 		if err != nil {
@@ -177,7 +177,7 @@ func checkIndexExpressions(ctx context.Context, env *stmt.Env, k *catalog.Known,
 }
 
 // indexName generates an index name as PostgreSQL does.
-func indexName(env *stmt.Env, k *catalog.Known, x *pg.IndexStmt) string {
+func indexName(env *stmt.Env, k *catalog.ResolvedRelation, x *pg.IndexStmt) string {
 	_, name := schema.SplitSchema(k.Raw)
 	for _, n := range slices.Concat(x.IndexParams, x.IndexIncludingParams) {
 		part := n.GetIndexElem().Name

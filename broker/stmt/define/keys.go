@@ -120,7 +120,7 @@ func matchKey(f *schema.ForeignKey, keys []schema.Unique, other, own *schema.Sch
 }
 
 // checkKeysRemain rejects dropping a unique key that a foreign key references.
-func checkKeysRemain(env *stmt.Env, k *catalog.Known, t *ddl.Table) error {
+func checkKeysRemain(env *stmt.Env, k *catalog.ResolvedRelation, t *ddl.Table) error {
 	keys := t.Keys()
 	return checkReferencedKeys(env, k, func(columns []string) bool {
 		return slices.ContainsFunc(keys, func(u schema.Unique) bool { return slices.Equal(u.Columns, columns) })
@@ -128,7 +128,7 @@ func checkKeysRemain(env *stmt.Env, k *catalog.Known, t *ddl.Table) error {
 }
 
 // checkIndexUnreferenced rejects dropping a unique index that a foreign key needs.
-func checkIndexUnreferenced(env *stmt.Env, k *catalog.Known, index string) error {
+func checkIndexUnreferenced(env *stmt.Env, k *catalog.ResolvedRelation, index string) error {
 	if k.Table == nil {
 		return nil
 	}
@@ -137,7 +137,7 @@ func checkIndexUnreferenced(env *stmt.Env, k *catalog.Known, index string) error
 	})
 }
 
-func checkReferencedKeys(env *stmt.Env, k *catalog.Known, stays func(columns []string) bool) error {
+func checkReferencedKeys(env *stmt.Env, k *catalog.ResolvedRelation, stays func(columns []string) bool) error {
 	for _, ref := range env.Catalog().Referring(k.Raw) {
 		if !stays(ref.Key.Keys) {
 			return sqlerr.New(ddl.DependentObjects, "cannot drop a key of table %s because other objects depend on it", k.Raw).

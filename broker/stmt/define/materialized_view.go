@@ -103,7 +103,7 @@ func editHybrid(env *stmt.Env, r *stmt.Execution, table uint32, change func(*ddl
 		if half == nil {
 			continue
 		}
-		cmd, err := object.EditCommand(env, r, &catalog.Known{ID: half.ID, Raw: k.Raw, Table: half}, change)
+		cmd, err := object.EditCommand(env, r, &catalog.ResolvedRelation{ID: half.ID, Raw: k.Raw, Table: half}, change)
 		if err != nil {
 			return nil, err
 		}
@@ -132,7 +132,7 @@ func createStored(ctx context.Context, env *stmt.Env, r *stmt.Execution, at obje
 		return "", err
 	}
 	err = env.Txn.Atomically(ctx, func() error {
-		if err := addPendingTable(ctx, env, r, t, own, env.Catalog().KeyedBelow(object.Uses(v.def.Refs))); err != nil {
+		if err := addPendingTable(ctx, env, r, t, own, env.Catalog().FirstEncrypted(object.Uses(v.def.Refs))); err != nil {
 			return err
 		}
 		k, err := env.Catalog().Find(ctx, nil, own.Schema, own.Base)
@@ -172,7 +172,7 @@ func refreshMaterialized(ctx context.Context, env *stmt.Env, r *stmt.Execution, 
 	if err := env.Authz.CheckDDL(); err != nil {
 		return tag, err
 	}
-	d, err := env.Catalog().Defined(k.ID)
+	d, err := env.Catalog().ViewDefinition(k.ID)
 	switch {
 	case err != nil:
 		return tag, err
@@ -203,7 +203,7 @@ func refreshMaterialized(ctx context.Context, env *stmt.Env, r *stmt.Execution, 
 }
 
 // refill truncates and reloads a view's storage table in one commit.
-func refill(ctx context.Context, env *stmt.Env, r *stmt.Execution, store *schema.Table, d *catalog.Defined, none bool, cmds []*pb.Command) error {
+func refill(ctx context.Context, env *stmt.Env, r *stmt.Execution, store *schema.Table, d *catalog.ViewDefinition, none bool, cmds []*pb.Command) error {
 	if store == nil {
 		return sqlerr.New(sqlerr.InternalError, "materialized view %s has no storage table", d.Name)
 	}
@@ -229,7 +229,7 @@ func refill(ctx context.Context, env *stmt.Env, r *stmt.Execution, store *schema
 }
 
 // rollupTree derives the star-tree of a view, with the current column names.
-func rollupTree(ctx context.Context, env *stmt.Env, d *catalog.Defined) (*schema.StarTreeConfig, error) {
+func rollupTree(ctx context.Context, env *stmt.Env, d *catalog.ViewDefinition) (*schema.StarTreeConfig, error) {
 	q, err := env.AnalyzeQuery(ctx, d.Stmt, d.Catalog)
 	if err != nil {
 		return nil, err
@@ -240,13 +240,13 @@ func rollupTree(ctx context.Context, env *stmt.Env, d *catalog.Defined) (*schema
 
 // rollupCommands returns commands that add (keep) or remove the star-trees of views. A tree that
 // another view shares is not removed.
-func rollupCommands(ctx context.Context, env *stmt.Env, r *stmt.Execution, keep bool, views ...*catalog.Defined) ([]*pb.Command, error) {
+func rollupCommands(ctx context.Context, env *stmt.Env, r *stmt.Execution, keep bool, views ...*catalog.ViewDefinition) ([]*pb.Command, error) {
 	var cmds []*pb.Command
 	for len(views) > 0 {
 		table := views[0].Rollup
 		var trees, shared []*schema.StarTreeConfig
 		for _, d := range env.Catalog().Rollups(table) {
-			if !keep && !slices.ContainsFunc(views, func(v *catalog.Defined) bool { return v.ID == d.ID }) {
+			if !keep && !slices.ContainsFunc(views, func(v *catalog.ViewDefinition) bool { return v.ID == d.ID }) {
 				if tree, err := rollupTree(ctx, env, d); err == nil {
 					shared = append(shared, tree)
 				}
@@ -264,7 +264,7 @@ func rollupCommands(ctx context.Context, env *stmt.Env, r *stmt.Execution, keep 
 				return nil, err
 			} // otherwise the tree was already removed with a dropped column
 		}
-		views = slices.DeleteFunc(slices.Clone(views), func(d *catalog.Defined) bool { return d.Rollup == table })
+		views = slices.DeleteFunc(slices.Clone(views), func(d *catalog.ViewDefinition) bool { return d.Rollup == table })
 		some, err := editHybrid(env, r, table, func(t *ddl.Table) error {
 			for _, tree := range trees {
 				change := t.DropRollup
@@ -296,7 +296,7 @@ func RollupsOf(ctx context.Context, env *stmt.Env, l *plan.Leaf) (lines []string
 		return nil
 	}
 	for _, d := range env.Catalog().Rollups(l.Table.ID) {
-		if tree, err := rollupTree(ctx, env, d); err == nil && startree.Answers(env.FnContext(ctx), tree, l) {
+		if tree, err := rollupTree(ctx, env, d); err == nil && startree.Covers(env.FnContext(ctx), tree, l) {
 			lines = append(lines, "Materialized View: "+d.Name)
 		}
 	}

@@ -86,8 +86,8 @@ func renameConstraint(ctx context.Context, env *stmt.Env, r *stmt.Execution, n *
 
 // renameViewColumn renames a column of a view. It fails if the view has dependents, because their
 // SQL would keep the old name.
-func renameViewColumn(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *catalog.Known, n *pg.RenameStmt) error {
-	d, err := env.Catalog().Defined(k.ID)
+func renameViewColumn(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *catalog.ResolvedRelation, n *pg.RenameStmt) error {
+	d, err := env.Catalog().ViewDefinition(k.ID)
 	if err != nil {
 		return err
 	}
@@ -118,7 +118,7 @@ func renameViewColumn(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *
 	if err != nil || k.Store == nil {
 		return errors.Join(err, object.Apply(ctx, env, r, sqlerr.SerializationFailure, put))
 	}
-	store, err := object.EditCommand(env, r, &catalog.Known{ID: k.Store.ID, Table: k.Store}, func(t *ddl.Table) error { return t.RenameColumn(n.Subname, n.Newname) })
+	store, err := object.EditCommand(env, r, &catalog.ResolvedRelation{ID: k.Store.ID, Table: k.Store}, func(t *ddl.Table) error { return t.RenameColumn(n.Subname, n.Newname) })
 	if err != nil {
 		return err
 	}
@@ -151,7 +151,7 @@ func moveToSchema(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt
 }
 
 // renameRelation renames a relation or moves it to another schema.
-func renameRelation(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *catalog.Known, raw, name string) error {
+func renameRelation(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *catalog.ResolvedRelation, raw, name string) error {
 	if err := schema.CheckTableName(raw); err != nil || strings.Contains(name, ".") {
 		return sqlerr.New(ddl.InvalidTableName, "invalid name %q: %v", name, err)
 	}

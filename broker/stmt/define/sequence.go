@@ -80,7 +80,7 @@ func changedSequence(ctx context.Context, env *stmt.Env, o *pb.SQLObject, option
 	if err != nil {
 		return nil, err
 	}
-	if env.Txn.UncommittedSequence(&catalog.KnownSequence{Sequence: def, Object: o}) == nil {
+	if env.Txn.UncommittedSequence(&catalog.ResolvedSequence{Sequence: def, Object: o}) == nil {
 		now, err := env.Txn.Definer.Draw(ctx, o.Id, 1)
 		if err != nil {
 			return nil, txn.AllocationError(err)
@@ -222,8 +222,8 @@ func ownSequence(ctx context.Context, env *stmt.Env, q *catalog.Sequence, name [
 
 // nameSequences names the sequences that a table needs, as PostgreSQL does.
 func nameSequences(ctx context.Context, env *stmt.Env, t *ddl.Table, at object.Name) error {
-	for i := range t.Numbered {
-		n := &t.Numbered[i]
+	for i := range t.SerialColumns {
+		n := &t.SerialColumns[i]
 		v := &pg.RangeVar{Schemaname: at.Schema, Relname: at.Base + "_" + n.Column + "_seq"}
 		own := func(o *pg.Node) bool { return o.GetDefElem().Defname == "sequence_name" }
 		if k := slices.IndexFunc(n.Options, own); k >= 0 {
@@ -245,14 +245,14 @@ func nameSequences(ctx context.Context, env *stmt.Env, t *ddl.Table, at object.N
 			}
 			v.Relname = base + strconv.Itoa(k)
 		}
-		t.TakeNumbers(n.Column, catalog.QualifiedName(n.Sequence))
+		t.SetSequence(n.Column, catalog.QualifiedName(n.Sequence))
 	}
 	return nil
 }
 
 // createSequences creates the sequences of an existing table's new serial and identity columns.
-func createSequences(ctx context.Context, env *stmt.Env, r *stmt.Execution, t *ddl.Table, k *catalog.Known) error {
-	for _, n := range t.Numbered {
+func createSequences(ctx context.Context, env *stmt.Env, r *stmt.Execution, t *ddl.Table, k *catalog.ResolvedRelation) error {
+	for _, n := range t.SerialColumns {
 		q := &catalog.Sequence{Type: n.Type.String(), Increment: 1, Cache: 1}
 		if err := sequenceOptions(ctx, env, q, n.Options, true); err != nil {
 			return err
@@ -272,7 +272,7 @@ func createWithSequences(ctx context.Context, env *stmt.Env, r *stmt.Execution, 
 	if err := bindDefinition(ctx, env, t, nil); err != nil {
 		return err
 	}
-	if len(t.Numbered) == 0 {
+	if len(t.SerialColumns) == 0 {
 		return addTable(ctx, env, r, t, at)
 	}
 	return env.Txn.Atomically(ctx, func() error {

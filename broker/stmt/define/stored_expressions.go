@@ -75,7 +75,7 @@ func qualifySequence(ctx context.Context, env *stmt.Env, t *ddl.Table, name stri
 	case k != nil:
 		return catalog.QualifiedName(k.Raw), nil
 	}
-	for _, n := range t.Numbered { // The statement itself creates these sequences.
+	for _, n := range t.SerialColumns { // The statement itself creates these sequences.
 		if catalog.BaseName(n.Sequence) == v.Relname && (v.Schemaname == "" || schema.JoinSchema(v.Schemaname, v.Relname) == n.Sequence) {
 			return catalog.QualifiedName(n.Sequence), nil
 		}

@@ -22,7 +22,7 @@ import (
 
 // createTemporaryIndex accepts an index that would only affect performance, and remembers its name
 // for DROP INDEX.
-func createTemporaryIndex(env *stmt.Env, r *stmt.Execution, k *catalog.Known, x *pg.IndexStmt) error {
+func createTemporaryIndex(env *stmt.Env, r *stmt.Execution, k *catalog.ResolvedRelation, x *pg.IndexStmt) error {
 	if x.Unique {
 		return sqlerr.Unsupported("a unique index on a temporary table").WithHint("Declare a UNIQUE constraint in CREATE TEMPORARY TABLE.")
 	}
@@ -47,7 +47,7 @@ func createTemporary(ctx context.Context, env *stmt.Env, r *stmt.Execution, c *p
 	if len(t.References) > 0 {
 		return sqlerr.Unsupported("a foreign key on a temporary table").WithHint("Use SET enforce_constraints = off to create the table without the constraint.")
 	}
-	if len(t.Numbered) > 0 {
+	if len(t.SerialColumns) > 0 {
 		return sqlerr.Unsupported("a serial or identity column in a temporary table").WithHint("Use row_number() to number the rows when you insert them.")
 	}
 	if err := bindDefinition(ctx, env, t, nil); err != nil {
@@ -113,7 +113,7 @@ func renameTemporary(env *stmt.Env, raw string, n *pg.RenameStmt) error {
 }
 
 // alterTemporary adds and drops columns of a temporary table.
-func alterTemporary(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *catalog.Known, a *pg.AlterTableStmt) error {
+func alterTemporary(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *catalog.ResolvedRelation, a *pg.AlterTableStmt) error {
 	x := env.Txn.Temps.Find(catalog.BaseName(k.Raw))
 	if err := env.Txn.Temps.CheckNoViews(x); err != nil {
 		return err
@@ -131,19 +131,19 @@ func alterTemporary(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *ca
 			return err
 		}
 	}
-	if len(newKeysIn(t, x.Table))+len(t.References)+len(t.Numbered) > 0 {
+	if len(newKeysIn(t, x.Table))+len(t.References)+len(t.SerialColumns) > 0 {
 		return sqlerr.Unsupported("adding a key or a sequence to a temporary table").WithHint("Declare keys in CREATE TEMPORARY TABLE.")
 	}
 	fields := t.Schema.Fields
 	// reshape stores constants and evaluates no expression.
-	computed := slices.ContainsFunc(fields, func(f schema.Field) bool { return f.Computed != "" && slices.Contains(t.Fill, f.Name) })
+	computed := slices.ContainsFunc(fields, func(f schema.Field) bool { return f.Computed != "" && slices.Contains(t.Backfill, f.Name) })
 	if len(x.Blocks) > 0 && (computed || len(t.Rechecks()) > 0) {
 		return sqlerr.Unsupported("adding a column with a non-constant default or a CHECK constraint to a non-empty temporary table")
 	}
 	if err := bindDefinition(ctx, env, t, x.Table); err != nil {
 		return err
 	}
-	if err := validateRows(ctx, env, &catalog.Known{Raw: schema.JoinSchema(catalog.TempSchema, x.Table.Name)}, t.Prove); err != nil {
+	if err := validateRows(ctx, env, &catalog.ResolvedRelation{Raw: schema.JoinSchema(catalog.TempSchema, x.Table.Name)}, t.Validations); err != nil {
 		return err
 	}
 	object.ReportNotices(r, t)

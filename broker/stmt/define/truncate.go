@@ -68,7 +68,7 @@ func (t truncatePlan) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execut
 		}
 		c := txn.Change{Table: tab.ID, Truncate: true, CatalogIndex: t.catalogIndex}
 		if tab.Temporal() != nil { // the table becomes empty but keeps its history
-			c.Rollback = api.BackToNothing
+			c.Rollback = api.RollbackToEmpty
 		}
 		changes = append(changes, c)
 	}

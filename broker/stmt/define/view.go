@@ -165,7 +165,7 @@ func stillValid(ctx context.Context, env *stmt.Env, c catalog.Reader, o *pb.SQLO
 		f := c.FunctionByID(o.Id)
 		return f != nil && validateFunction(ctx, env, f) == nil
 	}
-	d, err := c.Defined(o.Id)
+	d, err := c.ViewDefinition(o.Id)
 	if d == nil || err != nil {
 		return false
 	}

@@ -131,7 +131,7 @@ func (o *implicitUpsert) merged(c int, old, fresh column.Value) column.Value {
 	if o.how[c] == "" {
 		return fresh
 	}
-	return segment.Merged(o.how[c], old, fresh)
+	return segment.MergeValues(o.how[c], old, fresh)
 }
 
 // over implements updatePlan.over. found has the segment, row number and columns of the stored

@@ -280,7 +280,7 @@ func (x *ctePart) run(env *stmt.Env, r *stmt.Execution, params []column.Value) e
 	}
 	r.Tag = "SELECT"
 	return env.ForEachBatch(r, x.Prepared, params, func(b *column.Batch) error {
-		if err := r.FnCtx.Memory.Take(2 * txn.BatchSize(b)); err != nil { // released when the result is closed
+		if err := r.FnCtx.Memory.Reserve(2 * txn.BatchSize(b)); err != nil { // released when the result is closed
 			return err
 		}
 		r.Batches = append(r.Batches, stmt.CopyRows(b))

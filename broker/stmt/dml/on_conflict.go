@@ -218,7 +218,7 @@ func (c *onConflict) classify(env *stmt.Env, r *stmt.Execution, keys *constraint
 	for i := range keys.Keys {
 		err := keys.Find(env, r, &keys.Keys[i], nil, func(row int, segment []byte) error {
 			taken[row] = true
-			if skipped != nil && !strings.HasPrefix(string(segment), api.PrivateSegment("")) {
+			if skipped != nil && !strings.HasPrefix(string(segment), api.UncommittedSegment("")) {
 				skipped[row] = true
 			}
 			return nil

@@ -273,7 +273,7 @@ func runAction(env *stmt.Env, r *stmt.Execution, ref *freedKey, action string, v
 		return err
 	}
 	err = x.once(env, r, nil)
-	if o, ok := env.Catalog().Protected(catalog.OID(ref.Table.ID)); ok && !env.Authz.Rights().ReadsWholly(o) {
+	if o, ok := env.Catalog().Protected(catalog.OID(ref.Table.ID)); ok && !env.Authz.Rights().ReadsAll(o) {
 		stmt.RedactRow(err)
 	}
 	return err

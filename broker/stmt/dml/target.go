@@ -80,8 +80,8 @@ func AuthorizeWrite(env *stmt.Env, p *stmt.Prepared, rel *plan.Relation, need ac
 	if err := cmp.Or(env.Authz.CheckNotReadOnly(), authz.CheckSchemaUsage(rights, o)); err != nil {
 		return err
 	}
-	p.RedactsRows = p.RedactsRows || !rights.ReadsWholly(o)
-	if p.Parsed.SkipsUnchanged() && !rights.ReadsWholly(o) {
+	p.RedactsRows = p.RedactsRows || !rights.ReadsAll(o)
+	if p.Parsed.SkipsUnchanged() && !rights.ReadsAll(o) {
 		return authz.Denied(o).WithHint("SKIP UNCHANGED compares with the stored values, so it requires SELECT on all columns, without masks.")
 	}
 	if rights.Rows(o, access.Select) != nil && !supportsRowSecurity(p.Parsed, rel.Table) {

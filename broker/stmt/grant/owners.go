@@ -34,14 +34,14 @@ func ChangeOwner(ctx context.Context, env *stmt.Env, r *stmt.Execution, o access
 	if u := rights.Model().Role(owner); rights.Model().Owner(o.ID) == "" && o.ID != 0 && (u == nil && !access.Predefined(owner) || u.GetAdmin()) {
 		return nil // administrators already own it, so restoring a dump changes nothing
 	}
-	edits.Of(o).GiveTo(owner)
+	edits.Of(o).SetOwner(owner)
 	for _, part := range env.Catalog().Objects() { // owned sequences follow their table
 		if part.Kind == catalog.KindSequence && len(part.Uses) > 0 && part.Uses[0] == o.ID {
-			edits.Of(access.Object{Kind: access.Sequence, ID: part.Id}).GiveTo(owner)
+			edits.Of(access.Object{Kind: access.Sequence, ID: part.Id}).SetOwner(owner)
 		}
 	}
 	if k := env.Catalog().ByID(o.ID); k != nil && k.Store != nil {
-		edits.Of(access.Object{Kind: access.Table, ID: k.Store.ID}).GiveTo(owner)
+		edits.Of(access.Object{Kind: access.Table, ID: k.Store.ID}).SetOwner(owner)
 	}
 	return edits.Apply(ctx, r)
 }
@@ -62,7 +62,7 @@ func AlterOwner(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.P
 }
 
 // AlterAccess executes an ALTER TABLE for which authz.OnlyChangesAccess is true.
-func AlterAccess(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *catalog.Known, a *pg.AlterTableStmt) error {
+func AlterAccess(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *catalog.ResolvedRelation, a *pg.AlterTableStmt) error {
 	o, ok := env.Catalog().Protected(catalog.OID(k.ID))
 	edits := NewACLEdits(env)
 	var owner *pg.RoleSpec

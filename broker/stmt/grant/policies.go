@@ -210,7 +210,7 @@ func PoliciesWithout(env *stmt.Env, roles []string) (out []*pb.Command, err erro
 
 // CheckPolicyColumns rejects rewriting a column that a policy or mask reads. The column would get a
 // new ID and lose its protection.
-func CheckPolicyColumns(env *stmt.Env, k *catalog.Known, rewrites []ddl.Rewrite) error {
+func CheckPolicyColumns(env *stmt.Env, k *catalog.ResolvedRelation, rewrites []ddl.Rewrite) error {
 	for _, x := range rewrites {
 		i := k.Table.Schema.Index(x.Column)
 		for _, p := range env.Authz.Rights().Model().Policies(k.ID) {
@@ -226,7 +226,7 @@ func CheckPolicyColumns(env *stmt.Env, k *catalog.Known, rewrites []ddl.Rewrite)
 // DropColumnPolicies returns commands that drop the policies which read a dropped column, or fails
 // without CASCADE. The column's own mask stays, because the table's history can still contain the
 // column.
-func DropColumnPolicies(env *stmt.Env, r *stmt.Execution, k *catalog.Known, a *pg.AlterTableStmt, cascade bool) (out []*pb.Command, err error) {
+func DropColumnPolicies(env *stmt.Env, r *stmt.Execution, k *catalog.ResolvedRelation, a *pg.AlterTableStmt, cascade bool) (out []*pb.Command, err error) {
 	policies := env.Authz.Rights().Model().Policies(k.ID)
 	for _, n := range a.Cmds {
 		c := n.GetAlterTableCmd()

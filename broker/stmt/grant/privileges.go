@@ -370,7 +370,7 @@ func ReassignOwned(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stm
 	}
 	for o, acl := range env.Authz.Rights().Model().ACLs() {
 		if slices.Contains(roles[:len(roles)-1], acl.Owner) {
-			edits.Of(o).GiveTo(heir)
+			edits.Of(o).SetOwner(heir)
 		}
 	}
 	return tag, edits.Apply(ctx, r)

@@ -89,7 +89,7 @@ func authorizeCommand(ctx context.Context, env *stmt.Env, c *sql.Command) error 
 	o, ok := env.Catalog().Protected(catalog.OID(k.ID))
 	switch {
 	case !ok, c.Name == "VERIFY" && rights.Can(access.Audit):
-	case !rights.ReadsWholly(o), c.Name == "ROLLBACK TABLE" && !rights.On(o, 0).Has(access.AllCommands):
+	case !rights.ReadsAll(o), c.Name == "ROLLBACK TABLE" && !rights.On(o, 0).Has(access.AllCommands):
 		return authz.Denied(o)
 	}
 	return nil

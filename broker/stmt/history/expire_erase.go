@@ -117,7 +117,7 @@ func expire(env *stmt.Env, r *stmt.Execution, t *schema.Table, to *pb.Horizon) e
 func pinningObjects(h *pb.Horizon, objects iter.Seq[*pb.SQLObject], table uint32) string {
 	var names []string
 	for o := range objects {
-		tag, hold := api.Names(o)
+		tag, hold := api.ParseTagOrHold(o)
 		keeps := func(p *pb.Pin) bool {
 			return tag != nil && (tag.Table == 0 || tag.Table == table) && p.From <= tag.Commit && tag.Commit <= p.To || hold != nil && hold.Table == table && (p.Hold == o.Id || p.Hold == 0 && p.From <= max(hold.From, p.From) && hold.From <= p.To)
 		}
@@ -218,7 +218,7 @@ func eraseFrom(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 		return err
 	}
 	for o := range f.Objects() {
-		if _, hold := api.Names(o); hold != nil && hold.Table == t.ID {
+		if _, hold := api.ParseTagOrHold(o); hold != nil && hold.Table == t.ID {
 			if err := checkLegalHold(env, r, t, c.Where, o, hold); err != nil {
 				return err
 			}

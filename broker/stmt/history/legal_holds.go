@@ -113,7 +113,7 @@ func dropHold(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 
 // LegalHoldError returns the error for removing data that legal hold o protects.
 func LegalHoldError(o *pb.SQLObject, what string) error {
-	_, hold := api.Names(o)
+	_, hold := api.ParseTagOrHold(o)
 	reason := ""
 	if hold != nil {
 		reason = hold.Reason

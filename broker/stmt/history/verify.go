@@ -124,7 +124,7 @@ type verification struct {
 	// removedEnd is the sequence number from which no row was ever removed. after counts the
 	// current block's rows from that number on.
 	removedEnd, after uint64
-	left              rowblock.Leftover
+	left              rowblock.RemainderDigest
 	rest              []byte
 	partly            map[int]uint64
 	proven            bool // rest matches the digest in removal
@@ -180,7 +180,7 @@ func (v *verification) query(env *stmt.Env, log txn.CommitLog) (*sql.Statement, 
 		Where:   []*pg.Node{sql.Op(seq, ">=", sql.Int(int64(v.first))), sql.Op(seq, "<", sql.Int(int64(end)))},
 		OrderBy: []*pg.Node{seq},
 	}
-	for _, f := range then.Shown().Schema.Fields {
+	for _, f := range then.Visible().Schema.Fields {
 		q.Columns = append(q.Columns, sql.Column(f.Name))
 	}
 	q.Columns = append(q.Columns, sql.Column("_op"), seq)
@@ -288,7 +288,7 @@ func (v *verification) end() {
 	if v.removed > 0 {
 		v.rest = rowblock.Join(v.rest, v.left.Sum())
 	}
-	v.left = rowblock.Leftover{}
+	v.left = rowblock.RemainderDigest{}
 	state := verified
 	switch {
 	case !c.intact:

@@ -47,7 +47,7 @@ func ReportNotices(r *stmt.Execution, t *ddl.Table) {
 
 // EditCommand returns the command that applies change to a table, or nil if nothing changes. An
 // unchanged schema is omitted, because a new schema version starts new segments.
-func EditCommand(env *stmt.Env, r *stmt.Execution, k *catalog.Known, change func(*ddl.Table) error) (*pb.Command, error) {
+func EditCommand(env *stmt.Env, r *stmt.Execution, k *catalog.ResolvedRelation, change func(*ddl.Table) error) (*pb.Command, error) {
 	t, err := ddl.Open(k.Table)
 	if err != nil {
 		return nil, err
@@ -78,7 +78,7 @@ func EditCommand(env *stmt.Env, r *stmt.Execution, k *catalog.Known, change func
 }
 
 // EditTable changes the definition of a table.
-func EditTable(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *catalog.Known, change func(*ddl.Table) error) error {
+func EditTable(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *catalog.ResolvedRelation, change func(*ddl.Table) error) error {
 	cmd, err := EditCommand(env, r, k, change)
 	if err != nil || cmd == nil {
 		return err

@@ -16,7 +16,7 @@ import (
 // stores these references, so that later renames do not change its meaning.
 type Recorder struct {
 	plan.Catalog
-	known        func(oid uint32) *catalog.Known
+	known        func(oid uint32) *catalog.ResolvedRelation
 	Refs         []catalog.Ref
 	TempRelation string // a referenced temporary relation, or ""
 }
@@ -82,5 +82,5 @@ func Uses(refs []catalog.Ref) (out []uint32) {
 // NewRecorder returns a Recorder over the session's catalog and search path.
 func NewRecorder(env *stmt.Env) *Recorder {
 	c := env.Catalog()
-	return &Recorder{Catalog: c.In(env.Settings.SearchPath()), known: func(oid uint32) *catalog.Known { return c.ByID(catalog.ObjectID(oid)) }}
+	return &Recorder{Catalog: c.In(env.Settings.SearchPath()), known: func(oid uint32) *catalog.ResolvedRelation { return c.ByID(catalog.ObjectID(oid)) }}
 }

@@ -114,7 +114,7 @@ func FindFunction(env *stmt.Env, f *pg.ObjectWithArgs) (*pb.SQLObject, error) {
 
 // FindRelation resolves a relation, or returns nil if it does not exist. It rejects system
 // catalogs.
-func FindRelation(ctx context.Context, env *stmt.Env, r *pg.RangeVar) (*catalog.Known, error) {
+func FindRelation(ctx context.Context, env *stmt.Env, r *pg.RangeVar) (*catalog.ResolvedRelation, error) {
 	k, err := env.Catalog().Find(ctx, env.Settings.SearchPath(), r.Schemaname, r.Relname)
 	if err != nil {
 		return nil, err
@@ -126,7 +126,7 @@ func FindRelation(ctx context.Context, env *stmt.Env, r *pg.RangeVar) (*catalog.
 }
 
 // RequireRelation is like FindRelation, but fails if the relation does not exist.
-func RequireRelation(ctx context.Context, env *stmt.Env, r *pg.RangeVar) (*catalog.Known, error) {
+func RequireRelation(ctx context.Context, env *stmt.Env, r *pg.RangeVar) (*catalog.ResolvedRelation, error) {
 	k, err := FindRelation(ctx, env, r)
 	if k == nil && err == nil {
 		e := sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", r.Relname).At(int(r.Location))
@@ -140,7 +140,7 @@ func RequireRelation(ctx context.Context, env *stmt.Env, r *pg.RangeVar) (*catal
 
 // FindOrSkip is like RequireRelation. With missingOK (IF EXISTS), a missing relation yields a
 // notice and nil.
-func FindOrSkip(ctx context.Context, env *stmt.Env, r *stmt.Execution, rel *pg.RangeVar, missingOK bool) (*catalog.Known, error) {
+func FindOrSkip(ctx context.Context, env *stmt.Env, r *stmt.Execution, rel *pg.RangeVar, missingOK bool) (*catalog.ResolvedRelation, error) {
 	if !missingOK {
 		return RequireRelation(ctx, env, rel)
 	}

@@ -151,12 +151,12 @@ func verifyFile(in io.Reader, name string, v *audit.Verifier, x *findings) error
 	lines := bufio.NewScanner(in)
 	lines.Buffer(nil, maxAuditLineBytes)
 	for lines.Scan() {
-		again := v.Again
+		again := v.Duplicates
 		l, err := v.Add(lines.Bytes())
 		if err != nil {
 			return err
 		}
-		if v.Again == again {
+		if v.Duplicates == again {
 			x.add(l, nil)
 		}
 	}
@@ -169,8 +169,8 @@ func (x *findings) print(out io.Writer, v *audit.Verifier) {
 		return
 	}
 	fmt.Fprintf(out, "Entries %d to %d are intact.\n", v.First.Seq, v.Last.Seq)
-	if v.Again > 0 {
-		fmt.Fprintf(out, "Ignored %d identical duplicate entries.\n", v.Again)
+	if v.Duplicates > 0 {
+		fmt.Fprintf(out, "Ignored %d identical duplicate entries.\n", v.Duplicates)
 	}
 	if x.dropped > 0 {
 		fmt.Fprintf(out, "The log reports %d events that were dropped for lack of space.\n", x.dropped)

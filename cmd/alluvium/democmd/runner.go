@@ -186,8 +186,8 @@ func (s *runner) sh(ctx context.Context, text string) (string, error) {
 }
 
 func (s *runner) actions() map[string]pages.Action {
-	sql := func(ctx context.Context, text string) (string, error) { return pages.Answers(ctx, s.conn, text) }
-	return map[string]pages.Action{"sql": {Do: sql}, "sql stream": {Do: sql, Patience: waitTimeout}, "sh": {Do: s.sh}, "sh stream": {Do: s.sh, Patience: waitTimeout}}
+	sql := func(ctx context.Context, text string) (string, error) { return pages.RunSQL(ctx, s.conn, text) }
+	return map[string]pages.Action{"sql": {Do: sql}, "sql stream": {Do: sql, RetryFor: waitTimeout}, "sh": {Do: s.sh}, "sh stream": {Do: s.sh, RetryFor: waitTimeout}}
 }
 
 // run executes the code blocks of the page and compares their output with the expected output.
@@ -207,12 +207,12 @@ func (s *runner) run(ctx context.Context, blocks []pages.Block) error {
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
-		case err != nil && !b.Answered:
+		case err != nil && !b.HasWant:
 			return err // later blocks depend on this one
-		case err != nil && !b.Right(answer):
+		case err != nil && !b.Matches(answer):
 			s.mismatches++
 			fmt.Fprintf(s.out, "DIFFERS: %v\n%s", err, b.Want)
-		case b.Answered:
+		case b.HasWant:
 			fmt.Fprintln(s.out, "-- matches the expected output")
 		}
 		fmt.Fprintln(s.out)
@@ -223,15 +223,15 @@ func (s *runner) run(ctx context.Context, blocks []pages.Block) error {
 // recheckAfterSealing seals all consuming segments and reruns the page's SELECT statements, except
 // those whose result a later block has changed.
 func (s *runner) recheckAfterSealing(ctx context.Context, blocks []pages.Block) error {
-	tables, err := pages.Answers(ctx, s.conn, "SELECT DISTINCT table_name FROM system.consumers")
+	tables, err := pages.RunSQL(ctx, s.conn, "SELECT DISTINCT table_name FROM system.consumers")
 	if err != nil {
 		return err
 	}
 	var same []*pages.Block
 	for i := range blocks {
 		b := &blocks[i]
-		if strings.HasPrefix(b.Kind, "sql") && b.Answered && strings.HasPrefix(b.Text, "SELECT") {
-			if answer, _ := pages.Answers(ctx, s.conn, b.Text); b.Right(answer) {
+		if strings.HasPrefix(b.Kind, "sql") && b.HasWant && strings.HasPrefix(b.Text, "SELECT") {
+			if answer, _ := pages.RunSQL(ctx, s.conn, b.Text); b.Matches(answer) {
 				same = append(same, b)
 			}
 		}
@@ -244,7 +244,7 @@ func (s *runner) recheckAfterSealing(ctx context.Context, blocks []pages.Block) 
 	fmt.Fprintln(s.out, "Sealed all segments. Running the queries again.")
 	action := s.actions()["sql stream"]
 	for _, b := range same {
-		if answer, err := action.Run(ctx, b); err != nil && !b.Right(answer) {
+		if answer, err := action.Run(ctx, b); err != nil && !b.Matches(answer) {
 			s.mismatches++
 			fmt.Fprintf(s.out, "%sDIFFERS: %v\n%s\nExpected:\n%s", indent(b.Text), err, answer, b.Want)
 		}

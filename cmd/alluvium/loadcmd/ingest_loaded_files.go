@@ -11,7 +11,7 @@ import (
 
 // fileFingerprint identifies a file and its contents to the controller.
 func fileFingerprint(in file.Input) (string, error) {
-	marks, err := in.Marks()
+	marks, err := in.Fingerprints()
 	return fmt.Sprintf("%016x%016x", marks[0], marks[1]), err
 }
 

@@ -130,7 +130,7 @@ const ExitSkipped = 3
 // reportSkipped prints the files, columns and rows that were skipped. If there are any, it fails
 // with ExitSkipped unless --lenient is set.
 func (in *ingestion) reportSkipped() error {
-	leftOut := slices.Concat(in.skipped, in.unused, in.rejected.Sentences())
+	leftOut := slices.Concat(in.skipped, in.unused, in.rejected.Messages())
 	for _, what := range leftOut {
 		fmt.Fprintln(in.out, "skipped:", what)
 	}

@@ -37,7 +37,7 @@ func (in *ingestion) loadTemporal(ctx context.Context) error {
 	if token == "" { // tokens are unique across tables, so include the table ID
 		token = fmt.Sprintf("%s-%d", in.idempotencyKey(), in.table.ID)
 	}
-	unused, err := transform.Unused(ctx, in.inputs, in.table.Shown(), in.file)
+	unused, err := transform.Unused(ctx, in.inputs, in.table.Visible(), in.file)
 	if err != nil {
 		return err
 	}
@@ -111,7 +111,7 @@ func (in *ingestion) copyRows(ctx context.Context, conn *pgconn.PgConn) (int64, 
 		return 0, err
 	}
 	var cols []string
-	for _, f := range in.table.Shown().Schema.Fields {
+	for _, f := range in.table.Visible().Schema.Fields {
 		cols = append(cols, cli.QuoteIdentifier(f.Name))
 	}
 	rows, w := io.Pipe()
@@ -141,7 +141,7 @@ func (in *ingestion) writeRows(ctx context.Context, w io.Writer) error {
 	opt.Rejected, opt.Unused = in.rejected.Add, late.add
 	defer func() { in.unused = append(in.unused, late.found...) }()
 	for _, input := range in.inputs {
-		r, err := transform.OpenFile(ctx, input, in.table.Shown(), opt)
+		r, err := transform.OpenFile(ctx, input, in.table.Visible(), opt)
 		if err != nil {
 			return err
 		}

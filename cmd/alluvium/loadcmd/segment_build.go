@@ -87,7 +87,7 @@ func buildSegments(ctx context.Context, out io.Writer, o *ingestOptions, dir str
 		}
 		fmt.Fprintf(out, "%s: %s rows, %s, crc %08x\n", path, cli.FormatCount(int64(b.Metadata.NumDocs)), cli.FormatBytes(b.Bytes), b.CRC)
 	}
-	for _, what := range sum.Rejected.Sentences() {
+	for _, what := range sum.Rejected.Messages() {
 		fmt.Fprintln(out, "skipped:", what)
 	}
 	if sum.Rejected.Rows > 0 {

@@ -221,7 +221,7 @@ func printSQL(w io.Writer, inf *file.Inferred) error {
 		fmt.Fprintf(&b, "\n  %s %s", pgtype.QuoteIdent(f.Name), f.Type)
 	}
 	b.WriteString("\n) WITH (")
-	for i, option := range ddl.Shown(schema.NewTable(1, 1, name, typ, inf.Schema, cfg), nil) {
+	for i, option := range ddl.TableOptions(schema.NewTable(1, 1, name, typ, inf.Schema, cfg), nil) {
 		if i > 0 {
 			b.WriteByte(',')
 		}

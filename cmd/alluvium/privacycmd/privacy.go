@@ -131,7 +131,7 @@ func (t *target) buildPredicates(values map[string]string, used map[string]bool)
 		if err != nil && !isDocument || f.Type.ID == schema.TypeBool { // no row can have the value
 			continue
 		}
-		if !schema.NamesPeople(f.Type) {
+		if !schema.Erasable(f.Type) {
 			unsearched = append(unsearched, fmt.Errorf("column %q has type %s; only string, integer and UUID columns can identify a person", f.Name, f.Type))
 			continue
 		}

@@ -183,7 +183,7 @@ func (s *Shell) addLine(ctx context.Context, text, line string) (rest string, er
 // commandAt returns where a backslash command begins in a line that follows text, or -1.
 func commandAt(text, line string) int {
 	for i := range len(line) {
-		if line[i] == '\\' && sql.Open(text+line[:i]) {
+		if line[i] == '\\' && sql.EndsUnquoted(text+line[:i]) {
 			return i
 		}
 	}

@@ -36,7 +36,7 @@ func sessionOf(r *http.Request) sessionInfo {
 }
 
 func (h *Handlers) login(w http.ResponseWriter, r *http.Request) {
-	if err := h.Gate.Remember(w, r); err != nil {
+	if err := h.Gate.StartSession(w, r); err != nil {
 		httpapi.WriteError(w, loginError(err))
 		return
 	}
@@ -44,7 +44,7 @@ func (h *Handlers) login(w http.ResponseWriter, r *http.Request) {
 }
 
 func (h *Handlers) logout(w http.ResponseWriter, r *http.Request) {
-	auth.Forget(w, r)
+	auth.ClearSession(w, r)
 	httpapi.WriteJSON(w, http.StatusOK, sessionInfo{}, h.Log)
 }
 

@@ -96,7 +96,7 @@ func (h *Handlers) getPauseStatus(r *http.Request) (any, error) {
 func (h *Handlers) pauseStatusOf(ctx context.Context, tableID uint32) pauseStatus {
 	st := h.Cluster.State()
 	tab := st.Table(tableID)
-	rests := api.Resting(tab)
+	rests := api.PauseOf(tab)
 	out := pauseStatus{PauseFlag: rests != nil, ConsumingSegments: []string{}, Description: "table " + tab.GetName() + " is consuming"}
 	observed := h.Liveness.Observe(ctx)
 	resting := map[string]bool{} // by segment and server

@@ -155,7 +155,7 @@ func (h *Handlers) partsFrom(doc *pinotParts, class *assign.Class) (*pb.Instance
 		key := partsKey(p, i)
 		for _, id := range doc.Parts[key] {
 			in := h.Cluster.State().Instance(id)
-			if in.GetRole() != pb.Role_ROLE_SERVER || !assign.Carries(in, class.Tag) {
+			if in.GetRole() != pb.Role_ROLE_SERVER || !assign.HasTag(in, class.Tag) {
 				return nil, apierr.Invalid("partitionToInstancesMap.%s: %q is not a server with tag %s", key, id, class.Tag)
 			}
 			if other, known := group[id]; known && other != i%int(p.ReplicaGroups) {
@@ -201,7 +201,7 @@ func (h *Handlers) assignInstances(r *http.Request) (any, error) {
 		class := &classes[i]
 		var p *pb.InstancePartitions
 		if class.Clustered() {
-			if p, err = assign.Divide(cluster, class, class.Parts()); err != nil {
+			if p, err = assign.PartitionInstances(cluster, class, class.Parts()); err != nil {
 				return nil, apierr.Conflict("%v", err)
 			}
 			parts = append(parts, p)

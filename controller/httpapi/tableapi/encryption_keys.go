@@ -129,7 +129,7 @@ func (h *Handlers) beginReencrypt(r *http.Request, id uint32) string {
 	def, err := api.DecodeTable(st.Table(id))
 	var job *pb.Job
 	if err == nil {
-		scope := &tasks.Scope{State: st, Now: h.Now(), Table: st.Table(id), Def: def, Settings: def.Config.Tasks[schema.TaskReencrypt], ByHand: true}
+		scope := &tasks.Scope{State: st, Now: h.Now(), Table: st.Table(id), Def: def, Settings: def.Config.Tasks[schema.TaskReencrypt], Manual: true}
 		job, err = tasks.Make(tasks.ByName(schema.TaskReencrypt), scope, httpapi.Requester(r))
 	}
 	if err == nil && job == nil {

@@ -38,7 +38,7 @@ func (h *Handlers) seesJobValues(r *http.Request, j *pb.Job) bool {
 		return true
 	}
 	table, ok := authz.TableObject(h.Cluster.State(), h.Cluster.State().Table(j.TableId).GetName())
-	return ok && h.Authz.Privileges(r.Context()).ReadsWholly(table)
+	return ok && h.Authz.Privileges(r.Context()).ReadsAll(table)
 }
 
 // redactedJob is JobInfoOf for a job that the caller may not have started.

@@ -86,7 +86,7 @@ var pinotStates = map[pb.JobStatus]string{
 // subtaskState is Helix's name of the status of a unit.
 func subtaskState(job *pb.Job, u *tasks.UnitState) string {
 	switch {
-	case u.Status == tasks.Done || u.Status == tasks.Overtook:
+	case u.Status == tasks.Done || u.Status == tasks.Overtaken:
 		return "COMPLETED"
 	case u.Status == tasks.Failed:
 		return "TASK_ERROR"
@@ -218,7 +218,7 @@ func (h *Handlers) taskCounts(r *http.Request) (any, error) {
 	jobs, err := h.tasksFor(r)
 	out := map[string]taskCount{}
 	for _, job := range jobs {
-		units, _, err := tasks.UnitsOf(h.Cluster.State(), job)
+		units, _, err := tasks.SubtasksOf(h.Cluster.State(), job)
 		if err != nil {
 			return nil, err
 		}
@@ -270,7 +270,7 @@ func (h *Handlers) debugOf(r *http.Request, job *pb.Job) (taskDebug, error) {
 		}
 		all = n > 0
 	}
-	units, plan, err := tasks.UnitsOf(h.Cluster.State(), job)
+	units, plan, err := tasks.SubtasksOf(h.Cluster.State(), job)
 	if err != nil {
 		return taskDebug{}, err
 	}
@@ -297,7 +297,7 @@ func (h *Handlers) debugOf(r *http.Request, job *pb.Job) (taskDebug, error) {
 	return out, nil
 }
 
-func (h *Handlers) configOf(r *http.Request, job *pb.Job, u *tasks.Unit) pinotTaskConfig {
+func (h *Handlers) configOf(r *http.Request, job *pb.Job, u *tasks.Subtask) pinotTaskConfig {
 	configs := map[string]string{
 		"tableName": job.Subject, "segmentName": strings.Join(append(slices.Clone(u.Replaces), u.Reads...), ","), "settings": string(u.Settings),
 	}
@@ -362,12 +362,12 @@ func (h *Handlers) taskRuntime(r *http.Request) (any, error) {
 }
 
 // eachSubtask calls f with the subtasks that a request names, all without names.
-func (h *Handlers) eachSubtask(r *http.Request, f func(name string, job *pb.Job, u *tasks.UnitState, of *tasks.Unit)) error {
+func (h *Handlers) eachSubtask(r *http.Request, f func(name string, job *pb.Job, u *tasks.UnitState, of *tasks.Subtask)) error {
 	job, err := h.taskNamed(r)
 	if err != nil {
 		return err
 	}
-	units, plan, err := tasks.UnitsOf(h.Cluster.State(), job)
+	units, plan, err := tasks.SubtasksOf(h.Cluster.State(), job)
 	if err != nil {
 		return err
 	}
@@ -385,12 +385,14 @@ func (h *Handlers) eachSubtask(r *http.Request, f func(name string, job *pb.Job,
 
 func (h *Handlers) subtaskStates(r *http.Request) (any, error) {
 	out := map[string]string{}
-	return out, h.eachSubtask(r, func(name string, job *pb.Job, u *tasks.UnitState, _ *tasks.Unit) { out[name] = subtaskState(job, u) })
+	return out, h.eachSubtask(r, func(name string, job *pb.Job, u *tasks.UnitState, _ *tasks.Subtask) { out[name] = subtaskState(job, u) })
 }
 
 func (h *Handlers) subtaskConfigs(r *http.Request) (any, error) {
 	out := map[string]pinotTaskConfig{}
-	return out, h.eachSubtask(r, func(name string, job *pb.Job, _ *tasks.UnitState, of *tasks.Unit) { out[name] = h.configOf(r, job, of) })
+	return out, h.eachSubtask(r, func(name string, job *pb.Job, _ *tasks.UnitState, of *tasks.Subtask) {
+		out[name] = h.configOf(r, job, of)
+	})
 }
 
 // progressText returns the last progress that this controller received for a subtask.
@@ -407,7 +409,7 @@ func (h *Handlers) progressText(u *tasks.UnitState) string {
 
 func (h *Handlers) subtaskProgress(r *http.Request) (any, error) {
 	out := map[string]string{}
-	return out, h.eachSubtask(r, func(name string, _ *pb.Job, u *tasks.UnitState, _ *tasks.Unit) { out[name] = h.progressText(u) })
+	return out, h.eachSubtask(r, func(name string, _ *pb.Job, u *tasks.UnitState, _ *tasks.Subtask) { out[name] = h.progressText(u) })
 }
 
 // eachOpenSubtask calls f for every subtask of every open task.
@@ -417,7 +419,7 @@ func (h *Handlers) eachOpenSubtask(f func(job *pb.Job, unit int, u *tasks.UnitSt
 		if tasks.ByName(job.Kind) == nil || !state.JobOpen(job) {
 			continue
 		}
-		units, _, err := tasks.UnitsOf(st, job)
+		units, _, err := tasks.SubtasksOf(st, job)
 		if err != nil {
 			return err
 		}
@@ -565,7 +567,7 @@ func (h *Handlers) taskGeneration(r *http.Request) (any, error) {
 		return nil, err
 	}
 	g := taskGenerator{Table: lookup.TypedName(tab), Type: kind, Runs: []string{}, Errors: map[string]string{}}
-	last := h.Subtasks.Planner.LastLook(kind, tab.Id)
+	last := h.Subtasks.Planner.LastCheck(kind, tab.Id)
 	switch {
 	case last.At.IsZero(): // this controller has not planned the task
 	case last.Error != "":

@@ -49,7 +49,7 @@ type taskPiece struct {
 	Note     string           `json:"note,omitempty"` // the worker's last progress message
 }
 
-func describeSubtasks(units []tasks.Unit) []taskPiece {
+func describeSubtasks(units []tasks.Subtask) []taskPiece {
 	out := make([]taskPiece, 0, len(units))
 	for _, u := range units {
 		out = append(out, taskPiece{Replaces: append([]string{}, u.Replaces...), Reads: append([]string{}, u.Reads...), Rows: u.Rows, Bytes: u.Bytes, Settings: u.Settings})
@@ -99,7 +99,7 @@ func (h *Handlers) taskScope(r *http.Request, kind, table string, settings map[s
 	if t == nil || t.Plan == nil {
 		return nil, nil, apierr.NotFound("unknown task type %q; valid types: %s", kind, strings.Join(h.taskTypes(), ", "))
 	}
-	s := &tasks.Scope{State: h.Cluster.State(), Now: h.Now(), ByHand: true, Settings: schema.TaskConfig{}, Sealed: h.Boundaries.SealedBefore}
+	s := &tasks.Scope{State: h.Cluster.State(), Now: h.Now(), Manual: true, Settings: schema.TaskConfig{}, Sealed: h.Boundaries.SealedBefore}
 	if t.Cluster != (table == "") {
 		if t.Cluster {
 			return nil, nil, apierr.Invalid("%s applies to the whole cluster and does not accept a table", kind)
@@ -157,7 +157,7 @@ func (h *Handlers) listSubtasks(r *http.Request) (any, error) {
 }
 
 func (h *Handlers) currentSubtasks(job *pb.Job) ([]taskPiece, error) {
-	units, plan, err := tasks.UnitsOf(h.Cluster.State(), job)
+	units, plan, err := tasks.SubtasksOf(h.Cluster.State(), job)
 	if err != nil {
 		return nil, err
 	}

@@ -39,7 +39,7 @@ func (s *Server) ExpireSessions() {
 
 // SetAccount moves a stream to another account and returns its new ARN. Access by name then
 // requires a role in that account.
-func (s *Server) Give(stream, account string) string {
+func (s *Server) SetAccount(stream, account string) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.streams[stream].account = account
@@ -55,7 +55,7 @@ func (s *Server) SetSkew(d time.Duration) {
 
 // FailAlways makes every call of an operation fail with code, or succeed again if code is "". For
 // SubscribeToShard it also ends active subscriptions.
-func (s *Server) Refuse(operation, code string) {
+func (s *Server) FailAlways(operation, code string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.failing[operation] = code

@@ -220,7 +220,7 @@ func (s *Server) each(stream string, f func(*shard)) {
 }
 
 // ExpireShard removes a closed shard, as retention eventually does.
-func (s *Server) Forget(stream, shardID string) {
+func (s *Server) ExpireShard(stream, shardID string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	st := s.streams[stream]

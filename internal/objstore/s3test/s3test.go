@@ -74,7 +74,7 @@ func (s *Server) Intercept(f Interceptor) {
 }
 
 // Reject writes an S3 error response and returns true.
-func Refuse(w http.ResponseWriter, status int, code, message string) bool {
+func Reject(w http.ResponseWriter, status int, code, message string) bool {
 	w.WriteHeader(status)
 	fmt.Fprintf(w, "<Error><Code>%s</Code><Message>%s</Message></Error>", code, message)
 	return true

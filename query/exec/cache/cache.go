@@ -12,16 +12,16 @@ type Kind uint8
 
 // The kinds of items.
 const (
-	Answers Kind = iota // full leaf results
-	Parts               // partial aggregation results
-	Numbers             // global dictionaries
-	Matches             // dictionary IDs or documents that match a predicate
-	Events              // event keys and derived state of a temporal table
+	Results        Kind = iota // full leaf results
+	PartialResults             // partial aggregation results
+	Dictionaries               // global dictionaries
+	Matches                    // dictionary IDs or documents that match a predicate
+	Events                     // event keys and derived state of a temporal table
 	kinds
 )
 
 func (k Kind) String() string {
-	return [...]string{Answers: "answers", Parts: "parts", Numbers: "numbers", Matches: "matches", Events: "events"}[k]
+	return [...]string{Results: "answers", PartialResults: "parts", Dictionaries: "numbers", Matches: "matches", Events: "events"}[k]
 }
 
 // DefaultBytes is the default capacity of a Cache.
@@ -55,7 +55,7 @@ func New(limit int64) *Cache {
 }
 
 // Capacity returns the cache's limit in bytes.
-func (c *Cache) Room() int64 {
+func (c *Cache) Capacity() int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.limit
@@ -91,7 +91,7 @@ func (c *Cache) put(x *Item, size int64) []*Item {
 }
 
 // SetCapacity changes the limit in bytes, evicting items as needed.
-func (c *Cache) SetRoom(limit int64) {
+func (c *Cache) SetCapacity(limit int64) {
 	c.mu.Lock()
 	c.limit = max(limit, 0)
 	out := c.shrink(nil)

@@ -46,19 +46,19 @@ func TestEvictionOrder(t *testing.T) {
 			t.Errorf("%s are left, want %s", got, want)
 		}
 	}
-	s.put("a", Answers, 30)
+	s.put("a", Results, 30)
 	s.c.Hit(s.items["a"])
 	s.put("b", Matches, 30)
-	s.put("c", Parts, 30)
-	s.put("d", Numbers, 30)
+	s.put("c", PartialResults, 30)
+	s.put("d", Dictionaries, 30)
 	f("[a c d]") // b is older than c, a was used
 	s.c.Put(s.items["d"], 60)
 	f("[a d]")
-	s.put("e", Answers, 101) // exceeds the capacity
+	s.put("e", Results, 101) // exceeds the capacity
 	f("[a d]")
-	s.c.SetRoom(50)
+	s.c.SetCapacity(50)
 	f("[a]") // d is larger, and was never used
-	s.c.SetRoom(-1)
+	s.c.SetCapacity(-1)
 	f("[]")
 	for _, st := range s.c.Stats() {
 		if st.Entries != 0 || st.Bytes != 0 {
@@ -69,10 +69,10 @@ func TestEvictionOrder(t *testing.T) {
 
 func TestRemovedItemsStayOut(t *testing.T) {
 	c := New(0)
-	x := NewItem(Parts, func() { t.Error("a removed item was evicted") })
+	x := NewItem(PartialResults, func() { t.Error("a removed item was evicted") })
 	c.Remove(x)
 	c.Put(x, 10)
-	if st := c.Stats()[Parts]; st.Entries != 0 || st.Bytes != 0 {
+	if st := c.Stats()[PartialResults]; st.Entries != 0 || st.Bytes != 0 {
 		t.Errorf("got %+v", st)
 	}
 }

@@ -107,7 +107,7 @@ func TestDomainsStayWithinTheirBound(t *testing.T) {
 	}
 	dict, tables := ds.Merge(mem, key, dicts, never)
 	checkCodes(t, dict, tables[39], dicts[39].Values)
-	if held := ds.shared.Stats()[cache.Numbers].Bytes; held == 0 || held > 1<<20 || mem.Used() != 0 {
+	if held := ds.shared.Stats()[cache.Dictionaries].Bytes; held == 0 || held > 1<<20 || mem.Used() != 0 {
 		t.Errorf("%d bytes are kept, the query holds %d", held, mem.Used())
 	}
 	again, _ := ds.Merge(mem, key, dicts[3:4], never)

@@ -30,7 +30,7 @@ type Cache struct {
 func New(shared *cache.Cache) *Cache { return &Cache{shared: shared, byKey: map[Key]*domain{}} }
 
 // bound returns the maximum bytes of one global dictionary.
-func (ds *Cache) bound() int64 { return ds.shared.Room() / 4 }
+func (ds *Cache) bound() int64 { return ds.shared.Capacity() / 4 }
 
 // domain is the global dictionary of one column. The dictionary is append-only, so snapshots of its
 // header stay valid.
@@ -141,7 +141,7 @@ func (ds *Cache) domain(key Key) *domain {
 	d := ds.byKey[key]
 	if d == nil {
 		d = &domain{dict: NewDict(key.Type), tables: map[*segment.Identity]*Codes{}}
-		d.item = cache.NewItem(cache.Numbers, func() { ds.drop(key, d) })
+		d.item = cache.NewItem(cache.Dictionaries, func() { ds.drop(key, d) })
 		ds.byKey[key] = d
 	}
 	return d

@@ -88,7 +88,7 @@ func (ds *Cache) Merge(mem *pool.Memory, key Key, dicts []Source, stop func() bo
 		kept.vals = nil
 		d.merged = &kept
 		ds.account(d)
-		_ = mem.Take(-m.held())
+		_ = mem.Reserve(-m.held())
 	}
 	return m.dict(dicts[0].Values), m.tables
 }
@@ -96,13 +96,13 @@ func (ds *Cache) Merge(mem *pool.Memory, key Key, dicts []Source, stop func() bo
 // mergeWithin calls mergeDictionaries and charges the memory to mem.
 func mergeWithin(mem *pool.Memory, dicts []Source, stop func() bool) *dictUnion {
 	need := mergeBytes(dicts)
-	if mem.Take(need) != nil {
+	if mem.Reserve(need) != nil {
 		return nil
 	}
 	m := mergeDictionaries(dicts, stop)
 	if m != nil {
 		need -= m.held()
 	}
-	_ = mem.Take(-need)
+	_ = mem.Reserve(-need)
 	return m
 }

@@ -46,7 +46,7 @@ func TestDomainOfCanceledQuery(t *testing.T) {
 		if dict, _ := ds.Share(key, []Source{a, b}, true, func() bool { return true }); dict != nil {
 			t.Fatal("a canceled query got numbers")
 		}
-		ds.shared.SetRoom(512 << 20)
+		ds.shared.SetCapacity(512 << 20)
 		dict, tables := ds.Share(key, []Source{a}, true, never)
 		checkCodes(t, dict, tables[0], a.Values)
 		if dict, _ := ds.Share(key, []Source{a, b}, true, func() bool { return true }); dict != nil {
@@ -104,7 +104,7 @@ func TestDomainsAreBounded(t *testing.T) {
 		if dict, _ := ds.Share(key, []Source{d}, true, never); dict == nil {
 			t.Fatalf("domain %d was refused", i)
 		}
-		if st := ds.shared.Stats()[cache.Numbers]; st.Bytes > 400<<10 || int(st.Entries) != len(ds.byKey) {
+		if st := ds.shared.Stats()[cache.Dictionaries]; st.Bytes > 400<<10 || int(st.Entries) != len(ds.byKey) {
 			t.Fatalf("%d domains, counted as %+v", len(ds.byKey), st)
 		}
 	}

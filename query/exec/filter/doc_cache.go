@@ -27,7 +27,7 @@ type docsKey struct {
 // cachedDocs is the document bitmap of an ID set. It is read-only.
 type cachedDocs struct {
 	ids      column.Bitmap
-	joinKeys *scan.NumberSet // instead of ids where key.joined is set
+	joinKeys *scan.IntSet // instead of ids where key.joined is set
 	docs     column.Bitmap
 	share    float64 // selectivity
 	item     *cache.Item
@@ -73,13 +73,13 @@ func (sp *Filter) findCachedDocs(p *IDs) *cachedDocs {
 	return sp.matches.docs(key, p.set.bits)
 }
 
-func joinedKey(id *segment.Identity, column uint32, set *scan.NumberSet) docsKey {
+func joinedKey(id *segment.Identity, column uint32, set *scan.IntSet) docsKey {
 	return docsKey{segment: id, column: column, joined: true, hash: set.Hash()}
 }
 
 // JoinDocs returns the cached, read-only bitmap and selectivity of the documents whose value in col
 // is in set, or nil. A hit spares a repeated join from reading the dictionary and the IDs.
-func (c *MatchCache) Joined(sp *scan.Segment, col int, set *scan.NumberSet) (column.Bitmap, float64) {
+func (c *MatchCache) JoinDocs(sp *scan.Segment, col int, set *scan.IntSet) (column.Bitmap, float64) {
 	seg, sealed := sp.Source.(segment.Identified)
 	if c == nil || !sealed || seg.Identity() == nil {
 		return nil, 0
@@ -129,7 +129,7 @@ func (c *MatchCache) putDocs(key docsKey, e *cachedDocs) {
 	if e.joinKeys != nil {
 		size += 8 * int64(len(e.joinKeys.Bits))
 	}
-	if size > c.shared.Room()/matchShare {
+	if size > c.shared.Capacity()/matchShare {
 		return
 	}
 	e.item = cache.NewItem(cache.Matches, func() { c.dropDocs(key, e) })

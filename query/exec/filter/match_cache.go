@@ -76,7 +76,7 @@ func (c *MatchCache) get(key matchKey) (matches, bool) {
 // put caches m unless it is too large or the existing entry covers at least as many values.
 func (c *MatchCache) put(key matchKey, m matches) {
 	size := m.bytes(&key)
-	if size > c.shared.Room()/matchShare {
+	if size > c.shared.Capacity()/matchShare {
 		return
 	}
 	if e := c.replace(key, m); e != nil {
@@ -114,7 +114,7 @@ const minCachedMatches = 1024
 
 // matchKey returns the cache key of predicate e on column c. ok is false if e is not cacheable.
 func (sp *Filter) matchKey(ctx *fn.Context, c *scan.Column, e plan.Expr) (key matchKey, ok bool) {
-	if sp.matches == nil || c.Dict == nil || c.Values.N < minCachedMatches || !scan.Steady(e) {
+	if sp.matches == nil || c.Dict == nil || c.Values.N < minCachedMatches || !scan.Cacheable(e) {
 		return key, false
 	}
 	if key.dict = c.Dict.Identity(); key.dict == nil {

@@ -38,7 +38,7 @@ type (
 		cached *cachedDocs
 		key    *docsKey
 		// joinKeys holds the key values if the predicate is a runtime filter.
-		joinKeys *scan.NumberSet
+		joinKeys *scan.IntSet
 	}
 	// predRange is TRUE for the rows of a raw column with a value in r; never
 	// for NULL.

@@ -13,7 +13,7 @@ import (
 // key. It is never TRUE for NULL.
 type predKeyBitmap struct {
 	col   int
-	set   *scan.NumberSet
+	set   *scan.IntSet
 	share float64
 }
 

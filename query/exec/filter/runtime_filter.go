@@ -6,7 +6,7 @@ import (
 
 // addRuntimeFilters ANDs runtime join filters to p, so that they also benefit from indexes, zone
 // maps and predicate ordering.
-func addRuntimeFilters(sp *Filter, p predicate, list []scan.Implied) predicate {
+func addRuntimeFilters(sp *Filter, p predicate, list []scan.RuntimeFilter) predicate {
 	var out []predicate
 	switch c, isConst := p.(predConst); {
 	case len(list) == 0 || isConst && !bool(c):
@@ -26,18 +26,18 @@ func addRuntimeFilters(sp *Filter, p predicate, list []scan.Implied) predicate {
 	return simplifyAnd(out)
 }
 
-func (sp *Filter) runtimePredicate(x *scan.Implied) predicate {
+func (sp *Filter) runtimePredicate(x *scan.RuntimeFilter) predicate {
 	switch {
 	case x.Docs != nil && x.Docs.IsEmpty():
 		return predConst(false)
 	case x.Docs != nil:
 		return &predDocs{docs: x.Docs, method: "sorted"}
-	case x.Kept != nil:
-		return &predCached{col: x.Col, docs: x.Kept, share: x.Share}
-	case x.Numbers != nil && x.IDs == nil:
-		return &predKeyBitmap{col: x.Col, set: x.Numbers, share: x.Share}
+	case x.CachedDocs != nil:
+		return &predCached{col: x.Col, docs: x.CachedDocs, share: x.Share}
+	case x.Keys != nil && x.IDs == nil:
+		return &predKeyBitmap{col: x.Col, set: x.Keys, share: x.Share}
 	case x.IDs == nil:
 		return &predRange{col: x.Col, r: intRange(x.Lo, x.Hi)}
 	}
-	return &IDs{Col: x.Col, set: bitSet(uint32(sp.Cols[x.Col].Values.N), x.IDs), Nulls: x.Nulls, joinKeys: x.Numbers}
+	return &IDs{Col: x.Col, set: bitSet(uint32(sp.Cols[x.Col].Values.N), x.IDs), Nulls: x.Nulls, joinKeys: x.Keys}
 }

@@ -40,7 +40,7 @@ func (sp *Filter) Rows() float64 {
 
 // Plan plans the leaf's filter and the runtime filters in joined for one segment. sp must be a zero
 // Filter; matches may be nil.
-func (sp *Filter) Plan(view *scan.Segment, matches *MatchCache, joined []scan.Implied, vectors *plan.Vectors) error {
+func (sp *Filter) Plan(view *scan.Segment, matches *MatchCache, joined []scan.RuntimeFilter, vectors *plan.Vectors) error {
 	sp.Segment, sp.matches, sp.share, sp.rowsHint = view, matches, 1, float64(view.Docs)
 	sp.vectors = vectors
 	rest, similar := splitSimilarity(sp.FilterExpr())
@@ -67,7 +67,7 @@ func None(view *scan.Segment, rows int) *Filter {
 func (sp *Filter) All() bool { return sp.pred == nil && sp.filter == nil && !sp.None }
 
 // plan turns a condition, nil for none, into predicates.
-func (sp *Filter) plan(e plan.Expr, joined []scan.Implied) error {
+func (sp *Filter) plan(e plan.Expr, joined []scan.RuntimeFilter) error {
 	if e == nil && len(joined) == 0 && segment.VisibleDocs(sp.Source) == nil {
 		return nil
 	}

@@ -132,7 +132,7 @@ func (op *Operator) Prepare(segs []*filter.Filter) error {
 			c.space = q.codeSpace(c.Args[0], q.dictSize(c.Args[0]) <= 4*rows)
 		}
 	}
-	if len(op.Keys) > 0 || op.countGroups(rows) || op.q.HasSides() {
+	if len(op.Keys) > 0 || op.countGroups(rows) || op.q.HasJoins() {
 		return nil
 	}
 	return op.aggregateFromMetadata()
@@ -199,12 +199,12 @@ func (op *Operator) Finish(sinks []scan.Sink, emit func(*column.Batch) error) er
 	base := sinks[0].(*Sink)
 	for _, s := range sinks {
 		s.(*Sink).applyRowCounts()
-		s.(*Sink).Lend(false, nil)
+		s.(*Sink).SetWorker(false, nil)
 	}
 	if err := base.closeSegment(); err != nil {
 		return err
 	}
-	if op.flushes() && len(sinks) > 1 && op.q.Mem.Pressed() {
+	if op.flushes() && len(sinks) > 1 && op.q.Mem.UnderPressure() {
 		return flushAll(sinks)
 	}
 	if op.streaming {

@@ -22,7 +22,7 @@ type runCounter struct {
 // openRuns returns a runCounter for sp, or nil unless the query only counts rows by one sorted key.
 func (s *Sink) openRuns(sp *scan.Segment) *runCounter {
 	t := s.table
-	if s.op.q.HasSides() || t.p.kind != tableSlots || len(t.keys) != 1 || t.p.rowsFrom >= 0 || sp.Stored != nil || t.keys[0].isConst() {
+	if s.op.q.HasJoins() || t.p.kind != tableSlots || len(t.keys) != 1 || t.p.rowsFrom >= 0 || sp.Stored != nil || t.keys[0].isConst() {
 		return nil
 	}
 	for _, a := range s.aggs {

@@ -17,7 +17,7 @@ func (op *Operator) flushes() bool {
 
 // SetWorker records the CPU scheduler handle of the sink's worker and whether it is a helper, so
 // that the sink can yield while emitting. turn is nil after the scan.
-func (s *Sink) Lend(helper bool, turn *resource.Worker) { s.helper, s.turn = helper, turn }
+func (s *Sink) SetWorker(helper bool, turn *resource.Worker) { s.helper, s.turn = helper, turn }
 
 // maybeFlush flushes before a chunk is added if the worker would exceed its quota, or if the leaf
 // is under memory pressure and the worker holds a large share.
@@ -29,7 +29,7 @@ func (s *Sink) maybeFlush(rows int) error {
 	if err := s.updateMemory(); err != nil {
 		return s.flushOnOOM(err)
 	}
-	if s.outgrowsQuota(rows) || m.Pressed() && s.mem.Held()*int64(4*s.op.q.maxWorkers()) >= m.Used() {
+	if s.outgrowsQuota(rows) || m.UnderPressure() && s.mem.Held()*int64(4*s.op.q.maxWorkers()) >= m.Used() {
 		return s.flush()
 	}
 	return nil
@@ -123,9 +123,9 @@ func (s *Sink) send(b *column.Batch) error {
 	if s.turn == nil {
 		return send()
 	}
-	return s.turn.Aside(func() error {
+	return s.turn.RunBlocking(func() error {
 		if s.helper {
-			return op.q.Helpers.Aside(send)
+			return op.q.Helpers.WithoutToken(send)
 		}
 		return send()
 	})

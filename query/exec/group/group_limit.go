@@ -25,10 +25,10 @@ func (op *Operator) planGroupLimit() {
 }
 
 // HasGroupLimit reports whether workers may stop creating groups.
-func (op *Operator) AnyGroups() bool { return op.groupLimit > 0 }
+func (op *Operator) HasGroupLimit() bool { return op.groupLimit > 0 }
 
 // Frozen reports whether the sink has stopped creating groups.
-func (s *Sink) Enough() bool { return s.table.frozen }
+func (s *Sink) Frozen() bool { return s.table.frozen }
 
 // Follow copies the group keys of the frozen sink base and freezes s.
 func (s *Sink) Follow(base *Sink) error {

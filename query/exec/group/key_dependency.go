@@ -25,7 +25,7 @@ func (s *buildRowKeys) findDependencies(j int, groupBy []plan.Expr) {
 		}
 	}
 	rows := t.Rows()
-	if len(cols) < 2 || rows.N == 0 || rows.N > maxDependencyRows || s.op.q.Mem.Take(join.Need(rows.N)+8*int64(rows.N)) != nil {
+	if len(cols) < 2 || rows.N == 0 || rows.N > maxDependencyRows || s.op.q.Mem.Reserve(join.MaxBuildBytes(rows.N)+8*int64(rows.N)) != nil {
 		return
 	}
 	of := func(c int) *column.Vector { return rows.Cols[s.op.q.Leaf.Cols[c].BuildCol] }

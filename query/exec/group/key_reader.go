@@ -150,7 +150,7 @@ func (kr *keyReader) values(c *scan.Chunk) (*column.Vector, error) {
 // ids returns the ids of the chunk's rows.
 func (kr *keyReader) ids(c *scan.Chunk) []uint32 {
 	if kr.k.side > 0 {
-		return c.Partners(kr.k.side - 1)
+		return c.BuildRows(kr.k.side - 1)
 	}
 	return kr.r.IDs(kr.k.Expr, c)
 }

@@ -68,7 +68,7 @@ func (q *input) domain(i int, build bool) (*domain.Dict, map[*scan.Segment]*doma
 			continue
 		}
 		s := sp.Exprs[i]
-		if s.Mode != scan.ModeColumn || !sp.Cols[s.Col].IsDict() || sp.Cols[s.Col].Cast || sp.Cols[s.Col].IsSide() {
+		if s.Mode != scan.ModeColumn || !sp.Cols[s.Col].IsDict() || sp.Cols[s.Col].Cast || sp.Cols[s.Col].IsBuildSide() {
 			return nil, nil
 		}
 		c := sp.Cols[s.Col]
@@ -133,7 +133,7 @@ func (q *input) dictSize(i int) float64 {
 // dictionary, are known to differ from each other as group keys.
 func distinctValues(sp *scan.Segment, i int) bool {
 	s := sp.Exprs[i]
-	if s.Mode != scan.ModeColumn || !sp.Cols[s.Col].IsDict() || sp.Cols[s.Col].Cast || sp.Cols[s.Col].IsSide() {
+	if s.Mode != scan.ModeColumn || !sp.Cols[s.Col].IsDict() || sp.Cols[s.Col].Cast || sp.Cols[s.Col].IsBuildSide() {
 		return false
 	}
 	if kernel.IsStructured(sp.Cols[s.Col].Type) {

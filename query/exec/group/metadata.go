@@ -28,7 +28,7 @@ func (op *Operator) aggregateFromMetadata() error {
 				return err
 			}
 		}
-		sp.Answered = true
+		sp.FromMetadata = true
 	}
 	return nil
 }

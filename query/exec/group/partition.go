@@ -92,8 +92,8 @@ func (op *Operator) canPartition() bool {
 // has seen at most maxRowsPerGroup rows per group, which predicts many more groups. A quarter of
 // the threshold suffices if nearly all keys were distinct.
 const (
-	DivideAt        = 1 << 16
-	maxRowsPerGroup = 4
+	PartitionThreshold = 1 << 16
+	maxRowsPerGroup    = 4
 )
 
 // maybePartition switches to partitioning once there are many groups.

@@ -147,7 +147,7 @@ func (o *serialEmitter) send(worker int, b *column.Batch) error {
 		return o.emit(b)
 	}
 	if worker > 0 {
-		return o.helpers.Aside(f)
+		return o.helpers.WithoutToken(f)
 	}
 	return f()
 }

@@ -46,14 +46,14 @@ func (q *input) sorted(i int) bool {
 }
 
 // EnableStreaming switches to streaming aggregation. It must be called before the scan.
-func (op *Operator) BySpans() {
+func (op *Operator) EnableStreaming() {
 	op.streaming, op.partitionable = true, false
 	op.threshold = newTopNThreshold(op.q.want)
 }
 
 // BeginSpan starts a span. alone declares that it covers one segment, so rows arrive sorted.
 func (s *Sink) BeginSpan(alone bool) {
-	s.table.runs = alone && len(s.table.keys) == 1 && !s.op.q.HasSides()
+	s.table.runs = alone && len(s.table.keys) == 1 && !s.op.q.HasJoins()
 }
 
 // EndSpan emits the span's groups and resets the sink.

@@ -23,7 +23,7 @@ func TestBlockedHelperReleasesToken(t *testing.T) {
 		if h.acquire() {
 			return errors.New("there is a second token")
 		}
-		return h.Aside(func() error {
+		return h.WithoutToken(func() error {
 			if !h.acquire() {
 				return errors.New("the helper that waits keeps its token")
 			}
@@ -50,7 +50,7 @@ func TestMemoryBelongsToTheStatement(t *testing.T) {
 	if err := b.Set(500); sqlerr.Code(err) != sqlerr.OutOfMemory {
 		t.Errorf("beyond the account: %v", err)
 	}
-	if err := m.Take(200); err == nil {
+	if err := m.Reserve(200); err == nil {
 		t.Error("beyond the account: no error")
 	}
 	if err := errors.Join(a.Set(0), b.Set(0)); err != nil || m.Account.Used() != 0 {

@@ -38,26 +38,26 @@ func (m *Memory) Used() int64 { return m.used.Load() }
 
 // UnderPressure reports whether usage exceeds half the limit or the statement's account is under
 // pressure. Operators that can flush should then do so.
-func (m *Memory) Pressed() bool {
-	return m.Limit > 0 && m.used.Load() > m.Limit/2 || m.Account.Pressed(0)
+func (m *Memory) UnderPressure() bool {
+	return m.Limit > 0 && m.used.Load() > m.Limit/2 || m.Account.UnderPressure(0)
 }
 
 // Peak returns the highest usage in bytes.
 func (m *Memory) Peak() int64 { return m.peak.Load() }
 
 // Reserve reserves n bytes, or releases them if n is negative. On error, nothing is reserved.
-func (m *Memory) Take(n int64) error {
+func (m *Memory) Reserve(n int64) error {
 	s := Share{m: m}
 	err := s.Set(n)
 	if err != nil {
 		m.used.Add(-n)
-		m.Account.Give(s.taken)
+		m.Account.Release(s.taken)
 	}
 	return err
 }
 
 // ReleaseAll returns all of a finished leaf's memory to the statement's account.
-func (m *Memory) GiveBack() { m.Account.Give(m.taken.Swap(0)) }
+func (m *Memory) ReleaseAll() { m.Account.Release(m.taken.Swap(0)) }
 
 // Held returns the worker's usage in bytes.
 func (s *Share) Held() int64 { return s.last }
@@ -80,7 +80,7 @@ func (s *Share) Set(n int64) error {
 		return sqlerr.New(sqlerr.OutOfMemory, "out of memory: the query exceeded its limit of %s (memory_limit)", byteSize(s.m.Limit)).
 			WithHint("Group or sort fewer rows, or raise memory_limit.")
 	}
-	if err := s.m.Account.Take(n - s.taken); err != nil {
+	if err := s.m.Account.Reserve(n - s.taken); err != nil {
 		return err
 	}
 	if n != s.taken {

@@ -109,7 +109,7 @@ func (h *Helpers) release() { <-h.tokens }
 
 // WithoutToken releases the calling helper's token while it runs f, which may block on a client.
 // Only helpers may call it.
-func (h *Helpers) Aside(f func() error) error {
+func (h *Helpers) WithoutToken(f func() error) error {
 	h.release()
 	defer func() { h.tokens <- struct{}{} }()
 	return f()

@@ -133,12 +133,12 @@ func (st *stage) notIn(n int) []uint32 {
 // output buffers the probe rows pos and, if the join has output columns, their build rows.
 func (p *Run) output(st *stage, c *scan.Chunk, pos, buildRows []uint32) error {
 	for len(pos) > 0 {
-		if st.out.Room() == 0 {
+		if st.out.Available() == 0 {
 			if err := p.forward(st); err != nil {
 				return err
 			}
 		}
-		n := min(len(pos), st.out.Room())
+		n := min(len(pos), st.out.Available())
 		st.out.Add(c, pos[:n])
 		pos = pos[n:]
 		if buildRows != nil {

@@ -76,7 +76,7 @@ func sameKinds(j *plan.LeafJoin) bool {
 
 // New prepares the joins of a leaf, nil for one that has none.
 func New(t *scan.Task) *Joins {
-	if !t.HasSides() {
+	if !t.HasJoins() {
 		return nil
 	}
 	j := &Joins{task: t, after: -1}
@@ -105,6 +105,6 @@ func New(t *scan.Task) *Joins {
 
 // Empty reports whether an inner or semi join has no build keys, so that no row can match. j may be
 // nil.
-func (j *Joins) Nothing() bool {
+func (j *Joins) Empty() bool {
 	return j != nil && slices.ContainsFunc(j.steps, func(s step) bool { return s.needsMatch() && s.Table.Distinct() == 0 })
 }

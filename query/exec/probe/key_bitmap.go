@@ -27,15 +27,15 @@ const (
 
 // keyBitmaps returns one bitmap per key column. Bits is nil if the keys are not integers, are too
 // sparse, or do not fit in memory.
-func (st *step) keyBitmaps(sp *scan.Segment) []scan.NumberSet {
+func (st *step) keyBitmaps(sp *scan.Segment) []scan.IntSet {
 	s := st.side
 	s.numbering.Do(func() {
 		rows := st.Table.Rows()
-		s.sets = make([]scan.NumberSet, len(st.Keys))
+		s.sets = make([]scan.IntSet, len(st.Keys))
 		for k, col := range st.Table.Keys() {
 			lo, hi, ok := st.Table.Range(k)
 			span := uint64(hi) - uint64(lo)
-			if !ok || span >= maxBitmapBits || hi > math.MaxInt64-64 || span/maxSpread > uint64(rows.N) || sp.Task.Mem.Take(int64(span/8)+16) != nil {
+			if !ok || span >= maxBitmapBits || hi > math.MaxInt64-64 || span/maxSpread > uint64(rows.N) || sp.Task.Mem.Reserve(int64(span/8)+16) != nil {
 				continue
 			}
 			s.sets[k].Least, s.sets[k].Bits = lo, column.NewBitmap(int(span)+2)
@@ -46,7 +46,7 @@ func (st *step) keyBitmaps(sp *scan.Segment) []scan.NumberSet {
 }
 
 // setNumbers sets the bits of a column's values.
-func setNumbers(v *column.Vector, set *scan.NumberSet) {
+func setNumbers(v *column.Vector, set *scan.IntSet) {
 	n := v.N
 	if v.Const {
 		n = min(n, 1)
@@ -64,7 +64,7 @@ func isInteger(t schema.Type) bool {
 
 // bitmapFilter returns a key bitmap filter for raw integer key k. It returns nil if there is no
 // bitmap, or if the filter is unselective and always is false.
-func (st *step) bitmapFilter(sp *scan.Segment, k int, always bool) (*scan.Implied, error) {
+func (st *step) bitmapFilter(sp *scan.Segment, k int, always bool) (*scan.RuntimeFilter, error) {
 	at := st.ownColumn(sp, k)
 	if at < 0 || !st.needsMatch() || sp.Cols[at].IsDict() || sp.Cols[at].Cast || !isInteger(sp.Cols[at].Type) {
 		return nil, nil
@@ -77,7 +77,7 @@ func (st *step) bitmapFilter(sp *scan.Segment, k int, always bool) (*scan.Implie
 	if err != nil || share > passShare && !always {
 		return nil, err
 	}
-	return &scan.Implied{Col: at, Numbers: &sets[k], Share: share}, nil
+	return &scan.RuntimeFilter{Col: at, Keys: &sets[k], Share: share}, nil
 }
 
 // filterSuffices reports whether an exact runtime filter fully implements the join.
@@ -94,7 +94,7 @@ const (
 )
 
 // sampleSelectivity estimates the fraction of rows whose value in col is in s.
-func sampleSelectivity(s *scan.NumberSet, sp *scan.Segment, col int) (float64, error) {
+func sampleSelectivity(s *scan.IntSet, sp *scan.Segment, col int) (float64, error) {
 	if segment.RemoteOf(sp.Source) != nil {
 		return remoteShare, nil
 	}
@@ -118,7 +118,7 @@ const manyValues = 1 << 12
 
 // resolveLarge resolves a join on a large integer dictionary using the key bitmap. It returns false
 // if inapplicable.
-func (st *step) resolveLarge(sp *scan.Segment, i int, known Known) (*scan.Implied, bool) {
+func (st *step) resolveLarge(sp *scan.Segment, i int, known DocsLookup) (*scan.RuntimeFilter, bool) {
 	if len(st.Keys) != 1 || !st.needsMatch() || !st.resolvable() || st.leads {
 		return nil, false
 	}
@@ -131,10 +131,10 @@ func (st *step) resolveLarge(sp *scan.Segment, i int, known Known) (*scan.Implie
 		return nil, false
 	}
 	if st.HasColumns() {
-		sp.Partners[i] = scan.Partners{Col: at, Table: st.Table}
+		sp.JoinIndexes[i] = scan.JoinIndex{Col: at, Table: st.Table}
 	}
-	x := &scan.Implied{Col: at, Numbers: &sets[0]}
-	if x.Kept, x.Share = known(sp, at, &sets[0]); x.Kept != nil {
+	x := &scan.RuntimeFilter{Col: at, Keys: &sets[0]}
+	if x.CachedDocs, x.Share = known(sp, at, &sets[0]); x.CachedDocs != nil {
 		return x, true
 	}
 	vals := sp.Cols[at].Values.Whole()
@@ -154,7 +154,7 @@ func (st *step) resolveLarge(sp *scan.Segment, i int, known Known) (*scan.Implie
 const valuesPerSearch = 32
 
 // findNumbers sets the bits of the sorted vals that are in set, using galloping search.
-func findNumbers(vals *column.Vector, set *scan.NumberSet, dst column.Bitmap) {
+func findNumbers(vals *column.Vector, set *scan.IntSet, dst column.Bitmap) {
 	if vals.Kind() == schema.KindInt32 {
 		searchNumbers(vals.Int32s[:vals.N], set, dst)
 		return
@@ -162,7 +162,7 @@ func findNumbers(vals *column.Vector, set *scan.NumberSet, dst column.Bitmap) {
 	searchNumbers(vals.Int64s[:vals.N], set, dst)
 }
 
-func searchNumbers[T int32 | int64](vals []T, set *scan.NumberSet, dst column.Bitmap) {
+func searchNumbers[T int32 | int64](vals []T, set *scan.IntSet, dst column.Bitmap) {
 	from := 0
 	for i := kernel.FirstSet(set.Bits, 0); i >= 0 && from < len(vals); i = kernel.FirstSet(set.Bits, i+1) {
 		x := set.Least + int64(i)

@@ -19,7 +19,7 @@ func TestFindNumbers(t *testing.T) {
 		for x := int64(r.IntN(100) - 50); vals.N < r.IntN(300); x += int64(1 + r.IntN(4)) {
 			vals.Append(column.IntValue(typ, x))
 		}
-		set := &scan.NumberSet{Least: int64(r.IntN(200) - 100), Bits: column.NewBitmap(700)}
+		set := &scan.IntSet{Least: int64(r.IntN(200) - 100), Bits: column.NewBitmap(700)}
 		for range r.IntN(20) {
 			set.Bits.Set(r.IntN(690))
 		}

@@ -28,21 +28,21 @@ type Segment struct {
 }
 
 // Resolved reports whether filtered rows can bypass the join pipeline.
-func (s *Segment) Settled() bool { return s.all }
+func (s *Segment) Resolved() bool { return s.all }
 
 // passShare is the selectivity above which an optional runtime filter is omitted.
 const passShare = 0.8
 
 // DocsLookup returns the cached bitmap and selectivity of the documents whose value in col is in
 // set, or nil.
-type Known func(sp *scan.Segment, col int, set *scan.NumberSet) (column.Bitmap, float64)
+type DocsLookup func(sp *scan.Segment, col int, set *scan.IntSet) (column.Bitmap, float64)
 
 // Open plans the joins for a segment and returns their runtime filters, which the caller must
 // apply.
-func (j *Joins) Open(sp *scan.Segment, known Known) (*Segment, []scan.Implied, error) {
+func (j *Joins) Open(sp *scan.Segment, known DocsLookup) (*Segment, []scan.RuntimeFilter, error) {
 	s := &Segment{first: make([][]uint32, len(j.steps)), resolved: make([]bool, len(j.steps)), all: j.after < 0}
-	sp.Partners = make([]scan.Partners, len(j.steps))
-	var out []scan.Implied
+	sp.JoinIndexes = make([]scan.JoinIndex, len(j.steps))
+	var out []scan.RuntimeFilter
 	for i := range j.steps {
 		st := &j.steps[i]
 		if x, large := st.resolveLarge(sp, i, known); large {
@@ -80,7 +80,7 @@ func (j *Joins) Open(sp *scan.Segment, known Known) (*Segment, []scan.Implied, e
 			}
 			if x != nil {
 				out = append(out, *x)
-				s.resolved[i] = st.filterSuffices() && (x.Numbers != nil || x.Docs != nil)
+				s.resolved[i] = st.filterSuffices() && (x.Keys != nil || x.Docs != nil)
 			}
 		}
 		s.all = s.all && s.resolved[i]
@@ -89,7 +89,7 @@ func (j *Joins) Open(sp *scan.Segment, known Known) (*Segment, []scan.Implied, e
 }
 
 // runtimeFilter returns a filter for key column k, or nil. have holds the filters derived so far.
-func (st *step) runtimeFilter(sp *scan.Segment, k int, have []scan.Implied) (*scan.Implied, error) {
+func (st *step) runtimeFilter(sp *scan.Segment, k int, have []scan.RuntimeFilter) (*scan.RuntimeFilter, error) {
 	x, err := st.compositeKeyFilter(sp, k, have)
 	if x == nil && err == nil {
 		x, err = st.sortedFilter(sp, k)
@@ -106,7 +106,7 @@ func (st *step) runtimeFilter(sp *scan.Segment, k int, have []scan.Implied) (*sc
 // ownColumn returns the column index of key k if it is a stored column of the scanned table, or -1.
 func (st *step) ownColumn(sp *scan.Segment, k int) int {
 	c, ok := st.Keys[k].(*plan.ColRef)
-	if !ok || sp.Cols[c.Index].IsSide() || sp.Cols[c.Index].Source == nil {
+	if !ok || sp.Cols[c.Index].IsBuildSide() || sp.Cols[c.Index].Source == nil {
 		return -1
 	}
 	return c.Index
@@ -135,11 +135,11 @@ func (st *step) lookUp(sp *scan.Segment) (at int, first []uint32, err error) {
 	if !c.IsDict() || c.Values.N > int(sp.Docs) {
 		return at, nil, nil
 	}
-	if err := sp.Task.Mem.Take(4 * int64(c.Values.N+1)); err != nil {
+	if err := sp.Task.Mem.Reserve(4 * int64(c.Values.N+1)); err != nil {
 		return at, nil, err
 	}
 	first = sp.Task.Buf.Uint32s(c.Values.N + 1)
-	if c.Values.Packed() || !c.Ordered || !st.Table.FirstOfMany(c.Values.Whole(), first[:c.Values.N]) {
+	if c.Values.Packed() || !c.Ordered || !st.Table.FirstOfSorted(c.Values.Whole(), first[:c.Values.N]) {
 		probeValues(st.Table, c.Values, first)
 	}
 	first[c.Values.N] = join.None
@@ -150,15 +150,15 @@ func (st *step) lookUp(sp *scan.Segment) (at int, first []uint32, err error) {
 // snowflake schema.
 func (st *step) lookUpThrough(sp *scan.Segment) (at int, first []uint32, err error) {
 	c, ok := st.Keys[0].(*plan.ColRef)
-	if !ok || !sp.Cols[c.Index].IsSide() || !st.resolvable() || st.NullAware {
+	if !ok || !sp.Cols[c.Index].IsBuildSide() || !st.resolvable() || st.NullAware {
 		return -1, nil, nil
 	}
-	from := sp.Partners[sp.Cols[c.Index].Side-1]
+	from := sp.JoinIndexes[sp.Cols[c.Index].Side-1]
 	next := st.byBuildRow(sp)
 	if from.Rows == nil || next == nil {
 		return -1, nil, nil
 	}
-	if err := sp.Task.Mem.Take(4 * int64(len(from.Rows))); err != nil {
+	if err := sp.Task.Mem.Reserve(4 * int64(len(from.Rows))); err != nil {
 		return -1, nil, err
 	}
 	first = sp.Task.Buf.Uint32s(len(from.Rows))
@@ -192,9 +192,9 @@ func (st *step) needsMatch() bool { return st.Kind == plan.JoinInner || st.Kind 
 
 // resolve replaces the join with a join index and the returned filter, which is nil if all rows
 // pass.
-func (st *step) resolve(sp *scan.Segment, i, at int, first []uint32) *scan.Implied {
+func (st *step) resolve(sp *scan.Segment, i, at int, first []uint32) *scan.RuntimeFilter {
 	if st.HasColumns() {
-		sp.Partners[i] = scan.Partners{Col: at, Rows: first}
+		sp.JoinIndexes[i] = scan.JoinIndex{Col: at, Rows: first}
 	}
 	if st.Kind == plan.JoinLeft {
 		for id, r := range first {
@@ -207,7 +207,7 @@ func (st *step) resolve(sp *scan.Segment, i, at int, first []uint32) *scan.Impli
 
 // idFilter returns a filter for the IDs that pass the join, or nil if it is redundant or passes
 // more than share of them.
-func (st *step) idFilter(sp *scan.Segment, at int, first []uint32, share float64) *scan.Implied {
+func (st *step) idFilter(sp *scan.Segment, at int, first []uint32, share float64) *scan.RuntimeFilter {
 	vals := first[:len(first)-1]
 	ids := sp.Task.Buf.Bitmap(len(vals))
 	markMatched(vals, ids)
@@ -219,7 +219,7 @@ func (st *step) idFilter(sp *scan.Segment, at int, first []uint32, share float64
 	if n := float64(ids.Count()); share < 1 && n > share*float64(len(vals)) || int(n) == len(vals) && (nulls || !sp.Cols[at].HasNulls()) {
 		return nil
 	}
-	return &scan.Implied{Col: at, IDs: ids, Nulls: nulls}
+	return &scan.RuntimeFilter{Col: at, IDs: ids, Nulls: nulls}
 }
 
 // markMatched sets bit i of dst if first[i] is not None.
@@ -236,10 +236,10 @@ func markMatched(first []uint32, dst column.Bitmap) {
 
 // compositeKeyFilter returns an ID filter for column k of a composite key. It returns nil if the
 // filter is unselective or the column already has one.
-func (st *step) compositeKeyFilter(sp *scan.Segment, k int, have []scan.Implied) (*scan.Implied, error) {
+func (st *step) compositeKeyFilter(sp *scan.Segment, k int, have []scan.RuntimeFilter) (*scan.RuntimeFilter, error) {
 	at := st.ownColumn(sp, k)
 	if at < 0 || len(st.Keys) == 1 || !st.needsMatch() || !sp.Cols[at].IsDict() || sp.Cols[at].Values.N > int(sp.Docs) ||
-		slices.ContainsFunc(have, func(x scan.Implied) bool { return x.Col == at }) {
+		slices.ContainsFunc(have, func(x scan.RuntimeFilter) bool { return x.Col == at }) {
 		return nil, nil
 	}
 	rows := st.Table.Rows()
@@ -247,7 +247,7 @@ func (st *step) compositeKeyFilter(sp *scan.Segment, k int, have []scan.Implied)
 		return nil, nil
 	}
 	st.side.byKey.Do(func() {
-		if st.side.err = sp.Task.Mem.Take(int64(len(st.Keys)) * join.Need(rows.N)); st.side.err != nil {
+		if st.side.err = sp.Task.Mem.Reserve(int64(len(st.Keys)) * join.MaxBuildBytes(rows.N)); st.side.err != nil {
 			return
 		}
 		for _, col := range st.Table.Keys() {
@@ -267,7 +267,7 @@ const manyRows = 8
 
 // rangeFilter returns a min/max filter for raw integer key k, or nil if the segment is entirely
 // within the range.
-func (st *step) rangeFilter(sp *scan.Segment, k int) *scan.Implied {
+func (st *step) rangeFilter(sp *scan.Segment, k int) *scan.RuntimeFilter {
 	at := st.ownColumn(sp, k)
 	if at < 0 || !st.needsMatch() || sp.Cols[at].IsDict() || sp.Cols[at].Cast {
 		return nil
@@ -280,7 +280,7 @@ func (st *step) rangeFilter(sp *scan.Segment, k int) *scan.Implied {
 	if c.Meta.HasRange && lo <= c.Meta.Min.I && c.Meta.Max.I <= hi {
 		return nil
 	}
-	return &scan.Implied{Col: at, Lo: lo, Hi: hi}
+	return &scan.RuntimeFilter{Col: at, Lo: lo, Hi: hi}
 }
 
 // buildSummary holds structures derived lazily from a build side and shared by all segments. first
@@ -297,14 +297,14 @@ type buildSummary struct {
 	values  [][]int64
 	// sets holds the result of keyBitmaps.
 	numbering sync.Once
-	sets      []scan.NumberSet
+	sets      []scan.IntSet
 }
 
 // byBuildRow maps the rows of an earlier build side to their first match. It returns nil if the key
 // is not a build column or that build side is larger than the segment.
 func (st *step) byBuildRow(sp *scan.Segment) []uint32 {
 	c, ok := st.Keys[0].(*plan.ColRef)
-	if !ok || !st.byValue() || !sp.Cols[c.Index].IsSide() || sp.Cols[c.Index].Values.N > int(sp.Docs) {
+	if !ok || !st.byValue() || !sp.Cols[c.Index].IsBuildSide() || sp.Cols[c.Index].Values.N > int(sp.Docs) {
 		return nil
 	}
 	st.side.once.Do(func() { st.side.first = firstMatches(st.Table, sp.Cols[c.Index].Values) })

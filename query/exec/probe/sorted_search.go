@@ -17,7 +17,7 @@ const docsPerSearch = 1000
 
 // sortedFilter searches a sorted raw column for each build key and returns the matching documents.
 // It returns nil if inapplicable or there are too many keys.
-func (st *step) sortedFilter(sp *scan.Segment, k int) (*scan.Implied, error) {
+func (st *step) sortedFilter(sp *scan.Segment, k int) (*scan.RuntimeFilter, error) {
 	at := st.ownColumn(sp, k)
 	if at < 0 || !st.needsMatch() || sp.Cols[at].IsDict() || sp.Cols[at].Cast || !sp.Cols[at].Meta.Sorted || st.Table.Distinct() > int(sp.Docs)/docsPerSearch {
 		return nil, nil
@@ -26,7 +26,7 @@ func (st *step) sortedFilter(sp *scan.Segment, k int) (*scan.Implied, error) {
 		return nil, nil
 	}
 	st.side.sorting.Do(func() {
-		if sp.Task.Mem.Take(int64(st.Table.Rows().N)*8*int64(len(st.Keys))) == nil {
+		if sp.Task.Mem.Reserve(int64(st.Table.Rows().N)*8*int64(len(st.Keys))) == nil {
 			st.sortValues()
 		}
 	})
@@ -47,7 +47,7 @@ func (st *step) sortedFilter(sp *scan.Segment, k int) (*scan.Implied, error) {
 	if s.err != nil {
 		return nil, fmt.Errorf("segment %s, column %s: %w", sp.Meta.Name, sp.Cols[at].Meta.Name, s.err)
 	}
-	return &scan.Implied{Col: at, Docs: docs}, nil
+	return &scan.RuntimeFilter{Col: at, Docs: docs}, nil
 }
 
 // sortValues collects the sorted distinct integers of each key column.

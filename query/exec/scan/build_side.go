@@ -12,8 +12,8 @@ import (
 // expressions are evaluated once per query.
 
 // OpenBuildSides opens the build-side columns. It must be called before any segment is opened.
-func (t *Task) OpenSides() {
-	if !t.HasSides() {
+func (t *Task) OpenBuildSides() {
+	if !t.HasJoins() {
 		return
 	}
 	t.sides = make([]*Column, len(t.Leaf.Cols))
@@ -31,11 +31,11 @@ func (t *Task) OpenSides() {
 }
 
 // IsBuildSide reports whether the column belongs to a join's build side.
-func (c *Column) IsSide() bool { return c.Side > 0 }
+func (c *Column) IsBuildSide() bool { return c.Side > 0 }
 
 // readSide gathers a build-side column for the chunk.
 func (r *ColumnReader) readSide(c *Chunk) {
-	rows := c.Partners(r.c.Side - 1)
+	rows := c.BuildRows(r.c.Side - 1)
 	missing := r.missing(c)
 	switch {
 	case r.c.Values.N == 0:
@@ -72,7 +72,7 @@ func (r *ColumnReader) missing(c *Chunk) column.Bitmap {
 	}
 	out, none := r.nullBuf[:column.Words(c.N)], uint32(r.c.Values.N)
 	clear(out)
-	for i, row := range c.Partners(r.c.Side - 1) {
+	for i, row := range c.BuildRows(r.c.Side - 1) {
 		if row == none {
 			out.Set(i)
 		}
@@ -86,7 +86,7 @@ func (r *ColumnReader) missing(c *Chunk) column.Bitmap {
 // sidePlan returns the one plan of an expression over a column of a build side, which
 // all segments share, so that its values are computed once.
 func (x *Expr) sidePlan(sp *Segment, s *ExprPlan) *ExprPlan {
-	if s.Mode != ModeDict || !sp.Cols[s.Col].IsSide() {
+	if s.Mode != ModeDict || !sp.Cols[s.Col].IsBuildSide() {
 		return s
 	}
 	shared := &ExprPlan{Mode: s.Mode, Col: s.Col}
@@ -97,7 +97,7 @@ func (x *Expr) sidePlan(sp *Segment, s *ExprPlan) *ExprPlan {
 }
 
 // HasJoins reports whether the leaf has joins.
-func (t *Task) HasSides() bool { return len(t.Leaf.Joins) > 0 }
+func (t *Task) HasJoins() bool { return len(t.Leaf.Joins) > 0 }
 
 // Multiplies reports whether a join can duplicate table rows.
 func (t *Task) Multiplies() bool {

@@ -7,7 +7,7 @@ import (
 )
 
 // Cacheable reports whether e depends only on its columns, the session time zone and the dialect.
-func Steady(e plan.Expr) bool {
+func Cacheable(e plan.Expr) bool {
 	ok := true
 	walk(e, func(x plan.Expr) {
 		switch x := x.(type) {

@@ -43,7 +43,7 @@ func (c *Chunk) First(n int) Chunk {
 
 // BuildRows returns each row's matching build row in the given join. The result is valid until the
 // next chunk.
-func (c *Chunk) Partners(join int) []uint32 {
+func (c *Chunk) BuildRows(join int) []uint32 {
 	if c.r != nil && c.r.hasJoinIndex(join) {
 		return c.r.lookupBuildRows(join, c)
 	}
@@ -51,7 +51,7 @@ func (c *Chunk) Partners(join int) []uint32 {
 }
 
 // AppendBuildRows appends the build rows of row i, one per join.
-func (c *Chunk) AppendPartners(dst []uint32, i int) []uint32 {
+func (c *Chunk) AppendBuildRows(dst []uint32, i int) []uint32 {
 	for _, s := range c.sides {
 		if s == nil { // no output columns, or resolved by a JoinIndex
 			dst = append(dst, 0)

@@ -147,7 +147,7 @@ func (c *Column) openDict(ctx *fn.Context) error {
 type castDict struct{ segment.Dictionary }
 
 // IsDict reports whether the column is read by ID, as dictionary and build-side columns are.
-func (c *Column) IsDict() bool { return c.Dict != nil || c.IsSide() }
+func (c *Column) IsDict() bool { return c.Dict != nil || c.IsBuildSide() }
 
 // CanLookup reports whether the dictionary supports lookups with values of c.Type.
 func (c *Column) CanLookup() bool { return c.Dict != nil && !c.Cast }
@@ -157,7 +157,7 @@ func (c *Column) HasNulls() bool {
 	switch {
 	case c.Const != nil:
 		return c.Const.IsNull(0)
-	case c.IsSide():
+	case c.IsBuildSide():
 		return c.outer || c.Values.HasNulls()
 	case c.Source == nil:
 		return false
@@ -193,7 +193,7 @@ func (c *Column) StoredID() (uint32, bool) {
 	switch {
 	case c.seqs != nil:
 		return segment.SeqColumnID, true
-	case c.Source == nil || c.IsSide():
+	case c.Source == nil || c.IsBuildSide():
 		return 0, false
 	}
 	return c.Meta.ID, true

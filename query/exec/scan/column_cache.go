@@ -4,21 +4,21 @@ import "github.com/alluviumdb/alluvium/segment"
 
 // OpenCached is like Open but caches the opened columns on the segment from a plan's second
 // execution on. The cache key is the address of Leaf.Cols, which all executions of a plan share.
-func (sp *Segment) OpenKnown(t *Task, seg segment.Segment) error {
-	s, ok := seg.(segment.Shelved)
+func (sp *Segment) OpenCached(t *Task, seg segment.Segment) error {
+	s, ok := seg.(segment.Memoizer)
 	if !ok || len(t.Leaf.Cols) == 0 || t.sides != nil {
 		return sp.Open(t, seg)
 	}
 	key := &t.Leaf.Cols[0]
-	switch cols := s.Shelf().Get(key).(type) {
+	switch cols := s.Memo().Get(key).(type) {
 	case nil:
-		s.Shelf().Put(key, seenOnce{})
+		s.Memo().Put(key, seenOnce{})
 	case seenOnce:
 		if err := sp.Open(t, seg); err != nil {
 			return err
 		}
 		if cols := sp.Cols[:len(t.Leaf.Cols):len(t.Leaf.Cols)]; reusable(cols) {
-			s.Shelf().Put(key, cols)
+			s.Memo().Put(key, cols)
 		}
 		return nil
 	case []*Column:

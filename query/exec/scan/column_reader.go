@@ -50,8 +50,8 @@ func (r *ColumnReader) ReadNulls(c *Chunk) column.Bitmap {
 
 // ReadIDs returns the chunk's dictionary IDs. NULL rows have arbitrary IDs.
 func (r *ColumnReader) ReadIDs(c *Chunk) []uint32 {
-	if r.c.IsSide() {
-		return c.Partners(r.c.Side - 1)
+	if r.c.IsBuildSide() {
+		return c.BuildRows(r.c.Side - 1)
 	}
 	if r.ids == nil {
 		r.ids = r.mem.Uint32s(ChunkRows)
@@ -74,7 +74,7 @@ func (r *ColumnReader) ReadIDs(c *Chunk) []uint32 {
 // extra entry handles them.
 func (r *ColumnReader) readNullIDs(c *Chunk) []uint32 {
 	ids := r.ReadIDs(c)
-	if r.c.IsSide() {
+	if r.c.IsBuildSide() {
 		return ids
 	}
 	nulls := r.ReadNulls(c)
@@ -114,7 +114,7 @@ func (r *ColumnReader) readUncached(ctx *fn.Context, c *Chunk) (*column.Vector, 
 		return r.readConst(c), nil
 	case r.c.Seq:
 		return &r.buf, r.readSeq(c)
-	case r.c.IsSide():
+	case r.c.IsBuildSide():
 		r.readSide(c)
 		return &r.buf, nil
 	case r.c.IsDict():

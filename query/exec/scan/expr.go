@@ -141,7 +141,7 @@ func (sp *Segment) EvalConst(ctx *fn.Context, e plan.Expr) (*column.Vector, erro
 // evalHeld is like EvalDict but charges the result to the leaf's memory.
 func (sp *Segment) evalHeld(ctx *fn.Context, e plan.Expr, col int) (*column.Vector, error) {
 	held := kernel.ValueBytes(e.Type()) * int64(sp.Cols[col].Values.N)
-	if err := sp.Task.Mem.Take(held); err != nil {
+	if err := sp.Task.Mem.Reserve(held); err != nil {
 		return nil, err
 	}
 	v, err := sp.EvalDict(ctx, e, col, 0, func(dst, rows *column.Vector) error {
@@ -153,14 +153,14 @@ func (sp *Segment) evalHeld(ctx *fn.Context, e plan.Expr, col int) (*column.Vect
 			return nil
 		}
 		now += now / 4 // appending may copy
-		if err := sp.Task.Mem.Take(now - held); err != nil {
+		if err := sp.Task.Mem.Reserve(now - held); err != nil {
 			return err
 		}
 		held = now
 		return nil
 	})
 	if err != nil {
-		_ = sp.Task.Mem.Take(-held)
+		_ = sp.Task.Mem.Reserve(-held)
 	}
 	return v, err
 }

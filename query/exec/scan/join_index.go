@@ -8,7 +8,7 @@ import (
 // JoinIndex maps a dictionary column of one segment to build rows. It represents a join that
 // neither drops nor duplicates filtered rows, so build rows can be looked up on demand without a
 // probe stage.
-type Partners struct {
+type JoinIndex struct {
 	Col int
 	// Rows holds the build row of each ID, with NULL last. For large dictionaries, Table is probed
 	// by value instead. If both are nil, chunks carry their build rows.
@@ -30,10 +30,10 @@ type buildRowReader struct {
 
 // hasJoinIndex reports whether the current segment has a JoinIndex for join.
 func (r *Reader) hasJoinIndex(join int) bool {
-	if join >= len(r.Segment.Partners) {
+	if join >= len(r.Segment.JoinIndexes) {
 		return false
 	}
-	p := &r.Segment.Partners[join]
+	p := &r.Segment.JoinIndexes[join]
 	return p.Rows != nil || p.Table != nil
 }
 
@@ -48,7 +48,7 @@ func (r *Reader) lookupBuildRows(join int, c *Chunk) []uint32 {
 	}
 	if p.gen != c.gen {
 		p.gen = c.gen
-		from := &r.Segment.Partners[join]
+		from := &r.Segment.JoinIndexes[join]
 		if from.Table != nil {
 			p.key[0], _ = r.Cols[from.Col].Read(r.Ctx, c) // dictionary reads never fail
 			from.Table.First(p.key[:], p.rows[:c.N])

@@ -32,7 +32,7 @@ func (r *Rows) InitPairs(t *Task, sides int) {
 }
 
 // Available returns the remaining capacity in rows.
-func (r *Rows) Room() int { return len(r.docs) - r.N }
+func (r *Rows) Available() int { return len(r.docs) - r.N }
 
 // Last returns the last document. r must not be empty.
 func (r *Rows) Last() uint32 { return r.docs[r.N-1] }
@@ -52,7 +52,7 @@ func (r *Rows) Add(c *Chunk, pos []uint32) {
 	}
 	for j := range min(len(c.sides), len(r.sides)) {
 		if r.sides[j] != nil && c.sides[j] != nil && (c.r == nil || !c.r.hasJoinIndex(j)) {
-			kernel.SetTable(r.sides[j][r.N:][:len(pos)], pos, c.Partners(j))
+			kernel.SetTable(r.sides[j][r.N:][:len(pos)], pos, c.BuildRows(j))
 		}
 	}
 	r.N += len(pos)

@@ -13,7 +13,7 @@ import (
 
 // RuntimeFilter is a single-column predicate derived from a join's build side. Rows that fail it
 // cannot appear in the join's output.
-type Implied struct {
+type RuntimeFilter struct {
 	Col int
 	// IDs holds the matching dictionary IDs. If no set is given, the filter is the inclusive range
 	// [Lo, Hi] on a raw column.
@@ -23,15 +23,15 @@ type Implied struct {
 	// Docs, if set, holds the matching documents.
 	Docs *roaring.Bitmap
 	// Keys, if set, holds the matching values. IDs, if also set, is equivalent.
-	Numbers *NumberSet
+	Keys *IntSet
 	// CachedDocs, if set, is the cached bitmap of the documents that match Keys.
-	Kept column.Bitmap
+	CachedDocs column.Bitmap
 	// Share is the selectivity of CachedDocs, or the estimate for Keys on a raw column.
 	Share float64
 }
 
 // IntSet is a read-only bitmap set of integers.
-type NumberSet struct {
+type IntSet struct {
 	Least int64
 	// Bit i of Bits represents Least + i. The last bit is never set.
 	Bits column.Bitmap
@@ -41,7 +41,7 @@ type NumberSet struct {
 }
 
 // Hash is the same for equal sets.
-func (s *NumberSet) Hash() uint64 {
+func (s *IntSet) Hash() uint64 {
 	s.hashing.Do(func() {
 		h := kernel.HashWord(uint64(s.Least))
 		for _, w := range s.Bits {
@@ -53,12 +53,12 @@ func (s *NumberSet) Hash() uint64 {
 }
 
 // Equal reports whether both sets have the same base and bits.
-func (s *NumberSet) Equal(o *NumberSet) bool {
+func (s *IntSet) Equal(o *IntSet) bool {
 	return s == o || s.Least == o.Least && slices.Equal(s.Bits, o.Bits)
 }
 
 // Match sets bit i of dst to whether row i of v is in the set. Bits of NULL rows are undefined.
-func (s *NumberSet) Match(v *column.Vector, dst column.Bitmap) {
+func (s *IntSet) Match(v *column.Vector, dst column.Bitmap) {
 	if v = v.Flatten(); v.Kind() == schema.KindInt32 {
 		kernel.MatchNumbers(v.Int32s[:v.N], s.Least, s.Bits, dst)
 		return

@@ -16,14 +16,14 @@ type Segment struct {
 	// hasTruncs is true if the segment has a hidden column for any of Task.Truncs.
 	hasTruncs bool
 	// records is true if the documents are star-tree records, whose only columns are dimensions.
-	records  bool
-	Exprs    []*ExprPlan // by Task.Exprs
-	Partners []Partners  // by join; nil without any
+	records     bool
+	Exprs       []*ExprPlan // by Task.Exprs
+	JoinIndexes []JoinIndex // by join; nil without any
 	// Stored has one entry per aggregate if the documents are pre-aggregated records, and is nil
 	// otherwise.
 	Stored []Stored
 	// FromMetadata is true if the result came from metadata and no rows are read.
-	Answered bool
+	FromMetadata bool
 }
 
 // Open opens the leaf's columns in seg. sp must be a zero Segment; the caller provides it to save

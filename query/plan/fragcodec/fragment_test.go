@@ -238,7 +238,7 @@ func TestTemporalLeaf(t *testing.T) {
 	if got := plan.ExprString(leaf.ForPruning().Filter); !strings.Contains(got, "3") || strings.Contains(got, "5") {
 		t.Errorf("segments are left out by %s", got)
 	}
-	if shown := table.Shown(); len(shown.Schema.Fields) != 3 || len(table.Schema.Fields) != 4 || table.Schema.Fields[3].ID != schema.OpColumnID {
+	if shown := table.Visible(); len(shown.Schema.Fields) != 3 || len(table.Schema.Fields) != 4 || table.Schema.Fields[3].ID != schema.OpColumnID {
 		t.Errorf("columns %v and %v", shown.Schema.Fields, table.Schema.Fields)
 	}
 }

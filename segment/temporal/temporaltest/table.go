@@ -20,7 +20,7 @@ type Table struct {
 	Name string
 	Keys int
 	// Retryable, if set, reports whether to retry after an error.
-	Again func(error) bool
+	Retryable func(error) bool
 	// Versions maps model commits to database commits. A no-op transaction repeats the previous
 	// number.
 	Versions []int64
@@ -40,7 +40,7 @@ type point struct {
 func NewTable(t testing.TB, conn *pgx.Conn, name string, seed uint64, again func(error) bool, options ...string) *Table {
 	t.Helper()
 	r := rand.New(rand.NewPCG(seed, 3))
-	h := &Table{Model: &Model{Forward: seed%2 == 1}, Conn: conn, Name: name, Keys: 1 + r.IntN(4), Again: again, Versions: []int64{0}, rng: r}
+	h := &Table{Model: &Model{Forward: seed%2 == 1}, Conn: conn, Name: name, Keys: 1 + r.IntN(4), Retryable: again, Versions: []int64{0}, rng: r}
 	columns := "vt date, KEY (k, f), PERIOD FOR VALID_TIME (vf, vt)"
 	if h.Forward {
 		columns = "KEY (k, f), VALID_TIME FORWARD (vf)"
@@ -128,7 +128,7 @@ func (h *Table) execOnce(t testing.TB, done string, statements ...string) {
 // requireRetryable fails the test unless err is retryable.
 func (h *Table) requireRetryable(t testing.TB, err error) {
 	t.Helper()
-	if h.Again == nil || !h.Again(err) {
+	if h.Retryable == nil || !h.Retryable(err) {
 		t.Fatal(err)
 	}
 }

@@ -137,8 +137,8 @@ sqllogic: build
 # for CHAOS_TIME (default: one hour).
 chaos: export CLUSTER_S3 ?= versitygw
 chaos: build
-	$(GO) test -tags integration -count=1 -timeout 30m -v -run 'TestUpgradeProcedures|TestMajorityOfControllersDown' ./internal/clustertest -long
-	CHAOS_CLOCKS=1 CHAOS_TIME=$${CHAOS_TIME:-1h} $(GO) test -tags integration -count=1 -timeout 3h -v -run TestChaos ./internal/clustertest
+	$(GO) test -tags integration -count=1 -timeout 30m -v -run 'TestUpgradeProcedures|TestMajorityOfControllersDown' ./internal/test/clustertest -long
+	CHAOS_CLOCKS=1 CHAOS_TIME=$${CHAOS_TIME:-1h} $(GO) test -tags integration -count=1 -timeout 3h -v -run TestChaos ./internal/test/clustertest
 
 vulncheck: build
 	scripts/build/vulncheck.sh

@@ -27,8 +27,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/status"
 	"github.com/alluviumdb/alluvium/controller/subtasks"
 	"github.com/alluviumdb/alluvium/controller/tables"
-	"github.com/alluviumdb/alluvium/internal/audit"
-	"github.com/alluviumdb/alluvium/internal/auth"
+	"github.com/alluviumdb/alluvium/internal/security/audit"
+	"github.com/alluviumdb/alluvium/internal/security/auth"
 )
 
 // wireServices creates the services, lowest layer first. Each receives only what it uses.

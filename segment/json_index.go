@@ -3,7 +3,7 @@ package segment
 import (
 	"github.com/RoaringBitmap/roaring/v2"
 
-	"github.com/alluviumdb/alluvium/internal/jsonmatch"
+	"github.com/alluviumdb/alluvium/internal/json/jsonmatch"
 )
 
 // JSONIndexed is a Column that may have a JSON index.

@@ -8,11 +8,11 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
-	"github.com/alluviumdb/alluvium/internal/crypt"
+	"github.com/alluviumdb/alluvium/internal/security/crypt"
 )
 
 // With encryption at rest, all files are written through an encrypting file system
-// (internal/crypt). A file's path determines its key.
+// (internal/security/crypt). A file's path determines its key.
 
 // tableDirs maps the subdirectories whose entries start with a table ID to their encrypted file
 // format.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/alluviumdb/alluvium/internal/certs"
+	"github.com/alluviumdb/alluvium/internal/security/certs"
 	"github.com/alluviumdb/alluvium/internal/settings"
 )
 

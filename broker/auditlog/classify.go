@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
-	"github.com/alluviumdb/alluvium/internal/audit"
+	"github.com/alluviumdb/alluvium/internal/security/audit"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/alluviumdb/alluvium/internal/audit"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/security/audit"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 

@@ -8,9 +8,9 @@ import (
 	"strconv"
 
 	"github.com/alluviumdb/alluvium/broker/stmt"
-	"github.com/alluviumdb/alluvium/internal/audit"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/security/audit"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/rel"
 )

@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
-	"github.com/alluviumdb/alluvium/internal/access"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/security/access"
 )
 
 // MaskText returns the SQL expression of a mask. If shown is true, a placeholder replaces the salt.

@@ -2,7 +2,7 @@ package authz
 
 import (
 	"github.com/alluviumdb/alluvium/broker/catalog"
-	"github.com/alluviumdb/alluvium/internal/access"
+	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 

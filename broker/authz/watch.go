@@ -1,7 +1,7 @@
 package authz
 
 import (
-	"github.com/alluviumdb/alluvium/internal/access"
+	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 

@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/broker/ddl"
-	"github.com/alluviumdb/alluvium/internal/access"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/alluviumdb/alluvium/internal/access"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )

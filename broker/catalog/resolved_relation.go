@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/access"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/security/access"
 )
 
 // ResolvedRelation is a relation that DDL can target.

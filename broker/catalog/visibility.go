@@ -3,9 +3,9 @@ package catalog
 import (
 	"slices"
 
-	"github.com/alluviumdb/alluvium/internal/access"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 

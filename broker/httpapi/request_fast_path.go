@@ -1,6 +1,6 @@
 package httpapi
 
-import "github.com/alluviumdb/alluvium/internal/jsontext"
+import "github.com/alluviumdb/alluvium/internal/json/jsontext"
 
 // parseRequestFast parses the common request body: an object with only "sql" and "queryOptions",
 // both unescaped ASCII strings. It returns false for any other body, which needs the much slower

@@ -16,8 +16,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/alluviumdb/alluvium/broker/session"
-	"github.com/alluviumdb/alluvium/internal/auth"
 	"github.com/alluviumdb/alluvium/internal/safego"
+	"github.com/alluviumdb/alluvium/internal/security/auth"
 )
 
 // Config configures a Server.

@@ -11,10 +11,10 @@ import (
 	"github.com/alluviumdb/alluvium/cmd/alluvium/admincmd"
 	"github.com/alluviumdb/alluvium/cmd/alluvium/democmd"
 	"github.com/alluviumdb/alluvium/internal/demo"
-	"github.com/alluviumdb/alluvium/internal/keyring"
 	"github.com/alluviumdb/alluvium/internal/node"
 	"github.com/alluviumdb/alluvium/internal/obs"
 	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/security/keyring"
 	"github.com/alluviumdb/alluvium/internal/settings"
 )
 

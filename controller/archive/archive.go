@@ -30,8 +30,8 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"github.com/alluviumdb/alluvium/internal/crypt"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/security/crypt"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 

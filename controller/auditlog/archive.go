@@ -25,9 +25,9 @@ import (
 	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/internal/audit"
-	"github.com/alluviumdb/alluvium/internal/audit/sink"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/security/audit"
+	"github.com/alluviumdb/alluvium/internal/security/audit/sink"
 )
 
 // Manager archives, reads and forwards the audit log.

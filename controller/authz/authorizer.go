@@ -16,9 +16,9 @@ import (
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/internal/access"
-	"github.com/alluviumdb/alluvium/internal/auth"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/security/access"
+	"github.com/alluviumdb/alluvium/internal/security/auth"
 )
 
 // Authorizer checks privileges against the cluster state, and implements auth.Accounts.

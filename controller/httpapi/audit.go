@@ -15,9 +15,9 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/controller/auditlog"
-	"github.com/alluviumdb/alluvium/internal/audit"
-	"github.com/alluviumdb/alluvium/internal/auth"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/security/audit"
+	"github.com/alluviumdb/alluvium/internal/security/auth"
 )
 
 // AuditEntriesPath is the route that reads the audit log. Reading it is audited too.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/controller/apierr"
-	"github.com/alluviumdb/alluvium/internal/auth"
-	"github.com/alluviumdb/alluvium/internal/jsontext"
+	"github.com/alluviumdb/alluvium/internal/json/jsontext"
+	"github.com/alluviumdb/alluvium/internal/security/auth"
 )
 
 // Requester returns the name of the authenticated user.

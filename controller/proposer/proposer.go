@@ -19,8 +19,8 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/raft"
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/internal/auth"
-	"github.com/alluviumdb/alluvium/internal/certs"
+	"github.com/alluviumdb/alluvium/internal/security/auth"
+	"github.com/alluviumdb/alluvium/internal/security/certs"
 )
 
 // Config holds the dependencies of Proposer. Options are documented in controller.Config.

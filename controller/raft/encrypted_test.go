@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/internal/crypt"
-	"github.com/alluviumdb/alluvium/internal/keyring"
+	"github.com/alluviumdb/alluvium/internal/security/crypt"
+	"github.com/alluviumdb/alluvium/internal/security/keyring"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 	"github.com/alluviumdb/alluvium/internal/vfs"

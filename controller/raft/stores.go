@@ -13,7 +13,7 @@ import (
 	wal "github.com/hashicorp/raft-wal"
 	"github.com/hashicorp/raft-wal/metadb"
 
-	"github.com/alluviumdb/alluvium/internal/crypt"
+	"github.com/alluviumdb/alluvium/internal/security/crypt"
 )
 
 // logDir holds the log below the raft directory.

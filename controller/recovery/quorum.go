@@ -16,8 +16,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/archive"
 	"github.com/alluviumdb/alluvium/controller/raft"
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/internal/crypt"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/security/crypt"
 )
 
 // QuorumRecoveryConfig configures RecoverQuorum.

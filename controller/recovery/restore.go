@@ -12,9 +12,9 @@ import (
 	"github.com/alluviumdb/alluvium/controller/archive"
 	"github.com/alluviumdb/alluvium/controller/raft"
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/internal/access"
-	"github.com/alluviumdb/alluvium/internal/crypt"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/security/access"
+	"github.com/alluviumdb/alluvium/internal/security/crypt"
 )
 
 // Restored describes a new cluster that starts from another cluster's state.

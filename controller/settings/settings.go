@@ -14,10 +14,10 @@ import (
 	"github.com/alluviumdb/alluvium/controller/scale"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/tasks"
-	"github.com/alluviumdb/alluvium/internal/audit"
-	"github.com/alluviumdb/alluvium/internal/audit/sink"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/security/audit"
+	"github.com/alluviumdb/alluvium/internal/security/audit/sink"
 )
 
 // Names of cluster settings. The durations override the defaults in controller.Config.

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api"
-	"github.com/alluviumdb/alluvium/internal/audit"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/security/audit"
 )
 
 func TestCheck(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/audit"
+	"github.com/alluviumdb/alluvium/internal/security/audit"
 )
 
 // Limits on audit log bytes awaiting upload to the deep store. Controller entries have the higher

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/access"
+	"github.com/alluviumdb/alluvium/internal/security/access"
 )
 
 // putSchema creates or replaces a schema. The table of the same name, if any,

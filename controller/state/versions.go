@@ -11,7 +11,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/audit"
+	"github.com/alluviumdb/alluvium/internal/security/audit"
 )
 
 // withStreams is the command version that adds stream identities.

@@ -29,9 +29,9 @@ import (
 	"github.com/alluviumdb/alluvium/controller/placement"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/internal/keyring"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/security/keyring"
 )
 
 // Manager validates and applies changes to tables and schemas.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/keyring"
+	"github.com/alluviumdb/alluvium/internal/security/keyring"
 )
 
 func TestLockCommand(t *testing.T) {

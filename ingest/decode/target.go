@@ -6,7 +6,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/jsonb"
+	"github.com/alluviumdb/alluvium/internal/json/jsonb"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 

@@ -26,56 +26,56 @@ type rule struct {
 }
 
 var rules = []rule{
-	{"internal/jsontext", nil},
+	{"internal/json/jsontext", nil},
 	{"internal/fulltext", nil},
 	{"internal/geo", nil},
-	{"internal/h3", nil},
+	{"query/fn/geofn/h3", nil},
 	{"internal/reference", nil},
-	{"internal/sketch", []string{"internal/schema", "internal/column"}},
-	{"internal/privacy", []string{"internal/schema", "internal/column"}},
+	{"query/sketch", []string{"internal/schema", "internal/column"}},
+	{"internal/security/privacy", []string{"internal/schema", "internal/column"}},
 	{"internal/timetext", nil},
-	{"internal/jsonmatch", []string{"internal/jsontext"}},
-	{"internal/schema", []string{"internal/jsonmatch", "internal/timetext"}},
+	{"internal/json/jsonmatch", []string{"internal/json/jsontext"}},
+	{"internal/schema", []string{"internal/json/jsonmatch", "internal/timetext"}},
 	{"internal/sqlerr", nil},
 	{"internal/safego", []string{"internal/sqlerr"}},
 	{"internal/resource", []string{"internal/sqlerr", "internal/vfs"}},
 	{"internal/vfs", []string{"internal/invariants"}},
 	{"internal/invariants", nil},
 	{"internal/testutil", nil},
-	{"internal/workload", nil},
-	{"internal/testutil/codecs", []string{"api/...", "internal/audit"}},
+	{"internal/test/workload", nil},
+	{"internal/testutil/codecs", []string{"api/...", "internal/security/audit"}},
 	{"internal/testutil/hostile", []string{"internal/testutil", "internal/column", "internal/schema", "internal/sqlerr"}},
 	{"internal/obs", nil},
-	{"internal/auth", nil},
-	{"internal/certs", nil},
-	{"internal/identity/identitytest", []string{"internal/certs"}},
-	{"internal/identity", []string{"internal/auth", "internal/certs"}},
-	{"internal/access", []string{"api/pb", "internal/auth"}},
+	{"internal/security/auth", nil},
+	{"internal/security/certs", nil},
+	{"internal/security/identity/identitytest", []string{"internal/security/certs"}},
+	{"internal/security/identity", []string{"internal/security/auth", "internal/security/certs"}},
+	{"internal/security/access", []string{"api/pb", "internal/security/auth"}},
 	{"internal/column", []string{"internal/schema"}},
-	{"internal/jsonb", []string{"internal/schema", "internal/column"}},
+	{"internal/json/jsonb", []string{"internal/schema", "internal/column"}},
 	{"internal/rowblock", []string{"internal/schema", "internal/column"}},
 	{"internal/awsconf", nil},
 	{"internal/objstore/s3test", nil},
 	{"internal/objstore", []string{"internal/vfs", "internal/awsconf"}},
-	{"internal/keyring/keyfake", nil},
-	{"internal/keyring", []string{"internal/vfs", "internal/awsconf"}},
-	{"internal/crypt", []string{"internal/keyring", "internal/objstore", "internal/vfs", "segment"}},
+	{"internal/security/keyring/keyfake", nil},
+	{"internal/security/keyring", []string{"internal/vfs", "internal/awsconf"}},
+	{"internal/security/crypt", []string{"internal/security/keyring", "internal/objstore", "internal/vfs", "segment"}},
 	{"internal/blockarchive", []string{"api/pb", "internal/objstore", "segment"}},
 	{"internal/treemap", nil},
-	{"internal/audit", []string{"api/pb", "internal/auth", "internal/schema", "internal/resource"}},
-	{"internal/audit/sink", []string{"internal/audit", "internal/objstore"}},
-	{"internal/clusterview", []string{"internal/access", "internal/audit", "internal/treemap", "internal/resource", "api/...", "internal/schema", "internal/auth", "segment"}},
-	{"internal/metering", []string{"api/...", "internal/access", "internal/resource", "internal/schema"}},
+	{"internal/security/audit", []string{"api/pb", "internal/security/auth", "internal/schema", "internal/resource"}},
+	{"internal/security/audit/sink", []string{"internal/security/audit", "internal/objstore"}},
+	{"internal/clusterview", []string{"internal/security/access", "internal/security/audit", "internal/treemap", "internal/resource", "api/...", "internal/schema", "internal/security/auth", "segment"}},
+	{"internal/metering", []string{"api/...", "internal/security/access", "internal/resource", "internal/schema"}},
 	{"internal/demo", []string{"internal/...", "examples/...", "ingest/kpl", "ingest/kinesis/kinesisfake"}},
 	{"internal/settings", nil},
 	{"internal/pages", nil},
-	{"internal/sqllogic", nil},
+	{"internal/test/sqllogic", nil},
 	{"internal/simd", nil},
 	{"internal/simd/simdtest", []string{"internal/simd", "internal/testutil"}},
 
 	// The interfaces that queries and storage share.
-	{"segment", []string{"internal/schema", "internal/column", "internal/sqlerr", "internal/jsonmatch", "internal/fulltext", "internal/geo"}},
-	{"segment/", []string{"segment", "segment/...", "internal/fulltext", "internal/geo", "internal/jsontext", "internal/jsonmatch", "internal/schema", "internal/column", "internal/simd", "internal/vfs", "internal/invariants"}},
+	{"segment", []string{"internal/schema", "internal/column", "internal/sqlerr", "internal/json/jsonmatch", "internal/fulltext", "internal/geo"}},
+	{"segment/", []string{"segment", "segment/...", "internal/fulltext", "internal/geo", "internal/json/jsontext", "internal/json/jsonmatch", "internal/schema", "internal/column", "internal/simd", "internal/vfs", "internal/invariants"}},
 
 	{"internal/hive", nil},
 	{"ingest/kpl", nil},
@@ -83,15 +83,15 @@ var rules = []rule{
 	{"ingest", []string{"ingest/kpl", "internal/hive", "internal/schema", "internal/column", "internal/timetext"}},
 	// Files of a batch load lie in folders or in S3.
 	{"ingest/bucket", []string{"ingest", "ingest/file", "internal/hive", "internal/schema", "internal/objstore", "internal/awsconf"}},
-	{"ingest/file", []string{"ingest", "ingest/...", "internal/resource", "internal/hive", "internal/schema", "internal/column", "internal/jsonb", "internal/timetext", "internal/objstore", "internal/awsconf", "internal/vfs"}},
-	{"ingest/", []string{"ingest", "ingest/...", "internal/resource", "internal/hive", "internal/schema", "internal/column", "internal/jsonb", "internal/timetext", "internal/awsconf"}},
+	{"ingest/file", []string{"ingest", "ingest/...", "internal/resource", "internal/hive", "internal/schema", "internal/column", "internal/json/jsonb", "internal/timetext", "internal/objstore", "internal/awsconf", "internal/vfs"}},
+	{"ingest/", []string{"ingest", "ingest/...", "internal/resource", "internal/hive", "internal/schema", "internal/column", "internal/json/jsonb", "internal/timetext", "internal/awsconf"}},
 
 	{"query/sql", []string{"internal/sqlerr"}},
 	{"query/join", []string{"query/kernel", "internal/schema", "internal/column"}},
-	{"query/", []string{"query/...", "segment", "internal/sketch", "internal/h3", "internal/jsonb", "internal/fulltext", "internal/geo", "internal/timetext", "internal/jsontext", "internal/jsonmatch", "internal/schema", "internal/column", "internal/simd", "internal/sqlerr", "internal/resource", "internal/invariants"}},
+	{"query/", []string{"query/...", "segment", "query/sketch", "query/fn/geofn/h3", "internal/json/jsonb", "internal/fulltext", "internal/geo", "internal/timetext", "internal/json/jsontext", "internal/json/jsonmatch", "internal/schema", "internal/column", "internal/simd", "internal/sqlerr", "internal/resource", "internal/invariants"}},
 
-	{"api", []string{"api/...", "internal/schema", "internal/auth", "internal/certs"}},
-	{"api/rest", []string{"api", "api/pb", "internal/schema", "internal/certs", "internal/settings"}},
+	{"api", []string{"api/...", "internal/schema", "internal/security/auth", "internal/security/certs"}},
+	{"api/rest", []string{"api", "api/pb", "internal/schema", "internal/security/certs", "internal/settings"}},
 
 	// Roles never import each other; only server composes segment, ingest and
 	// query.
@@ -103,7 +103,7 @@ var rules = []rule{
 }
 
 // exempt are trees that compose or test everything.
-var exempt = []string{"cmd/", "bench", "internal/clustertest", "internal/simulation", "internal/deploytest", "deploy/sbom", "internal/importrules", "internal/modeltest", "internal/node", "docs/", "examples/"}
+var exempt = []string{"cmd/", "bench", "internal/test/clustertest", "internal/test/simulation", "internal/test/deploytest", "deploy/sbom", "internal/importrules", "internal/test/modeltest", "internal/node", "docs/", "examples/"}
 
 // forbidden is said outright because a tree pattern above would let it pass.
 var forbidden = map[string][]string{

@@ -98,7 +98,7 @@ func TestNoOptionalInterfaces(t *testing.T) {
 		"query/plan/temporaljoin", "query/plan/typecheck",
 
 		"broker", "broker/catalog", "broker/scatter", "broker/write",
-		"internal/auth", "query/fn", "query/plan", "query/rel",
+		"internal/security/auth", "query/fn", "query/plan", "query/rel",
 		"query/fn/arrayfn", "query/fn/builtins", "query/fn/castfn", "query/fn/sysfn", "query/fn/textio",
 	}) {
 		for _, file := range parsePackage(t, positions, dir) {

@@ -4,10 +4,10 @@ import (
 	"context"
 
 	"github.com/alluviumdb/alluvium/api"
-	"github.com/alluviumdb/alluvium/internal/audit"
-	"github.com/alluviumdb/alluvium/internal/audit/sink"
-	"github.com/alluviumdb/alluvium/internal/auth"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/security/audit"
+	"github.com/alluviumdb/alluvium/internal/security/audit/sink"
+	"github.com/alluviumdb/alluvium/internal/security/auth"
 )
 
 // auditSinks say how this process reaches receivers of the audit trail.

@@ -16,9 +16,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/alluviumdb/alluvium/internal/audit"
 	"github.com/alluviumdb/alluvium/internal/objstore/s3test"
 	"github.com/alluviumdb/alluvium/internal/pages"
+	"github.com/alluviumdb/alluvium/internal/security/audit"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/alluviumdb/alluvium/internal/certs"
+	"github.com/alluviumdb/alluvium/internal/security/certs"
 )
 
 const (

@@ -12,8 +12,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/alluviumdb/alluvium/internal/crypt"
-	"github.com/alluviumdb/alluvium/internal/keyring"
+	"github.com/alluviumdb/alluvium/internal/security/crypt"
+	"github.com/alluviumdb/alluvium/internal/security/keyring"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 

@@ -15,8 +15,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/alluviumdb/alluvium/internal/crypt"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/security/crypt"
 	"github.com/alluviumdb/alluvium/internal/testutil/testport"
 )
 

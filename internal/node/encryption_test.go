@@ -15,9 +15,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/alluviumdb/alluvium/internal/crypt"
-	"github.com/alluviumdb/alluvium/internal/keyring"
-	"github.com/alluviumdb/alluvium/internal/keyring/keyfake"
+	"github.com/alluviumdb/alluvium/internal/security/crypt"
+	"github.com/alluviumdb/alluvium/internal/security/keyring"
+	"github.com/alluviumdb/alluvium/internal/security/keyring/keyfake"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 

@@ -16,8 +16,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/alluviumdb/alluvium/internal/auth"
-	"github.com/alluviumdb/alluvium/internal/identity/identitytest"
+	"github.com/alluviumdb/alluvium/internal/security/auth"
+	"github.com/alluviumdb/alluvium/internal/security/identity/identitytest"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/alluviumdb/alluvium/internal/keyring"
-	"github.com/alluviumdb/alluvium/internal/keyring/keyfake"
+	"github.com/alluviumdb/alluvium/internal/security/keyring"
+	"github.com/alluviumdb/alluvium/internal/security/keyring/keyfake"
 )
 
 const visitsTable = `{"tableName":"visits",

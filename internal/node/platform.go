@@ -3,14 +3,14 @@ package node
 import (
 	"net"
 
-	"github.com/alluviumdb/alluvium/internal/certs"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/security/certs"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/server/streams"
 )
 
 // Platform replaces the network, the disk and the external services of a node, so that
-// internal/simulation can run the production wiring under faults. A nil field selects the real one.
+// internal/test/simulation can run the production wiring under faults. A nil field selects the real one.
 type Platform struct {
 	// Listen opens every listener of the node.
 	Listen func(addr string) (net.Listener, error)

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/alluviumdb/alluvium/controller/recovery"
-	"github.com/alluviumdb/alluvium/internal/crypt"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/security/crypt"
 )
 
 // RecoverQuorum prepares cfg.DataDir as the only controller of a cluster that has lost its quorum.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/alluviumdb/alluvium/internal/keyring"
+	"github.com/alluviumdb/alluvium/internal/security/keyring"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 

@@ -19,7 +19,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/alluviumdb/alluvium/broker/pgwire"
-	"github.com/alluviumdb/alluvium/internal/certs"
+	"github.com/alluviumdb/alluvium/internal/security/certs"
 )
 
 // pki is an authority with a certificate for roles.

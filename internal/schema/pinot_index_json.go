@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/alluviumdb/alluvium/internal/jsonmatch"
+	"github.com/alluviumdb/alluvium/internal/json/jsonmatch"
 )
 
 // JSONIndexConfig limits which parts of a document a JSON index covers.

@@ -10,11 +10,11 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	raw "github.com/alluviumdb/alluvium/internal/sketch"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil/hostile"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
+	raw "github.com/alluviumdb/alluvium/query/sketch"
 )
 
 const hostileMemoryLimit = 8 << 20

@@ -6,7 +6,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	raw "github.com/alluviumdb/alluvium/internal/sketch"
+	raw "github.com/alluviumdb/alluvium/query/sketch"
 )
 
 // Percentiles from a KLL sketch (Karnin, Lang and Liberty, 2016), which returns actual input

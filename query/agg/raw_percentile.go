@@ -7,7 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	raw "github.com/alluviumdb/alluvium/internal/sketch"
+	raw "github.com/alluviumdb/alluvium/query/sketch"
 )
 
 // Percentile sketches in Pinot's serialized formats. The formats cannot represent NaN, so it is

@@ -12,10 +12,10 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	raw "github.com/alluviumdb/alluvium/internal/sketch"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/pinotfn"
+	raw "github.com/alluviumdb/alluvium/query/sketch"
 )
 
 // Aggregates over sketches in Pinot's serialized formats. BYTES inputs are merged as sketches and

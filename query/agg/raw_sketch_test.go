@@ -13,8 +13,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	raw "github.com/alluviumdb/alluvium/internal/sketch"
 	"github.com/alluviumdb/alluvium/query/fn"
+	raw "github.com/alluviumdb/alluvium/query/sketch"
 )
 
 var sketchesTo = flag.String("sketches-to", "", "write sketches to this file, for scripts/compat/sketches/run.sh")

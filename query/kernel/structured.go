@@ -4,7 +4,7 @@ import (
 	"bytes"
 
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/jsonb"
+	"github.com/alluviumdb/alluvium/internal/json/jsonb"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # What is in deploy/, as far as that goes without AWS, Kubernetes and Docker: the stack is synthesized and held to its
 # assertions, the chart is rendered and validated, and the roles are started as each way of deploying starts them
-# (internal/deploytest). Needs bin/alluvium. Arguments go to `go test`.
+# (internal/test/deploytest). Needs bin/alluvium. Arguments go to `go test`.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 work=$(mktemp -d)
@@ -16,7 +16,7 @@ needed=image.repository=alluvium,image.tag=test,deepStore=s3://bucket/prefix
 render() { "$helm" template shop deploy/helm/alluvium --kube-version 1.27 --set $needed "$@"; }
 mkdir "$work/chart"
 render > "$work/chart/usual.yaml"
-render --values internal/deploytest/testdata/values.yaml > "$work/chart/other.yaml"
+render --values internal/test/deploytest/testdata/values.yaml > "$work/chart/other.yaml"
 render --set tls.secret=certs,identitySecret=identity > "$work/chart/tls.yaml"
 KUBECONFIG=/dev/null "$validate" --version 1.27 "$work/chart"
 if render --set server.replica=4 &> /dev/null; then
@@ -40,5 +40,5 @@ prometheus=$(scripts/build/external-tool.sh prometheus)
 
 step "roles"
 ALLUVIUM_TEST_TEMPLATE=$work/cdk/Alluvium.template.json ALLUVIUM_TEST_HELM=$helm ALLUVIUM_TEST_PROMETHEUS=$prometheus \
-  go test -tags integration -count=1 -timeout 12m ./internal/deploytest "$@"
+  go test -tags integration -count=1 -timeout 12m ./internal/test/deploytest "$@"
 step "done"

@@ -119,10 +119,10 @@ suite_peers() {
 
 # Whole clusters in virtual time under overlapping faults, from a fixed seed so that an unrelated
 # change does not meet a new fault schedule. `make nightly` uses fresh seeds.
-suite_simulation() { go test -vet=off -count=1 -timeout 20m -v ./internal/simulation -sim-seed 2232236 -sim-time 5m; }
+suite_simulation() { go test -vet=off -count=1 -timeout 20m -v ./internal/test/simulation -sim-seed 2232236 -sim-time 5m; }
 
 # Clusters of real processes that are killed, upgraded, restored and partitioned.
-suite_cluster() { CLUSTER_S3=versitygw go_test -timeout 30m -v ./internal/clustertest; }
+suite_cluster() { CLUSTER_S3=versitygw go_test -timeout 30m -v ./internal/test/clustertest; }
 
 [ $# -gt 0 ] || set -- "${all_suites[@]}"
 for suite; do

@@ -27,7 +27,7 @@ run "make fuzz (60 s each)" make fuzz
 run "hostile arguments, records and files (5 minutes each, fresh seeds)" go test -count=1 -p 1 -timeout 60m ./query/fn/builtins ./query/agg ./query/window ./broker/session ./ingest/decode ./ingest/file -run '^TestHostile' -hostile-time 5m
 run "random tables (200 seeds)" go test -timeout 60m ./query/exec -seeds 200
 run "replicas in virtual time (5000 seeds)" go test -timeout 60m ./server -run Simulated -sim-runs 5000
-run "whole-cluster simulation (one hour, fresh seeds)" go test -count=1 -timeout 90m -v ./internal/simulation -sim-time 1h
+run "whole-cluster simulation (one hour, fresh seeds)" go test -count=1 -timeout 90m -v ./internal/test/simulation -sim-time 1h
 run "segments cut and restored (60 seeds)" go test -timeout 30m ./segment/mutable -seeds 60
 run "keys of partitions (20,000)" go test -timeout 60m ./segment/upsert -run Partitions -runs 20000
 run "histories of temporal tables (20,000)" go test -timeout 60m ./segment/temporal -run Resolve -programmes 20000
@@ -39,10 +39,10 @@ run "comparison with PostgreSQL (100,000 random statements)" scripts/compat/comp
 run "change data capture with the Debezium connector" scripts/services/debezium.sh
 run "PostgreSQL's regression suite" scripts/compat/pg-regress.sh
 run "optimizer oracle (30 minutes, fresh seeds)" scripts/compat/compare-postgres.sh oracle 15m
-run "feature-interaction model (30 minutes, fresh seeds)" go test -count=1 -timeout 60m ./internal/modeltest -model-time 30m
+run "feature-interaction model (30 minutes, fresh seeds)" go test -count=1 -timeout 60m ./internal/test/modeltest -model-time 30m
 run "raw sketches and H3 cells compared with the Java libraries" scripts/compat/sketches/run.sh
 run "one person erased from streams, clones, views and backups" go test -count=1 ./cmd/alluvium -run TestPrivacy -erasing
-run "cluster tests, long form" env CLUSTER_S3=versitygw go test -tags integration -count=1 -timeout 90m ./internal/clustertest -long
+run "cluster tests, long form" env CLUSTER_S3=versitygw go test -tags integration -count=1 -timeout 90m ./internal/test/clustertest -long
 run "S3, SQS, KMS and STS of moto" scripts/services/s3-moto.sh
 run "encryption at rest: KMS of moto, Vault, kill -9, a restore" sh -c 'VAULT=$(scripts/build/external-tool.sh vault) && export VAULT && scripts/ci/encryption.sh'
 run "the Helm chart on a Kubernetes control plane" scripts/ci/kubernetes-check.sh

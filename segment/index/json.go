@@ -6,7 +6,7 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 
-	"github.com/alluviumdb/alluvium/internal/jsonmatch"
+	"github.com/alluviumdb/alluvium/internal/json/jsonmatch"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/encoding"
 )

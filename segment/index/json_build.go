@@ -10,8 +10,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/alluviumdb/alluvium/internal/jsonmatch"
-	"github.com/alluviumdb/alluvium/internal/jsontext"
+	"github.com/alluviumdb/alluvium/internal/json/jsonmatch"
+	"github.com/alluviumdb/alluvium/internal/json/jsontext"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/encoding"
 )

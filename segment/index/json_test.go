@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/alluviumdb/alluvium/internal/jsonmatch"
+	"github.com/alluviumdb/alluvium/internal/json/jsonmatch"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/segment"
 )

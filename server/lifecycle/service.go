@@ -15,7 +15,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
-	"github.com/alluviumdb/alluvium/internal/keyring"
+	"github.com/alluviumdb/alluvium/internal/security/keyring"
 	"github.com/alluviumdb/alluvium/segment/blockcache"
 	"github.com/alluviumdb/alluvium/segment/journal"
 	"github.com/alluviumdb/alluvium/segment/mutable"

@@ -6,8 +6,8 @@ import (
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/broker/stmt"
-	"github.com/alluviumdb/alluvium/internal/access"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/settings"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/stmt/object"
-	"github.com/alluviumdb/alluvium/internal/access"
+	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
-	"github.com/alluviumdb/alluvium/internal/audit"
+	"github.com/alluviumdb/alluvium/internal/security/audit"
 )
 
 func newAudit() *cobra.Command {

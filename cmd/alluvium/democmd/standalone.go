@@ -12,9 +12,9 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/api/rest"
-	"github.com/alluviumdb/alluvium/internal/certs"
 	"github.com/alluviumdb/alluvium/internal/demo"
 	"github.com/alluviumdb/alluvium/internal/node"
+	"github.com/alluviumdb/alluvium/internal/security/certs"
 )
 
 // StartStandalone returns a function that starts all roles. If cfg.Demo is set, that function also

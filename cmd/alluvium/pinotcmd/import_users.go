@@ -12,8 +12,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/alluviumdb/alluvium/internal/access"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/security/access"
 )
 
 // pinotUser is a user of one of Pinot's components.

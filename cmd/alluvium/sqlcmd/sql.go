@@ -16,7 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
 	"github.com/alluviumdb/alluvium/cmd/alluvium/shell"
-	"github.com/alluviumdb/alluvium/internal/identity"
+	"github.com/alluviumdb/alluvium/internal/security/identity"
 	"github.com/alluviumdb/alluvium/internal/settings"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/rest"
-	"github.com/alluviumdb/alluvium/internal/auth"
+	"github.com/alluviumdb/alluvium/internal/security/auth"
 )
 
 func TestDSN(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
-	"github.com/alluviumdb/alluvium/internal/auth"
+	"github.com/alluviumdb/alluvium/internal/security/auth"
 )
 
 // sessionRoutes let a web page log in once instead of keeping a password.

@@ -17,9 +17,9 @@ import (
 	"github.com/alluviumdb/alluvium/controller/authz"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/internal/access"
-	"github.com/alluviumdb/alluvium/internal/auth"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/security/access"
+	"github.com/alluviumdb/alluvium/internal/security/auth"
 )
 
 func (h *Handlers) userRoutes() []httpapi.Route {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
-	"github.com/alluviumdb/alluvium/internal/auth"
+	"github.com/alluviumdb/alluvium/internal/security/auth"
 )
 
 // grant is the capability that a link carries: one action on behalf of a user, until it expires.

@@ -15,7 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/dashboard"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/jsondoc"
-	"github.com/alluviumdb/alluvium/internal/auth"
+	"github.com/alluviumdb/alluvium/internal/security/auth"
 )
 
 // runPanel runs a panel's query with the privileges that both the caller and its author have.

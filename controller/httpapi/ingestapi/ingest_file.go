@@ -19,7 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/loads"
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/proposer"
-	"github.com/alluviumdb/alluvium/internal/jsontext"
+	"github.com/alluviumdb/alluvium/internal/json/jsontext"
 )
 
 // ingestRoutes returns the routes that build segments on the controller. Large loads should use

@@ -20,7 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/status"
-	"github.com/alluviumdb/alluvium/internal/jsontext"
+	"github.com/alluviumdb/alluvium/internal/json/jsontext"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 

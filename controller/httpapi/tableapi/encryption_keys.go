@@ -17,8 +17,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/controller/tasks"
-	"github.com/alluviumdb/alluvium/internal/access"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/security/access"
 )
 
 func (h *Handlers) keyRoutes() []httpapi.Route {

@@ -16,9 +16,9 @@ import (
 	"github.com/alluviumdb/alluvium/controller/recovery"
 	"github.com/alluviumdb/alluvium/controller/status"
 	"github.com/alluviumdb/alluvium/controller/tables"
-	"github.com/alluviumdb/alluvium/internal/keyring"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/security/keyring"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 

@@ -7,7 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/dashboard"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
-	"github.com/alluviumdb/alluvium/internal/auth"
+	"github.com/alluviumdb/alluvium/internal/security/auth"
 )
 
 type recordToPreview struct {

@@ -15,7 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/jsondoc"
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/tables"
-	"github.com/alluviumdb/alluvium/internal/jsontext"
+	"github.com/alluviumdb/alluvium/internal/json/jsontext"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 

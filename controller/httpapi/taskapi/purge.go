@@ -16,8 +16,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/tasks"
-	"github.com/alluviumdb/alluvium/internal/auth"
-	"github.com/alluviumdb/alluvium/internal/jsontext"
+	"github.com/alluviumdb/alluvium/internal/json/jsontext"
+	"github.com/alluviumdb/alluvium/internal/security/auth"
 )
 
 func (h *Handlers) postWipe(r *http.Request) (any, error) {

@@ -5,7 +5,7 @@ package codecs
 import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/audit"
+	"github.com/alluviumdb/alluvium/internal/security/audit"
 )
 
 // Init must be called from TestMain. The shared zstd encoders and decoders create channels on first

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/jsonmatch"
+	"github.com/alluviumdb/alluvium/internal/json/jsonmatch"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/jsonfn"
 	"github.com/alluviumdb/alluvium/query/fn/pinotfn"

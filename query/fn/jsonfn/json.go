@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/jsonb"
-	"github.com/alluviumdb/alluvium/internal/jsontext"
+	"github.com/alluviumdb/alluvium/internal/json/jsonb"
+	"github.com/alluviumdb/alluvium/internal/json/jsontext"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"

@@ -13,7 +13,7 @@ import (
 	"github.com/theory/sqljson/path/exec"
 
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/jsonb"
+	"github.com/alluviumdb/alluvium/internal/json/jsonb"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"

@@ -1,7 +1,7 @@
 package jsonfn
 
 import (
-	"github.com/alluviumdb/alluvium/internal/jsonb"
+	"github.com/alluviumdb/alluvium/internal/json/jsonb"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 

@@ -7,11 +7,11 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/alluviumdb/alluvium/internal/sketch"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/timetext"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/pgtime"
+	"github.com/alluviumdb/alluvium/query/sketch"
 )
 
 // registerPinotCasts registers the conversions of Pinot's CAST that differ from PostgreSQL's:

@@ -5,10 +5,10 @@ import (
 	"strconv"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/sketch"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textfn"
 	"github.com/alluviumdb/alluvium/query/pgtime"
+	"github.com/alluviumdb/alluvium/query/sketch"
 )
 
 // funnelFields appends extra fields to an encoded event, as length-prefixed strings.

@@ -3,11 +3,11 @@ package pinotfn
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/geo"
-	"github.com/alluviumdb/alluvium/internal/h3"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/geofn"
+	"github.com/alluviumdb/alluvium/query/fn/geofn/h3"
 )
 
 // maxDiskRadius bounds gridDisk: such a disk has 750,000 cells.

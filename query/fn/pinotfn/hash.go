@@ -18,8 +18,8 @@ import (
 	"github.com/go-faster/city"
 	"github.com/twmb/murmur3"
 
-	"github.com/alluviumdb/alluvium/internal/sketch"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/sketch"
 )
 
 // registerPinotHashes registers digests, which return hexadecimal strings, and hashes, which return

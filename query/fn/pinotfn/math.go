@@ -10,10 +10,10 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/sketch"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/mathfn"
+	"github.com/alluviumdb/alluvium/query/sketch"
 )
 
 // registerPinotMath registers arithmetic with Java semantics: a DOUBLE becomes infinite or NaN

@@ -7,9 +7,9 @@ import (
 	"math/bits"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/sketch"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/sketch"
 )
 
 // registerPinotSketches registers the functions on serialized sketches. A sketch is passed as

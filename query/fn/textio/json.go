@@ -7,7 +7,7 @@ import (
 
 	"github.com/theory/sqljson/path"
 
-	"github.com/alluviumdb/alluvium/internal/jsonb"
+	"github.com/alluviumdb/alluvium/internal/json/jsonb"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 

@@ -13,9 +13,9 @@ javac -encoding UTF-8 -cp "$classpath" -d "$work" scripts/compat/sketches/Peer.j
 peer() { java -Dfile.encoding=UTF-8 --add-modules jdk.incubator.foreign -cp "$classpath" Peer "$@"; }
 if [[ ${1:-} == -rewrite ]]; then
   peer corpus > broker/httpapi/testdata/pinot/sketches.txt
-  peer h3 600 > internal/h3/testdata/answers.txt
+  peer h3 600 > query/fn/geofn/h3/testdata/answers.txt
 fi
 peer h3 200000 > "$work/cells"
-go test -count=1 ./internal/h3 -run AnswersOfH3 -answers "$work/cells"
+go test -count=1 ./query/fn/geofn/h3 -run AnswersOfH3 -answers "$work/cells"
 go test -count=1 ./query/agg -run RawSketchesSurviveTheirStates -sketches-to "$work/sketches"
 peer check "$work/sketches"

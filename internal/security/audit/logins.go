@@ -1,0 +1,157 @@
+package audit
+
+import (
+	"net"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/alluviumdb/alluvium/internal/security/auth"
+)
+
+// Unauthenticated clients could flood the log, so rejections are rate-limited. In each window a
+// process logs at most perWindow of them individually, and at most perClient per user and address.
+// The rest are summarized: one count each for maxSums clients, and one for all others.
+const (
+	window    = time.Minute
+	perClient = 5
+	perWindow = 60
+	maxSums   = 20
+)
+
+// HTTP authenticates every request, so requests from one user and address count as one login for
+// httpLoginTTL. At most maxClients are tracked.
+const (
+	httpLoginTTL = 10 * time.Minute
+	maxClients   = 10_000
+)
+
+type clientKey struct {
+	kind       Kind
+	user, host string
+	method     auth.Method // set for successful logins only
+}
+
+func clientKeyOf(e *Entry) clientKey {
+	host, _, err := net.SplitHostPort(e.Client)
+	if err != nil {
+		host = e.Client
+	}
+	return clientKey{kind: e.Kind, user: Clip(e.User, maxName), host: host}
+}
+
+// loginTracker holds the state for rate-limiting and deduplicating login entries.
+type loginTracker struct {
+	mu      sync.Mutex // guards the fields below
+	seen    map[clientKey]time.Time
+	timer   *time.Timer // ends the window; nil outside of one
+	written map[clientKey]int
+	total   int
+	sums    map[clientKey]int64
+}
+
+// RecordRejection records a failed login or unauthorized request. Unless the policy is buffered or
+// the entry is rate-limited, it waits like AddSync.
+func (r *Recorder) RecordRejection(e Entry) { r.recordRejection(e, true) }
+
+func (r *Recorder) recordRejection(e Entry, wait bool) {
+	p := r.Policy()
+	if p == nil || !r.logIndividually(clientKeyOf(&e)) {
+		return
+	}
+	if e.Outcome = Refused; p.Buffered || !wait {
+		r.Add(e)
+		return
+	}
+	_ = r.AddSync(e) // the client is rejected regardless
+}
+
+// logIndividually reports whether a rejection gets its own entry, and counts it otherwise.
+func (r *Recorder) logIndividually(v clientKey) bool {
+	d := &r.logins
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.timer == nil {
+		d.timer, d.written, d.total, d.sums = time.AfterFunc(window, r.flushWindow), map[clientKey]int{}, 0, map[clientKey]int64{}
+	}
+	if d.total < perWindow && d.written[v] < perClient {
+		d.total++
+		d.written[v]++
+		return true
+	}
+	if d.sums[v] == 0 && len(d.sums) >= maxSums {
+		v = clientKey{kind: Login}
+	}
+	d.sums[v]++
+	return false
+}
+
+// flushWindow logs the summaries and ends the window.
+func (r *Recorder) flushWindow() {
+	d := &r.logins
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.timer == nil {
+		return
+	}
+	d.timer.Stop()
+	for v, n := range d.sums {
+		r.Add(Entry{Kind: v.kind, Action: "more refusals", Outcome: Refused, User: v.user, Client: v.host, Count: n, Detail: "within a minute"})
+	}
+	d.timer, d.written, d.sums = nil, nil, nil
+}
+
+// Attempt records a login attempt. If it fails, the caller must reject the login. If wait is false,
+// the entry is only queued, regardless of the policy.
+func (r *Recorder) Attempt(a auth.Attempt, wait bool) error {
+	p := r.Policy()
+	if p == nil {
+		return nil
+	}
+	e := Entry{Kind: Login, Action: a.Protocol, Outcome: OK, User: a.User, Client: a.Addr, Detail: string(a.Method)}
+	emergency := a.Method == auth.ByEmergency // always recorded, never rejected
+	switch {
+	case a.Ended:
+		e.Action, e.Outcome, e.Detail = "session ended", Refused, a.Err.Error()
+		r.Add(e)
+		return nil
+	case a.Err != nil:
+		e.Detail = strings.TrimPrefix(e.Detail+": "+a.Err.Error(), ": ")
+		r.recordRejection(e, wait)
+		return nil
+	case !emergency && !p.Records(Login, a.User):
+		return nil
+	}
+	v := clientKeyOf(&e)
+	v.method = a.Method
+	if a.Protocol == "http" && r.logins.seenRecently(v) {
+		return nil
+	}
+	if !wait || !p.Waits(Login) {
+		r.Add(e)
+	} else if emergency {
+		_ = r.AddSync(e)
+	} else if err := r.Require(e); err != nil {
+		return err
+	}
+	if a.Protocol == "http" {
+		r.logins.remember(v)
+	}
+	return nil
+}
+
+func (d *loginTracker) seenRecently(v clientKey) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	at, ok := d.seen[v]
+	return ok && time.Since(at) < httpLoginTTL
+}
+
+func (d *loginTracker) remember(v clientKey) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.seen == nil || len(d.seen) >= maxClients {
+		d.seen = map[clientKey]time.Time{}
+	}
+	d.seen[v] = time.Now()
+}

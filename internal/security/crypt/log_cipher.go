@@ -1,0 +1,178 @@
+package crypt
+
+import (
+	"context"
+	"crypto/cipher"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+
+	"github.com/alluviumdb/alluvium/internal/security/keyring"
+	"github.com/alluviumdb/alluvium/internal/vfs"
+)
+
+// LogCipher encrypts the controllers' log with the cluster key. It never evicts data keys, because
+// a key outage is itself recorded in the log. It is safe for concurrent use. A nil LogCipher passes
+// plaintext through and rejects ciphertext.
+type LogCipher struct {
+	keys *pinnedKeys
+
+	mu      sync.Mutex // guards the fields below
+	head    header
+	aead    cipher.AEAD
+	left    int                    // messages until the next salt
+	ciphers map[string]cipher.AEAD // decryption cache, by header
+}
+
+// maxMessages is how many messages share a key: far fewer than random nonces allow.
+const maxMessages = 1 << 24
+
+// errNoKey is returned when a nil LogCipher is given ciphertext.
+var errNoKey = fmt.Errorf("%w: it is encrypted, and this process has no --cluster-key", vfs.ErrLocked)
+
+// NewLogCipher returns a LogCipher, or nil if ring is nil.
+func NewLogCipher(ctx context.Context, ring *keyring.Ring) (*LogCipher, error) {
+	if ring == nil {
+		return nil, nil
+	}
+	d, err := ring.Current(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	k := &pinnedKeys{ring: ring, current: d}
+	k.secrets.Store(string(d.Wrapped), d.Secret)
+	return &LogCipher{keys: k, ciphers: map[string]cipher.AEAD{}}, nil
+}
+
+// pinnedKeys caches data keys without eviction.
+type pinnedKeys struct {
+	ring    *keyring.Ring
+	current *keyring.DataKey
+	secrets sync.Map // by their wrapped forms
+}
+
+// Current implements keys.
+func (k *pinnedKeys) Current(context.Context, string) (*keyring.DataKey, error) {
+	return k.current, nil
+}
+
+// Open implements keys.
+func (k *pinnedKeys) Open(ctx context.Context, name string, wrapped []byte) ([]byte, error) {
+	if secret, ok := k.secrets.Load(string(wrapped)); ok {
+		return secret.([]byte), nil
+	}
+	secret, err := k.ring.Open(ctx, name, wrapped)
+	if err == nil {
+		k.secrets.Store(string(wrapped), secret)
+	}
+	return secret, err
+}
+
+// Encrypt encrypts a message. place is associated data that must also be passed to Decrypt.
+func (b *LogCipher) Encrypt(plain, place []byte) ([]byte, error) {
+	if b == nil {
+		return plain, nil
+	}
+	h, aead, err := b.next()
+	if err != nil {
+		return nil, err
+	}
+	out := slices.Grow(slices.Clip(h.raw), len(plain)+aead.Overhead())
+	return aead.Seal(out, nil, plain, place), nil
+}
+
+func (b *LogCipher) next() (_ header, _ cipher.AEAD, err error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.left == 0 {
+		if b.head, b.aead, err = begin(context.Background(), b.keys, "", message); err != nil {
+			return header{}, nil, err
+		}
+		b.left = maxMessages
+	}
+	b.left--
+	return b.head, b.aead, nil
+}
+
+// Decrypt decrypts a message. Plaintext is returned unchanged.
+func (b *LogCipher) Decrypt(msg, place []byte) ([]byte, error) {
+	switch {
+	case !Encrypted(msg):
+		return msg, nil
+	case b == nil:
+		return nil, errNoKey
+	}
+	h, err := parseHeader(msg)
+	if err != nil {
+		return nil, err
+	}
+	aead, err := b.cipherOf(h)
+	if err != nil {
+		return nil, err
+	}
+	plain, err := aead.Open(nil, nil, msg[len(h.raw):], place)
+	if err != nil {
+		return nil, corruptf("the encrypted message failed authentication")
+	}
+	return plain, nil
+}
+
+func (b *LogCipher) cipherOf(h header) (cipher.AEAD, error) {
+	if h.form != message {
+		return nil, corruptf("invalid encrypted message header")
+	}
+	b.mu.Lock()
+	aead := b.ciphers[string(h.raw)]
+	b.mu.Unlock()
+	if aead != nil {
+		return aead, nil
+	}
+	aead, err := h.open(context.Background(), b.keys)
+	if err != nil {
+		return nil, err
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.ciphers[string(h.raw)] = aead
+	return aead, nil
+}
+
+// Writer returns an encrypting writer. Closing it finishes the stream but leaves w open.
+func (b *LogCipher) Writer(w io.Writer) (io.WriteCloser, error) {
+	if b == nil {
+		return unclosed{w}, nil
+	}
+	h, aead, err := begin(context.Background(), b.keys, "", WriteOnce)
+	if err == nil {
+		_, err = w.Write(h.padded())
+	}
+	return &writer{to: w, aead: aead}, err
+}
+
+type unclosed struct{ io.Writer }
+
+// Close implements io.Closer.
+func (unclosed) Close() error { return nil }
+
+// Reader returns a decrypting reader and the plaintext size. Plaintext passes through. Closing the
+// reader closes r.
+func (b *LogCipher) Reader(r io.ReadCloser, stored int64) (io.ReadCloser, int64, error) {
+	var from keys
+	if b != nil {
+		from = b.keys
+	}
+	plain, form, err := decrypting(context.Background(), from, r, func(head []byte) (header, error) {
+		switch {
+		case !Encrypted(head):
+			return header{}, nil
+		case b == nil:
+			return header{}, errNoKey
+		}
+		return parseWriteOnce(head)
+	})
+	if err == nil && form != Clear {
+		stored, err = plainBytes(stored)
+	}
+	return readCloser{plain, r}, stored, err
+}

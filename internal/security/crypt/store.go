@@ -1,0 +1,239 @@
+package crypt
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+
+	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/security/keyring"
+	"github.com/alluviumdb/alluvium/segment"
+)
+
+// Store returns a deep store that encrypts objects with the objstore.EncryptedBy key or the cluster
+// key. Plaintext objects count as corrupt, because anyone with bucket access could forge them.
+// acceptClear allows them for migration; List then reports stored sizes.
+func Store(ring *keyring.Ring, inner objstore.Store, acceptClear bool) objstore.Store {
+	if ring == nil {
+		return inner
+	}
+	return &store{Store: inner, ring: ring, acceptClear: acceptClear, headers: map[string]object{}}
+}
+
+type store struct {
+	objstore.Store
+	ring        *keyring.Ring
+	acceptClear bool
+
+	mu      sync.Mutex
+	headers map[string]object // header cache for range reads, by key
+}
+
+// object is the metadata needed for range reads.
+type object struct {
+	header
+	size int64
+}
+
+// maxCachedHeaders bounds the header cache. Each entry takes about 600 bytes.
+const maxCachedHeaders = 1 << 16
+
+var _ objstore.Encrypter = (*store)(nil)
+
+// ClusterKey implements objstore.Encrypter.
+func (s *store) ClusterKey() string { return s.ring.ClusterKey() }
+
+// explain adds the object's URI to err and marks permanent key failures.
+func (s *store) explain(key string, err error) error {
+	var e *keyring.Error
+	switch locked := errors.As(err, &e); {
+	case locked && e.State.Locks():
+		return fmt.Errorf("%w %s: %w", objstore.ErrRefused, s.URI(key), err)
+	case locked, errors.Is(err, segment.ErrCorrupt):
+		return fmt.Errorf("%s: %w", s.URI(key), err)
+	}
+	return err
+}
+
+type putFunc func(context.Context, string, io.ReadSeeker, int64, ...objstore.PutOption) error
+
+// Put implements objstore.Store.
+func (s *store) Put(ctx context.Context, key string, r io.ReadSeeker, size int64, opts ...objstore.PutOption) error {
+	return s.put(ctx, s.Store.Put, key, r, size, opts)
+}
+
+// PutIfAbsent implements objstore.Store.
+func (s *store) PutIfAbsent(ctx context.Context, key string, r io.ReadSeeker, size int64, opts ...objstore.PutOption) error {
+	return s.put(ctx, s.Store.PutIfAbsent, key, r, size, opts)
+}
+
+func (s *store) put(ctx context.Context, put putFunc, key string, r io.ReadSeeker, size int64, opts []objstore.PutOption) error {
+	plain, err := objstore.ReaderAt(r, size)
+	if err != nil {
+		return err
+	}
+	var asked objstore.Storage
+	for _, set := range opts {
+		set(&asked)
+	}
+	h, aead, err := begin(ctx, s.ring, asked.EncryptedBy, WriteOnce)
+	if err != nil {
+		return s.explain(key, err)
+	}
+	defer s.evict(key)
+	stored := StoredBytes(size)
+	body := io.NewSectionReader(&encryptingReader{chunkCipher{aead, size}, h.padded(), plain}, 0, stored)
+	return put(ctx, key, body, stored, append(slices.Clip(opts), objstore.EncryptedBy(""))...)
+}
+
+// headerOf parses an object's header. The form is Clear for accepted plaintext.
+func (s *store) headerOf(b []byte) (header, error) {
+	if !Encrypted(b) {
+		if s.acceptClear {
+			return header{}, nil
+		}
+		return header{}, corruptf("the object is not encrypted; use --accept-clear to read objects written before encryption was enabled")
+	}
+	return parseWriteOnce(b)
+}
+
+// Get implements objstore.Store.
+func (s *store) Get(ctx context.Context, key string) (io.ReadCloser, error) {
+	body, err := s.Store.Get(ctx, key)
+	if err != nil {
+		return nil, err
+	}
+	r, _, err := decrypting(ctx, s.ring, body, s.headerOf)
+	if err != nil {
+		body.Close() // the first error is the one that matters
+		return nil, s.explain(key, err)
+	}
+	return readCloser{r, body}, nil
+}
+
+type readCloser struct {
+	io.Reader
+	io.Closer
+}
+
+// decrypting returns a plaintext reader for a WriteOnce or Clear file, and its form.
+func decrypting(ctx context.Context, from keys, r io.Reader, parse func([]byte) (header, error)) (io.Reader, Form, error) {
+	head := make([]byte, headerBytes)
+	n, err := fill(r, head)
+	if err != nil {
+		return nil, Clear, err
+	}
+	h, err := parse(head[:n])
+	if err != nil || h.form == Clear {
+		return io.MultiReader(bytes.NewReader(head[:n]), r), Clear, err
+	}
+	aead, err := h.open(ctx, from)
+	return &reader{from: r, aead: aead}, h.form, err
+}
+
+// describe fetches an object's metadata and header.
+func (s *store) describe(ctx context.Context, key string) (objstore.Info, object, error) {
+	info, err := s.Store.Head(ctx, key)
+	if err != nil {
+		return info, object{}, err
+	}
+	head := make([]byte, min(info.Bytes, headerBytes))
+	if err := s.Store.GetRange(ctx, key, 0, head); err != nil {
+		return info, object{}, err
+	}
+	h, err := s.headerOf(head)
+	if err == nil && h.form != Clear {
+		info.Bytes, err = plainBytes(info.Bytes)
+	}
+	info.EncryptedBy = h.key
+	return info, object{h, info.Bytes}, s.explain(key, err)
+}
+
+// Head implements objstore.Store. It needs no key.
+func (s *store) Head(ctx context.Context, key string) (objstore.Info, error) {
+	info, _, err := s.describe(ctx, key)
+	return info, err
+}
+
+// GetRange implements objstore.Store. The first range of an object costs two further requests.
+func (s *store) GetRange(ctx context.Context, key string, off int64, p []byte) error {
+	if len(p) == 0 {
+		return nil
+	}
+	s.mu.Lock()
+	o, known := s.headers[key]
+	s.mu.Unlock()
+	if known {
+		err := s.readRange(ctx, key, o, off, p)
+		if !errors.Is(err, segment.ErrCorrupt) && !errors.Is(err, objstore.ErrRange) && !errors.Is(err, objstore.ErrRefused) {
+			return err
+		}
+		s.evict(key) // another process may have rewritten it with a new salt or key
+	}
+	_, o, err := s.describe(ctx, key)
+	if err != nil {
+		return err
+	}
+	if o.form == Clear { // not cached, because later encryption would go undetected
+		return s.Store.GetRange(ctx, key, off, p)
+	}
+	s.remember(key, o)
+	return s.readRange(ctx, key, o, off, p)
+}
+
+func (s *store) readRange(ctx context.Context, key string, o object, off int64, p []byte) error {
+	if off < 0 || off+int64(len(p)) > o.size {
+		return fmt.Errorf("%w: %s at offset %d", objstore.ErrRange, key, off)
+	}
+	aead, err := o.open(ctx, s.ring)
+	if err != nil {
+		return s.explain(key, err)
+	}
+	buf := scratches.Get().(*scratch)
+	defer scratches.Put(buf)
+	w := chunkCipher{aead, o.size}
+	at, length := w.span(off, int64(len(p)))
+	stored := buf.buffer(length)
+	if err := s.Store.GetRange(ctx, key, at, stored); err != nil {
+		return err
+	}
+	return s.explain(key, w.decrypt(p, off, stored, buf))
+}
+
+func (s *store) remember(key string, o object) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for other := range s.headers {
+		if len(s.headers) < maxCachedHeaders {
+			break
+		}
+		delete(s.headers, other)
+	}
+	s.headers[key] = o
+}
+
+func (s *store) evict(key string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.headers, key)
+}
+
+// Delete implements objstore.Store.
+func (s *store) Delete(ctx context.Context, key string) error {
+	s.evict(key)
+	return s.Store.Delete(ctx, key)
+}
+
+// List implements objstore.Store.
+func (s *store) List(ctx context.Context, prefix string, f func(objstore.Info) error) error {
+	return s.Store.List(ctx, prefix, func(i objstore.Info) error {
+		if size, err := plainBytes(i.Bytes); err == nil && !s.acceptClear {
+			i.Bytes = size
+		}
+		return f(i)
+	})
+}

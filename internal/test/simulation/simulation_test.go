@@ -1,0 +1,206 @@
+package simulation
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"io"
+	"log/slog"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"runtime/pprof"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/test/workload"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+)
+
+var (
+	duration    = flag.Duration("sim-time", 0, "start new random seeds for this long; 0 runs one fixed seed")
+	firstSeed   = flag.Uint64("sim-seed", 0, "run this seed, or with -sim-time start at this seed")
+	rounds      = flag.Int("sim-rounds", 4, "rounds of overlapping faults for each seed")
+	hedging     = flag.Bool("sim-hedging", true, "let brokers hedge slow requests, which can hide a replica that hangs")
+	faultFilter = flag.String("sim-faults", "", "inject only the faults whose \"victim: name\" matches this regular expression")
+)
+
+// recoveryPointObjective is how old an acknowledged SQL write must be for a restore to have it.
+const recoveryPointObjective = 10 * time.Second
+
+// Environment variables that TestSimulation passes to the process of a seed.
+const (
+	seedEnv = "ALLUVIUM_SIMULATION_SEED"
+	logEnv  = "ALLUVIUM_SIMULATION_LOG"
+)
+
+// TestSimulation runs each seed in a process of its own. That way a panic or a hang in a node is
+// also reported with its seed and fault history, and no process-wide state crosses synctest bubbles.
+func TestSimulation(t *testing.T) {
+	if value := os.Getenv(seedEnv); value != "" {
+		seed, err := strconv.ParseUint(value, 10, 64)
+		must(t, err)
+		logFile, err := os.Create(os.Getenv(logEnv))
+		must(t, err)
+		t.Cleanup(func() { logFile.Close() })
+		tick := startWatchdog(logFile)
+		testutil.VirtualTime(t, func(t *testing.T) {
+			go tick(t.Context())
+			simulate(t, seed, slog.New(slog.NewTextHandler(logFile, nil)))
+		})
+		return
+	}
+	testutil.Slow(t)
+	first, workers := max(*firstSeed, 1), 1
+	if *duration > 0 {
+		workers = runtime.GOMAXPROCS(0)
+		if *firstSeed == 0 {
+			first = 1 + rand.Uint64N(1e9)
+		}
+	}
+	var started, failed atomic.Uint64
+	var wg sync.WaitGroup
+	deadline := time.Now().Add(*duration)
+	for range workers {
+		wg.Go(func() {
+			for more := true; more; more = time.Now().Before(deadline) {
+				if err := runSeed(t, first+started.Add(1)-1); err != nil {
+					failed.Add(1)
+					t.Error(err)
+				}
+			}
+		})
+	}
+	wg.Wait()
+	t.Logf("simulated %d seeds (%d to %d), of which %d failed", started.Load(), first, first+started.Load()-1, failed.Load())
+}
+
+// runSeed runs one seed in a child process. It keeps the log of the nodes if the seed fails.
+func runSeed(t *testing.T, seed uint64) error {
+	scratch, err := os.MkdirTemp(scratchRoot(), "alluvium-simulation-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(scratch)
+	logPath := filepath.Join(os.TempDir(), fmt.Sprintf("%s-seed-%d.log", filepath.Base(scratch), seed))
+	args := []string{fmt.Sprint("-sim-rounds=", *rounds), fmt.Sprint("-sim-hedging=", *hedging), "-sim-faults=" + *faultFilter}
+	cmd := exec.CommandContext(t.Context(), os.Args[0],
+		slices.Concat(args, []string{"-test.run=^TestSimulation$", "-test.v"})...)
+	// Virtual time leaves little to run in parallel, so seeds use one core each.
+	cmd.Env = append(os.Environ(), fmt.Sprint(seedEnv, "=", seed), logEnv+"="+logPath, "TMPDIR="+scratch, "GOMAXPROCS=1", "GOGC=200")
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("seed %d failed (%w):\n%s\nThe log of the nodes is in %s. To repeat the seed, pass -sim-seed=%d %q", seed, err, out, logPath, seed, args)
+	}
+	t.Logf("seed %d: %s, in %v of CPU time", seed, summaryPattern.Find(out), cmd.ProcessState.UserTime().Round(time.Second))
+	return os.Remove(logPath)
+}
+
+var summaryPattern = regexp.MustCompile(`simulated .*`)
+
+// scratchRoot prefers a file system in memory, on which the syncs of the Raft logs cost no time.
+// Containers often limit it to 64 MiB, which the Raft logs would fill.
+func scratchRoot() string {
+	if used, total := resource.DiskBytes("/dev/shm"); total-used >= 1<<30 {
+		return "/dev/shm"
+	}
+	return os.TempDir()
+}
+
+// stallTimeout is how much real time one virtual second may take.
+const stallTimeout = 2 * time.Minute
+
+// startWatchdog ends the process and writes all stacks to log if the virtual clock stands still. It
+// must be called outside the synctest bubble, and tick must run inside.
+func startWatchdog(log io.Writer) (tick func(context.Context)) {
+	var advanced atomic.Bool
+	go func() {
+		for range time.Tick(stallTimeout) {
+			if !advanced.Swap(false) {
+				fmt.Println("the virtual clock stands still; the log of the nodes ends with all stacks")
+				if err := pprof.Lookup("goroutine").WriteTo(log, 2); err != nil {
+					fmt.Println(err)
+				}
+				os.Exit(1)
+			}
+		}
+	}()
+	return func(ctx context.Context) {
+		for ; ctx.Err() == nil; time.Sleep(time.Second) {
+			advanced.Store(true)
+		}
+	}
+}
+
+func simulate(t *testing.T, seed uint64, log *slog.Logger) {
+	ctx, began := t.Context(), time.Now()
+	// record writes the history to the output at once, so that it survives a panic, and to the log.
+	record := func(format string, args ...any) {
+		line := fmt.Sprintf(format, args...)
+		fmt.Println(time.Now().Format("15:04:05.000"), line)
+		log.Info("SIMULATION: " + line)
+	}
+
+	c := startCluster(t, seed, log)
+	runner, err := workload.New(ctx, c, workload.Config{
+		Seed: seed, Brokers: len(c.role("broker")), Interval: 1500 * time.Millisecond,
+		SegmentRows: 50 + c.rng.IntN(300), MaxFaultDuration: time.Minute, Logf: record,
+		Errorf: func(format string, args ...any) {
+			record("VIOLATION: "+format, args...)
+			t.Fail()
+		},
+	})
+	must(t, err)
+	defer runner.Stop()
+
+	runner.Start(ctx)
+	schedule := workload.NewSchedule(selectFaults(t, c.faults(ctx)), seed)
+	for range *rounds {
+		must(t, runner.RunRound(ctx, schedule))
+	}
+	runner.Stop()
+	must(t, runner.Verify(ctx))
+
+	loseAndRestore(ctx, c, runner, record)
+	record("simulated %v with %s", time.Since(began).Round(time.Second), runner.Summary())
+}
+
+// loseAndRestore destroys all machines under load and restores the cluster from the deep store.
+func loseAndRestore(ctx context.Context, c *cluster, runner *workload.Runner, record func(string, ...any)) {
+	runner.Start(ctx)
+	// The streams may have been trimmed. Wait until the segments with those records are sealed.
+	time.Sleep(30*time.Second + time.Duration(c.rng.Int64N(int64(5*time.Second))))
+	record("lose every machine, and restore")
+	lostAt := time.Now()
+	runner.ExpectOutage()
+	c.killAll()
+	runner.Stop()
+	must(c.t, c.restore(ctx))
+	must(c.t, runner.VerifyRestoredStreams(ctx))
+	must(c.t, runner.VerifyRestoredTables(ctx, lostAt.Add(-recoveryPointObjective)))
+}
+
+func selectFaults(t *testing.T, faults []workload.Fault) []workload.Fault {
+	pattern, err := regexp.Compile(*faultFilter)
+	must(t, err)
+	faults = slices.DeleteFunc(faults, func(f workload.Fault) bool { return !pattern.MatchString(f.Victims[0] + ": " + f.Name) })
+	if len(faults) == 0 {
+		t.Fatalf("no fault matches %q", *faultFilter)
+	}
+	return faults
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}

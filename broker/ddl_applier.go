@@ -26,7 +26,7 @@ import (
 // commit. Without it, a statement would wait for a lost quorum until statement_timeout.
 const controllerTimeout = 30 * time.Second
 
-// callController makes a statement's call to the controllers.
+// callController calls the controllers on behalf of a statement, for at most controllerTimeout.
 func callController[Req, Res any](ctx context.Context, call func(context.Context, Req) (Res, error), req Req) (Res, error) {
 	ctx, cancel := context.WithTimeout(ctx, controllerTimeout)
 	defer cancel()

@@ -149,7 +149,7 @@ func addEntry(r *rowset, l *audit.Line, text []byte) {
 		unlessZero(l.Commit), optional(l.AnswerHash), optional(l.Code), optional(l.Detail), unlessZero(float64(l.Micros)/1000), max(l.Count, 1), l.Hash, text)
 }
 
-// unlessZero is NULL for 0.
+// unlessZero maps 0 to NULL.
 func unlessZero[T int32 | uint64 | float64](x T) any {
 	if x == 0 {
 		return nil

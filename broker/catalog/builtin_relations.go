@@ -12,7 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// relationList has a line per relation of pg_catalog and information_schema of
+// relationList has one line per relation of pg_catalog and information_schema of
 // PostgreSQL 15: schema, name, OID (0: none of its own), kind (r or v)
 // and its columns as name:type.
 //
@@ -67,7 +67,7 @@ func (d *relDef) only(need []int) *relDef {
 	return &part
 }
 
-// relDefs reads the definitions, once.
+// relDefs parses the definitions of the built-in relations on first use.
 var relDefs = sync.OnceValue(func() []*relDef {
 	var out []*relDef
 	next := uint32(firstVirtualOID)
@@ -132,7 +132,7 @@ var schemas = []namespace{
 	{name: "system", oid: oidSystem}, {name: "pg_toast", oid: oidPgToast},
 }
 
-// tempSpace is the schema of temporary tables, which each session has for itself.
+// tempSpace is the per-session schema of temporary tables.
 const tempSpace = "pg_temp"
 
 func schemaOID(name string) (uint32, bool) {

@@ -15,7 +15,7 @@ func extensionRows(_ *Catalog, _ *snapshot, d *relDef) *column.Batch {
 	return r.done(map[string]any{"extowner": oidOwner, "extrelocatable": false, "extversion": "1.0"})
 }
 
-// extensionParts adds the rows of pg_depend that say what belongs to the extension.
+// extensionParts adds the pg_depend rows of the extension's members.
 func (s *snapshot) extensionParts(r *rowset) {
 	r.add(oidPgNamespace, oidSystem, oidPgExtension, oidExtension, 0, "e")
 	for _, d := range s.defs {

@@ -122,14 +122,14 @@ var defsByName = sync.OnceValue(func() map[string][]*relDef {
 	return m
 })
 
-// findRows is plan.Virtual's Find.
+// findRows implements plan.Virtual.Find.
 func (c *Catalog) findRows(d *relDef) func(*fn.Context, []int, int, *column.Vector) (*column.Batch, error) {
 	return func(ctx *fn.Context, need []int, col int, keys *column.Vector) (*column.Batch, error) {
 		return c.withRelationSizes(ctx, d, c.withVisibleRoles(ctx, d, c.find(d, col, keys)), need), nil
 	}
 }
 
-// keysOf is plan.Virtual's Keys: the names by which tables are found.
+// keysOf implements plan.Virtual.Keys for the name columns that support lookups.
 func (c *Catalog) keysOf(d *relDef) func(int) *column.Vector {
 	return func(col int) *column.Vector {
 		if t := d.cols[col].Type; d.keyed(col) && t.Kind() == schema.KindBytes {

@@ -309,7 +309,7 @@ func (c *Catalog) DatabaseBytes() int64 {
 	return n
 }
 
-// rawName cuts _REALTIME or _OFFLINE off.
+// rawName strips the _REALTIME or _OFFLINE suffix.
 func rawName(name string) string {
 	return strings.TrimSuffix(strings.TrimSuffix(name, "_REALTIME"), "_OFFLINE")
 }

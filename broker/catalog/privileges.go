@@ -11,7 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
-// The relations of the catalogs that show roles, privileges and policies.
+// This file builds the catalog relations that show roles, privileges and policies.
 
 func rolesRows(c *Catalog, _ *fn.Context, d *relDef) (*column.Batch, error) {
 	r := newRowset(d, "rolname", "rolsuper", "rolcreaterole", "rolcreatedb", "oid", "rolcanlogin", "rolinherit", "rolbypassrls", "rolvaliduntil", "rolconnlimit")

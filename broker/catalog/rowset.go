@@ -15,7 +15,7 @@ type rowset struct {
 	vary  []*column.Vector // nil for a skipped column
 }
 
-// newRowset begins the rows of a relation whose named columns vary.
+// newRowset returns an empty rowset in which the named columns get a value per row.
 func newRowset(def *relDef, names ...string) *rowset {
 	r := &rowset{def: def}
 	r.batch.Cols = make([]*column.Vector, len(def.cols))

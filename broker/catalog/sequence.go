@@ -113,7 +113,7 @@ func (c *Catalog) SequenceOf(table, column uint32) uint32 {
 
 var sequenceColumns = []plan.OutCol{{Name: "last_value", Type: schema.Int64}, {Name: "log_cnt", Type: schema.Int64}, {Name: "is_called", Type: schema.Bool}}
 
-// sequenceRelation is what SELECT … FROM sequence reads.
+// sequenceRelation returns the virtual relation that SELECT … FROM sequence reads.
 func sequenceRelation(e *entry) *plan.Relation {
 	v := &plan.Virtual{Schema: e.namespace, Name: e.name, OID: e.oid, Cols: sequenceColumns}
 	v.Scan = func(ctx *fn.Context, _ []int) (*column.Batch, error) {

@@ -59,9 +59,9 @@ type snapshot struct {
 	entries []*entry // sorted by name
 	exact   map[string]*entry
 	folded  map[string][]*entry   // by lower-case name
-	byOID   map[uint32]*entry     // by the ids of the table, its primary key and that key's index
+	byOID   map[uint32]*entry     // by the OIDs of the table, its primary key and that key's index
 	byHalf  map[uint32]*entry     // hybrid tables by OFFLINE and REALTIME table ID
-	indexed map[uint32]*entry     // by the ids of other indexes
+	indexed map[uint32]*entry     // by the OIDs of other indexes
 	refers  map[string][]Referrer // foreign keys by referenced table
 
 	namespaces []namespace

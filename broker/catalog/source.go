@@ -42,7 +42,7 @@ type Source interface {
 	Observe(ctx context.Context) Observation
 	// QueryStats lists this broker's statistics per statement fingerprint.
 	QueryStats() []QueryStat
-	// Routes lists the servers as this broker has seen them.
+	// Routes lists the health and latency of each server, as observed by this broker.
 	Routes() []Route
 	// Jobs lists the cluster's long-running work, the newest first.
 	Jobs() []Job
@@ -248,7 +248,7 @@ type Session struct {
 	Client string
 	// State is active, idle or one of the kinds of idle in transaction.
 	State string
-	// Text is the statement that runs, or the latest one; "" before the first.
+	// Text is the running or most recent statement, or "" if there has been none.
 	Text                     string
 	Opened, Started, Changed time.Time
 }

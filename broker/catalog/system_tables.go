@@ -48,7 +48,7 @@ func quotaOf[N int64 | float64](n N) any {
 	return n
 }
 
-// retentionOf is NULL for tables that keep everything.
+// retentionOf maps 0 (unlimited retention) to NULL.
 func retentionOf(d time.Duration) any {
 	if d == 0 {
 		return nil
@@ -103,7 +103,7 @@ func systemInstances(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, err
 	return r.done(nil), nil
 }
 
-// unknown is NULL for a count that is not known.
+// unknown maps a negative count, which means unknown, to NULL.
 func unknown(n int64) any {
 	if n < 0 {
 		return nil

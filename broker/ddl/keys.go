@@ -43,7 +43,7 @@ func (t *Table) keyFields(names []*pg.Node, f *schema.Field, what string, loc in
 	return out, nil
 }
 
-// primaryKey reads a PRIMARY KEY, which the brokers enforce.
+// primaryKey applies a PRIMARY KEY constraint.
 func (t *Table) primaryKey(c *pg.Constraint, f *schema.Field) error {
 	loc := int(c.Location)
 	if len(t.Schema.PrimaryKey) > 0 {
@@ -71,7 +71,7 @@ func (t *Table) requireNotNull(f *schema.Field) {
 		"column %q of relation %q contains null values", f.Name, t.Schema.Name)})
 }
 
-// unique reads a UNIQUE constraint.
+// unique applies a UNIQUE constraint.
 func (t *Table) unique(c *pg.Constraint, f *schema.Field) error {
 	loc := int(c.Location)
 	switch {
@@ -199,7 +199,7 @@ type Reference struct {
 
 var referentialActions = map[string]string{"": "", "a": "", "r": "", "c": "cascade", "n": "set null", "d": "set default"}
 
-// foreign reads a FOREIGN KEY or REFERENCES.
+// foreign applies a FOREIGN KEY or REFERENCES constraint.
 func (t *Table) foreign(c *pg.Constraint, f *schema.Field) error {
 	loc := int(c.Location)
 	switch {

@@ -25,7 +25,7 @@ func (t *Table) AddRollup(c *schema.StarTreeConfig) error {
 	return nil
 }
 
-// DropRollup is the opposite of AddRollup.
+// DropRollup removes a star-tree that AddRollup added.
 func (t *Table) DropRollup(c *schema.StarTreeConfig) error {
 	doc, err := treeDocument(c)
 	if err != nil {

@@ -19,7 +19,7 @@ type optionError struct{ text string }
 
 func (e *optionError) Error() string { return e.text }
 
-// optionSettings maps Pinot's query options, in lower case, to settings here.
+// optionSettings maps Pinot's query options, in lower case, to session settings.
 var optionSettings = map[string]string{
 	"timeoutms":              "statement_timeout",
 	"skipunavailableservers": "allow_partial",

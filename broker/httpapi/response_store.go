@@ -44,7 +44,7 @@ type storedResponse struct {
 	user  string
 	timer *time.Timer // expires the result
 
-	mu     sync.Mutex // guards the fields below; never acquired before responseStore.mu
+	mu     sync.Mutex // serializes page reads with drop; never acquired before responseStore.mu
 	result *cursor.StoredResult
 	resp   response // without rows
 }

@@ -37,7 +37,7 @@ type rowFormat struct {
 	hideSQL bool
 }
 
-// quotes returns what errors may quote of a statement.
+// quotes returns the SQL text that errors may quote, which is "" if hideSQL is set.
 func (f *rowFormat) quotes(sql string) string {
 	if f.hideSQL {
 		return ""
@@ -122,7 +122,7 @@ func (f *rowFormat) writer(w io.Writer, ctx *fn.Context, cols []plan.OutCol) (ro
 	return columnarWriter{columnar.NewArrow(w, named)}, nil
 }
 
-// groupRows is the number of rows of a row group of Parquet.
+// groupRows is the number of rows per Parquet row group.
 const groupRows = 1 << 17
 
 // columnarWriter is an Arrow stream or a Parquet file.

@@ -58,7 +58,7 @@ func newRowFile(l *layout) (*rowFile, error) {
 	return f, nil
 }
 
-// node returns a column of a Parquet file.
+// node returns the column's Parquet schema node.
 func (c *field) node(f typeMapping) (pq.Node, error) {
 	optional := parquet.Repetitions.Optional
 	if c.Type.Element == 0 {

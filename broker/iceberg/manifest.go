@@ -35,7 +35,7 @@ type manifest struct {
 	removedRows          int64
 }
 
-// listSchema is the schema of lists of manifests.
+// listSchema is the Avro schema of manifest lists.
 var listSchema = compact(`{"type":"record","name":"manifest_file","fields":[
 	{"name":"manifest_path","type":"string","field-id":500},
 	{"name":"manifest_length","type":"long","field-id":501},

@@ -50,7 +50,7 @@ func openTempStore(t *testing.T) objstore.Store {
 	return store
 }
 
-// commit makes a snapshot of rows, as a statement does.
+// commit writes rows as one snapshot, as an export statement does.
 func commit(store objstore.Store, s *Shape, x *Snapshot, rows []row) error {
 	ctx := context.Background()
 	t, err := Open(ctx, store, "lake/t/")

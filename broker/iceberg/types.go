@@ -177,7 +177,7 @@ func (f typeMapping) decimalBound(b []byte) []byte {
 	return b
 }
 
-// bytesOf writes a coefficient in n bytes.
+// bytesOf encodes a decimal coefficient as n bytes of big-endian two's complement.
 func bytesOf(c column.Int128, n int) parquet.FixedLenByteArray {
 	var b [16]byte
 	binary.BigEndian.PutUint64(b[:8], uint64(c.Hi))

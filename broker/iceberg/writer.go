@@ -45,7 +45,7 @@ type part struct {
 	held   int64 // contribution to Writer.size
 }
 
-// Writer begins a snapshot with rows of a shape.
+// Writer returns a writer for snapshot x, whose rows have shape s.
 func (t *Table) Writer(ctx context.Context, s *Shape, x *Snapshot) (*Writer, error) {
 	m := t.meta.clone()
 	l, err := m.applyShape(s)

@@ -257,8 +257,8 @@ func (h *Holder) held() []*pb.Lock {
 	return list
 }
 
-// publish has the controllers release everything that the session no longer holds or waits for.
-// If no controller responds, that happens in the background. The caller holds mu.
+// publish sends the session's current locks to the controllers, which release all others and
+// withdraw any pending request. A failed release is retried in the background. The caller holds mu.
 func (h *Holder) publish() {
 	if h.lease == nil {
 		return

@@ -105,7 +105,7 @@ func KindOf(table uint32, rows int64, aggregate bool) Kind {
 // maxKinds bounds memory. When it is reached, all histories are discarded.
 const maxKinds = 20_000
 
-// kinds keeps the history of each kind.
+// kinds holds a latency history per Kind.
 type kinds struct {
 	mu sync.RWMutex
 	m  map[Kind]*history

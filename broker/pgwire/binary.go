@@ -234,8 +234,8 @@ func binarySize(t schema.Type) int {
 	return 0
 }
 
-// elementType is the type of the elements that a client sent for a parameter of
-// type t; it may differ from t's, as drivers take the narrowest that fits.
+// elementType returns the element type that a client sent for an array parameter of type t. It may
+// differ from t's element type, because drivers choose the narrowest type that fits.
 func elementType(oid uint32, t schema.Type) (schema.Type, error) {
 	elem, ok := schema.TypeByOID(oid)
 	if !ok {

@@ -107,7 +107,7 @@ func (p Peers) forward(ctx context.Context, addr string, r session.CancelRequest
 	return answer[1:], answer[0] == 1
 }
 
-// agreesToTLS sends an SSLRequest.
+// agreesToTLS sends an SSLRequest and reports whether the peer accepted it.
 func agreesToTLS(nc net.Conn) bool {
 	if _, err := nc.Write(binary.BigEndian.AppendUint32([]byte{0, 0, 0, 8}, codeSSL)); err != nil {
 		return false

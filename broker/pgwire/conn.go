@@ -202,7 +202,7 @@ func (c *conn) fatal(err error) {
 	c.out.flush()
 }
 
-// open does everything up to the first ReadyForQuery.
+// open runs startup and authentication, up to the first ReadyForQuery.
 func (c *conn) open() error {
 	c.raw.SetDeadline(time.Now().Add(auth.PreAuthTimeout))
 	if c.stopping() { // SetDeadline may have overwritten the deadline of drain or hangUp

@@ -81,7 +81,7 @@ func (e *copyEncoder) begin() {
 
 func (e *copyEncoder) end() { putLen(e.buf, e.start+1, len(e.buf)-e.start-1) }
 
-// rows queues rows; it fails when the client is gone.
+// rows queues a batch as CopyData messages. It fails if the client has disconnected.
 func (e *copyEncoder) rows(b *column.Batch) error {
 	for i := range b.N {
 		switch {

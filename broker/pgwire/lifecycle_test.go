@@ -25,7 +25,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// selfSigned makes a certificate for this host.
+// selfSigned creates a self-signed certificate for this host.
 func selfSigned(t testing.TB) *tls.Config {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)

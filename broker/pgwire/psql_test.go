@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-// psql makes a command that runs psql against addr.
+// psql returns a command that runs psql against addr.
 func psql(t *testing.T, addr string, args ...string) *exec.Cmd {
 	t.Helper()
 	host, port, err := net.SplitHostPort(addr)

@@ -210,7 +210,7 @@ var rowBuffers = sync.Pool{New: func() any {
 	return &b
 }}
 
-// rows queues rows; it fails when the client is gone.
+// rows queues rows [from, to) as DataRow messages. It fails if the client has disconnected.
 func (e *encoder) rows(b *column.Batch, from, to int) error {
 	room := rowBuffers.Get().(*[]byte)
 	buf := (*room)[:0]

@@ -11,14 +11,14 @@ import (
 // errMessageTooLarge is returned when a client announces a body above the limit.
 var errMessageTooLarge = errors.New("message too large")
 
-// boundedReader is the ChunkReader behind pgproto3: it bounds the size of
-// every body before memory is taken for it, since pgproto3 itself does not.
-// The limit is small until the client has authenticated.
+// boundedReader implements pgproto3.ChunkReader. It checks the size of each message body before
+// allocating memory, which pgproto3 does not do. The limit is small until the client has
+// authenticated.
 type boundedReader struct {
 	r     *bufio.Reader
 	limit int
-	// body is reused for bodies up to maxReuse; pgproto3 promises messages
-	// only until the next Receive, and the session copies what it keeps.
+	// body is reused for bodies up to maxReuse. Messages are valid only until the next Receive, so
+	// callers copy any data that they retain.
 	body []byte
 }
 
@@ -33,8 +33,8 @@ func newBoundedReader(r io.Reader) *boundedReader {
 	return &boundedReader{r: bufio.NewReaderSize(r, 8<<10), limit: unauthenticatedLimit}
 }
 
-// Next returns the next n bytes, valid until the next call but one: pgproto3
-// asks for the header and then for the body.
+// Next returns the next n bytes, which are valid until the next call. pgproto3 calls it once for a
+// message's header and once for its body.
 func (b *boundedReader) Next(n int) ([]byte, error) {
 	if n < 0 || n > b.limit {
 		return nil, fmt.Errorf("%w: %d bytes, the limit is %d", errMessageTooLarge, n, b.limit)

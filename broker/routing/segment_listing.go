@@ -144,7 +144,7 @@ func (x *listing) matches(leaf *plan.Leaf, f func(i int)) (pruned int, rows int6
 // maxCachedStats is the size at which the cache is cleared.
 const maxCachedStats = 1_000_000
 
-// statsCache keeps decoded statistics by segment name and checksum.
+// statsCache caches decoded statistics by segment name and checksum.
 type statsCache struct {
 	mu sync.RWMutex
 	m  map[statsKey]knownStats

@@ -108,7 +108,7 @@ func (x *listing) column(id uint32) plan.ColumnStatistics {
 	return out
 }
 
-// widen adds the bounds of a segment.
+// widen extends the range in out to include a segment's minimum and maximum.
 func widen(out *plan.ColumnStatistics, c *segment.ColumnStats) {
 	switch {
 	case !c.HasRange:

@@ -101,7 +101,7 @@ func (d *Dialer) Close() error {
 	return errors.Join(errs...)
 }
 
-// remote is a server behind gRPC.
+// remote implements Server over gRPC.
 type remote struct {
 	c    pb.ServerClient
 	inst *pb.Instance

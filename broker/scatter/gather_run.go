@@ -229,7 +229,7 @@ func (x *gatherRun) fragment(s *stage) *plan.Fragment {
 	return f
 }
 
-// send says how rows are sent to a port of the stage.
+// send returns the instructions for sending rows to the stage's port for by.
 func (s *stage) send(by *plan.Redistribute) *plan.Send {
 	return &plan.Send{Port: by.Port, Keys: by.Keys, To: s.at, Split: s.split}
 }

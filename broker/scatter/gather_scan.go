@@ -143,7 +143,7 @@ func (t *target) expect(senders int) {
 	}
 }
 
-// send says where rows go.
+// send returns the instructions for sending rows to the target.
 func (t *target) send() *plan.Send {
 	switch {
 	case t == nil:

@@ -374,7 +374,7 @@ func (l *leafRun) recordReply(a *reply) {
 	l.tally.stats.Merge(&a.stats)
 }
 
-// gaveUp counts servers whose part is missing.
+// gaveUp records servers whose part is missing from a partial result.
 func (l *leafRun) gaveUp(instances []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

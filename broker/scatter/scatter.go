@@ -137,7 +137,7 @@ func (s *Scatter) ping(ctx context.Context, instance string) error {
 	return peers.ErrNoPing
 }
 
-// NewRunner begins a query.
+// NewRunner returns the leaf runner for one query.
 func (s *Scatter) NewRunner(o leaf.Options) leaf.Runner {
 	r := &runner{s: s, opt: o, reading: o.Reading}
 	r.charged = r.chargedBuf[:0]
@@ -361,7 +361,7 @@ func (r *runner) count(of, leaf *plan.Leaf, t *tally) {
 	r.lines[of.Planned()] = append(r.lines[of.Planned()], t.lines...)
 }
 
-// merge adds the names that a list lacks.
+// merge appends the names that are not yet in list.
 func merge(list, names []string) []string {
 	for _, n := range names {
 		if !slices.Contains(list, n) {

@@ -132,7 +132,7 @@ func newRig(t *testing.T, names ...string) *rig {
 	return g
 }
 
-// place says where a segment is; no replicas mean that it is deleted.
+// place sets a segment's replicas, or deletes the segment if there are none.
 func (g *rig) place(name string, replicas ...string) {
 	g.send(name, replicas...)
 	synctest.Wait()

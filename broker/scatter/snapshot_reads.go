@@ -154,7 +154,7 @@ func (r *runner) positions(ctx *fn.Context, t *schema.Table) (*snapshot.Table, e
 	return run.read(t.ID, base.Index), nil
 }
 
-// reached notes how far a partition was read.
+// reached records the read position of a partition.
 func (l *leafRun) reached(partition uint32, seq uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -313,7 +313,7 @@ func (m *timeResolver) value(p plan.TimePoint, t schema.Type) (int64, error) {
 	return v.I, err
 }
 
-// tag returns the tag of a name.
+// tag looks up the tag that p names.
 func (m *timeResolver) tag(p plan.TimePoint) (*api.Tag, error) {
 	c, ok := p.Expr.(*plan.Const)
 	if !ok || c.Value.Null {

@@ -28,12 +28,12 @@ type Access struct {
 	Region string
 	// AccessKey and SecretKey replace the default chain of credentials.
 	AccessKey, SecretKey string
-	// RoleARN is a role that is assumed with those credentials, and renewed before
-	// it expires. ExternalID is what its trust policy asks for.
+	// RoleARN is an IAM role to assume with the base credentials. The session is renewed before it
+	// expires. ExternalID is the value that the role's trust policy requires.
 	RoleARN, ExternalID string
-	// SessionName is what CloudTrail shows of the role's user; "" means "alluvium".
+	// SessionName is the role session name that CloudTrail logs; "" means "alluvium".
 	SessionName string
-	// STSEndpoint replaces the address at which the role is assumed.
+	// STSEndpoint overrides the AWS STS endpoint.
 	STSEndpoint string
 }
 
@@ -76,9 +76,9 @@ func (a Access) Validate() error {
 	return nil
 }
 
-// Load returns the configuration for clients of AWS, and the HTTP client in it,
-// whose idle connections the caller closes in the end. It makes no request. The
-// region is "" if neither a nor the environment names one.
+// Load returns an SDK config and its HTTP client, without making any request. The caller must close
+// the client's idle connections when done. The region is "" if neither a nor the environment sets
+// one.
 func Load(ctx context.Context, a Access) (aws.Config, *http.Client, error) {
 	if err := a.Validate(); err != nil {
 		return aws.Config{}, nil, err
@@ -149,7 +149,7 @@ func (a Access) assume(cfg aws.Config) *aws.CredentialsCache {
 		}
 	})
 	explained := aws.CredentialsProviderFunc(func(ctx context.Context) (aws.Credentials, error) {
-		// The cache calls without the deadline of the request that waits.
+		// The credentials cache strips the caller's deadline, so set one here.
 		ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 		defer cancel()
 		c, err := role.Retrieve(ctx)

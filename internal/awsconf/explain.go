@@ -23,9 +23,9 @@ const (
 	BadIdentity             // there are no credentials, or AWS does not know them
 	Expired                 // the credentials of a role are too old
 	KeyUnusable             // the KMS key is disabled, about to be deleted, or gone
-	OtherRegion             // the resource is in another region than was asked
+	OtherRegion             // the resource is in a different region
 	Missing                 // the object, bucket, stream or queue does not exist
-	Archived                // the object's storage class cannot be read at once
+	Archived                // the object must be restored before it can be read
 	Throttled
 	ClockSkew
 )
@@ -69,7 +69,7 @@ var permissions = map[string]string{
 // Error describes a failed AWS call for an operator.
 type Error struct {
 	Kind Kind
-	// Call is like "s3:GetObject", and Resource what it was about.
+	// Call is the operation, such as "s3:GetObject", and Resource is its target.
 	Call, Resource string
 	// Code, Message and Status come from the response, and are zero without one.
 	Code, Message string

@@ -131,8 +131,8 @@ func Int128FromBig(b *big.Int) (Int128, error) {
 	return v, nil
 }
 
-// Decimal is a NUMERIC value Coef × 10^-Scale of at most 38 digits. DecimalSpecial for
-// the scale marks NaN and infinities, DecimalWide a longer number, which is a Numeric.
+// Decimal is a NUMERIC value Coef × 10^-Scale of at most 38 digits. The scale DecimalSpecial marks
+// NaN and infinities, and DecimalWide marks a longer number that is stored out of line.
 type Decimal struct {
 	Coef  Int128
 	Scale uint8
@@ -187,8 +187,8 @@ func (d Decimal) String() string {
 // ErrNumericSyntax is returned by ParseDecimal for malformed input.
 var ErrNumericSyntax = errors.New("invalid input syntax for type numeric")
 
-// ParseDecimal reads [+-]digits[.digits][e[+-]digits], NaN or [+-]Infinity. Numbers that only a
-// Numeric holds are ErrNumericOverflow.
+// ParseDecimal parses [+-]digits[.digits][e[+-]digits], NaN or [+-]Infinity. It returns
+// ErrNumericOverflow if the number does not fit a Decimal.
 func ParseDecimal(s string) (Decimal, error) {
 	digits, scale, err := splitNumber(s)
 	switch {

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// The digits that a numeric has at most before and after the point.
+// The maximum number of digits before and after the decimal point, as in PostgreSQL.
 const (
 	MaxWholeDigits  = 131072
 	MaxNumericScale = 16383
@@ -41,8 +41,7 @@ func (n Numeric) Decimal() (Decimal, bool) {
 	return Decimal{Coef: c, Scale: uint8(n.Scale)}, err == nil
 }
 
-// Checked returns n, or ErrNumericOverflow if it has more digits before the
-// point than any numeric.
+// Checked returns n, or ErrNumericOverflow if it has more than MaxWholeDigits before the point.
 func (n Numeric) Checked() (Numeric, error) {
 	const least = MaxWholeDigits * 3 // bits that surely fit
 	if n.IsSpecial() || n.Coef.BitLen() < least || n.WholeDigits() <= MaxWholeDigits {
@@ -94,7 +93,7 @@ func (n Numeric) Rescale(scale int) Numeric {
 	return Numeric{Coef: n.Scaled(scale), Scale: scale}
 }
 
-// Trimmed returns n without the zeros that end its fraction.
+// Trimmed returns n without trailing fractional zeros.
 func (n Numeric) Trimmed() Numeric {
 	if n.IsSpecial() || n.Scale == 0 {
 		return n

@@ -193,7 +193,8 @@ func (d *valueDecoder) uvarint() uint64 {
 	return v
 }
 
-// length reads a count of things that take at least one byte each.
+// length reads an element count. Each element takes at least one byte, so a count above the
+// remaining input is invalid.
 func (d *valueDecoder) length() int {
 	n := d.uvarint()
 	if n > uint64(len(d.src)-d.pos) {

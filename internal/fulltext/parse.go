@@ -47,7 +47,7 @@ func (p *parser) skipSpace() {
 	}
 }
 
-// operator takes an operator if one is next.
+// operator consumes the next token if it is one of the named operators.
 func (p *parser) operator(names ...string) bool {
 	p.skipSpace()
 	for _, n := range names {
@@ -111,7 +111,7 @@ func (q *Query) add(c *Query, occur Occur, and bool) {
 	q.Clauses = append(q.Clauses, Clause{occur, c})
 }
 
-// simplify takes a single clause out of its boolean query.
+// simplify unwraps a boolean query whose only clause is not negated.
 func (q *Query) simplify() *Query {
 	if len(q.Clauses) == 1 && q.Clauses[0].Occur != MustNot {
 		return q.Clauses[0].Query
@@ -253,8 +253,8 @@ func (p *parser) term() (*Query, error) {
 	return anyWord(words), p.suffix()
 }
 
-// wildcards makes the pattern of a lower-cased text in which * stands for any
-// text and ? for one character.
+// wildcards compiles a lower-case term in which * matches any string and ? any character. wild
+// marks the unescaped wildcards.
 func wildcards(text []rune, wild []bool) *Query {
 	var re, prefix strings.Builder
 	re.WriteString("^(?s:")

@@ -88,8 +88,8 @@ func isSingle(r rune) bool {
 	return r >= 0x2e80 && unicode.In(r, unicode.Han, unicode.Hiragana, unicode.Katakana)
 }
 
-// joins reports whether r holds the character before it and the one after it
-// together.
+// joins reports whether the punctuation r is part of a word, given its neighbors, as in don't or
+// 3.14.
 func joins(before, r rune, rest []byte) bool {
 	after, _ := utf8.DecodeRune(rest)
 	switch r {

@@ -25,7 +25,7 @@ func MakeCell(p Point, level int) uint64 {
 	return uint64(s2.CellIDFromLatLng(s2.LatLngFromDegrees(p.Y, p.X)).Parent(level))
 }
 
-// ValidCell reports whether there is such a cell.
+// ValidCell reports whether id is a valid S2 cell of the given level.
 func ValidCell(id uint64, level int) bool {
 	c := s2.CellID(id)
 	return c.IsValid() && c.Level() == level
@@ -67,8 +67,7 @@ type coverage struct {
 	sure, maybe []Span
 }
 
-// end returns the position after the cells of from..to-1 that lie in id or
-// before it.
+// end returns the first position in [from, to) after all descendants of id, or to.
 func (v *coverage) end(id s2.CellID, from, to int) int {
 	last := uint64(id.RangeMax())
 	return from + sort.Search(to-from, func(i int) bool { return v.cells.At(from+i) > last })

@@ -109,7 +109,8 @@ func containsPoints(a, b *Geometry) bool {
 	return all && inner
 }
 
-// areaContainsLines looks at the pieces into which the edges of a cut b.
+// areaContainsLines reports whether the polygons a contain the lines b. It splits b at a's edges;
+// no piece may be outside, and at least one must be inside.
 func areaContainsLines(a, b *Geometry) bool {
 	all, inner := true, false
 	eachPiece(b, a, func(mid Point, along bool) {
@@ -154,8 +155,8 @@ func sharedEdge(g *Geometry, p Point) bool {
 	return n > 1
 }
 
-// interiorPoint finds a point in a polygon: on a horizontal line between the
-// heights of its points, the middle of the widest stretch inside.
+// interiorPoint finds a point inside a polygon. It takes a horizontal scan line that avoids the
+// vertices, and returns the midpoint of its widest interior interval.
 func interiorPoint(g *Geometry) (Point, bool) {
 	var ys []float64
 	for _, r := range g.Rings {
@@ -179,7 +180,8 @@ func interiorPoint(g *Geometry) (Point, bool) {
 	return best, width > 0
 }
 
-// crossings returns where the edges of a polygon cross a height, ascending.
+// crossings returns the sorted X coordinates at which a polygon's edges cross the horizontal line
+// y.
 func crossings(g *Geometry, y float64) []float64 {
 	var xs []float64
 	g.eachSegment(func(a, b Point) {

@@ -11,7 +11,7 @@ func orient(a, b, c Point) int {
 	l := (a.X - c.X) * (b.Y - c.Y)
 	r := (a.Y - c.Y) * (b.X - c.X)
 	det := l - r
-	const bound = 3.3306690738754716e-16 // of the rounding of det, relative to |l|+|r|
+	const bound = 3.3306690738754716e-16 // rounding error of det, relative to |l|+|r|
 	if limit := bound * (math.Abs(l) + math.Abs(r)); det > limit || det < -limit {
 		return sign(det)
 	}
@@ -63,7 +63,7 @@ const (
 	Inside
 )
 
-// locateInRing counts the edges that a ray from p to the right crosses.
+// locateInRing locates p relative to a ring by ray casting (the even-odd rule).
 func locateInRing(ring []Point, p Point) Place {
 	in := false
 	for i := range len(ring) - 1 {

@@ -74,7 +74,7 @@ func (r *Region) cell(id s2.CellID) overlap {
 	return r.byDistance(near-margin, far+margin)
 }
 
-// byDistance decides by the least and greatest distance.
+// byDistance classifies a cell by its minimum and maximum distance from the center.
 func (r *Region) byDistance(near, far float64) overlap {
 	in, out := far < r.radius, near > r.radius
 	if r.beyond {
@@ -92,8 +92,8 @@ func (r *Region) byDistance(near, far float64) overlap {
 // box is a rectangle of longitudes and latitudes.
 type box struct{ lo, hi Point }
 
-// boundOf returns a box that contains a cell. One that reaches 180 degrees is
-// widened to all longitudes, because both ends of them are the same place.
+// boundOf returns a cell's bounding box. A box that touches the antimeridian is widened to all
+// longitudes.
 func boundOf(c s2.Cell) box {
 	const degrees = 180 / math.Pi
 	b := c.RectBound()

@@ -5,12 +5,12 @@ import (
 	"math"
 )
 
-// EarthRadius is the radius of the sphere that stands for the earth, in metres.
+// EarthRadius is the radius of the spherical earth model, in meters.
 const EarthRadius = 6371010.0
 
 const radians = math.Pi / 180
 
-// OnEarth reports whether a position is a longitude and a latitude.
+// OnEarth reports whether p is within the valid range of longitude and latitude.
 func OnEarth(p Point) bool { return math.Abs(p.Y) <= 90 && math.Abs(p.X) <= 180 }
 
 // errOffEarth names what is wrong with a position.

@@ -69,7 +69,7 @@ func (g *Geometry) AppendBytes(dst []byte) []byte {
 	return g.appendWKB(dst, littleEndianOrder, g.Geography)
 }
 
-// AppendWKB appends the geometry as the standard has it, without an SRID.
+// AppendWKB appends standard WKB, without an SRID.
 func (g *Geometry) AppendWKB(dst []byte, bigEndian bool) []byte {
 	if bigEndian {
 		return g.appendWKB(dst, binary.BigEndian, false)
@@ -207,7 +207,7 @@ func (r *wkbReader) head(depth int) Kind {
 	return Kind(kind)
 }
 
-// partSize is the least size of a part.
+// partSize is the minimum encoded size of a part, in bytes.
 const partSize = 9
 
 // geometry reads a geometry. A nonzero only is the required kind.

@@ -54,7 +54,7 @@ func appendNumber(dst []byte, x float64) []byte {
 	return strconv.AppendFloat(dst, x, 'f', -1, 64)
 }
 
-// ParseWKT reads well-known text, with EWKT's "SRID=4326;" in front or not.
+// ParseWKT parses well-known text with an optional EWKT prefix such as "SRID=4326;".
 func ParseWKT(text string) (*Geometry, error) {
 	p := wktParser{text: text}
 	p.srid()

@@ -21,8 +21,7 @@ const (
 	OpDelete      Op = "delete"
 )
 
-// Call describes an operation that ended. For Get that is the opening of the
-// object, not the end of its reading.
+// Call describes a completed operation. For Get, it covers opening the object but not reading it.
 type Call struct {
 	Op    Op
 	Key   string // the prefix, for List
@@ -36,7 +35,7 @@ type Call struct {
 type Hooks struct {
 	// Before can abort the operation with an error, for fault injection.
 	Before func(ctx context.Context, op Op, key string) error
-	// After sees what was done, for metrics.
+	// After receives each completed operation, for metrics.
 	After func(Call)
 }
 

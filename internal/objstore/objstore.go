@@ -59,7 +59,7 @@ type Info struct {
 // Store holds objects under relative, slash-separated keys. It is safe for concurrent use.
 // IsTransient identifies retryable errors.
 type Store interface {
-	// Put writes an object of size bytes; it is visible whole or not at all.
+	// Put atomically writes an object of size bytes.
 	Put(ctx context.Context, key string, r io.ReadSeeker, size int64, opts ...PutOption) error
 	// PutIfAbsent is Put that fails with ErrExists if the key is taken.
 	PutIfAbsent(ctx context.Context, key string, r io.ReadSeeker, size int64, opts ...PutOption) error
@@ -91,7 +91,7 @@ type Options struct {
 	Region string
 	// Access overrides the environment's credentials. Its region overrides Region.
 	Access awsconf.Access
-	// RequesterPays agrees to pay for the requests to a bucket that asks for it.
+	// RequesterPays accepts the charges of Requester Pays buckets.
 	RequesterPays bool
 	// Storage is the default for puts.
 	Storage Storage

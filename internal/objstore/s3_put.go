@@ -27,9 +27,9 @@ type partSizes struct {
 var defaultParts = partSizes{putBytes: 64 << 20, copyBytes: 5 << 30, partBytes: 16 << 20}
 
 const (
-	maxParts    = 10_000 // of S3
+	maxParts    = 10_000 // S3's limit
 	partsAtOnce = 4
-	// abortTime bounds the tidying up after an upload whose context has ended.
+	// abortTime bounds the abort of a multipart upload, which runs even after cancellation.
 	abortTime = 10 * time.Second
 )
 
@@ -103,7 +103,7 @@ func (s *s3Store) putParts(ctx context.Context, t *target, r io.ReaderAt) error 
 	})
 }
 
-// part is a stretch of an object in a multipart upload.
+// part is one part of a multipart upload.
 type part struct {
 	upload    *string
 	checksum  types.ChecksumAlgorithm
@@ -231,7 +231,7 @@ func ReaderAt(r io.ReadSeeker, size int64) (io.ReaderAt, error) {
 	return &seekingReader{r: r}, nil
 }
 
-// seekingReader reads at offsets from what can only seek.
+// seekingReader implements io.ReaderAt on top of an io.ReadSeeker.
 type seekingReader struct {
 	mu sync.Mutex
 	r  io.ReadSeeker

@@ -15,7 +15,7 @@ const (
 	SSEKMS = "aws:kms"
 )
 
-// Standard is the storage class of objects that were given none.
+// Standard is S3's default storage class.
 const Standard = "STANDARD"
 
 // classes are the storage classes with immediate access.
@@ -76,7 +76,7 @@ func Encrypted(sse, kmsKey string) PutOption {
 // EncryptedBy selects an Encrypter's key; "" means the cluster key. Other stores reject a key.
 func EncryptedBy(key string) PutOption { return func(s *Storage) { s.EncryptedBy = key } }
 
-// with returns the storage as options change it.
+// with returns s with the options applied.
 func (s Storage) with(opts []PutOption) (Storage, error) {
 	for _, set := range opts {
 		set(&s)

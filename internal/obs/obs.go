@@ -20,8 +20,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
-// Health reports the state of the components of a process: name to "ok" or what is wrong. ready
-// reports whether it may take traffic.
+// Health maps each component of a process to "ok" or a description of its problem. ready reports
+// whether the process can serve traffic.
 type Health func() (components map[string]string, ready bool)
 
 // Options configures Register.

@@ -35,7 +35,7 @@ func Recover(next http.Handler, log *slog.Logger) http.Handler {
 				panic(p)
 			}
 			text := LogPanic(log, r.Method+" "+r.URL.Path, p)
-			w.Header().Set("Connection", "close") // something may be sent already
+			w.Header().Set("Connection", "close") // the response may have started
 			writeJSON(w, http.StatusInternalServerError, map[string]any{"code": http.StatusInternalServerError, "error": text})
 		}()
 		next.ServeHTTP(w, r)

@@ -11,7 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// ErrMalformed is returned (wrapped) by Decode for bytes that Append has not written.
+// ErrMalformed is wrapped by Decode if the input is not a valid block.
 var ErrMalformed = errors.New("malformed row block")
 
 // reader decodes a block. After an error it returns zero values.

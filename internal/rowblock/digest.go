@@ -60,7 +60,7 @@ func (d *digester) flush() {
 	}
 }
 
-// column adds the first n values: the places of the NULLs among them, and then the others.
+// column hashes the first n rows: the positions of NULLs, then the non-NULL values.
 func (d *digester) column(v *column.Vector, n int) {
 	var nulls []uint32
 	if v.Nulls.Any() {

@@ -51,7 +51,7 @@ func TestDigestIgnoresEncoding(t *testing.T) {
 	}
 }
 
-// TestDigestsOfDecimals do not depend on the scale of the column.
+// TestDigestsOfDecimals checks that digests do not depend on the column's scale.
 func TestDigestsOfDecimals(t *testing.T) {
 	f := func(a, b string, same bool) {
 		t.Helper()

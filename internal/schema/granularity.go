@@ -41,8 +41,8 @@ func ParseGranularity(name string) (Granularity, bool) {
 	return Granularity(max(i, 0)), i > 0
 }
 
-// Nests reports whether truncating to g first does not change what truncating
-// to unit gives.
+// Nests reports whether every period of g is contained in one period of unit. For example, days
+// nest in months, but weeks do not.
 func (g Granularity) Nests(unit Granularity) bool {
 	return g <= unit && (g != GranularityWeek || unit == GranularityWeek)
 }

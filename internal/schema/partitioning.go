@@ -61,7 +61,7 @@ func (r *tableReader) readPartitions(o *object) {
 	o.done()
 }
 
-// partitions checks that partitioned columns have values that the functions take.
+// partitions checks that each partition function supports its column's type.
 func (v *validator) partitions(ix *IndexingConfig) {
 	const path = "tableIndexConfig.segmentPartitionConfig"
 	for name, p := range ix.Partition {

@@ -9,7 +9,8 @@ import (
 type BatchSource struct {
 	// URI is a prefix in S3 or a directory.
 	URI string
-	// Include and Exclude are globs of the paths of files; "" means all and none.
+	// Include and Exclude are globs on file paths. By default, all files are included and none
+	// excluded.
 	Include, Exclude string
 	// Format is the file format; "" infers it from file names.
 	Format string
@@ -80,7 +81,7 @@ func readBatchSource(o *object) (s BatchSource) {
 		case strings.HasPrefix(key, "input.fs.prop."):
 			o.silent(key)
 			o.warn(key, "has no effect: S3 credentials come from the controller's environment")
-		default: // where segments go and what they are called
+		default: // segment output locations and names
 			o.ignore(key)
 		}
 	}

@@ -2,8 +2,8 @@ package schema
 
 import "strings"
 
-// Encryption says how the files of a table are encrypted. The zero value leaves that to the cluster and
-// to the deep store.
+// Encryption configures the encryption of a table's files. The zero value uses the defaults of the
+// cluster and the deep store.
 type Encryption struct {
 	// SSE is "AES256" or "aws:kms", as S3 calls them.
 	SSE string `json:",omitempty"`

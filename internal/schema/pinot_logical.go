@@ -25,8 +25,8 @@ type LogicalBoundary struct {
 	} `json:"parameters"`
 }
 
-// ParsePinotLogicalTable reads the config of a logical table. The error names all that is wrong with it, and
-// warnings name the keys without effect.
+// ParsePinotLogicalTable parses a logical table config. It reports all errors together, and warns
+// about keys that have no effect.
 func ParsePinotLogicalTable(b []byte) (t *LogicalTable, warnings []string, err error) {
 	d := &document{}
 	o, err := d.parseObject(b)
@@ -67,7 +67,7 @@ func (t *LogicalTable) Of(typ TableType) []string {
 // Hybrid reports whether there are tables of both types.
 func (t *LogicalTable) Hybrid() bool { return len(t.Of(Offline)) > 0 && len(t.Of(Realtime)) > 0 }
 
-// Rename gives the physical tables the names that now returns for them.
+// Rename replaces the name of each physical table with now(name).
 func (t *LogicalTable) Rename(now func(name string) string) {
 	tables := map[string]struct{}{}
 	for name := range t.Tables {

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// PlacementConfig says which servers hold the segments of a table.
+// PlacementConfig controls the assignment of a table's segments to servers.
 type PlacementConfig struct {
 	// ConsumingTag and CompletedTag select the servers for a REALTIME table's consuming and sealed
 	// segments. "" means the tenant's tag.

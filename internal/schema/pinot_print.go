@@ -46,7 +46,7 @@ func (s *Schema) PinotJSON() ([]byte, error) {
 	return s.document(dataTypeName, s.order())
 }
 
-// order returns the names of the columns unless their order follows from their roles.
+// order returns the column names in order, or nil if the fields are already sorted by role.
 func (s *Schema) order() []string {
 	if slices.IsSortedFunc(s.Fields, func(a, b Field) int { return int(a.Role) - int(b.Role) }) {
 		return nil

@@ -132,9 +132,8 @@ func Mentioned(names []string, relation string) bool {
 // PublicSchema is the SQL schema of unqualified tables.
 const PublicSchema = "public"
 
-// SplitSchema returns the SQL schema of a raw table name, "" for public, and the name in
-// it: sales.orders is the table orders of the schema sales, as it is of the database
-// sales in Pinot.
+// SplitSchema splits a raw table name into its SQL schema ("" for public) and unqualified name. For
+// example, sales.orders is table orders in schema sales, which Pinot calls a database.
 func SplitSchema(raw string) (space, name string) {
 	space, name, ok := strings.Cut(raw, ".")
 	if !ok {

@@ -280,8 +280,8 @@ func ParseTaskSchedule(text string) (cron.Schedule, error) {
 
 var dayNumber = regexp.MustCompile(`\b\d+\b`)
 
-// fromSunday counts days of the week from 0 instead of 1. What follows a slash is a
-// step and stays.
+// fromSunday converts Quartz's day-of-week numbers, which start at 1, to cron's, which start at 0.
+// Step values after a slash are unchanged.
 func fromSunday(days string) string {
 	list := strings.Split(days, ",")
 	for i, part := range list {

@@ -55,7 +55,8 @@ func (t Type) OnlySQL() bool {
 type DataType struct {
 	Name string
 	Type Type
-	// Stored is what Pinot's clients see, Size the bytes of a value, -1 where it varies.
+	// Stored is the type name that Pinot clients see. Size is the bytes per value, or -1 for
+	// variable length.
 	Stored string
 	Size   int
 }

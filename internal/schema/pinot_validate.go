@@ -99,7 +99,7 @@ func (v *validator) records(cfg *TableConfig) {
 	}
 }
 
-// decodesType reports whether a decoder can fill a column of a type that JSON records have no form of.
+// decodesType reports whether a decoder supports t, a type for which OnlySQL is true.
 func decodesType(decoder string, t Type) bool {
 	switch decoder {
 	case "debezium":

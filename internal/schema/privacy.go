@@ -40,10 +40,10 @@ var (
 	erasedDigest = regexp.MustCompile(`^[0-9a-f]{32}$`)
 )
 
-// KeyReferenceForms says what ParseKeyReference takes.
+// KeyReferenceForms describes the syntax of ParseKeyReference, for error messages.
 const KeyReferenceForms = "${env:PRIVACY_KEY…} or ${file:/….privacy-key}"
 
-// ParseKeyReference returns the variable or the file that has a key.
+// ParseKeyReference returns the environment variable or file that a key reference names.
 func ParseKeyReference(text string) (variable, file string, ok bool) {
 	m := keyReference.FindStringSubmatch(text)
 	if m == nil {

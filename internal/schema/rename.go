@@ -27,7 +27,7 @@ const (
 
 // ExpressionRenamer returns an expression with its column references renamed. names maps old names
 // to new ones, and all of them apply at once. This package does not parse SQL, so callers supply
-// the implementation (plan.RenameColumns).
+// the implementation (storedexpr.RenameColumns).
 type ExpressionRenamer func(text string, kind ExpressionKind, names map[string]string) (string, error)
 
 // editObject applies edit to a JSON object, preserving the spelling of numbers.

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Role says what a field is for, as in Pinot's schema.
+// Role classifies a field as a dimension, metric or date-time, as in Pinot.
 type Role uint8
 
 // The roles of a field.
@@ -60,13 +60,14 @@ type Field struct {
 	Name string
 	Type Type
 	Role Role
-	// NotNull rejects rows without a value for the field (they go to the error log).
+	// NotNull forbids NULL. A record without a value is rejected, unless Table.FillsDefault
+	// applies.
 	NotNull bool
 	// Default is the value of `defaultNullValue` as text; HasDefault reports whether one was given.
 	// Table.FillsDefault says where it is stored instead of NULL.
 	Default    string
 	HasDefault bool
-	// Computed is a DEFAULT expression that is evaluated per row on SQL writes, or "".
+	// Computed is the DEFAULT or generation expression that SQL writes evaluate per row, or "".
 	Computed string `json:",omitempty"`
 	// Identity is "always" or "default" for GENERATED … AS IDENTITY, GeneratedStored for a
 	// generated column, or "".

@@ -126,7 +126,7 @@ func RedactAll(text string, secrets []string) string {
 	if len(forms) == 0 {
 		return text
 	}
-	slices.SortFunc(forms, func(a, b string) int { return len(b) - len(a) }) // longer ones may hold shorter ones
+	slices.SortFunc(forms, func(a, b string) int { return len(b) - len(a) }) // longest first, because one secret may contain another
 	re, err := regexp.Compile("(?i)" + strings.Join(forms, "|"))
 	if err != nil { // too long to look for
 		return HiddenSecret
@@ -223,8 +223,8 @@ func (e *secretEditor) array(place string, r rules) error {
 	return err
 }
 
-// replace edits the value that ends where the decoder is; before is an offset
-// between the last token and it.
+// replace edits the value that the decoder has just read. before is an offset between the previous
+// token and that value.
 func (e *secretEditor) replace(place string, before int64) error {
 	from, to := int(before), int(e.dec.InputOffset())
 	for strings.IndexByte(" \t\r\n:,", e.doc[from]) >= 0 {

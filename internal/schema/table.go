@@ -32,15 +32,15 @@ type Table struct {
 // NameWithType is Pinot's physical table name, such as "events_REALTIME".
 func (t *Table) NameWithType() string { return t.Name + "_" + string(t.Type) }
 
-// FillsDefault reports whether a record without a value for a field is stored with the
-// field's defaultNullValue: where one is declared and, as in Pinot, NULLs are not kept
-// (nullHandlingEnabled of the table, or notNull of the field where the schema says that
-// columns decide). Elsewhere the value is NULL, also in a metric that aggregates another
-// value: a record that lacks that one contributes nothing.
+// FillsDefault reports whether a record that lacks a value for f is stored with a default instead
+// of NULL. There are two cases, both as in Pinot:
 //
-// A notNull field of a schema without ColumnNulls gets a default, as in Pinot, unless it identifies
-// the row or its time, or is merged with other records. SQL sets ColumnNulls, so its NOT NULL
-// rejects the record.
+//   - The field declares a defaultNullValue and null handling is off. With Schema.ColumnNulls, the
+//     field's notNull decides that; otherwise the table's nullHandlingEnabled does. A metric that
+//     aggregates another value stays NULL, so that a record without that value contributes nothing.
+//   - The field is notNull in a schema without ColumnNulls, unless it identifies the row or its
+//     time, or is merged with other records. SQL sets ColumnNulls, so its NOT NULL rejects the
+//     record.
 func (t *Table) FillsDefault(f *Field) bool {
 	switch {
 	case f.NotNull && t.replacesNull(f):
@@ -112,7 +112,7 @@ type TableConfig struct {
 	Dimension     bool       `json:",omitempty"`
 	Quota         Quota      `json:",omitzero"`
 	Encryption    Encryption `json:",omitzero"`
-	MaxRecordSize int        // bytes of one stream record; 0 means 1 MiB × 8
+	MaxRecordSize int        // bytes per stream record; 0 means 8 MiB
 	// Hourly selects an hourly rather than daily push frequency. The last such period of a hybrid
 	// table's OFFLINE data counts as incomplete.
 	Hourly bool `json:",omitzero"`
@@ -148,8 +148,8 @@ type GapPolicy string
 
 // The gap policies.
 const (
-	GapStop   GapPolicy = "stop"   // the default: stop with a clear state
-	GapResume GapPolicy = "resume" // go on at the earliest offset, with a durable gap record
+	GapStop   GapPolicy = "stop"   // stop consuming (the default)
+	GapResume GapPolicy = "resume" // resume at the earliest offset and record the gap
 )
 
 // IndexingConfig says how columns are stored and indexed.
@@ -200,8 +200,7 @@ type StreamConfig struct {
 	FlushRows  int
 	FlushTime  time.Duration
 	FlushBytes int64
-	// RowsPerSecond bounds how fast all partitions of the topic are read
-	// together; 0 means no bound.
+	// RowsPerSecond limits the total consumption rate over all partitions; 0 means no limit.
 	RowsPerSecond float64
 	// Writable allows SQL writes to a stream-fed upsert table. Records are then committed like SQL
 	// rows, which gives both a single order.

@@ -45,7 +45,7 @@ func (t *Table) Visible() *Table {
 	return t.visible
 }
 
-// Temporal returns how the table keeps its history, nil for one that is not temporal.
+// Temporal returns the temporal config, or nil if the table is not temporal.
 func (t *Table) Temporal() *Temporal {
 	if t == nil || t.Config == nil {
 		return nil

@@ -183,7 +183,7 @@ var (
 	OID         = Type{ID: TypeOID}
 )
 
-// typeInfo holds a type's PostgreSQL and Pinot metadata. An empty Pinot name means STRING.
+// typeInfo holds a type's storage kind and its PostgreSQL and Pinot metadata.
 type typeInfo struct {
 	kind     Kind
 	oid      uint32

@@ -36,7 +36,7 @@ func (u *UpsertConfig) ComparedBy(column string) bool {
 
 // DedupConfig drops rows whose primary key was already seen.
 type DedupConfig struct {
-	// Time is the column that TTL is about, as in UpsertConfig.
+	// Time is the column against which TTL is measured, like UpsertConfig.Compare.
 	Time string  `json:",omitempty"`
 	TTL  float64 `json:",omitempty"`
 }

@@ -4,7 +4,7 @@ package simd
 
 import "simd/archsimd"
 
-// Highest returns the highest level that this build has for this processor.
+// Highest returns the highest level that both the build and the processor support.
 func Highest() Level {
 	switch {
 	case archsimd.X86.AVX512():

@@ -2,5 +2,5 @@
 
 package simd
 
-// Highest returns the highest level that this build has for this processor.
+// Highest returns Plain, because this build has no SIMD kernels.
 func Highest() Level { return Plain }

@@ -15,8 +15,8 @@ const (
 // String returns the level's name. ParseLimit accepts it, except that Plain is "off" there.
 func (l Level) String() string { return [...]string{"plain", "avx2", "avx512"}[l] }
 
-// ParseLimit returns the highest level that a setting allows: "auto" or nothing
-// for all that the processor has, "off", "avx2" or "avx512".
+// ParseLimit parses "off", "avx2" or "avx512" as the highest level to use. "auto" and "" allow
+// every level that the processor supports.
 func ParseLimit(s string) (Level, error) {
 	l := Plain
 	switch s {

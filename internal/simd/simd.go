@@ -59,8 +59,7 @@ type Choice struct {
 	Level Level
 	// Highest is the highest level that there was to choose from.
 	Highest Level
-	// Gain is how many times faster it is than the plain one, 0 when they were
-	// not timed.
+	// Gain is the speedup over the scalar version, or 0 if it was not measured.
 	Gain float64
 }
 

@@ -1,5 +1,5 @@
-// Package sqlerr is the one error type that reaches a SQL client: a SQLSTATE,
-// a message, and where it helps a position, a detail and a hint.
+// Package sqlerr defines the error type that SQL clients receive: a SQLSTATE, a message, and an
+// optional position, detail and hint.
 package sqlerr
 
 import (
@@ -97,8 +97,8 @@ const (
 	DataCorrupted = "XX001"
 )
 
-// Error is an error with a SQLSTATE. Position counts characters of the
-// statement from 1, 0 means unknown.
+// Error is an error with a SQLSTATE. Position is a 1-based byte position in the statement, or 0 if
+// unknown. The protocol layers convert it to a character position.
 type Error struct {
 	Code     string
 	Message  string

@@ -1,6 +1,6 @@
 package sqlerr
 
-// State is a SQLSTATE that clients may get: what it means and what to do.
+// State documents a SQLSTATE that clients may receive.
 type State struct {
 	Code, Name, Meaning, Advice string
 }

@@ -44,7 +44,7 @@ func TestErrorsPage(t *testing.T) {
 	}
 }
 
-// raised finds codes where errors are made: as the first argument, or as constants.
+// raised matches SQLSTATE literals in calls to New and in constant declarations.
 var raised = regexp.MustCompile(`(?:sqlerr\.New\(|^\s*\w+\s*(?::?=)\s*)"([0-9A-Z]{5})"`)
 
 // TestStatesAreListed looks for codes in the source that the list lacks.

@@ -2,7 +2,7 @@ package sqlerr
 
 import "strings"
 
-// maxEdits bounds how far a hint may be from a long name.
+// maxEdits is the maximum edit distance of a suggestion.
 const maxEdits = 4
 
 // Nearest returns the candidate closest to name, for a "did you mean" hint. At most a third of the

@@ -55,8 +55,8 @@ func CompilePattern(pattern, zone string) (*Pattern, error) {
 // maxPattern bounds the length of a pattern.
 const maxPattern = 1000
 
-// CompileFormat is CompilePattern for a pattern that is only printed: it may have
-// letters that contradict each other when they are read.
+// CompileFormat is like CompilePattern for a pattern that is used only for formatting. It allows
+// combinations of letters that would conflict when parsing.
 func CompileFormat(pattern, zone string) (*Pattern, error) {
 	if len(pattern) > maxPattern {
 		return nil, fmt.Errorf("it is longer than %d bytes", maxPattern)

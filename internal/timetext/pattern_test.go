@@ -209,7 +209,7 @@ func FuzzParseTimestamp(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		got, ok := ParseTimestamp([]byte(text), nil)
 		want, err := time.Parse(time.RFC3339Nano, text)
-		if err != nil || want.Year() < 1 || text[13] != ':' { // package time takes one digit of an hour
+		if err != nil || want.Year() < 1 || text[13] != ':' { // package time also accepts a one-digit hour
 			return
 		}
 		if _, offset := want.Zone(); offset > 18*3600 || offset < -18*3600 {

@@ -11,7 +11,7 @@ const (
 	microsPerDay    = 24 * microsPerHour
 )
 
-// civil is a point on the calendar and the clock, before a zone is applied.
+// civil is a calendar date and wall-clock time, before a time zone is applied.
 type civil struct {
 	year, month, day     int
 	hour, minute, second int

@@ -8,9 +8,8 @@ import (
 // ErrInjected is the error that an ErrorFS injects.
 var ErrInjected = errors.New("injected fault")
 
-// ErrorFS passes operations on to another file system and fails at the n-th
-// one that changes or reads something. After that it goes on failing when
-// Sticky is set, as a broken disk does; otherwise only that one fails.
+// ErrorFS wraps a file system and injects an error into operation number FailAt. If Sticky is set,
+// all later operations fail too, as on a broken disk.
 type ErrorFS struct {
 	FS
 	// FailAt is the operation, counted from 1, that fails; 0 means none.

@@ -14,7 +14,7 @@ import (
 // understands them. All methods are safe for concurrent use. A missing file
 // is reported as an error for which errors.Is(err, fs.ErrNotExist) holds.
 type FS interface {
-	// Create makes a file for reading and writing, truncating one that exists.
+	// Create creates or truncates a file and opens it for reading and writing.
 	Create(name string) (File, error)
 	// Open opens a file for reading.
 	Open(name string) (File, error)

@@ -43,7 +43,7 @@ var tableCols = map[string][]col{
 	"lt": {{"id", kInt}, {"tags", kTexts}, {"nums", kInts}, {"y", kReal}},
 }
 
-// generator makes one random statement.
+// generator generates one random statement.
 type generator struct {
 	r     *rand.Rand
 	cols  []col // in scope
@@ -62,7 +62,7 @@ func Statement(seed uint64) string {
 	return sql
 }
 
-// one is true once in n times.
+// one returns true with probability 1/n.
 func (g *generator) one(n int) bool { return g.r.IntN(n) == 0 }
 
 func (g *generator) alias(prefix string) string {

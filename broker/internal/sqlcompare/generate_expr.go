@@ -109,7 +109,7 @@ var conditions = []string{
 	"{int} = (SELECT max(z.k) FROM t3 z WHERE z.s = {text})", "{interval} > interval '1 day'", "extract(hour from {timestamp}) > 3",
 }
 
-// cond is a condition.
+// cond returns a random predicate.
 func (g *generator) cond(depth int) string {
 	if depth <= 0 {
 		if c := pickKind(g.r, g.cols, kBool); c != "" && g.one(2) {

@@ -68,7 +68,7 @@ func (g *generator) windowOrder() windowOrder {
 	return windowOrder{sql: "ORDER BY " + g.expr(k, 1) + way(), key: k}
 }
 
-// distances are offsets of RANGE for sort keys.
+// distances lists RANGE frame offsets by the kind of the sort key.
 var distances = map[kind][]string{
 	kInt: {"0", "1", "3", "20", "9223372036854775807"}, kBig: {"2", "1000"}, kNum: {"0", "0.5", "10"}, kFloat: {"0", "0.25", "7", "'infinity'"},
 	kTime: {"interval '1 day'", "'1 month'", "interval '03:00'"}, kDate: {"'2 days'", "interval '1 month'"},

@@ -55,7 +55,8 @@ func (g *grammar) swarm() {
 
 func (g *grammar) uses(f feature) bool { return g.r.Float64() < g.odds[f] }
 
-// spend is uses for a feature that makes the statement grow, while the budget lasts.
+// spend is like uses, for a feature that enlarges the statement. It returns false once the size
+// budget is exhausted.
 func (g *grammar) spend(f feature) bool {
 	if g.budget <= 0 || !g.uses(f) {
 		return false

@@ -150,7 +150,7 @@ type oracle struct {
 	errors                                        map[string]int // by message
 }
 
-// load makes a dataset current. ours has it already.
+// load switches the oracle to dataset d, which must already be loaded into ours.
 func (o *oracle) load(t *testing.T, ours engine, d *Dataset) {
 	t.Helper()
 	o.ours, o.dataset = ours, d

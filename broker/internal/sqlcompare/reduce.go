@@ -23,8 +23,7 @@ func Reduce(sql string, differs func(string) bool) string {
 	return strings.Join(words, "")
 }
 
-// splitWords cuts a statement into words, numbers, literals and signs, each with the
-// blanks after it.
+// splitWords splits a statement into tokens, each with its trailing whitespace.
 func splitWords(sql string) []string {
 	var out []string
 	isWord := func(c byte) bool {

@@ -18,7 +18,8 @@ func Unguarded(parsed *sql.Statement) *sql.Statement {
 	return parsed
 }
 
-// PermanentTableRef is TableRef for the raw name of a table that is not temporary.
+// PermanentTableRef returns a schema-qualified reference to the table with a raw name, so that a
+// temporary table cannot shadow it.
 func PermanentTableRef(raw, alias string) *pg.RangeVar {
 	space, name := schema.SplitSchema(raw)
 	return sql.Table(cmp.Or(space, schema.PublicSchema), name, alias)

@@ -21,8 +21,8 @@ type version struct {
 	rows   [][]string
 }
 
-// putVersions makes a table of segments that were written under other schemas;
-// the last one is consuming.
+// putVersions creates a table whose segments have different schema versions. The last segment is
+// consuming.
 func putVersions(t *testing.T, c *Cluster, name string, cfg schema.TableConfig, parts ...version) {
 	t.Helper()
 	c.mu.Lock()
@@ -113,7 +113,7 @@ func mixedRow(r *rand.Rand, fields []schema.Field, id, words int) []string {
 	return row
 }
 
-// mixedTable makes a random table named t.
+// mixedTable creates a random table named t.
 func mixedTable(t *testing.T, r *rand.Rand, c *Cluster) {
 	t.Helper()
 	var parts []version

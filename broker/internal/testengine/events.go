@@ -2,7 +2,7 @@ package testengine
 
 import "github.com/alluviumdb/alluvium/internal/schema"
 
-// Events are the columns of the table events, one of about every type.
+// Events returns the columns of the table events, which cover most types.
 func Events() []schema.Field {
 	types := []struct {
 		name string
@@ -21,7 +21,7 @@ func Events() []schema.Field {
 	return fields
 }
 
-// EventRows are the rows of the table events: full, awkward, and all NULL.
+// EventRows returns the rows of the table events: typical values, edge cases, and all NULLs.
 func EventRows() [][]string {
 	full := []string{"1", "2024-01-02 03:04:05.678", "shoes", "12.50", "3", "1.5", "0.25", "t", "{a,b}",
 		"fine", "2024-01-02", "2024-01-02 03:04:05+00", `{"k":1}`, `\x00ff`, "00112233-4455-6677-8899-aabbccddeeff", "{1,2}"}

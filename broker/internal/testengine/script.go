@@ -112,7 +112,7 @@ func (o *overlay) Objects() ([]*pb.SQLObject, []*plan.Virtual) {
 	return objects, o.temps
 }
 
-// tempWriter is the part of a Writer that writes to temporary tables call.
+// tempWriter implements only the txn.Writer methods that writes to temporary tables need.
 type tempWriter struct{ txn.Writer }
 
 func (tempWriter) Written(uint32) uint64 { return 0 }

@@ -16,8 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/mutable"
 )
 
-// putTable makes a generated table of several segments, the last of which is
-// consuming.
+// putTable loads a generated table into several segments, the last of which is consuming.
 func putTable(t *testing.T, c *Cluster, table data.Table, parts int) {
 	t.Helper()
 	cfg, name, typ, _, err := schema.ParsePinotTable(table.Config)

@@ -159,12 +159,10 @@ func Members(o Object) Object {
 	return out
 }
 
-// maxDigits bounds the digits that a number of a few characters, as 1e100000, may
-// grow to.
+// maxDigits bounds the expansion of a number in exponent notation, such as 1e100000.
 const maxDigits = 1000
 
-// number prints a number as numeric does; one with very many digits is kept
-// as it is.
+// number formats n like a PostgreSQL numeric. A number that would exceed maxDigits is unchanged.
 func number(n json.Number) string {
 	d, err := column.ParseNumeric(n.String())
 	if err != nil || max(d.WholeDigits(), 0)+d.Scale > max(maxDigits, len(n)) {

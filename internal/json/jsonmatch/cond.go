@@ -167,7 +167,7 @@ func (c *Cond) arrays() (keys []string, ok bool) {
 	return keys, true
 }
 
-// nested reports whether each array of a lies within each of b or the reverse.
+// nested reports whether, for every pair of arrays from a and b, one contains the other.
 func nested(a, b []string) bool {
 	for _, x := range a {
 		for _, y := range b {

@@ -5,14 +5,14 @@ import (
 	"strings"
 )
 
-// tokenKind is the kind of a word of a condition.
+// tokenKind classifies the tokens of a condition.
 type tokenKind uint8
 
 const (
 	tokenEnd    tokenKind = iota
 	tokenPath             // a quoted identifier
 	tokenWord             // a keyword, name, true or false
-	tokenText             // a text in single quotes
+	tokenText             // a string in single quotes
 	tokenNumber           // a number as it is spelled
 	tokenSign             // an operator, parenthesis or comma
 )
@@ -35,7 +35,7 @@ func (t token) String() string {
 	return fmt.Sprintf("%q", t.text)
 }
 
-// lexer cuts a condition into tokens.
+// lexer splits a condition into tokens.
 type lexer struct {
 	s   string
 	pos int

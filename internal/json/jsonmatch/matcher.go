@@ -23,7 +23,7 @@ type Matcher struct {
 
 // pathNode is a node in the trie of the condition's paths.
 type pathNode struct {
-	tests    []*Cond // that end here
+	tests    []*Cond // tests whose path ends at this node
 	members  []memberNode
 	elements []elementNode
 }
@@ -85,7 +85,7 @@ func anyForm(c *Cond, forms []uint64) bool {
 	return slices.ContainsFunc(forms, func(f uint64) bool { return c.holds(f, forms) })
 }
 
-// holds decides the condition for one of the forms.
+// holds evaluates the condition for one flattened form. NOT considers all forms.
 func (c *Cond) holds(form uint64, forms []uint64) bool {
 	switch c.Op {
 	case OpTest:
@@ -110,8 +110,8 @@ func (c *Cond) holds(form uint64, forms []uint64) bool {
 
 var nothing = []uint64{0}
 
-// forms returns the distinct sets of tests below the node that forms of the
-// value pass; at least one.
+// forms evaluates the tests below n on each flattened form of value. It returns the distinct bit
+// sets of passed tests, of which there is at least one.
 func (n *pathNode) forms(value []byte) ([]uint64, error) {
 	i := jsontext.SkipSpace(value, 0)
 	if i >= len(value) {

@@ -70,7 +70,7 @@ func (p *parser) unexpected(want string) error {
 	return fmt.Errorf("expected %s at position %d, found %v", want, p.tok.pos+1, p.tok)
 }
 
-// accept takes a keyword or sign if it is next.
+// accept consumes the next token if it is the given keyword or operator.
 func (p *parser) accept(word string) (bool, error) {
 	if !p.tok.is(word) {
 		return false, nil

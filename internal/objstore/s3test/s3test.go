@@ -66,7 +66,7 @@ func (s *Server) must(err error) {
 	}
 }
 
-// Intercept has f see all requests from now on, one at a time; nil ends that.
+// Intercept passes all later requests to f, one at a time. A nil f removes the interceptor.
 func (s *Server) Intercept(f Interceptor) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

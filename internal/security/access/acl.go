@@ -82,7 +82,8 @@ type ACL struct {
 	// RowSecurity enables row-level security. Forced applies it to the owner too.
 	RowSecurity bool `json:"rowSecurity,omitempty"`
 	Forced      bool `json:"forced,omitempty"`
-	// For is the role whose future objects the ACL is about, see Defaults.
+	// For is set for default privileges, and names the role whose new objects get them. See
+	// Defaults.
 	For string `json:"for,omitempty"`
 
 	dropped bool // the For role is being dropped

@@ -19,7 +19,7 @@ type Rights struct {
 	name   string
 	given  []string        // directly assigned roles
 	roles  []string        // direct and inherited roles, nearest first
-	has    map[string]bool // the same, and Public
+	has    map[string]bool // set of roles, plus Public
 	super  bool
 	bypass bool
 	// actions apply to the cluster; tables apply to every table.
@@ -112,7 +112,8 @@ func (m *Model) compute(of rightsKey, more []string) *Rights {
 		r.actions |= Monitor
 	}
 	if slices.Sort(referenced); !r.super {
-		// An owner and the members of its role differ in which views and functions are their own.
+		// The key includes the role's name because an owner and the members of its role own
+		// different views and functions.
 		r.key = fmt.Sprintf("%t%q", r.bypass, referenced)
 		if m.named[of.name] {
 			r.key += strconv.Quote(of.name)
@@ -242,7 +243,7 @@ func (r *Rights) Owns(o Object) bool {
 	return e != nil && !e.broken && r.has[e.acl.Owner]
 }
 
-// eachGrant calls f for what the roles of the login were granted on an object.
+// eachGrant calls f for each grant on o to one of the login's roles.
 func (r *Rights) eachGrant(o Object, f func(Grant)) {
 	e := r.m.acls[o.key()]
 	if e != nil && len(r.has) < len(e.byRole) {

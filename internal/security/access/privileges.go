@@ -170,9 +170,9 @@ const (
 	Auditor = "alluvium_auditor"
 	// KeyAdministrator manages the encryption keys of tables.
 	KeyAdministrator = "alluvium_key_admin"
-	// Operator runs the cluster and reads no rows.
+	// Operator manages the cluster but cannot read rows.
 	Operator = "alluvium_operator"
-	// ReadAll and WriteAll are PostgreSQL's.
+	// ReadAll and WriteAll are PostgreSQL's predefined roles for reading and writing all tables.
 	ReadAll  = "pg_read_all_data"
 	WriteAll = "pg_write_all_data"
 )

@@ -14,7 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/security/auth"
 )
 
-// maxRoleName is the length of names in PostgreSQL.
+// maxRoleName is PostgreSQL's maximum identifier length.
 const maxRoleName = 63
 
 // CheckName validates the name of a new role.
@@ -36,7 +36,8 @@ func Reserved(name string) bool {
 	return name == Public || name == "none" || strings.HasPrefix(name, "pg_") || Predefined(name)
 }
 
-// Account returns the account of a role; ok is false for nil, and for one that is disabled or has expired by a time.
+// Account returns a role's login account. ok is false if u is nil, has NOLOGIN, or has expired at
+// now.
 func Account(u *pb.User, now time.Time) (a auth.Account, ok bool) {
 	if u == nil || u.NoLogin || u.ValidUntilMicros != 0 && now.UnixMicro() >= u.ValidUntilMicros {
 		return a, false
@@ -147,7 +148,7 @@ func MembershipOf(u *pb.User, role string) *pb.Membership {
 	return nil
 }
 
-// Leave ends a membership.
+// Leave removes u's direct membership in role.
 func Leave(u *pb.User, role string) {
 	u.MemberOf = slices.DeleteFunc(u.MemberOf, func(m *pb.Membership) bool { return m.Role == role })
 }

@@ -26,7 +26,7 @@ const (
 	Trail   Kind = "trail"   // the audit log itself: reads, retention, dropped entries
 )
 
-// Outcome says how something ended.
+// Outcome is the result of an audited operation.
 type Outcome string
 
 // The outcomes. Begun is followed by another entry of the same ID, unless the process died.
@@ -59,7 +59,7 @@ type Entry struct {
 	// Rows is the number of rows returned or written.
 	Rows     *int64 `json:"rows,omitempty"`
 	Snapshot string `json:"snapshot,omitempty"`
-	// Commit is the one as of which temporal tables were read.
+	// Commit is the commit at which temporal tables were read.
 	Commit     uint64 `json:"commit,omitempty"`
 	AnswerHash string `json:"answer_hash,omitempty"`
 	// Code is a SQLSTATE or an HTTP status.
@@ -119,7 +119,7 @@ func (e *Entry) truncate() {
 
 // IsSecret reports whether a property's name or value looks like a secret.
 func IsSecret(name, value string) bool {
-	if !strings.ContainsAny(value, ":=. ") { // no address, pair, key or token: the name decides, which is cheaper
+	if !strings.ContainsAny(value, ":=. ") { // fast path: the value cannot be a URL, pair, key or token
 		value = ""
 	}
 	return len(schema.SecretValues(map[string]string{name: value})) > 0

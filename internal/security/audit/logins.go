@@ -101,8 +101,8 @@ func (r *Recorder) flushWindow() {
 	d.timer, d.written, d.sums = nil, nil, nil
 }
 
-// Attempt records a login attempt. If it fails, the caller must reject the login. If wait is false,
-// the entry is only queued, regardless of the policy.
+// Attempt records a login attempt. If Attempt returns an error, the caller must reject the login.
+// If wait is false, the entry is only queued, regardless of the policy.
 func (r *Recorder) Attempt(a auth.Attempt, wait bool) error {
 	p := r.Policy()
 	if p == nil {

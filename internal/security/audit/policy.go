@@ -33,7 +33,7 @@ const (
 	mostMaxBytes     = 200 << 30
 )
 
-// changeKinds are what "changes" stands for among events.
+// changeKinds lists the kinds that the value "changes" of SettingEvents selects.
 var (
 	changeKinds = []Kind{Login, Rights, DDL, Admin, Erasure}
 	allKinds    = append(slices.Clone(changeKinds), Write, Query)
@@ -47,7 +47,7 @@ type Policy struct {
 	Buffered bool
 	// Shapes strips constants from logged queries.
 	Shapes bool
-	// Except are patterns of users whose queries are left out.
+	// Except holds glob patterns for users whose queries are not recorded.
 	Except    []string
 	Retention time.Duration
 	MaxBytes  int64
@@ -94,7 +94,7 @@ func Read(setting func(name string) string) *Policy {
 	return p
 }
 
-// PolicyOf is Read, but nil where nothing is to be recorded.
+// PolicyOf is like Read, but returns nil if auditing is off.
 func PolicyOf(setting func(name string) string) *Policy {
 	if setting(SettingEvents) == "" {
 		return nil

@@ -84,7 +84,7 @@ func NewRecorder(cfg Config) *Recorder {
 	return &Recorder{cfg: cfg, source: rand.Text(), wake: make(chan struct{}, 1), hurry: make(chan struct{}, 1)}
 }
 
-// Policy returns what is to be recorded, nil for nothing.
+// Policy returns the current policy, or nil if auditing is off.
 func (r *Recorder) Policy() *Policy {
 	if r == nil {
 		return nil

@@ -134,7 +134,7 @@ func (g *Gate) authenticate(w http.ResponseWriter, r *http.Request) (*http.Reque
 	l, err := g.identify(r)
 	if err != nil {
 		status := StatusOf(err)
-		if status == http.StatusUnauthorized && r.Header.Get("X-Requested-With") == "" { // a web page asks for the password itself
+		if status == http.StatusUnauthorized && r.Header.Get("X-Requested-With") == "" { // the console shows its own login form
 			w.Header().Set("WWW-Authenticate", `Basic realm="alluvium", charset="UTF-8"`)
 		}
 		writeError(w, status, err.Error())

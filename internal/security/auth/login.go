@@ -79,7 +79,7 @@ func (e loginError) Error() string { return string(e) }
 
 // Errors that reject or end a login.
 const (
-	// ErrBadLogin says no more than that credentials are wrong.
+	// ErrBadLogin does not reveal whether the user name or the password was wrong.
 	ErrBadLogin = loginError("user name or password is missing or wrong")
 	// ErrProviderUnavailable is wrapped when an identity provider does not respond.
 	ErrProviderUnavailable = loginError("the identity provider is unavailable")

@@ -69,7 +69,7 @@ func (g *Gate) certificate(c Client) (user string, l *Login, err error) {
 		o.Intermediates.AddCert(cert)
 	}
 	if o.CurrentTime.After(leaf.NotAfter) {
-		o.CurrentTime = leaf.NotAfter // only to learn whether it was one of ours
+		o.CurrentTime = leaf.NotAfter // check the issuer of an expired certificate
 		err = Rejectf("the client certificate of %q expired on %s: get a new one (alluvium certs user)", leaf.Subject.CommonName, leaf.NotAfter.UTC().Format(time.DateOnly))
 	}
 	if _, bad := leaf.Verify(o); bad != nil {

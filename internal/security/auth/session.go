@@ -11,7 +11,7 @@ import (
 // SessionCookie is the name of the cookie that keeps a browser logged in.
 const SessionCookie = "alluvium_session"
 
-// sessionTime is how long a browser stays logged in with a password of the cluster.
+// sessionTime is the browser session lifetime for local users.
 const sessionTime = 12 * time.Hour
 
 // sessionPrefix begins the tokens of sessions.
@@ -33,7 +33,7 @@ func (g *Gate) sign(account Account, claim string) []byte {
 	return mac(mac([]byte(g.secret), "session key of "+account.Verifier), claim)
 }
 
-// resume returns the login that a token of this cluster stands for.
+// resume verifies a token issued by this cluster and returns its login.
 func (g *Gate) resume(token string) (*Login, error) {
 	if strings.HasPrefix(token, ticketPrefix) {
 		l, use, err := g.redeem(token)
@@ -81,7 +81,7 @@ func (g *Gate) StartSession(w http.ResponseWriter, r *http.Request) error {
 	return g.startSession(w, r, *LoginOf(r.Context()))
 }
 
-// maxCookieBytes is what browsers keep of a cookie's value.
+// maxCookieBytes keeps a cookie's value within the size limit of browsers.
 const maxCookieBytes = 4000
 
 func (g *Gate) startSession(w http.ResponseWriter, r *http.Request, l Login) (err error) {

@@ -37,7 +37,7 @@ const ticketPrefix = "alluvium1."
 // forwardedTTL is the lifetime of a ticket between processes. It allows for clock skew.
 const forwardedTTL = 2 * time.Minute
 
-// errForeignToken is a token that this cluster has not made.
+// errForeignToken is returned for a token that this cluster did not issue.
 const errForeignToken = loginError("the token was not issued by this cluster")
 
 var b64 = base64.RawURLEncoding

@@ -133,10 +133,9 @@ func CheckPassword(verifier, password string) bool {
 	return err == nil && subtle.ConstantTimeCompare(stored, c.StoredKey) == 1
 }
 
-// MockVerifier returns the verifier of a user that does not exist: no password
-// satisfies it, and an exchange takes as long and looks the same as with one
-// that does. It depends on the cluster secret and the name alone, so that every
-// instance gives a name the same salt at all times, as it would a real user.
+// MockVerifier returns a verifier for a nonexistent user, to prevent user enumeration. No password
+// matches it, and its SCRAM exchange looks like a real one. It depends only on the cluster secret
+// and the name, so every instance reports the same salt, as for a real user.
 func MockVerifier(secret, user string) string {
 	part := func(what string) []byte { return mac([]byte(secret), "no such user: "+what+" of "+user) }
 	std := base64.StdEncoding.EncodeToString

@@ -59,8 +59,9 @@ func (g *Gate) currentVerifier(l *Login) (verifier string, err error) {
 }
 
 // Watch calls end once, within half a second of the user being dropped or disabled or the
-// credentials expiring. A password change does not end password logins. Watch uses timers rather
-// than a goroutine, and stops with ctx.
+// credentials expiring. LDAP entries are rechecked only every lookupTime, and logins by cluster
+// secret or loopback are not watched. A password change does not end password logins. Watch uses
+// timers rather than a goroutine, and stops with ctx.
 func (g *Gate) Watch(ctx context.Context, c Client, l *Login, end func(error)) {
 	if l.Method == BySecret || l.Method == ByLoopback {
 		return

@@ -31,16 +31,16 @@ const (
 // a rolling migration.
 type Mode string
 
-// The modes, in the order in which a running cluster takes them.
+// The modes, in migration order.
 const (
 	Allow   Mode = "allow"   // accept both, dial plaintext
 	Prefer  Mode = "prefer"  // accept both, dial TLS
 	Require Mode = "require" // nothing but TLS
 )
 
-// Config says where the certificates of a process are.
+// Config locates a process's certificates.
 type Config struct {
-	// Dir has CAFile, CertFile and KeyFile; "" means that roles talk in plain text.
+	// Dir contains CAFile, CertFile and KeyFile; "" means plaintext between cluster processes.
 	Dir string
 	// Mode requires Dir; "" means Require.
 	Mode Mode
@@ -63,7 +63,7 @@ type TLS struct {
 	warned atomic.Int64               // time of the last warning, in Unix seconds
 }
 
-// Open reads the certificates. With an empty Config all stays plain text.
+// Open loads the certificates. An empty Config disables TLS.
 func Open(cfg Config) (t *TLS, err error) {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
@@ -213,7 +213,7 @@ func (t *TLS) ToRoles() *tls.Config {
 		VerifyConnection:   func(s tls.ConnectionState) error { return t.verify(s.PeerCertificates, x509.ExtKeyUsageServerAuth) },
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			cert := t.role.get()
-			if t.cfg.Now().After(cert.Leaf.NotAfter) { // the other end would only hang up
+			if t.cfg.Now().After(cert.Leaf.NotAfter) { // the peer would disconnect without an explanation
 				return nil, fmt.Errorf("this process's certificate in %s expired on %s: %s", t.cfg.Dir, day(cert.Leaf.NotAfter), renewal)
 			}
 			return cert, nil
@@ -237,7 +237,7 @@ func (d Dialer) DialContext(ctx context.Context, network, addr string) (net.Conn
 	return d(ctx, addr)
 }
 
-// Dialer returns how this process reaches other roles.
+// Dialer returns the dialer for connections to other cluster processes.
 func (t *TLS) Dialer() Dialer {
 	conf := t.ToRoles()
 	if conf == nil {

@@ -28,7 +28,7 @@ type watched[T any] struct {
 
 	mu        sync.Mutex // guards the fields below
 	value     T
-	files     [][]byte // of value
+	files     [][]byte // contents from which value was parsed
 	lastCheck time.Time
 	lastErr   string // last logged error
 }

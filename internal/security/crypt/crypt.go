@@ -60,7 +60,7 @@ const (
 const (
 	magic       = "\x00ALVENC"
 	saltBytes   = 32
-	fixedBytes  = 44 // of a header
+	fixedBytes  = 44 // size of a header's fixed-length fields
 	headerBytes = 1024
 	chunkBytes  = 16 << 10
 	tagBytes    = 16
@@ -75,13 +75,13 @@ func corruptf(format string, args ...any) error { return segment.Corruptf(format
 // Encrypted reports whether b starts with the encryption magic.
 func Encrypted(b []byte) bool { return bytes.HasPrefix(b, []byte(magic)) }
 
-// keys is where data keys come from: a ring, or memory.
+// keys supplies data keys, from a key ring or from memory.
 type keys interface {
 	Current(ctx context.Context, name string) (*keyring.DataKey, error)
 	Open(ctx context.Context, name string, wrapped []byte) ([]byte, error)
 }
 
-// header is the beginning of what is encrypted.
+// header is the parsed header of an encrypted file or message.
 type header struct {
 	raw     []byte // without padding
 	form    Form
@@ -108,7 +108,7 @@ func begin(ctx context.Context, from keys, name string, form Form) (header, ciph
 	return h, aead, err
 }
 
-// padded returns the header as files have it.
+// padded returns the header zero-padded to headerBytes, as it is stored in files.
 func (h header) padded() []byte {
 	out := make([]byte, headerBytes)
 	copy(out, h.raw)
@@ -152,7 +152,7 @@ func parseWriteOnce(b []byte) (header, error) {
 	return h, err
 }
 
-// open returns the cipher of what follows the header.
+// open unwraps the data key and returns the cipher for the body.
 func (h header) open(ctx context.Context, from keys) (cipher.AEAD, error) {
 	secret, err := from.Open(ctx, h.key, h.wrapped)
 	if err != nil {
@@ -179,7 +179,7 @@ func (h header) cipher(secret []byte) (cipher.AEAD, error) {
 // batchChunks is the number of chunks or records per I/O.
 const batchChunks = 16
 
-// scratch is the memory of one read or write.
+// scratch holds the pooled buffers of one read or write.
 type scratch struct {
 	stored []byte
 	plain  [chunkBytes]byte

@@ -53,7 +53,7 @@ func random(n int) []byte {
 
 var sizes = []int{0, 1, chunkBytes - 1, chunkBytes, chunkBytes + 1, 3 * chunkBytes, batchChunks*chunkBytes + 77}
 
-// writeInPieces makes a file by writes of any size.
+// writeInPieces creates a file with writes of random sizes.
 func writeInPieces(fsys vfs.FS, name string, data []byte, rng *rand.Rand) {
 	f := must(fsys.Create(name))
 	for len(data) > 0 {

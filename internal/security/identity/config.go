@@ -94,7 +94,7 @@ func (m *Mapping) check() error {
 	return nil
 }
 
-// maxNameBytes bounds the name of a person.
+// maxNameBytes bounds an external user name.
 const maxNameBytes = 256
 
 func goodName(name string) bool {

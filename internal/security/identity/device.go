@@ -43,7 +43,7 @@ func (d *Device) Token(ctx context.Context) (string, error) {
 	if found.Device == "" {
 		return "", errors.New("the identity provider does not support the device authorization flow")
 	}
-	verifier := oauth2.GenerateVerifier() // a client that must use PKCE in browsers must here too
+	verifier := oauth2.GenerateVerifier() // providers that require PKCE also require it in the device flow
 	code, err := c.DeviceAuth(ctx, oauth2.S256ChallengeOption(verifier))
 	if err != nil {
 		return "", err

@@ -69,7 +69,7 @@ type provider interface {
 
 // DataKey is an immutable data key in plaintext and wrapped form.
 type DataKey struct {
-	// Key names the key that opens Wrapped.
+	// Key names the master key that unwraps Wrapped.
 	Key     string
 	Wrapped []byte
 	Secret  []byte
@@ -84,7 +84,7 @@ type Ring struct {
 	cfg       Config
 	providers map[string]provider
 
-	mu   sync.Mutex // guards keys, and the fields of each that say so
+	mu   sync.Mutex // guards keys and their mutable fields
 	keys map[string]*key
 }
 

@@ -17,7 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
-// clock is a time that tests move.
+// clock is a fake clock that tests advance.
 type clock struct{ ahead atomic.Int64 }
 
 func (c *clock) now() time.Time      { return time.Unix(1e9, c.ahead.Load()) }
@@ -57,7 +57,7 @@ func stateOf(err error) State {
 	return Usable
 }
 
-// roundTrip has one process make a data key and another one open it.
+// roundTrip creates a data key in one Ring and unwraps it in another.
 func roundTrip(t *testing.T, cfg Config) *DataKey {
 	t.Helper()
 	a, _ := ringOf(t, cfg)

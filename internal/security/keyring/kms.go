@@ -26,7 +26,8 @@ type awsKMS struct {
 	transport *http.Client
 }
 
-// kmsContext is the encryption context of all data keys. Policies of keys may ask for it, and CloudTrail shows it.
+// kmsContext is the encryption context of all data keys. Key policies can require it, and
+// CloudTrail logs it.
 var kmsContext = map[string]string{"purpose": purpose}
 
 var kmsID = regexp.MustCompile(`^[A-Za-z0-9:/_-]+$`)

@@ -16,7 +16,7 @@ import (
 	"strings"
 )
 
-// Vault says how the transit engine of Vault or OpenBao is reached.
+// Vault configures access to the transit engine of Vault or OpenBao.
 type Vault struct {
 	// Addr is like https://vault.example.com:8200; "" means that there is none.
 	Addr      string
@@ -27,7 +27,7 @@ type Vault struct {
 	CAFile string
 }
 
-// vault keeps keys in transit engines. The id of one is <mount>/<name>.
+// vault is the provider for Vault's transit engine. Key IDs have the form <mount>/<name>.
 type vault struct {
 	Vault
 	client *http.Client

@@ -27,7 +27,7 @@ import (
 var ErrKey = errors.New("could not read the pseudonymization key")
 
 const (
-	// mark begins a pseudonym; hexadecimal digits of an HMAC follow.
+	// mark is the first byte of a pseudonym. The rest is a truncated HMAC in hex.
 	mark                     = '~'
 	digestBytes              = (schema.PseudonymLength - 1) / 2
 	minKeyBytes, maxKeyBytes = 16, 4096
@@ -35,7 +35,7 @@ const (
 
 // Column applies one column's privacy rule. It is not safe for concurrent use.
 type Column struct {
-	// Index is its place in the schema.
+	// Index is the column's position in the schema.
 	Index  int
 	rule   schema.Protection
 	mac    hash.Hash
@@ -50,7 +50,7 @@ func Columns(cfg *schema.TableConfig, s *schema.Schema) (columns []*Column, err 
 	}
 	for _, rule := range cfg.Ingestion.Privacy {
 		c := newColumn(rule, s)
-		if c.Index < 0 { // of another version of the schema
+		if c.Index < 0 { // the rule belongs to another schema version
 			continue
 		}
 		if rule.Treatment == schema.TreatHash {

@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// slowest is how many times the plain version's time a kernel may take.
+// slowest is the maximum allowed ratio of a kernel's time to that of its scalar version.
 const slowest = 1.5
 
 // CheckInPlace fails when a registered kernel is much slower than its plain

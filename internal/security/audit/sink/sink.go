@@ -28,7 +28,7 @@ type Producer interface {
 	Close() error
 }
 
-// Options say how receivers are reached.
+// Options configures the connections to receivers.
 type Options struct {
 	S3 objstore.Options
 	// Kafka opens a producer from stream properties. If nil, Kafka is unsupported.

@@ -27,7 +27,7 @@ const (
 	Away // provider outage
 )
 
-// Token is the one that the stand-in of Vault accepts.
+// Token is the Vault token that the fake accepts.
 const Token = "keyfake-token"
 
 // Server is the fake. KMS keys may have any ID; Vault keys are in the "transit" mount.

@@ -19,8 +19,9 @@ const MaxResolution = 15
 // ErrArgument is wrapped for invalid coordinates, resolutions or cells, and undefined distances.
 var ErrArgument = errors.New("invalid H3 argument")
 
-// Cell is, from its highest bit on: 0, 0001, 000, the resolution (4 bits), the base cell (7 bits), and
-// for each resolution a digit of 3 bits that says which child it is, 7 beyond its own.
+// Cell is an H3 cell index. From the most significant bit, it consists of the constant bits 0 0001
+// 000, the resolution (4 bits), the base cell (7 bits), and a 3-bit child digit per resolution.
+// Digits beyond the cell's resolution are 7.
 type Cell uint64
 
 var (
@@ -28,7 +29,8 @@ var (
 	digits = [6]uint8{4, 6, 2, 3, 1, 5}
 	// sixths is the inverse of digits.
 	sixths = [7]uint8{0, 4, 2, 3, 0, 5, 1}
-	// apertures are the step between parents in steps of their children, for children of even and odd resolutions.
+	// apertures holds the offset between adjacent parent cells in child lattice units, for even and
+	// odd child resolutions.
 	apertures = [2]lattice{{3, 1}, {2, -1}}
 )
 
@@ -145,7 +147,8 @@ func (p place) moved(by lattice) place {
 	return p
 }
 
-// AppendDisk appends the cells that are at most k steps from one, ring by ring: up to 3k(k+1) + 1.
+// AppendDisk appends the cells within k steps of origin, ring by ring. There are at most 3k(k+1) +
+// 1.
 func AppendDisk(dst []Cell, origin Cell, k int) ([]Cell, error) {
 	g := theGrid()
 	if err := g.check(origin); err != nil {

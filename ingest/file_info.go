@@ -12,7 +12,8 @@ type FileInfo struct {
 	Partitions []hive.Partition
 }
 
-// ValueKind is the type that a JSON string or number has in the file.
+// ValueKind is the original type, in the file, of a value that a record carries as a JSON string or
+// number.
 type ValueKind uint8
 
 // The kinds of values, with their JSON form.
@@ -27,7 +28,7 @@ const (
 	TimeValue                       // an ISO 8601 string
 	TimestampValue                  // an ISO 8601 string, in UTC if it has no offset
 	Float32Value                    // a number, or a string for NaN and the infinities
-	Float64Value                    // the same
+	Float64Value                    // as Float32Value
 )
 
 // ValueType is the type of a value in a file. Types may be recursive.
@@ -36,7 +37,8 @@ type ValueType struct {
 	Fields []FieldType // of a struct
 	Elem   *ValueType  // of a list
 	Values *ValueType  // of a map
-	// Unreadable is why records omit the value. They are rejected if a column needs it.
+	// Unreadable, if set, explains why records omit the value. The records are rejected if a column
+	// needs the value.
 	Unreadable error
 }
 

@@ -25,8 +25,8 @@ func Sample(ctx context.Context, src Source, maxRecords, bytes int) ([][]byte, e
 	if err != nil {
 		return nil, err
 	}
-	// Each partition may fill the whole sample if there are few. With many, that would take too
-	// much memory.
+	// With few partitions, each may fill the whole sample. With many, the limits are divided to
+	// bound memory.
 	shares := (len(parts) + sampleReaders - 1) / sampleReaders
 	samplers, errs := make([]sampler, len(parts)), make([]error, len(parts))
 	slots := make(chan struct{}, sampleReaders)

@@ -49,7 +49,7 @@ type Segment interface {
 	Release()
 }
 
-// Encoding says how a column's forward data is stored.
+// Encoding identifies how a column's forward index is stored.
 type Encoding uint8
 
 // The encodings. The numbers are part of the segment format.

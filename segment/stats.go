@@ -131,10 +131,10 @@ func appendColumnStats(dst []byte, c *ColumnMeta) []byte {
 	return dst
 }
 
-// TruncateBounds cuts bounds of bytes kinds to at most limit bytes so that
-// they still bound: the lower becomes a prefix, the upper the smallest prefix
-// successor. ok is false when no upper bound of that length exists. Other
-// kinds are returned as they are.
+// TruncateBounds shortens string bounds to at most limit bytes while keeping them valid bounds. For
+// example, with limit 2, ["abc", "xyz"] becomes ["ab", "xz"]. cut reports whether a bound was
+// shortened. ok is false if no upper bound of that length exists. Bounds of other kinds are
+// returned unchanged.
 func TruncateBounds(lo, hi column.Value, limit int) (l, h column.Value, cut, ok bool) {
 	if lo.Type.Kind() != schema.KindBytes {
 		return lo, hi, false, true

@@ -179,8 +179,9 @@ func (f *Filler) Text(s []byte) string {
 	return f.done(f.e.fromText(s, s))
 }
 
-// Untyped appends a value of a format that writes all types as text: JSON
-// fields take JSON text as it is, everything else is as for Text.
+// Untyped appends a value from a format that has only text, such as CSV. A JSON field stores valid
+// JSON as a document and anything else as a JSON string. Other fields convert the value as Text
+// does.
 func (f *Filler) Untyped(s []byte) string {
 	if f.e.op == opInt && len(s) > 0 {
 		if v, end, ok := integerFast(s, 0); ok && end == len(s) && f.e.putInt(v) {

@@ -31,8 +31,8 @@ const (
 	opSQL   // a type without a JSON form; see Options.ParseSQL
 )
 
-// target fills one column. Its from… methods append one value to vec and
-// return "", or leave vec alone and return what is wrong with the value.
+// target fills one column. Its from… methods either append one value to vec and return "", or
+// leave vec unchanged and return a rejection reason.
 type target struct {
 	name string
 	typ  schema.Type

@@ -99,8 +99,8 @@ type Options struct {
 	// Escape escapes a quote inside a quoted CSV field; 0 auto-detects doubled quotes or
 	// backslashes.
 	Escape byte
-	// NoQuotes makes the quote an ordinary character of CSV. Without it, only tab-separated files
-	// whose quotes make no sense are read that way.
+	// NoQuotes disables CSV quoting. If it is false, quoting is disabled only for tab-separated
+	// files whose quotes are malformed.
 	NoQuotes bool
 	// Encoding is the WHATWG name of the CSV or JSON encoding, e.g. windows-1252. If it is "",
 	// UTF-16 and UTF-32 are auto-detected and the default is UTF-8.

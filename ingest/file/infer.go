@@ -135,7 +135,7 @@ func (f *inferrer) sample(ctx context.Context, in Input, rows int) error {
 	return &Error{Path: in.Path, Err: ErrUnsupported}
 }
 
-// column returns the column of that name, made if needed.
+// column returns the named column, creating it if necessary.
 func (f *inferrer) column(name string, keys ...string) *sourceColumn {
 	c := f.index[name]
 	if c == nil {

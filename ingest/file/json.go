@@ -241,9 +241,8 @@ func (r *jsonReader) token() (object []byte, moved bool, err error) {
 	return nil, true, nil
 }
 
-// objectEnd returns the position after the object that begins at i, -1 if b
-// does not hold it all. Brackets are only counted; whether the text is JSON is
-// for the decoder.
+// objectEnd returns the position after the object that begins at i, or -1 if b ends first. It only
+// matches brackets and leaves validation to the decoder.
 func objectEnd(b []byte, i int) int {
 	depth := 0
 	for ; i < len(b); i++ {

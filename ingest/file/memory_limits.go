@@ -24,7 +24,7 @@ const (
 	valueBytes = 8
 )
 
-// errTooLarge marks data that a reader refuses to hold in memory.
+// errTooLarge marks data that exceeds a reader's memory limit.
 var errTooLarge = fmt.Errorf("%w: the decoded data exceeds the memory limit for this file", ErrUnsupported)
 
 // decodedLimit returns the number of decoded bytes that a reader of the file may hold at a time.

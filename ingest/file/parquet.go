@@ -189,7 +189,7 @@ func locate(f *schema.Field, columns *columnIndex, nodes []*parquetNode) parquet
 		}
 		return c
 	}
-	keys, _ := decode.PathKeys(f) // A path that is not understood leads nowhere.
+	keys, _ := decode.PathKeys(f) // An invalid path matches no column.
 	for n := len(keys) - 1; n > 0; n-- {
 		if i := columns.find(strings.Join(keys[:n], ".")); i >= 0 && (nodes[i].kind == mapNode || nodes[i].unsupported != nil) {
 			return parquetColumn{node: nodes[i], mapKeys: keys[n:]}

@@ -43,7 +43,7 @@ type leafCursor struct {
 	entry, value int // the next entry of the current page, and the next of its values
 }
 
-// newAssembler opens the leaves of a node that is not unsupported.
+// newAssembler opens the leaves of n, which must be a supported node.
 func (p *ParquetFile) newAssembler(ctx context.Context, group int, n *parquetNode, b *budget) (*assembler, error) {
 	a := &assembler{limit: p.in.recordLimit(), memory: b.memory}
 	a.root = a.addCursors(n)

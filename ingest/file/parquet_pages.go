@@ -136,8 +136,8 @@ func (d *pageDecoder) open(ctx context.Context, p *ParquetFile, group int, l *le
 	return p.blob.ReadAt(ctx, d.rest, c.start)
 }
 
-// next decodes the next data page. It returns false after the last. Of a page with no more than
-// skip entries it only sets n.
+// next decodes the next data page and returns false after the last one. If the page has at most
+// skip entries, next sets only d.n and does not decode the page.
 func (d *pageDecoder) next(skip int64) (bool, error) {
 	for d.left > 0 && len(d.rest) > 0 {
 		r := newThriftReader(d.rest)

@@ -68,8 +68,8 @@ func (r *parquetRows) load(ctx context.Context) error {
 	return nil
 }
 
-// ReadRows returns rows from…end of a row group, where end is to unless that many rows would take
-// too much memory. Options.Rejected and Options.Decode govern inconvertible values.
+// ReadRows returns rows [from, end) of a row group. end is less than to if all requested rows would
+// take too much memory. Options.Rejected and Options.Decode govern inconvertible values.
 func (p *ParquetFile) ReadRows(ctx context.Context, group int, from, to int64) (b *column.Batch, end int64, err error) {
 	memory := p.opt.newReservation(ctx)
 	defer memory.release()
@@ -107,7 +107,7 @@ func expandedBytes(e *column.Encoded) int {
 	return n
 }
 
-// readRows returns rows from…to, or errBatchTooLarge if they take more than limit bytes.
+// readRows returns rows [from, to), or errBatchTooLarge if they take more than limit bytes.
 func (p *ParquetFile) readRows(ctx context.Context, memory *reservation, group int, from, to int64, limit int) (*column.Batch, error) {
 	b, leftOut := &column.Batch{N: int(to - from)}, map[int64]*Error{}
 	used := 0

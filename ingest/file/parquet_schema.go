@@ -241,7 +241,7 @@ func (p position) below(e *schemaElement) position {
 	return p
 }
 
-// buildSchema returns the struct that a row is, and the number of its column chunks.
+// buildSchema returns the root struct of the schema and its number of leaves.
 func buildSchema(elements []schemaElement) (*parquetNode, int, error) {
 	b := &schemaBuilder{rest: elements}
 	root := b.structOf(b.take(), position{})

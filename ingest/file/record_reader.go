@@ -12,8 +12,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// NeedsRecords reports whether a field takes a whole row or has a path through an array ([*]).
-// Files cannot be read column by column for such a schema, because its rows are not theirs.
+// NeedsRecords reports whether a field reads a whole row or has a path through an array ([*]).
+// Files cannot be read column by column for such a schema, because their rows and columns do not
+// map one-to-one to the table's.
 func NeedsRecords(s *schema.Schema) bool {
 	return slices.ContainsFunc(s.Fields, func(f schema.Field) bool {
 		keys, err := decode.PathKeys(&f)

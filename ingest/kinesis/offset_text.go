@@ -20,10 +20,10 @@ const (
 // String formats a position as a sequence number, a timestamp, TRIM_HORIZON or SHARD_END, with
 // optional suffixes:
 //
-//   - after the record
-//     :n     before user record n of an aggregate
-//     :end   after an aggregate
-//     @time  the shard was fully read at this time
+//   - "+" means after the record.
+//   - ":n" means before user record n of an aggregate.
+//   - ":end" means after an aggregate.
+//   - "@time" is when the shard was last fully read.
 func (p position) String() string {
 	var text string
 	switch p.kind {

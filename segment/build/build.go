@@ -21,11 +21,10 @@ type Config struct {
 	// stored (IndexingConfig, with the sort column). Columns that the source
 	// lacks become all NULL; columns that the schema lacks are dropped.
 	Table *schema.Table
-	// Meta is stamped on the segment: name, table, partition, FirstSeq,
-	// offsets, SeqMarks, Records, Rejected, Errors, times. What the build
-	// computes itself (NumDocs, RowSum, time range, columns, TimeColumn,
-	// SchemaVersion, Consuming) is ignored. Segment uses the source's
-	// metadata when Meta is nil.
+	// Meta supplies the segment's name, table, stream position, record counts, rejected records and
+	// timestamps. Fields that the build computes (NumDocs, RowSum, the time range, Columns,
+	// TimeColumn, SchemaVersion, Consuming) are ignored. If Meta is nil, Segment uses the source's
+	// metadata.
 	Meta *segment.Metadata
 	// StarTrees compiles the aggregations of the table's star-trees; it is
 	// needed only for tables that have some.

@@ -226,7 +226,7 @@ func identical(a vector, i int, b vector, j int) bool {
 	return segment.Compare(a.Value(i), b.Value(j)) == 0
 }
 
-// reserve makes room for n values.
+// reserve grows the hash table to hold n values.
 func (e *dictEncoder) reserve(n int) {
 	size := len(e.slots)
 	for 2*(n+1) > size {

@@ -87,7 +87,7 @@ func (e *encodedColumn) indexes(d *data, p *plan) error {
 // useDictionary decides between the dictionary form and the values form and
 // leaves d in that form, its dictionary sorted.
 func useDictionary(d *data, p *plan) (bool, error) {
-	if p.noDict || noDictKind(d.typ.Kind()) { // The plans of array elements do not depend on the kind.
+	if p.noDict || noDictKind(d.typ.Kind()) { // The plan of array elements does not account for their kind.
 		d.materialise()
 		return false, nil
 	}
@@ -104,8 +104,8 @@ func useDictionary(d *data, p *plan) (bool, error) {
 		return true, nil
 	}
 	if !d.sortDictionary() {
-		// The values take precedence over the config. This segment has no index that needs the
-		// dictionary, and queries scan the column instead.
+		// A dictionary would merge distinct values, so ignore the config. The segment then lacks
+		// the indexes that need a dictionary, and queries scan the column instead.
 		d.materialise()
 		return false, nil
 	}
@@ -132,11 +132,11 @@ func (d *data) idBytes() int {
 }
 
 const (
-	// smallCardinality is the number of distinct values up to which dimensions
-	// that repeat get a dictionary: ids of one byte make filters and groups cheap.
+	// smallCardinality is the cardinality up to which a dimension with repeated values gets a
+	// dictionary regardless of size, because one-byte ids make filters and GROUP BY cheap.
 	smallCardinality = 256
-	// shortText is the mean length in bytes up to which text always gets a
-	// dictionary, so that single keys can be looked up.
+	// shortText is the mean length in bytes up to which strings get a dictionary regardless of
+	// size, to speed up point lookups. It does not apply to JSON and bytea.
 	shortText = 64
 )
 

@@ -155,8 +155,8 @@ func planColumn(f *schema.Field, ix *schema.IndexingConfig) (plan, error) {
 	if k == schema.KindBool {
 		p.noDict = false // one bit per row either way
 	}
-	// A codec on text asks for compressed chunks, which excludes a dictionary
-	// unless something else needs one.
+	// A codec on a string column selects compressed chunks instead of a dictionary, unless a
+	// dictionary is forced.
 	if p.hasCodec && k == schema.KindBytes && !p.dict {
 		p.noDict = true
 	}

@@ -136,7 +136,7 @@ func (d *data) rankValues() (ranks []uint32, groups int) {
 	return ranks, groups + 1
 }
 
-// equalRows returns the test whether two rows are equal.
+// equalRows returns a function that reports whether two rows of v are equal.
 func equalRows(v vector) func(a, b uint32) bool {
 	switch v.Kind() {
 	case schema.KindInt32:

@@ -33,7 +33,7 @@ type starTrees struct {
 	raw      map[uint32]bool // dimensions whose values allow no dictionary: see sortDictionary
 }
 
-// starTreePlan returns the star-trees that the table asks for, nil for none.
+// starTreePlan returns a collector for the table's configured star-trees, or nil if it has none.
 func starTreePlan(cfg Config) (*starTrees, error) {
 	if cfg.Table.Config == nil {
 		return nil, nil
@@ -56,8 +56,7 @@ func starTreePlan(cfg Config) (*starTrees, error) {
 	return t, nil
 }
 
-// dimensionID returns the id of the column that a dimension names: one of the schema, or the
-// hidden one with its times truncated.
+// dimensionID resolves a dimension name to a schema column or to a hidden timestamp index column.
 func dimensionID(s *schema.Schema, name string) (uint32, bool) {
 	if i := s.Index(name); i >= 0 {
 		return s.Fields[i].ID, true

@@ -13,8 +13,8 @@ const (
 	sparseGather = 24
 )
 
-// isDense reports whether more than denseGather of the first documents, which
-// ascend, lie in block b.
+// isDense reports whether more than denseGather of the leading docs are in block b. docs must be
+// sorted.
 func isDense(docs []uint32, b uint32) bool {
 	return len(docs) > denseGather && docs[denseGather]/BlockLen == b
 }

@@ -46,8 +46,8 @@ func (r *RunLengths[T]) cut(part []T) {
 	r.entries = append(r.entries, e)
 }
 
-// countRuns returns the number of runs and of blocks that hold more than one;
-// it ends early when the former are more than limit.
+// countRuns returns the number of runs and the number of blocks with more than one run. It stops
+// early once the run count exceeds limit.
 func countRuns[T uint32 | Number](v []T, limit int) (runs, maps int) {
 	for from := 0; from < len(v) && runs <= limit; from += BlockLen {
 		part := v[from:min(len(v), from+BlockLen)]

@@ -26,7 +26,7 @@ type sampleData struct {
 	runs64   []uint64
 }
 
-// samples makes the data once, when the first kernel is timed.
+// samples lazily generates the calibration input.
 var samples = sync.OnceValue(func() *sampleData {
 	rng := rand.New(rand.NewPCG(1, 2))
 	s := &sampleData{

@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Role says what a buffer holds. The numbers are part of the format.
+// Role identifies the content of a buffer. The numbers are part of the format.
 type Role uint8
 
 // Buffer roles. Roles that this version does not write are reserved, so that errors and dumps can
@@ -42,11 +42,12 @@ func (r Role) String() string {
 	return fmt.Sprintf("role(%d)", uint8(r))
 }
 
-// known reports whether this version reads buffers of the role.
+// known reports whether this version accepts a buffer of the role that is marked Required. It omits
+// most index roles, which are read but never required.
 func (r Role) known() bool { return r >= RoleForward && r <= RoleOffsets || r == RoleTexts }
 
-// Optional reports whether a reader may do without buffers of the role: they
-// make reading faster and hold no rows.
+// Optional reports whether a reader may ignore buffers of the role. Such buffers speed up queries
+// and hold no row data.
 func (r Role) Optional() bool {
 	return r == RoleZones || r == RoleInverted || r >= RoleRange && r <= RoleTimestamp || r == RoleVector
 }

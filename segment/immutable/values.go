@@ -58,9 +58,7 @@ func (c *Column) wrongEncoding() error {
 	return segment.Corruptf("encoding %d is not valid for type %v", c.meta.Encoding, c.meta.Type)
 }
 
-// openInts returns the reader for the column's encoding. It returns the
-// interface and nil separately, because a nil reader must not become a
-// non-nil interface.
+// openInts returns the integer reader for the column's encoding.
 func openInts[T int32 | int64](c *Column, raw []byte, slice func(*column.Vector) []T) (values, error) {
 	var f encoding.Fixed[T]
 	var err error

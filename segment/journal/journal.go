@@ -38,9 +38,9 @@ const (
 	// maxFrames is the frame count at which a rows file is rotated, which bounds the recovery time
 	// of a low-traffic partition.
 	maxFrames = 256
-	// syncEvery is the minimum number of non-empty checkpoints between fsyncs, which happen only
-	// when there are old files to delete. Unsynced data survives a process crash, but not a power
-	// failure.
+	// syncEvery is the minimum number of non-empty checkpoints between fsyncs. Checkpoint fsyncs
+	// only when there are old files to delete. Unsynced data survives a process crash, but not a
+	// power failure.
 	syncEvery = 16
 )
 

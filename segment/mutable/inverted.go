@@ -20,7 +20,7 @@ var (
 	_ segment.DocLister     = inverted{}
 )
 
-// source is where the rows of an id in one block come from.
+// source describes how to find the rows of an ID in one block.
 type source struct {
 	block int
 	post  *postings // nil: a scan
@@ -44,7 +44,7 @@ func (x inverted) sources(id uint32, end int, f func(s source)) {
 	}
 }
 
-// unchained is the number of blocks before those with chains.
+// unchained returns the number of leading blocks that the chains do not cover.
 func (x inverted) unchained() int {
 	n := x.col.blocks()
 	if c := x.col.st.chains; c != nil {

@@ -119,7 +119,7 @@ type builder struct {
 	scratch [2][]entry
 }
 
-// base sorts the rows and makes the base records.
+// base sorts the rows and builds the base records.
 func (b *builder) base(rows int) {
 	entries := make([]entry, rows)
 	for i := range entries {
@@ -140,8 +140,7 @@ func (b *builder) base(rows int) {
 	b.Base = len(b.keys)
 }
 
-// split makes the children of node n, whose records agree in the first depth
-// dimensions.
+// split builds the children of node n, whose records agree on the first depth dimensions.
 func (b *builder) split(n, depth int) {
 	start, end := b.nodes[n].start, b.nodes[n].end
 	if depth == len(b.dims) || int(end-start) <= b.maxLeaf {

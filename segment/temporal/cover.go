@@ -12,7 +12,7 @@ type cover struct {
 	last int
 }
 
-// take covers a span and appends to dst the parts of it that were not covered.
+// take adds s to the cover and appends to dst the parts of s that were not covered before.
 func (c *cover) take(s Span, dst []Span) []Span {
 	if len(c.more) > 0 {
 		return c.takeMore(s, dst)

@@ -83,8 +83,8 @@ func (k *Keys) Code(col int, v column.Value) (uint32, bool) {
 // maxTried is the number of combinations of codes that Select looks up one by one.
 const maxTried = 1024
 
-// Select returns, ascending, the keys whose codes are in sets, one for each column, nil
-// meaning all of its codes.
+// Select returns the sorted IDs of the keys whose codes are in sets. sets has one bitmap per key
+// column, and a nil bitmap matches all codes.
 func (k *Keys) Select(sets []column.Bitmap) []uint32 {
 	k.mu.RLock()
 	defer k.mu.RUnlock()

@@ -10,8 +10,8 @@ import (
 type Changes struct {
 	// Omissions has an entry, by row, for each row whose event omits values.
 	Omissions map[int]Omission
-	// SolePartition is true if the stream has one partition, so that the rows before the batch are
-	// all the changes that the source made before it.
+	// SolePartition is true if the stream has one partition. The rows before the batch then contain
+	// every earlier change of the source.
 	SolePartition bool
 }
 

@@ -158,8 +158,8 @@ func (s *saver) head(x *Index) ([]byte, mark, error) {
 	return numbers(nil, saveVersion, x.rule.id(), x.begin, s.end, uint64(m.highest), known, x.dead.base), m, err
 }
 
-// id tells rules apart. It is stored in checkpoints, so a new field must not change the id of the
-// rules that do not use it.
+// id returns a fingerprint of the rule. It is stored in checkpoints, so a new field must not change
+// the id of rules that do not use the field.
 func (r *Rule) id() uint64 {
 	text := fmt.Appendf(nil, "{Key:%v First:%t Compare:%d Deleted:%d float:%t ttl:%v deletedTTL:%v}",
 		r.Key, r.First, r.Compare, r.Deleted, r.float, r.ttl, r.deletedTTL)
@@ -169,7 +169,7 @@ func (r *Rule) id() uint64 {
 	return uint64(crc32.Checksum(text, castagnoli))
 }
 
-// keys returns the keys of the shard that begins with a hash.
+// keys encodes the keys of the shard whose hash range starts at from.
 func (s *saver) keys(x *Index, from uint64) (next uint64, more bool, buf []byte, err error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -270,7 +270,7 @@ func (s *saver) others(x *Index) (blocks [][]byte, log []undoChunk, bounds []byt
 	return blocks, slices.Clone(d.log), bounds, d.known, nil
 }
 
-// late returns the sections of the late rows before the end.
+// late encodes the late rows before s.end, one section per block.
 func (s *saver) late(x *Index) (sections [][]byte) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

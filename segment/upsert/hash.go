@@ -37,7 +37,7 @@ func mix(x uint64) uint64 {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// hasher makes the hashes of a batch of rows, column by column.
+// hasher computes the key hashes of a batch of rows, one column at a time.
 type hasher struct{ a, b []uint64 }
 
 func (h *hasher) reset(n int) {

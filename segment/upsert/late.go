@@ -76,7 +76,8 @@ func (x *Index) ForgetLate(rows []uint64) {
 	}
 }
 
-// Stored returns those of the rows in the range of a segment that no merge or purge has removed.
+// Stored returns the subset of rows that seg still contains after merges and purges. rows must be
+// within the sequence range of seg.
 func Stored(seg segment.Segment, rows []uint64) (stored []uint64, err error) {
 	r, err := newReader(seg, &Rule{})
 	if err != nil {

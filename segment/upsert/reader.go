@@ -74,7 +74,8 @@ func (r *reader) docOf(row uint64) (uint32, error) {
 	return uint32(doc), err
 }
 
-// locate returns the document of a row, false if a merge or a purge has left it out.
+// locate returns the document of a row. there is false if the segment does not contain the row, for
+// example after a merge or purge.
 func (r *reader) locate(row uint64) (doc uint32, there bool, err error) {
 	if row >= r.end {
 		return 0, false, nil

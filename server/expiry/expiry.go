@@ -51,7 +51,7 @@ func emptyBitmaps(n int) []*roaring.Bitmap {
 	return out
 }
 
-// retainedRange returns the range that retains commits from through to.
+// retainedRange returns the range that retains the commits [from, to].
 func retainedRange(t *clusterview.Table, from, to uint64, hasValid bool, valid int64) temporal.RetainedRange {
 	k := temporal.RetainedRange{States: [][]temporal.Rows{rows(t.VisibleAt(from))}, Valid: temporal.Always}
 	k.Written = temporal.Rows{From: t.RowsAt(from), To: t.RowsAt(to)}

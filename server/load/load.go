@@ -41,7 +41,7 @@ type Options struct {
 	Workers int
 	// Format is the newest segment format that the cluster can read. See build.Config.
 	Format uint32
-	// File says how the inputs are read.
+	// File configures how the inputs are read.
 	File file.Options
 	// Strict fails the load on a row that does not match the schema. Otherwise the row is skipped
 	// and the error is recorded in the segment.

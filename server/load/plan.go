@@ -122,8 +122,7 @@ func (p *planner) groupFiles(from, to int) {
 	}
 }
 
-// parquet divides the row groups of files from…to among as few segments as
-// possible, of nearly equal numbers of rows.
+// parquet divides the row groups of inputs [from, to) evenly among as few segments as possible.
 func (p *planner) parquet(ctx context.Context, from, to int) error {
 	groups, err := p.groups(ctx, from, to)
 	if err != nil {

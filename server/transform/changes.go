@@ -65,7 +65,7 @@ func (v *value) usesMetadata() bool {
 	return v.metadata || v.own != nil && v.own.usesMetadata() || slices.ContainsFunc(v.inputs, (*value).usesMetadata)
 }
 
-// availability says how the values that an event omits affect a value of the pipeline.
+// availability describes how the values that an event omits affect a pipeline value.
 type availability uint8
 
 const (

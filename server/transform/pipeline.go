@@ -174,7 +174,8 @@ func (v *value) repeat(times []uint32) {
 	}
 }
 
-// fail records that a value could not be computed for a row. A marker does without the value.
+// fail records that a value could not be computed for a row. The error is ignored for a marker,
+// which needs only its key.
 func (p *pipeline) fail(row int, v *value, reason string) {
 	if !p.changes.isMarker(p.origin[row]) {
 		p.rowErrors = append(p.rowErrors, rowError{row, v.name + ": " + reason})

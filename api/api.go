@@ -15,8 +15,8 @@ import (
 // rejects a request of a newer version than its own.
 const ProtocolVersion = 1
 
-// Controller is what brokers and servers need of the controllers. It is
-// implemented by the controller itself and by Client.
+// Controller is the interface through which brokers and servers call the controllers. The
+// controller implements it directly, and Client over gRPC.
 type Controller interface {
 	Register(ctx context.Context, r *pb.RegisterRequest) (*pb.RegisterResponse, error)
 	Heartbeat(ctx context.Context, r *pb.HeartbeatRequest) (*pb.HeartbeatResponse, error)
@@ -46,13 +46,12 @@ type Controller interface {
 	ReadAudit(ctx context.Context, r *pb.AuditRequest) (*pb.AuditPage, error)
 	// Status returns the leader and the last heartbeat of each instance.
 	Status(ctx context.Context) (*pb.StatusResponse, error)
-	// LatestIndex returns the index of a state that has all that was committed before
-	// the call.
+	// LatestIndex returns a log index that covers everything committed before the call.
 	LatestIndex(ctx context.Context) (uint64, error)
 }
 
-// Tasks is what workers on background tasks need of the controllers. It is
-// implemented like Controller.
+// Tasks is the interface through which minions lease subtasks. The controller implements it
+// directly, and Client over gRPC.
 type Tasks interface {
 	Register(ctx context.Context, r *pb.RegisterRequest) (*pb.RegisterResponse, error)
 	Heartbeat(ctx context.Context, r *pb.HeartbeatRequest) (*pb.HeartbeatResponse, error)

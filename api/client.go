@@ -301,8 +301,8 @@ func (c *Client) LatestIndex(ctx context.Context) (uint64, error) {
 	return res.GetIndex(), err
 }
 
-// Watch implements Controller. It ends with the first error; the caller
-// watches again, then at the next controller.
+// Watch implements Controller. It returns the first error without retrying. The caller resumes the
+// watch, which fails over to the next controller.
 func (c *Client) Watch(ctx context.Context, r *pb.WatchRequest, f func(*pb.WatchEvent) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

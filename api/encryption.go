@@ -87,7 +87,7 @@ func KeyUses(e schema.Encryption, clusterKey string, segments iter.Seq[*pb.Segme
 	if key := cmp.Or(e.Key, clusterKey); key != "" {
 		of(key).Current = true
 	}
-	var newest *pb.Segment // of those that S3 has encrypted
+	var newest *pb.Segment // among the segments with S3 server-side encryption
 	for seg := range segments {
 		if seg.Status != pb.SegmentStatus_SEGMENT_DURABLE || seg.Uri == "" {
 			continue

@@ -35,8 +35,8 @@ func Errorf(code int, format string, args ...any) *Error {
 var (
 	// ErrInvalid is returned for a malformed request.
 	ErrInvalid = &Error{http.StatusBadRequest, "invalid request"}
-	// ErrNotFound is returned when the named thing does not exist (any more):
-	// a segment whose table was deleted, for example.
+	// ErrNotFound is returned if the named object does not exist, such as a segment of a dropped
+	// table.
 	ErrNotFound = &Error{http.StatusNotFound, "not found"}
 	// ErrConflict is returned if the request conflicts with the state, for example because a name
 	// is taken.
@@ -66,7 +66,7 @@ var codePairs = []struct {
 	{http.StatusInternalServerError, codes.Internal},
 }
 
-// ToStatus turns an error into one that gRPC carries.
+// ToStatus converts err to a gRPC status error.
 func ToStatus(err error) error {
 	var e *Error
 	if !errors.As(err, &e) {
@@ -80,8 +80,8 @@ func ToStatus(err error) error {
 	return status.Error(codes.Unknown, e.Message)
 }
 
-// FromStatus turns an error of a gRPC call back into an Error where it was
-// one; others, such as an ended context, pass as they are.
+// FromStatus is the inverse of ToStatus. Errors without a matching code, such as a canceled
+// context, are not converted to an *Error.
 func FromStatus(err error) error {
 	s, ok := status.FromError(err)
 	if err == nil || !ok {
@@ -111,7 +111,7 @@ type plainError struct {
 
 func (e *plainError) Error() string { return e.text }
 
-// Unwrap returns the error as gRPC made it.
+// Unwrap returns the original gRPC error.
 func (e *plainError) Unwrap() error { return e.error }
 
 var dialing = regexp.MustCompile(`(?i)(?:last )?(?:connection error: )+desc = "(?:transport: )?(?:error while dialing: )?(?:dial )?(.*)"$`)

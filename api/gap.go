@@ -2,7 +2,7 @@ package api
 
 import "github.com/alluviumdb/alluvium/api/pb"
 
-// GapReason says in words why records of a gap were never read.
+// GapReason describes why the records of a gap were not ingested.
 func GapReason(g *pb.Gap) string {
 	if g.Reason == "" {
 		return "records expired from the stream before they were consumed"

@@ -165,8 +165,7 @@ func renameBack(sch *schema.Schema, t *pb.Table, version uint32) map[string]stri
 	return now
 }
 
-// Visible reports whether queries see a segment: it is not staged by a load that
-// is still open, and no load has replaced it.
+// Visible reports whether new queries see seg: it is neither staged nor retired.
 func Visible(seg *pb.Segment) bool { return !seg.GetStaged() && seg.GetRetiredMicros() == 0 }
 
 // fullConfig returns a table's config with its secrets, where they are known.
@@ -177,8 +176,8 @@ func fullConfig(t *pb.Table) ([]byte, error) {
 	return schema.RestoreSecrets(t.GetConfigJson(), t.GetSecrets())
 }
 
-// TableSecrets returns the secrets of a table's config, also of one that was
-// stored with them in it.
+// TableSecrets returns a table's secrets, including any that an older release stored inside the
+// config.
 func TableSecrets(t *pb.Table) schema.Secrets {
 	out := schema.Secrets{}
 	_, inside, err := schema.HideSecrets(t.GetConfigJson())

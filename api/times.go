@@ -106,8 +106,7 @@ func RetentionObstacle(def *schema.Table, seg *pb.Segment, now int64) string {
 	return ""
 }
 
-// day formats a time for people; the year alone where it has more than four
-// digits.
+// day formats a date for messages, or only its year if that has more than four digits.
 func day(micros int64) string {
 	t := time.UnixMicro(micros).UTC()
 	if t.Year() < 0 || t.Year() > 9999 {

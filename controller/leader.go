@@ -145,7 +145,7 @@ func (c *Controller) admin() (*pb.User, error) {
 	return &pb.User{Name: auth.LoopbackUser, ScramVerifier: v, Admin: true}, nil
 }
 
-// hasAdmin reports whether an administrator can log in. After an import without secrets, none can.
+// hasAdmin reports whether an administrator can log in. None can after an import without secrets.
 func hasAdmin(st *state.State) bool {
 	for u := range st.Users() {
 		if u.Admin && u.ScramVerifier != "" {
@@ -155,7 +155,7 @@ func hasAdmin(st *state.State) bool {
 	return false
 }
 
-// putAdmin gives the user admin a password in a cluster that nobody can administer.
+// putAdmin sets the password of the user admin in a cluster where no administrator can log in.
 func (c *Controller) putAdmin(ctx context.Context) error {
 	admin, err := c.admin()
 	if err != nil {

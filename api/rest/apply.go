@@ -13,7 +13,8 @@ type ApplyOptions struct {
 	Force  bool // allow dropping columns
 }
 
-// Apply atomically changes the cluster to match the documents.
+// Apply changes the cluster to match the documents. All changes are atomic, except that roles are
+// changed in a second step.
 func (c *Client) Apply(ctx context.Context, docs []ApplyDocument, opt ApplyOptions) (*ApplyResult, error) {
 	res := &ApplyResult{}
 	path := fmt.Sprintf("/v1/apply?dryRun=%t&prune=%t&force=%t", opt.DryRun, opt.Prune, opt.Force)

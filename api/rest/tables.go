@@ -91,6 +91,7 @@ type PurgeAnswer struct {
 	Job      *JobInfo          `json:"job"`
 	Rows     uint64            `json:"rows"`     // dry run only; includes consuming segments
 	Segments map[string]uint64 `json:"segments"` // matching rows by segment
-	// HeldBy are the backups, clones and branches of the table. A purge leaves them as they are.
+	// HeldBy lists the backups, clones, branches and other clusters that may still have the rows. A
+	// purge does not change them.
 	HeldBy []string `json:"heldBy,omitempty"`
 }

@@ -49,7 +49,7 @@ func (p *Plan) Bytes() (n int64) {
 	return n
 }
 
-// Join adds the plan of another table.
+// Join merges the plan of another table into this one.
 func (p *Plan) Join(o *Plan) {
 	p.Moves = append(p.Moves, o.Moves...)
 	p.Short += o.Short
@@ -340,7 +340,7 @@ func (g *group) fallBack(it *item) {
 	}
 }
 
-// add counts a segment and notes its move if it has one.
+// add counts a segment and records its move, if any.
 func (p *Plan) add(c *Cluster, it *item, want int) {
 	m := Move{Segment: it.seg, Bytes: it.bytes}
 	for _, id := range it.seg.Replicas {

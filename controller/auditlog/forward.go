@@ -86,7 +86,7 @@ func (mgr *Manager) runSender(ctx context.Context, name, address string) {
 	}
 }
 
-// sendTo sends until something fails.
+// sendTo forwards entries to a receiver until an error occurs.
 func (mgr *Manager) sendTo(ctx context.Context, name, address string) error {
 	target, err := sink.Parse(address)
 	if err != nil {

@@ -30,9 +30,9 @@ type Params struct {
 	TimeoutMillis int64 `json:"timeoutMillis,omitempty"`
 }
 
-// Progress is what a job has done.
+// Progress is the stored progress of a rebalance or drain job.
 type Progress struct {
-	Moving []string `json:"moving"` // segments, the first few
+	Moving []string `json:"moving"` // names of the first few moving segments
 	Bytes  int64    `json:"bytesMoved"`
 	Left   int64    `json:"bytesLeft"`
 	Failed []string `json:"failed,omitempty"` // segments whose new replicas timed out

@@ -30,7 +30,7 @@ type Dashboard struct {
 	Panels    []Panel  `json:"panels"`
 }
 
-// Filter is a value that the viewer chooses. Queries have it as {name}.
+// Filter is a value that the viewer chooses. Queries refer to it as {name}.
 type Filter struct {
 	Name  string `json:"name"`
 	Label string `json:"label,omitempty"`

@@ -23,7 +23,7 @@ func (c *Collector) ForgetDeleted(ctx context.Context, before *state.State) (*st
 	names, left := acknowledgedDeletions(before, st, observed, c.Placement.HealthOf(st, observed).Gone)
 	for _, seg := range left {
 		if c.DeepStore == nil {
-			break // left to a leader that has one
+			break // left to a leader that has a deep store
 		}
 		if err := c.deleteObject(ctx, seg); err != nil {
 			return before, err

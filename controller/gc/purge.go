@@ -36,7 +36,7 @@ type purgeProgress struct {
 	Phase  string `json:"phase"` // SEALING, REWRITING or DELETING
 	Detail string `json:"detail,omitempty"`
 	Rows   uint64 `json:"rowsPurged"`
-	// HeldBy are the backups, clones and branches that may still have the rows.
+	// HeldBy lists the backups, tables and clusters that may still have the rows; see HoldersOf.
 	HeldBy []string `json:"heldBy,omitempty"`
 }
 

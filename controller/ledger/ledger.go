@@ -32,7 +32,7 @@ type Partition struct {
 	// Purged + RolledUp is the number of ingested rows.
 	Purged   uint64 `json:"purged"`
 	RolledUp uint64 `json:"rolledUp"`
-	// RowSum is the order-free checksum over the rows of committed segments.
+	// RowSum is the order-independent checksum of the rows of committed segments.
 	RowSum uint64 `json:"rowSum,string"`
 	// Start is the first offset, End the end of the last sealed segment.
 	Start string `json:"start"`

@@ -30,9 +30,9 @@ type FileLoad struct {
 	Delimiter string
 	Header    []string
 	Null      string
-	// Files,, if not nil, is used instead of Path.
+	// Files, if not nil, is used instead of Path.
 	Files []BatchFile
-	// Name,, if set, puts all rows into one segment with this name.
+	// Name, if set, puts all rows into one segment with this name.
 	Name string
 	// Emit receives each segment file and removes it.
 	Emit func(ctx context.Context, name, path string, crc uint32) error

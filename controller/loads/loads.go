@@ -126,8 +126,8 @@ func (mgr *Manager) Commit(ctx context.Context, l *pb.Load, segments uint64, wai
 	return out, err
 }
 
-// awaitStaged waits until every staged segment of a load is served by all of
-// its servers that are alive, and by one at least.
+// awaitStaged waits until every staged segment of a load is served by all of its live replicas, of
+// which there must be at least one.
 func (mgr *Manager) awaitStaged(ctx context.Context, l *pb.Load, wait time.Duration) error {
 	deadline := mgr.Now().Add(wait)
 	for pause := commitPoll; ; pause = min(2*pause, time.Second) {

@@ -203,7 +203,7 @@ func (u *Upload) describe(tab *pb.Table, name string, partitions map[uint32]*seg
 	}, nil
 }
 
-// maxFooterBytes bounds a footer, against a damaged length.
+// maxFooterBytes guards against a corrupt footer length.
 const maxFooterBytes = 256 << 20
 
 func readFooter(r io.ReaderAt, size int64) (*format.Footer, error) {

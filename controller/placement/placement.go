@@ -98,7 +98,7 @@ func (mgr *Manager) Survey(ctx context.Context, st *state.State) *assign.Cluster
 	return assign.Survey(st, mgr.HealthOf(st, mgr.Liveness.Observe(ctx)))
 }
 
-// Reconcile runs one pass of balance.Keeper. Only the leader loop may call it.
+// Reconcile runs one pass of balance.Balancer. Only the leader loop may call it.
 func (mgr *Manager) Reconcile(ctx context.Context) error {
 	st := mgr.Cluster.State()
 	return mgr.execute(ctx, mgr.keeper.Reconcile(st, mgr.HealthOf(st, mgr.Liveness.Observe(ctx)), rebalanceLimits(st), mgr.Now()))

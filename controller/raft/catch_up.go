@@ -104,7 +104,7 @@ func beginCatchUp(dir string, good uint64, stable raft.StableStore, closeLog fun
 	return vote.save(dir)
 }
 
-// moveAside moves log, mark and snapshots of a directory.
+// moveAside moves the log, the mark file and the snapshots from dir to aside.
 func moveAside(dir, aside string) error {
 	if err := os.MkdirAll(aside, 0o700); err != nil {
 		return err

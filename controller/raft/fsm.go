@@ -122,8 +122,8 @@ func (f *fsm) poll(after uint64) (st *state.State, news []entry, ok bool, change
 	return f.st, news, ok, f.changed, f.closed
 }
 
-// Snapshot implements raft.FSM. The state is immutable, so that this costs
-// nothing; it is written while further commands are applied.
+// Snapshot implements raft.FSM. The state is immutable, so it needs no copy and can be written
+// while further commands are applied.
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	if err := f.halted(); err != nil {
 		return nil, err

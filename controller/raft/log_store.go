@@ -90,7 +90,7 @@ func newLogStore(inner raft.LogStore, dir string, box *crypt.LogCipher) (*logSto
 	return &logStore{LogStore: inner, box: box, mark: f}, nil
 }
 
-// Close closes the mark, not the log.
+// Close closes the mark file, but not the log.
 func (s *logStore) Close() error { return s.mark.Close() }
 
 // IsMonotonic implements raft.MonotonicLogStore.

@@ -64,8 +64,8 @@ type Config struct {
 	// they dial, empty means the listener's address.
 	Listener  net.Listener
 	Advertise string
-	// Peers are the voters, id to address, of a cluster that does not exist
-	// yet. Empty means this node alone.
+	// Peers maps the IDs of a new cluster's voters to their addresses. If it is empty, this node is
+	// the only voter.
 	Peers map[string]string
 	// Join makes a node with an empty Dir wait for Bootstrap or for a leader to add it, instead of
 	// creating a cluster.
@@ -113,7 +113,7 @@ type Node struct {
 	closeErr  error
 }
 
-// Open starts a node. On an empty Dir it makes a new cluster of Peers.
+// Open starts a node. If Dir is empty and Join is not set, it bootstraps a cluster of Peers.
 func Open(cfg Config) (*Node, error) {
 	n := &Node{id: cfg.ID, fsm: newFSM(cfg.Logger), lead: make(chan bool, 16), closing: make(chan struct{}), catchUp: &catchUp{dir: cfg.Dir}}
 	if err := n.open(cfg); err != nil {
@@ -351,7 +351,7 @@ func (n *Node) Stats() Stats {
 	}
 }
 
-// Snapshot takes a snapshot now and drops the log before it.
+// Snapshot takes a snapshot now, which lets the library compact the log.
 func (n *Node) Snapshot() error {
 	err := n.raft.Snapshot().Error()
 	if errors.Is(err, raft.ErrNothingNewToSnapshot) {

@@ -17,7 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
-// Recovery is what Recover did.
+// Recovery is the result of Recover.
 type Recovery struct {
 	// Index is the last recovered log index.
 	Index uint64
@@ -30,7 +30,7 @@ type Recovery struct {
 // LostEntry is a log entry that recovery discarded.
 type LostEntry struct {
 	Index uint64
-	// Command and Time are empty for one that cannot be read.
+	// Command and Time are zero if the entry is unreadable.
 	Command string
 	Time    time.Time
 }

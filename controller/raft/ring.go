@@ -31,8 +31,8 @@ type ring struct {
 	changes int // total weight of entries
 }
 
-// add appends what a command changed and drops the oldest beyond the bounds.
-// A single command may exceed them; it stays until the next.
+// add appends a command's changes and evicts the oldest entries that exceed the limits. The newest
+// entry is never evicted for exceeding them.
 func (r *ring) add(index uint64, changes []*pb.Change, before []*pb.Segment) {
 	if len(changes) == 0 {
 		return
@@ -53,7 +53,7 @@ func (r *ring) add(index uint64, changes []*pb.Change, before []*pb.Segment) {
 	r.entries = r.entries[drop:]
 }
 
-// weight counts changes, and more for those that hold rows.
+// weight returns the number of changes, plus a surcharge for inline rows (see ringUnit).
 func weight(changes []*pb.Change) int {
 	n := len(changes)
 	for _, c := range changes {

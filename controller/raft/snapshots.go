@@ -109,8 +109,8 @@ func metaSum(dir string) (string, error) {
 	return fmt.Sprintf("%08x\n", crc32.Checksum(raw, castagnoli)), nil
 }
 
-// readSnapshot reads a snapshot with all of its checksums. One of a newer release
-// gives a *state.NewerError.
+// readSnapshot verifies all checksums of a snapshot. It returns a *state.NewerError if the snapshot
+// requires a newer release.
 func (s *snapshotStore) readSnapshot(id string) error {
 	dir := filepath.Join(s.dir, id)
 	if want, err := os.ReadFile(filepath.Join(dir, sumFile)); err == nil {

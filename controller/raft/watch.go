@@ -34,9 +34,9 @@ type watcher struct {
 	last time.Time // of the latest event
 }
 
-// Watch calls send with the changes after index from that match of, until ctx ends or send fails.
-// It starts with a snapshot if from is 0 or too old. An event may combine several commands. Its
-// messages are shared and must not be modified.
+// Watch calls send with the changes after index from that match the given interest, until ctx ends
+// or send fails. It starts with a snapshot if from is 0 or too old. An event may combine several
+// commands. Its messages are shared and must not be modified.
 func (n *Node) Watch(ctx context.Context, from uint64, of state.Interest, send func(*pb.WatchEvent) error) error {
 	at, err := n.watchFrom(ctx, from)
 	if err != nil {
@@ -83,7 +83,7 @@ func pause(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// catchUp sends what is new. It returns a channel that is closed at the next change.
+// catchUp sends the pending changes. It returns a channel that is closed at the next change.
 func (w *watcher) catchUp(first bool) (<-chan struct{}, error) {
 	st, news, ok, changed, closed := w.n.fsm.poll(w.at)
 	if closed {

@@ -23,7 +23,7 @@ func (t *tx) bootstrap(c *pb.Bootstrap) (proto.Message, error) {
 	return nil, nil
 }
 
-// putInstance registers an instance or changes what is known of it.
+// putInstance registers or updates an instance.
 func (t *tx) putInstance(c *pb.PutInstance) (proto.Message, error) {
 	in := c.Instance
 	if in.GetId() == "" || in.Role == pb.Role_ROLE_UNSPECIFIED {

@@ -20,8 +20,7 @@ var tableTypes = []string{"REALTIME", "OFFLINE"}
 // nameKey returns a table's key in tableNames.
 func nameKey(name, typ string) string { return strings.ToLower(name) + "_" + typ }
 
-// TableOfType returns the table with that raw name and type, nil if there is none.
-// Case does not matter in names, as no two differ only by it.
+// TableOfType returns the table with that raw name and type, or nil. Names are case-insensitive.
 func (s *State) TableOfType(name, typ string) *pb.Table {
 	id, ok := s.tableNames.get(nameKey(name, typ))
 	if !ok {
@@ -42,8 +41,8 @@ func (s *State) TablesNamed(name string) []*pb.Table {
 	return out
 }
 
-// TableByName returns the table with that raw name, nil if there is none; of a hybrid
-// one the REALTIME half.
+// TableByName returns the table with that raw name, or nil. For a hybrid table it returns the
+// REALTIME table.
 func (s *State) TableByName(name string) *pb.Table {
 	for _, tab := range s.TablesNamed(name) {
 		return tab

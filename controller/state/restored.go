@@ -19,7 +19,7 @@ func (t *tx) renameCluster(clusterID string) {
 	t.ClusterID = clusterID
 }
 
-// succeed makes the state that of a new cluster whose servers start with empty disks.
+// succeed prepares the state for a new cluster whose servers start with empty disks.
 func (t *tx) succeed(clusterID string) {
 	t.renameCluster(clusterID)
 	// A new server can have the ID of an old one, and must not be credited with its block files.

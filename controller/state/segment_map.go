@@ -240,7 +240,7 @@ func (m *segmentMap) number(id string) uint32 {
 	return n
 }
 
-// of iterates over the segments that a server holds, or is to hold.
+// of iterates over the segments that a server is assigned or serves.
 func (m *segmentMap) of(id string) iter.Seq[*pb.Segment] {
 	return func(yield func(*pb.Segment) bool) {
 		n, ok := m.numbers.Get(stringKey(id))
@@ -268,7 +268,8 @@ func Holds(seg *pb.Segment, id string) bool {
 // SegmentsOf iterates over the segments that an instance holds, without scanning others.
 func (s *State) SegmentsOf(instance string) iter.Seq[*pb.Segment] { return s.segments.of(instance) }
 
-// RetiredSegments iterates over the segments that others have replaced.
+// RetiredSegments iterates over the replaced, truncated and deleted segments that are retained for
+// snapshots.
 func (s *State) RetiredSegments() iter.Seq[*pb.Segment] {
 	return func(yield func(*pb.Segment) bool) {
 		for p := range s.segments.retired.All() {

@@ -58,9 +58,8 @@ func (t *tx) openReady(tab *pb.Table, placements []*pb.Placement, fallback []str
 	}
 }
 
-// parentsDone reports whether all parents that are known were read to their end.
-// A parent that the stream no longer lists was never proposed: there is
-// nothing of it to read.
+// parentsDone reports whether all known parents of p are fully consumed. A parent that has expired
+// from the stream was never proposed, and has no records to wait for.
 func (s *State) parentsDone(p *pb.Partition) bool {
 	for _, id := range p.Parents {
 		if parent := s.Partition(p.TableId, id); parent != nil && !parent.Done {
@@ -323,7 +322,7 @@ func (t *tx) assignSegments(c *pb.AssignSegments) (proto.Message, error) {
 // ReasonRetention is the reason of a DeleteSegments command that expires segments.
 const ReasonRetention = "retention"
 
-// deleteSegments drops sealed segments, by retention or by hand.
+// deleteSegments retires or drops sealed segments, for retention or at an operator's request.
 func (t *tx) deleteSegments(c *pb.DeleteSegments) (proto.Message, error) {
 	var gone []*pb.Segment
 	for _, name := range c.Segments {

@@ -194,8 +194,8 @@ func (w *snapshotWriter) finish() (int64, error) {
 	return w.written, w.err
 }
 
-// Read reads a snapshot that WriteTo wrote. The error is a *NewerError for one
-// of a newer release.
+// Read reads a snapshot that WriteTo wrote. It returns a *NewerError if the snapshot requires a
+// newer release.
 func Read(r io.Reader) (*State, error) {
 	s := New()
 	in := newSnapshotReader(r)
@@ -248,8 +248,7 @@ func (r *snapshotReader) frame() error {
 	if size > maxRecordBytes {
 		return fmt.Errorf("%w: invalid record size of %d bytes", ErrSnapshot, size)
 	}
-	// Read through a growing buffer: a damaged length must not allocate more
-	// than there is.
+	// Grow the buffer incrementally, so that a corrupt length cannot cause a huge allocation.
 	r.buf.Reset()
 	if _, err := io.CopyN(&r.buf, r.r, int64(size)); err != nil {
 		return fmt.Errorf("%w: %w", ErrSnapshot, err)
@@ -268,8 +267,8 @@ func (r *snapshotReader) record() (*pb.SnapshotRecord, error) {
 	return rec, nil
 }
 
-// Verify reads a snapshot without keeping it. The error is that of Read, for one that
-// is damaged or of a newer release.
+// Verify checks a snapshot without building a state. Like Read, it fails if the snapshot is corrupt
+// or requires a newer release.
 func Verify(r io.Reader) error {
 	in := newSnapshotReader(r)
 	head, err := in.next()

@@ -48,7 +48,7 @@ type State struct {
 	blocks      table[*pb.WriteBlock] // committed ones, by blockKey
 	writers     table[*pb.Writer]
 	lockLeases  table[*pb.LockLease]     // by id
-	keys        table[*pb.WrittenKeys]   // of rows that were committed lately, by blockKey
+	keys        table[*pb.WrittenKeys]   // key hashes of recent commits, by blockKey
 	histories   table[*pb.TableHistory]  // by tableKey
 	objects     table[*pb.SQLObject]     // by tableKey of the id
 	commits     table[*pb.Commit]        // unarchived commits, by indexKey of the number

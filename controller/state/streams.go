@@ -71,7 +71,7 @@ func (t *tx) adoptStream(p *pb.Partition) {
 	}
 }
 
-// revive lets a partition that was read to its end begin again in a new stream.
+// revive restarts a fully consumed partition in a new stream.
 func (t *tx) revive(p, in *pb.Partition) {
 	end := p.End
 	p.Stream, p.Parents = in.Stream, in.Parents

@@ -11,7 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// maxVersions bounds the definitions that are remembered of a table.
+// maxVersions limits the version history of a table.
 const maxVersions = 100
 
 func versionKey(v *pb.TableVersion) string { return partitionKey(v.GetTableId(), v.GetVersion()) }
@@ -20,8 +20,7 @@ func versionChange(v *pb.TableVersion) *pb.Change {
 	return &pb.Change{Entity: &pb.Change_TableVersion{TableVersion: v}}
 }
 
-// TableVersions iterates over the definitions that a table had, the present one
-// last.
+// TableVersions iterates over a table's retained definitions, oldest first.
 func (s *State) TableVersions(tableID uint32) iter.Seq[*pb.TableVersion] {
 	return s.versions.values(tableKey(tableID))
 }
@@ -81,8 +80,8 @@ func (t *tx) dropVersions(tableID uint32) {
 	}
 }
 
-// changeTable replaces schema, config or both of a table. Whether a live table can
-// take the change is checked by the proposer, against the version that it expects.
+// changeTable replaces a table's schema, config or both. The proposer has validated the change
+// against the expected table version.
 func (t *tx) changeTable(c *pb.ChangeTable) (proto.Message, error) {
 	old, err := t.tableAt(c.TableId, c.ExpectedVersion)
 	switch {

@@ -11,9 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/security/access"
 )
 
-// putSchema creates or replaces a schema. The table of the same name, if any,
-// takes it over with a new schema version. Whether the change is one that a
-// live table can take is checked by the proposer.
+// putSchema creates or replaces a schema. Tables with the same name get a new schema version. The
+// proposer has checked that they support the change.
 func (t *tx) putSchema(c *pb.PutSchema) (proto.Message, error) {
 	in := c.Schema
 	if in.GetName() == "" || len(c.Columns) == 0 {
@@ -57,9 +56,8 @@ func (t *tx) changeSchema(tab *pb.Table, json []byte, columns []string, known ma
 	bindColumns(tab, columns, known)
 }
 
-// bindColumns gives every column an id: a column that stays keeps its own, a
-// new one gets the next. Ids are never used again, so a column that was
-// dropped and added again is another column, unless it is known as the old one.
+// bindColumns assigns column IDs. Existing columns keep theirs. IDs are never reused, so a column
+// that is dropped and added again gets a new ID, unless known supplies the old one.
 func bindColumns(tab *pb.Table, columns []string, known map[string]uint32) {
 	ids := make(map[string]uint32, len(tab.ColumnIds))
 	for _, c := range tab.ColumnIds {
@@ -175,8 +173,8 @@ func (t *tx) tableAt(id, version uint32) (*pb.Table, error) {
 	return tab, nil
 }
 
-// updateTable replaces the config of a table. Whether a live table can take the
-// change is checked by the proposer, against the version that it expects.
+// updateTable replaces a table's config. The proposer has validated the change against the expected
+// table version.
 func (t *tx) updateTable(c *pb.UpdateTable) (proto.Message, error) {
 	old, err := t.tableAt(c.TableId, c.ExpectedVersion)
 	switch {

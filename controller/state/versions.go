@@ -408,8 +408,7 @@ func versionForValues(cmd *pb.Command) uint32 {
 	return 0
 }
 
-// versionForFields returns the newest version of the fields that are set in a message
-// and those in it.
+// versionForFields returns the highest version that the set fields of m require, recursively.
 func versionForFields(m protoreflect.Message) uint32 {
 	need := uint32(0)
 	if !versioned()[m.Descriptor().FullName()] {
@@ -471,7 +470,7 @@ type NewerError struct {
 	Index uint64
 	// Needs is the required command version, or 0 if unknown.
 	Needs uint32
-	// Release is the one that proposed it, may be empty.
+	// Release is the release that proposed the command, or "" if unknown.
 	Release string
 }
 
@@ -484,8 +483,7 @@ func (e *NewerError) Error() string {
 		e.Index, release, e.Needs, CommandVersion)
 }
 
-// CheckVersion returns a *NewerError for a command that this program cannot
-// apply as its proposer meant it.
+// CheckVersion returns a *NewerError if cmd requires a newer release.
 func CheckVersion(index uint64, cmd *pb.Command) error {
 	if cmd.Version > CommandVersion || cmd.Body == nil && len(cmd.ProtoReflect().GetUnknown()) > 0 {
 		return &NewerError{Index: index, Needs: cmd.Version, Release: cmd.Release}

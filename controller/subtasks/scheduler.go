@@ -120,8 +120,8 @@ func isRejection(err error) bool {
 	return errors.As(err, &rejected) && rejected.Code < http.StatusInternalServerError
 }
 
-// failAttempt aborts an attempt at a subtask. The subtask is retried after a backoff, at most
-// tasks.MaxAttempts times.
+// failAttempt aborts an attempt at a subtask. The subtask is retried after a backoff, until it has
+// had tasks.MaxAttempts attempts.
 func (s *Scheduler) failAttempt(ctx context.Context, l *pb.Load, reason string) error {
 	st := s.Cluster.State()
 	s.Attempts.WithLabelValues(st.JobNumbered(l.Job).GetKind(), "failed").Inc()

@@ -151,7 +151,7 @@ func (d *ddlChecker) create(ctx context.Context, c *pb.CreateTable) (*pb.Command
 	return cmd, nil
 }
 
-// change validates a Change. An omitted schema or config stays unchanged.
+// change validates a ChangeTable command. An omitted schema or config stays unchanged.
 func (d *ddlChecker) change(ctx context.Context, c *pb.ChangeTable) (*pb.Command, error) {
 	tab := d.st.Table(c.TableId)
 	switch {

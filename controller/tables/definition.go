@@ -80,7 +80,7 @@ func ParseSchema(b []byte) (*Definition, error) {
 	return &Definition{Schema: s, SchemaJSON: b, Name: s.Name, Warnings: warnings}, nil
 }
 
-// Parse parses and validates a table config against SchemaJSON, or against the stored schema if
+// Parse parses and validates a table config against schemaJSON, or against the stored schema if
 // that is nil. It removes secrets from the config, errors and warnings.
 func (mgr *Manager) Parse(configJSON, schemaJSON []byte) (*Definition, error) {
 	return mgr.ParseWithSecrets(mgr.storedSecrets(configJSON), configJSON, schemaJSON)
@@ -182,7 +182,7 @@ func (mgr *Manager) placementError(name string, typ schema.TableType, cfg *schem
 	return nil
 }
 
-// schemaFor reads the schema of a table: the given one, or that of the state when nil.
+// schemaFor parses schemaJSON or, if it is nil, the table's stored schema.
 func schemaFor(st *state.State, name string, schemaJSON []byte) (*Definition, error) {
 	if schemaJSON == nil {
 		sch := st.Schema(name)

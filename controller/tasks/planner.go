@@ -150,7 +150,7 @@ func (p *Planner) nextJob(st *state.State, tab *pb.Table, now time.Time, idle bo
 func (p *Planner) define(tab *pb.Table) *schema.Table {
 	d := p.defs[tab.Id]
 	if d == nil || d.msg != tab {
-		def, _ := api.DecodeTable(tab) // nil for what this program cannot read
+		def, _ := api.DecodeTable(tab) // nil if this release cannot parse it
 		d = &definition{tab, def}
 		p.defs[tab.Id] = d
 	}

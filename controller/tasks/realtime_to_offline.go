@@ -105,7 +105,7 @@ type mover struct {
 	field  *schema.Field
 	bucket int64 // µs
 	sealed []sealedRows
-	open   []*pb.Segment // that consume or are being built
+	open   []*pb.Segment // consuming or being built
 }
 
 // sealedRows is a sealed segment with the times of its rows.

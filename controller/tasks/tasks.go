@@ -47,7 +47,7 @@ type Mark struct {
 	Was string `json:"was,omitempty"`
 }
 
-// Plan is what a task is to do: the parameters of its job.
+// Plan lists a task's subtasks. It is stored as the parameters of the job.
 type Plan struct {
 	// Settings is the config used for planning.
 	Settings schema.TaskConfig `json:"settings,omitempty"`

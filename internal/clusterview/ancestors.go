@@ -39,7 +39,8 @@ func (p *commitHistory) add(c tableCommits, last uint64) {
 	p.erasures = appendUpTo(p.erasures, c.erasures, func(n uint64) bool { return n > last })
 }
 
-// appendUpTo appends the elements before the first one that is beyond. It changes neither list.
+// appendUpTo appends the elements of list up to the first for which beyond is true. It modifies
+// neither argument.
 func appendUpTo[T any](to, list []T, beyond func(T) bool) []T {
 	for len(list) > 0 && beyond(list[len(list)-1]) {
 		list = list[:len(list)-1]

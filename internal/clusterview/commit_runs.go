@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// tableRun is what a run of old commits did to one table.
+// tableRun holds one table's part of a run of archived commits.
 type tableRun struct {
 	*pb.TableRun
 	of *pb.CommitRun

@@ -73,7 +73,7 @@ type tableCommit struct {
 	commit *pb.Commit
 }
 
-// schemaCommit is a commit from which on a table has a version of its schema.
+// schemaCommit is the commit at which a schema version took effect.
 type schemaCommit struct {
 	commit  uint64
 	version uint32
@@ -288,7 +288,7 @@ func (t *tableCommits) spans(seq uint64, yield func(CommitSpan) bool) {
 // Horizon returns the retention horizon of a temporal table, or nil if nothing has expired.
 func (t *Table) Horizon() *pb.Horizon { return t.msg.GetHorizon() }
 
-// firstSchema is the version of the schema that tables are made with.
+// firstSchema is the schema version of a new table.
 const firstSchema = 1
 
 // SchemaAt returns the schema version of a temporal table at a commit.

@@ -47,9 +47,8 @@ func (t *Table) DeadIndex() uint64 {
 	return t.dead
 }
 
-// At returns the table with the schema as it was at an older version. The rows
-// of a segment are decoded with the version that the segment names, whatever
-// the table has become since.
+// At returns the table's definition at a schema version. A segment's rows are always decoded with
+// the version that the segment records.
 func (t *Table) At(version uint32) (*schema.Table, error) {
 	if t.Def != nil && t.Def.Schema.Version == version {
 		return t.Def, nil
@@ -192,7 +191,7 @@ func (s *State) apply(ev *pb.WatchEvent) *State {
 type builder struct {
 	*State
 	ownTables                          map[uint32]bool
-	ownParts                           map[*Table]bool // those whose map of partitions was copied
+	ownParts                           map[*Table]bool // tables whose partition map has been copied
 	ownTableMap, ownInstances, ownUser bool
 	ownGaps                            bool
 	unlinked                           bool // commits have changed that some table may have inherited

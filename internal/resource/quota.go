@@ -12,10 +12,10 @@ import (
 // QuotaPrefix precedes a quota's name in its cluster setting.
 const QuotaPrefix = "alluvium.quota."
 
-// Measure is something that queries use up over time.
+// Measure is a resource whose rate of use a quota can limit.
 type Measure int
 
-// The measures, as docs/operations/usage-and-cost.md has them.
+// The measures, documented in docs/operations/usage-and-cost.md.
 const (
 	Queries       Measure = iota
 	CPU                   // seconds
@@ -60,7 +60,8 @@ type Quota struct {
 	user, role, table, tenant string
 	each                      string // user, table, tenant or ""
 	Allowances                [measures]Allowance
-	// Memory bounds a statement in each process, Storage the segments of tables; bytes, 0 for no bound.
+	// Memory limits a statement in each process, and Storage the segments of tables. Both are in
+	// bytes; 0 means unlimited.
 	Memory, Storage int64
 }
 

@@ -14,13 +14,13 @@ import (
 
 // Budget is the memory of a process and its parts, in bytes.
 type Budget struct {
-	// Total is what the process may use.
+	// Total is the memory limit of the process.
 	Total int64
-	// Queries is what all statements together may hold.
+	// Queries is the limit for all statements together.
 	Queries int64
-	// Query is what one statement may hold unless memory_limit says otherwise.
+	// Query is the default limit for one statement, which memory_limit overrides.
 	Query int64
-	// Consuming is what segments may hold that are not sealed yet.
+	// Consuming is the limit for unsealed segments.
 	Consuming int64
 	// Caches is the budget of result caches and other recomputable data.
 	Caches int64
@@ -71,8 +71,8 @@ var Process = sync.OnceValue(func() Budget {
 	if set := debug.SetMemoryLimit(-1); set < math.MaxInt64 {
 		return Divide(min(total, set))
 	}
-	// A tenth is left to what Go's collector does not see: mapped files that the
-	// kernel counts, stacks of system threads.
+	// Leave a tenth for memory that the Go runtime does not track, such as mapped files and the
+	// stacks of system threads.
 	debug.SetMemoryLimit(total - total/10)
 	return Divide(total)
 })

@@ -114,7 +114,7 @@ func (f *SpillFile) ReadAt(p []byte, off int64) (int, error) {
 	return n, nil
 }
 
-// Close removes the file; nil and a closed one are fine.
+// Close removes the file. It does nothing if f is nil or already closed.
 func (f *SpillFile) Close() {
 	if f == nil || f.f == nil {
 		return

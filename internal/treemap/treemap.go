@@ -10,8 +10,8 @@ import (
 	"slices"
 )
 
-// maxEntries bounds a node; one with fewer than minEntries is joined with a
-// neighbour where both fit into one.
+// A node has at most maxEntries entries. A node with fewer than minEntries is merged with a sibling
+// if both fit in one node.
 const (
 	maxEntries = 32
 	minEntries = 12

@@ -54,7 +54,7 @@ func plainText(f func() string) http.HandlerFunc {
 	}
 }
 
-// appConfigs is Pinot's document of a process, without what only a JVM has.
+// appConfigs is Pinot's description of a process, without the JVM-specific fields.
 type appConfigs struct {
 	System struct {
 		Arch       string `json:"arch"`

@@ -13,7 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/security/auth"
 )
 
-// Config holds the dependencies of Handlers. Options are documented in controller.Config.
+// Config holds the dependencies of the handlers. Options are documented in controller.Config.
 type Config struct {
 	Cluster *proposer.Proposer
 	Authz   *authz.Authorizer
@@ -34,7 +34,7 @@ type handlers struct {
 	linkSlots chan struct{} // semaphore for the queries of links
 }
 
-// New returns the Handlers for cfg. It starts no goroutines.
+// New returns the handlers for cfg. It starts no goroutines.
 func New(cfg Config) *handlers {
 	return &handlers{Config: cfg, linkSlots: make(chan struct{}, linkQueries)}
 }

@@ -211,7 +211,7 @@ func (h *Handlers) load(r *http.Request) (*pb.Table, *pb.Load, error) {
 	return nil, nil, apierr.NotFound("table %q has no load %d", list[0].Name, id)
 }
 
-// withStaged shows a load with its segments.
+// withStaged describes a load, including its staged segments.
 func (h *Handlers) withStaged(tab *pb.Table, l *pb.Load) rest.LoadInfo {
 	info := loadInfoOf(tab, l)
 	info.Format = api.SegmentFormat(h.Cluster.State().Instances())

@@ -19,7 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 )
 
-// DrainPreview is what a server holds, and what depends on it.
+// DrainPreview describes a server's segments and the effect of losing or draining the server.
 type DrainPreview struct {
 	Segments int    `json:"segments"`
 	Bytes    uint64 `json:"bytes"` // sealed segments only

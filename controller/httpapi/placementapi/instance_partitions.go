@@ -279,8 +279,8 @@ func (h *Handlers) segmentTiers(r *http.Request, tab *pb.Table) (any, error) {
 	return out, nil
 }
 
-// In Pinot tables may share the instance partitions of their tenant. Here each table has
-// its own, and these operations are about those of all tables of a tenant.
+// In Pinot, tables may share the instance partitions of their tenant. Here each table has its own,
+// so these routes apply to every table of the tenant.
 
 func (h *Handlers) tenantPartsRoutes() []httpapi.Route {
 	const path = "/tenants/{tenant}/instancePartitions"
@@ -297,8 +297,8 @@ type tenantClass struct {
 	class assign.Class
 }
 
-// tenantClasses returns the classes that a request is about, and the name that Pinot
-// gives their instance partitions.
+// tenantClasses returns the classes that a request selects, and Pinot's name for their instance
+// partitions.
 func (h *Handlers) tenantClasses(r *http.Request) (name string, out []tenantClass, err error) {
 	tenant, err := h.Resolve.KnownTenant(r)
 	if err != nil {

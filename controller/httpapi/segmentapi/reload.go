@@ -148,7 +148,7 @@ func (h *Handlers) reloadTable(r *http.Request, tab *pb.Table) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Pinot's status is a document in a string.
+	// Pinot's status is a JSON document encoded as a string.
 	status, err := json.Marshal(map[string]any{lookup.TypedName(tab): map[string]string{
 		"numMessagesSent": strconv.Itoa(len(p.servers)), "reloadJobId": job.String(), "reloadJobMetaZKStorageStatus": "SUCCESS",
 	}})

@@ -22,13 +22,13 @@ import (
 
 // Suggestion is a table definition inferred from sample rows.
 type Suggestion struct {
-	// Schema and Config are Pinot's documents. The latter is that of an OFFLINE table, or of a
-	// REALTIME one for a stream.
+	// Schema and Config are Pinot's documents. Config defines a REALTIME table for a stream, and an
+	// OFFLINE table otherwise.
 	Schema json.RawMessage `json:"schema"`
 	Config json.RawMessage `json:"config"`
 	// Notes explains the inferred choices.
 	Notes []string `json:"notes"`
-	// Sample has the beginnings of the first records of a stream.
+	// Sample holds the first records of a stream, truncated.
 	Sample []string `json:"sample,omitempty"`
 }
 
@@ -146,7 +146,7 @@ func (h *Handlers) suggestFrom(ctx context.Context, table, path string, stream m
 	return *out, nil
 }
 
-// sampleName is what errors call a file or an address.
+// sampleName returns the name of a file or URI for error messages.
 func sampleName(path string) string {
 	if strings.HasPrefix(path, "s3://") {
 		return path

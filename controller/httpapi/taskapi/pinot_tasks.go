@@ -24,7 +24,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// A job is a task to Pinot's clients, Task_<type>_<number>, and a unit a subtask,
+// Pinot's clients see a job as the task Task_<type>_<number>, and its subtasks as
 // Task_<type>_<number>_<unit>.
 
 func (h *Handlers) pinotTaskRoutes() []httpapi.Route {
@@ -248,7 +248,7 @@ type subtaskDebug struct {
 	Config   pinotTaskConfig `json:"taskConfig"`
 }
 
-// pinotTaskConfig is what a subtask is to do.
+// pinotTaskConfig is a subtask's configuration in Pinot's format.
 type pinotTaskConfig struct {
 	Type    string            `json:"taskType"`
 	Configs map[string]string `json:"configs"`
@@ -361,7 +361,7 @@ func (h *Handlers) taskRuntime(r *http.Request) (any, error) {
 	return out, err
 }
 
-// eachSubtask calls f with the subtasks that a request names, all without names.
+// eachSubtask calls f for the subtasks that a request names, or for all if it names none.
 func (h *Handlers) eachSubtask(r *http.Request, f func(name string, job *pb.Job, u *tasks.UnitState, of *tasks.Subtask)) error {
 	job, err := h.taskNamed(r)
 	if err != nil {

@@ -20,12 +20,16 @@ type Reader struct {
 }
 
 // Open starts reading a partition at the given position. It does nothing if r is already open.
-func (r *Reader) Open(ctx context.Context, src ingest.Source, partition uint32, at ingest.Position) (err error) {
-	if r.conn == nil {
-		r.src, r.partition = src, partition
-		r.conn, err = src.Open(ctx, partition, at)
+func (r *Reader) Open(ctx context.Context, src ingest.Source, partition uint32, at ingest.Position) error {
+	if r.conn != nil {
+		return nil
 	}
-	return err
+	conn, err := src.Open(ctx, partition, at)
+	if err != nil {
+		return err
+	}
+	r.src, r.partition, r.conn = src, partition, conn
+	return nil
 }
 
 // Close stops reading and discards the unread batches. It leaves the source open.

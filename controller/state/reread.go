@@ -19,7 +19,7 @@ import (
 // served, one log entry swaps them in, so no query misses a row or sees it twice.
 //
 // The rows may differ from the originals, so replacements get new sequence numbers. One is reserved
-// per record, because a record yields at most one row.
+// per record, which assumes that a record yields at most one row. Unnesting can yield more.
 
 // beginReread opens the load and asks the consuming segments to end.
 func (t *tx) beginReread(tab *pb.Table, moves []*pb.OffsetMove) (proto.Message, error) {

@@ -89,7 +89,7 @@ var growing = []ID{
 	idArrayAgg, idStringAgg, idPercentileCont, idPercentileDisc, idPercentile, idMode,
 	idPercentileKLL, idPercentileEst, idApproxPercentile, idPercentileTDigest,
 	idRawTheta, idStoredTheta, // gather hashes, and sort them when they have doubled
-	idExprMin, idExprMax, // keep every row that ties,
+	idExprMin, idExprMax, // retain all tied rows
 }
 
 // TestSteadyUpdateDoesNotAllocate checks that repeating a block does not allocate after warm-up.

@@ -14,8 +14,8 @@ type Grower interface {
 	Entries() int
 }
 
-// Growth is Grower.Growth for any accumulator that currently has had groups. Accumulators that are
-// not Growers are assumed to have fixed-size states.
+// Growth is Grower.Growth for any accumulator. had is its current number of groups. Accumulators
+// that are not Growers are assumed to have fixed-size states.
 func Growth(a Accumulator, had, groups, rows int) int64 {
 	switch g, ok := a.(Grower); {
 	case ok:

@@ -203,8 +203,8 @@ func (a *hll) Final(from, to int, dst *column.Vector) error {
 	return nil
 }
 
-// estimate is HyperLogLog's raw estimate, and linear counting for as long as
-// enough registers are empty.
+// estimate returns the HyperLogLog estimate (Flajolet et al., 2007), using linear counting for
+// small cardinalities.
 func (s *sketch) estimate(registers int) float64 {
 	m := float64(registers)
 	zeros, sum := registers, 0.0

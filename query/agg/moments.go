@@ -23,7 +23,7 @@ func momentDef(id ID, name string, final func(powerSums) float64) *definition {
 // powerSums are a count, a mean, and the sums of the 2nd to 4th powers of the distances from it.
 type powerSums struct{ n, mean, m2, m3, m4 float64 }
 
-// add joins the sums of two samples, by Pébay's formulas.
+// add merges the moments of two samples, using Pébay's formulas.
 func (a *powerSums) add(b powerSums) {
 	if b.n == 0 {
 		return

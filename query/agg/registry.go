@@ -202,15 +202,15 @@ func byID(id ID) *definition {
 	return nil
 }
 
-// Exists reports whether there is an aggregation of that name, in any case. Pinot's dialect
-// has more: see InPinot.
+// Exists reports whether name, ignoring case, is an aggregate. For Pinot-only aggregates, see
+// InPinot.
 func Exists(name string) bool {
 	name = strings.ToLower(name)
 	def := byName(name)
 	return name == Median || slices.Contains(distinctCounts, name) || slices.Contains(unsupported, name) || def != nil && !def.pinotOnly
 }
 
-// Names returns the names of all aggregations, sorted.
+// Names returns the sorted names of the aggregates, excluding Pinot-only aggregates.
 func Names() []string {
 	out := append([]string{Median}, distinctCounts...)
 	for _, d := range definitions {
@@ -312,9 +312,8 @@ func (s *Spec) New() Accumulator {
 	return byID(s.ID).open(s)
 }
 
-// Validate reports whether the spec names an aggregation of this release with
-// arguments that it takes. Specs that come from another process are validated
-// before use.
+// Validate returns an error unless this release has the aggregate and accepts its arguments and
+// parameters. Specs from another process must be validated before use.
 func (s *Spec) Validate() error {
 	def := byID(s.ID)
 	if def == nil {
@@ -350,9 +349,8 @@ func (s *Spec) FloatSum() bool {
 	return s.ID >= idCovarPop && s.ID <= idRegrSXY && s.ID != idRegrCount
 }
 
-// DistinctInput reports whether it is enough to fold each distinct value of a
-// group once: the aggregation is over DISTINCT values or repetition does not
-// change it.
+// DistinctInput reports whether the aggregate is duplicate-insensitive, either inherently or
+// because of DISTINCT. Callers may then pass each distinct value of a group only once.
 func (s *Spec) DistinctInput() bool {
 	def := byID(s.ID)
 	return s.Distinct || def != nil && def.ignoresDistinct
@@ -367,7 +365,7 @@ func isFloat(t schema.Type) bool {
 	return t.Kind() == schema.KindFloat32 || t.Kind() == schema.KindFloat64
 }
 
-// one is a bind for a single argument of an accepted type.
+// one returns a bind function for a single argument whose type satisfies accept.
 func one(accept func(schema.Type) bool) func([]schema.Type, fn.Dialect) ([]schema.Type, bool) {
 	return func(args []schema.Type, _ fn.Dialect) ([]schema.Type, bool) {
 		if len(args) != 1 {

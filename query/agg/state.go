@@ -14,7 +14,8 @@ import (
 // have the aggregation's types or whose bytes do not decode.
 var ErrCorruptState = errors.New("corrupt aggregation state")
 
-// stateVersion is the version of all encoded states so far.
+// stateVersion is the version that appendHeader writes. DISTINCT states may use distinctVersion
+// instead.
 const stateVersion = 1
 
 // checkStates verifies number, kinds and lengths of state columns.

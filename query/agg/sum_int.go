@@ -62,7 +62,7 @@ func (a *intSum) update32(groups []uint32, vals []int32, nulls column.Bitmap) {
 		sum, n := kernel.SumInt32Except(vals, nulls)
 		a.add(0, column.Int128From(sum), n)
 	case nulls == nil:
-		// A group has fewer than 2^32 rows here, which 63 bits hold.
+		// A group has fewer than 2^32 rows here, so a sum of int32 values fits in an int64.
 		a.bound = math.MaxInt64
 		kernel.SumGroupsInt32(a.st, groups[:len(vals)], vals)
 	default:

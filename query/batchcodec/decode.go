@@ -15,9 +15,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// Decode reads what Encode wrote. The batch does not share memory with data.
-// Every length is checked against data before memory is taken for it, and a
-// panic of the Arrow library on malformed bytes becomes ErrMalformed.
+// Decode is the inverse of Encode. The batch does not alias data. Lengths are validated before
+// allocation, and a panic in the Arrow library is returned as ErrMalformed.
 func Decode(data []byte) (b *column.Batch, err error) {
 	defer func() {
 		if r := recover(); r != nil {

@@ -14,8 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// encodeVector makes Arrow data of a flat vector. Fixed-width values are shared,
-// not copied.
+// encodeVector converts a flat vector to Arrow data, sharing its value buffer if the layouts match.
 func encodeVector(v *column.Vector, t arrow.DataType) (arrow.ArrayData, error) {
 	buffers := []*memory.Buffer{validity(v)}
 	var children []arrow.ArrayData

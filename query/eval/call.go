@@ -118,8 +118,8 @@ func (x *call) apply(fr *frame, n int) error {
 	return nil
 }
 
-// liveRows returns fr.sel without the rows in which an argument is NULL, so
-// that a function never raises an error for those. buf is kept for reuse.
+// liveRows returns fr.sel without the rows in which an argument is NULL, so that a strict function
+// cannot fail on them. buf is a reusable buffer.
 func liveRows(fr *frame, args []*column.Vector, buf *column.Bitmap) column.Bitmap {
 	sel := fr.sel
 	for _, v := range args {

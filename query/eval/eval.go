@@ -57,8 +57,8 @@ type predicateNode interface {
 	truth(fr *frame, t, null column.Bitmap) error
 }
 
-// Compile makes a program of e. h may be nil when e holds neither subqueries
-// nor outer references; if it does, Compile fails.
+// Compile compiles e. If h is nil and e contains a subquery or an outer reference, it returns an
+// error.
 func Compile(e plan.Expr, h Hooks) (*Program, error) {
 	root, err := compile(e, scope{hooks: h})
 	if err != nil {

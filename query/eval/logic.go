@@ -6,7 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// logic is what the boolean nodes share: arguments and bitmaps.
+// logic holds the arguments and bitmaps common to all boolean nodes.
 type logic struct {
 	args           []node
 	t, null        column.Bitmap // the result when a vector is asked for

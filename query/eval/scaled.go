@@ -19,7 +19,7 @@ type scaledNode interface {
 	scaled(fr *frame) (*column.Vector, error)
 }
 
-// scaled computes a node in the form that is cheaper.
+// scaled evaluates x, as scaled integers if x supports them.
 func scaled(x node, fr *frame) (*column.Vector, error) {
 	if s, ok := x.(scaledNode); ok {
 		return s.scaled(fr)

@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// randomBloom gives a column a Bloom filter now and then.
+// randomBloom randomly adds a Bloom filter to a column.
 func (g *gen) randomBloom(table *schema.Table, f *schema.Field) {
 	if schema.CheckBloom(f.Type) != nil || !g.chance(0.4) {
 		return

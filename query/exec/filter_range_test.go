@@ -81,9 +81,8 @@ func between(c int, lo, hi column.Value) plan.Expr {
 		call(compareFunc(">=", t), rangeRef(c), konst(lo)), call(compareFunc("<=", t), rangeRef(c), konst(hi))}}
 }
 
-// TestRangeIndexAnswers compares segments with and without range indexes, and
-// how rows were found: by the index where ranges are narrow, by a scan where
-// they are wide.
+// TestRangeIndexAnswers checks that range indexes do not change results, and that only narrow
+// ranges use them.
 func TestRangeIndexAnswers(t *testing.T) {
 	testutil.Slow(t)
 	const rows = 150_000

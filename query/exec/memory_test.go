@@ -42,7 +42,7 @@ func distinctOf(c plan.AggCall) plan.AggCall {
 	return c
 }
 
-// hungryLeaf is a leaf that holds much memory.
+// hungryLeaf is a memory-intensive leaf.
 type hungryLeaf struct {
 	name string
 	leaf plan.Leaf

@@ -25,8 +25,8 @@ type rows struct {
 	emit func(*column.Batch) error
 
 	mu sync.Mutex // held while a batch is emitted, which may take long
-	// left is the number of rows still to be emitted; negative: no limit. It
-	// changes under mu and is read without.
+	// left is the number of rows still to be emitted, or negative if there is no limit. Writes
+	// require mu; reads do not.
 	left atomic.Int64
 }
 
@@ -48,10 +48,10 @@ func (op *rows) NewSink(r *scan.Reader) (scan.Sink, error) {
 	return s, nil
 }
 
-// Finish emits what the workers still hold.
+// Finish emits the rows that the workers have buffered.
 func (op *rows) Finish(sinks []scan.Sink, _ func(*column.Batch) error) error {
 	for _, s := range sinks {
-		s.(*rowSink).helper, s.(*rowSink).turn = false, nil // the caller itself does the rest
+		s.(*rowSink).helper, s.(*rowSink).turn = false, nil // Finish runs on the calling goroutine
 		if err := s.(*rowSink).flush(); err != nil {
 			return err
 		}
@@ -139,7 +139,7 @@ func (s *rowSink) Consume(c *scan.Chunk) error {
 
 // reserve reserves memory for a copy of v.
 func (s *rowSink) reserve(v *column.Vector) error {
-	n := 2 * v.MemoryBytes() // as read, and the copy
+	n := 2 * v.MemoryBytes() // the source vector and its copy
 	if n < pool.MinReserve {
 		return nil
 	}

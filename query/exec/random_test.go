@@ -48,7 +48,7 @@ func newGen(seed uint64) *gen { return &gen{r: rand.New(rand.NewPCG(seed, 7))} }
 
 func (g *gen) chance(p float64) bool { return g.r.Float64() < p }
 
-// value returns a random value, NULL now and then.
+// value returns a random value, which may be NULL.
 func (g *gen) value(col int, nulls float64) column.Value {
 	t := tableTypes[col]
 	if g.chance(nulls) {
@@ -242,7 +242,7 @@ func call(f *fn.Func, args ...plan.Expr) *plan.Call { return &plan.Call{Fn: f, A
 
 func konst(v column.Value) *plan.Const { return &plan.Const{Value: v} }
 
-// scalarCol returns a column that is no list.
+// scalarCol returns a random non-list column.
 func (g *gen) scalarCol() int { return g.r.IntN(colList) }
 
 // condition returns a random boolean expression.

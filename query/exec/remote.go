@@ -149,8 +149,8 @@ func (far *remoteLeaf) reads(seg segment.Segment) bool {
 	return ok
 }
 
-// wave returns the length of the longest prefix of segs that fits the budget and has no more than
-// most remote segments. The first segment is always included.
+// wave returns the length of the longest prefix of segs that fits the budget. The parameter most
+// limits the number of remote segments in it. The first segment is always included.
 func (far *remoteLeaf) wave(segs []segment.Segment, most int) int {
 	if far == nil {
 		return len(segs)

@@ -47,7 +47,7 @@ type resultCache struct {
 	history [4096]runHistory
 }
 
-// cachedLeaf is the entries of one leaf.
+// cachedLeaf holds the cache entries of one leaf.
 type cachedLeaf struct {
 	key     string
 	entries []*cacheEntry // oldest first
@@ -96,7 +96,7 @@ type coverage struct {
 // exact reports whether one partial result covers all sealed segments.
 func (c *coverage) exact() bool { return len(c.parts) == 1 && len(c.rest) == 0 }
 
-// segmentSet is the identities of segments. sum does not depend on the order.
+// segmentSet is a set of segment identities. sum is an order-independent hash of the set.
 type segmentSet struct {
 	ids []*segment.Identity
 	sum uint64

@@ -55,7 +55,7 @@ func (r *cachedRun) window() *cachedRun {
 	return w
 }
 
-// conditions returns the parts of a conjunction.
+// conditions returns the conjuncts of e.
 func conditions(e plan.Expr) []plan.Expr {
 	if e == nil {
 		return nil

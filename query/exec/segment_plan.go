@@ -53,7 +53,7 @@ func newSegPlan(q *query, seg segment.Segment) (*segPlan, error) {
 	}
 	sp.Filter = &alloc.filter
 	sp.PlanExprs(sp.Rows())
-	// Before the filter is built, which may read indexes.
+	// Try star-trees first, because building the filter may read indexes.
 	if tree, err := q.starTree(sp); tree != nil || err != nil {
 		return tree, err
 	}

@@ -71,8 +71,8 @@ func (g *gen) follow(rows [][]column.Value) {
 	}
 }
 
-// missingEncodings returns those that no build has chosen. (Whether times
-// become deltas depends on the sort column.)
+// missingEncodings returns the encodings that no segment used. Delta encoding of timestamps depends
+// on the sort column.
 func missingEncodings(seen map[segment.Encoding]bool) (missing []segment.Encoding) {
 	for _, e := range []segment.Encoding{
 		segment.EncodingDict, segment.EncodingSortedRuns, segment.EncodingRaw, segment.EncodingFOR,

@@ -163,8 +163,7 @@ func BenchmarkSSB(b *testing.B) {
 	benchmarkQueries(b, New(Config{NoResults: true}), segs, ssbQueries, 0)
 }
 
-// BenchmarkRepeated asks the same queries again and again, with the result
-// cache.
+// BenchmarkRepeated repeats the same queries with the result cache enabled.
 func BenchmarkRepeated(b *testing.B) {
 	segs, err := ssbSegs()
 	if err != nil {

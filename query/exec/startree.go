@@ -91,7 +91,7 @@ type treeSource struct {
 	terms   []treeMetricTerm
 }
 
-// treeMetricTerm is state columns: column ks[i] of metric ms[i].
+// treeMetricTerm locates the state columns of one term: state i is column ks[i] of metric ms[i].
 type treeMetricTerm struct {
 	ms, ks []int
 	negate bool
@@ -188,8 +188,8 @@ func (m *treeMatch) coversCall(c *group.Call) bool {
 	return true
 }
 
-// plan walks the tree. It returns nil when answering from it would cost more
-// than budget.
+// plan traverses the tree. It returns nil if reading the selected records would cost more than
+// budget nanoseconds.
 func (m *treeMatch) plan(recs segment.StarTreeRecords, number int, budget float64) (*segPlan, error) {
 	sel := m.selection()
 	sel.Limit = int(min(max(budget/m.recordCost(), 1), math.MaxInt32))
@@ -310,7 +310,7 @@ func (t *treeScan) within(b scan.Block) []segment.DocRange {
 // smallTree is the number of records up to which one worker reads them all.
 const smallTree = 1 << 15
 
-// morselBlocks returns how many blocks make a morsel of the segment.
+// morselBlocks returns the number of blocks per morsel for the segment.
 func (sp *segPlan) morselBlocks() int {
 	if sp.tree != nil && sp.tree.rows <= smallTree {
 		return scan.BlockCount(sp.Docs)

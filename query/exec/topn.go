@@ -181,7 +181,8 @@ func (s *topSink) SkipBlock(sp *scan.Segment, b scan.Block) bool {
 	return s.beats(lo)
 }
 
-// beats reports whether a row whose first key is best cannot enter the heap.
+// beats reports whether the heap's threshold excludes every row whose first sort key is no better
+// than best.
 func (s *topSink) beats(best int64) bool {
 	switch {
 	case !s.worstKnown:
@@ -242,7 +243,8 @@ const topRowBytes = 72
 // allocSlack is the approximate rounding overhead of a small allocation.
 const allocSlack = 8
 
-// survivors lists the rows whose first key is not worse than the worst held.
+// survivors returns the positions of the rows that the threshold on the first sort key does not
+// reject.
 func (s *topSink) survivors(v *column.Vector, n int) []uint32 {
 	pos := s.pos[:0]
 	if !s.worstKnown || v.Const || v.HasNulls() {
@@ -299,7 +301,7 @@ func (s *topSink) offer(c *scan.Chunk, i int) {
 	heap.Fix(s, 0)
 }
 
-// noteWorst remembers the first key of the worst row for the next chunks.
+// noteWorst updates the threshold from the worst row of a full heap.
 func (s *topSink) noteWorst() {
 	if !s.full() || len(s.rows) == 0 {
 		return
@@ -311,8 +313,7 @@ func (s *topSink) noteWorst() {
 	s.worst, s.worstKnown = orderedWord(s.rows[0].key, s.op.order[0].Expr.Type().Kind(), s.op.order[0].Desc)
 }
 
-// orderedWord reads the first key back from its comparable bytes; ok is false
-// for NULL.
+// orderedWord decodes the leading integer of a memcomparable sort key. ok is false for NULL.
 func orderedWord(key []byte, k schema.Kind, desc bool) (x int64, ok bool) {
 	if key[0] != 1 {
 		return 0, false

@@ -12,8 +12,8 @@ import (
 // stringBound is the top-N threshold for a string key. IDs of a sorted dictionary preserve order,
 // so rows can be rejected without decoding.
 type stringBound struct {
-	worst []byte // the first key of the worst row that is held; nil: none or unknown
-	// from and to bound the ids, in the open segment, that may be better.
+	worst []byte // first sort key of the heap's worst row; nil if unknown
+	// [from, to) is the range of the current segment's IDs that can enter the heap.
 	from, to uint32
 	known    bool
 	rows     scan.Rows

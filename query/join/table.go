@@ -60,7 +60,7 @@ func Build(rows *column.Batch, keys []int) *Table {
 // Bare returns a table without an index, for sending rows to servers. It must not be probed.
 func Bare(rows *column.Batch, keys []int) *Table { return &Table{rows: rows, keys: keys} }
 
-// IsBare reports whether Bare made the table.
+// IsBare reports whether the table was created by Bare and has no index.
 func (t *Table) IsBare() bool { return t.words == nil && t.wide == nil }
 
 // MaxBuildBytes bounds the memory that Build allocates, excluding the rows.

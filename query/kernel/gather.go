@@ -7,9 +7,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Gather fills dst (reset to src's type) with the rows of src that pos names,
-// NULLs included. It serves both to decode dictionary ids (src holds the
-// values) and to pick selected rows.
+// Gather resets dst to src's type and fills it with the rows of src at pos, including NULLs. It is
+// used both to decode dictionary IDs and to apply a selection.
 func Gather(src *column.Vector, pos []uint32, dst *column.Vector) {
 	dst.Reset(src.Type)
 	if src.Const {

@@ -9,6 +9,9 @@ import (
 
 // OrderPrefixes appends an abbreviated sort key for each of the given rows of v. A row with a
 // smaller key sorts first. Ties need a full comparison.
+//
+// Keys from different calls are not always comparable: the encoding of numerics depends on the
+// scales of the given rows, and all keys of a constant vector are 0.
 func OrderPrefixes(dst []uint64, v *column.Vector, rows []uint32, desc, nullsFirst bool) []uint64 {
 	if v.Const {
 		return append(dst, make([]uint64, len(rows))...)

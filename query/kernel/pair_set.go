@@ -85,7 +85,7 @@ func (s *PairSet) grow() bool {
 	return false
 }
 
-// reserve makes an empty table of pairs; size is a power of two.
+// reserve allocates an empty pair table. size must be a power of two.
 func (s *PairSet) reserve(size int) {
 	s.groups, s.words, s.mask = make([]uint32, size), make([]uint64, size), uint32(size-1)
 }

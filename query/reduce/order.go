@@ -6,8 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/order"
 )
 
-// Order returns the positions of the first limit rows (all when negative) of a batch in
-// order. Rows with equal keys stay in their order.
+// Order returns the positions of the first limit rows (all if negative) of a stable sort of b.
 func Order(b *column.Batch, keys []SortKey, limit int64) []uint32 {
 	cols := make([]order.Key, len(keys))
 	for i, k := range keys {

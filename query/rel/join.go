@@ -424,7 +424,7 @@ func (j *joiner) allocOutput() {
 	}
 }
 
-// everyRow reports whether positions are those of all n rows in order.
+// everyRow reports whether pos is 0, 1, …, n-1.
 func everyRow(pos []uint32, n int) bool {
 	if len(pos) != n {
 		return false

@@ -277,7 +277,8 @@ func (v *virtualScan) wanted() ([]keyLimit, error) {
 	return append(out, v.limits...), nil
 }
 
-// pick returns the keys for which a condition is true, nil where they are unknown or too many.
+// pick returns the relation's keys that satisfy p, or nil if the keys are unknown or too many
+// match.
 func (v *virtualScan) pick(p keyPick) *column.Vector {
 	all := v.rel.Keys(p.col)
 	if all == nil {

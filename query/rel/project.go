@@ -42,8 +42,8 @@ func (p *project) next() (*column.Batch, error) {
 	return &p.out, err
 }
 
-// projectSet is a projection with set-returning functions: all of a row run in
-// step, the shorter ones are filled with NULL, and the other columns repeat.
+// projectSet is a projection with set-returning functions. The functions of one input row advance
+// in lockstep: shorter results are padded with NULL, and scalar columns are repeated.
 type projectSet struct {
 	sources
 	q     *query

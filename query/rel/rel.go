@@ -104,8 +104,7 @@ type Stats struct {
 type Rows interface {
 	// Columns describes the columns of all batches.
 	Columns() []plan.OutCol
-	// Next returns the next batch, nil at the end. The batch is the caller's
-	// until the following call of Next.
+	// Next returns the next batch, or nil at the end. The batch is valid until the next call.
 	Next() (*column.Batch, error)
 	// Close cancels the plan and waits for its goroutines. It is idempotent.
 	Close()

@@ -32,7 +32,8 @@ func (q *query) blockBytes() int64 {
 
 func (q *query) canSpill() bool { return q.env.Spill != nil }
 
-// newRowFile makes a file for an operator. It is closed with the query at the latest.
+// newRowFile creates a spill file for an operator. The query closes the file if the operator does
+// not.
 func (q *query) newRowFile(owner string, types []schema.Type) (*rowFile, error) {
 	f, err := q.env.Spill.Create(owner)
 	if err != nil {

@@ -218,8 +218,8 @@ func (b *builder) operator(n plan.Node) (operator, error) {
 	return nil, fmt.Errorf("rel: unknown node %T", n)
 }
 
-// drain reads an opened operator to its end. emit may keep the batch only if
-// it copies it, unless owned is true.
+// drain passes all batches of an open operator to emit. If owned is false, emit must copy a batch
+// to retain it.
 func drain(q *query, op operator, emit func(b *column.Batch, owned bool) error) error {
 	if p, ok := op.(pusher); ok {
 		return p.push(func(b *column.Batch) error { return emit(b, true) })

@@ -134,7 +134,7 @@ func (f *functionScan) rows() (*column.Batch, error) {
 	return out, f.q.mem.reserve(f.held)
 }
 
-// call1 calls the function once, for its arguments have no input columns.
+// call1 calls the function. One call suffices because the arguments read no input columns.
 func (f *functionScan) call1() (*column.Batch, error) {
 	one := &column.Batch{N: 1}
 	if f.scalar != nil {

@@ -31,7 +31,7 @@ func (q *query) newSpillPartitions(owner string, types []schema.Type, level int)
 	return &spillPartitions{q: q, owner: owner, types: types, level: level}
 }
 
-// add writes rows to their parts. keys has a row for each of b.
+// add writes each row of b to its partition. keys holds the key columns of b's rows.
 func (p *spillPartitions) add(b *column.Batch, keys []*column.Vector) error {
 	if cap(p.hashes) < b.N {
 		p.hashes = make([]uint64, b.N)

@@ -14,7 +14,7 @@ type subplan struct {
 	batch  *column.Batch // the enclosing row
 	row    int
 	runs   uint64 // how often run was called
-	// ctes are those that the plan defines and that depend on an outer row or a work table.
+	// ctes holds the CTEs defined in this subplan that depend on an outer row or a work table.
 	ctes map[*plan.CTE]*cteState
 	// repeats is true if the plan runs for many outer rows.
 	repeats bool

@@ -12,9 +12,9 @@ import (
 // maxMemo limits the memoized results of a correlated subquery.
 const maxMemo = 20_000
 
-// subquery is a subquery of an expression in execution. One without outer
-// references runs once; a correlated one runs once per distinct tuple of the
-// outer values that it reads.
+// subquery is the execution state of a subquery expression. An uncorrelated subquery is computed
+// once and cached. A correlated one runs per outer row and, if memoizes is set, caches up to
+// maxMemo results by the outer values that it reads.
 type subquery struct {
 	q    *query
 	node *plan.Subquery

@@ -59,7 +59,7 @@ func (q *query) sorterFor(w *windowSort, input operator, types []schema.Type) *s
 	return s
 }
 
-// next gives rows with the results in the order of the calls.
+// next returns the next batch, with the result columns in call order.
 func (c *windowChain) next() (*column.Batch, error) {
 	b, err := c.last.next()
 	if b == nil || err != nil {

@@ -95,7 +95,7 @@ func (e *frameEnd) value(q *query, rows int, isRange bool) (column.Value, error)
 	return v, sqlerr.New("22013", "frame %s offset must not be negative", e.name)
 }
 
-// isNegative holds for NaN too.
+// isNegative reports whether v is negative or NaN.
 func isNegative(v column.Value) bool {
 	switch v.Type.Kind() {
 	case schema.KindFloat64:

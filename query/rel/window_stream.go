@@ -305,7 +305,7 @@ func (w *windowStream) partition(in *column.Batch, peers []uint32, samePeers, wh
 	return w.part.add(out)
 }
 
-// endPartition finishes a partition that went to a file.
+// endPartition finishes a spilled partition.
 func (w *windowStream) endPartition() error {
 	if w.part == nil {
 		return nil

@@ -177,9 +177,9 @@ func (s *HLLPlus) Append(dst []byte) []byte {
 	return dst
 }
 
-// Estimate implements Counter. It counts linearly while half of the registers are empty, as the
-// library does. From there on the library corrects by tables of measured bias; here the empty
-// registers count as in Ertl's improved estimator (2017), which needs none.
+// Estimate implements Counter. Like the library, it uses linear counting while half of the
+// registers are empty. Above that, it uses Ertl's improved estimator (2017) instead of the
+// library's empirical bias tables.
 func (s *HLLPlus) Estimate() int64 {
 	linear := func(cells, empty float64) int64 { return rounded(cells * math.Log(cells/empty)) }
 	if s.compact(); s.dense.registers == nil {

@@ -38,10 +38,10 @@ const (
 // NewTheta returns an empty sketch that retains up to entries hashes.
 func NewTheta(entries int) *Theta { return &Theta{entries: entries, theta: noThreshold} }
 
-// Add implements Sketch. An empty text does not count.
+// Add implements Sketch. Empty strings are ignored.
 func (s *Theta) Add(v *column.Vector, i int) { s.insert(thetaHash(v, i)) }
 
-// thetaHash is 0 for an empty text.
+// thetaHash returns the hash of row i, or 0 for an empty string.
 func thetaHash(v *column.Vector, i int) uint64 {
 	var word [8]byte
 	b := hashedBytes(&word, v.Value(i))

@@ -15,9 +15,9 @@ const (
 	MaxULLPrecision     = 20
 )
 
-// ULL is UltraLogLog (Ertl, 2024) as hash4j has it. A register stands for a word with a bit for each
-// number of leading zeros that was seen, and keeps the position of its highest bit and the two bits
-// below. Encoded it is a byte with the precision, and the registers.
+// ULL is hash4j's UltraLogLog (Ertl, 2024). Each register summarizes a bitmap of the leading-zero
+// counts seen: it stores the position of the highest set bit and the two bits below it. The
+// encoding is a precision byte followed by the registers.
 type ULL struct {
 	p         int
 	registers []byte // nil while it is empty

@@ -154,7 +154,7 @@ func joinKind(s *source, toks []token, i int) (int, error) {
 	return join - i + 1, nil
 }
 
-// pinotLimit is LIMIT a, b: b stays, a goes to the side table.
+// pinotLimit rewrites LIMIT a, b to LIMIT b and records the offset a in the side table.
 func pinotLimit(s *source, toks []token, i int) (int, error) {
 	if !s.pinot || i+3 >= len(toks) || toks[i+2].kind != ',' || !isCount(toks[i+1]) || !isCount(toks[i+3]) {
 		return 0, nil

@@ -101,7 +101,8 @@ func readExpire(s *source, toks []token, i int, c *Command) (int, error) {
 	return i, err
 }
 
-// alterTemporal is ALTER TABLE … RETAIN … and ALTER TABLE … PARTITION BY (…), which the grammar does not know.
+// alterTemporal parses ALTER TABLE … RETAIN … and ALTER TABLE … PARTITION BY (…), which
+// PostgreSQL's grammar lacks.
 func alterTemporal(s *source, toks []token, i int) (int, error) {
 	if !s.begins(toks, i) || !s.is(toks, i+1, "table") {
 		return 0, nil

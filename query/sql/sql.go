@@ -88,8 +88,8 @@ const (
 	// ExtIgnoreNulls is IGNORE NULLS of a window function, keyed by the offset of what
 	// follows OVER.
 	ExtIgnoreNulls
-	// ExtJoin is the word ASOF, SEMI or ANTI before a JOIN, in lower case, keyed by the
-	// offset of JOIN. The tree has a plain, or a LEFT, join.
+	// ExtJoin is the word ASOF, SEQUENCED, SEMI or ANTI before a JOIN, in lower case, keyed by the
+	// offset of JOIN. The tree has the join without that word.
 	ExtJoin
 	// ExtQualify is QUALIFY of a SELECT, keyed by the offset of its first target.
 	ExtQualify

@@ -8,11 +8,10 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// Key returns the canonical form of an aggregation over columns of a table,
-// such as `sum($12 bigint)`: columns by their ids, which outlive names, and
-// every function and constant with its type. Aggregations of the same key have
-// the same states over the same rows. ok is false for aggregations that no
-// tree can hold.
+// Key returns the canonical form of an aggregate call, such as `sum($12 bigint)`. Columns appear by
+// ID, which survives renames, and functions and constants include their types. Calls with equal
+// keys produce the same states from the same rows. ok is false if a star-tree cannot store the
+// aggregate.
 func Key(call *plan.AggCall, cols []plan.LeafCol) (key string, ok bool) {
 	p := keyPrinter{cols: cols, ok: !call.Spec.OrderSensitive() && len(call.OrderBy) == 0}
 	p.b.WriteString(call.Spec.Name)

@@ -24,7 +24,7 @@ type Leaf struct {
 	// SegmentsCached counts result cache hits. They also count as processed, matched or pruned, as
 	// in the original execution.
 	SegmentsCached int64 `json:"segmentsCached,omitempty"`
-	// The same for views of consuming segments.
+	// The numbers of consuming segments queried, opened, and with a matching row.
 	ConsumingQueried   int64 `json:"consumingQueried"`
 	ConsumingProcessed int64 `json:"consumingProcessed"`
 	ConsumingMatched   int64 `json:"consumingMatched"`
@@ -68,7 +68,7 @@ func (r Remote) String() string {
 
 func kB(bytes int64) int64 { return (bytes + 1023) >> 10 }
 
-// Add adds the figures of another part of the same query.
+// Add accumulates the statistics of another part of the same query.
 func (r *Remote) Add(o Remote) {
 	r.Segments += o.Segments
 	r.Requests += o.Requests
@@ -99,8 +99,7 @@ type Segment struct {
 	Pruned bool   `json:"pruned,omitempty"`
 	// Filter lists the predicates in the order in which they were applied.
 	Filter []Filter `json:"filter,omitempty"`
-	// Matched counts rows that passed the filter, Groups the groups that the
-	// query had after the segment.
+	// Matched counts the rows that passed the filter. Groups is not currently set.
 	Matched int64 `json:"matched"`
 	Groups  int64 `json:"groups,omitempty"`
 	// Method names how rows were found and used, such as "metadata", "dense
@@ -116,14 +115,14 @@ type Segment struct {
 // Filter is the trace of one predicate of a segment's filter.
 type Filter struct {
 	Predicate string `json:"predicate"`
-	// Method is "sorted", "inverted", "id scan", "range scan", "expression",
-	// "all" or "none".
+	// Method names the access path, such as "sorted", "inverted", "range index", "id scan" or
+	// "expression". It is "all" or "none" for a constant filter.
 	Method string `json:"method"`
 	// Selectivity is the estimated share of rows that pass.
 	Selectivity float64 `json:"selectivity"`
 }
 
-// Merge adds the figures of another part of the same query.
+// Merge accumulates the statistics of another part of the same query.
 func (s *Leaf) Merge(o *Leaf) {
 	s.DocsScanned += o.DocsScanned
 	s.TotalDocs += o.TotalDocs

@@ -122,7 +122,7 @@ type shingles struct {
 	vals  []float64 // coordinates of all points, concatenated
 }
 
-// points makes the points of the rows from..to.
+// points builds the shingles for rows [from, to).
 func (s *shingles) points(v *column.Vector, from, to int) {
 	s.rows, s.whole, s.vals = s.rows[:0], s.whole[:0], s.vals[:0]
 	for i := from; i < to; i++ {

@@ -214,7 +214,7 @@ func (t *cutTree) drop(leaf int32) int32 {
 	return above
 }
 
-// join makes the box of a node from those of its children.
+// join sets the bounding box of n to cover its children a and b.
 func (t *cutTree) join(n, a, b int32) {
 	low, high := t.box(n)
 	lowA, highA := t.box(a)

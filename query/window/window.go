@@ -35,7 +35,7 @@ type Call struct {
 	Args []*column.Vector
 	// Filter marks the rows that an aggregation reads; nil for all.
 	Filter column.Bitmap
-	// IgnoreNulls takes the rows out in which the first argument is NULL.
+	// IgnoreNulls skips rows whose first argument is NULL.
 	IgnoreNulls bool
 	Frame       Frame
 	Type        schema.Type // of the result
@@ -120,7 +120,8 @@ type section struct {
 	parts, peers [2]int
 }
 
-// sections splits r into runs of whole partitions. All but the last have least rows or more.
+// sections splits r into runs of whole partitions. least is the minimum row count of every run but
+// the last.
 func (r *Rows) sections(least int) []section {
 	var out []section
 	peer := 0

@@ -15,7 +15,7 @@ type Item struct {
 // It may run after the entry was replaced, and must not take a lock that is held while calling Put.
 func NewItem(k Kind, evicted func()) *Item { return &Item{kind: k, evicted: evicted} }
 
-// list has the latest item at the front.
+// list is a doubly linked LRU list with the most recently used item at the front.
 type list struct {
 	bytes       int64
 	front, back *Item

@@ -54,7 +54,7 @@ func Numbered(n int) *Dict {
 	return &Dict{Values: &column.Vector{Type: schema.Int32, N: n}, borrowed: true}
 }
 
-// Size returns the number of codes, that of NULL included.
+// Size returns the number of codes, including the code of NULL.
 func (d *Dict) Size() int {
 	if d.merged != nil {
 		return len(d.merged.at) + 1

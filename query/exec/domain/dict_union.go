@@ -113,7 +113,7 @@ func (s *valueStream) next() bool {
 	return true
 }
 
-// bytesPrefix returns the first eight bytes as a number that orders as they do.
+// bytesPrefix returns the first eight bytes of b as an order-preserving integer.
 func bytesPrefix(b []byte) uint64 {
 	if len(b) >= 8 {
 		return binary.BigEndian.Uint64(b)
@@ -222,7 +222,7 @@ func identityUnion(d *Source) *dictUnion {
 	}
 }
 
-// add makes a stream of a dictionary.
+// add adds a dictionary to the merge.
 func (m *dictMerge) add(d *Source) {
 	o := m.out
 	s := &valueStream{vals: d.Values, codes: make([]uint32, d.Values.N+1)}

@@ -205,7 +205,7 @@ func (d *domain) clear() {
 	d.dict, d.tables, d.sorted = NewDict(d.dict.Values.Type), map[*segment.Identity]*Codes{}, 0
 }
 
-// table returns the codes of a dictionary's ids, looking up those that are new.
+// table returns the ID-to-code mapping of a segment dictionary, encoding any new values.
 func (d *domain) table(of *Source) *Codes {
 	n := of.Values.N
 	t := d.tables[of.Identity]
@@ -250,7 +250,7 @@ func (d *domain) expire(inUse int) {
 	}
 }
 
-// snapshot returns the dictionary as it is now, to be read only.
+// snapshot returns a read-only view of the dictionary's current values.
 func (d *domain) snapshot() *Dict {
 	vals := *d.dict.Values
 	return &Dict{Values: &vals, borrowed: true, Ascends: vals.N > 0 && vals.N == d.sorted}

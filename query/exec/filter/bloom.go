@@ -11,8 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// BloomsMatch reports whether the Bloom filters of a segment let some row pass
-// the leaf's filter. No column is opened for it.
+// BloomsMatch returns false if a segment's Bloom filters prove that no row passes the leaf's
+// filter. It opens no columns.
 func BloomsMatch(t *scan.Task, seg segment.Segment) (bool, error) {
 	reader, ok := seg.(segment.BloomReader)
 	if !ok || t.Leaf.Filter == nil || !hasBlooms(t, seg.Metadata()) {

@@ -49,7 +49,7 @@ func (f *Run) Open(sp *Filter) {
 	f.r.OpenBare(sp.Segment)
 }
 
-// bitmap takes a scratch bitmap of one block; put gives the last one back.
+// bitmap borrows a scratch bitmap for one block. Return it with put.
 func (f *Run) bitmap() column.Bitmap {
 	if len(f.scratch) == 0 {
 		return f.r.Buf.Bitmap(segment.BlockRows)

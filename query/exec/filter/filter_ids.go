@@ -17,7 +17,7 @@ import (
 
 var errUnknownPredicate = errors.New("exec: unknown predicate")
 
-// filterBuilder makes the filter of one segment.
+// filterBuilder chooses the access paths for the predicates of one segment.
 type filterBuilder struct {
 	sp    *Filter
 	exprs int // expression nodes so far
@@ -206,7 +206,7 @@ func (x *bitmapNode) trace(sp *Filter, dst []stats.Filter) []stats.Filter {
 
 type docRange struct{ from, to uint32 }
 
-// docRangesNode is runs of documents of a sorted column, ascending.
+// docRangesNode holds the matching document ranges of a sorted column, in ascending order.
 type docRangesNode struct {
 	pred  *IDs
 	share float64

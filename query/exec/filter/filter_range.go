@@ -181,7 +181,7 @@ func (b *filterBuilder) buildRange(p *predRange, rows float64) filterNode {
 	}
 }
 
-// idSpan is a run of ids as a range.
+// idSpan converts a contiguous ID set to a value range.
 func idSpan(s *idSet) segment.ValueRange { return intRange(int64(s.lo), int64(s.hi)) }
 
 // idRangeCost is rangeIndexCost for an ID set. It is effectively infinite unless the set is

@@ -15,7 +15,7 @@ type idSet struct {
 	n      int
 }
 
-// rangeSet is the ids from..to-1.
+// rangeSet returns the set of IDs in [from, to).
 func rangeSet(size, from, to uint32) idSet {
 	if from >= to {
 		return idSet{size: size, lo: 1, hi: 0}
@@ -23,7 +23,7 @@ func rangeSet(size, from, to uint32) idSet {
 	return idSet{size: size, lo: from, hi: to - 1, n: int(to - from)}
 }
 
-// bitSet is the ids whose bit is set; a run of ids becomes a range.
+// bitSet returns the set of IDs in b, as a range if they are contiguous.
 func bitSet(size uint32, b column.Bitmap) idSet {
 	n := b.Count()
 	if n == 0 {

@@ -23,8 +23,8 @@ type predicate interface{}
 type (
 	// predConst is TRUE for all rows or for none.
 	predConst bool
-	// IDs is TRUE for the rows of a dictionary column whose id is in set,
-	// and for its NULL rows when nulls is set.
+	// IDs is TRUE for the rows of a dictionary column whose ID is in set, and for NULL rows if
+	// Nulls is set.
 	IDs struct {
 		Col   int
 		set   idSet
@@ -68,7 +68,7 @@ type (
 	predOr []predicate
 )
 
-// predicates turns a condition (negated if neg) into predicates.
+// predicates translates e, or NOT e if neg is set, into a predicate tree.
 func (sp *Filter) predicates(ctx *fn.Context, e plan.Expr, neg bool) (predicate, error) {
 	switch e := e.(type) {
 	case *plan.Not:
@@ -106,8 +106,7 @@ func truthCompared(e *plan.Call) (cond plan.Expr, is, ok bool) {
 	return l, (k.Value.I != 0) == (e.Fn.Name == "="), true
 }
 
-// combine makes the conjunction or disjunction of conditions, merging those
-// over the same column.
+// combine builds the conjunction or disjunction of args, merging predicates on the same column.
 func (sp *Filter) combine(ctx *fn.Context, args []plan.Expr, neg, and bool) (predicate, error) {
 	var out []predicate
 	hint, given := sp.rowsHint, sp.given
@@ -265,7 +264,7 @@ func mergeIDs(a, b *IDs, and bool) predicate {
 	return m
 }
 
-// both is the source of a merged predicate, for the trace.
+// both returns the source expression of a merged predicate, for the trace.
 func both(a plan.Expr, an bool, b plan.Expr, bn, and bool) plan.Expr {
 	switch { // runtime filters have no source expression
 	case a == nil:
@@ -294,7 +293,7 @@ func intersectRanges(a, b segment.ValueRange) segment.ValueRange {
 	}
 }
 
-// leafPredicate makes the predicate of a condition without AND, OR, NOT on top.
+// leafPredicate translates a condition whose top-level operator is not AND, OR or NOT.
 func (sp *Filter) leafPredicate(ctx *fn.Context, e plan.Expr, neg bool) (predicate, error) {
 	if i := comparedColumn(e); i >= 0 && sp.Cols[i].IsDict() {
 		if set, ok := lookupDict(sp.Cols[i], i, e, neg); ok {
@@ -346,7 +345,7 @@ func (sp *Filter) constPredicate(ctx *fn.Context, x *scan.Expr) (predicate, erro
 	return predConst(!v.IsNull(0) && v.Bools[0]), nil
 }
 
-// columnPredicate makes the predicate of a condition over one column.
+// columnPredicate translates a condition that reads a single column.
 func (sp *Filter) columnPredicate(ctx *fn.Context, e plan.Expr, neg bool, x *scan.Expr) predicate {
 	i := x.Cols[0]
 	c := sp.Cols[i]
@@ -431,7 +430,7 @@ type comparison struct {
 // not NULL it is true exactly when the other is false.
 var negatedOps = map[string]string{"=": "<>", "<>": "=", "<": ">=", ">=": "<", ">": "<=", "<=": ">"}
 
-// mirrored gives the operator with its sides exchanged.
+// mirrored maps a comparison operator to its commutator: a < b is b > a.
 var mirrored = map[string]string{"=": "=", "<>": "<>", "<": ">", ">": "<", "<=": ">=", ">=": "<="}
 
 // asComparison recognises a comparison of column i with a constant that is

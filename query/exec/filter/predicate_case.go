@@ -8,9 +8,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// onlyIf matches CASE WHEN first THEN then ELSE FALSE END. It selects the same rows as first AND
-// then, but then may raise errors only on rows that satisfy first. The planner uses this form as a
-// security barrier for row-level security.
+// onlyIf matches CASE WHEN a THEN b ELSE FALSE END and returns a and b. The expression selects the
+// same rows as a AND b, but b may raise errors only on rows that satisfy a. The planner uses this
+// form as a security barrier for row-level security.
 func onlyIf(e plan.Expr) (first, then plan.Expr, ok bool) {
 	c, ok := e.(*plan.Case)
 	if !ok || len(c.Whens) != 1 || hasSimilarity(c) {

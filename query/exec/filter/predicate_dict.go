@@ -149,7 +149,7 @@ func unorderedSet(values *segment.Values, cmp comparison) (idSet, bool) {
 	return set, true
 }
 
-// orderedSet is the ids of a range comparison in a sorted dictionary.
+// orderedSet returns the IDs of a sorted dictionary that satisfy a range comparison.
 func orderedSet(c *scan.Column, cmp comparison, size uint32) idSet {
 	lo := min(c.Dict.LowerBound(cmp.v), size)
 	end := lo

@@ -105,8 +105,7 @@ func matchPattern(ctx *fn.Context, c *scan.Column, i int, e plan.Expr, from int,
 // scanStep is the number of values between cancellation checks.
 const scanStep = 1 << 14
 
-// scan sets the bits of the values lo..hi-1 that match; false when the query
-// was cancelled.
+// scan sets the bits of the matching IDs in [lo, hi). It returns false if the query was canceled.
 func (t *patternMatcher) scan(ctx *fn.Context, vals *segment.Values, lo, hi int, b column.Bitmap) bool {
 	stop := func() error { return pool.Canceled(ctx) }
 	for ; lo < hi; lo += scanStep {
@@ -124,8 +123,8 @@ func (t *patternMatcher) scan(ctx *fn.Context, vals *segment.Values, lo, hi int,
 // matchStep is the number of values that are matched one by one between checks for cancellation.
 const matchStep = 256
 
-// test sets the bits of the values of v that match; first is the id of its first one. It ends with
-// the error of stop.
+// test sets the bits of the matching values of v, whose IDs start at first. An error from stop
+// aborts it.
 func (t *patternMatcher) test(v *column.Vector, first int, b column.Bitmap, stop func() error) error {
 	if len(t.needle) > 0 {
 		scanNeedle(v, first, t.needle, b)

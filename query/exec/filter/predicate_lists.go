@@ -119,8 +119,8 @@ func (s *listSearch) search(ctx *fn.Context, call *plan.Call, col int) (*indexRe
 	return &indexResult{docs: docs, exact: exact, method: method}, nil
 }
 
-// matching returns the ids of elements for which the condition is TRUE: by
-// look-up, or by evaluating it for a list of each value alone.
+// matching returns the element IDs that satisfy the predicate. It uses a dictionary lookup if
+// possible, and otherwise evaluates the predicate on a one-element list per value.
 func (s *listSearch) matching(ctx *fn.Context, call *plan.Call, col int) (idSet, bool) {
 	if ids, ok := s.lookup(call); ok {
 		return ids, true

@@ -23,7 +23,7 @@ const (
 	costExpr          = 30.0 // evaluate an expression for one row
 	costPosting       = 2.0  // add one document of a sparse posting list
 	costContainer     = 1000 // combine one dense container of 65,536 documents
-	sparseFraction    = 64   // documents per posting from which a list is sparse
+	sparseFraction    = 64   // a posting list with at most 1/64 of the documents is sparse
 	// unknownShare is the default selectivity.
 	unknownShare = 0.25
 )
@@ -110,8 +110,8 @@ func (sp *Filter) estimateIDs(p *IDs) float64 {
 	return float64(p.set.n)/float64(p.set.size)*(1-sp.nullShare(p.Col)) + nulls
 }
 
-// countDocs returns the exact number of documents with an id of the set, if an
-// index knows.
+// countDocs returns the exact number of documents whose ID is in s, or false if no index provides
+// counts.
 func (sp *Filter) countDocs(c *scan.Column, s *idSet) (int64, bool) {
 	if r := c.Source.Ranges(); r != nil {
 		var n int64

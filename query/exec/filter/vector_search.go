@@ -102,7 +102,8 @@ func (sp *Filter) replace(p predicate) {
 	sp.pred, sp.share, sp.filter = p, sp.selectivity(p), nil
 }
 
-// passing applies the predicates to all rows and returns those that pass, nil for all.
+// passing evaluates the filter on the whole segment and returns the matching rows. nil means all
+// rows.
 func (sp *Filter) passing() (column.Bitmap, error) {
 	if err := sp.Build(); err != nil || sp.filter == nil {
 		return nil, err

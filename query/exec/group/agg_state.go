@@ -185,7 +185,7 @@ func (a *aggState) finalParallel(n int, dst *column.Vector) error {
 	return nil
 }
 
-// update folds a chunk.
+// update aggregates a chunk.
 func (a *aggState) update(r *scan.Reader, groups []uint32, c *scan.Chunk) error {
 	if a.fromTable {
 		return nil
@@ -277,7 +277,7 @@ func (a *aggState) collect(r *scan.Reader, groups []uint32, c *scan.Chunk) error
 // idCollector is the set of (group, dictionary id) pairs of one segment: a
 // bitmap while groups × ids is small, else a hash set.
 type idCollector struct {
-	ids   int // dictionary size; an id beyond it is NULL
+	ids   int // dictionary size; IDs >= ids mean NULL
 	width int // bits per group in dense; 0: not dense
 	dense column.Bitmap
 	pairs kernel.PairSet
@@ -343,7 +343,7 @@ func (d *idCollector) drain(vals *segment.Values, a *aggState) error {
 
 // idFolder turns pairs into batches of values.
 type idFolder struct {
-	ids         int // an id beyond is NULL
+	ids         int // IDs >= ids mean NULL
 	vals        *segment.Values
 	dict        *domain.Dict // instead of vals, nil for none
 	a           *aggState

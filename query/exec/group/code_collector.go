@@ -47,7 +47,8 @@ type codeCollector struct {
 	// closeSegment translates them to codes.
 	ids   column.Bitmap
 	table []uint32
-	// bits has bit group·width + code while that is small, else pairs is used.
+	// bits stores each pair as bit group·width + code. pairs is used instead if the bitmap would
+	// be too large.
 	bits  column.Bitmap
 	pairs kernel.PairSet
 	// best holds each group's minimum (sign -1) or maximum (sign 1) code, or 0.

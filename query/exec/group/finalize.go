@@ -65,8 +65,8 @@ func (f *finalizer) selectGroups() ([]uint32, error) {
 	return f.topN(rows)
 }
 
-// having returns the groups of live (nil: all) for which the condition is true,
-// nil for all.
+// having returns the groups in live that satisfy HAVING. In both the argument and the result, nil
+// means all groups.
 func (f *finalizer) having(live []uint32) ([]uint32, error) {
 	if f.want.Having == nil {
 		return live, nil

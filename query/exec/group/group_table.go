@@ -48,7 +48,8 @@ type tablePlan struct {
 	order         []int
 }
 
-// tableSlots is used for at most maxSlots slots with at least rowsPerSlot expected rows each.
+// planTable chooses tableSlots for at most maxSlots slots with at least rowsPerSlot expected rows
+// each. planLarge may choose it for larger tables.
 const (
 	maxSlots    = 1 << 17
 	rowsPerSlot = 4
@@ -276,7 +277,7 @@ func addAll(index []uint32, x uint32, first bool) {
 	}
 }
 
-// addDense makes the group of a slot and returns its number plus one.
+// addDense creates the group for a slot and returns its index plus one.
 func (t *groupTable) addDense(at uint32) uint32 {
 	t.slots[at] = t.add(uint64(at)) + 1
 	return t.slots[at]

@@ -80,7 +80,7 @@ func (c *caseKey) open(sp *scan.Segment) {
 	c.resetCodes()
 }
 
-// codesOf is how many codes a branch has.
+// codesOf returns the size of a branch's code table.
 func codesOf(sp *scan.Segment, branch plan.Expr) int {
 	if ref, ok := branch.(*plan.ColRef); ok {
 		return sp.Cols[ref.Index].Values.N + 1

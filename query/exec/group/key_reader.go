@@ -15,8 +15,8 @@ type keyReader struct {
 	k    *Key
 	r    *scan.Reader
 	dict *domain.Dict // the shared one, or the table's own for keyLazy
-	// table maps dictionary ids of the open segment to codes; for keyLazy it is
-	// filled as ids appear, domain.UnsetCode marking those that did not.
+	// table maps the current segment's dictionary IDs to codes. For keyLazy it is filled on demand,
+	// and IDs not yet seen map to domain.UnsetCode.
 	table  []uint32
 	ascend bool // see domain.Codes.Ascends
 	codes  []uint64
@@ -209,7 +209,7 @@ func (kr *keyReader) intern(v *column.Vector, codes []uint64) {
 	}
 }
 
-// wordCodes makes codes of 64-bit values; NULL rows get 0 and their bit.
+// wordCodes encodes v for keyWord. NULL rows get code 0 and are marked in kr.nulls.
 func (kr *keyReader) wordCodes(v *column.Vector, codes []uint64) {
 	if v.Kind() == schema.KindInt64 {
 		for i, x := range v.Int64s[:len(codes)] {

@@ -13,8 +13,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// share merges the dictionaries of all segments. It gives up, and returns false, when they
-// have more than most different values.
+// share merges the dictionaries of all segments. It returns false if the number of distinct values
+// exceeds most.
 func (k *Key) share(q *input, most int) bool {
 	k.kind, k.dict = keyShared, domain.NewDict(k.Type)
 	k.tables = map[*scan.Segment]*domain.Codes{}
@@ -41,7 +41,7 @@ func (k *Key) share(q *input, most int) bool {
 	return true
 }
 
-// computed reports whether the key is computed for each value of a dictionary everywhere.
+// computed reports whether every scanned segment evaluates the key once per dictionary value.
 func (k *Key) computed(q *input) bool {
 	return !slices.ContainsFunc(q.segs, func(sp *filter.Filter) bool { return !sp.None && sp.Exprs[k.Expr].Mode != scan.ModeDict })
 }
@@ -150,7 +150,7 @@ func distinctValues(sp *scan.Segment, i int) bool {
 }
 
 // codes encodes v and appends the code of NULL, which is unused for computed values because they
-// already end with a NULL row. It returns nil above most distinct values.
+// already end with a NULL row. It returns nil if the number of distinct values exceeds most.
 func (k *Key) codes(v *column.Vector, most int) []uint32 {
 	n := v.N
 	if v.Const {

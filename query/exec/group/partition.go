@@ -106,7 +106,8 @@ func (s *Sink) maybePartition(rows int) error {
 	return s.partitioner.takeGroups()
 }
 
-// manyGroups predicts from the rows so far whether the input has well over most groups.
+// manyGroups predicts from the rows so far whether the group count will far exceed the threshold
+// most.
 func manyGroups(groups, rows, most int) bool {
 	if groups >= most {
 		return rows <= maxRowsPerGroup*groups

@@ -15,8 +15,9 @@ func (d *partitioner) open() *Sink {
 	return s
 }
 
-// foldAll folds the buffered rows of all parts. Groups can take several times the memory of their
-// rows, so a worker that nears its quota flushes instead, which frees each part after folding it.
+// foldAll aggregates the buffered rows of all partitions. Groups can take several times the memory
+// of their rows, so a worker that nears its quota flushes instead, which frees each partition after
+// aggregating it.
 func (d *partitioner) foldAll() error {
 	quota := d.s.op.workerQuota()
 	for i := range d.parts {

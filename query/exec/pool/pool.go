@@ -43,8 +43,7 @@ func (h *Helpers) Parallel(n, maxWorkers int, work func(worker, task int) error)
 	return h.ParallelThen(n, maxWorkers, work, func(int) {})
 }
 
-// ParallelThen is Parallel; each goroutine calls leave when there is no task left
-// for it, also after an error.
+// ParallelThen is like Parallel, but each worker calls leave when it finishes, even after an error.
 func (h *Helpers) ParallelThen(n, maxWorkers int, work func(worker, task int) error, leave func(worker int)) error {
 	if n <= 1 || maxWorkers <= 1 {
 		defer leave(0)
@@ -115,8 +114,8 @@ func (h *Helpers) WithoutToken(f func() error) error {
 	return f()
 }
 
-// Guard turns a panic into an internal error, and a mapped file that cannot be
-// read into a corrupt segment: one query must not take a server down.
+// Guard runs f and converts a panic to an internal error, or a fault in a memory-mapped file to a
+// corrupt segment error, so that one query cannot crash the server.
 func Guard(f func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {

@@ -74,7 +74,7 @@ func sameKinds(j *plan.LeafJoin) bool {
 	return true
 }
 
-// New prepares the joins of a leaf, nil for one that has none.
+// New prepares the joins of a leaf. It returns nil if the leaf has no joins.
 func New(t *scan.Task) *Joins {
 	if !t.HasJoins() {
 		return nil

@@ -83,8 +83,8 @@ func (r *ColumnReader) missing(c *Chunk) column.Bitmap {
 	return out
 }
 
-// sidePlan returns the one plan of an expression over a column of a build side, which
-// all segments share, so that its values are computed once.
+// sidePlan returns a plan shared by all segments if x is evaluated per value of a build-side
+// column, so that the values are computed once. Otherwise it returns s.
 func (x *Expr) sidePlan(sp *Segment, s *ExprPlan) *ExprPlan {
 	if s.Mode != ModeDict || !sp.Cols[s.Col].IsBuildSide() {
 		return s

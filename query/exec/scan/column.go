@@ -14,10 +14,9 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Column is one of the leaf's columns in one segment, as all workers share it.
-// A column that the segment lacks, and a pseudo column that is the same for all
-// rows, is a constant. A column stored with another type (it was widened since)
-// is cast: its dictionary once, raw values as they are read.
+// Column is a leaf column opened in one segment, shared by all workers. Missing columns and
+// single-valued pseudo columns are constants. If the column's type was widened after the segment
+// was written, its dictionary is cast once, or its raw values are cast on each read.
 type Column struct {
 	Type       schema.Type
 	Source     segment.Column // nil for constants and _seq
@@ -166,8 +165,8 @@ func (c *Column) HasNulls() bool {
 	return n != nil && !n.IsEmpty()
 }
 
-// NullBits returns the NULL documents as a dense bitmap over the segment, nil
-// when there is none. It is made at the first call.
+// NullBits returns a dense bitmap of the segment's NULL documents, or nil if there are none. The
+// bitmap is built on first use.
 func (c *Column) NullBits(buf *pool.Buffers, docs uint32) column.Bitmap {
 	c.once.Do(func() {
 		if c.Source != nil && c.HasNulls() {

@@ -111,7 +111,7 @@ func (s *ExprPlan) values(ctx *fn.Context, sp *Segment, x *Expr) *column.Vector 
 	return s.vals
 }
 
-// numbers is values in the form that Reader.Number gives.
+// numbers is like values but may return numerics as scaled integers.
 func (s *ExprPlan) numbers(ctx *fn.Context, sp *Segment, x *Expr) *column.Vector {
 	vals := s.values(ctx, sp, x)
 	if vals == nil {

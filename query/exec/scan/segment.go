@@ -5,8 +5,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Segment is the columns and expressions of a leaf in one segment. It is made by
-// one goroutine and then shared, read-only.
+// Segment holds the columns and expression plans of a leaf for one segment. One goroutine builds
+// it, after which it is shared and read-only.
 type Segment struct {
 	Task   *Task
 	Source segment.Segment

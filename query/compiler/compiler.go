@@ -25,8 +25,7 @@ import (
 // Query is a planned statement. It is immutable and safe for concurrent use:
 // Bind copies what it changes.
 type Query struct {
-	// Root may still hold parameters and functions of the statement's time or
-	// session; Bind makes it ready to run.
+	// Root may still contain parameters and stable functions. Call Bind to get an executable plan.
 	Root       plan.Node
 	Columns    []plan.OutCol
 	ParamTypes []schema.Type

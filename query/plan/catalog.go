@@ -89,7 +89,7 @@ type Relation struct {
 	RowType uint32 // OID of the row type, or 0
 	Virtual *Virtual
 	View    *View
-	// Schema is the one that an unqualified name was found in, "" for public.
+	// Schema is the schema in which an unqualified name was found, or "" for public.
 	Schema string
 	// Columns, if set, restricts Table to the columns that a stored definition references, under
 	// their names at definition time.

@@ -27,8 +27,8 @@ type Use struct {
 	Name *pg.RangeVar
 	// View is the OID of the view that contains the reference, or 0.
 	View uint32
-	// Within holds the object ids of the views and functions whose definitions lead to the name,
-	// outermost first. For a policy or mask it begins with the table. The slice must not be retained.
+	// Within holds the OIDs of the views and functions that enclose the reference, outermost first.
+	// For a policy or mask, it begins with the table. The slice must not be retained.
 	Within []uint32
 }
 

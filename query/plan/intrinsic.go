@@ -161,8 +161,8 @@ type quantifier struct {
 	out  column.Vector
 }
 
-// row is false (ALL: true) for an empty array, else the OR (ALL: AND) of the
-// comparisons with each element.
+// row returns the OR (for ALL, the AND) of the comparisons with each element. An empty array yields
+// false (for ALL, true).
 func (q *quantifier) row(x, array column.Value) (column.Value, error) {
 	null := column.NullValue(schema.Bool)
 	if array.Null {

@@ -71,8 +71,8 @@ func sideOf(e Expr, shift int) int {
 	return side
 }
 
-// keyConditions returns the equalities of the keys as conditions over both sides; false
-// if there is no such operator.
+// keyConditions returns the key equalities as predicates over the columns of both inputs. It
+// reports false if a key has no = operator.
 func (j *Join) keyConditions() ([]Expr, bool) {
 	var out []Expr
 	shift := len(j.Left.Columns())
@@ -118,7 +118,8 @@ func (j *Join) ExtractAsof() error {
 		WithHint("For example: ON a.symbol = b.symbol AND a.at >= b.at.")
 }
 
-// KeysToResidual makes a lateral join check its conditions row by row.
+// KeysToResidual moves the equi-join keys into Residual, so that a lateral join evaluates them row
+// by row. It does nothing if a key has no = operator.
 func (j *Join) KeysToResidual() {
 	if conds, ok := j.keyConditions(); ok {
 		j.Residual = Conjoin(append(Conjuncts(j.Residual), conds...))

@@ -66,7 +66,8 @@ type Leaf struct {
 	HasPolicy bool
 	// Rules are the statement's optimizer rules, for normalizing Filter again at run time.
 	Rules optrule.Config
-	// Joins and After, a condition over all columns, apply to what passes Filter.
+	// Joins apply to the rows that pass Filter. After then filters the joined rows, and may
+	// reference all columns.
 	Joins     []LeafJoin
 	After     Expr
 	Aggregate bool
@@ -146,11 +147,11 @@ type Sort struct {
 	Limit int64
 }
 
-// Limit skips Offset rows and passes Count (-1: all). The expressions are
-// constants after parameters are bound.
+// Limit skips Offset rows and returns at most Count rows. Both expressions are evaluated without an
+// input row.
 type Limit struct {
 	Input         Node
-	Offset, Count Expr // nil: none
+	Offset, Count Expr // nil if the clause is absent
 }
 
 // Distinct keeps the first row of each group of equal rows; On, when not nil,
@@ -235,12 +236,11 @@ type Values struct {
 	Out  []OutCol
 }
 
-// VirtualScan reads a virtual table (catalog, system schema). Filter may use
-// its columns; a relation may use it to do less work but need not: the
-// operator applies it too.
+// VirtualScan reads a virtual table, such as a system catalog. The table may use Filter to skip
+// rows, but need not, because the operator applies Filter too.
 //
-// Out describes all columns of Rel; Need lists those that the plan reads (nil
-// means all), in rising order.
+// Out describes all columns of Rel. Need lists the columns that the plan reads, in ascending order;
+// nil means all.
 type VirtualScan struct {
 	Rel    *Virtual
 	Filter Expr
@@ -273,7 +273,7 @@ type CTE struct {
 }
 
 // Identity returns the same pointer for a CTE and all its copies. A plan may contain several, because
-// Distribute does not rewrite subqueries, and they must share one result.
+// distribute.AddExchanges does not rewrite subqueries, and they must share one result.
 func (c *CTE) Identity() *CTE {
 	if c.Original != nil {
 		return c.Original

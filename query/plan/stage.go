@@ -14,11 +14,11 @@ type Stage struct {
 	ID string
 	// Root is the top operator. The Redistribute nodes at the bottom have no input.
 	Root Node
-	// Senders says for each port how many fragments send rows to it.
+	// Senders holds the number of sending fragments for each port.
 	Senders []int
 }
 
-// Send says where the rows of a fragment go.
+// Send describes the destination of a fragment's rows.
 type Send struct {
 	// Port is the input of the receiving stage.
 	Port int

@@ -7,9 +7,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// TimeRange returns the inclusive bounds that the filter of a leaf puts on the
-// table's time column, in the column's own numbers (µs since 1970 for
-// timestamps). ok is false when it puts none. An empty range has from > to.
+// TimeRange returns the inclusive bounds that the filter of a leaf puts on the table's time column,
+// in the column's stored unit (µs since 1970 for timestamps). ok is false if the filter has no
+// such bound. An empty range has from > to.
 func TimeRange(l *Leaf) (from, to int64, ok bool) {
 	i := timeColumn(l)
 	if i < 0 || l.Filter == nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/norm"
 )
 
-// Options control when Distribute adds exchanges.
+// Options control when AddExchanges adds exchanges.
 type Options struct {
 	Statistics plan.StatisticsOf
 	Dialect    fn.Dialect
@@ -54,7 +54,7 @@ func newDistributor(opt Options) *distributor {
 	return &distributor{opt: opt, est: costmodel.NewEstimator(opt.Statistics, nil), ctes: map[*plan.CTE]*plan.CTE{}, split: map[plan.Node]plan.Node{}}
 }
 
-// NeedsExchanges reports whether Distribute would add an exchange, and returns the table sizes on
+// NeedsExchanges reports whether AddExchanges would add an exchange, and returns the table sizes on
 // which that decision depends.
 func NeedsExchanges(root plan.Node, opt plan.Options) (bool, costmodel.TableSizes) {
 	d := newDistributor(Options{Statistics: opt.Statistics, Dialect: opt.Dialect})
@@ -329,7 +329,7 @@ func columnsOf(exprs []plan.Expr) []int {
 	return out
 }
 
-// newRedistribute sends the rows of n by some keys.
+// newRedistribute returns an exchange that partitions the rows of n by keys.
 func newRedistribute(n plan.Node, keys []plan.Expr) *plan.Redistribute {
 	return &plan.Redistribute{Input: n, Keys: keys, Out: n.Columns()}
 }

@@ -102,7 +102,7 @@ func (f *finalizer) subquery(s *plan.Subquery) plan.Expr {
 	return &c
 }
 
-// node copies an operator and what is below it.
+// node returns a finalized copy of the subtree rooted at n.
 func (f *finalizer) node(n plan.Node) (plan.Node, error) {
 	out := plan.CopyNode(n)
 	plan.ReplaceExprs(out, f.expr)

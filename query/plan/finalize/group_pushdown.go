@@ -45,8 +45,8 @@ func pushGroupTopN(n plan.Node, keys []plan.SortKey, limit int64, d fn.Dialect) 
 	m.Pushdown.OrderBy, m.Pushdown.Limit = keys, limit
 }
 
-// keysBelow returns keys over the columns of a projection as keys over its
-// input; nil where rows are multiplied or a key is not a column.
+// keysBelow rewrites sort keys over the output of a projection to keys over its input. It returns
+// nil if the projection has a set-returning function or a key is not a plain column.
 func keysBelow(keys []plan.SortKey, exprs []plan.Expr) []plan.SortKey {
 	for _, e := range exprs {
 		if plan.IsSetCall(e) {

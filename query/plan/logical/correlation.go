@@ -31,14 +31,14 @@ func (s RelSet) Covers(e plan.Expr) bool {
 	return ok
 }
 
-// CoversQuery is like covers for a query.
+// CoversQuery is like Covers for a query.
 func (s RelSet) CoversQuery(q *Query) bool {
 	ok := true
 	EachQueryExpr(q, func(x plan.Expr) { ok = ok && !s.isForeign(x) })
 	return ok
 }
 
-// CoversItem is like covers for a FROM item.
+// CoversItem is like Covers for a FROM item.
 func (s RelSet) CoversItem(it FromItem) bool {
 	ok := true
 	fromSlots(it, func(e *plan.Expr) { ok = ok && s.Covers(*e) })

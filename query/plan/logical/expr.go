@@ -33,13 +33,14 @@ type AggExpr struct {
 type SubqueryExpr struct {
 	Kind plan.SubqueryKind
 	// Query is shared by all copies of the expression, such as a group key and the output that repeats
-	// it. A rule must overwrite *query and keep the pointer, so that the copies remain equal.
+	// it. A rule must overwrite *Query and keep the pointer, so that the copies remain equal.
 	Query *Query
 	Arg   plan.Expr
 	Op    *OpInfo
 	Typ   schema.Type
-	// Syntax and scope identify the source of the subquery. Subqueries with the same syntax in the
-	// same scope are equal.
+	// Syntax and Scope identify the source of the subquery. Subqueries with the same syntax in the
+	// same scope are equal. Scope holds a *scoping.Scope, which this package cannot import, and is
+	// only compared.
 	Syntax *pg.SubLink
 	Scope  any
 	// Fetched marks a policy's value set, which must become a constant in the leaf's filter; see
@@ -119,7 +120,8 @@ func SubstitutedSize(e plan.Expr, columnSize func(*ColumnVar) int) int {
 // NodeCount returns the number of nodes in e, excluding the contents of subqueries.
 func NodeCount(e plan.Expr) int { return SubstitutedSize(e, func(*ColumnVar) int { return 1 }) }
 
-// AtLocation gives a column reference another position.
+// AtLocation returns a copy of a column reference with the source position loc. It returns any
+// other expression unchanged.
 func AtLocation(e plan.Expr, loc int) plan.Expr {
 	if v, ok := e.(*ColumnVar); ok {
 		c := *v

@@ -11,7 +11,8 @@ type childless struct{}
 func (childless) Children() ([]plan.Expr, bool)      { return nil, false }
 func (childless) WithChildren([]plan.Expr) plan.Expr { panic("plan: the expression has no children") }
 
-// inTurn returns a rewrite function that ignores its argument and yields the list in order.
+// inTurn returns a rewrite function that ignores its argument and yields the list in order. The
+// rewrite must visit the operands in the order in which Children lists them.
 func inTurn(list []plan.Expr) func(plan.Expr) plan.Expr {
 	return func(plan.Expr) plan.Expr {
 		next := list[0]

@@ -82,7 +82,7 @@ func (b *SelectBody) OverGroups(e plan.Expr) plan.Expr {
 			switch x := x.(type) {
 			case *ColumnVar:
 				return b.OverGroups(x)
-			case *OuterAgg: // reads the input rows; returning a copy keeps substitute out of it
+			case *OuterAgg: // reads the input rows; returning a copy keeps Substitute from descending into it
 				return &OuterAgg{Of: x.Of, Agg: x.Agg}
 			}
 			return x

@@ -91,7 +91,7 @@ type CTEDef struct {
 	All          bool
 	Materialized bool // MATERIALIZED was written
 	Refs         int
-	PeriodScans  int // its temporal scans that are not AS OF one valid time
+	PeriodScans  int // number of temporal scans in the CTE that are not AS OF one valid time
 }
 
 // FromItem is a part of FROM.
@@ -105,8 +105,8 @@ type JoinItem struct {
 	Kind        plan.JoinKind
 	Left, Right FromItem
 	On          []plan.Expr
-	Asof        bool           // ASOF JOIN; kind is JoinInner or JoinLeft
-	Sequenced   bool           // SEQUENCED JOIN, likewise
+	Asof        bool           // ASOF JOIN; Kind is JoinInner or JoinLeft
+	Sequenced   bool           // SEQUENCED JOIN; Kind is JoinInner
 	Tolerance   *sql.TimePoint // of an ASOF JOIN, nil for none
 	KeepOuter   bool           // the LEFT JOIN must not be reduced, because a predicate has to see all left rows
 }

@@ -20,7 +20,7 @@ type Relation struct {
 	Table   *plan.Relation // a stored or virtual table
 	Query   *Query         // a subquery
 	CTE     *CTEDef
-	Call    *plan.Call // a function; cols are its columns, and the ordinality
+	Call    *plan.Call // a function; Cols are its result columns and the ordinality column
 	Ordinal bool
 	// scalar is true if the function is not set-returning.
 	scalar bool
@@ -49,8 +49,8 @@ type Relation struct {
 type relationColumn struct {
 	Name string
 	Typ  schema.Type
-	// Source is the column of a table: a field of a stored one, a position in
-	// a virtual one; -1 with pseudo set for a pseudo column.
+	// Source is the column's index in the schema of a stored table, or among the columns of a
+	// virtual table. It is -1 for a pseudocolumn, which Pseudo names.
 	Source int
 	Pseudo string
 	// TableOID and AttNum are the column's origin, as reported to clients.

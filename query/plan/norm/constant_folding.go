@@ -16,8 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 )
 
-// errNotConstant is returned by evaluate for an expression that is not known
-// yet.
+// errNotConstant is returned by Evaluate for an expression whose value is not known yet.
 var errNotConstant = errors.New("not constant")
 
 // Evaluate computes a constant expression, and fails for any other. If stable is set, it also calls

@@ -28,8 +28,8 @@ func (z *Normalizer) Expr(e plan.Expr) plan.Expr {
 	return plan.RewriteUp(e, func(x plan.Expr) plan.Expr { return z.one(FoldOne(z.Ctx, x, z.Stable)) })
 }
 
-// NormalizeFilter brings the filter into the form that executors and pruning know, after constants
-// have replaced its subqueries and outer references.
+// NormalizeFilter normalizes the filter of l again, in place, after constants have replaced its
+// subqueries and outer references.
 func NormalizeFilter(ctx *fn.Context, l *plan.Leaf) {
 	z := Normalizer{Ctx: FoldContext(ctx), Dialect: ctx.Dialect, Stable: true, Rules: l.Rules}
 	l.Filter = z.OnlyTrueOrNil(z.Expr(l.Filter))
@@ -128,8 +128,8 @@ func (z *Normalizer) operator(name string, args []plan.Expr) plan.Expr {
 	return &plan.Call{Fn: f, Args: args, Typ: schema.Bool}
 }
 
-// binary puts the constant of a comparison on the right, moves casts from the
-// column to the constant, and makes a list of = ANY (constant array).
+// binary moves the constant of a comparison to the right, moves casts from the column to the
+// constant, and converts = ANY (constant array) to an IN list.
 func (z *Normalizer) binary(e *plan.Call) plan.Expr {
 	switch e.Fn.Name {
 	case plan.AnyPrefix + "=":

@@ -136,8 +136,8 @@ const (
 	All Set = 1<<iota - 1
 )
 
-// Speculative may evaluate an expression for rows that the query as written never reaches, and
-// so raise a spurious error. Options.KeepSubqueries disables them.
+// Speculative is the set of rules that may evaluate an expression for rows that the query as
+// written never reaches, and so raise a spurious error. Options.KeepSubqueries disables them.
 const Speculative = EagerAggregation | EagerKeyAggregation | SplitAggregation |
 	DecorrelateScalar | DecorrelateExists | DecorrelateQuantified | DecorrelateArray |
 	WrapSubquery | NotInJoin | PrecomputeSubquery | ParameterizeScan

@@ -144,8 +144,8 @@ func (p *planner) lowerAgg(c *plan.AggCall, l *layout) (plan.AggCall, error) {
 	return out, failed
 }
 
-// leafAggregate moves grouping into a leaf; nil if a part of it needs the
-// broker.
+// leafAggregate pushes a partial aggregation into a leaf. It returns nil if any part must run on
+// the broker.
 func (p *planner) leafAggregate(leaf *plan.Leaf, groups []plan.Expr, calls []plan.AggCall, out []plan.OutCol) *plan.Leaf {
 	inLeaf := func(e plan.Expr) plan.Expr { return plan.OverLeaf(leaf, e) }
 	groups, _ = plan.RewriteList(groups, inLeaf)

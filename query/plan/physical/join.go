@@ -252,9 +252,9 @@ func (p *planner) pushesPastJoin(c plan.Expr) bool {
 	return p.rules.Enabled(optrule.PushJoinPredicate) && !logical.HasVolatile(c)
 }
 
-// outerJoin plans LEFT, RIGHT and FULL JOIN, and an inner join that was not flattened. Conditions of
-// WHERE move to the side whose rows are kept, those of ON to the side whose rows are not. In an
-// inner join, both kinds can become join keys or move to either side.
+// outerJoin plans LEFT, RIGHT and FULL JOIN, and an inner join that was not flattened. WHERE
+// predicates are pushed to the preserved side, and ON predicates to the nullable side. In an inner
+// join, both kinds can become join keys or move to either side.
 func (p *planner) outerJoin(j *logical.JoinItem, where []plan.Expr, outer *outerLink) (plan.Node, *layout, error) {
 	lrels, rrels := logical.RelsOf(j.Left), logical.RelsOf(j.Right)
 	all := lrels.Union(rrels)

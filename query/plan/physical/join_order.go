@@ -137,8 +137,7 @@ func (o *orderer) greedy() *joinTree {
 	return left[0]
 }
 
-// cost returns what a join and all that is below it cost, and whether it runs inside
-// of a leaf.
+// cost returns the cost of a join, including its inputs, and whether the join runs inside a leaf.
 func (o *orderer) cost(probe, build *joinTree) (cost float64, leaf bool) {
 	p, b, out := o.size(probe.set), o.size(build.set), o.size(probe.set|build.set)
 	cost = probe.cost + build.cost + b*costBuild + out*costRow

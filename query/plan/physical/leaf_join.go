@@ -56,7 +56,7 @@ func (p *planner) fuse(j *plan.Join, l *layout) (plan.Node, *layout) {
 	return &leaf, newLayout(kept, l.outer)
 }
 
-// leafKind reports whether leaves do joins of that kind.
+// leafKind reports whether a leaf can run this kind of join.
 func leafKind(j *plan.Join) bool {
 	switch j.Kind {
 	case plan.JoinInner, plan.JoinLeft, plan.JoinSemi, plan.JoinAnti:

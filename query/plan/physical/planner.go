@@ -323,7 +323,8 @@ func (p *planner) project(n plan.Node, exprs []plan.Expr, out []plan.OutCol) pla
 	return &plan.Project{Input: n, Exprs: exprs, Out: out}
 }
 
-// leafProject moves expressions into a leaf; nil if one of them needs the broker.
+// leafProject pushes a projection into a leaf. It returns nil if an expression must be evaluated on
+// the broker.
 func (p *planner) leafProject(leaf *plan.Leaf, exprs []plan.Expr, out []plan.OutCol) *plan.Leaf {
 	l := *leaf
 	l.Output, l.Out, l.OutNames = make([]plan.Expr, len(exprs)), out, nil

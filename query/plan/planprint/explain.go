@@ -146,7 +146,7 @@ func millis(d time.Duration) float64 { return float64(d) / float64(time.Millisec
 
 var joinNames = [...]string{"Inner", "Left", "Right", "Full", "Cross", "Semi", "Anti"}
 
-// describe is the first line of an operator.
+// describe returns the title line of an operator.
 func describe(n plan.Node) string {
 	switch n := n.(type) {
 	case *plan.Leaf:
@@ -225,7 +225,7 @@ func describeJoin(n *plan.Join) string {
 	return name
 }
 
-// detailLines are the lines below the first.
+// detailLines returns the lines below an operator's title.
 func detailLines(n plan.Node) []string {
 	var d details
 	switch n := n.(type) {
@@ -286,7 +286,7 @@ func detailLines(n plan.Node) []string {
 	return d.lines
 }
 
-// details collects the lines below an operator's first.
+// details collects the lines below an operator's title.
 type details struct{ lines []string }
 
 func (d *details) add(format string, args ...any) {
@@ -405,7 +405,7 @@ func (d *details) leafJoin(j *plan.LeafJoin) {
 	d.expr("Join Filter", j.Residual)
 }
 
-// gaps prints what a GapFill fills.
+// gaps adds the detail lines of a GapFill.
 func (d *details) gaps(n *plan.GapFill) {
 	cols := n.Columns()
 	d.add("Time: %s by %s", plan.QuoteName(cols[n.Time].Name, n.Time), plan.ExprString(n.Width))

@@ -132,7 +132,7 @@ func NewCatalog() *Catalog {
 	return c
 }
 
-// NewContext is a session in UTC at a fixed time.
+// NewContext returns an evaluation context in UTC with a fixed clock.
 func NewContext() *fn.Context {
 	return &fn.Context{Context: context.Background(), NowMicros: 1_700_000_000_000_000, Zone: "UTC"}
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/norm"
 )
 
-// RandomFilters makes random conditions and rows over a few columns of kinds
-// that differ in how they are compared.
+// RandomFilters generates random predicates and rows over a few columns whose types compare
+// differently.
 type RandomFilters struct {
 	Rand *rand.Rand
 	Cols []plan.LeafCol

@@ -21,7 +21,7 @@ func (s *TableStats) Rows() float64 { return s.RowCount }
 // Column implements plan.Statistics.
 func (s *TableStats) Column(id uint32) plan.ColumnStatistics { return s.cols[id] }
 
-// TPCH has the tables of TPC-H with about the statistics of scale factor 1.
+// TPCH returns the TPC-H catalog, with approximate statistics for scale factor 1.
 func TPCH() (*Catalog, plan.StatisticsOf) {
 	c := &Catalog{rels: map[string]*plan.Relation{}}
 	stats := map[uint32]*TableStats{}

@@ -18,8 +18,8 @@ func pruneTargets(q *logical.Query, b *logical.SelectBody) {
 	})
 }
 
-// pruneClauses are the clauses of a subquery whose unused outputs can be dropped. Those of a SELECT
-// have expressions of their own and do not refer to its outputs.
+// pruneClauses are the clauses under which a subquery's unused outputs can be dropped. The clauses
+// of a SELECT hold their own expressions and do not reference its outputs.
 const pruneClauses = logical.ClauseWith | logical.ClauseOrderBy | logical.ClauseLimit | logical.ClauseOffset | logical.ClauseBarrier |
 	logical.ClauseGrouping | logical.ClauseGroupingSets | logical.ClauseHaving | logical.ClauseOuterAggregate | logical.ClauseGapFill |
 	logical.ClauseWindow | logical.ClauseQualify | logical.ClauseSetFunction | logical.ClauseDistinctOn

@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/optrule"
 )
 
-// decorrelator turns correlated subqueries into joins (Kim, 1982; Ganski and Wong, 1987). A
+// unnester turns correlated subqueries into joins (Kim, 1982; Ganski and Wong, 1987). A
 // subquery that is correlated by equalities becomes a derived table grouped by the inner keys:
 //
 //	SELECT … FROM o WHERE o.x > (SELECT avg(i.y) FROM i WHERE i.k = o.k)

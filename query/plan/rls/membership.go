@@ -71,7 +71,7 @@ func asSet(cond plan.Expr, rel *logical.Relation) plan.Expr {
 // setTypes are the key types for which asSet applies.
 var setTypes = []schema.TypeID{schema.TypeText, schema.TypeVarchar, schema.TypeInt16, schema.TypeInt32, schema.TypeInt64, schema.TypeUUID}
 
-// widened casts an expression to another type that holds all its values, and leaves it as it is otherwise.
+// widened casts e to the given type if that cast cannot fail, and returns e unchanged otherwise.
 func widened(e plan.Expr, to schema.Type) plan.Expr {
 	if e.Type() == to || !widens(e.Type(), to) {
 		return e

@@ -68,7 +68,7 @@ func (e *Expr) number(parts []sql.Ident) int {
 // IsName reports whether the expression is a bare field reference.
 func (e *Expr) IsName() bool { return e.root.GetParamRef() != nil }
 
-// clauseName names a Expr in errors.
+// clauseName names an Expr in errors.
 const clauseName = "a row-level expression"
 
 func (e *Expr) bindNode(n *pg.Node, types []schema.Type) (plan.Expr, *typecheck.Checker, error) {

@@ -12,7 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// AliasJoin hides what is inside (a JOIN b) AS name.
+// AliasJoin returns the namespace of (a JOIN b) AS name, in which the alias hides the inner table
+// names.
 func AliasJoin(a *pg.Alias, items []*Item) ([]*Item, error) {
 	j := &Item{Name: a.Aliasname, RelVisible: true, ColsVisible: true}
 	for _, it := range items {

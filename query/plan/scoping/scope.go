@@ -28,7 +28,7 @@ type Item struct {
 	Name   string
 	Schema string // of a table, for qualified names
 	Rel    *logical.Relation
-	Cols   []Column // of a join; rel is nil
+	Cols   []Column // columns of a join; Rel is then nil
 	// RelVisible allows qualified references, and ColsVisible allows unqualified ones.
 	RelVisible, ColsVisible bool
 }

@@ -30,7 +30,7 @@ const (
 // binder resolves the names in one statement and builds its logical query.
 type binder struct {
 	*typecheck.Checker
-	opt  plan.Options // the current dialect and Pinot options are those of the Checker
+	opt  plan.Options // opt.Dialect and opt.Pinot are only initial values; read the Checker's instead
 	stmt *sql.Statement
 
 	chained        int           // operator depth that the enclosing ADD and MULT calls expand to

@@ -20,7 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// fromItem binds an item of FROM. sc holds what LATERAL may see.
+// fromItem binds a FROM item. sc holds the names that are visible to LATERAL.
 func (b *binder) fromItem(n *pg.Node, sc *scoping.Scope) (logical.FromItem, []*scoping.Item, error) {
 	switch v := n.Node.(type) {
 	case *pg.Node_RangeVar:

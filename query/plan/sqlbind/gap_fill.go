@@ -19,8 +19,8 @@ func isGapBucket(e plan.Expr) bool {
 	return ok && c.Fn.Name == timefn.GapBucket
 }
 
-// gapFill finds time_bucket_gapfill in GROUP BY, and gives locf and interpolate, which
-// are window functions over each series, their windows.
+// gapFill finds time_bucket_gapfill in GROUP BY and sets the windows of locf and interpolate, which
+// run as window functions over each series.
 func (sb *selectBinder) gapFill() error {
 	b := sb.body
 	for i, g := range b.GroupBy {

@@ -127,8 +127,8 @@ func (b *binder) join(j *pg.JoinExpr, sc *scoping.Scope) (logical.FromItem, []*s
 	return demanded.apply(item), all, err
 }
 
-// joinUsing adds the equalities of USING and makes the join's own columns: the
-// merged ones first, then the rest of both sides.
+// joinUsing adds the equalities of USING and builds the join's output columns: the merged columns
+// first, then the remaining columns of both sides.
 func (b *binder) joinUsing(item *logical.JoinItem, using []string, left, right []*scoping.Item, j *pg.JoinExpr) ([]*scoping.Item, error) {
 	merged := &scoping.Item{ColsVisible: true}
 	var leftUsed, rightUsed []string

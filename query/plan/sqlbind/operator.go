@@ -86,7 +86,7 @@ func (x *exprBinder) in(e *pg.A_Expr, name string) (plan.Expr, error) {
 		return x.ElementsIn(left, list, negated, int(e.Location))
 	}
 	var parts []plan.Expr
-	if left.Type() != schema.JSONB { // jsonb needs the order keys that binary adds
+	if left.Type() != schema.JSONB { // jsonb needs the order keys that Binary adds
 		if in := x.ConstantIn(left, list, negated); in != nil {
 			return in, nil
 		}

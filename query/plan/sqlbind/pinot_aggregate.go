@@ -35,7 +35,8 @@ var pinotAggAliases = map[string]struct {
 	"percentilesmarttdigest": {"percentile", false, 2},
 }
 
-// percentileName is the old form that has the percentile in the name, such as PERCENTILEEST95MV.
+// percentileName matches the legacy aggregate names that include the percentile, such as
+// PERCENTILEEST95MV.
 var percentileName = regexp.MustCompile(`^(percentile[a-z]*?)(\d{1,3})(mv)?$`)
 
 // pinotAggregate binds an aggregate by its Pinot name. It returns nil for other functions.
@@ -64,7 +65,8 @@ func (x *exprBinder) pinotAggregate(f *pg.FuncCall, name string) (plan.Expr, err
 	return x.pinotAgg(f, own)
 }
 
-// composedPinotAgg binds the aggregations that are expressions over others; nil for the rest.
+// composedPinotAgg binds an aggregate that expands to an expression over other aggregates. It
+// returns nil for any other aggregate.
 func (x *exprBinder) composedPinotAgg(f *pg.FuncCall, name string) (plan.Expr, error) {
 	loc, n := int(f.Location), len(f.Args)
 	switch {

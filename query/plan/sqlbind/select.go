@@ -470,7 +470,8 @@ func (b *binder) withTies(q *logical.Query) error {
 	case q.Limit == nil:
 		return nil
 	case body.Qualify != nil || body.Clauses()&logical.ClauseSetFunction != 0 || slices.ContainsFunc(body.Order, sortsByWindow):
-		// The rank would be computed before these, and must be computed after them.
+		// The rank must be computed after these constructs, but the rewrite would compute it before
+		// them.
 		return sqlerr.Unsupported("WITH TIES together with QUALIFY, several set-returning functions or a window function in ORDER BY").
 			WithHint("Move the query into a subquery in FROM.")
 	case logical.HasVolatile(q.Limit) || logical.HasVolatile(q.Offset):

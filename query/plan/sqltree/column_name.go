@@ -167,7 +167,7 @@ func (src Source) pinotName(n *pg.Node) (string, bool) {
 	return "", false
 }
 
-// operatorWords are the functions by which Pinot's header names operators.
+// operatorWords maps operators to the function names that Pinot uses for them in column names.
 var operatorWords = map[string]string{
 	"+": "plus", "-": "minus", "*": "times", "/": "divide", "%": "mod", "=": "equals", "<>": "not_equals",
 	">": "greater_than", ">=": "greater_than_or_equal", "<": "less_than", "<=": "less_than_or_equal",

@@ -52,8 +52,9 @@ func commonDimensions(list []plan.Expr) (more uint8) {
 	return more
 }
 
-// coerceExactly is coerce for a value that shares a column with others. A cast keeps the dimensions
-// of an array, but all arrays of a column must have those of its type.
+// coerceExactly is like Coerce for a value that shares a column with other values. A cast preserves
+// the dimensions of an array, but all arrays in a column must have the dimensions of the column's
+// type.
 func (tc *Checker) coerceExactly(e plan.Expr, t schema.Type, explicit bool, loc int) (plan.Expr, error) {
 	if from := e.Type(); t.List && from.List && from.More != t.More {
 		if !hasAnyDimensions(e) {

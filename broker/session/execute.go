@@ -156,7 +156,8 @@ func (s *Session) beginStatement(ctx context.Context, r *stmt.Execution, text st
 	r.FnCtx.Memory = r.Memory
 }
 
-// record counts a finished statement and logs slow or failed ones.
+// record completes the audit entry of a finished statement, updates the metrics and query
+// statistics, and logs the statement.
 func (s *Session) record(r *Result) {
 	if r.auditor != nil {
 		r.auditor.Close()

@@ -21,7 +21,7 @@ import (
 // broker retry it after a conflict and group its rows with the inserts of other sessions.
 
 // BeginImplicit opens an implicit transaction for a statement, unless a transaction is open or the
-// statement needs none. stmt is nil for an empty statement.
+// statement needs none. parsed is nil for an empty statement.
 func (s *Session) BeginImplicit(parsed *sql.Statement, scope txn.Scope) {
 	switch {
 	case s.txn.IsOpen():
@@ -89,8 +89,8 @@ func (s *Session) endAudited(ctx context.Context, text string) error {
 	return nil
 }
 
-// endStatement releases what a statement that opened no transaction held for its own duration.
-// next are the settings to continue with, nil if the statement did not call set_config.
+// endStatement releases the transaction-level locks of a statement that opened no transaction. next
+// are the settings to continue with, or nil if the statement did not call set_config.
 func (s *Session) endStatement(next *settings.Values) {
 	if next != nil {
 		s.restore(next)

@@ -87,7 +87,8 @@ func (s *Session) NameQueries(id string) { s.clientID = id }
 // Key returns the process id and secret that a CancelRequest must carry.
 func (s *Session) Key() (pid int32, secret uint32) { return s.pid, s.secret }
 
-// Close ends the session and cancels what it runs.
+// Close cancels the running statement, rolls back uncommitted changes, and releases the session's
+// cursors, locks and temporary tables.
 func (s *Session) Close() {
 	if q := s.running.Load(); q != nil {
 		q.Cancel(errSessionClosed)
@@ -174,7 +175,8 @@ func (s *Session) ReportedParams() []settings.ParamStatus {
 	return s.settings.Reported()
 }
 
-// set changes a setting and notes that reported ones changed.
+// set changes a setting, and queues a ParameterStatus message if the setting is reported to
+// clients.
 func (s *Session) set(name, value string) error {
 	if err := s.checkTransactionMode(name, value); err != nil {
 		return err

@@ -146,7 +146,7 @@ func (s *Session) allSettings() *column.Batch {
 	return textRows(rows, 5)
 }
 
-// textRows makes a batch of text columns.
+// textRows builds a batch of text columns.
 func textRows(rows [][]string, cols int) *column.Batch {
 	b := &column.Batch{N: len(rows)}
 	for range cols {

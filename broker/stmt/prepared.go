@@ -23,8 +23,12 @@ type Statement interface {
 	Execute(ctx context.Context, env *Env, r *Execution, p *Prepared, params []column.Value) error
 }
 
-// Kind classifies a Statement. It decides whether a read-only session may run the statement, how
-// far the broker catches up first, and whether partial results are acceptable.
+// Kind classifies a Statement. It decides whether a session opened with ReadsOnly may run the
+// statement, how far the broker catches up first, and whether partial results are acceptable.
+//
+// Kind does not enforce READ ONLY transactions, and the session does not check the kind of a
+// statement inside EXPLAIN or COPY. A statement that modifies the database must therefore also pass
+// Txn.CheckWritable or Checker.CheckDDL.
 type Kind uint8
 
 // The zero value is KindWrite, so a statement is treated as a write unless it declares otherwise.
@@ -165,13 +169,13 @@ func (env *Env) Reprepare(ctx context.Context, p *Prepared) error {
 }
 
 // Reads reports whether the statement is a SELECT without INTO, which can be bound to a named
-// portal.
+// portal. It is also true for a SELECT with data-modifying CTEs; IsWrite detects that case.
 func (p *Prepared) Reads() bool {
 	return p.Parsed != nil && p.Parsed.Node.GetSelectStmt() != nil && p.Parsed.Node.GetSelectStmt().IntoClause == nil
 }
 
-// PrepareInner prepares the statement n that is nested in p, such as the query of a cursor. Its
-// text starts after the keyword behind.
+// PrepareInner prepares the statement n that is nested in p, such as the query of a cursor. The
+// argument behind is the token that precedes n in the text of p.
 func (env *Env) PrepareInner(ctx context.Context, p *Prepared, n *pg.Node, behind string) error {
 	inner, err := env.Prepare(ctx, p.Parsed.Inner(n, behind), p.DeclaredTypes)
 	if err != nil {

@@ -18,7 +18,7 @@ func Unguarded(parsed *sql.Statement) *sql.Statement {
 	return parsed
 }
 
-// PermanentTableRef is TableRef for the raw name of a table that is not temporary.
+// PermanentTableRef is like stmt.Env.TableRef, but takes the stored name of a permanent table.
 func PermanentTableRef(raw, alias string) *pg.RangeVar {
 	space, name := schema.SplitSchema(raw)
 	return sql.Table(cmp.Or(space, schema.PublicSchema), name, alias)

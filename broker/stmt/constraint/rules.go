@@ -162,7 +162,7 @@ func selectExpression(text string, from []*pg.Node) (*sql.Statement, error) {
 	return b.Statement(sql.Select{Columns: []*pg.Node{x}, From: from}.Node()), nil
 }
 
-// readGenerated reads the expression of a generated column.
+// readGenerated compiles the expression of the generated column at index i.
 func (r *Rules) readGenerated(ctx context.Context, env *stmt.Env, t *schema.Table, i int) error {
 	f := &t.Schema.Fields[i]
 	x, err := CompileRowExpr(ctx, env, t, f.Computed, "a generated column")
@@ -378,8 +378,9 @@ func checkPolicy(ctx *fn.Context, policy *compiler.Query, t *schema.Table, rows 
 	return err
 }
 
-// checkSideEffects applies guard.SideEffect to the defaults and CHECK constraints of a table. They
-// are planned once for all sessions, without a guard.
+// checkSideEffects authorizes the side effects of a table's defaults and CHECK constraints. It runs
+// on every call of RulesOf, because the expressions are planned once for all sessions, without a
+// guard.
 func checkSideEffects(env *stmt.Env, r *Rules, t *schema.Table) error {
 	var effects []plan.SideEffect
 	for _, q := range r.defaults {

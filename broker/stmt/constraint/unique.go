@@ -295,7 +295,8 @@ func (k *KeyChecker) EachEncoded(f func([]byte)) {
 	}
 }
 
-// NewKeyCollector returns a KeyChecker without keys, which charges its memory to an account.
+// NewKeyCollector returns a KeyChecker without keys, which charges its memory to an account. It
+// accepts only keys on plain columns (AddKey), because it cannot evaluate index expressions.
 func NewKeyCollector(t *schema.Table, memory *resource.Account) *KeyChecker {
 	return &KeyChecker{table: t, rows: &column.Batch{}, memory: memory}
 }

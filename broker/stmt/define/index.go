@@ -196,7 +196,7 @@ func indexName(env *stmt.Env, k *catalog.ResolvedRelation, x *pg.IndexStmt) stri
 	}
 }
 
-// dropIndex takes an index out of its table's config.
+// dropIndex removes an index from its table's definition, and drops its catalog object.
 func dropIndex(ctx context.Context, env *stmt.Env, r *stmt.Execution, o *pb.SQLObject) error {
 	var own ddl.Index
 	if err := json.Unmarshal(o.Definition, &own); err != nil {

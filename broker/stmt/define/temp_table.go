@@ -71,8 +71,8 @@ func tempNameTaken(env *stmt.Env, r *stmt.Execution, v *pg.RangeVar, ifNot bool)
 	return false, sqlerr.New(sqlerr.DuplicateTable, "relation %q already exists", v.Relname).At(int(v.Location))
 }
 
-// makeTemporary adds an empty table. ON COMMIT DROP outside of a block drops it at once, as in
-// PostgreSQL.
+// makeTemporary checks the TEMPORARY privilege and creates an empty temporary table. With ON COMMIT
+// DROP outside a transaction it creates nothing, because the table would be dropped immediately.
 func makeTemporary(env *stmt.Env, t *ddl.Table, onCommit pg.OnCommitAction) error {
 	if !env.Authz.Rights().On(access.Cluster, 0).Has(access.Temporary) {
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to create temporary tables in database %q", env.Authz.Database)

@@ -98,7 +98,7 @@ func viewSource(ctx context.Context, env *stmt.Env, parsed *sql.Statement, names
 	return &stmt.Prepared{Parsed: parsed, Query: q, Columns: q.Columns, CatalogVersion: env.Txn.CatalogVersion()}, nil
 }
 
-// defineView reads the query of a view.
+// defineView parses and analyzes the query of a view, and records its dependencies.
 func defineView(ctx context.Context, env *stmt.Env, text string, names []string) (*viewDefinition, error) {
 	text = strings.TrimSpace(text)
 	parsed, err := readSelect(text)

@@ -41,8 +41,8 @@ func (l *Loader) mapColumns(cols []int) {
 	}
 }
 
-// WithConstants returns a copy for an input that has only cols. The keys of constants are the
-// fields that the input lacks.
+// WithConstants returns a copy of l for an input that has only the fields in cols. constants
+// supplies values for omitted fields, by field index.
 func (l *Loader) WithConstants(cols []int, constants map[int]column.Value) Loader {
 	next := *l
 	next.mapColumns(cols)
@@ -91,7 +91,8 @@ func (l *Load) TakeSpare() *column.Batch {
 	return spare
 }
 
-// Finish checks the keys, commits the rows or adds them to the transaction, and returns their number.
+// Finish checks the keys, commits the rows or adds them to the transaction, and returns their
+// number. The number is meaningless after an error.
 func (l *Load) Finish() (n int64, err error) {
 	var replaced *txn.RowSet
 	if l.conflict == nil {

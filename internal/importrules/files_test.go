@@ -8,10 +8,10 @@ import (
 	"testing"
 )
 
-// makesFile finds the ways to make a file past the file system that a role was given, which is the one that encrypts.
+// makesFile matches calls that create a file without the role's vfs.FS, and so bypass encryption.
 var makesFile = regexp.MustCompile(`\bos\.(Create|CreateTemp|OpenFile|WriteFile)\(|\bvfs\.OS\.Create\(`)
 
-// mayMakeFiles are those that do, and why no row gets there in clear.
+// mayMakeFiles lists the exempt files, each with the reason why it writes no rows in plaintext.
 var mayMakeFiles = map[string]string{
 	"controller/raft/seed.go":       "it writes through a crypt.Box",
 	"controller/raft/identity.go":   "names of the controller and its cluster",

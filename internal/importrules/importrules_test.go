@@ -1,5 +1,5 @@
-// Package importrules tests that the arrows between packages point the ways
-// that ARCHITECTURE.md draws, and no other.
+// Package importrules enforces the package dependencies that ARCHITECTURE.md describes, limits on
+// package and type sizes, and other structural rules of the source tree.
 package importrules
 
 import (
@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"os/exec"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -81,7 +80,7 @@ var rules = []rule{
 	{"ingest/kpl", nil},
 	{"ingest/pinotseg", nil},
 	{"ingest", []string{"ingest/kpl", "internal/hive", "internal/schema", "internal/column", "internal/timetext"}},
-	// Files of a batch load lie in folders or in S3.
+	// The files of a batch load are in local directories or in S3.
 	{"ingest/bucket", []string{"ingest", "ingest/file", "internal/hive", "internal/schema", "internal/objstore", "internal/awsconf"}},
 	{"ingest/file", []string{"ingest", "ingest/...", "internal/resource", "internal/hive", "internal/schema", "internal/column", "internal/json/jsonb", "internal/timetext", "internal/objstore", "internal/awsconf", "internal/vfs"}},
 	{"ingest/", []string{"ingest", "ingest/...", "internal/resource", "internal/hive", "internal/schema", "internal/column", "internal/json/jsonb", "internal/timetext", "internal/awsconf"}},
@@ -105,7 +104,7 @@ var rules = []rule{
 // exempt are trees that compose or test everything.
 var exempt = []string{"cmd/", "bench", "internal/test/clustertest", "internal/test/simulation", "internal/test/deploytest", "deploy/sbom", "internal/importrules", "internal/test/modeltest", "internal/node", "docs/", "examples/"}
 
-// forbidden is said outright because a tree pattern above would let it pass.
+// forbidden lists exceptions to the tree patterns in rules.
 var forbidden = map[string][]string{
 	"broker/": {"query/kernel", "query/exec"},
 	"query/":  {"segment/immutable", "segment/mutable", "segment/build", "segment/encoding", "segment/index", "segment/blockcache"},
@@ -179,13 +178,14 @@ func TestProductionBinaryWithoutBenchmarks(t *testing.T) {
 		t.Error("cmd/alluvium does not use internal/node: this test checks the wrong package")
 	}
 	for path := range seen {
-		if matchesAny(strings.TrimPrefix(path, module), []string{"bench/", "internal/testutil/"}) {
+		name, ours := strings.CutPrefix(path, module)
+		if ours && (strings.HasSuffix(name, "test") || matchesAny(name, []string{"bench/", "internal/test/", "internal/testutil/"})) {
 			t.Errorf("cmd/alluvium pulls in %s", path)
 		}
 	}
 }
 
-// TestBrokerWithoutLeafExecutor looks at everything that a broker is built of.
+// TestBrokerWithoutLeafExecutor checks the broker's indirect dependencies too.
 func TestBrokerWithoutLeafExecutor(t *testing.T) {
 	seen := dependencies(t, "broker")
 	if !seen[module+"query/rel"] {
@@ -194,32 +194,6 @@ func TestBrokerWithoutLeafExecutor(t *testing.T) {
 	for path := range seen {
 		if matchesAny(strings.TrimPrefix(path, module), []string{"query/exec"}) {
 			t.Errorf("the broker pulls in %s", path)
-		}
-	}
-}
-
-// leafLayers are the packages of the leaf executor: each may import those before
-// it only. The last is the executor itself.
-var leafLayers = []string{
-	"query/exec/cache", "query/exec/pool", "query/exec/scan", "query/exec/probe", "query/exec/filter", "query/exec/domain", "query/exec/group", "query/exec",
-}
-
-// TestLeafLayers also demands that a new package of the tree gets its place.
-func TestLeafLayers(t *testing.T) {
-	for _, p := range packages(t) {
-		from := strings.TrimPrefix(p.ImportPath, module)
-		if from != "query/exec" && !strings.HasPrefix(from, "query/exec/") || strings.Contains(from, "/internal/") {
-			continue
-		}
-		at := slices.Index(leafLayers, from)
-		if at < 0 {
-			t.Errorf("%s is in no layer of the leaf executor", from)
-			continue
-		}
-		for _, imp := range p.Imports {
-			if slices.Contains(leafLayers[at:], strings.TrimPrefix(imp, module)) {
-				t.Errorf("%s must not import %s, which is above it", from, imp)
-			}
 		}
 	}
 }

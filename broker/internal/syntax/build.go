@@ -18,8 +18,7 @@ func Unguarded(parsed *sql.Statement) *sql.Statement {
 	return parsed
 }
 
-// PermanentTableRef returns a schema-qualified reference to the table with a raw name, so that a
-// temporary table cannot shadow it.
+// PermanentTableRef is like stmt.Env.TableRef, but takes the stored name of a permanent table.
 func PermanentTableRef(raw, alias string) *pg.RangeVar {
 	space, name := schema.SplitSchema(raw)
 	return sql.Table(cmp.Or(space, schema.PublicSchema), name, alias)

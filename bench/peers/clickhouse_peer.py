@@ -1,4 +1,4 @@
-"""ClickHouse in this process (chdb), with a MergeTree table in a folder."""
+"""In-process ClickHouse (chdb), with a MergeTree table on disk."""
 
 import json
 import os

@@ -1,4 +1,4 @@
-"""Tables of Delta Lake in a folder, written by deltalake and read by DuckDB."""
+"""Local Delta Lake tables, written by deltalake and read by DuckDB."""
 
 import os
 import time

@@ -23,10 +23,10 @@ class Engine(duckdb_peer.Engine):
             con.execute("INSTALL httpfs; LOAD httpfs")
         con.execute(f"""CREATE SECRET (TYPE s3, KEY_ID {os.environ['AWS_ACCESS_KEY_ID']!r}, SECRET {os.environ['AWS_SECRET_ACCESS_KEY']!r},
             ENDPOINT {endpoint!r}, URL_STYLE 'path', USE_SSL false, REGION 'us-east-1')""")
-        # A thread waits for one request at a time, so DuckDB's guide asks for more of them than cores.
+        # Each thread blocks on one request, so DuckDB's guide recommends more threads than cores.
         con.execute(f"SET threads = {threads}; SET parquet_metadata_cache = true; SET enable_http_metadata_cache = true")
         con.execute(f"CREATE VIEW {table} AS FROM read_parquet({files!r}, hive_partitioning = true, hive_types = {{'day': TIMESTAMP}})")
-        con.execute(f"SELECT count(*) FROM {table}").fetchall()  # the footers, which a server has too
+        con.execute(f"SELECT count(*) FROM {table}").fetchall()  # cache the footers, as a server would
         return {"version": duckdb.__version__}
 
 

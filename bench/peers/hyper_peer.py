@@ -13,7 +13,7 @@ class Engine:
 
     def open(self, dir):
         self.process = HyperProcess(Telemetry.DO_NOT_SEND_USAGE_DATA_TO_TABLEAU, parameters={"log_dir": dir})
-        # The name of its socket ends with the number of its process.
+        # The socket name ends with the process ID.
         self.pid = int(str(self.process.endpoint).rsplit(".", 1)[1])
         self.path = os.path.join(dir, "bench.hyper")
         self.con = Connection(self.process.endpoint, self.path, CreateMode.CREATE_AND_REPLACE)
@@ -25,7 +25,7 @@ class Engine:
         before = os.path.getsize(self.path)
         start, cpu = time.perf_counter(), cpu_seconds(self.pid)
         names = ", ".join(f"'{f}'" for f in files)
-        # As other engines have it, names of queries are not quoted.
+        # The queries use unquoted identifiers, so column names must be lower case.
         out = ", ".join(f'"{c["name"]}" AS "{c["name"].lower()}"' for c in columns)
         self.con.execute_command(f"CREATE TABLE {table} AS (SELECT {out} FROM external(ARRAY[{names}]))")
         seconds, cpu = time.perf_counter() - start, cpu_seconds(self.pid) - cpu

@@ -1,6 +1,7 @@
-/* The loops that the kernels of the store are measured against, as a C compiler
- * makes them of plain code. For each name read from standard input prints
- * "Mrows/s checksum". The data and the checksums are those of bench/kernels.go. */
+/*
+ * Plain C baselines for Alluvium's kernels. Prints "Mrows/s checksum" for each kernel name read
+ * from standard input. The data and checksums match bench/kernels.go.
+ */
 #define _POSIX_C_SOURCE 199309L
 #include <stdint.h>
 #include <stdio.h>
@@ -27,7 +28,7 @@ static double f64[N];
 static uint64_t bits[N / 64], nulls[N / 64], set[DICT / 64];
 static struct group table[GROUPS];
 
-/* Sixteen neighbours lie in the same bits of sixteen neighbouring words. */
+/* Sixteen consecutive values occupy the same bits of sixteen consecutive words. */
 static void pack(void) {
   for (int i = 0; i < N; i++) {
     uint32_t *rows = packed + i / BLOCK * WIDTH * LANES;

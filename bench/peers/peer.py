@@ -31,13 +31,13 @@ def sort_table(execute, table, sorted_by, *afterwards):
 
 def serve(engine):
     """Answers requests until standard input ends."""
-    # Libraries may print; the answers have a descriptor of their own.
+    # Libraries may print to stdout, so responses use a separate descriptor.
     answers = os.fdopen(os.dup(1), "w")
     os.dup2(2, 1)
     for line in sys.stdin:
         try:
             out = answer(engine, json.loads(line))
-        except Exception as e:  # whatever an engine raises is told to the benchmark
+        except Exception as e:  # report any engine error to the benchmark
             out = {"error": f"{type(e).__name__}: {e}"}
         answers.write(json.dumps(out) + "\n")
         answers.flush()

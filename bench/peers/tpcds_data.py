@@ -1,7 +1,9 @@
-"""Makes the tables of TPC-DS as Parquet files, and the texts of its queries, by DuckDB's
-extension: tpcds_data.py FOLDER SCALE. The folder gets its name only when it is complete.
+"""Generates the TPC-DS tables as Parquet files, and the queries, with DuckDB's extension.
 
-The extension belongs to one release of DuckDB, which bench/scripts/tpcds.sh installs beside it."""
+usage: tpcds_data.py DIR SCALE. The output is renamed to DIR only when it is complete.
+
+The extension needs a matching DuckDB release, which bench/scripts/tpcds.sh installs.
+"""
 
 import glob
 import json

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# `alluvium-bench remote` with what it needs: an S3 server, and DuckDB with its extension httpfs. Arguments go to the
-# benchmark. DuckDB fetches the extension itself; where micromamba is, conda-forge's build of both is taken.
+# Runs `alluvium-bench remote` with an S3 server and DuckDB's httpfs extension. Arguments go to the
+# benchmark. Uses conda-forge's builds if micromamba is available; otherwise DuckDB downloads
+# httpfs.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 port=${BENCH_S3_PORT:-18370}

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Prints a Python interpreter that has the peers of the benchmarks (duckdb, chdb, tableauhyperapi, deltalake, pyarrow),
-# installing them into .tools when the system's has not.
+# Prints the path of a Python interpreter with the benchmark peers (duckdb, chdb, tableauhyperapi,
+# deltalake, pyarrow). Installs them into .tools if the system interpreter lacks them.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 python3 -c 'import duckdb, chdb, tableauhyperapi, deltalake, pyarrow' 2> /dev/null && { echo python3; exit; }

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Prints a Python interpreter that makes the data of TPC-DS. DuckDB's extension for it
-# belongs to an older release than the peer of the benchmarks: both get a place of their own.
+# Prints the path of a Python interpreter that can generate TPC-DS data. The extension needs an
+# older DuckDB than the benchmarks use, so it has a separate virtual environment.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 python=.tools/tpcds/bin/python

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Makes a release, looks into its packages, and makes that of this machine's platform once more: from another
-# folder, with an empty build cache and web pages that are built anew. The bytes must be the same.
+# Builds a release and inspects its packages. Then checks reproducibility: a rebuild for this
+# platform, from another directory with an empty build cache and a rebuilt console, must be
+# byte-identical.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 work=$(mktemp -d)

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Makes a release in dist/: for each platform a folder with the binary, an archive and a bill of materials,
-# for Linux also deb and rpm, and the checksums of all. The same commit gives the same bytes.
+# Builds a reproducible release in dist/: a binary, an archive and an SBOM per platform, deb and
+# rpm packages for Linux, and checksums.
 #   scripts/build/release.sh [PLATFORM…]     default: linux/amd64 linux/arm64 darwin/arm64
-# VERSION is that of the commit's tag unless it is set; DIST names another folder, PACKAGES other formats or
-# none. It needs GNU tar, and the web pages (make ui).
+# VERSION defaults to the commit's tag. DIST overrides the output directory, and PACKAGES the
+# package formats (possibly none). Requires GNU tar and the built console (make ui).
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 umask 022
@@ -21,7 +21,7 @@ dist=${DIST:-dist}
 mkdir -p "$dist"
 rm -rf "$dist"/alluvium[_-]* "$dist"/linux_* "$dist"/darwin_* "$dist/SHA256SUMS"
 
-# build OS ARCH FOLDER lets nothing of this machine into the binary: no C library, no path, no setting, no other toolchain.
+# build OS ARCH DIR builds independently of the host's C library, paths, settings and toolchain.
 build() {
   GOTOOLCHAIN=$(sed -n 's/^toolchain //p' go.mod) GOFLAGS='' GOEXPERIMENT=simd CGO_ENABLED=0 GOOS=$1 GOARCH=$2 GOAMD64=v1 GOARM64=v8.0 \
     go build -trimpath -buildvcs=false -ldflags "-s -w -X github.com/alluviumdb/alluvium/internal/obs.Version=$VERSION" -o "$3/alluvium" ./cmd/alluvium

@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
-# Looks in the binary for functions with known weaknesses, of dependencies and of Go itself. A binary without symbols is
-# judged by its modules, and so more strictly.
+# Scans the binary for known vulnerabilities in dependencies and in Go. A stripped binary is
+# checked by module instead of by function, which is stricter.
 #   scripts/build/vulncheck.sh [--change]
-# The database comes as a module, so that nothing but a Go proxy is needed. With --change, as in `make integration`, only
-# what a change can mend fails: the database is of a fixed day, and Go is judged by the release that go.mod names.
+# The database is downloaded as a module, so only a Go proxy is needed. --change, used by `make
+# integration`, pins the database and checks the Go release in go.mod, so that only problems a
+# change can fix fail.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 day=latest
@@ -20,13 +21,13 @@ database=$(sed -n 's/^\t"Dir": "\(.*\)",$/\1/p' <<< "$module")
 echo "database: ${database##*@}"
 scan() { "$tool" -mode binary -db "file://$database/data/osv" "$1"; }
 
-# An experiment makes the version of Go one that the tool cannot read, such as go1.26.0-X:simd, and it then finds
-# nothing in the standard library.
+# govulncheck cannot parse a Go version with an experiment suffix, such as go1.26.0-X:simd, and
+# would skip the standard library.
 symbols=$work/symbols
 "$tool" -mode extract "$binary" | sed -E 's/("go1[0-9.]*)-X:[a-z0-9,]*"/\1"/' > "$symbols"
 
-# The tool is as silent about what it cannot read as about what is sound. So it must first find the weaknesses that the
-# same functions had in old releases of Go and of gRPC.
+# govulncheck silently skips what it cannot parse. As a positive control, it must first find
+# vulnerabilities when the same symbols are attributed to old Go and gRPC releases.
 sed -E 's/("goVersion":")go1[0-9.]*"/\1go1.21.0"/; s|("google.golang.org/grpc","Version":")[^"]*|\1v1.50.0|' "$symbols" > "$symbols.old"
 control=$(scan "$symbols.old" || true)
 grep -q '^ *Found in: .*@go1\.21' <<< "$control" || fail "the scan missed the known vulnerabilities of Go 1.21"

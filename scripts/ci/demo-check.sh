@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# What a newcomer does: the demo, psql while it grows, the UI in a browser, a
-# kill -9 in between. usage: scripts/ci/demo-check.sh DIR
+# Tests the demo as a new user would: psql during ingestion, recovery from kill -9, and the
+# console.
+# usage: scripts/ci/demo-check.sh DIR
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 dir=$1
@@ -41,7 +42,7 @@ q '\d web_transactions' | grep -q department || fail '\d table does not list the
 [ "$(q 'select count(distinct campaign) from web_transactions')" -ge 1 ] || fail "count(distinct)"
 q 'explain analyze select department, sum(price) from web_transactions group by department' | grep -qi segment || fail "explain analyze"
 
-# Nothing is lost or doubled by kill -9: sequence numbers stay dense.
+# kill -9 must not lose or duplicate rows: sequence numbers stay contiguous.
 before=$(count)
 kill -9 "$demo"
 wait "$demo" 2> /dev/null || true

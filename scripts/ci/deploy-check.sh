@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# What is in deploy/, as far as that goes without AWS, Kubernetes and Docker: the stack is synthesized and held to its
-# assertions, the chart is rendered and validated, and the roles are started as each way of deploying starts them
+# Tests deploy/ without AWS, Kubernetes or Docker. Synthesizes and tests the CDK stack, renders and
+# validates the Helm chart, and starts the roles as each deployment method would
 # (internal/test/deploytest). Needs bin/alluvium. Arguments go to `go test`.
 set -euo pipefail
 cd "$(dirname "$0")/../.."

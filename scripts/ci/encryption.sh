@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Encryption at rest with KMS and S3 of moto, a process that is killed, and a restore. With Vault or OpenBao in the
-# PATH, or named by VAULT, its transit engine is tried as well.
+# Tests encryption at rest against moto's KMS and S3, including a crash and a restore. Also tests
+# the transit engine of Vault or OpenBao, if one is in the PATH or named by VAULT.
 #   scripts/ci/encryption.sh [PORT]
 set -euo pipefail
 cd "$(dirname "$0")/../.."

@@ -8,7 +8,7 @@ log=$(mktemp)
 combined=$(mktemp)
 trap 'rm -f "$log" "$combined"' EXIT
 
-# run WHAT ARGUMENTS… is quiet unless an answer is another one.
+# run WHAT ARGUMENTS… prints the demo's output only if the check fails.
 run() {
   "$alluvium" demo "${@:2}" --check > "$log" 2>&1 || { cat "$log"; echo "FAIL: $1" >&2; exit 1; }
   echo "$1 ok ($SECONDS s)"

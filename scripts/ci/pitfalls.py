@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
-"""Takes the cure of each known pitfall of temporal tables out of the code, and expects a test to fail.
+"""Mutation tests: reverts the fix for each known pitfall of temporal tables and expects a test to
+fail.
 
-usage: scripts/ci/pitfalls.py [WORD]    only the pitfalls whose names have the word
+usage: scripts/ci/pitfalls.py [WORD]    only the pitfalls whose names contain WORD
 
-The checkout stays as it is: `go test -overlay` sees the changed file.
+Uses `go test -overlay`, so the checkout is not modified.
 """
 import json
 import pathlib
@@ -14,7 +15,7 @@ import tempfile
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 T = "segment/temporal"
 
-# pitfall, file, the cure, what takes its place, package, test
+# pitfall, file, fix, replacement, package, test
 PITFALLS = [
     ("system time from a clock", "controller/state/commits.go",
      "max(t.cmd.TimeMicros, last.GetTimeMicros()+1)", "t.cmd.TimeMicros", "controller/state", "TestCommits"),
@@ -53,7 +54,7 @@ PITFALLS = [
 
 
 def outcome(path, cure, instead, package, test):
-    """Returns what is wrong with a pitfall's proof, or None if its test fails as it should."""
+    """Returns None if the test fails without the fix, and otherwise an error message."""
     text = (ROOT / path).read_text()
     if text.count(cure) != 1:
         return f"{path} contains the fix {text.count(cure)} times"

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# sqllogic.sh [FOLDER [EVERY]]: runs files of sqllogictest, or one of so many, against a
-# standalone of its own. Without a folder those of the project.
+# sqllogic.sh [DIR [EVERY]]: runs the sqllogictest files in DIR (default: the project's), or one in
+# EVERY, against a temporary standalone instance.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 

@@ -7,7 +7,7 @@ dir=$(realpath -m "$1") base=${IDENTITY_BASE:-17740}
 . scripts/services/identity-lib.sh
 export ALLUVIUM_CLUSTER_SECRET=the-secret-of-the-check-of-tls
 
-# Process i has the ports from base + 3i on; HTTP is the first.
+# Process i uses the ports starting at base + 3i. The first is HTTP.
 roles=(controller controller controller server server broker broker)
 at() { echo 127.0.0.1:$((base + 3 * $1 + ${2:-0})); }
 peers=$(for i in 0 1 2; do echo "Controller_$(at $i | tr : _)=$(at $i 1)=$(at $i 2)"; done | paste -sd,)

@@ -61,7 +61,7 @@ class Store:
         raise SystemExit('nobody answers at %s; logs are in %s' % (addr, self.folder))
 
     def load(self, table, files):
-        """Makes a table of Parquet files, with a segment for each."""
+        """Creates a table with one segment per Parquet file."""
         con, fields = duckdb.connect(), {'dimensionFieldSpecs': [], 'metricFieldSpecs': [], 'dateTimeFieldSpecs': []}
         for name, typ, *_ in con.execute('DESCRIBE SELECT * FROM read_parquet(?)', [files]).fetchall():
             if typ == 'DATE':

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# compare-postgres.sh [STATEMENTS] [SEED]: random statements here and on Debian's
-# PostgreSQL 15, which runs in a folder of its own; differences are printed with seeds.
-# compare-postgres.sh oracle DURATION: each test of the optimizer oracle for that long, on fresh seeds.
+# compare-postgres.sh [STATEMENTS] [SEED]: runs random statements on Alluvium and on a temporary
+# instance of Debian's PostgreSQL 15, and prints differences with their seeds.
+# compare-postgres.sh oracle DURATION: runs each optimizer oracle test for DURATION on fresh seeds.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 count=${1:-100000} seed=${2:-$(date +%s)} port=${COMPARE_PORT:-18432}

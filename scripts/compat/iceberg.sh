@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Prints a Python interpreter that reads tables of Apache Iceberg by pyiceberg and DuckDB. DuckDB's
-# extensions belong to one release of it.
+# Prints the path of a Python interpreter that reads Apache Iceberg tables with pyiceberg and
+# DuckDB. DuckDB's extensions must match its release.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 python=$PWD/.tools/iceberg/bin/python

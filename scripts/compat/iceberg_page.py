@@ -1,5 +1,7 @@
-"""Runs the lines of Python of docs/querying/iceberg.md and compares what they print with the blocks behind them:
-iceberg_page.py PAGE LAKE ENDPOINT, where LAKE is the address that s3://lake stands for."""
+"""Runs the Python examples in docs/querying/iceberg.md and checks their documented output.
+
+usage: iceberg_page.py PAGE LAKE ENDPOINT, where LAKE is the URL that replaces s3://lake.
+"""
 
 import contextlib
 import glob

@@ -44,7 +44,7 @@ member: uid=ann,ou=people,$suffix
 
 $(person ann; person bob)
 END
-# slapd takes memory for every file that it may open, and some containers allow a billion.
+# slapd allocates memory in proportion to the open file limit, which is a billion in some containers.
 (ulimit -n 1024 && exec slapd -d 0 -f "$dir/slapd.conf" -h "ldap://$ldap") > "$dir/slapd.log" 2>&1 &
 slapd=$!
 pids+=($slapd)

@@ -1,6 +1,8 @@
 #!/usr/bin/env bash
-# OpenID Connect against Keycloak: the console and the shell's code in Chromium, a service's token by curl and psql.
-# Fetches Keycloak into .tools (150 MB); needs Java 17, Maven, and a binary with its pages. usage: scripts/compat/keycloak-check.sh DIR
+# Tests OpenID Connect against Keycloak: console and shell logins in Chromium, and service tokens
+# with curl and psql. Downloads Keycloak into .tools (150 MB). Needs Java 17, Maven, and a binary
+# with the console.
+# usage: scripts/compat/keycloak-check.sh DIR
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 dir=$(realpath -m "$1") base=${IDENTITY_BASE:-17720} version=26.4.7
@@ -28,7 +30,8 @@ cat > "$home/data/import/example-realm.json" << END
   {"clientId": "reports", "secret": "of-reports", "serviceAccountsEnabled": true, "protocolMappers": [$mappers]},
   {"clientId": "stranger", "secret": "of-stranger", "serviceAccountsEnabled": true}]}
 END
-# It makes its tables in one transaction, for which a busy machine may take longer than the usual five minutes.
+# Keycloak creates its tables in one transaction, which can exceed the default five-minute timeout
+# under load.
 JAVA_OPTS_APPEND="-XX:TieredStopAtLevel=1 -Dquarkus.transaction-manager.default-transaction-timeout=900" "$home/bin/kc.sh" start-dev --import-realm --http-host 127.0.0.1 --http-port $((base + 8)) --https-port $((base + 7)) \
   --https-certificate-file "$dir/certs/roles/tls.crt" --https-certificate-key-file "$dir/certs/roles/tls.key" > "$dir/keycloak.log" 2>&1 &
 keycloak=$!

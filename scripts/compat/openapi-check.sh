@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# The controller's HTTP API against its own OpenAPI document: schemathesis calls
-# every operation with good and bad input, and holds the answers against their
-# schemas. usage: scripts/compat/openapi-check.sh DIR [PORT]
+# Checks the controller's HTTP API against its OpenAPI document. Schemathesis sends valid and
+# invalid input and validates the responses.
+# usage: scripts/compat/openapi-check.sh DIR [PORT]
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 dir=$1 port=${2:-18260}
@@ -17,10 +17,10 @@ demo=$!
 trap 'kill "$demo" 2> /dev/null || true; wait "$demo" 2> /dev/null || true' EXIT
 for _ in $(seq 200); do curl -fsS -o /dev/null "http://127.0.0.1:$port/health" 2> /dev/null && break; sleep 0.1; done
 
-# The leader looks at the load after a while, and says 503 until then.
+# The leader returns 503 until it has sampled the load.
 for _ in $(seq 200); do curl -fsS -u admin:openapi -o /dev/null "http://127.0.0.1:$port/v1/scale" 2> /dev/null && break; sleep 0.2; done
 
-# Names of what is there, so that operations find something to answer about.
+# Use the names of existing objects, so that operations return data.
 first() { curl -fsS -u admin:openapi "http://127.0.0.1:$port$1" | python3 -c "import json, sys; print($2)"; }
 cat > "$dir/schemathesis.toml" << END
 [parameters]
@@ -33,9 +33,9 @@ cat > "$dir/schemathesis.toml" << END
 "path.segment" = "$(first /segments/web_transactions 'json.load(sys.stdin)[0]["REALTIME"][0]')"
 END
 
-# Users and the change of the log level stay out: the run would lock itself out, or
-# write a log of everything. Nothing is deleted, so that the others find it. Logical tables answer
-# 501 to the methods that the document leaves out, as Pinot's operations do that do not exist here.
+# Exclude user and log level changes, which would lock the run out or flood the log, and deletions,
+# because other operations need the objects. Logical tables return 501 for undocumented methods,
+# like other unsupported Pinot operations.
 $venv/bin/schemathesis --config-file "$dir/schemathesis.toml" run "http://127.0.0.1:$port/openapi.json" --auth admin:openapi --seed 1 --max-examples "${EXAMPLES:-2}" \
   --phases examples,coverage,fuzzing --workers 2 --suppress-health-check all --request-timeout 30 --generation-database none \
   --exclude-path-regex '^/(users|loggers|logicalTables)' --exclude-method DELETE \

@@ -1,8 +1,7 @@
 #!/usr/bin/env bash
-# pg-clients.sh: tools of PostgreSQL against a standalone of its own: pg_dump, whose output makes
-# the definitions again, the project's files of sqllogictest, drivers of four languages, PostGraphile,
-# pandas, Ibis, pgcli, dbt and Superset, as far as they can be installed, and foreign tables of a real
-# PostgreSQL.
+# Tests PostgreSQL clients against a temporary standalone instance: a pg_dump round trip, the
+# project's sqllogictest files, drivers for four languages, PostGraphile, pandas, Ibis, pgcli, dbt,
+# Superset and postgres_fdw. Skips clients that cannot be installed.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
@@ -88,7 +87,7 @@ $python $dir/frames.py "$source"
 $python $dir/drivers.py "$source"
 $python $dir/pgcli_check.py "$source"
 
-# dbt builds all, then again with a changed seed: increments and snapshots find rows of before.
+# Build twice, changing a seed in between, so that incremental models and snapshots see existing rows.
 cp -r $dir/dbt "$work/dbt"
 build() { .tools/pg-python/bin/dbt --quiet build --project-dir "$work/dbt" --profiles-dir "$work/dbt"; }
 build
@@ -97,7 +96,7 @@ build
 [ "$(port=$source run -Atc 'SELECT count(*), count(dbt_valid_to) FROM shop.customers_history')" = '3|1' ]
 echo "dbt builds, tests and snapshots"
 
-# A real PostgreSQL: its foreign tables are the store's, and tools get the same kinds of answers of both.
+# Start PostgreSQL to test postgres_fdw against Alluvium and to compare result types.
 bin=/usr/lib/postgresql/15/bin
 [ -x $bin/initdb ] || { apt-get update -qq && apt-get install -y -qq postgresql-15 > /dev/null; }
 as=()
@@ -116,7 +115,7 @@ grep postgres_fdw "$work/fdw.log"
 psql -X -q -p "$postgres" -c 'CREATE TABLE orders AS SELECT * FROM far.orders'
 $python $dir/compare.py "$source" "$postgres" $dir/statements.sql
 
-# What Superset finds out about a PostgreSQL, it finds out here.
+# Superset must get the same results from Alluvium as from PostgreSQL.
 superset=.tools/pg-superset
 $superset/bin/python -c 'import sqlalchemy, psycopg2' 2> /dev/null ||
   { python3 -m venv $superset && $superset/bin/pip install -q 'sqlalchemy<2' psycopg2-binary; } &&

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Pinot's clients against the demo: pinotdb with SQLAlchemy, Superset's specification, the Java client, the JDBC driver and
-# the classes of pinot-admin; the requests of Grafana's data source and of Trino's connector; the corpus beside DuckDB.
+# Tests Pinot clients against the demo: pinotdb with SQLAlchemy, Superset's engine spec, the Java
+# client, the JDBC driver, pinot-admin's classes, and Grafana and Trino requests. Also compares the
+# query corpus with DuckDB.
 # usage: scripts/compat/pinot-clients.sh DIR
 set -euo pipefail
 cd "$(dirname "$0")/../.."

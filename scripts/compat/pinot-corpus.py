@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Asks DuckDB the twins of the corpus in Pinot's dialect, and compares with the answers there.
+"""Checks the expected results of the Pinot corpus against equivalent DuckDB queries ("twins").
 
-It fails for an answer that differs, and for one that has neither a twin nor a reason why not.
+Fails if a result differs, or if a case has neither a twin nor a reason for omitting it.
 """
 import collections
 import datetime
@@ -20,7 +20,7 @@ import zlib
 import duckdb
 
 CORPUS = pathlib.Path(__file__).parents[2] / "broker/httpapi/testdata/pinot"
-# Pinot's types as DuckDB's, with the default of a dimension.
+# Maps each Pinot type to its DuckDB type and its default dimension value.
 TYPES = {
     "INT": ("INTEGER", "-2147483648"), "LONG": ("BIGINT", "-9223372036854775808"), "FLOAT": ("FLOAT", "-inf"),
     "STRING": ("VARCHAR", "null"), "TIMESTAMP": ("TIMESTAMP", "1970-01-01"), "BYTES": ("BLOB", ""), "BOOLEAN": ("BOOLEAN", "false"),
@@ -29,7 +29,9 @@ NO_TWIN = re.compile(r"none: \w")
 
 
 def attribute(make):
-    """Returns a function that gives an attribute of make(text) as text: None if there is none, or if make refuses the text."""
+    """Returns a function that formats an attribute of make(text), or returns None if it is unset or
+    the text is invalid.
+    """
     def get(text, name):
         try:
             value = getattr(make(text), name)
@@ -39,7 +41,7 @@ def attribute(make):
     return get
 
 
-# What Python's standard library has and DuckDB has not: the function, the types of its arguments and that of its result.
+# Python UDFs for functions that DuckDB lacks, with their argument and result types.
 FUNCTIONS = {
     "digest": (lambda name, data: hashlib.new(name, data).hexdigest(), "VARCHAR BLOB VARCHAR"),
     "adler32": (lambda data: zlib.adler32(data), "BLOB BIGINT"),
@@ -98,7 +100,9 @@ def alike(got, want):
 
 
 def cases():
-    """Yields the place, the query, the answer and the twin of each case. A comment's reason holds up to the next comment."""
+    """Yields each case's location, query, expected result and twin. A comment's reason applies
+    until the next comment.
+    """
     for path in sorted(CORPUS.glob("*.txt")):
         reason = ""
         for n, line in enumerate(path.read_text().splitlines(), 1):
@@ -111,7 +115,7 @@ def cases():
 
 
 def difference(db, query, want, twin):
-    """Returns what is amiss with the answer of a twin, None if it is that of the corpus."""
+    """Describes how a twin's result differs from the expected result, or returns None."""
     twin, want = query if twin == "same" else twin, json.loads(re.sub(r"^((\S+:)?[A-Z_]+ )+", "", want))
     if not re.match("(SELECT|SET) ", query):
         twin, want = "SELECT " + twin, [[want]]

@@ -4,7 +4,8 @@ set -euo pipefail
 cd "$(dirname "$0")/../.."
 dir=$(realpath -m "$1") base=${PINOT_BASE:-18300} python=.tools/superset-app/bin/python
 [ -x $python ] || python3 -m venv .tools/superset-app
-# It takes no newer pinotdb or flask-caching, and imports cachetools without asking for it.
+# Superset needs these older pinotdb and flask-caching releases, and does not declare its
+# cachetools dependency.
 [ -x .tools/superset-app/bin/superset ] || $python -m pip install -q apache-superset==6.1.0 pinotdb==5.7.0 flask-caching==2.3.1 cachetools
 . scripts/compat/pinot-clients/demo.sh
 run $python scripts/compat/pinot-clients/cluster.py

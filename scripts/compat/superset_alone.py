@@ -1,6 +1,6 @@
-"""Importing this makes Superset's engine specifications importable, from where scripts/services/superset.sh puts them.
+"""Makes the Superset engine specs that scripts/services/superset.sh installs importable.
 
-Only the specifications are Superset's: the application around them, which they import, is made of names without meaning.
+The rest of Superset, which the specs import, is replaced with stubs.
 """
 import enum
 import importlib.abc
@@ -16,7 +16,7 @@ ABSENT = {"apispec", "deprecation", "flask", "flask_appbuilder", "flask_babel", 
 
 
 class Nothing(type):
-    """The type of names without meaning: they can be called, indexed, inherited from, and decorate."""
+    """The metaclass of stubs, which can be called, indexed, subclassed and used as decorators."""
 
     def __getattr__(cls, name):
         if name.startswith("__"):

@@ -57,15 +57,14 @@ peers() {
   (IFS=,; echo "${list[*]}")
 }
 
-# define NAME writes the command line of a process to its folder.
+# define NAME writes the command line of a process to its directory.
 define() {
   local name=$1; shift
   mkdir -p "$dir/$name"
   printf '%q ' "$@" > "$dir/$name/cmd"
 }
 
-# define_one defines a process of all roles; its ports are those of the first of
-# each role.
+# define_one defines a standalone process, using the ports of each role's first instance.
 define_one() {
   define "standalone-0" "$bin" standalone --data-dir "$dir/standalone-0/data" --deep-store "file://$(cd "$dir" && pwd)/deep" \
     --controller-addr "$host:$(controller_http 0)" --raft-addr "$host:$(controller_raft 0)" \
@@ -93,11 +92,11 @@ define_process() {
 define_all() {
   [ "${CLUSTER_LAYOUT:-}" != standalone ] || { define_one; return; }
   for name in controller-{0,1,2} broker-{0,1} server-{0,1,2}; do define_process "$name"; done
-  "$bin" --help | grep -q '^  minion ' || return 0 # an older program
+  "$bin" --help | grep -q '^  minion ' || return 0 # older binaries have no minion
   define_process minion-0
 }
 
-# user NAME prints the user id of a process of a cluster that runs apart.
+# user NAME prints the user ID of a process when CLUSTER_APART is set.
 user() {
   local n=${1##*-}
   case $1 in
@@ -108,7 +107,7 @@ user() {
   esac
 }
 
-# apart prepares the data folder of a process that runs as a user of its own.
+# apart prepares the data directory of a process that runs as a separate user.
 apart() {
   local name=$1 data=$dir/$1/data
   mkdir -p "$data"
@@ -125,7 +124,7 @@ start() {
   if [ -n "${CLUSTER_APART:-}" ]; then
     apart "$name"
     as=(setpriv --reuid "$(user "$name")" --regid "$(user "$name")" --clear-groups)
-    ALLUVIUM_CLUSTER_SECRET=$(cat "$ALLUVIUM_CLUSTER_SECRET_FILE") # the file is not for all users
+    ALLUVIUM_CLUSTER_SECRET=$(cat "$ALLUVIUM_CLUSTER_SECRET_FILE") # other users cannot read the file
     export ALLUVIUM_CLUSTER_SECRET
   fi
   # setsid: a signal to this script's group must not reach the cluster.
@@ -189,10 +188,10 @@ endpoints() {
   mv "$dir/endpoints.json.tmp" "$dir/endpoints.json"
 }
 
-# say tells what is being done; what scripts read goes to standard output alone.
+# say prints progress to stderr, leaving stdout for output that scripts parse.
 say() { printf '%3ss  %s\n' "$SECONDS" "$1" >&2; }
 
-# await_kafka PID tells now and then how far the start of Kafka is.
+# await_kafka PID waits for Kafka to start and periodically reports progress.
 await_kafka() {
   for ((n = 1; ; n++)); do
     kill -0 "$1" 2> /dev/null || return 0

@@ -1,4 +1,5 @@
-# What the checks of logins share: a standalone with certificates. They set dir and base, the first of ten ports.
+# Shared setup for authentication tests: a standalone instance with certificates. Callers set dir
+# and base, the first of ten ports.
 alluvium=${ALLUVIUM:-bin/alluvium}
 http=$base pg=$((base + 1))
 url=https://localhost:$http
@@ -11,7 +12,7 @@ stop() { for pid in "${pids[@]}"; do kill "$pid" 2> /dev/null || true; done; wai
 trap stop EXIT
 fail() { echo "FAIL: $*" >&2; tail -n 30 "$dir"/*log >&2; exit 1; }
 
-# expect TEXT COMMAND… runs a command until it says TEXT.
+# expect TEXT COMMAND… retries a command until its output contains TEXT.
 expect() {
   local want=$1 got end=$((SECONDS + ${PATIENCE:-60}))
   shift
@@ -23,12 +24,12 @@ expect() {
 
 web() { curl -sS --cacert "$ALLUVIUM_TLS_CA" "$@"; }
 
-# as USER PASSWORD SQL asks by psql.
+# as USER PASSWORD SQL runs a query with psql.
 as() {
   PGPASSWORD=$2 psql -XwAt "host=localhost port=$pg dbname=alluvium user=$1 sslmode=verify-full sslrootcert=$ALLUVIUM_TLS_CA ${PG_MORE:-}" -c "$3"
 }
 
-# standalone starts all roles with $dir/identity.yaml, and gives them a table of which a tenant sees its own rows.
+# standalone starts all roles with $dir/identity.yaml and creates a table with per-tenant row-level security.
 standalone() {
   "$alluvium" standalone --data-dir "$dir/data" --cluster-certs "$dir/certs/roles" --identity-file "$dir/identity.yaml" \
     --controller-addr 127.0.0.1:$http --pg-addr 127.0.0.1:$pg --broker-addr 127.0.0.1:$((base + 2)) --controller-grpc-addr 127.0.0.1:$((base + 3)) \
@@ -43,5 +44,5 @@ standalone() {
   done
 }
 
-# What a user is told by this is <name>=42, if it sees the rows of acme alone.
+# Returns <name>=42 if the user sees only acme's rows.
 ask="SELECT current_user || '=' || sum(amount) FROM orders"

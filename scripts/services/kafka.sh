@@ -40,7 +40,7 @@ num.partitions=1
 EOF
 }
 
-# running tells whether the process of an earlier start is alive.
+# running succeeds if a previously started process is alive.
 running() { [ -f "$1/pid" ] && kill -0 "$(cat "$1/pid")" 2> /dev/null; }
 
 listening() { (exec 3<> "/dev/tcp/127.0.0.1/$1") 2> /dev/null; }

@@ -7,7 +7,7 @@ cd "$(dirname "$0")/../.."
 version=0.6.2
 npm=$PWD/.tools/npm
 
-# running tells whether the process of an earlier start is alive.
+# running succeeds if a previously started process is alive.
 running() { [ -f "$1/pid" ] && kill -0 "$(cat "$1/pid")" 2> /dev/null; }
 
 listening() { (exec 3<> "/dev/tcp/127.0.0.1/$1") 2> /dev/null; }
@@ -20,7 +20,7 @@ start() {
   listening "$port" && { echo "port $port is already in use" >&2; exit 1; }
   [ -f "$npm/node_modules/kinesis-local/main.js" ] ||
     (cd "$npm" && npm install --silent --no-audit --no-fund "kinesis-local@$version")
-  cd "$npm/node_modules/kinesis-local" # it reads files of its own folder
+  cd "$npm/node_modules/kinesis-local" # the emulator reads files relative to its directory
   KINESIS_MOCK_PLAIN_PORT=$port KINESIS_MOCK_TLS_PORT=$((port + 1)) LOG_LEVEL=ERROR \
     setsid nohup node main.js > "$dir/log" 2>&1 < /dev/null &
   echo $! > "$dir/pid"

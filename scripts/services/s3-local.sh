@@ -1,14 +1,14 @@
 #!/usr/bin/env bash
-# A small S3 server over a folder, for clusters on this machine. It is built in
+# A small S3 server backed by a directory, for clusters on this machine. It is built in
 # seconds; scripts/services/versitygw.sh starts the complete one that the tests use.
 #   scripts/services/s3-local.sh start DIR PORT [BUCKET]   prints its URL when it is ready
 #   scripts/services/s3-local.sh stop DIR PORT
-# It listens on loopback and asks for no keys.
+# It listens on loopback and requires no credentials.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 bin=$PWD/.tools/bin/gofakes3
 
-# running tells whether the process of an earlier start is alive.
+# running succeeds if a previously started process is alive.
 running() { [ -f "$1/pid" ] && kill -0 "$(cat "$1/pid")" 2> /dev/null; }
 
 listening() { (exec 3<> "/dev/tcp/127.0.0.1/$1") 2> /dev/null; }

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# A second opinion on S3, with its notifications by SQS, keys of KMS and roles of STS: moto.
+# Tests against moto as a second S3 implementation, with SQS notifications, KMS keys and STS roles.
 #   scripts/services/s3-moto.sh [PORT]
 set -euo pipefail
 cd "$(dirname "$0")/../.."

@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# An S3 server over a folder, for tests.
+# An S3 server backed by a directory, for tests.
 #   scripts/services/versitygw.sh start DIR PORT [BUCKET]   prints its URL when it is ready
 #   scripts/services/versitygw.sh stop DIR PORT
 # Keys: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY (alluvium / alluvium-secret).
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
-# running tells whether the process of an earlier start is alive.
+# running succeeds if a previously started process is alive.
 running() { [ -f "$1/pid" ] && kill -0 "$(cat "$1/pid")" 2> /dev/null; }
 
 listening() { (exec 3<> "/dev/tcp/127.0.0.1/$1") 2> /dev/null; }
@@ -14,7 +14,7 @@ listening() { (exec 3<> "/dev/tcp/127.0.0.1/$1") 2> /dev/null; }
 start() {
   local dir=$1 port=$2 bucket=${3:-alluvium} bin
   bin=$(command -v versitygw || scripts/build/go-tool.sh versitygw)
-  # A folder at the root is a bucket.
+  # Each top-level directory is a bucket.
   mkdir -p "$dir/data/$bucket" "$dir/meta"
   dir=$(cd "$dir" && pwd)
   running "$dir" && { echo "http://127.0.0.1:$port"; return; }

@@ -40,7 +40,7 @@ class Jdbc {
             c.commit();
             try (PreparedStatement p = c.prepareStatement("select * from by_jdbc where id > ? order by id")) {
                 p.setFetchSize(64);
-                for (int round = 0; round < 8; round++) { // binary from the fifth on
+                for (int round = 0; round < 8; round++) { // binary format from the fifth execution
                     p.setLong(1, round);
                     ResultSet r = p.executeQuery();
                     int n = 0;

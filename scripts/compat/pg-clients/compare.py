@@ -1,4 +1,4 @@
-"""compare.py HERE POSTGRESQL FILE…: statements must give the same kinds of answers at both ports."""
+"""compare.py HERE POSTGRESQL FILE…: checks that statements return the same result types on both ports."""
 import sys
 
 import psycopg2
@@ -7,7 +7,7 @@ here, there = (psycopg2.connect(host="127.0.0.1", port=p, user="admin", password
 
 
 def ask(con, statement):
-    """ask returns the columns of the answer with their types, or the tag, or the code of the error."""
+    """Returns the result's columns and types, the command tag, or the SQLSTATE."""
     con.autocommit = True
     with con.cursor() as cur:
         try:

@@ -1,6 +1,7 @@
-"""pg-clients.py PORT: pandas, SQLAlchemy and Ibis write tables and read them back.
+"""frames.py PORT: pandas, SQLAlchemy and Ibis write tables and read them back.
 
-Ibis 12 sends DROP TABLE without a name for overwrite=True, to PostgreSQL as well: not tried here."""
+overwrite=True is not tested: Ibis 12 sends DROP TABLE without a name, even to PostgreSQL.
+"""
 import sys
 
 import ibis

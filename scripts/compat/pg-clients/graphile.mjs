@@ -1,4 +1,4 @@
-// graphile.mjs PORT: PostGraphile, which makes a GraphQL schema of all that the catalog says.
+// graphile.mjs PORT: tests PostGraphile, which generates a GraphQL schema from the catalog.
 import assert from 'node:assert/strict'
 import graphql from 'graphql'
 import pg from 'pg'

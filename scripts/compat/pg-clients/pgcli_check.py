@@ -1,4 +1,4 @@
-"""pgcli_check.py PORT: what pgcli reads to complete names, and its backslash commands."""
+"""pgcli_check.py PORT: tests pgcli's completion queries and backslash commands."""
 import sys
 
 from pgcli.pgexecute import PGExecute

@@ -1,7 +1,6 @@
-"""superset.py PORT: what Superset's engine specification for PostgreSQL asks, and what it gets.
+"""superset.py PORT: runs the queries of Superset's PostgreSQL engine spec and prints the results.
 
-The output is the same of every server that Superset takes for PostgreSQL, so that it can be
-compared.
+The output should be identical for Alluvium and PostgreSQL.
 """
 import datetime
 import pathlib
@@ -31,7 +30,7 @@ def connect():
 
 
 def ask(cursor, what, sql):
-    """Prints the first rows of a query, or why there are none."""
+    """Prints the first rows of a query, or its error."""
     try:
         cursor.execute(sql)
         print(what, cursor.fetchmany(3))
@@ -64,7 +63,7 @@ def queries(cursor):
 
 
 def cancel(engine, cursor):
-    """Ends a query as the button Stop does, from another connection, and the session with it."""
+    """Terminates a query and its session from another connection, like Superset's Stop button."""
     backend, ended = Spec.get_cancel_query_id(cursor, Query), []
 
     def run():

@@ -67,7 +67,7 @@ public class Clients {
     if (!String.valueOf(got).contains(part)) throw new AssertionError("got " + got + ", want " + part + " in it");
   }
 
-  /** Waits for an answer: a broker learns of a change a moment after the controller has made it. */
+  /** Polls for the expected result, because changes reach brokers asynchronously. */
   static void eventually(Callable<Object> f, Object want) throws Exception {
     for (long end = System.nanoTime() + 60_000_000_000L; !String.valueOf(f.call()).equals(want) && System.nanoTime() < end; ) Thread.sleep(50);
     same(f.call(), want);
@@ -93,7 +93,7 @@ public class Clients {
     return Files.writeString(work.resolve(name), text).toFile();
   }
 
-  /** Makes the table sales as AddSchema and AddTable do, with all that Pinot's classes write into their documents. */
+  /** Creates the sales table as AddSchema and AddTable do, with every field that Pinot serializes. */
   static void admin(FileUploadDownloadClient files) throws Exception {
     Schema schema = new Schema.SchemaBuilder().setSchemaName("sales").addSingleValueDimension("id", DataType.INT)
         .addSingleValueDimension("shop", DataType.STRING).addMultiValueDimension("tags", DataType.STRING).addSingleValueDimension("paid", DataType.BOOLEAN)
@@ -116,7 +116,7 @@ public class Clients {
     System.out.println("pinot-admin's requests ok");
   }
 
-  /** Pushes segments that Pinot has made, in the ways of its jobs. */
+  /** Pushes segments built by Pinot, using the push modes of its ingestion jobs. */
   static void push(FileUploadDownloadClient files) throws Exception {
     Schema schema = new Schema.SchemaBuilder().setSchemaName("samples").addSingleValueDimension("id_dict", DataType.INT).build();
     call("POST", CONTROLLER + "/tableConfigs", new TableConfigs("samples", schema, new TableConfigBuilder(TableType.OFFLINE).setTableName("samples").build(), null).toJsonString());
@@ -202,8 +202,9 @@ public class Clients {
   }
 
   /**
-   * What Trino's connector asks with pinot.forbid-segment-queries=true, read into the classes of Pinot that it uses and held to
-   * its conditions. The forms of its queries are in the corpus, broker/httpapi/testdata/pinot/clients.txt.
+   * Replays the requests of Trino's connector with pinot.forbid-segment-queries=true and validates
+   * the responses as the connector does. Its query shapes are in
+   * broker/httpapi/testdata/pinot/clients.txt.
    */
   static void trino() throws Exception {
     var json = new ObjectMapper().configure(DeserializationFeature.FAIL_ON_UNKNOWN_PROPERTIES, false);
@@ -217,7 +218,7 @@ public class Clients {
         "SELECT count(*), sum(\"amount\") FROM sales_OFFLINE WHERE AND((\"shop\") = 'Oslo', (\"sold\") > '0') LIMIT 25001", "[[2, 5.5]]",
         "SELECT \"id\" FROM sales WHERE (\"sold\" < '0') LIMIT 25001", "[]"); // no segment is read for it
     for (var query : wanted.entrySet()) {
-      for (int time = 0; time < 3; time++) { // then it is answered from a cache
+      for (int time = 0; time < 3; time++) { // later runs hit the cache
         String body = call("POST", instance.group(1) + ":" + instance.group(2) + "/query/sql", json.writeValueAsString(Map.of("sql", query.getKey())));
         var answer = json.readValue(body, BrokerResponseNative.class);
         same(answer.getExceptionsSize(), 0);

@@ -54,7 +54,7 @@ def load(name, rows):
 
 
 def table_of(schema, rows):
-    """Makes an OFFLINE table, and returns when it has the rows."""
+    """Creates an OFFLINE table and waits until its rows are loaded."""
     name = schema["schemaName"]
     config = {"tableName": name, "tableType": "OFFLINE", "segmentsConfig": {"replication": "1"}, "tenants": {}, "tableIndexConfig": {}}
     call("POST", "/tableConfigs", {"tableName": name, "schema": schema, "offline": config})

@@ -1,8 +1,9 @@
-"""The requests of Grafana's data source for Pinot, as its source makes them: no registry has the plugin. The forms of its queries
-are in the corpus, broker/httpapi/testdata/pinot/clients.txt."""
+"""Replays the requests of Grafana's Pinot data source, taken from its source because the plugin is
+not packaged. Its query shapes are in broker/httpapi/testdata/pinot/clients.txt.
+"""
 from cluster import T, broker, call, query
 
-# It takes each answer but 404 for an offer of these.
+# The plugin treats any status other than 404 as support for these endpoints.
 call("HEAD", "/mytables", want=404)
 call("HEAD", "/timeseries/api/v1/query_range", base=broker, want=404)
 

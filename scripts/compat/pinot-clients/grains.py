@@ -1,4 +1,4 @@
-"""A table for the time grains of Superset, and what Python makes of its rows."""
+"""A test table for Superset's time grains, with expected results computed in Python."""
 import collections
 import datetime
 
@@ -33,7 +33,7 @@ def point(value):
 
 
 def wanted(grain, start=EPOCH):
-    """The sum of n for each period of a grain, from a time on."""
+    """Returns the sum of n per period of the grain, beginning at start."""
     sums = collections.Counter()
     for i, t in enumerate(TIMES):
         if t >= start:

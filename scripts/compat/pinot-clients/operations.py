@@ -5,7 +5,7 @@ import urllib.parse
 
 from cluster import T, call, count, eventually, query
 
-# A disabled table answers nothing and reads nothing; an enabled one goes on where it was.
+# A disabled table rejects queries and stops ingesting. Enabling it resumes from the same offset.
 call("PUT", f"/tables/{T}/state?type=realtime&state=disable&comment=check")
 codes = eventually("queries are refused", lambda: [e["errorCode"] for e in query(f"SELECT COUNT(*) FROM {T}")["exceptions"]])
 assert codes == [191], codes
@@ -15,7 +15,7 @@ call("PUT", f"/tables/{T}/state?type=realtime&state=enable")
 before = eventually("queries are answered", lambda: not query(f"SELECT COUNT(*) FROM {T}")["exceptions"] and count())
 eventually("rows arrive again", lambda: count() > before)
 
-# A sealed segment can be loaded down whole, and its copy be looked at.
+# A sealed segment can be downloaded and its replica inspected.
 job = call("POST", f"/tables/{T}/forceCommit")["forceCommitJobId"]
 eventually("segments are sealed", lambda: call("GET", f"/tables/forceCommitStatus/{job}")["numberOfSegmentsYetToBeCommitted"] == 0)
 name = sorted(call("GET", f"/segments/{T}/crc"))[0]
@@ -25,7 +25,7 @@ call("POST", f"/segments/{T}/{name}/reset")
 eventually("indexes are counted", lambda: call("GET", f"/tables/{T}/indexes")["columnToIndexesCount"])
 assert call("GET", f"/zk/get?path=/alluvium/IDEALSTATES/{T}_REALTIME")["mapFields"][name]
 
-# A file becomes rows, once.
+# Uploading a file is idempotent.
 schema = {"schemaName": "colours", "dimensionFieldSpecs": [{"name": "colour", "dataType": "STRING"}], "metricFieldSpecs": [{"name": "n", "dataType": "INT"}]}
 table = {"tableName": "colours", "tableType": "OFFLINE", "segmentsConfig": {"replication": "1"}, "tenants": {}, "tableIndexConfig": {"loadMode": "MMAP"}}
 call("POST", "/tableConfigs", {"tableName": "colours", "schema": schema, "offline": table})
@@ -36,7 +36,7 @@ for _ in range(2):
 eventually("the file's rows are there", lambda: count("colours") == 2)
 segment = call("GET", "/segments/colours")[0]["OFFLINE"][0]
 file = call("GET", f"/segments/colours/{segment}")
-call("POST", "/v2/segments?tableName=colours&tableType=OFFLINE", file, "application/octet-stream")  # it is there
+call("POST", "/v2/segments?tableName=colours&tableType=OFFLINE", file, "application/octet-stream")  # already uploaded
 call("DELETE", f"/segments/colours/{segment}")
 eventually("the rows are gone", lambda: count("colours") == 0)
 call("POST", "/v2/segments?tableName=colours&tableType=OFFLINE", file, "application/octet-stream")

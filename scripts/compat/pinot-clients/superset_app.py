@@ -1,4 +1,6 @@
-"""Superset itself, by the API that its pages call: a database, datasets, charts with each time grain, filters, SQL Lab."""
+"""Tests Superset through its REST API: a database, datasets, charts with each time grain, filters
+and SQL Lab.
+"""
 import datetime
 import os
 import pathlib

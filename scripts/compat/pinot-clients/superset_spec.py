@@ -1,5 +1,6 @@
-"""Superset's engine specification for Pinot over pinotdb: each time grain of each kind of time column, with both of Pinot's
-engines, beside what Python makes of the same rows."""
+"""Tests Superset's Pinot engine spec over pinotdb. Compares every time grain and time column type,
+on both Pinot engines, with results computed in Python.
+"""
 import pathlib
 import sys
 
@@ -15,7 +16,7 @@ from superset.db_engine_specs.pinot import PinotEngineSpec as Spec  # noqa: E402
 
 
 def series(connection, expression):
-    """Asks as a chart does, which repeats expressions as the specification allows no aliases."""
+    """Queries as a chart does, repeating expressions because the engine spec disallows aliases."""
     sql = f'SELECT {expression}, sum(n) AS "SUM(n)" FROM grains WHERE ms >= 0 GROUP BY {expression} ORDER BY sum(n) DESC LIMIT 10000'
     return {point(at): n for at, n in connection.exec_driver_sql(sql)}
 

@@ -1,4 +1,4 @@
-"""Trino's Pinot connector. Each query is asked of the connector's table, and of the same rows in its own memory."""
+"""Tests Trino's Pinot connector by comparing each query with the same rows in Trino's memory connector."""
 import datetime
 import json
 import os
@@ -40,7 +40,7 @@ def started():
     try:
         return trino("SELECT count(*) FROM system.runtime.nodes WHERE state = 'active'") == [[1]]
     except (OSError, Failed):
-        time.sleep(2)  # each refused query slows its start
+        time.sleep(2)  # rejected queries slow Trino's startup
         return False
 
 
@@ -52,7 +52,7 @@ def quoted(text):
     return "'" + str(text).replace("'", "''") + "'"
 
 
-# Pinot's types, with Trino's and its literals.
+# Maps each Pinot type to its Trino type and a literal formatter.
 TYPES = {
     "INT": ("integer", str), "LONG": ("bigint", str), "FLOAT": ("real", lambda v: f"REAL '{v}'"), "DOUBLE": ("double", lambda v: f"DOUBLE '{v}'"),
     "BOOLEAN": ("boolean", str), "STRING": ("varchar", quoted), "BYTES": ("varbinary", lambda v: f"X'{v}'"),
@@ -156,14 +156,14 @@ for sql in [
     "SELECT count(*) FROM sales GROUP BY shopname", "SELECT count(DISTINCT shopname) FROM sales", "SELECT 1 FROM sales WHERE id < 3 LIMIT 100",
 ]:
     same(sql)
-# What Trino computes itself needs rows, which it asks of a broker only with a LIMIT.
+# Operations that are not pushed down need raw rows, which Trino requests from a broker only with a LIMIT.
 for sql in [
     "SELECT id FROM {} ORDER BY amount DESC LIMIT 3", "SELECT t, count(*) FROM {}, UNNEST(tags) u(t) GROUP BY t", "SELECT min(shopname), max(sold), sum(qty) FROM {}",
     "SELECT a.id, b.id FROM {0} a JOIN {0} b ON a.id = b.qty WHERE b.paid", "SELECT id FROM {} WHERE shopname LIKE '%m%' AND json_extract_scalar(doc, '$.n') = '2'",
 ]:
     same(sql.format("(SELECT * FROM sales LIMIT 1000)"))
 
-# Trino writes the name of a table in small letters, and so all of these queries.
+# Trino lowercases table names, and therefore these passthrough queries.
 same('SELECT id, tags, code, sold, doc FROM "SELECT * FROM sales WHERE id = 4"', "SELECT id, tags, code, sold, doc FROM sales WHERE id = 4")
 passed("SELECT id FROM sales ORDER BY id DESC", "SELECT id FROM sales WHERE id >= 30")  # Pinot's LIMIT 10
 passed("SELECT id FROM sales ORDER BY id LIMIT 3, 2", "SELECT id FROM sales WHERE id IN (3, 4)")

@@ -23,7 +23,7 @@ import org.apache.datasketches.tuple.aninteger.*;
 import org.roaringbitmap.RoaringBitmap;
 import org.roaringbitmap.longlong.Roaring64NavigableMap;
 
-/** Pinot's libraries as the peer of tests: see run.sh. */
+/** Uses Pinot's libraries as the reference implementation for tests. See run.sh. */
 public class Peer {
   static final int ROWS = 10_000;
 
@@ -243,7 +243,10 @@ public class Peer {
     if (!ok) throw new AssertionError(line.substring(0, Math.min(200, line.length())));
   }
 
-  /** Reads a sketch of the numbers below n (those of frequent items have 0 for each odd one), asks it, and goes on with it. */
+  /**
+   * Deserializes, queries and updates a sketch of the numbers below n. Frequent-items sketches have
+   * 0 in place of odd numbers.
+   */
   static void check(String line) {
     String[] words = line.split(" ");
     int n = Integer.parseInt(words[1]);

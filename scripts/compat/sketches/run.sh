@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Sketches and cells beside the libraries that Apache Pinot uses (needs Java 17 and Maven): these read
-# the sketches that are written here, and H3 is asked about 200,000 places.
-# With -rewrite, they also write the answers that `make test` compares with.
-# PINOT_CLASSPATH may name Pinot's own classes, which have its q-digest.
+# Compares sketches and H3 cells with the libraries that Apache Pinot uses. The libraries read
+# Alluvium's sketches and index 200,000 locations. Needs Java 17 and Maven.
+# -rewrite also regenerates the expected results for `make test`.
+# PINOT_CLASSPATH may point to Pinot's own classes, to test its q-digest.
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
 work=$(mktemp -d)

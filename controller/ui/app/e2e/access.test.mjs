@@ -1,4 +1,4 @@
-// What an administrator does to let some people see a part of a table.
+// Tests the administration of roles, column masks and row policies.
 import { after, before, test } from "node:test";
 import { base, open } from "./browser.mjs";
 

@@ -1,4 +1,4 @@
-// What an auditor does, and who shares the cluster out.
+// Tests the audit log, usage and quota pages.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { base, open, until } from "./browser.mjs";

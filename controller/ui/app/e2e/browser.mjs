@@ -1,11 +1,10 @@
-// What all tests of the console share: a browser that is logged in, and a check of
-// each page that was opened: nothing asked of another host, nothing refused by the
-// Content-Security-Policy, nothing that keeps people out.
+// Shared test setup: a logged-in browser that checks pages for requests to other hosts,
+// Content-Security-Policy violations and accessibility problems.
 //
 //   UI_URL=http://127.0.0.1:9000 node --test --test-concurrency=1 e2e/
 //
-// CHROMIUM names the browser (default /usr/bin/chromium), UI_SHOTS a folder for
-// screenshots, UI_PASSWORD that of the user admin where one is needed.
+// CHROMIUM is the browser (default /usr/bin/chromium), UI_SHOTS a directory for screenshots, and
+// UI_PASSWORD the admin password, if one is required.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -14,7 +13,7 @@ import { chromium } from "playwright-core";
 export const base = process.env.UI_URL ?? "http://127.0.0.1:9000";
 const shots = process.env.UI_SHOTS;
 const axe = readFileSync(new URL("../node_modules/axe-core/axe.min.js", import.meta.url), "utf8");
-/** How long is waited for what is certain to come, on a machine that is busy with other things as well. */
+/** Timeout in ms, long enough for a heavily loaded machine. */
 const patience = 60_000;
 const desk = { width: 1360, height: 850 };
 const phone = { width: 390, height: 800 };
@@ -61,18 +60,18 @@ export async function open(options = {}) {
       origins.push(new URL(address).origin);
       return page.goto(address);
     },
-    /** Something within the window that is open. */
+    /** Locates an element in the open dialog. */
     dialog,
-    /** Goes on with that window: a preview first, where there is one. */
+    /** Confirms the open dialog, running its preview first if it has one. */
     async agree(verb) {
       await dialog("button[type=submit]").waitFor();
       if ((await dialog("button[type=submit]").textContent()) === "Preview") await dialog("button[type=submit]").click();
       await dialog(`button[type=submit]:has-text("${verb}")`).click();
       await page.waitForSelector("dialog[open]", { state: "detached" });
     },
-    /** Calls the API beside the page, and returns its answer. */
+    /** Calls the API directly and returns the response. */
     api,
-    /** Runs a statement beside the page, and returns its rows. */
+    /** Runs a statement through the API and returns its rows. */
     async sql(sql) {
       const answer = await api("POST", "/sql", { data: { sql } });
       assert.deepEqual(answer.exceptions, [], sql);
@@ -84,16 +83,19 @@ export async function open(options = {}) {
       await editor.click();
       await page.keyboard.press("Control+a");
       await page.keyboard.press("Delete");
-      await page.keyboard.insertText(sql); // fill() has the browser write styles, which the policy refuses
+      await page.keyboard.insertText(sql); // fill() creates inline styles, which the CSP blocks
     },
-    /** Looks at the page as it is, on a phone in the dark, and wide in the light: axe must find nothing serious. A name makes screenshots. */
+    /**
+     * Fails on serious axe violations at phone width (dark) and desktop width (light). A name
+     * enables screenshots.
+     */
     async check(name) {
       for (const [size, colorScheme, suffix] of [[phone, "dark", "-phone"], [desk, "light", ""]]) {
         await page.emulateMedia({ colorScheme });
         await page.setViewportSize(size);
-        await page.waitForTimeout(250); // until charts are drawn anew
+        await page.waitForTimeout(250); // wait for charts to redraw
         if (shots && name) await page.screenshot({ path: join(shots, `${name}${suffix}.png`) });
-        // evaluate is not bound by the policy that keeps scripts out of the page.
+        // evaluate bypasses the Content-Security-Policy.
         await page.evaluate(axe);
         const { violations } = await page.evaluate(() => window.axe.run(document, { resultTypes: ["violations"] }));
         const serious = violations.filter((v) => v.impact === "serious" || v.impact === "critical");
@@ -107,7 +109,7 @@ export async function open(options = {}) {
 
 export const number = (text) => Number(text.replace(/[^\d.]/g, ""));
 
-/** Asks until the answer is true. */
+/** Polls until the condition is true. */
 export async function until(what, ask) {
   for (const end = Date.now() + patience; !(await ask()); await new Promise((go) => setTimeout(go, 100))) assert.ok(Date.now() < end, `in vain: ${what}`);
 }

@@ -1,4 +1,4 @@
-// What somebody does with a cluster.
+// Tests the cluster administration pages.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { base, open } from "./browser.mjs";

@@ -11,7 +11,7 @@ describe("a cluster", { skip: !process.env.UI_CLUSTER && "no UI_CLUSTER" }, () =
   const row = (label, text) => page.locator(`table[aria-label=${label}] tbody tr`, { hasText: text }).first();
   const holders = async () => (await ui.api("GET", "/v1/tables/sales/segments")).segments.flatMap((s) => s.replicas.map((r) => r.instance));
 
-  /** Runs f while a process stands still. */
+  /** Runs f while a process is suspended. */
   async function frozen(p, f) {
     process.kill(p.pid, "SIGSTOP");
     try {
@@ -118,12 +118,12 @@ describe("a cluster", { skip: !process.env.UI_CLUSTER && "no UI_CLUSTER" }, () =
   test("a change that meets the death of the leader is made, once", async () => {
     const { leader } = await ui.api("GET", "/v1/status");
     const follower = of("controller").find((p) => p.instance !== leader);
-    await ui.visit(`http://${follower.addresses.http}/ui/security/users`); // its session is known there, too
+    await ui.visit(`http://${follower.addresses.http}/ui/security/users`); // the session is valid on the follower too
     await page.click("text=Add user");
     await ui.dialog("input[name=username]").fill("<script>ann");
     await ui.dialog("input[name=password]").fill("correct horse");
     const { pid } = of("controller").find((p) => p.instance === leader);
-    process.kill(pid, "SIGSTOP"); // the change is on its way to it when it dies
+    process.kill(pid, "SIGSTOP"); // so that the request is in flight when the process dies
     await Promise.all([page.waitForRequest((r) => r.method() === "POST"), ui.dialog("button[type=submit]").click()]);
     process.kill(pid, "SIGKILL");
     await page.waitForSelector("dialog[open]", { state: "detached" });

@@ -1,4 +1,4 @@
-// A session that ends while somebody works. It needs a cluster with a password.
+// Tests session expiry during use. Requires a password-protected cluster.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { base, open } from "./browser.mjs";

@@ -178,7 +178,7 @@ test("a dashboard is made of queries, filtered, and shared with people who have 
   await ui.check("dashboard");
   await page.selectOption(".board-tools select", "Toys");
   await page.waitForFunction(() => location.search.includes("Toys"));
-  await page.waitForSelector("[data-panel=Revenue] table"); // one row is no chart
+  await page.waitForSelector("[data-panel=Revenue] table"); // a single row is not charted
 
   const made = await page.request.post(`${base}/v1/dashboards/e2e-sales/links`, { data: { hours: 1 }, headers: { Origin: base } });
   const link = await made.json();

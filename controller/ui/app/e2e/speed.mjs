@@ -29,7 +29,7 @@ const pages = {
 const devtools = await page.context().newCDPSession(page);
 await devtools.send("Network.enable");
 await devtools.send("Network.setCacheDisabled", { cacheDisabled: true });
-// The page notes the time itself, with the frame that shows what is looked for: who asks from outside comes late.
+// Record the time inside the page, on the frame that shows the element. External polling would add latency.
 await page.addInitScript((all) => {
   const look = () => (document.querySelector(all[location.pathname]) ? requestAnimationFrame(() => (window.shownAt = performance.now())) : requestAnimationFrame(look));
   look();

@@ -1,4 +1,4 @@
-// What somebody does with a table, from its first file to its end.
+// Tests a table's life cycle, from the first upload to deletion.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { base, open, until } from "./browser.mjs";

@@ -12,7 +12,7 @@ import "./ui/style.css";
 
 const loaded = new Map<Route, ComponentType<PageProps>>();
 
-/** The page of the present address. */
+/** Renders the page for the current URL. */
 function Shown() {
   const { parts, query } = usePlace();
   const found = match(parts);
@@ -48,7 +48,7 @@ function Shown() {
   );
 }
 
-/** Keeps a page that fails from taking the others with it. */
+/** An error boundary that confines a rendering failure to one page. */
 class Boundary extends Component {
   state: { error?: Error } = {};
   static getDerivedStateFromError(error: Error) {
@@ -61,7 +61,7 @@ class Boundary extends Component {
   }
 }
 
-// The first page is on its way while the frame is drawn. Shown asks for it again, and tells if it fails.
+// Preload the first page while the layout renders. Shown loads it again and reports any error.
 match(place(location).parts)?.route.load().catch(() => {});
 applyTheme();
 listen();

@@ -1,11 +1,11 @@
-// The one way to the controller: typed calls of what /openapi.json describes.
+// Typed client for the controller API that /openapi.json describes.
 import type { Operations } from "./schema";
 
 export type Operation = keyof Operations;
 export type Answer<K extends Operation> = Operations[K]["out"];
 
 type Given = string | number | boolean | undefined;
-/** Parameters of path and query together: those of the path must be given. */
+/** Path parameters (required) and query parameters (optional). */
 export type Params<K extends Operation> = Record<Operations[K]["path"], string | number> & Partial<Record<Operations[K]["query"], Given>>;
 
 export interface Options {
@@ -16,27 +16,27 @@ export interface Options {
   signal?: AbortSignal | undefined;
 }
 
-/** A request that was refused or failed, with the server's own words. */
+/** A rejected or failed request, with the server's error message. */
 export class ApiError extends Error {
   constructor(
-    /** The HTTP status; 0 when no answer came. */
+    /** The HTTP status, or 0 if there was no response. */
     readonly status: number,
     message: string,
-    /** The character of a statement that the error is about, from 1 on; 0 for none. */
+    /** The 1-based character position of the error in the statement, or 0. */
     readonly position = 0,
   ) {
     super(message);
   }
 }
 
-/** What to do when the session is over: resolves when somebody logged in again. */
+/** Handles session expiry. Resolves when the user has logged in again. */
 let login: () => Promise<void> = () => Promise.reject(new ApiError(401, "You are not logged in."));
 
 export function onExpired(f: () => Promise<void>) {
   login = f;
 }
 
-/** Makes the address of a call from its pattern: {table} is filled in, the rest becomes the query. */
+/** Builds a URL. Parameters fill placeholders such as {table}; the rest form the query string. */
 export function address(pattern: string, params: Record<string, Given>): string {
   const query = new URLSearchParams();
   const rest = new Map(Object.entries(params));
@@ -50,9 +50,8 @@ export function address(pattern: string, params: Record<string, Given>): string 
 }
 
 /**
- * Calls an operation of the controller: call("GET /v1/tables/{table}/segments", {table}).
- * When the session has expired it waits for the login and goes on, so that
- * nothing that was typed or begun is lost.
+ * Calls a controller operation: call("GET /v1/tables/{table}/segments", {table}). If the session
+ * has expired, waits for the user to log in and retries, so no input is lost.
  */
 export async function call<K extends Operation>(op: K, params: Params<K>, options: Options = {}): Promise<Answer<K>> {
   const [method, pattern] = op.split(" ") as [string, string];
@@ -62,14 +61,14 @@ export async function call<K extends Operation>(op: K, params: Params<K>, option
   return (json ? JSON.parse(text) : text) as Answer<K>;
 }
 
-/** Runs SQL at a broker, by way of the controller; the answer is the broker's. */
+/** Runs SQL on a broker through the controller. */
 export async function sql(text: string, options: { signal?: AbortSignal; queryOptions?: string } = {}): Promise<QueryAnswer> {
   const body = { sql: text, ...(options.queryOptions ? { queryOptions: options.queryOptions } : {}) };
   const res = await send("POST", "/sql", { body, signal: options.signal });
   return (await res.json()) as QueryAnswer;
 }
 
-/** What a broker answers to a query; the controller passes it on as it is. */
+/** A broker's query response, which the controller forwards unchanged. */
 export interface QueryAnswer {
   resultTable?: { dataSchema: { columnNames: string[]; columnDataTypes: string[] }; rows: unknown[][] };
   exceptions: { errorCode: number; message: string }[];
@@ -82,7 +81,7 @@ export interface QueryAnswer {
   warnings?: string[];
 }
 
-/** Sends a request and returns a good answer, or throws an ApiError. */
+/** Sends a request and returns the successful response, or throws an ApiError. */
 export async function send(method: string, path: string, o: Options & { headers?: Record<string, string> } = {}): Promise<Response> {
   for (let attempt = 0; ; attempt++) {
     const res = await once(method, path, o);
@@ -97,7 +96,7 @@ export async function send(method: string, path: string, o: Options & { headers?
 async function once(method: string, path: string, o: Options & { headers?: Record<string, string> }): Promise<Response> {
   const init: RequestInit = {
     method,
-    // X-Requested-With keeps the browser's own login window away.
+    // X-Requested-With suppresses the browser's native login prompt.
     headers: { Accept: "application/json", "X-Requested-With": "alluvium", ...o.headers },
     ...(o.signal ? { signal: o.signal } : {}),
   };
@@ -126,7 +125,7 @@ export function errorText(status: number, body: string): string {
   return body.trim() || `HTTP status ${status}`;
 }
 
-/** What somebody can do about an error, by its kind. */
+/** Suggests how the user can resolve an error. */
 export function advice(error: unknown): string {
   const status = error instanceof ApiError ? error.status : -1;
   if (status === 0) return "Check that the controller is running and reachable. Your input is preserved, and data refreshes automatically once the connection is restored.";

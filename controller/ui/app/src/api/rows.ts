@@ -1,8 +1,7 @@
-// Answers of queries that are shown while they come: a line with the columns, one for
-// each row, and one with what the statement did.
+// Streamed query results: a header line with the columns, one line per row, and a trailer with statistics.
 import { ApiError, type QueryAnswer, send } from "./client";
 
-/** What a broker tells about a statement when all of its rows are there. */
+/** The trailer that a broker sends after the last row. */
 export interface QueryEnd extends Omit<QueryAnswer, "resultTable"> {
   numRowsResultSet: number;
   brokerId: string;
@@ -13,40 +12,40 @@ export interface QueryEnd extends Omit<QueryAnswer, "resultTable"> {
   snapshot?: string;
   /** As in PostgreSQL, such as INSERT 0 3. */
   command?: string;
-  /** Whether there were more than were asked for. */
+  /** Whether the result was truncated at the row limit. */
   moreRows?: boolean;
   /** The request may have changed something, so it must not be repeated automatically. */
   writes?: boolean;
 }
 
-/** Options of queries that people write: they are PostgreSQL's. Else now() would be a number, as for clients of Pinot. */
+/** Options for user-written queries. In the Pinot dialect, now() would return a number. */
 export const written = { dialect: "postgres" };
 
 export interface Rows {
   names: string[];
-  /** As Pinot names them. */
+  /** Pinot type names. */
   types: string[];
   /** PostgreSQL type names. Older brokers do not send them. */
   sqlTypes?: string[] | undefined;
   rows: unknown[][];
-  /** Missing while rows come. */
+  /** Undefined while rows are still streaming. */
   end?: QueryEnd;
 }
 
 type Head = { sqlTypes?: string[]; dataSchema?: { columnNames: string[]; columnDataTypes: string[] } };
 
-/** A number that JavaScript would round becomes text: the ids of people are not to change. */
+/** Quotes integers that JavaScript would round, so that large IDs stay exact. */
 function exact(text: string): string {
   return text.replace(/"(?:[^"\\]|\\.)*"|(?<=[[,])-?\d{16,}(?=[,\]])/g, (m) => (m[0] === '"' || Number.isSafeInteger(Number(m)) ? m : `"${m}"`));
 }
 
-/** Reads whole lines of an answer. */
+/** Parses complete lines of a response. */
 export function parseLines(text: string): unknown[] {
-  const list = `[${text.trimEnd().replaceAll("\n", ",")}]`; // in JSON a line break is never inside of a text
+  const list = `[${text.trimEnd().replaceAll("\n", ",")}]`; // JSON strings never contain a raw newline
   return JSON.parse(/\d{16}/.test(text) ? exact(list) : list) as unknown[];
 }
 
-/** Puts the lines of an answer together. */
+/** Assembles a result from response chunks. */
 export class Collector {
   readonly out: Rows = { names: [], types: [], rows: [] };
   private rest = "";
@@ -76,7 +75,7 @@ export class Collector {
   }
 }
 
-/** How often rows that come are shown, ms. */
+/** Interval between display updates while streaming, in ms. */
 const pace = 200;
 
 /** Makes the broker reject any write. Requests that repeat an earlier one carry it. */
@@ -85,14 +84,14 @@ const readOnlyHeader = { "Alluvium-Reads-Only": "1" };
 export interface Ask {
   readOnly?: boolean;
   body: unknown;
-  /** At most so many rows come. */
+  /** The row limit. */
   most: number;
   signal?: AbortSignal;
-  /** Gets what is there so far: first at once, then now and then. */
+  /** Receives partial results: the first immediately, then periodically. */
   show?: (r: Rows) => void;
 }
 
-/** Sends a query to an address that answers as POST /sql does. */
+/** Sends a query to an endpoint with the same response format as POST /sql. */
 export async function query(path: string, ask: Ask): Promise<Rows> {
   const headers = { Accept: `application/vnd.alluvium.rows; rows=${ask.most}, application/json`, ...(ask.readOnly ? readOnlyHeader : {}) };
   const res = await send("POST", path, { body: ask.body, headers, signal: ask.signal });
@@ -114,7 +113,7 @@ export async function query(path: string, ask: Ask): Promise<Rows> {
   return checked(out);
 }
 
-/** The answer of a broker that does not know the form with lines. */
+/** Converts the response of a broker that does not support streaming. */
 function whole(a: QueryEnd & QueryAnswer): Rows {
   const { resultTable, ...end } = a;
   return checked({ names: resultTable?.dataSchema.columnNames ?? [], types: resultTable?.dataSchema.columnDataTypes ?? [], rows: resultTable?.rows ?? [], end });

@@ -1,4 +1,4 @@
-// What stands around every page.
+// The layout shared by all pages.
 import type { ComponentChildren } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { useCall } from "../lib/data";
@@ -57,7 +57,7 @@ export function Layout(p: { children: ComponentChildren }) {
   );
 }
 
-/** Whether a page lies below an entry of the menu. */
+/** Reports whether a page belongs to a menu entry. */
 export function isAt(parts: string[], path: string): boolean {
   const own = path.split("/").filter(Boolean);
   return own.length === 0 ? parts.length === 0 : own.every((w, i) => parts[i] === w);

@@ -1,5 +1,4 @@
-// Logging in and out. The page below stays as it is meanwhile: what was typed is
-// kept, and what was asked for goes on afterwards.
+// Login and logout. The page stays mounted during login, so input is preserved and pending requests resume.
 import { useState } from "preact/hooks";
 import { address, ApiError, onExpired, send } from "../api/client";
 import { refreshAll, useCall } from "../lib/data";
@@ -9,7 +8,7 @@ import { Fields } from "../ui/form";
 
 let waiting: Promise<void> | undefined;
 
-/** Asks for name and password when a request is refused; all others wait for the same answer. */
+/** Prompts for credentials when a session expires. Concurrent requests share one prompt. */
 export function watchSessions() {
   onExpired(() => {
     waiting ??= new Promise<void>((done) => openDialog((close) => <Login done={() => (close(), done())} />)).finally(() => {
@@ -67,5 +66,5 @@ function toProvider() {
 
 export async function logout() {
   await send("DELETE", "/v1/session");
-  location.reload(); // nothing of what the user saw stays
+  location.reload(); // discard the user's data from memory
 }

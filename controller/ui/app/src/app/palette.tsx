@@ -1,4 +1,4 @@
-// Goes anywhere by keyboard: Ctrl+K, some letters of a page, table, dashboard or instance, Enter.
+// The command palette (Ctrl+K), which jumps to a page, table, dashboard or instance.
 import { useEffect, useRef, useState } from "preact/hooks";
 import { useCall } from "../lib/data";
 import { navigate, url } from "../lib/router";
@@ -16,7 +16,7 @@ interface Target {
 
 const most = 12;
 
-/** The targets that have all typed words, those that begin with them first. */
+/** Returns the targets that contain every typed word, prefix matches first. */
 export function found(targets: Target[], typed: string): Target[] {
   const words = typed.toLowerCase().split(/\s+/).filter(Boolean);
   const hits = targets.filter((t) => {

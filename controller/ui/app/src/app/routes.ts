@@ -1,15 +1,15 @@
-// Every page of the console, by its address. Each is fetched when it is opened.
+// The route table. Pages are loaded on demand.
 import type { ComponentType } from "preact";
 import type { IconName } from "../ui/icon";
 
 export interface PageProps {
-  /** The named parts of the address. */
+  /** The route parameters. */
   at: Record<string, string>;
   query: URLSearchParams;
 }
 
 export interface Route {
-  /** Below /ui/: words, and names such as :table; one that ends in ? may be missing. */
+  /** A pattern relative to /ui/, with parameters such as :table. A trailing ? makes a parameter optional. */
   path: string;
   load: () => Promise<{ default: ComponentType<PageProps> }>;
 }
@@ -29,7 +29,7 @@ export const routes: Route[] = [
   { path: "cluster/:tab?/:id?", load: () => import("../pages/cluster") },
 ];
 
-/** What the navigation offers. */
+/** The navigation entries. */
 export const menu: { text: string; icon: IconName; path: string; keys?: string }[] = [
   { text: "Overview", icon: "overview", path: "", keys: "home status health events" },
   { text: "Query", icon: "query", path: "query", keys: "sql select" },
@@ -41,7 +41,7 @@ export const menu: { text: string; icon: IconName; path: string; keys?: string }
   { text: "Security", icon: "security", path: "security", keys: "users roles grants privileges policies masks encryption keys audit log" },
 ];
 
-/** Finds the page of an address, with the named parts. */
+/** Returns the route that matches a path, with its parameters. */
 export function match(parts: string[], all: Route[] = routes): { route: Route; at: Record<string, string> } | undefined {
   for (const route of all) {
     const at = matched(route.path.split("/").filter(Boolean), parts);

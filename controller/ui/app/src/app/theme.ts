@@ -1,4 +1,4 @@
-// Light or dark: as the system has it, until somebody chooses.
+// The theme follows the system setting until the user chooses one.
 const stored = "alluvium.theme";
 
 export type Theme = "light" | "dark";

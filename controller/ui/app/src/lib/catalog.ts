@@ -1,4 +1,4 @@
-// What can be asked: tables, their columns, functions. It is fetched once and kept for a while.
+// Cached catalog metadata: tables, columns and functions.
 import { query } from "../api/rows";
 
 export interface TableName {
@@ -20,7 +20,7 @@ async function list(sql: string, ...parameters: string[]): Promise<string[][]> {
 const keep = 60_000;
 let tables: Promise<TableName[]> | undefined;
 
-/** All tables, those of people first, as they were at most a minute ago. */
+/** Returns all tables, user tables first. The list is cached for a minute. */
 export function loadTables(): Promise<TableName[]> {
   if (!tables) {
     tables = fetchTables();
@@ -30,7 +30,7 @@ export function loadTables(): Promise<TableName[]> {
   return tables;
 }
 
-/** After a statement that may have made or dropped some. */
+/** Invalidates the cache. Call it after a statement that may create or drop tables. */
 export function forgetTables() {
   tables = undefined;
 }
@@ -72,7 +72,7 @@ export function loadFunctions(): Promise<string[]> {
   return functions;
 }
 
-/** Types as people call them. */
+/** Returns the short alias of a type name. */
 export function shortType(type: string): string {
   return type
     .replace("timestamp without time zone", "timestamp")
@@ -87,7 +87,7 @@ const reserved = new Set(
     "returning select session_user some symmetric table then to trailing true union unique user using variadic when where window with").split(" "),
 );
 
-/** A name as it stands in SQL. */
+/** Quotes an SQL identifier if necessary. */
 export function quoted(name: string): string {
   return /^[A-Za-z_][A-Za-z0-9_]*$/.test(name) && !reserved.has(name.toLowerCase()) ? name : `"${name.replaceAll('"', '""')}"`;
 }
@@ -98,7 +98,7 @@ export function written(t: TableName): string {
 
 const token = /--[^\n]*|\/\*[\s\S]*?\*\/|'(?:[^']|'')*'|"((?:[^"]|"")*)"|([A-Za-z_\u0080-\uffff][\w\u0080-\uffff$]*)|[.,;()]/g;
 
-/** A panel's query with its filters written in, to be tried or changed in the console. Texts and comments stay as they are. */
+/** Substitutes filter values into a panel's query, except in quoted text and comments. */
 export function filled(sql: string, values: Record<string, string>): string {
   return sql.replace(/--[^\n]*|\/\*[\s\S]*?\*\/|'(?:[^']|'')*'|"(?:[^"]|"")*"|\{(\w+)\}/g, (all, name?: string) =>
     name === undefined ? all : values[name] ? `'${values[name].replaceAll("'", "''")}'` : "NULL",

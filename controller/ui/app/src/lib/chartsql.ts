@@ -1,20 +1,20 @@
-// The query behind a first chart of a table, for somebody who writes no SQL.
+// Generates the SQL for a chart of a table from form input.
 import type { FieldDoc } from "../api/schema";
 import { quoted } from "./catalog";
 
 export interface Wish {
   table: string;
-  /** count, or a function of numbers such as sum. */
+  /** count, or a numeric aggregate such as sum. */
   measure: string;
   of?: string | undefined;
   by: FieldDoc;
-  /** Of a time: minute, hour, day or month. */
+  /** The time granularity: minute, hour, day or month. */
   per: string;
 }
 
 const perSecond: Record<string, number> = { SECONDS: 1, MILLISECONDS: 1e3, MICROSECONDS: 1e6, NANOSECONDS: 1e9 };
 
-/** A column as a timestamp; undefined where it is no point in time that SQL can read without a pattern. */
+/** Returns a timestamp expression for a column, or undefined if it is not a time or needs a format pattern. */
 export function timeExpression(f: FieldDoc): string | undefined {
   if (f.dataType === "TIMESTAMP") return quoted(f.name);
   const unit = /^1:(\w+):EPOCH$|^EPOCH\|(\w+)(?:\|1)?$/.exec(f.format ?? "");

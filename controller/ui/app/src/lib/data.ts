@@ -1,29 +1,28 @@
-// Data of the server with its age. Every page reads through useCall or useData:
-// what was fetched is shared by all who show it, kept beside an error, and never
-// shown as fresh when it is not.
+// Data fetching for pages, through useCall and useData. Components share cached responses. Data
+// survives a failed refresh and carries its age, so stale data can be marked.
 import { useEffect, useRef, useState } from "preact/hooks";
 import { type Answer, call, type Operation, type Params } from "../api/client";
 import type { Operations } from "../api/schema";
 
 export interface Fetched<T> {
   data?: T;
-  /** Why the latest try failed; data is then older. */
+  /** The error of the latest fetch. If set, data comes from an earlier fetch. */
   error?: Error;
-  /** When data came, epoch ms; 0 before the first answer. */
+  /** When data arrived, in epoch ms; 0 before the first response. */
   at: number;
-  /** How often it is fetched, ms; 0: once. */
+  /** The poll interval in ms; 0 fetches once. */
   every: number;
   refresh: () => Promise<void>;
 }
 
-/** Longest pause between tries while the server does not answer. */
+/** Maximum retry backoff in ms. */
 const maxPause = 30_000;
-/** A controller that is frozen never answers: after this time that is told, and it is asked again. */
+/** Request timeout in ms, because a frozen controller never responds. */
 const patience = 20_000;
-/** What nobody shows is forgotten after this time. */
+/** Entries without subscribers are evicted after this many ms. */
 const keep = 120_000;
 
-/** One fetched thing. It polls while somebody shows it and the browser's tab is seen. */
+/** A cache entry. It polls while it has subscribers and the browser tab is visible. */
 export class Source<T> {
   state: Fetched<T>;
   private shown = new Set<() => void>();
@@ -38,7 +37,7 @@ export class Source<T> {
     this.state = { at: 0, every: 0, refresh: () => this.refresh() };
   }
 
-  /** Shows the thing until the returned function is called. */
+  /** Subscribes to changes and returns a function that unsubscribes. */
   join(changed: () => void, every: number): () => void {
     clearTimeout(this.timer);
     this.shown.add(changed);
@@ -75,7 +74,7 @@ export class Source<T> {
     for (const f of this.shown) f();
   }
 
-  /** Sets the next try: the period, doubled with each failure. */
+  /** Schedules the next fetch, with exponential backoff after failures. */
   private plan() {
     clearTimeout(this.timer);
     if (this.shown.size === 0) return;
@@ -84,7 +83,7 @@ export class Source<T> {
   }
 }
 
-/** The pause until the next try, 0 for none: what is fetched once is tried again only after a failure. */
+/** Returns the delay before the next fetch, or 0 for none. One-off fetches repeat only after a failure. */
 export function nextPause(every: number, failures: number): number {
   if (failures === 0) return every;
   return Math.max(every, Math.min(maxPause, (every || 1000) * 2 ** Math.min(failures, 10)));
@@ -92,7 +91,7 @@ export function nextPause(every: number, failures: number): number {
 
 const sources = new Map<string, Source<unknown>>();
 
-/** Calls load at once and every so many ms. The key says what it loads. */
+/** Calls load immediately and then at intervals of `every` ms. The result is cached under `key`. */
 export function useData<T>(key: string, load: () => Promise<T>, every = 0): Fetched<T> {
   const latest = useRef(load);
   latest.current = load;
@@ -106,18 +105,17 @@ export function useData<T>(key: string, load: () => Promise<T>, every = 0): Fetc
   return source.state;
 }
 
-/** Data of an operation that is read: useCall("GET /v1/overview", {}, 5000). */
+/** Fetches or polls a read operation: useCall("GET /v1/overview", {}, 5000). */
 export function useCall<K extends Operation>(op: K, params: Params<K>, every = 0): Fetched<Answer<K>> {
   return useData(`${op} ${JSON.stringify(params)}`, () => call(op, params, { signal: AbortSignal.timeout(patience) }), every);
 }
 
-/** Operations that answer by pages, sorted and filtered by the server. */
+/** Operations with server-side pagination, sorting and filtering. */
 type Paged = { [K in Operation]: "limit" | "search" | "sort" extends Operations[K]["query"] ? K : never }[Operation];
 
 /**
- * Data of an operation that answers by pages, with what a Table needs to ask for
- * others: <Table remote={p.remote} more={p.more} total={p.of.data?.total}>. What
- * was shown stays until the next page is there.
+ * Fetches a paginated operation for <Table remote={p.remote} more={p.more}
+ * total={p.of.data?.total}>. The previous data stays visible until the next page arrives.
  */
 export function usePaged<K extends Paged>(op: K, params: Params<K>, every: number, sort = "") {
   const [q, ask] = useState({ search: "", sort, limit: 100 });
@@ -131,12 +129,12 @@ export function usePaged<K extends Paged>(op: K, params: Params<K>, every: numbe
   };
 }
 
-/** Fetches again whatever is shown, after something was changed. */
+/** Refetches all data. Call it after a mutation. */
 export function refreshAll() {
   for (const s of sources.values()) void s.refresh();
 }
 
-/** The present time, for ages: the component is drawn again every second. */
+/** Returns the current time and re-renders the component every second. */
 export function useNow(): number {
   const [now, set] = useState(Date.now());
   useEffect(() => {

@@ -1,9 +1,9 @@
-// Schema and configs of a table as one document, and changes of it.
+// Reads and edits a table definition: its schema and configs as one document.
 import { call } from "../api/client";
 import type { Combined, FieldDoc, SchemaDoc, VersionDiff } from "../api/schema";
 import { plural } from "./format";
 
-/** Reads the definition as it was written; of a hybrid table with both configs. */
+/** Fetches the definition as written, including both configs of a hybrid table. */
 export async function definitionOf(table: string): Promise<Combined> {
   const [whole, halves] = await Promise.all([call("GET /tableConfigs/{table}", { table }), call("GET /tables/{table}", { table })]);
   return {
@@ -14,7 +14,7 @@ export async function definitionOf(table: string): Promise<Combined> {
   };
 }
 
-/** Changes a live table, or tells what would change. */
+/** Updates a live table, or previews the change if dryRun is set. */
 export function redefine(table: string, doc: Combined | string, how: { dryRun?: boolean; force?: boolean } = {}): Promise<VersionDiff> {
   return call("PUT /tableConfigs/{table}", { table, dryRun: how.dryRun, force: how.force } as { table: string }, { body: doc });
 }
@@ -31,7 +31,7 @@ export function columnsOf(schema: SchemaDoc): Column[] {
 
 type Config = { tableIndexConfig?: Record<string, unknown>; fieldConfigList?: { name: string; indexTypes?: string[] }[] };
 
-/** Kinds of indexes that can be added to a column of a live table: where the config lists them, and what they are for. */
+/** Index types that can be added to a live table, with their config keys and uses. */
 export const indexKinds = {
   inverted_index: { list: "invertedIndexColumns", text: "inverted", use: "equality and IN predicates" },
   range_index: { list: "rangeIndexColumns", text: "range", use: "range predicates on numbers and timestamps" },
@@ -42,7 +42,7 @@ export const indexKinds = {
 
 export type IndexKind = keyof typeof indexKinds;
 
-/** The definition with an index more, or less, in all of its configs. */
+/** Returns the definition with an index added to or removed from every config. */
 export function withIndex(doc: Combined, column: string, kind: IndexKind, on: boolean): Combined {
   const changed = (config: unknown): unknown => {
     const c = config as Config;
@@ -53,7 +53,7 @@ export function withIndex(doc: Combined, column: string, kind: IndexKind, on: bo
   return { ...doc, ...(doc.realtime ? { realtime: changed(doc.realtime) } : {}), ...(doc.offline ? { offline: changed(doc.offline) } : {}) };
 }
 
-/** The indexes that the configs ask for, by column. */
+/** Returns the configured indexes by column. */
 export function wantedIndexes(doc: Combined): Record<string, IndexKind[]> {
   const out: Record<string, IndexKind[]> = {};
   for (const config of [doc.realtime, doc.offline] as (Config | undefined)[]) {

@@ -1,10 +1,10 @@
-// Numbers and times as people read them.
+// Human-readable formatting of numbers and times.
 
 export function count(n: number): string {
   return Math.round(n).toLocaleString("en-US");
 }
 
-/** A number of any size, short: 1.2 k, 3.4 M. */
+/** Abbreviates a number with the suffix k, M or B. */
 export function number(n: number): string {
   const size = Math.abs(n);
   for (const [unit, name] of [[1e9, "B"], [1e6, "M"], [1e4, "k"]] as const) {
@@ -93,7 +93,7 @@ export function cell(v: unknown): string {
   return String(v);
 }
 
-/** The age of something that is drawn again each second. */
+/** Formats an age for a display that updates every second. */
 export function age(ms: number): string {
   return ms < 2000 ? "just now" : `${ms < 60_000 ? `${Math.floor(ms / 1000)} s` : duration(ms)} ago`;
 }
@@ -107,7 +107,7 @@ export function ago(ms: number, now = Date.now()): string {
   return `${plural(Math.floor(s / 86_400), "day")} ago`;
 }
 
-/** A value of a time column: µs since 1970 as a time, another unit as the number that it is. */
+/** Formats a time column value as a timestamp if it looks like epoch µs, and otherwise as a number. */
 export function timeOf(v: number | null | undefined): string {
   if (v === null || v === undefined) return "";
   return v > 1e14 && v < 1e16 ? micros(v) : String(v);

@@ -1,11 +1,11 @@
-// Decides what of an answer can be drawn, and how it is read best.
+// Chooses views for a query result and prepares the chart data.
 import type { Panel } from "../api/schema";
 import type { ChartData, Line } from "../ui/chart";
 import { count, plural } from "./format";
 
 export type View = "table" | "number" | "line" | "area" | "bar" | "scatter" | "pie";
 
-/** What a part of a pie, or a bar, stands for. */
+/** The data of a pie slice or a bar. */
 export interface Slice {
   name: string;
   value: number;
@@ -48,7 +48,10 @@ export function numberOf(v: unknown): number | null {
   return Number.isFinite(n) ? n : null;
 }
 
-/** Epoch seconds of a time in UTC, unless it has an offset; NaN for other texts. Numbers are epoch ms, as Pinot's functions give them. */
+/**
+ * Converts a time to epoch seconds, or NaN. Strings without an offset are UTC. Numbers are epoch
+ * ms, as in Pinot.
+ */
 export function secondsOf(v: unknown): number {
   if (typeof v === "number") return v / 1000;
   const text = String(v);
@@ -58,7 +61,7 @@ export function secondsOf(v: unknown): number {
   return Date.parse(/([+-]\d\d:?\d\d|Z)$/.test(iso) ? iso : `${iso}Z`) / 1000;
 }
 
-/** Whether numbers are epoch ms of this century: whole seconds, or named so. */
+/** Guesses from the values and the column name whether a column holds epoch ms. */
 function areMillis(name: string, values: unknown[]): boolean {
   const named = /time|date|day|hour|minute|second|^ts$|^t$/i.test(name);
   return values.length > 0 && values.every((v) => typeof v === "number" && v > 9.4e11 && v < 4.1e12 && (named || v % 1000 === 0));
@@ -74,7 +77,7 @@ function kindsOf(g: Given): Kind[] {
   });
 }
 
-/** The ways to show an answer, the best one first. A table is always one of them. */
+/** Returns the views that suit a result, best first. Always includes the table view. */
 export function viewsOf(g: Given): View[] {
   const kinds = kindsOf(g);
   const count = (k: Kind) => kinds.filter((x) => x === k).length;
@@ -187,7 +190,7 @@ function plain(g: Given, at: number[], ys: number[]): [number[], Line[]] {
   return [order.map((i) => at[i]!), lines];
 }
 
-/** Lets lines of the same size share a scale: percentiles do, orders and revenue do not. */
+/** Gives series of similar magnitude, such as percentiles, a shared scale. */
 export function shared(lines: Line[]): Line[] {
   const groups: { largest: number; unit: string }[] = [];
   return lines.map((l) => {

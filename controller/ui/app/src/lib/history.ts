@@ -1,8 +1,8 @@
-// The two times of a key: what was true when, as the database knew it at each commit.
+// The bitemporal history of a key: valid time against system time.
 import type { Rows } from "../api/rows";
 import { secondsOf } from "./graph";
 
-/** What a temporal table says of its columns. */
+/** The column configuration of a temporal table. */
 export interface Temporal {
   keyColumns: string[];
   mode: string;
@@ -10,14 +10,14 @@ export interface Temporal {
   validTo?: string;
 }
 
-/** A piece of knowledge: values that were true from x0 to x1, and known from commit y0 up to y1. */
+/** A row version, valid from x0 to x1 and current from commit y0 until y1. */
 export interface Piece {
   text: string;
   /** Epoch seconds; infinite where there is no end. */
   x0: number;
   x1: number;
   y0: number;
-  /** Infinity: it is still known. */
+  /** Infinity if the version is still current. */
   y1: number;
   row: unknown[];
 }
@@ -50,9 +50,8 @@ export interface Axes {
 }
 
 /**
- * Lays the pieces out in a unit square. Valid time is true to scale, with room for what
- * has no end; commits have the same height each, since their times may be years or
- * moments apart.
+ * Lays out versions in a unit square. Valid time is to scale, with a margin for unbounded periods.
+ * Commits are evenly spaced, because they may be years or milliseconds apart.
  */
 export function axesOf(pieces: Piece[]): Axes {
   const unique = (list: number[]) => [...new Set(list.filter(Number.isFinite))].sort((a, b) => a - b);

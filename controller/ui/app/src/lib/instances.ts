@@ -1,13 +1,13 @@
 import type { InstanceInfo } from "../api/schema";
 
-/** What is wrong with an instance, "" if nothing is known to be. One that is not heard of is never well. */
+/** Describes an instance's problems, or returns "". An unresponsive instance is always unhealthy. */
 export function faultOf(i: InstanceInfo): string {
   if (i.state === "SILENT") return i.lastHeartbeatMillis < 0 ? "no heartbeat since the last leader election" : "not responding";
-  const faults = Object.entries(i.health).filter(([part, v]) => v !== "ok" && !/^(instance|table) /.test(part)); // others have their own lines
+  const faults = Object.entries(i.health).filter(([part, v]) => v !== "ok" && !/^(instance|table) /.test(part)); // instance and table problems are listed separately
   return faults.map(([part, v]) => `${part}: ${v}`).join("; ");
 }
 
-/** How many of some instances are up: "3", or "2 of 3" when one is not. */
+/** Formats the number of live instances: "3", or "2 of 3". */
 export function upOf(list: InstanceInfo[]): { text: string; all: boolean } {
   const up = list.filter((i) => i.alive).length;
   return { text: up === list.length ? String(up) : `${up} of ${list.length}`, all: up === list.length };

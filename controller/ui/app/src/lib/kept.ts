@@ -1,18 +1,18 @@
-// What this browser remembers of queries: the text in the editor and those that ran.
+// Persists the editor text and the query history in localStorage.
 
 export interface Past {
   sql: string;
   /** Epoch ms. */
   at: number;
   ms: number;
-  /** -1: it failed. */
+  /** -1 if the query failed. */
   rows: number;
 }
 
 const pastKey = "alluvium.history";
 const textKey = "alluvium.query";
 const most = 200;
-/** Longer statements are not remembered: a browser keeps a few MB for all. */
+/** Longer statements are not saved, because localStorage holds only a few MB. */
 const longest = 20_000;
 
 function read<T>(key: string, otherwise: T): T {
@@ -27,13 +27,13 @@ function write(key: string, value: unknown) {
   try {
     localStorage.setItem(key, JSON.stringify(value));
   } catch {
-    // The browser's place is used up, or it keeps nothing: the query runs all the same.
+    // Storage is full or disabled, which must not fail the query.
   }
 }
 
 export const past = (): Past[] => read<Past[]>(pastKey, []);
 
-/** Puts a run first; one of the same text takes the place of the former. */
+/** Prepends a run, replacing any earlier run of the same SQL. */
 export function added(list: Past[], run: Past): Past[] {
   if (run.sql.length > longest) return list;
   return [run, ...list.filter((p) => p.sql !== run.sql)].slice(0, most);

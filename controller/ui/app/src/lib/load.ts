@@ -10,7 +10,7 @@ export interface LoadChart {
 
 const percent: Writes = (n) => `${Math.round(100 * n)}%`;
 
-/** Charts of the cluster's load, each of one measure. What was unknown is a hole. */
+/** Builds one load chart per metric. Unknown values appear as gaps. */
 export function loadCharts(samples: ActivitySample[]): LoadChart[] {
   const x = samples.map((s) => s.timeMillis / 1000);
   const chart = (title: string, write: Writes, lines: [string, (s: ActivitySample) => number][]): LoadChart => ({

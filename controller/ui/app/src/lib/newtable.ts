@@ -1,4 +1,4 @@
-// From some rows to a table: what the pages add to the server's proposal.
+// Builds a new table definition from the server's suggestion for sample rows.
 import type { Combined, Suggestion } from "../api/schema";
 
 export interface Stream {
@@ -7,11 +7,11 @@ export interface Stream {
   /** Broker list of Kafka, region of Kinesis. */
   where: string;
   from: "smallest" | "largest";
-  /** Further settings, such as those of a login. */
+  /** Additional settings, such as credentials. */
   more?: Record<string, string>;
 }
 
-/** The settings of a stream as table configs have them. */
+/** Converts stream settings to the table config format. */
 export function streamConfigs(s: Stream): Record<string, string> {
   const common = {
     streamType: s.kind,
@@ -22,7 +22,7 @@ export function streamConfigs(s: Stream): Record<string, string> {
   return { ...common, [s.kind === "kafka" ? "stream.kafka.broker.list" : "region"]: s.where, ...s.more };
 }
 
-/** Reads settings as properties files have them: name = value, one a line. */
+/** Parses properties: one name = value per line. */
 export function settingsOf(text: string): Record<string, string> {
   const lines = text.split("\n").map((l) => l.trim()).filter((l) => l && !l.startsWith("#"));
   return Object.fromEntries(lines.map((line, i) => {
@@ -32,7 +32,7 @@ export function settingsOf(text: string): Record<string, string> {
   }));
 }
 
-/** The first lines of a file of text; none of other files. */
+/** Returns the first lines of a text file, or none for a binary file. */
 export async function firstLines(file: File): Promise<string[]> {
   return isText(file) ? (await file.slice(0, 4000).text()).split(/\r?\n/).filter(Boolean).slice(0, 6) : [];
 }
@@ -43,7 +43,7 @@ function isText(file: File): boolean {
 
 type Config = { tableIndexConfig?: Record<string, unknown>; segmentsConfig?: Record<string, unknown> };
 
-/** Makes the document that creates a table: of files as it was proposed, or of a stream. */
+/** Builds the definition of an offline table, or of a real-time table if a stream is given. */
 export function documentOf(table: string, s: Suggestion, stream?: Stream): Combined {
   const config = s.config as Config;
   if (!stream) return { tableName: table, schema: s.schema, offline: config };
@@ -54,10 +54,10 @@ export function documentOf(table: string, s: Suggestion, stream?: Stream): Combi
   };
 }
 
-/** How much of a text file is looked at; others say what they hold at their end and are sent whole. */
+/** The sample size for text files. Other formats may have a footer, so they are sent whole. */
 const sampleBytes = 4 << 20;
 
-/** The part of a file that a proposal is made from: whole lines of text files. */
+/** Returns the sample for schema inference. Text files are cut at a line boundary. */
 export async function sampleOf(file: File): Promise<Blob> {
   if (!isText(file) || file.size <= sampleBytes) return file;
   const part = new Uint8Array(await file.slice(0, sampleBytes).arrayBuffer());
@@ -65,7 +65,7 @@ export async function sampleOf(file: File): Promise<Blob> {
   return new Blob([end > 0 ? part.slice(0, end + 1) : part]);
 }
 
-/** A name for a table from that of a file. */
+/** Derives a table name from a file name. */
 export function nameOf(file: string): string {
   const name = file.replace(/\.[^.]*(\.gz)?$/, "").toLowerCase().replace(/[^a-z0-9]+/g, "_").replace(/^_+|_+$/g, "");
   return /^[0-9]/.test(name) ? `t_${name}` : name;

@@ -1,15 +1,14 @@
-// Reads what EXPLAIN (ANALYZE, FORMAT JSON) tells: operators with their time, and what
-// each server and segment did.
+// Parses EXPLAIN (ANALYZE, FORMAT JSON) into operator timings and server and segment statistics.
 
 export interface Step {
   name: string;
   table: string;
-  /** Rows that came out, or are expected where the plan did not run. */
+  /** Output rows, estimated if the plan was not executed. */
   rows: number;
-  /** Of itself, without what is below it; ms. */
+  /** Time in ms, excluding child operators. */
   time: number;
   depth: number;
-  /** What else is told, by name. */
+  /** Other properties, by name. */
   facts: [string, string][];
 }
 
@@ -26,7 +25,7 @@ export interface ServerWork {
 export interface SegmentWork {
   server: string;
   segment: string;
-  /** -1: it was left out. */
+  /** -1 if the segment was pruned. */
   matched: number;
   rows: number;
   /** ms */
@@ -81,7 +80,7 @@ const server = /^(\S+): (\d+) segments, (\d+) pruned, (\d+) matched, (\d+) of (\
 const segment = /^(\S+): (\d+) of (\d+) rows, (.*?), ([\d.]+) ms(?:; (.*))?$/;
 const left = /^(\S+): (.*) \((\d+) rows\)$/;
 
-/** Sorts a line into the lists of servers and segments; false when it is neither. */
+/** Parses a server or segment line into `out`. Returns false for other lines. */
 function detail(line: string, out: Plan): boolean {
   let m = server.exec(line);
   if (m) {
@@ -99,7 +98,7 @@ function detail(line: string, out: Plan): boolean {
   return m !== null;
 }
 
-/** The statement that tells a plan: it runs only what changes nothing. */
+/** Builds an EXPLAIN statement, with ANALYZE only for read-only queries. */
 export function explaining(sql: string): string {
   const text = sql.replace(/--[^\n]*|'(?:[^']|'')*'/g, " ");
   const reads = /^[\s(]*(select|with|values|table)\b/i.test(text) && !/\b(insert|update|delete|merge|into|erase|put)\b/i.test(text);

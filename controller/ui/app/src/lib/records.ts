@@ -1,4 +1,4 @@
-/** The bytes of a record as text: answers carry them as hexadecimal digits, also with \x before them. */
+/** Decodes a hex-encoded record, with an optional \x prefix, as text. */
 export function recordText(v: unknown): string {
   if (v === null || v === undefined) return "";
   const text = String(v);

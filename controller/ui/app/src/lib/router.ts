@@ -24,7 +24,7 @@ function decoded(part: string): string {
   try {
     return decodeURIComponent(part);
   } catch {
-    return part; // somebody typed a stray %
+    return part; // malformed percent-encoding
   }
 }
 
@@ -37,7 +37,7 @@ export function navigate(to: string, how: { replace?: boolean } = {}) {
   if (!how.replace) scrollTo(0, 0);
 }
 
-/** Changes one parameter of the present address; it is no new step for the back button. */
+/** Sets a query parameter of the current URL without adding a history entry. */
 export function setQuery(name: string, value: string) {
   const at = new URL(location.href);
   if (value) at.searchParams.set(name, value);
@@ -59,7 +59,7 @@ export function usePlace(): Place {
   return now;
 }
 
-/** Lets clicks on links of this app change the page without loading it anew. */
+/** Intercepts clicks on internal links to navigate without a reload. */
 export function listen() {
   document.addEventListener("click", (e) => {
     const a = (e.target as Element).closest?.("a");

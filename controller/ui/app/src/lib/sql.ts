@@ -1,10 +1,10 @@
-// SQL that pages make themselves. Names and values are always quoted here.
+// Helpers for generated SQL. Identifiers and values are always quoted.
 import { sql } from "../api/client";
 import { url } from "./router";
 
 export type Row = Record<string, unknown>;
 
-/** A value as SQL writes it. */
+/** Formats a value as an SQL literal. */
 export function literal(v: unknown): string {
   if (v === null || v === undefined) return "NULL";
   if (typeof v === "number" && Number.isFinite(v)) return String(v);
@@ -30,19 +30,19 @@ export async function rowsOf(text: string, queryOptions = "enableNullHandling=tr
   return (a.resultTable?.rows ?? []).map((r) => Object.fromEntries(names.map((n, i) => [n, r[i]])));
 }
 
-/** The address of the query page with a text in its editor. */
+/** Returns the URL that opens the query page with the given SQL. */
 export function queryLink(text: string): string {
   return `${url("query")}?sql=${encodeURIComponent(text)}`;
 }
 
 let pending: string | undefined;
 
-/** Has the query page run a text that a page of this console made, when it opens it next. A link alone runs nothing. */
+/** Marks console-generated SQL to run when the query page next opens. A link alone never runs SQL. */
 export function runWhenOpened(text: string) {
   pending = text;
 }
 
-/** Whether a text is to run as soon as it is opened. It says so once. */
+/** Reports whether runWhenOpened marked this SQL, and clears the mark. */
 export function isToRun(text: string): boolean {
   const is = pending === text;
   pending = undefined;

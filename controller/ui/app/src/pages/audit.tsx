@@ -28,7 +28,7 @@ function entriesSql(view: string, within: string): string {
 WHERE at > now() - interval ${literal(within)} AND ${conditions[view]} LIMIT ${shown}`;
 }
 
-/** Who did what. */
+/** The audit log view. */
 export function AuditLog() {
   const of = useCall("GET /v1/audit", {}, 5000);
   const s = of.data;
@@ -68,7 +68,7 @@ export function AuditLog() {
   );
 }
 
-/** Reading the trail is recorded in it, so it is read when somebody asks, and not every few seconds. */
+/** Reads of the audit log are themselves audited, so entries are fetched on demand instead of polled. */
 function Entries() {
   const [view, setView] = useState("all");
   const [within, setWithin] = useState("1 day");

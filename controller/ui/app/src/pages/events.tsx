@@ -12,7 +12,7 @@ function hrefOf(e: EventInfo): string {
   return e.kind === "instance" ? url("cluster", "instances", e.subject) : url("tables", e.subject);
 }
 
-/** What the cluster did and who wanted it. */
+/** Lists cluster events and their initiators. */
 export function Events(p: { table?: string; limit: number }) {
   const of = useCall("GET /v1/events", { table: p.table, limit: p.limit }, 10000);
   return (

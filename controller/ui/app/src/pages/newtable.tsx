@@ -17,9 +17,9 @@ interface Proposal {
   table: string;
   text: string;
   notes: string[];
-  /** Some of the records that it was made from. */
+  /** Sample records that the proposal is based on. */
   sample: string[];
-  /** What is loaded as soon as the table is there. */
+  /** The data to load after the table is created. */
   file?: File;
   uri?: string;
 }
@@ -30,10 +30,10 @@ const sources = {
   bucket: { title: "Amazon S3", text: "Load a file or prefix from S3 or compatible storage", view: FromBucket },
 };
 
-/** Rows first: they propose the table, somebody looks at it, and then it is made. */
+/** Infers a table from sample rows, lets the user review it, and creates it. */
 export default function NewTablePage() {
   const [proposal, setProposal] = useState<Proposal>();
-  // The form is hidden, not gone: who comes back finds what they typed.
+  // The form stays mounted while hidden, so going back preserves the input.
   return (
     <>
       {proposal && <Review proposal={proposal} back={() => setProposal(undefined)} />}
@@ -62,7 +62,7 @@ function Source(p: { done: (x: Proposal) => void }) {
   );
 }
 
-/** Asks the cluster for a table that the rows fit into. */
+/** Requests a table definition inferred from the rows. */
 async function suggest(table: string, of: { file: string; body: Blob } | { uri: string }): Promise<Suggestion> {
   const res = "uri" in of ? await send("POST", address("/v1/suggest", { table, uri: of.uri })) : await send("POST", address("/v1/suggest", { table, file: of.file }), { file: of.body });
   return (await res.json()) as Suggestion;

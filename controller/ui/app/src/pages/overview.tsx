@@ -34,7 +34,7 @@ export default function OverviewPage() {
   );
 }
 
-/** The last hour. Only the leader knows it, so it may be old while all else is new. */
+/** Charts the last hour. Only the leader has this data, so it may be stale while the rest is current. */
 function Charts(p: { of: Fetched<ActivityList> }) {
   const charts = useMemo(() => ((p.of.data?.samples.length ?? 0) > 1 ? loadCharts(p.of.data!.samples).slice(0, 4) : []), [p.of.data]);
   return (
@@ -48,7 +48,7 @@ function Charts(p: { of: Fetched<ActivityList> }) {
   );
 }
 
-/** What the cluster holds and how fast it is. */
+/** Shows the cluster's size and throughput. */
 function Work(p: { status: ClusterStatus; latest: ActivitySample | undefined }) {
   const { sums, diskTotal, diskUsed } = { ...p.status, diskTotal: p.status.diskTotalBytes, diskUsed: p.status.diskUsedBytes };
   const l = p.latest;
@@ -71,7 +71,7 @@ function hrefOf(p: ProblemInfo): string {
   return url("cluster", p.kind === "job" ? "jobs" : "instances");
 }
 
-/** The first thing to read: whether all is well, and if not, what to do. */
+/** Shows cluster health and how to resolve any problems. */
 function Health(p: { status: ClusterStatus; known: boolean }) {
   const { problems, problemCount } = p.status;
   if (problemCount === 0 && !p.known) {

@@ -5,7 +5,7 @@ import { Table } from "../ui/table";
 
 type Config = { segmentsConfig?: { timeColumnName?: string }; tableIndexConfig?: { sortedColumn?: string[] } };
 
-/** The columns of a document that somebody is about to create. While its text is no such document there are none. */
+/** Shows the columns of a draft table definition, unless the draft is invalid. */
 export function Proposed(p: { text: string; change: (text: string) => void }) {
   let doc: Combined, columns: Column[], indexes: ReturnType<typeof wantedIndexes>;
   try {

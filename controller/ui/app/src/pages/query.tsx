@@ -24,7 +24,7 @@ const example = `SELECT table_name, table_type
 FROM information_schema.tables
 WHERE table_schema = 'public'`;
 
-/** SQL in, rows and pictures out. What was typed survives errors and reloads. */
+/** The SQL console. The editor text survives errors and reloads. */
 export default function QueryPage(p: PageProps) {
   const [text, setText] = useState(() => p.query.get("sql") ?? keptText() ?? example);
   const [history, setHistory] = useState(past);
@@ -47,7 +47,7 @@ export default function QueryPage(p: PageProps) {
     if (isToRun(sql)) void runs.run(sql, {});
   });
 
-  /** What is to run: the selection, or all. */
+  /** Returns the SQL to run: the selection, or else the whole text. */
   const wanted = () => editor.current?.selected() ?? { text, from: 0 };
   const point = (error: Error | undefined, sql: string, from: number, before = 0) => {
     const at = error instanceof ApiError && error.position > before ? from + placeIn(sql, error.position - before) : -1;
@@ -129,19 +129,19 @@ export default function QueryPage(p: PageProps) {
   );
 }
 
-/** The place in an error about EXPLAIN … is that of the statement behind it. */
+/** Removes the EXPLAIN prefix from an error, so that it points into the user's statement. */
 function withoutPrefix(e: Error, prefix: string): Error {
   return new ApiError(e instanceof ApiError ? e.status : 0, e.message.replace(`\n${prefix}`, "\n").replace(new RegExp(`\n {${prefix.length}}( *\\^)`), "\n$1"));
 }
 
-/** Opens what a link brings. It is not run: a link must not change anything. */
+/** Opens the query from the URL without running it, because following a link must have no side effects. */
 function useLinked(at: URLSearchParams, open: (sql: string) => void) {
   const name = at.get("saved");
   const sql = at.get("sql");
   useEffect(() => {
     if (sql === null) return;
     open(sql);
-    navigate(url("query"), { replace: true }); // what is typed from now on outlives a reload
+    navigate(url("query"), { replace: true }); // so that a reload does not overwrite later edits
   }, [sql]);
   useEffect(() => {
     if (!name) return;
@@ -192,7 +192,7 @@ function Result(p: { of: Shown; every: number; refresh: (ms: number) => void; op
   );
 }
 
-/** When the answer was taken; in colour when it should be newer. */
+/** Shows the age of the result, highlighted if stale. */
 function Taken(p: { at: number; every: number }) {
   const old = Math.max(0, useNow() - p.at);
   const stale = p.every > 0 && old > Math.max(3 * p.every, 5000);

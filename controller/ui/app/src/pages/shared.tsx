@@ -5,7 +5,7 @@ import { millis } from "../lib/format";
 import { Board } from "../query/board";
 import { Empty, Loading, Page } from "../ui/page";
 
-/** A dashboard for whoever has its link. It stands alone: there is nothing else to go to. */
+/** A dashboard shared by link, without navigation. */
 export default function SharedPage(p: PageProps) {
   const token = p.at["token"]!;
   const got = useCall("GET /v1/shared/{token}", { token });

@@ -1,4 +1,4 @@
-// Answers of queries: as rows, and as a picture where one makes sense.
+// Displays query results as tables and charts.
 import { useMemo, useState } from "preact/hooks";
 import type { Rows } from "../api/rows";
 import { cell, count, plural, tick, withUnit } from "../lib/format";
@@ -15,7 +15,7 @@ function cellText(of: Rows, column: number, value: unknown): string {
   return hasTimeZone(of, column) && /^\d/.test(String(value)) ? `${cell(value)} UTC` : cell(value);
 }
 
-/** The rows of an answer, whatever they are. */
+/** Shows any result as a table. */
 export function RowsTable(p: { of: Rows; height?: number; plain?: boolean }) {
   const { names, types, sqlTypes, rows } = p.of;
   const columns: Column<unknown[]>[] = names.map((n, i) => ({
@@ -75,7 +75,7 @@ export function Notices(p: { of: Rows }) {
   );
 }
 
-/** Chooses one of a few things that belong together. */
+/** A segmented control. */
 export function Choice<T extends string>(p: { label: string; of: [T, string][]; at: T; change: (v: T) => void }) {
   return (
     <div class="segmented" role="group" aria-label={p.label}>
@@ -90,7 +90,7 @@ export function Choice<T extends string>(p: { label: string; of: [T, string][]; 
 
 const viewNames: Record<View, string> = { table: "No chart", number: "Number", line: "Line", area: "Area", bar: "Bar", scatter: "Scatter", pie: "Pie" };
 
-/** An answer in the console: the picture that suits it best above its rows. */
+/** Shows a result's rows below the most suitable chart. */
 export function Answer(p: { of: Rows }) {
   const views = useMemo(() => viewsOf(p.of), [p.of]);
   const [chosen, choose] = useState<View>();
@@ -107,7 +107,7 @@ export function Answer(p: { of: Rows }) {
   );
 }
 
-/** What the statement did, in a line. */
+/** Shows a one-line execution summary. */
 export function Told(p: { of: Rows }) {
   const { end, rows } = p.of;
   if (!end) return <span role="status">{count(rows.length)} rows so far…</span>;

@@ -1,4 +1,4 @@
-// A dashboard as it is looked at: filters above panels that are fetched together.
+// The dashboard view: filters, and panels that refresh together.
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { Filter, Panel, Selection } from "../api/schema";
 import { query, type Rows } from "../api/rows";
@@ -23,10 +23,10 @@ export interface Shape {
   panels: (Omit<Panel, "view" | "sql"> & { view?: string; sql?: string })[];
 }
 
-/** More than people read of a panel; a chart has no more points either. */
+/** The row limit of a panel. */
 const mostRows = 20_000;
 
-/** Filters stand in the address, so that a link shows the same. */
+/** Prefix of the URL parameters that hold filter values, so that links reproduce the view. */
 const prefix = "f.";
 
 export function chosenIn(at: URLSearchParams, filters: Filter[]): Record<string, string> {
@@ -105,7 +105,10 @@ function Choose(p: { filter: Filter; value: string; change: (v: string) => void 
   );
 }
 
-/** One query with its answer. While the next one is fetched the old is shown, and the border is highlighted; it never stands below an error. */
+/**
+ * A panel. During a refresh it shows the previous result with a highlighted border. An error clears
+ * the result.
+ */
 function PanelCard(p: { panel: Shape["panels"][number]; path: string; selection: Selection; values: Record<string, string>; turn: number }) {
   const [state, setState] = useState<{ rows?: Rows; error?: Error; busy: boolean }>({ busy: true });
   const running = useRef<AbortController>(undefined);

@@ -24,7 +24,7 @@ export function partsOf(message: string): Parts {
   return out;
 }
 
-/** Why a statement failed, with the place and what may help. */
+/** Shows an SQL error with its position and hint. */
 export function SqlFault(p: { error: Error }) {
   const { text, line, caret, hint, code } = partsOf(p.error.message);
   const reached = p.error instanceof ApiError && p.error.status > 0 && p.error.status < 500;

@@ -1,4 +1,4 @@
-// Keeps queries in the cluster, for all who use it.
+// Saves queries in the cluster, where users share them.
 import { call } from "../api/client";
 import type { Dashboard, Panel } from "../api/schema";
 import { act } from "../ui/dialog";
@@ -18,7 +18,7 @@ export function saveQuery(sql: string) {
   });
 }
 
-/** A name that an address can have, from a title. */
+/** Derives a URL slug from a title. */
 export function nameOf(title: string): string {
   return title.toLowerCase().normalize("NFKD").replace(/[^\p{L}\p{N}]+/gu, "-").replace(/^-+|-+$/g, "").slice(0, 80) || "dashboard";
 }

@@ -1,4 +1,4 @@
-// SQL in the editor: colours, completion, and errors at their place.
+// SQL highlighting, completion and error markers.
 import { autocompletion, closeCompletion, type Completion, type CompletionContext, type CompletionResult } from "@codemirror/autocomplete";
 import { PostgreSQL, sql } from "@codemirror/lang-sql";
 import { type Diagnostic, setDiagnostics } from "@codemirror/lint";
@@ -53,7 +53,7 @@ export function language(): Extension {
   ];
 }
 
-/** Marks the word at a place, or nothing. */
+/** Marks the word at the error position, or clears the marker. */
 export function mark(view: EditorView, error: { at: number; message: string } | undefined) {
   const marks: Diagnostic[] = [];
   if (error) {

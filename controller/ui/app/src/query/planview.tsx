@@ -5,7 +5,7 @@ import { Table } from "../ui/table";
 
 const ms = (t: number) => `${t >= 100 ? count(t) : t.toFixed(t >= 10 ? 1 : 2)} ms`;
 
-/** What a statement did, or would do: by operator, server and segment. */
+/** Shows a query plan by operator, server and segment. */
 export function PlanView(p: { plan: Plan }) {
   const { plan } = p;
   const most = Math.max(...plan.steps.map((s) => s.time), 0.001);

@@ -1,16 +1,16 @@
-// Runs statements for a page: one at a time, shown while rows come, with a way to end them.
+// Runs a page's statements one at a time, with streaming results and cancellation.
 import { useEffect, useRef, useState } from "preact/hooks";
 import { ApiError, call } from "../api/client";
 import { query, type Rows, written } from "../api/rows";
 
-/** So many rows are shown; a file has all. */
+/** The row limit for display. Downloads include all rows. */
 export const mostRows = 100_000;
 
 export interface Shown {
   sql: string;
   /** When it began, epoch ms. */
   began: number;
-  /** When the answer was whole; 0 before. */
+  /** When the result was complete; 0 until then. */
   at: number;
   rows?: Rows;
   error?: Error;
@@ -23,7 +23,7 @@ export interface Runs {
   /** A quiet run refreshes the shown result, and cannot write. */
   run: (sql: string, options: Record<string, string>, quiet?: boolean) => Promise<Shown | undefined>;
   cancel: () => void;
-  /** Ends what runs and forgets what is shown. */
+  /** Cancels the running statement and clears the result. */
   clear: () => void;
 }
 
@@ -36,7 +36,7 @@ export function useRuns(): Runs {
     const one = now.current;
     if (!one) return;
     now.current = undefined;
-    // The broker ends the statement when nobody reads the answer, too; but something between may hold that up.
+    // The broker also cancels on disconnect, but a proxy may delay the disconnect.
     call("DELETE /clientQuery/{query}", { query: one.id }).catch(() => {});
     one.abort.abort();
     setRunning(0);
@@ -53,7 +53,7 @@ export function useRuns(): Runs {
     const began = Date.now();
     if (!quiet) {
       setRunning(began);
-      show(undefined); // it would look like the answer to this one
+      show(undefined); // the old result could be mistaken for the new one
     }
     const latest = (s: Shown) => {
       if (now.current !== one) return undefined;

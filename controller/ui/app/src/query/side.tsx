@@ -1,4 +1,4 @@
-// What stands beside the editor: tables with their columns, saved queries, and what ran before.
+// The editor's sidebar: tables and columns, saved queries, and history.
 import { useEffect, useState } from "preact/hooks";
 import { call } from "../api/client";
 import type { SavedQuery } from "../api/schema";
@@ -40,7 +40,7 @@ export function Side(p: SideProps) {
   );
 }
 
-/** So many tables are listed; the others are found by their names. */
+/** The maximum number of tables listed. Search finds the rest. */
 const listed = 200;
 
 function Tree(p: SideProps) {

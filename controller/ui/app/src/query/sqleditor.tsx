@@ -2,26 +2,26 @@ import { useEffect, useRef } from "preact/hooks";
 import type { Mounted } from "../ui/codemirror";
 import { Editor } from "../ui/editor";
 
-/** What a page does with the editor. */
+/** The editor operations available to a page. */
 export interface Handle {
-  /** Puts a text where the cursor is. */
+  /** Inserts text at the cursor. */
   insert: (text: string) => void;
-  /** What is selected, with the place where it begins; undefined for nothing. */
+  /** Returns the selection and its start offset, or undefined if it is empty. */
   selected: () => { text: string; from: number } | undefined;
 }
 
 export interface Mark {
-  /** Where in the text, in UTF-16 units from 0 on. */
+  /** The 0-based offset in UTF-16 code units. */
   at: number;
   message: string;
 }
 
-/** Turns a broker's place, in characters from 1 on, into one of a JavaScript text. */
+/** Converts a broker's 1-based character position to a UTF-16 offset. */
 export function placeIn(text: string, position: number): number {
   return [...text].slice(0, position - 1).join("").length;
 }
 
-/** An editor for SQL. Ctrl+Enter runs it; without its library a plain field does the same. */
+/** An SQL editor. Ctrl+Enter runs the query. Falls back to a text area without CodeMirror. */
 export function SqlEditor(p: { value: string; change: (text: string) => void; run: () => void; mark?: Mark | undefined; handle?: (h: Handle) => void; label?: string; small?: boolean }) {
   const made = useRef<{ m: Mounted; mark: typeof import("./language").mark; close: typeof import("./language").closeCompletion }>(undefined);
   const latest = useRef(p);

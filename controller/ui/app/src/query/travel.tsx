@@ -1,9 +1,9 @@
-// Time travel: a snapshot that an answer came from, or what temporal tables knew.
+// Time travel: queries against an earlier result's snapshot or the history of temporal tables.
 import { millis } from "../lib/format";
 import { act } from "../ui/dialog";
 import { Icon } from "../ui/icon";
 
-/** Query options about time; none reads the present. */
+/** Time travel query options. If none is set, queries read current data. */
 export interface Travel {
   snapshot?: string;
   /** When the snapshot was read, epoch ms. */
@@ -17,7 +17,7 @@ export function optionsOf(t: Travel): Record<string, string> {
   return Object.fromEntries(Object.entries(options).filter(([, v]) => v)) as Record<string, string>;
 }
 
-/** Says which past is read, and leads back. */
+/** Shows the active time travel settings and lets the user reset them. */
 export function TravelBar(p: { travel: Travel; change: (t: Travel) => void }) {
   const { snapshot, at, system_time, valid_time } = p.travel;
   if (!snapshot && !system_time && !valid_time) return null;

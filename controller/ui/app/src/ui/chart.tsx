@@ -4,13 +4,13 @@ import { useEffect, useRef, useState } from "preact/hooks";
 export interface Line {
   name: string;
   values: (number | null)[];
-  /** What the values are: lines of one unit share a scale, others never do. */
+  /** Series share a scale only if they have the same unit. */
   unit?: string;
 }
 
 export interface ChartData {
   kind: "line" | "area" | "bar" | "scatter";
-  /** Epoch seconds where time is true, positions where labels are, else numbers. */
+  /** Epoch seconds if `time` is set, label indexes if `labels` is set, and otherwise plain numbers. */
   x: number[];
   time?: boolean;
   /** Whether the times are known to be UTC. Timestamps without a time zone are drawn as stored. */
@@ -20,10 +20,10 @@ export interface ChartData {
   lines: Line[];
 }
 
-/** Writes a value of the y axis. */
+/** Formats a y-axis value. */
 export type Writes = (n: number) => string;
 
-/** Puts lines of the same unit together: each group is drawn with a scale of its own. */
+/** Groups series by unit. Each group has its own scale. */
 export function byUnit(lines: Line[]): Line[][] {
   const groups = new Map<string, Line[]>();
   for (const l of lines) {

@@ -34,9 +34,9 @@ const colours = HighlightStyle.define([
 
 export interface Mounted {
   view: EditorView;
-  /** Puts another text there, unless it is there already. */
+  /** Replaces the text if it differs. */
   set: (text: string) => void;
-  /** Exchanges what was given as extensions. */
+  /** Replaces the caller's extensions. */
   extend: (extensions: Extension) => void;
   end: () => void;
 }
@@ -48,7 +48,7 @@ export interface Given {
   language?: "json" | "text";
   readOnly?: boolean;
   hint?: string;
-  /** What a page adds: another language, completion, keys. */
+  /** Additional languages, completion or key bindings. */
   extensions?: Extension;
 }
 

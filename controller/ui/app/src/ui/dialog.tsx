@@ -1,5 +1,4 @@
-// Windows over the page. act() is how something is changed: it says what will
-// happen, shows what the server would do, and does it only then.
+// Modal dialogs. Mutations use act(), which describes and previews a change before applying it.
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { refreshAll } from "../lib/data";
@@ -15,7 +14,7 @@ let open: { id: number; draw: Draw }[] = [];
 let next = 1;
 const changed = "alluvium:dialog";
 
-/** Shows something over the page until it is closed. */
+/** Opens a dialog. */
 export function openDialog(draw: Draw) {
   open = [...open, { id: next++, draw }];
   dispatchEvent(new Event(changed));
@@ -26,7 +25,7 @@ function close(id: number) {
   dispatchEvent(new Event(changed));
 }
 
-/** Where the dialogs of all pages appear. */
+/** Renders the open dialogs. */
 export function Dialogs() {
   const [list, set] = useState(open);
   useEffect(() => {
@@ -37,7 +36,7 @@ export function Dialogs() {
   return <>{list.map((d) => <div key={d.id}>{d.draw(() => close(d.id))}</div>)}</>;
 }
 
-/** A window over the page. The browser keeps the focus in it; Escape closes it. */
+/** A modal dialog. The browser traps focus in it, and Escape closes it. */
 export function Dialog(p: { title: string; close?: () => void; wide?: boolean; children: ComponentChildren }) {
   const ref = useRef<HTMLDialogElement>(null);
   useEffect(() => {
@@ -69,18 +68,18 @@ export interface Action {
   /** What will happen, in a sentence or two. */
   text?: ComponentChildren;
   fields?: Field[];
-  /** Asks the server what would be done; the action is offered only then. */
+  /** Performs a dry run, which must succeed before the action is offered. */
   preview?: (v: Values) => Promise<ComponentChildren>;
   /** The word on the button, such as "Pause". */
   verb: string;
   danger?: boolean;
-  /** What must be typed before something is lost for good. */
+  /** Text that the user must type to confirm an irreversible action. */
   sure?: string;
-  /** Does it; what it returns is told for a few seconds. */
+  /** Performs the action. A returned message is shown as a toast. */
   run: (v: Values) => Promise<string | void>;
 }
 
-/** Asks before something is changed, and then does it. */
+/** Runs an action after the user confirms it. */
 export function act(a: Action) {
   openDialog((close) => <ActionDialog a={a} close={close} />);
 }
@@ -129,7 +128,7 @@ function ActionDialog(p: { a: Action; close: () => void }) {
         <Fields fields={fields} values={values} error={error?.message}
           change={(v) => {
             setValues(v);
-            if (a.fields?.length && v["sure"] === values["sure"]) setPlan(undefined); // it was made for other values
+            if (a.fields?.length && v["sure"] === values["sure"]) setPlan(undefined); // the preview is out of date
           }} />
         {plan}
         {busy && !planned && <Loading />}

@@ -4,7 +4,7 @@ function shown(v: unknown): string {
   return typeof v === "string" ? v : JSON.stringify(v, null, 2);
 }
 
-/** What differs between two documents, by the place where it does. */
+/** Shows the differences between two documents by path. */
 export function Diff(p: { differences: Difference[]; warnings?: string[] }) {
   return (
     <div class="diff">

@@ -1,7 +1,7 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { Given, Mounted } from "./codemirror";
 
-/** An editor for JSON and other text. While its library loads, or if it cannot, a plain field does the same. */
+/** An editor for JSON and other text. Falls back to a text area until CodeMirror has loaded. */
 export function Editor(p: Given & { mounted?: (m: Mounted) => void }) {
   const host = useRef<HTMLDivElement>(null);
   const made = useRef<Mounted>(undefined);

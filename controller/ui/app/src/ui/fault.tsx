@@ -3,7 +3,7 @@ import { type Fetched, isStale, useNow } from "../lib/data";
 import { age, duration, millis } from "../lib/format";
 import { Icon } from "./icon";
 
-/** Says what happened and what to do about it. */
+/** Shows an error and how to resolve it. */
 export function Fault(p: { error: Error | string | undefined; what?: string; retry?: () => unknown; mild?: boolean }) {
   if (!p.error) return null;
   const text = typeof p.error === "string" ? p.error : p.error.message;
@@ -25,7 +25,7 @@ export function Fault(p: { error: Error | string | undefined; what?: string; ret
   );
 }
 
-/** How old data is; in colour when it is older than it should be. */
+/** Shows the age of data, highlighted if stale. */
 export function Age(p: { of: Fetched<unknown> }) {
   const now = useNow();
   if (p.of.at === 0) return <span class="age">{p.of.error ? "no data" : "loading…"}</span>;
@@ -39,10 +39,7 @@ export function Age(p: { of: Fetched<unknown> }) {
   );
 }
 
-/**
- * What stands above data: nothing while all is well, else why the latest try
- * failed and how old the data below is.
- */
+/** Shows the latest fetch error, if any, and the age of the displayed data. */
 export function FetchFault(p: { of: Fetched<unknown>; what?: string }) {
   const { of } = p;
   if (!of.error) return null;

@@ -1,5 +1,5 @@
-// The one form: fields from a list, what the server refuses shown at its field,
-// and what was typed kept until it was taken.
+// Forms built from field lists. Server errors appear next to their field, and input is preserved
+// until it is accepted.
 import type { ComponentChildren } from "preact";
 import { useId, useState } from "preact/hooks";
 import { Fault } from "./fault";
@@ -14,11 +14,11 @@ export interface Field {
   placeholder?: string;
   required?: boolean;
   initial?: string;
-  /** Whether the field has a meaning beside the other values. */
+  /** Whether the field applies, given the other values. */
   when?: (v: Values) => boolean;
 }
 
-/** What is in the fields. A switch that is on is "true", one that is off "". */
+/** Field values by name. A switch is "true" when on and "" when off. */
 export type Values = Record<string, string>;
 
 export function initialValues(fields: Field[], kept?: Values): Values {
@@ -29,7 +29,7 @@ function optionOf(o: string | [string, string]): [string, string] {
   return typeof o === "string" ? [o, o] : o;
 }
 
-/** The field that an error speaks of: the one whose name, or label, stands first in it. */
+/** Returns the field whose name or label appears first in an error message. */
 export function fieldOf(error: string, fields: Field[]): string | undefined {
   const at = (word: string) => {
     const m = new RegExp(`(^|[^\\w])${word.replace(/[^\w ]/g, "\\$&")}($|[^\\w])`, "i").exec(error);
@@ -39,7 +39,7 @@ export function fieldOf(error: string, fields: Field[]): string | undefined {
   return found && found.at < Infinity ? found.name : undefined;
 }
 
-/** The inputs of a form, controlled by whoever shows them. */
+/** Renders the fields as controlled inputs. */
 export function Fields(p: { fields: Field[]; values: Values; change: (v: Values) => void; error?: string | undefined }) {
   const id = useId();
   const wrong = p.error ? fieldOf(p.error, p.fields) : undefined;
@@ -94,7 +94,7 @@ function Input(p: { id: string; field: Field; value: string; error: string | und
   );
 }
 
-/** A whole form. An error that speaks of no field stands below them. */
+/** A complete form. Errors that name no field appear below the fields. */
 export function Form(p: { fields: Field[]; submit: string; run: (v: Values) => Promise<unknown>; danger?: boolean; children?: ComponentChildren }) {
   const [values, change] = useState(() => initialValues(p.fields));
   const [error, setError] = useState<Error>();

@@ -1,4 +1,4 @@
-// The few pictures of the console, drawn on a grid of 20 by 20.
+// Icons, drawn on a 20 by 20 grid.
 const paths = {
   overview: "M3 3h6v7H3zM11 3h6v4h-6zM11 9h6v8h-6zM3 12h6v5H3z",
   query: "M3 5l4 5-4 5M9 15h8",

@@ -11,7 +11,7 @@ export interface Crumb {
   href: string;
 }
 
-/** A page: its title, what can be done with the whole, and the age of its data. */
+/** A page with a title, actions and the age of its data. */
 export function Page(p: { title: string; above?: Crumb; docs?: string | undefined; note?: ComponentChildren; of?: Fetched<unknown>; actions?: ComponentChildren; children?: ComponentChildren }) {
   useEffect(() => {
     document.title = `${p.title} · Alluvium`;
@@ -41,7 +41,7 @@ export function Page(p: { title: string; above?: Crumb; docs?: string | undefine
   );
 }
 
-/** A part of a page with its heading; several stand beside each other in a Grid. */
+/** A titled section. A Grid places cards side by side. */
 export function Card(p: { title?: string; hint?: string; of?: Fetched<unknown>; actions?: ComponentChildren; wide?: boolean; children?: ComponentChildren }) {
   return (
     <section class={p.wide ? "card wide" : "card"}>
@@ -65,7 +65,7 @@ export function Grid(p: { children: ComponentChildren; small?: boolean }) {
   return <div class={p.small ? "grid small" : "grid"}>{p.children}</div>;
 }
 
-/** Parts of a page with an address each. */
+/** Tabs, each with its own URL. */
 export function Tabs(p: { label: string; at: string; tabs: { id: string; text: string; href: string; count?: number | undefined; bad?: boolean }[] }) {
   return (
     <nav class="tabs" aria-label={p.label}>
@@ -79,7 +79,7 @@ export function Tabs(p: { label: string; at: string; tabs: { id: string; text: s
   );
 }
 
-/** One number with its name, and where to read more. */
+/** A labeled metric with an optional link. */
 export function Figure(p: { name: string; value: ComponentChildren; note?: ComponentChildren; href?: string; tone?: Tone; id?: string }) {
   const inside = (
     <>
@@ -106,12 +106,12 @@ for (const s of ["ALIVE", "ONLINE", "CONSUMING", "DURABLE", "COMMITTED", "DONE",
 for (const s of ["BUILDING", "LOADING", "ENDED", "CATCHING_UP", "RETRYING", "UNKNOWN", "DRAINING", "PAUSED", "WAITING", "UNASSIGNED", "PUBLISHED"]) tones[s] = "warn";
 for (const s of ["RUNNING", "CANCELLED", "RETIRED"]) tones[s] = "plain";
 
-/** How a state looks; one that nobody has heard of is bad, never good. */
+/** Returns the tone of a state. Unrecognized states are shown as unhealthy. */
 export function toneOf(state: string): Tone {
   return tones[state.toUpperCase()] ?? "bad";
 }
 
-/** A state in its colour and in words. */
+/** A colored status badge. */
 export function State(p: { value: string; tone?: Tone; title?: string | undefined }) {
   return (
     <span class={`state ${p.tone ?? toneOf(p.value)}`} title={p.title}>
@@ -120,7 +120,7 @@ export function State(p: { value: string; tone?: Tone; title?: string | undefine
   );
 }
 
-/** What stands where nothing is yet, with what to do about it. */
+/** An empty-state placeholder with a suggested next step. */
 export function Empty(p: { icon?: IconName; title: string; children?: ComponentChildren }) {
   return (
     <div class="empty">
@@ -145,7 +145,7 @@ export function Facts(p: { items: [string, ComponentChildren][] }) {
   );
 }
 
-/** How far something is. */
+/** A progress bar. */
 export function Progress(p: { done: number; total: number; label: string }) {
   const share = p.total > 0 ? Math.min(1, p.done / p.total) : 0;
   return (

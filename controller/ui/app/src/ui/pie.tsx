@@ -3,7 +3,7 @@ import type { Slice } from "../lib/graph";
 
 const radius = 80;
 
-/** Shares of a whole, with a legend that tells their values. */
+/** A pie chart with the values in its legend. */
 export function Pie(p: { slices: Slice[]; label: string; size: number; format: (n: number) => string }) {
   const total = p.slices.reduce((n, s) => n + s.value, 0);
   let at = 0;

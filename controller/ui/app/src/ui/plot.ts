@@ -56,7 +56,7 @@ export function plot(box: HTMLElement, o: PlotOptions) {
   };
 }
 
-/** Says above a plot what it shows. */
+/** Adds a title above a plot. */
 function name(u: uPlot, text: string) {
   const title = document.createElement("div");
   title.className = "plot-name";
@@ -113,7 +113,7 @@ function options(d: ChartData, lines: Line[], first: number, box: HTMLElement, o
   };
 }
 
-/** Times of an axis, as fine as their distance asks for; with the day where they span more than one. */
+/** Formats time ticks with a precision that suits their spacing. */
 export function timeTexts(at: number[]): string[] {
   const step = at.length > 1 ? at[1]! - at[0]! : 60;
   return at.map((t) => {
@@ -142,7 +142,7 @@ function shortened(texts: string[], width: number): string[] {
   return texts.map((t, i) => (i % every ? "" : t.length > fits * every ? `${t.slice(0, fits * every - 1)}…` : t));
 }
 
-/** The values with holes on both sides: no line shows them. */
+/** Returns the indexes of isolated points, which a line would not show. */
 function alone(u: uPlot, series: number): number[] {
   const v = u.data[series]!;
   const none = (i: number) => v[i] === null || v[i] === undefined;

@@ -1,4 +1,4 @@
-// What the table does with its rows before it draws them.
+// Sorting, filtering and virtual scrolling for table rows.
 
 export type Scalar = string | number | boolean | null | undefined;
 
@@ -7,7 +7,7 @@ export interface Order {
   down: boolean;
 }
 
-/** Reads an order as it is written in code and addresses: "rows", or "-rows" for the largest first. */
+/** Parses a sort order: "rows" is ascending and "-rows" is descending. */
 export function orderOf(text: string | undefined): Order | undefined {
   if (!text) return undefined;
   return text.startsWith("-") ? { column: text.slice(1), down: true } : { column: text, down: false };
@@ -31,7 +31,7 @@ export function sorted<T>(rows: T[], value: (row: T) => Scalar, down: boolean): 
   return keyed.map((k) => k.row);
 }
 
-/** Keeps the rows in which each word stands somewhere. */
+/** Returns the rows that contain every search word. */
 export function filtered<T>(rows: T[], values: ((row: T) => Scalar)[], text: string): T[] {
   const words = text.toLowerCase().split(/\s+/).filter(Boolean);
   if (words.length === 0) return rows;
@@ -41,14 +41,17 @@ export function filtered<T>(rows: T[], values: ((row: T) => Scalar)[], text: str
   });
 }
 
-/** The rows that are drawn of a long table: those in view and some around them. */
+/** Returns the range of rows to render: the visible rows plus a margin. */
 export function windowOf(count: number, scrolled: number, height: number, row: number): { first: number; last: number } {
   const around = 12;
   const first = Math.max(0, Math.floor(scrolled / row) - around);
   return { first: Math.min(first, count), last: Math.min(count, Math.ceil((scrolled + height) / row) + around) };
 }
 
-/** Widths of columns, in characters, from their heads and some rows: they must not change as a long table is scrolled. */
+/**
+ * Estimates column widths in characters from headers and sampled rows, so that they stay fixed
+ * while scrolling.
+ */
 export function widths<T>(rows: T[], columns: { head: string; width?: number | undefined; value: (row: T) => Scalar }[]): number[] {
   const step = Math.max(1, Math.floor(rows.length / 200));
   return columns.map((c) => {

@@ -1,4 +1,4 @@
-// The one table: sorted, filtered, drawn only where it is seen, used by keyboard.
+// The shared table component, with sorting, filtering, virtual scrolling and keyboard navigation.
 import type { ComponentChildren } from "preact";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { count } from "../lib/format";
@@ -10,19 +10,19 @@ export interface Column<T> {
   head: string;
   /** What the column is sorted, filtered and copied by. */
   value: (row: T) => Scalar;
-  /** How it looks, if not as its value. */
+  /** A custom cell renderer. */
   cell?: (row: T) => ComponentChildren;
-  /** Numbers stand right. */
+  /** Right-aligns the column, for numbers. */
   right?: boolean;
-  /** A sentence, which takes as many lines as it needs. */
+  /** Wraps long text. */
   wrap?: boolean;
   /** In characters; measured if not given. */
   width?: number;
-  /** Says what the head means. */
+  /** Explains the header. */
   hint?: string;
-  /** Offers its values above the table to choose one. */
+  /** Adds a filter on the column's distinct values. */
   facet?: boolean;
-  /** Of a remote table: the server does not sort by it. */
+  /** In a remote table, the server cannot sort by this column. */
   unsorted?: boolean;
 }
 
@@ -32,23 +32,23 @@ interface Props<T> {
   rows: T[];
   columns: Column<T>[];
   rowKey: (row: T, index: number) => string | number;
-  /** What stands in place of a table without rows. */
+  /** Shown if there are no rows. */
   empty: ComponentChildren;
-  /** The first order: "name", or "-rows" for the largest first. */
+  /** The initial order: "name", or "-rows" for descending. */
   sort?: string;
-  /** Without a filter: for a few rows that are read as a whole. */
+  /** Hides the filter, for small tables. */
   plain?: boolean;
   tools?: ComponentChildren;
-  /** Where more rows are than were fetched: how many there are, and what fetches the next page. */
+  /** For pagination: the total row count. `more` fetches the next page. */
   total?: number | undefined;
   more?: (() => void) | undefined;
-  /** Where the server filters and sorts: see usePaged. */
+  /** Enables server-side filtering and sorting. See usePaged. */
   remote?: Remote;
-  /** Pixels that the table takes at most. */
+  /** The maximum height in pixels. */
   height?: number;
 }
 
-/** A table whose rows are chosen by the server. Columns are sorted there by their id. */
+/** Server-side search and sort state. Sort keys are column IDs. */
 export interface Remote {
   search: string;
   sort: string;
@@ -57,7 +57,7 @@ export interface Remote {
 
 const rowHeight = 32; // as in the style sheet
 const drawnWhole = 150;
-/** So few rows are seen at a glance and need no filter. */
+/** Tables this short need no filter. */
 const glance = 7;
 
 export function Table<T>(p: Props<T>) {
@@ -67,7 +67,7 @@ export function Table<T>(p: Props<T>) {
   const [text, setText] = useState(remote?.search ?? "");
   useEffect(() => {
     if (!remote || text === remote.search) return;
-    const id = setTimeout(() => remote.ask({ search: text }), 250); // until the word is typed
+    const id = setTimeout(() => remote.ask({ search: text }), 250); // debounce typing
     return () => clearTimeout(id);
   }, [text]);
   const [facets, setFacets] = useState<Record<string, string>>({});
@@ -186,7 +186,7 @@ function Body<T>(p: Props<T> & { order: { column: string; down: boolean } | unde
   );
 }
 
-/** Stands for the rows that are not drawn. */
+/** A spacer for the rows that are not rendered. */
 function Gap(p: { height: number; columns: number }) {
   return (
     <tr aria-hidden="true" class="gap">

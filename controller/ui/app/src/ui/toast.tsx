@@ -11,7 +11,7 @@ let toasts: Toast[] = [];
 let next = 1;
 const changed = "alluvium:toast";
 
-/** Says for a few seconds what was done, or what failed out of sight. */
+/** Briefly shows a confirmation or a background error. */
 export function toast(text: string, bad = false) {
   const one = { id: next++, text, bad };
   toasts = [...toasts.slice(-3), one];

@@ -39,7 +39,7 @@ export function Instances(p: PageProps) {
   );
 }
 
-/** What an instance said before it fell silent is not how it is. */
+/** Returns "unknown" for an unresponsive instance, whose last report is stale. */
 function known(i: InstanceInfo, is: boolean, f: () => string): string {
   if (!i.alive) return "unknown";
   return is ? f() : "";

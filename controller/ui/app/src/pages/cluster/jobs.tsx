@@ -75,7 +75,7 @@ function Steer(p: { job: JobInfo }) {
   );
 }
 
-/** Work that did not get to its end is planned anew, from how things are now: what was done stays. */
+/** Retries an unfinished job by re-planning from the current state. Completed work is preserved. */
 function Retry(p: { job: JobInfo; types: string[] }) {
   const { kind, subject, status } = p.job;
   if (status === "DONE") return null;

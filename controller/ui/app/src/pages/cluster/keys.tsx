@@ -10,14 +10,17 @@ import { Table } from "../../ui/table";
 /** A table with one of its keys. */
 interface Use extends KeyTableInfo {
   key: string;
-  /** Of all its segments, and of those that have a key which new ones get. */
+  /** Segment counts: all segments (total), and segments that use a current key (done). */
   total: number;
   done: number;
 }
 
 const ofS3 = (key: string) => key.startsWith("sse-kms:");
 
-/** Lists what tables have of each key. Those of S3 are counted apart: a segment may have one of each kind. */
+/**
+ * Lists key usage by table. S3 SSE-KMS keys are counted separately, because a segment may have one
+ * key of each kind.
+ */
 export function usesOf(keys: Pick<KeyInfo, "key" | "tables">[]): Use[] {
   const all = keys.flatMap((k) => k.tables.map((t) => ({ ...t, key: k.key })));
   const sums = new Map<string, { total: number; done: number }>();

@@ -45,7 +45,7 @@ function kill(q: { broker: string; id: string; text: string }) {
 
 const expensive = "SELECT query, calls, errors, rows, total_ms, p50_ms, p99_ms, broker FROM system.query_stats ORDER BY total_ms DESC LIMIT 200";
 
-/** What costs most, of the broker that was asked. */
+/** Shows the most expensive statements on the responding broker. */
 function Statements() {
   const of = useData("query stats", () => rowsOf(expensive), 10000);
   const n = (name: string) => (r: Record<string, unknown>) => Number(r[name]);

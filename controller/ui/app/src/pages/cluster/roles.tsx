@@ -5,7 +5,7 @@ import { act } from "../../ui/dialog";
 import { Card, Empty, Loading } from "../../ui/page";
 import { Table } from "../../ui/table";
 
-/** The items of a text with commas between them. */
+/** Splits a comma-separated list. */
 export function listed(text = ""): string[] {
   return text.split(",").map((item) => item.trim()).filter(Boolean);
 }
@@ -53,7 +53,7 @@ export function Roles() {
   );
 }
 
-/** Changes a role as it is now, not as the page last saw it: what others have revoked meanwhile must not come back. */
+/** Refetches a role before updating it, so that stale page data does not restore revoked grants. */
 async function change(role: string, how: (r: RoleDoc) => Partial<RoleDoc>): Promise<string> {
   const now = await call("GET /v1/roles/{role}", { role });
   return (await call("PUT /v1/roles/{role}", { role }, { body: { ...now, ...how(now) } })).status;
@@ -73,7 +73,7 @@ function edit(r: RoleDoc | undefined, known: string[]) {
     run: async (v) => {
       const pairs = listed(v["attributes"]).map((pair) => [pair.split("=")[0] ?? "", pair.split("=").slice(1).join("=")]);
       const doc = { login: !!v["login"], password: v["password"] ?? "", memberOf: listed(v["memberOf"]) };
-      // A value may have commas, which the field cannot tell from others: one that was not touched stays.
+      // Commas in values are ambiguous in this field, so attributes are parsed only if they were edited.
       if (r) return change(r.roleName, () => (v["attributes"] === attributes(r) ? doc : { ...doc, attributes: Object.fromEntries(pairs) }));
       const role = v["roleName"] ?? "";
       if ((await call("GET /v1/roles", {})).roles.some((other) => other.roleName === role)) throw new Error(`A role with the name ${role} already exists.`);

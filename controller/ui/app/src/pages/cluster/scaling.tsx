@@ -7,12 +7,12 @@ import { Table } from "../../ui/table";
 
 const prefix = "alluvium.scale.schedule.";
 
-/** Writes the setting of a schedule from the fields of its form. */
+/** Serializes form values as a schedule setting. */
 export function scheduleText(v: Record<string, string>): string {
   return ["role", "tenant", "replicas", "cron", "zone", "for", "lead"].filter((k) => v[k]).map((k) => `${k}=${v[k]}`).join("; ");
 }
 
-/** Reads the fields of the form from the setting of a schedule. */
+/** Parses a schedule setting into form values. */
 export function scheduleValues(text: string): Record<string, string> {
   const parts = text.split(";").filter((part) => part.includes("="));
   return Object.fromEntries(parts.map((part) => [part.slice(0, part.indexOf("=")).trim(), part.slice(part.indexOf("=") + 1).trim()]));
@@ -84,7 +84,7 @@ const fields: Field[] = [
   { name: "lead", label: "Lead time", placeholder: "10m" },
 ];
 
-/** Changes the schedule of a name, or adds one. */
+/** Edits the named schedule, or adds one. */
 function edit(name?: string, text = "") {
   const now = scheduleValues(text);
   const filled = fields.map((f) => (now[f.name] ? { ...f, initial: now[f.name]! } : f));

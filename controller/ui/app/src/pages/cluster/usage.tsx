@@ -14,7 +14,8 @@ const heads: Record<string, string> = { table_name: "Table", tenant: "Tenant", u
 
 function usageSql(by: string, days: string): string {
   const within = `ends_at > now() - interval '${days} days'`;
-  // What a user with two roles has used counts for both, so that shares are of the whole and not of the sum of these rows.
+  // A user's usage counts toward each of their roles, so shares are relative to the overall total,
+  // not to the sum of these rows.
   return `SELECT coalesce(${by}, '(no user)') AS name, sum(query_cpu_seconds) AS query_cpu, sum(ingest_cpu_seconds) AS ingest_cpu,
   sum(query_cpu_seconds + ingest_cpu_seconds) / (SELECT nullif(sum(query_cpu_seconds + ingest_cpu_seconds), 0) FROM system.usage WHERE ${within}) AS cpu_share,
   sum(queries) AS queries, sum(answer_bytes) AS answered, sum(memory_byte_seconds) AS memory,
@@ -27,7 +28,7 @@ function figure(id: string, head: string, write: (n: number) => string, hint: st
   return { id, head, hint, right: true, value: (r) => Number(r[id]), cell: (r) => write(Number(r[id])) };
 }
 
-/** Who uses how much of the cluster, and how much they may. */
+/** Shows resource usage and quotas. */
 export function Usage() {
   return (
     <>

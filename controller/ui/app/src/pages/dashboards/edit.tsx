@@ -65,7 +65,7 @@ function listOf(text: string): string[] {
   return text.split(",").map((item) => item.trim()).filter(Boolean);
 }
 
-/** Changes a list at one place: null takes the item out. */
+/** Returns the list with item i replaced, or removed if `to` is null. */
 function changed<T>(list: T[], i: number, to: T | null): T[] {
   return list.flatMap((x, k) => (k !== i ? [x] : to === null ? [] : [to]));
 }
@@ -76,7 +76,7 @@ function moved<T>(list: T[], i: number, by: number): T[] {
   return out;
 }
 
-/** What is typed stays until the server has taken it. */
+/** The dashboard editor. Edits are preserved until the server accepts them. */
 export function EditDashboard(p: { of: KeptDashboard }) {
   const [d, change] = useState<Dashboard>(() => {
     const { title, refreshSeconds = 0, timeRange = "", filters, panels } = p.of;
@@ -131,7 +131,7 @@ export function EditDashboard(p: { of: KeptDashboard }) {
 
 function FilterRow(p: { of: Filter; change: (to: Filter | null) => void }) {
   const { name, label = "", value = "", options = [] } = p.of;
-  const [typed, setTyped] = useState(options.join(", ")); // a comma at the end is not lost
+  const [typed, setTyped] = useState(options.join(", ")); // preserves a trailing comma while typing
   return (
     <div class="inline-fields">
       <Fields fields={filterFields} values={{ name, label, value, options: typed }}
@@ -148,7 +148,7 @@ function FilterRow(p: { of: Filter; change: (to: Filter | null) => void }) {
 
 const previewRows = 5000;
 
-/** Shows what a panel would, with the values that its filters have at first. */
+/** Previews a panel with the default filter values. */
 function Try(p: { panel: Panel; dashboard: Dashboard; turn: number }) {
   const [state, set] = useState<{ rows?: Rows; error?: Error }>({});
   useEffect(() => {

@@ -15,7 +15,7 @@ async function temporalTables(): Promise<Known[]> {
   return (await query("/sql", { body: { sql }, most: 10_000 })).rows.map(([table, commits, last]) => ({ table: String(table), commits: Number(commits), last: String(last) }));
 }
 
-/** The tables that remember what they knew. */
+/** Lists the temporal tables. */
 export default function HistoryPage() {
   const tables = useData("temporal tables", temporalTables, 30_000);
   return (

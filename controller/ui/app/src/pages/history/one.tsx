@@ -22,7 +22,7 @@ interface Commit {
   tags: string[];
 }
 
-/** So many commits are listed. */
+/** The maximum number of commits listed. */
 const most = 5000;
 
 async function commitsOf(table: string): Promise<Commit[]> {
@@ -49,7 +49,7 @@ async function temporalOf(table: string): Promise<Temporal> {
   return config;
 }
 
-/** Who knew what when: commits, the two times of a key, and what changed between versions. */
+/** Shows a table's commits, the bitemporal history of a key, and diffs between versions. */
 export default function TableHistoryPage(p: PageProps) {
   const table = p.at["table"]!;
   const commits = useData(`commits ${table}`, () => commitsOf(table), 10_000);
@@ -85,7 +85,7 @@ function Commits(p: { of: Commit[] }) {
   );
 }
 
-/** What must not be forgotten or erased, and why. */
+/** Lists the table's legal holds. */
 function Holds(p: { table: string }) {
   const sql = `SELECT hold, coalesce(condition, ''), coalesce(valid_time::text, ''), reason, created_by, created_at
     FROM system.holds WHERE table_name = $1 ORDER BY created_at DESC`;
@@ -103,7 +103,7 @@ function Holds(p: { table: string }) {
   );
 }
 
-/** Runs a query whenever it changes; an answer never stands below the error of the next. */
+/** Runs a query whenever it changes. An error clears the previous result. */
 function useAnswer(sql: string, parameters: string[]): { rows?: Rows; error?: Error } {
   const [state, set] = useState<{ rows?: Rows; error?: Error }>({});
   const key = JSON.stringify([sql, parameters]);

@@ -2,13 +2,13 @@ import { axesOf, type Piece } from "../../lib/history";
 
 const [width, row, left, top] = [1000, 42, 74, 24];
 
-/** A day, or a moment where times are not whole days. */
+/** Formats a date, with the time of day unless it is midnight. */
 function day(seconds: number): string {
   const text = new Date(seconds * 1000).toISOString();
   return seconds % 86_400 === 0 ? text.slice(0, 10) : text.slice(0, 16).replace("T", " ");
 }
 
-/** Knowledge about one key: each rectangle is a value, as wide as it is true, as high as it was known. */
+/** Draws each version of a key as a rectangle: valid time horizontally, system time vertically. */
 export function TwoTimes(p: { pieces: Piece[]; label: string }) {
   const { xs, ys, x, y } = axesOf(p.pieces);
   const height = ys.length * row;
@@ -22,7 +22,7 @@ export function TwoTimes(p: { pieces: Piece[]; label: string }) {
       <svg viewBox={`0 0 ${width} ${top + height + 4}`} role="img" aria-label={p.label}>
         {xs.map((v) => {
           const at = px(v);
-          const shown = at - free > 84; // as much as a date takes
+          const shown = at - free > 84; // the width of a date label
           if (shown) free = at;
           return (
             <g key={v}>

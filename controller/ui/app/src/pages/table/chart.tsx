@@ -8,7 +8,7 @@ import { toast } from "../../ui/toast";
 
 const numeric = new Set(["INT", "LONG", "FLOAT", "DOUBLE", "BIG_DECIMAL"]);
 
-/** Asks what is to be seen of a table, and runs the query for it where it can be changed and kept. */
+/** Prompts for chart settings and runs the generated SQL on the query page. */
 export async function chart(table: string) {
   const doc = await definitionOf(table).catch((e: Error) => void toast(e.message, true));
   if (!doc) return;

@@ -27,14 +27,14 @@ export function Config(p: { name: string }) {
   );
 }
 
-/** The documents in an editor. What was typed outlives errors, other pages and a reload. */
+/** The definition editor. The draft survives errors, navigation and reloads. */
 function Definition(p: { name: string }) {
   const of = useData(`definition ${p.name}`, () => definitionOf(p.name));
   const key = `alluvium.draft.${p.name}`;
   const [draft, setDraft] = useState(() => sessionStorage.getItem(key));
   const [error, setError] = useState<Error>();
   const now = of.data && JSON.stringify(of.data, null, 2);
-  // Kept at once, not after the next frame: a page may be left with the last key.
+  // Save synchronously, because the user may leave before the next frame.
   const keep = (text: string | null) => {
     text === null ? sessionStorage.removeItem(key) : sessionStorage.setItem(key, text);
     setDraft(text);

@@ -27,7 +27,7 @@ export function Consumption(p: { name: string }) {
   );
 }
 
-/** What a consumer that is not heard of last said is no news. */
+/** Returns "unknown" for an unresponsive consumer, whose last report is stale. */
 function live<T>(r: ConsumerInfoV1, f: () => T): T | string {
   return r.state === "UNKNOWN" ? "unknown" : f();
 }

@@ -20,7 +20,7 @@ interface Tab {
   text: string;
   docs: string;
   view: ComponentType<{ name: string }>;
-  /** It is about what is read from a stream. */
+  /** Whether the tab applies only to stream ingestion. */
   stream?: boolean;
 }
 
@@ -81,7 +81,7 @@ export default function TablePage(p: PageProps) {
   );
 }
 
-/** Where a hybrid table is divided between its halves. */
+/** Shows the time boundary of a hybrid table. */
 function Boundary(p: { name: string }) {
   const b = useCall("GET /tables/{table}/timeBoundary", { table: p.name }, 10000).data;
   if (!b?.timeValue) return null;

@@ -5,7 +5,7 @@ import { Dialog, openDialog } from "../../ui/dialog";
 import { Card, Empty, Facts, Loading } from "../../ui/page";
 import { Table } from "../../ui/table";
 
-/** Records that could not become rows, with why. */
+/** Lists rejected records with their reasons. */
 export function Rejected(p: { name: string }) {
   const text = `SELECT partition, offset_text, occurred_at, reason, record FROM system.ingestion_errors WHERE table_name = ${literal(p.name)} ORDER BY occurred_at DESC LIMIT 1000`;
   const of = useData(text, () => rowsOf(text), 10000);

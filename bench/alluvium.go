@@ -11,8 +11,7 @@ import (
 // selfName is the name of the engine under test in results.
 const selfName = "Alluvium"
 
-// alluvium is this store as an engine: a process of its own, asked over the
-// PostgreSQL wire.
+// alluvium is the engine under test: a separate process, queried over the PostgreSQL wire protocol.
 type alluvium struct {
 	*store
 	conn *pgx.Conn
@@ -20,8 +19,7 @@ type alluvium struct {
 
 var _ engine = (*alluvium)(nil)
 
-// startAlluvium starts the store with one connection; flags are added to those
-// of the process.
+// startAlluvium starts a standalone process with additional flags and connects to it.
 func startAlluvium(ctx context.Context, flags ...string) (*alluvium, error) {
 	s, err := startStore(ctx, flags...)
 	if err != nil {

@@ -16,11 +16,10 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// The askers do without the usual clients' libraries once they are logged in: clients
-// share the cores with the store, and would take more time than it does. What they send
-// is the same.
+// After login, the load clients write the wire protocols by hand. They share the CPUs with the
+// server, and a regular driver would use more CPU time than the server does.
 
-// pgAsker asks over one PostgreSQL connection.
+// pgClient sends queries over one PostgreSQL connection.
 type pgAsker struct {
 	conn net.Conn
 	in   *bufio.Reader
@@ -43,7 +42,7 @@ func newPGAsker(ctx context.Context, j *loadJob) (*pgAsker, error) {
 			return nil, err
 		}
 	}
-	// Nothing may go on reading from the connection beside the asker.
+	// Stop pgconn's background reads before hijacking the connection.
 	if err := conn.SyncConn(ctx); err != nil {
 		return nil, err
 	}
@@ -84,7 +83,7 @@ func (a *pgAsker) message(kind byte, fill func([]byte) []byte) {
 	binary.BigEndian.PutUint32(a.out[at:], uint32(len(a.out)-at))
 }
 
-// answer reads all messages up to ReadyForQuery.
+// readResponse reads all messages up to ReadyForQuery.
 func (a *pgAsker) answer() (failed error) {
 	for {
 		head, err := a.in.Peek(5)
@@ -92,7 +91,7 @@ func (a *pgAsker) answer() (failed error) {
 			return err
 		}
 		kind, n := head[0], int(binary.BigEndian.Uint32(head[1:]))-4
-		a.in.Discard(5) // which is there
+		a.in.Discard(5) // cannot fail after Peek
 		switch kind {
 		case 'Z':
 			_, err = a.in.Discard(n)
@@ -116,14 +115,14 @@ func (a *pgAsker) answer() (failed error) {
 
 func (a *pgAsker) close() { a.conn.Close() }
 
-// httpAsker asks Pinot's endpoint over one connection.
+// httpClient sends queries to the Pinot-compatible endpoint over one connection.
 type httpAsker struct {
 	conn net.Conn
 	in   *bufio.Reader
 	job  *loadJob
-	// head is the request up to its length, options its query options.
+	// head is the request up to the Content-Length value. options holds the queryOptions.
 	head, options string
-	body          []byte // of the answer
+	body          []byte // response body
 }
 
 func newHTTPAsker(j *loadJob) (*httpAsker, error) {
@@ -163,7 +162,7 @@ func (a *httpAsker) ask(key string) error {
 	return nil
 }
 
-// answer reads a response into body.
+// readResponse reads a response into a.body.
 func (a *httpAsker) answer() (status string, err error) {
 	if status, err = a.line(); err != nil {
 		return status, err

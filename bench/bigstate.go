@@ -16,8 +16,8 @@ import (
 // serverID names the simulated servers.
 func serverID(i int) string { return fmt.Sprintf("Server_10.0.%d.%d_8098", i/250, i%250) }
 
-// bigState makes the state of a cluster with many segments in the deep store, each
-// with statistics of its columns and two copies.
+// bigState builds the state of a large cluster. Each segment has column statistics and two
+// replicas.
 func bigState(o *ControllersOptions) (*state.State, error) {
 	verifier, err := auth.NewVerifier(benchPassword)
 	if err != nil {

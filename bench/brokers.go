@@ -12,7 +12,7 @@ import (
 // fewTenant owns one table in ten.
 const fewTenant = "few"
 
-// brokerTenant is the tenant whose brokers answer for table i.
+// brokerTenant returns the broker tenant of table i.
 func brokerTenant(i int) string {
 	if i%10 == 0 {
 		return fewTenant
@@ -20,15 +20,15 @@ func brokerTenant(i int) string {
 	return schema.DefaultTenant
 }
 
-// BrokerMemory is what a broker takes for the tables of its tenant.
+// BrokerMemory is the memory usage of a broker that serves one tenant.
 type BrokerMemory struct {
 	Tenant   string
 	Tables   int
 	Resident uint64 // bytes
 }
 
-// brokers starts a broker of each tenant, one after the other, and returns their memory
-// once they are ready: they have read what they follow by then.
+// brokers starts a broker for each tenant in turn, and measures its memory once it has loaded the
+// cluster state and is ready.
 func (b *controllersBench) brokers(ctx context.Context) ([]BrokerMemory, error) {
 	out := []BrokerMemory{{Tenant: fewTenant}, {Tenant: schema.DefaultTenant}}
 	for i := range b.o.Tables {
@@ -39,11 +39,11 @@ func (b *controllersBench) brokers(ctx context.Context) ([]BrokerMemory, error) 
 		}
 	}
 	if b.o.Program == "" {
-		return nil, nil // memory of one process tells nothing
+		return nil, nil // a shared process has no per-role memory usage
 	}
 	for k := range out {
 		var err error
-		// Another address each: an instance that is known keeps its tags.
+		// Use a new address each time, because a registered instance keeps its tags.
 		if out[k].Resident, err = b.brokerOf(ctx, out[k].Tenant, 10*k+5); err != nil {
 			return nil, err
 		}

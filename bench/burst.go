@@ -20,16 +20,16 @@ import (
 // BurstOptions configures Burst.
 type BurstOptions struct {
 	Records int
-	// Indices is how many indices there are; each has a record a day, so that there are ten times as many keys.
+	// Indices is the number of financial indices. Each has ten keys and one record per day.
 	Indices    int
 	Servers    []int
 	Partitions []int
-	Cores      float64 // of each server where there are several
+	Cores      float64 // CPU limit per server, if there are several
 	Kafka      string  // "" starts kfake in a process of its own
 }
 
 const (
-	// burstTarget is what the burst of the use case has: rows, and how long they may take.
+	// The use case requires ingesting burstTarget rows within burstTargetTime.
 	burstTarget     = 150_000_000
 	burstTargetTime = 5 * time.Minute
 	burstProbes     = 20
@@ -41,9 +41,9 @@ const burstTable = `CREATE TABLE constituents (index_id text, bond text, weight 
  WITH (stream = 'kafka', stream.topic = '%s', stream.brokers = '%s', stream.start = 'smallest', stream.flush_rows = '5000000',
  paths = 'index_id = $.index, bond = $.constituents[*].bond, weight = $.constituents[*].weight, rate = $.constituents[*].rate, vf = $.constituents[*].from, vt = $.constituents[*].to')`
 
-// Burst sends nested records of indices to a stream, and measures how fast a temporal table makes rows of
-// them, commits them and answers a report, for clusters and topics of several sizes. Then it measures how soon
-// single records are seen.
+// Burst measures how fast a temporal table ingests and commits a backlog of nested records, for
+// several cluster sizes and partition counts. It then times a report query and the freshness of
+// single records.
 func Burst(ctx context.Context, w io.Writer, o BurstOptions) error {
 	if o.Records < 1 || o.Indices < 1 {
 		return errors.New("a burst needs records and indices")
@@ -64,7 +64,7 @@ func Burst(ctx context.Context, w io.Writer, o BurstOptions) error {
 			return err
 		}
 		for i, servers := range o.Servers {
-			rows := o.Records*demo.Constituents + i*burstProbes // the probes of the clusters before are in the topic
+			rows := o.Records*demo.Constituents + i*burstProbes // the topic also holds the probes of earlier runs
 			r, err := measureBurst(ctx, broker, topic, servers, rows, o)
 			if err != nil {
 				w.Write(b.Bytes()) // what was measured so far
@@ -81,7 +81,7 @@ func Burst(ctx context.Context, w io.Writer, o BurstOptions) error {
 	return writeAll(w, b.Bytes())
 }
 
-// fillIndices produces records of indices as fast as it goes, and returns how long that took.
+// fillIndices produces the backlog at full speed and returns the elapsed time.
 func fillIndices(ctx context.Context, broker, topic string, partitions int, o BurstOptions) (time.Duration, error) {
 	if err := createTopic(ctx, broker, topic, partitions); err != nil {
 		return 0, err
@@ -121,18 +121,18 @@ func indexRecord(rng *data.Rand, index, day int) []byte {
 	return append(b[:len(b)-1], `]}`...)
 }
 
-// burst are the figures of one cluster.
+// burst holds the measurements of one cluster.
 type burst struct {
 	rows   int
 	wall   time.Duration // from the definition of the table until the last row was queryable
 	cpu    float64       // seconds
 	report time.Duration
-	seen   []time.Duration // rising: from the acknowledgement of a record until a query had it
+	seen   []time.Duration // sorted delays from acknowledgement to visibility
 }
 
 func (r *burst) rate() float64 { return float64(r.rows) / r.wall.Seconds() }
 
-// burstStore starts a cluster: one process, or servers with a part of the cores each.
+// burstStore starts a standalone process, or a cluster of CPU-limited servers.
 func burstStore(ctx context.Context, servers int, cores float64) (s *store, seconds func() (float64, error), stop func(), err error) {
 	if servers == 1 {
 		s, err := startStore(ctx)
@@ -187,7 +187,8 @@ func measureBurst(ctx context.Context, broker, topic string, servers, rows int, 
 	return r, r.probe(ctx, conn, broker, topic)
 }
 
-// waitCommitted waits until commits have so many rows. That costs the store less than to count them.
+// waitCommitted waits until the given number of rows is committed. Reading system.commits is
+// cheaper than count(*).
 func waitCommitted(ctx context.Context, conn *pgx.Conn, rows int) error {
 	for ; ctx.Err() == nil; time.Sleep(100 * time.Millisecond) {
 		var n int

@@ -10,8 +10,7 @@ import (
 	"time"
 )
 
-// consoleCalls are what the pages of the console ask the controller for again and again,
-// and what a table's pages ask for.
+// consoleCalls are the controller endpoints that the console polls or that its table pages request.
 var consoleCalls = []string{
 	"/v1/status", "/v1/activity", "/v1/events", "/v1/instances", "/v1/jobs", "/v1/scale", "/v1/gaps", "/queries", "/tables",
 	"/v1/tables?limit=200&sort=name", "/v1/tables?limit=200&sort=-bytes", "/v1/tables?limit=200&find=99",
@@ -26,11 +25,11 @@ type CallTime struct {
 	Bytes   int
 }
 
-// callTimes asks for each thing a few times and returns the slowest calls first.
+// callTimes requests each endpoint five times, and returns the slowest first.
 func (b *controllersBench) callTimes(ctx context.Context) ([]CallTime, error) {
 	var all []CallTime
 	for _, path := range consoleCalls {
-		if err := b.until(ctx, "GET", b.members[0].http, path, ""); err != nil { // a new leader does not know all yet
+		if err := b.until(ctx, "GET", b.members[0].http, path, ""); err != nil { // a new leader is still warming up
 			return nil, err
 		}
 		t := CallTime{Path: path}
@@ -48,7 +47,7 @@ func (b *controllersBench) callTimes(ctx context.Context) ([]CallTime, error) {
 	return all, nil
 }
 
-// beside runs the command that wants to look at the cluster, such as a browser.
+// runSideCommand runs the optional command Beside, such as a browser test, against the cluster.
 func (b *controllersBench) beside(ctx context.Context) error {
 	if b.o.Beside == "" {
 		return nil

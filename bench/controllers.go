@@ -28,14 +28,14 @@ import (
 // ControllersOptions configures Controllers.
 type ControllersOptions struct {
 	Segments, Tables, Servers, Columns int
-	// Changes are how many are timed.
+	// Changes is the number of state changes to time.
 	Changes int
 	// Port is the first of thirty that are used.
 	Port int
 	// Program is the binary that runs the controllers; empty runs them in this process.
 	Program string
-	// Beside is a command of the shell that runs while the cluster stands, with its console in UI_URL and
-	// UI_PASSWORD; empty for none.
+	// Beside is an optional shell command to run against the cluster. It finds the console through
+	// UI_URL and UI_PASSWORD.
 	Beside string
 }
 
@@ -46,12 +46,12 @@ const (
 
 // ControllersReport is what Controllers measured.
 type ControllersReport struct {
-	Resident        []uint64 // bytes of each controller, none in one process
+	Resident        []uint64 // RSS in bytes per controller; 0 if in-process
 	Brokers         []BrokerMemory
 	Reach50         time.Duration // from a change to the last server that sees it
 	Reach99         time.Duration
 	Failover        time.Duration // from the death of the leader to the next accepted change
-	ServerSegments  int           // that one server was told of
+	ServerSegments  int           // most segments sent to one server
 	Calls           []CallTime    // of the console, the slowest first
 	MaxServerEvents int64
 }
@@ -162,8 +162,7 @@ func (m *benchController) resident() uint64 {
 	return residentOf(m.cmd.Process.Pid)
 }
 
-// residentOf returns the resident memory of a process, 0 where the system does not
-// tell.
+// residentOf returns the RSS of a process in bytes, or 0 if it is unavailable.
 func residentOf(pid int) uint64 {
 	raw, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", pid))
 	var size, resident uint64
@@ -225,7 +224,7 @@ func (b *controllersBench) allVote(ctx context.Context) error {
 	}
 }
 
-// patience is how long the benchmark waits for what is certain to come.
+// timeout bounds each wait of the benchmark. It grows with the size of the state.
 func (b *controllersBench) patience() time.Duration {
 	return time.Minute + time.Duration(b.o.Segments)*time.Millisecond
 }
@@ -270,7 +269,7 @@ func (b *controllersBench) ask(ctx context.Context, method, addr, path, body str
 	return raw, err
 }
 
-// benchServer follows the state as a server does, and keeps none of it.
+// benchServer watches the cluster state like a server, but discards it.
 type benchServer struct {
 	client           *api.Client
 	segments, events atomic.Int64
@@ -323,7 +322,7 @@ func (s *benchServer) follow(ctx context.Context, id string) {
 				once.Do(func() { close(s.synced) })
 			}
 			return nil
-		}) // it ends with the controller, and goes on at the next
+		}) // reconnect if the controller fails
 		time.Sleep(50 * time.Millisecond)
 	}
 }

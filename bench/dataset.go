@@ -11,17 +11,16 @@ import (
 	"github.com/alluviumdb/alluvium/bench/data"
 )
 
-// datasetFiles is the number of Parquet files of a dataset, and with them the
-// least number of segments, unless the table says otherwise.
+// datasetFiles is the default number of Parquet files of a dataset, and so its minimum number of
+// segments.
 const datasetFiles = 4
 
-// datasetVersion rises when a generator makes other rows.
+// datasetVersion invalidates cached datasets. Increment it when a generator's output changes.
 const datasetVersion = 2
 
-// openDataset returns the files of a generated table, making them when the cache
-// folder does not hold them yet.
+// openDataset returns the files of a table, and generates them unless they are cached.
 func openDataset(cache string, t data.Table, rows int) (*dataset, error) {
-	cache, err := filepath.Abs(cache) // engines have folders of their own
+	cache, err := filepath.Abs(cache) // engines have their own working directories
 	if err != nil {
 		return nil, err
 	}
@@ -44,8 +43,7 @@ func openDataset(cache string, t data.Table, rows int) (*dataset, error) {
 
 func filesOf(t data.Table) int { return cmp.Or(t.Files, datasetFiles) }
 
-// makeDataset writes the files into a folder that gets its name only when it is
-// complete.
+// makeDataset writes the files to a temporary directory and atomically renames it to dir.
 func makeDataset(dir string, t data.Table, rows int) error {
 	if err := os.MkdirAll(filepath.Dir(dir), 0o755); err != nil {
 		return err

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// distance stands before an S3 server, delays its answers and counts them.
+// latencyProxy is a reverse proxy for S3 that adds latency and counts requests and bytes.
 type distance struct {
 	addr            string
 	server          *http.Server
@@ -32,7 +32,7 @@ func startDistance(endpoint string) (*distance, error) {
 	d := &distance{addr: l.Addr().String()}
 	proxy := &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
-			r.Out.URL.Scheme, r.Out.URL.Host = to.Scheme, to.Host // the header Host is signed, and stays
+			r.Out.URL.Scheme, r.Out.URL.Host = to.Scheme, to.Host // keep the signed Host header
 		},
 		ModifyResponse: func(r *http.Response) error {
 			if r.Request.Method == http.MethodGet {
@@ -41,7 +41,7 @@ func startDistance(endpoint string) (*distance, error) {
 			return nil
 		},
 		Transport:  &http.Transport{MaxIdleConnsPerHost: 256, DisableCompression: true},
-		BufferPool: &copyBuffers{}, ErrorLog: log.New(io.Discard, "", 0), // requests that were given up are no news
+		BufferPool: &copyBuffers{}, ErrorLog: log.New(io.Discard, "", 0), // canceled requests are expected
 	}
 	d.server = &http.Server{ErrorLog: proxy.ErrorLog, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		d.requests.Add(1)

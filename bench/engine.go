@@ -8,12 +8,12 @@ import (
 	"github.com/alluviumdb/alluvium/bench/data"
 )
 
-// query is a query that several engines answer.
+// query is a benchmark query that runs on several engines.
 type query struct {
 	Name, SQL string
 	// Check is SQL with a total order; empty means that SQL has one.
 	Check string
-	// ClickHouse is SQL, and Check, in ClickHouse's words where they differ.
+	// ClickHouse, if set, replaces both SQL and Check for ClickHouse.
 	ClickHouse string
 }
 
@@ -32,7 +32,7 @@ type dataset struct {
 	Bytes int64 // of the files
 }
 
-// loadFigures tells what loading a dataset cost an engine.
+// loadStats is the cost of loading a dataset into an engine.
 type loadFigures struct {
 	Version string  `json:"version"`
 	Seconds float64 `json:"seconds"`
@@ -46,11 +46,11 @@ type loadFigures struct {
 	Bytes           int64   `json:"bytes"`
 	// PeakBytes is the largest resident size while loading.
 	PeakBytes int64 `json:"peak_bytes"`
-	// PID is the process of an engine that works in one of its own, else 0.
+	// PID identifies the engine's separate worker process, or is 0.
 	PID int `json:"pid,omitempty"`
 }
 
-// add joins the figures of another table.
+// add accumulates the statistics of another table.
 func (f *loadFigures) add(o loadFigures) {
 	f.Version, f.PID = o.Version, o.PID
 	f.Seconds += o.Seconds
@@ -66,8 +66,8 @@ type block struct {
 	Millis []float64 `json:"ms"`
 	// CPUMillis is the processor time of one run in the engine's process.
 	CPUMillis float64 `json:"cpu_ms"`
-	// PeakBytes and AnonBytes are the largest resident size, and that without
-	// pages of files, in an extra run.
+	// PeakBytes and AnonBytes are the peak RSS and the peak anonymous memory during the warm-up
+	// run.
 	PeakBytes int64 `json:"peak_bytes"`
 	AnonBytes int64 `json:"anon_bytes"`
 }
@@ -82,15 +82,14 @@ func (b *block) add(o block) {
 	b.PeakBytes, b.AnonBytes = max(b.PeakBytes, o.PeakBytes), max(b.AnonBytes, o.AnonBytes)
 }
 
-// engine loads a dataset and answers queries on it. It is used by one
-// goroutine.
+// engine is a database under test. It is not safe for concurrent use.
 type engine interface {
 	name() string
 	pid() int
 	load(ctx context.Context, d *dataset) (loadFigures, error)
 	// run runs a query some times and returns the time of each in ms.
 	run(ctx context.Context, q *query, runs int) ([]float64, error)
-	// rows answers the checked form of a query; NULL is nil.
+	// rows returns the result of q.check(), with nil for NULL.
 	rows(ctx context.Context, q *query) ([][]*string, error)
 	close()
 }

@@ -12,13 +12,12 @@ import (
 	"time"
 )
 
-// fleet is a cluster of a controller, a broker and servers, each a process. Servers
-// have a part of a core each, so that a machine with few cores shows what more of
-// them bring.
+// fleet is a multi-process cluster of a controller, a broker and servers. Each server is limited to
+// a fraction of a core, so that a small machine can measure scale-out.
 type fleet struct {
-	store      // of the controller and the broker; it has no process of its own
+	store      // addresses of the controller and broker; cmd is nil
 	exe        string
-	controller string // where roles find it
+	controller string // gRPC address
 	cores      float64
 	servers    []*exec.Cmd
 	others     []*exec.Cmd
@@ -129,7 +128,7 @@ func (f *fleet) serverSeconds() (sum float64, err error) {
 	return sum, nil
 }
 
-// settled waits until no segment moves any more.
+// awaitRebalance waits until no job has been running for about a second.
 func (f *fleet) settled(ctx context.Context) error {
 	for quiet := 0; quiet < 5; time.Sleep(200 * time.Millisecond) {
 		var list struct{ Jobs []struct{ ID string } }
@@ -143,7 +142,7 @@ func (f *fleet) settled(ctx context.Context) error {
 	return nil
 }
 
-// ingest loads a file into a table that is made of it.
+// ingest loads a file, and creates the table from it if necessary.
 func (f *fleet) ingest(ctx context.Context, table, file string) error {
 	cmd := exec.CommandContext(ctx, f.exe, "ingest", "--controller", "http://"+f.http, "--table", table, "--create", "--temp-dir", f.dir, file)
 	cmd.Env = append(os.Environ(), "ALLUVIUM_ADMIN_PASSWORD="+password)

@@ -29,15 +29,14 @@ const ingestSchema = `{"schemaName":"bench_events",
  "metricFieldSpecs":[{"name":"price","dataType":"INT"}],
  "dateTimeFieldSpecs":[{"name":"creationTimestamp","dataType":"TIMESTAMP","format":"1:MILLISECONDS:SIMPLE_DATE_FORMAT:yyyy-MM-dd hh:mm:ss","granularity":"1:SECONDS"}]}`
 
-// ingestTable is the config of a table with so many copies, whose segments are sealed
-// at so many rows.
+// ingestTable returns the config of a Kafka table with the given replication and flush threshold.
 func ingestTable(broker, topic string, copies, flushRows int) []byte {
 	return benchTable(copies, flushRows, fmt.Sprintf(`"streamType":"kafka",
   "stream.kafka.topic.name":%q,"stream.kafka.broker.list":%q,"stream.kafka.decoder.class.name":"json",
   "stream.kafka.consumer.prop.auto.offset.reset":"smallest"`, topic, broker))
 }
 
-// benchTable is the table of ingestSchema over a stream with these keys.
+// benchTable returns a table config for ingestSchema with the given stream properties.
 func benchTable(copies, flushRows int, stream string) []byte {
 	return fmt.Appendf(nil, `{"tableName":"bench_events","tableType":"REALTIME",
  "segmentsConfig":{"timeColumnName":"creationTimestamp","schemaName":"bench_events","replication":"%d"},
@@ -46,9 +45,8 @@ func benchTable(copies, flushRows int, stream string) []byte {
  "tenants":{},"metadata":{}}`, copies, stream, flushRows)
 }
 
-// Ingest fills a topic, then measures how fast a store that starts from
-// nothing makes the backlog queryable: rows per second of wall time and per
-// second of the store's processor time.
+// Ingest fills a topic and measures how fast a new process makes the backlog queryable, in rows per
+// second of wall time and of CPU time.
 func Ingest(ctx context.Context, w io.Writer, o IngestOptions) error {
 	broker, stop, err := streamFor(ctx, o.Kafka)
 	if err != nil {
@@ -145,11 +143,11 @@ type FreshnessOptions struct {
 	Rate    int // records per second
 	Seconds int
 	Kafka   string
-	// Kinesis is "fan-out" or "polling" for a stand-in of Kinesis in the place of Kafka.
+	// Kinesis, if "fan-out" or "polling", selects a fake Kinesis instead of Kafka.
 	Kinesis string
 }
 
-// probed is a stream whose freshness is measured.
+// probedStream is a stream whose freshness is measured.
 type probed struct {
 	name   string
 	table  []byte
@@ -242,7 +240,7 @@ func (s *store) probe(ctx context.Context, stream *probed, o FreshnessOptions) (
 				return nil, err
 			}
 			if n == 0 {
-				time.Sleep(500 * time.Microsecond) // the probe must not take the cores from what it measures
+				time.Sleep(500 * time.Microsecond) // leave the CPU to the server
 			}
 		}
 		lags = append(lags, time.Since(acked))

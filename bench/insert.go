@@ -23,8 +23,7 @@ type InsertOptions struct {
 const insertTable = `{"tableName":"bench_events","tableType":"OFFLINE",
  "segmentsConfig":{"timeColumnName":"creationTimestamp","schemaName":"bench_events","replication":"1"},"tableIndexConfig":{},"tenants":{},"metadata":{}}`
 
-// Insert measures rows that SQL writes to an empty store: by single-row INSERTs of many clients,
-// then by one COPY. All are synced when they count.
+// Insert measures durable SQL writes: concurrent single-row INSERTs, then one COPY.
 func Insert(ctx context.Context, w io.Writer, o InsertOptions) error {
 	s, err := startStore(ctx)
 	if err != nil {

@@ -24,12 +24,11 @@ import (
 
 // KernelOptions configures Kernels.
 type KernelOptions struct {
-	// Peers is the folder of loops.c, CC the compiler.
+	// Peers is the directory of loops.c, and CC the C compiler.
 	Peers, CC string
 }
 
-// The measures of the kernels' data, as in loops.c: it lies in the second-level
-// cache.
+// The input sizes match loops.c and fit in the L2 cache.
 const (
 	kernelRows   = 65536
 	kernelDict   = 2048
@@ -38,7 +37,7 @@ const (
 	gatherStep   = 4
 )
 
-// loop is a kernel, or the like loop in C.
+// loop is a kernel that has an equivalent in loops.c.
 type loop struct {
 	name  string
 	rows  int
@@ -139,9 +138,8 @@ func (c *loopsInC) stop() {
 	os.RemoveAll(c.dir)
 }
 
-// compare measures a loop here, with and without vector instructions, and in C in
-// turn, so that what else happens on the machine hits all alike; theirs is 0
-// without C.
+// compare measures a kernel with SIMD, without SIMD and in C. The runs are interleaved so that
+// noise affects them equally. theirs is 0 without a C compiler.
 func (c *loopsInC) compare(l loop) (ours, plain, theirs float64, err error) {
 	for range 3 {
 		ours = max(ours, bestRate(l))

@@ -12,8 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/demo"
 )
 
-// kinesisProbed is a stream of two shards in the project's stand-in for Kinesis, which
-// is read by "fan-out" or by "polling".
+// kinesisProbed creates a fake Kinesis stream with two shards, consumed by "fan-out" or "polling".
 func kinesisProbed(ctx context.Context, way, name string) (*probed, error) {
 	if way != "fan-out" && way != "polling" {
 		return nil, fmt.Errorf("a stream of Kinesis is read by fan-out or by polling, not by %q", way)

@@ -34,8 +34,8 @@ const (
 // latestSegments is the number of sealed segments that the backlog makes.
 const latestSegments = 9
 
-// Latest measures how fast clients find the last row of a key among many, which
-// lie in sealed and consuming segments, while more are ingested.
+// Latest measures lookups of a key's latest row across sealed and consuming segments during
+// ingestion.
 func Latest(ctx context.Context, w io.Writer, o LatestOptions) error {
 	broker, stop, err := streamFor(ctx, "")
 	if err != nil {
@@ -114,7 +114,7 @@ type readingFeed struct {
 	failed atomic.Pointer[error]
 }
 
-// feedReadings makes the table and waits until the backlog is visible.
+// feedReadings creates the table and waits until the backlog is visible.
 func (a *alluvium) feedReadings(ctx context.Context, broker string, o LatestOptions) (*readingFeed, error) {
 	if err := createTopic(ctx, broker, "readings", 2); err != nil {
 		return nil, err

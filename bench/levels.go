@@ -17,16 +17,16 @@ type LevelOptions struct {
 	Cache              string
 }
 
-// levelRun is a store whose loops use vector instructions up to a level.
+// levelRun is a process that is limited to one SIMD level.
 type levelRun struct {
 	name  string
 	store *alluvium
-	// ms and cpu are the least time of a query and the least processor time of a
-	// round's runs: other work on the machine lengthens these the least.
+	// ms and cpu are the minimum wall and CPU times per query, because the minimum is least
+	// sensitive to noise.
 	ms, cpu map[string]float64
 }
 
-// note keeps the least figures of a query.
+// note updates the minimum times of a query.
 func (r *levelRun) note(query string, b block) {
 	least := func(m map[string]float64, x float64) {
 		if old, ok := m[query]; !ok || x < old {
@@ -47,8 +47,8 @@ func levelNames() []string {
 	return names
 }
 
-// Levels measures the queries of Flat with each level of vector instructions that
-// the processor has, and without any. The answers must be the same.
+// Levels measures the queries of Flat at each supported SIMD level and without SIMD. It fails if
+// the results differ.
 func Levels(ctx context.Context, w io.Writer, o LevelOptions) error {
 	s := flatSuite()
 	d, err := openDataset(o.Cache, s.Tables[0], o.Rows)
@@ -79,7 +79,7 @@ func Levels(ctx context.Context, w io.Writer, o LevelOptions) error {
 				return err
 			}
 		}
-		slices.Reverse(turns) // who comes first finds other data in the caches
+		slices.Reverse(turns) // cancel the effect of run order on CPU caches
 	}
 	return writeAll(w, levelTable(runs, s.Queries, o))
 }
@@ -108,8 +108,7 @@ func compareLevels(ctx context.Context, runs []*levelRun, q *query, round, times
 	return nil
 }
 
-// levelTable shows the figures of each query, and the processor time against that
-// without vector instructions.
+// levelTable formats the times of each query, and its CPU time relative to scalar code.
 func levelTable(runs []*levelRun, queries []query, o LevelOptions) []byte {
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "%s. %d rows; the least of %d × %d warm runs of each query, taken in turn, by `--simd`.\n\n| query |", machine(), o.Rows, o.Rounds, o.Runs)

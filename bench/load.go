@@ -11,8 +11,7 @@ import (
 	"time"
 )
 
-// loadDataset makes the table of a dataset, by the given config, and loads its
-// files with `alluvium ingest` into as many segments as there are files. It
+// loadDataset creates a table and loads a dataset with `alluvium ingest`, one segment per file. It
 // returns when all rows are visible.
 func (s *store) loadDataset(ctx context.Context, d *dataset, config []byte) (f loadFigures, err error) {
 	sc, err := d.Schema.PinotJSON()
@@ -58,8 +57,7 @@ func (s *store) loadDataset(ctx context.Context, d *dataset, config []byte) (f l
 	return f, err
 }
 
-// streamTable makes a REALTIME config that reads a Kafka topic out of one for an
-// OFFLINE table.
+// streamTable converts an OFFLINE table config to a REALTIME config for a Kafka topic.
 func streamTable(offline []byte, broker, topic string, flushRows int, flushTime string) ([]byte, error) {
 	var doc map[string]any
 	if err := json.Unmarshal(offline, &doc); err != nil {

@@ -24,29 +24,29 @@ const (
 	protoPrepared = "PostgreSQL prepared"
 )
 
-// loadJob says what the load generator does, in a process of its own so that
-// its time is not the store's.
+// loadJob configures the load generator, which runs in its own process so that its CPU time is
+// accounted separately.
 type loadJob struct {
 	Protocol string
 	Addr     string // host:port
 	Clients  int
 	Warm     time.Duration
 	Length   time.Duration
-	// Think is how long a client rests between an answer and its next query.
+	// Think is the delay between a response and the client's next query.
 	Think time.Duration
-	// SQL may hold $1, a key that is drawn anew from 1..Keys for each query.
+	// SQL may contain $1, which is a random key in 1..Keys for each query.
 	SQL  string
 	Keys int
-	// KeyFormat makes the text of a key, empty means a number.
+	// KeyFormat is the fmt format of a string key; empty means an integer key.
 	KeyFormat string
-	// Settings are what each client sets first, over HTTP in each request.
+	// Settings are applied once per session, or to each HTTP request.
 	Settings [][2]string
 }
 
-// loadResult is what a load came to.
+// loadResult holds the throughput and latencies of a loadJob.
 type loadResult struct {
 	Queries  int
-	Asked    int // with those of the warm-up and those that failed
+	Asked    int // includes warm-up and failed queries
 	Errors   int
 	Error    string // the first one
 	QPS      float64
@@ -86,7 +86,7 @@ func Load(ctx context.Context, r io.Reader, w io.Writer) error {
 	return json.NewEncoder(w).Encode(out)
 }
 
-// asker sends one query and reads all of its answer.
+// queryClient sends one query at a time and reads the whole response.
 type asker interface {
 	ask(key string) error
 	close()
@@ -126,7 +126,7 @@ func (j *loadJob) run(ctx context.Context) (r loadResult, err error) {
 	return summarise(clients, j.Length), ctx.Err()
 }
 
-// loop asks until end and keeps the times of queries sent after begin.
+// loop sends queries until end, and records the latencies of the ones sent after begin.
 func (c *client) loop(ctx context.Context, j *loadJob, a asker, r data.Rand, begin, end time.Time) {
 	for ctx.Err() == nil {
 		start := time.Now()
@@ -146,7 +146,7 @@ func (c *client) loop(ctx context.Context, j *loadJob, a asker, r data.Rand, beg
 				c.err = err
 			}
 			if c.errs > 100 {
-				return // a broken connection fails at once, for ever
+				return // do not spin on a broken connection
 			}
 			continue
 		}

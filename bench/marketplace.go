@@ -34,9 +34,9 @@ type MarketplaceOptions struct {
 
 const (
 	marketUsers, marketAddresses = 1_000_000, 1 << 16
-	// marketRetention is how long the stand-in keeps records, which it does in memory.
+	// marketRetention is how long the fake Kinesis retains records in memory.
 	marketRetention = 10 * time.Second
-	// askEvery is the pause between the starts of two queries of a kind.
+	// queryInterval is the time between the starts of two queries of one kind.
 	askEvery = 100 * time.Millisecond
 )
 
@@ -50,14 +50,15 @@ type market struct {
 	bytes   int64
 }
 
-// signUps are the questions of the example about the last minutes: $1 is their beginning, $2 an address.
+// signUps are the example's queries over a recent window. $1 is the window's start, and $2 an IP
+// address.
 var signUps = []struct{ name, sql string }{
 	{"sign-ups of one address", "SELECT count(*) FROM events WHERE type = 'signup' AND at >= $1 AND ip = $2"},
 	{"the ten addresses with the most", "SELECT ip, count(*) FROM events WHERE type = 'signup' AND at >= $1 GROUP BY ip ORDER BY 2 DESC LIMIT 10"},
 }
 
-// Marketplace sends records like those of the example of that name to its table, by a stand-in for Kinesis, and
-// measures whether the store keeps up, and how long it takes meanwhile to count the sign-ups by address.
+// Marketplace streams the marketplace example through a fake Kinesis, and measures ingestion lag
+// and the latency of concurrent queries.
 func Marketplace(ctx context.Context, w io.Writer, o MarketplaceOptions) error {
 	m := &market{MarketplaceOptions: o}
 	ddl, err := m.open(ctx)
@@ -104,7 +105,7 @@ func Marketplace(ctx context.Context, w io.Writer, o MarketplaceOptions) error {
 	return err
 }
 
-// open starts the stream, and returns the statement that makes the example's table over it.
+// open starts the stream and returns the example's CREATE TABLE statement for it.
 func (m *market) open(ctx context.Context) (ddl string, err error) {
 	if m.Rate < 1000 || m.Length < time.Second {
 		return "", fmt.Errorf("it takes at least 1000 records a second, for a second")
@@ -131,8 +132,8 @@ func (m *market) open(ctx context.Context) (ddl string, err error) {
 	return strings.ReplaceAll(pages.Blocks(e.Page)[0].Text, "http://localhost:4566", m.fake.URL()), err
 }
 
-// run sends and asks for the length of the run. It returns the milliseconds of each kind of queries, and how many rows
-// were missing whenever it looked.
+// run produces and queries concurrently. It returns the latencies in milliseconds per kind of
+// query, and samples of the ingestion lag in rows.
 func (m *market) run(ctx context.Context, s *store, conn *pgx.Conn) (took [][]float64, behind []float64, _ error) {
 	g, ctx := errgroup.WithContext(ctx)
 	end := time.Now().Add(m.Length)
@@ -157,7 +158,7 @@ func (m *market) run(ctx context.Context, s *store, conn *pgx.Conn) (took [][]fl
 			return paced(ctx, end, func(due time.Time) error {
 				args := []any{due.UTC().Add(-m.Window), string(appendAddress(nil))}
 				_, err := conn.Exec(ctx, q.sql, args[:strings.Count(q.sql, "$")]...)
-				took[i] = append(took[i], ms(time.Since(due))) // with the wait for one that was slow
+				took[i] = append(took[i], ms(time.Since(due))) // avoids coordinated omission
 				return err
 			})
 		})
@@ -166,7 +167,7 @@ func (m *market) run(ctx context.Context, s *store, conn *pgx.Conn) (took [][]fl
 	return took, behind, err
 }
 
-// paced calls f every askEvery until a time, with the time at which the call was due.
+// paced calls f every queryInterval until end, and passes it the scheduled time.
 func paced(ctx context.Context, end time.Time, f func(due time.Time) error) error {
 	for due := time.Now().Add(rand.N(askEvery)); due.Before(end) && ctx.Err() == nil; due = due.Add(askEvery) {
 		time.Sleep(time.Until(due))
@@ -177,7 +178,7 @@ func paced(ctx context.Context, end time.Time, f func(due time.Time) error) erro
 	return ctx.Err()
 }
 
-// send puts aggregates at the rate until a time.
+// send produces KPL aggregates at the configured rate until end.
 func (m *market) send(ctx context.Context, end time.Time) error {
 	packed := make([]kpl.Record, m.records.Aggregate)
 	var n int64
@@ -200,7 +201,8 @@ func (m *market) send(ctx context.Context, end time.Time) error {
 	return ctx.Err()
 }
 
-// marketSample is what stays of a record of the example: the text before its time, between its user and its request, and behind that.
+// marketSample holds the constant parts of a record: before the time, between the user and the
+// request ID, and after the ID.
 type marketSample struct{ head, middle, tail []byte }
 
 func sampleOf(record []byte) marketSample {
@@ -209,7 +211,7 @@ func sampleOf(record []byte) marketSample {
 	return marketSample{record[:at], record[item:id], record[id+16:]}
 }
 
-// appendRecord appends the record with a time, one of many users, and a request of its own.
+// appendRecord appends the sample with the given time, a random user and a random request ID.
 func (s *marketSample) appendRecord(dst []byte, at string) []byte {
 	user := strconv.Itoa(rand.N(marketUsers))
 	dst = append(dst, s.head...)

@@ -17,15 +17,13 @@ type meter struct {
 	peak, anon int64
 }
 
-// The least and the most time between two looks at a process: long runs are
-// looked at less often, so that the meter costs them nothing.
+// The sampling interval grows with the length of a run, to keep the overhead low.
 const (
 	meterLeast = time.Millisecond
 	meterMost  = 20 * time.Millisecond
 )
 
-// startMeter resets the process's peak, where the system lets it, and begins to
-// look at its anonymous memory.
+// startMeter resets the peak RSS of a process, if permitted, and starts sampling its memory.
 func startMeter(pid int) *meter {
 	m := &meter{pid: pid, quit: make(chan struct{}), done: make(chan struct{})}
 	// Without the right to reset, the peak is that of the process's life.
@@ -81,8 +79,8 @@ func kilobytes(status []byte, key string) int64 {
 	return n
 }
 
-// cpuTime returns the time that the living threads of a process have run, 0 if
-// it is unknown. Unlike the process's total it counts nanoseconds.
+// cpuTime returns the CPU time of the live threads of a process, or 0 if it is unknown. Unlike
+// cpuSeconds, it has nanosecond resolution.
 func cpuTime(pid int) time.Duration {
 	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", pid))
 	var sum int64
@@ -98,7 +96,7 @@ func cpuTime(pid int) time.Duration {
 	return time.Duration(sum)
 }
 
-// folderBytes returns the size of all files below a folder.
+// dirBytes returns the total size of the files below dir.
 func folderBytes(dir string) (n int64, err error) {
 	err = filepath.Walk(dir, func(_ string, info os.FileInfo, err error) error {
 		if err == nil && info.Mode().IsRegular() {

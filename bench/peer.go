@@ -29,8 +29,7 @@ var peerKinds = []peerKind{
 	{"Hyper", "tableauhyperapi", "hyper_peer.py"},
 }
 
-// peer is another engine within a Python process, which is asked by lines of
-// JSON.
+// peer is a competing engine in a Python process, controlled through JSON lines.
 type peer struct {
 	kind peerKind
 	cmd  *exec.Cmd
@@ -75,7 +74,7 @@ func (p *peer) close() {
 	os.RemoveAll(p.dir)
 }
 
-// call sends a request and reads the answer into out.
+// call sends a request and decodes the response into out.
 func (p *peer) call(ctx context.Context, request map[string]any, out any) error {
 	line, err := json.Marshal(request)
 	if err != nil {
@@ -135,7 +134,7 @@ func peerType(t schema.Type) string {
 	return "text"
 }
 
-// words returns the query, or its checked form, as the peer wants it.
+// sqlFor returns the query, or its totally ordered form, in the peer's dialect.
 func (p *peer) words(q *query, check bool) string {
 	switch {
 	case p.kind.module == "chdb" && q.ClickHouse != "":

@@ -19,12 +19,12 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// postgres is a server of PostgreSQL in a folder of its own, with the history as a table of events.
+// postgres is a temporary PostgreSQL server that stores the history as an event table.
 type postgres struct {
 	o    *TemporalOptions
-	bin  string // the folder of its programs
+	bin  string // directory of the binaries
 	dir  string
-	as   []string // runs its programs as a user that it accepts
+	as   []string // command prefix that drops root
 	conn *pgx.Conn
 }
 
@@ -104,7 +104,7 @@ func (p *postgres) close() {
 	os.RemoveAll(p.dir)
 }
 
-// begin writes the commits anew, as text: this is no part of what is measured.
+// begin regenerates the commits in COPY text format and creates the table. It is not timed.
 func (p *postgres) begin(ctx context.Context) error {
 	h := &history{o: p.o, r: 1}
 	for c := 1; c <= h.commits(); c++ {
@@ -152,7 +152,7 @@ func (p *postgres) text(name string, b *column.Batch) error {
 	return w.Flush()
 }
 
-// write reads the text in the place of the Parquet file.
+// write loads the text equivalent of a Parquet file.
 func (p *postgres) write(ctx context.Context, file string) error {
 	name := filepath.Base(file)
 	return p.copy(ctx, "ev", name[:len(name)-len(filepath.Ext(name))])

@@ -141,7 +141,7 @@ func (s *store) post(ctx context.Context, path string, body []byte) error {
 	return s.send(ctx, "POST", path, body, nil)
 }
 
-// send makes a request of the controller, and reads its answer into out unless that is nil.
+// send calls the controller, and decodes the response into out unless out is nil.
 func (s *store) send(ctx context.Context, method, path string, body []byte, out any) error {
 	req, err := http.NewRequestWithContext(ctx, method, "http://"+s.http+path, bytes.NewReader(body))
 	if err != nil {

@@ -16,7 +16,7 @@ type QPSOptions struct {
 	Clients []int
 	// Length is the time of each measurement.
 	Length time.Duration
-	// Alone has each query computed by itself, though all clients ask the same.
+	// Alone disables work sharing between identical concurrent queries.
 	Alone bool
 	Cache string
 }
@@ -42,9 +42,8 @@ func workloads(rows int) []workload {
 	}
 }
 
-// QPS measures how many queries a second many clients get answered, over HTTP
-// and the PostgreSQL wire. The clients run on the same machine, in a process of
-// their own.
+// QPS measures query throughput over HTTP and the PostgreSQL wire protocol. The clients run in a
+// separate process on the same machine.
 func QPS(ctx context.Context, w io.Writer, o QPSOptions) error {
 	fmt.Fprintf(w, "%s.\n\n", machine())
 	return measureQPS(ctx, w, o, []string{protoHTTP, protoSimple, protoPrepared})
@@ -100,9 +99,8 @@ func measureQPS(ctx context.Context, w io.Writer, o QPSOptions, protocols []stri
 	return nil
 }
 
-// plainly switches off what answers without reading rows, as far as the store
-// has it, and returns the settings that do so, and notes on what was
-// refused.
+// disableShortcuts applies plainSettings. It returns the accepted settings, and notes about the
+// rejected ones.
 func (a *alluvium) plainly(ctx context.Context) (accepted [][2]string, notes []string) {
 	for _, kv := range plainSettings {
 		if err := a.set(ctx, kv[0], kv[1]); err != nil {

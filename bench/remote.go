@@ -17,10 +17,10 @@ import (
 
 // RemoteOptions configures Remote.
 type RemoteOptions struct {
-	// Endpoint is an S3 server that has Bucket; the keys are those of the environment.
+	// Endpoint is the S3 server that holds Bucket. Credentials come from the environment.
 	Endpoint, Bucket string
-	// Bytes is the size of the table's segments, CacheBytes that of the block cache, of which
-	// memory and disk have a half each.
+	// Bytes is the total segment size. CacheBytes is the block cache size, split evenly between
+	// memory and disk.
 	Bytes, CacheBytes int64
 	Latency           time.Duration
 	// Length is how long each engine repeats each query, cold and then warm.
@@ -31,7 +31,8 @@ type RemoteOptions struct {
 
 const week = 7
 
-// remoteQuery is a query about some days, all if days is 0. Its text has a place for that condition.
+// remoteQuery covers a number of days, or all if days is 0. Its SQL has a %s for the date
+// predicate.
 type remoteQuery struct {
 	name string
 	days int
@@ -46,7 +47,7 @@ var remoteQueries = []remoteQuery{
 	{"groups of all days", 0, "SELECT country, count(*), sum(cents) FROM events WHERE %s GROUP BY country ORDER BY country"},
 }
 
-// from returns the query about the days from one on.
+// from returns the query for the range that starts at day.
 func (q *remoteQuery) from(day, days int) *query {
 	const stamp = "TIMESTAMP '" + time.DateOnly + "'"
 	return &query{SQL: fmt.Sprintf(q.sql, fmt.Sprintf("day BETWEEN %s AND %s", dayOf(day).Format(stamp), dayOf(day+days-1).Format(stamp)))}
@@ -55,11 +56,11 @@ func (q *remoteQuery) from(day, days int) *query {
 // remoteEngine is an engine that reads S3.
 type remoteEngine struct {
 	engine
-	// forget empties its caches, but for footers.
+	// dropCaches clears all cached data except footers.
 	forget func() error
 }
 
-// remoteFigures are the runs of one query by one engine, with what they fetched in all.
+// remoteStats holds the latencies and total S3 traffic of one query on one engine.
 type remoteFigures struct {
 	ms              []float64
 	requests, bytes int64
@@ -72,8 +73,8 @@ type remoteRun struct {
 	data *remoteData
 }
 
-// Remote measures queries over a table that is read from S3 through a cache far smaller than it,
-// beside DuckDB over the same rows as Parquet.
+// Remote measures queries on a table in S3 that is much larger than the block cache, and compares
+// them with DuckDB on Parquet files.
 func Remote(ctx context.Context, w io.Writer, o RemoteOptions) error {
 	far, err := startDistance(o.Endpoint)
 	if err != nil {
@@ -152,7 +153,7 @@ func (r *remoteRun) restartCold(ctx context.Context, a *alluvium) (err error) {
 	return a.set(ctx, "result_cache", "off")
 }
 
-// measure returns the table of figures. Answers that differ are an error.
+// measure returns the measurements as a Markdown table. It fails if the engines' results differ.
 func (r *remoteRun) measure(ctx context.Context, engines []remoteEngine) ([]byte, error) {
 	var b bytes.Buffer
 	b.WriteString("| Query | Engine | Cold p50 / p99, ms | Runs | Requests | MB | Warm p50 / p99, ms | Runs | Requests | MB |\n|---|---|--:|--:|--:|--:|--:|--:|--:|--:|\n")
@@ -173,11 +174,11 @@ func (r *remoteRun) measure(ctx context.Context, engines []remoteEngine) ([]byte
 	return b.Bytes(), nil
 }
 
-// The least and the most runs of a query, cold and again warm.
+// Bounds on the number of cold runs, and of warm runs, of a query.
 const leastRuns, mostRuns = 3, 100
 
-// repeat runs a query over days that were not read since the caches were emptied, and then again
-// and again over the last of these.
+// repeat times a query on uncached date ranges (cold), and then repeatedly on the last range
+// (warm).
 func (r *remoteRun) repeat(ctx context.Context, e remoteEngine, q remoteQuery) (cold, warm *remoteFigures, rows answer.Rows, err error) {
 	days := q.days
 	if days == 0 {
@@ -221,7 +222,7 @@ func (r *remoteRun) runs(ctx context.Context, e engine, next func() (*query, err
 	return f, nil
 }
 
-// String returns the cells of the figures, requests and bytes as means.
+// String formats table cells, with requests and bytes averaged per run.
 func (f *remoteFigures) String() string {
 	n := float64(len(f.ms))
 	return fmt.Sprintf("%s / %s | %d | %.0f | %.1f", number(median(f.ms), true), number(p99(f.ms), true), len(f.ms), float64(f.requests)/n, float64(f.bytes)/n/(1<<20))

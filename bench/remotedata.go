@@ -61,14 +61,14 @@ func dayRowsOf(s *schema.Schema) *column.Batch {
 	return b
 }
 
-// remoteData is the table as it lies in S3.
+// remoteData describes the table in S3.
 type remoteData struct {
 	days                       int
 	segmentBytes, parquetBytes int64    // of one day
 	files                      []string // of Parquet
 }
 
-// loadRemote makes the table in the store and as Parquet files in lake, which may be nil.
+// loadRemote loads the table into Alluvium, and writes it as Parquet to lake unless lake is nil.
 func loadRemote(ctx context.Context, a *alluvium, lake objstore.Store, size int64) (*remoteData, error) {
 	if _, err := a.conn.Exec(ctx, eventsTable); err != nil {
 		return nil, err
@@ -100,7 +100,7 @@ func loadRemote(ctx context.Context, a *alluvium, lake objstore.Store, size int6
 	return d, d.putParquet(ctx, lake, def.Schema, rows)
 }
 
-// eachDay calls put for all days, for some at a time.
+// eachDay calls put for every day, with bounded concurrency.
 func (d *remoteData) eachDay(put func(day int) error) error {
 	var g errgroup.Group
 	g.SetLimit(3)

@@ -30,12 +30,12 @@ func writeAll(w io.Writer, text []byte) error {
 	return err
 }
 
-// machine describes where figures were taken.
+// machine describes the date and hardware of a run.
 func machine() string {
 	return fmt.Sprintf("%s, %d cores (%s, kernels: %s)%s", time.Now().UTC().Format(time.DateOnly), runtime.NumCPU(), simd.Processor(), simd.Summary(), busy())
 }
 
-// busy tells of a machine that does other work, which lengthens all times.
+// busy returns a warning if the load average is high enough to distort timings.
 func busy() string {
 	raw, err := os.ReadFile("/proc/loadavg")
 	var load float64
@@ -45,7 +45,7 @@ func busy() string {
 	return fmt.Sprintf(", busy with other work (load average %.1f)", load)
 }
 
-// table makes the tables of a report.
+// table formats the tables of a report.
 type table struct {
 	suite  *suite
 	result *result

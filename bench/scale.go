@@ -19,10 +19,10 @@ import (
 // ScaleOptions configures Scale.
 type ScaleOptions struct {
 	Rows    int
-	Servers []int   // sizes of the cluster, the first is what others are compared with
+	Servers []int   // cluster sizes; the first is the baseline
 	Cores   float64 // of each server
 	Length  time.Duration
-	// State are the gigabytes that the cluster holds when a server joins.
+	// State lists the data sizes, in gigabytes, at which adding a server is measured.
 	State []int
 	Rate  int // records a second while a server joins
 }
@@ -33,8 +33,8 @@ const (
 	scaleQuery      = `SELECT department, count(*), sum(price) FROM bench_events GROUP BY department`
 )
 
-// Scale measures what more servers bring: rows ingested and queries answered a second,
-// the processor time of a second copy, and what clients notice while a server joins.
+// Scale measures ingestion and query throughput by cluster size, the CPU cost of a second replica,
+// and the effect of adding a server on clients.
 func Scale(ctx context.Context, w io.Writer, o ScaleOptions) error {
 	broker, stop, err := streamFor(ctx, "")
 	if err != nil {
@@ -85,11 +85,11 @@ func growth(ctx context.Context, w io.Writer, broker string, o ScaleOptions) err
 	return nil
 }
 
-// size holds the figures of a cluster of one size.
+// scaleResult holds the measurements for one cluster size.
 type size struct {
 	servers, copies int
 	rowsPerSecond   float64
-	rowsPerCPU      float64 // and copy
+	rowsPerCPU      float64 // counts each replica's rows
 	load            loadResult
 }
 
@@ -128,7 +128,7 @@ func measureSize(ctx context.Context, broker string, servers, copies int, o Scal
 	return s, err
 }
 
-// consume makes the table and waits until so many rows are visible.
+// consume creates the table and waits until the given number of rows is visible.
 func (f *fleet) consume(ctx context.Context, broker, topic string, rows, copies int) error {
 	if err := f.post(ctx, "/schemas", []byte(ingestSchema)); err != nil {
 		return err
@@ -262,7 +262,7 @@ func (p *pauseWatch) run(ctx context.Context, f *fleet) error {
 	return nil
 }
 
-// ballastFiles are the files of a gigabyte.
+// ballastFiles is the number of files per gigabyte.
 const ballastFiles = 4
 
 // addBallast loads a quarter of a gigabyte of noise, which nothing compresses.

@@ -8,14 +8,14 @@ import (
 	"time"
 )
 
-// sharePeriod is how often a process gets its part of a core anew. It is short, so
-// that waiting for the next part does not dominate the times of queries.
+// cgroupPeriod is the CFS quota period. It is short so that throttling does not dominate query
+// latency.
 const sharePeriod = 10 * time.Millisecond
 
-// share limits processes to a part of a core by a control group of the kernel.
+// cgroup limits the CPU time of its processes.
 type share struct{ dir string }
 
-// newShare makes a control group, of either version, for so many cores. It needs root.
+// newCgroup creates a v1 or v2 cgroup with a quota in cores. It requires root.
 func newShare(name string, cores float64) (*share, error) {
 	period := sharePeriod.Microseconds()
 	quota := int64(cores * float64(period))
@@ -40,8 +40,7 @@ func newShare(name string, cores float64) (*share, error) {
 	return &share{dir}, nil
 }
 
-// wrap makes the command join the group before it becomes the program, so that no
-// thread of it starts outside.
+// wrap makes cmd join the cgroup before exec, so that no thread starts outside it.
 func (s *share) wrap(cmd *exec.Cmd) error {
 	shell, err := exec.LookPath("sh")
 	if err != nil {

@@ -43,8 +43,7 @@ func flat(name, title string, queries []ssb.Query) *suite {
 	return s
 }
 
-// Joined measures the queries of SSB over its five tables, beside the same over
-// the flat one.
+// Joined compares the SSB queries on the star schema with the same queries on the flat table.
 func Joined(ctx context.Context, w io.Writer, o Options) error {
 	s := joinedSuite(o.Rows)
 	s.Tables, s.Remark = append(s.Tables, ssb.Table()), joinedRatio
@@ -62,10 +61,10 @@ func joinedSuite(rows int) *suite {
 	return s
 }
 
-// flatSuffix marks the queries of Joined that ask the flat table.
+// flatSuffix marks the queries of Joined that read the flat table.
 const flatSuffix = " flat"
 
-// joinedRatio tells what joins cost each engine.
+// joinedRatio formats each engine's ratio of joined to flat query time.
 func joinedRatio(r *result) string {
 	var out []string
 	for i := range r.Engines {

@@ -20,33 +20,32 @@ import (
 // Options configures the benchmarks that compare engines.
 type Options struct {
 	Rows int
-	// Rounds is how often each engine comes back to each query, Runs the number
-	// of timed runs then.
+	// Rounds is the number of passes over the queries, and Runs the number of timed runs per query
+	// and pass.
 	Rounds, Runs int
 	// Budget, if positive, reduces Runs for slow queries: a round stops after about this long.
 	Budget time.Duration
-	// Python is the interpreter with the peers' packages, Peers the folder of
-	// their runners.
+	// Python is the interpreter with the peers' packages, and Peers the directory of their runners.
 	Python, Peers string
 	// Only names the peers that take part; empty means all.
 	Only []string
 	// Scale is the scale factor of benchmarks that have one, instead of Rows.
 	Scale float64
-	// Cache is the folder of generated files and of results; Scratch that of
-	// everything else, empty for the system's.
+	// Cache is the directory for datasets and results. Scratch holds temporary files; empty means
+	// the system default.
 	Cache, Scratch string
-	// ReusePeers takes the peers' figures from the last run on the same rows.
+	// ReusePeers reuses the peers' measurements from the last run on the same data.
 	ReusePeers bool
-	// Answers is a file for DuckDB's answers, which tests compare with; empty for none.
+	// Answers is an optional output file for DuckDB's results, which tests use as golden data.
 	Answers string
 }
 
 // suite is a set of queries over generated tables.
 type suite struct {
 	Name, Title string
-	// Tables have Rows of their own, or as many as the options say.
+	// Tables are generated. Their size defaults to Options.Rows.
 	Tables []data.Table
-	// Made are tables whose files are there.
+	// Made lists datasets whose files already exist.
 	Made     []*dataset
 	Queries  []query
 	Variants []variant
@@ -54,7 +53,7 @@ type suite struct {
 	Unsupported []string
 	// Inexact names the peers whose differing results are reported but do not fail the run.
 	Inexact []string
-	// Remark returns a line about the figures; nil for none.
+	// Remark optionally returns an extra line for the report.
 	Remark func(*result) string
 }
 
@@ -62,28 +61,26 @@ type suite struct {
 type variant struct {
 	Name     string
 	Settings [][2]string
-	// Config is the config of the only table in a store of its own, nil stands for
-	// the store, and segments, of the main measurement.
+	// Config, if set, is a table config with which the only table is loaded into a new process.
+	// Otherwise the variant reuses the main process.
 	Config []byte
-	// Queries limits the variant to queries whose names it holds; nil means all.
+	// Queries selects queries by name; nil means all.
 	Queries func(name string) bool
 }
 
-// patience is how long a query may take until it counts as failed.
 const patience = "'60s'"
 
-// plainSettings switch off what answers without reading rows.
+// plainSettings disable the features that return results without scanning rows.
 var plainSettings = [][2]string{{"star_tree", "off"}, {"result_cache", "off"}}
 
-// engineResult holds the figures of one engine.
+// engineResult holds the measurements of one engine.
 type engineResult struct {
 	Name   string           `json:"name"`
 	Load   loadFigures      `json:"load"`
 	Blocks map[string]block `json:"blocks"`
 }
 
-// failure is a query that an engine could not answer, or answered otherwise
-// than DuckDB.
+// failure is a query that failed, or whose result differs from DuckDB's.
 type failure struct {
 	Engine string `json:"engine"`
 	Query  string `json:"query"`
@@ -104,7 +101,7 @@ type result struct {
 	Variants []engineResult `json:"variants"`
 	Failures []failure      `json:"failures"`
 	Notes    []string       `json:"notes"`
-	// Checked is the number of answers that were compared.
+	// Checked is the number of results that were compared.
 	Checked int `json:"checked"`
 }
 
@@ -112,7 +109,7 @@ func (r *result) note(format string, args ...any) {
 	r.Notes = append(r.Notes, fmt.Sprintf(format, args...))
 }
 
-// engine returns the figures of an engine, or nil.
+// engine returns the measurements of an engine, or nil.
 func (r *result) engine(name string) *engineResult {
 	for i := range r.Engines {
 		if r.Engines[i].Name == name {
@@ -132,7 +129,6 @@ func (r *result) peers() (out []*engineResult) {
 	return out
 }
 
-// errFailed is returned when an engine failed a query or answers differed.
 var errFailed = errors.New("queries failed or results differ")
 
 // err returns errFailed if a query failed or unexpectedly returned a different result than DuckDB.
@@ -149,8 +145,8 @@ func (r *result) err() error {
 	return nil
 }
 
-// runSuite measures a suite and writes its report; answers that differ fail it
-// after the report was written.
+// runSuite measures a suite and writes its report. It then returns an error if queries failed or
+// results differed.
 func runSuite(ctx context.Context, w io.Writer, s *suite, o *Options) error {
 	r, err := measureSuite(ctx, s, o)
 	if err != nil {
@@ -186,11 +182,11 @@ type runner struct {
 	data    []*dataset
 	self    *alluvium
 	engines []engine
-	// reused are the peers' figures of an earlier run.
+	// reused holds the peers' measurements from an earlier run.
 	reused []engineResult
-	// answers are Alluvium's, by query.
+	// answers holds Alluvium's results by query name.
 	answers map[string]answer.Rows
-	// recorded are DuckDB's, for Options.Answers.
+	// recorded holds DuckDB's results, for Options.Answers.
 	recorded map[string]answer.Rows
 }
 
@@ -224,7 +220,7 @@ func (r *runner) path() string {
 	return filepath.Join(r.opts.Cache, "results", fmt.Sprintf("%s-%d.json", r.suite.Name, r.result.Rows))
 }
 
-// reuse takes the peers' figures from the last run, when asked to.
+// reuse loads the peers' last measurements if ReusePeers is set.
 func (r *runner) reuse(context.Context) error {
 	if !r.opts.ReusePeers {
 		return nil
@@ -246,7 +242,7 @@ func (r *runner) reuse(context.Context) error {
 	return nil
 }
 
-// save keeps the figures for --reuse-peers.
+// save stores the measurements for --reuse-peers.
 func (r *runner) save() error {
 	if len(r.result.Engines) < 2 {
 		return nil
@@ -261,7 +257,7 @@ func (r *runner) save() error {
 	return os.WriteFile(r.path(), raw, 0o644)
 }
 
-// startPeers starts those that are wanted and installed.
+// startPeers starts the selected peers that are installed.
 func (r *runner) startPeers(ctx context.Context) error {
 	if r.opts.ReusePeers {
 		return nil
@@ -310,7 +306,7 @@ func (r *runner) load(ctx context.Context) error {
 	return nil
 }
 
-// check compares every engine's answers with DuckDB's.
+// check compares every engine's results with DuckDB's.
 func (r *runner) check(ctx context.Context) error {
 	r.answers, r.recorded = map[string]answer.Rows{}, map[string]answer.Rows{}
 	for i := range r.suite.Queries {
@@ -341,7 +337,7 @@ func (r *runner) check(ctx context.Context) error {
 	return nil
 }
 
-// record writes DuckDB's answers.
+// record writes DuckDB's results.
 func (r *runner) record() error {
 	doc, err := answer.Format(r.recorded)
 	if err != nil {
@@ -388,8 +384,7 @@ func (r *runner) failed(engine, query string) bool {
 	return false
 }
 
-// measure takes blocks of runs of one query from each engine in turn, so that
-// what else happens on the machine hits all alike.
+// measure times all queries. It interleaves the engines so that noise affects them equally.
 func (r *runner) measure(ctx context.Context) error {
 	for range r.opts.Rounds {
 		for i := range r.suite.Queries {
@@ -422,8 +417,7 @@ func (r *runner) block(ctx context.Context, e engine, q *query, into map[string]
 	return nil
 }
 
-// variants measures Alluvium under other settings; one that does not exist
-// leaves its section out.
+// variants measures Alluvium with other settings. A variant that fails is reported as a note.
 func (r *runner) variants(ctx context.Context) error {
 	for i := range r.suite.Variants {
 		v := &r.suite.Variants[i]
@@ -474,8 +468,7 @@ func (r *runner) variant(ctx context.Context, v *variant) error {
 	return nil
 }
 
-// sameAnswer compares a variant's answer with that of the main measurement,
-// whose own were compared with DuckDB's.
+// sameAnswer compares a variant's result with the result of the main measurement.
 func (r *runner) sameAnswer(ctx context.Context, self *alluvium, q *query) error {
 	if r.failed(self.name(), q.Name) {
 		return nil

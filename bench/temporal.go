@@ -17,37 +17,37 @@ import (
 
 // TemporalOptions configures Temporal.
 type TemporalOptions struct {
-	// Periods is how many periods each of the instruments has; each is a commit. Corrections are a
-	// tenth as many rows, in ten commits, and there is a small one at the end.
+	// Periods is the number of periods per instrument, with one commit per period. Ten commits of
+	// corrections add another 10% of rows, followed by one small commit.
 	Instruments, Periods int
-	Runs                 int // of each question
-	// Python is the interpreter with the peers' packages, Peers the folder of their runners.
+	Runs                 int // per query
+	// Python and Peers are as in Options.
 	Python, Peers string
 	// Only names the peers that take part; empty means all.
 	Only []string
-	// Scratch is the folder of files and of databases, empty for the system's.
+	// Scratch is the temporary directory; empty means the system default.
 	Scratch string
 }
 
-// historian is a store with the history of the prices.
+// temporalEngine is a database that stores the price history.
 type historian interface {
 	name() string
 	pid() int
-	// begin makes the tables, write adds the rows of a file as one commit, and settle does what a store leaves for
-	// later, brings in the rows that ask, and returns the bytes of the history.
+	// begin creates the tables. write loads a file as one commit. settle finishes deferred work,
+	// loads the probe rows, and returns the size of the history in bytes.
 	begin(ctx context.Context) error
 	write(ctx context.Context, file string) error
 	settle(ctx context.Context, rows int, probes string) (int64, error)
-	// ask asks a question once.
+	// runQuery runs q once.
 	ask(ctx context.Context, q *temporalQuestion, m *moment) error
 	close()
 }
 
-// slowest is how long the runs of one question may take; a store that takes longer has fewer.
+// temporalQueryBudget bounds the total time of one query's runs. Slow engines get fewer runs.
 const slowest = 20 * time.Second
 
-// Temporal measures a bi-temporal table: periods of many instruments, corrections of the past, and
-// questions about what was known when. Peers keep the same events, and find what counts by the commits of these.
+// Temporal measures writes, retroactive corrections and as-of queries on a bitemporal table. The
+// peers store an event table, and resolve versions at query time.
 func Temporal(ctx context.Context, w io.Writer, o TemporalOptions) error {
 	dir, err := os.MkdirTemp(o.Scratch, "temporal-")
 	if err != nil {
@@ -86,10 +86,10 @@ type temporalRun struct {
 	stores []temporalFigures
 }
 
-// temporalFigures are those of a store: rows in a second, and ms of each question, by the clock and of the processor.
+// temporalStats holds an engine's write rates, and the wall and CPU milliseconds of each query.
 type temporalFigures struct {
 	name               string
-	periods, corrected [2]float64 // rows in a second, by the clock and of the processor
+	periods, corrected [2]float64 // rows per wall second and per CPU second
 	bytes              int64
 	took, cpu          []float64
 }
@@ -124,7 +124,7 @@ func (t *temporalRun) measure(ctx context.Context, s historian) (err error) {
 	return nil
 }
 
-// writeAll writes commits, and returns the rows in a second by the clock and by the processor.
+// writeAll commits files, and returns the rows per wall second and per CPU second.
 func (t *temporalRun) writeAll(ctx context.Context, s historian, files []string, rows int) (rate [2]float64, err error) {
 	start, before := time.Now(), cpuTime(s.pid())
 	for _, file := range files {
@@ -132,7 +132,7 @@ func (t *temporalRun) writeAll(ctx context.Context, s historian, files []string,
 			return rate, fmt.Errorf("%s: %w", s.name(), err)
 		}
 	}
-	// Whoever takes rows in later does so before this answer.
+	// A query forces engines that apply writes lazily to do so within the measurement.
 	if err := s.ask(ctx, &temporalQuestions[0], t.moment(new(data.Rand))); err != nil {
 		return rate, fmt.Errorf("%s: %w", s.name(), err)
 	}
@@ -140,7 +140,7 @@ func (t *temporalRun) writeAll(ctx context.Context, s historian, files []string,
 	return [2]float64{float64(rows) / took.Seconds(), float64(rows) / cpu.Seconds()}, nil
 }
 
-// moment is what a question is about: another one each time, so that no answer is known.
+// temporalParams are the parameters of a query. They are random, to defeat result caches.
 type moment struct {
 	Instrument   int
 	Day          string
@@ -155,7 +155,7 @@ func (t *temporalRun) moment(r *data.Rand) *moment {
 	}
 }
 
-// ask returns the median time of a question, and that of the processor.
+// timeQuery returns the median wall time and the mean CPU time of q, in milliseconds.
 func (t *temporalRun) ask(ctx context.Context, s historian, q *temporalQuestion) (took, cpu float64, err error) {
 	r, times := data.Rand(7), []float64(nil)
 	begun, before, runs := time.Now(), time.Duration(0), 0
@@ -178,7 +178,7 @@ func (t *temporalRun) ask(ctx context.Context, s historian, q *temporalQuestion)
 	return median(times), ms(cpuTime(s.pid())-before) / float64(len(times)), nil
 }
 
-// report writes the figures as Markdown.
+// report formats the measurements as Markdown.
 func (t *temporalRun) report() []byte {
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "%s. %d instruments with %d periods each: %d rows.\n\n", machine(), t.o.Instruments, t.o.Periods, t.rows)
@@ -215,7 +215,7 @@ func (t *temporalRun) report() []byte {
 	return b.Bytes()
 }
 
-// takesPart tells whether a peer was asked for.
+// takesPart reports whether a peer is selected.
 func (o *TemporalOptions) takesPart(name string) bool {
 	return len(o.Only) == 0 || slices.Contains(o.Only, name)
 }

@@ -5,16 +5,16 @@ import (
 	"text/template"
 )
 
-// temporalQuestion is asked of Alluvium, and of peers in the words of each; {{.Day}} and the like stand for a moment.
+// temporalQuery holds the SQL of one query for each engine, as templates over temporalParams.
 type temporalQuestion struct {
 	Name, Wanted string
-	// Own is the question to Alluvium. Events asks for it of a table of events; stores whose name Words has are asked by
-	// these.
+	// Own is the SQL for Alluvium, and Events its equivalent on an event table. Words replaces
+	// Events for specific engines.
 	Own, Events string
 	Words       map[string]string
 }
 
-// eventsThen are the events that were known at a commit of what is true on a day.
+// eventsThen selects the events known at a commit and valid on a day.
 const eventsThen = "FROM ev WHERE c <= {{.Commit}} AND vf <= DATE '{{.Day}}' AND vt > DATE '{{.Day}}'"
 
 var temporalQuestions = []temporalQuestion{
@@ -37,7 +37,7 @@ var temporalQuestions = []temporalQuestion{
 		Own:    "SELECT vf, vt, price, _sys_from, _sys_to FROM px FOR SYSTEM_TIME ALL WHERE instrument = {{.Instrument}}",
 		Events: "SELECT * FROM ev WHERE instrument = {{.Instrument}} ORDER BY seq",
 	}, {
-		// Peers compare the states of one day; DIFF compares all of them, and tells the commits.
+		// Peers compare a single day. DIFF compares all days, and also reports the commits.
 		Name: "e difference of a commit of 1,000 changes", Wanted: "20",
 		Own: "SELECT * FROM DIFF(px, VERSION {{.Before}}, VERSION {{.Last}})",
 		Events: "SELECT * FROM (SELECT instrument, arg_max(price, seq) FILTER (WHERE c < {{.Last}}) AS was, arg_max(price, seq) AS later FROM ev" +
@@ -61,7 +61,7 @@ var temporalQuestions = []temporalQuestion{
 	},
 }
 
-// words returns the question for a store.
+// sqlFor renders the query for an engine.
 func (q *temporalQuestion) words(store string, m *moment) (string, error) {
 	text := q.Events
 	if own, ok := q.Words[store]; ok {

@@ -17,12 +17,12 @@ const (
 	// is small.
 	temporalCorrections = 10
 	temporalLast        = 1000
-	// temporalProbes is the number of rows that look up what was true, and known, at their time.
+	// temporalProbes is the number of probe rows of the as-of joins.
 	temporalProbes = 200_000
 )
 
-// eventFields are what stores without times of their own keep of each row: also its commit, and its place among
-// all rows. probeFields are those of rows that ask.
+// eventFields is the schema for engines without temporal tables, which adds a commit and a sequence
+// number. probeFields is the probe side of the as-of joins.
 var eventFields, probeFields = func() (ev, probes *schema.Schema) {
 	day := schema.Type{ID: schema.TypeDate}
 	ev, probes = &schema.Schema{Name: "ev"}, &schema.Schema{Name: "probes"}
@@ -39,8 +39,8 @@ var eventFields, probeFields = func() (ev, probes *schema.Schema) {
 	return ev, probes
 }()
 
-// history makes the commits of the benchmark: the next period of all instruments, again and again, and then
-// parts of the past anew.
+// history generates the commits: one per period for all instruments, then corrections of past
+// periods.
 type history struct {
 	o   *TemporalOptions
 	r   data.Rand
@@ -83,7 +83,7 @@ func (h *history) add(b *column.Batch, instrument, from, to, c int) {
 	h.seq++
 }
 
-// probes returns rows that ask what was known at some commit of some day.
+// probes returns as-of join probes with a random instrument, day and commit.
 func (h *history) probes() *column.Batch {
 	b := &column.Batch{}
 	data.Prepare(probeFields, b, temporalProbes)
@@ -109,7 +109,7 @@ func (s *batchSource) Next(n int, b *column.Batch) bool {
 	return true
 }
 
-// write puts all commits, and the probes, into Parquet files of a folder, and returns their paths in order.
+// write stores the commits and probes as Parquet files in dir, and returns their paths in order.
 func (h *history) write(dir string) (commits []string, probes string, err error) {
 	put := func(name string, s *schema.Schema, b *column.Batch) (string, error) {
 		path := filepath.Join(dir, name+".parquet")

@@ -11,7 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// historians start the stores that Temporal compares, Alluvium first; nil is one that was not asked for.
+// temporalEngines start the engines to compare, Alluvium first. Each returns nil if its engine is
+// not selected.
 var historians = []func(ctx context.Context, o *TemporalOptions, dir string) (historian, error){
 	startOwnHistory,
 	peerHistory("duckdb", peerKind{"DuckDB", "duckdb", "duckdb_peer.py"}, "CHECKPOINT"),
@@ -110,7 +111,7 @@ func peerHistory(flag string, kind peerKind, last string) func(context.Context, 
 
 func (h *pythonHistory) begin(context.Context) error { return nil }
 
-// write makes the table with the first file.
+// write loads a file. The first call creates the table.
 func (h *pythonHistory) write(ctx context.Context, file string) error {
 	if h.begun {
 		return h.call(ctx, map[string]any{"op": "add", "table": "ev", "files": []string{file}}, &struct{}{})

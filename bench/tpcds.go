@@ -17,14 +17,14 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/file"
 )
 
-// dsParameters are pairs of texts by the name of a query: the parameter that DuckDB's
-// extension gives, and one for which tables of scale factor 0.1 have an answer.
+// dsParameters holds replacement pairs by query name: the parameter from the DuckDB
+// extension, and one that yields a non-empty result at scale factor 0.1.
 //
 //go:embed tpcds.json
 var dsParameters []byte
 
-// TPCDS asks the 99 queries of TPC-DS. Maker is a Python interpreter that makes data and
-// texts; bench/scripts/tpcds.sh prints one.
+// TPCDS measures the 99 queries of TPC-DS. maker is the Python interpreter that generates the data
+// and queries; bench/scripts/tpcds.sh prints its path.
 func TPCDS(ctx context.Context, w io.Writer, maker string, o Options) error {
 	s, err := tpcdsSuite(ctx, maker, &o)
 	if err != nil {
@@ -55,7 +55,7 @@ func tpcdsSuite(ctx context.Context, maker string, o *Options) (*suite, error) {
 	return s, s.addTPCDS(ctx, dir, o.Scale)
 }
 
-// addTPCDS adds tables and queries of a folder that tpcds_data.py made.
+// addTPCDS adds the tables and queries that tpcds_data.py wrote to dir.
 func (s *suite) addTPCDS(ctx context.Context, dir string, scale float64) error {
 	raw, err := os.ReadFile(filepath.Join(dir, "tpcds.json"))
 	if err != nil {
@@ -97,8 +97,7 @@ func (s *suite) addTPCDS(ctx context.Context, dir string, scale float64) error {
 	return nil
 }
 
-// foundDataset describes a table by the file that holds it, as `alluvium ingest --create`
-// does.
+// inferDataset infers a table from a file, like `alluvium ingest --create`.
 func foundDataset(ctx context.Context, table string, rows int, path string) (*dataset, error) {
 	inputs, err := file.Find(ctx, []string{path}, file.Options{})
 	if err != nil {

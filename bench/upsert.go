@@ -29,7 +29,7 @@ const upsertSchema = `{"schemaName":%q,"primaryKeyColumns":["id"],
  "metricFieldSpecs":[{"name":"amount","dataType":"DOUBLE"},{"name":"items","dataType":"INT"}],
  "dateTimeFieldSpecs":[{"name":"at","dataType":"TIMESTAMP","format":"1:MILLISECONDS:EPOCH","granularity":"1:MILLISECONDS"}]}`
 
-// upsertTable is the config of a table over a topic; more is further keys of it.
+// upsertTable returns a Kafka table config with the additional JSON members in more.
 func upsertTable(name, broker, topic, more string) []byte {
 	return fmt.Appendf(nil, `{"tableName":%q,"tableType":"REALTIME","segmentsConfig":{"timeColumnName":"at","replication":"1"},
  "tableIndexConfig":{"streamConfigs":{"streamType":"kafka","stream.kafka.topic.name":%q,"stream.kafka.broker.list":%q,
@@ -38,7 +38,8 @@ func upsertTable(name, broker, topic, more string) []byte {
 		name, topic, broker, more)
 }
 
-// What a table of the latest rows has to reach: a part of the rate of one of all rows, and bytes a key.
+// Targets for upsert tables: the ingestion rate relative to an append-only table, and index bytes
+// per key.
 const (
 	leastUpsertRate = 0.6
 	mostKeyBytes    = 24
@@ -61,7 +62,7 @@ func Upserts(ctx context.Context, w io.Writer, o UpsertOptions, rows []int) erro
 	return nil
 }
 
-// gate tells whether a measurement reaches what it has to.
+// gate formats whether a target was met.
 func gate(ok bool) string {
 	if ok {
 		return "reached"
@@ -69,9 +70,8 @@ func gate(ok bool) string {
 	return "MISSED"
 }
 
-// Upsert fills a topic with changes of orders, and measures what a table that shows the
-// latest state of each costs, beside one that shows all rows: the processor time and rate of
-// the backlog, the memory of a key, and how soon a restarted store answers again.
+// Upsert compares an upsert table with an append-only table on a backlog of order updates. It
+// reports the ingestion rate, CPU time, memory per key and restart time.
 func Upsert(ctx context.Context, w io.Writer, o UpsertOptions) error {
 	broker, stop, err := streamFor(ctx, o.Kafka)
 	if err != nil {
@@ -139,7 +139,7 @@ func fillOrders(ctx context.Context, broker, topic string, o UpsertOptions) erro
 	return cl.Flush(ctx)
 }
 
-// drainOrders makes a table and waits until all rows, or keys, are visible.
+// drainOrders creates a table and waits until all rows, or all keys, are visible.
 func (s *store) drainOrders(ctx context.Context, name string, config []byte, o UpsertOptions, latest bool) (time.Duration, float64, error) {
 	conn, err := s.connect(ctx)
 	if err != nil {
@@ -172,7 +172,7 @@ func (s *store) drainOrders(ctx context.Context, name string, config []byte, o U
 	return wall, after - before, waitCount(ctx, conn, name, want)
 }
 
-// consumed waits until a table has taken up so many records.
+// consumed waits until a table has ingested the given number of rows.
 func (s *store) consumed(ctx context.Context, conn *pgx.Conn, table string, rows int) error {
 	for ctx.Err() == nil {
 		var n int
@@ -216,7 +216,7 @@ func (s *store) metric(ctx context.Context, prefix string) (sum float64, err err
 	return sum, nil
 }
 
-// restartOrders measures how soon each key is shown again, once.
+// restartOrders measures the time from a restart until all keys are queryable.
 func (s *store) restartOrders(ctx context.Context, w io.Writer, o UpsertOptions, keys int) error {
 	start := time.Now()
 	if err := s.restart(ctx); err != nil {

@@ -14,16 +14,16 @@ import (
 
 // WideOptions configures Wide.
 type WideOptions struct {
-	// Columns and ColumnRows are the size of the table with many columns, Values
-	// the number of values, and rows, of that with a large dictionary.
+	// Columns and ColumnRows size the wide table. Values is the cardinality and row count of the
+	// table with a large dictionary.
 	Columns, ColumnRows int
 	Values              int
 	Runs                int
 	Cache               string
 }
 
-// Wide measures loading, opening and asking a table of thousands of columns and
-// one with a dictionary of millions of values.
+// Wide measures loading, opening and querying a table with thousands of columns, and a table with
+// millions of dictionary values.
 func Wide(ctx context.Context, w io.Writer, o WideOptions) error {
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "%s.\n", machine())
@@ -48,8 +48,8 @@ func Wide(ctx context.Context, w io.Writer, o WideOptions) error {
 	return writeAll(w, b.Bytes())
 }
 
-// wideTable loads one table, starts the store again and asks: the first answer
-// tells what opening a column costs.
+// wideTable loads a table, restarts the process and runs the queries. The first run shows the cost
+// of opening columns.
 func wideTable(ctx context.Context, w io.Writer, d *dataset, queries []wide.Query, runs int) error {
 	a, err := startAlluvium(ctx)
 	if err != nil {
@@ -80,8 +80,7 @@ func wideTable(ctx context.Context, w io.Writer, d *dataset, queries []wide.Quer
 	return nil
 }
 
-// reopen starts the store again and returns the time until it answers from all
-// rows.
+// reopen restarts the process and returns the time until all rows are queryable.
 func (a *alluvium) reopen(ctx context.Context, d *dataset) (time.Duration, error) {
 	a.conn.Close(ctx)
 	start := time.Now()

@@ -1,5 +1,4 @@
-// Package answer compares what different engines answer, and keeps answers in
-// files for tests.
+// Package answer compares query results across engines, and stores them as golden files.
 package answer
 
 import (
@@ -15,16 +14,16 @@ import (
 // floatTolerance is the relative difference below which two floats are equal.
 const floatTolerance = 1e-9
 
-// Rows is an answer in text; NULL is nil.
+// Rows is a query result in text format, with nil for NULL.
 type Rows = [][]*string
 
-// Parse reads answers by the names of queries, as Format writes them.
+// Parse decodes the output of Format into results by query name.
 func Parse(doc []byte) (out map[string]Rows, err error) {
 	err = json.Unmarshal(doc, &out)
 	return out, err
 }
 
-// Format writes answers, a row on a line.
+// Format encodes results as JSON, with one row per line.
 func Format(answers map[string]Rows) ([]byte, error) {
 	b := []byte("{")
 	for i, name := range slices.Sorted(maps.Keys(answers)) {
@@ -47,8 +46,8 @@ func Format(answers map[string]Rows) ([]byte, error) {
 	return append(b, "\n}\n"...), nil
 }
 
-// Same compares answers row by row; when their order differs, as multisets
-// of rows. Whole numbers and text must agree exactly, fractions nearly.
+// Same returns an error unless a and b are equal as multisets of rows. Integers and strings must
+// match exactly, other numbers within a relative tolerance of 1e-9.
 func Same(a, b Rows) error {
 	if len(a) != len(b) {
 		return fmt.Errorf("%d rows and %d rows", len(a), len(b))
@@ -63,11 +62,11 @@ func Same(a, b Rows) error {
 	return nil
 }
 
-// SameRounded is Same for an engine that computes fractions with fewer digits: they
-// may differ by less than one in the last digit of the shorter one.
+// SameRounded is like Same, but decimals may differ by less than one unit in the last place of the
+// less precise value.
 func SameRounded(a, b Rows) error { return Same(roundedLike(a, b), b) }
 
-// roundedLike returns a with those values of b that are nearly the same.
+// roundedLike returns a copy of a in which values that nearly match b are replaced by b's.
 func roundedLike(a, b Rows) Rows {
 	if len(a) != len(b) {
 		return a

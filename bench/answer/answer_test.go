@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// answer makes rows of text out of lines with values apart by spaces; - is NULL.
+// rows parses lines of space-separated values; - is NULL.
 func rows(lines ...string) (out Rows) {
 	for _, l := range lines {
 		var row []*string

@@ -1,6 +1,5 @@
-// Package data turns generated rows into what engines load: Parquet files and
-// JSON records. It knows vectors and their types; it
-// must not know any one table or engine.
+// Package data converts generated rows to Parquet files and JSON records. It must not depend on a
+// specific table or engine.
 package data
 
 import (
@@ -8,10 +7,10 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Source makes the rows of one table, in order. It is used by one goroutine.
+// Source generates the rows of a table in order. It is not safe for concurrent use.
 type Source interface {
-	// Next fills b, whose vectors follow the table's schema, with up to n rows;
-	// false means that all rows were made. Vectors are made when b has none.
+	// Next fills b with up to n rows, allocating its vectors if necessary. It returns false when no
+	// rows remain.
 	Next(n int, b *column.Batch) bool
 }
 
@@ -24,15 +23,14 @@ type Table struct {
 	Config []byte
 	// SortedBy is the column that the peers sort the table by, or empty for the order of the files.
 	SortedBy string
-	// LowCardinality names the text columns with few values, for engines that
-	// want to be told.
+	// LowCardinality names the text columns with few distinct values, for engines that need the
+	// hint.
 	LowCardinality []string
-	// Set names the tables that this one belongs to, and Rows is its number of rows
-	// among them; empty and 0 for a table of its own, which is made of any size.
+	// Set names the multi-table dataset that the table belongs to, and Rows is its size there. Both
+	// are zero for a standalone table of any size.
 	Set  string
 	Rows int
-	// Files is the number of files, and with them the least number of segments,
-	// that the table is loaded from. Zero means 4.
+	// Files is the number of input files, and so the minimum number of segments. Zero means 4.
 	Files int
 }
 
@@ -96,7 +94,7 @@ func (w *Writer) Text(s string) {
 	v.Offsets = append(v.Offsets, uint32(len(v.Data)))
 }
 
-// Bytes writes a string that stands in a buffer.
+// Bytes writes a string from a byte slice.
 func (w *Writer) Bytes(s []byte) {
 	v := w.col()
 	v.Data = append(v.Data, s...)

@@ -33,9 +33,8 @@ func (r *Rand) Between(lo, hi int) int { return lo + r.Below(hi-lo+1) }
 // Chance is true once in n times.
 func (r *Rand) Chance(n int) bool { return r.Below(n) == 0 }
 
-// Zipf returns a rank in 0..n-1 whose frequency falls as 1/rank: each octave of
-// ranks is as likely as any other. It uses whole numbers only, so that all
-// machines agree.
+// Zipf returns a rank in [0, n) with a frequency of about 1/rank: every power-of-two range is
+// equally likely. Integer arithmetic makes it reproducible across machines.
 func (r *Rand) Zipf(n int) int {
 	octaves := bits.Len(uint(n))
 	for {

@@ -1,8 +1,6 @@
-// Package hits generates a table of page views of web sites with the columns of
-// the public ClickBench benchmark and a like skew (few sites and users make
-// most views, most searches are empty), in order of time over one month, and
-// holds 43 queries of ClickBench's shapes. Row i is the same on every machine
-// for one number of rows.
+// Package hits generates one month of page views in time order, with ClickBench's columns and
+// similar skew, and provides 43 queries modeled on ClickBench's. The data is deterministic for a
+// given row count.
 package hits
 
 import (
@@ -23,7 +21,7 @@ const (
 	probeUser = 4711
 )
 
-// Generator makes the rows of one size. It is used by one goroutine.
+// Generator generates the table. It is not safe for concurrent use.
 type Generator struct {
 	rows, done     int
 	users, phrases int
@@ -41,7 +39,7 @@ func New(rows int) *Generator {
 	return g
 }
 
-// Next fills b with up to n rows; false means that all rows were made.
+// Next implements data.Source.
 func (g *Generator) Next(n int, b *column.Batch) bool {
 	n = min(n, g.rows-g.done)
 	data.Prepare(Schema(), b, n)

@@ -8,10 +8,9 @@ import (
 // Query is one benchmark query.
 type Query struct {
 	Name, SQL string
-	// Check is the same query with a total order, whose answers can be
-	// compared; empty means SQL.
+	// Check is the query with a total order, for comparing results; empty means SQL.
 	Check string
-	// ClickHouse is SQL where ClickHouse needs other words; empty means SQL.
+	// ClickHouse is the query in ClickHouse's dialect; empty means SQL.
 	ClickHouse string
 }
 
@@ -43,7 +42,7 @@ func Queries(rows int) []Query {
 	add(`SELECT count(*) FROM hits`)
 	add(`SELECT count(*) FROM hits WHERE AdvEngineID <> 0`)
 	add(`SELECT sum(AdvEngineID), count(*), avg(ResolutionWidth) FROM hits`)
-	// ClickHouse adds up whole numbers modulo 2^64.
+	// ClickHouse sums integers modulo 2^64.
 	add(`SELECT avg(UserID) FROM hits`, "", `SELECT avg(toFloat64(UserID)) FROM hits`)
 	add(`SELECT count(DISTINCT UserID) FROM hits`)
 	add(`SELECT count(DISTINCT SearchPhrase) FROM hits`)
@@ -65,7 +64,7 @@ func Queries(rows int) []Query {
 	add(`SELECT count(*) FROM hits WHERE URL LIKE '%google%'`)
 	tie(`SELECT SearchPhrase, min(URL), count(*) AS c FROM hits WHERE URL LIKE '%google%' AND SearchPhrase <> '' GROUP BY SearchPhrase ORDER BY c DESC LIMIT 10`, `SearchPhrase`)
 	tie(`SELECT SearchPhrase, min(URL), min(Title), count(*) AS c, count(DISTINCT UserID) FROM hits WHERE Title LIKE '%Google%' AND URL NOT LIKE '%.google.%' AND SearchPhrase <> '' GROUP BY SearchPhrase ORDER BY c DESC LIMIT 10`, `SearchPhrase`)
-	// The order of columns is an engine's own matter: the checked form names them.
+	// Column order differs between engines, so the checked form lists the columns.
 	const byTime = ` FROM hits WHERE URL LIKE '%google%' ORDER BY EventTime`
 	add(`SELECT *`+byTime+` LIMIT 10`, `SELECT `+allColumns()+byTime+`, WatchID LIMIT 10`)
 	tie(`SELECT SearchPhrase FROM hits WHERE SearchPhrase <> '' ORDER BY EventTime LIMIT 10`, `SearchPhrase`)

@@ -36,7 +36,7 @@ func (w *rowWriter) flag(n int) {
 	}
 }
 
-// usually writes 1 but once in n times.
+// usually writes 0 with probability 1/n, and otherwise 1.
 func (w *rowWriter) usually(n int) {
 	if w.r.Chance(n) {
 		w.Int(0)

@@ -77,8 +77,7 @@ func (g *Generator) appendURL(dst []byte, counter, page int) []byte {
 	return appendPath(append(append(dst, "http://"...), g.domains[counter]...), counter, page)
 }
 
-// appendTitle appends the title that two neighbouring pages share; the long
-// tail of pages of one in 800 speaks of Google.
+// appendTitle appends a title, which two adjacent pages share. One title in 800 contains "Google".
 func (g *Generator) appendTitle(dst []byte, counter, page int) []byte {
 	h := data.Hash(uint64(counter)<<33 | uint64(page/2))
 	for i := range 2 + h%6 {

@@ -1,6 +1,5 @@
-// Package rowpath measures the hot path of ingestion as one: JSON records
-// through the decoder into a consuming segment. It stands here because the
-// decoder and the segment must not know each other.
+// Package rowpath benchmarks the ingestion hot path from JSON records to a consuming segment. It is
+// a separate package because the decoder and the segment must not import each other.
 package rowpath
 
 import (

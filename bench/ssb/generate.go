@@ -23,7 +23,7 @@ type part struct {
 	price                                               int64 // cents
 }
 
-// Generator makes the rows of one scale. It is used by one goroutine.
+// Generator generates the table at one scale factor. It is not safe for concurrent use.
 type Generator struct {
 	customers, suppliers []party
 	parts                []part
@@ -32,7 +32,7 @@ type Generator struct {
 	line, lines          int
 	rng                  data.Rand
 	head                 orderHead
-	// star leaves out what is found in the other tables.
+	// star omits the columns of the dimension tables.
 	star bool
 }
 
@@ -132,8 +132,7 @@ func (g *Generator) nextOrder() {
 	}
 }
 
-// Next fills b, whose vectors follow Schema, with up to n rows; false means
-// that all rows were made.
+// Next implements data.Source.
 func (g *Generator) Next(n int, b *column.Batch) bool {
 	n = min(n, g.rows-g.done)
 	data.Prepare(g.schema(), b, n)

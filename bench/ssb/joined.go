@@ -1,7 +1,6 @@
 package ssb
 
-// Joined are the 13 queries of SSB over the five tables; their answers are those
-// of Queries.
+// Joined holds the 13 SSB queries on the star schema. They return the same results as Queries.
 var Joined = []Query{
 	{"q1.1", `SELECT sum(lo_extendedprice * lo_discount) AS revenue FROM lineorder, dates WHERE lo_orderdate = d_datekey AND d_year = 1993 AND lo_discount BETWEEN 1 AND 3 AND lo_quantity < 25`},
 	{"q1.2", `SELECT sum(lo_extendedprice * lo_discount) AS revenue FROM lineorder, dates WHERE lo_orderdate = d_datekey AND d_yearmonthnum = 199401 AND lo_discount BETWEEN 4 AND 6 AND lo_quantity BETWEEN 26 AND 35`},

@@ -36,9 +36,8 @@ var Dashboard = []Query{
 	{"d12", `SELECT lo_orderkey, lo_linenumber, lo_orderdate, c_name, s_name, p_name, lo_revenue FROM lineorder_flat WHERE c_nation = 'FRANCE' ORDER BY lo_orderdate DESC, lo_orderkey, lo_linenumber LIMIT 20`},
 }
 
-// ClickHouse holds the queries that ClickHouse wants in other words: aggregates
-// of no rows are NULL only when asked for, and ordered-set aggregates have names
-// of their own.
+// ClickHouse holds the queries that differ in ClickHouse's dialect, where aggregates of no rows
+// need the OrNull suffix and ordered-set aggregates have other names.
 var ClickHouse = map[string]string{
 	"d01": `SELECT count(*) AS cnt, sumOrNull(lo_revenue) AS revenue, maxOrNull(lo_orderdate) AS last_order FROM lineorder_flat WHERE lo_custkey = 12346`,
 	"d05": `SELECT s_region, quantileExactInclusive(0.95)(lo_revenue) AS p95, avg(lo_quantity) AS avg_qty FROM lineorder_flat WHERE lo_orderyear = 1996 GROUP BY s_region ORDER BY s_region`,

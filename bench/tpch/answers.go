@@ -14,5 +14,5 @@ const AnswersScale = 0.01
 //go:embed answers.json
 var answers []byte
 
-// Answers returns what DuckDB answers to Queries.
+// Answers returns DuckDB's results for Queries.
 func Answers() (map[string]answer.Rows, error) { return answer.Parse(answers) }

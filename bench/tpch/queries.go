@@ -13,9 +13,8 @@ type Query struct{ Name, SQL string }
 //go:embed queries/*.sql
 var files embed.FS
 
-// Queries returns the 22 queries with the parameters by which the specification
-// validates answers. Those that choose a part of the whole follow the scale
-// factor, so that small tables have answers too.
+// Queries returns the 22 queries with the specification's validation parameters. Some parameters
+// are adjusted to the scale factor, so that small tables also return rows.
 func Queries(sf float64) ([]Query, error) {
 	var out []Query
 	for i := 1; i <= 22; i++ {
@@ -30,7 +29,7 @@ func Queries(sf float64) ([]Query, error) {
 			sql = strings.Replace(sql, "0.0001", strconv.FormatFloat(0.0001/sf, 'f', -1, 64), 1)
 		case i == 18 && sf < 0.5:
 			sql = strings.Replace(sql, "> 300", "> 250", 1)
-		case i == 20 && sf < 0.5: // few suppliers, of whom more are here
+		case i == 20 && sf < 0.5: // use a nation that has more of the few suppliers
 			sql = strings.Replace(sql, "CANADA", "CHINA", 1)
 		}
 		out = append(out, Query{name, sql})

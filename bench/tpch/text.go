@@ -34,7 +34,7 @@ var pool = sync.OnceValue(func() []byte {
 	return out
 })
 
-// comment returns between lo and hi bytes of text; nobody may change them.
+// comment returns a read-only slice of lo to hi bytes of text.
 func comment(r *data.Rand, lo, hi int) []byte {
 	p := pool()
 	n := r.Between(lo, hi)

@@ -38,8 +38,8 @@ type table struct {
 	files  int // zero means several
 	fields func(*schema.Schema)
 	write  func() writer
-	// foreign are keys of other tables, which get inverted indexes; low are texts
-	// of few values.
+	// foreign lists the foreign keys, which get inverted indexes, and low the low-cardinality text
+	// columns.
 	foreign, low []string
 }
 

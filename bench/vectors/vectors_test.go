@@ -1,7 +1,7 @@
 //go:build unix
 
-// Package vectors measures searches in the vector index of one segment: whole leaves, with their filter, the
-// exact distances of what is found, and its order.
+// Package vectors benchmarks vector searches on one segment, including filtering, exact distances
+// and sorting.
 package vectors
 
 import (

@@ -15,8 +15,8 @@ import (
 // Query is one benchmark query.
 type Query struct{ Name, SQL string }
 
-// Columns returns a table of n columns beside its identity: in turn small
-// numbers, words, and numbers of many values.
+// Columns returns a table with an ID and n columns that alternate between small integers, words and
+// high-cardinality numbers.
 func Columns(n int) data.Table {
 	s := &schema.Schema{Name: "wide", Version: 1}
 	data.Fields(s, schema.Int64, schema.Dimension, "id")

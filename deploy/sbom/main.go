@@ -1,5 +1,5 @@
 // Command sbom writes the bill of materials of a binary as CycloneDX: the Go modules that
-// are linked into it, as the binary itself tells them, and the packages of its web pages.
+// are linked into it, according to its build info, and the npm packages of the console.
 // It has neither a time nor a serial number, so that it is the same for the same binary.
 //
 //	sbom VERSION BINARY PACKAGE-LOCK
@@ -87,7 +87,7 @@ func modules(info *debug.BuildInfo) []component {
 	return out
 }
 
-// packages returns those of a lock file that are not only for building and testing.
+// packages returns the production dependencies in an npm lock file.
 func packages(path string) ([]component, error) {
 	raw, err := os.ReadFile(path)
 	if err != nil {

@@ -11,15 +11,15 @@ import (
 	"time"
 )
 
-// Buckets shows the folders in a folder as buckets of S3, as far as a table needs that to read their
-// files: they are listed and fetched, by anybody on this machine.
+// Buckets serves the subdirectories of a directory as read-only S3 buckets. It supports only
+// listing and fetching objects, without authentication.
 type Buckets struct {
 	URL    string
 	root   *os.Root
 	server http.Server
 }
 
-// ServeBuckets serves a folder on a free port of the loopback address.
+// ServeBuckets serves dir on a free loopback port.
 func ServeBuckets(dir string) (*Buckets, error) {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
@@ -39,7 +39,7 @@ func ServeBuckets(dir string) (*Buckets, error) {
 	return b, nil
 }
 
-// Close ends the serving.
+// Close stops the server.
 func (b *Buckets) Close() {
 	b.server.Close()
 	b.root.Close()

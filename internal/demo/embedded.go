@@ -22,7 +22,7 @@ import (
 
 // Options configures Start.
 type Options struct {
-	// DataDir keeps the stream's records over restarts.
+	// DataDir persists the stream's records across restarts.
 	DataDir string
 	// Rate is the number of events per second; 0 means 3,000, negative none.
 	Rate int
@@ -43,10 +43,9 @@ const (
 	segmentBytes = "16777216"
 )
 
-// Stream is an embedded Kafka stand-in with a producer. Its records lie in
-// files, so that what was acknowledged survives the end of the process, also by
-// kill -9 (not a power failure: files are not synced per record). The port is
-// kept over restarts, because tables name it.
+// Stream is an embedded fake Kafka broker with a producer. Acknowledged records survive kill -9,
+// but not a power failure, because the log is not synced per record. The port is reused across
+// restarts, because table configs contain it.
 type Stream struct {
 	cluster *kfake.Cluster
 	addr    string
@@ -71,8 +70,8 @@ func Start(ctx context.Context, o Options) (*Stream, error) {
 	if err != nil {
 		return nil, fmt.Errorf("could not start the embedded stream on port %d, which existing tables are configured to use: %w", port, err)
 	}
-	// Loading the log holds all of it in memory for a moment; the system gets
-	// that back at once rather than over minutes.
+	// Loading briefly holds the whole log in memory. Return that memory to the OS now rather than
+	// over minutes.
 	debug.FreeOSMemory()
 	s := &Stream{cluster: c, addr: c.ListenAddrs()[0]}
 	if err := s.createTopic(ctx); err != nil {
@@ -105,8 +104,7 @@ func (s *Stream) Close() {
 	s.cluster.Close()
 }
 
-// keptPort returns the port of the last run, or a free one that is kept for the
-// next.
+// persistentPort returns the port of the previous run, or picks a free port and saves it.
 func keptPort(dir string) (int, error) {
 	if err := os.MkdirAll(dir, 0o750); err != nil {
 		return 0, fmt.Errorf("embedded stream: %w", err)
@@ -176,9 +174,9 @@ func (s *Stream) trim(ctx context.Context, keep time.Duration, log *slog.Logger)
 	}
 }
 
-// trimOnce deletes the records before a time, but never the last one of a
-// partition: the log forgets its end with its last file, and would give offsets
-// again after a restart that tables already hold.
+// trimOnce deletes the records older than before, except the last record of each partition. An
+// empty log would lose its end offset at a restart, and reuse offsets that tables have already
+// ingested.
 func (s *Stream) trimOnce(ctx context.Context, before time.Time) error {
 	adm, done, err := s.admin()
 	if err != nil {

@@ -25,25 +25,25 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/kpl"
 )
 
-// Example is one of the folders of examples.
+// Example is a subdirectory of examples/.
 type Example struct {
 	Name string `yaml:"-"`
-	// About says in a sentence what the example shows, Lacks what of it does not work yet.
+	// About summarizes the example in a sentence. Lacks describes what does not work yet.
 	About string `yaml:"about"`
 	Lacks string `yaml:"lacks"`
-	// Live tells that its records are those of Start, which come for ever.
+	// Live is true if the example consumes the endless stream of Start.
 	Live bool `yaml:"live"`
-	// Kinesis tells that its page reads a stream of Kinesis, not of Kafka.
+	// Kinesis is true if the example consumes Kinesis instead of Kafka.
 	Kinesis bool `yaml:"kinesis"`
-	// Records come at once.
+	// Records is the example's fixed input.
 	Records []Records `yaml:"records"`
-	// Page is the README, whose blocks make the tables and ask them. Dashboard is a document
-	// for PUT /v1/dashboards.
+	// Page is the README, whose code blocks create and query the tables. Dashboard is a request
+	// body for PUT /v1/dashboards.
 	Page      string `yaml:"-"`
 	Dashboard []byte `yaml:"-"`
 }
 
-// Examples returns all of them, by name.
+// Examples returns all examples, sorted by name.
 func Examples() ([]*Example, error) {
 	names, err := fs.Glob(examples.Files, "*/example.yaml")
 	if err != nil {
@@ -80,8 +80,8 @@ func readExample(name string) (*Example, error) {
 	return e, err
 }
 
-// Serve starts an embedded stream that has the records of an example, and puts those of files
-// below a folder. The address of Kinesis is a URL.
+// Serve starts an embedded stream with the example's records, and writes its input files below dir.
+// The address is host:port for Kafka and a URL for Kinesis. end stops the stream.
 func (e *Example) Serve(ctx context.Context, dir string) (address string, end func(), err error) {
 	if e.Kinesis {
 		return e.serveKinesis(ctx, dir)
@@ -107,7 +107,7 @@ func (e *Example) serveKinesis(ctx context.Context, dir string) (address string,
 		return "", nil, fmt.Errorf("embedded stream: %w", err)
 	}
 	end = func() { fake.Close() }
-	// Without a connection no answer gets lost, after which records would be sent a second time.
+	// The in-process transport cannot lose a response, so no retry can duplicate records.
 	cl := kinesis.New(kinesis.Options{Region: "us-east-1", BaseEndpoint: aws.String(fake.URL()), HTTPClient: &http.Client{Transport: fake}, Retryer: aws.NopRetryer{}})
 	if err := errors.Join(e.put(ctx, cl, ""), e.writeFiles(dir)); err != nil {
 		end()
@@ -116,8 +116,8 @@ func (e *Example) serveKinesis(ctx context.Context, dir string) (address string,
 	return fake.URL(), end, nil
 }
 
-// Send sends the records of an example to Kafka topics, which are made if they are missing. only, if
-// not "", is the one topic that is wanted.
+// Send produces the example's records to Kafka, creating missing topics. If only is not empty, it
+// selects one topic or one deferred set (see Records.Later).
 func (e *Example) Send(ctx context.Context, brokers []string, only string) error {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(brokers...), kgo.MaxBufferedRecords(200_000), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	if err != nil {
@@ -148,7 +148,8 @@ func (e *Example) Send(ctx context.Context, brokers []string, only string) error
 	return errors.Join(cl.Flush(ctx), sent.get())
 }
 
-// SendKinesis is Send for streams of Kinesis. Records keep their order, in one shard.
+// SendKinesis is like Send for Kinesis. All records of a stream go to one shard, to preserve their
+// order.
 func (e *Example) SendKinesis(ctx context.Context, endpoint, region, only string) error {
 	cl, err := kinesisClient(ctx, endpoint, region)
 	if err != nil {
@@ -183,7 +184,7 @@ func (e *Example) put(ctx context.Context, cl *kinesis.Client, only string) erro
 	return nil
 }
 
-// writeFiles writes the records that lie in files.
+// writeFiles writes the example's input files below dir.
 func (e *Example) writeFiles(dir string) error {
 	for i := range e.Records {
 		r := &e.Records[i]
@@ -205,24 +206,26 @@ func (e *Example) writeFiles(dir string) error {
 	return nil
 }
 
-// Records are what a topic or a file has.
+// Records describes the generated content of a topic or file.
 type Records struct {
 	Topic string `yaml:"topic"`
 	File  string `yaml:"file"`
-	// Count is how often Record is written, a template of text/template over the number i of the
-	// record, from 0. Each line of it is a record; "tombstone KEY" is one of Kafka without a value.
+	// Record is a text/template that is executed Count times, with the zero-based iteration as its
+	// data. Each output line is a record. "tombstone KEY" is a Kafka record without a value.
 	Count  int    `yaml:"count"`
 	Record string `yaml:"record"`
-	// Late is the share of the records that come up to By records later than they should.
+	// Late is the fraction of records that arrive out of order, delayed by up to By iterations.
 	Late float64 `yaml:"late"`
 	By   int     `yaml:"by"`
-	// Aggregate is how many records are packed into one of Kinesis, as its producer library does.
+	// Aggregate is the number of records per Kinesis Producer Library aggregate; 0 disables
+	// aggregation.
 	Aggregate int `yaml:"aggregate"`
-	// Later names records that are not there from the beginning: the page has them sent, by this name in the place of a topic's.
+	// Later names a deferred set of records, which is sent only when that name is requested in
+	// place of a topic.
 	Later string `yaml:"later"`
 }
 
-// sent tells whether the records go to a stream when only those of a name are wanted, or with "" all that come at once.
+// selected reports whether Send includes the records, given its parameter only.
 func (r *Records) sent(only string) bool {
 	if r.Later != "" {
 		return only == r.Later
@@ -230,7 +233,7 @@ func (r *Records) sent(only string) bool {
 	return r.Topic != "" && (only == "" || only == r.Topic)
 }
 
-// aggregated returns the records that Kinesis gets.
+// aggregated packs lines into KPL aggregates if r.Aggregate is set.
 func (r *Records) aggregated(lines [][]byte) (out [][]byte) {
 	if r.Aggregate == 0 {
 		return lines
@@ -245,7 +248,7 @@ func (r *Records) aggregated(lines [][]byte) (out [][]byte) {
 	return out
 }
 
-// Lines returns the records. They are the same each time.
+// Lines generates the records deterministically.
 func (r *Records) Lines() ([][]byte, error) {
 	m := &maker{rng: Generator{rng: 1}}
 	tmpl, err := m.template(r.Record)

@@ -1,6 +1,5 @@
-// Package demo makes the events of the web-transactions example and streams
-// that carry them: an embedded one for the standalone process, and producers
-// into real ones. It knows the example's records, nothing of tables.
+// Package demo generates the data of the examples, and produces it to an embedded stream or to real
+// Kafka and Kinesis. StartLive runs the live demo of a standalone process.
 package demo
 
 import (
@@ -10,15 +9,14 @@ import (
 	"time"
 )
 
-// Generator makes shop events with the skew of real ones: few users and
-// products cause most of them. The same seed and times give the same events. It is used
-// by one goroutine.
+// Generator generates shop events with Zipf-distributed users and products. The same seed and times
+// yield the same events. It is not safe for concurrent use.
 type Generator struct {
 	rng      uint64
 	users    zipf
 	products zipf
-	second   int64  // since 1970, of clock
-	clock    []byte // formatted, as most events share it with the one before
+	second   int64  // Unix time of clock
+	clock    []byte // cached formatted timestamp
 	// demand is the probability, during the current second, that an order of each department is kept.
 	demand [len(departments)]float64
 }

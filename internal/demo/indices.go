@@ -14,11 +14,11 @@ import (
 	benchmarkindices "github.com/alluviumdb/alluvium/examples/benchmark-indices"
 )
 
-// IndexFeed makes the feed of the benchmark-indices example: a burst of indices with their constituents, and
-// then the records of the index that the example follows. The same number of indices gives the same feed. It is
-// used by one goroutine.
+// IndexFeed generates the records of the benchmark-indices example: a burst of indices with their
+// constituents, then the history of the index that the README follows. It is deterministic and not
+// safe for concurrent use.
 type IndexFeed struct {
-	rng   Generator // only its random numbers
+	rng   Generator // used only as a random source
 	n     int       // indices of the burst that are still to come
 	index int
 	story []string
@@ -32,15 +32,16 @@ func NewIndexFeed(n int) *IndexFeed {
 	return &IndexFeed{rng: Generator{rng: 1}, n: n, story: benchmarkindices.Story()}
 }
 
-// Batches returns the part of a feed with some of its batches. The burst belongs to the first.
+// Batches restricts f to the batches first to last, inclusive, and returns f. The burst belongs to
+// batch 1.
 func (f *IndexFeed) Batches(first, last int) *IndexFeed {
 	batch, story := 0, f.story[:0:0]
 	for _, line := range f.story {
 		var record struct{ Batch int }
 		if err := json.Unmarshal([]byte(line), &record); err != nil {
-			panic("the story of benchmark-indices: " + err.Error()) // it is a part of the program
+			panic("the story of benchmark-indices: " + err.Error()) // the file is embedded
 		}
-		if record.Batch > 0 { // others end the commit of a batch
+		if record.Batch > 0 { // commit markers have no batch number
 			batch = record.Batch
 		}
 		if first <= batch && batch <= last {
@@ -53,8 +54,8 @@ func (f *IndexFeed) Batches(first, last int) *IndexFeed {
 	return f
 }
 
-// Append appends the next record to dst. Records with one key tell of one index, in their order; last is true
-// behind the last record.
+// Append appends the next record to dst. The key identifies the index. Once the feed is exhausted,
+// Append returns dst unchanged and last is true.
 func (f *IndexFeed) Append(dst []byte) (record []byte, key string, last bool) {
 	if f.n > 0 {
 		f.n--
@@ -101,8 +102,8 @@ func WriteIndices(w io.Writer, f *IndexFeed) error {
 	}
 }
 
-// SendIndices sends a feed to a Kafka topic, as fast as it goes. What tells of one index is in one partition. A topic that
-// is missing gets one partition, for a record that ends a commit does so in its own.
+// SendIndices produces a feed to a Kafka topic at full speed, partitioned by index. A missing topic
+// is created with one partition, because a commit marker applies only to its own partition.
 func SendIndices(ctx context.Context, brokers []string, topic string, f *IndexFeed) error {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(brokers...), kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(5*time.Millisecond))
 	if err != nil {
@@ -126,7 +127,7 @@ func SendIndices(ctx context.Context, brokers []string, topic string, f *IndexFe
 	return sent.get()
 }
 
-// SendIndicesKinesis sends a feed to a Kinesis stream. What tells of one index is in one shard.
+// SendIndicesKinesis produces a feed to a Kinesis stream, sharded by index.
 func SendIndicesKinesis(ctx context.Context, endpoint, region, stream string, f *IndexFeed) error {
 	cl, err := openKinesis(ctx, endpoint, region, stream)
 	if err != nil {

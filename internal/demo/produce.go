@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// Fill produces n events into a topic as fast as it goes.
+// Fill produces n events to a topic at full speed.
 func Fill(ctx context.Context, brokers []string, topic string, n int) error {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(brokers...), kgo.DefaultProduceTopic(topic),
 		kgo.MaxBufferedRecords(500_000), kgo.ProducerBatchMaxBytes(1<<20), kgo.ProducerBatchCompression(kgo.NoCompression()),
@@ -85,8 +85,8 @@ func (f *failure) get() error {
 // tick is how often a paced producer sends its share.
 const tick = 10 * time.Millisecond
 
-// pace calls send(n) so that rate per second are sent, until ctx ends or send
-// fails. What a late call missed is sent by the next, up to one second's worth.
+// pace calls send to produce rate events per second until ctx ends or send fails. After a delay it
+// catches up by at most one second's worth.
 func pace(ctx context.Context, rate int, send func(n int) error) error {
 	t := time.NewTicker(tick)
 	defer t.Stop()
@@ -109,8 +109,8 @@ func pace(ctx context.Context, rate int, send func(n int) error) error {
 	}
 }
 
-// Produce sends events to a Kafka topic at a rate per second until ctx ends. A
-// broker that is away is waited for.
+// Produce sends rate events per second to a Kafka topic until ctx ends. Once started, it tolerates
+// broker outages.
 func Produce(ctx context.Context, brokers []string, topic string, rate int) error {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(brokers...), kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(2*time.Millisecond),
 		kgo.ProducerBatchCompression(kgo.NoCompression()))
@@ -131,7 +131,7 @@ func Produce(ctx context.Context, brokers []string, topic string, rate int) erro
 	})
 }
 
-// ensureTopic makes a topic of n partitions if it is missing.
+// ensureTopic creates a topic with n partitions unless it exists.
 func ensureTopic(ctx context.Context, cl *kgo.Client, topic string, n int32) error {
 	_, err := kadm.NewClient(cl).CreateTopic(ctx, n, 1, nil, topic)
 	if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) && ctx.Err() == nil {
@@ -143,13 +143,12 @@ func ensureTopic(ctx context.Context, cl *kgo.Client, topic string, n int32) err
 const (
 	// kinesisBatch is the most records that one PutRecords takes.
 	kinesisBatch = 500
-	// kinesisPatience is how long an endpoint that is away is waited for.
+	// kinesisRetryTimeout is how long the producer retries without a success.
 	kinesisPatience = time.Minute
 )
 
-// ProduceKinesis sends events to a Kinesis stream, which it makes with two
-// shards if it is missing, at a rate per second until ctx ends. Once events were
-// sent, an endpoint that is away is waited for, but not for ever.
+// ProduceKinesis sends rate events per second to a Kinesis stream until ctx ends. A missing stream
+// is created with two shards. Once started, it tolerates outages of up to a minute.
 func ProduceKinesis(ctx context.Context, endpoint, region, stream string, rate int) error {
 	cl, err := openKinesis(ctx, endpoint, region, stream)
 	if err != nil {
@@ -158,7 +157,7 @@ func ProduceKinesis(ctx context.Context, endpoint, region, stream string, rate i
 	return FeedKinesis(ctx, cl, stream, rate)
 }
 
-// FeedKinesis is ProduceKinesis with a client, for a stream that is there.
+// FeedKinesis is like ProduceKinesis for an existing client and stream.
 func FeedKinesis(ctx context.Context, cl *kinesis.Client, stream string, rate int) error {
 	g := NewGenerator(uint64(time.Now().UnixNano()))
 	sent := time.Now()
@@ -182,7 +181,7 @@ func FeedKinesis(ctx context.Context, cl *kinesis.Client, stream string, rate in
 	return err
 }
 
-// openKinesis returns a client, with the stream there.
+// openKinesis returns a client, and creates the stream unless it exists.
 func openKinesis(ctx context.Context, endpoint, region, stream string) (*kinesis.Client, error) {
 	cl, err := kinesisClient(ctx, endpoint, region)
 	if err != nil {
@@ -234,7 +233,7 @@ func putEvents(ctx context.Context, cl *kinesis.Client, stream string, g *Genera
 	return putAll(ctx, cl, stream, entries)
 }
 
-// putAll sends records; those that the stream refused for its rate are sent again.
+// putAll sends records and retries the ones that were rejected, usually by throttling.
 func putAll(ctx context.Context, cl *kinesis.Client, stream string, entries []types.PutRecordsRequestEntry) error {
 	for len(entries) > 0 {
 		res, err := cl.PutRecords(ctx, &kinesis.PutRecordsInput{StreamName: &stream, Records: entries})

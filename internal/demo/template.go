@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// maker has the functions of the templates that records are made by. What is random is the same each time.
+// templateFuncs provides the functions of record templates. Its random values are deterministic.
 type maker struct {
-	rng Generator // only its random numbers
+	rng Generator // used only as a random source
 }
 
 func (m *maker) template(text string) (*template.Template, error) {
@@ -21,17 +21,18 @@ func (m *maker) template(text string) (*template.Template, error) {
 		"div": arithmetic(func(a, b float64) float64 { return a / b }),
 		"mod": arithmetic(math.Mod),
 		"sin": func(a any) (float64, error) { x, err := number(a); return math.Sin(x), err },
-		// whole cuts off what stands behind the point, fixed writes a number with so many digits there.
+		// whole truncates to an integer; fixed formats with a number of decimal places.
 		"whole": func(a any) (int, error) { x, err := number(a); return int(x), err },
 		"fixed": func(digits int, a any) (string, error) {
 			x, err := number(a)
 			return strconv.FormatFloat(x, 'f', digits, 64), err
 		},
-		// int is a random number from lo to hi, pick one of the given texts, chance true so often.
+		// int is uniform in [lo, hi]; pick chooses an argument; chance is true with the given
+		// probability.
 		"int":    func(lo, hi int) int { return lo + m.rng.below(hi-lo+1) },
 		"pick":   func(texts ...string) string { return texts[m.rng.below(len(texts))] },
 		"chance": func(share float64) bool { return m.rng.fraction() < share },
-		// time writes the time so many seconds after another one, in a layout of the package time.
+		// time formats from + seconds with a Go time layout.
 		"time": func(layout, from string, seconds any) (string, error) {
 			t, err := m.after(from, seconds)
 			return t.Format(layout), err

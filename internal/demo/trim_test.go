@@ -7,8 +7,7 @@ import (
 	"time"
 )
 
-// TestOffsetsGoOnAfterTrim deletes all that is old and restarts: offsets must
-// go on where they stood, because tables hold them.
+// TestOffsetsGoOnAfterTrim checks that offsets are not reused after a trim and a restart.
 func TestOffsetsGoOnAfterTrim(t *testing.T) {
 	ctx, dir := context.Background(), streamDir(t)
 	open := func() *Stream {

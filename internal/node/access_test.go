@@ -40,7 +40,7 @@ var openAtController = map[string]bool{"GET /pinot-controller/admin": true, "GET
 
 var pathParam = regexp.MustCompile(`\{\w+\}`)
 
-// TestNothingWithoutCredentials asks every route of every role.
+// TestNothingWithoutCredentials checks authentication on every route of every role.
 func TestNothingWithoutCredentials(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
@@ -108,7 +108,7 @@ func TestProtectedMetrics(t *testing.T) {
 	}
 }
 
-// TestRolesProveTheSecret calls the roles as a local process that knows it not.
+// TestRolesProveTheSecret calls the internal APIs without the correct cluster secret.
 func TestRolesProveTheSecret(t *testing.T) {
 	n := sharedNode(t)
 	for _, secret := range []string{"", "guess"} {
@@ -191,8 +191,8 @@ func askJSON(t *testing.T, n *Node, flag, path string, out any, change func(*htt
 	}
 }
 
-// TestStreamSecretsStaySecret makes tables whose streams have passwords and
-// fail, and looks for these in all that the roles answer, tell by SQL and log.
+// TestStreamSecretsStaySecret checks that the passwords of failing streams appear in no response,
+// system table or log.
 func TestStreamSecretsStaySecret(t *testing.T) {
 	const password = "hunter2-of-the-stream"
 	t.Setenv("KAFKA_TEST_PASSWORD", password)

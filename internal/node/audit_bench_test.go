@@ -12,8 +12,8 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// BenchmarkAudit asks a small query, with another key each time, without the audit trail and with it. Clients and
-// all roles share the process.
+// BenchmarkAudit runs point queries with and without audit logging. Clients and roles share the
+// process.
 func BenchmarkAudit(b *testing.B) {
 	n := start(b, testConfig(b))
 	conns := make([]*pgx.Conn, 32)
@@ -24,7 +24,7 @@ func BenchmarkAudit(b *testing.B) {
 		b.Fatal(got)
 	}
 	for i, mode := range [][4]string{{"off", "none", "strict", "-"}, {"excepted", "all", "strict", "admin"}, {"buffered", "all", "buffered", "-"}, {"strict", "all", "strict", "-"}} {
-		retention := fmt.Sprintf("%dd", i+1) // tells that the broker has the settings
+		retention := fmt.Sprintf("%dd", i+1) // shows when the broker has applied the settings
 		res, err := httpClient.Post("http://"+n.Addr("controller-addr")+"/cluster/configs", "application/json", strings.NewReader(fmt.Sprintf(
 			`{"alluvium.audit.events": %q, "alluvium.audit.mode": %q, "alluvium.audit.except_users": %q, "alluvium.audit.retention": %q}`, mode[1], mode[2], mode[3], retention)))
 		if err != nil || res.Body.Close() != nil || res.StatusCode != http.StatusOK {

@@ -187,7 +187,7 @@ func quotasOfRoles(t *testing.T, n *Node, root, ann *pgx.Conn) {
 	}
 }
 
-// copied is the trail as a receiver has it.
+// copied is the audit log as a sink received it.
 type copied struct {
 	mu sync.Mutex
 	v  audit.Verifier

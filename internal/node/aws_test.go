@@ -16,7 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// statementOf returns the block of SQL that begins so on the page about Kinesis and MSK.
+// statementOf returns the SQL block with the given prefix from the Kinesis and MSK documentation.
 func statementOf(t *testing.T, start string) string {
 	t.Helper()
 	return regexp.MustCompile("(?s)```sql\n(" + start + ".*?)```").FindStringSubmatch(readPage(t, "../../docs/ingestion/kinesis-msk.md"))[1]
@@ -86,7 +86,7 @@ func TestKinesisOfAnotherAccount(t *testing.T) {
 		t.Error("the metrics lack the stream")
 	}
 
-	// A table that begins now gets nothing old, though most shards have come of others.
+	// A table that starts at the latest position gets no old records, even from child shards.
 	script(t, conn, strings.NewReplacer("TABLE clicks", "TABLE later", "stream.flush_rows", "stream.start = 'largest', stream.flush_rows").Replace(create))
 	until("SELECT count(*) > 0 FROM system.consumers WHERE table_name = 'later' AND partition >= 0")
 	put(1)

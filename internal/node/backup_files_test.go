@@ -14,7 +14,7 @@ func (c *s3Cluster) files() string {
 	return fmt.Sprint(c.s3.Keys("deep", "segments/"), c.s3.Keys("deep", "loads/"), c.s3.Keys("deep", "backups/"))
 }
 
-// refuses wants a request to be answered with a status and some words.
+// refuses checks the status and error message of a request.
 func (c *s3Cluster) refuses(path, body string, status int, want string) {
 	c.t.Helper()
 	if got, raw := c.try("POST", path, []byte(body)); got != status || !strings.Contains(string(raw), want) {
@@ -22,8 +22,8 @@ func (c *s3Cluster) refuses(path, body string, status int, want string) {
 	}
 }
 
-// A backup and a clone keep their files through all that happens to the table, and the last of them
-// takes the files along. It waits for the leader's rounds of deletion, which takes a while.
+// Backups and clones pin their files until the last reference is deleted. The test waits for the
+// leader's garbage collection.
 func TestBackupAndClone(t *testing.T) {
 	c := newS3Cluster(t)
 	load := c.begin(`{"key":"all","mode":"append"}`)

@@ -39,7 +39,7 @@ func (c *s3Cluster) post(path, body string) {
 	c.do("POST", path, []byte(body), nil)
 }
 
-// is wants the answer to a query at once.
+// is checks a query result without retrying.
 func (c *s3Cluster) is(sql string, want int64) {
 	c.t.Helper()
 	if got := one[int64](c.t, c.conn, sql); got != want {
@@ -57,7 +57,7 @@ func (c *s3Cluster) until(what string, done func() (bool, any)) {
 	})
 }
 
-// A clone is of one moment, whatever transactions do meanwhile, and its keys are unique.
+// A clone is a consistent snapshot with unique keys, despite concurrent transactions.
 func cloneUnderWrites(t *testing.T) {
 	c := newS3Cluster(t)
 	c.exec(`CREATE TABLE accounts (id int PRIMARY KEY, balance bigint)`)
@@ -89,8 +89,8 @@ func cloneUnderWrites(t *testing.T) {
 	}
 }
 
-// A clone of a temporal table, and what is restored of a backup, have the past of the table up to then, and none of
-// what it did since.
+// A clone or restored backup of a temporal table has the history up to the copy, and no later
+// changes.
 func cloneOfTemporal(t *testing.T) {
 	c := newS3Cluster(t)
 	c.exec(`CREATE TABLE rates (id int, rate bigint, vf date, vt date, KEY (id), PERIOD FOR VALID_TIME (vf, vt)) WITH SYSTEM VERSIONING`)
@@ -135,7 +135,7 @@ SELECT string_agg(message, ', ' ORDER BY commit) FROM system.commits WHERE commi
 	c.is("SELECT sum(rate)::bigint FROM third", 320)
 }
 
-// The branch of a temporal table goes on in the stream where that stood.
+// A branch of a temporal table resumes at the source table's stream position.
 func branchOfTemporal(t *testing.T) {
 	c := newS3Cluster(t)
 	c.s3.Put("in", "a.json", `{"id":1,"n":1,"vf":"2024-01-01"}`)
@@ -148,8 +148,8 @@ func branchOfTemporal(t *testing.T) {
 	c.is("SELECT sum(rows)::bigint FROM system.commits WHERE 'branch' = ANY(tables)", 1)
 }
 
-// A table of the latest rows that reads a prefix: its branch goes on with it, its clone stands still,
-// and its backup catches up.
+// For an upsert table that ingests from S3, a branch keeps ingesting, a clone does not, and a
+// restored backup catches up.
 func branchOfPrefix(t *testing.T) {
 	c := newS3Cluster(t)
 	put := func(name string, n int) {

@@ -22,8 +22,9 @@ import (
 	"github.com/alluviumdb/alluvium/server/load"
 )
 
-// buildFile builds the segments of a file for a controller, which knows neither files nor
-// how segments are made. It returns their names and what was left out: columns that the table lacks, and rows that do not fit.
+// buildFile builds segments from input files on behalf of the controller, which does not import the
+// file readers or the segment builder. It returns the segment names, and messages about unknown
+// columns and rejected rows.
 func (n *Node) buildFile(ctx context.Context, l *loads.FileLoad) (names, unused []string, err error) {
 	var mu sync.Mutex
 	opt := file.Options{S3: n.s3Options(), FS: n.temp, TempDir: l.Dir, Null: l.Null, Header: l.Header, Unused: func(what string) {
@@ -58,7 +59,8 @@ func (n *Node) buildFile(ctx context.Context, l *loads.FileLoad) (names, unused 
 	return sum.Names, append(unused, sum.Rejected.Messages()...), err
 }
 
-// findPartitions reads a segment file for a controller, which knows only footers.
+// findPartitions computes the partitions in a segment file on behalf of the controller, which reads
+// only footers.
 func findPartitions(fsys vfs.FS, path string, t *schema.Table) (map[uint32]*segment.Partitions, error) {
 	seg, err := immutable.Open(fsys, path, immutable.Options{})
 	if err != nil {
@@ -68,7 +70,7 @@ func findPartitions(fsys vfs.FS, path string, t *schema.Table) (map[uint32]*segm
 	return segment.PartitionsOf(seg, t)
 }
 
-// inputsOf returns the files of a load, and completes how they are read.
+// inputsOf returns the input files of a load, and copies the CSV settings of their source to opt.
 func (n *Node) inputsOf(ctx context.Context, l *loads.FileLoad, opt *file.Options) (inputs []file.Input, err error) {
 	if l.Files == nil {
 		return file.Find(ctx, []string{l.Path}, *opt)
@@ -82,7 +84,7 @@ func (n *Node) inputsOf(ctx context.Context, l *loads.FileLoad, opt *file.Option
 			Path: f.Path, Format: file.Format(f.Format), Bytes: f.Bytes, Version: f.Version, Partitions: file.PartitionsBelow(place, f.Path),
 		})
 	}
-	s := l.Files[0].Source // all sources of a table write CSV alike
+	s := l.Files[0].Source // all sources of a table use the same CSV dialect
 	if opt.Null = s.Null; s.Delimiter != "" {
 		opt.Delimiter = s.Delimiter[0]
 	}
@@ -92,8 +94,8 @@ func (n *Node) inputsOf(ctx context.Context, l *loads.FileLoad, opt *file.Option
 	return inputs, nil
 }
 
-// placeOf returns the directory or S3 prefix of a source. A local directory must lie in the one for
-// COPY, because anyone who may create a table chooses the path.
+// sourceLocation returns the directory or S3 prefix of a source. A local directory must be inside
+// CopyDir, because anyone who may create a table chooses the path.
 func (n *Node) placeOf(s schema.BatchSource) (string, error) {
 	if strings.HasPrefix(s.URI, "s3://") {
 		return strings.TrimSuffix(s.URI, "/") + "/", nil
@@ -127,12 +129,12 @@ func (n *Node) findFiles(ctx context.Context, s schema.BatchSource) (out []loads
 	return out, nil
 }
 
-// matches tells whether a glob means a path, or its name alone.
+// matches reports whether glob matches a path or its base name.
 func matches(glob, name string) bool {
 	return doublestar.MatchUnvalidated(glob, name) || doublestar.MatchUnvalidated(glob, path.Base(name))
 }
 
-// inFolder returns a path, which may be relative to a folder, if it lies in that.
+// resolveInDir resolves location relative to dir. It rejects glob patterns and paths outside dir.
 func inFolder(folder, place string) (string, error) {
 	if folder == "" {
 		return "", errors.New("the controller cannot read local files because --copy-dir is not set")

@@ -14,16 +14,16 @@ import (
 )
 
 const (
-	// certificateFile has the certificate and the key that a standalone made for itself.
+	// certificateFile holds the self-signed certificate and its private key.
 	certificateFile = "tls.pem"
 	certificateLife = 365 * 24 * time.Hour
-	// renewBefore is how long before its end a certificate gets a successor.
+	// renewBefore is how long before its expiry a certificate is renewed.
 	renewBefore = 30 * 24 * time.Hour
 )
 
-// ownCertificate is a certificate that nobody else vouches for: clients that ask for TLS are
-// served, and may pin it. It lies in the data folder, so that it is the same after a restart,
-// and is renewed in time. It is safe for concurrent use.
+// selfSignedCert serves clients that request TLS when no certificate is configured. It is persisted
+// so that clients can pin it across restarts, and renewed before it expires. It is safe for
+// concurrent use.
 type ownCertificate struct {
 	path  string
 	hosts []string
@@ -33,11 +33,11 @@ type ownCertificate struct {
 	cert *tls.Certificate
 }
 
-// openCertificate takes the certificate of a data folder, or makes one for some host names.
+// openCertificate loads the certificate in dir, or issues one for hosts.
 func openCertificate(dir string, hosts []string, now func() time.Time) (*ownCertificate, error) {
 	c := &ownCertificate{path: filepath.Join(dir, certificateFile), hosts: hosts, now: now}
 	if kept, err := os.ReadFile(c.path); err == nil {
-		c.cert, _ = parseCertificate(kept) // a damaged one is replaced
+		c.cert, _ = parseCertificate(kept) // a corrupt certificate is replaced
 	}
 	_, err := c.get(nil)
 	return c, err
@@ -56,7 +56,7 @@ func (c *ownCertificate) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	}
 	if err != nil {
 		if c.cert != nil && c.now().Before(c.cert.Leaf.NotAfter) {
-			return c.cert, nil // it still serves; the next connection tries again
+			return c.cert, nil // still valid; the next connection retries the renewal
 		}
 		return nil, fmt.Errorf("could not set up the certificate for PostgreSQL connections: %w", err)
 	}
@@ -77,7 +77,7 @@ func (c *ownCertificate) issue() ([]byte, error) {
 	now := c.now()
 	t := &x509.Certificate{
 		Subject:   pkix.Name{CommonName: c.hosts[0], Organization: []string{"Alluvium"}},
-		NotBefore: now.Add(-time.Hour), NotAfter: now.Add(certificateLife), // clocks differ
+		NotBefore: now.Add(-time.Hour), NotAfter: now.Add(certificateLife), // allow for clock skew
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 		BasicConstraintsValid: true,
 	}

@@ -17,9 +17,8 @@ type salesRow struct {
 	n    int64
 }
 
-// TestChangedRows changes rows of a batch load and of INSERT by random statements, in and
-// outside of blocks, and compares the table with a list. Meanwhile others see each transaction
-// whole. Segments are sealed on the way, and in the end everything starts again.
+// TestChangedRows applies random DML to loaded and inserted rows and compares the table with a
+// model, across seals and a restart. Concurrent readers must see transactions atomically.
 func TestChangedRows(t *testing.T) {
 	t.Parallel()
 	c := newBatchCluster(t)

@@ -12,7 +12,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// scripted runs statements, each with the SQLSTATE behind it that it ends with, "" for none.
+// scripted runs one statement per line. A trailing " -- SQLSTATE" gives the expected error.
 func scripted(t *testing.T, conn *pgx.Conn, script string) {
 	t.Helper()
 	for line := range strings.Lines(script) {
@@ -26,7 +26,7 @@ func scripted(t *testing.T, conn *pgx.Conn, script string) {
 	}
 }
 
-// Constraints between rows hold, whoever writes.
+// Multi-row constraints are enforced across sessions.
 func TestConstraints(t *testing.T) {
 	n := sharedNode(t)
 	conn, other := connect(t, n), connect(t, n)
@@ -194,7 +194,7 @@ INSERT INTO c VALUES (1, 1)`)
 		scripted(t, other, "DELETE FROM c\nDELETE FROM p WHERE id = 2")
 		scripted(t, conn, "COMMIT -- 40001\nALTER TABLE d ADD FOREIGN KEY (p) REFERENCES p -- 23503")
 
-		// A statement that was prepared before somebody referred to its table knows it all the same.
+		// A prepared statement enforces foreign keys that were added after it was prepared.
 		scripted(t, conn, "CREATE TABLE q (id int PRIMARY KEY)\nINSERT INTO q VALUES (1), (2)")
 		for name, sql := range map[string]string{"gone": "DELETE FROM q WHERE id = $1", "none": "TRUNCATE q"} {
 			if _, err := other.Prepare(context.Background(), name, sql); err != nil {
@@ -209,7 +209,7 @@ INSERT INTO c VALUES (1, 1)`)
 		}
 		scripted(t, other, "none -- 0A000")
 
-		// Nobody takes a table or a key away to which others came to refer, nor refers to what has gone.
+		// Dropping a table or key conflicts with concurrently adding a foreign key to it.
 		scripted(t, conn, "CREATE TABLE f (id int PRIMARY KEY, u int UNIQUE)\nBEGIN\nDROP TABLE f")
 		scripted(t, other, "CREATE TABLE g (f int REFERENCES f (u))")
 		scripted(t, conn, "COMMIT -- 2BP01\nBEGIN\nCREATE TABLE h (f int REFERENCES f)")
@@ -218,7 +218,7 @@ INSERT INTO c VALUES (1, 1)`)
 		scripted(t, other, "DROP TABLE f")
 		scripted(t, conn, "COMMIT -- 42P01\nBEGIN\nCREATE TABLE f (id int PRIMARY KEY)\nCREATE TABLE h (f int REFERENCES f)\nINSERT INTO f VALUES (1)\nINSERT INTO h VALUES (1)\nCOMMIT\nDROP TABLE f, h")
 
-		// What was looked at in a transaction is so when it is committed.
+		// A constraint that was validated in a transaction must still hold at commit.
 		scripted(t, conn, "CREATE TABLE looked (v int)\nBEGIN\nALTER TABLE looked ADD CHECK (v > 0)")
 		scripted(t, other, "INSERT INTO looked VALUES (-1)")
 		scripted(t, conn, "COMMIT -- 40001\nBEGIN\nINSERT INTO looked VALUES (5)\nDELETE FROM looked WHERE v < 0\nALTER TABLE looked ALTER v SET NOT NULL\nCOMMIT")
@@ -251,7 +251,7 @@ INSERT INTO log VALUES (2)
 COMMIT`)
 		f("1,2", "SELECT string_agg(id::text, ',' ORDER BY id) FROM log")
 	})
-	t.Run("files", func(t *testing.T) { // nobody looks at rows that come so
+	t.Run("files", func(t *testing.T) { // batch loads do not check constraints
 		for _, table := range []string{"jobs", "c"} {
 			status, body := callAs(t, n, "controller-addr", "admin", "POST /v1/tables/"+table+"/loads", `{"key":"k","mode":"append"}`)
 			if status != http.StatusBadRequest || !strings.Contains(body, "does not check its key constraints") {
@@ -264,7 +264,7 @@ COMMIT`)
 	})
 }
 
-// Many keyed rows in one transaction are looked for one by one and staged together.
+// Keyed inserts in one transaction are checked individually but staged together.
 func TestManyKeyedInserts(t *testing.T) {
 	n := sharedNode(t)
 	setup := connect(t, n)

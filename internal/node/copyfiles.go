@@ -17,8 +17,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// copyFiles implements stmt.Files: COPY reaches S3 with the credentials of the process, and the
-// folder dir, "" for none.
+// copyFiles implements stmt.Files. COPY accesses S3 with the credentials of the process, and local
+// files below dir. An empty dir disables local files.
 type copyFiles struct {
 	s3  objstore.Options
 	dir string
@@ -52,8 +52,8 @@ type copyBucket struct {
 	opt objstore.Options
 }
 
-// copyOptions may stand behind the ? of an address. Endpoints may not: a statement must not have requests that
-// the broker has signed sent anywhere.
+// copyOptions are the query parameters allowed in an S3 URI. Endpoints are excluded, so that a
+// statement cannot send the broker's signed requests to an arbitrary host.
 var copyOptions = []string{"roleArn", "externalId", "roleSessionName", "requesterPays", "region"}
 
 func (c copyFiles) options(query string) (objstore.Options, error) {
@@ -90,7 +90,7 @@ func (c copyFiles) openFolder(ctx context.Context, folder string) (objstore.Stor
 	return store, prefixOf(filepath.ToSlash(inside)), err
 }
 
-// prefixOf makes the prefix of all keys below a path.
+// prefixOf returns the common prefix of the object keys below path.
 func prefixOf(path string) string {
 	path = strings.Trim(path, "/")
 	if path == "" || path == "." {

@@ -12,7 +12,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// answer runs a statement and returns its rows, values divided by |, or the code of its error.
+// answer returns a statement's rows with | between the values, or its SQLSTATE.
 func answer(conn *pgx.Conn, sql string) string {
 	results, err := conn.PgConn().Exec(context.Background(), sql).ReadAll()
 	var refused *pgconn.PgError
@@ -41,8 +41,8 @@ func answer(conn *pgx.Conn, sql string) string {
 	return strings.Join(out, "\n")
 }
 
-// TestDefinitions runs the scripts of testdata/ddl: what clients send to make and change
-// tables, views and the rest, and the answers, which stand below each statement behind "> ".
+// TestDefinitions runs the scripts in testdata/ddl. Lines that start with "> " are expected
+// results.
 func TestDefinitions(t *testing.T) {
 	t.Parallel()
 	n := guarded(t, nil)

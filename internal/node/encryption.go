@@ -17,20 +17,20 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
-// Encryption holds the settings of encryption at rest.
+// Encryption configures encryption at rest.
 type Encryption struct {
 	keyring.Config
-	// AcceptClear lets objects of the deep store be read that are not encrypted.
+	// AcceptClear allows reading unencrypted objects from the deep store.
 	AcceptClear bool
-	// DecryptedBytes is that of server.Config.
+	// DecryptedBytes is passed to server.Config.
 	DecryptedBytes int64
 }
 
-// encryptedFile marks a data folder that has encrypted files. To a process without a key they would look damaged,
-// and it would clear them away.
+// encryptedFile marks an encrypted data directory. Without the marker, a process that has no key
+// would treat the files as corrupt and delete them.
 const encryptedFile = "ENCRYPTED"
 
-// ring returns the keys of a process, nil if it does not encrypt.
+// openKeyring returns the keyring of the process, or nil if encryption is disabled.
 func (c *Config) ring() (*keyring.Ring, error) {
 	e := c.Encryption.Config
 	if e.ClusterKey == "" {
@@ -50,7 +50,8 @@ func (c *Config) ring() (*keyring.Ring, error) {
 	return ring, nil
 }
 
-// box returns the keys for a command that works on the folder of a controller.
+// openLogCipher returns the keyring and the Raft log cipher for an offline command on a
+// controller's directory. The caller closes the keyring.
 func (c *Config) box(ctx context.Context) (*keyring.Ring, *crypt.LogCipher, error) {
 	keys, err := c.ring()
 	if err != nil {
@@ -64,7 +65,7 @@ func (c *Config) box(ctx context.Context) (*keyring.Ring, *crypt.LogCipher, erro
 	return keys, box, nil
 }
 
-// startKeys gets the cluster's key, and has the keys that are in use watched.
+// startKeys fetches the cluster key and starts monitoring the keys in use.
 func (n *Node) startKeys(ctx context.Context) (err error) {
 	if n.keys, err = n.cfg.ring(); err != nil {
 		return err
@@ -86,12 +87,13 @@ func (n *Node) startKeys(ctx context.Context) (err error) {
 	return markFolder(n.cfg.DataDir, n.keys)
 }
 
-// keyPause is how often a process that starts asks for the cluster's key while that is away.
+// keyRetryInterval is how often a starting process retries an unavailable cluster key.
 const keyPause = 2 * time.Second
 
-// awaitKey waits for a key that the data folder has been used with. Any other may be a mistake, and is refused at once.
+// awaitKey fetches the cluster key. It retries only if the data directory was last used with that
+// key, because any other key may be a configuration mistake.
 func (n *Node) awaitKey(ctx context.Context) error {
-	marked, _ := os.ReadFile(filepath.Join(n.cfg.DataDir, encryptedFile)) // then it is another one
+	marked, _ := os.ReadFile(filepath.Join(n.cfg.DataDir, encryptedFile)) // an unreadable marker matches no key
 	for told := false; ; told = true {
 		_, err := n.keys.Current(ctx, "")
 		if err == nil || string(marked) != n.keys.ClusterKey()+"\n" {
@@ -108,7 +110,8 @@ func (n *Node) awaitKey(ctx context.Context) error {
 	}
 }
 
-// markFolder notes the key in a data folder, and refuses one that has the mark to a process without any.
+// markEncrypted records the name of the cluster key in dir. It fails if dir is already marked and
+// keys is nil.
 func markFolder(dir string, keys *keyring.Ring) error {
 	path := filepath.Join(dir, encryptedFile)
 	marked, err := os.ReadFile(path)

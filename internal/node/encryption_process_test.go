@@ -20,7 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil/testport"
 )
 
-// process is a standalone of the built program, which the helpers of nodes can talk to.
+// process runs the real binary in standalone mode, behind the same test helpers as a Node.
 type process struct {
 	*s3Cluster
 	flags []string // but for addresses and keys
@@ -92,7 +92,8 @@ func (m *moto) objectsInClear(uri string) (found []string, all int) {
 	return found, all
 }
 
-// TestEncryptedProcess takes rows through all that keeps them, with keys and a bucket of moto and a key file.
+// TestEncryptedProcess checks encryption at every storage layer, with moto's KMS and S3 and a key
+// file.
 func TestEncryptedProcess(t *testing.T) {
 	m, keys := newMoto(t, "encrypted"), t.TempDir()
 	deep := strings.Replace(m.deepStore(), "s3://deep/", "s3://encrypted/", 1)
@@ -180,10 +181,11 @@ func TestEncryptedProcess(t *testing.T) {
 	check("after a restore")
 }
 
-// goesLater are the files from before a key was set that are not encrypted anew, and go in their own time.
+// goesLater matches the plaintext files that are eventually replaced instead of being re-encrypted.
 var goesLater = regexp.MustCompile(`^(controller/|deep-store/state/|server/blocks/|server/hot-columns.json)`)
 
-// TestEncryptedProcessFromClear gives a key to a cluster that has rows, and then another one.
+// TestEncryptedProcessFromClear enables encryption on a cluster with data, and then rotates the
+// key.
 func TestEncryptedProcessFromClear(t *testing.T) {
 	keys := t.TempDir()
 	for _, name := range []string{"a", "b"} {

@@ -24,11 +24,12 @@ import (
 // marker is in every row of the tables that are encrypted.
 const marker = "NOT-IN-CLEAR"
 
-// withoutRows are the files of a data folder that do not begin as encrypted ones do: names, marks, credentials, and the
-// frames of the log around its encrypted entries.
+// withoutRows matches the files without an encryption header: identifiers, markers, credentials,
+// and the Raft log, whose entries are encrypted individually.
 var withoutRows = regexp.MustCompile(`^(LOCK|ENCRYPTED|cluster-secret|[^/]*\.pem|server/(CLUSTER|CLUSTER\.sum|FOLDER)|controller/raft/([^/]+|log/.*|snapshots/.*/meta\.(json|sum)))$`)
 
-// inClear returns the files below a folder that have the marker, or are not encrypted: packing may hide a text as well.
+// inClear returns the files below dir that contain the marker or are unencrypted. Compression could
+// hide the marker.
 func inClear(t *testing.T, dir string) (found []string) {
 	t.Helper()
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, _ error) error {
@@ -64,7 +65,7 @@ func newSecrets(c *s3Cluster, key string) *secrets {
 	return &secrets{s3Cluster: c, produce: produce}
 }
 
-// add writes a row that travels in the log, some that travel in blocks, and some to the stream.
+// add writes rows inline through the Raft log, as staged blocks, and to the stream.
 func (s *secrets) add() {
 	s.t.Helper()
 	for _, rows := range []int64{1, 3000} {
@@ -102,7 +103,7 @@ func (s *secrets) nothingInClear(when string) {
 	}
 }
 
-// locked waits until the tables are, and wants that all who ask are told why.
+// locked waits until the tables are locked, and checks that errors state the reason.
 func (s *secrets) locked(key, state string) {
 	s.t.Helper()
 	s.eventually(fmt.Sprintf("SELECT count(*) FROM system.keys WHERE key = '%s' AND state = '%s' AND locked_since IS NOT NULL", key, state), 2)
@@ -261,7 +262,7 @@ func TestNoEncryption(t *testing.T) {
 	c.is("SELECT count(*) FROM system.keys", 0)
 }
 
-// Who keeps the keys and who operates the cluster can each do theirs, and not the other's.
+// Key administrators and cluster operators have separate privileges.
 func TestEncryptionRoles(t *testing.T) {
 	t.Parallel()
 	fake := keyfake.Start(t, "cluster", "k")

@@ -4,5 +4,5 @@ package node
 
 import "os"
 
-// flock does nothing where the system has no such locks.
+// flock is a no-op on systems without flock(2).
 func flock(*os.File) error { return nil }

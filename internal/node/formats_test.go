@@ -17,8 +17,8 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// TestFormatsOverKafka reads Protobuf, CSV and Debezium's changes in Avro from the real broker that
-// ALLUVIUM_TEST_KAFKA names, each with records among them that are refused.
+// TestFormatsOverKafka ingests Protobuf, CSV and Debezium Avro, including invalid records, from the
+// broker at ALLUVIUM_TEST_KAFKA.
 func TestFormatsOverKafka(t *testing.T) {
 	brokers := os.Getenv("ALLUVIUM_TEST_KAFKA")
 	if brokers == "" {

@@ -6,23 +6,23 @@ import (
 	"sync"
 )
 
-// untouchedBytes is the size of the heap that is never used. The collector runs
-// when the heap has doubled: with a live heap of 10 MB it would run each 10 MB,
-// which takes a quarter of the processor time of small queries. What is never
-// touched takes no memory of the machine, but counts as live.
+// ballastBytes is the size of the GC ballast. The collector runs when the heap has doubled, so a
+// live heap of 10 MB would be collected every 10 MB, at a quarter of the CPU time of small queries.
+// The ballast counts as live, but is never touched and so uses no physical memory.
 const untouchedBytes = 64 << 20
 
-// controllerGrowth is by how many percent the heap of a controller grows between
-// collections. What it holds is large and cheap to look at, and it makes little waste:
-// a million segments would else need twice their memory.
+// controllerGCPercent is the GOGC of a dedicated controller. Its heap is large and cheap to scan,
+// and it produces little garbage. With the default, a million segments would need twice their
+// memory.
 const controllerGrowth = 15
 
-// spareHeap has a process with nothing but a controller collect earlier.
+// tuneControllerGC applies controllerGCPercent unless GOGC is set.
 func spareHeap() {
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(controllerGrowth)
 	}
 }
 
-// untouched makes the memory once, before it can come from what was used.
+// ballast allocates the GC ballast once. Call it early: reused heap pages would have to be zeroed,
+// and become resident.
 var untouched = sync.OnceValue(func() []byte { return make([]byte, untouchedBytes) })

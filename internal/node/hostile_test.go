@@ -16,7 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// programText finds what only a reader of the program's source understands.
+// programText matches Go internals that must not appear in error messages.
 var programText = regexp.MustCompile(`runtime error|goroutine \d|\.go:\d|strconv\.|json: |unmarshal|reflect\.|interface ?\{|nil pointer|panic|%!|` +
 	`rpc error|Go (struct|value)|\*?\b(http|url|pb|schema|sqlerr|plan|fmt|errors|controller)\.[A-Z]\w+`)
 
@@ -30,8 +30,8 @@ var bodies = []string{
 
 const oddQuery = "?type=%00&sql=select&queryOptions=x&timeout=x&crc=zz&segments=-1&override=5&verbose=%FF&size=x&jobId=..%2F.."
 
-// TestAnswersToNonsense sends an administrator's nonsense to every route of
-// every role and expects answers for people.
+// TestAnswersToNonsense sends malformed requests to every route as admin, and expects readable
+// errors.
 func TestAnswersToNonsense(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
@@ -67,8 +67,7 @@ func TestAnswersToNonsense(t *testing.T) {
 	f("server-http-addr", "GET /segments/x/%2e%2e%2fx", "")
 }
 
-// TestHostileStarts opens connections with bytes that no client sends, at every
-// port, and expects that the process goes on and answers no nonsense.
+// TestHostileStarts sends garbage to every port. The process must survive and leak no internals.
 func TestHostileStarts(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
@@ -106,7 +105,7 @@ func TestHostileStarts(t *testing.T) {
 	}
 }
 
-// speak sends bytes, ends its side, and returns what comes back.
+// speak sends text, half-closes the connection and returns the response.
 func speak(t *testing.T, addr, text string) string {
 	t.Helper()
 	c, err := net.Dial("tcp", addr)

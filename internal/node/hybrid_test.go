@@ -121,7 +121,7 @@ func TestHybridTable(t *testing.T) {
 		t.Errorf("the plan does not show the boundary:\n%s", plan)
 	}
 
-	// A view of one half reads no other.
+	// A view on the REALTIME table does not read the OFFLINE table.
 	if _, err := conn.Exec(t.Context(), `CREATE VIEW streamed AS SELECT n FROM sales_REALTIME`); err != nil {
 		t.Fatal(err)
 	}

@@ -21,7 +21,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// vouched is a cluster with every way of logging in. Only its controller and its broker are asked.
+// authCluster is a cluster with every authentication method enabled.
 type vouched struct {
 	*pki
 	issuer    *identitytest.Issuer
@@ -54,7 +54,7 @@ func basicLogin(user, password string) string {
 
 var asAdmin = basicLogin("admin", testPassword)
 
-// await makes a request of the controller until its answer has a text in it.
+// await retries a controller request until the response contains want.
 func (v *vouched) await(t *testing.T, c *http.Client, login, route, body, want string) (answer string) {
 	t.Helper()
 	method, path, _ := strings.Cut(route, " ")
@@ -80,7 +80,7 @@ func (v *vouched) pgURL(user, password, cert string) string {
 	return u
 }
 
-// wire asks by a connection of its own until the answer, or the error, has a text in it.
+// wire retries sql on new connections until the result or error contains want.
 func (v *vouched) wire(t *testing.T, url, sql, want string) {
 	t.Helper()
 	awaitText(t, want, func() (answer string) {
@@ -135,7 +135,7 @@ func (v *vouched) checkOIDC(t *testing.T) {
 	v.call(t, "Bearer "+token, "POST /sql", whoAmIJSON, "I am oidc:admin.")
 	v.wire(t, v.pgURL(auth.TokenUser, token, ""), whoAmI, "I am oidc:admin.")
 	v.wire(t, v.pgURL(auth.TokenUser, v.issuer.Token(identitytest.Claims{"aud": "x"}), ""), whoAmI, "not meant for this cluster")
-	// To be called admin at the provider gives nothing.
+	// The name admin at the identity provider grants no privileges.
 	v.call(t, "Bearer "+token, "PUT /users/admin", `{"password":"that of a thief"}`, "403")
 
 	browser := tlsWeb(v.client(""))

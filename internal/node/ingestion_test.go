@@ -52,7 +52,7 @@ func (c *batchCluster) audited(table string) {
 	}
 }
 
-// TestAvroOfTwoTopics reads Avro by a registry that is away for a while, and changes the transforms meanwhile.
+// TestAvroOfTwoTopics ingests Avro through a schema registry outage and a change of transforms.
 func TestAvroOfTwoTopics(t *testing.T) {
 	t.Parallel()
 	brokers, produce := topicsOf(t, "eu", "us")
@@ -193,7 +193,7 @@ func TestAggregatesOfFewSegments(t *testing.T) {
 	c.audited("tills")
 }
 
-// TestDimensionTable has a table follow its files while queries look its rows up.
+// TestDimensionTable refreshes a table from its files during lookups.
 func TestDimensionTable(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// A primary key holds, whoever writes at the same time and in whatever way.
+// A primary key is enforced across concurrent writers and all write paths.
 func TestPrimaryKey(t *testing.T) {
 	n := sharedNode(t)
 	conn := connect(t, n)
@@ -93,8 +93,7 @@ func TestPrimaryKey(t *testing.T) {
 	}
 }
 
-// Clients that insert the same keys at the same time: each key is there once, and one client was
-// told so.
+// When clients insert the same key concurrently, exactly one succeeds.
 func TestPrimaryKeyRaces(t *testing.T) {
 	n := sharedNode(t)
 	conn := connect(t, n)
@@ -117,7 +116,7 @@ func TestPrimaryKeyRaces(t *testing.T) {
 				default:
 					t.Errorf("client %d: %v", c, err)
 				}
-				for { // a counter loses no step
+				for { // no increment may be lost
 					_, err := own.Exec(ctx, "INSERT INTO raced VALUES (1000, 1) ON CONFLICT (id) DO UPDATE SET n = raced.n + 1")
 					if err == nil {
 						break

@@ -36,7 +36,8 @@ func TestDashboardsTellNobody(t *testing.T) {
 	}
 }
 
-// A materialized view of Pinot is filled with the rights of the cluster, and shows nothing that the policies of its tables hide.
+// A Pinot materialized view is refreshed with cluster privileges, but must not bypass row-level
+// security.
 func TestPoliciesBehindViewsOfPinot(t *testing.T) {
 	t.Parallel()
 	n := guarded(t, nil)
@@ -75,7 +76,7 @@ func TestPoliciesBehindViewsOfPinot(t *testing.T) {
 	}
 }
 
-// askFiltered has ann make a token with a filter, and returns what it is answered.
+// askFiltered runs sql with a filtered token that ann creates.
 func askFiltered(t *testing.T, n *Node, table, filter, sql string) string {
 	t.Helper()
 	var made struct{ Token string }
@@ -91,7 +92,7 @@ func askFiltered(t *testing.T, n *Node, table, filter, sql string) string {
 	return got
 }
 
-// Everybody may make tokens with filters, which see no more than their maker's statements.
+// Any user may create a token with filters, but the filters cannot exceed that user's privileges.
 func TestOwnFiltersSeeNothingMore(t *testing.T) {
 	t.Parallel()
 	n := guarded(t, nil)

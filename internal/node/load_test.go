@@ -99,7 +99,7 @@ func (c *batchCluster) try(method, path string, body []byte) (status int, raw []
 func uploadCSV(t testing.TB, controller, table, csv string) {
 	var body bytes.Buffer
 	form := multipart.NewWriter(&body)
-	part, _ := form.CreateFormFile("file", "rows.csv") // memory does not fail
+	part, _ := form.CreateFormFile("file", "rows.csv") // writes to a buffer cannot fail
 	io.WriteString(part, csv)
 	form.Close()
 	res, err := httpClient.Post("http://"+url.UserPassword("admin", testPassword).String()+"@"+controller+"/ingestFromFile?tableNameWithType="+table, form.FormDataContentType(), &body)
@@ -170,7 +170,7 @@ func (c *batchCluster) connect() *pgx.Conn {
 	return connect(c.t, c.Node)
 }
 
-// eventually waits until a query has an answer.
+// eventually waits until a query returns want.
 func (c *batchCluster) eventually(sql string, want int64) {
 	c.t.Helper()
 	conn := c.connect()
@@ -187,8 +187,8 @@ func (c *batchCluster) eventually(sql string, want int64) {
 	})
 }
 
-// watch asks two queries over and over until stop, and fails the test for an
-// error or an answer that is not allowed. The second reads the table twice.
+// watch repeats two queries until stop is called, and fails on an error or a result not in allowed.
+// The second query reads the table twice.
 func (c *batchCluster) watch(allowed ...int64) (stop func()) {
 	var wg sync.WaitGroup
 	var ended atomic.Bool
@@ -211,7 +211,7 @@ func (c *batchCluster) watch(allowed ...int64) (stop func()) {
 					return
 				}
 				asked.Add(1)
-				time.Sleep(3 * time.Millisecond) // what is watched needs the cores as well
+				time.Sleep(3 * time.Millisecond) // leave CPU time for the node
 			}
 		})
 	}
@@ -224,8 +224,7 @@ func (c *batchCluster) watch(allowed ...int64) (stop func()) {
 	return stop
 }
 
-// Loads appear whole, and take the place of others whole, under queries that
-// never fail.
+// Loads and replacements are atomic for concurrent queries, which never fail.
 func TestLoadsAreAtomicForQueries(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()

@@ -31,7 +31,7 @@ func (v *vouched) checkLockOut(t *testing.T) {
 	}
 	defer open.Close(t.Context())
 
-	for range 2 { // a login begins the count anew
+	for range 2 { // a successful login resets the failure count
 		guess("teller", 2)
 		v.wire(t, right, whoAmI, "I am teller.")
 	}

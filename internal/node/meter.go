@@ -6,8 +6,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/metering"
 )
 
-// report hands what a meter counts to the controllers. It is called after the step that closes the
-// way to them was added and before that of who counts, so that the last report has everything.
+// reportUsage sends a meter's counts to the controllers in the background. Call it after connecting
+// to the controllers and before starting the metered role: shutdown runs in reverse order, so the
+// final report is then complete.
 func (n *Node) report(m *metering.Meter, propose metering.Propose) {
 	ctx, stop := context.WithCancel(context.Background())
 	done := make(chan struct{})

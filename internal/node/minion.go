@@ -34,8 +34,8 @@ func StartMinion(ctx context.Context, cfg Config) (*Node, error) {
 	return n.started1(m, err)
 }
 
-// startMinion starts the role. In a process with others it has no address of its own,
-// and is named by that of the controller.
+// startMinion starts the minion role. In a standalone process the minion has no listener, and its
+// ID derives from the controller's address.
 func (n *Node) startMinion(ctx context.Context, ctl minion.Controller, l net.Listener) (*minion.Minion, error) {
 	deep, err := n.openDeepStore(ctx)
 	if err != nil {

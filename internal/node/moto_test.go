@@ -20,8 +20,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/objstore"
 )
 
-// moto is the accounts of AWS that moto plays. A role leads into its own account, whose queue and key
-// nobody finds who has not assumed it.
+// moto emulates several AWS accounts. A role's queue and key are visible only after assuming the
+// role.
 type moto struct {
 	t        *testing.T
 	endpoint string
@@ -73,7 +73,7 @@ func (m *moto) key() string {
 	return out.KeyMetadata.Arn
 }
 
-// notify has a bucket tell a new queue of its objects, and returns the queue's address.
+// notify sends a bucket's object events to a new SQS queue, and returns the queue's URL.
 func (m *moto) notify(bucket string) string {
 	q, err := sqs.NewFromConfig(m.cfg).CreateQueue(m.t.Context(), &sqs.CreateQueueInput{QueueName: aws.String("files")})
 	m.must(nil, err)

@@ -1,6 +1,6 @@
-// Package node puts roles into processes: one role each, or all in one. It
-// owns listeners, the order in which things start and end, and the HTTP
-// surfaces that every role shares; the roles know nothing of it.
+// Package node wires the roles (controller, broker, server and minion) into a process, either one
+// role or all of them. It owns the listeners, the order of startup and shutdown, and the HTTP
+// endpoints common to all roles. The roles do not depend on this package.
 package node
 
 import (
@@ -34,8 +34,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
-// Config holds the settings of all roles; each takes what concerns it. Every
-// field is a flag of the command line.
+// Config holds the settings of all roles, mostly from command-line flags. Each role ignores the
+// fields that do not apply to it.
 type Config struct {
 	DataDir string
 	// Listen addresses.
@@ -43,61 +43,61 @@ type Config struct {
 	BrokerAddr, PGAddr                           string
 	ServerAddr, ServerHTTPAddr                   string
 	MinionAddr                                   string
-	// TaskUnits is how many pieces of background tasks are worked on at once.
+	// TaskUnits is the number of subtasks that a minion runs concurrently.
 	TaskUnits int
-	// Advertise is the host name that others reach this process by; "" means
-	// the host of the listen address.
+	// Advertise is the host name that other nodes connect to; "" means the host of the listen
+	// address.
 	Advertise string
 	// Controllers are gRPC addresses, for processes without a controller.
 	Controllers []string
 	// Peers are the voters of a new cluster: id=raft address=grpc address.
 	Peers []string
-	// Join are gRPC addresses of the controllers of a cluster that a new one is to be
-	// added to.
+	// Join lists the gRPC addresses of an existing cluster's controllers, for a new controller to
+	// join.
 	Join []string
-	// ForgetAfter is after how long controllers forget an instance that is silent and
-	// holds nothing; 0 means never.
+	// ForgetAfter is the time without heartbeats after which controllers unregister an instance
+	// that holds no data; 0 means never.
 	ForgetAfter time.Duration
 	DeepStore   string
 	S3Endpoint  string
 	// Encryption is on when it has a ClusterKey.
 	Encryption Encryption
-	// CopyDir is the folder that COPY reaches as file://…; "" means none.
+	// CopyDir is the directory that file:// locations may access; "" disables them.
 	CopyDir string
 	Tags    []string
 	Pool    string // fault domain
-	// Secret is the cluster secret. Without one a process with a controller
-	// makes its own; others need it.
+	// Secret is the cluster secret. A single controller generates one if it is empty; all other
+	// processes require it.
 	Secret        string
 	AdminPassword string
-	// SecretEnv begins the names of environment variables, and SecretDirs are the
-	// folders of files, that stream configs may refer to. No folder means secrets
-	// in the data folder, and /run/secrets.
+	// SecretEnv lists the prefixes of the environment variables, and SecretDirs the directories,
+	// that stream configs may reference. SecretDirs defaults to /run/secrets and DataDir/secrets.
 	SecretEnv, SecretDirs []string
 	// LogConstants includes the constants of statements in the log.
 	LogConstants bool
 	// SlowQueryThreshold is the duration from which a statement is logged as slow; 0 disables the log.
 	SlowQueryThreshold time.Duration
-	// ProtectMetrics lets only users read metrics.
+	// ProtectMetrics requires authentication for the metrics endpoints.
 	ProtectMetrics bool
 	// Demo lets loopback clients in without a password until one is set.
 	Demo bool
-	// ClusterCerts is the folder of certificates for all listeners, and ClusterTLS the
-	// certs.Mode of their use.
+	// ClusterCerts is the directory of the certificates for all listeners. ClusterTLS is a
+	// certs.Mode.
 	ClusterCerts, ClusterTLS string
-	// IdentityFile names providers that vouch for users; "" means none.
+	// IdentityFile configures external identity providers; "" means none.
 	IdentityFile string
-	// EmergencyFile is the emergency way in; "" means that of the data folder.
+	// EmergencyFile is the path of the break-glass credentials; "" means the default file in
+	// DataDir.
 	EmergencyFile string
-	// TLSCert and TLSKey are PEM files that clients are shown; RequireTLS refuses
-	// plain text from other hosts on the PostgreSQL wire.
+	// TLSCert and TLSKey are the PEM files for client connections. RequireTLS rejects plaintext
+	// PostgreSQL connections from other hosts.
 	TLSCert, TLSKey string
 	RequireTLS      bool
-	// TLSDir is the folder in which a broker without TLSCert keeps a certificate that it
-	// makes itself. A standalone takes its data folder.
+	// TLSDir is where a broker without TLSCert stores a self-signed certificate. A standalone
+	// process uses DataDir.
 	TLSDir string
-	// ScrubInterval and ScrubBytes say how often and how fast servers look for
-	// damaged copies of segments; see server.Config.
+	// ScrubInterval and ScrubBytes set how often and how fast servers check segments for
+	// corruption; see server.Config.
 	ScrubInterval time.Duration
 	ScrubBytes    int64
 	// MaxConsumingBytes bounds the memory of consuming segments; 0 means the
@@ -105,22 +105,21 @@ type Config struct {
 	MaxConsumingBytes int64
 	Workers           int
 	CacheBytes        int64
-	// BlockMemoryBytes and BlockDiskBytes bound what servers keep of segments that they read
-	// from the deep store; see server.Config.
+	// BlockMemoryBytes and BlockDiskBytes size the block caches for segments read from the deep
+	// store; see server.Config.
 	BlockMemoryBytes, BlockDiskBytes int64
-	// SpillDir is the folder for what statements cannot hold in memory;
-	// "" means spill in the data folder or, without one, a folder of its own among the
-	// system's temporary files. SpillBytes bounds it; 0 means half of what is free on the
-	// disk, less than 0 no folder.
+	// SpillDir is the directory for spill files. It defaults to DataDir/spill, or to a temporary
+	// directory without a DataDir. SpillBytes limits its size; 0 means half of the free disk space,
+	// and a negative value disables spilling.
 	SpillDir   string
 	SpillBytes int64
 	// DrainTime bounds how long SIGTERM waits for running statements and open transactions.
 	DrainTime time.Duration
-	// LeaveTime is how long a process that stops still takes connections, while it says that
-	// it is not ready: balancers turn to others meanwhile.
+	// LeaveTime is how long a stopping process still accepts connections while it reports that it
+	// is not ready, so that load balancers can redirect traffic.
 	LeaveTime time.Duration
-	// Flags are the settings in force, for /debug/flags, and CommandLine that of
-	// the process, both without secrets.
+	// Flags holds the effective settings for /debug/flags, and CommandLine the arguments of the
+	// process. Neither may contain secrets.
 	Flags       map[string]string
 	CommandLine []string
 	Logger      *slog.Logger
@@ -133,9 +132,9 @@ type Node struct {
 	cfg      Config
 	log      *slog.Logger
 	registry *prometheus.Registry
-	ofBroker *prometheus.Registry // the metrics that registry lacks
+	ofBroker *prometheus.Registry // disjoint from registry
 	started  time.Time
-	// standalone tells that all roles share this process and its data folder.
+	// standalone is true if all roles share this process and its data directory.
 	standalone bool
 	// controller and controllerHTTP are nil in a process without a controller.
 	controller     *controller.Controller
@@ -143,31 +142,32 @@ type Node struct {
 	// clusterID returns the ID of the cluster, or "" while it is unknown. It is set before any role starts.
 	clusterID func() string
 	disk      diskMonitor
-	// memory is what the statements of all roles share.
+	// memory is the query memory pool, shared by all roles.
 	memory *resource.Pool
-	// spilled is the folder for what that does not hold, nil until a role asks for it.
+	// spillDir is nil until a role calls openSpill.
 	spilled *resource.Spill
-	// keys is nil unless the process encrypts, and so is temp, which then holds the files of a controller on their way.
+	// keys and temp are nil unless encryption is enabled. temp encrypts the controller's temporary
+	// files.
 	keys *keyring.Ring
 	temp vfs.FS
-	// tls, providers and logins are set by secure.
+	// tls, providers and logins are set by initSecurity.
 	tls       *certs.TLS
 	providers auth.Providers
 	logins    *prometheus.CounterVec
-	// buildsNamed is held while the controller builds a segment that cannot be divided, and may take much memory.
+	// namedBuildMu serializes builds of explicitly named segments, which cannot be split and may
+	// need much memory.
 	buildsNamed sync.Mutex
 
 	mu      sync.Mutex
 	closers []func(context.Context) // run in reverse order
-	leavers []func()                // tell others not to come any more
+	leavers []func()                // mark the roles as not ready
 	healths map[string]obs.Health
 	addrs   map[string]string
 	failed  chan error
 }
 
-// minSecret is the length from which a cluster secret counts as one that is not
-// guessed. What it proves, such as the salts of unknown users, can be compared with
-// guesses elsewhere.
+// minSecret is the length below which a cluster secret causes a warning. Values derived from the
+// secret, such as the salts of unknown users, allow offline guessing.
 const minSecret = 20
 
 func newNode(cfg Config) *Node {
@@ -192,14 +192,14 @@ func (n *Node) OnClose(stop func()) {
 	n.onClose(func(context.Context) { stop() })
 }
 
-// onLeave adds what tells others that a role is about to stop.
+// onLeave registers a function that announces the shutdown of a role.
 func (n *Node) onLeave(f func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.leavers = append(n.leavers, f)
 }
 
-// leave has the roles say that they are not ready, and waits until balancers know.
+// leave marks the roles as not ready, and waits LeaveTime for load balancers to notice.
 func (n *Node) leave() {
 	n.mu.Lock()
 	leavers := n.leavers
@@ -227,7 +227,8 @@ func (n *Node) Close() {
 	}
 }
 
-// Wait returns when ctx ends (nil) or a listener failed.
+// Wait blocks until ctx ends or the node has a fatal error, such as a failed listener. It returns
+// nil or that error.
 func (n *Node) Wait(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
@@ -237,7 +238,7 @@ func (n *Node) Wait(ctx context.Context) error {
 	}
 }
 
-// fail ends the process, unless it ends already.
+// fail passes a fatal error to Wait without blocking.
 func (n *Node) fail(err error) {
 	select {
 	case n.failed <- err:
@@ -257,14 +258,14 @@ func (n *Node) listen(name, addr string) (net.Listener, error) {
 	return l, nil
 }
 
-// Addr returns the address that a listener, named by its flag, has.
+// Addr returns the bound address of the listener that a flag, such as "pg-addr", configures.
 func (n *Node) Addr(flag string) string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.addrs[flag]
 }
 
-// serveHTTP serves a role's handler beside the operational endpoints.
+// serveHTTP serves a role's handler and the health, metrics and debug endpoints.
 func (n *Node) serveHTTP(l net.Listener, name string, role httpRole) {
 	n.registry.MustRegister(obs.Components(name, role.Health))
 	gate := role.Gate()
@@ -299,12 +300,12 @@ func (n *Node) serveHTTP(l net.Listener, name string, role httpRole) {
 type httpRole interface {
 	Handler() http.Handler
 	Health() (components map[string]string, ready bool)
-	// Gate tells who may come in.
+	// Gate returns the role's authenticator.
 	Gate() *auth.Gate
 }
 
-// serveGRPC serves a role's gRPC services. ends tells that all calls end by themselves:
-// they are waited for as long as Close may last.
+// serveGRPC serves a role's gRPC services. If drain is true, all calls finish on their own, and
+// Close waits up to DrainTime for them. Otherwise it cancels them after a second.
 func (n *Node) serveGRPC(l net.Listener, ends bool, register func(*grpc.Server), more ...grpc.ServerOption) {
 	l = auth.NewPreAuthLimiter(0).Listener(n.tls.Roles(l))
 	g := grpc.NewServer(slices.Concat(api.ServerOptions(n.cfg.Secret), obs.RecoverCalls(n.log), more)...)
@@ -339,7 +340,6 @@ func (n *Node) Registries() []*prometheus.Registry {
 	return []*prometheus.Registry{n.registry, n.ofBroker}
 }
 
-// registerer returns the metrics registry.
 func (n *Node) registerer() prometheus.Registerer { return n.registry }
 
 // advertise returns the address that others use for a listener.
@@ -377,7 +377,7 @@ func (n *Node) instance(role pb.Role, prefix string, main net.Listener) *pb.Inst
 	}
 }
 
-// openDataDir refuses to share a data folder with another process, and gets the key of what is in it.
+// openDataDir locks the data directory, starts the disk monitor and fetches the encryption key.
 func (n *Node) openDataDir(ctx context.Context) error {
 	unlock, err := lockFolder(n.cfg.DataDir)
 	if err != nil {
@@ -388,7 +388,8 @@ func (n *Node) openDataDir(ctx context.Context) error {
 	return n.startKeys(ctx)
 }
 
-// lockFolder locks a data folder until unlock is called.
+// lockDataDir creates dir if necessary, and locks it against other processes until unlock is
+// called.
 func lockFolder(dir string) (unlock func() error, err error) {
 	if err := os.MkdirAll(dir, 0o750); err != nil {
 		return nil, fmt.Errorf("--data-dir: %w", err)
@@ -404,8 +405,8 @@ func lockFolder(dir string) (unlock func() error, err error) {
 	return f.Close, nil
 }
 
-// Health is the health of the whole process: every role's components under its
-// name.
+// Health returns the components of all roles, prefixed with the role's name, and whether all roles
+// are ready.
 func (n *Node) Health() (map[string]string, bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -137,7 +137,7 @@ func TestDataDirIsLocked(t *testing.T) {
 	}
 }
 
-// A process with a controller makes a secret and keeps it; others ask for it.
+// A controller generates and persists a cluster secret. Other roles require a configured one.
 func TestClusterSecretOfTheDataFolder(t *testing.T) {
 	t.Parallel()
 	cfg := ephemeralConfig(t.TempDir())

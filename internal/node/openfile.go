@@ -13,7 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/objstore"
 )
 
-// openFile reads a file that a push of segments names. One of this machine must lie in the folder for COPY.
+// openFile opens the URI of a segment push. A local file must be inside CopyDir.
 func (n *Node) openFile(ctx context.Context, uri string) (io.ReadCloser, error) {
 	u, err := url.Parse(uri)
 	if err != nil {
@@ -46,7 +46,7 @@ func (n *Node) openObject(ctx context.Context, u *url.URL) (io.ReadCloser, error
 	return &object{body, store}, nil
 }
 
-// object is one of a store that was opened for it.
+// object is an object reader that also closes its store.
 type object struct {
 	io.ReadCloser
 	store objstore.Store
@@ -61,7 +61,7 @@ func download(ctx context.Context, uri string) (io.ReadCloser, error) {
 		return nil, err
 	}
 	req.Close = true
-	req.Header.Set("Accept-Encoding", "identity") // else an archive may be unpacked on the way
+	req.Header.Set("Accept-Encoding", "identity") // prevents transparent decompression of archives
 	res, err := http.DefaultClient.Do(req)
 	if err != nil {
 		return nil, err

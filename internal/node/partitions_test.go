@@ -14,7 +14,7 @@ const visitsTable = `{"tableName":"visits",
  "offline":{"tableName":"visits","tableType":"OFFLINE","segmentsConfig":{"replication":"1"},
   "tableIndexConfig":{"segmentPartitionConfig":{"columnPartitionMap":{"who":{"functionName":"Murmur","numPartitions":4}}}}}}`
 
-// A loaded file is divided by partition, and a query for a key asks for one segment.
+// A loaded file is split by partition, so a key lookup reads one segment.
 func TestLoadedPartitionsArePruned(t *testing.T) {
 	t.Parallel()
 	t.Run("clear", func(t *testing.T) { checkPruned(t, newBatchCluster(t)) })

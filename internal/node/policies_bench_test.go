@@ -8,8 +8,9 @@ import (
 	"time"
 )
 
-// BenchmarkPolicies asks in turns under a policy, and with its condition written out; and has new statements planned for a user
-// among 1,000 roles with 10,000 grants, and for an administrator. The figures are medians.
+// BenchmarkPolicies compares row-level security with the equivalent explicit predicate, and
+// planning for a user among 1,000 roles and 10,000 grants with planning for an administrator. It
+// reports medians.
 func BenchmarkPolicies(b *testing.B) {
 	n := guarded(b, nil)
 	admin := login(b, n, "admin")

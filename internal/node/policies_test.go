@@ -18,9 +18,9 @@ import (
 
 var policyAttempts = flag.Int("policy-attempts", 600, "random statements that try to see through a policy")
 
-// TestPoliciesHold has one user ask tables with policies, and another one tables that have nothing but what the first may see.
-// Both must get the same answers and the same errors by every way that a statement can take, though the hidden rows and values are
-// made to break each function that the statements use.
+// TestPoliciesHold compares tables under row-level security with tables that hold only the visible
+// rows. Results and errors must match on every query path, although the hidden values would make
+// the queries' functions fail.
 func TestPoliciesHold(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
@@ -59,7 +59,8 @@ func TestPoliciesHold(t *testing.T) {
 	}
 }
 
-// Under policies that look a column up, conditions that can fail stay on the servers, and meet no hidden row there.
+// Under membership policies, predicates that can fail are still pushed down, but never see hidden
+// rows.
 func TestPoliciesOfMembers(t *testing.T) {
 	t.Parallel()
 	n := guarded(t, nil)
@@ -91,7 +92,8 @@ func TestPoliciesOfMembers(t *testing.T) {
 	}
 }
 
-// What can be made slow for chosen values is not computed for those of hidden rows; all else keeps the dictionaries.
+// Functions that allow a timing attack are not evaluated on hidden values. Other functions still
+// use dictionaries.
 func TestPoliciesByTheClock(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
@@ -153,7 +155,8 @@ func makeGuarded(t *testing.T, n *Node, admin *pgx.Conn, name, policy string) {
 
 func pick(rng *rand.Rand, list ...string) string { return list[rng.IntN(len(list))] }
 
-// attempt returns a query of TABLE. Its numbers fail for hidden rows or values alone, its conditions look for such.
+// attempt returns a random query on TABLE whose expressions fail only on hidden values, and whose
+// predicates probe for them.
 func attempt(rng *rand.Rand) string {
 	number := func() string {
 		return pick(rng, "t.n", "t.id % 5", "CAST(t.digits AS int)", "mod(700, t.n)", "CAST(t.word AS int)", "length(repeat('x', t.n * t.n * t.n * 1000 / (t.n * t.n * t.n * 1000)))",
@@ -186,7 +189,7 @@ func attempt(rng *rand.Rand) string {
 	)
 }
 
-// ways are those by which a statement can be asked.
+// ways are the query paths under test.
 var ways = []struct {
 	name string
 	ask  func(t *testing.T, n *Node, conn *pgx.Conn, sql string) string

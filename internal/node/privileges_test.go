@@ -169,7 +169,7 @@ func TestRolesOverHTTP(t *testing.T) {
 		f(c.user, c.route, c.body, c.want, c.says)
 	}
 
-	// The table with the rows of a materialized view is guarded as those are that it reads.
+	// The backing table of a materialized view is protected like its source tables.
 	run(t, admin, "CREATE VIEW between_them AS SELECT * FROM a", "CREATE MATERIALIZED VIEW kept AS SELECT y FROM between_them")
 	store := answer(admin, "SELECT table_name FROM system.tables WHERE table_name LIKE 'kept%'")
 	f("old", "GET /segments/"+store+"/any", "", 404, "has no segment")

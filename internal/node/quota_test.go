@@ -74,7 +74,7 @@ func chargedEarly(t *testing.T, controller, broker *Node) {
 		{"a cursor that is closed", "BEGIN; DECLARE c CURSOR FOR SELECT repeat(s, 8) FROM big; FETCH 1 FROM c; COMMIT"},
 		{"a LIMIT at the broker", "SELECT repeat(s, 8), generate_series(1, n) FROM big LIMIT 1"},
 	} {
-		quota := fmt.Sprintf("user=admin; cpu=1ns/%dd", 365+i) // one that is changed begins anew
+		quota := fmt.Sprintf("user=admin; cpu=1ns/%dd", 365+i) // changing a quota resets its usage
 		awaitText(t, "200", func() string {
 			return httpSay(t, tlsWeb(nil), "POST", controller.URL("controller-addr")+"/cluster/configs", "Bearer "+testSecret, fmt.Sprintf(`{"alluvium.quota.q": %q}`, quota))
 		})

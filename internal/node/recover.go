@@ -8,8 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/recovery"
 )
 
-// RecoverController makes the damaged log of the lone controller in a data folder
-// usable again: it begins with the last good state.
+// RecoverController replaces the corrupt Raft log of a single controller with one that starts at
+// the last intact state.
 func RecoverController(ctx context.Context, cfg Config) (*raft.Recovery, error) {
 	unlock, err := lockFolder(cfg.DataDir)
 	if err != nil {
@@ -27,5 +27,4 @@ func RecoverController(ctx context.Context, cfg Config) (*raft.Recovery, error) 
 	return recovery.Recover(controllerDir(cfg.DataDir), box, cfg.Logger)
 }
 
-// controllerDir is the controller's part of a data folder.
 func controllerDir(dataDir string) string { return filepath.Join(dataDir, "controller") }

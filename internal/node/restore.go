@@ -14,9 +14,9 @@ import (
 
 const maxDryRunRetries = 2
 
-// Restore makes the data folder of a new cluster's first controller from what the
-// deep store keeps. cluster is the id of the lost one, "" for the only one that there
-// is. With dry nothing is written.
+// Restore initializes the data directory of a new cluster's first controller from the archive in
+// the deep store. cluster is the ID of the lost cluster, and may be "" if only one is archived. If
+// dry is true, nothing is written.
 func Restore(ctx context.Context, cfg Config, cluster string, dry bool) (*recovery.Restored, error) {
 	read := func(deep objstore.Store) (*state.State, error) { return archive.Read(ctx, deep, cluster, cfg.Secret) }
 	f, err := found(ctx, cfg, dry, read)
@@ -31,7 +31,7 @@ func Restore(ctx context.Context, cfg Config, cluster string, dry bool) (*recove
 	return f, err
 }
 
-// Import is Restore from what a running cluster has exported.
+// Import is like Restore, but reads the cluster state from an export.
 func Import(ctx context.Context, cfg Config, r io.Reader, dry bool) (*recovery.Restored, error) {
 	return found(ctx, cfg, dry, func(objstore.Store) (*state.State, error) { return state.Import(r) })
 }

@@ -45,7 +45,7 @@ func StartController(ctx context.Context, cfg Config) (*Node, error) {
 	return n.started1(n.startController(ctx))
 }
 
-// started1 closes what was started when a start failed.
+// finishStart returns n, or closes the partly started node if err is not nil.
 func (n *Node) started1(_ any, err error) (*Node, error) {
 	if err != nil {
 		n.Close()
@@ -116,9 +116,9 @@ func (n *Node) startController(ctx context.Context) (*controller.Controller, err
 	return c, nil
 }
 
-// controllerDeepStore opens the deep store for staged segments. A controller
-// alone in its process has none unless it is named: a folder of its own would
-// be none of the servers'.
+// controllerDeepStore opens the deep store for staged segments. It returns nil for a dedicated
+// controller without a configured deep store, because servers could not read its local default
+// directory.
 func (n *Node) controllerDeepStore(ctx context.Context) (objstore.Store, error) {
 	if n.cfg.DeepStore == "" && !n.standalone {
 		return nil, nil
@@ -152,7 +152,7 @@ func parsePeers(list []string) (peers map[string]string, grpc []string, err erro
 func StartBroker(_ context.Context, cfg Config) (*Node, error) {
 	n := newNode(cfg)
 	var err error
-	if n.keys, err = cfg.ring(); err != nil { // it asks for no key: what it writes ends with it
+	if n.keys, err = cfg.ring(); err != nil { // fetches no key: a broker's files do not outlive the process
 		return nil, err
 	}
 	if err := n.secure(); err != nil {
@@ -225,8 +225,8 @@ func (n *Node) startBroker(ctl api.Controller, servers scatter.Servers) (*broker
 	return b, nil
 }
 
-// tlsConfig returns what the PostgreSQL wire offers to clients that ask for TLS; nil is
-// nothing. A standalone without a certificate makes one, since many clients ask first.
+// tlsConfig returns the TLS configuration of the PostgreSQL listener, or nil for none. A standalone
+// process falls back to a self-signed certificate, because many clients request TLS by default.
 func (n *Node) tlsConfig(l net.Listener) (*tls.Config, error) {
 	dir := n.cfg.TLSDir
 	if n.standalone {
@@ -247,10 +247,10 @@ func (n *Node) tlsConfig(l net.Listener) (*tls.Config, error) {
 	return nil, nil
 }
 
-// names are those that clients may know this process by.
+// hostNames returns the subject alternative names of a self-signed certificate.
 func (n *Node) names(l net.Listener) []string {
 	names := []string{n.host(l)}
-	own, _ := os.Hostname() // then there is none
+	own, _ := os.Hostname() // empty on error
 	for _, name := range []string{own, "localhost", "127.0.0.1", "::1"} {
 		if name != "" && !slices.Contains(names, name) {
 			names = append(names, name)
@@ -325,7 +325,7 @@ func (n *Node) startServer(ctx context.Context, ctl api.Controller) (*server.Ser
 	return s, nil
 }
 
-// references tells which secrets of this machine stream configs may refer to.
+// references returns the resolver for the local secrets that stream configs may reference.
 func (n *Node) references() *stream.References {
 	r := &stream.References{EnvPrefixes: n.cfg.SecretEnv, Dirs: n.cfg.SecretDirs, S3Endpoint: n.cfg.S3Endpoint}
 	if len(r.Dirs) == 0 {
@@ -356,10 +356,10 @@ func (n *Node) openDeepStore(ctx context.Context) (objstore.Store, error) {
 	return crypt.Store(n.keys, guarded, n.cfg.Encryption.AcceptClear), nil
 }
 
-// s3Options say how this process reaches S3.
 func (n *Node) s3Options() objstore.Options { return objstore.Options{S3Endpoint: n.cfg.S3Endpoint} }
 
-// checkTable refuses a table for what only the query engine and the decoders know.
+// checkTable runs the table validations that need the query engine or the decoders, which the
+// controller does not import.
 func (n *Node) checkTable(t *schema.Table) error {
 	return errors.Join(startree.Check(t), transform.Check(t), n.references().CheckPrivacyKeys(t.Config))
 }

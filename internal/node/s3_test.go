@@ -26,7 +26,7 @@ func TestS3(t *testing.T) {
 	}
 }
 
-// tells waits until the server's health has some words, or is well if there are none.
+// awaitHealth waits until the server's health contains want, or is OK if want is empty.
 func (c *s3Cluster) tells(want string) {
 	c.t.Helper()
 	c.until("health with "+want, func() (bool, any) {
@@ -67,7 +67,7 @@ func encryptionByTable(t *testing.T) {
 	c.eventually("SELECT count(*) FROM system.segments WHERE state = 'DURABLE' AND kms_key = 'key-1'", 1)
 	c.tells("")
 
-	// One that keeps S3 from reading locks the table. With another key its segments are written anew.
+	// A key that blocks S3 reads locks the table. Changing the key rewrites the segments.
 	c.s3.Intercept(func(w http.ResponseWriter, r *http.Request) bool {
 		return r.Method == http.MethodGet && strings.HasPrefix(r.URL.Path, "/deep/segments/secret/") && s3test.Reject(w, http.StatusBadRequest, "KMS.DisabledException", "key-1 is disabled.")
 	})

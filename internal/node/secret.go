@@ -20,8 +20,8 @@ const (
 	configuredSecretMarker = "cluster-secret-configured"
 )
 
-// ownSecret ensures that a process with a controller has a cluster secret. If none is configured,
-// it uses the one in the data directory, which the first start generates.
+// ensureSecret ensures that a process with a controller has a cluster secret. If none is
+// configured, it uses the one in the data directory, which the first start generates.
 func (n *Node) ownSecret() error {
 	if n.cfg.Secret != "" {
 		return markConfiguredSecret(n.cfg)
@@ -70,7 +70,7 @@ func makeSecret(path string) ([]byte, error) {
 	return secret, writeSecretFile(path, secret)
 }
 
-// writeSecretFile writes a file that only this user may read, whole or not at all.
+// writeSecretFile atomically writes a file that only its owner can read.
 func writeSecretFile(path string, data []byte) error {
 	tmp := path + ".tmp"
 	f, err := os.OpenFile(tmp, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
@@ -84,7 +84,7 @@ func writeSecretFile(path string, data []byte) error {
 	return os.Rename(tmp, path)
 }
 
-// errNoSecret refuses to start a role that could talk to nobody.
+// errNoSecret returns the startup error for a missing cluster secret.
 func errNoSecret(why string) error {
 	return fmt.Errorf("the cluster secret is missing: %s. Set --cluster-secret-file or ALLUVIUM_CLUSTER_SECRET. A controller that was started without a secret stores a generated one in the file %s in its data directory", why, secretFile)
 }

@@ -17,10 +17,10 @@ import (
 	"github.com/alluviumdb/alluvium/internal/security/identity"
 )
 
-// EmergencyFile is the name of the emergency way in within a data folder.
+// EmergencyFile is the name of the break-glass credentials file in a data directory.
 const EmergencyFile = "emergency-access"
 
-// secure reads the certificates and the identity providers of this process.
+// initSecurity loads the certificates and identity providers of the process.
 func (n *Node) secure() (err error) {
 	if n.cfg.IdentityFile != "" {
 		if n.providers, err = identity.Load(n.cfg.IdentityFile, n.log); err != nil {
@@ -42,8 +42,9 @@ func (n *Node) secure() (err error) {
 	return nil
 }
 
-// equip gives the gate of a role the ways in of this process, before the role listens. find returns a role of
-// the cluster, nil for none.
+// configureAuth adds identity providers, login metrics and account lockout to an authenticator.
+// Call it before serving requests. find looks up a database role, and returns nil if it does not
+// exist.
 func (n *Node) equip(g *auth.Gate, find func(name string) *pb.User, propose metering.Propose) {
 	g.Trust(n.providers)
 	g.Observe(func(a auth.Attempt) error {
@@ -56,7 +57,7 @@ func (n *Node) equip(g *auth.Gate, find func(name string) *pb.User, propose mete
 	})
 }
 
-// lockOut gives a user NOLOGIN. The controllers refuse that for the last administrator.
+// lockOut sets NOLOGIN on a user. The controllers reject this for the last administrator.
 func (n *Node) lockOut(ctx context.Context, u *pb.User, propose metering.Propose) error {
 	if u == nil {
 		return nil // dropped meanwhile
@@ -88,13 +89,13 @@ func (n *Node) noteLogin(a auth.Attempt) {
 	}
 }
 
-// Warnings about a certificate begin expiryNotice before its end, and come every expiryPause.
+// Warnings start expiryNotice before a certificate expires, and repeat every expiryCheckInterval.
 const (
 	expiryNotice = 14 * 24 * time.Hour
 	expiryPause  = 6 * time.Hour
 )
 
-// watchExpiries tells of the ends of certificates, by a metric and in the log.
+// watchExpiries exports certificate expiry times as metrics, and logs warnings as they approach.
 func (n *Node) watchExpiries() {
 	if !n.tls.Offered() {
 		return

@@ -10,7 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// taken is an answer with the snapshot that it was computed from.
+// taken is a query result with its snapshot token.
 type taken struct{ query, token, rows string }
 
 const (
@@ -20,8 +20,7 @@ const (
 	streamNow = "SELECT concat_ws('|', count(*), sum(_seq), count(DISTINCT userID), (SELECT count(*) FROM web_transactions)) FROM web_transactions"
 )
 
-// snapshots changes a table in ways that a random number picks, and asks again and again for
-// what earlier answers were computed from.
+// snapshots changes a table randomly and repeats earlier queries at their snapshots.
 type snapshots struct {
 	t     *testing.T
 	n     *Node
@@ -38,14 +37,14 @@ func (s *snapshots) exec(sql string) {
 	}
 }
 
-// take notes what there is now.
+// take records the current result and snapshot of a query.
 func (s *snapshots) take(query string) {
 	s.t.Helper()
 	rows := one[string](s.t, s.conn, query)
 	s.taken = append(s.taken, taken{query, one[string](s.t, s.conn, "SHOW last_snapshot"), rows})
 }
 
-// check asks for all that was noted, in each of the ways to name a snapshot.
+// check repeats every recorded query, using each syntax for selecting a snapshot.
 func (s *snapshots) check(after string) {
 	s.t.Helper()
 	for i, x := range s.taken {

@@ -10,9 +10,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
-// spill opens the folder for what statements cannot hold in memory; the roles of a process
-// share it. addr is that of a broker, which may have no data folder. One whose disk nobody
-// has thought of starts all the same: it answers what fits into memory.
+// openSpill opens the spill directory that all roles of the process share. The port of addr names
+// the directory if there is no DataDir. If the default directory is unusable, the process starts
+// with spilling disabled.
 func (n *Node) spill(addr net.Addr) (*resource.Spill, error) {
 	if n.cfg.SpillBytes < 0 || n.spilled != nil {
 		return n.spilled, nil

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// A broker alone must start where its working folder and its user own nothing, as in a
-// container; only a folder that somebody named has to be there.
+// A broker must start without a writable directory, as in a container. Only an explicit spill
+// directory is required to work.
 func TestSpillDir(t *testing.T) {
 	tmp := t.TempDir()
 	t.Setenv("TMPDIR", tmp)

@@ -7,7 +7,8 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/file"
 )
 
-// suggest proposes a table for a file on behalf of a controller, which knows no files.
+// suggest infers a schema and a table config from a file on behalf of the controller, which does
+// not import the file readers.
 func (n *Node) suggest(ctx context.Context, table, path string, stream map[string]string) (*tableapi.Suggestion, error) {
 	opt := file.Options{S3: n.s3Options(), FS: n.temp}
 	opt.Stores = file.NewStores(opt.S3)

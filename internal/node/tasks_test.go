@@ -47,7 +47,7 @@ func (c *batchCluster) task(path, body string) (pieces int) {
 	return len(res.Pieces)
 }
 
-// orphans expects that a forgotten file is found, deleted, and no other.
+// orphans checks that an orphaned file, and no other, is found and deleted.
 func (c *batchCluster) orphans() {
 	c.t.Helper()
 	file := filepath.Join(c.cfg.DataDir, "deep-store", "segments", "sales", "forgotten-00000001.seg")
@@ -69,8 +69,7 @@ func (c *batchCluster) orphans() {
 	c.eventually("SELECT count(*) FROM sales", 12)
 }
 
-// Segments of a batch table are merged, rolled up, written anew and purged while
-// queries run: each sees all rows as they were before or after.
+// Merges, rollups, rewrites and purges are atomic for concurrent queries.
 func TestTasksUnderQueries(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()

@@ -12,8 +12,7 @@ import (
 // temporalProgrammes is how many random histories TestTemporalModel writes and asks about.
 var temporalProgrammes = flag.Int("temporal-programmes", 6, "random histories of temporal tables that are compared with the model over SQL")
 
-// TestTemporalModel writes random histories of temporal tables, takes them back, seals segments in
-// between, and compares what was known when with the model of such tables.
+// TestTemporalModel compares as-of queries with a model after random writes, rollbacks and seals.
 func TestTemporalModel(t *testing.T) {
 	t.Parallel()
 	n := start(t, testConfig(t))

@@ -12,7 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// leaveOut has the rows go that a table has forgotten, and waits for it.
+// leaveOut purges the expired history of a table and waits for completion.
 func leaveOut(t *testing.T, n *Node, conn *pgx.Conn, table string) {
 	t.Helper()
 	post(t, n, "/tables/"+table+"/forceCommit", "")
@@ -61,8 +61,8 @@ func (w *world) checkKnown(tagged int) {
 	}
 }
 
-// TestTemporalForgets: a table that forgets answers all that it still knows as before, and nothing else: before the rows go and
-// after it, and after a restart.
+// TestTemporalForgets checks that retained history is unchanged and expired history is
+// inaccessible, before and after the purge and a restart.
 func TestTemporalForgets(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
@@ -107,7 +107,8 @@ func TestTemporalForgets(t *testing.T) {
 	check()
 }
 
-// checkTimesOfRows: a join as of times that rows tell has what was known then, or fails; DIFF starts from a tag that was kept.
+// checkTimesOfRows checks that a join with per-row system times is correct or fails, and that DIFF
+// works from a retained tag.
 func (w *world) checkTimesOfRows(tagged int) {
 	w.t.Helper()
 	w.exec("CREATE TABLE probes (n int, k int, known bigint, at timestamptz)", "")
@@ -118,7 +119,7 @@ func (w *world) checkTimesOfRows(tagged int) {
 			if got, _ := answers(w.conn, "SELECT count(*) "+join); got != "ERROR TM006\n" {
 				w.t.Errorf("%s: %s", join, got)
 			}
-			// Of a key that nothing is known of any more, something may have been known.
+			// A key without rows may have expired history, so the join must fail.
 			if got, _ := answers(w.conn, "SELECT count(*) "+join+" WHERE p.k = 5"); got != "ERROR TM006\n" {
 				w.t.Errorf("%s of a key without rows: %s", join, got)
 			}
@@ -160,7 +161,7 @@ func (w *world) checkTimesOfRows(tagged int) {
 	}
 }
 
-// checkForgottenFacts: what ended before the horizon of valid time is not known, and nothing tells what was before it.
+// checkForgottenFacts checks that nothing before the valid-time horizon is visible.
 func checkForgottenFacts(t *testing.T, conn *pgx.Conn) {
 	for _, q := range [][2]string{
 		{`CREATE TABLE facts (k int, v text, vf date, vt date, KEY (k), PERIOD FOR VALID_TIME (vf, vt)) WITH SYSTEM VERSIONING RETAIN VALID_TIME '10 years';
@@ -178,7 +179,7 @@ func checkForgottenFacts(t *testing.T, conn *pgx.Conn) {
 	}
 }
 
-// checkHeldByOldName: a hold keeps its keys although their column has another name by now.
+// checkHeldByOldName checks that a legal hold survives renaming its key column.
 func checkHeldByOldName(t *testing.T, conn *pgx.Conn) {
 	got, _ := answers(conn, `CREATE TABLE renamed (k int, vf date, vt date, KEY (k), PERIOD FOR VALID_TIME (vf, vt)) WITH SYSTEM VERSIONING;
 		PUT INTO renamed SELECT i, '2020-01-01', NULL FROM generate_series(0, 49) i;

@@ -5,8 +5,7 @@ import (
 	"testing"
 )
 
-// checkLookUps joins a temporal table with many rows that look up what was true, and known, at their time: the same
-// must come out when the table is joined as it is, where nothing tells which moments matter.
+// checkLookUps compares as-of joins with equivalent joins that cannot prune by time.
 func checkLookUps(t *testing.T, n *Node) {
 	t.Helper()
 	conn := connect(t, n)

@@ -23,8 +23,8 @@ func answers(conn *pgx.Conn, sql string) (string, error) {
 	return pages.RunSQL(context.Background(), conn.PgConn(), sql)
 }
 
-// runPage runs the statements of a page, and compares their rows with the blocks
-// behind them.
+// runPage runs the SQL blocks of a Markdown page and compares the results with the following
+// blocks.
 func runPage(t *testing.T, conn *pgx.Conn, path string) {
 	t.Helper()
 	runText(t, conn, readPage(t, path))
@@ -51,8 +51,8 @@ func runText(t *testing.T, conn *pgx.Conn, page string) {
 	}
 }
 
-// world is what a temporal table says, written down naively: for each commit the value of each key on
-// each day, 0 for none.
+// world is a naive model of a temporal table: the value of each key on each day at each commit, or
+// 0.
 type world struct {
 	t       *testing.T
 	conn    *pgx.Conn
@@ -225,7 +225,7 @@ func checkWorld(t *testing.T, n *Node, seed uint64, steps int) *world {
 	return w
 }
 
-// checkHeldTable: who reads a temporal table FOR UPDATE does not commit over what others did since.
+// checkHeldTable checks that FOR UPDATE on a temporal table conflicts with concurrent writes.
 func checkHeldTable(t *testing.T, n *Node) {
 	a, b := connect(t, n), connect(t, n)
 	for _, write := range []string{"PUT INTO g VALUES (5, 2, '2024-01-01', NULL, 1)", "INSERT INTO trades VALUES ('XS9', '2024-01-01', 1)"} {
@@ -247,7 +247,7 @@ func checkHeldTable(t *testing.T, n *Node) {
 	}
 }
 
-// checkSnapshot: SHOW SNAPSHOT tells what a session reads.
+// checkSnapshot checks that SHOW SNAPSHOT reports the session's snapshot.
 func checkSnapshot(t *testing.T, n *Node) {
 	conn := connect(t, n)
 	head := one[int64](t, conn, "SELECT max(commit) FROM system.commits")
@@ -285,8 +285,8 @@ func checkCopies(t *testing.T, conn *pgx.Conn, dir string) {
 	}
 }
 
-// runIndices carries out the example of benchmark indices, whose base file is sealed before it is corrected. It
-// returns the part that must have the same answers ever after.
+// runIndices runs the benchmark-indices example, sealing the base data before the corrections. It
+// returns the section whose results must never change.
 func runIndices(t *testing.T, n *Node) (auditor string) {
 	conn := connect(t, n)
 	parts := strings.Split(readPage(t, "../../examples/benchmark-indices/README.md"), "\n## ")

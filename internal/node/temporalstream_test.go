@@ -15,8 +15,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// checkStream carries out what pages say of streams: records are sent as they stand there, statements are
-// repeated until they have the answers of the page.
+// checkStream runs the documented stream examples, and retries each query until it has the
+// documented result.
 func checkStream(t *testing.T, n *Node) {
 	t.Helper()
 	kafka, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "quotes"))

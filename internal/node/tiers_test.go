@@ -11,8 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// TestTiers asks the same of a table before and after it went into the deep store, behind a cache
-// that has room for little of it. With ALLUVIUM_TEST_S3 that is a bucket.
+// TestTiers compares results before and after segments move to the deep store, with a small block
+// cache. ALLUVIUM_TEST_S3 selects a real bucket.
 func TestTiers(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()

@@ -22,7 +22,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/security/certs"
 )
 
-// pki is an authority with a certificate for roles.
+// pki is a certificate authority with a node certificate.
 type pki struct {
 	t   *testing.T
 	dir string
@@ -56,7 +56,8 @@ func (p *pki) user(name string, life time.Duration) string {
 	return dir
 }
 
-// client trusts the authority, and shows the certificate of a folder whoever has signed it; "" shows none.
+// client trusts the CA and presents the certificate in dir, regardless of its issuer; "" means
+// none.
 func (p *pki) client(dir string) *tls.Config {
 	var cert, key string
 	if dir != "" {
@@ -77,7 +78,7 @@ func tlsWeb(conf *tls.Config) *http.Client {
 	return &http.Client{Transport: &http.Transport{TLSClientConfig: conf, DisableKeepAlives: true}}
 }
 
-// httpSay returns the status and the body of an answer; login is the header Authorization.
+// httpSay returns the status and body of a response. login is the Authorization header.
 func httpSay(t *testing.T, c *http.Client, method, url, login, body string) string {
 	t.Helper()
 	req, err := http.NewRequest(method, url, strings.NewReader(body))
@@ -96,7 +97,7 @@ func httpSay(t *testing.T, c *http.Client, method, url, login, body string) stri
 	return fmt.Sprint(res.StatusCode, " ", string(text), " ", err)
 }
 
-// rolesApart starts each role as a process of its own would, and returns them by name.
+// rolesApart starts each role as a separate Node, and returns the nodes by role.
 func rolesApart(t *testing.T, change func(*Config)) map[string]*Node {
 	nodes, deep := map[string]*Node{}, "file://"+t.TempDir()
 	for _, role := range []struct {
@@ -121,8 +122,8 @@ func rolesApart(t *testing.T, change func(*Config)) map[string]*Node {
 	return nodes
 }
 
-// takesClient tells whether a port takes a client. Since the verdict about a client's certificate
-// comes after the handshake, the client hangs up and looks for an alert.
+// takesClient reports whether a port accepts a TLS client. A certificate is rejected only after the
+// handshake, so the client half-closes and checks for an alert.
 func takesClient(t *testing.T, flag, addr string, conf *tls.Config) bool {
 	t.Helper()
 	raw, err := net.Dial("tcp", addr)
@@ -144,7 +145,7 @@ func takesClient(t *testing.T, flag, addr string, conf *tls.Config) bool {
 	return !strings.Contains(fmt.Sprint(err), "remote error")
 }
 
-// closingReader says that it will send nothing before it reads.
+// closingReader half-closes the connection before it reads.
 type closingReader struct{ c *tls.Conn }
 
 func (r closingReader) Read(p []byte) (int, error) {

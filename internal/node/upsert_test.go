@@ -103,8 +103,7 @@ type stateOf struct{ n, at int64 }
 
 type states map[string]stateOf
 
-// writeStates changes a table without a stream, of which each row takes the place of the one before it, by
-// random statements in and outside of blocks, and compares it with a map.
+// writeStates applies random DML to an upsert table without a stream, and compares it with a map.
 func writeStates(t *testing.T, c *batchCluster, conn *pgx.Conn) states {
 	t.Helper()
 	script(t, conn, "CREATE TABLE states (city text PRIMARY KEY, n bigint, at bigint) WITH (mode = upsert, compare_by = at)")
@@ -158,7 +157,7 @@ func writeStates(t *testing.T, c *batchCluster, conn *pgx.Conn) states {
 	return all
 }
 
-// put is a row that comes: an older one changes nothing.
+// put upserts a row unless it is older than the stored one.
 func (s states) put(city string, x stateOf) {
 	if old, had := s[city]; !had || x.at >= old.at {
 		s[city] = x
@@ -169,7 +168,7 @@ func (s states) random(rng *rand.Rand) (city string, x stateOf) {
 	return fmt.Sprint("city ", rng.IntN(12)), stateOf{rng.Int64N(20), rng.Int64N(30)}
 }
 
-// change returns a statement, after it was done to the map.
+// change applies a random change to the model and returns the equivalent SQL.
 func (s states) change(rng *rand.Rand) string {
 	city, x := s.random(rng)
 	old, had := s[city]

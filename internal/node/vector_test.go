@@ -71,7 +71,7 @@ func TestVectorIndexOfALiveTable(t *testing.T) {
 	}
 }
 
-// TestMaterializedViewOfPinot has a table follow the answer of its query.
+// TestMaterializedViewOfPinot checks that a view's table tracks the result of its query.
 func TestMaterializedViewOfPinot(t *testing.T) {
 	testutil.Slow(t)
 	c := sharedCluster(t)

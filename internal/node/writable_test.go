@@ -19,7 +19,7 @@ type fact struct {
 	gone  bool
 }
 
-// facts are what a table shows that a stream and SQL write to.
+// facts models a table that both a stream and SQL write to.
 type facts struct {
 	m   map[int]fact
 	rng *rand.Rand
@@ -53,7 +53,7 @@ func (f *facts) text() string {
 	return strings.TrimSpace(b.String())
 }
 
-// write returns a statement, after it was done to the facts.
+// write applies a random change to the model and returns the equivalent SQL.
 func (f *facts) write() string {
 	key, x := f.next()
 	x.gone = false
@@ -171,7 +171,7 @@ func awaitValue(t *testing.T, conn *pgx.Conn, sql, want string) {
 	})
 }
 
-// refusedWrites: what cannot be right says so.
+// refusedWrites checks the SQLSTATEs of invalid writes.
 func refusedWrites(t *testing.T, conn *pgx.Conn) {
 	t.Helper()
 	for sql, state := range map[string]string{
@@ -187,7 +187,7 @@ func refusedWrites(t *testing.T, conn *pgx.Conn) {
 	}
 }
 
-// lostWrites: of two that count a row up at the same time, the second one looks again.
+// lostWrites checks that concurrent increments cause no lost update.
 func lostWrites(t *testing.T, a, b *pgx.Conn) {
 	t.Helper()
 	for _, other := range []string{
@@ -210,7 +210,7 @@ func lostWrites(t *testing.T, a, b *pgx.Conn) {
 	script(t, a, "DELETE FROM facts WHERE k >= 100")
 }
 
-// partialWrites: rows of SQL are completed like those of the stream.
+// partialWrites checks that partial upsert merges SQL rows like stream records.
 func partialWrites(t *testing.T, conn *pgx.Conn, cl *kgo.Client, with string) {
 	t.Helper()
 	script(t, conn, "CREATE TABLE sums (k int PRIMARY KEY, a text, b text DEFAULT 'none', n bigint) WITH ("+with+

@@ -18,8 +18,8 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// TestAuditSurvivesKills kills brokers, servers and controllers with SIGKILL while clients ask and define. Each answer
-// that a client got has one entry, each view that there is has one that announced it, and the chain is whole.
+// TestAuditSurvivesKills kills processes during queries and DDL. Every returned result and every
+// created view must have an audit entry, and the hash chain must be intact.
 func TestAuditSurvivesKills(t *testing.T) {
 	t.Parallel()
 	c, ctx, kills := Up(t), context.Background(), scale(3, 30)
@@ -68,7 +68,7 @@ func auditVictim(c *Cluster, rng *rand.Rand, i int) string {
 	return all[rng.IntN(len(all))].Name
 }
 
-// askUntil sends statements of which no two are alike, and returns those that were answered.
+// askUntil sends unique statements until ctx ends, and returns the successful ones.
 func askUntil(ctx context.Context, c *Cluster, client int, count *atomic.Int64) (done []string) {
 	var conn *pgx.Conn
 	for n := 0; ctx.Err() == nil; n++ {

@@ -39,7 +39,7 @@ func TestAutoscaling(t *testing.T) {
 	if held := servers(t, c); len(held) != 3 {
 		t.Fatalf("segments lie on %v", held)
 	}
-	// A leader gives no advice before it has heard of everybody.
+	// The leader gives no scaling advice until it has heard from every instance.
 	untilWithin(t, time.Minute, "the leader gives advice", func() error { return c.Call(t.Context(), "GET", "/v1/scale", nil, nil) })
 	run(filepath.Join(c.Root, "deploy/autoscaling/aws"), "python3", "-B", "-m", "unittest")
 	left := servers(t, c)

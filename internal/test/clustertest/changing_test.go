@@ -18,9 +18,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment/temporal/temporaltest"
 )
 
-// TestChangingRows writes random histories to temporal tables, and a random stream to an upsert table, each with two
-// copies. Between the steps servers are killed, drained and given their share again, and segments are sealed and
-// merged. Each answer is that of the model: none has a key twice, and none lacks one.
+// TestChangingRows compares replicated temporal and upsert tables with a model during kills,
+// drains, rebalances, seals and merges.
 func TestChangingRows(t *testing.T) {
 	t.Parallel()
 	c, ctx := Up(t), context.Background()
@@ -60,7 +59,7 @@ func TestChangingRows(t *testing.T) {
 	}
 }
 
-// upsets returns what happens to the cluster between the steps of a round. None waits for its end.
+// upsets returns the asynchronous disruptions to run between the steps of a round.
 func upsets(t *testing.T, c *Cluster, round int, tables []string) []func() {
 	servers := c.Role("server")
 	killed, drained := servers[round%len(servers)], servers[(round+1)%len(servers)]
@@ -150,7 +149,8 @@ func (s *orderStream) check(t *testing.T) {
 	s.shown.Store(want[0])
 }
 
-// watch asks all the time. A query may fail while a server is away, but none is wrong.
+// watch queries continuously. Queries may fail while a server is down, but must not return wrong
+// results.
 func (s *orderStream) watch(t *testing.T) (stop func()) {
 	return background(t, func(ctx context.Context) {
 		for i := 0; ctx.Err() == nil; i++ {

@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// clocksOf names the folder in which processes with wrong clocks look for how wrong
-// theirs is: a file by process id, with seconds.
+// clocksOf is the environment variable for the directory of clock offsets: one file per PID, in
+// seconds.
 const clocksOf = "ALLUVIUM_TEST_CLOCKS"
 
 // steppable follows the file of its process. It is compiled into the program beside a
@@ -85,7 +85,7 @@ func SteppableClocks(t *testing.T) []string {
 	return []string{"ALLUVIUM_BIN=" + program, clocksOf + "=" + clocks}
 }
 
-// StepClock puts the wall clock of a process wrong at once, and right again with 0.
+// StepClock sets the wall clock offset of a process; 0 resets it.
 func (c *Cluster) StepClock(t *testing.T, name string, by time.Duration) {
 	t.Helper()
 	dir := ""

@@ -49,15 +49,15 @@ type Cluster struct {
 	processes []Process // replaced as a whole when one starts
 }
 
-// complaints are what went wrong, kept to be said again below the logs: the end of an
-// output is what people see first.
+// failureLog collects test errors to repeat them after the process logs, because readers look at
+// the end of the output first.
 type complaints struct {
 	mu    sync.Mutex
 	first []string
 	more  int
 }
 
-// Errorf marks the test as failed, with the time of day for a look into the logs.
+// Errorf marks the test as failed. The message has a timestamp for correlation with the logs.
 func (c *Cluster) Errorf(t *testing.T, format string, args ...any) {
 	t.Helper()
 	said := time.Now().UTC().Format("15:04:05.000 ") + fmt.Sprintf(format, args...)
@@ -260,8 +260,8 @@ func (c *Cluster) Leader(ctx context.Context) (Process, error) {
 	return Process{}, errors.New("no controller is the leader")
 }
 
-// Call sends a request to the first controller that answers and decodes its
-// JSON into out (nil for none).
+// Call sends a request to the first reachable controller, and decodes the JSON response into out
+// unless out is nil.
 func (c *Cluster) Call(ctx context.Context, method, path string, body []byte, out any) error {
 	var last error
 	for _, p := range c.Role("controller") {
@@ -274,7 +274,7 @@ func (c *Cluster) Call(ctx context.Context, method, path string, body []byte, ou
 	return last
 }
 
-// RefusedError is an answer with an error status.
+// RefusedError is an HTTP response with an error status.
 type RefusedError struct {
 	Status int
 	Body   string
@@ -307,14 +307,14 @@ func call(ctx context.Context, method, url string, body []byte, out any) error {
 	return json.Unmarshal(raw, out)
 }
 
-// Query runs a statement on any broker that answers and scans its only row.
+// Query tries a statement on each broker until it succeeds, and scans its only row.
 func (c *Cluster) Query(ctx context.Context, sql string, dst ...any) error {
 	_, err := c.QueryFrom(ctx, 0, sql, dst...)
 	return err
 }
 
-// QueryFrom is Query that asks one of the brokers first and returns the one that
-// answered.
+// QueryFrom is like Query, but starts with the broker at index first, and returns the broker that
+// responded.
 func (c *Cluster) QueryFrom(ctx context.Context, first int, sql string, dst ...any) (p Process, last error) {
 	brokers := c.Role("broker")
 	for i := range brokers {

@@ -12,7 +12,8 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// readsWhatOthersWrote tells whether a client that changes the broker with each statement finds what it wrote.
+// readsWhatOthersWrote checks read-your-writes for a client that switches brokers with each
+// statement.
 func readsWhatOthersWrote(t *testing.T, c *Cluster) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
@@ -24,7 +25,7 @@ func readsWhatOthersWrote(t *testing.T, c *Cluster) {
 			t.Fatal(err)
 		}
 		defer conn.Close(context.Background())
-		// An error in place of an old answer, should the controllers take long: see told.
+		// Fail instead of returning stale data if the controllers are slow; see retryUnavailable.
 		if _, err := conn.Exec(ctx, "SET read_consistency = linearizable"); err != nil {
 			t.Fatal(err)
 		}
@@ -54,8 +55,8 @@ func readsWhatOthersWrote(t *testing.T, c *Cluster) {
 	}
 }
 
-// told runs a statement again that was refused because no controller answered: where the machine is busy, they may
-// be choosing a leader. Such a statement has done nothing.
+// retryUnavailable retries a statement that had no effect because no controller responded, for
+// example during an election on a busy machine.
 func told(ctx context.Context, run func() error) error {
 	for {
 		err := run()

@@ -34,8 +34,8 @@ type erasure struct {
 	topic *kgo.Client
 }
 
-// TestErasure erases a person who has come into tables of every kind. Nothing of her is then in any file of
-// a server, a controller or the deep store, and she is not there after restarts, a rewind and on new replicas.
+// TestErasure erases a person from tables of every kind. Her data must be in no file, and must not
+// return after restarts, a stream rewind or re-replication.
 func TestErasure(t *testing.T) {
 	t.Parallel()
 	e := newErasure(t)

@@ -20,8 +20,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/pages"
 )
 
-// TestExamplesThroughKills carries out the pages of examples over a process that is killed while its first table consumes,
-// and asks again after it was killed at the end.
+// TestExamplesThroughKills runs the examples with one kill during ingestion, and repeats their
+// queries after another kill at the end.
 func TestExamplesThroughKills(t *testing.T) {
 	t.Parallel()
 	all, err := demo.Examples()
@@ -127,7 +127,7 @@ func (s *standalone) sh(ctx context.Context, text string) (string, error) {
 	return string(out), err
 }
 
-// stillRight returns the questions of a page whose answers no later block has changed.
+// stillRight returns the queries of a page whose results no later block has changed.
 func (s *standalone) stillRight(blocks []pages.Block) (out []*pages.Block) {
 	for i := range blocks {
 		b := &blocks[i]
@@ -140,7 +140,8 @@ func (s *standalone) stillRight(blocks []pages.Block) (out []*pages.Block) {
 	return out
 }
 
-// run carries out a block. One with an answer is asked until it has that, since rows may have to be read again.
+// run executes a block. It retries until any expected result appears, because rows may need to be
+// re-ingested.
 func (s *standalone) run(b *pages.Block) {
 	s.t.Helper()
 	action := pages.Action{Do: s.ask}

@@ -14,17 +14,17 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// Apart is the setting of Up for clusters whose processes run as users of their own,
-// so that one of them can be cut off, with a small disk for each server. It needs root.
+// Apart is the setting of Up that runs each process as a separate OS user, for CutOff, and gives
+// each server a small disk, for FillDisk. It requires root.
 const Apart = "CLUSTER_APART=1"
 
-// table is where nft keeps what cuts processes off.
+// table is the nftables table for network partitions.
 const table = "alluvium_test"
 
-// Freeze stops a process without ending it, as a long pause of its machine does.
+// Freeze suspends a process with SIGSTOP to simulate a long machine pause.
 func (c *Cluster) Freeze(t *testing.T, name string) { c.signal(t, name, syscall.SIGSTOP) }
 
-// Thaw lets a frozen process go on.
+// Thaw resumes a frozen process.
 func (c *Cluster) Thaw(t *testing.T, name string) { c.signal(t, name, syscall.SIGCONT) }
 
 func (c *Cluster) signal(t *testing.T, name string, s syscall.Signal) {
@@ -81,7 +81,7 @@ func (c *Cluster) output(t *testing.T, args ...string) string {
 // ballast is the file that fills a disk.
 func (c *Cluster) ballast(name string) string { return filepath.Join(c.Dir, name, "data", "ballast") }
 
-// FillDisk leaves no room on the disk of a server that runs apart.
+// FillDisk fills the disk of a server. It requires the setting Apart.
 func (c *Cluster) FillDisk(t *testing.T, name string) {
 	t.Helper()
 	f, err := os.Create(c.ballast(name))
@@ -107,7 +107,7 @@ func (c *Cluster) EmptyDisk(t *testing.T, name string) {
 	}
 }
 
-// StopDeepStore ends the S3 server; StartDeepStore starts it again with what it had.
+// StopDeepStore kills the S3 server. Its data is preserved for StartDeepStore.
 func (c *Cluster) StopDeepStore(t *testing.T) {
 	t.Helper()
 	pidFile := filepath.Join(c.Dir, "s3", "pid")

@@ -63,7 +63,7 @@ func insertUntil(ctx context.Context, c *Cluster, client int, count *atomic.Int6
 			continue
 		}
 		for ; ctx.Err() == nil; n++ {
-			// Without ctx: a statement that is cut off here would be one more that nobody knows of.
+			// Do not use ctx: canceling the statement would leave its outcome unknown.
 			sctx, cancel := context.WithTimeout(context.Background(), 40*time.Second)
 			_, err := conn.Exec(sctx, "INSERT INTO written (client, n) VALUES ($1, $2)", int32(client), n)
 			cancel()

@@ -83,8 +83,8 @@ func pick(c *Cluster, rng *rand.Rand, i int) string {
 	return ps[rng.IntN(len(ps))].Name
 }
 
-// watchQueries asks for the count all the time: an answer may lag what is
-// acknowledged, but never exceed what was sent, nor be below one before it.
+// watchQueries polls the row count, which may lag, but must never decrease or exceed the records
+// sent.
 func watchQueries(ctx context.Context, c *Cluster, l *Ledger, asked, failed *atomic.Int64, t *testing.T) {
 	for last := int64(0); ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
 		var n int64

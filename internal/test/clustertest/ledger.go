@@ -11,8 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// Ledger is what a producer knows to be in the stream: only acknowledged
-// records count.
+// Ledger holds the totals of the records that Kafka has acknowledged.
 type Ledger struct {
 	Records atomic.Int64
 	Price   atomic.Int64

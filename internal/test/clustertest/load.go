@@ -14,11 +14,10 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Content is what tells the rows of a table from those of another moment.
+// Content is a fingerprint of a table: its row count and the sum of its IDs.
 type Content struct{ Rows, Sum int64 }
 
-// Orders makes rows for batch loads: ids count up, cities and prices are
-// random.
+// Orders generates rows for batch loads, with sequential IDs and random cities and prices.
 type Orders struct {
 	rng  *rand.Rand
 	next int64
@@ -52,7 +51,7 @@ func (o *Orders) Next(n int, b *column.Batch) bool {
 	return true
 }
 
-// Write writes so many Parquet files into a folder and returns what they hold.
+// Write writes Parquet files to dir and returns the fingerprint of their rows.
 func (o *Orders) Write(t *testing.T, dir string, files, rows int) Content {
 	t.Helper()
 	if err := os.MkdirAll(dir, 0o755); err != nil {

@@ -116,8 +116,8 @@ func (l *loads) seen() []Content {
 	return l.allowed
 }
 
-// watch asks one broker all the time. A query may fail while a server is away,
-// but not give another answer.
+// watch queries one broker continuously. Queries may fail while a server is down, but must not
+// return wrong results.
 func (l *loads) watch(ctx context.Context, pg string) {
 	for ctx.Err() == nil {
 		may := l.seen()
@@ -247,7 +247,7 @@ func (l *loads) liveIndexes() {
 		return fmt.Errorf("its status is %+v", state)
 	})
 	stop()
-	l.uses("SELECT count(*) FROM orders WHERE city = 'city 8'", "by inverted", true) // the other's results are kept
+	l.uses("SELECT count(*) FROM orders WHERE city = 'city 8'", "by inverted", true) // the earlier query's result is cached
 	l.uses("SELECT count(*) FROM orders WHERE price BETWEEN 1000000 AND 100000000", "by range index", true)
 	l.uses("SELECT count(*) FROM orders WHERE city = 'city 35x'", "pruned by bloom filter", true)
 	var got int64
@@ -258,7 +258,7 @@ func (l *loads) liveIndexes() {
 	l.settled(large)
 }
 
-// reload begins a job that tells how far the indexes are.
+// reload starts a job that reports the progress of the index builds.
 func (l *loads) reload() string {
 	var res struct{ Status string }
 	must(l.t, l.Call(l.t.Context(), "POST", "/segments/orders/reload", nil, &res))

@@ -10,10 +10,9 @@ import (
 	"time"
 )
 
-// TestMoves drains a server and spreads the table again while records flow in and
-// queries run. Every segment has one copy: no query fails and no count goes back only
-// if each is ready at its new place before it leaves the old one. The leader is killed in
-// the middle.
+// TestMoves drains a server and rebalances under load, and kills the leader midway. Segments have
+// one replica, so queries stay correct only if each segment is served at its destination before it
+// is dropped at its source.
 func TestMoves(t *testing.T) {
 	t.Parallel()
 	c := Up(t)

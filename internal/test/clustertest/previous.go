@@ -9,9 +9,8 @@ import (
 	"testing"
 )
 
-// PreviousRelease returns the program of the commit that the file previous_release names.
-// It is built once, into .tools. Without the history of the repository the commit is
-// fetched; where that is impossible the test is skipped and says so.
+// PreviousRelease returns the path of a binary built from the commit in the file previous_release,
+// cached in .tools. In a shallow clone it fetches the commit, and skips the test if that fails.
 func PreviousRelease(t *testing.T, root string) string {
 	t.Helper()
 	commit := previousCommit(t, filepath.Join(root, "internal/test/clustertest/previous_release"))

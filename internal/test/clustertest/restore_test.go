@@ -196,8 +196,7 @@ func (c *Cluster) wipeAndRestore(t *testing.T) {
 	}
 }
 
-// startGuest starts a controller with an empty disk beside a cluster that does not
-// know it, and has it added.
+// startGuest starts a new controller with an empty disk and adds it to the cluster.
 func (c *Cluster) startGuest(t *testing.T, p Process) {
 	t.Helper()
 	started := make(chan error, 1)

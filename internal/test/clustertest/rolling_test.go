@@ -13,11 +13,9 @@ import (
 	"time"
 )
 
-// TestRollingUpgrade brings a cluster of the release before to today's, process by process
-// and role by role, while records flow in and queries run, and puts a server and a broker
-// back in between. No query fails, and at the end the tables, one of which has two copies of
-// everything, have each record once. So each release reads the other's log, segments and
-// messages.
+// TestRollingUpgrade upgrades a cluster from the previous release one process at a time under load,
+// and temporarily downgrades a server and a broker. No query may fail, and each record must be
+// present exactly once.
 func TestRollingUpgrade(t *testing.T) {
 	// The build comes before t.Parallel, so that the compiler does not starve running clusters.
 	root := repositoryRoot(t)

@@ -22,9 +22,8 @@ var snapshotQueries = []string{
 
 type snapshotAnswer struct{ query, token, rows string }
 
-// TestSnapshots notes answers with their snapshots while records and rows arrive, rows die, segments
-// are merged, and processes of every role are killed. Any broker gives the same for a snapshot,
-// until retention is over: then it says so.
+// TestSnapshots records results during writes, deletes, merges and kills. Every broker must
+// reproduce them from their snapshots until these expire, and then return an error.
 func TestSnapshots(t *testing.T) {
 	t.Parallel()
 	c, ctx := Up(t), context.Background()

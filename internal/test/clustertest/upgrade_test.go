@@ -55,9 +55,9 @@ func (c *Cluster) install(t *testing.T, name, program string, ready bool) {
 	c.reload(t)
 }
 
-// TestUpgrade runs two releases in one cluster: commands that an old controller
-// does not know wait for it, one that is put back to an old release says what it
-// needs, and a server that does not understand a query is passed over.
+// TestUpgrade runs mixed releases. New commands stay disabled until all controllers are upgraded, a
+// downgraded controller reports the version it needs, and brokers skip servers that cannot decode a
+// query.
 func TestUpgrade(t *testing.T) {
 	// The builds come before t.Parallel, so that the linker does not starve running clusters.
 	oldest, old, today := buildRelease(t, "release-0", oldFragments), buildRelease(t, "release-1", oldCommands), buildRelease(t, "release-2", "")

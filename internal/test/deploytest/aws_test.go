@@ -15,8 +15,8 @@ import (
 	"testing"
 )
 
-// TestStack makes the machines of a synthesized stack as CloudFormation would, by their user data,
-// and runs the sample on them while machines are replaced.
+// TestStack boots the machines of a synthesized stack from their user data, and runs the sample
+// while machines are replaced.
 func TestStack(t *testing.T) {
 	t.Parallel()
 	c := newCloud(t, readTemplate(t, given(t, "ALLUVIUM_TEST_TEMPLATE")))
@@ -87,7 +87,7 @@ func TestStack(t *testing.T) {
 	c.expectActions("autoscaling:SetDesiredCapacity", "autoscaling:SetDesiredCapacity")
 }
 
-// checkMonitoring looks whether alarms and dashboards get what they show.
+// checkMonitoring checks that the metrics of the alarms and dashboards exist.
 func checkMonitoring(t *testing.T, c *cloud, roles map[string][]*machine) {
 	eventually(t, func() error {
 		line := parseJSON(t, c.invoke("FunctionsMetrics", nil))

@@ -34,8 +34,7 @@ func newS3(t *testing.T) http.Handler {
 	return gofakes3.New(backend).Server()
 }
 
-// cloud stands in for what of AWS a stack's machines and functions call. It lets each do
-// only what the policies of its role in the template allow.
+// cloud fakes the AWS APIs that the stack calls, and enforces the template's IAM policies.
 type cloud struct {
 	*template
 	s3       http.Handler
@@ -64,7 +63,7 @@ func newCloud(t *testing.T, s *template) *cloud {
 	return c
 }
 
-// permit fails the test, too: no call is made in vain, and retries would hide a refusal.
+// permit checks an IAM action. A denial also fails the test, because retries could hide it.
 func (c *cloud) permit(role, action, resource string) error {
 	if c.allows(role, action, resource) {
 		return nil
@@ -87,7 +86,7 @@ type machine struct {
 	cloud                *cloud
 	group, iamRole, zone string
 	endpoint             string      // of all that it calls
-	signal               chan string // what it tells CloudFormation
+	signal               chan string // the status sent to CloudFormation
 	refused              chan struct{}
 	disk                 string // the folder of its volume
 }
@@ -341,7 +340,8 @@ func (c *cloud) boto(role, action string, args tree) (any, error) {
 	return nil, c.permit(role, action, group)
 }
 
-// lifecycle tells the hooks that a machine comes or goes, and expects them to let it.
+// lifecycle sends an Auto Scaling lifecycle event to the hooks, and expects them to let it
+// continue.
 func (c *cloud) lifecycle(m *machine, kind, transition string) {
 	c.t.Helper()
 	c.invoke("FunctionsHooks", map[string]any{"detail-type": "EC2 Instance-" + kind + " Lifecycle Action", "time": time.Now().UTC().Format(time.RFC3339),

@@ -47,7 +47,7 @@ func (d *containers) add(name string, args []string) *container {
 	for _, line := range regexp.MustCompile(`(?m)^ENV (.*)`).FindAllStringSubmatch(read(d.t, "deploy/container/Dockerfile"), -1) {
 		c.env = append(c.env, strings.Fields(line[1])...)
 	}
-	// A role tells others its host name unless it is given another, and all have the same one here.
+	// Roles advertise their host name by default, which is the same for all of them here.
 	c.env = append(c.env, "ALLUVIUM_ADVERTISE_HOST="+c.address, "AWS_ENDPOINT_URL="+d.s3, "AWS_ACCESS_KEY_ID=a", "AWS_SECRET_ACCESS_KEY=b")
 	must(d.t, os.MkdirAll(c.path("/var/lib/alluvium"), 0o700))
 	d.names[name], d.all = c.address, append(d.all, c)

@@ -1,8 +1,8 @@
-// Package deploytest tests what is in deploy/ without a cloud: the IAM policy against the
-// calls in the source, and, as integration tests (scripts/ci/deploy-check.sh), the roles as
-// the CDK stack, the Helm chart, the compose file and the task definitions start them.
+// Package deploytest tests deploy/ without a cloud. It compares the IAM policy with the AWS calls
+// in the source. Its integration tests (scripts/ci/deploy-check.sh) start the roles as the CDK
+// stack, the Helm chart, the Compose file and the task definitions would.
 //
-// There a machine or a container is a loopback address and a folder. Before anything is
-// run, paths are put below that folder, the names that the deployment defines are replaced
-// by addresses, and 0.0.0.0 by the machine's own. All else is taken as it was rendered.
+// A machine or container is emulated by a loopback address and a directory. Paths are moved below
+// that directory, host names are replaced by addresses, and 0.0.0.0 by the machine's address.
+// Everything else runs as rendered.
 package deploytest

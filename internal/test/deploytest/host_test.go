@@ -20,7 +20,7 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// patience bounds every wait; only a fault uses it up.
+// waitTimeout bounds every wait.
 const patience = 3 * time.Minute
 
 // password is that of the user admin in all clusters.
@@ -63,7 +63,7 @@ func (h *host) url() string { return "http://" + h.address + ":" + httpPorts[h.r
 
 var systemPath = regexp.MustCompile(`([\s"'=:]|^|=-|file://)(/(?:etc|var|usr|run|opt|dev/disk)/)`)
 
-// localize keeps what a text names to this host.
+// localize rewrites system paths and 0.0.0.0 to this host's directory and address.
 func (h *host) localize(text string) string {
 	return strings.ReplaceAll(systemPath.ReplaceAllString(text, "${1}"+h.folder+"${2}"), "0.0.0.0", h.address)
 }
@@ -85,7 +85,7 @@ func (h *host) start(args, env []string) error {
 	return err
 }
 
-// stop ends the process, and tells how that went.
+// stop signals the process and returns its exit error.
 func (h *host) stop(by os.Signal) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -147,7 +147,7 @@ func (h *host) answers(sslmode, sql, want string) {
 	})
 }
 
-// instance is what a controller tells of one.
+// instance is an entry of /v1/instances.
 type instance struct {
 	ID, Host, Pool string
 	Alive          bool

@@ -13,7 +13,7 @@ import (
 	"testing"
 )
 
-// governed are the calls that need other actions than the one of their name.
+// governed maps API calls to their IAM actions where the names differ.
 var governed = map[string][]string{
 	"s3:HeadObject":              {"s3:GetObject"},
 	"s3:HeadBucket":              {"s3:ListBucket"},
@@ -38,8 +38,7 @@ var helpers = map[string][]string{
 // notRoles are folders whose calls no role makes: they put records into streams.
 var notRoles = []string{"bench", "examples", "internal/demo", "internal/test/clustertest"}
 
-// TestPolicy holds deploy/aws/policy.json, of which the stack's roles are made, to the
-// calls of AWS's SDK in the source: none is missing, and none is allowed in vain.
+// TestPolicy checks that deploy/aws/policy.json allows exactly the AWS SDK calls in the source.
 func TestPolicy(t *testing.T) {
 	text := read(t, "deploy/aws/policy.json")
 	var policy struct{ Statement []struct{ Action []string } }

@@ -87,7 +87,7 @@ func (s *template) ref(id string) string {
 	return id
 }
 
-// allows tells whether a role may do something to a resource whose ARN ends so.
+// allows reports whether a role may perform an action on a resource, given as an ARN suffix.
 func (s *template) allows(role, action, resource string) bool {
 	for _, id := range s.all("IAM::Policy") {
 		policy := s.resources[id].at("Properties")

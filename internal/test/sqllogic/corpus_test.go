@@ -92,7 +92,7 @@ func runFile(t *testing.T, db *wire, file string) (total int, failed map[int]Fai
 	return len(records), failed
 }
 
-// report tells of a few failures, of each error once.
+// report logs a sample of the failures, one per distinct error.
 func report(t *testing.T, file string, failed map[int]Failure) {
 	told := map[string]bool{}
 	for _, line := range slices.Sorted(maps.Keys(failed)) {
@@ -105,7 +105,7 @@ func report(t *testing.T, file string, failed map[int]Failure) {
 	}
 }
 
-// wire asks by the simple protocol, whose values are texts.
+// wire implements DB with the simple query protocol.
 type wire struct{ *pgconn.PgConn }
 
 func (w wire) Exec(ctx context.Context, sql string) error {

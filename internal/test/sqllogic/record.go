@@ -26,12 +26,12 @@ import (
 	"strings"
 )
 
-// Record is a statement or a query with what it must give.
+// Record is a statement or query with its expected result.
 type Record struct {
 	Line  int // in the file, from 1
 	SQL   string
 	Query bool
-	// Fails tells that a statement must be refused.
+	// Fails is true if the statement must return an error.
 	Fails bool
 	// Types has I, R or T for each column of a query; Sort is nosort, rowsort or valuesort.
 	Types, Sort string
@@ -41,7 +41,7 @@ type Record struct {
 	HashOver int
 }
 
-// Read reads the records of a file that are for a database of that name.
+// Read parses a test file and returns the records that apply to the named database.
 func Read(r io.Reader, database string) ([]Record, error) {
 	p := parser{lines: bufio.NewScanner(r), database: database}
 	p.lines.Buffer(nil, 16<<20)
@@ -79,8 +79,8 @@ func (p *parser) next() bool {
 	return true
 }
 
-// record reads one record from the current line on; nil for what is none, or is not for
-// this database.
+// record parses the record at the current line. It returns nil for blank lines, comments,
+// directives and skipped records.
 func (p *parser) record() (*Record, error) {
 	skip := false
 	for {

@@ -19,7 +19,7 @@ type DB interface {
 	Query(ctx context.Context, sql string) ([][]*string, error)
 }
 
-// Failure is a record whose result is not what it must be.
+// Failure is a record with an unexpected result.
 type Failure struct {
 	Record
 	Got string
@@ -66,7 +66,7 @@ func hash(values []string) string {
 	return fmt.Sprintf("%d values hashing to %s", len(values), hex.EncodeToString(h.Sum(nil)))
 }
 
-// values prints the rows as the format wants them and sorts them.
+// values formats and sorts rows as the record specifies.
 func (r *Record) values(rows [][]*string) []string {
 	out := make([][]string, len(rows))
 	for i, row := range rows {
@@ -88,8 +88,8 @@ func (r *Record) values(rows [][]*string) []string {
 	return flat
 }
 
-// printed is a value in the form of the format: whole numbers, three digits behind the
-// point, or text without what does not print.
+// formatValue formats v as an integer (I), with three decimal places (R), or as printable ASCII
+// (T).
 func printed(v *string, kind byte) string {
 	switch {
 	case v == nil:
@@ -123,7 +123,7 @@ func printed(v *string, kind byte) string {
 	}, *v)
 }
 
-// unsigned takes the sign of a zero away.
+// unsigned removes the sign of a negative zero.
 func unsigned(number string) string {
 	if strings.Trim(number, "-0.") == "" {
 		return strings.TrimPrefix(number, "-")

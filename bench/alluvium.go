@@ -42,7 +42,7 @@ func (a *alluvium) close() {
 }
 
 // load implements engine.
-func (a *alluvium) load(ctx context.Context, d *dataset) (loadFigures, error) {
+func (a *alluvium) load(ctx context.Context, d *dataset) (loadStats, error) {
 	return a.loadDataset(ctx, d, d.Config)
 }
 

@@ -127,7 +127,7 @@ func (b *controllersBench) run(ctx context.Context) (*ControllersReport, error) 
 	if r.Calls, err = b.callTimes(ctx); err != nil {
 		return nil, err
 	}
-	if err := b.beside(ctx); err != nil {
+	if err := b.runSideCommand(ctx); err != nil {
 		return nil, err
 	}
 	if r.Brokers, err = b.brokers(ctx); err != nil {
@@ -209,10 +209,10 @@ func (b *controllersBench) startController(ctx context.Context, i int) error {
 
 // allVote waits until the cluster survives the loss of a controller.
 func (b *controllersBench) allVote(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, b.patience())
+	ctx, cancel := context.WithTimeout(ctx, b.timeout())
 	defer cancel()
 	for {
-		raw, err := b.ask(ctx, "GET", b.members[0].http, "/v1/controllers", "")
+		raw, err := b.request(ctx, "GET", b.members[0].http, "/v1/controllers", "")
 		if err == nil && bytes.Count(raw, []byte(`"VOTER"`)) == len(b.members)-1 {
 			return nil
 		}
@@ -225,13 +225,13 @@ func (b *controllersBench) allVote(ctx context.Context) error {
 }
 
 // timeout bounds each wait of the benchmark. It grows with the size of the state.
-func (b *controllersBench) patience() time.Duration {
+func (b *controllersBench) timeout() time.Duration {
 	return time.Minute + time.Duration(b.o.Segments)*time.Millisecond
 }
 
 // until sends a request until it succeeds.
 func (b *controllersBench) until(ctx context.Context, method, addr, path, body string) error {
-	ctx, cancel := context.WithTimeout(ctx, b.patience())
+	ctx, cancel := context.WithTimeout(ctx, b.timeout())
 	defer cancel()
 	for {
 		err := b.call(ctx, method, addr, path, body)
@@ -247,11 +247,11 @@ func (b *controllersBench) until(ctx context.Context, method, addr, path, body s
 }
 
 func (b *controllersBench) call(ctx context.Context, method, addr, path, body string) error {
-	_, err := b.ask(ctx, method, addr, path, body)
+	_, err := b.request(ctx, method, addr, path, body)
 	return err
 }
 
-func (b *controllersBench) ask(ctx context.Context, method, addr, path, body string) ([]byte, error) {
+func (b *controllersBench) request(ctx context.Context, method, addr, path, body string) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, method, "http://"+addr+path, strings.NewReader(body))
 	if err != nil {
 		return nil, err

@@ -37,7 +37,7 @@ func openDataset(cache string, t data.Table, rows int) (*dataset, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	d.Bytes, err = folderBytes(dir)
+	d.Bytes, err = dirBytes(dir)
 	return d, err
 }
 

@@ -33,7 +33,7 @@ type dataset struct {
 }
 
 // loadStats is the cost of loading a dataset into an engine.
-type loadFigures struct {
+type loadStats struct {
 	Version string  `json:"version"`
 	Seconds float64 `json:"seconds"`
 	// MergeSeconds is the time to merge or sort the table after the load, or 0 if the engine
@@ -51,7 +51,7 @@ type loadFigures struct {
 }
 
 // add accumulates the statistics of another table.
-func (f *loadFigures) add(o loadFigures) {
+func (f *loadStats) add(o loadStats) {
 	f.Version, f.PID = o.Version, o.PID
 	f.Seconds += o.Seconds
 	f.MergeSeconds += o.MergeSeconds
@@ -86,7 +86,7 @@ func (b *block) add(o block) {
 type engine interface {
 	name() string
 	pid() int
-	load(ctx context.Context, d *dataset) (loadFigures, error)
+	load(ctx context.Context, d *dataset) (loadStats, error)
 	// run runs a query some times and returns the time of each in ms.
 	run(ctx context.Context, q *query, runs int) ([]float64, error)
 	// rows returns the result of q.check(), with nil for NULL.

@@ -21,7 +21,7 @@ type fleet struct {
 	cores      float64
 	servers    []*exec.Cmd
 	others     []*exec.Cmd
-	shares     []*share
+	cgroups    []*cgroup
 }
 
 func startFleet(ctx context.Context, servers int, cores float64) (*fleet, error) {
@@ -83,11 +83,11 @@ func (f *fleet) addServer(ctx context.Context) error {
 		return err
 	}
 	name := fmt.Sprintf("server-%d", len(f.servers))
-	s, err := newShare(fmt.Sprintf("alluvium-bench-%d-%s", os.Getpid(), name), f.cores)
+	s, err := newCgroup(fmt.Sprintf("alluvium-bench-%d-%s", os.Getpid(), name), f.cores)
 	if err != nil {
 		return err
 	}
-	f.shares = append(f.shares, s)
+	f.cgroups = append(f.cgroups, s)
 	cmd, err := f.launch(name, s, "--data-dir", filepath.Join(f.dir, name), "--controllers", f.controller,
 		"--server-addr", ports[0], "--server-http-addr", ports[1], "--deep-store", f.deepStore())
 	if err != nil {
@@ -98,7 +98,7 @@ func (f *fleet) addServer(ctx context.Context) error {
 }
 
 // launch starts a role, whose name may end with a number.
-func (f *fleet) launch(name string, s *share, flags ...string) (*exec.Cmd, error) {
+func (f *fleet) launch(name string, s *cgroup, flags ...string) (*exec.Cmd, error) {
 	role, _, _ := strings.Cut(name, "-")
 	cmd := exec.Command(f.exe, append([]string{role, "--log-level", "warn"}, flags...)...)
 	cmd.Env = append(os.Environ(), "ALLUVIUM_ADMIN_PASSWORD="+password, "ALLUVIUM_CLUSTER_SECRET="+benchSecret)
@@ -129,7 +129,7 @@ func (f *fleet) serverSeconds() (sum float64, err error) {
 }
 
 // awaitRebalance waits until no job has been running for about a second.
-func (f *fleet) settled(ctx context.Context) error {
+func (f *fleet) awaitRebalance(ctx context.Context) error {
 	for quiet := 0; quiet < 5; time.Sleep(200 * time.Millisecond) {
 		var list struct{ Jobs []struct{ ID string } }
 		if err := f.get(ctx, "/v1/jobs?status=running", &list); err != nil {
@@ -159,7 +159,7 @@ func (f *fleet) close() error {
 		cmd.Process.Signal(syscall.SIGKILL)
 		cmd.Wait() // killed
 	}
-	for _, s := range f.shares {
+	for _, s := range f.cgroups {
 		errs = append(errs, s.close())
 	}
 	return errors.Join(append(errs, os.RemoveAll(f.dir))...)

@@ -148,7 +148,7 @@ type FreshnessOptions struct {
 }
 
 // probedStream is a stream whose freshness is measured.
-type probed struct {
+type probedStream struct {
 	name   string
 	table  []byte
 	warmUp time.Duration
@@ -158,7 +158,7 @@ type probed struct {
 	stop func()
 }
 
-func openProbed(ctx context.Context, o FreshnessOptions) (*probed, error) {
+func openProbed(ctx context.Context, o FreshnessOptions) (*probedStream, error) {
 	topic := fmt.Sprintf("fresh-%d", time.Now().UnixNano())
 	if o.Kinesis != "" {
 		return kinesisProbed(ctx, o.Kinesis, topic)
@@ -175,7 +175,7 @@ func openProbed(ctx context.Context, o FreshnessOptions) (*probed, error) {
 		stop()
 		return nil, err
 	}
-	return &probed{
+	return &probedStream{
 		name: brokerName(o.Kafka), table: ingestTable(broker, topic, 1, 5_000_000), warmUp: 2 * time.Second, stop: func() { cl.Close(); stop() },
 		flow: func(ctx context.Context, rate int) error { return demo.Produce(ctx, []string{broker}, topic, rate) },
 		put: func(ctx context.Context, value []byte) error {
@@ -216,7 +216,7 @@ func Freshness(ctx context.Context, w io.Writer, o FreshnessOptions) error {
 }
 
 // probe sends background records and marked ones and polls for each mark.
-func (s *store) probe(ctx context.Context, stream *probed, o FreshnessOptions) ([]time.Duration, error) {
+func (s *store) probe(ctx context.Context, stream *probedStream, o FreshnessOptions) ([]time.Duration, error) {
 	conn, err := s.connect(ctx)
 	if err != nil {
 		return nil, err

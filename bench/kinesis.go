@@ -13,7 +13,7 @@ import (
 )
 
 // kinesisProbed creates a fake Kinesis stream with two shards, consumed by "fan-out" or "polling".
-func kinesisProbed(ctx context.Context, way, name string) (*probed, error) {
+func kinesisProbed(ctx context.Context, way, name string) (*probedStream, error) {
 	if way != "fan-out" && way != "polling" {
 		return nil, fmt.Errorf("a stream of Kinesis is read by fan-out or by polling, not by %q", way)
 	}
@@ -27,7 +27,7 @@ func kinesisProbed(ctx context.Context, way, name string) (*probed, error) {
 		fake.Close()
 		return nil, err
 	}
-	return &probed{
+	return &probedStream{
 		name: "Kinesis stand-in, " + way, warmUp: 5 * time.Second, stop: func() { fake.Close() },
 		table: benchTable(1, 5_000_000, fmt.Sprintf(`"streamType":"kinesis","stream.kinesis.topic.name":%q,"endpoint":%q,
   "region":"us-east-1","accessKey":"stand-in-key","secretKey":"stand-in-secret","fanOut":"%t"`, name, fake.URL(), way == "fan-out")),

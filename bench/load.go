@@ -13,7 +13,7 @@ import (
 
 // loadDataset creates a table and loads a dataset with `alluvium ingest`, one segment per file. It
 // returns when all rows are visible.
-func (s *store) loadDataset(ctx context.Context, d *dataset, config []byte) (f loadFigures, err error) {
+func (s *store) loadDataset(ctx context.Context, d *dataset, config []byte) (f loadStats, err error) {
 	sc, err := d.Schema.PinotJSON()
 	if err != nil {
 		return f, err

@@ -87,16 +87,16 @@ func Load(ctx context.Context, r io.Reader, w io.Writer) error {
 }
 
 // queryClient sends one query at a time and reads the whole response.
-type asker interface {
-	ask(key string) error
+type queryClient interface {
+	query(key string) error
 	close()
 }
 
-func (j *loadJob) connect(ctx context.Context) (asker, error) {
+func (j *loadJob) connect(ctx context.Context) (queryClient, error) {
 	if j.Protocol == protoHTTP {
-		return newHTTPAsker(j)
+		return newHTTPClient(j)
 	}
-	return newPGAsker(ctx, j)
+	return newPGClient(ctx, j)
 }
 
 // client is one of the concurrent clients of a load.
@@ -108,32 +108,32 @@ type client struct {
 }
 
 func (j *loadJob) run(ctx context.Context) (r loadResult, err error) {
-	askers := make([]asker, j.Clients)
-	for i := range askers {
-		if askers[i], err = j.connect(ctx); err != nil {
+	conns := make([]queryClient, j.Clients)
+	for i := range conns {
+		if conns[i], err = j.connect(ctx); err != nil {
 			return r, err
 		}
-		defer askers[i].close()
+		defer conns[i].close()
 	}
 	begin := time.Now().Add(j.Warm)
 	end := begin.Add(j.Length)
 	clients := make([]client, j.Clients)
 	var wg sync.WaitGroup
 	for i := range clients {
-		wg.Go(func() { clients[i].loop(ctx, j, askers[i], data.Rand(i), begin, end) })
+		wg.Go(func() { clients[i].loop(ctx, j, conns[i], data.Rand(i), begin, end) })
 	}
 	wg.Wait()
 	return summarise(clients, j.Length), ctx.Err()
 }
 
 // loop sends queries until end, and records the latencies of the ones sent after begin.
-func (c *client) loop(ctx context.Context, j *loadJob, a asker, r data.Rand, begin, end time.Time) {
+func (c *client) loop(ctx context.Context, j *loadJob, a queryClient, r data.Rand, begin, end time.Time) {
 	for ctx.Err() == nil {
 		start := time.Now()
 		if start.After(end) {
 			return
 		}
-		err := a.ask(j.key(&r))
+		err := a.query(j.key(&r))
 		took := time.Since(start)
 		c.asked++
 		time.Sleep(j.Think)

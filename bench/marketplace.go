@@ -37,7 +37,7 @@ const (
 	// marketRetention is how long the fake Kinesis retains records in memory.
 	marketRetention = 10 * time.Second
 	// queryInterval is the time between the starts of two queries of one kind.
-	askEvery = 100 * time.Millisecond
+	queryInterval = 100 * time.Millisecond
 )
 
 // market is a run of Marketplace.
@@ -169,7 +169,7 @@ func (m *market) run(ctx context.Context, s *store, conn *pgx.Conn) (took [][]fl
 
 // paced calls f every queryInterval until end, and passes it the scheduled time.
 func paced(ctx context.Context, end time.Time, f func(due time.Time) error) error {
-	for due := time.Now().Add(rand.N(askEvery)); due.Before(end) && ctx.Err() == nil; due = due.Add(askEvery) {
+	for due := time.Now().Add(rand.N(queryInterval)); due.Before(end) && ctx.Err() == nil; due = due.Add(queryInterval) {
 		time.Sleep(time.Until(due))
 		if err := f(due); err != nil {
 			return err

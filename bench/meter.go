@@ -19,8 +19,8 @@ type meter struct {
 
 // The sampling interval grows with the length of a run, to keep the overhead low.
 const (
-	meterLeast = time.Millisecond
-	meterMost  = 20 * time.Millisecond
+	minSampleInterval = time.Millisecond
+	maxSampleInterval = 20 * time.Millisecond
 )
 
 // startMeter resets the peak RSS of a process, if permitted, and starts sampling its memory.
@@ -41,7 +41,7 @@ func (m *meter) watch() {
 		case <-m.quit:
 			m.peak = max(m.peak, s.Peak)
 			return
-		case <-time.After(min(max(time.Since(start)/20, meterLeast), meterMost)):
+		case <-time.After(min(max(time.Since(start)/20, minSampleInterval), maxSampleInterval)):
 		}
 	}
 }
@@ -97,7 +97,7 @@ func cpuTime(pid int) time.Duration {
 }
 
 // dirBytes returns the total size of the files below dir.
-func folderBytes(dir string) (n int64, err error) {
+func dirBytes(dir string) (n int64, err error) {
 	err = filepath.Walk(dir, func(_ string, info os.FileInfo, err error) error {
 		if err == nil && info.Mode().IsRegular() {
 			n += info.Size()

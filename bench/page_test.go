@@ -15,7 +15,7 @@ import (
 )
 
 func timedEngine(name string, loadSeconds float64, millis map[string]float64) engineResult {
-	e := engineResult{Name: name, Load: loadFigures{Version: "1.0", Seconds: loadSeconds}, Blocks: map[string]block{}}
+	e := engineResult{Name: name, Load: loadStats{Version: "1.0", Seconds: loadSeconds}, Blocks: map[string]block{}}
 	for query, t := range millis {
 		e.Blocks[query] = block{Millis: []float64{t}}
 	}

@@ -95,7 +95,7 @@ func (p *peer) call(ctx context.Context, request map[string]any, out any) error 
 }
 
 // load implements engine.
-func (p *peer) load(ctx context.Context, d *dataset) (f loadFigures, err error) {
+func (p *peer) load(ctx context.Context, d *dataset) (f loadStats, err error) {
 	type col struct {
 		Name string `json:"name"`
 		Type string `json:"type"`
@@ -135,7 +135,7 @@ func peerType(t schema.Type) string {
 }
 
 // sqlFor returns the query, or its totally ordered form, in the peer's dialect.
-func (p *peer) words(q *query, check bool) string {
+func (p *peer) sqlFor(q *query, check bool) string {
 	switch {
 	case p.kind.module == "chdb" && q.ClickHouse != "":
 		return q.ClickHouse
@@ -148,13 +148,13 @@ func (p *peer) words(q *query, check bool) string {
 // run implements engine.
 func (p *peer) run(ctx context.Context, q *query, runs int) ([]float64, error) {
 	var out struct{ MS []float64 }
-	err := p.call(ctx, map[string]any{"op": "run", "sql": p.words(q, false), "runs": runs}, &out)
+	err := p.call(ctx, map[string]any{"op": "run", "sql": p.sqlFor(q, false), "runs": runs}, &out)
 	return out.MS, err
 }
 
 // rows implements engine.
 func (p *peer) rows(ctx context.Context, q *query) ([][]*string, error) {
 	var out struct{ Rows [][]*string }
-	err := p.call(ctx, map[string]any{"op": "rows", "sql": p.words(q, true)}, &out)
+	err := p.call(ctx, map[string]any{"op": "rows", "sql": p.sqlFor(q, true)}, &out)
 	return out.Rows, err
 }

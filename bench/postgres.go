@@ -28,7 +28,7 @@ type postgres struct {
 	conn *pgx.Conn
 }
 
-func startPostgres(ctx context.Context, o *TemporalOptions, _ string) (historian, error) {
+func startPostgres(ctx context.Context, o *TemporalOptions, _ string) (temporalEngine, error) {
 	if !o.takesPart("postgres") {
 		return nil, nil
 	}
@@ -179,8 +179,8 @@ func (p *postgres) settle(ctx context.Context, _ int, _ string) (n int64, err er
 	return n, err
 }
 
-func (p *postgres) ask(ctx context.Context, q *temporalQuestion, m *moment) error {
-	text, err := q.words(p.name(), m)
+func (p *postgres) runQuery(ctx context.Context, q *temporalQuery, m *temporalParams) error {
+	text, err := q.sqlFor(p.name(), m)
 	if err != nil {
 		return err
 	}

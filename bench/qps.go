@@ -63,7 +63,7 @@ func measureQPS(ctx context.Context, w io.Writer, o QPSOptions, protocols []stri
 	if _, err := a.load(ctx, d); err != nil {
 		return err
 	}
-	settings, notes := a.plainly(ctx)
+	settings, notes := a.disableShortcuts(ctx)
 	if o.Alone {
 		settings = append(settings, [2]string{"shared_work", "off"})
 	}
@@ -101,7 +101,7 @@ func measureQPS(ctx context.Context, w io.Writer, o QPSOptions, protocols []stri
 
 // disableShortcuts applies plainSettings. It returns the accepted settings, and notes about the
 // rejected ones.
-func (a *alluvium) plainly(ctx context.Context) (accepted [][2]string, notes []string) {
+func (a *alluvium) disableShortcuts(ctx context.Context) (accepted [][2]string, notes []string) {
 	for _, kv := range plainSettings {
 		if err := a.set(ctx, kv[0], kv[1]); err != nil {
 			notes = append(notes, fmt.Sprintf("`SET %s = %s` was refused: %v.", kv[0], kv[1], err))

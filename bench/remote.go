@@ -57,30 +57,30 @@ func (q *remoteQuery) from(day, days int) *query {
 type remoteEngine struct {
 	engine
 	// dropCaches clears all cached data except footers.
-	forget func() error
+	dropCaches func() error
 }
 
 // remoteStats holds the latencies and total S3 traffic of one query on one engine.
-type remoteFigures struct {
+type remoteStats struct {
 	ms              []float64
 	requests, bytes int64
 }
 
 // remoteRun is one run of the benchmark.
 type remoteRun struct {
-	o    RemoteOptions
-	far  *distance
-	data *remoteData
+	o     RemoteOptions
+	proxy *latencyProxy
+	data  *remoteData
 }
 
 // Remote measures queries on a table in S3 that is much larger than the block cache, and compares
 // them with DuckDB on Parquet files.
 func Remote(ctx context.Context, w io.Writer, o RemoteOptions) error {
-	far, err := startDistance(o.Endpoint)
+	proxy, err := startLatencyProxy(o.Endpoint)
 	if err != nil {
 		return err
 	}
-	defer far.close()
+	defer proxy.close()
 	prefix := fmt.Sprintf("s3://%s/bench-%d", o.Bucket, time.Now().UnixNano())
 	lake, err := objstore.Open(ctx, prefix, objstore.Options{S3Endpoint: o.Endpoint})
 	if err != nil {
@@ -88,7 +88,7 @@ func Remote(ctx context.Context, w io.Writer, o RemoteOptions) error {
 	}
 	defer emptyStore(context.WithoutCancel(ctx), lake)
 	half := fmt.Sprint(o.CacheBytes / 2)
-	a, err := startAlluvium(ctx, "--deep-store", prefix+"/store", "--s3-endpoint", "http://"+far.addr, "--block-cache-memory-bytes", half, "--block-cache-disk-bytes", half)
+	a, err := startAlluvium(ctx, "--deep-store", prefix+"/store", "--s3-endpoint", "http://"+proxy.addr, "--block-cache-memory-bytes", half, "--block-cache-disk-bytes", half)
 	if err != nil {
 		return err
 	}
@@ -101,13 +101,13 @@ func Remote(ctx context.Context, w io.Writer, o RemoteOptions) error {
 	} else if err != nil {
 		return err
 	}
-	r := &remoteRun{o: o, far: far}
+	r := &remoteRun{o: o, proxy: proxy}
 	engines, version := []remoteEngine{{a, func() error { return r.restartCold(ctx, a) }}}, ""
 	if duck != nil {
 		defer duck.close()
 		engines = append(engines, remoteEngine{duck, func() error {
-			var f loadFigures
-			err := duck.call(ctx, map[string]any{"op": "load", "table": "events", "files": r.data.files, "endpoint": far.addr, "threads": duckThreads()}, &f)
+			var f loadStats
+			err := duck.call(ctx, map[string]any{"op": "load", "table": "events", "files": r.data.files, "endpoint": proxy.addr, "threads": duckThreads()}, &f)
 			version = f.Version
 			return err
 		}})
@@ -149,7 +149,7 @@ func (r *remoteRun) restartCold(ctx context.Context, a *alluvium) (err error) {
 			return fmt.Errorf("the store has %d of %d segments: %w", n, r.data.days, err)
 		}
 	}
-	r.far.latency.Store(int64(r.o.Latency))
+	r.proxy.latency.Store(int64(r.o.Latency))
 	return a.set(ctx, "result_cache", "off")
 }
 
@@ -175,11 +175,11 @@ func (r *remoteRun) measure(ctx context.Context, engines []remoteEngine) ([]byte
 }
 
 // Bounds on the number of cold runs, and of warm runs, of a query.
-const leastRuns, mostRuns = 3, 100
+const minRuns, maxRuns = 3, 100
 
 // repeat times a query on uncached date ranges (cold), and then repeatedly on the last range
 // (warm).
-func (r *remoteRun) repeat(ctx context.Context, e remoteEngine, q remoteQuery) (cold, warm *remoteFigures, rows answer.Rows, err error) {
+func (r *remoteRun) repeat(ctx context.Context, e remoteEngine, q remoteQuery) (cold, warm *remoteStats, rows answer.Rows, err error) {
 	days := q.days
 	if days == 0 {
 		days = r.data.days
@@ -188,7 +188,7 @@ func (r *remoteRun) repeat(ctx context.Context, e remoteEngine, q remoteQuery) (
 	day := r.data.days
 	cold, err = r.runs(ctx, e, func() (*query, error) {
 		if day += days; day+days > r.data.days {
-			if err := e.forget(); err != nil {
+			if err := e.dropCaches(); err != nil {
 				return nil, err
 			}
 			day = 0
@@ -205,25 +205,25 @@ func (r *remoteRun) repeat(ctx context.Context, e remoteEngine, q remoteQuery) (
 	return cold, warm, rows, err
 }
 
-func (r *remoteRun) runs(ctx context.Context, e engine, next func() (*query, error)) (*remoteFigures, error) {
-	f := &remoteFigures{}
-	for start := time.Now(); len(f.ms) < leastRuns || len(f.ms) < mostRuns && time.Since(start) < r.o.Length; {
+func (r *remoteRun) runs(ctx context.Context, e engine, next func() (*query, error)) (*remoteStats, error) {
+	f := &remoteStats{}
+	for start := time.Now(); len(f.ms) < minRuns || len(f.ms) < maxRuns && time.Since(start) < r.o.Length; {
 		q, err := next()
 		if err != nil {
 			return nil, err
 		}
-		requests, bytes := r.far.requests.Load(), r.far.bytes.Load()
+		requests, bytes := r.proxy.requests.Load(), r.proxy.bytes.Load()
 		took, err := e.run(ctx, q, 1)
 		if err != nil {
 			return nil, err
 		}
-		f.ms, f.requests, f.bytes = append(f.ms, took...), f.requests+r.far.requests.Load()-requests, f.bytes+r.far.bytes.Load()-bytes
+		f.ms, f.requests, f.bytes = append(f.ms, took...), f.requests+r.proxy.requests.Load()-requests, f.bytes+r.proxy.bytes.Load()-bytes
 	}
 	return f, nil
 }
 
 // String formats table cells, with requests and bytes averaged per run.
-func (f *remoteFigures) String() string {
+func (f *remoteStats) String() string {
 	n := float64(len(f.ms))
 	return fmt.Sprintf("%s / %s | %d | %.0f | %.1f", number(median(f.ms), true), number(p99(f.ms), true), len(f.ms), float64(f.requests)/n, float64(f.bytes)/n/(1<<20))
 }

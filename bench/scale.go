@@ -66,7 +66,7 @@ func fillTopic(ctx context.Context, broker, topic string, rows int) error {
 func growth(ctx context.Context, w io.Writer, broker string, o ScaleOptions) error {
 	fmt.Fprintf(w, "%d records of the demo event in %d partitions, then `%s` by 8 clients.\n\n", o.Rows, scalePartitions, scaleQuery)
 	fmt.Fprint(w, "| servers | copies | rows/s | × linear | rows per CPU-second and copy | × | queries/s | × linear | p99 ms |\n|---|---|---|---|---|---|---|---|---|\n")
-	var first size
+	var first scaleResult
 	for i, n := range o.Servers {
 		s, err := measureSize(ctx, broker, n, 1, o)
 		if err != nil {
@@ -86,21 +86,21 @@ func growth(ctx context.Context, w io.Writer, broker string, o ScaleOptions) err
 }
 
 // scaleResult holds the measurements for one cluster size.
-type size struct {
+type scaleResult struct {
 	servers, copies int
 	rowsPerSecond   float64
 	rowsPerCPU      float64 // counts each replica's rows
 	load            loadResult
 }
 
-func (s size) write(w io.Writer, first size) {
+func (s scaleResult) write(w io.Writer, first scaleResult) {
 	linear := float64(s.servers) / float64(first.servers)
 	fmt.Fprintf(w, "| %d | %d | %.0f | %.2f | %.0f | %.2f | %.1f | %.2f | %.1f |\n", s.servers, s.copies,
 		s.rowsPerSecond, s.rowsPerSecond*float64(s.copies)/first.rowsPerSecond/linear, s.rowsPerCPU, s.rowsPerCPU/first.rowsPerCPU,
 		s.load.QPS, s.load.QPS/first.load.QPS/linear, ms(s.load.P99))
 }
 
-func measureSize(ctx context.Context, broker string, servers, copies int, o ScaleOptions) (s size, err error) {
+func measureSize(ctx context.Context, broker string, servers, copies int, o ScaleOptions) (s scaleResult, err error) {
 	f, err := startFleet(ctx, servers, o.Cores)
 	if err != nil {
 		return s, err
@@ -117,7 +117,7 @@ func measureSize(ctx context.Context, broker string, servers, copies int, o Scal
 		return s, err
 	}
 	s.rowsPerCPU = float64(o.Rows*copies) / cpu
-	if err := f.settled(ctx); err != nil {
+	if err := f.awaitRebalance(ctx); err != nil {
 		return s, err
 	}
 	s.load, err = runLoad(ctx, loadJob{Protocol: protoPrepared, Addr: f.pg, Clients: 8, Warm: o.Length / 5, Length: o.Length,
@@ -175,7 +175,7 @@ func join(ctx context.Context, w io.Writer, broker string, gb int, o ScaleOption
 	if err := f.consume(ctx, broker, topic, rows, 1); err != nil {
 		return err
 	}
-	if err := f.settled(ctx); err != nil {
+	if err := f.awaitRebalance(ctx); err != nil {
 		return err
 	}
 	topics, cancel := context.WithCancel(ctx)
@@ -198,7 +198,7 @@ func join(ctx context.Context, w io.Writer, broker string, gb int, o ScaleOption
 	go func() {
 		err := f.addServer(ctx)
 		if err == nil {
-			err = f.settled(ctx)
+			err = f.awaitRebalance(ctx)
 		}
 		moved <- err
 	}()

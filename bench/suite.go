@@ -68,7 +68,7 @@ type variant struct {
 	Queries func(name string) bool
 }
 
-const patience = "'60s'"
+const statementTimeout = "'60s'"
 
 // plainSettings disable the features that return results without scanning rows.
 var plainSettings = [][2]string{{"star_tree", "off"}, {"result_cache", "off"}}
@@ -76,7 +76,7 @@ var plainSettings = [][2]string{{"star_tree", "off"}, {"result_cache", "off"}}
 // engineResult holds the measurements of one engine.
 type engineResult struct {
 	Name   string           `json:"name"`
-	Load   loadFigures      `json:"load"`
+	Load   loadStats        `json:"load"`
 	Blocks map[string]block `json:"blocks"`
 }
 
@@ -213,7 +213,7 @@ func (r *runner) open(ctx context.Context) (err error) {
 		return err
 	}
 	r.engines = append(r.engines, r.self)
-	return r.self.set(ctx, "statement_timeout", patience)
+	return r.self.set(ctx, "statement_timeout", statementTimeout)
 }
 
 func (r *runner) path() string {
@@ -291,7 +291,7 @@ func wanted(only []string, name string) bool {
 // load loads the tables into one engine after the other.
 func (r *runner) load(ctx context.Context) error {
 	for _, e := range r.engines {
-		var f loadFigures
+		var f loadStats
 		for _, d := range r.data {
 			one, err := e.load(ctx, d)
 			if err != nil {
@@ -301,7 +301,7 @@ func (r *runner) load(ctx context.Context) error {
 		}
 		r.result.Engines = append(r.result.Engines, engineResult{Name: e.name(), Load: f, Blocks: map[string]block{}})
 	}
-	_, notes := r.self.plainly(ctx)
+	_, notes := r.self.disableShortcuts(ctx)
 	r.result.Notes = append(r.result.Notes, notes...)
 	return nil
 }
@@ -443,7 +443,7 @@ func (r *runner) variant(ctx context.Context, v *variant) error {
 		if out.Load, err = self.loadDataset(ctx, r.data[0], v.Config); err != nil {
 			return err
 		}
-		self.plainly(ctx)
+		self.disableShortcuts(ctx)
 	}
 	for _, kv := range v.Settings {
 		if err := self.set(ctx, kv[0], kv[1]); err != nil {

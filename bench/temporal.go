@@ -30,7 +30,7 @@ type TemporalOptions struct {
 }
 
 // temporalEngine is a database that stores the price history.
-type historian interface {
+type temporalEngine interface {
 	name() string
 	pid() int
 	// begin creates the tables. write loads a file as one commit. settle finishes deferred work,
@@ -39,12 +39,12 @@ type historian interface {
 	write(ctx context.Context, file string) error
 	settle(ctx context.Context, rows int, probes string) (int64, error)
 	// runQuery runs q once.
-	ask(ctx context.Context, q *temporalQuestion, m *moment) error
+	runQuery(ctx context.Context, q *temporalQuery, m *temporalParams) error
 	close()
 }
 
 // temporalQueryBudget bounds the total time of one query's runs. Slow engines get fewer runs.
-const slowest = 20 * time.Second
+const temporalQueryBudget = 20 * time.Second
 
 // Temporal measures writes, retroactive corrections and as-of queries on a bitemporal table. The
 // peers store an event table, and resolve versions at query time.
@@ -60,7 +60,7 @@ func Temporal(ctx context.Context, w io.Writer, o TemporalOptions) error {
 		return err
 	}
 	t := temporalRun{o: &o, files: files, probes: probes, rows: int(h.seq)}
-	for _, start := range historians {
+	for _, start := range temporalEngines {
 		s, err := start(ctx, &o, dir)
 		if errors.Is(err, errNotInstalled) {
 			fmt.Fprintf(os.Stderr, "left out: %v\n", err)
@@ -83,19 +83,19 @@ type temporalRun struct {
 	files  []string
 	probes string
 	rows   int
-	stores []temporalFigures
+	stores []temporalStats
 }
 
 // temporalStats holds an engine's write rates, and the wall and CPU milliseconds of each query.
-type temporalFigures struct {
+type temporalStats struct {
 	name               string
 	periods, corrected [2]float64 // rows per wall second and per CPU second
 	bytes              int64
 	took, cpu          []float64
 }
 
-func (t *temporalRun) measure(ctx context.Context, s historian) (err error) {
-	f := temporalFigures{name: s.name()}
+func (t *temporalRun) measure(ctx context.Context, s temporalEngine) (err error) {
+	f := temporalStats{name: s.name()}
 	if err := s.begin(ctx); err != nil {
 		return fmt.Errorf("%s: %w", s.name(), err)
 	}
@@ -113,10 +113,10 @@ func (t *temporalRun) measure(ctx context.Context, s historian) (err error) {
 	if f.bytes, err = s.settle(ctx, t.rows, t.probes); err != nil {
 		return fmt.Errorf("%s: %w", s.name(), err)
 	}
-	for i := range temporalQuestions {
-		took, cpu, err := t.ask(ctx, s, &temporalQuestions[i])
+	for i := range temporalQueries {
+		took, cpu, err := t.timeQuery(ctx, s, &temporalQueries[i])
 		if err != nil {
-			return fmt.Errorf("%s, %s: %w", s.name(), temporalQuestions[i].Name, err)
+			return fmt.Errorf("%s, %s: %w", s.name(), temporalQueries[i].Name, err)
 		}
 		f.took, f.cpu = append(f.took, took), append(f.cpu, cpu)
 	}
@@ -125,7 +125,7 @@ func (t *temporalRun) measure(ctx context.Context, s historian) (err error) {
 }
 
 // writeAll commits files, and returns the rows per wall second and per CPU second.
-func (t *temporalRun) writeAll(ctx context.Context, s historian, files []string, rows int) (rate [2]float64, err error) {
+func (t *temporalRun) writeAll(ctx context.Context, s temporalEngine, files []string, rows int) (rate [2]float64, err error) {
 	start, before := time.Now(), cpuTime(s.pid())
 	for _, file := range files {
 		if err := s.write(ctx, file); err != nil {
@@ -133,7 +133,7 @@ func (t *temporalRun) writeAll(ctx context.Context, s historian, files []string,
 		}
 	}
 	// A query forces engines that apply writes lazily to do so within the measurement.
-	if err := s.ask(ctx, &temporalQuestions[0], t.moment(new(data.Rand))); err != nil {
+	if err := s.runQuery(ctx, &temporalQueries[0], t.randomParams(new(data.Rand))); err != nil {
 		return rate, fmt.Errorf("%s: %w", s.name(), err)
 	}
 	took, cpu := time.Since(start), cpuTime(s.pid())-before
@@ -141,37 +141,37 @@ func (t *temporalRun) writeAll(ctx context.Context, s historian, files []string,
 }
 
 // temporalParams are the parameters of a query. They are random, to defeat result caches.
-type moment struct {
+type temporalParams struct {
 	Instrument   int
 	Day          string
 	Commit       int
 	Before, Last int // the last two commits
 }
 
-func (t *temporalRun) moment(r *data.Rand) *moment {
-	return &moment{
+func (t *temporalRun) randomParams(r *data.Rand) *temporalParams {
+	return &temporalParams{
 		Instrument: r.Below(t.o.Instruments), Day: time.Unix(int64(r.Below(t.o.Periods*temporalDays))*86_400, 0).UTC().Format(time.DateOnly),
 		Commit: t.o.Periods + 1 + r.Below(temporalCorrections), Before: len(t.files) - 1, Last: len(t.files),
 	}
 }
 
 // timeQuery returns the median wall time and the mean CPU time of q, in milliseconds.
-func (t *temporalRun) ask(ctx context.Context, s historian, q *temporalQuestion) (took, cpu float64, err error) {
+func (t *temporalRun) timeQuery(ctx context.Context, s temporalEngine, q *temporalQuery) (took, cpu float64, err error) {
 	r, times := data.Rand(7), []float64(nil)
 	begun, before, runs := time.Now(), time.Duration(0), 0
 	for i := range t.o.Runs + t.o.Runs/4 + 1 {
-		if i == t.o.Runs/4+1 || runs == 0 && i > 0 && time.Since(begun) > slowest/4 {
+		if i == t.o.Runs/4+1 || runs == 0 && i > 0 && time.Since(begun) > temporalQueryBudget/4 {
 			times, runs, before = times[:0], 0, cpuTime(s.pid())
 		}
 		start := time.Now()
-		if err := s.ask(ctx, q, t.moment(&r)); err != nil {
+		if err := s.runQuery(ctx, q, t.randomParams(&r)); err != nil {
 			return 0, 0, err
 		}
 		times = append(times, ms(time.Since(start)))
 		if i > 0 {
 			runs++
 		}
-		if time.Since(begun) > slowest {
+		if time.Since(begun) > temporalQueryBudget {
 			break
 		}
 	}
@@ -187,7 +187,7 @@ func (t *temporalRun) report() []byte {
 		fmt.Fprintf(&b, " %s |", s.name)
 	}
 	b.WriteString(" to the best peer | wanted |\n|---" + strings.Repeat("|---", len(t.stores)+2) + "|\n")
-	line := func(what, wanted string, more bool, value func(f *temporalFigures) float64, format string) {
+	line := func(what, wanted string, more bool, value func(f *temporalStats) float64, format string) {
 		fmt.Fprintf(&b, "| %s |", what)
 		best := math.NaN()
 		for i := range t.stores {
@@ -203,14 +203,14 @@ func (t *temporalRun) report() []byte {
 		}
 		fmt.Fprintf(&b, " %.2f × | %s |\n", value(&t.stores[0])/best, wanted)
 	}
-	line("rows/s, periods", "1,500,000", true, func(f *temporalFigures) float64 { return f.periods[0] }, "%.0f")
-	line("rows in a second of the processor", "", true, func(f *temporalFigures) float64 { return f.periods[1] }, "%.0f")
-	line("rows/s, corrections", "0.9 × those of periods", true, func(f *temporalFigures) float64 { return f.corrected[0] }, "%.0f")
-	line("rows in a second of the processor", "", true, func(f *temporalFigures) float64 { return f.corrected[1] }, "%.0f")
-	line("MB on disk", "1.1 × DuckDB's", false, func(f *temporalFigures) float64 { return float64(f.bytes) / 1e6 }, "%.1f")
-	for i, q := range temporalQuestions {
-		line(q.Name+", ms", q.Wanted, false, func(f *temporalFigures) float64 { return f.took[i] }, "%.2f")
-		line("– ms of the processor", "", false, func(f *temporalFigures) float64 { return f.cpu[i] }, "%.2f")
+	line("rows/s, periods", "1,500,000", true, func(f *temporalStats) float64 { return f.periods[0] }, "%.0f")
+	line("rows in a second of the processor", "", true, func(f *temporalStats) float64 { return f.periods[1] }, "%.0f")
+	line("rows/s, corrections", "0.9 × those of periods", true, func(f *temporalStats) float64 { return f.corrected[0] }, "%.0f")
+	line("rows in a second of the processor", "", true, func(f *temporalStats) float64 { return f.corrected[1] }, "%.0f")
+	line("MB on disk", "1.1 × DuckDB's", false, func(f *temporalStats) float64 { return float64(f.bytes) / 1e6 }, "%.1f")
+	for i, q := range temporalQueries {
+		line(q.Name+", ms", q.Wanted, false, func(f *temporalStats) float64 { return f.took[i] }, "%.2f")
+		line("– ms of the processor", "", false, func(f *temporalStats) float64 { return f.cpu[i] }, "%.2f")
 	}
 	return b.Bytes()
 }

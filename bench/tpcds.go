@@ -69,7 +69,7 @@ func (s *suite) addTPCDS(ctx context.Context, dir string, scale float64) error {
 		return fmt.Errorf("%s: %w", dir, err)
 	}
 	for name, rows := range doc.Tables {
-		d, err := foundDataset(ctx, name, rows, filepath.Join(dir, name+".parquet"))
+		d, err := inferDataset(ctx, name, rows, filepath.Join(dir, name+".parquet"))
 		if err != nil {
 			return err
 		}
@@ -98,7 +98,7 @@ func (s *suite) addTPCDS(ctx context.Context, dir string, scale float64) error {
 }
 
 // inferDataset infers a table from a file, like `alluvium ingest --create`.
-func foundDataset(ctx context.Context, table string, rows int, path string) (*dataset, error) {
+func inferDataset(ctx context.Context, table string, rows int, path string) (*dataset, error) {
 	inputs, err := file.Find(ctx, []string{path}, file.Options{})
 	if err != nil {
 		return nil, err

@@ -96,14 +96,14 @@ func streamDir(t *testing.T) string {
 
 func TestKeptPortIsStable(t *testing.T) {
 	dir := t.TempDir()
-	first, err := keptPort(dir)
+	first, err := persistentPort(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if l, err := net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(first)); err == nil {
 		defer l.Close() // a second choice would now differ from the first
 	}
-	if second, err := keptPort(dir); err != nil || second != first {
+	if second, err := persistentPort(dir); err != nil || second != first {
 		t.Errorf("the port changed from %d to %d: %v", first, second, err)
 	}
 }

@@ -61,7 +61,7 @@ func Start(ctx context.Context, o Options) (*Stream, error) {
 	if o.Retention == 0 {
 		o.Retention = defaultRetention
 	}
-	port, err := keptPort(o.DataDir)
+	port, err := persistentPort(o.DataDir)
 	if err != nil {
 		return nil, err
 	}
@@ -105,7 +105,7 @@ func (s *Stream) Close() {
 }
 
 // persistentPort returns the port of the previous run, or picks a free port and saves it.
-func keptPort(dir string) (int, error) {
+func persistentPort(dir string) (int, error) {
 	if err := os.MkdirAll(dir, 0o750); err != nil {
 		return 0, fmt.Errorf("embedded stream: %w", err)
 	}

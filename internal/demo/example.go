@@ -127,7 +127,7 @@ func (e *Example) Send(ctx context.Context, brokers []string, only string) error
 	sent := failure{}
 	for i := range e.Records {
 		r := &e.Records[i]
-		if !r.sent(only) {
+		if !r.selected(only) {
 			continue
 		}
 		if err := ensureTopic(ctx, cl, r.Topic, 1); err != nil {
@@ -161,7 +161,7 @@ func (e *Example) SendKinesis(ctx context.Context, endpoint, region, only string
 func (e *Example) put(ctx context.Context, cl *kinesis.Client, only string) error {
 	for i := range e.Records {
 		r := &e.Records[i]
-		if !r.sent(only) {
+		if !r.selected(only) {
 			continue
 		}
 		if err := ensureStream(ctx, cl, r.Topic); err != nil {
@@ -226,7 +226,7 @@ type Records struct {
 }
 
 // selected reports whether Send includes the records, given its parameter only.
-func (r *Records) sent(only string) bool {
+func (r *Records) selected(only string) bool {
 	if r.Later != "" {
 		return only == r.Later
 	}
@@ -250,7 +250,7 @@ func (r *Records) aggregated(lines [][]byte) (out [][]byte) {
 
 // Lines generates the records deterministically.
 func (r *Records) Lines() ([][]byte, error) {
-	m := &maker{rng: Generator{rng: 1}}
+	m := &templateFuncs{rng: Generator{rng: 1}}
 	tmpl, err := m.template(r.Record)
 	if err != nil {
 		return nil, err

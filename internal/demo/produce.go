@@ -144,7 +144,7 @@ const (
 	// kinesisBatch is the most records that one PutRecords takes.
 	kinesisBatch = 500
 	// kinesisRetryTimeout is how long the producer retries without a success.
-	kinesisPatience = time.Minute
+	kinesisRetryTimeout = time.Minute
 )
 
 // ProduceKinesis sends rate events per second to a Kinesis stream until ctx ends. A missing stream
@@ -168,7 +168,7 @@ func FeedKinesis(ctx context.Context, cl *kinesis.Client, stream string, rate in
 				sent = time.Now()
 				continue
 			}
-			if time.Since(sent) > kinesisPatience {
+			if time.Since(sent) > kinesisRetryTimeout {
 				return err
 			}
 			return pause(ctx, time.Second)

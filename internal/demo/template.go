@@ -9,11 +9,11 @@ import (
 )
 
 // templateFuncs provides the functions of record templates. Its random values are deterministic.
-type maker struct {
+type templateFuncs struct {
 	rng Generator // used only as a random source
 }
 
-func (m *maker) template(text string) (*template.Template, error) {
+func (m *templateFuncs) template(text string) (*template.Template, error) {
 	return template.New("record").Funcs(template.FuncMap{
 		"add": arithmetic(func(a, b float64) float64 { return a + b }),
 		"sub": arithmetic(func(a, b float64) float64 { return a - b }),
@@ -44,7 +44,7 @@ func (m *maker) template(text string) (*template.Template, error) {
 	}).Parse(text)
 }
 
-func (m *maker) after(from string, seconds any) (time.Time, error) {
+func (m *templateFuncs) after(from string, seconds any) (time.Time, error) {
 	s, err := number(seconds)
 	if err != nil {
 		return time.Time{}, err

@@ -24,7 +24,7 @@ const (
 // selfSignedCert serves clients that request TLS when no certificate is configured. It is persisted
 // so that clients can pin it across restarts, and renewed before it expires. It is safe for
 // concurrent use.
-type ownCertificate struct {
+type selfSignedCert struct {
 	path  string
 	hosts []string
 	now   func() time.Time
@@ -34,8 +34,8 @@ type ownCertificate struct {
 }
 
 // openCertificate loads the certificate in dir, or issues one for hosts.
-func openCertificate(dir string, hosts []string, now func() time.Time) (*ownCertificate, error) {
-	c := &ownCertificate{path: filepath.Join(dir, certificateFile), hosts: hosts, now: now}
+func openCertificate(dir string, hosts []string, now func() time.Time) (*selfSignedCert, error) {
+	c := &selfSignedCert{path: filepath.Join(dir, certificateFile), hosts: hosts, now: now}
 	if kept, err := os.ReadFile(c.path); err == nil {
 		c.cert, _ = parseCertificate(kept) // a corrupt certificate is replaced
 	}
@@ -44,7 +44,7 @@ func openCertificate(dir string, hosts []string, now func() time.Time) (*ownCert
 }
 
 // get implements tls.Config.GetCertificate.
-func (c *ownCertificate) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+func (c *selfSignedCert) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.cert != nil && c.now().Before(c.cert.Leaf.NotAfter.Add(-renewBefore)) {
@@ -73,7 +73,7 @@ func parseCertificate(text []byte) (*tls.Certificate, error) {
 }
 
 // issue returns a new certificate and its key in PEM.
-func (c *ownCertificate) issue() ([]byte, error) {
+func (c *selfSignedCert) issue() ([]byte, error) {
 	now := c.now()
 	t := &x509.Certificate{
 		Subject:   pkix.Name{CommonName: c.hosts[0], Organization: []string{"Alluvium"}},

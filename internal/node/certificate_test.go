@@ -11,7 +11,7 @@ import (
 func TestOwnCertificate(t *testing.T) {
 	dir, now := t.TempDir(), time.Now()
 	clock := func() time.Time { return now }
-	open := func() *ownCertificate {
+	open := func() *selfSignedCert {
 		t.Helper()
 		c, err := openCertificate(dir, []string{"db.example.org", "localhost", "127.0.0.1"}, clock)
 		if err != nil {
@@ -19,7 +19,7 @@ func TestOwnCertificate(t *testing.T) {
 		}
 		return c
 	}
-	bytesOf := func(c *ownCertificate) []byte {
+	bytesOf := func(c *selfSignedCert) []byte {
 		t.Helper()
 		cert, err := c.get(nil)
 		if err != nil {

@@ -31,7 +31,7 @@ type Encryption struct {
 const encryptedFile = "ENCRYPTED"
 
 // openKeyring returns the keyring of the process, or nil if encryption is disabled.
-func (c *Config) ring() (*keyring.Ring, error) {
+func (c *Config) openKeyring() (*keyring.Ring, error) {
 	e := c.Encryption.Config
 	if e.ClusterKey == "" {
 		if e.Dir != "" || e.KMSEndpoint != "" || e.Vault != (keyring.Vault{}) || c.Encryption.AcceptClear || c.Encryption.DecryptedBytes != 0 {
@@ -52,8 +52,8 @@ func (c *Config) ring() (*keyring.Ring, error) {
 
 // openLogCipher returns the keyring and the Raft log cipher for an offline command on a
 // controller's directory. The caller closes the keyring.
-func (c *Config) box(ctx context.Context) (*keyring.Ring, *crypt.LogCipher, error) {
-	keys, err := c.ring()
+func (c *Config) openLogCipher(ctx context.Context) (*keyring.Ring, *crypt.LogCipher, error) {
+	keys, err := c.openKeyring()
 	if err != nil {
 		return nil, nil, err
 	}
@@ -67,7 +67,7 @@ func (c *Config) box(ctx context.Context) (*keyring.Ring, *crypt.LogCipher, erro
 
 // startKeys fetches the cluster key and starts monitoring the keys in use.
 func (n *Node) startKeys(ctx context.Context) (err error) {
-	if n.keys, err = n.cfg.ring(); err != nil {
+	if n.keys, err = n.cfg.openKeyring(); err != nil {
 		return err
 	}
 	if n.keys != nil {
@@ -84,11 +84,11 @@ func (n *Node) startKeys(ctx context.Context) (err error) {
 			return fmt.Errorf("--cluster-key: %w", err)
 		}
 	}
-	return markFolder(n.cfg.DataDir, n.keys)
+	return markEncrypted(n.cfg.DataDir, n.keys)
 }
 
 // keyRetryInterval is how often a starting process retries an unavailable cluster key.
-const keyPause = 2 * time.Second
+const keyRetryInterval = 2 * time.Second
 
 // awaitKey fetches the cluster key. It retries only if the data directory was last used with that
 // key, because any other key may be a configuration mistake.
@@ -105,14 +105,14 @@ func (n *Node) awaitKey(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return err
-		case <-time.After(keyPause):
+		case <-time.After(keyRetryInterval):
 		}
 	}
 }
 
 // markEncrypted records the name of the cluster key in dir. It fails if dir is already marked and
 // keys is nil.
-func markFolder(dir string, keys *keyring.Ring) error {
+func markEncrypted(dir string, keys *keyring.Ring) error {
 	path := filepath.Join(dir, encryptedFile)
 	marked, err := os.ReadFile(path)
 	switch want := keys.ClusterKey() + "\n"; {

@@ -22,15 +22,15 @@ import (
 )
 
 // authCluster is a cluster with every authentication method enabled.
-type vouched struct {
+type authCluster struct {
 	*pki
 	issuer    *identitytest.Issuer
 	directory *identitytest.Directory
 	nodes     map[string]*Node
 }
 
-func newVouched(t *testing.T) *vouched {
-	v := &vouched{pki: newPKI(t),
+func newVouched(t *testing.T) *authCluster {
+	v := &authCluster{pki: newPKI(t),
 		issuer: identitytest.NewIssuer(t, identitytest.Claims{"preferred_username": "admin", "groups": []string{"sales"}, "org": "acme"}),
 		directory: identitytest.NewDirectory(t, map[string]identitytest.Entry{
 			"uid=eve,dc=x": {"uid": {"eve"}, "userPassword": {"listed"}, "o": {"other"}, "memberOf": {"cn=sales,dc=x"}},
@@ -55,7 +55,7 @@ func basicLogin(user, password string) string {
 var asAdmin = basicLogin("admin", testPassword)
 
 // await retries a controller request until the response contains want.
-func (v *vouched) await(t *testing.T, c *http.Client, login, route, body, want string) (answer string) {
+func (v *authCluster) await(t *testing.T, c *http.Client, login, route, body, want string) (answer string) {
 	t.Helper()
 	method, path, _ := strings.Cut(route, " ")
 	awaitText(t, want, func() string {
@@ -66,13 +66,13 @@ func (v *vouched) await(t *testing.T, c *http.Client, login, route, body, want s
 }
 
 // call is await without a certificate.
-func (v *vouched) call(t *testing.T, login, route, body, want string) string {
+func (v *authCluster) call(t *testing.T, login, route, body, want string) string {
 	t.Helper()
 	return v.await(t, tlsWeb(v.client("")), login, route, body, want)
 }
 
 // pgURL is the address of the broker; cert is the folder of a certificate, or "".
-func (v *vouched) pgURL(user, password, cert string) string {
+func (v *authCluster) pgURL(user, password, cert string) string {
 	u := "postgres://" + url.UserPassword(user, password).String() + "@" + v.nodes["broker"].Addr("pg-addr") + "/alluvium?sslmode=verify-full&sslrootcert=" + v.ca()
 	if cert != "" {
 		u += "&sslcert=" + cert + "/tls.crt&sslkey=" + cert + "/tls.key"
@@ -81,7 +81,7 @@ func (v *vouched) pgURL(user, password, cert string) string {
 }
 
 // wire retries sql on new connections until the result or error contains want.
-func (v *vouched) wire(t *testing.T, url, sql, want string) {
+func (v *authCluster) wire(t *testing.T, url, sql, want string) {
 	t.Helper()
 	awaitText(t, want, func() (answer string) {
 		conn, err := pgx.Connect(t.Context(), url)
@@ -93,7 +93,7 @@ func (v *vouched) wire(t *testing.T, url, sql, want string) {
 	})
 }
 
-func (v *vouched) token(t *testing.T, login, request string) (made struct{ Token, Path string }) {
+func (v *authCluster) token(t *testing.T, login, request string) (made struct{ Token, Path string }) {
 	t.Helper()
 	answer := v.call(t, login, "POST /v1/tokens", request, `200 {"token"`)
 	if err := json.NewDecoder(strings.NewReader(strings.TrimPrefix(answer, "200 "))).Decode(&made); err != nil {
@@ -130,7 +130,7 @@ func TestWaysToLogIn(t *testing.T) {
 	t.Run("rows", v.checkRows)
 }
 
-func (v *vouched) checkOIDC(t *testing.T) {
+func (v *authCluster) checkOIDC(t *testing.T) {
 	token := v.issuer.Token(nil)
 	v.call(t, "Bearer "+token, "POST /sql", whoAmIJSON, "I am oidc:admin.")
 	v.wire(t, v.pgURL(auth.TokenUser, token, ""), whoAmI, "I am oidc:admin.")
@@ -146,7 +146,7 @@ func (v *vouched) checkOIDC(t *testing.T) {
 	v.await(t, browser, "", "POST /sql", whoAmIJSON, "I am oidc:admin.")
 }
 
-func (v *vouched) checkLDAP(t *testing.T) {
+func (v *authCluster) checkLDAP(t *testing.T) {
 	v.call(t, basicLogin("eve", "listed"), "POST /sql", whoAmIJSON, "I am ldap:eve.")
 	v.wire(t, v.pgURL("eve", "listed", ""), whoAmI, "I am ldap:eve.")
 	v.wire(t, v.pgURL("eve", "guessed", ""), whoAmI, "28P01")
@@ -157,7 +157,7 @@ func (v *vouched) checkLDAP(t *testing.T) {
 	v.wire(t, v.pgURL("admin", testPassword, ""), whoAmI, "I am admin.")
 }
 
-func (v *vouched) checkCertificates(t *testing.T) {
+func (v *authCluster) checkCertificates(t *testing.T) {
 	v.call(t, asAdmin, "POST /users", `{"username":"robot","password":"never typed","role":"USER"}`, "200")
 	good, expired := v.user("robot", time.Hour), v.user("robot", -time.Minute)
 	v.await(t, tlsWeb(v.client(good)), "", "POST /sql", whoAmIJSON, "I am robot.")
@@ -188,7 +188,7 @@ func (v *vouched) checkCertificates(t *testing.T) {
 	v.await(t, tlsWeb(v.client(good)), "", "GET /v1/session", "", "401")
 }
 
-func (v *vouched) checkEmergency(t *testing.T) {
+func (v *authCluster) checkEmergency(t *testing.T) {
 	file := filepath.Join(v.nodes["controller"].cfg.DataDir, EmergencyFile)
 	password, err := auth.WriteEmergency(file, time.Now().Add(time.Hour))
 	if err != nil {
@@ -205,7 +205,7 @@ func (v *vouched) checkEmergency(t *testing.T) {
 	v.call(t, login, "GET /v1/session", "", "401")
 }
 
-func (v *vouched) checkTokens(t *testing.T) {
+func (v *authCluster) checkTokens(t *testing.T) {
 	own := v.token(t, asAdmin, `{}`).Token
 	v.wire(t, v.pgURL(auth.TokenUser, own, ""), whoAmI, "I am admin.")
 	v.call(t, "Bearer "+own, "POST /v1/tokens", `{}`, "403")
@@ -220,7 +220,7 @@ func (v *vouched) checkTokens(t *testing.T) {
 }
 
 // checkRows follows roles, attributes and filters from each way of logging in to the rows that are seen.
-func (v *vouched) checkRows(t *testing.T) {
+func (v *authCluster) checkRows(t *testing.T) {
 	admin := dial(t, v.pgURL("admin", testPassword, ""))
 	run := func(statements ...string) {
 		t.Helper()

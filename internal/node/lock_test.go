@@ -8,7 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-func (v *vouched) checkLockOut(t *testing.T) {
+func (v *authCluster) checkLockOut(t *testing.T) {
 	sql := func(text, want string) { v.call(t, asAdmin, "POST /sql", fmt.Sprintf(`{"sql":%q}`, text), want) }
 	connect := func(user, password string) (*pgx.Conn, error) {
 		return pgx.Connect(t.Context(), v.pgURL(user, password, ""))

@@ -9,7 +9,7 @@ import (
 // reportUsage sends a meter's counts to the controllers in the background. Call it after connecting
 // to the controllers and before starting the metered role: shutdown runs in reverse order, so the
 // final report is then complete.
-func (n *Node) report(m *metering.Meter, propose metering.Propose) {
+func (n *Node) reportUsage(m *metering.Meter, propose metering.Propose) {
 	ctx, stop := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	go func() {

@@ -12,26 +12,26 @@ import (
 // StartMinion starts a process with a minion.
 func StartMinion(ctx context.Context, cfg Config) (*Node, error) {
 	n := newNode(cfg)
-	if err := n.secure(); err != nil {
+	if err := n.initSecurity(); err != nil {
 		return nil, err
 	}
 	if err := n.openDataDir(ctx); err != nil {
-		return n.started1(nil, err)
+		return n.finishStart(nil, err)
 	}
 	client, err := n.dialControllers()
 	if err != nil {
-		return n.started1(nil, err)
+		return n.finishStart(nil, err)
 	}
 	l, err := n.listen("minion-addr", cfg.MinionAddr)
 	if err != nil {
-		return n.started1(nil, err)
+		return n.finishStart(nil, err)
 	}
 	m, err := n.startMinion(ctx, client, l)
 	if err == nil {
-		n.equip(m.Gate(), m.View().Role, client.Propose)
+		n.configureAuth(m.Gate(), m.View().Role, client.Propose)
 		n.serveHTTP(l, "minion", m)
 	}
-	return n.started1(m, err)
+	return n.finishStart(m, err)
 }
 
 // startMinion starts the minion role. In a standalone process the minion has no listener, and its

@@ -129,11 +129,11 @@ type Config struct {
 
 // Node is a process: roles that are started and stopped together.
 type Node struct {
-	cfg      Config
-	log      *slog.Logger
-	registry *prometheus.Registry
-	ofBroker *prometheus.Registry // disjoint from registry
-	started  time.Time
+	cfg            Config
+	log            *slog.Logger
+	registry       *prometheus.Registry
+	brokerRegistry *prometheus.Registry // disjoint from registry
+	started        time.Time
 	// standalone is true if all roles share this process and its data directory.
 	standalone bool
 	// controller and controllerHTTP are nil in a process without a controller.
@@ -145,7 +145,7 @@ type Node struct {
 	// memory is the query memory pool, shared by all roles.
 	memory *resource.Pool
 	// spillDir is nil until a role calls openSpill.
-	spilled *resource.Spill
+	spillDir *resource.Spill
 	// keys and temp are nil unless encryption is enabled. temp encrypts the controller's temporary
 	// files.
 	keys *keyring.Ring
@@ -156,7 +156,7 @@ type Node struct {
 	logins    *prometheus.CounterVec
 	// namedBuildMu serializes builds of explicitly named segments, which cannot be split and may
 	// need much memory.
-	buildsNamed sync.Mutex
+	namedBuildMu sync.Mutex
 
 	mu      sync.Mutex
 	closers []func(context.Context) // run in reverse order
@@ -171,11 +171,11 @@ type Node struct {
 const minSecret = 20
 
 func newNode(cfg Config) *Node {
-	untouched()
+	ballast()
 	if n := len(cfg.Secret); n > 0 && n < minSecret {
 		cfg.Logger.Warn("cluster secret is short and could be guessed; generate a random one with openssl rand -hex 32")
 	}
-	return &Node{cfg: cfg, log: cfg.Logger, registry: obs.NewRegistry(), ofBroker: prometheus.NewRegistry(), started: time.Now(), memory: resource.NewPool(resource.Process().Queries),
+	return &Node{cfg: cfg, log: cfg.Logger, registry: obs.NewRegistry(), brokerRegistry: prometheus.NewRegistry(), started: time.Now(), memory: resource.NewPool(resource.Process().Queries),
 		healths: map[string]obs.Health{}, addrs: map[string]string{}, failed: make(chan error, 8)}
 }
 
@@ -274,7 +274,7 @@ func (n *Node) serveHTTP(l net.Listener, name string, role httpRole) {
 		metrics = auth.RequireOwnHost
 	}
 	mux := http.NewServeMux()
-	obs.Register(mux, obs.Options{Gatherer: prometheus.Gatherers{n.registry, n.ofBroker}, Broker: n.ofBroker, Health: role.Health, Strict: name == "server", HideDetails: auth.HostMismatch, Flags: n.cfg.Flags, CommandLine: n.cfg.CommandLine,
+	obs.Register(mux, obs.Options{Gatherer: prometheus.Gatherers{n.registry, n.brokerRegistry}, Broker: n.brokerRegistry, Health: role.Health, Strict: name == "server", HideDetails: auth.HostMismatch, Flags: n.cfg.Flags, CommandLine: n.cfg.CommandLine,
 		Admins: gate.Admins, Metrics: metrics})
 	mux.Handle("/", role.Handler())
 	srv := &http.Server{Handler: n.tls.Guard(auth.CloseUnauthenticated(obs.Recover(mux, n.log))),
@@ -306,7 +306,7 @@ type httpRole interface {
 
 // serveGRPC serves a role's gRPC services. If drain is true, all calls finish on their own, and
 // Close waits up to DrainTime for them. Otherwise it cancels them after a second.
-func (n *Node) serveGRPC(l net.Listener, ends bool, register func(*grpc.Server), more ...grpc.ServerOption) {
+func (n *Node) serveGRPC(l net.Listener, drain bool, register func(*grpc.Server), more ...grpc.ServerOption) {
 	l = auth.NewPreAuthLimiter(0).Listener(n.tls.Roles(l))
 	g := grpc.NewServer(slices.Concat(api.ServerOptions(n.cfg.Secret), obs.RecoverCalls(n.log), more)...)
 	register(g)
@@ -316,7 +316,7 @@ func (n *Node) serveGRPC(l net.Listener, ends bool, register func(*grpc.Server),
 			g.GracefulStop()
 			close(done)
 		}()
-		if !ends {
+		if !drain {
 			var cancel context.CancelFunc
 			ctx, cancel = context.WithTimeout(ctx, time.Second)
 			defer cancel()
@@ -337,7 +337,7 @@ func (n *Node) serveGRPC(l net.Listener, ends bool, register func(*grpc.Server),
 
 // Registries returns the registries that together hold the metrics of the process.
 func (n *Node) Registries() []*prometheus.Registry {
-	return []*prometheus.Registry{n.registry, n.ofBroker}
+	return []*prometheus.Registry{n.registry, n.brokerRegistry}
 }
 
 func (n *Node) registerer() prometheus.Registerer { return n.registry }
@@ -379,7 +379,7 @@ func (n *Node) instance(role pb.Role, prefix string, main net.Listener) *pb.Inst
 
 // openDataDir locks the data directory, starts the disk monitor and fetches the encryption key.
 func (n *Node) openDataDir(ctx context.Context) error {
-	unlock, err := lockFolder(n.cfg.DataDir)
+	unlock, err := lockDataDir(n.cfg.DataDir)
 	if err != nil {
 		return err
 	}
@@ -390,7 +390,7 @@ func (n *Node) openDataDir(ctx context.Context) error {
 
 // lockDataDir creates dir if necessary, and locks it against other processes until unlock is
 // called.
-func lockFolder(dir string) (unlock func() error, err error) {
+func lockDataDir(dir string) (unlock func() error, err error) {
 	if err := os.MkdirAll(dir, 0o750); err != nil {
 		return nil, fmt.Errorf("--data-dir: %w", err)
 	}

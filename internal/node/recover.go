@@ -11,17 +11,17 @@ import (
 // RecoverController replaces the corrupt Raft log of a single controller with one that starts at
 // the last intact state.
 func RecoverController(ctx context.Context, cfg Config) (*raft.Recovery, error) {
-	unlock, err := lockFolder(cfg.DataDir)
+	unlock, err := lockDataDir(cfg.DataDir)
 	if err != nil {
 		return nil, err
 	}
 	defer unlock()
-	keys, box, err := cfg.box(ctx)
+	keys, box, err := cfg.openLogCipher(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer keys.Close()
-	if err := markFolder(cfg.DataDir, keys); err != nil {
+	if err := markEncrypted(cfg.DataDir, keys); err != nil {
 		return nil, err
 	}
 	return recovery.Recover(controllerDir(cfg.DataDir), box, cfg.Logger)

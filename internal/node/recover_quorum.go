@@ -11,18 +11,18 @@ import (
 // RecoverQuorum prepares cfg.DataDir as the only controller of a cluster that has lost its quorum.
 // See recovery.RecoverQuorum.
 func RecoverQuorum(ctx context.Context, cfg Config, cluster string, dryRun bool) (*recovery.QuorumRecovery, error) {
-	unlock, err := lockFolder(cfg.DataDir)
+	unlock, err := lockDataDir(cfg.DataDir)
 	if err != nil {
 		return nil, err
 	}
 	defer unlock()
-	keys, box, err := cfg.box(ctx)
+	keys, box, err := cfg.openLogCipher(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer keys.Close()
 	if !dryRun {
-		if err := markFolder(cfg.DataDir, keys); err != nil {
+		if err := markEncrypted(cfg.DataDir, keys); err != nil {
 			return nil, err
 		}
 	}

@@ -19,12 +19,12 @@ const maxDryRunRetries = 2
 // dry is true, nothing is written.
 func Restore(ctx context.Context, cfg Config, cluster string, dry bool) (*recovery.Restored, error) {
 	read := func(deep objstore.Store) (*state.State, error) { return archive.Read(ctx, deep, cluster, cfg.Secret) }
-	f, err := found(ctx, cfg, dry, read)
+	f, err := bootstrapFromState(ctx, cfg, dry, read)
 	// A dry run may inspect a running cluster, which deletes files as soon as it has archived a state
 	// that does not need them. Rows are missing only if they are also missing from that later state.
 	for retries := 0; dry && err == nil && f.MissingRows() > 0 && retries < maxDryRunRetries; retries++ {
 		index := f.Index
-		if f, err = found(ctx, cfg, dry, read); err == nil && f.Index == index {
+		if f, err = bootstrapFromState(ctx, cfg, dry, read); err == nil && f.Index == index {
 			break
 		}
 	}
@@ -33,10 +33,10 @@ func Restore(ctx context.Context, cfg Config, cluster string, dry bool) (*recove
 
 // Import is like Restore, but reads the cluster state from an export.
 func Import(ctx context.Context, cfg Config, r io.Reader, dry bool) (*recovery.Restored, error) {
-	return found(ctx, cfg, dry, func(objstore.Store) (*state.State, error) { return state.Import(r) })
+	return bootstrapFromState(ctx, cfg, dry, func(objstore.Store) (*state.State, error) { return state.Import(r) })
 }
 
-func found(ctx context.Context, cfg Config, dry bool, read func(objstore.Store) (*state.State, error)) (*recovery.Restored, error) {
+func bootstrapFromState(ctx context.Context, cfg Config, dry bool, read func(objstore.Store) (*state.State, error)) (*recovery.Restored, error) {
 	if cfg.DeepStore == "" {
 		return nil, errors.New("--deep-store is required to locate the segments")
 	}
@@ -45,7 +45,7 @@ func found(ctx context.Context, cfg Config, dry bool, read func(objstore.Store) 
 		return nil, err
 	}
 	defer deep.Close()
-	keys, box, err := cfg.box(ctx)
+	keys, box, err := cfg.openLogCipher(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -58,12 +58,12 @@ func found(ctx context.Context, cfg Config, dry bool, read func(objstore.Store) 
 	if dry {
 		return recovery.Restore(ctx, "", st, deep, nil)
 	}
-	unlock, err := lockFolder(cfg.DataDir)
+	unlock, err := lockDataDir(cfg.DataDir)
 	if err != nil {
 		return nil, err
 	}
 	defer unlock()
-	if err := markFolder(cfg.DataDir, keys); err != nil {
+	if err := markEncrypted(cfg.DataDir, keys); err != nil {
 		return nil, err
 	}
 	if err := markConfiguredSecret(cfg); err != nil {

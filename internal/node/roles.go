@@ -37,16 +37,16 @@ import (
 
 // StartController starts a process with a controller.
 func StartController(ctx context.Context, cfg Config) (*Node, error) {
-	spareHeap()
+	tuneControllerGC()
 	n := newNode(cfg)
-	if err := n.secure(); err != nil {
+	if err := n.initSecurity(); err != nil {
 		return nil, err
 	}
-	return n.started1(n.startController(ctx))
+	return n.finishStart(n.startController(ctx))
 }
 
 // finishStart returns n, or closes the partly started node if err is not nil.
-func (n *Node) started1(_ any, err error) (*Node, error) {
+func (n *Node) finishStart(_ any, err error) (*Node, error) {
 	if err != nil {
 		n.Close()
 		return nil, err
@@ -58,7 +58,7 @@ func (n *Node) startController(ctx context.Context) (*controller.Controller, err
 	if err := n.openDataDir(ctx); err != nil {
 		return nil, err
 	}
-	if err := n.ownSecret(); err != nil {
+	if err := n.ensureSecret(); err != nil {
 		return nil, err
 	}
 	httpL, err := n.listen("controller-addr", n.cfg.ControllerAddr)
@@ -108,9 +108,9 @@ func (n *Node) startController(ctx context.Context) (*controller.Controller, err
 		return nil, err
 	}
 	n.controller = c
-	n.report(meter, c.Propose)
+	n.reportUsage(meter, c.Propose)
 	n.addHealth("controller", c.Health)
-	n.equip(c.Gate(), func(name string) *pb.User { return c.State().User(name) }, c.Propose)
+	n.configureAuth(c.Gate(), func(name string) *pb.User { return c.State().User(name) }, c.Propose)
 	n.serveHTTP(httpL, "controller", c)
 	n.serveGRPC(grpcL, false, c.RegisterGRPC, grpc.ChainUnaryInterceptor(rejectOtherClusters(n.clusterID)))
 	return c, nil
@@ -152,19 +152,19 @@ func parsePeers(list []string) (peers map[string]string, grpc []string, err erro
 func StartBroker(_ context.Context, cfg Config) (*Node, error) {
 	n := newNode(cfg)
 	var err error
-	if n.keys, err = cfg.ring(); err != nil { // fetches no key: a broker's files do not outlive the process
+	if n.keys, err = cfg.openKeyring(); err != nil { // fetches no key: a broker's files do not outlive the process
 		return nil, err
 	}
-	if err := n.secure(); err != nil {
+	if err := n.initSecurity(); err != nil {
 		return nil, err
 	}
 	client, err := n.dialControllers()
 	if err != nil {
-		return n.started1(nil, err)
+		return n.finishStart(nil, err)
 	}
 	d := scatter.NewDialer(cfg.Secret, api.WithDialer(n.dialer()))
 	n.onClose(func(context.Context) { d.Close() })
-	return n.started1(n.startBroker(client, d))
+	return n.finishStart(n.startBroker(client, d))
 }
 
 func (n *Node) dialControllers() (*api.Client, error) {
@@ -200,20 +200,20 @@ func (n *Node) startBroker(ctl api.Controller, servers scatter.Servers) (*broker
 	}
 	inst := n.instance(pb.Role_ROLE_BROKER, "Broker", httpL)
 	inst.HttpAddr, inst.PgAddr = n.advertise(httpL), n.advertise(pgL)
-	spill, err := n.spill(pgL.Addr())
+	spill, err := n.openSpill(pgL.Addr())
 	if err != nil {
 		return nil, err
 	}
 	meter := metering.New(time.Now)
-	n.report(meter, ctl.Propose)
+	n.reportUsage(meter, ctl.Propose)
 	b := broker.New(broker.Config{
 		Instance: inst, Controller: ctl, Servers: servers, TLS: conf, RequireTLS: n.cfg.RequireTLS, Demo: n.cfg.Demo, Secret: n.cfg.Secret,
 		OnlyTLS: n.tls.Required(), Dial: n.dialer(), PeerTLS: n.tls.ToRoles(), DisableHedging: n.cfg.Platform.DisableHedging,
 		Files: copyFiles{n.s3Options(), n.cfg.CopyDir}, KnowsStreamProperty: stream.KnowsProperty, LogConstants: n.cfg.LogConstants,
 		SlowQueryThreshold: n.cfg.SlowQueryThreshold,
-		Memory:             n.memory, Spill: spill, Meter: meter, Logger: n.log.With("role", "broker"), Registerer: n.ofBroker,
+		Memory:             n.memory, Spill: spill, Meter: meter, Logger: n.log.With("role", "broker"), Registerer: n.brokerRegistry,
 	})
-	n.equip(b.Gate(), b.View().Role, ctl.Propose)
+	n.configureAuth(b.Gate(), b.View().Role, ctl.Propose)
 	b.Start(pgL)
 	n.onClose(func(ctx context.Context) {
 		b.Drain(ctx)
@@ -236,7 +236,7 @@ func (n *Node) tlsConfig(l net.Listener) (*tls.Config, error) {
 	case n.tls.Offered():
 		return n.tls.ForClients(nil), nil
 	case dir != "":
-		c, err := openCertificate(dir, n.names(l), time.Now)
+		c, err := openCertificate(dir, n.hostNames(l), time.Now)
 		if err != nil {
 			return nil, err
 		}
@@ -248,7 +248,7 @@ func (n *Node) tlsConfig(l net.Listener) (*tls.Config, error) {
 }
 
 // hostNames returns the subject alternative names of a self-signed certificate.
-func (n *Node) names(l net.Listener) []string {
+func (n *Node) hostNames(l net.Listener) []string {
 	names := []string{n.host(l)}
 	own, _ := os.Hostname() // empty on error
 	for _, name := range []string{own, "localhost", "127.0.0.1", "::1"} {
@@ -262,17 +262,17 @@ func (n *Node) names(l net.Listener) []string {
 // StartServer starts a process with a server.
 func StartServer(ctx context.Context, cfg Config) (*Node, error) {
 	n := newNode(cfg)
-	if err := n.secure(); err != nil {
+	if err := n.initSecurity(); err != nil {
 		return nil, err
 	}
 	if err := n.openDataDir(ctx); err != nil {
-		return n.started1(nil, err)
+		return n.finishStart(nil, err)
 	}
 	client, err := n.dialControllers()
 	if err != nil {
-		return n.started1(nil, err)
+		return n.finishStart(nil, err)
 	}
-	return n.started1(n.startServer(ctx, client))
+	return n.finishStart(n.startServer(ctx, client))
 }
 
 func (n *Node) startServer(ctx context.Context, ctl api.Controller) (*server.Server, error) {
@@ -291,12 +291,12 @@ func (n *Node) startServer(ctx context.Context, ctl api.Controller) (*server.Ser
 	n.onClose(func(context.Context) { deep.Close() })
 	inst := n.instance(pb.Role_ROLE_SERVER, "Server", grpcL)
 	inst.GrpcAddr, inst.HttpAddr = n.advertise(grpcL), n.advertise(httpL)
-	spill, err := n.spill(grpcL.Addr())
+	spill, err := n.openSpill(grpcL.Addr())
 	if err != nil {
 		return nil, err
 	}
 	meter := metering.New(time.Now)
-	n.report(meter, ctl.Propose)
+	n.reportUsage(meter, ctl.Propose)
 	s, err := server.New(server.Config{
 		Instance: inst, DataDir: filepath.Join(n.cfg.DataDir, "server"), Controller: ctl, DeepStore: deep, Dial: n.dialer(),
 		FS: n.cfg.Platform.ServerFS, OpenSource: n.sourceOpener(), LeaveStream: n.references().Deregister, Standalone: n.standalone,
@@ -317,7 +317,7 @@ func (n *Node) startServer(ctx context.Context, ctl api.Controller) (*server.Ser
 		s.Close()
 	})
 	n.addHealth("server", s.Health)
-	n.equip(s.Gate(), s.View().Role, ctl.Propose)
+	n.configureAuth(s.Gate(), s.View().Role, ctl.Propose)
 	n.auditLogins(inst.Id, s.Gate(), s.View(), ctl)
 	n.serveHTTP(httpL, "server", s)
 	n.serveGRPC(grpcL, true, func(g *grpc.Server) { s.RegisterGRPC(g) })

@@ -27,7 +27,7 @@ func TestS3(t *testing.T) {
 }
 
 // awaitHealth waits until the server's health contains want, or is OK if want is empty.
-func (c *s3Cluster) tells(want string) {
+func (c *s3Cluster) awaitHealth(want string) {
 	c.t.Helper()
 	c.until("health with "+want, func() (bool, any) {
 		status, body := get(c.t, "http://"+c.Addr("server-http-addr")+"/health")
@@ -59,13 +59,13 @@ func encryptionByTable(t *testing.T) {
 	}
 	c.eventually("SELECT count(*) FROM system.segments WHERE table_name = 'plain_OFFLINE' AND state = 'DURABLE' AND encryption IS NULL", 1)
 	const why = "its KMS key is disabled, pending deletion or deleted; enable the key (KMS.DisabledException: key-1 is disabled.)"
-	c.tells(why)
+	c.awaitHealth(why)
 	c.eventually("SELECT count(*) FROM system.segments WHERE errors::text LIKE '%s3:PutObject on s3://deep/segments/secret/%"+why+"%'", 1)
 	c.exec(`INSERT INTO secret VALUES (2)`)
 	c.is("SELECT count(*) FROM secret", 2)
 	c.s3.Intercept(nil)
 	c.eventually("SELECT count(*) FROM system.segments WHERE state = 'DURABLE' AND kms_key = 'key-1'", 1)
-	c.tells("")
+	c.awaitHealth("")
 
 	// A key that blocks S3 reads locks the table. Changing the key rewrites the segments.
 	c.s3.Intercept(func(w http.ResponseWriter, r *http.Request) bool {
@@ -99,7 +99,7 @@ func prefixAsSource(t *testing.T) {
 	})
 	c.s3.Put("in", "p/d.json", `{"id":5,"n":500}`)
 	const why = "s3:GetObject on s3://in/p/d.json: missing permission s3:GetObject"
-	c.tells(why)
+	c.awaitHealth(why)
 	c.eventually(fmt.Sprintf("SELECT count(*) FROM system.consumers WHERE state = 'RETRYING' AND error LIKE '%%%s%%'", why), 1)
 	c.is(sum, 80)
 
@@ -113,7 +113,7 @@ func prefixAsSource(t *testing.T) {
 	c.s3.Put("in", "p/0.json", `{"id":7,"n":70000}`)
 	c.eventually(sum, 76080)
 	c.eventually("SELECT count(DISTINCT place) FROM t", 5)
-	c.tells("")
+	c.awaitHealth("")
 }
 
 // The options of an address hold for all requests of a COPY, those for Parquet too.

@@ -22,7 +22,7 @@ const (
 
 // ensureSecret ensures that a process with a controller has a cluster secret. If none is
 // configured, it uses the one in the data directory, which the first start generates.
-func (n *Node) ownSecret() error {
+func (n *Node) ensureSecret() error {
 	if n.cfg.Secret != "" {
 		return markConfiguredSecret(n.cfg)
 	}

@@ -8,7 +8,7 @@ import (
 
 func TestGeneratedSecretDoesNotReplaceConfiguredOne(t *testing.T) {
 	dir := t.TempDir()
-	start := func(secret string) error { return (&Node{cfg: Config{DataDir: dir, Secret: secret}}).ownSecret() }
+	start := func(secret string) error { return (&Node{cfg: Config{DataDir: dir, Secret: secret}}).ensureSecret() }
 	if err := start("configured"); err != nil {
 		t.Fatal(err)
 	}

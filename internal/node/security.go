@@ -21,7 +21,7 @@ import (
 const EmergencyFile = "emergency-access"
 
 // initSecurity loads the certificates and identity providers of the process.
-func (n *Node) secure() (err error) {
+func (n *Node) initSecurity() (err error) {
 	if n.cfg.IdentityFile != "" {
 		if n.providers, err = identity.Load(n.cfg.IdentityFile, n.log); err != nil {
 			return fmt.Errorf("--identity-file: %w", err)
@@ -45,7 +45,7 @@ func (n *Node) secure() (err error) {
 // configureAuth adds identity providers, login metrics and account lockout to an authenticator.
 // Call it before serving requests. find looks up a database role, and returns nil if it does not
 // exist.
-func (n *Node) equip(g *auth.Gate, find func(name string) *pb.User, propose metering.Propose) {
+func (n *Node) configureAuth(g *auth.Gate, find func(name string) *pb.User, propose metering.Propose) {
 	g.Trust(n.providers)
 	g.Observe(func(a auth.Attempt) error {
 		n.noteLogin(a)
@@ -91,8 +91,8 @@ func (n *Node) noteLogin(a auth.Attempt) {
 
 // Warnings start expiryNotice before a certificate expires, and repeat every expiryCheckInterval.
 const (
-	expiryNotice = 14 * 24 * time.Hour
-	expiryPause  = 6 * time.Hour
+	expiryNotice        = 14 * 24 * time.Hour
+	expiryCheckInterval = 6 * time.Hour
 )
 
 // watchExpiries exports certificate expiry times as metrics, and logs warnings as they approach.
@@ -115,7 +115,7 @@ func (n *Node) watchExpiries() {
 				}
 			}
 			select {
-			case <-time.After(expiryPause):
+			case <-time.After(expiryCheckInterval):
 			case <-stop:
 				return
 			}

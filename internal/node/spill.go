@@ -13,9 +13,9 @@ import (
 // openSpill opens the spill directory that all roles of the process share. The port of addr names
 // the directory if there is no DataDir. If the default directory is unusable, the process starts
 // with spilling disabled.
-func (n *Node) spill(addr net.Addr) (*resource.Spill, error) {
-	if n.cfg.SpillBytes < 0 || n.spilled != nil {
-		return n.spilled, nil
+func (n *Node) openSpill(addr net.Addr) (*resource.Spill, error) {
+	if n.cfg.SpillBytes < 0 || n.spillDir != nil {
+		return n.spillDir, nil
 	}
 	dir := n.cfg.SpillDir
 	switch {
@@ -31,6 +31,6 @@ func (n *Node) spill(addr net.Addr) (*resource.Spill, error) {
 		n.log.Warn("spilling to disk is disabled; set --spill-dir to a writable directory", "err", err)
 		return nil, nil
 	}
-	n.spilled = s
+	n.spillDir = s
 	return s, err
 }

@@ -33,7 +33,7 @@ func TestSpillDir(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			n := &Node{cfg: tt.cfg, log: slog.New(slog.DiscardHandler)}
-			s, err := n.spill(addr)
+			s, err := n.openSpill(addr)
 			if (err != nil) != tt.failed || (s != nil) != (tt.dir != "") {
 				t.Fatalf("spill() = %v, %v", s, err)
 			}

@@ -14,11 +14,11 @@ import (
 // StartStandalone starts all roles in one process. The roles call each other directly.
 func StartStandalone(ctx context.Context, cfg Config) (*Node, error) {
 	n := newNode(cfg)
-	if err := n.secure(); err != nil {
+	if err := n.initSecurity(); err != nil {
 		return nil, err
 	}
 	n.standalone = true
-	return n.started1(nil, n.startStandalone(ctx))
+	return n.finishStart(nil, n.startStandalone(ctx))
 }
 
 func (n *Node) startStandalone(ctx context.Context) error {

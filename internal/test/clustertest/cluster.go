@@ -43,7 +43,7 @@ type Cluster struct {
 	Root, Dir string
 	S3        string // URL of the S3 server
 	env       []string
-	wrong     complaints
+	failures  failureLog
 
 	mu        sync.Mutex
 	processes []Process // replaced as a whole when one starts
@@ -51,7 +51,7 @@ type Cluster struct {
 
 // failureLog collects test errors to repeat them after the process logs, because readers look at
 // the end of the output first.
-type complaints struct {
+type failureLog struct {
 	mu    sync.Mutex
 	first []string
 	more  int
@@ -62,19 +62,19 @@ func (c *Cluster) Errorf(t *testing.T, format string, args ...any) {
 	t.Helper()
 	said := time.Now().UTC().Format("15:04:05.000 ") + fmt.Sprintf(format, args...)
 	t.Error(said)
-	c.wrong.mu.Lock()
-	defer c.wrong.mu.Unlock()
-	if len(c.wrong.first) == 5 {
-		c.wrong.more++
+	c.failures.mu.Lock()
+	defer c.failures.mu.Unlock()
+	if len(c.failures.first) == 5 {
+		c.failures.more++
 		return
 	}
-	c.wrong.first = append(c.wrong.first, said)
+	c.failures.first = append(c.failures.first, said)
 }
 
 // fatalErrors maps a *testing.T to the error that ended the test, which is repeated below the logs.
 var fatalErrors sync.Map
 
-func (w *complaints) log(t *testing.T) {
+func (w *failureLog) log(t *testing.T) {
 	if err, ok := fatalErrors.LoadAndDelete(t); ok {
 		t.Logf("the test ended with: %v", err)
 	}
@@ -110,7 +110,7 @@ func Up(t *testing.T, env ...string) *Cluster {
 		}
 		c.killAll()
 		c.script(t, "down")
-		c.wrong.log(t)
+		c.failures.log(t)
 	})
 	if deadline, ok := t.Deadline(); ok {
 		// When -timeout expires, the test binary panics without running cleanups.

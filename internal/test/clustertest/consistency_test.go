@@ -34,7 +34,7 @@ func readsWhatOthersWrote(t *testing.T, c *Cluster) {
 	next := func(i int) *pgx.Conn { return conns[i%len(conns)] }
 	exec := func(conn *pgx.Conn, sql string, args ...any) (tag pgconn.CommandTag) {
 		t.Helper()
-		err := told(ctx, func() (err error) { tag, err = conn.Exec(ctx, sql, args...); return err })
+		err := retryUnavailable(ctx, func() (err error) { tag, err = conn.Exec(ctx, sql, args...); return err })
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -48,7 +48,7 @@ func readsWhatOthersWrote(t *testing.T, c *Cluster) {
 			t.Fatalf("round %d: another broker changes %d rows of the one that was acknowledged", i, tag.RowsAffected())
 		}
 		n := 0
-		err := told(ctx, func() error { return next(i+2).QueryRow(ctx, "SELECT count(*) FROM passed_on WHERE n < 0").Scan(&n) })
+		err := retryUnavailable(ctx, func() error { return next(i+2).QueryRow(ctx, "SELECT count(*) FROM passed_on WHERE n < 0").Scan(&n) })
 		if err != nil || n != i+1 {
 			t.Fatalf("round %d: %d rows, %v", i, n, err)
 		}
@@ -57,7 +57,7 @@ func readsWhatOthersWrote(t *testing.T, c *Cluster) {
 
 // retryUnavailable retries a statement that had no effect because no controller responded, for
 // example during an election on a busy machine.
-func told(ctx context.Context, run func() error) error {
+func retryUnavailable(ctx context.Context, run func() error) error {
 	for {
 		err := run()
 		var e *pgconn.PgError

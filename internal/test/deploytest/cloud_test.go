@@ -131,7 +131,7 @@ func (m *machine) signalled() *machine {
 		if status != "SUCCESS" {
 			m.t.Fatalf("%s of %s signals %s", m.name, m.group, status)
 		}
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		m.t.Fatalf("%s of %s does not signal", m.name, m.group)
 	}
 	return m

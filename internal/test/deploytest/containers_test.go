@@ -92,7 +92,7 @@ func (d *containers) run(sslmode string) {
 		d.start(c)
 	}
 	for _, c := range d.all {
-		d.exec(c, "alluvium", "health", "--wait", patience.String(), c.url())
+		d.exec(c, "alluvium", "health", "--wait", waitTimeout.String(), c.url())
 	}
 	controller, broker := d.role("controller")[0], d.role("broker")[0]
 	eventually(d.t, func() error {

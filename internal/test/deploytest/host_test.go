@@ -21,7 +21,7 @@ import (
 )
 
 // waitTimeout bounds every wait.
-const patience = 3 * time.Minute
+const waitTimeout = 3 * time.Minute
 
 // password is that of the user admin in all clusters.
 const password = "deploy-test"
@@ -170,7 +170,7 @@ func (h *host) instances() (map[string]instance, error) {
 
 func eventually(t *testing.T, f func() error) {
 	t.Helper()
-	for end := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
+	for end := time.Now().Add(waitTimeout); ; time.Sleep(100 * time.Millisecond) {
 		err := f()
 		if err == nil {
 			return

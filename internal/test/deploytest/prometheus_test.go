@@ -99,7 +99,7 @@ func startNodeWithIngestionProblems(t *testing.T) *host {
 	node := d.add("node", []string{"standalone"})
 	node.role, node.env = "controller", append(node.env, "ALLUVIUM_ADMIN_PASSWORD="+password)
 	d.start(node)
-	d.exec(node, "alluvium", "health", "--wait", patience.String(), node.url())
+	d.exec(node, "alluvium", "health", "--wait", waitTimeout.String(), node.url())
 	for table, cluster := range map[string]*kfake.Cluster{"events": kafka, "paused": kafka, "missing": doomed} {
 		_, err := node.query("prefer", fmt.Sprintf("CREATE TABLE %s (id int) WITH (stream = kafka, stream.topic = 'events', stream.brokers = '%s', stream.start = 'smallest')",
 			table, cluster.ListenAddrs()[0]))

@@ -75,7 +75,7 @@ func (r *Record) values(rows [][]*string) []string {
 			if k < len(r.Types) {
 				kind = r.Types[k]
 			}
-			out[i] = append(out[i], printed(v, kind))
+			out[i] = append(out[i], formatValue(v, kind))
 		}
 	}
 	if r.Sort == "rowsort" {
@@ -90,7 +90,7 @@ func (r *Record) values(rows [][]*string) []string {
 
 // formatValue formats v as an integer (I), with three decimal places (R), or as printable ASCII
 // (T).
-func printed(v *string, kind byte) string {
+func formatValue(v *string, kind byte) string {
 	switch {
 	case v == nil:
 		return "NULL"

@@ -7,11 +7,11 @@ import (
 )
 
 func TestSmallHeapsAreNotCollectedAllTheTime(t *testing.T) {
-	untouched()
+	ballast()
 	runtime.GC()
 	goal := []metrics.Sample{{Name: "/gc/heap/goal:bytes"}}
 	metrics.Read(goal)
-	if got := goal[0].Value.Uint64(); got < 2*untouchedBytes {
+	if got := goal[0].Value.Uint64(); got < 2*ballastBytes {
 		t.Errorf("the next collection comes at %d bytes", got)
 	}
 }

@@ -29,7 +29,7 @@ var _ stmt.Files = copyFiles{}
 // Open implements stmt.Files.
 func (c copyFiles) Open(ctx context.Context, address string) (objstore.Store, string, error) {
 	if folder, ok := strings.CutPrefix(address, "file://"); ok {
-		return c.openFolder(ctx, folder)
+		return c.openDir(ctx, folder)
 	}
 	u, err := url.Parse(address)
 	if err != nil || u.Host == "" {
@@ -73,7 +73,7 @@ func (c copyFiles) options(query string) (objstore.Options, error) {
 	return opt, nil
 }
 
-func (c copyFiles) openFolder(ctx context.Context, folder string) (objstore.Store, string, error) {
+func (c copyFiles) openDir(ctx context.Context, folder string) (objstore.Store, string, error) {
 	if c.dir == "" {
 		return nil, "", sqlerr.New(sqlerr.InsufficientPrivilege, "this broker has no directory configured for COPY").
 			WithHint("Start the broker with --copy-dir, or use an s3://bucket/prefix/ location.")

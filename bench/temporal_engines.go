@@ -13,7 +13,7 @@ import (
 
 // temporalEngines start the engines to compare, Alluvium first. Each returns nil if its engine is
 // not selected.
-var historians = []func(ctx context.Context, o *TemporalOptions, dir string) (historian, error){
+var temporalEngines = []func(ctx context.Context, o *TemporalOptions, dir string) (temporalEngine, error){
 	startOwnHistory,
 	peerHistory("duckdb", peerKind{"DuckDB", "duckdb", "duckdb_peer.py"}, "CHECKPOINT"),
 	peerHistory("clickhouse", peerKind{"ClickHouse", "chdb", "clickhouse_peer.py"}, ""),
@@ -24,7 +24,7 @@ var historians = []func(ctx context.Context, o *TemporalOptions, dir string) (hi
 // ownHistory is Alluvium, with the prices in a temporal table.
 type ownHistory struct{ *alluvium }
 
-func startOwnHistory(ctx context.Context, o *TemporalOptions, dir string) (historian, error) {
+func startOwnHistory(ctx context.Context, o *TemporalOptions, dir string) (temporalEngine, error) {
 	a, err := startAlluvium(ctx, "--copy-dir", dir)
 	if err != nil {
 		return nil, err
@@ -69,8 +69,8 @@ func (h ownHistory) settle(ctx context.Context, rows int, probes string) (int64,
 	return 0, fmt.Errorf("the %d rows were not sealed within a minute", rows)
 }
 
-func (h ownHistory) ask(ctx context.Context, q *temporalQuestion, m *moment) error {
-	text, err := q.words(h.name(), m)
+func (h ownHistory) runQuery(ctx context.Context, q *temporalQuery, m *temporalParams) error {
+	text, err := q.sqlFor(h.name(), m)
 	if err != nil {
 		return err
 	}
@@ -96,8 +96,8 @@ type pythonHistory struct {
 	last  string // the statement that ends the writes, "" for none
 }
 
-func peerHistory(flag string, kind peerKind, last string) func(context.Context, *TemporalOptions, string) (historian, error) {
-	return func(ctx context.Context, o *TemporalOptions, _ string) (historian, error) {
+func peerHistory(flag string, kind peerKind, last string) func(context.Context, *TemporalOptions, string) (temporalEngine, error) {
+	return func(ctx context.Context, o *TemporalOptions, _ string) (temporalEngine, error) {
 		if !o.takesPart(flag) {
 			return nil, nil
 		}
@@ -127,7 +127,7 @@ func (h *pythonHistory) settle(ctx context.Context, _ int, probes string) (int64
 			return 0, err
 		}
 	}
-	bytes, err := folderBytes(h.dir)
+	bytes, err := dirBytes(h.dir)
 	if err != nil {
 		return 0, err
 	}
@@ -135,8 +135,8 @@ func (h *pythonHistory) settle(ctx context.Context, _ int, probes string) (int64
 	return bytes, err
 }
 
-func (h *pythonHistory) ask(ctx context.Context, q *temporalQuestion, m *moment) error {
-	text, err := q.words(h.name(), m)
+func (h *pythonHistory) runQuery(ctx context.Context, q *temporalQuery, m *temporalParams) error {
+	text, err := q.sqlFor(h.name(), m)
 	if err == nil {
 		_, err = h.run(ctx, &query{SQL: text}, 1)
 	}

@@ -35,7 +35,7 @@ func (b *controllersBench) callTimes(ctx context.Context) ([]CallTime, error) {
 		t := CallTime{Path: path}
 		for range 5 {
 			start := time.Now()
-			raw, err := b.ask(ctx, "GET", b.members[0].http, path, "")
+			raw, err := b.request(ctx, "GET", b.members[0].http, path, "")
 			if err != nil {
 				return nil, err
 			}
@@ -48,7 +48,7 @@ func (b *controllersBench) callTimes(ctx context.Context) ([]CallTime, error) {
 }
 
 // runSideCommand runs the optional command Beside, such as a browser test, against the cluster.
-func (b *controllersBench) beside(ctx context.Context) error {
+func (b *controllersBench) runSideCommand(ctx context.Context) error {
 	if b.o.Beside == "" {
 		return nil
 	}

@@ -9,20 +9,20 @@ import (
 // ballastBytes is the size of the GC ballast. The collector runs when the heap has doubled, so a
 // live heap of 10 MB would be collected every 10 MB, at a quarter of the CPU time of small queries.
 // The ballast counts as live, but is never touched and so uses no physical memory.
-const untouchedBytes = 64 << 20
+const ballastBytes = 64 << 20
 
 // controllerGCPercent is the GOGC of a dedicated controller. Its heap is large and cheap to scan,
 // and it produces little garbage. With the default, a million segments would need twice their
 // memory.
-const controllerGrowth = 15
+const controllerGCPercent = 15
 
 // tuneControllerGC applies controllerGCPercent unless GOGC is set.
-func spareHeap() {
+func tuneControllerGC() {
 	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(controllerGrowth)
+		debug.SetGCPercent(controllerGCPercent)
 	}
 }
 
 // ballast allocates the GC ballast once. Call it early: reused heap pages would have to be zeroed,
 // and become resident.
-var untouched = sync.OnceValue(func() []byte { return make([]byte, untouchedBytes) })
+var ballast = sync.OnceValue(func() []byte { return make([]byte, ballastBytes) })

@@ -51,8 +51,8 @@ func (n *Node) buildFile(ctx context.Context, l *loads.FileLoad) (names, unused 
 		return nil, nil, err
 	}
 	if l.Name != "" {
-		n.buildsNamed.Lock()
-		defer n.buildsNamed.Unlock()
+		n.namedBuildMu.Lock()
+		defer n.namedBuildMu.Unlock()
 	}
 	sum, err := load.Build(ctx, load.Options{Table: l.Table, Dir: l.Dir, FS: n.temp, Load: l.Load, Name: l.Name, Format: l.SegmentFormat, Workers: 1, File: opt}, inputs,
 		func(ctx context.Context, b load.Built) error { return l.Emit(ctx, b.Name, b.Path, b.CRC) })
@@ -76,7 +76,7 @@ func (n *Node) inputsOf(ctx context.Context, l *loads.FileLoad, opt *file.Option
 		return file.Find(ctx, []string{l.Path}, *opt)
 	}
 	for _, f := range l.Files {
-		place, err := n.placeOf(f.Source)
+		place, err := n.sourceLocation(f.Source)
 		if err != nil {
 			return nil, err
 		}
@@ -96,16 +96,16 @@ func (n *Node) inputsOf(ctx context.Context, l *loads.FileLoad, opt *file.Option
 
 // sourceLocation returns the directory or S3 prefix of a source. A local directory must be inside
 // CopyDir, because anyone who may create a table chooses the path.
-func (n *Node) placeOf(s schema.BatchSource) (string, error) {
+func (n *Node) sourceLocation(s schema.BatchSource) (string, error) {
 	if strings.HasPrefix(s.URI, "s3://") {
 		return strings.TrimSuffix(s.URI, "/") + "/", nil
 	}
-	return inFolder(n.cfg.CopyDir, strings.TrimPrefix(s.URI, "file://"))
+	return resolveInDir(n.cfg.CopyDir, strings.TrimPrefix(s.URI, "file://"))
 }
 
 // findFiles lists the files of a source that a table's config names.
 func (n *Node) findFiles(ctx context.Context, s schema.BatchSource) (out []loads.BatchFile, err error) {
-	place, err := n.placeOf(s)
+	place, err := n.sourceLocation(s)
 	if err != nil {
 		return nil, err
 	}
@@ -135,19 +135,19 @@ func matches(glob, name string) bool {
 }
 
 // resolveInDir resolves location relative to dir. It rejects glob patterns and paths outside dir.
-func inFolder(folder, place string) (string, error) {
-	if folder == "" {
+func resolveInDir(dir, location string) (string, error) {
+	if dir == "" {
 		return "", errors.New("the controller cannot read local files because --copy-dir is not set")
 	}
-	folder, err := filepath.Abs(folder)
+	dir, err := filepath.Abs(dir)
 	if err != nil {
 		return "", err
 	}
-	if !filepath.IsAbs(place) {
-		place = filepath.Join(folder, place)
+	if !filepath.IsAbs(location) {
+		location = filepath.Join(dir, location)
 	}
-	if inside, err := filepath.Rel(folder, place); err != nil || !filepath.IsLocal(inside) || strings.ContainsAny(inside, "*?[{") {
-		return "", fmt.Errorf("the controller can read local files only from a subdirectory of %s (--copy-dir)", folder)
+	if inside, err := filepath.Rel(dir, location); err != nil || !filepath.IsLocal(inside) || strings.ContainsAny(inside, "*?[{") {
+		return "", fmt.Errorf("the controller can read local files only from a subdirectory of %s (--copy-dir)", dir)
 	}
-	return filepath.Clean(place), nil
+	return filepath.Clean(location), nil
 }

@@ -10,14 +10,14 @@ import (
 
 // cgroupPeriod is the CFS quota period. It is short so that throttling does not dominate query
 // latency.
-const sharePeriod = 10 * time.Millisecond
+const cgroupPeriod = 10 * time.Millisecond
 
 // cgroup limits the CPU time of its processes.
-type share struct{ dir string }
+type cgroup struct{ dir string }
 
 // newCgroup creates a v1 or v2 cgroup with a quota in cores. It requires root.
-func newShare(name string, cores float64) (*share, error) {
-	period := sharePeriod.Microseconds()
+func newCgroup(name string, cores float64) (*cgroup, error) {
+	period := cgroupPeriod.Microseconds()
 	quota := int64(cores * float64(period))
 	const root = "/sys/fs/cgroup"
 	dir, limits := filepath.Join(root, "cpu", name), [][2]string{
@@ -37,11 +37,11 @@ func newShare(name string, cores float64) (*share, error) {
 			return nil, fmt.Errorf("limit the processor time of a process: %w", err)
 		}
 	}
-	return &share{dir}, nil
+	return &cgroup{dir}, nil
 }
 
 // wrap makes cmd join the cgroup before exec, so that no thread starts outside it.
-func (s *share) wrap(cmd *exec.Cmd) error {
+func (s *cgroup) wrap(cmd *exec.Cmd) error {
 	shell, err := exec.LookPath("sh")
 	if err != nil {
 		return err
@@ -52,4 +52,4 @@ func (s *share) wrap(cmd *exec.Cmd) error {
 }
 
 // close removes the group, whose processes must have ended.
-func (s *share) close() error { return os.Remove(s.dir) }
+func (s *cgroup) close() error { return os.Remove(s.dir) }

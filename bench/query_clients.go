@@ -20,14 +20,14 @@ import (
 // server, and a regular driver would use more CPU time than the server does.
 
 // pgClient sends queries over one PostgreSQL connection.
-type pgAsker struct {
+type pgClient struct {
 	conn net.Conn
 	in   *bufio.Reader
 	job  *loadJob
 	out  []byte
 }
 
-func newPGAsker(ctx context.Context, j *loadJob) (*pgAsker, error) {
+func newPGClient(ctx context.Context, j *loadJob) (*pgClient, error) {
 	conn, err := pgconn.Connect(ctx, "postgres://admin:"+password+"@"+j.Addr+"/alluvium?sslmode=disable")
 	if err != nil {
 		return nil, err
@@ -50,10 +50,10 @@ func newPGAsker(ctx context.Context, j *loadJob) (*pgAsker, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &pgAsker{conn: raw.Conn, in: bufio.NewReader(raw.Conn), job: j}, nil
+	return &pgClient{conn: raw.Conn, in: bufio.NewReader(raw.Conn), job: j}, nil
 }
 
-func (a *pgAsker) ask(key string) error {
+func (a *pgClient) query(key string) error {
 	a.out = a.out[:0]
 	if a.job.Protocol == protoPrepared {
 		a.message('B', func(b []byte) []byte { // portal, statement, formats, parameters, formats of results
@@ -73,18 +73,18 @@ func (a *pgAsker) ask(key string) error {
 	if _, err := a.conn.Write(a.out); err != nil {
 		return err
 	}
-	return a.answer()
+	return a.readResponse()
 }
 
 // message appends a message with the body that fill appends.
-func (a *pgAsker) message(kind byte, fill func([]byte) []byte) {
+func (a *pgClient) message(kind byte, fill func([]byte) []byte) {
 	at := len(a.out) + 1
 	a.out = fill(append(a.out, kind, 0, 0, 0, 0))
 	binary.BigEndian.PutUint32(a.out[at:], uint32(len(a.out)-at))
 }
 
 // readResponse reads all messages up to ReadyForQuery.
-func (a *pgAsker) answer() (failed error) {
+func (a *pgClient) readResponse() (failed error) {
 	for {
 		head, err := a.in.Peek(5)
 		if err != nil {
@@ -113,10 +113,10 @@ func (a *pgAsker) answer() (failed error) {
 	}
 }
 
-func (a *pgAsker) close() { a.conn.Close() }
+func (a *pgClient) close() { a.conn.Close() }
 
 // httpClient sends queries to the Pinot-compatible endpoint over one connection.
-type httpAsker struct {
+type httpClient struct {
 	conn net.Conn
 	in   *bufio.Reader
 	job  *loadJob
@@ -125,7 +125,7 @@ type httpAsker struct {
 	body          []byte // response body
 }
 
-func newHTTPAsker(j *loadJob) (*httpAsker, error) {
+func newHTTPClient(j *loadJob) (*httpClient, error) {
 	conn, err := net.Dial("tcp", j.Addr)
 	if err != nil {
 		return nil, err
@@ -141,10 +141,10 @@ func newHTTPAsker(j *loadJob) (*httpAsker, error) {
 	for _, kv := range j.Settings {
 		options = append(options, kv[0]+"="+kv[1])
 	}
-	return &httpAsker{conn: conn, in: bufio.NewReader(conn), job: j, head: head, options: strings.Join(options, ";")}, nil
+	return &httpClient{conn: conn, in: bufio.NewReader(conn), job: j, head: head, options: strings.Join(options, ";")}, nil
 }
 
-func (a *httpAsker) ask(key string) error {
+func (a *httpClient) query(key string) error {
 	body, err := json.Marshal(map[string]string{"sql": a.job.text(key), "queryOptions": a.options})
 	if err != nil {
 		return err
@@ -152,7 +152,7 @@ func (a *httpAsker) ask(key string) error {
 	if _, err := a.conn.Write(fmt.Appendf(nil, "%s%d\r\n\r\n%s", a.head, len(body), body)); err != nil {
 		return err
 	}
-	status, err := a.answer()
+	status, err := a.readResponse()
 	if err != nil {
 		return err
 	}
@@ -163,7 +163,7 @@ func (a *httpAsker) ask(key string) error {
 }
 
 // readResponse reads a response into a.body.
-func (a *httpAsker) answer() (status string, err error) {
+func (a *httpClient) readResponse() (status string, err error) {
 	if status, err = a.line(); err != nil {
 		return status, err
 	}
@@ -208,17 +208,17 @@ func (a *httpAsker) answer() (status string, err error) {
 }
 
 // line reads up to the end of a line.
-func (a *httpAsker) line() (string, error) {
+func (a *httpClient) line() (string, error) {
 	l, err := a.in.ReadSlice('\n')
 	return strings.TrimSuffix(string(l), "\r\n"), err
 }
 
 // read appends n bytes to body.
-func (a *httpAsker) read(n int) error {
+func (a *httpClient) read(n int) error {
 	at := len(a.body)
 	a.body = append(a.body, make([]byte, n)...)
 	_, err := io.ReadFull(a.in, a.body[at:])
 	return err
 }
 
-func (a *httpAsker) close() { a.conn.Close() }
+func (a *httpClient) close() { a.conn.Close() }

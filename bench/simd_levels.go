@@ -70,7 +70,7 @@ func Levels(ctx context.Context, w io.Writer, o LevelOptions) error {
 		if _, err := a.load(ctx, d); err != nil {
 			return err
 		}
-		a.plainly(ctx)
+		a.disableShortcuts(ctx)
 	}
 	turns := slices.Clone(runs)
 	for round := range o.Rounds {

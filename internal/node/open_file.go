@@ -25,7 +25,7 @@ func (n *Node) openFile(ctx context.Context, uri string) (io.ReadCloser, error) 
 	case "http", "https":
 		return download(ctx, uri)
 	case "file":
-		path, err := inFolder(n.cfg.CopyDir, u.Path)
+		path, err := resolveInDir(n.cfg.CopyDir, u.Path)
 		if err != nil {
 			return nil, err
 		}

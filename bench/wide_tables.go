@@ -65,7 +65,7 @@ func wideTable(ctx context.Context, w io.Writer, d *dataset, queries []wide.Quer
 	if err != nil {
 		return err
 	}
-	_, notes := a.plainly(ctx)
+	_, notes := a.disableShortcuts(ctx)
 	for _, n := range notes {
 		fmt.Fprintf(w, " %s", n)
 	}
@@ -73,7 +73,7 @@ func wideTable(ctx context.Context, w io.Writer, d *dataset, queries []wide.Quer
 	fmt.Fprintf(w, " After a restart: complete in %d ms, %d MB resident, %d MB of them anonymous.\n\n", opened.Milliseconds(), idle.Now>>20, idle.Anon>>20)
 	fmt.Fprint(w, "| query | first ms | median ms | CPU ms | anon MB | resident MB |\n|---|---|---|---|---|---|\n")
 	for _, q := range queries {
-		if err := a.askWide(ctx, w, q, runs); err != nil {
+		if err := a.measureWideQuery(ctx, w, q, runs); err != nil {
 			return fmt.Errorf("%s: %w", q.Name, err)
 		}
 	}
@@ -101,7 +101,7 @@ func (a *alluvium) reopen(ctx context.Context, d *dataset) (time.Duration, error
 	}
 }
 
-func (a *alluvium) askWide(ctx context.Context, w io.Writer, q wide.Query, runs int) error {
+func (a *alluvium) measureWideQuery(ctx context.Context, w io.Writer, q wide.Query, runs int) error {
 	first, err := a.run(ctx, &query{SQL: q.SQL}, 1)
 	if err != nil {
 		return err

@@ -6,7 +6,7 @@ import (
 )
 
 // temporalQuery holds the SQL of one query for each engine, as templates over temporalParams.
-type temporalQuestion struct {
+type temporalQuery struct {
 	Name, Wanted string
 	// Own is the SQL for Alluvium, and Events its equivalent on an event table. Words replaces
 	// Events for specific engines.
@@ -17,7 +17,7 @@ type temporalQuestion struct {
 // eventsThen selects the events known at a commit and valid on a day.
 const eventsThen = "FROM ev WHERE c <= {{.Commit}} AND vf <= DATE '{{.Day}}' AND vt > DATE '{{.Day}}'"
 
-var temporalQuestions = []temporalQuestion{
+var temporalQueries = []temporalQuery{
 	{
 		Name: "a point now", Wanted: "1",
 		Own:    "SELECT * FROM px FOR VALID_TIME AS OF DATE '{{.Day}}' WHERE instrument = {{.Instrument}}",
@@ -62,7 +62,7 @@ var temporalQuestions = []temporalQuestion{
 }
 
 // sqlFor renders the query for an engine.
-func (q *temporalQuestion) words(store string, m *moment) (string, error) {
+func (q *temporalQuery) sqlFor(store string, m *temporalParams) (string, error) {
 	text := q.Events
 	if own, ok := q.Words[store]; ok {
 		text = own

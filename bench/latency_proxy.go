@@ -13,14 +13,14 @@ import (
 )
 
 // latencyProxy is a reverse proxy for S3 that adds latency and counts requests and bytes.
-type distance struct {
+type latencyProxy struct {
 	addr            string
 	server          *http.Server
 	latency         atomic.Int64 // a time.Duration
 	requests, bytes atomic.Int64
 }
 
-func startDistance(endpoint string) (*distance, error) {
+func startLatencyProxy(endpoint string) (*latencyProxy, error) {
 	to, err := url.Parse(endpoint)
 	if err != nil {
 		return nil, err
@@ -29,7 +29,7 @@ func startDistance(endpoint string) (*distance, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &distance{addr: l.Addr().String()}
+	d := &latencyProxy{addr: l.Addr().String()}
 	proxy := &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.Out.URL.Scheme, r.Out.URL.Host = to.Scheme, to.Host // keep the signed Host header
@@ -52,7 +52,7 @@ func startDistance(endpoint string) (*distance, error) {
 	return d, nil
 }
 
-func (d *distance) close() { d.server.Close() }
+func (d *latencyProxy) close() { d.server.Close() }
 
 // copyBuffers is an httputil.BufferPool.
 type copyBuffers struct{ pool sync.Pool }

@@ -12,9 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/demo"
 )
 
-// kinesisProbed is a stream of two shards in the project's stand-in for Kinesis, which
-// is read by "fan-out" or by "polling".
-func kinesisProbed(ctx context.Context, way, name string) (*probed, error) {
+// kinesisProbed creates a fake Kinesis stream with two shards, consumed by "fan-out" or "polling".
+func kinesisProbed(ctx context.Context, way, name string) (*probedStream, error) {
 	if way != "fan-out" && way != "polling" {
 		return nil, fmt.Errorf("a stream of Kinesis is read by fan-out or by polling, not by %q", way)
 	}
@@ -28,7 +27,7 @@ func kinesisProbed(ctx context.Context, way, name string) (*probed, error) {
 		fake.Close()
 		return nil, err
 	}
-	return &probed{
+	return &probedStream{
 		name: "Kinesis stand-in, " + way, warmUp: 5 * time.Second, stop: func() { fake.Close() },
 		table: benchTable(1, 5_000_000, fmt.Sprintf(`"streamType":"kinesis","stream.kinesis.topic.name":%q,"endpoint":%q,
   "region":"us-east-1","accessKey":"stand-in-key","secretKey":"stand-in-secret","fanOut":"%t"`, name, fake.URL(), way == "fan-out")),

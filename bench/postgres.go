@@ -19,16 +19,16 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// postgres is a server of PostgreSQL in a folder of its own, with the history as a table of events.
+// postgres is a temporary PostgreSQL server that stores the history as an event table.
 type postgres struct {
 	o    *TemporalOptions
-	bin  string // the folder of its programs
+	bin  string // directory of the binaries
 	dir  string
-	as   []string // runs its programs as a user that it accepts
+	as   []string // command prefix that drops root
 	conn *pgx.Conn
 }
 
-func startPostgres(ctx context.Context, o *TemporalOptions, _ string) (historian, error) {
+func startPostgres(ctx context.Context, o *TemporalOptions, _ string) (temporalEngine, error) {
 	if !o.takesPart("postgres") {
 		return nil, nil
 	}
@@ -104,7 +104,7 @@ func (p *postgres) close() {
 	os.RemoveAll(p.dir)
 }
 
-// begin writes the commits anew, as text: this is no part of what is measured.
+// begin regenerates the commits in COPY text format and creates the table. It is not timed.
 func (p *postgres) begin(ctx context.Context) error {
 	h := &history{o: p.o, r: 1}
 	for c := 1; c <= h.commits(); c++ {
@@ -152,7 +152,7 @@ func (p *postgres) text(name string, b *column.Batch) error {
 	return w.Flush()
 }
 
-// write reads the text in the place of the Parquet file.
+// write loads the text equivalent of a Parquet file.
 func (p *postgres) write(ctx context.Context, file string) error {
 	name := filepath.Base(file)
 	return p.copy(ctx, "ev", name[:len(name)-len(filepath.Ext(name))])
@@ -179,8 +179,8 @@ func (p *postgres) settle(ctx context.Context, _ int, _ string) (n int64, err er
 	return n, err
 }
 
-func (p *postgres) ask(ctx context.Context, q *temporalQuestion, m *moment) error {
-	text, err := q.words(p.name(), m)
+func (p *postgres) runQuery(ctx context.Context, q *temporalQuery, m *temporalParams) error {
+	text, err := q.sqlFor(p.name(), m)
 	if err != nil {
 		return err
 	}

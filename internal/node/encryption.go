@@ -17,21 +17,21 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
-// Encryption holds the settings of encryption at rest.
+// Encryption configures encryption at rest.
 type Encryption struct {
 	keyring.Config
-	// AcceptClear lets objects of the deep store be read that are not encrypted.
+	// AcceptClear allows reading unencrypted objects from the deep store.
 	AcceptClear bool
-	// DecryptedBytes is that of server.Config.
+	// DecryptedBytes is passed to server.Config.
 	DecryptedBytes int64
 }
 
-// encryptedFile marks a data folder that has encrypted files. To a process without a key they would look damaged,
-// and it would clear them away.
+// encryptedFile marks an encrypted data directory. Without the marker, a process that has no key
+// would treat the files as corrupt and delete them.
 const encryptedFile = "ENCRYPTED"
 
-// ring returns the keys of a process, nil if it does not encrypt.
-func (c *Config) ring() (*keyring.Ring, error) {
+// openKeyring returns the keyring of the process, or nil if encryption is disabled.
+func (c *Config) openKeyring() (*keyring.Ring, error) {
 	e := c.Encryption.Config
 	if e.ClusterKey == "" {
 		if e.Dir != "" || e.KMSEndpoint != "" || e.Vault != (keyring.Vault{}) || c.Encryption.AcceptClear || c.Encryption.DecryptedBytes != 0 {
@@ -50,9 +50,10 @@ func (c *Config) ring() (*keyring.Ring, error) {
 	return ring, nil
 }
 
-// box returns the keys for a command that works on the folder of a controller.
-func (c *Config) box(ctx context.Context) (*keyring.Ring, *crypt.LogCipher, error) {
-	keys, err := c.ring()
+// openLogCipher returns the keyring and the Raft log cipher for an offline command on a
+// controller's directory. The caller closes the keyring.
+func (c *Config) openLogCipher(ctx context.Context) (*keyring.Ring, *crypt.LogCipher, error) {
+	keys, err := c.openKeyring()
 	if err != nil {
 		return nil, nil, err
 	}
@@ -64,9 +65,9 @@ func (c *Config) box(ctx context.Context) (*keyring.Ring, *crypt.LogCipher, erro
 	return keys, box, nil
 }
 
-// startKeys gets the cluster's key, and has the keys that are in use watched.
+// startKeys fetches the cluster key and starts monitoring the keys in use.
 func (n *Node) startKeys(ctx context.Context) (err error) {
-	if n.keys, err = n.cfg.ring(); err != nil {
+	if n.keys, err = n.cfg.openKeyring(); err != nil {
 		return err
 	}
 	if n.keys != nil {
@@ -83,15 +84,16 @@ func (n *Node) startKeys(ctx context.Context) (err error) {
 			return fmt.Errorf("--cluster-key: %w", err)
 		}
 	}
-	return markFolder(n.cfg.DataDir, n.keys)
+	return markEncrypted(n.cfg.DataDir, n.keys)
 }
 
-// keyPause is how often a process that starts asks for the cluster's key while that is away.
-const keyPause = 2 * time.Second
+// keyRetryInterval is how often a starting process retries an unavailable cluster key.
+const keyRetryInterval = 2 * time.Second
 
-// awaitKey waits for a key that the data folder has been used with. Any other may be a mistake, and is refused at once.
+// awaitKey fetches the cluster key. It retries only if the data directory was last used with that
+// key, because any other key may be a configuration mistake.
 func (n *Node) awaitKey(ctx context.Context) error {
-	marked, _ := os.ReadFile(filepath.Join(n.cfg.DataDir, encryptedFile)) // then it is another one
+	marked, _ := os.ReadFile(filepath.Join(n.cfg.DataDir, encryptedFile)) // an unreadable marker matches no key
 	for told := false; ; told = true {
 		_, err := n.keys.Current(ctx, "")
 		if err == nil || string(marked) != n.keys.ClusterKey()+"\n" {
@@ -103,13 +105,14 @@ func (n *Node) awaitKey(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return err
-		case <-time.After(keyPause):
+		case <-time.After(keyRetryInterval):
 		}
 	}
 }
 
-// markFolder notes the key in a data folder, and refuses one that has the mark to a process without any.
-func markFolder(dir string, keys *keyring.Ring) error {
+// markEncrypted records the name of the cluster key in dir. It fails if dir is already marked and
+// keys is nil.
+func markEncrypted(dir string, keys *keyring.Ring) error {
 	path := filepath.Join(dir, encryptedFile)
 	marked, err := os.ReadFile(path)
 	switch want := keys.ClusterKey() + "\n"; {

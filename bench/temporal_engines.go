@@ -11,8 +11,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// historians start the stores that Temporal compares, Alluvium first; nil is one that was not asked for.
-var historians = []func(ctx context.Context, o *TemporalOptions, dir string) (historian, error){
+// temporalEngines start the engines to compare, Alluvium first. Each returns nil if its engine is
+// not selected.
+var temporalEngines = []func(ctx context.Context, o *TemporalOptions, dir string) (temporalEngine, error){
 	startOwnHistory,
 	peerHistory("duckdb", peerKind{"DuckDB", "duckdb", "duckdb_peer.py"}, "CHECKPOINT"),
 	peerHistory("clickhouse", peerKind{"ClickHouse", "chdb", "clickhouse_peer.py"}, ""),
@@ -23,7 +24,7 @@ var historians = []func(ctx context.Context, o *TemporalOptions, dir string) (hi
 // ownHistory is Alluvium, with the prices in a temporal table.
 type ownHistory struct{ *alluvium }
 
-func startOwnHistory(ctx context.Context, o *TemporalOptions, dir string) (historian, error) {
+func startOwnHistory(ctx context.Context, o *TemporalOptions, dir string) (temporalEngine, error) {
 	a, err := startAlluvium(ctx, "--copy-dir", dir)
 	if err != nil {
 		return nil, err
@@ -68,8 +69,8 @@ func (h ownHistory) settle(ctx context.Context, rows int, probes string) (int64,
 	return 0, fmt.Errorf("the %d rows were not sealed within a minute", rows)
 }
 
-func (h ownHistory) ask(ctx context.Context, q *temporalQuestion, m *moment) error {
-	text, err := q.words(h.name(), m)
+func (h ownHistory) runQuery(ctx context.Context, q *temporalQuery, m *temporalParams) error {
+	text, err := q.sqlFor(h.name(), m)
 	if err != nil {
 		return err
 	}
@@ -95,8 +96,8 @@ type pythonHistory struct {
 	last  string // the statement that ends the writes, "" for none
 }
 
-func peerHistory(flag string, kind peerKind, last string) func(context.Context, *TemporalOptions, string) (historian, error) {
-	return func(ctx context.Context, o *TemporalOptions, _ string) (historian, error) {
+func peerHistory(flag string, kind peerKind, last string) func(context.Context, *TemporalOptions, string) (temporalEngine, error) {
+	return func(ctx context.Context, o *TemporalOptions, _ string) (temporalEngine, error) {
 		if !o.takesPart(flag) {
 			return nil, nil
 		}
@@ -110,7 +111,7 @@ func peerHistory(flag string, kind peerKind, last string) func(context.Context, 
 
 func (h *pythonHistory) begin(context.Context) error { return nil }
 
-// write makes the table with the first file.
+// write loads a file. The first call creates the table.
 func (h *pythonHistory) write(ctx context.Context, file string) error {
 	if h.begun {
 		return h.call(ctx, map[string]any{"op": "add", "table": "ev", "files": []string{file}}, &struct{}{})
@@ -126,7 +127,7 @@ func (h *pythonHistory) settle(ctx context.Context, _ int, probes string) (int64
 			return 0, err
 		}
 	}
-	bytes, err := folderBytes(h.dir)
+	bytes, err := dirBytes(h.dir)
 	if err != nil {
 		return 0, err
 	}
@@ -134,8 +135,8 @@ func (h *pythonHistory) settle(ctx context.Context, _ int, probes string) (int64
 	return bytes, err
 }
 
-func (h *pythonHistory) ask(ctx context.Context, q *temporalQuestion, m *moment) error {
-	text, err := q.words(h.name(), m)
+func (h *pythonHistory) runQuery(ctx context.Context, q *temporalQuery, m *temporalParams) error {
+	text, err := q.sqlFor(h.name(), m)
 	if err == nil {
 		_, err = h.run(ctx, &query{SQL: text}, 1)
 	}

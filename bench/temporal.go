@@ -17,37 +17,37 @@ import (
 
 // TemporalOptions configures Temporal.
 type TemporalOptions struct {
-	// Periods is how many periods each of the instruments has; each is a commit. Corrections are a
-	// tenth as many rows, in ten commits, and there is a small one at the end.
+	// Periods is the number of periods per instrument, with one commit per period. Ten commits of
+	// corrections add another 10% of rows, followed by one small commit.
 	Instruments, Periods int
-	Runs                 int // of each question
-	// Python is the interpreter with the peers' packages, Peers the folder of their runners.
+	Runs                 int // per query
+	// Python and Peers are as in Options.
 	Python, Peers string
 	// Only names the peers that take part; empty means all.
 	Only []string
-	// Scratch is the folder of files and of databases, empty for the system's.
+	// Scratch is the temporary directory; empty means the system default.
 	Scratch string
 }
 
-// historian is a store with the history of the prices.
-type historian interface {
+// temporalEngine is a database that stores the price history.
+type temporalEngine interface {
 	name() string
 	pid() int
-	// begin makes the tables, write adds the rows of a file as one commit, and settle does what a store leaves for
-	// later, brings in the rows that ask, and returns the bytes of the history.
+	// begin creates the tables. write loads a file as one commit. settle finishes deferred work,
+	// loads the probe rows, and returns the size of the history in bytes.
 	begin(ctx context.Context) error
 	write(ctx context.Context, file string) error
 	settle(ctx context.Context, rows int, probes string) (int64, error)
-	// ask asks a question once.
-	ask(ctx context.Context, q *temporalQuestion, m *moment) error
+	// runQuery runs q once.
+	runQuery(ctx context.Context, q *temporalQuery, m *temporalParams) error
 	close()
 }
 
-// slowest is how long the runs of one question may take; a store that takes longer has fewer.
-const slowest = 20 * time.Second
+// temporalQueryBudget bounds the total time of one query's runs. Slow engines get fewer runs.
+const temporalQueryBudget = 20 * time.Second
 
-// Temporal measures a bi-temporal table: periods of many instruments, corrections of the past, and
-// questions about what was known when. Peers keep the same events, and find what counts by the commits of these.
+// Temporal measures writes, retroactive corrections and as-of queries on a bitemporal table. The
+// peers store an event table, and resolve versions at query time.
 func Temporal(ctx context.Context, w io.Writer, o TemporalOptions) error {
 	dir, err := os.MkdirTemp(o.Scratch, "temporal-")
 	if err != nil {
@@ -60,7 +60,7 @@ func Temporal(ctx context.Context, w io.Writer, o TemporalOptions) error {
 		return err
 	}
 	t := temporalRun{o: &o, files: files, probes: probes, rows: int(h.seq)}
-	for _, start := range historians {
+	for _, start := range temporalEngines {
 		s, err := start(ctx, &o, dir)
 		if errors.Is(err, errNotInstalled) {
 			fmt.Fprintf(os.Stderr, "left out: %v\n", err)
@@ -83,19 +83,19 @@ type temporalRun struct {
 	files  []string
 	probes string
 	rows   int
-	stores []temporalFigures
+	stores []temporalStats
 }
 
-// temporalFigures are those of a store: rows in a second, and ms of each question, by the clock and of the processor.
-type temporalFigures struct {
+// temporalStats holds an engine's write rates, and the wall and CPU milliseconds of each query.
+type temporalStats struct {
 	name               string
-	periods, corrected [2]float64 // rows in a second, by the clock and of the processor
+	periods, corrected [2]float64 // rows per wall second and per CPU second
 	bytes              int64
 	took, cpu          []float64
 }
 
-func (t *temporalRun) measure(ctx context.Context, s historian) (err error) {
-	f := temporalFigures{name: s.name()}
+func (t *temporalRun) measure(ctx context.Context, s temporalEngine) (err error) {
+	f := temporalStats{name: s.name()}
 	if err := s.begin(ctx); err != nil {
 		return fmt.Errorf("%s: %w", s.name(), err)
 	}
@@ -113,10 +113,10 @@ func (t *temporalRun) measure(ctx context.Context, s historian) (err error) {
 	if f.bytes, err = s.settle(ctx, t.rows, t.probes); err != nil {
 		return fmt.Errorf("%s: %w", s.name(), err)
 	}
-	for i := range temporalQuestions {
-		took, cpu, err := t.ask(ctx, s, &temporalQuestions[i])
+	for i := range temporalQueries {
+		took, cpu, err := t.timeQuery(ctx, s, &temporalQueries[i])
 		if err != nil {
-			return fmt.Errorf("%s, %s: %w", s.name(), temporalQuestions[i].Name, err)
+			return fmt.Errorf("%s, %s: %w", s.name(), temporalQueries[i].Name, err)
 		}
 		f.took, f.cpu = append(f.took, took), append(f.cpu, cpu)
 	}
@@ -124,61 +124,61 @@ func (t *temporalRun) measure(ctx context.Context, s historian) (err error) {
 	return nil
 }
 
-// writeAll writes commits, and returns the rows in a second by the clock and by the processor.
-func (t *temporalRun) writeAll(ctx context.Context, s historian, files []string, rows int) (rate [2]float64, err error) {
+// writeAll commits files, and returns the rows per wall second and per CPU second.
+func (t *temporalRun) writeAll(ctx context.Context, s temporalEngine, files []string, rows int) (rate [2]float64, err error) {
 	start, before := time.Now(), cpuTime(s.pid())
 	for _, file := range files {
 		if err := s.write(ctx, file); err != nil {
 			return rate, fmt.Errorf("%s: %w", s.name(), err)
 		}
 	}
-	// Whoever takes rows in later does so before this answer.
-	if err := s.ask(ctx, &temporalQuestions[0], t.moment(new(data.Rand))); err != nil {
+	// A query forces engines that apply writes lazily to do so within the measurement.
+	if err := s.runQuery(ctx, &temporalQueries[0], t.randomParams(new(data.Rand))); err != nil {
 		return rate, fmt.Errorf("%s: %w", s.name(), err)
 	}
 	took, cpu := time.Since(start), cpuTime(s.pid())-before
 	return [2]float64{float64(rows) / took.Seconds(), float64(rows) / cpu.Seconds()}, nil
 }
 
-// moment is what a question is about: another one each time, so that no answer is known.
-type moment struct {
+// temporalParams are the parameters of a query. They are random, to defeat result caches.
+type temporalParams struct {
 	Instrument   int
 	Day          string
 	Commit       int
 	Before, Last int // the last two commits
 }
 
-func (t *temporalRun) moment(r *data.Rand) *moment {
-	return &moment{
+func (t *temporalRun) randomParams(r *data.Rand) *temporalParams {
+	return &temporalParams{
 		Instrument: r.Below(t.o.Instruments), Day: time.Unix(int64(r.Below(t.o.Periods*temporalDays))*86_400, 0).UTC().Format(time.DateOnly),
 		Commit: t.o.Periods + 1 + r.Below(temporalCorrections), Before: len(t.files) - 1, Last: len(t.files),
 	}
 }
 
-// ask returns the median time of a question, and that of the processor.
-func (t *temporalRun) ask(ctx context.Context, s historian, q *temporalQuestion) (took, cpu float64, err error) {
+// timeQuery returns the median wall time and the mean CPU time of q, in milliseconds.
+func (t *temporalRun) timeQuery(ctx context.Context, s temporalEngine, q *temporalQuery) (took, cpu float64, err error) {
 	r, times := data.Rand(7), []float64(nil)
 	begun, before, runs := time.Now(), time.Duration(0), 0
 	for i := range t.o.Runs + t.o.Runs/4 + 1 {
-		if i == t.o.Runs/4+1 || runs == 0 && i > 0 && time.Since(begun) > slowest/4 {
+		if i == t.o.Runs/4+1 || runs == 0 && i > 0 && time.Since(begun) > temporalQueryBudget/4 {
 			times, runs, before = times[:0], 0, cpuTime(s.pid())
 		}
 		start := time.Now()
-		if err := s.ask(ctx, q, t.moment(&r)); err != nil {
+		if err := s.runQuery(ctx, q, t.randomParams(&r)); err != nil {
 			return 0, 0, err
 		}
 		times = append(times, ms(time.Since(start)))
 		if i > 0 {
 			runs++
 		}
-		if time.Since(begun) > slowest {
+		if time.Since(begun) > temporalQueryBudget {
 			break
 		}
 	}
 	return median(times), ms(cpuTime(s.pid())-before) / float64(len(times)), nil
 }
 
-// report writes the figures as Markdown.
+// report formats the measurements as Markdown.
 func (t *temporalRun) report() []byte {
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "%s. %d instruments with %d periods each: %d rows.\n\n", machine(), t.o.Instruments, t.o.Periods, t.rows)
@@ -187,7 +187,7 @@ func (t *temporalRun) report() []byte {
 		fmt.Fprintf(&b, " %s |", s.name)
 	}
 	b.WriteString(" to the best peer | wanted |\n|---" + strings.Repeat("|---", len(t.stores)+2) + "|\n")
-	line := func(what, wanted string, more bool, value func(f *temporalFigures) float64, format string) {
+	line := func(what, wanted string, more bool, value func(f *temporalStats) float64, format string) {
 		fmt.Fprintf(&b, "| %s |", what)
 		best := math.NaN()
 		for i := range t.stores {
@@ -203,19 +203,19 @@ func (t *temporalRun) report() []byte {
 		}
 		fmt.Fprintf(&b, " %.2f × | %s |\n", value(&t.stores[0])/best, wanted)
 	}
-	line("rows/s, periods", "1,500,000", true, func(f *temporalFigures) float64 { return f.periods[0] }, "%.0f")
-	line("rows in a second of the processor", "", true, func(f *temporalFigures) float64 { return f.periods[1] }, "%.0f")
-	line("rows/s, corrections", "0.9 × those of periods", true, func(f *temporalFigures) float64 { return f.corrected[0] }, "%.0f")
-	line("rows in a second of the processor", "", true, func(f *temporalFigures) float64 { return f.corrected[1] }, "%.0f")
-	line("MB on disk", "1.1 × DuckDB's", false, func(f *temporalFigures) float64 { return float64(f.bytes) / 1e6 }, "%.1f")
-	for i, q := range temporalQuestions {
-		line(q.Name+", ms", q.Wanted, false, func(f *temporalFigures) float64 { return f.took[i] }, "%.2f")
-		line("– ms of the processor", "", false, func(f *temporalFigures) float64 { return f.cpu[i] }, "%.2f")
+	line("rows/s, periods", "1,500,000", true, func(f *temporalStats) float64 { return f.periods[0] }, "%.0f")
+	line("rows in a second of the processor", "", true, func(f *temporalStats) float64 { return f.periods[1] }, "%.0f")
+	line("rows/s, corrections", "0.9 × those of periods", true, func(f *temporalStats) float64 { return f.corrected[0] }, "%.0f")
+	line("rows in a second of the processor", "", true, func(f *temporalStats) float64 { return f.corrected[1] }, "%.0f")
+	line("MB on disk", "1.1 × DuckDB's", false, func(f *temporalStats) float64 { return float64(f.bytes) / 1e6 }, "%.1f")
+	for i, q := range temporalQueries {
+		line(q.Name+", ms", q.Wanted, false, func(f *temporalStats) float64 { return f.took[i] }, "%.2f")
+		line("– ms of the processor", "", false, func(f *temporalStats) float64 { return f.cpu[i] }, "%.2f")
 	}
 	return b.Bytes()
 }
 
-// takesPart tells whether a peer was asked for.
+// takesPart reports whether a peer is selected.
 func (o *TemporalOptions) takesPart(name string) bool {
 	return len(o.Only) == 0 || slices.Contains(o.Only, name)
 }

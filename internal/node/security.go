@@ -17,11 +17,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/security/identity"
 )
 
-// EmergencyFile is the name of the emergency way in within a data folder.
+// EmergencyFile is the name of the break-glass credentials file in a data directory.
 const EmergencyFile = "emergency-access"
 
-// secure reads the certificates and the identity providers of this process.
-func (n *Node) secure() (err error) {
+// initSecurity loads the certificates and identity providers of the process.
+func (n *Node) initSecurity() (err error) {
 	if n.cfg.IdentityFile != "" {
 		if n.providers, err = identity.Load(n.cfg.IdentityFile, n.log); err != nil {
 			return fmt.Errorf("--identity-file: %w", err)
@@ -42,9 +42,10 @@ func (n *Node) secure() (err error) {
 	return nil
 }
 
-// equip gives the gate of a role the ways in of this process, before the role listens. find returns a role of
-// the cluster, nil for none.
-func (n *Node) equip(g *auth.Gate, find func(name string) *pb.User, propose metering.Propose) {
+// configureAuth adds identity providers, login metrics and account lockout to an authenticator.
+// Call it before serving requests. find looks up a database role, and returns nil if it does not
+// exist.
+func (n *Node) configureAuth(g *auth.Gate, find func(name string) *pb.User, propose metering.Propose) {
 	g.Trust(n.providers)
 	g.Observe(func(a auth.Attempt) error {
 		n.noteLogin(a)
@@ -56,7 +57,7 @@ func (n *Node) equip(g *auth.Gate, find func(name string) *pb.User, propose mete
 	})
 }
 
-// lockOut gives a user NOLOGIN. The controllers refuse that for the last administrator.
+// lockOut sets NOLOGIN on a user. The controllers reject this for the last administrator.
 func (n *Node) lockOut(ctx context.Context, u *pb.User, propose metering.Propose) error {
 	if u == nil {
 		return nil // dropped meanwhile
@@ -88,13 +89,13 @@ func (n *Node) noteLogin(a auth.Attempt) {
 	}
 }
 
-// Warnings about a certificate begin expiryNotice before its end, and come every expiryPause.
+// Warnings start expiryNotice before a certificate expires, and repeat every expiryCheckInterval.
 const (
-	expiryNotice = 14 * 24 * time.Hour
-	expiryPause  = 6 * time.Hour
+	expiryNotice        = 14 * 24 * time.Hour
+	expiryCheckInterval = 6 * time.Hour
 )
 
-// watchExpiries tells of the ends of certificates, by a metric and in the log.
+// watchExpiries exports certificate expiry times as metrics, and logs warnings as they approach.
 func (n *Node) watchExpiries() {
 	if !n.tls.Offered() {
 		return
@@ -114,7 +115,7 @@ func (n *Node) watchExpiries() {
 				}
 			}
 			select {
-			case <-time.After(expiryPause):
+			case <-time.After(expiryCheckInterval):
 			case <-stop:
 				return
 			}

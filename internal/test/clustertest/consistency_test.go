@@ -12,7 +12,8 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// readsWhatOthersWrote tells whether a client that changes the broker with each statement finds what it wrote.
+// readsWhatOthersWrote checks read-your-writes for a client that switches brokers with each
+// statement.
 func readsWhatOthersWrote(t *testing.T, c *Cluster) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
@@ -24,7 +25,7 @@ func readsWhatOthersWrote(t *testing.T, c *Cluster) {
 			t.Fatal(err)
 		}
 		defer conn.Close(context.Background())
-		// An error in place of an old answer, should the controllers take long: see told.
+		// Fail instead of returning stale data if the controllers are slow; see retryUnavailable.
 		if _, err := conn.Exec(ctx, "SET read_consistency = linearizable"); err != nil {
 			t.Fatal(err)
 		}
@@ -33,7 +34,7 @@ func readsWhatOthersWrote(t *testing.T, c *Cluster) {
 	next := func(i int) *pgx.Conn { return conns[i%len(conns)] }
 	exec := func(conn *pgx.Conn, sql string, args ...any) (tag pgconn.CommandTag) {
 		t.Helper()
-		err := told(ctx, func() (err error) { tag, err = conn.Exec(ctx, sql, args...); return err })
+		err := retryUnavailable(ctx, func() (err error) { tag, err = conn.Exec(ctx, sql, args...); return err })
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -47,16 +48,16 @@ func readsWhatOthersWrote(t *testing.T, c *Cluster) {
 			t.Fatalf("round %d: another broker changes %d rows of the one that was acknowledged", i, tag.RowsAffected())
 		}
 		n := 0
-		err := told(ctx, func() error { return next(i+2).QueryRow(ctx, "SELECT count(*) FROM passed_on WHERE n < 0").Scan(&n) })
+		err := retryUnavailable(ctx, func() error { return next(i+2).QueryRow(ctx, "SELECT count(*) FROM passed_on WHERE n < 0").Scan(&n) })
 		if err != nil || n != i+1 {
 			t.Fatalf("round %d: %d rows, %v", i, n, err)
 		}
 	}
 }
 
-// told runs a statement again that was refused because no controller answered: where the machine is busy, they may
-// be choosing a leader. Such a statement has done nothing.
-func told(ctx context.Context, run func() error) error {
+// retryUnavailable retries a statement that had no effect because no controller responded, for
+// example during an election on a busy machine.
+func retryUnavailable(ctx context.Context, run func() error) error {
 	for {
 		err := run()
 		var e *pgconn.PgError

@@ -17,8 +17,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// copyFiles implements stmt.Files: COPY reaches S3 with the credentials of the process, and the
-// folder dir, "" for none.
+// copyFiles implements stmt.Files. COPY accesses S3 with the credentials of the process, and local
+// files below dir. An empty dir disables local files.
 type copyFiles struct {
 	s3  objstore.Options
 	dir string
@@ -29,7 +29,7 @@ var _ stmt.Files = copyFiles{}
 // Open implements stmt.Files.
 func (c copyFiles) Open(ctx context.Context, address string) (objstore.Store, string, error) {
 	if folder, ok := strings.CutPrefix(address, "file://"); ok {
-		return c.openFolder(ctx, folder)
+		return c.openDir(ctx, folder)
 	}
 	u, err := url.Parse(address)
 	if err != nil || u.Host == "" {
@@ -52,8 +52,8 @@ type copyBucket struct {
 	opt objstore.Options
 }
 
-// copyOptions may stand behind the ? of an address. Endpoints may not: a statement must not have requests that
-// the broker has signed sent anywhere.
+// copyOptions are the query parameters allowed in an S3 URI. Endpoints are excluded, so that a
+// statement cannot send the broker's signed requests to an arbitrary host.
 var copyOptions = []string{"roleArn", "externalId", "roleSessionName", "requesterPays", "region"}
 
 func (c copyFiles) options(query string) (objstore.Options, error) {
@@ -73,7 +73,7 @@ func (c copyFiles) options(query string) (objstore.Options, error) {
 	return opt, nil
 }
 
-func (c copyFiles) openFolder(ctx context.Context, folder string) (objstore.Store, string, error) {
+func (c copyFiles) openDir(ctx context.Context, folder string) (objstore.Store, string, error) {
 	if c.dir == "" {
 		return nil, "", sqlerr.New(sqlerr.InsufficientPrivilege, "this broker has no directory configured for COPY").
 			WithHint("Start the broker with --copy-dir, or use an s3://bucket/prefix/ location.")
@@ -90,7 +90,7 @@ func (c copyFiles) openFolder(ctx context.Context, folder string) (objstore.Stor
 	return store, prefixOf(filepath.ToSlash(inside)), err
 }
 
-// prefixOf makes the prefix of all keys below a path.
+// prefixOf returns the common prefix of the object keys below path.
 func prefixOf(path string) string {
 	path = strings.Trim(path, "/")
 	if path == "" || path == "." {

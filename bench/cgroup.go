@@ -8,16 +8,16 @@ import (
 	"time"
 )
 
-// sharePeriod is how often a process gets its part of a core anew. It is short, so
-// that waiting for the next part does not dominate the times of queries.
-const sharePeriod = 10 * time.Millisecond
+// cgroupPeriod is the CFS quota period. It is short so that throttling does not dominate query
+// latency.
+const cgroupPeriod = 10 * time.Millisecond
 
-// share limits processes to a part of a core by a control group of the kernel.
-type share struct{ dir string }
+// cgroup limits the CPU time of its processes.
+type cgroup struct{ dir string }
 
-// newShare makes a control group, of either version, for so many cores. It needs root.
-func newShare(name string, cores float64) (*share, error) {
-	period := sharePeriod.Microseconds()
+// newCgroup creates a v1 or v2 cgroup with a quota in cores. It requires root.
+func newCgroup(name string, cores float64) (*cgroup, error) {
+	period := cgroupPeriod.Microseconds()
 	quota := int64(cores * float64(period))
 	const root = "/sys/fs/cgroup"
 	dir, limits := filepath.Join(root, "cpu", name), [][2]string{
@@ -37,12 +37,11 @@ func newShare(name string, cores float64) (*share, error) {
 			return nil, fmt.Errorf("limit the processor time of a process: %w", err)
 		}
 	}
-	return &share{dir}, nil
+	return &cgroup{dir}, nil
 }
 
-// wrap makes the command join the group before it becomes the program, so that no
-// thread of it starts outside.
-func (s *share) wrap(cmd *exec.Cmd) error {
+// wrap makes cmd join the cgroup before exec, so that no thread starts outside it.
+func (s *cgroup) wrap(cmd *exec.Cmd) error {
 	shell, err := exec.LookPath("sh")
 	if err != nil {
 		return err
@@ -53,4 +52,4 @@ func (s *share) wrap(cmd *exec.Cmd) error {
 }
 
 // close removes the group, whose processes must have ended.
-func (s *share) close() error { return os.Remove(s.dir) }
+func (s *cgroup) close() error { return os.Remove(s.dir) }

@@ -12,15 +12,15 @@ import (
 	"time"
 )
 
-// distance stands before an S3 server, delays its answers and counts them.
-type distance struct {
+// latencyProxy is a reverse proxy for S3 that adds latency and counts requests and bytes.
+type latencyProxy struct {
 	addr            string
 	server          *http.Server
 	latency         atomic.Int64 // a time.Duration
 	requests, bytes atomic.Int64
 }
 
-func startDistance(endpoint string) (*distance, error) {
+func startLatencyProxy(endpoint string) (*latencyProxy, error) {
 	to, err := url.Parse(endpoint)
 	if err != nil {
 		return nil, err
@@ -29,10 +29,10 @@ func startDistance(endpoint string) (*distance, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &distance{addr: l.Addr().String()}
+	d := &latencyProxy{addr: l.Addr().String()}
 	proxy := &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
-			r.Out.URL.Scheme, r.Out.URL.Host = to.Scheme, to.Host // the header Host is signed, and stays
+			r.Out.URL.Scheme, r.Out.URL.Host = to.Scheme, to.Host // keep the signed Host header
 		},
 		ModifyResponse: func(r *http.Response) error {
 			if r.Request.Method == http.MethodGet {
@@ -41,7 +41,7 @@ func startDistance(endpoint string) (*distance, error) {
 			return nil
 		},
 		Transport:  &http.Transport{MaxIdleConnsPerHost: 256, DisableCompression: true},
-		BufferPool: &copyBuffers{}, ErrorLog: log.New(io.Discard, "", 0), // requests that were given up are no news
+		BufferPool: &copyBuffers{}, ErrorLog: log.New(io.Discard, "", 0), // canceled requests are expected
 	}
 	d.server = &http.Server{ErrorLog: proxy.ErrorLog, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		d.requests.Add(1)
@@ -52,7 +52,7 @@ func startDistance(endpoint string) (*distance, error) {
 	return d, nil
 }
 
-func (d *distance) close() { d.server.Close() }
+func (d *latencyProxy) close() { d.server.Close() }
 
 // copyBuffers is an httputil.BufferPool.
 type copyBuffers struct{ pool sync.Pool }

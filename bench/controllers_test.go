@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// TestControllers runs the benchmark of the controllers in small, within this process.
+// TestControllers runs the controller benchmark in-process at a small scale.
 func TestControllers(t *testing.T) {
 	testutil.Slow(t)
 	o := ControllersOptions{Segments: 4000, Tables: 20, Servers: 20, Columns: 20, Changes: 20, Port: freeRange(t, 30)}

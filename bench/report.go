@@ -120,8 +120,8 @@ func (t *table) queries(w io.Writer) {
 	t.geomeans(w, means)
 }
 
-// geomeans writes the last line; means holds the peers, ours, best, ratio,
-// ratio of processor time.
+// geomeans writes the last table row. means holds one entry per peer, followed by Alluvium's time,
+// the best time, the time ratio and the CPU time ratio.
 func (t *table) geomeans(w io.Writer, means []geomean) {
 	n := len(means) - 4
 	fmt.Fprintf(w, "| **geometric mean** | **%s** | | | |", number(means[n].value(), means[n].n > 0))

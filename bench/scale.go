@@ -265,7 +265,7 @@ func (p *pauseWatch) run(ctx context.Context, f *fleet) error {
 // ballastFiles is the number of files per gigabyte.
 const ballastFiles = 4
 
-// addBallast loads a quarter of a gigabyte of noise, which nothing compresses.
+// addBallast loads a quarter of a gigabyte of incompressible data.
 func (f *fleet) addBallast(ctx context.Context, seed uint64) error {
 	path := filepath.Join(f.dir, fmt.Sprintf("ballast-%d.json", seed))
 	defer os.Remove(path)

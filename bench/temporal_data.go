@@ -13,8 +13,8 @@ import (
 const (
 	// temporalDays is the length of a period.
 	temporalDays = 7
-	// temporalCorrections is the number of commits that correct the past, and temporalLast the rows of one more, which
-	// is small.
+	// temporalCorrections is the number of commits with retroactive corrections. temporalLast is
+	// the row count of the small final commit.
 	temporalCorrections = 10
 	temporalLast        = 1000
 	// temporalProbes is the number of probe rows of the as-of joins.

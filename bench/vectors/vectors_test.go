@@ -41,13 +41,14 @@ const (
 	dimensions = 128
 	spread     = 0.3
 	k          = 10
-	// queries are so many that they do not find their part of the graph in the processor's caches. The recall
-	// is that of the first checked.
+	// queries is large enough that the visited graph nodes do not stay in the CPU caches. checked
+	// is the number of leading queries on which recall is measured.
 	queries, checked = 1000, 100
 )
 
-// filters are what rows must fulfil: to have one of some lots, of a hundred, and to be in the first of some equal parts of the segment.
-// The lots change from query to query, so that the processor's caches do not keep the rows that pass.
+// filters lists the row predicates. Each selects some of the 100 lot values within the first
+// 1/parts of the segment. The lots vary by query, so that matching rows do not stay in the CPU
+// caches.
 var filters = []filter{{100, 1}, {50, 1}, {20, 1}, {10, 1}, {5, 1}, {4, 1}, {3, 1}, {2, 1}, {1, 1}, {1, 10}}
 
 type filter struct{ lots, parts int32 }
@@ -99,7 +100,7 @@ func BenchmarkNearest(b *testing.B) {
 	searchAll(b, seg, asked, want)
 }
 
-// BenchmarkConsuming searches a consuming segment whose index lacks nearly as many rows as it may.
+// BenchmarkConsuming searches a consuming segment with nearly the maximum number of unindexed rows.
 func BenchmarkConsuming(b *testing.B) {
 	const lacking = 31
 	source := hnswtest.NewClusters(*clusters, dimensions, spread)
@@ -139,7 +140,7 @@ func batchOf(vectors [][]float32) *column.Batch {
 	return &column.Batch{N: len(vectors), Cols: []*column.Vector{ids, lots, hnswtest.Column(vectors)}}
 }
 
-// write builds the segment unless it is there, and beside it the right answers.
+// write builds the segment and its exact search results, unless the segment exists.
 func write(b *testing.B, path string, vectors, asked [][]float32) {
 	batch := batchOf(vectors)
 	if _, err := os.Stat(path); err != nil {

@@ -10,7 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/pages"
 )
 
-// TestExamples reads all examples and makes some of their records. What their pages say is tried by scripts/ci/examples.sh.
+// TestExamples parses all examples and generates some of their records. scripts/ci/examples.sh runs
+// their READMEs.
 func TestExamples(t *testing.T) {
 	all, err := Examples()
 	if err != nil || len(all) < 14 {

@@ -27,7 +27,7 @@ func TestPaceKeepsTheRate(t *testing.T) {
 		err := pace(ctx, 3000, func(n int) error {
 			sent += n
 			if sent == 15_000 {
-				time.Sleep(500 * time.Millisecond) // what was missed is made up for
+				time.Sleep(500 * time.Millisecond) // the producer catches up
 			}
 			return nil
 		})

@@ -25,8 +25,7 @@ var httpFlags = []string{"controller-addr", "broker-addr", "server-http-addr"}
 // open are the paths that need no credentials.
 var open = regexp.MustCompile(`^GET (/health(/readiness|/liveness)?|/-/(healthy|ready)|/metrics|/|/ui/.*)$`)
 
-// rolePaths are paths of the roles beside those of the controller's OpenAPI
-// document.
+// rolePaths lists the routes that the controller's OpenAPI document does not cover.
 var rolePaths = []string{
 	"GET /metrics", "GET /health", "GET /health/readiness", "GET /health/liveness", "GET /-/healthy", "GET /-/ready",
 	"GET /debug/flags", "GET /debug/pprof/", "GET /debug/pprof/cmdline", "GET /debug/pprof/heap", "GET /debug/pprof/goroutine",
@@ -34,7 +33,8 @@ var rolePaths = []string{
 	"GET /segments/1/x", "GET /query/sql", "POST /query/sql", "GET /query", "POST /query", "GET /queries", "DELETE /query/x",
 }
 
-// openAtController are routes by which Pinot's clients find out how to log in, and that by which browsers log out.
+// openAtController lists the unauthenticated controller routes: login discovery for Pinot clients,
+// and browser logout.
 var openAtController = map[string]bool{"GET /pinot-controller/admin": true, "GET /auth/info": true, "DELETE /v1/session": true,
 	"GET /v1/login": true, "GET /v1/login/oidc": true, "GET /v1/login/oidc/callback": true}
 

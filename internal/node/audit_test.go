@@ -169,7 +169,7 @@ func auditedRefusals(t *testing.T, n *Node) {
 	quotasOfRoles(t, n, root, ann)
 }
 
-// quotasOfRoles needs the users that the test of refusals has made.
+// quotasOfRoles tests role quotas. The users root and ann must already exist.
 func quotasOfRoles(t *testing.T, n *Node, root, ann *pgx.Conn) {
 	call := func(path, body string) {
 		res, err := httpClient.Post("http://root:of%20the%20root@"+n.Addr("controller-addr")+path, "application/json", strings.NewReader(body))

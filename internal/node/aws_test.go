@@ -22,8 +22,8 @@ func statementOf(t *testing.T, start string) string {
 	return regexp.MustCompile("(?s)```sql\n(" + start + ".*?)```").FindStringSubmatch(readPage(t, "../../docs/ingestion/kinesis-msk.md"))[1]
 }
 
-// TestKinesisOfAnotherAccount reads aggregates of an on-demand stream with a role and by fan-out, while the
-// stream reshards and permissions come and go.
+// TestKinesisOfAnotherAccount consumes aggregated records from an on-demand stream with an assumed
+// role and enhanced fan-out, during resharding and permission changes.
 func TestKinesisOfAnotherAccount(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()

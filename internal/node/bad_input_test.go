@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// TestWideRecords reads a batch whose unnested rows are too large to be made at once.
+// TestWideRecords ingests a batch whose unnested rows are too large to materialize at once.
 func TestWideRecords(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()

@@ -11,7 +11,8 @@ import (
 	"time"
 )
 
-// TestIceberg runs the page about tables of Iceberg, and lets DuckDB and pyiceberg read them as it says.
+// TestIceberg runs the examples of the Iceberg documentation, and reads the tables with DuckDB and
+// pyiceberg.
 func TestIceberg(t *testing.T) {
 	cfg := testConfig(t)
 	cfg.S3Endpoint = os.Getenv("ALLUVIUM_TEST_S3")

@@ -22,7 +22,7 @@ const (
 // process reports a full disk too, and a hanging disk does not block health checks.
 type diskMonitor struct {
 	dir   string
-	probe *os.File // has no name, and never holds data
+	probe *os.File // unlinked; truncated after each test write
 	last  atomic.Pointer[error]
 }
 

@@ -92,7 +92,8 @@ func (t *timed) scan() {
 	t.scans = append(t.scans, time.Since(start).Seconds())
 }
 
-// BenchmarkEncryption lets a standalone with a key and one without take turns, and reports medians. Run it with -benchtime 9x.
+// BenchmarkEncryption alternates between an encrypted and an unencrypted node, and reports medians.
+// Run it with -benchtime 9x.
 func BenchmarkEncryption(b *testing.B) {
 	both := []*timed{newTimed(b, ""), newTimed(b, "k")}
 	for b.Loop() {

@@ -23,7 +23,7 @@ import (
 // process runs the real binary in standalone mode, behind the same test helpers as a Node.
 type process struct {
 	*s3Cluster
-	flags []string // but for addresses and keys
+	flags []string // excluding address and key flags
 	cmd   *exec.Cmd
 }
 
@@ -80,7 +80,7 @@ func (m *moto) objectsInClear(uri string) (found []string, all int) {
 	m.must(nil, store.List(m.t.Context(), "", func(i objstore.Info) error {
 		r, err := store.Get(m.t.Context(), i.Key)
 		if err != nil {
-			return nil // it has just gone
+			return nil // deleted concurrently
 		}
 		defer r.Close()
 		raw, err := io.ReadAll(r)

@@ -33,7 +33,7 @@ var withoutRows = regexp.MustCompile(`^(LOCK|ENCRYPTED|cluster-secret|[^/]*\.pem
 func inClear(t *testing.T, dir string) (found []string) {
 	t.Helper()
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, _ error) error {
-		if raw, err := os.ReadFile(path); err == nil && len(raw) > 0 { // else it is a folder, or has just gone
+		if raw, err := os.ReadFile(path); err == nil && len(raw) > 0 { // otherwise a directory, or deleted concurrently
 			name := filepath.ToSlash(path[len(dir)+1:])
 			if bytes.Contains(raw, []byte(marker)) || !crypt.Encrypted(raw) && !withoutRows.MatchString(name) {
 				found = append(found, name)
@@ -47,7 +47,8 @@ func inClear(t *testing.T, dir string) (found []string) {
 	return found
 }
 
-// secrets is a cluster with two tables under keys of their own: one that SQL writes, and one of upserts from a stream.
+// secrets is a cluster with a SQL-written table and a stream upsert table, each with its own
+// encryption key.
 type secrets struct {
 	*s3Cluster
 	produce func(...*kgo.Record)
@@ -189,7 +190,8 @@ SELECT o FROM pg_class, unnest(reloptions) o WHERE relname = 'notes' AND o LIKE 
 	}
 }
 
-// No view and no clone outlasts the key of a table, and views follow it to another one.
+// Views and clones become unreadable when their table's key does. Views follow a change of the
+// table's key.
 func TestEncryptionOfViews(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()

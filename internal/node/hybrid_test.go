@@ -40,8 +40,8 @@ func produceDays(t *testing.T, broker string, days ...int) {
 	}
 }
 
-// TestHybridTable has files up to day 3, a stream from day 2 on, and a task that moves
-// what is sealed to the files. Whatever happens, each row is seen once.
+// TestHybridTable loads files up to day 3, streams from day 2, and moves sealed segments to the
+// OFFLINE table. Queries must always see each row exactly once.
 func TestHybridTable(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()

@@ -22,7 +22,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// topicsOf starts a Kafka with topics of one partition, and returns its address and what writes to it.
+// topicsOf starts Kafka with single-partition topics, and returns its address and a produce
+// function.
 func topicsOf(t *testing.T, names ...string) (string, func(...*kgo.Record)) {
 	kafka, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, names...))
 	if err != nil {
@@ -144,8 +145,8 @@ func TestAggregatedTable(t *testing.T) {
 	c.eventually("SELECT sum(reports)::bigint FROM moves WHERE far", 10)
 }
 
-// TestAggregatesOfFewSegments has tables in Pinot's documents whose segments are too few for a merge. Their metrics
-// have Pinot's answers before and after rows are combined, also where a record lacks a value.
+// TestAggregatesOfFewSegments uses Pinot-style tables with too few segments for a merge. Their
+// metrics must match Pinot's results before and after a rollup, even if a record lacks a value.
 func TestAggregatesOfFewSegments(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
@@ -186,7 +187,7 @@ func TestAggregatesOfFewSegments(t *testing.T) {
 	}
 	answers(8)
 	c.do("POST", "/cluster/configs", []byte(`{"alluvium.tasks":"off","alluvium.merge.age":"0s"}`), nil)
-	for _, table := range []string{"sums", "tills"} { // what the controller would begin at its next look
+	for _, table := range []string{"sums", "tills"} { // do not wait for the task scheduler
 		c.task("/v1/tasks", `{"type":"MergeRollupTask","table":"`+table+`"}`)
 	}
 	answers(6) // the last segment stays as it is

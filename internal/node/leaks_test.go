@@ -123,7 +123,8 @@ func TestOwnFiltersSeeNothingMore(t *testing.T) {
 	}
 }
 
-// A logical table does not take its time boundary from the rows of one user, and a table may be called like a half.
+// A logical table's time boundary does not depend on the rows that one user may see. An ordinary
+// table's name may end in _realtime.
 func TestBoundaryUnderPolicies(t *testing.T) {
 	t.Parallel()
 	n := guarded(t, nil)

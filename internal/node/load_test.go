@@ -289,8 +289,8 @@ func TestReplaceRangeAndPruning(t *testing.T) {
 	}
 }
 
-// What is loaded, and what is staged, is there after a restart; a file that was
-// damaged on the server's disk is fetched again.
+// Loaded and staged segments survive a restart. A corrupt file on the server's disk is downloaded
+// again.
 func TestLoadsSurviveRestarts(t *testing.T) {
 	t.Parallel()
 	c := newBatchCluster(t)

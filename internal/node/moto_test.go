@@ -110,7 +110,7 @@ func TestMoto(t *testing.T) {
 	m.checkParts(key)
 }
 
-// checkParts uploads an object in parts, and gives it another class.
+// checkParts tests a multipart upload and a change of storage class.
 func (m *moto) checkParts(key string) {
 	ctx := m.t.Context()
 	store, err := objstore.Open(ctx, m.deepStore(), objstore.Options{})

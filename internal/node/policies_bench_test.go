@@ -25,7 +25,7 @@ func BenchmarkPolicies(b *testing.B) {
 		for i := 0; b.Loop(); i++ {
 			guarded, plain := text(i)
 			for turn := range 2 {
-				who, begun := (i+turn)%2, time.Now() // each goes first as often
+				who, begun := (i+turn)%2, time.Now() // alternate the run order
 				if who == 0 {
 					run(b, ann, guarded)
 				} else {

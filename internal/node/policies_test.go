@@ -125,8 +125,9 @@ func TestPoliciesByTheClock(t *testing.T) {
 	}
 }
 
-// makeGuarded makes a table of which ann sees the desk d1, with masked words; a view and a materialized view of it; and, once, seen.t.
-// In her rows n is not 0, and digits are digits. One segment has hidden rows alone.
+// makeGuarded creates a table in which ann sees only desk d1, with masked words, and a view and a
+// materialized view of it. It creates seen.t once. In ann's rows, n is nonzero and digits is
+// numeric text. One segment has only hidden rows.
 func makeGuarded(t *testing.T, n *Node, admin *pgx.Conn, name, policy string) {
 	t.Helper()
 	rows := func(from, to int, desk string) string {

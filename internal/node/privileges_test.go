@@ -105,7 +105,7 @@ func TestRightsChange(t *testing.T) {
 	})
 }
 
-// TestRolesOverHTTP makes roles by the three ways beside SQL, and lets each kind of user call the controller.
+// TestRolesOverHTTP creates roles over HTTP and calls the controller as each kind of user.
 func TestRolesOverHTTP(t *testing.T) {
 	t.Parallel()
 	n := guarded(t, nil)

@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// TestS3 runs its parts side by side: they mostly wait for rounds of the leader.
+// TestS3 runs its subtests in parallel, because they mostly wait for the leader's periodic work.
 func TestS3(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
@@ -47,7 +47,7 @@ func encryptionByTable(t *testing.T) {
 	c.task("/v1/tasks", `{"type":"RefreshSegmentTask","table":"sales"}`)
 	c.eventually("SELECT count(*) FROM system.segments WHERE encryption = 'aws:kms' AND kms_key = 'alias/sales'", 2)
 
-	// A disabled key holds the uploads of its table back, and nothing else.
+	// A disabled key blocks only the uploads of its own table.
 	c.s3.Intercept(func(w http.ResponseWriter, r *http.Request) bool {
 		return r.Header.Get("X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id") == "key-1" && s3test.Reject(w, http.StatusBadRequest, "KMS.DisabledException", "key-1 is disabled.")
 	})

@@ -14,9 +14,9 @@ import (
 type taken struct{ query, token, rows string }
 
 const (
-	// notesNow are the rows of the table notes in a text, which says each of them.
+	// notesNow returns all rows of the table notes as one string.
 	notesNow = "SELECT count(*) || coalesce(string_agg(concat_ws('|', id, who, kind, n), ',' ORDER BY id, n), '') FROM notes"
-	// streamNow reads a table in which rows arrive all the time, and that twice: both see the same.
+	// streamNow scans a continuously ingesting table twice. Both scans must use the same snapshot.
 	streamNow = "SELECT concat_ws('|', count(*), sum(_seq), count(DISTINCT userID), (SELECT count(*) FROM web_transactions)) FROM web_transactions"
 )
 
@@ -108,7 +108,7 @@ func checkSnapshots(t *testing.T, n *Node, seed uint64) *snapshots {
 	return s
 }
 
-// transactions checks who sees what within a transaction, and what is refused.
+// transactions checks visibility and rejected statements within a transaction.
 func (s *snapshots) transactions() {
 	t, other, ctx := s.t, connect(s.t, s.n), context.Background()
 	f := func(sql, state string) {

@@ -24,7 +24,7 @@ CREATE TABLE looks (n int, k int, day date, known int);
 INSERT INTO looks SELECT i, CASE WHEN i % 9 > 0 THEN i % 55 END, DATE '2024-01-01' + i * 11 % 310, (SELECT max(commit) FROM system.commits) - i % 2 FROM generate_series(1, 400) AS g(i)`, ";\n") {
 		ask(sql)
 	}
-	// The larger table is read where it lies once both are in files.
+	// Once both tables are sealed, the join reads the larger table in place.
 	for _, table := range []string{"ticks", "looks"} {
 		post(t, n, "/tables/"+table+"/forceCommit", "")
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// leaveOut purges the expired history of a table and waits for completion.
+// leaveOut purges a table's expired history and waits for completion.
 func leaveOut(t *testing.T, n *Node, conn *pgx.Conn, table string) {
 	t.Helper()
 	post(t, n, "/tables/"+table+"/forceCommit", "")
@@ -43,7 +43,7 @@ func (w *world) catchUp() {
 	}
 }
 
-// checkKnown compares all commits that the table still knows, and asks for the others.
+// checkKnown compares all retained commits with the model, and also queries the expired commits.
 func (w *world) checkKnown(tagged int) {
 	w.t.Helper()
 	for at := range w.commits {

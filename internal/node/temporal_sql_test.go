@@ -60,7 +60,7 @@ type world struct {
 	first   int // the commit before the first one of the test
 	commits [][worldKeys][worldDays]int
 	log     []string
-	horizon int // the first commit that the table still knows
+	horizon int // the oldest retained commit
 }
 
 const worldKeys, worldDays = 4, 10
@@ -83,7 +83,7 @@ func (w *world) span() (from, to int) {
 	return from, from + 1 + w.rng.IntN(worldDays-from)
 }
 
-// step writes to the table and notes what is true then.
+// step writes to the table and records the new state in the model.
 func (w *world) step() {
 	next := w.now()
 	set := func(key, from, to, value int) {
@@ -269,7 +269,8 @@ func checkSnapshot(t *testing.T, n *Node) {
 	}
 }
 
-// checkCopies: no state stands in the place of a later one, and a partition is a file whatever the time zone.
+// checkCopies checks that COPY does not export the wrong version of a table, and writes one file
+// per partition in any time zone.
 func checkCopies(t *testing.T, conn *pgx.Conn, dir string) {
 	const early = "COPY prices FOR SYSTEM_TIME AS OF VERSION 1 TO 'file://%s/prices' (FORMAT iceberg)"
 	if got, _ := answers(conn, fmt.Sprintf(early, dir)); got != "ERROR TM005\n" {

@@ -51,8 +51,8 @@ func checkStream(t *testing.T, n *Node) {
 	}
 }
 
-// runStreamed carries out the statements about streams of a page, and has the lines of the blocks of another
-// kind sent.
+// runStreamed executes the stream statements of a Markdown page. It passes each line of the code
+// blocks of the given kind to send.
 func runStreamed(t *testing.T, conn *pgx.Conn, page string, kafka *kfake.Cluster, kind string, send func(line string) error) {
 	t.Helper()
 	ask := pages.Action{RetryFor: testutil.Timeout, Do: func(_ context.Context, sql string) (string, error) {

@@ -30,8 +30,8 @@ func TestTemporalModel(t *testing.T) {
 	}
 }
 
-// TestTemporalMerged merges the segments of random histories, and compares what was known when with the model, also after
-// further commits and rollbacks.
+// TestTemporalMerged merges the segments of random histories and compares as-of queries with the
+// model, also after further commits and rollbacks.
 func TestTemporalMerged(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()

@@ -14,8 +14,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// TestUpsertTable makes a table by SQL that shows the latest state of orders, and has its
-// segments sealed, merged and read again while queries run: each sees every order once.
+// TestUpsertTable seals, merges and reloads the segments of an upsert table. Concurrent queries
+// must see each order exactly once.
 func TestUpsertTable(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
@@ -213,7 +213,7 @@ func (s states) change(rng *rand.Rand) string {
 	return "INSERT INTO states VALUES " + strings.Join(values, ", ")
 }
 
-// copy has rows come by COPY.
+// copy writes rows with COPY.
 func (s states) copy(t *testing.T, conn *pgx.Conn, rng *rand.Rand) {
 	t.Helper()
 	var lines strings.Builder

@@ -104,7 +104,8 @@ func TestMaterializedViewOfPinot(t *testing.T) {
 	c.eventually("SELECT count(*) FROM daily", 0)
 }
 
-// TestAllReasonsAtOnce has faults that the reader, the schema, the query engine and the cluster find.
+// TestAllReasonsAtOnce checks that one response reports the config errors found by the parser, the
+// schema, the query engine and the cluster.
 func TestAllReasonsAtOnce(t *testing.T) {
 	c := sharedCluster(t)
 	c.do("POST", "/schemas", []byte(`{"schemaName":"bad","dimensionFieldSpecs":[{"name":"a","dataType":"INT"}]}`), nil)

@@ -107,8 +107,8 @@ func (f *facts) write() string {
 	return "INSERT INTO facts VALUES " + row
 }
 
-// TestWritableUpsertTable lets a stream and SQL change the rows of one table in turns, which must show what a map has,
-// also after seals and a restart.
+// TestWritableUpsertTable alternates stream and SQL writes to one table, and compares it with a
+// model, also after seals and a restart.
 func TestWritableUpsertTable(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()

@@ -106,7 +106,9 @@ func (a *distinct) UpdateFresh(groups []uint32, n int, args []*column.Vector) er
 	return a.Update(groups, n, args)
 }
 
-// updateWords adds values that are their own words, with one loop per kind.
+// updateWords adds the non-NULL integers, floats or booleans of v to their groups' sets. The sets
+// store 64-bit words. These values are encoded directly as words, whereas updateWide must intern
+// each value and store its ID.
 func (a *distinct) updateWords(groups []uint32, n int, v *column.Vector) {
 	var nulls column.Bitmap
 	if v.HasNulls() {

@@ -72,7 +72,9 @@ func bare(seg segment.Segment) segment.Segment {
 	return seg
 }
 
-// keysOf returns the keys of rows, which are given by segment; at has the segment of each source.
+// keysOf returns the set of key IDs that the given documents have. rows holds one bitmap of
+// document IDs per segment, in the caller's segment order. r.sources may be ordered differently, so
+// rows[at[i]] is the bitmap for r.sources[i].
 func (r *resolver) keysOf(rows []*roaring.Bitmap, at []int) column.Bitmap {
 	keys := column.NewBitmap(r.keys)
 	for i, s := range r.sources {

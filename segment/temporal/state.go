@@ -52,7 +52,9 @@ type walk struct {
 	byKey         [][]uint32 // documents by ranges of keys
 }
 
-// open initializes the walk from an optional base result.
+// open prepares the walk to scan s. If known is not nil, it is an earlier result for s that the
+// caller updates incrementally: the walk starts with copies of its bitmaps of fully visible
+// documents and effective Close events. Its fragments are not copied.
 func (w *walk) open(s *source, known *sourceResult) {
 	w.s, w.whole = s, column.NewBitmap(int(s.docs))
 	if s.to == nil {

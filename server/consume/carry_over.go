@@ -23,7 +23,9 @@ type handoff struct {
 	cold    bool       // the partition is not yet near the end of the stream
 	// refilling is true if the previous segment ended before the replica had refilled.
 	refilling bool
-	// saved is inherited because a short segment may end before its journal is first written.
+	// saved is true if the latest journal write of the previous segment succeeded. A new replica
+	// reports itself as serving only once its rows are on disk. Short segments can end before their
+	// first checkpoint, so resetting the flag for each segment could keep delaying that report.
 	saved bool
 }
 

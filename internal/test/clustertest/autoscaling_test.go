@@ -16,9 +16,8 @@ import (
 	"time"
 )
 
-// TestAutoscaling lets the hooks of deploy/autoscaling take servers out of a cluster,
-// with the side of the clouds faked: first AWS's function one, then that of Kubernetes
-// another. All rows are still there in the end.
+// TestAutoscaling removes one server with the AWS hook of deploy/autoscaling and another with the
+// Kubernetes hook, against fake cloud APIs. No rows may be lost.
 func TestAutoscaling(t *testing.T) {
 	t.Parallel()
 	c := Up(t)

@@ -18,8 +18,8 @@ import (
 // seconds.
 const clocksOf = "ALLUVIUM_TEST_CLOCKS"
 
-// steppable follows the file of its process. It is compiled into the program beside a
-// time package whose wall clock is off by time.WallShift seconds.
+// steppable is source code that tracks the clock offset file of its process. It is compiled into
+// the binary with a patched time package that adds time.WallShift seconds to the wall clock.
 const steppable = `package main
 
 import (

@@ -21,7 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// Ann is known by her address, and all that she has written has the secret in it.
+// Ann is identified by her email address, and the text of her rows contains the secret.
 const (
 	ann    = "ann.Qz7Kx@example.org"
 	secret = "Jv3Wp9Hs"
@@ -47,7 +47,8 @@ func TestErasure(t *testing.T) {
 		}
 	}
 
-	// Others go on writing and asking meanwhile. Key 1 gets records that would be completed by her row.
+	// Writes and queries continue during the erasure. Key 1 gets partial upserts that would merge
+	// with Ann's row.
 	stop := background(t, e.goOn)
 	began := time.Now()
 	receipt, err := e.run("privacy", "erase", "--yes", "--refresh-views", "email="+ann)
@@ -65,7 +66,8 @@ func TestErasure(t *testing.T) {
 	e.expectAll(left)
 	e.expect("SELECT string_agg(note, ' ' ORDER BY note) FROM quoted", "new old own x")
 
-	// Her records are left out from now on. Her keys are free, also for older times; those of others still count.
+	// Ingestion now drops Ann's records. Her keys accept rows with older timestamps, but other keys
+	// do not.
 	for _, topic := range []string{"events", "changes"} {
 		e.produce(topic, row(6, ann, secret, 9), row(4, "eve", "early", 0), row(3, "eve", "late", 0))
 	}
@@ -138,8 +140,9 @@ func row(k int, email, note string, at int) string {
 	return fmt.Sprintf(`{"k":%d,"email":%q,"note":%q,"at":%d}`, k, email, note, at)
 }
 
-// fill writes rows of Ann and Bob. Key 1 was Bob's and is hers, key 2 the other way round, 3 is his and 4 hers. Of key 5 she
-// has taken his row away. The first half is sealed, and her row is the last one of both.
+// fill writes rows for Ann and Bob. Key 1 passes from Bob to Ann, and key 2 from Ann to Bob. Key 3
+// is Bob's and key 4 is Ann's. Ann deletes Bob's row with key 5. The first batch is sealed, and
+// both batches end with a row of Ann's.
 func (e *erasure) fill() {
 	first := []string{row(1, "bob", "old", 1), row(3, "bob", "own", 1), row(5, "bob", "x", 1), row(2, ann, secret, 1), row(4, ann, secret, 1)}
 	second := []string{row(2, "bob", "new", 2), row(1, ann, secret, 2), `{"k":5,"email":"` + ann + `","at":2,"gone":true}`, row(4, ann, secret+"2", 2)}
@@ -170,7 +173,7 @@ func (e *erasure) fill() {
 	})
 }
 
-// goOn writes and asks until ctx ends. No query may fail, or see a row that was replaced.
+// goOn writes and queries until ctx ends. No query may fail or see a replaced row.
 func (e *erasure) goOn(ctx context.Context) {
 	for at := 3; ctx.Err() == nil; at++ {
 		var old, kept int
@@ -187,7 +190,7 @@ func (e *erasure) goOn(ctx context.Context) {
 	}
 }
 
-// rewind has a table read its stream again, and waits until the new segments stand.
+// rewind re-ingests a table's stream and waits for the new segments.
 func (e *erasure) rewind(table string) {
 	var was string
 	must(e.t, e.Query(e.t.Context(), "SELECT min(_segment) FROM "+table, &was))

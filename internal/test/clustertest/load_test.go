@@ -279,8 +279,8 @@ func (l *loads) uses(sql, method string, want bool) {
 	}
 }
 
-// nothingLeft abandons a load halfway and waits until nothing is left of it and
-// of what was replaced, in the deep store or at the servers.
+// nothingLeft abandons a load halfway, and waits until its segments and all replaced segments are
+// deleted from the deep store and the servers.
 func (l *loads) nothingLeft() {
 	ctx := l.t.Context()
 	dir := l.t.TempDir()

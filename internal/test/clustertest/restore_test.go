@@ -59,8 +59,8 @@ const filesTable = `{"tableName":"files","schema":{"schemaName":"files","metricF
  "realtime":{"tableName":"files","tableType":"REALTIME","segmentsConfig":{"replication":"2"},"tableIndexConfig":{"streamConfigs":{
   "streamType":"s3","stream.s3.topic.name":"s3://alluvium/incoming/","stream.s3.poll":"200ms","realtime.segment.flush.threshold.rows":"5000"}}}}`
 
-// restoreLive is restore while a topic and a prefix go on getting rows, with servers killed before, and
-// a clone and a backup among what is to come back.
+// restoreLive tests a restore while a topic and an S3 prefix keep receiving rows. Servers are
+// killed beforehand, and the restored state includes a clone and a backup.
 func restoreLive(t *testing.T, c *Cluster) {
 	ctx := context.Background()
 	must(t, c.Call(ctx, "POST", "/cluster/configs", []byte(`{"alluvium.tasks":"off"}`), nil)) // segments keep their names

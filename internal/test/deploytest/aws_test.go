@@ -47,7 +47,8 @@ func TestStack(t *testing.T) {
 	broker.answers("require", "COPY kinesisTable TO 's3://bucket/files/orders/' (FORMAT parquet); SELECT 1", "1")
 	checkMonitoring(t, c, roles)
 
-	// One controller is upgraded, and its successor starts before it has gone. Then all are lost at once.
+	// Upgrade one controller, starting its replacement before it stops. Then lose all controllers
+	// at once.
 	next := c.launch(controllers[0].group, controllers[0].zone)
 	<-next.refused
 	must(t, controllers[0].terminate(syscall.SIGTERM))
@@ -64,7 +65,7 @@ func TestStack(t *testing.T) {
 	s.put(500)
 	s.check("with new controllers", broker)
 
-	// A server is replaced by the hooks. It has nothing left when they let it go.
+	// The lifecycle hooks must drain a server before they allow its termination.
 	old := roles["server"][0]
 	fresh := c.launch(old.group, old.zone)
 	c.lifecycle(fresh, "launch", "LAUNCHING")
@@ -132,7 +133,7 @@ var (
 	grouping = regexp.MustCompile(`by \((.*?)\)`)
 )
 
-// hasSeries looks for one with the name and all labels that an expression of PromQL uses.
+// hasSeries looks for a series with the name and labels that a PromQL expression uses.
 func hasSeries(metrics, expr string) error {
 	m := selector.FindStringSubmatch(expr)
 	if m == nil {

@@ -21,13 +21,13 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// container is one of the image, as a deployment describes it.
+// container is an instance of the image, as a deployment configures it.
 type container struct {
 	*host
 	args, env []string
 }
 
-// containers are a deployment's, with the names by which they find each other.
+// containers holds a deployment's containers and their DNS names.
 type containers struct {
 	t     *testing.T
 	all   []*container
@@ -127,7 +127,7 @@ func parseYAML(t *testing.T, text string) (documents []tree) {
 func TestCompose(t *testing.T) {
 	t.Parallel()
 	d := newContainers(t)
-	d.names["/var/lib/deep-store"] = "/." + t.TempDir() // so written that it is taken for no path of a container
+	d.names["/var/lib/deep-store"] = "/." + t.TempDir() // the prefix distinguishes it from a container path
 	text := os.Expand(read(t, "deploy/container/compose.yaml"), func(v string) string {
 		if strings.HasPrefix(v, "ALLUVIUM_ADMIN_PASSWORD") {
 			return password

@@ -33,7 +33,7 @@ var httpPorts = map[string]string{"controller": "9000", "broker": "8099", "serve
 
 var addresses atomic.Uint32
 
-// newAddress returns a loopback address that nobody has.
+// newAddress returns an unused loopback address.
 func newAddress() string { return fmt.Sprintf("127.24.0.%d", addresses.Add(1)) }
 
 // host is a machine or a container.
@@ -205,7 +205,7 @@ func given(t *testing.T, variable string) string {
 // tree is a value of JSON or YAML.
 type tree struct{ v any }
 
-// at follows keys, with slashes between; what is not there is empty.
+// at returns the value at a slash-separated path, or an empty tree if it is missing.
 func (n tree) at(path string) tree {
 	for key := range strings.SplitSeq(path, "/") {
 		m, _ := n.v.(map[string]any)
@@ -214,7 +214,7 @@ func (n tree) at(path string) tree {
 	return n
 }
 
-// list returns the elements of a list; anything else is a list of itself.
+// list returns the elements of a list, and wraps any other value in a one-element list.
 func (n tree) list() (out []tree) {
 	all, ok := n.v.([]any)
 	if !ok && n.v != nil {

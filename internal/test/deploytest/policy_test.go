@@ -35,7 +35,7 @@ var helpers = map[string][]string{
 	"/franz-go/pkg/sasl/aws": {"kafka-cluster:Connect", "kafka-cluster:DescribeTopic", "kafka-cluster:DescribeTopicDynamicConfiguration", "kafka-cluster:ReadData"},
 }
 
-// notRoles are folders whose calls no role makes: they put records into streams.
+// notRoles lists the directories of stream producers, whose AWS calls no role needs.
 var notRoles = []string{"bench", "examples", "internal/demo", "internal/test/clustertest"}
 
 // TestPolicy checks that deploy/aws/policy.json allows exactly the AWS SDK calls in the source.

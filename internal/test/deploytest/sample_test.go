@@ -25,8 +25,8 @@ type order struct {
 	at                            string
 }
 
-// sample puts records into the stream as the sample's generator does, and knows what its
-// dashboard must show.
+// sample produces records like the generator of the AWS sample, and tracks the expected dashboard
+// results.
 type sample struct {
 	t      *testing.T
 	cloud  *cloud
@@ -116,8 +116,8 @@ func (s *sample) dashboard() map[string]string {
 	}
 }
 
-// check waits until a broker counts all orders. Then each answer must be right at once, by
-// PostgreSQL's wire and by Pinot's HTTP.
+// check waits until a broker counts all orders. Every result must then be correct without retries,
+// over both the PostgreSQL protocol and Pinot's HTTP API.
 func (s *sample) check(when string, broker *host) {
 	s.t.Helper()
 	began := time.Now()

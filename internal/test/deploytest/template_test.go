@@ -36,7 +36,7 @@ func (s *template) all(kind string) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.resources)), func(id string) bool { return s.resources[id].at("Type").text() != "AWS::"+kind })
 }
 
-// property returns one of a resource that another refers to.
+// property returns a property of the resource that ref refers to.
 func (s *template) property(ref tree, path string) tree {
 	return s.resources[s.resolve(ref)].at("Properties/" + path)
 }

@@ -134,7 +134,7 @@ func (w wire) Query(ctx context.Context, sql string) ([][]*string, error) {
 	return out, nil
 }
 
-// empty drops what the file before has left.
+// empty drops the objects that the previous test file left.
 func (w wire) empty(ctx context.Context) error {
 	for _, kind := range []string{"view", "table"} {
 		rows, err := w.Query(ctx, "select "+kind+"name from pg_"+kind+"s where schemaname = 'public'")

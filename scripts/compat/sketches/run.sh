@@ -16,6 +16,6 @@ if [[ ${1:-} == -rewrite ]]; then
   peer h3 600 > query/fn/geofn/h3/testdata/answers.txt
 fi
 peer h3 200000 > "$work/cells"
-go test -count=1 ./query/fn/geofn/h3 -run AnswersOfH3 -answers "$work/cells"
+go test -count=1 ./query/fn/geofn/h3 -run MatchesReferenceH3 -answers "$work/cells"
 go test -count=1 ./query/agg -run RawSketchesSurviveTheirStates -sketches-to "$work/sketches"
 peer check "$work/sketches"

@@ -28,14 +28,14 @@ import (
 // ControllersOptions configures Controllers.
 type ControllersOptions struct {
 	Segments, Tables, Servers, Columns int
-	// Changes are how many are timed.
+	// Changes is the number of state changes to time.
 	Changes int
 	// Port is the first of thirty that are used.
 	Port int
 	// Program is the binary that runs the controllers; empty runs them in this process.
 	Program string
-	// Beside is a command of the shell that runs while the cluster stands, with its console in UI_URL and
-	// UI_PASSWORD; empty for none.
+	// Beside is an optional shell command to run against the cluster. It finds the console through
+	// UI_URL and UI_PASSWORD.
 	Beside string
 }
 
@@ -46,12 +46,12 @@ const (
 
 // ControllersReport is what Controllers measured.
 type ControllersReport struct {
-	Resident        []uint64 // bytes of each controller, none in one process
+	Resident        []uint64 // RSS in bytes per controller; 0 if in-process
 	Brokers         []BrokerMemory
 	Reach50         time.Duration // from a change to the last server that sees it
 	Reach99         time.Duration
 	Failover        time.Duration // from the death of the leader to the next accepted change
-	ServerSegments  int           // that one server was told of
+	ServerSegments  int           // most segments sent to one server
 	Calls           []CallTime    // of the console, the slowest first
 	MaxServerEvents int64
 }
@@ -127,7 +127,7 @@ func (b *controllersBench) run(ctx context.Context) (*ControllersReport, error) 
 	if r.Calls, err = b.callTimes(ctx); err != nil {
 		return nil, err
 	}
-	if err := b.beside(ctx); err != nil {
+	if err := b.runSideCommand(ctx); err != nil {
 		return nil, err
 	}
 	if r.Brokers, err = b.brokers(ctx); err != nil {
@@ -162,8 +162,7 @@ func (m *benchController) resident() uint64 {
 	return residentOf(m.cmd.Process.Pid)
 }
 
-// residentOf returns the resident memory of a process, 0 where the system does not
-// tell.
+// residentOf returns the RSS of a process in bytes, or 0 if it is unavailable.
 func residentOf(pid int) uint64 {
 	raw, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", pid))
 	var size, resident uint64
@@ -210,10 +209,10 @@ func (b *controllersBench) startController(ctx context.Context, i int) error {
 
 // allVote waits until the cluster survives the loss of a controller.
 func (b *controllersBench) allVote(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, b.patience())
+	ctx, cancel := context.WithTimeout(ctx, b.timeout())
 	defer cancel()
 	for {
-		raw, err := b.ask(ctx, "GET", b.members[0].http, "/v1/controllers", "")
+		raw, err := b.request(ctx, "GET", b.members[0].http, "/v1/controllers", "")
 		if err == nil && bytes.Count(raw, []byte(`"VOTER"`)) == len(b.members)-1 {
 			return nil
 		}
@@ -225,14 +224,14 @@ func (b *controllersBench) allVote(ctx context.Context) error {
 	}
 }
 
-// patience is how long the benchmark waits for what is certain to come.
-func (b *controllersBench) patience() time.Duration {
+// timeout bounds each wait of the benchmark. It grows with the size of the state.
+func (b *controllersBench) timeout() time.Duration {
 	return time.Minute + time.Duration(b.o.Segments)*time.Millisecond
 }
 
 // until sends a request until it succeeds.
 func (b *controllersBench) until(ctx context.Context, method, addr, path, body string) error {
-	ctx, cancel := context.WithTimeout(ctx, b.patience())
+	ctx, cancel := context.WithTimeout(ctx, b.timeout())
 	defer cancel()
 	for {
 		err := b.call(ctx, method, addr, path, body)
@@ -248,11 +247,11 @@ func (b *controllersBench) until(ctx context.Context, method, addr, path, body s
 }
 
 func (b *controllersBench) call(ctx context.Context, method, addr, path, body string) error {
-	_, err := b.ask(ctx, method, addr, path, body)
+	_, err := b.request(ctx, method, addr, path, body)
 	return err
 }
 
-func (b *controllersBench) ask(ctx context.Context, method, addr, path, body string) ([]byte, error) {
+func (b *controllersBench) request(ctx context.Context, method, addr, path, body string) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, method, "http://"+addr+path, strings.NewReader(body))
 	if err != nil {
 		return nil, err
@@ -270,7 +269,7 @@ func (b *controllersBench) ask(ctx context.Context, method, addr, path, body str
 	return raw, err
 }
 
-// benchServer follows the state as a server does, and keeps none of it.
+// benchServer watches the cluster state like a server, but discards it.
 type benchServer struct {
 	client           *api.Client
 	segments, events atomic.Int64
@@ -323,7 +322,7 @@ func (s *benchServer) follow(ctx context.Context, id string) {
 				once.Do(func() { close(s.synced) })
 			}
 			return nil
-		}) // it ends with the controller, and goes on at the next
+		}) // reconnect if the controller fails
 		time.Sleep(50 * time.Millisecond)
 	}
 }

@@ -17,10 +17,10 @@ import (
 
 // RemoteOptions configures Remote.
 type RemoteOptions struct {
-	// Endpoint is an S3 server that has Bucket; the keys are those of the environment.
+	// Endpoint is the S3 server that holds Bucket. Credentials come from the environment.
 	Endpoint, Bucket string
-	// Bytes is the size of the table's segments, CacheBytes that of the block cache, of which
-	// memory and disk have a half each.
+	// Bytes is the total segment size. CacheBytes is the block cache size, split evenly between
+	// memory and disk.
 	Bytes, CacheBytes int64
 	Latency           time.Duration
 	// Length is how long each engine repeats each query, cold and then warm.
@@ -31,7 +31,8 @@ type RemoteOptions struct {
 
 const week = 7
 
-// remoteQuery is a query about some days, all if days is 0. Its text has a place for that condition.
+// remoteQuery covers a number of days, or all if days is 0. Its SQL has a %s for the date
+// predicate.
 type remoteQuery struct {
 	name string
 	days int
@@ -46,7 +47,7 @@ var remoteQueries = []remoteQuery{
 	{"groups of all days", 0, "SELECT country, count(*), sum(cents) FROM events WHERE %s GROUP BY country ORDER BY country"},
 }
 
-// from returns the query about the days from one on.
+// from returns the query for the range that starts at day.
 func (q *remoteQuery) from(day, days int) *query {
 	const stamp = "TIMESTAMP '" + time.DateOnly + "'"
 	return &query{SQL: fmt.Sprintf(q.sql, fmt.Sprintf("day BETWEEN %s AND %s", dayOf(day).Format(stamp), dayOf(day+days-1).Format(stamp)))}
@@ -55,31 +56,31 @@ func (q *remoteQuery) from(day, days int) *query {
 // remoteEngine is an engine that reads S3.
 type remoteEngine struct {
 	engine
-	// forget empties its caches, but for footers.
-	forget func() error
+	// dropCaches clears all cached data except footers.
+	dropCaches func() error
 }
 
-// remoteFigures are the runs of one query by one engine, with what they fetched in all.
-type remoteFigures struct {
+// remoteStats holds the latencies and total S3 traffic of one query on one engine.
+type remoteStats struct {
 	ms              []float64
 	requests, bytes int64
 }
 
 // remoteRun is one run of the benchmark.
 type remoteRun struct {
-	o    RemoteOptions
-	far  *distance
-	data *remoteData
+	o     RemoteOptions
+	proxy *latencyProxy
+	data  *remoteData
 }
 
-// Remote measures queries over a table that is read from S3 through a cache far smaller than it,
-// beside DuckDB over the same rows as Parquet.
+// Remote measures queries on a table in S3 that is much larger than the block cache, and compares
+// them with DuckDB on Parquet files.
 func Remote(ctx context.Context, w io.Writer, o RemoteOptions) error {
-	far, err := startDistance(o.Endpoint)
+	proxy, err := startLatencyProxy(o.Endpoint)
 	if err != nil {
 		return err
 	}
-	defer far.close()
+	defer proxy.close()
 	prefix := fmt.Sprintf("s3://%s/bench-%d", o.Bucket, time.Now().UnixNano())
 	lake, err := objstore.Open(ctx, prefix, objstore.Options{S3Endpoint: o.Endpoint})
 	if err != nil {
@@ -87,7 +88,7 @@ func Remote(ctx context.Context, w io.Writer, o RemoteOptions) error {
 	}
 	defer emptyStore(context.WithoutCancel(ctx), lake)
 	half := fmt.Sprint(o.CacheBytes / 2)
-	a, err := startAlluvium(ctx, "--deep-store", prefix+"/store", "--s3-endpoint", "http://"+far.addr, "--block-cache-memory-bytes", half, "--block-cache-disk-bytes", half)
+	a, err := startAlluvium(ctx, "--deep-store", prefix+"/store", "--s3-endpoint", "http://"+proxy.addr, "--block-cache-memory-bytes", half, "--block-cache-disk-bytes", half)
 	if err != nil {
 		return err
 	}
@@ -100,13 +101,13 @@ func Remote(ctx context.Context, w io.Writer, o RemoteOptions) error {
 	} else if err != nil {
 		return err
 	}
-	r := &remoteRun{o: o, far: far}
+	r := &remoteRun{o: o, proxy: proxy}
 	engines, version := []remoteEngine{{a, func() error { return r.restartCold(ctx, a) }}}, ""
 	if duck != nil {
 		defer duck.close()
 		engines = append(engines, remoteEngine{duck, func() error {
-			var f loadFigures
-			err := duck.call(ctx, map[string]any{"op": "load", "table": "events", "files": r.data.files, "endpoint": far.addr, "threads": duckThreads()}, &f)
+			var f loadStats
+			err := duck.call(ctx, map[string]any{"op": "load", "table": "events", "files": r.data.files, "endpoint": proxy.addr, "threads": duckThreads()}, &f)
 			version = f.Version
 			return err
 		}})
@@ -148,11 +149,11 @@ func (r *remoteRun) restartCold(ctx context.Context, a *alluvium) (err error) {
 			return fmt.Errorf("the store has %d of %d segments: %w", n, r.data.days, err)
 		}
 	}
-	r.far.latency.Store(int64(r.o.Latency))
+	r.proxy.latency.Store(int64(r.o.Latency))
 	return a.set(ctx, "result_cache", "off")
 }
 
-// measure returns the table of figures. Answers that differ are an error.
+// measure returns the measurements as a Markdown table. It fails if the engines' results differ.
 func (r *remoteRun) measure(ctx context.Context, engines []remoteEngine) ([]byte, error) {
 	var b bytes.Buffer
 	b.WriteString("| Query | Engine | Cold p50 / p99, ms | Runs | Requests | MB | Warm p50 / p99, ms | Runs | Requests | MB |\n|---|---|--:|--:|--:|--:|--:|--:|--:|--:|\n")
@@ -173,12 +174,12 @@ func (r *remoteRun) measure(ctx context.Context, engines []remoteEngine) ([]byte
 	return b.Bytes(), nil
 }
 
-// The least and the most runs of a query, cold and again warm.
-const leastRuns, mostRuns = 3, 100
+// Bounds on the number of cold runs, and of warm runs, of a query.
+const minRuns, maxRuns = 3, 100
 
-// repeat runs a query over days that were not read since the caches were emptied, and then again
-// and again over the last of these.
-func (r *remoteRun) repeat(ctx context.Context, e remoteEngine, q remoteQuery) (cold, warm *remoteFigures, rows answer.Rows, err error) {
+// repeat times a query on uncached date ranges (cold), and then repeatedly on the last range
+// (warm).
+func (r *remoteRun) repeat(ctx context.Context, e remoteEngine, q remoteQuery) (cold, warm *remoteStats, rows answer.Rows, err error) {
 	days := q.days
 	if days == 0 {
 		days = r.data.days
@@ -187,7 +188,7 @@ func (r *remoteRun) repeat(ctx context.Context, e remoteEngine, q remoteQuery) (
 	day := r.data.days
 	cold, err = r.runs(ctx, e, func() (*query, error) {
 		if day += days; day+days > r.data.days {
-			if err := e.forget(); err != nil {
+			if err := e.dropCaches(); err != nil {
 				return nil, err
 			}
 			day = 0
@@ -204,25 +205,25 @@ func (r *remoteRun) repeat(ctx context.Context, e remoteEngine, q remoteQuery) (
 	return cold, warm, rows, err
 }
 
-func (r *remoteRun) runs(ctx context.Context, e engine, next func() (*query, error)) (*remoteFigures, error) {
-	f := &remoteFigures{}
-	for start := time.Now(); len(f.ms) < leastRuns || len(f.ms) < mostRuns && time.Since(start) < r.o.Length; {
+func (r *remoteRun) runs(ctx context.Context, e engine, next func() (*query, error)) (*remoteStats, error) {
+	f := &remoteStats{}
+	for start := time.Now(); len(f.ms) < minRuns || len(f.ms) < maxRuns && time.Since(start) < r.o.Length; {
 		q, err := next()
 		if err != nil {
 			return nil, err
 		}
-		requests, bytes := r.far.requests.Load(), r.far.bytes.Load()
+		requests, bytes := r.proxy.requests.Load(), r.proxy.bytes.Load()
 		took, err := e.run(ctx, q, 1)
 		if err != nil {
 			return nil, err
 		}
-		f.ms, f.requests, f.bytes = append(f.ms, took...), f.requests+r.far.requests.Load()-requests, f.bytes+r.far.bytes.Load()-bytes
+		f.ms, f.requests, f.bytes = append(f.ms, took...), f.requests+r.proxy.requests.Load()-requests, f.bytes+r.proxy.bytes.Load()-bytes
 	}
 	return f, nil
 }
 
-// String returns the cells of the figures, requests and bytes as means.
-func (f *remoteFigures) String() string {
+// String formats table cells, with requests and bytes averaged per run.
+func (f *remoteStats) String() string {
 	n := float64(len(f.ms))
 	return fmt.Sprintf("%s / %s | %d | %.0f | %.1f", number(median(f.ms), true), number(p99(f.ms), true), len(f.ms), float64(f.requests)/n, float64(f.bytes)/n/(1<<20))
 }

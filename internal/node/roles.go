@@ -37,16 +37,16 @@ import (
 
 // StartController starts a process with a controller.
 func StartController(ctx context.Context, cfg Config) (*Node, error) {
-	spareHeap()
+	tuneControllerGC()
 	n := newNode(cfg)
-	if err := n.secure(); err != nil {
+	if err := n.initSecurity(); err != nil {
 		return nil, err
 	}
-	return n.started1(n.startController(ctx))
+	return n.finishStart(n.startController(ctx))
 }
 
-// started1 closes what was started when a start failed.
-func (n *Node) started1(_ any, err error) (*Node, error) {
+// finishStart returns n, or closes the partly started node if err is not nil.
+func (n *Node) finishStart(_ any, err error) (*Node, error) {
 	if err != nil {
 		n.Close()
 		return nil, err
@@ -58,7 +58,7 @@ func (n *Node) startController(ctx context.Context) (*controller.Controller, err
 	if err := n.openDataDir(ctx); err != nil {
 		return nil, err
 	}
-	if err := n.ownSecret(); err != nil {
+	if err := n.ensureSecret(); err != nil {
 		return nil, err
 	}
 	httpL, err := n.listen("controller-addr", n.cfg.ControllerAddr)
@@ -108,17 +108,17 @@ func (n *Node) startController(ctx context.Context) (*controller.Controller, err
 		return nil, err
 	}
 	n.controller = c
-	n.report(meter, c.Propose)
+	n.reportUsage(meter, c.Propose)
 	n.addHealth("controller", c.Health)
-	n.equip(c.Gate(), func(name string) *pb.User { return c.State().User(name) }, c.Propose)
+	n.configureAuth(c.Gate(), func(name string) *pb.User { return c.State().User(name) }, c.Propose)
 	n.serveHTTP(httpL, "controller", c)
 	n.serveGRPC(grpcL, false, c.RegisterGRPC, grpc.ChainUnaryInterceptor(rejectOtherClusters(n.clusterID)))
 	return c, nil
 }
 
-// controllerDeepStore opens the deep store for staged segments. A controller
-// alone in its process has none unless it is named: a folder of its own would
-// be none of the servers'.
+// controllerDeepStore opens the deep store for staged segments. It returns nil for a dedicated
+// controller without a configured deep store, because servers could not read its local default
+// directory.
 func (n *Node) controllerDeepStore(ctx context.Context) (objstore.Store, error) {
 	if n.cfg.DeepStore == "" && !n.standalone {
 		return nil, nil
@@ -152,19 +152,19 @@ func parsePeers(list []string) (peers map[string]string, grpc []string, err erro
 func StartBroker(_ context.Context, cfg Config) (*Node, error) {
 	n := newNode(cfg)
 	var err error
-	if n.keys, err = cfg.ring(); err != nil { // it asks for no key: what it writes ends with it
+	if n.keys, err = cfg.openKeyring(); err != nil { // fetches no key: a broker's files do not outlive the process
 		return nil, err
 	}
-	if err := n.secure(); err != nil {
+	if err := n.initSecurity(); err != nil {
 		return nil, err
 	}
 	client, err := n.dialControllers()
 	if err != nil {
-		return n.started1(nil, err)
+		return n.finishStart(nil, err)
 	}
 	d := scatter.NewDialer(cfg.Secret, api.WithDialer(n.dialer()))
 	n.onClose(func(context.Context) { d.Close() })
-	return n.started1(n.startBroker(client, d))
+	return n.finishStart(n.startBroker(client, d))
 }
 
 func (n *Node) dialControllers() (*api.Client, error) {
@@ -200,20 +200,20 @@ func (n *Node) startBroker(ctl api.Controller, servers scatter.Servers) (*broker
 	}
 	inst := n.instance(pb.Role_ROLE_BROKER, "Broker", httpL)
 	inst.HttpAddr, inst.PgAddr = n.advertise(httpL), n.advertise(pgL)
-	spill, err := n.spill(pgL.Addr())
+	spill, err := n.openSpill(pgL.Addr())
 	if err != nil {
 		return nil, err
 	}
 	meter := metering.New(time.Now)
-	n.report(meter, ctl.Propose)
+	n.reportUsage(meter, ctl.Propose)
 	b := broker.New(broker.Config{
 		Instance: inst, Controller: ctl, Servers: servers, TLS: conf, RequireTLS: n.cfg.RequireTLS, Demo: n.cfg.Demo, Secret: n.cfg.Secret,
 		OnlyTLS: n.tls.Required(), Dial: n.dialer(), PeerTLS: n.tls.ToRoles(), DisableHedging: n.cfg.Platform.DisableHedging,
 		Files: copyFiles{n.s3Options(), n.cfg.CopyDir}, KnowsStreamProperty: stream.KnowsProperty, LogConstants: n.cfg.LogConstants,
 		SlowQueryThreshold: n.cfg.SlowQueryThreshold,
-		Memory:             n.memory, Spill: spill, Meter: meter, Logger: n.log.With("role", "broker"), Registerer: n.ofBroker,
+		Memory:             n.memory, Spill: spill, Meter: meter, Logger: n.log.With("role", "broker"), Registerer: n.brokerRegistry,
 	})
-	n.equip(b.Gate(), b.View().Role, ctl.Propose)
+	n.configureAuth(b.Gate(), b.View().Role, ctl.Propose)
 	b.Start(pgL)
 	n.onClose(func(ctx context.Context) {
 		b.Drain(ctx)
@@ -225,8 +225,8 @@ func (n *Node) startBroker(ctl api.Controller, servers scatter.Servers) (*broker
 	return b, nil
 }
 
-// tlsConfig returns what the PostgreSQL wire offers to clients that ask for TLS; nil is
-// nothing. A standalone without a certificate makes one, since many clients ask first.
+// tlsConfig returns the TLS configuration of the PostgreSQL listener, or nil for none. A standalone
+// process falls back to a self-signed certificate, because many clients request TLS by default.
 func (n *Node) tlsConfig(l net.Listener) (*tls.Config, error) {
 	dir := n.cfg.TLSDir
 	if n.standalone {
@@ -236,7 +236,7 @@ func (n *Node) tlsConfig(l net.Listener) (*tls.Config, error) {
 	case n.tls.Offered():
 		return n.tls.ForClients(nil), nil
 	case dir != "":
-		c, err := openCertificate(dir, n.names(l), time.Now)
+		c, err := openCertificate(dir, n.hostNames(l), time.Now)
 		if err != nil {
 			return nil, err
 		}
@@ -247,10 +247,10 @@ func (n *Node) tlsConfig(l net.Listener) (*tls.Config, error) {
 	return nil, nil
 }
 
-// names are those that clients may know this process by.
-func (n *Node) names(l net.Listener) []string {
+// hostNames returns the subject alternative names of a self-signed certificate.
+func (n *Node) hostNames(l net.Listener) []string {
 	names := []string{n.host(l)}
-	own, _ := os.Hostname() // then there is none
+	own, _ := os.Hostname() // empty on error
 	for _, name := range []string{own, "localhost", "127.0.0.1", "::1"} {
 		if name != "" && !slices.Contains(names, name) {
 			names = append(names, name)
@@ -262,17 +262,17 @@ func (n *Node) names(l net.Listener) []string {
 // StartServer starts a process with a server.
 func StartServer(ctx context.Context, cfg Config) (*Node, error) {
 	n := newNode(cfg)
-	if err := n.secure(); err != nil {
+	if err := n.initSecurity(); err != nil {
 		return nil, err
 	}
 	if err := n.openDataDir(ctx); err != nil {
-		return n.started1(nil, err)
+		return n.finishStart(nil, err)
 	}
 	client, err := n.dialControllers()
 	if err != nil {
-		return n.started1(nil, err)
+		return n.finishStart(nil, err)
 	}
-	return n.started1(n.startServer(ctx, client))
+	return n.finishStart(n.startServer(ctx, client))
 }
 
 func (n *Node) startServer(ctx context.Context, ctl api.Controller) (*server.Server, error) {
@@ -291,12 +291,12 @@ func (n *Node) startServer(ctx context.Context, ctl api.Controller) (*server.Ser
 	n.onClose(func(context.Context) { deep.Close() })
 	inst := n.instance(pb.Role_ROLE_SERVER, "Server", grpcL)
 	inst.GrpcAddr, inst.HttpAddr = n.advertise(grpcL), n.advertise(httpL)
-	spill, err := n.spill(grpcL.Addr())
+	spill, err := n.openSpill(grpcL.Addr())
 	if err != nil {
 		return nil, err
 	}
 	meter := metering.New(time.Now)
-	n.report(meter, ctl.Propose)
+	n.reportUsage(meter, ctl.Propose)
 	s, err := server.New(server.Config{
 		Instance: inst, DataDir: filepath.Join(n.cfg.DataDir, "server"), Controller: ctl, DeepStore: deep, Dial: n.dialer(),
 		FS: n.cfg.Platform.ServerFS, OpenSource: n.sourceOpener(), LeaveStream: n.references().Deregister, Standalone: n.standalone,
@@ -317,7 +317,7 @@ func (n *Node) startServer(ctx context.Context, ctl api.Controller) (*server.Ser
 		s.Close()
 	})
 	n.addHealth("server", s.Health)
-	n.equip(s.Gate(), s.View().Role, ctl.Propose)
+	n.configureAuth(s.Gate(), s.View().Role, ctl.Propose)
 	n.auditLogins(inst.Id, s.Gate(), s.View(), ctl)
 	n.serveHTTP(httpL, "server", s)
 	n.serveGRPC(grpcL, true, func(g *grpc.Server) { s.RegisterGRPC(g) })
@@ -325,7 +325,7 @@ func (n *Node) startServer(ctx context.Context, ctl api.Controller) (*server.Ser
 	return s, nil
 }
 
-// references tells which secrets of this machine stream configs may refer to.
+// references returns the resolver for the local secrets that stream configs may reference.
 func (n *Node) references() *stream.References {
 	r := &stream.References{EnvPrefixes: n.cfg.SecretEnv, Dirs: n.cfg.SecretDirs, S3Endpoint: n.cfg.S3Endpoint}
 	if len(r.Dirs) == 0 {
@@ -356,10 +356,10 @@ func (n *Node) openDeepStore(ctx context.Context) (objstore.Store, error) {
 	return crypt.Store(n.keys, guarded, n.cfg.Encryption.AcceptClear), nil
 }
 
-// s3Options say how this process reaches S3.
 func (n *Node) s3Options() objstore.Options { return objstore.Options{S3Endpoint: n.cfg.S3Endpoint} }
 
-// checkTable refuses a table for what only the query engine and the decoders know.
+// checkTable runs the table validations that need the query engine or the decoders, which the
+// controller does not import.
 func (n *Node) checkTable(t *schema.Table) error {
 	return errors.Join(startree.Check(t), transform.Check(t), n.references().CheckPrivacyKeys(t.Config))
 }

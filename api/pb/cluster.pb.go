@@ -826,7 +826,7 @@ type Table struct {
 	Name               string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
 	Type               string                 `protobuf:"bytes,4,opt,name=type,proto3" json:"type,omitempty"`                               // REALTIME or OFFLINE
 	SchemaJson         []byte                 `protobuf:"bytes,5,opt,name=schema_json,json=schemaJson,proto3" json:"schema_json,omitempty"` // Pinot's schema document as given
-	ConfigJson         []byte                 `protobuf:"bytes,6,opt,name=config_json,json=configJson,proto3" json:"config_json,omitempty"` // Pinot's table config as given
+	ConfigJson         []byte                 `protobuf:"bytes,6,opt,name=config_json,json=configJson,proto3" json:"config_json,omitempty"` // the Pinot table config with its secrets removed; see secrets
 	SchemaVersion      uint32                 `protobuf:"varint,7,opt,name=schema_version,json=schemaVersion,proto3" json:"schema_version,omitempty"`
 	ColumnIds          []*ColumnID            `protobuf:"bytes,8,rep,name=column_ids,json=columnIds,proto3" json:"column_ids,omitempty"`
 	NextColumnId       uint32                 `protobuf:"varint,9,opt,name=next_column_id,json=nextColumnId,proto3" json:"next_column_id,omitempty"`
@@ -847,7 +847,7 @@ type Table struct {
 	Temporal bool `protobuf:"varint,51,opt,name=temporal,proto3" json:"temporal,omitempty"`
 	// Log index of the last change to a table with a foreign key to this one.
 	ReferredIndex uint64     `protobuf:"varint,52,opt,name=referred_index,json=referredIndex,proto3" json:"referred_index,omitempty"`
-	Keys          *TableKeys `protobuf:"bytes,53,opt,name=keys,proto3" json:"keys,omitempty"`       // of its definition; unset: an older release defined it
+	Keys          *TableKeys `protobuf:"bytes,53,opt,name=keys,proto3" json:"keys,omitempty"`       // unique and foreign keys; unset if an older release defined the table
 	Horizon       *Horizon   `protobuf:"bytes,54,opt,name=horizon,proto3" json:"horizon,omitempty"` // set once a temporal table has expired history
 	// For a clone, branch or restored table: the api.Lineage of its source.
 	Lineage string `protobuf:"bytes,130,opt,name=lineage,proto3" json:"lineage,omitempty"`
@@ -1560,7 +1560,9 @@ type TablePause struct {
 	Reason     string                 `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
 	User       string                 `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
 	TimeMicros int64                  `protobuf:"varint,3,opt,name=time_micros,json=timeMicros,proto3" json:"time_micros,omitempty"`
-	Code       string                 `protobuf:"bytes,4,opt,name=code,proto3" json:"code,omitempty"` // ADMINISTRATIVE, STORAGE_QUOTA_EXCEEDED, DISABLED or KEY_UNUSABLE
+	// In Table.pause: ADMINISTRATIVE, STORAGE_QUOTA_EXCEEDED or PARTITIONS_ADDED. In Table.disabled:
+	// DISABLED or KEY_UNUSABLE.
+	Code string `protobuf:"bytes,4,opt,name=code,proto3" json:"code,omitempty"`
 	// For KEY_UNUSABLE: the key and its state, such as DISABLED.
 	Key           string `protobuf:"bytes,260,opt,name=key,proto3" json:"key,omitempty"`
 	KeyState      string `protobuf:"bytes,261,opt,name=key_state,json=keyState,proto3" json:"key_state,omitempty"`
@@ -1899,11 +1901,13 @@ type Segment struct {
 	ColumnStats     []byte                 `protobuf:"bytes,24,opt,name=column_stats,json=columnStats,proto3" json:"column_stats,omitempty"`               // segment.EncodeStats: ranges for pruning
 	StartOffsetText string                 `protobuf:"bytes,25,opt,name=start_offset_text,json=startOffsetText,proto3" json:"start_offset_text,omitempty"` // as the source prints it
 	EndOffsetText   string                 `protobuf:"bytes,26,opt,name=end_offset_text,json=endOffsetText,proto3" json:"end_offset_text,omitempty"`
-	EndReason       string                 `protobuf:"bytes,27,opt,name=end_reason,json=endReason,proto3" json:"end_reason,omitempty"`              // rows time bytes shard_end force
-	Conflicts       []string               `protobuf:"bytes,28,rep,name=conflicts,proto3" json:"conflicts,omitempty"`                               // replicas whose build differed, and how
-	Load            uint64                 `protobuf:"varint,29,opt,name=load,proto3" json:"load,omitempty"`                                        // ID of the load that added it; 0 for none
-	Staged          bool                   `protobuf:"varint,30,opt,name=staged,proto3" json:"staged,omitempty"`                                    // servers hold it, queries don't see it until its load commits
-	RetiredMicros   int64                  `protobuf:"varint,31,opt,name=retired_micros,json=retiredMicros,proto3" json:"retired_micros,omitempty"` // when it was retired, or 0; it is retained for snapshots
+	// An EndSegmentRequest.reason, or a reason that the controller sets: load, task, reread,
+	// manifest, schema, truncate or the result of api.RecoveryEndReason.
+	EndReason     string   `protobuf:"bytes,27,opt,name=end_reason,json=endReason,proto3" json:"end_reason,omitempty"`
+	Conflicts     []string `protobuf:"bytes,28,rep,name=conflicts,proto3" json:"conflicts,omitempty"`                               // replicas whose build differed, and how
+	Load          uint64   `protobuf:"varint,29,opt,name=load,proto3" json:"load,omitempty"`                                        // ID of the load that added it; 0 for none
+	Staged        bool     `protobuf:"varint,30,opt,name=staged,proto3" json:"staged,omitempty"`                                    // servers hold it, queries don't see it until its load commits
+	RetiredMicros int64    `protobuf:"varint,31,opt,name=retired_micros,json=retiredMicros,proto3" json:"retired_micros,omitempty"` // when it was retired, or 0; it is retained for snapshots
 	// The stream incarnation and generation within which the offsets are meaningful.
 	Stream     string `protobuf:"bytes,32,opt,name=stream,proto3" json:"stream,omitempty"` // ingest.Partition.Stream, "" unknown
 	Generation uint32 `protobuf:"varint,33,opt,name=generation,proto3" json:"generation,omitempty"`
@@ -2446,7 +2450,7 @@ func (x *Manifest) GetOffline() *Manifest {
 type Backup struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	Name           string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Table          string                 `protobuf:"bytes,2,opt,name=table,proto3" json:"table,omitempty"` // name with type, then
+	Table          string                 `protobuf:"bytes,2,opt,name=table,proto3" json:"table,omitempty"` // table name with its type suffix, at the time of the backup
 	Lineage        string                 `protobuf:"bytes,3,opt,name=lineage,proto3" json:"lineage,omitempty"`
 	TimeMicros     int64                  `protobuf:"varint,4,opt,name=time_micros,json=timeMicros,proto3" json:"time_micros,omitempty"`
 	User           string                 `protobuf:"bytes,5,opt,name=user,proto3" json:"user,omitempty"`
@@ -2620,16 +2624,17 @@ func (x *SealTable) GetLeaveStream() bool {
 	return false
 }
 
-// Seal is the point in time of a manifest.
+// Seal identifies the point in time at which a manifest captures a table.
 type Seal struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	TableId uint32                 `protobuf:"varint,1,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
 	Index   uint64                 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
-	Awaited []string               `protobuf:"bytes,3,rep,name=awaited,proto3" json:"awaited,omitempty"` // segments that are yet to get into the deep store
-	// The write partition then, and its empty segment; unset for none.
+	Awaited []string               `protobuf:"bytes,3,rep,name=awaited,proto3" json:"awaited,omitempty"` // segments that must reach the deep store first
+	// The write partition at the time of the seal, and its empty next segment. Unset if the table has
+	// no write partition.
 	Written *Partition `protobuf:"bytes,4,opt,name=written,proto3" json:"written,omitempty"`
 	Next    *Segment   `protobuf:"bytes,5,opt,name=next,proto3" json:"next,omitempty"`
-	// Of a temporal table: the latest commit then, and its horizon.
+	// For a temporal table: the latest commit and the table's horizon at the time of the seal.
 	Head          uint64   `protobuf:"varint,200,opt,name=head,proto3" json:"head,omitempty"`
 	Horizon       *Horizon `protobuf:"bytes,201,opt,name=horizon,proto3" json:"horizon,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -6170,16 +6175,18 @@ func (*Change_CommitRun) isChange_Entity() {}
 
 // SQLObject is a catalog object other than a table, such as a schema, view or function.
 type SQLObject struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            uint32                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"` // shares its ID space with tables
-	Version       uint32                 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
-	Kind          string                 `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"`             // schema, view, materialized view, function, comment, index, sequence
-	Name          string                 `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`             // as the raw name of a table: with its schema unless that is public
-	Definition    []byte                 `protobuf:"bytes,5,opt,name=definition,proto3" json:"definition,omitempty"` // kind-specific JSON
-	Uses          []uint32               `protobuf:"varint,6,rep,packed,name=uses,proto3" json:"uses,omitempty"`     // IDs of its dependencies
-	Owner         string                 `protobuf:"bytes,7,opt,name=owner,proto3" json:"owner,omitempty"`
-	CreatedMicros int64                  `protobuf:"varint,8,opt,name=created_micros,json=createdMicros,proto3" json:"created_micros,omitempty"`
-	Drawn         uint64                 `protobuf:"varint,9,opt,name=drawn,proto3" json:"drawn,omitempty"` // number of sequence values allocated
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Id      uint32                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"` // shares its ID space with tables
+	Version uint32                 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
+	// One of schema, view, materialized view, function, comment, index, sequence, settings, grants,
+	// policy, tag, hold, dashboard or saved query.
+	Kind          string   `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"`
+	Name          string   `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`             // as the raw name of a table: with its schema unless that is public
+	Definition    []byte   `protobuf:"bytes,5,opt,name=definition,proto3" json:"definition,omitempty"` // kind-specific JSON
+	Uses          []uint32 `protobuf:"varint,6,rep,packed,name=uses,proto3" json:"uses,omitempty"`     // IDs of its dependencies
+	Owner         string   `protobuf:"bytes,7,opt,name=owner,proto3" json:"owner,omitempty"`
+	CreatedMicros int64    `protobuf:"varint,8,opt,name=created_micros,json=createdMicros,proto3" json:"created_micros,omitempty"`
+	Drawn         uint64   `protobuf:"varint,9,opt,name=drawn,proto3" json:"drawn,omitempty"` // number of sequence values allocated
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6726,26 +6733,28 @@ func (x *SegmentReport) GetSupersededRows() uint64 {
 }
 
 type ConsumerReport struct {
-	state             protoimpl.MessageState `protogen:"open.v1"`
-	TableId           uint32                 `protobuf:"varint,1,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
-	Partition         uint32                 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
-	Segment           string                 `protobuf:"bytes,3,opt,name=segment,proto3" json:"segment,omitempty"`
-	State             string                 `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"` // CONSUMING RETRYING STOPPED_GAP CATCHING_UP ENDED
-	OffsetText        string                 `protobuf:"bytes,5,opt,name=offset_text,json=offsetText,proto3" json:"offset_text,omitempty"`
-	HighWatermarkText string                 `protobuf:"bytes,6,opt,name=high_watermark_text,json=highWatermarkText,proto3" json:"high_watermark_text,omitempty"`
-	LagRecords        int64                  `protobuf:"varint,7,opt,name=lag_records,json=lagRecords,proto3" json:"lag_records,omitempty"`                         // -1 unknown
-	LagMillis         int64                  `protobuf:"varint,8,opt,name=lag_millis,json=lagMillis,proto3" json:"lag_millis,omitempty"`                            // -1 unknown
-	FreshnessMillis   int64                  `protobuf:"varint,9,opt,name=freshness_millis,json=freshnessMillis,proto3" json:"freshness_millis,omitempty"`          // age of the newest visible row
-	LossHorizonMillis int64                  `protobuf:"varint,10,opt,name=loss_horizon_millis,json=lossHorizonMillis,proto3" json:"loss_horizon_millis,omitempty"` // time until unread records leave the stream, -1 unknown
-	Rows              uint64                 `protobuf:"varint,11,opt,name=rows,proto3" json:"rows,omitempty"`
-	RowsPerSecond     float64                `protobuf:"fixed64,12,opt,name=rows_per_second,json=rowsPerSecond,proto3" json:"rows_per_second,omitempty"`
-	MemoryBytes       uint64                 `protobuf:"varint,13,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"`
-	Error             string                 `protobuf:"bytes,14,opt,name=error,proto3" json:"error,omitempty"`
-	ShownRows         uint64                 `protobuf:"varint,15,opt,name=shown_rows,json=shownRows,proto3" json:"shown_rows,omitempty"`       // upper bound on the rows that queries may have seen
-	SinceMicros       int64                  `protobuf:"varint,16,opt,name=since_micros,json=sinceMicros,proto3" json:"since_micros,omitempty"` // when the state was first observed
-	HeardMicros       int64                  `protobuf:"varint,17,opt,name=heard_micros,json=heardMicros,proto3" json:"heard_micros,omitempty"` // when the stream last answered, 0 unknown
-	HasTime           bool                   `protobuf:"varint,30,opt,name=has_time,json=hasTime,proto3" json:"has_time,omitempty"`             // min_time is known: the oldest row's, as Segment.min_time
-	MinTime           int64                  `protobuf:"varint,31,opt,name=min_time,json=minTime,proto3" json:"min_time,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	TableId   uint32                 `protobuf:"varint,1,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
+	Partition uint32                 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
+	Segment   string                 `protobuf:"bytes,3,opt,name=segment,proto3" json:"segment,omitempty"`
+	// One of CATCHING_UP, CONSUMING, RETRYING, STOPPED_GAP, ENDED, PAUSED, STUCK, NO_STREAM or
+	// NO_PARTITION.
+	State             string  `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`
+	OffsetText        string  `protobuf:"bytes,5,opt,name=offset_text,json=offsetText,proto3" json:"offset_text,omitempty"`
+	HighWatermarkText string  `protobuf:"bytes,6,opt,name=high_watermark_text,json=highWatermarkText,proto3" json:"high_watermark_text,omitempty"`
+	LagRecords        int64   `protobuf:"varint,7,opt,name=lag_records,json=lagRecords,proto3" json:"lag_records,omitempty"`                         // -1 unknown
+	LagMillis         int64   `protobuf:"varint,8,opt,name=lag_millis,json=lagMillis,proto3" json:"lag_millis,omitempty"`                            // -1 unknown
+	FreshnessMillis   int64   `protobuf:"varint,9,opt,name=freshness_millis,json=freshnessMillis,proto3" json:"freshness_millis,omitempty"`          // age of the newest visible row
+	LossHorizonMillis int64   `protobuf:"varint,10,opt,name=loss_horizon_millis,json=lossHorizonMillis,proto3" json:"loss_horizon_millis,omitempty"` // time until unread records leave the stream, -1 unknown
+	Rows              uint64  `protobuf:"varint,11,opt,name=rows,proto3" json:"rows,omitempty"`
+	RowsPerSecond     float64 `protobuf:"fixed64,12,opt,name=rows_per_second,json=rowsPerSecond,proto3" json:"rows_per_second,omitempty"`
+	MemoryBytes       uint64  `protobuf:"varint,13,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"`
+	Error             string  `protobuf:"bytes,14,opt,name=error,proto3" json:"error,omitempty"`
+	ShownRows         uint64  `protobuf:"varint,15,opt,name=shown_rows,json=shownRows,proto3" json:"shown_rows,omitempty"`       // upper bound on the rows that queries may have seen
+	SinceMicros       int64   `protobuf:"varint,16,opt,name=since_micros,json=sinceMicros,proto3" json:"since_micros,omitempty"` // when the state was first observed
+	HeardMicros       int64   `protobuf:"varint,17,opt,name=heard_micros,json=heardMicros,proto3" json:"heard_micros,omitempty"` // when the stream last answered, 0 unknown
+	HasTime           bool    `protobuf:"varint,30,opt,name=has_time,json=hasTime,proto3" json:"has_time,omitempty"`             // min_time is known: the oldest row's, as Segment.min_time
+	MinTime           int64   `protobuf:"varint,31,opt,name=min_time,json=minTime,proto3" json:"min_time,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -7306,8 +7315,10 @@ type EndSegmentRequest struct {
 	Rejected        uint64                 `protobuf:"varint,8,opt,name=rejected,proto3" json:"rejected,omitempty"`
 	PartitionDone   bool                   `protobuf:"varint,9,opt,name=partition_done,json=partitionDone,proto3" json:"partition_done,omitempty"`
 	TimeMicros      int64                  `protobuf:"varint,10,opt,name=time_micros,json=timeMicros,proto3" json:"time_micros,omitempty"`
-	Reason          string                 `protobuf:"bytes,11,opt,name=reason,proto3" json:"reason,omitempty"` // rows time bytes shard_end force
-	Gap             *Gap                   `protobuf:"bytes,12,opt,name=gap,proto3" json:"gap,omitempty"`       // the next segment starts at gap.to_offset
+	// One of rows, bytes, blocks, time, memory, full, schema, force, pause, shard_end, gap, skip or
+	// new_stream.
+	Reason string `protobuf:"bytes,11,opt,name=reason,proto3" json:"reason,omitempty"`
+	Gap    *Gap   `protobuf:"bytes,12,opt,name=gap,proto3" json:"gap,omitempty"` // the next segment starts at gap.to_offset
 	// The stream was re-created: gap.to_offset is in the new stream, and the next segment starts a
 	// generation.
 	NewGeneration bool   `protobuf:"varint,13,opt,name=new_generation,json=newGeneration,proto3" json:"new_generation,omitempty"`
@@ -8196,7 +8207,8 @@ type Command struct {
 	TimeMicros int64                  `protobuf:"varint,4,opt,name=time_micros,json=timeMicros,proto3" json:"time_micros,omitempty"`
 	Release    string                 `protobuf:"bytes,5,opt,name=release,proto3" json:"release,omitempty"` // the release that proposed it, where it needs more than version 1
 	User       string                 `protobuf:"bytes,6,opt,name=user,proto3" json:"user,omitempty"`       // who asked for it, "" for the cluster itself
-	Owner      string                 `protobuf:"bytes,7,opt,name=owner,proto3" json:"owner,omitempty"`     // of the table or object that it makes; "" where that is an administrator
+	// The owner of the table or object that the command creates; "" if an administrator creates it.
+	Owner string `protobuf:"bytes,7,opt,name=owner,proto3" json:"owner,omitempty"`
 	// Types that are valid to be assigned to Body:
 	//
 	//	*Command_Bootstrap
@@ -10960,7 +10972,7 @@ func (x *ChangeTable) GetNewIngestion() bool {
 // PutObject creates or updates an object.
 type PutObject struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
-	Object          *SQLObject             `protobuf:"bytes,1,opt,name=object,proto3" json:"object,omitempty"`                                           // without an id, or with a reserved one: it is new
+	Object          *SQLObject             `protobuf:"bytes,1,opt,name=object,proto3" json:"object,omitempty"`                                           // created if its ID is 0 or reserved, and otherwise updated
 	ExpectedVersion uint32                 `protobuf:"varint,2,opt,name=expected_version,json=expectedVersion,proto3" json:"expected_version,omitempty"` // for an update; fail on a mismatch
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -11836,7 +11848,7 @@ type Assignment struct {
 	Replicas      []string               `protobuf:"bytes,2,rep,name=replicas,proto3" json:"replicas,omitempty"`
 	Expected      []string               `protobuf:"bytes,3,rep,name=expected,proto3" json:"expected,omitempty"`                     // skipped when the replicas are no longer these
 	ShownRows     uint64                 `protobuf:"varint,4,opt,name=shown_rows,json=shownRows,proto3" json:"shown_rows,omitempty"` // Segment.shown_rows of a consuming one
-	Leaving       []string               `protobuf:"bytes,10,rep,name=leaving,proto3" json:"leaving,omitempty"`                      // of replicas, as in Segment
+	Leaving       []string               `protobuf:"bytes,10,rep,name=leaving,proto3" json:"leaving,omitempty"`                      // the replicas to drop; see Segment.leaving
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -15903,7 +15915,8 @@ func (x *AuditRequest) GetBackwards() bool {
 	return false
 }
 
-// AuditPage has blocks with their data; none when no more are within the bounds.
+// AuditPage is a page of audit blocks, including their data. It is empty when no blocks remain in
+// the requested range.
 type AuditPage struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Blocks        []*AuditBlock          `protobuf:"bytes,1,rep,name=blocks,proto3" json:"blocks,omitempty"`

@@ -891,9 +891,10 @@ type CopySegmentRequest struct {
 	TableId         uint32                 `protobuf:"varint,2,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
 	Segment         string                 `protobuf:"bytes,3,opt,name=segment,proto3" json:"segment,omitempty"`
 	// Send the local files of a consuming segment instead of a committed file.
-	Rows          bool `protobuf:"varint,4,opt,name=rows,proto3" json:"rows,omitempty"`
-	Probe         bool `protobuf:"varint,5,opt,name=probe,proto3" json:"probe,omitempty"` // only check that the server serves the segment
-	Feeds         bool `protobuf:"varint,6,opt,name=feeds,proto3" json:"feeds,omitempty"` // with probe: only whether the server is there and can read the table's stream
+	Rows  bool `protobuf:"varint,4,opt,name=rows,proto3" json:"rows,omitempty"`
+	Probe bool `protobuf:"varint,5,opt,name=probe,proto3" json:"probe,omitempty"` // only check that the server serves the segment
+	// With probe: check only that the server is reachable and can read the table's stream.
+	Feeds         bool `protobuf:"varint,6,opt,name=feeds,proto3" json:"feeds,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

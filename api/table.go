@@ -24,8 +24,8 @@ func DecodeTableAt(t *pb.Table, version uint32) (*schema.Table, error) {
 	return decodeTable(t, version, false)
 }
 
-// DecodeTableThen is DecodeTableAt with the column names of that version, for time travel queries.
-func DecodeTableThen(t *pb.Table, version uint32) (*schema.Table, error) {
+// DecodeTableAsOf is DecodeTableAt with the column names of that version, for time travel queries.
+func DecodeTableAsOf(t *pb.Table, version uint32) (*schema.Table, error) {
 	return decodeTable(t, version, true)
 }
 

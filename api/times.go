@@ -53,8 +53,8 @@ var (
 // rows are a backfill. Much older rows indicate a wrong unit: days read as hours fall in 1972.
 const strayTime = 10 * 365 * 24 * time.Hour
 
-// Arrived returns when seg ended, or else when it was created, in Unix microseconds.
-func Arrived(seg *pb.Segment) int64 {
+// ArrivalTime returns when seg ended, or else when it was created, in Unix microseconds.
+func ArrivalTime(seg *pb.Segment) int64 {
 	if seg.EndedMicros > 0 {
 		return seg.EndedMicros
 	}
@@ -73,11 +73,11 @@ func ImplausibleTimes(def *schema.Table, seg *pb.Segment) string {
 	}
 	for _, t := range []int64{newest, oldest} {
 		if !PlausibleTime(t) {
-			return fmt.Sprintf("rows ingested on %s have implausible timestamps such as %s: check the time unit of column %q", day(Arrived(seg)), day(t), def.Config.TimeColumn)
+			return fmt.Sprintf("rows ingested on %s have implausible timestamps such as %s: check the time unit of column %q", day(ArrivalTime(seg)), day(t), def.Config.TimeColumn)
 		}
 	}
-	if newest < Arrived(seg)-(def.Config.Retention+strayTime).Microseconds() {
-		return fmt.Sprintf("rows ingested on %s are all older than %s: check the time unit of column %q", day(Arrived(seg)), day(newest), def.Config.TimeColumn)
+	if newest < ArrivalTime(seg)-(def.Config.Retention+strayTime).Microseconds() {
+		return fmt.Sprintf("rows ingested on %s are all older than %s: check the time unit of column %q", day(ArrivalTime(seg)), day(newest), def.Config.TimeColumn)
 	}
 	return ""
 }

@@ -17,8 +17,8 @@ const (
 	JobWipe = "wipe"
 )
 
-// WantedWipe returns the newest running wipe job, which subsumes older ones, or nil.
-func WantedWipe(jobs iter.Seq[*pb.Job]) (newest *pb.Job) {
+// RunningWipeJob returns the newest running wipe job, which subsumes older ones, or nil.
+func RunningWipeJob(jobs iter.Seq[*pb.Job]) (newest *pb.Job) {
 	for j := range jobs {
 		if j.Kind == JobWipe && j.Status == pb.JobStatus_JOB_RUNNING && j.Number > newest.GetNumber() {
 			newest = j

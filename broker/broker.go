@@ -167,7 +167,7 @@ func New(cfg Config) *Broker {
 		Boundary: b.boundaryFor(cat), Host: cfg.Instance.Host, Port: int(cfg.Instance.Port), PeerAddrs: b.httpOf, ForwardAuth: b.gate.ForwardHeader, Dial: cfg.Dial,
 	})
 	b.queries = queries
-	b.http = auth.SameSite(b.syncedOnly(b.gate.Users(b.gate.Watched(queries, loginEnded))))
+	b.http = auth.SameSite(b.syncedOnly(b.gate.Users(b.gate.CancelOnRevoke(queries, loginEnded))))
 	return b
 }
 
@@ -178,7 +178,7 @@ func (b *Broker) boundaryFor(cat *catalog.Catalog) func(*http.Request, string) (
 		if !auth.IsAdmin(r.Context()) {
 			raw, _ := schema.SplitTableName(table)
 			o, ok := cat.ProtectedTable(raw)
-			if !ok || !cat.Access().Of(auth.PrincipalOf(r.Context())).SeesStats(o) {
+			if !ok || !cat.Access().Of(auth.PrincipalOf(r.Context())).CanViewStats(o) {
 				return "", "", false
 			}
 		}

@@ -50,14 +50,14 @@ func (d *ddlApplier) Define(ctx context.Context, r *pb.DefineRequest) (*pb.Defin
 		return nil, err
 	}
 	if res.Index > 0 {
-		_, err = d.src.b.view.WaitFor(ctx, func(st *clusterview.State) bool { return st.Index >= res.Index && !st.Arriving() })
+		_, err = d.src.b.view.WaitFor(ctx, func(st *clusterview.State) bool { return st.Index >= res.Index && !st.HasPartialTables() })
 		d.src.b.view.WaitForNewSchemas(ctx, before)
 	}
 	return res, err
 }
 
-// Draw implements txn.DDLApplier.
-func (d *ddlApplier) Draw(ctx context.Context, sequence uint32, count uint64) (*pb.SQLObject, error) {
+// AllocateSequence implements txn.DDLApplier.
+func (d *ddlApplier) AllocateSequence(ctx context.Context, sequence uint32, count uint64) (*pb.SQLObject, error) {
 	cmd := &pb.Command{Key: uuid.NewString(), Body: &pb.Command_DrawNumbers{DrawNumbers: &pb.DrawNumbers{ObjectId: sequence, Count: count}}}
 	res, err := callController(ctx, d.src.b.cfg.Controller.Propose, cmd)
 	if err != nil {

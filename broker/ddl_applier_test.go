@@ -34,7 +34,7 @@ func TestDefinerDoesNotWaitForStatementTimeout(t *testing.T) {
 		if _, err := d.Define(ctx, &pb.DefineRequest{}); !errors.Is(err, api.ErrUnavailable) || ctx.Err() != nil {
 			t.Errorf("Define returned %v; the statement's context has the error %v", err, ctx.Err())
 		}
-		if _, err := d.Draw(ctx, 1, 1); !errors.Is(err, api.ErrUnavailable) || ctx.Err() != nil {
+		if _, err := d.AllocateSequence(ctx, 1, 1); !errors.Is(err, api.ErrUnavailable) || ctx.Err() != nil {
 			t.Errorf("Draw returned %v; the statement's context has the error %v", err, ctx.Err())
 		}
 	})

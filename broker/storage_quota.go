@@ -16,8 +16,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// Standings implements catalog.Source.
-func (s *source) Standings() []resource.QuotaStatus { return s.b.budgets.Statuses(s.Rules()) }
+// QuotaStatuses implements catalog.Source.
+func (s *source) QuotaStatuses() []resource.QuotaStatus { return s.b.budgets.Statuses(s.Rules()) }
 
 // quotaWriter rejects writes to tables that exceed a storage quota.
 type quotaWriter struct {
@@ -55,7 +55,7 @@ func (w *quotaWriter) Insert(ctx context.Context, t *schema.Table, rows *column.
 
 func (w *quotaWriter) checkQuota(t *schema.Table) error {
 	st := w.view.State()
-	if !st.Rules.BoundsStorage() {
+	if !st.Rules.LimitsStorage() {
 		return nil
 	}
 	full := w.last.Load()
@@ -82,7 +82,7 @@ func fullTablesOf(st *clusterview.State, m *access.Model) *fullTables {
 		}
 	}
 	full := &fullTables{why: map[uint32]string{}, rules: st.Rules, at: time.Now()}
-	for i, why := range st.Rules.Overfull(stored) {
+	for i, why := range st.Rules.StorageViolations(stored) {
 		if why != "" {
 			full.why[tables[i].Def.ID] = why
 		}

@@ -59,7 +59,7 @@ func (s *source) Missing(ctx context.Context, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, missingWait)
 	defer cancel()
 	index := s.b.latest.get(ctx, s.b.cfg.Controller)
-	st, _ := s.b.view.WaitFor(ctx, func(st *clusterview.State) bool { return st.Index >= index && !st.Arriving() })
+	st, _ := s.b.view.WaitFor(ctx, func(st *clusterview.State) bool { return st.Index >= index && !st.HasPartialTables() })
 	if st.TableByName(name) != nil {
 		return nil
 	}

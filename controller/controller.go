@@ -213,7 +213,7 @@ func (c *Controller) Health() (components map[string]string, ready bool) {
 		observed = c.liveness.Observe(c.ctx)
 	}
 	for id, o := range observed {
-		if s := o.Silence(); s != "" && c.State().Instance(id) != nil { // else it was removed
+		if s := o.UnresponsiveReason(); s != "" && c.State().Instance(id) != nil { // else it was removed
 			h["instance "+id] = s
 		}
 	}

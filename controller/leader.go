@@ -190,12 +190,12 @@ func (c *Controller) runReconcileLoop(ctx context.Context) {
 			err = errors.Join(c.gc.Expire(ctx), c.usage.EnforceQuotas(ctx), c.gc.AdvanceHorizons(ctx), c.liveness.RemoveUnresponsive(ctx))
 		case <-loads.C:
 			if err = errors.Join(c.reconcileLoads(ctx), c.tables.DropPending(ctx), c.tables.ActivateContinueOnError(ctx)); err == nil {
-				lastScanned, err = c.gc.ForgetDeleted(ctx, lastScanned)
+				lastScanned, err = c.gc.PruneDeleted(ctx, lastScanned)
 			}
 		case <-jobs.C:
 			if err = errors.Join(c.jobs.StepAll(ctx), c.boundaries.Reconcile(ctx)); err == nil && gc.IsErasing(c.State()) {
 				if err = c.gc.DropRetired(ctx); err == nil {
-					lastScanned, err = c.gc.ForgetDeleted(ctx, lastScanned)
+					lastScanned, err = c.gc.PruneDeleted(ctx, lastScanned)
 				}
 			}
 		case <-ctx.Done():

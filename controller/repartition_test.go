@@ -53,7 +53,7 @@ func TestReshardedStreamPausesDedupTable(t *testing.T) {
 		shards := []*pb.Partition{{Id: 0, Name: "parent"}, {Id: 1, Name: "child", Parents: []uint32{0}}}
 		for start, want := range map[string]string{"TRIM_HORIZON": "child", "LATEST": ""} {
 			def.Config.Stream.Start = start
-			if got := strings.Join(tables.PartitionsThatTakeKeys(n.State(), def, shards), ","); got != want {
+			if got := strings.Join(tables.PartitionsWithKeyOverlap(n.State(), def, shards), ","); got != want {
 				t.Errorf("starting at %s: got partitions %q, want %q", start, got, want)
 			}
 		}

@@ -145,9 +145,9 @@ func testPurgeAfterItsServerLeft(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	before, err := n.gc.ForgetDeleted(ctx, nil)
+	before, err := n.gc.PruneDeleted(ctx, nil)
 	if err == nil {
-		_, err = n.gc.ForgetDeleted(ctx, before)
+		_, err = n.gc.PruneDeleted(ctx, before)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -188,16 +188,16 @@ func testPurge(t *testing.T) {
 		}
 		return out
 	}
-	before, err := n.gc.ForgetDeleted(ctx, nil)
+	before, err := n.gc.PruneDeleted(ctx, nil)
 	if err != nil || left() != 1 {
 		t.Fatalf("%d left after the first look, %v", left(), err)
 	}
 	beat(t, n, "Server_a_1") // it has not seen the deletion
-	if before, err = n.gc.ForgetDeleted(ctx, before); err != nil || left() != 1 {
+	if before, err = n.gc.PruneDeleted(ctx, before); err != nil || left() != 1 {
 		t.Fatalf("%d left before the server has seen it, %v", left(), err)
 	}
 	n.Heartbeat(ctx, &pb.HeartbeatRequest{InstanceId: "Server_a_1", AppliedIndex: before.Index})
-	if _, err = n.gc.ForgetDeleted(ctx, before); err != nil || left() != 0 {
+	if _, err = n.gc.PruneDeleted(ctx, before); err != nil || left() != 0 {
 		t.Errorf("%d left, %v", left(), err)
 	}
 }

@@ -5,8 +5,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// StarTreed is implemented by segments that may have star-trees. Consuming segments have none.
-type StarTreed interface {
+// StarTreeIndexed is implemented by segments that may have star-trees. Consuming segments have none.
+type StarTreeIndexed interface {
 	// StarTrees returns the trees in the order of the table's config. They are
 	// not opened yet.
 	StarTrees() []StarTree

@@ -37,9 +37,9 @@ type VectorMatches struct {
 	// Near holds the nearest documents, unordered. It may hold more than K; the caller re-ranks
 	// them by exact distance.
 	Near []uint32
-	// Odd holds the eligible non-NULL documents that could not be indexed, because their vector has
+	// Unindexed holds the eligible non-NULL documents that could not be indexed, because their vector has
 	// the wrong length, a NULL or non-finite element, or zero norm.
-	Odd []uint32
+	Unindexed []uint32
 	// Covered is the number of leading documents searched. Later documents are not indexed yet.
 	Covered uint32
 	// Walked is true for a graph search and false for a brute-force scan.

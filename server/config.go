@@ -88,9 +88,9 @@ type Config struct {
 	// 8 MiB.
 	ScrubInterval time.Duration
 	ScrubBytes    int64
-	// Refused is called when the cluster rejects this process because another one uses a copy of
+	// OnRejected is called when the cluster rejects this process because another one uses a copy of
 	// its data directory. It may be nil.
-	Refused    func(error)
+	OnRejected func(error)
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
 }
@@ -131,7 +131,7 @@ func (c *Config) setDefaults() {
 // engine configures the executor: on a small machine its caches are smaller than
 // they are by default.
 func (c *Config) engine(turns *resource.CPUScheduler) exec.Config {
-	e := exec.Config{Workers: c.Workers, CacheBytes: c.CacheBytes, Turns: turns}
+	e := exec.Config{Workers: c.Workers, CacheBytes: c.CacheBytes, Scheduler: turns}
 	if e.CacheBytes == 0 {
 		e.CacheBytes = min(resource.Process().Caches, cache.DefaultBytes)
 	}

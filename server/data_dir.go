@@ -41,11 +41,11 @@ func (s *Server) withDirIdentity(r *pb.HeartbeatRequest) *pb.HeartbeatRequest {
 	return r
 }
 
-// notifyIfFenced calls Config.Refused if the cluster has permanently rejected this process. It
+// notifyIfFenced calls Config.OnRejected if the cluster has permanently rejected this process. It
 // returns err.
 func (s *Server) notifyIfFenced(err error) error {
-	if errors.Is(err, api.ErrFenced) && s.cfg.Refused != nil {
-		s.cfg.Refused(err)
+	if errors.Is(err, api.ErrFenced) && s.cfg.OnRejected != nil {
+		s.cfg.OnRejected(err)
 	}
 	return err
 }

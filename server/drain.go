@@ -54,7 +54,7 @@ func (s *Server) handOver(ctx context.Context) {
 	var off []string
 	for _, c := range s.consumers.All() {
 		seg := s.env.View.State().Segment(c.TableID(), c.Name())
-		if seg != nil && s.env.Serves(seg) && s.env.OthersServe(seg) {
+		if seg != nil && s.env.Serves(seg) && s.env.ServedByPeer(seg) {
 			off = append(off, seg.Name)
 		}
 	}
@@ -72,7 +72,7 @@ func (s *Server) hasSoleCopies() bool {
 	st := s.env.View.State()
 	for _, h := range s.segments.All() {
 		seg := st.Segment(h.TableID, h.Name)
-		if seg != nil && seg.Status == pb.SegmentStatus_SEGMENT_COMMITTED && s.env.Assigned(seg) && !s.env.OthersServe(seg) && !s.env.Tasks.Failed(seg.Name) {
+		if seg != nil && seg.Status == pb.SegmentStatus_SEGMENT_COMMITTED && s.env.Assigned(seg) && !s.env.ServedByPeer(seg) && !s.env.Tasks.Failed(seg.Name) {
 			return true
 		}
 	}

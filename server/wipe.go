@@ -14,7 +14,7 @@ import (
 // wipe performs this server's part of a job that erases all traces of purged rows from disk: index
 // keys, write blocks and orphaned files. Only the reconcile loop calls it.
 func (s *Server) wipe(st *clusterview.State) {
-	job := api.WantedWipe(maps.Values(st.Jobs))
+	job := api.RunningWipeJob(maps.Values(st.Jobs))
 	if job == nil || job.Number <= s.wiped.Load() {
 		return
 	}

@@ -76,7 +76,7 @@ func (l *Logger) Begin(r *stmt.Execution, p *stmt.Prepared, params []column.Valu
 	if kind == "" || !policy.Records(kind, l.env.Authz.User) {
 		return nil, nil
 	}
-	w := &Auditor{r: r, now: l.env.Now, rec: l.rec, entry: l.entryOf(policy, kind, p.Parsed), synchronous: policy.Waits(kind)}
+	w := &Auditor{r: r, now: l.env.Now, rec: l.rec, entry: l.entryOf(policy, kind, p.Parsed), synchronous: policy.IsSynchronous(kind)}
 	if !p.IsWrite() && p.Reads() || copiesOut(p) && !p.IsWrite() && kind == audit.Query {
 		l.addContext(&w.entry, p, params)
 		return w, nil
@@ -97,7 +97,7 @@ func (l *Logger) entryOf(policy *audit.Policy, kind audit.Kind, parsed *sql.Stat
 	// Strip constants, so that written rows and erased keys do not leak into the log. A long text
 	// is normalized before it is truncated, so that comments cannot push the statement out of the
 	// entry.
-	if kind == audit.Write || kind == audit.Erasure || kind == audit.Query && policy.KeepsShapes() || len(text) > audit.MaxText {
+	if kind == audit.Write || kind == audit.Erasure || kind == audit.Query && policy.RedactsConstants() || len(text) > audit.MaxText {
 		text = sql.Shape(text)
 	}
 	e.Statement = sql.Redact(text, kind != audit.Query && kind != audit.Write, audit.IsSecret)
@@ -115,7 +115,7 @@ func (l *Logger) newEntry(kind audit.Kind, action string) audit.Entry {
 // addContext records what REPEAT AUDIT needs to rerun a query, provided that the entry has the
 // unmodified query text.
 func (l *Logger) addContext(e *audit.Entry, p *stmt.Prepared, params []column.Value) {
-	if copiesOut(p) || e.Statement != p.Parsed.Text[p.Parsed.Offset:p.Parsed.End] || len(params) > maxParameters || len(params) > 0 && l.rec.Policy().KeepsShapes() {
+	if copiesOut(p) || e.Statement != p.Parsed.Text[p.Parsed.Offset:p.Parsed.End] || len(params) > maxParameters || len(params) > 0 && l.rec.Policy().RedactsConstants() {
 		return
 	}
 	c := &audit.Context{Limit: l.env.DefaultLimit(), Defaults: l.env.Pinot.Defaults, SingleStage: !l.env.Pinot.Multistage, Settings: l.env.Settings.ForAudit()}
@@ -251,7 +251,7 @@ func (l *Logger) LogFailure(parsed *sql.Statement, err error, unprepared bool) {
 	e := l.entryOf(policy, kind, parsed)
 	e.Tables = tablesNamed(parsed)
 	setFailure(&e, err)
-	w := Auditor{rec: l.rec, synchronous: policy.Waits(kind)}
+	w := Auditor{rec: l.rec, synchronous: policy.IsSynchronous(kind)}
 	_ = w.record(e) // the client receives an error in any case
 }
 

@@ -92,7 +92,7 @@ func (az *Checker) identityFor(m *access.Model, authorization, role string) *Ide
 	}
 	switch a.Current, a.User = a.Session, a.SessionUser; {
 	case role == settings.NoRole:
-	case m.Exists(role) && a.Session.MayBecome(role):
+	case m.Exists(role) && a.Session.CanSetRole(role):
 		a.Current, a.User = a.Session.As(role), role
 	default:
 		a.Current = nobody
@@ -178,7 +178,7 @@ func (az *Checker) CheckSetRole(setting, name string) error {
 	case setting == "role" && name == settings.NoRole, setting != "role" && name == az.User:
 	case !a.Model.Exists(name):
 		return sqlerr.New(sqlerr.InvalidParameter, "role %q does not exist", name)
-	case setting == "role" && !a.Session.MayBecome(name):
+	case setting == "role" && !a.Session.CanSetRole(name):
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to set role %q", name)
 	case setting != "role" && !az.loginRights(a.Model).Superuser():
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to set session authorization %q", name)

@@ -114,7 +114,7 @@ func (g *guard) Relation(r *plan.Relation, use plan.Use) (*plan.Restriction, err
 		err = g.policies(x, o, t, target, r.Table == nil)
 	}
 	if err == nil {
-		x.Instead, err = g.substituteQuery(r.OID, x)
+		x.Replacement, err = g.substituteQuery(r.OID, x)
 	}
 	hides := len(x.Rows)+len(x.Masks) > 0
 	switch {
@@ -126,7 +126,7 @@ func (g *guard) Relation(r *plan.Relation, use plan.Use) (*plan.Restriction, err
 	case hides && g.az.Explaining == ExplainedAndRun:
 		return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for EXPLAIN ANALYZE of table %s", o.Name).
 			WithHint("Its statistics would reveal rows and values that policies hide from you. Use EXPLAIN without ANALYZE to see the plan.")
-	case !hides && x.Column == nil && x.Instead == nil:
+	case !hides && x.Column == nil && x.Replacement == nil:
 		return nil, nil
 	}
 	return x, nil
@@ -154,7 +154,7 @@ func (g *guard) substituteQuery(oid uint32, x *plan.Restriction) (*plan.Relation
 		if err != nil {
 			return nil, err
 		}
-		if (len(filters) > 0 || g.az.Rights().Restricted(o)) && (query.Refused == nil || !g.coversRestriction(x, o, len(filters) > 0)) {
+		if (len(filters) > 0 || g.az.Rights().Restricted(o)) && (query.ReadErr == nil || !g.coversRestriction(x, o, len(filters) > 0)) {
 			return query, nil
 		}
 	}

@@ -29,7 +29,7 @@ func (c *Catalog) auditRows(d *relDef) func(*fn.Context, []int, plan.Expr) (func
 		if ctx.Session == nil {
 			return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for the audit log")
 		}
-		if err := ctx.Session.ReadsAudit(); err != nil {
+		if err := ctx.Session.AuthorizeAuditRead(); err != nil {
 			return nil, err
 		}
 		t := &auditReader{ctx: ctx, src: c.src, def: d.only(need), bounds: auditBounds(d, filter)}

@@ -66,7 +66,7 @@ func systemCommits(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error
 		if !values {
 			x.Author, x.Message, x.Token = "", "", ""
 		}
-		counts := values || c.holdsForAll(ctx, (*access.Rights).SeesStats, x.Tables...)
+		counts := values || c.holdsForAll(ctx, (*access.Rights).CanViewStats, x.Tables...)
 		r.add(int64(x.Number), x.At, parent, optional(x.Author), optional(x.Message), optional(x.Token), append([]string{}, x.Tables...),
 			ifKnown(counts, int64(x.Rows)), back, ifKnown(values, x.Hash), ifKnown(counts, int64(x.Removed)))
 	}
@@ -95,7 +95,7 @@ func systemTags(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error) {
 			return nil, err
 		}
 		note, owner := t.Note, o.Owner
-		if rights := rightsOf(ctx); rights != nil && !rights.SeesRole(owner) {
+		if rights := rightsOf(ctx); rights != nil && !rights.CanViewRole(owner) {
 			owner = ""
 		}
 		if t.Table != 0 && !c.seesValues(ctx, names[t.Table]) {

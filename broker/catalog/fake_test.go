@@ -94,7 +94,7 @@ func (f *fakeSource) Missing(_ context.Context, name string) error {
 	}
 	return nil
 }
-func (f *fakeSource) Standings() []resource.QuotaStatus { return nil }
+func (f *fakeSource) QuotaStatuses() []resource.QuotaStatus { return nil }
 func (f *fakeSource) Audit(context.Context, *pb.AuditRequest) ([]*pb.AuditBlock, error) {
 	return nil, nil
 }
@@ -168,8 +168,8 @@ func (fakeSession) ErasuresSinceTag(string) ([]uint64, error) { return nil, nil 
 var _ Viewer = fakeSession{}
 
 func (fakeSession) Rights() *access.Rights             { return nil }
-func (fakeSession) ReadsAudit() error                  { return nil }
-func (fakeSession) SeesUsageOf(string) bool            { return false }
+func (fakeSession) AuthorizeAuditRead() error          { return nil }
+func (fakeSession) CanViewUsageOf(string) bool         { return false }
 func (fakeSession) Cursors() []fn.Cursor               { return nil }
 func (fakeSession) Statements() []fn.PreparedStatement { return nil }
 func (fakeSession) ListeningChannels() []string        { return nil }
@@ -216,7 +216,7 @@ func (s fakeSession) FunctionText(oid uint32, part fn.FunctionPart) (string, boo
 func (s fakeSession) Description(oid uint32, sub int32) (string, bool) {
 	return s.c.Description(oid, sub)
 }
-func (s fakeSession) TakesWrites(oid uint32) bool    { return s.c.TakesWrites(oid) }
+func (s fakeSession) IsUpdatable(oid uint32) bool    { return s.c.IsUpdatable(oid) }
 func (s fakeSession) RelationBytes(oid uint32) int64 { return s.c.RelationBytes(oid) }
 func (s fakeSession) DatabaseBytes() int64           { return s.c.DatabaseBytes() }
 

@@ -275,7 +275,7 @@ func (s *snapshot) namespaceName(oid uint32) (string, bool) {
 // view returns the planner's relation for a view or materialized view.
 func (c *Catalog) view(e *entry) (*plan.Relation, error) {
 	if e.view.Empty || e.view.Store != 0 && e.store == nil {
-		return &plan.Relation{OID: e.oid, Refused: sqlerr.New(sqlerr.ObjectNotInState, "materialized view %q has not been populated", e.name).
+		return &plan.Relation{OID: e.oid, ReadErr: sqlerr.New(sqlerr.ObjectNotInState, "materialized view %q has not been populated", e.name).
 			WithHint("Use the REFRESH MATERIALIZED VIEW command.")}, nil
 	}
 	if e.store != nil {

@@ -271,8 +271,8 @@ func (s *snapshot) comment(e *entry, sub int) string {
 	return f.Comment
 }
 
-// TakesWrites implements fn.Describer.
-func (c *Catalog) TakesWrites(oid uint32) bool {
+// IsUpdatable implements fn.Describer.
+func (c *Catalog) IsUpdatable(oid uint32) bool {
 	e := c.snapshot().byOID[oid]
 	return e != nil && e.oid == oid && e.isWritable()
 }

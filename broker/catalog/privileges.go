@@ -229,24 +229,24 @@ func (c *Catalog) visibleRows(rights *access.Rights, d *relDef, rows *column.Bat
 		if _, known := shown[name]; !known {
 			o, ok := c.snapshot().exact[rawName(name)].protected()
 			if shown[name] = ok && rights.ReadsAll(o); !withValues[d.name] {
-				shown[name] = ok && rights.SeesStats(o) || !ok && rights.Can(access.Monitor) && !c.storesHiddenRows(rights, rawName(name))
+				shown[name] = ok && rights.CanViewStats(o) || !ok && rights.Can(access.Monitor) && !c.storesHiddenRows(rights, rawName(name))
 			}
 		}
 		return shown[name]
 	})
 }
 
-// SeesFigures reports whether a session may see the size of a relation.
-func (c *Catalog) SeesFigures(rights *access.Rights, oid uint32) bool {
+// CanViewSize reports whether a session may see the size of a relation.
+func (c *Catalog) CanViewSize(rights *access.Rights, oid uint32) bool {
 	o, ok := c.Protected(oid)
-	return !ok || rights == nil || rights.SeesStats(o) && !c.hasHiddenSource(rights, oid)
+	return !ok || rights == nil || rights.CanViewStats(o) && !c.hasHiddenSource(rights, oid)
 }
 
 // hasHiddenSource reports whether a relation is a materialized view whose size would leak
 // information about hidden rows.
 func (c *Catalog) hasHiddenSource(rights *access.Rights, oid uint32) bool {
 	from, _, _ := c.MaterializedSources(oid) // the error concerns only the query
-	return slices.ContainsFunc(from, func(o access.Object) bool { return rights.Restricted(o) && !rights.SeesStats(o) })
+	return slices.ContainsFunc(from, func(o access.Object) bool { return rights.Restricted(o) && !rights.CanViewStats(o) })
 }
 
 // storesHiddenRows is hasHiddenSource for the view's backing table.

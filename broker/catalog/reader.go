@@ -43,7 +43,7 @@ type PrivilegeReader interface {
 	Protected(oid uint32) (access.Object, bool)
 	ProtectedIn(space string, kind access.Kind) []access.Object
 	Allowed(*access.Rights, fn.PrivilegeCheck) (allowed, known bool)
-	SeesFigures(rights *access.Rights, oid uint32) bool
+	CanViewSize(rights *access.Rights, oid uint32) bool
 	MaterializedSources(oid uint32) ([]access.Object, *plan.Relation, error)
 	FirstEncrypted(ids []uint32) *schema.Table
 	Policy(id uint32) (*pb.SQLObject, *PolicyDefinition, error)

@@ -35,7 +35,7 @@ func (c *Catalog) withRelationSizes(ctx *fn.Context, d *relDef, rows *column.Bat
 	for i := range rows.N {
 		oid := uint32(rows.Cols[d.index["oid"]].Value(i).I)
 		size := tableStats{partial: true}
-		if e := s.byOID[oid]; e != nil && e.oid == oid && e.storageTable() != "" && c.SeesFigures(rights, oid) {
+		if e := s.byOID[oid]; e != nil && e.oid == oid && e.storageTable() != "" && c.CanViewSize(rights, oid) {
 			size = sizes()[e.storageTable()]
 		}
 		if size.partial {

@@ -203,7 +203,7 @@ func statTableRows(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error
 				rows += stats[half.NameWithType()].rows
 			}
 		}
-		if !c.SeesFigures(rightsOf(ctx), e.oid) {
+		if !c.CanViewSize(rightsOf(ctx), e.oid) {
 			rows = 0
 		}
 		r.add(e.oid, e.name, rows, rows)

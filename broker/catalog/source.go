@@ -55,8 +55,8 @@ type Source interface {
 	Lineage() []LineageEntry
 	// Usage fetches metered table usage from the controllers.
 	Usage(ctx context.Context) ([]*pb.UsageRow, error)
-	// Standings lists the remaining balance of each quota at this broker.
-	Standings() []resource.QuotaStatus
+	// QuotaStatuses lists the remaining balance of each quota at this broker.
+	QuotaStatuses() []resource.QuotaStatus
 	// Audit asks the controllers for a page of the audit log.
 	Audit(ctx context.Context, r *pb.AuditRequest) ([]*pb.AuditBlock, error)
 	// Gaps lists the ranges of streams that were skipped.

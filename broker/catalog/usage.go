@@ -31,12 +31,12 @@ func systemUsage(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error) 
 }
 
 func seesUsageOf(ctx *fn.Context, user string) bool {
-	return ctx.Session != nil && ctx.Session.SeesUsageOf(user)
+	return ctx.Session != nil && ctx.Session.CanViewUsageOf(user)
 }
 
 func systemQuotas(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error) {
 	r := newRowset(d, "quota", "holder", "measure", "per_seconds", "allowed", "remaining", "refused", "rule")
-	for _, s := range c.src.Standings() {
+	for _, s := range c.src.QuotaStatuses() {
 		if q := s.Quota; seesUsageOf(ctx, "") || q.PerUser() && seesUsageOf(ctx, s.Holder) {
 			r.add(q.Name, optional(s.Holder), s.Measure.String(), q.Allowances[s.Measure].Per.Seconds(), s.Allowed, s.Left, s.Rejected, q.Written)
 		}

@@ -51,7 +51,7 @@ func (c *Catalog) withVisibleRoles(ctx *fn.Context, d *relDef, rows *column.Batc
 			role = s.roleSet().names[uint32(roles.Value(i).I)]
 		}
 		if _, known := visible[role]; !known {
-			visible[role] = rights.SeesRole(role)
+			visible[role] = rights.CanViewRole(role)
 		}
 		return visible[role]
 	})

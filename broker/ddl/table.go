@@ -276,7 +276,7 @@ func (t *Table) setType(f *schema.Field, c *pg.ColumnDef) (err error) {
 		return err
 	case len(c.TypeName.Typmods) > 1 || digits == nil || digits.Ival < 0:
 		return sqlerr.New(sqlerr.InvalidParameter, "invalid type modifier").At(loc)
-	case !f.Type.TakesTimePrecision():
+	case !f.Type.SupportsTimePrecision():
 		return sqlerr.Unsupported("a time precision on a multidimensional array").At(loc)
 	case digits.Ival > schema.MaxTimePrecision:
 		t.notice(fmt.Sprintf("precision of column %s reduced to maximum allowed, %d", f.Name, schema.MaxTimePrecision))
@@ -291,7 +291,7 @@ func declaresTimePrecision(name *pg.TypeName) bool {
 		return false
 	}
 	typ, ok := pgtype.ParseTypeName(name.Names[len(name.Names)-1].GetString_().GetSval())
-	return ok && typ.TakesTimePrecision()
+	return ok && typ.SupportsTimePrecision()
 }
 
 func (t *Table) typeOf(c *pg.ColumnDef) (schema.Type, error) {

@@ -330,7 +330,7 @@ func (h *Handler) prepare(ctx context.Context, s *session.Session, a *requestOpt
 	if err := a.apply(s, stmt.Options); err != nil {
 		return nil, nil, err
 	}
-	s.FollowPinot(stmt, a.rules)
+	s.ApplyPinotOptions(stmt, a.rules)
 	p, err := s.Prepare(ctx, stmt, nil)
 	if err != nil || len(given)+len(p.ParamTypes) == 0 {
 		return p, nil, err

@@ -166,7 +166,7 @@ func (a *requestOptions) apply(s *session.Session, opts map[string]string) error
 		case low == optionClientID:
 			id := opts[k]
 			a.clientID = &id
-			s.NameQueries(id)
+			s.SetClientQueryID(id)
 		case low == "database":
 			if err := checkDatabase(opts[k]); err != nil {
 				return err

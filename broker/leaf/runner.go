@@ -52,8 +52,8 @@ type Options struct {
 type Runner interface {
 	Exchanger
 	Stats() Stats
-	// Repeats names the tables that several leaves read. These leaves must see the same rows.
-	Repeats(tables []uint32)
+	// SetRepeatedTables names the tables that several leaves read. These leaves must see the same rows.
+	SetRepeatedTables(tables []uint32)
 	// Rows estimates how many rows a leaf scans: those of the segments that remain after pruning.
 	Rows(leaf *plan.Leaf) int64
 	// Explain describes how the time boundary of a hybrid table divides a leaf.

@@ -159,7 +159,7 @@ func (c *conn) handleForwarded(packet []byte) {
 		return
 	}
 	r.Session = r.User != "" && r.Secret == 1
-	found := c.srv.cfg.Engine.CancelHere(r)
+	found := c.srv.cfg.Engine.CancelLocal(r)
 	c.net.Write([]byte{bit(found)}) // the peer may have disconnected
 }
 

@@ -153,7 +153,7 @@ func (c *conn) execute(m *pgproto3.Execute) (string, error) {
 func (c *conn) closeTarget(m *pgproto3.Close) error {
 	switch m.ObjectType {
 	case 'S':
-		c.session.Unstore(m.Name)
+		c.session.DropPrepared(m.Name)
 	case 'P':
 		c.closePortal(m.Name)
 	default:

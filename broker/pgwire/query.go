@@ -23,7 +23,7 @@ import (
 // simpleQuery runs every statement of a Query message; an error skips the rest.
 func (c *conn) simpleQuery(text string) {
 	c.closePortal("")
-	c.session.Unstore("")
+	c.session.DropPrepared("")
 	stmts, err := c.session.Parse(text)
 	if err != nil {
 		c.statementError(err, text)

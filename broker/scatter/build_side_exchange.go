@@ -15,15 +15,15 @@ import (
 // other, because the broker would be a bottleneck.
 const minExchangeBuildRows = 50_000
 
-// MakesTables implements rel.Leaves. An in-process server shares the broker's hash tables.
-func (r *runner) MakesTables() bool {
+// BuildsHashTables implements rel.Leaves. An in-process server shares the broker's hash tables.
+func (r *runner) BuildsHashTables() bool {
 	_, local := r.s.servers.(Local)
 	return !local
 }
 
-// SendsSides implements rel.Leaves.
-func (r *runner) SendsSides(leaf, build *plan.Leaf) bool {
-	if !r.MakesTables() || r.opt.NoExchange || r.opt.AllowPartial || r.Rows(build) < minExchangeBuildRows {
+// ExchangesBuildSide implements rel.Leaves.
+func (r *runner) ExchangesBuildSide(leaf, build *plan.Leaf) bool {
+	if !r.BuildsHashTables() || r.opt.NoExchange || r.opt.AllowPartial || r.Rows(build) < minExchangeBuildRows {
 		return false
 	}
 	tables := plan.TablesBelow(&plan.Join{Left: leaf, Right: build})
@@ -32,11 +32,11 @@ func (r *runner) SendsSides(leaf, build *plan.Leaf) bool {
 			return false
 		}
 	}
-	return fragcodec.ServersSendSides(r.FragmentVersion(tables))
+	return fragcodec.SupportsBuildSideExchange(r.FragmentVersion(tables))
 }
 
-// NoteSides implements rel.Leaves.
-func (r *runner) NoteSides(done func(n plan.Node, s rel.Stats)) { r.done = done }
+// OnBuildSideStats implements rel.Leaves.
+func (r *runner) OnBuildSideStats(done func(n plan.Node, s rel.Stats)) { r.done = done }
 
 // runJoined runs a leaf whose build sides come from other servers. If a server runs out of memory
 // while finalizing groups, the whole leaf is retried with partial aggregation.

@@ -23,7 +23,7 @@ var _ leaf.Exchanger = (*runner)(nil)
 
 // Exchanging implements leaf.Exchanger.
 func (r *runner) Exchanging(tables []uint32) int {
-	if !fragcodec.ServersExchange(r.FragmentVersion(tables)) {
+	if !fragcodec.SupportsExchanges(r.FragmentVersion(tables)) {
 		return 0
 	}
 	return len(r.s.router.Servers(r.pinned(), tables))

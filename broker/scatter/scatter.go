@@ -189,8 +189,8 @@ func (r *runner) pinned() *clusterview.State {
 	})
 }
 
-// Repeats implements leaf.Runner.
-func (r *runner) Repeats(tables []uint32) { r.repeated = tables }
+// SetRepeatedTables implements leaf.Runner.
+func (r *runner) SetRepeatedTables(tables []uint32) { r.repeated = tables }
 
 // Stats implements leaf.Runner.
 func (r *runner) Stats() leaf.Stats {

@@ -90,7 +90,7 @@ func (r *runner) tableSnapshot(ctx *fn.Context, leaf *plan.Leaf, st *clusterview
 		return at, true, err
 	}
 	id := leaf.Table.ID
-	if r.reading.PinBeforeRead && !r.opt.Writes.Renames(id) && !r.reading.NoteName(id, leaf.Table.Name, r.s.view.State()) {
+	if r.reading.PinBeforeRead && !r.opt.Writes.Renames(id) && !r.reading.RecordName(id, leaf.Table.Name, r.s.view.State()) {
 		return nil, false, sqlerr.New(sqlerr.SerializationFailure, "could not serialize access due to concurrent replacement of table %q", leaf.Table.Name).
 			WithHint("The transaction might succeed if retried.")
 	}

@@ -171,7 +171,7 @@ func (m *timeResolver) system(c *plan.TimeClause) (r plan.TimeSpan, err error) {
 	case sql.TimeAll, sql.TimeShadowed:
 		return plan.TimeSpan{From: 0, To: int64(m.now) + 1, Shadowed: c.Kind == sql.TimeShadowed, PerCommit: c.PerRow}, nil
 	case sql.TimeForgotten:
-		r.Forgotten = true
+		r.Expired = true
 		r.From, err = m.commit(c.From, 0)
 		return r, err
 	case sql.TimeChanges:

@@ -66,7 +66,7 @@ func (d *cachedRange) nextValue(ctx context.Context, def txn.DDLApplier, q *cata
 	if d.next == d.end || d.version < q.Object.Version {
 		count := min(max(2*d.size, minAllocation), maxAllocation, q.MaxPrefetch())
 		count = max(count, min(uint64(q.Cache), maxAllocation))
-		o, err := def.Draw(ctx, q.Object.Id, count)
+		o, err := def.AllocateSequence(ctx, q.Object.Id, count)
 		if err != nil {
 			return 0, txn.AllocationError(err)
 		}
@@ -238,7 +238,7 @@ func (s *Sequences) SequenceState(ctx *fn.Context, oid uint32) (last int64, call
 	}
 	o := s.txn.UncommittedSequence(q)
 	if o == nil {
-		if o, err = s.txn.Definer.Draw(ctx, q.Object.Id, 0); err != nil {
+		if o, err = s.txn.Definer.AllocateSequence(ctx, q.Object.Id, 0); err != nil {
 			return 0, false, txn.AllocationError(err)
 		}
 	}

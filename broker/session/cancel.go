@@ -39,9 +39,9 @@ func (e *Engine) newPID() int32 {
 // BrokerOf returns the number of the broker that issued a process ID.
 func BrokerOf(pid int32) uint32 { return uint32(pid) >> pidBits }
 
-// CancelHere executes a request on this broker. It returns false if the session does not exist here
+// CancelLocal executes a request on this broker. It returns false if the session does not exist here
 // or the request is not authorized.
-func (e *Engine) CancelHere(r CancelRequest) bool {
+func (e *Engine) CancelLocal(r CancelRequest) bool {
 	e.mu.Lock()
 	s := e.sessions[r.PID]
 	e.mu.Unlock()
@@ -88,5 +88,5 @@ func (r *CancelRequest) mayEnd(s *Session) bool {
 // CancelAnywhere executes a request on whichever broker has the session. A load balancer can route
 // the request to a different broker.
 func (e *Engine) CancelAnywhere(ctx context.Context, r CancelRequest) bool {
-	return e.CancelHere(r) || e.cfg.Elsewhere != nil && e.cfg.Elsewhere(ctx, r)
+	return e.CancelLocal(r) || e.cfg.Elsewhere != nil && e.cfg.Elsewhere(ctx, r)
 }

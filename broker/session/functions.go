@@ -148,10 +148,10 @@ func (f sessionFuncs) Notify(channel, payload string) error { return f.s.Notify(
 
 func (f sessionFuncs) ListeningChannels() []string { return f.s.ListeningChannels() }
 
-func (f sessionFuncs) TakesWrites(oid uint32) bool { return f.s.txn.Catalog().TakesWrites(oid) }
+func (f sessionFuncs) IsUpdatable(oid uint32) bool { return f.s.txn.Catalog().IsUpdatable(oid) }
 
 func (f sessionFuncs) RelationBytes(oid uint32) int64 {
-	if !f.s.txn.Catalog().SeesFigures(f.s.authz.Rights(), oid) {
+	if !f.s.txn.Catalog().CanViewSize(f.s.authz.Rights(), oid) {
 		return 0
 	}
 	return f.s.txn.Catalog().RelationBytes(oid)
@@ -170,7 +170,7 @@ func (f sessionFuncs) Allowed(q fn.PrivilegeCheck) (allowed, known bool) {
 // HasRole implements fn.PrivilegeChecker.
 func (f sessionFuncs) HasRole(user, role, how string) bool {
 	r := f.s.authz.RightsOf(user)
-	return map[string]func(string) bool{"member": r.Member, "usage": r.Has, "set": r.MayBecome, "admin": r.Administers}[how](role)
+	return map[string]func(string) bool{"member": r.Member, "usage": r.Has, "set": r.CanSetRole, "admin": r.Administers}[how](role)
 }
 
 // RowSecurity implements fn.PrivilegeChecker.
@@ -208,13 +208,13 @@ func (f sessionFuncs) SequenceOf(table, name string) (string, error) {
 	return catalog.QualifiedName(found.Object.Name), nil
 }
 
-// SeesUsageOf implements fn.Session.
-func (f sessionFuncs) SeesUsageOf(user string) bool {
+// CanViewUsageOf implements fn.Session.
+func (f sessionFuncs) CanViewUsageOf(user string) bool {
 	return user == f.s.opt.User || f.s.authz.Rights().Can(access.Monitor)
 }
 
-// ReadsAudit implements fn.Session.
-func (f sessionFuncs) ReadsAudit() error { return f.s.audit.AuthorizeRead(f.s.running.Load()) }
+// AuthorizeAuditRead implements fn.Session.
+func (f sessionFuncs) AuthorizeAuditRead() error { return f.s.audit.AuthorizeRead(f.s.running.Load()) }
 
 // Statements implements fn.SessionObjects.
 func (f sessionFuncs) Statements() []fn.PreparedStatement {

@@ -23,7 +23,7 @@ func TestCancelInterruptsPlanning(t *testing.T) {
 	var s *session.Session
 	e = testengine.New(t).Engine(session.Config{Statistics: func(uint32) plan.Statistics {
 		pid, secret := s.Key()
-		e.CancelHere(session.CancelRequest{PID: pid, Secret: secret})
+		e.CancelLocal(session.CancelRequest{PID: pid, Secret: secret})
 		return nil
 	}})
 	s = openSession(t, e, session.Options{})

@@ -84,7 +84,7 @@ func TestStoredStatementsAreBounded(t *testing.T) {
 	if err := s.StoreEmpty(""); err != nil {
 		t.Errorf("the unnamed one: %v", err)
 	}
-	s.Unstore("s0")
+	s.DropPrepared("s0")
 	if _, err := s.Stored("s0"); sqlerr.Code(err) != sqlerr.InvalidStatementName {
 		t.Errorf("error %v", err)
 	}

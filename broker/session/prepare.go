@@ -271,8 +271,8 @@ func (s *Session) Stored(name string) (*stmt.Prepared, error) {
 	return p, nil
 }
 
-// Unstore drops a prepared statement, if it exists.
-func (s *Session) Unstore(name string) { delete(s.stored, name) }
+// DropPrepared drops a prepared statement, if it exists.
+func (s *Session) DropPrepared(name string) { delete(s.stored, name) }
 
 // prepareWithCatchUp prepares a statement. After an unknown name or a permission error it catches
 // up with the log and retries, because the DDL may have just committed on another broker.

@@ -29,7 +29,7 @@ type repeatAudit struct {
 }
 
 func (s *Session) prepareRepeat(ctx context.Context, p *stmt.Prepared, seq uint64) error {
-	if err := (sessionFuncs{s}).ReadsAudit(); err != nil {
+	if err := (sessionFuncs{s}).AuthorizeAuditRead(); err != nil {
 		return err
 	}
 	if s.eng.cfg.AuditEntry == nil {
@@ -132,7 +132,7 @@ func (x repeatAudit) parameters(ctx *fn.Context) (out []column.Value, err error)
 // Execute implements stmt.Statement.
 func (x repeatAudit) Execute(ctx context.Context, _ *stmt.Env, r *stmt.Execution, p *stmt.Prepared, _ []column.Value) error {
 	s := x.session
-	if err := (sessionFuncs{s}).ReadsAudit(); err != nil { // the privilege may have been revoked since Prepare
+	if err := (sessionFuncs{s}).AuthorizeAuditRead(); err != nil { // the privilege may have been revoked since Prepare
 		return err
 	}
 	s.beginStatement(ctx, r, p.Text())

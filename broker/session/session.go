@@ -81,8 +81,8 @@ type Session struct {
 	clientID string
 }
 
-// NameQueries lets the client cancel the session's next statements by an id of its own.
-func (s *Session) NameQueries(id string) { s.clientID = id }
+// SetClientQueryID lets the client cancel the session's next statements by an id of its own.
+func (s *Session) SetClientQueryID(id string) { s.clientID = id }
 
 // Key returns the process id and secret that a CancelRequest must carry.
 func (s *Session) Key() (pid int32, secret uint32) { return s.pid, s.secret }
@@ -126,7 +126,7 @@ func (s *Session) applyLogin(params map[string]string) error {
 	if s.opt.Dialect == fn.Pinot {
 		s.settings.SetDefault("dialect", "pinot")
 	} else {
-		// FollowPinot is not called after SET dialect, and written values must not be computed as
+		// ApplyPinotOptions is not called after SET dialect, and written values must not be computed as
 		// DOUBLE.
 		s.env.Pinot.Multistage = true
 	}
@@ -208,9 +208,9 @@ func (s *Session) ParamChanges() []settings.ParamStatus {
 	return out
 }
 
-// FollowPinot sets Pinot's query options for a statement. They apply only to plain queries: a
+// ApplyPinotOptions sets Pinot's query options for a statement. They apply only to plain queries: a
 // statement that may write needs stored values and exact types.
-func (s *Session) FollowPinot(parsed *sql.Statement, rules plan.PinotRules) {
+func (s *Session) ApplyPinotOptions(parsed *sql.Statement, rules plan.PinotRules) {
 	n := parsed.Node
 	if e := n.GetExplainStmt(); e != nil {
 		n = e.Query

@@ -190,10 +190,10 @@ func TestReportedChanges(t *testing.T) {
 func TestCancelNeedsTheSecret(t *testing.T) {
 	s := newSession(t, nil)
 	pid, secret := s.Key()
-	if s.eng.CancelHere(CancelRequest{PID: pid, Secret: secret + 1}) {
+	if s.eng.CancelLocal(CancelRequest{PID: pid, Secret: secret + 1}) {
 		t.Error("a wrong secret was taken")
 	}
-	if !s.eng.CancelHere(CancelRequest{PID: pid, Secret: secret}) {
+	if !s.eng.CancelLocal(CancelRequest{PID: pid, Secret: secret}) {
 		t.Error("the right secret was refused")
 	}
 }

@@ -81,9 +81,9 @@ func (r *Tracker) Note(t *Table) {
 	r.tables[t.ID] = t
 }
 
-// NoteName records the name by which a table is read. It returns false if the name referred to
+// RecordName records the name by which a table is read. It returns false if the name referred to
 // another table earlier, which no longer has that name in the state now.
-func (r *Tracker) NoteName(id uint32, name string, now *clusterview.State) bool {
+func (r *Tracker) RecordName(id uint32, name string, now *clusterview.State) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for other, earlier := range r.names {

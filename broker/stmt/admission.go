@@ -26,13 +26,13 @@ func (env *Env) bindParams(r *Execution, p *Prepared, params []column.Value) (pl
 		return nil, err
 	}
 	if len(p.Query.Repeated) > 0 {
-		r.Runner.Repeats(p.Query.Repeated)
+		r.Runner.SetRepeatedTables(p.Query.Repeated)
 	}
 	root, err := p.Query.Bind(r.FnCtx, params)
 	if err != nil || len(p.Query.JoinsInLeaves()) == 0 {
 		return root, err
 	}
-	if env.Settings.Parsed().LeafJoins && fragcodec.LeavesJoin(r.Runner.FragmentVersion(p.Query.JoinsInLeaves())) {
+	if env.Settings.Parsed().LeafJoins && fragcodec.SupportsLeafJoins(r.Runner.FragmentVersion(p.Query.JoinsInLeaves())) {
 		return root, nil
 	}
 	return distribute.WithoutLeafJoins(root), nil

@@ -35,8 +35,8 @@ type Writer interface {
 	Publish(ctx context.Context, cmds []*pb.Command) error
 	// Written returns the number of committed rows of a table that this broker sees.
 	Written(table uint32) uint64
-	// Known returns the log index up to which this broker has applied all DDL.
-	Known() uint64
+	// AppliedDDLIndex returns the log index up to which this broker has applied all DDL.
+	AppliedDDLIndex() uint64
 	// Discard asynchronously releases staged blocks that will not be committed.
 	Discard(blocks []*pb.WriteBlock)
 }
@@ -54,8 +54,8 @@ type CommitLog interface {
 	// OwnCommits returns a predicate that reports whether a commit to table id belongs to the
 	// history of table. The IDs can differ if table is a clone.
 	OwnCommits(table uint32) func(id uint32, commit uint64) bool
-	// TableThen returns a temporal table with the columns that it had at a commit.
-	TableThen(id uint32, commit uint64) (*schema.Table, error)
+	// TableAtCommit returns a temporal table with the columns that it had at a commit.
+	TableAtCommit(id uint32, commit uint64) (*schema.Table, error)
 }
 
 // HistoryPruner is the part of Writer that EXPIRE and ERASE use.
@@ -71,8 +71,8 @@ type HistoryPruner interface {
 	Erasures(table uint32, after uint64) []uint64
 	// Objects iterates over the objects of the cluster, in no order.
 	Objects() iter.Seq[*pb.SQLObject]
-	// Undisturbed waits until nothing is being erased from a table.
-	Undisturbed(ctx context.Context, table uint32) error
+	// AwaitErasure waits until nothing is being erased from a table.
+	AwaitErasure(ctx context.Context, table uint32) error
 	// Erased waits until the rows of an erasure job are no longer visible, and returns their
 	// number.
 	Erased(ctx context.Context, job uint64) (rows uint64, err error)
@@ -83,9 +83,9 @@ type DDLApplier interface {
 	// Define validates commands and, unless r.Check is set, executes them. When it returns, this
 	// broker sees the change.
 	Define(ctx context.Context, r *pb.DefineRequest) (*pb.DefineResponse, error)
-	// Draw allocates count values of a sequence and returns the updated sequence. For sequence 0,
+	// AllocateSequence allocates count values of a sequence and returns the updated sequence. For sequence 0,
 	// it reserves an object ID.
-	Draw(ctx context.Context, sequence uint32, count uint64) (*pb.SQLObject, error)
+	AllocateSequence(ctx context.Context, sequence uint32, count uint64) (*pb.SQLObject, error)
 	// Abandon asynchronously drops a pending table whose transaction rolled back.
 	Abandon(table string)
 	// Broker is the id of this broker.
@@ -94,7 +94,7 @@ type DDLApplier interface {
 	With(changes []*pb.Change, temps []*plan.Virtual) catalog.Reader
 }
 
-// AllocationError converts an error of DDLApplier.Draw to a SQL error.
+// AllocationError converts an error of DDLApplier.AllocateSequence to a SQL error.
 func AllocationError(err error) error {
 	var e *api.Error
 	if errors.As(err, &e) {

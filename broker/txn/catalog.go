@@ -109,7 +109,7 @@ func (tx *Txn) ApplyDDL(ctx context.Context, whenTaken string, cmds []*pb.Comman
 func (tx *Txn) reserveIDs(ctx context.Context, cmds []*pb.Command) error {
 	for _, c := range cmds {
 		if o := c.GetPutObject().GetObject(); o != nil && o.Id == 0 {
-			reserved, err := tx.Definer.Draw(ctx, 0, 1)
+			reserved, err := tx.Definer.AllocateSequence(ctx, 0, 1)
 			if err != nil {
 				return DDLError(err, sqlerr.SerializationFailure)
 			}

@@ -47,9 +47,9 @@ func (tx *Txn) TableVersion(table uint32) *pb.TableRead {
 	return &pb.TableRead{TableId: table, Index: tx.CatalogIndex(), Written: tx.CommittedRows(table), Commit: tx.Head()}
 }
 
-// NoteKeyRead adds a table to the read set because the transaction found a key in it. A key that
+// RecordKeyRead adds a table to the read set because the transaction found a key in it. A key that
 // was not found needs no entry: the commit fails if another transaction has inserted it.
-func (tx *Txn) NoteKeyRead(read *pb.TableRead) {
+func (tx *Txn) RecordKeyRead(read *pb.TableRead) {
 	if !slices.ContainsFunc(tx.keyReads, func(r *pb.TableRead) bool { return r.TableId == read.TableId }) {
 		tx.keyReads = append(tx.keyReads, read)
 	}

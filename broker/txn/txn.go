@@ -150,7 +150,7 @@ func (tx *Txn) CatalogIndex() uint64 {
 	if tx.Writer == nil {
 		return 0
 	}
-	return tx.Writer.Known()
+	return tx.Writer.AppliedDDLIndex()
 }
 
 // CheckWritable fails if the session, the transaction or the broker is read-only.

@@ -60,8 +60,8 @@ func (w *Writer) OwnCommits(table uint32) func(id uint32, commit uint64) bool {
 	return func(id uint32, _ uint64) bool { return id == table }
 }
 
-// TableThen implements txn.CommitLog.
-func (w *Writer) TableThen(id uint32, commit uint64) (*schema.Table, error) {
+// TableAtCommit implements txn.CommitLog.
+func (w *Writer) TableAtCommit(id uint32, commit uint64) (*schema.Table, error) {
 	t := w.view.State().Tables[id]
 	if t == nil {
 		return nil, sqlerr.New(sqlerr.UndefinedTable, "table %d was concurrently dropped", id)
@@ -104,9 +104,9 @@ func (w *Writer) Erasures(table uint32, after uint64) (all []uint64) {
 // Objects implements txn.HistoryPruner.
 func (w *Writer) Objects() iter.Seq[*pb.SQLObject] { return maps.Values(w.view.State().Objects) }
 
-// Undisturbed implements txn.HistoryPruner. It does not wait for a paused purge job; starting
+// AwaitErasure implements txn.HistoryPruner. It does not wait for a paused purge job; starting
 // another job then fails with an error that names the paused one.
-func (w *Writer) Undisturbed(ctx context.Context, table uint32) error {
+func (w *Writer) AwaitErasure(ctx context.Context, table uint32) error {
 	_, err := w.view.WaitFor(ctx, func(st *clusterview.State) bool {
 		for _, j := range st.Jobs {
 			if j.Kind == "purge" && j.TableId == table && j.Status == pb.JobStatus_JOB_RUNNING {

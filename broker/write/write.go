@@ -192,8 +192,8 @@ func (w *Writer) Discard(blocks []*pb.WriteBlock) {
 // Written implements txn.Writer.
 func (w *Writer) Written(table uint32) uint64 { return w.view.State().Tables[table].Written() }
 
-// Known implements txn.Writer.
-func (w *Writer) Known() uint64 { return w.view.State().Index }
+// AppliedDDLIndex implements txn.Writer.
+func (w *Writer) AppliedDDLIndex() uint64 { return w.view.State().Index }
 
 // Publish implements txn.Writer.
 func (w *Writer) Publish(_ context.Context, cmds []*pb.Command) error {

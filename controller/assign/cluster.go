@@ -103,8 +103,8 @@ func (c *Cluster) HasSuspectServers() bool {
 	return slices.ContainsFunc(c.servers, func(s server) bool { return !s.alive && !s.gone && !s.draining })
 }
 
-// Gone returns the servers that are lost, by id.
-func (c *Cluster) Gone() []string {
+// LostServers returns the servers that are lost, by id.
+func (c *Cluster) LostServers() []string {
 	var out []string
 	for i := range c.servers {
 		if c.servers[i].gone {

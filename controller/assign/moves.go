@@ -155,8 +155,8 @@ func (c *Cluster) newCountedGroup(r *Rules, key groupKey) *group {
 	return g
 }
 
-// Another returns an eligible server that has no replica of seg yet, or "".
-func (c *Cluster) Another(r *Rules, seg *pb.Segment, now int64) string {
+// PickNewReplica returns an eligible server that has no replica of seg yet, or "".
+func (c *Cluster) PickNewReplica(r *Rules, seg *pb.Segment, now int64) string {
 	g, it := c.newCountedGroup(r, r.keyOf(seg, now)), &item{seg: seg, segs: 1, weight: weight(seg), remote: r.remote(seg, now)}
 	for _, id := range seg.Replicas {
 		if i, known := c.index[id]; known {

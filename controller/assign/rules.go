@@ -97,8 +97,8 @@ func partsOf(tab *pb.Table, class string) *pb.InstancePartitions {
 	return nil
 }
 
-// Ages reports whether segments change class when they are sealed or grow older.
-func (r *Rules) Ages() bool { return r.sealed > 0 || len(r.tiers) > 0 }
+// DependsOnAge reports whether segments change class when they are sealed or grow older.
+func (r *Rules) DependsOnAge() bool { return r.sealed > 0 || len(r.tiers) > 0 }
 
 // Clustered reports whether the class has replica groups.
 func (c *Class) Clustered() bool { return c.Groups.ReplicaGroups > 0 }

@@ -39,7 +39,7 @@ const (
 const retryInterval = 30 * time.Second
 
 // agePeriod is how often tables are checked for segments that have changed class
-// (assign.Rules.Ages).
+// (assign.Rules.DependsOnAge).
 const agePeriod = time.Minute
 
 // Balancer schedules segment moves on the leader. It remembers which tables it has checked, in
@@ -192,7 +192,7 @@ func partsSum(tab *pb.Table) int {
 // repair adds replicas to under-replicated segments.
 func (k *Balancer) repair(st *state.State, c *assign.Cluster, now time.Time) (cmds []*pb.Command) {
 	var out []*pb.Assignment
-	health, gone, bare := c.Signature(true), c.Gone(), map[uint32]bool{}
+	health, gone, bare := c.Signature(true), c.LostServers(), map[uint32]bool{}
 	for seg := range st.Unsettled() {
 		if len(seg.Replicas) == 0 {
 			bare[seg.TableId] = true
@@ -259,7 +259,7 @@ func (k *Balancer) autoRebalance(st *state.State, c *assign.Cluster, now time.Ti
 		if w == nil || busy[tab.Id] || budget < 0 || open >= openAutoJobs {
 			continue
 		}
-		aged := w.rules.Ages() && now.Sub(w.aged) >= agePeriod
+		aged := w.rules.DependsOnAge() && now.Sub(w.aged) >= agePeriod
 		if w.balancedFor == k.servers && !aged {
 			continue
 		}

@@ -12,9 +12,9 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 )
 
-// ForgetDeleted removes the records of deleted segments that their servers have processed. before is the
+// PruneDeleted removes the records of deleted segments that their servers have processed. before is the
 // result of the previous call, or nil.
-func (c *Collector) ForgetDeleted(ctx context.Context, before *state.State) (*state.State, error) {
+func (c *Collector) PruneDeleted(ctx context.Context, before *state.State) (*state.State, error) {
 	st := c.Cluster.State()
 	if before == nil {
 		return st, nil

@@ -159,7 +159,7 @@ func checkExpiry(def *schema.Table, seg *pb.Segment, oldest int64, doubtful stri
 // the minimum is implausible, no earlier than the arrival.
 func expiryTime(def *schema.Table, seg *pb.Segment, doubt bool, doubtful string) (int64, bool) {
 	oldest, newest, ok := api.SegmentTimes(def, seg)
-	arrived := api.Arrived(seg)
+	arrived := api.ArrivalTime(seg)
 	switch {
 	case !ok:
 		return seg.EndedMicros, def.Schema.Index(def.Config.TimeColumn) >= 0 && seg.EndedMicros > 0

@@ -115,7 +115,7 @@ func (c *Collector) RunLogWiper() {
 	var sealed struct{ job, index uint64 }
 	for c.Cluster.Sleep(c.Ctx, jobs.Period) {
 		var err error
-		switch job := api.WantedWipe(c.Cluster.State().Jobs()).GetNumber(); {
+		switch job := api.RunningWipeJob(c.Cluster.State().Jobs()).GetNumber(); {
 		case job <= c.wipedLog.Load():
 		case job > sealed.job:
 			if sealed.index, err = c.Cluster.Node.Seal(); err == nil {

@@ -43,8 +43,8 @@ func (rs *Resolver) CheckAccess(r *http.Request, rt *Route, need access.Action) 
 		}
 		return authz.Forbidden(r.Context(), "the SELECT privilege on all rows and columns of table %q", table.Name)
 	case reads && ofTable:
-		hidden := func(from access.Object) bool { return rights.Restricted(from) && !rights.SeesStats(from) }
-		if rights.SeesStats(table) && !slices.ContainsFunc(rs.Authz.ViewSources(table.ID), hidden) {
+		hidden := func(from access.Object) bool { return rights.Restricted(from) && !rights.CanViewStats(from) }
+		if rights.CanViewStats(table) && !slices.ContainsFunc(rs.Authz.ViewSources(table.ID), hidden) {
 			return nil
 		}
 		return authz.Forbidden(r.Context(), "the SELECT privilege on all rows and columns of table %q (or MONITOR, if no policy hides its rows)", table.Name)

@@ -124,8 +124,8 @@ func NewObservation(beat *pb.HeartbeatRequest, heard bool, age, lease time.Durat
 // Serves reports whether the instance is alive and not draining.
 func (o Observation) Serves() bool { return o.Alive && !o.Heartbeat.GetDraining() }
 
-// Silence describes the missed heartbeats of an unresponsive instance, or returns "".
-func (o Observation) Silence() string {
+// UnresponsiveReason describes the missed heartbeats of an unresponsive instance, or returns "".
+func (o Observation) UnresponsiveReason() string {
 	if o.State != api.InstanceSilent {
 		return ""
 	}

@@ -54,7 +54,7 @@ func (mgr *Manager) MoveStuck(ctx context.Context) error {
 				continue
 			}
 			cluster := mgr.Survey(ctx, st)
-			next := cluster.Another(rules, seg, mgr.Now().UnixMicro())
+			next := cluster.PickNewReplica(rules, seg, mgr.Now().UnixMicro())
 			if next == "" || !mgr.stuck.allow(tab.Id, seg.Partition, mgr.Now()) {
 				continue
 			}

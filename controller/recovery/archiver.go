@@ -101,7 +101,7 @@ func (arc *Archive) Run(ctx context.Context) {
 // everything that is older than the current state.
 func (a *archiver) runRound(ctx context.Context) error {
 	arc := a.arc
-	wipe := api.WantedWipe(arc.Cluster.State().Jobs()).GetNumber()
+	wipe := api.RunningWipeJob(arc.Cluster.State().Jobs()).GetNumber()
 	wiping := wipe > arc.wipedArchive.Load()
 	if wiping {
 		a.blocks = nil

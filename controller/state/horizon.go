@@ -38,7 +38,7 @@ func (t *tx) moveHorizon(tab *pb.Table, to *pb.Horizon) error {
 // removesHistory reports whether the load's task may remove rows of a temporal table, and whether
 // it is an erasure.
 func (s *State) removesHistory(l *pb.Load) (may, erases bool) {
-	kind := s.JobNumbered(l.GetJob()).GetKind()
+	kind := s.JobByNumber(l.GetJob()).GetKind()
 	return kind == schema.TaskForget || kind == schema.TaskErase, kind == schema.TaskErase
 }
 
@@ -63,7 +63,7 @@ func (t *tx) recordRemoval(l *pb.Load, made, replaced []*pb.Segment) error {
 		return invalid("cannot commit load %d: it removes %d rows from table %q, but the task did not report a digest with a matching row count (it reported %d rows)", l.Id, gone, tab.Name, told.Rows)
 	}
 	_, erases := t.removesHistory(l)
-	job := t.JobNumbered(l.Job)
+	job := t.JobByNumber(l.Job)
 	if erases {
 		for o := range t.Objects() {
 			if _, hold := api.ParseTagOrHold(o); hold != nil && hold.Table == tab.Id && !slices.Contains(told.Holds, o.Id) {

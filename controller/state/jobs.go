@@ -178,7 +178,7 @@ func (t *tx) dropJob(j *pb.Job) {
 // forgetJobs deletes finished jobs.
 func (t *tx) forgetJobs(c *pb.ForgetJobs) error {
 	for _, number := range c.Jobs {
-		switch j := t.JobNumbered(number); {
+		switch j := t.JobByNumber(number); {
 		case j == nil:
 		case JobOpen(j):
 			return conflict("job %s has not finished", j.Id)

@@ -257,7 +257,7 @@ func (t *tx) commitLoad(c *pb.CommitLoad) (proto.Message, error) {
 	for _, seg := range slices.Collect(t.LoadSegments(l)) {
 		t.makeVisible(seg)
 	}
-	if kind := t.JobNumbered(l.Job).GetKind(); (kind == schema.TaskPurge || kind == schema.TaskErase) && len(replaced) > 0 {
+	if kind := t.JobByNumber(l.Job).GetKind(); (kind == schema.TaskPurge || kind == schema.TaskErase) && len(replaced) > 0 {
 		t.expireSnapshots(l.TableId) // no snapshot may read purged rows
 		t.notePurged(replaced)
 	}
@@ -349,7 +349,7 @@ func (t *tx) abortFileLoads(tableID uint32, reason string) error {
 func (t *tx) tidyLoads(c *pb.TidyLoads) (proto.Message, error) {
 	for _, id := range c.Loads {
 		if l := t.Load(id); l != nil && l.Status != pb.LoadStatus_LOAD_OPEN && !l.Tidied {
-			if l.Mode == pb.LoadMode_LOAD_SWAP && !JobOpen(t.JobNumbered(l.Job)) {
+			if l.Mode == pb.LoadMode_LOAD_SWAP && !JobOpen(t.JobByNumber(l.Job)) {
 				t.dropLoad(l) // the job records the outcome
 				continue
 			}

@@ -30,15 +30,15 @@ func (s *State) JobLoads(job uint64) iter.Seq[*pb.Load] {
 	}
 }
 
-// JobNumbered returns the job with that number, nil if there is none.
-func (s *State) JobNumbered(number uint64) *pb.Job {
+// JobByNumber returns the job with that number, nil if there is none.
+func (s *State) JobByNumber(number uint64) *pb.Job {
 	j, _ := s.jobs.get(indexKey(number))
 	return j
 }
 
 // beginSwap opens an attempt at a subtask. It is idempotent per worker.
 func (t *tx) beginSwap(c *pb.BeginSwap) (proto.Message, error) {
-	job := t.JobNumbered(c.Job)
+	job := t.JobByNumber(c.Job)
 	switch {
 	case job.GetStatus() != pb.JobStatus_JOB_RUNNING:
 		return nil, conflict("job %d is not running", c.Job)
@@ -214,7 +214,7 @@ func checkRangesPreserved(old, made []*pb.Segment) error {
 			return invalid("segment %s does not cover the same offsets and rows as segments %s to %s, which it replaces", s.Name, first.Name, last.Name)
 		}
 		for i, o := range old[:n] {
-			if next := old[i+1]; !Adjoin(o, next) {
+			if next := old[i+1]; !Contiguous(o, next) {
 				return invalid("segment %s replaces segments %s and %s, which are not consecutive", s.Name, o.Name, next.Name)
 			}
 		}
@@ -226,8 +226,8 @@ func checkRangesPreserved(old, made []*pb.Segment) error {
 	return nil
 }
 
-// Adjoin reports whether b directly continues a in the same partition, so that they can be merged.
-func Adjoin(a, b *pb.Segment) bool {
+// Contiguous reports whether b directly continues a in the same partition, so that they can be merged.
+func Contiguous(a, b *pb.Segment) bool {
 	return a.Partition == b.Partition && a.Generation == b.Generation && a.Stream == b.Stream && api.LastSequence(a)+1 == b.Sequence &&
 		bytes.Equal(a.EndOffset, b.StartOffset) && a.FirstSeq+api.SeqCount(a) == b.FirstSeq
 }
@@ -270,7 +270,7 @@ func (t *tx) checkSwapReady(l *pb.Load) error {
 	if l.Mode != pb.LoadMode_LOAD_SWAP {
 		return nil
 	}
-	if job := t.JobNumbered(l.Job); job.GetStatus() != pb.JobStatus_JOB_RUNNING {
+	if job := t.JobByNumber(l.Job); job.GetStatus() != pb.JobStatus_JOB_RUNNING {
 		return conflict("load %d belongs to a job that is not running (status %s)", l.Id, JobStatusName(job.GetStatus()))
 	}
 	if !l.Built {

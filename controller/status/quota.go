@@ -27,7 +27,7 @@ func storedBytes(st *state.State, tableID uint32) (n int64) {
 // table growing gains more bytes.
 func (a *Accountant) overQuota(st *state.State, growing uint32, more int64) map[uint32]string {
 	rules := resource.ParseRules(maps.Collect(st.Settings()))
-	if !rules.BoundsStorage() {
+	if !rules.LimitsStorage() {
 		return nil
 	}
 	var ids []uint32
@@ -44,7 +44,7 @@ func (a *Accountant) overQuota(st *state.State, growing uint32, more int64) map[
 		ids, stored = append(ids, tab.Id), append(stored, t)
 	}
 	out := map[uint32]string{}
-	for i, why := range rules.Overfull(stored) {
+	for i, why := range rules.StorageViolations(stored) {
 		out[ids[i]] = why
 	}
 	return out

@@ -139,7 +139,7 @@ func (l *lostSegments) problem(observed map[string]members.Observation) string {
 		return ""
 	}
 	id := l.first.Replicas[0]
-	return fmt.Sprintf("queries fail because %d of the segments are unavailable: %s %s", l.n, id, observed[id].Silence())
+	return fmt.Sprintf("queries fail because %d of the segments are unavailable: %s %s", l.n, id, observed[id].UnresponsiveReason())
 }
 
 // Unserved describes a table's segments without a responsive replica, or returns "".

@@ -124,15 +124,15 @@ func isRejection(err error) bool {
 // had tasks.MaxAttempts attempts.
 func (s *Scheduler) failAttempt(ctx context.Context, l *pb.Load, reason string) error {
 	st := s.Cluster.State()
-	s.Attempts.WithLabelValues(st.JobNumbered(l.Job).GetKind(), "failed").Inc()
-	s.Log.Warn("subtask attempt failed", "task", st.JobNumbered(l.Job).GetId(), "subtask", l.Unit, "worker", l.Worker, "err", reason)
+	s.Attempts.WithLabelValues(st.JobByNumber(l.Job).GetKind(), "failed").Inc()
+	s.Log.Warn("subtask attempt failed", "task", st.JobByNumber(l.Job).GetId(), "subtask", l.Unit, "worker", l.Worker, "err", reason)
 	_, err := s.Loads.Abort(ctx, &pb.AbortLoad{Load: l.Id, Reason: reason})
 	return err
 }
 
 // unitOf describes an attempt to its worker.
 func (s *Scheduler) unitOf(st *state.State, l *pb.Load) (*pb.TaskUnit, error) {
-	job := st.JobNumbered(l.Job)
+	job := st.JobByNumber(l.Job)
 	plan, err := tasks.PlanOf(job)
 	if err != nil {
 		return nil, err
@@ -188,7 +188,7 @@ func (s *Scheduler) ReportUnit(ctx context.Context, r *pb.ReportUnitRequest) (*p
 		}
 		l = s.Cluster.State().Load(r.Load)
 	}
-	if l.GetStatus() != pb.LoadStatus_LOAD_OPEN || l.Worker != r.InstanceId || !state.JobOpen(s.Cluster.State().JobNumbered(l.Job)) {
+	if l.GetStatus() != pb.LoadStatus_LOAD_OPEN || l.Worker != r.InstanceId || !state.JobOpen(s.Cluster.State().JobByNumber(l.Job)) {
 		return &pb.ReportUnitResponse{Lost: true}, nil
 	}
 	s.Leases.Renew(l.Id, tasks.Report{At: s.Now(), Note: r.Note, Done: r.Done, Total: r.Total})
@@ -256,7 +256,7 @@ func (s *Scheduler) swap(ctx context.Context, st *state.State, job *pb.Job, l *p
 	}
 	done, err := s.Cluster.ProposeLoad(ctx, &pb.Command{Body: &pb.Command_CommitLoad{CommitLoad: &pb.CommitLoad{Load: l.Id, Segments: l.Segments}}})
 	if errors.Is(err, api.ErrConflict) {
-		if s.Cluster.State().JobNumbered(job.Number).GetStatus() != pb.JobStatus_JOB_RUNNING {
+		if s.Cluster.State().JobByNumber(job.Number).GetStatus() != pb.JobStatus_JOB_RUNNING {
 			return nil // paused, or AbortAbandoned will abort it
 		}
 		_, err = s.Loads.Abort(ctx, &pb.AbortLoad{Load: l.Id, Reason: err.Error()})
@@ -277,7 +277,7 @@ func (s *Scheduler) swap(ctx context.Context, st *state.State, job *pb.Job, l *p
 func (s *Scheduler) AbortAbandoned(ctx context.Context) error {
 	st := s.Cluster.State()
 	for l := range st.Loads() {
-		if l.Mode != pb.LoadMode_LOAD_SWAP || l.Status != pb.LoadStatus_LOAD_OPEN || state.JobOpen(st.JobNumbered(l.Job)) {
+		if l.Mode != pb.LoadMode_LOAD_SWAP || l.Status != pb.LoadStatus_LOAD_OPEN || state.JobOpen(st.JobByNumber(l.Job)) {
 			continue
 		}
 		if _, err := s.Loads.Abort(ctx, &pb.AbortLoad{Load: l.Id, Reason: "its task has finished"}); err != nil {

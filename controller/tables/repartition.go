@@ -31,7 +31,7 @@ func (mgr *OffsetMover) PauseIfRepartitioned(ctx context.Context, r *pb.ProposeP
 	if err := mgr.Cluster.CatchUp(ctx); err != nil {
 		return err
 	}
-	added := PartitionsThatTakeKeys(mgr.Cluster.State(), def, r.Partitions)
+	added := PartitionsWithKeyOverlap(mgr.Cluster.State(), def, r.Partitions)
 	if len(added) == 0 {
 		return nil
 	}
@@ -47,9 +47,9 @@ func (mgr *OffsetMover) PauseIfRepartitioned(ctx context.Context, r *pb.ProposeP
 	return err
 }
 
-// PartitionsThatTakeKeys returns the names of the proposed partitions that can receive keys that the
+// PartitionsWithKeyOverlap returns the names of the proposed partitions that can receive keys that the
 // table also reads from another partition.
-func PartitionsThatTakeKeys(st *state.State, def *schema.Table, proposed []*pb.Partition) (names []string) {
+func PartitionsWithKeyOverlap(st *state.State, def *schema.Table, proposed []*pb.Partition) (names []string) {
 	started := len(slices.Collect(st.TablePartitions(def.ID))) > 0
 	// A table that starts at the end of a resharded stream reads nothing from the parent shards.
 	start := strings.ToLower(def.Config.Stream.Start)

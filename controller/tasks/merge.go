@@ -176,7 +176,7 @@ func (p *merger) joins(a, b *pb.Segment) bool {
 	if a.SchemaVersion != b.SchemaVersion {
 		return false
 	}
-	return !p.inPlace(a) && !p.inPlace(b) || state.Adjoin(a, b)
+	return !p.inPlace(a) && !p.inPlace(b) || state.Contiguous(a, b)
 }
 
 func (p *merger) inPlace(seg *pb.Segment) bool { return api.InPlace(string(p.s.Def.Type), seg) }

@@ -158,7 +158,7 @@ func (p *Planner) define(tab *pb.Table) *schema.Table {
 }
 
 func (p *Planner) plan(t *Type, s *Scope) *pb.Job {
-	job, err := Make(t, s, "")
+	job, err := PlanJob(t, s, "")
 	note := Note{At: s.Now}
 	if err != nil {
 		note.Error = err.Error()
@@ -169,8 +169,8 @@ func (p *Planner) plan(t *Type, s *Scope) *pb.Job {
 	return job
 }
 
-// Make plans a task and returns its job, or nil if there is no work.
-func Make(t *Type, s *Scope, owner string) (*pb.Job, error) {
+// PlanJob plans a task and returns its job, or nil if there is no work.
+func PlanJob(t *Type, s *Scope, owner string) (*pb.Job, error) {
 	units, err := t.Plan(s)
 	if err != nil || len(units) == 0 {
 		return nil, err

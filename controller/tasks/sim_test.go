@@ -192,7 +192,7 @@ func (s *sim) leader() {
 		}
 	}
 	for l := range s.st.Loads() {
-		switch over := !state.JobOpen(s.st.JobNumbered(l.Job)); {
+		switch over := !state.JobOpen(s.st.JobByNumber(l.Job)); {
 		case l.Status == pb.LoadStatus_LOAD_OPEN && over:
 			s.must(&pb.Command{Body: &pb.Command_AbortLoad{AbortLoad: &pb.AbortLoad{Load: l.Id, Reason: "its task is over"}}})
 		case l.Status != pb.LoadStatus_LOAD_OPEN && !l.Tidied:

@@ -23,8 +23,8 @@ const (
 	Failed    Status = "FAILED"    // all attempts failed
 )
 
-// Over reports whether the status is terminal.
-func (s Status) Over() bool { return s == Done || s == Overtaken || s == Failed }
+// IsTerminal reports whether the status is terminal.
+func (s Status) IsTerminal() bool { return s == Done || s == Overtaken || s == Failed }
 
 // A subtask is tried up to MaxAttempts times, with exponential backoff from initialBackoff.
 const (
@@ -132,7 +132,7 @@ func Step(st *state.State, job *pb.Job, plan Plan) *pb.AdvanceJob {
 	next := &pb.AdvanceJob{Total: uint64(len(units))}
 	failed, why := 0, ""
 	for i, u := range units {
-		if u.Status.Over() {
+		if u.Status.IsTerminal() {
 			next.Done++
 		}
 		if u.Status == Failed {

@@ -324,7 +324,7 @@ func fillAvroBytes(t *AvroType, f *Filler, b []byte) string {
 		}
 		return f.Decimal(d)
 	}
-	if !f.TakesBinary() && !utf8.Valid(b) {
+	if !f.AcceptsBinary() && !utf8.Valid(b) {
 		return "bytes are not valid text"
 	}
 	return f.Binary(b)

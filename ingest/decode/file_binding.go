@@ -160,13 +160,13 @@ func (d *jsonDecoder) fromTyped(t *target, s []byte) string {
 		return f.Untyped(s)
 	case ingest.BinaryValue:
 		if b, err := hex.AppendDecode(nil, bytes.TrimPrefix(s, []byte(`\x`))); err == nil {
-			if !f.TakesBinary() && !utf8.Valid(b) {
+			if !f.AcceptsBinary() && !utf8.Valid(b) {
 				return "text is not valid UTF-8"
 			}
 			return f.Binary(b)
 		}
 	case ingest.UUIDValue:
-		if id := make([]byte, 16); f.TakesBinary() && parseUUID(id, s) {
+		if id := make([]byte, 16); f.AcceptsBinary() && parseUUID(id, s) {
 			return f.Binary(id)
 		}
 	case ingest.DateValue:

@@ -141,8 +141,8 @@ func (f *Filler) done(reason string) string {
 	return reason
 }
 
-// TakesBinary reports whether the field accepts raw bytes.
-func (f *Filler) TakesBinary() bool { return f.e.op == opBytes || f.e.op == opUUID }
+// AcceptsBinary reports whether the field accepts raw bytes.
+func (f *Filler) AcceptsBinary() bool { return f.e.op == opBytes || f.e.op == opUUID }
 
 // List reports whether the field is multi-valued.
 func (f *Filler) List() bool { return f.t != f.e }

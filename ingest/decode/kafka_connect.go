@@ -127,7 +127,7 @@ func (t *connectType) fillString(f *Filler, raw []byte) string {
 	if bytes.IndexByte(s, '\\') >= 0 {
 		s = unescape(nil, s)
 	}
-	if t.Name != connectDecimal && (t.Type != "bytes" || !f.TakesBinary()) {
+	if t.Name != connectDecimal && (t.Type != "bytes" || !f.AcceptsBinary()) {
 		return fillConnectString(f, t.Name, s)
 	}
 	b, err := base64.StdEncoding.AppendDecode(nil, s)

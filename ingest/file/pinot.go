@@ -320,7 +320,7 @@ func (r *pinotReader) put(f *decode.Filler, t pinotseg.Type, v []byte) string {
 	case pinotseg.JSON:
 		return f.Cell(v)
 	case pinotseg.Bytes:
-		if f.TakesBinary() {
+		if f.AcceptsBinary() {
 			return f.Binary(v)
 		}
 	}

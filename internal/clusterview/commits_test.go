@@ -114,7 +114,7 @@ func TestCommitsBeforeTable(t *testing.T) {
 	st := newState().apply(&pb.WatchEvent{Index: 5, Changes: []*pb.Change{
 		{Entity: &pb.Change_Commit{Commit: &pb.Commit{Number: 1, Tables: []*pb.TableCommit{{TableId: 7, EndSeq: 4}}}}},
 	}})
-	if st.Arriving() || len(st.Tables) > 0 {
+	if st.HasPartialTables() || len(st.Tables) > 0 {
 		t.Error("a commit makes a table")
 	}
 	st = st.apply(&pb.WatchEvent{Index: 6, Changes: []*pb.Change{{Entity: &pb.Change_Table{Table: &pb.Table{Id: 7}}}}})

@@ -63,7 +63,7 @@ func (t *Table) DefAtCommit(commit uint64) (*schema.Table, error) {
 	if t.Def != nil && t.Def.Schema.Version == version {
 		return t.Def, nil
 	}
-	return api.DecodeTableThen(t.msg, version)
+	return api.DecodeTableAsOf(t.msg, version)
 }
 
 // describeStop recomputes t.Stopped.
@@ -142,8 +142,8 @@ func (s *State) TableByName(name string) *Table {
 	return fold
 }
 
-// Arriving reports whether any table has been only partially received.
-func (s *State) Arriving() bool {
+// HasPartialTables reports whether any table has been only partially received.
+func (s *State) HasPartialTables() bool {
 	for _, t := range s.Tables {
 		if t.msg == nil {
 			return true

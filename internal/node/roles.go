@@ -208,7 +208,7 @@ func (n *Node) startBroker(ctl api.Controller, servers scatter.Servers) (*broker
 	n.report(meter, ctl.Propose)
 	b := broker.New(broker.Config{
 		Instance: inst, Controller: ctl, Servers: servers, TLS: conf, RequireTLS: n.cfg.RequireTLS, Demo: n.cfg.Demo, Secret: n.cfg.Secret,
-		OnlyTLS: n.tls.Required(), Dial: n.dialer(), PeerTLS: n.tls.ToRoles(), DisableHedging: n.cfg.Platform.DisableHedging,
+		OnlyTLS: n.tls.Required(), Dial: n.dialer(), PeerTLS: n.tls.PeerDialConfig(), DisableHedging: n.cfg.Platform.DisableHedging,
 		Files: copyFiles{n.s3Options(), n.cfg.CopyDir}, KnowsStreamProperty: stream.KnowsProperty, LogConstants: n.cfg.LogConstants,
 		SlowQueryThreshold: n.cfg.SlowQueryThreshold,
 		Memory:             n.memory, Spill: spill, Meter: meter, Logger: n.log.With("role", "broker"), Registerer: n.ofBroker,
@@ -304,7 +304,7 @@ func (n *Node) startServer(ctx context.Context, ctl api.Controller) (*server.Ser
 		BlockMemoryBytes: n.cfg.BlockMemoryBytes, BlockDiskBytes: n.cfg.BlockDiskBytes,
 		Keys: n.keys, DecryptedBytes: n.cfg.Encryption.DecryptedBytes,
 		MaxConsumingBytes: n.cfg.MaxConsumingBytes, Workers: n.cfg.Workers, CacheBytes: n.cfg.CacheBytes, Secret: n.cfg.Secret, Demo: n.cfg.Demo,
-		Memory: n.memory, Spill: spill, Meter: meter, Logger: n.log.With("role", "server"), Registerer: n.registerer(), Refused: n.fail, CheckDisk: n.disk.check,
+		Memory: n.memory, Spill: spill, Meter: meter, Logger: n.log.With("role", "server"), Registerer: n.registerer(), OnRejected: n.fail, CheckDisk: n.disk.check,
 	})
 	if err != nil {
 		return nil, err

@@ -177,7 +177,7 @@ func TestTLSOnEveryListener(t *testing.T) {
 	}
 	awaitText(t, `"rows":[[20000]]`, func() string { return sql("SELECT count(DISTINCT a) FROM t") })
 	awaitText(t, "admin", func() string {
-		return fmt.Sprint(pgwire.Peers{Secret: testSecret, TLS: nodes["server"].tls.ToRoles()}.Activities(t.Context(), listeners["pg-addr"]))
+		return fmt.Sprint(pgwire.Peers{Secret: testSecret, TLS: nodes["server"].tls.PeerDialConfig()}.Activities(t.Context(), listeners["pg-addr"]))
 	})
 	awaitText(t, `alluvium_certificate_expiry_timestamp_seconds{of="role"}`, func() string {
 		return httpSay(t, tlsWeb(p.client("")), "GET", nodes["minion"].URL("minion-addr")+"/metrics", "", "")

@@ -174,13 +174,13 @@ type Stored struct {
 	Bytes int64
 }
 
-// BoundsStorage reports whether any quota limits storage.
-func (r *Rules) BoundsStorage() bool {
+// LimitsStorage reports whether any quota limits storage.
+func (r *Rules) LimitsStorage() bool {
 	return r != nil && slices.ContainsFunc(r.Quotas, func(q *Quota) bool { return q.Storage > 0 })
 }
 
-// Overfull returns, for each table, a message about an exceeded storage quota, or "".
-func (r *Rules) Overfull(tables []Stored) []string {
+// StorageViolations returns, for each table, a message about an exceeded storage quota, or "".
+func (r *Rules) StorageViolations(tables []Stored) []string {
 	out := make([]string, len(tables))
 	for _, q := range r.Quotas {
 		about := func(t *Stored) bool {

@@ -98,7 +98,7 @@ func TestOverfull(t *testing.T) {
 		"role=analyst; storage=80": "ac", "each=user; storage=20": "ac", "user=*; storage=99": "acd", "table=c; storage=29": "c", "table=a; memory=1": "",
 	} {
 		got := ""
-		for i, why := range quotas(t, quota).Overfull(tables) {
+		for i, why := range quotas(t, quota).StorageViolations(tables) {
 			if why != "" {
 				got += tables[i].Table
 			}

@@ -11,9 +11,9 @@ const MaxTimePrecision = 6
 // keyTimePrecision is the key of Field.TimePrecision in a field spec. Pinot has no such key.
 const keyTimePrecision = "timePrecision"
 
-// TakesTimePrecision reports whether the type, or its element type, can be declared with a number
+// SupportsTimePrecision reports whether the type, or its element type, can be declared with a number
 // of fractional digits.
-func (t Type) TakesTimePrecision() bool {
+func (t Type) SupportsTimePrecision() bool {
 	return t.ID == TypeTime || t.ID == TypeTimeTZ || t.ID == TypeTimestamp || t.ID == TypeTimestampTZ
 }
 
@@ -46,7 +46,7 @@ func (t Type) StringWithTimePrecision(digits int) string {
 func readTimePrecision(o *object, f *Field) {
 	switch digits, ok := o.integer(keyTimePrecision, 0); {
 	case !ok:
-	case !f.Type.TakesTimePrecision():
+	case !f.Type.SupportsTimePrecision():
 		o.fail(keyTimePrecision, "applies only to times and timestamps")
 	case digits > MaxTimePrecision:
 		o.fail(keyTimePrecision, "must be at most %d", MaxTimePrecision)

@@ -67,8 +67,8 @@ func (t *Table) AppliesTruncate() bool {
 		slices.ContainsFunc(t.Schema.Fields, func(f Field) bool { return f.NotNull && slices.Contains(t.Schema.PrimaryKey, f.Name) })
 }
 
-// KeyHolds reports whether queries never see two rows with the same primary key.
-func (c *TableConfig) KeyHolds() bool { return c != nil && (c.UniqueKey || c.Replaces()) }
+// PrimaryKeyIsUnique reports whether queries never see two rows with the same primary key.
+func (c *TableConfig) PrimaryKeyIsUnique() bool { return c != nil && (c.UniqueKey || c.Replaces()) }
 
 // MergedBy returns each column's partial upsert strategy, or "" if the column is not merged.
 func (t *Table) MergedBy() []Strategy {

@@ -34,8 +34,8 @@ type Pager interface {
 	io.ReaderAt
 	// Fill makes n bytes at off readable until Unmap.
 	Fill(off, n int64) error
-	// Lacking returns the bytes that Fill would allocate, and Held the bytes already allocated.
-	Lacking(off, n int64) int64
+	// MissingBytes returns the bytes that Fill would allocate, and Held the bytes already allocated.
+	MissingBytes(off, n int64) int64
 	Held() int64
 	// Holds reports whether addr is inside the mapping of the stored file.
 	Holds(addr uintptr) bool

@@ -26,9 +26,9 @@ func newNumerics(s *Spec, open func(*Spec) Accumulator) *numerics {
 	return &numerics{spec: s, open: open}
 }
 
-// TakesScaled reports whether the aggregate accepts NUMERIC input as scaled integers
+// AcceptsScaled reports whether the aggregate accepts NUMERIC input as scaled integers
 // (schema.ScaledNumeric).
-func (s *Spec) TakesScaled() bool {
+func (s *Spec) AcceptsScaled() bool {
 	if s.Distinct || len(s.Args) != 1 || s.Args[0].Kind() != schema.KindDecimal {
 		return false
 	}

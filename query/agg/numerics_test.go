@@ -18,7 +18,7 @@ func TestScaledInput(t *testing.T) {
 	const groups, n = 4, 60
 	for _, name := range []string{"count", "sum", "avg", "min", "max"} {
 		s := resolve(t, name, false, fn.Postgres, schema.Numeric)
-		if !s.TakesScaled() {
+		if !s.AcceptsScaled() {
 			t.Fatalf("%s takes no scaled numbers", name)
 		}
 		for round := range 60 {

@@ -48,9 +48,9 @@ func init() {
 	definitions = append(definitions, storedSketchDefs...)
 }
 
-// InPinot returns the name of the aggregation that a name means in Pinot's dialect, where
+// ResolvePinotName returns the name of the aggregation that a name means in Pinot's dialect, where
 // underscores do not count; "" if there is none.
-func InPinot(name string) string {
+func ResolvePinotName(name string) string {
 	name = fn.PinotName(name)
 	if name == Median || slices.Contains(distinctCounts, name) {
 		return name

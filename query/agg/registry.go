@@ -203,7 +203,7 @@ func byID(id ID) *definition {
 }
 
 // Exists reports whether name, ignoring case, is an aggregate. For Pinot-only aggregates, see
-// InPinot.
+// ResolvePinotName.
 func Exists(name string) bool {
 	name = strings.ToLower(name)
 	def := byName(name)

@@ -86,7 +86,7 @@ func BenchmarkManyNames(b *testing.B) {
 			var peak int64
 			e := New(Config{Workers: 1, CacheBytes: domainBytes, NoResults: true})
 			run := func() {
-				st, err := e.RunLeaf(testContext(), leaf, segs, Options{Wanted: want}, func(*column.Batch) error { return nil })
+				st, err := e.RunLeaf(testContext(), leaf, segs, Options{Pushdown: want}, func(*column.Batch) error { return nil })
 				if err != nil {
 					b.Fatal(err)
 				}

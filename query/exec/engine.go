@@ -30,8 +30,8 @@ type Config struct {
 	// Workers limits the helper goroutines of all queries, not counting the callers of RunLeaf.
 	// Zero means the number of cores minus one; negative means none.
 	Workers int
-	// Turns is the CPU scheduler for long-running leaves. If nil, the engine creates its own.
-	Turns *resource.CPUScheduler
+	// Scheduler is the CPU scheduler for long-running leaves. If nil, the engine creates its own.
+	Scheduler *resource.CPUScheduler
 	// CacheBytes is the shared budget for cached results, global dictionaries and predicate
 	// matches. Zero means cache.DefaultBytes; negative disables caching.
 	CacheBytes int64
@@ -52,9 +52,9 @@ type Options struct {
 	// Settings holds session settings such as float_sum, star_tree, result_cache and shared_work.
 	// Unknown names are ignored.
 	Settings map[string]string
-	// Wanted, if not nil, declares that the segments are the entire input of the aggregation. The
+	// Pushdown, if not nil, declares that the segments are the entire input of the aggregation. The
 	// leaf then finalizes its groups and applies the pushed-down HAVING and top-N.
-	Wanted *plan.GroupPushdown
+	Pushdown *plan.GroupPushdown
 }
 
 // Engine executes leaves. It is safe for concurrent use, and all leaves share one limit on helper
@@ -84,7 +84,7 @@ func New(cfg Config) *Engine {
 	if n == 0 {
 		n = resource.Cores() - 1
 	}
-	e := &Engine{helpers: pool.NewHelpers(n), turns: cfg.Turns, cache: cache.New(cfg.CacheBytes), seed: maphash.MakeSeed(), partitionThreshold: group.PartitionThreshold}
+	e := &Engine{helpers: pool.NewHelpers(n), turns: cfg.Scheduler, cache: cache.New(cfg.CacheBytes), seed: maphash.MakeSeed(), partitionThreshold: group.PartitionThreshold}
 	e.flights.init()
 	if e.turns == nil {
 		e.turns = resource.NewCPUScheduler(resource.Cores())
@@ -109,7 +109,7 @@ func (e *Engine) CacheStats() []cache.Stats { return e.cache.Stats() }
 //
 // With Leaf.Aggregate, batches hold the group keys followed by the state columns of each aggregate.
 // A group may appear more than once if the leaf flushes under memory pressure or reads remote
-// segments in waves. With Options.Wanted, batches hold final values instead of states, for at least
+// segments in waves. With Options.Pushdown, batches hold final values instead of states, for at least
 // the requested groups. Without group keys, a row is emitted even if segs is empty.
 //
 // Otherwise batches hold Leaf.Output. With OrderBy and Limit >= 0 they are the top Limit rows in

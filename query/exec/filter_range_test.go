@@ -95,11 +95,11 @@ func TestRangeIndexAnswers(t *testing.T) {
 		leaf, all := rangeLeaf(filter), &plan.GroupPushdown{Limit: -1}
 		leaf.Output, leaf.Aggregate = nil, true
 		leaf.Aggs = []plan.AggCall{aggOf(t, "count"), aggOf(t, "sum", rangeRef(0)), aggOf(t, "min", rangeRef(3)), aggOf(t, "max", rangeRef(3))}
-		want, _, err := runLeaf(t, eager(), leaf, []segment.Segment{without}, Options{Wanted: all})
+		want, _, err := runLeaf(t, eager(), leaf, []segment.Segment{without}, Options{Pushdown: all})
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, stats, err := runLeaf(t, New(Config{Workers: -1}), leaf, []segment.Segment{with}, Options{Wanted: all, Trace: true})
+		got, stats, err := runLeaf(t, New(Config{Workers: -1}), leaf, []segment.Segment{with}, Options{Pushdown: all, Trace: true})
 		if err != nil {
 			t.Fatal(err)
 		}

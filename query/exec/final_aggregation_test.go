@@ -27,7 +27,7 @@ func TestGroupPushdown(t *testing.T) {
 		segs := g.segments(rows, 3)
 		for col := range colList {
 			leaf := groupCounts(t, col)
-			batches, _, err := runLeaf(t, eager(), leaf, segs, Options{Wanted: &plan.GroupPushdown{Limit: -1}})
+			batches, _, err := runLeaf(t, eager(), leaf, segs, Options{Pushdown: &plan.GroupPushdown{Limit: -1}})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -31,7 +31,7 @@ func TestGroupsBeyondTheLimit(t *testing.T) {
 		if _, stats, err := runLeaf(t, alone, leaf, segs, Options{MemoryLimit: limit}); err != nil || stats.PeakBytes > limit/2 {
 			t.Errorf("one of two workers took %d of %d bytes; error: %v", stats.PeakBytes, limit, err)
 		}
-		_, stats, err := runLeaf(t, e, leaf, segs, Options{MemoryLimit: limit, Wanted: &plan.GroupPushdown{Limit: -1}})
+		_, stats, err := runLeaf(t, e, leaf, segs, Options{MemoryLimit: limit, Pushdown: &plan.GroupPushdown{Limit: -1}})
 		if sqlerr.Code(err) != sqlerr.OutOfMemory {
 			t.Errorf("finished groups within %d bytes: %v (peak %d)", limit, err, stats.PeakBytes)
 		}

@@ -155,7 +155,7 @@ func (q *query) check() error {
 func (q *query) newOperator(emit func(*column.Batch) error) operator {
 	switch {
 	case q.Leaf.Aggregate:
-		return group.New(q.Task, q.opt.Wanted, q.e.domains, q.e.forceMerges, q.e.partitionThreshold, emit)
+		return group.New(q.Task, q.opt.Pushdown, q.e.domains, q.e.forceMerges, q.e.partitionThreshold, emit)
 	case len(q.Leaf.OrderBy) > 0 && q.Leaf.Limit >= 0:
 		return newTopN(q)
 	case q.Leaf.First != nil && q.Leaf.Limit < 0:

@@ -177,7 +177,7 @@ func TestMemoryLimit(t *testing.T) {
 	f := func(limit int64, wanted *plan.GroupPushdown, want string) {
 		t.Helper()
 		leaf := &plan.Leaf{Cols: twoCols, Aggregate: true, Limit: -1, GroupBy: []plan.Expr{refA}, Aggs: []plan.AggCall{aggOf(t, "min", refB)}}
-		_, _, err := runLeaf(t, New(Config{}), leaf, []segment.Segment{bigSegment(50_000)}, Options{MemoryLimit: limit, Wanted: wanted})
+		_, _, err := runLeaf(t, New(Config{}), leaf, []segment.Segment{bigSegment(50_000)}, Options{MemoryLimit: limit, Pushdown: wanted})
 		if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want) || sqlerr.Code(err) != sqlerr.OutOfMemory) {
 			t.Errorf("limit %d: %v", limit, err)
 		}

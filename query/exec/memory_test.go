@@ -98,7 +98,7 @@ func TestMemoryIsCounted(t *testing.T) {
 			name := fmt.Sprintf("%s, dictionary %v", h.name, dict)
 			e := func() *Engine { return New(Config{Workers: 1, CacheBytes: -1}) }
 			before, live := heapNow(), int64(0)
-			stats, err := e().RunLeaf(testContext(), &h.leaf, segs, Options{Wanted: h.want}, func(*column.Batch) error {
+			stats, err := e().RunLeaf(testContext(), &h.leaf, segs, Options{Pushdown: h.want}, func(*column.Batch) error {
 				if live == 0 {
 					live = heapNow() - before
 				}
@@ -116,7 +116,7 @@ func TestMemoryIsCounted(t *testing.T) {
 			}
 			limit := stats.PeakBytes / 4
 			start := allocated()
-			_, err = e().RunLeaf(testContext(), &h.leaf, segs, Options{Wanted: h.want, MemoryLimit: limit}, func(*column.Batch) error { return nil })
+			_, err = e().RunLeaf(testContext(), &h.leaf, segs, Options{Pushdown: h.want, MemoryLimit: limit}, func(*column.Batch) error { return nil })
 			if h.want == nil && len(h.leaf.GroupBy) > 0 { // flushes, unless it uses a dense array
 				if err != nil && !dict {
 					t.Errorf("%s with a limit of %d kB: %v", name, limit>>10, err)
@@ -149,7 +149,7 @@ func TestQueryOverLimitFailsAlone(t *testing.T) {
 	for _, h := range hungryLeaves(t) {
 		wg.Go(func() {
 			for range 3 {
-				if err := run(&h.leaf, Options{Wanted: h.want, MemoryLimit: 64 << 10}); sqlerr.Code(err) != sqlerr.OutOfMemory && err != nil {
+				if err := run(&h.leaf, Options{Pushdown: h.want, MemoryLimit: 64 << 10}); sqlerr.Code(err) != sqlerr.OutOfMemory && err != nil {
 					errs <- fmt.Errorf("%s: %w", h.name, err)
 				}
 			}

@@ -46,7 +46,7 @@ func TestPartitionedGroups(t *testing.T) {
 			if !slices.Equal(got, expected) {
 				t.Errorf("%s: the first have %v rows, want %v", what, got, expected)
 			}
-			_, stats, err := runLeaf(t, soon, leaf, segs, Options{Wanted: first, Trace: true})
+			_, stats, err := runLeaf(t, soon, leaf, segs, Options{Pushdown: first, Trace: true})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -106,7 +106,7 @@ func (q *query) scanned() []int {
 // needs classifies the leaf's columns by their use in a segment.
 func (far *remoteLeaf) needs(q *query, r segment.Remote) segment.Needs {
 	m, searched := r.Metadata(), slices.Clone(far.keys)
-	treed, _ := r.(segment.StarTreed)
+	treed, _ := r.(segment.StarTreeIndexed)
 	n := segment.Needs{Trees: q.Leaf.Aggregate && q.joins == nil && treed != nil && len(treed.StarTrees()) > 0}
 	for _, cond := range conditions(q.Leaf.Filter) {
 		if cols := scan.ColumnsOf(cond); n.Trees || !q.holdsByBounds(cond, cols, m) {
@@ -282,14 +282,14 @@ func (q *query) readRows(segs []segment.Segment) error {
 }
 
 // aggregateInWaves aggregates segments that do not fit in memory together by running the leaf once
-// per wave. The partial states are merged here if Options.Wanted is set, and by the caller
+// per wave. The partial states are merged here if Options.Pushdown is set, and by the caller
 // otherwise.
 func (q *query) aggregateInWaves(segs []segment.Segment, parts []*cacheEntry, emit func(*column.Batch) error) error {
 	opt, take := q.opt, emit
-	opt.Wanted = nil
+	opt.Pushdown = nil
 	var merger *reduce.Merger
 	mem := q.Mem.Share()
-	if q.opt.Wanted != nil {
+	if q.opt.Pushdown != nil {
 		types := make([]schema.Type, len(q.Leaf.GroupBy))
 		for i, e := range q.Leaf.GroupBy {
 			types[i] = e.Type()

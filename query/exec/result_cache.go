@@ -58,7 +58,7 @@ type cacheEntry struct {
 	item *cache.Item // nil until it is in the cache
 	leaf *cachedLeaf
 	segs segmentSet
-	// wanted is the canonical encoding of Options.Wanted for a full result.
+	// wanted is the canonical encoding of Options.Pushdown for a full result.
 	wanted  string
 	batches []*column.Batch
 	part    *partialResult

@@ -32,7 +32,7 @@ type cachedRun struct {
 	// uncached bypasses the cache; shared enables deduplication.
 	uncached, shared bool
 	full             uint64
-	// key encodes partLeaf and the settings that affect it; wanted encodes Options.Wanted. Both are
+	// key encodes partLeaf and the settings that affect it; wanted encodes Options.Pushdown. Both are
 	// valid only during the run.
 	key, wanted []byte
 	hash        uint64 // of key
@@ -47,7 +47,7 @@ var keyBuffers = sync.Pool{New: func() any { return new([]byte) }}
 func (e *Engine) cachedRun(ctx *fn.Context, leaf *plan.Leaf, segs []segment.Segment, opt Options, buf *[]byte) *cachedRun {
 	uncached := e.results == nil || opt.Settings["result_cache"] == resultCacheOff
 	shared := e.flights.shares(leaf, segs, &opt)
-	if uncached && !shared || !cacheable(leaf, opt.Wanted) {
+	if uncached && !shared || !cacheable(leaf, opt.Pushdown) {
 		return nil
 	}
 	r := &cachedRun{e: e, ctx: ctx, leaf: leaf, partLeaf: leaf, opt: opt, uncached: uncached}
@@ -87,8 +87,8 @@ func (r *cachedRun) encode(buf *[]byte) bool {
 		return false
 	}
 	n := len(key)
-	if r.opt.Wanted != nil {
-		if key, err = fragcodec.AppendPushdown(key, r.opt.Wanted); err != nil {
+	if r.opt.Pushdown != nil {
+		if key, err = fragcodec.AppendPushdown(key, r.opt.Pushdown); err != nil {
 			return false
 		}
 	}

@@ -217,7 +217,7 @@ func (b *partialBuilder) build(parts []*cacheEntry, rest []segment.Segment) (*ca
 func (b *partialBuilder) part(parts []*cacheEntry, segs []segment.Segment) (*cacheEntry, error) {
 	r, cache := b.run, b.run.e.results
 	opt := r.opt
-	opt.Wanted = nil
+	opt.Pushdown = nil
 	var batches []*column.Batch
 	st, cost, err := r.e.runLeaf(r.ctx, r.partLeaf, segs, parts, opt, func(x *column.Batch) error {
 		batches = append(batches, x)

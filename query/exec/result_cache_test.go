@@ -159,21 +159,21 @@ func TestResultCacheAdmitsOnSecondRun(t *testing.T) {
 		}
 		return rows
 	}
-	first := f("first", segs[:2], Options{Wanted: all}, 0, 0)
-	second := f("second", segs[:2], Options{Wanted: all}, 0, 1)
-	third := f("third", segs[:2], Options{Wanted: all}, 2, 1)
-	fourth := f("fourth", segs[:2], Options{Wanted: all}, 2, 1)
+	first := f("first", segs[:2], Options{Pushdown: all}, 0, 0)
+	second := f("second", segs[:2], Options{Pushdown: all}, 0, 1)
+	third := f("third", segs[:2], Options{Pushdown: all}, 2, 1)
+	fourth := f("fourth", segs[:2], Options{Pushdown: all}, 2, 1)
 	for _, got := range [][]string{second, third, fourth} {
 		compareTexts(t, "repeated", got, first)
 	}
-	f("another question", segs[:2], Options{Wanted: &plan.GroupPushdown{Limit: 3}}, 0, 3)
-	f("one more segment", segs, Options{Wanted: all}, 2, 4)
-	f("the same", segs, Options{Wanted: all}, 3, 4)
-	off := Options{Wanted: all, Settings: map[string]string{"result_cache": "off"}}
+	f("another question", segs[:2], Options{Pushdown: &plan.GroupPushdown{Limit: 3}}, 0, 3)
+	f("one more segment", segs, Options{Pushdown: all}, 2, 4)
+	f("the same", segs, Options{Pushdown: all}, 3, 4)
+	off := Options{Pushdown: all, Settings: map[string]string{"result_cache": "off"}}
 	f("off", segs, off, 0, 4)
 	tail := growing(g, g.table(300))
-	f("a consuming one", append(segs[:3:3], tail[0]), Options{Wanted: all}, 3, 4)
-	f("that grew", append(segs[:3:3], tail[1]), Options{Wanted: all}, 3, 4)
+	f("a consuming one", append(segs[:3:3], tail[0]), Options{Pushdown: all}, 3, 4)
+	f("that grew", append(segs[:3:3], tail[1]), Options{Pushdown: all}, 3, 4)
 }
 
 // TestResultCacheSurvivesChange replaces segments one by one, as reindexing does. The others must
@@ -182,7 +182,7 @@ func TestResultCacheSurvivesChange(t *testing.T) {
 	g := newGen(2)
 	segs := sealedSegments(g, 6, 700)
 	e, leaf := cachingEngine(0), countLeaf(t, 0)
-	opt := Options{Wanted: &plan.GroupPushdown{Limit: -1}}
+	opt := Options{Pushdown: &plan.GroupPushdown{Limit: -1}}
 	runCached(t, e, leaf, segs[:3], opt)
 	runCached(t, e, leaf, segs[:3], opt)
 	for _, step := range [][]segment.Segment{segs[1:4], segs[2:5]} {
@@ -199,7 +199,7 @@ func TestResultCacheIsBounded(t *testing.T) {
 	g := newGen(3)
 	segs := sealedSegments(g, 2, 250)
 	e := cachingEngine(256 << 10)
-	opt := Options{Wanted: &plan.GroupPushdown{Limit: -1}}
+	opt := Options{Pushdown: &plan.GroupPushdown{Limit: -1}}
 	for i := range int64(200) {
 		leaf := countLeaf(t, i-100)
 		runCached(t, e, leaf, segs, opt)
@@ -327,7 +327,7 @@ func TestResultCacheWindow(t *testing.T) {
 			call(compareFunc(">=", schema.Timestamp), ref(colTime), konst(column.IntValue(schema.Timestamp, 300+80*i))),
 			call(compareFunc("<=", schema.Timestamp), ref(colTime), konst(column.IntValue(schema.Timestamp, 2600+i))),
 		}}
-		opt := Options{Wanted: &plan.GroupPushdown{Limit: -1}, Trace: true}
+		opt := Options{Pushdown: &plan.GroupPushdown{Limit: -1}, Trace: true}
 		want, _ := runCached(t, plain, leaf, segs, opt)
 		got, st := runCached(t, e, leaf, segs, opt)
 		compareTexts(t, fmt.Sprintf("window %d", i), got, want)
@@ -369,7 +369,7 @@ func TestResultCacheIgnoresFailures(t *testing.T) {
 	want, _ := runCached(t, e, leaf, segs, Options{})
 	stop := fmt.Errorf("stop")
 	for range 2 {
-		_, err := e.RunLeaf(testContext(), leaf, segs, Options{Wanted: &plan.GroupPushdown{Limit: -1}}, func(*column.Batch) error { return stop })
+		_, err := e.RunLeaf(testContext(), leaf, segs, Options{Pushdown: &plan.GroupPushdown{Limit: -1}}, func(*column.Batch) error { return stop })
 		if err != stop {
 			t.Fatalf("error %v", err)
 		}
@@ -390,7 +390,7 @@ func TestResultCacheConcurrently(t *testing.T) {
 	want := map[[2]int][]string{}
 	for l := range 6 {
 		for n := 1; n <= len(segs); n++ {
-			want[[2]int{l, n}], _ = runCached(t, plain, countLeaf(t, int64(l)), segs[:n], Options{Wanted: &plan.GroupPushdown{Limit: -1}})
+			want[[2]int{l, n}], _ = runCached(t, plain, countLeaf(t, int64(l)), segs[:n], Options{Pushdown: &plan.GroupPushdown{Limit: -1}})
 		}
 	}
 	var wg sync.WaitGroup
@@ -400,7 +400,7 @@ func TestResultCacheConcurrently(t *testing.T) {
 			for range 60 {
 				l, n := r.IntN(6), 1+r.IntN(len(segs))
 				var batches []*column.Batch
-				_, err := e.RunLeaf(testContext(), countLeaf(t, int64(l)), segs[:n], Options{Wanted: &plan.GroupPushdown{Limit: -1}}, func(b *column.Batch) error {
+				_, err := e.RunLeaf(testContext(), countLeaf(t, int64(l)), segs[:n], Options{Pushdown: &plan.GroupPushdown{Limit: -1}}, func(b *column.Batch) error {
 					batches = append(batches, b)
 					return nil
 				})

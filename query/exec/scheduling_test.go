@@ -19,7 +19,7 @@ func TestLongLeavesYieldCPU(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		turns := resource.NewCPUScheduler(1)
 		turns.GracePeriod = 0
-		e := New(Config{Workers: 1, Turns: turns, NoResults: true})
+		e := New(Config{Workers: 1, Scheduler: turns, NoResults: true})
 		segs := []segment.Segment{testseg.New("s", 4, testseg.Col{ID: 1, Name: "a", Vec: intColumn(1, 2, 3, 4)})}
 		other := resource.Worker{Usage: &resource.CPUUsage{Scheduler: turns, Backlog: true}}
 		run := func(ctx context.Context, leaf *plan.Leaf, emit func(*column.Batch) error) (done *bool, result chan error) {

@@ -62,7 +62,7 @@ func TestEqualLeavesAreComputedOnce(t *testing.T) {
 		const clients = 8
 		for _, cached := range []string{"on", "off"} {
 			e, seg, leaf := sharedTable(t)
-			opt := Options{Wanted: &plan.GroupPushdown{Limit: -1}, Settings: map[string]string{"result_cache": cached}}
+			opt := Options{Pushdown: &plan.GroupPushdown{Limit: -1}, Settings: map[string]string{"result_cache": cached}}
 			answers := make([][]string, clients)
 			var wg sync.WaitGroup
 			for i := range clients {

@@ -148,7 +148,7 @@ func leafOf(text string) (*plan.Leaf, *plan.GroupPushdown, error) {
 // runQuery runs a leaf to its finished groups or rows and returns their number.
 func runQuery(e *Engine, ctx *fn.Context, leaf *plan.Leaf, want *plan.GroupPushdown, segs []segment.Segment) (int, error) {
 	rows := 0
-	_, err := e.RunLeaf(ctx, leaf, segs, Options{Wanted: want}, func(b *column.Batch) error {
+	_, err := e.RunLeaf(ctx, leaf, segs, Options{Pushdown: want}, func(b *column.Batch) error {
 		rows += b.N
 		return nil
 	})

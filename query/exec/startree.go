@@ -43,7 +43,7 @@ func (q *query) starTree(raw *segPlan) (*segPlan, error) {
 	if !ok || raw.None || q.joins != nil || q.opt.Settings["star_tree"] == starTreeOff {
 		return nil, nil
 	}
-	seg, ok := raw.Source.(segment.StarTreed)
+	seg, ok := raw.Source.(segment.StarTreeIndexed)
 	if !ok || op.KnownFromMetadata(raw.Filter) {
 		return nil, nil
 	}

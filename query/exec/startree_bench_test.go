@@ -79,7 +79,7 @@ func BenchmarkSSBStarTree(b *testing.B) {
 	}
 	b.Logf("segments built or opened in %v", time.Since(start))
 	for _, s := range segs[:1] {
-		for i, t := range s.(segment.StarTreed).StarTrees() {
+		for i, t := range s.(segment.StarTreeIndexed).StarTrees() {
 			m := t.Meta()
 			b.Logf("tree %d: %d base records, %d records, %d nodes, %d kB", i, m.Base, m.Records, m.Nodes, m.Bytes>>10)
 		}

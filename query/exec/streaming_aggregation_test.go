@@ -80,7 +80,7 @@ func TestStreamingAggregation(t *testing.T) {
 			if !slices.Equal(got, want) {
 				t.Errorf("%s: the first have %v rows, want %v", what, got, want)
 			}
-			_, stats, err := runLeaf(t, spans, leaf, segs, Options{Wanted: first, Trace: true})
+			_, stats, err := runLeaf(t, spans, leaf, segs, Options{Pushdown: first, Trace: true})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -49,11 +49,11 @@ type Session interface {
 	// EndBackend cancels the statement of another session, or terminates the session. It returns
 	// false if there is no such session or the user lacks the privilege.
 	EndBackend(pid int32, session bool) bool
-	// ReadsAudit is called before the session reads the audit log. An error denies the access.
-	ReadsAudit() error
-	// SeesUsageOf reports whether the session may see the resource usage of a user, or of the
+	// AuthorizeAuditRead is called before the session reads the audit log. An error denies the access.
+	AuthorizeAuditRead() error
+	// CanViewUsageOf reports whether the session may see the resource usage of a user, or of the
 	// cluster for "".
-	SeesUsageOf(user string) bool
+	CanViewUsageOf(user string) bool
 	AdvisoryLocker
 	Describer
 	HistoryInfo
@@ -162,8 +162,8 @@ type Describer interface {
 	Description(oid uint32, sub int32) (string, bool)
 	// FunctionText returns a part of the definition of a function.
 	FunctionText(oid uint32, part FunctionPart) (string, bool)
-	// TakesWrites reports whether a relation accepts INSERT, UPDATE and DELETE.
-	TakesWrites(oid uint32) bool
+	// IsUpdatable reports whether a relation accepts INSERT, UPDATE and DELETE.
+	IsUpdatable(oid uint32) bool
 	// RelationBytes returns the stored size of a relation.
 	RelationBytes(oid uint32) int64
 	// DatabaseBytes returns the stored size of all relations.

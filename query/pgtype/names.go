@@ -167,7 +167,7 @@ func FormatType(oid uint32, typmod int32) (string, bool) {
 	if t.List && typmod < -1 { // the catalog encodes array dimensions this way, for pg_dump
 		return t.String() + strings.Repeat("[]", min(int(-1-typmod), schema.MaxDimensions)), true
 	}
-	if t.TakesTimePrecision() && typmod >= 0 {
+	if t.SupportsTimePrecision() && typmod >= 0 {
 		return t.StringWithTimePrecision(int(typmod)), true
 	}
 	return withTypmod(t, typmod).String(), true

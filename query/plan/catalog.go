@@ -98,8 +98,8 @@ type Relation struct {
 	Name string
 	// Of, if set, is the table whose rows and column order Virtual has.
 	Of *schema.Table
-	// Refused, if set, is the error that any read of the relation currently fails with.
-	Refused error
+	// ReadErr, if set, is the error that any read of the relation currently fails with.
+	ReadErr error
 }
 
 // KnownColumn is a table column under the name that a stored definition uses.

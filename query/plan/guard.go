@@ -40,8 +40,8 @@ type SideEffect struct {
 
 // Restriction holds the column privileges, row policies and masks that apply to a relation.
 type Restriction struct {
-	// Instead, if set, replaces the relation.
-	Instead *Relation
+	// Replacement, if set, replaces the relation.
+	Replacement *Relation
 	// Column reports whether the column with an ID, 0 for pseudocolumns, may be referenced. Nil
 	// allows all. Denied is the error for a forbidden column.
 	Column func(id uint32) bool

@@ -24,7 +24,7 @@ func TestTimeRangeIsSound(t *testing.T) {
 		}
 		bounded++
 		row := g.Row()
-		if plantest.IsYes(plantest.Truth(t, leaf.Filter, row)) && (row[0].Null || row[0].I < from || row[0].I > to) {
+		if plantest.IsTrue(plantest.Truth(t, leaf.Filter, row)) && (row[0].Null || row[0].I < from || row[0].I > to) {
 			t.Fatalf("%s: [%d, %d] leaves out %v", plan.ExprString(leaf.Filter), from, to, row[0])
 		}
 	}

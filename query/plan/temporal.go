@@ -32,9 +32,9 @@ type Temporal struct {
 type TimeSpan struct {
 	AsOf     bool
 	From, To int64
-	// Forgotten selects the raw events that would become unreachable if system time before From,
+	// Expired selects the raw events that would become unreachable if system time before From,
 	// and valid time before the start of Temporal.Valid, expired.
-	Forgotten bool
+	Expired bool
 	// For a system-time range, Shadowed includes versions that were overwritten within their own
 	// commit. Changes allows omitting keys that are the same in the first and last state, and
 	// returns a NULL _sys_from for versions that predate the range.

@@ -132,10 +132,10 @@ func (f *WindowFrame) equal(o *WindowFrame) bool {
 }
 
 // WindowTop allows a Window to drop the rows for which the ranking function Calls[Call] exceeds
-// Most.
+// Limit.
 type WindowTop struct {
-	Call int
-	Most int64
+	Call  int
+	Limit int64
 }
 
 // PartitionTopN allows a leaf to return only the first Rows rows by OrderBy of each partition, plus

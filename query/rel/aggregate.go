@@ -594,7 +594,7 @@ func (c *aggCall) eval(q *query, b *column.Batch) (aggInput, error) {
 // read evaluates an argument or sort key. Rows buffered for ORDER BY must have the declared type,
 // so they never use the scaled representation.
 func (c *aggCall) read(p *eval.Program, q *query, b *column.Batch, sel column.Bitmap) (*column.Vector, error) {
-	if c.order == nil && c.spec.TakesScaled() {
+	if c.order == nil && c.spec.AcceptsScaled() {
 		return p.EvalScaled(q.ctx, b, sel)
 	}
 	return p.Eval(q.ctx, b, sel)

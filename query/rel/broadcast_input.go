@@ -44,7 +44,7 @@ func (b *builder) side(n *plan.Leaf, j *plan.LeafJoin) (*broadcastInput, error) 
 // not, so that it can be cached here.
 func (b *builder) sendsSide(n *plan.Leaf, j *plan.LeafJoin) bool {
 	build, ok := j.Build.(*plan.Leaf)
-	return ok && b.sub == nil && !build.Aggregate && build.Limit < 0 && build.First == nil && b.q.env.Leaves.SendsSides(n, build)
+	return ok && b.sub == nil && !build.Aggregate && build.Limit < 0 && build.First == nil && b.q.env.Leaves.ExchangesBuildSide(n, build)
 }
 
 // near reports whether n is a local leaf too cheap to prefetch.
@@ -91,7 +91,7 @@ func (s *broadcastInput) build() (*jointable.Table, error) {
 	for i, v := range rows.Cols { // leaves require flat vectors
 		rows.Cols[i] = v.Flatten()
 	}
-	if s.q.env.Leaves.MakesTables() {
+	if s.q.env.Leaves.BuildsHashTables() {
 		s.table = jointable.Bare(rows, s.keys)
 		return s.table, nil
 	}

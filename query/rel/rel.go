@@ -27,14 +27,14 @@ type Leaves interface {
 	// RunGather runs what is below a Gather on servers and hands each batch to emit, as
 	// RunLeaf does.
 	RunGather(ctx *fn.Context, g *Gathering, emit func(*column.Batch) error) error
-	// SendsSides reports whether servers should send the rows of build directly to the servers that
+	// ExchangesBuildSide reports whether servers should send the rows of build directly to the servers that
 	// run leaf. If so, the leaf passed to RunLeaf or RunGroups has plan.LeafJoin.From set.
-	SendsSides(leaf, build *plan.Leaf) bool
-	// MakesTables reports whether servers build join hash tables themselves, so that
+	ExchangesBuildSide(leaf, build *plan.Leaf) bool
+	// BuildsHashTables reports whether servers build join hash tables themselves, so that
 	// plan.LeafJoin.Table only needs to carry the rows.
-	MakesTables() bool
-	// NoteSides registers a callback for the statistics of build sides sent between servers.
-	NoteSides(done func(n plan.Node, s Stats))
+	BuildsHashTables() bool
+	// OnBuildSideStats registers a callback for the statistics of build sides sent between servers.
+	OnBuildSideStats(done func(n plan.Node, s Stats))
 	// Near reports whether leaf runs in this process and is too cheap to justify a goroutine.
 	Near(leaf *plan.Leaf) bool
 }
@@ -62,14 +62,14 @@ func (NoServers) RunGather(*fn.Context, *Gathering, func(*column.Batch) error) e
 	return errNoServers()
 }
 
-// SendsSides implements Leaves.
-func (NoServers) SendsSides(_, _ *plan.Leaf) bool { return false }
+// ExchangesBuildSide implements Leaves.
+func (NoServers) ExchangesBuildSide(_, _ *plan.Leaf) bool { return false }
 
-// MakesTables implements Leaves.
-func (NoServers) MakesTables() bool { return false }
+// BuildsHashTables implements Leaves.
+func (NoServers) BuildsHashTables() bool { return false }
 
-// NoteSides implements Leaves.
-func (NoServers) NoteSides(func(plan.Node, Stats)) {}
+// OnBuildSideStats implements Leaves.
+func (NoServers) OnBuildSideStats(func(plan.Node, Stats)) {}
 
 // Near implements Leaves.
 func (NoServers) Near(*plan.Leaf) bool { return false }

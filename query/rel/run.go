@@ -85,7 +85,7 @@ func Run(ctx *fn.Context, root plan.Node, env Env) (Rows, error) {
 			defer mu.Unlock()
 			done(n, s)
 		}
-		env.Leaves.NoteSides(q.env.OnDone)
+		env.Leaves.OnBuildSideStats(q.env.OnDone)
 	}
 	b := builder{q: q}
 	op, err := b.build(root)

@@ -295,7 +295,7 @@ func (c *windowCall) arguments(q *query, in *column.Batch) ([]*column.Vector, co
 	args := make([]*column.Vector, len(c.args))
 	for i, p := range c.args {
 		eval := p.Eval
-		if c.node.Agg != nil && c.node.Agg.Spec.TakesScaled() {
+		if c.node.Agg != nil && c.node.Agg.Spec.AcceptsScaled() {
 			eval = p.EvalScaled
 		}
 		v, err := eval(q.ctx, in, filter)

@@ -35,7 +35,7 @@ func (w *windows) prune() error {
 	if err != nil {
 		return err
 	}
-	first := firstRows(o, len(s.node.PartitionBy), len(s.keys), w.ranking, w.top.Most)
+	first := firstRows(o, len(s.node.PartitionBy), len(s.keys), w.ranking, w.top.Limit)
 	if len(first) == all.N {
 		return nil
 	}

@@ -374,7 +374,7 @@ func (s *source) changedTable(toks []token, i int) int {
 func (s *source) begins(toks []token, i int) bool { return i == 0 || toks[i-1].kind == ';' }
 
 // put parses the prefix of PUT INTO table [(columns)] query. Parse wraps the query in an INSERT,
-// for which Statement.Puts returns true.
+// for which Statement.IsPut returns true.
 func put(s *source, toks []token, i int) (int, error) {
 	begins := s.begins(toks, i) || s.is(toks, i-1, "as") || s.is(toks, i-1, "explain") || s.is(toks, i-1, "analyze")
 	if !begins || !s.follows(toks, i, "into") || i+2 >= len(toks) {
@@ -444,8 +444,8 @@ func wrapPut(n *pg.Node, ins *pg.InsertStmt) *pg.Node {
 	return &pg.Node{Node: &pg.Node_InsertStmt{InsertStmt: ins}}
 }
 
-// Puts reports whether the statement, an INSERT by its tree, is PUT INTO.
-func (s *Statement) Puts() bool {
+// IsPut reports whether the statement, an INSERT by its tree, is PUT INTO.
+func (s *Statement) IsPut() bool {
 	_, ok := s.within(ExtPut)
 	return ok
 }

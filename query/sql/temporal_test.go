@@ -184,7 +184,7 @@ func TestParsePut(t *testing.T) {
 		if p := st.Node.GetPrepareStmt(); p != nil {
 			n = p.Query.GetInsertStmt()
 		}
-		got := fmt.Sprint(st.Puts(), " ", n.GetRelation().GetSchemaname(), ".", n.GetRelation().GetRelname(), " ", len(n.GetCols()), " ", n.GetSelectStmt().GetSelectStmt() != nil)
+		got := fmt.Sprint(st.IsPut(), " ", n.GetRelation().GetSchemaname(), ".", n.GetRelation().GetRelname(), " ", len(n.GetCols()), " ", n.GetSelectStmt().GetSelectStmt() != nil)
 		if got != want {
 			t.Errorf("%s: %s, want %s", text, got, want)
 		}

@@ -48,8 +48,8 @@ func Names() []string { return slices.Sorted(maps.Keys(functions)) }
 // Framed reports whether the results of a function depend on the frame.
 func Framed(name string) bool { return functions[name].framed }
 
-// TakesNulls reports whether a function supports IGNORE NULLS.
-func TakesNulls(name string) bool { return functions[name].nullable }
+// SupportsIgnoreNulls reports whether a function supports IGNORE NULLS.
+func SupportsIgnoreNulls(name string) bool { return functions[name].nullable }
 
 // Resolve returns the types to which the arguments of a function are cast, and the type
 // of its result; ok is false if it does not take them. An untyped literal is text where

@@ -32,7 +32,7 @@ func randomCall(rng *rand.Rand, name string) (c *Call, types []schema.Type) {
 		}
 		if Exists(name) {
 			if castTo, result, ok := Resolve(name, types); ok && (len(types) < 3 || name == "anomaly_score" || castTo[2] == result) {
-				return &Call{Func: name, Type: result, IgnoreNulls: TakesNulls(name) && rng.IntN(2) == 0}, castTo
+				return &Call{Func: name, Type: result, IgnoreNulls: SupportsIgnoreNulls(name) && rng.IntN(2) == 0}, castTo
 			}
 		} else if spec, castTo, err := agg.Resolve(name, types, false, fn.Postgres); err == nil && spec.SetParams(nil) == nil {
 			return &Call{Agg: spec, Type: spec.ResultType()}, castTo

@@ -156,9 +156,9 @@ const entryOverhead = 512
 
 func (e *entry) size() int64 { return e.piece.Length + entryOverhead }
 
-// Forgetter is implemented by decoded values that need a callback when their piece is evicted from
+// EvictionListener is implemented by decoded values that need a callback when their piece is evicted from
 // memory.
-type Forgetter interface{ Clear() }
+type EvictionListener interface{ Clear() }
 
 // trash collects the entries and files that were dropped under the lock, for cleanup after
 // unlocking.
@@ -176,7 +176,7 @@ func (c *Cache) unlock() {
 		if !e.opened.Load() {
 			continue
 		}
-		if f, ok := e.value.(Forgetter); ok {
+		if f, ok := e.value.(EvictionListener); ok {
 			f.Clear()
 		}
 	}

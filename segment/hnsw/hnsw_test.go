@@ -182,7 +182,7 @@ func TestOddVectors(t *testing.T) {
 		}
 		g := opened(t, small(by), vectors)
 		m := nearest(t, g, []float32{1, 1}, math.MaxInt32, nil)
-		if slices.Sort(m.Near); !slices.Equal(m.Near, near) || !slices.Equal(m.Odd, odd) {
+		if slices.Sort(m.Near); !slices.Equal(m.Near, near) || !slices.Equal(m.Unindexed, odd) {
 			t.Errorf("%v: %+v", by, m)
 		}
 		for _, s := range []segment.VectorSearch{
@@ -193,7 +193,7 @@ func TestOddVectors(t *testing.T) {
 			}
 		}
 	}
-	if m := nearest(t, opened(t, small(schema.DistanceL2), [][]float32{nil, nil}), []float32{1}, 3, nil); len(m.Near)+len(m.Odd) > 0 {
+	if m := nearest(t, opened(t, small(schema.DistanceL2), [][]float32{nil, nil}), []float32{1}, 3, nil); len(m.Near)+len(m.Unindexed) > 0 {
 		t.Errorf("of NULLs: %+v", m)
 	}
 }
@@ -262,7 +262,7 @@ func useAll(t *testing.T, buf []byte, docs uint32) {
 	q := slices.Repeat([]float32{1}, g.Summary().Dimensions)
 	for _, among := range []column.Bitmap{nil, where(int(docs), func(i int) bool { return i%9 > 0 })} {
 		m, _ := g.Nearest(&segment.VectorSearch{Vector: q, Distance: g.distance, K: 1, Breadth: 1, Docs: docs, Among: among})
-		if slices.ContainsFunc(append(m.Near, m.Odd...), func(doc uint32) bool { return doc >= docs }) {
+		if slices.ContainsFunc(append(m.Near, m.Unindexed...), func(doc uint32) bool { return doc >= docs }) {
 			t.Fatalf("found %+v of %d documents", m, docs)
 		}
 	}

@@ -46,7 +46,7 @@ func (g *Graph) Nearest(s *segment.VectorSearch) (out segment.VectorMatches, ok 
 	}
 	for _, doc := range g.odd {
 		if some.has(doc) {
-			out.Odd = append(out.Odd, doc)
+			out.Unindexed = append(out.Unindexed, doc)
 		}
 	}
 	out.Covered, out.Compared = some.docs, w.compared

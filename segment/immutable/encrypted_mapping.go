@@ -29,9 +29,9 @@ func (s *Segment) Held() int64 {
 	return s.mapping.Pager.Held()
 }
 
-// Lacking returns the additional bytes of decrypted data needed to open a column, excluding its
+// MissingBytes returns the additional bytes of decrypted data needed to open a column, excluding its
 // indexes.
-func (s *Segment) Lacking(id uint32) (bytes int64) {
+func (s *Segment) MissingBytes(id uint32) (bytes int64) {
 	i, ok := s.byID[id]
 	if !ok || !s.Sparse() {
 		return 0
@@ -39,7 +39,7 @@ func (s *Segment) Lacking(id uint32) (bytes int64) {
 	for c := &s.footer.Columns[i]; c != nil; c = c.Child {
 		for _, role := range [...]format.Role{format.RoleForward, format.RoleDictionary, format.RoleTexts, format.RoleNulls} {
 			if b := c.Buffer(role); b != nil {
-				bytes += s.mapping.Pager.Lacking(int64(b.Offset), int64(b.Length))
+				bytes += s.mapping.Pager.MissingBytes(int64(b.Offset), int64(b.Length))
 			}
 		}
 	}

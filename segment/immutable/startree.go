@@ -22,7 +22,7 @@ type starTree struct {
 
 var _ segment.StarTree = (*starTree)(nil)
 
-// StarTrees implements segment.StarTreed.
+// StarTrees implements segment.StarTreeIndexed.
 func (s *Segment) StarTrees() []segment.StarTree { return s.trees }
 
 func (s *Segment) listTrees() {

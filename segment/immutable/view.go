@@ -33,10 +33,10 @@ type pinRef struct {
 }
 
 var (
-	_ segment.Remote      = (*View)(nil)
-	_ segment.Identified  = (*View)(nil)
-	_ segment.BloomReader = (*View)(nil)
-	_ segment.StarTreed   = (*View)(nil)
+	_ segment.Remote          = (*View)(nil)
+	_ segment.Identified      = (*View)(nil)
+	_ segment.BloomReader     = (*View)(nil)
+	_ segment.StarTreeIndexed = (*View)(nil)
 )
 
 // View returns the segment for the reads of a session. It must be released.
@@ -228,7 +228,7 @@ func (v *View) Bloom(columnID uint32) (segment.BloomFilter, error) {
 	return x.(*index.Bloom), nil
 }
 
-// StarTrees implements segment.StarTreed.
+// StarTrees implements segment.StarTreeIndexed.
 func (v *View) StarTrees() []segment.StarTree {
 	var trees []segment.StarTree
 	for i := range v.trees {

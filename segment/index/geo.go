@@ -79,8 +79,8 @@ func (x *Geo) At(i int) uint64 {
 // Level returns the S2 cell level and whether the points are geographies.
 func (x *Geo) Level() (level int, geography bool) { return x.level, x.geography }
 
-// Others returns the number of non-NULL documents that could not be indexed.
-func (x *Geo) Others() uint64 { return x.others.GetCardinality() }
+// NumUnindexed returns the number of non-NULL documents that could not be indexed.
+func (x *Geo) NumUnindexed() uint64 { return x.others.GetCardinality() }
 
 // Check validates the whole index.
 func (x *Geo) Check() error {

@@ -44,5 +44,5 @@ func geoDetails(g *index.Geo) string {
 	if geography {
 		kind = "geographies"
 	}
-	return fmt.Sprintf("geo index: %d cells of level %d, %s, %d documents not indexed", g.Len(), level, kind, g.Others())
+	return fmt.Sprintf("geo index: %d cells of level %d, %s, %d documents not indexed", g.Len(), level, kind, g.NumUnindexed())
 }

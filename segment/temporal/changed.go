@@ -61,10 +61,10 @@ func combined(a, b []Rows, keep func(inA, inB bool) bool) (out []Rows) {
 	return out
 }
 
-// reads returns the union of Seen and Unlike.
+// reads returns the union of Seen and Except.
 func (q *Query) reads() []Rows {
-	if q.Unlike == nil {
+	if q.Except == nil {
 		return q.Seen
 	}
-	return combined(q.Seen, q.Unlike, func(x, y bool) bool { return x || y })
+	return combined(q.Seen, q.Except, func(x, y bool) bool { return x || y })
 }

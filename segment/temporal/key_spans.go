@@ -36,7 +36,7 @@ func (r *resolver) queriedEvents() ([]event, error) {
 	parts := r.relevantSpans()
 	events, err := r.eventsOf(r.q.Keys, parts)
 	changes := r.q.System != nil && r.q.System.Changes // change queries do not need the full intervals
-	if err != nil || parts == nil || changes || r.q.Unlike == nil && !r.q.clips() {
+	if err != nil || parts == nil || changes || r.q.Except == nil && !r.q.clips() {
 		return events, err
 	}
 	// Also read the events that can clip the ones just found.

@@ -62,7 +62,7 @@ func (p *replay) key(events []event) {
 		p.history(events)
 		return
 	}
-	unlike := p.r.q.Unlike
+	unlike := p.r.q.Except
 	for i := range events {
 		if unlike == nil || within(p.r.q.Seen, uint64(events[i].seq)) {
 			p.now.apply(i)

@@ -138,9 +138,9 @@ type Query struct {
 	// System, if set, requests every row version in a range of commits, with its system-time
 	// interval. Seen must then include the rows of all commits up to the end of the range.
 	System *System
-	// Unlike, if set, lists the rows visible at another commit. Rows with the same event and
+	// Except, if set, lists the rows visible at another commit. Rows with the same event and
 	// interval at that commit are omitted. It requires Keys.
-	Unlike []Rows
+	Except []Rows
 	// Valid selects the rows whose valid time overlaps it.
 	Valid Span
 	// Known, if non-zero, is the retained range of valid time. It must contain Valid, and intervals
@@ -233,7 +233,7 @@ func (q *Query) clips() bool {
 
 // isInstantScan reports whether only events that cover a single instant can affect the result.
 func (q *Query) isInstantScan() bool {
-	return q.Valid.instant() && q.Keys == nil && q.System == nil && q.Unlike == nil && !q.clips()
+	return q.Valid.instant() && q.Keys == nil && q.System == nil && q.Except == nil && !q.clips()
 }
 
 // needsEnds reports whether the query reads ValidTo, which FORWARD tables must compute.

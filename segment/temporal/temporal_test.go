@@ -522,7 +522,7 @@ func (h *history) checkChanged(t *testing.T, a, b uint64) {
 				}
 			}
 		}
-		h.checkUnlike(t, commit, []uint64{b, a}[i], keys, parts)
+		h.checkExcept(t, commit, []uint64{b, a}[i], keys, parts)
 	}
 	h.checkChanges(t, min(a, b), max(a, b))
 }
@@ -559,11 +559,11 @@ func (h *history) checkChanges(t *testing.T, a, b uint64) {
 	}
 }
 
-// checkUnlike checks that Query.Unlike omits the rows that are identical at both commits.
-func (h *history) checkUnlike(t *testing.T, commit, other uint64, keys []uint32, parts [][]Span) {
+// checkExcept checks that Query.Except omits the rows that are identical at both commits.
+func (h *history) checkExcept(t *testing.T, commit, other uint64, keys []uint32, parts [][]Span) {
 	t.Helper()
 	ask := func(commit uint64, unlike []Rows) []row {
-		q := &Query{Seen: h.seen(commit), Unlike: unlike, Valid: Always, Clip: true, Keys: keys, Commits: h, Extra: extraColumns(h.def)}
+		q := &Query{Seen: h.seen(commit), Except: unlike, Valid: Always, Clip: true, Keys: keys, Commits: h, Extra: extraColumns(h.def)}
 		if unlike != nil {
 			q.Parts = parts
 		}

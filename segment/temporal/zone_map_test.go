@@ -87,7 +87,7 @@ func TestTimesOfBlocks(t *testing.T) {
 	if err != nil || len(changed) == 0 || len(parts) != len(changed) {
 		t.Fatalf("%d keys changed at %d times: %v", len(changed), len(parts), err)
 	}
-	q := Query{Seen: seen, Unlike: before, Valid: Always, Clip: true, Keys: changed}
+	q := Query{Seen: seen, Except: before, Valid: Always, Clip: true, Keys: changed}
 	want := h.query(t, &q, false)
 	q.Parts = parts
 	h.same(t, "what is new", h.query(t, &q, false), want)

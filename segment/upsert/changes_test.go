@@ -64,7 +64,7 @@ func (l *changeLog) add(sole bool, events ...string) {
 		err = l.live.Commit(mutable.Commit{})
 	}
 	if err == nil {
-		err = l.x.Take(l.live.Snapshot(), time.Now())
+		err = l.x.IndexRows(l.live.Snapshot(), time.Now())
 	}
 	if err != nil {
 		l.t.Fatal(err)

@@ -21,7 +21,7 @@ func End(seg segment.Segment) (uint64, error) {
 // Replaced returns the documents that compaction can drop from consecutive segments of a partition
 // without changing the result of a replay. With a TTL it returns none, because expiry depends on
 // earlier rows. The last row is always kept, to preserve the end of the sequence range. late is nil
-// or holds each segment's recorded late rows, as for TakeExcept.
+// or holds each segment's recorded late rows, as for IndexRowsExcept.
 func Replaced(rule Rule, segs []segment.Segment, late []*roaring.Bitmap) ([]*roaring.Bitmap, error) {
 	out := make([]*roaring.Bitmap, len(segs))
 	if rule.expires() || len(segs) == 0 {
@@ -119,7 +119,7 @@ func indexOf(rule Rule, segs []segment.Segment, late []*roaring.Bitmap) (*Index,
 		late = make([]*roaring.Bitmap, len(segs))
 	}
 	for i, s := range segs {
-		if err := x.TakeExcept(s, time.Time{}, late[i]); err != nil {
+		if err := x.IndexRowsExcept(s, time.Time{}, late[i]); err != nil {
 			x.Close()
 			return nil, err
 		}

@@ -12,8 +12,8 @@ import (
 // they lost, so a rebuilt index would show them.
 //
 // The index therefore tracks the late rows whose winner is in an earlier segment. When the oldest
-// segments are deleted, the caller stores the affected rows durably (Late, ForgetLate) and passes
-// them to TakeExcept whenever it builds an index.
+// segments are deleted, the caller stores the affected rows durably (Late, UntrackLate) and passes
+// them to IndexRowsExcept whenever it builds an index.
 
 // lateRows are the late rows of one block whose winner is in an earlier segment.
 type lateRows struct {
@@ -59,8 +59,8 @@ func (x *Index) Late(first uint64, limit int) (rows []uint64) {
 	return rows
 }
 
-// ForgetLate stops tracking rows that Late returned. They remain invisible.
-func (x *Index) ForgetLate(rows []uint64) {
+// UntrackLate stops tracking rows that Late returned. They remain invisible.
+func (x *Index) UntrackLate(rows []uint64) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for n, row := range rows {

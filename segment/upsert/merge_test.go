@@ -101,7 +101,7 @@ func merging(t *testing.T, def *schema.Table, prepare ...func(*Merger)) (add, sh
 		if err := live.Commit(mutable.Commit{}); err != nil {
 			t.Fatal(err)
 		}
-		if err := x.Take(live.Snapshot(), time.Now()); err != nil {
+		if err := x.IndexRows(live.Snapshot(), time.Now()); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -267,7 +267,7 @@ func (p *partition) newIndex() *Index {
 
 func (p *partition) follow(x *Index) {
 	for _, s := range p.segments() {
-		if err := x.TakeExcept(s, time.Now(), p.lateIn(s)); err != nil {
+		if err := x.IndexRowsExcept(s, time.Now(), p.lateIn(s)); err != nil {
 			p.t.Fatal(err)
 		}
 	}
@@ -291,7 +291,7 @@ func (p *partition) deleteOldest(x *Index) {
 	for _, row := range rows {
 		p.late.Add(uint32(row))
 	}
-	if x.ForgetLate(rows); len(x.Late(first, 1)) > 0 {
+	if x.UntrackLate(rows); len(x.Late(first, 1)) > 0 {
 		p.t.Fatal("late rows are still tracked after ForgetLate")
 	}
 }
@@ -428,7 +428,7 @@ func TestSnapshotTooOld(t *testing.T) {
 	x := p.index()
 	defer x.Close()
 	p.grow(100, 5)
-	if err := x.Take(p.live.Snapshot(), time.Time{}); err != nil { // long ago
+	if err := x.IndexRows(p.live.Snapshot(), time.Time{}); err != nil { // long ago
 		t.Fatal(err)
 	}
 	p.grow(100, 5)

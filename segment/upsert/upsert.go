@@ -123,14 +123,16 @@ const batchRows = 4096
 // prefetchRows is the number of slots prefetched at once, sized to fit in the L1 cache.
 const prefetchRows = 256
 
-// Take indexes the rows of seg from Next onward. Rows between Next and the start of seg count as
+// IndexRows indexes the rows of seg from Next onward. Rows between Next and the start of seg count as
 // deleted. now is the ingestion time, or zero if no reader needs a snapshot from before these rows.
-func (x *Index) Take(seg segment.Segment, now time.Time) error { return x.TakeExcept(seg, now, nil) }
+func (x *Index) IndexRows(seg segment.Segment, now time.Time) error {
+	return x.IndexRowsExcept(seg, now, nil)
+}
 
-// TakeExcept is Take for a segment with rows that are known to be late (see Late). These rows are
+// IndexRowsExcept is IndexRows for a segment with rows that are known to be late (see Late). These rows are
 // never visible and replace no other row. rejected has their numbers relative to the segment's first
 // row, and may be nil.
-func (x *Index) TakeExcept(seg segment.Segment, now time.Time, rejected *roaring.Bitmap) error {
+func (x *Index) IndexRowsExcept(seg segment.Segment, now time.Time, rejected *roaring.Bitmap) error {
 	r, err := newReader(seg, &x.rule)
 	if err != nil {
 		return err
@@ -277,5 +279,5 @@ type batch struct {
 	vec     column.Vector
 
 	first    uint64          // of the segment
-	rejected *roaring.Bitmap // see TakeExcept
+	rejected *roaring.Bitmap // see IndexRowsExcept
 }

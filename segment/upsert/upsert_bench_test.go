@@ -51,7 +51,7 @@ func BenchmarkStart(b *testing.B) {
 			for b.Loop() {
 				x := New(*RuleOf(def), 0, nil, nil)
 				for _, f := range files {
-					if err := x.Take(f, time.Time{}); err != nil {
+					if err := x.IndexRows(f, time.Time{}); err != nil {
 						b.Fatal(err)
 					}
 				}

@@ -36,7 +36,7 @@ func (s *Service) Freshness(segs []segment.Segment) int64 {
 func (s *Service) ExpectsWrites(table uint32, seq uint64) bool {
 	t := s.env.View.State().Tables[table]
 	seg := t.WriteSegment()
-	alone := seg == nil || !s.env.OthersServe(seg)
+	alone := seg == nil || !s.env.ServedByPeer(seg)
 	if t.Written() < seq {
 		return alone && s.env.View.Stale() == 0
 	}
@@ -68,7 +68,7 @@ func (s *Service) AtEnd(table, partition uint32, after time.Time) bool {
 		c.mu.Unlock()
 		if halted {
 			seg := s.env.View.State().Segment(table, c.Name())
-			end = end || seg != nil && !s.env.OthersServe(seg)
+			end = end || seg != nil && !s.env.ServedByPeer(seg)
 		}
 		return end
 	}

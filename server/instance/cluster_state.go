@@ -30,8 +30,8 @@ func PollMultiplier(st *clusterview.State) time.Duration {
 // Serves reports whether the cluster state lists this server as serving seg.
 func (e *Env) Serves(seg *pb.Segment) bool { return slices.Contains(seg.Serving, e.Instance.Id) }
 
-// OthersServe reports whether the cluster state lists another server as serving seg.
-func (e *Env) OthersServe(seg *pb.Segment) bool {
+// ServedByPeer reports whether the cluster state lists another server as serving seg.
+func (e *Env) ServedByPeer(seg *pb.Segment) bool {
 	return slices.ContainsFunc(seg.Serving, func(id string) bool { return id != e.Instance.Id })
 }
 

@@ -121,7 +121,7 @@ func (s *Service) publish(ctx context.Context, t *clusterview.Table, seg *pb.Seg
 // store or another replica can supply the committed file. It returns err.
 func (s *Service) handlePublishError(seg *pb.Segment, err error) error {
 	now := s.env.View.State().Segment(seg.TableId, seg.Name)
-	if errors.Is(err, api.ErrConflict) && now != nil && (now.Status == pb.SegmentStatus_SEGMENT_DURABLE || s.env.OthersServe(now)) {
+	if errors.Is(err, api.ErrConflict) && now != nil && (now.Status == pb.SegmentStatus_SEGMENT_DURABLE || s.env.ServedByPeer(now)) {
 		s.quarantine(seg.Name, err)
 	}
 	return err

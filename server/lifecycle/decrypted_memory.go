@@ -63,7 +63,7 @@ func (s *Service) ReserveDecrypted(ctx context.Context, f *plan.Fragment, segs [
 		h.Encrypted.Used.Store(now)
 		var need int64
 		for c := range f.Leaf.Cols {
-			need += file.Lacking(f.Leaf.Cols[c].ID)
+			need += file.MissingBytes(f.Leaf.Cols[c].ID)
 		}
 		// Primary-key and temporal indexes can only read local files.
 		if d.reserved.Add(need)+d.held.Load() <= s.cfg.DecryptedBytes || need == 0 || t.Def.Config.Colocated() {

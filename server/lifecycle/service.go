@@ -120,7 +120,7 @@ func (s *Service) NextStep(t *clusterview.Table, seg *pb.Segment, h *segstore.Ha
 		}
 	}
 	switch {
-	case h == nil && ended && s.env.OthersServe(seg) && time.Since(time.UnixMicro(seg.EndedMicros)) < peerBuildWait:
+	case h == nil && ended && s.env.ServedByPeer(seg) && time.Since(time.UnixMicro(seg.EndedMicros)) < peerBuildWait:
 		return nil // another replica is building the file
 	case h == nil && ended:
 		return func(ctx context.Context) error { return s.recoverEnded(ctx, t, seg) }

@@ -99,7 +99,7 @@ func (c *HotColumns) shouldFetch(tableID uint32) bool {
 
 // fetchHotColumns gets the hot columns from another replica if the table is new to this server.
 func (s *Service) fetchHotColumns(ctx context.Context, seg *pb.Segment, now time.Time) {
-	if !s.env.OthersServe(seg) || !s.Hot.shouldFetch(seg.TableId) {
+	if !s.env.ServedByPeer(seg) || !s.Hot.shouldFetch(seg.TableId) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, warmTime)

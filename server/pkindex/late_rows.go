@@ -36,13 +36,13 @@ const (
 func (k *Partition) Apply(x *upsert.Index, seg segment.Segment, at time.Time) error {
 	sets := k.env.View.State().Segment(k.id.table, seg.Metadata().Name).GetDead()
 	if len(sets) == 0 {
-		return x.Take(seg, at)
+		return x.IndexRows(seg, at)
 	}
 	late, err := api.UnionOfDead(sets)
 	if err != nil {
 		return fmt.Errorf("late rows of segment %s: %w", seg.Metadata().Name, err)
 	}
-	return x.TakeExcept(seg, at, late)
+	return x.IndexRowsExcept(seg, at, late)
 }
 
 // reconcileLateRows starts recording the rows that lost to a deleted segment, if there are any.
@@ -57,7 +57,7 @@ func (k *Partition) reconcileLateRows(t *clusterview.Table) {
 		if err := k.recordLateRows(ctx, rows); err != nil {
 			return fmt.Errorf("could not record late rows: %w", err)
 		}
-		if x.ForgetLate(rows); len(rows) < lateRowsPerCommit {
+		if x.UntrackLate(rows); len(rows) < lateRowsPerCommit {
 			k.lateRowsDue.Store(time.Now().Add(lateRowsInterval).UnixMicro())
 		}
 		return nil

@@ -30,7 +30,7 @@ const sampleBytes = 2048
 // sampleOf returns the sample to store for a rejected record, or a placeholder if privacy settings
 // forbid one.
 func sampleOf(t *schema.Table, rec *ingest.Record) string {
-	if privacy.Withholds(t.Config) {
+	if privacy.RedactsRejected(t.Config) {
 		return privacy.Withheld
 	}
 	return string(rec.Value[:min(len(rec.Value), sampleBytes)])

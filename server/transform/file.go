@@ -41,7 +41,7 @@ func FileOptions(t *schema.Table, opt file.Options) file.Options {
 // OpenFile is like file.Open but applies the table's transforms. Pinot segments are read unchanged,
 // because they were transformed when they were built.
 func OpenFile(ctx context.Context, in file.Input, t *schema.Table, opt file.Options) (file.Reader, error) {
-	if in.Format == file.Pinot && privacy.Withholds(t.Config) {
+	if in.Format == file.Pinot && privacy.RedactsRejected(t.Config) {
 		return nil, &file.Error{Path: in.Path, Err: fmt.Errorf("%w: Pinot segments cannot be loaded into a table with privacyConfigs", file.ErrUnsupported)}
 	}
 	if opt = FileOptions(t, opt); !ChangesFiles(t) || in.Format == file.Pinot {

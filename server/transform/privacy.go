@@ -20,7 +20,7 @@ func compileToRun(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options,
 	if err != nil {
 		return nil, err
 	}
-	p.redactErrors = privacy.Withholds(cfg)
+	p.redactErrors = privacy.RedactsRejected(cfg)
 	p.private, err = privacy.Columns(cfg, s)
 	return p, err
 }

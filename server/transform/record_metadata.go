@@ -81,7 +81,7 @@ func putBytes(f *decode.Filler, b []byte) string {
 	switch {
 	case b == nil:
 		return f.Null()
-	case f.TakesBinary():
+	case f.AcceptsBinary():
 		return f.Binary(b)
 	}
 	return f.Cell(b)

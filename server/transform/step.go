@@ -166,7 +166,7 @@ func (s *step) put(v *column.Vector, i int) string {
 	case schema.TypeDate:
 		return f.Date(v.Int32s[i])
 	case schema.TypeBytea:
-		if f.TakesBinary() {
+		if f.AcceptsBinary() {
 			return f.Binary(v.Bytes(i))
 		}
 		s.text = hex.AppendEncode(s.text[:0], v.Bytes(i))

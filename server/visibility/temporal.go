@@ -100,7 +100,7 @@ func (s *temporalFilter) resolveTimes(fctx *fn.Context, leaf *plan.Leaf, segs []
 	if err != nil {
 		return nil, nil, err
 	}
-	if leaf.Temporal.System.Forgotten {
+	if leaf.Temporal.System.Expired {
 		return s.expirableRows(fctx, leaf, table, segs)
 	}
 	t := s.find(leaf.Table)
@@ -140,7 +140,7 @@ func (s *temporalFilter) resolveTimes(fctx *fn.Context, leaf *plan.Leaf, segs []
 			return nil, nil, err
 		}
 		if sys.AsOf {
-			q.Unlike = other
+			q.Except = other
 		}
 		q.Keys, q.Parts = intersectKeys(changed, parts, q.Keys)
 	}

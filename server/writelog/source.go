@@ -168,7 +168,7 @@ func (r *writeReader) fetchBlock(ctx context.Context, t *clusterview.Table, b *p
 		return nil, err
 	}
 	err = s.Blocks.Put(blocks.Block{ID: b.Id, Staged: time.UnixMicro(b.StagedMicros), Data: data, Sum: b.Crc})
-	if seg := t.WriteSegment(); err != nil && seg != nil && s.env.OthersServe(seg) {
+	if seg := t.WriteSegment(); err != nil && seg != nil && s.env.ServedByPeer(seg) {
 		return nil, err
 	}
 	return data, nil

@@ -62,14 +62,14 @@ func (r *runner) ExplainGather(*plan.Gather) []string {
 	return []string{fmt.Sprintf("Servers: %d", r.Exchanging(nil))}
 }
 
-// SendsSides implements rel.Leaves.
-func (r *runner) SendsSides(*plan.Leaf, *plan.Leaf) bool { return r.spread() }
+// ExchangesBuildSide implements rel.Leaves.
+func (r *runner) ExchangesBuildSide(*plan.Leaf, *plan.Leaf) bool { return r.spread() }
 
-// MakesTables implements rel.Leaves.
-func (r *runner) MakesTables() bool { return false }
+// BuildsHashTables implements rel.Leaves.
+func (r *runner) BuildsHashTables() bool { return false }
 
-// NoteSides implements rel.Leaves. It does nothing.
-func (r *runner) NoteSides(func(plan.Node, rel.Stats)) {}
+// OnBuildSideStats implements rel.Leaves. It does nothing.
+func (r *runner) OnBuildSideStats(func(plan.Node, rel.Stats)) {}
 
 // Near implements rel.Leaves.
 func (r *runner) Near(*plan.Leaf) bool { return false }
@@ -236,7 +236,7 @@ func (n *node) Execute(ctx context.Context, _ string, sent *plan.Fragment, emit 
 	if err != nil {
 		return stats.Leaf{}, err
 	}
-	st, err := n.r.c.exec.RunLeaf(fctx, f.Leaf, segs, exec.Options{MemoryLimit: f.MemoryLimit, Settings: f.Settings, Wanted: f.Pushdown}, to.Put)
+	st, err := n.r.c.exec.RunLeaf(fctx, f.Leaf, segs, exec.Options{MemoryLimit: f.MemoryLimit, Settings: f.Settings, Pushdown: f.Pushdown}, to.Put)
 	return st, to.End(err)
 }
 

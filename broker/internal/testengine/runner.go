@@ -41,8 +41,8 @@ func (r *runner) Rows(leaf *plan.Leaf) (rows int64) {
 	return rows
 }
 
-// Repeats implements leaf.Runner. It does nothing, because the runner takes no snapshots.
-func (r *runner) Repeats([]uint32) {}
+// SetRepeatedTables implements leaf.Runner. It does nothing, because the runner takes no snapshots.
+func (r *runner) SetRepeatedTables([]uint32) {}
 
 // FragmentVersion implements leaf.Runner.
 func (r *runner) FragmentVersion([]uint32) uint32 { return fragcodec.FragmentVersion }
@@ -139,5 +139,5 @@ func (r *runner) traceLeaf(leaf *plan.Leaf, st *stats.Leaf) {
 }
 
 func (r *runner) options(want *plan.GroupPushdown) exec.Options {
-	return exec.Options{Wanted: want, MemoryLimit: r.opt.MemoryLimit, Trace: r.opt.Trace, Settings: r.opt.Settings}
+	return exec.Options{Pushdown: want, MemoryLimit: r.opt.MemoryLimit, Trace: r.opt.Trace, Settings: r.opt.Settings}
 }

@@ -76,7 +76,7 @@ func (c *ddlCluster) Define(_ context.Context, r *pb.DefineRequest) (*pb.DefineR
 	return &pb.DefineResponse{}, nil
 }
 
-func (c *ddlCluster) Draw(_ context.Context, id uint32, count uint64) (*pb.SQLObject, error) {
+func (c *ddlCluster) AllocateSequence(_ context.Context, id uint32, count uint64) (*pb.SQLObject, error) {
 	for _, o := range c.objects {
 		if o.Id == id {
 			o.Drawn += count
@@ -115,9 +115,9 @@ func (o *overlay) Objects() ([]*pb.SQLObject, []*plan.Virtual) {
 // tempWriter implements only the txn.Writer methods that writes to temporary tables need.
 type tempWriter struct{ txn.Writer }
 
-func (tempWriter) Written(uint32) uint64 { return 0 }
-func (tempWriter) Known() uint64         { return 0 }
-func (tempWriter) Head() uint64          { return 0 }
+func (tempWriter) Written(uint32) uint64   { return 0 }
+func (tempWriter) AppliedDDLIndex() uint64 { return 0 }
+func (tempWriter) Head() uint64            { return 0 }
 
 // RunScript runs one statement per line in an administrator's session on a new cluster. The session
 // can create temporary tables, roles, and objects other than permanent tables.

@@ -105,8 +105,8 @@ func (c *Cluster) IngestionErrors(context.Context) ([]catalog.IngestionError, er
 // Usage implements catalog.Source.
 func (c *Cluster) Usage(context.Context) ([]*pb.UsageRow, error) { return nil, nil }
 
-// Standings implements catalog.Source.
-func (c *Cluster) Standings() []resource.QuotaStatus { return nil }
+// QuotaStatuses implements catalog.Source.
+func (c *Cluster) QuotaStatuses() []resource.QuotaStatus { return nil }
 
 // Audit implements catalog.Source.
 func (c *Cluster) Audit(context.Context, *pb.AuditRequest) ([]*pb.AuditBlock, error) { return nil, nil }

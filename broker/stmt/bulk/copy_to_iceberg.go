@@ -291,6 +291,6 @@ func (k *copyToIceberg) commit(env *stmt.Env, r *stmt.Execution) (*iceberg.Snaps
 	case state.ID == 0:
 		return state, k.table, nil
 	}
-	then, err := log.TableThen(k.table.ID, uint64(state.ID))
+	then, err := log.TableAtCommit(k.table.ID, uint64(state.ID))
 	return state, then, err
 }

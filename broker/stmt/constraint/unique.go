@@ -327,7 +327,7 @@ func (k *KeyChecker) FindVisible(env *stmt.Env, r *stmt.Execution, key *UniqueKe
 	}
 	found := func(segment []byte, row int64, place int) error {
 		if version != nil {
-			env.Txn.NoteKeyRead(version)
+			env.Txn.RecordKeyRead(version)
 		}
 		if deleted.Has(segment, row) {
 			return nil

@@ -81,7 +81,7 @@ func changedSequence(ctx context.Context, env *stmt.Env, o *pb.SQLObject, option
 		return nil, err
 	}
 	if env.Txn.UncommittedSequence(&catalog.ResolvedSequence{Sequence: def, Object: o}) == nil {
-		now, err := env.Txn.Definer.Draw(ctx, o.Id, 1)
+		now, err := env.Txn.Definer.AllocateSequence(ctx, o.Id, 1)
 		if err != nil {
 			return nil, txn.AllocationError(err)
 		}

@@ -49,7 +49,7 @@ type insertPlan struct {
 // PrepareInsert prepares INSERT or PUT INTO.
 func PrepareInsert(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.InsertStmt) error {
 	need := access.Insert
-	if p.Parsed.Puts() {
+	if p.Parsed.IsPut() {
 		need |= access.Update
 	}
 	t, err := ResolveTarget(ctx, env, p, n.Relation, need, n.Cols)

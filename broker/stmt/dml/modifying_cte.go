@@ -200,7 +200,7 @@ func (x *ctePart) relation() *plan.Relation {
 	}
 	r := &plan.Relation{Virtual: v}
 	if x.Columns == nil {
-		r.Refused = sqlerr.New(sqlerr.FeatureNotSupported, "WITH query %q does not have a RETURNING clause", x.name)
+		r.ReadErr = sqlerr.New(sqlerr.FeatureNotSupported, "WITH query %q does not have a RETURNING clause", x.name)
 	}
 	return r
 }

@@ -33,14 +33,14 @@ const (
 // plain INSERT fails on overlaps only in a temporal table.
 func (ins *insertPlan) resolveConflictAction(parsed *sql.Statement, n *pg.InsertStmt) error {
 	c, t := n.OnConflictClause, ins.table
-	ins.rejectOverlaps = !parsed.Puts() && t.Temporal() != nil
+	ins.rejectOverlaps = !parsed.IsPut() && t.Temporal() != nil
 	if parsed.SkipsUnchanged() {
 		ins.action = skipUnchanged
 	}
 	if c == nil {
 		return nil
 	}
-	if parsed.Puts() {
+	if parsed.IsPut() {
 		return sqlerr.New(sqlerr.SyntaxError, "PUT INTO does not accept ON CONFLICT").At(int(c.Location)).
 			WithDetail("PUT INTO always replaces the existing values for the given key and valid time.")
 	}

@@ -25,7 +25,7 @@ func ChangeOwner(ctx context.Context, env *stmt.Env, r *stmt.Execution, o access
 		return err
 	case !rights.Owns(o):
 		return authz.NotOwner(o)
-	case !rights.MayBecome(owner):
+	case !rights.CanSetRole(owner):
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "must be able to SET ROLE %q", owner)
 	case !rights.Superuser() && o.Schema != "" && !rights.Model().OfRole(owner).On(rights.Model().Schema(o.Schema), 0).Has(access.Create):
 		return authz.Denied(rights.Model().Schema(o.Schema))

@@ -365,7 +365,7 @@ func ReassignOwned(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stm
 		return tag, err
 	}
 	heir, edits := roles[len(roles)-1], NewACLEdits(env)
-	if !env.Authz.Rights().MayBecome(heir) { // reassigned views would read with the new owner's privileges
+	if !env.Authz.Rights().CanSetRole(heir) { // reassigned views would read with the new owner's privileges
 		return tag, sqlerr.New(sqlerr.InsufficientPrivilege, "must be able to SET ROLE %q", heir)
 	}
 	for o, acl := range env.Authz.Rights().Model().ACLs() {

@@ -224,7 +224,7 @@ func eraseFrom(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 			}
 		}
 	}
-	if err := f.Undisturbed(r.Ctx, t.ID); err != nil {
+	if err := f.AwaitErasure(r.Ctx, t.ID); err != nil {
 		return err
 	}
 	params, err := json.Marshal(map[string]any{"where": c.Where, "nowMicros": r.FnCtx.NowMicros, "written": written})

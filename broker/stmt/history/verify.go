@@ -168,7 +168,7 @@ func (v *verification) read(env *stmt.Env, r *stmt.Execution, log txn.CommitLog)
 
 // query selects the rows of the commits with their original columns, followed by _op and _seq.
 func (v *verification) query(env *stmt.Env, log txn.CommitLog) (*sql.Statement, error) {
-	then, err := log.TableThen(v.table.ID, v.todo[0].number)
+	then, err := log.TableAtCommit(v.table.ID, v.todo[0].number)
 	if err != nil {
 		return nil, err
 	}

@@ -38,7 +38,7 @@ type roleList struct {
 func (h *Handlers) visibleRoles(r *http.Request) map[string]*authz.RoleDoc {
 	rights := h.Authz.Privileges(r.Context())
 	docs := h.Authz.RoleState(h.Cluster.State()).Docs(func(role string) bool { return role == rights.Name() || auth.IsAdmin(r.Context()) })
-	maps.DeleteFunc(docs, func(name string, _ *authz.RoleDoc) bool { return !rights.SeesRole(name) })
+	maps.DeleteFunc(docs, func(name string, _ *authz.RoleDoc) bool { return !rights.CanViewRole(name) })
 	return docs
 }
 

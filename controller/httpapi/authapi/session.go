@@ -16,9 +16,9 @@ func (h *Handlers) sessionRoutes() []httpapi.Route {
 		{Method: "POST", Path: path, Summary: "Log in with basic authentication and receive a session cookie", Out: sessionInfo{}, ReadOnly: true, Raw: h.login},
 		{Method: "DELETE", Path: path, Summary: "Log out and clear the session cookie", Out: sessionInfo{}, Public: true, Raw: h.logout},
 		{Method: "GET", Path: "/v1/login", Summary: "List the login methods available to browsers", Out: loginWays{}, Public: true, Handle: h.loginWays},
-		{Method: "GET", Path: "/v1/login/oidc", Summary: "Redirect a browser to the identity provider", Public: true, Redirects: true, Raw: loginStep(h.Gate.SendToIssuer),
+		{Method: "GET", Path: "/v1/login/oidc", Summary: "Redirect a browser to the identity provider", Public: true, Redirects: true, Raw: loginStep(h.Gate.RedirectToIssuer),
 			Params: [][2]string{{"next", "console page to return to"}}},
-		{Method: "GET", Path: auth.CallbackPath, Summary: "Handle the callback from the identity provider", Public: true, Redirects: true, Raw: loginStep(h.Gate.BackFromIssuer),
+		{Method: "GET", Path: auth.CallbackPath, Summary: "Handle the callback from the identity provider", Public: true, Redirects: true, Raw: loginStep(h.Gate.HandleOIDCCallback),
 			Params: [][2]string{{"code", "authorization code from the provider"}, {"state", "state value that was sent to the provider"}}},
 	}
 }

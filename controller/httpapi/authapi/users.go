@@ -163,7 +163,7 @@ func userInfo(u *pb.User) shownUser {
 func (h *Handlers) listUsers(r *http.Request) (any, error) {
 	out, rights := map[string]shownUser{}, h.Authz.Privileges(r.Context())
 	for u := range h.Cluster.State().Users() {
-		if !u.NoLogin && rights.SeesRole(u.Name) {
+		if !u.NoLogin && rights.CanViewRole(u.Name) {
 			out[u.Name] = userInfo(u)
 		}
 	}
@@ -173,7 +173,7 @@ func (h *Handlers) listUsers(r *http.Request) (any, error) {
 func (h *Handlers) userOf(r *http.Request) (*pb.User, error) {
 	name := r.PathValue("user")
 	u := h.Cluster.State().User(name)
-	if u == nil || !h.Authz.Privileges(r.Context()).SeesRole(name) {
+	if u == nil || !h.Authz.Privileges(r.Context()).CanViewRole(name) {
 		return nil, apierr.NotFound("user %q does not exist", name)
 	}
 	return u, nil

@@ -115,7 +115,7 @@ const diskAlarm = 0.85
 
 func instanceProblems(in *pb.Instance, o members.Observation) (out []problemInfo) {
 	if o.State == api.InstanceSilent {
-		return []problemInfo{{"instance", in.Id, o.Silence(),
+		return []problemInfo{{"instance", in.Id, o.UnresponsiveReason(),
 			"Check that the process is running and can reach the controllers. If it is permanently lost, remove it so that its segments are reassigned.", true}}
 	}
 	for part, fault := range o.Heartbeat.GetHealth() {

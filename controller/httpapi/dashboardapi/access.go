@@ -139,7 +139,7 @@ func readsNamed(st *state.State, rights *access.Rights, name string) bool {
 
 // visibleOwner names the owner of a document in an error message.
 func (h *handlers) visibleOwner(r *http.Request, o *pb.SQLObject) string {
-	if h.Authz.Privileges(r.Context()).SeesRole(o.Owner) {
+	if h.Authz.Privileges(r.Context()).CanViewRole(o.Owner) {
 		return o.Owner
 	}
 	return "another user"

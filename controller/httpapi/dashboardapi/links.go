@@ -213,7 +213,7 @@ func (h *handlers) runShared(w http.ResponseWriter, r *http.Request) {
 // credentialsOf returns the Authorization header for the queries of a link.
 func (h *handlers) credentialsOf(g grant) string {
 	if g.login != nil {
-		return h.Gate.Vouch(g.login)
+		return h.Gate.DelegationHeader(g.login)
 	}
 	token := h.Gate.Session(g.user, time.Now().Add(time.Minute))
 	if token == "" && h.Authz.IsOpen() {

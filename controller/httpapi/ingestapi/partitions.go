@@ -79,7 +79,7 @@ func idlePartition(st *state.State, p *pb.Partition, observed map[string]members
 		if s.Status == pb.SegmentStatus_SEGMENT_CONSUMING && len(s.Replicas) > 0 {
 			id := s.Replicas[0]
 			info.Segment, info.Server, info.Offset = s.Name, id, s.StartOffsetText
-			info.State, info.Error = api.InstanceUnknown, observed[id].Silence()
+			info.State, info.Error = api.InstanceUnknown, observed[id].UnresponsiveReason()
 		}
 	}
 	return info

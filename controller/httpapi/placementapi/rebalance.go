@@ -67,7 +67,7 @@ func (h *Handlers) previewOf(ctx context.Context, tab *pb.Table, keepConsuming b
 		out.Servers = append(out.Servers, *s)
 	}
 	slices.SortFunc(out.Servers, func(a, b rest.ServerPreview) int { return cmp.Compare(a.ID, b.ID) })
-	out.Checks = checksOf(rules.Check(cluster), p, cluster.Gone())
+	out.Checks = checksOf(rules.Check(cluster), p, cluster.LostServers())
 	return out, nil
 }
 

@@ -113,7 +113,7 @@ func segmentInfoOf(s *pb.Segment, reports []members.ReplicaReport, observed map[
 	for _, id := range s.Replicas {
 		rep := replicaInfo{Instance: id, State: "MISSING", Serving: slices.Contains(api.Serving(s), id)}
 		if o := observed[id]; !o.Alive {
-			rep.State, rep.Error = o.State, o.Silence()
+			rep.State, rep.Error = o.State, o.UnresponsiveReason()
 		}
 		for _, o := range reports {
 			if o.Instance == id {

@@ -60,7 +60,7 @@ func (h *Handlers) staleSegments(r *http.Request, tab *pb.Table) (any, error) {
 		for _, id := range seg.Replicas {
 			s, known := out[id]
 			if !known {
-				s = staleSegments{[]staleSegment{}, observed[id].Alive, observed[id].Silence()}
+				s = staleSegments{[]staleSegment{}, observed[id].Alive, observed[id].UnresponsiveReason()}
 			}
 			if rep := reports[id][seg.Name]; rep.GetState() == "ONLINE" && !hasLayout(rep, want) {
 				s.Segments = append(s.Segments, staleSegment{seg.Name, "encodings or indexes differ from the table config; the server is rebuilding the file"})

@@ -130,7 +130,7 @@ func (h *Handlers) beginReencrypt(r *http.Request, id uint32) string {
 	var job *pb.Job
 	if err == nil {
 		scope := &tasks.Scope{State: st, Now: h.Now(), Table: st.Table(id), Def: def, Settings: def.Config.Tasks[schema.TaskReencrypt], Manual: true}
-		job, err = tasks.Make(tasks.ByName(schema.TaskReencrypt), scope, httpapi.Requester(r))
+		job, err = tasks.PlanJob(tasks.ByName(schema.TaskReencrypt), scope, httpapi.Requester(r))
 	}
 	if err == nil && job == nil {
 		return "no existing segments need to be re-encrypted now"

@@ -50,7 +50,7 @@ func (h *Handlers) resumeTasks(r *http.Request) (any, error) {
 func (h *Handlers) forgetTasks(ctx context.Context, jobs []*pb.Job) error {
 	f := &pb.ForgetJobs{}
 	for _, job := range jobs {
-		if now := h.Cluster.State().JobNumbered(job.Number); now != nil && !state.JobOpen(now) {
+		if now := h.Cluster.State().JobByNumber(job.Number); now != nil && !state.JobOpen(now) {
 			f.Jobs = append(f.Jobs, job.Number)
 		}
 	}

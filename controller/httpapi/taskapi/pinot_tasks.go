@@ -136,7 +136,7 @@ func (h *Handlers) tasksFor(r *http.Request) ([]*pb.Job, error) {
 func (h *Handlers) taskNamed(r *http.Request) (*pb.Job, error) {
 	name := r.PathValue("taskName")
 	number, err := strconv.ParseUint(name[strings.LastIndexByte(name, '_')+1:], 10, 64)
-	if job := h.Cluster.State().JobNumbered(number); err == nil && job != nil && PinotTaskName(job) == name {
+	if job := h.Cluster.State().JobByNumber(number); err == nil && job != nil && PinotTaskName(job) == name {
 		return job, nil
 	}
 	return nil, apierr.NotFound("task %q does not exist", name)
@@ -479,7 +479,7 @@ func (h *Handlers) taskSummary(r *http.Request) (any, error) {
 				tenant = def.Config.ServerTenant
 			}
 		}
-		if want := r.URL.Query().Get("tenant"); u.Status.Over() || want != "" && want != tenant {
+		if want := r.URL.Query().Get("tenant"); u.Status.IsTerminal() || want != "" && want != tenant {
 			return
 		}
 		key := [2]string{tenant, job.Kind}
@@ -687,7 +687,7 @@ func (h *Handlers) scheduleType(r *http.Request, kind, table string, named bool)
 		if !t.Cluster && scope.Def.Config.Tasks[kind] == nil && (t.Always == nil || !t.Always(scope)) {
 			continue
 		}
-		job, err := tasks.Make(t, scope, httpapi.Requester(r))
+		job, err := tasks.PlanJob(t, scope, httpapi.Requester(r))
 		if err == nil && job != nil {
 			job, err = h.Jobs.Begin(r.Context(), job)
 		}
@@ -727,7 +727,7 @@ func (h *Handlers) executeTask(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	job, err := tasks.Make(t, scope, httpapi.Requester(r))
+	job, err := tasks.PlanJob(t, scope, httpapi.Requester(r))
 	switch {
 	case err != nil:
 		return nil, api.Errorf(http.StatusUnprocessableEntity, "%v", err)

@@ -70,7 +70,7 @@ func (h *Handlers) postTask(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	job, err := tasks.Make(t, scope, httpapi.Requester(r))
+	job, err := tasks.PlanJob(t, scope, httpapi.Requester(r))
 	if err != nil {
 		return nil, api.Errorf(http.StatusUnprocessableEntity, "%v", err)
 	}

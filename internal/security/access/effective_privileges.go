@@ -156,8 +156,8 @@ func (r *Rights) Trusts(author *Rights) bool {
 	return author.super || author.name != "" && author.name == r.name
 }
 
-// LimitedTo returns the rights for running statements that author wrote. Can, ReadsAll, SeesStats
-// and SeesRole then hold only if they hold for both. Privileges on objects are not combined here:
+// LimitedTo returns the rights for running statements that author wrote. Can, ReadsAll, CanViewStats
+// and CanViewRole then hold only if they hold for both. Privileges on objects are not combined here:
 // the caller must check them against Author as well.
 func (r *Rights) LimitedTo(author *Rights) *Rights {
 	own := *r
@@ -168,11 +168,11 @@ func (r *Rights) LimitedTo(author *Rights) *Rights {
 // Author returns the argument of LimitedTo, or nil if the rights are not limited.
 func (r *Rights) Author() *Rights { return r.author }
 
-// SeesRole reports whether a role may be listed to the login. Users who monitor the cluster see all
+// CanViewRole reports whether a role may be listed to the login. Users who monitor the cluster see all
 // roles. Other users see the predefined roles, their own roles, and the members of the roles that
 // they administer.
-func (r *Rights) SeesRole(name string) bool {
-	if r.author != nil && !r.author.SeesRole(name) {
+func (r *Rights) CanViewRole(name string) bool {
+	if r.author != nil && !r.author.CanViewRole(name) {
 		return false
 	}
 	if Predefined(name) || r.Can(Monitor) || slices.Contains(Reach(r.m.Role, r.given, AnyMembership), name) {
@@ -189,8 +189,8 @@ func (r *Rights) Member(role string) bool {
 	return r.super || slices.Contains(Reach(r.m.Role, r.given, AnyMembership), role)
 }
 
-// MayBecome reports whether SET ROLE is allowed.
-func (r *Rights) MayBecome(role string) bool {
+// CanSetRole reports whether SET ROLE is allowed.
+func (r *Rights) CanSetRole(role string) bool {
 	return r.super || slices.Contains(Reach(r.m.Role, r.given, maySet), role)
 }
 
@@ -403,10 +403,10 @@ func (r *Rights) ReadsAll(o Object) bool {
 	return len(r.filters) == 0 && r.On(o, 0).Has(Select) && r.On(r.m.Schema(o.Schema), 0).Has(Usage) && !r.Restricted(o)
 }
 
-// SeesStats reports whether the login may see a table's counts and sizes. They leak information
+// CanViewStats reports whether the login may see a table's counts and sizes. They leak information
 // about hidden rows, so a restricted reader needs Operate.
-func (r *Rights) SeesStats(o Object) bool {
-	if r.author != nil && !r.author.SeesStats(o) {
+func (r *Rights) CanViewStats(o Object) bool {
+	if r.author != nil && !r.author.CanViewStats(o) {
 		return false
 	}
 	need := Monitor

@@ -31,7 +31,7 @@ func TestPolicy(t *testing.T) {
 		t.Error("something is recorded that nobody asked for")
 	}
 	p := policy(SettingEvents, "changes, query", SettingExcept, "grafana,dash_*", SettingMode, "buffered")
-	if !p.Records(DDL, "grafana") || p.Records(Query, "dash_1") || !p.Records(Query, "ann") || p.Records(Write, "ann") || p.Waits(Query) || !p.Waits(Rights) {
+	if !p.Records(DDL, "grafana") || p.Records(Query, "dash_1") || !p.Records(Query, "ann") || p.Records(Write, "ann") || p.IsSynchronous(Query) || !p.IsSynchronous(Rights) {
 		t.Errorf("%+v", p)
 	}
 	for name, value := range map[string]string{SettingEvents: "queries", SettingMode: "fast", SettingText: "", SettingExcept: "[", SettingRetention: "5m", SettingMaxBytes: "1TB"} {

@@ -127,7 +127,7 @@ func (r *Recorder) Attempt(a auth.Attempt, wait bool) error {
 	if a.Protocol == "http" && r.logins.seenRecently(v) {
 		return nil
 	}
-	if !wait || !p.Waits(Login) {
+	if !wait || !p.IsSynchronous(Login) {
 		r.Add(e)
 	} else if emergency {
 		_ = r.AddSync(e)

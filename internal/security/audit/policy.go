@@ -159,10 +159,10 @@ func (p *Policy) Records(kind Kind, user string) bool {
 	})
 }
 
-// Waits reports whether operations of a kind block until their entries are durable.
-func (p *Policy) Waits(kind Kind) bool {
+// IsSynchronous reports whether operations of a kind block until their entries are durable.
+func (p *Policy) IsSynchronous(kind Kind) bool {
 	return !p.Buffered || kind != Login && kind != Write && kind != Query
 }
 
-// KeepsShapes reports whether queries are logged without constants and parameters.
-func (p *Policy) KeepsShapes() bool { return p != nil && p.Shapes }
+// RedactsConstants reports whether queries are logged without constants and parameters.
+func (p *Policy) RedactsConstants() bool { return p != nil && p.Shapes }

@@ -116,9 +116,9 @@ func (g *Gate) Admins(next http.Handler) http.Handler {
 	}))
 }
 
-// Watched is middleware that cancels a request with cause(why) when its login becomes invalid. It
+// CancelOnRevoke is middleware that cancels a request with cause(why) when its login becomes invalid. It
 // must run inside Users.
-func (g *Gate) Watched(next http.Handler, cause func(why error) error) http.Handler {
+func (g *Gate) CancelOnRevoke(next http.Handler, cause func(why error) error) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithCancelCause(r.Context())
 		defer cancel(nil)
@@ -191,7 +191,7 @@ func (g *Gate) ForwardHeader(r *http.Request) string {
 	if l == nil || l.Method == ByPassword || l.Method == BySecret || l.Method == ByLoopback {
 		return r.Header.Get("Authorization")
 	}
-	return g.Vouch(l)
+	return g.DelegationHeader(l)
 }
 
 func writeError(w http.ResponseWriter, status int, text string) {

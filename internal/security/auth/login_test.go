@@ -191,7 +191,7 @@ func TestTokenEndsWhenItsUserNameIsReused(t *testing.T) {
 		t.Fatal(err)
 	}
 	own := b.mint(l, TokenRequest{})
-	tokens := []string{own, b.mint(l, TokenRequest{Subject: "bot", Roles: []string{"sales"}}), b.gate.Vouch(l), b.gate.Vouch(b.expect(own, "bot"))}
+	tokens := []string{own, b.mint(l, TokenRequest{Subject: "bot", Roles: []string{"sales"}}), b.gate.DelegationHeader(l), b.gate.DelegationHeader(b.expect(own, "bot"))}
 	for _, token := range tokens {
 		b.expect(token, "bot")
 	}
@@ -257,7 +257,7 @@ func TestOpenSessionsEnd(t *testing.T) {
 func TestLDAPOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newGateFixture(t)
-		passed := b.gate.Vouch(b.login("eve", "listed"))
+		passed := b.gate.DelegationHeader(b.login("eve", "listed"))
 		b.change(func() { b.away = true })
 		b.login("eve", "listed")
 		b.expect(passed, "ldap:eve")
@@ -390,7 +390,7 @@ func TestBrowserLogin(t *testing.T) {
 	b.gate.Trust(Providers{Issuer: echoIssuer{}, SessionTime: time.Hour})
 	begin := func(next string) *http.Response {
 		w := httptest.NewRecorder()
-		if err := b.gate.SendToIssuer(w, httptest.NewRequest("GET", "/?next="+url.QueryEscape(next), nil)); err != nil {
+		if err := b.gate.RedirectToIssuer(w, httptest.NewRequest("GET", "/?next="+url.QueryEscape(next), nil)); err != nil {
 			t.Fatal(err)
 		}
 		return w.Result()
@@ -400,7 +400,7 @@ func TestBrowserLogin(t *testing.T) {
 		for _, c := range cookies {
 			r.AddCookie(c)
 		}
-		err := b.gate.BackFromIssuer(w, r)
+		err := b.gate.HandleOIDCCallback(w, r)
 		return w.Result(), err
 	}
 	for next, want := range map[string]string{

@@ -42,9 +42,9 @@ func setFlow(w http.ResponseWriter, r *http.Request, value string, seconds int) 
 		HttpOnly: true, Secure: overTLS(r), SameSite: http.SameSiteLaxMode})
 }
 
-// SendToIssuer redirects a browser to the OIDC provider. The "next" parameter names the return
+// RedirectToIssuer redirects a browser to the OIDC provider. The "next" parameter names the return
 // page. On error it writes no response.
-func (g *Gate) SendToIssuer(w http.ResponseWriter, r *http.Request) error {
+func (g *Gate) RedirectToIssuer(w http.ResponseWriter, r *http.Request) error {
 	if !g.HasIssuer() {
 		return ErrNoIssuer
 	}
@@ -61,9 +61,9 @@ func (g *Gate) SendToIssuer(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// BackFromIssuer handles the OIDC callback: it sets the session cookie and redirects. On error the
+// HandleOIDCCallback handles the OIDC callback: it sets the session cookie and redirects. On error the
 // caller writes the response.
-func (g *Gate) BackFromIssuer(w http.ResponseWriter, r *http.Request) error {
+func (g *Gate) HandleOIDCCallback(w http.ResponseWriter, r *http.Request) error {
 	if !g.HasIssuer() {
 		return ErrNoIssuer
 	}

@@ -110,9 +110,9 @@ func (g *Gate) Linked(r *http.Request, token string) (l *Login, only string, err
 	return l, only, err
 }
 
-// Vouch returns an Authorization header that forwards a verified login to another process. The
+// DelegationHeader returns an Authorization header that forwards a verified login to another process. The
 // header is invalid if the user was dropped.
-func (g *Gate) Vouch(l *Login) string {
+func (g *Gate) DelegationHeader(l *Login) string {
 	token, _ := g.issue(l, useForwarded)
 	return bearerPrefix + token
 }

@@ -201,8 +201,8 @@ func (t *TLS) warn(msg string, args ...any) {
 	}
 }
 
-// ToRoles returns the config for dialing peers, or nil for plaintext.
-func (t *TLS) ToRoles() *tls.Config {
+// PeerDialConfig returns the config for dialing peers, or nil for plaintext.
+func (t *TLS) PeerDialConfig() *tls.Config {
 	if t.role == nil || t.cfg.Mode == Allow {
 		return nil
 	}
@@ -239,7 +239,7 @@ func (d Dialer) DialContext(ctx context.Context, network, addr string) (net.Conn
 
 // Dialer returns the dialer for connections to other cluster processes.
 func (t *TLS) Dialer() Dialer {
-	conf := t.ToRoles()
+	conf := t.PeerDialConfig()
 	if conf == nil {
 		return nil
 	}

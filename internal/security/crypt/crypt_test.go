@@ -113,7 +113,7 @@ func TestMappingDecryptsOnDemand(t *testing.T) {
 	m := must(vfs.MapSparse(fsys, name))
 	check(errors.Join(m.Fill(chunkBytes+5, chunkBytes), m.Fill(chunkBytes, 9)))
 	must(m.Pager.ReadAt(make([]byte, 50*chunkBytes), 0))
-	if held, lacking := m.Pager.Held(), m.Pager.Lacking(0, 4*chunkBytes); held != 2*chunkBytes || lacking != 2*chunkBytes || vfs.OffHeapBytes()-before != held {
+	if held, lacking := m.Pager.Held(), m.Pager.MissingBytes(0, 4*chunkBytes); held != 2*chunkBytes || lacking != 2*chunkBytes || vfs.OffHeapBytes()-before != held {
 		t.Errorf("held %d, lacking %d, counted %d", held, lacking, vfs.OffHeapBytes()-before)
 	}
 	if check(m.Unmap()); vfs.OffHeapBytes() != before {

@@ -112,8 +112,8 @@ func (p *pager) ReadAt(b []byte, off int64) (int, error) {
 	})
 }
 
-// Lacking implements vfs.Pager.
-func (p *pager) Lacking(off, n int64) (lacking int64) {
+// MissingBytes implements vfs.Pager.
+func (p *pager) MissingBytes(off, n int64) (lacking int64) {
 	for i, end := chunksOf(off, n); i < end; i++ {
 		if !p.decrypted[i].Load() {
 			lacking += chunkBytes

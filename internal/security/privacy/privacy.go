@@ -199,8 +199,10 @@ func Digest(x column.Value) string {
 	return hex.EncodeToString(digest[:])
 }
 
-// Withholds reports whether a table's rejected records must be redacted.
-func Withholds(cfg *schema.TableConfig) bool { return cfg != nil && len(cfg.Ingestion.Privacy) > 0 }
+// RedactsRejected reports whether a table's rejected records must be redacted.
+func RedactsRejected(cfg *schema.TableConfig) bool {
+	return cfg != nil && len(cfg.Ingestion.Privacy) > 0
+}
 
 // Withheld replaces a redacted record and messages that would quote it.
 const Withheld = "(withheld: the table has privacyConfigs)"

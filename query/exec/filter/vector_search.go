@@ -189,7 +189,7 @@ func (sp *Filter) search(n *plan.Nearest, among column.Bitmap) *segment.VectorSe
 
 // candidates returns the index results plus the unindexed rows of among, in ascending order.
 func (sp *Filter) candidates(found *segment.VectorMatches, among column.Bitmap) []uint32 {
-	docs := append(found.Near, found.Odd...)
+	docs := append(found.Near, found.Unindexed...)
 	slices.Sort(docs)
 	doc := found.Covered
 	for ; doc < sp.Docs && (among == nil || doc%64 != 0); doc++ {

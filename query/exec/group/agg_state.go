@@ -44,7 +44,7 @@ type aggState struct {
 }
 
 func newAggState(q *input, call *Call, p *tablePlan) *aggState {
-	a := &aggState{q: q, call: call, acc: call.Call.Spec.New(), scaled: call.Call.Spec.TakesScaled(), vecs: make([]*column.Vector, len(call.Args))}
+	a := &aggState{q: q, call: call, acc: call.Call.Spec.New(), scaled: call.Call.Spec.AcceptsScaled(), vecs: make([]*column.Vector, len(call.Args))}
 	a.fromTable = p.kind == tableSlots && call.Filter < 0 && call.Call.Spec.CountsRows()
 	if call.space != nil {
 		a.codes = newCodeCollector(&q.Buf, call.space, call, p)

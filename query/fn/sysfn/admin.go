@@ -104,7 +104,7 @@ func registerAdministration(r *fn.Registry) {
 // isUpdatable reports whether the relation in argument 0 is updatable.
 func isUpdatable(c *fn.Call, i int) bool {
 	d, ok := describer(c)
-	return ok && d.TakesWrites(uint32(c.Int64(0, i)))
+	return ok && d.IsUpdatable(uint32(c.Int64(0, i)))
 }
 
 // registerACL registers the functions on access privileges.

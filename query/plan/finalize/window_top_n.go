@@ -12,10 +12,10 @@ import (
 func pushPartitionTopN(n *plan.Window, d fn.Dialect) {
 	leaf, ok := n.Input.(*plan.Leaf)
 	c := &n.Calls[n.Top.Call]
-	if !ok || leaf.Aggregate || leaf.Limit >= 0 || c.Func == "dense_rank" || n.Top.Most < 1 || n.Top.Most > plan.MaxPartitionTopN {
+	if !ok || leaf.Aggregate || leaf.Limit >= 0 || c.Func == "dense_rank" || n.Top.Limit < 1 || n.Top.Limit > plan.MaxPartitionTopN {
 		return
 	}
-	f := &plan.PartitionTopN{Rows: n.Top.Most, Ties: c.Func == "rank"}
+	f := &plan.PartitionTopN{Rows: n.Top.Limit, Ties: c.Func == "rank"}
 	for _, e := range c.PartitionBy {
 		f.PartitionBy = append(f.PartitionBy, plan.OverLeaf(leaf, e))
 	}
@@ -56,8 +56,8 @@ func pushRankFilter(f *plan.Filter, d fn.Dialect) {
 		if !isWindow {
 			return
 		}
-		if call := col - len(w.Input.Columns()); call >= 0 && onlyRanks(w) && (w.Top == nil || most < w.Top.Most) {
-			w.Top = &plan.WindowTop{Call: call, Most: most}
+		if call := col - len(w.Input.Columns()); call >= 0 && onlyRanks(w) && (w.Top == nil || most < w.Top.Limit) {
+			w.Top = &plan.WindowTop{Call: call, Limit: most}
 			pushPartitionTopN(w, d)
 		}
 	}

@@ -90,7 +90,7 @@ func TestStagesRoundTrip(t *testing.T) {
 				}
 			}
 			old := *f
-			if old.Version = exchangeFragment - 1; ServersExchange(old.Version) {
+			if old.Version = exchangeFragment - 1; SupportsExchanges(old.Version) {
 				t.Error("an older release exchanges")
 			}
 			if _, err := Encode(&old); err == nil {

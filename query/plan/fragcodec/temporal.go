@@ -32,7 +32,7 @@ func (w *encoder) temporal(t *plan.Temporal) {
 		mark = changesMark
 	case t.System.Shadowed:
 		mark = shadowedMark
-	case t.System.Forgotten:
+	case t.System.Expired:
 		mark = forgottenMark
 	case t.System.PerCommit && w.version < perCommitFragment:
 		w.err = errOldPerCommit
@@ -43,7 +43,7 @@ func (w *encoder) temporal(t *plan.Temporal) {
 	if known {
 		mark |= knownMark
 	}
-	if (known || t.System.Forgotten) && w.version < horizonFragment {
+	if (known || t.System.Expired) && w.version < horizonFragment {
 		w.err = errOldHorizon
 		return
 	}
@@ -66,7 +66,7 @@ func (d *decoder) temporal() *plan.Temporal {
 	}
 	mark, t := d.uvarint(), &plan.Temporal{}
 	kind := mark &^ knownMark
-	t.System.Changes, t.System.Shadowed, t.System.Forgotten = kind == changesMark, kind == shadowedMark, kind == forgottenMark
+	t.System.Changes, t.System.Shadowed, t.System.Expired = kind == changesMark, kind == shadowedMark, kind == forgottenMark
 	t.System.PerCommit = kind == perCommitMark
 	for _, r := range []*plan.TimeSpan{&t.System, &t.Valid} {
 		r.AsOf, r.From, r.To = d.bool(), d.varint(), d.varint()

@@ -39,14 +39,14 @@ const perCommitFragment = 9
 // contents. An older server would send such a key to a different receiver.
 const structuredKeyFragment = 9
 
-// ServersSendSides reports whether a version supports sending build sides between servers.
-func ServersSendSides(version uint32) bool { return version >= sidesFragment }
+// SupportsBuildSideExchange reports whether a version supports sending build sides between servers.
+func SupportsBuildSideExchange(version uint32) bool { return version >= sidesFragment }
 
-// ServersExchange reports whether a version supports exchanges.
-func ServersExchange(version uint32) bool { return version >= exchangeFragment }
+// SupportsExchanges reports whether a version supports exchanges.
+func SupportsExchanges(version uint32) bool { return version >= exchangeFragment }
 
-// LeavesJoin reports whether a version supports leaf joins.
-func LeavesJoin(version uint32) bool { return version >= joinFragment }
+// SupportsLeafJoins reports whether a version supports leaf joins.
+func SupportsLeafJoins(version uint32) bool { return version >= joinFragment }
 
 // knownCap lowers FragmentVersion, so that tests can build an older release:
 // -ldflags "-X github.com/alluviumdb/alluvium/query/plan/fragcodec.knownCap=1".

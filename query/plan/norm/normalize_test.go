@@ -27,7 +27,7 @@ func TestNormalFormsMeanTheSame(t *testing.T) {
 			if want.Null != got.Null || !want.Null && want.I != got.I {
 				t.Fatalf("%s\nbecame %s\nrow %v: %v, was %v", plan.ExprString(e), plan.ExprString(n), row, got, want)
 			}
-			if plantest.IsYes(plantest.Truth(t, only, row)) != plantest.IsYes(want) || plantest.IsYes(plantest.Truth(t, again, row)) != plantest.IsYes(want) {
+			if plantest.IsTrue(plantest.Truth(t, only, row)) != plantest.IsTrue(want) || plantest.IsTrue(plantest.Truth(t, again, row)) != plantest.IsTrue(want) {
 				t.Fatalf("%s\nas a condition became %s, again %s", plan.ExprString(e), plan.ExprString(only), plan.ExprString(again))
 			}
 		}
@@ -64,7 +64,7 @@ func TestUnwrapZoneCastIsSound(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				return plantest.IsYes(x)
+				return plantest.IsTrue(x)
 			}
 			if at(e) != at(n) {
 				t.Fatalf("%s: %s became %s, differs at %v", zone, plan.ExprString(e), plan.ExprString(n), v.I)

@@ -277,7 +277,7 @@ func detailLines(n plan.Node) []string {
 		d.gaps(n)
 	case *plan.Window:
 		if n.Top != nil {
-			d.add("First: %s() <= %d", n.Calls[n.Top.Call].Func, n.Top.Most)
+			d.add("First: %s() <= %d", n.Calls[n.Top.Call].Func, n.Top.Limit)
 		}
 		for i := range n.Calls {
 			d.add("Call: %s", plan.WindowString(&n.Calls[i]))

@@ -149,5 +149,5 @@ func Truth(t *testing.T, e plan.Expr, row []column.Value) column.Value {
 	return v
 }
 
-// IsYes reports whether v is TRUE.
-func IsYes(v column.Value) bool { return !v.Null && v.I != 0 }
+// IsTrue reports whether v is TRUE.
+func IsTrue(v column.Value) bool { return !v.Null && v.I != 0 }

@@ -76,8 +76,8 @@ func (b *binder) rangeVar(r *pg.RangeVar, sc *scoping.Scope) (logical.FromItem, 
 	if err != nil {
 		return nil, nil, typecheck.ErrorAt(err, loc)
 	}
-	if found.Refused != nil {
-		return nil, nil, typecheck.ErrorAt(found.Refused, loc)
+	if found.ReadErr != nil {
+		return nil, nil, typecheck.ErrorAt(found.ReadErr, loc)
 	}
 	rel, err := b.withTimes(found, loc, sc, func() (*logical.Relation, error) { return b.relationAt(found, loc) })
 	if err != nil {

@@ -58,7 +58,7 @@ func (x *exprBinder) pinotAggregate(f *pg.FuncCall, name string) (plan.Expr, err
 			return e, err
 		}
 	}
-	own := agg.InPinot(name)
+	own := agg.ResolvePinotName(name)
 	if own == "" || strings.HasPrefix(own, "expr") || len(f.Args) > 1 && builtins.Exists(name, fn.Pinot) { // the scalar BITAND(a, b) is not the aggregate bit_and
 		return nil, nil
 	}

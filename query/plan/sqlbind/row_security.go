@@ -60,8 +60,8 @@ func (b *binder) allow(found *plan.Relation, name *pg.RangeVar) (*plan.Relation,
 		b.storedReads++
 	}
 	x, err := b.opt.Guard.Relation(found, plan.Use{Name: name, View: b.inView, Within: b.definitions})
-	if x != nil && x.Instead != nil {
-		found = x.Instead
+	if x != nil && x.Replacement != nil {
+		found = x.Replacement
 	}
 	return found, x, err
 }

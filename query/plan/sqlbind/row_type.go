@@ -36,7 +36,7 @@ func (b *binder) rowTypeNamed(tn *pg.TypeName) (*rowType, error) {
 		schemaName = parts[len(parts)-2]
 	}
 	found, err := b.opt.Catalog.Relation(b.Ctx, schemaName, parts[len(parts)-1], true)
-	if err != nil || found == nil || found.Refused != nil {
+	if err != nil || found == nil || found.ReadErr != nil {
 		return nil, err
 	}
 	rel, err := b.relationAt(found, -1)

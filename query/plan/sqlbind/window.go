@@ -120,7 +120,7 @@ func (x *exprBinder) windowCall(f *pg.FuncCall, name string) (plan.Expr, error) 
 	w.IgnoreNulls = x.stmt.Extensions[int(f.Over.Location)].Kind == sql.ExtIgnoreNulls
 	bind := in.windowFunc
 	switch {
-	case agg.Exists(name) || x.Pinot() && agg.InPinot(name) == name:
+	case agg.Exists(name) || x.Pinot() && agg.ResolvePinotName(name) == name:
 		bind = in.windowAgg
 	case !window.Exists(name):
 		return nil, x.noWindowFunc(f, name)
@@ -187,7 +187,7 @@ func (x *exprBinder) windowFunc(w *plan.WindowCall, f *pg.FuncCall) error {
 		return sqlerr.Unsupported("FILTER for non-aggregate window functions").At(loc)
 	case len(f.AggOrder) > 0:
 		return sqlerr.Unsupported("ORDER BY in a window function").At(loc)
-	case w.IgnoreNulls && !window.TakesNulls(w.Func):
+	case w.IgnoreNulls && !window.SupportsIgnoreNulls(w.Func):
 		return sqlerr.New(sqlerr.WrongObjectType, "function %s does not accept IGNORE NULLS", w.Func).At(loc)
 	}
 	args, err := x.exprs(f.Args)

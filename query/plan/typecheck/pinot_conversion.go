@@ -278,10 +278,10 @@ func (tc *Checker) PinotAggArgs(name string, args []plan.Expr, distinct bool, lo
 		if over = strings.TrimSuffix(strings.TrimPrefix(over, "segmentpartitioned"), "bitmap"); !strings.HasSuffix(over, "mv") {
 			over += "mv"
 		}
-		if distinct && agg.InPinot("distinct"+over) != "" {
+		if distinct && agg.ResolvePinotName("distinct"+over) != "" {
 			over = "distinct" + over
 		}
-		if agg.InPinot(over) != "" {
+		if agg.ResolvePinotName(over) != "" {
 			name, distinct = over, false
 		}
 	}

@@ -69,3 +69,10 @@ func TestGrantOptionCycle(t *testing.T) {
 		t.Errorf("%v, and left are %+v", err, a.Grants)
 	}
 }
+
+func TestSetRoleKeepsOwnFilters(t *testing.T) {
+	r := modelOf().Of(&auth.Principal{User: "ann", Token: true, Filters: map[string]string{"orders": "secret = 1"}})
+	if !r.OwnFilters() || !r.As("staff").OwnFilters() {
+		t.Error("a filter that the user wrote is trusted like an administrator's")
+	}
+}

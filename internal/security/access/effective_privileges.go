@@ -211,7 +211,7 @@ func (r *Rights) As(role string) *Rights {
 	if !r.super {
 		own.login = r
 	}
-	own.attributes, own.filters, own.key = r.attributes, r.filters, own.key+r.key
+	own.attributes, own.filters, own.ownFilters, own.key = r.attributes, r.filters, r.ownFilters, own.key+r.key
 	return &own
 }
 

@@ -53,8 +53,9 @@ func (p *ParquetFile) groupRecords(ctx context.Context, group int, info *ingest.
 		if n.unsupported != nil {
 			continue
 		}
-		if columns[i], err = p.newAssembler(ctx, group, n, pages); err != nil {
-			if err := omit(i, err); err != nil {
+		var openErr error
+		if columns[i], openErr = p.newAssembler(ctx, group, n, pages); openErr != nil {
+			if err := omit(i, openErr); err != nil {
 				return err
 			}
 		}

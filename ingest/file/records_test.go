@@ -2,6 +2,7 @@ package file
 
 import (
 	"context"
+	"encoding/binary"
 	"slices"
 	"strings"
 	"testing"
@@ -87,5 +88,20 @@ func TestRecordsOfFlippedParquet(t *testing.T) {
 		data[i] ^= 0x55
 		recordsOf("a.parquet", data, Options{})
 		data[i] ^= 0x55
+	}
+}
+
+func TestRecordsWithUnavailableLastColumn(t *testing.T) {
+	pages := int32Chunk("", "", 7).pages
+	group := func(offset int) thriftValue {
+		return encodeThrift(1, []thriftValue{
+			encodeThrift(3, encodeThrift(4, 0, 5, 1, 7, len(pages), 9, offset)),
+			encodeThrift(1, "other.parquet"),
+		}, 3, 1)
+	}
+	footer := encodeThrift(2, []thriftValue{groupElement("root", 2), int32Element("id"), int32Element("external")}, 4, []thriftValue{group(4), group(4 + len(pages))})
+	data := slices.Concat([]byte("PAR1"), pages, pages, footer, binary.LittleEndian.AppendUint32(nil, uint32(len(footer))), []byte("PAR1"))
+	if got := recordsOf("a.parquet", data, Options{}); !slices.Equal(got, []string{`{"id":7}`, `{"id":7}`}) {
+		t.Errorf("got %q, want the rows of both row groups", got)
 	}
 }

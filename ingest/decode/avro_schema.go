@@ -143,8 +143,12 @@ func (p *avroParser) object(d map[string]any, space string, depth int) (*AvroTyp
 		if dot := strings.LastIndexByte(name, '.'); dot >= 0 {
 			space, name = name[:dot], name[dot+1:]
 		}
-		p.names[name] = t
-		p.names[space+"."+name] = t
+		// Arrays and maps are not named types. Code that walks a type relies on every cycle
+		// passing through a record.
+		if kind != "array" && kind != "map" {
+			p.names[name] = t
+			p.names[space+"."+name] = t
+		}
 	}
 	var err error
 	switch kind {

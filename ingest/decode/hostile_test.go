@@ -79,3 +79,16 @@ func TestHostileRecords(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlyAvroRecordsAreRecursive(t *testing.T) {
+	for text, valid := range map[string]bool{
+		`{"type":"array","name":"a","items":"a"}`:                                     false,
+		`{"type":"map","name":"a","values":["null","a"]}`:                             false,
+		`{"type":"array","name":"a","items":"int"}`:                                   true,
+		`{"type":"record","name":"a","fields":[{"name":"next","type":["null","a"]}]}`: true,
+	} {
+		if _, err := ParseAvro(text); (err == nil) != valid {
+			t.Errorf("%s: error %v, want valid = %t", text, err, valid)
+		}
+	}
+}

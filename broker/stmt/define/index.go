@@ -7,6 +7,7 @@ import (
 	"iter"
 	"maps"
 	"slices"
+	"strconv"
 
 	pg "github.com/sqlc-dev/oliphant"
 
@@ -178,7 +179,7 @@ func checkIndexExpressions(ctx context.Context, env *stmt.Env, k *catalog.Resolv
 
 // indexName generates an index name as PostgreSQL does.
 func indexName(env *stmt.Env, k *catalog.ResolvedRelation, x *pg.IndexStmt) string {
-	_, name := schema.SplitSchema(k.Raw)
+	space, name := schema.SplitSchema(k.Raw)
 	for _, n := range slices.Concat(x.IndexParams, x.IndexIncludingParams) {
 		part := n.GetIndexElem().Name
 		if f := n.GetIndexElem().Expr.GetFuncCall(); f != nil {
@@ -186,14 +187,18 @@ func indexName(env *stmt.Env, k *catalog.ResolvedRelation, x *pg.IndexStmt) stri
 		}
 		name += "_" + cmp.Or(part, "expr")
 	}
-	base := name + "_idx"
-	for name, i := base, 1; ; i++ {
-		space, _ := schema.SplitSchema(k.Raw)
-		if env.Catalog().ObjectNamed(catalog.KindIndex, schema.JoinSchema(space, name)) == nil {
-			return name
-		}
-		name = base + string(rune('0'+i%10))
+	return unusedName(name+"_idx", func(name string) bool {
+		return env.Catalog().ObjectNamed(catalog.KindIndex, schema.JoinSchema(space, name)) != nil
+	})
+}
+
+// unusedName returns the first of base, base1, base2, ... that is not taken.
+func unusedName(base string, taken func(string) bool) string {
+	name := base
+	for i := 1; taken(name); i++ {
+		name = base + strconv.Itoa(i)
 	}
+	return name
 }
 
 // dropIndex takes an index out of its table's config.

@@ -8,7 +8,6 @@ import (
 
 	pg "github.com/sqlc-dev/oliphant"
 
-	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
@@ -210,10 +209,12 @@ func (m *mergePlan) clause(ctx context.Context, env *stmt.Env, p *stmt.Prepared,
 		for i := range x.rows.from {
 			at := slices.Index(cols[:len(c.Values)], i)
 			if x.rows.from[i] = -1; at >= 0 && c.Values[at].GetSetToDefault() == nil {
-				if f := &m.table.Schema.Fields[i]; ddl.Generated(f) {
-					return nil, constraint.GeneratedInsertError(f)
-				}
 				x.rows.from[i] = len(sel.TargetList)
+			}
+			if err := x.rows.identity(i, c.Override); err != nil {
+				return nil, err
+			}
+			if x.rows.from[i] >= 0 {
 				sel.TargetList = append(sel.TargetList, syntax.ResTarget(c.Values[at]))
 			}
 		}

@@ -111,16 +111,25 @@ func (x *updatePlan) assign(p *stmt.Prepared, name string, sel *pg.SelectStmt, s
 		}
 	}
 	for i, v := range values {
-		switch f := &x.table.Schema.Fields[i]; {
-		case v == nil || v.GetSetToDefault() != nil:
-		case f.Identity == "always":
-			return sqlerr.New(sqlerr.GeneratedAlways, "column %q can only be updated to DEFAULT", f.Name).
-				WithDetail("Column %q is an identity column defined as GENERATED ALWAYS.", f.Name)
-		case ddl.Generated(f):
-			return constraint.GeneratedUpdateError(f)
+		if err := checkAssignable(&x.table.Schema.Fields[i], v); err != nil {
+			return err
 		}
 	}
 	x.rows = selectRow(x.table, name, sel, values)
+	return nil
+}
+
+// checkAssignable rejects a SET expression other than DEFAULT for a GENERATED ALWAYS column. v is
+// nil if the column is not assigned.
+func checkAssignable(f *schema.Field, v *pg.Node) error {
+	switch {
+	case v == nil || v.GetSetToDefault() != nil:
+	case f.Identity == "always":
+		return sqlerr.New(sqlerr.GeneratedAlways, "column %q can only be updated to DEFAULT", f.Name).
+			WithDetail("Column %q is an identity column defined as GENERATED ALWAYS.", f.Name)
+	case ddl.Generated(f):
+		return constraint.GeneratedUpdateError(f)
+	}
 	return nil
 }
 

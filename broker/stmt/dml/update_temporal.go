@@ -5,10 +5,8 @@ import (
 
 	pg "github.com/sqlc-dev/oliphant"
 
-	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
 	"github.com/alluviumdb/alluvium/broker/stmt"
-	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/sql"
@@ -69,8 +67,8 @@ func (s temporalStrategy) assignments(parsed *sql.Statement, set []*pg.Node) ([]
 		if values[c], err = assigned(set[i].GetResTarget().GetVal()); err != nil {
 			return nil, err
 		}
-		if f := &t.Schema.Fields[c]; ddl.Generated(f) && values[c].GetSetToDefault() == nil {
-			return nil, constraint.GeneratedUpdateError(f)
+		if err := checkAssignable(&t.Schema.Fields[c], values[c]); err != nil {
+			return nil, err
 		}
 	}
 	return values, nil

@@ -85,6 +85,9 @@ func upsertAssignments(parsed *sql.Statement, verb string, t *schema.Table, set 
 		if values[c], err = assigned(set[i].GetResTarget().GetVal()); err != nil {
 			return nil, err
 		}
+		if err := checkAssignable(&t.Schema.Fields[c], values[c]); err != nil {
+			return nil, err
+		}
 	}
 	return values, nil
 }

@@ -44,7 +44,7 @@ func (p *Pattern) Parse(b []byte) (micros int64, ok bool) {
 // resolveWeek converts an ISO week date. Week 1 contains the year's first Thursday.
 func (c *clock) resolveWeek() {
 	first := daysFromCivil(c.year, 1, 4)
-	monday := first - (first+3)%7
+	monday := first - ((first+3)%7+7)%7 // first is negative before 1970
 	days := monday + int64(7*(max(c.week, 1)-1)+max(c.weekDay, 1)-1)
 	t := time.Unix(days*86400, 0).UTC()
 	c.year, c.month, c.day = t.Year(), int(t.Month()), t.Day()

@@ -1,6 +1,7 @@
 package timetext
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"testing"
 	"time"
@@ -222,4 +223,18 @@ func FuzzParseTimestamp(f *testing.F) {
 			t.Errorf("%q: %d, want %d", text, got, want.UnixMicro())
 		}
 	})
+}
+
+func TestWeekDatesAroundEpoch(t *testing.T) {
+	p, err := CompilePattern("xxxx-'W'ww", "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for year := 1960; year < 1980; year++ {
+		micros, ok := p.Parse(fmt.Appendf(nil, "%d-W01", year))
+		got := time.UnixMicro(micros).UTC()
+		if y, w := got.ISOWeek(); !ok || y != year || w != 1 || got.Weekday() != time.Monday {
+			t.Errorf("week 1 of %d starts on %s", year, got)
+		}
+	}
 }

@@ -308,6 +308,9 @@ func Unreferenced(st *state.State) func(key string) bool {
 	}
 	for b := range st.Backups() {
 		lineages[b.Lineage], manifests = true, append(manifests, b.Uri)
+		if b.OfflineLineage != "" {
+			lineages[b.OfflineLineage] = true
+		}
 	}
 	return func(key string) bool {
 		if rest, ok := strings.CutPrefix(key, api.LedgerPrefix); ok {

@@ -4,11 +4,14 @@ import (
 	"bytes"
 	"errors"
 	"hash/crc32"
+	"slices"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 )
 
@@ -43,5 +46,18 @@ func TestReadManifestDetectsLoss(t *testing.T) {
 	}
 	if got, want := m.Table.Name, "events"; got != want {
 		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestHybridBackupReferencesBothLedgers(t *testing.T) {
+	b := &pb.Backup{Name: "b", Lineage: "realtime", OfflineLineage: "offline"}
+	st, err := state.FromRecords(slices.Values([]*pb.SnapshotRecord{{Body: &pb.SnapshotRecord_Backup{Backup: b}}}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for lineage, want := range map[string]bool{"realtime": false, "offline": false, "other": true} {
+		if got := Unreferenced(st)(api.LedgerPrefix + lineage + "/1"); got != want {
+			t.Errorf("ledger %s: unreferenced = %t, want %t", lineage, got, want)
+		}
 	}
 }

@@ -8,6 +8,7 @@ package segment
 
 import (
 	"errors"
+	"math"
 
 	"github.com/RoaringBitmap/roaring/v2"
 
@@ -281,4 +282,17 @@ type DocLister interface {
 type SortedIndex interface {
 	// Range returns [start, end) of the documents whose id lies in [lo, hi].
 	Range(lo, hi uint32) (start, end uint32)
+}
+
+// DateMicros converts days since the epoch to the unit of Metadata.MinTime and MaxTime. Infinite
+// dates, and others that do not fit, saturate.
+func DateMicros(days int64) int64 {
+	const dayMicros = 86_400_000_000
+	switch {
+	case days > math.MaxInt64/dayMicros:
+		return math.MaxInt64
+	case days < math.MinInt64/dayMicros:
+		return math.MinInt64
+	}
+	return days * dayMicros
 }

@@ -201,7 +201,7 @@ func (b *builder) finishMeta() {
 		m.HasTime, m.MinTime, m.MaxTime = true, t.Min.I, t.Max.I
 	}
 	if t.Type.ID == schema.TypeDate {
-		m.MinTime, m.MaxTime = m.MinTime*dayMicros, m.MaxTime*dayMicros
+		m.MinTime, m.MaxTime = segment.DateMicros(m.MinTime), segment.DateMicros(m.MaxTime)
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/format"
 )
 
 var ctx = context.Background()
@@ -443,4 +444,14 @@ func BenchmarkSeal(b *testing.B) {
 		}
 	}
 	b.ReportMetric(float64(n)*float64(b.N)/b.Elapsed().Seconds()/1e6, "Mrows/s")
+}
+
+func TestTimeRangeOfInfiniteDates(t *testing.T) {
+	c := &segment.ColumnMeta{ID: 1, Type: schema.Date, HasRange: true, Min: column.IntValue(schema.Date, math.MinInt32), Max: column.IntValue(schema.Date, math.MaxInt32)}
+	m := &segment.Metadata{TimeColumn: 1}
+	b := builder{footer: format.Footer{Meta: m, Columns: []format.Column{{Meta: c}}}}
+	b.finishMeta()
+	if m.MinTime != math.MinInt64 || m.MaxTime != math.MaxInt64 {
+		t.Errorf("time range is %d to %d", m.MinTime, m.MaxTime)
+	}
 }

@@ -3,6 +3,7 @@ package mutable
 import (
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"reflect"
 	"strings"
@@ -355,4 +356,11 @@ func TestEncodingFollowsCardinality(t *testing.T) {
 	f(4, false, false) // unique times
 	f(5, false, false) // floats are always raw
 	f(6, false, false) // lists too
+}
+
+func TestTimeRangeOfInfiniteDates(t *testing.T) {
+	c := &segment.ColumnMeta{ID: 1, Type: schema.Date, HasRange: true, Min: column.IntValue(schema.Date, math.MinInt32), Max: column.IntValue(schema.Date, math.MaxInt32)}
+	if lo, hi, _ := timesOf(c); lo != math.MinInt64 || hi != math.MaxInt64 {
+		t.Errorf("time range is %d to %d", lo, hi)
+	}
 }

@@ -82,8 +82,7 @@ func timesOf(c *segment.ColumnMeta) (oldest, newest int64, ok bool) {
 		return 0, 0, false
 	}
 	if c.Type.ID == schema.TypeDate {
-		const dayMicros = 86_400_000_000
-		return c.Min.I * dayMicros, c.Max.I * dayMicros, true
+		return segment.DateMicros(c.Min.I), segment.DateMicros(c.Max.I), true
 	}
 	return c.Min.I, c.Max.I, true
 }

@@ -144,7 +144,11 @@ func foldNumbers[T int32 | int64 | float32 | float64](r *rollupSource, d *data, 
 	return foldGroups(r, d, seen, func(row int) T { return values[row] }, func(a, b T) T {
 		switch how {
 		case Min:
-			return min(a, b)
+			// SQL orders NaN above every number.
+			if math.IsNaN(float64(a)) || b < a {
+				return b
+			}
+			return a
 		case Max:
 			return max(a, b)
 		}

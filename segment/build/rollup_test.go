@@ -82,3 +82,12 @@ func TestRollupKeepsDistinctDimensions(t *testing.T) {
 	scalarsAndArrays(decimal(25, 1), decimal(25, 2))
 	f(schema.Timestamp, 1000, column.IntValue(schema.Timestamp, math.MaxInt64), column.IntValue(schema.Timestamp, math.MinInt64))
 }
+
+func TestRollupMinOrdersNaNLast(t *testing.T) {
+	nan := math.NaN()
+	r := &rollupSource{groups: []uint32{0, 0, 1, 1, 2, 2}, first: []uint32{0, 2, 4}}
+	got := foldNumbers(r, &data{}, column.NewBitmap(3), []float64{nan, 1, 2, nan, nan, nan}, Min)
+	if got[0] != 1 || got[1] != 2 || !math.IsNaN(got[2]) {
+		t.Errorf("got %v, want [1 2 NaN]", got)
+	}
+}

@@ -33,11 +33,13 @@ func MergeValues(how schema.Strategy, old, fresh column.Value) column.Value {
 	return fresh
 }
 
-// saturatingAdd returns a+b, clamping integers to the range of their storage kind.
+// saturatingAdd returns a+b, clamping integers to the range of their type.
 func saturatingAdd(a, b column.Value) column.Value {
 	out := a
 	lo, hi := int64(math.MinInt64), int64(math.MaxInt64)
-	if a.Type.Kind() == schema.KindInt32 {
+	if a.Type.ID == schema.TypeInt16 {
+		lo, hi = math.MinInt16, math.MaxInt16
+	} else if a.Type.Kind() == schema.KindInt32 {
 		lo, hi = math.MinInt32, math.MaxInt32
 	}
 	out.F = a.F + b.F

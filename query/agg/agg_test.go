@@ -597,3 +597,12 @@ func TestUpdateDoesNotAllocate(t *testing.T) {
 		f("max", typ)
 	}
 }
+
+func TestIntervalSumOverflow(t *testing.T) {
+	s := resolve(t, "sum", false, fn.Postgres, schema.Interval)
+	for _, x := range []column.Interval{{Months: math.MaxInt32}, {Days: math.MinInt32}, {Micros: math.MaxInt64}} {
+		if got := final(t, s, vec(schema.Interval, x, x)); !strings.Contains(got, "interval out of range") {
+			t.Errorf("twice %v = %s", x, got)
+		}
+	}
+}

@@ -2,6 +2,8 @@ package agg
 
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/query/pgtime"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
 // intervalSum adds intervals part by part, as PostgreSQL does.
@@ -26,9 +28,11 @@ func (a *intervalSum) Update(groups []uint32, n int, args []*column.Vector) erro
 		}
 		g := group(groups, i)
 		s, x := &a.sum[g], v.Intervals[i]
-		s.Months += x.Months
-		s.Days += x.Days
-		s.Micros += x.Micros
+		months, days := int64(s.Months)+int64(x.Months), int64(s.Days)+int64(x.Days)
+		if months != int64(int32(months)) || days != int64(int32(days)) || pgtype.AddOverflows(s.Micros, x.Micros) {
+			return pgtime.ErrIntervalRange
+		}
+		*s = column.Interval{Months: int32(months), Days: int32(days), Micros: s.Micros + x.Micros}
 		a.seen[g] = true
 	}
 	return nil

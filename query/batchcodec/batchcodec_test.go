@@ -188,3 +188,30 @@ func BenchmarkEncodeDecode(b *testing.B) {
 		}
 	}
 }
+
+func TestNestedArraysOfWideNumerics(t *testing.T) {
+	want := column.Numeric{Coef: new(big.Int).Lsh(big.NewInt(1), 200)}
+	v := column.New(schema.Numeric, 1)
+	v.AppendNumeric(want)
+	for more := range uint8(maxMore + 1) {
+		outer := column.New(schema.Type{ID: schema.TypeNumeric, List: true, More: more}, 1)
+		outer.Append(column.Value{Type: outer.Type, List: v})
+		v = outer
+		data, err := Encode(&column.Batch{N: 1, Cols: []*column.Vector{v}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		b, err := Decode(data)
+		if err != nil {
+			t.Errorf("%d dimensions: %v", more+1, err)
+			continue
+		}
+		got := b.Cols[0]
+		for range more + 1 {
+			got = got.Elems
+		}
+		if got.Numeric(0).Cmp(want) != 0 {
+			t.Errorf("%d dimensions: got %s", more+1, got.Numeric(0))
+		}
+	}
+}

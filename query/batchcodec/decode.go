@@ -129,7 +129,7 @@ func decodeRecord(rec arrow.Record, size int) (*column.Batch, error) {
 		b.Cols = append(b.Cols, v)
 	}
 	for i, v := range b.Cols {
-		if v.Kind() == schema.KindList {
+		for v.Kind() == schema.KindList {
 			v = v.Elems
 		}
 		if !v.CheckWide() {
@@ -149,7 +149,7 @@ func decodeDigits(d arrow.ArrayData, f arrow.Field, b *column.Batch) error {
 		return err
 	}
 	v := b.Cols[len(b.Cols)-1]
-	if v.Kind() == schema.KindList {
+	for v.Kind() == schema.KindList {
 		v = v.Elems
 	}
 	if v.Kind() != schema.KindDecimal {

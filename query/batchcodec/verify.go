@@ -37,8 +37,8 @@ const (
 	batchVariadic    = 4
 )
 
-// maxDepth bounds the nesting of lists.
-const maxDepth = 4
+// maxDepth bounds the nesting of fields: one for each array dimension, and one for the elements.
+const maxDepth = maxMore + 2
 
 // verify checks the metadata of one message.
 func verify(meta []byte) error {

@@ -54,7 +54,7 @@ func registerBitStrings(r *fn.Registry) {
 		}
 		return c.PutInt64(int64(n))
 	})
-	r.Row("position(bit,bit) int4", func(c *fn.Call, i int) error { return c.PutInt32(int32(bytes.Index(c.Bytes(1, i), c.Bytes(0, i)) + 1)) })
+	r.Row("position(bit,bit) int4", func(c *fn.Call, i int) error { return c.PutInt32(int32(bytes.Index(c.Bytes(0, i), c.Bytes(1, i)) + 1)) })
 	r.Row("substring(bit,int4) bit", subsequence)
 	r.Row("substring(bit,int4,int4) bit", subsequence)
 	registerSingleBits(r)

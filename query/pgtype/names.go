@@ -186,7 +186,9 @@ func withTypmod(t schema.Type, typmod int32) schema.Type {
 		t.Length = typmod - 4
 	case schema.TypeNumeric:
 		mod := typmod - 4
-		return schema.NumericOf(int(mod>>16), int(mod&0x7ff^0x400)-0x400)
+		n := schema.NumericOf(int(mod>>16), int(mod&0x7ff^0x400)-0x400)
+		n.List, n.More = t.List, t.More
+		return n
 	}
 	return t
 }

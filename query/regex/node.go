@@ -118,6 +118,9 @@ func (n *node) write(b *strings.Builder, groups, mirrored bool) {
 		b.WriteString("(?:")
 		n.parts[0].write(b, groups, mirrored)
 		b.WriteString(")" + n.quantifier())
+		if n.lazy {
+			b.WriteByte('?')
+		}
 	}
 }
 

@@ -2,6 +2,7 @@ package regex
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 
@@ -131,5 +132,17 @@ func TestSearchDoesNotAllocatePerPosition(t *testing.T) {
 	src, m := []byte(strings.Repeat("x", 1000)), make([]int, 2)
 	if n := testing.AllocsPerRun(1, func() { re.Find(src, 1, m, nil) }); n > 20 {
 		t.Errorf("got %v allocations, want at most 20", n)
+	}
+}
+
+func TestLeftmostFirstLazyQuantifiers(t *testing.T) {
+	for pattern, want := range map[string]int{"a.*?b": 2, "a.+?b": 4, "a.{1,9}?b": 4, "ab??": 1, "a.*b": 6} {
+		re, err := Compile(pattern, "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if m, err := re.FindLeftmostFirst([]byte("ababab"), func() error { return nil }); err != nil || !slices.Equal(m, []int{0, want}) {
+			t.Errorf("%s: got %v, %v, want [0 %d]", pattern, m, err, want)
+		}
 	}
 }

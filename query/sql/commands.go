@@ -64,6 +64,14 @@ func (s *source) literal(t token) string {
 	if len(v) >= 2 && v[0] == '\'' {
 		return strings.ReplaceAll(v[1:len(v)-1], "''", "'")
 	}
+	// The parser decodes the other forms, such as E'...' and $$...$$.
+	if tree, err := pg.Parse("select " + v); err == nil {
+		for _, target := range tree.Stmts[0].Stmt.GetSelectStmt().GetTargetList() {
+			if text := target.GetResTarget().GetVal().GetAConst().GetSval(); text != nil {
+				return text.Sval
+			}
+		}
+	}
 	return v
 }
 

@@ -258,3 +258,15 @@ func TestParseAsOfJoin(t *testing.T) {
 	f("select 1 from t asof join p on t.k = p.k and t.d within p.valid_time tolerance 3 for valid_time all", "p on", "valid 3", 79)
 	f("select 1 from t asof join p for valid_time all on t.d >= p.d for system_time as of version 7", "p for", "system 0 1@91 valid 3", -1)
 }
+
+func TestCommitMessageQuoting(t *testing.T) {
+	for _, literal := range []string{`'it''s'`, `E'it\'s'`, `$$it's$$`, `$x$it's$x$`} {
+		list, err := Parse("commit message "+literal, false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := list[0].CommitClause().Message; got != "it's" {
+			t.Errorf("%s: got %q", literal, got)
+		}
+	}
+}

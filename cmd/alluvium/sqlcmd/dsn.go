@@ -37,7 +37,7 @@ func (f *sqlFlags) dsn(args []string) (string, error) {
 
 // address returns the connection string from the argument or the flags, without TLS settings.
 func (f *sqlFlags) address(args []string) (string, error) {
-	host := f.host + ":" + strconv.Itoa(f.port)
+	host := net.JoinHostPort(strings.Trim(f.host, "[]"), strconv.Itoa(f.port))
 	if len(args) > 0 && IsHostPort(args[0]) {
 		host = args[0]
 	} else if len(args) > 0 {

@@ -3,6 +3,7 @@ package sqlcmd
 import (
 	"cmp"
 	"net/url"
+	"strings"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/rest"
@@ -24,6 +25,15 @@ func TestDSN(t *testing.T) {
 		f := &sqlFlags{host: "h", port: 1, user: "ann", password: "x", database: "db", creds: cmp.Or(c.creds, &rest.Credentials{})}
 		if got, err := f.dsn(c.args); err != nil || got != c.want {
 			t.Errorf("%v: got %s, %v, want %s", c.args, got, err, c.want)
+		}
+	}
+}
+
+func TestIPv6Host(t *testing.T) {
+	for _, host := range []string{"::1", "[::1]"} {
+		f := &sqlFlags{host: host, port: 1, password: "x"}
+		if got, err := f.address(nil); err != nil || !strings.Contains(got, "@[::1]:1/") {
+			t.Errorf("%s: got %s, %v", host, got, err)
 		}
 	}
 }

@@ -153,7 +153,7 @@ func (s *responseStore) add(k *storedResponse) error {
 		}
 	}
 	if own >= maxStoredPerUser {
-		return sqlerr.New(sqlerr.ConfigLimitExceeded, "too many stored results: the limit of %d has been reached for user %q", own, k.user).
+		return sqlerr.New(sqlerr.ConfigLimitExceeded, "too many stored results: the limit of %d has been reached for this user", own).
 			WithHint("Use DELETE /responseStore/{requestId} to delete a result that you no longer need.")
 	}
 	if s.stored == nil {

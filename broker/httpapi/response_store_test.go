@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -135,5 +136,16 @@ func TestStoredResultsAreBounded(t *testing.T) {
 	}
 	if _, p := getPage(t, h, "POST", "/query/sql?getCursor=true", `{"sql":"SHOW timezone"}`); len(p.Exceptions) != 1 {
 		t.Error("an answer to SHOW is kept")
+	}
+}
+
+func TestStoredResultLimitHidesIdentity(t *testing.T) {
+	k := &storedResponse{user: "ann with a secret filter"}
+	s := responseStore{stored: map[string]*storedResponse{}}
+	for i := range maxStoredPerUser {
+		s.stored[strconv.Itoa(i)] = k
+	}
+	if err := s.add(k); err == nil || strings.Contains(err.Error(), "secret") {
+		t.Errorf("got error %v", err)
 	}
 }

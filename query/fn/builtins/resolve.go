@@ -244,7 +244,12 @@ func choose(name string, cands []candidate, args []schema.Type) (*candidate, err
 	case 1:
 		return &cands[0], nil
 	}
-	return nil, sqlerr.New(sqlerr.AmbiguousFunction, "%s is not unique", signature(name, args)).
+	sig := signature(name, args)
+	message := sig + " is not unique"
+	if operation, ok := strings.CutPrefix(sig, "operator "); ok {
+		message = "operator is not unique: " + operation
+	}
+	return nil, sqlerr.New(sqlerr.AmbiguousFunction, "%s", message).
 		WithHint("Could not choose a best candidate %s. You might need to add explicit type casts.", noun(name))
 }
 
@@ -408,7 +413,7 @@ func signature(name string, args []schema.Type) string {
 	case !isOperator(name):
 		return "function " + name + "(" + strings.Join(names, ", ") + ")"
 	case len(args) == 2:
-		return "operator is not unique: " + names[0] + " " + name + " " + names[1]
+		return "operator " + names[0] + " " + name + " " + names[1]
 	}
 	return "operator " + name + " " + strings.Join(names, ", ")
 }

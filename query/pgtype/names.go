@@ -167,7 +167,7 @@ func FormatType(oid uint32, typmod int32) (string, bool) {
 	if t.List && typmod < -1 { // the catalog encodes array dimensions this way, for pg_dump
 		return t.String() + strings.Repeat("[]", min(int(-1-typmod), schema.MaxDimensions)), true
 	}
-	if t.TakesTimePrecision() && typmod >= 0 {
+	if t.SupportsTimePrecision() && typmod >= 0 {
 		return t.StringWithTimePrecision(int(typmod)), true
 	}
 	return withTypmod(t, typmod).String(), true
@@ -186,7 +186,9 @@ func withTypmod(t schema.Type, typmod int32) schema.Type {
 		t.Length = typmod - 4
 	case schema.TypeNumeric:
 		mod := typmod - 4
-		return schema.NumericOf(int(mod>>16), int(mod&0x7ff^0x400)-0x400)
+		n := schema.NumericOf(int(mod>>16), int(mod&0x7ff^0x400)-0x400)
+		n.List, n.More = t.List, t.More
+		return n
 	}
 	return t
 }

@@ -184,7 +184,7 @@ func TestParsePut(t *testing.T) {
 		if p := st.Node.GetPrepareStmt(); p != nil {
 			n = p.Query.GetInsertStmt()
 		}
-		got := fmt.Sprint(st.Puts(), " ", n.GetRelation().GetSchemaname(), ".", n.GetRelation().GetRelname(), " ", len(n.GetCols()), " ", n.GetSelectStmt().GetSelectStmt() != nil)
+		got := fmt.Sprint(st.IsPut(), " ", n.GetRelation().GetSchemaname(), ".", n.GetRelation().GetRelname(), " ", len(n.GetCols()), " ", n.GetSelectStmt().GetSelectStmt() != nil)
 		if got != want {
 			t.Errorf("%s: %s, want %s", text, got, want)
 		}
@@ -257,4 +257,16 @@ func TestParseAsOfJoin(t *testing.T) {
 	f("select 1 from t asof join p on t.k = p.k and t.d within p.valid_time for system_time as of version 7 tolerance '3 days' where true", "p on", "system 0 1@99", 111)
 	f("select 1 from t asof join p on t.k = p.k and t.d within p.valid_time tolerance 3 for valid_time all", "p on", "valid 3", 79)
 	f("select 1 from t asof join p for valid_time all on t.d >= p.d for system_time as of version 7", "p for", "system 0 1@91 valid 3", -1)
+}
+
+func TestCommitMessageQuoting(t *testing.T) {
+	for _, literal := range []string{`'it''s'`, `E'it\'s'`, `$$it's$$`, `$x$it's$x$`} {
+		list, err := Parse("commit message "+literal, false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := list[0].CommitClause().Message; got != "it's" {
+			t.Errorf("%s: got %q", literal, got)
+		}
+	}
 }

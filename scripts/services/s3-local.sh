@@ -43,5 +43,5 @@ start() {
 case ${1:-} in
   start) start "$2" "$3" "${4:-}" ;;
   stop) running "$2" && kill "$(cat "$2/pid")"; rm -f "$2/pid" ;;
-  *) sed -n '2,7p' "$0" >&2; exit 2 ;;
+  *) sed -n '2,6p' "$0" >&2; exit 2 ;;
 esac

@@ -34,5 +34,5 @@ start() {
 case ${1:-} in
   start) start "$2" "$3" "${4:-}" ;;
   stop) running "$2" && kill "$(cat "$2/pid")"; rm -f "$2/pid" ;;
-  *) sed -n '2,6p' "$0" >&2; exit 2 ;;
+  *) sed -n '2,5p' "$0" >&2; exit 2 ;;
 esac

@@ -7,21 +7,33 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
+// PrefixEncoding identifies how OrderPrefixes computed its keys. A non-negative value is the common
+// scale of the numerics.
+type PrefixEncoding int
+
+const (
+	prefixUnscaled PrefixEncoding = -1 - iota // integers, floats, or numerics without a finite value
+	prefixOrderKey                            // the first bytes of AppendOrderKey
+	prefixConst                               // all keys are 0
+)
+
 // OrderPrefixes appends an abbreviated sort key for each of the given rows of v. A row with a
 // smaller key sorts first. Ties need a full comparison.
 //
-// Keys from different calls are not always comparable: the encoding of numerics depends on the
-// scales of the given rows, and all keys of a constant vector are 0.
-func OrderPrefixes(dst []uint64, v *column.Vector, rows []uint32, desc, nullsFirst bool) []uint64 {
+// Keys from different calls with the same type and sort order are comparable only if the returned
+// encodings are equal: the encoding of numerics depends on the scales of the given rows, and all
+// keys of a constant vector are 0.
+func OrderPrefixes(dst []uint64, v *column.Vector, rows []uint32, desc, nullsFirst bool) ([]uint64, PrefixEncoding) {
 	if v.Const {
-		return append(dst, make([]uint64, len(rows))...)
+		return append(dst, make([]uint64, len(rows))...), prefixConst
 	}
 	at := len(dst)
 	dst = append(dst, make([]uint64, len(rows))...)
 	out := dst[at:]
-	if !numberPrefixes(out, v, rows) {
+	enc := numberPrefixes(out, v, rows)
+	if enc == prefixOrderKey {
 		keyPrefixes(out, v, rows, desc, nullsFirst)
-		return dst
+		return dst, enc
 	}
 	// The top two bits order NULLs, and the rest hold the value.
 	null := uint64(3) << 62
@@ -37,12 +49,12 @@ func OrderPrefixes(dst []uint64, v *column.Vector, rows []uint32, desc, nullsFir
 			out[i] = null
 		}
 	}
-	return dst
+	return dst, enc
 }
 
-// numberPrefixes computes order-preserving keys, ignoring NULLs. It returns false for non-numeric
-// kinds.
-func numberPrefixes(out []uint64, v *column.Vector, rows []uint32) bool {
+// numberPrefixes computes order-preserving keys, ignoring NULLs. It returns prefixOrderKey if the
+// caller must use keyPrefixes instead.
+func numberPrefixes(out []uint64, v *column.Vector, rows []uint32) PrefixEncoding {
 	switch v.Kind() {
 	case schema.KindInt32:
 		for i, r := range rows {
@@ -63,15 +75,15 @@ func numberPrefixes(out []uint64, v *column.Vector, rows []uint32) bool {
 	case schema.KindDecimal:
 		return decimalPrefixes(out, v, rows)
 	default:
-		return false
+		return prefixOrderKey
 	}
-	return true
+	return prefixUnscaled
 }
 
 // decimalPrefixes converts coefficients to floats, which preserves order at a single scale. It
-// returns false for mixed scales or arbitrary-precision values.
-func decimalPrefixes(out []uint64, v *column.Vector, rows []uint32) bool {
-	scale := -1
+// returns that scale, or prefixOrderKey for mixed scales or arbitrary-precision values.
+func decimalPrefixes(out []uint64, v *column.Vector, rows []uint32) PrefixEncoding {
+	scale := prefixUnscaled
 	for i, r := range rows {
 		d := &v.Decimals[r]
 		switch {
@@ -84,13 +96,13 @@ func decimalPrefixes(out []uint64, v *column.Vector, rows []uint32) bool {
 				out[i] = orderedFloat(f)
 			}
 			continue
-		case scale >= 0 && scale != int(d.Scale), d.IsWide():
-			return false
+		case scale >= 0 && scale != PrefixEncoding(d.Scale), d.IsWide():
+			return prefixOrderKey
 		}
-		scale = int(d.Scale)
+		scale = PrefixEncoding(d.Scale)
 		out[i] = orderedFloat(nearFloat(d.Coef))
 	}
-	return true
+	return scale
 }
 
 // nearFloat converts x to a float. It may round twice but is monotonic.

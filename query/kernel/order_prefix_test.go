@@ -59,7 +59,7 @@ func TestOrderPrefixes(t *testing.T) {
 	for _, v := range orderVectors(rand.New(rand.NewPCG(3, 4)), n) {
 		for flags := range 4 {
 			desc, nullsFirst := flags&1 != 0, flags&2 != 0
-			got := OrderPrefixes(nil, v, rows, desc, nullsFirst)
+			got, _ := OrderPrefixes(nil, v, rows, desc, nullsFirst)
 			for i := range n {
 				for j := range n {
 					a, b := AppendOrderKey(nil, v, i, desc, nullsFirst), AppendOrderKey(nil, v, j, desc, nullsFirst)

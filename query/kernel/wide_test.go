@@ -38,7 +38,7 @@ func TestWideKeys(t *testing.T) {
 			if bytes.Compare(a, b) != want {
 				t.Errorf("rows %d and %d: keys in the order %d", i, j, bytes.Compare(a, b))
 			}
-			p := OrderPrefixes(nil, v, []uint32{uint32(i), uint32(j)}, false, false)
+			p, _ := OrderPrefixes(nil, v, []uint32{uint32(i), uint32(j)}, false, false)
 			if c := cmp.Compare(p[0], p[1]); c != 0 && c != want {
 				t.Errorf("rows %d and %d: prefixes in the order %d", i, j, c)
 			}

@@ -53,7 +53,7 @@ func candidates(b *column.Batch, key SortKey, limit int) []uint32 {
 		return []uint32{}
 	}
 	rows := allRows(b.N)
-	first := kernel.OrderPrefixes(nil, b.Cols[key.Col], rows, key.Desc, key.NullsFirst)
+	first, _ := kernel.OrderPrefixes(nil, b.Cols[key.Col], rows, key.Desc, key.NullsFirst)
 	last := kernel.SelectUint64([][]uint64{first}, limit-1)
 	out := rows[:0]
 	for i, w := range first {

@@ -110,20 +110,18 @@ func (f *finalizer) topN(rows []uint32) ([]uint32, error) {
 	if err != nil {
 		return nil, err
 	}
-	front := f.s.op.threshold
-	if exactOrder(f.want) {
-		if !v.HasNulls() {
-			words, _ := kernel.OrderWords(nil, v, rows)
-			if key.Desc {
-				for i, w := range words {
-					words[i] = ^w
-				}
+	if exactOrder(f.want) && !v.HasNulls() {
+		words, _ := kernel.OrderWords(nil, v, rows)
+		if key.Desc {
+			for i, w := range words {
+				words[i] = ^w
 			}
-			return f.exactTopN(rows, words), nil
 		}
-		front = nil // the threshold holds order words, not prefixes
+		return f.exactTopN(rows, words), nil
 	}
-	rows, prefix := front.filter(rows, kernel.OrderPrefixes(nil, v, rows, key.Desc, key.NullsFirst), true)
+	prefix, enc := kernel.OrderPrefixes(nil, v, rows, key.Desc, key.NullsFirst)
+	front := f.s.op.threshold.forEncoding(enc)
+	rows, prefix = front.filter(rows, prefix, true)
 	if int64(len(rows)) <= f.want.Limit {
 		front.add(prefix)
 		return rows, nil

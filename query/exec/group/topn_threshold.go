@@ -6,18 +6,20 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
 // topNThreshold tracks the Nth best sort key across independently finalized partitions or spans, so
-// that worse groups need not be emitted. Keys come from kernel.OrderWords or kernel.OrderPrefixes.
-// It is safe for concurrent use.
+// that worse groups need not be emitted. Keys come from kernel.OrderWords; use forEncoding for
+// keys from kernel.OrderPrefixes. It is safe for concurrent use.
 type topNThreshold struct {
 	limit int
 	last  atomic.Uint64 // groups with a greater key are dropped
 
-	mu    sync.Mutex
-	first []uint64 // ascending
+	mu         sync.Mutex
+	first      []uint64 // ascending
+	byEncoding map[kernel.PrefixEncoding]*topNThreshold
 }
 
 // maxThresholdLimit is the largest LIMIT that uses a shared threshold.
@@ -28,9 +30,26 @@ func newTopNThreshold(want *plan.GroupPushdown) *topNThreshold {
 	if want == nil || want.Limit < 1 || want.Limit > maxThresholdLimit || len(want.OrderBy) == 0 {
 		return nil
 	}
-	f := &topNThreshold{limit: int(want.Limit)}
+	f := &topNThreshold{limit: int(want.Limit), byEncoding: map[kernel.PrefixEncoding]*topNThreshold{}}
 	f.last.Store(math.MaxUint64)
 	return f
+}
+
+// forEncoding returns the threshold for prefixes in the given encoding, or nil if f is nil. Prefixes
+// in different encodings are not comparable, and the scale of avg, for example, varies by group.
+func (f *topNThreshold) forEncoding(enc kernel.PrefixEncoding) *topNThreshold {
+	if f == nil {
+		return nil
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	t := f.byEncoding[enc]
+	if t == nil {
+		t = &topNThreshold{limit: f.limit}
+		t.last.Store(math.MaxUint64)
+		f.byEncoding[enc] = t
+	}
+	return t
 }
 
 // filter retains, in place, the groups below the threshold, and ties if equal is set.

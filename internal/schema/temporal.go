@@ -218,10 +218,11 @@ func (t *Temporal) Renamed(names map[string]string) *Temporal {
 	out := *t
 	out.Key, out.PartitionBy = slices.Clone(t.Key), slices.Clone(t.PartitionBy)
 	for now, was := range names {
-		for _, name := range []*string{&out.ValidFrom, &out.ValidTo} {
-			if *name == was {
-				*name = now
-			}
+		if t.ValidFrom == was {
+			out.ValidFrom = now
+		}
+		if t.ValidTo == was {
+			out.ValidTo = now
 		}
 		if i := slices.Index(t.Key, was); i >= 0 {
 			out.Key[i] = now

@@ -41,3 +41,10 @@ func TestCheckHistory(t *testing.T) {
 		t.Error("another column takes the place of valid time")
 	}
 }
+
+func TestTemporalRenamedSwap(t *testing.T) {
+	old := &Temporal{ValidFrom: "a", ValidTo: "b"}
+	if got := old.Renamed(map[string]string{"a": "b", "b": "a"}); got.ValidFrom != "b" || got.ValidTo != "a" {
+		t.Errorf("valid time is [%s, %s), want [b, a)", got.ValidFrom, got.ValidTo)
+	}
+}

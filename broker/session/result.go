@@ -159,7 +159,7 @@ func (r *Result) ParamChanges() []settings.ParamStatus {
 	}
 	if partial := len(r.exec.Stats.Missing) > 0; partial != r.session.partial {
 		r.session.partial = partial
-		ch = append(ch, settings.ParamStatus{"alluvium.partial", settings.OnOff(partial)})
+		ch = append(ch, settings.ParamStatus{Name: "alluvium.partial", Value: settings.OnOff(partial)})
 	}
 	return ch
 }

@@ -202,7 +202,7 @@ func (s *Session) ParamChanges() []settings.ParamStatus {
 	var out []settings.ParamStatus
 	for _, name := range slices.Sorted(maps.Keys(s.changed)) {
 		v, _ := s.settings.Get(name)
-		out = append(out, settings.ParamStatus{name, v})
+		out = append(out, settings.ParamStatus{Name: name, Value: v})
 	}
 	clear(s.changed)
 	return out

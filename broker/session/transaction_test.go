@@ -176,7 +176,7 @@ func TestRejectedStatements(t *testing.T) {
 func TestReportedChanges(t *testing.T) {
 	s := newSession(t, nil)
 	do(t, s, "SET application_name = 'x'")
-	if ch := s.ParamChanges(); len(ch) != 1 || ch[0] != (settings.ParamStatus{"application_name", "x"}) {
+	if ch := s.ParamChanges(); len(ch) != 1 || ch[0] != (settings.ParamStatus{Name: "application_name", Value: "x"}) {
 		t.Errorf("changes %v", ch)
 	}
 	do(t, s, "BEGIN; SET timezone = 'Asia/Tokyo'")

@@ -43,10 +43,10 @@ func diffValues(out []rest.Difference, path string, a, b any) []rest.Difference 
 	left, okA := childrenByPath(a)
 	right, okB := childrenByPath(b)
 	if !okA || !okB {
-		return append(out, rest.Difference{path, Encode(a), Encode(b)})
+		return append(out, rest.Difference{Path: path, From: Encode(a), To: Encode(b)})
 	}
 	if !sameOrder(a, b) {
-		out = append(out, rest.Difference{path + ".order", Encode(names(a)), Encode(names(b))})
+		out = append(out, rest.Difference{Path: path + ".order", From: Encode(names(a)), To: Encode(names(b))})
 	}
 	keys := maps.Clone(left)
 	maps.Copy(keys, right)

@@ -32,11 +32,11 @@ type PGType struct {
 	Collation uint32
 	// Funcs are its input, output, receive, send, modifier-in, modifier-out and
 	// subscript functions.
-	Funcs [7]PGTypeFunc
+	Funcs [7]SupportFunc
 }
 
-// PGTypeFunc is a support function of a type. A missing function has OID 0 and name "-".
-type PGTypeFunc struct {
+// SupportFunc is a support function of a type. A missing function has OID 0 and name "-".
+type SupportFunc struct {
 	OID  uint32
 	Name string
 }
@@ -58,7 +58,7 @@ var PGTypes = sync.OnceValue(func() []PGType {
 			Delim: f[7], Elem: uint32(num(8)), Array: uint32(num(9)), Align: f[10], Storage: f[11], Collation: uint32(num(12)),
 		}
 		for k := range t.Funcs {
-			t.Funcs[k] = PGTypeFunc{uint32(num(13 + 2*k)), f[14+2*k]}
+			t.Funcs[k] = SupportFunc{uint32(num(13 + 2*k)), f[14+2*k]}
 		}
 		out = append(out, t)
 	}

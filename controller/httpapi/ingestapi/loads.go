@@ -136,7 +136,7 @@ func (h *Handlers) loadedFiles(r *http.Request) (any, error) {
 			loads = append(loads, loadInfoOf(tab, h.Cluster.State().Load(f.Load)))
 		}
 	}
-	return rest.KnownFiles{states, loads}, nil
+	return rest.KnownFiles{Files: states, Loads: loads}, nil
 }
 
 func (h *Handlers) postLoad(r *http.Request, tab *pb.Table) (any, error) {

@@ -57,7 +57,7 @@ func (h *Handlers) previewOf(ctx context.Context, tab *pb.Table, keepConsuming b
 	}
 	for i := range p.Moves {
 		m := &p.Moves[i]
-		out.Moves = append(out.Moves, rest.MoveInfo{m.Segment.Name, append([]string{}, m.Segment.Replicas...), m.To, m.Bytes * int64(len(m.Added))})
+		out.Moves = append(out.Moves, rest.MoveInfo{Segment: m.Segment.Name, From: append([]string{}, m.Segment.Replicas...), To: m.To, Bytes: m.Bytes * int64(len(m.Added))})
 		for _, id := range m.Added {
 			receives[id].Receives++
 			receives[id].Bytes += m.Bytes

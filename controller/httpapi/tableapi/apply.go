@@ -74,7 +74,7 @@ func (d *documentSet) add(doc rest.ApplyDocument) error {
 	if err := json.Unmarshal(doc.Document, &head); err != nil {
 		return errors.New(jsontext.Explain(err))
 	}
-	part := func(b json.RawMessage) rest.ApplyDocument { return rest.ApplyDocument{doc.Source, b} }
+	part := func(b json.RawMessage) rest.ApplyDocument { return rest.ApplyDocument{Source: doc.Source, Document: b} }
 	switch {
 	case head.Settings != nil:
 		d.any.settings = true

@@ -66,7 +66,8 @@ type backupList struct {
 }
 
 func backupInfoOf(b *pb.Backup) rest.BackupInfo {
-	return rest.BackupInfo{b.GetName(), b.GetTable(), b.GetTimeMicros() / 1000, b.GetUser(), len(b.GetFiles()), b.GetRows(), b.GetBytes(), b.GetUri()}
+	return rest.BackupInfo{Name: b.GetName(), Table: b.GetTable(), Created: b.GetTimeMicros() / 1000, User: b.GetUser(),
+		Segments: len(b.GetFiles()), Rows: b.GetRows(), Bytes: b.GetBytes(), Manifest: b.GetUri()}
 }
 
 func waitOf(seconds uint32) time.Duration { return time.Duration(cmp.Or(seconds, 300)) * time.Second }

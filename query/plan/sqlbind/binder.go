@@ -139,7 +139,7 @@ func (b *binder) finish(q *logical.Query) error {
 	return nil
 }
 
-// RecoverPanic, when deferred, converts a panic into an error. Planning calls functions on
+// RecoverPanic converts a panic into an error when deferred. Planning calls functions on
 // arbitrary constants, and it holds no shared state, so recovery is safe.
 func RecoverPanic(err *error) {
 	if r := recover(); r != nil {

@@ -2,6 +2,7 @@ package kernel
 
 import (
 	"bytes"
+	"sync"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/json/jsonb"
@@ -21,9 +22,21 @@ func IsBytewise(t schema.Type) bool { return t.Kind() == schema.KindBytes && !Is
 // CompareBytes orders two values of type t, whose kind is schema.KindBytes.
 func CompareBytes(t schema.Type, a, b []byte) int {
 	if IsStructured(t) && !bytes.Equal(a, b) {
-		a, b = appendStructuredKey(nil, t, a), appendStructuredKey(nil, t, b)
+		return compareStructured(t, a, b)
 	}
 	return bytes.Compare(a, b)
+}
+
+// keyBuffers holds scratch space for compareStructured, which sorts and array operators call once
+// per pair of values.
+var keyBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
+func compareStructured(t schema.Type, a, b []byte) int {
+	buf := keyBuffers.Get().(*[]byte)
+	defer keyBuffers.Put(buf)
+	keyA := appendStructuredKey((*buf)[:0], t, a)
+	*buf = appendStructuredKey(keyA, t, b)
+	return bytes.Compare(keyA, (*buf)[len(keyA):])
 }
 
 // appendStructuredKey appends a self-delimiting key that defines both the order and the equality of a

@@ -210,7 +210,8 @@ func (k *Balancer) repair(st *state.State, c *assign.Cluster, now time.Time) (cm
 		}
 		if lost && (w.health != health || now.Sub(w.tried) >= retryInterval) {
 			urgent = append(urgent, tab)
-		} else if !w.checked {
+		} else if !w.checked || w.health != health {
+			// Segments that were placed while servers were unresponsive can have too few replicas.
 			unseen = append(unseen, tab)
 		}
 	}

@@ -1,0 +1,53 @@
+package balance
+
+import (
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/assign"
+	"github.com/alluviumdb/alluvium/controller/state"
+)
+
+// A segment that is placed during a brief outage gets its missing replica when the server returns,
+// although the server was never declared lost.
+func TestRepairAfterBriefOutage(t *testing.T) {
+	s := &sim{t: t, rnd: rand.New(rand.NewPCG(1, 1)), now: time.UnixMilli(1_700_000_000_000), st: state.New(), k: NewBalancer(),
+		servers: map[string]*simServer{}, rules: map[[2]uint32]*assign.Rules{}}
+	reconcile := func() {
+		for range 4 {
+			s.now = s.now.Add(tick)
+			for _, cmd := range s.k.Reconcile(s.st, s.health(), simLimits, s.now) {
+				s.apply(cmd)
+			}
+		}
+	}
+	s.join()
+	s.join()
+	s.createTable("t", 2, 1)
+	reconcile()
+
+	s.servers["s2"].up, s.servers["s2"].since = false, s.now
+	reconcile()
+	tab := s.st.TableByName("t")
+	added := []*pb.Segment{{Partition: 1, Status: pb.SegmentStatus_SEGMENT_CONSUMING}}
+	replicas := assign.Survey(s.st, s.health()).PlaceNew(s.rulesOf(tab), added, s.now.UnixMicro())[0]
+	if len(replicas) != 1 {
+		t.Fatalf("the new segment was placed on %v, want only the live server", replicas)
+	}
+	s.apply(&pb.Command{Body: &pb.Command_ProposePartitions{ProposePartitions: &pb.ProposePartitions{
+		Request:    &pb.ProposePartitionsRequest{TableId: tab.Id, Partitions: []*pb.Partition{{Id: 1}}},
+		Placements: []*pb.Placement{{Partition: 1, Replicas: replicas}},
+	}}})
+
+	s.servers["s2"].up = true
+	reconcile()
+	total := 0
+	for seg := range s.st.TableSegments(tab.Id) {
+		total += len(seg.Replicas)
+	}
+	if total != 4 {
+		t.Errorf("two segments have %d replicas in total, want 4", total)
+	}
+}

@@ -42,6 +42,7 @@ type Client struct {
 	addrs   []string
 	conns   []*grpc.ClientConn
 	current atomic.Uint32 // index modulo len(conns)
+	working atomic.Uint32 // the value of current for the last call that succeeded
 }
 
 var (
@@ -121,6 +122,13 @@ func (c *Client) pick() (pb.ControllerClient, uint32) {
 // failOver switches to the next controller unless another call already has.
 func (c *Client) failOver(from uint32) { c.current.CompareAndSwap(from, from+1) }
 
+// failedOverFrom reports whether calls have failed over since pick returned n, and have succeeded at
+// another controller.
+func (c *Client) failedOverFrom(n uint32) bool {
+	working := c.working.Load()
+	return working > n && int(working-n)%len(c.conns) != 0
+}
+
 // call retries f until it succeeds, fails permanently, or ctx ends.
 func call[R any](ctx context.Context, c *Client, f func(context.Context, pb.ControllerClient) (R, error)) (R, error) {
 	if _, has := ctx.Deadline(); !has {
@@ -134,6 +142,9 @@ func call[R any](ctx context.Context, c *Client, f func(context.Context, pb.Cont
 		if status.Code(err) == codes.DeadlineExceeded {
 			c.failOver(n) // spare the next call this timeout
 			return res, Errorf(http.StatusServiceUnavailable, "timed out waiting for a controller")
+		}
+		if err == nil {
+			c.working.Store(n)
 		}
 		if err == nil || !retryable(ctx, err) {
 			return res, err
@@ -331,6 +342,10 @@ func (c *Client) Watch(ctx context.Context, r *pb.WatchRequest, f func(*pb.Watch
 		}
 		if err := f(ev); err != nil {
 			return err
+		}
+		// A controller that is cut off from the leader still sends keepalives, but no changes.
+		if !ev.Snapshot && c.failedOverFrom(n) {
+			return Errorf(http.StatusServiceUnavailable, "requests have failed over to another controller")
 		}
 		if ev.WithinMillis > 0 {
 			silence.Reset(time.Duration(ev.WithinMillis)*time.Millisecond + watchGrace)

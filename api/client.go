@@ -25,8 +25,10 @@ import (
 const (
 	// callTimeout bounds a call whose context has no deadline.
 	callTimeout = 15 * time.Second
-	// watchGrace is added to WatchEvent.WithinMillis before a watch counts as dead.
-	watchGrace = 2 * time.Second
+	// watchGrace is added to WatchEvent.WithinMillis before a watch counts as dead. Their sum must
+	// stay below the three seconds that a query waits for a lagging server, or reads fail when all
+	// replicas watch a controller that has become unreachable.
+	watchGrace = 1250 * time.Millisecond
 	// attemptTimeout bounds one attempt at one controller.
 	attemptTimeout = 5 * time.Second
 	minBackoff     = 20 * time.Millisecond

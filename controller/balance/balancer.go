@@ -216,14 +216,17 @@ func (k *Balancer) repair(st *state.State, c *assign.Cluster, now time.Time) (cm
 		}
 	}
 	budget := segmentsPerPass
-	for _, tab := range append(urgent, unseen...) {
+	for n, tab := range append(urgent, unseen...) {
 		if budget < 0 {
 			break
 		}
 		w := k.tableStateOf(tab)
-		if cmd := repartition(c, tab, w.rules); cmd != nil {
-			cmds = append(cmds, cmd)
-			continue // plan after the new instance partitions are applied
+		// A mere recheck leaves the replica groups to autoRebalance, which waits for a stable cluster.
+		if n < len(urgent) || !w.checked {
+			if cmd := repartition(c, tab, w.rules); cmd != nil {
+				cmds = append(cmds, cmd)
+				continue // plan after the new instance partitions are applied
+			}
 		}
 		p := c.Table(w.rules, assign.Scope{Lost: true}, now.UnixMicro())
 		w.checked, w.short, w.health, w.tried = true, p.Short > 0, health, now

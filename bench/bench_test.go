@@ -49,7 +49,7 @@ func TestTablesAreAccepted(t *testing.T) {
 		if err != nil || name != want || typ != schema.Offline || len(warnings) > 0 {
 			t.Errorf("%s: %v %v %v %v", want, name, typ, warnings, err)
 		}
-		doc, err := table.Schema.PinotJSON()
+		doc, err := schema.MarshalSchema(table.Schema)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -9,12 +9,14 @@ import (
 	"os/exec"
 	"path/filepath"
 	"time"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // loadDataset creates a table and loads a dataset with `alluvium ingest`, one segment per file. It
 // returns when all rows are visible.
 func (s *store) loadDataset(ctx context.Context, d *dataset, config []byte) (f loadStats, err error) {
-	sc, err := d.Schema.PinotJSON()
+	sc, err := schema.MarshalSchema(d.Schema)
 	if err != nil {
 		return f, err
 	}

@@ -397,7 +397,7 @@ func (t *Table) RenameColumn(old, now string) error {
 	if at := t.Schema.Index(now); at >= 0 && at != i {
 		return sqlerr.New(sqlerr.DuplicateColumn, "column %q of relation %q already exists", now, t.Schema.Name)
 	}
-	if err := t.Schema.Rename(i, now, storedexpr.RenameColumns); err != nil {
+	if err := schema.RenameColumn(t.Schema, i, now, storedexpr.RenameColumns); err != nil {
 		return err
 	}
 	if err := t.checkNames(); err != nil {

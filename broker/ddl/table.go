@@ -74,7 +74,7 @@ func Open(t *schema.Table) (*Table, error) {
 
 // Documents returns the schema and the table config as JSON.
 func (t *Table) Documents() (schemaJSON, configJSON []byte, err error) {
-	if schemaJSON, err = t.Schema.PinotJSON(); err != nil {
+	if schemaJSON, err = schema.MarshalSchema(t.Schema); err != nil {
 		return nil, nil, err
 	}
 	configJSON, err = json.Marshal(t.config)

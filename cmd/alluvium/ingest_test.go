@@ -176,7 +176,7 @@ func (in *installation) files(folder string, n, rows int, first int64) string {
 		}
 		in.write(filepath.Join(folder, fmt.Sprintf("part-%03d.parquet", i)), buf.Bytes())
 	}
-	doc, err := src.Schema().PinotJSON()
+	doc, err := schema.MarshalSchema(src.Schema())
 	if err != nil {
 		in.t.Fatal(err)
 	}

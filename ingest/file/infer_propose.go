@@ -105,7 +105,7 @@ func (f *inferrer) propose(s *schema.Schema, stats []columnStats) (*Inferred, er
 	time := f.timeColumn(s, stats)
 	out := &Inferred{Schema: s}
 	var err error
-	if out.SchemaJSON, err = s.PinotJSON(); err != nil {
+	if out.SchemaJSON, err = schema.MarshalSchema(s); err != nil {
 		return nil, err
 	}
 	out.TableJSON, err = f.table(s, time, f.inverted(s, stats, time))

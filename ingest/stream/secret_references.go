@@ -66,7 +66,7 @@ func (r *References) Open(ctx context.Context, cfg *schema.StreamConfig, ev inge
 	}
 	src, warnings, err := Open(ctx, own, ev)
 	for i := range warnings {
-		warnings[i] = schema.RedactAll(warnings[i], secrets)
+		warnings[i] = schema.Values(warnings[i], secrets)
 	}
 	return src, warnings, redact(err, secrets)
 }
@@ -251,7 +251,7 @@ func redact(err error, secrets []string) error {
 	if err == nil {
 		return nil
 	}
-	text := schema.RedactAll(err.Error(), secrets)
+	text := schema.Values(err.Error(), secrets)
 	if text == err.Error() {
 		return err
 	}

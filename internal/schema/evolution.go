@@ -74,9 +74,9 @@ func ParseResume(text string) (string, error) {
 	return "", fmt.Errorf("%q must be lastConsumed, smallest, largest, a timestamp such as 2024-05-01T00:00:00Z, or offset:<position>", text)
 }
 
-// Rename renames field i, including in keys and stored expressions. The field is still read from
+// RenameColumn renames field i, including in keys and stored expressions. The field is still read from
 // its old key in input records.
-func (s *Schema) Rename(i int, name string, rename ExpressionRenamer) error {
+func RenameColumn(s *Schema, i int, name string, rename ExpressionRenamer) error {
 	r := &renamer{old: s.Fields[i].Name, now: name, rename: rename}
 	s.Checks, s.UniqueIndexes = slices.Clone(s.Checks), slices.Clone(s.UniqueIndexes)
 	for k := range s.Checks {

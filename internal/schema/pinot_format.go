@@ -35,6 +35,12 @@ func unitName(u TimeUnit) string {
 // Duration returns the length of one unit.
 func (u TimeUnit) Duration() time.Duration { return timeUnits[unitName(u)].size }
 
+// UnitDuration returns the length of a Java TimeUnit such as "DAYS", ignoring case.
+func UnitDuration(name string) (size time.Duration, ok bool) {
+	u, ok := timeUnits[strings.ToUpper(name)]
+	return u.size, ok
+}
+
 const (
 	formEpoch     = "EPOCH"
 	formTimestamp = "TIMESTAMP"

@@ -43,7 +43,7 @@ func (v *validator) fstIndexes(ix *IndexingConfig) {
 	for _, n := range ix.FST {
 		i := v.schema.Index(n)
 		switch {
-		case i >= 0 && !isString(v.schema.Fields[i].Type):
+		case i >= 0 && !IsString(v.schema.Fields[i].Type):
 			v.fail("%s: %q has type %s, but an FST index requires STRING", path, n, dataTypeName(v.schema.Fields[i].Type))
 		case slices.Contains(ix.NoDictionary, n):
 			v.fail("%s: %q has no dictionary (noDictionaryColumns), but an FST index requires one", path, n)
@@ -53,10 +53,10 @@ func (v *validator) fstIndexes(ix *IndexingConfig) {
 
 // CheckTextIndex returns an error if t does not support a text index.
 func CheckTextIndex(t Type) error {
-	if isString(t) || !t.List && t.ID == TypeJSON {
+	if IsString(t) || !t.List && t.ID == TypeJSON {
 		return nil
 	}
 	return fmt.Errorf("a text index is not supported on type %s; it requires STRING or JSON", dataTypeName(t))
 }
 
-func isString(t Type) bool { return !t.List && (t.ID == TypeText || t.ID == TypeVarchar) }
+func IsString(t Type) bool { return !t.List && (t.ID == TypeText || t.ID == TypeVarchar) }

@@ -41,10 +41,10 @@ func ParsePinotLogicalTable(b []byte) (t *LogicalTable, warnings []string, err e
 		o.fail("tableName", "%v", err)
 	}
 	t.BrokerTenant, _ = o.str("brokerTenant")
-	t.readTables(o)
-	t.RefOffline, t.RefRealtime = t.readRef(o, "refOfflineTableName", Offline), t.readRef(o, "refRealtimeTableName", Realtime)
+	readPhysicalTables(t, o)
+	t.RefOffline, t.RefRealtime = readRef(t, o, "refOfflineTableName", Offline), readRef(t, o, "refRealtimeTableName", Realtime)
 	if boundary := o.child("timeBoundaryConfig"); boundary != nil {
-		t.readBoundary(boundary)
+		readBoundary(t, boundary)
 	} else if t.Hybrid() {
 		o.fail("timeBoundaryConfig", "is required to define the time boundary between the OFFLINE and REALTIME tables")
 	}
@@ -81,7 +81,7 @@ func (t *LogicalTable) Rename(now func(name string) string) {
 	}
 }
 
-func (t *LogicalTable) readTables(o *object) {
+func readPhysicalTables(t *LogicalTable, o *object) {
 	const key = "physicalTableConfigMap"
 	tables := o.child(key)
 	if tables == nil || len(tables.keys) == 0 {
@@ -101,7 +101,7 @@ func (t *LogicalTable) readTables(o *object) {
 	}
 }
 
-func (t *LogicalTable) readRef(o *object, key string, typ TableType) string {
+func readRef(t *LogicalTable, o *object, key string, typ TableType) string {
 	name, _ := o.str(key)
 	if tables := t.Of(typ); (name != "" || len(tables) > 0) && !slices.Contains(tables, name) {
 		o.fail(key, "must be one of the physical tables of type %s, not %q", typ, name)
@@ -109,7 +109,7 @@ func (t *LogicalTable) readRef(o *object, key string, typ TableType) string {
 	return name
 }
 
-func (t *LogicalTable) readBoundary(o *object) {
+func readBoundary(t *LogicalTable, o *object) {
 	b := &LogicalBoundary{}
 	if b.Strategy, _ = o.str("boundaryStrategy"); !strings.EqualFold(b.Strategy, "min") {
 		o.fail("boundaryStrategy", `must be "min", not %q`, b.Strategy)

@@ -40,14 +40,14 @@ type schemaDocument struct {
 	UniqueIndexes []UniqueIndex `json:"uniqueIndexes,omitempty"`
 }
 
-// PinotJSON writes the schema as a Pinot schema document that ParsePinotSchema
+// MarshalSchema writes the schema as a Pinot schema document that ParsePinotSchema
 // reads back. Types that Pinot does not have keep their name.
-func (s *Schema) PinotJSON() ([]byte, error) {
-	return s.document(dataTypeName, s.order())
+func MarshalSchema(s *Schema) ([]byte, error) {
+	return marshalSchema(s, dataTypeName, fieldOrder(s))
 }
 
-// order returns the column names in order, or nil if the fields are already sorted by role.
-func (s *Schema) order() []string {
+// fieldOrder returns the column names in order, or nil if the fields are already sorted by role.
+func fieldOrder(s *Schema) []string {
 	if slices.IsSortedFunc(s.Fields, func(a, b Field) int { return int(a.Role) - int(b.Role) }) {
 		return nil
 	}
@@ -58,12 +58,12 @@ func (s *Schema) order() []string {
 	return out
 }
 
-// PinotClientJSON is PinotJSON with each type replaced by the Pinot type that query results report.
-func (s *Schema) PinotClientJSON() ([]byte, error) {
-	return s.document(func(t Type) string { return t.Elem().info().pinot }, nil)
+// MarshalClientSchema is MarshalSchema with each type replaced by the Pinot type that query results report.
+func MarshalClientSchema(s *Schema) ([]byte, error) {
+	return marshalSchema(s, func(t Type) string { return Type{ID: t.Elem().ID}.PinotName() }, nil)
 }
 
-func (s *Schema) document(typeName func(Type) string, order []string) ([]byte, error) {
+func marshalSchema(s *Schema, typeName func(Type) string, order []string) ([]byte, error) {
 	doc := schemaDocument{
 		Name: s.Name, Order: order, Checks: s.Checks, PrimaryKey: s.PrimaryKey, Nulls: s.ColumnNulls, Uniques: s.Uniques, ForeignKeys: s.ForeignKeys, UniqueIndexes: s.UniqueIndexes,
 		Dimensions: []fieldSpec{}, Metrics: []fieldSpec{}, DateTimes: []fieldSpec{},

@@ -44,7 +44,7 @@ func readSchema(o *object) *Schema {
 	}
 	o.reject("complexFieldSpecs")
 	s.ColumnNulls = o.boolean("enableColumnBasedNullHandling", false)
-	s.reorder(o.names(keyOrder))
+	reorderFields(s, o.names(keyOrder))
 	for _, c := range o.children(keyChecks) {
 		check := Check{}
 		check.Name, _ = c.str("name")
@@ -54,7 +54,7 @@ func readSchema(o *object) *Schema {
 		c.done()
 		s.Checks = append(s.Checks, check)
 	}
-	s.readKeys(o)
+	readConstraints(s, o)
 	o.silent("description", "tags")
 	o.done()
 	return s
@@ -72,7 +72,7 @@ const keyUniques, keyForeign = "uniqueConstraints", "foreignKeys"
 // keyUniqueIndexes is an Alluvium extension for partial and expression unique indexes.
 const keyUniqueIndexes = "uniqueIndexes"
 
-func (s *Schema) readKeys(o *object) {
+func readConstraints(s *Schema, o *object) {
 	for _, c := range o.children(keyUniques) {
 		u := Unique{Columns: c.names("columns"), Index: c.boolean("index", false)}
 		u.Name, _ = c.str("name")
@@ -100,8 +100,8 @@ func (s *Schema) readKeys(o *object) {
 	}
 }
 
-// reorder sorts the fields in the order of names, with unlisted fields last.
-func (s *Schema) reorder(names []string) {
+// reorderFields sorts the fields in the order of names, with unlisted fields last.
+func reorderFields(s *Schema, names []string) {
 	at := map[string]int{}
 	for i, name := range names {
 		at[name] = i - len(names)

@@ -46,7 +46,7 @@ func TestSchemaRoundTrip(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", file, err)
 		}
-		out, err := s.PinotJSON()
+		out, err := MarshalSchema(s)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -187,7 +187,7 @@ func TestClientJSON(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	doc, err := s.PinotClientJSON()
+	doc, err := MarshalClientSchema(s)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -212,7 +212,7 @@ func FuzzParsePinotSchema(f *testing.F) {
 		if err != nil {
 			return
 		}
-		out, err := s.PinotJSON()
+		out, err := MarshalSchema(s)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -218,7 +218,7 @@ func (r *tableReader) readFrequency(o *object, key string) {
 func (r *tableReader) readRetention(o *object) {
 	n, hasValue := o.integer("retentionTimeValue", 0)
 	unit, hasUnit := o.str("retentionTimeUnit")
-	u, known := timeUnits[strings.ToUpper(unit)]
+	size, known := UnitDuration(unit)
 	switch {
 	case hasUnit && unit != "" && !known:
 		o.fail("retentionTimeUnit", "unknown time unit %q", unit)
@@ -226,10 +226,10 @@ func (r *tableReader) readRetention(o *object) {
 		o.fail("retentionTimeUnit", "is required when retentionTimeValue is set")
 	case hasUnit && unit != "" && !hasValue:
 		o.fail("retentionTimeValue", "is required when retentionTimeUnit is set")
-	case n > 0 && int64(n) > math.MaxInt64/int64(u.size):
+	case n > 0 && int64(n) > math.MaxInt64/int64(size):
 		o.fail("retentionTimeValue", "a retention period of %d %s is too long", n, unit)
 	default:
-		r.cfg.Retention = time.Duration(n) * u.size
+		r.cfg.Retention = time.Duration(n) * size
 	}
 }
 

@@ -56,7 +56,7 @@ func loadSetting(key, value string) (bool, error) {
 	if key != "maxNumRecordsPerSegment" {
 		return false, nil
 	}
-	_, err := positive(value)
+	_, err := ParsePositiveInt(value)
 	return true, err
 }
 
@@ -112,7 +112,7 @@ func readTask(o *object, check func(key, value string) (bool, error)) TaskConfig
 		case TaskEnabled:
 			err = checkBool(value)
 		case TaskMaxUnits:
-			_, err = positive(value)
+			_, err = ParsePositiveInt(value)
 		default:
 			known, err = check(key, value)
 		}
@@ -140,7 +140,7 @@ func CheckTask(kind string, settings map[string]string) error {
 		case kind == TaskOrphans && key == "dryRun":
 			err = checkBool(value)
 		case key == TaskMaxUnits:
-			_, err = positive(value)
+			_, err = ParsePositiveInt(value)
 		case check == nil:
 			known = false
 		default:
@@ -158,7 +158,7 @@ func CheckTask(kind string, settings map[string]string) error {
 
 // Int returns a positive integer setting, or def.
 func (c TaskConfig) Int(key string, def int) int {
-	if n, err := positive(c[key]); err == nil {
+	if n, err := ParsePositiveInt(c[key]); err == nil {
 		return n
 	}
 	return def
@@ -185,7 +185,7 @@ func checkBool(v string) error {
 	return nil
 }
 
-func positive(v string) (int, error) {
+func ParsePositiveInt(v string) (int, error) {
 	n, err := strconv.Atoi(strings.TrimSpace(v))
 	if err != nil || n < 1 {
 		return 0, fmt.Errorf("must be a positive integer, not %q", v)
@@ -210,7 +210,7 @@ func mergeSetting(key, value string) (bool, error) {
 		_, err := ParsePeriod(value)
 		return true, err
 	case "maxNumRecordsPerSegment":
-		_, err := positive(value)
+		_, err := ParsePositiveInt(value)
 		return true, err
 	case "aggregationType":
 		switch strings.ToLower(value) {

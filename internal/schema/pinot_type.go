@@ -74,6 +74,8 @@ func DataTypes() []DataType {
 // MaxPrecision is the largest NUMERIC precision.
 const MaxPrecision = 38
 
+var dataTypes = DataTypes()
+
 // parseDataType reads the dataType of a field spec.
 func parseDataType(text string) (Type, error) {
 	if base := strings.TrimRight(text, "[]"); base != text {
@@ -83,11 +85,11 @@ func parseDataType(text string) (Type, error) {
 	name = strings.TrimSpace(name)
 	var typ Type
 	var names []string
-	for _, p := range pinotTypes {
-		if p.name == name {
-			typ = p.typ
+	for _, p := range dataTypes {
+		if p.Name == name {
+			typ = p.Type
 		}
-		names = append(names, p.name)
+		names = append(names, p.Name)
 	}
 	if typ.ID == TypeInvalid {
 		if near, ok := nearest(name, names); ok {

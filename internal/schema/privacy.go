@@ -88,14 +88,14 @@ func (v *validator) privacy(cfg *TableConfig) {
 	for _, p := range cfg.Ingestion.Privacy {
 		v.columns(path, []string{p.Column})
 		if i := v.schema.Index(p.Column); i >= 0 {
-			if why := p.unfit(cfg, v.schema, &v.schema.Fields[i]); why != "" {
+			if why := treatmentMismatch(&p, cfg, v.schema, &v.schema.Fields[i]); why != "" {
 				v.fail("%s: column %q %s", path, p.Column, why)
 			}
 		}
 	}
 }
 
-func (p *Protection) unfit(cfg *TableConfig, s *Schema, f *Field) string {
+func treatmentMismatch(p *Protection, cfg *TableConfig, s *Schema, f *Field) string {
 	text := f.Type.Elem().IsText() && f.Type.ID != TypeChar
 	short := func(n int) bool { return n > 0 && n < PseudonymLength }
 	switch {

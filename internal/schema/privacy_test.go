@@ -17,7 +17,7 @@ func TestInvalidPrivacyConfigs(t *testing.T) {
 			got = err.Error()
 		} else {
 			p := &cfg.Ingestion.Privacy[0]
-			got = p.unfit(cfg, s, &s.Fields[s.Index(p.Column)])
+			got = treatmentMismatch(p, cfg, s, &s.Fields[s.Index(p.Column)])
 		}
 		if !strings.Contains(got, want) || want == "" && got != "" || strings.Contains(got, "hunter2") {
 			t.Errorf("%s: %q, want %q", rule, got, want)

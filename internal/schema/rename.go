@@ -52,7 +52,7 @@ func RenameField(doc []byte, old, now string, rename ExpressionRenamer) ([]byte,
 	if at < 0 || s.Index(now) >= 0 {
 		return nil, fmt.Errorf("schema %q: cannot rename column %q to %q: the column does not exist, or the new name is already in use", s.Name, old, now)
 	}
-	if err := s.Rename(at, now, rename); err != nil {
+	if err := RenameColumn(s, at, now, rename); err != nil {
 		return nil, err
 	}
 	return editObject(doc, func(root map[string]any) {

@@ -82,7 +82,7 @@ func (s Secrets) Redact(text string) string {
 		}
 		plain = append(plain, parts(v)...)
 	}
-	return RedactAll(text, plain)
+	return Values(text, plain)
 }
 
 // SecretValues returns the secrets among the properties of a stream.
@@ -113,9 +113,9 @@ func parts(v string) []string {
 // minRedacted is the shortest secret that is redacted. Shorter ones would garble messages.
 const minRedacted = 3
 
-// RedactAll replaces every given secret in a text, also where it is quoted or
+// Values replaces every given secret in a text, also where it is quoted or
 // its case was changed.
-func RedactAll(text string, secrets []string) string {
+func Values(text string, secrets []string) string {
 	var forms []string
 	for _, v := range secrets {
 		if len(v) >= minRedacted {

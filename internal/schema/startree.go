@@ -88,10 +88,10 @@ func readStarTree(o *object) StarTreeConfig {
 			o.fail("functionColumnPairs", "%q is not of the form FUNCTION__column", pair)
 			continue
 		}
-		t.add(o, "functionColumnPairs", metricOf(function, column))
+		addStarTreeMetric(&t, o, "functionColumnPairs", metricOf(function, column))
 	}
 	for _, a := range o.children("aggregationConfigs") {
-		t.add(a, "aggregationFunction", readStarTreeMetric(a))
+		addStarTreeMetric(&t, a, "aggregationFunction", readStarTreeMetric(a))
 		a.done()
 	}
 	if len(t.Metrics) == 0 {
@@ -153,7 +153,7 @@ func metricOf(function, column string) StarTreeMetric {
 	return m
 }
 
-func (t *StarTreeConfig) add(o *object, key string, m StarTreeMetric) {
+func addStarTreeMetric(t *StarTreeConfig, o *object, key string, m StarTreeMetric) {
 	same := func(x StarTreeMetric) bool { return x.String() == m.String() }
 	if slices.ContainsFunc(t.Metrics, same) {
 		o.fail(key, "%s is specified more than once", m.String())

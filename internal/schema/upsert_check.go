@@ -21,7 +21,7 @@ func (v *validator) upsertColumns(cfg *TableConfig) {
 		if u.Default != "" {
 			for i := range v.schema.Fields {
 				f := &v.schema.Fields[i]
-				if _, own := u.Strategies[f.Name]; !own && !v.isKeyOrComparison(f.Name, u) && !u.Default.fits(f.Type) {
+				if _, own := u.Strategies[f.Name]; !own && !v.isKeyOrComparison(f.Name, u) && !strategyAccepts(u.Default, f.Type) {
 					v.fail("upsertConfig.defaultPartialUpsertStrategy: %s cannot be applied to column %q of type %s; set a strategy for that column", u.Default, f.Name, dataTypeName(f.Type))
 				}
 			}
@@ -92,13 +92,13 @@ func (v *validator) merged(column string, s Strategy, u *UpsertConfig) {
 	case i < 0:
 	case v.isKeyOrComparison(column, u):
 		v.fail("%s: primary key and comparison columns cannot have a merge strategy", path)
-	case !s.fits(v.schema.Fields[i].Type):
+	case !strategyAccepts(s, v.schema.Fields[i].Type):
 		v.fail("%s: %s cannot be applied to type %s", path, s, dataTypeName(v.schema.Fields[i].Type))
 	}
 }
 
-// fits reports whether the strategy applies to t.
-func (s Strategy) fits(t Type) bool {
+// strategyAccepts reports whether the strategy applies to t.
+func strategyAccepts(s Strategy, t Type) bool {
 	switch s {
 	case Append, Union:
 		return t.List

@@ -94,7 +94,7 @@ func (h *Handlers) validateSchema(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	doc, err := d.Schema.PinotJSON()
+	doc, err := schema.MarshalSchema(d.Schema)
 	return json.RawMessage(doc), err
 }
 
@@ -142,7 +142,7 @@ func clientSchema(b []byte) (json.RawMessage, error) {
 	if err != nil {
 		return nil, err
 	}
-	doc, err := s.PinotClientJSON()
+	doc, err := schema.MarshalClientSchema(s)
 	return doc, err
 }
 

@@ -44,7 +44,7 @@ func TestRenameInDocuments(t *testing.T) {
 	s := &schema.Schema{Name: "t", Checks: []schema.Check{{Name: "c", Expression: "a > 1 AND b < 2"}}, Fields: []schema.Field{
 		{Name: "a", Type: schema.Int64}, {Name: "b", Type: schema.Int64, Identity: schema.GeneratedStored, Computed: "a * 2"},
 	}}
-	doc, err := s.PinotJSON()
+	doc, err := schema.MarshalSchema(s)
 	if err == nil {
 		doc, err = schema.RenameField(doc, "a", "x", RenameColumns)
 	}

@@ -53,7 +53,7 @@ func (d *document) parseObject(b []byte) (*object, error) {
 	dec.UseNumber()
 	var v any
 	if err := dec.Decode(&v); err != nil {
-		return nil, jsonError(b, err)
+		return nil, LocateError(b, err)
 	}
 	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
 		return nil, errors.New("invalid JSON: unexpected text after the document")
@@ -65,8 +65,8 @@ func (d *document) parseObject(b []byte) (*object, error) {
 	return d.object("", m), nil
 }
 
-// jsonError adds line and column to a syntax error.
-func jsonError(b []byte, err error) error {
+// LocateError adds line and column to a syntax error.
+func LocateError(b []byte, err error) error {
 	var se *json.SyntaxError
 	at := len(b)
 	switch {

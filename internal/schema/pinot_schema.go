@@ -173,7 +173,7 @@ func readFormat(o *object, role Role, f *Field) {
 		checkFormatType(o, f)
 	}
 	if g, ok := o.str("granularity"); ok {
-		if err := checkGranularity(g); err != nil {
+		if err := CheckFieldGranularity(g); err != nil {
 			o.fail("granularity", "%v", err)
 		}
 	}
@@ -197,8 +197,8 @@ func checkFormatType(o *object, f *Field) {
 	}
 }
 
-// checkGranularity reads size:unit or unit|size.
-func checkGranularity(g string) error {
+// CheckFieldGranularity reads size:unit or unit|size.
+func CheckFieldGranularity(g string) error {
 	size, unit, ok := strings.Cut(g, ":")
 	if !ok {
 		unit, size, ok = strings.Cut(g, "|")

@@ -61,9 +61,9 @@ func loadSetting(key, value string) (bool, error) {
 }
 
 // ignoredTaskSettings are Pinot minion settings that have no effect.
-var ignoredTaskSettings = setOf("minionInstanceTag", "maxNumParallelBuckets", "push.mode", "push.controllerUri", "maxAttemptsPerTask", "timeoutMs",
+var ignoredTaskSettings = []string{"minionInstanceTag", "maxNumParallelBuckets", "push.mode", "push.controllerUri", "maxAttemptsPerTask", "timeoutMs",
 	"maxNumRecordsPerTask", "segmentMapperFileSizeThresholdInBytes", "numConcurrentTasksPerInstance", "ignoreCase", "maxTasksPerBatch", "stalenessThresholdMs",
-	"bucketTimePeriod", "bufferTimePeriod", "maxNumRecordsPerSegment")
+	"bucketTimePeriod", "bufferTimePeriod", "maxNumRecordsPerSegment"}
 
 // readTasks reads the section task.
 func (r *tableReader) readTasks(o *object) {
@@ -121,7 +121,7 @@ func readTask(o *object, check func(key, value string) (bool, error)) TaskConfig
 			o.fail(key, "%v", err)
 		case known:
 			out[key] = value
-		case ignoredTaskSettings[key]:
+		case slices.Contains(ignoredTaskSettings, key):
 			o.warn(key, "has no effect in Alluvium")
 		default:
 			o.warn(key, "unknown key has no effect")

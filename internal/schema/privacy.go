@@ -35,10 +35,9 @@ type Protection struct {
 
 // A user who can create a table can send any stream secret to a server of their choice.
 // Pseudonymization keys therefore use a separate namespace.
-var (
-	keyReference = regexp.MustCompile(`^\$\{(?:env:(PRIVACY_KEY\w*)|file:(/[^{}]*\.privacy-key))\}$`)
-	erasedDigest = regexp.MustCompile(`^[0-9a-f]{32}$`)
-)
+var keyReference = regexp.MustCompile(`^\$\{(?:env:(PRIVACY_KEY\w*)|file:(/[^{}]*\.privacy-key))\}$`)
+
+var erasedDigest = regexp.MustCompile(`^[0-9a-f]{32}$`)
 
 // KeyReferenceForms describes the syntax of ParseKeyReference, for error messages.
 const KeyReferenceForms = "${env:PRIVACY_KEY…} or ${file:/….privacy-key}"

@@ -142,7 +142,7 @@ func editSecrets(doc []byte, edit func(place, value string) (string, error)) ([]
 		if errors.Is(err, io.EOF) {
 			err = io.ErrUnexpectedEOF
 		}
-		return nil, jsonError(doc, err)
+		return nil, LocateError(doc, err)
 	}
 	if e.copied == 0 {
 		return doc, nil

@@ -39,8 +39,9 @@ const (
 	DefaultMaxLeaf = 10_000
 	// MaxStarTreeDimensions is the most dimensions of one tree.
 	MaxStarTreeDimensions = 32
-	maxStarTrees          = 32
 )
+
+const maxStarTrees = 32
 
 // String returns the call as SQL writes it.
 func (m *StarTreeMetric) String() string {

@@ -48,10 +48,10 @@ func (r *References) Producer(ctx context.Context, topic string, properties map[
 		cfg.Properties[key], secrets = out, append(secrets, found...)
 	}
 	if err := r.checkFiles(cfg); err != nil {
-		return nil, redact(err, secrets)
+		return nil, redactError(err, secrets)
 	}
 	p, err := kafka.NewProducer(ctx, cfg)
-	return p, redact(err, secrets)
+	return p, redactError(err, secrets)
 }
 
 // Open is like the package-level Open, but first expands secret references. It redacts secrets from
@@ -68,7 +68,7 @@ func (r *References) Open(ctx context.Context, cfg *schema.StreamConfig, ev inge
 	for i := range warnings {
 		warnings[i] = schema.Values(warnings[i], secrets)
 	}
-	return src, warnings, redact(err, secrets)
+	return src, warnings, redactError(err, secrets)
 }
 
 // Deregister deletes the cluster's Kinesis fan-out consumers for a config that is no longer read,
@@ -94,7 +94,7 @@ func (r *References) Deregister(ctx context.Context, left *schema.StreamConfig, 
 	for _, one := range own.All() {
 		err = errors.Join(err, hub.Deregister(ctx, one, stay))
 	}
-	return redact(err, secrets)
+	return redactError(err, secrets)
 }
 
 func isKinesis(cfg *schema.StreamConfig) bool { return strings.EqualFold(cfg.Kind, "kinesis") }
@@ -127,7 +127,7 @@ func (r *References) resolve(cfg *schema.StreamConfig) (_ *schema.StreamConfig, 
 	}
 	for _, one := range all {
 		if err := r.checkFiles(one); err != nil {
-			return nil, nil, redact(err, secrets)
+			return nil, nil, redactError(err, secrets)
 		}
 	}
 	all[0].Others = all[1:]
@@ -233,7 +233,7 @@ type redactingEvents struct {
 
 // FetchRetry implements ingest.Events.
 func (q redactingEvents) FetchRetry(partition uint32, attempt int, err error) {
-	q.Events.FetchRetry(partition, attempt, redact(err, q.secrets))
+	q.Events.FetchRetry(partition, attempt, redactError(err, q.secrets))
 }
 
 // redactedError is an error with secrets removed from its message.
@@ -247,7 +247,7 @@ func (e *redactedError) Error() string { return e.text }
 // Unwrap returns the original, unredacted error.
 func (e *redactedError) Unwrap() error { return e.error }
 
-func redact(err error, secrets []string) error {
+func redactError(err error, secrets []string) error {
 	if err == nil {
 		return nil
 	}

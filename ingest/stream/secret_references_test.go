@@ -68,7 +68,7 @@ func TestReferencesStaySecret(t *testing.T) {
 		t.Error("the config was changed")
 	}
 	inner := errors.New("login with s3cr3t refused")
-	if err := redact(inner, []string{"s3cr3t"}); !errors.Is(err, inner) || strings.Contains(err.Error(), "s3cr3t") {
+	if err := redactError(inner, []string{"s3cr3t"}); !errors.Is(err, inner) || strings.Contains(err.Error(), "s3cr3t") {
 		t.Errorf("redacted: %v", err)
 	}
 }

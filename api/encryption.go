@@ -10,6 +10,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 // Encrypts reports whether any controller has a cluster key. known is false until a controller has
@@ -143,7 +144,7 @@ func Encryption(config []byte) schema.Encryption {
 	if json.Unmarshal(config, &parts) != nil || parts.Encryption == nil {
 		return schema.Encryption{}
 	}
-	cfg, _, _, _, err := schema.ParsePinotTable(config)
+	cfg, _, _, _, err := pinotconf.ParsePinotTable(config)
 	if err != nil {
 		return schema.Encryption{}
 	}

@@ -9,6 +9,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
+	"github.com/alluviumdb/alluvium/internal/security/redact"
 )
 
 // DecodeTable parses a table of the cluster state: schema and config from
@@ -34,7 +36,7 @@ func decodeTable(t *pb.Table, version uint32, then bool) (*schema.Table, error) 
 	if doc == nil {
 		return nil, fmt.Errorf("table %q has no schema version %d", t.GetName(), version)
 	}
-	sch, _, err := schema.ParsePinotSchema(doc)
+	sch, _, err := pinotconf.ParsePinotSchema(doc)
 	if err != nil {
 		return nil, fmt.Errorf("schema of table %q: %w", t.GetName(), err)
 	}
@@ -42,9 +44,9 @@ func decodeTable(t *pb.Table, version uint32, then bool) (*schema.Table, error) 
 	if err != nil {
 		return nil, fmt.Errorf("config of table %q: %w", t.GetName(), err)
 	}
-	cfg, name, typ, _, err := schema.ParsePinotTable(config)
+	cfg, name, typ, _, err := pinotconf.ParsePinotTable(config)
 	if err != nil {
-		return nil, fmt.Errorf("config of table %q: %s", t.GetName(), schema.Secrets(t.GetSecrets()).Redact(err.Error()))
+		return nil, fmt.Errorf("config of table %q: %s", t.GetName(), redact.Secrets(t.GetSecrets()).Redact(err.Error()))
 	}
 	sch.Version = version
 	sch.NextColumnID = t.GetNextColumnId()
@@ -76,7 +78,7 @@ func ingestionAt(t *pb.Table, version uint32, cfg *schema.TableConfig) error {
 		if h.GetVersion() < version || len(h.GetConfigJson()) == 0 {
 			continue
 		}
-		old, _, _, _, err := schema.ParsePinotTable(h.GetConfigJson())
+		old, _, _, _, err := pinotconf.ParsePinotTable(h.GetConfigJson())
 		if err != nil {
 			return fmt.Errorf("config of table %q at schema version %d: %w", t.GetName(), h.GetVersion(), err)
 		}
@@ -173,14 +175,14 @@ func fullConfig(t *pb.Table) ([]byte, error) {
 	if len(t.GetSecrets()) == 0 {
 		return t.GetConfigJson(), nil
 	}
-	return schema.RestoreSecrets(t.GetConfigJson(), t.GetSecrets())
+	return redact.RestoreSecrets(t.GetConfigJson(), t.GetSecrets())
 }
 
 // TableSecrets returns a table's secrets, including any that an older release stored inside the
 // config.
-func TableSecrets(t *pb.Table) schema.Secrets {
-	out := schema.Secrets{}
-	_, inside, err := schema.HideSecrets(t.GetConfigJson())
+func TableSecrets(t *pb.Table) redact.Secrets {
+	out := redact.Secrets{}
+	_, inside, err := redact.HideSecrets(t.GetConfigJson())
 	if err == nil {
 		maps.Copy(out, inside)
 	}
@@ -190,7 +192,7 @@ func TableSecrets(t *pb.Table) schema.Secrets {
 
 // WithoutSecrets returns t with its credentials redacted. It does not modify t.
 func WithoutSecrets(t *pb.Table) *pb.Table {
-	shown, inside, err := schema.HideSecrets(t.GetConfigJson())
+	shown, inside, err := redact.HideSecrets(t.GetConfigJson())
 	if err != nil || len(inside) == 0 && len(t.GetSecrets()) == 0 {
 		return t
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/bench/tpch"
 	"github.com/alluviumdb/alluvium/bench/wide"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -45,15 +46,15 @@ func TestTablesAreAccepted(t *testing.T) {
 	tables := append([]data.Table{ssb.Table(), trees, hits.Table(), wide.Columns(5), wide.Names()}, ssb.Tables(1000)...)
 	for _, table := range append(tables, tpch.Tables(0.01)...) {
 		want := table.Schema.Name
-		_, name, typ, warnings, err := schema.ParsePinotTable(table.Config)
+		_, name, typ, warnings, err := pinotconf.ParsePinotTable(table.Config)
 		if err != nil || name != want || typ != schema.Offline || len(warnings) > 0 {
 			t.Errorf("%s: %v %v %v %v", want, name, typ, warnings, err)
 		}
-		doc, err := schema.MarshalSchema(table.Schema)
+		doc, err := pinotconf.MarshalSchema(table.Schema)
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, _, err := schema.ParsePinotSchema(doc)
+		got, _, err := pinotconf.ParsePinotSchema(doc)
 		if err != nil {
 			t.Fatal(err)
 		}

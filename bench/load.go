@@ -10,13 +10,13 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 // loadDataset creates a table and loads a dataset with `alluvium ingest`, one segment per file. It
 // returns when all rows are visible.
 func (s *store) loadDataset(ctx context.Context, d *dataset, config []byte) (f loadStats, err error) {
-	sc, err := schema.MarshalSchema(d.Schema)
+	sc, err := pinotconf.MarshalSchema(d.Schema)
 	if err != nil {
 		return f, err
 	}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
-	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 	"github.com/alluviumdb/alluvium/server/streams"
 )
 
@@ -22,7 +22,7 @@ const (
 // only a warning, because it may be created later. The response includes up to sample records.
 func (s *Server) CheckStream(ctx context.Context, configJSON []byte, sample uint32) *pb.CheckStreamResponse {
 	res := &pb.CheckStreamResponse{}
-	cfg, _, _, _, err := schema.ParsePinotTable(configJSON)
+	cfg, _, _, _, err := pinotconf.ParsePinotTable(configJSON)
 	if err != nil || cfg.Stream == nil {
 		return res // the controller has already validated the config
 	}

@@ -1,10 +1,11 @@
 package ssb
 
 import (
-	_ "embed" // the config is a document that a table config can take over
+	_ "embed"
 	"fmt"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 // StarTreesJSON is the starTreeIndexConfigs of a table config whose trees
@@ -16,9 +17,9 @@ var StarTreesJSON string
 // StarTrees returns StarTreesJSON as the table config's reader understands it.
 func StarTrees() ([]schema.StarTreeConfig, error) {
 	doc := fmt.Appendf(nil, `{"tableName":"lineorder_flat","tableType":"OFFLINE","tableIndexConfig":{"starTreeIndexConfigs":%s}}`, StarTreesJSON)
-	cfg, _, _, _, err := schema.ParsePinotTable(doc)
+	cfg, _, _, _, err := pinotconf.ParsePinotTable(doc)
 	if err != nil {
 		return nil, err
 	}
-	return cfg.Indexing.StarTrees, schema.Validate(cfg, Schema())
+	return cfg.Indexing.StarTrees, pinotconf.Validate(cfg, Schema())
 }

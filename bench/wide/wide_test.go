@@ -5,7 +5,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/bench/data"
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 func TestSourcesAreComplete(t *testing.T) {
@@ -25,7 +25,7 @@ func TestSourcesAreComplete(t *testing.T) {
 		if n != rows || len(table.Schema.Fields) != columns {
 			t.Errorf("%d rows, %d columns", n, len(table.Schema.Fields))
 		}
-		if _, _, _, _, err := schema.ParsePinotTable(table.Config); err != nil {
+		if _, _, _, _, err := pinotconf.ParsePinotTable(table.Config); err != nil {
 			t.Error(err)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
@@ -294,7 +295,7 @@ func (t *Table) alterType(c *pg.AlterTableCmd) error {
 		if next.Type.ID != f.Type.ID || def.RawDefault != nil {
 			t.changed = append(t.changed, f.Name)
 		}
-		err := schema.CheckField(f, &next)
+		err := pinotconf.CheckField(f, &next)
 		if err == nil && (def.RawDefault == nil || t.isSame(def.RawDefault, f.Name, next.Type)) {
 			*f = next
 			return nil
@@ -397,7 +398,7 @@ func (t *Table) RenameColumn(old, now string) error {
 	if at := t.Schema.Index(now); at >= 0 && at != i {
 		return sqlerr.New(sqlerr.DuplicateColumn, "column %q of relation %q already exists", now, t.Schema.Name)
 	}
-	if err := schema.RenameColumn(t.Schema, i, now, storedexpr.RenameColumns); err != nil {
+	if err := pinotconf.RenameColumn(t.Schema, i, now, storedexpr.RenameColumns); err != nil {
 		return err
 	}
 	if err := t.checkNames(); err != nil {
@@ -405,7 +406,7 @@ func (t *Table) RenameColumn(old, now string) error {
 	}
 	t.Renamed[now] = was
 	return t.editConfig(func(doc []byte) ([]byte, error) {
-		return schema.RenameInConfig(doc, was, now, storedexpr.RenameColumns)
+		return pinotconf.RenameInConfig(doc, was, now, storedexpr.RenameColumns)
 	})
 }
 

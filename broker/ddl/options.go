@@ -12,6 +12,7 @@ import (
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
@@ -206,7 +207,7 @@ func (t *Table) CheckStreamOptions(known func(cfg *schema.StreamConfig, key stri
 	if err != nil {
 		return err
 	}
-	cfg, _, _, _, err := schema.ParsePinotTable(doc)
+	cfg, _, _, _, err := pinotconf.ParsePinotTable(doc)
 	if err != nil || cfg.Stream == nil {
 		return nil //nolint:nilerr // The controller rejects the config and reports all of its errors.
 	}
@@ -491,7 +492,7 @@ func (t *Table) setSnapshotRetention(text string) error {
 		metadata["customConfigs"] = custom
 	}
 	if text = strings.ToLower(strings.TrimSpace(text)); text == "" {
-		delete(custom, schema.KeySnapshotRetention)
+		delete(custom, pinotconf.KeySnapshotRetention)
 		return nil
 	}
 	number := strings.TrimRight(text, "abcdefghijklmnopqrstuvwxyz ")
@@ -500,7 +501,7 @@ func (t *Table) setSnapshotRetention(text string) error {
 	if err != nil || n < 0 || size == 0 || n > int(schema.MaxSnapshotRetention/size) {
 		return badOption("snapshot_retention", text, "a duration in seconds, minutes or hours of at most one day, such as '15 min'")
 	}
-	custom[schema.KeySnapshotRetention] = (time.Duration(n) * size).String()
+	custom[pinotconf.KeySnapshotRetention] = (time.Duration(n) * size).String()
 	return nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 )
 
@@ -79,6 +80,6 @@ func mentions(tree any, column string) bool {
 		return false
 	}
 	// Renaming the column changes the document if and only if the tree refers to the column.
-	renamed, err := schema.RenameInConfig(doc, column, column+"_", storedexpr.RenameColumns)
+	renamed, err := pinotconf.RenameInConfig(doc, column, column+"_", storedexpr.RenameColumns)
 	return err == nil && !bytes.Equal(renamed, doc)
 }

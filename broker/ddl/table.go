@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/pgtype"
@@ -74,7 +75,7 @@ func Open(t *schema.Table) (*Table, error) {
 
 // Documents returns the schema and the table config as JSON.
 func (t *Table) Documents() (schemaJSON, configJSON []byte, err error) {
-	if schemaJSON, err = schema.MarshalSchema(t.Schema); err != nil {
+	if schemaJSON, err = pinotconf.MarshalSchema(t.Schema); err != nil {
 		return nil, nil, err
 	}
 	configJSON, err = json.Marshal(t.config)
@@ -84,7 +85,7 @@ func (t *Table) Documents() (schemaJSON, configJSON []byte, err error) {
 // Rename gives the table another raw name.
 func (t *Table) Rename(name string) error {
 	t.Schema.Name = name
-	return t.editConfig(func(doc []byte) ([]byte, error) { return schema.RenameTable(doc, name) })
+	return t.editConfig(func(doc []byte) ([]byte, error) { return pinotconf.RenameTable(doc, name) })
 }
 
 // section returns a top-level config object, creating it if needed.

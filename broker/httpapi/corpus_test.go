@@ -15,6 +15,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/internal/testengine"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 // shopHandler serves the tables that testdata/pinot/README.md describes.
@@ -31,7 +32,7 @@ func shopHandler(t testing.TB) *Handler {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, _, err := schema.ParsePinotSchema(file.Schema)
+	s, _, err := pinotconf.ParsePinotSchema(file.Schema)
 	if err != nil {
 		t.Fatal(err)
 	}

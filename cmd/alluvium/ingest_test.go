@@ -31,6 +31,7 @@ import (
 	"github.com/alluviumdb/alluvium/cmd/alluvium/loadcmd"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/testutil/testport"
 )
@@ -176,7 +177,7 @@ func (in *installation) files(folder string, n, rows int, first int64) string {
 		}
 		in.write(filepath.Join(folder, fmt.Sprintf("part-%03d.parquet", i)), buf.Bytes())
 	}
-	doc, err := schema.MarshalSchema(src.Schema())
+	doc, err := pinotconf.MarshalSchema(src.Schema())
 	if err != nil {
 		in.t.Fatal(err)
 	}

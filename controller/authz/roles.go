@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/security/auth"
+	"github.com/alluviumdb/alluvium/internal/security/redact"
 )
 
 // RoleDoc is the representation of a role in the API and in `alluvium apply` files.
@@ -59,7 +60,7 @@ func (s RoleState) Docs(attributes func(role string) bool) map[string]*RoleDoc {
 	for _, u := range s.Model.Roles() {
 		d := &RoleDoc{Name: u.Name, Login: !u.NoLogin, Admin: u.Admin, CreateRoles: u.CreateRoles, BypassRowSecurity: u.BypassRowSecurity, NoInherit: u.NoInherit}
 		if u.ScramVerifier != "" {
-			d.Password = schema.HiddenSecret
+			d.Password = redact.HiddenSecret
 		}
 		if u.ValidUntilMicros != 0 {
 			d.ValidUntil = time.UnixMicro(u.ValidUntilMicros).UTC().Format(time.RFC3339Nano)
@@ -230,7 +231,7 @@ func (d *RoleDoc) role(old *pb.User) (u *pb.User, err error) {
 // verifierAfter returns the verifier for password, reusing the old one if the password is omitted
 // or unchanged.
 func verifierAfter(old *pb.User, password string) (string, error) {
-	if password == "" || password == schema.HiddenSecret || auth.CheckPassword(old.GetScramVerifier(), password) {
+	if password == "" || password == redact.HiddenSecret || auth.CheckPassword(old.GetScramVerifier(), password) {
 		return old.GetScramVerifier(), nil
 	}
 	verifier, err := access.Verifier(password)

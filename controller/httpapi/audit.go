@@ -15,9 +15,9 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/controller/auditlog"
-	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/audit"
 	"github.com/alluviumdb/alluvium/internal/security/auth"
+	"github.com/alluviumdb/alluvium/internal/security/redact"
 )
 
 // AuditEntriesPath is the route that reads the audit log. Reading it is audited too.
@@ -155,7 +155,7 @@ func redactedBody(r *http.Request) string {
 	if len(body) == 0 {
 		return ""
 	}
-	shown, _, bad := schema.HideSecrets(body)
+	shown, _, bad := redact.HideSecrets(body)
 	var short bytes.Buffer
 	if errors.Join(err, bad) != nil || json.Compact(&short, shown) != nil {
 		return " (body is too long or is not JSON)"

@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/tasks"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 // BatchFile is an input file of a table's batch ingestion config.
@@ -88,7 +89,7 @@ func (b *batchTable) due(tab *pb.Table, now time.Time) bool {
 		return false
 	}
 	b.next = now.Add(batchPeriod)
-	if s, err := schema.ParseTaskSchedule(b.def.Config.Tasks[lookup.LoadTask(b.def)][schema.TaskSchedule]); err == nil {
+	if s, err := pinotconf.ParseTaskSchedule(b.def.Config.Tasks[lookup.LoadTask(b.def)][schema.TaskSchedule]); err == nil {
 		b.next = s.Next(now)
 	}
 	return true

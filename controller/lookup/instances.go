@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/assign"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 // SplitAddr splits host:port. The port is 0 if it is missing or invalid.
@@ -52,7 +53,7 @@ func InstancesWithTag(st *state.State, role pb.Role, tags ...string) []string {
 func TablesOfTenant(st *state.State, name, kind string) []*pb.Table {
 	var out []*pb.Table
 	for tab := range st.Tables() {
-		cfg, _, _, _, err := schema.ParsePinotTable(tab.ConfigJson)
+		cfg, _, _, _, err := pinotconf.ParsePinotTable(tab.ConfigJson)
 		if err != nil {
 			continue
 		}

@@ -19,6 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/scale"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 // ScaleAdvisor recommends replica counts for autoscalers.
@@ -128,7 +129,7 @@ func scaleGroups(st *state.State, observed map[string]members.Observation) []sca
 	x := &groupIndex{at: map[[2]string]int{}}
 	tenants := map[uint32]string{}
 	for tab := range st.Tables() {
-		cfg, _, _, _, err := schema.ParsePinotTable(tab.ConfigJson)
+		cfg, _, _, _, err := pinotconf.ParsePinotTable(tab.ConfigJson)
 		if err != nil {
 			continue
 		}

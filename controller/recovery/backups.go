@@ -26,6 +26,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
+	"github.com/alluviumdb/alluvium/internal/security/redact"
 )
 
 // Backups creates and restores manifests.
@@ -217,20 +219,20 @@ func (mgr *Backups) definitionOf(ctx context.Context, m *pb.Manifest, name strin
 	if config == nil {
 		config = m.Table.ConfigJson
 	}
-	if config, err = schema.RenameTable(config, name); err != nil {
+	if config, err = pinotconf.RenameTable(config, name); err != nil {
 		return nil, apierr.Invalid("table config: %v", err)
 	}
-	schemaJSON, err := schema.RenameSchema(m.Table.SchemaJson, name)
+	schemaJSON, err := pinotconf.RenameSchema(m.Table.SchemaJson, name)
 	if err != nil {
 		return nil, err
 	}
-	var secrets schema.Secrets
+	var secrets redact.Secrets
 	for tab := range mgr.Cluster.State().Tables() {
 		if api.Lineage(tab) == m.Table.Lineage && (secrets == nil || tab.Name == m.Table.Name) {
 			secrets = api.TableSecrets(tab)
 		}
 	}
-	if _, err := schema.RestoreSecrets(config, secrets); err != nil {
+	if _, err := redact.RestoreSecrets(config, secrets); err != nil {
 		return nil, apierr.Invalid("the stream credentials must be supplied in tableConfig (--table-config) because backups do not contain stream secrets: %v", apierr.OneLine(err))
 	}
 	d, err := mgr.Tables.ParseWithSecrets(secrets, config, schemaJSON)

@@ -16,6 +16,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
+	"github.com/alluviumdb/alluvium/internal/security/redact"
 )
 
 // ChangeOptions controls how the definition of an existing table changes.
@@ -39,7 +41,7 @@ type ChangeOptions struct {
 
 // CheckConfig rejects config changes that an existing table does not support.
 func (mgr *Manager) CheckConfig(ctx context.Context, def *schema.Table, next *schema.TableConfig) error {
-	if err := schema.CheckChange(def.Config, next); err != nil {
+	if err := pinotconf.CheckChange(def.Config, next); err != nil {
 		return api.Errorf(http.StatusUnprocessableEntity, "table config: %v", apierr.OneLine(err))
 	}
 	if err := checkKeyPrivacy(def, next); err != nil {
@@ -91,7 +93,7 @@ func checkKeyPrivacy(def *schema.Table, next *schema.TableConfig) error {
 
 // checkSchema rejects schema changes that would require rewriting rows.
 func (l *ChangeOptions) checkSchema(tab *pb.Table, next *schema.Schema, cfg *schema.TableConfig) error {
-	old, _, err := schema.ParsePinotSchema(tab.SchemaJson)
+	old, _, err := pinotconf.ParsePinotSchema(tab.SchemaJson)
 	if err != nil {
 		return err
 	}
@@ -116,7 +118,7 @@ func (l *ChangeOptions) checkSchema(tab *pb.Table, next *schema.Schema, cfg *sch
 		if l.proved {
 			f.NotNull = next.Fields[at].NotNull
 		}
-		if err := schema.CheckField(f, &next.Fields[at]); err != nil {
+		if err := pinotconf.CheckField(f, &next.Fields[at]); err != nil {
 			return apierr.Conflict("schema %q: %v", next.Name, err)
 		}
 		if err := cfg.CheckComparisonType(name, f.Type, next.Fields[at].Type); err != nil {
@@ -142,7 +144,7 @@ func (l *ChangeOptions) checkSchema(tab *pb.Table, next *schema.Schema, cfg *sch
 			return apierr.Conflict("schema %q: %v", next.Name, err)
 		}
 	}
-	if err := schema.Validate(cfg, next); err != nil {
+	if err := pinotconf.Validate(cfg, next); err != nil {
 		return apierr.Invalid("schema: %v", apierr.OneLine(err))
 	}
 	return nil
@@ -305,7 +307,7 @@ func (l *ChangeOptions) withNewColumns(def *schema.Table) *schema.Table {
 	return &t
 }
 
-func sameSecrets(a, b schema.Secrets) bool {
+func sameSecrets(a, b redact.Secrets) bool {
 	if len(a) != len(b) {
 		return false
 	}

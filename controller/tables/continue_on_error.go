@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 // An earlier release accepted continueOnError but ignored it. All replicas must derive the same
@@ -47,7 +48,7 @@ func (mgr *Manager) ActivateContinueOnError(ctx context.Context) (err error) {
 		if tab.LenientFrom > 0 || tab.Type != string(schema.Realtime) || !bytes.Contains(tab.ConfigJson, []byte("continueOnError")) {
 			continue
 		}
-		if cfg, _, _, _, err := schema.ParsePinotTable(tab.ConfigJson); err != nil || !continuesOnError(cfg) {
+		if cfg, _, _, _, err := pinotconf.ParsePinotTable(tab.ConfigJson); err != nil || !continuesOnError(cfg) {
 			continue
 		}
 		if level, _ := mgr.Cluster.VotersVersion(st); level < state.CommandVersion || mgr.RequireContinueOnError() != nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/authz"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 // ddlChecker validates DDL commands in sequence, applying each to a private copy of the state.
@@ -199,11 +199,11 @@ func (d *ddlChecker) redefine(ctx context.Context, tab *pb.Table, def *Definitio
 
 // rename changes the table name in the schema and the config.
 func (d *ddlChecker) rename(ctx context.Context, tab *pb.Table, c *pb.ChangeTable) (*pb.Command, error) {
-	schemaJSON, err := schema.RenameSchema(tab.SchemaJson, c.Name)
+	schemaJSON, err := pinotconf.RenameSchema(tab.SchemaJson, c.Name)
 	if err != nil {
 		return nil, err
 	}
-	configJSON, err := schema.RenameTable(tab.ConfigJson, c.Name)
+	configJSON, err := pinotconf.RenameTable(tab.ConfigJson, c.Name)
 	if err != nil {
 		return nil, err
 	}

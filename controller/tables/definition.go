@@ -31,7 +31,9 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 	"github.com/alluviumdb/alluvium/internal/security/keyring"
+	"github.com/alluviumdb/alluvium/internal/security/redact"
 )
 
 // Manager validates and applies changes to tables and schemas.
@@ -61,7 +63,7 @@ type Definition struct {
 	Name       string
 	Type       schema.TableType
 	ConfigJSON []byte // without its secrets
-	secrets    schema.Secrets
+	secrets    redact.Secrets
 	Warnings   []string
 }
 
@@ -70,7 +72,7 @@ func (d *Definition) TypedName() string { return d.Name + "_" + string(d.Type) }
 
 // ParseSchema parses a schema document.
 func ParseSchema(b []byte) (*Definition, error) {
-	s, warnings, err := schema.ParsePinotSchema(b)
+	s, warnings, err := pinotconf.ParsePinotSchema(b)
 	if err != nil {
 		return nil, apierr.Invalid("schema: %v", apierr.OneLine(err))
 	}
@@ -87,12 +89,12 @@ func (mgr *Manager) Parse(configJSON, schemaJSON []byte) (*Definition, error) {
 }
 
 // ParseWithSecrets is like Parse, but fills masked secrets from kept.
-func (mgr *Manager) ParseWithSecrets(kept schema.Secrets, configJSON, schemaJSON []byte) (*Definition, error) {
-	full, err := schema.RestoreSecrets(configJSON, kept)
+func (mgr *Manager) ParseWithSecrets(kept redact.Secrets, configJSON, schemaJSON []byte) (*Definition, error) {
+	full, err := redact.RestoreSecrets(configJSON, kept)
 	if err != nil {
 		return nil, apierr.Invalid("table config: %v", apierr.OneLine(err))
 	}
-	shown, secrets, err := schema.HideSecrets(full)
+	shown, secrets, err := redact.HideSecrets(full)
 	if err != nil {
 		return nil, apierr.Invalid("table config: %v", apierr.OneLine(err))
 	}
@@ -125,7 +127,7 @@ func (mgr *Manager) checkExpressions(t *schema.Table) error {
 }
 
 // storedSecrets returns the secrets of the existing table that a config names.
-func (mgr *Manager) storedSecrets(configJSON []byte) schema.Secrets {
+func (mgr *Manager) storedSecrets(configJSON []byte) redact.Secrets {
 	var doc struct {
 		TableName string `json:"tableName"`
 		TableType string `json:"tableType"`
@@ -137,7 +139,7 @@ func (mgr *Manager) storedSecrets(configJSON []byte) schema.Secrets {
 	return api.TableSecrets(mgr.Cluster.State().TableOfType(name, strings.ToUpper(cmp.Or(string(typ), doc.TableType))))
 }
 
-func redacted(err error, secrets schema.Secrets) error {
+func redacted(err error, secrets redact.Secrets) error {
 	var e *api.Error
 	if errors.As(err, &e) {
 		return &api.Error{Code: e.Code, Message: secrets.Redact(e.Message)}
@@ -148,7 +150,7 @@ func redacted(err error, secrets schema.Secrets) error {
 // parseUnredacted parses and validates a config that includes its secrets. It continues after errors, so
 // that all are reported together.
 func (mgr *Manager) parseUnredacted(configJSON, schemaJSON []byte) (*Definition, error) {
-	cfg, name, typ, warnings, faults := schema.ParsePartialPinotTable(configJSON)
+	cfg, name, typ, warnings, faults := pinotconf.ParsePartialPinotTable(configJSON)
 	d, err := schemaFor(mgr.Cluster.State(), name, schemaJSON)
 	switch {
 	case faults != nil && err != nil && schemaJSON != nil && name != "":
@@ -158,7 +160,7 @@ func (mgr *Manager) parseUnredacted(configJSON, schemaJSON []byte) (*Definition,
 	case err != nil:
 		return nil, err
 	}
-	faults = errors.Join(faults, schema.Validate(cfg, d.Schema), mgr.checkExpressions(schema.NewTable(0, 0, name, typ, d.Schema, cfg)))
+	faults = errors.Join(faults, pinotconf.Validate(cfg, d.Schema), mgr.checkExpressions(schema.NewTable(0, 0, name, typ, d.Schema, cfg)))
 	if cfg.Encryption.SSE != "" && mgr.DeepStore != nil && !strings.HasPrefix(mgr.DeepStore.URI(""), "s3:") {
 		faults = errors.Join(faults, errors.New("encryptionConfig requires an S3 deep store, but the deep store is a directory"))
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/jsondoc"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 // MatchingTable returns the table in list with the type of d, or else the first.
@@ -78,12 +79,12 @@ func (mgr *Manager) planOtherTable(ctx context.Context, cmd *pb.ChangeTable, tab
 	if next == nil {
 		config, err := other.ConfigJson, error(nil)
 		for now, old := range l.Renamed {
-			if config, err = schema.RenameInConfig(config, old, now, mgr.RenameColumns); err != nil {
+			if config, err = pinotconf.RenameInConfig(config, old, now, mgr.RenameColumns); err != nil {
 				return err
 			}
 		}
 		if l.name != "" {
-			if config, err = schema.RenameTable(config, l.name); err != nil {
+			if config, err = pinotconf.RenameTable(config, l.name); err != nil {
 				return err
 			}
 		}

@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/members"
-	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/security/redact"
 )
 
 // CheckStream rejects a table whose stream is permanently unreadable, and adds transient errors
@@ -18,7 +18,7 @@ func (mgr *Manager) CheckStream(ctx context.Context, d *Definition) error {
 	if d.Config.Stream == nil {
 		return nil
 	}
-	config, err := schema.RestoreSecrets(d.ConfigJSON, d.secrets)
+	config, err := redact.RestoreSecrets(d.ConfigJSON, d.secrets)
 	if err != nil {
 		return err
 	}

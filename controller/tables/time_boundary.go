@@ -20,6 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/tasks"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 // Boundaries moves the time boundaries of hybrid tables.
@@ -112,7 +113,7 @@ func isFuture(def *schema.Table, at int64, now time.Time) bool {
 // isRetained reports whether the REALTIME table's retention covers from, so that the boundary may
 // move back to it.
 func isRetained(def *schema.Table, realtime *pb.Table, from int64, now time.Time) bool {
-	cfg, _, _, _, err := schema.ParsePinotTable(realtime.ConfigJson)
+	cfg, _, _, _, err := pinotconf.ParsePinotTable(realtime.ConfigJson)
 	if err != nil || cfg.Retention == 0 {
 		return err == nil
 	}

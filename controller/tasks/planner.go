@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 // idleCheckInterval is how often tables without segment changes are checked.
@@ -180,7 +181,7 @@ func PlanJob(t *Type, s *Scope, owner string) (*pb.Job, error) {
 
 // scheduled reports whether a cron schedule has fired since the last call.
 func (p *Planner) scheduled(kind string, table uint32, when string, now time.Time) bool {
-	s, err := schema.ParseTaskSchedule(when)
+	s, err := pinotconf.ParseTaskSchedule(when)
 	if err != nil {
 		return false
 	}

@@ -11,16 +11,17 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/stream"
 	"github.com/alluviumdb/alluvium/internal/demo"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 // table puts the example's table together; the documents give no warnings.
 func table(t *testing.T, config []byte) *schema.Table {
 	t.Helper()
-	s, warnings, err := schema.ParsePinotSchema(webtransactions.SchemaJSON())
+	s, warnings, err := pinotconf.ParsePinotSchema(webtransactions.SchemaJSON())
 	if err != nil || len(warnings) > 0 {
 		t.Fatal(err, warnings)
 	}
-	cfg, name, typ, warnings, err := schema.ParsePinotTable(config)
+	cfg, name, typ, warnings, err := pinotconf.ParsePinotTable(config)
 	if err != nil || len(warnings) > 0 {
 		t.Fatal(err, warnings)
 	}

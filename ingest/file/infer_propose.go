@@ -13,6 +13,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 // columnStats holds the statistics of a column's sample.
@@ -105,7 +106,7 @@ func (f *inferrer) propose(s *schema.Schema, stats []columnStats) (*Inferred, er
 	time := f.timeColumn(s, stats)
 	out := &Inferred{Schema: s}
 	var err error
-	if out.SchemaJSON, err = schema.MarshalSchema(s); err != nil {
+	if out.SchemaJSON, err = pinotconf.MarshalSchema(s); err != nil {
 		return nil, err
 	}
 	out.TableJSON, err = f.table(s, time, f.inverted(s, stats, time))

@@ -8,21 +8,22 @@ import (
 	"github.com/apache/arrow/go/v17/parquet/compress"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 // describe prints the proposal: name, type and role of each field, then what
 // the table config says.
 func describe(t *testing.T, inf *Inferred) string {
 	t.Helper()
-	s, _, err := schema.ParsePinotSchema(inf.SchemaJSON)
+	s, _, err := pinotconf.ParsePinotSchema(inf.SchemaJSON)
 	if err != nil {
 		t.Fatalf("%v in %s", err, inf.SchemaJSON)
 	}
-	cfg, name, typ, _, err := schema.ParsePinotTable(inf.TableJSON)
+	cfg, name, typ, _, err := pinotconf.ParsePinotTable(inf.TableJSON)
 	if err != nil {
 		t.Fatalf("%v in %s", err, inf.TableJSON)
 	}
-	if err := schema.Validate(cfg, s); err != nil || typ != schema.Offline {
+	if err := pinotconf.Validate(cfg, s); err != nil || typ != schema.Offline {
 		t.Fatal(err, typ)
 	}
 	var parts []string

@@ -38,7 +38,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/kinesis/kinesisfake"
-	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -195,7 +195,7 @@ func (m *msk) open(heading string, more ...string) (ingest.Source, error) {
 	m.t.Helper()
 	page := string(must(os.ReadFile("../../docs/ingestion/kinesis-msk.md")))
 	block := regexp.MustCompile("(?s)\n### " + heading + "\n.*?```json\n(.*?)```").FindStringSubmatch(page)[1]
-	cfg, _, _, _, err := schema.ParsePinotTable([]byte(`{"tableName": "t", "tableType": "REALTIME", "segmentsConfig": {"timeColumnName": "at"},
+	cfg, _, _, _, err := pinotconf.ParsePinotTable([]byte(`{"tableName": "t", "tableType": "REALTIME", "segmentsConfig": {"timeColumnName": "at"},
 		"tableIndexConfig": {` + strings.ReplaceAll(block, "/run/secrets", m.dir) + `}}`))
 	if err != nil {
 		m.t.Fatal(err)

@@ -17,6 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/bucket"
 	"github.com/alluviumdb/alluvium/ingest/kafka"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/security/redact"
 )
 
 // References opens streams whose properties refer to local secrets: ${env:NAME} for an environment
@@ -66,7 +67,7 @@ func (r *References) Open(ctx context.Context, cfg *schema.StreamConfig, ev inge
 	}
 	src, warnings, err := Open(ctx, own, ev)
 	for i := range warnings {
-		warnings[i] = schema.Values(warnings[i], secrets)
+		warnings[i] = redact.Values(warnings[i], secrets)
 	}
 	return src, warnings, redactError(err, secrets)
 }
@@ -120,7 +121,7 @@ func (r *References) resolve(cfg *schema.StreamConfig) (_ *schema.StreamConfig, 
 		for _, key := range slices.Sorted(maps.Keys(one.Properties)) {
 			own.Properties[key] = expand(key, one.Properties[key])
 		}
-		all, secrets = append(all, &own), append(secrets, schema.SecretValues(own.Properties)...)
+		all, secrets = append(all, &own), append(secrets, redact.SecretValues(own.Properties)...)
 	}
 	if err := errors.Join(errs...); err != nil {
 		return nil, nil, err
@@ -251,7 +252,7 @@ func redactError(err error, secrets []string) error {
 	if err == nil {
 		return nil
 	}
-	text := schema.Values(err.Error(), secrets)
+	text := redact.Values(err.Error(), secrets)
 	if text == err.Error() {
 		return err
 	}

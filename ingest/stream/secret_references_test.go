@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/security/redact"
 )
 
 func TestReferences(t *testing.T) {
@@ -61,7 +62,7 @@ func TestReferencesStaySecret(t *testing.T) {
 	if err == nil {
 		src.Close()
 	}
-	if err == nil || strings.Contains(err.Error(), "s3cr3t") || !strings.Contains(err.Error(), schema.HiddenSecret) {
+	if err == nil || strings.Contains(err.Error(), "s3cr3t") || !strings.Contains(err.Error(), redact.HiddenSecret) {
 		t.Errorf("the source's error about the value: %v", err)
 	}
 	if cfg.Properties["security.protocol"] != "${env:KAFKA_PASSWORD}" {

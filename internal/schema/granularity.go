@@ -25,19 +25,19 @@ const (
 	GranularityYear
 )
 
-var granularityNames = []string{"", "MILLISECOND", "SECOND", "MINUTE", "HOUR", "DAY", "WEEK", "MONTH", "QUARTER", "YEAR"}
+var GranularityNames = []string{"", "MILLISECOND", "SECOND", "MINUTE", "HOUR", "DAY", "WEEK", "MONTH", "QUARTER", "YEAR"}
 
 // String returns Pinot's name of the granularity.
 func (g Granularity) String() string {
-	if int(g) < len(granularityNames) && g > 0 {
-		return granularityNames[g]
+	if int(g) < len(GranularityNames) && g > 0 {
+		return GranularityNames[g]
 	}
 	return fmt.Sprintf("granularity(%d)", uint8(g))
 }
 
 // ParseGranularity returns the granularity of that name, in any case.
 func ParseGranularity(name string) (Granularity, bool) {
-	i := slices.Index(granularityNames, strings.ToUpper(name))
+	i := slices.Index(GranularityNames, strings.ToUpper(name))
 	return Granularity(max(i, 0)), i > 0
 }
 
@@ -104,48 +104,10 @@ func baseColumn(dimension string) string {
 	return dimension
 }
 
-// readTimestampConfig reads timestampConfig of a field.
-func (r *tableReader) readTimestampConfig(o *object, column string) {
-	for _, name := range o.names("granularities") {
-		g, ok := ParseGranularity(name)
-		if !ok {
-			o.fail("granularities", "unknown granularity %q; valid values: %s", name, strings.Join(granularityNames[1:], ", "))
-			continue
-		}
-		r.addGranularity(column, g)
-	}
-	o.done()
-}
-
-func (r *tableReader) addGranularity(column string, g Granularity) {
-	ix := &r.cfg.Indexing
-	if ix.Timestamps == nil {
-		ix.Timestamps = map[string][]Granularity{}
-	}
-	if list := ix.Timestamps[column]; !slices.Contains(list, g) {
-		list = append(list, g)
-		slices.Sort(list)
-		ix.Timestamps[column] = list
-	}
-}
-
 // CheckTimestampIndex returns an error if t does not support a timestamp index.
 func CheckTimestampIndex(t Type) error {
 	if t.List || t.ID != TypeTimestamp && t.ID != TypeTimestampTZ {
-		return fmt.Errorf("a timestamp index needs a TIMESTAMP column, not %s", dataTypeName(t))
+		return fmt.Errorf("a timestamp index needs a TIMESTAMP column, not %s", DataTypeName(t))
 	}
 	return nil
-}
-
-// timestamps checks the columns of timestamp indexes.
-func (v *validator) timestamps(ix *IndexingConfig) {
-	const path = "fieldConfigList"
-	for n := range ix.Timestamps {
-		v.columns(path, []string{n})
-		if i := v.schema.Index(n); i >= 0 {
-			if err := CheckTimestampIndex(v.schema.Fields[i].Type); err != nil {
-				v.fail("%s: %q: %w", path, n, err)
-			}
-		}
-	}
 }

@@ -2,8 +2,6 @@ package schema
 
 import (
 	"math"
-	"reflect"
-	"strings"
 	"testing"
 	"time"
 )
@@ -46,34 +44,5 @@ func TestNests(t *testing.T) {
 				t.Errorf("%v does not nest in %v", g, unit)
 			}
 		}
-	}
-}
-
-func TestParseTimestampConfig(t *testing.T) {
-	f := func(fields, failed string, want map[string][]Granularity) {
-		t.Helper()
-		cfg, _, _, _, err := ParsePinotTable([]byte(`{"tableName":"t","tableType":"OFFLINE","fieldConfigList":[` + fields + `]}`))
-		switch {
-		case failed != "" && (err == nil || !strings.Contains(err.Error(), failed)):
-			t.Errorf("error %v does not say %q", err, failed)
-		case failed == "" && (err != nil || !reflect.DeepEqual(cfg.Indexing.Timestamps, want)):
-			t.Errorf("%s: %v, %v", fields, cfg, err)
-		}
-	}
-	f(`{"name":"ts","encodingType":"DICTIONARY","indexTypes":["TIMESTAMP"],"timestampConfig":{"granularities":["MONTH","DAY","WEEK"]}}`, "",
-		map[string][]Granularity{"ts": {GranularityDay, GranularityWeek, GranularityMonth}})
-	f(`{"name":"ts","timestampConfig":{"granularities":["FORTNIGHT"]}}`, `granularities: unknown granularity "FORTNIGHT"`, nil)
-}
-
-func TestValidateTimestamps(t *testing.T) {
-	s := &Schema{Fields: []Field{{ID: 1, Name: "n", Type: Int64}, {ID: 2, Name: "ts", Type: Timestamp}}}
-	cfg := func(n string) *TableConfig {
-		return &TableConfig{Indexing: IndexingConfig{Timestamps: map[string][]Granularity{n: {GranularityDay}}}}
-	}
-	if err := Validate(cfg("ts"), s); err != nil {
-		t.Error(err)
-	}
-	if err := Validate(cfg("n"), s); err == nil || !strings.Contains(err.Error(), "needs a TIMESTAMP column, not LONG") {
-		t.Errorf("error %v", err)
 	}
 }

@@ -121,38 +121,22 @@ func IsRecordPart(name string) bool {
 // GeneratedStored is Field.Identity of a column that is GENERATED ALWAYS AS (Computed) STORED.
 const GeneratedStored = "stored"
 
-// ingestion validates the columns in ingestion rules. The query engine validates the expressions.
-func (v *validator) ingestion(cfg *TableConfig) {
-	const path = "ingestionConfig.aggregationConfigs"
-	n := &cfg.Ingestion
-	if n.RollsUp() && (cfg.Replaces() || cfg.Temporal != nil) {
-		v.fail("%s: ingestion-time aggregation is not supported for upsert, dedup or temporal tables", path)
-	}
-	if n.RollsUp() && !cfg.Consumes() {
-		v.fail("%s: ingestion-time aggregation requires a stream; use MergeRollupTask for other tables", path)
-	}
-	aggregated := map[string]bool{}
-	for _, a := range n.Aggregations {
-		aggregated[a.Column] = true
-		v.columns(path, []string{a.Column})
-	}
-	for i := range v.schema.Fields {
-		switch f := &v.schema.Fields[i]; {
-		case aggregated[f.Name] && f.Role != Metric:
-			v.fail("%s: %q is not one of metricFieldSpecs", path, f.Name)
-		case len(aggregated) > 0 && f.Role == Metric && !aggregated[f.Name]:
-			v.fail("%s: the metric %q has no aggregation", path, f.Name)
-		case n.RollsUp() && f.Role == Metric && !f.Type.IsNumeric():
-			v.fail("%s: metric %q has non-numeric type %s", path, f.Name, dataTypeName(f.Type))
-		}
-	}
-	if cfg.Tasks[TaskLoadFiles] != nil && (cfg.Batch == nil || cfg.Stream != nil || cfg.UniqueKey) {
-		v.fail("task.taskTypeConfigsMap.%s: requires an OFFLINE table that has batchIngestionConfig.batchConfigMaps and does not set uniqueKey, upsertConfig or dedupConfig", TaskLoadFiles)
-	}
-	if cfg.Dimension {
-		v.primaryKey("isDimTable")
-	}
-	if s := cfg.Stream; s != nil && len(s.Others) > 0 && (cfg.Replaces() || !cfg.Consumes()) {
-		v.fail("ingestionConfig.streamIngestionConfig.streamConfigMaps: an upsert or dedup table can consume only one stream, because records are not ordered across streams")
-	}
+// BatchSource is a location from which the cluster loads files automatically.
+type BatchSource struct {
+	// URI is a prefix in S3 or a directory.
+	URI string
+	// Include and Exclude are globs on file paths. By default, all files are included and none
+	// excluded.
+	Include, Exclude string
+	// Format is the file format; "" infers it from file names.
+	Format string
+	// Delimiter, Header and Null are CSV options; "" autodetects.
+	Delimiter, Header, Null string
+}
+
+// BatchConfig says which files SegmentGenerationAndPushTask loads.
+type BatchConfig struct {
+	Sources []BatchSource
+	// Refresh makes each load replace all rows of the table.
+	Refresh bool
 }

@@ -44,16 +44,3 @@ func TestIndexingForOlderSchema(t *testing.T) {
 		t.Errorf("got %+v", got)
 	}
 }
-
-func TestInvertedIndexOnIntervals(t *testing.T) {
-	for _, typ := range []Type{Interval, Interval.AsList()} {
-		s := &Schema{Name: "t", Fields: []Field{{Name: "a", Type: typ}, {Name: "b", Type: Text}}}
-		cfg := &TableConfig{Indexing: IndexingConfig{Inverted: []string{"a", "b"}}}
-		if Validate(cfg, s) == nil {
-			t.Errorf("%s: the index was accepted", typ)
-		}
-		if got := cfg.Indexing.For(s).Inverted; len(got) != 1 || got[0] != "b" {
-			t.Errorf("%s: a stored config yields inverted indexes on %v, want only b", typ, got)
-		}
-	}
-}

@@ -1,10 +1,6 @@
 package schema
 
-import (
-	"slices"
-	"strconv"
-	"strings"
-)
+import "strconv"
 
 // PartitionFunction maps values to partitions as the producers of a stream do.
 type PartitionFunction uint8
@@ -24,58 +20,6 @@ const MaxPartitions = 100_000
 type Partitioning struct {
 	Function PartitionFunction
 	Count    int
-}
-
-var partitionFunctions = map[string]PartitionFunction{
-	"murmur": PartitionMurmur, "murmur2": PartitionMurmur, "modulo": PartitionModulo, "hashcode": PartitionHashCode,
-}
-
-// readPartitions reads segmentPartitionConfig.
-func (r *tableReader) readPartitions(o *object) {
-	if o == nil {
-		return
-	}
-	if columns := o.child("columnPartitionMap"); columns != nil {
-		for _, name := range columns.unreadKeys() {
-			c := columns.child(name)
-			if c == nil {
-				continue
-			}
-			text, _ := c.str("functionName")
-			p := Partitioning{Function: partitionFunctions[strings.ToLower(text)]}
-			if p.Function == 0 {
-				c.fail("functionName", "%q is not supported; use Murmur, Modulo or HashCode", text)
-			}
-			p.Count, _ = c.integer("numPartitions", 1)
-			if p.Count == 0 || p.Count > MaxPartitions {
-				c.fail("numPartitions", "must be from 1 to %d", MaxPartitions)
-			}
-			c.reject("functionConfig")
-			c.done()
-			if r.cfg.Indexing.Partition == nil {
-				r.cfg.Indexing.Partition = map[string]Partitioning{}
-			}
-			r.cfg.Indexing.Partition[name] = p
-		}
-	}
-	o.done()
-}
-
-// partitions checks that each partition function supports its column's type.
-func (v *validator) partitions(ix *IndexingConfig) {
-	const path = "tableIndexConfig.segmentPartitionConfig"
-	for name, p := range ix.Partition {
-		v.columns(path, []string{name})
-		i := v.schema.Index(name)
-		if i < 0 {
-			continue
-		}
-		t := v.schema.Fields[i].Type
-		text := slices.Contains([]TypeID{TypeText, TypeVarchar, TypeSymbol}, t.ID)
-		if t.List || !t.IsInteger() && (!text || p.Function == PartitionModulo) {
-			v.fail("%s: the partition function does not support column %q of type %s", path, name, dataTypeName(t))
-		}
-	}
 }
 
 // Of returns the partition of a string or integer. Hash functions use an integer's decimal digits.

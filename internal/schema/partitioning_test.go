@@ -1,6 +1,8 @@
 package schema
 
-import "testing"
+import (
+	"testing"
+)
 
 // The hashes match Kafka's and Java's.
 func TestPartitionFunctions(t *testing.T) {
@@ -27,31 +29,4 @@ func TestPartitionFunctions(t *testing.T) {
 	f(PartitionModulo, -3, 7)
 	f(PartitionMurmur, 21, (2147483648-973932308)%10)
 	f(PartitionHashCode, 12, (31*'1'+'2')%10)
-}
-
-func TestPartitionConfig(t *testing.T) {
-	f := func(partition, want string) {
-		t.Helper()
-		cfg, _, _, _, err := ParsePinotTable([]byte(`{"tableName":"t","tableType":"OFFLINE","tableIndexConfig":{"segmentPartitionConfig":{"columnPartitionMap":` + partition + `}}}`))
-		if err == nil {
-			err = Validate(cfg, &Schema{Fields: []Field{{Name: "id", Type: Int64}, {Name: "x", Type: Float64}, {Name: "s", Type: Text}}})
-		}
-		if got := errorText(err); got != want {
-			t.Errorf("%s: %s\nwant %s", partition, got, want)
-		}
-	}
-	const path = "tableIndexConfig.segmentPartitionConfig"
-	f(`{"id":{"functionName":"Modulo","numPartitions":4},"s":{"functionName":"Murmur","numPartitions":4}}`, "")
-	f(`{"id":{"functionName":"Murmur3","numPartitions":4}}`, path+`.columnPartitionMap.id.functionName: "Murmur3" is not supported; use Murmur, Modulo or HashCode`)
-	f(`{"id":{"functionName":"Murmur","numPartitions":1000000}}`, path+".columnPartitionMap.id.numPartitions: must be from 1 to 100000")
-	f(`{"x":{"functionName":"Murmur","numPartitions":4}}`, path+`: the partition function does not support column "x" of type DOUBLE`)
-	f(`{"s":{"functionName":"Modulo","numPartitions":4}}`, path+`: the partition function does not support column "s" of type STRING`)
-	f(`{"nix":{"functionName":"Modulo","numPartitions":4}}`, path+`: column "nix" does not exist in the schema`)
-}
-
-func errorText(err error) string {
-	if err == nil {
-		return ""
-	}
-	return err.Error()
 }

@@ -142,102 +142,6 @@ func (c *TableConfig) Consumes() bool {
 	return c.Stream != nil && c.Temporal == nil && !c.Stream.Writable
 }
 
-// GapPolicy says what a partition does when its next offset has fallen out of
-// the stream's retention.
-type GapPolicy string
-
-// The gap policies.
-const (
-	GapStop   GapPolicy = "stop"   // stop consuming (the default)
-	GapResume GapPolicy = "resume" // resume at the earliest offset and record the gap
-)
-
-// IndexingConfig says how columns are stored and indexed.
-type IndexingConfig struct {
-	SortedColumn string
-	Inverted     []string
-	NoDictionary []string
-	Dictionary   []string               // forced dictionary
-	Range        []string               // range indexes
-	Bloom        map[string]BloomConfig // by column
-	JSON         map[string]JSONIndexConfig
-	Text         []string                     `json:",omitempty"` // full-text indexes
-	FST          []string                     `json:",omitempty"` // a dictionary for LIKE
-	Geo          map[string]GeoIndexConfig    `json:",omitempty"`
-	Vector       map[string]VectorIndexConfig `json:",omitempty"`
-	Timestamps   map[string][]Granularity     `json:",omitempty"` // timestamp indexes, by column
-	Compression  map[string]string            // column -> codec of raw chunks
-	Partition    map[string]Partitioning      // by column: how rows are spread over partitions
-	StarTrees    []StarTreeConfig             `json:",omitempty"`
-	// DefaultStarTree asks for a tree whose dimensions are chosen per segment.
-	DefaultStarTree bool `json:",omitempty"`
-	// KeepNulls is Pinot's nullHandlingEnabled: see Table.FillsDefault.
-	KeepNulls bool `json:",omitempty"`
-}
-
-// BloomConfig says how large the Bloom filter of a column is.
-type BloomConfig struct {
-	FPP      float64 // false positive probability; 0 means 0.05
-	MaxBytes int     // 0 means no bound
-}
-
-// StreamConfig names a stream and how to consume it.
-type StreamConfig struct {
-	Kind  string // "kafka", "kinesis" or "s3"
-	Topic string // topic, stream name, or s3://bucket/prefix
-	// Decoder is the format of records: json, avro, protobuf, csv or debezium.
-	Decoder string
-	Format  RecordFormat `json:",omitzero"`
-	// Metadata enables record headers and stream positions.
-	Metadata bool `json:",omitempty"`
-	// Others are further streams of the table. They differ from this one in topic and properties.
-	Others []*StreamConfig `json:",omitempty"`
-	// Start is where a new partition begins: "smallest", "largest", a
-	// timestamp (RFC 3339 or epoch ms) or "offset:<n>".
-	Start string
-	// FlushRows, FlushTime and FlushBytes seal a consuming segment, whichever
-	// comes first. Zero means the default (5,000,000 rows, 6 h, 200 MiB).
-	FlushRows  int
-	FlushTime  time.Duration
-	FlushBytes int64
-	// RowsPerSecond limits the total consumption rate over all partitions; 0 means no limit.
-	RowsPerSecond float64
-	// Writable allows SQL writes to a stream-fed upsert table. Records are then committed like SQL
-	// rows, which gives both a single order.
-	Writable bool `json:",omitempty"`
-	// Commits says how the records of a temporal or Writable table become commits.
-	Commits StreamCommits `json:",omitzero"`
-	// Properties are the remaining stream keys, for the source.
-	Properties map[string]string
-}
-
-// StreamCommits configures how stream records are batched into commits. A record never spans
-// commits.
-type StreamCommits struct {
-	// Rows and Time end a commit, whichever is reached first; Time starts at the first record. Zero
-	// means the default, or no limit if Marker is set.
-	Rows int
-	Time time.Duration
-	// Marker, if set, is the field that marks a commit record. Such a record yields no rows,
-	// commits the preceding records of its partition and supplies the commit message.
-	Marker string
-	// Op is the path of the field with the operation: PUT, DELETE or CLOSE. It defaults to "op".
-	Op string
-}
-
-// Defaults of StreamCommits.
-const (
-	DefaultCommitRows = 1_000_000
-	DefaultCommitTime = 250 * time.Millisecond
-)
-
-// Defaults of StreamConfig's thresholds.
-const (
-	DefaultFlushRows  = 5_000_000
-	DefaultFlushTime  = 6 * time.Hour
-	DefaultFlushBytes = 200 << 20
-)
-
 // DefaultTenant is the tenant of tables and instances that name none.
 const DefaultTenant = "DefaultTenant"
 
@@ -255,4 +159,24 @@ func NewTable(id, version uint32, name string, typ TableType, s *Schema, cfg *Ta
 		return t.withOp()
 	}
 	return t
+}
+
+// Encryption configures the encryption of a table's files. The zero value uses the defaults of the
+// cluster and the deep store.
+type Encryption struct {
+	// SSE is "AES256" or "aws:kms", as S3 calls them.
+	SSE string `json:",omitempty"`
+	// KMSKey is the id, ARN or alias of a key; "" means the one that AWS manages.
+	KMSKey string `json:",omitempty"`
+	// Key is the master key for client-side encryption, such as "vault:transit/orders". "" means
+	// the cluster key, if any.
+	Key string `json:",omitempty"`
+}
+
+// Quota limits a table's resource usage. Zero means unlimited.
+type Quota struct {
+	// StorageBytes limits total segment size, excluding replication.
+	StorageBytes int64 `json:",omitempty"`
+	// QueriesPerSecond bounds the queries of all brokers together.
+	QueriesPerSecond float64 `json:",omitempty"`
 }

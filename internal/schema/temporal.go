@@ -1,7 +1,6 @@
 package schema
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 )
@@ -62,110 +61,6 @@ func (t *Table) withOp() *Table {
 	s.Fields = append(slices.Clip(s.Fields), Field{ID: OpColumnID, Name: OpColumn, Type: Int32, NotNull: true})
 	full.Schema, full.visible = &s, t
 	return &full
-}
-
-// readTemporal reads temporalConfig.
-func (r *tableReader) readTemporal(o *object) {
-	if o == nil {
-		return
-	}
-	t := &Temporal{Key: o.names("keyColumns"), PartitionBy: readPartitionBy(o.children("partitionBy"))}
-	switch mode, _ := o.str("mode"); mode {
-	case "PERIOD":
-	case "FORWARD":
-		t.Forward = true
-	default:
-		o.fail("mode", "%q is neither PERIOD nor FORWARD", mode)
-	}
-	t.ValidFrom, _ = o.str("validFrom")
-	t.ValidTo, _ = o.str("validTo")
-	for name, dst := range map[string]*Period{"retainSystemTime": &t.RetainSystem, "retainValidTime": &t.RetainValid} {
-		text, _ := o.str(name)
-		p, err := ReadPeriod(text)
-		if err != nil {
-			o.fail(name, "%v", err)
-		}
-		*dst = p
-	}
-	o.done()
-	if len(t.Key) == 0 {
-		o.fail("keyColumns", "is missing")
-	}
-	if t.ValidFrom == "" {
-		o.fail("validFrom", "is missing")
-	}
-	if t.Forward == (t.ValidTo != "") {
-		o.fail("validTo", "is required for mode PERIOD and not allowed otherwise")
-	}
-	r.cfg.Temporal = t
-}
-
-// temporal validates a temporal table's columns and rejects settings that would drop or reorder
-// rows.
-func (v *validator) temporal(cfg *TableConfig) {
-	t := cfg.Temporal
-	if t == nil {
-		switch s := cfg.Stream; {
-		case s == nil:
-		case s.Writable && cfg.Upsert == nil:
-			v.fail("tableIndexConfig.streamConfigs: %s requires an upsertConfig, because a stream table without one cannot be written with SQL", keyWritable)
-		case s.Commits != (StreamCommits{}) && (!s.Writable || s.Commits.Op != ""):
-			v.fail("tableIndexConfig.streamConfigs: alluvium.commit.* and alluvium.op apply only to temporal tables (temporalConfig)")
-		}
-		return
-	}
-	valid := []string{t.ValidFrom}
-	if !t.Forward {
-		valid = append(valid, t.ValidTo)
-	}
-	if t.Forward && !t.RetainValid.Forever() {
-		v.fail("temporalConfig.retainValidTime requires mode PERIOD: a FORWARD table must keep old rows, which become valid again when a newer row is deleted")
-	}
-	v.columns("temporalConfig.keyColumns", t.Key)
-	v.columns("temporalConfig", valid)
-	v.partitionBy(t)
-	seen := map[string]bool{}
-	for _, name := range append(slices.Clone(t.Key), valid...) {
-		if seen[name] {
-			v.fail("temporalConfig: column %q is specified more than once", name)
-		}
-		seen[name] = true
-	}
-	for _, name := range t.Key {
-		if i := v.schema.Index(name); i >= 0 && !isTemporalKeyType(v.schema.Fields[i].Type) {
-			v.fail("temporalConfig.keyColumns: column %q of type %s cannot be part of a key", name, v.schema.Fields[i].Type)
-		}
-	}
-	var first Type
-	for _, name := range valid {
-		i := v.schema.Index(name)
-		if i < 0 {
-			continue
-		}
-		f := &v.schema.Fields[i]
-		if !f.Type.IsTime() || f.Type.List || f.Type.ID == TypeTime {
-			v.fail("temporalConfig: column %q of type %s is neither a date nor a timestamp", name, f.Type)
-		} else if first != (Type{}) && first != f.Type {
-			v.fail("temporalConfig: the valid-time columns must have the same type, not %s and %s", first, f.Type)
-		}
-		first = f.Type
-	}
-	for what, is := range map[string]bool{
-		"uniqueKey": cfg.UniqueKey, "upsertConfig": cfg.Upsert != nil, "dedupConfig": cfg.Dedup != nil,
-		"the debezium decoder": cfg.Stream != nil && cfg.Stream.Decoder == "debezium", "segmentsConfig.retentionTimeValue": cfg.Retention > 0, "task": len(cfg.Tasks) > 0,
-		"tableIndexConfig.sortedColumn": cfg.Indexing.SortedColumn != "",
-		"a UNIQUE constraint":           len(v.schema.Uniques)+len(v.schema.UniqueIndexes) > 0, "a FOREIGN KEY": len(v.schema.ForeignKeys) > 0,
-	} {
-		if is {
-			v.fail("temporalConfig: %s is not supported yet for temporal tables", what)
-		}
-	}
-}
-
-// isTemporalKeyType reports whether equal values of t have equal bytes, as a key requires.
-func isTemporalKeyType(t Type) bool {
-	k := t.Kind()
-	return k != KindInvalid && k != KindList && k != KindInterval && t.ID != TypeJSON && t.ID != TypeJSONB
 }
 
 // CheckHistory rejects schema changes that would alter a temporal table's history: dropping a key
@@ -234,17 +129,6 @@ func (t *Temporal) Renamed(names map[string]string) *Temporal {
 		}
 	}
 	return &out
-}
-
-// checkTemporal rejects changes to a live table's temporal mode, key or valid-time columns.
-func checkTemporal(old, next *Temporal) error {
-	switch {
-	case old == nil && next == nil:
-		return nil
-	case old == nil || next == nil || old.Forward != next.Forward || old.ValidFrom != next.ValidFrom || old.ValidTo != next.ValidTo || !slices.Equal(old.Key, next.Key):
-		return errors.New("temporalConfig cannot change, because existing rows depend on it; create a new table")
-	}
-	return nil
 }
 
 // ValidType returns the type of valid time: date, timestamp or timestamptz.

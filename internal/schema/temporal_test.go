@@ -1,19 +1,8 @@
 package schema
 
-import "testing"
-
-func TestKeysOfTemporalTables(t *testing.T) {
-	for _, typ := range []Type{Interval, JSON, JSONB, Text.AsList()} {
-		if isTemporalKeyType(typ) {
-			t.Errorf("%s can be part of a key", typ)
-		}
-	}
-	for _, typ := range []Type{Bool, Int64, Numeric, Text, UUID, Date, Float32} {
-		if !isTemporalKeyType(typ) {
-			t.Errorf("%s cannot be part of a key", typ)
-		}
-	}
-}
+import (
+	"testing"
+)
 
 func TestCheckHistory(t *testing.T) {
 	f := func(was, is Type, now string, ok bool) {

@@ -8,9 +8,6 @@ import (
 // MaxTimePrecision is the number of fractional digits that times and timestamps are stored with.
 const MaxTimePrecision = 6
 
-// keyTimePrecision is the key of Field.TimePrecision in a field spec. Pinot has no such key.
-const keyTimePrecision = "timePrecision"
-
 // SupportsTimePrecision reports whether the type, or its element type, can be declared with a number
 // of fractional digits.
 func (t Type) SupportsTimePrecision() bool {
@@ -41,16 +38,4 @@ func (f *Field) Typmod() int32 {
 func (t Type) StringWithTimePrecision(digits int) string {
 	name, zone, _ := strings.Cut(t.String(), " ")
 	return fmt.Sprintf("%s(%d) %s", name, digits, zone)
-}
-
-func readTimePrecision(o *object, f *Field) {
-	switch digits, ok := o.integer(keyTimePrecision, 0); {
-	case !ok:
-	case !f.Type.SupportsTimePrecision():
-		o.fail(keyTimePrecision, "applies only to times and timestamps")
-	case digits > MaxTimePrecision:
-		o.fail(keyTimePrecision, "must be at most %d", MaxTimePrecision)
-	default:
-		f.TimePrecision, f.HasTimePrecision = uint8(digits), true
-	}
 }

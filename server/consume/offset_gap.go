@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/streams"
 )
@@ -95,7 +96,7 @@ func (c *Consumer) resolveResume(ctx context.Context, request *pb.PartitionResum
 	l := &offsetSkip{from: out.Wanted, to: out.Earliest, missing: out.Missing, reason: "skipped by resumeConsumption?consumeFrom=" + request.From}
 	truncated := out.Earliest <= out.Wanted
 	switch request.From {
-	case schema.ResumeLast:
+	case pinotconf.ResumeLast:
 		if truncated {
 			return nil, errors.New("the stream ends before the last consumed record")
 		}

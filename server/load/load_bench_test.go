@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/bench/ssb"
 	"github.com/alluviumdb/alluvium/ingest/file"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 // ssbTable is the flat table as batch loads have it: sorted by order date,
@@ -64,7 +65,7 @@ func BenchmarkLoadHits(b *testing.B) {
 	if path == "" {
 		b.Skip("ALLUVIUM_BENCH_HITS names no file")
 	}
-	cfg, name, _, _, err := schema.ParsePinotTable(hits.Table().Config)
+	cfg, name, _, _, err := pinotconf.ParsePinotTable(hits.Table().Config)
 	if err != nil {
 		b.Fatal(err)
 	}

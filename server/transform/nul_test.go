@@ -8,6 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/ingest/file"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 func TestNULInFileIsNeverTruncated(t *testing.T) {
@@ -17,7 +18,7 @@ func TestNULInFileIsNeverTruncated(t *testing.T) {
 	}
 	f := func(keys string, null bool) {
 		t.Helper()
-		cfg, name, typ, _, err := schema.ParsePinotTable([]byte(`{"tableName":"t","tableType":"OFFLINE"` + keys + "}"))
+		cfg, name, typ, _, err := pinotconf.ParsePinotTable([]byte(`{"tableName":"t","tableType":"OFFLINE"` + keys + "}"))
 		if err != nil {
 			t.Fatal(err)
 		}

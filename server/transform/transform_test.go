@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/file"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 	"github.com/alluviumdb/alluvium/internal/security/privacy"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
@@ -36,7 +37,7 @@ func table(t testing.TB, columns, ingestion string) *schema.Table {
 		}
 		specs = append(specs, spec+"}")
 	}
-	s, _, err := schema.ParsePinotSchema([]byte(`{"schemaName":"t","dimensionFieldSpecs":[` + strings.Join(specs, ",") + `]}`))
+	s, _, err := pinotconf.ParsePinotSchema([]byte(`{"schemaName":"t","dimensionFieldSpecs":[` + strings.Join(specs, ",") + `]}`))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,7 +46,7 @@ func table(t testing.TB, columns, ingestion string) *schema.Table {
 			s.PrimaryKey = append(s.PrimaryKey, f.Name)
 		}
 	}
-	cfg, _, _, _, err := schema.ParsePinotTable([]byte(`{"tableName":"t_REALTIME","tableIndexConfig":{"streamConfigs":{"streamType":"kafka",
+	cfg, _, _, _, err := pinotconf.ParsePinotTable([]byte(`{"tableName":"t_REALTIME","tableIndexConfig":{"streamConfigs":{"streamType":"kafka",
 		"stream.kafka.topic.name":"t","stream.kafka.broker.list":"b","stream.kafka.metadata.populate":true}},"ingestionConfig":{` + ingestion + `}}`))
 	if err != nil {
 		t.Fatal(err)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/exec"
 	"github.com/alluviumdb/alluvium/segment/mutable"
@@ -137,7 +138,7 @@ func mixedConfig(t *testing.T, r *rand.Rand) schema.TableConfig {
 	t.Helper()
 	doc := `{"tableName":"t","tableType":"OFFLINE","tableIndexConfig":{"starTreeIndexConfigs":[
 	 {"dimensionsSplitOrder":["k","n","day","s"],"maxLeafRecords":1,"functionColumnPairs":["SUM__m","AVG__n","MAX__b","SUM__b","DISTINCTCOUNT__w","COUNT__n"]}]}}`
-	cfg, _, _, _, err := schema.ParsePinotTable([]byte(doc))
+	cfg, _, _, _, err := pinotconf.ParsePinotTable([]byte(doc))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 // salesTable returns the fields, the config and two parts of rows, of which the
@@ -22,7 +23,7 @@ func salesTable(t *testing.T) ([]schema.Field, schema.TableConfig, [][][]string)
 	 {"dimensionsSplitOrder":["country","day","product"],"maxLeafRecords":1,
 	  "functionColumnPairs":["SUM__qty","SUM__price","AVG__price","MAX__price","DISTINCTCOUNT__customer","DISTINCTCOUNTHLL__customer"],
 	  "aggregationConfigs":[{"aggregationFunction":"SUM","expression":"price * qty"}]}]}}`
-	cfg, _, _, _, err := schema.ParsePinotTable([]byte(doc))
+	cfg, _, _, _, err := pinotconf.ParsePinotTable([]byte(doc))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -92,7 +93,7 @@ func TestStarTreesOverTimes(t *testing.T) {
 	for _, stored := range []string{"", `,"fieldConfigList":[{"name":"ts","timestampConfig":{"granularities":["DAY"]}}]`} {
 		doc := `{"tableName":"sales","tableType":"OFFLINE","tableIndexConfig":{"starTreeIndexConfigs":[
 		 {"dimensionsSplitOrder":["country","ts"],"maxLeafRecords":1,"functionColumnPairs":["SUM__qty"]}]}` + stored + `}`
-		cfg, _, _, _, err := schema.ParsePinotTable([]byte(doc))
+		cfg, _, _, _, err := pinotconf.ParsePinotTable([]byte(doc))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/segment/mutable"
@@ -19,7 +20,7 @@ import (
 // putTable loads a generated table into several segments, the last of which is consuming.
 func putTable(t *testing.T, c *Cluster, table data.Table, parts int) {
 	t.Helper()
-	cfg, name, typ, _, err := schema.ParsePinotTable(table.Config)
+	cfg, name, typ, _, err := pinotconf.ParsePinotTable(table.Config)
 	if err != nil {
 		t.Fatal(err)
 	}

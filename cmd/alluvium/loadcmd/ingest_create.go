@@ -11,6 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/ingest/file"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
+	"github.com/alluviumdb/alluvium/internal/security/redact"
 )
 
 // findTable returns the target table. With --create, it first creates a table that does not exist.
@@ -56,7 +58,7 @@ func (in *ingestion) targetName() (string, error) {
 	if conf == nil || err != nil {
 		return in.opt.table, err
 	}
-	_, _, typ, _, err := schema.ParsePinotTable(conf)
+	_, _, typ, _, err := pinotconf.ParsePinotTable(conf)
 	if err != nil {
 		return "", fmt.Errorf("--table-config: %w", err)
 	}
@@ -94,7 +96,7 @@ func (in *ingestion) checkSchema(ctx context.Context, table string) error {
 		return err
 	}
 	same, err := sameDocument(given, stored, func(doc []byte) (any, error) {
-		s, _, err := schema.ParsePinotSchema(doc)
+		s, _, err := pinotconf.ParsePinotSchema(doc)
 		return s, err
 	})
 	if err != nil {
@@ -118,11 +120,11 @@ func sameDocument(a, b []byte, parse func([]byte) (any, error)) (bool, error) {
 
 // comparableConfig parses a table config without its secrets, which controllers do not return.
 func comparableConfig(doc []byte) (any, error) {
-	doc, _, err := schema.HideSecrets(doc)
+	doc, _, err := redact.HideSecrets(doc)
 	if err != nil {
 		return nil, err
 	}
-	cfg, _, _, _, err := schema.ParsePinotTable(doc)
+	cfg, _, _, _, err := pinotconf.ParsePinotTable(doc)
 	if err == nil {
 		cfg.Raw = nil
 	}
@@ -182,7 +184,7 @@ func (in *ingestion) createTable(ctx context.Context) error {
 
 // addOfflineTable adds an OFFLINE table to a REALTIME table, whose schema it shares.
 func (in *ingestion) addOfflineTable(ctx context.Context, name string, conf json.RawMessage) error {
-	if _, named, _, _, _ := schema.ParsePinotTable(conf); named != name { // targetName has parsed it.
+	if _, named, _, _, _ := pinotconf.ParsePinotTable(conf); named != name { // targetName has parsed it.
 		return fmt.Errorf("--table-config describes table %q, not %q", named, name)
 	}
 	if err := in.checkSchema(ctx, name); err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
 	"github.com/alluviumdb/alluvium/ingest/file"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 	"github.com/alluviumdb/alluvium/server/load"
 )
 
@@ -129,7 +130,7 @@ func localTable(ctx context.Context, out io.Writer, o *ingestOptions, opt file.O
 
 // parseTable parses a schema and an optional table config, and assigns column IDs.
 func parseTable(o *ingestOptions, sch, conf []byte) (*schema.Table, error) {
-	s, _, err := schema.ParsePinotSchema(sch)
+	s, _, err := pinotconf.ParsePinotSchema(sch)
 	if err != nil {
 		return nil, fmt.Errorf("schema: %w", err)
 	}
@@ -139,10 +140,10 @@ func parseTable(o *ingestOptions, sch, conf []byte) (*schema.Table, error) {
 	s.Version = 1
 	name, cfg := s.Name, &schema.TableConfig{}
 	if conf != nil {
-		if cfg, name, _, _, err = schema.ParsePinotTable(conf); err != nil {
+		if cfg, name, _, _, err = pinotconf.ParsePinotTable(conf); err != nil {
 			return nil, fmt.Errorf("table config: %w", err)
 		}
-		if err := schema.Validate(cfg, s); err != nil {
+		if err := pinotconf.Validate(cfg, s); err != nil {
 			return nil, fmt.Errorf("table config: %w", err)
 		}
 	}

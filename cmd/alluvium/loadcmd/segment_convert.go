@@ -12,6 +12,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/query/startree"
 	"github.com/alluviumdb/alluvium/segment"
@@ -133,7 +134,7 @@ func (c *conversion) table(m *segment.Metadata) (*schema.Table, error) {
 	s := export.SchemaOf(m)
 	if sch != nil {
 		old := s
-		if s, _, err = schema.ParsePinotSchema(sch); err != nil {
+		if s, _, err = pinotconf.ParsePinotSchema(sch); err != nil {
 			return nil, fmt.Errorf("schema: %w", err)
 		}
 		s.Version = old.Version
@@ -141,10 +142,10 @@ func (c *conversion) table(m *segment.Metadata) (*schema.Table, error) {
 	}
 	cfg := &schema.TableConfig{}
 	if conf != nil {
-		if cfg, _, _, _, err = schema.ParsePinotTable(conf); err != nil {
+		if cfg, _, _, _, err = pinotconf.ParsePinotTable(conf); err != nil {
 			return nil, fmt.Errorf("table config: %w", err)
 		}
-		if err := schema.Validate(cfg, s); err != nil {
+		if err := pinotconf.Validate(cfg, s); err != nil {
 			return nil, fmt.Errorf("table config: %w", err)
 		}
 	} else if m.HasTime {

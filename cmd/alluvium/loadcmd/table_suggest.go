@@ -23,6 +23,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/file"
 	"github.com/alluviumdb/alluvium/ingest/stream"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
@@ -144,7 +145,7 @@ const (
 
 // sampleStream writes the first records of a stream to a temporary JSON file.
 func sampleStream(ctx context.Context, stderr io.Writer, table string, settings map[string]string) (path string, err error) {
-	cfg, _, _, _, err := schema.ParsePinotTable(api.StreamTable(table, settings))
+	cfg, _, _, _, err := pinotconf.ParsePinotTable(api.StreamTable(table, settings))
 	if err != nil {
 		return "", err
 	}
@@ -207,7 +208,7 @@ func printSQL(w io.Writer, inf *file.Inferred) error {
 	if err != nil {
 		return err
 	}
-	cfg, name, typ, _, err := schema.ParsePinotTable(config)
+	cfg, name, typ, _, err := pinotconf.ParsePinotTable(config)
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 // logicalNames returns the sorted names of a cluster's logical tables, or nil if its release does
@@ -31,7 +32,7 @@ func (t *tableImport) createLogical(ctx context.Context, existing []string) erro
 	if err := cmp.Or(t.getFromPinot(ctx, "/logicalTables/"+url.PathEscape(t.name), &config), t.getFromPinot(ctx, "/schemas/"+url.PathEscape(t.name), &columns)); err != nil {
 		return err
 	}
-	logical, warnings, err := schema.ParsePinotLogicalTable(config)
+	logical, warnings, err := pinotconf.ParsePinotLogicalTable(config)
 	if err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 // Pinot's RealtimeToOfflineSegmentsTask has moved all rows before its watermark. The import copies
@@ -61,13 +62,13 @@ func (t *tableImport) suspendTask(ctx context.Context, configs map[string]map[st
 		t.note("%s resumes at %s", schema.TaskRealtimeToOffline, time.UnixMilli(t.suspended.watermark).UTC().Format(time.RFC3339))
 	}
 	task[schema.TaskEnabled] = "false"
-	customOf(configs["REALTIME"])[schema.KeyImportWatermark] = strconv.FormatInt(t.suspended.watermark, 10)
+	customOf(configs["REALTIME"])[pinotconf.KeyImportWatermark] = strconv.FormatInt(t.suspended.watermark, 10)
 	return nil
 }
 
 // suspendedTaskIn returns the task that an earlier run left disabled in a config, or nil.
 func suspendedTaskIn(config map[string]any) *suspendedTask {
-	text, _ := objectAt(objectAt(config, "metadata"), "customConfigs")[schema.KeyImportWatermark].(string)
+	text, _ := objectAt(objectAt(config, "metadata"), "customConfigs")[pinotconf.KeyImportWatermark].(string)
 	watermark, err := strconv.ParseInt(text, 10, 64)
 	if err != nil {
 		return nil
@@ -121,6 +122,6 @@ func (t *tableImport) resumeTask(ctx context.Context) error {
 	}
 	config := configs["REALTIME"]
 	delete(moveTaskOf(config), schema.TaskEnabled)
-	delete(customOf(config), schema.KeyImportWatermark)
+	delete(customOf(config), pinotconf.KeyImportWatermark)
 	return t.ours.Call(ctx, http.MethodPut, t.path()+"_REALTIME", config, nil)
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 	"github.com/alluviumdb/alluvium/internal/security/privacy"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
@@ -97,7 +98,7 @@ func loadTables(cmd *cobra.Command, c *rest.Client, name string) (tables []*targ
 	if err := c.Do(cmd.Context(), "GET", "/tableConfigs/"+url.PathEscape(name), nil, &docs); err != nil {
 		return nil, err
 	}
-	s, _, err := schema.ParsePinotSchema(docs.Schema)
+	s, _, err := pinotconf.ParsePinotSchema(docs.Schema)
 	if err != nil {
 		return nil, fmt.Errorf("invalid schema of table %q: %w", name, err)
 	}
@@ -105,7 +106,7 @@ func loadTables(cmd *cobra.Command, c *rest.Client, name string) (tables []*targ
 		if len(doc) == 0 || string(doc) == "null" {
 			continue
 		}
-		cfg, _, typ, _, err := schema.ParsePinotTable(doc)
+		cfg, _, typ, _, err := pinotconf.ParsePinotTable(doc)
 		if err != nil {
 			return nil, fmt.Errorf("invalid config of table %q: %w", name, err)
 		}

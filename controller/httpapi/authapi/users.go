@@ -20,6 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/security/auth"
+	"github.com/alluviumdb/alluvium/internal/security/redact"
 )
 
 func (h *Handlers) userRoutes() []httpapi.Route {
@@ -157,7 +158,7 @@ func userInfo(u *pb.User) shownUser {
 	if u.Admin {
 		role = roleAdmin
 	}
-	return shownUser{u.Name, schema.HiddenSecret, role}
+	return shownUser{u.Name, redact.HiddenSecret, role}
 }
 
 func (h *Handlers) listUsers(r *http.Request) (any, error) {
@@ -235,7 +236,7 @@ func (h *Handlers) putUser(r *http.Request) (any, error) {
 	if doc.Role != "" {
 		u.Admin = doc.Role == roleAdmin
 	}
-	if doc.Password != "" && doc.Password != schema.HiddenSecret {
+	if doc.Password != "" && doc.Password != redact.HiddenSecret {
 		if u.ScramVerifier, err = auth.NewVerifier(doc.Password); err != nil {
 			return nil, apierr.Invalid("%v", err)
 		}

@@ -19,7 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 // consumptionRoutes returns the routes that control ingestion. They store the desired state, which
@@ -133,7 +133,7 @@ func (h *Handlers) resumeConsumption(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	from, err := schema.ParseResume(r.URL.Query().Get("consumeFrom"))
+	from, err := pinotconf.ParseResume(r.URL.Query().Get("consumeFrom"))
 	if err != nil {
 		return nil, apierr.Invalid("parameter consumeFrom: %v", err)
 	}
@@ -177,7 +177,7 @@ func (h *Handlers) resumeTable(ctx context.Context, tab *pb.Table, from string, 
 		return nil, apierr.Invalid("parameter partitions: table %q is paused, and its partitions cannot be resumed individually", tab.Name)
 	}
 	note := ""
-	if from != schema.ResumeLast {
+	if from != pinotconf.ResumeLast {
 		plan, err := h.Offsets.Move(ctx, tab, h.activePartitions(tab, from), false)
 		if err != nil {
 			return nil, err
@@ -265,11 +265,11 @@ func (h *Handlers) postOffsets(r *http.Request) (any, error) {
 func (h *Handlers) positions(tab *pb.Table, req *moveRequest) (map[uint32]string, error) {
 	out := map[uint32]string{}
 	put := func(id uint32, at string) error {
-		at, err := schema.ParseResume(at)
+		at, err := pinotconf.ParseResume(at)
 		switch {
 		case err != nil:
 			return apierr.Invalid("partition %d: %v", id, err)
-		case at == schema.ResumeLast:
+		case at == pinotconf.ResumeLast:
 			return apierr.Invalid("partition %d: specify a position other than lastConsumed", id)
 		case h.Offsets.TransactionalPartitions(tab)[id] == nil && h.Cluster.State().Partition(tab.Id, id) == nil:
 			return apierr.NotFound("table %q has no partition %d", tab.Name, id)

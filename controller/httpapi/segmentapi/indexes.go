@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -197,7 +198,7 @@ var knownFieldSpecs = sync.OnceValue(func() fieldSpecs {
 			if kind == "DATE_TIME" {
 				args = append(args, map[bool]string{true: "TIMESTAMP", false: "EPOCH"}[t.Type.IsTime()])
 			}
-			if _, _, err := schema.ParsePinotSchema(fmt.Appendf(nil, `{"schemaName":"s",`+spec+`}`, args...)); err == nil {
+			if _, _, err := pinotconf.ParsePinotSchema(fmt.Appendf(nil, `{"schemaName":"s",`+spec+`}`, args...)); err == nil {
 				allowed.Allowed[t.Name] = nullDefault{}
 			}
 			out.Types[t.Name] = typeProperties{t.Stored, t.Size, t.Type.IsNumeric()}

@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 func (h *Handlers) segmentRoutes() []httpapi.Route {
@@ -267,7 +268,7 @@ func (h *Handlers) abandonWrites(ctx context.Context, tab *pb.Table, s *pb.Segme
 	if p.GetStop().GetSegment() != s.Name {
 		return nil, apierr.Conflict("cannot abandon consuming segment %s because its rows may still exist on a server that is not responding: remove permanently failed servers from the cluster first", s.Name)
 	}
-	cmd := &pb.ResumePartitions{TableId: tab.Id, Partitions: []uint32{p.Id}, From: schema.ResumeLast}
+	cmd := &pb.ResumePartitions{TableId: tab.Id, Partitions: []uint32{p.Id}, From: pinotconf.ResumeLast}
 	if _, err := h.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_ResumePartitions{ResumePartitions: cmd}}); err != nil {
 		return nil, err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 func (h *Handlers) logicalRoutes() []httpapi.Route {
@@ -69,7 +70,7 @@ func (h *Handlers) writeLogical(r *http.Request, old *tables.LogicalTable, done 
 	if err != nil {
 		return nil, err
 	}
-	config, warnings, err := schema.ParsePinotLogicalTable(body)
+	config, warnings, err := pinotconf.ParsePinotLogicalTable(body)
 	if err != nil {
 		return nil, apierr.Invalid("logical table: %s", apierr.OneLine(err))
 	}

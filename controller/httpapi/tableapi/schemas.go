@@ -11,7 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/tables"
-	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 func (h *Handlers) schemaRoutes() []httpapi.Route {
@@ -94,7 +94,7 @@ func (h *Handlers) validateSchema(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	doc, err := schema.MarshalSchema(d.Schema)
+	doc, err := pinotconf.MarshalSchema(d.Schema)
 	return json.RawMessage(doc), err
 }
 
@@ -138,11 +138,11 @@ func (h *Handlers) removeSchema(r *http.Request) (any, error) {
 
 // clientSchema prints a table's schema for Pinot's clients.
 func clientSchema(b []byte) (json.RawMessage, error) {
-	s, _, err := schema.ParsePinotSchema(b)
+	s, _, err := pinotconf.ParsePinotSchema(b)
 	if err != nil {
 		return nil, err
 	}
-	doc, err := schema.MarshalClientSchema(s)
+	doc, err := pinotconf.MarshalClientSchema(s)
 	return doc, err
 }
 
@@ -162,7 +162,7 @@ type schemasInfo struct {
 func (h *Handlers) schemasInfo(*http.Request) (any, error) {
 	out := schemasInfo{[]schemaInfo{}, []string{}}
 	for doc := range h.Cluster.State().Schemas() {
-		s, _, err := schema.ParsePinotSchema(doc.Json)
+		s, _, err := pinotconf.ParsePinotSchema(doc.Json)
 		if err != nil {
 			out.Missing = append(out.Missing, doc.Name)
 			continue

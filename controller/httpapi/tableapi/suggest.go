@@ -16,7 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/dashboard"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
-	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 	"github.com/alluviumdb/alluvium/internal/security/access"
 )
 
@@ -83,7 +83,7 @@ func (h *Handlers) suggestStream(r *http.Request) (any, error) {
 		return nil, apierr.Invalid("%v", err)
 	}
 	config := api.StreamTable(of.Table, of.StreamConfigs)
-	if _, _, _, _, err := schema.ParsePinotTable(config); err != nil {
+	if _, _, _, _, err := pinotconf.ParsePinotTable(config); err != nil {
 		return nil, apierr.Invalid("%v", err)
 	}
 	res, err := h.Tables.ProbeStream(r.Context(), config, sampledRecords)

@@ -15,7 +15,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/jsondoc"
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/tables"
-	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
+	"github.com/alluviumdb/alluvium/internal/security/redact"
 )
 
 func (h *Handlers) versionRoutes() []httpapi.Route {
@@ -98,7 +99,7 @@ func (h *Handlers) definitionAt(tab *pb.Table, number string, def uint32) (*pb.T
 
 // redactedConfig returns a version's config without secrets. Older releases stored them inline.
 func redactedConfig(v *pb.TableVersion) ([]byte, error) {
-	shown, _, err := schema.HideSecrets(v.ConfigJson)
+	shown, _, err := redact.HideSecrets(v.ConfigJson)
 	return shown, err
 }
 
@@ -207,7 +208,7 @@ func (h *Handlers) renameColumn(r *http.Request, tab *pb.Table) (any, error) {
 	if now == "" || now == old {
 		return nil, apierr.Invalid(`parameter "to" must be a new name for column %q`, old)
 	}
-	s, _, err := schema.ParsePinotSchema(tab.SchemaJson)
+	s, _, err := pinotconf.ParsePinotSchema(tab.SchemaJson)
 	switch {
 	case err != nil:
 		return nil, err
@@ -216,11 +217,11 @@ func (h *Handlers) renameColumn(r *http.Request, tab *pb.Table) (any, error) {
 	case s.Index(now) >= 0:
 		return nil, apierr.Conflict("schema %q already has a column %q", s.Name, now)
 	}
-	schemaJSON, err := schema.RenameField(tab.SchemaJson, old, now, h.RenameColumns)
+	schemaJSON, err := pinotconf.RenameField(tab.SchemaJson, old, now, h.RenameColumns)
 	if err != nil {
 		return nil, err
 	}
-	configJSON, err := schema.RenameInConfig(tab.ConfigJson, old, now, h.RenameColumns)
+	configJSON, err := pinotconf.RenameInConfig(tab.ConfigJson, old, now, h.RenameColumns)
 	if err != nil {
 		return nil, err
 	}

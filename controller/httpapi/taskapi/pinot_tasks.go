@@ -22,6 +22,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/tasks"
 	"github.com/alluviumdb/alluvium/internal/json/jsontext"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 // Pinot's clients see a job as the task Task_<type>_<number>, and its subtasks as
@@ -610,7 +611,7 @@ func (h *Handlers) schedules() []scheduledJob {
 		}
 		for _, kind := range slices.Sorted(maps.Keys(def.Config.Tasks)) {
 			when := def.Config.Tasks[kind][schema.TaskSchedule]
-			if s, err := schema.ParseTaskSchedule(when); err == nil {
+			if s, err := pinotconf.ParseTaskSchedule(when); err == nil {
 				out = append(out, scheduledJob{Key: jobKey{lookup.TypedName(tab), kind},
 					Triggers: []cronTrigger{{"CronTrigger", when, "UTC", s.Next(h.Now()).UnixMilli()}}})
 			}

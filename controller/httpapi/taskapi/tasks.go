@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/tasks"
 	"github.com/alluviumdb/alluvium/internal/json/jsontext"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 func (h *Handlers) taskRoutes() []httpapi.Route {
@@ -119,7 +120,7 @@ func (h *Handlers) taskScope(r *http.Request, kind, table string, settings map[s
 			s.Settings[k] = v
 		}
 	}
-	if err := schema.CheckTask(kind, settings); err != nil {
+	if err := pinotconf.CheckTask(kind, settings); err != nil {
 		return nil, nil, apierr.Invalid("%v", err)
 	}
 	for k, v := range settings {

@@ -1,9 +1,11 @@
 package jsontext
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"reflect"
 	"strings"
 )
@@ -41,4 +43,19 @@ func kindText(t reflect.Type) string {
 		return "a number"
 	}
 	return "an integer"
+}
+
+// LocateError adds line and column to a syntax error.
+func LocateError(b []byte, err error) error {
+	var se *json.SyntaxError
+	at := len(b)
+	switch {
+	case errors.As(err, &se):
+		at = max(0, min(int(se.Offset)-1, len(b)))
+	case !errors.Is(err, io.ErrUnexpectedEOF) && !errors.Is(err, io.EOF):
+		return fmt.Errorf("invalid JSON: %w", err)
+	}
+	line := bytes.Count(b[:at], []byte{'\n'}) + 1
+	column := at - bytes.LastIndexByte(b[:at], '\n')
+	return fmt.Errorf("invalid JSON at line %d, column %d: %w", line, column, err)
 }

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/security/redact"
 )
 
 // Kind is the category of an audited event.
@@ -122,5 +122,5 @@ func IsSecret(name, value string) bool {
 	if !strings.ContainsAny(value, ":=. ") { // fast path: the value cannot be a URL, pair, key or token
 		value = ""
 	}
-	return len(schema.SecretValues(map[string]string{name: value})) > 0
+	return len(redact.SecretValues(map[string]string{name: value})) > 0
 }

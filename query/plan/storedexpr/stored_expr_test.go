@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 func TestRenameColumns(t *testing.T) {
@@ -33,9 +34,9 @@ func TestRenameColumns(t *testing.T) {
 func TestRenameInDocuments(t *testing.T) {
 	config := []byte(`{"tableIndexConfig":{"starTreeIndexConfigs":[{"dimensionsSplitOrder":["shop","$at$HOUR"],
 		"aggregationConfigs":[{"aggregationFunction":"SUM","expression":"\"price\" * lower('price') + price(at)"}]}]}}`)
-	out, err := schema.RenameInConfig(config, "at", "then", RenameColumns)
+	out, err := pinotconf.RenameInConfig(config, "at", "then", RenameColumns)
 	if err == nil {
-		out, err = schema.RenameInConfig(out, "price", "The price", RenameColumns)
+		out, err = pinotconf.RenameInConfig(out, "price", "The price", RenameColumns)
 	}
 	if err != nil || !strings.Contains(string(out), `"$then$HOUR"`) || !strings.Contains(string(out), `\"The price\" * lower('price') + price(\"then\")`) {
 		t.Errorf("config after renaming: %s, %v", out, err)
@@ -44,12 +45,12 @@ func TestRenameInDocuments(t *testing.T) {
 	s := &schema.Schema{Name: "t", Checks: []schema.Check{{Name: "c", Expression: "a > 1 AND b < 2"}}, Fields: []schema.Field{
 		{Name: "a", Type: schema.Int64}, {Name: "b", Type: schema.Int64, Identity: schema.GeneratedStored, Computed: "a * 2"},
 	}}
-	doc, err := schema.MarshalSchema(s)
+	doc, err := pinotconf.MarshalSchema(s)
 	if err == nil {
-		doc, err = schema.RenameField(doc, "a", "x", RenameColumns)
+		doc, err = pinotconf.RenameField(doc, "a", "x", RenameColumns)
 	}
 	if err == nil {
-		s, _, err = schema.ParsePinotSchema(doc)
+		s, _, err = pinotconf.ParsePinotSchema(doc)
 	}
 	if err != nil {
 		t.Fatal(err)

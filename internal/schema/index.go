@@ -1,0 +1,162 @@
+package schema
+
+import (
+	"errors"
+	"fmt"
+)
+
+// IndexingConfig says how columns are stored and indexed.
+type IndexingConfig struct {
+	SortedColumn string
+	Inverted     []string
+	NoDictionary []string
+	Dictionary   []string               // forced dictionary
+	Range        []string               // range indexes
+	Bloom        map[string]BloomConfig // by column
+	JSON         map[string]JSONIndexConfig
+	Text         []string                     `json:",omitempty"` // full-text indexes
+	FST          []string                     `json:",omitempty"` // a dictionary for LIKE
+	Geo          map[string]GeoIndexConfig    `json:",omitempty"`
+	Vector       map[string]VectorIndexConfig `json:",omitempty"`
+	Timestamps   map[string][]Granularity     `json:",omitempty"` // timestamp indexes, by column
+	Compression  map[string]string            // column -> codec of raw chunks
+	Partition    map[string]Partitioning      // by column: how rows are spread over partitions
+	StarTrees    []StarTreeConfig             `json:",omitempty"`
+	// DefaultStarTree asks for a tree whose dimensions are chosen per segment.
+	DefaultStarTree bool `json:",omitempty"`
+	// KeepNulls is Pinot's nullHandlingEnabled: see Table.FillsDefault.
+	KeepNulls bool `json:",omitempty"`
+}
+
+// BloomConfig says how large the Bloom filter of a column is.
+type BloomConfig struct {
+	FPP      float64 // false positive probability; 0 means 0.05
+	MaxBytes int     // 0 means no bound
+}
+
+// CheckBloom returns an error if t does not support a Bloom filter.
+func CheckBloom(t Type) error {
+	switch {
+	case t.List:
+		return errors.New("a bloom filter on a multi-value column is not supported")
+	case t.Kind() == KindBool:
+		return errors.New("a bloom filter on BOOLEAN is not supported, because it would filter nothing")
+	case t.ID == TypeJSON || t.ID == TypeJSONB || t.ID == TypeInterval || t.ID == TypeChar:
+		return fmt.Errorf("a bloom filter on %s is not supported, because equal values can have different binary representations", DataTypeName(t))
+	}
+	return nil
+}
+
+// GeoIndexConfig is Pinot's configuration of an H3 index.
+type GeoIndexConfig struct {
+	Resolutions []int // of H3, 0 to 15
+}
+
+// CheckGeoIndex returns an error if t does not support a geo index.
+func CheckGeoIndex(t Type) error {
+	if t.ID == TypeBytea && !t.List {
+		return nil
+	}
+	return fmt.Errorf("an H3 index is not supported on type %s; it requires a BYTES column of ST_POINT values", DataTypeName(t))
+}
+
+// JSONIndexConfig limits which parts of a document a JSON index covers.
+type JSONIndexConfig struct {
+	MaxLevels     int // maximum depth of objects and arrays; 0 means unlimited
+	ExcludeArrays bool
+	// IncludePaths and ExcludePaths select subtrees, such as $.a.b[*]. They are mutually exclusive.
+	IncludePaths, ExcludePaths []string
+	ExcludeFields              []string
+}
+
+// CheckJSONIndex returns an error if t does not support a JSON index.
+func CheckJSONIndex(t Type) error {
+	if !t.List && (t.ID == TypeJSON || t.ID == TypeJSONB || t.ID == TypeText || t.ID == TypeVarchar) {
+		return nil
+	}
+	return fmt.Errorf("a JSON index is not supported on type %s; it requires JSON or STRING", DataTypeName(t))
+}
+
+// CheckTextIndex returns an error if t does not support a text index.
+func CheckTextIndex(t Type) error {
+	if IsString(t) || !t.List && t.ID == TypeJSON {
+		return nil
+	}
+	return fmt.Errorf("a text index is not supported on type %s; it requires STRING or JSON", DataTypeName(t))
+}
+
+func IsString(t Type) bool { return !t.List && (t.ID == TypeText || t.ID == TypeVarchar) }
+
+// Distance is a vector distance metric. The values are part of the segment format.
+type Distance uint8
+
+// The distances.
+const (
+	DistanceL2           Distance = 1 // Euclidean
+	DistanceCosine       Distance = 2 // the angle
+	DistanceInnerProduct Distance = 3 // the larger the product, the nearer
+)
+
+// String returns the name that Pinot's configs have for the distance.
+func (d Distance) String() string {
+	switch d {
+	case DistanceL2:
+		return "EUCLIDEAN"
+	case DistanceCosine:
+		return "COSINE"
+	case DistanceInnerProduct:
+		return "INNER_PRODUCT"
+	}
+	return fmt.Sprintf("distance(%d)", uint8(d))
+}
+
+// VectorIndexConfig configures an HNSW index for nearest-neighbor search.
+type VectorIndexConfig struct {
+	Distance Distance
+	// Dimensions is the length of the vectors; 0 means the one that most rows of a segment have.
+	Dimensions int
+	// Links is HNSW's M: the neighbors per node in upper layers. The base layer has twice as many.
+	Links int
+	// Breadth is HNSW's efConstruction: the candidate list size during construction.
+	Breadth int
+}
+
+// Defaults and bounds of vector indexes.
+const (
+	DefaultVectorLinks   = 16
+	DefaultVectorBreadth = 100
+	MaxVectorLinks       = 512
+	MaxVectorBreadth     = 3200
+	MaxVectorDimensions  = 16000
+)
+
+// CheckVectorIndex returns an error if t does not support a vector index.
+func CheckVectorIndex(t Type) error {
+	if t.List && t.Elem().Kind() == KindFloat32 {
+		return nil
+	}
+	return fmt.Errorf("a vector index is not supported on type %s; it requires real[] (FLOAT with singleValueField false)", t)
+}
+
+// CheckRange returns an error if t does not support a range index. raw means no dictionary.
+func CheckRange(t Type, raw bool) error {
+	switch t.Kind() {
+	case KindInt32, KindInt64, KindFloat32, KindFloat64:
+		return nil
+	case KindList:
+		return errors.New("a range index on a multi-value column is not supported")
+	case KindBool:
+		return errors.New("a range index on BOOLEAN is not supported; use an inverted index")
+	}
+	switch {
+	case t.ID == TypeJSON || t.ID == TypeJSONB || t.ID == TypeInterval || t.ID == TypeChar:
+		return fmt.Errorf("a range index on %s is not supported, because its storage order differs from its sort order", DataTypeName(t))
+	case raw:
+		return fmt.Errorf("a range index on %s requires a dictionary, but the column is in noDictionaryColumns", DataTypeName(t))
+	}
+	return nil
+}
+
+// AllowsDictionary reports whether values of the type, or its elements, can be dictionary-encoded.
+// Intervals cannot, because different intervals compare equal.
+func (t Type) AllowsDictionary() bool { return t.ID != TypeInterval }

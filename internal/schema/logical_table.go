@@ -1,0 +1,50 @@
+package schema
+
+import (
+	"maps"
+	"slices"
+)
+
+// LogicalTable is a Pinot logical table, a union of physical tables. Physical table names include
+// their type suffix.
+type LogicalTable struct {
+	Name         string              `json:"tableName"`
+	Tables       map[string]struct{} `json:"physicalTableConfigMap"`
+	BrokerTenant string              `json:"brokerTenant,omitempty"`
+	RefOffline   string              `json:"refOfflineTableName,omitempty"`
+	RefRealtime  string              `json:"refRealtimeTableName,omitempty"`
+	Boundary     *LogicalBoundary    `json:"timeBoundaryConfig,omitempty"`
+}
+
+// LogicalBoundary lists the OFFLINE tables that determine the time boundary.
+type LogicalBoundary struct {
+	Strategy   string `json:"boundaryStrategy"`
+	Parameters struct {
+		Tables []string `json:"includedTables"`
+	} `json:"parameters"`
+}
+
+// Of returns the sorted names of the physical tables of a type.
+func (t *LogicalTable) Of(typ TableType) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(t.Tables)), func(name string) bool { _, is := SplitTableName(name); return is != typ })
+}
+
+// Hybrid reports whether there are tables of both types.
+func (t *LogicalTable) Hybrid() bool { return len(t.Of(Offline)) > 0 && len(t.Of(Realtime)) > 0 }
+
+// Rename replaces the name of each physical table with now(name).
+func (t *LogicalTable) Rename(now func(name string) string) {
+	tables := map[string]struct{}{}
+	for name := range t.Tables {
+		tables[now(name)] = struct{}{}
+	}
+	t.Tables, t.RefOffline, t.RefRealtime = tables, now(t.RefOffline), now(t.RefRealtime)
+	if t.Boundary != nil {
+		for i, name := range t.Boundary.Parameters.Tables {
+			t.Boundary.Parameters.Tables[i] = now(name)
+		}
+	}
+}
+
+// BoundaryAlias is the name under which the query of a logical table reads a table for its time boundary.
+const BoundaryAlias = "time boundary"

@@ -1,0 +1,128 @@
+package pinotconf
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// decoderClasses maps decoder names and Pinot's simple class names to formats. A trailing +
+// requires a schema registry.
+var decoderClasses = map[string]string{
+	"": "json", "json": "json", "debezium": "debezium", "avro": "avro", "protobuf": "protobuf", "csv": "csv",
+	"jsonmessagedecoder": "json", "kafkajsonmessagedecoder": "json", "csvmessagedecoder": "csv",
+	"simpleavromessagedecoder": "avro", "protobufmessagedecoder": "protobuf", "protobufcodegenmessagedecoder": "protobuf",
+	"kafkaconfluentschemaregistryavromessagedecoder":     "avro+",
+	"kafkaconfluentschemaregistryprotobufmessagedecoder": "protobuf+",
+	"kafkaconfluentschemaregistryjsonmessagedecoder":     "json+",
+}
+
+// readDecoder reads the decoder class and its options.
+func (r *tableReader) readDecoder(o *object) {
+	s := r.cfg.Stream
+	key, prefix := "stream."+s.Kind+".decoder.class.name", s.DecoderPrefix()
+	class, _ := o.str(key)
+	short := strings.ToLower(class[strings.LastIndexByte(class, '.')+1:])
+	format, known := decoderClasses[short]
+	if !known && strings.HasSuffix(short, "jsonmessagedecoder") {
+		format, known = "json", true
+	}
+	if !known {
+		o.fail(key, "decoder %q is not supported; use json, avro, protobuf, csv or debezium", class)
+		return
+	}
+	if format == "json" && short != "" && short != "json" {
+		o.warn(key, "records are read by the built-in JSON decoder")
+	}
+	format, registered := strings.CutSuffix(format, "+")
+	url, _ := scalarText(o.keys[prefix+schema.RegistryURL]) // left in Properties for the registry client
+	s.Decoder, s.Format.Registry = format, url != "" && format != "csv"
+	switch {
+	case s.Kind == "s3" && (registered || url != "" || format != "json" && format != "debezium"):
+		o.fail(key, "this decoder configuration does not apply to an S3 stream, because the format is detected from each file")
+	case registered && url == "":
+		o.fail(prefix+schema.RegistryURL, "is missing")
+	case format == "csv":
+		readCSVFormat(o, prefix, &s.Format)
+	case !s.Format.Registry && (format == "avro" || format == "protobuf"):
+		readFixedSchema(o, prefix, &s.Format)
+	}
+}
+
+// readFixedSchema reads the one schema that all records have.
+func readFixedSchema(o *object, prefix string, f *schema.RecordFormat) {
+	f.Schema, _ = o.str(prefix + "schema")
+	f.Message, _ = o.str(prefix + "protoClassName")
+	f.Skip, _ = o.integer(prefix+"leading.bytes.to.strip", 0)
+	for _, key := range []string{"descriptorFile", "jarFile"} {
+		if _, ok := o.take(prefix + key); ok {
+			o.fail(prefix+key, "is not supported, because the file could differ between servers; supply the contents of the .proto file in %sschema", prefix)
+			return
+		}
+	}
+	if f.Schema == "" {
+		o.fail(prefix+"schema", "is required unless %s%s is set", prefix, schema.RegistryURL)
+	}
+}
+
+func readCSVFormat(o *object, prefix string, f *schema.RecordFormat) {
+	delimiter := byte(',')
+	switch kind, _ := o.str(prefix + "fileFormat"); strings.ToUpper(kind) {
+	case "", "DEFAULT", "EXCEL", "RFC4180":
+	case "TDF":
+		delimiter = '\t'
+	default:
+		o.fail(prefix+"fileFormat", "%q is not supported; use DEFAULT, EXCEL, RFC4180 or TDF", kind)
+	}
+	one := func(key string, def byte) byte {
+		text, _ := o.str(prefix + key)
+		if len(text) > 1 || text == "\n" || text == "\r" {
+			o.fail(prefix+key, "%q must be a single byte other than a line break", text)
+		}
+		return cmp.Or(text, string(def))[0]
+	}
+	f.Delimiter, f.ListDelimiter, f.Quote = one("delimiter", delimiter), one("multiValueDelimiter", ';'), one("quoteCharacter", '"')
+	f.Header, _ = o.str(prefix + "header")
+	f.Null, _ = o.str(prefix + "nullStringValue")
+	for _, key := range []string{"commentMarker", "escapeCharacter", "skipHeader", "ignoreSurroundingSpaces", "recordSeparator"} {
+		o.reject(prefix + key)
+	}
+}
+
+// readOthers reads a table's additional streams. They inherit everything but their source from the
+// first.
+func (r *tableReader) readOthers(root *object) {
+	first := r.cfg.Stream
+	if len(r.others) >= schema.MaxTopics {
+		r.others[0].doc.fail("ingestionConfig.streamIngestionConfig.streamConfigMaps", "a table can have at most %d streams", schema.MaxTopics)
+	}
+	for _, o := range r.others {
+		own := tableReader{cfg: &schema.TableConfig{}, typ: r.typ, stream: o}
+		own.readStream(root)
+		s := own.cfg.Stream
+		differs := func(is bool, what string) {
+			if is {
+				o.doc.fail(o.path, "%s must be the same as in the first stream", what)
+			}
+		}
+		if s.Kind == "s3" {
+			o.doc.fail(o.path, "a table can read only one S3 prefix")
+		}
+		differs(s.Kind != first.Kind, "streamType")
+		differs(s.Decoder != first.Decoder || s.Format != first.Format, "the decoder")
+		differs(s.Start != first.Start, "the start position (auto.offset.reset)")
+		differs(s.Metadata != first.Metadata, "metadata.populate")
+		differs(s.FlushRows != 0 && s.FlushRows != first.FlushRows || s.FlushTime != 0 && s.FlushTime != first.FlushTime ||
+			s.FlushBytes != 0 && s.FlushBytes != first.FlushBytes, "a flush threshold")
+		differs(s.RowsPerSecond != 0 && s.RowsPerSecond != first.RowsPerSecond, keyRate)
+		differs(own.cfg.OnGap != "" && own.cfg.OnGap != r.cfg.OnGap, keyOnGap)
+		differs(own.cfg.MaxRecordSize != 0 && own.cfg.MaxRecordSize != r.cfg.MaxRecordSize, keyMaxRecord)
+		for _, before := range first.All() {
+			if before.Topic == s.Topic && brokersOf(before.Properties) == brokersOf(s.Properties) {
+				o.doc.fail(o.path, "topic %q is listed twice, which would duplicate its records", s.Topic)
+			}
+		}
+		first.Others = append(first.Others, s)
+	}
+}

@@ -1,0 +1,31 @@
+package pinotconf
+
+import (
+	"strings"
+)
+
+// readEncryption reads encryptionConfig, which Pinot does not have. kmsKeyId alone means SSE-KMS.
+func (r *tableReader) readEncryption(o *object) {
+	if o == nil {
+		return
+	}
+	e := &r.cfg.Encryption
+	e.KMSKey, _ = o.str("kmsKeyId")
+	e.Key, _ = o.str("key")
+	mode, _ := o.str("mode")
+	switch upper := strings.ToUpper(mode); {
+	case upper == "SSE-KMS" || mode == "" && e.KMSKey != "":
+		e.SSE = "aws:kms"
+	case upper == "SSE-S3" && e.KMSKey != "":
+		o.fail("kmsKeyId", "requires mode SSE-KMS")
+	case upper == "SSE-S3":
+		e.SSE = "AES256"
+	case mode != "":
+		o.fail("mode", "%q is not supported; the modes are SSE-S3 and SSE-KMS", mode)
+	}
+	for key := range o.keys {
+		if !o.taken[key] { // an error, because a typo would select the wrong key
+			o.fail(key, "unknown key; use key, mode or kmsKeyId")
+		}
+	}
+}

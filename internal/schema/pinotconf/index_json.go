@@ -1,0 +1,83 @@
+package pinotconf
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/json/jsonmatch"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// readJSONIndexes reads jsonIndexColumns and jsonIndexConfigs of
+// tableIndexConfig.
+func (r *tableReader) readJSONIndexes(o *object) {
+	for _, column := range o.names("jsonIndexColumns") {
+		r.addJSON(column, schema.JSONIndexConfig{})
+	}
+	configs := o.child("jsonIndexConfigs")
+	if configs == nil {
+		return
+	}
+	for _, column := range slices.Sorted(maps.Keys(configs.keys)) {
+		if c := configs.child(column); c != nil {
+			r.readJSONIndex(c, column)
+		}
+	}
+}
+
+func (r *tableReader) addJSON(column string, c schema.JSONIndexConfig) {
+	ix := &r.cfg.Indexing
+	if ix.JSON == nil {
+		ix.JSON = map[string]schema.JSONIndexConfig{}
+	}
+	ix.JSON[column] = c
+}
+
+// readJSONIndex reads the object that configures one index.
+func (r *tableReader) readJSONIndex(o *object, column string) {
+	if o.boolean("disabled", false) {
+		o.silent("maxLevels", "excludeArray", "disableCrossArrayUnnest", "includePaths", "excludePaths", "excludeFields",
+			"indexPaths", "maxValueLength", "skipInvalidJson", "maxBytesSize")
+		o.done()
+		return
+	}
+	var c schema.JSONIndexConfig
+	if n, ok := o.integer("maxLevels", -1); ok {
+		c.MaxLevels = max(n, 0)
+	}
+	c.ExcludeArrays = o.boolean("excludeArray", false)
+	c.IncludePaths, c.ExcludePaths = o.names("includePaths"), o.names("excludePaths")
+	c.ExcludeFields = o.names("excludeFields")
+	if len(c.IncludePaths) > 0 && len(c.ExcludePaths) > 0 {
+		o.fail("excludePaths", "cannot be combined with includePaths")
+	}
+	if o.boolean("disableCrossArrayUnnest", false) {
+		o.warn("disableCrossArrayUnnest", "has no effect: the index never stores the cross product of sibling arrays, and predicates over several arrays still work")
+	}
+	if n, ok := o.integer("maxValueLength", 0); ok && n > 0 {
+		o.fail("maxValueLength", "is not supported: values are always indexed in full")
+	}
+	o.reject("indexPaths")
+	o.ignore("skipInvalidJson", "maxBytesSize")
+	o.done()
+	r.addJSON(column, c)
+}
+
+func (v *validator) jsonIndexes(ix *schema.IndexingConfig) {
+	const path = "tableIndexConfig.jsonIndexColumns"
+	names := slices.Sorted(maps.Keys(ix.JSON))
+	v.columns(path, names)
+	for _, n := range names {
+		if i := v.schema.Index(n); i >= 0 {
+			if err := schema.CheckJSONIndex(v.schema.Fields[i].Type); err != nil {
+				v.fail("%s: %q: %w", path, n, err)
+			}
+		}
+		c := ix.JSON[n]
+		for _, p := range slices.Concat(c.IncludePaths, c.ExcludePaths) {
+			if _, err := jsonmatch.ParsePath(p); err != nil {
+				v.fail("%s: %q: %w", path, n, err)
+			}
+		}
+	}
+}

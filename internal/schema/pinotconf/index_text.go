@@ -1,0 +1,53 @@
+package pinotconf
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// readTextIndex reads the object that configures a text index.
+func (r *tableReader) readTextIndex(o *object, column string) {
+	if !o.boolean("disabled", false) {
+		addOnce(&r.cfg.Indexing.Text, column)
+	}
+	o.ignore("fst", "rawValue", "queryCache", "useANDForMultiTermQueries", "stopWordsInclude", "stopWordsExclude",
+		"luceneUseCompoundFile", "luceneMaxBufferSizeMB", "luceneAnalyzerClass", "luceneAnalyzerClassArgs",
+		"luceneAnalyzerClassArgTypes", "luceneQueryParserClass", "enablePrefixSuffixMatchingInPhraseQueries",
+		"reuseMutableIndex", "luceneNRTCachingDirectoryMaxBufferSizeMB", "useLogByteSizeMergePolicy", "docIdTranslatorMode",
+		"caseSensitive", "storeInSegmentFile")
+	o.done()
+}
+
+// addFST implements Pinot's FST index with a dictionary. Dictionaries are sorted, so a LIKE or
+// regexp prefix is a range and needs no automaton.
+func (r *tableReader) addFST(o *object, key, column string) {
+	addOnce(&r.cfg.Indexing.FST, column)
+	o.warn(key, "the FST index of %q is implemented by the sorted dictionary", column)
+}
+
+func (v *validator) textIndexes(ix *schema.IndexingConfig) {
+	const path = "fieldConfigList: text index"
+	v.columns(path, ix.Text)
+	for _, n := range ix.Text {
+		if i := v.schema.Index(n); i >= 0 {
+			if err := schema.CheckTextIndex(v.schema.Fields[i].Type); err != nil {
+				v.fail("%s: %q: %w", path, n, err)
+			}
+		}
+	}
+}
+
+func (v *validator) fstIndexes(ix *schema.IndexingConfig) {
+	const path = "tableIndexConfig.fstIndexColumns"
+	v.columns(path, ix.FST)
+	for _, n := range ix.FST {
+		i := v.schema.Index(n)
+		switch {
+		case i >= 0 && !schema.IsString(v.schema.Fields[i].Type):
+			v.fail("%s: %q has type %s, but an FST index requires STRING", path, n, schema.DataTypeName(v.schema.Fields[i].Type))
+		case slices.Contains(ix.NoDictionary, n):
+			v.fail("%s: %q has no dictionary (noDictionaryColumns), but an FST index requires one", path, n)
+		}
+	}
+}

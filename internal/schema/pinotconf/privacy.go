@@ -1,0 +1,71 @@
+package pinotconf
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+var erasedDigest = regexp.MustCompile(`^[0-9a-f]{32}$`)
+
+func (r *tableReader) readProtection(o *object) {
+	p := schema.Protection{Erased: o.names("erased")}
+	p.Column, _ = o.str("columnName")
+	p.Key, _ = o.str("key")
+	p.Length, _ = o.integer("length", 1)
+	p.Step, _ = o.integer("step", 1)
+	treatment, _ := o.str("treatment")
+	p.Treatment = schema.Treatment(strings.ToUpper(treatment))
+	n := &r.cfg.Ingestion
+	switch _, _, refers := schema.ParseKeyReference(p.Key); {
+	case p.Column == "" || slices.ContainsFunc(n.Privacy, func(q schema.Protection) bool { return q.Column == p.Column }):
+		o.fail("columnName", "%q is missing or specified more than once", p.Column)
+	case !slices.Contains([]schema.Treatment{schema.TreatHash, schema.TreatTruncate, schema.TreatDrop}, p.Treatment) && (treatment != "" || p.Erased == nil):
+		o.fail("treatment", "%q is not one of HASH, TRUNCATE or DROP", treatment)
+	case p.Treatment == schema.TreatHash && !refers, p.Treatment != schema.TreatHash && p.Key != "":
+		o.fail("key", "a key reference is required for HASH and not allowed otherwise: %s", schema.KeyReferenceForms)
+	case (p.Treatment == schema.TreatTruncate) != (p.Length > 0 || p.Step > 0), p.Length > 0 && p.Step > 0:
+		o.fail("treatment", `TRUNCATE requires exactly one of "length" and "step", and other treatments accept neither`)
+	case slices.ContainsFunc(p.Erased, func(d string) bool { return !erasedDigest.MatchString(d) }):
+		o.fail("erased", "must contain digests written by `alluvium privacy erase`, not plain values")
+	}
+	for _, key := range o.unreadKeys() { // a typo must not leave values unprotected
+		o.fail(key, "unknown key")
+	}
+	n.Privacy = append(n.Privacy, p)
+}
+
+// privacy checks that the columns can be treated as the config says.
+func (v *validator) privacy(cfg *schema.TableConfig) {
+	const path = "ingestionConfig.privacyConfigs"
+	for _, p := range cfg.Ingestion.Privacy {
+		v.columns(path, []string{p.Column})
+		if i := v.schema.Index(p.Column); i >= 0 {
+			if why := treatmentMismatch(&p, cfg, v.schema, &v.schema.Fields[i]); why != "" {
+				v.fail("%s: column %q %s", path, p.Column, why)
+			}
+		}
+	}
+}
+
+func treatmentMismatch(p *schema.Protection, cfg *schema.TableConfig, s *schema.Schema, f *schema.Field) string {
+	text := f.Type.Elem().IsText() && f.Type.ID != schema.TypeChar
+	short := func(n int) bool { return n > 0 && n < schema.PseudonymLength }
+	switch {
+	case len(p.Erased) > 0 && !schema.Erasable(f.Type):
+		return "is not a string, integer or UUID column, so its values cannot be erased"
+	case (p.Treatment == schema.TreatHash || p.Length > 0) && !text:
+		return "is not a string column"
+	case p.Treatment == schema.TreatHash && (short(f.MaxLength) || f.Type.ID == schema.TypeVarchar && short(int(f.Type.Length))):
+		return "is too short for the 33 characters of a pseudonym"
+	case p.Step > 0 && !f.Type.IsInteger() && !slices.Contains([]schema.Type{schema.Timestamp, schema.TimestampTZ, schema.Date}, f.Type):
+		return "is not an integer, date or timestamp column"
+	case p.Step > 0 && cfg.Temporal != nil && !f.Type.IsInteger():
+		return "is a time column of a temporal table"
+	case p.Treatment == schema.TreatDrop && (f.NotNull || f.Name == cfg.TimeColumn || slices.Contains(s.PrimaryKey, f.Name)):
+		return "cannot be NULL"
+	}
+	return ""
+}

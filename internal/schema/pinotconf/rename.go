@@ -1,0 +1,222 @@
+package pinotconf
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// editObject applies edit to a JSON object, preserving the spelling of numbers.
+func editObject(doc []byte, edit func(root map[string]any)) ([]byte, error) {
+	d := json.NewDecoder(strings.NewReader(string(doc)))
+	d.UseNumber()
+	var root map[string]any
+	if err := d.Decode(&root); err != nil {
+		return nil, err
+	}
+	edit(root)
+	return json.Marshal(root)
+}
+
+// RenameField renames a column in a schema document. It is still read from its old record key.
+func RenameField(doc []byte, old, now string, rename schema.ExpressionRenamer) ([]byte, error) {
+	s, _, err := ParsePinotSchema(doc)
+	if err != nil {
+		return nil, err
+	}
+	at := s.Index(old)
+	if at < 0 || s.Index(now) >= 0 {
+		return nil, fmt.Errorf("schema %q: cannot rename column %q to %q: the column does not exist, or the new name is already in use", s.Name, old, now)
+	}
+	if err := RenameColumn(s, at, now, rename); err != nil {
+		return nil, err
+	}
+	return editObject(doc, func(root map[string]any) {
+		for _, key := range []string{"dimensionFieldSpecs", "metricFieldSpecs", "dateTimeFieldSpecs"} {
+			list, _ := root[key].([]any)
+			for _, part := range list {
+				spec, _ := part.(map[string]any)
+				if spec["name"] == old {
+					spec["name"], spec["path"] = now, s.Fields[at].Path
+				}
+				name, _ := spec["name"].(string)
+				if i := s.Index(name); i >= 0 {
+					f := &s.Fields[i]
+					if f.Transform != "" {
+						spec["transformFunction"] = f.Transform
+					}
+					if f.Computed != "" {
+						spec["defaultExpression"] = f.Computed
+					}
+				}
+			}
+		}
+		checks, _ := root[keyChecks].([]any)
+		for i, part := range checks {
+			if check, _ := part.(map[string]any); i < len(s.Checks) {
+				check["expression"] = s.Checks[i].Expression
+			}
+		}
+		indexes, _ := root[keyUniqueIndexes].([]any)
+		for i, part := range indexes {
+			if x, _ := part.(map[string]any); i < len(s.UniqueIndexes) {
+				x["parts"], x["where"] = s.UniqueIndexes[i].Parts, s.UniqueIndexes[i].Where
+			}
+		}
+		for _, key := range []string{"primaryKeyColumns", keyOrder} {
+			renameInList(root[key], old, now)
+		}
+		for _, key := range []string{keyUniques, keyForeign} {
+			list, _ := root[key].([]any)
+			for _, part := range list {
+				constraint, _ := part.(map[string]any)
+				renameInList(constraint["columns"], old, now)
+				if constraint["table"] == nil {
+					renameInList(constraint["keys"], old, now)
+				}
+			}
+		}
+	})
+}
+
+func renameInList(list any, old, now string) {
+	names, _ := list.([]any)
+	if i := slices.Index(names, any(old)); i >= 0 {
+		names[i] = now
+	}
+}
+
+// RenameSchema returns a schema document with another name.
+func RenameSchema(doc []byte, name string) ([]byte, error) {
+	return editObject(doc, func(root map[string]any) { root["schemaName"] = name })
+}
+
+// RenameTable changes the table name in a table config.
+func RenameTable(doc []byte, name string) ([]byte, error) {
+	return editObject(doc, func(config map[string]any) {
+		old, _ := config["tableName"].(string)
+		_, typ := schema.SplitTableName(old)
+		config["tableName"] = name
+		if typ != "" {
+			config["tableName"] = name + "_" + string(typ)
+		}
+		if segments, ok := config["segmentsConfig"].(map[string]any); ok && segments["schemaName"] != nil {
+			segments["schemaName"] = name
+		}
+	})
+}
+
+// RenameInConfig renames a column throughout a table config. Validate catches any missed reference.
+func RenameInConfig(doc []byte, old, now string, rename schema.ExpressionRenamer) ([]byte, error) {
+	r := &renamer{old: old, now: now, rename: rename}
+	out, err := editObject(doc, func(config map[string]any) {
+		for key, part := range config {
+			switch key {
+			case "ingestionConfig":
+				config[key] = r.value(key, part, schema.RecordExpression)
+			case "tableIndexConfig", "fieldConfigList", "segmentsConfig", "upsertConfig", "dedupConfig", "temporalConfig":
+				config[key] = r.value(key, part, schema.MetricExpression)
+			case "task":
+				r.aggregations(part)
+			}
+		}
+	})
+	return out, cmp.Or(err, r.err)
+}
+
+// renamer replaces a column's name in the sections of a config.
+type renamer struct {
+	old, now string
+	rename   schema.ExpressionRenamer
+	err      error // the first expression that could not be renamed
+}
+
+// nonColumnKeys are the keys whose values never name columns.
+var nonColumnKeys = map[string]bool{
+	"streamConfigs": true, "streamConfigMaps": true, "schemaName": true, "replication": true, "encodingType": true, "indexType": true,
+	"indexTypes": true, "compressionCodec": true, "batchIngestionConfig": true, "complexTypeConfig": true, "sourceFieldConfigs": true,
+	"enricherType": true, "functionName": true, "mode": true, "granularity": true, "defaultPartialUpsertStrategy": true,
+}
+
+// holdsExpression are the keys whose values are expressions.
+var holdsExpression = map[string]bool{"expression": true, "transformFunction": true, "filterFunction": true}
+
+// aggregations renames the metrics whose aggregation is set for a type of task.
+func (r *renamer) aggregations(section any) {
+	const suffix = ".aggregationType"
+	task, _ := section.(map[string]any)
+	types, _ := task["taskTypeConfigsMap"].(map[string]any)
+	for _, part := range types {
+		if keys, _ := part.(map[string]any); keys[r.old+suffix] != nil {
+			keys[r.now+suffix] = keys[r.old+suffix]
+			delete(keys, r.old+suffix)
+		}
+	}
+}
+
+func (r *renamer) value(key string, v any, kind schema.ExpressionKind) any {
+	if nonColumnKeys[key] {
+		return v
+	}
+	switch v := v.(type) {
+	case string:
+		if holdsExpression[key] || key == "aggregationFunction" && strings.Contains(v, "(") {
+			return r.expression(v, kind)
+		}
+		// Pairs of a star-tree are written FUNCTION__column.
+		if f, column, ok := strings.Cut(v, "__"); ok && column == r.old && key == "functionColumnPairs" {
+			return f + "__" + r.now
+		}
+		if column, g, ok := schema.ParseTruncated(v); ok && column == r.old && key == "dimensionsSplitOrder" {
+			return "$" + r.now + "$" + g.String()
+		}
+		if v == r.old {
+			return r.now
+		}
+	case []any:
+		for i := range v {
+			v[i] = r.value(key, v[i], kind)
+		}
+	case map[string]any:
+		out := make(map[string]any, len(v))
+		for k, part := range v {
+			if text, ok := part.(string); ok && key == "fieldToFunctionMap" {
+				part = r.expression(text, kind)
+			} else {
+				part = r.value(k, part, kind)
+			}
+			if k == r.old && byColumn[key] {
+				k = r.now
+			}
+			out[k] = part
+		}
+		return out
+	}
+	return v
+}
+
+// expression renames the column in an expression. A failure is recorded in r.err.
+func (r *renamer) expression(text string, kind schema.ExpressionKind) string {
+	if r.err != nil || strings.TrimSpace(text) == "" {
+		return text
+	}
+	if r.rename == nil {
+		r.err = errors.New("cannot rename a column in an expression: no SQL parser is available")
+		return text
+	}
+	out, err := r.rename(text, kind, map[string]string{r.old: r.now})
+	if err != nil {
+		r.err = fmt.Errorf("cannot rename column %q in the expression %s: %w", r.old, text, err)
+		return text
+	}
+	return out
+}
+
+// byColumn are the objects whose keys are names of columns.
+var byColumn = map[string]bool{"jsonIndexConfigs": true, "bloomFilterConfigs": true, "columnPartitionMap": true, "noDictionaryConfig": true,
+	"partialUpsertStrategies": true, "fieldToFunctionMap": true}

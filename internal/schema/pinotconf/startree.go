@@ -1,0 +1,160 @@
+package pinotconf
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+const maxStarTrees = 32
+
+// readStarTrees reads starTreeIndexConfigs and enableDefaultStarTree.
+func (r *tableReader) readStarTrees(o *object) {
+	ix := &r.cfg.Indexing
+	ix.DefaultStarTree = o.boolean("enableDefaultStarTree", false)
+	trees := o.children("starTreeIndexConfigs")
+	if len(trees) > maxStarTrees {
+		o.fail("starTreeIndexConfigs", "a table can have at most %d star-trees", maxStarTrees)
+	}
+	for _, o := range trees {
+		t := readStarTree(o)
+		ix.StarTrees = append(ix.StarTrees, t)
+		for _, n := range t.Dimensions { // the timestamp index creates the derived column
+			if column, g, ok := schema.ParseTruncated(n); ok {
+				r.addGranularity(column, g)
+			}
+		}
+	}
+}
+
+func readStarTree(o *object) schema.StarTreeConfig {
+	t := schema.StarTreeConfig{Dimensions: o.names("dimensionsSplitOrder"), SkipStar: o.names("skipStarNodeCreationForDimensions")}
+	if len(t.Dimensions) == 0 {
+		o.fail("dimensionsSplitOrder", "is missing")
+	}
+	if len(t.Dimensions) > schema.MaxStarTreeDimensions {
+		o.fail("dimensionsSplitOrder", "a star-tree can have at most %d dimensions", schema.MaxStarTreeDimensions)
+	}
+	t.MaxLeaf, _ = o.integer("maxLeafRecords", 1)
+	for _, pair := range o.names("functionColumnPairs") {
+		function, column, ok := strings.Cut(pair, "__")
+		if !ok || function == "" || column == "" {
+			o.fail("functionColumnPairs", "%q is not of the form FUNCTION__column", pair)
+			continue
+		}
+		addStarTreeMetric(&t, o, "functionColumnPairs", metricOf(function, column))
+	}
+	for _, a := range o.children("aggregationConfigs") {
+		addStarTreeMetric(&t, a, "aggregationFunction", readStarTreeMetric(a))
+		a.done()
+	}
+	if len(t.Metrics) == 0 {
+		o.fail("functionColumnPairs", "functionColumnPairs or aggregationConfigs must specify at least one aggregation")
+	}
+	o.done()
+	return t
+}
+
+func readStarTreeMetric(o *object) schema.StarTreeMetric {
+	function, _ := o.str("aggregationFunction")
+	if function == "" {
+		o.fail("aggregationFunction", "is missing")
+	}
+	column, _ := o.str("columnName")
+	m := metricOf(function, column)
+	m.Expression, _ = o.str("expression")
+	switch {
+	case column == "" && m.Expression == "" && m.Function != "COUNT":
+		o.fail("columnName", "is required unless expression is set")
+	case column != "" && m.Expression != "":
+		o.fail("expression", "cannot be combined with columnName")
+	}
+	if p := o.child("functionParameters"); p != nil {
+		m.Params = readParams(p)
+	}
+	o.ignore("compressionCodec", "deriveNumDocsPerChunk", "indexVersion", "targetMaxChunkSize", "targetDocsPerChunk")
+	return m
+}
+
+// readParams reads Pinot's named parameters, of which each function has one.
+func readParams(o *object) []string {
+	var out []string
+	for _, key := range []string{"log2m", "percentile", "precision"} {
+		v, ok := o.str(key)
+		if !ok {
+			continue
+		}
+		if !isNumber(v) {
+			o.fail(key, "%q is not a number", v)
+			continue
+		}
+		out = append(out, v)
+	}
+	o.done()
+	return out
+}
+
+func isNumber(s string) bool {
+	return s != "" && strings.Trim(s, "0123456789.") == "" && strings.Count(s, ".") <= 1
+}
+
+// metricOf returns the metric of a function and a column, "*" for all rows.
+func metricOf(function, column string) schema.StarTreeMetric {
+	m := schema.StarTreeMetric{Function: strings.ToUpper(function), Column: column}
+	if column == "*" {
+		m.Column = ""
+	}
+	return m
+}
+
+func addStarTreeMetric(t *schema.StarTreeConfig, o *object, key string, m schema.StarTreeMetric) {
+	same := func(x schema.StarTreeMetric) bool { return x.String() == m.String() }
+	if slices.ContainsFunc(t.Metrics, same) {
+		o.fail(key, "%s is specified more than once", m.String())
+		return
+	}
+	t.Metrics = append(t.Metrics, m)
+}
+
+// starTrees validates star-tree columns. The query engine validates the aggregations.
+func (v *validator) starTrees(ix *schema.IndexingConfig) {
+	for i := range ix.StarTrees {
+		path := fmt.Sprintf("tableIndexConfig.starTreeIndexConfigs[%d]", i)
+		t := &ix.StarTrees[i]
+		for _, n := range t.Dimensions {
+			v.starTreeDimension(path+".dimensionsSplitOrder", n, ix)
+		}
+		for _, n := range t.SkipStar {
+			if !slices.Contains(t.Dimensions, n) {
+				v.fail("%s.skipStarNodeCreationForDimensions: %q is not one of dimensionsSplitOrder", path, n)
+			}
+		}
+		for k := range t.Metrics {
+			m := &t.Metrics[k]
+			if m.Column != "" && v.schema.Index(m.Column) < 0 {
+				v.fail("%s: %s: column %q does not exist in the schema%s", path, m.String(), m.Column, v.hint(m.Column))
+			}
+			if m.Column == "" && m.Expression == "" && m.Function != "COUNT" {
+				v.fail("%s: %s needs a column", path, m.String())
+			}
+		}
+	}
+}
+
+func (v *validator) starTreeDimension(path, name string, ix *schema.IndexingConfig) {
+	i := v.schema.Index(name)
+	if column, _, ok := schema.ParseTruncated(name); ok && i < 0 {
+		v.columns(path, []string{column}) // timestamps checks its type
+		return
+	}
+	switch {
+	case i < 0:
+		v.columns(path, []string{name})
+	case slices.Contains(ix.NoDictionary, name):
+		v.fail("%s: %q has no dictionary (noDictionaryColumns), but a star-tree dimension requires one", path, name)
+	case !schema.CanSplitStarTree(v.schema.Fields[i].Type):
+		v.fail("%s: %q of type %s cannot be a dimension of a star-tree", path, name, schema.DataTypeName(v.schema.Fields[i].Type))
+	}
+}

@@ -1,0 +1,173 @@
+package pinotconf
+
+import (
+	"encoding/json"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// ParsePinotTable parses a Pinot table config. It returns the config, the name without its type
+// suffix, the type and warnings about ineffective keys. All errors, including unsupported features,
+// are reported together.
+func ParsePinotTable(b []byte) (*schema.TableConfig, string, schema.TableType, []string, error) {
+	cfg, name, typ, warnings, err := ParsePartialPinotTable(b)
+	if err != nil {
+		cfg = nil
+	}
+	return cfg, name, typ, warnings, err
+}
+
+// ParsePartialPinotTable is ParsePinotTable, but also returns the partial config on error, so that
+// the caller can find more errors. The config is nil if b is not a JSON object.
+func ParsePartialPinotTable(b []byte) (*schema.TableConfig, string, schema.TableType, []string, error) {
+	d := &document{}
+	root, err := d.parseObject(b)
+	if err != nil {
+		return nil, "", "", nil, err
+	}
+	r := tableReader{cfg: &schema.TableConfig{Raw: slices.Clone(json.RawMessage(b))}}
+	r.read(root)
+	warnings, err := d.result()
+	return r.cfg, r.name, r.typ, warnings, err
+}
+
+// tableReader reads the sections of a table config into cfg.
+type tableReader struct {
+	cfg  *schema.TableConfig
+	name string
+	typ  schema.TableType
+	// stream is where the stream's keys were found, nil if nowhere.
+	stream *object
+	others []*object // additional streams
+	// refresh is segmentPushType REFRESH, which batchIngestionConfig may overrule.
+	refresh bool
+}
+
+func (r *tableReader) read(o *object) {
+	r.readName(o)
+	r.readSegments(o.child("segmentsConfig"))
+	r.readTenants(o.child("tenants"))
+	r.readIndexing(o.child("tableIndexConfig"))
+	for _, f := range o.children("fieldConfigList") {
+		r.readFieldConfig(f)
+	}
+	r.readIngestion(o.child("ingestionConfig"))
+	r.readStream(o)
+	r.readPlacement(o)
+	r.readQuota(o.child("quota"))
+	r.readEncryption(o.child("encryptionConfig"))
+	r.readRouting(o.child("routing"))
+	r.cfg.UniqueKey = o.boolean("uniqueKey", false)
+	if r.cfg.UniqueKey && r.typ == schema.Realtime {
+		o.fail("uniqueKey", "applies only to tables without a stream")
+	}
+	r.readKeys(o)
+	r.readDimension(o)
+	o.reject("segmentAssignmentConfigMap", "query")
+	o.ignoreFilled("instancePartitionsMap", "tableSamplers")
+	r.readTemporal(o.child("temporalConfig"))
+	r.readTasks(o.child("task"))
+	r.readView(o)
+	o.ignoreFilled("tunerConfigs")
+	o.silent("description", "tags")
+	o.done()
+}
+
+// ignoreFilled is ignore for non-empty values only. Pinot configs contain many empty sections.
+func (o *object) ignoreFilled(keys ...string) {
+	for _, k := range keys {
+		if v, ok := o.take(k); ok && !isEmpty(v) {
+			o.warn(k, "has no effect in Alluvium")
+		}
+	}
+}
+
+func (r *tableReader) readName(o *object) {
+	name, _ := o.str("tableName")
+	typ, _ := o.str("tableType")
+	r.typ = schema.TableType(strings.ToUpper(typ))
+	raw, suffix := schema.SplitTableName(name)
+	switch {
+	case typ == "" && suffix != "":
+		r.typ = suffix
+	case typ == "":
+		o.fail("tableType", "is missing; use REALTIME or OFFLINE")
+	case r.typ != schema.Realtime && r.typ != schema.Offline:
+		o.fail("tableType", "unknown type %q; use REALTIME or OFFLINE", typ)
+	case suffix != "" && suffix != r.typ:
+		o.fail("tableName", "%q conflicts with tableType %s", name, r.typ)
+	}
+	r.name = raw
+	if err := schema.CheckTableName(raw); err != nil {
+		o.fail("tableName", "%v", err)
+	}
+}
+
+func (r *tableReader) readSegments(o *object) {
+	if o == nil {
+		return
+	}
+	r.cfg.TimeColumn, _ = o.str("timeColumnName")
+	for _, key := range []string{"replication", "replicasPerPartition"} {
+		if n, ok := o.integer(key, 1); ok {
+			r.cfg.Replication = n
+		}
+	}
+	r.readRetention(o)
+	if s, ok := o.str("schemaName"); ok && s != r.name && s != "" {
+		o.fail("schemaName", "%q must match the table name %q", s, r.name)
+	}
+	o.reject("crypterClassName")
+	o.ignoreFilled("replicaGroupStrategyConfig")
+	push, _ := o.keys["segmentPushType"].(string)
+	r.refresh = strings.EqualFold(push, "REFRESH")
+	if push != "" && r.cfg.TimeColumn == "" && r.cfg.Retention > 0 { // Pinot ignores retention in this case
+		r.cfg.Retention = 0
+		o.warn("retentionTimeValue", "has no effect without timeColumnName")
+	}
+	r.readFrequency(o, "segmentPushFrequency")
+	o.ignore("timeType", "segmentPushType", "segmentAssignmentStrategy", "allowNullTimeValue",
+		"minimizeDataMovement", "peerSegmentDownloadScheme", "completionConfig", "deletedSegmentsRetentionPeriod",
+		"untrackedSegmentsDeletionBatchSize", "untrackedSegmentsRetentionTimeUnit", "untrackedSegmentsRetentionTimeValue")
+	o.done()
+}
+
+// readFrequency reads how often files are loaded. batchIngestionConfig is read after
+// segmentsConfig and wins, as in Pinot.
+func (r *tableReader) readFrequency(o *object, key string) {
+	if s, ok := o.str(key); ok && s != "" {
+		r.cfg.Hourly = strings.EqualFold(s, "HOURLY")
+	}
+}
+
+func (r *tableReader) readRetention(o *object) {
+	n, hasValue := o.integer("retentionTimeValue", 0)
+	unit, hasUnit := o.str("retentionTimeUnit")
+	size, known := schema.UnitDuration(unit)
+	switch {
+	case hasUnit && unit != "" && !known:
+		o.fail("retentionTimeUnit", "unknown time unit %q", unit)
+	case n > 0 && !known:
+		o.fail("retentionTimeUnit", "is required when retentionTimeValue is set")
+	case hasUnit && unit != "" && !hasValue:
+		o.fail("retentionTimeValue", "is required when retentionTimeUnit is set")
+	case n > 0 && int64(n) > math.MaxInt64/int64(size):
+		o.fail("retentionTimeValue", "a retention period of %d %s is too long", n, unit)
+	default:
+		r.cfg.Retention = time.Duration(n) * size
+	}
+}
+
+func (r *tableReader) setStream(o *object) {
+	if r.stream != nil && len(r.stream.keys) > 0 && len(o.keys) > 0 {
+		o.doc.fail(o.path, "the stream is also configured at %s; remove one of the two configurations", r.stream.path)
+		return
+	}
+	if len(o.keys) > 0 {
+		r.stream = o
+	}
+}

@@ -1,0 +1,159 @@
+package pinotconf
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// readTemporal reads temporalConfig.
+func (r *tableReader) readTemporal(o *object) {
+	if o == nil {
+		return
+	}
+	t := &schema.Temporal{Key: o.names("keyColumns"), PartitionBy: readPartitionBy(o.children("partitionBy"))}
+	switch mode, _ := o.str("mode"); mode {
+	case "PERIOD":
+	case "FORWARD":
+		t.Forward = true
+	default:
+		o.fail("mode", "%q is neither PERIOD nor FORWARD", mode)
+	}
+	t.ValidFrom, _ = o.str("validFrom")
+	t.ValidTo, _ = o.str("validTo")
+	for name, dst := range map[string]*schema.Period{"retainSystemTime": &t.RetainSystem, "retainValidTime": &t.RetainValid} {
+		text, _ := o.str(name)
+		p, err := schema.ReadPeriod(text)
+		if err != nil {
+			o.fail(name, "%v", err)
+		}
+		*dst = p
+	}
+	o.done()
+	if len(t.Key) == 0 {
+		o.fail("keyColumns", "is missing")
+	}
+	if t.ValidFrom == "" {
+		o.fail("validFrom", "is missing")
+	}
+	if t.Forward == (t.ValidTo != "") {
+		o.fail("validTo", "is required for mode PERIOD and not allowed otherwise")
+	}
+	r.cfg.Temporal = t
+}
+
+// temporal validates a temporal table's columns and rejects settings that would drop or reorder
+// rows.
+func (v *validator) temporal(cfg *schema.TableConfig) {
+	t := cfg.Temporal
+	if t == nil {
+		switch s := cfg.Stream; {
+		case s == nil:
+		case s.Writable && cfg.Upsert == nil:
+			v.fail("tableIndexConfig.streamConfigs: %s requires an upsertConfig, because a stream table without one cannot be written with SQL", keyWritable)
+		case s.Commits != (schema.StreamCommits{}) && (!s.Writable || s.Commits.Op != ""):
+			v.fail("tableIndexConfig.streamConfigs: alluvium.commit.* and alluvium.op apply only to temporal tables (temporalConfig)")
+		}
+		return
+	}
+	valid := []string{t.ValidFrom}
+	if !t.Forward {
+		valid = append(valid, t.ValidTo)
+	}
+	if t.Forward && !t.RetainValid.Forever() {
+		v.fail("temporalConfig.retainValidTime requires mode PERIOD: a FORWARD table must keep old rows, which become valid again when a newer row is deleted")
+	}
+	v.columns("temporalConfig.keyColumns", t.Key)
+	v.columns("temporalConfig", valid)
+	v.partitionBy(t)
+	seen := map[string]bool{}
+	for _, name := range append(slices.Clone(t.Key), valid...) {
+		if seen[name] {
+			v.fail("temporalConfig: column %q is specified more than once", name)
+		}
+		seen[name] = true
+	}
+	for _, name := range t.Key {
+		if i := v.schema.Index(name); i >= 0 && !isTemporalKeyType(v.schema.Fields[i].Type) {
+			v.fail("temporalConfig.keyColumns: column %q of type %s cannot be part of a key", name, v.schema.Fields[i].Type)
+		}
+	}
+	var first schema.Type
+	for _, name := range valid {
+		i := v.schema.Index(name)
+		if i < 0 {
+			continue
+		}
+		f := &v.schema.Fields[i]
+		if !f.Type.IsTime() || f.Type.List || f.Type.ID == schema.TypeTime {
+			v.fail("temporalConfig: column %q of type %s is neither a date nor a timestamp", name, f.Type)
+		} else if first != (schema.Type{}) && first != f.Type {
+			v.fail("temporalConfig: the valid-time columns must have the same type, not %s and %s", first, f.Type)
+		}
+		first = f.Type
+	}
+	for what, is := range map[string]bool{
+		"uniqueKey": cfg.UniqueKey, "upsertConfig": cfg.Upsert != nil, "dedupConfig": cfg.Dedup != nil,
+		"the debezium decoder": cfg.Stream != nil && cfg.Stream.Decoder == "debezium", "segmentsConfig.retentionTimeValue": cfg.Retention > 0, "task": len(cfg.Tasks) > 0,
+		"tableIndexConfig.sortedColumn": cfg.Indexing.SortedColumn != "",
+		"a UNIQUE constraint":           len(v.schema.Uniques)+len(v.schema.UniqueIndexes) > 0, "a FOREIGN KEY": len(v.schema.ForeignKeys) > 0,
+	} {
+		if is {
+			v.fail("temporalConfig: %s is not supported yet for temporal tables", what)
+		}
+	}
+}
+
+// isTemporalKeyType reports whether equal values of t have equal bytes, as a key requires.
+func isTemporalKeyType(t schema.Type) bool {
+	k := t.Kind()
+	return k != schema.KindInvalid && k != schema.KindList && k != schema.KindInterval && t.ID != schema.TypeJSON && t.ID != schema.TypeJSONB
+}
+
+// checkTemporal rejects changes to a live table's temporal mode, key or valid-time columns.
+func checkTemporal(old, next *schema.Temporal) error {
+	switch {
+	case old == nil && next == nil:
+		return nil
+	case old == nil || next == nil || old.Forward != next.Forward || old.ValidFrom != next.ValidFrom || old.ValidTo != next.ValidTo || !slices.Equal(old.Key, next.Key):
+		return errors.New("temporalConfig cannot change, because existing rows depend on it; create a new table")
+	}
+	return nil
+}
+
+// readPartitionBy reads temporalConfig.partitionBy.
+func readPartitionBy(list []*object) (terms []schema.PartitionTerm) {
+	for _, o := range list {
+		var term schema.PartitionTerm
+		if term.Column, _ = o.str("column"); term.Column == "" {
+			o.fail("column", "is missing")
+		}
+		if name, ok := o.str("granularity"); ok {
+			if term.Unit, ok = schema.ParseGranularity(name); !ok {
+				o.fail("granularity", "%q is not a time unit such as DAY, MONTH or YEAR", name)
+			}
+		}
+		o.done()
+		terms = append(terms, term)
+	}
+	return terms
+}
+
+// partitionBy allows only key and ValidFrom columns. They cannot be dropped, and keep a correction
+// with the row it corrects.
+func (v *validator) partitionBy(t *schema.Temporal) {
+	const path = "temporalConfig.partitionBy"
+	for i, term := range t.PartitionBy {
+		switch at := v.schema.Index(term.Column); {
+		case slices.ContainsFunc(t.PartitionBy[:i], func(o schema.PartitionTerm) bool { return o.Column == term.Column }):
+			v.fail("%s: column %q is specified more than once", path, term.Column)
+		case term.Column != t.ValidFrom && !t.InKey(term.Column):
+			v.fail("%s: %q is neither a key column nor the valid-time start column %q", path, term.Column, t.ValidFrom)
+		case term.Unit != 0 && term.Column != t.ValidFrom:
+			v.fail("%s: a time unit can be applied only to the valid-time start column %q, not to %q", path, t.ValidFrom, term.Column)
+		case term.Unit != 0 && term.Unit < schema.GranularityDay && at >= 0 && v.schema.Fields[at].Type.ID == schema.TypeDate:
+			v.fail("%s: %q is a date and cannot be truncated to %s", path, term.Column, term.Unit)
+		}
+	}
+}

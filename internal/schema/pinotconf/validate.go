@@ -1,0 +1,209 @@
+package pinotconf
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// Validate checks a table config against the schema: every named column exists, once, and has a
+// type that suits its use. It reports all errors.
+func Validate(cfg *schema.TableConfig, s *schema.Schema) error {
+	v := validator{schema: s}
+	ix := &cfg.Indexing
+	v.columns("tableIndexConfig.invertedIndexColumns", ix.Inverted)
+	v.columns("tableIndexConfig.noDictionaryColumns", ix.NoDictionary)
+	if ix.SortedColumn != "" {
+		v.columns("tableIndexConfig.sortedColumn", []string{ix.SortedColumn})
+	}
+	for column := range ix.Compression {
+		v.columns("fieldConfigList", []string{column})
+	}
+	v.indexes(ix)
+	v.jsonIndexes(ix)
+	v.textIndexes(ix)
+	v.fstIndexes(ix)
+	v.geoIndexes(ix)
+	v.vectorIndexes(ix)
+	v.blooms(ix)
+	v.ranges(ix)
+	v.starTrees(ix)
+	v.timestamps(ix)
+	v.partitions(ix)
+	v.timeColumn(cfg)
+	v.arrivals(cfg.ArrivalColumns)
+	v.ingestion(cfg)
+	v.privacy(cfg)
+	v.tasks(cfg.Tasks)
+	v.uniqueKey(cfg)
+	v.upsertColumns(cfg)
+	v.temporal(cfg)
+	v.records(cfg)
+	slices.SortFunc(v.errs, func(a, b error) int { return compareText(a.Error(), b.Error()) })
+	return errors.Join(v.errs...)
+}
+
+func compareText(a, b string) int {
+	switch {
+	case a < b:
+		return -1
+	case a > b:
+		return 1
+	}
+	return 0
+}
+
+type validator struct {
+	schema *schema.Schema
+	errs   []error
+}
+
+func (v *validator) fail(format string, args ...any) {
+	v.errs = append(v.errs, fmt.Errorf(format, args...))
+}
+
+// uniqueKey validates key constraints.
+func (v *validator) uniqueKey(cfg *schema.TableConfig) {
+	if cfg.Stream != nil && len(v.schema.Uniques)+len(v.schema.ForeignKeys)+len(v.schema.UniqueIndexes) > 0 {
+		v.fail("unique constraints and foreign keys are supported only for tables without a stream")
+	}
+	if !cfg.UniqueKey {
+		return
+	}
+	v.primaryKey("uniqueKey")
+}
+
+// primaryKey checks the columns of the primary key, which path needs.
+func (v *validator) primaryKey(path string) {
+	if len(v.schema.PrimaryKey) == 0 {
+		v.fail("%s: the schema has no primaryKeyColumns", path)
+	}
+	for _, name := range v.schema.PrimaryKey {
+		i := v.schema.Index(name)
+		if i < 0 {
+			continue // reported by Schema.Validate
+		}
+		if t := v.schema.Fields[i].Type; !t.Keyable() {
+			v.fail("%s: column %q of type %s cannot be part of a key", path, name, t)
+		}
+	}
+}
+
+// records rejects columns that the records of a stream cannot fill.
+func (v *validator) records(cfg *schema.TableConfig) {
+	for i := range v.schema.Fields {
+		if f := &v.schema.Fields[i]; cfg.Stream != nil && f.Type.OnlySQL() && !decodesType(cfg.Stream.Decoder, f.Type) {
+			v.fail("streamConfigs: column %q of type %s cannot be ingested from this stream; the type is supported only in tables written with SQL", f.Name, schema.DataTypeName(f.Type))
+		}
+	}
+}
+
+// decodesType reports whether a decoder supports t, a type for which OnlySQL is true.
+func decodesType(decoder string, t schema.Type) bool {
+	switch decoder {
+	case "debezium":
+		return t.ID != schema.TypeBit && t.ID != schema.TypeVarbit && t.ID != schema.TypeNested
+	case "protobuf":
+		return t.ID == schema.TypeInterval || t.ID == schema.TypeJSONB
+	}
+	return false
+}
+
+func (v *validator) columns(path string, names []string) {
+	for _, n := range names {
+		if v.schema.Index(n) < 0 {
+			v.fail("%s: column %q does not exist in the schema%s", path, n, v.hint(n))
+		}
+	}
+}
+
+// hint returns a "did you mean" suffix, or "".
+func (v *validator) hint(name string) string {
+	var names []string
+	for i := range v.schema.Fields {
+		names = append(names, v.schema.Fields[i].Name)
+	}
+	if near, ok := nearest(name, names); ok {
+		return fmt.Sprintf(", did you mean %s?", near)
+	}
+	return ""
+}
+
+func (v *validator) indexes(ix *schema.IndexingConfig) {
+	for _, n := range ix.Inverted {
+		if slices.Contains(ix.NoDictionary, n) {
+			v.fail("tableIndexConfig.invertedIndexColumns: %q has no dictionary (noDictionaryColumns), but an inverted index requires one", n)
+		}
+	}
+	for _, n := range slices.Concat(ix.Inverted, ix.Dictionary) {
+		if i := v.schema.Index(n); i >= 0 && !v.schema.Fields[i].Type.AllowsDictionary() {
+			v.fail("tableIndexConfig: %q of type %s cannot have a dictionary or an inverted index", n, schema.DataTypeName(v.schema.Fields[i].Type))
+		}
+	}
+	for _, n := range ix.NoDictionary {
+		if i := v.schema.Index(n); i >= 0 && needsDictionary(v.schema.Fields[i].Type) {
+			v.fail("tableIndexConfig.noDictionaryColumns: cannot include %q, because type %s always has a dictionary", n, schema.DataTypeName(v.schema.Fields[i].Type))
+		}
+	}
+	if i := v.schema.Index(ix.SortedColumn); i >= 0 && v.schema.Fields[i].Type.List {
+		v.fail("tableIndexConfig.sortedColumn: %q is a multi-value column, which cannot be used for sorting", ix.SortedColumn)
+	}
+}
+
+func needsDictionary(t schema.Type) bool { return !t.List && t.ID == schema.TypeSymbol }
+
+func (v *validator) timeColumn(cfg *schema.TableConfig) {
+	if cfg.TimeColumn == "" {
+		if cfg.Retention > 0 {
+			v.fail("segmentsConfig.timeColumnName: is required when retentionTimeValue is set")
+		}
+		return
+	}
+	const path = "segmentsConfig.timeColumnName"
+	i := v.schema.Index(cfg.TimeColumn)
+	if i < 0 {
+		v.fail("%s: column %q does not exist in the schema%s", path, cfg.TimeColumn, v.hint(cfg.TimeColumn))
+		return
+	}
+	f := &v.schema.Fields[i]
+	if f.Role != schema.DateTime {
+		v.fail("%s: %q is not one of dateTimeFieldSpecs", path, f.Name)
+	}
+}
+
+// tasks validates the metric names in aggregationType settings. With a typo, the metric would
+// silently be summed.
+func (v *validator) tasks(all map[string]schema.TaskConfig) {
+	for kind, c := range all {
+		for key := range c {
+			column, ok := strings.CutSuffix(key, ".aggregationType")
+			if !ok {
+				continue
+			}
+			path := fmt.Sprintf("task.taskTypeConfigsMap.%s.%s", kind, key)
+			v.columns(path, []string{column})
+			if i := v.schema.Index(column); i >= 0 && v.schema.Fields[i].Role != schema.Metric {
+				v.fail("%s: %q is not one of metricFieldSpecs", path, column)
+			}
+		}
+	}
+}
+
+func (v *validator) arrivals(names []string) {
+	const path = "ingestionConfig.transformConfigs"
+	v.columns(path, names)
+	for _, n := range names {
+		i := v.schema.Index(n)
+		if i < 0 {
+			continue
+		}
+		f := &v.schema.Fields[i]
+		fits := f.Type.IsTime() || f.Type.IsInteger() && f.Type.ID != schema.TypeInt16 && f.Format.Kind != schema.FormatSimpleDate
+		if !fits || f.Type.List {
+			v.fail("%s: column %q of type %s cannot store the timestamp of a stream record", path, n, schema.DataTypeName(f.Type))
+		}
+	}
+}

@@ -1,0 +1,70 @@
+package schema
+
+import "time"
+
+// PlacementConfig controls the assignment of a table's segments to servers.
+type PlacementConfig struct {
+	// ConsumingTag and CompletedTag select the servers for a REALTIME table's consuming and sealed
+	// segments. "" means the tenant's tag.
+	ConsumingTag string `json:",omitempty"`
+	CompletedTag string `json:",omitempty"`
+	// Tiers override the placement of sealed segments. The first match wins.
+	Tiers []TierConfig `json:",omitempty"`
+	// Groups says how servers are divided among replicas and partitions, by
+	// CONSUMING, COMPLETED, OFFLINE or the name of a tier.
+	Groups map[string]GroupConfig `json:",omitempty"`
+	// Rebalance is "on" or "off" for automatic rebalancing; "" uses the cluster setting.
+	Rebalance string `json:",omitempty"`
+}
+
+// TierConfig is a storage tier for segments selected by age or name.
+type TierConfig struct {
+	Name     string
+	Tag      string        // "" keeps the default servers
+	Age      time.Duration `json:",omitempty"` // of the newest row
+	Segments []string      `json:",omitempty"` // instead of an age
+	// Remote serves segments from the deep store, without local segment files.
+	Remote bool `json:",omitempty"`
+	// StorageClass is the S3 storage class; "" leaves it unchanged.
+	StorageClass string `json:",omitempty"`
+}
+
+// GroupConfig divides a tag's servers into replica groups. Zero counts are chosen automatically.
+type GroupConfig struct {
+	Tag   string   `json:",omitempty"` // "" means the default tag for these segments
+	Pools []string `json:",omitempty"` // allowed pools; empty means all
+	// NumPools bounds how many pools are used, 0 for all.
+	NumPools int `json:",omitempty"`
+	// ReplicaGroups is the number of groups, each with a full copy of the table. 0 disables replica
+	// groups.
+	ReplicaGroups int `json:",omitempty"`
+	// Instances is how many servers are used; PerReplicaGroup how many of them are in a group.
+	Instances       int `json:",omitempty"`
+	PerReplicaGroup int `json:",omitempty"`
+	// Partitions subdivides a replica group. Each partition has PerPartition servers.
+	Partitions   int `json:",omitempty"`
+	PerPartition int `json:",omitempty"`
+}
+
+// Keys of instanceAssignmentConfigMap, other than tier names.
+const (
+	GroupsConsuming = "CONSUMING"
+	GroupsCompleted = "COMPLETED"
+	GroupsOffline   = "OFFLINE"
+)
+
+// MaxSnapshotRetention bounds TableConfig.SnapshotRetention.
+const MaxSnapshotRetention = 24 * time.Hour
+
+// InstanceSelector says how queries choose among the replicas of segments.
+type InstanceSelector uint8
+
+// The instance selectors.
+const (
+	// SelectBalanced spreads the segments of each query over all replicas.
+	SelectBalanced InstanceSelector = iota
+	// SelectReplicaGroup queries as few servers as possible.
+	SelectReplicaGroup
+	// SelectStrictReplicaGroup also reads a partition on one server, if one has all of it.
+	SelectStrictReplicaGroup
+)

@@ -1,0 +1,104 @@
+package schema
+
+import "time"
+
+// GapPolicy says what a partition does when its next offset has fallen out of
+// the stream's retention.
+type GapPolicy string
+
+// The gap policies.
+const (
+	GapStop   GapPolicy = "stop"   // stop consuming (the default)
+	GapResume GapPolicy = "resume" // resume at the earliest offset and record the gap
+)
+
+// StreamConfig names a stream and how to consume it.
+type StreamConfig struct {
+	Kind  string // "kafka", "kinesis" or "s3"
+	Topic string // topic, stream name, or s3://bucket/prefix
+	// Decoder is the format of records: json, avro, protobuf, csv or debezium.
+	Decoder string
+	Format  RecordFormat `json:",omitzero"`
+	// Metadata enables record headers and stream positions.
+	Metadata bool `json:",omitempty"`
+	// Others are further streams of the table. They differ from this one in topic and properties.
+	Others []*StreamConfig `json:",omitempty"`
+	// Start is where a new partition begins: "smallest", "largest", a
+	// timestamp (RFC 3339 or epoch ms) or "offset:<n>".
+	Start string
+	// FlushRows, FlushTime and FlushBytes seal a consuming segment, whichever
+	// comes first. Zero means the default (5,000,000 rows, 6 h, 200 MiB).
+	FlushRows  int
+	FlushTime  time.Duration
+	FlushBytes int64
+	// RowsPerSecond limits the total consumption rate over all partitions; 0 means no limit.
+	RowsPerSecond float64
+	// Writable allows SQL writes to a stream-fed upsert table. Records are then committed like SQL
+	// rows, which gives both a single order.
+	Writable bool `json:",omitempty"`
+	// Commits says how the records of a temporal or Writable table become commits.
+	Commits StreamCommits `json:",omitzero"`
+	// Properties are the remaining stream keys, for the source.
+	Properties map[string]string
+}
+
+// StreamCommits configures how stream records are batched into commits. A record never spans
+// commits.
+type StreamCommits struct {
+	// Rows and Time end a commit, whichever is reached first; Time starts at the first record. Zero
+	// means the default, or no limit if Marker is set.
+	Rows int
+	Time time.Duration
+	// Marker, if set, is the field that marks a commit record. Such a record yields no rows,
+	// commits the preceding records of its partition and supplies the commit message.
+	Marker string
+	// Op is the path of the field with the operation: PUT, DELETE or CLOSE. It defaults to "op".
+	Op string
+}
+
+// Defaults of StreamCommits.
+const (
+	DefaultCommitRows = 1_000_000
+	DefaultCommitTime = 250 * time.Millisecond
+)
+
+// Defaults of StreamConfig's thresholds.
+const (
+	DefaultFlushRows  = 5_000_000
+	DefaultFlushTime  = 6 * time.Hour
+	DefaultFlushBytes = 200 << 20
+)
+
+// RecordFormat holds a decoder's format-specific options.
+type RecordFormat struct {
+	// Schema is the Avro schema or .proto source, if no registry is used. Message is the Protobuf
+	// message name; "" means the first.
+	Schema, Message string
+	// Skip is the number of bytes before the value in each record.
+	Skip int
+	// Registry is true if records carry schema registry IDs.
+	Registry bool
+	// Header is the CSV header line; "" means that each record starts with one.
+	Header string
+	// Delimiter separates CSV fields, ListDelimiter separates values within a field, and Quote
+	// encloses fields.
+	Delimiter, ListDelimiter, Quote byte
+	// Null is the CSV NULL string. An unquoted empty field is always NULL.
+	Null string
+}
+
+// RegistryURL is the property of a decoder that has the addresses of a schema registry.
+const RegistryURL = "schema.registry.rest.url"
+
+// DecoderPrefix returns the key prefix of decoder properties.
+func (s *StreamConfig) DecoderPrefix() string { return "stream." + s.Kind + ".decoder.prop." }
+
+// MaxTopics limits the streams per table and TopicPartitions the partitions per stream. As in
+// Pinot, partition p of stream i is table partition i × TopicPartitions + p.
+const (
+	MaxTopics       = 64
+	TopicPartitions = 10_000
+)
+
+// All returns s followed by its additional streams.
+func (s *StreamConfig) All() []*StreamConfig { return append([]*StreamConfig{s}, s.Others...) }

@@ -1,0 +1,270 @@
+package redact
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/internal/json/jsontext"
+)
+
+// HiddenSecret is the placeholder for a secret that is stored separately.
+const HiddenSecret = "********"
+
+// Secrets maps document paths to the JSON values removed from them.
+type Secrets map[string]string
+
+// HideSecrets replaces a table config's secrets with HiddenSecret and returns them, preserving all
+// other text. Secrets are recognized by key at any depth, or by value. References such as
+// ${env:…} are not secrets.
+func HideSecrets(doc []byte) ([]byte, Secrets, error) {
+	found := Secrets{}
+	out, err := editSecrets(doc, func(place, value string) (string, error) {
+		if value == quotedHidden {
+			return value, nil
+		}
+		found[place] = value
+		return quotedHidden, nil
+	})
+	return out, found, err
+}
+
+// RestoreSecrets reverses HideSecrets. A placeholder that has moved is matched by its key.
+func RestoreSecrets(doc []byte, kept Secrets) ([]byte, error) {
+	var errs []error
+	out, err := editSecrets(doc, func(place, value string) (string, error) {
+		if value != quotedHidden {
+			return value, nil
+		}
+		if v, ok := kept.find(place); ok {
+			return v, nil
+		}
+		errs = append(errs, fmt.Errorf("%s: %s is a placeholder for a stored secret, but none is stored: supply the value", place, HiddenSecret))
+		return value, nil
+	})
+	return out, errors.Join(append(errs, err)...)
+}
+
+const quotedHidden = `"` + HiddenSecret + `"`
+
+// find returns the secret at a path, or else the only one with the same key.
+func (s Secrets) find(place string) (string, bool) {
+	if v, ok := s[place]; ok {
+		return v, true
+	}
+	var moved []string
+	key := place[strings.LastIndexByte(place, '/')+1:]
+	for other, v := range s {
+		if other[strings.LastIndexByte(other, '/')+1:] == key {
+			moved = append(moved, v)
+		}
+	}
+	slices.Sort(moved)
+	if moved = slices.Compact(moved); len(moved) == 1 {
+		return moved[0], true
+	}
+	return "", false
+}
+
+// Redact replaces the secrets that occur in a text, such as an error message.
+func (s Secrets) Redact(text string) string {
+	var plain []string
+	for _, raw := range s {
+		var v string
+		if json.Unmarshal([]byte(raw), &v) != nil {
+			v = raw
+		}
+		plain = append(plain, parts(v)...)
+	}
+	return Values(text, plain)
+}
+
+// SecretValues returns the secrets among the properties of a stream.
+func SecretValues(properties map[string]string) []string {
+	var out []string
+	for k, v := range properties {
+		if isSecretKey(k) || holdsSecret(v) {
+			out = append(out, parts(v)...)
+		}
+	}
+	return out
+}
+
+// parts returns v and the passwords embedded in it, which error messages often quote separately.
+func parts(v string) []string {
+	out := append([]string{v}, secretPairs(v)...)
+	for _, m := range userInfo.FindAllStringSubmatch(v, -1) {
+		out = append(out, cmp.Or(m[2], m[1]))
+	}
+	for _, p := range out {
+		if plain, err := url.PathUnescape(p); err == nil && plain != p {
+			out = append(out, plain)
+		}
+	}
+	return out
+}
+
+// minRedacted is the shortest secret that is redacted. Shorter ones would garble messages.
+const minRedacted = 3
+
+// Values replaces every given secret in a text, also where it is quoted or
+// its case was changed.
+func Values(text string, secrets []string) string {
+	var forms []string
+	for _, v := range secrets {
+		if len(v) >= minRedacted {
+			quoted := strconv.Quote(v)
+			forms = append(forms, regexp.QuoteMeta(v), regexp.QuoteMeta(quoted[1:len(quoted)-1]))
+		}
+	}
+	if len(forms) == 0 {
+		return text
+	}
+	slices.SortFunc(forms, func(a, b string) int { return len(b) - len(a) }) // longest first, because one secret may contain another
+	re, err := regexp.Compile("(?i)" + strings.Join(forms, "|"))
+	if err != nil { // too long to look for
+		return HiddenSecret
+	}
+	return re.ReplaceAllLiteralString(text, HiddenSecret)
+}
+
+// editSecrets replaces each secret with the result of edit, given its path and JSON value.
+func editSecrets(doc []byte, edit func(place, value string) (string, error)) ([]byte, error) {
+	e := &secretEditor{doc: doc, dec: json.NewDecoder(bytes.NewReader(doc)), edit: edit}
+	e.dec.UseNumber()
+	if err := e.value("", rules{}); err != nil {
+		if errors.Is(err, io.EOF) {
+			err = io.ErrUnexpectedEOF
+		}
+		return nil, jsontext.LocateError(doc, err)
+	}
+	if e.copied == 0 {
+		return doc, nil
+	}
+	return append(e.out, doc[e.copied:]...), nil
+}
+
+// secretEditor copies a document while replacing its secrets.
+type secretEditor struct {
+	doc    []byte
+	dec    *json.Decoder
+	edit   func(place, value string) (string, error)
+	out    []byte
+	copied int // bytes of doc already processed
+	depth  int
+}
+
+// rules control secret detection within a subtree.
+type rules struct {
+	secret bool // every value is secret
+	names  bool // child keys are column names, so they do not mark secrets
+	code   bool // strings are expressions
+}
+
+// maxDepth bounds the nesting of a document.
+const maxDepth = 200
+
+func (e *secretEditor) value(place string, r rules) error {
+	before := e.dec.InputOffset()
+	tok, err := e.dec.Token()
+	if err != nil {
+		return err
+	}
+	switch v := tok.(type) {
+	case json.Delim:
+		if e.depth++; e.depth > maxDepth {
+			return fmt.Errorf("the document is nested more than %d levels deep", maxDepth)
+		}
+		defer func() { e.depth-- }()
+		if v == '{' {
+			return e.object(place, r)
+		}
+		return e.array(place, r)
+	case string:
+		if v != "" && !isReference(v) && (r.secret || !r.code && holdsSecret(v)) || v == HiddenSecret {
+			return e.replace(place, before)
+		}
+	case json.Number:
+		if r.secret {
+			return e.replace(place, before)
+		}
+	}
+	return nil
+}
+
+func (e *secretEditor) object(place string, r rules) error {
+	for e.dec.More() {
+		tok, err := e.dec.Token()
+		if err != nil {
+			return err
+		}
+		key, _ := tok.(string) // object keys are always strings
+		if err := e.value(place+"/"+key, r.below(key)); err != nil {
+			return err
+		}
+	}
+	_, err := e.dec.Token()
+	return err
+}
+
+func (e *secretEditor) array(place string, r rules) error {
+	for i := 0; e.dec.More(); i++ {
+		if err := e.value(place+"/"+strconv.Itoa(i), r); err != nil {
+			return err
+		}
+	}
+	_, err := e.dec.Token()
+	return err
+}
+
+// replace edits the value that the decoder has just read. before is an offset between the previous
+// token and that value.
+func (e *secretEditor) replace(place string, before int64) error {
+	from, to := int(before), int(e.dec.InputOffset())
+	for strings.IndexByte(" \t\r\n:,", e.doc[from]) >= 0 {
+		from++
+	}
+	v, err := e.edit(place, string(e.doc[from:to]))
+	if err != nil || v == string(e.doc[from:to]) {
+		return err
+	}
+	e.out = append(append(e.out, e.doc[e.copied:from]...), v...)
+	e.copied = to
+	return nil
+}
+
+// below returns the rules for the value of a key.
+func (r rules) below(key string) rules {
+	if r.names {
+		return rules{secret: r.secret, code: r.code}
+	}
+	return rules{
+		secret: r.secret || isSecretKey(key),
+		names:  columnKeys[key],
+		code:   r.code || expressionKeys[key],
+	}
+}
+
+// columnKeys are keys of Pinot's table config whose objects have names of
+// columns as keys; expressionKeys hold expressions.
+var (
+	columnKeys = setOf("columnPartitionMap", "partialUpsertStrategies", "noDictionaryConfig", "bloomFilterConfigs",
+		"jsonIndexConfigs", "multiColumnTextIndexConfig", "columnMajorSegmentBuilder", "fieldToFunctionMap", "prefixesToRename")
+	expressionKeys = setOf("transformFunction", "filterFunction", "aggregationFunction", "fieldToFunctionMap", "expression", "columnName", "query", "description")
+)
+
+func setOf(names ...string) map[string]bool {
+	m := map[string]bool{}
+	for _, n := range names {
+		m[n] = true
+	}
+	return m
+}

@@ -60,3 +60,10 @@ type Tasks interface {
 	// ReportUnit renews the lease of a subtask or reports its outcome.
 	ReportUnit(ctx context.Context, r *pb.ReportUnitRequest) (*pb.ReportUnitResponse, error)
 }
+
+// ForwardedHeader marks a forwarded HTTP request, which must not be forwarded again.
+const ForwardedHeader = "Alluvium-Passed"
+
+// ReadsOnlyHeader marks a query that must run read-only because another user wrote it. The value is
+// 1 or the author's auth.Principal as JSON.
+const ReadsOnlyHeader = "Alluvium-Reads-Only"

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/protobuf/encoding/protojson"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/bench/data"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -81,7 +81,7 @@ func loadRemote(ctx context.Context, a *alluvium, lake objstore.Store, size int6
 	if err := protojson.Unmarshal(raw, msg); err != nil {
 		return nil, err
 	}
-	def, err := api.DecodeTable(msg)
+	def, err := clusterstate.DecodeTable(msg)
 	if err != nil {
 		return nil, err
 	}

@@ -22,6 +22,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/httpapi"
@@ -197,7 +198,7 @@ func (b *Broker) boundary(table string) (column, value string, ok bool) {
 	if t.Boundary() == nil || t.Def == nil {
 		return "", "", false
 	}
-	return t.Def.Config.TimeColumn, api.BoundaryText(t.Def, t.Boundary()), true
+	return t.Def.Config.TimeColumn, clusterstate.BoundaryText(t.Def, t.Boundary()), true
 }
 
 // loginEnded returns the error that cancels a statement whose credentials are no longer valid.

@@ -16,7 +16,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/scatter"
@@ -192,23 +192,23 @@ func segmentOf(t *clusterview.Table, g *pb.Segment) catalog.Segment {
 	switch {
 	case g.Staged:
 		state = "STAGED"
-	case !api.Visible(g):
+	case !clusterstate.Visible(g):
 		state = "RETIRED"
 	}
 	c := catalog.Segment{
 		Table: t.Def.NameWithType(), Name: g.Name, Partition: int32(g.Partition), State: state, Rows: int64(g.Rows), Bytes: int64(g.Bytes),
 		Start: g.StartOffsetText, End: g.EndOffsetText, Created: micros(g.CreatedMicros), URI: g.Uri,
-		Encryption: g.Encryption, KMSKey: g.KmsKey, Deleted: int64(api.DeadRows(g)),
+		Encryption: g.Encryption, KMSKey: g.KmsKey, Deleted: int64(clusterstate.DeadRows(g)),
 	}
-	if oldest, newest, ok := api.SegmentTimes(t.Def, g); ok {
+	if oldest, newest, ok := clusterstate.SegmentTimes(t.Def, g); ok {
 		c.MinTime, c.MaxTime = micros(oldest), micros(newest)
 	}
 	now := time.Now().UnixMicro()
-	if why := cmp.Or(api.ImplausibleTimes(t.Def, g), api.RetentionObstacle(t.Def, g, now)); why != "" {
+	if why := cmp.Or(clusterstate.ImplausibleTimes(t.Def, g), clusterstate.RetentionObstacle(t.Def, g, now)); why != "" {
 		c.Warnings = append(c.Warnings, why)
 	}
-	if tier := api.TierOf(t.Def, g, now); tier != nil {
-		c.Tier, c.Remote = tier.Name, api.IsRemote(t.Def, g, now)
+	if tier := clusterstate.TierOf(t.Def, g, now); tier != nil {
+		c.Tier, c.Remote = tier.Name, clusterstate.IsRemote(t.Def, g, now)
 	}
 	c.Servers = g.Replicas
 	return c
@@ -263,7 +263,7 @@ func (s *source) Gaps() []catalog.Gap {
 			name = t.Name
 		}
 		out = append(out, catalog.Gap{Table: name, Partition: int32(g.Partition), From: g.FromText, To: g.ToText,
-			Count: g.Missing, At: micros(g.TimeMicros), Reason: api.GapReason(g)})
+			Count: g.Missing, At: micros(g.TimeMicros), Reason: clusterstate.GapReason(g)})
 	}
 	return out
 }
@@ -277,10 +277,10 @@ func (s *source) Control() catalog.Control {
 	out := catalog.Control{Settings: st.Settings, Paused: map[uint32]string{}, Boundaries: map[string]string{}}
 	for _, t := range sortedTables(st) {
 		if b := t.Boundary(); b != nil {
-			out.Boundaries[t.Name] = api.BoundaryText(t.Def, b)
+			out.Boundaries[t.Name] = clusterstate.BoundaryText(t.Def, b)
 		}
 		if p := t.Pause(); p != nil {
-			out.Paused[t.Def.ID] = api.Paused(t.Name, p)
+			out.Paused[t.Def.ID] = clusterstate.Paused(t.Name, p)
 		}
 		for _, v := range slices.Sorted(maps.Keys(t.Versions)) {
 			d := t.Versions[v]
@@ -341,7 +341,7 @@ func (s *source) queryServers(ctx context.Context, table string, row func(instan
 		if inst.Role != pb.Role_ROLE_SERVER {
 			continue
 		}
-		if seen[id].State == api.InstanceSilent {
+		if seen[id].State == clusterstate.InstanceSilent {
 			fail(id, sqlerr.New(sqlerr.ConnectionFailure, "server %s is unresponsive", id))
 			continue
 		}
@@ -380,7 +380,7 @@ func text(b *column.Batch, col, i int) string { return string(b.Cols[col].Bytes(
 // state.
 func (s *source) Consumers(ctx context.Context) ([]catalog.Consumer, error) {
 	var out []catalog.Consumer
-	failed := s.queryServers(ctx, api.SystemConsumers, func(inst string, b *column.Batch, i int) {
+	failed := s.queryServers(ctx, clusterstate.SystemConsumers, func(inst string, b *column.Batch, i int) {
 		n := func(col int) int64 { return b.Cols[col].Int64s[i] }
 		var since, heard time.Time
 		if len(b.Cols) > 10 { // older servers lack this column
@@ -413,7 +413,7 @@ func unreachableConsumers(st *clusterview.State, failed map[string]error) []cata
 			for _, id := range g.Replicas {
 				if err := failed[id]; err != nil && g.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
 					out = append(out, catalog.Consumer{Table: t.Name, Partition: int32(g.Partition), Instance: id, Segment: g.Name,
-						State: api.InstanceUnknown, LagRows: -1, LagMillis: -1, Rows: -1, Error: err.Error()})
+						State: clusterstate.InstanceUnknown, LagRows: -1, LagMillis: -1, Rows: -1, Error: err.Error()})
 				}
 			}
 		}
@@ -424,7 +424,7 @@ func unreachableConsumers(st *clusterview.State, failed map[string]error) []cata
 // IngestionErrors implements catalog.Source.
 func (s *source) IngestionErrors(ctx context.Context) ([]catalog.IngestionError, error) {
 	var out []catalog.IngestionError
-	failed := s.queryServers(ctx, api.SystemIngestionErrors, func(_ string, b *column.Batch, i int) {
+	failed := s.queryServers(ctx, clusterstate.SystemIngestionErrors, func(_ string, b *column.Batch, i int) {
 		out = append(out, catalog.IngestionError{
 			Table: text(b, 0, i), Partition: int32(b.Cols[1].Int64s[i]), Offset: text(b, 2, i), At: micros(b.Cols[3].Int64s[i]),
 			Reason: text(b, 4, i), Record: []byte(text(b, 5, i)),
@@ -440,7 +440,7 @@ func (s *source) IngestionErrors(ctx context.Context) ([]catalog.IngestionError,
 func (s *source) IngestionMismatches(ctx context.Context) ([]catalog.IngestionMismatch, error) {
 	type key struct{ table, kind, name string }
 	found := map[key]catalog.IngestionMismatch{}
-	failed := s.queryServers(ctx, api.SystemIngestionFields, func(_ string, b *column.Batch, i int) {
+	failed := s.queryServers(ctx, clusterstate.SystemIngestionFields, func(_ string, b *column.Batch, i int) {
 		k, since := key{text(b, 0, i), text(b, 1, i), text(b, 2, i)}, micros(b.Cols[4].Int64s[i])
 		m, known := found[k]
 		if !known || since.Before(m.Since) {
@@ -453,7 +453,7 @@ func (s *source) IngestionMismatches(ctx context.Context) ([]catalog.IngestionMi
 	maps.DeleteFunc(failed, func(_ string, err error) bool { return status.Code(err) == codes.NotFound })
 	var out []catalog.IngestionMismatch
 	for k, m := range found {
-		if _, filled := found[key{k.table, api.FieldColumnFilled, k.name}]; k.kind == api.FieldUnmatched || !filled {
+		if _, filled := found[key{k.table, clusterstate.FieldColumnFilled, k.name}]; k.kind == clusterstate.FieldUnmatched || !filled {
 			out = append(out, m)
 		}
 	}
@@ -467,7 +467,7 @@ func (s *source) IngestionMismatches(ctx context.Context) ([]catalog.IngestionMi
 // totals would be too low.
 func (s *source) StreamReads(ctx context.Context) ([]catalog.StreamRead, error) {
 	var out []catalog.StreamRead
-	failed := s.queryServers(ctx, api.SystemStreamReads, func(inst string, b *column.Batch, i int) {
+	failed := s.queryServers(ctx, clusterstate.SystemStreamReads, func(inst string, b *column.Batch, i int) {
 		n := func(col int) int64 { return b.Cols[col].Int64s[i] }
 		out = append(out, catalog.StreamRead{
 			Instance: inst, Stream: text(b, 0, i), Billing: text(b, 1, i), Consumer: text(b, 2, i), Since: micros(n(3)),
@@ -484,7 +484,7 @@ func (s *source) StreamReads(ctx context.Context) ([]catalog.StreamRead, error) 
 // RemoteReads implements catalog.Source. Unreachable servers are omitted.
 func (s *source) RemoteReads(ctx context.Context) []catalog.RemoteReads {
 	var out []catalog.RemoteReads
-	s.queryServers(ctx, api.SystemRemoteReads, func(inst string, b *column.Batch, i int) {
+	s.queryServers(ctx, clusterstate.SystemRemoteReads, func(inst string, b *column.Batch, i int) {
 		n := func(col int) int64 { return b.Cols[col].Int64s[i] }
 		out = append(out, catalog.RemoteReads{
 			Table: text(b, 0, i), Instance: inst, Segments: n(1), Bytes: n(2), InMemory: n(3), OnDisk: n(4),

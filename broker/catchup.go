@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
@@ -64,7 +64,7 @@ func (b *Broker) catchUp(mode stmt.CatchUpMode) error {
 func (b *Broker) closeTime(ctx context.Context, micros int64) error {
 	wait, cancel := context.WithTimeout(ctx, strictCatchUpTimeout)
 	defer cancel()
-	_, err := b.cfg.Controller.Propose(wait, api.TimeBarrier(micros))
+	_, err := b.cfg.Controller.Propose(wait, clusterstate.TimeBarrier(micros))
 	if err == nil {
 		err = b.catchUp(stmt.CatchUpStrict)
 	}

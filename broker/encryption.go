@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 )
 
@@ -12,12 +12,12 @@ import (
 // key is available unless the key has locked the table.
 func (s *source) Keys() (out []catalog.Key) {
 	st := s.b.view.State()
-	clusterKey, _ := api.ClusterKey(maps.Values(st.Instances)) // the controllers' health check reports a mismatch
+	clusterKey, _ := clusterstate.ClusterKey(maps.Values(st.Instances)) // the controllers' health check reports a mismatch
 	for _, t := range sortedTables(st) {
-		uses, lock := api.KeyUses(t.Def.Config.Encryption, clusterKey, slices.Values(t.Sorted())), t.Disabled()
-		locked := lock.GetCode() == api.TableLocked
-		if locked && !slices.ContainsFunc(uses, func(u api.KeyUse) bool { return u.Key == lock.Key }) {
-			uses = append(uses, api.KeyUse{Key: lock.Key}) // the cluster key, which every table needs
+		uses, lock := clusterstate.KeyUses(t.Def.Config.Encryption, clusterKey, slices.Values(t.Sorted())), t.Disabled()
+		locked := lock.GetCode() == clusterstate.TableLocked
+		if locked && !slices.ContainsFunc(uses, func(u clusterstate.KeyUse) bool { return u.Key == lock.Key }) {
+			uses = append(uses, clusterstate.KeyUse{Key: lock.Key}) // the cluster key, which every table needs
 		}
 		for _, u := range uses {
 			k := catalog.Key{Key: u.Key, Table: t.Def.NameWithType(), Current: u.Current, Segments: int64(u.Segments), Bytes: int64(u.Bytes), Retired: int64(u.Retired)}

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 )
@@ -55,7 +55,7 @@ func observation(res *pb.StatusResponse, ids iter.Seq[string], now time.Time) ca
 	lease := time.Duration(res.LeaseMillis) * time.Millisecond
 	for i, beat := range res.Heartbeats {
 		age := time.Duration(res.HeartbeatAgeMillis[i]) * time.Millisecond
-		r := catalog.InstanceReport{State: api.InstanceState(true, beat.Draining, age, lease), Seen: now.Add(-age), Segments: map[string]catalog.SegmentReport{}}
+		r := catalog.InstanceReport{State: clusterstate.InstanceState(true, beat.Draining, age, lease), Seen: now.Add(-age), Segments: map[string]catalog.SegmentReport{}}
 		for _, s := range beat.Segments {
 			r.Segments[s.Name] = catalog.SegmentReport{State: s.State, Rows: int64(s.Rows), Bytes: int64(s.Bytes), Superseded: int64(s.SupersededRows), Error: s.Error}
 		}
@@ -63,7 +63,7 @@ func observation(res *pb.StatusResponse, ids iter.Seq[string], now time.Time) ca
 	}
 	for id := range ids {
 		if _, heard := out[id]; !heard {
-			out[id] = catalog.InstanceReport{State: api.InstanceState(false, false, time.Duration(res.LeadingMillis)*time.Millisecond, lease)}
+			out[id] = catalog.InstanceReport{State: clusterstate.InstanceState(false, false, time.Duration(res.LeadingMillis)*time.Millisecond, lease)}
 		}
 	}
 	return out

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -38,7 +38,7 @@ func coverageOf(st *clusterview.State, t *clusterview.Table) offlineCoverage {
 func newCoverage(boundary int64, segments []*pb.Segment) offlineCoverage {
 	c := offlineCoverage{boundary: boundary}
 	for _, g := range segments {
-		if api.Visible(g) && g.HasTime {
+		if clusterstate.Visible(g) && g.HasTime {
 			c.steps = append(c.steps, coverageStep{g.MaxTime, g.CommittedMicros})
 		}
 	}
@@ -52,7 +52,7 @@ func newCoverage(boundary int64, segments []*pb.Segment) offlineCoverage {
 // hasLateRows reports whether a REALTIME segment has rows at or before the time boundary that were
 // sealed too late to be in the OFFLINE table. Rows sealed earlier are the normal overlap.
 func (c offlineCoverage) hasLateRows(g *pb.Segment) bool {
-	if !g.HasTime || !api.Visible(g) || g.MinTime > c.boundary {
+	if !g.HasTime || !clusterstate.Visible(g) || g.MinTime > c.boundary {
 		return false
 	}
 	i, _ := slices.BinarySearchFunc(c.steps, g.MinTime, func(s coverageStep, t int64) int { return cmp.Compare(s.time, t) })

@@ -1,7 +1,7 @@
 package broker
 
 import (
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
@@ -21,11 +21,11 @@ func (s *source) Lineage() []catalog.LineageEntry {
 // segmentLineage returns the range of commits whose rows each segment contains.
 func segmentLineage(t *clusterview.Table) (out []catalog.LineageEntry) {
 	for _, g := range t.Sorted() {
-		if !api.Visible(g) || g.Partition != api.WritePartition {
+		if !clusterstate.Visible(g) || g.Partition != clusterstate.WritePartition {
 			continue
 		}
-		x := catalog.LineageEntry{Table: t.Def.Name, Kind: "segment", Name: g.Name, Rows: g.Rows, Removed: g.Purged, Parts: api.LastSequence(g) - g.Sequence + 1, At: micros(max(g.CommittedMicros, g.CreatedMicros))}
-		end := g.FirstSeq + api.SeqCount(g)
+		x := catalog.LineageEntry{Table: t.Def.Name, Kind: "segment", Name: g.Name, Rows: g.Rows, Removed: g.Purged, Parts: clusterstate.LastSequence(g) - g.Sequence + 1, At: micros(max(g.CommittedMicros, g.CreatedMicros))}
+		end := g.FirstSeq + clusterstate.SeqCount(g)
 		if g.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
 			end = t.Written()
 			x.Rows = end - g.FirstSeq

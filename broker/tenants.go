@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -74,17 +75,17 @@ func (s *source) Missing(ctx context.Context, name string) error {
 
 // wrongTenantError returns the error for a query on a table of another broker tenant.
 func wrongTenantError(st *clusterview.State, t *pb.Table) error {
-	tenant := api.BrokerTenant(t)
+	tenant := clusterstate.BrokerTenant(t)
 	var who []string
 	for _, in := range st.Instances {
-		if in.Role == pb.Role_ROLE_BROKER && api.BrokerServes(in, t) {
+		if in.Role == pb.Role_ROLE_BROKER && clusterstate.BrokerServes(in, t) {
 			who = append(who, fmt.Sprintf("%s (SQL at %s, HTTP at %s)", in.Id, in.PgAddr, in.HttpAddr))
 		}
 	}
 	slices.Sort(who)
 	err := sqlerr.New(sqlerr.ObjectNotInState, "table %q belongs to broker tenant %q: %w", t.Name, tenant, sqlerr.ErrTenant)
 	if len(who) == 0 {
-		return err.WithHint("No broker has the tag %s%s.", tenant, api.SuffixBroker)
+		return err.WithHint("No broker has the tag %s%s.", tenant, clusterstate.SuffixBroker)
 	}
 	const show = 5
 	return err.WithHint("Send the query to %s.", strings.Join(who[:min(len(who), show)], ", "))

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
@@ -24,7 +25,7 @@ func tableNamed(id uint32, name string) *pb.Table {
 
 func (scriptedController) Watch(ctx context.Context, _ *pb.WatchRequest, f func(*pb.WatchEvent) error) error {
 	f(&pb.WatchEvent{Index: 5, ClusterId: "c", Snapshot: true, SnapshotEnd: true, Changes: []*pb.Change{
-		{Hidden: true, Entity: &pb.Change_Table{Table: api.TableStub(tableNamed(1, "theirs"))}},
+		{Hidden: true, Entity: &pb.Change_Table{Table: clusterstate.TableStub(tableNamed(1, "theirs"))}},
 		{Entity: &pb.Change_Instance{Instance: &pb.Instance{Id: "Broker_2", Role: pb.Role_ROLE_BROKER, Tags: []string{"x"}, PgAddr: "b2:5433", HttpAddr: "b2:8099"}}},
 	}})
 	time.Sleep(100 * time.Millisecond)

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -114,7 +114,7 @@ func (w *watched) take(ev *pb.WatchEvent) error {
 		if t := c.GetTable(); t != nil {
 			w.tables[t.Name] = "own"
 			if c.Hidden {
-				w.tables[t.Name] = api.BrokerTenant(t)
+				w.tables[t.Name] = clusterstate.BrokerTenant(t)
 			}
 		}
 	}

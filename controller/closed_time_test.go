@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
@@ -20,17 +20,17 @@ func testCommitFollowsTimeBarrier(t *testing.T) {
 	register(t, n, serverInstance("s1", 1))
 	tab := temporalTable(t, n)
 	proposed, read := time.Now().UnixMicro(), time.Now().Add(time.Second).UnixMicro()
-	if _, err := n.Propose(t.Context(), api.TimeBarrier(read)); err != nil {
+	if _, err := n.Propose(t.Context(), clusterstate.TimeBarrier(read)); err != nil {
 		t.Fatal(err)
 	}
-	writes := &pb.CommitWrites{Tables: []*pb.TableWrites{{TableId: tab.Id, Rollback: api.RollbackToEmpty}}}
+	writes := &pb.CommitWrites{Tables: []*pb.TableWrites{{TableId: tab.Id, Rollback: clusterstate.RollbackToEmpty}}}
 	if _, err := n.Propose(t.Context(), &pb.Command{TimeMicros: proposed, Body: &pb.Command_CommitWrites{CommitWrites: writes}}); err != nil {
 		t.Fatal(err)
 	}
 	if got := n.State().Commit(1).GetTimeMicros(); got <= read {
 		t.Errorf("the commit has the timestamp %d, but %d was already read", got, read)
 	}
-	if _, err := n.Propose(t.Context(), api.TimeBarrier(time.Now().Add(time.Hour).UnixMicro())); err == nil {
+	if _, err := n.Propose(t.Context(), clusterstate.TimeBarrier(time.Now().Add(time.Hour).UnixMicro())); err == nil {
 		t.Error("a barrier one hour ahead was accepted")
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -65,7 +66,7 @@ func testOldCommitsInTheDeepStore(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if list, err := api.UnpackCommits(run, res.Data); err != nil || len(list) != 4 || list[3].Number != 4 {
+	if list, err := clusterstate.UnpackCommits(run, res.Data); err != nil || len(list) != 4 || list[3].Number != 4 {
 		t.Errorf("%d commits: %v", len(list), err)
 	}
 	if _, err := n.ReadCommits(t.Context(), &pb.CommitRecordsRequest{ProtocolVersion: api.ProtocolVersion, First: 2}); !errors.Is(err, api.ErrUnavailable) {
@@ -83,7 +84,7 @@ func temporalTable(t *testing.T, n *testNode) *pb.Table {
 	}
 	tab := n.State().TableByName("r")
 	if _, err := n.ProposePartitions(t.Context(), &pb.ProposePartitionsRequest{TableId: tab.Id,
-		Partitions: []*pb.Partition{{Id: api.WritePartition, Name: "writes", StartOffset: api.WriteOffset(0), StartOffsetText: "0"}}}); err != nil {
+		Partitions: []*pb.Partition{{Id: clusterstate.WritePartition, Name: "writes", StartOffset: clusterstate.WriteOffset(0), StartOffsetText: "0"}}}); err != nil {
 		t.Fatal(err)
 	}
 	return tab

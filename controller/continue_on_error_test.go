@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -45,7 +45,7 @@ func testContinueOnErrorWaitsForUpgrade(t *testing.T) {
 			return int(tab.SchemaVersion) == len(want)
 		})
 		for i, w := range want {
-			if def, err := api.DecodeTableAt(tab, uint32(i+1)); err != nil || def.Config.Ingestion.Lenient != w {
+			if def, err := clusterstate.DecodeTableAt(tab, uint32(i+1)); err != nil || def.Config.Ingestion.Lenient != w {
 				t.Errorf("version %d is lenient: %v; %v", i+1, !w, err)
 			}
 		}

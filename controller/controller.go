@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/auditlog"
 	"github.com/alluviumdb/alluvium/controller/authz"
@@ -114,7 +115,7 @@ func New(cfg Config) (*Controller, error) {
 		c.jobs.Register(kind, c.subtasks.Step)
 	}
 	c.jobs.Register(gc.KindPurge, c.gc.PurgeStep)
-	c.jobs.Register(api.JobWipe, c.gc.WipeStep)
+	c.jobs.Register(clusterstate.JobWipe, c.gc.WipeStep)
 	c.jobs.Register(schema.TaskRetention, c.gc.RetentionStep)
 	c.handler = c.newHandler()
 	return c, nil

@@ -17,6 +17,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/httpapi/ingestapi"
 	"github.com/alluviumdb/alluvium/controller/loads"
@@ -97,7 +98,7 @@ func (p *pusher) has(want string) {
 	p.t.Helper()
 	var got []string
 	for seg := range p.State().TableSegments(p.State().TableOfType("events", "OFFLINE").Id) {
-		if api.Visible(seg) {
+		if clusterstate.Visible(seg) {
 			got = append(got, seg.Name+":"+strconv.FormatUint(seg.Rows, 10))
 		}
 	}

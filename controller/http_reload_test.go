@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/httpapi/segmentapi"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -27,7 +27,7 @@ func (l *loader) laidOut(layout string, names ...string) {
 
 func (l *loader) layout() string {
 	l.t.Helper()
-	def, err := api.DecodeTable(l.State().TableByName("events"))
+	def, err := clusterstate.DecodeTable(l.State().TableByName("events"))
 	if err != nil {
 		l.t.Fatal(err)
 	}

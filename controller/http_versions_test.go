@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -14,7 +14,7 @@ import (
 // the schema.
 func columnsOf(t *testing.T, tab *pb.Table, version uint32) string {
 	t.Helper()
-	def, err := api.DecodeTableAt(tab, version)
+	def, err := clusterstate.DecodeTableAt(tab, version)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -133,7 +133,7 @@ func testQuotaOfStorage(t *testing.T) {
 	paused("2K", true)
 	paused("2500", true)
 	paused("1M", false)
-	def, err := api.DecodeTable(n.State().TableByName("events"))
+	def, err := clusterstate.DecodeTable(n.State().TableByName("events"))
 	if err != nil || def.Config.Quota != (schema.Quota{StorageBytes: 1 << 20, QueriesPerSecond: 5}) {
 		t.Errorf("quota %+v, %v", def.Config.Quota, err)
 	}

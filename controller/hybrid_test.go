@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/lookup"
@@ -231,7 +231,7 @@ func testRetentionLeavesNoHole(t *testing.T) {
 	if b := l.State().Table(offline.Id).Boundary; b.GetTime() < now-3*day {
 		t.Errorf("the boundary is at %v", time.UnixMicro(b.GetTime()).UTC())
 	}
-	if !slices.Contains(api.Serving(l.State().Segment("a")), loadServer) {
+	if !slices.Contains(clusterstate.Serving(l.State().Segment("a")), loadServer) {
 		t.Error("the files are not served")
 	}
 }

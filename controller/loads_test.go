@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/loads"
@@ -95,7 +95,7 @@ func newLoader(t *testing.T) *loader {
 // segmentFile builds a segment of the table with rows at the given times.
 func (l *loader) segmentFile(name string, change func(*schema.Table, *segment.Metadata), times ...int64) []byte {
 	l.t.Helper()
-	def, err := api.DecodeTable(l.State().TableOfType("events", "OFFLINE"))
+	def, err := clusterstate.DecodeTable(l.State().TableOfType("events", "OFFLINE"))
 	if err != nil {
 		l.t.Fatal(err)
 	}
@@ -178,7 +178,7 @@ func (l *loader) commit(load uint64, segments, status int, out any) string {
 // visible counts the segments that queries see.
 func (l *loader) visible() (n int) {
 	for seg := range l.State().Segments() {
-		if api.Visible(seg) {
+		if clusterstate.Visible(seg) {
 			n++
 		}
 	}

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/archive"
 	"github.com/alluviumdb/alluvium/controller/recovery"
@@ -17,13 +17,13 @@ import (
 func TestRecoveredFromIsNotListed(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		n := one(t, nil)
-		put := &pb.PutSetting{Key: api.SettingRecoveredFrom, Value: "old"}
+		put := &pb.PutSetting{Key: clusterstate.SettingRecoveredFrom, Value: "old"}
 		if _, err := n.cluster.Propose(t.Context(), &pb.Command{Body: &pb.Command_PutSetting{PutSetting: put}}); err != nil {
 			t.Fatal(err)
 		}
 		var listed map[string]string
 		n.get(t, "/cluster/configs", &listed)
-		if _, ok := listed[api.SettingRecoveredFrom]; ok {
+		if _, ok := listed[clusterstate.SettingRecoveredFrom]; ok {
 			t.Errorf("the settings are %v", listed)
 		}
 	})

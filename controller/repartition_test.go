@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -34,7 +34,7 @@ func TestNewPartitionPausesUpsertTable(t *testing.T) {
 		}
 		check("", 0, 1)
 		check("", 0, 1) // from a second server
-		check(api.TableRepartitioned, 2)
+		check(clusterstate.TableRepartitioned, 2)
 		if code, body := n.call(t, "POST", "/tables/events/resumeConsumption", ""); code != http.StatusOK {
 			t.Fatalf("resumeConsumption: %d %s", code, body)
 		}
@@ -46,7 +46,7 @@ func TestReshardedStreamPausesDedupTable(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		n := one(t, nil)
 		id := keyedTable(t, n, `"dedupConfig":{"dedupEnabled":true}`).Id
-		def, err := api.DecodeTable(n.State().Table(id))
+		def, err := clusterstate.DecodeTable(n.State().Table(id))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/gc"
 	"github.com/alluviumdb/alluvium/controller/proposer"
@@ -49,7 +50,7 @@ func testExpire(t *testing.T) {
 	}
 	var left []uint64
 	for s := range n.State().TableSegments(tab.Id) {
-		if api.Visible(s) {
+		if clusterstate.Visible(s) {
 			left = append(left, s.Sequence)
 		}
 	}
@@ -68,7 +69,7 @@ func testExpire(t *testing.T) {
 	}
 	visible := 0
 	for s := range n.State().TableSegments(tab.Id) {
-		if api.Visible(s) {
+		if clusterstate.Visible(s) {
 			visible++
 		}
 	}
@@ -104,7 +105,7 @@ func testFutureRowsAreReported(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	def, err := api.DecodeTable(tab)
+	def, err := clusterstate.DecodeTable(tab)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
@@ -61,7 +61,7 @@ func testSecretsOfTables(t *testing.T) {
 	changed := strings.Replace(string(shown.REALTIME), `"loadMode":"MMAP",`, `"loadMode":"MMAP","invertedIndexColumns":["user"],`, 1)
 	must("PUT", "/tables/events", changed)
 	tab := n.State().TableByName("events")
-	def, err := api.DecodeTable(tab)
+	def, err := clusterstate.DecodeTable(tab)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -110,10 +110,10 @@ func checkWatch(t *testing.T, n *testNode, tab *pb.Table) {
 // Secrets that an older release stored inline are redacted.
 func TestSecretsOfOldTables(t *testing.T) {
 	old := &pb.Table{Name: "events", ConfigJson: []byte(secretConfig(""))}
-	if shown := api.WithoutSecrets(old); strings.Contains(string(shown.ConfigJson), "hunter2") || shown == old {
+	if shown := clusterstate.WithoutSecrets(old); strings.Contains(string(shown.ConfigJson), "hunter2") || shown == old {
 		t.Errorf("shown config: %s", shown.ConfigJson)
 	}
-	if kept := api.TableSecrets(old); len(kept) != 1 {
+	if kept := clusterstate.TableSecrets(old); len(kept) != 1 {
 		t.Errorf("secrets of an old table: %v", kept)
 	}
 }

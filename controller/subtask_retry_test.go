@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/tasks"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -71,7 +72,7 @@ func (f *subtaskFixture) build() {
 	}
 	res, err := f.node.ReportUnit(f.t.Context(), &pb.ReportUnitRequest{
 		ProtocolVersion: api.ProtocolVersion, InstanceId: subtaskMinion, Load: units[0].Load, Status: pb.UnitStatus_UNIT_BUILT,
-		Segments: []*pb.Segment{{Name: subtaskOutput, Uri: "u", Partition: api.LoadPartition}},
+		Segments: []*pb.Segment{{Name: subtaskOutput, Uri: "u", Partition: clusterstate.LoadPartition}},
 	})
 	if err != nil || res.Lost {
 		f.t.Fatalf("reporting the output: %v, %v", res, err)

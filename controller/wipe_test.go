@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/gc"
 	"github.com/alluviumdb/alluvium/controller/state"
@@ -38,7 +38,7 @@ func TestWipeFailsInSharedDeepStore(t *testing.T) {
 		n := one(t, func(c *Config) { c.DeepStore = deep })
 		wipe := func(want pb.JobStatus, wantError string) {
 			t.Helper()
-			begun, err := n.jobs.Begin(t.Context(), &pb.Job{Kind: api.JobWipe, Subject: "cluster"})
+			begun, err := n.jobs.Begin(t.Context(), &pb.Job{Kind: clusterstate.JobWipe, Subject: "cluster"})
 			if err != nil {
 				t.Fatal(err)
 			}

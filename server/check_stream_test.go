@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/server/streams"
 )
@@ -42,7 +42,7 @@ func testUnreadStreamIsVisible(t *testing.T) {
 	c := newCluster(t, 0, 1000, "")
 	c.stream.Delete()
 	rows := func() (n int, state, why string, since int64) {
-		b, err := c.srv.SystemTable(context.Background(), api.SystemConsumers)
+		b, err := c.srv.SystemTable(context.Background(), clusterstate.SystemConsumers)
 		if err != nil || b.N == 0 {
 			return 0, "", "", 0
 		}

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/security/crypt"
 )
@@ -43,8 +43,8 @@ func encryptionRule(dataDir string, view *clusterview.View) crypt.Rule {
 // checkEncryption returns an error unless this server and the cluster agree on whether files are
 // encrypted.
 func (s *Server) checkEncryption(st *clusterview.State) error {
-	if encrypts, known := api.Encrypts(maps.Values(st.Instances)); known {
-		return api.CheckEncrypts(encrypts, s.env.Instance.Id, s.cfg.Keys != nil)
+	if encrypts, known := clusterstate.Encrypts(maps.Values(st.Instances)); known {
+		return clusterstate.CheckEncrypts(encrypts, s.env.Instance.Id, s.cfg.Keys != nil)
 	}
 	return nil
 }

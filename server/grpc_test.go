@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -153,7 +154,7 @@ func testQueryService(t *testing.T) {
 	if _, err := client.SystemTable(t.Context(), &pb.SystemTableRequest{ProtocolVersion: api.ProtocolVersion, Table: "nothing"}); status.Code(err) != codes.NotFound {
 		t.Errorf("error %v", err)
 	}
-	res, err := client.SystemTable(t.Context(), &pb.SystemTableRequest{ProtocolVersion: api.ProtocolVersion, Table: api.SystemConsumers})
+	res, err := client.SystemTable(t.Context(), &pb.SystemTableRequest{ProtocolVersion: api.ProtocolVersion, Table: clusterstate.SystemConsumers})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,7 +17,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller"
 	"github.com/alluviumdb/alluvium/controller/state"
@@ -479,7 +479,7 @@ func (c *cluster) totalOf(st *clusterview.State) (count, sum int64, err error) {
 	}
 	var names, consuming []string
 	for name, seg := range t.Segments {
-		if !api.Visible(seg) {
+		if !clusterstate.Visible(seg) {
 			continue
 		}
 		names = append(names, name)

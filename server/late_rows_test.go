@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
@@ -38,7 +38,7 @@ func testLateRowsStayHiddenAfterRestart(t *testing.T, how string) {
 	testutil.Eventually(t, func() error {
 		recorded := uint64(0)
 		for seg := range c.ctl.State().TableSegments(oldest.TableId) {
-			recorded += api.DeadRows(seg)
+			recorded += clusterstate.DeadRows(seg)
 		}
 		if recorded != 2 {
 			return fmt.Errorf("%d late rows are recorded, want 2", recorded)

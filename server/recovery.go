@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/vfs"
@@ -34,7 +34,7 @@ func (s *Server) rollBack(st *clusterview.State) error {
 	if err := s.env.FS.RemoveAll(s.env.KeysDir()); err != nil {
 		return err
 	}
-	endedByRecovery := func(seg *pb.Segment) bool { return seg.EndReason == api.RecoveryEndReason(s.clusterID) }
+	endedByRecovery := func(seg *pb.Segment) bool { return seg.EndReason == clusterstate.RecoveryEndReason(s.clusterID) }
 	err := s.forEachTableFile(s.env.SegmentDir(), func(tableID uint32, path string) error {
 		name, ok := strings.CutSuffix(filepath.Base(path), ".seg")
 		seg := st.Segment(tableID, name)

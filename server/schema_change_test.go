@@ -4,7 +4,7 @@ import (
 	"context"
 	"testing"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -24,7 +24,7 @@ func (c *cluster) each(name string, f func(v *column.Vector, i int)) {
 		Output: []plan.Expr{&plan.ColRef{Index: 0, Name: field.Name, Typ: field.Type}}}
 	var names, open []string
 	for name, seg := range tab.Segments {
-		if api.Visible(seg) {
+		if clusterstate.Visible(seg) {
 			names = append(names, name)
 		}
 		if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {

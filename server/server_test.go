@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
@@ -240,7 +240,7 @@ func testRejectedRecords(t *testing.T) {
 	c.awaitEvents(110)
 	check := func() {
 		t.Helper()
-		b, err := c.srv.SystemTable(context.Background(), api.SystemIngestionErrors)
+		b, err := c.srv.SystemTable(context.Background(), clusterstate.SystemIngestionErrors)
 		if err != nil || b.N != 3 {
 			t.Fatalf("%d errors, %v", b.N, err)
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/safego"
@@ -169,7 +170,7 @@ func (s *Server) pendingAtStartup(st *clusterview.State) (sealed, consuming int)
 		}
 		for _, seg := range t.Segments {
 			_, good := s.canServe(seg)
-			if good || !slices.Contains(api.Serving(seg), s.env.Instance.Id) || s.env.Tasks.Failed(seg.Name) {
+			if good || !slices.Contains(clusterstate.Serving(seg), s.env.Instance.Id) || s.env.Tasks.Failed(seg.Name) {
 				continue
 			}
 			if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {

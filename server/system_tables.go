@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/server/instance"
@@ -14,15 +14,15 @@ import (
 // those that api documents for it.
 func (s *Server) SystemTable(_ context.Context, name string) (*column.Batch, error) {
 	switch name {
-	case api.SystemIngestionErrors:
+	case clusterstate.SystemIngestionErrors:
 		return s.consumers.IngestionErrors(), nil
-	case api.SystemIngestionFields:
+	case clusterstate.SystemIngestionFields:
 		return s.consumers.IngestionFields(), nil
-	case api.SystemConsumers:
+	case clusterstate.SystemConsumers:
 		return s.consumers.ConsumerRows(), nil
-	case api.SystemStreamReads:
+	case clusterstate.SystemStreamReads:
 		return s.streamReads(), nil
-	case api.SystemRemoteReads:
+	case clusterstate.SystemRemoteReads:
 		return s.sealed.RemoteRows(), nil
 	}
 	return nil, fmt.Errorf("system table %q does not exist on servers", name)

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/metrics"
@@ -14,7 +14,7 @@ import (
 // wipe performs this server's part of a job that erases all traces of purged rows from disk: index
 // keys, write blocks and orphaned files. Only the reconcile loop calls it.
 func (s *Server) wipe(st *clusterview.State) {
-	job := api.RunningWipeJob(maps.Values(st.Jobs))
+	job := clusterstate.RunningWipeJob(maps.Values(st.Jobs))
 	if job == nil || job.Number <= s.wiped.Load() {
 		return
 	}

@@ -13,7 +13,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protojson"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -96,7 +96,7 @@ func (l *LoadClient) Table(ctx context.Context, name string) (*schema.Table, err
 	if err := (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(raw, msg); err != nil {
 		return nil, fmt.Errorf("invalid definition of table %q: %w", name, err)
 	}
-	return api.DecodeTable(msg)
+	return clusterstate.DecodeTable(msg)
 }
 
 // CreateOffline creates a schema and its OFFLINE table, and returns the controller's warnings.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/security/access"
@@ -33,7 +33,7 @@ type Commit struct {
 }
 
 // ParseTag reads the definition of a tag.
-func ParseTag(o *pb.SQLObject) (*api.Tag, error) {
+func ParseTag(o *pb.SQLObject) (*clusterstate.Tag, error) {
 	d := Definition{}
 	if err := json.Unmarshal(o.Definition, &d); err != nil || d.Tag == nil {
 		return nil, fmt.Errorf("could not read tag %q: %w", o.Name, err)
@@ -56,7 +56,7 @@ func systemCommits(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error
 		}
 		switch x.Rollback {
 		case 0:
-		case api.RollbackToEmpty:
+		case clusterstate.RollbackToEmpty:
 			back = int64(0)
 		default:
 			back = int64(x.Rollback)
@@ -120,7 +120,7 @@ func systemHolds(c *Catalog, _ *fn.Context, d *relDef) (*column.Batch, error) {
 	r := newRowset(d, "hold", "table_name", "condition", "valid_time", "from_commit", "to_commit", "reason", "created_by", "created_at")
 	objects, names := c.objectsOfKind(KindHold)
 	for _, o := range objects {
-		_, h := api.ParseTagOrHold(o)
+		_, h := clusterstate.ParseTagOrHold(o)
 		if h == nil {
 			return nil, fmt.Errorf("could not read hold %q", o.Name)
 		}
@@ -152,7 +152,7 @@ func systemLineage(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error
 	for _, x := range commits {
 		d := LineageEntry{Table: strings.Join(x.Tables, ", "), Name: strconv.FormatUint(x.Number, 10), Rows: x.Rows, Removed: x.Removed, Parts: 1, At: x.At}
 		switch {
-		case x.Rollback == api.RollbackToEmpty:
+		case x.Rollback == clusterstate.RollbackToEmpty:
 			d.Kind = "rollback"
 		case x.Rollback > 0:
 			d.Kind, d.From, d.To = "rollback", x.Rollback, x.Rollback

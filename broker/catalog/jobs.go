@@ -3,7 +3,7 @@ package catalog
 import (
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
@@ -25,7 +25,7 @@ func systemJobs(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error) {
 	r := newRowset(d, "job_id", "kind", "subject", "status", "owner", "steps_done", "steps", "error", "created_at", "changed_at",
 		"finished_at", "parameters", "progress")
 	for _, j := range c.src.Jobs() {
-		if api.JobQuotesValues(j.Kind) && !c.seesValues(ctx, j.Subject) {
+		if clusterstate.JobQuotesValues(j.Kind) && !c.seesValues(ctx, j.Subject) {
 			j.Parameters, j.Error = "", ""
 		}
 		r.add(j.ID, j.Kind, j.Subject, j.Status, optional(j.Owner), j.Done, j.Total, optional(j.Error), j.Created, j.Changed, j.Finished,

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/access"
@@ -27,8 +27,8 @@ const (
 	KindComment  = "comment"
 	KindIndex    = "index"
 	KindSettings = "settings"
-	KindTag      = api.KindTag
-	KindHold     = api.KindHold
+	KindTag      = clusterstate.KindTag
+	KindHold     = clusterstate.KindHold
 
 	KindMaterialized = "materialized view"
 	KindSequence     = "sequence"
@@ -61,8 +61,8 @@ type Definition struct {
 	Set      bool     `json:"set,omitempty"`
 	Language string   `json:"language,omitempty"`
 
-	Tag  *api.Tag  `json:"tag,omitempty"`
-	Hold *api.Hold `json:"hold,omitempty"`
+	Tag  *clusterstate.Tag  `json:"tag,omitempty"`
+	Hold *clusterstate.Hold `json:"hold,omitempty"`
 
 	// Settings holds the session defaults for Role in Database. An empty Role or Database matches
 	// all.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
@@ -23,7 +23,7 @@ func systemUsage(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error) 
 		if !seesUsageOf(ctx, u.User) {
 			user, roles = nil, []string{}
 		}
-		r.add(time.Unix(u.Start, 0), api.UsageEnd(u), period, u.Table, u.Tenant, n.GetQueries(), n.GetQuerySeconds(), n.GetValuesRead(),
+		r.add(time.Unix(u.Start, 0), clusterstate.UsageEnd(u), period, u.Table, u.Tenant, n.GetQueries(), n.GetQuerySeconds(), n.GetValuesRead(),
 			n.GetIngestedRows(), n.GetIngestedBytes(), n.GetIngestSeconds(), n.GetStoredByteHours(), n.GetDiskByteHours(),
 			n.GetStoreReads(), n.GetStoreReadBytes(), n.GetStoreWrites(), n.GetStoreWrittenBytes(), user, roles, n.GetAnswerBytes(), n.GetMemoryByteSeconds())
 	}

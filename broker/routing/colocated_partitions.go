@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 )
@@ -27,9 +27,9 @@ func completeReplicas(st *clusterview.State, segs []*pb.Segment, h *Health) []st
 	if len(segs) == 0 {
 		return nil
 	}
-	all, key := slices.Clone(api.Serving(segs[0])), partitionKey(segs[0])
+	all, key := slices.Clone(clusterstate.Serving(segs[0])), partitionKey(segs[0])
 	all = slices.DeleteFunc(all, func(id string) bool {
-		return h.Of(st.Instances[id]) == Absent || slices.ContainsFunc(segs, func(seg *pb.Segment) bool { return !slices.Contains(api.Serving(seg), id) })
+		return h.Of(st.Instances[id]) == Absent || slices.ContainsFunc(segs, func(seg *pb.Segment) bool { return !slices.Contains(clusterstate.Serving(seg), id) })
 	})
 	slices.SortFunc(all, func(a, b string) int {
 		return cmp.Or(cmp.Compare(h.Of(st.Instances[b]), h.Of(st.Instances[a])), cmp.Compare(rendezvousScore(key, b), rendezvousScore(key, a)))
@@ -89,7 +89,7 @@ func (c *replicaSelector) byPartition(n int) []int32 {
 func pickCompleteReplica(st *clusterview.State, t *clusterview.Table, partition uint32, h *Health, avoid []string) string {
 	var segs []*pb.Segment
 	for seg := range t.From(partition, 0) {
-		if api.Visible(seg) && (seg.Rows > 0 || seg.Status < pb.SegmentStatus_SEGMENT_COMMITTED) {
+		if clusterstate.Visible(seg) && (seg.Rows > 0 || seg.Status < pb.SegmentStatus_SEGMENT_COMMITTED) {
 			segs = append(segs, seg)
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -144,7 +144,7 @@ func newReplicaSelector(st *clusterview.State, x *listing, h *Health) *replicaSe
 	c := &replicaSelector{listing: x, eligible: make([][]int32, len(x.segs))}
 	seen := map[string]int32{}
 	for i := range x.segs {
-		for _, inst := range api.Serving(x.segs[i].seg) {
+		for _, inst := range clusterstate.Serving(x.segs[i].seg) {
 			if _, ok := seen[inst]; !ok && st.Instances[inst] != nil {
 				seen[inst] = 0
 				c.servers = append(c.servers, inst)
@@ -180,7 +180,7 @@ func (c *replicaSelector) inUse() (n int) {
 func (c *replicaSelector) candidates(st *clusterview.State, seg *pb.Segment, h *Health, index map[string]int32) []int32 {
 	var out []int32
 	best := Absent + 1
-	for _, inst := range api.Serving(seg) {
+	for _, inst := range clusterstate.Serving(seg) {
 		g := h.Of(st.Instances[inst])
 		if g > best {
 			best, out = g, out[:0]
@@ -376,7 +376,7 @@ func (w *routingTable) route(x *listing, some []int32) *Route {
 		p := &out.Parts[part[at]]
 		p.Segments = append(p.Segments, s.seg.Name)
 		p.Rows += int64(s.seg.Rows)
-		p.Replicated = p.Replicated && len(api.Serving(s.seg)) > 1
+		p.Replicated = p.Replicated && len(clusterstate.Serving(s.seg)) > 1
 		if s.seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING { // they come last
 			p.open++
 		}

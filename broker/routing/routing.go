@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -198,7 +198,7 @@ func (r *Router) Place(st *clusterview.State, tableID uint32, lost Assignment, a
 		p := &parts[i]
 		p.Segments = append(p.Segments, name)
 		p.Rows += int64(seg.Rows)
-		p.Replicated = p.Replicated && len(api.Serving(seg)) > 1
+		p.Replicated = p.Replicated && len(clusterstate.Serving(seg)) > 1
 		if consumed {
 			p.Consuming = append(p.Consuming, name)
 		}
@@ -213,7 +213,7 @@ func pickWithSuccessors(st *clusterview.State, t *clusterview.Table, seg *pb.Seg
 	if isColocated(t) { // one server must read the whole partition
 		return ""
 	}
-	for _, inst := range api.Serving(seg) {
+	for _, inst := range clusterstate.Serving(seg) {
 		if h.Of(st.Instances[inst]) > Silent && !slices.Contains(avoid, inst) && servesSuccessors(t, seg, inst) {
 			return inst
 		}
@@ -224,7 +224,7 @@ func pickWithSuccessors(st *clusterview.State, t *clusterview.Table, seg *pb.Seg
 // servesSuccessors reports whether inst serves all visible segments after seg in its partition.
 func servesSuccessors(t *clusterview.Table, seg *pb.Segment, inst string) bool {
 	for next := range t.From(seg.Partition, seg.Sequence+1) {
-		if api.Visible(next) && !slices.Contains(api.Serving(next), inst) {
+		if clusterstate.Visible(next) && !slices.Contains(clusterstate.Serving(next), inst) {
 			return false
 		}
 	}
@@ -236,7 +236,7 @@ func servesSuccessors(t *clusterview.Table, seg *pb.Segment, inst string) bool {
 func pick(st *clusterview.State, seg *pb.Segment, h *Health, avoid []string) string {
 	best, bestScore := "", uint64(0)
 	key := affinity(seg)
-	for _, inst := range api.Serving(seg) {
+	for _, inst := range clusterstate.Serving(seg) {
 		g := h.Of(st.Instances[inst])
 		if g == Absent {
 			continue

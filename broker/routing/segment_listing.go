@@ -6,7 +6,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -92,7 +92,7 @@ func (l *listings) of(st *clusterview.State, id uint32, stats *statsCache) *list
 func newListing(t *clusterview.Table, stats *statsCache, old *listing) *listing {
 	x := &listing{table: t, segs: make([]listedSegment, 0, t.NumSegments())}
 	for _, seg := range t.Segments {
-		if !api.Visible(seg) {
+		if !clusterstate.Visible(seg) {
 			continue
 		}
 		e := listedSegment{seg: seg}

@@ -3,7 +3,7 @@ package scatter
 import (
 	"strings"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
@@ -16,9 +16,9 @@ func (r *runner) checkEnabled(t *schema.Table) error {
 		return nil
 	}
 	name, _, _ := strings.Cut(t.Name, "~") // report a backing table under its view's name
-	err := sqlerr.New(sqlerr.ObjectNotInState, "%s", api.Paused(name, tab.Disabled())).
+	err := sqlerr.New(sqlerr.ObjectNotInState, "%s", clusterstate.Paused(name, tab.Disabled())).
 		WithHint("An administrator can enable the table by sending PUT /tables/%s/state?state=enable to a controller.", t.Name)
-	if tab.Disabled().Code == api.TableLocked {
+	if tab.Disabled().Code == clusterstate.TableLocked {
 		err = err.WithHint("No data is lost. The table becomes available automatically when its encryption key is accessible again. See system.keys.")
 	}
 	err.Err = sqlerr.ErrDisabled

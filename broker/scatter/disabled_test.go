@@ -6,7 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -24,7 +24,7 @@ func TestDisabledTable(t *testing.T) {
 			_, _, err := g.run(t.Context(), leaf.Options{})
 			return err
 		}
-		err := f(&pb.TablePause{User: "ann", Reason: "wrong rows", Code: api.TableDisabled})
+		err := f(&pb.TablePause{User: "ann", Reason: "wrong rows", Code: clusterstate.TableDisabled})
 		if !errors.Is(err, sqlerr.ErrDisabled) || sqlerr.Code(err) != sqlerr.ObjectNotInState || !strings.Contains(err.Error(), "by ann: wrong rows") {
 			t.Errorf("a disabled table answers with %v", err)
 		}

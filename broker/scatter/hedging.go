@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/broker/peers"
 	"github.com/alluviumdb/alluvium/broker/routing"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
@@ -236,7 +236,7 @@ func (l *leafRun) choice(st *clusterview.State, p *routing.Assignment, why strin
 	h := l.r.s.fleet.Health()
 	var others []string
 	for _, name := range p.Segments {
-		for _, inst := range api.Serving(st.Segment(l.leaf.Table.ID, name)) {
+		for _, inst := range clusterstate.Serving(st.Segment(l.leaf.Table.ID, name)) {
 			if text := inst + " " + strings.ToLower(h.Of(st.Instances[inst]).String()); inst != p.Instance && !slices.Contains(others, text) {
 				others = append(others, text)
 			}

@@ -4,7 +4,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -65,7 +65,7 @@ func (r *runner) applyHorizon(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.
 func retainedValidTime(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.State, h *pb.Horizon, asked *plan.TimeSpan) (plan.TimeSpan, error) {
 	known := plan.Always
 	if !asked.AsOf {
-		if _, kept := api.Retains(h, uint64(asked.From)); kept && asked.Changes && !leaf.Temporal.Clauses.System.Current && uint64(asked.From) < h.Commit {
+		if _, kept := clusterstate.Retains(h, uint64(asked.From)); kept && asked.Changes && !leaf.Temporal.Clauses.System.Current && uint64(asked.From) < h.Commit {
 			// DIFF from a tagged commit: the changes between the tag and the horizon have expired,
 			// so start at the horizon. If the changes substitute for states (Current), they expired
 			// during the query, which fails below.
@@ -88,7 +88,7 @@ func retainedValidTime(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.State, 
 		commits = append(commits, asked.To-1)
 	}
 	for _, c := range commits {
-		from, ok := api.Retains(h, uint64(c))
+		from, ok := clusterstate.Retains(h, uint64(c))
 		span := plan.TimeSpan{From: from, To: math.MaxInt64}
 		if !ok {
 			span, ok = heldAt(ctx, leaf, st, h, uint64(c))
@@ -112,7 +112,7 @@ func expiredError(leaf *plan.Leaf, st *clusterview.State, h *pb.Horizon, commit 
 // leaf's filter must include the hold's condition, because other keys are not retained.
 func heldAt(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.State, h *pb.Horizon, commit uint64) (plan.TimeSpan, bool) {
 	for _, p := range h.Pins {
-		_, hold := api.ParseTagOrHold(st.Objects[p.Hold])
+		_, hold := clusterstate.ParseTagOrHold(st.Objects[p.Hold])
 		if hold == nil || commit < p.From || commit > p.To {
 			continue
 		}

@@ -3,7 +3,7 @@ package scatter
 import (
 	"sync"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/broker/snapshot"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -119,7 +119,7 @@ func (r *runner) coversPinnedBoundary(half *plan.Leaf, now *clusterview.State) b
 		return true
 	}
 	for old, seg := range now.Tables[half.Table.ID].Changed(was.Tables[half.Table.ID]) {
-		if old != nil && api.Visible(old) && (seg == nil || !api.Visible(seg)) {
+		if old != nil && clusterstate.Visible(old) && (seg == nil || !clusterstate.Visible(seg)) {
 			return false
 		}
 	}

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/broker/routing"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -46,7 +46,7 @@ func (s *readWatermarks) marks(st *clusterview.State, table uint32, p *routing.A
 		if seg == nil {
 			continue
 		}
-		if seg.Partition == api.WritePartition {
+		if seg.Partition == clusterstate.WritePartition {
 			rest = append(rest, plan.SnapshotMark{Partition: seg.Partition, Seq: st.Tables[table].Written()})
 			continue
 		}

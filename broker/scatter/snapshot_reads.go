@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/routing"
 	"github.com/alluviumdb/alluvium/broker/snapshot"
@@ -148,8 +148,8 @@ func (r *runner) positions(ctx *fn.Context, t *schema.Table) (*snapshot.Table, e
 			return nil, err
 		}
 	}
-	if p := base.Tables[t.ID]; p != nil && p.Partitions[api.WritePartition] != nil {
-		run.reached(api.WritePartition, p.Written())
+	if p := base.Tables[t.ID]; p != nil && p.Partitions[clusterstate.WritePartition] != nil {
+		run.reached(clusterstate.WritePartition, p.Written())
 	}
 	return run.read(t.ID, base.Index), nil
 }
@@ -193,7 +193,7 @@ func streams(t *clusterview.Table) bool {
 		return false
 	}
 	for id := range t.Partitions {
-		if id != api.WritePartition {
+		if id != clusterstate.WritePartition {
 			return true
 		}
 	}
@@ -280,7 +280,7 @@ func tooOld(st *clusterview.State, t *schema.Table, at *snapshot.Table) error {
 func oldestOf(t *clusterview.Table, h *pb.TableHistory, at *snapshot.Table) snapshot.Table {
 	out := snapshot.Table{ID: at.ID, Index: h.FromIndex, Boundary: at.Boundary}
 	for _, id := range slices.Sorted(maps.Keys(t.Partitions)) {
-		if id == api.WritePartition {
+		if id == clusterstate.WritePartition {
 			out.Ends = append(out.Ends, snapshot.End{Partition: id, Seq: h.Written})
 			continue
 		}

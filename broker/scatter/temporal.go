@@ -6,7 +6,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/routing"
@@ -314,7 +314,7 @@ func (m *timeResolver) value(p plan.TimePoint, t schema.Type) (int64, error) {
 }
 
 // tag looks up the tag that p names.
-func (m *timeResolver) tag(p plan.TimePoint) (*api.Tag, error) {
+func (m *timeResolver) tag(p plan.TimePoint) (*clusterstate.Tag, error) {
 	c, ok := p.Expr.(*plan.Const)
 	if !ok || c.Value.Null {
 		return nil, sqlerr.Unsupported("a tag name that varies by row")
@@ -362,7 +362,7 @@ func (l *leafRun) mergeParts(parts []routing.Assignment) (all routing.Assignment
 		}
 	}
 	for _, p := range parts {
-		if !slices.ContainsFunc(segs, func(s *pb.Segment) bool { return !slices.Contains(api.Serving(s), p.Instance) }) {
+		if !slices.ContainsFunc(segs, func(s *pb.Segment) bool { return !slices.Contains(clusterstate.Serving(s), p.Instance) }) {
 			all.Instance = p.Instance
 			return all, true
 		}

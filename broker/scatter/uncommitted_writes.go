@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/routing"
 	"github.com/alluviumdb/alluvium/broker/txn"
@@ -69,14 +69,14 @@ func (l *leafRun) checkOwnDeletes() error {
 // rowsMoved reports whether rows are no longer in the segment in which they were read. A merge
 // replaces the segment, and a seal can end it before rows that its consumer had already appended.
 func rowsMoved(seg *pb.Segment, d *pb.DeadRows) bool {
-	if seg == nil || !api.Visible(seg) {
+	if seg == nil || !clusterstate.Visible(seg) {
 		return true
 	}
-	if seg.Partition != api.WritePartition || seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
+	if seg.Partition != clusterstate.WritePartition || seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
 		return false
 	}
-	rows, err := api.ParseDead(d.Rows) // Servers report an invalid bitmap.
-	return err == nil && !rows.IsEmpty() && uint64(rows.Maximum()) >= api.SeqCount(seg)
+	rows, err := clusterstate.ParseDead(d.Rows) // Servers report an invalid bitmap.
+	return err == nil && !rows.IsEmpty() && uint64(rows.Maximum()) >= clusterstate.SeqCount(seg)
 }
 
 // checkOwnConflicts fails if the leaf would read commits that conflict with the transaction's writes.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -23,7 +23,7 @@ func TestRowsMovedBySeal(t *testing.T) {
 		{pb.SegmentStatus_SEGMENT_ENDED, 6, false},
 		{pb.SegmentStatus_SEGMENT_ENDED, 5, true},
 	} {
-		seg := &pb.Segment{Partition: api.WritePartition, Status: c.status, Rows: c.rows}
+		seg := &pb.Segment{Partition: clusterstate.WritePartition, Status: c.status, Rows: c.rows}
 		if got := rowsMoved(seg, &pb.DeadRows{Rows: rows}); got != c.want {
 			t.Errorf("%v with %d rows: %v, want %v", c.status, c.rows, got, c.want)
 		}

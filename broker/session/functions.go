@@ -4,7 +4,7 @@ import (
 	"context"
 	"strings"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/locks"
 	"github.com/alluviumdb/alluvium/broker/txn"
@@ -34,7 +34,7 @@ func (f sessionFuncs) ErasuresSinceTag(name string) ([]uint64, error) {
 	if err != nil {
 		return nil, err
 	}
-	tag, _ := api.ParseTagOrHold(f.s.txn.Catalog().ObjectNamed(catalog.KindTag, name))
+	tag, _ := clusterstate.ParseTagOrHold(f.s.txn.Catalog().ObjectNamed(catalog.KindTag, name))
 	if tag == nil {
 		return nil, sqlerr.New(sqlerr.UnknownCommit, "tag %q does not exist", name).WithHint("Query system.tags to list the existing tags.")
 	}

@@ -8,7 +8,7 @@ import (
 
 	pg "github.com/sqlc-dev/oliphant"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/broker/authz"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
@@ -248,7 +248,7 @@ func (h *lockingRows) lock(t lockedTable, segments, numbers *column.Vector) erro
 	}
 	var rows []locks.Rows
 	for segment, numbers := range batch[t.ID].BySegment {
-		if !strings.HasPrefix(segment, api.UncommittedSegment("")) { // other sessions cannot see these
+		if !strings.HasPrefix(segment, clusterstate.UncommittedSegment("")) { // other sessions cannot see these
 			rows = append(rows, locks.Rows{Table: t.ID, Segment: segment, Mode: t.mode, Numbers: numbers})
 		}
 	}

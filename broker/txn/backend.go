@@ -9,6 +9,7 @@ import (
 	"net/http"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/ddl"
@@ -128,7 +129,7 @@ func DDLError(err error, whenTaken string) error {
 	codes := map[int]string{
 		http.StatusBadRequest: sqlerr.InvalidParameter, http.StatusNotFound: sqlerr.UndefinedTable, http.StatusConflict: whenTaken,
 		http.StatusUnprocessableEntity: sqlerr.FeatureNotSupported, http.StatusServiceUnavailable: sqlerr.CannotConnectNow,
-		api.CodeKeyReferenced: ddl.DependentObjects, api.CodeNoUniqueKey: ddl.InvalidForeignKey, api.CodeHistoryExpired: sqlerr.PastForgotten,
+		clusterstate.CodeKeyReferenced: ddl.DependentObjects, clusterstate.CodeNoUniqueKey: ddl.InvalidForeignKey, clusterstate.CodeHistoryExpired: sqlerr.PastForgotten,
 	}
 	code := codes[e.Code]
 	if code == "" {

@@ -3,7 +3,7 @@ package txn
 import (
 	"slices"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/snapshot"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -82,7 +82,7 @@ func (tx *Txn) serializableReads() []*pb.TableRead {
 		if snap := tx.Snapshot.Snapshot(); snap != nil {
 			for _, t := range snap.Tables {
 				reads = append(reads, &pb.TableRead{
-					TableId: t.ID, Name: tx.Snapshot.Name(t.ID), Index: t.Index, Written: t.EndsByPartition()[api.WritePartition], Commit: tx.snapshotHead,
+					TableId: t.ID, Name: tx.Snapshot.Name(t.ID), Index: t.Index, Written: t.EndsByPartition()[clusterstate.WritePartition], Commit: tx.snapshotHead,
 				})
 			}
 		}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -74,11 +74,11 @@ func (g *RowSet) Has(segment []byte, row int64) bool {
 // those row numbers are mapped back to each block.
 func (g *RowSet) Encode(blocks []*pb.WriteBlock) (out []*pb.DeadRows, err error) {
 	for i, b := range blocks {
-		rows := g.BySegment[api.UncommittedSegment(b.Id)]
+		rows := g.BySegment[clusterstate.UncommittedSegment(b.Id)]
 		if rows == nil {
 			continue
 		}
-		delete(g.BySegment, api.UncommittedSegment(b.Id))
+		delete(g.BySegment, clusterstate.UncommittedSegment(b.Id))
 		for _, b := range blocks[i:] {
 			if out, err = appendDead(out, b.Id, below(rows, b.Rows)); err != nil {
 				return nil, err
@@ -156,7 +156,7 @@ func (h ReadSet) Changes() (out []Change, err error) {
 	for _, table := range slices.Sorted(maps.Keys(h)) {
 		var held []*pb.DeadRows
 		for _, segment := range slices.Sorted(maps.Keys(h[table].BySegment)) {
-			if strings.HasPrefix(segment, api.UncommittedSegment("")) {
+			if strings.HasPrefix(segment, clusterstate.UncommittedSegment("")) {
 				continue
 			}
 			if held, err = appendDead(held, segment, h[table].BySegment[segment]); err != nil {

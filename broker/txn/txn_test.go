@@ -7,7 +7,7 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/settings"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -87,7 +87,7 @@ func TestAmbiguousCommitKeepsBlocks(t *testing.T) {
 
 func TestRowSetMapsRowsToOwnBlocks(t *testing.T) {
 	var set RowSet
-	set.AddRow([]byte(api.UncommittedSegment("a")), 12)
+	set.AddRow([]byte(clusterstate.UncommittedSegment("a")), 12)
 	dead, err := set.Encode([]*pb.WriteBlock{{Id: "a", Rows: 10}, {Id: "b", Rows: 10}})
 	if err != nil || len(dead) != 1 || dead[0].Segment != "b" {
 		t.Fatalf("got %v, %v; want rows of block b", dead, err)

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
@@ -57,8 +58,8 @@ func (o *commitCache) commits(ctx context.Context, ctl api.Controller, r *pb.Com
 		}
 		data = res.Data
 	}
-	list, err := api.UnpackCommits(r, data)
-	if errors.Is(err, api.ErrCommitRecords) {
+	list, err := clusterstate.UnpackCommits(r, data)
+	if errors.Is(err, clusterstate.ErrCommitRecords) {
 		return nil, sqlerr.New(sqlerr.DataCorrupted, "%w", err)
 	}
 	if err == nil {

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/safego"
@@ -57,7 +57,7 @@ type part struct {
 // Insert implements txn.Writer.
 func (w *Writer) Insert(ctx context.Context, t *schema.Table, rows *column.Batch) error {
 	if rows.N >= maxGroupedRows {
-		b, err := w.Stage(ctx, t, rows, api.MaxInlineBlockBytes)
+		b, err := w.Stage(ctx, t, rows, clusterstate.MaxInlineBlockBytes)
 		if err != nil {
 			return err
 		}
@@ -146,7 +146,7 @@ func (w *Writer) run(g *group) {
 	defer close(g.done)
 	var wg sync.WaitGroup
 	stage := func(p *part) (err error) {
-		p.block, err = w.Stage(w.ctx, p.table, &p.rows, api.MaxInlineBlockBytes)
+		p.block, err = w.Stage(w.ctx, p.table, &p.rows, clusterstate.MaxInlineBlockBytes)
 		return err
 	}
 	for _, p := range g.parts[1:] {

@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 )
 
@@ -20,7 +20,7 @@ type inlineBudget struct {
 const inlineCheckInterval = time.Second
 
 func (h *inlineBudget) hasCapacity(st *clusterview.State, table uint32) bool {
-	return st.Tables[table].HeldBytes() < api.MaxInlineTableBytes && !h.isFull(st)
+	return st.Tables[table].HeldBytes() < clusterstate.MaxInlineTableBytes && !h.isFull(st)
 }
 
 func (h *inlineBudget) isFull(st *clusterview.State) bool {
@@ -31,7 +31,7 @@ func (h *inlineBudget) isFull(st *clusterview.State) bool {
 		for _, t := range st.Tables {
 			held += t.HeldBytes()
 		}
-		h.checkedAt, h.full = now, held >= api.MaxInlineTotalBytes
+		h.checkedAt, h.full = now, held >= clusterstate.MaxInlineTotalBytes
 	}
 	return h.full
 }

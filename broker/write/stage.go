@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/safego"
@@ -23,7 +23,7 @@ const stageHedgeDelay = 2 * time.Second
 // substitute is not told about the commit and drops its copy after api.StagedFor, so at least one
 // copy must be on a replica. The other replicas fetch the block from there.
 func (w *Writer) send(ctx context.Context, t *schema.Table, b *pb.WriteBlock, data []byte, replicas []string) error {
-	need := min(api.BlockCopies, max(t.Config.Replication, 1), len(replicas))
+	need := min(clusterstate.BlockCopies, max(t.Config.Replication, 1), len(replicas))
 	stage := func(ctx context.Context, server string) error { return w.stageOn(ctx, server, b, data) }
 	substitutes := func() []string { return substitutesFor(w.view.State(), replicas) }
 	var err error

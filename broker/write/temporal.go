@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -76,7 +76,7 @@ func (w *Writer) Horizons(t *schema.Table) (now, due *pb.Horizon) {
 	if known == nil {
 		return nil, nil
 	}
-	return known.Horizon(), api.DueHorizon(t, time.Now(), st)
+	return known.Horizon(), clusterstate.DueHorizon(t, time.Now(), st)
 }
 
 // KnownSince implements txn.HistoryPruner.

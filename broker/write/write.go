@@ -24,6 +24,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/scatter"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
@@ -110,7 +111,7 @@ func (w *Writer) Stage(ctx context.Context, t *schema.Table, rows *column.Batch,
 	n := w.blocks
 	w.mu.Unlock()
 	b := &pb.WriteBlock{
-		Id: api.BlockID(w.id, n, t.ID), TableId: t.ID, Rows: uint64(rows.N), Bytes: uint64(len(data)),
+		Id: clusterstate.BlockID(w.id, n, t.ID), TableId: t.ID, Rows: uint64(rows.N), Bytes: uint64(len(data)),
 		Crc: crc32.Checksum(data, castagnoli), SchemaVersion: t.Schema.Version, StagedMicros: time.Now().UnixMicro(),
 	}
 	if t.Config.Temporal != nil {
@@ -121,7 +122,7 @@ func (w *Writer) Stage(ctx context.Context, t *schema.Table, rows *column.Batch,
 			return nil, err
 		}
 	}
-	if len(data) <= min(carry, api.MaxInlineBlockBytes) && w.inline.hasCapacity(w.view.State(), t.ID) {
+	if len(data) <= min(carry, clusterstate.MaxInlineBlockBytes) && w.inline.hasCapacity(w.view.State(), t.ID) {
 		b.Data = bytes.Clone(data)
 		return b, nil
 	}
@@ -139,7 +140,7 @@ func (w *Writer) place(ctx context.Context, t *schema.Table) (*pb.Segment, error
 	if w.view.State().Tables[t.ID].WriteSegment() == nil {
 		_, err := w.ctl.ProposePartitions(ctx, &pb.ProposePartitionsRequest{
 			ProtocolVersion: api.ProtocolVersion, TableId: t.ID, TimeMicros: time.Now().UnixMicro(),
-			Partitions: []*pb.Partition{{Id: api.WritePartition, Name: "writes", StartOffset: api.WriteOffset(0), StartOffsetText: api.WriteOffsetText(0)}},
+			Partitions: []*pb.Partition{{Id: clusterstate.WritePartition, Name: "writes", StartOffset: clusterstate.WriteOffset(0), StartOffsetText: clusterstate.WriteOffsetText(0)}},
 		})
 		if err != nil {
 			return nil, controllerError(err)
@@ -271,17 +272,17 @@ func controllerError(err error) error {
 		return unknown(err)
 	}
 	switch e.Code {
-	case api.CodeHeadMoved:
+	case clusterstate.CodeHeadMoved:
 		return sqlerr.New(sqlerr.HeadMoved, "%w", err).WithHint("Review the newer commits in system.commits, and retry the transaction.")
-	case api.CodeTokenReused:
+	case clusterstate.CodeTokenReused:
 		return sqlerr.New(sqlerr.TokenReused, "%w", err).WithHint("Use a unique token for each commit. Reuse a token only to retry a commit with the same rows.")
-	case api.CodeHistoryExpired:
+	case clusterstate.CodeHistoryExpired:
 		return sqlerr.New(sqlerr.PastForgotten, "%w", err).WithHint("Versions retained by a tag or a hold can still be queried.")
 	case http.StatusNotFound:
 		return sqlerr.New(sqlerr.UndefinedTable, "%w", err)
-	case api.CodeKeyReferenced:
+	case clusterstate.CodeKeyReferenced:
 		return sqlerr.New("2BP01", "%w", err)
-	case api.CodeNoUniqueKey:
+	case clusterstate.CodeNoUniqueKey:
 		return sqlerr.New("42830", "%w", err)
 	case http.StatusConflict, http.StatusPreconditionFailed:
 		return sqlerr.New(sqlerr.SerializationFailure, "could not serialize access: %w", err).WithHint("The transaction might succeed if retried.")

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -42,7 +42,7 @@ type Rules struct {
 
 // RulesOf derives the placement rules from a table's config.
 func RulesOf(tab *pb.Table) (*Rules, error) {
-	def, err := api.DecodeTable(tab)
+	def, err := clusterstate.DecodeTable(tab)
 	if err != nil {
 		return nil, err
 	}
@@ -112,7 +112,7 @@ func (r *Rules) classOf(seg *pb.Segment, now int64) int {
 		return 0
 	}
 	for i := range r.tiers {
-		if api.InTier(r.def, &r.tiers[i], seg, now) {
+		if clusterstate.InTier(r.def, &r.tiers[i], seg, now) {
 			return r.firstTier + i
 		}
 	}
@@ -122,11 +122,13 @@ func (r *Rules) classOf(seg *pb.Segment, now int64) int {
 // TierOf returns the tier of a segment at a time in µs, nil for none. It need not be its class:
 // a tier without a tag has no servers of its own.
 func (r *Rules) TierOf(seg *pb.Segment, now int64) *schema.TierConfig {
-	return api.TierOf(r.def, seg, now)
+	return clusterstate.TierOf(r.def, seg, now)
 }
 
 // remote reports whether seg is served from the deep store without a local file.
-func (r *Rules) remote(seg *pb.Segment, now int64) bool { return api.IsRemote(r.def, seg, now) }
+func (r *Rules) remote(seg *pb.Segment, now int64) bool {
+	return clusterstate.IsRemote(r.def, seg, now)
+}
 
 // Check returns why the rules cannot be satisfied, or "". The default tenant may have no servers
 // yet, so that tables can be created before servers join.

@@ -4,16 +4,16 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // TenantOf returns the tenant that a tag names.
-func TenantOf(tag string) string { return api.TenantOf(tag) }
+func TenantOf(tag string) string { return clusterstate.TenantOf(tag) }
 
 // BrokerTag returns the tag that the brokers of a tenant carry; "" is the default one.
-func BrokerTag(tenant string) string { return orDefault(tenant) + api.SuffixBroker }
+func BrokerTag(tenant string) string { return orDefault(tenant) + clusterstate.SuffixBroker }
 
 // ServerTag returns the tag of the servers that hold a tenant's tables of a type.
 func ServerTag(tenant string, typ schema.TableType) string {
@@ -28,7 +28,7 @@ func orDefault(tenant string) string {
 }
 
 // HasTag is [api.HasTag].
-func HasTag(in *pb.Instance, tag string) bool { return api.HasTag(in, tag) }
+func HasTag(in *pb.Instance, tag string) bool { return clusterstate.HasTag(in, tag) }
 
 // Tenants returns the tenants that an instance serves.
 func Tenants(in *pb.Instance) []string {
@@ -47,16 +47,16 @@ func Tenants(in *pb.Instance) []string {
 // CheckTags returns why the tags are invalid for a role, or "".
 func CheckTags(role pb.Role, tags []string) string {
 	for i, tag := range tags {
-		broker, server := strings.HasSuffix(tag, api.SuffixBroker), strings.HasSuffix(tag, api.SuffixRealtime) || strings.HasSuffix(tag, api.SuffixOffline)
+		broker, server := strings.HasSuffix(tag, clusterstate.SuffixBroker), strings.HasSuffix(tag, clusterstate.SuffixRealtime) || strings.HasSuffix(tag, clusterstate.SuffixOffline)
 		switch {
 		case strings.TrimSpace(tag) != tag || tag == "" || strings.ContainsAny(tag, ",/%\"\\"):
 			return "tag " + strings.TrimSpace(tag) + " is empty or contains an invalid character"
 		case slices.Contains(tags[:i], tag):
 			return "tag " + tag + " is specified more than once"
 		case role == pb.Role_ROLE_BROKER && server:
-			return "cannot assign server tag " + tag + " to a broker: broker tags end in " + api.SuffixBroker
+			return "cannot assign server tag " + tag + " to a broker: broker tags end in " + clusterstate.SuffixBroker
 		case role == pb.Role_ROLE_SERVER && broker:
-			return "cannot assign broker tag " + tag + " to a server: server tags end in " + api.SuffixRealtime + " or " + api.SuffixOffline
+			return "cannot assign broker tag " + tag + " to a server: server tags end in " + clusterstate.SuffixRealtime + " or " + clusterstate.SuffixOffline
 		}
 	}
 	return ""

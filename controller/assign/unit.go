@@ -5,7 +5,7 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -63,7 +63,7 @@ func (c *Cluster) units(r *Rules) iter.Seq2[*pb.Segment, []*pb.Segment] {
 // leadOf returns the newest visible segment that has replicas, or else the last segment.
 func leadOf(segs []*pb.Segment) *pb.Segment {
 	for _, seg := range slices.Backward(segs) {
-		if api.Visible(seg) && len(seg.Replicas) > 0 {
+		if clusterstate.Visible(seg) && len(seg.Replicas) > 0 {
 			return seg
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/proposer"
@@ -111,7 +112,7 @@ func ObjectOfTables(halves []*pb.Table) (o access.Object, ok bool) {
 	}
 	space, name := schema.SplitSchema(halves[0].Name)
 	o = access.Object{Kind: access.Table, ID: min(halves[0].Id, halves[len(halves)-1].Id), Name: name, Schema: cmp.Or(space, schema.PublicSchema)}
-	if def, err := api.DecodeTable(halves[0]); err == nil {
+	if def, err := clusterstate.DecodeTable(halves[0]); err == nil {
 		o.Tenant = cmp.Or(def.Config.ServerTenant, schema.DefaultTenant)
 	}
 	return o, true
@@ -132,7 +133,7 @@ func (az *Authorizer) ViewSources(store uint32) (from []access.Object) {
 		if o, ok := ObjectOfTables(st.TablesNamed(tables[i].Name)); ok && o.ID != store {
 			from = append(from, o)
 		}
-		if def, err := api.DecodeTable(tables[i]); err == nil && lookup.ViewQuery(def.Config) != "" {
+		if def, err := clusterstate.DecodeTable(tables[i]); err == nil && lookup.ViewQuery(def.Config) != "" {
 			sources := lookup.SourcesOfQuery(az.TableNames, st, tables[i], lookup.ViewQuery(def.Config))
 			tables = append(tables, slices.DeleteFunc(sources, func(t *pb.Table) bool { return slices.Contains(tables, t) })...)
 		}

@@ -9,6 +9,7 @@ import (
 	"net/http"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/jobs"
@@ -41,7 +42,7 @@ func (c *Collector) ArchiveCommits(ctx context.Context, keep int) error {
 		if err := c.Liveness.RequireHorizons(); err != nil {
 			return err
 		}
-		run, records, err := api.PackCommits(before, list)
+		run, records, err := clusterstate.PackCommits(before, list)
 		if err != nil {
 			return err
 		}

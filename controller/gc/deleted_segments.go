@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/settings"
@@ -85,7 +85,7 @@ const maxSegmentsPerCommand = 1000
 // snapshotRetention is how long segments of a table stay for snapshots once they were replaced,
 // truncated or deleted.
 func (c *Collector) snapshotRetention(st *state.State, tab *pb.Table) time.Duration {
-	if def, err := api.DecodeTable(tab); err == nil && def.Config.SnapshotRetention != nil {
+	if def, err := clusterstate.DecodeTable(tab); err == nil && def.Config.SnapshotRetention != nil {
 		return *def.Config.SnapshotRetention
 	}
 	return settings.Duration(st, settings.SnapshotRetention, settings.Duration(st, settings.RetiredKeep, c.RetiredKeep))

@@ -9,7 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
@@ -44,15 +44,15 @@ func (c *Collector) AdvanceHorizons(ctx context.Context) error {
 
 // dueHorizon returns a table's next horizon, or nil if no move is due.
 func dueHorizon(st *state.State, tab *pb.Table, now time.Time) (*pb.Horizon, error) {
-	def, err := api.DecodeTable(tab)
+	def, err := clusterstate.DecodeTable(tab)
 	if err != nil {
 		return nil, err
 	}
-	to, old := api.DueHorizon(def, now, st), tab.Horizon
+	to, old := clusterstate.DueHorizon(def, now, st), tab.Horizon
 	if to == nil {
 		return nil, nil
 	}
-	next := api.NextHorizon(old, to, tab.Id, st.Objects())
+	next := clusterstate.NextHorizon(old, to, tab.Id, st.Objects())
 	switch {
 	case next == nil:
 		return nil, nil

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/archive"
@@ -19,7 +19,7 @@ import (
 )
 
 // KindPurge is the kind of jobs that delete rows permanently.
-const KindPurge = api.JobPurge
+const KindPurge = clusterstate.JobPurge
 
 // PurgeParameters holds the parameters of a purge job.
 type PurgeParameters struct {
@@ -178,7 +178,7 @@ func (c *Collector) PurgeStep(ctx context.Context, st *state.State, job *pb.Job)
 // purgeTask returns the task that rewrites segs. In upsert and temporal tables rows supersede each
 // other, so a whole partition is one subtask.
 func purgeTask(tab *pb.Table, job *pb.Job, segs []*pb.Segment) (*pb.Job, error) {
-	def, err := api.DecodeTable(tab)
+	def, err := clusterstate.DecodeTable(tab)
 	if err != nil {
 		return nil, err
 	}
@@ -224,13 +224,13 @@ func (c *Collector) SegmentsToRewrite(ctx context.Context, st *state.State, job 
 			there, made = seg.FirstSeq < how.Written, seg.EndReason == "task" && seg.Load > job.Number
 		}
 		switch {
-		case !api.Visible(seg) || !there || made || seen[seg.Name]:
+		case !clusterstate.Visible(seg) || !there || made || seen[seg.Name]:
 		case seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING:
 			waits = "segment " + seg.Name + " is being sealed"
 			ends = ends || !slices.ContainsFunc(seg.CommitJobs, func(asked uint64) bool { return asked > job.Number })
 		case seg.Status != pb.SegmentStatus_SEGMENT_DURABLE:
 			waits = "segment " + seg.Name + " is being uploaded to the deep store"
-		case seg.Rows > 0 || how.Erasure && seg.Rejected > 0 || temporal && api.SeqCount(seg) > 0: // earlier removals must be reported again
+		case seg.Rows > 0 || how.Erasure && seg.Rejected > 0 || temporal && clusterstate.SeqCount(seg) > 0: // earlier removals must be reported again
 			todo = append(todo, seg)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/jobs"
@@ -58,7 +58,7 @@ func (c *Collector) Expire(ctx context.Context) error {
 	st := c.Cluster.State()
 	doubtful := unexpirable{}
 	for tab := range st.Tables() {
-		def, err := api.DecodeTable(tab)
+		def, err := clusterstate.DecodeTable(tab)
 		if err != nil || def.Config.Retention == 0 {
 			continue
 		}
@@ -119,11 +119,11 @@ func Expired(st *state.State, def *schema.Table, now time.Time, doubtful string)
 		if seg.Status != pb.SegmentStatus_SEGMENT_COMMITTED && seg.Status != pb.SegmentStatus_SEGMENT_DURABLE {
 			continue
 		}
-		if !api.Visible(seg) {
+		if !clusterstate.Visible(seg) {
 			continue // staged or retired
 		}
 		expires, doubt := checkExpiry(def, seg, oldest, doubtful)
-		doubt = cmp.Or(doubt, api.RetentionObstacle(def, seg, now.UnixMicro()))
+		doubt = cmp.Or(doubt, clusterstate.RetentionObstacle(def, seg, now.UnixMicro()))
 		switch {
 		case together && stays[seg.Partition]:
 			if expires && blocked[seg.Partition] {
@@ -144,7 +144,7 @@ func Expired(st *state.State, def *schema.Table, now time.Time, doubtful string)
 // checkExpiry reports whether a segment is older than oldest and, if not, why its timestamps are
 // implausible.
 func checkExpiry(def *schema.Table, seg *pb.Segment, oldest int64, doubtful string) (expires bool, doubt string) {
-	doubt = api.ImplausibleTimes(def, seg)
+	doubt = clusterstate.ImplausibleTimes(def, seg)
 	if newest, ok := expiryTime(def, seg, doubt != "", doubtful); ok && newest < oldest {
 		return true, ""
 	}
@@ -158,8 +158,8 @@ func checkExpiry(def *schema.Table, seg *pb.Segment, oldest int64, doubtful stri
 // expires. That is normally its newest row. Without a time range it is the seal time, and if only
 // the minimum is implausible, no earlier than the arrival.
 func expiryTime(def *schema.Table, seg *pb.Segment, doubt bool, doubtful string) (int64, bool) {
-	oldest, newest, ok := api.SegmentTimes(def, seg)
-	arrived := api.ArrivalTime(seg)
+	oldest, newest, ok := clusterstate.SegmentTimes(def, seg)
+	arrived := clusterstate.ArrivalTime(seg)
 	switch {
 	case !ok:
 		return seg.EndedMicros, def.Schema.Index(def.Config.TimeColumn) >= 0 && seg.EndedMicros > 0
@@ -167,7 +167,7 @@ func expiryTime(def *schema.Table, seg *pb.Segment, doubt bool, doubtful string)
 		return newest, true
 	case doubtful == settings.DoubtfulArrival:
 		return arrived, arrived > 0
-	case api.PlausibleTime(newest) && !api.PlausibleTime(oldest):
+	case clusterstate.PlausibleTime(newest) && !clusterstate.PlausibleTime(oldest):
 		return max(newest, arrived), arrived > 0
 	}
 	return 0, false
@@ -176,7 +176,7 @@ func expiryTime(def *schema.Table, seg *pb.Segment, doubt bool, doubtful string)
 // CheckOldestFirst rejects deleting a segment of an upsert or dedup table before the older ones in its
 // partition, because superseded rows would reappear.
 func CheckOldestFirst(st *state.State, tab *pb.Table, names []string) error {
-	def, err := api.DecodeTable(tab)
+	def, err := clusterstate.DecodeTable(tab)
 	if err != nil || !def.Config.Colocated() {
 		return err
 	}
@@ -186,7 +186,7 @@ func CheckOldestFirst(st *state.State, tab *pb.Table, names []string) error {
 	}
 	for seg := range st.TableSegments(tab.Id) {
 		switch older := stays[seg.Partition]; {
-		case !api.Visible(seg):
+		case !clusterstate.Visible(seg):
 		case !goes[seg.Name]:
 			stays[seg.Partition] = seg.Name
 		case older != "":

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/archive"
 	"github.com/alluviumdb/alluvium/controller/jobs"
@@ -102,7 +102,7 @@ func deletesOwnerless(st *state.State) bool {
 // IsErasing reports whether a purge or wipe job is open, and so waiting for file deletions.
 func IsErasing(st *state.State) bool {
 	for job := range st.Jobs() {
-		if (job.Kind == api.JobPurge || job.Kind == api.JobWipe) && state.JobOpen(job) {
+		if (job.Kind == clusterstate.JobPurge || job.Kind == clusterstate.JobWipe) && state.JobOpen(job) {
 			return true
 		}
 	}
@@ -115,7 +115,7 @@ func (c *Collector) RunLogWiper() {
 	var sealed struct{ job, index uint64 }
 	for c.Cluster.Sleep(c.Ctx, jobs.Period) {
 		var err error
-		switch job := api.RunningWipeJob(c.Cluster.State().Jobs()).GetNumber(); {
+		switch job := clusterstate.RunningWipeJob(c.Cluster.State().Jobs()).GetNumber(); {
 		case job <= c.wipedLog.Load():
 		case job > sealed.job:
 			if sealed.index, err = c.Cluster.Node.Seal(); err == nil {

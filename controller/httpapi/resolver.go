@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/assign"
@@ -117,7 +117,7 @@ func (rs *Resolver) HybridTable(r *http.Request) (*pb.Table, *schema.Table, erro
 	if len(list) < 2 {
 		return nil, nil, apierr.NotFound("table %s isn't a hybrid table: it has no %s table", raw, map[string]string{"REALTIME": "OFFLINE", "OFFLINE": "REALTIME"}[list[0].Type])
 	}
-	def, err := api.DecodeTable(list[1])
+	def, err := clusterstate.DecodeTable(list[1])
 	return list[1], def, err
 }
 
@@ -145,7 +145,7 @@ func (rs *Resolver) RealtimeTable(r *http.Request) (*pb.Table, error) {
 	case tab.Type != string(schema.Realtime):
 		err = apierr.Invalid("table %q is an OFFLINE table and has no stream", tab.Name)
 	case tab.Disabled != nil && r.Method != http.MethodGet:
-		err = apierr.Invalid("%s: enable it first", api.Paused(tab.Name, tab.Disabled))
+		err = apierr.Invalid("%s: enable it first", clusterstate.Paused(tab.Name, tab.Disabled))
 	}
 	return tab, err
 }

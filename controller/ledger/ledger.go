@@ -10,7 +10,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -145,7 +145,7 @@ func (p *Partition) add(s *pb.Segment) {
 	p.RowSum += s.RowSum
 	p.Purged += s.Purged
 	p.RolledUp += s.RolledUp
-	p.NextSeq = s.FirstSeq + api.SeqCount(s)
+	p.NextSeq = s.FirstSeq + clusterstate.SeqCount(s)
 	p.End = s.EndOffsetText
 	for _, c := range s.Conflicts {
 		p.fault("segment %s: %s", s.Name, c)
@@ -155,7 +155,7 @@ func (p *Partition) add(s *pb.Segment) {
 // coveredByGaps reports whether recorded gaps cover all segments missing between a and b.
 func (p *Partition) coveredByGaps(a, b *pb.Segment, gaps []*pb.Gap) bool {
 	at := a.EndOffset
-	for range b.Sequence - api.LastSequence(a) - 1 {
+	for range b.Sequence - clusterstate.LastSequence(a) - 1 {
 		i := slices.IndexFunc(gaps, func(g *pb.Gap) bool {
 			return g.Partition == p.Partition && g.Generation == a.Generation && bytes.Equal(g.FromOffset, at)
 		})
@@ -173,7 +173,7 @@ func maySkipSeqs(a, b *pb.Segment) bool { return a.Reread != 0 || a.Rereads != "
 
 // checkContiguous checks that b starts where a ends, or after a recorded gap.
 func (p *Partition) checkContiguous(a, b *pb.Segment, gaps []*pb.Gap) {
-	if b.Sequence != api.LastSequence(a)+1 {
+	if b.Sequence != clusterstate.LastSequence(a)+1 {
 		if p.coveredByGaps(a, b, gaps) {
 			return
 		}
@@ -182,7 +182,7 @@ func (p *Partition) checkContiguous(a, b *pb.Segment, gaps []*pb.Gap) {
 	if a.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
 		return
 	}
-	if next := a.FirstSeq + api.SeqCount(a); b.FirstSeq < next || b.FirstSeq > next && !maySkipSeqs(a, b) {
+	if next := a.FirstSeq + clusterstate.SeqCount(a); b.FirstSeq < next || b.FirstSeq > next && !maySkipSeqs(a, b) {
 		p.fault("segment %s begins at row %d, but %s ended at row %d", b.Name, b.FirstSeq, a.Name, next)
 	}
 	if a.Generation == b.Generation && bytes.Equal(a.EndOffset, b.StartOffset) {

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -85,7 +86,7 @@ func (mgr *Manager) stageBuilt(ctx context.Context, tab *pb.Table, l *pb.Load, l
 		return nil, nil, err
 	}
 	defer os.RemoveAll(load.Dir)
-	load.Load, load.SegmentFormat = strconv.FormatUint(l.Id, 10), api.SegmentFormat(mgr.Cluster.State().Instances())
+	load.Load, load.SegmentFormat = strconv.FormatUint(l.Id, 10), clusterstate.SegmentFormat(mgr.Cluster.State().Instances())
 	load.Emit = func(ctx context.Context, name, path string, crc uint32) error {
 		defer os.Remove(path)
 		f, err := mgr.TempFS.Open(path)

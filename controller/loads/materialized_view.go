@@ -16,7 +16,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/lookup"
@@ -97,7 +97,7 @@ func describeRows(w io.Writer, st *state.State, tab *pb.Table) bool {
 		if seg.Status < pb.SegmentStatus_SEGMENT_COMMITTED {
 			return false
 		}
-		if api.Visible(seg) {
+		if clusterstate.Visible(seg) {
 			fmt.Fprintln(w, seg.Name, seg.Crc)
 		}
 	}

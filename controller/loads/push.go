@@ -16,6 +16,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/lookup"
@@ -120,7 +121,7 @@ func (mgr *Manager) pushPinotArchive(ctx context.Context, p *Push, f *Upload) (t
 	}
 	// Omit the modification time so that the output is deterministic.
 	load := &FileLoad{Name: name, Files: []BatchFile{{Path: f.Path, Format: "pinot", Bytes: f.Size}}}
-	if load.Table, err = api.DecodeTable(tab); err != nil {
+	if load.Table, err = clusterstate.DecodeTable(tab); err != nil {
 		return nil, "", err
 	}
 	var unused []string
@@ -193,7 +194,7 @@ func PushLocation(name string) uint64 { return xxhash.Sum64String("pinot:" + nam
 // pushedAs returns the visible segments that hold the rows pushed under name. mixed is true if they
 // also hold other rows.
 func pushedAs(st *state.State, tab *pb.Table, name string) (list []*pb.Segment, mixed bool) {
-	if seg := st.Segment(name); seg != nil && seg.TableId == tab.Id && api.Visible(seg) {
+	if seg := st.Segment(name); seg != nil && seg.TableId == tab.Id && clusterstate.Visible(seg) {
 		return []*pb.Segment{seg}, false
 	}
 	return st.SegmentsOfFile(tab.Id, PushLocation(name))
@@ -273,7 +274,7 @@ func (mgr *Manager) pushNative(ctx context.Context, p *Push, f *Upload) (tab *pb
 		return nil, "", err
 	}
 	old := mgr.Cluster.State().Segment(name)
-	there := old != nil && old.TableId == tab.Id && api.Visible(old)
+	there := old != nil && old.TableId == tab.Id && clusterstate.Visible(old)
 	if err := p.checkRefresh(name, there); err != nil || there && old.Crc == f.CRC { // the same file is already loaded
 		return tab, name, err
 	}

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -16,7 +16,7 @@ var errTimeText = errors.New("must be a date or timestamp, such as 2024-01-31 or
 
 // ParseRange parses the time range [from, to) into the unit of the table's time column.
 func ParseRange(tab *pb.Table, from, to string) (lo, hi int64, err error) {
-	def, err := api.DecodeTable(tab)
+	def, err := clusterstate.DecodeTable(tab)
 	if err != nil {
 		return 0, 0, err
 	}

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/internal/objstore"
@@ -75,7 +76,7 @@ func (mgr *Manager) stageFile(ctx context.Context, tab *pb.Table, l *pb.Load, na
 	if err := mgr.Usage.CheckQuota(tab, f.Size); err != nil {
 		return nil, err
 	}
-	def, err := api.DecodeTable(tab)
+	def, err := clusterstate.DecodeTable(tab)
 	if err != nil {
 		return nil, err
 	}
@@ -253,7 +254,7 @@ func checkMetadata(m *segment.Metadata, tab *pb.Table, name string) error {
 	case m.Streamed || m.Consuming:
 		return apierr.Invalid("segment %s: the file was built from a stream and cannot be used in a batch load", name)
 	}
-	def, err := api.DecodeTableAt(tab, m.SchemaVersion)
+	def, err := clusterstate.DecodeTableAt(tab, m.SchemaVersion)
 	if err != nil {
 		return apierr.Invalid("segment %s: %v", name, err)
 	}

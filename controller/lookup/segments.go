@@ -1,7 +1,7 @@
 package lookup
 
 import (
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -11,7 +11,7 @@ func SegmentStatus(s *pb.Segment) string {
 	switch {
 	case s.Staged:
 		return "STAGED"
-	case !api.Visible(s):
+	case !clusterstate.Visible(s):
 		return "RETIRED"
 	}
 	const prefix = "SEGMENT_"
@@ -29,7 +29,7 @@ func LayoutsOf(tab *pb.Table) func(version uint32) string {
 	return func(version uint32) string {
 		layout, ok := known[version]
 		if !ok {
-			if def, err := api.DecodeTableAt(tab, version); err == nil { // else no server can build it
+			if def, err := clusterstate.DecodeTableAt(tab, version); err == nil { // else no server can build it
 				layout = def.Layout()
 			}
 			known[version] = layout

@@ -3,7 +3,7 @@ package lookup
 import (
 	"slices"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -54,7 +54,7 @@ func BaseTables(st *state.State, ids []uint32, but uint32) (out []*pb.Table) {
 
 // ScheduledLoadTable returns the definition of a table that has a LoadTask, or nil.
 func ScheduledLoadTable(tab *pb.Table) *schema.Table {
-	def, err := api.DecodeTable(tab)
+	def, err := clusterstate.DecodeTable(tab)
 	if err != nil || LoadTask(def) == "" {
 		return nil
 	}

@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -118,7 +118,7 @@ type Observation struct {
 // NewObservation describes an instance after age without a heartbeat. heard is false if it has not
 // contacted this leader.
 func NewObservation(beat *pb.HeartbeatRequest, heard bool, age, lease time.Duration) Observation {
-	return Observation{Heartbeat: beat, Age: age, Alive: heard && age <= lease, State: api.InstanceState(heard, beat.GetDraining(), age, lease)}
+	return Observation{Heartbeat: beat, Age: age, Alive: heard && age <= lease, State: clusterstate.InstanceState(heard, beat.GetDraining(), age, lease)}
 }
 
 // Serves reports whether the instance is alive and not draining.
@@ -126,7 +126,7 @@ func (o Observation) Serves() bool { return o.Alive && !o.Heartbeat.GetDraining(
 
 // UnresponsiveReason describes the missed heartbeats of an unresponsive instance, or returns "".
 func (o Observation) UnresponsiveReason() string {
-	if o.State != api.InstanceSilent {
+	if o.State != clusterstate.InstanceSilent {
 		return ""
 	}
 	return "has sent no heartbeat for " + o.Age.Round(time.Second).String()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/assign"
 	"github.com/alluviumdb/alluvium/controller/proposer"
@@ -142,7 +143,7 @@ func (t *Tracker) recordHeartbeat(r *pb.HeartbeatRequest) *pb.HeartbeatResponse 
 // retention.
 func (t *Tracker) RequireHorizons() error {
 	for in := range t.Cluster.State().Instances() {
-		if !api.SupportsHorizons(in) && t.Leases.SinceHeartbeat(in.Id) <= t.Lease {
+		if !clusterstate.SupportsHorizons(in) && t.Leases.SinceHeartbeat(in.Id) <= t.Lease {
 			return api.Errorf(http.StatusServiceUnavailable, "%s %s does not support history retention for temporal tables: upgrade it and retry", in.Id, in.Build)
 		}
 	}

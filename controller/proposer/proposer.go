@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/raft"
 	"github.com/alluviumdb/alluvium/controller/state"
@@ -159,7 +160,7 @@ func (p *Proposer) proposeOnce(ctx context.Context, cmd *pb.Command) (*pb.ApplyR
 
 // ApplyAsLeader checks, completes and applies a command, without retrying or forwarding.
 func (p *Proposer) ApplyAsLeader(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
-	if api.IsTimeBarrier(cmd) {
+	if clusterstate.IsTimeBarrier(cmd) {
 		return p.closeTime(ctx, cmd.TimeMicros)
 	}
 	start := time.Now()

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -25,7 +25,7 @@ func (c *Client) BrokersOfQuery(ctx context.Context, text string) []*pb.Instance
 // pair.
 func ServesAll(broker *pb.Instance, tables [][]*pb.Table) bool {
 	return !slices.ContainsFunc(tables, func(halves []*pb.Table) bool {
-		return !slices.ContainsFunc(halves, func(t *pb.Table) bool { return api.BrokerServes(broker, t) })
+		return !slices.ContainsFunc(halves, func(t *pb.Table) bool { return clusterstate.BrokerServes(broker, t) })
 	})
 }
 

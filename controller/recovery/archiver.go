@@ -16,7 +16,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/archive"
 	"github.com/alluviumdb/alluvium/controller/proposer"
@@ -101,7 +101,7 @@ func (arc *Archive) Run(ctx context.Context) {
 // everything that is older than the current state.
 func (a *archiver) runRound(ctx context.Context) error {
 	arc := a.arc
-	wipe := api.RunningWipeJob(arc.Cluster.State().Jobs()).GetNumber()
+	wipe := clusterstate.RunningWipeJob(arc.Cluster.State().Jobs()).GetNumber()
 	wiping := wipe > arc.wipedArchive.Load()
 	if wiping {
 		a.blocks = nil

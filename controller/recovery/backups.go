@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/lookup"
@@ -117,7 +118,7 @@ func ManifestFiles(m *pb.Manifest) (files []*pb.Segment, rows, size uint64) {
 func (mgr *Backups) Create(ctx context.Context, name string, m *pb.Manifest) (*pb.Backup, error) {
 	var e schema.Encryption
 	for _, half := range state.Halves(m) {
-		def, err := api.DecodeTable(half.Table)
+		def, err := clusterstate.DecodeTable(half.Table)
 		if err != nil {
 			return nil, err
 		}
@@ -212,7 +213,7 @@ func configsByType(m *pb.Manifest, configs []byte) (map[string][]byte, error) {
 // definitionOf returns the definition of a manifest's table under a new name. A non-nil config
 // replaces the original. Stream secrets come from a table of the same lineage.
 func (mgr *Backups) definitionOf(ctx context.Context, m *pb.Manifest, name string, config []byte) (*tables.Definition, error) {
-	was, err := api.DecodeTable(m.Table)
+	was, err := clusterstate.DecodeTable(m.Table)
 	if err != nil {
 		return nil, err
 	}
@@ -228,8 +229,8 @@ func (mgr *Backups) definitionOf(ctx context.Context, m *pb.Manifest, name strin
 	}
 	var secrets redact.Secrets
 	for tab := range mgr.Cluster.State().Tables() {
-		if api.Lineage(tab) == m.Table.Lineage && (secrets == nil || tab.Name == m.Table.Name) {
-			secrets = api.TableSecrets(tab)
+		if clusterstate.Lineage(tab) == m.Table.Lineage && (secrets == nil || tab.Name == m.Table.Name) {
+			secrets = clusterstate.TableSecrets(tab)
 		}
 	}
 	if _, err := redact.RestoreSecrets(config, secrets); err != nil {
@@ -277,7 +278,7 @@ func (mgr *Backups) Restore(ctx context.Context, list []*tables.Definition, m *p
 func IsServed(st *state.State, name string) bool {
 	for _, tab := range st.TablesNamed(name) {
 		for seg := range st.TableSegments(tab.Id) {
-			if api.Visible(seg) && len(seg.Serving) == 0 {
+			if clusterstate.Visible(seg) && len(seg.Serving) == 0 {
 				return false
 			}
 		}
@@ -287,14 +288,14 @@ func IsServed(st *state.State, name string) bool {
 
 // Relatives names the backups and other tables that may hold rows of a table.
 func Relatives(st *state.State, tab *pb.Table) (out []string) {
-	lineage := api.Lineage(tab)
+	lineage := clusterstate.Lineage(tab)
 	for b := range st.Backups() {
 		if b.Lineage == lineage || b.OfflineLineage == lineage {
 			out = append(out, "backup "+b.Name)
 		}
 	}
 	for other := range st.Tables() {
-		if other.Id != tab.Id && api.Lineage(other) == lineage {
+		if other.Id != tab.Id && clusterstate.Lineage(other) == lineage {
 			out = append(out, "table "+other.Name)
 		}
 	}
@@ -306,7 +307,7 @@ func Relatives(st *state.State, tab *pb.Table) (out []string) {
 func Unreferenced(st *state.State) func(key string) bool {
 	lineages, manifests := map[string]bool{}, []string{}
 	for tab := range st.Tables() {
-		lineages[api.Lineage(tab)] = true
+		lineages[clusterstate.Lineage(tab)] = true
 	}
 	for b := range st.Backups() {
 		lineages[b.Lineage], manifests = true, append(manifests, b.Uri)
@@ -315,7 +316,7 @@ func Unreferenced(st *state.State) func(key string) bool {
 		}
 	}
 	return func(key string) bool {
-		if rest, ok := strings.CutPrefix(key, api.LedgerPrefix); ok {
+		if rest, ok := strings.CutPrefix(key, clusterstate.LedgerPrefix); ok {
 			lineage, _, below := strings.Cut(rest, "/")
 			return below && !lineages[lineage]
 		}

@@ -9,7 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/objstore"
@@ -56,7 +56,7 @@ func TestHybridBackupReferencesBothLedgers(t *testing.T) {
 		t.Fatal(err)
 	}
 	for lineage, want := range map[string]bool{"realtime": false, "offline": false, "other": true} {
-		if got := Unreferenced(st)(api.LedgerPrefix + lineage + "/1"); got != want {
+		if got := Unreferenced(st)(clusterstate.LedgerPrefix + lineage + "/1"); got != want {
 			t.Errorf("ledger %s: unreferenced = %t, want %t", lineage, got, want)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/blockarchive"
@@ -43,7 +44,7 @@ type blockFetcher struct {
 func (f *blockFetcher) source(st *state.State, archived uint64) blockarchive.Source {
 	logged := sync.OnceValue(func() map[string][]byte { return f.readInlineBlocks(archived, st.Index) })
 	return func(ctx context.Context, b *pb.WriteBlock) ([]byte, error) {
-		if b.Bytes <= api.MaxInlineBlockBytes {
+		if b.Bytes <= clusterstate.MaxInlineBlockBytes {
 			if data := logged()[b.Id]; blockarchive.Matches(b, data) {
 				return data, nil
 			}

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/archive"
 	"github.com/alluviumdb/alluvium/controller/raft"
@@ -152,7 +152,7 @@ func hasSealedSecrets(st *state.State) bool {
 		}
 	}
 	for tab := range st.Tables() {
-		for _, secret := range api.TableSecrets(tab) {
+		for _, secret := range clusterstate.TableSecrets(tab) {
 			if archive.Sealed(secret) {
 				return true
 			}

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/archive"
 	"github.com/alluviumdb/alluvium/controller/state"
@@ -53,14 +53,14 @@ func (f *Restored) MissingRows() (rows uint64) {
 // the names of the segments whose files are gone, whether or not queries see them.
 func inspectTable(ctx context.Context, st *state.State, tab *pb.Table, deep objstore.Store, stored map[string]bool) (RestoredTable, []string, error) {
 	t := RestoredTable{Name: tab.Name + "_" + tab.Type}
-	for _, v := range api.TableSecrets(tab) {
+	for _, v := range clusterstate.TableSecrets(tab) {
 		t.Sealed = t.Sealed || archive.Sealed(v)
 	}
 	var gone []string
 	var truncated []*pb.Segment
 	for seg := range st.TableSegments(tab.Id) {
 		key, err := deep.Key(seg.Uri)
-		switch durable, visible := seg.Status == pb.SegmentStatus_SEGMENT_DURABLE, api.Visible(seg); {
+		switch durable, visible := seg.Status == pb.SegmentStatus_SEGMENT_DURABLE, clusterstate.Visible(seg); {
 		case durable && err == nil && !stored[key]:
 			gone = append(gone, seg.Name)
 			if visible {
@@ -71,7 +71,7 @@ func inspectTable(ctx context.Context, st *state.State, tab *pb.Table, deep objs
 			t.Segments++
 			t.Rows += seg.Rows
 		case durable:
-		case seg.Partition == api.WritePartition:
+		case seg.Partition == clusterstate.WritePartition:
 			if !visible {
 				truncated = append(truncated, seg)
 			}
@@ -127,7 +127,7 @@ func dropMissing(st *state.State, tab *pb.Table, names []string) (*state.State, 
 		cmd := &pb.Command{Body: &pb.Command_AbortLoad{AbortLoad: &pb.AbortLoad{Load: seg.Load, Reason: reason}}}
 		if !seg.Staged {
 			cmd.Body = &pb.Command_DeleteSegments{DeleteSegments: &pb.DeleteSegments{
-				TableId: tab.Id, Segments: []string{seg.Name}, Reason: reason, Lost: api.Visible(seg) && (tab.Type == "REALTIME" || tab.Temporal),
+				TableId: tab.Id, Segments: []string{seg.Name}, Reason: reason, Lost: clusterstate.Visible(seg) && (tab.Type == "REALTIME" || tab.Temporal),
 			}}
 		}
 		if st, err = applyOffline(st, cmd); err != nil {

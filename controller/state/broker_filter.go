@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -130,7 +130,7 @@ func (f *BrokerFilter) syncTable(s *State, in *pb.Instance, halves []*pb.Table, 
 
 // servesAny reports whether a broker serves any of the tables.
 func servesAny(in *pb.Instance, halves []*pb.Table) bool {
-	return slices.ContainsFunc(halves, func(t *pb.Table) bool { return api.BrokerServes(in, t) })
+	return slices.ContainsFunc(halves, func(t *pb.Table) bool { return clusterstate.BrokerServes(in, t) })
 }
 
 // entities yields the broker's snapshot, including tables that it already has and that may linger.
@@ -166,7 +166,7 @@ func (s *State) yieldTables(tables []*pb.Table, yield func(*pb.Change) bool) boo
 
 // tableStub returns the change that marks a table as served by other brokers.
 func tableStub(t *pb.Table) *pb.Change {
-	c := tableEntity(api.TableStub(t))
+	c := tableEntity(clusterstate.TableStub(t))
 	c.Hidden = true
 	return c
 }

@@ -10,7 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -34,7 +34,7 @@ func (v *brokerView) take(c *pb.Change) bool {
 	case *pb.Change_Table:
 		delete(v.others, e.Table.Id)
 		if c.Hidden {
-			v.others[e.Table.Id] = api.BrokerTenant(e.Table)
+			v.others[e.Table.Id] = clusterstate.BrokerTenant(e.Table)
 		}
 		if c.Hidden || c.Deleted {
 			delete(v.own, e.Table.Id)
@@ -135,7 +135,7 @@ func checkTenancy(t *testing.T, st *State, self *pb.Instance, v *brokerView) {
 	want := &brokerView{own: map[uint32]map[string]string{}, others: map[uint32]string{}}
 	for tab := range st.Tables() {
 		if !servesAny(self, st.TablesNamed(tab.Name)) {
-			want.others[tab.Id] = api.BrokerTenant(tab)
+			want.others[tab.Id] = clusterstate.BrokerTenant(tab)
 			continue
 		}
 		st.yieldTables([]*pb.Table{tab}, want.take)

@@ -6,7 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -51,14 +51,14 @@ func (s *State) runOf(number uint64) *pb.CommitRun {
 
 // PastCommit returns the time and log index of a commit, archived or not, or zero if it does not
 // exist.
-func (s *State) PastCommit(number uint64) api.PastCommit {
-	for c := range api.PastCommits(s.runOf(number)) {
+func (s *State) PastCommit(number uint64) clusterstate.PastCommit {
+	for c := range clusterstate.PastCommits(s.runOf(number)) {
 		if c.Number == number {
 			return c
 		}
 	}
 	c := s.Commit(number)
-	return api.PastCommit{Number: c.GetNumber(), Micros: c.GetTimeMicros(), Index: c.GetIndex()}
+	return clusterstate.PastCommit{Number: c.GetNumber(), Micros: c.GetTimeMicros(), Index: c.GetIndex()}
 }
 
 // CommitRecords returns the run that starts at commit first, or nil, and its records if they are

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -16,7 +17,7 @@ import (
 func (h *history) archive(n int, object string) *pb.Command {
 	h.t.Helper()
 	before, list := h.st.OldCommits(n, 1)
-	r, records, err := api.PackCommits(before, list)
+	r, records, err := clusterstate.PackCommits(before, list)
 	if err != nil {
 		h.t.Fatal(err)
 	}
@@ -56,7 +57,7 @@ func TestOldCommits(t *testing.T) {
 	}
 	h.st = st
 	r, records := h.st.CommitRecords(1)
-	list, err := api.UnpackCommits(r, records)
+	list, err := clusterstate.UnpackCommits(r, records)
 	if err != nil || len(list) != 4 || !proto.Equal(list[3], whole[3]) {
 		t.Fatalf("the records have %v: %v", list, err)
 	}
@@ -71,15 +72,15 @@ func TestOldCommits(t *testing.T) {
 		t.Errorf("a token that came again made commit %d", n)
 	}
 	for code, cmd := range map[int]*pb.Command{
-		api.CodeTokenReused: h.command(1, &pb.CommitInfo{Token: "file-2"}, h.writes(h.a, 2, "other")),
-		api.CodeHeadMoved:   h.command(1, &pb.CommitInfo{HasHead: true, IfHead: 9}, h.writes(h.a, 2, "y")),
+		clusterstate.CodeTokenReused: h.command(1, &pb.CommitInfo{Token: "file-2"}, h.writes(h.a, 2, "other")),
+		clusterstate.CodeHeadMoved:   h.command(1, &pb.CommitInfo{HasHead: true, IfHead: 9}, h.writes(h.a, 2, "y")),
 	} {
 		var e *api.Error
 		if err := h.apply(cmd).Err(); !errors.As(err, &e) || e.Code != code {
 			t.Errorf("%v, want the code %d", err, code)
 		}
 	}
-	if c := h.commit(99, nil, &pb.TableWrites{TableId: h.a, Rollback: 2}); c.Number != 11 || !bytes.Equal(c.Hash, api.CommitHash(whole[9].Hash, c)) {
+	if c := h.commit(99, nil, &pb.TableWrites{TableId: h.a, Rollback: 2}); c.Number != 11 || !bytes.Equal(c.Hash, clusterstate.CommitHash(whole[9].Hash, c)) {
 		t.Errorf("behind them comes %v", c)
 	}
 	h.rejected(api.ErrNotFound, "commit 12 does not exist", h.command(1, nil, &pb.TableWrites{TableId: h.a, Rollback: 12}))
@@ -109,7 +110,7 @@ func BenchmarkStreamedCommits(b *testing.B) {
 	}
 	for b.Loop() {
 		before, list := h.st.OldCommits(commits, 1)
-		r, records, err := api.PackCommits(before, list)
+		r, records, err := clusterstate.PackCommits(before, list)
 		if err != nil {
 			b.Fatal(err)
 		}

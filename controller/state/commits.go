@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -74,11 +75,11 @@ func (t *tx) record(c *pb.TableCommit) {
 
 // recordWrites records the rows written to a temporal table, starting at sequence number first.
 func (t *tx) recordWrites(tab *pb.Table, w *pb.TableWrites, first uint64) error {
-	if w.Rollback > t.head && w.Rollback != api.RollbackToEmpty {
+	if w.Rollback > t.head && w.Rollback != clusterstate.RollbackToEmpty {
 		return notFound("commit %d does not exist", w.Rollback)
 	}
 	if w.Rollback > 0 && w.Rollback < tab.Horizon.GetCommit() {
-		return api.Errorf(api.CodeHistoryExpired, "table %q retains no history before commit %d and cannot be rolled back to commit %d", tab.Name, tab.Horizon.Commit, w.Rollback)
+		return api.Errorf(clusterstate.CodeHistoryExpired, "table %q retains no history before commit %d and cannot be rolled back to commit %d", tab.Name, tab.Horizon.Commit, w.Rollback)
 	}
 	c := &pb.TableCommit{TableId: tab.Id, FirstSeq: first, EndSeq: t.written(tab.Id), SchemaVersion: tab.SchemaVersion, Rollback: w.Rollback}
 	for _, b := range w.Blocks {
@@ -104,7 +105,7 @@ func (t *tx) beginCommit(c *pb.CommitWrites) (done bool, err error) {
 	}
 	if old, ok := t.tokens.get(info.Token); ok && !fromStream(c) {
 		if !t.isRetryOf(old, c) {
-			return false, api.Errorf(api.CodeTokenReused, "token %q was already used by commit %d, which wrote different data", info.Token, old)
+			return false, api.Errorf(clusterstate.CodeTokenReused, "token %q was already used by commit %d, which wrote different data", info.Token, old)
 		}
 		if len(t.newCommit.Tables) == 0 {
 			t.newCommit = nil
@@ -114,7 +115,7 @@ func (t *tx) beginCommit(c *pb.CommitWrites) (done bool, err error) {
 	if info.HasHead {
 		for _, w := range c.Tables {
 			if last, _ := t.touched.get(tableKey(w.TableId)); last > info.IfHead {
-				return false, api.Errorf(api.CodeHeadMoved, "table %q was changed by commit %d, which is later than the expected head commit %d", t.Table(w.TableId).GetName(), last, info.IfHead)
+				return false, api.Errorf(clusterstate.CodeHeadMoved, "table %q was changed by commit %d, which is later than the expected head commit %d", t.Table(w.TableId).GetName(), last, info.IfHead)
 			}
 		}
 	}
@@ -133,7 +134,7 @@ func (t *tx) isRetryOf(number uint64, c *pb.CommitWrites) bool {
 	if t.cmd.Version >= withHorizons {
 		adoptLegacyDigests(t.Commit(number).GetTables(), is)
 	}
-	return bytes.Equal(t.contentOf(number), api.CommitContent(is))
+	return bytes.Equal(t.contentOf(number), clusterstate.CommitContent(is))
 }
 
 // adoptLegacyDigests copies a digest from was to is if their lengths differ, so that only row
@@ -156,7 +157,7 @@ func adoptLegacyDigests(was, is []*pb.TableCommit) {
 // contentOf returns the api.CommitContent of a commit. It covers temporal tables only.
 func (s *State) contentOf(number uint64) []byte {
 	if c := s.Commit(number); c != nil {
-		return api.CommitContent(c.Tables)
+		return clusterstate.CommitContent(c.Tables)
 	}
 	for _, k := range s.runOf(number).GetTokens() {
 		if k.Number == number {
@@ -191,7 +192,7 @@ func (t *tx) finishCommit(answer proto.Message) proto.Message {
 	last := t.Commit(t.head)
 	c.Number, c.Index = t.head+1, t.Index
 	c.TimeMicros = max(t.cmd.TimeMicros, last.GetTimeMicros()+1)
-	c.Hash = api.CommitHash(last.GetHash(), c)
+	c.Hash = clusterstate.CommitHash(last.GetHash(), c)
 	t.addCommit(c)
 	t.changed(commitEntity(c))
 	if answer == nil {

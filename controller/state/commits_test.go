@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -30,7 +31,7 @@ func newHistory(t testing.TB) history {
 		cmd.GetCreateTable().Schema = &pb.Schema{Name: x.name, Json: cmd.GetCreateTable().Table.SchemaJson}
 		h.must(cmd)
 		*x.id = h.st.TableByName(x.name).Id
-		h.must(propose(*x.id, &pb.Partition{Id: api.WritePartition, Name: "writes", StartOffset: api.WriteOffset(0)}))
+		h.must(propose(*x.id, &pb.Partition{Id: clusterstate.WritePartition, Name: "writes", StartOffset: clusterstate.WriteOffset(0)}))
 	}
 	return h
 }
@@ -80,7 +81,7 @@ func TestCommits(t *testing.T) {
 	}
 	var before []byte
 	for c := range st.Commits() {
-		if !bytes.Equal(c.Hash, api.CommitHash(before, c)) {
+		if !bytes.Equal(c.Hash, clusterstate.CommitHash(before, c)) {
 			t.Errorf("commit %d does not follow from the one before", c.Number)
 		}
 		before = c.Hash
@@ -107,15 +108,15 @@ func TestCommitConditions(t *testing.T) {
 	if h.st.head != 1 || h.st.written(h.a) != 3 {
 		t.Errorf("the same token made commit %d of %d rows", h.st.head, h.st.written(h.a))
 	}
-	code(api.CodeTokenReused, h.command(3, token, h.writes(h.a, 3, "o")))
+	code(clusterstate.CodeTokenReused, h.command(3, token, h.writes(h.a, 3, "o")))
 	// A broker of another release makes other digests of the same rows.
 	h.must(h.command(3, token, h.writes(h.a, 3, "x of the next release")))
-	code(api.CodeTokenReused, h.command(3, token, h.writes(h.a, 4, "x of the next release")))
-	code(api.CodeTokenReused, h.command(3, token, h.writes(h.b, 3, "x")))
+	code(clusterstate.CodeTokenReused, h.command(3, token, h.writes(h.a, 4, "x of the next release")))
+	code(clusterstate.CodeTokenReused, h.command(3, token, h.writes(h.b, 3, "x")))
 
 	h.commit(4, nil, h.writes(h.b, 1, "y"))
 	h.commit(5, &pb.CommitInfo{HasHead: true, IfHead: 1}, h.writes(h.a, 1, "z")) // the later commit changed only the other table
-	code(api.CodeHeadMoved, h.command(6, &pb.CommitInfo{HasHead: true, IfHead: 2}, h.writes(h.a, 1, "w")))
+	code(clusterstate.CodeHeadMoved, h.command(6, &pb.CommitInfo{HasHead: true, IfHead: 2}, h.writes(h.a, 1, "w")))
 
 	h.rejected(api.ErrConflict, "concurrent", h.command(7, &pb.CommitInfo{Base: 2, Reads: []uint32{h.a}}, h.writes(h.b, 1, "v")))
 	h.commit(8, &pb.CommitInfo{Base: 2, Reads: []uint32{h.b}}, h.writes(h.a, 1, "v"))
@@ -147,7 +148,7 @@ func TestTokenOfMixedCommit(t *testing.T) {
 	cmd.GetCreateTable().Schema = &pb.Schema{Name: "plain", Json: cmd.GetCreateTable().Table.SchemaJson}
 	h.must(cmd)
 	plain := h.st.TableByName("plain").Id
-	h.must(propose(plain, &pb.Partition{Id: api.WritePartition, Name: "writes", StartOffset: api.WriteOffset(0)}))
+	h.must(propose(plain, &pb.Partition{Id: clusterstate.WritePartition, Name: "writes", StartOffset: clusterstate.WriteOffset(0)}))
 	both := func() *pb.Command {
 		return h.command(1, &pb.CommitInfo{Token: "x"}, h.writes(h.a, 3, "x"), &pb.TableWrites{TableId: plain, Blocks: []*pb.WriteBlock{{Id: "p", Rows: 2, SchemaVersion: 1, StagedMicros: 1}}})
 	}
@@ -169,8 +170,8 @@ func TestTokenOfMixedCommit(t *testing.T) {
 // TestHistoryStays checks that only retired or lost segments of a temporal table can be deleted.
 func TestHistoryStays(t *testing.T) {
 	h := newHistory(t)
-	sealed := &pb.Segment{Name: "old", TableId: h.a, Partition: api.WritePartition, Status: pb.SegmentStatus_SEGMENT_DURABLE, Rows: 5, Records: 5}
-	merged := &pb.Segment{Name: "merged", TableId: h.a, Partition: api.WritePartition, Status: pb.SegmentStatus_SEGMENT_DURABLE, Sequence: 1, RetiredMicros: 1}
+	sealed := &pb.Segment{Name: "old", TableId: h.a, Partition: clusterstate.WritePartition, Status: pb.SegmentStatus_SEGMENT_DURABLE, Rows: 5, Records: 5}
+	merged := &pb.Segment{Name: "merged", TableId: h.a, Partition: clusterstate.WritePartition, Status: pb.SegmentStatus_SEGMENT_DURABLE, Sequence: 1, RetiredMicros: 1}
 	s := newTx(h.st, 99, &pb.Command{})
 	s.setSegment(sealed)
 	s.setSegment(merged)

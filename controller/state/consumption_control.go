@@ -6,7 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -67,7 +67,7 @@ func (s *State) consumingSegments(tableID uint32, partitions []uint32) []*pb.Seg
 // commitSegments requests that consuming segments be sealed (Pinot's force commit).
 func (t *tx) commitSegments(c *pb.CommitSegments) (proto.Message, error) {
 	tab := t.Table(c.TableId)
-	if tab == nil || t.Partition(tab.Id, api.WritePartition) == nil { // a table with a write partition needs no stream
+	if tab == nil || t.Partition(tab.Id, clusterstate.WritePartition) == nil { // a table with a write partition needs no stream
 		var err error
 		if tab, err = t.streamed(c.TableId); err != nil {
 			return nil, err

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/ledger"
 )
@@ -116,7 +117,7 @@ func TestReread(t *testing.T) {
 	}
 	audit := func(rows uint64) {
 		t.Helper()
-		visible := slices.DeleteFunc(slices.Collect(m.st.TableSegments(id)), func(s *pb.Segment) bool { return !api.Visible(s) })
+		visible := slices.DeleteFunc(slices.Collect(m.st.TableSegments(id)), func(s *pb.Segment) bool { return !clusterstate.Visible(s) })
 		p := ledger.Check(visible, slices.Collect(m.st.Gaps()))
 		if len(p) != 1 || len(p[0].Faults) > 0 || p[0].Rows != rows {
 			t.Errorf("account %+v, want %d rows", p, rows)
@@ -176,7 +177,7 @@ func TestRereadOfAGap(t *testing.T) {
 		m.must(cmd)
 	}
 	m.must(commitLoad(load, 2))
-	visible := slices.DeleteFunc(slices.Collect(m.st.TableSegments(id)), func(s *pb.Segment) bool { return !api.Visible(s) })
+	visible := slices.DeleteFunc(slices.Collect(m.st.TableSegments(id)), func(s *pb.Segment) bool { return !clusterstate.Visible(s) })
 	gaps := slices.Collect(m.st.Gaps())
 	if p := ledger.Check(visible, gaps); len(gaps) != 0 || len(p[0].Faults) > 0 || p[0].Rows != 35 {
 		t.Errorf("gaps %v, account %+v", gaps, p)

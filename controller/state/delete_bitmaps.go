@@ -6,7 +6,7 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -48,7 +48,7 @@ func (t *tx) markDeleted(tab *pb.Table, dead []*pb.DeadRows) error {
 // has been replaced.
 func (s *State) chosenSegment(tab *pb.Table, d *pb.DeadRows) (*pb.Segment, error) {
 	seg := s.Segment(d.Segment)
-	if seg == nil || seg.TableId != tab.Id || !api.Visible(seg) {
+	if seg == nil || seg.TableId != tab.Id || !clusterstate.Visible(seg) {
 		return nil, conflict("table %q: segment %s was replaced by a concurrent write", tab.Name, d.Segment)
 	}
 	return seg, nil
@@ -91,7 +91,7 @@ func (t *tx) resolveBlockDeletes(tab *pb.Table, dead []*pb.DeadRows) []*pb.DeadR
 			if b.Id != d.Segment || b.TimeMicros != t.cmd.TimeMicros {
 				continue
 			}
-			rows, err := api.ParseDead(d.Rows)
+			rows, err := clusterstate.ParseDead(d.Rows)
 			seg := t.segmentAt(tab.Id, b.FirstSeq)
 			if err != nil || seg == nil {
 				break // markDeleted rejects it
@@ -105,8 +105,8 @@ func (t *tx) resolveBlockDeletes(tab *pb.Table, dead []*pb.DeadRows) []*pb.DeadR
 
 // segmentAt returns the segment that has a written row, or will have it.
 func (s *State) segmentAt(table uint32, seq uint64) (found *pb.Segment) {
-	for seg := range s.PartitionSegments(table, api.WritePartition) {
-		if seg.Load == 0 && api.Visible(seg) && seg.FirstSeq <= seq && (found == nil || seg.FirstSeq >= found.FirstSeq) {
+	for seg := range s.PartitionSegments(table, clusterstate.WritePartition) {
+		if seg.Load == 0 && clusterstate.Visible(seg) && seg.FirstSeq <= seq && (found == nil || seg.FirstSeq >= found.FirstSeq) {
 			found = seg
 		}
 	}
@@ -118,7 +118,7 @@ func (s *State) segmentAt(table uint32, seq uint64) (found *pb.Segment) {
 func (t *tx) deleteNewRows(tab *pb.Table, dead []*blockDeletes) error {
 	for _, d := range dead {
 		seg := t.writeSegment(tab.Id)
-		rows, err := api.ParseDead(d.rows.Rows)
+		rows, err := clusterstate.ParseDead(d.rows.Rows)
 		if err != nil || seg == nil {
 			return invalid("table %q: invalid delete bitmap for block %s: %v", tab.Name, d.rows.Segment, err)
 		}
@@ -139,14 +139,14 @@ func (t *tx) markDeletedIn(seg *pb.Segment, d *pb.DeadRows) error {
 // checkLive parses the bitmap in d, and returns a conflict if any of its rows was deleted after
 // d.Version.
 func checkLive(seg *pb.Segment, d *pb.DeadRows) (*roaring.Bitmap, error) {
-	rows, err := api.ParseDead(d.Rows)
+	rows, err := clusterstate.ParseDead(d.Rows)
 	switch {
 	case err != nil:
 		return nil, invalid("segment %s: invalid delete bitmap: %v", seg.Name, err)
 	case rows.IsEmpty():
 		return rows, nil
-	case seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING || uint64(rows.Maximum()) < api.SeqCount(seg):
-	case seg.Partition == api.WritePartition: // the transaction read a replica that was still consuming
+	case seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING || uint64(rows.Maximum()) < clusterstate.SeqCount(seg):
+	case seg.Partition == clusterstate.WritePartition: // the transaction read a replica that was still consuming
 		return nil, conflict("segment %s was sealed concurrently, and row %d moved to the next segment", seg.Name, rows.Maximum())
 	default:
 		return nil, invalid("segment %s has no row %d", seg.Name, rows.Maximum())
@@ -155,7 +155,7 @@ func checkLive(seg *pb.Segment, d *pb.DeadRows) (*roaring.Bitmap, error) {
 		if old.Index <= d.Version {
 			continue // already in the transaction's snapshot
 		}
-		gone, err := api.ParseDead(old.Rows)
+		gone, err := clusterstate.ParseDead(old.Rows)
 		if err != nil {
 			return nil, err
 		}
@@ -221,7 +221,7 @@ func deadSet(rows *roaring.Bitmap, at *pb.DeadSet) *pb.DeadSet {
 
 // unionOf returns the union of stored bitmaps, which are known to be valid.
 func unionOf(sets []*pb.DeadSet) *roaring.Bitmap {
-	out, err := api.UnionOfDead(sets)
+	out, err := clusterstate.UnionOfDead(sets)
 	if err != nil {
 		return roaring.New()
 	}
@@ -235,7 +235,7 @@ func (t *tx) carryDeletes(ended, next *pb.Segment) {
 		return
 	}
 	first := ended.Rows // the row that next begins with
-	if ended.Partition == api.WritePartition {
+	if ended.Partition == clusterstate.WritePartition {
 		first = next.FirstSeq - ended.FirstSeq // accounts for lost rows
 	}
 	var stay, pass []*pb.DeadSet
@@ -253,7 +253,7 @@ func (t *tx) carryDeletes(ended, next *pb.Segment) {
 			stay = append(stay, deadSet(rows, s))
 		}
 		// The next segment of a stream may give the same numbers to other rows, for example after a gap.
-		if moved = moved || !behind.IsEmpty(); !behind.IsEmpty() && ended.Partition == api.WritePartition {
+		if moved = moved || !behind.IsEmpty(); !behind.IsEmpty() && ended.Partition == clusterstate.WritePartition {
 			pass = append(pass, deadSet(behind, s))
 		}
 	}

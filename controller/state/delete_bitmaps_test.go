@@ -7,6 +7,7 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -27,7 +28,7 @@ func deleteRows(table uint32, segment string, version uint64, rows ...uint32) *p
 // deadIn returns the dead rows of a segment, set by set.
 func (m *machine) deadIn(segment string) (out string) {
 	for _, d := range m.st.Segment(segment).Dead {
-		rows, err := api.ParseDead(d.Rows)
+		rows, err := clusterstate.ParseDead(d.Rows)
 		if err != nil || rows.GetCardinality() != d.Count {
 			m.t.Fatalf("set of entry %d: %v rows, %v", d.Index, d.Count, err)
 		}
@@ -44,7 +45,7 @@ func TestDeadRows(t *testing.T) {
 	m.must(one)
 	m.must(commitOf(l.Id, 1))
 	m.must(deleteRows(tab, "one", 0, 1, 2))
-	seen := api.DeadIndex(m.st.Segment("one"))
+	seen := clusterstate.DeadIndex(m.st.Segment("one"))
 	m.rejected(api.ErrConflict, "concurrent", deleteRows(tab, "one", 0, 2, 3)) // chosen while 2 was alive
 	m.must(deleteRows(tab, "one", 0, 3))                                       // disjoint rows do not conflict
 	m.rejected(api.ErrConflict, "concurrent", deleteRows(tab, "one", seen, 3))
@@ -57,14 +58,14 @@ func TestDeadRows(t *testing.T) {
 		t.Errorf("dead are %s", got)
 	}
 	told := withoutDeadRows(segmentEntity(m.st.Segment("one"))).GetSegment()
-	if api.DeadRows(told) != 3 || api.DeadIndex(told) != api.DeadIndex(m.st.Segment("one")) || told.Dead[0].Rows != nil {
+	if clusterstate.DeadRows(told) != 3 || clusterstate.DeadIndex(told) != clusterstate.DeadIndex(m.st.Segment("one")) || told.Dead[0].Rows != nil {
 		t.Errorf("brokers are told %v", told.Dead)
 	}
 }
 
 // Deletes past the end of a segment move to the next one, but only in the write partition.
 func TestDeletesPastSegmentEnd(t *testing.T) {
-	for partition, want := range map[uint32]string{api.WritePartition: "[2 9][0] [0][2]", 0: "[2 9][0] "} {
+	for partition, want := range map[uint32]string{clusterstate.WritePartition: "[2 9][0] [0][2]", 0: "[2 9][0] "} {
 		m := newMachine(t)
 		ended := &pb.Segment{Name: "a", Partition: partition, Rows: 10, Dead: []*pb.DeadSet{
 			{Index: 1, Rows: rowsOf(2, 9, 10)}, {Index: 2, Rows: rowsOf(12)}, {Index: 3, Rows: rowsOf(0)},
@@ -118,7 +119,7 @@ func TestHistory(t *testing.T) {
 	drop := &pb.Command{Body: &pb.Command_DeleteSegments{DeleteSegments: &pb.DeleteSegments{TableId: tab, Segments: []string{"two"}, Keep: true}}}
 	m.must(drop)
 	retired := m.st.Index
-	if two := m.st.Segment("two"); two == nil || two.RetiredIndex != retired || api.Visible(two) {
+	if two := m.st.Segment("two"); two == nil || two.RetiredIndex != retired || clusterstate.Visible(two) {
 		t.Fatalf("%v", two)
 	}
 	from(first)

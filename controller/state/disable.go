@@ -5,7 +5,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -15,20 +15,20 @@ func (t *tx) disableTable(c *pb.DisableTable) (proto.Message, error) {
 	if tab == nil {
 		return nil, notFound("table with id %d does not exist", c.TableId)
 	}
-	locked := tab.Disabled.GetCode() == api.TableLocked
+	locked := tab.Disabled.GetCode() == clusterstate.TableLocked
 	switch {
 	case c.Key != "":
 		t.lockTable(tab, c)
 		return nil, nil
 	case locked && !c.Disabled:
-		return nil, conflict("%s; it is unlocked automatically when the key is available", api.Locked(tab.Name, tab.Disabled))
+		return nil, conflict("%s; it is unlocked automatically when the key is available", clusterstate.Locked(tab.Name, tab.Disabled))
 	case !locked && c.Disabled == (tab.Disabled != nil):
 		return nil, nil
 	}
 	tab = clone(tab)
 	tab.Disabled = nil
 	if c.Disabled {
-		tab.Disabled = &pb.TablePause{Reason: c.Reason, User: t.cmd.User, TimeMicros: t.cmd.TimeMicros, Code: api.TableDisabled}
+		tab.Disabled = &pb.TablePause{Reason: c.Reason, User: t.cmd.User, TimeMicros: t.cmd.TimeMicros, Code: clusterstate.TableDisabled}
 	}
 	t.setTable(tab)
 	return nil, nil
@@ -38,13 +38,13 @@ func (t *tx) disableTable(c *pb.DisableTable) (proto.Message, error) {
 // not override an operator's decision to disable the table.
 func (t *tx) lockTable(tab *pb.Table, c *pb.DisableTable) {
 	was := tab.Disabled
-	if was != nil && was.Code != api.TableLocked || was == nil && !c.Disabled {
+	if was != nil && was.Code != clusterstate.TableLocked || was == nil && !c.Disabled {
 		return
 	}
 	tab = clone(tab)
 	tab.Disabled = nil
 	if c.Disabled {
-		tab.Disabled = &pb.TablePause{Reason: c.Reason, TimeMicros: cmp.Or(was.GetTimeMicros(), t.cmd.TimeMicros), Code: api.TableLocked, Key: c.Key, KeyState: c.KeyState}
+		tab.Disabled = &pb.TablePause{Reason: c.Reason, TimeMicros: cmp.Or(was.GetTimeMicros(), t.cmd.TimeMicros), Code: clusterstate.TableLocked, Key: c.Key, KeyState: c.KeyState}
 	}
 	t.setTable(tab)
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -16,7 +17,7 @@ func TestDisable(t *testing.T) {
 	m.rejected(api.ErrNotFound, "table with id 99 does not exist", disable(99, true))
 	m.must(pauseTable(id, true))
 	m.must(disable(id, true))
-	if p := api.PauseOf(m.st.Table(id)); p.GetUser() != "ann" || p.Reason != "wrong rows" || p.Code != api.TableDisabled {
+	if p := clusterstate.PauseOf(m.st.Table(id)); p.GetUser() != "ann" || p.Reason != "wrong rows" || p.Code != clusterstate.TableDisabled {
 		t.Errorf("disabled %v", p)
 	}
 	if res := m.must(disable(id, true)); len(res.Changes) != 0 {

@@ -1,7 +1,7 @@
 package state
 
 import (
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -24,8 +24,8 @@ func (t *tx) notePurged(replaced []*pb.Segment) {
 // transactions fail from now on. The fence never passes a committed block that is still needed.
 func (t *tx) fenceBlocks() {
 	for job := range t.Jobs() {
-		p := t.Partition(job.TableId, api.WritePartition)
-		if job.Kind != api.JobPurge || job.Status != pb.JobStatus_JOB_DONE || p == nil || job.CreatedMicros <= p.StagedFromMicros {
+		p := t.Partition(job.TableId, clusterstate.WritePartition)
+		if job.Kind != clusterstate.JobPurge || job.Status != pb.JobStatus_JOB_DONE || p == nil || job.CreatedMicros <= p.StagedFromMicros {
 			continue
 		}
 		from := job.CreatedMicros

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -17,14 +18,14 @@ func TestFenceOfBlocks(t *testing.T) {
 	write := func(staged int64) *pb.Command {
 		return m.writes(tab, &pb.TableWrites{Blocks: []*pb.WriteBlock{{Id: "b", Rows: 1, Servers: []string{"a"}, StagedMicros: staged}}})
 	}
-	if SetVersion(begin(api.JobWipe, 0), WithErasure-1) {
+	if SetVersion(begin(clusterstate.JobWipe, 0), WithErasure-1) {
 		t.Error("voters that draw no fence get a wipe")
 	}
-	purge := m.job(begin(api.JobPurge, tab))
-	m.must(begin(api.JobWipe, 0))
+	purge := m.job(begin(clusterstate.JobPurge, tab))
+	m.must(begin(clusterstate.JobWipe, 0))
 	m.must(write(purge.CreatedMicros - 10)) // the purge is not done
 	m.must(&pb.Command{Body: &pb.Command_AdvanceJob{AdvanceJob: &pb.AdvanceJob{Id: purge.Id, ExpectedVersion: purge.Version, Status: pb.JobStatus_JOB_DONE}}})
-	m.must(begin(api.JobWipe, 0))
+	m.must(begin(clusterstate.JobWipe, 0))
 	m.rejected(api.ErrConflict, "were erased after", write(purge.CreatedMicros-11))
 	held := write(purge.CreatedMicros - 11) // inline blocks are fenced too
 	held.GetCommitWrites().Tables[0].Blocks[0].Data = []byte("rows")

@@ -10,7 +10,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protojson"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/security/access"
 )
@@ -42,7 +42,7 @@ func withoutSecrets(r *pb.SnapshotRecord) *pb.SnapshotRecord {
 		return &pb.SnapshotRecord{Body: &pb.SnapshotRecord_Entity{Entity: c}}
 	}
 	if tab := r.GetEntity().GetTable(); tab != nil {
-		return entity(&pb.Change{Entity: &pb.Change_Table{Table: api.WithoutSecrets(tab)}})
+		return entity(&pb.Change{Entity: &pb.Change_Table{Table: clusterstate.WithoutSecrets(tab)}})
 	}
 	if v := r.GetEntity().GetTableVersion(); v != nil {
 		return entity(versionChange(redactVersion(v)))
@@ -57,7 +57,7 @@ func withoutSecrets(r *pb.SnapshotRecord) *pb.SnapshotRecord {
 // It does not modify v.
 func redactVersion(v *pb.TableVersion) *pb.TableVersion {
 	whole := &pb.Table{ConfigJson: v.ConfigJson}
-	shown := api.WithoutSecrets(whole)
+	shown := clusterstate.WithoutSecrets(whole)
 	if shown == whole {
 		return v
 	}

@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -67,11 +68,11 @@ func (t *tx) refersToKey(tab *pb.Table, f *pb.KeyReference) error {
 	}
 	switch {
 	case slices.Contains(t.lost, f.Table):
-		return api.Errorf(api.CodeKeyReferenced, "cannot drop %s because other objects depend on it: constraint %s on table %s", what, f.Name, tab.Name)
+		return api.Errorf(clusterstate.CodeKeyReferenced, "cannot drop %s because other objects depend on it: constraint %s on table %s", what, f.Name, tab.Name)
 	case !there:
 		return notFound("relation %q does not exist but is referenced by foreign key %q of table %q", f.Table, f.Name, tab.Name)
 	}
-	return api.Errorf(api.CodeNoUniqueKey, "there is no unique constraint matching given keys for referenced table %q (foreign key %s of table %s)", f.Table, f.Name, tab.Name)
+	return api.Errorf(clusterstate.CodeNoUniqueKey, "there is no unique constraint matching given keys for referenced table %q (foreign key %s of table %s)", f.Table, f.Name, tab.Name)
 }
 
 // markReferenced sets ReferredIndex on newly referenced tables. It runs last, because the command's

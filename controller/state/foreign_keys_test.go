@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -31,7 +32,7 @@ func TestForeignKeyDefinitions(t *testing.T) {
 	m.rejected(missing, `relation "p" does not exist`, keyed("c", "p"))
 	m.must(keyed("p"))
 	m.must(keyed("c", "p", "c"))
-	m.rejected(code(api.CodeKeyReferenced), "cannot drop table p because other objects depend on it: constraint f on table c", deleteTable("p"))
+	m.rejected(code(clusterstate.CodeKeyReferenced), "cannot drop table p because other objects depend on it: constraint f on table c", deleteTable("p"))
 
 	change := func(name string, keys *pb.TableKeys, rename string) *pb.Command {
 		tab := m.st.TablesNamed(name)[0]
@@ -41,13 +42,13 @@ func TestForeignKeyDefinitions(t *testing.T) {
 		}
 		return &pb.Command{Body: &pb.Command_ChangeTable{ChangeTable: c}}
 	}
-	m.rejected(code(api.CodeKeyReferenced), "cannot drop a key of table p", change("p", &pb.TableKeys{}, ""))
+	m.rejected(code(clusterstate.CodeKeyReferenced), "cannot drop a key of table p", change("p", &pb.TableKeys{}, ""))
 	unique := keyed("").GetCreateTable().Table.Keys
-	m.rejected(code(api.CodeKeyReferenced), "", change("p", unique, "q"))
+	m.rejected(code(clusterstate.CodeKeyReferenced), "", change("p", unique, "q"))
 	m.must(together(change("p", unique, "q"), change("c", keyed("", "q", "c").GetCreateTable().Table.Keys, "")))
 	m.must(change("c", unique, ""))
 	m.must(change("q", &pb.TableKeys{}, ""))
-	m.rejected(code(api.CodeNoUniqueKey), "no unique constraint matching", change("c", keyed("", "q").GetCreateTable().Table.Keys, ""))
+	m.rejected(code(clusterstate.CodeNoUniqueKey), "no unique constraint matching", change("c", keyed("", "q").GetCreateTable().Table.Keys, ""))
 
 	// Order within a transaction does not matter, and uncommitted tables impose no constraints.
 	m.must(together(keyed("b", "a"), keyed("a", "b")))

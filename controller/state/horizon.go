@@ -6,6 +6,7 @@ import (
 	"sort"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -22,7 +23,7 @@ func (t *tx) moveHorizon(tab *pb.Table, to *pb.Horizon) error {
 	case to.Commit > t.head:
 		return notFound("commit %d does not exist", to.Commit)
 	}
-	next := api.NextHorizon(tab.Horizon, to, tab.Id, t.Objects())
+	next := clusterstate.NextHorizon(tab.Horizon, to, tab.Id, t.Objects())
 	if next == nil {
 		return nil
 	}
@@ -58,7 +59,7 @@ func (t *tx) recordRemoval(l *pb.Load, made, replaced []*pb.Segment) error {
 	if gone == 0 {
 		return nil
 	}
-	var told api.Removed
+	var told clusterstate.Removed
 	if err := json.Unmarshal([]byte(l.Result), &told); err != nil || told.Rows != gone || len(told.Digest) == 0 {
 		return invalid("cannot commit load %d: it removes %d rows from table %q, but the task did not report a digest with a matching row count (it reported %d rows)", l.Id, gone, tab.Name, told.Rows)
 	}
@@ -66,7 +67,7 @@ func (t *tx) recordRemoval(l *pb.Load, made, replaced []*pb.Segment) error {
 	job := t.JobByNumber(l.Job)
 	if erases {
 		for o := range t.Objects() {
-			if _, hold := api.ParseTagOrHold(o); hold != nil && hold.Table == tab.Id && !slices.Contains(told.Holds, o.Id) {
+			if _, hold := clusterstate.ParseTagOrHold(o); hold != nil && hold.Table == tab.Id && !slices.Contains(told.Holds, o.Id) {
 				return conflict("legal hold %q was created concurrently", o.Name)
 			}
 		}
@@ -87,7 +88,7 @@ func (s *State) CommitAt(micros int64) uint64 {
 		if r.LastMicros <= micros {
 			continue
 		}
-		for c := range api.PastCommits(r) {
+		for c := range clusterstate.PastCommits(r) {
 			if c.Micros > micros {
 				return c.Number - 1
 			}
@@ -106,13 +107,13 @@ func (s *State) Changed(table uint32, after, last uint64) bool {
 	tab := s.Table(table)
 	for n := last; n > after; {
 		if r := s.runOf(n); r != nil {
-			if slices.ContainsFunc(r.Tables, func(t *pb.TableRun) bool { return api.OwnCommit(tab, t.TableId, t.First) }) {
+			if slices.ContainsFunc(r.Tables, func(t *pb.TableRun) bool { return clusterstate.OwnCommit(tab, t.TableId, t.First) }) {
 				return true
 			}
 			n = r.First - 1
 			continue
 		}
-		if slices.ContainsFunc(s.Commit(n).GetTables(), func(t *pb.TableCommit) bool { return api.OwnCommit(tab, t.TableId, n) && t.Removal == nil }) {
+		if slices.ContainsFunc(s.Commit(n).GetTables(), func(t *pb.TableCommit) bool { return clusterstate.OwnCommit(tab, t.TableId, n) && t.Removal == nil }) {
 			return true
 		}
 		n--
@@ -122,7 +123,7 @@ func (s *State) Changed(table uint32, after, last uint64) bool {
 
 // checkRetained rejects a tag or legal hold on an expired commit.
 func (s *State) checkRetained(o *pb.SQLObject) error {
-	tag, hold := api.ParseTagOrHold(o)
+	tag, hold := clusterstate.ParseTagOrHold(o)
 	id, commit := uint32(0), uint64(0)
 	switch {
 	case tag != nil:
@@ -131,8 +132,8 @@ func (s *State) checkRetained(o *pb.SQLObject) error {
 		id, commit = hold.Table, hold.From
 	}
 	h := s.Table(id).GetHorizon()
-	if _, known := api.Retains(h, commit); !known {
-		return api.Errorf(api.CodeHistoryExpired, "%s %s: commit %d has expired; the table retains history from commit %d", o.Kind, o.Name, commit, h.Commit)
+	if _, known := clusterstate.Retains(h, commit); !known {
+		return api.Errorf(clusterstate.CodeHistoryExpired, "%s %s: commit %d has expired; the table retains history from commit %d", o.Kind, o.Name, commit, h.Commit)
 	}
 	return nil
 }

@@ -6,7 +6,7 @@ import (
 	"math"
 	"testing"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -22,7 +22,7 @@ func TestNextHorizon(t *testing.T) {
 	}
 	var objects []*pb.SQLObject
 	next := func(old, to *pb.Horizon) *pb.Horizon {
-		return api.NextHorizon(old, to, 7, func(yield func(*pb.SQLObject) bool) {
+		return clusterstate.NextHorizon(old, to, 7, func(yield func(*pb.SQLObject) bool) {
 			for _, o := range objects {
 				if !yield(o) {
 					return
@@ -32,7 +32,7 @@ func TestNextHorizon(t *testing.T) {
 	}
 	known := func(h *pb.Horizon, commit uint64, want int64) {
 		t.Helper()
-		valid, ok := api.Retains(h, commit)
+		valid, ok := clusterstate.Retains(h, commit)
 		if !ok {
 			valid = -1
 		}
@@ -43,7 +43,7 @@ func TestNextHorizon(t *testing.T) {
 	if h := next(nil, &pb.Horizon{}); h != nil {
 		t.Errorf("nothing is forgotten, and the horizon is %v", h)
 	}
-	objects = append(objects, object(1, api.KindTag, map[string]any{"tag": api.Tag{Commit: 3}}), object(2, api.KindTag, map[string]any{"tag": api.Tag{Commit: 4, Table: 8}}))
+	objects = append(objects, object(1, clusterstate.KindTag, map[string]any{"tag": clusterstate.Tag{Commit: 3}}), object(2, clusterstate.KindTag, map[string]any{"tag": clusterstate.Tag{Commit: 4, Table: 8}}))
 	a := next(nil, &pb.Horizon{Commit: 5, HasValid: true, Valid: 100})
 	known(a, 3, math.MinInt64) // the tag
 	known(a, 4, -1)            // another table's tag
@@ -52,8 +52,8 @@ func TestNextHorizon(t *testing.T) {
 		t.Errorf("the horizon goes back to %v", h)
 	}
 	// A later tag or hold cannot restore expired history.
-	objects = append(objects, object(3, api.KindTag, map[string]any{"tag": api.Tag{Commit: 2}}), object(4, api.KindHold, map[string]any{"hold": api.Hold{Table: 7, From: 4, To: 6}}),
-		object(5, api.KindHold, map[string]any{"hold": api.Hold{Table: 7, From: 6, Where: "k = 1"}}))
+	objects = append(objects, object(3, clusterstate.KindTag, map[string]any{"tag": clusterstate.Tag{Commit: 2}}), object(4, clusterstate.KindHold, map[string]any{"hold": clusterstate.Hold{Table: 7, From: 4, To: 6}}),
+		object(5, clusterstate.KindHold, map[string]any{"hold": clusterstate.Hold{Table: 7, From: 6, Where: "k = 1"}}))
 	b := next(a, &pb.Horizon{Commit: 9, HasValid: true, Valid: 200})
 	known(b, 2, -1)
 	known(b, 3, math.MinInt64)
@@ -89,7 +89,7 @@ func TestCommitAt(t *testing.T) {
 	}
 	check()
 	before, list := h.st.OldCommits(5, 1)
-	run, records, err := api.PackCommits(before, list)
+	run, records, err := clusterstate.PackCommits(before, list)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -104,7 +104,7 @@ func TestPastCommit(t *testing.T) {
 	for i := range 6 {
 		h.commit(int64(1000*i+1000), nil, h.writes(h.a, 2, fmt.Sprint("x", i)))
 	}
-	var want []api.PastCommit
+	var want []clusterstate.PastCommit
 	for n := range uint64(8) {
 		want = append(want, h.st.PastCommit(n))
 	}
@@ -124,17 +124,17 @@ func TestPastCommit(t *testing.T) {
 func TestEraseKnowsHolds(t *testing.T) {
 	h := newHistory(t)
 	h.commit(1, nil, h.writes(h.a, 3, "x"))
-	raw, err := json.Marshal(map[string]any{"hold": api.Hold{Table: h.a}})
+	raw, err := json.Marshal(map[string]any{"hold": clusterstate.Hold{Table: h.a}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	job := beginJob(h.a)
 	job.GetBeginJob().Job.Kind = schema.TaskErase
 	number := h.job(job).Number
-	put := &pb.Command{TimeMicros: 5, Body: &pb.Command_PutObject{PutObject: &pb.PutObject{Object: &pb.SQLObject{Kind: api.KindHold, Name: "h", Definition: raw}}}}
+	put := &pb.Command{TimeMicros: 5, Body: &pb.Command_PutObject{PutObject: &pb.PutObject{Object: &pb.SQLObject{Kind: clusterstate.KindHold, Name: "h", Definition: raw}}}}
 	h.must(put)
 	for holds, want := range map[string]bool{"": false, "1": false, "hold": true} {
-		told := api.Removed{Rows: 1, Digest: []byte("d")}
+		told := clusterstate.Removed{Rows: 1, Digest: []byte("d")}
 		for o := range h.st.Objects() {
 			switch holds {
 			case "1":

@@ -6,7 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -83,7 +83,7 @@ func (t *tx) setBoundary(offline *pb.Table, b *pb.TimeBoundary) {
 func (s *State) lastBoundary(tableID uint32) *pb.TimeBoundary {
 	var b *pb.TimeBoundary
 	for seg := range s.TableSegments(tableID) {
-		if api.Visible(seg) && seg.HasTime && (b == nil || seg.MaxTime > b.Time) {
+		if clusterstate.Visible(seg) && seg.HasTime && (b == nil || seg.MaxTime > b.Time) {
 			b = &pb.TimeBoundary{Time: seg.MaxTime}
 		}
 	}

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -15,7 +15,7 @@ import (
 // keepWrites records which inline rows a server has persisted. It is idempotent.
 func (t *tx) keepWrites(k *pb.KeepWrites) error {
 	for _, in := range k.Kept {
-		p := t.Partition(in.TableId, api.WritePartition)
+		p := t.Partition(in.TableId, clusterstate.WritePartition)
 		if p.GetHeldBytes() == 0 {
 			continue
 		}
@@ -40,7 +40,7 @@ func (t *tx) dropInlineData(p *pb.Partition) {
 	slices.SortFunc(p.Kept, func(a, b *pb.KeptWrites) int {
 		return cmp.Or(cmp.Compare(b.Below, a.Below), cmp.Compare(a.Server, b.Server))
 	})
-	need := min(api.BlockCopies, len(replicas))
+	need := min(clusterstate.BlockCopies, len(replicas))
 	if need == 0 || len(p.Kept) < need {
 		return
 	}
@@ -76,10 +76,10 @@ func retainReportsOf(p *pb.Partition, replicas []string) {
 // prunePersisted drops the persistence reports of former replicas, which will have deleted their
 // blocks if they are ever reassigned.
 func (t *tx) prunePersisted(seg *pb.Segment) {
-	if seg.Partition != api.WritePartition || seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
+	if seg.Partition != clusterstate.WritePartition || seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
 		return
 	}
-	if p := t.Partition(seg.TableId, api.WritePartition); len(p.GetKept()) > 0 {
+	if p := t.Partition(seg.TableId, clusterstate.WritePartition); len(p.GetKept()) > 0 {
 		p = clone(p)
 		retainReportsOf(p, seg.Replicas)
 		t.setPartition(p)

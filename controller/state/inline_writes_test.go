@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -11,8 +12,8 @@ import (
 func writable(t *testing.T) (*machine, uint32) {
 	m, tab := offline(t)
 	m.must(&pb.Command{Body: &pb.Command_ProposePartitions{ProposePartitions: &pb.ProposePartitions{
-		Request:    &pb.ProposePartitionsRequest{TableId: tab, Partitions: []*pb.Partition{{Id: api.WritePartition, StartOffset: api.WriteOffset(0)}}},
-		Placements: []*pb.Placement{{Partition: api.WritePartition, Replicas: []string{"a", "b"}}},
+		Request:    &pb.ProposePartitionsRequest{TableId: tab, Partitions: []*pb.Partition{{Id: clusterstate.WritePartition, StartOffset: clusterstate.WriteOffset(0)}}},
+		Placements: []*pb.Placement{{Partition: clusterstate.WritePartition, Replicas: []string{"a", "b"}}},
 	}}})
 	return m, tab
 }
@@ -46,7 +47,7 @@ func TestInlineWrites(t *testing.T) {
 			}
 			got += " "
 		}
-		if p := m.st.Partition(tab, api.WritePartition); p.HeldBytes != held || got != want {
+		if p := m.st.Partition(tab, clusterstate.WritePartition); p.HeldBytes != held || got != want {
 			t.Errorf("%d bytes in %q, want %d in %q", p.HeldBytes, got, held, want)
 		}
 	}
@@ -69,7 +70,7 @@ func TestInlineWrites(t *testing.T) {
 		t.Fatal("no segment takes rows")
 	}
 	m.must(&pb.Command{Body: &pb.Command_DeleteTable{DeleteTable: &pb.DeleteTable{Name: "t"}}})
-	if m.st.blocks.len() != 0 || m.st.Partition(tab, api.WritePartition) != nil {
+	if m.st.blocks.len() != 0 || m.st.Partition(tab, clusterstate.WritePartition) != nil {
 		t.Error("something is left of the table")
 	}
 }
@@ -121,7 +122,7 @@ func TestWritePartitionComesBack(t *testing.T) {
 	}
 	write("1")
 	first := m.st.writeSegment(tab).Name
-	follow(end(first, string(api.WriteOffset(2)), 2, func(r *pb.EndSegmentRequest) { r.InstanceId = "a" }))
+	follow(end(first, string(clusterstate.WriteOffset(2)), 2, func(r *pb.EndSegmentRequest) { r.InstanceId = "a" }))
 	m.rejected(api.ErrConflict, "moved to the next segment", deleteRows(tab, first, 0, 3)) // read on a replica that is still consuming
 	follow(&pb.Command{Body: &pb.Command_PublishSegment{PublishSegment: &pb.PublishSegmentRequest{Segment: first, InstanceId: "a", Crc: 1}}})
 	follow(durable(first, "there"))
@@ -134,7 +135,7 @@ func TestWritePartitionComesBack(t *testing.T) {
 		t.Errorf("the server knows of the blocks %v", known)
 	}
 	keep("b", 6)
-	if p := m.st.Partition(tab, api.WritePartition); p.HeldBytes != 2 {
+	if p := m.st.Partition(tab, clusterstate.WritePartition); p.HeldBytes != 2 {
 		t.Errorf("%d bytes are held: rows were given up that one server has", p.HeldBytes)
 	}
 }

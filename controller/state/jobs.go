@@ -9,7 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -77,7 +77,7 @@ func (t *tx) beginJob(c *pb.BeginJob) (proto.Message, error) {
 		Locks: in.Locks, Parent: in.Parent, CreatedMicros: t.cmd.TimeMicros,
 	}
 	t.setJob(j)
-	if j.Kind == api.JobWipe {
+	if j.Kind == clusterstate.JobWipe {
 		t.fenceBlocks()
 	}
 	return j, nil

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -116,8 +116,8 @@ func mapSecrets(m protoreflect.Message, f func(string) string) {
 func (s *State) WithSecrets(f func(string) string) *State {
 	out := *s
 	for k, tab := range s.tables.all("") {
-		secrets := api.TableSecrets(tab)
-		tab = clone(api.WithoutSecrets(tab))
+		secrets := clusterstate.TableSecrets(tab)
+		tab = clone(clusterstate.WithoutSecrets(tab))
 		tab.Secrets = secrets
 		MapSecrets(tab, f)
 		out.tables.set(k, tab)
@@ -144,7 +144,7 @@ func (s *State) ForNewCluster(clusterID string) *State {
 	t := newTx(s, s.Index, &pb.Command{})
 	t.succeed(clusterID)
 	t.instances = table[*pb.Instance]{}
-	t.settings.delete(api.SettingRecoveredFrom) // no server may join with its data
+	t.settings.delete(clusterstate.SettingRecoveredFrom) // no server may join with its data
 	for seg := range s.Segments() {
 		if len(seg.Replicas) == 0 && len(seg.Serving) == 0 && seg.ShownRows == 0 {
 			continue

@@ -3,7 +3,7 @@ package state
 import (
 	"encoding/binary"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -22,7 +22,7 @@ func (s *State) checkKeyConflicts(tab *pb.Table, w *pb.KeyWrites, own uint64) er
 	if w == nil {
 		return nil
 	}
-	p := s.Partition(tab.Id, api.WritePartition)
+	p := s.Partition(tab.Id, clusterstate.WritePartition)
 	switch {
 	case len(w.Hashes)%8+len(w.Refers)%8+len(w.Freed)%8 != 0:
 		return invalid("table %q: key hashes must be 8 bytes each", tab.Name)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -22,7 +23,7 @@ func keysOf(written uint64, hashes ...uint64) *pb.KeyWrites {
 func TestKeys(t *testing.T) {
 	m := newMachine(t)
 	tx := newTx(m.st, 9, &pb.Command{})
-	tab, p := &pb.Table{Id: 7, Name: "t"}, &pb.Partition{TableId: 7, Id: api.WritePartition}
+	tab, p := &pb.Table{Id: 7, Name: "t"}, &pb.Partition{TableId: 7, Id: clusterstate.WritePartition}
 	write := func(rows uint64, w *pb.KeyWrites, want error) {
 		t.Helper()
 		tx.setPartition(clone(p))

@@ -3,7 +3,7 @@ package state
 import (
 	"slices"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -65,7 +65,7 @@ func (s *State) SegmentsOfFile(tableID uint32, place uint64) (out []*pb.Segment,
 		return nil, false
 	}
 	for seg := range s.TableSegments(tableID) {
-		if from := originsOf(seg); api.Visible(seg) && slices.ContainsFunc(from, func(id uint64) bool { return loads[id] }) {
+		if from := originsOf(seg); clusterstate.Visible(seg) && slices.ContainsFunc(from, func(id uint64) bool { return loads[id] }) {
 			out, mixed = append(out, seg), mixed || len(from) > 1
 		}
 	}
@@ -76,7 +76,7 @@ func (s *State) SegmentsOfFile(tableID uint32, place uint64) (out []*pb.Segment,
 func (s *State) visibleLoads(tableID uint32) map[uint64]bool {
 	out := map[uint64]bool{}
 	for seg := range s.TableSegments(tableID) {
-		if api.Visible(seg) {
+		if clusterstate.Visible(seg) {
 			for _, id := range originsOf(seg) {
 				out[id] = true
 			}

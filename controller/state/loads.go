@@ -6,7 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -190,7 +190,7 @@ func (t *tx) stageSegment(c *pb.StageSegment) (proto.Message, error) {
 	seg := clone(in)
 	seg.TableId, seg.Load, seg.Staged = l.TableId, l.Id, true
 	if t.Table(l.TableId).GetType() == "REALTIME" {
-		seg.Partition = api.LoadPartition
+		seg.Partition = clusterstate.LoadPartition
 	}
 	seg.Status = pb.SegmentStatus_SEGMENT_DURABLE
 	seg.Sequence = t.Index
@@ -282,7 +282,7 @@ func (s *State) replacedBy(l *pb.Load) ([]*pb.Segment, error) {
 	}
 	var out []*pb.Segment
 	for seg := range s.TableSegments(l.TableId) {
-		if !api.Visible(seg) {
+		if !clusterstate.Visible(seg) {
 			continue
 		}
 		if l.Mode == pb.LoadMode_LOAD_REPLACE_RANGE {

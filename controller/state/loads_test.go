@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -65,7 +66,7 @@ func (m *machine) load(cmd *pb.Command) *pb.Load {
 func (m *machine) visible(table uint32) string {
 	var names []string
 	for seg := range m.st.TableSegments(table) {
-		if api.Visible(seg) {
+		if clusterstate.Visible(seg) {
 			names = append(names, seg.Name)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -157,11 +158,11 @@ func anyConflict(held, wanted []*pb.Lock) bool {
 // rowsOverlap reports whether two serialized sets of row numbers intersect. A damaged set is
 // rejected elsewhere, and overlaps nothing.
 func rowsOverlap(a, b []byte) bool {
-	x, err := api.ParseDead(a)
+	x, err := clusterstate.ParseDead(a)
 	if err != nil {
 		return false
 	}
-	y, err := api.ParseDead(b)
+	y, err := clusterstate.ParseDead(b)
 	return err == nil && x.Intersects(y)
 }
 

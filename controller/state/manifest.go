@@ -10,7 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -48,11 +48,11 @@ func (t *tx) sealHalf(tab *pb.Table, leaveStream bool) (awaited []string) {
 		t.endWritten(tab, "manifest")
 	}
 	for _, seg := range slices.Collect(t.TableSegments(tab.Id)) {
-		if !api.Visible(seg) || seg.Status == pb.SegmentStatus_SEGMENT_DURABLE {
+		if !clusterstate.Visible(seg) || seg.Status == pb.SegmentStatus_SEGMENT_DURABLE {
 			continue
 		}
 		if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
-			if leaveStream || seg.Partition == api.WritePartition {
+			if leaveStream || seg.Partition == clusterstate.WritePartition {
 				continue
 			}
 			t.requestSeal(seg, 0)
@@ -64,7 +64,7 @@ func (t *tx) sealHalf(tab *pb.Table, leaveStream bool) (awaited []string) {
 
 // sealPoint returns the current position of a table whose written rows are all sealed.
 func (s *State) sealPoint(tab *pb.Table) *pb.Seal {
-	out := &pb.Seal{TableId: tab.Id, Index: s.Index, Written: s.Partition(tab.Id, api.WritePartition), Next: s.writeSegment(tab.Id)}
+	out := &pb.Seal{TableId: tab.Id, Index: s.Index, Written: s.Partition(tab.Id, clusterstate.WritePartition), Next: s.writeSegment(tab.Id)}
 	if tab.Temporal {
 		out.Head, out.Horizon = s.head, tab.Horizon
 	}
@@ -113,10 +113,10 @@ func Halves(m *pb.Manifest) []*pb.Manifest {
 }
 
 func (s *State) halfManifest(tab *pb.Table, seal *pb.Seal) (*pb.Manifest, error) {
-	shown := api.WithoutSecrets(tab)
+	shown := clusterstate.WithoutSecrets(tab)
 	m := &pb.Manifest{Table: &pb.Table{
 		Name: tab.Name, Type: tab.Type, SchemaJson: tab.SchemaJson, ConfigJson: shown.ConfigJson, SchemaVersion: tab.SchemaVersion,
-		ColumnIds: tab.ColumnIds, NextColumnId: tab.NextColumnId, SchemaHistory: tab.SchemaHistory, Lineage: api.Lineage(tab),
+		ColumnIds: tab.ColumnIds, NextColumnId: tab.NextColumnId, SchemaHistory: tab.SchemaHistory, Lineage: clusterstate.Lineage(tab),
 	}}
 	if tab.Temporal {
 		m.Table.Temporal, m.Table.Horizon = true, withoutHolds(seal.Horizon)
@@ -126,8 +126,8 @@ func (s *State) halfManifest(tab *pb.Table, seal *pb.Seal) (*pb.Manifest, error)
 		for p := range s.TablePartitions(tab.Id) {
 			s.addStreamed(m, p)
 		}
-		for seg := range s.PartitionSegments(tab.Id, api.LoadPartition) {
-			if api.Visible(seg) {
+		for seg := range s.PartitionSegments(tab.Id, clusterstate.LoadPartition) {
+			if clusterstate.Visible(seg) {
 				m.Segments = append(m.Segments, manifestSegment(seg, s.Index))
 			}
 		}
@@ -175,7 +175,7 @@ func (s *State) addStreamed(m *pb.Manifest, p *pb.Partition) {
 	m.Partitions = append(m.Partitions, p)
 	for seg := range s.PartitionSegments(p.TableId, p.Id) {
 		switch {
-		case !api.Visible(seg):
+		case !clusterstate.Visible(seg):
 		case seg.Status == pb.SegmentStatus_SEGMENT_DURABLE:
 			m.Segments = append(m.Segments, manifestSegment(seg, s.Index))
 		default:

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -17,7 +17,7 @@ import (
 func (s *State) Recovered(clusterID string, now time.Time) *State {
 	t := newTx(s, s.Index+1, &pb.Command{Version: max(s.version, 1), Release: s.release, TimeMicros: now.UnixMicro()})
 	t.renameCluster(clusterID)
-	t.settings.set(api.SettingRecoveredFrom, api.AppendPredecessor(s.Setting(api.SettingRecoveredFrom), s.ClusterID))
+	t.settings.set(clusterstate.SettingRecoveredFrom, clusterstate.AppendPredecessor(s.Setting(clusterstate.SettingRecoveredFrom), s.ClusterID))
 	for in := range s.Instances() {
 		if in.Role == pb.Role_ROLE_CONTROLLER {
 			t.instances.delete(in.Id)
@@ -28,7 +28,7 @@ func (s *State) Recovered(clusterID string, now time.Time) *State {
 		if seg == nil {
 			continue
 		}
-		t.endWritten(tab, api.RecoveryEndReason(s.ClusterID))
+		t.endWritten(tab, clusterstate.RecoveryEndReason(s.ClusterID))
 		// Replicas of an ended segment wait for the file of a replica that is listed as serving.
 		ended := clone(t.Segment(seg.Name))
 		ended.Serving = nil

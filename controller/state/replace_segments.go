@@ -5,7 +5,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -66,7 +66,7 @@ func (t *tx) revertLoad(c *pb.RevertLoad) (proto.Message, error) {
 		old = append(old, seg)
 	}
 	for seg := range t.LoadSegments(l) {
-		if !api.Visible(seg) {
+		if !clusterstate.Visible(seg) {
 			return nil, conflict("segment %s has since been replaced: revert that replacement first", seg.Name)
 		}
 		brought = append(brought, seg)
@@ -94,8 +94,8 @@ func (t *tx) revertLoad(c *pb.RevertLoad) (proto.Message, error) {
 func (t *tx) unsupersede(tableID uint32, back []*pb.Segment) {
 	rows := map[uint64]uint64{} // by load
 	for seg := range t.TableSegments(tableID) {
-		if from := originsOf(seg); len(from) == 1 && api.Visible(seg) {
-			rows[from[0]] += api.SeqCount(seg)
+		if from := originsOf(seg); len(from) == 1 && clusterstate.Visible(seg) {
+			rows[from[0]] += clusterstate.SeqCount(seg)
 		}
 	}
 	for _, seg := range back {

@@ -8,7 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -69,7 +69,7 @@ func (t *tx) stageReplacements(tab *pb.Table, ended *pb.Segment) (numbers uint64
 	}
 	l = clone(l)
 	for _, seg := range slices.Collect(t.PartitionSegments(ended.TableId, ended.Partition)) {
-		if api.LastSequence(seg) < r.FromSequence || seg.Sequence > ended.Sequence || !api.Visible(seg) {
+		if clusterstate.LastSequence(seg) < r.FromSequence || seg.Sequence > ended.Sequence || !clusterstate.Visible(seg) {
 			continue
 		}
 		end, endText, more := t.RereadEnd(seg)
@@ -165,7 +165,7 @@ func (s *State) originals(l *pb.Load) ([]*pb.Segment, error) {
 	for replacement := range s.LoadSegments(l) {
 		old := s.Segment(replacement.Rereads)
 		switch {
-		case old == nil || !api.Visible(old):
+		case old == nil || !clusterstate.Visible(old):
 			return nil, conflict("segment %s was deleted or replaced during re-ingestion", replacement.Rereads)
 		case replacement.Status == pb.SegmentStatus_SEGMENT_ENDED:
 			return nil, conflict("segment %s has not been re-ingested yet", old.Name)

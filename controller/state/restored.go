@@ -3,18 +3,20 @@ package state
 import (
 	"slices"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
 // Predecessors returns the IDs of the clusters that this cluster was restored from. Their archives
 // in the deep store hold the blocks that this cluster started with.
-func (s *State) Predecessors() []string { return api.Predecessors(s.Setting(api.SettingRestoredFrom)) }
+func (s *State) Predecessors() []string {
+	return clusterstate.Predecessors(s.Setting(clusterstate.SettingRestoredFrom))
+}
 
 // renameCluster gives the state a new cluster ID, and records the old one as a predecessor.
 func (t *tx) renameCluster(clusterID string) {
 	if t.ClusterID != clusterID {
-		t.settings.set(api.SettingRestoredFrom, api.AppendPredecessor(t.Setting(api.SettingRestoredFrom), t.ClusterID))
+		t.settings.set(clusterstate.SettingRestoredFrom, clusterstate.AppendPredecessor(t.Setting(clusterstate.SettingRestoredFrom), t.ClusterID))
 	}
 	t.ClusterID = clusterID
 }
@@ -24,7 +26,7 @@ func (t *tx) succeed(clusterID string) {
 	t.renameCluster(clusterID)
 	// A new server can have the ID of an old one, and must not be credited with its block files.
 	for tab := range t.Tables() {
-		if p := t.Partition(tab.Id, api.WritePartition); len(p.GetKept()) > 0 {
+		if p := t.Partition(tab.Id, clusterstate.WritePartition); len(p.GetKept()) > 0 {
 			p = clone(p)
 			p.Kept = nil
 			t.setPartition(p)

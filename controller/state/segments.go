@@ -8,7 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -197,7 +197,7 @@ func (t *tx) openNext(tab *pb.Table, ended *pb.Segment, taken uint64, r *pb.EndS
 	if r.Gap != nil {
 		t.recordGap(ended, r.Gap, next.Generation)
 		next.StartOffset, next.StartOffsetText = r.Gap.ToOffset, r.Gap.ToText
-		if next.Partition == api.WritePartition && t.cmd.Version >= withHorizons {
+		if next.Partition == clusterstate.WritePartition && t.cmd.Version >= withHorizons {
 			t.skipLost(next)
 		}
 	}

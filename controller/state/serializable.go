@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -36,7 +37,7 @@ func (s *State) changedSince(read *pb.TableRead) bool {
 	}
 	for seg := range s.TableSegments(read.TableId) {
 		// Rows that SQL inserted were counted above, so a new segment for them is no change.
-		loaded := seg.Load != 0 || seg.Partition != api.WritePartition
+		loaded := seg.Load != 0 || seg.Partition != clusterstate.WritePartition
 		added := loaded && !seg.Staged && seg.VisibleIndex > read.Index
 		deleted := len(seg.Dead) > 0 && seg.Dead[len(seg.Dead)-1].Index > read.Index
 		if added || deleted || seg.RetiredIndex > read.Index {

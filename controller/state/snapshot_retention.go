@@ -1,7 +1,7 @@
 package state
 
 import (
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -46,7 +46,7 @@ func (t *tx) expireSnapshotsOf(seg *pb.Segment) {
 
 // written returns how many rows SQL has written to a table.
 func (s *State) written(tableID uint32) uint64 {
-	return s.Partition(tableID, api.WritePartition).GetWritten()
+	return s.Partition(tableID, clusterstate.WritePartition).GetWritten()
 }
 
 // retire hides a segment from new queries but keeps it for snapshots.

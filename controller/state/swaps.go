@@ -9,7 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -72,7 +72,7 @@ func (t *tx) beginSwap(c *pb.BeginSwap) (proto.Message, error) {
 // swapInputs returns the segments that an attempt replaces, or a conflict if an input has changed.
 func (s *State) swapInputs(l *pb.Load) ([]*pb.Segment, error) {
 	for _, name := range l.Reads {
-		if !api.Visible(s.Segment(name)) || s.Segment(name) == nil {
+		if !clusterstate.Visible(s.Segment(name)) || s.Segment(name) == nil {
 			return nil, conflict("segment %s was deleted or replaced concurrently", name)
 		}
 	}
@@ -80,13 +80,13 @@ func (s *State) swapInputs(l *pb.Load) ([]*pb.Segment, error) {
 	for _, name := range l.Replaces {
 		seg := s.Segment(name)
 		switch {
-		case seg == nil || !api.Visible(seg):
+		case seg == nil || !clusterstate.Visible(seg):
 			return nil, conflict("segment %s was deleted or replaced concurrently", name)
 		case seg.TableId != l.TableId:
 			return nil, invalid("segment %s belongs to another table", name)
 		case seg.Status != pb.SegmentStatus_SEGMENT_DURABLE:
 			return nil, conflict("segment %s is not in the deep store yet", name)
-		case api.DeadIndex(seg) > l.Id:
+		case clusterstate.DeadIndex(seg) > l.Id:
 			return nil, conflict("rows of segment %s were deleted concurrently", name)
 		}
 		if other := s.rereading(seg.TableId, seg.Partition); other != 0 {
@@ -142,7 +142,7 @@ func (t *tx) swapOutput(l *pb.Load, in *pb.Segment, old []*pb.Segment) *pb.Segme
 	seg.CommittedMicros = t.cmd.TimeMicros
 	seg.CreatedMicros, seg.EndedMicros = cmp.Or(seg.CreatedMicros, t.cmd.TimeMicros), cmp.Or(seg.EndedMicros, t.cmd.TimeMicros)
 	seg.EndReason = "task"
-	if !api.InPlace(t.Table(l.TableId).Type, seg) {
+	if !clusterstate.InPlace(t.Table(l.TableId).Type, seg) {
 		seg.Sequence = t.Index
 	}
 	seg.Origins = nil
@@ -177,11 +177,11 @@ func checkRowsPreserved(tab *pb.Table, forgets bool, old, made []*pb.Segment) er
 	var was, is, dropped, wasSum, isSum uint64
 	known, versions := true, map[uint32]bool{}
 	for _, s := range old {
-		was, wasSum, dropped = was+api.SeqCount(s), wasSum+s.RowSum, dropped-s.Purged-s.RolledUp
+		was, wasSum, dropped = was+clusterstate.SeqCount(s), wasSum+s.RowSum, dropped-s.Purged-s.RolledUp
 		known, versions[s.SchemaVersion] = known && (s.RowSum != 0 || s.Rows == 0), true
 	}
 	for _, s := range made {
-		is, isSum, dropped = is+api.SeqCount(s), isSum+s.RowSum, dropped+s.Purged+s.RolledUp
+		is, isSum, dropped = is+clusterstate.SeqCount(s), isSum+s.RowSum, dropped+s.Purged+s.RolledUp
 		versions[s.SchemaVersion] = true
 	}
 	switch {
@@ -191,7 +191,7 @@ func checkRowsPreserved(tab *pb.Table, forgets bool, old, made []*pb.Segment) er
 		return invalid("the new segments cover %d rows, but the old ones cover %d", is, was)
 	case dropped == 0 && known && len(versions) == 1 && wasSum != isSum:
 		return invalid("the rows of the new segments differ from the old ones: checksum is %x, expected %x", isSum, wasSum)
-	case !slices.ContainsFunc(old, func(s *pb.Segment) bool { return api.InPlace(tab.GetType(), s) }):
+	case !slices.ContainsFunc(old, func(s *pb.Segment) bool { return clusterstate.InPlace(tab.GetType(), s) }):
 		return nil
 	}
 	return checkRangesPreserved(old, made)
@@ -203,7 +203,7 @@ func checkRangesPreserved(old, made []*pb.Segment) error {
 	old, made = slices.SortedFunc(slices.Values(old), byPlace), slices.SortedFunc(slices.Values(made), byPlace)
 	for _, s := range made {
 		n := slices.IndexFunc(old, func(o *pb.Segment) bool {
-			return api.LastSequence(o) == api.LastSequence(s) && o.Partition == s.Partition
+			return clusterstate.LastSequence(o) == clusterstate.LastSequence(s) && o.Partition == s.Partition
 		})
 		if n < 0 {
 			return invalid("cannot replace segments: the last sequence number of new segment %s does not match that of any old segment in its partition", s.Name)
@@ -228,8 +228,8 @@ func checkRangesPreserved(old, made []*pb.Segment) error {
 
 // Contiguous reports whether b directly continues a in the same partition, so that they can be merged.
 func Contiguous(a, b *pb.Segment) bool {
-	return a.Partition == b.Partition && a.Generation == b.Generation && a.Stream == b.Stream && api.LastSequence(a)+1 == b.Sequence &&
-		bytes.Equal(a.EndOffset, b.StartOffset) && a.FirstSeq+api.SeqCount(a) == b.FirstSeq
+	return a.Partition == b.Partition && a.Generation == b.Generation && a.Stream == b.Stream && clusterstate.LastSequence(a)+1 == b.Sequence &&
+		bytes.Equal(a.EndOffset, b.StartOffset) && a.FirstSeq+clusterstate.SeqCount(a) == b.FirstSeq
 }
 
 // setMarks updates task watermarks.

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/ledger"
 )
@@ -62,7 +63,7 @@ func offset(n int) []byte { return fmt.Appendf(nil, "%08d", n) }
 // merged returns a worker's output for merging consecutive segments.
 func merged(m *machine, name string, of ...string) *pb.Segment {
 	first, last := m.st.Segment(of[0]), m.st.Segment(of[len(of)-1])
-	out := &pb.Segment{Name: name, Uri: "file:///" + name, Partition: first.Partition, Sequence: first.Sequence, LastSequence: api.LastSequence(last),
+	out := &pb.Segment{Name: name, Uri: "file:///" + name, Partition: first.Partition, Sequence: first.Sequence, LastSequence: clusterstate.LastSequence(last),
 		StartOffset: first.StartOffset, EndOffset: last.EndOffset, FirstSeq: first.FirstSeq, SchemaVersion: first.SchemaVersion}
 	for _, n := range of {
 		s := m.st.Segment(n)
@@ -76,7 +77,7 @@ func (m *machine) balanced(table uint32) {
 	m.t.Helper()
 	var segs []*pb.Segment
 	for s := range m.st.TableSegments(table) {
-		if api.Visible(s) {
+		if clusterstate.Visible(s) {
 			segs = append(segs, s)
 		}
 	}

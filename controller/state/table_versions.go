@@ -7,7 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -172,7 +172,7 @@ func (t *tx) changeOther(tab *pb.Table, c *pb.ChangeTable) error {
 func knownColumns(tab *pb.Table, c *pb.ChangeTable) (map[string]uint32, error) {
 	out := map[string]uint32{}
 	if c.LikeSchema != 0 {
-		for _, old := range api.ColumnIDsAt(tab, c.LikeSchema) {
+		for _, old := range clusterstate.ColumnIDsAt(tab, c.LikeSchema) {
 			out[old.Name] = old.Id
 		}
 	}

@@ -4,7 +4,7 @@ import (
 	"iter"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -82,7 +82,7 @@ func (t *tx) recordUsage(c *pb.RecordUsage) error {
 
 // addUsage adds r to its table, tenant and user in the period that contains at (Unix seconds).
 func (t *tx) addUsage(span pb.UsageSpan, at int64, r *pb.UsageRow) {
-	sum := &pb.UsageRow{Span: span, Start: api.UsageStart(span, at), Table: r.Table, Tenant: r.Tenant, User: r.User, Counts: &pb.UsageCounts{}}
+	sum := &pb.UsageRow{Span: span, Start: clusterstate.UsageStart(span, at), Table: r.Table, Tenant: r.Tenant, User: r.User, Counts: &pb.UsageCounts{}}
 	key, roles := usageKey(sum), r.Roles
 	old, known := t.usage[span].get(key)
 	if !known && r.User != "" && t.usageCrowded(span, sum.Start) {
@@ -90,9 +90,9 @@ func (t *tx) addUsage(span pb.UsageSpan, at int64, r *pb.UsageRow) {
 		key = usageKey(sum)
 		old, _ = t.usage[span].get(key)
 	}
-	sum.Roles = api.JoinRoles(old.GetRoles(), roles)
-	api.AddUsage(sum.Counts, old.GetCounts())
-	api.AddUsage(sum.Counts, r.Counts)
+	sum.Roles = clusterstate.JoinRoles(old.GetRoles(), roles)
+	clusterstate.AddUsage(sum.Counts, old.GetCounts())
+	clusterstate.AddUsage(sum.Counts, r.Counts)
 	t.usage[span].set(key, sum)
 }
 
@@ -123,7 +123,7 @@ func stripUserUsage(report *pb.RecordUsage) {
 func (t *tx) rollUpUsage(span pb.UsageSpan, now time.Time) {
 	bound, leaving := usageBounds[span], int64(-1)
 	for key, r := range t.usage[span].all("") { // safe to modify: the map is persistent
-		old := bound.age > 0 && now.Sub(api.UsageEnd(r)) > bound.age
+		old := bound.age > 0 && now.Sub(clusterstate.UsageEnd(r)) > bound.age
 		if r.Start != leaving && !old && t.usage[span].len() <= bound.rows {
 			return
 		}

@@ -9,7 +9,7 @@ import (
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/security/audit"
 )
@@ -391,13 +391,13 @@ func versionForValues(cmd *pb.Command) uint32 {
 	if strings.HasPrefix(cmd.GetPutSetting().GetKey(), audit.SettingPrefix) { // causes record_audit commands
 		return withAudit
 	}
-	if cmd.GetBeginJob().GetJob().GetKind() == api.JobWipe {
+	if cmd.GetBeginJob().GetJob().GetKind() == clusterstate.JobWipe {
 		return WithErasure
 	}
 	if isAccessObject(cmd.GetPutObject().GetObject()) {
 		return WithPrivileges
 	}
-	if slices.Contains(cmd.GetResumePartitions().GetPartitions(), api.WritePartition) { // abandons rows written by SQL
+	if slices.Contains(cmd.GetResumePartitions().GetPartitions(), clusterstate.WritePartition) { // abandons rows written by SQL
 		return withHorizons
 	}
 	for _, w := range cmd.GetCommitWrites().GetTables() {

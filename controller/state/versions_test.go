@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -186,9 +186,9 @@ func TestValuesNeedVersions(t *testing.T) {
 		return &pb.Command{Body: &pb.Command_CommitWrites{CommitWrites: &pb.CommitWrites{Tables: []*pb.TableWrites{w}}}}
 	}
 	f(withStreams, resume(0, 1))
-	f(withHorizons, resume(api.WritePartition))
+	f(withHorizons, resume(clusterstate.WritePartition))
 	f(withHorizons, &pb.Command{Body: &pb.Command_ArchiveCommits{ArchiveCommits: &pb.ArchiveCommits{}}})
 	f(withReplicas, write(&pb.TableWrites{Truncate: true}))
 	f(withReplicas, write(&pb.TableWrites{Rollback: 1}))
-	f(withHorizons, write(&pb.TableWrites{Rollback: api.RollbackToEmpty, Truncate: true}))
+	f(withHorizons, write(&pb.TableWrites{Rollback: clusterstate.RollbackToEmpty, Truncate: true}))
 }

@@ -1,7 +1,7 @@
 package state
 
 import (
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -52,7 +52,7 @@ func (i Interest) backlog(s *State, seg *pb.Segment, opened bool) (out []*pb.Cha
 			return nil
 		}
 	}
-	if seg.Partition == api.WritePartition {
+	if seg.Partition == clusterstate.WritePartition {
 		for b := range s.TableBlocks(seg.TableId) {
 			out = append(out, blockEntity(b))
 		}

@@ -6,7 +6,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -30,7 +30,7 @@ func (s *State) TableBlocks(tableID uint32) iter.Seq[*pb.WriteBlock] {
 
 // blockPartition returns a dummy segment that identifies the partition of b.
 func blockPartition(b *pb.WriteBlock) *pb.Segment {
-	return &pb.Segment{TableId: b.TableId, Partition: api.WritePartition}
+	return &pb.Segment{TableId: b.TableId, Partition: clusterstate.WritePartition}
 }
 
 // blocks iterates over the blocks that a server may have to read.
@@ -107,8 +107,8 @@ func (t *tx) write(w *pb.TableWrites) error {
 		return t.markDeleted(tab, w.Dead)
 	case t.streamOnly(tab):
 		return invalid("table %q is populated from a stream and does not accept writes", tab.Name)
-	case tab.Disabled.GetCode() == api.TableLocked:
-		return conflict("%s", api.Locked(tab.Name, tab.Disabled))
+	case tab.Disabled.GetCode() == clusterstate.TableLocked:
+		return conflict("%s", clusterstate.Locked(tab.Name, tab.Disabled))
 	case tab.Disabled != nil:
 		return conflict("table %q is disabled", tab.Name)
 	case tab.Temporal && (w.Truncate && w.Rollback == 0 || len(w.Dead) > 0):
@@ -133,7 +133,7 @@ func (t *tx) write(w *pb.TableWrites) error {
 	if err := t.markDeleted(tab, t.resolveBlockDeletes(tab, old)); err != nil {
 		return err
 	}
-	p := t.Partition(tab.Id, api.WritePartition)
+	p := t.Partition(tab.Id, clusterstate.WritePartition)
 	if len(w.Blocks) == 0 && len(w.Fed) == 0 {
 		if tab.Temporal {
 			return t.recordWrites(tab, w, p.GetWritten())
@@ -153,8 +153,8 @@ func (t *tx) write(w *pb.TableWrites) error {
 		if in.SchemaVersion != tab.SchemaVersion {
 			return conflict("the columns of table %q were modified concurrently", tab.Name)
 		}
-		if len(in.Data) == 0 && t.cmd.TimeMicros-in.StagedMicros > api.StagedFor.Microseconds() {
-			return fenced("cannot commit because the transaction's writes to table %q have expired: they are more than %v old", tab.Name, api.StagedFor)
+		if len(in.Data) == 0 && t.cmd.TimeMicros-in.StagedMicros > clusterstate.StagedFor.Microseconds() {
+			return fenced("cannot commit because the transaction's writes to table %q have expired: they are more than %v old", tab.Name, clusterstate.StagedFor)
 		}
 		if in.StagedMicros < p.StagedFromMicros { // also for inline blocks, which servers write to files later
 			return conflict("rows of table %q were erased after the transaction wrote to it", tab.Name)
@@ -184,7 +184,7 @@ func (t *tx) write(w *pb.TableWrites) error {
 
 // releaseBlocks drops the blocks of a segment that is now durable or deleted.
 func (t *tx) releaseBlocks(seg *pb.Segment) {
-	if seg.Partition != api.WritePartition || seg.Load != 0 {
+	if seg.Partition != clusterstate.WritePartition || seg.Load != 0 {
 		return
 	}
 	to := seg.FirstSeq + seg.Rows
@@ -209,7 +209,7 @@ func (t *tx) dropBlocks(tableID uint32, from, to uint64) {
 		t.blocks.delete(blockKey(b.TableId, b.FirstSeq))
 		t.changed(&pb.Change{Deleted: true, Entity: &pb.Change_WriteBlock{WriteBlock: b}})
 	}
-	if p := t.Partition(tableID, api.WritePartition); held > 0 && p != nil {
+	if p := t.Partition(tableID, clusterstate.WritePartition); held > 0 && p != nil {
 		p = clone(p)
 		p.HeldBytes -= held
 		t.setPartition(p)
@@ -223,21 +223,21 @@ func (t *tx) streamOnly(tab *pb.Table) bool {
 
 // hasWritePartition reports whether a table accepts SQL writes even if it has a stream.
 func (t *tx) hasWritePartition(tab *pb.Table) bool {
-	return t.cmd.Version >= withHorizons && t.Partition(tab.Id, api.WritePartition) != nil
+	return t.cmd.Version >= withHorizons && t.Partition(tab.Id, clusterstate.WritePartition) != nil
 }
 
 // skipLost advances next.FirstSeq past a gap in the write partition, where offsets are row sequence
 // numbers.
 func (t *tx) skipLost(next *pb.Segment) {
 	from := next.FirstSeq
-	next.FirstSeq = api.ParseWriteOffset(string(next.StartOffset))
+	next.FirstSeq = clusterstate.ParseWriteOffset(string(next.StartOffset))
 	t.dropBlocks(next.TableId, from, next.FirstSeq)
 }
 
 // checkWriteGap rejects a gap in the write partition unless an operator requested it, because the
 // rows were acknowledged.
 func checkWriteGap(seg *pb.Segment, r *pb.EndSegmentRequest, resume *pb.PartitionResume) error {
-	if seg.Partition != api.WritePartition || r.Gap == nil || resume != nil {
+	if seg.Partition != clusterstate.WritePartition || r.Gap == nil || resume != nil {
 		return nil
 	}
 	return conflict("segment %s: cannot skip committed rows %s to %s because they have not been marked as lost", seg.Name, r.Gap.FromText, r.Gap.ToText)
@@ -245,7 +245,7 @@ func checkWriteGap(seg *pb.Segment, r *pb.EndSegmentRequest, resume *pb.Partitio
 
 // writeSegment returns the consuming segment of the write partition, or nil.
 func (s *State) writeSegment(tableID uint32) *pb.Segment {
-	for seg := range s.PartitionSegments(tableID, api.WritePartition) {
+	for seg := range s.PartitionSegments(tableID, clusterstate.WritePartition) {
 		if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
 			return seg
 		}
@@ -259,10 +259,10 @@ func (t *tx) endWritten(tab *pb.Table, reason string) {
 	if seg == nil {
 		return
 	}
-	written := t.Partition(tab.Id, api.WritePartition).Written
+	written := t.Partition(tab.Id, clusterstate.WritePartition).Written
 	ended := clone(seg)
 	ended.Status = pb.SegmentStatus_SEGMENT_ENDED
-	ended.EndOffset, ended.EndOffsetText = api.WriteOffset(written), api.WriteOffsetText(written)
+	ended.EndOffset, ended.EndOffsetText = clusterstate.WriteOffset(written), clusterstate.WriteOffsetText(written)
 	ended.Rows = written - seg.FirstSeq
 	for _, b := range t.blocks.from(blockKey(tab.Id, seg.FirstSeq)) {
 		if b.TableId != tab.Id {
@@ -281,7 +281,7 @@ func (t *tx) truncate(tab *pb.Table) {
 		t.endWritten(tab, "truncate")
 	}
 	for _, seg := range slices.Collect(t.TableSegments(tab.Id)) {
-		if api.Visible(seg) && seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
+		if clusterstate.Visible(seg) && seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
 			t.supersede(seg)
 			t.retire(seg)
 		}

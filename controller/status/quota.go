@@ -7,6 +7,7 @@ import (
 	"net/http"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/metering"
@@ -33,7 +34,7 @@ func (a *Accountant) overQuota(st *state.State, growing uint32, more int64) map[
 	var ids []uint32
 	var stored []resource.Stored
 	for tab := range st.Tables() {
-		def, err := api.DecodeTable(tab)
+		def, err := clusterstate.DecodeTable(tab)
 		if err != nil {
 			continue // reported by the health check
 		}
@@ -56,7 +57,7 @@ func (a *Accountant) EnforceQuotas(ctx context.Context) error {
 	st := a.Cluster.State()
 	full := a.overQuota(st, 0, 0)
 	for tab := range st.Tables() {
-		def, err := api.DecodeTable(tab)
+		def, err := clusterstate.DecodeTable(tab)
 		if err != nil || def.Config.Stream == nil {
 			continue
 		}
@@ -83,7 +84,7 @@ func (a *Accountant) EnforceQuotas(ctx context.Context) error {
 
 // CheckQuota returns a 403 error if size more bytes would exceed a storage quota.
 func (a *Accountant) CheckQuota(tab *pb.Table, size int64) error {
-	def, err := api.DecodeTable(tab)
+	def, err := clusterstate.DecodeTable(tab)
 	if err != nil {
 		return err
 	}

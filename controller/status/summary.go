@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/members"
@@ -106,8 +106,8 @@ func supersededRows(st *state.State, observed map[string]members.Observation) ma
 	}
 	byTable := map[uint32]uint64{}
 	for name, n := range bySegment {
-		if seg := st.Segment(name); seg != nil && api.Visible(seg) {
-			byTable[seg.TableId] += n - min(api.DeadRows(seg), n)
+		if seg := st.Segment(name); seg != nil && clusterstate.Visible(seg) {
+			byTable[seg.TableId] += n - min(clusterstate.DeadRows(seg), n)
 		}
 	}
 	return byTable
@@ -169,11 +169,11 @@ func (rp *Reporter) TableInfo(t *pb.Table, reported map[string][]members.Replica
 
 // IngestionProblem explains why a table is not ingesting, or returns "".
 func (rp *Reporter) IngestionProblem(st *state.State, tab *pb.Table, faults streamErrors) string {
-	if s := api.Stopped(tab.Name, st.TablePartitions(tab.Id)); s != "" {
+	if s := clusterstate.Stopped(tab.Name, st.TablePartitions(tab.Id)); s != "" {
 		return s
 	}
-	if p := api.PauseOf(tab); p != nil {
-		return api.Paused(tab.Name, p)
+	if p := clusterstate.PauseOf(tab); p != nil {
+		return clusterstate.Paused(tab.Name, p)
 	}
 	return faults[tab.Name]
 }

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/state"
@@ -70,7 +70,7 @@ func (t *tableSums) update(st *state.State) {
 }
 
 func (t *tableSums) count(s *pb.Segment, n int) {
-	if s == nil || !api.Visible(s) {
+	if s == nil || !clusterstate.Visible(s) {
 		return
 	}
 	of := t.tables[s.TableId]
@@ -83,10 +83,10 @@ func (t *tableSums) count(s *pb.Segment, n int) {
 	case consumes && n < 0:
 		delete(of.consuming, s.Name)
 	case consumes:
-		of.consuming[s.Name] = rowsAndBytes{s.Rows, api.DeadRows(s), s.Bytes}
+		of.consuming[s.Name] = rowsAndBytes{s.Rows, clusterstate.DeadRows(s), s.Bytes}
 	default:
 		of.sealed.rows += uint64(n) * s.Rows // n = -1 subtracts by unsigned wraparound
-		of.sealed.deleted += uint64(n) * api.DeadRows(s)
+		of.sealed.deleted += uint64(n) * clusterstate.DeadRows(s)
 		of.sealed.bytes += uint64(n) * s.Bytes
 	}
 	if of.segments == 0 {
@@ -104,11 +104,11 @@ type lostSegments struct {
 func lostByTable(st *state.State, observed map[string]members.Observation) map[uint32]*lostSegments {
 	out := map[uint32]*lostSegments{}
 	for id, o := range observed {
-		if o.State != api.InstanceSilent {
+		if o.State != clusterstate.InstanceSilent {
 			continue
 		}
 		for s := range st.SegmentsOf(id) {
-			if !api.Visible(s) || len(s.Replicas) == 0 || s.Replicas[0] != id || !allSilent(s.Replicas, observed) {
+			if !clusterstate.Visible(s) || len(s.Replicas) == 0 || s.Replicas[0] != id || !allSilent(s.Replicas, observed) {
 				continue
 			}
 			of := out[s.TableId]
@@ -126,7 +126,7 @@ func lostByTable(st *state.State, observed map[string]members.Observation) map[u
 
 func allSilent(ids []string, observed map[string]members.Observation) bool {
 	for _, id := range ids {
-		if observed[id].State != api.InstanceSilent {
+		if observed[id].State != clusterstate.InstanceSilent {
 			return false
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/authz"
 	"github.com/alluviumdb/alluvium/controller/proposer"
@@ -57,7 +57,7 @@ func (a *Accountant) ChargeStorage(ctx context.Context, now time.Time) (tables i
 		if bytes == 0 {
 			continue
 		}
-		def, err := api.DecodeTable(tab)
+		def, err := clusterstate.DecodeTable(tab)
 		if err != nil {
 			continue // reported by the health check
 		}
@@ -76,7 +76,7 @@ func (a *Accountant) ChargeStorage(ctx context.Context, now time.Time) (tables i
 
 // ChargeUpload counts a segment that this controller has put into the deep store.
 func (a *Accountant) ChargeUpload(tab *pb.Table, bytes int64) {
-	if def, err := api.DecodeTable(tab); err == nil {
+	if def, err := clusterstate.DecodeTable(tab); err == nil {
 		a.Meter.Add(def, &pb.UsageCounts{StoreWrites: 1, StoreWrittenBytes: uint64(bytes)})
 	}
 }

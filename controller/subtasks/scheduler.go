@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/gc"
@@ -145,10 +146,10 @@ func (s *Scheduler) unitOf(st *state.State, l *pb.Load) (*pb.TaskUnit, error) {
 		Load: l.Id, Job: job.Id, Kind: job.Kind, Number: l.Unit, Settings: of.Settings, LeaseMillis: tasks.Lease.Milliseconds(),
 	}
 	if tab := st.Table(l.TableId); tab != nil {
-		u.Table, u.Prefix = api.WithoutSecrets(tab), loads.KeyPrefix(tab.Name, l.Id)
+		u.Table, u.Prefix = clusterstate.WithoutSecrets(tab), loads.KeyPrefix(tab.Name, l.Id)
 	}
 	if tab := st.Table(of.Source); tab != nil {
-		u.Source = api.WithoutSecrets(tab)
+		u.Source = clusterstate.WithoutSecrets(tab)
 	}
 	u.Replaces, u.Reads = segmentsNamed(st, l.Replaces), segmentsNamed(st, l.Reads)
 	if len(u.Replaces) < len(l.Replaces) || len(u.Reads) < len(l.Reads) {

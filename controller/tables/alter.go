@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/jsondoc"
@@ -163,7 +164,7 @@ func (mgr *Manager) PutSchema(ctx context.Context, d *Definition, create, drop b
 		if tab.Name != d.Name || old == nil {
 			continue
 		}
-		def, err := api.DecodeTable(tab)
+		def, err := clusterstate.DecodeTable(tab)
 		if err != nil {
 			return err
 		}
@@ -196,7 +197,7 @@ func (mgr *Manager) UpdateTable(ctx context.Context, tab *pb.Table, d *Definitio
 	if err := sameTable(tab, d); err != nil {
 		return err
 	}
-	def, err := api.DecodeTable(tab)
+	def, err := clusterstate.DecodeTable(tab)
 	if err != nil {
 		return err
 	}
@@ -251,7 +252,7 @@ func (mgr *Manager) PlanChange(ctx context.Context, tab *pb.Table, d *Definition
 	if err := sameTable(l.withNewName(tab), d); err != nil {
 		return nil, err
 	}
-	def, err := api.DecodeTable(tab)
+	def, err := clusterstate.DecodeTable(tab)
 	if err != nil {
 		return nil, err
 	}
@@ -264,7 +265,7 @@ func (mgr *Manager) PlanChange(ctx context.Context, tab *pb.Table, d *Definition
 	cmd := &pb.ChangeTable{TableId: tab.Id, ExpectedVersion: tab.Version, Change: l.Description, Name: l.name, Proved: l.proved}
 	cmd.NewIngestion, cmd.Lenient = changesIngestion(l.withNewColumns(def), d.Config), addsContinueOnError(def, d.Config)
 	if other := mgr.Cluster.State().OtherHalf(tab); other != nil && l.Other != nil {
-		half, err := api.DecodeTable(other)
+		half, err := clusterstate.DecodeTable(other)
 		if err != nil {
 			return nil, err
 		}
@@ -276,7 +277,7 @@ func (mgr *Manager) PlanChange(ctx context.Context, tab *pb.Table, d *Definition
 	} else if !jsondoc.Equal(tab.SchemaJson, d.SchemaJSON) || len(l.Renamed) > 0 || repartitions(def, d) || cmd.NewIngestion {
 		cmd.SchemaJson, cmd.Columns, cmd.Renamed, cmd.LikeSchema = d.SchemaJSON, lookup.ColumnNames(d.Schema), l.Renamed, l.LikeSchema
 	}
-	if shown := api.WithoutSecrets(tab); !jsondoc.Equal(shown.ConfigJson, d.ConfigJSON) || !sameSecrets(api.TableSecrets(tab), d.secrets) {
+	if shown := clusterstate.WithoutSecrets(tab); !jsondoc.Equal(shown.ConfigJson, d.ConfigJSON) || !sameSecrets(clusterstate.TableSecrets(tab), d.secrets) {
 		cmd.ConfigJson, cmd.Secrets = d.ConfigJSON, d.secrets
 	}
 	if err := mgr.planOtherTable(ctx, cmd, tab, d, l); err != nil {

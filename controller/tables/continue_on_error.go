@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -33,7 +33,7 @@ func EnablesContinueOnError(cmd *pb.Command) bool {
 // because they would return to their segments.
 func (mgr *Manager) RequireContinueOnError() error {
 	for in := range mgr.Cluster.State().Instances() {
-		if !api.SupportsContinueOnError(in) {
+		if !clusterstate.SupportsContinueOnError(in) {
 			return fmt.Errorf("%s %s does not support continueOnError and would diverge from its replicas: upgrade or remove it and retry", in.Id, in.Build)
 		}
 	}
@@ -54,7 +54,7 @@ func (mgr *Manager) ActivateContinueOnError(ctx context.Context) (err error) {
 		if level, _ := mgr.Cluster.VotersVersion(st); level < state.CommandVersion || mgr.RequireContinueOnError() != nil {
 			return nil
 		}
-		d, failed := mgr.ParseWithSecrets(api.TableSecrets(tab), api.WithoutSecrets(tab).ConfigJson, tab.SchemaJson)
+		d, failed := mgr.ParseWithSecrets(clusterstate.TableSecrets(tab), clusterstate.WithoutSecrets(tab).ConfigJson, tab.SchemaJson)
 		if failed == nil {
 			_, failed = mgr.Change(ctx, tab, d, ChangeOptions{Description: "enabled continueOnError"})
 		}

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/authz"
@@ -170,7 +171,7 @@ func (d *ddlChecker) change(ctx context.Context, c *pb.ChangeTable) (*pb.Command
 	if len(c.ConfigJson) > 0 {
 		configJSON = c.ConfigJson
 	}
-	def, err := d.mgr.ParseWithSecrets(api.TableSecrets(tab), configJSON, schemaJSON)
+	def, err := d.mgr.ParseWithSecrets(clusterstate.TableSecrets(tab), configJSON, schemaJSON)
 	if err != nil {
 		return nil, err
 	}
@@ -207,7 +208,7 @@ func (d *ddlChecker) rename(ctx context.Context, tab *pb.Table, c *pb.ChangeTabl
 	if err != nil {
 		return nil, err
 	}
-	def, err := d.mgr.ParseWithSecrets(api.TableSecrets(tab), configJSON, schemaJSON)
+	def, err := d.mgr.ParseWithSecrets(clusterstate.TableSecrets(tab), configJSON, schemaJSON)
 	if err != nil {
 		return nil, err
 	}
@@ -245,7 +246,7 @@ func RedactChange(change *pb.Change) *pb.Change {
 		}}}
 	}
 	tab := change.GetTable()
-	shown := api.WithoutSecrets(tab)
+	shown := clusterstate.WithoutSecrets(tab)
 	if shown == tab {
 		return change
 	}

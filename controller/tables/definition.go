@@ -20,6 +20,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/assign"
@@ -136,7 +137,7 @@ func (mgr *Manager) storedSecrets(configJSON []byte) redact.Secrets {
 		return nil
 	}
 	name, typ := schema.SplitTableName(doc.TableName)
-	return api.TableSecrets(mgr.Cluster.State().TableOfType(name, strings.ToUpper(cmp.Or(string(typ), doc.TableType))))
+	return clusterstate.TableSecrets(mgr.Cluster.State().TableOfType(name, strings.ToUpper(cmp.Or(string(typ), doc.TableType))))
 }
 
 func redacted(err error, secrets redact.Secrets) error {

@@ -7,6 +7,7 @@ import (
 	"net/http"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -63,7 +64,7 @@ func (mgr *Manager) ChangeKey(ctx context.Context, tab *pb.Table, e KeyChange, b
 		return err
 	}
 	d, err := mgr.Parse(config, tab.SchemaJson)
-	if err != nil || d.Config.Encryption == api.Encryption(tab.ConfigJson) {
+	if err != nil || d.Config.Encryption == clusterstate.Encryption(tab.ConfigJson) {
 		return err
 	}
 	if err := mgr.UpdateTable(ctx, tab, d); err != nil {

@@ -3,7 +3,7 @@ package tables
 import (
 	"context"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/jsondoc"
@@ -31,7 +31,7 @@ func (mgr *Manager) CheckHybrid(list []*Definition) error {
 	if other == nil {
 		return nil
 	}
-	def, err := api.DecodeTable(other)
+	def, err := clusterstate.DecodeTable(other)
 	if err != nil {
 		return err
 	}
@@ -88,14 +88,14 @@ func (mgr *Manager) planOtherTable(ctx context.Context, cmd *pb.ChangeTable, tab
 				return err
 			}
 		}
-		if next, err = mgr.ParseWithSecrets(api.TableSecrets(other), config, d.SchemaJSON); err != nil {
+		if next, err = mgr.ParseWithSecrets(clusterstate.TableSecrets(other), config, d.SchemaJSON); err != nil {
 			return err
 		}
 	}
 	if err := checkHybridPair(d.Schema, d.Config, next.Config); err != nil {
 		return err
 	}
-	def, err := api.DecodeTable(other)
+	def, err := clusterstate.DecodeTable(other)
 	if err != nil {
 		return err
 	}
@@ -103,7 +103,7 @@ func (mgr *Manager) planOtherTable(ctx context.Context, cmd *pb.ChangeTable, tab
 		return err
 	}
 	half := &pb.OtherHalf{ExpectedVersion: other.Version}
-	if !jsondoc.Equal(api.WithoutSecrets(other).ConfigJson, next.ConfigJSON) || !sameSecrets(api.TableSecrets(other), next.secrets) {
+	if !jsondoc.Equal(clusterstate.WithoutSecrets(other).ConfigJson, next.ConfigJSON) || !sameSecrets(clusterstate.TableSecrets(other), next.secrets) {
 		half.ConfigJson, half.Secrets = next.ConfigJSON, next.secrets
 	}
 	if half.ConfigJson != nil || cmd.SchemaJson != nil {

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/jobs"
 	"github.com/alluviumdb/alluvium/controller/proposer"
@@ -63,7 +64,7 @@ type keyCache struct {
 
 // tableKeys lists the keys that one table uses.
 type tableKeys struct {
-	Uses []api.KeyUse
+	Uses []clusterstate.KeyUse
 	// changed is when the table's key last changed, as computed for the definition version below.
 	changed int64
 	version uint32
@@ -98,11 +99,11 @@ func (s *keyCache) update(st *state.State, clusterKey string) {
 		if tab == before.Table(id) && (was == nil || !filled[id]) {
 			continue
 		}
-		e := api.Encryption(tab.ConfigJson)
-		if clusterKey == "" && e.SSE == "" && was == nil && tab.Disabled.GetCode() != api.TableLocked {
+		e := clusterstate.Encryption(tab.ConfigJson)
+		if clusterKey == "" && e.SSE == "" && was == nil && tab.Disabled.GetCode() != clusterstate.TableLocked {
 			continue
 		}
-		t := &tableKeys{Uses: api.KeyUses(e, clusterKey, st.TableSegments(id)), version: tab.Version}
+		t := &tableKeys{Uses: clusterstate.KeyUses(e, clusterKey, st.TableSegments(id)), version: tab.Version}
 		if was != nil && was.version == tab.Version {
 			t.changed = was.changed
 		} else {
@@ -159,7 +160,7 @@ func (mon *KeyMonitor) Survey(ctx context.Context, fresh time.Duration) (*state.
 
 // probeKey returns the status of a key, or the zero value if it cannot be checked.
 func (mon *KeyMonitor) probeKey(ctx context.Context, key string, seg *pb.Segment) keyring.Status {
-	switch ofS3 := strings.HasPrefix(key, api.S3Key); {
+	switch ofS3 := strings.HasPrefix(key, clusterstate.S3Key); {
 	case !ofS3 && mon.Keys != nil:
 		return mon.Keys.Check(ctx, key)
 	case !ofS3 || seg == nil || mon.DeepStore == nil:
@@ -190,7 +191,7 @@ func (mon *KeyMonitor) probeKey(ctx context.Context, key string, seg *pb.Segment
 // LacksKey reports whether the cluster is encrypted but this controller has no cluster key, as
 // happens during a rollout. It then cannot check keys and must not archive the state.
 func (mon *KeyMonitor) LacksKey() bool {
-	encrypts, _ := api.Encrypts(mon.Cluster.State().Instances())
+	encrypts, _ := clusterstate.Encrypts(mon.Cluster.State().Instances())
 	return encrypts && mon.Keys == nil
 }
 
@@ -239,7 +240,7 @@ func (mon *KeyMonitor) Reconcile(ctx context.Context) (err error) {
 // lockCommand returns the command that locks or unlocks a table, or nil if no change is needed.
 func (mon *KeyMonitor) lockCommand(tab *pb.Table, needed []string) *pb.DisableTable {
 	was := tab.Disabled
-	if was != nil && was.Code != api.TableLocked {
+	if was != nil && was.Code != clusterstate.TableLocked {
 		return nil
 	}
 	for _, key := range needed {
@@ -278,11 +279,11 @@ func sealForKeyChange(st *state.State, tab *pb.Table, changed int64) *pb.CommitS
 func (mon *KeyMonitor) AddHealth(h map[string]string) {
 	mon.Keys.Health(h)
 	for key, heard := range mon.keys.statuses.Range {
-		if s := heard.(keyring.Status); s.Err != nil && mon.Cluster.IsLeader() && strings.HasPrefix(s.Key, api.S3Key) {
+		if s := heard.(keyring.Status); s.Err != nil && mon.Cluster.IsLeader() && strings.HasPrefix(s.Key, clusterstate.S3Key) {
 			h["key "+key.(string)] = s.Err.Error()
 		}
 	}
-	if _, err := api.ClusterKey(mon.Cluster.State().Instances()); err != nil {
+	if _, err := clusterstate.ClusterKey(mon.Cluster.State().Instances()); err != nil {
 		h["cluster key"] = err.Error()
 	}
 }
@@ -293,8 +294,8 @@ func (mon *KeyMonitor) CheckInstance(in *pb.Instance) error {
 	if in.GetRole() == pb.Role_ROLE_CONTROLLER {
 		return nil
 	}
-	encrypts, _ := api.Encrypts(mon.Cluster.State().Instances())
-	if err := api.CheckEncrypts(encrypts || mon.Keys != nil, in.GetId(), in.GetClusterKey() != ""); err != nil {
+	encrypts, _ := clusterstate.Encrypts(mon.Cluster.State().Instances())
+	if err := clusterstate.CheckEncrypts(encrypts || mon.Keys != nil, in.GetId(), in.GetClusterKey() != ""); err != nil {
 		return api.Errorf(http.StatusPreconditionFailed, "%v", err)
 	}
 	return nil

@@ -4,13 +4,13 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/security/keyring"
 )
 
 func TestLockCommand(t *testing.T) {
-	locked := &pb.TablePause{Code: api.TableLocked, Key: "k", KeyState: string(keyring.Disabled)}
+	locked := &pb.TablePause{Code: clusterstate.TableLocked, Key: "k", KeyState: string(keyring.Disabled)}
 	for name, tc := range map[string]struct {
 		disabled *pb.TablePause
 		key      keyring.State

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/jsondoc"
@@ -185,13 +186,13 @@ func (u *tableUnion) resolve(name string) {
 		u.fail("table %q does not exist", name)
 		return
 	}
-	def, err := api.DecodeTable(tab)
+	def, err := clusterstate.DecodeTable(tab)
 	if err != nil {
 		u.errs = append(u.errs, err)
 		return
 	}
-	if want := u.view.Config.BrokerTenant; want != "" && want != api.BrokerTenant(tab) {
-		u.fail("brokerTenant: %s is served by broker tenant %s, not %s", name, api.BrokerTenant(tab), want)
+	if want := u.view.Config.BrokerTenant; want != "" && want != clusterstate.BrokerTenant(tab) {
+		u.fail("brokerTenant: %s is served by broker tenant %s, not %s", name, clusterstate.BrokerTenant(tab), want)
 	}
 	for _, f := range u.schema.Fields {
 		if at := def.Schema.Index(f.Name); at < 0 {

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
@@ -65,7 +66,7 @@ func (mgr *OffsetMover) Move(ctx context.Context, tab *pb.Table, wanted map[uint
 	if len(moves) == 0 {
 		return plan, nil
 	}
-	def, err := api.DecodeTable(tab)
+	def, err := clusterstate.DecodeTable(tab)
 	if err != nil {
 		return nil, err
 	}
@@ -175,7 +176,7 @@ func planReread(st *state.State, open *pb.Segment, o *pb.PartitionOffsets, rows 
 		m.Records += int64(records)
 	}
 	for seg := range st.PartitionSegments(open.TableId, open.Partition) {
-		if !api.Visible(seg) || seg == open || seg.Generation != open.Generation {
+		if !clusterstate.Visible(seg) || seg == open || seg.Generation != open.Generation {
 			continue
 		}
 		end, _, more := st.RereadEnd(seg)

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
@@ -24,7 +25,7 @@ const maxMoveAttempts = 10
 // It is empty for other tables.
 func (mgr *OffsetMover) TransactionalPartitions(tab *pb.Table) map[uint32]*pb.FedPartition {
 	out := map[uint32]*pb.FedPartition{}
-	for _, p := range mgr.Cluster.State().Partition(tab.Id, api.WritePartition).GetFed() {
+	for _, p := range mgr.Cluster.State().Partition(tab.Id, clusterstate.WritePartition).GetFed() {
 		out[p.Partition] = p
 	}
 	return out

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -20,7 +20,7 @@ func (mgr *OffsetMover) PauseIfRepartitioned(ctx context.Context, r *pb.ProposeP
 	if tab == nil {
 		return nil
 	}
-	def, err := api.DecodeTable(tab)
+	def, err := clusterstate.DecodeTable(tab)
 	if err != nil {
 		return err
 	}
@@ -42,7 +42,7 @@ func (mgr *OffsetMover) PauseIfRepartitioned(ctx context.Context, r *pb.ProposeP
 	reason := fmt.Sprintf("the stream has new partitions (%s), and a key that moves to another partition would appear twice; "+
 		"recreate the table with stream.writable = true, or call resumeConsumption if no existing key has moved", names)
 	mgr.Log.Error("pausing table", "table", tab.Name, "reason", reason)
-	pause := &pb.PauseTable{TableId: tab.Id, Paused: true, Code: api.TableRepartitioned, Reason: reason}
+	pause := &pb.PauseTable{TableId: tab.Id, Paused: true, Code: clusterstate.TableRepartitioned, Reason: reason}
 	_, err = mgr.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_PauseTable{PauseTable: pause}})
 	return err
 }

@@ -5,6 +5,7 @@ import (
 	"reflect"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/members"
@@ -38,7 +39,7 @@ func (mgr *Manager) CheckStream(ctx context.Context, d *Definition) error {
 
 // SameStream reports whether d has the same stream config as tab.
 func SameStream(tab *pb.Table, d *Definition) (bool, error) {
-	def, err := api.DecodeTable(tab)
+	def, err := clusterstate.DecodeTable(tab)
 	return err == nil && reflect.DeepEqual(def.Config.Stream, d.Config.Stream), err
 }
 

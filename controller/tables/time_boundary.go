@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/lookup"
@@ -76,7 +77,7 @@ func (mgr *Boundaries) Reconcile(ctx context.Context) error {
 
 // UpdateBoundary recomputes the boundary of one hybrid pair and proposes any change.
 func (mgr *Boundaries) UpdateBoundary(ctx context.Context, st *state.State, offline, realtime *pb.Table, observed map[string]members.Observation) error {
-	def, err := api.DecodeTable(offline)
+	def, err := clusterstate.DecodeTable(offline)
 	if err != nil {
 		return err
 	}
@@ -106,7 +107,7 @@ func (mgr *Boundaries) UpdateBoundary(ctx context.Context, st *state.State, offl
 
 // isFuture reports whether at, in the time column's unit, is more than a day after now.
 func isFuture(def *schema.Table, at int64, now time.Time) bool {
-	_, micros, ok := api.SegmentTimes(def, &pb.Segment{HasTime: true, MinTime: at, MaxTime: at})
+	_, micros, ok := clusterstate.SegmentTimes(def, &pb.Segment{HasTime: true, MinTime: at, MaxTime: at})
 	return ok && micros > now.Add(24*time.Hour).UnixMicro()
 }
 
@@ -117,7 +118,7 @@ func isRetained(def *schema.Table, realtime *pb.Table, from int64, now time.Time
 	if err != nil || cfg.Retention == 0 {
 		return err == nil
 	}
-	at, _, known := api.SegmentTimes(def, &pb.Segment{HasTime: true, MinTime: from, MaxTime: from})
+	at, _, known := clusterstate.SegmentTimes(def, &pb.Segment{HasTime: true, MinTime: from, MaxTime: from})
 	return known && at > now.Add(-cfg.Retention).UnixMicro()
 }
 
@@ -185,7 +186,7 @@ func (mgr *Boundaries) ExtendImportedRange(offline *pb.Table, seg *pb.Segment) e
 	if offline.Type != string(schema.Offline) || realtime == nil || !seg.HasTime {
 		return nil
 	}
-	def, err := api.DecodeTable(realtime)
+	def, err := clusterstate.DecodeTable(realtime)
 	if err != nil || def.Config.ImportWatermark == 0 {
 		return err
 	}
@@ -202,10 +203,10 @@ func (mgr *Boundaries) ExtendImportedRange(offline *pb.Table, seg *pb.Segment) e
 func newestRow(st *state.State, def *schema.Table, now time.Time) rowTime {
 	out := rowTime{none: true}
 	for seg := range st.TableSegments(def.ID) {
-		if !api.Visible(seg) || !seg.HasTime {
+		if !clusterstate.Visible(seg) || !seg.HasTime {
 			continue
 		}
-		if _, newest, ok := api.SegmentTimes(def, seg); ok && !api.PlausibleTime(newest) || isFuture(def, seg.MaxTime, now) {
+		if _, newest, ok := clusterstate.SegmentTimes(def, seg); ok && !clusterstate.PlausibleTime(newest) || isFuture(def, seg.MaxTime, now) {
 			continue
 		}
 		if out.none || seg.MaxTime > out.at {
@@ -227,7 +228,7 @@ func oldestRow(st *state.State, tab *pb.Table, observed map[string]members.Obser
 	told := consumerReports(tab, observed)
 	for seg := range st.TableSegments(tab.Id) {
 		switch r := told[seg.Name]; {
-		case !api.Visible(seg):
+		case !clusterstate.Visible(seg):
 		case seg.HasTime:
 			see(seg.MinTime)
 		case lookup.HasFile(seg): // empty, or no row has a time
@@ -261,18 +262,18 @@ func consumerReports(tab *pb.Table, observed map[string]members.Observation) map
 // ignored; otherwise a few late rows in each segment would block it forever. Times are in
 // microseconds.
 func (mgr *Boundaries) SealedBefore(tab *pb.Table, before, late int64) bool {
-	def, err := api.DecodeTable(tab)
+	def, err := clusterstate.DecodeTable(tab)
 	if err != nil {
 		return false
 	}
 	told := consumerReports(tab, mgr.Liveness.Observe(mgr.Ctx))
 	passed := map[uint32]bool{} // by partition; segments are iterated in order
 	for seg := range mgr.Cluster.State().TableSegments(tab.Id) {
-		if !api.Visible(seg) {
+		if !clusterstate.Visible(seg) {
 			continue
 		}
 		if lookup.HasFile(seg) {
-			_, newest, ok := api.SegmentTimes(def, seg)
+			_, newest, ok := clusterstate.SegmentTimes(def, seg)
 			passed[seg.Partition] = passed[seg.Partition] || ok && newest >= late && !isFuture(def, seg.MaxTime, mgr.Now())
 			continue
 		}
@@ -280,7 +281,7 @@ func (mgr *Boundaries) SealedBefore(tab *pb.Table, before, late int64) bool {
 		if r == nil || r.State != "CONSUMING" {
 			return false
 		}
-		oldest, _, ok := api.SegmentTimes(def, &pb.Segment{HasTime: r.HasTime, MinTime: r.MinTime, MaxTime: r.MinTime})
+		oldest, _, ok := clusterstate.SegmentTimes(def, &pb.Segment{HasTime: r.HasTime, MinTime: r.MinTime, MaxTime: r.MinTime})
 		if r.Rows > 0 && !passed[seg.Partition] && (!ok || oldest < before) {
 			return false
 		}
@@ -291,7 +292,7 @@ func (mgr *Boundaries) SealedBefore(tab *pb.Table, before, late int64) bool {
 // withoutUnmoved drops the segments that RealtimeToOfflineSegmentsTask has not processed from names,
 // unless they are older than twice the retention period.
 func (mgr *Boundaries) withoutUnmoved(tab *pb.Table, names []string) ([]string, error) {
-	def, err := api.DecodeTable(tab)
+	def, err := clusterstate.DecodeTable(tab)
 	if err != nil {
 		return nil, err
 	}
@@ -302,7 +303,7 @@ func (mgr *Boundaries) withoutUnmoved(tab *pb.Table, names []string) ([]string, 
 	st, last := mgr.Cluster.State(), mgr.Now().Add(-2*def.Config.Retention).UnixMicro()
 	kept := len(names)
 	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool {
-		_, newest, ok := api.SegmentTimes(def, st.Segment(name))
+		_, newest, ok := clusterstate.SegmentTimes(def, st.Segment(name))
 		return ok && newest >= until && newest > last
 	})
 	if kept -= len(names); kept > 0 {
@@ -323,7 +324,7 @@ func (mgr *Boundaries) CoverExpired(ctx context.Context, tab *pb.Table, names []
 	if err != nil {
 		return nil, err
 	}
-	def, err := api.DecodeTable(offline)
+	def, err := clusterstate.DecodeTable(offline)
 	if err != nil {
 		return nil, err
 	}
@@ -351,10 +352,10 @@ func (mgr *Boundaries) Pin(ctx context.Context, offline *pb.Table, at *int64) (*
 	to := &pb.TimeBoundary{Fixed: true, Time: math.MinInt64}
 	rows := false
 	for seg := range st.TableSegments(offline.Id) {
-		if !api.Visible(seg) {
+		if !clusterstate.Visible(seg) {
 			continue
 		}
-		if !slices.ContainsFunc(api.Serving(seg), func(id string) bool { return observed[id].Alive }) {
+		if !slices.ContainsFunc(clusterstate.Serving(seg), func(id string) bool { return observed[id].Alive }) {
 			return nil, api.Errorf(http.StatusServiceUnavailable, "cannot move the time boundary: segment %s of %s is not being served", seg.Name, lookup.TypedName(offline))
 		}
 		if seg.HasTime {

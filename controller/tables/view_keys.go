@@ -10,7 +10,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/state"
@@ -46,9 +46,9 @@ func (mon *KeyMonitor) viewSources(st *state.State) map[uint32][]*pb.Table {
 // administrator chose it.
 func keySource(st *state.State, view *pb.Table, sources []*pb.Table) (first *pb.Table) {
 	var none schema.Encryption
-	own := api.Encryption(view.ConfigJson)
+	own := clusterstate.Encryption(view.ConfigJson)
 	for _, tab := range sources {
-		switch e := api.Encryption(tab.ConfigJson); {
+		switch e := clusterstate.Encryption(tab.ConfigJson); {
 		case e == none:
 		case e == own:
 			return view
@@ -61,7 +61,7 @@ func keySource(st *state.State, view *pb.Table, sources []*pb.Table) (first *pb.
 	}
 	for _, tab := range sources {
 		for v := range st.TableVersions(tab.Id) {
-			if api.Encryption(v.ConfigJson) == own {
+			if clusterstate.Encryption(v.ConfigJson) == own {
 				return first
 			}
 		}
@@ -72,7 +72,7 @@ func keySource(st *state.State, view *pb.Table, sources []*pb.Table) (first *pb.
 // propagateKeys calls InheritKey for each unlocked view.
 func (mon *KeyMonitor) propagateKeys(ctx context.Context, views map[uint32][]*pb.Table) (err error) {
 	for _, id := range slices.Sorted(maps.Keys(views)) {
-		if view := mon.Cluster.State().Table(id); view != nil && view.Disabled.GetCode() != api.TableLocked {
+		if view := mon.Cluster.State().Table(id); view != nil && view.Disabled.GetCode() != clusterstate.TableLocked {
 			err = errors.Join(err, mon.InheritKey(ctx, view, views[id]))
 		}
 	}

@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"strconv"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -38,14 +38,14 @@ func planExpiry(s *Scope) ([]Subtask, error) {
 // durable segments are included because a removal records a digest of all rows below some sequence
 // number, which must never decrease.
 func DurablePrefix(st *state.State, table uint32, written uint64) (segs []*pb.Segment, waits *pb.Segment) {
-	for seg := range st.PartitionSegments(table, api.WritePartition) {
+	for seg := range st.PartitionSegments(table, clusterstate.WritePartition) {
 		switch {
-		case !api.Visible(seg):
+		case !clusterstate.Visible(seg):
 		case seg.Status != pb.SegmentStatus_SEGMENT_DURABLE && seg.FirstSeq >= written:
 			return segs, nil
 		case seg.Status != pb.SegmentStatus_SEGMENT_DURABLE:
 			return nil, seg
-		case api.SeqCount(seg) > 0:
+		case clusterstate.SeqCount(seg) > 0:
 			segs = append(segs, seg)
 		}
 	}

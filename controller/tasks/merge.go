@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -23,7 +23,7 @@ import (
 
 func init() {
 	Add(&Type{Name: schema.TaskMerge, Plan: planMerge, Always: func(s *Scope) bool {
-		return s.Def.Type == schema.Realtime || s.State.Partition(s.Table.Id, api.WritePartition) != nil
+		return s.Def.Type == schema.Realtime || s.State.Partition(s.Table.Id, clusterstate.WritePartition) != nil
 	}})
 }
 
@@ -133,7 +133,7 @@ func (p *merger) aggregate(run []*pb.Segment) {
 // wasAggregated reports whether seg was ingested under rollup rules. Earlier rows are never rolled
 // up.
 func (p *merger) wasAggregated(seg *pb.Segment) bool {
-	then, err := api.DecodeTableAt(p.s.Table, seg.SchemaVersion)
+	then, err := clusterstate.DecodeTableAt(p.s.Table, seg.SchemaVersion)
 	return err == nil && then.Config.Ingestion.RollsUp()
 }
 
@@ -153,8 +153,8 @@ func (p *merger) runs() func(yield func([]*pb.Segment) bool) {
 			return len(full) == 0 || yield(full)
 		}
 		for seg := range p.s.State.TableSegments(p.s.Table.Id) {
-			ready := api.Visible(seg) && seg.Status == pb.SegmentStatus_SEGMENT_DURABLE && seg.EndedMicros <= oldest && !p.taken[seg.Name]
-			if !api.Visible(seg) {
+			ready := clusterstate.Visible(seg) && seg.Status == pb.SegmentStatus_SEGMENT_DURABLE && seg.EndedMicros <= oldest && !p.taken[seg.Name]
+			if !clusterstate.Visible(seg) {
 				continue // does not interrupt a run
 			}
 			if n := len(run); n > 0 && seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING && run[n-1].Partition == seg.Partition {
@@ -179,7 +179,9 @@ func (p *merger) joins(a, b *pb.Segment) bool {
 	return !p.inPlace(a) && !p.inPlace(b) || state.Contiguous(a, b)
 }
 
-func (p *merger) inPlace(seg *pb.Segment) bool { return api.InPlace(string(p.s.Def.Type), seg) }
+func (p *merger) inPlace(seg *pb.Segment) bool {
+	return clusterstate.InPlace(string(p.s.Def.Type), seg)
+}
 
 // grow finds segments of a run that are worth merging.
 func (p *merger) grow(run []*pb.Segment) {
@@ -223,7 +225,7 @@ type window struct {
 }
 
 func (w *window) take(seg *pb.Segment) bool {
-	oldest, newest, ok := api.SegmentTimes(w.def, seg)
+	oldest, newest, ok := clusterstate.SegmentTimes(w.def, seg)
 	if !ok {
 		oldest, newest = seg.EndedMicros, seg.EndedMicros
 	}
@@ -323,7 +325,7 @@ func (p *merger) level(levels []mergeLevel, at int) {
 // bucketOf returns the time bucket of seg. It returns false if seg has no time range, is too
 // recent, or is a batch segment that spans buckets, since batch data is replaced by time range.
 func (p *merger) bucketOf(seg *pb.Segment, l *mergeLevel) (int64, bool) {
-	oldest, newest, ok := api.SegmentTimes(p.s.Def, seg)
+	oldest, newest, ok := clusterstate.SegmentTimes(p.s.Def, seg)
 	width := l.bucket.Microseconds()
 	if !ok || newest > p.s.Now.Add(-l.buffer).UnixMicro() || !p.inPlace(seg) && oldest/width != newest/width {
 		return 0, false

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -89,7 +89,7 @@ func (p *Planner) Due(st *state.State, now time.Time) (out []*pb.Job) {
 		}
 	}
 	p.last = st
-	encrypts, _ := api.Encrypts(st.Instances())
+	encrypts, _ := clusterstate.Encrypts(st.Instances())
 	for tab := range st.Tables() {
 		if d := p.defs[tab.Id]; encrypts && d != nil && d.msg != tab { // its key may have changed or become available
 			changed[tab.Id] = true
@@ -151,7 +151,7 @@ func (p *Planner) nextJob(st *state.State, tab *pb.Table, now time.Time, idle bo
 func (p *Planner) define(tab *pb.Table) *schema.Table {
 	d := p.defs[tab.Id]
 	if d == nil || d.msg != tab {
-		def, _ := api.DecodeTable(tab) // nil if this release cannot parse it
+		def, _ := clusterstate.DecodeTable(tab) // nil if this release cannot parse it
 		d = &definition{tab, def}
 		p.defs[tab.Id] = d
 	}

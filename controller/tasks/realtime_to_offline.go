@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -116,9 +116,9 @@ type sealedRows struct {
 
 func (m *mover) collect() {
 	for seg := range m.s.State.TableSegments(m.s.Table.Id) {
-		oldest, newest, ok := api.SegmentTimes(m.s.Def, seg)
+		oldest, newest, ok := clusterstate.SegmentTimes(m.s.Def, seg)
 		switch {
-		case !api.Visible(seg):
+		case !clusterstate.Visible(seg):
 		case seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING || seg.Status == pb.SegmentStatus_SEGMENT_ENDED:
 			m.open = append(m.open, seg)
 		case ok:
@@ -161,7 +161,7 @@ func (m *mover) window(offline *pb.Table) (from, to int64, ok bool) {
 func (m *mover) begin(offline *pb.Table) int64 {
 	from, latest := int64(0), m.s.Now.Add(24*time.Hour).UnixMicro()
 	for seg := range m.s.State.TableSegments(offline.Id) {
-		if _, newest, ok := api.SegmentTimes(m.s.Def, seg); ok && api.Visible(seg) && newest <= latest {
+		if _, newest, ok := clusterstate.SegmentTimes(m.s.Def, seg); ok && clusterstate.Visible(seg) && newest <= latest {
 			from = max(from, newest+max(m.field.Tick().Microseconds(), 1))
 		}
 	}

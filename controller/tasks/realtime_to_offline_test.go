@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -66,7 +66,7 @@ func (h *halves) state() *state.State {
 // units plans the subtasks at hour now.
 func (h *halves) units(now int64, sealed func(*pb.Table, int64, int64) bool) ([]Subtask, error) {
 	h.t.Helper()
-	def, err := api.DecodeTable(h.realtime)
+	def, err := clusterstate.DecodeTable(h.realtime)
 	if err != nil {
 		h.t.Fatal(err)
 	}
@@ -187,7 +187,7 @@ func TestLevelsMergeNeighbours(t *testing.T) {
 		h.add(h.realtime, name, 100, 101).FirstSeq = uint64(i)
 	}
 	h.segments[1].MergeLevel = "2day"
-	def, err := api.DecodeTable(h.realtime)
+	def, err := clusterstate.DecodeTable(h.realtime)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -201,7 +201,7 @@ func TestLevelsMergeNeighbours(t *testing.T) {
 func TestMovesWaitForLoads(t *testing.T) {
 	h := newHalves(t)
 	h.add(h.realtime, "a", 100, 105)
-	def, err := api.DecodeTable(h.realtime)
+	def, err := clusterstate.DecodeTable(h.realtime)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -17,19 +17,19 @@ import (
 
 func init() {
 	Add(&Type{Name: schema.TaskReencrypt, Plan: planReencrypt, Always: func(s *Scope) bool {
-		encrypts, _ := api.Encrypts(s.State.Instances())
+		encrypts, _ := clusterstate.Encrypts(s.State.Instances())
 		return encrypts
 	}})
 }
 
 func planReencrypt(s *Scope) ([]Subtask, error) {
-	if s.Table.Disabled.GetCode() == api.TableLocked {
+	if s.Table.Disabled.GetCode() == clusterstate.TableLocked {
 		return nil, nil
 	}
 	e := s.Def.Config.Encryption
 	if e.Key == "" {
 		var err error
-		if e.Key, err = api.ClusterKey(s.State.Instances()); err != nil {
+		if e.Key, err = clusterstate.ClusterKey(s.State.Instances()); err != nil {
 			return nil, err // instances disagree, so minions might use the wrong key
 		}
 	}
@@ -39,7 +39,7 @@ func planReencrypt(s *Scope) ([]Subtask, error) {
 	}
 	var old []*pb.Segment
 	for seg := range s.State.TableSegments(s.Table.Id) {
-		if api.Visible(seg) && seg.Status == pb.SegmentStatus_SEGMENT_DURABLE && seg.Uri != "" && !encryptedAs(seg, e, since) {
+		if clusterstate.Visible(seg) && seg.Status == pb.SegmentStatus_SEGMENT_DURABLE && seg.Uri != "" && !encryptedAs(seg, e, since) {
 			old = append(old, seg)
 		}
 	}
@@ -56,7 +56,7 @@ func encryptedAs(seg *pb.Segment, e schema.Encryption, since int64) bool {
 		return false
 	case seg.KmsKey == "":
 		return true
-	case api.NamesKMSKey(e):
+	case clusterstate.NamesKMSKey(e):
 		return strings.HasSuffix(seg.KmsKey, e.KMSKey)
 	}
 	return seg.FileOf == "" && seg.CommittedMicros >= since
@@ -69,9 +69,9 @@ func KeyChangedAt(st *state.State, tab *pb.Table) int64 {
 
 // changedAt returns when part of a table's encryption config last changed.
 func changedAt(st *state.State, tab *pb.Table, part func(schema.Encryption) string) (micros int64) {
-	now := part(api.Encryption(tab.ConfigJson))
+	now := part(clusterstate.Encryption(tab.ConfigJson))
 	for _, v := range slices.Backward(slices.Collect(st.TableVersions(tab.Id))) {
-		if part(api.Encryption(v.ConfigJson)) != now {
+		if part(clusterstate.Encryption(v.ConfigJson)) != now {
 			return cmp.Or(micros, v.TimeMicros)
 		}
 		micros = v.TimeMicros
@@ -87,5 +87,5 @@ func EncryptionChanged(st *state.State, l *pb.Load) bool {
 		return false
 	}
 	then := st.TableVersion(tab.Id, l.TableVersion)
-	return api.Encryption(then.GetConfigJson()) != api.Encryption(tab.ConfigJson)
+	return clusterstate.Encryption(then.GetConfigJson()) != clusterstate.Encryption(tab.ConfigJson)
 }

@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"strings"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -28,7 +28,7 @@ func planRefresh(s *Scope) ([]Subtask, error) {
 	layouts := layoutsOf(s)
 	var old []*pb.Segment
 	for seg := range s.State.TableSegments(s.Table.Id) {
-		if !api.Visible(seg) || seg.Status != pb.SegmentStatus_SEGMENT_DURABLE {
+		if !clusterstate.Visible(seg) || seg.Status != pb.SegmentStatus_SEGMENT_DURABLE {
 			continue
 		}
 		if seg.SchemaVersion != s.Table.SchemaVersion || layouts.at(seg) != layouts.now || borrowedKey(seg, s.Def.Config.Encryption) {
@@ -64,7 +64,7 @@ func Rewrite(table uint32, segs []*pb.Segment, settings json.RawMessage) (out []
 // ofOtherSource reports whether a and b are in different partitions, one of which is the write or
 // load partition.
 func ofOtherSource(a, b *pb.Segment) bool {
-	return a.Partition != b.Partition && max(a.Partition, b.Partition) >= api.WritePartition
+	return a.Partition != b.Partition && max(a.Partition, b.Partition) >= clusterstate.WritePartition
 }
 
 // layouts is the history of a table's layouts, oldest first.
@@ -85,7 +85,7 @@ func layoutsOf(s *Scope) (l layouts) {
 		old := &pb.Table{Id: s.Table.Id, Name: s.Table.Name, Type: s.Table.Type, SchemaJson: s.Table.SchemaJson, ConfigJson: v.ConfigJson,
 			SchemaVersion: s.Table.SchemaVersion, ColumnIds: s.Table.ColumnIds, NextColumnId: s.Table.NextColumnId}
 		layout := "" // an unparsable config counts as outdated
-		if def, err := api.DecodeTable(old); err == nil {
+		if def, err := clusterstate.DecodeTable(old); err == nil {
 			layout = layoutOf(def)
 		}
 		l.since, l.layout = append(l.since, v.TimeMicros), append(l.layout, layout)

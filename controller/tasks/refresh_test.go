@@ -3,7 +3,7 @@ package tasks
 import (
 	"testing"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -25,7 +25,7 @@ func TestBorrowedKey(t *testing.T) {
 
 // The state machine rejects a swap that mixes batch segments with stream or SQL segments.
 func TestRewriteKeepsSourcesApart(t *testing.T) {
-	units := Rewrite(1, []*pb.Segment{{Partition: 0}, {Partition: 1}, {Partition: api.WritePartition}, {Partition: api.LoadPartition}, {Partition: api.LoadPartition}}, nil)
+	units := Rewrite(1, []*pb.Segment{{Partition: 0}, {Partition: 1}, {Partition: clusterstate.WritePartition}, {Partition: clusterstate.LoadPartition}, {Partition: clusterstate.LoadPartition}}, nil)
 	if len(units) != 3 || len(units[0].Replaces) != 2 || len(units[2].Replaces) != 2 {
 		t.Errorf("units %+v", units)
 	}

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/ledger"
 	"github.com/alluviumdb/alluvium/controller/state"
@@ -297,7 +298,7 @@ func (s *sim) merged(l *pb.Load) *pb.Segment {
 			out.Partition, out.Sequence, out.FirstSeq, out.StartOffset, out.SchemaVersion = seg.Partition, seg.Sequence, seg.FirstSeq, seg.StartOffset, seg.SchemaVersion
 			out.CreatedMicros = seg.CreatedMicros
 		}
-		out.LastSequence, out.EndOffset, out.EndedMicros = api.LastSequence(seg), seg.EndOffset, seg.EndedMicros
+		out.LastSequence, out.EndOffset, out.EndedMicros = clusterstate.LastSequence(seg), seg.EndOffset, seg.EndedMicros
 		out.Rows, out.Records, out.RowSum, out.Bytes = out.Rows+seg.Rows, out.Records+seg.Records, out.RowSum+seg.RowSum, out.Bytes+seg.Bytes
 	}
 	return out
@@ -343,7 +344,7 @@ func (s *sim) steer(to pb.JobStatus) {
 func (s *sim) expire() {
 	partition := uint32(s.rnd.IntN(partitions))
 	for seg := range s.st.PartitionSegments(s.table, partition) {
-		if !api.Visible(seg) || seg.Status != pb.SegmentStatus_SEGMENT_DURABLE {
+		if !clusterstate.Visible(seg) || seg.Status != pb.SegmentStatus_SEGMENT_DURABLE {
 			continue
 		}
 		s.say("%s expires", seg.Name)
@@ -358,7 +359,7 @@ func (s *sim) check() {
 	var segs []*pb.Segment
 	rows := map[uint32]int{}
 	for seg := range s.st.TableSegments(s.table) {
-		if api.Visible(seg) {
+		if clusterstate.Visible(seg) {
 			segs = append(segs, seg)
 			rows[seg.Partition] += int(seg.Rows)
 		}
@@ -386,7 +387,7 @@ func (s *sim) atRest() {
 		return // a paused task keeps what it has made
 	}
 	for seg := range s.st.TableSegments(s.table) {
-		if !api.Visible(seg) {
+		if !clusterstate.Visible(seg) {
 			s.fail("%s is left over", seg.Name)
 		}
 	}

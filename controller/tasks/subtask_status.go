@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 )
@@ -105,7 +105,7 @@ func inputsValid(st *state.State, u *Subtask) bool {
 	}
 	for _, names := range [][]string{u.Replaces, u.Reads} {
 		for _, name := range names {
-			if seg := st.Segment(name); seg == nil || !api.Visible(seg) {
+			if seg := st.Segment(name); seg == nil || !clusterstate.Visible(seg) {
 				return false
 			}
 		}

@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 )
 
 // A cloned or restored temporal table inherits the commits of its ancestors, each up to the point
@@ -62,4 +62,6 @@ func (b *builder) relink() {
 }
 
 // OwnCommit is api.OwnCommit for the table.
-func (t *Table) OwnCommit(id uint32, commit uint64) bool { return api.OwnCommit(t.msg, id, commit) }
+func (t *Table) OwnCommit(id uint32, commit uint64) bool {
+	return clusterstate.OwnCommit(t.msg, id, commit)
+}

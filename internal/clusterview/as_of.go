@@ -3,7 +3,7 @@ package clusterview
 import (
 	"google.golang.org/protobuf/proto"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -40,7 +40,7 @@ func (t *Table) AsOf(index uint64, ends map[uint32]uint64) *Past {
 				p.Dead = max(p.Dead, d.Index)
 			}
 		}
-		if end, ok := ends[seg.Partition]; ok && seg.Load == 0 && (seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING || seg.FirstSeq+api.SeqCount(seg) > end) {
+		if end, ok := ends[seg.Partition]; ok && seg.Load == 0 && (seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING || seg.FirstSeq+clusterstate.SeqCount(seg) > end) {
 			p.Cut[seg.Partition] = end
 		}
 		if seg.RetiredMicros != 0 {

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"iter"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/treemap"
 )
@@ -45,7 +45,7 @@ func (t *Table) Written() uint64 {
 	if t == nil {
 		return 0
 	}
-	return t.Partitions[api.WritePartition].GetWritten()
+	return t.Partitions[clusterstate.WritePartition].GetWritten()
 }
 
 // HeldBytes returns the size of the inline blocks of t, which may be nil.
@@ -53,7 +53,7 @@ func (t *Table) HeldBytes() uint64 {
 	if t == nil {
 		return 0
 	}
-	return t.Partitions[api.WritePartition].GetHeldBytes()
+	return t.Partitions[clusterstate.WritePartition].GetHeldBytes()
 }
 
 // WriteSegment returns the consuming segment of the write partition, or nil.
@@ -66,7 +66,7 @@ func (t *Table) WriteSegment() *pb.Segment {
 
 func (t *Table) noteWrites(seg *pb.Segment, gone bool) {
 	switch {
-	case seg.Partition != api.WritePartition:
+	case seg.Partition != clusterstate.WritePartition:
 	case !gone && seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING:
 		t.writes = seg
 	case t.writes.GetName() == seg.Name:
@@ -82,5 +82,5 @@ func (t *Table) SameLayout(o *Table) bool {
 
 // isRowWrite reports whether c only records written rows or commits.
 func isRowWrite(c *pb.Change) bool {
-	return c.GetWriteBlock() != nil || c.GetCommit() != nil || c.GetCommitRun() != nil || c.GetPartition().GetId() == api.WritePartition && c.GetPartition().GetWritten() > 0
+	return c.GetWriteBlock() != nil || c.GetCommit() != nil || c.GetCommitRun() != nil || c.GetPartition().GetId() == clusterstate.WritePartition && c.GetPartition().GetWritten() > 0
 }

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sort"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -19,13 +19,13 @@ func (b *builder) addRun(r *pb.CommitRun) {
 	n := b.nextCommits(r.Last)
 	b.unlinked = b.unlinked || r.First <= n.inherited
 	n.runs = append(slices.Clip(n.runs), r)
-	for c := range api.PastCommits(r) {
+	for c := range clusterstate.PastCommits(r) {
 		n.all = n.all.Delete(commitKey{number: c.Number})
 	}
 	for _, tr := range r.Tables {
 		t := n.of[tr.TableId]
 		t.runs = append(slices.Clip(t.runs), tableRun{tr, r})
-		for c := range api.PastRowsOf(tr) {
+		for c := range clusterstate.PastRowsOf(tr) {
 			t.m = t.m.Delete(commitKey{number: c.Number})
 		}
 		for _, m := range tr.Marks {
@@ -51,7 +51,7 @@ func (s *State) runFrom(reaches func(*pb.CommitRun) bool) *pb.CommitRun {
 // CommitMicros returns the time of a commit in µs, 0 if there is none.
 func (s *State) CommitMicros(number uint64) int64 {
 	if r := s.runFrom(func(r *pb.CommitRun) bool { return r.Last >= number }); r != nil {
-		for c := range api.PastCommits(r) {
+		for c := range clusterstate.PastCommits(r) {
 			if c.Number == number {
 				return c.Micros
 			}
@@ -75,10 +75,10 @@ func (c *tableCommits) runFrom(reaches func(*pb.TableRun) bool) *tableRun {
 // spans yields the run's commits that wrote rows at or after seq. It returns false if yield does.
 func (r *tableRun) spans(seq uint64, yield func(CommitSpan) bool) bool {
 	micros := make([]int64, 0, r.of.Last-r.of.First+1)
-	for c := range api.PastCommits(r.of) {
+	for c := range clusterstate.PastCommits(r.of) {
 		micros = append(micros, c.Micros)
 	}
-	for c := range api.PastRowsOf(r.TableRun) {
+	for c := range clusterstate.PastRowsOf(r.TableRun) {
 		if c.EndSeq <= seq || c.FirstSeq == c.EndSeq {
 			continue
 		}

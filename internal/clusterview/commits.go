@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/treemap"
 )
@@ -119,7 +119,7 @@ func (b *builder) setTableCommits(n *commits, table uint32, t tableCommits) {
 func (t *tableCommits) recordEvents(m *pb.CommitMark) {
 	if last := len(t.rollbacks) - 1; m.Rollback > 0 && (last < 0 || t.rollbacks[last].Commit < m.Number) {
 		back := Rollback{Commit: m.Number, To: m.Rollback, FirstSeq: m.FirstSeq}
-		if m.Rollback == api.RollbackToEmpty {
+		if m.Rollback == clusterstate.RollbackToEmpty {
 			back.To = 0
 		}
 		t.rollbacks = append(slices.Clip(t.rollbacks), back)
@@ -161,13 +161,13 @@ func (s *State) Commits(from uint64) iter.Seq[*pb.Commit] {
 
 // before returns the number of the last commit that sorts before a search key.
 func (s *State) before(key commitKey) uint64 {
-	is := func(c api.PastCommit) bool {
+	is := func(c clusterstate.PastCommit) bool {
 		return key.from(commitKey{number: c.Number, index: c.Index, micros: c.Micros}, key)
 	}
 	if r := s.runFrom(func(r *pb.CommitRun) bool {
-		return is(api.PastCommit{Number: r.Last, Index: r.LastIndex, Micros: r.LastMicros})
+		return is(clusterstate.PastCommit{Number: r.Last, Index: r.LastIndex, Micros: r.LastMicros})
 	}); r != nil {
-		for c := range api.PastCommits(r) {
+		for c := range clusterstate.PastCommits(r) {
 			if is(c) {
 				return c.Number - 1
 			}
@@ -200,18 +200,18 @@ func (t *Table) RowsAt(commit uint64) uint64 {
 }
 
 // after returns the table's first commit after the given one.
-func (t *tableCommits) after(commit uint64) (api.PastRows, bool) {
+func (t *tableCommits) after(commit uint64) (clusterstate.PastRows, bool) {
 	if r := t.runFrom(func(r *pb.TableRun) bool { return r.Last > commit }); r != nil {
-		for c := range api.PastRowsOf(r.TableRun) {
+		for c := range clusterstate.PastRowsOf(r.TableRun) {
 			if c.Number > commit {
 				return c, true
 			}
 		}
 	}
 	for _, c := range t.m.From(commitKey{number: commit + 1, from: byNumber}) {
-		return api.PastRows{Number: c.commit.Number, FirstSeq: c.FirstSeq, EndSeq: c.EndSeq}, true
+		return clusterstate.PastRows{Number: c.commit.Number, FirstSeq: c.FirstSeq, EndSeq: c.EndSeq}, true
 	}
-	return api.PastRows{}, false
+	return clusterstate.PastRows{}, false
 }
 
 // VisibleAt returns the ascending row ranges visible at a commit: all rows written by then that

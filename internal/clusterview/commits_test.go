@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -52,14 +52,14 @@ func TestCommits(t *testing.T) {
 			}
 			whole = append(whole, c)
 			st = st.apply(&pb.WatchEvent{Index: 10 * n, Changes: []*pb.Change{
-				{Entity: &pb.Change_Partition{Partition: &pb.Partition{TableId: table.Id, Id: api.WritePartition, Written: written}}},
+				{Entity: &pb.Change_Partition{Partition: &pb.Partition{TableId: table.Id, Id: clusterstate.WritePartition, Written: written}}},
 				{Entity: &pb.Change_Commit{Commit: c}},
 			}})
 			if seed%2 == 0 || len(whole) < 5 || rng.IntN(5) > 0 {
 				continue
 			}
 			old := 1 + rng.IntN(len(whole)-1)
-			r, _, err := api.PackCommits(nil, whole[:old])
+			r, _, err := clusterstate.PackCommits(nil, whole[:old])
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -72,7 +72,7 @@ func TestCommits(t *testing.T) {
 				runs = append(runs, &pb.Change{Entity: &pb.Change_Commit{Commit: c}})
 			}
 			runs = slices.Insert(runs, int(seed/4%2)*len(runs), &pb.Change{Entity: &pb.Change_Table{Table: table}},
-				&pb.Change{Entity: &pb.Change_Partition{Partition: &pb.Partition{TableId: table.Id, Id: api.WritePartition, Written: written}}})
+				&pb.Change{Entity: &pb.Change_Partition{Partition: &pb.Partition{TableId: table.Id, Id: clusterstate.WritePartition, Written: written}}})
 			st = newState()
 			for _, c := range runs {
 				st = st.apply(&pb.WatchEvent{Index: 500, Changes: []*pb.Change{c}})

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -34,7 +34,7 @@ func (t *Table) consumesWithSchemaBefore(version uint32) bool {
 		return false
 	}
 	for _, seg := range t.Segments {
-		if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING && seg.Partition != api.WritePartition && seg.SchemaVersion < version {
+		if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING && seg.Partition != clusterstate.WritePartition && seg.SchemaVersion < version {
 			return true
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -37,7 +37,7 @@ type Table struct {
 }
 
 // Lineage returns api.Lineage of the table.
-func (t *Table) Lineage() string { return api.Lineage(t.msg) }
+func (t *Table) Lineage() string { return clusterstate.Lineage(t.msg) }
 
 // DeadIndex returns the log index of the table's last delete, or 0.
 func (t *Table) DeadIndex() uint64 {
@@ -53,7 +53,7 @@ func (t *Table) At(version uint32) (*schema.Table, error) {
 	if t.Def != nil && t.Def.Schema.Version == version {
 		return t.Def, nil
 	}
-	return api.DecodeTableAt(t.msg, version)
+	return clusterstate.DecodeTableAt(t.msg, version)
 }
 
 // DefAtCommit returns a temporal table's definition as of a commit, with the column names of that
@@ -63,19 +63,19 @@ func (t *Table) DefAtCommit(commit uint64) (*schema.Table, error) {
 	if t.Def != nil && t.Def.Schema.Version == version {
 		return t.Def, nil
 	}
-	return api.DecodeTableAsOf(t.msg, version)
+	return clusterstate.DecodeTableAsOf(t.msg, version)
 }
 
 // describeStop recomputes t.Stopped.
 func (t *Table) describeStop() {
-	t.Stopped = api.Stopped(t.Name, maps.Values(t.Partitions))
+	t.Stopped = clusterstate.Stopped(t.Name, maps.Values(t.Partitions))
 	if p := t.Pause(); p != nil && t.Stopped == "" {
-		t.Stopped = api.Paused(t.Name, p)
+		t.Stopped = clusterstate.Paused(t.Name, p)
 	}
 }
 
 // Pause returns the record of why the table is paused or disabled, or nil.
-func (t *Table) Pause() *pb.TablePause { return api.PauseOf(t.msg) }
+func (t *Table) Pause() *pb.TablePause { return clusterstate.PauseOf(t.msg) }
 
 // Disabled returns the record of why the table is disabled, or nil.
 func (t *Table) Disabled() *pb.TablePause { return t.msg.GetDisabled() }
@@ -205,7 +205,7 @@ func (b *builder) change(c *pb.Change) {
 	case *pb.Change_Segment:
 		if t := b.tableFor(e.Segment.TableId, c.Deleted || c.Hidden); t != nil {
 			t.segments.put(e.Segment, c.Deleted || c.Hidden)
-			t.dead = max(t.dead, api.DeadIndex(e.Segment))
+			t.dead = max(t.dead, clusterstate.DeadIndex(e.Segment))
 			t.noteWrites(e.Segment, c.Deleted || c.Hidden)
 		}
 	case *pb.Change_Partition:
@@ -353,5 +353,5 @@ func (b *builder) tableChanged(p *pb.Table, deleted bool) {
 	t.Name, t.msg = p.Name, p
 	b.link(t, b.commits.of[p.Id])
 	t.describeStop()
-	t.Def, t.Err = api.DecodeTable(p)
+	t.Def, t.Err = clusterstate.DecodeTable(p)
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -255,7 +256,7 @@ func (v *View) checkCluster(id string) error {
 // mayJoinRecovered reports whether st is the state of a cluster that has replaced the expected one
 // after a loss of quorum. A view that has shown a state never joins, since it could go back in time.
 func (v *View) mayJoinRecovered(st *State) bool {
-	return !v.State().Synced && slices.Contains(api.Predecessors(st.Settings[api.SettingRecoveredFrom]), v.cluster)
+	return !v.State().Synced && slices.Contains(clusterstate.Predecessors(st.Settings[clusterstate.SettingRecoveredFrom]), v.cluster)
 }
 
 // publish calls onDeleted and then publishes st.

@@ -14,6 +14,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -283,7 +284,7 @@ func TestChangedSegments(t *testing.T) {
 func TestTablesOfOtherBrokers(t *testing.T) {
 	hidden := func(tenant string) *pb.Change {
 		tab := &pb.Table{Id: 1, Name: "t", Type: "REALTIME", ConfigJson: fmt.Appendf(nil, `{"tenants":{"broker":%q}}`, tenant)}
-		return &pb.Change{Hidden: true, Entity: &pb.Change_Table{Table: api.TableStub(tab)}}
+		return &pb.Change{Hidden: true, Entity: &pb.Change_Table{Table: clusterstate.TableStub(tab)}}
 	}
 	synctest.Test(t, func(t *testing.T) {
 		v, s := follow(t, func(v *View) { v.WantServedTables(&pb.Instance{Id: "Broker_1"}) },
@@ -294,7 +295,7 @@ func TestTablesOfOtherBrokers(t *testing.T) {
 			t.Errorf("the watches told that these tables are known: %v", s.tables)
 		}
 		st := v.State()
-		if tab := st.Elsewhere[1]; tab == nil || api.BrokerTenant(tab) != "x" || st.Tables[1].Def != nil {
+		if tab := st.Elsewhere[1]; tab == nil || clusterstate.BrokerTenant(tab) != "x" || st.Tables[1].Def != nil {
 			t.Errorf("elsewhere %v, here %+v", tab, st.Tables[1])
 		}
 		st = st.apply(step(8, hidden("x"), segmentChange(1, "s2", 2, false), tableChange(1, "t", false)))

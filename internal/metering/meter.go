@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -51,7 +51,7 @@ func TableRefOf(t *schema.Table) resource.TableRef {
 
 // Row returns a usage row that charges c to the account in the hour that contains at.
 func (a Account) Row(at time.Time, c *pb.UsageCounts) *pb.UsageRow {
-	return &pb.UsageRow{Start: api.UsageStart(pb.UsageSpan_USAGE_HOUR, at.Unix()), Table: a.Table, Tenant: a.Tenant, User: a.User, Counts: c}
+	return &pb.UsageRow{Start: clusterstate.UsageStart(pb.UsageSpan_USAGE_HOUR, at.Unix()), Table: a.Table, Tenant: a.Tenant, User: a.User, Counts: c}
 }
 
 // Propose appends a command to the controllers' Raft log.
@@ -91,7 +91,7 @@ func (m *Meter) AddFor(t *schema.Table, p resource.Principal, c *pb.UsageCounts)
 	if m == nil || t == nil {
 		return
 	}
-	at := slot{Account{TableRefOf(t), p.User}, api.UsageStart(pb.UsageSpan_USAGE_HOUR, m.now().Unix())}
+	at := slot{Account{TableRefOf(t), p.User}, clusterstate.UsageStart(pb.UsageSpan_USAGE_HOUR, m.now().Unix())}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	sum := m.counts[at]
@@ -99,8 +99,8 @@ func (m *Meter) AddFor(t *schema.Table, p resource.Principal, c *pb.UsageCounts)
 		sum = at.Row(time.Unix(at.hour, 0), &pb.UsageCounts{})
 		m.counts[at] = sum
 	}
-	api.AddUsage(sum.Counts, c)
-	sum.Roles = api.JoinRoles(sum.Roles, p.Roles)
+	clusterstate.AddUsage(sum.Counts, c)
+	sum.Roles = clusterstate.JoinRoles(sum.Roles, p.Roles)
 }
 
 // Report sends the accumulated usage to the controllers. If it fails, the next call retries.

@@ -19,7 +19,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"google.golang.org/protobuf/encoding/protojson"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -58,7 +58,7 @@ func newBatchClusterWith(t *testing.T, change func(*Config)) *batchCluster {
 		t.Fatal(err)
 	}
 	var err error
-	if c.def, err = api.DecodeTable(msg); err != nil {
+	if c.def, err = clusterstate.DecodeTable(msg); err != nil {
 		t.Fatal(err)
 	}
 	return c

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/streams"
@@ -25,7 +25,7 @@ func (c *Consumer) paused() bool {
 	switch {
 	case t == nil || c.watermark != nil && c.watermark.seq != unknownWatermark || c.h.Refilling.Load():
 		return false
-	case c.seg.Partition == api.WritePartition && c.table.Config.Stream != nil: // a pause applies only to the stream
+	case c.seg.Partition == clusterstate.WritePartition && c.table.Config.Stream != nil: // a pause applies only to the stream
 		return t.Disabled() != nil
 	}
 	return t.Pause() != nil
@@ -46,12 +46,12 @@ type commitRequest struct {
 // the request to end it. A forced commit or a purge would otherwise miss acknowledged rows. The
 // wait is limited to ProposeTimeout, because a block can be unavailable.
 func (c *Consumer) hasRowsBeforeRequest() bool {
-	if c.seg.Partition != api.WritePartition {
+	if c.seg.Partition != clusterstate.WritePartition {
 		return true
 	}
 	if c.commitRequest.at.IsZero() {
 		written := c.env.View.State().Tables[c.table.ID].Written()
-		c.commitRequest = commitRequest{at: time.Now(), written: ingest.Offset(api.WriteOffset(written))}
+		c.commitRequest = commitRequest{at: time.Now(), written: ingest.Offset(clusterstate.WriteOffset(written))}
 	}
 	return c.next >= c.commitRequest.written || time.Since(c.commitRequest.at) >= instance.ProposeTimeout
 }
@@ -81,7 +81,7 @@ func (c *Consumer) waitPaused(ctx context.Context) {
 
 // pauseError returns the reason for a pause that requires a decision by an operator, or nil.
 func (c *Consumer) pauseError() error {
-	if t := c.env.View.State().Tables[c.table.ID]; t != nil && t.Pause().GetCode() == api.TableRepartitioned {
+	if t := c.env.View.State().Tables[c.table.ID]; t != nil && t.Pause().GetCode() == clusterstate.TableRepartitioned {
 		return errors.New(t.Pause().Reason)
 	}
 	return nil

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -113,7 +113,7 @@ func (a *appender) mergeChanges(x *upsert.Index) error {
 // streamPartitions returns the number of partitions of a table's stream.
 func streamPartitions(t *clusterview.Table) (n int) {
 	for id := range t.Partitions {
-		if id != api.WritePartition && id != api.LoadPartition {
+		if id != clusterstate.WritePartition && id != clusterstate.LoadPartition {
 			n++
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
@@ -37,7 +38,7 @@ const unknownWatermark = math.MaxUint64
 // called for the successor of a segment that was complete on this server.
 func (c *Consumer) beginRefill(t *clusterview.Table, restored journal.Restored) {
 	s := c.svc
-	if c.seg.Partition == api.WritePartition {
+	if c.seg.Partition == clusterstate.WritePartition {
 		c.refillTo = t.Written()
 		c.h.Refilling.Store(!c.refilled())
 	} else if s.env.EmptyAtStart && s.env.Starting.Load() && s.env.Serves(c.seg) && restored.Shown == 0 {

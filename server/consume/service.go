@@ -14,7 +14,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/resource"
@@ -31,7 +31,7 @@ import (
 
 // needsConsumers reports whether a table has a stream or a write partition.
 func needsConsumers(t *clusterview.Table) bool {
-	return t.Def.Config.Stream != nil || t.Partitions[api.WritePartition] != nil
+	return t.Def.Config.Stream != nil || t.Partitions[clusterstate.WritePartition] != nil
 }
 
 // Config configures consumption. The fields are described in server.Config.
@@ -211,7 +211,7 @@ func (s *Service) StopConsumer(name string) {
 // has none here.
 func (s *Service) appendedWrites(table uint32) (end uint64) {
 	for _, c := range s.All() {
-		if c.table.ID == table && c.seg.Partition == api.WritePartition {
+		if c.table.ID == table && c.seg.Partition == clusterstate.WritePartition {
 			end = max(end, c.nextSeq())
 		}
 	}

@@ -1,7 +1,7 @@
 package consume
 
 import (
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/server/instance"
@@ -24,7 +24,7 @@ func (s *Service) IngestionErrors() *column.Batch {
 	st := s.env.View.State()
 	for _, h := range s.segments.All() {
 		info := h.Info()
-		if info.Meta == nil || !api.Visible(st.Segment(h.TableID, h.Name)) {
+		if info.Meta == nil || !clusterstate.Visible(st.Segment(h.TableID, h.Name)) {
 			continue
 		}
 		for _, e := range info.Meta.Errors {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/rowblock"
@@ -19,7 +19,7 @@ import (
 // Digests computes digests of the remaining and the removed rows of the commits that lose, or have
 // lost, rows. gone holds the documents to remove, per segment. segs must contain all existing rows
 // with sequence numbers below end.
-func Digests(ctx context.Context, t *clusterview.Table, end uint64, segs []segment.Segment, gone []*roaring.Bitmap) (out api.Removed, err error) {
+func Digests(ctx context.Context, t *clusterview.Table, end uint64, segs []segment.Segment, gone []*roaring.Bitmap) (out clusterstate.Removed, err error) {
 	d := digests{}
 	out.End = end
 	for i, seg := range segs {

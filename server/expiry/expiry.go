@@ -11,7 +11,7 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/query/match"
@@ -29,7 +29,7 @@ func Expired(ctx context.Context, st *clusterview.State, t *clusterview.Table, h
 	for _, p := range h.Pins {
 		k := retainedRange(t, p.From, p.To, p.HasValid, p.Valid)
 		if p.Hold != 0 {
-			_, hold := api.ParseTagOrHold(st.Objects[p.Hold])
+			_, hold := clusterstate.ParseTagOrHold(st.Objects[p.Hold])
 			if hold == nil {
 				continue // the hold was dropped
 			}
@@ -78,7 +78,7 @@ func rows(list []clusterview.SeqRange) []temporal.Rows {
 }
 
 // restrictToHold narrows k to the keys and valid time of a legal hold.
-func restrictToHold(ctx context.Context, k *temporal.RetainedRange, t *clusterview.Table, h *api.Hold, segs []segment.Segment) (err error) {
+func restrictToHold(ctx context.Context, k *temporal.RetainedRange, t *clusterview.Table, h *clusterstate.Hold, segs []segment.Segment) (err error) {
 	k.Whole = true
 	if h.ValidFrom != nil && !t.Def.Temporal().Forward { // in a FORWARD table, earlier events can extend into the hold
 		k.Valid.From = max(k.Valid.From, *h.ValidFrom)
@@ -93,7 +93,7 @@ func restrictToHold(ctx context.Context, k *temporal.RetainedRange, t *clustervi
 }
 
 // HeldRows returns, per segment, the documents that match a legal hold's predicate.
-func HeldRows(ctx context.Context, t *clusterview.Table, h *api.Hold, segs []segment.Segment) ([]*roaring.Bitmap, error) {
+func HeldRows(ctx context.Context, t *clusterview.Table, h *clusterstate.Hold, segs []segment.Segment) ([]*roaring.Bitmap, error) {
 	def, err := t.DefAtCommit(h.Made) // the predicate uses the column names at the hold's creation
 	if err != nil {
 		return nil, err
@@ -138,7 +138,7 @@ func Erased(ctx context.Context, st *clusterview.State, t *clusterview.Table, wh
 	}
 	for _, id := range Holds(st, t) {
 		o := st.Objects[id]
-		_, hold := api.ParseTagOrHold(o)
+		_, hold := clusterstate.ParseTagOrHold(o)
 		held, err := HeldRows(ctx, t, hold, segs)
 		if err != nil {
 			return nil, err
@@ -155,7 +155,7 @@ func Erased(ctx context.Context, st *clusterview.State, t *clusterview.Table, wh
 // Holds returns the sorted IDs of a table's legal holds.
 func Holds(st *clusterview.State, t *clusterview.Table) (ids []uint32) {
 	for id, o := range st.Objects {
-		if _, hold := api.ParseTagOrHold(o); hold != nil && hold.Table == t.Def.ID {
+		if _, hold := clusterstate.ParseTagOrHold(o); hold != nil && hold.Table == t.Def.ID {
 			ids = append(ids, id)
 		}
 	}

@@ -3,7 +3,7 @@ package expiry
 import (
 	"testing"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment/temporal"
@@ -15,7 +15,7 @@ func TestValidTimeHold(t *testing.T) {
 	for forward, want := range map[bool]temporal.Span{false: {From: from, To: to}, true: {From: temporal.Always.From, To: to}} {
 		def := &schema.Table{Config: &schema.TableConfig{Temporal: &schema.Temporal{Forward: forward}}}
 		k := temporal.RetainedRange{Valid: temporal.Always}
-		if err := restrictToHold(t.Context(), &k, &clusterview.Table{Def: def}, &api.Hold{ValidFrom: &from, ValidTo: &to}, nil); err != nil || k.Valid != want {
+		if err := restrictToHold(t.Context(), &k, &clusterview.Table{Def: def}, &clusterstate.Hold{ValidFrom: &from, ValidTo: &to}, nil); err != nil || k.Valid != want {
 			t.Errorf("forward %v: it keeps what begins in %v, want %v: %v", forward, k.Valid, want, err)
 		}
 	}

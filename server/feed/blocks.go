@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/rowblock"
@@ -104,13 +105,13 @@ func (f *feeder) stage(parts []*feedPart, rejected writelog.RejectedRecords, may
 	out, files := make([]*pb.WriteBlock, len(list)), make([]blocks.Block, len(list))
 	for i, x := range list {
 		f.blockCount++
-		b := &pb.WriteBlock{Id: api.BlockID(f.id, uint64(f.blockCount), f.table.ID), TableId: f.table.ID, Rows: uint64(x.rows), Bytes: uint64(len(x.data)),
+		b := &pb.WriteBlock{Id: clusterstate.BlockID(f.id, uint64(f.blockCount), f.table.ID), TableId: f.table.ID, Rows: uint64(x.rows), Bytes: uint64(len(x.data)),
 			Crc: blocks.Sum(x.data), SchemaVersion: f.table.Schema.Version, StagedMicros: now.UnixMicro(), Digest: x.digest}
 		out[i], files[i] = b, blocks.Block{ID: b.Id, Staged: now, Data: x.data, Sum: b.Crc}
 		size += len(x.data)
 	}
 	out[len(out)-1].RefusedBytes = uint32(len(tail))
-	if mayInline && size <= api.MaxInlineBlockBytes && f.svc.canInline(f.table.ID) {
+	if mayInline && size <= clusterstate.MaxInlineBlockBytes && f.svc.canInline(f.table.ID) {
 		for i, x := range list {
 			out[i].Data = x.data
 		}
@@ -163,7 +164,7 @@ func (s *Service) canInline(table uint32) bool {
 	for _, t := range tables {
 		held += t.HeldBytes()
 	}
-	return tables[table].HeldBytes() < api.MaxInlineTableBytes && held < api.MaxInlineTotalBytes
+	return tables[table].HeldBytes() < clusterstate.MaxInlineTableBytes && held < clusterstate.MaxInlineTotalBytes
 }
 
 // replicate copies blocks to other replicas and returns the servers that stored them. It skips
@@ -173,7 +174,7 @@ func (f *feeder) replicate(list []*pb.WriteBlock, files []blocks.Block) (out []s
 	seg := st.Tables[f.table.ID].WriteSegment()
 	for _, id := range seg.GetReplicas() {
 		in := st.Instances[id]
-		if len(out)+1 >= min(api.BlockCopies, f.table.Config.Replication) {
+		if len(out)+1 >= min(clusterstate.BlockCopies, f.table.Config.Replication) {
 			break
 		}
 		if id == f.env.Instance.Id || in == nil || in.GrpcAddr == "" {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
@@ -138,7 +139,7 @@ func (fd *Feed) offsetResets() (n uint32) {
 	if t == nil {
 		return 0
 	}
-	for _, p := range t.Partitions[api.WritePartition].GetFed() {
+	for _, p := range t.Partitions[clusterstate.WritePartition].GetFed() {
 		n += p.Moves
 	}
 	return n
@@ -202,7 +203,7 @@ func (f *feeder) expiredPartitions(parts []ingest.Partition) (out []ingest.Parti
 	if t == nil || len(parts) == 0 {
 		return nil
 	}
-	for _, at := range t.Partitions[api.WritePartition].GetFed() {
+	for _, at := range t.Partitions[clusterstate.WritePartition].GetFed() {
 		if !at.Done && !slices.ContainsFunc(parts, func(p ingest.Partition) bool { return p.ID == at.Partition }) {
 			out = append(out, ingest.Partition{ID: at.Partition, Name: strconv.Itoa(int(at.Partition)), Stream: at.Stream, Closed: true})
 		}
@@ -225,7 +226,7 @@ func committedPosition(t *clusterview.Table, partition uint32) *pb.FedPartition 
 	if t == nil {
 		return nil
 	}
-	for _, p := range t.Partitions[api.WritePartition].GetFed() {
+	for _, p := range t.Partitions[clusterstate.WritePartition].GetFed() {
 		if p.Partition == partition {
 			return p
 		}
@@ -249,7 +250,7 @@ func (f *feeder) register(parts []ingest.Partition) error {
 	if err != nil {
 		return err
 	}
-	if t := f.env.View.State().Tables[f.table.ID]; t != nil && len(t.Partitions[api.WritePartition].GetFed()) > 0 {
+	if t := f.env.View.State().Tables[f.table.ID]; t != nil && len(t.Partitions[clusterstate.WritePartition].GetFed()) > 0 {
 		start = ingest.Start{Kind: ingest.StartEarliest}
 	}
 	w := &pb.TableWrites{TableId: f.table.ID}

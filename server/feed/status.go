@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/server/streams"
@@ -150,7 +150,7 @@ func (s *feedStatus) setInactive(fd *Feed, paused bool) {
 		return
 	}
 	if t := fd.env.View.State().Tables[fd.Def().ID]; t != nil {
-		for _, at := range t.Partitions[api.WritePartition].GetFed() {
+		for _, at := range t.Partitions[clusterstate.WritePartition].GetFed() {
 			if !at.Done {
 				s.ensure(fd, at.Partition).report.OffsetText = at.OffsetText
 			}

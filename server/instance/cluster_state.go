@@ -7,13 +7,15 @@ import (
 	"slices"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 )
 
 // TableLocked reports whether a table is disabled because its encryption key is unavailable.
-func TableLocked(t *clusterview.Table) bool { return t.Disabled().GetCode() == api.TableLocked }
+func TableLocked(t *clusterview.Table) bool {
+	return t.Disabled().GetCode() == clusterstate.TableLocked
+}
 
 // Polling costs time per table, so servers with thousands of tables poll less often. The cap keeps
 // an idle partition from being reported as unresponsive.
@@ -75,7 +77,7 @@ func (e *Env) Assigned(seg *pb.Segment) bool {
 // SegmentFormat returns the format version for new segment files. Replicas can disagree during a
 // rolling upgrade; they then adopt the file that was committed first.
 func (e *Env) SegmentFormat() uint32 {
-	return api.SegmentFormat(maps.Values(e.View.State().Instances))
+	return clusterstate.SegmentFormat(maps.Values(e.View.State().Instances))
 }
 
 // latestStateTimeout limits the wait for the view to catch up with the controllers.

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/vfs"
@@ -44,11 +44,11 @@ func (s *Service) load(ctx context.Context, t *clusterview.Table, seg *pb.Segmen
 	}
 	file, err := s.openOrFetch(ctx, t, seg)
 	release()
-	streamed := t.Def.Config.Stream != nil && seg.Partition != api.LoadPartition
+	streamed := t.Def.Config.Stream != nil && seg.Partition != clusterstate.LoadPartition
 	// A shared file contains another segment's name, so a rebuild cannot reproduce it. The staged
 	// output of a task is not rebuilt either: serving it would let the controller replace intact
 	// segments by one that has no good copy in the deep store. The task is retried instead.
-	rebuildable := (streamed || seg.Partition == api.WritePartition) && seg.FileOf == "" && (!seg.Staged || seg.Rereads != "")
+	rebuildable := (streamed || seg.Partition == clusterstate.WritePartition) && seg.FileOf == "" && (!seg.Staged || seg.Rereads != "")
 	if rebuildable && isLost(err) {
 		s.env.Log.Warn("no intact copy of segment found locally, in the deep store or on peers; re-ingesting it from the stream", "segment", seg.Name, "err", err)
 		return s.rebuild(ctx, t, seg)

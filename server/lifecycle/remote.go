@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -157,7 +157,7 @@ func (s *Service) sweepCache(st *clusterview.State) {
 				continue
 			}
 			// A segment that does not fit on the disk is remote too.
-			if h := s.segments.Get(seg.Name); t.Def == nil || api.IsRemote(t.Def, seg, now) || h == nil || h.RemoteForm() != nil {
+			if h := s.segments.Get(seg.Name); t.Def == nil || clusterstate.IsRemote(t.Def, seg, now) || h == nil || h.RemoteForm() != nil {
 				placed[cacheName(seg)] = true
 			}
 		}

@@ -8,7 +8,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/objstore"
@@ -25,7 +25,7 @@ import (
 // tierStep returns the task that moves a segment to its tier, or nil. h is nil, local or remote.
 func (s *Service) tierStep(t *clusterview.Table, seg *pb.Segment, h *segstore.Handle) func(context.Context) error {
 	now := time.Now().UnixMicro()
-	remote := api.IsRemote(t.Def, seg, now)
+	remote := clusterstate.IsRemote(t.Def, seg, now)
 	switch {
 	case h == nil && remote:
 		return func(ctx context.Context) error { return s.loadRemote(ctx, t, seg) }
@@ -36,7 +36,7 @@ func (s *Service) tierStep(t *clusterview.Table, seg *pb.Segment, h *segstore.Ha
 	case !remote && h.RemoteForm() != nil:
 		return s.tierMove(t, seg, func(ctx context.Context) error { return s.toLocal(ctx, t, seg, h) })
 	}
-	tier := api.TierOf(t.Def, seg, now)
+	tier := clusterstate.TierOf(t.Def, seg, now)
 	if tier == nil || tier.StorageClass == "" || seg.Status != pb.SegmentStatus_SEGMENT_DURABLE || h.StorageClass() == tier.StorageClass ||
 		deleter(s.env.View.State(), seg) != s.env.Instance.Id {
 		return nil
@@ -181,7 +181,7 @@ func (s *Service) skipsChecksum(t *clusterview.Table, seg *pb.Segment) bool {
 	if t.Def == nil {
 		return false
 	}
-	tier := api.TierOf(t.Def, seg, time.Now().UnixMicro())
+	tier := clusterstate.TierOf(t.Def, seg, time.Now().UnixMicro())
 	return tier != nil && (tier.Remote || tier.StorageClass != "" && tier.StorageClass != objstore.Standard)
 }
 
@@ -193,7 +193,7 @@ func (s *Service) ReportedLayout(info segstore.HandleInfo) string {
 		return info.Meta.Layout
 	}
 	if h := s.segments.Get(info.Name); h != nil && h.RemoteLayoutDiffers(t, info.Meta) {
-		return api.LayoutKept
+		return clusterstate.LayoutKept
 	}
 	return info.Meta.Layout
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/server/expiry"
@@ -58,7 +58,7 @@ func (w *Work) removeTemporalRows(ctx context.Context, choose func(*clusterview.
 	}
 	end := uint64(0)
 	for _, seg := range w.Unit.Replaces {
-		end = max(end, seg.FirstSeq+api.SeqCount(seg))
+		end = max(end, seg.FirstSeq+clusterstate.SeqCount(seg))
 	}
 	told, err := expiry.Digests(ctx, t, end, segs, gone)
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
@@ -69,7 +69,7 @@ func merge(ctx context.Context, w *Work) error {
 // rollUp merges pieces and aggregates their rows. It fails if a metric was renamed after planning,
 // because that metric would silently default to SUM.
 func (w *Work) rollUp(ctx context.Context, path string, pieces []build.MergeInput, cfg build.Config, sums map[string]string, round map[string]int64) (build.Result, error) {
-	def, err := api.DecodeTable(w.Unit.Table)
+	def, err := clusterstate.DecodeTable(w.Unit.Table)
 	if err != nil {
 		return build.Result{}, err
 	}
@@ -103,7 +103,7 @@ func (w *Work) piece(ctx context.Context, seg *pb.Segment) (p build.MergeInput, 
 	if err != nil || len(seg.Dead) == 0 {
 		return build.MergeInput{Segment: file}, err
 	}
-	rows, err := api.UnionOfDead(seg.Dead)
+	rows, err := clusterstate.UnionOfDead(seg.Dead)
 	if err == nil {
 		rows, err = segment.DocsOfRows(file, rows)
 	}
@@ -117,7 +117,7 @@ func (w *Work) piece(ctx context.Context, seg *pb.Segment) (p build.MergeInput, 
 // dropReplaced marks the superseded rows of an upsert or dedup table for removal, if all pieces are
 // too old for any snapshot to need them.
 func (w *Work) dropReplaced(pieces []build.MergeInput) error {
-	def, err := api.DecodeTable(w.Unit.Table)
+	def, err := clusterstate.DecodeTable(w.Unit.Table)
 	if err != nil {
 		return err
 	}
@@ -153,7 +153,7 @@ func (w *Work) dropReplaced(pieces []build.MergeInput) error {
 func (w *Work) lateRows() (late []*roaring.Bitmap, err error) {
 	late = make([]*roaring.Bitmap, len(w.Unit.Replaces))
 	for i, seg := range w.Unit.Replaces {
-		if late[i], err = api.UnionOfDead(seg.Dead); err != nil {
+		if late[i], err = clusterstate.UnionOfDead(seg.Dead); err != nil {
 			return nil, fmt.Errorf("segment %s: could not decode the bitmap of its late rows: %w", seg.Name, err)
 		}
 	}
@@ -202,12 +202,12 @@ func (w *Work) mergedMetadata(of []*pb.Segment, pieces []build.MergeInput) (*pb.
 		meta.CreatedMicros, meta.SealedMicros = min(meta.CreatedMicros, s.CreatedMicros), max(meta.SealedMicros, s.EndedMicros)
 	}
 	seg.CreatedMicros, seg.EndedMicros = meta.CreatedMicros, meta.SealedMicros
-	if !api.InPlace(w.Unit.Table.Type, first) {
+	if !clusterstate.InPlace(w.Unit.Table.Type, first) {
 		seg.Partition = first.Partition
 		meta.Name = fmt.Sprintf("%s_merged_%d_%d", w.Unit.Table.Name, w.Unit.Load, len(w.made))
 		return seg, meta
 	}
-	seg.Partition, seg.Sequence, seg.LastSequence = first.Partition, first.Sequence, api.LastSequence(last)
+	seg.Partition, seg.Sequence, seg.LastSequence = first.Partition, first.Sequence, clusterstate.LastSequence(last)
 	seg.StartOffset, seg.StartOffsetText, seg.StartMark = first.StartOffset, first.StartOffsetText, first.StartMark
 	seg.EndOffset, seg.EndOffsetText = last.EndOffset, last.EndOffsetText
 	seg.Stream, seg.Generation, seg.FirstSeq = first.Stream, first.Generation, first.FirstSeq

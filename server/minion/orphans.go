@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 )
 
@@ -31,7 +31,7 @@ func deleteOrphans(ctx context.Context, w *Work) error {
 		return err
 	}
 	o := orphanScanner{w: w, dry: how.DryRun, before: time.Now().Add(-how.OlderThan)}
-	for _, prefix := range []string{"segments/", "loads/", "backups/", api.LedgerPrefix} {
+	for _, prefix := range []string{"segments/", "loads/", "backups/", clusterstate.LedgerPrefix} {
 		if err := w.m.cfg.DeepStore.List(ctx, prefix, func(i objstore.Info) error { return o.visit(ctx, i) }); err != nil {
 			return err
 		}

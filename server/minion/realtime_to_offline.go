@@ -8,7 +8,7 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/query/match"
 	"github.com/alluviumdb/alluvium/segment"
@@ -21,7 +21,7 @@ func move(ctx context.Context, w *Work) error {
 	if err := json.Unmarshal(w.Unit.Settings, how); err != nil {
 		return fmt.Errorf("invalid task settings: %w", err)
 	}
-	def, err := api.DecodeTable(w.Unit.Source)
+	def, err := clusterstate.DecodeTable(w.Unit.Source)
 	if err != nil {
 		return err
 	}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -37,7 +37,7 @@ func TestRoundingPreservesMaxTime(t *testing.T) {
 	m := &Minion{fs: vfs.OS, view: clusterview.New("m", slog.New(slog.DiscardHandler)), cfg: Config{Dir: t.TempDir(), DeepStore: store}, metrics: newMetrics(nil)}
 	realtime := hybridTable(1, "REALTIME", `,"tableIndexConfig":{"streamConfigs":{"streamType":"kafka","stream.kafka.topic.name":"t","stream.kafka.broker.list":"localhost:9092"}}`)
 	offline := hybridTable(2, "OFFLINE", "")
-	def, err := api.DecodeTable(realtime)
+	def, err := clusterstate.DecodeTable(realtime)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/objstore"
@@ -209,12 +210,12 @@ func (w *Work) Config(version uint32, meta *segment.Metadata) (build.Config, err
 	if version == 0 {
 		version = w.Unit.Table.SchemaVersion
 	}
-	def, err := api.DecodeTableAt(w.Unit.Table, version)
+	def, err := clusterstate.DecodeTableAt(w.Unit.Table, version)
 	if err != nil {
 		return build.Config{}, err
 	}
 	meta.Table, meta.TableID = def.Name, def.ID
-	format := api.SegmentFormat(maps.Values(w.m.view.State().Instances))
+	format := clusterstate.SegmentFormat(maps.Values(w.m.view.State().Instances))
 	return build.Config{Table: def, Meta: meta, StarTrees: startree.Compiler{}, Format: format}, nil
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/google/uuid"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/segment"
@@ -38,7 +38,7 @@ func (k *Partition) Apply(x *upsert.Index, seg segment.Segment, at time.Time) er
 	if len(sets) == 0 {
 		return x.IndexRows(seg, at)
 	}
-	late, err := api.UnionOfDead(sets)
+	late, err := clusterstate.UnionOfDead(sets)
 	if err != nil {
 		return fmt.Errorf("late rows of segment %s: %w", seg.Metadata().Name, err)
 	}
@@ -67,7 +67,7 @@ func (k *Partition) reconcileLateRows(t *clusterview.Table) {
 // firstVisibleRow returns the first row of a partition that has not been deleted with its segment.
 func firstVisibleRow(t *clusterview.Table, partition uint32) uint64 {
 	for seg := range t.From(partition, 0) {
-		if api.Visible(seg) {
+		if clusterstate.Visible(seg) {
 			return seg.FirstSeq
 		}
 	}
@@ -86,9 +86,9 @@ func (k *Partition) recordLateRows(ctx context.Context, rows []uint64) error {
 		from, _ := slices.BinarySearch(rows, seg.FirstSeq)
 		to := len(rows)
 		if seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
-			to, _ = slices.BinarySearch(rows, seg.FirstSeq+api.SeqCount(seg))
+			to, _ = slices.BinarySearch(rows, seg.FirstSeq+clusterstate.SeqCount(seg))
 		}
-		if from == to || !api.Visible(seg) {
+		if from == to || !clusterstate.Visible(seg) {
 			continue
 		}
 		late, err := k.unrecorded(seg, rows[from:to])
@@ -125,7 +125,7 @@ func (k *Partition) unrecorded(seg *pb.Segment, rows []uint64) (*roaring.Bitmap,
 			return nil, err
 		}
 	}
-	recorded, err := api.UnionOfDead(seg.Dead)
+	recorded, err := clusterstate.UnionOfDead(seg.Dead)
 	if err != nil {
 		return nil, err
 	}

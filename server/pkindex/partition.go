@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -94,7 +94,7 @@ func (k *Partition) reset() {
 func (k *Partition) Covers(seg *pb.Segment) bool {
 	end := seg.FirstSeq
 	if seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
-		end += api.SeqCount(seg)
+		end += clusterstate.SeqCount(seg)
 	}
 	return k.Index().Next() >= end
 }
@@ -217,7 +217,7 @@ func (k *Partition) skipGap(row uint64) uint64 {
 		case seg.Staged:
 		case seg.FirstSeq > row:
 			after = min(after, seg.FirstSeq)
-		case seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING || row < seg.FirstSeq+api.SeqCount(seg):
+		case seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING || row < seg.FirstSeq+clusterstate.SeqCount(seg):
 			return row
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/upsert"
@@ -34,7 +34,7 @@ func purgedEnd(t *clusterview.Table, m *segment.Metadata) uint64 {
 		return 0
 	}
 	if seg := t.Segment(m.Name); seg.GetPurged() > 0 {
-		return seg.FirstSeq + api.SeqCount(seg)
+		return seg.FirstSeq + clusterstate.SeqCount(seg)
 	}
 	return 0
 }
@@ -56,7 +56,7 @@ func ReplacedByPurge(t *clusterview.Table, m *segment.Metadata) bool {
 		return false
 	}
 	for seg := range t.From(m.Partition, 0) {
-		if api.Visible(seg) && seg.FirstSeq <= m.FirstSeq && m.FirstSeq < seg.FirstSeq+api.SeqCount(seg) {
+		if clusterstate.Visible(seg) && seg.FirstSeq <= m.FirstSeq && m.FirstSeq < seg.FirstSeq+clusterstate.SeqCount(seg) {
 			return true
 		}
 	}

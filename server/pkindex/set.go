@@ -16,7 +16,7 @@ import (
 	"maps"
 	"sync"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/resource"
@@ -190,10 +190,10 @@ func (s *Set) spans(t *clusterview.Table) map[uint32]keySpan {
 			span.end = seg.FirstSeq // the rows in between were abandoned
 		}
 		if seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
-			span.exist = max(span.exist, seg.FirstSeq+api.SeqCount(seg))
+			span.exist = max(span.exist, seg.FirstSeq+clusterstate.SeqCount(seg))
 		}
 		if h := s.segments.Get(seg.Name); h != nil && h.IsSealed() && seg.FirstSeq <= span.end {
-			span.end = max(span.end, seg.FirstSeq+api.SeqCount(seg))
+			span.end = max(span.end, seg.FirstSeq+clusterstate.SeqCount(seg))
 		}
 		all[seg.Partition], here[seg.Partition] = span, here[seg.Partition] || s.env.Assigned(seg)
 	}

@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -61,16 +61,16 @@ func (u *FieldUsage) AppendRows(b *column.Batch, t *schema.Table) {
 		return
 	}
 	for i := 0; u.rows > 0 && i < len(u.filled); i++ {
-		f, kind := &u.schema.Fields[i], api.FieldColumnEmpty
+		f, kind := &u.schema.Fields[i], clusterstate.FieldColumnEmpty
 		if u.filled[i] {
-			kind = api.FieldColumnFilled
+			kind = clusterstate.FieldColumnFilled
 		}
 		if !isOptionalByDesign(t.Config, f) {
 			instance.AppendRow(b, t.Name, kind, f.Name, u.rows, u.since.UnixMicro())
 		}
 	}
 	for name := range u.unmatched {
-		instance.AppendRow(b, t.Name, api.FieldUnmatched, name, u.rows, u.since.UnixMicro())
+		instance.AppendRow(b, t.Name, clusterstate.FieldUnmatched, name, u.rows, u.since.UnixMicro())
 	}
 }
 

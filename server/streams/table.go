@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/bucket"
 	"github.com/alluviumdb/alluvium/internal/resource"
@@ -72,7 +72,7 @@ func (t *Table) OpenStream(ctx context.Context, def *schema.Table, ev ingest.Eve
 		if table == nil {
 			return nil, nil, instance.ErrNoTable
 		}
-		ctx = bucket.WithLedger(ctx, t.env.DeepStore, api.LedgerPrefix+table.Lineage()+"/")
+		ctx = bucket.WithLedger(ctx, t.env.DeepStore, clusterstate.LedgerPrefix+table.Lineage()+"/")
 	}
 	return t.connect(ctx, def.Config.Stream, ev)
 }

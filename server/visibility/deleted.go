@@ -7,7 +7,7 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -91,8 +91,8 @@ func crossesBoundary(seg segment.Segment, recorded *pb.Segment) bool {
 	if recorded == nil {
 		return !isUncommitted(seg)
 	}
-	return recorded.Partition == api.WritePartition && recorded.Status != pb.SegmentStatus_SEGMENT_CONSUMING &&
-		uint64(seg.NumDocs()) > api.SeqCount(recorded)
+	return recorded.Partition == clusterstate.WritePartition && recorded.Status != pb.SegmentStatus_SEGMENT_CONSUMING &&
+		uint64(seg.NumDocs()) > clusterstate.SeqCount(recorded)
 }
 
 // deletedInNeighbors returns the deleted rows of seg that the state records with other segments,
@@ -101,12 +101,12 @@ func crossesBoundary(seg segment.Segment, recorded *pb.Segment) bool {
 func deletedInNeighbors(t *clusterview.Table, seg segment.Segment, index uint64) ([]byte, error) {
 	m, dead := seg.Metadata(), roaring.New()
 	missing := &segstore.MissingError{Segments: []string{m.Name}}
-	if t == nil || m.Partition != api.WritePartition || !m.Consuming && t.Segment(m.Name) == nil {
+	if t == nil || m.Partition != clusterstate.WritePartition || !m.Consuming && t.Segment(m.Name) == nil {
 		return nil, missing
 	}
 	next, end := m.FirstSeq, m.FirstSeq+uint64(seg.NumDocs())
 	for other := range t.From(m.Partition, 0) {
-		otherEnd := other.FirstSeq + api.SeqCount(other)
+		otherEnd := other.FirstSeq + clusterstate.SeqCount(other)
 		if other.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
 			otherEnd = end
 		}
@@ -118,7 +118,7 @@ func deletedInNeighbors(t *clusterview.Table, seg segment.Segment, index uint64)
 		if err != nil {
 			return nil, err
 		}
-		rows, err := api.UnionOfDead(sets)
+		rows, err := clusterstate.UnionOfDead(sets)
 		if err != nil {
 			return nil, fmt.Errorf("deleted rows of segment %s: %w", other.Name, err)
 		}
@@ -133,12 +133,12 @@ func deletedInNeighbors(t *clusterview.Table, seg segment.Segment, index uint64)
 
 // maskUncached hides the rows in sets and in own, such as one transaction's uncommitted deletes.
 func maskUncached(seg segment.Segment, sets []*pb.DeadSet, own []plan.DeadRows) (segment.Segment, error) {
-	dead, err := api.UnionOfDead(sets)
+	dead, err := clusterstate.UnionOfDead(sets)
 	if err != nil {
 		return nil, err
 	}
 	for _, d := range own {
-		rows, bad := api.ParseDead(d.Rows)
+		rows, bad := clusterstate.ParseDead(d.Rows)
 		if bad != nil {
 			return nil, bad
 		}
@@ -169,7 +169,7 @@ func (s *deletedFilter) maskCached(seg segment.Segment, name string, sets []*pb.
 			return over(m), nil
 		}
 	}
-	dead, err := api.UnionOfDead(sets)
+	dead, err := clusterstate.UnionOfDead(sets)
 	if err != nil {
 		return nil, fmt.Errorf("segment %s: %w", name, err)
 	}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -23,7 +23,7 @@ import (
 func TestDeadRowsAcrossSegmentEnd(t *testing.T) {
 	def := &schema.Table{ID: 1, Name: "t", Config: &schema.TableConfig{}, Schema: &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "n", Type: schema.Int64}}}}
 	consuming := func(name string, first uint64, rows int) segment.Segment {
-		live, err := mutable.New(mutable.Config{Name: name, Table: def, Partition: api.WritePartition, FirstSeq: first})
+		live, err := mutable.New(mutable.Config{Name: name, Table: def, Partition: clusterstate.WritePartition, FirstSeq: first})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -39,7 +39,7 @@ func TestDeadRowsAcrossSegmentEnd(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return &pb.Segment{Name: name, TableId: 1, Partition: api.WritePartition, Sequence: first, FirstSeq: first, Rows: rows, Status: status,
+		return &pb.Segment{Name: name, TableId: 1, Partition: clusterstate.WritePartition, Sequence: first, FirstSeq: first, Rows: rows, Status: status,
 			Dead: []*pb.DeadSet{{Index: 1, Count: uint64(len(dead)), Rows: raw}}}
 	}
 	const open, ended = pb.SegmentStatus_SEGMENT_CONSUMING, pb.SegmentStatus_SEGMENT_ENDED

@@ -6,7 +6,7 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -25,7 +25,7 @@ func (snapshotFilter) Apply(_ context.Context, in Scan) (_ Scan, err error) {
 func maskAfterSnapshot(f *plan.Fragment, segs []segment.Segment) ([]segment.Segment, error) {
 	ends := f.Snapshot
 	for _, m := range f.Seen {
-		if len(ends) == 0 && m.Partition == api.WritePartition {
+		if len(ends) == 0 && m.Partition == clusterstate.WritePartition {
 			ends = []plan.SnapshotMark{m}
 		}
 	}

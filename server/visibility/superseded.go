@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -93,7 +93,7 @@ func readPoints(t *clusterview.Table, f *plan.Fragment, segs []segment.Segment) 
 	}
 	marks := f.Snapshot
 	if len(marks) == 0 { // later SQL writes are hidden, so they must not supersede rows
-		marks = slices.DeleteFunc(slices.Clone(f.Seen), func(m plan.SnapshotMark) bool { return m.Partition != api.WritePartition })
+		marks = slices.DeleteFunc(slices.Clone(f.Seen), func(m plan.SnapshotMark) bool { return m.Partition != clusterstate.WritePartition })
 	}
 	for _, mark := range marks {
 		if open[mark.Partition] {
@@ -108,8 +108,8 @@ func readPoints(t *clusterview.Table, f *plan.Fragment, segs []segment.Segment) 
 // lastRow returns the number after the last row of a partition's ended segments.
 func lastRow(t *clusterview.Table, partition uint32) (end uint64) {
 	for seg := range t.From(partition, 0) {
-		if api.Visible(seg) && seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
-			end = max(end, seg.FirstSeq+api.SeqCount(seg))
+		if clusterstate.Visible(seg) && seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
+			end = max(end, seg.FirstSeq+clusterstate.SeqCount(seg))
 		}
 	}
 	return end

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/resource"
@@ -225,7 +225,7 @@ func validSpan(r plan.TimeSpan) temporal.Span {
 func (s *temporalFilter) expirableRows(ctx *fn.Context, leaf *plan.Leaf, t *clusterview.Table, segs []segment.Segment) (*plan.Leaf, []segment.Segment, error) {
 	st, asked := s.env.View.State(), leaf.Temporal
 	to := &pb.Horizon{Commit: uint64(asked.System.From), HasValid: asked.Valid != plan.Always, Valid: asked.Valid.From}
-	next := api.NextHorizon(t.Horizon(), to, leaf.Table.ID, maps.Values(st.Objects))
+	next := clusterstate.NextHorizon(t.Horizon(), to, leaf.Table.ID, maps.Values(st.Objects))
 	if next == nil {
 		next = t.Horizon()
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -115,7 +115,7 @@ func (s *Uncommitted) buildSegment(ctx context.Context, table uint32, firstSeq u
 		}
 		r.ids, r.ends = nil, nil
 		if r.live, err = mutable.New(mutable.Config{
-			Name: api.UncommittedSegment(blocks[0].ID), Table: def, Partition: api.WritePartition, FirstSeq: firstSeq, CreatedMicros: time.Now().UnixMicro(),
+			Name: clusterstate.UncommittedSegment(blocks[0].ID), Table: def, Partition: clusterstate.WritePartition, FirstSeq: firstSeq, CreatedMicros: time.Now().UnixMicro(),
 		}); err != nil {
 			return nil, err
 		}
@@ -167,7 +167,7 @@ func (r *uncommittedRows) withoutDeleted(dead []plan.DeadRows) (segment.Segment,
 		if i < 0 {
 			continue
 		}
-		rows, err := api.ParseDead(d.Rows)
+		rows, err := clusterstate.ParseDead(d.Rows)
 		if err != nil {
 			return nil, fmt.Errorf("could not read the transaction's uncommitted deletes: %w", err)
 		}

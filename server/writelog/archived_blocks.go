@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/blockarchive"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
@@ -23,7 +23,7 @@ import (
 const archiveLookupTimeout = 2 * time.Minute
 
 func predecessors(st *clusterview.State) []string {
-	return api.Predecessors(st.Settings[api.SettingRestoredFrom])
+	return clusterstate.Predecessors(st.Settings[clusterstate.SettingRestoredFrom])
 }
 
 // archiveReader reads the archived blocks of a table for one writeReader.

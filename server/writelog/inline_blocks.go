@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/server/blocks"
@@ -63,7 +63,7 @@ func (s *Store) flushInline() error {
 
 // inlineBlocks returns a table's inline blocks and the sequence number after the last one.
 func inlineBlocks(t *clusterview.Table) (out []blocks.Block, below uint64) {
-	for b := range t.Blocks(t.Partitions[api.WritePartition].GetHeldFrom()) {
+	for b := range t.Blocks(t.Partitions[clusterstate.WritePartition].GetHeldFrom()) {
 		if len(b.Data) > 0 {
 			out = append(out, blocks.Block{ID: b.Id, Staged: time.UnixMicro(b.StagedMicros), Data: b.Data, Sum: b.Crc})
 			below = b.FirstSeq + b.Rows
@@ -74,7 +74,7 @@ func inlineBlocks(t *clusterview.Table) (out []blocks.Block, below uint64) {
 
 // flushedUpTo returns the sequence number up to which the state records this server's flushes.
 func (s *Store) flushedUpTo(t *clusterview.Table) uint64 {
-	for _, k := range t.Partitions[api.WritePartition].GetKept() {
+	for _, k := range t.Partitions[clusterstate.WritePartition].GetKept() {
 		if k.Server == s.env.Instance.Id {
 			return k.Below
 		}

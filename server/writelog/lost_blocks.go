@@ -5,7 +5,7 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/blockarchive"
 	"github.com/alluviumdb/alluvium/server/instance"
@@ -48,7 +48,7 @@ func (s *Store) LostWrites(table uint32) string {
 	if t == nil {
 		return ""
 	}
-	why := t.Partitions[api.WritePartition].GetStop().GetReason()
+	why := t.Partitions[clusterstate.WritePartition].GetStop().GetReason()
 	if why == "" {
 		return ""
 	}

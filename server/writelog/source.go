@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
@@ -27,12 +27,12 @@ var _ ingest.Source = (*writeSource)(nil)
 
 // Partitions implements ingest.Source.
 func (w *writeSource) Partitions(context.Context) ([]ingest.Partition, error) {
-	return []ingest.Partition{{ID: api.WritePartition, Name: "writes"}}, nil
+	return []ingest.Partition{{ID: clusterstate.WritePartition, Name: "writes"}}, nil
 }
 
 // Resolve implements ingest.Source: all starts are the first row.
 func (w *writeSource) Resolve(context.Context, uint32, ingest.Start) (ingest.Offset, error) {
-	return ingest.Offset(api.WriteOffset(0)), nil
+	return ingest.Offset(clusterstate.WriteOffset(0)), nil
 }
 
 // Bounds implements ingest.Source.
@@ -46,30 +46,30 @@ func (w *writeSource) Bounds(context.Context, uint32) (earliest, end ingest.Offs
 		first = b.FirstSeq
 		break
 	}
-	return ingest.Offset(api.WriteOffset(first)), ingest.Offset(api.WriteOffset(t.Written())), nil
+	return ingest.Offset(clusterstate.WriteOffset(first)), ingest.Offset(clusterstate.WriteOffset(t.Written())), nil
 }
 
 // Open implements ingest.Source.
 func (w *writeSource) Open(_ context.Context, _ uint32, at ingest.Position) (ingest.Reader, error) {
-	r := &writeReader{w: w, next: api.ParseWriteOffset(string(at.Offset))}
+	r := &writeReader{w: w, next: clusterstate.ParseWriteOffset(string(at.Offset))}
 	r.changed, r.cancel = w.store.env.View.Subscribe()
 	return r, nil
 }
 
 // FormatOffset implements ingest.Source.
 func (w *writeSource) FormatOffset(o ingest.Offset) string {
-	return api.WriteOffsetText(api.ParseWriteOffset(string(o)))
+	return clusterstate.WriteOffsetText(clusterstate.ParseWriteOffset(string(o)))
 }
 
 // ParseOffset implements ingest.Source.
 func (w *writeSource) ParseOffset(s string) (ingest.Offset, error) {
 	n, err := strconv.ParseUint(s, 10, 64)
-	return ingest.Offset(api.WriteOffset(n)), err
+	return ingest.Offset(clusterstate.WriteOffset(n)), err
 }
 
 // Distance implements ingest.Source.
 func (w *writeSource) Distance(from, to ingest.Offset) int64 {
-	return int64(api.ParseWriteOffset(string(to)) - api.ParseWriteOffset(string(from)))
+	return int64(clusterstate.ParseWriteOffset(string(to)) - clusterstate.ParseWriteOffset(string(from)))
 }
 
 // RetentionMillis implements ingest.Source: blocks stay for as long as they are needed.
@@ -113,8 +113,8 @@ func (r *writeReader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 // outOfRange returns the error for rows before from that no longer have blocks, because they are in
 // durable segments or lost.
 func (r *writeReader) outOfRange(from uint64) error {
-	return &ingest.OutOfRangeError{Wanted: ingest.Offset(api.WriteOffset(r.next)), Earliest: ingest.Offset(api.WriteOffset(from)),
-		Latest: ingest.Offset(api.WriteOffset(from)), Missing: int64(from - r.next)}
+	return &ingest.OutOfRangeError{Wanted: ingest.Offset(clusterstate.WriteOffset(r.next)), Earliest: ingest.Offset(clusterstate.WriteOffset(from)),
+		Latest: ingest.Offset(clusterstate.WriteOffset(from)), Missing: int64(from - r.next)}
 }
 
 func (r *writeReader) read(ctx context.Context, t *clusterview.Table, b *pb.WriteBlock) (*ingest.RawBatch, error) {
@@ -138,11 +138,11 @@ func (r *writeReader) read(ctx context.Context, t *clusterview.Table, b *pb.Writ
 	if r.next < written {
 		lag = 1
 	}
-	at := ingest.Offset(api.WriteOffset(b.FirstSeq))
+	at := ingest.Offset(clusterstate.WriteOffset(b.FirstSeq))
 	rows := max(len(data)-int(b.RefusedBytes), 0)
 	return &ingest.RawBatch{
 		Records: []ingest.Record{{Key: data[rows:], Value: data[:rows], Timestamp: b.TimeMicros}}, Offset: func(int) ingest.Offset { return at },
-		Next: ingest.Offset(api.WriteOffset(r.next)), HighWatermark: ingest.Offset(api.WriteOffset(written)), Lag: lag,
+		Next: ingest.Offset(clusterstate.WriteOffset(r.next)), HighWatermark: ingest.Offset(clusterstate.WriteOffset(written)), Lag: lag,
 	}, nil
 }
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
@@ -78,7 +79,7 @@ func (s *Store) RunSweepLoop() {
 func (s *Store) sweepBlocks() {
 	if s.Blocks.Len() > 0 {
 		// The extra hour allows for clock skew.
-		s.Blocks.Sweep(s.wantedBlocks, time.Now().Add(-api.StagedFor-time.Hour))
+		s.Blocks.Sweep(s.wantedBlocks, time.Now().Add(-clusterstate.StagedFor-time.Hour))
 	}
 }
 
@@ -131,9 +132,9 @@ func neverCommitted(st *clusterview.State) func(id string, staged time.Time) boo
 		newest = max(newest, id)
 	}
 	return func(id string, staged time.Time) bool {
-		table := api.TableOfBlock(id)
+		table := clusterstate.TableOfBlock(id)
 		if t := st.Tables[table]; t != nil {
-			return staged.UnixMicro() < t.Partitions[api.WritePartition].GetStagedFromMicros()
+			return staged.UnixMicro() < t.Partitions[clusterstate.WritePartition].GetStagedFromMicros()
 		}
 		return table != 0 && table < newest
 	}

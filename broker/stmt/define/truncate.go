@@ -6,7 +6,7 @@ import (
 
 	pg "github.com/sqlc-dev/oliphant"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/stmt/dml"
@@ -68,7 +68,7 @@ func (t truncatePlan) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execut
 		}
 		c := txn.Change{Table: tab.ID, Truncate: true, CatalogIndex: t.catalogIndex}
 		if tab.Temporal() != nil { // the table becomes empty but keeps its history
-			c.Rollback = api.RollbackToEmpty
+			c.Rollback = clusterstate.RollbackToEmpty
 		}
 		changes = append(changes, c)
 	}

@@ -7,7 +7,7 @@ import (
 
 	pg "github.com/sqlc-dev/oliphant"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
 	"github.com/alluviumdb/alluvium/broker/stmt"
@@ -218,7 +218,7 @@ func (c *onConflict) classify(env *stmt.Env, r *stmt.Execution, keys *constraint
 	for i := range keys.Keys {
 		err := keys.Find(env, r, &keys.Keys[i], nil, func(row int, segment []byte) error {
 			taken[row] = true
-			if skipped != nil && !strings.HasPrefix(string(segment), api.UncommittedSegment("")) {
+			if skipped != nil && !strings.HasPrefix(string(segment), clusterstate.UncommittedSegment("")) {
 				skipped[row] = true
 			}
 			return nil

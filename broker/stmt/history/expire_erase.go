@@ -10,7 +10,7 @@ import (
 
 	pg "github.com/sqlc-dev/oliphant"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/ddl"
@@ -67,7 +67,7 @@ func expireTable(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 	if due == nil {
 		return sqlerr.New(sqlerr.ObjectNotInState, "table %q has no history retention period", catalog.BaseName(t.Name)).WithHint("Set one with, for example, ALTER TABLE … RETAIN SYSTEM_TIME '7 years'.")
 	}
-	next := api.NextHorizon(old, due, t.ID, f.Objects())
+	next := clusterstate.NextHorizon(old, due, t.ID, f.Objects())
 	if next == nil {
 		next = old
 	}
@@ -117,7 +117,7 @@ func expire(env *stmt.Env, r *stmt.Execution, t *schema.Table, to *pb.Horizon) e
 func pinningObjects(h *pb.Horizon, objects iter.Seq[*pb.SQLObject], table uint32) string {
 	var names []string
 	for o := range objects {
-		tag, hold := api.ParseTagOrHold(o)
+		tag, hold := clusterstate.ParseTagOrHold(o)
 		keeps := func(p *pb.Pin) bool {
 			return tag != nil && (tag.Table == 0 || tag.Table == table) && p.From <= tag.Commit && tag.Commit <= p.To || hold != nil && hold.Table == table && (p.Hold == o.Id || p.Hold == 0 && p.From <= max(hold.From, p.From) && hold.From <= p.To)
 		}
@@ -218,7 +218,7 @@ func eraseFrom(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 		return err
 	}
 	for o := range f.Objects() {
-		if _, hold := api.ParseTagOrHold(o); hold != nil && hold.Table == t.ID {
+		if _, hold := clusterstate.ParseTagOrHold(o); hold != nil && hold.Table == t.ID {
 			if err := checkLegalHold(env, r, t, c.Where, o, hold); err != nil {
 				return err
 			}
@@ -245,7 +245,7 @@ func eraseFrom(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 }
 
 // checkLegalHold fails if a legal hold covers any key that is to be erased.
-func checkLegalHold(env *stmt.Env, r *stmt.Execution, t *schema.Table, where string, o *pb.SQLObject, hold *api.Hold) error {
+func checkLegalHold(env *stmt.Env, r *stmt.Execution, t *schema.Table, where string, o *pb.SQLObject, hold *clusterstate.Hold) error {
 	var b sql.Builder
 	// events returns the sequence numbers of the rows that satisfy a condition, in which columns have
 	// the names that they had at a point in time.

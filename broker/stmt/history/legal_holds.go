@@ -1,7 +1,7 @@
 package history
 
 import (
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/ddl"
@@ -24,7 +24,7 @@ func createHold(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 		return err
 	}
 	now, _ := f.Horizons(t)
-	h := &api.Hold{Table: t.ID, Where: c.Where, Made: env.Txn.Head(), From: c.From, To: c.To, Reason: c.Message}
+	h := &clusterstate.Hold{Table: t.ID, Where: c.Where, Made: env.Txn.Head(), From: c.From, To: c.To, Reason: c.Message}
 	if h.From == 0 {
 		h.From = now.GetCommit()
 	}
@@ -46,7 +46,7 @@ func createHold(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 }
 
 // setHoldPeriod evaluates the valid time range of a legal hold.
-func setHoldPeriod(env *stmt.Env, r *stmt.Execution, c *sql.Command, t *schema.Table, h *api.Hold) error {
+func setHoldPeriod(env *stmt.Env, r *stmt.Execution, c *sql.Command, t *schema.Table, h *clusterstate.Hold) error {
 	if c.Valid.Node == nil {
 		return nil
 	}
@@ -80,14 +80,14 @@ func setHoldPeriod(env *stmt.Env, r *stmt.Execution, c *sql.Command, t *schema.T
 }
 
 // createHeldTag creates a tag, and a legal hold of the same name on the tagged commit.
-func createHeldTag(env *stmt.Env, r *stmt.Execution, c *sql.Command, tag *api.Tag) error {
+func createHeldTag(env *stmt.Env, r *stmt.Execution, c *sql.Command, tag *clusterstate.Tag) error {
 	if tag.Table == 0 {
 		return sqlerr.New(sqlerr.SyntaxError, "CREATE TAG … HOLD requires ON and a table name")
 	}
 	if env.Catalog().ObjectNamed(catalog.KindHold, c.Tag) != nil {
 		return sqlerr.New(sqlerr.DuplicateObject, "hold %q already exists", c.Tag)
 	}
-	hold := &api.Hold{Table: tag.Table, Made: env.Txn.Head(), From: tag.Commit, To: tag.Commit, Reason: "tag " + c.Tag}
+	hold := &clusterstate.Hold{Table: tag.Table, Made: env.Txn.Head(), From: tag.Commit, To: tag.Commit, Reason: "tag " + c.Tag}
 	var cmds []*pb.Command
 	for _, o := range []struct {
 		kind string
@@ -113,7 +113,7 @@ func dropHold(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 
 // LegalHoldError returns the error for removing data that legal hold o protects.
 func LegalHoldError(o *pb.SQLObject, what string) error {
-	_, hold := api.ParseTagOrHold(o)
+	_, hold := clusterstate.ParseTagOrHold(o)
 	reason := ""
 	if hold != nil {
 		reason = hold.Reason

@@ -3,7 +3,7 @@ package history
 import (
 	pg "github.com/sqlc-dev/oliphant"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
@@ -18,7 +18,7 @@ import (
 
 // createTag executes CREATE TAG, which names a commit and optionally a valid time.
 func createTag(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
-	tag := &api.Tag{Note: c.Message}
+	tag := &clusterstate.Tag{Note: c.Message}
 	var err error
 	typ := schema.Unknown
 	if c.Table != nil {

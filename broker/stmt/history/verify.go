@@ -8,7 +8,7 @@ import (
 
 	pg "github.com/sqlc-dev/oliphant"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
 	"github.com/alluviumdb/alluvium/broker/stmt"
@@ -74,7 +74,7 @@ func verify(env *stmt.Env, r *stmt.Execution, t *schema.Table, c *sql.Command, l
 		if err != nil {
 			return nil, err
 		}
-		intact := bytes.Equal(api.CommitHash(before, x), x.Hash)
+		intact := bytes.Equal(clusterstate.CommitHash(before, x), x.Hash)
 		before = x.Hash
 		for _, tc := range x.Tables {
 			if !own(tc.TableId, x.Number) {

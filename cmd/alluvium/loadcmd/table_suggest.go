@@ -16,7 +16,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/controller/httpapi/tableapi"
 	"github.com/alluviumdb/alluvium/ingest"
@@ -145,7 +145,7 @@ const (
 
 // sampleStream writes the first records of a stream to a temporary JSON file.
 func sampleStream(ctx context.Context, stderr io.Writer, table string, settings map[string]string) (path string, err error) {
-	cfg, _, _, _, err := pinotconf.ParsePinotTable(api.StreamTable(table, settings))
+	cfg, _, _, _, err := pinotconf.ParsePinotTable(clusterstate.StreamTable(table, settings))
 	if err != nil {
 		return "", err
 	}

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -48,7 +48,7 @@ func (m *importer) readInstances(ctx context.Context) error {
 // instancesWith returns the Alluvium instances that carry a tag.
 func (m *importer) instancesWith(t tenantTag) (out []*taggedInstance) {
 	for i := range m.instances {
-		if in := &m.instances[i]; in.Role == t.role && api.HasTag(&pb.Instance{Tags: in.Tags, TagsSet: true}, t.tag) {
+		if in := &m.instances[i]; in.Role == t.role && clusterstate.HasTag(&pb.Instance{Tags: in.Tags, TagsSet: true}, t.tag) {
 			out = append(out, in)
 		}
 	}

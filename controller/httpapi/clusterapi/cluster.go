@@ -5,7 +5,7 @@ import (
 	"maps"
 	"net/http"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
@@ -65,7 +65,7 @@ func (h *Handlers) getSettings(*http.Request) (any, error) {
 	for k, v := range h.Cluster.State().Settings() {
 		out[k] = v
 	}
-	maps.DeleteFunc(out, func(name, _ string) bool { return api.InternalSetting(name) }) // clients post this document back
+	maps.DeleteFunc(out, func(name, _ string) bool { return clusterstate.InternalSetting(name) }) // clients post this document back
 	return out, nil
 }
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/state"
@@ -70,7 +70,7 @@ func jobEvents(st *state.State, only *pb.Table) (out []eventInfo) {
 			continue
 		}
 		text := fmt.Sprintf("%s of %s is %s", j.Kind, j.Subject, strings.ToLower(state.JobStatusName(j.Status)))
-		if j.Error != "" && !api.JobQuotesValues(j.Kind) {
+		if j.Error != "" && !clusterstate.JobQuotesValues(j.Kind) {
 			text += ": " + j.Error
 		}
 		out = append(out, eventInfo{Time: max(j.ChangedMicros, j.CreatedMicros) / 1000, Kind: "job", Subject: j.Id, Text: text, User: j.Owner,
@@ -100,5 +100,5 @@ func gapEvent(st *state.State, g *pb.Gap) eventInfo {
 		what = fmt.Sprintf("%d records", g.Missing)
 	}
 	return eventInfo{Time: g.TimeMicros / 1000, Kind: "loss", Subject: st.Table(g.TableId).GetName(), Failed: true,
-		Text: fmt.Sprintf("%s in partition %d were never consumed: %s", what, g.Partition, api.GapReason(g))}
+		Text: fmt.Sprintf("%s in partition %d were never consumed: %s", what, g.Partition, clusterstate.GapReason(g))}
 }

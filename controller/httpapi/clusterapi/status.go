@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
@@ -114,7 +115,7 @@ func isReportedElsewhere(part string) bool {
 const diskAlarm = 0.85
 
 func instanceProblems(in *pb.Instance, o members.Observation) (out []problemInfo) {
-	if o.State == api.InstanceSilent {
+	if o.State == clusterstate.InstanceSilent {
 		return []problemInfo{{"instance", in.Id, o.UnresponsiveReason(),
 			"Check that the process is running and can reach the controllers. If it is permanently lost, remove it so that its segments are reassigned.", true}}
 	}
@@ -136,7 +137,7 @@ func (h *Handlers) failedJobs(st *state.State) (out []problemInfo) {
 	for j := range st.Jobs() {
 		if j.Status == pb.JobStatus_JOB_FAILED && j.FinishedMicros > since && j.Parent == 0 {
 			reason := j.Error
-			if api.JobQuotesValues(j.Kind) {
+			if clusterstate.JobQuotesValues(j.Kind) {
 				reason = "see GET /v1/jobs/" + j.Id
 			}
 			out = append(out, problemInfo{"job", j.Id, j.Kind + " of " + j.Subject + " failed: " + reason, "Fix the reported cause and run the job again.", false})

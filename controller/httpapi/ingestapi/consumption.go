@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
@@ -96,7 +96,7 @@ func (h *Handlers) getPauseStatus(r *http.Request) (any, error) {
 func (h *Handlers) pauseStatusOf(ctx context.Context, tableID uint32) pauseStatus {
 	st := h.Cluster.State()
 	tab := st.Table(tableID)
-	rests := api.PauseOf(tab)
+	rests := clusterstate.PauseOf(tab)
 	out := pauseStatus{PauseFlag: rests != nil, ConsumingSegments: []string{}, Description: "table " + tab.GetName() + " is consuming"}
 	observed := h.Liveness.Observe(ctx)
 	resting := map[string]bool{} // by segment and server
@@ -108,7 +108,7 @@ func (h *Handlers) pauseStatusOf(ctx context.Context, tableID uint32) pauseStatu
 		feeding = feeding || r.Segment == "" && !stopped && r.State != "ENDED"
 	}
 	reads := func(seg *pb.Segment) bool { // whether a replica may still append rows
-		if seg.Partition == api.WritePartition && out.PauseFlag && tab.Disabled == nil {
+		if seg.Partition == clusterstate.WritePartition && out.PauseFlag && tab.Disabled == nil {
 			return feeding // A pause of the stream does not stop SQL writes.
 		}
 		return !out.PauseFlag || slices.ContainsFunc(seg.Replicas, func(id string) bool { return !resting[seg.Name+" "+id] && observed[id].Alive })
@@ -121,7 +121,7 @@ func (h *Handlers) pauseStatusOf(ctx context.Context, tableID uint32) pauseStatu
 	if out.PauseFlag {
 		out.ReasonCode, out.Comment, out.User = cmp.Or(rests.Code, state.PauseByHand), rests.Reason, rests.User
 		out.Timestamp = time.UnixMicro(rests.TimeMicros).UTC().Format(time.RFC3339)
-		out.Description = api.Paused(tab.Name, rests)
+		out.Description = clusterstate.Paused(tab.Name, rests)
 	}
 	return out
 }
@@ -161,7 +161,7 @@ func (h *Handlers) resumeStopped(ctx context.Context, tab *pb.Table, from string
 	cmd := &pb.ResumePartitions{TableId: tab.Id, From: from}
 	for p := range h.Cluster.State().TablePartitions(tab.Id) {
 		// Lost SQL writes must be abandoned explicitly, by deleting their segment with lost=true.
-		if p.Stop != nil && p.Id != api.WritePartition && (len(wanted) == 0 || slices.Contains(wanted, p.Id)) {
+		if p.Stop != nil && p.Id != clusterstate.WritePartition && (len(wanted) == 0 || slices.Contains(wanted, p.Id)) {
 			names, cmd.Partitions = append(names, p.Name), append(cmd.Partitions, p.Id)
 		}
 	}
@@ -313,7 +313,7 @@ type forceCommit struct {
 
 func (h *Handlers) forceCommit(r *http.Request) (any, error) {
 	tab, err := h.Resolve.Table(r)
-	if err == nil && h.Cluster.State().Partition(tab.Id, api.WritePartition) == nil {
+	if err == nil && h.Cluster.State().Partition(tab.Id, clusterstate.WritePartition) == nil {
 		tab, err = h.Resolve.RealtimeTable(r)
 	}
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
@@ -44,7 +45,7 @@ func (h *Handlers) fileLoadOf(r *http.Request) (*pb.Table, *loads.FileLoad, erro
 		return nil, nil, err
 	}
 	load := &loads.FileLoad{}
-	if load.Table, err = api.DecodeTable(tab); err != nil {
+	if load.Table, err = clusterstate.DecodeTable(tab); err != nil {
 		return nil, nil, err
 	}
 	options := map[string]string{}

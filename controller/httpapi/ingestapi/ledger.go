@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/ledger"
@@ -30,14 +30,14 @@ func (h *Handlers) v1Audit(_ *http.Request, tab *pb.Table) (any, error) {
 			gaps = append(gaps, g)
 		}
 	}
-	segs := slices.DeleteFunc(slices.Collect(st.TableSegments(tab.Id)), func(s *pb.Segment) bool { return !api.Visible(s) || !api.InPlace(tab.Type, s) })
+	segs := slices.DeleteFunc(slices.Collect(st.TableSegments(tab.Id)), func(s *pb.Segment) bool { return !clusterstate.Visible(s) || !clusterstate.InPlace(tab.Type, s) })
 	parts := ledger.Check(segs, gaps)
 	for i := range parts {
 		if stop := st.Partition(tab.Id, parts[i].Partition).GetStop(); stop != nil {
 			parts[i].Faults = append(parts[i].Faults, ledger.StoppedFault+stop.Reason)
 		}
 	}
-	def, err := api.DecodeTable(tab)
+	def, err := clusterstate.DecodeTable(tab)
 	if err != nil {
 		return nil, err
 	}
@@ -62,7 +62,7 @@ func (h *Handlers) v1Gaps(*http.Request) (any, error) {
 	st := h.Cluster.State()
 	out := []gapInfo{}
 	for g := range st.Gaps() {
-		out = append(out, gapInfo{st.Table(g.TableId).GetName(), g.Partition, g.FromText, g.ToText, g.Missing, g.TimeMicros / 1000, api.GapReason(g)})
+		out = append(out, gapInfo{st.Table(g.TableId).GetName(), g.Partition, g.FromText, g.ToText, g.Missing, g.TimeMicros / 1000, clusterstate.GapReason(g)})
 	}
 	return gapList{out}, nil
 }

@@ -11,7 +11,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protojson"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
@@ -72,7 +72,7 @@ func (h *Handlers) tableDefinition(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	raw, err := protojson.Marshal(api.WithoutSecrets(tab))
+	raw, err := protojson.Marshal(clusterstate.WithoutSecrets(tab))
 	return json.RawMessage(raw), err
 }
 
@@ -214,7 +214,7 @@ func (h *Handlers) load(r *http.Request) (*pb.Table, *pb.Load, error) {
 // withStaged describes a load, including its staged segments.
 func (h *Handlers) withStaged(tab *pb.Table, l *pb.Load) rest.LoadInfo {
 	info := loadInfoOf(tab, l)
-	info.Format = api.SegmentFormat(h.Cluster.State().Instances())
+	info.Format = clusterstate.SegmentFormat(h.Cluster.State().Instances())
 	for seg := range h.Cluster.State().LoadSegments(l) {
 		info.Staged = append(info.Staged, stagedOf(seg))
 	}

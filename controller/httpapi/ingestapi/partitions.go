@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"net/http"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/state"
@@ -79,7 +79,7 @@ func idlePartition(st *state.State, p *pb.Partition, observed map[string]members
 		if s.Status == pb.SegmentStatus_SEGMENT_CONSUMING && len(s.Replicas) > 0 {
 			id := s.Replicas[0]
 			info.Segment, info.Server, info.Offset = s.Name, id, s.StartOffsetText
-			info.State, info.Error = api.InstanceUnknown, observed[id].UnresponsiveReason()
+			info.State, info.Error = clusterstate.InstanceUnknown, observed[id].UnresponsiveReason()
 		}
 	}
 	return info

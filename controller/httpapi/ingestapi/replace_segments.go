@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
@@ -165,7 +165,7 @@ func (h *Handlers) lineage(_ *http.Request, tab *pb.Table) (any, error) {
 			switch {
 			case seg.Load == l.Id && !slices.Contains(e.To, seg.Name):
 				e.To = append(e.To, seg.Name)
-			case !api.Visible(seg) && seg.RetiredMicros != 0 && seg.RetiredMicros == l.FinishedMicros && !slices.Contains(e.From, seg.Name) && seg.Load != l.Id:
+			case !clusterstate.Visible(seg) && seg.RetiredMicros != 0 && seg.RetiredMicros == l.FinishedMicros && !slices.Contains(e.From, seg.Name) && seg.Load != l.Id:
 				e.From = append(e.From, seg.Name)
 			}
 		}

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
@@ -72,7 +73,7 @@ func (h *Handlers) openSegment(ctx context.Context, seg *pb.Segment) (io.ReadClo
 		}
 		errs[0] = fmt.Errorf("deep store: %w", err)
 	}
-	for _, id := range api.Serving(seg) {
+	for _, id := range clusterstate.Serving(seg) {
 		res, err := h.Proxy.CallServer(ctx, http.MethodGet, id, fmt.Sprintf("/segments/%d/%s", seg.TableId, seg.Name), nil)
 		if err == nil {
 			return res.Body, nil

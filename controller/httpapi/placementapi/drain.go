@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/assign"
@@ -46,14 +47,14 @@ func (h *Handlers) previewDrain(r *http.Request) (any, error) {
 	elsewhere := func(id string) bool { return id != in.Id && observed[id].Alive }
 	for seg := range st.SegmentsOf(in.Id) {
 		out.Segments, out.Bytes = out.Segments+1, out.Bytes+seg.Bytes
-		if !api.Visible(seg) || slices.ContainsFunc(seg.Replicas, elsewhere) {
+		if !clusterstate.Visible(seg) || slices.ContainsFunc(seg.Replicas, elsewhere) {
 			continue
 		}
 		out.Alone++
 		out.AloneIn = append(out.AloneIn, st.Table(seg.TableId).GetName())
 		switch {
 		case seg.Status == pb.SegmentStatus_SEGMENT_DURABLE:
-		case seg.Partition == api.WritePartition:
+		case seg.Partition == clusterstate.WritePartition:
 			out.Written++
 		default:
 			out.FromStream++

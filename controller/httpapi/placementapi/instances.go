@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
@@ -127,7 +127,7 @@ func brokerNames(list []httpapi.Broker) []string {
 func (h *Handlers) byTable(r *http.Request) map[string][]httpapi.Broker {
 	out := map[string][]httpapi.Broker{}
 	for t := range h.Cluster.State().Tables() {
-		out[t.Name] = h.Resolve.BrokersOf(r, api.BrokerTenant(t))
+		out[t.Name] = h.Resolve.BrokersOf(r, clusterstate.BrokerTenant(t))
 	}
 	for name, tenant := range h.logicalTenants() {
 		out[name] = h.Resolve.BrokersOf(r, tenant)
@@ -184,11 +184,11 @@ func (h *Handlers) brokersByTenantV2(r *http.Request) (any, error) {
 }
 
 func (h *Handlers) brokersOfTableV2(r *http.Request, t *pb.Table) (any, error) {
-	return h.Resolve.BrokersOf(r, api.BrokerTenant(t)), nil
+	return h.Resolve.BrokersOf(r, clusterstate.BrokerTenant(t)), nil
 }
 
 func (h *Handlers) brokersOfTable(r *http.Request, t *pb.Table) (any, error) {
-	return brokerNames(h.Resolve.BrokersOf(r, api.BrokerTenant(t))), nil
+	return brokerNames(h.Resolve.BrokersOf(r, clusterstate.BrokerTenant(t))), nil
 }
 
 func (h *Handlers) tenant(r *http.Request) (string, error) {
@@ -222,7 +222,7 @@ func (h *Handlers) logicalTenants() map[string]string {
 	for _, t := range tables.LogicalTables(st) {
 		for _, id := range t.Object.Uses {
 			if tab := st.Table(id); tab != nil {
-				out[t.Config.Name] = api.BrokerTenant(tab)
+				out[t.Config.Name] = clusterstate.BrokerTenant(tab)
 			}
 		}
 	}
@@ -243,7 +243,7 @@ func (h *Handlers) liveBrokersByTable(r *http.Request) (any, error) {
 		}
 	}
 	for t := range h.Cluster.State().Tables() {
-		add(api.BrokerTenant(t), t.Name, lookup.TypedName(t))
+		add(clusterstate.BrokerTenant(t), t.Name, lookup.TypedName(t))
 	}
 	for name, tenant := range h.logicalTenants() {
 		add(tenant, name)
@@ -269,7 +269,7 @@ func (h *Handlers) tableInstances(r *http.Request, tab *pb.Table) (any, error) {
 		servers = append(servers, s.Replicas...)
 	}
 	slices.Sort(servers)
-	return tableInstances{tab.Name, []instancesOfType{{tab.Type, brokerNames(h.Resolve.BrokersOf(r, api.BrokerTenant(tab)))}},
+	return tableInstances{tab.Name, []instancesOfType{{tab.Type, brokerNames(h.Resolve.BrokersOf(r, clusterstate.BrokerTenant(tab)))}},
 		[]instancesOfType{{tab.Type, slices.Compact(servers)}}}, nil
 }
 

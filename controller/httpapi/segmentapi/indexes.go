@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
@@ -52,7 +52,7 @@ func (h *Handlers) tableMetadata(r *http.Request, tab *pb.Table) (any, error) {
 
 // cardinalities returns the mean cardinality of each column over the segments that record it.
 func (h *Handlers) cardinalities(tab *pb.Table, wanted []string) (map[string]float64, error) {
-	def, err := api.DecodeTable(tab)
+	def, err := clusterstate.DecodeTable(tab)
 	if err != nil {
 		return nil, err
 	}
@@ -69,7 +69,7 @@ func (h *Handlers) cardinalities(tab *pb.Table, wanted []string) (map[string]flo
 	}
 	sum, count := map[string]float64{}, map[string]float64{}
 	for seg := range h.Cluster.State().TableSegments(tab.Id) {
-		if !api.Visible(seg) || !lookup.HasFile(seg) || len(seg.ColumnStats) == 0 {
+		if !clusterstate.Visible(seg) || !lookup.HasFile(seg) || len(seg.ColumnStats) == 0 {
 			continue
 		}
 		stats, err := segment.DecodeStats(seg.ColumnStats)
@@ -103,7 +103,7 @@ func (h *Handlers) indexCounts(r *http.Request, tab *pb.Table) (any, error) {
 	for seg := range h.Cluster.State().TableSegments(tab.Id) {
 		online, current := false, false
 		for _, o := range reported[seg.Name] {
-			if o.Report.State == "ONLINE" && lookup.HasFile(seg) && api.Visible(seg) {
+			if o.Report.State == "ONLINE" && lookup.HasFile(seg) && clusterstate.Visible(seg) {
 				online, current = true, current || o.Report.Layout == layouts(seg.SchemaVersion)
 			}
 		}
@@ -115,7 +115,7 @@ func (h *Handlers) indexCounts(r *http.Request, tab *pb.Table) (any, error) {
 		}
 	}
 	for version, n := range byVersion {
-		def, err := api.DecodeTableAt(tab, version)
+		def, err := clusterstate.DecodeTableAt(tab, version)
 		if err != nil {
 			return nil, err
 		}

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/lookup"
@@ -111,7 +111,7 @@ func segmentInfoOf(s *pb.Segment, reports []members.ReplicaReport, observed map[
 		info.MinTime, info.MaxTime = &s.MinTime, &s.MaxTime
 	}
 	for _, id := range s.Replicas {
-		rep := replicaInfo{Instance: id, State: "MISSING", Serving: slices.Contains(api.Serving(s), id)}
+		rep := replicaInfo{Instance: id, State: "MISSING", Serving: slices.Contains(clusterstate.Serving(s), id)}
 		if o := observed[id]; !o.Alive {
 			rep.State, rep.Error = o.State, o.UnresponsiveReason()
 		}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
@@ -89,7 +89,7 @@ func (h *Handlers) reloadProgressOf(r *http.Request, tab *pb.Table, segment stri
 	reports := members.ReportsByServer(observed)
 	layouts := lookup.LayoutsOf(tab)
 	for seg := range h.Cluster.State().TableSegments(tab.Id) {
-		if segment != "" && seg.Name != segment || !api.Visible(seg) || !lookup.HasFile(seg) {
+		if segment != "" && seg.Name != segment || !clusterstate.Visible(seg) || !lookup.HasFile(seg) {
 			continue
 		}
 		want := layouts(seg.SchemaVersion)
@@ -125,7 +125,7 @@ func (p *reloadProgress) add(server, segment string, rep *pb.SegmentReport, layo
 
 // hasLayout reports whether a replica needs no rebuild for a layout.
 func hasLayout(rep *pb.SegmentReport, layout string) bool {
-	return rep.Layout == layout || rep.Layout == api.LayoutKept
+	return rep.Layout == layout || rep.Layout == clusterstate.LayoutKept
 }
 
 // startReload builds the reload job for a request, and returns it with any warnings.

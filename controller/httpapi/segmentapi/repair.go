@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
@@ -53,7 +53,7 @@ func (h *Handlers) staleSegments(r *http.Request, tab *pb.Table) (any, error) {
 	reports, layouts := members.ReportsByServer(observed), lookup.LayoutsOf(tab)
 	out := map[string]staleSegments{}
 	for seg := range h.Cluster.State().TableSegments(tab.Id) {
-		if !api.Visible(seg) || !lookup.HasFile(seg) {
+		if !clusterstate.Visible(seg) || !lookup.HasFile(seg) {
 			continue
 		}
 		want := layouts(seg.SchemaVersion)
@@ -152,7 +152,7 @@ func updateTimeIntervals(_ *http.Request, tab *pb.Table) (any, error) {
 // mixedPartitions lists the segments that partition pruning cannot skip, with their metadata in
 // Pinot's format.
 func (h *Handlers) mixedPartitions(r *http.Request, tab *pb.Table) (any, error) {
-	def, err := api.DecodeTable(tab)
+	def, err := clusterstate.DecodeTable(tab)
 	if err != nil {
 		return nil, err
 	}
@@ -162,7 +162,7 @@ func (h *Handlers) mixedPartitions(r *http.Request, tab *pb.Table) (any, error) 
 	}
 	out := map[string]string{}
 	for seg := range h.Cluster.State().TableSegments(tab.Id) {
-		if !api.Visible(seg) || !lookup.HasFile(seg) || len(def.Config.Indexing.Partition) == 0 {
+		if !clusterstate.Visible(seg) || !lookup.HasFile(seg) || len(def.Config.Indexing.Partition) == 0 {
 			continue
 		}
 		stats, err := segment.DecodeStats(seg.ColumnStats)

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"strconv"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
@@ -71,7 +71,7 @@ func (h *Handlers) tableSize(r *http.Request, tab *pb.Table) (any, error) {
 	var total uint64
 	segs := map[string]segmentSize{}
 	for s := range h.Cluster.State().TableSegments(tab.Id) {
-		if !api.Visible(s) {
+		if !clusterstate.Visible(s) {
 			continue
 		}
 		size := s.Bytes
@@ -207,7 +207,7 @@ func consumerInfoOfPinot(con members.Consumer) consumerInfo {
 func (h *Handlers) listSegments(_ *http.Request, tab *pb.Table) (any, error) {
 	names := []string{}
 	for s := range h.Cluster.State().TableSegments(tab.Id) {
-		if api.Visible(s) {
+		if clusterstate.Visible(s) {
 			names = append(names, s.Name)
 		}
 	}
@@ -264,7 +264,7 @@ func metadataOf(tab *pb.Table, s *pb.Segment) map[string]string {
 // abandonWrites resumes a table without the SQL writes that its servers have reported as lost. The
 // segment's other rows remain.
 func (h *Handlers) abandonWrites(ctx context.Context, tab *pb.Table, s *pb.Segment) (any, error) {
-	p := h.Cluster.State().Partition(tab.Id, api.WritePartition)
+	p := h.Cluster.State().Partition(tab.Id, clusterstate.WritePartition)
 	if p.GetStop().GetSegment() != s.Name {
 		return nil, apierr.Conflict("cannot abandon consuming segment %s because its rows may still exist on a server that is not responding: remove permanently failed servers from the cluster first", s.Name)
 	}
@@ -284,7 +284,7 @@ func (h *Handlers) removeSegment(r *http.Request) (any, error) {
 	if del.Lost, err = httpapi.BoolParam(r, "lost", false); err != nil {
 		return nil, err
 	}
-	if del.Lost && s.Partition == api.WritePartition && s.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
+	if del.Lost && s.Partition == clusterstate.WritePartition && s.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
 		return h.abandonWrites(r.Context(), tab, s)
 	}
 	if del.Lost {

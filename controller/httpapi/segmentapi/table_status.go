@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
@@ -134,7 +134,7 @@ func (h *Handlers) segmentsStatus(r *http.Request, tab *pb.Table) (any, error) {
 	reported := members.ReportsBySegment(observed)
 	out := []segmentStatus{}
 	for s := range h.Cluster.State().TableSegments(tab.Id) {
-		if api.Visible(s) {
+		if clusterstate.Visible(s) {
 			_, status := replicaStates(s, reported[s.Name], observed)
 			out = append(out, segmentStatus{s.Name, status})
 		}
@@ -173,11 +173,11 @@ func (h *Handlers) debugTable(r *http.Request, tab *pb.Table) (any, error) {
 	observed := h.Liveness.Observe(r.Context())
 	reported := members.ReportsBySegment(observed)
 	info := h.Reporter.TableInfo(tab, reported)
-	out := tableDebug{Table: lookup.TypedName(tab), Segments: info.Segments, Bytes: info.Bytes, Brokers: len(h.Resolve.BrokersOf(r, api.BrokerTenant(tab))),
+	out := tableDebug{Table: lookup.TypedName(tab), Segments: info.Segments, Bytes: info.Bytes, Brokers: len(h.Resolve.BrokersOf(r, clusterstate.BrokerTenant(tab))),
 		Ingestion: ingestionOf(cmp.Or(h.Reporter.IngestionProblem(h.Cluster.State(), tab, status.StreamErrorsOf(observed)), status.Unserved(h.Cluster.State(), tab, observed))), Details: []segmentDebug{}}
 	servers := map[string]bool{}
 	for s := range h.Cluster.State().TableSegments(tab.Id) {
-		if !api.Visible(s) {
+		if !clusterstate.Visible(s) {
 			continue
 		}
 		states, status := replicaStates(s, reported[s.Name], observed)
@@ -195,7 +195,7 @@ func (h *Handlers) debugTable(r *http.Request, tab *pb.Table) (any, error) {
 func (h *Handlers) allSegmentMetadata(_ *http.Request, tab *pb.Table) (any, error) {
 	out := map[string]map[string]string{}
 	for s := range h.Cluster.State().TableSegments(tab.Id) {
-		if api.Visible(s) {
+		if clusterstate.Visible(s) {
 			out[s.Name] = metadataOf(tab, s)
 		}
 	}
@@ -209,7 +209,7 @@ func (h *Handlers) segmentsInRange(r *http.Request, whole bool) (*pb.Table, []*p
 	if err != nil {
 		return nil, nil, err
 	}
-	def, err := api.DecodeTable(tab)
+	def, err := clusterstate.DecodeTable(tab)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -225,8 +225,8 @@ func (h *Handlers) segmentsInRange(r *http.Request, whole bool) (*pb.Table, []*p
 	}
 	var out []*pb.Segment
 	for s := range h.Cluster.State().TableSegments(tab.Id) {
-		oldest, newest, known := api.SegmentTimes(def, s)
-		if api.Visible(s) && known && newest >= from && oldest < to && (!whole || oldest >= from && newest < to) {
+		oldest, newest, known := clusterstate.SegmentTimes(def, s)
+		if clusterstate.Visible(s) && known && newest >= from && oldest < to && (!whole || oldest >= from && newest < to) {
 			out = append(out, s)
 		}
 	}
@@ -275,7 +275,7 @@ func (h *Handlers) deleteByTime(r *http.Request) (any, error) {
 func (h *Handlers) segmentChecksums(_ *http.Request, tab *pb.Table) (any, error) {
 	out := map[string]string{}
 	for s := range h.Cluster.State().TableSegments(tab.Id) {
-		if api.Visible(s) && lookup.HasFile(s) {
+		if clusterstate.Visible(s) && lookup.HasFile(s) {
 			out[s.Name] = metadataOf(tab, s)["segment.crc"]
 		}
 	}
@@ -304,7 +304,7 @@ func (h *Handlers) deleteSegments(r *http.Request, tab *pb.Table) (any, error) {
 func (h *Handlers) deleteAllSegments(r *http.Request, tab *pb.Table) (any, error) {
 	var names []string
 	for s := range h.Cluster.State().TableSegments(tab.Id) {
-		if api.Visible(s) && lookup.HasFile(s) {
+		if clusterstate.Visible(s) && lookup.HasFile(s) {
 			names = append(names, s.Name)
 		}
 	}
@@ -334,7 +334,7 @@ func (h *Handlers) unservedByPartition(r *http.Request) (any, error) {
 	out := map[string][]string{}
 	for p := range h.Cluster.State().TablePartitions(tab.Id) {
 		for seg := range h.Cluster.State().PartitionSegments(tab.Id, p.Id) {
-			if _, status := replicaStates(seg, reported[seg.Name], observed); status == "BAD" && api.Visible(seg) {
+			if _, status := replicaStates(seg, reported[seg.Name], observed); status == "BAD" && clusterstate.Visible(seg) {
 				id := strconv.Itoa(int(p.Id))
 				out[id] = append(out[id], seg.Name)
 			}

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
@@ -167,7 +167,7 @@ func (h *Handlers) zkTables(of func(*pb.Table) *zkNode) *zkNode {
 func zkConfig(tab *pb.Table) *zkNode {
 	return &zkNode{record: func(out *zkRecord) {
 		var parts map[string]json.RawMessage
-		json.Unmarshal(api.WithoutSecrets(tab).ConfigJson, &parts) // validated when it was stored
+		json.Unmarshal(clusterstate.WithoutSecrets(tab).ConfigJson, &parts) // validated when it was stored
 		for key, raw := range parts {
 			text := string(raw)
 			json.Unmarshal(raw, &text) // non-strings stay JSON, as in Pinot

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
@@ -369,7 +370,7 @@ func (p *applyPlan) prune(d *documentSet) {
 	}
 	if d.any.settings {
 		for name, value := range st.Settings() {
-			if _, kept := d.settings[name]; !kept && !api.InternalSetting(name) {
+			if _, kept := d.settings[name]; !kept && !clusterstate.InternalSetting(name) {
 				p.add(rest.AppliedThing{Kind: "setting", Name: name, Action: applyDelete, Differences: []rest.Difference{{Path: name, From: jsondoc.Encode(value)}}},
 					&pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: name, Deleted: true}}})
 			}

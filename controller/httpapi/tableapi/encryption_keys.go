@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
@@ -76,7 +76,7 @@ func (h *Handlers) getKeys(r *http.Request) (any, error) {
 	for id, t := range tables {
 		tab := st.Table(id)
 		for _, u := range t.Uses {
-			uses[u.Key] = append(uses[u.Key], keyTableInfo{Table: lookup.TypedName(tab), Current: u.Current, Locked: tab.Disabled.GetCode() == api.TableLocked,
+			uses[u.Key] = append(uses[u.Key], keyTableInfo{Table: lookup.TypedName(tab), Current: u.Current, Locked: tab.Disabled.GetCode() == clusterstate.TableLocked,
 				Segments: u.Segments, Bytes: u.Bytes, Retired: u.Retired, Task: open[id]})
 		}
 	}
@@ -126,7 +126,7 @@ func (h *Handlers) putTableKey(r *http.Request, tab *pb.Table) (any, error) {
 // beginReencrypt starts re-encryption if it is needed, and describes the outcome.
 func (h *Handlers) beginReencrypt(r *http.Request, id uint32) string {
 	st := h.Cluster.State()
-	def, err := api.DecodeTable(st.Table(id))
+	def, err := clusterstate.DecodeTable(st.Table(id))
 	var job *pb.Job
 	if err == nil {
 		scope := &tasks.Scope{State: st, Now: h.Now(), Table: st.Table(id), Def: def, Settings: def.Config.Tasks[schema.TaskReencrypt], Manual: true}

@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/dashboard"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
@@ -44,7 +45,7 @@ func (h *Handlers) previewRecord(r *http.Request) (any, error) {
 		return nil, apierr.Invalid("%v", err)
 	}
 	for _, tab := range tables {
-		def, err := api.DecodeTable(tab)
+		def, err := clusterstate.DecodeTable(tab)
 		if err != nil {
 			return nil, err
 		}

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/dashboard"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
@@ -82,7 +83,7 @@ func (h *Handlers) suggestStream(r *http.Request) (any, error) {
 	if err := dashboard.Decode(body, &of); err != nil {
 		return nil, apierr.Invalid("%v", err)
 	}
-	config := api.StreamTable(of.Table, of.StreamConfigs)
+	config := clusterstate.StreamTable(of.Table, of.StreamConfigs)
 	if _, _, _, _, err := pinotconf.ParsePinotTable(config); err != nil {
 		return nil, apierr.Invalid("%v", err)
 	}

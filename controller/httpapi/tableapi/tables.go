@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
@@ -121,7 +122,7 @@ func (h *Handlers) getTable(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return configByType(tab.Type, api.WithoutSecrets(tab).ConfigJson), nil
+	return configByType(tab.Type, clusterstate.WithoutSecrets(tab).ConfigJson), nil
 }
 
 func (h *Handlers) removeTable(r *http.Request) (any, error) {
@@ -269,7 +270,7 @@ func (h *Handlers) validateTableConfigs(r *http.Request) (any, error) {
 
 func (h *Handlers) getTableConfigs(_ *http.Request, tab *pb.Table) (any, error) {
 	doc := combined{TableName: tab.Name, Schema: tab.SchemaJson}
-	tab = api.WithoutSecrets(tab)
+	tab = clusterstate.WithoutSecrets(tab)
 	if tab.Type == string(schema.Realtime) {
 		doc.Realtime = tab.ConfigJson
 	} else {

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"strconv"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
@@ -35,13 +35,13 @@ func (h *Handlers) getBoundary(_ *http.Request, tab *pb.Table) (any, error) {
 	if tab.Type == string(schema.Realtime) && h.Cluster.State().OtherHalf(tab) != nil {
 		tab = h.Cluster.State().OtherHalf(tab)
 	}
-	def, err := api.DecodeTable(tab)
+	def, err := clusterstate.DecodeTable(tab)
 	if err != nil {
 		return nil, err
 	}
 	out := boundaryInfo{Column: def.Config.TimeColumn}
 	if b := tab.Boundary; b != nil {
-		out.Value, out.Fixed, out.Moved = api.BoundaryText(def, b), b.Fixed, b.MovedMicros/1000
+		out.Value, out.Fixed, out.Moved = clusterstate.BoundaryText(def, b), b.Fixed, b.MovedMicros/1000
 	}
 	return out, nil
 }
@@ -63,7 +63,7 @@ func (h *Handlers) postBoundary(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return httpapi.Changed(fmt.Sprintf("Time boundary successfully updated to: %s", api.BoundaryText(def, b)), nil), nil
+	return httpapi.Changed(fmt.Sprintf("Time boundary successfully updated to: %s", clusterstate.BoundaryText(def, b)), nil), nil
 }
 
 // boundaryTime parses a boundary. Columns with a date format such as 20260131 accept only that

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
@@ -166,7 +166,7 @@ func (h *Handlers) changeTable(r *http.Request, tab *pb.Table, d *tables.Definit
 	}
 	if l.Other != nil {
 		if other := h.Cluster.State().OtherHalf(tab); other != nil {
-			more, err := jsondoc.Diff(strings.ToLower(other.Type)+".config", api.WithoutSecrets(other).ConfigJson, l.Other.ConfigJSON)
+			more, err := jsondoc.Diff(strings.ToLower(other.Type)+".config", clusterstate.WithoutSecrets(other).ConfigJson, l.Other.ConfigJSON)
 			if err != nil {
 				return nil, err
 			}

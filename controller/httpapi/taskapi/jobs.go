@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
@@ -34,7 +34,7 @@ type jobList struct {
 
 // seesJobValues reports whether the caller may see the parameters and errors of a job.
 func (h *Handlers) seesJobValues(r *http.Request, j *pb.Job) bool {
-	if !api.JobQuotesValues(j.Kind) || auth.IsAdmin(r.Context()) {
+	if !clusterstate.JobQuotesValues(j.Kind) || auth.IsAdmin(r.Context()) {
 		return true
 	}
 	table, ok := authz.TableObject(h.Cluster.State(), h.Cluster.State().Table(j.TableId).GetName())

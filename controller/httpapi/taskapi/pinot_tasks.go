@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
@@ -476,7 +477,7 @@ func (h *Handlers) taskSummary(r *http.Request) (any, error) {
 	err := h.eachOpenSubtask(func(job *pb.Job, _ int, u *tasks.UnitState) {
 		tenant := schema.DefaultTenant
 		if tab := h.Cluster.State().Table(job.TableId); tab != nil {
-			if def, err := api.DecodeTable(tab); err == nil && def.Config.ServerTenant != "" {
+			if def, err := clusterstate.DecodeTable(tab); err == nil && def.Config.ServerTenant != "" {
 				tenant = def.Config.ServerTenant
 			}
 		}
@@ -605,7 +606,7 @@ type schedulerInfo struct {
 func (h *Handlers) schedules() []scheduledJob {
 	out := []scheduledJob{}
 	for tab := range h.Cluster.State().Tables() {
-		def, err := api.DecodeTable(tab)
+		def, err := clusterstate.DecodeTable(tab)
 		if err != nil {
 			continue
 		}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
@@ -24,7 +25,7 @@ func (h *Handlers) postWipe(r *http.Request) (any, error) {
 	if err := h.Cluster.RequireErasure("wipes"); err != nil {
 		return nil, err
 	}
-	job, err := h.Jobs.Begin(r.Context(), &pb.Job{Kind: api.JobWipe, Subject: "cluster", Owner: httpapi.Requester(r)})
+	job, err := h.Jobs.Begin(r.Context(), &pb.Job{Kind: clusterstate.JobWipe, Subject: "cluster", Owner: httpapi.Requester(r)})
 	if err != nil {
 		return nil, err
 	}
@@ -53,7 +54,7 @@ func (h *Handlers) postPurge(r *http.Request) (any, error) {
 	if err := json.Unmarshal(raw, &req); err != nil {
 		return nil, apierr.Invalid("invalid purge request body: %s", jsontext.Explain(err))
 	}
-	def, err := api.DecodeTable(tab)
+	def, err := clusterstate.DecodeTable(tab)
 	if err != nil {
 		return nil, err
 	}

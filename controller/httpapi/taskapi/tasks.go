@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
@@ -113,7 +114,7 @@ func (h *Handlers) taskScope(r *http.Request, kind, table string, settings map[s
 		if s.Table, err = h.Resolve.Table(r); err != nil {
 			return nil, nil, err
 		}
-		if s.Def, err = api.DecodeTable(s.Table); err != nil {
+		if s.Def, err = clusterstate.DecodeTable(s.Table); err != nil {
 			return nil, nil, err
 		}
 		for k, v := range s.Def.Config.Tasks[kind] {

@@ -3,7 +3,7 @@
 package codecs
 
 import (
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/security/audit"
 )
@@ -13,7 +13,7 @@ import (
 // "receive on synctest channel from outside bubble".
 func Init() {
 	audit.Unpack(nil, audit.Pack([]byte("{}\n")))
-	if run, records, err := api.PackCommits(nil, []*pb.Commit{{Number: 1}}); err == nil {
-		api.UnpackCommits(run, records)
+	if run, records, err := clusterstate.PackCommits(nil, []*pb.Commit{{Number: 1}}); err == nil {
+		clusterstate.UnpackCommits(run, records)
 	}
 }

@@ -1,4 +1,4 @@
-package api
+package clusterstate
 
 import (
 	"github.com/RoaringBitmap/roaring/v2"

@@ -1,6 +1,8 @@
-package api
+package clusterstate
 
-import "time"
+import (
+	"time"
+)
 
 // Instance states, as seen by the lead controller.
 const (
@@ -23,10 +25,3 @@ func InstanceState(heard, draining bool, silence, lease time.Duration) string {
 	}
 	return InstanceAlive
 }
-
-// ForwardedHeader marks a forwarded HTTP request, which must not be forwarded again.
-const ForwardedHeader = "Alluvium-Passed"
-
-// ReadsOnlyHeader marks a query that must run read-only because another user wrote it. The value is
-// 1 or the author's auth.Principal as JSON.
-const ReadsOnlyHeader = "Alluvium-Reads-Only"

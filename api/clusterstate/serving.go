@@ -1,6 +1,8 @@
-package api
+package clusterstate
 
-import "github.com/alluviumdb/alluvium/api/pb"
+import (
+	"github.com/alluviumdb/alluvium/api/pb"
+)
 
 // Serving returns the instances to query for seg: the serving replicas, or the assigned ones if
 // none serves.

@@ -1,6 +1,8 @@
-package api
+package clusterstate
 
-import "strings"
+import (
+	"strings"
+)
 
 // SettingRestoredFrom is an internal cluster setting: the IDs of the clusters that this cluster was
 // restored from, directly or indirectly, oldest first and separated by spaces.

@@ -1,4 +1,4 @@
-package api
+package clusterstate
 
 // System tables that servers provide (Server.SystemTable), with their columns
 // in order. Times are µs since 1970.

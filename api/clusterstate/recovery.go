@@ -1,4 +1,4 @@
-package api
+package clusterstate
 
 // SettingRecoveredFrom lists the IDs of the clusters that this cluster replaced after a loss of
 // quorum, in the format of SettingRestoredFrom. Their servers may join it with their data

@@ -1,6 +1,8 @@
-package api
+package clusterstate
 
-import "github.com/alluviumdb/alluvium/api/pb"
+import (
+	"github.com/alluviumdb/alluvium/api/pb"
+)
 
 // LastSequence returns the last segment sequence number that seg covers. A merged segment covers
 // those of all its inputs.

@@ -1,6 +1,8 @@
-package api
+package clusterstate
 
-import "github.com/alluviumdb/alluvium/api/pb"
+import (
+	"github.com/alluviumdb/alluvium/api/pb"
+)
 
 // TimeBarrier returns the command that closes system time up to micros (µs since 1970). When it
 // succeeds, every commit with a timestamp up to micros has been applied, and all further commits get

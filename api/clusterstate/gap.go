@@ -1,6 +1,8 @@
-package api
+package clusterstate
 
-import "github.com/alluviumdb/alluvium/api/pb"
+import (
+	"github.com/alluviumdb/alluvium/api/pb"
+)
 
 // GapReason describes why the records of a gap were not ingested.
 func GapReason(g *pb.Gap) string {

@@ -1,6 +1,6 @@
-// Package api defines the protocol between controllers, brokers, servers and minions. It has the
-// controller's interfaces, their gRPC client, and helpers that interpret the messages in api/pb, so
-// that all roles agree on their meaning. In a single process, roles call the interfaces directly.
+// Package api defines the protocol between controllers, brokers, servers and minions: the
+// controller's interfaces, their errors and their gRPC client. In a single process, roles call the
+// interfaces directly. Package clusterstate interprets the state that the protocol carries.
 package api
 
 import (

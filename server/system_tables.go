@@ -28,7 +28,7 @@ func (s *Server) SystemTable(_ context.Context, name string) (*column.Batch, err
 	return nil, fmt.Errorf("system table %q does not exist on servers", name)
 }
 
-// streamReads returns this server's rows of api.SystemStreamReads.
+// streamReads returns this server's rows of clusterstate.SystemStreamReads.
 func (s *Server) streamReads() *column.Batch {
 	text, number, fraction := schema.Text, schema.Int64, schema.Float64
 	b := instance.NewRows(text, text, text, number, number, number, number, number, number, number, fraction, fraction, text)

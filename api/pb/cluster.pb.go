@@ -832,7 +832,7 @@ type Table struct {
 	NextColumnId       uint32                 `protobuf:"varint,9,opt,name=next_column_id,json=nextColumnId,proto3" json:"next_column_id,omitempty"`
 	CreatedMicros      int64                  `protobuf:"varint,10,opt,name=created_micros,json=createdMicros,proto3" json:"created_micros,omitempty"`
 	SchemaHistory      []*Schema              `protobuf:"bytes,11,rep,name=schema_history,json=schemaHistory,proto3" json:"schema_history,omitempty"`                                                               // older versions that segments may name
-	Secrets            map[string]string      `protobuf:"bytes,12,rep,name=secrets,proto3" json:"secrets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`                      // values that config_json hides, as schema.Secrets
+	Secrets            map[string]string      `protobuf:"bytes,12,rep,name=secrets,proto3" json:"secrets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`                      // values that config_json hides, as redact.Secrets
 	InstancePartitions []*InstancePartitions  `protobuf:"bytes,13,rep,name=instance_partitions,json=instancePartitions,proto3" json:"instance_partitions,omitempty"`                                                // of classes that have replica groups
 	Pause              *TablePause            `protobuf:"bytes,16,opt,name=pause,proto3" json:"pause,omitempty"`                                                                                                    // set while consumption is paused
 	Disabled           *TablePause            `protobuf:"bytes,24,opt,name=disabled,proto3" json:"disabled,omitempty"`                                                                                              // set while both consumption and queries are disabled
@@ -849,7 +849,7 @@ type Table struct {
 	ReferredIndex uint64     `protobuf:"varint,52,opt,name=referred_index,json=referredIndex,proto3" json:"referred_index,omitempty"`
 	Keys          *TableKeys `protobuf:"bytes,53,opt,name=keys,proto3" json:"keys,omitempty"`       // unique and foreign keys; unset if an older release defined the table
 	Horizon       *Horizon   `protobuf:"bytes,54,opt,name=horizon,proto3" json:"horizon,omitempty"` // set once a temporal table has expired history
-	// For a clone, branch or restored table: the api.Lineage of its source.
+	// For a clone, branch or restored table: the clusterstate.Lineage of its source.
 	Lineage string `protobuf:"bytes,130,opt,name=lineage,proto3" json:"lineage,omitempty"`
 	// For a temporal copy: the tables whose commits it inherits, oldest first.
 	Ancestors []*Ancestor `protobuf:"bytes,200,rep,name=ancestors,proto3" json:"ancestors,omitempty"`
@@ -1902,7 +1902,7 @@ type Segment struct {
 	StartOffsetText string                 `protobuf:"bytes,25,opt,name=start_offset_text,json=startOffsetText,proto3" json:"start_offset_text,omitempty"` // as the source prints it
 	EndOffsetText   string                 `protobuf:"bytes,26,opt,name=end_offset_text,json=endOffsetText,proto3" json:"end_offset_text,omitempty"`
 	// An EndSegmentRequest.reason, or a reason that the controller sets: load, task, reread,
-	// manifest, schema, truncate or the result of api.RecoveryEndReason.
+	// manifest, schema, truncate or the result of clusterstate.RecoveryEndReason.
 	EndReason     string   `protobuf:"bytes,27,opt,name=end_reason,json=endReason,proto3" json:"end_reason,omitempty"`
 	Conflicts     []string `protobuf:"bytes,28,rep,name=conflicts,proto3" json:"conflicts,omitempty"`                               // replicas whose build differed, and how
 	Load          uint64   `protobuf:"varint,29,opt,name=load,proto3" json:"load,omitempty"`                                        // ID of the load that added it; 0 for none
@@ -4029,7 +4029,7 @@ func (x *KeptWrites) GetBelow() uint64 {
 // CommitWrites assigns its sequence numbers, and is dropped once its segment is in the deep store.
 type WriteBlock struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"` // see api.BlockID
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"` // see clusterstate.BlockID
 	TableId       uint32                 `protobuf:"varint,2,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
 	Rows          uint64                 `protobuf:"varint,3,opt,name=rows,proto3" json:"rows,omitempty"`
 	Bytes         uint64                 `protobuf:"varint,4,opt,name=bytes,proto3" json:"bytes,omitempty"`

@@ -20,7 +20,7 @@ type Change struct {
 	Read         *pb.TableRead // with Keys: the commit fails if the table has changed since this version
 
 	// HasBase is true if the change depends on a read of a temporal table at commit Base. Rollback
-	// is the commit whose state to restore, or api.RollbackToEmpty with Truncate.
+	// is the commit whose state to restore, or clusterstate.RollbackToEmpty with Truncate.
 	HasBase  bool
 	Base     uint64
 	Rollback uint64

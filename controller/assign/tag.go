@@ -27,7 +27,7 @@ func orDefault(tenant string) string {
 	return tenant
 }
 
-// HasTag is [api.HasTag].
+// HasTag is [clusterstate.HasTag].
 func HasTag(in *pb.Instance, tag string) bool { return clusterstate.HasTag(in, tag) }
 
 // Tenants returns the tenants that an instance serves.

@@ -133,7 +133,7 @@ func (c *Collector) PurgeStep(ctx context.Context, st *state.State, job *pb.Job)
 		for i := range units {
 			var found struct {
 				Rows   uint64 `json:"rowsPurged"`
-				Erased uint64 `json:"rows"` // of api.Removed
+				Erased uint64 `json:"rows"` // of clusterstate.Removed
 			}
 			if json.Unmarshal(units[i].Result, &found) == nil {
 				p.Rows += found.Rows + found.Erased

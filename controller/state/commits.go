@@ -154,7 +154,7 @@ func adoptLegacyDigests(was, is []*pb.TableCommit) {
 	}
 }
 
-// contentOf returns the api.CommitContent of a commit. It covers temporal tables only.
+// contentOf returns the clusterstate.CommitContent of a commit. It covers temporal tables only.
 func (s *State) contentOf(number uint64) []byte {
 	if c := s.Commit(number); c != nil {
 		return clusterstate.CommitContent(c.Tables)

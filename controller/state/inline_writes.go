@@ -10,7 +10,7 @@ import (
 
 // Small writes are inlined in their commit (WriteBlock.data), so that they need one fsync instead
 // of two. Servers later write them to files and report that, and the state then drops the data.
-// Brokers stop inlining while too much is pending (api.MaxInlineTableBytes).
+// Brokers stop inlining while too much is pending (clusterstate.MaxInlineTableBytes).
 
 // keepWrites records which inline rows a server has persisted. It is idempotent.
 func (t *tx) keepWrites(k *pb.KeepWrites) error {

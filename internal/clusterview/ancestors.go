@@ -61,7 +61,7 @@ func (b *builder) relink() {
 	}
 }
 
-// OwnCommit is api.OwnCommit for the table.
+// OwnCommit is clusterstate.OwnCommit for the table.
 func (t *Table) OwnCommit(id uint32, commit uint64) bool {
 	return clusterstate.OwnCommit(t.msg, id, commit)
 }

@@ -36,7 +36,7 @@ type Table struct {
 	past     commitHistory // of a temporal table
 }
 
-// Lineage returns api.Lineage of the table.
+// Lineage returns clusterstate.Lineage of the table.
 func (t *Table) Lineage() string { return clusterstate.Lineage(t.msg) }
 
 // DeadIndex returns the log index of the table's last delete, or 0.

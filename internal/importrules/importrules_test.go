@@ -35,6 +35,8 @@ var rules = []rule{
 	{"internal/timetext", nil},
 	{"internal/json/jsonmatch", []string{"internal/json/jsontext"}},
 	{"internal/schema", []string{"internal/json/jsonmatch", "internal/timetext"}},
+	{"internal/schema/pinotconf", []string{"internal/schema", "internal/json/jsonmatch", "internal/json/jsontext", "internal/timetext"}},
+	{"internal/security/redact", []string{"internal/json/jsontext"}},
 	{"internal/sqlerr", nil},
 	{"internal/safego", []string{"internal/sqlerr"}},
 	{"internal/resource", []string{"internal/sqlerr", "internal/vfs"}},
@@ -61,7 +63,7 @@ var rules = []rule{
 	{"internal/security/crypt", []string{"internal/security/keyring", "internal/objstore", "internal/vfs", "segment"}},
 	{"internal/blockarchive", []string{"api/pb", "internal/objstore", "segment"}},
 	{"internal/treemap", nil},
-	{"internal/security/audit", []string{"api/pb", "internal/security/auth", "internal/schema", "internal/resource"}},
+	{"internal/security/audit", []string{"api/pb", "internal/security/auth", "internal/security/redact", "internal/resource"}},
 	{"internal/security/audit/sink", []string{"internal/security/audit", "internal/objstore"}},
 	{"internal/clusterview", []string{"internal/security/access", "internal/security/audit", "internal/treemap", "internal/resource", "api/...", "internal/schema", "internal/security/auth", "segment"}},
 	{"internal/metering", []string{"api/...", "internal/security/access", "internal/resource", "internal/schema"}},
@@ -82,15 +84,16 @@ var rules = []rule{
 	{"ingest", []string{"ingest/kpl", "internal/hive", "internal/schema", "internal/column", "internal/timetext"}},
 	// The files of a batch load are in local directories or in S3.
 	{"ingest/bucket", []string{"ingest", "ingest/file", "internal/hive", "internal/schema", "internal/objstore", "internal/awsconf"}},
-	{"ingest/file", []string{"ingest", "ingest/...", "internal/resource", "internal/hive", "internal/schema", "internal/column", "internal/json/jsonb", "internal/timetext", "internal/objstore", "internal/awsconf", "internal/vfs"}},
-	{"ingest/", []string{"ingest", "ingest/...", "internal/resource", "internal/hive", "internal/schema", "internal/column", "internal/json/jsonb", "internal/timetext", "internal/awsconf"}},
+	{"ingest/file", []string{"ingest", "ingest/...", "internal/resource", "internal/hive", "internal/schema", "internal/schema/pinotconf", "internal/column", "internal/json/jsonb", "internal/timetext", "internal/objstore", "internal/awsconf", "internal/vfs"}},
+	{"ingest/", []string{"ingest", "ingest/...", "internal/resource", "internal/hive", "internal/schema", "internal/security/redact", "internal/column", "internal/json/jsonb", "internal/timetext", "internal/awsconf"}},
 
 	{"query/sql", []string{"internal/sqlerr"}},
 	{"query/join", []string{"query/kernel", "internal/schema", "internal/column"}},
 	{"query/", []string{"query/...", "segment", "query/sketch", "query/fn/geofn/h3", "internal/json/jsonb", "internal/fulltext", "internal/geo", "internal/timetext", "internal/json/jsontext", "internal/json/jsonmatch", "internal/schema", "internal/column", "internal/simd", "internal/sqlerr", "internal/resource", "internal/invariants"}},
 
-	{"api", []string{"api/...", "internal/schema", "internal/security/auth", "internal/security/certs"}},
-	{"api/rest", []string{"api", "api/pb", "internal/schema", "internal/security/certs", "internal/settings"}},
+	{"api", []string{"api/pb", "internal/security/auth", "internal/security/certs"}},
+	{"api/clusterstate", []string{"api/pb", "internal/schema/...", "internal/security/redact"}},
+	{"api/rest", []string{"api", "api/clusterstate", "api/pb", "internal/schema", "internal/security/certs", "internal/settings"}},
 
 	// Roles never import each other; only server composes segment, ingest and
 	// query.

@@ -21,7 +21,6 @@ var oversizedPackages = map[string]int{
 	"controller/state":   8500,
 	"ingest/decode":      6700,
 	"ingest/file":        8200,
-	"internal/schema":    7800,
 	"query/agg":          8100,
 	"query/plan/sqlbind": 6800,
 	"query/rel":          8500,

@@ -25,6 +25,7 @@ const (
 	GranularityYear
 )
 
+// GranularityNames holds Pinot's name for each Granularity, indexed by value. It is read-only.
 var GranularityNames = []string{"", "MILLISECOND", "SECOND", "MINUTE", "HOUR", "DAY", "WEEK", "MONTH", "QUARTER", "YEAR"}
 
 // String returns Pinot's name of the granularity.

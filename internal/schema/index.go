@@ -85,6 +85,7 @@ func CheckTextIndex(t Type) error {
 	return fmt.Errorf("a text index is not supported on type %s; it requires STRING or JSON", DataTypeName(t))
 }
 
+// IsString reports whether t is a scalar text or varchar.
 func IsString(t Type) bool { return !t.List && (t.ID == TypeText || t.ID == TypeVarchar) }
 
 // Distance is a vector distance metric. The values are part of the segment format.

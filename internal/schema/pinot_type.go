@@ -73,8 +73,7 @@ func DataTypes() []DataType {
 // MaxPrecision is the largest NUMERIC precision.
 const MaxPrecision = 38
 
-// DataTypeName is the reverse of parseDataType for a type or the elements of
-// a list type.
+// DataTypeName returns the dataType that a field spec uses for t or, if t is a list, its elements.
 func DataTypeName(t Type) string {
 	if a, ok := t.Array(); ok {
 		return DataTypeName(a.Base()) + strings.Repeat("[]", int(a.More)+1)

@@ -55,6 +55,7 @@ func (c TaskConfig) Off() bool {
 	return err == nil && !on
 }
 
+// ParsePositiveInt parses a task setting that must be an integer greater than zero.
 func ParsePositiveInt(v string) (int, error) {
 	n, err := strconv.Atoi(strings.TrimSpace(v))
 	if err != nil || n < 1 {

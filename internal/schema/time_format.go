@@ -23,6 +23,7 @@ var timeUnits = map[string]struct {
 	"DAYS":         {UnitDays, 24 * time.Hour},
 }
 
+// UnitName returns the name of u in Java's TimeUnit, such as "DAYS".
 func UnitName(u TimeUnit) string {
 	for name, t := range timeUnits {
 		if t.unit == u {
@@ -178,7 +179,7 @@ func (f TimeFormat) String() string {
 	return formTimestamp
 }
 
-// CheckFieldGranularity reads size:unit or unit|size.
+// CheckFieldGranularity validates the granularity of a date-time field: size:unit or unit|size.
 func CheckFieldGranularity(g string) error {
 	size, unit, ok := strings.Cut(g, ":")
 	if !ok {

@@ -1,5 +1,6 @@
-// Package schema defines logical types, fields, schemas and table configs, and parses and validates
-// their Pinot JSON forms. It sits below the packages for values, segments, streams and queries.
+// Package schema defines logical types, fields, schemas and table configs as values. It sits below
+// the packages for vectors, segments, streams and queries. Package pinotconf converts between these
+// values and Pinot's JSON documents.
 package schema
 
 import (

@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/server/streams"
 )
 
-// IngestionFields returns this server's rows of api.SystemIngestionFields.
+// IngestionFields returns this server's rows of clusterstate.SystemIngestionFields.
 func (s *Service) IngestionFields() *column.Batch {
 	b := instance.NewRows(schema.Text, schema.Text, schema.Text, schema.Int64, schema.Int64)
 	for _, rt := range s.runtimes() {
@@ -39,7 +39,7 @@ func (s *Service) IngestionErrors() *column.Batch {
 	return b
 }
 
-// ConsumerRows returns this server's rows of api.SystemConsumers.
+// ConsumerRows returns this server's rows of clusterstate.SystemConsumers.
 func (s *Service) ConsumerRows() *column.Batch {
 	b := instance.NewRows(schema.Text, schema.Int64, schema.Text, schema.Text, schema.Text, schema.Text, schema.Int64, schema.Int64, schema.Int64, schema.Text, schema.Int64, schema.Int64)
 	for _, rt := range s.runtimes() {

@@ -201,7 +201,7 @@ func (s *Service) remoteTables() []*remoteTable {
 	return out
 }
 
-// RemoteRows returns this server's rows of api.SystemRemoteReads.
+// RemoteRows returns this server's rows of clusterstate.SystemRemoteReads.
 func (s *Service) RemoteRows() *column.Batch {
 	b := instance.NewRows(slices.Concat([]schema.Type{schema.Text}, slices.Repeat([]schema.Type{schema.Int64}, 9), []schema.Type{schema.Text})...)
 	for _, t := range s.remoteTables() {

@@ -186,7 +186,7 @@ func (s *Service) skipsChecksum(t *clusterview.Table, seg *pb.Segment) bool {
 }
 
 // ReportedLayout returns a remote segment's layout for heartbeats. Remote segments are not
-// reindexed, so an outdated layout is reported as api.LayoutKept, and reloads do not wait for it.
+// reindexed, so an outdated layout is reported as clusterstate.LayoutKept, and reloads do not wait for it.
 func (s *Service) ReportedLayout(info segstore.HandleInfo) string {
 	t := s.env.View.State().Tables[info.TableID]
 	if t == nil || t.Def == nil {

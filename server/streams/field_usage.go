@@ -53,7 +53,7 @@ func (u *FieldUsage) Observe(s *schema.Schema, out *ingest.Decoded, seen int, no
 	return len(out.Unmatched)
 }
 
-// AppendRows appends the table's rows of api.SystemIngestionFields.
+// AppendRows appends the table's rows of clusterstate.SystemIngestionFields.
 func (u *FieldUsage) AppendRows(b *column.Batch, t *schema.Table) {
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -49,7 +49,7 @@ type keyInfo struct {
 	Tables  []keyTableInfo `json:"tables"`
 }
 
-// keyTableInfo is an api.KeyUse.
+// keyTableInfo is an clusterstate.KeyUse.
 type keyTableInfo struct {
 	Table    string `json:"table"`
 	Current  bool   `json:"current"`

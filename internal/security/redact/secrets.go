@@ -1,3 +1,5 @@
+// Package redact detects credentials in table configs and stream properties. It separates them from
+// the documents that clients can read, and removes them from error messages.
 package redact
 
 import (

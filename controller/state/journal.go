@@ -150,7 +150,7 @@ func (s *State) ForNewCluster(clusterID string) *State {
 			continue
 		}
 		seg = clone(seg)
-		seg.Replicas, seg.Serving, seg.ShownRows = nil, nil, 0
+		seg.Replicas, seg.Serving, seg.Leaving, seg.ShownRows = nil, nil, nil, 0
 		t.segments.set(seg)
 	}
 	return &t.State

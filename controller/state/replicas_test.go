@@ -41,3 +41,14 @@ func TestServing(t *testing.T) {
 		s = next
 	}
 }
+
+func TestRestoreForgetsMoves(t *testing.T) {
+	m := newMachine(t)
+	seg := m.last(m.table(), 0)
+	m.must(&pb.Command{Body: &pb.Command_AssignSegments{AssignSegments: &pb.AssignSegments{Assignments: []*pb.Assignment{
+		{Segment: seg.Name, Expected: seg.Replicas, Replicas: []string{"new", "old"}, Leaving: []string{"old"}},
+	}}}})
+	if got := m.st.ForNewCluster("restored").Segment(seg.Name); len(got.Replicas)+len(got.Leaving) > 0 {
+		t.Errorf("the restored segment has replicas %v, leaving %v", got.Replicas, got.Leaving)
+	}
+}

@@ -199,3 +199,27 @@ func TestRereadOfRemovedSegment(t *testing.T) {
 	m.must(&pb.Command{Body: &pb.Command_DeleteSegments{DeleteSegments: &pb.DeleteSegments{TableId: id, Segments: []string{first.Name}}}})
 	m.rejected(api.ErrConflict, "was deleted or replaced", commitLoad(load, 2))
 }
+
+// With unnesting, a record yields several rows. Their sequence numbers must still be unique.
+func TestRereadOfUnnestedRecords(t *testing.T) {
+	for _, rows := range []uint64{30, 31} {
+		m := newMachine(t)
+		id := m.table()
+		open := m.last(id, 0)
+		load := m.must(moveOffsets(id, &pb.OffsetMove{Segment: open.Name, Reread: true})).Index
+		m.must(end(open.Name, "010", 30, func(r *pb.EndSegmentRequest) { r.Records = 10 }))
+		m.must(publish(open.Name, 1))
+		replacement := slices.Collect(m.st.LoadSegments(m.st.Load(load)))[0]
+		if reserved := m.last(id, 0).FirstSeq - replacement.FirstSeq; reserved != 30 {
+			t.Errorf("%d sequence numbers are reserved for 30 rows", reserved)
+		}
+		cmd := publish(replacement.Name, 2)
+		cmd.GetPublishSegment().Rows = rows
+		m.must(cmd)
+		if rows == 30 {
+			m.must(commitLoad(load, 1))
+		} else {
+			m.rejected(api.ErrConflict, "only 30", commitLoad(load, 1))
+		}
+	}
+}

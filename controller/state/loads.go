@@ -237,6 +237,9 @@ func (t *tx) commitLoad(c *pb.CommitLoad) (proto.Message, error) {
 	if err := t.checkSwapReady(l); err != nil {
 		return nil, err
 	}
+	if err := t.checkReservedSeqs(l); err != nil {
+		return nil, err
+	}
 	replaced, err := t.replacedBy(l)
 	if err != nil {
 		return nil, err

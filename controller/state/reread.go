@@ -18,8 +18,8 @@ import (
 // offsets, which servers fill from the stream using the current schema. Once all replacements are
 // served, one log entry swaps them in, so no query misses a row or sees it twice.
 //
-// The rows may differ from the originals, so replacements get new sequence numbers. One is reserved
-// per record, which assumes that a record yields at most one row. Unnesting can yield more.
+// The rows may differ from the originals, so replacements get new sequence numbers. They are
+// reserved before the rows are known, and the reread fails if a replacement needs more.
 
 // beginReread opens the load and asks the consuming segments to end.
 func (t *tx) beginReread(tab *pb.Table, moves []*pb.OffsetMove) (proto.Message, error) {
@@ -72,7 +72,7 @@ func (t *tx) stageReplacements(tab *pb.Table, ended *pb.Segment) (numbers uint64
 		if api.LastSequence(seg) < r.FromSequence || seg.Sequence > ended.Sequence || !api.Visible(seg) {
 			continue
 		}
-		end, endText, more := t.RereadEnd(seg)
+		end, endText, _ := t.RereadEnd(seg)
 		replacement := &pb.Segment{
 			Name: t.freeName(tab, seg), TableId: seg.TableId, Partition: seg.Partition, Sequence: seg.Sequence, LastSequence: seg.LastSequence,
 			Status: pb.SegmentStatus_SEGMENT_ENDED, StartOffset: seg.StartOffset, EndOffset: end,
@@ -82,12 +82,37 @@ func (t *tx) stageReplacements(tab *pb.Table, ended *pb.Segment) (numbers uint64
 			CreatedMicros: t.cmd.TimeMicros, EndedMicros: t.cmd.TimeMicros, Load: l.Id, Staged: true, Rereads: seg.Name,
 		}
 		t.setSegment(replacement)
-		numbers += seg.Records + more
+		numbers += t.reservedSeqs(seg)
 		l.Segments++
 	}
 	l.TouchedMicros = t.cmd.TimeMicros
 	t.setLoad(l)
 	return numbers
+}
+
+// reservedSeqs returns how many sequence numbers the replacement of seg may use: one per record,
+// unless seg has more rows than records. Then rejected and skipped records count at its average.
+func (t *tx) reservedSeqs(seg *pb.Segment) uint64 {
+	_, _, skipped := t.RereadEnd(seg)
+	rows := api.SeqCount(seg)
+	if rows <= seg.Records || t.cmd.Version < withUnnestedRereads {
+		return seg.Records + skipped
+	}
+	return rows + (seg.Rejected+skipped)*(rows/max(seg.Records, 1)+1)
+}
+
+// checkReservedSeqs rejects a reread whose sequence numbers would overlap those of later segments.
+func (t *tx) checkReservedSeqs(l *pb.Load) error {
+	if l.Mode != pb.LoadMode_LOAD_REREAD || t.cmd.Version < withUnnestedRereads {
+		return nil
+	}
+	for seg := range t.LoadSegments(l) {
+		if old := t.Segment(seg.Rereads); old != nil && seg.Rows > t.reservedSeqs(old) {
+			return conflict("re-ingesting segment %s produced %d rows, but only %d row numbers were reserved: ingest the stream into a new table instead",
+				old.Name, seg.Rows, t.reservedSeqs(old))
+		}
+	}
+	return nil
 }
 
 // maxRereadGap limits the records of a gap that are re-ingested with the preceding segment, because

@@ -72,6 +72,9 @@ const withLoadAborts = 8
 // withIdempotentExpiry is the version in which retention leaves a retired segment to snapshots.
 const withIdempotentExpiry = 8
 
+// withUnnestedRereads is the version in which a reread allows for several rows per record.
+const withUnnestedRereads = 8
+
 // commands maps each command to the version that introduced it, followed by the versions that
 // changed its semantics. All changes within one release share a version.
 //
@@ -90,7 +93,7 @@ var commands = map[protoreflect.Name][]uint32{
 	"batch":              {withReplicas},
 	"delete_table":       {1},
 	"propose_partitions": {1, withReplicas},
-	"end_segment":        {1, withStreams, withReplicas, withHorizons},
+	"end_segment":        {1, withStreams, withReplicas, withHorizons, withUnnestedRereads},
 	"stop_partition":     {withStreams, withReplicas},
 	"resume_partitions":  {withStreams},
 	"pause_table":        {withReplicas},
@@ -117,7 +120,7 @@ var commands = map[protoreflect.Name][]uint32{
 	"put_setting":        {1},
 	"begin_load":         {1},
 	"stage_segment":      {1},
-	"commit_load":        {1, WithErasure},
+	"commit_load":        {1, WithErasure, withUnnestedRereads},
 	"abort_load":         {1},
 	"revert_load":        {withReplicas},
 	"commit_writes":      {withReplicas, withHorizons, withLateRows},

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/security/auth"
 	"github.com/alluviumdb/alluvium/internal/security/certs"
 )
@@ -138,7 +139,8 @@ func call[R any](ctx context.Context, c *Client, f func(context.Context, pb.Cont
 		ctx, cancel = context.WithTimeout(ctx, callTimeout)
 		defer cancel()
 	}
-	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
+	backoff := retry.Backoff{Min: minBackoff, Max: maxBackoff}
+	for {
 		client, n := c.pick()
 		res, err := attempt(ctx, client, f)
 		if status.Code(err) == codes.DeadlineExceeded {
@@ -152,7 +154,7 @@ func call[R any](ctx context.Context, c *Client, f func(context.Context, pb.Cont
 			return res, err
 		}
 		c.failOver(n)
-		if !sleep(ctx, backoff) {
+		if !retry.Sleep(ctx, backoff.Next()) {
 			return res, Errorf(http.StatusServiceUnavailable, "timed out waiting for a controller: %v", err)
 		}
 	}
@@ -170,17 +172,6 @@ func attempt[R any](ctx context.Context, client pb.ControllerClient, f func(cont
 
 func retryable(ctx context.Context, err error) bool {
 	return ctx.Err() == nil && errors.Is(err, ErrUnavailable)
-}
-
-func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }
 
 // Register implements Controller.

@@ -22,6 +22,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/raft"
 	"github.com/alluviumdb/alluvium/internal/node"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/simd"
 )
 
@@ -216,9 +217,7 @@ func (b *controllersBench) allVote(ctx context.Context) error {
 		if err == nil && bytes.Count(raw, []byte(`"VOTER"`)) == len(b.members)-1 {
 			return nil
 		}
-		select {
-		case <-time.After(50 * time.Millisecond):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, 50*time.Millisecond) {
 			return fmt.Errorf("not all controllers vote: %s %w", raw, errors.Join(ctx.Err(), err))
 		}
 	}
@@ -238,9 +237,7 @@ func (b *controllersBench) until(ctx context.Context, method, addr, path, body s
 		if err == nil {
 			return nil
 		}
-		select {
-		case <-time.After(20 * time.Millisecond):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, 20*time.Millisecond) {
 			return errors.Join(ctx.Err(), err)
 		}
 	}
@@ -330,10 +327,7 @@ func (s *benchServer) follow(ctx context.Context, id string) {
 func (s *benchServer) beat(ctx context.Context, id string) {
 	for ctx.Err() == nil {
 		s.client.Heartbeat(ctx, &pb.HeartbeatRequest{ProtocolVersion: api.ProtocolVersion, InstanceId: id}) // the next one comes in a second
-		select {
-		case <-time.After(time.Second):
-		case <-ctx.Done():
-		}
+		retry.Sleep(ctx, time.Second)
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/bench/data"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
@@ -148,7 +149,7 @@ func restamped(file []byte, name string, micros int64) ([]byte, error) {
 		}
 	}
 	footer := format.AppendFooter(nil, f)
-	t.FooterLength, t.FooterCRC = uint64(len(footer)), format.CRC(footer)
+	t.FooterLength, t.FooterCRC = uint64(len(footer)), crc32c.Sum(footer)
 	t.FileLength = t.FooterOffset + t.FooterLength + format.TrailerBytes
 	return slices.Concat(file[:t.FooterOffset], footer, t.Append(nil)), nil
 }

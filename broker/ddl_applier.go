@@ -17,6 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -138,9 +139,6 @@ func (b *Broker) dropOwnPending() {
 			return
 		}
 		b.cfg.Logger.Warn("could not drop tables created by abandoned transactions", "err", err)
-		select {
-		case <-time.After(10 * time.Second):
-		case <-b.ctx.Done():
-		}
+		retry.Sleep(b.ctx, 10*time.Second)
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
-	"hash/crc32"
 	"net/http"
 	"net/url"
 	"os"
@@ -22,6 +21,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/httpapi/segmentapi"
 	"github.com/alluviumdb/alluvium/controller/loads"
 	"github.com/alluviumdb/alluvium/controller/lookup"
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -375,7 +375,7 @@ func testIngestFile(t *testing.T) {
 		if err := os.WriteFile(path, file, 0o600); err != nil {
 			return nil, nil, err
 		}
-		return []string{"a"}, []string{"column b"}, load.Emit(ctx, "a", path, crc32.Checksum(file, crc32.MakeTable(crc32.Castagnoli)))
+		return []string{"a"}, []string{"column b"}, load.Emit(ctx, "a", path, crc32c.Sum(file))
 	}
 	f("cat", 400, "batchConfigMapStr")
 	f(`{"input.fs.prop.secretKey":"x"}`, 422, "input.fs.prop.secretKey")

@@ -7,7 +7,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"hash/crc32"
 	"io"
 	"net/http"
 	"os"
@@ -20,6 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/httpapi/ingestapi"
 	"github.com/alluviumdb/alluvium/controller/loads"
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -74,7 +74,7 @@ func newPusher(t *testing.T) *pusher {
 		if err := os.WriteFile(path, file, 0o600); err != nil {
 			return nil, nil, err
 		}
-		return []string{load.Name}, nil, load.Emit(ctx, load.Name, path, crc32.Checksum(file, crc32.MakeTable(crc32.Castagnoli)))
+		return []string{load.Name}, nil, load.Emit(ctx, load.Name, path, crc32c.Sum(file))
 	}
 	return p
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/tables"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/security/auth"
 )
 
@@ -69,7 +70,8 @@ func (c *Controller) startLeading() (stop func()) {
 
 // lead takes over as leader and runs the leader's loops until ctx is done.
 func (c *Controller) lead(ctx context.Context) {
-	for backoff := proposer.MinBackoff; ; backoff = min(2*backoff, proposer.MaxBackoff) {
+	backoff := retry.Backoff{Min: proposer.MinBackoff, Max: proposer.MaxBackoff}
+	for {
 		err := c.takeOver(ctx)
 		if err == nil {
 			break
@@ -78,7 +80,7 @@ func (c *Controller) lead(ctx context.Context) {
 			return
 		}
 		c.log.Warn("could not take over as leader; retrying", "err", err)
-		if !c.cluster.Sleep(ctx, backoff) {
+		if !c.cluster.Sleep(ctx, backoff.Next()) {
 			return
 		}
 	}

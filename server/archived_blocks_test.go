@@ -14,9 +14,9 @@ import (
 	"github.com/alluviumdb/alluvium/controller/archive"
 	"github.com/alluviumdb/alluvium/controller/recovery"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
-	"github.com/alluviumdb/alluvium/server/instance"
 )
 
 // archivedCluster has one server, a table "w", and a controller that archives to the deep store.
@@ -78,7 +78,7 @@ func (c *archivedCluster) awaitRestorable(want uint64) {
 type slowReads struct{ objstore.Store }
 
 func (s slowReads) Get(ctx context.Context, key string) (io.ReadCloser, error) {
-	if strings.HasPrefix(key, "writes/") && !instance.Sleep(ctx, 3*time.Second) {
+	if strings.HasPrefix(key, "writes/") && !retry.Sleep(ctx, 3*time.Second) {
 		return nil, ctx.Err()
 	}
 	return s.Store.Get(ctx, key)

@@ -6,7 +6,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
-	"github.com/alluviumdb/alluvium/server/instance"
+	"github.com/alluviumdb/alluvium/internal/retry"
 )
 
 // handOverTimeout limits each wait for the controllers during shutdown.
@@ -42,7 +42,7 @@ func (s *Server) Drain(ctx context.Context) {
 	if err := s.archiveBlocks(ctx); err != nil {
 		s.env.Log.Warn("could not upload committed rows to the deep store before shutting down", "err", err)
 	}
-	for (s.fragments.Running() > 0 || s.hasSoleCopies()) && instance.Sleep(ctx, 20*time.Millisecond) {
+	for (s.fragments.Running() > 0 || s.hasSoleCopies()) && retry.Sleep(ctx, 20*time.Millisecond) {
 	}
 }
 
@@ -95,7 +95,7 @@ func (s *Server) archiveBlocks(ctx context.Context) error {
 	// A feeder keeps committing blocks until it notices the drain. A feeder that is stuck, for example
 	// on an unreachable stream, must not use up the time for the upload.
 	deadline := time.Now().Add(feederStopTimeout)
-	for s.feeds.Sessions.Load() > 0 && time.Now().Before(deadline) && instance.Sleep(ctx, feederPollInterval) {
+	for s.feeds.Sessions.Load() > 0 && time.Now().Before(deadline) && retry.Sleep(ctx, feederPollInterval) {
 	}
 	return s.writes.Archive(ctx, s.cfg.Standalone)
 }

@@ -10,16 +10,16 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/obs"
 	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/query/plan/fragcodec"
 	"github.com/alluviumdb/alluvium/segment"
-	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/segstore"
 )
 
 // runHeartbeatLoop registers this server and reports its state until it closes.
 func (s *Server) runHeartbeatLoop() {
 	var registered registration
-	var wait instance.Backoff
+	var wait retry.Backoff
 	for s.env.Ctx.Err() == nil {
 		pause := s.cfg.HeartbeatInterval
 		err := s.sendHeartbeat(&registered)
@@ -127,7 +127,7 @@ func (s *Server) heartbeat() *pb.HeartbeatRequest {
 // the rows that queries no longer see. Heartbeats report the counts. The heartbeat goroutine must
 // not compute them, because a key index can stay locked while it reads from the deep store.
 func (s *Server) countSupersededRows() {
-	for instance.Sleep(s.env.Ctx, s.cfg.HeartbeatInterval*2) {
+	for retry.Sleep(s.env.Ctx, s.cfg.HeartbeatInterval*2) {
 		for _, h := range s.segments.All() {
 			if h.Keys != nil {
 				h.CountSuperseded()

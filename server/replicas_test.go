@@ -21,8 +21,8 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/testutil"
-	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/segstore"
 	"github.com/alluviumdb/alluvium/server/servertest"
 	"github.com/alluviumdb/alluvium/server/streams"
@@ -100,7 +100,7 @@ func (r *replicaReader) LastResponse() time.Time {
 
 func (r *replicaReader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 	for r.f.held.Load() {
-		if !instance.Sleep(ctx, 5*time.Millisecond) {
+		if !retry.Sleep(ctx, 5*time.Millisecond) {
 			return nil, ctx.Err()
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/auth"
@@ -206,7 +207,7 @@ const journalInterval = time.Second
 
 // runJournalLoop flushes the journals and the hot-column list until the server closes.
 func (s *Server) runJournalLoop() {
-	for instance.Sleep(s.env.Ctx, journalInterval) {
+	for retry.Sleep(s.env.Ctx, journalInterval) {
 		s.consumers.FlushJournals()
 		s.sealed.SaveHotColumns(false)
 	}

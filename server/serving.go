@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/server/instance"
 )
@@ -35,7 +36,7 @@ type servingReporter struct {
 	// The fields below are owned by the request in flight, or else by the reconcile loop.
 	unavailable map[string]time.Time // when each replica listed as serving became unqueryable
 	retryAt     time.Time
-	wait        instance.Backoff
+	wait        retry.Backoff
 	began       time.Time
 }
 

@@ -20,10 +20,10 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
-	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/servertest"
 )
 
@@ -297,7 +297,7 @@ func (l *simLine) Watch(ctx context.Context, r *pb.WatchRequest, f func(*pb.Watc
 		news, changed := l.events[at:], l.changed
 		l.mu.Unlock()
 		for _, ev := range news {
-			if !l.calm.Load() && l.roll(4) == 0 && !instance.Sleep(ctx, time.Duration(l.roll(300))*time.Millisecond) {
+			if !l.calm.Load() && l.roll(4) == 0 && !retry.Sleep(ctx, time.Duration(l.roll(300))*time.Millisecond) {
 				return ctx.Err()
 			}
 			if err := f(ev); err != nil {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -60,7 +61,8 @@ func (l *LoadClient) Login() (user, password string, creds *Credentials) {
 // retry calls f until it succeeds, fails permanently or RetryTimeout has passed.
 func (l *LoadClient) retry(ctx context.Context, f func() error) error {
 	end := time.Now().Add(l.RetryTimeout)
-	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
+	backoff := retry.Backoff{Min: minBackoff, Max: maxBackoff}
+	for {
 		err := f()
 		switch {
 		case err == nil || ctx.Err() != nil || !IsTransient(err):
@@ -70,9 +72,7 @@ func (l *LoadClient) retry(ctx context.Context, f func() error) error {
 		}
 		l.OnRetry(err)
 		l.Addresses = append(l.Addresses[1:], l.Addresses[0])
-		select {
-		case <-time.After(backoff):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, backoff.Next()) {
 			return ctx.Err()
 		}
 	}

@@ -12,10 +12,10 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
-	"github.com/alluviumdb/alluvium/broker/internal/syntax"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
 )
 
 // DDL is authorized by the commands that it produces, not by its syntax. A new statement or a
@@ -222,7 +222,7 @@ func (az *Checker) CheckRefresh(d *catalog.ViewDefinition) error {
 		return err
 	}
 	return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to refresh materialized view %s: policies hide some of the source data from the view's owner", catalog.BaseName(d.Name)).
-		WithHint("Run SET ROLE %s first.", syntax.QuoteIdent(owner))
+		WithHint("Run SET ROLE %s first.", sqlquote.Ident(owner))
 }
 
 // OnlyChangesAccess reports whether an ALTER TABLE only changes the owner or row-level security. a

@@ -4,15 +4,15 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/alluviumdb/alluvium/broker/internal/syntax"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/access"
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
 )
 
 // MaskText returns the SQL expression of a mask. If shown is true, a placeholder replaces the salt.
 func MaskText(p *access.Policy, t *schema.Table, shown bool) string {
 	m := p.Mask
-	name := syntax.QuoteIdent(p.Reads[m.Column])
+	name := sqlquote.Ident(p.Reads[m.Column])
 	switch m.Kind {
 	case access.MaskExpression:
 		return m.SQL

@@ -6,6 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
@@ -102,7 +103,7 @@ func (c *Catalog) CreateTableSQL(oid uint32) (string, error) {
 		lines := make([]string, len(options))
 		for i, option := range options {
 			name, value, _ := strings.Cut(option, "=")
-			lines[i] = name + " = '" + strings.ReplaceAll(value, "'", "''") + "'"
+			lines[i] = name + " = " + sqlquote.Literal(value)
 		}
 		b.WriteString(" WITH" + parenthesizedLines(lines))
 	}

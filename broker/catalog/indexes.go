@@ -7,6 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
@@ -96,7 +97,7 @@ func (x *index) resolveExpressions(s *schema.Schema) {
 	}
 	x.columns = nil
 	for _, part := range x.exprIndex.Parts {
-		column := slices.IndexFunc(s.Fields, func(f schema.Field) bool { return part == ddl.Quote(f.Name) })
+		column := slices.IndexFunc(s.Fields, func(f schema.Field) bool { return part == sqlquote.Ident(f.Name) })
 		x.columns = append(x.columns, int16(column+1))
 	}
 }

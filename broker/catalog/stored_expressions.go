@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
 	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
@@ -36,7 +37,7 @@ func defaultOf(e *entry, f *schema.Field) any {
 	case schema.TypeBit, schema.TypeNested, schema.TypeNumeric:
 		typ = f.Type.String()
 	}
-	return "'" + strings.ReplaceAll(f.Default, "'", "''") + "'::" + typ
+	return sqlquote.Literal(f.Default) + "::" + typ
 }
 
 func identityOf(f *schema.Field) any {

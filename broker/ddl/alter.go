@@ -8,6 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
@@ -106,9 +107,6 @@ type Validation struct {
 	NotNull string // a column that must not be NULL
 	Err     error  // is returned if a row violates the constraint
 }
-
-// Quote quotes an identifier.
-func Quote(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
 
 // requireCheck schedules the validation of a CHECK constraint before the change, unless Rechecks
 // covers it.
@@ -325,7 +323,7 @@ type Rewrite struct {
 }
 
 func (t *Table) rewrite(f, next *schema.Field, using *pg.Node) error {
-	x, source := Rewrite{Column: f.Name, Next: f.Name + "__next"}, Quote(f.Name)
+	x, source := Rewrite{Column: f.Name, Next: f.Name + "__next"}, sqlquote.Ident(f.Name)
 	for slices.ContainsFunc(t.Schema.Fields, func(other schema.Field) bool { return strings.EqualFold(other.Name, x.Next) }) {
 		x.Next += "_"
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/castfn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
@@ -34,7 +35,7 @@ func (t *Table) setDefault(f *schema.Field, n *pg.Node) error {
 		return err
 	}
 	if v.Type.List {
-		f.Computed = "'" + strings.ReplaceAll(text, "'", "''") + "'::" + f.Type.String()
+		f.Computed = sqlquote.Literal(text) + "::" + f.Type.String()
 		return nil
 	}
 	f.Default, f.HasDefault = text, true
@@ -120,7 +121,7 @@ func (t *Table) addSerial(f *schema.Field, options []*pg.Node) error {
 // SetSequence sets a column's default to nextval of a sequence, given by its SQL name.
 func (t *Table) SetSequence(column, sequence string) {
 	f := &t.Schema.Fields[t.Schema.Index(column)]
-	f.Computed = "nextval('" + strings.ReplaceAll(sequence, "'", "''") + "'::regclass)"
+	f.Computed = "nextval(" + sqlquote.Literal(sequence) + "::regclass)"
 }
 
 var identities = map[string]string{"a": "always", "d": "default"}

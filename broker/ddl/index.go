@@ -9,6 +9,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
 )
 
 // indexKeys maps access methods to the column lists of tableIndexConfig.
@@ -176,7 +177,7 @@ func noMethod(name string) error {
 // KeyPart returns an index column or expression as SQL.
 func KeyPart(e *pg.IndexElem) (string, error) {
 	if e.Expr == nil {
-		return Quote(e.Name), nil
+		return sqlquote.Ident(e.Name), nil
 	}
 	return ExpressionText(e.Expr)
 }

@@ -7,6 +7,7 @@ import (
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
 	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 )
 
@@ -27,7 +28,7 @@ func (t *Table) expressionIndex(x *pg.IndexStmt, name string) (*schema.UniqueInd
 			if err != nil {
 				return nil, err
 			}
-			out.Parts = append(out.Parts, Quote(t.Schema.Fields[i].Name))
+			out.Parts = append(out.Parts, sqlquote.Ident(t.Schema.Fields[i].Name))
 			continue
 		}
 		part, err := t.indexText(e.Expr)
@@ -155,7 +156,7 @@ func (t *Table) include(x *Index, list []*pg.Node) error {
 func partOptions(e *pg.IndexElem) string {
 	var out strings.Builder
 	if n := len(e.Collation); n > 0 {
-		out.WriteString(" COLLATE " + Quote(e.Collation[n-1].GetString_().GetSval()))
+		out.WriteString(" COLLATE " + sqlquote.Ident(e.Collation[n-1].GetString_().GetSval()))
 	}
 	if n := len(e.Opclass); n > 0 {
 		out.WriteString(" " + e.Opclass[n-1].GetString_().GetSval())

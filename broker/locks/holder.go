@@ -12,6 +12,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
@@ -280,9 +281,7 @@ func (h *Holder) publish() {
 }
 
 func (h *Holder) retryPublish() {
-	select {
-	case <-time.After(renewInterval):
-	case <-h.m.ctx.Done():
+	if !retry.Sleep(h.m.ctx, renewInterval) {
 		return
 	}
 	h.mu.Lock()
@@ -319,7 +318,7 @@ func (h *Holder) acquire(ctx context.Context, wanted []*pb.Lock, wait *Wait) (bo
 
 func (h *Holder) poll(ctx context.Context, request *pb.SessionLocks, wait *Wait) (bool, error) {
 	var timeout <-chan time.Time
-	for interval := minPoll; ; interval = min(2*interval, maxPoll) {
+	for attempt := 0; ; attempt++ {
 		released := h.m.nextRelease()
 		outcome, index, err := h.m.update(ctx, h.lease, request, wait != nil)
 		if err == nil && outcome == pb.LockOutcome_LOCK_GRANTED {
@@ -336,7 +335,7 @@ func (h *Holder) poll(ctx context.Context, request *pb.SessionLocks, wait *Wait)
 		case wait == nil:
 			return false, nil
 		}
-		if interval == minPoll {
+		if attempt == 0 {
 			if wait.Timeout > 0 {
 				timeout = time.After(wait.Timeout)
 			}
@@ -345,7 +344,7 @@ func (h *Holder) poll(ctx context.Context, request *pb.SessionLocks, wait *Wait)
 			}
 		}
 		select {
-		case <-time.After(interval):
+		case <-time.After(retry.Delay(attempt, minPoll, maxPoll)):
 		case <-released:
 		case <-timeout:
 			return false, sqlerr.New(NotAvailable, "canceling statement due to lock timeout")

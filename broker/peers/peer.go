@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/alluviumdb/alluvium/broker/routing"
+	"github.com/alluviumdb/alluvium/internal/retry"
 )
 
 const (
@@ -123,7 +124,7 @@ func (p *Peer) updateSlowdown(took time.Duration, u percentiles) {
 	switch {
 	case pace > slowFactor && p.samples >= slowdownWindow && took > slowFloor && p.is(routing.Good) && pace > slowFactor*p.fleet.othersSlowdown(p):
 		p.setRank(routing.Slow)
-		time.AfterFunc(min(slowTime<<min(p.strikes, 10), maxSlowTime), func() { p.recoverFrom(routing.Slow) })
+		time.AfterFunc(retry.Delay(p.strikes, slowTime, maxSlowTime), func() { p.recoverFrom(routing.Slow) })
 		p.strikes++
 	case pace < slowFactor/2 && p.samples > 8*slowdownWindow:
 		p.strikes = 0

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/broker/routing"
+	"github.com/alluviumdb/alluvium/internal/retry"
 )
 
 // probe is a ping shared by concurrent callers.
@@ -100,8 +101,9 @@ func (p *Peer) recoverFrom(from routing.HealthRank) {
 
 // watch pings an unresponsive server until a ping or a query succeeds.
 func (p *Peer) watch() {
-	for pause := minProbe; p.is(routing.Silent); pause = min(2*pause, maxProbe) {
-		if !p.fleet.sleep(pause) {
+	for attempt := 0; p.is(routing.Silent); attempt++ {
+		pause := retry.Delay(attempt, minProbe, maxProbe)
+		if !retry.Sleep(p.fleet.ctx, pause) {
 			return
 		}
 		err := p.ping(maxProbe)
@@ -110,24 +112,12 @@ func (p *Peer) watch() {
 			p.fleet.remove(p)
 			return
 		case errors.Is(err, ErrNoPing):
-			if !p.fleet.sleep(noPingBackoff - pause) {
+			if !retry.Sleep(p.fleet.ctx, noPingBackoff-pause) {
 				return
 			}
 			p.recoverFrom(routing.Silent)
 		case err == nil:
 			p.recoverFrom(routing.Silent)
 		}
-	}
-}
-
-// sleep waits; false means that the fleet was closed meanwhile.
-func (f *Fleet) sleep(d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-f.ctx.Done():
-		return false
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/security/auth"
 )
@@ -104,18 +105,19 @@ func (s *Server) Serve(l net.Listener) error {
 		l.Close()
 		return ErrServerClosed
 	}
-	for pause := time.Duration(0); ; {
+	backoff := retry.Backoff{Min: minAcceptBackoff, Max: maxAcceptBackoff}
+	for {
 		nc, err := l.Accept()
 		switch {
 		case err == nil:
-			pause = 0
+			backoff.Reset()
 			s.start(nc)
 		case s.isClosed():
 			return ErrServerClosed
 		case errors.Is(err, net.ErrClosed):
 			return err
 		default: // transient, for example too many open files
-			pause = min(max(2*pause, minAcceptBackoff), maxAcceptBackoff)
+			pause := backoff.Next()
 			s.cfg.Logger.Warn("could not accept connection", "err", err, "pause", pause)
 			time.Sleep(pause)
 		}

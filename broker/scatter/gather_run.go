@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/routing"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -288,10 +289,8 @@ const (
 func (x *gatherRun) watch() {
 	silent := map[string]time.Time{}
 	for {
-		select {
-		case <-x.ctx.Done():
+		if !retry.Sleep(x.ctx, 2*peers.PingAfter) {
 			return
-		case <-time.After(2 * peers.PingAfter):
 		}
 		for _, instance := range x.servers {
 			if x.r.s.fleet.Peer(instance).Alive(x.ctx) {

@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/routing"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -141,10 +142,7 @@ func (l *leafRun) overdue(ctx context.Context, instance string, hedgeDelay time.
 		if waited < hedgeDelay {
 			pause = min(pause, hedgeDelay-waited)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(pause):
-		}
+		retry.Sleep(ctx, pause)
 		waited += pause
 	}
 	return 0, false

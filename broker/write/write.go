@@ -14,7 +14,6 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"errors"
-	"hash/crc32"
 	"log/slog"
 	"net/http"
 	"slices"
@@ -28,6 +27,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/scatter"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/rowblock"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -83,8 +83,6 @@ func (w *Writer) Close() {
 	w.wg.Wait()
 }
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
 // buffers pools block encoding buffers.
 var buffers = sync.Pool{New: func() any { return new([]byte) }}
 
@@ -111,7 +109,7 @@ func (w *Writer) Stage(ctx context.Context, t *schema.Table, rows *column.Batch,
 	w.mu.Unlock()
 	b := &pb.WriteBlock{
 		Id: api.BlockID(w.id, n, t.ID), TableId: t.ID, Rows: uint64(rows.N), Bytes: uint64(len(data)),
-		Crc: crc32.Checksum(data, castagnoli), SchemaVersion: t.Schema.Version, StagedMicros: time.Now().UnixMicro(),
+		Crc: crc32c.Sum(data), SchemaVersion: t.Schema.Version, StagedMicros: time.Now().UnixMicro(),
 	}
 	if t.Config.Temporal != nil {
 		b.Digest = rowblock.Digest(rows)

@@ -27,6 +27,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/status"
 	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
@@ -130,7 +131,8 @@ func (mgr *Manager) Commit(ctx context.Context, l *pb.Load, segments uint64, wai
 // which there must be at least one.
 func (mgr *Manager) awaitStaged(ctx context.Context, l *pb.Load, wait time.Duration) error {
 	deadline := mgr.Now().Add(wait)
-	for pause := commitPoll; ; pause = min(2*pause, time.Second) {
+	backoff := retry.Backoff{Min: commitPoll, Max: time.Second}
+	for {
 		missing := Unloaded(mgr.Cluster.State(), l, mgr.Liveness.Observe(ctx))
 		if len(missing) == 0 {
 			return nil
@@ -143,7 +145,7 @@ func (mgr *Manager) awaitStaged(ctx context.Context, l *pb.Load, wait time.Durat
 			return api.Errorf(http.StatusServiceUnavailable, "nothing was committed because servers have not loaded some segments yet: %s%s",
 				strings.Join(missing[:min(len(missing), 3)], "; "), more)
 		}
-		if !mgr.Cluster.Sleep(ctx, pause) {
+		if !mgr.Cluster.Sleep(ctx, backoff.Next()) {
 			return api.ErrUnavailable
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"io/fs"
 	"net/http"
@@ -18,6 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
@@ -164,7 +164,7 @@ func (mgr *Manager) spool(body io.Reader) (*Upload, error) {
 		return nil, err
 	}
 	u := &Upload{file: f, Path: path}
-	h := crc32.New(crc32.MakeTable(crc32.Castagnoli))
+	h := crc32c.New()
 	u.Size, err = io.Copy(io.MultiWriter(f, h), body)
 	u.CRC = h.Sum32()
 	if err == nil {
@@ -237,7 +237,7 @@ func readFooter(r io.ReaderAt, size int64) (*format.Footer, error) {
 	if err != nil {
 		return nil, err
 	}
-	if format.CRC(footer) != t.FooterCRC {
+	if crc32c.Sum(footer) != t.FooterCRC {
 		return nil, segment.Corruptf("footer checksum mismatch")
 	}
 	return format.ReadFooter(footer, t.FooterOffset)

@@ -30,9 +30,6 @@ func ColumnNames(s *schema.Schema) []string {
 	return out
 }
 
-// QuoteName quotes a SQL identifier.
-func QuoteName(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
-
 // TableNames returns the sorted raw names of the tables of a type, or of all tables if typ is "".
 func TableNames(st *state.State, typ string) []string {
 	out := []string{}

@@ -25,6 +25,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/raft"
+	"github.com/alluviumdb/alluvium/internal/retry"
 )
 
 // Voters adds and removes Raft members.
@@ -153,12 +154,13 @@ func (mgr *Voters) Controllers(ctx context.Context, r *pb.ControllersRequest) (*
 		defer cancel()
 	}
 	r.ProtocolVersion = api.ProtocolVersion
-	for backoff := proposer.MinBackoff; ; backoff = min(2*backoff, proposer.MaxBackoff) {
+	backoff := retry.Backoff{Min: proposer.MinBackoff, Max: proposer.MaxBackoff}
+	for {
 		res, err := mgr.controllersOnce(ctx, r)
 		if err == nil || !proposer.IsRetryable(err) {
 			return res, err
 		}
-		if !mgr.Cluster.Sleep(ctx, backoff) {
+		if !mgr.Cluster.Sleep(ctx, backoff.Next()) {
 			return nil, api.Errorf(http.StatusServiceUnavailable, "timed out changing controller membership; retry the request: %v", err)
 		}
 	}

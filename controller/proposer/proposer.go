@@ -19,6 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/raft"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/security/auth"
 	"github.com/alluviumdb/alluvium/internal/security/certs"
 )
@@ -93,7 +94,8 @@ func (p *Proposer) Propose(ctx context.Context, cmd *pb.Command) (*pb.ApplyRespo
 	cmd.Proposer = p.ID
 	cmd.User = cmp.Or(cmd.User, auth.User(ctx))
 	hasTime := cmd.TimeMicros != 0
-	for backoff := MinBackoff; ; backoff = min(2*backoff, MaxBackoff) {
+	backoff := retry.Backoff{Min: MinBackoff, Max: MaxBackoff}
+	for {
 		if !hasTime { // set for each attempt, see closedTime
 			cmd.TimeMicros = p.Now().UnixMicro()
 		}
@@ -104,7 +106,7 @@ func (p *Proposer) Propose(ctx context.Context, cmd *pb.Command) (*pb.ApplyRespo
 		if !IsRetryable(err) {
 			return nil, err
 		}
-		if !p.Sleep(ctx, backoff) {
+		if !p.Sleep(ctx, backoff.Next()) {
 			return nil, api.Errorf(http.StatusServiceUnavailable, "timed out waiting for a leader to accept the change: %v", err)
 		}
 	}
@@ -200,12 +202,13 @@ func (p *Proposer) forward(ctx context.Context, cmd *pb.Command) (*pb.ApplyRespo
 func (p *Proposer) CatchUp(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, ForwardTimeout)
 	defer cancel()
-	for backoff := MinBackoff; ; backoff = min(2*backoff, MaxBackoff) {
+	backoff := retry.Backoff{Min: MinBackoff, Max: MaxBackoff}
+	for {
 		index, err := p.LatestIndex(ctx)
 		if err == nil {
 			err = p.Node.WaitIndex(ctx, index)
 		}
-		if err == nil || !p.Sleep(ctx, backoff) {
+		if err == nil || !p.Sleep(ctx, backoff.Next()) {
 			return catchUpError(err)
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"maps"
 	"os"
 	"path/filepath"
@@ -13,14 +12,13 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/security/crypt"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
 // ErrDamaged indicates a corrupt log entry, a corrupt snapshot or a truncated log.
 var ErrDamaged = errors.New("damaged")
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // sumMagic prefixes the checksum in an entry's Extensions. The total length is 10, which no single
 // bit flip turns into 0, the length in legacy entries without a checksum.
@@ -99,7 +97,7 @@ func (s *logStore) IsMonotonic() bool { return true }
 // marked returns the index in the mark file, or 0 if it is unreadable.
 func (s *logStore) marked() uint64 {
 	var b [12]byte
-	if _, err := s.mark.ReadAt(b[:], 0); err != nil || crc32.Checksum(b[:8], castagnoli) != binary.LittleEndian.Uint32(b[8:]) {
+	if _, err := s.mark.ReadAt(b[:], 0); err != nil || crc32c.Sum(b[:8]) != binary.LittleEndian.Uint32(b[8:]) {
 		return 0
 	}
 	return binary.LittleEndian.Uint64(b[:8])
@@ -117,7 +115,7 @@ func markedIn(dir string) uint64 {
 
 func (s *logStore) setMark(index uint64) error {
 	b := binary.LittleEndian.AppendUint64(nil, index)
-	b = binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
+	b = binary.LittleEndian.AppendUint32(b, crc32c.Sum(b))
 	if _, err := s.mark.WriteAt(b, 0); err != nil {
 		return fmt.Errorf("could not mark the end of the raft log: %w", err)
 	}
@@ -185,7 +183,7 @@ func entrySum(l *raft.Log) []byte {
 	binary.LittleEndian.PutUint64(head[:8], l.Index)
 	binary.LittleEndian.PutUint64(head[8:16], l.Term)
 	head[16] = byte(l.Type)
-	crc := crc32.Update(crc32.Checksum(head[:], castagnoli), castagnoli, l.Data)
+	crc := crc32c.Update(crc32c.Sum(head[:]), l.Data)
 	return binary.LittleEndian.AppendUint32(bytes.Clone(sumMagic), crc)
 }
 

@@ -3,7 +3,6 @@ package raft
 import (
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"io/fs"
 	"os"
@@ -15,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/security/crypt"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
@@ -106,7 +106,7 @@ func metaSum(dir string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("%08x\n", crc32.Checksum(raw, castagnoli)), nil
+	return fmt.Sprintf("%08x\n", crc32c.Sum(raw)), nil
 }
 
 // readSnapshot verifies all checksums of a snapshot. It returns a *state.NewerError if the snapshot

@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/retry"
 )
 
 const (
@@ -59,7 +60,7 @@ func (n *Node) Watch(ctx context.Context, from uint64, of state.Interest, send f
 		select {
 		case <-changed:
 			if n.watchers.Load() > fewWatchers && !awaited {
-				err = pause(ctx, batchDelay)
+				err = retry.Wait(ctx, batchDelay)
 			}
 		case <-progress.C:
 			err = w.sendEvent(nil)
@@ -69,17 +70,6 @@ func (n *Node) Watch(ctx context.Context, from uint64, of state.Interest, send f
 		if err != nil {
 			return err
 		}
-	}
-}
-
-func pause(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
 	}
 }
 

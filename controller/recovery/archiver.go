@@ -25,6 +25,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/internal/blockarchive"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
@@ -197,10 +198,8 @@ func (arc *Archive) ArchiveOnClose() {
 	st, err := a.uploadBlocks(ctx)
 	// A server that is shutting down at the same time serves no blocks, but is about to upload them.
 	for errors.Is(err, errBlockUnavailable) && ctx.Err() == nil {
-		select {
-		case <-time.After(finalArchiveBackoff):
+		if retry.Sleep(ctx, finalArchiveBackoff) {
 			st, err = a.uploadBlocks(ctx)
-		case <-ctx.Done():
 		}
 	}
 	if err == nil {

@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"log/slog"
 	"net/http"
@@ -24,6 +23,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/tables"
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -46,8 +46,6 @@ const (
 	// pollInterval is how often AwaitState checks the state.
 	pollInterval = 50 * time.Millisecond
 )
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // CreateManifest seals a table, waits up to limit for its segments to reach the deep store, and returns
 // their manifest.
@@ -131,7 +129,7 @@ func (mgr *Backups) Create(ctx context.Context, name string, m *pb.Manifest) (*p
 	}
 	files, rows, size := ManifestFiles(m)
 	b := &pb.Backup{Name: name, Table: lookup.TypedName(m.Table), Lineage: m.Table.Lineage, Uri: mgr.DeepStore.URI(key),
-		Crc: crc32.Checksum(raw, castagnoli), Rows: rows, Bytes: size}
+		Crc: crc32c.Sum(raw), Rows: rows, Bytes: size}
 	if m.Offline != nil {
 		b.Table, b.OfflineLineage = m.Table.Name, m.Offline.Table.Lineage
 	}
@@ -163,7 +161,7 @@ func (mgr *Backups) ReadManifest(ctx context.Context, b *pb.Backup) (*pb.Manifes
 	if err != nil {
 		return nil, err
 	}
-	if crc := crc32.Checksum(raw, castagnoli); crc != b.Crc {
+	if crc := crc32c.Sum(raw); crc != b.Crc {
 		return nil, fmt.Errorf("%w: %s has checksum %08x, expected %08x", ErrManifestLost, b.Uri, crc, b.Crc)
 	}
 	m := &pb.Manifest{}

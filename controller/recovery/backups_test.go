@@ -3,7 +3,6 @@ package recovery
 import (
 	"bytes"
 	"errors"
-	"hash/crc32"
 	"slices"
 	"testing"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 )
 
@@ -39,7 +39,7 @@ func TestReadManifestDetectsLoss(t *testing.T) {
 		t.Errorf("got %v, want %v", err, ErrManifestLost)
 	}
 
-	backup.Crc = crc32.Checksum(raw, castagnoli)
+	backup.Crc = crc32c.Sum(raw)
 	m, err := mgr.ReadManifest(t.Context(), backup)
 	if err != nil {
 		t.Fatal(err)

@@ -6,13 +6,13 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"iter"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 )
 
 // maxRecordBytes guards against a corrupt record length.
@@ -20,8 +20,6 @@ const maxRecordBytes = 64 << 20
 
 // ErrSnapshot is returned for a corrupt or invalid snapshot.
 var ErrSnapshot = errors.New("damaged cluster state snapshot")
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Entities yields everything that watchers see. Deleted segments whose files await deletion come
 // first, followed by their dropped tables. Existing entities follow, tables before their contents.
@@ -176,7 +174,7 @@ func (w *snapshotWriter) put(r *pb.SnapshotRecord) {
 	}
 	w.buf = binary.AppendUvarint(w.buf[:0], uint64(len(body)))
 	w.buf = append(w.buf, body...)
-	w.crc = crc32.Update(w.crc, castagnoli, w.buf)
+	w.crc = crc32c.Update(w.crc, w.buf)
 	w.records++
 	n, err := w.w.Write(w.buf)
 	w.written += int64(n)
@@ -253,8 +251,8 @@ func (r *snapshotReader) frame() error {
 	if _, err := io.CopyN(&r.buf, r.r, int64(size)); err != nil {
 		return fmt.Errorf("%w: %w", ErrSnapshot, err)
 	}
-	r.crc = crc32.Update(r.crc, castagnoli, binary.AppendUvarint(nil, size))
-	r.crc = crc32.Update(r.crc, castagnoli, r.buf.Bytes())
+	r.crc = crc32c.Update(r.crc, binary.AppendUvarint(nil, size))
+	r.crc = crc32c.Update(r.crc, r.buf.Bytes())
 	r.records++
 	return nil
 }

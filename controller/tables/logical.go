@@ -19,6 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/security/auth"
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
 )
 
 // A Pinot logical table is stored as a view: the UNION ALL of its physical tables, with the
@@ -153,7 +154,7 @@ func (u *tableUnion) define() {
 	}
 	var names, parts []string
 	for _, f := range u.schema.Fields {
-		names = append(names, lookup.QuoteName(f.Name))
+		names = append(names, sqlquote.Ident(f.Name))
 		u.view.Columns = append(u.view.Columns, viewColumn{Name: f.Name, Type: f.Type.String()})
 	}
 	read := func(name string, t *schema.Table, where string) {
@@ -215,7 +216,7 @@ func (u *tableUnion) refer(name string, t *schema.Table) string {
 		}
 		u.view.Refs = append(u.view.Refs, ref)
 	}
-	return lookup.QuoteName(name)
+	return sqlquote.Ident(name)
 }
 
 // paired reports whether the physical tables consist only of complete hybrid pairs.
@@ -246,14 +247,14 @@ func (u *tableUnion) boundaryPredicates() (older, later string) {
 		if f.Type.IsTime() {
 			step = fmt.Sprintf("INTERVAL '%d hours'", boundaryMargin(t)/time.Hour)
 		}
-		ends = append(ends, fmt.Sprintf("SELECT max(%s) - %s AS t FROM %s AS %s", lookup.QuoteName(column), step, u.refer(name, t), lookup.QuoteName(schema.BoundaryAlias)))
+		ends = append(ends, fmt.Sprintf("SELECT max(%s) - %s AS t FROM %s AS %s", sqlquote.Ident(column), step, u.refer(name, t), sqlquote.Ident(schema.BoundaryAlias)))
 	}
 	from := " FROM (" + strings.Join(ends, " UNION ALL ") + ") AS ends)"
 	never := "-1"
 	if u.schema.Fields[at].Type.IsTime() {
 		never = "'0001-01-01'"
 	}
-	return fmt.Sprintf(" WHERE %s <= (SELECT min(t)%s", lookup.QuoteName(column), from), fmt.Sprintf(" WHERE %s > (SELECT coalesce(min(t), %s)%s", lookup.QuoteName(column), never, from)
+	return fmt.Sprintf(" WHERE %s <= (SELECT min(t)%s", sqlquote.Ident(column), from), fmt.Sprintf(" WHERE %s > (SELECT coalesce(min(t), %s)%s", sqlquote.Ident(column), never, from)
 }
 
 // inOldOrder puts the existing columns first, because column grants on a view are positional. It

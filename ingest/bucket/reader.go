@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/file"
 	"github.com/alluviumdb/alluvium/internal/hive"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/safego"
 )
 
@@ -93,16 +94,7 @@ func (r *reader) run(ctx context.Context) error {
 		if r.events != nil {
 			r.events.FetchRetry(0, attempt, err)
 		}
-		pause(ctx, min(50*time.Millisecond<<min(attempt, 10), maxBackoff))
-	}
-}
-
-func pause(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
+		retry.Sleep(ctx, retry.Delay(attempt, 50*time.Millisecond, maxBackoff))
 	}
 }
 
@@ -137,7 +129,7 @@ func (r *reader) discover(ctx context.Context) error {
 	if r.queue != nil && r.ledger.persistent() {
 		err = errors.Join(err, r.pollQueue(ctx))
 	} else if err == nil {
-		pause(ctx, min(untilList, ledgerPollInterval))
+		retry.Sleep(ctx, min(untilList, ledgerPollInterval))
 	}
 	if err == nil && r.at.entry == r.ledger.length() {
 		r.lastResponse.Store(time.Now().UnixNano())

@@ -14,6 +14,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/retry"
 )
 
 // reader reads one partition. It has its own client so that partitions do not block each other. The
@@ -200,7 +201,7 @@ func (r *reader) awaitTopic(ctx context.Context) error {
 // retryPause reports an error and sleeps with exponential backoff.
 func (r *reader) retryPause(ctx context.Context, fault error) error {
 	attempt := r.report(fault)
-	return pause(ctx, min(50*time.Millisecond<<min(attempt, 7), maxBackoff))
+	return retry.Wait(ctx, retry.Delay(attempt, 50*time.Millisecond, maxBackoff))
 }
 
 func fetchError(fetches kgo.Fetches) error {
@@ -230,17 +231,6 @@ func (r *reader) recover(ctx context.Context, err error) error {
 	return r.connect()
 }
 
-func pause(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
 func (r *reader) outOfRange(ctx context.Context) error {
 	if err := r.awaitTopic(ctx); err != nil {
 		return err
@@ -260,7 +250,7 @@ func (r *reader) outOfRange(ctx context.Context) error {
 }
 
 func (r *reader) reconnect(ctx context.Context) error {
-	if err := pause(ctx, 100*time.Millisecond); err != nil {
+	if err := retry.Wait(ctx, 100*time.Millisecond); err != nil {
 		return err
 	}
 	r.client.Close()

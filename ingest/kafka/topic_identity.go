@@ -6,7 +6,6 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -14,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 )
 
 // topicInfo is the metadata of a topic.
@@ -118,10 +118,8 @@ type mark struct {
 	sum            uint32
 }
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
 func markOf(rec *kgo.Record) mark {
-	sum := crc32.Update(crc32.Checksum(rec.Key, castagnoli), castagnoli, rec.Value)
+	sum := crc32c.Update(crc32c.Sum(rec.Key), rec.Value)
 	return mark{rec.Offset, rec.Timestamp.UnixMilli(), sum}
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/safego"
 )
 
@@ -131,7 +132,7 @@ func (p *poller) fetch(ctx context.Context) (*ingest.RawBatch, error) {
 		}
 		attempt++
 		p.report(attempt, err)
-		if err := pause(ctx, backoff(attempt)); err != nil {
+		if err := retry.Wait(ctx, backoff(attempt)); err != nil {
 			return nil, err
 		}
 	}
@@ -145,19 +146,8 @@ const (
 
 // backoff returns an exponential delay with jitter, so that shards do not retry in lockstep.
 func backoff(attempt int) time.Duration {
-	d := min(minPause<<min(attempt-1, 8), maxPause)
+	d := retry.Delay(attempt-1, minPause, maxPause)
 	return d*3/4 + rand.N(d/2)
-}
-
-func pause(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }
 
 // isPermanent reports whether retrying cannot fix err.

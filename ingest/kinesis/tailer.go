@@ -14,6 +14,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/kinesis"
 
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/safego"
 )
 
@@ -39,7 +40,7 @@ func (s *shard) await(ctx context.Context) error {
 	if err := s.readLock.lock(ctx); err != nil {
 		return err
 	}
-	if err := pause(ctx, time.Until(s.next)); err != nil {
+	if err := retry.Wait(ctx, time.Until(s.next)); err != nil {
 		s.readLock.unlock()
 		return err
 	}

@@ -15,18 +15,16 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
-	"hash/crc32"
 	"strings"
 
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 )
 
 const packNameFormat = "%d/%016x-%016x-%016x.pack"
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // pack describes an object that holds the rows [from, to) of a table.
 type pack struct {
@@ -107,5 +105,5 @@ func decodePack(raw []byte) map[string][]byte {
 
 // Matches reports whether data has the checksum that the cluster state records for a block.
 func Matches(b *pb.WriteBlock, data []byte) bool {
-	return len(data) > 0 && crc32.Checksum(data, castagnoli) == b.Crc
+	return len(data) > 0 && crc32c.Sum(data) == b.Crc
 }

@@ -5,12 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"slices"
 	"sync/atomic"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 )
 
@@ -48,7 +48,7 @@ func (f *fixture) open(cluster string, predecessors ...string) {
 func (f *fixture) commit(ids ...string) {
 	for _, id := range ids {
 		f.blocks = append(f.blocks, &pb.WriteBlock{
-			Id: id, TableId: 1, FirstSeq: f.written, Rows: 10, Bytes: uint64(len(id)), Crc: crc32.Checksum([]byte(id), castagnoli),
+			Id: id, TableId: 1, FirstSeq: f.written, Rows: 10, Bytes: uint64(len(id)), Crc: crc32c.Sum([]byte(id)),
 		})
 		f.written += 10
 	}

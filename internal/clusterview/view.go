@@ -12,6 +12,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/retry"
 )
 
 // Errors that cause the watch to restart.
@@ -158,25 +159,21 @@ const (
 
 // Run watches c until ctx ends, resuming with backoff after errors.
 func (v *View) Run(ctx context.Context, c api.Controller) {
-	backoff := minBackoff
+	backoff := retry.Backoff{Min: minBackoff, Max: maxBackoff}
 	for ctx.Err() == nil {
 		var in receiver // a snapshot that was not finished is dropped
 		err := c.Watch(ctx, v.request(), func(ev *pb.WatchEvent) error {
 			if err := v.receive(&in, ev); err != nil {
 				return err
 			}
-			backoff = minBackoff
+			backoff.Reset()
 			return nil
 		})
 		if ctx.Err() != nil {
 			return
 		}
 		v.watchFailed(err)
-		select {
-		case <-time.After(backoff):
-		case <-ctx.Done():
-		}
-		backoff = min(2*backoff, maxBackoff)
+		retry.Sleep(ctx, backoff.Next())
 	}
 }
 

@@ -14,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/alluviumdb/alluvium/internal/retry"
 )
 
 // Fill produces n events to a topic at full speed.
@@ -171,7 +173,7 @@ func FeedKinesis(ctx context.Context, cl *kinesis.Client, stream string, rate in
 			if time.Since(sent) > kinesisRetryTimeout {
 				return err
 			}
-			return pause(ctx, time.Second)
+			return retry.Wait(ctx, time.Second)
 		}
 		return nil
 	})
@@ -200,17 +202,6 @@ func kinesisClient(ctx context.Context, endpoint, region string) (*kinesis.Clien
 			o.BaseEndpoint = aws.String(endpoint)
 		}
 	}), nil
-}
-
-func pause(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }
 
 func ensureStream(ctx context.Context, cl *kinesis.Client, stream string) error {
@@ -247,7 +238,7 @@ func putAll(ctx context.Context, cl *kinesis.Client, stream string, entries []ty
 			}
 		}
 		if entries = again; len(again) > 0 {
-			if err := pause(ctx, 100*time.Millisecond); err != nil {
+			if err := retry.Wait(ctx, 100*time.Millisecond); err != nil {
 				return err
 			}
 		}

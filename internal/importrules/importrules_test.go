@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -36,6 +37,9 @@ var rules = []rule{
 	{"internal/json/jsonmatch", []string{"internal/json/jsontext"}},
 	{"internal/schema", []string{"internal/json/jsonmatch", "internal/timetext"}},
 	{"internal/sqlerr", nil},
+	{"internal/crc32c", nil},
+	{"internal/retry", nil},
+	{"internal/sqlquote", nil},
 	{"internal/safego", []string{"internal/sqlerr"}},
 	{"internal/resource", []string{"internal/sqlerr", "internal/vfs"}},
 	{"internal/vfs", []string{"internal/invariants"}},
@@ -100,6 +104,9 @@ var rules = []rule{
 	// Tables in memory for the tests of the broker's packages.
 	{testTables, []string{"broker/...", "api/...", "segment", "segment/build", "segment/immutable", "segment/mutable", "query/...", "internal/..."}},
 }
+
+// universal lists the small libraries that every package may import.
+var universal = []string{"internal/crc32c", "internal/retry", "internal/safego", "internal/sqlquote"}
 
 // exempt are trees that compose or test everything.
 var exempt = []string{"cmd/", "bench", "internal/test/clustertest", "internal/test/simulation", "internal/test/deploytest", "deploy/sbom", "internal/importrules", "internal/test/modeltest", "internal/node", "docs/", "examples/"}
@@ -200,7 +207,7 @@ func TestBrokerWithoutLeafExecutor(t *testing.T) {
 
 func check(t *testing.T, from, to string, r rule) {
 	t.Helper()
-	if to == "internal/safego" { // every package that starts a goroutine needs it
+	if slices.Contains(universal, to) {
 		return
 	}
 	for prefix, bad := range forbidden {

@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/access"
 )
@@ -159,14 +160,13 @@ func (m *Meter) Run(ctx context.Context, propose Propose, log *slog.Logger) {
 			log.Debug("could not report table usage to the controllers", "err", err) // /health reports the outage
 		}
 	}
-	for wait := firstPeriod; ; wait = min(2*wait, Period) {
-		select {
-		case <-time.After(wait):
-			report(ctx, sendTimeout)
-		case <-ctx.Done():
+	backoff := retry.Backoff{Min: firstPeriod, Max: Period}
+	for {
+		if !retry.Sleep(ctx, backoff.Next()) {
 			report(context.WithoutCancel(ctx), lastTimeout)
 			return
 		}
+		report(ctx, sendTimeout)
 	}
 }
 

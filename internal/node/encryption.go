@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/security/crypt"
 	"github.com/alluviumdb/alluvium/internal/security/keyring"
 	"github.com/alluviumdb/alluvium/internal/vfs"
@@ -102,10 +103,8 @@ func (n *Node) awaitKey(ctx context.Context) error {
 		if !told {
 			n.log.Error("waiting for the cluster key to become available", "err", err)
 		}
-		select {
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, keyRetryInterval) {
 			return err
-		case <-time.After(keyRetryInterval):
 		}
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
 )
 
 // StarTreeConfig is one star-tree of a table.
@@ -47,7 +49,7 @@ func (m *StarTreeMetric) String() string {
 	arg := m.Expression
 	switch {
 	case m.Column != "":
-		arg = `"` + strings.ReplaceAll(m.Column, `"`, `""`) + `"`
+		arg = sqlquote.Ident(m.Column)
 	case arg == "":
 		arg = "*"
 	}

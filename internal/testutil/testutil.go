@@ -7,6 +7,8 @@ package testutil
 import (
 	"testing"
 	"time"
+
+	"github.com/alluviumdb/alluvium/internal/retry"
 )
 
 // Slow skips the test in `make test`, which passes -short. `make test-all` runs it.
@@ -59,7 +61,8 @@ func Eventually(t testing.TB, check func() error) {
 func EventuallyWithin(t testing.TB, timeout time.Duration, check func() error) {
 	t.Helper()
 	deadline := time.Now().Add(timeout)
-	for interval := minPollInterval; ; interval = min(2*interval, maxPollInterval) {
+	backoff := retry.Backoff{Min: minPollInterval, Max: maxPollInterval}
+	for {
 		err := check()
 		if err == nil {
 			return
@@ -68,6 +71,6 @@ func EventuallyWithin(t testing.TB, timeout time.Duration, check func() error) {
 			t.Fatalf("timed out after %v: %v", timeout, err)
 			return
 		}
-		time.Sleep(interval)
+		time.Sleep(backoff.Next())
 	}
 }

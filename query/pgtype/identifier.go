@@ -1,6 +1,10 @@
 package pgtype
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
+)
 
 // SplitName splits a qualified name such as "Schema".table into identifiers. Unquoted identifiers
 // are folded to lower case.
@@ -65,5 +69,5 @@ func QuoteIdent(s string) string {
 	if plainIdent {
 		return s
 	}
-	return `"` + strings.ReplaceAll(s, `"`, `""`) + `"`
+	return sqlquote.Ident(s)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/window"
@@ -85,7 +86,7 @@ func QuoteName(name string, index int) string {
 	for i := range len(name) {
 		c := name[i]
 		if c != '_' && (c < 'a' || c > 'z') && (i == 0 || c < '0' || c > '9') && c != '.' {
-			return `"` + strings.ReplaceAll(name, `"`, `""`) + `"`
+			return sqlquote.Ident(name)
 		}
 	}
 	return name
@@ -101,7 +102,7 @@ func literalString(v column.Value) string {
 	case v.Type.IsNumeric() || v.Type.ID == schema.TypeBool && !v.Type.List:
 		return text
 	}
-	return "'" + strings.ReplaceAll(text, "'", "''") + "'::" + v.Type.String()
+	return sqlquote.Literal(text) + "::" + v.Type.String()
 }
 
 func printCall(b *strings.Builder, e *Call) {

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
 )
 
 // everyClause is VALID_TIME EVERY 'interval' in GROUP BY.
@@ -134,7 +135,7 @@ func (s *source) expandEvery(sel *pg.SelectStmt, e everyClause) error {
 		if valid != nil && valid.Kind == TimeAsOf {
 			continue // the statement fixes this table at one point in time
 		}
-		name := `"` + strings.ReplaceAll(t.name, `"`, `""`) + `"`
+		name := sqlquote.Ident(t.name)
 		from, to := name+"._valid_from", name+"._valid_to"
 		conds = append(conds, fmt.Sprintf("%q(%s, %s and %s, %t)", SampleFunc, from, e.compare(from, " <= "), e.compare(to, " > "), t.nullable))
 		if valid == nil || valid.Kind == TimeAll {

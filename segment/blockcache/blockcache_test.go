@@ -12,9 +12,9 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
-	"github.com/alluviumdb/alluvium/segment/format"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -48,7 +48,7 @@ func newFakeObject(name string, n, size, step int) *fakeObject {
 		return nil
 	}}
 	for i := range n {
-		f.pieces = append(f.pieces, &Piece{Sum: Sum{int64(i * step), int64(size), format.CRC(f.data[i*step:][:size])}})
+		f.pieces = append(f.pieces, &Piece{Sum: Sum{int64(i * step), int64(size), crc32c.Sum(f.data[i*step:][:size])}})
 	}
 	return f
 }

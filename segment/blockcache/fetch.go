@@ -8,9 +8,9 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/segment"
-	"github.com/alluviumdb/alluvium/segment/format"
 )
 
 const (
@@ -226,7 +226,7 @@ func (p *Piece) check(raw []byte) error {
 		parts = []Sum{p.Sum}
 	}
 	for _, s := range parts {
-		if format.CRC(raw[s.Offset-p.Offset:][:s.Length]) != s.CRC {
+		if crc32c.Sum(raw[s.Offset-p.Offset:][:s.Length]) != s.CRC {
 			return &SourceError{segment.Corruptf("checksum mismatch in bytes %d to %d of the object", s.Offset, s.Offset+s.Length)}
 		}
 	}

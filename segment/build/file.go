@@ -3,6 +3,7 @@ package build
 import (
 	"bufio"
 
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment/format"
 )
@@ -27,7 +28,7 @@ func createFile(fsys vfs.FS, name string) (*fileWriter, error) {
 
 func (w *fileWriter) write(b []byte) error {
 	n, err := w.w.Write(b)
-	w.crc = format.UpdateCRC(w.crc, b[:n])
+	w.crc = crc32c.Update(w.crc, b[:n])
 	w.size += int64(n)
 	return err
 }
@@ -54,7 +55,7 @@ func (w *fileWriter) buffer(p pendingBuffer) (format.Buffer, error) {
 	}
 	b := format.Buffer{
 		Role: p.role, Required: p.required,
-		Offset: uint64(w.size), Length: uint64(len(p.bytes)), CRC: format.CRC(p.bytes),
+		Offset: uint64(w.size), Length: uint64(len(p.bytes)), CRC: crc32c.Sum(p.bytes),
 	}
 	return b, w.write(p.bytes)
 }
@@ -74,7 +75,7 @@ func (w *fileWriter) footer(f *format.Footer) error {
 		FooterOffset: uint64(w.size),
 		FooterLength: uint64(len(body)),
 		FileLength:   uint64(w.size) + uint64(len(body)) + format.TrailerBytes,
-		FooterCRC:    format.CRC(body),
+		FooterCRC:    crc32c.Sum(body),
 	}
 	if err := w.write(body); err != nil {
 		return err

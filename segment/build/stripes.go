@@ -1,6 +1,7 @@
 package build
 
 import (
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/segment/encoding"
 	"github.com/alluviumdb/alluvium/segment/format"
 )
@@ -17,7 +18,7 @@ func addStripes(c *format.Column, e *encodedColumn, rows int) {
 			continue
 		}
 		run := func(row uint32, from, to int) format.Stripe {
-			return format.Stripe{Row: row, Length: uint64(to - from), CRC: format.CRC(p.bytes[from:to])}
+			return format.Stripe{Row: row, Length: uint64(to - from), CRC: crc32c.Sum(p.bytes[from:to])}
 		}
 		cuts = append(cuts, encoding.Cut{Offset: len(p.bytes)})
 		stripes := make([]format.Stripe, len(cuts)-1)

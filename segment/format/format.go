@@ -5,8 +5,8 @@ package format
 
 import (
 	"encoding/binary"
-	"hash/crc32"
 
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -29,14 +29,6 @@ const (
 	PageAlign  = 4096
 	PageBuffer = 64 << 10
 )
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
-// CRC returns the CRC32C of b.
-func CRC(b []byte) uint32 { return crc32.Checksum(b, castagnoli) }
-
-// UpdateCRC continues a CRC32C with b.
-func UpdateCRC(crc uint32, b []byte) uint32 { return crc32.Update(crc, castagnoli, b) }
 
 // AlignFor returns the alignment of a buffer of that size.
 func AlignFor(size int) int64 {
@@ -94,7 +86,7 @@ func (t *Trailer) Append(dst []byte) []byte {
 	dst = binary.LittleEndian.AppendUint32(dst, t.FooterCRC)
 	dst = append(dst, Version)
 	dst = append(dst, make([]byte, trailerCRC-trailerVersion-1)...)
-	dst = binary.LittleEndian.AppendUint32(dst, CRC(dst[at:at+trailerCRC]))
+	dst = binary.LittleEndian.AppendUint32(dst, crc32c.Sum(dst[at:at+trailerCRC]))
 	return append(dst, Magic...)
 }
 
@@ -105,7 +97,7 @@ func ReadTrailer(b []byte, fileLength uint64) (Trailer, error) {
 		string(b[trailerMagic:]) != Magic {
 		return t, segment.Corruptf("no trailer: the file is truncated or is not a segment file")
 	}
-	if CRC(b[:trailerCRC]) != binary.LittleEndian.Uint32(b[trailerCRC:]) {
+	if crc32c.Sum(b[:trailerCRC]) != binary.LittleEndian.Uint32(b[trailerCRC:]) {
 		return t, segment.Corruptf("trailer checksum mismatch")
 	}
 	if v := b[trailerVersion]; v != Version {

@@ -17,9 +17,9 @@ package frame
 import (
 	"bufio"
 	"encoding/binary"
-	"hash/crc32"
 	"io"
 
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -29,8 +29,6 @@ const (
 	headBytes = 24
 	align     = 8
 )
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 var zeros [align]byte
 
@@ -51,7 +49,7 @@ func Next(data []byte, verify bool) (r *Reader, rest []byte, err error) {
 	switch {
 	case size > uint64(len(data)) || size%align != 0 || headBytes+padded(dir) > size:
 		return nil, nil, segment.Corruptf("invalid frame: size %d, directory size %d, %d bytes available", size, dir, len(data))
-	case verify && crc32.Checksum(data[8:size], castagnoli) != binary.LittleEndian.Uint32(data[4:]):
+	case verify && crc32c.Sum(data[8:size]) != binary.LittleEndian.Uint32(data[4:]):
 		return nil, nil, segment.Corruptf("frame checksum mismatch")
 	case data[20] != version:
 		return nil, nil, segment.Unsupportedf("frame version %d", data[20])
@@ -178,9 +176,9 @@ func (w *Writer) Write(b *bufio.Writer) error {
 	binary.LittleEndian.PutUint64(head[8:], uint64(w.Size()))
 	binary.LittleEndian.PutUint32(head[16:], uint32(len(w.dir)))
 	head[20] = version
-	crc := crc32.Update(0, castagnoli, head[8:])
+	crc := crc32c.Update(0, head[8:])
 	w.each(func(p []byte) error {
-		crc = crc32.Update(crc, castagnoli, p)
+		crc = crc32c.Update(crc, p)
 		return nil
 	})
 	binary.LittleEndian.PutUint32(head[4:], crc)

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/fulltext"
 	"github.com/alluviumdb/alluvium/internal/geo"
 	"github.com/alluviumdb/alluvium/internal/json/jsonmatch"
@@ -329,7 +330,7 @@ func repair(b []byte, sm sample) []byte {
 		footer = format.AppendFooter(nil, resum(b, sm.footer))
 	}
 	t := format.Trailer{
-		FooterOffset: sm.at, FooterLength: uint64(len(footer)), FooterCRC: format.CRC(footer),
+		FooterOffset: sm.at, FooterLength: uint64(len(footer)), FooterCRC: crc32c.Sum(footer),
 		FileLength: sm.at + uint64(len(footer)) + format.TrailerBytes,
 	}
 	return t.Append(append(out, footer...))
@@ -349,7 +350,7 @@ func resum(b []byte, f *format.Footer) *format.Footer {
 }
 
 func resumTree(b []byte, t format.StarTree) format.StarTree {
-	t.Nodes.CRC = format.CRC(b[t.Nodes.Offset : t.Nodes.Offset+t.Nodes.Length])
+	t.Nodes.CRC = crc32c.Sum(b[t.Nodes.Offset : t.Nodes.Offset+t.Nodes.Length])
 	resumAll := func(cols []format.Column) []format.Column {
 		var out []format.Column
 		for _, c := range cols {
@@ -369,7 +370,7 @@ func resumTree(b []byte, t format.StarTree) format.StarTree {
 func resumColumn(b []byte, c format.Column) format.Column {
 	buffers := make([]format.Buffer, len(c.Buffers))
 	for i, x := range c.Buffers {
-		x.CRC = format.CRC(b[x.Offset : x.Offset+x.Length])
+		x.CRC = crc32c.Sum(b[x.Offset : x.Offset+x.Length])
 		buffers[i] = x
 	}
 	c.Buffers = buffers
@@ -440,7 +441,7 @@ func FuzzOpenBytes(f *testing.F) {
 		if at < uint64(end) && at >= format.HeaderBytes {
 			t := format.Trailer{
 				FooterOffset: at, FooterLength: uint64(end) - at, FileLength: uint64(len(b)),
-				FooterCRC: format.CRC(b[at:end]),
+				FooterCRC: crc32c.Sum(b[at:end]),
 			}
 			b = t.Append(append([]byte(nil), b[:end]...))
 			copy(b, format.Header())

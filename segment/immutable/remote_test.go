@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
@@ -225,14 +226,14 @@ func withStripes(i int, params []byte, at int, patch []byte) []byte {
 		b.Params = params
 	}
 	if head, stripes, err := b.Stripes(stripedRows); err == nil && stripes != nil {
-		head.CRC = format.CRC(raw[:head.Length])
+		head.CRC = crc32c.Sum(raw[:head.Length])
 		for k, s := range stripes {
-			stripes[k].CRC = format.CRC(raw[s.Offset:][:s.Length])
+			stripes[k].CRC = crc32c.Sum(raw[s.Offset:][:s.Length])
 		}
 		b.Params = format.AppendStripes(head, stripes)
 	}
 	footer := format.AppendFooter(nil, f)
-	t.FooterLength, t.FooterCRC = uint64(len(footer)), format.CRC(footer)
+	t.FooterLength, t.FooterCRC = uint64(len(footer)), crc32c.Sum(footer)
 	t.FileLength = t.FooterOffset + t.FooterLength + format.TrailerBytes
 	return t.Append(append(file[:t.FooterOffset], footer...))
 }

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/encoding"
@@ -119,7 +120,7 @@ func open(m *vfs.Mapping) (*Segment, error) {
 }
 
 func readFooter(footer []byte, t format.Trailer) (*format.Footer, error) {
-	if format.CRC(footer) != t.FooterCRC {
+	if crc32c.Sum(footer) != t.FooterCRC {
 		return nil, segment.Corruptf("footer checksum mismatch")
 	}
 	return format.ReadFooter(footer, t.FooterOffset)
@@ -229,7 +230,7 @@ func (s *Segment) bytes(b *format.Buffer) ([]byte, error) {
 		if err := s.fill(b.Offset, b.Length); err != nil {
 			return err
 		}
-		if format.CRC(raw) != b.CRC {
+		if crc32c.Sum(raw) != b.CRC {
 			return segment.Corruptf("checksum mismatch in the %v buffer", b.Role)
 		}
 		return nil

@@ -5,9 +5,9 @@ import (
 	"fmt"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
-	"github.com/alluviumdb/alluvium/segment/format"
 	"github.com/alluviumdb/alluvium/segment/immutable"
 )
 
@@ -44,7 +44,7 @@ func fileCRC(fsys vfs.FS, path string) (uint32, error) {
 	if err != nil {
 		return 0, err
 	}
-	crc := format.CRC(m.Data)
+	crc := crc32c.Sum(m.Data)
 	return crc, m.Unmap()
 }
 

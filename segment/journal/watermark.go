@@ -3,11 +3,11 @@ package journal
 import (
 	"encoding/binary"
 	"errors"
-	"hash/crc32"
 	"io/fs"
 	"path/filepath"
 	"sync/atomic"
 
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
@@ -29,8 +29,6 @@ const (
 	watermarkEntryBytes = 8
 )
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
 // write appends an entry.
 func (s *watermarkFile) write(rows uint32) error {
 	if err := s.open(); err != nil {
@@ -38,7 +36,7 @@ func (s *watermarkFile) write(rows uint32) error {
 	}
 	var b [watermarkEntryBytes]byte
 	binary.LittleEndian.PutUint32(b[:], rows)
-	binary.LittleEndian.PutUint32(b[4:], crc32.Checksum(b[:4], castagnoli))
+	binary.LittleEndian.PutUint32(b[4:], crc32c.Sum(b[:4]))
 	if _, err := s.file.Write(b[:]); err != nil {
 		s.close() // open truncates the partial entry
 		return err
@@ -79,7 +77,7 @@ func (s *watermarkFile) read() uint32 {
 	}
 	for n := len(raw) / watermarkEntryBytes; n > 0; n-- {
 		b := raw[(n-1)*watermarkEntryBytes:][:watermarkEntryBytes]
-		if crc32.Checksum(b[:4], castagnoli) == binary.LittleEndian.Uint32(b[4:]) {
+		if crc32c.Sum(b[:4]) == binary.LittleEndian.Uint32(b[4:]) {
 			return binary.LittleEndian.Uint32(b)
 		}
 	}

@@ -3,7 +3,6 @@ package upsert
 import (
 	"bytes"
 	"fmt"
-	"hash/crc32"
 	"slices"
 	"strings"
 	"testing"
@@ -12,6 +11,7 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/mutable"
@@ -165,7 +165,7 @@ func TestKeyChangeAcrossSegments(t *testing.T) {
 func TestRuleIDIsStable(t *testing.T) {
 	rule := Rule{Key: []uint32{1, 2}, Compare: 3, Deleted: 4, ttl: 1e9}
 	const text = "{Key:[1 2] First:false Compare:3 Deleted:4 float:false ttl:1e+09 deletedTTL:0}"
-	if got, want := rule.id(), uint64(crc32.Checksum([]byte(text), castagnoli)); got != want {
+	if got, want := rule.id(), uint64(crc32c.Sum([]byte(text))); got != want {
 		t.Errorf("id is %x, want %x", got, want)
 	}
 }

@@ -4,14 +4,13 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"math"
 	"slices"
 
-	"github.com/alluviumdb/alluvium/segment"
-
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/segment"
 )
 
 // saveVersion is the checkpoint format version.
@@ -130,7 +129,7 @@ func (s *saver) write(kind sectionKind, data []byte) {
 	}
 	var head [sectionHeadBytes]byte
 	binary.LittleEndian.PutUint32(head[:], uint32(kind))
-	binary.LittleEndian.PutUint32(head[4:], crc32.Checksum(data, castagnoli))
+	binary.LittleEndian.PutUint32(head[4:], crc32c.Sum(data))
 	binary.LittleEndian.PutUint32(head[8:], uint32(len(data)))
 	if _, s.err = s.w.Write(head[:]); s.err == nil {
 		_, s.err = s.w.Write(data)
@@ -166,7 +165,7 @@ func (r *Rule) id() uint64 {
 	if r.Changes {
 		text = fmt.Appendf(text, " changes, truncates:%t", r.Truncates)
 	}
-	return uint64(crc32.Checksum(text, castagnoli))
+	return uint64(crc32c.Sum(text))
 }
 
 // keys encodes the keys of the shard whose hash range starts at from.

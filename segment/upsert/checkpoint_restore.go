@@ -3,12 +3,12 @@ package upsert
 import (
 	"encoding/binary"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"runtime"
 	"sync"
 	"time"
 
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -68,7 +68,7 @@ func (s *restorer) into(buf []byte) (sectionKind, []byte, error) {
 		return 0, nil, fmt.Errorf("%w: %w", errDamaged, err)
 	}
 	kind := sectionKind(binary.LittleEndian.Uint32(head[:]))
-	if kind != sectionKeys && crc32.Checksum(buf, castagnoli) != binary.LittleEndian.Uint32(head[4:]) {
+	if kind != sectionKeys && crc32c.Sum(buf) != binary.LittleEndian.Uint32(head[4:]) {
 		return 0, nil, errDamaged
 	}
 	if kind == sectionKeys { // the worker verifies the checksum
@@ -169,7 +169,7 @@ func (s *restorer) setShard(at int, one *shard, err error) {
 // shardOf decodes a key section that has its checksum appended.
 func (m *keyMap) shardOf(data []byte) (*shard, error) {
 	data, sum := data[:len(data)-4], data[len(data)-4:]
-	if len(data) < 16 || len(data)%slotBytes != 0 || crc32.Checksum(data, castagnoli) != binary.LittleEndian.Uint32(sum) {
+	if len(data) < 16 || len(data)%slotBytes != 0 || crc32c.Sum(data) != binary.LittleEndian.Uint32(sum) {
 		return nil, errDamaged
 	}
 	depth := uint(binary.LittleEndian.Uint64(data[8:]))

@@ -1,12 +1,12 @@
 package upsert
 
 import (
-	"hash/crc32"
 	"math"
 
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -34,8 +34,6 @@ func mix(x uint64) uint64 {
 	x *= 0x94d049bb133111eb
 	return x ^ x>>31
 }
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // hasher computes the key hashes of a batch of rows, one column at a time.
 type hasher struct{ a, b []uint64 }
@@ -96,7 +94,7 @@ func (h *hasher) column(v *column.Vector) {
 				continue
 			}
 			text := v.Bytes(i)
-			h.add(i, xxhash.Sum64(text), uint64(crc32.Checksum(text, castagnoli)))
+			h.add(i, xxhash.Sum64(text), uint64(crc32c.Sum(text)))
 		}
 	default: // equal decimals and intervals can have different representations
 		first, second := segment.NewCellHasher(0), segment.NewCellHasher(1)

@@ -22,7 +22,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io/fs"
 	"path/filepath"
 	"slices"
@@ -31,6 +30,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -44,11 +44,6 @@ const (
 	// maxIDBytes guards against a corrupt ID length.
 	maxIDBytes = 1 << 10
 )
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
-// Sum returns the checksum of a block's data.
-func Sum(data []byte) uint32 { return crc32.Checksum(data, castagnoli) }
 
 // ErrNotFound is returned for a missing or corrupt block.
 var ErrNotFound = errors.New("the block is not on this server")
@@ -186,7 +181,7 @@ func readHead(in vfs.File, at, size int64) (id string, b *block, ok bool) {
 	if _, err := in.ReadAt(name, at+headBytes); err != nil {
 		return "", nil, false
 	}
-	crc := crc32.Update(crc32.Checksum(head[8:], castagnoli), castagnoli, name)
+	crc := crc32c.Update(crc32c.Sum(head[8:]), name)
 	b = &block{
 		at: at + headBytes + int64(n), size: int64(binary.LittleEndian.Uint64(head[24:])),
 		crc: binary.LittleEndian.Uint32(head[16:]), staged: int64(binary.LittleEndian.Uint64(head[8:])),
@@ -318,7 +313,7 @@ func appendHead(dst []byte, w *write) []byte {
 	dst = le.AppendUint64(append(dst, magic+"\x00\x00\x00\x00"...), uint64(w.Staged.UnixMicro()))
 	dst = le.AppendUint32(le.AppendUint32(dst, w.Sum), uint32(len(w.ID)))
 	dst = append(le.AppendUint64(dst, uint64(len(w.Data))), w.ID...)
-	le.PutUint32(dst[at+4:], crc32.Checksum(dst[at+8:], castagnoli))
+	le.PutUint32(dst[at+4:], crc32c.Sum(dst[at+8:]))
 	return dst
 }
 
@@ -358,7 +353,7 @@ func (s *Store) Get(id string) ([]byte, error) {
 	} else if err != nil {
 		return nil, fmt.Errorf("could not read block %s: %w", id, err)
 	}
-	if Sum(data) != b.crc {
+	if crc32c.Sum(data) != b.crc {
 		return nil, fmt.Errorf("%w: checksum mismatch", ErrNotFound)
 	}
 	return data, nil

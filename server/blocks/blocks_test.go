@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
@@ -28,13 +29,13 @@ func TestAcknowledgedBlocksOutliveACrash(t *testing.T) {
 	var all sync.WaitGroup
 	for i := range 50 {
 		all.Go(func() {
-			if err := s.Put(Block{fmt.Sprint(i), time.UnixMicro(int64(i)), data(i), Sum(data(i))}, Block{fmt.Sprint(i + 50), time.UnixMicro(int64(i)), data(i), Sum(data(i))}); err != nil {
+			if err := s.Put(Block{fmt.Sprint(i), time.UnixMicro(int64(i)), data(i), crc32c.Sum(data(i))}, Block{fmt.Sprint(i + 50), time.UnixMicro(int64(i)), data(i), crc32c.Sum(data(i))}); err != nil {
 				t.Error(err)
 			}
 		})
 	}
 	all.Wait()
-	if err := s.Put(Block{"7", time.Now(), []byte("another"), Sum([]byte("another"))}); err != nil {
+	if err := s.Put(Block{"7", time.Now(), []byte("another"), crc32c.Sum([]byte("another"))}); err != nil {
 		t.Fatal(err)
 	}
 	s = open(t, fs.CrashClone())

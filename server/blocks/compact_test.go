@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
@@ -17,7 +18,7 @@ func rowsOf(id string) []byte { return []byte("the rows of " + id) }
 
 func put(t *testing.T, s *Store, ids ...string) {
 	for _, id := range ids {
-		if err := s.Put(Block{ID: id, Staged: time.Unix(1, 0), Data: rowsOf(id), Sum: Sum(rowsOf(id))}); err != nil {
+		if err := s.Put(Block{ID: id, Staged: time.Unix(1, 0), Data: rowsOf(id), Sum: crc32c.Sum(rowsOf(id))}); err != nil {
 			t.Error(err)
 		}
 	}

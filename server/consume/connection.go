@@ -6,6 +6,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/server/instance"
@@ -145,7 +146,7 @@ func (s *Service) deregisterStream(def *schema.Table) {
 		return
 	}
 	safego.BestEffort(&s.env.WG, func() {
-		var wait instance.Backoff
+		var wait retry.Backoff
 		for attempt := 1; ; attempt++ {
 			err := s.tryDeregister(def.Config.Stream)
 			if err == nil || s.env.Ctx.Err() != nil {
@@ -155,7 +156,7 @@ func (s *Service) deregisterStream(def *schema.Table) {
 				s.env.Log.Warn("could not deregister stream consumer; it continues to incur charges", "table", def.Name, "err", err)
 				return
 			}
-			instance.Sleep(s.env.Ctx, wait.Next())
+			retry.Sleep(s.env.Ctx, wait.Next())
 		}
 	})
 }

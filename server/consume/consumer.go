@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment/mutable"
@@ -183,7 +184,7 @@ func (c *Consumer) halt(ctx context.Context, err error) {
 			c.abandon(end, err)
 			return
 		}
-		instance.Sleep(ctx, time.Second)
+		retry.Sleep(ctx, time.Second)
 	}
 }
 
@@ -234,7 +235,7 @@ func (c *Consumer) Name() string { return c.seg.Name }
 // run consumes until the segment ends or ctx is canceled. It retries stream errors with backoff.
 func (c *Consumer) run(ctx context.Context) {
 	c.env.Log.Info("consuming", "table", c.table.Name, "partition", c.seg.Partition, "segment", c.seg.Name, "offset", c.seg.StartOffsetText)
-	var wait instance.Backoff
+	var wait retry.Backoff
 	for ctx.Err() == nil {
 		before := c.next
 		done, err := c.consume(ctx)

@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/segment/journal"
 	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/peer"
@@ -118,7 +119,7 @@ func (c *Consumer) copyJournalFromPeer(ctx context.Context) bool {
 	dir := s.env.JournalDir(c.seg.TableId, c.seg.Name)
 	tmp := dir + ".peer"
 	err := s.peers.FetchJournal(ctx, c.seg, tmp)
-	if err != nil && !errors.Is(err, peer.ErrNoPeer) && instance.Sleep(ctx, peer.ReplicaLag) { // a journal file can be replaced during the transfer
+	if err != nil && !errors.Is(err, peer.ErrNoPeer) && retry.Sleep(ctx, peer.ReplicaLag) { // a journal file can be replaced during the transfer
 		err = s.peers.FetchJournal(ctx, c.seg, tmp)
 	}
 	if err == nil {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/server/feed"
@@ -85,7 +86,7 @@ func sameStream(a, b *schema.StreamConfig) bool {
 
 // run polls the stream until the runtime stops.
 func (rt *tableRuntime) run() {
-	var wait instance.Backoff
+	var wait retry.Backoff
 	for rt.Ctx.Err() == nil {
 		pause := rt.svc.cfg.DiscoveryInterval
 		if err := safego.Call(rt.poll); err != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/rowblock"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/server/blocks"
@@ -105,7 +106,7 @@ func (f *feeder) stage(parts []*feedPart, rejected writelog.RejectedRecords, may
 	for i, x := range list {
 		f.blockCount++
 		b := &pb.WriteBlock{Id: api.BlockID(f.id, uint64(f.blockCount), f.table.ID), TableId: f.table.ID, Rows: uint64(x.rows), Bytes: uint64(len(x.data)),
-			Crc: blocks.Sum(x.data), SchemaVersion: f.table.Schema.Version, StagedMicros: now.UnixMicro(), Digest: x.digest}
+			Crc: crc32c.Sum(x.data), SchemaVersion: f.table.Schema.Version, StagedMicros: now.UnixMicro(), Digest: x.digest}
 		out[i], files[i] = b, blocks.Block{ID: b.Id, Staged: now, Data: x.data, Sum: b.Crc}
 		size += len(x.data)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/server/instance"
@@ -39,14 +40,14 @@ var errSessionObsolete = errors.New("the table's ingestion settings changed")
 // Run feeds the table whenever this server is its feeder. It returns when the table's context
 // is canceled.
 func (fd *Feed) Run() {
-	var wait instance.Backoff
+	var wait retry.Backoff
 	for fd.Ctx.Err() == nil {
 		def := fd.Def()
 		feeds, paused := fd.isFeeder()
 		if !feeds || paused {
 			fd.status.setInactive(fd, paused && feeds)
 			fd.recheckStream(def)
-			instance.Sleep(fd.Ctx, fd.svc.ElectionInterval)
+			retry.Sleep(fd.Ctx, fd.svc.ElectionInterval)
 			continue
 		}
 		begun := time.Now()
@@ -61,7 +62,7 @@ func (fd *Feed) Run() {
 		}
 		fd.status.recordError(err)
 		fd.env.Log.Warn("transactional stream ingestion interrupted", "table", def.Name, "err", err)
-		instance.Sleep(fd.Ctx, wait.Next())
+		retry.Sleep(fd.Ctx, wait.Next())
 	}
 }
 
@@ -124,7 +125,7 @@ func (f *feeder) abortOn(err error) {
 // watch ends the session when the definition or the offsets change, the table is paused, or another
 // server takes over.
 func (f *feeder) watch() error {
-	for instance.Sleep(f.ctx, f.svc.ElectionInterval) {
+	for retry.Sleep(f.ctx, f.svc.ElectionInterval) {
 		if feeds, paused := f.feed.isFeeder(); !feeds || paused || f.feed.Def() != f.table || f.feed.offsetResets() != f.resets {
 			return errSessionObsolete
 		}
@@ -162,7 +163,7 @@ func (f *feeder) discover() error {
 			f.env.Log.Warn("cannot read new stream partitions yet", "table", f.table.Name, "err", err)
 		}
 		f.feed.status.setRetention(f.src.RetentionMillis(f.ctx))
-		if !instance.Sleep(f.ctx, f.svc.discoveryInterval) {
+		if !retry.Sleep(f.ctx, f.svc.discoveryInterval) {
 			return nil
 		}
 	}
@@ -277,7 +278,7 @@ func (f *feeder) register(parts []ingest.Partition) error {
 // propose commits c, retrying while the controllers are unavailable. Retries are safe because the
 // log accepts each offset range only once.
 func (f *feeder) propose(c *pb.CommitWrites) (index uint64, err error) {
-	var wait instance.Backoff
+	var wait retry.Backoff
 	for {
 		ctx, cancel := context.WithTimeout(f.ctx, instance.ProposeTimeout)
 		res, err := f.env.Controller.Propose(ctx, &pb.Command{Body: &pb.Command_CommitWrites{CommitWrites: c}})
@@ -290,7 +291,7 @@ func (f *feeder) propose(c *pb.CommitWrites) (index uint64, err error) {
 			return 0, fmt.Errorf("commit: %w", err)
 		}
 		f.env.Metrics.StepErrors.WithLabelValues(metrics.StepCommit).Inc()
-		if !instance.Sleep(f.ctx, wait.Next()) {
+		if !retry.Sleep(f.ctx, wait.Next()) {
 			return 0, f.ctx.Err()
 		}
 	}

@@ -9,8 +9,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/metrics"
 	"github.com/alluviumdb/alluvium/server/writelog"
 )
@@ -177,7 +177,7 @@ func (f *feeder) commit(c *microBatch) error {
 		Info: &pb.CommitInfo{Author: commitAuthor(f.table), Message: c.message, Token: formatRanges(c.ranges)}}
 	if _, err := f.propose(cmd); err != nil {
 		if errors.Is(err, api.ErrConflict) { // another feeder has committed, or the schema has changed
-			instance.Sleep(f.ctx, f.svc.ElectionInterval/4)
+			retry.Sleep(f.ctx, f.svc.ElectionInterval/4)
 		}
 		return err
 	}
@@ -209,7 +209,7 @@ func (f *feeder) awaitConsumer() error {
 		if taken == 0 || t.Written() <= taken+maxUnappendedRows {
 			return nil
 		}
-		instance.Sleep(f.ctx, 5*time.Millisecond)
+		retry.Sleep(f.ctx, 5*time.Millisecond)
 	}
 	return context.Cause(f.ctx)
 }

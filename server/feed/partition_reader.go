@@ -13,9 +13,9 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment/mutable"
-	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/metrics"
 	"github.com/alluviumdb/alluvium/server/streams"
 	"github.com/alluviumdb/alluvium/server/writelog"
@@ -79,7 +79,7 @@ func (f *feeder) newPartitionReader(p ingest.Partition, at *pb.FedPartition) (*p
 
 // run reads the partition to its end, or until the session ends.
 func (r *partitionReader) run() {
-	var wait instance.Backoff
+	var wait retry.Backoff
 	for r.f.ctx.Err() == nil {
 		before := r.at
 		err := r.read()
@@ -99,7 +99,7 @@ func (r *partitionReader) run() {
 			wait.Reset()
 		}
 		r.f.env.Metrics.StepErrors.WithLabelValues(metrics.StepFetch).Inc()
-		instance.Sleep(r.f.ctx, wait.Next())
+		retry.Sleep(r.f.ctx, wait.Next())
 	}
 }
 
@@ -134,7 +134,7 @@ func (r *partitionReader) read() error {
 		}
 		r.limiter.Add(time.Now(), len(b.Records), f.table.Config.Stream.RowsPerSecond/float64(max(f.feed.status.count(), 1)))
 		if rest := time.Until(r.limiter.Next); rest > 0 && f.table.Config.Stream.RowsPerSecond > 0 {
-			instance.Sleep(f.ctx, rest)
+			retry.Sleep(f.ctx, rest)
 		}
 	}
 }
@@ -259,7 +259,7 @@ func (r *partitionReader) handleReadError(err error) error {
 		why := fmt.Errorf(`%w: requested offset %s, but the stream has offsets %s to %s; set "alluvium.on.gap": "resume" in the table's streamConfigs to skip lost records`,
 			err, r.at.OffsetText, f.src.FormatOffset(out.Earliest), f.src.FormatOffset(out.Latest))
 		r.report.set(streams.ConsumerStoppedGap, why)
-		instance.Sleep(f.ctx, streams.GapRecheck)
+		retry.Sleep(f.ctx, streams.GapRecheck)
 		return why
 	case errors.Is(err, ingest.ErrUnknownPartition):
 		r.report.set(streams.ConsumerNoPartition, err)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/server/metrics"
@@ -62,7 +63,7 @@ func (t *TaskSet) End(name string, err error) {
 		return
 	}
 	x := t.m[name]
-	pause := min(firstRetry<<min(x.fails, 10), lastRetry)
+	pause := retry.Delay(x.fails, firstRetry, lastRetry)
 	x.running, x.err = false, err
 	x.fails++
 	x.retryAt = time.Now().Add(pause/2 + rand.N(pause))

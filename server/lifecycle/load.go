@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"io/fs"
 	"path/filepath"
@@ -14,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/immutable"
@@ -23,10 +23,8 @@ import (
 	"github.com/alluviumdb/alluvium/server/segstore"
 )
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
 func crcOf(r io.Reader) (uint32, error) {
-	h := crc32.New(castagnoli)
+	h := crc32c.New()
 	_, err := io.Copy(h, r)
 	return h.Sum32(), err
 }
@@ -202,7 +200,7 @@ func (s *Service) store(path string, r io.Reader, seg *pb.Segment) error {
 	if err != nil {
 		return err
 	}
-	h := crc32.New(castagnoli)
+	h := crc32c.New()
 	_, err = io.Copy(io.MultiWriter(f, h), r)
 	if err == nil && h.Sum32() != seg.Crc {
 		err = segment.Corruptf("the copy has checksum %08x, expected %08x", h.Sum32(), seg.Crc)

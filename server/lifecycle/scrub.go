@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"io/fs"
 	"path/filepath"
@@ -17,7 +16,9 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/crypt"
 	"github.com/alluviumdb/alluvium/segment"
@@ -66,7 +67,7 @@ type scrubTarget struct {
 // RunScrubLoop verifies and repairs segment copies until the server closes.
 func (s *Service) RunScrubLoop() {
 	b := &scrubber{env: s.env, svc: s, interval: s.cfg.ScrubInterval, rate: s.cfg.ScrubBytes, seen: map[string]*copyState{}}
-	for b.interval > 0 && instance.Sleep(s.env.Ctx, b.interval) {
+	for b.interval > 0 && retry.Sleep(s.env.Ctx, b.interval) {
 		if st := s.env.View.State(); st.Synced {
 			b.pass(s.env.Ctx, st)
 		}
@@ -237,7 +238,7 @@ func (s *Service) readCopy(ctx context.Context, c *scrubTarget, rate int64) erro
 		return err
 	}
 	defer r.Close()
-	h := crc32.New(castagnoli)
+	h := crc32c.New()
 	n, err := io.Copy(h, &throttledReader{ctx: ctx, r: r, rate: rate})
 	s.env.Metrics.ScrubBytes.WithLabelValues(c.place).Add(float64(n))
 	if err != nil {
@@ -281,7 +282,7 @@ const minThrottleSleep = 20 * time.Millisecond
 // Read implements io.Reader.
 func (p *throttledReader) Read(b []byte) (int, error) {
 	if p.debt >= minThrottleSleep {
-		if !instance.Sleep(p.ctx, p.debt) {
+		if !retry.Sleep(p.ctx, p.debt) {
 			return 0, p.ctx.Err()
 		}
 		p.debt = 0

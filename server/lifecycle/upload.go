@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/server/instance"
@@ -42,7 +43,7 @@ func (s *Service) EnsureOtherCopy(ctx context.Context, t *clusterview.Table, seg
 		return s.peers.CopyFromAny(ctx, r, servers, func(r *peer.CopyReader) error { return r.RequireRows(rows) })
 	}
 	err := ask()
-	if errors.Is(err, peer.ErrFewerRows) && instance.Sleep(ctx, peer.ReplicaLag) {
+	if errors.Is(err, peer.ErrFewerRows) && retry.Sleep(ctx, peer.ReplicaLag) {
 		err = ask()
 	}
 	if err == nil {

@@ -26,6 +26,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/obs"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/security/auth"
 	"github.com/alluviumdb/alluvium/internal/security/crypt"
@@ -123,7 +124,7 @@ func (m *Minion) Drain(ctx context.Context) {
 		m.mu.Lock()
 		left := len(m.working)
 		m.mu.Unlock()
-		if left == 0 || !sleep(ctx, 50*time.Millisecond) {
+		if left == 0 || !retry.Sleep(ctx, 50*time.Millisecond) {
 			return
 		}
 	}
@@ -160,7 +161,7 @@ func (m *Minion) Health() (map[string]string, bool) {
 
 func (m *Minion) heartbeats() {
 	registered := false
-	for pause := time.Duration(0); sleep(m.ctx, pause); {
+	for pause := time.Duration(0); retry.Sleep(m.ctx, pause); {
 		pause = time.Second
 		if err := m.beat(&registered); err != nil {
 			pause = 200 * time.Millisecond
@@ -253,16 +254,4 @@ func (m *Minion) begin(u *pb.TaskUnit) {
 		default:
 		}
 	})
-}
-
-// sleep waits for d; false means that ctx ended.
-func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

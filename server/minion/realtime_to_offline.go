@@ -4,12 +4,12 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"strings"
 
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
 	"github.com/alluviumdb/alluvium/query/match"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/build"
@@ -25,7 +25,7 @@ func move(ctx context.Context, w *Work) error {
 	if err != nil {
 		return err
 	}
-	column := `"` + strings.ReplaceAll(def.Config.TimeColumn, `"`, `""`) + `"`
+	column := sqlquote.Ident(def.Config.TimeColumn)
 	outside, err := match.Compile(def, fmt.Sprintf("%s < '%s' OR %s >= '%s' OR %s IS NULL", column, how.From, column, how.To, column), 0)
 	if err != nil {
 		return fmt.Errorf("could not compile the time bucket predicate: %w", err)

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"maps"
 	"os"
@@ -17,7 +16,9 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/startree"
@@ -73,7 +74,7 @@ func (w *Work) run() {
 	defer cancel()
 	var beats sync.WaitGroup
 	safego.Daemon(&beats, func() {
-		for sleep(ctx, time.Duration(w.Unit.LeaseMillis)*time.Millisecond/6) {
+		for retry.Sleep(ctx, time.Duration(w.Unit.LeaseMillis)*time.Millisecond/6) {
 			if res, err := w.report(ctx, pb.UnitStatus_UNIT_RUNNING, ""); err == nil && res.Lost {
 				cancel()
 			}
@@ -168,8 +169,6 @@ func (w *Work) file() string {
 	return filepath.Join(w.dir, strconv.Itoa(w.tmp))
 }
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
 // Open reads a segment from the deep store and checks that it is the committed one.
 // The caller releases it.
 func (w *Work) Open(ctx context.Context, seg *pb.Segment) (*immutable.Segment, error) {
@@ -187,7 +186,7 @@ func (w *Work) Open(ctx context.Context, seg *pb.Segment) (*immutable.Segment, e
 	if err != nil {
 		return nil, err
 	}
-	h := crc32.New(castagnoli)
+	h := crc32c.New()
 	n, err := io.Copy(io.MultiWriter(f, h), r)
 	if err = errors.Join(err, f.Close()); err != nil {
 		return nil, fmt.Errorf("segment %s: %w", seg.Name, err)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/server/blocks"
 )
@@ -83,7 +84,7 @@ func (s *Store) blockFrom(ctx context.Context, in *pb.Instance, id string, crc u
 		return nil, ErrBlockLost
 	case err != nil:
 		return nil, fmt.Errorf("server %s: %w", in.Id, api.Plain(err))
-	case blocks.Sum(res.Data) != crc:
+	case crc32c.Sum(res.Data) != crc:
 		return nil, fmt.Errorf("server %s sent block %s with a wrong checksum", in.Id, id)
 	}
 	return res.Data, nil

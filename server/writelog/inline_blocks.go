@@ -8,8 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/server/blocks"
-	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/metrics"
 )
 
@@ -27,7 +27,7 @@ const (
 
 // RunInlineFlushLoop writes inline blocks to local files until the server closes.
 func (s *Store) RunInlineFlushLoop() {
-	for instance.Sleep(s.env.Ctx, inlineFlushInterval) {
+	for retry.Sleep(s.env.Ctx, inlineFlushInterval) {
 		if err := s.flushInline(); err != nil && s.env.Ctx.Err() == nil {
 			s.env.Metrics.StepErrors.WithLabelValues(metrics.StepPersist).Inc()
 			s.env.Log.Warn("could not flush committed rows to files yet", "err", err)

@@ -16,6 +16,8 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/crc32c"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/server/blocks"
 	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/peer"
@@ -61,7 +63,7 @@ func (s *Store) StageBlock(_ context.Context, b *pb.WriteBlock, data []byte) err
 	if s.env.Draining.Load() {
 		return api.Errorf(http.StatusServiceUnavailable, "server %s is shutting down and does not accept writes", s.env.Instance.Id)
 	}
-	if got := blocks.Sum(data); got != b.GetCrc() {
+	if got := crc32c.Sum(data); got != b.GetCrc() {
 		return api.Errorf(http.StatusBadRequest, "block %s arrived with checksum %08x, expected %08x", b.GetId(), got, b.GetCrc())
 	}
 	return s.Blocks.Put(blocks.Block{ID: b.Id, Staged: time.UnixMicro(b.StagedMicros), Data: data, Sum: b.Crc})
@@ -70,7 +72,7 @@ func (s *Store) StageBlock(_ context.Context, b *pb.WriteBlock, data []byte) err
 // RunSweepLoop deletes unneeded blocks until the server closes: those whose segments are durable,
 // and those that expired uncommitted.
 func (s *Store) RunSweepLoop() {
-	for instance.Sleep(s.env.Ctx, sweepBlocksInterval) {
+	for retry.Sleep(s.env.Ctx, sweepBlocksInterval) {
 		s.sweepBlocks()
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
 )
 
 // Column is a column of a table of the comparison.
@@ -139,7 +140,7 @@ func (t *Table) statements() []string {
 			if v == Null {
 				b.WriteString("NULL")
 			} else {
-				b.WriteString("'" + strings.ReplaceAll(v, "'", "''") + "'")
+				b.WriteString(sqlquote.Literal(v))
 			}
 		}
 		b.WriteByte(')')

@@ -14,9 +14,6 @@ func AliasOrName(r *pg.RangeVar) string {
 	return r.Relname
 }
 
-// QuoteIdent quotes an identifier unconditionally.
-func QuoteIdent(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
-
 // ObjectTypeName returns the SQL keyword for a type of object, as used in command tags.
 func ObjectTypeName(t pg.ObjectType) string {
 	switch t {

@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/stmt/object"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
 )
 
 func itoa(n uint32) string { return strconv.FormatUint(uint64(n), 10) }
@@ -69,7 +70,7 @@ func commentTarget(ctx context.Context, env *stmt.Env, c *pg.CommentStmt) (about
 		return k.ID, t.Schema.Fields[i].ID, nil
 	case pg.ObjectType_OBJECT_SCHEMA:
 		name := parts[len(parts)-1]
-		if _, ok := env.Catalog().LookupRegnamespace(syntax.QuoteIdent(name)); !ok {
+		if _, ok := env.Catalog().LookupRegnamespace(sqlquote.Ident(name)); !ok {
 			return 0, 0, sqlerr.New(sqlerr.InvalidSchemaName, "schema %q does not exist", name)
 		}
 		return env.Catalog().ObjectNamed(catalog.KindSchema, name).GetId(), 0, nil

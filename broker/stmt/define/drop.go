@@ -19,6 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
 )
 
 // dropObjects executes DROP.
@@ -164,7 +165,7 @@ func (x *dropPlan) dependents(id uint32, what string) ([]*pb.SQLObject, error) {
 
 func (x *dropPlan) schema(name string) error {
 	c := x.env.Catalog()
-	if _, known := c.LookupRegnamespace(syntax.QuoteIdent(name)); !known {
+	if _, known := c.LookupRegnamespace(sqlquote.Ident(name)); !known {
 		if x.missingOk {
 			x.r.NoticeSkipped("schema", name, false)
 			return nil

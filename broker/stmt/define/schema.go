@@ -6,12 +6,12 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/ddl"
-	"github.com/alluviumdb/alluvium/broker/internal/syntax"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/stmt/grant"
 	"github.com/alluviumdb/alluvium/broker/stmt/object"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
 )
 
 // createSchema executes CREATE SCHEMA.
@@ -25,7 +25,7 @@ func createSchema(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt
 	if len(c.SchemaElts) > 0 {
 		return tag, sqlerr.Unsupported("CREATE SCHEMA with schema elements")
 	}
-	if _, known := env.Catalog().LookupRegnamespace(syntax.QuoteIdent(name)); known {
+	if _, known := env.Catalog().LookupRegnamespace(sqlquote.Ident(name)); known {
 		if c.IfNotExists {
 			r.Notice("NOTICE", ddl.DuplicateSchema, `schema "`+name+`" already exists, skipping`)
 			return tag, nil

@@ -20,6 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt/object"
 	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -129,7 +130,7 @@ func protectedFunction(env *stmt.Env, f *pg.ObjectWithArgs) (access.Object, erro
 }
 
 func protectedSchema(env *stmt.Env, name string) (access.Object, error) {
-	if _, known := env.Catalog().LookupRegnamespace(syntax.QuoteIdent(name)); !known {
+	if _, known := env.Catalog().LookupRegnamespace(sqlquote.Ident(name)); !known {
 		return access.Object{}, sqlerr.New(sqlerr.InvalidSchemaName, "schema %q does not exist", name)
 	}
 	if catalog.IsSystemSchema(name) {

@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 )
@@ -42,13 +43,13 @@ func ResolveNewName(env *stmt.Env, schemaName, name string, loc int) (Name, erro
 	if schemaName == "" {
 		schemaName = schema.PublicSchema
 		for _, p := range env.Settings.SearchPath() {
-			if _, ok := env.Catalog().LookupRegnamespace(syntax.QuoteIdent(p)); ok && p != "pg_catalog" {
+			if _, ok := env.Catalog().LookupRegnamespace(sqlquote.Ident(p)); ok && p != "pg_catalog" {
 				schemaName = p
 				break
 			}
 		}
 	}
-	switch _, known := env.Catalog().LookupRegnamespace(syntax.QuoteIdent(schemaName)); {
+	switch _, known := env.Catalog().LookupRegnamespace(sqlquote.Ident(schemaName)); {
 	case schemaName == "pg_temp":
 		return Name{}, sqlerr.Unsupported("creating this kind of object in schema pg_temp").At(loc)
 	case !known:

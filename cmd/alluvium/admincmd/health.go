@@ -13,6 +13,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
+	"github.com/alluviumdb/alluvium/internal/retry"
 )
 
 // localRoles are the default HTTP addresses of a controller, a broker, a server and a minion.
@@ -44,7 +45,7 @@ Without arguments, it checks the default ports on this machine. At least one nod
 			}
 			for end := time.Now().Add(wait); ; {
 				err := probe(cmd.Context(), &http.Client{Transport: creds}, urls, path, optional)
-				if err == nil || time.Now().After(end) || cli.Sleep(cmd.Context(), 250*time.Millisecond) != nil {
+				if err == nil || time.Now().After(end) || retry.Wait(cmd.Context(), 250*time.Millisecond) != nil {
 					return err
 				}
 			}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
+	"github.com/alluviumdb/alluvium/internal/retry"
 )
 
 func tablePause(c *rest.Client) *cobra.Command {
@@ -42,7 +43,7 @@ func waitUntilPaused(cmd *cobra.Command, c *rest.Client, table string) error {
 		if time.Now().After(deadline) {
 			return fmt.Errorf("the pause was recorded, but these segments are still consuming after %v: %s", pauseTimeout, strings.Join(status.ConsumingSegments, ", "))
 		}
-		if err := cli.Sleep(cmd.Context(), 100*time.Millisecond); err != nil {
+		if err := retry.Wait(cmd.Context(), 100*time.Millisecond); err != nil {
 			return err
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
 	"github.com/alluviumdb/alluvium/controller/ledger"
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
 )
 
 // tableVerify returns the command "table verify". For each partition, it checks the controller's
@@ -75,8 +76,8 @@ func unchecked(parts []ledger.Partition, counted map[uint32]uint64, hidesRows bo
 // countByPartition counts the rows of each partition. Rows loaded from files have no partition
 // and are excluded.
 func countByPartition(cmd *cobra.Command, c *rest.Client, table string) (map[uint32]uint64, error) {
-	rows, err := rest.Query[[2]uint64](cmd.Context(), c, fmt.Sprintf(`SELECT _partition, count(*) FROM "%s" WHERE _partition >= 0 GROUP BY _partition LIMIT 100000`,
-		strings.ReplaceAll(table, `"`, `""`)))
+	rows, err := rest.Query[[2]uint64](cmd.Context(), c, fmt.Sprintf(`SELECT _partition, count(*) FROM %s WHERE _partition >= 0 GROUP BY _partition LIMIT 100000`,
+		sqlquote.Ident(table)))
 	if err != nil {
 		return nil, fmt.Errorf("could not count rows: %w", err)
 	}
@@ -91,8 +92,8 @@ func countByPartition(cmd *cobra.Command, c *rest.Client, table string) (map[uin
 // partition is consistent, but its later records are not ingested.
 func (d *tableLedger) addStopped(cmd *cobra.Command, c *rest.Client, table string) error {
 	rows, err := rest.Query[[2]any](cmd.Context(), c, fmt.Sprintf(
-		`SELECT "partition", error FROM system.consumers WHERE table_name = '%s' AND state LIKE 'STOPPED%%' LIMIT 100000`,
-		strings.ReplaceAll(table, "'", "''")))
+		`SELECT "partition", error FROM system.consumers WHERE table_name = %s AND state LIKE 'STOPPED%%' LIMIT 100000`,
+		sqlquote.Literal(table)))
 	if err != nil {
 		return fmt.Errorf("could not list stopped partitions: %w", err)
 	}

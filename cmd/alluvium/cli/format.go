@@ -29,8 +29,5 @@ func FormatBytes(n int64) string {
 	return fmt.Sprintf("%.2f GB", float64(n)/(unit*unit*unit))
 }
 
-// QuoteIdentifier returns name as a quoted SQL identifier.
-func QuoteIdentifier(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
-
 // QuoteLiteral returns text as an SQL string literal.
 func QuoteLiteral(text string) string { return `'` + strings.ReplaceAll(text, `'`, `''`) + `'` }

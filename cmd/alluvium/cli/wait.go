@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"context"
 	"fmt"
 	"net/url"
 	"strings"
@@ -10,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/alluviumdb/alluvium/api/rest"
+	"github.com/alluviumdb/alluvium/internal/retry"
 )
 
 // JobSummary describes a job in one line.
@@ -40,7 +40,7 @@ func WaitForJob(cmd *cobra.Command, c *rest.Client, id string) error {
 			}
 			return nil
 		}
-		if err := Sleep(cmd.Context(), time.Second); err != nil {
+		if err := retry.Wait(cmd.Context(), time.Second); err != nil {
 			return err
 		}
 	}
@@ -59,19 +59,9 @@ func DoWithRetry(cmd *cobra.Command, c *rest.Client, method, path string, out an
 			return err
 		}
 		fmt.Fprintln(cmd.ErrOrStderr(), "retrying:", err)
-		if Sleep(cmd.Context(), time.Second) != nil {
+		if retry.Wait(cmd.Context(), time.Second) != nil {
 			return err
 		}
-	}
-}
-
-// Sleep waits for d, or returns the context's error if ctx is canceled first.
-func Sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
+	"github.com/alluviumdb/alluvium/internal/retry"
 )
 
 // blockingPartition is a rollingUpdate.partition above every pod ordinal, which keeps a StatefulSet
@@ -57,7 +57,7 @@ func rollOut(ctx context.Context, k *kubeClient, name string, period time.Durati
 			fmt.Fprintln(out, now)
 			said = now
 		}
-		if err := cli.Sleep(ctx, period); err != nil {
+		if err := retry.Wait(ctx, period); err != nil {
 			return err
 		}
 	}

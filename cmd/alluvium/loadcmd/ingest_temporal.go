@@ -18,6 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/cmd/alluvium/sqlcmd"
 	"github.com/alluviumdb/alluvium/ingest/file"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/server/transform"
@@ -112,7 +113,7 @@ func (in *ingestion) copyRows(ctx context.Context, conn *pgconn.PgConn) (int64, 
 	}
 	var cols []string
 	for _, f := range in.table.Visible().Schema.Fields {
-		cols = append(cols, cli.QuoteIdentifier(f.Name))
+		cols = append(cols, sqlquote.Ident(f.Name))
 	}
 	rows, w := io.Pipe()
 	done := make(chan error, 1)
@@ -121,9 +122,9 @@ func (in *ingestion) copyRows(ctx context.Context, conn *pgconn.PgConn) (int64, 
 		w.CloseWithError(err)
 		done <- err
 	}()
-	to := cli.QuoteIdentifier(schema.PublicSchema) + "." + cli.QuoteIdentifier(in.table.Name)
+	to := sqlquote.Ident(schema.PublicSchema) + "." + sqlquote.Ident(in.table.Name)
 	if space, name := schema.SplitSchema(in.table.Name); space != "" {
-		to = cli.QuoteIdentifier(space) + "." + cli.QuoteIdentifier(name)
+		to = sqlquote.Ident(space) + "." + sqlquote.Ident(name)
 	}
 	tag, err := conn.CopyFrom(ctx, rows, "COPY "+to+" ("+strings.Join(cols, ", ")+") FROM STDIN")
 	rows.CloseWithError(err) // unblocks the writer

@@ -23,6 +23,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/file"
 	"github.com/alluviumdb/alluvium/ingest/stream"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
@@ -226,7 +227,7 @@ func printSQL(w io.Writer, inf *file.Inferred) error {
 			b.WriteByte(',')
 		}
 		key, value, _ := strings.Cut(option, "=")
-		fmt.Fprintf(&b, "\n  %s = '%s'", key, strings.ReplaceAll(value, "'", "''"))
+		fmt.Fprintf(&b, "\n  %s = %s", key, sqlquote.Literal(value))
 	}
 	b.WriteString("\n);")
 	_, err = fmt.Fprintln(w, b.String())

@@ -21,6 +21,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/privacy"
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
@@ -144,8 +145,8 @@ func (t *target) buildPredicates(values map[string]string, used map[string]bool)
 		for _, form := range slices.Compact([]string{textio.FormatValue(&fn.Context{}, value), textio.FormatValue(&fn.Context{}, stored)}) {
 			forms, hashes = append(forms, cli.QuoteLiteral(form)), append(hashes, fmt.Sprintf("'%x'", sha256.Sum256([]byte(form))))
 		}
-		conditions = append(conditions, cli.QuoteIdentifier(f.Name)+" IN ("+strings.Join(forms, ", ")+")")
-		asText, among := "CAST("+cli.QuoteIdentifier(f.Name)+" AS text)", " IN ("+strings.Join(hashes, ", ")+")"
+		conditions = append(conditions, sqlquote.Ident(f.Name)+" IN ("+strings.Join(forms, ", ")+")")
+		asText, among := "CAST("+sqlquote.Ident(f.Name)+" AS text)", " IN ("+strings.Join(hashes, ", ")+")"
 		ofQuery = append(ofQuery, "sha256(toUtf8("+asText+"))"+among)
 		ofJob = append(ofJob, "encode(sha256(convert_to("+asText+", 'UTF8')), 'hex')"+among)
 		t.digests[f.Name] = privacy.Digest(stored)
@@ -185,9 +186,9 @@ func (t *target) from() string {
 
 func sqlName(name string) string {
 	if space, own := schema.SplitSchema(name); space != "" {
-		return cli.QuoteIdentifier(space) + "." + cli.QuoteIdentifier(own)
+		return sqlquote.Ident(space) + "." + sqlquote.Ident(own)
 	}
-	return cli.QuoteIdentifier(name)
+	return sqlquote.Ident(name)
 }
 
 // withNullHandling makes a Pinot query see NULLs instead of default values, which might equal the

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
 )
 
 // help is what \? prints.
@@ -182,7 +184,7 @@ func listQuery(name, arg string) (string, bool) {
 	if arg != "" {
 		pattern = strings.NewReplacer("*", "%", "?", "_").Replace(strings.ToLower(arg))
 	}
-	like := "like " + quote(pattern)
+	like := "like " + sqlquote.Literal(pattern)
 	relations := func(kinds string) string {
 		return `select n.nspname as "Schema", c.relname as "Name",
 			case c.relkind when 'r' then 'table' when 'v' then 'view' when 'm' then 'materialized view' when 'i' then 'index' else c.relkind::text end as "Type"
@@ -210,5 +212,3 @@ func listQuery(name, arg string) (string, bool) {
 	}
 	return "", false
 }
-
-func quote(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }

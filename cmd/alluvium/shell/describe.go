@@ -4,14 +4,16 @@ import (
 	"context"
 	"fmt"
 	"strings"
+
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
 )
 
 // describe implements \d NAME. It prints the columns of a relation, followed by the footers.
 func (s *Shell) describe(ctx context.Context, arg string) error {
 	schema, table, qualified := strings.Cut(arg, ".")
-	where := "lower(c.relname) = lower(" + quote(strings.Trim(arg, `"`)) + ") and pg_catalog.pg_table_is_visible(c.oid)"
+	where := "lower(c.relname) = lower(" + sqlquote.Literal(strings.Trim(arg, `"`)) + ") and pg_catalog.pg_table_is_visible(c.oid)"
 	if qualified {
-		where = "n.nspname = " + quote(strings.Trim(schema, `"`)) + " and lower(c.relname) = lower(" + quote(strings.Trim(table, `"`)) + ")"
+		where = "n.nspname = " + sqlquote.Literal(strings.Trim(schema, `"`)) + " and lower(c.relname) = lower(" + sqlquote.Literal(strings.Trim(table, `"`)) + ")"
 	}
 	found, err := s.queryCatalog(ctx, `select c.oid::text, n.nspname || '.' || c.relname, c.relkind::text from pg_catalog.pg_class c
 		join pg_catalog.pg_namespace n on n.oid = c.relnamespace where `+where)

@@ -18,6 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/tasks"
 	"github.com/alluviumdb/alluvium/internal/json/jsontext"
 	"github.com/alluviumdb/alluvium/internal/security/auth"
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
 )
 
 func (h *Handlers) postWipe(r *http.Request) (any, error) {
@@ -95,7 +96,7 @@ func (h *Handlers) postPurge(r *http.Request) (any, error) {
 // countMatches asks a broker how many rows a purge would delete.
 func (h *Handlers) countMatches(r *http.Request, tab *pb.Table, where string) (any, error) {
 	text := fmt.Sprintf(`SELECT _segment, count(*) FROM %s WHERE (%s
-) GROUP BY _segment LIMIT 1000000`, lookup.QuoteName(lookup.TypedName(tab)), where)
+) GROUP BY _segment LIMIT 1000000`, sqlquote.Ident(lookup.TypedName(tab)), where)
 	body, err := json.Marshal(map[string]string{"sql": text})
 	if err != nil {
 		return nil, err

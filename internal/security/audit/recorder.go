@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/retry"
 )
 
 const (
@@ -265,7 +266,8 @@ func (r *Recorder) flush(ctx context.Context) {
 // send retries until b is durable. It returns false if ctx ends first.
 func (r *Recorder) send(ctx context.Context, b *batch) bool {
 	record := &pb.RecordAudit{Source: r.source, Number: b.number, Data: Pack(b.text), MinMicros: b.oldest, MaxMicros: b.newest, Reserved: r.cfg.Reserved}
-	for pause := minBackoff; ; pause = min(2*pause, time.Second) {
+	backoff := retry.Backoff{Min: minBackoff, Max: time.Second}
+	for {
 		attempt, cancel := context.WithTimeout(ctx, SyncTimeout)
 		_, err := r.cfg.Propose(attempt, &pb.Command{Body: &pb.Command_RecordAudit{RecordAudit: record}})
 		cancel()
@@ -279,9 +281,7 @@ func (r *Recorder) send(ctx context.Context, b *batch) bool {
 		if first && ctx.Err() == nil {
 			r.cfg.Logger.Warn("could not send audit log entries to the controllers; retrying", "err", err)
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, backoff.Next()) {
 			return false
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"github.com/alluviumdb/alluvium/internal/retry"
 )
 
 // ErrTooManyFailures is returned when a login would be throttled for longer than maxThrottleWait.
@@ -97,7 +99,10 @@ func (p *Throttle) Wait(ctx context.Context, user, addr string) (done func(right
 			}
 		}
 	}
-	return done, pause(ctx, wait)
+	if wait <= 0 {
+		return done, nil
+	}
+	return done, retry.Wait(ctx, wait)
 }
 
 // add changes a debt; the caller holds mu.
@@ -134,20 +139,6 @@ func dropPast(m map[throttleKey]time.Time, now time.Time) {
 		if !until.After(now) {
 			delete(m, k)
 		}
-	}
-}
-
-func pause(ctx context.Context, d time.Duration) error {
-	if d <= 0 {
-		return nil
-	}
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
 	}
 }
 

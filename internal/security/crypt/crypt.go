@@ -38,6 +38,7 @@ import (
 	"hash/crc32"
 	"sync"
 
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/security/keyring"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
@@ -89,8 +90,6 @@ type header struct {
 	wrapped []byte
 }
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
 // begin returns a new header and its cipher.
 func begin(ctx context.Context, from keys, name string, form Form) (header, cipher.AEAD, error) {
 	d, err := from.Current(ctx, name)
@@ -103,7 +102,7 @@ func begin(ctx context.Context, from keys, name string, form Form) (header, ciph
 	rand.Read(raw[len(magic)+1:]) // it never fails
 	raw = le.AppendUint16(le.AppendUint16(raw, uint16(len(d.Key))), uint16(len(d.Wrapped)))
 	raw = append(append(raw, d.Key...), d.Wrapped...)
-	h := header{raw: le.AppendUint32(raw, crc32.Checksum(raw, castagnoli)), form: form, key: d.Key, wrapped: d.Wrapped}
+	h := header{raw: le.AppendUint32(raw, crc32c.Sum(raw)), form: form, key: d.Key, wrapped: d.Wrapped}
 	aead, err := h.cipher(d.Secret)
 	return h, aead, err
 }
@@ -123,7 +122,7 @@ func parseHeader(b []byte) (header, error) {
 	le := binary.LittleEndian
 	name := fixedBytes + int(le.Uint16(b[fixedBytes-4:]))
 	end := name + int(le.Uint16(b[fixedBytes-2:]))
-	if end+crc32.Size > min(len(b), headerBytes) || crc32.Checksum(b[:end], castagnoli) != le.Uint32(b[end:]) {
+	if end+crc32.Size > min(len(b), headerBytes) || crc32c.Sum(b[:end]) != le.Uint32(b[end:]) {
 		return header{}, corruptf("encryption header checksum mismatch")
 	}
 	raw := bytes.Clone(b[:end+crc32.Size])

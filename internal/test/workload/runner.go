@@ -17,6 +17,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/alluviumdb/alluvium/internal/retry"
 )
 
 // Cluster is the system under test. It must be safe for concurrent use.
@@ -331,12 +333,7 @@ func poll(ctx context.Context, check func() error) error {
 
 // sleep reports whether d has passed before ctx ended.
 func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return ctx.Err() == nil
-	case <-ctx.Done():
-		return false
-	}
+	return retry.Sleep(ctx, d) && ctx.Err() == nil
 }
 
 func randomDuration(rng *rand.Rand, limit time.Duration) time.Duration {

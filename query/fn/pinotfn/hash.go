@@ -18,6 +18,7 @@ import (
 	"github.com/go-faster/city"
 	"github.com/twmb/murmur3"
 
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/sketch"
 )
@@ -35,10 +36,9 @@ func registerPinotHashes(r *fn.Registry) {
 	} {
 		r.PinotRow(name+"(bytea) text", func(c *fn.Call, i int) error { return putHex(c, digest(c.Bytes(0, i))) })
 	}
-	castagnoli := crc32.MakeTable(crc32.Castagnoli)
 	registerHash32(r, "adler32", adler32.Checksum, false)
 	registerHash32(r, "crc32", crc32.ChecksumIEEE, false)
-	registerHash32(r, "crc32c", func(b []byte) uint32 { return crc32.Checksum(b, castagnoli) }, false)
+	registerHash32(r, "crc32c", crc32c.Sum, false)
 	registerHash32(r, "murmurhash2", func(b []byte) uint32 { return sketch.Murmur2(b, 0x9747b28c) }, true)
 	for name, xorFirst := range map[string]bool{"fnv1": false, "fnv1a": true} {
 		registerHash32(r, name+"hash32", func(b []byte) uint32 { return fnvOf[uint32](b, 0x811c9dc5, 0x01000193, xorFirst) }, true)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/pgtype"
@@ -541,7 +542,7 @@ func overlay(c *fn.Call, i int, n int64) error {
 }
 
 func quoteLiteral(s string) string {
-	q := "'" + strings.ReplaceAll(s, "'", "''") + "'"
+	q := sqlquote.Literal(s)
 	if strings.Contains(s, `\`) {
 		return "E" + strings.ReplaceAll(q, `\`, `\\`)
 	}

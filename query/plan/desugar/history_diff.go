@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/query/plan/sqltree"
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -62,11 +62,11 @@ func DiffText(t *schema.Table, from string, d *sql.Diff, expired bool) string {
 	for i := range t.Schema.Fields {
 		switch name := t.Schema.Fields[i].Name; {
 		case x.InKey(name):
-			key, keyNames = append(key, "_k"+strconv.Itoa(len(key))+"_"), append(keyNames, sqltree.QuoteIdentifier(name))
-			sources = append(sources, sqltree.QuoteIdentifier(name)+" AS "+key[len(key)-1])
+			key, keyNames = append(key, "_k"+strconv.Itoa(len(key))+"_"), append(keyNames, sqlquote.Ident(name))
+			sources = append(sources, sqlquote.Ident(name)+" AS "+key[len(key)-1])
 		case name != x.ValidFrom && name != x.ValidTo:
 			rest, restNames = append(rest, "_v"+strconv.Itoa(len(rest))+"_"), append(restNames, name)
-			sources = append(sources, sqltree.QuoteIdentifier(name)+" AS "+rest[len(rest)-1])
+			sources = append(sources, sqlquote.Ident(name)+" AS "+rest[len(rest)-1])
 		}
 	}
 	keys, source, where := strings.Join(key, ", "), strings.Join(sources, ", ")+", ", ""
@@ -79,7 +79,7 @@ func DiffText(t *schema.Table, from string, d *sql.Diff, expired bool) string {
 	}
 	results = append(results, "r.valid_from, r.valid_to, r.change")
 	for i, v := range rest {
-		results = append(results, "r.old_"+v+" AS "+sqltree.QuoteIdentifier("old_"+restNames[i]), "r.new_"+v+" AS "+sqltree.QuoteIdentifier("new_"+restNames[i]))
+		results = append(results, "r.old_"+v+" AS "+sqlquote.Ident("old_"+restNames[i]), "r.new_"+v+" AS "+sqlquote.Ident("new_"+restNames[i]))
 	}
 	each := func(list []string, sep string, f func(string) string) string {
 		out := make([]string, len(list))
@@ -91,7 +91,7 @@ func DiffText(t *schema.Table, from string, d *sql.Diff, expired bool) string {
 	same := func(side string) string {
 		return each(key, " AND ", func(k string) string { return side + "." + k + " = c." + k }) + " AND " + side + "._from_ <= c._from_ AND c._from_ < " + side + "._to_"
 	}
-	cols := each(rest, "", func(n string) string { return sqltree.QuoteIdentifier(n) + ", " })
+	cols := each(rest, "", func(n string) string { return sqlquote.Ident(n) + ", " })
 	changes := " FOR SYSTEM_TIME CHANGES " + d.From + " TO " + d.To
 	if !expired {
 		changes += " WITH CURRENT SCHEMA" // signals that both states are derived from the changes
@@ -105,19 +105,19 @@ func DiffText(t *schema.Table, from string, d *sql.Diff, expired bool) string {
 		return "(SELECT " + keys + ", " + cols + "_from_, _to_ FROM h WHERE " + bound + " IS NULL)"
 	}
 	values := each(rest, "", func(n string) string {
-		return ", a." + sqltree.QuoteIdentifier(n) + " AS " + sqltree.QuoteIdentifier("old_"+n) + ", z." + sqltree.QuoteIdentifier(n) + " AS " + sqltree.QuoteIdentifier("new_"+n)
+		return ", a." + sqlquote.Ident(n) + " AS " + sqlquote.Ident("old_"+n) + ", z." + sqlquote.Ident(n) + " AS " + sqlquote.Ident("new_"+n)
 	})
 	differs := "(a._from_ IS NULL) <> (z._from_ IS NULL)" + each(rest, "", func(n string) string {
-		return " OR a." + sqltree.QuoteIdentifier(n) + " IS DISTINCT FROM z." + sqltree.QuoteIdentifier(n)
+		return " OR a." + sqlquote.Ident(n) + " IS DISTINCT FROM z." + sqlquote.Ident(n)
 	})
 	outs := each(rest, "", func(n string) string {
-		return ", " + sqltree.QuoteIdentifier("old_"+n) + ", " + sqltree.QuoteIdentifier("new_"+n)
+		return ", " + sqlquote.Ident("old_"+n) + ", " + sqlquote.Ident("new_"+n)
 	})
 	lagged := each(rest, "", func(n string) string {
-		return " AND lag(" + sqltree.QuoteIdentifier("old_"+n) + ") OVER w IS NOT DISTINCT FROM " + sqltree.QuoteIdentifier("old_"+n) + " AND lag(" + sqltree.QuoteIdentifier("new_"+n) + ") OVER w IS NOT DISTINCT FROM " + sqltree.QuoteIdentifier("new_"+n)
+		return " AND lag(" + sqlquote.Ident("old_"+n) + ") OVER w IS NOT DISTINCT FROM " + sqlquote.Ident("old_"+n) + " AND lag(" + sqlquote.Ident("new_"+n) + ") OVER w IS NOT DISTINCT FROM " + sqlquote.Ident("new_"+n)
 	})
 	changed := each(rest, ", ", func(n string) string {
-		return "CASE WHEN change = 'CHANGED' AND " + sqltree.QuoteIdentifier("old_"+n) + " IS DISTINCT FROM " + sqltree.QuoteIdentifier("new_"+n) + " THEN '" + strings.ReplaceAll(restNames[slices.Index(rest, n)], "'", "''") + "' END"
+		return "CASE WHEN change = 'CHANGED' AND " + sqlquote.Ident("old_"+n) + " IS DISTINCT FROM " + sqlquote.Ident("new_"+n) + " THEN " + sqlquote.Literal(restNames[slices.Index(rest, n)]) + " END"
 	})
 	columns := "NULL::text[]"
 	if len(rest) > 0 {

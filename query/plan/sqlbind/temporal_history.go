@@ -7,6 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
 	"github.com/alluviumdb/alluvium/query/plan/desugar"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
@@ -83,7 +84,7 @@ func (b *binder) diffQuery(t *schema.Table, space, name string, f *pg.FuncCall) 
 			return nil, err
 		}
 	}
-	list, err := sql.Parse(desugar.DiffText(t, sqltree.QuoteIdentifier(space)+"."+sqltree.QuoteIdentifier(name), d, b.hasExpiredHistory(t)), false)
+	list, err := sql.Parse(desugar.DiffText(t, sqlquote.Ident(space)+"."+sqlquote.Ident(name), d, b.hasExpiredHistory(t)), false)
 	if err != nil {
 		return nil, err
 	}

@@ -4,7 +4,6 @@ import (
 	"math"
 	"slices"
 	"strconv"
-	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
 
@@ -26,9 +25,6 @@ func IntegerNodes(ext *sql.Extension) []*pg.Node {
 	}
 	return out
 }
-
-// QuoteIdentifier encloses a name in double quotes, even if it does not need them.
-func QuoteIdentifier(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
 
 // CallOf returns a copy of the aggregate call f with another name and other arguments.
 func CallOf(f *pg.FuncCall, name string, args ...*pg.Node) *pg.FuncCall {

@@ -9,6 +9,7 @@ import (
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -101,7 +102,7 @@ func RenameColumns(text string, kind schema.ExpressionKind, names map[string]str
 			if !c.refersTo(old) {
 				continue
 			}
-			spelling := sqltree.QuoteIdentifier(now)
+			spelling := sqlquote.Ident(now)
 			if kind == schema.ColumnExpression && !c.name.Quoted {
 				spelling = pgtype.QuoteIdent(now)
 			}
@@ -164,7 +165,7 @@ func BindSequences(text string, resolve func(name string) (string, error)) (stri
 		if err != nil {
 			return "", err
 		}
-		edits = append(edits, sql.Edit{Location: c.Location, Tokens: 1, Text: "'" + strings.ReplaceAll(name, "'", "''") + "'"})
+		edits = append(edits, sql.Edit{Location: c.Location, Tokens: 1, Text: sqlquote.Literal(name)})
 	}
 	return e.Apply(edits), nil
 }

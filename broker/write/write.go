@@ -20,9 +20,7 @@ import (
 	"slices"
 	"sync"
 	"time"
-
 	"github.com/google/uuid"
-
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -33,6 +31,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 )
 
 const (
@@ -84,8 +83,6 @@ func (w *Writer) Close() {
 	w.wg.Wait()
 }
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
 // buffers pools block encoding buffers.
 var buffers = sync.Pool{New: func() any { return new([]byte) }}
 
@@ -112,7 +109,7 @@ func (w *Writer) Stage(ctx context.Context, t *schema.Table, rows *column.Batch,
 	w.mu.Unlock()
 	b := &pb.WriteBlock{
 		Id: clusterstate.BlockID(w.id, n, t.ID), TableId: t.ID, Rows: uint64(rows.N), Bytes: uint64(len(data)),
-		Crc: crc32.Checksum(data, castagnoli), SchemaVersion: t.Schema.Version, StagedMicros: time.Now().UnixMicro(),
+		Crc: crc32c.Sum(data), SchemaVersion: t.Schema.Version, StagedMicros: time.Now().UnixMicro(),
 	}
 	if t.Config.Temporal != nil {
 		b.Digest = rowblock.Digest(rows)

@@ -1,6 +1,11 @@
 package schema
 
-import "strings"
+import (
+	"strings"
+	"fmt"
+	"slices"
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
+)
 
 // StarTreeConfig is one star-tree of a table.
 type StarTreeConfig struct {
@@ -42,7 +47,7 @@ func (m *StarTreeMetric) String() string {
 	arg := m.Expression
 	switch {
 	case m.Column != "":
-		arg = `"` + strings.ReplaceAll(m.Column, `"`, `""`) + `"`
+		arg = sqlquote.Ident(m.Column)
 	case arg == "":
 		arg = "*"
 	}

@@ -13,9 +13,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-
 	"github.com/spf13/cobra"
-
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/controller/httpapi/tableapi"
@@ -25,6 +23,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 	"github.com/alluviumdb/alluvium/query/pgtype"
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
 )
 
 // suggestOptions are the flags of alluvium table suggest.
@@ -227,7 +227,7 @@ func printSQL(w io.Writer, inf *file.Inferred) error {
 			b.WriteByte(',')
 		}
 		key, value, _ := strings.Cut(option, "=")
-		fmt.Fprintf(&b, "\n  %s = '%s'", key, strings.ReplaceAll(value, "'", "''"))
+		fmt.Fprintf(&b, "\n  %s = %s", key, sqlquote.Literal(value))
 	}
 	b.WriteString("\n);")
 	_, err = fmt.Fprintln(w, b.String())

@@ -94,7 +94,7 @@ func (t *tx) stageReplacements(tab *pb.Table, ended *pb.Segment) (numbers uint64
 // unless seg has more rows than records. Then rejected and skipped records count at its average.
 func (t *tx) reservedSeqs(seg *pb.Segment) uint64 {
 	_, _, skipped := t.RereadEnd(seg)
-	rows := api.SeqCount(seg)
+	rows := clusterstate.SeqCount(seg)
 	if rows <= seg.Records || t.cmd.Version < withUnnestedRereads {
 		return seg.Records + skipped
 	}

@@ -2,8 +2,7 @@ package schema
 
 import (
 	"strings"
-	"fmt"
-	"slices"
+
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
 )
 

@@ -13,7 +13,7 @@ import (
 // mergeAgg merges the partial aggregates of a leaf. Groups that a server finalized, because it had
 // all their rows, are passed through.
 type mergeAgg struct {
-	q     *query
+	q     *Runtime
 	input operator
 	node  *plan.MergeAgg
 	types []schema.Type
@@ -33,8 +33,8 @@ type mergeAgg struct {
 }
 
 func (b *builder) mergeAgg(n *plan.MergeAgg) (operator, error) {
-	input, err := b.build(n.Input)
-	return &mergeAgg{q: b.q, input: input, node: n, types: typesOf(n.Input.Columns())}, err
+	input, err := b.Build(n.Input)
+	return &mergeAgg{q: b.Runtime(), input: input, node: n, types: typesOf(n.Input.Columns())}, err
 }
 
 func (m *mergeAgg) open() error {
@@ -54,13 +54,13 @@ func (m *mergeAgg) release() {
 	if m.rest != nil {
 		m.rest.close()
 	}
-	m.q.mem.used -= m.kept
+	m.q.mem.release(m.kept)
 	m.ready, m.done, m.kept, m.given, m.more, m.parts, m.rest = false, nil, 0, 0, nil, nil, nil
 }
 
 // drop releases the memory of the merged groups.
 func (m *mergeAgg) drop() {
-	m.q.mem.used -= m.held
+	m.q.mem.release(m.held)
 	m.held, m.out = 0, scan{}
 }
 
@@ -251,7 +251,7 @@ func (m *mergeAgg) merger() partialMerger {
 // aggregate is the hash aggregation operator.
 type aggregate struct {
 	sources // input columns of the grouping keys
-	q       *query
+	q       *Runtime
 	groupBy []*eval.Program
 	calls   []aggCall
 	sets    [][]int // indexes into groupBy; a plain GROUP BY has one set
@@ -286,12 +286,12 @@ type aggCall struct {
 }
 
 func (b *builder) aggregate(n *plan.Aggregate) (operator, error) {
-	input, err := b.build(n.Input)
+	input, err := b.Build(n.Input)
 	if err != nil {
 		return nil, err
 	}
-	a := &aggregate{q: b.q, sources: sources{input: input}, types: typesOf(n.Out), inTypes: typesOf(n.Input.Columns()), sets: n.GroupingSets, number: n.NumberSets, partial: n.Partial}
-	if a.groupBy, err = b.compileAll(n.GroupBy); err != nil {
+	a := &aggregate{q: b.Runtime(), sources: sources{input: input}, types: typesOf(n.Out), inTypes: typesOf(n.Input.Columns()), sets: n.GroupingSets, number: n.NumberSets, partial: n.Partial}
+	if a.groupBy, err = b.CompileAll(n.GroupBy); err != nil {
 		return nil, err
 	}
 	if a.sets == nil {
@@ -314,17 +314,17 @@ func (b *builder) aggregate(n *plan.Aggregate) (operator, error) {
 func (b *builder) aggCall(n *plan.AggCall) (aggCall, error) {
 	c := aggCall{spec: n.Spec}
 	var err error
-	if c.args, err = b.compileAll(n.Args); err != nil {
+	if c.args, err = b.CompileAll(n.Args); err != nil {
 		return c, err
 	}
-	if c.filter, err = b.compile(n.Filter); err != nil {
+	if c.filter, err = b.Compile(n.Filter); err != nil {
 		return c, err
 	}
 	for _, a := range n.Args {
 		c.types = append(c.types, a.Type())
 	}
 	for _, k := range n.OrderBy {
-		p, err := b.compile(k.Expr)
+		p, err := b.Compile(k.Expr)
 		if err != nil {
 			return c, err
 		}
@@ -366,7 +366,7 @@ func (a *aggregate) release() {
 }
 
 func (a *aggregate) dropGroups() {
-	a.q.mem.used -= a.held
+	a.q.mem.release(a.held)
 	a.held, a.out = 0, scan{}
 }
 
@@ -566,7 +566,7 @@ type aggInput struct {
 	rows []uint32
 }
 
-func (c *aggCall) eval(q *query, b *column.Batch) (aggInput, error) {
+func (c *aggCall) eval(q *Runtime, b *column.Batch) (aggInput, error) {
 	in := aggInput{}
 	var sel column.Bitmap
 	if c.filter != nil {
@@ -593,7 +593,7 @@ func (c *aggCall) eval(q *query, b *column.Batch) (aggInput, error) {
 
 // read evaluates an argument or sort key. Rows buffered for ORDER BY must have the declared type,
 // so they never use the scaled representation.
-func (c *aggCall) read(p *eval.Program, q *query, b *column.Batch, sel column.Bitmap) (*column.Vector, error) {
+func (c *aggCall) read(p *eval.Program, q *Runtime, b *column.Batch, sel column.Bitmap) (*column.Vector, error) {
 	if c.order == nil && c.spec.AcceptsScaled() {
 		return p.EvalScaled(q.ctx, b, sel)
 	}

@@ -28,11 +28,6 @@ func vectorTypes(cols []*column.Vector) []schema.Type {
 	return out
 }
 
-// appendAll appends the rows of src to dst.
-func appendAll(dst, src *column.Vector) {
-	kernel.Concat(dst, src)
-}
-
 // evalAll computes expressions over a batch.
 func evalAll(ctx *fn.Context, progs []*eval.Program, in *column.Batch) ([]*column.Vector, error) {
 	out := make([]*column.Vector, len(progs))

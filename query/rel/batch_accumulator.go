@@ -11,12 +11,17 @@ import (
 // batchAccumulator collects batches and concatenates them at the end. Unlike buffer, it avoids
 // recopying all rows as it grows, and it duplicates only one column at a time.
 type batchAccumulator struct {
-	q     *query
+	q     *Runtime
 	types []schema.Type
 	rows  int
 	held  int64
 	parts []*column.Batch
 	tail  bool // the last part is a copy that may grow
+}
+
+// newBatchAccumulator returns an empty accumulator for rows of the given types.
+func newBatchAccumulator(q *Runtime, types []schema.Type) batchAccumulator {
+	return batchAccumulator{q: q, types: types}
 }
 
 // tailRows is the size up to which copied batches are coalesced.
@@ -43,7 +48,7 @@ func (p *batchAccumulator) add(b *column.Batch, owned bool) error {
 	}
 	last := p.parts[len(p.parts)-1]
 	for i, v := range b.Cols {
-		appendAll(last.Cols[i], v)
+		kernel.Concat(last.Cols[i], v)
 	}
 	last.N += b.N
 	return nil
@@ -86,7 +91,7 @@ func (p *batchAccumulator) drainTo(f func(*column.Batch) error) error {
 	for i, part := range p.parts {
 		n := p.held / int64(len(p.parts)-i)
 		p.held -= n
-		p.q.mem.used -= n
+		p.q.mem.release(n)
 		p.parts[i] = nil
 		if err := f(part); err != nil {
 			return err
@@ -102,12 +107,12 @@ func (p *batchAccumulator) replace(b *column.Batch) error {
 }
 
 func (p *batchAccumulator) free() {
-	p.q.mem.used -= p.held
+	p.q.mem.release(p.held)
 	p.held, p.rows, p.parts, p.tail = 0, 0, nil, false
 }
 
 // permute reorders cols by rows, one column at a time to limit peak memory.
-func (q *query) permute(cols []*column.Vector, rows []uint32) error {
+func permute(q *Runtime, cols []*column.Vector, rows []uint32) error {
 	for i, v := range cols {
 		if err := q.mem.check(vectorBytes(v)); err != nil {
 			return err

@@ -26,12 +26,12 @@ func (b *builder) side(n *plan.Leaf, j *plan.LeafJoin) (*broadcastInput, error) 
 		from, err := b.leaf(j.Build.(*plan.Leaf))
 		return &broadcastInput{q: b.q, from: from}, err
 	}
-	build := b.build
+	build := b.Build
 	if len(n.Joins) > 1 && !b.near(j.Build) {
 		build = b.prefetch
 	}
 	op, err := build(j.Build)
-	s := &broadcastInput{q: b.q, input: op, rows: batchAccumulator{q: b.q, types: typesOf(j.Build.Columns())}, keys: j.BuildKeys}
+	s := &broadcastInput{q: b.q, input: op, rows: newBatchAccumulator(b.Runtime(), typesOf(j.Build.Columns())), keys: j.BuildKeys}
 	if b.sub != nil && b.sub.repeats {
 		w := walker{}
 		w.node(j.Build, 1)
@@ -81,7 +81,7 @@ func (s *broadcastInput) build() (*jointable.Table, error) {
 		return nil, err
 	}
 	defer s.end()
-	if err := drain(s.q, s.input, s.rows.add); err != nil {
+	if err := drain(s.q.Runtime, s.input, s.rows.add); err != nil {
 		return nil, err
 	}
 	rows, err := s.rows.batch()
@@ -113,7 +113,7 @@ func (s *broadcastInput) free() {
 	if s.invariant && s.table != nil {
 		return
 	}
-	s.q.mem.used -= s.held
+	s.q.mem.release(s.held)
 	s.table, s.held = nil, 0
 	s.rows.free()
 }

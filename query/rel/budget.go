@@ -22,6 +22,12 @@ func (b *budget) reserve(n int64) error {
 	return b.share.Set(b.used)
 }
 
+// release subtracts n bytes. The statement's account is updated by the next Reserve or Check.
+func (b *budget) release(n int64) { b.used -= n }
+
+// Used returns the number of bytes that are reserved.
+func (b *budget) Used() int64 { return b.used }
+
 // check returns an error if n more bytes would exceed the limit. It does not reserve them.
 func (b *budget) check(n int64) error {
 	if err := b.share.Set(b.used); err != nil {
@@ -79,12 +85,12 @@ func vectorBytes(v *column.Vector) int64 {
 
 // buffer collects the rows of an operator as one batch.
 type buffer struct {
-	q     *query
+	q     *Runtime
 	batch *column.Batch
 	held  int64
 }
 
-func newBuffer(q *query, types []schema.Type) *buffer {
+func newBuffer(q *Runtime, types []schema.Type) *buffer {
 	b := &buffer{q: q, batch: &column.Batch{}}
 	for _, t := range types {
 		b.batch.Cols = append(b.batch.Cols, column.New(t, 0))
@@ -103,7 +109,7 @@ func (b *buffer) add(src *column.Batch) error {
 		return err
 	}
 	for i, v := range src.Cols {
-		appendAll(b.batch.Cols[i], v)
+		kernel.Concat(b.batch.Cols[i], v)
 	}
 	b.batch.N += src.N
 	return nil
@@ -120,7 +126,7 @@ func (b *buffer) growth(src *column.Batch) int64 {
 
 // drop empties the buffer and allocates new vectors, so references to the old rows stay valid.
 func (b *buffer) drop() {
-	b.q.mem.used -= b.held
+	b.q.mem.release(b.held)
 	b.held = 0
 	cols := make([]*column.Vector, len(b.batch.Cols))
 	for i, v := range b.batch.Cols {
@@ -131,7 +137,7 @@ func (b *buffer) drop() {
 
 // free empties the buffer and retains its vectors for reuse.
 func (b *buffer) free() {
-	b.q.mem.used -= b.held
+	b.q.mem.release(b.held)
 	b.held = 0
 	for _, v := range b.batch.Cols {
 		v.Reset(v.Type)

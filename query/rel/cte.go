@@ -54,7 +54,7 @@ func (b *builder) cte(c *plan.CTE) (*cteState, error) {
 	}
 	deps := (&walker{}).cte(c)
 	st := &cteState{
-		q: b.q, node: c, rows: newSpool(b.q, "common table expression "+c.Name, typesOf(c.Out)),
+		q: b.q, node: c, rows: newSpool(b.Runtime(), "common table expression "+c.Name, typesOf(c.Out)),
 		epoch: b.epoch(deps.nearest(), deps.workTables),
 	}
 	if b.sub == nil || len(st.epoch) == 0 {
@@ -71,13 +71,13 @@ func (b *builder) cte(c *plan.CTE) (*cteState, error) {
 func (st *cteState) build(b *builder) error {
 	var err error
 	if !st.node.Recursive {
-		st.plan, err = b.build(st.node.Plan)
+		st.plan, err = b.Build(st.node.Plan)
 		return err
 	}
-	if st.base, err = b.build(st.node.Base); err != nil {
+	if st.base, err = b.Build(st.node.Base); err != nil {
 		return err
 	}
-	st.step, err = b.build(st.node.Step)
+	st.step, err = b.Build(st.node.Step)
 	return err
 }
 
@@ -100,7 +100,7 @@ func (st *cteState) read(op operator, add func(*column.Batch) error) error {
 		return err
 	}
 	defer op.close()
-	return drain(st.q, op, func(b *column.Batch, _ bool) error { return add(b) })
+	return drain(st.q.Runtime, op, func(b *column.Batch, _ bool) error { return add(b) })
 }
 
 // recurse iterates until a round produces no new rows.
@@ -125,8 +125,8 @@ func (st *cteState) recurse() error {
 
 // round runs one operator and returns its new rows, which it adds to the result.
 func (st *cteState) round(op operator, seen *kernel.RowTable) (*column.Batch, error) {
-	fresh := newBuffer(st.q, typesOf(st.node.Out))
-	defer func() { st.q.mem.used -= fresh.held }()
+	fresh := newBuffer(st.q.Runtime, typesOf(st.node.Out))
+	defer func() { st.q.mem.release(fresh.held) }()
 	var ids []uint32
 	err := st.read(op, func(b *column.Batch) error {
 		if seen == nil {
@@ -167,7 +167,7 @@ func (c *cteScan) next() (*column.Batch, error) {
 			if c.st.working == nil {
 				return nil, sqlerr.New(sqlerr.InternalError, "recursive reference to query %q must not appear within its non-recursive term", c.st.node.Name)
 			}
-			c.rows = &spoolReader{scan: scan{batch: c.st.working}}
+			c.rows = newBatchReader(c.st.working)
 			return c.rows.next()
 		case !c.st.ready || c.st.computedAt != c.st.epoch.now():
 			if err := c.st.compute(); err != nil {

@@ -11,7 +11,7 @@ import (
 // distinct streams the first occurrence of each key. Under memory pressure it spills unseen keys to
 // hash partitions and deduplicates them after the input ends.
 type distinct struct {
-	q     *query
+	q     *Runtime
 	input operator
 	types []schema.Type   // input types
 	on    []*eval.Program // nil: all columns
@@ -28,19 +28,19 @@ type distinct struct {
 }
 
 func (b *builder) distinct(n *plan.Distinct) (operator, error) {
-	input, err := b.build(n.Input)
+	input, err := b.Build(n.Input)
 	if err != nil {
 		return nil, err
 	}
 	types := typesOf(n.Input.Columns())
 	if n.On == nil {
-		return &distinct{q: b.q, input: input, types: types}, nil
+		return &distinct{q: b.Runtime(), input: input, types: types}, nil
 	}
-	on, err := b.compileAll(n.On)
+	on, err := b.CompileAll(n.On)
 	if err == nil && sortedBy(n.Input, n.On) {
-		return &sortedDistinct{q: b.q, input: input, on: on}, nil
+		return &sortedDistinct{q: b.Runtime(), input: input, on: on}, nil
 	}
-	return &distinct{q: b.q, input: input, types: types, on: on}, err
+	return &distinct{q: b.Runtime(), input: input, types: types, on: on}, err
 }
 
 func (d *distinct) open() error {
@@ -59,7 +59,7 @@ func (d *distinct) release() {
 
 // drop releases the hash table.
 func (d *distinct) drop() {
-	d.q.mem.used -= d.held
+	d.q.mem.release(d.held)
 	d.held, d.seen = 0, nil
 }
 
@@ -156,7 +156,7 @@ func (d *distinct) nextRest() (*column.Batch, error) {
 
 // sortedDistinct implements DISTINCT ON over sorted input by comparing adjacent rows.
 type sortedDistinct struct {
-	q     *query
+	q     *Runtime
 	input operator
 	on    []*eval.Program
 	last  []*column.Vector // key of the previous row, or nil

@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
+	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
@@ -145,7 +146,7 @@ func runLeafBatch(ctx *fn.Context, leaf *plan.Leaf, b *column.Batch) (*column.Ba
 	out := &column.Batch{N: b.N}
 	for _, v := range vecs {
 		own := column.New(v.Type, b.N)
-		appendAll(own, v)
+		kernel.Concat(own, v)
 		out.Cols = append(out.Cols, own)
 	}
 	if !leaf.Aggregate {

@@ -8,7 +8,7 @@ import (
 
 // filter keeps the rows for which a condition is true.
 type filter struct {
-	q     *query
+	q     *Runtime
 	input operator
 	cond  *eval.Program
 	bits  column.Bitmap
@@ -17,12 +17,12 @@ type filter struct {
 }
 
 func (b *builder) filter(n *plan.Filter) (operator, error) {
-	input, err := b.build(n.Input)
+	input, err := b.Build(n.Input)
 	if err != nil {
 		return nil, err
 	}
-	cond, err := b.compile(n.Cond)
-	return &filter{q: b.q, input: input, cond: cond}, err
+	cond, err := b.Compile(n.Cond)
+	return &filter{q: b.Runtime(), input: input, cond: cond}, err
 }
 
 func (f *filter) open() error { return f.input.open() }

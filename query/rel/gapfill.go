@@ -12,7 +12,7 @@ import (
 
 // gapFill adds a row for each empty time bucket of each series.
 type gapFill struct {
-	q               *query
+	q               *Runtime
 	input           operator
 	node            *plan.GapFill
 	types           []schema.Type
@@ -22,20 +22,20 @@ type gapFill struct {
 	ready           bool
 }
 
-func (b *builder) gapFill(n *plan.GapFill) (operator, error) {
-	input, err := b.build(n.Input)
+func NewGapFill(b Builder, n *plan.GapFill) (operator, error) {
+	input, err := b.Build(n.Input)
 	if err != nil {
 		return nil, err
 	}
-	g := &gapFill{q: b.q, input: input, node: n, types: typesOf(n.Columns())}
-	g.rows = batchAccumulator{q: b.q, types: g.types}
-	if g.width, err = b.compile(n.Width); err != nil {
+	g := &gapFill{q: b.Runtime(), input: input, node: n, types: typesOf(n.Columns())}
+	g.rows = newBatchAccumulator(b.Runtime(), g.types)
+	if g.width, err = b.Compile(n.Width); err != nil {
 		return nil, err
 	}
-	if g.from, err = b.compile(n.From); err != nil {
+	if g.from, err = b.Compile(n.From); err != nil {
 		return nil, err
 	}
-	g.to, err = b.compile(n.To)
+	g.to, err = b.Compile(n.To)
 	return g, err
 }
 
@@ -92,7 +92,7 @@ func (g *gapFill) run() error {
 
 // filler builds the output of gapFill.
 type filler struct {
-	q       *query
+	q       *Runtime
 	in      *column.Batch
 	time    *column.Vector
 	buckets timefn.Buckets

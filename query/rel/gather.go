@@ -72,8 +72,8 @@ func (g *gather) open() error {
 	return nil
 }
 
-// push implements pusher.
-func (g *gather) push(emit func(*column.Batch) error) error {
+// Push implements flow.Pusher.
+func (g *gather) Push(emit func(*column.Batch) error) error {
 	run, err := g.resolve()
 	if err != nil {
 		return err
@@ -131,8 +131,8 @@ func (r *receive) open() error                  { return nil }
 func (r *receive) next() (*column.Batch, error) { return r.from.Next() }
 func (r *receive) close()                       { r.from.Close() }
 
-// push implements pusher.
-func (r *receive) push(emit func(*column.Batch) error) error {
+// Push implements flow.Pusher.
+func (r *receive) Push(emit func(*column.Batch) error) error {
 	for {
 		if err := r.q.check(); err != nil {
 			return err

@@ -12,7 +12,7 @@ import (
 // left (probe) side. For each left batch, a matcher produces candidate pairs and the residual
 // predicate filters them. Outer, semi and anti joins also track which rows matched.
 type joiner struct {
-	q           *query
+	q           *Runtime
 	node        *plan.Join
 	flipped     bool // right semi or right anti join
 	left, right operator
@@ -102,26 +102,26 @@ func (m *columnSwap) next() (*column.Batch, error) {
 }
 
 func (b *builder) joiner(n *plan.Join, flipped bool) (*joiner, error) {
-	j := &joiner{q: b.q, node: n, flipped: flipped, leftTypes: typesOf(n.Left.Columns()), rightTypes: typesOf(n.Right.Columns())}
+	j := &joiner{q: b.Runtime(), node: n, flipped: flipped, leftTypes: typesOf(n.Left.Columns()), rightTypes: typesOf(n.Right.Columns())}
 	var err error
-	if j.left, err = b.build(n.Left); err != nil {
+	if j.left, err = b.Build(n.Left); err != nil {
 		return nil, err
 	}
 	if n.Lookup != plan.RightSide && isBlocking(n.Left) {
 		j.right, err = b.prefetch(n.Right)
 	} else {
-		j.right, err = b.build(n.Right)
+		j.right, err = b.Build(n.Right)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if j.leftKeys, err = b.compileAll(n.LeftKeys); err != nil {
+	if j.leftKeys, err = b.CompileAll(n.LeftKeys); err != nil {
 		return nil, err
 	}
-	if j.rightKeys, err = b.compileAll(n.RightKeys); err != nil {
+	if j.rightKeys, err = b.CompileAll(n.RightKeys); err != nil {
 		return nil, err
 	}
-	if j.residual, err = b.compile(n.Residual); err != nil {
+	if j.residual, err = b.Compile(n.Residual); err != nil {
 		return nil, err
 	}
 	j.read = columnsRead(n.Residual, len(j.leftTypes)+len(j.rightTypes))

@@ -28,10 +28,10 @@ type asofMatcher struct {
 func (b *builder) asofMatcher(j *joiner) (matcher, error) {
 	p := &asofMatcher{j: j, op: j.node.Asof.Op}
 	var err error
-	if p.left, err = b.compile(j.node.Asof.Left); err != nil {
+	if p.left, err = b.Compile(j.node.Asof.Left); err != nil {
 		return nil, err
 	}
-	p.right, err = b.compile(j.node.Asof.Right)
+	p.right, err = b.Compile(j.node.Asof.Right)
 	return p, err
 }
 

@@ -33,7 +33,7 @@ func newBuildSide(j *joiner) *buildSide {
 		s.keys = append(s.keys, extra)
 		extra++
 	}
-	s.input = batchAccumulator{q: j.q, types: types}
+	s.input = newBatchAccumulator(j.q, types)
 	return s
 }
 
@@ -106,6 +106,6 @@ func (s *buildSide) keysOf(b *column.Batch) []*column.Vector {
 
 func (s *buildSide) free() {
 	s.input.free()
-	s.j.q.mem.used -= s.held
+	s.j.q.mem.release(s.held)
 	s.held, s.table, s.rows = 0, nil, nil
 }

@@ -37,7 +37,7 @@ type limit struct {
 	words []uint64
 }
 
-func (l *limit) eval(q *query, b *column.Batch) error {
+func (l *limit) eval(q *Runtime, b *column.Batch) error {
 	if l == nil {
 		return nil
 	}
@@ -60,11 +60,11 @@ func (b *builder) rangeMatcher(j *joiner) (matcher, error) {
 	p := &rangeMatcher{j: j}
 	main := mainInequality(conds)
 	var err error
-	if p.value, err = b.compile(conds[main].Right); err != nil {
+	if p.value, err = b.Compile(conds[main].Right); err != nil {
 		return nil, err
 	}
 	for _, c := range conds {
-		prog, err := b.compile(c.Left)
+		prog, err := b.Compile(c.Left)
 		if err != nil {
 			return nil, err
 		}
@@ -77,7 +77,7 @@ func (b *builder) rangeMatcher(j *joiner) (matcher, error) {
 		case same && !atMost && p.lo == nil:
 			p.lo = l
 		case !same && p.other == nil && atMost != (conds[main].Op[0] == '>'):
-			if p.other, err = b.compile(c.Right); err != nil {
+			if p.other, err = b.Compile(c.Right); err != nil {
 				return nil, err
 			}
 			p.least, p.below = l, atMost

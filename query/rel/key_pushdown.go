@@ -210,7 +210,7 @@ func (b *builder) ownLimits(filter plan.Expr) (limits []ownLimit, picks []keyPic
 		col, value, list := equalTo(c)
 		if col < 0 {
 			if read := columnsRead(c, 1<<10); len(read) == 1 {
-				p, err := b.compile(c)
+				p, err := b.Compile(c)
 				if err != nil {
 					return nil, nil, err
 				}
@@ -218,7 +218,7 @@ func (b *builder) ownLimits(filter plan.Expr) (limits []ownLimit, picks []keyPic
 			}
 			continue
 		}
-		p, err := b.compile(value)
+		p, err := b.Compile(value)
 		if err != nil {
 			return nil, nil, err
 		}

@@ -47,7 +47,7 @@ func (b *builder) alternatives(or *plan.Or, left, right int) (*disjunctKeys, err
 			if col < 0 || out.col >= 0 && col != out.col {
 				continue
 			}
-			p, err := b.compile(value)
+			p, err := b.Compile(value)
 			if err != nil {
 				return nil, err
 			}

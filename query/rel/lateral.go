@@ -13,7 +13,7 @@ import (
 
 // lateral runs the right side once for each row of the left side.
 type lateral struct {
-	q                   *query
+	q                   *Runtime
 	kind                plan.JoinKind
 	left                operator
 	right               *subplan
@@ -32,22 +32,22 @@ func (b *builder) lateral(n *plan.Join) (operator, error) {
 	default:
 		return nil, sqlerr.Unsupported("LATERAL on the nullable side of a join")
 	}
-	l := &lateral{q: b.q, kind: n.Kind, leftTypes: typesOf(n.Left.Columns())}
+	l := &lateral{q: b.Runtime(), kind: n.Kind, leftTypes: typesOf(n.Left.Columns())}
 	l.types = append(l.leftTypes[:len(l.leftTypes):len(l.leftTypes)], typesOf(n.Right.Columns())...)
 	var err error
-	if l.left, err = b.build(n.Left); err != nil {
+	if l.left, err = b.Build(n.Left); err != nil {
 		return nil, err
 	}
 	if l.right, err = newSubplan(b.q, b.sub, n.Right, true); err != nil {
 		return nil, err
 	}
-	if l.leftKeys, err = b.compileAll(n.LeftKeys); err != nil {
+	if l.leftKeys, err = b.CompileAll(n.LeftKeys); err != nil {
 		return nil, err
 	}
-	if l.rightKeys, err = b.compileAll(n.RightKeys); err != nil {
+	if l.rightKeys, err = b.CompileAll(n.RightKeys); err != nil {
 		return nil, err
 	}
-	l.residual, err = b.compile(n.Residual)
+	l.residual, err = b.Compile(n.Residual)
 	return l, err
 }
 

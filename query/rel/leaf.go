@@ -73,8 +73,8 @@ func (l *leaf) open() error {
 	return nil
 }
 
-// push implements pusher.
-func (l *leaf) push(emit func(*column.Batch) error) error {
+// Push implements flow.Pusher.
+func (l *leaf) Push(emit func(*column.Batch) error) error {
 	node, err := l.resolve()
 	if err != nil {
 		return err

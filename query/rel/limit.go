@@ -9,7 +9,7 @@ import (
 
 // limiter implements OFFSET and LIMIT.
 type limiter struct {
-	q             *query
+	q             *Runtime
 	input         operator
 	offset, count *eval.Program
 	skip, left    int64 // left < 0: no limit
@@ -17,15 +17,15 @@ type limiter struct {
 }
 
 func (b *builder) limit(n *plan.Limit) (operator, error) {
-	input, err := b.build(n.Input)
+	input, err := b.Build(n.Input)
 	if err != nil {
 		return nil, err
 	}
-	l := &limiter{q: b.q, input: input}
-	if l.offset, err = b.compile(n.Offset); err != nil {
+	l := &limiter{q: b.Runtime(), input: input}
+	if l.offset, err = b.Compile(n.Offset); err != nil {
 		return nil, err
 	}
-	l.count, err = b.compile(n.Count)
+	l.count, err = b.Compile(n.Count)
 	return l, err
 }
 

@@ -6,7 +6,6 @@ import (
 	"sync"
 
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/reduce"
@@ -32,10 +31,10 @@ type prefetcher struct {
 // prefetch builds n, wrapped in a prefetcher if n is independent of the rest of the plan.
 func (b *builder) prefetch(n plan.Node) (operator, error) {
 	if !b.independent(n) {
-		return b.build(n)
+		return b.Build(n)
 	}
 	q := b.q.fork()
-	op, err := (&builder{q: q}).build(n)
+	op, err := (&builder{q: q}).Build(n)
 	a := &prefetcher{q: q, op: op}
 	a.changed = sync.NewCond(&a.mu)
 	return a, err
@@ -79,7 +78,7 @@ func isBlocking(n plan.Node) bool {
 // fork returns a query with a separate memory budget, for use by another goroutine.
 func (q *query) fork() *query {
 	own := *q.ctx
-	f := &query{ctx: &own, env: q.env, mem: budget{share: resource.Reservation{Account: q.ctx.Memory}}, ctes: map[*plan.CTE]*cteState{}, top: q.top}
+	f := &query{Runtime: NewRuntime(&own, q.env.Spill), env: q.env, ctes: map[*plan.CTE]*cteState{}, top: q.top}
 	q.forks = append(q.forks, f)
 	return f
 }
@@ -112,7 +111,7 @@ func (a *prefetcher) run() error {
 	if err := a.op.open(); err != nil {
 		return err
 	}
-	return drain(a.q, a.op, func(b *column.Batch, owned bool) error {
+	return drain(a.q.Runtime, a.op, func(b *column.Batch, owned bool) error {
 		if !owned {
 			b = reduce.Concat([]*column.Batch{b})
 		}
@@ -156,8 +155,8 @@ func (a *prefetcher) next() (*column.Batch, error) {
 	return b, nil
 }
 
-// push implements pusher: the batches belong to the receiver.
-func (a *prefetcher) push(emit func(*column.Batch) error) error {
+// Push implements flow.Pusher: the batches belong to the receiver.
+func (a *prefetcher) Push(emit func(*column.Batch) error) error {
 	for {
 		b, err := a.next()
 		if err != nil || b == nil {

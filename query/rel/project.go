@@ -10,13 +10,13 @@ import (
 // project computes expressions per row.
 type project struct {
 	sources
-	q     *query
+	q     *Runtime
 	progs []*eval.Program
 	out   column.Batch
 }
 
 func (b *builder) project(n *plan.Project) (operator, error) {
-	input, err := b.build(n.Input)
+	input, err := b.Build(n.Input)
 	if err != nil {
 		return nil, err
 	}
@@ -25,8 +25,8 @@ func (b *builder) project(n *plan.Project) (operator, error) {
 			return b.projectSet(n, input)
 		}
 	}
-	progs, err := b.compileAll(n.Exprs)
-	return &project{q: b.q, sources: sourcesOf(input, n.Exprs), progs: progs}, err
+	progs, err := b.CompileAll(n.Exprs)
+	return &project{q: b.Runtime(), sources: sourcesOf(input, n.Exprs), progs: progs}, err
 }
 
 func (p *project) open() error { return p.input.open() }
@@ -46,7 +46,7 @@ func (p *project) next() (*column.Batch, error) {
 // in lockstep: shorter results are padded with NULL, and scalar columns are repeated.
 type projectSet struct {
 	sources
-	q     *query
+	q     *Runtime
 	cols  []setColumn
 	types []schema.Type
 
@@ -64,15 +64,15 @@ type setColumn struct {
 }
 
 func (b *builder) projectSet(n *plan.Project, input operator) (operator, error) {
-	p := &projectSet{q: b.q, sources: sourcesOf(input, n.Exprs), types: typesOf(n.Out)}
+	p := &projectSet{q: b.Runtime(), sources: sourcesOf(input, n.Exprs), types: typesOf(n.Out)}
 	for _, e := range n.Exprs {
 		var c setColumn
 		var err error
 		if call, ok := e.(*plan.Call); ok && call.Fn.Set {
 			c.call = call
-			c.args, err = b.compileAll(call.Args)
+			c.args, err = b.CompileAll(call.Args)
 		} else {
-			c.prog, err = b.compile(e)
+			c.prog, err = b.Compile(e)
 		}
 		if err != nil {
 			return nil, err

@@ -11,7 +11,7 @@ const maxReplayed = 65_536
 // replay caches an uncorrelated part of a correlated subplan, so that servers are queried once. An
 // input with more than maxReplayed rows is re-executed each time.
 type replay struct {
-	q     *query
+	q     *Runtime
 	input operator
 	kept  *buffer
 	scan  scan
@@ -53,8 +53,8 @@ func readsTable(n plan.Node) bool {
 func (b *builder) replay(n plan.Node) (operator, error) {
 	in := *b
 	in.replayed = true
-	op, err := in.build(n)
-	return &replay{q: b.q, input: op, kept: newBuffer(b.q, typesOf(n.Columns()))}, err
+	op, err := in.Build(n)
+	return &replay{q: b.Runtime(), input: op, kept: newBuffer(b.Runtime(), typesOf(n.Columns()))}, err
 }
 
 func (r *replay) open() error {

@@ -13,7 +13,7 @@ import (
 // rowFile is a spill file that is written once and can be read repeatedly. It stores encoded
 // batches, each prefixed with a 4-byte little-endian length.
 type rowFile struct {
-	q    *query
+	q    *Runtime
 	file *resource.SpillFile
 	wait *buffer // rows that are not written yet
 	own  rowReader
@@ -21,7 +21,7 @@ type rowFile struct {
 
 // blockBytes returns the target size of a spilled batch. It shrinks with the memory limit, because
 // every partition has a write buffer.
-func (q *query) blockBytes() int64 {
+func (q *Runtime) blockBytes() int64 {
 	const most, least = 256 << 10, 4 << 10
 	limit := q.mem.share.Account.Limit()
 	if limit == 0 {
@@ -30,12 +30,12 @@ func (q *query) blockBytes() int64 {
 	return min(max(limit/256, least), most)
 }
 
-func (q *query) canSpill() bool { return q.env.Spill != nil }
+func (q *Runtime) canSpill() bool { return q.spill != nil }
 
 // newRowFile creates a spill file for an operator. The query closes the file if the operator does
 // not.
-func (q *query) newRowFile(owner string, types []schema.Type) (*rowFile, error) {
-	f, err := q.env.Spill.Create(owner)
+func (q *Runtime) newRowFile(owner string, types []schema.Type) (*rowFile, error) {
+	f, err := q.spill.Create(owner)
 	if err != nil {
 		return nil, err
 	}

@@ -26,36 +26,64 @@ type operator interface {
 // pusher is an operator that can push all its output, which saves a goroutine or a copy compared
 // with next. emit takes ownership of each batch.
 type pusher interface {
-	push(emit func(*column.Batch) error) error
+	Push(emit func(*column.Batch) error) error
 }
 
-// query is what the operators of one execution share. It is used by one
-// goroutine.
+// Builder compiles the inputs and expressions of an operator.
+type Builder interface {
+	// Runtime returns the runtime on which the operator will run.
+	Runtime() *Runtime
+	// Build creates the operator for a plan node.
+	Build(plan.Node) (operator, error)
+	// Compile compiles an expression. It returns nil for a nil expression.
+	Compile(plan.Expr) (*eval.Program, error)
+	// CompileAll compiles expressions that are evaluated over the same batches.
+	CompileAll([]plan.Expr) ([]*eval.Program, error)
+}
+
+// Runtime holds the resources that a tree of operators shares: the statement's context, a memory
+// budget and the spill files. It is not safe for concurrent use, except for Check.
+type Runtime struct {
+	ctx   *fn.Context
+	mem   budget
+	spill *resource.Spill       // nil if spilling is disabled
+	files map[*rowFile]struct{} // open spill files
+}
+
+// NewRuntime returns a runtime that charges memory to ctx.Memory. If spill is nil, operators fail
+// at the memory limit instead of spilling.
+func NewRuntime(ctx *fn.Context, spill *resource.Spill) *Runtime {
+	return &Runtime{ctx: ctx, spill: spill, mem: budget{share: resource.Reservation{Account: ctx.Memory}}}
+}
+
+// CloseFiles removes the spill files that no operator has closed.
+func (q *Runtime) CloseFiles() {
+	for f := range q.files {
+		f.close()
+	}
+}
+
+// query is the state of one execution of a plan. It is used by one goroutine.
 type query struct {
-	ctx  *fn.Context
+	*Runtime
 	stop context.CancelFunc
 	env  Env
-	mem  budget
 	ctes map[*plan.CTE]*cteState
-	// files is the set of open spill files.
-	files map[*rowFile]struct{}
 	// forks are the queries of prefetchers. top is their parent context.
 	forks []*query
 	top   context.Context
 }
 
-// closeFiles removes the files that no operator has closed.
-func (q *query) closeFiles() {
-	for f := range q.files {
-		f.close()
-	}
+// closeAllFiles removes the remaining spill files of the query and its forks.
+func (q *query) closeAllFiles() {
+	q.CloseFiles()
 	for _, f := range q.forks {
-		f.closeFiles()
+		f.closeAllFiles()
 	}
 }
 
 // check returns an error if the query was canceled or timed out.
-func (q *query) check() error {
+func (q *Runtime) check() error {
 	err := q.ctx.Err()
 	switch {
 	case err == nil:
@@ -77,7 +105,7 @@ func Run(ctx *fn.Context, root plan.Node, env Env) (Rows, error) {
 		own.Context, stop = context.WithCancel(ctx.Context)
 		ctx = &own
 	}
-	q := &query{ctx: ctx, stop: stop, env: env, mem: budget{share: resource.Reservation{Account: ctx.Memory}}, ctes: map[*plan.CTE]*cteState{}, top: ctx.Context}
+	q := &query{Runtime: NewRuntime(ctx, env.Spill), stop: stop, env: env, ctes: map[*plan.CTE]*cteState{}, top: ctx.Context}
 	if done := env.OnDone; done != nil {
 		var mu sync.Mutex // operators may end in several goroutines
 		q.env.OnDone = func(n plan.Node, s Stats) {
@@ -88,7 +116,7 @@ func Run(ctx *fn.Context, root plan.Node, env Env) (Rows, error) {
 		env.Leaves.OnBuildSideStats(q.env.OnDone)
 	}
 	b := builder{q: q}
-	op, err := b.build(root)
+	op, err := b.Build(root)
 	if err == nil {
 		err = op.open()
 	}
@@ -96,7 +124,7 @@ func Run(ctx *fn.Context, root plan.Node, env Env) (Rows, error) {
 		if op != nil {
 			op.close()
 		}
-		q.closeFiles()
+		q.closeAllFiles()
 		if env.Stop == nil {
 			stop()
 		}
@@ -133,7 +161,7 @@ func (r *rows) Close() {
 	r.done = true
 	r.q.stop()
 	r.op.close()
-	r.q.closeFiles()
+	r.q.closeAllFiles()
 }
 
 // builder creates operators from plan nodes. sub is the enclosing subquery or lateral input, or nil
@@ -145,23 +173,25 @@ type builder struct {
 	replayed bool
 }
 
+func (b *builder) Runtime() *Runtime { return b.q.Runtime }
+
 func (b *builder) hooks() *hooks {
 	return &hooks{q: b.q, sub: b.sub}
 }
 
-func (b *builder) compile(e plan.Expr) (*eval.Program, error) {
+func (b *builder) Compile(e plan.Expr) (*eval.Program, error) {
 	if e == nil {
 		return nil, nil
 	}
 	return eval.Compile(e, b.hooks())
 }
 
-func (b *builder) compileAll(exprs []plan.Expr) ([]*eval.Program, error) {
+func (b *builder) CompileAll(exprs []plan.Expr) ([]*eval.Program, error) {
 	return eval.CompileAll(exprs, b.hooks())
 }
 
-// build creates the operator for n, instrumented if Env.OnDone is set.
-func (b *builder) build(n plan.Node) (operator, error) {
+// Build creates the operator for n, instrumented if Env.OnDone is set.
+func (b *builder) Build(n plan.Node) (operator, error) {
 	if b.replays(n) {
 		return b.replay(n)
 	}
@@ -189,7 +219,7 @@ func (b *builder) operator(n plan.Node) (operator, error) {
 	case *plan.Project:
 		return b.project(n)
 	case *plan.Sort:
-		return b.sort(n)
+		return NewSort(b, n)
 	case *plan.Limit:
 		return b.limit(n)
 	case *plan.Distinct:
@@ -207,9 +237,9 @@ func (b *builder) operator(n plan.Node) (operator, error) {
 	case *plan.CTEScan:
 		return b.cteScan(n)
 	case *plan.Window:
-		return b.window(n)
+		return NewWindow(b, n)
 	case *plan.GapFill:
-		return b.gapFill(n)
+		return NewGapFill(b, n)
 	case *plan.Gather:
 		return b.gather(n)
 	case *plan.Redistribute:
@@ -220,9 +250,9 @@ func (b *builder) operator(n plan.Node) (operator, error) {
 
 // drain passes all batches of an open operator to emit. If owned is false, emit must copy a batch
 // to retain it.
-func drain(q *query, op operator, emit func(b *column.Batch, owned bool) error) error {
+func drain(q *Runtime, op operator, emit func(b *column.Batch, owned bool) error) error {
 	if p, ok := op.(pusher); ok {
-		return p.push(func(b *column.Batch) error { return emit(b, true) })
+		return p.Push(func(b *column.Batch) error { return emit(b, true) })
 	}
 	for {
 		if err := q.check(); err != nil {
@@ -252,7 +282,7 @@ type instrumentedOperator struct {
 }
 
 func (c *instrumentedOperator) open() error {
-	c.held = c.q.mem.used
+	c.held = c.q.mem.Used()
 	defer c.since(time.Now())
 	return c.operator.open()
 }
@@ -273,7 +303,7 @@ func (c *instrumentedOperator) add(b *column.Batch) {
 
 func (c *instrumentedOperator) since(start time.Time) {
 	c.stats.Time += time.Since(start)
-	c.stats.PeakBytes = max(c.stats.PeakBytes, c.q.mem.used-c.held)
+	c.stats.PeakBytes = max(c.stats.PeakBytes, c.q.mem.Used()-c.held)
 }
 
 // pushGroups implements groupPusher if the operator does.
@@ -286,7 +316,7 @@ func (c *instrumentedOperator) pushGroups(want *plan.GroupPushdown, emit func(b 
 		defer c.since(time.Now())
 		return p.pushGroups(want, count)
 	}
-	return drain(c.q, c.operator, func(b *column.Batch, _ bool) error { return count(b, false) })
+	return drain(c.q.Runtime, c.operator, func(b *column.Batch, _ bool) error { return count(b, false) })
 }
 
 func (c *instrumentedOperator) close() {

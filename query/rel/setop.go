@@ -8,7 +8,7 @@ import (
 )
 
 func (b *builder) setOp(n *plan.SetOp) (operator, error) {
-	left, err := b.build(n.Left)
+	left, err := b.Build(n.Left)
 	if err != nil {
 		return nil, err
 	}
@@ -16,20 +16,20 @@ func (b *builder) setOp(n *plan.SetOp) (operator, error) {
 	if isBlocking(n.Left) && isBlocking(n.Right) {
 		right, err = b.prefetch(n.Right)
 	} else {
-		right, err = b.build(n.Right)
+		right, err = b.Build(n.Right)
 	}
 	if err != nil {
 		return nil, err
 	}
 	types := typesOf(n.Out)
 	if n.Kind != plan.SetUnion {
-		return &intersect{q: b.q, left: left, right: right, types: types, except: n.Kind == plan.SetExcept, all: n.All}, nil
+		return &intersect{q: b.Runtime(), left: left, right: right, types: types, except: n.Kind == plan.SetExcept, all: n.All}, nil
 	}
 	all := &union{left: left, right: right}
 	if n.All {
 		return all, nil
 	}
-	return &distinct{q: b.q, input: all, types: types}, nil
+	return &distinct{q: b.Runtime(), input: all, types: types}, nil
 }
 
 // union implements UNION ALL.
@@ -66,7 +66,7 @@ func (u *union) next() (*column.Batch, error) {
 // with left rows. Under memory pressure, rows of either side that are not in the table spill to
 // hash partitions.
 type intersect struct {
-	q           *query
+	q           *Runtime
 	left, right operator
 	types       []schema.Type
 	except, all bool
@@ -107,7 +107,7 @@ func (x *intersect) release() {
 
 // drop releases the hash table.
 func (x *intersect) drop() {
-	x.q.mem.used -= x.held
+	x.q.mem.release(x.held)
 	x.held, x.table, x.count, x.seen = 0, nil, nil, nil
 }
 

@@ -11,7 +11,7 @@ import (
 // sorter implements sort and top-N. Computed keys are buffered as extra trailing columns. Under
 // memory pressure it becomes an external merge sort.
 type sorter struct {
-	q     *query
+	q     *Runtime
 	input operator
 	width int // columns of the input
 	keys  []*eval.Program
@@ -30,19 +30,19 @@ type sorter struct {
 	g      gatherer
 }
 
-func (b *builder) sort(n *plan.Sort) (operator, error) {
-	input, err := b.build(n.Input)
+func NewSort(b Builder, n *plan.Sort) (operator, error) {
+	input, err := b.Build(n.Input)
 	if err != nil {
 		return nil, err
 	}
-	s := &sorter{q: b.q, input: input, limit: n.Limit, types: typesOf(n.Input.Columns())}
+	s := &sorter{q: b.Runtime(), input: input, limit: n.Limit, types: typesOf(n.Input.Columns())}
 	s.width = len(s.types)
-	s.keys, s.order, s.types, err = b.sortKeys(n.Keys, s.types)
+	s.keys, s.order, s.types, err = compileSortKeys(b, n.Keys, s.types)
 	return s, err
 }
 
-// sortKeys compiles sort keys; a key that is a column needs no column of its own.
-func (b *builder) sortKeys(keys []plan.SortKey, types []schema.Type) ([]*eval.Program, []reduce.SortKey, []schema.Type, error) {
+// compileSortKeys compiles sort keys; a key that is a column needs no column of its own.
+func compileSortKeys(b Builder, keys []plan.SortKey, types []schema.Type) ([]*eval.Program, []reduce.SortKey, []schema.Type, error) {
 	var progs []*eval.Program
 	var order []reduce.SortKey
 	for _, k := range keys {
@@ -50,7 +50,7 @@ func (b *builder) sortKeys(keys []plan.SortKey, types []schema.Type) ([]*eval.Pr
 		if ref, ok := k.Expr.(*plan.ColRef); ok {
 			col = ref.Index
 		} else {
-			p, err := b.compile(k.Expr)
+			p, err := b.Compile(k.Expr)
 			if err != nil {
 				return nil, nil, nil, err
 			}
@@ -79,7 +79,7 @@ func (s *sorter) release() {
 	for _, r := range s.runs {
 		r.close()
 	}
-	s.q.mem.used -= s.held
+	s.q.mem.release(s.held)
 	s.held, s.ready, s.runs, s.rows, s.at, s.merged, s.given = 0, false, nil, nil, 0, nil, 0
 }
 

@@ -9,7 +9,7 @@ import (
 // spillPartitions hash-partitions rows into temporary files, so that equal keys share a file. A
 // spilling operator processes one partition at a time and repartitions any that is still too large.
 type spillPartitions struct {
-	q     *query
+	q     *Runtime
 	owner string
 	types []schema.Type
 	level int
@@ -27,7 +27,7 @@ const (
 	maxLevel = 4
 )
 
-func (q *query) newSpillPartitions(owner string, types []schema.Type, level int) *spillPartitions {
+func (q *Runtime) newSpillPartitions(owner string, types []schema.Type, level int) *spillPartitions {
 	return &spillPartitions{q: q, owner: owner, types: types, level: level}
 }
 

@@ -7,13 +7,13 @@ import (
 
 // spool materializes rows for repeated reading, spilling under memory pressure.
 type spool struct {
-	q     *query
+	q     *Runtime
 	owner string
 	rows  *buffer
 	file  *rowFile // if not nil, holds all rows
 }
 
-func newSpool(q *query, owner string, types []schema.Type) *spool {
+func newSpool(q *Runtime, owner string, types []schema.Type) *spool {
 	return &spool{q: q, owner: owner, rows: newBuffer(q, types)}
 }
 
@@ -44,7 +44,7 @@ func (s *spool) free() {
 // reader returns an independent reader positioned at the first row.
 func (s *spool) reader() (*spoolReader, error) {
 	if s.file == nil {
-		return &spoolReader{scan: scan{batch: s.rows.batch}}, nil
+		return newBatchReader(s.rows.batch), nil
 	}
 	return &spoolReader{file: &rowReader{f: s.file}}, s.file.flush()
 }
@@ -53,6 +53,9 @@ type spoolReader struct {
 	scan scan
 	file *rowReader // if not nil, used instead of scan
 }
+
+// newBatchReader returns a reader over rows that are already in memory.
+func newBatchReader(b *column.Batch) *spoolReader { return &spoolReader{scan: scan{batch: b}} }
 
 func (r *spoolReader) next() (*column.Batch, error) {
 	if r.file != nil {

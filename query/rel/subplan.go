@@ -23,7 +23,7 @@ type subplan struct {
 func newSubplan(q *query, parent *subplan, root plan.Node, repeats bool) (*subplan, error) {
 	s := &subplan{q: q, parent: parent, repeats: repeats}
 	var err error
-	s.op, err = s.builder().build(root)
+	s.op, err = s.builder().Build(root)
 	return s, err
 }
 

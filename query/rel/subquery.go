@@ -156,7 +156,7 @@ func copyValue(v column.Value) column.Value {
 func (s *subquery) runList(in *column.Batch, i int) (*subResult, error) {
 	r := &subResult{col: column.New(s.node.Plan.Columns()[0].Type, 0)}
 	err := s.plan.run(in, i, func(b *column.Batch) (bool, error) {
-		appendAll(r.col, b.Cols[0])
+		kernel.Concat(r.col, b.Cols[0])
 		return true, s.q.mem.reserve(0)
 	})
 	if err != nil {

@@ -9,16 +9,16 @@ import (
 
 // values is a list of rows of expressions.
 type values struct {
-	q     *query
+	q     *Runtime
 	rows  [][]*eval.Program
 	types []schema.Type
 	done  bool
 }
 
 func (b *builder) values(n *plan.Values) (operator, error) {
-	v := &values{q: b.q, types: typesOf(n.Out)}
+	v := &values{q: b.Runtime(), types: typesOf(n.Out)}
 	for _, r := range n.Rows {
-		progs, err := b.compileAll(r)
+		progs, err := b.CompileAll(r)
 		if err != nil {
 			return nil, err
 		}

@@ -14,7 +14,7 @@ import (
 // windows appends one column per window function. It buffers its input and sorts it once per
 // distinct ordering. The output is in the order of the last sort.
 type windows struct {
-	q      *query
+	q      *Runtime
 	input  operator
 	types  []schema.Type
 	sorts  []windowSort
@@ -46,22 +46,22 @@ type windowCall struct {
 	frame  windowFrame
 }
 
-func (b *builder) window(n *plan.Window) (operator, error) {
-	input, err := b.build(n.Input)
+func NewWindow(b Builder, n *plan.Window) (operator, error) {
+	input, err := b.Build(n.Input)
 	if err != nil {
 		return nil, err
 	}
-	w := &windows{q: b.q, input: input, types: typesOf(n.Input.Columns()), limits: windowLimits{b.q}}
-	w.rows = batchAccumulator{q: b.q, types: w.types}
+	w := &windows{q: b.Runtime(), input: input, types: typesOf(n.Input.Columns()), limits: windowLimits{b.Runtime()}}
+	w.rows = newBatchAccumulator(b.Runtime(), w.types)
 	if w.top = n.Top; w.top != nil {
 		w.ranking = n.Calls[w.top.Call].Func
 	}
 	for i := range n.Calls {
-		c, err := b.windowCall(&n.Calls[i], i)
+		c, err := compileWindowCall(b, &n.Calls[i], i)
 		if err != nil {
 			return nil, err
 		}
-		s, err := b.windowSort(w, c.node)
+		s, err := addWindowSort(b, w, c.node)
 		if err != nil {
 			return nil, err
 		}
@@ -73,8 +73,8 @@ func (b *builder) window(n *plan.Window) (operator, error) {
 	return w, nil
 }
 
-// windowSort finds or adds the order that a call needs.
-func (b *builder) windowSort(w *windows, n *plan.WindowCall) (*windowSort, error) {
+// addWindowSort finds or adds the order that a call needs.
+func addWindowSort(b Builder, w *windows, n *plan.WindowCall) (*windowSort, error) {
 	for i := range w.sorts {
 		if w.sorts[i].node.SameOrder(n) {
 			return &w.sorts[i], nil
@@ -82,11 +82,11 @@ func (b *builder) windowSort(w *windows, n *plan.WindowCall) (*windowSort, error
 	}
 	s := windowSort{node: n}
 	var err error
-	if s.keys, err = b.compileAll(n.PartitionBy); err != nil {
+	if s.keys, err = b.CompileAll(n.PartitionBy); err != nil {
 		return nil, err
 	}
 	for _, k := range n.OrderBy {
-		p, err := b.compile(k.Expr)
+		p, err := b.Compile(k.Expr)
 		if err != nil {
 			return nil, err
 		}
@@ -96,20 +96,20 @@ func (b *builder) windowSort(w *windows, n *plan.WindowCall) (*windowSort, error
 	return &w.sorts[len(w.sorts)-1], nil
 }
 
-func (b *builder) windowCall(n *plan.WindowCall, number int) (windowCall, error) {
+func compileWindowCall(b Builder, n *plan.WindowCall, number int) (windowCall, error) {
 	c := windowCall{node: n, number: number}
 	args := n.Args
 	var err error
 	if n.Agg != nil {
 		args = n.Agg.Args
-		if c.filter, err = b.compile(n.Agg.Filter); err != nil {
+		if c.filter, err = b.Compile(n.Agg.Filter); err != nil {
 			return c, err
 		}
 	}
-	if c.args, err = b.compileAll(args); err != nil {
+	if c.args, err = b.CompileAll(args); err != nil {
 		return c, err
 	}
-	c.frame, err = b.windowFrame(&n.Frame, n.OrderBy)
+	c.frame, err = compileFrame(b, &n.Frame, n.OrderBy)
 	return c, err
 }
 
@@ -124,7 +124,7 @@ func (w *windows) close() {
 }
 
 func (w *windows) free() {
-	w.q.mem.used -= w.held
+	w.q.mem.release(w.held)
 	w.held = 0
 	w.spill.close()
 	w.chain.close()
@@ -210,10 +210,10 @@ func (w *windows) computeSort(s *windowSort, in *column.Batch, r *windowResults)
 		return err
 	}
 	if o.Rows != nil {
-		if err := w.q.permute(in.Cols, o.Rows); err != nil {
+		if err := permute(w.q, in.Cols, o.Rows); err != nil {
 			return err
 		}
-		if err := w.q.permute(r.cols, o.Rows); err != nil {
+		if err := permute(w.q, r.cols, o.Rows); err != nil {
 			return err
 		}
 	}
@@ -229,7 +229,7 @@ func (w *windows) computeSort(s *windowSort, in *column.Batch, r *windowResults)
 }
 
 // order sorts by the partition and order keys.
-func (s *windowSort) order(q *query, in *column.Batch) (*order.Order, error) {
+func (s *windowSort) order(q *Runtime, in *column.Batch) (*order.Order, error) {
 	if err := q.mem.check(int64(in.N) * (order.BytesPerRow + int64(len(s.keys))*8)); err != nil {
 		return nil, err
 	}
@@ -244,7 +244,7 @@ func (s *windowSort) order(q *query, in *column.Batch) (*order.Order, error) {
 }
 
 // sortKeys evaluates the partition and order keys.
-func (s *windowSort) sortKeys(q *query, in *column.Batch) ([]order.Key, error) {
+func (s *windowSort) sortKeys(q *Runtime, in *column.Batch) ([]order.Key, error) {
 	vecs, err := evalAll(q.ctx, s.keys, in)
 	if err != nil {
 		return nil, err
@@ -284,7 +284,7 @@ func (c *windowCall) compute(w *windows, in *column.Batch, rows *window.Rows) (*
 }
 
 // arguments evaluates the call's arguments and its FILTER bitmap, which is nil without FILTER.
-func (c *windowCall) arguments(q *query, in *column.Batch) ([]*column.Vector, column.Bitmap, error) {
+func (c *windowCall) arguments(q *Runtime, in *column.Batch) ([]*column.Vector, column.Bitmap, error) {
 	var filter column.Bitmap
 	if c.filter != nil {
 		filter = column.NewBitmap(in.N)
@@ -315,7 +315,7 @@ func (w *windows) hold(v *column.Vector) error {
 }
 
 // windowLimits implements window.Limits. It is safe for concurrent use.
-type windowLimits struct{ q *query }
+type windowLimits struct{ q *Runtime }
 
 func (l windowLimits) Check() error { return l.q.check() }
 

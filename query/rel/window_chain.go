@@ -34,11 +34,11 @@ func (w *windows) beginStream() error {
 	var input operator = emptyOperator{}
 	for i := range w.sorts {
 		s := &w.sorts[i]
-		sorted := w.q.sorterFor(s, input, types)
+		sorted := newWindowSorter(w.q, s, input, types)
 		if c.first == nil {
 			c.first, sorted.buf = sorted, newBuffer(w.q, sorted.types)
 		}
-		stream := w.q.newWindowStream(sorted, s)
+		stream := newWindowStream(w.q, sorted, s)
 		for _, call := range stream.calls {
 			c.numbers, types = append(c.numbers, call.number), append(types, call.node.Typ)
 		}
@@ -47,7 +47,7 @@ func (w *windows) beginStream() error {
 	return w.rows.drainTo(c.first.addKeyed)
 }
 
-func (q *query) sorterFor(w *windowSort, input operator, types []schema.Type) *sorter {
+func newWindowSorter(q *Runtime, w *windowSort, input operator, types []schema.Type) *sorter {
 	s := &sorter{q: q, input: input, width: len(types), keys: w.keys, limit: -1, types: slices.Clone(types)}
 	for i, p := range w.keys {
 		k := reduce.SortKey{Col: len(s.types)}

@@ -24,31 +24,31 @@ type frameEnd struct {
 	offset, at *eval.Program
 }
 
-func (b *builder) windowFrame(n *plan.WindowFrame, order []plan.SortKey) (windowFrame, error) {
+func compileFrame(b Builder, n *plan.WindowFrame, order []plan.SortKey) (windowFrame, error) {
 	f := windowFrame{node: n, order: order}
 	var err error
-	if f.key, err = b.compile(n.Key); err != nil {
+	if f.key, err = b.Compile(n.Key); err != nil {
 		return f, err
 	}
-	if f.start, err = b.frameEnd("starting", &n.Start); err != nil {
+	if f.start, err = compileFrameEnd(b, "starting", &n.Start); err != nil {
 		return f, err
 	}
-	f.end, err = b.frameEnd("ending", &n.End)
+	f.end, err = compileFrameEnd(b, "ending", &n.End)
 	return f, err
 }
 
-func (b *builder) frameEnd(name string, n *plan.FrameBound) (frameEnd, error) {
+func compileFrameEnd(b Builder, name string, n *plan.FrameBound) (frameEnd, error) {
 	e := frameEnd{name: name, kind: n.Kind}
 	var err error
-	if e.offset, err = b.compile(n.Offset); err != nil {
+	if e.offset, err = b.Compile(n.Offset); err != nil {
 		return e, err
 	}
-	e.at, err = b.compile(n.At)
+	e.at, err = b.Compile(n.At)
 	return e, err
 }
 
 // resolve evaluates the frame offsets and, for RANGE, the boundary values of each row.
-func (f *windowFrame) resolve(q *query, in *column.Batch) (window.Frame, error) {
+func (f *windowFrame) resolve(q *Runtime, in *column.Batch) (window.Frame, error) {
 	out := window.Frame{Mode: f.node.Mode, Start: f.start.kind, End: f.end.kind, Exclude: f.node.Exclude}
 	start, err := f.start.value(q, in.N, f.key != nil)
 	if err != nil {
@@ -73,7 +73,7 @@ func (f *windowFrame) resolve(q *query, in *column.Batch) (window.Frame, error) 
 
 // value evaluates the offset and rejects NULL or negative values. As in PostgreSQL, a negative
 // RANGE offset is accepted on empty input.
-func (e *frameEnd) value(q *query, rows int, isRange bool) (column.Value, error) {
+func (e *frameEnd) value(q *Runtime, rows int, isRange bool) (column.Value, error) {
 	if e.offset == nil {
 		return column.Value{}, nil
 	}
@@ -110,7 +110,7 @@ func isNegative(v column.Value) bool {
 
 // bounds returns for each row the value at which its frame ends; nil for an end without
 // offset.
-func (e *frameEnd) bounds(q *query, in *column.Batch, key *window.RangeKey, offset column.Value, end bool) (*column.Vector, error) {
+func (e *frameEnd) bounds(q *Runtime, in *column.Batch, key *window.RangeKey, offset column.Value, end bool) (*column.Vector, error) {
 	switch {
 	case e.offset == nil:
 		return nil, nil

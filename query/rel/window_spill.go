@@ -87,7 +87,7 @@ func (w *windows) nextPart() (*column.Batch, error) {
 			return nil, nil
 		}
 		rest := *w
-		rest.input, rest.rows, rest.held, rest.out, rest.ready = in, batchAccumulator{q: w.q, types: w.types}, 0, scan{}, false
+		rest.input, rest.rows, rest.held, rest.out, rest.ready = in, newBatchAccumulator(w.q, w.types), 0, scan{}, false
 		rest.spill, rest.chain = windowSpill{keys: d.keys, level: d.level + 1}, nil
 		d.rest = &rest
 		if err := rest.open(); err != nil {

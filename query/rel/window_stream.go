@@ -14,7 +14,7 @@ import (
 // aggregates need only their state. For whole-partition aggregates, a partition that spans batches
 // is spilled until its totals are known.
 type windowStream struct {
-	q     *query
+	q     *Runtime
 	input operator // a sort
 	sort  *windowSort
 	calls []streamedCall
@@ -70,7 +70,7 @@ func (c *windowCall) streams() streamed {
 	return notStreamed
 }
 
-func (q *query) newWindowStream(input operator, s *windowSort) *windowStream {
+func newWindowStream(q *Runtime, input operator, s *windowSort) *windowStream {
 	w := &windowStream{q: q, input: input, sort: s}
 	for i := range s.calls {
 		c := streamedCall{windowCall: &s.calls[i], how: s.calls[i].streams()}

@@ -39,7 +39,7 @@ func (w *windows) prune() error {
 	if len(first) == all.N {
 		return nil
 	}
-	if err := w.q.permute(all.Cols, first); err != nil {
+	if err := permute(w.q, all.Cols, first); err != nil {
 		return err
 	}
 	return w.rows.replace(&column.Batch{N: len(first), Cols: all.Cols})

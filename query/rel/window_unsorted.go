@@ -26,7 +26,7 @@ func (s *windowSort) whole() bool {
 
 // numbers assigns each row a partition ID below count. ok is false if the calls need sorted input
 // or count would be too large.
-func (s *windowSort) numbers(q *query, in *column.Batch) (ids []uint32, count int, ok bool, err error) {
+func (s *windowSort) numbers(q *Runtime, in *column.Batch) (ids []uint32, count int, ok bool, err error) {
 	if !s.whole() {
 		return nil, 0, false, nil
 	}

@@ -18,7 +18,7 @@ type mergeAgg struct {
 	node  *plan.MergeAgg
 	types []schema.Type
 	held  int64
-	out   scan
+	out   BatchScan
 	ready bool
 
 	done  []*column.Batch // finalized groups, returned before the merged ones
@@ -61,13 +61,13 @@ func (m *mergeAgg) release() {
 // drop releases the memory of the merged groups.
 func (m *mergeAgg) drop() {
 	m.q.mem.release(m.held)
-	m.held, m.out = 0, scan{}
+	m.held, m.out = 0, BatchScan{}
 }
 
 func (m *mergeAgg) next() (*column.Batch, error) {
 	if !m.ready {
 		if err := m.run(); err != nil {
-			return nil, inOperator(err, "aggregation")
+			return nil, NameOperator(err, "aggregation")
 		}
 		m.ready = true
 	}
@@ -136,14 +136,14 @@ func (m *mergeAgg) run() error {
 		return err
 	}
 	result, err := merger.finish()
-	m.out = scan{batch: result}
+	m.out = BatchScan{batch: result}
 	return err
 }
 
 // merge merges a batch of partial groups.
 func (m *mergeAgg) merge(merger *partialMerger, b *column.Batch) error {
 	growth := merger.growth(b.N)
-	if m.parts == nil && m.held > 0 && merger.find != nil && m.q.canSpill() && m.level < maxLevel && m.q.mem.underPressure(growth/2) {
+	if m.parts == nil && m.held > 0 && merger.find != nil && m.q.canSpill() && m.level < MaxSpillLevel && m.q.mem.underPressure(growth/2) {
 		m.parts = m.q.newSpillPartitions("aggregation", m.types, m.level)
 	}
 	if m.parts != nil {
@@ -151,7 +151,7 @@ func (m *mergeAgg) merge(merger *partialMerger, b *column.Batch) error {
 		if err != nil {
 			return err
 		}
-		if err := m.parts.addSome(b, b.Cols[:m.node.Groups], others); err != nil {
+		if err := m.parts.AddSelected(b, b.Cols[:m.node.Groups], others); err != nil {
 			return err
 		}
 		if len(known) == 0 {
@@ -263,7 +263,7 @@ type aggregate struct {
 
 	grouped []*grouping
 	held    int64
-	out     scan
+	out     BatchScan
 	ready   bool
 
 	// Under memory pressure, existing groups stay in memory and rows of new groups spill to hash
@@ -367,13 +367,13 @@ func (a *aggregate) release() {
 
 func (a *aggregate) dropGroups() {
 	a.q.mem.release(a.held)
-	a.held, a.out = 0, scan{}
+	a.held, a.out = 0, BatchScan{}
 }
 
 func (a *aggregate) next() (*column.Batch, error) {
 	if !a.ready {
 		if err := a.run(); err != nil {
-			return nil, inOperator(err, "aggregation")
+			return nil, NameOperator(err, "aggregation")
 		}
 		a.ready = true
 	}
@@ -437,7 +437,7 @@ func (a *aggregate) run() error {
 		}
 		parts = append(parts, part)
 	}
-	a.out = scan{batch: parts[0]}
+	a.out = BatchScan{batch: parts[0]}
 	if len(parts) > 1 {
 		a.out.batch = reduce.Concat(parts)
 	}
@@ -478,7 +478,7 @@ func (a *aggregate) foldParts(b *column.Batch, to []*grouping, rows int) error {
 
 // add folds a batch into every grouping set.
 func (a *aggregate) add(b *column.Batch) error {
-	if !a.spilling && a.held > 0 && a.q.canSpill() && a.level < maxLevel && len(a.groupBy) > 0 {
+	if !a.spilling && a.held > 0 && a.q.canSpill() && a.level < MaxSpillLevel && len(a.groupBy) > 0 {
 		more := int64(0)
 		for _, g := range a.grouped {
 			// Half of the growth is released after resizing; the results need memory too.
@@ -546,7 +546,7 @@ func (a *aggregate) addKnown(b *column.Batch) error {
 		if g.parts == nil {
 			g.parts = a.q.newSpillPartitions("aggregation", a.inTypes, a.level)
 		}
-		if err := g.parts.addSome(b, g.cols, others); err != nil {
+		if err := g.parts.AddSelected(b, g.cols, others); err != nil {
 			return err
 		}
 		if len(known) > 0 {

@@ -59,8 +59,8 @@ func (g *gatherer) take(b *column.Batch, pos []uint32) *column.Batch {
 	return &g.out
 }
 
-// nulls returns a batch of n rows of NULLs.
-func nulls(types []schema.Type, n int) []*column.Vector {
+// NullColumns returns a batch of n rows of NULLs.
+func NullColumns(types []schema.Type, n int) []*column.Vector {
 	out := make([]*column.Vector, len(types))
 	for i, t := range types {
 		out[i] = column.NewConst(column.NullValue(t), n)
@@ -68,13 +68,13 @@ func nulls(types []schema.Type, n int) []*column.Vector {
 	return out
 }
 
-// scan iterates over a materialized batch in slices of batchRows.
-type scan struct {
+// BatchScan iterates over a materialized batch in slices of batchRows.
+type BatchScan struct {
 	batch *column.Batch
 	pos   int
 }
 
-func (s *scan) next() *column.Batch {
+func (s *BatchScan) next() *column.Batch {
 	if s.batch == nil || s.pos >= s.batch.N {
 		return nil
 	}

@@ -10,26 +10,26 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// budget counts the bytes that the operators of a query hold.
-type budget struct {
+// Budget counts the bytes that the operators of a query hold.
+type Budget struct {
 	used  int64
 	share resource.Reservation // amount charged to the statement's account
 }
 
 // reserve adds n bytes, which may be negative, and updates the statement's account.
-func (b *budget) reserve(n int64) error {
+func (b *Budget) reserve(n int64) error {
 	b.used += n
 	return b.share.Set(b.used)
 }
 
 // release subtracts n bytes. The statement's account is updated by the next Reserve or Check.
-func (b *budget) release(n int64) { b.used -= n }
+func (b *Budget) release(n int64) { b.used -= n }
 
 // Used returns the number of bytes that are reserved.
-func (b *budget) Used() int64 { return b.used }
+func (b *Budget) Used() int64 { return b.used }
 
 // check returns an error if n more bytes would exceed the limit. It does not reserve them.
-func (b *budget) check(n int64) error {
+func (b *Budget) check(n int64) error {
 	if err := b.share.Set(b.used); err != nil {
 		return err
 	}
@@ -41,7 +41,7 @@ func (b *budget) check(n int64) error {
 }
 
 // underPressure reports whether the operator should spill instead of reserving n more bytes.
-func (b *budget) underPressure(n int64) bool { return b.share.Account.UnderPressure(n) }
+func (b *Budget) underPressure(n int64) bool { return b.share.Account.UnderPressure(n) }
 
 // batchBytes estimates the memory of a batch.
 func batchBytes(b *column.Batch) int64 {
@@ -145,8 +145,8 @@ func (b *buffer) free() {
 	b.batch.N = 0
 }
 
-// inOperator names the operator that ran out of memory.
-func inOperator(err error, name string) error {
+// NameOperator names the operator that ran out of memory.
+func NameOperator(err error, name string) error {
 	var e *sqlerr.Error
 	if !errors.As(err, &e) || e.Code != sqlerr.OutOfMemory || e.Detail != "" {
 		return err

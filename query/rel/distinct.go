@@ -81,7 +81,7 @@ func (d *distinct) next() (*column.Batch, error) {
 			return d.nextRest()
 		}
 		if err := d.add(b); err != nil {
-			return nil, inOperator(err, "DISTINCT")
+			return nil, NameOperator(err, "DISTINCT")
 		}
 		if len(d.pos) > 0 {
 			return d.g.take(b, d.pos), nil
@@ -104,13 +104,13 @@ func (d *distinct) add(b *column.Batch) error {
 	}
 	d.ids = rowsOf(d.ids, b.N)
 	growth := d.seen.Growth(b.N)
-	if d.parts == nil && d.seen.Len() > 0 && d.q.canSpill() && d.level < maxLevel && d.q.mem.underPressure(growth/2) {
+	if d.parts == nil && d.seen.Len() > 0 && d.q.canSpill() && d.level < MaxSpillLevel && d.q.mem.underPressure(growth/2) {
 		d.parts = d.q.newSpillPartitions("DISTINCT", d.types, d.level)
 	}
 	if d.parts != nil {
 		d.seen.Find(cols, d.ids)
 		_, others := splitRows(d.ids)
-		if err := d.parts.addSome(b, cols, others); err != nil {
+		if err := d.parts.AddSelected(b, cols, others); err != nil {
 			return err
 		}
 		return d.q.check()

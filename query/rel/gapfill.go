@@ -18,7 +18,7 @@ type gapFill struct {
 	types           []schema.Type
 	width, from, to *eval.Program
 	rows            batchAccumulator
-	out             scan
+	out             BatchScan
 	ready           bool
 }
 
@@ -86,7 +86,7 @@ func (g *gapFill) run() error {
 			return err
 		}
 	}
-	g.out = scan{batch: f.batch(g.types, g.node)}
+	g.out = BatchScan{batch: f.batch(g.types, g.node)}
 	return nil
 }
 

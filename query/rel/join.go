@@ -39,7 +39,7 @@ type joiner struct {
 
 	pairsCompared int64   // limited by maxPairs in joins without keys
 	ahead         *buffer // left rows read ahead for key pushdown, or nil
-	aheadScan     scan
+	aheadScan     BatchScan
 	aheadAll      bool // ahead holds the entire left input
 
 	lpos, rpos []uint32
@@ -210,7 +210,7 @@ func (j *joiner) outer() bool { return j.keepsLeft() && j.residual == nil }
 
 func (j *joiner) next() (*column.Batch, error) {
 	b, err := j.nextRows()
-	return b, inOperator(err, "join")
+	return b, NameOperator(err, "join")
 }
 
 func (j *joiner) nextRows() (*column.Batch, error) {
@@ -449,7 +449,7 @@ func (j *joiner) endBatch() *column.Batch {
 		return j.leftRows(b, unset(j.leftMatched, 0, b.N, j.lpos[:0]))
 	case j.keepsLeft() && j.residual != nil:
 		out := j.leftRows(b, unset(j.leftMatched, 0, b.N, j.lpos[:0]))
-		out.Cols = append(out.Cols, nulls(j.rightTypes, out.N)...)
+		out.Cols = append(out.Cols, NullColumns(j.rightTypes, out.N)...)
 		return out
 	}
 	return nil
@@ -487,7 +487,7 @@ func (j *joiner) rest() *column.Batch {
 		j.allocOutput()
 		out := &column.Batch{N: len(pos)}
 		if !j.flipped {
-			out.Cols = nulls(j.leftTypes, len(pos))
+			out.Cols = NullColumns(j.leftTypes, len(pos))
 		}
 		for i := range j.rightTypes {
 			dst := j.cols[len(j.leftTypes)+i]

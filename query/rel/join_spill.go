@@ -19,7 +19,7 @@ type graceJoin struct {
 // shouldSpill reports whether to start spilling before adding b.
 func (s *buildSide) shouldSpill(b *column.Batch) bool {
 	j := s.j
-	if j.parts != nil || len(s.keys) == 0 || s.input.rows == 0 || !j.q.canSpill() || j.level == maxLevel {
+	if j.parts != nil || len(s.keys) == 0 || s.input.rows == 0 || !j.q.canSpill() || j.level == MaxSpillLevel {
 		return false
 	}
 	// Allow for the copy made when the batches are concatenated.
@@ -82,7 +82,7 @@ func (p *graceJoin) addLeft(b *column.Batch) error {
 			known = append(known, uint32(i))
 		}
 	}
-	return p.lefts.addSome(b, keys, known)
+	return p.lefts.AddSelected(b, keys, known)
 }
 
 func (p *graceJoin) next() (*column.Batch, error) {
@@ -99,10 +99,10 @@ func (p *graceJoin) next() (*column.Batch, error) {
 			p.rest.close()
 			p.rest = nil
 		}
-		if p.part == partCount {
+		if p.part == PartitionCount {
 			break
 		}
-		p.rest = p.j.over(p.lefts.part(p.part), p.rights.part(p.part))
+		p.rest = p.j.over(p.lefts.Partition(p.part), p.rights.Partition(p.part))
 		p.part++
 		if err := p.rest.open(); err != nil {
 			return nil, err

@@ -137,7 +137,7 @@ func (j *joiner) limitRight() error {
 			return err
 		}
 	}
-	j.aheadScan = scan{batch: rows.batch}
+	j.aheadScan = BatchScan{batch: rows.batch}
 	if !j.aheadAll {
 		return nil
 	}
@@ -317,7 +317,7 @@ func (v *virtualScan) begin() (err error) {
 		}
 		for _, l := range limits {
 			if b, err := v.rel.Find(v.q.ctx, v.need, l.col, l.keys); b != nil || err != nil {
-				v.scan = scan{batch: b}
+				v.scan = BatchScan{batch: b}
 				return err
 			}
 		}
@@ -328,6 +328,6 @@ func (v *virtualScan) begin() (err error) {
 		}
 	}
 	b, err := v.rel.Scan(v.q.ctx, v.need)
-	v.scan = scan{batch: b}
+	v.scan = BatchScan{batch: b}
 	return err
 }

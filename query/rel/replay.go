@@ -14,7 +14,7 @@ type replay struct {
 	q     *Runtime
 	input operator
 	kept  *buffer
-	scan  scan
+	scan  BatchScan
 	state replayState
 	few   bool // keys were pushed down for this run, so bypass the cache
 }
@@ -58,7 +58,7 @@ func (b *builder) replay(n plan.Node) (operator, error) {
 }
 
 func (r *replay) open() error {
-	r.scan, r.few = scan{}, false
+	r.scan, r.few = BatchScan{}, false
 	if r.state == replayWhole {
 		r.scan.batch = r.kept.batch
 		return nil

@@ -23,9 +23,9 @@ type operator interface {
 	close()
 }
 
-// pusher is an operator that can push all its output, which saves a goroutine or a copy compared
+// Pusher is an operator that can push all its output, which saves a goroutine or a copy compared
 // with next. emit takes ownership of each batch.
-type pusher interface {
+type Pusher interface {
 	Push(emit func(*column.Batch) error) error
 }
 
@@ -45,7 +45,7 @@ type Builder interface {
 // budget and the spill files. It is not safe for concurrent use, except for Check.
 type Runtime struct {
 	ctx   *fn.Context
-	mem   budget
+	mem   Budget
 	spill *resource.Spill       // nil if spilling is disabled
 	files map[*rowFile]struct{} // open spill files
 }
@@ -53,7 +53,7 @@ type Runtime struct {
 // NewRuntime returns a runtime that charges memory to ctx.Memory. If spill is nil, operators fail
 // at the memory limit instead of spilling.
 func NewRuntime(ctx *fn.Context, spill *resource.Spill) *Runtime {
-	return &Runtime{ctx: ctx, spill: spill, mem: budget{share: resource.Reservation{Account: ctx.Memory}}}
+	return &Runtime{ctx: ctx, spill: spill, mem: Budget{share: resource.Reservation{Account: ctx.Memory}}}
 }
 
 // CloseFiles removes the spill files that no operator has closed.
@@ -251,7 +251,7 @@ func (b *builder) operator(n plan.Node) (operator, error) {
 // drain passes all batches of an open operator to emit. If owned is false, emit must copy a batch
 // to retain it.
 func drain(q *Runtime, op operator, emit func(b *column.Batch, owned bool) error) error {
-	if p, ok := op.(pusher); ok {
+	if p, ok := op.(Pusher); ok {
 		return p.Push(func(b *column.Batch) error { return emit(b, true) })
 	}
 	for {

@@ -13,7 +13,7 @@ type virtualScan struct {
 	rel   *plan.Virtual
 	need  []int
 	where plan.Expr
-	scan  scan
+	scan  BatchScan
 	read  bool
 	// batches is set if the relation streams its rows.
 	batches func() (*column.Batch, error)
@@ -44,7 +44,7 @@ func (b *builder) virtualScan(n *plan.VirtualScan) (operator, error) {
 }
 
 func (v *virtualScan) open() error {
-	v.read, v.scan, v.batches, v.limits = false, scan{}, nil, nil
+	v.read, v.scan, v.batches, v.limits = false, BatchScan{}, nil, nil
 	return nil
 }
 
@@ -65,7 +65,7 @@ func (v *virtualScan) next() (*column.Batch, error) {
 		if b == nil || err != nil {
 			return nil, err
 		}
-		v.scan = scan{batch: b}
+		v.scan = BatchScan{batch: b}
 	}
 }
 
@@ -77,7 +77,7 @@ type functionScan struct {
 	scalar     *eval.Program // for a function that returns one value
 	ordinality bool
 	types      []schema.Type
-	scan       scan
+	scan       BatchScan
 	read       bool
 	held       int64
 }
@@ -99,7 +99,7 @@ func (f *functionScan) open() error {
 }
 
 func (f *functionScan) close() {
-	f.read, f.scan = false, scan{}
+	f.read, f.scan = false, BatchScan{}
 	f.q.mem.release(f.held)
 	f.held = 0
 }
@@ -110,7 +110,7 @@ func (f *functionScan) next() (*column.Batch, error) {
 		if err != nil {
 			return nil, err
 		}
-		f.scan, f.read = scan{batch: b}, true
+		f.scan, f.read = BatchScan{batch: b}, true
 	}
 	return f.scan.next(), nil
 }

@@ -137,7 +137,7 @@ func (x *intersect) number(b *column.Batch) error {
 	x.ids = rowsOf(x.ids, b.N)
 	cols := b.Cols[:len(x.types)]
 	growth := x.table.Growth(b.N) + kernel.AppendGrowth(len(x.count), cap(x.count), b.N, 9)
-	if x.lefts == nil && x.table.Len() > 0 && x.q.canSpill() && x.level < maxLevel && x.q.mem.underPressure(growth/2) {
+	if x.lefts == nil && x.table.Len() > 0 && x.q.canSpill() && x.level < MaxSpillLevel && x.q.mem.underPressure(growth/2) {
 		x.lefts = x.q.newSpillPartitions("set operation", x.types, x.level)
 		x.rights = x.q.newSpillPartitions("set operation", x.types, x.level)
 	}
@@ -163,7 +163,7 @@ func (x *intersect) spill(b *column.Batch, to *spillPartitions) error {
 		return x.q.check()
 	}
 	_, others := splitRows(x.ids)
-	if err := to.addSome(b, b.Cols[:len(x.types)], others); err != nil {
+	if err := to.AddSelected(b, b.Cols[:len(x.types)], others); err != nil {
 		return err
 	}
 	return x.q.check()
@@ -171,7 +171,7 @@ func (x *intersect) spill(b *column.Batch, to *spillPartitions) error {
 
 func (x *intersect) next() (*column.Batch, error) {
 	b, err := x.nextRows()
-	return b, inOperator(err, "set operation")
+	return b, NameOperator(err, "set operation")
 }
 
 func (x *intersect) nextRows() (*column.Batch, error) {
@@ -218,11 +218,11 @@ func (x *intersect) nextPart() (*column.Batch, error) {
 			x.rest.close()
 			x.rest = nil
 		}
-		if x.lefts == nil || x.part == partCount {
+		if x.lefts == nil || x.part == PartitionCount {
 			return nil, nil
 		}
 		x.drop()
-		left, right := x.lefts.part(x.part), x.rights.part(x.part)
+		left, right := x.lefts.Partition(x.part), x.rights.Partition(x.part)
 		x.part++
 		x.rest = &intersect{q: x.q, left: left, right: right, types: x.types, except: x.except, all: x.all, level: x.level + 1}
 		if err := x.rest.open(); err != nil {

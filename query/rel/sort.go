@@ -86,7 +86,7 @@ func (s *sorter) release() {
 func (s *sorter) next() (*column.Batch, error) {
 	if !s.ready {
 		if err := s.collect(); err != nil {
-			return nil, inOperator(err, "sort")
+			return nil, NameOperator(err, "sort")
 		}
 	}
 	if s.merged != nil {

@@ -13,18 +13,18 @@ type spillPartitions struct {
 	owner string
 	types []schema.Type
 	level int
-	files [partCount]*rowFile
+	files [PartitionCount]*rowFile
 
 	hashes []uint64
-	pos    [partCount][]uint32
+	pos    [PartitionCount][]uint32
 	g      gatherer
 }
 
 const (
-	partCount = 16
-	// maxLevel limits recursive repartitioning: 16^4 partitions are enough, and no depth can split
+	PartitionCount = 16
+	// MaxSpillLevel limits recursive repartitioning: 16^4 partitions are enough, and no depth can split
 	// a single key.
-	maxLevel = 4
+	MaxSpillLevel = 4
 )
 
 func (q *Runtime) newSpillPartitions(owner string, types []schema.Type, level int) *spillPartitions {
@@ -46,7 +46,7 @@ func (p *spillPartitions) add(b *column.Batch, keys []*column.Vector) error {
 	}
 	for i, h := range p.hashes {
 		// Rehash, because the partition's hash tables use the original hash.
-		k := kernel.HashWord(h+uint64(p.level)) % partCount
+		k := kernel.HashWord(h+uint64(p.level)) % PartitionCount
 		p.pos[k] = append(p.pos[k], uint32(i))
 	}
 	width := &column.Batch{N: b.N, Cols: b.Cols[:len(p.types)]}
@@ -68,8 +68,8 @@ func (p *spillPartitions) add(b *column.Batch, keys []*column.Vector) error {
 	return nil
 }
 
-// addSome is add for some of the rows.
-func (p *spillPartitions) addSome(b *column.Batch, keys []*column.Vector, pos []uint32) error {
+// AddSelected is add for some of the rows.
+func (p *spillPartitions) AddSelected(b *column.Batch, keys []*column.Vector, pos []uint32) error {
 	switch len(pos) {
 	case 0:
 		return nil
@@ -102,14 +102,14 @@ func (p *spillPartitions) take() operator {
 	}
 	for i, f := range p.files {
 		if f != nil {
-			return p.part(i)
+			return p.Partition(i)
 		}
 	}
 	return nil
 }
 
-// part returns part i, which the caller closes.
-func (p *spillPartitions) part(i int) operator {
+// Partition returns part i, which the caller closes.
+func (p *spillPartitions) Partition(i int) operator {
 	f := p.files[i]
 	if f == nil {
 		return emptyOperator{}

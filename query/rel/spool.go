@@ -32,7 +32,7 @@ func (s *spool) add(b *column.Batch) error {
 	if s.file != nil {
 		return s.file.add(b)
 	}
-	return inOperator(s.rows.add(b), s.owner)
+	return NameOperator(s.rows.add(b), s.owner)
 }
 
 func (s *spool) free() {
@@ -50,12 +50,12 @@ func (s *spool) reader() (*spoolReader, error) {
 }
 
 type spoolReader struct {
-	scan scan
+	scan BatchScan
 	file *rowReader // if not nil, used instead of scan
 }
 
 // newBatchReader returns a reader over rows that are already in memory.
-func newBatchReader(b *column.Batch) *spoolReader { return &spoolReader{scan: scan{batch: b}} }
+func newBatchReader(b *column.Batch) *spoolReader { return &spoolReader{scan: BatchScan{batch: b}} }
 
 func (r *spoolReader) next() (*column.Batch, error) {
 	if r.file != nil {

@@ -20,7 +20,7 @@ type windows struct {
 	sorts  []windowSort
 	rows   batchAccumulator
 	held   int64 // bytes of the results
-	out    scan
+	out    BatchScan
 	ready  bool
 	limits windowLimits
 	// top is set for a per-partition top-N; ranking names its ranking function.
@@ -135,14 +135,14 @@ func (w *windows) free() {
 func (w *windows) next() (*column.Batch, error) {
 	if !w.ready {
 		if err := w.run(); err != nil {
-			return nil, inOperator(err, "window functions")
+			return nil, NameOperator(err, "window functions")
 		}
 		w.ready = true
 	}
 	switch {
 	case w.chain != nil:
 		b, err := w.chain.next()
-		return b, inOperator(err, "window functions")
+		return b, NameOperator(err, "window functions")
 	case w.spill.parts != nil:
 		return w.nextPart()
 	}
@@ -174,7 +174,7 @@ func (w *windows) run() error {
 	for i, n := range r.numbers {
 		cols[len(in.Cols)+n] = r.cols[i]
 	}
-	w.out = scan{batch: &column.Batch{N: in.N, Cols: cols}}
+	w.out = BatchScan{batch: &column.Batch{N: in.N, Cols: cols}}
 	return nil
 }
 

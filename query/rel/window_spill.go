@@ -40,7 +40,7 @@ func (w *windows) add(b *column.Batch, owned bool) error {
 		return w.chain.first.addKeyed(b)
 	}
 	if d.parts == nil {
-		whole := len(d.keys) == 0 || d.level == maxLevel
+		whole := len(d.keys) == 0 || d.level == MaxSpillLevel
 		if w.rows.rows == 0 || whole && !w.streams() || !w.q.canSpill() ||
 			// The results may need as much memory as the input.
 			!w.q.mem.underPressure(batchBytes(b)+w.rows.held+int64(w.rows.rows)*order.BytesPerRow) {
@@ -87,7 +87,7 @@ func (w *windows) nextPart() (*column.Batch, error) {
 			return nil, nil
 		}
 		rest := *w
-		rest.input, rest.rows, rest.held, rest.out, rest.ready = in, newBatchAccumulator(w.q, w.types), 0, scan{}, false
+		rest.input, rest.rows, rest.held, rest.out, rest.ready = in, newBatchAccumulator(w.q, w.types), 0, BatchScan{}, false
 		rest.spill, rest.chain = windowSpill{keys: d.keys, level: d.level + 1}, nil
 		d.rest = &rest
 		if err := rest.open(); err != nil {

@@ -50,7 +50,7 @@ const (
 
 // streamedRows are finished rows: a batch, or a file without the columns of totals.
 type streamedRows struct {
-	rows   scan
+	rows   BatchScan
 	file   *rowFile
 	totals []*column.Vector // single-row vectors
 }
@@ -289,11 +289,11 @@ func (w *windowStream) partition(in *column.Batch, peers []uint32, samePeers, wh
 	w.ranks = ranks
 	switch {
 	case w.calls[len(w.calls)-1].how != streamedTotal:
-		w.queue = append(w.queue, streamedRows{rows: scan{batch: out}})
+		w.queue = append(w.queue, streamedRows{rows: BatchScan{batch: out}})
 		return nil
 	case whole && w.part == nil:
 		totals, err := w.totals()
-		w.queue = append(w.queue, streamedRows{rows: scan{batch: withTotals(out, totals)}})
+		w.queue = append(w.queue, streamedRows{rows: BatchScan{batch: withTotals(out, totals)}})
 		return err
 	}
 	if w.part == nil {

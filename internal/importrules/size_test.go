@@ -23,7 +23,6 @@ var oversizedPackages = map[string]int{
 	"ingest/file":        8200,
 	"query/agg":          8100,
 	"query/plan/sqlbind": 6800,
-	"query/rel":          8500,
 }
 
 // oversizedTypes holds the limits of the types that exceed maxMethods.

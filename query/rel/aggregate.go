@@ -8,66 +8,67 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/reduce"
+	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // mergeAgg merges the partial aggregates of a leaf. Groups that a server finalized, because it had
 // all their rows, are passed through.
 type mergeAgg struct {
-	q     *Runtime
-	input operator
+	q     *flow.Runtime
+	input flow.Operator
 	node  *plan.MergeAgg
 	types []schema.Type
 	held  int64
-	out   BatchScan
+	out   flow.BatchScan
 	ready bool
 
 	done  []*column.Batch // finalized groups, returned before the merged ones
 	kept  int64           // bytes reserved for done
 	given int             // number of batches in done already returned
-	more  *rowFile        // spilled overflow of done, or nil
+	more  *flow.RowFile   // spilled overflow of done, or nil
 
 	// Spill state, as in aggregate.
 	level int
-	parts *spillPartitions
+	parts *flow.SpillPartitions
 	rest  *mergeAgg
 }
 
-func (b *builder) mergeAgg(n *plan.MergeAgg) (operator, error) {
+func (b *builder) mergeAgg(n *plan.MergeAgg) (flow.Operator, error) {
 	input, err := b.Build(n.Input)
-	return &mergeAgg{q: b.Runtime(), input: input, node: n, types: typesOf(n.Input.Columns())}, err
+	return &mergeAgg{q: b.Runtime(), input: input, node: n, types: flow.TypesOf(n.Input.Columns())}, err
 }
 
-func (m *mergeAgg) open() error {
+func (m *mergeAgg) Open() error {
 	m.release()
-	return m.input.open()
+	return m.input.Open()
 }
 
-func (m *mergeAgg) close() {
-	m.input.close()
+func (m *mergeAgg) Close() {
+	m.input.Close()
 	m.release()
 }
 
 func (m *mergeAgg) release() {
 	m.drop()
-	m.parts.close()
-	m.more.close()
+	m.parts.Close()
+	m.more.Close()
 	if m.rest != nil {
-		m.rest.close()
+		m.rest.Close()
 	}
-	m.q.mem.release(m.kept)
+	m.q.Mem.Release(m.kept)
 	m.ready, m.done, m.kept, m.given, m.more, m.parts, m.rest = false, nil, 0, 0, nil, nil, nil
 }
 
 // drop releases the memory of the merged groups.
 func (m *mergeAgg) drop() {
-	m.q.mem.release(m.held)
-	m.held, m.out = 0, BatchScan{}
+	m.q.Mem.Release(m.held)
+	m.held, m.out = 0, flow.BatchScan{}
 }
 
-func (m *mergeAgg) next() (*column.Batch, error) {
+func (m *mergeAgg) Next() (*column.Batch, error) {
 	if !m.ready {
 		if err := m.run(); err != nil {
-			return nil, NameOperator(err, "aggregation")
+			return nil, flow.NameOperator(err, "aggregation")
 		}
 		m.ready = true
 	}
@@ -75,23 +76,23 @@ func (m *mergeAgg) next() (*column.Batch, error) {
 		return b, err
 	}
 	for {
-		if b := m.out.next(); b != nil {
+		if b := m.out.Next(); b != nil {
 			return b, nil
 		}
 		if m.rest != nil {
-			if b, err := m.rest.next(); b != nil || err != nil {
+			if b, err := m.rest.Next(); b != nil || err != nil {
 				return b, err
 			}
-			m.rest.close()
+			m.rest.Close()
 			m.rest = nil
 		}
-		in := m.parts.take()
+		in := m.parts.Take()
 		if in == nil {
 			return nil, nil
 		}
 		m.drop()
 		m.rest = &mergeAgg{q: m.q, input: in, node: m.node, types: m.types, level: m.level + 1}
-		if err := m.rest.open(); err != nil {
+		if err := m.rest.Open(); err != nil {
 			return nil, err
 		}
 	}
@@ -105,7 +106,7 @@ func (m *mergeAgg) nextDone() (*column.Batch, error) {
 	if m.more == nil {
 		return nil, nil
 	}
-	return m.more.next()
+	return m.more.Next()
 }
 
 // run consumes the input, merging partial groups and buffering finalized ones.
@@ -121,10 +122,10 @@ func (m *mergeAgg) run() error {
 		return m.merge(&merger, b)
 	})
 	if err == nil {
-		err = m.parts.flush()
+		err = m.parts.Flush()
 	}
 	if err == nil && m.more != nil {
-		err = m.more.open()
+		err = m.more.Open()
 	}
 	if err != nil || merger.add == nil && m.done != nil {
 		return err
@@ -132,19 +133,19 @@ func (m *mergeAgg) run() error {
 	if merger.add == nil {
 		merger = m.merger()
 	}
-	if err := m.q.mem.check(merger.results()); err != nil {
+	if err := m.q.Mem.Check(merger.results()); err != nil {
 		return err
 	}
 	result, err := merger.finish()
-	m.out = BatchScan{batch: result}
+	m.out = flow.BatchScan{Batch: result}
 	return err
 }
 
 // merge merges a batch of partial groups.
 func (m *mergeAgg) merge(merger *partialMerger, b *column.Batch) error {
 	growth := merger.growth(b.N)
-	if m.parts == nil && m.held > 0 && merger.find != nil && m.q.canSpill() && m.level < MaxSpillLevel && m.q.mem.underPressure(growth/2) {
-		m.parts = m.q.newSpillPartitions("aggregation", m.types, m.level)
+	if m.parts == nil && m.held > 0 && merger.find != nil && m.q.CanSpill() && m.level < flow.MaxSpillLevel && m.q.Mem.UnderPressure(growth/2) {
+		m.parts = m.q.NewSpillPartitions("aggregation", m.types, m.level)
 	}
 	if m.parts != nil {
 		known, others, err := merger.split(b)
@@ -157,9 +158,9 @@ func (m *mergeAgg) merge(merger *partialMerger, b *column.Batch) error {
 		if len(known) == 0 {
 			return nil
 		}
-		g := gatherer{}
-		b = g.take(b, known)
-	} else if err := m.q.mem.check(growth); err != nil {
+		g := flow.Gatherer{}
+		b = g.Take(b, known)
+	} else if err := m.q.Mem.Check(growth); err != nil {
 		return err
 	}
 	if err := merger.add(b); err != nil {
@@ -167,24 +168,24 @@ func (m *mergeAgg) merge(merger *partialMerger, b *column.Batch) error {
 	}
 	grown := merger.bytes() - m.held
 	m.held += grown
-	return m.q.mem.reserve(grown)
+	return m.q.Mem.Reserve(grown)
 }
 
 // take buffers a batch of finalized groups, spilling under memory pressure.
 func (m *mergeAgg) take(b *column.Batch) error {
-	n := batchBytes(b)
-	if m.more == nil && len(m.done) > 0 && m.q.canSpill() && m.q.mem.underPressure(n) {
+	n := flow.BatchBytes(b)
+	if m.more == nil && len(m.done) > 0 && m.q.CanSpill() && m.q.Mem.UnderPressure(n) {
 		var err error
-		if m.more, err = m.q.newRowFile("aggregation", typesOf(m.node.Columns())); err != nil {
+		if m.more, err = m.q.NewRowFile("aggregation", flow.TypesOf(m.node.Columns())); err != nil {
 			return err
 		}
 	}
 	if m.more != nil {
-		return m.more.add(b)
+		return m.more.Add(b)
 	}
 	m.done = append(m.done, b)
 	m.kept += n
-	return m.q.mem.reserve(n)
+	return m.q.Mem.Reserve(n)
 }
 
 // groupPusher is an operator that can emit finalized groups as well as partial ones.
@@ -196,7 +197,7 @@ func (m *mergeAgg) pushGroups(emit func(b *column.Batch, finished bool) error) e
 	if p, ok := m.input.(groupPusher); ok && m.node.GroupingSets == nil {
 		return p.pushGroups(&m.node.Pushdown, emit)
 	}
-	return drain(m.q, m.input, func(b *column.Batch, _ bool) error { return emit(b, false) })
+	return flow.Drain(m.q, m.input, func(b *column.Batch, _ bool) error { return emit(b, false) })
 }
 
 // partialMerger abstracts over reduce.Merger and reduce.SetsMerger.
@@ -251,7 +252,7 @@ func (m *mergeAgg) merger() partialMerger {
 // aggregate is the hash aggregation operator.
 type aggregate struct {
 	sources // input columns of the grouping keys
-	q       *Runtime
+	q       *flow.Runtime
 	groupBy []*eval.Program
 	calls   []aggCall
 	sets    [][]int // indexes into groupBy; a plain GROUP BY has one set
@@ -263,7 +264,7 @@ type aggregate struct {
 
 	grouped []*grouping
 	held    int64
-	out     BatchScan
+	out     flow.BatchScan
 	ready   bool
 
 	// Under memory pressure, existing groups stay in memory and rows of new groups spill to hash
@@ -285,12 +286,12 @@ type aggCall struct {
 	types []schema.Type // types of args, then of keys
 }
 
-func (b *builder) aggregate(n *plan.Aggregate) (operator, error) {
+func (b *builder) aggregate(n *plan.Aggregate) (flow.Operator, error) {
 	input, err := b.Build(n.Input)
 	if err != nil {
 		return nil, err
 	}
-	a := &aggregate{q: b.Runtime(), sources: sources{input: input}, types: typesOf(n.Out), inTypes: typesOf(n.Input.Columns()), sets: n.GroupingSets, number: n.NumberSets, partial: n.Partial}
+	a := &aggregate{q: b.Runtime(), sources: sources{input: input}, types: flow.TypesOf(n.Out), inTypes: flow.TypesOf(n.Input.Columns()), sets: n.GroupingSets, number: n.NumberSets, partial: n.Partial}
 	if a.groupBy, err = b.CompileAll(n.GroupBy); err != nil {
 		return nil, err
 	}
@@ -343,14 +344,14 @@ func (a *aggregate) keyTypes() []schema.Type {
 	return out
 }
 
-func (a *aggregate) open() error {
+func (a *aggregate) Open() error {
 	a.release()
 	a.ready = false
-	return a.input.open()
+	return a.input.Open()
 }
 
-func (a *aggregate) close() {
-	a.input.close()
+func (a *aggregate) Close() {
+	a.input.Close()
 	a.release()
 }
 
@@ -360,32 +361,32 @@ func (a *aggregate) release() {
 		g.free()
 	}
 	if a.rest != nil {
-		a.rest.close()
+		a.rest.Close()
 	}
 	a.grouped, a.rest, a.spilling, a.set = nil, nil, false, 0
 }
 
 func (a *aggregate) dropGroups() {
-	a.q.mem.release(a.held)
-	a.held, a.out = 0, BatchScan{}
+	a.q.Mem.Release(a.held)
+	a.held, a.out = 0, flow.BatchScan{}
 }
 
-func (a *aggregate) next() (*column.Batch, error) {
+func (a *aggregate) Next() (*column.Batch, error) {
 	if !a.ready {
 		if err := a.run(); err != nil {
-			return nil, NameOperator(err, "aggregation")
+			return nil, flow.NameOperator(err, "aggregation")
 		}
 		a.ready = true
 	}
 	for {
-		if b := a.out.next(); b != nil {
+		if b := a.out.Next(); b != nil {
 			return b, nil
 		}
 		if a.rest != nil {
-			if b, err := a.rest.next(); b != nil || err != nil {
+			if b, err := a.rest.Next(); b != nil || err != nil {
 				return b, err
 			}
-			a.rest.close()
+			a.rest.Close()
 			a.rest = nil
 		}
 		if more, err := a.nextPart(); !more {
@@ -397,7 +398,7 @@ func (a *aggregate) next() (*column.Batch, error) {
 // nextPart opens the next spilled partition and reports whether there was one.
 func (a *aggregate) nextPart() (bool, error) {
 	for ; a.spilling && a.set < len(a.sets); a.set++ {
-		in := a.grouped[a.set].parts.take()
+		in := a.grouped[a.set].parts.Take()
 		if in == nil {
 			continue
 		}
@@ -407,7 +408,7 @@ func (a *aggregate) nextPart() (bool, error) {
 		}
 		a.rest = &aggregate{q: a.q, sources: sources{input: in}, groupBy: a.groupBy, calls: a.calls, sets: a.sets[a.set : a.set+1],
 			number: a.number, first: a.first + a.set, partial: a.partial, types: a.types, inTypes: a.inTypes, level: a.level + 1}
-		return true, a.rest.open()
+		return true, a.rest.Open()
 	}
 	return false, nil
 }
@@ -417,15 +418,15 @@ func (a *aggregate) run() error {
 	for _, set := range a.sets {
 		a.grouped = append(a.grouped, newGrouping(a, set))
 	}
-	if err := drain(a.q, a.input, func(b *column.Batch, _ bool) error { return a.add(b) }); err != nil {
+	if err := flow.Drain(a.q, a.input, func(b *column.Batch, _ bool) error { return a.add(b) }); err != nil {
 		return err
 	}
 	var parts []*column.Batch
 	for i, g := range a.grouped {
-		if err := g.parts.flush(); err != nil {
+		if err := g.parts.Flush(); err != nil {
 			return err
 		}
-		if err := a.q.mem.check(g.resultBytes()); err != nil {
+		if err := a.q.Mem.Check(g.resultBytes()); err != nil {
 			return err
 		}
 		part, err := g.finish()
@@ -437,9 +438,9 @@ func (a *aggregate) run() error {
 		}
 		parts = append(parts, part)
 	}
-	a.out = BatchScan{batch: parts[0]}
+	a.out = flow.BatchScan{Batch: parts[0]}
 	if len(parts) > 1 {
-		a.out.batch = reduce.Concat(parts)
+		a.out.Batch = reduce.Concat(parts)
 	}
 	return nil
 }
@@ -466,7 +467,7 @@ func inputWidth(inputs []aggInput, rows int) int64 {
 // between slices.
 func (a *aggregate) foldParts(b *column.Batch, to []*grouping, rows int) error {
 	for from := 0; from < b.N; from += rows {
-		if err := a.q.check(); err != nil {
+		if err := a.q.Check(); err != nil {
 			return err
 		}
 		if err := a.fold(b.Slice(from, min(from+rows, b.N)), to); err != nil {
@@ -478,13 +479,13 @@ func (a *aggregate) foldParts(b *column.Batch, to []*grouping, rows int) error {
 
 // add folds a batch into every grouping set.
 func (a *aggregate) add(b *column.Batch) error {
-	if !a.spilling && a.held > 0 && a.q.canSpill() && a.level < MaxSpillLevel && len(a.groupBy) > 0 {
+	if !a.spilling && a.held > 0 && a.q.CanSpill() && a.level < flow.MaxSpillLevel && len(a.groupBy) > 0 {
 		more := int64(0)
 		for _, g := range a.grouped {
 			// Half of the growth is released after resizing; the results need memory too.
 			more += g.growth(b.N)/2 + g.resultBytes()
 		}
-		a.spilling = a.q.mem.underPressure(more)
+		a.spilling = a.q.Mem.UnderPressure(more)
 	}
 	if a.spilling {
 		return a.addKnown(b)
@@ -494,7 +495,7 @@ func (a *aggregate) add(b *column.Batch) error {
 
 // fold adds a batch to some of the groupings.
 func (a *aggregate) fold(b *column.Batch, to []*grouping) error {
-	groups, err := evalAll(a.q.ctx, a.groupBy, b)
+	groups, err := flow.EvalAll(a.q.Ctx, a.groupBy, b)
 	if err != nil {
 		return err
 	}
@@ -509,7 +510,7 @@ func (a *aggregate) fold(b *column.Batch, to []*grouping) error {
 	}
 	for _, g := range to {
 		if !a.spilling { // no groups are added while spilling
-			if err := a.q.mem.check(g.growth(b.N)); err != nil {
+			if err := a.q.Mem.Check(g.growth(b.N)); err != nil {
 				return err
 			}
 		}
@@ -523,7 +524,7 @@ func (a *aggregate) fold(b *column.Batch, to []*grouping) error {
 	}
 	grown := total - a.held
 	a.held = total
-	return a.q.mem.reserve(grown)
+	return a.q.Mem.Reserve(grown)
 }
 
 // addKnown aggregates the rows of existing groups and spills the rest.
@@ -536,7 +537,7 @@ func (a *aggregate) addKnown(b *column.Batch) error {
 			continue
 		}
 		// Evaluate the keys for every set, because fold overwrites the programs' buffers.
-		groups, err := evalAll(a.q.ctx, a.groupBy, b)
+		groups, err := flow.EvalAll(a.q.Ctx, a.groupBy, b)
 		if err != nil {
 			return err
 		}
@@ -544,19 +545,19 @@ func (a *aggregate) addKnown(b *column.Batch) error {
 		g.table.Find(g.columns(groups), ids)
 		known, others := splitRows(ids)
 		if g.parts == nil {
-			g.parts = a.q.newSpillPartitions("aggregation", a.inTypes, a.level)
+			g.parts = a.q.NewSpillPartitions("aggregation", a.inTypes, a.level)
 		}
 		if err := g.parts.AddSelected(b, g.cols, others); err != nil {
 			return err
 		}
 		if len(known) > 0 {
-			some := gatherer{}
-			if err := a.fold(some.take(b, known), a.grouped[i:i+1]); err != nil {
+			some := flow.Gatherer{}
+			if err := a.fold(some.Take(b, known), a.grouped[i:i+1]); err != nil {
 				return err
 			}
 		}
 	}
-	return a.q.check()
+	return a.q.Check()
 }
 
 // aggInput holds one call's argument and sort key vectors for a batch, and the rows that pass its
@@ -566,12 +567,12 @@ type aggInput struct {
 	rows []uint32
 }
 
-func (c *aggCall) eval(q *Runtime, b *column.Batch) (aggInput, error) {
+func (c *aggCall) eval(q *flow.Runtime, b *column.Batch) (aggInput, error) {
 	in := aggInput{}
 	var sel column.Bitmap
 	if c.filter != nil {
 		sel = column.NewBitmap(b.N)
-		if err := c.filter.Filter(q.ctx, b, nil, sel); err != nil {
+		if err := c.filter.Filter(q.Ctx, b, nil, sel); err != nil {
 			return in, err
 		}
 		in.rows = sel.Positions(0, []uint32{})
@@ -593,9 +594,9 @@ func (c *aggCall) eval(q *Runtime, b *column.Batch) (aggInput, error) {
 
 // read evaluates an argument or sort key. Rows buffered for ORDER BY must have the declared type,
 // so they never use the scaled representation.
-func (c *aggCall) read(p *eval.Program, q *Runtime, b *column.Batch, sel column.Bitmap) (*column.Vector, error) {
+func (c *aggCall) read(p *eval.Program, q *flow.Runtime, b *column.Batch, sel column.Bitmap) (*column.Vector, error) {
 	if c.order == nil && c.spec.AcceptsScaled() {
-		return p.EvalScaled(q.ctx, b, sel)
+		return p.EvalScaled(q.Ctx, b, sel)
 	}
-	return p.Eval(q.ctx, b, sel)
+	return p.Eval(q.Ctx, b, sel)
 }

@@ -3,13 +3,14 @@ package rel
 import (
 	jointable "github.com/alluviumdb/alluvium/query/join"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // broadcastInput computes the build side of a join that servers execute inside a leaf.
 type broadcastInput struct {
 	q     *query
-	input operator
-	rows  batchAccumulator
+	input flow.Operator
+	rows  flow.BatchAccumulator
 	keys  []int
 	table *jointable.Table // nil until it is needed
 	held  int64            // bytes reserved for the table, excluding rows
@@ -31,7 +32,7 @@ func (b *builder) side(n *plan.Leaf, j *plan.LeafJoin) (*broadcastInput, error) 
 		build = b.prefetch
 	}
 	op, err := build(j.Build)
-	s := &broadcastInput{q: b.q, input: op, rows: newBatchAccumulator(b.Runtime(), typesOf(j.Build.Columns())), keys: j.BuildKeys}
+	s := &broadcastInput{q: b.q, input: op, rows: flow.NewBatchAccumulator(b.Runtime(), flow.TypesOf(j.Build.Columns())), keys: j.BuildKeys}
 	if b.sub != nil && b.sub.repeats {
 		w := walker{}
 		w.node(j.Build, 1)
@@ -62,12 +63,12 @@ func (s *broadcastInput) begin() error {
 		return nil
 	}
 	s.begun = true
-	return s.input.open()
+	return s.input.Open()
 }
 
 func (s *broadcastInput) end() {
 	if s.begun {
-		s.input.close()
+		s.input.Close()
 		s.begun = false
 	}
 }
@@ -81,10 +82,10 @@ func (s *broadcastInput) build() (*jointable.Table, error) {
 		return nil, err
 	}
 	defer s.end()
-	if err := drain(s.q.Runtime, s.input, s.rows.add); err != nil {
+	if err := flow.Drain(s.q.Runtime, s.input, s.rows.Add); err != nil {
 		return nil, err
 	}
-	rows, err := s.rows.batch()
+	rows, err := s.rows.Batch()
 	if err != nil {
 		return nil, err
 	}
@@ -95,25 +96,25 @@ func (s *broadcastInput) build() (*jointable.Table, error) {
 		s.table = jointable.Bare(rows, s.keys)
 		return s.table, nil
 	}
-	if err := s.q.mem.check(jointable.MaxBuildBytes(rows.N)); err != nil {
+	if err := s.q.Mem.Check(jointable.MaxBuildBytes(rows.N)); err != nil {
 		return nil, err
 	}
 	s.table = jointable.Build(rows, s.keys)
 	s.held = s.table.Bytes()
-	return s.table, s.q.mem.reserve(s.held)
+	return s.table, s.q.Mem.Reserve(s.held)
 }
 
 // free releases the table after a run, unless it is invariant.
 func (s *broadcastInput) free() {
 	if s.from != nil {
-		s.from.close()
+		s.from.Close()
 		return
 	}
 	s.end()
 	if s.invariant && s.table != nil {
 		return
 	}
-	s.q.mem.release(s.held)
+	s.q.Mem.Release(s.held)
 	s.table, s.held = nil, 0
-	s.rows.free()
+	s.rows.Free()
 }

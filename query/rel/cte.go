@@ -5,6 +5,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // maxRounds bounds the rounds of a recursive CTE.
@@ -16,10 +17,10 @@ const maxRounds = 100_000
 type cteState struct {
 	q    *query
 	node *plan.CTE
-	plan operator // set if the CTE is not recursive
-	base operator
-	step operator
-	rows *spool
+	plan flow.Operator // set if the CTE is not recursive
+	base flow.Operator
+	step flow.Operator
+	rows *flow.Spool
 	// rows are valid if ready is set and epoch is still at computedAt.
 	ready      bool
 	epoch      epoch
@@ -29,7 +30,7 @@ type cteState struct {
 	rounds  uint64        // how often working was replaced
 }
 
-func (b *builder) cteScan(n *plan.CTEScan) (operator, error) {
+func (b *builder) cteScan(n *plan.CTEScan) (flow.Operator, error) {
 	definer := &builder{q: b.q, sub: b.sub.ancestor(n.Up)}
 	st, err := definer.cte(n.CTE)
 	return &cteScan{st: st, workTable: n.WorkTable}, err
@@ -54,7 +55,7 @@ func (b *builder) cte(c *plan.CTE) (*cteState, error) {
 	}
 	deps := (&walker{}).cte(c)
 	st := &cteState{
-		q: b.q, node: c, rows: newSpool(b.Runtime(), "common table expression "+c.Name, typesOf(c.Out)),
+		q: b.q, node: c, rows: flow.NewSpool(b.Runtime(), "common table expression "+c.Name, flow.TypesOf(c.Out)),
 		epoch: b.epoch(deps.nearest(), deps.workTables),
 	}
 	if b.sub == nil || len(st.epoch) == 0 {
@@ -83,31 +84,31 @@ func (st *cteState) build(b *builder) error {
 
 // compute materializes the CTE.
 func (st *cteState) compute() error {
-	st.rows.free()
+	st.rows.Free()
 	var err error
 	if st.node.Recursive {
 		err = st.recurse()
 	} else {
-		err = st.read(st.plan, st.rows.add)
+		err = st.read(st.plan, st.rows.Add)
 	}
 	st.ready, st.computedAt = err == nil, st.epoch.now()
 	return err
 }
 
 // read opens, drains and closes an operator.
-func (st *cteState) read(op operator, add func(*column.Batch) error) error {
-	if err := op.open(); err != nil {
+func (st *cteState) read(op flow.Operator, add func(*column.Batch) error) error {
+	if err := op.Open(); err != nil {
 		return err
 	}
-	defer op.close()
-	return drain(st.q.Runtime, op, func(b *column.Batch, _ bool) error { return add(b) })
+	defer op.Close()
+	return flow.Drain(st.q.Runtime, op, func(b *column.Batch, _ bool) error { return add(b) })
 }
 
 // recurse iterates until a round produces no new rows.
 func (st *cteState) recurse() error {
 	var seen *kernel.RowTable
 	if !st.node.All {
-		seen = kernel.NewRowTable(typesOf(st.node.Out))
+		seen = kernel.NewRowTable(flow.TypesOf(st.node.Out))
 	}
 	defer func() { st.working = nil }()
 	next, err := st.round(st.base, seen)
@@ -124,42 +125,42 @@ func (st *cteState) recurse() error {
 }
 
 // round runs one operator and returns its new rows, which it adds to the result.
-func (st *cteState) round(op operator, seen *kernel.RowTable) (*column.Batch, error) {
-	fresh := newBuffer(st.q.Runtime, typesOf(st.node.Out))
-	defer func() { st.q.mem.release(fresh.held) }()
+func (st *cteState) round(op flow.Operator, seen *kernel.RowTable) (*column.Batch, error) {
+	fresh := flow.NewBuffer(st.q.Runtime, flow.TypesOf(st.node.Out))
+	defer func() { st.q.Mem.Release(fresh.Held) }()
 	var ids []uint32
 	err := st.read(op, func(b *column.Batch) error {
 		if seen == nil {
-			return fresh.add(b)
+			return fresh.Add(b)
 		}
 		ids = rowsOf(ids, b.N)
 		before := seen.Len()
 		seen.Number(b.Cols, ids)
-		g := gatherer{}
-		return fresh.add(g.take(b, kernel.Fresh(ids, before, nil)))
+		g := flow.Gatherer{}
+		return fresh.Add(g.Take(b, kernel.Fresh(ids, before, nil)))
 	})
 	if err != nil {
 		return nil, err
 	}
-	return fresh.batch, st.rows.add(fresh.batch)
+	return fresh.Batch, st.rows.Add(fresh.Batch)
 }
 
 // cteScan reads a CTE.
 type cteScan struct {
 	st        *cteState
 	workTable bool
-	rows      *spoolReader
+	rows      *flow.SpoolReader
 	read      bool
 }
 
-func (c *cteScan) open() error {
+func (c *cteScan) Open() error {
 	c.read = false
 	return nil
 }
 
-func (c *cteScan) close() {}
+func (c *cteScan) Close() {}
 
-func (c *cteScan) next() (*column.Batch, error) {
+func (c *cteScan) Next() (*column.Batch, error) {
 	if !c.read {
 		c.read = true
 		switch {
@@ -167,17 +168,17 @@ func (c *cteScan) next() (*column.Batch, error) {
 			if c.st.working == nil {
 				return nil, sqlerr.New(sqlerr.InternalError, "recursive reference to query %q must not appear within its non-recursive term", c.st.node.Name)
 			}
-			c.rows = newBatchReader(c.st.working)
-			return c.rows.next()
+			c.rows = flow.NewBatchReader(c.st.working)
+			return c.rows.Next()
 		case !c.st.ready || c.st.computedAt != c.st.epoch.now():
 			if err := c.st.compute(); err != nil {
 				return nil, err
 			}
 		}
 		var err error
-		if c.rows, err = c.st.rows.reader(); err != nil {
+		if c.rows, err = c.st.rows.Reader(); err != nil {
 			return nil, err
 		}
 	}
-	return c.rows.next()
+	return c.rows.Next()
 }

@@ -6,13 +6,14 @@ import (
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // distinct streams the first occurrence of each key. Under memory pressure it spills unseen keys to
 // hash partitions and deduplicates them after the input ends.
 type distinct struct {
-	q     *Runtime
-	input operator
+	q     *flow.Runtime
+	input flow.Operator
 	types []schema.Type   // input types
 	on    []*eval.Program // nil: all columns
 
@@ -20,19 +21,19 @@ type distinct struct {
 	held int64
 	ids  []uint32
 	pos  []uint32
-	g    gatherer
+	g    flow.Gatherer
 
 	level int
-	parts *spillPartitions
+	parts *flow.SpillPartitions
 	rest  *distinct
 }
 
-func (b *builder) distinct(n *plan.Distinct) (operator, error) {
+func (b *builder) distinct(n *plan.Distinct) (flow.Operator, error) {
 	input, err := b.Build(n.Input)
 	if err != nil {
 		return nil, err
 	}
-	types := typesOf(n.Input.Columns())
+	types := flow.TypesOf(n.Input.Columns())
 	if n.On == nil {
 		return &distinct{q: b.Runtime(), input: input, types: types}, nil
 	}
@@ -43,37 +44,37 @@ func (b *builder) distinct(n *plan.Distinct) (operator, error) {
 	return &distinct{q: b.Runtime(), input: input, types: types, on: on}, err
 }
 
-func (d *distinct) open() error {
+func (d *distinct) Open() error {
 	d.release()
-	return d.input.open()
+	return d.input.Open()
 }
 
 func (d *distinct) release() {
 	d.drop()
-	d.parts.close()
+	d.parts.Close()
 	if d.rest != nil {
-		d.rest.close()
+		d.rest.Close()
 	}
 	d.parts, d.rest = nil, nil
 }
 
 // drop releases the hash table.
 func (d *distinct) drop() {
-	d.q.mem.release(d.held)
+	d.q.Mem.Release(d.held)
 	d.held, d.seen = 0, nil
 }
 
-func (d *distinct) close() {
-	d.input.close()
+func (d *distinct) Close() {
+	d.input.Close()
 	d.release()
 }
 
-func (d *distinct) next() (*column.Batch, error) {
+func (d *distinct) Next() (*column.Batch, error) {
 	if d.rest != nil {
 		return d.nextRest()
 	}
 	for {
-		b, err := d.input.next()
+		b, err := d.input.Next()
 		if err != nil {
 			return nil, err
 		}
@@ -81,10 +82,10 @@ func (d *distinct) next() (*column.Batch, error) {
 			return d.nextRest()
 		}
 		if err := d.add(b); err != nil {
-			return nil, NameOperator(err, "DISTINCT")
+			return nil, flow.NameOperator(err, "DISTINCT")
 		}
 		if len(d.pos) > 0 {
-			return d.g.take(b, d.pos), nil
+			return d.g.Take(b, d.pos), nil
 		}
 	}
 }
@@ -95,17 +96,17 @@ func (d *distinct) add(b *column.Batch) error {
 	cols := b.Cols[:len(d.types)]
 	if d.on != nil {
 		var err error
-		if cols, err = evalAll(d.q.ctx, d.on, b); err != nil {
+		if cols, err = flow.EvalAll(d.q.Ctx, d.on, b); err != nil {
 			return err
 		}
 	}
 	if d.seen == nil {
-		d.seen = kernel.NewRowTable(vectorTypes(cols))
+		d.seen = kernel.NewRowTable(flow.VectorTypes(cols))
 	}
 	d.ids = rowsOf(d.ids, b.N)
 	growth := d.seen.Growth(b.N)
-	if d.parts == nil && d.seen.Len() > 0 && d.q.canSpill() && d.level < MaxSpillLevel && d.q.mem.underPressure(growth/2) {
-		d.parts = d.q.newSpillPartitions("DISTINCT", d.types, d.level)
+	if d.parts == nil && d.seen.Len() > 0 && d.q.CanSpill() && d.level < flow.MaxSpillLevel && d.q.Mem.UnderPressure(growth/2) {
+		d.parts = d.q.NewSpillPartitions("DISTINCT", d.types, d.level)
 	}
 	if d.parts != nil {
 		d.seen.Find(cols, d.ids)
@@ -113,9 +114,9 @@ func (d *distinct) add(b *column.Batch) error {
 		if err := d.parts.AddSelected(b, cols, others); err != nil {
 			return err
 		}
-		return d.q.check()
+		return d.q.Check()
 	}
-	if err := d.q.mem.check(growth); err != nil {
+	if err := d.q.Mem.Check(growth); err != nil {
 		return err
 	}
 	before := d.seen.Len()
@@ -123,32 +124,32 @@ func (d *distinct) add(b *column.Batch) error {
 	d.pos = kernel.Fresh(d.ids, before, d.pos)
 	grown := d.seen.Bytes() - d.held
 	d.held += grown
-	if err := d.q.mem.reserve(grown); err != nil {
+	if err := d.q.Mem.Reserve(grown); err != nil {
 		return err
 	}
-	return d.q.check()
+	return d.q.Check()
 }
 
 // nextRest returns the next batch from the spilled partitions.
 func (d *distinct) nextRest() (*column.Batch, error) {
-	if err := d.parts.flush(); err != nil {
+	if err := d.parts.Flush(); err != nil {
 		return nil, err
 	}
 	for {
 		if d.rest != nil {
-			if b, err := d.rest.next(); b != nil || err != nil {
+			if b, err := d.rest.Next(); b != nil || err != nil {
 				return b, err
 			}
-			d.rest.close()
+			d.rest.Close()
 			d.rest = nil
 		}
-		in := d.parts.take()
+		in := d.parts.Take()
 		if in == nil {
 			return nil, nil
 		}
 		d.drop()
 		d.rest = &distinct{q: d.q, input: in, types: d.types, on: d.on, level: d.level + 1}
-		if err := d.rest.open(); err != nil {
+		if err := d.rest.Open(); err != nil {
 			return nil, err
 		}
 	}
@@ -156,12 +157,12 @@ func (d *distinct) nextRest() (*column.Batch, error) {
 
 // sortedDistinct implements DISTINCT ON over sorted input by comparing adjacent rows.
 type sortedDistinct struct {
-	q     *Runtime
-	input operator
+	q     *flow.Runtime
+	input flow.Operator
 	on    []*eval.Program
 	last  []*column.Vector // key of the previous row, or nil
 	pos   []uint32
-	g     gatherer
+	g     flow.Gatherer
 }
 
 // sortedBy reports whether n is a Sort whose leading keys are the expressions in on, in any order.
@@ -182,20 +183,20 @@ func sortedBy(n plan.Node, on []plan.Expr) bool {
 	return true
 }
 
-func (a *sortedDistinct) open() error {
+func (a *sortedDistinct) Open() error {
 	a.last = nil
-	return a.input.open()
+	return a.input.Open()
 }
 
-func (a *sortedDistinct) close() { a.input.close() }
+func (a *sortedDistinct) Close() { a.input.Close() }
 
-func (a *sortedDistinct) next() (*column.Batch, error) {
+func (a *sortedDistinct) Next() (*column.Batch, error) {
 	for {
-		b, err := a.input.next()
+		b, err := a.input.Next()
 		if err != nil || b == nil {
 			return nil, err
 		}
-		cols, err := evalAll(a.q.ctx, a.on, b)
+		cols, err := flow.EvalAll(a.q.Ctx, a.on, b)
 		if err != nil {
 			return nil, err
 		}
@@ -205,12 +206,12 @@ func (a *sortedDistinct) next() (*column.Batch, error) {
 				a.pos = append(a.pos, uint32(i))
 			}
 		}
-		own := gatherer{}
-		a.last = own.take(&column.Batch{N: b.N, Cols: cols}, []uint32{uint32(b.N - 1)}).Cols
+		own := flow.Gatherer{}
+		a.last = own.Take(&column.Batch{N: b.N, Cols: cols}, []uint32{uint32(b.N - 1)}).Cols
 		if len(a.pos) > 0 {
-			return a.g.take(b, a.pos), nil
+			return a.g.Take(b, a.pos), nil
 		}
-		if err := a.q.check(); err != nil {
+		if err := a.q.Check(); err != nil {
 			return nil, err
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/rel/flow"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -128,8 +129,8 @@ func runLeafBatch(ctx *fn.Context, leaf *plan.Leaf, b *column.Batch) (*column.Ba
 		if err := p.Filter(ctx, b, nil, bits); err != nil {
 			return nil, err
 		}
-		g := gatherer{}
-		b = g.take(b, bits.Positions(0, nil))
+		g := flow.Gatherer{}
+		b = g.Take(b, bits.Positions(0, nil))
 	}
 	exprs := leaf.Output
 	if leaf.Aggregate {
@@ -139,7 +140,7 @@ func runLeafBatch(ctx *fn.Context, leaf *plan.Leaf, b *column.Batch) (*column.Ba
 	if err != nil {
 		return nil, err
 	}
-	vecs, err := evalAll(ctx, progs, b)
+	vecs, err := flow.EvalAll(ctx, progs, b)
 	if err != nil {
 		return nil, err
 	}
@@ -175,7 +176,7 @@ func addStates(ctx *fn.Context, leaf *plan.Leaf, b, out *column.Batch) error {
 		if err != nil {
 			return err
 		}
-		args, err := evalAll(ctx, progs, b)
+		args, err := flow.EvalAll(ctx, progs, b)
 		if err != nil {
 			return err
 		}

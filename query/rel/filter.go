@@ -4,19 +4,20 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // filter keeps the rows for which a condition is true.
 type filter struct {
-	q     *Runtime
-	input operator
+	q     *flow.Runtime
+	input flow.Operator
 	cond  *eval.Program
 	bits  column.Bitmap
 	pos   []uint32
-	g     gatherer
+	g     flow.Gatherer
 }
 
-func (b *builder) filter(n *plan.Filter) (operator, error) {
+func (b *builder) filter(n *plan.Filter) (flow.Operator, error) {
 	input, err := b.Build(n.Input)
 	if err != nil {
 		return nil, err
@@ -25,19 +26,19 @@ func (b *builder) filter(n *plan.Filter) (operator, error) {
 	return &filter{q: b.Runtime(), input: input, cond: cond}, err
 }
 
-func (f *filter) open() error { return f.input.open() }
-func (f *filter) close()      { f.input.close() }
+func (f *filter) Open() error { return f.input.Open() }
+func (f *filter) Close()      { f.input.Close() }
 
-func (f *filter) next() (*column.Batch, error) {
+func (f *filter) Next() (*column.Batch, error) {
 	for {
-		b, err := f.input.next()
+		b, err := f.input.Next()
 		if err != nil || b == nil {
 			return nil, err
 		}
 		if b, err = f.apply(b); err != nil || b.N > 0 {
 			return b, err
 		}
-		if err := f.q.check(); err != nil {
+		if err := f.q.Check(); err != nil {
 			return nil, err
 		}
 	}
@@ -50,12 +51,12 @@ func (f *filter) apply(b *column.Batch) (*column.Batch, error) {
 		f.bits = make(column.Bitmap, w)
 	}
 	f.bits = f.bits[:w]
-	if err := f.cond.Filter(f.q.ctx, b, nil, f.bits); err != nil {
+	if err := f.cond.Filter(f.q.Ctx, b, nil, f.bits); err != nil {
 		return nil, err
 	}
 	f.pos = f.bits.Positions(0, f.pos[:0])
 	if len(f.pos) == b.N {
 		return b, nil
 	}
-	return f.g.take(b, f.pos), nil
+	return f.g.Take(b, f.pos), nil
 }

@@ -5,6 +5,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // Gathering is one execution of a Gather.
@@ -25,7 +26,7 @@ type gather struct {
 	leaves map[*plan.Leaf]*leaf
 }
 
-func (b *builder) gather(n *plan.Gather) (operator, error) {
+func (b *builder) gather(n *plan.Gather) (flow.Operator, error) {
 	g := &gather{q: b.q, node: n, leaves: map[*plan.Leaf]*leaf{}}
 	return g, b.collectLeaves(n.Input, g.leaves)
 }
@@ -67,8 +68,8 @@ func (g *gather) resolve() (*Gathering, error) {
 	return run, nil
 }
 
-func (g *gather) open() error {
-	g.close()
+func (g *gather) Open() error {
+	g.Close()
 	return nil
 }
 
@@ -78,31 +79,31 @@ func (g *gather) Push(emit func(*column.Batch) error) error {
 	if err != nil {
 		return err
 	}
-	return g.q.env.Leaves.RunGather(g.q.ctx, run, func(b *column.Batch) error {
-		if err := g.q.check(); err != nil {
+	return g.q.env.Leaves.RunGather(g.q.Ctx, run, func(b *column.Batch) error {
+		if err := g.q.Check(); err != nil {
 			return err
 		}
 		return emit(b)
 	})
 }
 
-func (g *gather) next() (*column.Batch, error) {
+func (g *gather) Next() (*column.Batch, error) {
 	if g.batches == nil {
 		run, err := g.resolve()
 		if err != nil {
 			return nil, err
 		}
-		g.start(g.q.ctx, func(ctx *fn.Context, emit func(*column.Batch) error) error {
+		g.start(g.q.Ctx, func(ctx *fn.Context, emit func(*column.Batch) error) error {
 			return g.q.env.Leaves.RunGather(ctx, run, emit)
 		})
 	}
 	return g.remote.next()
 }
 
-func (g *gather) close() {
+func (g *gather) Close() {
 	g.remote.close()
 	for _, l := range g.leaves {
-		l.close()
+		l.Close()
 	}
 }
 
@@ -120,21 +121,21 @@ type receive struct {
 	from Source
 }
 
-func (b *builder) receive(n *plan.Redistribute) (operator, error) {
+func (b *builder) receive(n *plan.Redistribute) (flow.Operator, error) {
 	if n.Port >= len(b.q.env.Ports) {
 		return nil, sqlerr.New(sqlerr.InternalError, "input %d is out of range for a stage with %d inputs", n.Port, len(b.q.env.Ports))
 	}
 	return &receive{b.q, b.q.env.Ports[n.Port]}, nil
 }
 
-func (r *receive) open() error                  { return nil }
-func (r *receive) next() (*column.Batch, error) { return r.from.Next() }
-func (r *receive) close()                       { r.from.Close() }
+func (r *receive) Open() error                  { return nil }
+func (r *receive) Next() (*column.Batch, error) { return r.from.Next() }
+func (r *receive) Close()                       { r.from.Close() }
 
 // Push implements flow.Pusher.
 func (r *receive) Push(emit func(*column.Batch) error) error {
 	for {
-		if err := r.q.check(); err != nil {
+		if err := r.q.Check(); err != nil {
 			return err
 		}
 		b, err := r.from.Next()

@@ -6,16 +6,17 @@ import (
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/reduce"
+	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // grouping is the groups of one grouping set and their accumulators.
 type grouping struct {
 	a     *aggregate
 	set   []int
-	table *kernel.RowTable // group keys; unused for the empty set
-	parts *spillPartitions // spilled rows, or nil
+	table *kernel.RowTable      // group keys; unused for the empty set
+	parts *flow.SpillPartitions // spilled rows, or nil
 	accs  []agg.Accumulator
-	kept  []*buffer // per aggregation with ORDER BY: group, arguments, keys
+	kept  []*flow.Buffer // per aggregation with ORDER BY: group, arguments, keys
 	n     int
 	grown int
 	ids   []uint32
@@ -32,14 +33,14 @@ func newGrouping(a *aggregate, set []int) *grouping {
 	for i := range a.calls {
 		c := &a.calls[i]
 		spec := c.spec
-		var kept *buffer
+		var kept *flow.Buffer
 		if c.order != nil {
 			if spec.Distinct { // replay removes the duplicates
 				once := *spec
 				once.Distinct = false
 				spec = &once
 			}
-			kept = newBuffer(a.q, append([]schema.Type{schema.Int64}, c.types...))
+			kept = flow.NewBuffer(a.q, append([]schema.Type{schema.Int64}, c.types...))
 		}
 		g.accs = append(g.accs, spec.New())
 		g.kept = append(g.kept, kept)
@@ -84,17 +85,17 @@ func (g *grouping) resultBytes() int64 {
 			n += a.Bytes()
 		}
 		if g.kept[i] != nil {
-			n += sortBytes(g.kept[i].batch)
+			n += flow.SortBytes(g.kept[i].Batch)
 		}
 	}
 	return n
 }
 
 func (g *grouping) free() {
-	g.parts.close()
+	g.parts.Close()
 	for _, k := range g.kept {
 		if k != nil {
-			k.free()
+			k.Free()
 		}
 	}
 }
@@ -171,7 +172,7 @@ func (g *grouping) keep(i int, ids []uint32, vecs []*column.Vector, n int) error
 		group.Int64s = append(group.Int64s, int64(id))
 	}
 	group.N = n
-	return g.kept[i].add(&column.Batch{N: n, Cols: append([]*column.Vector{group}, vecs...)})
+	return g.kept[i].Add(&column.Batch{N: n, Cols: append([]*column.Vector{group}, vecs...)})
 }
 
 // finish returns the groups with their results, in the order of Aggregate.Out:
@@ -213,7 +214,7 @@ func statesOf(s *agg.Spec, n int) []*column.Vector {
 // replay sorts the buffered rows of aggregate i and feeds them to its accumulator.
 func (g *grouping) replay(i int) error {
 	c := &g.a.calls[i]
-	b := reduce.Sort(g.kept[i].batch, c.order, -1)
+	b := reduce.Sort(g.kept[i].Batch, c.order, -1)
 	if b.N == 0 {
 		return nil
 	}
@@ -229,9 +230,9 @@ func (g *grouping) replay(i int) error {
 
 // firstOfEach keeps the first row of each tuple of the first n columns.
 func firstOfEach(b *column.Batch, n int) *column.Batch {
-	seen, ids := kernel.NewRowTable(vectorTypes(b.Cols[:n])), make([]uint32, b.N)
+	seen, ids := kernel.NewRowTable(flow.VectorTypes(b.Cols[:n])), make([]uint32, b.N)
 	seen.Number(b.Cols[:n], ids)
 	pos := kernel.Fresh(ids, 0, nil)
-	g := gatherer{}
-	return g.take(b, pos)
+	g := flow.Gatherer{}
+	return g.Take(b, pos)
 }

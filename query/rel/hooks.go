@@ -101,7 +101,7 @@ func (h *hooks) resolveLeaf(n *plan.Leaf) (*plan.Leaf, error) {
 	plan.ReplaceExprs(out, func(e plan.Expr) plan.Expr { return plan.Rewrite(e, settle) })
 	out.Temporal, out.Of = n.Temporal, n
 	if failed == nil {
-		norm.NormalizeFilter(h.q.ctx, out)
+		norm.NormalizeFilter(h.q.Ctx, out)
 	}
 	return out, failed
 }
@@ -116,7 +116,7 @@ func (h *hooks) constant(e plan.Expr) (column.Value, bool, error) {
 		if e.Arg != nil {
 			return column.Value{}, false, sqlerr.Unsupported("ANY or ALL with a subquery in a predicate that is evaluated on servers")
 		}
-		v, err := h.Subquery(h.q.ctx, e, nil, &column.Batch{N: 1}, nil)
+		v, err := h.Subquery(h.q.Ctx, e, nil, &column.Batch{N: 1}, nil)
 		if err != nil {
 			return column.Value{}, false, err
 		}

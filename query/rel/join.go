@@ -6,16 +6,17 @@ import (
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // joiner executes all non-lateral joins. It materializes the right (build) side and streams the
 // left (probe) side. For each left batch, a matcher produces candidate pairs and the residual
 // predicate filters them. Outer, semi and anti joins also track which rows matched.
 type joiner struct {
-	q           *Runtime
+	q           *flow.Runtime
 	node        *plan.Join
 	flipped     bool // right semi or right anti join
-	left, right operator
+	left, right flow.Operator
 	leftTypes   []schema.Type
 	rightTypes  []schema.Type
 
@@ -37,9 +38,9 @@ type joiner struct {
 	ended        bool          // the left input is exhausted
 	tail         int           // next right row to check in rest
 
-	pairsCompared int64   // limited by maxPairs in joins without keys
-	ahead         *buffer // left rows read ahead for key pushdown, or nil
-	aheadScan     BatchScan
+	pairsCompared int64        // limited by maxPairs in joins without keys
+	ahead         *flow.Buffer // left rows read ahead for key pushdown, or nil
+	aheadScan     flow.BatchScan
 	aheadAll      bool // ahead holds the entire left input
 
 	lpos, rpos []uint32
@@ -65,7 +66,7 @@ type matcher interface {
 	skip(matched column.Bitmap)
 }
 
-func (b *builder) join(n *plan.Join) (operator, error) {
+func (b *builder) join(n *plan.Join) (flow.Operator, error) {
 	if n.Lateral {
 		return b.lateral(n)
 	}
@@ -81,18 +82,18 @@ func (b *builder) join(n *plan.Join) (operator, error) {
 	if err != nil || semi {
 		return j, err
 	}
-	return &columnSwap{operator: j, first: left}, nil
+	return &columnSwap{Operator: j, first: left}, nil
 }
 
 // columnSwap restores the column order of a join whose inputs were swapped.
 type columnSwap struct {
-	operator
+	flow.Operator
 	first int // number of trailing columns to move to the front
 	out   column.Batch
 }
 
-func (m *columnSwap) next() (*column.Batch, error) {
-	b, err := m.operator.next()
+func (m *columnSwap) Next() (*column.Batch, error) {
+	b, err := m.Operator.Next()
 	if err != nil || b == nil {
 		return nil, err
 	}
@@ -102,7 +103,7 @@ func (m *columnSwap) next() (*column.Batch, error) {
 }
 
 func (b *builder) joiner(n *plan.Join, flipped bool) (*joiner, error) {
-	j := &joiner{q: b.Runtime(), node: n, flipped: flipped, leftTypes: typesOf(n.Left.Columns()), rightTypes: typesOf(n.Right.Columns())}
+	j := &joiner{q: b.Runtime(), node: n, flipped: flipped, leftTypes: flow.TypesOf(n.Left.Columns()), rightTypes: flow.TypesOf(n.Right.Columns())}
 	var err error
 	if j.left, err = b.Build(n.Left); err != nil {
 		return nil, err
@@ -159,18 +160,18 @@ func columnsRead(e plan.Expr, n int) []int {
 	return out
 }
 
-func (j *joiner) open() error {
+func (j *joiner) Open() error {
 	j.release()
 	j.batch, j.begun, j.ended, j.tail, j.pairsCompared = nil, nil, false, 0, 0
-	if err := j.left.open(); err != nil {
+	if err := j.left.Open(); err != nil {
 		return err
 	}
-	return j.right.open()
+	return j.right.Open()
 }
 
-func (j *joiner) close() {
-	j.left.close()
-	j.right.close()
+func (j *joiner) Close() {
+	j.left.Close()
+	j.right.Close()
 	j.release()
 }
 
@@ -180,7 +181,7 @@ func (j *joiner) release() {
 	}
 	j.parts.close()
 	if j.ahead != nil {
-		j.ahead.free()
+		j.ahead.Free()
 	}
 	j.side, j.ahead, j.parts, j.aheadAll = nil, nil, nil, false
 }
@@ -208,9 +209,9 @@ func (j *joiner) isEmpty() bool {
 // is only possible without a residual predicate.
 func (j *joiner) outer() bool { return j.keepsLeft() && j.residual == nil }
 
-func (j *joiner) next() (*column.Batch, error) {
+func (j *joiner) Next() (*column.Batch, error) {
 	b, err := j.nextRows()
-	return b, NameOperator(err, "join")
+	return b, flow.NameOperator(err, "join")
 }
 
 func (j *joiner) nextRows() (*column.Batch, error) {
@@ -226,7 +227,7 @@ func (j *joiner) nextRows() (*column.Batch, error) {
 		return nil, nil
 	}
 	for {
-		if err := j.q.check(); err != nil {
+		if err := j.q.Check(); err != nil {
 			return nil, err
 		}
 		if j.batch == nil {
@@ -252,7 +253,7 @@ func (j *joiner) nextRows() (*column.Batch, error) {
 func (j *joiner) build() error {
 	if _, ok := j.right.(*prefetcher); ok {
 		// The right side is being prefetched, so start the left side too.
-		b, err := j.left.next()
+		b, err := j.left.Next()
 		if err != nil {
 			return err
 		}
@@ -283,13 +284,13 @@ func (j *joiner) nextLeft() (*column.Batch, error) {
 		j.begun = nil
 		return b, nil
 	case j.ahead != nil:
-		if b := j.aheadScan.next(); b != nil || j.aheadAll {
+		if b := j.aheadScan.Next(); b != nil || j.aheadAll {
 			return b, nil
 		}
 	case j.ended:
 		return nil, nil
 	}
-	return j.left.next()
+	return j.left.Next()
 }
 
 // advance reads the next left batch.
@@ -315,16 +316,16 @@ func (j *joiner) advance() (bool, error) {
 	return true, j.matcher.start(j.batch)
 }
 
-// step processes up to batchRows candidate pairs, or finishes the left batch if none remain.
+// step processes up to BatchRows candidate pairs, or finishes the left batch if none remain.
 func (j *joiner) step() (*column.Batch, error) {
 	if j.semi() && j.residual == nil {
 		j.matcher.match(j.leftMatched)
 		return j.endBatch(), nil
 	}
 	if j.lpos == nil {
-		j.lpos, j.rpos = make([]uint32, batchRows), make([]uint32, batchRows)
+		j.lpos, j.rpos = make([]uint32, flow.BatchRows), make([]uint32, flow.BatchRows)
 	}
-	n := j.matcher.next(j.lpos[:batchRows], j.rpos[:batchRows])
+	n := j.matcher.next(j.lpos[:flow.BatchRows], j.rpos[:flow.BatchRows])
 	if n == 0 {
 		return j.endBatch(), nil
 	}
@@ -377,7 +378,7 @@ func (j *joiner) applyResidual() error {
 		j.cond = make(column.Bitmap, w)
 	}
 	j.cond = j.cond[:w]
-	if err := j.residual.Filter(j.q.ctx, &j.pair, nil, j.cond); err != nil {
+	if err := j.residual.Filter(j.q.Ctx, &j.pair, nil, j.cond); err != nil {
 		return err
 	}
 	n := 0
@@ -449,7 +450,7 @@ func (j *joiner) endBatch() *column.Batch {
 		return j.leftRows(b, unset(j.leftMatched, 0, b.N, j.lpos[:0]))
 	case j.keepsLeft() && j.residual != nil:
 		out := j.leftRows(b, unset(j.leftMatched, 0, b.N, j.lpos[:0]))
-		out.Cols = append(out.Cols, NullColumns(j.rightTypes, out.N)...)
+		out.Cols = append(out.Cols, flow.NullColumns(j.rightTypes, out.N)...)
 		return out
 	}
 	return nil
@@ -478,7 +479,7 @@ func (j *joiner) leftRows(b *column.Batch, pos []uint32) *column.Batch {
 func (j *joiner) rest() *column.Batch {
 	n := j.side.rows.N
 	for j.marksRight() && j.tail < n {
-		end := min(j.tail+batchRows, n)
+		end := min(j.tail+flow.BatchRows, n)
 		pos := j.rightRows(j.tail, end)
 		j.tail = end
 		if len(pos) == 0 {
@@ -487,7 +488,7 @@ func (j *joiner) rest() *column.Batch {
 		j.allocOutput()
 		out := &column.Batch{N: len(pos)}
 		if !j.flipped {
-			out.Cols = NullColumns(j.leftTypes, len(pos))
+			out.Cols = flow.NullColumns(j.leftTypes, len(pos))
 		}
 		for i := range j.rightTypes {
 			dst := j.cols[len(j.leftTypes)+i]

@@ -4,6 +4,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/kernel"
+	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // asofMatcher implements ASOF JOIN. Among the right rows that satisfy the keys, the inequality and
@@ -36,7 +37,7 @@ func (b *builder) asofMatcher(j *joiner) (matcher, error) {
 }
 
 func (p *asofMatcher) index() error {
-	v, err := p.right.Eval(p.j.q.ctx, p.j.side.rows, nil)
+	v, err := p.right.Eval(p.j.q.Ctx, p.j.side.rows, nil)
 	if err != nil {
 		return err
 	}
@@ -45,7 +46,7 @@ func (p *asofMatcher) index() error {
 }
 
 func (p *asofMatcher) start(b *column.Batch) error {
-	keys, err := evalAll(p.j.q.ctx, p.j.leftKeys, b)
+	keys, err := flow.EvalAll(p.j.q.Ctx, p.j.leftKeys, b)
 	if err != nil {
 		return err
 	}
@@ -54,7 +55,7 @@ func (p *asofMatcher) start(b *column.Batch) error {
 		p.j.side.table.First(keys, p.first)
 	}
 	p.rows, p.l = b.N, 0
-	p.bound, err = p.left.Eval(p.j.q.ctx, b, nil)
+	p.bound, err = p.left.Eval(p.j.q.Ctx, b, nil)
 	if err != nil || p.j.residual == nil {
 		return err
 	}
@@ -72,7 +73,7 @@ func (p *asofMatcher) choose() error {
 		}
 	}
 	for len(p.todo) > 0 {
-		if err := p.j.q.check(); err != nil {
+		if err := p.j.q.Check(); err != nil {
 			return err
 		}
 		if err := p.testCandidates(); err != nil {
@@ -95,10 +96,10 @@ func (p *asofMatcher) choose() error {
 // testCandidates evaluates the residual predicate on the current candidate of each row in todo.
 func (p *asofMatcher) testCandidates() error {
 	j := p.j
-	for from := 0; from < len(p.todo); from += batchRows {
-		part := p.todo[from:min(from+batchRows, len(p.todo))]
+	for from := 0; from < len(p.todo); from += flow.BatchRows {
+		part := p.todo[from:min(from+flow.BatchRows, len(p.todo))]
 		if j.lpos == nil {
-			j.lpos, j.rpos = make([]uint32, batchRows), make([]uint32, batchRows)
+			j.lpos, j.rpos = make([]uint32, flow.BatchRows), make([]uint32, flow.BatchRows)
 		}
 		j.lpos, j.rpos = j.lpos[:len(part)], j.rpos[:len(part)]
 		for k, i := range part {

@@ -6,12 +6,13 @@ import (
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/join"
 	"github.com/alluviumdb/alluvium/query/reduce"
+	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // buildSide is the materialized right input of a join: its columns, followed by any computed keys.
 type buildSide struct {
 	j     *joiner
-	input batchAccumulator
+	input flow.BatchAccumulator
 	rows  *column.Batch // input, concatenated
 	keys  []int         // indexes of the key columns in rows
 	table *join.Table
@@ -33,7 +34,7 @@ func newBuildSide(j *joiner) *buildSide {
 		s.keys = append(s.keys, extra)
 		extra++
 	}
-	s.input = newBatchAccumulator(j.q, types)
+	s.input = flow.NewBatchAccumulator(j.q, types)
 	return s
 }
 
@@ -49,10 +50,10 @@ func (j *joiner) extraKeys() []*eval.Program {
 }
 
 // fill reads the right side to its end.
-func (s *buildSide) fill(right operator) error {
+func (s *buildSide) fill(right flow.Operator) error {
 	extra, width := s.j.extraKeys(), len(s.j.rightTypes)
-	err := drain(s.j.q, right, func(b *column.Batch, owned bool) error {
-		vecs, err := evalAll(s.j.q.ctx, extra, b)
+	err := flow.Drain(s.j.q, right, func(b *column.Batch, owned bool) error {
+		vecs, err := flow.EvalAll(s.j.q.Ctx, extra, b)
 		if err != nil {
 			return err
 		}
@@ -68,12 +69,12 @@ func (s *buildSide) fill(right operator) error {
 		if s.j.parts != nil {
 			return s.j.parts.addRight(keyed, s.keysOf(keyed))
 		}
-		return s.input.add(keyed, owned)
+		return s.input.Add(keyed, owned)
 	})
 	if err != nil || s.j.parts != nil {
 		return err
 	}
-	s.rows, err = s.input.batch()
+	s.rows, err = s.input.Batch()
 	return err
 }
 
@@ -93,7 +94,7 @@ func (s *buildSide) index() error {
 func (s *buildSide) hold(n int64) error {
 	grown := n - s.held
 	s.held = n
-	return s.j.q.mem.reserve(grown)
+	return s.j.q.Mem.Reserve(grown)
 }
 
 func (s *buildSide) keysOf(b *column.Batch) []*column.Vector {
@@ -105,7 +106,7 @@ func (s *buildSide) keysOf(b *column.Batch) []*column.Vector {
 }
 
 func (s *buildSide) free() {
-	s.input.free()
-	s.j.q.mem.release(s.held)
+	s.input.Free()
+	s.j.q.Mem.Release(s.held)
 	s.held, s.table, s.rows = 0, nil, nil
 }

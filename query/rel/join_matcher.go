@@ -6,6 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/join"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // columnOf returns the column index if e is a plain column reference.
@@ -43,7 +44,7 @@ type hashMatcher struct {
 func (p *hashMatcher) index() error { return nil }
 
 func (p *hashMatcher) start(b *column.Batch) error {
-	keys, err := evalAll(p.j.q.ctx, p.j.leftKeys, b)
+	keys, err := flow.EvalAll(p.j.q.Ctx, p.j.leftKeys, b)
 	if err != nil {
 		return err
 	}

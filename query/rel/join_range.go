@@ -7,6 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // rangeMatcher implements inequality joins. The build side is sorted by one expression, so each
@@ -37,12 +38,12 @@ type limit struct {
 	words []uint64
 }
 
-func (l *limit) eval(q *Runtime, b *column.Batch) error {
+func (l *limit) eval(q *flow.Runtime, b *column.Batch) error {
 	if l == nil {
 		return nil
 	}
 	var err error
-	if l.vec, err = l.prog.Eval(q.ctx, b, nil); err != nil {
+	if l.vec, err = l.prog.Eval(q.Ctx, b, nil); err != nil {
 		return err
 	}
 	l.words, _ = kernel.OrderWords(l.words[:0], l.vec, nil)
@@ -100,7 +101,7 @@ func mainInequality(conds []plan.Inequality) int {
 
 func (p *rangeMatcher) index() error {
 	side, q := p.j.side, p.j.q
-	v, err := p.value.Eval(q.ctx, side.rows, nil)
+	v, err := p.value.Eval(q.Ctx, side.rows, nil)
 	if err != nil {
 		return err
 	}
@@ -111,7 +112,7 @@ func (p *rangeMatcher) index() error {
 	if p.other == nil {
 		return nil
 	}
-	if v, err = p.other.Eval(q.ctx, side.rows, nil); err != nil {
+	if v, err = p.other.Eval(q.Ctx, side.rows, nil); err != nil {
 		return err
 	}
 	if err := side.hold(side.held + int64(v.N)*17); err != nil {

@@ -3,13 +3,14 @@ package rel
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/join"
+	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // graceJoin is a Grace hash join, used when the build side does not fit in memory. Both inputs are
 // hash-partitioned to disk and joined one pair of partitions at a time.
 type graceJoin struct {
 	j             *joiner
-	lefts, rights *spillPartitions
+	lefts, rights *flow.SpillPartitions
 	read          bool // the left input has been partitioned
 	part          int
 	rest          *joiner
@@ -19,28 +20,28 @@ type graceJoin struct {
 // shouldSpill reports whether to start spilling before adding b.
 func (s *buildSide) shouldSpill(b *column.Batch) bool {
 	j := s.j
-	if j.parts != nil || len(s.keys) == 0 || s.input.rows == 0 || !j.q.canSpill() || j.level == MaxSpillLevel {
+	if j.parts != nil || len(s.keys) == 0 || s.input.Rows == 0 || !j.q.CanSpill() || j.level == flow.MaxSpillLevel {
 		return false
 	}
 	// Allow for the copy made when the batches are concatenated.
-	return j.q.mem.underPressure(s.input.held/2 + join.MaxBuildBytes(s.input.rows+b.N))
+	return j.q.Mem.UnderPressure(s.input.Held/2 + join.MaxBuildBytes(s.input.Rows+b.N))
 }
 
 // startSpilling moves the buffered build rows to disk.
 func (j *joiner) startSpilling() error {
-	j.parts = &graceJoin{j: j, lefts: j.q.newSpillPartitions("join", j.leftTypes, j.level), rights: j.q.newSpillPartitions("join", j.rightTypes, j.level)}
-	for _, b := range j.side.input.parts {
+	j.parts = &graceJoin{j: j, lefts: j.q.NewSpillPartitions("join", j.leftTypes, j.level), rights: j.q.NewSpillPartitions("join", j.rightTypes, j.level)}
+	for _, b := range j.side.input.Parts {
 		if err := j.parts.addRight(b, j.side.keysOf(b)); err != nil {
 			return err
 		}
 	}
-	j.side.input.free()
+	j.side.input.Free()
 	return nil
 }
 
 func (p *graceJoin) addRight(b *column.Batch, keys []*column.Vector) error {
 	p.empty = p.empty || p.j.node.NullAware && keys[0].HasNulls()
-	return p.rights.add(b, keys)
+	return p.rights.Add(b, keys)
 }
 
 // readLeft partitions the left input.
@@ -53,28 +54,28 @@ func (p *graceJoin) readLeft() error {
 		}
 	}
 	if j.ahead != nil {
-		if err := p.addLeft(j.ahead.batch); err != nil {
+		if err := p.addLeft(j.ahead.Batch); err != nil {
 			return err
 		}
 	}
 	if !j.ended && !j.aheadAll {
-		if err := drain(j.q, j.left, func(b *column.Batch, _ bool) error { return p.addLeft(b) }); err != nil {
+		if err := flow.Drain(j.q, j.left, func(b *column.Batch, _ bool) error { return p.addLeft(b) }); err != nil {
 			return err
 		}
 	}
-	if err := p.lefts.flush(); err != nil {
+	if err := p.lefts.Flush(); err != nil {
 		return err
 	}
-	return p.rights.flush()
+	return p.rights.Flush()
 }
 
 func (p *graceJoin) addLeft(b *column.Batch) error {
-	keys, err := evalAll(p.j.q.ctx, p.j.leftKeys, b)
+	keys, err := flow.EvalAll(p.j.q.Ctx, p.j.leftKeys, b)
 	if err != nil || p.empty {
 		return err
 	}
 	if !p.j.node.NullAware {
-		return p.lefts.add(b, keys)
+		return p.lefts.Add(b, keys)
 	}
 	var known []uint32 // NULL NOT IN a non-empty set is never true
 	for i := range b.N {
@@ -93,18 +94,18 @@ func (p *graceJoin) next() (*column.Batch, error) {
 	}
 	for !p.empty {
 		if p.rest != nil {
-			if b, err := p.rest.next(); b != nil || err != nil {
+			if b, err := p.rest.Next(); b != nil || err != nil {
 				return b, err
 			}
-			p.rest.close()
+			p.rest.Close()
 			p.rest = nil
 		}
-		if p.part == PartitionCount {
+		if p.part == flow.PartitionCount {
 			break
 		}
 		p.rest = p.j.over(p.lefts.Partition(p.part), p.rights.Partition(p.part))
 		p.part++
-		if err := p.rest.open(); err != nil {
+		if err := p.rest.Open(); err != nil {
 			return nil, err
 		}
 	}
@@ -115,15 +116,15 @@ func (p *graceJoin) close() {
 	if p == nil {
 		return
 	}
-	p.lefts.close()
-	p.rights.close()
+	p.lefts.Close()
+	p.rights.Close()
 	if p.rest != nil {
-		p.rest.close()
+		p.rest.Close()
 	}
 }
 
 // over returns a copy of the join that reads one pair of partitions.
-func (j *joiner) over(left, right operator) *joiner {
+func (j *joiner) over(left, right flow.Operator) *joiner {
 	node := *j.node
 	node.NullAware = false // graceJoin has already handled NULL keys
 	sub := &joiner{q: j.q, node: &node, flipped: j.flipped, left: left, right: right, leftTypes: j.leftTypes, rightTypes: j.rightTypes,

@@ -4,6 +4,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // This file pushes keys down into scans of virtual relations. A catalog relation can have a million
@@ -23,7 +24,7 @@ type keyFilterable interface {
 	limit(col int, keys *column.Vector) bool
 }
 
-func weightOf(op operator) int {
+func weightOf(op flow.Operator) int {
 	if l, ok := op.(keyFilterable); ok {
 		return l.weight()
 	}
@@ -79,9 +80,9 @@ func (j *joiner) limit(col int, keys *column.Vector) bool {
 	return ok && l.limit(col, keys)
 }
 
-func (m *columnSwap) weight() int { return weightOf(m.operator) }
+func (m *columnSwap) weight() int { return weightOf(m.Operator) }
 func (m *columnSwap) limit(col int, keys *column.Vector) bool {
-	j, ok := m.operator.(*joiner)
+	j, ok := m.Operator.(*joiner)
 	if !ok {
 		return false
 	}
@@ -95,11 +96,11 @@ func (m *columnSwap) limit(col int, keys *column.Vector) bool {
 
 // sources maps an operator's leading output columns to input columns, or -1 if computed.
 type sources struct {
-	input operator
+	input flow.Operator
 	cols  []int
 }
 
-func sourcesOf(input operator, exprs []plan.Expr) sources {
+func sourcesOf(input flow.Operator, exprs []plan.Expr) sources {
 	s := sources{input, make([]int, len(exprs))}
 	for i, e := range exprs {
 		c, ok := columnOf(e)
@@ -122,10 +123,10 @@ func (j *joiner) limitRight() error {
 	if j.node.Lookup != plan.RightSide || weightOf(j.right) <= maxKeys {
 		return nil
 	}
-	rows := newBuffer(j.q, j.leftTypes)
+	rows := flow.NewBuffer(j.q, j.leftTypes)
 	j.ahead = rows
-	for rows.batch.N <= maxKeys && !j.aheadAll {
-		b, err := j.left.next()
+	for rows.Batch.N <= maxKeys && !j.aheadAll {
+		b, err := j.left.Next()
 		if err != nil {
 			return err
 		}
@@ -133,11 +134,11 @@ func (j *joiner) limitRight() error {
 			j.aheadAll = true
 			break
 		}
-		if err := rows.add(&column.Batch{N: b.N, Cols: b.Cols[:len(j.leftTypes)]}); err != nil {
+		if err := rows.Add(&column.Batch{N: b.N, Cols: b.Cols[:len(j.leftTypes)]}); err != nil {
 			return err
 		}
 	}
-	j.aheadScan = BatchScan{batch: rows.batch}
+	j.aheadScan = flow.BatchScan{Batch: rows.Batch}
 	if !j.aheadAll {
 		return nil
 	}
@@ -146,15 +147,15 @@ func (j *joiner) limitRight() error {
 		if !ok {
 			continue
 		}
-		if rows.batch.N == 0 { // no right row can match
+		if rows.Batch.N == 0 { // no right row can match
 			j.right.(keyFilterable).limit(c, column.New(k.Type(), 0))
 			continue
 		}
-		keys, err := j.leftKeys[i].Eval(j.q.ctx, rows.batch, nil)
+		keys, err := j.leftKeys[i].Eval(j.q.Ctx, rows.Batch, nil)
 		if err != nil {
 			return err
 		}
-		j.right.(keyFilterable).limit(c, ownVector(keys, rows.batch.N))
+		j.right.(keyFilterable).limit(c, ownVector(keys, rows.Batch.N))
 	}
 	return nil
 }
@@ -254,7 +255,7 @@ func equalTo(c plan.Expr) (col int, value plan.Expr, list bool) {
 func (v *virtualScan) wanted() ([]keyLimit, error) {
 	var out []keyLimit
 	for _, o := range v.own {
-		x, err := o.value.Eval(v.q.ctx, &column.Batch{N: 1}, nil)
+		x, err := o.value.Eval(v.q.Ctx, &column.Batch{N: 1}, nil)
 		if err != nil {
 			return nil, err
 		}
@@ -290,7 +291,7 @@ func (v *virtualScan) pick(p keyPick) *column.Vector {
 	}
 	b.Cols[p.col] = all
 	bits := make(column.Bitmap, column.Words(all.N))
-	if p.cond.Filter(v.q.ctx, b, nil, bits) != nil {
+	if p.cond.Filter(v.q.Ctx, b, nil, bits) != nil {
 		return nil // leave the error to the scan's filter
 	}
 	found := bits.Positions(0, nil)
@@ -307,7 +308,7 @@ func (v *virtualScan) pick(p keyPick) *column.Vector {
 // begin chooses the access path: predicate pushdown, key lookup, streaming scan or full scan.
 func (v *virtualScan) begin() (err error) {
 	if v.rel.Where != nil {
-		v.batches, err = v.rel.Where(v.q.ctx, v.need, v.where)
+		v.batches, err = v.rel.Where(v.q.Ctx, v.need, v.where)
 		return err
 	}
 	if v.rel.Find != nil {
@@ -316,18 +317,18 @@ func (v *virtualScan) begin() (err error) {
 			return err
 		}
 		for _, l := range limits {
-			if b, err := v.rel.Find(v.q.ctx, v.need, l.col, l.keys); b != nil || err != nil {
-				v.scan = BatchScan{batch: b}
+			if b, err := v.rel.Find(v.q.Ctx, v.need, l.col, l.keys); b != nil || err != nil {
+				v.scan = flow.BatchScan{Batch: b}
 				return err
 			}
 		}
 	}
 	if v.rel.Batches != nil {
-		if v.batches = v.rel.Batches(v.q.ctx, v.need); v.batches != nil {
+		if v.batches = v.rel.Batches(v.q.Ctx, v.need); v.batches != nil {
 			return nil
 		}
 	}
-	b, err := v.rel.Scan(v.q.ctx, v.need)
-	v.scan = BatchScan{batch: b}
+	b, err := v.rel.Scan(v.q.Ctx, v.need)
+	v.scan = flow.BatchScan{Batch: b}
 	return err
 }

@@ -96,7 +96,7 @@ func (e *disjunctKeys) of(j *joiner) *column.Vector {
 	b.Cols = append(b.Cols, j.side.rows.Cols[:len(j.rightTypes)]...)
 	keys := column.New(j.leftTypes[e.col], n)
 	for k, p := range e.values {
-		v, err := p.Eval(j.q.ctx, b, nil)
+		v, err := p.Eval(j.q.Ctx, b, nil)
 		if err != nil {
 			return nil
 		}

@@ -9,13 +9,14 @@ import (
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // lateral runs the right side once for each row of the left side.
 type lateral struct {
-	q                   *Runtime
+	q                   *flow.Runtime
 	kind                plan.JoinKind
-	left                operator
+	left                flow.Operator
 	right               *subplan
 	leftKeys, rightKeys []*eval.Program
 	residual            *eval.Program
@@ -26,14 +27,14 @@ type lateral struct {
 	row   int
 }
 
-func (b *builder) lateral(n *plan.Join) (operator, error) {
+func (b *builder) lateral(n *plan.Join) (flow.Operator, error) {
 	switch n.Kind {
 	case plan.JoinInner, plan.JoinCross, plan.JoinLeft, plan.JoinSemi, plan.JoinAnti:
 	default:
 		return nil, sqlerr.Unsupported("LATERAL on the nullable side of a join")
 	}
-	l := &lateral{q: b.Runtime(), kind: n.Kind, leftTypes: typesOf(n.Left.Columns())}
-	l.types = append(l.leftTypes[:len(l.leftTypes):len(l.leftTypes)], typesOf(n.Right.Columns())...)
+	l := &lateral{q: b.Runtime(), kind: n.Kind, leftTypes: flow.TypesOf(n.Left.Columns())}
+	l.types = append(l.leftTypes[:len(l.leftTypes):len(l.leftTypes)], flow.TypesOf(n.Right.Columns())...)
 	var err error
 	if l.left, err = b.Build(n.Left); err != nil {
 		return nil, err
@@ -51,22 +52,22 @@ func (b *builder) lateral(n *plan.Join) (operator, error) {
 	return l, err
 }
 
-func (l *lateral) open() error {
+func (l *lateral) Open() error {
 	l.batch = nil
-	return l.left.open()
+	return l.left.Open()
 }
 
-func (l *lateral) close() {
-	l.left.close()
-	l.right.op.close()
+func (l *lateral) Close() {
+	l.left.Close()
+	l.right.op.Close()
 }
 
-func (l *lateral) next() (*column.Batch, error) {
+func (l *lateral) Next() (*column.Batch, error) {
 	out := &column.Batch{}
 	for _, t := range l.outTypes() {
 		out.Cols = append(out.Cols, column.New(t, 0))
 	}
-	for out.N < batchRows {
+	for out.N < flow.BatchRows {
 		if l.batch == nil || l.row >= l.batch.N {
 			if l.batch != nil && out.N > 0 {
 				// Return pending output before advancing to the next left batch.
@@ -101,13 +102,13 @@ func (l *lateral) outTypes() []schema.Type {
 }
 
 func (l *lateral) advance() (bool, error) {
-	b, err := l.left.next()
+	b, err := l.left.Next()
 	if err != nil || b == nil {
 		l.batch = nil
 		return false, err
 	}
 	l.batch, l.row = b, 0
-	l.keys, err = evalAll(l.q.ctx, l.leftKeys, b)
+	l.keys, err = flow.EvalAll(l.q.Ctx, l.leftKeys, b)
 	return true, err
 }
 
@@ -147,7 +148,7 @@ func (l *lateral) expand(out *column.Batch) error {
 // matches returns the rows of a right batch that satisfy the condition.
 func (l *lateral) matches(b *column.Batch) ([]uint32, error) {
 	var rows []uint32
-	keys, err := evalAll(l.q.ctx, l.rightKeys, b)
+	keys, err := flow.EvalAll(l.q.Ctx, l.rightKeys, b)
 	if err != nil {
 		return nil, err
 	}
@@ -185,7 +186,7 @@ func (l *lateral) filter(b *column.Batch, rows []uint32) ([]uint32, error) {
 		sel.Set(int(r))
 	}
 	dst := column.NewBitmap(b.N)
-	if err := l.residual.Filter(l.q.ctx, pair, sel, dst); err != nil {
+	if err := l.residual.Filter(l.q.Ctx, pair, sel, dst); err != nil {
 		return nil, err
 	}
 	return dst.Positions(0, rows[:0]), nil

@@ -68,8 +68,8 @@ func (l *leaf) beginSides() error {
 	return nil
 }
 
-func (l *leaf) open() error {
-	l.close()
+func (l *leaf) Open() error {
+	l.Close()
 	return nil
 }
 
@@ -79,8 +79,8 @@ func (l *leaf) Push(emit func(*column.Batch) error) error {
 	if err != nil {
 		return err
 	}
-	return l.q.env.Leaves.RunLeaf(l.q.ctx, node, func(b *column.Batch) error {
-		if err := l.q.check(); err != nil {
+	return l.q.env.Leaves.RunLeaf(l.q.Ctx, node, func(b *column.Batch) error {
+		if err := l.q.Check(); err != nil {
 			return err
 		}
 		return emit(b)
@@ -93,28 +93,28 @@ func (l *leaf) pushGroups(want *plan.GroupPushdown, emit func(b *column.Batch, f
 	if err != nil {
 		return err
 	}
-	return l.q.env.Leaves.RunGroups(l.q.ctx, node, want, func(b *column.Batch, finished bool) error {
-		if err := l.q.check(); err != nil {
+	return l.q.env.Leaves.RunGroups(l.q.Ctx, node, want, func(b *column.Batch, finished bool) error {
+		if err := l.q.Check(); err != nil {
 			return err
 		}
 		return emit(b, finished)
 	})
 }
 
-func (l *leaf) next() (*column.Batch, error) {
+func (l *leaf) Next() (*column.Batch, error) {
 	if l.batches == nil {
 		node, err := l.resolve()
 		if err != nil {
 			return nil, err
 		}
-		l.start(l.q.ctx, func(ctx *fn.Context, emit func(*column.Batch) error) error {
+		l.start(l.q.Ctx, func(ctx *fn.Context, emit func(*column.Batch) error) error {
 			return l.q.env.Leaves.RunLeaf(ctx, node, emit)
 		})
 	}
 	return l.remote.next()
 }
 
-func (l *leaf) close() {
+func (l *leaf) Close() {
 	l.remote.close()
 	for _, s := range l.sides {
 		s.free()

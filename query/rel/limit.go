@@ -5,18 +5,19 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // limiter implements OFFSET and LIMIT.
 type limiter struct {
-	q             *Runtime
-	input         operator
+	q             *flow.Runtime
+	input         flow.Operator
 	offset, count *eval.Program
 	skip, left    int64 // left < 0: no limit
 	ended         bool
 }
 
-func (b *builder) limit(n *plan.Limit) (operator, error) {
+func (b *builder) limit(n *plan.Limit) (flow.Operator, error) {
 	input, err := b.Build(n.Input)
 	if err != nil {
 		return nil, err
@@ -29,7 +30,7 @@ func (b *builder) limit(n *plan.Limit) (operator, error) {
 	return l, err
 }
 
-func (l *limiter) open() error {
+func (l *limiter) Open() error {
 	var err error
 	if l.skip, err = l.number(l.offset, 0, "OFFSET"); err != nil {
 		return err
@@ -38,7 +39,7 @@ func (l *limiter) open() error {
 		return err
 	}
 	l.ended = false
-	return l.input.open()
+	return l.input.Open()
 }
 
 // number evaluates LIMIT or OFFSET. It returns missing if the clause is absent or NULL.
@@ -46,7 +47,7 @@ func (l *limiter) number(p *eval.Program, missing int64, clause string) (int64, 
 	if p == nil {
 		return missing, nil
 	}
-	v, err := p.Eval(l.q.ctx, &column.Batch{N: 1}, nil)
+	v, err := p.Eval(l.q.Ctx, &column.Batch{N: 1}, nil)
 	if err != nil || v.IsNull(0) {
 		return missing, err
 	}
@@ -61,11 +62,11 @@ func (l *limiter) number(p *eval.Program, missing int64, clause string) (int64, 
 	return n, nil
 }
 
-func (l *limiter) close() { l.input.close() }
+func (l *limiter) Close() { l.input.Close() }
 
-func (l *limiter) next() (*column.Batch, error) {
+func (l *limiter) Next() (*column.Batch, error) {
 	for !l.ended && l.left != 0 {
-		b, err := l.input.next()
+		b, err := l.input.Next()
 		if err != nil || b == nil {
 			l.ended = true
 			return nil, err
@@ -84,7 +85,7 @@ func (l *limiter) next() (*column.Batch, error) {
 	if !l.ended {
 		// The limit is reached, so stop the input early.
 		l.ended = true
-		l.input.close()
+		l.input.Close()
 	}
 	return nil, nil
 }

@@ -9,13 +9,14 @@ import (
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/reduce"
+	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // prefetcher runs its input in a separate goroutine from the time it is opened, so that independent
 // inputs execute concurrently. Its queue is unbounded until memory pressure applies backpressure.
 type prefetcher struct {
 	q  *query // forked for the goroutine
-	op operator
+	op flow.Operator
 
 	stop context.CancelFunc // nil if not running
 	wg   sync.WaitGroup
@@ -29,7 +30,7 @@ type prefetcher struct {
 }
 
 // prefetch builds n, wrapped in a prefetcher if n is independent of the rest of the plan.
-func (b *builder) prefetch(n plan.Node) (operator, error) {
+func (b *builder) prefetch(n plan.Node) (flow.Operator, error) {
 	if !b.independent(n) {
 		return b.Build(n)
 	}
@@ -77,16 +78,16 @@ func isBlocking(n plan.Node) bool {
 
 // fork returns a query with a separate memory budget, for use by another goroutine.
 func (q *query) fork() *query {
-	own := *q.ctx
-	f := &query{Runtime: NewRuntime(&own, q.env.Spill), env: q.env, ctes: map[*plan.CTE]*cteState{}, top: q.top}
+	own := *q.Ctx
+	f := &query{Runtime: flow.NewRuntime(&own, q.env.Spill), env: q.env, ctes: map[*plan.CTE]*cteState{}, top: q.top}
 	q.forks = append(q.forks, f)
 	return f
 }
 
-func (a *prefetcher) open() error {
-	a.close()
+func (a *prefetcher) Open() error {
+	a.Close()
 	inner, stop := context.WithCancel(a.q.top)
-	a.q.ctx.Context, a.stop = inner, stop
+	a.q.Ctx.Context, a.stop = inner, stop
 	a.done, a.err = false, nil
 	// sync.Cond does not observe cancellation, so wake a blocked put.
 	context.AfterFunc(inner, func() {
@@ -105,13 +106,13 @@ func (a *prefetcher) open() error {
 
 func (a *prefetcher) run() error {
 	defer func() {
-		a.op.close()
-		a.q.mem.reserve(0) // only releases memory, so it cannot fail
+		a.op.Close()
+		a.q.Mem.Reserve(0) // only releases memory, so it cannot fail
 	}()
-	if err := a.op.open(); err != nil {
+	if err := a.op.Open(); err != nil {
 		return err
 	}
-	return drain(a.q.Runtime, a.op, func(b *column.Batch, owned bool) error {
+	return flow.Drain(a.q.Runtime, a.op, func(b *column.Batch, owned bool) error {
 		if !owned {
 			b = reduce.Concat([]*column.Batch{b})
 		}
@@ -121,16 +122,16 @@ func (a *prefetcher) run() error {
 
 // put enqueues b. Under memory pressure it blocks until the queue is empty.
 func (a *prefetcher) put(b *column.Batch) error {
-	n := batchBytes(b)
+	n := flow.BatchBytes(b)
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for a.bytes > 0 && a.q.mem.underPressure(n) && a.q.ctx.Err() == nil {
+	for a.bytes > 0 && a.q.Mem.UnderPressure(n) && a.q.Ctx.Err() == nil {
 		a.changed.Wait()
 	}
-	if err := a.q.check(); err != nil {
+	if err := a.q.Check(); err != nil {
 		return err
 	}
-	if err := a.q.ctx.Memory.Reserve(n); err != nil {
+	if err := a.q.Ctx.Memory.Reserve(n); err != nil {
 		return err
 	}
 	a.waiting, a.bytes = append(a.waiting, b), a.bytes+n
@@ -138,7 +139,7 @@ func (a *prefetcher) put(b *column.Batch) error {
 	return nil
 }
 
-func (a *prefetcher) next() (*column.Batch, error) {
+func (a *prefetcher) Next() (*column.Batch, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for len(a.waiting) == 0 && !a.done {
@@ -148,9 +149,9 @@ func (a *prefetcher) next() (*column.Batch, error) {
 		return nil, a.err
 	}
 	b := a.waiting[0]
-	n := batchBytes(b)
+	n := flow.BatchBytes(b)
 	a.waiting, a.bytes = a.waiting[1:], a.bytes-n
-	a.q.ctx.Memory.Release(n)
+	a.q.Ctx.Memory.Release(n)
 	a.changed.Broadcast()
 	return b, nil
 }
@@ -158,7 +159,7 @@ func (a *prefetcher) next() (*column.Batch, error) {
 // Push implements flow.Pusher: the batches belong to the receiver.
 func (a *prefetcher) Push(emit func(*column.Batch) error) error {
 	for {
-		b, err := a.next()
+		b, err := a.Next()
 		if err != nil || b == nil {
 			return err
 		}
@@ -168,12 +169,12 @@ func (a *prefetcher) Push(emit func(*column.Batch) error) error {
 	}
 }
 
-func (a *prefetcher) close() {
+func (a *prefetcher) Close() {
 	if a.stop == nil {
 		return
 	}
 	a.stop()
 	a.wg.Wait()
-	a.q.ctx.Memory.Release(a.bytes)
+	a.q.Ctx.Memory.Release(a.bytes)
 	a.stop, a.waiting, a.bytes = nil, nil, 0
 }

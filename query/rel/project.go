@@ -5,17 +5,18 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // project computes expressions per row.
 type project struct {
 	sources
-	q     *Runtime
+	q     *flow.Runtime
 	progs []*eval.Program
 	out   column.Batch
 }
 
-func (b *builder) project(n *plan.Project) (operator, error) {
+func (b *builder) project(n *plan.Project) (flow.Operator, error) {
 	input, err := b.Build(n.Input)
 	if err != nil {
 		return nil, err
@@ -29,15 +30,15 @@ func (b *builder) project(n *plan.Project) (operator, error) {
 	return &project{q: b.Runtime(), sources: sourcesOf(input, n.Exprs), progs: progs}, err
 }
 
-func (p *project) open() error { return p.input.open() }
-func (p *project) close()      { p.input.close() }
+func (p *project) Open() error { return p.input.Open() }
+func (p *project) Close()      { p.input.Close() }
 
-func (p *project) next() (*column.Batch, error) {
-	b, err := p.input.next()
+func (p *project) Next() (*column.Batch, error) {
+	b, err := p.input.Next()
 	if err != nil || b == nil {
 		return nil, err
 	}
-	p.out.Cols, err = evalAll(p.q.ctx, p.progs, b)
+	p.out.Cols, err = flow.EvalAll(p.q.Ctx, p.progs, b)
 	p.out.N = b.N
 	return &p.out, err
 }
@@ -46,7 +47,7 @@ func (p *project) next() (*column.Batch, error) {
 // in lockstep: shorter results are padded with NULL, and scalar columns are repeated.
 type projectSet struct {
 	sources
-	q     *Runtime
+	q     *flow.Runtime
 	cols  []setColumn
 	types []schema.Type
 
@@ -63,8 +64,8 @@ type setColumn struct {
 	vecs []*column.Vector
 }
 
-func (b *builder) projectSet(n *plan.Project, input operator) (operator, error) {
-	p := &projectSet{q: b.Runtime(), sources: sourcesOf(input, n.Exprs), types: typesOf(n.Out)}
+func (b *builder) projectSet(n *plan.Project, input flow.Operator) (flow.Operator, error) {
+	p := &projectSet{q: b.Runtime(), sources: sourcesOf(input, n.Exprs), types: flow.TypesOf(n.Out)}
 	for _, e := range n.Exprs {
 		var c setColumn
 		var err error
@@ -83,19 +84,19 @@ func (b *builder) projectSet(n *plan.Project, input operator) (operator, error) 
 	return p, nil
 }
 
-func (p *projectSet) open() error {
+func (p *projectSet) Open() error {
 	p.batch = nil
-	return p.input.open()
+	return p.input.Open()
 }
 
-func (p *projectSet) close() { p.input.close() }
+func (p *projectSet) Close() { p.input.Close() }
 
-func (p *projectSet) next() (*column.Batch, error) {
+func (p *projectSet) Next() (*column.Batch, error) {
 	out := &column.Batch{}
 	for _, t := range p.types {
 		out.Cols = append(out.Cols, column.New(t, 0))
 	}
-	for out.N < batchRows {
+	for out.N < flow.BatchRows {
 		if p.batch == nil || p.row >= p.batch.N {
 			if out.N > 0 && p.batch != nil {
 				p.batch = nil
@@ -123,7 +124,7 @@ func (p *projectSet) next() (*column.Batch, error) {
 
 // advance reads the next input batch and evaluates scalar columns and function arguments.
 func (p *projectSet) advance() (bool, error) {
-	b, err := p.input.next()
+	b, err := p.input.Next()
 	if err != nil || b == nil {
 		p.batch = nil
 		return false, err
@@ -132,9 +133,9 @@ func (p *projectSet) advance() (bool, error) {
 	for i := range p.cols {
 		c := &p.cols[i]
 		if c.prog != nil {
-			p.plain[i], err = c.prog.Eval(p.q.ctx, b, nil)
+			p.plain[i], err = c.prog.Eval(p.q.Ctx, b, nil)
 		} else {
-			c.vecs, err = evalAll(p.q.ctx, c.args, b)
+			c.vecs, err = flow.EvalAll(p.q.Ctx, c.args, b)
 		}
 		if err != nil {
 			return false, err
@@ -156,7 +157,7 @@ func (p *projectSet) expand(out *column.Batch) error {
 		for k, v := range c.vecs {
 			args[k] = v.Value(p.row)
 		}
-		rows, err := c.call.Fn.EvalSet(p.q.ctx, args)
+		rows, err := c.call.Fn.EvalSet(p.q.Ctx, args)
 		if err != nil {
 			return err
 		}

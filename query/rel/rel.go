@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -108,4 +109,13 @@ type Rows interface {
 	Next() (*column.Batch, error)
 	// Close cancels the plan and waits for its goroutines. It is idempotent.
 	Close()
+}
+
+// AppendRowKey appends a key of the values of row i; equal rows have equal keys and
+// NULLs equal each other.
+func AppendRowKey(dst []byte, cols []*column.Vector, i int) []byte {
+	for _, v := range cols {
+		dst = kernel.AppendKey(dst, v, i)
+	}
+	return dst
 }

@@ -3,6 +3,7 @@ package rel
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // maxReplayed bounds the rows that a replay keeps.
@@ -11,10 +12,10 @@ const maxReplayed = 65_536
 // replay caches an uncorrelated part of a correlated subplan, so that servers are queried once. An
 // input with more than maxReplayed rows is re-executed each time.
 type replay struct {
-	q     *Runtime
-	input operator
-	kept  *buffer
-	scan  BatchScan
+	q     *flow.Runtime
+	input flow.Operator
+	kept  *flow.Buffer
+	scan  flow.BatchScan
 	state replayState
 	few   bool // keys were pushed down for this run, so bypass the cache
 }
@@ -50,26 +51,26 @@ func readsTable(n plan.Node) bool {
 	return false
 }
 
-func (b *builder) replay(n plan.Node) (operator, error) {
+func (b *builder) replay(n plan.Node) (flow.Operator, error) {
 	in := *b
 	in.replayed = true
 	op, err := in.Build(n)
-	return &replay{q: b.Runtime(), input: op, kept: newBuffer(b.Runtime(), typesOf(n.Columns()))}, err
+	return &replay{q: b.Runtime(), input: op, kept: flow.NewBuffer(b.Runtime(), flow.TypesOf(n.Columns()))}, err
 }
 
-func (r *replay) open() error {
-	r.scan, r.few = BatchScan{}, false
+func (r *replay) Open() error {
+	r.scan, r.few = flow.BatchScan{}, false
 	if r.state == replayWhole {
-		r.scan.batch = r.kept.batch
+		r.scan.Batch = r.kept.Batch
 		return nil
 	}
-	r.kept.free()
-	return r.input.open()
+	r.kept.Free()
+	return r.input.Open()
 }
 
-func (r *replay) close() {
+func (r *replay) Close() {
 	if r.state != replayWhole {
-		r.input.close()
+		r.input.Close()
 	}
 }
 
@@ -86,41 +87,41 @@ func (r *replay) limit(col int, keys *column.Vector) bool {
 	return r.few
 }
 
-func (r *replay) next() (*column.Batch, error) {
+func (r *replay) Next() (*column.Batch, error) {
 	if r.few {
-		return r.input.next()
+		return r.input.Next()
 	}
 	if r.state == replayFresh {
 		if err := r.fill(); err != nil {
 			return nil, err
 		}
 	}
-	if b := r.scan.next(); b != nil || r.state == replayWhole {
+	if b := r.scan.Next(); b != nil || r.state == replayWhole {
 		return b, nil
 	}
-	return r.input.next()
+	return r.input.Next()
 }
 
 // fill caches the input until it ends or exceeds maxReplayed.
 func (r *replay) fill() error {
 	r.state = replayLarge
-	for r.kept.batch.N <= maxReplayed {
-		if err := r.q.check(); err != nil {
+	for r.kept.Batch.N <= maxReplayed {
+		if err := r.q.Check(); err != nil {
 			return err
 		}
-		b, err := r.input.next()
+		b, err := r.input.Next()
 		if err != nil {
 			return err
 		}
 		if b == nil {
 			r.state = replayWhole
-			r.input.close()
+			r.input.Close()
 			break
 		}
-		if err := r.kept.add(b); err != nil {
+		if err := r.kept.Add(b); err != nil {
 			return err
 		}
 	}
-	r.scan.batch = r.kept.batch
+	r.scan.Batch = r.kept.Batch
 	return nil
 }

@@ -2,70 +2,21 @@ package rel
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/resource"
-	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/rel/flow"
+	"github.com/alluviumdb/alluvium/query/rel/sortop"
 )
-
-// operator executes a plan node. open may be called again to rescan, as subqueries do. next returns
-// a batch that is valid until the next call, or nil at the end.
-type operator interface {
-	open() error
-	next() (*column.Batch, error)
-	close()
-}
-
-// Pusher is an operator that can push all its output, which saves a goroutine or a copy compared
-// with next. emit takes ownership of each batch.
-type Pusher interface {
-	Push(emit func(*column.Batch) error) error
-}
-
-// Builder compiles the inputs and expressions of an operator.
-type Builder interface {
-	// Runtime returns the runtime on which the operator will run.
-	Runtime() *Runtime
-	// Build creates the operator for a plan node.
-	Build(plan.Node) (operator, error)
-	// Compile compiles an expression. It returns nil for a nil expression.
-	Compile(plan.Expr) (*eval.Program, error)
-	// CompileAll compiles expressions that are evaluated over the same batches.
-	CompileAll([]plan.Expr) ([]*eval.Program, error)
-}
-
-// Runtime holds the resources that a tree of operators shares: the statement's context, a memory
-// budget and the spill files. It is not safe for concurrent use, except for Check.
-type Runtime struct {
-	ctx   *fn.Context
-	mem   Budget
-	spill *resource.Spill       // nil if spilling is disabled
-	files map[*rowFile]struct{} // open spill files
-}
-
-// NewRuntime returns a runtime that charges memory to ctx.Memory. If spill is nil, operators fail
-// at the memory limit instead of spilling.
-func NewRuntime(ctx *fn.Context, spill *resource.Spill) *Runtime {
-	return &Runtime{ctx: ctx, spill: spill, mem: Budget{share: resource.Reservation{Account: ctx.Memory}}}
-}
-
-// CloseFiles removes the spill files that no operator has closed.
-func (q *Runtime) CloseFiles() {
-	for f := range q.files {
-		f.close()
-	}
-}
 
 // query is the state of one execution of a plan. It is used by one goroutine.
 type query struct {
-	*Runtime
+	*flow.Runtime
 	stop context.CancelFunc
 	env  Env
 	ctes map[*plan.CTE]*cteState
@@ -82,18 +33,6 @@ func (q *query) closeAllFiles() {
 	}
 }
 
-// check returns an error if the query was canceled or timed out.
-func (q *Runtime) check() error {
-	err := q.ctx.Err()
-	switch {
-	case err == nil:
-		return nil
-	case errors.Is(err, context.DeadlineExceeded):
-		return sqlerr.New(sqlerr.QueryCanceled, "canceling statement due to statement timeout: %w", err)
-	}
-	return sqlerr.New(sqlerr.QueryCanceled, "canceling statement due to user request: %w", err)
-}
-
 // Run starts a plan, whose parameters are bound.
 func Run(ctx *fn.Context, root plan.Node, env Env) (Rows, error) {
 	if env.Leaves == nil {
@@ -105,7 +44,7 @@ func Run(ctx *fn.Context, root plan.Node, env Env) (Rows, error) {
 		own.Context, stop = context.WithCancel(ctx.Context)
 		ctx = &own
 	}
-	q := &query{Runtime: NewRuntime(ctx, env.Spill), stop: stop, env: env, ctes: map[*plan.CTE]*cteState{}, top: ctx.Context}
+	q := &query{Runtime: flow.NewRuntime(ctx, env.Spill), stop: stop, env: env, ctes: map[*plan.CTE]*cteState{}, top: ctx.Context}
 	if done := env.OnDone; done != nil {
 		var mu sync.Mutex // operators may end in several goroutines
 		q.env.OnDone = func(n plan.Node, s Stats) {
@@ -118,11 +57,11 @@ func Run(ctx *fn.Context, root plan.Node, env Env) (Rows, error) {
 	b := builder{q: q}
 	op, err := b.Build(root)
 	if err == nil {
-		err = op.open()
+		err = op.Open()
 	}
 	if err != nil {
 		if op != nil {
-			op.close()
+			op.Close()
 		}
 		q.closeAllFiles()
 		if env.Stop == nil {
@@ -136,7 +75,7 @@ func Run(ctx *fn.Context, root plan.Node, env Env) (Rows, error) {
 // rows is the result of a plan.
 type rows struct {
 	q    *query
-	op   operator
+	op   flow.Operator
 	cols []plan.OutCol
 	done bool
 }
@@ -145,10 +84,10 @@ func (r *rows) Columns() []plan.OutCol { return r.cols }
 
 func (r *rows) Next() (*column.Batch, error) {
 	for !r.done {
-		if err := r.q.check(); err != nil {
+		if err := r.q.Check(); err != nil {
 			return nil, err
 		}
-		b, err := r.op.next()
+		b, err := r.op.Next()
 		if err != nil || b != nil && b.N > 0 {
 			return b, err
 		}
@@ -160,7 +99,7 @@ func (r *rows) Next() (*column.Batch, error) {
 func (r *rows) Close() {
 	r.done = true
 	r.q.stop()
-	r.op.close()
+	r.op.Close()
 	r.q.closeAllFiles()
 }
 
@@ -173,7 +112,7 @@ type builder struct {
 	replayed bool
 }
 
-func (b *builder) Runtime() *Runtime { return b.q.Runtime }
+func (b *builder) Runtime() *flow.Runtime { return b.q.Runtime }
 
 func (b *builder) hooks() *hooks {
 	return &hooks{q: b.q, sub: b.sub}
@@ -191,7 +130,7 @@ func (b *builder) CompileAll(exprs []plan.Expr) ([]*eval.Program, error) {
 }
 
 // Build creates the operator for n, instrumented if Env.OnDone is set.
-func (b *builder) Build(n plan.Node) (operator, error) {
+func (b *builder) Build(n plan.Node) (flow.Operator, error) {
 	if b.replays(n) {
 		return b.replay(n)
 	}
@@ -199,10 +138,10 @@ func (b *builder) Build(n plan.Node) (operator, error) {
 	if err != nil || b.q.env.OnDone == nil {
 		return op, err
 	}
-	return &instrumentedOperator{operator: op, node: n, q: b.q}, nil
+	return &instrumentedOperator{Operator: op, node: n, q: b.q}, nil
 }
 
-func (b *builder) operator(n plan.Node) (operator, error) {
+func (b *builder) operator(n plan.Node) (flow.Operator, error) {
 	switch n := n.(type) {
 	case *plan.Leaf:
 		l, err := b.leaf(n)
@@ -219,7 +158,7 @@ func (b *builder) operator(n plan.Node) (operator, error) {
 	case *plan.Project:
 		return b.project(n)
 	case *plan.Sort:
-		return NewSort(b, n)
+		return sortop.NewSort(b, n)
 	case *plan.Limit:
 		return b.limit(n)
 	case *plan.Distinct:
@@ -237,9 +176,9 @@ func (b *builder) operator(n plan.Node) (operator, error) {
 	case *plan.CTEScan:
 		return b.cteScan(n)
 	case *plan.Window:
-		return NewWindow(b, n)
+		return sortop.NewWindow(b, n)
 	case *plan.GapFill:
-		return NewGapFill(b, n)
+		return sortop.NewGapFill(b, n)
 	case *plan.Gather:
 		return b.gather(n)
 	case *plan.Redistribute:
@@ -248,32 +187,9 @@ func (b *builder) operator(n plan.Node) (operator, error) {
 	return nil, fmt.Errorf("rel: unknown node %T", n)
 }
 
-// drain passes all batches of an open operator to emit. If owned is false, emit must copy a batch
-// to retain it.
-func drain(q *Runtime, op operator, emit func(b *column.Batch, owned bool) error) error {
-	if p, ok := op.(Pusher); ok {
-		return p.Push(func(b *column.Batch) error { return emit(b, true) })
-	}
-	for {
-		if err := q.check(); err != nil {
-			return err
-		}
-		b, err := op.next()
-		if err != nil || b == nil {
-			return err
-		}
-		if b.N == 0 {
-			continue
-		}
-		if err := emit(b, false); err != nil {
-			return err
-		}
-	}
-}
-
 // instrumentedOperator collects statistics for Env.OnDone.
 type instrumentedOperator struct {
-	operator
+	flow.Operator
 	node     plan.Node
 	q        *query
 	held     int64 // bytes in use at open
@@ -281,15 +197,15 @@ type instrumentedOperator struct {
 	reported bool
 }
 
-func (c *instrumentedOperator) open() error {
-	c.held = c.q.mem.Used()
+func (c *instrumentedOperator) Open() error {
+	c.held = c.q.Mem.Used()
 	defer c.since(time.Now())
-	return c.operator.open()
+	return c.Operator.Open()
 }
 
-func (c *instrumentedOperator) next() (*column.Batch, error) {
+func (c *instrumentedOperator) Next() (*column.Batch, error) {
 	defer c.since(time.Now())
-	b, err := c.operator.next()
+	b, err := c.Operator.Next()
 	if b != nil {
 		c.add(b)
 	}
@@ -303,7 +219,7 @@ func (c *instrumentedOperator) add(b *column.Batch) {
 
 func (c *instrumentedOperator) since(start time.Time) {
 	c.stats.Time += time.Since(start)
-	c.stats.PeakBytes = max(c.stats.PeakBytes, c.q.mem.Used()-c.held)
+	c.stats.PeakBytes = max(c.stats.PeakBytes, c.q.Mem.Used()-c.held)
 }
 
 // pushGroups implements groupPusher if the operator does.
@@ -312,15 +228,15 @@ func (c *instrumentedOperator) pushGroups(want *plan.GroupPushdown, emit func(b 
 		c.add(b)
 		return emit(b, finished)
 	}
-	if p, ok := c.operator.(groupPusher); ok {
+	if p, ok := c.Operator.(groupPusher); ok {
 		defer c.since(time.Now())
 		return p.pushGroups(want, count)
 	}
-	return drain(c.q.Runtime, c.operator, func(b *column.Batch, _ bool) error { return count(b, false) })
+	return flow.Drain(c.q.Runtime, c.Operator, func(b *column.Batch, _ bool) error { return count(b, false) })
 }
 
-func (c *instrumentedOperator) close() {
-	c.operator.close()
+func (c *instrumentedOperator) Close() {
+	c.Operator.Close()
 	if !c.reported {
 		c.reported = true
 		c.q.env.OnDone(c.node, c.stats)

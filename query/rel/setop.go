@@ -5,14 +5,15 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
-func (b *builder) setOp(n *plan.SetOp) (operator, error) {
+func (b *builder) setOp(n *plan.SetOp) (flow.Operator, error) {
 	left, err := b.Build(n.Left)
 	if err != nil {
 		return nil, err
 	}
-	var right operator
+	var right flow.Operator
 	if isBlocking(n.Left) && isBlocking(n.Right) {
 		right, err = b.prefetch(n.Right)
 	} else {
@@ -21,7 +22,7 @@ func (b *builder) setOp(n *plan.SetOp) (operator, error) {
 	if err != nil {
 		return nil, err
 	}
-	types := typesOf(n.Out)
+	types := flow.TypesOf(n.Out)
 	if n.Kind != plan.SetUnion {
 		return &intersect{q: b.Runtime(), left: left, right: right, types: types, except: n.Kind == plan.SetExcept, all: n.All}, nil
 	}
@@ -34,40 +35,40 @@ func (b *builder) setOp(n *plan.SetOp) (operator, error) {
 
 // union implements UNION ALL.
 type union struct {
-	left, right operator
+	left, right flow.Operator
 	onRight     bool
 }
 
-func (u *union) open() error {
+func (u *union) Open() error {
 	u.onRight = false
-	if err := u.left.open(); err != nil {
+	if err := u.left.Open(); err != nil {
 		return err
 	}
-	return u.right.open()
+	return u.right.Open()
 }
 
-func (u *union) close() {
-	u.left.close()
-	u.right.close()
+func (u *union) Close() {
+	u.left.Close()
+	u.right.Close()
 }
 
-func (u *union) next() (*column.Batch, error) {
+func (u *union) Next() (*column.Batch, error) {
 	if !u.onRight {
-		b, err := u.left.next()
+		b, err := u.left.Next()
 		if err != nil || b != nil {
 			return b, err
 		}
 		u.onRight = true
 	}
-	return u.right.next()
+	return u.right.Next()
 }
 
 // intersect implements INTERSECT and EXCEPT by counting right rows in a hash table and probing it
 // with left rows. Under memory pressure, rows of either side that are not in the table spill to
 // hash partitions.
 type intersect struct {
-	q           *Runtime
-	left, right operator
+	q           *flow.Runtime
+	left, right flow.Operator
 	types       []schema.Type
 	except, all bool
 
@@ -77,49 +78,49 @@ type intersect struct {
 	held  int64
 	ids   []uint32
 	pos   []uint32
-	g     gatherer
+	g     flow.Gatherer
 
 	level      int
-	lefts      *spillPartitions
-	rights     *spillPartitions
+	lefts      *flow.SpillPartitions
+	rights     *flow.SpillPartitions
 	part       int
 	rest       *intersect
 	leftIsRead bool
 }
 
-func (x *intersect) open() error {
+func (x *intersect) Open() error {
 	x.release()
-	if err := x.left.open(); err != nil {
+	if err := x.left.Open(); err != nil {
 		return err
 	}
-	return x.right.open()
+	return x.right.Open()
 }
 
 func (x *intersect) release() {
 	x.drop()
-	x.lefts.close()
-	x.rights.close()
+	x.lefts.Close()
+	x.rights.Close()
 	if x.rest != nil {
-		x.rest.close()
+		x.rest.Close()
 	}
 	x.lefts, x.rights, x.rest, x.part, x.leftIsRead = nil, nil, nil, 0, false
 }
 
 // drop releases the hash table.
 func (x *intersect) drop() {
-	x.q.mem.release(x.held)
+	x.q.Mem.Release(x.held)
 	x.held, x.table, x.count, x.seen = 0, nil, nil, nil
 }
 
-func (x *intersect) close() {
-	x.left.close()
-	x.right.close()
+func (x *intersect) Close() {
+	x.left.Close()
+	x.right.Close()
 	x.release()
 }
 
 func (x *intersect) build() error {
 	x.table = kernel.NewRowTable(x.types)
-	return drain(x.q, x.right, func(b *column.Batch, _ bool) error {
+	return flow.Drain(x.q, x.right, func(b *column.Batch, _ bool) error {
 		if err := x.number(b); err != nil {
 			return err
 		}
@@ -137,15 +138,15 @@ func (x *intersect) number(b *column.Batch) error {
 	x.ids = rowsOf(x.ids, b.N)
 	cols := b.Cols[:len(x.types)]
 	growth := x.table.Growth(b.N) + kernel.AppendGrowth(len(x.count), cap(x.count), b.N, 9)
-	if x.lefts == nil && x.table.Len() > 0 && x.q.canSpill() && x.level < MaxSpillLevel && x.q.mem.underPressure(growth/2) {
-		x.lefts = x.q.newSpillPartitions("set operation", x.types, x.level)
-		x.rights = x.q.newSpillPartitions("set operation", x.types, x.level)
+	if x.lefts == nil && x.table.Len() > 0 && x.q.CanSpill() && x.level < flow.MaxSpillLevel && x.q.Mem.UnderPressure(growth/2) {
+		x.lefts = x.q.NewSpillPartitions("set operation", x.types, x.level)
+		x.rights = x.q.NewSpillPartitions("set operation", x.types, x.level)
 	}
 	if x.lefts != nil {
 		x.table.Find(cols, x.ids)
 		return nil
 	}
-	if err := x.q.mem.check(growth); err != nil {
+	if err := x.q.Mem.Check(growth); err != nil {
 		return err
 	}
 	x.table.Number(cols, x.ids)
@@ -154,24 +155,24 @@ func (x *intersect) number(b *column.Batch) error {
 	}
 	grown := x.table.Bytes() + int64(cap(x.count))*9 - x.held
 	x.held += grown
-	return x.q.mem.reserve(grown)
+	return x.q.Mem.Reserve(grown)
 }
 
 // spill writes the rows that have no ID to disk.
-func (x *intersect) spill(b *column.Batch, to *spillPartitions) error {
+func (x *intersect) spill(b *column.Batch, to *flow.SpillPartitions) error {
 	if to == nil {
-		return x.q.check()
+		return x.q.Check()
 	}
 	_, others := splitRows(x.ids)
 	if err := to.AddSelected(b, b.Cols[:len(x.types)], others); err != nil {
 		return err
 	}
-	return x.q.check()
+	return x.q.Check()
 }
 
-func (x *intersect) next() (*column.Batch, error) {
+func (x *intersect) Next() (*column.Batch, error) {
 	b, err := x.nextRows()
-	return b, NameOperator(err, "set operation")
+	return b, flow.NameOperator(err, "set operation")
 }
 
 func (x *intersect) nextRows() (*column.Batch, error) {
@@ -181,7 +182,7 @@ func (x *intersect) nextRows() (*column.Batch, error) {
 		}
 	}
 	for !x.leftIsRead {
-		b, err := x.left.next()
+		b, err := x.left.Next()
 		if err != nil {
 			return nil, err
 		}
@@ -202,7 +203,7 @@ func (x *intersect) nextRows() (*column.Batch, error) {
 			return nil, err
 		}
 		if len(x.pos) > 0 {
-			return x.g.take(b, x.pos), nil
+			return x.g.Take(b, x.pos), nil
 		}
 	}
 	return x.nextPart()
@@ -212,20 +213,20 @@ func (x *intersect) nextRows() (*column.Batch, error) {
 func (x *intersect) nextPart() (*column.Batch, error) {
 	for {
 		if x.rest != nil {
-			if b, err := x.rest.next(); b != nil || err != nil {
+			if b, err := x.rest.Next(); b != nil || err != nil {
 				return b, err
 			}
-			x.rest.close()
+			x.rest.Close()
 			x.rest = nil
 		}
-		if x.lefts == nil || x.part == PartitionCount {
+		if x.lefts == nil || x.part == flow.PartitionCount {
 			return nil, nil
 		}
 		x.drop()
 		left, right := x.lefts.Partition(x.part), x.rights.Partition(x.part)
 		x.part++
 		x.rest = &intersect{q: x.q, left: left, right: right, types: x.types, except: x.except, all: x.all, level: x.level + 1}
-		if err := x.rest.open(); err != nil {
+		if err := x.rest.Open(); err != nil {
 			return nil, err
 		}
 	}

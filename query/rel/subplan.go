@@ -3,6 +3,7 @@ package rel
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // subplan is a correlated subquery or the right side of a lateral join. It is built once and
@@ -10,7 +11,7 @@ import (
 type subplan struct {
 	q      *query
 	parent *subplan // the plan that the enclosing operator belongs to
-	op     operator
+	op     flow.Operator
 	batch  *column.Batch // the enclosing row
 	row    int
 	runs   uint64 // how often run was called
@@ -35,15 +36,15 @@ func (s *subplan) run(batch *column.Batch, row int, emit func(*column.Batch) (mo
 	s.batch, s.row = batch, row
 	defer func() { s.batch, s.row = oldBatch, oldRow }()
 	s.runs++
-	if err := s.op.open(); err != nil {
+	if err := s.op.Open(); err != nil {
 		return err
 	}
-	defer s.op.close()
+	defer s.op.Close()
 	for {
-		if err := s.q.check(); err != nil {
+		if err := s.q.Check(); err != nil {
 			return err
 		}
-		b, err := s.op.next()
+		b, err := s.op.Next()
 		if err != nil || b == nil {
 			return err
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/join"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // maxMemo limits the memoized results of a correlated subquery.
@@ -157,7 +158,7 @@ func (s *subquery) runList(in *column.Batch, i int) (*subResult, error) {
 	r := &subResult{col: column.New(s.node.Plan.Columns()[0].Type, 0)}
 	err := s.plan.run(in, i, func(b *column.Batch) (bool, error) {
 		kernel.Concat(r.col, b.Cols[0])
-		return true, s.q.mem.reserve(0)
+		return true, s.q.Mem.Reserve(0)
 	})
 	if err != nil {
 		return nil, err
@@ -173,7 +174,7 @@ func (s *subquery) runList(in *column.Batch, i int) (*subResult, error) {
 	if len(s.refs) > 0 {
 		return r, nil // correlated results are transient and not charged
 	}
-	return r, s.q.mem.reserve(vectorBytes(r.col) + join.MaxBuildBytes(r.col.N))
+	return r, s.q.Mem.Reserve(flow.VectorBytes(r.col) + join.MaxBuildBytes(r.col.N))
 }
 
 // equality reports whether this is an = ANY or <> ALL that a hash lookup can evaluate.
@@ -221,7 +222,7 @@ func (s *subquery) quantify(r *subResult, x column.Value) (column.Value, error) 
 	}
 	var res column.Vector
 	args := []*column.Vector{column.NewConst(x, r.col.N), r.col}
-	if err := s.node.Op.Eval(s.q.ctx, args, r.col.N, nil, &res); err != nil {
+	if err := s.node.Op.Eval(s.q.Ctx, args, r.col.N, nil, &res); err != nil {
 		return null, err
 	}
 	unknown := false

@@ -5,18 +5,19 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // values is a list of rows of expressions.
 type values struct {
-	q     *Runtime
+	q     *flow.Runtime
 	rows  [][]*eval.Program
 	types []schema.Type
 	done  bool
 }
 
-func (b *builder) values(n *plan.Values) (operator, error) {
-	v := &values{q: b.Runtime(), types: typesOf(n.Out)}
+func (b *builder) values(n *plan.Values) (flow.Operator, error) {
+	v := &values{q: b.Runtime(), types: flow.TypesOf(n.Out)}
 	for _, r := range n.Rows {
 		progs, err := b.CompileAll(r)
 		if err != nil {
@@ -27,14 +28,14 @@ func (b *builder) values(n *plan.Values) (operator, error) {
 	return v, nil
 }
 
-func (v *values) open() error {
+func (v *values) Open() error {
 	v.done = false
 	return nil
 }
 
-func (v *values) close() {}
+func (v *values) Close() {}
 
-func (v *values) next() (*column.Batch, error) {
+func (v *values) Next() (*column.Batch, error) {
 	if v.done {
 		return nil, nil
 	}
@@ -46,7 +47,7 @@ func (v *values) next() (*column.Batch, error) {
 	one := &column.Batch{N: 1}
 	for _, r := range v.rows {
 		for i, p := range r {
-			x, err := p.Eval(v.q.ctx, one, nil)
+			x, err := p.Eval(v.q.Ctx, one, nil)
 			if err != nil {
 				return nil, err
 			}

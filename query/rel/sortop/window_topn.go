@@ -1,25 +1,26 @@
-package rel
+package sortop
 
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/order"
+	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // fill reads the input, pruning it periodically for a per-partition top-N.
 func (w *windows) fill() error {
 	if w.top == nil {
-		return drain(w.q, w.input, w.add)
+		return flow.Drain(w.q, w.input, w.add)
 	}
 	kept := 0
-	return drain(w.q, w.input, func(b *column.Batch, owned bool) error {
+	return flow.Drain(w.q, w.input, func(b *column.Batch, owned bool) error {
 		if err := w.add(b, owned); err != nil {
 			return err
 		}
-		if w.rows.rows < 2*kept+16*batchRows {
+		if w.rows.Rows < 2*kept+16*flow.BatchRows {
 			return nil
 		}
 		err := w.prune()
-		kept = w.rows.rows
+		kept = w.rows.Rows
 		return err
 	})
 }
@@ -27,7 +28,7 @@ func (w *windows) fill() error {
 // prune keeps only the current top N rows of each partition.
 func (w *windows) prune() error {
 	s := &w.sorts[0]
-	all, err := w.rows.batch()
+	all, err := w.rows.Batch()
 	if err != nil {
 		return err
 	}
@@ -42,7 +43,7 @@ func (w *windows) prune() error {
 	if err := permute(w.q, all.Cols, first); err != nil {
 		return err
 	}
-	return w.rows.replace(&column.Batch{N: len(first), Cols: all.Cols})
+	return w.rows.Replace(&column.Batch{N: len(first), Cols: all.Cols})
 }
 
 // firstRows returns the rows whose rank within their partition is <= most.

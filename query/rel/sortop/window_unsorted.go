@@ -1,9 +1,10 @@
-package rel
+package sortop
 
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/order"
+	"github.com/alluviumdb/alluvium/query/rel/flow"
 	"github.com/alluviumdb/alluvium/query/window"
 )
 
@@ -26,11 +27,11 @@ func (s *windowSort) whole() bool {
 
 // numbers assigns each row a partition ID below count. ok is false if the calls need sorted input
 // or count would be too large.
-func (s *windowSort) numbers(q *Runtime, in *column.Batch) (ids []uint32, count int, ok bool, err error) {
+func (s *windowSort) numbers(q *flow.Runtime, in *column.Batch) (ids []uint32, count int, ok bool, err error) {
 	if !s.whole() {
 		return nil, 0, false, nil
 	}
-	if err := q.mem.check(int64(in.N) * order.BytesPerRow); err != nil {
+	if err := q.Mem.Check(int64(in.N) * order.BytesPerRow); err != nil {
 		return nil, 0, false, err
 	}
 	keys, err := s.sortKeys(q, in)
@@ -59,8 +60,8 @@ func (c *windowCall) overPartitions(w *windows, in *column.Batch, ids []uint32, 
 	}
 	acc := c.node.Agg.Spec.New()
 	acc.Grow(count)
-	for from := 0; from < n; from += 16 * batchRows {
-		to := min(from+16*batchRows, n)
+	for from := 0; from < n; from += 16 * flow.BatchRows {
+		to := min(from+16*flow.BatchRows, n)
 		part := make([]*column.Vector, len(args))
 		for i, v := range args {
 			part[i] = v.Slice(from, to)
@@ -68,10 +69,10 @@ func (c *windowCall) overPartitions(w *windows, in *column.Batch, ids []uint32, 
 		if err := acc.Update(groups[from:to], to-from, part); err != nil {
 			return nil, err
 		}
-		if err := w.q.check(); err != nil {
+		if err := w.q.Check(); err != nil {
 			return nil, err
 		}
-		if err := w.q.mem.check(acc.Bytes()); err != nil {
+		if err := w.q.Mem.Check(acc.Bytes()); err != nil {
 			return nil, err
 		}
 	}
@@ -80,7 +81,7 @@ func (c *windowCall) overPartitions(w *windows, in *column.Batch, ids []uint32, 
 		return nil, err
 	}
 	if count > 0 {
-		if err := w.q.mem.check(vectorBytes(results) / int64(count) * int64(in.N)); err != nil {
+		if err := w.q.Mem.Check(flow.VectorBytes(results) / int64(count) * int64(in.N)); err != nil {
 			return nil, err
 		}
 	}

@@ -1,4 +1,4 @@
-package rel
+package flow
 
 import (
 	"encoding/binary"
@@ -10,60 +10,61 @@ import (
 	"github.com/alluviumdb/alluvium/query/batchcodec"
 )
 
-// rowFile is a spill file that is written once and can be read repeatedly. It stores encoded
+// RowFile is a spill file that is written once and can be read repeatedly. It stores encoded
 // batches, each prefixed with a 4-byte little-endian length.
-type rowFile struct {
+type RowFile struct {
 	q    *Runtime
 	file *resource.SpillFile
-	wait *buffer // rows that are not written yet
+	wait *Buffer // rows that are not written yet
 	own  rowReader
 }
 
-// blockBytes returns the target size of a spilled batch. It shrinks with the memory limit, because
+// BlockBytes returns the target size of a spilled batch. It shrinks with the memory limit, because
 // every partition has a write buffer.
-func (q *Runtime) blockBytes() int64 {
+func (q *Runtime) BlockBytes() int64 {
 	const most, least = 256 << 10, 4 << 10
-	limit := q.mem.share.Account.Limit()
+	limit := q.Mem.share.Account.Limit()
 	if limit == 0 {
 		return most
 	}
 	return min(max(limit/256, least), most)
 }
 
-func (q *Runtime) canSpill() bool { return q.spill != nil }
+// CanSpill reports whether operators may create spill files.
+func (q *Runtime) CanSpill() bool { return q.spill != nil }
 
-// newRowFile creates a spill file for an operator. The query closes the file if the operator does
+// NewRowFile creates a spill file for an operator. The query closes the file if the operator does
 // not.
-func (q *Runtime) newRowFile(owner string, types []schema.Type) (*rowFile, error) {
+func (q *Runtime) NewRowFile(owner string, types []schema.Type) (*RowFile, error) {
 	f, err := q.spill.Create(owner)
 	if err != nil {
 		return nil, err
 	}
-	r := &rowFile{q: q, file: f, wait: newBuffer(q, types)}
+	r := &RowFile{q: q, file: f, wait: NewBuffer(q, types)}
 	if q.files == nil {
-		q.files = map[*rowFile]struct{}{}
+		q.files = map[*RowFile]struct{}{}
 	}
 	q.files[r] = struct{}{}
 	return r, nil
 }
 
-// add appends the rows of a batch.
-func (f *rowFile) add(b *column.Batch) error {
-	if err := f.wait.add(b); err != nil {
+// Add appends the rows of a batch.
+func (f *RowFile) Add(b *column.Batch) error {
+	if err := f.wait.Add(b); err != nil {
 		return err
 	}
-	if f.wait.held < f.q.blockBytes() {
+	if f.wait.Held < f.q.BlockBytes() {
 		return nil
 	}
-	return f.flush()
+	return f.Flush()
 }
 
-// flush writes buffered rows. It must be called before reading.
-func (f *rowFile) flush() error {
-	if f.wait.batch.N == 0 {
+// Flush writes buffered rows. It must be called before reading.
+func (f *RowFile) Flush() error {
+	if f.wait.Batch.N == 0 {
 		return nil
 	}
-	data, err := batchcodec.Encode(f.wait.batch)
+	data, err := batchcodec.Encode(f.wait.Batch)
 	if err != nil {
 		return err
 	}
@@ -73,31 +74,32 @@ func (f *rowFile) flush() error {
 		return err
 	}
 	_, err = f.file.Write(data)
-	f.wait.free()
+	f.wait.Free()
 	return err
 }
 
-// close removes the file.
-func (f *rowFile) close() {
+// Close removes the file.
+func (f *RowFile) Close() {
 	if f == nil {
 		return
 	}
 	f.file.Close()
-	f.wait.free()
+	f.wait.Free()
 	delete(f.q.files, f)
 }
 
-// open, next and close make the file an operator.
-func (f *rowFile) open() error {
+// Open flushes the file and rewinds it for Next.
+func (f *RowFile) Open() error {
 	f.own = rowReader{f: f}
-	return f.flush()
+	return f.Flush()
 }
 
-func (f *rowFile) next() (*column.Batch, error) { return f.own.next() }
+// Next implements Operator.
+func (f *RowFile) Next() (*column.Batch, error) { return f.own.next() }
 
 // rowReader reads a file from its beginning.
 type rowReader struct {
-	f  *rowFile
+	f  *RowFile
 	at int64 // offset of the next batch
 }
 

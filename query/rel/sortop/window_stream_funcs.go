@@ -1,4 +1,4 @@
-package rel
+package sortop
 
 import (
 	"github.com/alluviumdb/alluvium/internal/column"

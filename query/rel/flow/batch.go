@@ -1,4 +1,4 @@
-package rel
+package flow
 
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -9,10 +9,11 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// batchRows is the target batch size.
-const batchRows = 4096
+// BatchRows is the target batch size.
+const BatchRows = 4096
 
-func typesOf(cols []plan.OutCol) []schema.Type {
+// TypesOf returns the types of a node's output columns.
+func TypesOf(cols []plan.OutCol) []schema.Type {
 	out := make([]schema.Type, len(cols))
 	for i, c := range cols {
 		out[i] = c.Type
@@ -20,7 +21,8 @@ func typesOf(cols []plan.OutCol) []schema.Type {
 	return out
 }
 
-func vectorTypes(cols []*column.Vector) []schema.Type {
+// VectorTypes returns the type of each vector.
+func VectorTypes(cols []*column.Vector) []schema.Type {
 	out := make([]schema.Type, len(cols))
 	for i, v := range cols {
 		out[i] = v.Type
@@ -28,8 +30,8 @@ func vectorTypes(cols []*column.Vector) []schema.Type {
 	return out
 }
 
-// evalAll computes expressions over a batch.
-func evalAll(ctx *fn.Context, progs []*eval.Program, in *column.Batch) ([]*column.Vector, error) {
+// EvalAll computes expressions over a batch.
+func EvalAll(ctx *fn.Context, progs []*eval.Program, in *column.Batch) ([]*column.Vector, error) {
 	out := make([]*column.Vector, len(progs))
 	for i, p := range progs {
 		v, err := p.Eval(ctx, in, nil)
@@ -41,13 +43,13 @@ func evalAll(ctx *fn.Context, progs []*eval.Program, in *column.Batch) ([]*colum
 	return out, nil
 }
 
-// gatherer copies selected rows into a reusable batch.
-type gatherer struct {
+// Gatherer copies selected rows into a reusable batch.
+type Gatherer struct {
 	out column.Batch
 }
 
-// take returns the rows of b at pos. The result is valid until the next call.
-func (g *gatherer) take(b *column.Batch, pos []uint32) *column.Batch {
+// Take returns the rows of b at pos. The result is valid until the next call.
+func (g *Gatherer) Take(b *column.Batch, pos []uint32) *column.Batch {
 	for len(g.out.Cols) < len(b.Cols) {
 		g.out.Cols = append(g.out.Cols, &column.Vector{})
 	}
@@ -68,27 +70,19 @@ func NullColumns(types []schema.Type, n int) []*column.Vector {
 	return out
 }
 
-// BatchScan iterates over a materialized batch in slices of batchRows.
+// BatchScan iterates over a materialized batch in slices of BatchRows.
 type BatchScan struct {
-	batch *column.Batch
+	Batch *column.Batch
 	pos   int
 }
 
-func (s *BatchScan) next() *column.Batch {
-	if s.batch == nil || s.pos >= s.batch.N {
+// Next returns a view of the next rows, or nil at the end.
+func (s *BatchScan) Next() *column.Batch {
+	if s.Batch == nil || s.pos >= s.Batch.N {
 		return nil
 	}
-	end := min(s.pos+batchRows, s.batch.N)
-	out := s.batch.Slice(s.pos, end)
+	end := min(s.pos+BatchRows, s.Batch.N)
+	out := s.Batch.Slice(s.pos, end)
 	s.pos = end
 	return out
-}
-
-// AppendRowKey appends a key of the values of row i; equal rows have equal keys and
-// NULLs equal each other.
-func AppendRowKey(dst []byte, cols []*column.Vector, i int) []byte {
-	for _, v := range cols {
-		dst = kernel.AppendKey(dst, v, i)
-	}
-	return dst
 }

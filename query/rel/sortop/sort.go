@@ -1,4 +1,7 @@
-package rel
+// Package sortop implements the relational operators that sort their input: ORDER BY and top-N,
+// window functions, and gap filling. Package order provides the in-memory sort and package window
+// the functions; this package adds buffering and spilling.
+package sortop
 
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -6,20 +9,21 @@ import (
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/reduce"
+	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // sorter implements sort and top-N. Computed keys are buffered as extra trailing columns. Under
 // memory pressure it becomes an external merge sort.
 type sorter struct {
-	q     *Runtime
-	input operator
+	q     *flow.Runtime
+	input flow.Operator
 	width int // columns of the input
 	keys  []*eval.Program
 	order []reduce.SortKey
 	limit int64
 	types []schema.Type
-	buf   *buffer
-	runs  []*rowFile
+	buf   *flow.Buffer
+	runs  []*flow.RowFile
 	ready bool
 
 	rows   []uint32 // sort permutation of buf, returned up to at; unused after spilling
@@ -27,22 +31,23 @@ type sorter struct {
 	merged *reduce.Runs
 	given  int64 // rows returned from merged
 	held   int64 // bytes reserved for rows
-	g      gatherer
+	g      flow.Gatherer
 }
 
-func NewSort(b Builder, n *plan.Sort) (operator, error) {
+// NewSort returns a sort operator, or a top-N operator if n has a limit.
+func NewSort(b flow.Builder, n *plan.Sort) (flow.Operator, error) {
 	input, err := b.Build(n.Input)
 	if err != nil {
 		return nil, err
 	}
-	s := &sorter{q: b.Runtime(), input: input, limit: n.Limit, types: typesOf(n.Input.Columns())}
+	s := &sorter{q: b.Runtime(), input: input, limit: n.Limit, types: flow.TypesOf(n.Input.Columns())}
 	s.width = len(s.types)
 	s.keys, s.order, s.types, err = compileSortKeys(b, n.Keys, s.types)
 	return s, err
 }
 
 // compileSortKeys compiles sort keys; a key that is a column needs no column of its own.
-func compileSortKeys(b Builder, keys []plan.SortKey, types []schema.Type) ([]*eval.Program, []reduce.SortKey, []schema.Type, error) {
+func compileSortKeys(b flow.Builder, keys []plan.SortKey, types []schema.Type) ([]*eval.Program, []reduce.SortKey, []schema.Type, error) {
 	var progs []*eval.Program
 	var order []reduce.SortKey
 	for _, k := range keys {
@@ -62,31 +67,31 @@ func compileSortKeys(b Builder, keys []plan.SortKey, types []schema.Type) ([]*ev
 	return progs, order, types, nil
 }
 
-func (s *sorter) open() error {
+func (s *sorter) Open() error {
 	s.release()
-	return s.input.open()
+	return s.input.Open()
 }
 
-func (s *sorter) close() {
-	s.input.close()
+func (s *sorter) Close() {
+	s.input.Close()
 	s.release()
 }
 
 func (s *sorter) release() {
 	if s.buf != nil {
-		s.buf.free()
+		s.buf.Free()
 	}
 	for _, r := range s.runs {
-		r.close()
+		r.Close()
 	}
-	s.q.mem.release(s.held)
+	s.q.Mem.Release(s.held)
 	s.held, s.ready, s.runs, s.rows, s.at, s.merged, s.given = 0, false, nil, nil, 0, nil, 0
 }
 
-func (s *sorter) next() (*column.Batch, error) {
+func (s *sorter) Next() (*column.Batch, error) {
 	if !s.ready {
 		if err := s.collect(); err != nil {
-			return nil, NameOperator(err, "sort")
+			return nil, flow.NameOperator(err, "sort")
 		}
 	}
 	if s.merged != nil {
@@ -95,21 +100,21 @@ func (s *sorter) next() (*column.Batch, error) {
 	if s.at == len(s.rows) {
 		return nil, nil
 	}
-	end := min(s.at+batchRows, len(s.rows))
+	end := min(s.at+flow.BatchRows, len(s.rows))
 	rows := s.rows[s.at:end]
 	s.at = end
-	return s.g.take(&column.Batch{N: s.buf.batch.N, Cols: s.buf.batch.Cols[:s.width]}, rows), nil
+	return s.g.Take(&column.Batch{N: s.buf.Batch.N, Cols: s.buf.Batch.Cols[:s.width]}, rows), nil
 }
 
 func (s *sorter) nextMerged() (*column.Batch, error) {
-	n := int64(batchRows)
+	n := int64(flow.BatchRows)
 	if s.limit >= 0 {
 		n = min(n, s.limit-s.given)
 	}
 	if n == 0 {
 		return nil, nil
 	}
-	if err := s.q.check(); err != nil {
+	if err := s.q.Check(); err != nil {
 		return nil, err
 	}
 	b, err := s.merged.Next(int(n))
@@ -122,9 +127,9 @@ func (s *sorter) nextMerged() (*column.Batch, error) {
 
 func (s *sorter) collect() error {
 	if s.buf == nil {
-		s.buf = newBuffer(s.q, s.types)
+		s.buf = flow.NewBuffer(s.q, s.types)
 	}
-	err := drain(s.q, s.input, func(b *column.Batch, _ bool) error {
+	err := flow.Drain(s.q, s.input, func(b *column.Batch, _ bool) error {
 		if err := s.addKeyed(b); err != nil {
 			return err
 		}
@@ -142,77 +147,74 @@ func (s *sorter) finishInput() error {
 	if len(s.runs) > 0 {
 		return s.merge()
 	}
-	s.held = reduce.OrderBytes(s.buf.batch.N)
-	if err := s.q.mem.reserve(s.held); err != nil {
+	s.held = reduce.OrderBytes(s.buf.Batch.N)
+	if err := s.q.Mem.Reserve(s.held); err != nil {
 		return err
 	}
-	s.rows = reduce.Order(s.buf.batch, s.order, s.limit)
+	s.rows = reduce.Order(s.buf.Batch, s.order, s.limit)
 	return nil
 }
 
-// sortBytes estimates what sorting rows allocates: their order, and a copy of them.
-func sortBytes(b *column.Batch) int64 { return batchBytes(b) + reduce.OrderBytes(b.N) }
-
 func (s *sorter) addKeyed(b *column.Batch) error {
-	vecs, err := evalAll(s.q.ctx, s.keys, b)
+	vecs, err := flow.EvalAll(s.q.Ctx, s.keys, b)
 	if err != nil {
 		return err
 	}
 	keyed := &column.Batch{N: b.N, Cols: append(b.Cols[:s.width:s.width], vecs...)}
-	if s.buf.batch.N > 0 && s.q.canSpill() && s.q.mem.underPressure(s.buf.growth(keyed)/2+reduce.OrderBytes(s.buf.batch.N)) {
+	if s.buf.Batch.N > 0 && s.q.CanSpill() && s.q.Mem.UnderPressure(s.buf.Growth(keyed)/2+reduce.OrderBytes(s.buf.Batch.N)) {
 		if err := s.writeRun(); err != nil {
 			return err
 		}
 	}
-	return s.buf.add(keyed)
+	return s.buf.Add(keyed)
 }
 
 // prune trims a top-N buffer to N rows once it is much larger than N.
 func (s *sorter) prune() error {
-	if s.limit < 0 || int64(s.buf.batch.N) < 2*s.limit+4*batchRows {
+	if s.limit < 0 || int64(s.buf.Batch.N) < 2*s.limit+4*flow.BatchRows {
 		return nil
 	}
-	if err := s.q.mem.check(sortBytes(s.buf.batch)); err != nil {
+	if err := s.q.Mem.Check(flow.SortBytes(s.buf.Batch)); err != nil {
 		return err
 	}
-	best := reduce.Sort(s.buf.batch, s.order, s.limit)
-	s.buf.free()
-	return s.buf.add(best)
+	best := reduce.Sort(s.buf.Batch, s.order, s.limit)
+	s.buf.Free()
+	return s.buf.Add(best)
 }
 
 // writeRun spills the buffer as a sorted run.
 func (s *sorter) writeRun() error {
-	f, err := s.q.newRowFile("sort", s.types)
+	f, err := s.q.NewRowFile("sort", s.types)
 	if err != nil {
 		return err
 	}
 	s.runs = append(s.runs, f)
-	order := reduce.Order(s.buf.batch, s.order, s.limit)
-	for from := 0; from < len(order); from += batchRows {
-		if err := s.q.check(); err != nil {
+	order := reduce.Order(s.buf.Batch, s.order, s.limit)
+	for from := 0; from < len(order); from += flow.BatchRows {
+		if err := s.q.Check(); err != nil {
 			return err
 		}
-		if err := f.add(s.g.take(s.buf.batch, order[from:min(from+batchRows, len(order))])); err != nil {
+		if err := f.Add(s.g.Take(s.buf.Batch, order[from:min(from+flow.BatchRows, len(order))])); err != nil {
 			return err
 		}
 	}
-	s.buf.drop()
-	return f.flush()
+	s.buf.Drop()
+	return f.Flush()
 }
 
 // merge begins to read the runs.
 func (s *sorter) merge() error {
-	if s.buf.batch.N > 0 {
+	if s.buf.Batch.N > 0 {
 		if err := s.writeRun(); err != nil {
 			return err
 		}
 	}
 	var sources []func() (*column.Batch, error)
 	for _, r := range s.runs {
-		if err := r.open(); err != nil {
+		if err := r.Open(); err != nil {
 			return err
 		}
-		sources = append(sources, r.next)
+		sources = append(sources, r.Next)
 	}
 	s.merged = reduce.NewRuns(s.order, sources)
 	return nil

@@ -1,4 +1,4 @@
-package rel
+package sortop
 
 import (
 	"slices"
@@ -7,6 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/order"
+	"github.com/alluviumdb/alluvium/query/rel/flow"
 	"github.com/alluviumdb/alluvium/query/window"
 )
 
@@ -14,16 +15,16 @@ import (
 // aggregates need only their state. For whole-partition aggregates, a partition that spans batches
 // is spilled until its totals are known.
 type windowStream struct {
-	q     *Runtime
-	input operator // a sort
+	q     *flow.Runtime
+	input flow.Operator // a sort
 	sort  *windowSort
 	calls []streamedCall
 	peers bool // some frame extends to the current row's last peer
 
-	wait  *buffer          // rows that are not computed yet
+	wait  *flow.Buffer     // rows that are not computed yet
 	last  []*column.Vector // keys of the last processed row, or nil
 	ranks streamedRanks
-	part  *rowFile // spilled prefix of the current partition, or nil
+	part  *flow.RowFile // spilled prefix of the current partition, or nil
 	ended bool
 	queue []streamedRows
 }
@@ -50,8 +51,8 @@ const (
 
 // streamedRows are finished rows: a batch, or a file without the columns of totals.
 type streamedRows struct {
-	rows   BatchScan
-	file   *rowFile
+	rows   flow.BatchScan
+	file   *flow.RowFile
 	totals []*column.Vector // single-row vectors
 }
 
@@ -70,7 +71,7 @@ func (c *windowCall) streams() streamed {
 	return notStreamed
 }
 
-func newWindowStream(q *Runtime, input operator, s *windowSort) *windowStream {
+func newWindowStream(q *flow.Runtime, input flow.Operator, s *windowSort) *windowStream {
 	w := &windowStream{q: q, input: input, sort: s}
 	for i := range s.calls {
 		c := streamedCall{windowCall: &s.calls[i], how: s.calls[i].streams()}
@@ -82,21 +83,21 @@ func newWindowStream(q *Runtime, input operator, s *windowSort) *windowStream {
 	return w
 }
 
-func (w *windowStream) open() error { return w.input.open() }
+func (w *windowStream) Open() error { return w.input.Open() }
 
-func (w *windowStream) close() {
-	w.input.close()
+func (w *windowStream) Close() {
+	w.input.Close()
 	if w.wait != nil {
-		w.wait.free()
+		w.wait.Free()
 	}
-	w.part.close()
+	w.part.Close()
 	for _, r := range w.queue {
-		r.file.close()
+		r.file.Close()
 	}
 	w.part, w.queue = nil, nil
 }
 
-func (w *windowStream) next() (*column.Batch, error) {
+func (w *windowStream) Next() (*column.Batch, error) {
 	for {
 		if len(w.queue) > 0 {
 			b, err := w.queue[0].next()
@@ -117,11 +118,11 @@ func (w *windowStream) next() (*column.Batch, error) {
 
 func (r *streamedRows) next() (*column.Batch, error) {
 	if r.file == nil {
-		return r.rows.next(), nil
+		return r.rows.Next(), nil
 	}
-	b, err := r.file.next()
+	b, err := r.file.Next()
 	if b == nil {
-		r.file.close()
+		r.file.Close()
 		return nil, err
 	}
 	return withTotals(b, r.totals), nil
@@ -138,12 +139,12 @@ func withTotals(b *column.Batch, totals []*column.Vector) *column.Batch {
 
 // read computes the next rows.
 func (w *windowStream) read() error {
-	if err := w.q.check(); err != nil {
+	if err := w.q.Check(); err != nil {
 		return err
 	}
-	for most := 4 * w.q.blockBytes(); ; most *= 2 {
-		for !w.ended && (w.wait == nil || w.wait.held < most) {
-			b, err := w.input.next()
+	for most := 4 * w.q.BlockBytes(); ; most *= 2 {
+		for !w.ended && (w.wait == nil || w.wait.Held < most) {
+			b, err := w.input.Next()
 			if err != nil {
 				return err
 			}
@@ -151,16 +152,16 @@ func (w *windowStream) read() error {
 				break
 			}
 			if w.wait == nil {
-				w.wait = newBuffer(w.q, vectorTypes(b.Cols))
+				w.wait = flow.NewBuffer(w.q, flow.VectorTypes(b.Cols))
 			}
-			if err := w.wait.add(b); err != nil {
+			if err := w.wait.Add(b); err != nil {
 				return err
 			}
 		}
 		if w.wait == nil {
 			return nil
 		}
-		if done, err := w.compute(w.wait.batch); done || err != nil {
+		if done, err := w.compute(w.wait.Batch); done || err != nil {
 			return err
 		}
 	}
@@ -187,11 +188,11 @@ func (w *windowStream) compute(in *column.Batch) (bool, error) {
 		return false, err
 	}
 	old := w.wait
-	w.wait = newBuffer(w.q, vectorTypes(in.Cols))
+	w.wait = flow.NewBuffer(w.q, flow.VectorTypes(in.Cols))
 	if n < in.N {
-		err = w.wait.add(in.Slice(n, in.N))
+		err = w.wait.Add(in.Slice(n, in.N))
 	}
-	old.drop()
+	old.Drop()
 	return true, err
 }
 
@@ -289,20 +290,20 @@ func (w *windowStream) partition(in *column.Batch, peers []uint32, samePeers, wh
 	w.ranks = ranks
 	switch {
 	case w.calls[len(w.calls)-1].how != streamedTotal:
-		w.queue = append(w.queue, streamedRows{rows: BatchScan{batch: out}})
+		w.queue = append(w.queue, streamedRows{rows: flow.BatchScan{Batch: out}})
 		return nil
 	case whole && w.part == nil:
 		totals, err := w.totals()
-		w.queue = append(w.queue, streamedRows{rows: BatchScan{batch: withTotals(out, totals)}})
+		w.queue = append(w.queue, streamedRows{rows: flow.BatchScan{Batch: withTotals(out, totals)}})
 		return err
 	}
 	if w.part == nil {
 		var err error
-		if w.part, err = w.q.newRowFile("window functions", vectorTypes(out.Cols)); err != nil {
+		if w.part, err = w.q.NewRowFile("window functions", flow.VectorTypes(out.Cols)); err != nil {
 			return err
 		}
 	}
-	return w.part.add(out)
+	return w.part.Add(out)
 }
 
 // endPartition finishes a spilled partition.
@@ -314,11 +315,11 @@ func (w *windowStream) endPartition() error {
 	w.part = nil
 	var err error
 	if r.totals, err = w.totals(); err != nil {
-		r.file.close()
+		r.file.Close()
 		return err
 	}
 	w.queue = append(w.queue, r)
-	return r.file.open()
+	return r.file.Open()
 }
 
 // totals returns the results of aggregations of the partition as a whole.

@@ -1,4 +1,4 @@
-package rel
+package sortop
 
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -7,28 +7,30 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn/timefn"
 	"github.com/alluviumdb/alluvium/query/order"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/rel/flow"
 	"github.com/alluviumdb/alluvium/query/window"
 )
 
 // gapFill adds a row for each empty time bucket of each series.
 type gapFill struct {
-	q               *Runtime
-	input           operator
+	q               *flow.Runtime
+	input           flow.Operator
 	node            *plan.GapFill
 	types           []schema.Type
 	width, from, to *eval.Program
-	rows            batchAccumulator
-	out             BatchScan
+	rows            flow.BatchAccumulator
+	out             flow.BatchScan
 	ready           bool
 }
 
-func NewGapFill(b Builder, n *plan.GapFill) (operator, error) {
+// NewGapFill returns an operator that adds rows for the missing time buckets of each series.
+func NewGapFill(b flow.Builder, n *plan.GapFill) (flow.Operator, error) {
 	input, err := b.Build(n.Input)
 	if err != nil {
 		return nil, err
 	}
-	g := &gapFill{q: b.Runtime(), input: input, node: n, types: typesOf(n.Columns())}
-	g.rows = newBatchAccumulator(b.Runtime(), g.types)
+	g := &gapFill{q: b.Runtime(), input: input, node: n, types: flow.TypesOf(n.Columns())}
+	g.rows = flow.NewBatchAccumulator(b.Runtime(), g.types)
 	if g.width, err = b.Compile(n.Width); err != nil {
 		return nil, err
 	}
@@ -39,32 +41,32 @@ func NewGapFill(b Builder, n *plan.GapFill) (operator, error) {
 	return g, err
 }
 
-func (g *gapFill) open() error {
+func (g *gapFill) Open() error {
 	g.ready = false
-	return g.input.open()
+	return g.input.Open()
 }
 
-func (g *gapFill) close() {
-	g.input.close()
-	g.rows.free()
+func (g *gapFill) Close() {
+	g.input.Close()
+	g.rows.Free()
 }
 
-func (g *gapFill) next() (*column.Batch, error) {
+func (g *gapFill) Next() (*column.Batch, error) {
 	if !g.ready {
 		if err := g.run(); err != nil {
 			return nil, err
 		}
 		g.ready = true
 	}
-	return g.out.next(), nil
+	return g.out.Next(), nil
 }
 
 func (g *gapFill) run() error {
-	g.rows.free()
-	if err := drain(g.q, g.input, g.rows.add); err != nil {
+	g.rows.Free()
+	if err := flow.Drain(g.q, g.input, g.rows.Add); err != nil {
 		return err
 	}
-	in, err := g.rows.batch()
+	in, err := g.rows.Batch()
 	if err != nil {
 		return err
 	}
@@ -86,13 +88,13 @@ func (g *gapFill) run() error {
 			return err
 		}
 	}
-	g.out = BatchScan{batch: f.batch(g.types, g.node)}
+	g.out = flow.BatchScan{Batch: f.batch(g.types, g.node)}
 	return nil
 }
 
 // filler builds the output of gapFill.
 type filler struct {
-	q       *Runtime
+	q       *flow.Runtime
 	in      *column.Batch
 	time    *column.Vector
 	buckets timefn.Buckets
@@ -145,7 +147,7 @@ func (g *gapFill) value(p *eval.Program) (column.Value, error) {
 	if p == nil {
 		return column.Value{Null: true}, nil
 	}
-	v, err := p.Eval(g.q.ctx, &column.Batch{N: 1}, nil)
+	v, err := p.Eval(g.q.Ctx, &column.Batch{N: 1}, nil)
 	if err != nil {
 		return column.Value{}, err
 	}
@@ -184,7 +186,7 @@ func (f *filler) series(o *order.Order, a, b uint32) error {
 	fill := func(to int64) error {
 		for ; next < to; next = f.buckets.Next(next) {
 			f.add(missing, a, next, o)
-			if len(f.rows)&(batchRows-1) == 0 {
+			if len(f.rows)&(flow.BatchRows-1) == 0 {
 				if err := f.checkLimits(); err != nil {
 					return err
 				}
@@ -223,10 +225,10 @@ func (f *filler) add(row, place uint32, t int64, o *order.Order) {
 
 // checkLimits checks cancellation and memory, because a wide time range generates many rows.
 func (f *filler) checkLimits() error {
-	if err := f.q.check(); err != nil {
+	if err := f.q.Check(); err != nil {
 		return err
 	}
-	return f.q.mem.check(int64(len(f.rows)) * (32 + 16*int64(len(f.in.Cols))))
+	return f.q.Mem.Check(int64(len(f.rows)) * (32 + 16*int64(len(f.in.Cols))))
 }
 
 // batch returns the output. Generated rows are NULL except for the series and time columns.

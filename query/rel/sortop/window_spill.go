@@ -1,4 +1,4 @@
-package rel
+package sortop
 
 import (
 	"slices"
@@ -7,6 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/order"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // windowSpill hash-partitions window input by the PARTITION BY keys common to all calls, so that
@@ -14,7 +15,7 @@ import (
 type windowSpill struct {
 	keys  []*eval.Program // empty if there is no common key
 	level int
-	parts *spillPartitions // nil: all rows fit so far
+	parts *flow.SpillPartitions // nil: all rows fit so far
 	rest  *windows
 }
 
@@ -40,11 +41,11 @@ func (w *windows) add(b *column.Batch, owned bool) error {
 		return w.chain.first.addKeyed(b)
 	}
 	if d.parts == nil {
-		whole := len(d.keys) == 0 || d.level == MaxSpillLevel
-		if w.rows.rows == 0 || whole && !w.streams() || !w.q.canSpill() ||
+		whole := len(d.keys) == 0 || d.level == flow.MaxSpillLevel
+		if w.rows.Rows == 0 || whole && !w.streams() || !w.q.CanSpill() ||
 			// The results may need as much memory as the input.
-			!w.q.mem.underPressure(batchBytes(b)+w.rows.held+int64(w.rows.rows)*order.BytesPerRow) {
-			return w.rows.add(b, owned)
+			!w.q.Mem.UnderPressure(flow.BatchBytes(b)+w.rows.Held+int64(w.rows.Rows)*order.BytesPerRow) {
+			return w.rows.Add(b, owned)
 		}
 		if whole {
 			if err := w.beginStream(); err != nil {
@@ -52,23 +53,23 @@ func (w *windows) add(b *column.Batch, owned bool) error {
 			}
 			return w.chain.first.addKeyed(b)
 		}
-		d.parts = w.q.newSpillPartitions("window functions", w.types, d.level)
-		for _, part := range w.rows.parts {
+		d.parts = w.q.NewSpillPartitions("window functions", w.types, d.level)
+		for _, part := range w.rows.Parts {
 			if err := w.spillBatch(part); err != nil {
 				return err
 			}
 		}
-		w.rows.free()
+		w.rows.Free()
 	}
 	return w.spillBatch(b)
 }
 
 func (w *windows) spillBatch(b *column.Batch) error {
-	keys, err := evalAll(w.q.ctx, w.spill.keys, b)
+	keys, err := flow.EvalAll(w.q.Ctx, w.spill.keys, b)
 	if err != nil {
 		return err
 	}
-	return w.spill.parts.add(b, keys)
+	return w.spill.parts.Add(b, keys)
 }
 
 // nextPart returns the next batch from the spilled partitions.
@@ -76,30 +77,30 @@ func (w *windows) nextPart() (*column.Batch, error) {
 	d := &w.spill
 	for {
 		if d.rest != nil {
-			if b, err := d.rest.next(); b != nil || err != nil {
+			if b, err := d.rest.Next(); b != nil || err != nil {
 				return b, err
 			}
-			d.rest.close()
+			d.rest.Close()
 			d.rest = nil
 		}
-		in := d.parts.take()
+		in := d.parts.Take()
 		if in == nil {
 			return nil, nil
 		}
 		rest := *w
-		rest.input, rest.rows, rest.held, rest.out, rest.ready = in, newBatchAccumulator(w.q, w.types), 0, BatchScan{}, false
+		rest.input, rest.rows, rest.held, rest.out, rest.ready = in, flow.NewBatchAccumulator(w.q, w.types), 0, flow.BatchScan{}, false
 		rest.spill, rest.chain = windowSpill{keys: d.keys, level: d.level + 1}, nil
 		d.rest = &rest
-		if err := rest.open(); err != nil {
+		if err := rest.Open(); err != nil {
 			return nil, err
 		}
 	}
 }
 
 func (d *windowSpill) close() {
-	d.parts.close()
+	d.parts.Close()
 	if d.rest != nil {
-		d.rest.close()
+		d.rest.Close()
 	}
 	d.parts, d.rest = nil, nil
 }

@@ -1,4 +1,4 @@
-package rel
+package flow
 
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -6,33 +6,36 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// spillPartitions hash-partitions rows into temporary files, so that equal keys share a file. A
+// SpillPartitions hash-partitions rows into temporary files, so that equal keys share a file. A
 // spilling operator processes one partition at a time and repartitions any that is still too large.
-type spillPartitions struct {
+type SpillPartitions struct {
 	q     *Runtime
 	owner string
 	types []schema.Type
 	level int
-	files [PartitionCount]*rowFile
+	files [PartitionCount]*RowFile
 
 	hashes []uint64
 	pos    [PartitionCount][]uint32
-	g      gatherer
+	g      Gatherer
 }
 
 const (
+	// PartitionCount is the fan-out of one level of partitioning.
 	PartitionCount = 16
 	// MaxSpillLevel limits recursive repartitioning: 16^4 partitions are enough, and no depth can split
 	// a single key.
 	MaxSpillLevel = 4
 )
 
-func (q *Runtime) newSpillPartitions(owner string, types []schema.Type, level int) *spillPartitions {
-	return &spillPartitions{q: q, owner: owner, types: types, level: level}
+// NewSpillPartitions returns empty partitions for the operator named owner. level is the
+// repartitioning depth; each level uses a different hash function.
+func (q *Runtime) NewSpillPartitions(owner string, types []schema.Type, level int) *SpillPartitions {
+	return &SpillPartitions{q: q, owner: owner, types: types, level: level}
 }
 
-// add writes each row of b to its partition. keys holds the key columns of b's rows.
-func (p *spillPartitions) add(b *column.Batch, keys []*column.Vector) error {
+// Add writes each row of b to its partition. keys holds the key columns of b's rows.
+func (p *SpillPartitions) Add(b *column.Batch, keys []*column.Vector) error {
 	if cap(p.hashes) < b.N {
 		p.hashes = make([]uint64, b.N)
 	}
@@ -55,32 +58,33 @@ func (p *spillPartitions) add(b *column.Batch, keys []*column.Vector) error {
 			continue
 		}
 		if p.files[k] == nil {
-			f, err := p.q.newRowFile(p.owner, p.types)
+			f, err := p.q.NewRowFile(p.owner, p.types)
 			if err != nil {
 				return err
 			}
 			p.files[k] = f
 		}
-		if err := p.files[k].add(p.g.take(width, pos)); err != nil {
+		if err := p.files[k].Add(p.g.Take(width, pos)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// AddSelected is add for some of the rows.
-func (p *spillPartitions) AddSelected(b *column.Batch, keys []*column.Vector, pos []uint32) error {
+// AddSelected is Add for the rows at pos.
+func (p *SpillPartitions) AddSelected(b *column.Batch, keys []*column.Vector, pos []uint32) error {
 	switch len(pos) {
 	case 0:
 		return nil
 	case b.N:
-		return p.add(b, keys)
+		return p.Add(b, keys)
 	}
-	rows, of := gatherer{}, gatherer{}
-	return p.add(rows.take(b, pos), of.take(&column.Batch{N: b.N, Cols: keys}, pos).Cols)
+	rows, of := Gatherer{}, Gatherer{}
+	return p.Add(rows.Take(b, pos), of.Take(&column.Batch{N: b.N, Cols: keys}, pos).Cols)
 }
 
-func (p *spillPartitions) flush() error {
+// Flush writes the buffered rows of every partition. p may be nil.
+func (p *SpillPartitions) Flush() error {
 	if p == nil {
 		return nil
 	}
@@ -88,15 +92,15 @@ func (p *spillPartitions) flush() error {
 		if f == nil {
 			continue
 		}
-		if err := f.flush(); err != nil {
+		if err := f.Flush(); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// take returns the next non-empty partition, or nil. The caller closes it.
-func (p *spillPartitions) take() operator {
+// Take returns the next non-empty partition, or nil. The caller closes it.
+func (p *SpillPartitions) Take() Operator {
 	if p == nil {
 		return nil
 	}
@@ -109,27 +113,22 @@ func (p *spillPartitions) take() operator {
 }
 
 // Partition returns part i, which the caller closes.
-func (p *spillPartitions) Partition(i int) operator {
+func (p *SpillPartitions) Partition(i int) Operator {
 	f := p.files[i]
 	if f == nil {
-		return emptyOperator{}
+		return EmptyOperator{}
 	}
 	p.files[i] = nil
 	return f
 }
 
-func (p *spillPartitions) close() {
+// Close removes the partitions that have not been taken. p may be nil.
+func (p *SpillPartitions) Close() {
 	if p == nil {
 		return
 	}
 	for i, f := range p.files {
-		f.close()
+		f.Close()
 		p.files[i] = nil
 	}
 }
-
-type emptyOperator struct{}
-
-func (emptyOperator) open() error                  { return nil }
-func (emptyOperator) next() (*column.Batch, error) { return nil, nil }
-func (emptyOperator) close()                       {}

@@ -1,4 +1,4 @@
-package rel
+package sortop
 
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -6,6 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/rel/flow"
 	"github.com/alluviumdb/alluvium/query/window"
 )
 
@@ -24,7 +25,7 @@ type frameEnd struct {
 	offset, at *eval.Program
 }
 
-func compileFrame(b Builder, n *plan.WindowFrame, order []plan.SortKey) (windowFrame, error) {
+func compileFrame(b flow.Builder, n *plan.WindowFrame, order []plan.SortKey) (windowFrame, error) {
 	f := windowFrame{node: n, order: order}
 	var err error
 	if f.key, err = b.Compile(n.Key); err != nil {
@@ -37,7 +38,7 @@ func compileFrame(b Builder, n *plan.WindowFrame, order []plan.SortKey) (windowF
 	return f, err
 }
 
-func compileFrameEnd(b Builder, name string, n *plan.FrameBound) (frameEnd, error) {
+func compileFrameEnd(b flow.Builder, name string, n *plan.FrameBound) (frameEnd, error) {
 	e := frameEnd{name: name, kind: n.Kind}
 	var err error
 	if e.offset, err = b.Compile(n.Offset); err != nil {
@@ -48,7 +49,7 @@ func compileFrameEnd(b Builder, name string, n *plan.FrameBound) (frameEnd, erro
 }
 
 // resolve evaluates the frame offsets and, for RANGE, the boundary values of each row.
-func (f *windowFrame) resolve(q *Runtime, in *column.Batch) (window.Frame, error) {
+func (f *windowFrame) resolve(q *flow.Runtime, in *column.Batch) (window.Frame, error) {
 	out := window.Frame{Mode: f.node.Mode, Start: f.start.kind, End: f.end.kind, Exclude: f.node.Exclude}
 	start, err := f.start.value(q, in.N, f.key != nil)
 	if err != nil {
@@ -59,7 +60,7 @@ func (f *windowFrame) resolve(q *Runtime, in *column.Batch) (window.Frame, error
 		out.StartOffset, out.EndOffset = start.I, end.I
 		return out, err
 	}
-	key, err := f.key.Eval(q.ctx, in, nil)
+	key, err := f.key.Eval(q.Ctx, in, nil)
 	if err != nil {
 		return out, err
 	}
@@ -73,11 +74,11 @@ func (f *windowFrame) resolve(q *Runtime, in *column.Batch) (window.Frame, error
 
 // value evaluates the offset and rejects NULL or negative values. As in PostgreSQL, a negative
 // RANGE offset is accepted on empty input.
-func (e *frameEnd) value(q *Runtime, rows int, isRange bool) (column.Value, error) {
+func (e *frameEnd) value(q *flow.Runtime, rows int, isRange bool) (column.Value, error) {
 	if e.offset == nil {
 		return column.Value{}, nil
 	}
-	vec, err := e.offset.Eval(q.ctx, &column.Batch{N: 1}, nil)
+	vec, err := e.offset.Eval(q.Ctx, &column.Batch{N: 1}, nil)
 	if err != nil {
 		return column.Value{}, err
 	}
@@ -110,12 +111,12 @@ func isNegative(v column.Value) bool {
 
 // bounds returns for each row the value at which its frame ends; nil for an end without
 // offset.
-func (e *frameEnd) bounds(q *Runtime, in *column.Batch, key *window.RangeKey, offset column.Value, end bool) (*column.Vector, error) {
+func (e *frameEnd) bounds(q *flow.Runtime, in *column.Batch, key *window.RangeKey, offset column.Value, end bool) (*column.Vector, error) {
 	switch {
 	case e.offset == nil:
 		return nil, nil
 	case e.at == nil:
 		return key.Shift(offset, e.kind == window.Preceding, end), nil
 	}
-	return e.at.Eval(q.ctx, in, nil)
+	return e.at.Eval(q.Ctx, in, nil)
 }

@@ -1,4 +1,4 @@
-package rel
+package sortop
 
 import (
 	"slices"
@@ -6,13 +6,14 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/reduce"
+	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // windowChain evaluates window functions over input that neither fits in memory nor can be
 // hash-partitioned. It chains an external sort and a windowStream for each ordering.
 type windowChain struct {
 	first   *sorter
-	last    operator
+	last    flow.Operator
 	numbers []int // call number of each result column
 }
 
@@ -31,12 +32,12 @@ func (w *windows) beginStream() error {
 	c := &windowChain{}
 	w.chain = c
 	types := slices.Clone(w.types)
-	var input operator = emptyOperator{}
+	var input flow.Operator = flow.EmptyOperator{}
 	for i := range w.sorts {
 		s := &w.sorts[i]
 		sorted := newWindowSorter(w.q, s, input, types)
 		if c.first == nil {
-			c.first, sorted.buf = sorted, newBuffer(w.q, sorted.types)
+			c.first, sorted.buf = sorted, flow.NewBuffer(w.q, sorted.types)
 		}
 		stream := newWindowStream(w.q, sorted, s)
 		for _, call := range stream.calls {
@@ -44,10 +45,10 @@ func (w *windows) beginStream() error {
 		}
 		c.last, input = stream, stream
 	}
-	return w.rows.drainTo(c.first.addKeyed)
+	return w.rows.DrainTo(c.first.addKeyed)
 }
 
-func newWindowSorter(q *Runtime, w *windowSort, input operator, types []schema.Type) *sorter {
+func newWindowSorter(q *flow.Runtime, w *windowSort, input flow.Operator, types []schema.Type) *sorter {
 	s := &sorter{q: q, input: input, width: len(types), keys: w.keys, limit: -1, types: slices.Clone(types)}
 	for i, p := range w.keys {
 		k := reduce.SortKey{Col: len(s.types)}
@@ -61,7 +62,7 @@ func newWindowSorter(q *Runtime, w *windowSort, input operator, types []schema.T
 
 // next returns the next batch, with the result columns in call order.
 func (c *windowChain) next() (*column.Batch, error) {
-	b, err := c.last.next()
+	b, err := c.last.Next()
 	if b == nil || err != nil {
 		return nil, err
 	}
@@ -75,6 +76,6 @@ func (c *windowChain) next() (*column.Batch, error) {
 
 func (c *windowChain) close() {
 	if c != nil {
-		c.last.close()
+		c.last.Close()
 	}
 }

@@ -1,4 +1,4 @@
-package rel
+package sortop
 
 import (
 	"slices"
@@ -6,21 +6,23 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/eval"
+	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/order"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/rel/flow"
 	"github.com/alluviumdb/alluvium/query/window"
 )
 
 // windows appends one column per window function. It buffers its input and sorts it once per
 // distinct ordering. The output is in the order of the last sort.
 type windows struct {
-	q      *Runtime
-	input  operator
+	q      *flow.Runtime
+	input  flow.Operator
 	types  []schema.Type
 	sorts  []windowSort
-	rows   batchAccumulator
+	rows   flow.BatchAccumulator
 	held   int64 // bytes of the results
-	out    BatchScan
+	out    flow.BatchScan
 	ready  bool
 	limits windowLimits
 	// top is set for a per-partition top-N; ranking names its ranking function.
@@ -46,13 +48,14 @@ type windowCall struct {
 	frame  windowFrame
 }
 
-func NewWindow(b Builder, n *plan.Window) (operator, error) {
+// NewWindow returns an operator that appends one column per window function to its input.
+func NewWindow(b flow.Builder, n *plan.Window) (flow.Operator, error) {
 	input, err := b.Build(n.Input)
 	if err != nil {
 		return nil, err
 	}
-	w := &windows{q: b.Runtime(), input: input, types: typesOf(n.Input.Columns()), limits: windowLimits{b.Runtime()}}
-	w.rows = newBatchAccumulator(b.Runtime(), w.types)
+	w := &windows{q: b.Runtime(), input: input, types: flow.TypesOf(n.Input.Columns()), limits: windowLimits{b.Runtime()}}
+	w.rows = flow.NewBatchAccumulator(b.Runtime(), w.types)
 	if w.top = n.Top; w.top != nil {
 		w.ranking = n.Calls[w.top.Call].Func
 	}
@@ -74,7 +77,7 @@ func NewWindow(b Builder, n *plan.Window) (operator, error) {
 }
 
 // addWindowSort finds or adds the order that a call needs.
-func addWindowSort(b Builder, w *windows, n *plan.WindowCall) (*windowSort, error) {
+func addWindowSort(b flow.Builder, w *windows, n *plan.WindowCall) (*windowSort, error) {
 	for i := range w.sorts {
 		if w.sorts[i].node.SameOrder(n) {
 			return &w.sorts[i], nil
@@ -96,7 +99,7 @@ func addWindowSort(b Builder, w *windows, n *plan.WindowCall) (*windowSort, erro
 	return &w.sorts[len(w.sorts)-1], nil
 }
 
-func compileWindowCall(b Builder, n *plan.WindowCall, number int) (windowCall, error) {
+func compileWindowCall(b flow.Builder, n *plan.WindowCall, number int) (windowCall, error) {
 	c := windowCall{node: n, number: number}
 	args := n.Args
 	var err error
@@ -113,40 +116,40 @@ func compileWindowCall(b Builder, n *plan.WindowCall, number int) (windowCall, e
 	return c, err
 }
 
-func (w *windows) open() error {
+func (w *windows) Open() error {
 	w.ready = false
-	return w.input.open()
+	return w.input.Open()
 }
 
-func (w *windows) close() {
-	w.input.close()
+func (w *windows) Close() {
+	w.input.Close()
 	w.free()
 }
 
 func (w *windows) free() {
-	w.q.mem.release(w.held)
+	w.q.Mem.Release(w.held)
 	w.held = 0
 	w.spill.close()
 	w.chain.close()
 	w.chain = nil
-	w.rows.free()
+	w.rows.Free()
 }
 
-func (w *windows) next() (*column.Batch, error) {
+func (w *windows) Next() (*column.Batch, error) {
 	if !w.ready {
 		if err := w.run(); err != nil {
-			return nil, NameOperator(err, "window functions")
+			return nil, flow.NameOperator(err, "window functions")
 		}
 		w.ready = true
 	}
 	switch {
 	case w.chain != nil:
 		b, err := w.chain.next()
-		return b, NameOperator(err, "window functions")
+		return b, flow.NameOperator(err, "window functions")
 	case w.spill.parts != nil:
 		return w.nextPart()
 	}
-	return w.out.next(), nil
+	return w.out.Next(), nil
 }
 
 func (w *windows) run() error {
@@ -158,9 +161,9 @@ func (w *windows) run() error {
 	case w.chain != nil:
 		return w.chain.first.finishInput()
 	case w.spill.parts != nil:
-		return w.spill.parts.flush()
+		return w.spill.parts.Flush()
 	}
-	in, err := w.rows.batch()
+	in, err := w.rows.Batch()
 	if err != nil {
 		return err
 	}
@@ -174,7 +177,7 @@ func (w *windows) run() error {
 	for i, n := range r.numbers {
 		cols[len(in.Cols)+n] = r.cols[i]
 	}
-	w.out = BatchScan{batch: &column.Batch{N: in.N, Cols: cols}}
+	w.out = flow.BatchScan{Batch: &column.Batch{N: in.N, Cols: cols}}
 	return nil
 }
 
@@ -229,11 +232,11 @@ func (w *windows) computeSort(s *windowSort, in *column.Batch, r *windowResults)
 }
 
 // order sorts by the partition and order keys.
-func (s *windowSort) order(q *Runtime, in *column.Batch) (*order.Order, error) {
-	if err := q.mem.check(int64(in.N) * (order.BytesPerRow + int64(len(s.keys))*8)); err != nil {
+func (s *windowSort) order(q *flow.Runtime, in *column.Batch) (*order.Order, error) {
+	if err := q.Mem.Check(int64(in.N) * (order.BytesPerRow + int64(len(s.keys))*8)); err != nil {
 		return nil, err
 	}
-	if err := q.check(); err != nil {
+	if err := q.Check(); err != nil {
 		return nil, err
 	}
 	keys, err := s.sortKeys(q, in)
@@ -244,8 +247,8 @@ func (s *windowSort) order(q *Runtime, in *column.Batch) (*order.Order, error) {
 }
 
 // sortKeys evaluates the partition and order keys.
-func (s *windowSort) sortKeys(q *Runtime, in *column.Batch) ([]order.Key, error) {
-	vecs, err := evalAll(q.ctx, s.keys, in)
+func (s *windowSort) sortKeys(q *flow.Runtime, in *column.Batch) ([]order.Key, error) {
+	vecs, err := flow.EvalAll(q.Ctx, s.keys, in)
 	if err != nil {
 		return nil, err
 	}
@@ -262,7 +265,7 @@ func (s *windowSort) sortKeys(q *Runtime, in *column.Batch) ([]order.Key, error)
 // compute returns the values of a call for sorted rows.
 func (c *windowCall) compute(w *windows, in *column.Batch, rows *window.Rows) (*column.Vector, error) {
 	q := w.q
-	if err := q.check(); err != nil {
+	if err := q.Check(); err != nil {
 		return nil, err
 	}
 	frame, err := c.frame.resolve(q, in)
@@ -284,11 +287,11 @@ func (c *windowCall) compute(w *windows, in *column.Batch, rows *window.Rows) (*
 }
 
 // arguments evaluates the call's arguments and its FILTER bitmap, which is nil without FILTER.
-func (c *windowCall) arguments(q *Runtime, in *column.Batch) ([]*column.Vector, column.Bitmap, error) {
+func (c *windowCall) arguments(q *flow.Runtime, in *column.Batch) ([]*column.Vector, column.Bitmap, error) {
 	var filter column.Bitmap
 	if c.filter != nil {
 		filter = column.NewBitmap(in.N)
-		if err := c.filter.Filter(q.ctx, in, nil, filter); err != nil {
+		if err := c.filter.Filter(q.Ctx, in, nil, filter); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -298,7 +301,7 @@ func (c *windowCall) arguments(q *Runtime, in *column.Batch) ([]*column.Vector, 
 		if c.node.Agg != nil && c.node.Agg.Spec.AcceptsScaled() {
 			eval = p.EvalScaled
 		}
-		v, err := eval(q.ctx, in, filter)
+		v, err := eval(q.Ctx, in, filter)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -309,21 +312,34 @@ func (c *windowCall) arguments(q *Runtime, in *column.Batch) ([]*column.Vector, 
 
 // hold reserves memory for a result.
 func (w *windows) hold(v *column.Vector) error {
-	n := vectorBytes(v)
+	n := flow.VectorBytes(v)
 	w.held += n
-	return w.q.mem.reserve(n)
+	return w.q.Mem.Reserve(n)
 }
 
 // windowLimits implements window.Limits. It is safe for concurrent use.
-type windowLimits struct{ q *Runtime }
+type windowLimits struct{ q *flow.Runtime }
 
-func (l windowLimits) Check() error { return l.q.check() }
+func (l windowLimits) Check() error { return l.q.Check() }
 
 func (l windowLimits) CheckMemory(n int64) error {
-	account := l.q.ctx.Memory
+	account := l.q.Ctx.Memory
 	if err := account.Reserve(n); err != nil {
 		return err
 	}
 	account.Release(n)
+	return nil
+}
+
+// permute reorders cols by rows, one column at a time to limit peak memory.
+func permute(q *flow.Runtime, cols []*column.Vector, rows []uint32) error {
+	for i, v := range cols {
+		if err := q.Mem.Check(flow.VectorBytes(v)); err != nil {
+			return err
+		}
+		dst := &column.Vector{}
+		kernel.Gather(v, rows, dst)
+		cols[i] = dst
+	}
 	return nil
 }

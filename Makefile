@@ -47,7 +47,7 @@ FAST_GC := GOGC=500 GOMEMLIMIT=1500MiB
 # `make lint` runs vet, which on an empty cache would analyze every dependency.
 GO_TEST = $(FAST_GC) $(GO) test -exec 'env -u GOGC -u GOMEMLIMIT' -p $$(($$(getconf _NPROCESSORS_ONLN) + 1)) -vet=off $(TESTFLAGS)
 
-.PHONY: build run modules stdlib bench-tools ui ui-test ui-shots test test-all race lint fuzz-short fuzz bench integration sqllogic \
+.PHONY: build run modules stdlib bench-tools ui ui-test ui-shots test test-all cover race lint fuzz-short fuzz bench integration sqllogic \
 	chaos vulncheck nightly docs reference release-ui release image deploy-check cluster-up cluster-down generate clean
 
 # Part of the standard library compiles while the Go modules and the console's packages download.
@@ -99,6 +99,12 @@ test: ui
 # The fast and the slow tests, and the type check and unit tests of the console.
 test-all: $(if $(PKGS),ui,ui-test)
 	$(GO_TEST) -timeout 20m $(or $(PKGS),./...)
+
+# Statement coverage of the tests of test-all.
+cover: ui
+	rm -rf dist/cover && mkdir -p dist/cover
+	$(GO_TEST) -count=1 -timeout 30m -coverpkg=./... ./... -args -test.gocoverdir=$(CURDIR)/dist/cover
+	scripts/ci/cover.sh dist/cover
 
 # The race detector, by default on the packages that import a synchronization package. RACEFLAGS=
 # adds the slow tests.

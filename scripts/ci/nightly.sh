@@ -23,6 +23,7 @@ run() {
 failed=0
 { echo "# Nightly test results for $(date -u +%F)"; echo; } > "$out"
 run "make race, with the slow tests of all packages" make race RACEFLAGS= PKGS=./...
+run "make cover" make cover
 run "make fuzz (60 s each)" make fuzz
 run "hostile arguments, records and files (5 minutes each, fresh seeds)" go test -count=1 -p 1 -timeout 60m ./query/fn/builtins ./query/agg ./query/window ./broker/session ./ingest/decode ./ingest/file -run '^TestHostile' -hostile-time 5m
 run "random tables (200 seeds)" go test -timeout 60m ./query/exec -seeds 200

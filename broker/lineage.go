@@ -5,13 +5,14 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // Lineage implements catalog.Source.
 func (s *source) Lineage() []catalog.LineageEntry {
 	var out []catalog.LineageEntry
 	for _, t := range sortedTables(s.b.view.State()) {
-		if t.Def.Temporal() != nil {
+		if t.Def.Model() == schema.ModelTemporal {
 			out = append(out, segmentLineage(t)...)
 		}
 	}

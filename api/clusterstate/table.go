@@ -57,7 +57,7 @@ func decodeTable(t *pb.Table, version uint32, then bool) (*schema.Table, error) 
 	if err := ingestionAt(t, version, cfg); err != nil {
 		return nil, err
 	}
-	if from := t.GetLenientFrom(); cfg.Consumes() && (from == 0 || version < from) {
+	if from := t.GetLenientFrom(); cfg.Source() == schema.SourceStream && (from == 0 || version < from) {
 		cfg.Ingestion.Lenient = false
 	}
 	if then {

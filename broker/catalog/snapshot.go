@@ -41,7 +41,7 @@ func (e *entry) ruleOID() uint32       { return e.oid + 5 }
 
 // hasPrimaryKey reports whether the table has an enforced primary key.
 func (e *entry) hasPrimaryKey() bool {
-	return len(e.table.Schema.PrimaryKey) > 0 && e.table.Config.PrimaryKeyIsUnique()
+	return len(e.table.Schema.PrimaryKey) > 0 && e.table.Model().UniquePrimaryKey()
 }
 
 // keyColumns returns the column numbers of the primary key.

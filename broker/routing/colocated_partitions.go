@@ -15,7 +15,7 @@ import (
 
 // isColocated reports whether each partition of t must be read on a single server.
 func isColocated(t *clusterview.Table) bool {
-	return t != nil && t.Def != nil && t.Def.Config != nil && t.Def.Config.Colocated()
+	return t != nil && t.Def.Model().Versioned()
 }
 
 // partitionKey returns the rendezvous key of a colocated partition.

@@ -317,7 +317,7 @@ func (r *runner) admit(t *schema.Table) error {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.readNonTemporal = r.readNonTemporal || t.Temporal() == nil
+	r.readNonTemporal = r.readNonTemporal || t.Model() != schema.ModelTemporal
 	if !slices.Contains(r.charged, t.Name) {
 		if err := r.opt.Tab.Admit(metering.TableRefOf(t)); err != nil {
 			return err

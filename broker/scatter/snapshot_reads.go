@@ -233,7 +233,7 @@ func (c *snapshotCache) of(router *routing.Router, st *clusterview.State, t *sch
 	if p == nil || p.of != now && !p.of.SameLayout(now) {
 		p = &cachedSnapshot{of: now, table: now.AsOf(at.Index, at.EndsByPartition()), router: router.Fork()}
 		ends := p.table.Cut
-		if t.Config != nil && t.Config.Replaces() {
+		if t.Model() == schema.ModelUpsert {
 			// Rows in pruned segments still supersede others, so servers need the end of every
 			// partition, even if it coincides with the end of a segment.
 			ends = at.EndsByPartition()

@@ -110,7 +110,7 @@ func (env *Env) PlanLocking(ctx context.Context, p *Prepared, parsed *sql.Statem
 		}
 		t := lockedTable{Table: table}
 		t.mode, t.policy = lockingOf(own, r)
-		if t.Temporal() != nil { // has no stable row positions
+		if t.Model() == schema.ModelTemporal { // has no stable row positions
 			h.temporal = append(h.temporal, t)
 			continue
 		}
@@ -203,7 +203,7 @@ func (env *Env) lockableTable(ctx context.Context, sel *pg.SelectStmt, parsed *s
 	case err != nil || found == nil || found.Virtual != nil:
 	case found.Table == nil || found.View != nil:
 		h.unlockable = "a view"
-	case found.Offline != nil || found.Table.Config.Replaces() || found.Table.Config.Consumes():
+	case found.Offline != nil || found.Table.Model() == schema.ModelUpsert || found.Table.Source() == schema.SourceStream:
 		h.unlockable = "a stream table"
 	default:
 		// A lock makes writers fail, so it takes the UPDATE privilege, as in PostgreSQL.

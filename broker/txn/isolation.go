@@ -148,7 +148,7 @@ func (tx *Txn) RequireUnchanged(t *schema.Table) Change {
 	}
 	c := Change{Table: t.ID, Keys: &pb.KeyWrites{Written: read.Written, Still: true}}
 	// Written does not count the rows of file loads.
-	if t.Type == schema.Offline && t.Temporal() == nil {
+	if t.Type == schema.Offline && t.Model() != schema.ModelTemporal {
 		c.Read = read
 	}
 	return c

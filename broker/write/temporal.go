@@ -18,7 +18,7 @@ import (
 
 // withOp appends the hidden operation column, set to OpPut, to temporal rows that lack it.
 func withOp(t *schema.Table, rows *column.Batch) *column.Batch {
-	if t.Config.Temporal == nil || len(rows.Cols) > len(t.Visible().Schema.Fields) {
+	if t.Model() != schema.ModelTemporal || len(rows.Cols) > len(t.Visible().Schema.Fields) {
 		return rows
 	}
 	op := column.NewConst(column.IntValue(schema.Int32, int64(schema.OpPut)), rows.N)

@@ -112,7 +112,7 @@ func (w *Writer) Stage(ctx context.Context, t *schema.Table, rows *column.Batch,
 		Id: clusterstate.BlockID(w.id, n, t.ID), TableId: t.ID, Rows: uint64(rows.N), Bytes: uint64(len(data)),
 		Crc: crc32c.Sum(data), SchemaVersion: t.Schema.Version, StagedMicros: time.Now().UnixMicro(),
 	}
-	if t.Config.Temporal != nil {
+	if t.Model() == schema.ModelTemporal {
 		b.Digest = rowblock.Digest(rows)
 	}
 	if known := w.view.State().Tables[t.ID]; known == nil || known.Def == nil || known.Def.Schema.Version != t.Schema.Version {

@@ -62,7 +62,7 @@ func rulesFor(def *schema.Table) *Rules {
 	cfg := def.Config
 	p := &cfg.Placement
 	r := &Rules{TableID: def.ID, Name: def.Name, Replication: max(cfg.Replication, 1), Rebalance: p.Rebalance,
-		Together: cfg.Colocated(), def: def}
+		Together: cfg.Model().Versioned(), def: def}
 	add := func(name, tag string) {
 		g := p.Groups[name]
 		r.Classes = append(r.Classes, Class{Name: name, Tag: cmp.Or(g.Tag, tag), Groups: g})

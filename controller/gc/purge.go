@@ -186,7 +186,7 @@ func purgeTask(tab *pb.Table, job *pb.Job, segs []*pb.Segment) (*pb.Job, error) 
 	switch {
 	case tab.Temporal:
 		kind, plan.Units = schema.TaskErase, []tasks.Subtask{tasks.SingleSubtask(tab.Id, segs, job.Parameters)}
-	case def.Config.Replaces():
+	case def.Model() == schema.ModelUpsert:
 		of := map[uint32][]*pb.Segment{}
 		for _, seg := range segs {
 			of[seg.Partition] = append(of[seg.Partition], seg)

@@ -113,7 +113,7 @@ func (d *unexpirable) health() string {
 func Expired(st *state.State, def *schema.Table, now time.Time, doubtful string) (names, kept []string) {
 	oldest := now.Add(-def.Config.Retention).UnixMicro()
 	// Upsert and dedup partitions expire in order. Otherwise superseded rows could reappear.
-	together, stays := def.Config.Colocated(), map[uint32]bool{}
+	together, stays := def.Model().Versioned(), map[uint32]bool{}
 	blocked := map[uint32]bool{} // partitions blocked by a reported segment
 	for seg := range st.TableSegments(def.ID) {
 		if seg.Status != pb.SegmentStatus_SEGMENT_COMMITTED && seg.Status != pb.SegmentStatus_SEGMENT_DURABLE {
@@ -177,7 +177,7 @@ func expiryTime(def *schema.Table, seg *pb.Segment, doubt bool, doubtful string)
 // partition, because superseded rows would reappear.
 func CheckOldestFirst(st *state.State, tab *pb.Table, names []string) error {
 	def, err := clusterstate.DecodeTable(tab)
-	if err != nil || !def.Config.Colocated() {
+	if err != nil || !def.Model().Versioned() {
 		return err
 	}
 	goes, stays := map[string]bool{}, map[uint32]string{}

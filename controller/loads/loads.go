@@ -90,7 +90,7 @@ func (mgr *Manager) checkAcceptsFiles(b *pb.BeginLoad) error {
 	case def.HasKeyConstraints():
 		return apierr.Invalid("cannot load files into table %q because a file load does not check its key constraints: load a staging table, then run INSERT INTO %s SELECT from the staging table", tab.Name, tab.Name)
 	case def.Type == schema.Offline || tab.Temporal:
-	case !def.Config.Consumes() || def.Config.Replaces():
+	case def.Source() != schema.SourceStream || def.Model() == schema.ModelUpsert:
 		return apierr.Conflict("cannot load files into table %q: it is an upsert or dedup table, or is written with SQL", lookup.TypedName(tab))
 	case b.Mode != pb.LoadMode_LOAD_APPEND:
 		return apierr.Conflict("table %q consumes a stream: files can be appended but cannot replace rows", lookup.TypedName(tab))

@@ -241,7 +241,7 @@ func (mgr *Backups) definitionOf(ctx context.Context, m *pb.Manifest, name strin
 	if d.Type != was.Type {
 		return nil, apierr.Invalid("table config: table type %s does not match the source table's type %s", d.Type, was.Type)
 	}
-	if (d.Config.Temporal != nil) != m.Table.Temporal {
+	if (d.Config.Model() == schema.ModelTemporal) != m.Table.Temporal {
 		return nil, apierr.Invalid("table config: temporalConfig must be set if and only if the source table is temporal")
 	}
 	return d, errors.Join(mgr.Tables.CheckConfig(ctx, was, d.Config), mgr.Tables.CheckPlacement(ctx, d.Type, d.Config), mgr.Tables.CheckNewFeatures(ctx, &schema.TableConfig{}, d.Config))
@@ -258,7 +258,7 @@ func (mgr *Backups) Restore(ctx context.Context, list []*tables.Definition, m *p
 		return err
 	}
 	adopt, all := &pb.AdoptManifest{Table: list[0].Name, Manifest: m, Change: words}, &pb.Batch{}
-	if list[0].Config.Stream != nil && !consume {
+	if list[0].Config.Source().HasStream() && !consume {
 		adopt.Pause = words
 	}
 	for _, d := range list {

@@ -58,7 +58,7 @@ func (a *Accountant) EnforceQuotas(ctx context.Context) error {
 	full := a.overQuota(st, 0, 0)
 	for tab := range st.Tables() {
 		def, err := clusterstate.DecodeTable(tab)
-		if err != nil || def.Config.Stream == nil {
+		if err != nil || !def.Source().HasStream() {
 			continue
 		}
 		quota, used := def.Config.Quota.StorageBytes, int64(0)

@@ -72,9 +72,10 @@ func (mgr *Manager) CheckConfig(ctx context.Context, def *schema.Table, next *sc
 // table. New rows and tombstones would no longer match the stored keys.
 func checkKeyPrivacy(def *schema.Table, next *schema.TableConfig) error {
 	var key []string
-	if t := def.Config.Temporal; t != nil {
-		key = t.Key
-	} else if def.Config.Replaces() {
+	switch def.Model() {
+	case schema.ModelTemporal:
+		key = def.Temporal().Key
+	case schema.ModelUpsert:
 		key = def.Schema.PrimaryKey
 	}
 	ruleOf := func(cfg *schema.TableConfig, column string) schema.Protection {
@@ -135,12 +136,12 @@ func (l *ChangeOptions) checkSchema(tab *pb.Table, next *schema.Schema, cfg *sch
 			return apierr.Conflict("schema %q: new column %q cannot be notNull, because existing rows have no value for it", next.Name, f.Name)
 		}
 	}
-	if cfg.Temporal != nil {
+	switch cfg.Model() {
+	case schema.ModelTemporal:
 		if err := cfg.Temporal.CheckHistory(old, next, names); err != nil {
 			return api.Errorf(http.StatusUnprocessableEntity, "schema %q: %v", next.Name, err)
 		}
-	}
-	if cfg.Replaces() {
+	case schema.ModelUpsert:
 		if err := schema.CheckKey(old, next, names); err != nil {
 			return apierr.Conflict("schema %q: %v", next.Name, err)
 		}
@@ -236,7 +237,7 @@ func repartitions(old *schema.Table, d *Definition) bool {
 // changesIngestion reports whether next derives different rows from the stream's records. That needs a new
 // schema version, so that all replicas and replays of a segment use the same rules.
 func changesIngestion(def *schema.Table, next *schema.TableConfig) bool {
-	return def.Config.Stream != nil && !def.Config.Ingestion.Equal(&next.Ingestion)
+	return def.Source().HasStream() && !def.Config.Ingestion.Equal(&next.Ingestion)
 }
 
 func sameTable(tab *pb.Table, d *Definition) error {

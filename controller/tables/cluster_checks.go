@@ -54,7 +54,7 @@ func (mgr *Manager) CheckNewFeatures(ctx context.Context, was, next *schema.Tabl
 // temporal tables are rejected here and not in the parser, because earlier releases ignored them
 // and those configs must stay readable.
 func (mgr *Manager) checkTiers(cfg *schema.TableConfig) error {
-	if cfg.Temporal != nil && len(cfg.Placement.Tiers) > 0 {
+	if cfg.Model() == schema.ModelTemporal && len(cfg.Placement.Tiers) > 0 {
 		return api.Errorf(http.StatusUnprocessableEntity, "table config: tierConfigs: temporal tables do not support tiers")
 	}
 	if !slices.ContainsFunc(cfg.Placement.Tiers, func(t schema.TierConfig) bool { return t.Remote || t.StorageClass != "" }) {

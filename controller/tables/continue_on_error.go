@@ -18,7 +18,9 @@ import (
 // rows from a segment's records, so the option takes effect with a new schema version
 // (Table.lenient_from), which is created once all servers support it.
 
-func continuesOnError(cfg *schema.TableConfig) bool { return cfg.Consumes() && cfg.Ingestion.Lenient }
+func continuesOnError(cfg *schema.TableConfig) bool {
+	return cfg.Source() == schema.SourceStream && cfg.Ingestion.Lenient
+}
 
 func addsContinueOnError(def *schema.Table, next *schema.TableConfig) bool {
 	return continuesOnError(next) && !continuesOnError(def.Config)

@@ -218,7 +218,7 @@ func KeysOf(s *schema.Schema, cfg *schema.TableConfig) *pb.TableKeys {
 func CreateCommand(d *Definition, withSchema bool) *pb.Command {
 	cmd := &pb.CreateTable{
 		Lenient: continuesOnError(d.Config),
-		Table: &pb.Table{Name: d.Name, Type: string(d.Type), SchemaJson: d.SchemaJSON, ConfigJson: d.ConfigJSON, Secrets: d.secrets, Temporal: d.Config.Temporal != nil,
+		Table: &pb.Table{Name: d.Name, Type: string(d.Type), SchemaJson: d.SchemaJSON, ConfigJson: d.ConfigJSON, Secrets: d.secrets, Temporal: d.Config.Model() == schema.ModelTemporal,
 			Keys: KeysOf(d.Schema, d.Config)},
 		Columns: lookup.ColumnNames(d.Schema),
 	}

@@ -70,7 +70,7 @@ func (mgr *OffsetMover) Move(ctx context.Context, tab *pb.Table, wanted map[uint
 	if err != nil {
 		return nil, err
 	}
-	if def.Config.Colocated() && slices.ContainsFunc(moves, func(m *pb.OffsetMove) bool { return m.Reread }) {
+	if def.Model().Versioned() && slices.ContainsFunc(moves, func(m *pb.OffsetMove) bool { return m.Reread }) {
 		return nil, apierr.Conflict("offsets were not changed: table %q is an upsert or dedup table, so earlier records cannot be replayed after later ones", tab.Name)
 	}
 	cmd := &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_MoveOffsets{MoveOffsets: &pb.MoveOffsets{TableId: tab.Id, Moves: moves}}}

@@ -24,7 +24,7 @@ func (mgr *OffsetMover) PauseIfRepartitioned(ctx context.Context, r *pb.ProposeP
 	if err != nil {
 		return err
 	}
-	if !def.Config.Replaces() || !def.Config.Consumes() {
+	if def.Model() != schema.ModelUpsert || def.Source() != schema.SourceStream {
 		return nil
 	}
 	// A stale follower could miss the first partitions, or pause a table that was already resumed.

@@ -16,7 +16,7 @@ import (
 // to the warnings of d. A server runs the check, because controllers may have no route to the
 // stream.
 func (mgr *Manager) CheckStream(ctx context.Context, d *Definition) error {
-	if d.Config.Stream == nil {
+	if !d.Config.Source().HasStream() {
 		return nil
 	}
 	config, err := redact.RestoreSecrets(d.ConfigJSON, d.secrets)

@@ -59,7 +59,7 @@ type mergeSettings struct {
 func planMerge(s *Scope) ([]Subtask, error) {
 	p := &merger{s: s, most: s.Settings.Int(schema.TaskMaxUnits, maxSubtasks)}
 	levels := mergeLevels(s.Settings)
-	if s.Def.Config.Colocated() && slices.ContainsFunc(levels, func(l mergeLevel) bool { return l.rollUp }) {
+	if s.Def.Model().Versioned() && slices.ContainsFunc(levels, func(l mergeLevel) bool { return l.rollUp }) {
 		return nil, fmt.Errorf("table %q: upsert and dedup tables cannot be rolled up", s.Def.Name)
 	}
 	if len(levels) == 0 {

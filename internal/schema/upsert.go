@@ -36,14 +36,11 @@ type DedupConfig struct {
 	TTL  float64 `json:",omitempty"`
 }
 
-// Colocated reports whether all segments of a partition must be placed and queried together,
-// because row visibility depends on all of them.
-func (c *TableConfig) Colocated() bool { return c.Replaces() || c.Temporal != nil }
-
 // Replaces reports whether upsert or dedup is resolved on read, as for stream tables.
 func (c *TableConfig) Replaces() bool { return (c.Upsert != nil || c.Dedup != nil) && !c.UniqueKey }
 
-// Overwrites reports whether upsert or dedup is resolved on write, as for SQL tables.
+// Overwrites reports whether a ModelKeyed table has an upsert or dedup config, so that an INSERT of an
+// existing key updates or skips the row instead of failing.
 func (c *TableConfig) Overwrites() bool { return (c.Upsert != nil || c.Dedup != nil) && c.UniqueKey }
 
 // ReadsChanges reports whether the records of the table's stream are change events of a database.
@@ -52,7 +49,7 @@ func (c *TableConfig) ReadsChanges() bool { return c.Stream != nil && c.Stream.D
 // MergesChanges reports whether each change event is merged with the stored row of its key before it
 // is appended. Only such a table can restore a value that an event omits.
 func (c *TableConfig) MergesChanges() bool {
-	return c.ReadsChanges() && c.Consumes() && c.Replaces() && c.Upsert != nil && len(c.Upsert.Comparisons) == 0
+	return c.ReadsChanges() && c.Source() == SourceStream && c.Model() == ModelUpsert && c.Upsert != nil && len(c.Upsert.Comparisons) == 0
 }
 
 // AppliesTruncate reports whether a TRUNCATE event empties the table. The event is stored as a
@@ -61,9 +58,6 @@ func (t *Table) AppliesTruncate() bool {
 	return t.Config.MergesChanges() && t.Config.Upsert.Deleted != "" &&
 		slices.ContainsFunc(t.Schema.Fields, func(f Field) bool { return f.NotNull && slices.Contains(t.Schema.PrimaryKey, f.Name) })
 }
-
-// PrimaryKeyIsUnique reports whether queries never see two rows with the same primary key.
-func (c *TableConfig) PrimaryKeyIsUnique() bool { return c != nil && (c.UniqueKey || c.Replaces()) }
 
 // MergedBy returns each column's partial upsert strategy, or "" if the column is not merged.
 func (t *Table) MergedBy() []Strategy {

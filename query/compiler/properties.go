@@ -38,7 +38,7 @@ func (q *Query) ReadsTables() (reads bool) {
 // readsStreamlessTable reports whether a plan reads a table that has no stream.
 func readsStreamlessTable(root plan.Node) (yes bool) {
 	plan.EachLeafIn(root, map[*plan.CTE]bool{}, false, func(l *plan.Leaf, _ bool) {
-		yes = yes || l.Table.Config == nil || l.Table.Config.Stream == nil
+		yes = yes || !l.Table.Source().HasStream()
 	})
 	return yes
 }

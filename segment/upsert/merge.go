@@ -62,7 +62,7 @@ const (
 // NewMerger returns a merger for t, or nil if its rows need no merging.
 func NewMerger(t *schema.Table) *Merger {
 	u := t.Config.Upsert
-	if u == nil || !u.Partial && len(u.Comparisons) == 0 && !t.Config.MergesChanges() || !t.Config.Replaces() {
+	if u == nil || !u.Partial && len(u.Comparisons) == 0 && !t.Config.MergesChanges() || t.Model() != schema.ModelUpsert {
 		return nil
 	}
 	m := &Merger{fields: t.Schema.Fields, how: t.MergedBy(), several: len(u.Comparisons) > 0, partial: u.Partial}

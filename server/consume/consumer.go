@@ -210,8 +210,8 @@ func SegmentConfig(t *clusterview.Table, seg *pb.Segment) (*schema.Table, mutabl
 		return nil, none, nil, err
 	}
 	var dec ingest.Decoder = &writelog.Decoder{Fields: table.Schema.Fields}
-	if cfg := table.Config; cfg.Consumes() {
-		dec, err = transform.NewDecoder(cfg, table.Schema, transform.Options(table))
+	if table.Source() == schema.SourceStream {
+		dec, err = transform.NewDecoder(table.Config, table.Schema, transform.Options(table))
 	}
 	return table, mutable.Config{
 		Name: seg.Name, Table: table, Partition: seg.Partition, FirstSeq: seg.FirstSeq,

@@ -40,7 +40,7 @@ func (s *Service) StreamOffsets(ctx context.Context, r *pb.StreamOffsetsRequest)
 // not share its connection, so a table with a feeder gets a new one.
 func (rt *tableRuntime) openForOffsets(ctx context.Context) (ingest.Source, func(), error) {
 	def := rt.Def()
-	if def.Config.Stream == nil || def.Config.Consumes() {
+	if def.Source() != schema.SourceStreamAndSQL {
 		src, err := rt.open(ctx)
 		return src, func() { rt.release(src) }, err
 	}

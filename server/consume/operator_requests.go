@@ -25,7 +25,7 @@ func (c *Consumer) paused() bool {
 	switch {
 	case t == nil || c.watermark != nil && c.watermark.seq != unknownWatermark || c.h.Refilling.Load():
 		return false
-	case c.seg.Partition == clusterstate.WritePartition && c.table.Config.Stream != nil: // a pause applies only to the stream
+	case c.seg.Partition == clusterstate.WritePartition && c.table.Source().HasStream(): // a pause applies only to the stream
 		return t.Disabled() != nil
 	}
 	return t.Pause() != nil

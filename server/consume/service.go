@@ -31,7 +31,7 @@ import (
 
 // needsConsumers reports whether a table has a stream or a write partition.
 func needsConsumers(t *clusterview.Table) bool {
-	return t.Def.Config.Stream != nil || t.Partitions[clusterstate.WritePartition] != nil
+	return t.Def.Source().HasStream() || t.Partitions[clusterstate.WritePartition] != nil
 }
 
 // Config configures consumption. The fields are described in server.Config.
@@ -94,7 +94,7 @@ func (s *Service) EnsureTable(t *clusterview.Table) {
 	s.tables[t.Def.ID] = rt
 	s.mu.Unlock()
 	safego.Daemon(&s.env.WG, rt.run)
-	if t.Def.Config.Stream != nil && !t.Def.Config.Consumes() {
+	if t.Def.Source() == schema.SourceStreamAndSQL {
 		safego.Daemon(&s.env.WG, rt.feed.Run)
 	}
 }

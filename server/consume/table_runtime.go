@@ -188,10 +188,10 @@ var writeStream = &schema.StreamConfig{Kind: "writes", Decoder: "writes", Start:
 // streamOf returns the stream config for a table's consumers, which may read its write partition.
 func streamOf(t *schema.Table) *schema.StreamConfig {
 	s := t.Config.Stream
-	switch {
-	case s == nil:
+	switch t.Source() {
+	case schema.SourceSQL:
 		return writeStream
-	case t.Config.Consumes():
+	case schema.SourceStream:
 		return s
 	}
 	w := *writeStream
@@ -208,7 +208,7 @@ func (rt *tableRuntime) probeLag(ctx context.Context, src ingest.Source) {
 	ctx, cancel := context.WithTimeout(ctx, lagProbeTimeout)
 	defer cancel()
 	offsets := rt.stalledOffsets()
-	if def := rt.Def(); len(offsets) > 0 && !def.Config.Consumes() {
+	if def := rt.Def(); len(offsets) > 0 && def.Source() != schema.SourceStream {
 		// The consumers of such a table read committed writes. Its feeder has closed the stream.
 		stream, _, err := rt.OpenStream(ctx, def, nil)
 		if err != nil {
@@ -223,7 +223,7 @@ func (rt *tableRuntime) probeLag(ctx context.Context, src ingest.Source) {
 // stalledOffsets returns the positions of the table's stream partitions that are not being read.
 func (rt *tableRuntime) stalledOffsets() map[uint32]string {
 	reports := rt.feed.Reports()
-	if rt.Def().Config.Consumes() {
+	if rt.Def().Source() == schema.SourceStream {
 		for _, c := range rt.svc.All() {
 			if c.rt == rt {
 				reports = append(reports, c.Describe())

@@ -66,7 +66,7 @@ func (s *Service) ReserveDecrypted(ctx context.Context, f *plan.Fragment, segs [
 			need += file.MissingBytes(f.Leaf.Cols[c].ID)
 		}
 		// Primary-key and temporal indexes can only read local files.
-		if d.reserved.Add(need)+d.held.Load() <= s.cfg.DecryptedBytes || need == 0 || t.Def.Config.Colocated() {
+		if d.reserved.Add(need)+d.held.Load() <= s.cfg.DecryptedBytes || need == 0 || t.Def.Model().Versioned() {
 			reserved += need
 			continue
 		}

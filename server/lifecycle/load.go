@@ -42,7 +42,7 @@ func (s *Service) load(ctx context.Context, t *clusterview.Table, seg *pb.Segmen
 	}
 	file, err := s.openOrFetch(ctx, t, seg)
 	release()
-	streamed := t.Def.Config.Stream != nil && seg.Partition != clusterstate.LoadPartition
+	streamed := t.Def.Source().HasStream() && seg.Partition != clusterstate.LoadPartition
 	// A shared file contains another segment's name, so a rebuild cannot reproduce it. The staged
 	// output of a task is not rebuilt either: serving it would let the controller replace intact
 	// segments by one that has no good copy in the deep store. The task is retried instead.

@@ -155,7 +155,7 @@ func (s *Service) checkDiskSpace(seg *pb.Segment) error {
 // overflowsDisk reports whether a segment should be served remotely because its file does not fit.
 // Upsert, dedup and temporal tables always need local files.
 func (s *Service) overflowsDisk(t *clusterview.Table, seg *pb.Segment) bool {
-	if seg.Status != pb.SegmentStatus_SEGMENT_DURABLE || t.Def.Config.Colocated() || t.Def.Temporal() != nil || s.checkDiskSpace(seg) == nil {
+	if seg.Status != pb.SegmentStatus_SEGMENT_DURABLE || t.Def.Model().Versioned() || s.checkDiskSpace(seg) == nil {
 		return false
 	}
 	_, err := s.env.FS.Stat(s.env.SegmentPath(seg.TableId, seg.Name))

@@ -117,7 +117,7 @@ func (s *Set) pin(t *schema.Table, partition uint32) *Partition {
 func (s *Set) Reconcile(st *clusterview.State) {
 	wanted := map[partitionID]*Partition{}
 	for _, t := range st.Tables {
-		if t.Def == nil || !t.Def.Config.Replaces() {
+		if t.Def.Model() != schema.ModelUpsert {
 			continue
 		}
 		for partition, span := range s.spans(t) {

@@ -26,7 +26,7 @@ const (
 // the stored row can be found, so it omits NULLs, defaults, and columns that are aggregated, have
 // a privacy rule, or depend on the record's key or timestamp.
 func Preview(t *schema.Table, record []byte) (rows []map[string]string, rejection string, err error) {
-	if !t.Config.Consumes() || t.Config.Stream.Decoder != "json" || t.Temporal() != nil {
+	if t.Source() != schema.SourceStream || t.Config.Stream.Decoder != "json" {
 		return nil, "", errors.New("records can be previewed only for non-temporal tables that ingest JSON from a stream")
 	}
 	if t.Config.Stream.Metadata {

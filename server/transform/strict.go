@@ -18,7 +18,7 @@ func strictColumns(cfg *schema.TableConfig, s *schema.Schema) map[string]bool {
 			}
 		}
 	}
-	if cfg.PrimaryKeyIsUnique() {
+	if cfg.Model().UniquePrimaryKey() {
 		add(s.PrimaryKey...)
 	}
 	if u := cfg.Upsert; u != nil {

@@ -56,12 +56,12 @@ func needed(cfg *schema.TableConfig, s *schema.Schema, streamed bool) bool {
 // generates reports whether the pipeline computes the generated column f. It does for stream
 // records and for files loaded into a stream table.
 func generates(cfg *schema.TableConfig, f *schema.Field, streamed bool) bool {
-	return f.Identity == schema.GeneratedStored && (streamed || cfg.Consumes())
+	return f.Identity == schema.GeneratedStored && (streamed || cfg.Source() == schema.SourceStream)
 }
 
 // Check validates the ingestion config of t.
 func Check(t *schema.Table) error {
-	cfg, streamed := t.Config, t.Config.Stream != nil
+	cfg, streamed := t.Config, t.Source().HasStream()
 	opt, s := withRules(cfg, t.Schema, Options(t)), t.Schema
 	if err := checkTreatedColumns(t); err != nil {
 		return err

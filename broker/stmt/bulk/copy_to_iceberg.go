@@ -45,7 +45,7 @@ func newCopyToIceberg(ctx context.Context, env *stmt.Env, p *stmt.Prepared, c *p
 		if known.Table != nil && known.Store == nil && known.Offline == nil && !known.Temporary { // other relations are copied like queries
 			k.table = known.Table
 		}
-		if k.table.Temporal() != nil {
+		if k.table.Model() == schema.ModelTemporal {
 			if k.asOf, err = copiedCommit(env, p.Parsed, c.Relation); err != nil {
 				return nil, err
 			}
@@ -163,7 +163,7 @@ func (k *copyToIceberg) Execute(ctx context.Context, env *stmt.Env, r *stmt.Exec
 // snapshot writes the rows as a snapshot of t and returns their number.
 func (k *copyToIceberg) snapshot(env *stmt.Env, r *stmt.Execution, t *iceberg.Table, params []column.Value) (n int64, err error) {
 	state, then := &iceberg.Snapshot{At: env.Now()}, k.table
-	if k.table.Temporal() != nil {
+	if k.table.Model() == schema.ModelTemporal {
 		if state, then, err = k.commit(env, r); err != nil {
 			return 0, err
 		}
@@ -212,7 +212,7 @@ func (k *copyToIceberg) tableQuery(env *stmt.Env, shape *iceberg.Shape, by []ice
 	}
 	table := env.TableRef(k.table, "")
 	switch {
-	case k.table.Temporal() == nil:
+	case k.table.Model() != schema.ModelTemporal:
 	case commit == 0: // No commit has written to the table.
 		q.Limit = sql.Int(0)
 	default:

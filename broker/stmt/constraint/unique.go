@@ -138,7 +138,7 @@ func (k *KeyChecker) Release() {
 
 // keyPrefix returns the prefix of a key's encoded values, which is empty for the primary key.
 func keyPrefix(t *schema.Table, name string) string {
-	if t.Config.UniqueKey && name == schema.PrimaryKeyName(t.Name) {
+	if t.Model() == schema.ModelKeyed && name == schema.PrimaryKeyName(t.Name) {
 		return ""
 	}
 	return name + "\x00"

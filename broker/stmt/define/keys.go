@@ -75,7 +75,7 @@ func resolveForeignKeys(ctx context.Context, env *stmt.Env, t *ddl.Table, raw st
 		case k != nil && k.Raw == raw, k == nil && ref.To.Relname == catalog.BaseName(raw):
 		case k == nil:
 			return sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", ref.To.Relname).At(loc)
-		case k.Temporary || k.Table == nil || k.Offline != nil || k.Table.Config.Stream != nil:
+		case k.Temporary || k.Table == nil || k.Offline != nil || k.Table.Source().HasStream():
 			return sqlerr.New(sqlerr.WrongObjectType, "a foreign key cannot reference relation %q because keys are not enforced on it", ref.To.Relname).At(loc)
 		default:
 			f.Table, keys, other = k.Raw, k.Table.Keys(), k.Table.Schema

@@ -36,7 +36,7 @@ func PrepareTruncate(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg
 		if err != nil {
 			return err
 		}
-		if t.Config.Replaces() {
+		if t.Model() == schema.ModelUpsert {
 			return sqlerr.Unsupported("TRUNCATE of a stream table").WithHint("Use DELETE instead. A deleted key reappears if the stream delivers a newer row for it.")
 		}
 		tables = append(tables, t)
@@ -67,7 +67,7 @@ func (t truncatePlan) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execut
 			continue
 		}
 		c := txn.Change{Table: tab.ID, Truncate: true, CatalogIndex: t.catalogIndex}
-		if tab.Temporal() != nil { // the table becomes empty but keeps its history
+		if tab.Model() == schema.ModelTemporal { // the table becomes empty but keeps its history
 			c.Rollback = clusterstate.RollbackToEmpty
 		}
 		changes = append(changes, c)

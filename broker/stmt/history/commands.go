@@ -101,7 +101,7 @@ func temporalTable(env *stmt.Env, r *stmt.Execution, v *pg.RangeVar) (*schema.Ta
 	switch {
 	case err != nil:
 		return nil, err
-	case k.Table.Temporal() == nil:
+	case k.Table.Model() != schema.ModelTemporal:
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "%q is not a temporal table", v.Relname).At(int(v.Location))
 	}
 	return k.Table, nil

@@ -36,7 +36,7 @@ func alterTemporal(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 	if err != nil {
 		return err
 	}
-	if k.Table.Temporal() == nil || k.Object != nil {
+	if k.Table.Model() != schema.ModelTemporal || k.Object != nil {
 		return sqlerr.New(sqlerr.WrongObjectType, "%q is not a temporal table", c.Table.Relname).At(int(c.Table.Location))
 	}
 	return object.EditTable(r.Ctx, env, r, k, func(t *ddl.Table) error {

@@ -89,7 +89,7 @@ func (in *ingestion) attempt(ctx context.Context) error {
 	if in.table, err = in.findTable(ctx); err != nil {
 		return err
 	}
-	if in.table.Temporal() != nil {
+	if in.table.Model() == schema.ModelTemporal {
 		return in.loadTemporal(ctx)
 	}
 	if in.opt.sql != "" || in.opt.message != "" {

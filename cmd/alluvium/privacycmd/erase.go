@@ -121,13 +121,13 @@ func (e *erasedTable) begin(cmd *cobra.Command, c *rest.Client, t *target) (err 
 		return err
 	}
 	cfg := t.def.Config
-	if cfg.Stream != nil || cfg.Batch != nil {
+	if cfg.Source().HasStream() || cfg.Batch != nil {
 		if err := t.addIngestionFilter(cmd, c); err != nil {
 			return err
 		}
 		e.KeptOut = true
 	}
-	if cfg.Temporal != nil {
+	if cfg.Model() == schema.ModelTemporal {
 		e.Job, err = t.eraseKeys(cmd, c)
 		return err
 	}

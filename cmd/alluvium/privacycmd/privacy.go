@@ -176,7 +176,7 @@ func (t *target) storedValue(name string, value column.Value) (column.Value, err
 
 // from returns the table's FROM clause, which covers the entire history of a temporal table.
 func (t *target) from() string {
-	if t.def.Config.Temporal != nil {
+	if t.def.Model() == schema.ModelTemporal {
 		return sqlName(t.def.Name) + " FOR SYSTEM_TIME ALL FOR VALID_TIME ALL"
 	}
 	if view, _, keepsRows := strings.Cut(t.def.Name, "~"); keepsRows { // the backing table of a materialized view is queried by the view's name

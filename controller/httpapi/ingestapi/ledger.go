@@ -41,7 +41,7 @@ func (h *Handlers) v1Audit(_ *http.Request, tab *pb.Table) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return auditDoc{Table: tab.Name, Partitions: append([]ledger.Partition{}, parts...), HidesRows: def.Config.Colocated() || st.OtherHalf(tab) != nil}, nil
+	return auditDoc{Table: tab.Name, Partitions: append([]ledger.Partition{}, parts...), HidesRows: def.Model().Versioned() || st.OtherHalf(tab) != nil}, nil
 }
 
 type gapInfo struct {

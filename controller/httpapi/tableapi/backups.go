@@ -213,7 +213,7 @@ func (h *Handlers) copyTable(r *http.Request, m *pb.Manifest, req restoreRequest
 		return nil, err
 	}
 	files, rows, size := recovery.ManifestFiles(m)
-	out := rest.CopyInfo{Table: list[0].TypedName(), Segments: len(files), Rows: rows, Bytes: size, Paused: req.Paused && list[0].Config.Stream != nil, Warnings: []string{}}
+	out := rest.CopyInfo{Table: list[0].TypedName(), Segments: len(files), Rows: rows, Bytes: size, Paused: req.Paused && list[0].Config.Source().HasStream(), Warnings: []string{}}
 	if len(list) > 1 {
 		out.Table = req.Name
 	}

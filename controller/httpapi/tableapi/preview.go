@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/dashboard"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/auth"
 )
 
@@ -49,7 +50,7 @@ func (h *Handlers) previewRecord(r *http.Request) (any, error) {
 		if err != nil {
 			return nil, err
 		}
-		if !def.Config.Consumes() || h.PreviewRecord == nil {
+		if def.Source() != schema.SourceStream || h.PreviewRecord == nil {
 			continue
 		}
 		rows, rejection, err := h.PreviewRecord(def, []byte(req.Record))

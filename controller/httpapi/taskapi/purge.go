@@ -18,6 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/tasks"
 	"github.com/alluviumdb/alluvium/internal/json/jsontext"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/auth"
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
 )
@@ -59,7 +60,7 @@ func (h *Handlers) postPurge(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if def.Config.Temporal != nil {
+	if def.Model() == schema.ModelTemporal {
 		return nil, apierr.Invalid("table %q is temporal: use ERASE FROM %s WHERE … to erase rows by key", tab.Name, tab.Name)
 	}
 	if strings.TrimSpace(req.Where) == "" {
@@ -77,7 +78,7 @@ func (h *Handlers) postPurge(r *http.Request) (any, error) {
 		}
 		return h.countMatches(r, tab, req.Where)
 	}
-	if def.Config.Replaces() {
+	if def.Model() == schema.ModelUpsert {
 		if err := h.GC.CheckUpsertPurge(tab, def, req.KeptOut); err != nil {
 			return nil, err
 		}

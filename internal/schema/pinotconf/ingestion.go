@@ -229,10 +229,10 @@ func (r *tableReader) readDimension(o *object) {
 func (v *validator) ingestion(cfg *schema.TableConfig) {
 	const path = "ingestionConfig.aggregationConfigs"
 	n := &cfg.Ingestion
-	if n.RollsUp() && (cfg.Replaces() || cfg.Temporal != nil) {
+	if n.RollsUp() && cfg.Model().Versioned() {
 		v.fail("%s: ingestion-time aggregation is not supported for upsert, dedup or temporal tables", path)
 	}
-	if n.RollsUp() && !cfg.Consumes() {
+	if n.RollsUp() && cfg.Source() != schema.SourceStream {
 		v.fail("%s: ingestion-time aggregation requires a stream; use MergeRollupTask for other tables", path)
 	}
 	aggregated := map[string]bool{}
@@ -256,7 +256,7 @@ func (v *validator) ingestion(cfg *schema.TableConfig) {
 	if cfg.Dimension {
 		v.primaryKey("isDimTable")
 	}
-	if s := cfg.Stream; s != nil && len(s.Others) > 0 && (cfg.Replaces() || !cfg.Consumes()) {
+	if s := cfg.Stream; s != nil && len(s.Others) > 0 && (cfg.Model() == schema.ModelUpsert || cfg.Source() != schema.SourceStream) {
 		v.fail("ingestionConfig.streamIngestionConfig.streamConfigMaps: an upsert or dedup table can consume only one stream, because records are not ordered across streams")
 	}
 }

@@ -31,7 +31,7 @@ func (r *tableReader) readKeys(o *object) {
 	if r.typ == schema.Offline && (r.cfg.Upsert != nil || r.cfg.Dedup != nil) {
 		r.configureSQLUpsert(o)
 	}
-	if !r.cfg.Colocated() {
+	if !r.cfg.Model().Versioned() {
 		return
 	}
 	if r.cfg.Indexing.SortedColumn != "" {

@@ -28,7 +28,7 @@ func (v *validator) upsertColumns(cfg *schema.TableConfig) {
 		}
 	}
 	for key, value := range cfg.Tasks[schema.TaskMerge] {
-		if cfg.Colocated() && strings.HasSuffix(key, "mergeType") && strings.EqualFold(value, "rollup") {
+		if cfg.Model().Versioned() && strings.HasSuffix(key, "mergeType") && strings.EqualFold(value, "rollup") {
 			v.fail("task.taskTypeConfigsMap.%s.%s: upsert and dedup tables cannot be rolled up", schema.TaskMerge, key)
 		}
 	}

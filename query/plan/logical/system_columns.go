@@ -24,7 +24,7 @@ func (r *Relation) rowID(loc int) plan.Expr {
 			return nil
 		}
 		args = []plan.Expr{&plan.Const{Value: column.IntValue(schema.Int32, schema.WritePartition)}, r.Ref(row, loc)}
-	case r.Table.Table.Temporal() != nil:
+	case r.Table.Table.Model() == schema.ModelTemporal:
 		return nil
 	default:
 		for _, name := range []string{"_partition", "_seq"} {
@@ -52,7 +52,7 @@ func pseudoColumn(t *schema.Table, name string) (schema.Type, bool) {
 	if typ, ok := pseudoColumns[name]; ok {
 		return typ, true
 	}
-	if t.Temporal() == nil {
+	if t.Model() != schema.ModelTemporal {
 		return schema.Type{}, false
 	}
 	if name == "_valid_from" || name == "_valid_to" {

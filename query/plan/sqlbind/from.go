@@ -121,7 +121,7 @@ func (b *binder) relationAt(found *plan.Relation, loc int) (*logical.Relation, e
 	rel := logical.NewTableRelation(found, found.Qualifier())
 	if found.Table != nil {
 		rel.AsOf = b.asOf
-		if found.Table.Temporal() != nil {
+		if found.Table.Model() == schema.ModelTemporal {
 			rel.Temporal = b.temporal()
 			rel.Events = rel.Temporal == nil
 		}

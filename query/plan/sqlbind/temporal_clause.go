@@ -32,7 +32,7 @@ func (b *binder) withTimes(found *plan.Relation, loc int, sc *scoping.Scope, bin
 		return bind()
 	}
 	valid := schema.Unknown
-	if found.Table.Temporal() != nil {
+	if found.Table.Model() == schema.ModelTemporal {
 		valid = found.Table.ValidType()
 	}
 	outer, t := b.times, &timeDefaults{}
@@ -42,7 +42,7 @@ func (b *binder) withTimes(found *plan.Relation, loc int, sc *scoping.Scope, bin
 	var err error
 	row := perRowTime(own)
 	switch {
-	case row != nil && found.Table.Temporal() == nil:
+	case row != nil && found.Table.Model() != schema.ModelTemporal:
 		return nil, sqlerr.Unsupported("a column reference in FOR SYSTEM_TIME on a relation that is not a temporal table").At(own.At)
 	case row != nil:
 		t.system = &plan.TimeClause{Kind: sql.TimeAll, From: plan.TimePoint{Kind: row.Kind}, PerRow: true}
@@ -127,7 +127,7 @@ func (b *binder) timeClause(c *sql.TimeClause, typ schema.Type, what string) (*p
 // time. This works for literals and stable functions, but not for parameters. A view always sees
 // the columns that it was defined with.
 func (b *binder) historicalSchema(found *plan.Relation) (*plan.Relation, error) {
-	if found.Table.Temporal() == nil || b.nested > 0 || b.opt.TableAt == nil {
+	if found.Table.Model() != schema.ModelTemporal || b.nested > 0 || b.opt.TableAt == nil {
 		return found, nil
 	}
 	c := b.opt.SystemTime

@@ -39,7 +39,7 @@ func (b *binder) historyOf(f *pg.FuncCall) (*logical.Relation, error) {
 		return nil, typecheck.ErrorAt(err, loc)
 	case found == nil:
 		return nil, sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", strings.Join(table, ".")).At(loc)
-	case found.Table.Temporal() == nil:
+	case found.Table.Model() != schema.ModelTemporal:
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "%q is not a temporal table", found.Qualifier()).At(loc)
 	}
 	if space, _ = schema.SplitSchema(found.Table.Name); space == "" {

@@ -1,0 +1,83 @@
+package schema
+
+// Model says how a table identifies and changes rows. It selects the strategy for SQL writes
+// (broker/stmt/dml), routing (broker/scatter) and row visibility (server/visibility). It is derived
+// from the config and never stored.
+type Model uint8
+
+// The table models.
+const (
+	// ModelAppend has no enforced primary key. Deleted rows are recorded in delete bitmaps.
+	ModelAppend Model = iota
+	// ModelKeyed is ModelAppend with a primary key that brokers enforce on write. It has no stream.
+	ModelKeyed
+	// ModelUpsert stores every row of a stream, and servers select one row per primary key on read.
+	// It includes dedup tables, which select the first row instead of the last.
+	ModelUpsert
+	// ModelTemporal stores events, which servers resolve into versions by valid and system time.
+	ModelTemporal
+)
+
+// Versioned reports whether a row is changed by appending a new version of it. The visibility of a
+// row then depends on other segments, so a partition must be placed and read as a whole.
+func (m Model) Versioned() bool { return m == ModelUpsert || m == ModelTemporal }
+
+// UniquePrimaryKey reports whether queries never see two rows with the same primary key.
+func (m Model) UniquePrimaryKey() bool { return m == ModelKeyed || m == ModelUpsert }
+
+// Source says how rows reach a table's consuming segments, and selects a server's ingestion path
+// (server/consume). Files are not a source: a file load adds sealed segments, and tables of every
+// source can have them.
+type Source uint8
+
+// The table sources.
+const (
+	// SourceSQL has no stream. Consumers read committed writes from the write partition.
+	SourceSQL Source = iota
+	// SourceStream has one consumer for each stream partition, and rejects SQL writes.
+	SourceStream
+	// SourceStreamAndSQL is SourceSQL with a feeder (server/feed) that commits stream records like
+	// SQL writes, which gives both a single order. Temporal and writable upsert tables use it.
+	SourceStreamAndSQL
+)
+
+// HasStream reports whether the table reads a stream, directly or through a feeder.
+func (s Source) HasStream() bool { return s != SourceSQL }
+
+// Model returns the table model, or ModelAppend if c is nil. It is not a cached field because
+// configs are also built as literals, and are inspected while they are being parsed.
+func (c *TableConfig) Model() Model {
+	switch {
+	case c == nil:
+		return ModelAppend
+	case c.Temporal != nil:
+		return ModelTemporal
+	case c.UniqueKey:
+		return ModelKeyed
+	case c.Upsert != nil || c.Dedup != nil:
+		return ModelUpsert
+	}
+	return ModelAppend
+}
+
+// Source returns the table source, or SourceSQL if c is nil.
+func (c *TableConfig) Source() Source {
+	switch {
+	case c == nil || c.Stream == nil:
+		return SourceSQL
+	case c.Temporal != nil || c.Stream.Writable:
+		return SourceStreamAndSQL
+	}
+	return SourceStream
+}
+
+// Model returns the model of the table's config, or ModelAppend if t is nil.
+func (t *Table) Model() Model {
+	if t == nil {
+		return ModelAppend
+	}
+	return t.Config.Model()
+}
+
+// Source returns the source of the table's config.
+func (t *Table) Source() Source { return t.Config.Source() }

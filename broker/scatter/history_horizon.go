@@ -20,7 +20,7 @@ import (
 // explicit requests for expired history, which would return incomplete results. st is the state
 // used for routing.
 func (r *runner) applyHorizon(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.State) (*plan.Leaf, error) {
-	if leaf.Temporal == nil || leaf.Temporal.System.Expired {
+	if leaf.Temporal.System.Expired {
 		return leaf, nil
 	}
 	table := st.Tables[leaf.Table.ID]

@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/safego"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -95,34 +96,27 @@ func (l *leafRun) scatter(ctx *fn.Context, st *clusterview.State) error {
 
 // route resolves the table version that the leaf reads, and assigns its segments to servers.
 func (l *leafRun) route(ctx *fn.Context, st *clusterview.State) (*routing.Route, error) {
-	if l.positions {
-		l.src = tableSource{st: st, router: l.r.s.router, index: st.Index}
-	} else {
-		leaf, newer, err := l.r.atTimes(ctx, l.leaf)
-		if err != nil {
-			return nil, err
-		}
-		l.leaf = leaf
-		var src *tableSource
-		if newer != nil {
-			src = &tableSource{st: newer, router: l.r.s.router, index: newer.Index}
-		} else if src, err = l.r.source(ctx, l.leaf, st); err != nil {
-			return nil, err
-		}
-		l.src = *src
-		if l.leaf, err = l.r.applyHorizon(ctx, l.leaf, l.src.st); err != nil {
-			return nil, err
-		}
-	}
-	route, err := l.src.router.Route(l.src.st, l.leaf.ForPruning())
 	switch {
-	case err != nil:
-		return nil, err
 	case l.positions:
-		return consumingOnly(route), nil
+		return l.routeConsuming(st)
 	case l.leaf.Temporal != nil:
-		return l.onSingleServer(route)
-	case len(l.ownWrites().Blocks) > 0 && l.leaf.Table.Config.Replaces():
+		return l.routeTemporal(ctx, st)
+	}
+	return l.routeRows(ctx, st)
+}
+
+// routeRows routes a leaf that reads stored rows, including its transaction's uncommitted writes.
+func (l *leafRun) routeRows(ctx *fn.Context, st *clusterview.State) (*routing.Route, error) {
+	src, err := l.r.source(ctx, l.leaf, st)
+	if err != nil {
+		return nil, err
+	}
+	l.src = *src
+	route, err := src.router.Route(src.st, l.leaf.ForPruning())
+	if err != nil {
+		return nil, err
+	}
+	if len(l.ownWrites().Blocks) > 0 && l.leaf.Table.Model() == schema.ModelUpsert {
 		return nil, sqlerr.Unsupported("reading table " + l.leaf.Table.Name + " in a transaction that has written to it").
 			WithHint("Upserts to a stream table take effect only when the transaction commits.")
 	}
@@ -135,15 +129,20 @@ func (l *leafRun) route(ctx *fn.Context, st *clusterview.State) (*routing.Route,
 	return l.withOwnWrites(route), nil
 }
 
-// consumingOnly restricts a route to its consuming segments.
-func consumingOnly(route *routing.Route) *routing.Route {
+// routeConsuming routes the leaf to its consuming segments only.
+func (l *leafRun) routeConsuming(st *clusterview.State) (*routing.Route, error) {
+	l.src = tableSource{st: st, router: l.r.s.router, index: st.Index}
+	route, err := l.src.router.Route(st, l.leaf.ForPruning())
+	if err != nil {
+		return nil, err
+	}
 	out := &routing.Route{Index: route.Index, Unserved: route.Unserved}
 	for _, p := range route.Parts {
 		if len(p.Consuming) > 0 {
 			out.Parts = append(out.Parts, routing.Assignment{Instance: p.Instance, Segments: p.Consuming, Consuming: p.Consuming, Replicated: p.Replicated})
 		}
 	}
-	return out
+	return out, nil
 }
 
 // parts runs the parts of a route concurrently. want must be nil unless each part has all rows of

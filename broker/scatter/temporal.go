@@ -53,12 +53,33 @@ func (s *Scatter) TableAt(ctx *fn.Context, def *schema.Table, at plan.TimePoint)
 	return then.Visible(), nil
 }
 
-// atTimes resolves the time clauses of a temporal leaf, and returns other leaves unchanged. If the
-// leaf needs commits that the pinned state lacks, newer is a state that has them.
-func (r *runner) atTimes(ctx *fn.Context, leaf *plan.Leaf) (_ *plan.Leaf, newer *clusterview.State, _ error) {
-	if leaf.Temporal == nil {
-		return leaf, nil, nil
+// routeTemporal resolves the time clauses of a temporal leaf and routes it to a single server.
+func (l *leafRun) routeTemporal(ctx *fn.Context, st *clusterview.State) (*routing.Route, error) {
+	leaf, newer, err := l.r.atTimes(ctx, l.leaf)
+	if err != nil {
+		return nil, err
 	}
+	l.leaf = leaf
+	var src *tableSource
+	if newer != nil {
+		src = &tableSource{st: newer, router: l.r.s.router, index: newer.Index}
+	} else if src, err = l.r.source(ctx, l.leaf, st); err != nil {
+		return nil, err
+	}
+	l.src = *src
+	if l.leaf, err = l.r.applyHorizon(ctx, l.leaf, src.st); err != nil {
+		return nil, err
+	}
+	route, err := src.router.Route(src.st, l.leaf.ForPruning())
+	if err != nil {
+		return nil, err
+	}
+	return l.onSingleServer(route)
+}
+
+// atTimes resolves the time clauses of a temporal leaf. If the leaf needs commits that the pinned
+// state lacks, newer is a state that has them.
+func (r *runner) atTimes(ctx *fn.Context, leaf *plan.Leaf) (_ *plan.Leaf, newer *clusterview.State, _ error) {
 	m := timeResolver{ctx: ctx, st: r.pinned()}
 	m.now = cmp.Or(r.opt.Present, m.st.Head())
 	snap, err := r.explicitSnapshot(leaf)

@@ -37,9 +37,6 @@ func (s *deletedFilter) maskDeleted(f *plan.Fragment, segs []segment.Segment) ([
 	}
 	st, out := s.env.View.State(), slices.Clone(segs)
 	t := st.Tables[f.Leaf.Table.ID]
-	if t != nil && t.Def != nil && t.Def.Config.Replaces() {
-		return segs, nil // the only deleted rows of such a table are late rows, which the primary-key index hides
-	}
 	for i, seg := range segs {
 		name := seg.Metadata().Name
 		recorded := st.Segment(f.Leaf.Table.ID, name)

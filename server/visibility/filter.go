@@ -7,6 +7,7 @@ package visibility
 import (
 	"context"
 
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/exec/cache"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -37,26 +38,32 @@ type Filter interface {
 
 // Filters holds the filters of a server and selects those that a leaf needs.
 type Filters struct {
-	rows, events, temporal, none Filter
+	rows, upserts, events, temporal, none Filter
 }
 
 // NewFilters returns the filters over a server's segments. temporalCache holds the key indexes of
 // temporal tables.
 func NewFilters(env *instance.Env, set *segstore.Set, keys *pkindex.Set, temporalCache *cache.Cache) *Filters {
-	superseded, deleted := &supersededFilter{env, keys}, &deletedFilter{env, set}
+	deleted := &deletedFilter{env, set}
 	return &Filters{
-		rows:     chain{superseded, deleted, snapshotFilter{}},
-		events:   chain{superseded, deleted}, // the requested commits take the place of a snapshot
+		rows: chain{deleted, snapshotFilter{}},
+		// The only deleted rows of an upsert table are late rows, which the primary-key index hides.
+		upserts:  chain{&supersededFilter{env, keys}, snapshotFilter{}},
+		events:   deleted, // the requested commits take the place of a snapshot
 		temporal: &temporalFilter{env: env, cache: temporalCache},
 		none:     chain{},
 	}
 }
 
-// For returns the filters of a leaf. Apply early before the fragment exchanges any rows, and late
-// once the leaf's joins have their hash tables, which an as-of join needs to resolve versions.
+// For returns the filters of a leaf, which must have this server's table definition. Apply early
+// before the fragment exchanges any rows, and late once the leaf's joins have their hash tables,
+// which an as-of join needs to resolve versions.
 func (f *Filters) For(leaf *plan.Leaf) (early, late Filter) {
-	if leaf.Temporal != nil {
+	switch {
+	case leaf.Temporal != nil: // nil if the leaf reads the stored events of a temporal table
 		return f.events, f.temporal
+	case leaf.Table.Model() == schema.ModelUpsert:
+		return f.upserts, f.none
 	}
 	return f.rows, f.none
 }

@@ -36,7 +36,7 @@ func (s *supersededFilter) Apply(ctx context.Context, in Scan) (_ Scan, err erro
 // *segstore.MissingError, and the broker retries on another replica.
 func (s *supersededFilter) maskSuperseded(ctx context.Context, f *plan.Fragment, segs []segment.Segment) ([]segment.Segment, error) {
 	t := s.env.View.State().Tables[f.Leaf.Table.ID]
-	if t == nil || t.Def == nil || !t.Def.Config.Replaces() {
+	if t == nil || t.Def == nil {
 		return segs, nil
 	}
 	ends, err := readPoints(t, f, segs)

@@ -7,7 +7,6 @@ import (
 	"math/bits"
 	"strconv"
 
-	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/audit"
@@ -55,10 +54,8 @@ func (w *auditedRows) holdBack() error {
 		if b == nil || err != nil {
 			return err
 		}
-		b = stmt.CopyRows(b)
-		for _, v := range b.Cols {
-			size += v.MemoryBytes()
-		}
+		b = b.CloneFlat()
+		size += column.MemoryBytes(b.Cols)
 		w.ahead = append(w.ahead, b)
 	}
 	w.auditor.entry.Tables = w.auditor.r.Runner.Stats().Tables

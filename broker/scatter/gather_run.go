@@ -288,10 +288,7 @@ const (
 // watch fails the attempt if one of its servers stops responding to pings.
 func (x *gatherRun) watch() {
 	silent := map[string]time.Time{}
-	for {
-		if !retry.Sleep(x.ctx, 2*peers.PingAfter) {
-			return
-		}
+	for retry.Sleep(x.ctx, 2*peers.PingAfter) {
 		for _, instance := range x.servers {
 			if x.r.s.fleet.Peer(instance).Alive(x.ctx) {
 				delete(silent, instance)
@@ -326,9 +323,7 @@ func (x *gatherRun) put(b *column.Batch, finished bool) error {
 		return x.emit(b, finished)
 	}
 	x.buffered = append(x.buffered, bufferedBatch{b, finished})
-	for _, v := range b.Cols {
-		x.bytes += v.MemoryBytes()
-	}
+	x.bytes += column.MemoryBytes(b.Cols)
 	if x.bytes <= x.bufferLimit() {
 		return nil
 	}

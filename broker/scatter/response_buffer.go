@@ -57,10 +57,7 @@ func (o *responseBuffer) put(b *column.Batch, finished bool) error {
 		return o.l.deliver(b, finished)
 	}
 	o.buffered = append(o.buffered, bufferedBatch{b, finished})
-	n := int64(0)
-	for _, v := range b.Cols {
-		n += v.MemoryBytes()
-	}
+	n := column.MemoryBytes(b.Cols)
 	o.bytes += n
 	if o.l.buffered.Add(n) <= o.l.bufferLimit() {
 		return nil

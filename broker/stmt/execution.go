@@ -162,16 +162,6 @@ func RedactRow(err error) {
 	}
 }
 
-// CopyRows returns a deep copy of a batch.
-func CopyRows(b *column.Batch) *column.Batch {
-	own := &column.Batch{Cols: make([]*column.Vector, len(b.Cols))}
-	for i, v := range b.Cols {
-		own.Cols[i] = column.New(v.Type, b.N)
-	}
-	own.Extend(b)
-	return own
-}
-
 // NoticeSkipped adds the notice of IF NOT EXISTS (exists) or IF EXISTS.
 func (r *Execution) NoticeSkipped(what, name string, exists bool) {
 	if exists {

@@ -134,6 +134,14 @@ func (v *Vector) MemoryBytes() int64 {
 	return n
 }
 
+// MemoryBytes returns the allocated size of the vectors, including unused capacity.
+func MemoryBytes(cols []*Vector) (n int64) {
+	for _, v := range cols {
+		n += v.MemoryBytes()
+	}
+	return n
+}
+
 // HasNulls reports whether any row is NULL.
 func (v *Vector) HasNulls() bool { return v.Nulls.Any() }
 

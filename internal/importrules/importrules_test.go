@@ -38,6 +38,7 @@ var rules = []rule{
 	{"internal/schema", []string{"internal/json/jsonmatch", "internal/timetext"}},
 	{"internal/sqlerr", nil},
 	{"internal/crc32c", nil},
+	{"internal/editdist", nil},
 	{"internal/retry", nil},
 	{"internal/sqlquote", nil},
 	{"internal/safego", []string{"internal/sqlerr"}},
@@ -106,7 +107,7 @@ var rules = []rule{
 }
 
 // universal lists the small libraries that every package may import.
-var universal = []string{"internal/crc32c", "internal/retry", "internal/safego", "internal/sqlquote"}
+var universal = []string{"internal/crc32c", "internal/editdist", "internal/retry", "internal/safego", "internal/sqlquote"}
 
 // exempt are trees that compose or test everything.
 var exempt = []string{"cmd/", "bench", "internal/test/clustertest", "internal/test/simulation", "internal/test/deploytest", "deploy/sbom", "internal/importrules", "internal/test/modeltest", "internal/node", "docs/", "examples/"}

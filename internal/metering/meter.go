@@ -161,13 +161,10 @@ func (m *Meter) Run(ctx context.Context, propose Propose, log *slog.Logger) {
 		}
 	}
 	backoff := retry.Backoff{Min: firstPeriod, Max: Period}
-	for {
-		if !retry.Sleep(ctx, backoff.Next()) {
-			report(context.WithoutCancel(ctx), lastTimeout)
-			return
-		}
+	for retry.Sleep(ctx, backoff.Next()) {
 		report(ctx, sendTimeout)
 	}
+	report(context.WithoutCancel(ctx), lastTimeout)
 }
 
 // StoredOf returns a table with its owner, in the form that storage quotas match against.

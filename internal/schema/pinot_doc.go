@@ -11,6 +11,8 @@ import (
 	"sort"
 	"strconv"
 	"strings"
+
+	"github.com/alluviumdb/alluvium/internal/editdist"
 )
 
 // maxDocumentBytes bounds a schema or table-config document.
@@ -311,7 +313,7 @@ func nearest(name string, candidates []string) (best string, ok bool) {
 		if len(c) > len(name)+limit || len(c) < len(name)-limit || len(name) > 100 {
 			continue
 		}
-		if d := distance(low, strings.ToLower(c)); d <= limit {
+		if d := editdist.Levenshtein(low, strings.ToLower(c)); d <= limit {
 			best, limit, ok = c, d-1, true
 		}
 	}
@@ -321,24 +323,4 @@ func nearest(name string, candidates []string) (best string, ok bool) {
 		}
 	}
 	return best, ok
-}
-
-// distance returns the Levenshtein distance.
-func distance(a, b string) int {
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := range len(a) {
-		diagonal := row[0]
-		row[0] = i + 1
-		for j := range len(b) {
-			next := diagonal
-			if a[i] != b[j] {
-				next = 1 + min(diagonal, row[j], row[j+1])
-			}
-			diagonal, row[j+1] = row[j+1], next
-		}
-	}
-	return row[len(b)]
 }

@@ -71,9 +71,7 @@ func (a *distinct) Bytes() int64 {
 	if a.intern != nil {
 		b += a.intern.Bytes()
 	}
-	for _, v := range a.vals {
-		b += v.MemoryBytes()
-	}
+	b += column.MemoryBytes(a.vals)
 	return b
 }
 

@@ -21,11 +21,7 @@ func (r *Rows) bytes() int64 {
 	if r.Batch == nil {
 		return int64(len(r.Encoded))
 	}
-	n := int64(64)
-	for _, v := range r.Batch.Cols {
-		n += v.MemoryBytes()
-	}
-	return n
+	return 64 + column.MemoryBytes(r.Batch.Cols)
 }
 
 func (r *Rows) decode() (*column.Batch, error) {

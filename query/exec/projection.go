@@ -65,7 +65,7 @@ func (op *rows) send(b *column.Batch) error {
 	defer op.mu.Unlock()
 	left := op.left.Load()
 	if left >= 0 && int64(b.N) > left {
-		b = sliceBatch(b, int(left))
+		b = b.Slice(0, int(left))
 	}
 	if b.N == 0 {
 		return nil
@@ -74,14 +74,6 @@ func (op *rows) send(b *column.Batch) error {
 		op.left.Add(-int64(b.N))
 	}
 	return op.emit(b)
-}
-
-func sliceBatch(b *column.Batch, n int) *column.Batch {
-	out := &column.Batch{N: n}
-	for _, v := range b.Cols {
-		out.Cols = append(out.Cols, v.Slice(0, n))
-	}
-	return out
 }
 
 func (op *rows) full() bool { return op.left.Load() == 0 }
@@ -114,7 +106,7 @@ func (s *rowSink) Open(*scan.Segment) error { return nil }
 
 func (s *rowSink) Done() bool { return s.q.Leaf.Limit >= 0 && s.op.full() }
 
-func (s *rowSink) Bytes() int64 { return batchBytes(s.batch) }
+func (s *rowSink) Bytes() int64 { return column.MemoryBytes(s.batch.Cols) }
 
 func (s *rowSink) Consume(c *scan.Chunk) error {
 	if l := s.q.Leaf.Limit; l >= 0 && int64(c.N) > l {
@@ -131,7 +123,7 @@ func (s *rowSink) Consume(c *scan.Chunk) error {
 		kernel.Concat(s.batch.Cols[k], v)
 	}
 	s.batch.N += c.N
-	if s.batch.N < s.limit && batchBytes(s.batch) < maxBatchBytes {
+	if s.batch.N < s.limit && column.MemoryBytes(s.batch.Cols) < maxBatchBytes {
 		return nil
 	}
 	return s.flush()
@@ -170,13 +162,4 @@ func (s *rowSink) flush() error {
 		}
 		return s.op.send(b)
 	})
-}
-
-// batchBytes estimates the memory of a batch.
-func batchBytes(b *column.Batch) int64 {
-	var n int64
-	for _, v := range b.Cols {
-		n += v.MemoryBytes()
-	}
-	return n
 }

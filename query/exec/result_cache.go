@@ -253,7 +253,7 @@ const entryOverhead, segmentOverhead = 512, 160
 func (e *cacheEntry) bytes() int64 {
 	n := int64(entryOverhead) + int64(len(e.segs.ids))*segmentOverhead
 	for _, b := range e.batches {
-		n += batchBytes(b)
+		n += column.MemoryBytes(b.Cols)
 	}
 	if e.part != nil {
 		n += e.part.bytes()

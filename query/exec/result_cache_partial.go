@@ -49,9 +49,7 @@ func newPartialResult(leaf *plan.Leaf, table uint32, batches []*column.Batch) *p
 	for i := range leaf.Aggs {
 		n := len(leaf.Aggs[i].Spec.StateTypes())
 		p.states = append(p.states, stateColumns(all[at:at+n]))
-		for _, v := range all[at : at+n] {
-			p.size += v.MemoryBytes()
-		}
+		p.size += column.MemoryBytes(all[at : at+n])
 		at += n
 	}
 	return p

@@ -171,7 +171,7 @@ func (r *cachedRun) lead(key string, f *flight, emit func(*column.Batch) error) 
 			return emit(b)
 		}
 		f.batches = append(f.batches, b)
-		if held += batchBytes(b); held <= r.e.flights.bytes {
+		if held += column.MemoryBytes(b.Cols); held <= r.e.flights.bytes {
 			return nil
 		}
 		shared = false
@@ -209,7 +209,7 @@ func emitAll(batches []*column.Batch, emit func(*column.Batch) error) error {
 // emitCopies emits deep copies, because receivers may modify batches.
 func emitCopies(batches []*column.Batch, emit func(*column.Batch) error) error {
 	for _, b := range batches {
-		if err := emit(cloneBatch(b)); err != nil {
+		if err := emit(b.Clone()); err != nil {
 			return err
 		}
 	}

@@ -39,11 +39,7 @@ func (t *RowTable) Rows() []*column.Vector { return t.keys }
 
 // Bytes returns the memory that the table holds.
 func (t *RowTable) Bytes() int64 {
-	n := int64(len(t.slots)+cap(t.hashes)) * 8
-	for _, v := range t.keys {
-		n += v.MemoryBytes()
-	}
-	return n
+	return int64(len(t.slots)+cap(t.hashes))*8 + column.MemoryBytes(t.keys)
 }
 
 // Growth estimates the bytes allocated by adding rows of the current average length.

@@ -51,9 +51,7 @@ func (m *SetsMerger) ResultBytes() int64 {
 	n := int64(0)
 	for _, x := range m.mergers {
 		n += 2 * x.ResultBytes()
-		for _, v := range x.table.Rows() {
-			n += v.MemoryBytes()
-		}
+		n += column.MemoryBytes(x.table.Rows())
 	}
 	return n
 }

@@ -58,9 +58,7 @@ type feedPart struct {
 // size returns the memory used by the rows, in bytes.
 func (p *feedPart) size() (n int64) {
 	if p.rows != nil {
-		for _, v := range p.rows.Cols {
-			n += v.MemoryBytes()
-		}
+		n += column.MemoryBytes(p.rows.Cols)
 	}
 	for _, b := range p.blocks {
 		n += int64(len(b.data))

@@ -260,8 +260,7 @@ func (c *CopyIn) locateError(src *column.Batch, err error) error {
 	for i := range src.N {
 		one := &column.Batch{N: 1, Cols: make([]*column.Vector, len(src.Cols))}
 		for k, v := range src.Cols {
-			one.Cols[k] = column.New(v.Type, 1)
-			one.Cols[k].AppendFrom(v, i)
+			one.Cols[k] = v.Gather([]int{i})
 		}
 		if _, e := c.loader.BuildRows(c.r.FnCtx, one); e != nil {
 			return c.at(e, c.lines[i], nil, nil)

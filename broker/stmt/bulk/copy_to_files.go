@@ -163,11 +163,7 @@ func (o *fileSetWriter) add(b *column.Batch) error {
 			if slices.Contains(o.by, k) {
 				continue
 			}
-			own := column.New(v.Type, len(list))
-			for _, i := range list {
-				own.AppendFrom(v, i)
-			}
-			part.Cols = append(part.Cols, own)
+			part.Cols = append(part.Cols, v.Gather(list))
 		}
 		if err := o.append(dir, part); err != nil {
 			return err

@@ -283,7 +283,7 @@ func (x *ctePart) run(env *stmt.Env, r *stmt.Execution, params []column.Value) e
 		if err := r.FnCtx.Memory.Reserve(2 * txn.BatchSize(b)); err != nil { // released when the result is closed
 			return err
 		}
-		r.Batches = append(r.Batches, stmt.CopyRows(b))
+		r.Batches = append(r.Batches, b.CloneFlat())
 		return nil
 	})
 }

@@ -110,11 +110,7 @@ func (f *freedKeys) addNew(t *schema.Table, rows *column.Batch) {
 // nextOf returns the new values of the given old keys.
 func (f *freedKeys) nextOf(i int, values *constraint.KeyRows) (out []*column.Vector) {
 	for _, v := range f.next[i].Cols {
-		next := column.New(v.Type, 0)
-		for _, row := range values.First {
-			next.AppendFrom(v, row)
-		}
-		out = append(out, next)
+		out = append(out, v.Gather(values.First))
 	}
 	return out
 }

@@ -73,7 +73,7 @@ func (ret *returning) compute(env *stmt.Env, r *stmt.Execution, rows *column.Bat
 	defer func() { ret.rows = nil }()
 	var all []*column.Batch
 	err := env.ForEachBatch(r, ret.query, params[:len(ret.query.ParamTypes)], func(b *column.Batch) error {
-		all = append(all, stmt.CopyRows(b))
+		all = append(all, b.CloneFlat())
 		return nil
 	})
 	return all, err

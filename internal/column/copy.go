@@ -1,16 +1,15 @@
-package exec
+package column
 
 import (
 	"slices"
 
-	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// cloneBatch returns a deep copy of b.
-func cloneBatch(b *column.Batch) *column.Batch {
-	out := &column.Batch{N: b.N, Cols: make([]*column.Vector, len(b.Cols))}
-	vecs := make([]column.Vector, len(b.Cols))
+// Clone returns a deep copy of b. Constant vectors stay constant.
+func (b *Batch) Clone() *Batch {
+	out := &Batch{N: b.N, Cols: make([]*Vector, len(b.Cols))}
+	vecs := make([]Vector, len(b.Cols))
 	for i, v := range b.Cols {
 		cloneVector(v, &vecs[i])
 		out.Cols[i] = &vecs[i]
@@ -19,12 +18,12 @@ func cloneBatch(b *column.Batch) *column.Batch {
 }
 
 // cloneVector deep-copies v, omitting backing data outside its rows.
-func cloneVector(v, dst *column.Vector) {
+func cloneVector(v, dst *Vector) {
 	n := v.N
 	if v.Const {
 		n = min(n, 1)
 	}
-	*dst = column.Vector{Type: v.Type, N: v.N, Const: v.Const}
+	*dst = Vector{Type: v.Type, N: v.N, Const: v.Const}
 	if v.Nulls.Any() {
 		dst.Nulls = slices.Clone(v.Nulls)
 	}
@@ -49,14 +48,14 @@ func cloneVector(v, dst *column.Vector) {
 		dst.Data = slices.Clone(v.Data[from : from+dst.Offsets[n]])
 	case schema.KindList:
 		from := cloneOffsets(v, dst, n)
-		dst.Elems = &column.Vector{}
+		dst.Elems = &Vector{}
 		cloneVector(v.Elems.Slice(int(from), int(from+dst.Offsets[n])), dst.Elems)
 	}
 }
 
 // cloneOffsets copies the offsets of n rows so that they begin at 0, and returns
 // where they began.
-func cloneOffsets(v, dst *column.Vector, n int) uint32 {
+func cloneOffsets(v, dst *Vector, n int) uint32 {
 	from := v.Offsets[0]
 	dst.Offsets = make([]uint32, n+1)
 	for i, o := range v.Offsets[:n+1] {
@@ -65,25 +64,20 @@ func cloneOffsets(v, dst *column.Vector, n int) uint32 {
 	return from
 }
 
-// capture copies emitted batches up to a size limit.
-type capture struct {
-	limit   int64
-	bytes   int64
-	rows    int
-	batches []*column.Batch
-	failed  bool // limit exceeded
+// CloneFlat returns a deep copy of b in which constant vectors are expanded, so that rows can be
+// appended to it.
+func (b *Batch) CloneFlat() *Batch {
+	out := b.EmptyLike(b.N)
+	out.Extend(b)
+	return out
 }
 
-func (c *capture) take(b *column.Batch) {
-	c.rows += b.N
-	if c.failed {
-		return
+// Gather returns a copy of the given rows, in that order. Query operators use kernel.Gather, which
+// is vectorized and reuses its output.
+func (v *Vector) Gather(rows []int) *Vector {
+	out := New(v.Type, len(rows))
+	for _, i := range rows {
+		out.AppendFrom(v, i)
 	}
-	copied := cloneBatch(b)
-	c.bytes += batchBytes(copied)
-	if c.failed = c.bytes > c.limit || c.rows > maxResultRows; c.failed {
-		c.batches = nil
-		return
-	}
-	c.batches = append(c.batches, copied)
+	return out
 }

@@ -122,19 +122,7 @@ func CountRange(b column.Bitmap, from, to int) int {
 	if first == last {
 		return bits.OnesCount64(b[first] & head & tail)
 	}
-	return bits.OnesCount64(b[first]&head) + countWords(b[first+1:last]) + bits.OnesCount64(b[last]&tail)
-}
-
-// countWords returns the number of set bits.
-func countWords(b []uint64) int {
-	n := 0
-	for ; len(b) >= 4; b = b[4:] {
-		n += bits.OnesCount64(b[0]) + bits.OnesCount64(b[1]) + bits.OnesCount64(b[2]) + bits.OnesCount64(b[3])
-	}
-	for _, w := range b {
-		n += bits.OnesCount64(w)
-	}
-	return n
+	return bits.OnesCount64(b[first]&head) + b[first+1:last].Count() + bits.OnesCount64(b[last]&tail)
 }
 
 // FirstSet returns the position of the first set bit at or after from, or -1.

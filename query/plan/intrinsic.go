@@ -78,7 +78,7 @@ func Intrinsic(name string, args []schema.Type, d fn.Dialect) *fn.Func {
 	if err != nil || castTo[0] != types[0] || castTo[1] != types[1] || f.ResultType(castTo) != schema.Bool {
 		return nil
 	}
-	return quantifiedFunc(name, f, args, all)
+	return quantifiedFunc(name, f, args, all, false)
 }
 
 // subscriptFunc is array[i]: NULL outside the bounds. int2vector and oidvector
@@ -127,20 +127,25 @@ func sliceFunc(array schema.Type) *fn.Func {
 	}
 }
 
-// quantifiedFunc is x op ANY (array) or x op ALL (array) for the operator f.
-func quantifiedFunc(name string, f *fn.Func, args []schema.Type, all bool) *fn.Func {
+// quantifiedFunc is x op ANY (array) or x op ALL (array) for the operator f. With swap, the array
+// is the first argument and its elements are the left operands.
+func quantifiedFunc(name string, f *fn.Func, args []schema.Type, all, swap bool) *fn.Func {
 	return &fn.Func{
 		Name: name, Args: args, Ret: schema.Bool, NullCall: true,
 		Volatility: f.Volatility, NeedsSession: f.NeedsSession,
 		Eval: func(ctx *fn.Context, in []*column.Vector, n int, sel column.Bitmap, out *column.Vector) error {
 			out.Reset(schema.Bool)
-			q := quantifier{ctx: ctx, f: f, all: all}
+			q := quantifier{ctx: ctx, f: f, all: all, swap: swap}
+			x, array := in[0], in[1]
+			if swap {
+				x, array = array, x
+			}
 			for i := range n {
 				if sel != nil && !sel.Get(i) {
 					out.AppendNull()
 					continue
 				}
-				v, err := q.row(in[0].Value(i), in[1].Value(i))
+				v, err := q.row(x.Value(i), array.Value(i))
 				if err != nil {
 					return err
 				}

@@ -39,26 +39,7 @@ func multiValueIntrinsic(name string, args []schema.Type, d fn.Dialect) *fn.Func
 // AnyElementFunc returns a function (array, x) that tests whether f(element, x) holds for any
 // element.
 func AnyElementFunc(name string, f *fn.Func, args []schema.Type) *fn.Func {
-	return &fn.Func{
-		Name: name, Args: args, Ret: schema.Bool, NullCall: true,
-		Volatility: f.Volatility, NeedsSession: f.NeedsSession,
-		Eval: func(ctx *fn.Context, in []*column.Vector, n int, sel column.Bitmap, out *column.Vector) error {
-			out.Reset(schema.Bool)
-			q := quantifier{ctx: ctx, f: f, swap: true}
-			for i := range n {
-				if sel != nil && !sel.Get(i) {
-					out.AppendNull()
-					continue
-				}
-				v, err := q.row(in[1].Value(i), in[0].Value(i))
-				if err != nil {
-					return err
-				}
-				out.Append(v)
-			}
-			return nil
-		},
-	}
+	return quantifiedFunc(name, f, args, false, true)
 }
 
 // betweenFunc returns a function that tests whether any element is between two values.

@@ -53,7 +53,7 @@ func (v *View) block(k int) *Block {
 			known = st.closed[k-1].known
 		}
 		if p.known > known {
-			b.fresh[i] = slice(st.dict.values, known, p.known)
+			b.fresh[i] = st.dict.values.Slice(known, p.known)
 		}
 		b.parts[i] = &p
 	}

@@ -51,26 +51,10 @@ func (v *View) PutBlock(w *frame.Writer, k int) {
 		w.Uint(uint64(st.id))
 		w.Uint(uint64(p.known - known))
 		if p.known > known {
-			putVector(w, slice(st.dict.values, known, p.known))
+			putVector(w, st.dict.values.Slice(known, p.known))
 		}
 		p.put(w)
 	}
-}
-
-// slice returns rows [from, to) of a dictionary's values.
-func slice(v *column.Vector, from, to int) *column.Vector {
-	out := &column.Vector{Type: v.Type, N: to - from}
-	switch v.Kind() {
-	case schema.KindBool:
-		out.Bools = v.Bools[from:to]
-	case schema.KindInt32:
-		out.Int32s = v.Int32s[from:to]
-	case schema.KindInt64:
-		out.Int64s = v.Int64s[from:to]
-	case schema.KindBytes:
-		out.Offsets, out.Data = v.Offsets[from:to+1], v.Data
-	}
-	return out
 }
 
 // put adds a closed part to a frame.

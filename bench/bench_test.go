@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"errors"
 	"math"
 	"os"
 	"testing"
@@ -118,7 +119,7 @@ func TestKernelLoopsRun(t *testing.T) {
 }
 
 func TestLoadSummary(t *testing.T) {
-	c := []client{{took: []time.Duration{3, 1}}, {took: []time.Duration{2, 10}, errs: 1, err: errFailed}}
+	c := []client{{took: []time.Duration{3, 1}}, {took: []time.Duration{2, 10}, errs: 1, err: errors.New("failed")}}
 	r := summarise(c, 2*time.Second)
 	if r.Queries != 4 || r.QPS != 2 || r.P50 != 2 || r.P99 != 10 || r.Max != 10 || r.Errors != 1 || r.Error == "" {
 		t.Fatalf("%+v", r)

@@ -40,9 +40,12 @@ const (
 	oidPgClass           = 1259
 	oidPgProc            = 1255
 	oidPgNamespace       = 2615
-	firstVirtualOID      = 13100 // built-in relations without a PostgreSQL OID
-	firstRowTypeOID      = 15000 // built-in row types, each followed by its array type
 	firstUserOID         = 16384
+)
+
+const (
+	firstVirtualOID = 13100 // built-in relations without a PostgreSQL OID
+	firstRowTypeOID = 15000 // built-in row types, each followed by its array type
 )
 
 // relDef is the definition of a virtual relation.

@@ -19,7 +19,7 @@ func TestSingleTableQueriesAvoidFullScans(t *testing.T) {
 	whole := map[string]bool{}
 	for _, relations := range c.virtual {
 		for _, v := range relations {
-			if !c.defs[v.OID].perObject() {
+			if !hasRowsPerObject(c.defs[v.OID]) {
 				continue
 			}
 			scan, batches := v.Scan, v.Batches

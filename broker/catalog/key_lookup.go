@@ -24,13 +24,13 @@ var keyColumns = map[string]bool{
 	"table_constraints.table_name": true, "key_column_usage.table_name": true, "constraint_column_usage.table_name": true,
 }
 
-func (d *relDef) keyed(col int) bool { return keyColumns[d.name+"."+d.cols[col].Name] }
+func isKeyColumn(d *relDef, col int) bool { return keyColumns[d.name+"."+d.cols[col].Name] }
 
 // find builds a superset of the rows whose column col is in keys. It returns nil if a full scan is
 // needed.
 func (c *Catalog) find(d *relDef, col int, keys *column.Vector) *column.Batch {
 	build := tableRelations[d.schema+"."+d.name]
-	if build == nil || !d.keyed(col) {
+	if build == nil || !isKeyColumn(d, col) {
 		return nil
 	}
 	s := c.snapshot()
@@ -132,7 +132,7 @@ func (c *Catalog) findRows(d *relDef) func(*fn.Context, []int, int, *column.Vect
 // keysOf implements plan.Virtual.Keys for the name columns that support lookups.
 func (c *Catalog) keysOf(d *relDef) func(int) *column.Vector {
 	return func(col int) *column.Vector {
-		if t := d.cols[col].Type; d.keyed(col) && t.Kind() == schema.KindBytes {
+		if t := d.cols[col].Type; isKeyColumn(d, col) && t.Kind() == schema.KindBytes {
 			return c.snapshot().allNames(t)
 		}
 		return nil
@@ -177,10 +177,10 @@ var perTable = map[string]int{"pg_catalog.pg_attribute": 32, "information_schema
 // liveRows is the row estimate for relations that show runtime state.
 const liveRows = 100
 
-// perObject reports whether the relation has rows for every table.
-func (d *relDef) perObject() bool {
+// hasRowsPerObject reports whether the relation has rows for every table.
+func hasRowsPerObject(d *relDef) bool {
 	for i := range d.cols {
-		if d.keyed(i) {
+		if isKeyColumn(d, i) {
 			return true
 		}
 	}
@@ -190,7 +190,7 @@ func (d *relDef) perObject() bool {
 // rowsOf returns a cardinality estimator for join ordering. Small cached relations are counted
 // exactly.
 func (c *Catalog) rowsOf(d *relDef) func() int {
-	key, perObject := d.schema+"."+d.name, d.perObject()
+	key, perObject := d.schema+"."+d.name, hasRowsPerObject(d)
 	build := tableRelations[key]
 	return func() int {
 		s := c.snapshot()
@@ -210,12 +210,12 @@ func (c *Catalog) rowsOf(d *relDef) func() int {
 
 // distinctOf returns an estimator of a column's distinct values; 0 means unknown.
 func (c *Catalog) distinctOf(d *relDef) func(int) int {
-	rows, perObject, columns := c.rowsOf(d), d.perObject(), perTable[d.schema+"."+d.name]
+	rows, perObject, columns := c.rowsOf(d), hasRowsPerObject(d), perTable[d.schema+"."+d.name]
 	return func(col int) int {
 		switch name := d.cols[col].Name; {
 		case name == "oid":
 			return rows()
-		case d.keyed(col):
+		case isKeyColumn(d, col):
 			return rows() / max(columns, 1)
 		case name == "attnum" || name == "ordinal_position":
 			return columns

@@ -67,8 +67,8 @@ func pgSettingsRows(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, erro
 	r := newRowset(d, "name", "setting", "unit", "short_desc", "context", "vartype", "source", "enumvals", "boot_val", "reset_val", "min_val", "max_val")
 	for _, s := range sortedSettings(c) {
 		value, source := settingValue(ctx, s)
-		def := s.base(s.Default)
-		r.add(s.Name, s.base(value), optional(s.Unit), s.Description, s.Context, s.Type, source, enumOf(s), def, def, optional(s.Min), optional(s.Max))
+		def := s.baseValue(s.Default)
+		r.add(s.Name, s.baseValue(value), optional(s.Unit), s.Description, s.Context, s.Type, source, enumOf(s), def, def, optional(s.Min), optional(s.Max))
 	}
 	return r.done(map[string]any{"category": "Alluvium", "pending_restart": false}), nil
 }

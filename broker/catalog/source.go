@@ -271,8 +271,8 @@ type Setting struct {
 	Base func(shown string) string
 }
 
-// base returns a value in the form of pg_settings.
-func (s *Setting) base(shown string) string {
+// baseValue returns a value in the form of pg_settings.
+func (s *Setting) baseValue(shown string) string {
 	if s.Base == nil {
 		return shown
 	}

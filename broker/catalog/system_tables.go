@@ -62,11 +62,11 @@ func systemSegments(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, erro
 		"start_offset", "end_offset", "created_at", "uri", "replicas", "online_replicas", "servers", "errors", "encryption", "kms_key", "tier", "remote")
 	seen := c.src.Observe(ctx)
 	for _, s := range c.src.Segments() {
-		online, errs := seen.serving(&s)
+		online, known, errs := seen.serving(&s)
 		errs = append(errs, s.Warnings...)
 		rows, bytes, known := seen.size(&s)
 		r.add(s.Table, s.Name, s.Partition, s.State, ifKnown(known, rows), ifKnown(known, bytes), s.MinTime, s.MaxTime, optional(s.Start),
-			optional(s.End), s.Created, optional(s.URI), len(s.Servers), online, append([]string{}, s.Servers...), errs,
+			optional(s.End), s.Created, optional(s.URI), len(s.Servers), ifKnown(known, online), append([]string{}, s.Servers...), errs,
 			optional(s.Encryption), optional(s.KMSKey), optional(s.Tier), s.Remote)
 	}
 	return r.done(nil), nil
@@ -74,7 +74,7 @@ func systemSegments(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, erro
 
 // serving returns the number of queryable replicas of a segment, or NULL if unknown, and the
 // replicas' errors.
-func (o Observation) serving(s *Segment) (online any, errs []string) {
+func (o Observation) serving(s *Segment) (online int, known bool, errs []string) {
 	errs = []string{}
 	n, known := 0, true
 	for _, id := range s.Servers {
@@ -88,7 +88,7 @@ func (o Observation) serving(s *Segment) (online any, errs []string) {
 			errs = append(errs, id+": "+copy.Error)
 		}
 	}
-	return ifKnown(known, n), errs
+	return n, known, errs
 }
 
 func systemInstances(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error) {

@@ -17,6 +17,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/alluviumdb/alluvium/bench/loadgen"
+	"github.com/alluviumdb/alluvium/bench/proc"
 	"github.com/alluviumdb/alluvium/internal/simd"
 )
 
@@ -130,7 +132,7 @@ func (rr *runResults) measure(ctx context.Context, name string, o *AllOptions) e
 		err = Freshness(ctx, &text, FreshnessOptions{Rate: 5000, Seconds: max(int(5*o.Length.Seconds()), 1), Kafka: o.Kafka})
 	case "qps":
 		qps := QPSOptions{Rows: o.SSBRows, Clients: []int{32}, Length: o.Length, Alone: true, Cache: o.Cache}
-		err = measureQPS(ctx, &text, qps, []string{protoPrepared, protoHTTP})
+		err = measureQPS(ctx, &text, qps, []string{loadgen.ProtoPrepared, loadgen.ProtoHTTP})
 	default:
 		return rr.measureQueries(ctx, name, o)
 	}
@@ -225,7 +227,7 @@ func describeEnvironment(ctx context.Context, commit string) (environment, error
 		Processor: simd.Processor(),
 		SIMD:      simd.Highest().String(),
 		Cores:     runtime.NumCPU(),
-		MemoryGiB: kilobytes(append([]byte("\n"), meminfo...), "MemTotal:") >> 20,
+		MemoryGiB: proc.Kilobytes(append([]byte("\n"), meminfo...), "MemTotal:") >> 20,
 		Version:   strings.TrimPrefix(strings.TrimSpace(string(version)), "alluvium "),
 		Commit:    commit,
 		Binary:    hex.EncodeToString(sum[:]),

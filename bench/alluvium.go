@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/alluviumdb/alluvium/bench/report"
 )
 
 // selfName is the name of the engine under test in results.
@@ -87,7 +89,7 @@ func (a *alluvium) run(ctx context.Context, q *query, runs int) ([]float64, erro
 		if rows.Err() != nil {
 			return nil, rows.Err()
 		}
-		out = append(out, ms(time.Since(start)))
+		out = append(out, report.Millis(time.Since(start)))
 	}
 	return out, nil
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/alluviumdb/alluvium/bench/data"
+	"github.com/alluviumdb/alluvium/bench/report"
 	"github.com/alluviumdb/alluvium/internal/demo"
 )
 
@@ -54,7 +55,7 @@ func Burst(ctx context.Context, w io.Writer, o BurstOptions) error {
 	}
 	defer stop()
 	var b bytes.Buffer
-	fmt.Fprintf(&b, "%s. %d records of %d indices with %d rows each, from %s beside the store.\n\n", machine(), o.Records, o.Indices, demo.Constituents, brokerName(o.Kafka))
+	fmt.Fprintf(&b, "%s. %d records of %d indices with %d rows each, from %s beside the store.\n\n", report.Machine(), o.Records, o.Indices, demo.Constituents, brokerName(o.Kafka))
 	fmt.Fprintf(&b, "| servers | partitions | to the stream s | rows queryable s | rows/s | CPU s of the servers | rows per CPU-second | report ms | a record is seen after ms: median, last |\n|---|---|---|---|---|---|---|---|---|\n")
 	best := 0.0
 	for _, partitions := range o.Partitions {
@@ -72,13 +73,13 @@ func Burst(ctx context.Context, w io.Writer, o BurstOptions) error {
 			}
 			best = max(best, r.rate())
 			fmt.Fprintf(&b, "| %d | %d | %.1f | %.1f | %.0f | %.1f | %.0f | %.0f | %.0f, %.0f |\n", servers, partitions, sent.Seconds(), r.wall.Seconds(), r.rate(),
-				r.cpu, float64(r.rows)/r.cpu, ms(r.report), ms(r.seen[len(r.seen)/2]), ms(r.seen[len(r.seen)-1]))
+				r.cpu, float64(r.rows)/r.cpu, report.Millis(r.report), report.Millis(r.seen[len(r.seen)/2]), report.Millis(r.seen[len(r.seen)-1]))
 		}
 	}
 	takes := time.Duration(burstTarget / best * float64(time.Second))
 	fmt.Fprintf(&b, "\nAt %.0f rows/s, the burst of %d rows would take %s; %s is the aim, which is %.0f rows/s.\n", best, burstTarget,
 		takes.Round(time.Second), burstTargetTime, burstTarget/burstTargetTime.Seconds())
-	return writeAll(w, b.Bytes())
+	return report.WriteAll(w, b.Bytes())
 }
 
 // fillIndices produces the backlog at full speed and returns the elapsed time.

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 
 	"github.com/alluviumdb/alluvium/bench/data"
+	"github.com/alluviumdb/alluvium/bench/proc"
 )
 
 // datasetFiles is the default number of Parquet files of a dataset, and so its minimum number of
@@ -37,7 +38,7 @@ func openDataset(cache string, t data.Table, rows int) (*dataset, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	d.Bytes, err = dirBytes(dir)
+	d.Bytes, err = proc.DirBytes(dir)
 	return d, err
 }
 

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/bench/data"
+	"github.com/alluviumdb/alluvium/bench/proc"
+	"github.com/alluviumdb/alluvium/bench/report"
 )
 
 // query is a benchmark query that runs on several engines.
@@ -100,23 +102,23 @@ func runsWithin(budget time.Duration, firstMillis float64, runs int) int {
 	if budget <= 0 {
 		return runs
 	}
-	return int(min(math.Ceil(ms(budget)/firstMillis), float64(runs)))
+	return int(min(math.Ceil(report.Millis(budget)/firstMillis), float64(runs)))
 }
 
 // measure runs a query once to warm up and to measure its memory, and then times up to runs more
 // runs, as many as budget allows.
 func measure(ctx context.Context, e engine, q *query, runs int, budget time.Duration) (b block, err error) {
-	meter := startMeter(e.pid())
+	meter := proc.StartMeter(e.pid())
 	first, err := e.run(ctx, q, 1)
-	b.PeakBytes, b.AnonBytes = meter.stop()
+	b.PeakBytes, b.AnonBytes = meter.Stop()
 	if err != nil {
 		return b, err
 	}
 	runs = runsWithin(budget, first[0], runs)
-	before := cpuTime(e.pid())
+	before := proc.CPUTime(e.pid())
 	if b.Millis, err = e.run(ctx, q, runs); err != nil {
 		return b, err
 	}
-	b.CPUMillis = ms(cpuTime(e.pid())-before) / float64(runs)
+	b.CPUMillis = report.Millis(proc.CPUTime(e.pid())-before) / float64(runs)
 	return b, nil
 }

@@ -10,6 +10,10 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/alluviumdb/alluvium/bench/controlplane"
+	"github.com/alluviumdb/alluvium/bench/loadgen"
+	"github.com/alluviumdb/alluvium/bench/proc"
 )
 
 // fleet is a multi-process cluster of a controller, a broker and servers. Each server is limited to
@@ -21,7 +25,7 @@ type fleet struct {
 	cores      float64
 	servers    []*exec.Cmd
 	others     []*exec.Cmd
-	cgroups    []*cgroup
+	cgroups    []*proc.Cgroup
 }
 
 func startFleet(ctx context.Context, servers int, cores float64) (*fleet, error) {
@@ -83,7 +87,7 @@ func (f *fleet) addServer(ctx context.Context) error {
 		return err
 	}
 	name := fmt.Sprintf("server-%d", len(f.servers))
-	s, err := newCgroup(fmt.Sprintf("alluvium-bench-%d-%s", os.Getpid(), name), f.cores)
+	s, err := proc.NewCgroup(fmt.Sprintf("alluvium-bench-%d-%s", os.Getpid(), name), f.cores)
 	if err != nil {
 		return err
 	}
@@ -98,10 +102,10 @@ func (f *fleet) addServer(ctx context.Context) error {
 }
 
 // launch starts a role, whose name may end with a number.
-func (f *fleet) launch(name string, s *cgroup, flags ...string) (*exec.Cmd, error) {
+func (f *fleet) launch(name string, s *proc.Cgroup, flags ...string) (*exec.Cmd, error) {
 	role, _, _ := strings.Cut(name, "-")
 	cmd := exec.Command(f.exe, append([]string{role, "--log-level", "warn"}, flags...)...)
-	cmd.Env = append(os.Environ(), "ALLUVIUM_ADMIN_PASSWORD="+password, "ALLUVIUM_CLUSTER_SECRET="+benchSecret)
+	cmd.Env = append(os.Environ(), "ALLUVIUM_ADMIN_PASSWORD="+loadgen.Password, "ALLUVIUM_CLUSTER_SECRET="+controlplane.ClusterSecret)
 	log, err := os.Create(filepath.Join(f.dir, name+".log"))
 	if err != nil {
 		return nil, err
@@ -109,7 +113,7 @@ func (f *fleet) launch(name string, s *cgroup, flags ...string) (*exec.Cmd, erro
 	defer log.Close()
 	cmd.Stdout, cmd.Stderr = log, log
 	if s != nil {
-		if err := s.wrap(cmd); err != nil {
+		if err := s.Wrap(cmd); err != nil {
 			return nil, err
 		}
 	}
@@ -145,7 +149,7 @@ func (f *fleet) awaitRebalance(ctx context.Context) error {
 // ingest loads a file, and creates the table from it if necessary.
 func (f *fleet) ingest(ctx context.Context, table, file string) error {
 	cmd := exec.CommandContext(ctx, f.exe, "ingest", "--controller", "http://"+f.http, "--table", table, "--create", "--temp-dir", f.dir, file)
-	cmd.Env = append(os.Environ(), "ALLUVIUM_ADMIN_PASSWORD="+password)
+	cmd.Env = append(os.Environ(), "ALLUVIUM_ADMIN_PASSWORD="+loadgen.Password)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("alluvium ingest: %w\n%s", err, out)
 	}
@@ -160,7 +164,7 @@ func (f *fleet) close() error {
 		cmd.Wait() // killed
 	}
 	for _, s := range f.cgroups {
-		errs = append(errs, s.close())
+		errs = append(errs, s.Close())
 	}
 	return errors.Join(append(errs, os.RemoveAll(f.dir))...)
 }

@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/alluviumdb/alluvium/bench/proc"
+	"github.com/alluviumdb/alluvium/bench/report"
 	"github.com/alluviumdb/alluvium/internal/demo"
 )
 
@@ -65,16 +67,16 @@ func Ingest(ctx context.Context, w io.Writer, o IngestOptions) error {
 		return err
 	}
 	defer s.stop()
-	idle := memory(s.cmd.Process.Pid).Now
+	idle := proc.Memory(s.cmd.Process.Pid).Now
 	wall, cpu, err := s.drainBacklog(ctx, broker, topic, o.Rows)
 	if err != nil {
 		return err
 	}
-	peak := memory(s.cmd.Process.Pid).Peak
+	peak := proc.Memory(s.cmd.Process.Pid).Peak
 	fmt.Fprint(w, "| Broker | Records | Partitions | Rows/s | Rows per CPU second | Idle MB | Peak MB | Startup ms |\n|---|--:|--:|--:|--:|--:|--:|--:|\n")
 	rows := float64(o.Rows)
-	fmt.Fprintf(w, "| %s | %s | %d | %s | %s | %d | %d | %d |\n", brokerName(o.Kafka), withCommas(rows), o.Partitions,
-		withCommas(rows/wall.Seconds()), withCommas(rows/cpu), idle>>20, peak>>20, s.startedIn.Milliseconds())
+	fmt.Fprintf(w, "| %s | %s | %d | %s | %s | %d | %d | %d |\n", brokerName(o.Kafka), report.WithCommas(rows), o.Partitions,
+		report.WithCommas(rows/wall.Seconds()), report.WithCommas(rows/cpu), idle>>20, peak>>20, s.startedIn.Milliseconds())
 	return nil
 }
 
@@ -210,8 +212,8 @@ func Freshness(ctx context.Context, w io.Writer, o FreshnessOptions) error {
 	}
 	slices.Sort(lags)
 	fmt.Fprint(w, "| Broker | Background rows/s | Probes | p50 ms | p90 ms | p99 ms | Max ms |\n|---|--:|--:|--:|--:|--:|--:|\n")
-	fmt.Fprintf(w, "| %s | %s | %d | %.2f | %.2f | %.2f | %.2f |\n", stream.name, withCommas(float64(o.Rate)), len(lags),
-		ms(quantile(lags, 0.5)), ms(quantile(lags, 0.9)), ms(quantile(lags, 0.99)), ms(lags[len(lags)-1]))
+	fmt.Fprintf(w, "| %s | %s | %d | %.2f | %.2f | %.2f | %.2f |\n", stream.name, report.WithCommas(float64(o.Rate)), len(lags),
+		report.Millis(report.Quantile(lags, 0.5)), report.Millis(report.Quantile(lags, 0.9)), report.Millis(report.Quantile(lags, 0.99)), report.Millis(lags[len(lags)-1]))
 	return nil
 }
 

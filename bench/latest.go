@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/alluviumdb/alluvium/bench/data"
+	"github.com/alluviumdb/alluvium/bench/loadgen"
+	"github.com/alluviumdb/alluvium/bench/report"
 )
 
 // LatestOptions configures Latest.
@@ -57,7 +59,7 @@ func Latest(ctx context.Context, w io.Writer, o LatestOptions) error {
 	done := make(chan error, 1)
 	before, start := feed.sent.Load(), time.Now()
 	go func() { done <- feed.steady(live, o.Rate) }()
-	r, err := runLoad(ctx, loadJob{Protocol: protoPrepared, Addr: a.pg, Clients: o.Clients, Warm: o.Length / 10, Length: o.Length,
+	r, err := loadgen.Run(ctx, loadgen.Job{Protocol: loadgen.ProtoPrepared, Addr: a.pg, Clients: o.Clients, Warm: o.Length / 10, Length: o.Length,
 		SQL: latestQuery, Keys: o.Keys, Settings: plainSettings})
 	rate := float64(feed.sent.Load()-before) / time.Since(start).Seconds()
 	cancel()
@@ -70,16 +72,16 @@ func Latest(ctx context.Context, w io.Writer, o LatestOptions) error {
 	return writeLatest(ctx, w, a, o, r, rate)
 }
 
-func writeLatest(ctx context.Context, w io.Writer, a *alluvium, o LatestOptions, r loadResult, rate float64) error {
+func writeLatest(ctx context.Context, w io.Writer, a *alluvium, o LatestOptions, r loadgen.Result, rate float64) error {
 	sealed, consuming, err := a.countSegments(ctx, "readings")
 	if err != nil {
 		return err
 	}
 	var b bytes.Buffer
-	fmt.Fprintf(&b, "%s. %d rows of %d keys in %d sealed and %d consuming segments.\n\n", machine(), o.Rows, o.Keys, sealed, consuming)
+	fmt.Fprintf(&b, "%s. %d rows of %d keys in %d sealed and %d consuming segments.\n\n", report.Machine(), o.Rows, o.Keys, sealed, consuming)
 	fmt.Fprintf(&b, "| clients | records/s meanwhile | QPS | p50 ms | p99 ms | max ms | errors |\n|---|---|---|---|---|---|---|\n")
-	fmt.Fprintf(&b, "| %d | %.0f | %.0f | %.2f | %.2f | %.2f | %s |\n", o.Clients, rate, r.QPS, ms(r.P50), ms(r.P99), ms(r.Max), showErrors(r))
-	if err := writeAll(w, b.Bytes()); err != nil {
+	fmt.Fprintf(&b, "| %d | %.0f | %.0f | %.2f | %.2f | %.2f | %s |\n", o.Clients, rate, r.QPS, report.Millis(r.P50), report.Millis(r.P99), report.Millis(r.Max), showErrors(r))
+	if err := report.WriteAll(w, b.Bytes()); err != nil {
 		return err
 	}
 	if r.Errors > 0 {

@@ -9,6 +9,9 @@ import (
 	"os/exec"
 	"path/filepath"
 	"time"
+
+	"github.com/alluviumdb/alluvium/bench/loadgen"
+	"github.com/alluviumdb/alluvium/bench/proc"
 )
 
 // loadDataset creates a table and loads a dataset with `alluvium ingest`, one segment per file. It
@@ -28,7 +31,7 @@ func (s *store) loadDataset(ctx context.Context, d *dataset, config []byte) (f l
 		"--schema", filepath.Join(s.dir, "schema.json"), "--table-config", filepath.Join(s.dir, "table.json"),
 		"--rows-per-segment", fmt.Sprint((d.Rows + len(d.Files) - 1) / len(d.Files)), "--temp-dir", s.dir}, d.Files...)
 	cmd := exec.CommandContext(ctx, s.cmd.Path, args...)
-	cmd.Env = append(os.Environ(), "ALLUVIUM_ADMIN_PASSWORD="+password)
+	cmd.Env = append(os.Environ(), "ALLUVIUM_ADMIN_PASSWORD="+loadgen.Password)
 	var out bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &out
 	before, err := cpuSeconds(s.cmd.Process.Pid)
@@ -39,11 +42,11 @@ func (s *store) loadDataset(ctx context.Context, d *dataset, config []byte) (f l
 	if err := cmd.Start(); err != nil {
 		return f, err
 	}
-	own, loader := startMeter(s.cmd.Process.Pid), startMeter(cmd.Process.Pid)
+	own, loader := proc.StartMeter(s.cmd.Process.Pid), proc.StartMeter(cmd.Process.Pid)
 	err = cmd.Wait()
 	f.Seconds = time.Since(start).Seconds()
-	a, _ := own.stop()
-	b, _ := loader.stop()
+	a, _ := own.Stop()
+	b, _ := loader.Stop()
 	f.PeakBytes = a + b
 	if err != nil {
 		return f, fmt.Errorf("alluvium ingest: %w\n%s", err, out.Bytes())

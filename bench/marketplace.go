@@ -17,6 +17,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/alluviumdb/alluvium/bench/proc"
+	"github.com/alluviumdb/alluvium/bench/report"
 	"github.com/alluviumdb/alluvium/ingest/kinesis/kinesisfake"
 	"github.com/alluviumdb/alluvium/ingest/kpl"
 	"github.com/alluviumdb/alluvium/internal/demo"
@@ -97,10 +99,10 @@ func Marketplace(ctx context.Context, w io.Writer, o MarketplaceOptions) error {
 	after, err := cpuSeconds(s.cmd.Process.Pid)
 	fmt.Fprintf(w, "| records | bytes each | shards | records/s until all were visible | MB/s | rows not yet visible, p99 | cores of the store | peak MB |\n|---|---|---|---|---|---|---|---|\n")
 	fmt.Fprintf(w, "| %d | %d | %d | %.0f | %.1f | %.0f | %.2f | %d |\n\n", m.sent.Load(), m.bytes/m.sent.Load(), o.Shards,
-		float64(m.sent.Load())/wall, float64(m.bytes)/wall/1e6, p99(behind), (after-before)/wall, memory(s.cmd.Process.Pid).Peak>>20)
+		float64(m.sent.Load())/wall, float64(m.bytes)/wall/1e6, report.P99(behind), (after-before)/wall, proc.Memory(s.cmd.Process.Pid).Peak>>20)
 	fmt.Fprintf(w, "| in the last %v | queries | p50 ms | p99 ms | max ms |\n|---|---|---|---|---|\n", o.Window)
 	for i, q := range signUps {
-		fmt.Fprintf(w, "| %s | %d | %.1f | %.1f | %.1f |\n", q.name, len(took[i]), median(took[i]), p99(took[i]), slices.Max(took[i]))
+		fmt.Fprintf(w, "| %s | %d | %.1f | %.1f | %.1f |\n", q.name, len(took[i]), report.Median(took[i]), report.P99(took[i]), slices.Max(took[i]))
 	}
 	return err
 }
@@ -158,7 +160,7 @@ func (m *market) run(ctx context.Context, s *store, conn *pgx.Conn) (took [][]fl
 			return paced(ctx, end, func(due time.Time) error {
 				args := []any{due.UTC().Add(-m.Window), string(appendAddress(nil))}
 				_, err := conn.Exec(ctx, q.sql, args[:strings.Count(q.sql, "$")]...)
-				took[i] = append(took[i], ms(time.Since(due))) // avoids coordinated omission
+				took[i] = append(took[i], report.Millis(time.Since(due))) // avoids coordinated omission
 				return err
 			})
 		})

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/alluviumdb/alluvium/bench/report"
 )
 
 // slowestPerSuite is the number of each suite's worst queries that the page lists.
@@ -26,7 +28,7 @@ func (rr *runResults) publish(page string) error {
 	if err := os.WriteFile(page, doc, 0o644); err != nil {
 		return err
 	}
-	return os.WriteFile(strings.TrimSuffix(page, filepath.Ext(page))+".svg", rr.chart().svg(), 0o644)
+	return os.WriteFile(strings.TrimSuffix(page, filepath.Ext(page))+".svg", rr.chart().SVG(), 0o644)
 }
 
 // updatedPage returns the page with every generated section replaced. Sections without results
@@ -151,11 +153,11 @@ func (r *result) comparisons(peer string) (out []comparison) {
 
 // queryRatio returns the geometric mean of Alluvium's query times divided by the peer's.
 func (r *result) queryRatio(peer string) (float64, bool) {
-	var mean geomean
+	var mean report.Geomean
 	for _, c := range r.comparisons(peer) {
-		mean.add(c.ratio())
+		mean.Add(c.ratio())
 	}
-	return mean.value(), mean.n > 0
+	return mean.Value(), mean.N > 0
 }
 
 // loadRatio returns Alluvium's load time divided by the peer's, not counting the peer's merge.
@@ -181,9 +183,9 @@ func writeHeader(w io.Writer, titles ...string) {
 // formatRatio prints a ratio, in bold if Alluvium is slower.
 func formatRatio(ratio float64, ok bool) string {
 	if ok && ratio > 1 {
-		return "**" + number(ratio, ok) + "**"
+		return "**" + report.Number(ratio, ok) + "**"
 	}
-	return number(ratio, ok)
+	return report.Number(ratio, ok)
 }
 
 func writeSummary(w io.Writer, suites []*result) {
@@ -191,7 +193,7 @@ func writeSummary(w io.Writer, suites []*result) {
 	writeHeader(w, slices.Concat([]string{"Workload", "Rows"}, peers, []string{"Queries that a peer wins"})...)
 	checked, failures := 0, 0
 	for _, r := range suites {
-		row := []string{r.Title, withCommas(float64(r.Rows))}
+		row := []string{r.Title, report.WithCommas(float64(r.Rows))}
 		for _, peer := range peers {
 			row = append(row, formatRatio(r.queryRatio(peer)))
 		}
@@ -237,7 +239,7 @@ func writeSlowest(w io.Writer, suites []*result) {
 		all := r.comparisons(fastestPeer)
 		slices.SortStableFunc(all, func(a, b comparison) int { return cmp.Compare(b.ratio(), a.ratio()) })
 		for _, c := range all[:min(len(all), slowestPerSuite)] {
-			writeRow(w, r.Title, c.query, number(c.ours, true), c.peer, number(c.theirs, true), formatRatio(c.ratio(), true))
+			writeRow(w, r.Title, c.query, report.Number(c.ours, true), c.peer, report.Number(c.theirs, true), formatRatio(c.ratio(), true))
 		}
 	}
 }
@@ -275,7 +277,7 @@ func writeQueryTimes(w io.Writer, suites []*result) {
 		for _, query := range r.Queries {
 			row := []string{query}
 			for i := range r.Engines {
-				row = append(row, number(cell(&r.Engines[i], query)))
+				row = append(row, report.Number(cell(&r.Engines[i], query)))
 			}
 			c, ok := r.compareQuery(query, fastestPeer)
 			writeRow(w, append(row, formatRatio(c.ratio(), ok))...)
@@ -285,30 +287,30 @@ func writeQueryTimes(w io.Writer, suites []*result) {
 }
 
 // chart returns the ratios of the summary table, and the geometric mean of the load time ratios.
-func (rr *runResults) chart() *chart {
+func (rr *runResults) chart() *report.Chart {
 	env, suites := rr.Environment, rr.suites()
-	c := &chart{
+	c := &report.Chart{
 		Title:    "How much faster or slower Alluvium is than other engines",
 		Subtitle: fmt.Sprintf("Geometric mean of time ratios, log scale. %s, %d cores, %s.", env.Processor, env.Cores, env.Date),
 		Series:   append(peerNames(), fastestPeer),
 	}
-	loads := make([]geomean, len(c.Series))
+	loads := make([]report.Geomean, len(c.Series))
 	for _, r := range suites {
-		group := chartGroup{Label: r.Title, Ratios: map[string]float64{}}
+		group := report.ChartGroup{Label: r.Title, Ratios: map[string]float64{}}
 		for i, peer := range c.Series {
 			if ratio, ok := r.queryRatio(peer); ok {
 				group.Ratios[peer] = ratio
 			}
 			if ratio, ok := r.loadRatio(peer); ok {
-				loads[i].add(ratio)
+				loads[i].Add(ratio)
 			}
 		}
 		c.Groups = append(c.Groups, group)
 	}
-	group := chartGroup{Label: "Loading Parquet files", Ratios: map[string]float64{}}
+	group := report.ChartGroup{Label: "Loading Parquet files", Ratios: map[string]float64{}}
 	for i, peer := range c.Series {
-		if loads[i].n > 0 {
-			group.Ratios[peer] = loads[i].value()
+		if loads[i].N > 0 {
+			group.Ratios[peer] = loads[i].Value()
 		}
 	}
 	c.Groups = append(c.Groups, group)

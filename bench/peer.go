@@ -14,6 +14,7 @@ import (
 	"runtime"
 	"slices"
 
+	"github.com/alluviumdb/alluvium/bench/proc"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -105,10 +106,10 @@ func (p *peer) load(ctx context.Context, d *dataset) (f loadStats, err error) {
 	for _, c := range d.Schema.Fields {
 		cols = append(cols, col{c.Name, peerType(c.Type), slices.Contains(d.LowCardinality, c.Name)})
 	}
-	meter := startMeter(p.pid())
+	meter := proc.StartMeter(p.pid())
 	err = p.call(ctx, map[string]any{"op": "load", "table": d.Schema.Name, "files": d.Files, "columns": cols,
 		"sorted_by": d.SortedBy, "threads": runtime.NumCPU(), "dir": p.dir}, &f)
-	f.PeakBytes, _ = meter.stop()
+	f.PeakBytes, _ = meter.Stop()
 	p.worker = f.PID
 	return f, err
 }

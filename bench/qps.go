@@ -7,6 +7,9 @@ import (
 	"io"
 	"time"
 
+	"github.com/alluviumdb/alluvium/bench/loadgen"
+	"github.com/alluviumdb/alluvium/bench/proc"
+	"github.com/alluviumdb/alluvium/bench/report"
 	"github.com/alluviumdb/alluvium/bench/ssb"
 )
 
@@ -45,8 +48,8 @@ func workloads(rows int) []workload {
 // QPS measures query throughput over HTTP and the PostgreSQL wire protocol. The clients run in a
 // separate process on the same machine.
 func QPS(ctx context.Context, w io.Writer, o QPSOptions) error {
-	fmt.Fprintf(w, "%s.\n\n", machine())
-	return measureQPS(ctx, w, o, []string{protoHTTP, protoSimple, protoPrepared})
+	fmt.Fprintf(w, "%s.\n\n", report.Machine())
+	return measureQPS(ctx, w, o, []string{loadgen.ProtoHTTP, loadgen.ProtoSimple, loadgen.ProtoPrepared})
 }
 
 // measureQPS writes a table with a row per workload, number of clients and protocol.
@@ -68,29 +71,29 @@ func measureQPS(ctx context.Context, w io.Writer, o QPSOptions, protocols []stri
 		settings = append(settings, [2]string{"shared_work", "off"})
 	}
 	var b bytes.Buffer
-	fmt.Fprintf(&b, "%s rows, %v per measurement.\n\n", withCommas(float64(o.Rows)), o.Length)
+	fmt.Fprintf(&b, "%s rows, %v per measurement.\n\n", report.WithCommas(float64(o.Rows)), o.Length)
 	fmt.Fprint(&b, "| Query | Protocol | Clients | Queries/s | CPU ms per query | p50 ms | p99 ms | Errors |\n|---|---|--:|--:|--:|--:|--:|--:|\n")
 	failed := 0
 	for _, l := range workloads(o.Rows) {
 		for _, clients := range o.Clients {
 			for _, proto := range protocols {
-				before := cpuTime(a.pid())
-				r, err := runLoad(ctx, loadJob{Protocol: proto, Addr: a.addr(proto), Clients: clients, Warm: o.Length / 10,
+				before := proc.CPUTime(a.pid())
+				r, err := loadgen.Run(ctx, loadgen.Job{Protocol: proto, Addr: a.addr(proto), Clients: clients, Warm: o.Length / 10,
 					Length: o.Length, SQL: l.sql, Keys: l.keys, Settings: settings})
 				if err != nil {
 					return fmt.Errorf("%s, %d clients, %s: %w", l.name, clients, proto, err)
 				}
 				failed += r.Errors
-				cpu := ms(cpuTime(a.pid())-before) / float64(max(r.Asked, 1))
+				cpu := report.Millis(proc.CPUTime(a.pid())-before) / float64(max(r.Asked, 1))
 				fmt.Fprintf(&b, "| %s | %s | %d | %s | %.3f | %.1f | %.1f | %s |\n", l.name, proto, clients,
-					withCommas(r.QPS), cpu, ms(r.P50), ms(r.P99), showErrors(r))
+					report.WithCommas(r.QPS), cpu, report.Millis(r.P50), report.Millis(r.P99), showErrors(r))
 			}
 		}
 	}
 	for _, n := range notes {
 		fmt.Fprintf(&b, "\n%s\n", n)
 	}
-	if err := writeAll(w, b.Bytes()); err != nil {
+	if err := report.WriteAll(w, b.Bytes()); err != nil {
 		return err
 	}
 	if failed > 0 {
@@ -114,13 +117,13 @@ func (a *alluvium) disableShortcuts(ctx context.Context) (accepted [][2]string, 
 
 // addr is where a protocol is served.
 func (s *store) addr(proto string) string {
-	if proto == protoHTTP {
+	if proto == loadgen.ProtoHTTP {
 		return s.broker
 	}
 	return s.pg
 }
 
-func showErrors(r loadResult) string {
+func showErrors(r loadgen.Result) string {
 	if r.Errors == 0 {
 		return "0"
 	}

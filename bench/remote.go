@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/bench/answer"
+	"github.com/alluviumdb/alluvium/bench/report"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 )
 
@@ -119,7 +120,7 @@ func Remote(ctx context.Context, w io.Writer, o RemoteOptions) error {
 	if err != nil {
 		return err
 	}
-	return writeAll(w, append(r.preamble(version), table...))
+	return report.WriteAll(w, append(r.preamble(version), table...))
 }
 
 func duckThreads() int { return max(32, 4*runtime.NumCPU()) }
@@ -225,13 +226,13 @@ func (r *remoteRun) runs(ctx context.Context, e engine, next func() (*query, err
 // String formats table cells, with requests and bytes averaged per run.
 func (f *remoteStats) String() string {
 	n := float64(len(f.ms))
-	return fmt.Sprintf("%s / %s | %d | %.0f | %.1f", number(median(f.ms), true), number(p99(f.ms), true), len(f.ms), float64(f.requests)/n, float64(f.bytes)/n/(1<<20))
+	return fmt.Sprintf("%s / %s | %d | %.0f | %.1f", report.Number(report.Median(f.ms), true), report.Number(report.P99(f.ms), true), len(f.ms), float64(f.requests)/n, float64(f.bytes)/n/(1<<20))
 }
 
 func (r *remoteRun) preamble(duckDB string) []byte {
 	d := r.data
 	b := fmt.Appendf(nil, "%s. %d days of %d rows: %d MB of segments behind a block cache of %d MB, half of it memory; %v added to each request.",
-		machine(), d.days, dayRows, int64(d.days)*d.segmentBytes>>20, r.o.CacheBytes>>20, r.o.Latency)
+		report.Machine(), d.days, dayRows, int64(d.days)*d.segmentBytes>>20, r.o.CacheBytes>>20, r.o.Latency)
 	if duckDB != "" {
 		b = fmt.Appendf(b, " DuckDB %s reads %d MB of Parquet with %d threads, and its cache has no such bound.", duckDB, int64(d.days)*d.parquetBytes>>20, duckThreads())
 	}

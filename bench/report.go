@@ -5,12 +5,9 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"os"
-	"runtime"
 	"slices"
-	"time"
 
-	"github.com/alluviumdb/alluvium/internal/simd"
+	"github.com/alluviumdb/alluvium/bench/report"
 )
 
 // writeSuite prints the full report of one suite as Markdown.
@@ -22,27 +19,7 @@ func writeSuite(w io.Writer, s *suite, r *result, o *Options) error {
 	t.variants(&b)
 	t.loads(&b)
 	t.remarks(&b)
-	return writeAll(w, b.Bytes())
-}
-
-func writeAll(w io.Writer, text []byte) error {
-	_, err := w.Write(text)
-	return err
-}
-
-// machine describes the date and hardware of a run.
-func machine() string {
-	return fmt.Sprintf("%s, %d cores (%s, kernels: %s)%s", time.Now().UTC().Format(time.DateOnly), runtime.NumCPU(), simd.Processor(), simd.Summary(), busy())
-}
-
-// busy returns a warning if the load average is high enough to distort timings.
-func busy() string {
-	raw, err := os.ReadFile("/proc/loadavg")
-	var load float64
-	if _, e := fmt.Sscan(string(raw), &load); err != nil || e != nil || load < float64(runtime.NumCPU()+1) {
-		return ""
-	}
-	return fmt.Sprintf(", busy with other work (load average %.1f)", load)
+	return report.WriteAll(w, b.Bytes())
 }
 
 // table formats the tables of a report.
@@ -69,14 +46,7 @@ func cell(e *engineResult, query string) (float64, bool) {
 	if !ok || len(b.Millis) == 0 {
 		return 0, false
 	}
-	return median(b.Millis), true
-}
-
-func number(v float64, ok bool) string {
-	if !ok {
-		return "–"
-	}
-	return fmt.Sprintf("%.2f", v)
+	return report.Median(b.Millis), true
 }
 
 // queries writes one line per query with all engines.
@@ -90,31 +60,31 @@ func (t *table) queries(w io.Writer) {
 		rule += "---|"
 	}
 	fmt.Fprintf(w, " best peer | ratio | CPU ratio¹ |\n%s---|---|---|\n", rule)
-	means := make([]geomean, len(peers)+4)
+	means := make([]report.Geomean, len(peers)+4)
 	for _, q := range t.suite.Queries {
 		ours, ok := cell(self, q.Name)
-		fmt.Fprintf(w, "| %s | %s |%s", q.Name, number(ours, ok), details(self, q.Name))
+		fmt.Fprintf(w, "| %s | %s |%s", q.Name, report.Number(ours, ok), details(self, q.Name))
 		best := math.Inf(1)
 		for i, p := range peers {
 			v, ok := cell(p, q.Name)
-			fmt.Fprintf(w, " %s |", number(v, ok))
+			fmt.Fprintf(w, " %s |", report.Number(v, ok))
 			if ok {
 				best = min(best, v)
-				means[i].add(v)
+				means[i].Add(v)
 			}
 		}
 		known := !math.IsInf(best, 1)
 		cpu, measured := t.cpuRatio(q.Name)
-		fmt.Fprintf(w, " %s | %s | %s |\n", number(best, known), number(ours/best, ok && known), number(cpu, measured))
+		fmt.Fprintf(w, " %s | %s | %s |\n", report.Number(best, known), report.Number(ours/best, ok && known), report.Number(cpu, measured))
 		if measured {
-			means[len(peers)+3].add(cpu)
+			means[len(peers)+3].Add(cpu)
 		}
 		if ok {
-			means[len(peers)].add(ours)
+			means[len(peers)].Add(ours)
 		}
 		if known && ok {
-			means[len(peers)+1].add(best)
-			means[len(peers)+2].add(ours / best)
+			means[len(peers)+1].Add(best)
+			means[len(peers)+2].Add(ours / best)
 		}
 	}
 	t.geomeans(w, means)
@@ -122,14 +92,14 @@ func (t *table) queries(w io.Writer) {
 
 // geomeans writes the last table row. means holds one entry per peer, followed by Alluvium's time,
 // the best time, the time ratio and the CPU time ratio.
-func (t *table) geomeans(w io.Writer, means []geomean) {
+func (t *table) geomeans(w io.Writer, means []report.Geomean) {
 	n := len(means) - 4
-	fmt.Fprintf(w, "| **geometric mean** | **%s** | | | |", number(means[n].value(), means[n].n > 0))
+	fmt.Fprintf(w, "| **geometric mean** | **%s** | | | |", report.Number(means[n].Value(), means[n].N > 0))
 	for _, m := range means[:n] {
-		fmt.Fprintf(w, " %s |", number(m.value(), m.n > 0))
+		fmt.Fprintf(w, " %s |", report.Number(m.Value(), m.N > 0))
 	}
-	fmt.Fprintf(w, " %s | **%s** | %s |\n", number(means[n+1].value(), means[n+1].n > 0), number(means[n+2].value(), means[n+2].n > 0),
-		number(means[n+3].value(), means[n+3].n > 0))
+	fmt.Fprintf(w, " %s | **%s** | %s |\n", report.Number(means[n+1].Value(), means[n+1].N > 0), report.Number(means[n+2].Value(), means[n+2].N > 0),
+		report.Number(means[n+3].Value(), means[n+3].N > 0))
 }
 
 // cpuRatio compares the processor time of a query with that of the peer that
@@ -155,7 +125,7 @@ func details(e *engineResult, query string) string {
 	if !ok {
 		return " – | – | – |"
 	}
-	return fmt.Sprintf(" %.2f | %.2f | %d |", p99(b.Millis), b.CPUMillis, b.AnonBytes>>20)
+	return fmt.Sprintf(" %.2f | %.2f | %d |", report.P99(b.Millis), b.CPUMillis, b.AnonBytes>>20)
 }
 
 // variants writes a table per variant that was measured.
@@ -163,14 +133,14 @@ func (t *table) variants(w io.Writer) {
 	for i := range t.result.Variants {
 		v := &t.result.Variants[i]
 		fmt.Fprintf(w, "\n%s:\n\n| query | ms | p99 | CPU ms | anon MB |\n|---|---|---|---|---|\n", v.Name)
-		var mean geomean
+		var mean report.Geomean
 		for _, q := range t.suite.Queries {
 			if m, ok := cell(v, q.Name); ok {
-				fmt.Fprintf(w, "| %s | %s |%s\n", q.Name, number(m, ok), details(v, q.Name))
-				mean.add(m)
+				fmt.Fprintf(w, "| %s | %s |%s\n", q.Name, report.Number(m, ok), details(v, q.Name))
+				mean.Add(m)
 			}
 		}
-		fmt.Fprintf(w, "| **geometric mean** | **%s** | | | |\n", number(mean.value(), mean.n > 0))
+		fmt.Fprintf(w, "| **geometric mean** | **%s** | | | |\n", report.Number(mean.Value(), mean.N > 0))
 	}
 }
 

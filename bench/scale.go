@@ -13,6 +13,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/alluviumdb/alluvium/bench/loadgen"
+	"github.com/alluviumdb/alluvium/bench/report"
 	"github.com/alluviumdb/alluvium/internal/demo"
 )
 
@@ -45,14 +47,14 @@ func Scale(ctx context.Context, w io.Writer, o ScaleOptions) error {
 		return err
 	}
 	var b bytes.Buffer
-	fmt.Fprintf(&b, "%s. Each server has %.2f of a core.\n\n", machine(), o.Cores)
+	fmt.Fprintf(&b, "%s. Each server has %.2f of a core.\n\n", report.Machine(), o.Cores)
 	for _, part := range []func(context.Context, io.Writer, string, ScaleOptions) error{growth, joins} {
 		if err := part(ctx, &b, broker, o); err != nil {
 			w.Write(b.Bytes()) // what was measured so far
 			return err
 		}
 	}
-	return writeAll(w, b.Bytes())
+	return report.WriteAll(w, b.Bytes())
 }
 
 func fillTopic(ctx context.Context, broker, topic string, rows int) error {
@@ -90,14 +92,14 @@ type scaleResult struct {
 	servers, copies int
 	rowsPerSecond   float64
 	rowsPerCPU      float64 // counts each replica's rows
-	load            loadResult
+	load            loadgen.Result
 }
 
 func (s scaleResult) write(w io.Writer, first scaleResult) {
 	linear := float64(s.servers) / float64(first.servers)
 	fmt.Fprintf(w, "| %d | %d | %.0f | %.2f | %.0f | %.2f | %.1f | %.2f | %.1f |\n", s.servers, s.copies,
 		s.rowsPerSecond, s.rowsPerSecond*float64(s.copies)/first.rowsPerSecond/linear, s.rowsPerCPU, s.rowsPerCPU/first.rowsPerCPU,
-		s.load.QPS, s.load.QPS/first.load.QPS/linear, ms(s.load.P99))
+		s.load.QPS, s.load.QPS/first.load.QPS/linear, report.Millis(s.load.P99))
 }
 
 func measureSize(ctx context.Context, broker string, servers, copies int, o ScaleOptions) (s scaleResult, err error) {
@@ -120,7 +122,7 @@ func measureSize(ctx context.Context, broker string, servers, copies int, o Scal
 	if err := f.awaitRebalance(ctx); err != nil {
 		return s, err
 	}
-	s.load, err = runLoad(ctx, loadJob{Protocol: protoPrepared, Addr: f.pg, Clients: 8, Warm: o.Length / 5, Length: o.Length,
+	s.load, err = loadgen.Run(ctx, loadgen.Job{Protocol: loadgen.ProtoPrepared, Addr: f.pg, Clients: 8, Warm: o.Length / 5, Length: o.Length,
 		SQL: scaleQuery, Settings: plainSettings})
 	if err == nil && s.load.Errors > 0 {
 		err = fmt.Errorf("%w (%d): %s", errFailed, s.load.Errors, s.load.Error)
@@ -186,9 +188,9 @@ func join(ctx context.Context, w io.Writer, broker string, gb int, o ScaleOption
 	watched := make(chan error, 1)
 	go func() { watched <- watch.run(topics, f) }()
 
-	job := loadJob{Protocol: protoPrepared, Addr: f.pg, Clients: 4, Think: 50 * time.Millisecond, Warm: o.Length / 5, Length: o.Length,
+	job := loadgen.Job{Protocol: loadgen.ProtoPrepared, Addr: f.pg, Clients: 4, Think: 50 * time.Millisecond, Warm: o.Length / 5, Length: o.Length,
 		SQL: scaleQuery, Settings: plainSettings}
-	before, err := runLoad(ctx, job)
+	before, err := loadgen.Run(ctx, job)
 	if err != nil {
 		return err
 	}
@@ -203,9 +205,9 @@ func join(ctx context.Context, w io.Writer, broker string, gb int, o ScaleOption
 		moved <- err
 	}()
 	job.Warm = 0
-	during, took := loadResult{}, time.Duration(0)
+	during, took := loadgen.Result{}, time.Duration(0)
 	for took == 0 {
-		r, err := runLoad(ctx, job)
+		r, err := loadgen.Run(ctx, job)
 		if err != nil {
 			return err
 		}
@@ -227,8 +229,8 @@ func join(ctx context.Context, w io.Writer, broker string, gb int, o ScaleOption
 	if err := <-produced; err != nil && topics.Err() == nil {
 		return err
 	}
-	fmt.Fprintf(w, "| %d | %.0f | %.1f | %.1f | %.2f | %.0f | %.0f | %d |\n", gb, took.Seconds(), ms(before.P99), ms(during.P99),
-		float64(during.P99)/float64(before.P99), ms(time.Duration(calm)), ms(time.Duration(joined)), before.Errors+during.Errors)
+	fmt.Fprintf(w, "| %d | %.0f | %.1f | %.1f | %.2f | %.0f | %.0f | %d |\n", gb, took.Seconds(), report.Millis(before.P99), report.Millis(during.P99),
+		float64(during.P99)/float64(before.P99), report.Millis(time.Duration(calm)), report.Millis(time.Duration(joined)), before.Errors+during.Errors)
 	return nil
 }
 

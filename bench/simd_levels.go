@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/bench/answer"
+	"github.com/alluviumdb/alluvium/bench/report"
 	"github.com/alluviumdb/alluvium/internal/simd"
 )
 
@@ -81,7 +82,7 @@ func Levels(ctx context.Context, w io.Writer, o LevelOptions) error {
 		}
 		slices.Reverse(turns) // cancel the effect of run order on CPU caches
 	}
-	return writeAll(w, levelTable(runs, s.Queries, o))
+	return report.WriteAll(w, levelTable(runs, s.Queries, o))
 }
 
 // compareLevels runs a query in each store in turn.
@@ -111,7 +112,7 @@ func compareLevels(ctx context.Context, runs []*levelRun, q *query, round, times
 // levelTable formats the times of each query, and its CPU time relative to scalar code.
 func levelTable(runs []*levelRun, queries []query, o LevelOptions) []byte {
 	var b bytes.Buffer
-	fmt.Fprintf(&b, "%s. %d rows; the least of %d × %d warm runs of each query, taken in turn, by `--simd`.\n\n| query |", machine(), o.Rows, o.Rounds, o.Runs)
+	fmt.Fprintf(&b, "%s. %d rows; the least of %d × %d warm runs of each query, taken in turn, by `--simd`.\n\n| query |", report.Machine(), o.Rows, o.Rounds, o.Runs)
 	line := "|---|"
 	off := runs[len(runs)-1]
 	for _, r := range runs {
@@ -123,15 +124,15 @@ func levelTable(runs []*levelRun, queries []query, o LevelOptions) []byte {
 		}
 	}
 	fmt.Fprintf(&b, "\n%s\n", line)
-	times, ratios := make([]geomean, len(runs)), make([]geomean, len(runs))
+	times, ratios := make([]report.Geomean, len(runs)), make([]report.Geomean, len(runs))
 	for _, q := range queries {
 		fmt.Fprintf(&b, "| %s |", q.Name)
 		for i, r := range runs {
 			fmt.Fprintf(&b, " %.2f | %.2f |", r.ms[q.Name], r.cpu[q.Name])
-			times[i].add(r.ms[q.Name])
+			times[i].Add(r.ms[q.Name])
 			if r != off {
 				ratio := r.cpu[q.Name] / off.cpu[q.Name]
-				ratios[i].add(ratio)
+				ratios[i].Add(ratio)
 				fmt.Fprintf(&b, " %.2f |", ratio)
 			}
 		}
@@ -139,9 +140,9 @@ func levelTable(runs []*levelRun, queries []query, o LevelOptions) []byte {
 	}
 	fmt.Fprint(&b, "| **geometric mean** |")
 	for i, r := range runs {
-		fmt.Fprintf(&b, " **%.2f** | |", times[i].value())
+		fmt.Fprintf(&b, " **%.2f** | |", times[i].Value())
 		if r != off {
-			fmt.Fprintf(&b, " **%.2f** |", ratios[i].value())
+			fmt.Fprintf(&b, " **%.2f** |", ratios[i].Value())
 		}
 	}
 	fmt.Fprintln(&b)

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/bench/data"
+	"github.com/alluviumdb/alluvium/bench/report"
 	"github.com/alluviumdb/alluvium/bench/ssb"
 )
 
@@ -69,16 +70,16 @@ func joinedRatio(r *result) string {
 	var out []string
 	for i := range r.Engines {
 		e := &r.Engines[i]
-		var ratio geomean
+		var ratio report.Geomean
 		for _, q := range ssb.Joined {
 			joined, ok1 := cell(e, q.Name)
 			flat, ok2 := cell(e, q.Name+flatSuffix)
 			if ok1 && ok2 {
-				ratio.add(joined / flat)
+				ratio.Add(joined / flat)
 			}
 		}
-		if ratio.n > 0 {
-			out = append(out, fmt.Sprintf("%s %.2f", e.Name, ratio.value()))
+		if ratio.N > 0 {
+			out = append(out, fmt.Sprintf("%s %.2f", e.Name, ratio.Value()))
 		}
 	}
 	return "Time over five tables against that over the flat one, geometric mean: " + strings.Join(out, ", ") + "."

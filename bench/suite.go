@@ -15,6 +15,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/bench/answer"
 	"github.com/alluviumdb/alluvium/bench/data"
+	"github.com/alluviumdb/alluvium/bench/report"
 )
 
 // Options configures the benchmarks that compare engines.
@@ -161,7 +162,7 @@ func runSuite(ctx context.Context, w io.Writer, s *suite, o *Options) error {
 // measureSuite loads a suite's tables into each engine, compares the query results and times the
 // queries. Failed queries and differing results are recorded in the result, not returned.
 func measureSuite(ctx context.Context, s *suite, o *Options) (*result, error) {
-	r := runner{suite: s, opts: o, result: &result{Name: s.Name, Title: s.Title, Machine: machine()}}
+	r := runner{suite: s, opts: o, result: &result{Name: s.Name, Title: s.Title, Machine: report.Machine()}}
 	defer r.close()
 	for _, q := range s.Queries {
 		r.result.Queries = append(r.result.Queries, q.Name)

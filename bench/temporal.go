@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/bench/data"
+	"github.com/alluviumdb/alluvium/bench/proc"
+	"github.com/alluviumdb/alluvium/bench/report"
 )
 
 // TemporalOptions configures Temporal.
@@ -74,7 +76,7 @@ func Temporal(ctx context.Context, w io.Writer, o TemporalOptions) error {
 			return err
 		}
 	}
-	return writeAll(w, t.report())
+	return report.WriteAll(w, t.report())
 }
 
 // temporalRun is the measurement of all stores.
@@ -126,7 +128,7 @@ func (t *temporalRun) measure(ctx context.Context, s temporalEngine) (err error)
 
 // writeAll commits files, and returns the rows per wall second and per CPU second.
 func (t *temporalRun) writeAll(ctx context.Context, s temporalEngine, files []string, rows int) (rate [2]float64, err error) {
-	start, before := time.Now(), cpuTime(s.pid())
+	start, before := time.Now(), proc.CPUTime(s.pid())
 	for _, file := range files {
 		if err := s.write(ctx, file); err != nil {
 			return rate, fmt.Errorf("%s: %w", s.name(), err)
@@ -136,7 +138,7 @@ func (t *temporalRun) writeAll(ctx context.Context, s temporalEngine, files []st
 	if err := s.runQuery(ctx, &temporalQueries[0], t.randomParams(new(data.Rand))); err != nil {
 		return rate, fmt.Errorf("%s: %w", s.name(), err)
 	}
-	took, cpu := time.Since(start), cpuTime(s.pid())-before
+	took, cpu := time.Since(start), proc.CPUTime(s.pid())-before
 	return [2]float64{float64(rows) / took.Seconds(), float64(rows) / cpu.Seconds()}, nil
 }
 
@@ -161,13 +163,13 @@ func (t *temporalRun) timeQuery(ctx context.Context, s temporalEngine, q *tempor
 	begun, before, runs := time.Now(), time.Duration(0), 0
 	for i := range t.o.Runs + t.o.Runs/4 + 1 {
 		if i == t.o.Runs/4+1 || runs == 0 && i > 0 && time.Since(begun) > temporalQueryBudget/4 {
-			times, runs, before = times[:0], 0, cpuTime(s.pid())
+			times, runs, before = times[:0], 0, proc.CPUTime(s.pid())
 		}
 		start := time.Now()
 		if err := s.runQuery(ctx, q, t.randomParams(&r)); err != nil {
 			return 0, 0, err
 		}
-		times = append(times, ms(time.Since(start)))
+		times = append(times, report.Millis(time.Since(start)))
 		if i > 0 {
 			runs++
 		}
@@ -175,13 +177,13 @@ func (t *temporalRun) timeQuery(ctx context.Context, s temporalEngine, q *tempor
 			break
 		}
 	}
-	return median(times), ms(cpuTime(s.pid())-before) / float64(len(times)), nil
+	return report.Median(times), report.Millis(proc.CPUTime(s.pid())-before) / float64(len(times)), nil
 }
 
 // report formats the measurements as Markdown.
 func (t *temporalRun) report() []byte {
 	var b bytes.Buffer
-	fmt.Fprintf(&b, "%s. %d instruments with %d periods each: %d rows.\n\n", machine(), t.o.Instruments, t.o.Periods, t.rows)
+	fmt.Fprintf(&b, "%s. %d instruments with %d periods each: %d rows.\n\n", report.Machine(), t.o.Instruments, t.o.Periods, t.rows)
 	b.WriteString("| |")
 	for _, s := range t.stores {
 		fmt.Fprintf(&b, " %s |", s.name)

@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/alluviumdb/alluvium/bench/data"
+	"github.com/alluviumdb/alluvium/bench/proc"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -127,7 +128,7 @@ func (h *pythonHistory) settle(ctx context.Context, _ int, probes string) (int64
 			return 0, err
 		}
 	}
-	bytes, err := dirBytes(h.dir)
+	bytes, err := proc.DirBytes(h.dir)
 	if err != nil {
 		return 0, err
 	}

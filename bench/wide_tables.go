@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/bench/data"
+	"github.com/alluviumdb/alluvium/bench/proc"
+	"github.com/alluviumdb/alluvium/bench/report"
 	"github.com/alluviumdb/alluvium/bench/wide"
 )
 
@@ -26,7 +28,7 @@ type WideOptions struct {
 // millions of dictionary values.
 func Wide(ctx context.Context, w io.Writer, o WideOptions) error {
 	var b bytes.Buffer
-	fmt.Fprintf(&b, "%s.\n", machine())
+	fmt.Fprintf(&b, "%s.\n", report.Machine())
 	for _, t := range []struct {
 		title   string
 		table   data.Table
@@ -45,7 +47,7 @@ func Wide(ctx context.Context, w io.Writer, o WideOptions) error {
 			return fmt.Errorf("%s: %w", t.title, err)
 		}
 	}
-	return writeAll(w, b.Bytes())
+	return report.WriteAll(w, b.Bytes())
 }
 
 // wideTable loads a table, restarts the process and runs the queries. The first run shows the cost
@@ -69,7 +71,7 @@ func wideTable(ctx context.Context, w io.Writer, d *dataset, queries []wide.Quer
 	for _, n := range notes {
 		fmt.Fprintf(w, " %s", n)
 	}
-	idle := memory(a.pid())
+	idle := proc.Memory(a.pid())
 	fmt.Fprintf(w, " After a restart: complete in %d ms, %d MB resident, %d MB of them anonymous.\n\n", opened.Milliseconds(), idle.Now>>20, idle.Anon>>20)
 	fmt.Fprint(w, "| query | first ms | median ms | CPU ms | anon MB | resident MB |\n|---|---|---|---|---|---|\n")
 	for _, q := range queries {
@@ -110,6 +112,6 @@ func (a *alluvium) measureWideQuery(ctx context.Context, w io.Writer, q wide.Que
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(w, "| %s | %.2f | %.2f | %.2f | %d | %d |\n", q.Name, first[0], median(b.Millis), b.CPUMillis, b.AnonBytes>>20, memory(a.pid()).Now>>20)
+	fmt.Fprintf(w, "| %s | %.2f | %.2f | %.2f | %d | %d |\n", q.Name, first[0], report.Median(b.Millis), b.CPUMillis, b.AnonBytes>>20, proc.Memory(a.pid()).Now>>20)
 	return nil
 }

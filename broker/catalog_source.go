@@ -18,7 +18,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/catalog/sysinfo"
 	"github.com/alluviumdb/alluvium/broker/scatter"
 	"github.com/alluviumdb/alluvium/broker/settings"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
@@ -44,7 +44,7 @@ type tableList struct {
 	version uint64
 }
 
-var _ catalog.Source = (*source)(nil)
+var _ sysinfo.Source = (*source)(nil)
 
 // Tables implements catalog.Source.
 func (s *source) Tables() ([]*schema.Table, uint64) {
@@ -94,16 +94,16 @@ func (s *source) Broker() string { return s.b.cfg.Instance.Id }
 func (s *source) Users() []*pb.User { return slices.Collect(maps.Values(s.b.view.State().Users)) }
 
 // Instances implements catalog.Source.
-func (s *source) Instances() []catalog.Instance {
-	var out []catalog.Instance
+func (s *source) Instances() []sysinfo.Instance {
+	var out []sysinfo.Instance
 	for _, i := range s.b.view.State().Instances {
-		out = append(out, catalog.Instance{
+		out = append(out, sysinfo.Instance{
 			ID: i.Id, Role: strings.ToLower(strings.TrimPrefix(i.Role.String(), "ROLE_")), Host: i.Host, Port: int(i.Port),
 			GRPCPort: portOf(i.GrpcAddr), HTTPPort: portOf(i.HttpAddr), Tags: i.Tags, Version: i.Build,
 			Started: micros(i.JoinedMicros), Processor: i.Processor, Kernels: i.Kernels,
 		})
 	}
-	slices.SortFunc(out, func(a, b catalog.Instance) int { return strings.Compare(a.ID, b.ID) })
+	slices.SortFunc(out, func(a, b sysinfo.Instance) int { return strings.Compare(a.ID, b.ID) })
 	return out
 }
 
@@ -128,14 +128,14 @@ func micros(us int64) time.Time {
 }
 
 // Commits implements catalog.Source.
-func (s *source) Commits(ctx context.Context) ([]catalog.Commit, error) {
+func (s *source) Commits(ctx context.Context) ([]sysinfo.Commit, error) {
 	st := s.b.view.State()
-	var out []catalog.Commit
+	var out []sysinfo.Commit
 	for c, err := range s.b.writer.Commits(ctx) {
 		if err != nil {
 			return nil, err
 		}
-		x := catalog.Commit{Number: c.Number, At: micros(c.TimeMicros), Author: c.Author, Message: c.Message, Token: c.Token, Hash: c.Hash}
+		x := sysinfo.Commit{Number: c.Number, At: micros(c.TimeMicros), Author: c.Author, Message: c.Message, Token: c.Token, Hash: c.Hash}
 		for _, t := range c.Tables {
 			x.Rows += t.EndSeq - t.FirstSeq
 			x.Rollback = max(x.Rollback, t.Rollback)
@@ -160,8 +160,8 @@ func (s *source) Erasures(table uint32, after uint64) []uint64 {
 }
 
 // Segments implements catalog.Source.
-func (s *source) Segments() []catalog.Segment {
-	var out []catalog.Segment
+func (s *source) Segments() []sysinfo.Segment {
+	var out []sysinfo.Segment
 	st := s.b.view.State()
 	for _, t := range sortedTables(st) {
 		offline := coverageOf(st, t)
@@ -187,7 +187,7 @@ func sortedTables(st *clusterview.State) []*clusterview.Table {
 	return out
 }
 
-func segmentOf(t *clusterview.Table, g *pb.Segment) catalog.Segment {
+func segmentOf(t *clusterview.Table, g *pb.Segment) sysinfo.Segment {
 	state := strings.TrimPrefix(g.Status.String(), "SEGMENT_")
 	switch {
 	case g.Staged:
@@ -195,7 +195,7 @@ func segmentOf(t *clusterview.Table, g *pb.Segment) catalog.Segment {
 	case !api.Visible(g):
 		state = "RETIRED"
 	}
-	c := catalog.Segment{
+	c := sysinfo.Segment{
 		Table: t.Def.NameWithType(), Name: g.Name, Partition: int32(g.Partition), State: state, Rows: int64(g.Rows), Bytes: int64(g.Bytes),
 		Start: g.StartOffsetText, End: g.EndOffsetText, Created: micros(g.CreatedMicros), URI: g.Uri,
 		Encryption: g.Encryption, KMSKey: g.KmsKey, Deleted: int64(api.DeadRows(g)),
@@ -215,22 +215,22 @@ func segmentOf(t *clusterview.Table, g *pb.Segment) catalog.Segment {
 }
 
 // Observe implements catalog.Source.
-func (s *source) Observe(ctx context.Context) catalog.Observation { return s.observer.get(ctx) }
+func (s *source) Observe(ctx context.Context) sysinfo.Observation { return s.observer.get(ctx) }
 
 // QueryStats implements catalog.Source.
-func (s *source) QueryStats() []catalog.QueryStat {
-	var out []catalog.QueryStat
+func (s *source) QueryStats() []sysinfo.QueryStat {
+	var out []sysinfo.QueryStat
 	for _, q := range s.b.engine.QueryStats() {
-		out = append(out, catalog.QueryStat(q))
+		out = append(out, sysinfo.QueryStat(q))
 	}
 	return out
 }
 
 // Routes implements catalog.Source.
-func (s *source) Routes() []catalog.Route {
-	var out []catalog.Route
+func (s *source) Routes() []sysinfo.Route {
+	var out []sysinfo.Route
 	for _, p := range s.b.scatter.Peers() {
-		out = append(out, catalog.Route{
+		out = append(out, sysinfo.Route{
 			Server: p.Instance, State: p.Rank.String(), Since: p.Since, Running: p.Running, Asked: int64(p.Asked), Failed: int64(p.Failed),
 			Outrun: int64(p.Outrun), Pace: p.Pace, P50: p.P50, P99: p.P99, LastError: p.LastError, FailedAt: p.FailedAt,
 		})
@@ -239,12 +239,12 @@ func (s *source) Routes() []catalog.Route {
 }
 
 // Jobs implements catalog.Source.
-func (s *source) Jobs() []catalog.Job {
-	var out []catalog.Job
+func (s *source) Jobs() []sysinfo.Job {
+	var out []sysinfo.Job
 	jobs := s.b.view.State().Jobs
 	for _, n := range slices.Backward(slices.Sorted(maps.Keys(jobs))) {
 		j := jobs[n]
-		out = append(out, catalog.Job{
+		out = append(out, sysinfo.Job{
 			ID: j.Id, Kind: j.Kind, Subject: j.Subject, Status: strings.TrimPrefix(j.Status.String(), "JOB_"), Owner: j.Owner,
 			Done: int64(j.Done), Total: int64(j.Total), Error: j.Error, Created: micros(j.CreatedMicros), Changed: micros(j.ChangedMicros),
 			Finished: micros(j.FinishedMicros), Parameters: string(j.Parameters), Progress: string(j.Progress),
@@ -254,15 +254,15 @@ func (s *source) Jobs() []catalog.Job {
 }
 
 // Gaps implements catalog.Source.
-func (s *source) Gaps() []catalog.Gap {
+func (s *source) Gaps() []sysinfo.Gap {
 	st := s.b.view.State()
-	var out []catalog.Gap
+	var out []sysinfo.Gap
 	for _, g := range st.Gaps {
 		name := ""
 		if t := st.Tables[g.TableId]; t != nil {
 			name = t.Name
 		}
-		out = append(out, catalog.Gap{Table: name, Partition: int32(g.Partition), From: g.FromText, To: g.ToText,
+		out = append(out, sysinfo.Gap{Table: name, Partition: int32(g.Partition), From: g.FromText, To: g.ToText,
 			Count: g.Missing, At: micros(g.TimeMicros), Reason: api.GapReason(g)})
 	}
 	return out
@@ -272,9 +272,9 @@ func (s *source) Gaps() []catalog.Gap {
 func (s *source) Rules() *resource.Rules { return s.b.view.State().Rules }
 
 // Control implements catalog.Source.
-func (s *source) Control() catalog.Control {
+func (s *source) Control() sysinfo.Control {
 	st := s.b.view.State()
-	out := catalog.Control{Settings: st.Settings, Paused: map[uint32]string{}, Boundaries: map[string]string{}}
+	out := sysinfo.Control{Settings: st.Settings, Paused: map[uint32]string{}, Boundaries: map[string]string{}}
 	for _, t := range sortedTables(st) {
 		if b := t.Boundary(); b != nil {
 			out.Boundaries[t.Name] = api.BoundaryText(t.Def, b)
@@ -284,7 +284,7 @@ func (s *source) Control() catalog.Control {
 		}
 		for _, v := range slices.Sorted(maps.Keys(t.Versions)) {
 			d := t.Versions[v]
-			out.Versions = append(out.Versions, catalog.TableVersion{Table: t.Name, Version: d.Version, SchemaVersion: d.SchemaVersion,
+			out.Versions = append(out.Versions, sysinfo.TableVersion{Table: t.Name, Version: d.Version, SchemaVersion: d.SchemaVersion,
 				At: micros(d.TimeMicros), By: d.User, Change: d.Change})
 		}
 	}
@@ -292,29 +292,29 @@ func (s *source) Control() catalog.Control {
 }
 
 // Queries implements catalog.Source.
-func (s *source) Queries() []catalog.Query {
-	var out []catalog.Query
+func (s *source) Queries() []sysinfo.Query {
+	var out []sysinfo.Query
 	for _, q := range s.b.engine.Running() {
-		out = append(out, catalog.Query{ID: q.ID, PID: q.PID, User: q.User, App: q.App, Client: q.Remote, Text: q.SQL, Started: q.Start})
+		out = append(out, sysinfo.Query{ID: q.ID, PID: q.PID, User: q.User, App: q.App, Client: q.Remote, Text: q.SQL, Started: q.Start})
 	}
 	return out
 }
 
 // Sessions implements catalog.Source.
-func (s *source) Sessions(ctx context.Context) []catalog.Session {
-	var out []catalog.Session
+func (s *source) Sessions(ctx context.Context) []sysinfo.Session {
+	var out []sysinfo.Session
 	for _, a := range s.b.activities(ctx) {
-		out = append(out, catalog.Session{PID: a.PID, User: a.User, App: a.App, Client: a.Remote, State: a.State, Text: a.Query,
+		out = append(out, sysinfo.Session{PID: a.PID, User: a.User, App: a.App, Client: a.Remote, State: a.State, Text: a.Query,
 			Opened: a.Opened, Started: a.Started, Changed: a.Change})
 	}
 	return out
 }
 
 // Settings implements catalog.Source.
-func (s *source) Settings() []catalog.Setting {
-	var out []catalog.Setting
+func (s *source) Settings() []sysinfo.Setting {
+	var out []sysinfo.Setting
 	for _, x := range settings.Defaults() {
-		out = append(out, catalog.Setting{Name: x.Name, Default: x.Default, Type: x.Type, Description: x.Doc, Context: x.Context, Enum: x.Enum,
+		out = append(out, sysinfo.Setting{Name: x.Name, Default: x.Default, Type: x.Type, Description: x.Doc, Context: x.Context, Enum: x.Enum,
 			Unit: x.Unit, Min: x.Least, Max: x.Most, Base: x.Base})
 	}
 	return out
@@ -378,8 +378,8 @@ func text(b *column.Batch, col, i int) string { return string(b.Cols[col].Bytes(
 
 // Consumers implements catalog.Source. Partitions on unreachable servers are listed with an unknown
 // state.
-func (s *source) Consumers(ctx context.Context) ([]catalog.Consumer, error) {
-	var out []catalog.Consumer
+func (s *source) Consumers(ctx context.Context) ([]sysinfo.Consumer, error) {
+	var out []sysinfo.Consumer
 	failed := s.queryServers(ctx, api.SystemConsumers, func(inst string, b *column.Batch, i int) {
 		n := func(col int) int64 { return b.Cols[col].Int64s[i] }
 		var since, heard time.Time
@@ -389,22 +389,22 @@ func (s *source) Consumers(ctx context.Context) ([]catalog.Consumer, error) {
 		if len(b.Cols) > 11 {
 			heard = micros(n(11))
 		}
-		out = append(out, catalog.Consumer{
+		out = append(out, sysinfo.Consumer{
 			Since: since,
 			Table: text(b, 0, i), Partition: int32(n(1)), Instance: inst, Segment: text(b, 2, i), State: text(b, 3, i),
 			Offset: text(b, 4, i), Latest: text(b, 5, i), LagRows: n(6), LagMillis: n(7), Rows: n(8), Error: text(b, 9, i), Heard: heard,
 		})
 	})
 	out = append(out, unreachableConsumers(s.b.view.State(), failed)...)
-	slices.SortFunc(out, func(a, b catalog.Consumer) int {
+	slices.SortFunc(out, func(a, b sysinfo.Consumer) int {
 		return cmp.Or(strings.Compare(a.Table, b.Table), cmp.Compare(a.Partition, b.Partition))
 	})
 	return out, nil
 }
 
 // unreachableConsumers returns the consuming segments of the failed servers.
-func unreachableConsumers(st *clusterview.State, failed map[string]error) []catalog.Consumer {
-	var out []catalog.Consumer
+func unreachableConsumers(st *clusterview.State, failed map[string]error) []sysinfo.Consumer {
+	var out []sysinfo.Consumer
 	if len(failed) == 0 {
 		return nil
 	}
@@ -412,7 +412,7 @@ func unreachableConsumers(st *clusterview.State, failed map[string]error) []cata
 		for _, g := range t.Segments {
 			for _, id := range g.Replicas {
 				if err := failed[id]; err != nil && g.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
-					out = append(out, catalog.Consumer{Table: t.Name, Partition: int32(g.Partition), Instance: id, Segment: g.Name,
+					out = append(out, sysinfo.Consumer{Table: t.Name, Partition: int32(g.Partition), Instance: id, Segment: g.Name,
 						State: api.InstanceUnknown, LagRows: -1, LagMillis: -1, Rows: -1, Error: err.Error()})
 				}
 			}
@@ -422,24 +422,24 @@ func unreachableConsumers(st *clusterview.State, failed map[string]error) []cata
 }
 
 // IngestionErrors implements catalog.Source.
-func (s *source) IngestionErrors(ctx context.Context) ([]catalog.IngestionError, error) {
-	var out []catalog.IngestionError
+func (s *source) IngestionErrors(ctx context.Context) ([]sysinfo.IngestionError, error) {
+	var out []sysinfo.IngestionError
 	failed := s.queryServers(ctx, api.SystemIngestionErrors, func(_ string, b *column.Batch, i int) {
-		out = append(out, catalog.IngestionError{
+		out = append(out, sysinfo.IngestionError{
 			Table: text(b, 0, i), Partition: int32(b.Cols[1].Int64s[i]), Offset: text(b, 2, i), At: micros(b.Cols[3].Int64s[i]),
 			Reason: text(b, 4, i), Record: []byte(text(b, 5, i)),
 		})
 	})
-	slices.SortFunc(out, func(a, b catalog.IngestionError) int {
+	slices.SortFunc(out, func(a, b sysinfo.IngestionError) int {
 		return cmp.Or(strings.Compare(a.Table, b.Table), cmp.Compare(a.Partition, b.Partition), a.At.Compare(b.At))
 	})
 	return out, replicaErrors(s.b.view.State(), failed)
 }
 
 // IngestionMismatches implements catalog.Source. A column has no values only if no server saw one.
-func (s *source) IngestionMismatches(ctx context.Context) ([]catalog.IngestionMismatch, error) {
+func (s *source) IngestionMismatches(ctx context.Context) ([]sysinfo.IngestionMismatch, error) {
 	type key struct{ table, kind, name string }
-	found := map[key]catalog.IngestionMismatch{}
+	found := map[key]sysinfo.IngestionMismatch{}
 	failed := s.queryServers(ctx, api.SystemIngestionFields, func(_ string, b *column.Batch, i int) {
 		k, since := key{text(b, 0, i), text(b, 1, i), text(b, 2, i)}, micros(b.Cols[4].Int64s[i])
 		m, known := found[k]
@@ -451,13 +451,13 @@ func (s *source) IngestionMismatches(ctx context.Context) ([]catalog.IngestionMi
 	})
 	// During a rolling upgrade, older servers do not have this table.
 	maps.DeleteFunc(failed, func(_ string, err error) bool { return status.Code(err) == codes.NotFound })
-	var out []catalog.IngestionMismatch
+	var out []sysinfo.IngestionMismatch
 	for k, m := range found {
 		if _, filled := found[key{k.table, api.FieldColumnFilled, k.name}]; k.kind == api.FieldUnmatched || !filled {
 			out = append(out, m)
 		}
 	}
-	slices.SortFunc(out, func(a, b catalog.IngestionMismatch) int {
+	slices.SortFunc(out, func(a, b sysinfo.IngestionMismatch) int {
 		return cmp.Or(strings.Compare(a.Table, b.Table), strings.Compare(a.Kind, b.Kind), strings.Compare(a.Name, b.Name))
 	})
 	return out, replicaErrors(s.b.view.State(), failed)
@@ -465,33 +465,33 @@ func (s *source) IngestionMismatches(ctx context.Context) ([]catalog.IngestionMi
 
 // StreamReads implements catalog.Source. It fails if a server with segments is unreachable, because
 // totals would be too low.
-func (s *source) StreamReads(ctx context.Context) ([]catalog.StreamRead, error) {
-	var out []catalog.StreamRead
+func (s *source) StreamReads(ctx context.Context) ([]sysinfo.StreamRead, error) {
+	var out []sysinfo.StreamRead
 	failed := s.queryServers(ctx, api.SystemStreamReads, func(inst string, b *column.Batch, i int) {
 		n := func(col int) int64 { return b.Cols[col].Int64s[i] }
-		out = append(out, catalog.StreamRead{
+		out = append(out, sysinfo.StreamRead{
 			Instance: inst, Stream: text(b, 0, i), Billing: text(b, 1, i), Consumer: text(b, 2, i), Since: micros(n(3)),
 			PushedShards: n(4), PolledShards: n(5), Calls: n(6), Throttled: n(7), PushedBytes: n(8), PolledBytes: n(9),
 			ShardHours: b.Cols[10].Float64s[i], Dollars: b.Cols[11].Float64s[i], Note: text(b, 12, i),
 		})
 	})
-	slices.SortFunc(out, func(a, b catalog.StreamRead) int {
+	slices.SortFunc(out, func(a, b sysinfo.StreamRead) int {
 		return cmp.Or(strings.Compare(a.Stream, b.Stream), strings.Compare(a.Instance, b.Instance))
 	})
 	return out, replicaErrors(s.b.view.State(), failed)
 }
 
 // RemoteReads implements catalog.Source. Unreachable servers are omitted.
-func (s *source) RemoteReads(ctx context.Context) []catalog.RemoteReads {
-	var out []catalog.RemoteReads
+func (s *source) RemoteReads(ctx context.Context) []sysinfo.RemoteReads {
+	var out []sysinfo.RemoteReads
 	s.queryServers(ctx, api.SystemRemoteReads, func(inst string, b *column.Batch, i int) {
 		n := func(col int) int64 { return b.Cols[col].Int64s[i] }
-		out = append(out, catalog.RemoteReads{
+		out = append(out, sysinfo.RemoteReads{
 			Table: text(b, 0, i), Instance: inst, Segments: n(1), Bytes: n(2), InMemory: n(3), OnDisk: n(4),
 			Requests: n(5), Failures: n(6), Fetched: n(7), FromDisk: n(8), FromMemory: n(9), Error: text(b, 10, i),
 		})
 	})
-	slices.SortFunc(out, func(a, b catalog.RemoteReads) int {
+	slices.SortFunc(out, func(a, b sysinfo.RemoteReads) int {
 		return cmp.Or(strings.Compare(a.Table, b.Table), strings.Compare(a.Instance, b.Instance))
 	})
 	return out

@@ -5,12 +5,12 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/api"
-	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/catalog/sysinfo"
 )
 
 // Keys implements catalog.Source. The broker does not contact key providers, so it assumes that a
 // key is available unless the key has locked the table.
-func (s *source) Keys() (out []catalog.Key) {
+func (s *source) Keys() (out []sysinfo.Key) {
 	st := s.b.view.State()
 	clusterKey, _ := api.ClusterKey(maps.Values(st.Instances)) // the controllers' health check reports a mismatch
 	for _, t := range sortedTables(st) {
@@ -20,7 +20,7 @@ func (s *source) Keys() (out []catalog.Key) {
 			uses = append(uses, api.KeyUse{Key: lock.Key}) // the cluster key, which every table needs
 		}
 		for _, u := range uses {
-			k := catalog.Key{Key: u.Key, Table: t.Def.NameWithType(), Current: u.Current, Segments: int64(u.Segments), Bytes: int64(u.Bytes), Retired: int64(u.Retired)}
+			k := sysinfo.Key{Key: u.Key, Table: t.Def.NameWithType(), Current: u.Current, Segments: int64(u.Segments), Bytes: int64(u.Bytes), Retired: int64(u.Retired)}
 			switch {
 			case locked && u.Key == lock.Key:
 				k.State, k.Error = lock.KeyState, lock.Reason

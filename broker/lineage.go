@@ -3,13 +3,13 @@ package broker
 import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/catalog/sysinfo"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 )
 
 // Lineage implements catalog.Source.
-func (s *source) Lineage() []catalog.LineageEntry {
-	var out []catalog.LineageEntry
+func (s *source) Lineage() []sysinfo.LineageEntry {
+	var out []sysinfo.LineageEntry
 	for _, t := range sortedTables(s.b.view.State()) {
 		if t.Def.Temporal() != nil {
 			out = append(out, segmentLineage(t)...)
@@ -19,12 +19,12 @@ func (s *source) Lineage() []catalog.LineageEntry {
 }
 
 // segmentLineage returns the range of commits whose rows each segment contains.
-func segmentLineage(t *clusterview.Table) (out []catalog.LineageEntry) {
+func segmentLineage(t *clusterview.Table) (out []sysinfo.LineageEntry) {
 	for _, g := range t.Sorted() {
 		if !api.Visible(g) || g.Partition != api.WritePartition {
 			continue
 		}
-		x := catalog.LineageEntry{Table: t.Def.Name, Kind: "segment", Name: g.Name, Rows: g.Rows, Removed: g.Purged, Parts: api.LastSequence(g) - g.Sequence + 1, At: micros(max(g.CommittedMicros, g.CreatedMicros))}
+		x := sysinfo.LineageEntry{Table: t.Def.Name, Kind: "segment", Name: g.Name, Rows: g.Rows, Removed: g.Purged, Parts: api.LastSequence(g) - g.Sequence + 1, At: micros(max(g.CommittedMicros, g.CreatedMicros))}
 		end := g.FirstSeq + api.SeqCount(g)
 		if g.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
 			end = t.Written()

@@ -1,6 +1,6 @@
 /*
  * Plain C baselines for Alluvium's kernels. Prints "Mrows/s checksum" for each kernel name read
- * from standard input. The data and checksums match bench/kernels.go.
+ * from standard input. The data and checksums match bench/kernels.
  */
 #define _POSIX_C_SOURCE 199309L
 #include <stdint.h>

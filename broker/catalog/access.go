@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -236,11 +237,11 @@ func PolicyTitle(p *access.Policy) string {
 
 // mayScan requires the MONITOR privilege for system tables that describe the cluster rather than
 // tables.
-func mayScan(rights *access.Rights, d *relDef) error {
-	if _, ofTables := d.index["table_name"]; ofTables || d.name == "commits" || rights.Can(access.Monitor) {
+func mayScan(rights *access.Rights, d *vtable.Def) error {
+	if _, ofTables := d.Index["table_name"]; ofTables || d.Name == "commits" || rights.Can(access.Monitor) {
 		return nil
 	}
-	return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for view %s", d.name).
+	return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for view %s", d.Name).
 		WithHint("This view requires the MONITOR privilege on the database. Members of role %s have that privilege.", access.Analyst)
 }
 

@@ -8,6 +8,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/catalog/sysinfo"
+	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/audit"
@@ -21,8 +23,8 @@ const auditBatch = 2048
 
 // auditRows implements plan.Virtual.Where for system.audit. It streams entries, newest first.
 // Predicates on seq and at prune blocks.
-func (c *Catalog) auditRows(d *relDef) func(*fn.Context, []int, plan.Expr) (func() (*column.Batch, error), error) {
-	if d.schema != "system" || d.name != "audit" {
+func (c *Catalog) auditRows(d *vtable.Def) func(*fn.Context, []int, plan.Expr) (func() (*column.Batch, error), error) {
+	if d.Schema != "system" || d.Name != "audit" {
 		return nil
 	}
 	return func(ctx *fn.Context, need []int, filter plan.Expr) (func() (*column.Batch, error), error) {
@@ -32,17 +34,17 @@ func (c *Catalog) auditRows(d *relDef) func(*fn.Context, []int, plan.Expr) (func
 		if err := ctx.Session.AuthorizeAuditRead(); err != nil {
 			return nil, err
 		}
-		t := &auditReader{ctx: ctx, src: c.src, def: d.only(need), bounds: auditBounds(d, filter)}
+		t := &auditReader{ctx: ctx, src: c.src, def: d.Only(need), bounds: auditBounds(d, filter)}
 		return t.next, nil
 	}
 }
 
 // auditBounds returns the request for all entries that may pass a filter.
-func auditBounds(d *relDef, filter plan.Expr) *pb.AuditRequest {
+func auditBounds(d *vtable.Def, filter plan.Expr) *pb.AuditRequest {
 	r := &pb.AuditRequest{ProtocolVersion: api.ProtocolVersion, Backwards: true}
-	from, to := boundsOf(filter, d.index["seq"], schema.Int32, schema.Int64)
+	from, to := boundsOf(filter, d.Index["seq"], schema.Int32, schema.Int64)
 	r.From, r.To = uint64(max(from, 1)), uint64(max(to, 0))
-	r.MinMicros, r.MaxMicros = boundsOf(filter, d.index["at"], schema.TimestampTZ)
+	r.MinMicros, r.MaxMicros = boundsOf(filter, d.Index["at"], schema.TimestampTZ)
 	return r
 }
 
@@ -79,17 +81,17 @@ func boundsOf(filter plan.Expr, col int, types ...schema.Type) (least, most int6
 // auditReader reads the audit log backward.
 type auditReader struct {
 	ctx    context.Context
-	src    Source
-	def    *relDef
+	src    sysinfo.Source
+	def    *vtable.Def
 	bounds *pb.AuditRequest // range that remains to be read
 	blocks []*pb.AuditBlock // fetched but not yet decoded
 	lines  [][]byte         // decoded but not yet returned, newest last
 }
 
 func (t *auditReader) next() (*column.Batch, error) {
-	r := newRowset(t.def, "seq", "at", "kind", "action", "outcome", "user_name", "role", "client", "application", "instance_id", "session", "id",
+	r := vtable.NewRowset(t.def, "seq", "at", "kind", "action", "outcome", "user_name", "role", "client", "application", "instance_id", "session", "id",
 		"statement", "parameters", "tables", "rows", "snapshot", "commit", "answer_hash", "code", "detail", "duration_ms", "count", "hash", "line")
-	for r.batch.N < auditBatch {
+	for r.Len() < auditBatch {
 		if len(t.lines) == 0 {
 			if more, err := t.open(); err != nil {
 				return nil, err
@@ -105,10 +107,10 @@ func (t *auditReader) next() (*column.Batch, error) {
 		}
 		addEntry(r, &l, text)
 	}
-	if r.batch.N == 0 {
+	if r.Len() == 0 {
 		return nil, nil
 	}
-	return r.done(nil), nil
+	return r.Done(nil), nil
 }
 
 // open decodes the next block. It returns false at the end.
@@ -132,7 +134,7 @@ func (t *auditReader) open() (more bool, err error) {
 	return true, nil
 }
 
-func addEntry(r *rowset, l *audit.Line, text []byte) {
+func addEntry(r *vtable.Rowset, l *audit.Line, text []byte) {
 	var rows, params any
 	if l.Rows != nil {
 		rows = *l.Rows
@@ -144,7 +146,7 @@ func addEntry(r *rowset, l *audit.Line, text []byte) {
 		}
 		params, _ = json.Marshal(values) // marshaling strings cannot fail
 	}
-	r.add(l.Seq, l.At, string(l.Kind), l.Action, string(l.Outcome), optional(l.User), optional(l.Role), optional(l.Client), optional(l.Application),
+	r.Add(l.Seq, l.At, string(l.Kind), l.Action, string(l.Outcome), optional(l.User), optional(l.Role), optional(l.Client), optional(l.Application),
 		l.Instance, unlessZero(l.Session), optional(l.ID), optional(l.Statement), params, append([]string{}, l.Tables...), rows, optional(l.Snapshot),
 		unlessZero(l.Commit), optional(l.AnswerHash), optional(l.Code), optional(l.Detail), unlessZero(float64(l.Micros)/1000), max(l.Count, 1), l.Hash, text)
 }

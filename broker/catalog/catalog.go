@@ -1,3 +1,7 @@
+// Package catalog resolves SQL names for the planner and implements pg_catalog, information_schema
+// and the system schema as virtual relations, which the ordinary query engine reads. All cluster
+// metadata and runtime state comes from a sysinfo.Source. Package vtable defines the relations'
+// columns.
 package catalog
 
 import (
@@ -6,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/alluviumdb/alluvium/broker/catalog/sysinfo"
+	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/access"
@@ -17,9 +23,9 @@ import (
 // definitions are cached per catalog version; rows that show runtime state are built for each
 // query. It is safe for concurrent use.
 type Catalog struct {
-	src     Source
+	src     sysinfo.Source
 	virtual map[string]map[string]*plan.Virtual // by schema and name
-	defs    map[uint32]*relDef
+	defs    map[uint32]*vtable.Def
 	current atomic.Pointer[snapshot]
 	model   atomic.Pointer[access.Model] // latest model; the next one reuses its unchanged parts
 }
@@ -27,36 +33,36 @@ type Catalog struct {
 var _ plan.Catalog = (*Catalog)(nil)
 
 // New returns a catalog over a source.
-func New(src Source) *Catalog {
-	c := &Catalog{src: src, virtual: map[string]map[string]*plan.Virtual{}, defs: map[uint32]*relDef{}}
-	for _, d := range relDefs() {
-		if c.virtual[d.schema] == nil {
-			c.virtual[d.schema] = map[string]*plan.Virtual{}
+func New(src sysinfo.Source) *Catalog {
+	c := &Catalog{src: src, virtual: map[string]map[string]*plan.Virtual{}, defs: map[uint32]*vtable.Def{}}
+	for _, d := range vtable.Defs() {
+		if c.virtual[d.Schema] == nil {
+			c.virtual[d.Schema] = map[string]*plan.Virtual{}
 		}
-		c.virtual[d.schema][d.name] = c.virtualOf(d)
-		c.defs[d.oid] = d
+		c.virtual[d.Schema][d.Name] = c.virtualOf(d)
+		c.defs[d.OID] = d
 	}
 	return c
 }
 
-func (c *Catalog) virtualOf(d *relDef) *plan.Virtual {
+func (c *Catalog) virtualOf(d *vtable.Def) *plan.Virtual {
 	return &plan.Virtual{
-		Schema: d.schema, Name: d.name, OID: d.oid, Cols: d.cols,
+		Schema: d.Schema, Name: d.Name, OID: d.OID, Cols: d.Cols,
 		Scan: func(ctx *fn.Context, need []int) (*column.Batch, error) {
 			rows, err := c.scan(ctx, d)
 			return c.withRelationSizes(ctx, d, c.withVisibleRoles(ctx, d, rows), need), err
 		},
-		Find: c.findRows(d), Finds: d.keyed, Keys: c.keysOf(d), Batches: c.batchesOf(d), Rows: c.rowsOf(d), Distinct: c.distinctOf(d),
+		Find: c.findRows(d), Finds: func(col int) bool { return isKeyColumn(d, col) }, Keys: c.keysOf(d), Batches: c.batchesOf(d), Rows: c.rowsOf(d), Distinct: c.distinctOf(d),
 		Where: c.auditRows(d),
 	}
 }
 
 // scan returns the rows of a virtual relation, from the cache if possible.
-func (c *Catalog) scan(ctx *fn.Context, d *relDef) (*column.Batch, error) {
-	key := d.schema + "." + d.name
+func (c *Catalog) scan(ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
+	key := d.Schema + "." + d.Name
 	if live := liveRelations[key]; live != nil {
 		rights := rightsOf(ctx)
-		if d.schema != "system" || publicSystemTables[d.name] || rights == nil || rights.Can(access.Administer) {
+		if d.Schema != "system" || publicSystemTables[d.Name] || rights == nil || rights.Can(access.Administer) {
 			return live(c, ctx, d)
 		}
 		if err := mayScan(rights, d); err != nil {
@@ -70,7 +76,7 @@ func (c *Catalog) scan(ctx *fn.Context, d *relDef) (*column.Batch, error) {
 	}
 	build := tableRelations[key]
 	if build == nil {
-		return empty(d), nil
+		return vtable.Empty(d), nil
 	}
 	s := c.snapshot()
 	return s.cached(d, func() *column.Batch { return build(c, s, d) }), nil
@@ -123,7 +129,7 @@ func (c *Catalog) resolveOnPath(ctx context.Context, path []string, schemaName, 
 		spaces = append([]string{tempSpace}, path...)
 	}
 	if v := c.virtual[in][foldName(name, quoted)]; v != nil {
-		return &plan.Relation{OID: v.OID, Virtual: v, RowType: c.defs[v.OID].rowType}, nil
+		return &plan.Relation{OID: v.OID, Virtual: v, RowType: c.defs[v.OID].RowType}, nil
 	}
 	r, err := c.findUserRelation(spaces, name, quoted)
 	if r != nil || err != nil {

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -112,22 +113,22 @@ func TestVersion(t *testing.T) {
 // TestEveryRelation reads all relations with all their columns.
 func TestEveryRelation(t *testing.T) {
 	c := New(newFakeSource())
-	for _, d := range relDefs() {
-		if _, err := query(c, "select * from "+d.schema+"."+d.name); err != nil {
-			t.Errorf("%s.%s: %v", d.schema, d.name, err)
+	for _, d := range vtable.Defs() {
+		if _, err := query(c, "select * from "+d.Schema+"."+d.Name); err != nil {
+			t.Errorf("%s.%s: %v", d.Schema, d.Name, err)
 		}
 	}
 }
 
 func TestRelDefs(t *testing.T) {
 	seen := map[uint32]string{}
-	for _, d := range relDefs() {
-		if other := seen[d.oid]; other != "" {
-			t.Errorf("%s and %s have the object id %d", other, d.name, d.oid)
+	for _, d := range vtable.Defs() {
+		if other := seen[d.OID]; other != "" {
+			t.Errorf("%s and %s have the object id %d", other, d.Name, d.OID)
 		}
-		seen[d.oid] = d.name
-		if d.oid >= firstUserOID {
-			t.Errorf("%s has the object id %d of a table", d.name, d.oid)
+		seen[d.OID] = d.Name
+		if d.OID >= firstUserOID {
+			t.Errorf("%s has the object id %d of a table", d.Name, d.OID)
 		}
 	}
 	for key := range tableRelations {
@@ -143,8 +144,8 @@ func TestRelDefs(t *testing.T) {
 }
 
 func exists(key string) bool {
-	for _, d := range relDefs() {
-		if d.schema+"."+d.name == key {
+	for _, d := range vtable.Defs() {
+		if d.Schema+"."+d.Name == key {
 			return true
 		}
 	}

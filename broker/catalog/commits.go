@@ -11,26 +11,12 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/catalog/sysinfo"
+	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
-
-// Commit is a commit of temporal tables.
-type Commit struct {
-	Number                 uint64
-	At                     time.Time
-	Author, Message, Token string
-	Tables                 []string // excludes dropped tables
-	Rows                   uint64
-	Rollback               uint64 // target commit of a rollback, or 0
-	Hash                   []byte
-	// Removed counts the rows that the commit purged. Erased lists the IDs of the tables that ERASE
-	// removed rows from.
-	Removed uint64
-	Erased  []uint32
-	Horizon uint64 // new oldest retained commit, or 0 if unchanged
-}
 
 // ParseTag reads the definition of a tag.
 func ParseTag(o *pb.SQLObject) (*api.Tag, error) {
@@ -41,12 +27,12 @@ func ParseTag(o *pb.SQLObject) (*api.Tag, error) {
 	return d.Tag, nil
 }
 
-func systemCommits(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error) {
+func systemCommits(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
 	list, err := c.src.Commits(ctx)
 	if err != nil {
 		return nil, err
 	}
-	r := newRowset(d, "commit", "committed_at", "parent", "author", "message", "token", "tables", "rows", "rollback_to", "hash", "removed_rows")
+	r := vtable.NewRowset(d, "commit", "committed_at", "parent", "author", "message", "token", "tables", "rows", "rollback_to", "hash", "removed_rows")
 	rights := rightsOf(ctx)
 	audits := rights != nil && rights.Can(access.Audit) // the audit log has the statements themselves
 	for _, x := range list {
@@ -67,10 +53,10 @@ func systemCommits(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error
 			x.Author, x.Message, x.Token = "", "", ""
 		}
 		counts := values || c.holdsForAll(ctx, (*access.Rights).CanViewStats, x.Tables...)
-		r.add(int64(x.Number), x.At, parent, optional(x.Author), optional(x.Message), optional(x.Token), append([]string{}, x.Tables...),
+		r.Add(int64(x.Number), x.At, parent, optional(x.Author), optional(x.Message), optional(x.Token), append([]string{}, x.Tables...),
 			ifKnown(counts, int64(x.Rows)), back, ifKnown(values, x.Hash), ifKnown(counts, int64(x.Removed)))
 	}
-	return r.done(nil), nil
+	return r.Done(nil), nil
 }
 
 // objectsOfKind returns the objects of a kind sorted by name, and the table names by ID.
@@ -86,8 +72,8 @@ func (c *Catalog) objectsOfKind(kind string) ([]*pb.SQLObject, map[uint32]string
 	return objects, names
 }
 
-func systemTags(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error) {
-	r := newRowset(d, "tag", "commit", "valid_time", "table_name", "note", "created_by", "created_at", "erased_by")
+func systemTags(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
+	r := vtable.NewRowset(d, "tag", "commit", "valid_time", "table_name", "note", "created_by", "created_at", "erased_by")
 	objects, names := c.objectsOfKind(KindTag)
 	for _, o := range objects {
 		t, err := ParseTag(o)
@@ -101,9 +87,9 @@ func systemTags(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error) {
 		if t.Table != 0 && !c.seesValues(ctx, names[t.Table]) {
 			note = ""
 		}
-		r.add(o.Name, int64(t.Commit), optional(t.Valid), optional(names[t.Table]), optional(note), optional(owner), time.UnixMicro(o.CreatedMicros), erasedBy(c.src.Erasures(t.Table, t.Commit)))
+		r.Add(o.Name, int64(t.Commit), optional(t.Valid), optional(names[t.Table]), optional(note), optional(owner), time.UnixMicro(o.CreatedMicros), erasedBy(c.src.Erasures(t.Table, t.Commit)))
 	}
-	return r.done(nil), nil
+	return r.Done(nil), nil
 }
 
 // erasedBy formats the commits that erased rows after a tag's commit. Reads at the tag may lack the
@@ -116,8 +102,8 @@ func erasedBy(commits []uint64) any {
 	return optional(strings.Join(out, ", "))
 }
 
-func systemHolds(c *Catalog, _ *fn.Context, d *relDef) (*column.Batch, error) {
-	r := newRowset(d, "hold", "table_name", "condition", "valid_time", "from_commit", "to_commit", "reason", "created_by", "created_at")
+func systemHolds(c *Catalog, _ *fn.Context, d *vtable.Def) (*column.Batch, error) {
+	r := vtable.NewRowset(d, "hold", "table_name", "condition", "valid_time", "from_commit", "to_commit", "reason", "created_by", "created_at")
 	objects, names := c.objectsOfKind(KindHold)
 	for _, o := range objects {
 		_, h := api.ParseTagOrHold(o)
@@ -128,29 +114,20 @@ func systemHolds(c *Catalog, _ *fn.Context, d *relDef) (*column.Batch, error) {
 		if h.To > 0 {
 			to = int64(h.To)
 		}
-		r.add(o.Name, optional(names[h.Table]), optional(h.Where), optional(h.Valid), int64(h.From), to, h.Reason, optional(o.Owner), time.UnixMicro(o.CreatedMicros))
+		r.Add(o.Name, optional(names[h.Table]), optional(h.Where), optional(h.Valid), int64(h.From), to, h.Reason, optional(o.Owner), time.UnixMicro(o.CreatedMicros))
 	}
-	return r.done(nil), nil
+	return r.Done(nil), nil
 }
 
-// LineageEntry is a row of system.lineage: the origin of a segment or of a temporal table's state.
-type LineageEntry struct {
-	Table, Kind, Name string
-	From, To          uint64 // range of commits covered, or the target of a rollback
-	Rows, Removed     uint64
-	Parts             uint64 // number of source segments; 1 if not merged
-	At                time.Time
-}
-
-func systemLineage(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error) {
-	r := newRowset(d, "table_name", "kind", "name", "from_commit", "to_commit", "rows", "removed_rows", "parts", "made_at")
+func systemLineage(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
+	r := vtable.NewRowset(d, "table_name", "kind", "name", "from_commit", "to_commit", "rows", "removed_rows", "parts", "made_at")
 	commits, err := c.src.Commits(ctx)
 	if err != nil {
 		return nil, err
 	}
 	list := c.src.Lineage()
 	for _, x := range commits {
-		d := LineageEntry{Table: strings.Join(x.Tables, ", "), Name: strconv.FormatUint(x.Number, 10), Rows: x.Rows, Removed: x.Removed, Parts: 1, At: x.At}
+		d := sysinfo.LineageEntry{Table: strings.Join(x.Tables, ", "), Name: strconv.FormatUint(x.Number, 10), Rows: x.Rows, Removed: x.Removed, Parts: 1, At: x.At}
 		switch {
 		case x.Rollback == api.RollbackToEmpty:
 			d.Kind = "rollback"
@@ -168,7 +145,7 @@ func systemLineage(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error
 		list = append(list, d)
 	}
 	for _, x := range list {
-		r.add(x.Table, x.Kind, x.Name, int64(x.From), int64(x.To), int64(x.Rows), int64(x.Removed), int64(x.Parts), x.At)
+		r.Add(x.Table, x.Kind, x.Name, int64(x.From), int64(x.To), int64(x.Rows), int64(x.Removed), int64(x.Parts), x.At)
 	}
-	return r.done(nil), nil
+	return r.Done(nil), nil
 }

@@ -1,6 +1,9 @@
 package catalog
 
-import "github.com/alluviumdb/alluvium/internal/column"
+import (
+	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
+	"github.com/alluviumdb/alluvium/internal/column"
+)
 
 // The system schema and its relations appear as members of a built-in extension, so that pg_dump
 // skips them.
@@ -9,18 +12,18 @@ const (
 	oidExtension   = 13999
 )
 
-func extensionRows(_ *Catalog, _ *snapshot, d *relDef) *column.Batch {
-	r := newRowset(d, "oid", "extname", "extnamespace")
-	r.add(oidExtension, "alluvium", oidSystem)
-	return r.done(map[string]any{"extowner": oidOwner, "extrelocatable": false, "extversion": "1.0"})
+func extensionRows(_ *Catalog, _ *snapshot, d *vtable.Def) *column.Batch {
+	r := vtable.NewRowset(d, "oid", "extname", "extnamespace")
+	r.Add(oidExtension, "alluvium", oidSystem)
+	return r.Done(map[string]any{"extowner": oidOwner, "extrelocatable": false, "extversion": "1.0"})
 }
 
 // extensionParts adds the pg_depend rows of the extension's members.
-func (s *snapshot) extensionParts(r *rowset) {
-	r.add(oidPgNamespace, oidSystem, oidPgExtension, oidExtension, 0, "e")
+func (s *snapshot) extensionParts(r *vtable.Rowset) {
+	r.Add(oidPgNamespace, oidSystem, oidPgExtension, oidExtension, 0, "e")
 	for _, d := range s.defs {
-		if d.schema == "system" {
-			r.add(oidPgClass, d.oid, oidPgExtension, oidExtension, 0, "e")
+		if d.Schema == "system" {
+			r.Add(oidPgClass, d.OID, oidPgExtension, oidExtension, 0, "e")
 		}
 	}
 }

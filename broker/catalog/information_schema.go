@@ -3,32 +3,33 @@ package catalog
 import (
 	"strconv"
 
+	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
-func catalogNameRows(c *Catalog, _ *snapshot, d *relDef) *column.Batch {
-	r := newRowset(d, "catalog_name")
-	r.add(c.src.Database())
-	return r.done(nil)
+func catalogNameRows(c *Catalog, _ *snapshot, d *vtable.Def) *column.Batch {
+	r := vtable.NewRowset(d, "catalog_name")
+	r.Add(c.src.Database())
+	return r.Done(nil)
 }
 
-func schemataRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
+func schemataRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 	owner, _ := c.RoleName(oidOwner)
-	r := newRowset(d, "schema_name")
+	r := vtable.NewRowset(d, "schema_name")
 	for _, s := range s.namespaces {
-		r.add(s.name)
+		r.Add(s.name)
 	}
-	return r.done(map[string]any{"catalog_name": c.src.Database(), "schema_owner": owner})
+	return r.Done(map[string]any{"catalog_name": c.src.Database(), "schema_owner": owner})
 }
 
 // eachRelation calls f for built-in relations, tables and views. It skips materialized views, which
 // the SQL standard lacks.
 func eachRelation(s *snapshot, f func(schemaName, name string, view, writes bool)) {
 	for _, v := range s.defs {
-		f(v.schema, v.name, v.kind == "v", false)
+		f(v.Schema, v.Name, v.Kind == "v", false)
 	}
 	for _, e := range s.entries {
 		if !e.materialized() && e.seq == nil {
@@ -37,33 +38,33 @@ func eachRelation(s *snapshot, f func(schemaName, name string, view, writes bool
 	}
 }
 
-func infoTablesRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
-	r := newRowset(d, "table_schema", "table_name", "table_type", "is_insertable_into")
+func infoTablesRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
+	r := vtable.NewRowset(d, "table_schema", "table_name", "table_type", "is_insertable_into")
 	eachRelation(s, func(schemaName, name string, view, writes bool) {
 		typ := "BASE TABLE"
 		if view {
 			typ = "VIEW"
 		}
-		r.add(schemaName, name, typ, yesNo(writes))
+		r.Add(schemaName, name, typ, yesNo(writes))
 	})
-	return r.done(map[string]any{"table_catalog": c.src.Database(), "is_typed": "NO"})
+	return r.Done(map[string]any{"table_catalog": c.src.Database(), "is_typed": "NO"})
 }
 
-func infoViewsRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
-	r := newRowset(d, "table_schema", "table_name")
+func infoViewsRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
+	r := vtable.NewRowset(d, "table_schema", "table_name")
 	eachRelation(s, func(schemaName, name string, view, _ bool) {
 		if view {
-			r.add(schemaName, name)
+			r.Add(schemaName, name)
 		}
 	})
-	return r.done(map[string]any{
+	return r.Done(map[string]any{
 		"table_catalog": c.src.Database(), "check_option": "NONE", "is_updatable": "NO", "is_insertable_into": "NO",
 		"is_trigger_updatable": "NO", "is_trigger_deletable": "NO", "is_trigger_insertable_into": "NO",
 	})
 }
 
-func infoColumnsRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
-	r := newRowset(d, "table_schema", "table_name", "column_name", "ordinal_position", "is_nullable", "data_type",
+func infoColumnsRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
+	r := vtable.NewRowset(d, "table_schema", "table_name", "column_name", "ordinal_position", "is_nullable", "data_type",
 		"character_maximum_length", "character_octet_length", "numeric_precision", "numeric_precision_radix",
 		"numeric_scale", "datetime_precision", "udt_name", "dtd_identifier", "column_default", "is_identity", "identity_generation", "is_updatable",
 		"is_generated", "generation_expression")
@@ -81,12 +82,12 @@ func infoColumnsRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
 		if f.HasTimePrecision && !t.List {
 			x.timePrecision = f.TimeDigits()
 		}
-		r.add(schemaName, table, name, num, nullable, dataType(t), x.length, x.octets, x.precision, x.radix, x.scale,
+		r.Add(schemaName, table, name, num, nullable, dataType(t), x.length, x.octets, x.precision, x.radix, x.scale,
 			x.timePrecision, pgtype.InternalName(t), itoa(num), def, yesNo(identity != nil), identity, yesNo(writes), is, expression)
 	}
 	for _, v := range s.defs {
-		for i, col := range v.cols {
-			add(v.schema, v.name, &schema.Field{Name: col.Name, Type: col.Type}, i+1, false, nil, nil, false, nil)
+		for i, col := range v.Cols {
+			add(v.Schema, v.Name, &schema.Field{Name: col.Name, Type: col.Type}, i+1, false, nil, nil, false, nil)
 		}
 	}
 	for _, e := range s.entries {
@@ -103,7 +104,7 @@ func infoColumnsRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
 		}
 	}
 	db := c.src.Database()
-	return r.done(map[string]any{
+	return r.Done(map[string]any{
 		"table_catalog": db, "udt_catalog": db, "udt_schema": "pg_catalog", "is_self_referencing": "NO",
 		"identity_cycle": "NO",
 	})
@@ -162,10 +163,10 @@ func facetsOf(t schema.Type) facets {
 	return x
 }
 
-func characterSetRows(c *Catalog, _ *snapshot, d *relDef) *column.Batch {
-	r := newRowset(d, "character_set_name")
-	r.add("UTF8")
-	return r.done(map[string]any{
+func characterSetRows(c *Catalog, _ *snapshot, d *vtable.Def) *column.Batch {
+	r := vtable.NewRowset(d, "character_set_name")
+	r.Add("UTF8")
+	return r.Done(map[string]any{
 		"character_repertoire": "UCS", "form_of_use": "UTF8", "default_collate_catalog": c.src.Database(),
 		"default_collate_schema": "pg_catalog", "default_collate_name": "default",
 	})

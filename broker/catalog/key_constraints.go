@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -157,21 +158,21 @@ func (s *snapshot) allKeyConstraints(e *entry) []constraint {
 
 var constraintTypes = map[string]string{"p": "PRIMARY KEY", "u": "UNIQUE", "f": "FOREIGN KEY"}
 
-func tableConstraintRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
-	r := newRowset(d, "constraint_schema", "table_schema", "constraint_name", "table_name", "constraint_type")
+func tableConstraintRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
+	r := vtable.NewRowset(d, "constraint_schema", "table_schema", "constraint_name", "table_name", "constraint_type")
 	for _, e := range s.entries {
 		for _, k := range s.allKeyConstraints(e) {
-			r.add(e.namespace, e.namespace, k.name, e.name, constraintTypes[k.kind])
+			r.Add(e.namespace, e.namespace, k.name, e.name, constraintTypes[k.kind])
 		}
 	}
 	db := c.src.Database()
-	return r.done(map[string]any{
+	return r.Done(map[string]any{
 		"constraint_catalog": db, "table_catalog": db, "is_deferrable": "NO", "initially_deferred": "NO", "enforced": "YES",
 	})
 }
 
-func keyColumnRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
-	r := newRowset(d, "constraint_schema", "table_schema", "constraint_name", "table_name", "column_name", "ordinal_position", "position_in_unique_constraint")
+func keyColumnRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
+	r := vtable.NewRowset(d, "constraint_schema", "table_schema", "constraint_name", "table_name", "column_name", "ordinal_position", "position_in_unique_constraint")
 	for _, e := range s.entries {
 		for _, k := range s.allKeyConstraints(e) {
 			for i, n := range k.columns {
@@ -179,18 +180,18 @@ func keyColumnRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
 				if k.kind == "f" {
 					other = i + 1
 				}
-				r.add(e.namespace, e.namespace, k.name, e.name, e.table.Schema.Fields[n-1].Name, i+1, other)
+				r.Add(e.namespace, e.namespace, k.name, e.name, e.table.Schema.Fields[n-1].Name, i+1, other)
 			}
 		}
 	}
 	db := c.src.Database()
-	return r.done(map[string]any{"constraint_catalog": db, "table_catalog": db})
+	return r.Done(map[string]any{"constraint_catalog": db, "table_catalog": db})
 }
 
 // constraintColumnRows builds constraint_column_usage, which lists the referenced columns for a
 // foreign key.
-func constraintColumnRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
-	r := newRowset(d, "constraint_schema", "table_schema", "constraint_name", "table_name", "column_name")
+func constraintColumnRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
+	r := vtable.NewRowset(d, "constraint_schema", "table_schema", "constraint_name", "table_name", "column_name")
 	for _, e := range s.entries {
 		for _, k := range s.allKeyConstraints(e) {
 			of, columns := e, k.columns
@@ -198,12 +199,12 @@ func constraintColumnRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
 				of, columns = s.byOID[k.other], k.keys
 			}
 			for _, n := range columns {
-				r.add(e.namespace, of.namespace, k.name, of.name, of.table.Schema.Fields[n-1].Name)
+				r.Add(e.namespace, of.namespace, k.name, of.name, of.table.Schema.Fields[n-1].Name)
 			}
 		}
 	}
 	db := c.src.Database()
-	return r.done(map[string]any{"constraint_catalog": db, "table_catalog": db})
+	return r.Done(map[string]any{"constraint_catalog": db, "table_catalog": db})
 }
 
 // keyConstraint returns the constraint with an OID, nil for none.
@@ -222,8 +223,8 @@ func (c *Catalog) keyConstraint(oid uint32) *constraint {
 	return nil
 }
 
-func referentialRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
-	r := newRowset(d, "constraint_schema", "constraint_name", "unique_constraint_schema", "unique_constraint_name", "delete_rule", "update_rule")
+func referentialRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
+	r := vtable.NewRowset(d, "constraint_schema", "constraint_name", "unique_constraint_schema", "unique_constraint_name", "delete_rule", "update_rule")
 	for _, e := range s.entries {
 		for _, k := range s.keyConstraints(e) {
 			if k.kind != "f" {
@@ -233,9 +234,9 @@ func referentialRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
 			if index == nil {
 				continue
 			}
-			r.add(e.namespace, k.name, to.namespace, index.name, actionRules[k.onDelete], actionRules[k.onUpdate])
+			r.Add(e.namespace, k.name, to.namespace, index.name, actionRules[k.onDelete], actionRules[k.onUpdate])
 		}
 	}
 	db := c.src.Database()
-	return r.done(map[string]any{"constraint_catalog": db, "unique_constraint_catalog": db, "match_option": "NONE"})
+	return r.Done(map[string]any{"constraint_catalog": db, "unique_constraint_catalog": db, "match_option": "NONE"})
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -24,12 +25,12 @@ var keyColumns = map[string]bool{
 	"table_constraints.table_name": true, "key_column_usage.table_name": true, "constraint_column_usage.table_name": true,
 }
 
-func isKeyColumn(d *relDef, col int) bool { return keyColumns[d.name+"."+d.cols[col].Name] }
+func isKeyColumn(d *vtable.Def, col int) bool { return keyColumns[d.Name+"."+d.Cols[col].Name] }
 
 // find builds a superset of the rows whose column col is in keys. It returns nil if a full scan is
 // needed.
-func (c *Catalog) find(d *relDef, col int, keys *column.Vector) *column.Batch {
-	build := tableRelations[d.schema+"."+d.name]
+func (c *Catalog) find(d *vtable.Def, col int, keys *column.Vector) *column.Batch {
+	build := tableRelations[d.Schema+"."+d.Name]
 	if build == nil || !isKeyColumn(d, col) {
 		return nil
 	}
@@ -40,9 +41,9 @@ func (c *Catalog) find(d *relDef, col int, keys *column.Vector) *column.Batch {
 		case keys.IsNull(i):
 		case keys.Kind() == schema.KindBytes:
 			few.addNamed(s, string(keys.Bytes(i)))
-		case keys.Value(i).I == 0 && (d.cols[col].Name == "reltype" || d.cols[col].Name == "confrelid"):
+		case keys.Value(i).I == 0 && (d.Cols[col].Name == "reltype" || d.Cols[col].Name == "confrelid"):
 			return nil // 0 matches every index, or every constraint except foreign keys
-		case d.cols[col].Name == "confrelid":
+		case d.Cols[col].Name == "confrelid":
 			few.addReferring(s, uint32(keys.Value(i).I))
 		case !few.addID(c, s, uint32(keys.Value(i).I)):
 			return nil
@@ -54,7 +55,7 @@ func (c *Catalog) find(d *relDef, col int, keys *column.Vector) *column.Batch {
 // selection is the set of user and built-in relations that lookup keys match.
 type selection struct {
 	entries []*entry
-	defs    []*relDef
+	defs    []*vtable.Def
 	seen    map[any]bool
 }
 
@@ -65,7 +66,7 @@ func (f *selection) addTable(e *entry) {
 	}
 }
 
-func (f *selection) addDef(d *relDef) {
+func (f *selection) addDef(d *vtable.Def) {
 	if !f.seen[d] {
 		f.seen[d] = true
 		f.defs = append(f.defs, d)
@@ -96,7 +97,7 @@ func (f *selection) addReferring(s *snapshot, oid uint32) {
 // object.
 func (f *selection) addID(c *Catalog, s *snapshot, oid uint32) bool {
 	if oid < firstUserOID {
-		for _, d := range []*relDef{c.defs[oid], rowTypeDef(oid)} {
+		for _, d := range []*vtable.Def{c.defs[oid], vtable.RowTypeDef(oid)} {
 			if d != nil {
 				f.addDef(d)
 			}
@@ -114,25 +115,25 @@ func (f *selection) addID(c *Catalog, s *snapshot, oid uint32) bool {
 }
 
 // defsByName indexes the built-in relations by name.
-var defsByName = sync.OnceValue(func() map[string][]*relDef {
-	m := map[string][]*relDef{}
-	for _, d := range relDefs() {
-		m[d.name] = append(m[d.name], d)
+var defsByName = sync.OnceValue(func() map[string][]*vtable.Def {
+	m := map[string][]*vtable.Def{}
+	for _, d := range vtable.Defs() {
+		m[d.Name] = append(m[d.Name], d)
 	}
 	return m
 })
 
 // findRows implements plan.Virtual.Find.
-func (c *Catalog) findRows(d *relDef) func(*fn.Context, []int, int, *column.Vector) (*column.Batch, error) {
+func (c *Catalog) findRows(d *vtable.Def) func(*fn.Context, []int, int, *column.Vector) (*column.Batch, error) {
 	return func(ctx *fn.Context, need []int, col int, keys *column.Vector) (*column.Batch, error) {
 		return c.withRelationSizes(ctx, d, c.withVisibleRoles(ctx, d, c.find(d, col, keys)), need), nil
 	}
 }
 
 // keysOf implements plan.Virtual.Keys for the name columns that support lookups.
-func (c *Catalog) keysOf(d *relDef) func(int) *column.Vector {
+func (c *Catalog) keysOf(d *vtable.Def) func(int) *column.Vector {
 	return func(col int) *column.Vector {
-		if t := d.cols[col].Type; isKeyColumn(d, col) && t.Kind() == schema.KindBytes {
+		if t := d.Cols[col].Type; isKeyColumn(d, col) && t.Kind() == schema.KindBytes {
 			return c.snapshot().allNames(t)
 		}
 		return nil
@@ -178,8 +179,8 @@ var perTable = map[string]int{"pg_catalog.pg_attribute": 32, "information_schema
 const liveRows = 100
 
 // hasRowsPerObject reports whether the relation has rows for every table.
-func hasRowsPerObject(d *relDef) bool {
-	for i := range d.cols {
+func hasRowsPerObject(d *vtable.Def) bool {
+	for i := range d.Cols {
 		if isKeyColumn(d, i) {
 			return true
 		}
@@ -189,8 +190,8 @@ func hasRowsPerObject(d *relDef) bool {
 
 // rowsOf returns a cardinality estimator for join ordering. Small cached relations are counted
 // exactly.
-func (c *Catalog) rowsOf(d *relDef) func() int {
-	key, perObject := d.schema+"."+d.name, hasRowsPerObject(d)
+func (c *Catalog) rowsOf(d *vtable.Def) func() int {
+	key, perObject := d.Schema+"."+d.Name, hasRowsPerObject(d)
 	build := tableRelations[key]
 	return func() int {
 		s := c.snapshot()
@@ -199,7 +200,7 @@ func (c *Catalog) rowsOf(d *relDef) func() int {
 			return (len(s.entries) + len(s.defs)) * max(perTable[key], 1)
 		case build != nil:
 			return s.cached(d, func() *column.Batch { return build(c, s, d) }).N
-		case d.schema == "system":
+		case d.Schema == "system":
 			return len(s.entries)
 		case liveRelations[key] != nil:
 			return liveRows
@@ -209,10 +210,10 @@ func (c *Catalog) rowsOf(d *relDef) func() int {
 }
 
 // distinctOf returns an estimator of a column's distinct values; 0 means unknown.
-func (c *Catalog) distinctOf(d *relDef) func(int) int {
-	rows, perObject, columns := c.rowsOf(d), hasRowsPerObject(d), perTable[d.schema+"."+d.name]
+func (c *Catalog) distinctOf(d *vtable.Def) func(int) int {
+	rows, perObject, columns := c.rowsOf(d), hasRowsPerObject(d), perTable[d.Schema+"."+d.Name]
 	return func(col int) int {
-		switch name := d.cols[col].Name; {
+		switch name := d.Cols[col].Name; {
 		case name == "oid":
 			return rows()
 		case isKeyColumn(d, col):
@@ -227,7 +228,7 @@ func (c *Catalog) distinctOf(d *relDef) func(int) int {
 }
 
 // only returns a view of s that is restricted to the given user and built-in relations.
-func (s *snapshot) only(entries []*entry, defs []*relDef) *snapshot {
+func (s *snapshot) only(entries []*entry, defs []*vtable.Def) *snapshot {
 	return &snapshot{
 		version: s.version, entries: entries, exact: s.exact, folded: s.folded, byOID: s.byOID, indexed: s.indexed,
 		namespaces: s.namespaces, objects: s.objects, functions: s.functions, comments: s.comments, refers: s.refers, defs: defs, names: s.names,
@@ -243,9 +244,9 @@ const tablesPerBatch = 64
 
 // batchesOf implements plan.Virtual.Batches for per-column relations. Above maxCachedTables, their
 // rows are streamed.
-func (c *Catalog) batchesOf(d *relDef) func(*fn.Context, []int) func() (*column.Batch, error) {
-	build := tableRelations[d.schema+"."+d.name]
-	if perTable[d.schema+"."+d.name] == 0 {
+func (c *Catalog) batchesOf(d *vtable.Def) func(*fn.Context, []int) func() (*column.Batch, error) {
+	build := tableRelations[d.Schema+"."+d.Name]
+	if perTable[d.Schema+"."+d.Name] == 0 {
 		return nil
 	}
 	return func(ctx *fn.Context, need []int) func() (*column.Batch, error) {
@@ -254,10 +255,10 @@ func (c *Catalog) batchesOf(d *relDef) func(*fn.Context, []int) func() (*column.
 		if len(rest) <= maxCachedTables {
 			return nil
 		}
-		if name, listsRoles := roleColumns[d.name]; listsRoles {
-			need = append(slices.Clip(need), d.index[name])
+		if name, listsRoles := roleColumns[d.Name]; listsRoles {
+			need = append(slices.Clip(need), d.Index[name])
 		}
-		part := d.only(need)
+		part := d.Only(need)
 		return func() (*column.Batch, error) {
 			if len(rest) == 0 && defs == nil {
 				return nil, nil

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -15,13 +16,13 @@ func TestKeyLookupMatchesScan(t *testing.T) {
 	c := New(newFakeSource())
 	for key := range keyColumns {
 		name, col, _ := strings.Cut(key, ".")
-		i := slices.IndexFunc(relDefs(), func(d *relDef) bool { return d.name == name && d.schema != "system" })
-		d := relDefs()[i]
-		full := d.schema + "." + d.name
+		i := slices.IndexFunc(vtable.Defs(), func(d *vtable.Def) bool { return d.Name == name && d.Schema != "system" })
+		d := vtable.Defs()[i]
+		full := d.Schema + "." + d.Name
 		if tableRelations[full] == nil {
 			continue // it has no rows
 		}
-		if c.find(d, d.index[col], column.New(d.cols[d.index[col]].Type, 0)) == nil {
+		if c.find(d, d.Index[col], column.New(d.Cols[d.Index[col]].Type, 0)) == nil {
 			t.Errorf("%s does not find rows by %s", full, col)
 		}
 		found := 0
@@ -38,7 +39,7 @@ func TestKeyLookupMatchesScan(t *testing.T) {
 			t.Errorf("%s has no rows", full)
 		}
 	}
-	if d := c.defs[oidPgClass]; c.find(d, d.index["relkind"], column.New(schema.Text, 0)) != nil {
+	if d := c.defs[oidPgClass]; c.find(d, d.Index["relkind"], column.New(schema.Text, 0)) != nil {
 		t.Error("a column is found by that is no key")
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
@@ -60,10 +61,10 @@ func indexName(e *entry) string { return e.name + "_pkey" }
 // visible.
 func (c *Catalog) RegclassName(oid uint32) (name string, ok bool) {
 	if d := c.defs[oid]; d != nil {
-		if d.schema == "pg_catalog" {
-			return pgtype.QuoteIdent(d.name), true
+		if d.Schema == "pg_catalog" {
+			return pgtype.QuoteIdent(d.Name), true
 		}
-		return pgtype.QuoteIdent(d.schema) + "." + pgtype.QuoteIdent(d.name), true
+		return pgtype.QuoteIdent(d.Schema) + "." + pgtype.QuoteIdent(d.Name), true
 	}
 	s := c.snapshot()
 	if e := s.byOID[oid]; e != nil && oid == e.oid {
@@ -94,7 +95,7 @@ func (c *Catalog) LookupRegtype(name string) (oid uint32, ok bool) {
 		return 0, false
 	}
 	if d := c.defs[relation]; d != nil {
-		oid = d.rowType
+		oid = d.RowType
 	} else if e := c.snapshot().byOID[relation]; e != nil && e.oid == relation {
 		oid = e.rowTypeOID()
 	} else {
@@ -109,8 +110,8 @@ func (c *Catalog) LookupRegtype(name string) (oid uint32, ok bool) {
 // RegtypeName returns the name of a relation's row type or of its array type.
 func (c *Catalog) RegtypeName(oid uint32) (string, bool) {
 	row, relation := uint32(0), uint32(0)
-	if d := rowTypeDef(oid); d != nil {
-		row, relation = d.rowType, d.oid
+	if d := vtable.RowTypeDef(oid); d != nil {
+		row, relation = d.RowType, d.OID
 	} else if e := c.snapshot().byOID[oid-(oid-firstUserOID)%oidsPerTable]; e != nil && oid >= firstUserOID {
 		row, relation = e.rowTypeOID(), e.oid
 	}
@@ -188,7 +189,7 @@ func (c *Catalog) RegnamespaceName(oid uint32) (name string, ok bool) {
 // TableVisible reports whether a relation is found without its schema.
 func (c *Catalog) TableVisible(searchPath []string, oid uint32) bool {
 	if d := c.defs[oid]; d != nil {
-		return d.schema == "pg_catalog" || slices.Contains(searchPath, d.schema)
+		return d.Schema == "pg_catalog" || slices.Contains(searchPath, d.Schema)
 	}
 	s := c.snapshot()
 	e := s.byOID[oid]
@@ -241,7 +242,7 @@ func (c *Catalog) Description(oid uint32, sub int32) (string, bool) {
 		return text, ok
 	}
 	if d := c.defs[oid]; d != nil {
-		text := d.description(int(sub))
+		text := d.Description(int(sub))
 		return text, text != ""
 	}
 	e := s.byOID[oid]
@@ -291,7 +292,7 @@ func (c *Catalog) RelationBytes(oid uint32) int64 {
 		return 0
 	}
 	for _, s := range c.src.Segments() {
-		if s.visible() && rawName(s.Table) == holder {
+		if s.Visible() && rawName(s.Table) == holder {
 			n += s.Bytes
 		}
 	}
@@ -302,7 +303,7 @@ func (c *Catalog) RelationBytes(oid uint32) int64 {
 func (c *Catalog) DatabaseBytes() int64 {
 	n := int64(0)
 	for _, s := range c.src.Segments() {
-		if s.visible() {
+		if s.Visible() {
 			n += s.Bytes
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -13,7 +14,7 @@ import (
 
 // tableRelations holds the builders of relations that depend only on definitions. A relation that
 // is neither here nor in liveRelations is empty.
-var tableRelations = map[string]func(*Catalog, *snapshot, *relDef) *column.Batch{
+var tableRelations = map[string]func(*Catalog, *snapshot, *vtable.Def) *column.Batch{
 	"pg_catalog.pg_type":            typeRows,
 	"pg_catalog.pg_range":           rangeRows,
 	"pg_catalog.pg_proc":            procRows,
@@ -68,18 +69,18 @@ var tableRelations = map[string]func(*Catalog, *snapshot, *relDef) *column.Batch
 	"information_schema.role_column_grants":              columnPrivilegeRows,
 }
 
-func namespaceRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
-	r := newRowset(d, "oid", "nspname", "nspowner", "nspacl")
+func namespaceRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
+	r := vtable.NewRowset(d, "oid", "nspname", "nspowner", "nspacl")
 	for _, x := range s.namespaces {
 		model := s.roleSet().model
 		acl, _ := model.ACL(model.Schema(x.name))
 		if x.oid == oidPublic && acl.Owner == "" { // match PostgreSQL's default, or pg_dump emits the difference
-			r.add(x.oid, x.name, oidDatabaseOwner, acl.Items(access.Schema, 0, databaseOwner, pgtype.QuoteIdent))
+			r.Add(x.oid, x.name, oidDatabaseOwner, acl.Items(access.Schema, 0, databaseOwner, pgtype.QuoteIdent))
 			continue
 		}
-		r.add(x.oid, x.name, s.ownerOID(&acl), s.aclItems(&acl, access.Schema, 0))
+		r.Add(x.oid, x.name, s.ownerOID(&acl), s.aclItems(&acl, access.Schema, 0))
 	}
-	return r.done(nil)
+	return r.Done(nil)
 }
 
 // classRow describes a row of pg_class.
@@ -96,8 +97,8 @@ type classRow struct {
 	acl                access.ACL
 }
 
-func classRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
-	r := newRowset(d, "oid", "relname", "relnamespace", "relam", "relfilenode", "relkind", "relnatts", "relhasindex", "relreplident", "reltype", "reloptions",
+func classRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
+	r := vtable.NewRowset(d, "oid", "relname", "relnamespace", "relam", "relfilenode", "relkind", "relnatts", "relhasindex", "relreplident", "reltype", "reloptions",
 		"relispopulated", "relchecks", "relpersistence", "relhasrules", "relhastriggers", "relowner", "relacl", "relrowsecurity", "relforcerowsecurity")
 	temp, _ := s.namespaceOID(tempSpace)
 	add := func(c classRow) {
@@ -115,16 +116,16 @@ func classRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
 		if c.kind == "S" {
 			kind = access.Sequence
 		}
-		r.add(c.oid, c.name, c.namespace, c.am, filenode, c.kind, c.columns, c.hasIndex, identity, c.rowType, c.options, !c.empty, c.checks, persistence, c.rules, c.triggers,
+		r.Add(c.oid, c.name, c.namespace, c.am, filenode, c.kind, c.columns, c.hasIndex, identity, c.rowType, c.options, !c.empty, c.checks, persistence, c.rules, c.triggers,
 			s.ownerOID(&c.acl), s.aclItems(&c.acl, kind, 0), c.acl.RowSecurity, c.acl.Forced)
 	}
 	for _, v := range s.defs {
-		ns, _ := schemaOID(v.schema)
+		ns, _ := schemaOID(v.Schema)
 		am := uint32(0)
-		if v.kind == "r" {
+		if v.Kind == "r" {
 			am = oidHeap
 		}
-		add(classRow{oid: v.oid, rowType: v.rowType, namespace: ns, am: am, name: v.name, kind: v.kind, columns: len(v.cols)})
+		add(classRow{oid: v.OID, rowType: v.RowType, namespace: ns, am: am, name: v.Name, kind: v.Kind, columns: len(v.Cols)})
 	}
 	for _, e := range s.entries {
 		namespace, _ := s.namespaceOID(e.namespace)
@@ -140,7 +141,7 @@ func classRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
 			add(classRow{acl: access.ACL{Owner: acl.Owner}, oid: x.oid, namespace: namespace, am: methodOID(x.method), name: x.name, kind: "i", columns: len(x.columns)})
 		}
 	}
-	return r.done(map[string]any{
+	return r.Done(map[string]any{
 		"reloftype": 0, "reltablespace": 0, "relpages": 0, "reltuples": -1.0,
 		"relallvisible": 0, "reltoastrelid": 0, "relisshared": false,
 		"relhassubclass": false, "relispartition": false, "relrewrite": 0,
@@ -148,8 +149,8 @@ func classRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
 	})
 }
 
-func attributeRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
-	r := newRowset(d, "attrelid", "attname", "atttypid", "attlen", "attnum", "attndims", "atttypmod", "attbyval",
+func attributeRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
+	r := vtable.NewRowset(d, "attrelid", "attname", "atttypid", "attlen", "attnum", "attndims", "atttypmod", "attbyval",
 		"attalign", "attstorage", "attnotnull", "attcollation", "atthasdef", "attidentity", "attgenerated", "attacl")
 	generated, grants := "", any(nil)
 	add := func(rel uint32, f *schema.Field, num int, notNull, hasDefault bool, identity string) {
@@ -158,11 +159,11 @@ func attributeRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
 		if a, ok := t.Array(); ok { // see pgtype.FormatType
 			p.dims, mod = int(a.More)+1, -1-int32(a.More)
 		}
-		r.add(rel, name, t.OID(), p.length, num, p.dims, mod, p.byVal, p.align, p.storage, notNull, p.collation, hasDefault, identity, generated, grants)
+		r.Add(rel, name, t.OID(), p.length, num, p.dims, mod, p.byVal, p.align, p.storage, notNull, p.collation, hasDefault, identity, generated, grants)
 	}
 	for _, v := range s.defs {
-		for i, c := range v.cols {
-			add(v.oid, &schema.Field{Name: c.Name, Type: c.Type}, i+1, false, false, "")
+		for i, c := range v.Cols {
+			add(v.OID, &schema.Field{Name: c.Name, Type: c.Type}, i+1, false, false, "")
 		}
 	}
 	for _, e := range s.entries {
@@ -190,7 +191,7 @@ func attributeRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
 			}
 		}
 	}
-	return r.done(map[string]any{
+	return r.Done(map[string]any{
 		"attstattarget": -1, "attcacheoff": -1, "attcompression": "", "atthasmissing": false,
 		"attisdropped": false, "attislocal": true, "attinhcount": 0,
 	})
@@ -232,8 +233,8 @@ var physicals = func() map[uint32]physical {
 
 func physicalOf(t schema.Type) physical { return physicals[t.OID()] }
 
-func indexRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
-	r := newRowset(d, "indexrelid", "indrelid", "indnatts", "indnkeyatts", "indkey", "indcollation", "indclass", "indoption",
+func indexRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
+	r := vtable.NewRowset(d, "indexrelid", "indrelid", "indnatts", "indnkeyatts", "indkey", "indcollation", "indclass", "indoption",
 		"indisunique", "indisprimary", "indexprs", "indpred")
 	for _, e := range s.entries {
 		for _, x := range e.indexes {
@@ -241,34 +242,34 @@ func indexRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
 			for i := range order {
 				order[i] = x.order(i)
 			}
-			r.add(x.oid, e.oid, n+len(x.include), n, slices.Concat(x.columns, x.include), make([]uint32, n), operatorClassesOf(e, x), order, x.primary || x.unique, x.primary, x.expressions(), x.predicate())
+			r.Add(x.oid, e.oid, n+len(x.include), n, slices.Concat(x.columns, x.include), make([]uint32, n), operatorClassesOf(e, x), order, x.primary || x.unique, x.primary, x.expressions(), x.predicate())
 		}
 	}
-	return r.done(map[string]any{
+	return r.Done(map[string]any{
 		"indnullsnotdistinct": false, "indisexclusion": false,
 		"indimmediate": true, "indisclustered": false, "indisvalid": true, "indcheckxmin": false, "indisready": true,
 		"indislive": true, "indisreplident": false,
 	})
 }
 
-func constraintRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
-	r := newRowset(d, "oid", "conname", "connamespace", "contype", "conrelid", "conindid", "conkey", "conbin", "connoinherit",
+func constraintRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
+	r := vtable.NewRowset(d, "oid", "conname", "connamespace", "contype", "conrelid", "conindid", "conkey", "conbin", "connoinherit",
 		"confrelid", "confkey", "confupdtype", "confdeltype", "confmatchtype")
 	for _, e := range s.entries {
 		namespace, _ := s.namespaceOID(e.namespace)
 		for _, k := range s.allKeyConstraints(e) {
 			if k.kind == "f" {
-				r.add(k.oid, k.name, namespace, k.kind, e.oid, k.index, k.columns, nil, true, k.other, k.keys, k.onUpdate, k.onDelete, "s")
+				r.Add(k.oid, k.name, namespace, k.kind, e.oid, k.index, k.columns, nil, true, k.other, k.keys, k.onUpdate, k.onDelete, "s")
 				continue
 			}
-			r.add(k.oid, k.name, namespace, k.kind, e.oid, k.index, k.columns, nil, true, 0, nil, " ", " ", " ")
+			r.Add(k.oid, k.name, namespace, k.kind, e.oid, k.index, k.columns, nil, true, 0, nil, " ", " ", " ")
 		}
 		for i := range e.table.Schema.Checks {
 			c := &e.table.Schema.Checks[i]
-			r.add(e.checkOID(i), c.Name, namespace, "c", e.oid, 0, checkColumns(e, c), c.Expression, false, 0, nil, " ", " ", " ")
+			r.Add(e.checkOID(i), c.Name, namespace, "c", e.oid, 0, checkColumns(e, c), c.Expression, false, 0, nil, " ", " ", " ")
 		}
 	}
-	return r.done(map[string]any{
+	return r.Done(map[string]any{
 		"condeferrable": false, "condeferred": false, "convalidated": true,
 		"contypid": 0, "conparentid": 0,
 		"conislocal": true, "coninhcount": 0,
@@ -279,12 +280,12 @@ func constraintRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
 // catalog's OID.
 var commented = map[string]int{KindSchema: oidPgNamespace, KindFunction: oidPgProc, KindIndex: oidPgClass}
 
-func descriptionRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
-	r := newRowset(d, "objoid", "classoid", "objsubid", "description")
+func descriptionRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
+	r := vtable.NewRowset(d, "objoid", "classoid", "objsubid", "description")
 	for _, e := range s.entries {
 		for i := range len(e.table.Schema.Fields) + 1 {
 			if comment := s.comment(e, i); comment != "" {
-				r.add(e.oid, oidPgClass, i, comment)
+				r.Add(e.oid, oidPgClass, i, comment)
 			}
 		}
 	}
@@ -292,112 +293,112 @@ func descriptionRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
 		addBuiltinDescriptions(r, v)
 	}
 	if s.comments[commentKey{}] == "" {
-		r.add(oidPublic, oidPgNamespace, 0, "standard public schema")
+		r.Add(oidPublic, oidPgNamespace, 0, "standard public schema")
 	}
 	for key, text := range s.comments {
 		if o := s.objects[key.id]; o != nil && commented[o.Kind] != 0 {
-			r.add(tableOID(o.Id), commented[o.Kind], 0, text)
+			r.Add(tableOID(o.Id), commented[o.Kind], 0, text)
 		}
 	}
-	return r.done(nil)
+	return r.Done(nil)
 }
 
-func amRows(_ *Catalog, _ *snapshot, d *relDef) *column.Batch {
-	r := newRowset(d, "oid", "amname", "amtype")
-	r.add(oidHeap, "heap", "t")
+func amRows(_ *Catalog, _ *snapshot, d *vtable.Def) *column.Batch {
+	r := vtable.NewRowset(d, "oid", "amname", "amtype")
+	r.Add(oidHeap, "heap", "t")
 	for _, m := range accessMethods {
-		r.add(m.oid, m.name, "i")
+		r.Add(m.oid, m.name, "i")
 	}
-	return r.done(map[string]any{"amhandler": 0})
+	return r.Done(map[string]any{"amhandler": 0})
 }
 
-func languageRows(_ *Catalog, _ *snapshot, d *relDef) *column.Batch {
-	r := newRowset(d, "oid", "lanname", "lanpltrusted")
-	r.add(oidInternal, "internal", false)
-	r.add(oidSQL, "sql", true)
-	return r.done(map[string]any{"lanowner": oidOwner, "lanispl": false, "lanplcallfoid": 0, "laninline": 0, "lanvalidator": 0})
+func languageRows(_ *Catalog, _ *snapshot, d *vtable.Def) *column.Batch {
+	r := vtable.NewRowset(d, "oid", "lanname", "lanpltrusted")
+	r.Add(oidInternal, "internal", false)
+	r.Add(oidSQL, "sql", true)
+	return r.Done(map[string]any{"lanowner": oidOwner, "lanispl": false, "lanplcallfoid": 0, "laninline": 0, "lanvalidator": 0})
 }
 
-func collationRows(_ *Catalog, _ *snapshot, d *relDef) *column.Batch {
-	r := newRowset(d, "oid", "collname", "collprovider", "collcollate", "collctype")
-	r.add(100, "default", "d", nil, nil)
-	r.add(950, "C", "c", "C", "C")
-	r.add(951, "POSIX", "c", "POSIX", "POSIX")
-	return r.done(map[string]any{"collnamespace": oidPgCatalog, "collowner": oidOwner, "collisdeterministic": true, "collencoding": -1})
+func collationRows(_ *Catalog, _ *snapshot, d *vtable.Def) *column.Batch {
+	r := vtable.NewRowset(d, "oid", "collname", "collprovider", "collcollate", "collctype")
+	r.Add(100, "default", "d", nil, nil)
+	r.Add(950, "C", "c", "C", "C")
+	r.Add(951, "POSIX", "c", "POSIX", "POSIX")
+	return r.Done(map[string]any{"collnamespace": oidPgCatalog, "collowner": oidOwner, "collisdeterministic": true, "collencoding": -1})
 }
 
-func tablespaceRows(_ *Catalog, _ *snapshot, d *relDef) *column.Batch {
-	r := newRowset(d, "oid", "spcname")
-	r.add(1663, "pg_default")
-	r.add(1664, "pg_global")
-	return r.done(map[string]any{"spcowner": oidOwner})
+func tablespaceRows(_ *Catalog, _ *snapshot, d *vtable.Def) *column.Batch {
+	r := vtable.NewRowset(d, "oid", "spcname")
+	r.Add(1663, "pg_default")
+	r.Add(1664, "pg_global")
+	return r.Done(map[string]any{"spcowner": oidOwner})
 }
 
 // maintenanceDatabase is the database that tools connect to by default.
 const maintenanceDatabase = "postgres"
 
-func databaseRows(c *Catalog, _ *snapshot, d *relDef) *column.Batch {
-	r := newRowset(d, "oid", "datname")
-	r.add(oidDatabase, c.src.Database())
+func databaseRows(c *Catalog, _ *snapshot, d *vtable.Def) *column.Batch {
+	r := vtable.NewRowset(d, "oid", "datname")
+	r.Add(oidDatabase, c.src.Database())
 	if c.src.Database() != maintenanceDatabase {
-		r.add(oidMaintenance, maintenanceDatabase)
+		r.Add(oidMaintenance, maintenanceDatabase)
 	}
-	return r.done(map[string]any{
+	return r.Done(map[string]any{
 		"datdba": oidOwner, "encoding": 6, "datlocprovider": "c", "datistemplate": false, "datallowconn": true,
 		"datconnlimit": -1, "datfrozenxid": 0, "datminmxid": 0, "dattablespace": 1663, "datcollate": "C", "datctype": "C",
 	})
 }
 
-func pgTablesRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
+func pgTablesRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 	admin := s.roleSet().admin
-	r := newRowset(d, "schemaname", "tablename", "hasindexes", "tableowner", "rowsecurity")
+	r := vtable.NewRowset(d, "schemaname", "tablename", "hasindexes", "tableowner", "rowsecurity")
 	for _, v := range s.defs {
-		if v.kind == "r" {
-			r.add(v.schema, v.name, false, admin, false)
+		if v.Kind == "r" {
+			r.Add(v.Schema, v.Name, false, admin, false)
 		}
 	}
 	for _, e := range s.entries {
 		if e.kind() == "r" {
 			acl := s.aclOf(e)
-			r.add(e.namespace, e.name, len(e.indexes) > 0, cmp.Or(acl.Owner, admin), acl.RowSecurity)
+			r.Add(e.namespace, e.name, len(e.indexes) > 0, cmp.Or(acl.Owner, admin), acl.RowSecurity)
 		}
 	}
-	return r.done(map[string]any{"hasrules": false, "hastriggers": false})
+	return r.Done(map[string]any{"hasrules": false, "hastriggers": false})
 }
 
-func pgIndexesRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
-	r := newRowset(d, "schemaname", "tablename", "indexname", "indexdef")
+func pgIndexesRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
+	r := vtable.NewRowset(d, "schemaname", "tablename", "indexname", "indexdef")
 	for _, e := range s.entries {
 		for _, x := range e.indexes {
-			r.add(e.namespace, e.name, x.name, x.definition(e))
+			r.Add(e.namespace, e.name, x.name, x.definition(e))
 		}
 	}
-	return r.done(nil)
+	return r.Done(nil)
 }
 
-func pgViewsRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
+func pgViewsRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 	owner, _ := c.RoleName(oidOwner)
-	r := newRowset(d, "schemaname", "viewname", "definition")
+	r := vtable.NewRowset(d, "schemaname", "viewname", "definition")
 	for _, v := range s.defs {
-		if v.kind == "v" {
-			r.add(v.schema, v.name, "")
+		if v.Kind == "v" {
+			r.Add(v.Schema, v.Name, "")
 		}
 	}
 	for _, e := range s.entries {
 		if e.kind() == "v" {
-			r.add(e.namespace, e.name, s.viewText(e, []string{schema.PublicSchema}))
+			r.Add(e.namespace, e.name, s.viewText(e, []string{schema.PublicSchema}))
 		}
 	}
-	return r.done(map[string]any{"viewowner": owner})
+	return r.Done(map[string]any{"viewowner": owner})
 }
 
-func pgMatviewsRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
+func pgMatviewsRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 	owner, _ := c.RoleName(oidOwner)
-	r := newRowset(d, "schemaname", "matviewname", "ispopulated", "definition")
+	r := vtable.NewRowset(d, "schemaname", "matviewname", "ispopulated", "definition")
 	for _, e := range s.entries {
 		if e.materialized() {
-			r.add(e.namespace, e.name, !e.view.Empty, s.viewText(e, []string{schema.PublicSchema}))
+			r.Add(e.namespace, e.name, !e.view.Empty, s.viewText(e, []string{schema.PublicSchema}))
 		}
 	}
-	return r.done(map[string]any{"matviewowner": owner, "hasindexes": false})
+	return r.Done(map[string]any{"matviewowner": owner, "hasindexes": false})
 }

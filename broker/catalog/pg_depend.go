@@ -1,6 +1,9 @@
 package catalog
 
-import "github.com/alluviumdb/alluvium/internal/column"
+import (
+	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
+	"github.com/alluviumdb/alluvium/internal/column"
+)
 
 // OIDs of the catalogs that pg_depend refers to.
 const (
@@ -13,14 +16,14 @@ const (
 // dependRows builds pg_depend. A key's index depends on its constraint, constraints and other
 // indexes on their columns, a row type on its table, a default on its sequences, a sequence on its
 // owning column, and views and functions on the objects they use.
-func dependRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
-	r := newRowset(d, "classid", "objid", "refclassid", "refobjid", "refobjsubid", "deptype")
+func dependRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
+	r := vtable.NewRowset(d, "classid", "objid", "refclassid", "refobjid", "refobjsubid", "deptype")
 	s.extensionParts(r)
 	for _, e := range s.entries {
-		r.add(oidPgType, e.rowTypeOID(), oidPgClass, e.oid, 0, "i")
-		r.add(oidPgType, e.arrayTypeOID(), oidPgType, e.rowTypeOID(), 0, "i")
+		r.Add(oidPgType, e.rowTypeOID(), oidPgClass, e.oid, 0, "i")
+		r.Add(oidPgType, e.arrayTypeOID(), oidPgType, e.rowTypeOID(), 0, "i")
 		if space, ok := s.namespaceOID(e.namespace); ok {
-			r.add(oidPgClass, e.oid, oidPgNamespace, space, 0, "n")
+			r.Add(oidPgClass, e.oid, oidPgNamespace, space, 0, "n")
 		}
 		if e.seq != nil {
 			s.sequenceUses(r, e)
@@ -31,66 +34,66 @@ func dependRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
 			if defaultOf(e, f) == nil {
 				continue
 			}
-			r.add(oidPgAttrdef, e.defaultOID(i), oidPgClass, e.oid, i+1, "a")
+			r.Add(oidPgAttrdef, e.defaultOID(i), oidPgClass, e.oid, i+1, "a")
 			if f.Computed == "" {
 				continue
 			}
 			sequences, _ := c.objectsOf(f.Computed)
 			for _, sequence := range sequences {
-				r.add(oidPgAttrdef, e.defaultOID(i), oidPgClass, sequence, 0, "n")
+				r.Add(oidPgAttrdef, e.defaultOID(i), oidPgClass, sequence, 0, "n")
 			}
 		}
 		for _, x := range e.indexes {
 			class, object := oidPgClass, x.oid
 			if x.primary {
 				class, object = oidPgConstraint, e.constraintOID()
-				r.add(oidPgClass, x.oid, class, object, 0, "i")
+				r.Add(oidPgClass, x.oid, class, object, 0, "i")
 			} else if x.unique && x.def == nil {
 				class, object = oidPgConstraint, x.oid|constraintBit
-				r.add(oidPgClass, x.oid, class, object, 0, "i")
+				r.Add(oidPgClass, x.oid, class, object, 0, "i")
 			}
 			for _, k := range x.columns {
 				if k == 0 {
 					continue
 				}
-				r.add(class, object, oidPgClass, e.oid, k, "a")
+				r.Add(class, object, oidPgClass, e.oid, k, "a")
 			}
 		}
 		if e.view != nil {
-			r.add(oidPgRewrite, e.ruleOID(), oidPgClass, e.oid, 0, "i")
+			r.Add(oidPgRewrite, e.ruleOID(), oidPgClass, e.oid, 0, "i")
 			s.uses(r, oidPgRewrite, e.ruleOID(), e.view.Uses)
 		}
 	}
 	for _, p := range s.userProcs() {
 		s.uses(r, oidPgProc, tableOID(p.Id), p.Uses)
 	}
-	return r.done(map[string]any{"objsubid": 0})
+	return r.Done(map[string]any{"objsubid": 0})
 }
 
 // uses adds the dependencies of a view or function.
-func (s *snapshot) uses(r *rowset, class int, oid uint32, ids []uint32) {
+func (s *snapshot) uses(r *vtable.Rowset, class int, oid uint32, ids []uint32) {
 	for _, id := range ids {
 		other := oidPgClass
 		if s.isFunction(id) {
 			other = oidPgProc
 		}
-		r.add(class, oid, other, tableOID(id), 0, "n")
+		r.Add(class, oid, other, tableOID(id), 0, "n")
 	}
 }
 
 // rewriteRows builds pg_rewrite. PostgreSQL attaches a view's dependencies to its _RETURN rule.
-func rewriteRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
-	r := newRowset(d, "oid", "ev_class")
+func rewriteRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
+	r := vtable.NewRowset(d, "oid", "ev_class")
 	for _, e := range s.entries {
 		if e.view != nil {
-			r.add(e.ruleOID(), e.oid)
+			r.Add(e.ruleOID(), e.oid)
 		}
 	}
-	return r.done(map[string]any{"rulename": "_RETURN", "ev_type": "1", "ev_enabled": "O", "is_instead": true})
+	return r.Done(map[string]any{"rulename": "_RETURN", "ev_type": "1", "ev_enabled": "O", "is_instead": true})
 }
 
 // sequenceUses adds the dependency of a sequence on its owning column.
-func (s *snapshot) sequenceUses(r *rowset, e *entry) {
+func (s *snapshot) sequenceUses(r *vtable.Rowset, e *entry) {
 	q := e.seq.Sequence
 	table := s.byOID[tableOID(q.Table)]
 	if q.Table == 0 || table == nil {
@@ -100,5 +103,5 @@ func (s *snapshot) sequenceUses(r *rowset, e *entry) {
 	if at >= 0 && table.table.Schema.Fields[at].Identity != "" {
 		kind = "i"
 	}
-	r.add(oidPgClass, e.oid, oidPgClass, table.oid, at+1, kind)
+	r.Add(oidPgClass, e.oid, oidPgClass, table.oid, at+1, kind)
 }

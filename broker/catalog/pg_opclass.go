@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/pgtype"
@@ -24,13 +25,13 @@ var operatorClasses = []struct {
 
 const oidTextOps = 3126
 
-func operatorClassRows(_ *Catalog, _ *snapshot, d *relDef) *column.Batch {
-	r := newRowset(d, "oid", "opcname", "opcintype")
+func operatorClassRows(_ *Catalog, _ *snapshot, d *vtable.Def) *column.Batch {
+	r := vtable.NewRowset(d, "oid", "opcname", "opcintype")
 	for _, c := range operatorClasses {
 		input, _ := pgtype.NamedType(c.input)
-		r.add(c.oid, c.name, input)
+		r.Add(c.oid, c.name, input)
 	}
-	return r.done(map[string]any{
+	return r.Done(map[string]any{
 		"opcmethod": oidBtree, "opcnamespace": oidPgCatalog, "opcowner": oidOwner, "opcfamily": 0, "opcdefault": true, "opckeytype": 0,
 	})
 }
@@ -62,12 +63,12 @@ func operatorClassesOf(e *entry, x *index) []uint32 {
 }
 
 // statIndexRows lists the indexes in pg_stat_user_indexes. Their use is not counted.
-func statIndexRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
-	r := newRowset(d, "relid", "indexrelid", "schemaname", "relname", "indexrelname")
+func statIndexRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
+	r := vtable.NewRowset(d, "relid", "indexrelid", "schemaname", "relname", "indexrelname")
 	for _, e := range s.entries {
 		for _, x := range e.indexes {
-			r.add(e.oid, x.oid, e.namespace, e.name, x.name)
+			r.Add(e.oid, x.oid, e.namespace, e.name, x.name)
 		}
 	}
-	return r.done(map[string]any{"idx_scan": 0, "idx_tup_read": 0, "idx_tup_fetch": 0})
+	return r.Done(map[string]any{"idx_scan": 0, "idx_tup_read": 0, "idx_tup_fetch": 0})
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/reference"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -163,8 +164,8 @@ func procTypeOID(t schema.Type) uint32 {
 	return 2276
 }
 
-func procRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
-	r := newRowset(d, "oid", "proname", "prokind", "prorettype", "proretset", "proisstrict", "provolatile", "pronargs",
+func procRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
+	r := vtable.NewRowset(d, "oid", "proname", "prokind", "prorettype", "proretset", "proisstrict", "provolatile", "pronargs",
 		"proargtypes", "provariadic", "prosrc", "pronamespace", "prolang", "proargnames", "proargmodes", "proallargtypes",
 		"procost", "proparallel", "pronargdefaults", "proargdefaults")
 	for _, p := range procs().list {
@@ -180,22 +181,22 @@ func procRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
 		if p.ret.ID != schema.TypeInvalid {
 			ret = p.ret.OID()
 		}
-		r.add(p.oid, p.name, p.kind, ret, p.set, p.strict, p.volatile, len(args), args, variadic, p.name, oidPgCatalog, oidInternal, nil, nil, nil, 1, "s", 0, nil)
+		r.Add(p.oid, p.name, p.kind, ret, p.set, p.strict, p.volatile, len(args), args, variadic, p.name, oidPgCatalog, oidInternal, nil, nil, nil, 1, "s", 0, nil)
 	}
 	for _, p := range s.userProcs() {
 		space, _ := s.namespaceOID(p.namespace)
-		r.add(tableOID(p.Id), p.name, "f", p.result, p.Set, false, "v", len(p.in), p.in, 0, s.definedText(p.object, nil), space, oidSQL,
+		r.Add(tableOID(p.Id), p.name, "f", p.result, p.Set, false, "v", len(p.in), p.in, 0, s.definedText(p.object, nil), space, oidSQL,
 			listOrNull(p.names), listOrNull(p.modes), listOrNull(p.all), 100, "u", len(p.defaults), optional(strings.Join(p.defaults, ", ")))
 	}
-	return r.done(map[string]any{
+	return r.Done(map[string]any{
 		"proowner": oidOwner, "prorows": 0, "prosupport": 0,
 		"prosecdef": false, "proleakproof": false,
 	})
 }
 
 // operatorRows lists the operators of the query engine.
-func operatorRows(_ *Catalog, _ *snapshot, d *relDef) *column.Batch {
-	r := newRowset(d, "oid", "oprname", "oprkind", "oprleft", "oprright", "oprresult")
+func operatorRows(_ *Catalog, _ *snapshot, d *vtable.Def) *column.Batch {
+	r := vtable.NewRowset(d, "oid", "oprname", "oprkind", "oprleft", "oprright", "oprresult")
 	next := uint32(firstOperatorOID)
 	for _, name := range builtins.Names() {
 		if isWord(name) {
@@ -209,11 +210,11 @@ func operatorRows(_ *Catalog, _ *snapshot, d *relDef) *column.Batch {
 			case 2:
 				left, right = procTypeOID(f.Args[0]), procTypeOID(f.Args[1])
 			}
-			r.add(next, name, kind, left, right, procTypeOID(f.Ret))
+			r.Add(next, name, kind, left, right, procTypeOID(f.Ret))
 			next++
 		}
 	}
-	return r.done(map[string]any{
+	return r.Done(map[string]any{
 		"oprnamespace": oidPgCatalog, "oprowner": oidOwner, "oprcanmerge": false, "oprcanhash": false,
 		"oprcom": 0, "oprnegate": 0, "oprcode": 0, "oprrest": 0, "oprjoin": 0,
 	})
@@ -232,8 +233,8 @@ func viaText(from, to schema.Type) bool {
 }
 
 // castRows lists the conversions between types.
-func castRows(_ *Catalog, _ *snapshot, d *relDef) *column.Batch {
-	r := newRowset(d, "oid", "castsource", "casttarget", "castcontext")
+func castRows(_ *Catalog, _ *snapshot, d *vtable.Def) *column.Batch {
+	r := vtable.NewRowset(d, "oid", "castsource", "casttarget", "castcontext")
 	next := uint32(firstCastOID)
 	for _, from := range pgtype.AllTypes() {
 		for _, to := range pgtype.AllTypes() {
@@ -249,9 +250,9 @@ func castRows(_ *Catalog, _ *snapshot, d *relDef) *column.Batch {
 			case pgtype.CanAssign(from, to):
 				context = "a"
 			}
-			r.add(next, from.OID(), to.OID(), context)
+			r.Add(next, from.OID(), to.OID(), context)
 			next++
 		}
 	}
-	return r.done(map[string]any{"castfunc": 0, "castmethod": "i"})
+	return r.Done(map[string]any{"castfunc": 0, "castmethod": "i"})
 }

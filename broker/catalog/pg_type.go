@@ -1,17 +1,18 @@
 package catalog
 
 import (
+	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
-func typeRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
-	r := newRowset(d, "oid", "typname", "typnamespace", "typlen", "typbyval", "typtype", "typcategory", "typispreferred", "typdelim",
+func typeRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
+	r := vtable.NewRowset(d, "oid", "typname", "typnamespace", "typlen", "typbyval", "typtype", "typcategory", "typispreferred", "typdelim",
 		"typrelid", "typelem", "typarray", "typalign", "typstorage", "typcollation", "typinput", "typoutput", "typreceive", "typsend",
 		"typmodin", "typmodout", "typsubscript")
 	add := func(t *pgtype.PGType, namespace, relation uint32) {
 		f := t.Funcs
-		r.add(t.OID, t.Name, namespace, t.Len, t.ByVal, t.Kind, t.Category, t.Preferred, t.Delim, relation, t.Elem, t.Array, t.Align,
+		r.Add(t.OID, t.Name, namespace, t.Len, t.ByVal, t.Kind, t.Category, t.Preferred, t.Delim, relation, t.Elem, t.Array, t.Align,
 			t.Storage, t.Collation, f[0].OID, f[1].OID, f[2].OID, f[3].OID, f[4].OID, f[5].OID, f[6].OID)
 	}
 	for i := range pgtype.PGTypes() {
@@ -25,14 +26,14 @@ func typeRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
 		add(&array, namespace, 0)
 	}
 	for _, v := range s.defs {
-		namespace, _ := schemaOID(v.schema)
-		addRow(v.rowType, v.name, namespace, v.oid)
+		namespace, _ := schemaOID(v.Schema)
+		addRow(v.RowType, v.Name, namespace, v.OID)
 	}
 	for _, e := range s.entries {
 		namespace, _ := s.namespaceOID(e.namespace)
 		addRow(e.rowTypeOID(), e.name, namespace, e.oid)
 	}
-	return r.done(map[string]any{
+	return r.Done(map[string]any{
 		"typowner": oidOwner, "typisdefined": true, "typanalyze": 0, "typnotnull": false, "typbasetype": 0, "typtypmod": -1, "typndims": 0,
 	})
 }
@@ -54,13 +55,13 @@ func rowTypes() (row, array pgtype.PGType) {
 
 // rangeRows describes the range types in pg_type. They have no values here, but drivers such as
 // Npgsql resolve the subtype of every range type when they connect.
-func rangeRows(_ *Catalog, _ *snapshot, d *relDef) *column.Batch {
-	r := newRowset(d, "rngtypid", "rngsubtype", "rngmultitypid", "rngsubopc")
-	r.add(3904, 23, 4451, 1978)   // int4range
-	r.add(3906, 1700, 4532, 3125) // numrange
-	r.add(3908, 1114, 4533, 3128) // tsrange
-	r.add(3910, 1184, 4534, 3127) // tstzrange
-	r.add(3912, 1082, 4535, 3122) // daterange
-	r.add(3926, 20, 4536, 3124)   // int8range
-	return r.done(map[string]any{"rngcollation": 0, "rngcanonical": 0, "rngsubdiff": 0})
+func rangeRows(_ *Catalog, _ *snapshot, d *vtable.Def) *column.Batch {
+	r := vtable.NewRowset(d, "rngtypid", "rngsubtype", "rngmultitypid", "rngsubopc")
+	r.Add(3904, 23, 4451, 1978)   // int4range
+	r.Add(3906, 1700, 4532, 3125) // numrange
+	r.Add(3908, 1114, 4533, 3128) // tsrange
+	r.Add(3910, 1184, 4534, 3127) // tstzrange
+	r.Add(3912, 1082, 4535, 3122) // daterange
+	r.Add(3926, 20, 4536, 3124)   // int8range
+	return r.Done(map[string]any{"rngcollation": 0, "rngcanonical": 0, "rngsubdiff": 0})
 }

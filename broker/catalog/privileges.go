@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/access"
@@ -13,60 +14,60 @@ import (
 
 // This file builds the catalog relations that show roles, privileges and policies.
 
-func rolesRows(c *Catalog, _ *fn.Context, d *relDef) (*column.Batch, error) {
-	r := newRowset(d, "rolname", "rolsuper", "rolcreaterole", "rolcreatedb", "oid", "rolcanlogin", "rolinherit", "rolbypassrls", "rolvaliduntil", "rolconnlimit")
+func rolesRows(c *Catalog, _ *fn.Context, d *vtable.Def) (*column.Batch, error) {
+	r := vtable.NewRowset(d, "rolname", "rolsuper", "rolcreaterole", "rolcreatedb", "oid", "rolcanlogin", "rolinherit", "rolbypassrls", "rolvaliduntil", "rolconnlimit")
 	for _, u := range c.roles() {
-		r.add(u.Name, u.Admin, u.Admin || u.CreateRoles, u.Admin, u.oid, !u.NoLogin, !u.NoInherit, u.BypassRowSecurity, validUntil(u), access.ConnectionLimit(u.User))
+		r.Add(u.Name, u.Admin, u.Admin || u.CreateRoles, u.Admin, u.oid, !u.NoLogin, !u.NoInherit, u.BypassRowSecurity, validUntil(u), access.ConnectionLimit(u.User))
 	}
-	r.add(databaseOwner, false, false, false, oidDatabaseOwner, false, true, false, nil, -1)
-	return r.done(map[string]any{"rolreplication": false, "rolpassword": "********"}), nil
+	r.Add(databaseOwner, false, false, false, oidDatabaseOwner, false, true, false, nil, -1)
+	return r.Done(map[string]any{"rolreplication": false, "rolpassword": "********"}), nil
 }
 
 func validUntil(u role) any { return ifKnown(u.ValidUntilMicros != 0, u.ValidUntilMicros) }
 
-func userRows(c *Catalog, _ *fn.Context, d *relDef) (*column.Batch, error) {
-	r := newRowset(d, "usename", "usesysid", "usecreatedb", "usesuper", "usebypassrls", "valuntil")
+func userRows(c *Catalog, _ *fn.Context, d *vtable.Def) (*column.Batch, error) {
+	r := vtable.NewRowset(d, "usename", "usesysid", "usecreatedb", "usesuper", "usebypassrls", "valuntil")
 	for _, u := range c.roles() {
 		if !u.NoLogin {
-			r.add(u.Name, u.oid, u.Admin, u.Admin, u.BypassRowSecurity, validUntil(u))
+			r.Add(u.Name, u.oid, u.Admin, u.Admin, u.BypassRowSecurity, validUntil(u))
 		}
 	}
-	return r.done(map[string]any{"userepl": false, "passwd": "********"}), nil
+	return r.Done(map[string]any{"userepl": false, "passwd": "********"}), nil
 }
 
-func memberRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
-	r := newRowset(d, "roleid", "member", "admin_option")
+func memberRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
+	r := vtable.NewRowset(d, "roleid", "member", "admin_option")
 	for _, u := range s.roleSet().roles {
 		for _, m := range access.Memberships(u.User) {
-			r.add(s.roleOID(m.Role), u.oid, m.Admin)
+			r.Add(s.roleOID(m.Role), u.oid, m.Admin)
 		}
 	}
-	return r.done(map[string]any{"grantor": oidOwner})
+	return r.Done(map[string]any{"grantor": oidOwner})
 }
 
-func enabledRoleRows(_ *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error) {
-	r := newRowset(d, "role_name")
-	r.add(ctx.User)
+func enabledRoleRows(_ *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
+	r := vtable.NewRowset(d, "role_name")
+	r.Add(ctx.User)
 	if rights := rightsOf(ctx); rights != nil {
 		for _, name := range rights.Roles() {
 			if name != ctx.User {
-				r.add(name)
+				r.Add(name)
 			}
 		}
 	}
-	return r.done(nil), nil
+	return r.Done(nil), nil
 }
 
-func applicableRoleRows(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error) {
-	r := newRowset(d, "grantee", "role_name", "is_grantable")
+func applicableRoleRows(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
+	r := vtable.NewRowset(d, "grantee", "role_name", "is_grantable")
 	if rights := rightsOf(ctx); rights != nil {
 		for _, name := range rights.Roles() {
 			for _, m := range access.Memberships(c.Access().Role(name)) {
-				r.add(name, m.Role, yesNo(m.Admin))
+				r.Add(name, m.Role, yesNo(m.Admin))
 			}
 		}
 	}
-	return r.done(nil), nil
+	return r.Done(nil), nil
 }
 
 // aclOf returns the ACL of a relation. It is empty for a temporary one.
@@ -109,26 +110,26 @@ func (s *snapshot) eachGrant(e *entry, column uint32, some access.Privileges, f 
 	}
 }
 
-func privilegeRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
-	r := newRowset(d, "table_schema", "table_name", "grantor", "grantee", "privilege_type", "is_grantable", "with_hierarchy")
+func privilegeRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
+	r := vtable.NewRowset(d, "table_schema", "table_name", "grantor", "grantee", "privilege_type", "is_grantable", "with_hierarchy")
 	eachRelation(s, func(schemaName, name string, _, _ bool) {
 		s.eachGrant(s.exact[schema.JoinSchema(schemaName, name)], 0, access.Table.All(), func(grantor, grantee, privilege, grantable string) {
-			r.add(schemaName, name, grantor, grantee, privilege, grantable, yesNo(privilege == "SELECT"))
+			r.Add(schemaName, name, grantor, grantee, privilege, grantable, yesNo(privilege == "SELECT"))
 		})
 	})
-	return r.done(map[string]any{"table_catalog": c.src.Database()})
+	return r.Done(map[string]any{"table_catalog": c.src.Database()})
 }
 
-func columnPrivilegeRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
-	r := newRowset(d, "table_schema", "table_name", "column_name", "grantor", "grantee", "privilege_type", "is_grantable")
+func columnPrivilegeRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
+	r := vtable.NewRowset(d, "table_schema", "table_name", "column_name", "grantor", "grantee", "privilege_type", "is_grantable")
 	add := func(e *entry, id uint32, schemaName, table, name string) {
 		s.eachGrant(e, id, access.OnColumns, func(grantor, grantee, privilege, grantable string) {
-			r.add(schemaName, table, name, grantor, grantee, privilege, grantable)
+			r.Add(schemaName, table, name, grantor, grantee, privilege, grantable)
 		})
 	}
 	for _, v := range s.defs {
-		for i := range v.cols {
-			add(nil, 0, v.schema, v.name, v.cols[i].Name)
+		for i := range v.Cols {
+			add(nil, 0, v.Schema, v.Name, v.Cols[i].Name)
 		}
 	}
 	for _, e := range s.entries {
@@ -139,19 +140,19 @@ func columnPrivilegeRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
 			add(e, e.table.Schema.Fields[i].ID, e.namespace, e.name, e.table.Schema.Fields[i].Name)
 		}
 	}
-	return r.done(map[string]any{"table_catalog": c.src.Database()})
+	return r.Done(map[string]any{"table_catalog": c.src.Database()})
 }
 
-func defaultACLRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
-	r := newRowset(d, "oid", "defaclrole", "defaclnamespace", "defaclobjtype", "defaclacl")
+func defaultACLRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
+	r := vtable.NewRowset(d, "oid", "defaclrole", "defaclnamespace", "defaclobjtype", "defaclacl")
 	letters := map[access.Kind]string{access.Table: "r", access.Sequence: "S", access.Function: "f", access.Schema: "n"}
 	for o, acl := range s.roleSet().model.ACLs() {
 		if acl.For != "" {
 			space, _ := s.namespaceOID(access.DefaultsSchema(o))
-			r.add(1<<29+r.batch.N, s.roleOID(acl.For), space, letters[o.Kind], acl.Items(o.Kind, 0, acl.For, pgtype.QuoteIdent))
+			r.Add(1<<29+r.Len(), s.roleOID(acl.For), space, letters[o.Kind], acl.Items(o.Kind, 0, acl.For, pgtype.QuoteIdent))
 		}
 	}
-	return r.done(nil)
+	return r.Done(nil)
 }
 
 // eachPolicy calls f for each column mask if masks is true, and otherwise for each row-level
@@ -166,21 +167,21 @@ func (s *snapshot) eachPolicy(masks bool, f func(e *entry, p *access.Policy)) {
 
 func parenthesized(text string) any { return ifKnown(text != "", "("+text+")") }
 
-func policyRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
-	r := newRowset(d, "oid", "polname", "polrelid", "polcmd", "polpermissive", "polroles", "polqual", "polwithcheck")
+func policyRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
+	r := vtable.NewRowset(d, "oid", "polname", "polrelid", "polcmd", "polpermissive", "polroles", "polqual", "polwithcheck")
 	letters := map[access.Privileges]string{access.Select: "r", access.Insert: "a", access.Update: "w", access.Delete: "d", access.AllCommands: "*"}
 	s.eachPolicy(false, func(e *entry, p *access.Policy) {
 		var roles []uint32
 		for _, name := range p.Roles {
 			roles = append(roles, s.roleOID(name))
 		}
-		r.add(tableOID(p.ID), p.Name, e.oid, letters[p.Commands], !p.Restrictive, roles, parenthesized(p.Using), parenthesized(p.Check))
+		r.Add(tableOID(p.ID), p.Name, e.oid, letters[p.Commands], !p.Restrictive, roles, parenthesized(p.Using), parenthesized(p.Check))
 	})
-	return r.done(nil)
+	return r.Done(nil)
 }
 
-func policiesRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
-	r := newRowset(d, "schemaname", "tablename", "policyname", "permissive", "roles", "cmd", "qual", "with_check")
+func policiesRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
+	r := vtable.NewRowset(d, "schemaname", "tablename", "policyname", "permissive", "roles", "cmd", "qual", "with_check")
 	s.eachPolicy(false, func(e *entry, p *access.Policy) {
 		kind, command := "PERMISSIVE", p.Commands.String()
 		if p.Restrictive {
@@ -189,21 +190,21 @@ func policiesRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
 		if p.Commands == access.AllCommands {
 			command = "ALL"
 		}
-		r.add(e.namespace, e.name, p.Name, kind, p.Roles, command, parenthesized(p.Using), parenthesized(p.Check))
+		r.Add(e.namespace, e.name, p.Name, kind, p.Roles, command, parenthesized(p.Using), parenthesized(p.Check))
 	})
-	return r.done(nil)
+	return r.Done(nil)
 }
 
-func maskRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
-	r := newRowset(d, "mask", "relation", "column_name", "roles", "except_roles", "shows")
+func maskRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
+	r := vtable.NewRowset(d, "mask", "relation", "column_name", "roles", "except_roles", "shows")
 	s.eachPolicy(true, func(e *entry, p *access.Policy) {
 		var name any // NULL for a dropped column
 		if i := e.table.Schema.IndexID(p.Mask.Column); i >= 0 {
 			name = e.table.Schema.Fields[i].Name
 		}
-		r.add(p.Name, e.displayName(), name, p.Roles, append([]string{}, p.Except...), p.Mask.String())
+		r.Add(p.Name, e.displayName(), name, p.Roles, append([]string{}, p.Except...), p.Mask.String())
 	})
-	return r.done(nil)
+	return r.Done(nil)
 }
 
 // publicSystemTables lists the system tables that need no privilege.
@@ -215,10 +216,10 @@ var withValues = map[string]bool{"ingestion_errors": true, "ingestion_mismatches
 // visibleRows filters a system table by privilege. A table's statistics require MONITOR or
 // unrestricted read access, and its values require the latter. Rows that belong to no table require
 // MONITOR on the database.
-func (c *Catalog) visibleRows(rights *access.Rights, d *relDef, rows *column.Batch) *column.Batch {
-	col, ofTables := d.index["table_name"]
-	if d.name == "commits" && !rights.Can(access.Monitor) {
-		return rows.Where(func(i int) bool { return c.readsAny(rights, rows.Cols[d.index["tables"]].Value(i).List) })
+func (c *Catalog) visibleRows(rights *access.Rights, d *vtable.Def, rows *column.Batch) *column.Batch {
+	col, ofTables := d.Index["table_name"]
+	if d.Name == "commits" && !rights.Can(access.Monitor) {
+		return rows.Where(func(i int) bool { return c.readsAny(rights, rows.Cols[d.Index["tables"]].Value(i).List) })
 	}
 	if !ofTables {
 		return rows
@@ -228,7 +229,7 @@ func (c *Catalog) visibleRows(rights *access.Rights, d *relDef, rows *column.Bat
 		name := string(rows.Cols[col].Value(i).B)
 		if _, known := shown[name]; !known {
 			o, ok := c.snapshot().exact[rawName(name)].protected()
-			if shown[name] = ok && rights.ReadsAll(o); !withValues[d.name] {
+			if shown[name] = ok && rights.ReadsAll(o); !withValues[d.Name] {
 				shown[name] = ok && rights.CanViewStats(o) || !ok && rights.Can(access.Monitor) && !c.storesHiddenRows(rights, rawName(name))
 			}
 		}

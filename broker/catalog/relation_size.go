@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
@@ -21,19 +22,19 @@ const consumingRowsTimeout = 250 * time.Millisecond
 // withRelationSizes fills in reltuples and relpages if rows are those of pg_class and the query
 // reads either column. The other columns change only with DDL and are cached, so rows is not
 // modified. A relation whose size is unknown or hidden from the user keeps reltuples = -1.
-func (c *Catalog) withRelationSizes(ctx *fn.Context, d *relDef, rows *column.Batch, need []int) *column.Batch {
-	if rows == nil || d.oid != oidPgClass {
+func (c *Catalog) withRelationSizes(ctx *fn.Context, d *vtable.Def, rows *column.Batch, need []int) *column.Batch {
+	if rows == nil || d.OID != oidPgClass {
 		return rows
 	}
-	tuplesAt, pagesAt := d.index["reltuples"], d.index["relpages"]
+	tuplesAt, pagesAt := d.Index["reltuples"], d.Index["relpages"]
 	if !slices.Contains(need, tuplesAt) && !slices.Contains(need, pagesAt) {
 		return rows
 	}
 	s, rights := c.snapshot(), rightsOf(ctx)
 	sizes := sync.OnceValue(func() map[string]tableStats { return c.tableSizes(ctx) })
-	tuples, pages := column.New(d.cols[tuplesAt].Type, rows.N), column.New(d.cols[pagesAt].Type, rows.N)
+	tuples, pages := column.New(d.Cols[tuplesAt].Type, rows.N), column.New(d.Cols[pagesAt].Type, rows.N)
 	for i := range rows.N {
-		oid := uint32(rows.Cols[d.index["oid"]].Value(i).I)
+		oid := uint32(rows.Cols[d.Index["oid"]].Value(i).I)
 		size := tableStats{partial: true}
 		if e := s.byOID[oid]; e != nil && e.oid == oid && e.storageTable() != "" && c.CanViewSize(rights, oid) {
 			size = sizes()[e.storageTable()]
@@ -41,8 +42,8 @@ func (c *Catalog) withRelationSizes(ctx *fn.Context, d *relDef, rows *column.Bat
 		if size.partial {
 			size = tableStats{rows: -1}
 		}
-		tuples.Append(number(tuples.Type, size.rows))
-		pages.Append(number(pages.Type, min((size.bytes+pageBytes-1)/pageBytes, math.MaxInt32)))
+		tuples.Append(vtable.Number(tuples.Type, size.rows))
+		pages.Append(vtable.Number(pages.Type, min((size.bytes+pageBytes-1)/pageBytes, math.MaxInt32)))
 	}
 	out := &column.Batch{N: rows.N, Cols: slices.Clone(rows.Cols)}
 	out.Cols[tuplesAt], out.Cols[pagesAt] = tuples, pages
@@ -65,16 +66,16 @@ func (c *Catalog) tableSizes(ctx context.Context) map[string]tableStats {
 		}
 	}
 	for _, s := range c.src.Segments() {
-		if !s.visible() {
+		if !s.Visible() {
 			continue
 		}
 		name := rawName(s.Table)
-		rows, bytes, known := seen.size(&s)
+		rows, bytes, known := seen.Size(&s)
 		if n, ok := current[segmentKey{name, s.Name}]; ok && s.State == "CONSUMING" {
 			rows, known = max(rows, n), true
 		}
 		size := sizes[name]
-		size.rows += seen.liveRows(&s, rows)
+		size.rows += seen.LiveRows(&s, rows)
 		size.bytes += max(bytes, min(rows, 1))
 		size.partial = size.partial || !known
 		sizes[name] = size

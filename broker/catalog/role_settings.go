@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
@@ -21,8 +22,8 @@ func (c *Catalog) SettingsOf(user string) (out []map[string]string) {
 	return out
 }
 
-func roleSettingRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
-	r := newRowset(d, "setdatabase", "setrole", "setconfig")
+func roleSettingRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
+	r := vtable.NewRowset(d, "setdatabase", "setrole", "setconfig")
 	for _, key := range slices.Sorted(maps.Keys(s.settings)) {
 		o, database := s.settings[key], 0
 		if o.Database != "" {
@@ -33,7 +34,7 @@ func roleSettingRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
 		for _, name := range slices.Sorted(maps.Keys(o.Settings)) {
 			list = append(list, name+"="+o.Settings[name])
 		}
-		r.add(database, role, list)
+		r.Add(database, role, list)
 	}
-	return r.done(nil)
+	return r.Done(nil)
 }

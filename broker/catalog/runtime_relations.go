@@ -5,6 +5,8 @@ import (
 	"context"
 	"slices"
 
+	"github.com/alluviumdb/alluvium/broker/catalog/sysinfo"
+	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/access"
@@ -13,7 +15,7 @@ import (
 
 // liveRelations holds the builders of relations that show runtime state. Their rows are never
 // cached.
-var liveRelations = map[string]func(*Catalog, *fn.Context, *relDef) (*column.Batch, error){
+var liveRelations = map[string]func(*Catalog, *fn.Context, *vtable.Def) (*column.Batch, error){
 	"pg_catalog.pg_roles":                 rolesRows,
 	"pg_catalog.pg_user":                  userRows,
 	"pg_catalog.pg_settings":              pgSettingsRows,
@@ -52,7 +54,7 @@ var liveRelations = map[string]func(*Catalog, *fn.Context, *relDef) (*column.Bat
 }
 
 // settingValue returns the session's value of a setting, or the default without a session.
-func settingValue(ctx *fn.Context, s Setting) (value, source string) {
+func settingValue(ctx *fn.Context, s sysinfo.Setting) (value, source string) {
 	value, source = s.Default, "default"
 	if ctx.Session == nil {
 		return value, source
@@ -63,19 +65,19 @@ func settingValue(ctx *fn.Context, s Setting) (value, source string) {
 	return value, source
 }
 
-func pgSettingsRows(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error) {
-	r := newRowset(d, "name", "setting", "unit", "short_desc", "context", "vartype", "source", "enumvals", "boot_val", "reset_val", "min_val", "max_val")
+func pgSettingsRows(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
+	r := vtable.NewRowset(d, "name", "setting", "unit", "short_desc", "context", "vartype", "source", "enumvals", "boot_val", "reset_val", "min_val", "max_val")
 	for _, s := range sortedSettings(c) {
 		value, source := settingValue(ctx, s)
-		def := s.baseValue(s.Default)
-		r.add(s.Name, s.baseValue(value), optional(s.Unit), s.Description, s.Context, s.Type, source, enumOf(s), def, def, optional(s.Min), optional(s.Max))
+		def := s.BaseValue(s.Default)
+		r.Add(s.Name, s.BaseValue(value), optional(s.Unit), s.Description, s.Context, s.Type, source, enumOf(s), def, def, optional(s.Min), optional(s.Max))
 	}
-	return r.done(map[string]any{"category": "Alluvium", "pending_restart": false}), nil
+	return r.Done(map[string]any{"category": "Alluvium", "pending_restart": false}), nil
 }
 
-func sortedSettings(c *Catalog) []Setting {
+func sortedSettings(c *Catalog) []sysinfo.Setting {
 	out := slices.Clone(c.src.Settings())
-	slices.SortFunc(out, func(a, b Setting) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(out, func(a, b sysinfo.Setting) int { return cmp.Compare(a.Name, b.Name) })
 	return out
 }
 
@@ -87,7 +89,7 @@ func optional(s string) any {
 	return s
 }
 
-func enumOf(s Setting) any {
+func enumOf(s sysinfo.Setting) any {
 	if len(s.Enum) == 0 {
 		return nil
 	}
@@ -112,20 +114,20 @@ func (c *Catalog) queryTextFilter(ctx *fn.Context) func(owner, text string) stri
 }
 
 // activityRows shows the sessions of all brokers.
-func activityRows(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error) {
+func activityRows(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
 	ids, shown := map[string]uint32{}, c.queryTextFilter(ctx)
 	for _, u := range c.roles() {
 		ids[u.Name] = u.oid
 	}
-	r := newRowset(d, "pid", "usesysid", "usename", "application_name", "client_addr", "backend_start", "query_start", "state_change", "state", "query")
+	r := vtable.NewRowset(d, "pid", "usesysid", "usename", "application_name", "client_addr", "backend_start", "query_start", "state_change", "state", "query")
 	for _, s := range c.src.Sessions(ctx) {
 		var began any
 		if !s.Started.IsZero() {
 			began = s.Started
 		}
-		r.add(s.PID, ids[s.User], s.User, s.App, optional(s.Client), s.Opened, began, s.Changed, s.State, shown(s.User, s.Text))
+		r.Add(s.PID, ids[s.User], s.User, s.App, optional(s.Client), s.Opened, began, s.Changed, s.State, shown(s.User, s.Text))
 	}
-	return r.done(map[string]any{"datid": oidDatabase, "datname": c.src.Database(), "backend_type": "client backend"}), nil
+	return r.Done(map[string]any{"datid": oidDatabase, "datname": c.src.Database(), "backend_type": "client backend"}), nil
 }
 
 // tableStats are sums over the segments of a table.
@@ -140,7 +142,7 @@ func (c *Catalog) stats(ctx context.Context) map[string]*tableStats {
 	out := map[string]*tableStats{}
 	seen := c.src.Observe(ctx)
 	for _, s := range c.src.Segments() {
-		if !s.visible() {
+		if !s.Visible() {
 			continue
 		}
 		t := out[s.Table]
@@ -152,37 +154,12 @@ func (c *Catalog) stats(ctx context.Context) map[string]*tableStats {
 		if s.State == "CONSUMING" {
 			t.consuming++
 		}
-		rows, bytes, ok := seen.size(&s)
-		t.rows += seen.liveRows(&s, rows)
+		rows, bytes, ok := seen.Size(&s)
+		t.rows += seen.LiveRows(&s, rows)
 		t.bytes += bytes
 		t.partial = t.partial || !ok
 	}
 	return out
-}
-
-// size returns the rows and bytes of a segment. For a consuming segment they come from heartbeats,
-// and ok is false if no replica reported them.
-func (o Observation) size(s *Segment) (rows, bytes int64, ok bool) {
-	if s.State != "CONSUMING" {
-		return s.Rows, s.Bytes, true
-	}
-	for _, id := range s.Servers {
-		in := o[id]
-		if copy, has := in.Segments[s.Name]; has && in.responsive() {
-			rows, bytes, ok = max(rows, copy.Rows), max(bytes, copy.Bytes), true
-		}
-	}
-	return rows, bytes, ok
-}
-
-// liveRows returns how many of a segment's stored rows queries see. The two counts of hidden rows
-// are not added: the deleted rows of an upsert table are a subset of its superseded rows.
-func (o Observation) liveRows(s *Segment, stored int64) int64 {
-	hidden := s.Deleted
-	for _, id := range s.Servers {
-		hidden = max(hidden, o[id].Segments[s.Name].Superseded)
-	}
-	return max(stored-hidden, 0)
 }
 
 // ifKnown returns v if known, and NULL otherwise.
@@ -193,9 +170,9 @@ func ifKnown[T any](known bool, v T) any {
 	return v
 }
 
-func statTableRows(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error) {
+func statTableRows(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
 	stats := c.stats(ctx)
-	r := newRowset(d, "relid", "relname", "n_live_tup", "n_tup_ins")
+	r := vtable.NewRowset(d, "relid", "relname", "n_live_tup", "n_tup_ins")
 	for _, e := range c.snapshot().entries {
 		rows := int64(0)
 		for _, half := range []*schema.Table{e.realtime, e.offline} {
@@ -206,9 +183,9 @@ func statTableRows(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error
 		if !c.CanViewSize(rightsOf(ctx), e.oid) {
 			rows = 0
 		}
-		r.add(e.oid, e.name, rows, rows)
+		r.Add(e.oid, e.name, rows, rows)
 	}
-	return r.done(map[string]any{
+	return r.Done(map[string]any{
 		"schemaname": "public", "seq_scan": 0, "seq_tup_read": 0, "idx_scan": 0, "idx_tup_fetch": 0, "n_tup_upd": 0,
 		"n_tup_del": 0, "n_tup_hot_upd": 0, "n_dead_tup": 0, "n_mod_since_analyze": 0, "n_ins_since_vacuum": 0,
 		"vacuum_count": 0, "autovacuum_count": 0, "analyze_count": 0, "autoanalyze_count": 0,

@@ -8,6 +8,7 @@ import (
 	"math"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -129,19 +130,19 @@ func sequenceRelation(e *entry) *plan.Relation {
 	return &plan.Relation{OID: e.oid, Virtual: v}
 }
 
-func pgSequenceRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
-	r := newRowset(d, "seqrelid", "seqtypid", "seqstart", "seqincrement", "seqmax", "seqmin", "seqcache", "seqcycle")
+func pgSequenceRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
+	r := vtable.NewRowset(d, "seqrelid", "seqtypid", "seqstart", "seqincrement", "seqmax", "seqmin", "seqcache", "seqcycle")
 	for _, e := range s.entries {
 		if q := e.sequence(); q != nil {
-			r.add(e.oid, columnOf(Column{Type: q.Type}).Type.OID(), q.Start, q.Increment, q.Max, q.Min, q.Cache, q.Cycle)
+			r.Add(e.oid, columnOf(Column{Type: q.Type}).Type.OID(), q.Start, q.Increment, q.Max, q.Min, q.Cache, q.Cycle)
 		}
 	}
-	return r.done(nil)
+	return r.Done(nil)
 }
 
-func pgSequencesRows(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error) {
+func pgSequencesRows(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
 	owner, _ := c.RoleName(oidOwner)
-	r := newRowset(d, "schemaname", "sequencename", "data_type", "start_value", "min_value", "max_value", "increment_by", "cycle", "cache_size", "last_value")
+	r := vtable.NewRowset(d, "schemaname", "sequencename", "data_type", "start_value", "min_value", "max_value", "increment_by", "cycle", "cache_size", "last_value")
 	for _, e := range c.snapshot().entries {
 		q := e.sequence()
 		if q == nil {
@@ -155,13 +156,13 @@ func pgSequencesRows(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, err
 		if called {
 			shown = last
 		}
-		r.add(e.namespace, e.name, columnOf(Column{Type: q.Type}).Type.OID(), q.Start, q.Min, q.Max, q.Increment, q.Cycle, q.Cache, shown)
+		r.Add(e.namespace, e.name, columnOf(Column{Type: q.Type}).Type.OID(), q.Start, q.Min, q.Max, q.Increment, q.Cycle, q.Cache, shown)
 	}
-	return r.done(map[string]any{"sequenceowner": owner}), nil
+	return r.Done(map[string]any{"sequenceowner": owner}), nil
 }
 
-func infoSequencesRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
-	r := newRowset(d, "sequence_schema", "sequence_name", "data_type", "numeric_precision", "start_value", "minimum_value", "maximum_value", "increment", "cycle_option")
+func infoSequencesRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
+	r := vtable.NewRowset(d, "sequence_schema", "sequence_name", "data_type", "numeric_precision", "start_value", "minimum_value", "maximum_value", "increment", "cycle_option")
 	for _, e := range s.entries {
 		q := e.sequence()
 		if q == nil {
@@ -172,9 +173,9 @@ func infoSequencesRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
 		if q.Cycle {
 			cycle = "YES"
 		}
-		r.add(e.namespace, e.name, t.String(), facetsOf(t).precision, itoa64(q.Start), itoa64(q.Min), itoa64(q.Max), itoa64(q.Increment), cycle)
+		r.Add(e.namespace, e.name, t.String(), facetsOf(t).precision, itoa64(q.Start), itoa64(q.Min), itoa64(q.Max), itoa64(q.Increment), cycle)
 	}
-	return r.done(map[string]any{"sequence_catalog": c.src.Database(), "numeric_precision_radix": 2, "numeric_scale": 0})
+	return r.Done(map[string]any{"sequence_catalog": c.src.Database(), "numeric_precision_radix": 2, "numeric_scale": 0})
 }
 
 // ReadSequence reads the definition of a sequence.

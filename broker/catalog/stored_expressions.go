@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -90,26 +91,26 @@ func checkColumns(e *entry, c *schema.Check) []int16 {
 	return out
 }
 
-func attrdefRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
-	r := newRowset(d, "oid", "adrelid", "adnum", "adbin")
+func attrdefRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
+	r := vtable.NewRowset(d, "oid", "adrelid", "adnum", "adbin")
 	for _, e := range s.entries {
 		for i := range e.table.Schema.Fields {
 			if text := defaultOf(e, &e.table.Schema.Fields[i]); text != nil {
-				r.add(e.defaultOID(i), e.oid, i+1, text)
+				r.Add(e.defaultOID(i), e.oid, i+1, text)
 			}
 		}
 	}
-	return r.done(nil)
+	return r.Done(nil)
 }
 
-func checkConstraintRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
-	r := newRowset(d, "constraint_schema", "constraint_name", "check_clause")
+func checkConstraintRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
+	r := vtable.NewRowset(d, "constraint_schema", "constraint_name", "check_clause")
 	for _, e := range s.entries {
 		for i := range e.table.Schema.Checks {
-			r.add(e.namespace, e.table.Schema.Checks[i].Name, "("+e.table.Schema.Checks[i].Expression+")")
+			r.Add(e.namespace, e.table.Schema.Checks[i].Name, "("+e.table.Schema.Checks[i].Expression+")")
 		}
 	}
-	return r.done(map[string]any{"constraint_catalog": c.src.Database()})
+	return r.Done(map[string]any{"constraint_catalog": c.src.Database()})
 }
 
 // objectsOf returns the OIDs of the sequences and user functions that a stored expression

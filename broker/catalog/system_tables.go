@@ -4,14 +4,15 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-func systemTables(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error) {
+func systemTables(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
 	stats := c.stats(ctx)
-	r := newRowset(d, "table_name", "table_type", "table_id", "version", "columns", "segments", "consuming_segments",
+	r := vtable.NewRowset(d, "table_name", "table_type", "table_id", "version", "columns", "segments", "consuming_segments",
 		"rows", "bytes", "time_column", "retention", "replication", "broker_tenant", "server_tenant", "stream_kind",
 		"stream_topic", "on_gap", "paused", "storage_quota", "query_quota", "time_boundary")
 	tables, _ := c.src.Tables()
@@ -32,12 +33,12 @@ func systemTables(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error)
 				topic = topic.(string) + ", " + other.Topic
 			}
 		}
-		r.add(t.Name, string(t.Type), t.ID, t.Version, len(t.Schema.Fields), st.segments, st.consuming, ifKnown(!st.partial, st.rows), ifKnown(!st.partial, st.bytes),
+		r.Add(t.Name, string(t.Type), t.ID, t.Version, len(t.Schema.Fields), st.segments, st.consuming, ifKnown(!st.partial, st.rows), ifKnown(!st.partial, st.bytes),
 			optional(cfg.TimeColumn), retentionOf(cfg.Retention), max(cfg.Replication, 1),
 			cmp.Or(cfg.BrokerTenant, schema.DefaultTenant), cmp.Or(cfg.ServerTenant, schema.DefaultTenant), kind, topic, gap,
 			optional(control.Paused[t.ID]), quotaOf(cfg.Quota.StorageBytes), quotaOf(cfg.Quota.QueriesPerSecond), optional(control.Boundaries[t.Name]))
 	}
-	return r.done(nil), nil
+	return r.Done(nil), nil
 }
 
 // quotaOf maps 0 (unlimited) to NULL.
@@ -57,50 +58,31 @@ func retentionOf(d time.Duration) any {
 	return column.Interval{Days: int32(d / day), Micros: (d % day).Microseconds()}
 }
 
-func systemSegments(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error) {
-	r := newRowset(d, "table_name", "segment_name", "partition", "state", "rows", "bytes", "min_time", "max_time",
+func systemSegments(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
+	r := vtable.NewRowset(d, "table_name", "segment_name", "partition", "state", "rows", "bytes", "min_time", "max_time",
 		"start_offset", "end_offset", "created_at", "uri", "replicas", "online_replicas", "servers", "errors", "encryption", "kms_key", "tier", "remote")
 	seen := c.src.Observe(ctx)
 	for _, s := range c.src.Segments() {
-		online, known, errs := seen.serving(&s)
+		online, allReported, errs := seen.Serving(&s)
 		errs = append(errs, s.Warnings...)
-		rows, bytes, known := seen.size(&s)
-		r.add(s.Table, s.Name, s.Partition, s.State, ifKnown(known, rows), ifKnown(known, bytes), s.MinTime, s.MaxTime, optional(s.Start),
-			optional(s.End), s.Created, optional(s.URI), len(s.Servers), ifKnown(known, online), append([]string{}, s.Servers...), errs,
+		rows, bytes, known := seen.Size(&s)
+		r.Add(s.Table, s.Name, s.Partition, s.State, ifKnown(known, rows), ifKnown(known, bytes), s.MinTime, s.MaxTime, optional(s.Start),
+			optional(s.End), s.Created, optional(s.URI), len(s.Servers), ifKnown(allReported, online), append([]string{}, s.Servers...), errs,
 			optional(s.Encryption), optional(s.KMSKey), optional(s.Tier), s.Remote)
 	}
-	return r.done(nil), nil
+	return r.Done(nil), nil
 }
 
-// serving returns the number of queryable replicas of a segment, or NULL if unknown, and the
-// replicas' errors.
-func (o Observation) serving(s *Segment) (online int, known bool, errs []string) {
-	errs = []string{}
-	n, known := 0, true
-	for _, id := range s.Servers {
-		in := o[id]
-		copy := in.Segments[s.Name]
-		known = known && in.known()
-		if in.responsive() && (copy.State == "ONLINE" || copy.State == "CONSUMING" || copy.State == "BUILDING") {
-			n++
-		}
-		if copy.Error != "" {
-			errs = append(errs, id+": "+copy.Error)
-		}
-	}
-	return n, known, errs
-}
-
-func systemInstances(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error) {
-	r := newRowset(d, "instance_id", "role", "host", "port", "grpc_port", "http_port", "tags", "state", "version", "started_at", "seen_at",
+func systemInstances(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
+	r := vtable.NewRowset(d, "instance_id", "role", "host", "port", "grpc_port", "http_port", "tags", "state", "version", "started_at", "seen_at",
 		"processor", "kernels")
 	seen := c.src.Observe(ctx)
 	for _, i := range c.src.Instances() {
 		in := seen[i.ID]
-		r.add(i.ID, i.Role, i.Host, i.Port, i.GRPCPort, i.HTTPPort, i.Tags, cmp.Or(in.State, "UNKNOWN"), optional(i.Version), i.Started, in.Seen,
+		r.Add(i.ID, i.Role, i.Host, i.Port, i.GRPCPort, i.HTTPPort, i.Tags, cmp.Or(in.State, "UNKNOWN"), optional(i.Version), i.Started, in.Seen,
 			optional(i.Processor), optional(i.Kernels))
 	}
-	return r.done(nil), nil
+	return r.Done(nil), nil
 }
 
 // unknown maps a negative count, which means unknown, to NULL.
@@ -111,112 +93,112 @@ func unknown(n int64) any {
 	return n
 }
 
-func systemRemoteReads(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error) {
-	r := newRowset(d, "table_name", "instance_id", "segments", "bytes", "cached_memory_bytes", "cached_disk_bytes",
+func systemRemoteReads(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
+	r := vtable.NewRowset(d, "table_name", "instance_id", "segments", "bytes", "cached_memory_bytes", "cached_disk_bytes",
 		"requests", "failed_requests", "fetched_bytes", "disk_read_bytes", "memory_read_bytes", "last_error")
 	for _, x := range c.src.RemoteReads(ctx) {
-		r.add(x.Table, x.Instance, x.Segments, x.Bytes, x.InMemory, x.OnDisk, x.Requests, x.Failures, x.Fetched, x.FromDisk, x.FromMemory, optional(x.Error))
+		r.Add(x.Table, x.Instance, x.Segments, x.Bytes, x.InMemory, x.OnDisk, x.Requests, x.Failures, x.Fetched, x.FromDisk, x.FromMemory, optional(x.Error))
 	}
-	return r.done(nil), nil
+	return r.Done(nil), nil
 }
 
-func systemConsumers(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error) {
+func systemConsumers(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
 	list, err := c.src.Consumers(ctx)
 	if err != nil {
 		return nil, err
 	}
-	r := newRowset(d, "table_name", "partition", "instance_id", "segment_name", "state", "offset_text", "latest_offset",
+	r := vtable.NewRowset(d, "table_name", "partition", "instance_id", "segment_name", "state", "offset_text", "latest_offset",
 		"lag_rows", "lag_ms", "rows", "error", "since", "heard_at")
 	for _, x := range list {
-		r.add(x.Table, unknown(int64(x.Partition)), x.Instance, optional(x.Segment), x.State, optional(x.Offset), optional(x.Latest),
+		r.Add(x.Table, unknown(int64(x.Partition)), x.Instance, optional(x.Segment), x.State, optional(x.Offset), optional(x.Latest),
 			unknown(x.LagRows), unknown(x.LagMillis), unknown(x.Rows), optional(x.Error), x.Since, x.Heard)
 	}
-	return r.done(nil), nil
+	return r.Done(nil), nil
 }
 
-func systemErrors(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error) {
+func systemErrors(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
 	list, err := c.src.IngestionErrors(ctx)
 	if err != nil {
 		return nil, err
 	}
-	r := newRowset(d, "table_name", "partition", "offset_text", "occurred_at", "reason", "record")
+	r := vtable.NewRowset(d, "table_name", "partition", "offset_text", "occurred_at", "reason", "record")
 	for _, x := range list {
-		r.add(x.Table, x.Partition, optional(x.Offset), x.At, x.Reason, x.Record)
+		r.Add(x.Table, x.Partition, optional(x.Offset), x.At, x.Reason, x.Record)
 	}
-	return r.done(nil), nil
+	return r.Done(nil), nil
 }
 
-func systemMismatches(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error) {
+func systemMismatches(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
 	list, err := c.src.IngestionMismatches(ctx)
 	if err != nil {
 		return nil, err
 	}
-	r := newRowset(d, "table_name", "kind", "name", "rows_read", "since")
+	r := vtable.NewRowset(d, "table_name", "kind", "name", "rows_read", "since")
 	for _, m := range list {
-		r.add(m.Table, m.Kind, m.Name, m.Rows, m.Since)
+		r.Add(m.Table, m.Kind, m.Name, m.Rows, m.Since)
 	}
-	return r.done(nil), nil
+	return r.Done(nil), nil
 }
 
-func systemStreamReads(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error) {
+func systemStreamReads(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
 	list, err := c.src.StreamReads(ctx)
 	if err != nil {
 		return nil, err
 	}
-	r := newRowset(d, "stream", "instance_id", "billing", "consumer", "since", "pushed_shards", "polled_shards", "calls", "throttled",
+	r := vtable.NewRowset(d, "stream", "instance_id", "billing", "consumer", "since", "pushed_shards", "polled_shards", "calls", "throttled",
 		"pushed_bytes", "polled_bytes", "shard_hours", "dollars", "note")
 	for _, x := range list {
-		r.add(x.Stream, x.Instance, optional(x.Billing), optional(x.Consumer), x.Since, x.PushedShards, x.PolledShards, x.Calls, x.Throttled,
+		r.Add(x.Stream, x.Instance, optional(x.Billing), optional(x.Consumer), x.Since, x.PushedShards, x.PolledShards, x.Calls, x.Throttled,
 			x.PushedBytes, x.PolledBytes, x.ShardHours, x.Dollars, optional(x.Note))
 	}
-	return r.done(nil), nil
+	return r.Done(nil), nil
 }
 
-func systemGaps(c *Catalog, _ *fn.Context, d *relDef) (*column.Batch, error) {
-	r := newRowset(d, "table_name", "partition", "from_offset", "to_offset", "rows_lost", "recorded_at", "reason")
+func systemGaps(c *Catalog, _ *fn.Context, d *vtable.Def) (*column.Batch, error) {
+	r := vtable.NewRowset(d, "table_name", "partition", "from_offset", "to_offset", "rows_lost", "recorded_at", "reason")
 	for _, g := range c.src.Gaps() {
-		r.add(g.Table, g.Partition, g.From, g.To, unknown(g.Count), g.At, optional(g.Reason))
+		r.Add(g.Table, g.Partition, g.From, g.To, unknown(g.Count), g.At, optional(g.Reason))
 	}
-	return r.done(nil), nil
+	return r.Done(nil), nil
 }
 
-func systemQueries(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error) {
-	r := newRowset(d, "query_id", "pid", "user_name", "application_name", "client_addr", "query", "started_at", "running_ms", "broker")
+func systemQueries(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
+	r := vtable.NewRowset(d, "query_id", "pid", "user_name", "application_name", "client_addr", "query", "started_at", "running_ms", "broker")
 	shown := c.queryTextFilter(ctx)
 	for _, q := range c.src.Queries() {
-		r.add(q.ID, q.PID, q.User, optional(q.App), optional(q.Client), shown(q.User, q.Text), q.Started, (ctx.NowMicros-q.Started.UnixMicro())/1000, c.src.Broker())
+		r.Add(q.ID, q.PID, q.User, optional(q.App), optional(q.Client), shown(q.User, q.Text), q.Started, (ctx.NowMicros-q.Started.UnixMicro())/1000, c.src.Broker())
 	}
-	return r.done(nil), nil
+	return r.Done(nil), nil
 }
 
-func systemRules(c *Catalog, _ *fn.Context, d *relDef) (*column.Batch, error) {
-	r := newRowset(d, "kind", "name", "rule", "slots", "queue")
+func systemRules(c *Catalog, _ *fn.Context, d *vtable.Def) (*column.Batch, error) {
+	r := vtable.NewRowset(d, "kind", "name", "rule", "slots", "queue")
 	if rules := c.src.Rules(); rules != nil {
 		for _, b := range rules.Blocks {
-			r.add("block", b.Name, b.Written, nil, nil)
+			r.Add("block", b.Name, b.Written, nil, nil)
 		}
 		for _, l := range rules.Lanes {
-			r.add("lane", l.Name, l.Written, l.Slots, l.Queue)
+			r.Add("lane", l.Name, l.Written, l.Slots, l.Queue)
 		}
 	}
-	return r.done(nil), nil
+	return r.Done(nil), nil
 }
 
-func systemQueryStats(c *Catalog, _ *fn.Context, d *relDef) (*column.Batch, error) {
-	r := newRowset(d, "query", "calls", "errors", "rows", "values_read", "total_ms", "work_ms", "p50_ms", "p99_ms", "peak_bytes",
+func systemQueryStats(c *Catalog, _ *fn.Context, d *vtable.Def) (*column.Batch, error) {
+	r := vtable.NewRowset(d, "query", "calls", "errors", "rows", "values_read", "total_ms", "work_ms", "p50_ms", "p99_ms", "peak_bytes",
 		"first_at", "last_at", "broker")
 	ms := func(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 	for _, q := range c.src.QueryStats() {
-		r.add(q.Shape, q.Calls, q.Errors, q.Rows, q.Values, ms(q.Total), ms(q.Work), ms(q.P50), ms(q.P99), q.PeakBytes, q.First, q.Last, c.src.Broker())
+		r.Add(q.Shape, q.Calls, q.Errors, q.Rows, q.Values, ms(q.Total), ms(q.Work), ms(q.P50), ms(q.P99), q.PeakBytes, q.First, q.Last, c.src.Broker())
 	}
-	return r.done(nil), nil
+	return r.Done(nil), nil
 }
 
-func systemSettings(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error) {
-	r := newRowset(d, "name", "value", "default_value", "source", "unit", "type", "context", "description", "enum_values")
+func systemSettings(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
+	r := vtable.NewRowset(d, "name", "value", "default_value", "source", "unit", "type", "context", "description", "enum_values")
 	for _, s := range sortedSettings(c) {
 		value, source := settingValue(ctx, s)
-		r.add(s.Name, value, s.Default, source, optional(s.Unit), s.Type, s.Context, optional(s.Description), enumOf(s))
+		r.Add(s.Name, value, s.Default, source, optional(s.Unit), s.Type, s.Context, optional(s.Description), enumOf(s))
 	}
-	return r.done(nil), nil
+	return r.Done(nil), nil
 }

@@ -5,16 +5,17 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-func systemUsage(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error) {
+func systemUsage(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
 	rows, err := c.src.Usage(ctx)
 	if err != nil {
 		return nil, err
 	}
-	r := newRowset(d, "starts_at", "ends_at", "period", "table_name", "tenant", "queries", "query_cpu_seconds", "values_read",
+	r := vtable.NewRowset(d, "starts_at", "ends_at", "period", "table_name", "tenant", "queries", "query_cpu_seconds", "values_read",
 		"ingested_rows", "ingested_bytes", "ingest_cpu_seconds", "stored_byte_hours", "disk_byte_hours",
 		"store_reads", "store_read_bytes", "store_writes", "store_written_bytes", "user_name", "roles", "answer_bytes", "memory_byte_seconds")
 	for _, u := range rows {
@@ -23,23 +24,23 @@ func systemUsage(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error) 
 		if !seesUsageOf(ctx, u.User) {
 			user, roles = nil, []string{}
 		}
-		r.add(time.Unix(u.Start, 0), api.UsageEnd(u), period, u.Table, u.Tenant, n.GetQueries(), n.GetQuerySeconds(), n.GetValuesRead(),
+		r.Add(time.Unix(u.Start, 0), api.UsageEnd(u), period, u.Table, u.Tenant, n.GetQueries(), n.GetQuerySeconds(), n.GetValuesRead(),
 			n.GetIngestedRows(), n.GetIngestedBytes(), n.GetIngestSeconds(), n.GetStoredByteHours(), n.GetDiskByteHours(),
 			n.GetStoreReads(), n.GetStoreReadBytes(), n.GetStoreWrites(), n.GetStoreWrittenBytes(), user, roles, n.GetAnswerBytes(), n.GetMemoryByteSeconds())
 	}
-	return r.done(nil), nil
+	return r.Done(nil), nil
 }
 
 func seesUsageOf(ctx *fn.Context, user string) bool {
 	return ctx.Session != nil && ctx.Session.CanViewUsageOf(user)
 }
 
-func systemQuotas(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error) {
-	r := newRowset(d, "quota", "holder", "measure", "per_seconds", "allowed", "remaining", "refused", "rule")
+func systemQuotas(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
+	r := vtable.NewRowset(d, "quota", "holder", "measure", "per_seconds", "allowed", "remaining", "refused", "rule")
 	for _, s := range c.src.QuotaStatuses() {
 		if q := s.Quota; seesUsageOf(ctx, "") || q.PerUser() && seesUsageOf(ctx, s.Holder) {
-			r.add(q.Name, optional(s.Holder), s.Measure.String(), q.Allowances[s.Measure].Per.Seconds(), s.Allowed, s.Left, s.Rejected, q.Written)
+			r.Add(q.Name, optional(s.Holder), s.Measure.String(), q.Allowances[s.Measure].Per.Seconds(), s.Allowed, s.Left, s.Rejected, q.Written)
 		}
 	}
-	return r.done(map[string]any{"broker": c.src.Broker()}), nil
+	return r.Done(map[string]any{"broker": c.src.Broker()}), nil
 }

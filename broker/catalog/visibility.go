@@ -3,6 +3,7 @@ package catalog
 import (
 	"slices"
 
+	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/access"
@@ -18,8 +19,8 @@ var roleColumns = map[string]string{
 }
 
 // withVisibleRoles removes the rows about roles that the session may not see.
-func (c *Catalog) withVisibleRoles(ctx *fn.Context, d *relDef, rows *column.Batch) *column.Batch {
-	name, listsRoles := roleColumns[d.name]
+func (c *Catalog) withVisibleRoles(ctx *fn.Context, d *vtable.Def, rows *column.Batch) *column.Batch {
+	name, listsRoles := roleColumns[d.Name]
 	if !listsRoles || rows == nil {
 		return rows
 	}
@@ -27,10 +28,10 @@ func (c *Catalog) withVisibleRoles(ctx *fn.Context, d *relDef, rows *column.Batc
 	if rights == nil || rights.Can(access.Monitor) {
 		return rows
 	}
-	s, roles := c.snapshot(), rows.Cols[d.index[name]]
+	s, roles := c.snapshot(), rows.Cols[d.Index[name]]
 	// Clients join the owners of relations with roles, so the owners of usable relations are shown.
 	visible := map[string]bool{"": true, "PUBLIC": true, databaseOwner: true, ctx.User: true}
-	if d.name != "pg_stat_activity" && d.name != "queries" {
+	if d.Name != "pg_stat_activity" && d.Name != "queries" {
 		visible[s.roleSet().admin] = true
 		for _, e := range s.entries {
 			if o, ok := e.protected(); ok && rights.OnAnyColumn(o) != 0 {
@@ -40,7 +41,7 @@ func (c *Catalog) withVisibleRoles(ctx *fn.Context, d *relDef, rows *column.Batc
 	}
 	// pg_dump looks up the owner of every object in pg_roles, also of those that it does not dump, and
 	// fails if one is missing. pg_get_userbyid reveals the same names.
-	if d.name == "pg_roles" {
+	if d.Name == "pg_roles" {
 		for _, owner := range s.roleSet().model.Owners() {
 			visible[owner] = true
 		}

@@ -11,6 +11,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/alluviumdb/alluvium/bench"
+	"github.com/alluviumdb/alluvium/bench/controlplane"
+	"github.com/alluviumdb/alluvium/bench/kernels"
+	"github.com/alluviumdb/alluvium/bench/loadgen"
 )
 
 // suiteFunc runs a benchmark that compares engines.
@@ -143,11 +146,11 @@ func benchLevels() *cobra.Command {
 }
 
 func benchKernels() *cobra.Command {
-	var o bench.KernelOptions
+	var o kernels.Options
 	cmd := &cobra.Command{
 		Use: "kernels", Short: "Compare the column kernels with equivalent C code", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return bench.Kernels(cmd.Context(), cmd.OutOrStdout(), o)
+			return kernels.Run(cmd.Context(), cmd.OutOrStdout(), o)
 		},
 	}
 	cmd.Flags().StringVar(&o.Peers, "peers", "bench/peers", "directory of the C sources")
@@ -182,7 +185,7 @@ func benchLoad() *cobra.Command {
 	return &cobra.Command{
 		Use: "load", Short: "Run the workload described on standard input", Hidden: true, Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return bench.Load(cmd.Context(), cmd.InOrStdin(), cmd.OutOrStdout())
+			return loadgen.Serve(cmd.Context(), cmd.InOrStdin(), cmd.OutOrStdout())
 		},
 	}
 }
@@ -241,14 +244,14 @@ func benchWide() *cobra.Command {
 }
 
 func benchControllers() *cobra.Command {
-	o := bench.ControllersOptions{}
+	o := controlplane.Options{}
 	cmd := &cobra.Command{
 		Use: "cluster", Short: "Measure controller memory, update latency and failover in a large simulated cluster", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if o.Program, err = bench.ServerBinary(); err != nil {
 				return err
 			}
-			r, err := bench.Controllers(cmd.Context(), cmd.ErrOrStderr(), o)
+			r, err := controlplane.Run(cmd.Context(), cmd.ErrOrStderr(), o)
 			if r != nil {
 				r.Print(cmd.OutOrStdout(), o)
 			}

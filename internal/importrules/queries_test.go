@@ -97,7 +97,7 @@ func TestNoOptionalInterfaces(t *testing.T) {
 		"query/plan/scoping", "query/plan/sqlbind", "query/plan/sqltree", "query/plan/storedexpr",
 		"query/plan/temporaljoin", "query/plan/typecheck",
 
-		"broker", "broker/catalog", "broker/scatter", "broker/write",
+		"broker", "broker/catalog", "broker/catalog/sysinfo", "broker/catalog/vtable", "broker/scatter", "broker/write",
 		"internal/security/auth", "query/fn", "query/plan", "query/rel",
 		"query/fn/arrayfn", "query/fn/builtins", "query/fn/castfn", "query/fn/sysfn", "query/fn/textio",
 	}) {

@@ -16,8 +16,6 @@ const (
 // oversizedPackages holds the limits of the packages that exceed maxPackageLines. Split a package
 // instead of raising its limit.
 var oversizedPackages = map[string]int{
-	"bench":              7600,
-	"broker/catalog":     6700,
 	"controller/state":   8500,
 	"ingest/decode":      6700,
 	"ingest/file":        8200,

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/catalog/sysinfo"
 	"github.com/alluviumdb/alluvium/broker/settings"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -31,76 +31,76 @@ func (c *Cluster) Database() string { return Database }
 func (c *Cluster) Users() []*pb.User { return nil }
 
 // Instances implements catalog.Source.
-func (c *Cluster) Instances() []catalog.Instance { return nil }
+func (c *Cluster) Instances() []sysinfo.Instance { return nil }
 
 // Segments implements catalog.Source.
-func (c *Cluster) Segments() []catalog.Segment { return nil }
+func (c *Cluster) Segments() []sysinfo.Segment { return nil }
 
 // Observe implements catalog.Source.
-func (c *Cluster) Observe(context.Context) catalog.Observation { return catalog.Observation{} }
+func (c *Cluster) Observe(context.Context) sysinfo.Observation { return sysinfo.Observation{} }
 
 // QueryStats implements catalog.Source.
-func (c *Cluster) QueryStats() []catalog.QueryStat { return nil }
+func (c *Cluster) QueryStats() []sysinfo.QueryStat { return nil }
 
 // Routes implements catalog.Source.
-func (c *Cluster) Routes() []catalog.Route { return nil }
+func (c *Cluster) Routes() []sysinfo.Route { return nil }
 
 // Commits implements catalog.Source.
-func (c *Cluster) Commits(context.Context) ([]catalog.Commit, error) { return nil, nil }
+func (c *Cluster) Commits(context.Context) ([]sysinfo.Commit, error) { return nil, nil }
 
 // Erasures implements catalog.Source.
 func (c *Cluster) Erasures(uint32, uint64) []uint64 { return nil }
 
 // Keys implements catalog.Source.
-func (c *Cluster) Keys() []catalog.Key { return nil }
+func (c *Cluster) Keys() []sysinfo.Key { return nil }
 
 // Gaps implements catalog.Source.
-func (c *Cluster) Gaps() []catalog.Gap { return nil }
+func (c *Cluster) Gaps() []sysinfo.Gap { return nil }
 
 // Lineage implements catalog.Source.
-func (c *Cluster) Lineage() []catalog.LineageEntry { return nil }
+func (c *Cluster) Lineage() []sysinfo.LineageEntry { return nil }
 
 // Jobs implements catalog.Source.
-func (c *Cluster) Jobs() []catalog.Job { return nil }
+func (c *Cluster) Jobs() []sysinfo.Job { return nil }
 
 // Queries implements catalog.Source.
-func (c *Cluster) Queries() []catalog.Query { return nil }
+func (c *Cluster) Queries() []sysinfo.Query { return nil }
 
 // Sessions implements catalog.Source.
-func (c *Cluster) Sessions(context.Context) []catalog.Session { return nil }
+func (c *Cluster) Sessions(context.Context) []sysinfo.Session { return nil }
 
 // Rules implements catalog.Source.
 func (c *Cluster) Rules() *resource.Rules { return nil }
 
 // Control implements catalog.Source.
-func (c *Cluster) Control() catalog.Control { return catalog.Control{} }
+func (c *Cluster) Control() sysinfo.Control { return sysinfo.Control{} }
 
 // Settings implements catalog.Source.
-func (c *Cluster) Settings() []catalog.Setting {
-	var out []catalog.Setting
+func (c *Cluster) Settings() []sysinfo.Setting {
+	var out []sysinfo.Setting
 	for _, x := range settings.Defaults() {
-		out = append(out, catalog.Setting{Name: x.Name, Default: x.Default, Type: x.Type, Description: x.Doc, Context: x.Context, Enum: x.Enum,
+		out = append(out, sysinfo.Setting{Name: x.Name, Default: x.Default, Type: x.Type, Description: x.Doc, Context: x.Context, Enum: x.Enum,
 			Unit: x.Unit, Min: x.Least, Max: x.Most, Base: x.Base})
 	}
 	return out
 }
 
 // Consumers implements catalog.Source.
-func (c *Cluster) Consumers(context.Context) ([]catalog.Consumer, error) { return nil, nil }
+func (c *Cluster) Consumers(context.Context) ([]sysinfo.Consumer, error) { return nil, nil }
 
 // IngestionMismatches implements catalog.Source.
-func (c *Cluster) IngestionMismatches(context.Context) ([]catalog.IngestionMismatch, error) {
+func (c *Cluster) IngestionMismatches(context.Context) ([]sysinfo.IngestionMismatch, error) {
 	return nil, nil
 }
 
 // StreamReads implements catalog.Source.
-func (c *Cluster) StreamReads(context.Context) ([]catalog.StreamRead, error) { return nil, nil }
+func (c *Cluster) StreamReads(context.Context) ([]sysinfo.StreamRead, error) { return nil, nil }
 
 // RemoteReads implements catalog.Source.
-func (c *Cluster) RemoteReads(context.Context) []catalog.RemoteReads { return nil }
+func (c *Cluster) RemoteReads(context.Context) []sysinfo.RemoteReads { return nil }
 
 // IngestionErrors implements catalog.Source.
-func (c *Cluster) IngestionErrors(context.Context) ([]catalog.IngestionError, error) { return nil, nil }
+func (c *Cluster) IngestionErrors(context.Context) ([]sysinfo.IngestionError, error) { return nil, nil }
 
 // Usage implements catalog.Source.
 func (c *Cluster) Usage(context.Context) ([]*pb.UsageRow, error) { return nil, nil }

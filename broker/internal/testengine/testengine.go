@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/catalog/sysinfo"
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
@@ -53,7 +54,7 @@ type Cluster struct {
 	exchanged     atomic.Int64
 }
 
-var _ catalog.Source = (*Cluster)(nil)
+var _ sysinfo.Source = (*Cluster)(nil)
 
 // Missing implements catalog.Source. There are no other tenants.
 func (c *Cluster) Missing(context.Context, string) error { return nil }

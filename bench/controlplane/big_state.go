@@ -1,4 +1,4 @@
-package bench
+package controlplane
 
 import (
 	"fmt"
@@ -18,7 +18,7 @@ func serverID(i int) string { return fmt.Sprintf("Server_10.0.%d.%d_8098", i/250
 
 // bigState builds the state of a large cluster. Each segment has column statistics and two
 // replicas.
-func bigState(o *ControllersOptions) (*state.State, error) {
+func bigState(o *Options) (*state.State, error) {
 	verifier, err := auth.NewVerifier(benchPassword)
 	if err != nil {
 		return nil, err
@@ -61,7 +61,7 @@ func bigTable(i, columns int) *pb.Table {
 	return t
 }
 
-func bigSegments(o *ControllersOptions) iter.Seq[*pb.Segment] {
+func bigSegments(o *Options) iter.Seq[*pb.Segment] {
 	return func(yield func(*pb.Segment) bool) {
 		rng := rand.New(rand.NewPCG(1, 2))
 		for i := range o.Segments {

@@ -1,4 +1,5 @@
-package bench
+// Package controlplane benchmarks the controllers with the metadata of a large cluster.
+package controlplane
 
 import (
 	"bytes"
@@ -26,8 +27,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/simd"
 )
 
-// ControllersOptions configures Controllers.
-type ControllersOptions struct {
+// Options configures Controllers.
+type Options struct {
 	Segments, Tables, Servers, Columns int
 	// Changes is the number of state changes to time.
 	Changes int
@@ -40,13 +41,14 @@ type ControllersOptions struct {
 	Beside string
 }
 
+// Credentials of the benchmarked cluster.
 const (
 	benchPassword = "bench"
-	benchSecret   = "bench-secret"
+	ClusterSecret = "bench-secret"
 )
 
-// ControllersReport is what Controllers measured.
-type ControllersReport struct {
+// Report holds the measurements of Run.
+type Report struct {
 	Resident        []uint64 // RSS in bytes per controller; 0 if in-process
 	Brokers         []BrokerMemory
 	Reach50         time.Duration // from a change to the last server that sees it
@@ -57,9 +59,9 @@ type ControllersReport struct {
 	MaxServerEvents int64
 }
 
-// Controllers runs three controllers with the state of a large cluster and simulated
+// Run runs three controllers with the state of a large cluster and simulated
 // servers that follow it, changes it, and kills the leader.
-func Controllers(ctx context.Context, w io.Writer, o ControllersOptions) (*ControllersReport, error) {
+func Run(ctx context.Context, w io.Writer, o Options) (*Report, error) {
 	dir, err := os.MkdirTemp("", "alluvium-bench-")
 	if err != nil {
 		return nil, err
@@ -82,7 +84,7 @@ func Controllers(ctx context.Context, w io.Writer, o ControllersOptions) (*Contr
 }
 
 type controllersBench struct {
-	o       ControllersOptions
+	o       Options
 	dir     string
 	log     io.Writer
 	members []*benchController
@@ -91,7 +93,7 @@ type controllersBench struct {
 	cancel  context.CancelFunc
 }
 
-func (b *controllersBench) run(ctx context.Context) (*ControllersReport, error) {
+func (b *controllersBench) run(ctx context.Context) (*Report, error) {
 	ctx, b.cancel = context.WithCancel(ctx)
 	for i := range 3 {
 		start := time.Now()
@@ -106,7 +108,7 @@ func (b *controllersBench) run(ctx context.Context) (*ControllersReport, error) 
 	if err := b.allVote(ctx); err != nil {
 		return nil, err
 	}
-	r := &ControllersReport{}
+	r := &Report{}
 	var times []time.Duration
 	for n := range b.o.Changes {
 		d, err := b.change(ctx, n, len(b.servers))
@@ -185,14 +187,14 @@ func (b *controllersBench) startController(ctx context.Context, i int) error {
 	var err error
 	if b.o.Program == "" {
 		m.node, err = node.StartController(ctx, node.Config{DataDir: dir, ControllerAddr: m.http, RaftAddr: m.raft, ControllerGRPCAddr: m.grpc, Join: join,
-			Secret: benchSecret, Logger: slog.New(slog.NewTextHandler(b.log, &slog.HandlerOptions{Level: slog.LevelError})), DrainTime: time.Second})
+			Secret: ClusterSecret, Logger: slog.New(slog.NewTextHandler(b.log, &slog.HandlerOptions{Level: slog.LevelError})), DrainTime: time.Second})
 	} else {
 		args := []string{"controller", "--data-dir", dir, "--controller-addr", m.http, "--raft-addr", m.raft, "--controller-grpc-addr", m.grpc, "--log-level", "warn"}
 		if len(join) > 0 {
 			args = append(args, "--join", strings.Join(join, ","))
 		}
 		m.cmd = exec.Command(b.o.Program, args...)
-		m.cmd.Env = append(os.Environ(), "ALLUVIUM_CLUSTER_SECRET="+benchSecret)
+		m.cmd.Env = append(os.Environ(), "ALLUVIUM_CLUSTER_SECRET="+ClusterSecret)
 		m.cmd.Stderr = b.log
 		err = m.cmd.Start()
 	}
@@ -281,7 +283,7 @@ func (b *controllersBench) startServers(ctx context.Context) error {
 	}
 	for i := range b.o.Servers {
 		turned := append(slices.Clone(addrs[i%len(addrs):]), addrs[:i%len(addrs)]...)
-		client, err := api.Dial(turned, benchSecret)
+		client, err := api.Dial(turned, ClusterSecret)
 		if err != nil {
 			return err
 		}
@@ -388,7 +390,7 @@ func (b *controllersBench) stop() {
 }
 
 // Print writes the figures as Markdown.
-func (r *ControllersReport) Print(w io.Writer, o ControllersOptions) {
+func (r *Report) Print(w io.Writer, o Options) {
 	fmt.Fprintf(w, "\n%d segments, %d tables, %d servers, 2 copies; %s\n\n| what | figure |\n|---|---|\n", o.Segments, o.Tables, o.Servers, simd.Processor())
 	for i, n := range r.Resident {
 		fmt.Fprintf(w, "| controller %d, resident | %.2f GB |\n", i, float64(n)/1e9)

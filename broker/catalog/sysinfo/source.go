@@ -1,7 +1,6 @@
-// Package catalog resolves SQL names for the planner and implements pg_catalog, information_schema
-// and the system schema as virtual relations, which the ordinary query engine reads. All cluster
-// metadata and runtime state comes from a Source.
-package catalog
+// Package sysinfo defines the cluster metadata and runtime state that the catalog reads: the Source
+// interface, which the broker implements, and the records that it returns.
+package sysinfo
 
 import (
 	"context"
@@ -98,33 +97,6 @@ type Instance struct {
 	Processor, Kernels string
 }
 
-// Observation is the controller leader's status of each instance, by instance ID.
-type Observation map[string]InstanceReport
-
-// InstanceReport is the latest status of an instance. The zero value means unknown.
-type InstanceReport struct {
-	// State is ALIVE, DRAINING, SILENT (no heartbeat for a lease period), or UNKNOWN or "".
-	State string
-	Seen  time.Time // zero means unknown
-	// Segments holds a server's replicas by segment name.
-	Segments map[string]SegmentReport
-}
-
-// SegmentReport is a segment replica as its server reports it.
-type SegmentReport struct {
-	State       string // ONLINE, CONSUMING, LOADING, …
-	Rows, Bytes int64
-	// Superseded counts the rows that an upsert or deduplication hides from queries.
-	Superseded int64
-	Error      string
-}
-
-// known reports whether the leader knows the instance's state.
-func (r *InstanceReport) known() bool { return r.State != "" && r.State != "UNKNOWN" }
-
-// responsive reports whether the instance is known to send heartbeats.
-func (r *InstanceReport) responsive() bool { return r.known() && r.State != "SILENT" }
-
 // QueryStat holds the statistics of one statement fingerprint.
 type QueryStat struct {
 	Shape                       string
@@ -171,8 +143,8 @@ type RemoteReads struct {
 	Error                         string // last read error
 }
 
-// visible reports whether queries see the segment.
-func (s *Segment) visible() bool { return s.State != "STAGED" && s.State != "RETIRED" }
+// Visible reports whether queries see the segment.
+func (s *Segment) Visible() bool { return s.State != "STAGED" && s.State != "RETIRED" }
 
 // StreamRead holds one server's read statistics for one stream.
 type StreamRead struct {
@@ -271,10 +243,94 @@ type Setting struct {
 	Base func(shown string) string
 }
 
-// baseValue returns a value in the form of pg_settings.
-func (s *Setting) baseValue(shown string) string {
+// BaseValue returns a value in the form of pg_settings.
+func (s *Setting) BaseValue(shown string) string {
 	if s.Base == nil {
 		return shown
 	}
 	return s.Base(shown)
+}
+
+// Commit is a commit of temporal tables.
+type Commit struct {
+	Number                 uint64
+	At                     time.Time
+	Author, Message, Token string
+	Tables                 []string // excludes dropped tables
+	Rows                   uint64
+	Rollback               uint64 // target commit of a rollback, or 0
+	Hash                   []byte
+	// Removed counts the rows that the commit purged. Erased lists the IDs of the tables that ERASE
+	// removed rows from.
+	Removed uint64
+	Erased  []uint32
+	Horizon uint64 // new oldest retained commit, or 0 if unchanged
+}
+
+// LineageEntry is a row of system.lineage: the origin of a segment or of a temporal table's state.
+type LineageEntry struct {
+	Table, Kind, Name string
+	From, To          uint64 // range of commits covered, or the target of a rollback
+	Rows, Removed     uint64
+	Parts             uint64 // number of source segments; 1 if not merged
+	At                time.Time
+}
+
+// Key describes one table's use of one encryption key.
+type Key struct {
+	// Key is "" for unencrypted segments. Current is true if new segments use the key.
+	Key, Table               string
+	Current                  bool
+	Segments, Bytes, Retired int64
+	// State is IN_USE, RETIRED or, together with Error, the reason why the key has locked the
+	// table. LockedSince is set if any key has locked the table.
+	State, Error string
+	LockedSince  time.Time
+}
+
+// Job is a long-running cluster operation. Times of events that have not happened are zero.
+type Job struct {
+	ID, Kind, Subject string
+	Status            string // RUNNING, PAUSED, DONE, FAILED or CANCELLED
+	Owner             string // "" for the cluster itself
+	Done, Total       int64  // steps
+	Error             string
+	Created, Changed  time.Time
+	Finished          time.Time
+	// Parameters and Progress are JSON specific to Kind, or "".
+	Parameters, Progress string
+}
+
+// Route is a broker's view of one server's health and latency.
+type Route struct {
+	Server string
+	State  string    // GOOD, LEAVING, SLOW, STARTING, SILENT
+	Since  time.Time // last state change, or zero
+	// Running counts requests in flight and Asked completed ones. Failed counts errors, and Outrun
+	// requests that lost to a hedged request.
+	Running, Asked, Failed, Outrun int64
+	// Pace is the latency relative to similar requests; 1 is typical.
+	Pace      float64
+	P50, P99  time.Duration
+	LastError string
+	FailedAt  time.Time
+}
+
+// Control is the configuration set by operators: table versions, paused consumption and cluster
+// settings.
+type Control struct {
+	Versions []TableVersion
+	Paused   map[uint32]string // reason for paused consumption, by table ID
+	// Boundaries maps the names of hybrid tables to their time boundaries, as values of the time
+	// column.
+	Boundaries map[string]string
+	Settings   map[string]string
+}
+
+// TableVersion is an entry in the history of a table's definition.
+type TableVersion struct {
+	Table                  string
+	Version, SchemaVersion uint32
+	At                     time.Time
+	By, Change             string
 }

@@ -1,4 +1,6 @@
-package bench
+// Package loadgen generates query load over HTTP and the PostgreSQL protocol from a child process,
+// and reports throughput and latency.
+package loadgen
 
 import (
 	"bytes"
@@ -15,18 +17,19 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/bench/data"
+	"github.com/alluviumdb/alluvium/bench/report"
 )
 
 // The protocols of a load.
 const (
-	protoHTTP     = "HTTP"
-	protoSimple   = "PostgreSQL simple"
-	protoPrepared = "PostgreSQL prepared"
+	ProtoHTTP     = "HTTP"
+	ProtoSimple   = "PostgreSQL simple"
+	ProtoPrepared = "PostgreSQL prepared"
 )
 
-// loadJob configures the load generator, which runs in its own process so that its CPU time is
+// Job configures the load generator, which runs in its own process so that its CPU time is
 // accounted separately.
-type loadJob struct {
+type Job struct {
 	Protocol string
 	Addr     string // host:port
 	Clients  int
@@ -43,8 +46,8 @@ type loadJob struct {
 	Settings [][2]string
 }
 
-// loadResult holds the throughput and latencies of a loadJob.
-type loadResult struct {
+// Result holds the throughput and latencies of a Job.
+type Result struct {
 	Queries  int
 	Asked    int // includes warm-up and failed queries
 	Errors   int
@@ -54,8 +57,8 @@ type loadResult struct {
 	Max      time.Duration
 }
 
-// runLoad runs a job in a process of its own.
-func runLoad(ctx context.Context, j loadJob) (r loadResult, err error) {
+// Run runs a job in a process of its own.
+func Run(ctx context.Context, j Job) (r Result, err error) {
 	exe, err := os.Executable()
 	if err != nil {
 		return r, err
@@ -73,9 +76,9 @@ func runLoad(ctx context.Context, j loadJob) (r loadResult, err error) {
 	return r, json.Unmarshal(out, &r)
 }
 
-// Load reads a job as JSON, runs it and writes the result as JSON.
-func Load(ctx context.Context, r io.Reader, w io.Writer) error {
-	var j loadJob
+// Serve reads a job as JSON, runs it and writes the result as JSON.
+func Serve(ctx context.Context, r io.Reader, w io.Writer) error {
+	var j Job
 	if err := json.NewDecoder(r).Decode(&j); err != nil {
 		return err
 	}
@@ -92,8 +95,8 @@ type queryClient interface {
 	close()
 }
 
-func (j *loadJob) connect(ctx context.Context) (queryClient, error) {
-	if j.Protocol == protoHTTP {
+func (j *Job) connect(ctx context.Context) (queryClient, error) {
+	if j.Protocol == ProtoHTTP {
 		return newHTTPClient(j)
 	}
 	return newPGClient(ctx, j)
@@ -107,7 +110,7 @@ type client struct {
 	err   error
 }
 
-func (j *loadJob) run(ctx context.Context) (r loadResult, err error) {
+func (j *Job) run(ctx context.Context) (r Result, err error) {
 	conns := make([]queryClient, j.Clients)
 	for i := range conns {
 		if conns[i], err = j.connect(ctx); err != nil {
@@ -123,11 +126,11 @@ func (j *loadJob) run(ctx context.Context) (r loadResult, err error) {
 		wg.Go(func() { clients[i].loop(ctx, j, conns[i], data.Rand(i), begin, end) })
 	}
 	wg.Wait()
-	return summarise(clients, j.Length), ctx.Err()
+	return summarize(clients, j.Length), ctx.Err()
 }
 
 // loop sends queries until end, and records the latencies of the ones sent after begin.
-func (c *client) loop(ctx context.Context, j *loadJob, a queryClient, r data.Rand, begin, end time.Time) {
+func (c *client) loop(ctx context.Context, j *Job, a queryClient, r data.Rand, begin, end time.Time) {
 	for ctx.Err() == nil {
 		start := time.Now()
 		if start.After(end) {
@@ -154,7 +157,7 @@ func (c *client) loop(ctx context.Context, j *loadJob, a queryClient, r data.Ran
 	}
 }
 
-func (j *loadJob) key(r *data.Rand) string {
+func (j *Job) key(r *data.Rand) string {
 	if j.Keys == 0 {
 		return ""
 	}
@@ -165,7 +168,7 @@ func (j *loadJob) key(r *data.Rand) string {
 	return fmt.Sprintf(j.KeyFormat, k)
 }
 
-func summarise(clients []client, length time.Duration) (r loadResult) {
+func summarize(clients []client, length time.Duration) (r Result) {
 	var all []time.Duration
 	for _, c := range clients {
 		all = append(all, c.took...)
@@ -181,12 +184,12 @@ func summarise(clients []client, length time.Duration) (r loadResult) {
 	}
 	slices.Sort(all)
 	r.QPS = float64(len(all)) / length.Seconds()
-	r.P50, r.P99, r.Max = quantile(all, 0.5), quantile(all, 0.99), all[len(all)-1]
+	r.P50, r.P99, r.Max = report.Quantile(all, 0.5), report.Quantile(all, 0.99), all[len(all)-1]
 	return r
 }
 
 // text puts a key into the statement.
-func (j *loadJob) text(key string) string {
+func (j *Job) text(key string) string {
 	if key == "" {
 		return j.SQL
 	}
@@ -195,3 +198,6 @@ func (j *loadJob) text(key string) string {
 	}
 	return strings.Replace(j.SQL, "$1", key, 1)
 }
+
+// Password is the admin password of the clusters under load.
+const Password = "bench"

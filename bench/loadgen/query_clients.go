@@ -1,4 +1,4 @@
-package bench
+package loadgen
 
 import (
 	"bufio"
@@ -23,12 +23,12 @@ import (
 type pgClient struct {
 	conn net.Conn
 	in   *bufio.Reader
-	job  *loadJob
+	job  *Job
 	out  []byte
 }
 
-func newPGClient(ctx context.Context, j *loadJob) (*pgClient, error) {
-	conn, err := pgconn.Connect(ctx, "postgres://admin:"+password+"@"+j.Addr+"/alluvium?sslmode=disable")
+func newPGClient(ctx context.Context, j *Job) (*pgClient, error) {
+	conn, err := pgconn.Connect(ctx, "postgres://admin:"+Password+"@"+j.Addr+"/alluvium?sslmode=disable")
 	if err != nil {
 		return nil, err
 	}
@@ -37,7 +37,7 @@ func newPGClient(ctx context.Context, j *loadJob) (*pgClient, error) {
 			return nil, err
 		}
 	}
-	if j.Protocol == protoPrepared {
+	if j.Protocol == ProtoPrepared {
 		if _, err := conn.Prepare(ctx, "q", j.SQL, nil); err != nil {
 			return nil, err
 		}
@@ -55,7 +55,7 @@ func newPGClient(ctx context.Context, j *loadJob) (*pgClient, error) {
 
 func (a *pgClient) query(key string) error {
 	a.out = a.out[:0]
-	if a.job.Protocol == protoPrepared {
+	if a.job.Protocol == ProtoPrepared {
 		a.message('B', func(b []byte) []byte { // portal, statement, formats, parameters, formats of results
 			b = append(b, 0, 'q', 0, 0, 0)
 			if key == "" {
@@ -119,13 +119,13 @@ func (a *pgClient) close() { a.conn.Close() }
 type httpClient struct {
 	conn net.Conn
 	in   *bufio.Reader
-	job  *loadJob
+	job  *Job
 	// head is the request up to the Content-Length value. options holds the queryOptions.
 	head, options string
 	body          []byte // response body
 }
 
-func newHTTPClient(j *loadJob) (*httpClient, error) {
+func newHTTPClient(j *Job) (*httpClient, error) {
 	conn, err := net.Dial("tcp", j.Addr)
 	if err != nil {
 		return nil, err
@@ -134,7 +134,7 @@ func newHTTPClient(j *loadJob) (*httpClient, error) {
 	if err != nil {
 		return nil, err
 	}
-	req.SetBasicAuth("admin", password)
+	req.SetBasicAuth("admin", Password)
 	head := "POST /query/sql HTTP/1.1\r\nHost: " + j.Addr + "\r\nContent-Type: application/json\r\nAuthorization: " +
 		req.Header.Get("Authorization") + "\r\nContent-Length: "
 	var options []string

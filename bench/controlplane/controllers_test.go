@@ -1,4 +1,4 @@
-package bench
+package controlplane
 
 import (
 	"fmt"
@@ -13,8 +13,8 @@ import (
 // TestControllers runs the controller benchmark in-process at a small scale.
 func TestControllers(t *testing.T) {
 	testutil.Slow(t)
-	o := ControllersOptions{Segments: 4000, Tables: 20, Servers: 20, Columns: 20, Changes: 20, Port: freeRange(t, 30)}
-	r, err := Controllers(t.Context(), t.Output(), o)
+	o := Options{Segments: 4000, Tables: 20, Servers: 20, Columns: 20, Changes: 20, Port: freeRange(t, 30)}
+	r, err := Run(t.Context(), t.Output(), o)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-package bench
+package report
 
 import (
 	"bytes"
@@ -7,17 +7,17 @@ import (
 	"math"
 )
 
-// chart is a horizontal bar chart of time ratios on a logarithmic scale. Bars start at a ratio of
+// Chart is a horizontal bar chart of time ratios on a logarithmic scale. Bars start at a ratio of
 // 1 and point right where Alluvium is faster.
-type chart struct {
+type Chart struct {
 	Title, Subtitle string
 	// Series names the bars of each group, from top to bottom.
 	Series []string
-	Groups []chartGroup
+	Groups []ChartGroup
 }
 
-// chartGroup holds the bars of one workload.
-type chartGroup struct {
+// ChartGroup holds the bars of one workload.
+type ChartGroup struct {
 	Label string
 	// Ratios maps a series to Alluvium's time divided by the peer's. A missing series has no bar.
 	Ratios map[string]float64
@@ -45,7 +45,7 @@ rect.page { fill: #ffffff } text { fill: #1f2328 } line { stroke: #d1d9e0 }
 
 // scale returns a function from a ratio to its x coordinate. The scale includes at least a factor
 // of 2 in each direction.
-func (c *chart) scale() func(ratio float64) float64 {
+func (c *Chart) scale() func(ratio float64) float64 {
 	lowest, highest := 0.5, 2.0
 	for _, g := range c.Groups {
 		for _, ratio := range g.Ratios {
@@ -57,7 +57,8 @@ func (c *chart) scale() func(ratio float64) float64 {
 	}
 }
 
-func (c *chart) svg() []byte {
+// SVG renders the chart.
+func (c *Chart) SVG() []byte {
 	var body bytes.Buffer
 	x, y := c.scale(), chartTop
 	for _, g := range c.Groups {

@@ -1,4 +1,4 @@
-package catalog
+package vtable
 
 import (
 	"time"
@@ -7,26 +7,26 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// rowset builds the rows of a virtual relation: the named columns get a value
+// Rowset builds the rows of a virtual relation: the named columns get a value
 // per row, all others one constant.
-type rowset struct {
-	def   *relDef
+type Rowset struct {
+	def   *Def
 	batch column.Batch
 	vary  []*column.Vector // nil for a skipped column
 }
 
-// newRowset returns an empty rowset in which the named columns get a value per row.
-func newRowset(def *relDef, names ...string) *rowset {
-	r := &rowset{def: def}
-	r.batch.Cols = make([]*column.Vector, len(def.cols))
+// NewRowset returns an empty rowset in which the named columns get a value per row.
+func NewRowset(def *Def, names ...string) *Rowset {
+	r := &Rowset{def: def}
+	r.batch.Cols = make([]*column.Vector, len(def.Cols))
 	for _, n := range names {
-		i, ok := def.index[n]
+		i, ok := def.Index[n]
 		if !ok {
-			panic("catalog: " + def.name + " has no column " + n)
+			panic("catalog: " + def.Name + " has no column " + n)
 		}
 		var v *column.Vector
 		if def.skip == nil || !def.skip[i] {
-			v = column.New(def.cols[i].Type, 0)
+			v = column.New(def.Cols[i].Type, 0)
 		}
 		r.batch.Cols[i] = v
 		r.vary = append(r.vary, v)
@@ -34,8 +34,8 @@ func newRowset(def *relDef, names ...string) *rowset {
 	return r
 }
 
-// add appends a row: a value for each of the named columns.
-func (r *rowset) add(vals ...any) {
+// Add appends a row: a value for each of the named columns.
+func (r *Rowset) Add(vals ...any) {
 	for i, v := range r.vary {
 		if v != nil {
 			v.Append(valueOf(v.Type, vals[i]))
@@ -44,19 +44,23 @@ func (r *rowset) add(vals ...any) {
 	r.batch.N++
 }
 
-// done returns the batch. The remaining columns are filled from constants, or with NULL.
-func (r *rowset) done(constants map[string]any) *column.Batch {
+// Len returns the number of rows added.
+func (r *Rowset) Len() int { return r.batch.N }
+
+// Done returns the batch. The remaining columns are filled from constants, or with NULL.
+func (r *Rowset) Done(constants map[string]any) *column.Batch {
 	for i, v := range r.batch.Cols {
 		if v != nil {
 			continue
 		}
-		c := r.def.cols[i]
+		c := r.def.Cols[i]
 		r.batch.Cols[i] = column.NewConst(valueOf(c.Type, constants[c.Name]), r.batch.N)
 	}
 	return &r.batch
 }
 
-func empty(def *relDef) *column.Batch { return newRowset(def).done(nil) }
+// Empty returns a batch with the columns of def and no rows.
+func Empty(def *Def) *column.Batch { return NewRowset(def).Done(nil) }
 
 // valueOf converts a Go value to type t. nil becomes NULL.
 func valueOf(t schema.Type, x any) column.Value {
@@ -69,17 +73,17 @@ func valueOf(t schema.Type, x any) column.Value {
 			v.I = 1
 		}
 	case int:
-		return number(t, int64(x))
+		return Number(t, int64(x))
 	case int16:
-		return number(t, int64(x))
+		return Number(t, int64(x))
 	case int32:
-		return number(t, int64(x))
+		return Number(t, int64(x))
 	case int64:
-		return number(t, x)
+		return Number(t, x)
 	case uint32:
-		return number(t, int64(x))
+		return Number(t, int64(x))
 	case uint64:
-		return number(t, int64(x))
+		return Number(t, int64(x))
 	case float32:
 		v.F = float64(x)
 	case float64:
@@ -103,8 +107,8 @@ func valueOf(t schema.Type, x any) column.Value {
 	return v
 }
 
-// number converts an integer to type t.
-func number(t schema.Type, x int64) column.Value {
+// Number converts an integer to type t.
+func Number(t schema.Type, x int64) column.Value {
 	switch t.Kind() {
 	case schema.KindFloat32, schema.KindFloat64:
 		return column.FloatValue(t, float64(x))

@@ -1,4 +1,6 @@
-package bench
+// Package proc measures the CPU, memory and disk use of benchmarked processes on Linux, and limits
+// their CPU time with cgroups.
+package proc
 
 import (
 	"bytes"
@@ -9,8 +11,8 @@ import (
 	"time"
 )
 
-// meter watches the memory of a process.
-type meter struct {
+// Meter watches the memory of a process.
+type Meter struct {
 	pid        int
 	quit       chan struct{}
 	done       chan struct{}
@@ -23,19 +25,19 @@ const (
 	maxSampleInterval = 20 * time.Millisecond
 )
 
-// startMeter resets the peak RSS of a process, if permitted, and starts sampling its memory.
-func startMeter(pid int) *meter {
-	m := &meter{pid: pid, quit: make(chan struct{}), done: make(chan struct{})}
+// StartMeter resets the peak RSS of a process, if permitted, and starts sampling its memory.
+func StartMeter(pid int) *Meter {
+	m := &Meter{pid: pid, quit: make(chan struct{}), done: make(chan struct{})}
 	// Without the right to reset, the peak is that of the process's life.
 	_ = os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte("5"), 0)
 	go m.watch()
 	return m
 }
 
-func (m *meter) watch() {
+func (m *Meter) watch() {
 	defer close(m.done)
 	for start := time.Now(); ; {
-		s := memory(m.pid)
+		s := Memory(m.pid)
 		m.anon, m.peak = max(m.anon, s.Anon), max(m.peak, s.Now)
 		select {
 		case <-m.quit:
@@ -46,30 +48,30 @@ func (m *meter) watch() {
 	}
 }
 
-// stop returns the largest resident and anonymous sizes seen.
-func (m *meter) stop() (peak, anon int64) {
+// Stop returns the largest resident and anonymous sizes seen.
+func (m *Meter) Stop() (peak, anon int64) {
 	close(m.quit)
 	<-m.done
 	return m.peak, m.anon
 }
 
-// sizes are the resident bytes of a process.
-type sizes struct{ Now, Peak, Anon int64 }
+// MemoryUsage holds the resident sizes of a process, in bytes.
+type MemoryUsage struct{ Now, Peak, Anon int64 }
 
-// memory returns zeros for a process that has ended.
-func memory(pid int) (s sizes) {
+// Memory returns zeros for a process that has ended.
+func Memory(pid int) (s MemoryUsage) {
 	raw, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {
 		return s
 	}
 	for key, dst := range map[string]*int64{"VmRSS:": &s.Now, "VmHWM:": &s.Peak, "RssAnon:": &s.Anon} {
-		*dst = kilobytes(raw, key) << 10
+		*dst = Kilobytes(raw, key) << 10
 	}
 	return s
 }
 
-// kilobytes finds "key   n kB" in the status of a process.
-func kilobytes(status []byte, key string) int64 {
+// Kilobytes finds "key   n kB" in the status of a process.
+func Kilobytes(status []byte, key string) int64 {
 	_, rest, ok := bytes.Cut(status, []byte("\n"+key))
 	if !ok {
 		return 0
@@ -79,9 +81,9 @@ func kilobytes(status []byte, key string) int64 {
 	return n
 }
 
-// cpuTime returns the CPU time of the live threads of a process, or 0 if it is unknown. Unlike
-// cpuSeconds, it has nanosecond resolution.
-func cpuTime(pid int) time.Duration {
+// CPUTime returns the CPU time of the live threads of a process with nanosecond resolution, or 0 if
+// it is unknown.
+func CPUTime(pid int) time.Duration {
 	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", pid))
 	var sum int64
 	for _, f := range files {
@@ -96,8 +98,8 @@ func cpuTime(pid int) time.Duration {
 	return time.Duration(sum)
 }
 
-// dirBytes returns the total size of the files below dir.
-func dirBytes(dir string) (n int64, err error) {
+// DirBytes returns the total size of the files below dir.
+func DirBytes(dir string) (n int64, err error) {
 	err = filepath.Walk(dir, func(_ string, info os.FileInfo, err error) error {
 		if err == nil && info.Mode().IsRegular() {
 			n += info.Size()

@@ -1,4 +1,4 @@
-package bench
+package proc
 
 import (
 	"fmt"
@@ -12,11 +12,11 @@ import (
 // latency.
 const cgroupPeriod = 10 * time.Millisecond
 
-// cgroup limits the CPU time of its processes.
-type cgroup struct{ dir string }
+// Cgroup limits the CPU time of its processes.
+type Cgroup struct{ dir string }
 
-// newCgroup creates a v1 or v2 cgroup with a quota in cores. It requires root.
-func newCgroup(name string, cores float64) (*cgroup, error) {
+// NewCgroup creates a v1 or v2 cgroup with a quota in cores. It requires root.
+func NewCgroup(name string, cores float64) (*Cgroup, error) {
 	period := cgroupPeriod.Microseconds()
 	quota := int64(cores * float64(period))
 	const root = "/sys/fs/cgroup"
@@ -37,11 +37,11 @@ func newCgroup(name string, cores float64) (*cgroup, error) {
 			return nil, fmt.Errorf("limit the processor time of a process: %w", err)
 		}
 	}
-	return &cgroup{dir}, nil
+	return &Cgroup{dir}, nil
 }
 
-// wrap makes cmd join the cgroup before exec, so that no thread starts outside it.
-func (s *cgroup) wrap(cmd *exec.Cmd) error {
+// Wrap makes cmd join the cgroup before exec, so that no thread starts outside it.
+func (s *Cgroup) Wrap(cmd *exec.Cmd) error {
 	shell, err := exec.LookPath("sh")
 	if err != nil {
 		return err
@@ -51,5 +51,5 @@ func (s *cgroup) wrap(cmd *exec.Cmd) error {
 	return nil
 }
 
-// close removes the group, whose processes must have ended.
-func (s *cgroup) close() error { return os.Remove(s.dir) }
+// Close removes the group, whose processes must have ended.
+func (s *Cgroup) Close() error { return os.Remove(s.dir) }

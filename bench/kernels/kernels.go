@@ -1,4 +1,5 @@
-package bench
+// Package kernels compares the inner loops of the query engine with the same loops in C.
+package kernels
 
 import (
 	"bufio"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/bench/data"
+	"github.com/alluviumdb/alluvium/bench/report"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/simd"
@@ -22,8 +24,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment/encoding"
 )
 
-// KernelOptions configures Kernels.
-type KernelOptions struct {
+// Options configures Kernels.
+type Options struct {
 	// Peers is the directory of loops.c, and CC the C compiler.
 	Peers, CC string
 }
@@ -45,8 +47,8 @@ type loop struct {
 	check func() uint64
 }
 
-// Kernels measures the kernels against loops of C over the same data.
-func Kernels(ctx context.Context, w io.Writer, o KernelOptions) error {
+// Run measures the kernels against loops of C over the same data.
+func Run(ctx context.Context, w io.Writer, o Options) error {
 	peer, note, err := startLoops(ctx, o)
 	if err != nil {
 		return err
@@ -57,9 +59,9 @@ func Kernels(ctx context.Context, w io.Writer, o KernelOptions) error {
 		return err
 	}
 	var b bytes.Buffer
-	fmt.Fprintf(&b, "%s. %d rows in cache, one core; million rows a second, best of 30 samples taken in turn.\n\n", machine(), kernelRows)
+	fmt.Fprintf(&b, "%s. %d rows in cache, one core; million rows a second, best of 30 samples taken in turn.\n\n", report.Machine(), kernelRows)
 	fmt.Fprintf(&b, "| kernel | Alluvium | with `--simd off` | C | time against C |\n|---|---|---|---|---|\n")
-	var mean geomean
+	var mean report.Geomean
 	for _, l := range loops {
 		ours, plain, theirs, err := peer.compare(l)
 		if err != nil {
@@ -67,15 +69,15 @@ func Kernels(ctx context.Context, w io.Writer, o KernelOptions) error {
 		}
 		known := theirs > 0
 		if known {
-			mean.add(theirs / ours)
+			mean.Add(theirs / ours)
 		}
-		fmt.Fprintf(&b, "| %s | %.0f | %.0f | %s | %s |\n", l.name, ours, plain, number(theirs, known), number(theirs/ours, known))
+		fmt.Fprintf(&b, "| %s | %.0f | %.0f | %s | %s |\n", l.name, ours, plain, report.Number(theirs, known), report.Number(theirs/ours, known))
 	}
-	if mean.n > 0 {
-		fmt.Fprintf(&b, "| **geometric mean** | | | | **%.2f** |\n", mean.value())
+	if mean.N > 0 {
+		fmt.Fprintf(&b, "| **geometric mean** | | | | **%.2f** |\n", mean.Value())
 	}
 	fmt.Fprint(&b, note)
-	return writeAll(w, b.Bytes())
+	return report.WriteAll(w, b.Bytes())
 }
 
 // bestRate returns the best of several samples in million rows a second, since
@@ -105,7 +107,7 @@ type loopsInC struct {
 
 // startLoops compiles and starts loops.c; without a compiler it returns nil and
 // a note.
-func startLoops(ctx context.Context, o KernelOptions) (*loopsInC, string, error) {
+func startLoops(ctx context.Context, o Options) (*loopsInC, string, error) {
 	if _, err := exec.LookPath(o.CC); err != nil {
 		return nil, fmt.Sprintf("\nNo figures of C: %v.\n", err), nil
 	}

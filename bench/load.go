@@ -12,12 +12,13 @@ import (
 
 	"github.com/alluviumdb/alluvium/bench/loadgen"
 	"github.com/alluviumdb/alluvium/bench/proc"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 // loadDataset creates a table and loads a dataset with `alluvium ingest`, one segment per file. It
 // returns when all rows are visible.
 func (s *store) loadDataset(ctx context.Context, d *dataset, config []byte) (f loadStats, err error) {
-	sc, err := d.Schema.PinotJSON()
+	sc, err := pinotconf.MarshalSchema(d.Schema)
 	if err != nil {
 		return f, err
 	}

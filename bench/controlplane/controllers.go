@@ -27,7 +27,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/simd"
 )
 
-// Options configures Controllers.
+// Options configures Run.
 type Options struct {
 	Segments, Tables, Servers, Columns int
 	// Changes is the number of state changes to time.

@@ -24,7 +24,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/encoding"
 )
 
-// Options configures Kernels.
+// Options configures Run.
 type Options struct {
 	// Peers is the directory of loops.c, and CC the C compiler.
 	Peers, CC string

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog/sysinfo"
 	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
@@ -19,7 +19,7 @@ import (
 )
 
 // ParseTag reads the definition of a tag.
-func ParseTag(o *pb.SQLObject) (*api.Tag, error) {
+func ParseTag(o *pb.SQLObject) (*clusterstate.Tag, error) {
 	d := Definition{}
 	if err := json.Unmarshal(o.Definition, &d); err != nil || d.Tag == nil {
 		return nil, fmt.Errorf("could not read tag %q: %w", o.Name, err)
@@ -42,7 +42,7 @@ func systemCommits(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, e
 		}
 		switch x.Rollback {
 		case 0:
-		case api.RollbackToEmpty:
+		case clusterstate.RollbackToEmpty:
 			back = int64(0)
 		default:
 			back = int64(x.Rollback)
@@ -106,7 +106,7 @@ func systemHolds(c *Catalog, _ *fn.Context, d *vtable.Def) (*column.Batch, error
 	r := vtable.NewRowset(d, "hold", "table_name", "condition", "valid_time", "from_commit", "to_commit", "reason", "created_by", "created_at")
 	objects, names := c.objectsOfKind(KindHold)
 	for _, o := range objects {
-		_, h := api.ParseTagOrHold(o)
+		_, h := clusterstate.ParseTagOrHold(o)
 		if h == nil {
 			return nil, fmt.Errorf("could not read hold %q", o.Name)
 		}
@@ -129,7 +129,7 @@ func systemLineage(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, e
 	for _, x := range commits {
 		d := sysinfo.LineageEntry{Table: strings.Join(x.Tables, ", "), Name: strconv.FormatUint(x.Number, 10), Rows: x.Rows, Removed: x.Removed, Parts: 1, At: x.At}
 		switch {
-		case x.Rollback == api.RollbackToEmpty:
+		case x.Rollback == clusterstate.RollbackToEmpty:
 			d.Kind = "rollback"
 		case x.Rollback > 0:
 			d.Kind, d.From, d.To = "rollback", x.Rollback, x.Rollback

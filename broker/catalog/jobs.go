@@ -1,7 +1,7 @@
 package catalog
 
 import (
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -11,7 +11,7 @@ func systemJobs(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, erro
 	r := vtable.NewRowset(d, "job_id", "kind", "subject", "status", "owner", "steps_done", "steps", "error", "created_at", "changed_at",
 		"finished_at", "parameters", "progress")
 	for _, j := range c.src.Jobs() {
-		if api.JobQuotesValues(j.Kind) && !c.seesValues(ctx, j.Subject) {
+		if clusterstate.JobQuotesValues(j.Kind) && !c.seesValues(ctx, j.Subject) {
 			j.Parameters, j.Error = "", ""
 		}
 		r.Add(j.ID, j.Kind, j.Subject, j.Status, optional(j.Owner), j.Done, j.Total, optional(j.Error), j.Created, j.Changed, j.Finished,

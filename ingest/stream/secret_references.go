@@ -17,6 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/bucket"
 	"github.com/alluviumdb/alluvium/ingest/kafka"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/security/redact"
 )
 
 // References opens streams whose properties refer to local secrets: ${env:NAME} for an environment
@@ -48,10 +49,10 @@ func (r *References) Producer(ctx context.Context, topic string, properties map[
 		cfg.Properties[key], secrets = out, append(secrets, found...)
 	}
 	if err := r.checkFiles(cfg); err != nil {
-		return nil, redact(err, secrets)
+		return nil, redactError(err, secrets)
 	}
 	p, err := kafka.NewProducer(ctx, cfg)
-	return p, redact(err, secrets)
+	return p, redactError(err, secrets)
 }
 
 // Open is like the package-level Open, but first expands secret references. It redacts secrets from
@@ -66,9 +67,9 @@ func (r *References) Open(ctx context.Context, cfg *schema.StreamConfig, ev inge
 	}
 	src, warnings, err := Open(ctx, own, ev)
 	for i := range warnings {
-		warnings[i] = schema.RedactAll(warnings[i], secrets)
+		warnings[i] = redact.Values(warnings[i], secrets)
 	}
-	return src, warnings, redact(err, secrets)
+	return src, warnings, redactError(err, secrets)
 }
 
 // Deregister deletes the cluster's Kinesis fan-out consumers for a config that is no longer read,
@@ -94,7 +95,7 @@ func (r *References) Deregister(ctx context.Context, left *schema.StreamConfig, 
 	for _, one := range own.All() {
 		err = errors.Join(err, hub.Deregister(ctx, one, stay))
 	}
-	return redact(err, secrets)
+	return redactError(err, secrets)
 }
 
 func isKinesis(cfg *schema.StreamConfig) bool { return strings.EqualFold(cfg.Kind, "kinesis") }
@@ -120,14 +121,14 @@ func (r *References) resolve(cfg *schema.StreamConfig) (_ *schema.StreamConfig, 
 		for _, key := range slices.Sorted(maps.Keys(one.Properties)) {
 			own.Properties[key] = expand(key, one.Properties[key])
 		}
-		all, secrets = append(all, &own), append(secrets, schema.SecretValues(own.Properties)...)
+		all, secrets = append(all, &own), append(secrets, redact.SecretValues(own.Properties)...)
 	}
 	if err := errors.Join(errs...); err != nil {
 		return nil, nil, err
 	}
 	for _, one := range all {
 		if err := r.checkFiles(one); err != nil {
-			return nil, nil, redact(err, secrets)
+			return nil, nil, redactError(err, secrets)
 		}
 	}
 	all[0].Others = all[1:]
@@ -233,7 +234,7 @@ type redactingEvents struct {
 
 // FetchRetry implements ingest.Events.
 func (q redactingEvents) FetchRetry(partition uint32, attempt int, err error) {
-	q.Events.FetchRetry(partition, attempt, redact(err, q.secrets))
+	q.Events.FetchRetry(partition, attempt, redactError(err, q.secrets))
 }
 
 // redactedError is an error with secrets removed from its message.
@@ -247,11 +248,11 @@ func (e *redactedError) Error() string { return e.text }
 // Unwrap returns the original, unredacted error.
 func (e *redactedError) Unwrap() error { return e.error }
 
-func redact(err error, secrets []string) error {
+func redactError(err error, secrets []string) error {
 	if err == nil {
 		return nil
 	}
-	text := schema.RedactAll(err.Error(), secrets)
+	text := redact.Values(err.Error(), secrets)
 	if text == err.Error() {
 		return err
 	}

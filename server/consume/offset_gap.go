@@ -7,9 +7,11 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/streams"
 )
@@ -23,7 +25,7 @@ var errStopped = errors.New("ingestion stopped at an offset gap")
 // a stopped partition.
 func (c *Consumer) handleOutOfRange(ctx context.Context, out *ingest.OutOfRangeError) (done bool, err error) {
 	c.reader.Close()
-	if c.seg.Partition == api.WritePartition {
+	if c.seg.Partition == clusterstate.WritePartition {
 		return c.handleLostWrites(ctx, out)
 	}
 	def := c.rt.Def() // any later config change triggers a retry
@@ -95,7 +97,7 @@ func (c *Consumer) resolveResume(ctx context.Context, request *pb.PartitionResum
 	l := &offsetSkip{from: out.Wanted, to: out.Earliest, missing: out.Missing, reason: "skipped by resumeConsumption?consumeFrom=" + request.From}
 	truncated := out.Earliest <= out.Wanted
 	switch request.From {
-	case schema.ResumeLast:
+	case pinotconf.ResumeLast:
 		if truncated {
 			return nil, errors.New("the stream ends before the last consumed record")
 		}

@@ -2,7 +2,7 @@
 version: "2"
 run:
   # Also check the integration tests, which `make test` does not compile.
-  build-tags: [integration]
+  build-tags: [integration, grpcnotrace]
 issues:
   max-issues-per-linter: 0
   max-same-issues: 0

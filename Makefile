@@ -24,6 +24,11 @@ export GOEXPERIMENT ?= simd
 export CGO_ENABLED ?= 0
 export GOFLAGS := $(shell $(GO) env GOFLAGS 2> /dev/null) -trimpath
 
+# gRPC's trace pages, which Alluvium does not serve, use html/template. Its reflection forces the
+# linker to keep every exported method, which slows the linking of each test binary. A -tags flag on
+# a command line replaces this one, so scripts repeat the tag.
+GOFLAGS += -tags=grpcnotrace
+
 # These dependencies are expensive to optimize, and neither queries nor ingestion spend time in them:
 # they are linked but unused, parse configuration, or do a little work per network round trip.
 # Releases optimize everything.
@@ -143,8 +148,8 @@ sqllogic: build
 # for CHAOS_TIME (default: one hour).
 chaos: export CLUSTER_S3 ?= versitygw
 chaos: build
-	$(GO) test -tags integration -count=1 -timeout 30m -v -run 'TestUpgradeProcedures|TestMajorityOfControllersDown' ./internal/test/clustertest -long
-	CHAOS_CLOCKS=1 CHAOS_TIME=$${CHAOS_TIME:-1h} $(GO) test -tags integration -count=1 -timeout 3h -v -run TestChaos ./internal/test/clustertest
+	$(GO) test -tags integration,grpcnotrace -count=1 -timeout 30m -v -run 'TestUpgradeProcedures|TestMajorityOfControllersDown' ./internal/test/clustertest -long
+	CHAOS_CLOCKS=1 CHAOS_TIME=$${CHAOS_TIME:-1h} $(GO) test -tags integration,grpcnotrace -count=1 -timeout 3h -v -run TestChaos ./internal/test/clustertest
 
 vulncheck: build
 	scripts/build/vulncheck.sh

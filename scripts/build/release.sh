@@ -24,7 +24,7 @@ rm -rf "$dist"/alluvium[_-]* "$dist"/linux_* "$dist"/darwin_* "$dist/SHA256SUMS"
 # build OS ARCH DIR builds independently of the host's C library, paths, settings and toolchain.
 build() {
   GOTOOLCHAIN=$(sed -n 's/^toolchain //p' go.mod) GOFLAGS='' GOEXPERIMENT=simd CGO_ENABLED=0 GOOS=$1 GOARCH=$2 GOAMD64=v1 GOARM64=v8.0 \
-    go build -trimpath -buildvcs=false -ldflags "-s -w -X github.com/alluviumdb/alluvium/internal/obs.Version=$VERSION" -o "$3/alluvium" ./cmd/alluvium
+    go build -tags grpcnotrace -trimpath -buildvcs=false -ldflags "-s -w -X github.com/alluviumdb/alluvium/internal/obs.Version=$VERSION" -o "$3/alluvium" ./cmd/alluvium
 }
 
 for platform; do

@@ -12,7 +12,7 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 export AWS_ACCESS_KEY_ID=alluvium AWS_SECRET_ACCESS_KEY=alluvium-secret AWS_REGION=us-east-1
 
-go_test() { go test -tags integration -vet=off -count=1 "$@"; }
+go_test() { go test -tags integration,grpcnotrace -vet=off -count=1 "$@"; }
 
 # concurrently BACKGROUND FOREGROUND runs two commands at the same time and fails if either fails.
 # BACKGROUND should be the one that mostly waits. Its output is printed after FOREGROUND's.

@@ -43,7 +43,7 @@ run "optimizer oracle (30 minutes, fresh seeds)" scripts/compat/compare-postgres
 run "feature-interaction model (30 minutes, fresh seeds)" go test -count=1 -timeout 60m ./internal/test/modeltest -model-time 30m
 run "raw sketches and H3 cells compared with the Java libraries" scripts/compat/sketches/run.sh
 run "one person erased from streams, clones, views and backups" go test -count=1 ./cmd/alluvium -run TestPrivacy -erasing
-run "cluster tests, long form" env CLUSTER_S3=versitygw go test -tags integration -count=1 -timeout 90m ./internal/test/clustertest -long
+run "cluster tests, long form" env CLUSTER_S3=versitygw go test -tags integration,grpcnotrace -count=1 -timeout 90m ./internal/test/clustertest -long
 run "S3, SQS, KMS and STS of moto" scripts/services/s3-moto.sh
 run "encryption at rest: KMS of moto, Vault, kill -9, a restore" sh -c 'VAULT=$(scripts/build/external-tool.sh vault) && export VAULT && scripts/ci/encryption.sh'
 run "the Helm chart on a Kubernetes control plane" scripts/ci/kubernetes-check.sh

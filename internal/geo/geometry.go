@@ -127,17 +127,15 @@ func finite(p Point) bool {
 	return !math.IsNaN(p.X) && !math.IsInf(p.X, 0) && !math.IsNaN(p.Y) && !math.IsInf(p.Y, 0)
 }
 
-// checkLine returns why a line or ring is invalid, or "".
-func checkLine(points []Point, ring bool) string {
+// checkLine validates a line, which may be empty, or a ring.
+func checkLine(points []Point, ring bool) error {
 	switch {
-	case len(points) == 0:
-		return ""
 	case ring && len(points) < 4:
-		return "a ring needs at least four points"
+		return errors.New("a ring needs at least four points")
 	case ring && points[0] != points[len(points)-1]:
-		return "a ring must end where it begins"
+		return errors.New("a ring must end where it begins")
 	case len(points) == 1:
-		return "a line needs at least two points"
+		return errors.New("a line needs at least two points")
 	}
-	return ""
+	return nil
 }

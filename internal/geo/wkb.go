@@ -217,7 +217,7 @@ func (r *wkbReader) geometry(only Kind, depth int) Geometry {
 		r.fail("a %s is not allowed in a Multi%s", g.Kind, only)
 	}
 	if depth > maxNesting {
-		r.fail("collections are nested more than %d levels deep", maxNesting)
+		r.fail("%v", errNesting)
 	}
 	if r.err != nil {
 		return g
@@ -229,7 +229,7 @@ func (r *wkbReader) geometry(only Kind, depth int) Geometry {
 		g.Points = r.positions(false)
 	case KindPolygon:
 		for range r.count(4) {
-			g.Rings = append(g.Rings, r.ring())
+			g.Rings = append(g.Rings, r.positions(true))
 		}
 	default:
 		for range r.count(partSize) {
@@ -256,29 +256,16 @@ func (r *wkbReader) position() []Point {
 	return []Point{p}
 }
 
-// ring reads a ring, which has points.
-func (r *wkbReader) ring() []Point {
-	ring := r.positions(true)
-	if len(ring) == 0 {
-		r.fail("a ring needs at least four points")
-	}
-	return ring
-}
-
 func (r *wkbReader) positions(ring bool) []Point {
-	n := r.count(16)
-	if n == 0 {
-		return nil
-	}
-	out := make([]Point, n)
+	out := make([]Point, r.count(16))
 	for i := range out {
 		out[i] = r.point()
 		if !finite(out[i]) {
 			r.fail("a coordinate is not finite")
 		}
 	}
-	if fault := checkLine(out, ring); fault != "" {
-		r.fail("%s", fault)
+	if err := checkLine(out, ring); err != nil {
+		r.fail("%v", err)
 	}
 	return out
 }

@@ -1,10 +1,14 @@
 package geo
 
 import (
+	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/peterstace/simplefeatures/geom"
 )
 
 // AppendWKT appends the well-known text of a geometry.
@@ -54,188 +58,113 @@ func appendNumber(dst []byte, x float64) []byte {
 	return strconv.AppendFloat(dst, x, 'f', -1, 64)
 }
 
-// ParseWKT parses well-known text with an optional EWKT prefix such as "SRID=4326;".
+// ParseWKT parses two-dimensional well-known text. It ignores an EWKT prefix such as "SRID=4326;",
+// because the calling SQL function determines the reference system. Errors wrap ErrText.
 func ParseWKT(text string) (*Geometry, error) {
-	p := wktParser{text: text}
-	p.srid()
-	g := p.geometry(0)
-	p.space()
-	if p.err == nil && p.at < len(text) {
-		p.fail("unexpected text %q after the geometry", clip(text[p.at:]))
+	text, err := normalizeWKT(text)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrText, err)
 	}
-	if p.err != nil {
-		return nil, p.err
+	// The library's validation would reject self-intersecting polygons, which SQL functions accept.
+	parsed, err := geom.UnmarshalWKT(text, geom.NoValidate{})
+	if err != nil {
+		return nil, fmt.Errorf("%w: %.100s", ErrText, strings.TrimPrefix(err.Error(), "invalid WKT syntax: "))
+	}
+	g, err := convertGeometry(parsed, 0)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrText, err)
 	}
 	return &g, nil
 }
 
-// wktParser parses WKT and records the first error.
-type wktParser struct {
-	text string
-	at   int
-	err  error
-}
+var errNesting = fmt.Errorf("collections are nested more than %d levels deep", maxNesting)
 
-func (p *wktParser) fail(format string, args ...any) {
-	if p.err == nil {
-		p.err = fmt.Errorf("%w at position %d: %s", ErrText, p.at+1, fmt.Sprintf(format, args...))
-	}
-}
-
-func clip(s string) string {
-	if len(s) > 20 {
-		s = s[:20]
-	}
-	return s
-}
-
-func (p *wktParser) space() {
-	for p.at < len(p.text) && strings.IndexByte(" \t\r\n", p.text[p.at]) >= 0 {
-		p.at++
-	}
-}
-
-// srid skips the SRID. The calling function determines the reference system.
-func (p *wktParser) srid() {
-	p.space()
-	rest := p.text[p.at:]
-	if len(rest) < 5 || !strings.EqualFold(rest[:5], "SRID=") {
-		return
-	}
-	number, _, ok := strings.Cut(rest[5:], ";")
-	if _, err := strconv.ParseUint(number, 10, 32); err != nil || !ok {
-		p.fail("malformed SRID")
-		return
-	}
-	p.at += 5 + len(number) + 1
-}
-
-// word reads letters, as upper case.
-func (p *wktParser) word() string {
-	p.space()
-	from := p.at
-	for p.at < len(p.text) && p.text[p.at]|0x20 >= 'a' && p.text[p.at]|0x20 <= 'z' {
-		p.at++
-	}
-	return strings.ToUpper(p.text[from:p.at])
-}
-
-// next consumes a character if it is next.
-func (p *wktParser) next(c byte) bool {
-	p.space()
-	if p.err != nil || p.at >= len(p.text) || p.text[p.at] != c {
-		return false
-	}
-	p.at++
-	return true
-}
-
-func (p *wktParser) expect(c byte) {
-	if !p.next(c) {
-		p.fail("%q expected", c)
-	}
-}
-
-// empty consumes EMPTY if it is next.
-func (p *wktParser) empty() bool {
-	from := p.at
-	if p.word() == "EMPTY" {
-		return true
-	}
-	p.at = from
-	return false
-}
-
-func (p *wktParser) geometry(depth int) Geometry {
-	name := p.word()
-	for k := KindPoint; k <= KindCollection; k++ {
-		if name == strings.ToUpper(k.String()) {
-			return p.body(k, depth)
+// normalizeWKT prepares text for simplefeatures, whose parser recurses without a limit, requires
+// EMPTY in upper case, and scans numbers as Go literals: it rejects +1 and 08, but accepts 0x1p2.
+func normalizeWKT(text string) (string, error) {
+	const spaces = " \t\r\n"
+	if text = strings.TrimLeft(text, spaces); len(text) >= 5 && strings.EqualFold(text[:5], "SRID=") {
+		var srid string
+		srid, text, _ = strings.Cut(text[5:], ";")
+		if _, err := strconv.ParseUint(srid, 10, 32); err != nil {
+			return "", errors.New("malformed SRID")
 		}
 	}
-	if name == "" {
-		p.fail("geometry type expected")
-	} else {
-		p.fail("unknown geometry type %q", clip(name))
+	out, depth := make([]byte, 0, len(text)), 0
+	for text != "" {
+		n := 1 // length of the token
+		switch c := text[0]; {
+		case strings.IndexByte("(),"+spaces, c) >= 0:
+			if out = append(out, c); c == '(' {
+				depth++
+			} else if c == ')' {
+				depth--
+			}
+			if depth > maxNesting+2 { // a polygon adds two levels of parentheses
+				return "", errNesting
+			}
+		case isLetter(rune(c)):
+			n = len(text) - len(strings.TrimLeftFunc(text, isLetter))
+			word := strings.ToUpper(text[:n])
+			if word == "Z" || word == "M" || word == "ZM" {
+				return "", errors.New("only two coordinates are supported")
+			}
+			out = append(out, word...)
+		default:
+			n = len(text) - len(strings.TrimLeft(text, "+-.eE0123456789"))
+			x, err := strconv.ParseFloat(text[:n], 64)
+			if err != nil {
+				return "", fmt.Errorf("unexpected text %.20q", text)
+			}
+			out = append(strconv.AppendFloat(out, x, 'g', -1, 64), ' ')
+		}
+		text = text[n:]
 	}
-	return Geometry{}
+	return string(out), nil
 }
 
-func (p *wktParser) body(k Kind, depth int) Geometry {
-	g := Geometry{Kind: k}
+func isLetter(c rune) bool { return c|0x20 >= 'a' && c|0x20 <= 'z' }
+
+// convertGeometry converts a simplefeatures geometry, and checks its lines, rings and nesting depth.
+func convertGeometry(in geom.Geometry, depth int) (g Geometry, err error) {
 	if depth > maxNesting {
-		p.fail("collections are nested more than %d levels deep", maxNesting)
+		return g, errNesting
 	}
-	if p.empty() || p.err != nil {
-		return g
-	}
-	switch k {
+	var parts []geom.Geometry
+	switch g.Kind = Kind(slices.Index(kindNames[:], in.Type().String())); g.Kind {
 	case KindPoint:
-		p.expect('(')
-		g.Points = []Point{p.point()}
-		p.expect(')')
-	case KindLineString:
-		g.Points = p.points(false)
-	case KindPolygon:
-		p.list(func() { g.Rings = append(g.Rings, p.points(true)) })
-	case KindMultiPoint:
-		p.list(func() { g.Parts = append(g.Parts, p.multiPoint()) })
-	case KindCollection:
-		p.list(func() { g.Parts = append(g.Parts, p.geometry(depth+1)) })
-	default:
-		p.list(func() { g.Parts = append(g.Parts, p.body(k.element(), depth+1)) })
-	}
-	return g
-}
-
-// multiPoint reads a point of a multi-point, in parentheses or without.
-func (p *wktParser) multiPoint() Geometry {
-	if p.space(); p.at < len(p.text) && (p.text[p.at] == '(' || p.text[p.at]|0x20 == 'e') {
-		return p.body(KindPoint, 1)
-	}
-	return Geometry{Kind: KindPoint, Points: []Point{p.point()}}
-}
-
-func (p *wktParser) list(item func()) {
-	p.expect('(')
-	for p.err == nil {
-		item()
-		if !p.next(',') {
-			break
+		if xy, ok := in.MustAsPoint().XY(); ok {
+			g.Points = []Point{Point(xy)}
 		}
+	case KindLineString:
+		g.Points, err = convertLine(in.DumpCoordinates(), false)
+	case KindPolygon:
+		rings := in.MustAsPolygon().DumpRings()
+		g.Rings = make([][]Point, len(rings))
+		for i := 0; i < len(rings) && err == nil; i++ {
+			g.Rings[i], err = convertLine(rings[i].Coordinates(), true)
+		}
+	case KindCollection:
+		c := in.MustAsGeometryCollection()
+		for i := range c.NumGeometries() {
+			parts = append(parts, c.GeometryN(i))
+		}
+	case KindMultiPoint:
+		parts, depth = in.Dump(), 0 // its points do not count as a level
+	default:
+		parts = in.Dump()
 	}
-	p.expect(')')
+	g.Parts = make([]Geometry, len(parts))
+	for i := 0; i < len(parts) && err == nil; i++ {
+		g.Parts[i], err = convertGeometry(parts[i], depth+1)
+	}
+	return g, err
 }
 
-func (p *wktParser) points(ring bool) []Point {
-	var out []Point
-	p.list(func() { out = append(out, p.point()) })
-	if fault := checkLine(out, ring); fault != "" && p.err == nil {
-		p.fail("%s", fault)
+func convertLine(line geom.Sequence, ring bool) ([]Point, error) {
+	points := make([]Point, line.Length())
+	for i := range points {
+		points[i] = Point(line.GetXY(i))
 	}
-	return out
-}
-
-func (p *wktParser) point() Point {
-	pt := Point{X: p.number(), Y: p.number()}
-	p.space()
-	if p.err == nil && p.at < len(p.text) && strings.IndexByte("+-.0123456789", p.text[p.at]) >= 0 {
-		p.fail("only two coordinates are supported")
-	}
-	return pt
-}
-
-func (p *wktParser) number() float64 {
-	p.space()
-	from := p.at
-	for p.at < len(p.text) && strings.IndexByte("+-.eE0123456789", p.text[p.at]) >= 0 {
-		p.at++
-	}
-	x, err := strconv.ParseFloat(p.text[from:p.at], 64)
-	if err != nil {
-		p.at = from
-		p.fail("number expected")
-		return 0
-	}
-	return x
+	return points, checkLine(points, ring)
 }

@@ -34,13 +34,13 @@ func (d *Device) Token(ctx context.Context) (string, error) {
 		return "", err
 	}
 	ctx = context.WithValue(ctx, oauth2.HTTPClient, client)
-	c := withSecret(&oauth2.Config{ClientID: d.ClientID, Endpoint: found.endpoint(), Scopes: scopes(d.Scopes)})
+	c := withSecret(&oauth2.Config{ClientID: d.ClientID, Endpoint: found.Endpoint(), Scopes: scopes(d.Scopes)})
 	if d.refresh != "" {
 		if token, err := d.take(c.TokenSource(ctx, &oauth2.Token{RefreshToken: d.refresh}).Token()); err == nil {
 			return token, nil
 		}
 	}
-	if found.Device == "" {
+	if c.Endpoint.DeviceAuthURL == "" {
 		return "", errors.New("the identity provider does not support the device authorization flow")
 	}
 	verifier := oauth2.GenerateVerifier() // providers that require PKCE also require it in the device flow

@@ -3,39 +3,27 @@ package identity
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"net/url"
-	"strings"
 
-	"golang.org/x/oauth2"
+	"github.com/coreos/go-oidc/v3/oidc"
 
 	"github.com/alluviumdb/alluvium/internal/security/certs"
 )
 
-// discovery is the provider metadata (OpenID Connect Discovery 1.0).
-type discovery struct {
-	Issuer    string `json:"issuer"`
-	Authorize string `json:"authorization_endpoint"`
-	Token     string `json:"token_endpoint"`
-	Device    string `json:"device_authorization_endpoint"`
-	Keys      string `json:"jwks_uri"`
-}
-
-func discover(ctx context.Context, client *http.Client, issuer string) (d discovery, err error) {
-	if err := getJSON(ctx, client, strings.TrimSuffix(issuer, "/")+"/.well-known/openid-configuration", &d); err != nil {
-		return d, err
+// discover fetches the provider metadata (OpenID Connect Discovery 1.0).
+func discover(ctx context.Context, client *http.Client, issuer string) (*oidc.Provider, error) {
+	p, err := oidc.NewProvider(oidc.ClientContext(ctx, client), issuer)
+	if mismatch, ok := errors.AsType[*oidc.IssuerMismatchError](err); ok {
+		return nil, fmt.Errorf("the provider reports issuer %q, expected %q", mismatch.Discovered, issuer)
 	}
-	if d.Issuer != issuer {
-		return d, fmt.Errorf("the provider reports issuer %q, expected %q", d.Issuer, issuer)
+	if _, network := errors.AsType[*url.Error](err); err != nil && !network {
+		return nil, fmt.Errorf("%s: %.200q", issuer, err.Error()) // the error can contain the whole response body
 	}
-	return d, nil
-}
-
-func (d *discovery) endpoint() oauth2.Endpoint {
-	return oauth2.Endpoint{AuthURL: d.Authorize, TokenURL: d.Token, DeviceAuthURL: d.Device}
+	return p, err
 }
 
 // maxDocumentBytes bounds a provider's response.
@@ -54,7 +42,7 @@ func getJSON(ctx context.Context, client *http.Client, addr string, out any) err
 	if res.StatusCode != http.StatusOK {
 		return fmt.Errorf("%s: %s", addr, res.Status)
 	}
-	if err := json.NewDecoder(io.LimitReader(res.Body, maxDocumentBytes)).Decode(out); err != nil {
+	if err := json.NewDecoder(res.Body).Decode(out); err != nil {
 		return fmt.Errorf("%s: %w", addr, err)
 	}
 	return nil
@@ -71,7 +59,8 @@ func newClient(ca string) (*http.Client, error) {
 }
 
 // secureOnly rejects non-local plaintext requests, including redirects. An attacker who
-// impersonated the provider could log in as any user.
+// impersonated the provider could log in as any user. It also limits response bodies, which go-oidc
+// reads into memory.
 type secureOnly struct{ http.RoundTripper }
 
 // RoundTrip implements http.RoundTripper.
@@ -82,7 +71,11 @@ func (s secureOnly) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 		return nil, err
 	}
-	return s.RoundTripper.RoundTrip(r)
+	res, err := s.RoundTripper.RoundTrip(r)
+	if err == nil {
+		res.Body = http.MaxBytesReader(nil, res.Body, maxDocumentBytes)
+	}
+	return res, err
 }
 
 func checkSecure(addr string) error {

@@ -74,9 +74,9 @@ type OIDC struct {
 
 // providerMetadata is a fetched discovery document and key set.
 type providerMetadata struct {
-	discovery
-	keys []jose.JSONWebKey
-	at   time.Time
+	endpoint oauth2.Endpoint
+	keys     []jose.JSONWebKey
+	at       time.Time
 }
 
 // NewOIDC returns an OIDC client without contacting the provider.
@@ -135,16 +135,24 @@ func (o *OIDC) refresh(ctx context.Context) error {
 	return nil
 }
 
+// fetch downloads the metadata and the signing keys. It does not use oidc.RemoteKeySet, which never
+// expires a cached key and refetches for every forged token.
 func (o *OIDC) fetch(ctx context.Context) (*providerMetadata, error) {
 	d, err := discover(ctx, o.client, o.cfg.Issuer)
 	if err != nil {
 		return nil, err
 	}
-	var set struct{ Keys []json.RawMessage }
-	if err := getJSON(ctx, o.client, d.Keys, &set); err != nil {
+	var doc struct {
+		KeysURL string `json:"jwks_uri"`
+	}
+	if err := d.Claims(&doc); err != nil {
 		return nil, err
 	}
-	p := &providerMetadata{discovery: d, at: o.now()}
+	var set struct{ Keys []json.RawMessage }
+	if err := getJSON(ctx, o.client, doc.KeysURL, &set); err != nil {
+		return nil, err
+	}
+	p := &providerMetadata{endpoint: d.Endpoint(), at: o.now()}
 	for _, raw := range set.Keys {
 		var k jose.JSONWebKey
 		if k.UnmarshalJSON(raw) == nil && k.IsPublic() && k.Use != "enc" { // skip unsupported keys
@@ -209,7 +217,7 @@ func (o *OIDC) oauth(ctx context.Context, f auth.Flow) (*oauth2.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &oauth2.Config{ClientID: o.cfg.ClientID, ClientSecret: o.secret, Endpoint: p.endpoint(),
+	return &oauth2.Config{ClientID: o.cfg.ClientID, ClientSecret: o.secret, Endpoint: p.endpoint,
 		RedirectURL: cmp.Or(o.cfg.RedirectURL, f.Callback), Scopes: scopes(o.cfg.Scopes)}, nil
 }
 

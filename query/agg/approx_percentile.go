@@ -1,8 +1,6 @@
 package agg
 
 import (
-	"unsafe"
-
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -13,11 +11,6 @@ import (
 // (ORDER BY x), and Pinot's PERCENTILETDIGEST(x, p [, compression]), p from 0
 // to 100. The compression, from 20 to 10000 and by default 100, bounds the
 // number of centroids. The digest depends a little on the order of the rows.
-//
-// The state is one bytes column: the header, the uvarint compression, the
-// uvarint numbers of -Infinity, Infinity and NaN, the uvarint number of
-// centroids, and if there are any the least and the greatest value (f64) and
-// per centroid in ascending order its mean (f64) and uvarint number of values.
 var (
 	approxPercentileDef = definition{
 		id:          idApproxPercentile,
@@ -44,8 +37,10 @@ var (
 	}
 )
 
+const digestCompression = 100
+
+// Bounds of the compression of a t-digest.
 const (
-	digestCompression    = 100
 	digestMinCompression = 20
 	digestMaxCompression = 10_000
 )
@@ -79,16 +74,39 @@ func digestParams(s *Spec, params []column.Value, limit float64) ([]column.Value
 
 func openDigest(limit float64) func(s *Spec) Accumulator {
 	return func(s *Spec) Accumulator {
-		a := &tdigest{limit: limit}
-		a.sketches = sketches[digest, *digest]{spec: s, size: int(s.Params[1].I), width: int64(unsafe.Sizeof(digest{}))}
-		return a
+		desc := s.descending()
+		return NewTDigest(s.sketchConfig(1, digestCompression), func(d Quantiler) column.Value {
+			return pickAll(s, contResult(s), ranking{}, func(_ ranking, p float64) column.Value {
+				if p /= limit; desc {
+					p = 1 - p
+				}
+				return column.FloatValue(schema.Float64, d.quantile(p))
+			})
+		})
 	}
+}
+
+// Quantiler is the non-empty sketch of one group.
+type Quantiler interface {
+	// quantile estimates the p-quantile for p in [0, 1].
+	quantile(p float64) float64
+}
+
+// NewTDigest returns an accumulator of float64 values that uses t-digests with compression
+// cfg.Size. Final calls result for each non-empty group.
+//
+// The state is one bytes column: the header, the uvarint compression, the
+// uvarint numbers of -Infinity, Infinity and NaN, the uvarint number of
+// centroids, and if there are any the least and the greatest value (f64) and
+// per centroid in ascending order its mean (f64) and uvarint number of values.
+func NewTDigest(cfg Config, result func(Quantiler) column.Value) Accumulator {
+	return &tdigest{newSketches[digest](cfg), result}
 }
 
 // tdigest is a digest per group.
 type tdigest struct {
 	sketches[digest, *digest]
-	limit float64
+	result func(Quantiler) column.Value
 }
 
 func (a *tdigest) Update(groups []uint32, n int, args []*column.Vector) error {
@@ -102,27 +120,21 @@ func (a *tdigest) Update(groups []uint32, n int, args []*column.Vector) error {
 			continue
 		}
 		if g := group(groups, i); !a.st[g].add(x) {
-			a.change(g, func(s *digest) { s.addSlow(x, a.size) })
+			a.change(g, func(s *digest) { s.addSlow(x, a.cfg.Size) })
 		}
 	}
 	return nil
 }
 
 func (a *tdigest) Final(from, to int, dst *column.Vector) error {
-	desc := a.spec.descending()
 	for g := from; g < to; g++ {
 		a.change(uint32(g), func(s *digest) {
 			if s.count() == 0 {
 				dst.AppendNull()
 				return
 			}
-			s.fold(a.size)
-			dst.Append(pickAll(a.spec, contResult(a.spec), ranking{}, func(_ ranking, p float64) column.Value {
-				if p /= a.limit; desc {
-					p = 1 - p
-				}
-				return column.FloatValue(schema.Float64, s.quantile(p))
-			}))
+			s.fold(a.cfg.Size)
+			dst.Append(a.result(s))
 		})
 	}
 	return nil

@@ -5,7 +5,6 @@ import (
 	"math"
 	"math/bits"
 	"slices"
-	"unsafe"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -17,14 +16,6 @@ import (
 // which a value sets one: the row by the first bits of its hash, the column by
 // the zeros that follow them. Merging is OR. The estimate inverts the expected
 // number of bits set, so that it depends on the set of values only.
-//
-// The state is one bytes column: the header, uvarint lgK, the form (u8), and
-//   - form 0, few bits: their uvarint number, and these in ascending order as
-//     row × 64 + column, each as the uvarint distance to the one before (the
-//     first: to -1);
-//   - form 1, a window of 8 columns: the first column of the window (u8), a byte
-//     of bits per row, and the exceptions as in form 0: the bits that are not
-//     set below the window, and those that are set above it.
 var cpcDef = definition{
 	id:              idCPC,
 	names:           []string{"distinctcountcpcsketch"},
@@ -35,20 +26,16 @@ var cpcDef = definition{
 	params:          cpcParams,
 	result:          fixed(schema.Int64),
 	states:          fixedStates(schema.Bytea),
-	open: func(s *Spec) Accumulator {
-		a := &cpc{sketches: sketches[cpcSketch, *cpcSketch]{spec: s, size: cpcLgK, width: int64(unsafe.Sizeof(cpcSketch{}))}}
-		if len(s.Params) > 0 {
-			a.size = int(s.Params[0].I)
-		}
-		return a
-	},
+	open:            func(s *Spec) Accumulator { return NewCPC(s.sketchConfig(0, cpcLgK)) },
 }
 
 const (
 	cpcLgK    = 12
 	cpcMinLgK = 4
 	cpcMaxLgK = 16
+)
 
+const (
 	cpcSparse   = 0
 	cpcWindowed = 1
 	cpcWindow   = 8 // columns
@@ -62,6 +49,17 @@ func cpcParams(s *Spec, params []column.Value) ([]column.Value, error) {
 	}
 	return sizeParams("lgK", cpcMinLgK, cpcMaxLgK)(s, params)
 }
+
+// NewCPC returns a distinct-count accumulator with CPC sketches with lgK = cfg.Size.
+//
+// The state is one bytes column: the header, uvarint lgK, the form (u8), and
+//   - form 0, few bits: their uvarint number, and these in ascending order as
+//     row × 64 + column, each as the uvarint distance to the one before (the
+//     first: to -1);
+//   - form 1, a window of 8 columns: the first column of the window (u8), a byte
+//     of bits per row, and the exceptions as in form 0: the bits that are not
+//     set below the window, and those that are set above it.
+func NewCPC(cfg Config) Accumulator { return &cpc{sketches: newSketches[cpcSketch](cfg)} }
 
 // cpc is a sketch per group.
 type cpc struct {
@@ -81,11 +79,11 @@ func (s *cpcSketch) heldBytes() int64 { return int64(cap(s.coupons))*4 + int64(c
 func (a *cpc) Update(groups []uint32, n int, args []*column.Vector) error {
 	hashes, groups := a.hasher.hash(groups, n, args[0])
 	for i, h := range hashes {
-		g, c := group(groups, i), couponOf(h, a.size)
+		g, c := group(groups, i), couponOf(h, a.cfg.Size)
 		if s := &a.st[g]; s.rows != nil {
 			s.rows[c>>6] |= 1 << (c & 63)
 		} else if at, ok := slices.BinarySearch(s.coupons, c); !ok {
-			a.change(g, func(s *cpcSketch) { s.insert(at, c, a.size) })
+			a.change(g, func(s *cpcSketch) { s.insert(at, c, a.cfg.Size) })
 		}
 	}
 	return nil
@@ -246,7 +244,7 @@ func (a *cpc) Final(from, to int, dst *column.Vector) error {
 		bits := a.st[g].count()
 		v, ok := known[bits]
 		if !ok {
-			v = column.IntValue(schema.Int64, int64(math.Round(cpcEstimate(bits, a.size))))
+			v = column.IntValue(schema.Int64, int64(math.Round(cpcEstimate(bits, a.cfg.Size))))
 			known[bits] = v
 		}
 		dst.Append(v)

@@ -14,11 +14,6 @@ import (
 // hllDef is approx_count_distinct(x [, precision]) and Pinot's
 // DISTINCTCOUNTHLL(x [, log2m]): HyperLogLog with 2^precision registers, 4 to
 // 16, by default 12 (a standard error of 1.6 %, 4 KB per group at most).
-//
-// The state is one bytes column: the header, the precision (u8), the form (u8),
-// and for form 0, sparse, the uvarint number of registers that are not zero
-// and of each the uvarint distance to the register before it (the first: to -1)
-// and its value (u8); for form 1, dense, all registers (u8 each).
 var hllDef = definition{
 	id:              idHLL,
 	names:           []string{"approx_count_distinct", "distinctcounthll"},
@@ -29,20 +24,16 @@ var hllDef = definition{
 	params:          hllParams,
 	result:          fixed(schema.Int64),
 	states:          fixedStates(schema.Bytea),
-	open: func(s *Spec) Accumulator {
-		a := &hll{spec: s, p: hllPrecision}
-		if len(s.Params) > 0 {
-			a.p = uint8(s.Params[0].I)
-		}
-		return a
-	},
+	open:            func(s *Spec) Accumulator { return NewHLL(s.sketchConfig(0, hllPrecision)) },
 }
 
 const (
 	hllPrecision = 12
 	hllMin       = 4
 	hllMax       = 16
+)
 
+const (
 	hllSparse = 0
 	hllDense  = 1
 )
@@ -58,9 +49,17 @@ func hllParams(s *Spec, params []column.Value) ([]column.Value, error) {
 	return []column.Value{column.IntValue(schema.Int32, int64(f))}, nil
 }
 
+// NewHLL returns a distinct-count accumulator with HyperLogLog sketches of 2^cfg.Size registers.
+//
+// The state is one bytes column: the header, the precision (u8), the form (u8),
+// and for form 0, sparse, the uvarint number of registers that are not zero
+// and of each the uvarint distance to the register before it (the first: to -1)
+// and its value (u8); for form 1, dense, all registers (u8 each).
+func NewHLL(cfg Config) Accumulator { return &hll{cfg: cfg, p: uint8(cfg.Size)} }
+
 // hll is a sketch per group.
 type hll struct {
-	spec   *Spec
+	cfg    Config
 	p      uint8
 	st     []sketch
 	hasher hasher
@@ -123,7 +122,7 @@ func (a *hll) State(from, to int, dst []*column.Vector) error {
 	var buf []byte
 	for i := range a.st[from:to] {
 		s := &a.st[from+i]
-		buf = append(appendHeader(buf[:0], a.spec.ID), a.p)
+		buf = append(appendHeader(buf[:0], a.cfg.ID), a.p)
 		if s.dense != nil {
 			dst[0].AppendBytes(append(append(buf, hllDense), s.dense...))
 			continue
@@ -140,14 +139,14 @@ func (a *hll) State(from, to int, dst []*column.Vector) error {
 }
 
 func (a *hll) Merge(groups []uint32, n int, states []*column.Vector) error {
-	if err := a.spec.checkStates(groups, n, states); err != nil {
+	if err := a.cfg.checkStates(groups, n, states); err != nil {
 		return err
 	}
 	for i := range n {
 		if states[0].IsNull(i) {
 			return ErrCorruptState
 		}
-		b, err := readHeader(states[0].Bytes(i), a.spec.ID)
+		b, err := readHeader(states[0].Bytes(i), a.cfg.ID)
 		if err != nil {
 			return err
 		}

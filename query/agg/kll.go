@@ -181,14 +181,14 @@ func (s *kllSketch) decode(d *decoder, k int) {
 	if o.n == 0 || d.failed {
 		return
 	}
-	o.least, o.greatest = d.word(), d.word()
+	o.least, o.greatest = readWord(d), readWord(d)
 	levels := d.count()
 	if d.failed = d.failed || levels == 0 || levels > kllMaxLevels; d.failed {
 		return
 	}
 	total := int64(0)
 	for h := range levels {
-		l := d.words(o.least, o.greatest)
+		l := readWords(d, o.least, o.greatest)
 		if int64(len(l)) > maxCount>>h {
 			d.failed = true
 			return
@@ -201,15 +201,15 @@ func (s *kllSketch) decode(d *decoder, k int) {
 	}
 }
 
-// word reads and validates a float encoded by orderFloat.
-func (d *decoder) word() uint64 {
+// readWord reads and validates a float encoded by orderFloat.
+func readWord(d *decoder) uint64 {
 	w := binary.LittleEndian.Uint64(d.take(8))
 	d.failed = d.failed || orderFloat(floatOfOrder(w)) != w
 	return w
 }
 
-// words reads ascending words within bounds.
-func (d *decoder) words(least, greatest uint64) []uint64 {
+// readWords reads ascending words within bounds.
+func readWords(d *decoder, least, greatest uint64) []uint64 {
 	n := d.count()
 	if d.failed = d.failed || n > len(d.b)/8; d.failed {
 		return nil
@@ -217,7 +217,7 @@ func (d *decoder) words(least, greatest uint64) []uint64 {
 	out := make([]uint64, n)
 	prev := least
 	for i := range out {
-		out[i] = d.word()
+		out[i] = readWord(d)
 		d.failed = d.failed || out[i] < prev || out[i] > greatest
 		prev = out[i]
 	}

@@ -2,7 +2,6 @@ package agg
 
 import (
 	"math"
-	"unsafe"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -12,10 +11,6 @@ import (
 // Percentiles from a KLL sketch (Karnin, Lang and Liberty, 2016), which returns actual input
 // values. In Pinot's PERCENTILEKLL(x, p [, K]), p is 0 to 100 and K is 8 to 65535. The default K of
 // 200 gives a rank error of 1.65% with 99% confidence. PERCENTILEEST(x, p) returns an integer.
-//
-// The state is one bytes column: the header, uvarint K and the uvarint value count. A non-empty
-// sketch adds the minimum and maximum, the uvarint number of levels, and per level a uvarint count
-// and the sorted items. Values are u64, encoded by orderFloat. An item at level h has weight 2^h.
 var (
 	percentileKLLDef = definition{
 		id:         idPercentileKLL,
@@ -65,15 +60,22 @@ func kllParams(s *Spec, params []column.Value) ([]column.Value, error) {
 	return []column.Value{p, size}, nil
 }
 
-func openKLL(s *Spec) Accumulator {
-	a := &kll{}
-	a.sketches = sketches[kllSketch, *kllSketch]{spec: s, size: int(s.Params[1].I), width: int64(unsafe.Sizeof(kllSketch{}))}
-	return a
+func openKLL(s *Spec) Accumulator { return NewKLL(s.sketchConfig(1, kllK), s.Params[0].F/100) }
+
+// NewKLL returns an accumulator for the quantile of float64 values at a fraction in [0, 1]. It uses
+// KLL sketches with K = cfg.Size.
+//
+// The state is one bytes column: the header, uvarint K and the uvarint value count. A non-empty
+// sketch adds the minimum and maximum, the uvarint number of levels, and per level a uvarint count
+// and the sorted items. Values are u64, encoded by orderFloat. An item at level h has weight 2^h.
+func NewKLL(cfg Config, fraction float64) Accumulator {
+	return &kll{newSketches[kllSketch](cfg), fraction}
 }
 
 // kll is a sketch per group.
 type kll struct {
 	sketches[kllSketch, *kllSketch]
+	fraction float64
 }
 
 func (a *kll) Update(groups []uint32, n int, args []*column.Vector) error {
@@ -87,7 +89,7 @@ func (a *kll) Update(groups []uint32, n int, args []*column.Vector) error {
 			continue
 		}
 		if g, w := group(groups, i), orderFloat(x); !a.st[g].add(w) {
-			a.change(g, func(s *kllSketch) { s.addSlow(w, a.size) })
+			a.change(g, func(s *kllSketch) { s.addSlow(w, a.cfg.Size) })
 		}
 	}
 	return nil
@@ -100,7 +102,7 @@ func (a *kll) Final(from, to int, dst *column.Vector) error {
 			dst.AppendNull()
 			continue
 		}
-		f := floatOfOrder(s.quantile(a.spec.Params[0].F / 100))
+		f := floatOfOrder(s.quantile(a.fraction))
 		if dst.Kind() == schema.KindFloat64 {
 			dst.Append(column.FloatValue(schema.Float64, f))
 			continue

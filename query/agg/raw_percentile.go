@@ -14,9 +14,9 @@ import (
 // skipped. The first parameter is the percentile.
 var (
 	kllKind = rawKind{inputType: countedAs(schema.Float64, schema.Type.IsNumeric), duplicateSensitive: true, paramTypes: percentileKLLDef.paramTypes, params: kllParams,
-		open: func(p []column.Value) raw.Sketch { return &rawKLL{k: int(p[1].I), minK: int(p[1].I)} }}
+		open: func(p []column.Value) raw.Sketch { return NewRawKLL(int(p[1].I)) }}
 	digestKind = rawKind{inputType: kllKind.inputType, duplicateSensitive: true, paramTypes: percentileTDigestDef.paramTypes, params: percentileTDigestDef.params,
-		open: func(p []column.Value) raw.Sketch { return &rawDigest{size: int(p[1].I)} }}
+		open: func(p []column.Value) raw.Sketch { return NewRawTDigest(int(p[1].I)) }}
 	qdigestKind = rawKind{inputType: intOrFloat, duplicateSensitive: true, paramTypes: percentileEstDef.paramTypes, params: kllParams,
 		open: func([]column.Value) raw.Sketch { return raw.NewQDigest() }}
 )
@@ -32,9 +32,7 @@ func intOrFloat(t schema.Type) (schema.Type, bool) {
 
 var (
 	floatQuantile = rawResult{schema.Float64, func(s raw.Sketch, params []column.Value) column.Value {
-		x, ok := s.(interface {
-			at(p float64) (float64, bool)
-		}).at(params[0].F / 100)
+		x, ok := s.(RawQuantiles).At(params[0].F / 100)
 		return column.Value{Type: schema.Float64, F: x, Null: !ok}
 	}}
 	intQuantile = rawResult{schema.Int64, func(s raw.Sketch, params []column.Value) column.Value {
@@ -42,6 +40,19 @@ var (
 		return column.Value{Type: schema.Int64, I: x, Null: !ok}
 	}}
 )
+
+// RawQuantiles is a quantile sketch in one of Pinot's serialized formats.
+type RawQuantiles interface {
+	raw.Sketch
+	// At estimates the p-quantile for p in [0, 1]. It returns false if the sketch is empty.
+	At(p float64) (float64, bool)
+}
+
+// NewRawKLL returns an empty KLL sketch with size parameter k.
+func NewRawKLL(k int) RawQuantiles { return &rawKLL{k: k, minK: k} }
+
+// NewRawTDigest returns an empty t-digest.
+func NewRawTDigest(compression int) RawQuantiles { return &rawDigest{size: compression} }
 
 // rawKLL is a kllSketch that is read and written as Apache DataSketches does.
 type rawKLL struct {
@@ -95,7 +106,7 @@ func (s *rawKLL) Append(dst []byte) []byte {
 
 func (s *rawKLL) Bytes() int64 { return 72 + s.heldBytes() }
 
-func (s *rawKLL) at(p float64) (float64, bool) { return floatOfOrder(s.quantile(p)), s.n > 0 }
+func (s *rawKLL) At(p float64) (float64, bool) { return floatOfOrder(s.quantile(p)), s.n > 0 }
 
 // rawDigest is a t-digest in the format of Dunning's library, which stores each infinity as a
 // centroid. An empty digest adopts the compression of the digest merged into it.
@@ -159,7 +170,7 @@ func (s *rawDigest) Append(dst []byte) []byte {
 
 func (s *rawDigest) Bytes() int64 { return 104 + s.heldBytes() }
 
-func (s *rawDigest) at(p float64) (float64, bool) {
+func (s *rawDigest) At(p float64) (float64, bool) {
 	s.fold(s.size)
 	return s.quantile(p), s.count() > 0
 }

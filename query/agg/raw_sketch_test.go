@@ -124,7 +124,7 @@ func TestRawSketchesAreBoundedInABatch(t *testing.T) {
 
 func FuzzStoredPercentiles(f *testing.F) {
 	for _, n := range []int{1, 40, 300} {
-		for _, s := range []raw.Sketch{&rawKLL{k: 8, minK: 8}, &rawDigest{size: 20}} {
+		for _, s := range []raw.Sketch{NewRawKLL(8), NewRawTDigest(20)} {
 			for i := range n {
 				s.Add(vec(schema.Float64, i), 0)
 			}

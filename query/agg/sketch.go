@@ -2,11 +2,30 @@ package agg
 
 import (
 	"encoding/binary"
+	"unsafe"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
+
+// Config identifies an aggregate and sizes its sketches.
+type Config struct {
+	// ID is written to state headers, and Name appears in errors.
+	ID   ID
+	Name string
+	// Size is the accuracy parameter, as described by each constructor. The caller validates it.
+	Size int
+}
+
+func (c *Config) checkStates(groups []uint32, n int, states []*column.Vector) error {
+	return CheckStates(c.Name, []schema.Type{schema.Bytea}, groups, n, states)
+}
+
+// sketchConfig takes the sketch size from parameter i, if there is one.
+func (s *Spec) sketchConfig(i, defaultSize int) Config {
+	return Config{ID: s.ID, Name: s.Name, Size: intParam(s.Params, i, defaultSize)}
+}
 
 // summary is a sketch of one group's values, empty as a zero value. size is the
 // accumulator's parameter: K, the number of entries or the compression.
@@ -25,12 +44,15 @@ type summary[S any] interface {
 // sketches holds a sketch per group. Its state is one bytes column: the header,
 // the uvarint size, and what the sketch writes.
 type sketches[S any, P summary[S]] struct {
-	spec *Spec
-	size int
-	st   []S
+	cfg Config
+	st  []S
 	// width is the size of S. held is the sum of heldBytes.
 	width int64
 	held  int64
+}
+
+func newSketches[S any, P summary[S]](cfg Config) sketches[S, P] {
+	return sketches[S, P]{cfg: cfg, width: int64(unsafe.Sizeof(*new(S)))}
 }
 
 func (a *sketches[S, P]) Grow(n int) { a.st = extend(a.st, n) }
@@ -49,8 +71,8 @@ func (a *sketches[S, P]) State(from, to int, dst []*column.Vector) error {
 	var buf []byte
 	for g := from; g < to; g++ {
 		a.change(uint32(g), func(s P) {
-			buf = binary.AppendUvarint(appendHeader(buf[:0], a.spec.ID), uint64(a.size))
-			buf = s.encode(buf, a.size)
+			buf = binary.AppendUvarint(appendHeader(buf[:0], a.cfg.ID), uint64(a.cfg.Size))
+			buf = s.encode(buf, a.cfg.Size)
 		})
 		dst[0].AppendBytes(buf)
 	}
@@ -58,22 +80,22 @@ func (a *sketches[S, P]) State(from, to int, dst []*column.Vector) error {
 }
 
 func (a *sketches[S, P]) Merge(groups []uint32, n int, states []*column.Vector) error {
-	if err := a.spec.checkStates(groups, n, states); err != nil {
+	if err := a.cfg.checkStates(groups, n, states); err != nil {
 		return err
 	}
 	for i := range n {
 		if states[0].IsNull(i) {
 			return ErrCorruptState
 		}
-		b, err := readHeader(states[0].Bytes(i), a.spec.ID)
+		b, err := readHeader(states[0].Bytes(i), a.cfg.ID)
 		if err != nil {
 			return err
 		}
 		d := decoder{b: b}
-		d.failed = d.uvarint() != uint64(a.size) || d.failed
-		a.change(group(groups, i), func(s P) { s.decode(&d, a.size) })
+		d.failed = d.uvarint() != uint64(a.cfg.Size) || d.failed
+		a.change(group(groups, i), func(s P) { s.decode(&d, a.cfg.Size) })
 		d.failed = d.failed || len(d.b) > 0
-		if err := d.err("sketch of " + a.spec.Name); err != nil {
+		if err := d.err("sketch of " + a.cfg.Name); err != nil {
 			return err
 		}
 	}
@@ -84,7 +106,7 @@ func (a *sketches[S, P]) Merge(groups []uint32, n int, states []*column.Vector) 
 func (a *sketches[S, P]) Absorb(groups []uint32, other Accumulator) error {
 	o := other.(interface{ at(g int) *S })
 	for i, g := range groups {
-		a.change(g, func(s P) { s.absorb(o.at(i), a.size) })
+		a.change(g, func(s P) { s.absorb(o.at(i), a.cfg.Size) })
 	}
 	return nil
 }

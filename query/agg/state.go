@@ -20,13 +20,17 @@ const stateVersion = 1
 
 // checkStates verifies number, kinds and lengths of state columns.
 func (s *Spec) checkStates(groups []uint32, n int, states []*column.Vector) error {
-	types := s.StateTypes()
+	return CheckStates(s.Name, s.StateTypes(), groups, n, states)
+}
+
+// CheckStates verifies the arguments of Merge against the state types of the named aggregate.
+func CheckStates(name string, types []schema.Type, groups []uint32, n int, states []*column.Vector) error {
 	if len(states) != len(types) {
-		return fmt.Errorf("%w: %s expects %d state columns, but got %d", ErrCorruptState, s.Name, len(types), len(states))
+		return fmt.Errorf("%w: %s expects %d state columns, but got %d", ErrCorruptState, name, len(types), len(states))
 	}
 	for i, v := range states {
 		if v.Kind() != types[i].Kind() || v.N < n {
-			return fmt.Errorf("%w: state column %d of %s has an unexpected length or type (%d values of type %s)", ErrCorruptState, i, s.Name, v.N, v.Type)
+			return fmt.Errorf("%w: state column %d of %s has an unexpected length or type (%d values of type %s)", ErrCorruptState, i, name, v.N, v.Type)
 		}
 	}
 	if groups != nil && len(groups) < n {

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"math"
 	"slices"
-	"unsafe"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -18,11 +17,6 @@ import (
 //
 // The sketch is the k least hashes and theta, the one after them: it depends on
 // the set of values only, not on their order or how the rows are split.
-//
-// The state is one bytes column: the header, uvarint k, theta (u64
-// little-endian, all ones for none), the uvarint number of hashes, and these in
-// ascending order, each as the uvarint distance to the one before (the first:
-// to 0).
 var thetaDef = definition{
 	id:              idTheta,
 	names:           []string{"distinctcountthetasketch"},
@@ -33,13 +27,7 @@ var thetaDef = definition{
 	params:          thetaParams,
 	result:          fixed(schema.Int64),
 	states:          fixedStates(schema.Bytea),
-	open: func(s *Spec) Accumulator {
-		a := &theta{sketches: sketches[thetaSketch, *thetaSketch]{spec: s, size: thetaEntries, width: int64(unsafe.Sizeof(thetaSketch{}))}}
-		if len(s.Params) > 0 {
-			a.size = int(s.Params[0].I)
-		}
-		return a
-	},
+	open:            func(s *Spec) Accumulator { return NewTheta(s.sketchConfig(0, thetaEntries)) },
 }
 
 const (
@@ -59,6 +47,14 @@ func thetaParams(s *Spec, params []column.Value) ([]column.Value, error) {
 	}
 	return sizeParams("nominalEntries", thetaMinEntries, thetaMaxEntries)(s, params)
 }
+
+// NewTheta returns a distinct-count accumulator with theta sketches of k = cfg.Size hashes.
+//
+// The state is one bytes column: the header, uvarint k, theta (u64
+// little-endian, all ones for none), the uvarint number of hashes, and these in
+// ascending order, each as the uvarint distance to the one before (the first:
+// to 0).
+func NewTheta(cfg Config) Accumulator { return &theta{sketches: newSketches[thetaSketch](cfg)} }
 
 // theta is a theta sketch per group.
 type theta struct {
@@ -81,13 +77,13 @@ func (s *thetaSketch) heldBytes() int64 { return int64(cap(s.slots)) * 8 }
 func (a *theta) Update(groups []uint32, n int, args []*column.Vector) error {
 	hashes, groups := a.hasher.hash(groups, n, args[0])
 	if groups == nil {
-		a.change(0, func(s *thetaSketch) { s.addAll(hashes, a.size) })
+		a.change(0, func(s *thetaSketch) { s.addAll(hashes, a.cfg.Size) })
 		return nil
 	}
 	for i, g := range groups[:len(hashes)] {
 		s, h := &a.st[g], hashes[i]
 		if h < s.limit() && !s.insert(h) {
-			a.change(g, func(s *thetaSketch) { s.add(h, a.size) })
+			a.change(g, func(s *thetaSketch) { s.add(h, a.cfg.Size) })
 		}
 	}
 	return nil
@@ -251,7 +247,7 @@ func (s *thetaSketch) absorb(other *thetaSketch, k int) {
 func (a *theta) Final(from, to int, dst *column.Vector) error {
 	for g := from; g < to; g++ {
 		a.change(uint32(g), func(s *thetaSketch) {
-			dst.Append(column.IntValue(schema.Int64, int64(math.Round(s.estimate(a.size)))))
+			dst.Append(column.IntValue(schema.Int64, int64(math.Round(s.estimate(a.cfg.Size)))))
 		})
 	}
 	return nil

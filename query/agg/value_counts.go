@@ -58,17 +58,19 @@ type internTable struct {
 	key  []byte
 }
 
+// signBit is flipped by orderInt, so that negative numbers sort first.
+const signBit = 1 << 63
+
+// maxCount bounds the counts that a state may hold, so that sums of them do not overflow.
+const maxCount = math.MaxInt64 >> 16
+
 const (
-	signBit = 1 << 63
 	// minPending is the minimum number of words counted at a time. Counting stops if the fraction
 	// of new values exceeds maxDistinct.
 	minPending  = 4096
 	maxDistinct = 0.5
 	// fullWords is the number of words in a part of tally.full.
 	fullWords = 1 << 14
-	// maxCount bounds the counts that a state may hold, so that sums of them
-	// do not overflow.
-	maxCount = math.MaxInt64 >> 16
 )
 
 func newValueCounts(s *Spec, finish func(*column.Vector, ranking) error) *valueCounts {

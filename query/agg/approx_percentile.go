@@ -41,8 +41,8 @@ const digestCompression = 100
 
 // Bounds of the compression of a t-digest.
 const (
-	digestMinCompression = 20
-	digestMaxCompression = 10_000
+	minCompression = 20
+	maxCompression = 10_000
 )
 
 // digestParams validates the percentile in [0, limit], the optional compression, and the DESC flag
@@ -61,7 +61,7 @@ func digestParams(s *Spec, params []column.Value, limit float64) ([]column.Value
 	}
 	size := column.IntValue(schema.Int32, digestCompression)
 	if len(rest) == 2 {
-		if size, err = sizeParam(s, rest[1], "compression", digestMinCompression, digestMaxCompression); err != nil {
+		if size, err = sizeParam(s, rest[1], "compression", minCompression, maxCompression); err != nil {
 			return nil, err
 		}
 	}

@@ -224,7 +224,7 @@ func (s *cpcSketch) decodeWindow(d *decoder, lgK int) {
 // eachCoupon reads ascending coupons.
 func eachCoupon(d *decoder, lgK int, f func(uint32)) {
 	next := uint64(0)
-	for range d.count() {
+	for range d.length() {
 		step := d.uvarint()
 		if d.failed = d.failed || step == 0 || step > 64<<lgK; d.failed {
 			return

@@ -335,8 +335,8 @@ func (a *distinct) decode(b []byte, args []*column.Vector) error {
 	if err != nil {
 		return err
 	}
-	d := decoder{b: b}
-	n := d.count()
+	d := decoder{rest: b}
+	n := d.length()
 	for k, t := range a.spec.Args {
 		args[k] = column.New(t, n)
 	}
@@ -352,7 +352,7 @@ func (a *distinct) decode(b []byte, args []*column.Vector) error {
 			break
 		}
 	}
-	if len(d.b) > 0 {
+	if len(d.rest) > 0 {
 		d.failed = true
 	}
 	return d.err("set of distinct values")

@@ -102,7 +102,7 @@ func (a *distinct) mergeWordSet(g uint32, b []byte) error {
 		a.pairs.begin(g)
 	}
 	defer func() { a.fresh = false }()
-	d := decoder{b: b[3:]}
+	d := decoder{rest: b[3:]}
 	n := d.uvarint()
 	switch d.take(1)[0] {
 	case distinctWords:
@@ -112,13 +112,13 @@ func (a *distinct) mergeWordSet(g uint32, b []byte) error {
 	default:
 		d.failed = true
 	}
-	d.failed = d.failed || len(d.b) > 0
+	d.failed = d.failed || len(d.rest) > 0
 	return d.err("set of distinct values")
 }
 
 func (a *distinct) mergeWords(g uint32, d *decoder, n uint64) {
 	width := a.wordWidth()
-	if d.failed = d.failed || n > uint64(len(d.b)/width); d.failed {
+	if d.failed = d.failed || n > uint64(len(d.rest)/width); d.failed {
 		return
 	}
 	vals := d.take(int(n) * width)
@@ -141,7 +141,7 @@ func (a *distinct) mergeWords(g uint32, d *decoder, n uint64) {
 
 func (a *distinct) mergeBitmap(g uint32, d *decoder, n uint64) {
 	least, blocks := int64(binary.LittleEndian.Uint64(d.take(8))), d.uvarint()
-	if d.failed = d.failed || blocks == 0 || blocks > uint64(len(d.b)/8) || isFloat(a.spec.Args[0]); d.failed {
+	if d.failed = d.failed || blocks == 0 || blocks > uint64(len(d.rest)/8) || isFloat(a.spec.Args[0]); d.failed {
 		return
 	}
 	set := d.take(int(blocks) * 8)

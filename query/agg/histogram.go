@@ -110,13 +110,13 @@ func (a *histogram) Merge(groups []uint32, n int, states []*column.Vector) error
 		if err != nil {
 			return err
 		}
-		d := decoder{b: b}
+		d := decoder{rest: b}
 		for bin := range a.bins {
 			c := d.uvarint()
 			d.failed = d.failed || c > maxCount
 			a.counts[int(group(groups, i))*a.bins+bin] += int64(c)
 		}
-		d.failed = d.failed || len(d.b) > 0
+		d.failed = d.failed || len(d.rest) > 0
 		if err := d.err("histogram"); err != nil {
 			return err
 		}

@@ -61,14 +61,14 @@ func NewHLL(cfg Config) Accumulator { return &hll{cfg: cfg, p: uint8(cfg.Size)} 
 type hll struct {
 	cfg    Config
 	p      uint8
-	st     []sketch
+	st     []hllSketch
 	hasher hasher
 	bytes  int64
 }
 
-// sketch holds one group's registers, either as sorted register<<8|value entries or as a dense
+// hllSketch holds one group's registers, either as sorted register<<8|value entries or as a dense
 // array.
-type sketch struct {
+type hllSketch struct {
 	sparse []uint32
 	dense  []uint8
 }
@@ -91,7 +91,7 @@ func (a *hll) addHash(g uint32, h uint64) {
 }
 
 // raise makes a register at least rank.
-func (a *hll) raise(s *sketch, register uint32, rank uint8) {
+func (a *hll) raise(s *hllSketch, register uint32, rank uint8) {
 	if s.dense != nil {
 		s.dense[register] = max(s.dense[register], rank)
 		return
@@ -109,7 +109,7 @@ func (a *hll) raise(s *sketch, register uint32, rank uint8) {
 	}
 }
 
-func (a *hll) densify(s *sketch) {
+func (a *hll) densify(s *hllSketch) {
 	s.dense = make([]uint8, 1<<a.p)
 	for _, e := range s.sparse {
 		s.dense[e>>8] = uint8(e)
@@ -150,7 +150,7 @@ func (a *hll) Merge(groups []uint32, n int, states []*column.Vector) error {
 		if err != nil {
 			return err
 		}
-		d := decoder{b: b}
+		d := decoder{rest: b}
 		a.mergeOne(&a.st[group(groups, i)], &d)
 		if err := d.err("HyperLogLog sketch"); err != nil {
 			return err
@@ -159,7 +159,7 @@ func (a *hll) Merge(groups []uint32, n int, states []*column.Vector) error {
 	return nil
 }
 
-func (a *hll) mergeOne(s *sketch, d *decoder) {
+func (a *hll) mergeOne(s *hllSketch, d *decoder) {
 	head := d.take(2)
 	if d.failed = d.failed || head[0] != a.p || head[1] > hllDense; d.failed {
 		return
@@ -176,12 +176,12 @@ func (a *hll) mergeOne(s *sketch, d *decoder) {
 	} else {
 		a.mergeSparse(s, d)
 	}
-	d.failed = d.failed || len(d.b) > 0
+	d.failed = d.failed || len(d.rest) > 0
 }
 
-func (a *hll) mergeSparse(s *sketch, d *decoder) {
+func (a *hll) mergeSparse(s *hllSketch, d *decoder) {
 	next := uint64(0) // the register after the last one
-	for range d.count() {
+	for range d.length() {
 		step, rank := d.uvarint(), d.take(1)[0]
 		if step > 1<<a.p {
 			step = 0
@@ -204,7 +204,7 @@ func (a *hll) Final(from, to int, dst *column.Vector) error {
 
 // estimate returns the HyperLogLog estimate (Flajolet et al., 2007), using linear counting for
 // small cardinalities.
-func (s *sketch) estimate(registers int) float64 {
+func (s *hllSketch) estimate(registers int) float64 {
 	m := float64(registers)
 	zeros, sum := registers, 0.0
 	count := func(rank uint8) {

@@ -177,12 +177,12 @@ func (s *kllSketch) encode(dst []byte, _ int) []byte {
 }
 
 func (s *kllSketch) decode(d *decoder, k int) {
-	o := kllSketch{n: d.small()}
+	o := kllSketch{n: d.rowCount()}
 	if o.n == 0 || d.failed {
 		return
 	}
 	o.least, o.greatest = readWord(d), readWord(d)
-	levels := d.count()
+	levels := d.length()
 	if d.failed = d.failed || levels == 0 || levels > kllMaxLevels; d.failed {
 		return
 	}
@@ -210,8 +210,8 @@ func readWord(d *decoder) uint64 {
 
 // readWords reads ascending words within bounds.
 func readWords(d *decoder, least, greatest uint64) []uint64 {
-	n := d.count()
-	if d.failed = d.failed || n > len(d.b)/8; d.failed {
+	n := d.length()
+	if d.failed = d.failed || n > len(d.rest)/8; d.failed {
 		return nil
 	}
 	out := make([]uint64, n)

@@ -127,7 +127,7 @@ func (s *rawDigest) Merge(encoded []byte) error {
 		return err
 	}
 	if s.count() == 0 {
-		s.size = int(max(digestMinCompression, min(in.Compression, digestMaxCompression)))
+		s.size = int(max(minCompression, min(in.Compression, maxCompression)))
 	}
 	o := digest{least: in.Least, greatest: in.Greatest}
 	for _, c := range in.Centroids {

@@ -91,10 +91,10 @@ func (a *sketches[S, P]) Merge(groups []uint32, n int, states []*column.Vector) 
 		if err != nil {
 			return err
 		}
-		d := decoder{b: b}
+		d := decoder{rest: b}
 		d.failed = d.uvarint() != uint64(a.cfg.Size) || d.failed
 		a.change(group(groups, i), func(s P) { s.decode(&d, a.cfg.Size) })
-		d.failed = d.failed || len(d.b) > 0
+		d.failed = d.failed || len(d.rest) > 0
 		if err := d.err("sketch of " + a.cfg.Name); err != nil {
 			return err
 		}

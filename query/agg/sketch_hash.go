@@ -28,7 +28,7 @@ func (h *hasher) hash(groups []uint32, n int, v *column.Vector) ([]uint64, []uin
 	}
 	h.hashes = extend(h.hashes, n)[:n]
 	if v.Const && n > 0 {
-		x := h.one(v, 0)
+		x := h.hashRow(v, 0)
 		for i := range h.hashes {
 			h.hashes[i] = x
 		}
@@ -53,7 +53,7 @@ func (h *hasher) hash(groups []uint32, n int, v *column.Vector) ([]uint64, []uin
 		}
 	default:
 		for i := range h.hashes {
-			h.hashes[i] = h.one(v, i)
+			h.hashes[i] = h.hashRow(v, i)
 		}
 	}
 	return h.hashes, groups
@@ -69,7 +69,7 @@ func (h *hasher) hashPresent(groups []uint32, n int, v *column.Vector) ([]uint64
 		if w, ok := wordKey(v, i); ok {
 			h.hashes = append(h.hashes, hashKeyWord(w))
 		} else {
-			h.hashes = append(h.hashes, h.one(v, i))
+			h.hashes = append(h.hashes, h.hashRow(v, i))
 		}
 		if groups != nil {
 			h.rows = append(h.rows, groups[i])
@@ -89,7 +89,7 @@ func wordKey(v *column.Vector, i int) (uint64, bool) {
 	return uint64(w), ok
 }
 
-func (h *hasher) one(v *column.Vector, i int) uint64 {
+func (h *hasher) hashRow(v *column.Vector, i int) uint64 {
 	if kernel.IsStructured(v.Type) { // Existing sketches hold hashes of the stored bytes.
 		stored := *v
 		stored.Type = schema.Bytea

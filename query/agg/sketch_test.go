@@ -54,7 +54,7 @@ func TestHasherKinds(t *testing.T) {
 			if v.IsNull(i) {
 				continue
 			}
-			if hashes[k] != b.one(v, i) || rows[k] != uint32(i) {
+			if hashes[k] != b.hashRow(v, i) || rows[k] != uint32(i) {
 				t.Fatalf("%s: row %d", s.Args[0], i)
 			}
 			k++

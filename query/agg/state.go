@@ -114,34 +114,34 @@ func appendList(dst []byte, v *column.Vector, i int) []byte {
 
 // decoder reads encoded states. Failure is sticky.
 type decoder struct {
-	b      []byte
+	rest   []byte
 	failed bool
 }
 
 func (d *decoder) take(n int) []byte {
-	if d.failed || n < 0 || n > len(d.b) {
+	if d.failed || n < 0 || n > len(d.rest) {
 		d.failed = true
 		return make([]byte, min(max(n, 0), 16))
 	}
-	out := d.b[:n:n]
-	d.b = d.b[n:]
+	out := d.rest[:n:n]
+	d.rest = d.rest[n:]
 	return out
 }
 
 func (d *decoder) uvarint() uint64 {
-	x, n := binary.Uvarint(d.b)
+	x, n := binary.Uvarint(d.rest)
 	if d.failed || n <= 0 {
 		d.failed = true
 		return 0
 	}
-	d.b = d.b[n:]
+	d.rest = d.rest[n:]
 	return x
 }
 
-// count reads an element count and checks it against the remaining bytes.
-func (d *decoder) count() int {
+// length reads an element count and checks it against the remaining bytes.
+func (d *decoder) length() int {
 	n := d.uvarint()
-	if n > uint64(len(d.b)) {
+	if n > uint64(len(d.rest)) {
 		d.failed = true
 		return 0
 	}
@@ -182,7 +182,7 @@ func (d *decoder) value(v *column.Vector) {
 		x.Iv.Days = int32(le.Uint32(d.take(4)))
 		x.Iv.Micros = int64(le.Uint64(d.take(8)))
 	case schema.KindBytes:
-		x.B = d.take(d.count())
+		x.B = d.take(d.length())
 	case schema.KindList:
 		x.List = d.list(v.Type.Elem())
 	}
@@ -193,7 +193,7 @@ func (d *decoder) value(v *column.Vector) {
 
 // wide appends a numeric of more than 38 digits to v.
 func (d *decoder) wide(v *column.Vector) {
-	x, n, err := column.DecodeValueOf(d.b, v.Type)
+	x, n, err := column.DecodeValueOf(d.rest, v.Type)
 	if d.take(n); err != nil || d.failed || x.Null {
 		d.failed = true
 		return
@@ -202,7 +202,7 @@ func (d *decoder) wide(v *column.Vector) {
 }
 
 func (d *decoder) list(elem schema.Type) *column.Vector {
-	n := d.count()
+	n := d.length()
 	out := column.New(elem, 0)
 	for range n {
 		if d.failed {

@@ -207,8 +207,8 @@ func appendFloat64(dst []byte, f float64) []byte {
 	return binary.LittleEndian.AppendUint64(dst, math.Float64bits(f))
 }
 
-// small reads a count that may be added to others without overflow.
-func (d *decoder) small() int64 {
+// rowCount reads a count that may be added to others without overflow.
+func (d *decoder) rowCount() int64 {
 	n := d.uvarint()
 	d.failed = d.failed || n > maxCount
 	return int64(n)
@@ -217,14 +217,14 @@ func (d *decoder) small() int64 {
 func (d *decoder) float() float64 { return math.Float64frombits(binary.LittleEndian.Uint64(d.take(8))) }
 
 func (s *digest) decode(d *decoder, size int) {
-	o := digest{low: d.small(), high: d.small(), nan: d.small()}
-	k := d.count()
+	o := digest{low: d.rowCount(), high: d.rowCount(), nan: d.rowCount()}
+	k := d.length()
 	if k > 0 {
 		o.least, o.greatest = d.float(), d.float()
 	}
 	prev := o.least
 	for range k {
-		c := centroid{d.float(), d.small()}
+		c := centroid{d.float(), d.rowCount()}
 		o.n += c.n
 		if d.failed = d.failed || c.n == 0 || o.n > maxCount || !(c.mean >= prev && c.mean <= o.greatest); d.failed {
 			return

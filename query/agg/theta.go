@@ -194,7 +194,7 @@ func (s *thetaSketch) encode(dst []byte, k int) []byte {
 }
 
 func (s *thetaSketch) decode(d *decoder, k int) {
-	limit, n := binary.LittleEndian.Uint64(d.take(8)), d.count()
+	limit, n := binary.LittleEndian.Uint64(d.take(8)), d.length()
 	if d.failed = d.failed || n > k || limit == 0 || limit < math.MaxUint64 && n < k; d.failed {
 		return
 	}

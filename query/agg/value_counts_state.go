@@ -107,9 +107,9 @@ func (a *valueCounts) decode(b []byte) (words []uint64, counts []int64, err erro
 	if err != nil {
 		return nil, nil, err
 	}
-	d := decoder{b: b}
+	d := decoder{rest: b}
 	total := uint64(0)
-	for k := range d.count() {
+	for k := range d.length() {
 		w := a.decodeWord(&d, words, k)
 		c := d.uvarint()
 		total += c
@@ -118,7 +118,7 @@ func (a *valueCounts) decode(b []byte) (words []uint64, counts []int64, err erro
 		}
 		words, counts = append(words, w), append(counts, int64(c))
 	}
-	d.failed = d.failed || len(d.b) > 0
+	d.failed = d.failed || len(d.rest) > 0
 	if d.failed || a.wide == nil {
 		return words, counts, d.err("counted values")
 	}

@@ -21,16 +21,10 @@ var modeDef = definition{
 	},
 	result: argType,
 	states: fixedStates(schema.Bytea),
-	open:   func(s *Spec) Accumulator { return newValueCounts(s, appendMode) },
+	open:   func(s *Spec) Accumulator { return newValueCounts(s.rankConfig(false), appendMode) },
 }
 
 func appendMode(dst *column.Vector, r ranking) error {
-	best := 0
-	for i, c := range r.counts {
-		if c > r.counts[best] {
-			best = i
-		}
-	}
-	dst.Append(r.value(r.words[best]))
+	dst.Append(r.mode())
 	return nil
 }

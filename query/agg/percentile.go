@@ -26,7 +26,7 @@ var (
 		result:     fixed(schema.Float64),
 		states:     fixedStates(schema.Bytea),
 		open: func(s *Spec) Accumulator {
-			return newRanked(s, func(dst *column.Vector, r ranking) error {
+			return newValueCounts(s.rankConfig(true), func(dst *column.Vector, r ranking) error {
 				p := s.Params[0].F
 				row := min(int64(float64(r.n)*p/100), r.n-1)
 				dst.Append(column.FloatValue(schema.Float64, r.number(row)))
@@ -50,7 +50,7 @@ func percentileDef(id ID, name string, bind func([]schema.Type, fn.Dialect) ([]s
 		result:     result,
 		states:     fixedStates(schema.Bytea),
 		open: func(s *Spec) Accumulator {
-			return newRanked(s, func(dst *column.Vector, r ranking) error {
+			return newValueCounts(s.rankConfig(true), func(dst *column.Vector, r ranking) error {
 				dst.Append(pickAll(s, result(s), r, pick))
 				return nil
 			})

@@ -16,9 +16,9 @@ import (
 // ascending order, each with its uvarint count. Values of up to 64 bits are encoded as
 // order-preserving uint64 words and written as uvarint deltas. Other values use appendValue.
 type valueCounts struct {
-	spec *Spec
+	cfg countsConfig
 	// finish appends a group's result; the values are in ascending order, or
-	// descending when the spec says so.
+	// descending if cfg.Descending is set.
 	finish func(dst *column.Vector, vals ranking) error
 	// selects is true if finish only reads values by rank, so selection can replace sorting.
 	selects bool
@@ -46,7 +46,7 @@ type ranking struct {
 	value    func(word uint64) column.Value
 	words    []uint64
 	counts   []int64
-	n        int64
+	n        int64 // number of values, including duplicates
 	unsorted [][]uint64
 	desc     bool // applies to unsorted
 }
@@ -73,20 +73,33 @@ const (
 	fullWords = 1 << 14
 )
 
-func newValueCounts(s *Spec, finish func(*column.Vector, ranking) error) *valueCounts {
-	a := &valueCounts{spec: s, finish: finish}
-	switch s.Args[0].Kind() {
-	case schema.KindBool, schema.KindInt32, schema.KindInt64, schema.KindFloat32, schema.KindFloat64:
-	default:
-		a.wide = &internTable{ids: kernel.NewKeyTable(), vals: column.New(s.Args[0], 0)}
-	}
-	return a
+// countsConfig describes an aggregate that is computed from a frequency table.
+type countsConfig struct {
+	// ID is written to state headers, and Name appears in errors.
+	ID   ID
+	Name string
+	// Type is the type of the argument.
+	Type schema.Type
+	// Descending reverses the ranking.
+	Descending bool
+	// RanksOnly promises that Ranking.Mode is not called, so selection can replace sorting.
+	RanksOnly bool
 }
 
-// newRanked is newValueCounts for a finish that only reads values by rank.
-func newRanked(s *Spec, finish func(*column.Vector, ranking) error) *valueCounts {
-	a := newValueCounts(s, finish)
-	a.selects = a.wide == nil
+func (s *Spec) rankConfig(ranksOnly bool) countsConfig {
+	return countsConfig{ID: s.ID, Name: s.Name, Type: s.Args[0], Descending: s.descending(), RanksOnly: ranksOnly}
+}
+
+// newValueCounts returns an accumulator whose Final calls finish to append the result of each non-empty group.
+// Calls for different groups may be concurrent.
+func newValueCounts(cfg countsConfig, finish func(*column.Vector, ranking) error) Accumulator {
+	a := &valueCounts{cfg: cfg, finish: finish}
+	switch cfg.Type.Kind() {
+	case schema.KindBool, schema.KindInt32, schema.KindInt64, schema.KindFloat32, schema.KindFloat64:
+		a.selects = cfg.RanksOnly
+	default:
+		a.wide = &internTable{ids: kernel.NewKeyTable(), vals: column.New(cfg.Type, 0)}
+	}
 	return a
 }
 
@@ -202,11 +215,11 @@ func orderFloat(f float64) uint64 {
 
 // orderedValue is the value of a word.
 func (a *valueCounts) orderedValue(w uint64) column.Value {
-	t := a.spec.Args[0]
+	t := a.cfg.Type
 	switch {
 	case a.wide != nil:
 		return a.wide.vals.Value(int(w))
-	case !isFloat(t):
+	case t.Kind() != schema.KindFloat32 && t.Kind() != schema.KindFloat64:
 		return column.IntValue(t, int64(w^signBit))
 	case w&signBit != 0:
 		return column.FloatValue(t, math.Float64frombits(w&^signBit))
@@ -383,7 +396,18 @@ func (r ranking) at(row int64) column.Value {
 	return r.value(r.words[len(r.words)-1])
 }
 
-// number returns at(row) as a float64.
+// mode returns the most frequent value. The lowest rank wins a tie.
+func (r ranking) mode() column.Value {
+	best := 0
+	for i, c := range r.counts {
+		if c > r.counts[best] {
+			best = i
+		}
+	}
+	return r.value(r.words[best])
+}
+
+// number returns At(row) as a float64.
 func (r ranking) number(row int64) float64 { return numberOf(r.at(row)) }
 
 // around returns the values at ranks lo and hi. hi must be lo or lo+1.
@@ -418,7 +442,7 @@ func (a *valueCounts) Final(from, to int, dst *column.Vector) error {
 			dst.AppendNull()
 			continue
 		}
-		if a.spec.descending() {
+		if a.cfg.Descending {
 			r = r.reversed()
 		}
 		if err := a.finish(dst, r); err != nil {

@@ -14,7 +14,7 @@ func (a *valueCounts) State(from, to int, dst []*column.Vector) error {
 	var buf []byte
 	for g := from; g < to; g++ {
 		r := a.counts(g)
-		buf = appendHeader(buf[:0], a.spec.ID)
+		buf = appendHeader(buf[:0], a.cfg.ID)
 		buf = binary.AppendUvarint(buf, uint64(len(r.words)))
 		prev := uint64(0)
 		for i, w := range r.words {
@@ -78,7 +78,7 @@ func (t *tally) takePending(words []uint64) {
 }
 
 func (a *valueCounts) Merge(groups []uint32, n int, states []*column.Vector) error {
-	if err := a.spec.checkStates(groups, n, states); err != nil {
+	if err := CheckStates(a.cfg.Name, []schema.Type{schema.Bytea}, groups, n, states); err != nil {
 		return err
 	}
 	for i := range n {
@@ -103,7 +103,7 @@ func (a *valueCounts) Merge(groups []uint32, n int, states []*column.Vector) err
 
 // decode reads counted words, in the order of the words.
 func (a *valueCounts) decode(b []byte) (words []uint64, counts []int64, err error) {
-	b, err = readHeader(b, a.spec.ID)
+	b, err = readHeader(b, a.cfg.ID)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -131,7 +131,7 @@ func (a *valueCounts) decode(b []byte) (words []uint64, counts []int64, err erro
 
 func (a *valueCounts) decodeWord(d *decoder, words []uint64, k int) uint64 {
 	if a.wide != nil {
-		v := column.New(a.spec.Args[0], 1)
+		v := column.New(a.cfg.Type, 1)
 		if d.value(v); d.failed {
 			return 0
 		}
@@ -150,7 +150,7 @@ func (a *valueCounts) decodeWord(d *decoder, words []uint64, k int) uint64 {
 // isWord reports whether w encodes a valid value of the argument type.
 func (a *valueCounts) isWord(w uint64) bool {
 	x := a.orderedValue(w)
-	switch a.spec.Args[0].Kind() {
+	switch a.cfg.Type.Kind() {
 	case schema.KindBool:
 		return x.I == 0 || x.I == 1
 	case schema.KindInt32:

@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/query/agg/internal/aggtest"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
@@ -272,10 +273,7 @@ func TestValidate(t *testing.T) {
 
 // allSpecs are aggregations of every accumulator and argument kind.
 func allSpecs(t testing.TB) []*Spec {
-	types := []schema.Type{
-		schema.Bool, schema.Int16, schema.Int32, schema.Int64, schema.Float32, schema.Float64, schema.Text, schema.Interval,
-		schema.Numeric, {ID: schema.TypeNumeric, Precision: 12, Scale: 3}, schema.Timestamp, schema.Int32.AsList(), schema.UUID,
-	}
+	types := aggtest.Types
 	out := []*Spec{resolve(t, "count", false, fn.Postgres), resolve(t, "string_agg", false, fn.Postgres, schema.Text, schema.Text),
 		resolve(t, "string_agg", true, fn.Postgres, schema.Text, schema.Text)}
 	for _, typ := range append(types, schema.Text) {
@@ -304,39 +302,6 @@ func allSpecs(t testing.TB) []*Spec {
 		}
 	}
 	return out
-}
-
-// randomVector returns n values of a type with some NULLs; floats are such
-// that sums are exact in any order.
-func randomVector(r *rand.Rand, t schema.Type, n int) *column.Vector {
-	v := column.New(t, n)
-	nulls := r.IntN(3) == 0
-	for range n {
-		x := column.Value{Type: t, Null: nulls && r.IntN(4) == 0}
-		k := r.IntN(9)
-		x.I, x.F = int64(k), float64(k)/4
-		switch t.Kind() {
-		case schema.KindBool:
-			x.I &= 1
-		case schema.KindInt64:
-			if t.ID != schema.TypeNumeric {
-				x.I = int64(k) << 60
-			}
-		case schema.KindBytes:
-			x.B = []byte(strings.Repeat("x", k))
-		case schema.KindDecimal:
-			x.D = column.DecimalFromInt64(int64(k*10), uint8(k%3))
-		case schema.KindInterval:
-			x.Iv = column.Interval{Days: int32(k), Micros: int64(k)}
-		case schema.KindList:
-			x.List = column.New(t.Elem(), 0)
-			for i := range k % 3 {
-				x.List.Append(column.IntValue(t.Elem(), int64(i)))
-			}
-		}
-		v.Append(x)
-	}
-	return v
 }
 
 // results returns the results of groups 0..n-1; the elements of arrays and of
@@ -370,7 +335,7 @@ func TestSplitEqualsWhole(t *testing.T) {
 		for range 3 {
 			var args []*column.Vector
 			for _, typ := range s.Args {
-				args = append(args, randomVector(r, typ, n))
+				args = append(args, aggtest.RandomVector(r, typ, n))
 			}
 			gids := make([]uint32, n)
 			for i := range gids {
@@ -476,7 +441,7 @@ func TestConstArguments(t *testing.T) {
 		var args, flat []*column.Vector
 		r := rand.New(rand.NewPCG(3, 4))
 		for _, typ := range s.Args {
-			x := randomVector(r, typ, 1).Value(0)
+			x := aggtest.RandomVector(r, typ, 1).Value(0)
 			c := column.NewConst(x, 10)
 			args, flat = append(args, c), append(flat, c.Flatten())
 		}
@@ -580,7 +545,7 @@ func TestUpdateDoesNotAllocate(t *testing.T) {
 		s := resolve(t, name, false, fn.Postgres, typ)
 		acc := s.New()
 		acc.Grow(16)
-		args := []*column.Vector{randomVector(r, typ, 1000)}
+		args := []*column.Vector{aggtest.RandomVector(r, typ, 1000)}
 		for _, groups := range [][]uint32{nil, gids} {
 			if n := testing.AllocsPerRun(20, func() { _ = acc.Update(groups, 1000, args) }); n > 0 && !testutil.RaceEnabled {
 				t.Errorf("%s(%s) allocates %v times", name, typ, n)

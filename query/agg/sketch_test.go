@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/query/agg/internal/aggtest"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
@@ -38,11 +39,8 @@ func TestHashKeyWord(t *testing.T) {
 // with those of the key bytes.
 func TestHasherKinds(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
-	for _, s := range allSpecs(t) {
-		if s.ID != idTheta {
-			continue
-		}
-		v := randomVector(r, s.Args[0], 100)
+	for _, typ := range slices.Repeat(aggtest.Types, 4) {
+		v := aggtest.RandomVector(r, typ, 100)
 		groups := make([]uint32, 100)
 		for i := range groups {
 			groups[i] = uint32(i)
@@ -55,12 +53,12 @@ func TestHasherKinds(t *testing.T) {
 				continue
 			}
 			if hashes[k] != b.hashRow(v, i) || rows[k] != uint32(i) {
-				t.Fatalf("%s: row %d", s.Args[0], i)
+				t.Fatalf("%s: row %d", typ, i)
 			}
 			k++
 		}
 		if k != len(hashes) {
-			t.Fatalf("%s: %d hashes, want %d", s.Args[0], len(hashes), k)
+			t.Fatalf("%s: %d hashes, want %d", typ, len(hashes), k)
 		}
 	}
 }

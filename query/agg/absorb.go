@@ -2,21 +2,19 @@ package agg
 
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 )
 
 // This file merges accumulators directly, without encoding their states.
 
 var (
-	_ Absorber = (*count)(nil)
-	_ Absorber = (*intSum)(nil)
-	_ Absorber = (*floatSum)(nil)
-	_ Absorber = (*numericExtreme[int32])(nil)
-	_ Absorber = (*distinct)(nil)
-	_ Absorber = (*numerics)(nil)
+	_ accum.Absorber = (*count)(nil)
+	_ accum.Absorber = (*intSum)(nil)
+	_ accum.Absorber = (*floatSum)(nil)
+	_ accum.Absorber = (*numericExtreme[int32])(nil)
+	_ accum.Absorber = (*distinct)(nil)
+	_ accum.Absorber = (*numerics)(nil)
 )
-
-// Resetter is an Accumulator that can drop its groups and reuse their memory.
-type Resetter interface{ Reset() }
 
 // Reset implements Resetter.
 func (a *count) Reset() { a.n = a.n[:0] }
@@ -35,8 +33,8 @@ const foldGroups = 8192
 
 // Fold merges group i of src into group groups[i] of dst. Both must come from spec, and src must
 // not be used afterwards.
-func Fold(dst, src Accumulator, spec *Spec, groups []uint32) error {
-	if a, ok := dst.(Absorber); ok {
+func Fold(dst, src accum.Accumulator, spec *Spec, groups []uint32) error {
+	if a, ok := dst.(accum.Absorber); ok {
 		return a.Absorb(groups, src)
 	}
 	for from := 0; from < len(groups); from += foldGroups {
@@ -53,7 +51,7 @@ func Fold(dst, src Accumulator, spec *Spec, groups []uint32) error {
 }
 
 // Absorb implements Absorber.
-func (a *count) Absorb(groups []uint32, other Accumulator) error {
+func (a *count) Absorb(groups []uint32, other accum.Accumulator) error {
 	for i, n := range other.(*count).n[:len(groups)] {
 		a.n[groups[i]] += n
 	}
@@ -61,7 +59,7 @@ func (a *count) Absorb(groups []uint32, other Accumulator) error {
 }
 
 // Absorb implements Absorber.
-func (a *intSum) Absorb(groups []uint32, other Accumulator) error {
+func (a *intSum) Absorb(groups []uint32, other accum.Accumulator) error {
 	o := other.(*intSum)
 	for i, g := range groups {
 		sum := column.Int128From(o.st[i].Sum)
@@ -74,7 +72,7 @@ func (a *intSum) Absorb(groups []uint32, other Accumulator) error {
 }
 
 // Absorb implements Absorber.
-func (a *floatSum) Absorb(groups []uint32, other Accumulator) error {
+func (a *floatSum) Absorb(groups []uint32, other accum.Accumulator) error {
 	for i, s := range other.(*floatSum).st[:len(groups)] {
 		t := &a.st[groups[i]]
 		t.Sum += s.Sum
@@ -84,7 +82,7 @@ func (a *floatSum) Absorb(groups []uint32, other Accumulator) error {
 }
 
 // Absorb implements Absorber.
-func (a *numericExtreme[T]) Absorb(groups []uint32, other Accumulator) error {
+func (a *numericExtreme[T]) Absorb(groups []uint32, other accum.Accumulator) error {
 	o := other.(*numericExtreme[T])
 	for i, g := range groups {
 		if o.seen[i] {
@@ -95,7 +93,7 @@ func (a *numericExtreme[T]) Absorb(groups []uint32, other Accumulator) error {
 }
 
 // Absorb implements Absorber.
-func (a *distinct) Absorb(groups []uint32, other Accumulator) error {
+func (a *distinct) Absorb(groups []uint32, other accum.Accumulator) error {
 	o := other.(*distinct)
 	if o.intern == nil {
 		o.pairs.Each(func(g uint32, w uint64) { a.add(groups[g], w) })

@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/agg/internal/aggtest"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
@@ -38,7 +39,7 @@ func withParams(t testing.TB, s *Spec, params ...column.Value) *Spec {
 	return s
 }
 
-var testParams = map[ID][]column.Value{
+var testParams = map[accum.ID][]column.Value{
 	idPercentileCont: {column.FloatValue(schema.Float64, 0.3)},
 	idPercentileDisc: {column.FloatValue(schema.Float64, 0.7)},
 	idHistogram: {
@@ -306,7 +307,7 @@ func allSpecs(t testing.TB) []*Spec {
 
 // results returns the results of groups 0..n-1; the elements of arrays and of
 // concatenations are in no order when rows were merged, so they are sorted.
-func results(t *testing.T, s *Spec, acc Accumulator, n int) []string {
+func results(t *testing.T, s *Spec, acc accum.Accumulator, n int) []string {
 	t.Helper()
 	out := column.New(s.ResultType(), n)
 	if err := acc.Final(0, n, out); err != nil {
@@ -343,7 +344,7 @@ func TestSplitEqualsWhole(t *testing.T) {
 			}
 			part := s.New()
 			part.Grow(groups)
-			for _, acc := range []Accumulator{whole, part} {
+			for _, acc := range []accum.Accumulator{whole, part} {
 				if err := acc.Update(gids, n, args); err != nil {
 					t.Fatal(err)
 				}
@@ -353,7 +354,7 @@ func TestSplitEqualsWhole(t *testing.T) {
 			checkSingle(t, s, gids, args)
 		}
 		want := results(t, s, whole, groups)
-		for i, acc := range []Accumulator{split, absorbed} {
+		for i, acc := range []accum.Accumulator{split, absorbed} {
 			if got := results(t, s, acc, groups); !near(got, want, s.FloatSum()) && !ranksDiffer(s) {
 				t.Fatalf("%s%v distinct=%v way %d: got %v, want %v", s.Name, s.Args, s.Distinct, i, got, want)
 			}
@@ -382,7 +383,7 @@ func near(got, want []string, floats bool) bool {
 	return true
 }
 
-func mergeInto(t *testing.T, s *Spec, dst, src Accumulator, groups int) {
+func mergeInto(t *testing.T, s *Spec, dst, src accum.Accumulator, groups int) {
 	t.Helper()
 	var states []*column.Vector
 	for _, typ := range s.StateTypes() {
@@ -405,9 +406,9 @@ func mergeInto(t *testing.T, s *Spec, dst, src Accumulator, groups int) {
 	}
 }
 
-func absorbInto(t *testing.T, s *Spec, dst, src Accumulator, groups int) {
+func absorbInto(t *testing.T, s *Spec, dst, src accum.Accumulator, groups int) {
 	t.Helper()
-	a, ok := dst.(Absorber)
+	a, ok := dst.(accum.Absorber)
 	if !ok {
 		mergeInto(t, s, dst, src, groups)
 		return
@@ -492,7 +493,7 @@ func TestCorruptStates(t *testing.T) {
 		t.Helper()
 		acc := s.New()
 		acc.Grow(1)
-		if err := acc.Merge([]uint32{0}, 1, states); !errors.Is(err, ErrCorruptState) {
+		if err := acc.Merge([]uint32{0}, 1, states); !errors.Is(err, accum.ErrCorruptState) {
 			t.Errorf("%s%v: %v", s.Name, s.Args, err)
 		}
 	}
@@ -523,7 +524,7 @@ func FuzzMergeDistinct(f *testing.F) {
 		state := column.New(schema.Bytea, 1)
 		state.AppendBytes(b)
 		if err := acc.Merge([]uint32{0}, 1, []*column.Vector{state}); err != nil {
-			if !errors.Is(err, ErrCorruptState) {
+			if !errors.Is(err, accum.ErrCorruptState) {
 				t.Fatal(err)
 			}
 			return

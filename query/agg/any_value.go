@@ -3,6 +3,7 @@ package agg
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 )
 
 // anyValueDef is any_value(x): some value of the group that is not NULL. State:
@@ -14,7 +15,7 @@ var anyValueDef = definition{
 	ignoresDistinct: true,
 	result:          argType,
 	states:          func(s *Spec) []schema.Type { return s.Args },
-	open:            func(s *Spec) Accumulator { return &anyValue{spec: s, vals: column.New(s.Args[0], 0)} },
+	open:            func(s *Spec) accum.Accumulator { return &anyValue{spec: s, vals: column.New(s.Args[0], 0)} },
 }
 
 // anyValue keeps the first value of each group.
@@ -24,13 +25,13 @@ type anyValue struct {
 	vals *column.Vector
 }
 
-func (a *anyValue) Grow(n int)   { a.at = extend(a.at, n) }
+func (a *anyValue) Grow(n int)   { a.at = accum.Extend(a.at, n) }
 func (a *anyValue) Bytes() int64 { return int64(cap(a.at))*4 + a.vals.MemoryBytes() }
 
 func (a *anyValue) Update(groups []uint32, n int, args []*column.Vector) error {
 	v := args[0]
 	for i := range n {
-		g := group(groups, i)
+		g := accum.Group(groups, i)
 		if a.at[g] != 0 || v.IsNull(i) {
 			continue
 		}

@@ -3,6 +3,9 @@ package agg
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
+	"github.com/alluviumdb/alluvium/query/agg/approx"
+	"github.com/alluviumdb/alluvium/query/agg/rank"
 )
 
 // The percentiles of a merging t-digest (Dunning and Ertl, 2019), exact at the
@@ -39,12 +42,6 @@ var (
 
 const digestCompression = 100
 
-// Bounds of the compression of a t-digest.
-const (
-	minCompression = 20
-	maxCompression = 10_000
-)
-
 // digestParams validates the percentile in [0, limit], the optional compression, and the DESC flag
 // of a WITHIN GROUP call.
 func digestParams(s *Spec, params []column.Value, limit float64) ([]column.Value, error) {
@@ -61,7 +58,7 @@ func digestParams(s *Spec, params []column.Value, limit float64) ([]column.Value
 	}
 	size := column.IntValue(schema.Int32, digestCompression)
 	if len(rest) == 2 {
-		if size, err = sizeParam(s, rest[1], "compression", minCompression, maxCompression); err != nil {
+		if size, err = sizeParam(s, rest[1], "compression", approx.MinCompression, approx.MaxCompression); err != nil {
 			return nil, err
 		}
 	}
@@ -72,70 +69,72 @@ func digestParams(s *Spec, params []column.Value, limit float64) ([]column.Value
 	return out, nil
 }
 
-func openDigest(limit float64) func(s *Spec) Accumulator {
-	return func(s *Spec) Accumulator {
+func openDigest(limit float64) func(s *Spec) accum.Accumulator {
+	return func(s *Spec) accum.Accumulator {
 		desc := s.descending()
-		return NewTDigest(s.sketchConfig(1, digestCompression), func(d Quantiler) column.Value {
-			return pickAll(s, contResult(s), ranking{}, func(_ ranking, p float64) column.Value {
+		return approx.NewTDigest(s.sketchConfig(1, digestCompression), func(d approx.Quantiler) column.Value {
+			return pickAll(s, contResult(s), rank.Ranking{}, func(_ rank.Ranking, p float64) column.Value {
 				if p /= limit; desc {
 					p = 1 - p
 				}
-				return column.FloatValue(schema.Float64, d.quantile(p))
+				return column.FloatValue(schema.Float64, d.Quantile(p))
 			})
 		})
 	}
 }
 
-// Quantiler is the non-empty sketch of one group.
-type Quantiler interface {
-	// quantile estimates the p-quantile for p in [0, 1].
-	quantile(p float64) float64
-}
-
-// NewTDigest returns an accumulator of float64 values that uses t-digests with compression
-// cfg.Size. Final calls result for each non-empty group.
-//
-// The state is one bytes column: the header, the uvarint compression, the
-// uvarint numbers of -Infinity, Infinity and NaN, the uvarint number of
-// centroids, and if there are any the least and the greatest value (f64) and
-// per centroid in ascending order its mean (f64) and uvarint number of values.
-func NewTDigest(cfg Config, result func(Quantiler) column.Value) Accumulator {
-	return &tdigest{newSketches[digest](cfg), result}
-}
-
-// tdigest is a digest per group.
-type tdigest struct {
-	sketches[digest, *digest]
-	result func(Quantiler) column.Value
-}
-
-func (a *tdigest) Update(groups []uint32, n int, args []*column.Vector) error {
-	v := args[0]
-	if v.Const {
-		v = v.Flatten()
+// Percentiles from a KLL sketch (Karnin, Lang and Liberty, 2016), which returns actual input
+// values. In Pinot's PERCENTILEKLL(x, p [, K]), p is 0 to 100 and K is 8 to 65535. The default K of
+// 200 gives a rank error of 1.65% with 99% confidence. PERCENTILEEST(x, p) returns an integer.
+var (
+	percentileKLLDef = definition{
+		id:         idPercentileKLL,
+		names:      []string{"percentilekll"},
+		bind:       bindFloats,
+		rowArgs:    1,
+		paramTypes: []schema.Type{schema.Float64, schema.Int32},
+		params:     kllParams,
+		result:     fixed(schema.Float64),
+		states:     fixedStates(schema.Bytea),
+		open:       openKLL,
 	}
-	nulls := v.HasNulls()
-	for i, x := range v.Float64s[:n] {
-		if nulls && v.IsNull(i) {
-			continue
+	percentileEstDef = definition{
+		id:         idPercentileEst,
+		names:      []string{"percentileest"},
+		bind:       bindFloats,
+		rowArgs:    1,
+		paramTypes: []schema.Type{schema.Float64, schema.Int32},
+		params:     kllParams,
+		result:     fixed(schema.Int64),
+		states:     fixedStates(schema.Bytea),
+		open:       openKLL,
+	}
+)
+
+const (
+	kllK    = 200
+	kllMinK = 8
+	kllMaxK = 65535
+)
+
+// kllParams takes the percentile, then K.
+func kllParams(s *Spec, params []column.Value) ([]column.Value, error) {
+	if len(params) < 1 || len(params) > 2 || params[0].Null {
+		return nil, badParams(s)
+	}
+	p, err := fraction(s, params[0], 100)
+	if err != nil {
+		return nil, err
+	}
+	size := column.IntValue(schema.Int32, kllK)
+	if len(params) == 2 {
+		if size, err = sizeParam(s, params[1], "K", kllMinK, kllMaxK); err != nil {
+			return nil, err
 		}
-		if g := group(groups, i); !a.st[g].add(x) {
-			a.change(g, func(s *digest) { s.addSlow(x, a.cfg.Size) })
-		}
 	}
-	return nil
+	return []column.Value{p, size}, nil
 }
 
-func (a *tdigest) Final(from, to int, dst *column.Vector) error {
-	for g := from; g < to; g++ {
-		a.change(uint32(g), func(s *digest) {
-			if s.count() == 0 {
-				dst.AppendNull()
-				return
-			}
-			s.fold(a.cfg.Size)
-			dst.Append(a.result(s))
-		})
-	}
-	return nil
+func openKLL(s *Spec) accum.Accumulator {
+	return approx.NewKLL(s.sketchConfig(1, kllK), s.Params[0].F/100)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
@@ -24,7 +25,7 @@ var (
 	lastWithTimeDef  = withTimeDef(idLastWithTime, "lastwithtime", 1)
 )
 
-func argDef(id ID, name string, sign int) definition {
+func argDef(id accum.ID, name string, sign int) definition {
 	return definition{
 		id:              id,
 		names:           []string{name},
@@ -32,12 +33,12 @@ func argDef(id ID, name string, sign int) definition {
 		ignoresDistinct: true,
 		result:          argType,
 		states:          func(s *Spec) []schema.Type { return s.Args },
-		open:            func(s *Spec) Accumulator { return &argExtreme{spec: s, sign: sign} },
+		open:            func(s *Spec) accum.Accumulator { return &argExtreme{spec: s, sign: sign} },
 	}
 }
 
 // withTimeDef defines Pinot's variant, whose third argument names the type of x.
-func withTimeDef(id ID, name string, sign int) definition {
+func withTimeDef(id accum.ID, name string, sign int) definition {
 	d := argDef(id, name, sign)
 	d.rowArgs = 2
 	d.params = typeParam
@@ -86,8 +87,8 @@ type argRow struct {
 }
 
 func (a *argExtreme) Grow(n int) {
-	a.st = extend(a.st, n)
-	a.best = extend(a.best, n)
+	a.st = accum.Extend(a.st, n)
+	a.best = accum.Extend(a.best, n)
 }
 
 func (a *argExtreme) Bytes() int64 { return int64(cap(a.st))*338 + int64(cap(a.words))*8 + a.bytes }
@@ -104,7 +105,7 @@ func (a *argExtreme) Update(groups []uint32, n int, args []*column.Vector) error
 	}
 	for i := range n {
 		if !x.IsNull(i) && !by.IsNull(i) {
-			a.take(&a.st[group(groups, i)], x, i, by.Value(i))
+			a.take(&a.st[accum.Group(groups, i)], x, i, by.Value(i))
 		}
 	}
 	return nil
@@ -137,7 +138,7 @@ func compareValues(x, y column.Value) int {
 	case schema.KindBytes:
 		return kernel.CompareBytes(x.Type, x.B, y.B)
 	case schema.KindFloat32, schema.KindFloat64:
-		return cmp.Compare(orderFloat(x.F), orderFloat(y.F))
+		return cmp.Compare(accum.OrderFloat(x.F), accum.OrderFloat(y.F))
 	case schema.KindDecimal, schema.KindInterval:
 		return compareWide(x, y)
 	}
@@ -150,7 +151,7 @@ func (a *argExtreme) Merge(groups []uint32, n int, states []*column.Vector) erro
 	}
 	for i := range n {
 		if states[0].IsNull(i) != states[1].IsNull(i) {
-			return fmt.Errorf("%w: incomplete row in %s", ErrCorruptState, a.spec.Name)
+			return fmt.Errorf("%w: incomplete row in %s", accum.ErrCorruptState, a.spec.Name)
 		}
 	}
 	return a.Update(groups, n, states)

@@ -7,6 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
@@ -55,7 +56,7 @@ func TestWithTime(t *testing.T) {
 func TestArgRejectsIncompleteState(t *testing.T) {
 	acc := resolve(t, "arg_min", false, fn.Postgres, schema.Int32, schema.Int32).New()
 	acc.Grow(1)
-	if err := acc.Merge(nil, 1, []*column.Vector{vec(schema.Int32, 1), vec(schema.Int32, nil)}); !errors.Is(err, ErrCorruptState) {
+	if err := acc.Merge(nil, 1, []*column.Vector{vec(schema.Int32, 1), vec(schema.Int32, nil)}); !errors.Is(err, accum.ErrCorruptState) {
 		t.Error(err)
 	}
 }

@@ -3,6 +3,7 @@ package agg
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 )
 
 // arrayAggDef is array_agg(x): all values, NULLs included, in the order in
@@ -15,7 +16,7 @@ var arrayAggDef = definition{
 	}),
 	result: func(s *Spec) schema.Type { return s.Args[0].AsList() },
 	states: func(s *Spec) []schema.Type { return []schema.Type{s.Args[0].AsList()} },
-	open:   func(s *Spec) Accumulator { return &arrayAgg{spec: s, vals: column.New(s.Args[0], 0)} },
+	open:   func(s *Spec) accum.Accumulator { return &arrayAgg{spec: s, vals: column.New(s.Args[0], 0)} },
 }
 
 // arrayAgg keeps all values in one vector and a chain of rows per group.
@@ -27,8 +28,8 @@ type arrayAgg struct {
 }
 
 func (a *arrayAgg) Grow(n int) {
-	a.first = extend(a.first, n)
-	a.last = extend(a.last, n)
+	a.first = accum.Extend(a.first, n)
+	a.last = accum.Extend(a.last, n)
 }
 
 func (a *arrayAgg) Bytes() int64 {
@@ -37,7 +38,7 @@ func (a *arrayAgg) Bytes() int64 {
 
 func (a *arrayAgg) Update(groups []uint32, n int, args []*column.Vector) error {
 	for i := range n {
-		a.add(group(groups, i), args[0], i)
+		a.add(accum.Group(groups, i), args[0], i)
 	}
 	return nil
 }
@@ -60,14 +61,14 @@ func (a *arrayAgg) Merge(groups []uint32, n int, states []*column.Vector) error 
 	}
 	v := flat(states[0])
 	if v.Elems == nil || v.Elems.Kind() != a.vals.Kind() {
-		return ErrCorruptState
+		return accum.ErrCorruptState
 	}
 	for i := range n {
 		if v.IsNull(i) {
 			continue
 		}
 		for j := v.Offsets[i]; j < v.Offsets[i+1]; j++ {
-			a.add(group(groups, i), v.Elems, int(j))
+			a.add(accum.Group(groups, i), v.Elems, int(j))
 		}
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
@@ -84,7 +85,7 @@ func benchArgs(s *Spec) []*column.Vector {
 }
 
 // growing lists aggregates that keep allocating in steady state.
-var growing = []ID{
+var growing = []accum.ID{
 	idRawKLL, idRawTDigest, idRawEst, idStoredKLL, idStoredTDigest, idStoredEst, idFrequentStrings, idRawCPC, idStoredCPC,
 	idArrayAgg, idStringAgg, idPercentileCont, idPercentileDisc, idPercentile, idMode,
 	idPercentileKLL, idPercentileEst, idApproxPercentile, idPercentileTDigest,

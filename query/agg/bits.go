@@ -3,6 +3,7 @@ package agg
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 )
 
 // Bitwise aggregates over integers. State: the running value, NULL for no rows.
@@ -12,7 +13,7 @@ var (
 	bitXorDef = bitsDef(idBitXor, "bit_xor", func(a, b int64) int64 { return a ^ b })
 )
 
-func bitsDef(id ID, name string, f func(a, b int64) int64) definition {
+func bitsDef(id accum.ID, name string, f func(a, b int64) int64) definition {
 	return definition{
 		id:              id,
 		names:           []string{name},
@@ -20,7 +21,7 @@ func bitsDef(id ID, name string, f func(a, b int64) int64) definition {
 		ignoresDistinct: name != "bit_xor",
 		result:          argType,
 		states:          func(s *Spec) []schema.Type { return []schema.Type{s.Args[0]} },
-		open:            func(s *Spec) Accumulator { return &bitwise{spec: s, f: f} },
+		open:            func(s *Spec) accum.Accumulator { return &bitwise{spec: s, f: f} },
 	}
 }
 
@@ -31,7 +32,7 @@ type bitwise struct {
 	bits []int64
 }
 
-func (a *bitwise) Grow(n int)   { a.any, a.bits = extend(a.any, n), extend(a.bits, n) }
+func (a *bitwise) Grow(n int)   { a.any, a.bits = accum.Extend(a.any, n), accum.Extend(a.bits, n) }
 func (a *bitwise) Bytes() int64 { return int64(cap(a.any)) + 8*int64(cap(a.bits)) }
 
 func (a *bitwise) Update(groups []uint32, n int, args []*column.Vector) error {
@@ -40,7 +41,7 @@ func (a *bitwise) Update(groups []uint32, n int, args []*column.Vector) error {
 		if v.IsNull(i) {
 			continue
 		}
-		g, x := group(groups, i), v.Value(i).I
+		g, x := accum.Group(groups, i), v.Value(i).I
 		if a.any[g] {
 			x = a.f(a.bits[g], x)
 		}

@@ -3,6 +3,7 @@ package agg
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 )
 
 // boolAndDef (also every) and boolOrDef. State: the boolean, NULL for no rows.
@@ -11,7 +12,7 @@ var (
 	boolOrDef  = boolDef(idBoolOr, true, "bool_or")
 )
 
-func boolDef(id ID, decides bool, names ...string) definition {
+func boolDef(id accum.ID, decides bool, names ...string) definition {
 	return definition{
 		id:              id,
 		names:           names,
@@ -19,7 +20,7 @@ func boolDef(id ID, decides bool, names ...string) definition {
 		ignoresDistinct: true,
 		result:          fixed(schema.Bool),
 		states:          fixedStates(schema.Bool),
-		open:            func(s *Spec) Accumulator { return &boolean{spec: s, decides: decides} },
+		open:            func(s *Spec) accum.Accumulator { return &boolean{spec: s, decides: decides} },
 	}
 }
 
@@ -30,7 +31,7 @@ type boolean struct {
 	st      []uint8 // 0 no rows, 1 undecided, 2 decided
 }
 
-func (a *boolean) Grow(n int)   { a.st = extend(a.st, n) }
+func (a *boolean) Grow(n int)   { a.st = accum.Extend(a.st, n) }
 func (a *boolean) Bytes() int64 { return int64(cap(a.st)) }
 
 func (a *boolean) Update(groups []uint32, n int, args []*column.Vector) error {
@@ -43,7 +44,7 @@ func (a *boolean) Update(groups []uint32, n int, args []*column.Vector) error {
 		if x == a.decides {
 			st = 2
 		}
-		g := group(groups, i)
+		g := accum.Group(groups, i)
 		a.st[g] = max(a.st[g], st)
 	}
 	return nil

@@ -5,6 +5,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
@@ -18,7 +19,7 @@ var countDef = definition{
 	},
 	result: fixed(schema.Int64),
 	states: fixedStates(schema.Int64),
-	open:   func(s *Spec) Accumulator { return &count{spec: s} },
+	open:   func(s *Spec) accum.Accumulator { return &count{spec: s} },
 }
 
 // count holds the number of non-NULL rows per group.
@@ -27,7 +28,7 @@ type count struct {
 	n    []int64
 }
 
-func (a *count) Grow(n int)   { a.n = extend(a.n, n) }
+func (a *count) Grow(n int)   { a.n = accum.Extend(a.n, n) }
 func (a *count) Bytes() int64 { return int64(cap(a.n)) * 8 }
 
 func (a *count) Update(groups []uint32, n int, args []*column.Vector) error {
@@ -70,9 +71,9 @@ func (a *count) Merge(groups []uint32, n int, states []*column.Vector) error {
 	v := flat(states[0])
 	for i := range n {
 		if v.IsNull(i) || v.Int64s[i] < 0 {
-			return fmt.Errorf("%w: invalid count %d", ErrCorruptState, v.Int64s[i])
+			return fmt.Errorf("%w: invalid count %d", accum.ErrCorruptState, v.Int64s[i])
 		}
-		a.n[group(groups, i)] += v.Int64s[i]
+		a.n[accum.Group(groups, i)] += v.Int64s[i]
 	}
 	return nil
 }

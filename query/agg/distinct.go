@@ -7,6 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
@@ -17,7 +18,7 @@ import (
 // bits, and otherwise its ID in an intern table.
 //
 // The state is one bytes column: the header, the uvarint number of tuples, and for each argument of
-// each tuple a NULL flag byte and the value (appendValue). See distinct_state.go for the compact
+// each tuple a NULL flag byte and the value (AppendValue). See distinct_state.go for the compact
 // encoding of 64-bit kinds.
 type distinct struct {
 	spec  *Spec
@@ -64,7 +65,7 @@ func (a *distinct) word() bool {
 	return false
 }
 
-func (a *distinct) Grow(n int) { a.n = extend(a.n, n) }
+func (a *distinct) Grow(n int) { a.n = accum.Extend(a.n, n) }
 
 func (a *distinct) Bytes() int64 {
 	b := a.pairs.Bytes() + int64(cap(a.n))*4 + int64(cap(a.listed)+cap(a.starts))*8
@@ -136,7 +137,7 @@ func (a *distinct) updateWords(groups []uint32, n int, v *column.Vector) {
 func addWords[T any](a *distinct, groups []uint32, vals []T, nulls column.Bitmap, word func(T) uint64) {
 	for i, x := range vals {
 		if nulls == nil || !nulls.Get(i) {
-			a.add(group(groups, i), word(x))
+			a.add(accum.Group(groups, i), word(x))
 		}
 	}
 }
@@ -160,7 +161,7 @@ func (a *distinct) updateWide(groups []uint32, n int, args []*column.Vector) {
 		if args[0].IsNull(i) && !a.keepsNull() {
 			continue
 		}
-		a.add(group(groups, i), uint64(a.internRow(args, i)))
+		a.add(accum.Group(groups, i), uint64(a.internRow(args, i)))
 	}
 }
 
@@ -279,7 +280,7 @@ func (a *distinct) State(from, to int, dst []*column.Vector) error {
 	}
 	vals := a.values(words)
 	for g := range to - from {
-		buf = appendHeader(buf[:0], a.spec.ID)
+		buf = accum.AppendHeader(buf[:0], a.spec.ID)
 		buf = binary.AppendUvarint(buf, uint64(starts[g+1]-starts[g]))
 		for i := starts[g]; i < starts[g+1]; i++ {
 			buf = appendTuple(buf, vals, i)
@@ -295,7 +296,7 @@ func appendTuple(dst []byte, vals []*column.Vector, i int) []byte {
 			dst = append(dst, 1)
 			continue
 		}
-		dst = appendValue(append(dst, 0), v, i)
+		dst = accum.AppendValue(append(dst, 0), v, i)
 	}
 	return dst
 }
@@ -307,10 +308,10 @@ func (a *distinct) Merge(groups []uint32, n int, states []*column.Vector) error 
 	args := make([]*column.Vector, len(a.spec.Args))
 	for i := range n {
 		if states[0].IsNull(i) {
-			return ErrCorruptState
+			return accum.ErrCorruptState
 		}
 		if b := states[0].Bytes(i); isWordSet(b) {
-			if err := a.mergeWordSet(group(groups, i), b); err != nil {
+			if err := a.mergeWordSet(accum.Group(groups, i), b); err != nil {
 				return err
 			}
 			continue
@@ -320,7 +321,7 @@ func (a *distinct) Merge(groups []uint32, n int, states []*column.Vector) error 
 		}
 		one := make([]uint32, args[0].N)
 		for j := range one {
-			one[j] = group(groups, i)
+			one[j] = accum.Group(groups, i)
 		}
 		if err := a.Update(one, len(one), args); err != nil {
 			return err
@@ -331,31 +332,31 @@ func (a *distinct) Merge(groups []uint32, n int, states []*column.Vector) error 
 
 // decode reads an encoded set into args.
 func (a *distinct) decode(b []byte, args []*column.Vector) error {
-	b, err := readHeader(b, a.spec.ID)
+	b, err := accum.ReadHeader(b, a.spec.ID)
 	if err != nil {
 		return err
 	}
-	d := decoder{rest: b}
-	n := d.length()
+	d := accum.Decoder{Rest: b}
+	n := d.Length()
 	for k, t := range a.spec.Args {
 		args[k] = column.New(t, n)
 	}
 	for range n {
 		for _, v := range args {
-			if d.take(1)[0] != 0 && !d.failed {
+			if d.Take(1)[0] != 0 && !d.Failed {
 				v.AppendNull()
 				continue
 			}
-			d.value(v)
+			d.Value(v)
 		}
-		if d.failed {
+		if d.Failed {
 			break
 		}
 	}
-	if len(d.rest) > 0 {
-		d.failed = true
+	if len(d.Rest) > 0 {
+		d.Failed = true
 	}
-	return d.err("set of distinct values")
+	return d.Err("set of distinct values")
 }
 
 func (a *distinct) Final(from, to int, dst *column.Vector) error {

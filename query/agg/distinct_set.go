@@ -1,6 +1,9 @@
 package agg
 
-import "github.com/alluviumdb/alluvium/query/kernel"
+import (
+	"github.com/alluviumdb/alluvium/query/agg/accum"
+	"github.com/alluviumdb/alluvium/query/kernel"
+)
 
 // groupWords is a set of (group, word) pairs with lazy hashing. Words known to be unique, such as
 // the first state merged into a group, are appended to a list. They move to the hash set only when
@@ -84,7 +87,7 @@ func (s *groupWords) begin(g uint32) {
 	if s.mixed {
 		s.hash(g)
 	}
-	s.first = extend(s.first, int(g)+1)
+	s.first = accum.Extend(s.first, int(g)+1)
 	s.first[g] = uint32(len(s.groups)) + 1
 }
 

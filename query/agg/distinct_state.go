@@ -7,12 +7,13 @@ import (
 	"math/bits"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
 // Version 2 of the DISTINCT state, for kinds of at most 64 bits, is the header, the uvarint number
 // of values, the form (u8), and:
-//   - form 0: the values in any order, encoded as by appendValue;
+//   - form 0: the values in any order, encoded as by AppendValue;
 //   - form 1, for dense integers: the minimum (u64), the uvarint number of blocks, and a bitmap of
 //     u64 blocks in which bit i represents minimum + i.
 //
@@ -95,33 +96,33 @@ func isWordSet(b []byte) bool { return len(b) > 2 && b[2] == distinctVersion }
 
 // mergeWordSet adds the values of an encoded set to a group.
 func (a *distinct) mergeWordSet(g uint32, b []byte) error {
-	if id := ID(binary.LittleEndian.Uint16(b)); id != a.spec.ID || !a.word() || a.keepsNull() {
-		return fmt.Errorf("%w: unexpected state encoding for aggregation %d", ErrCorruptState, id)
+	if id := accum.ID(binary.LittleEndian.Uint16(b)); id != a.spec.ID || !a.word() || a.keepsNull() {
+		return fmt.Errorf("%w: unexpected state encoding for aggregation %d", accum.ErrCorruptState, id)
 	}
 	if a.fresh = a.n[g] == 0; a.fresh {
 		a.pairs.begin(g)
 	}
 	defer func() { a.fresh = false }()
-	d := decoder{rest: b[3:]}
-	n := d.uvarint()
-	switch d.take(1)[0] {
+	d := accum.Decoder{Rest: b[3:]}
+	n := d.Uvarint()
+	switch d.Take(1)[0] {
 	case distinctWords:
 		a.mergeWords(g, &d, n)
 	case distinctBitmap:
 		a.mergeBitmap(g, &d, n)
 	default:
-		d.failed = true
+		d.Failed = true
 	}
-	d.failed = d.failed || len(d.rest) > 0
-	return d.err("set of distinct values")
+	d.Failed = d.Failed || len(d.Rest) > 0
+	return d.Err("set of distinct values")
 }
 
-func (a *distinct) mergeWords(g uint32, d *decoder, n uint64) {
+func (a *distinct) mergeWords(g uint32, d *accum.Decoder, n uint64) {
 	width := a.wordWidth()
-	if d.failed = d.failed || n > uint64(len(d.rest)/width); d.failed {
+	if d.Failed = d.Failed || n > uint64(len(d.Rest)/width); d.Failed {
 		return
 	}
-	vals := d.take(int(n) * width)
+	vals := d.Take(int(n) * width)
 	le := binary.LittleEndian
 	for ; len(vals) >= width; vals = vals[width:] {
 		switch a.spec.Args[0].Kind() {
@@ -139,12 +140,12 @@ func (a *distinct) mergeWords(g uint32, d *decoder, n uint64) {
 	}
 }
 
-func (a *distinct) mergeBitmap(g uint32, d *decoder, n uint64) {
-	least, blocks := int64(binary.LittleEndian.Uint64(d.take(8))), d.uvarint()
-	if d.failed = d.failed || blocks == 0 || blocks > uint64(len(d.rest)/8) || isFloat(a.spec.Args[0]); d.failed {
+func (a *distinct) mergeBitmap(g uint32, d *accum.Decoder, n uint64) {
+	least, blocks := int64(binary.LittleEndian.Uint64(d.Take(8))), d.Uvarint()
+	if d.Failed = d.Failed || blocks == 0 || blocks > uint64(len(d.Rest)/8) || isFloat(a.spec.Args[0]); d.Failed {
 		return
 	}
-	set := d.take(int(blocks) * 8)
+	set := d.Take(int(blocks) * 8)
 	lo, hi := int64(math.MinInt64), int64(math.MaxInt64)
 	switch a.spec.Args[0].Kind() {
 	case schema.KindInt32:
@@ -158,11 +159,11 @@ func (a *distinct) mergeBitmap(g uint32, d *decoder, n uint64) {
 		for ; b != 0; b &= b - 1 {
 			w := uint64(least) + at + uint64(bits.TrailingZeros64(b))
 			if x := int64(w); x < least || x < lo || x > hi {
-				d.failed = true
+				d.Failed = true
 				return
 			}
 			a.add(g, w)
 		}
 	}
-	d.failed = n != 0
+	d.Failed = n != 0
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
@@ -61,7 +62,7 @@ func TestWordSetVersion1(t *testing.T) {
 func TestWordSetCorrupt(t *testing.T) {
 	f := func(typ schema.Type, name, b string) {
 		t.Helper()
-		if err := mergeBytes(resolve(t, name, true, fn.Postgres, typ), []byte(b)); !errors.Is(err, ErrCorruptState) {
+		if err := mergeBytes(resolve(t, name, true, fn.Postgres, typ), []byte(b)); !errors.Is(err, accum.ErrCorruptState) {
 			t.Errorf("%x: %v", b, err)
 		}
 	}

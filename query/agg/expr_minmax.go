@@ -6,6 +6,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
@@ -13,7 +14,7 @@ import (
 // tiesDef implements EXPRMIN(x, by, …) and EXPRMAX. It returns the list of x for all rows tied
 // for the minimum or maximum by, or a list of one NULL for no rows. Rows with a NULL in by are
 // skipped. States: the list and the by values, NULL for no rows.
-func tiesDef(id ID, name string, sign int) *definition {
+func tiesDef(id accum.ID, name string, sign int) *definition {
 	return &definition{
 		id: id, names: []string{name}, pinotOnly: true,
 		bind: func(args []schema.Type, _ fn.Dialect) ([]schema.Type, bool) {
@@ -22,7 +23,7 @@ func tiesDef(id ID, name string, sign int) *definition {
 		},
 		result: func(s *Spec) schema.Type { return s.Args[0].AsList() },
 		states: func(s *Spec) []schema.Type { return append([]schema.Type{s.Args[0].AsList()}, s.Args[1:]...) },
-		open:   func(s *Spec) Accumulator { return &ties{spec: s, sign: sign} },
+		open:   func(s *Spec) accum.Accumulator { return &ties{spec: s, sign: sign} },
 	}
 }
 
@@ -42,7 +43,7 @@ type tied struct {
 // tiedBytes estimates the overhead of a tied, excluding its values.
 const tiedBytes = 512
 
-func (a *ties) Grow(n int)   { a.st = extend(a.st, n) }
+func (a *ties) Grow(n int)   { a.st = accum.Extend(a.st, n) }
 func (a *ties) Bytes() int64 { return int64(cap(a.st))*32 + a.bytes }
 
 // admits reports whether row i ties or beats the group's best. A better row resets the group.
@@ -79,7 +80,7 @@ func (a *ties) add(t *tied, v *column.Vector, from, to int) {
 
 func (a *ties) Update(groups []uint32, n int, args []*column.Vector) error {
 	for i := range n {
-		if t := &a.st[group(groups, i)]; a.admits(t, args[1:], i) {
+		if t := &a.st[accum.Group(groups, i)]; a.admits(t, args[1:], i) {
 			a.add(t, args[0], i, i+1)
 		}
 	}
@@ -92,10 +93,10 @@ func (a *ties) Merge(groups []uint32, n int, states []*column.Vector) error {
 	}
 	lists := flat(states[0])
 	if lists.Elems.Kind() != a.spec.Args[0].Kind() {
-		return fmt.Errorf("%w: the state of %s has unexpected type %s", ErrCorruptState, a.spec.Name, lists.Type)
+		return fmt.Errorf("%w: the state of %s has unexpected type %s", accum.ErrCorruptState, a.spec.Name, lists.Type)
 	}
 	for i := range n {
-		if t := &a.st[group(groups, i)]; a.admits(t, states[1:], i) {
+		if t := &a.st[accum.Group(groups, i)]; a.admits(t, states[1:], i) {
 			a.add(t, lists.Elems, int(lists.Offsets[i]), int(lists.Offsets[i+1]))
 		}
 	}

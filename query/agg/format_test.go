@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strconv"
 	"testing"
+
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 )
 
 // TestStatesAreDocumented requires a row in FORMAT.md for every aggregate.
@@ -13,7 +15,7 @@ func TestStatesAreDocumented(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	documented := map[ID]bool{}
+	documented := map[accum.ID]bool{}
 	for _, m := range regexp.MustCompile(`(?m)^\| (\d+)(?:(, |–)(\d+))? \|`).FindAllStringSubmatch(string(doc), -1) {
 		from, _ := strconv.Atoi(m[1])
 		to := from
@@ -21,7 +23,7 @@ func TestStatesAreDocumented(t *testing.T) {
 			to, _ = strconv.Atoi(m[3])
 		}
 		for id := from; id <= to; id++ {
-			documented[ID(id)] = true
+			documented[accum.ID(id)] = true
 		}
 	}
 	for _, d := range definitions {

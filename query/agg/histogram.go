@@ -7,6 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
@@ -22,7 +23,7 @@ var histogramDef = definition{
 	params:     histogramParams,
 	result:     fixed(schema.Float64.AsList()),
 	states:     fixedStates(schema.Bytea),
-	open: func(s *Spec) Accumulator {
+	open: func(s *Spec) accum.Accumulator {
 		return &histogram{spec: s, lower: s.Params[0].F, upper: s.Params[1].F, bins: int(s.Params[2].I)}
 	},
 }
@@ -66,7 +67,7 @@ type histogram struct {
 	counts       []int64
 }
 
-func (a *histogram) Grow(n int)   { a.counts = extend(a.counts, n*a.bins) }
+func (a *histogram) Grow(n int)   { a.counts = accum.Extend(a.counts, n*a.bins) }
 func (a *histogram) Bytes() int64 { return int64(cap(a.counts)) * 8 }
 
 func (a *histogram) Update(groups []uint32, n int, args []*column.Vector) error {
@@ -78,7 +79,7 @@ func (a *histogram) Update(groups []uint32, n int, args []*column.Vector) error 
 			continue
 		}
 		bin := min(int((x-a.lower)*scale), a.bins-1)
-		a.counts[int(group(groups, i))*a.bins+bin]++
+		a.counts[int(accum.Group(groups, i))*a.bins+bin]++
 	}
 	return nil
 }
@@ -89,7 +90,7 @@ func (a *histogram) of(g int) []int64 { return a.counts[g*a.bins : (g+1)*a.bins]
 func (a *histogram) State(from, to int, dst []*column.Vector) error {
 	var buf []byte
 	for g := from; g < to; g++ {
-		buf = appendHeader(buf[:0], a.spec.ID)
+		buf = accum.AppendHeader(buf[:0], a.spec.ID)
 		for _, c := range a.of(g) {
 			buf = binary.AppendUvarint(buf, uint64(c))
 		}
@@ -104,20 +105,20 @@ func (a *histogram) Merge(groups []uint32, n int, states []*column.Vector) error
 	}
 	for i := range n {
 		if states[0].IsNull(i) {
-			return ErrCorruptState
+			return accum.ErrCorruptState
 		}
-		b, err := readHeader(states[0].Bytes(i), a.spec.ID)
+		b, err := accum.ReadHeader(states[0].Bytes(i), a.spec.ID)
 		if err != nil {
 			return err
 		}
-		d := decoder{rest: b}
+		d := accum.Decoder{Rest: b}
 		for bin := range a.bins {
-			c := d.uvarint()
-			d.failed = d.failed || c > maxCount
-			a.counts[int(group(groups, i))*a.bins+bin] += int64(c)
+			c := d.Uvarint()
+			d.Failed = d.Failed || c > accum.MaxCount
+			a.counts[int(accum.Group(groups, i))*a.bins+bin] += int64(c)
 		}
-		d.failed = d.failed || len(d.rest) > 0
-		if err := d.err("histogram"); err != nil {
+		d.Failed = d.Failed || len(d.Rest) > 0
+		if err := d.Err("histogram"); err != nil {
 			return err
 		}
 	}

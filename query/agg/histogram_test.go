@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
@@ -46,7 +47,7 @@ func TestHistogramCorruptStates(t *testing.T) {
 	for _, b := range []string{"", "\x24\x00\x01", "\x24\x00\x01\x00\x00\x00", "\x24\x00\x01\x00\x00\x00\x00\x00", "\x24\x00\x01\xff\xff\xff\xff\xff\xff\xff\xff\x01\x00\x00\x00"} {
 		acc := resolve(t, "histogram", false, fn.Postgres, schema.Float64).New()
 		acc.Grow(1)
-		if err := acc.Merge(nil, 1, []*column.Vector{vec(schema.Bytea, b)}); !errors.Is(err, ErrCorruptState) {
+		if err := acc.Merge(nil, 1, []*column.Vector{vec(schema.Bytea, b)}); !errors.Is(err, accum.ErrCorruptState) {
 			t.Errorf("%x: %v", b, err)
 		}
 	}

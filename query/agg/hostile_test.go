@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil/hostile"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 	raw "github.com/alluviumdb/alluvium/query/sketch"
@@ -59,7 +60,7 @@ func (c hostileCall) run(rows ...[]column.Value) (*column.Vector, error) {
 		func() error { merged.Grow(2); return merged.Merge([]uint32{0, 0}, 2, states) },
 		func() error { return merged.Final(0, 2, out) },
 	} {
-		if Growth(partial, 2, 2, len(rows))+partial.Bytes()+merged.Bytes() > hostileMemoryLimit {
+		if accum.Growth(partial, 2, 2, len(rows))+partial.Bytes()+merged.Bytes() > hostileMemoryLimit {
 			return nil, sqlerr.New(sqlerr.OutOfMemory, "out of memory")
 		}
 		if err := step(); err != nil {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
@@ -16,7 +17,7 @@ var (
 	maxDef = extremeDef(idMax, "max", 1)
 )
 
-func extremeDef(id ID, name string, sign int) definition {
+func extremeDef(id accum.ID, name string, sign int) definition {
 	return definition{
 		id:              id,
 		names:           []string{name},
@@ -24,7 +25,7 @@ func extremeDef(id ID, name string, sign int) definition {
 		ignoresDistinct: true,
 		result:          extremeResult,
 		states:          func(s *Spec) []schema.Type { return s.Args },
-		open:            func(s *Spec) Accumulator { return newExtreme(s, sign) },
+		open:            func(s *Spec) accum.Accumulator { return newExtreme(s, sign) },
 	}
 }
 
@@ -44,7 +45,7 @@ func extremeResult(s *Spec) schema.Type {
 	return t
 }
 
-func newExtreme(s *Spec, sign int) Accumulator {
+func newExtreme(s *Spec, sign int) accum.Accumulator {
 	switch s.Args[0].Kind() {
 	case schema.KindInt32:
 		return &numericExtreme[int32]{spec: s, sign: sign, of: int32s, fold: kernel.MinMaxInt32}
@@ -57,7 +58,7 @@ func newExtreme(s *Spec, sign int) Accumulator {
 	case schema.KindBytes:
 		return &bytesExtreme{spec: s, sign: sign}
 	case schema.KindDecimal:
-		return newNumerics(s, func(s *Spec) Accumulator { return &wideExtreme{spec: s, sign: sign} })
+		return newNumerics(s, func(s *Spec) accum.Accumulator { return &wideExtreme{spec: s, sign: sign} })
 	}
 	return &wideExtreme{spec: s, sign: sign}
 }
@@ -85,8 +86,8 @@ type numericExtreme[T number] struct {
 }
 
 func (a *numericExtreme[T]) Grow(n int) {
-	a.val = extend(a.val, n)
-	a.seen = extend(a.seen, n)
+	a.val = accum.Extend(a.val, n)
+	a.seen = accum.Extend(a.seen, n)
 }
 
 func (a *numericExtreme[T]) Bytes() int64 { return int64(cap(a.val)) * 9 }
@@ -102,7 +103,7 @@ func (a *numericExtreme[T]) Update(groups []uint32, n int, args []*column.Vector
 	case v.HasNulls():
 		for i, x := range vals {
 			if !v.Nulls.Get(i) {
-				a.take(group(groups, i), x)
+				a.take(accum.Group(groups, i), x)
 			}
 		}
 	case groups == nil && a.fold != nil:
@@ -111,7 +112,7 @@ func (a *numericExtreme[T]) Update(groups []uint32, n int, args []*column.Vector
 		a.take(0, hi)
 	case groups == nil || a.float:
 		for i, x := range vals {
-			a.take(group(groups, i), x)
+			a.take(accum.Group(groups, i), x)
 		}
 	case a.sign < 0:
 		a.minGroups(groups, vals)

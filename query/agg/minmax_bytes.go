@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 )
 
 // bytesExtreme is min or max of text and other bytes, in byte order.
@@ -14,7 +15,7 @@ type bytesExtreme struct {
 	bytes int64
 }
 
-func (a *bytesExtreme) Grow(n int)   { a.val = extend(a.val, n) }
+func (a *bytesExtreme) Grow(n int)   { a.val = accum.Extend(a.val, n) }
 func (a *bytesExtreme) Bytes() int64 { return int64(cap(a.val))*24 + a.bytes }
 
 func (a *bytesExtreme) Update(groups []uint32, n int, args []*column.Vector) error {
@@ -23,7 +24,7 @@ func (a *bytesExtreme) Update(groups []uint32, n int, args []*column.Vector) err
 		if v.IsNull(i) {
 			continue
 		}
-		g, x := group(groups, i), v.Bytes(i)
+		g, x := accum.Group(groups, i), v.Bytes(i)
 		cur := a.val[g]
 		if cur != nil && bytes.Compare(x, cur)*a.sign <= 0 {
 			continue

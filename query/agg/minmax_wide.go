@@ -3,6 +3,7 @@ package agg
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
@@ -17,8 +18,8 @@ type wideExtreme struct {
 }
 
 func (a *wideExtreme) Grow(n int) {
-	a.val = extend(a.val, n)
-	a.seen = extend(a.seen, n)
+	a.val = accum.Extend(a.val, n)
+	a.seen = accum.Extend(a.seen, n)
 }
 
 func (a *wideExtreme) Bytes() int64 { return int64(cap(a.val))*160 + a.digits }
@@ -30,7 +31,7 @@ func (a *wideExtreme) Update(groups []uint32, n int, args []*column.Vector) erro
 		if x.Null {
 			continue
 		}
-		g := group(groups, i)
+		g := accum.Group(groups, i)
 		if !a.seen[g] || compareWide(x, a.val[g])*a.sign > 0 {
 			a.digits -= int64(cap(a.val[g].B))
 			a.val[g], a.seen[g] = copyInto(a.val[g], x), true

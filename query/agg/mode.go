@@ -3,6 +3,8 @@ package agg
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
+	"github.com/alluviumdb/alluvium/query/agg/rank"
 )
 
 // modeDef is mode() WITHIN GROUP (ORDER BY x), the most frequent value. The first in sort order
@@ -21,10 +23,10 @@ var modeDef = definition{
 	},
 	result: argType,
 	states: fixedStates(schema.Bytea),
-	open:   func(s *Spec) Accumulator { return newValueCounts(s.rankConfig(false), appendMode) },
+	open:   func(s *Spec) accum.Accumulator { return rank.New(s.rankConfig(false), appendMode) },
 }
 
-func appendMode(dst *column.Vector, r ranking) error {
-	dst.Append(r.mode())
+func appendMode(dst *column.Vector, r rank.Ranking) error {
+	dst.Append(r.Mode())
 	return nil
 }

@@ -7,16 +7,17 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 )
 
 // momentDef defines sample SKEWNESS(x) or excess KURTOSIS(x). States: the five fields of powerSums,
 // as float64.
-func momentDef(id ID, name string, final func(powerSums) float64) *definition {
+func momentDef(id accum.ID, name string, final func(powerSums) float64) *definition {
 	return &definition{
 		id: id, names: []string{name}, pinotOnly: true, bind: bindFloats,
 		result: fixed(schema.Float64),
 		states: fixedStates(slices.Repeat([]schema.Type{schema.Float64}, 5)...),
-		open:   func(s *Spec) Accumulator { return &momentSums{spec: s, final: final} },
+		open:   func(s *Spec) accum.Accumulator { return &momentSums{spec: s, final: final} },
 	}
 }
 
@@ -69,14 +70,14 @@ type momentSums struct {
 	st    []powerSums
 }
 
-func (a *momentSums) Grow(n int)   { a.st = extend(a.st, n) }
+func (a *momentSums) Grow(n int)   { a.st = accum.Extend(a.st, n) }
 func (a *momentSums) Bytes() int64 { return int64(cap(a.st)) * 40 }
 
 func (a *momentSums) Update(groups []uint32, n int, args []*column.Vector) error {
 	v := flat(args[0])
 	for i, x := range v.Float64s[:n] {
 		if !v.IsNull(i) {
-			a.st[group(groups, i)].add(powerSums{n: 1, mean: x})
+			a.st[accum.Group(groups, i)].add(powerSums{n: 1, mean: x})
 		}
 	}
 	return nil
@@ -92,9 +93,9 @@ func (a *momentSums) Merge(groups []uint32, n int, states []*column.Vector) erro
 	}
 	for i := range n {
 		if !(s[0][i] >= 0) {
-			return fmt.Errorf("%w: invalid count %v", ErrCorruptState, s[0][i])
+			return fmt.Errorf("%w: invalid count %v", accum.ErrCorruptState, s[0][i])
 		}
-		a.st[group(groups, i)].add(powerSums{s[0][i], s[1][i], s[2][i], s[3][i], s[4][i]})
+		a.st[accum.Group(groups, i)].add(powerSums{s[0][i], s[1][i], s[2][i], s[3][i], s[4][i]})
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package agg
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 )
 
 // numerics aggregates NUMERIC input that arrives as scaled int64 or as Decimals. It has one integer
@@ -10,19 +11,19 @@ import (
 // results are read.
 type numerics struct {
 	spec   *Spec
-	open   func(*Spec) Accumulator // for Decimals
+	open   func(*Spec) accum.Accumulator // for Decimals
 	groups int
 	parts  []scaledPart
-	all    Accumulator // Decimal accumulator, created lazily
+	all    accum.Accumulator // Decimal accumulator, created lazily
 }
 
 // scaledPart aggregates the integers of one scale.
 type scaledPart struct {
 	spec Spec
-	acc  Accumulator
+	acc  accum.Accumulator
 }
 
-func newNumerics(s *Spec, open func(*Spec) Accumulator) *numerics {
+func newNumerics(s *Spec, open func(*Spec) accum.Accumulator) *numerics {
 	return &numerics{spec: s, open: open}
 }
 
@@ -40,7 +41,7 @@ func (s *Spec) AcceptsScaled() bool {
 }
 
 // part returns the accumulator of a scale.
-func (a *numerics) part(scale uint8) Accumulator {
+func (a *numerics) part(scale uint8) accum.Accumulator {
 	for i := range a.parts {
 		if a.parts[i].spec.Args[0].Scale == scale {
 			return a.parts[i].acc
@@ -55,7 +56,7 @@ func (a *numerics) part(scale uint8) Accumulator {
 }
 
 // decimals returns the accumulator of Decimals.
-func (a *numerics) decimals() Accumulator {
+func (a *numerics) decimals() accum.Accumulator {
 	if a.all == nil {
 		a.all = a.open(a.spec)
 		a.all.Grow(a.groups)
@@ -91,10 +92,10 @@ func (a *numerics) Growth(groups, rows int) int64 {
 	}
 	n := int64(0)
 	for i := range a.parts {
-		n += Growth(a.parts[i].acc, a.groups, groups, rows)
+		n += accum.Growth(a.parts[i].acc, a.groups, groups, rows)
 	}
 	if a.all != nil {
-		n += Growth(a.all, a.groups, groups, rows)
+		n += accum.Growth(a.all, a.groups, groups, rows)
 	}
 	return n
 }
@@ -118,11 +119,11 @@ func (a *numerics) Merge(groups []uint32, n int, states []*column.Vector) error 
 }
 
 // Absorb implements Absorber.
-func (a *numerics) Absorb(groups []uint32, other Accumulator) error {
+func (a *numerics) Absorb(groups []uint32, other accum.Accumulator) error {
 	o := other.(*numerics)
 	for i := range o.parts {
 		p := &o.parts[i]
-		if err := a.part(p.spec.Args[0].Scale).(Absorber).Absorb(groups, p.acc); err != nil {
+		if err := a.part(p.spec.Args[0].Scale).(accum.Absorber).Absorb(groups, p.acc); err != nil {
 			return err
 		}
 	}
@@ -163,7 +164,7 @@ func (a *numerics) only() *scaledPart {
 }
 
 // consolidate merges all parts into the Decimal accumulator.
-func (a *numerics) consolidate() (Accumulator, error) {
+func (a *numerics) consolidate() (accum.Accumulator, error) {
 	all := a.decimals()
 	for i := range a.parts {
 		if err := a.parts[i].foldInto(all, a.spec, a.groups); err != nil {
@@ -175,7 +176,7 @@ func (a *numerics) consolidate() (Accumulator, error) {
 }
 
 // foldInto folds the first n groups into an accumulator of Decimals.
-func (p *scaledPart) foldInto(all Accumulator, spec *Spec, n int) error {
+func (p *scaledPart) foldInto(all accum.Accumulator, spec *Spec, n int) error {
 	ids := make([]uint32, 0, min(n, foldGroups))
 	for from := 0; from < n; from += foldGroups {
 		to := min(from+foldGroups, n)

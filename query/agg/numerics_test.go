@@ -7,6 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/castfn"
 )
@@ -27,7 +28,7 @@ func TestScaledInput(t *testing.T) {
 				scales = append(scales, uint8(r.IntN(20)))
 			}
 			want, whole, split, absorbed := s.New(), s.New(), s.New(), s.New()
-			for _, a := range []Accumulator{want, whole, split, absorbed} {
+			for _, a := range []accum.Accumulator{want, whole, split, absorbed} {
 				a.Grow(groups)
 			}
 			for range 4 {
@@ -46,7 +47,7 @@ func TestScaledInput(t *testing.T) {
 				part := s.New()
 				part.Grow(groups)
 				for _, u := range []struct {
-					a Accumulator
+					a accum.Accumulator
 					v *column.Vector
 				}{{want, d}, {whole, v}, {part, v}} {
 					if err := u.a.Update(gids, n, []*column.Vector{u.v}); err != nil {
@@ -57,7 +58,7 @@ func TestScaledInput(t *testing.T) {
 				absorbInto(t, s, absorbed, part, groups)
 			}
 			texts := results(t, s, want, groups)
-			for i, a := range []Accumulator{whole, split, absorbed} {
+			for i, a := range []accum.Accumulator{whole, split, absorbed} {
 				if got := results(t, s, a, groups); !slices.Equal(got, texts) {
 					t.Fatalf("%s of scales %v, way %d: got %v, want %v", name, scales, i, got, texts)
 				}

@@ -7,6 +7,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/agg/approx"
+	"github.com/alluviumdb/alluvium/query/agg/rank"
 )
 
 // OrderedSet reports whether the aggregation of that name is called WITHIN
@@ -104,4 +106,29 @@ func descParam(params []column.Value, want int) (rest []column.Value, desc, ok b
 		return params[:want], true, true
 	}
 	return nil, false, false
+}
+
+// sketchConfig takes the sketch size from parameter i, if there is one.
+func (s *Spec) sketchConfig(i, defaultSize int) approx.Config {
+	return approx.Config{ID: s.ID, Name: s.Name, Size: intParam(s.Params, i, defaultSize)}
+}
+
+// sizeParam validates a sketch size as an integer in [lo, hi].
+func sizeParam(s *Spec, v column.Value, what string, lo, hi int) (column.Value, error) {
+	f, ok := floatOf(v)
+	if !ok || f != float64(int(f)) || f < float64(lo) || f > float64(hi) {
+		return v, sqlerr.New(sqlerr.InvalidParameter, "the %s of %s must be an integer between %d and %d", what, s.Name, lo, hi)
+	}
+	return column.IntValue(schema.Int32, int64(f)), nil
+}
+
+func (s *Spec) rankConfig(ranksOnly bool) rank.Config {
+	return rank.Config{ID: s.ID, Name: s.Name, Type: s.Args[0], Descending: s.descending(), RanksOnly: ranksOnly}
+}
+
+// descending reports whether the call is WITHIN GROUP (ORDER BY … DESC), which is encoded as a
+// trailing boolean parameter.
+func (s *Spec) descending() bool {
+	n := len(s.Params)
+	return n > 0 && s.Params[n-1].Type == schema.Bool
 }

@@ -6,6 +6,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
+	"github.com/alluviumdb/alluvium/query/agg/rank"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
@@ -25,19 +27,19 @@ var (
 		params:     percentParam,
 		result:     fixed(schema.Float64),
 		states:     fixedStates(schema.Bytea),
-		open: func(s *Spec) Accumulator {
-			return newValueCounts(s.rankConfig(true), func(dst *column.Vector, r ranking) error {
+		open: func(s *Spec) accum.Accumulator {
+			return rank.New(s.rankConfig(true), func(dst *column.Vector, r rank.Ranking) error {
 				p := s.Params[0].F
-				row := min(int64(float64(r.n)*p/100), r.n-1)
-				dst.Append(column.FloatValue(schema.Float64, r.number(row)))
+				row := min(int64(float64(r.N)*p/100), r.N-1)
+				dst.Append(column.FloatValue(schema.Float64, r.Number(row)))
 				return nil
 			})
 		},
 	}
 )
 
-func percentileDef(id ID, name string, bind func([]schema.Type, fn.Dialect) ([]schema.Type, bool),
-	result func(*Spec) schema.Type, pick func(ranking, float64) column.Value,
+func percentileDef(id accum.ID, name string, bind func([]schema.Type, fn.Dialect) ([]schema.Type, bool),
+	result func(*Spec) schema.Type, pick func(rank.Ranking, float64) column.Value,
 ) definition {
 	return definition{
 		id:         id,
@@ -49,8 +51,8 @@ func percentileDef(id ID, name string, bind func([]schema.Type, fn.Dialect) ([]s
 		params:     fractionParams,
 		result:     result,
 		states:     fixedStates(schema.Bytea),
-		open: func(s *Spec) Accumulator {
-			return newValueCounts(s.rankConfig(true), func(dst *column.Vector, r ranking) error {
+		open: func(s *Spec) accum.Accumulator {
+			return rank.New(s.rankConfig(true), func(dst *column.Vector, r rank.Ranking) error {
 				dst.Append(pickAll(s, result(s), r, pick))
 				return nil
 			})
@@ -135,7 +137,7 @@ func fractions(s *Spec, v column.Value, limit float64) (column.Value, error) {
 }
 
 // pickAll is the result of one fraction, or of each of an array.
-func pickAll(s *Spec, t schema.Type, r ranking, pick func(ranking, float64) column.Value) column.Value {
+func pickAll(s *Spec, t schema.Type, r rank.Ranking, pick func(rank.Ranking, float64) column.Value) column.Value {
 	p := s.Params[0]
 	switch {
 	case p.Null:
@@ -155,14 +157,14 @@ func pickAll(s *Spec, t schema.Type, r ranking, pick func(ranking, float64) colu
 }
 
 // percentileDisc returns the first value whose cumulative distribution is at least p.
-func percentileDisc(r ranking, p float64) column.Value {
-	return r.at(max(int64(math.Ceil(p*float64(r.n))), 1) - 1)
+func percentileDisc(r rank.Ranking, p float64) column.Value {
+	return r.At(max(int64(math.Ceil(p*float64(r.N))), 1) - 1)
 }
 
 // percentileCont interpolates between the two values around the fraction.
-func percentileCont(r ranking, p float64) column.Value {
-	at := p * float64(r.n-1)
-	lo, hi := r.around(int64(math.Floor(at)), int64(math.Ceil(at)))
+func percentileCont(r rank.Ranking, p float64) column.Value {
+	at := p * float64(r.N-1)
+	lo, hi := r.Around(int64(math.Floor(at)), int64(math.Ceil(at)))
 	if lo == hi {
 		return column.FloatValue(schema.Float64, lo)
 	}

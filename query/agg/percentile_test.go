@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
@@ -132,7 +133,7 @@ func TestCountedCorruptStates(t *testing.T) {
 		t.Helper()
 		acc := resolve(t, "mode", false, fn.Postgres, typ).New()
 		acc.Grow(1)
-		if err := acc.Merge(nil, 1, []*column.Vector{vec(schema.Bytea, b)}); !errors.Is(err, ErrCorruptState) {
+		if err := acc.Merge(nil, 1, []*column.Vector{vec(schema.Bytea, b)}); !errors.Is(err, accum.ErrCorruptState) {
 			t.Errorf("%q: %v", b, err)
 		}
 	}
@@ -166,7 +167,7 @@ func fuzzMerge(t *testing.T, s *Spec, b []byte) {
 	in := column.New(schema.Bytea, 1)
 	in.AppendBytes(b)
 	if err := acc.Merge([]uint32{0}, 1, []*column.Vector{in}); err != nil {
-		if !errors.Is(err, ErrCorruptState) {
+		if !errors.Is(err, accum.ErrCorruptState) {
 			t.Fatal(err)
 		}
 		return
@@ -222,7 +223,7 @@ func percentileInParts(t *testing.T, vals []int64, p float64, desc bool) float64
 		params = append(params, column.BoolValue(true))
 	}
 	s := withParams(t, resolve(t, "percentile_cont", false, fn.Postgres, schema.Int64), params...)
-	accs := []Accumulator{s.New(), s.New(), s.New()}
+	accs := []accum.Accumulator{s.New(), s.New(), s.New()}
 	for i, acc := range accs {
 		acc.Grow(1)
 		part := vals[i*len(vals)/3 : (i+1)*len(vals)/3]
@@ -242,7 +243,7 @@ func percentileInParts(t *testing.T, vals []int64, p float64, desc bool) float64
 	if err := accs[0].Merge(nil, 1, []*column.Vector{state}); err != nil {
 		t.Fatal(err)
 	}
-	if err := accs[0].(Absorber).Absorb([]uint32{0}, accs[2]); err != nil {
+	if err := accs[0].(accum.Absorber).Absorb([]uint32{0}, accs[2]); err != nil {
 		t.Fatal(err)
 	}
 	out := column.New(schema.Float64, 1)

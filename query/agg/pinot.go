@@ -6,6 +6,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
@@ -69,12 +70,12 @@ var pinotNames = sync.OnceValue(func() map[string]string {
 })
 
 // wrapDefinition returns a definition that delegates to of, with the spec translated by inner.
-func wrapDefinition(id ID, name string, of *definition, inner func(*Spec) *Spec) *definition {
+func wrapDefinition(id accum.ID, name string, of *definition, inner func(*Spec) *Spec) *definition {
 	d := &definition{
 		id: id, names: []string{name}, pinotOnly: true, rowArgs: of.rowArgs, paramTypes: of.paramTypes, bind: of.bind, inner: inner,
 		result: func(s *Spec) schema.Type { return inner(s).ResultType() },
 		states: func(s *Spec) []schema.Type { return inner(s).StateTypes() },
-		open:   func(s *Spec) Accumulator { return inner(s).New() },
+		open:   func(s *Spec) accum.Accumulator { return inner(s).New() },
 	}
 	if of.params != nil {
 		d.params = func(s *Spec, params []column.Value) ([]column.Value, error) { return of.params(inner(s), params) }
@@ -84,14 +85,14 @@ func wrapDefinition(id ID, name string, of *definition, inner func(*Spec) *Spec)
 
 // exactOf wraps an aggregate to use PostgreSQL's result type instead of Pinot's DOUBLE, for MINLONG
 // and similar functions.
-func exactOf(id ID, name string, of *definition) *definition {
+func exactOf(id accum.ID, name string, of *definition) *definition {
 	d := wrapDefinition(id, name, of, func(s *Spec) *Spec { return &Spec{ID: of.id, Name: of.names[0], Args: s.Args, Dialect: fn.Postgres} })
 	d.ignoresDistinct = of.ignoresDistinct
 	return d
 }
 
 // overElements is an aggregation of the elements of a multi-value column.
-func overElements(id ID, name string, of *definition, distinct bool) *definition {
+func overElements(id accum.ID, name string, of *definition, distinct bool) *definition {
 	d := wrapDefinition(id, name, of, func(s *Spec) *Spec {
 		return &Spec{ID: of.id, Name: of.names[0], Distinct: distinct, Args: []schema.Type{s.Args[0].Elem()}, Params: s.Params, Dialect: s.Dialect}
 	})
@@ -105,13 +106,13 @@ func overElements(id ID, name string, of *definition, distinct bool) *definition
 		}
 		return []schema.Type{castTo[0].AsList()}, true
 	}
-	d.open = func(s *Spec) Accumulator { return &elements{Accumulator: d.inner(s).New()} }
+	d.open = func(s *Spec) accum.Accumulator { return &elements{Accumulator: d.inner(s).New()} }
 	return d
 }
 
 // elements unnests list arguments and passes their elements to an accumulator.
 type elements struct {
-	Accumulator
+	accum.Accumulator
 	had    int      // number of groups
 	groups []uint32 // group of each element in the current batch
 }
@@ -124,11 +125,13 @@ func (a *elements) Grow(n int) {
 func (a *elements) Bytes() int64 { return a.Accumulator.Bytes() + int64(cap(a.groups))*4 }
 
 // Growth implements Grower.
-func (a *elements) Growth(groups, rows int) int64 { return Growth(a.Accumulator, a.had, groups, rows) }
+func (a *elements) Growth(groups, rows int) int64 {
+	return accum.Growth(a.Accumulator, a.had, groups, rows)
+}
 
 // Entries implements Grower.
 func (a *elements) Entries() int {
-	if g, ok := a.Accumulator.(Grower); ok {
+	if g, ok := a.Accumulator.(accum.Grower); ok {
 		return g.Entries()
 	}
 	return a.had

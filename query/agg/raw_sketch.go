@@ -13,6 +13,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
+	"github.com/alluviumdb/alluvium/query/agg/approx"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/pinotfn"
 	raw "github.com/alluviumdb/alluvium/query/sketch"
@@ -200,7 +202,7 @@ func ofSample(f func(keys, sum, part float64) float64) rawResult {
 	}}
 }
 
-func (k *rawKind) def(id ID, name string, result rawResult) *definition {
+func (k *rawKind) def(id accum.ID, name string, result rawResult) *definition {
 	return &definition{
 		id: id, names: []string{name}, pinotOnly: true, ignoresDistinct: !k.duplicateSensitive,
 		bind: func(args []schema.Type, d fn.Dialect) ([]schema.Type, bool) {
@@ -213,7 +215,7 @@ func (k *rawKind) def(id ID, name string, result rawResult) *definition {
 		rowArgs: 1, paramTypes: k.paramTypes, params: k.params,
 		result: fixed(result.typ),
 		states: fixedStates(schema.Bytea),
-		open:   func(s *Spec) Accumulator { return &rawSketches{spec: s, open: k.open, result: result} },
+		open:   func(s *Spec) accum.Accumulator { return &rawSketches{spec: s, open: k.open, result: result} },
 	}
 }
 
@@ -227,12 +229,12 @@ type rawSketches struct {
 	bytes  int64
 }
 
-func (a *rawSketches) Grow(n int)   { a.st = extend(a.st, n) }
+func (a *rawSketches) Grow(n int)   { a.st = accum.Extend(a.st, n) }
 func (a *rawSketches) Bytes() int64 { return int64(cap(a.st))*16 + a.bytes }
 
 // Growth implements Grower. Some sketches allocate their full size on creation.
 func (a *rawSketches) Growth(groups, rows int) int64 {
-	n := extendGrowth(cap(a.st), groups, 16)
+	n := accum.ExtendGrowth(cap(a.st), groups, 16)
 	if fresh := min(rows, max(groups, len(a.st))-a.made); fresh > 0 {
 		n += int64(fresh) * a.open(a.spec.Params).Bytes()
 	}
@@ -254,7 +256,7 @@ func (a *rawSketches) Merge(groups []uint32, n int, states []*column.Vector) err
 		return err
 	}
 	if err := a.fold(groups, n, states[0], true); err != nil {
-		return fmt.Errorf("%w: %w", ErrCorruptState, err)
+		return fmt.Errorf("%w: %w", accum.ErrCorruptState, err)
 	}
 	return nil
 }
@@ -275,7 +277,7 @@ func (a *rawSketches) fold(groups []uint32, n int, v *column.Vector, encoded boo
 		if v.IsNull(i) || encoded && len(v.Bytes(i)) == 0 {
 			continue
 		}
-		s := &a.st[group(groups, i)]
+		s := &a.st[accum.Group(groups, i)]
 		if *s == nil {
 			*s = a.open(a.spec.Params)
 			a.made++
@@ -314,3 +316,32 @@ func (a *rawSketches) Final(from, to int, dst *column.Vector) error {
 	}
 	return nil
 }
+
+// Percentile sketches in Pinot's serialized formats. The formats cannot represent NaN, so it is
+// skipped. The first parameter is the percentile.
+var (
+	kllKind = rawKind{inputType: countedAs(schema.Float64, schema.Type.IsNumeric), duplicateSensitive: true, paramTypes: percentileKLLDef.paramTypes, params: kllParams,
+		open: func(p []column.Value) raw.Sketch { return approx.NewRawKLL(int(p[1].I)) }}
+	digestKind = rawKind{inputType: kllKind.inputType, duplicateSensitive: true, paramTypes: percentileTDigestDef.paramTypes, params: percentileTDigestDef.params,
+		open: func(p []column.Value) raw.Sketch { return approx.NewRawTDigest(int(p[1].I)) }}
+	qdigestKind = rawKind{inputType: intOrFloat, duplicateSensitive: true, paramTypes: percentileEstDef.paramTypes, params: kllParams,
+		open: func([]column.Value) raw.Sketch { return raw.NewQDigest() }}
+)
+
+func intOrFloat(t schema.Type) (schema.Type, bool) {
+	if t.IsInteger() {
+		return schema.Int64, !t.List
+	}
+	return schema.Float64, t.IsNumeric() && !t.List
+}
+
+var (
+	floatQuantile = rawResult{schema.Float64, func(s raw.Sketch, params []column.Value) column.Value {
+		x, ok := s.(approx.RawQuantiles).At(params[0].F / 100)
+		return column.Value{Type: schema.Float64, F: x, Null: !ok}
+	}}
+	intQuantile = rawResult{schema.Int64, func(s raw.Sketch, params []column.Value) column.Value {
+		x, ok := s.(*raw.QDigest).Quantile(params[0].F / 100)
+		return column.Value{Type: schema.Int64, I: x, Null: !ok}
+	}}
+)

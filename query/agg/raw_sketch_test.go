@@ -13,6 +13,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
+	"github.com/alluviumdb/alluvium/query/agg/approx"
 	"github.com/alluviumdb/alluvium/query/fn"
 	raw "github.com/alluviumdb/alluvium/query/sketch"
 )
@@ -103,7 +105,7 @@ func TestRawDigestKeepsInfinities(t *testing.T) {
 
 // Growth must include the sketches of new groups.
 func TestRawSketchesPredictGrowth(t *testing.T) {
-	if got := Growth(pinotSpec(t, "distinctcountrawull", schema.Int64, 20).New(), 0, 1000, 1000); got < 1000<<20 {
+	if got := accum.Growth(pinotSpec(t, "distinctcountrawull", schema.Int64, 20).New(), 0, 1000, 1000); got < 1000<<20 {
 		t.Errorf("%d bytes", got)
 	}
 }
@@ -124,7 +126,7 @@ func TestRawSketchesAreBoundedInABatch(t *testing.T) {
 
 func FuzzStoredPercentiles(f *testing.F) {
 	for _, n := range []int{1, 40, 300} {
-		for _, s := range []raw.Sketch{NewRawKLL(8), NewRawTDigest(20)} {
+		for _, s := range []raw.Sketch{approx.NewRawKLL(8), approx.NewRawTDigest(20)} {
 			for i := range n {
 				s.Add(vec(schema.Float64, i), 0)
 			}

@@ -8,128 +8,129 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/builtins"
 )
 
 // The ids of the aggregations. Numbers are never reused.
 const (
-	idCount      ID = 1
-	idSum        ID = 2
-	idMin        ID = 3
-	idMax        ID = 4
-	idAvg        ID = 5
-	idBoolAnd    ID = 6
-	idBoolOr     ID = 7
-	idStddevSamp ID = 8
-	idStddevPop  ID = 9
-	idVarSamp    ID = 10
-	idVarPop     ID = 11
-	idArrayAgg   ID = 12
-	idStringAgg  ID = 13
-	idAnyValue   ID = 14
+	idCount      accum.ID = 1
+	idSum        accum.ID = 2
+	idMin        accum.ID = 3
+	idMax        accum.ID = 4
+	idAvg        accum.ID = 5
+	idBoolAnd    accum.ID = 6
+	idBoolOr     accum.ID = 7
+	idStddevSamp accum.ID = 8
+	idStddevPop  accum.ID = 9
+	idVarSamp    accum.ID = 10
+	idVarPop     accum.ID = 11
+	idArrayAgg   accum.ID = 12
+	idStringAgg  accum.ID = 13
+	idAnyValue   accum.ID = 14
 
-	idPercentileCont ID = 15
-	idPercentileDisc ID = 16
-	idPercentile     ID = 17
-	idMode           ID = 18
+	idPercentileCont accum.ID = 15
+	idPercentileDisc accum.ID = 16
+	idPercentile     accum.ID = 17
+	idMode           accum.ID = 18
 
-	idCovarPop      ID = 19
-	idCovarSamp     ID = 20
-	idCorr          ID = 21
-	idRegrSlope     ID = 22
-	idRegrIntercept ID = 23
-	idRegrR2        ID = 24
-	idRegrCount     ID = 25
-	idRegrAvgX      ID = 26
-	idRegrAvgY      ID = 27
-	idRegrSXX       ID = 28
-	idRegrSYY       ID = 29
-	idRegrSXY       ID = 30
+	idCovarPop      accum.ID = 19
+	idCovarSamp     accum.ID = 20
+	idCorr          accum.ID = 21
+	idRegrSlope     accum.ID = 22
+	idRegrIntercept accum.ID = 23
+	idRegrR2        accum.ID = 24
+	idRegrCount     accum.ID = 25
+	idRegrAvgX      accum.ID = 26
+	idRegrAvgY      accum.ID = 27
+	idRegrSXX       accum.ID = 28
+	idRegrSYY       accum.ID = 29
+	idRegrSXY       accum.ID = 30
 
-	idFirstWithTime ID = 31
-	idLastWithTime  ID = 32
-	idArgMin        ID = 33
-	idArgMax        ID = 34
-	idHLL           ID = 35
-	idHistogram     ID = 36
+	idFirstWithTime accum.ID = 31
+	idLastWithTime  accum.ID = 32
+	idArgMin        accum.ID = 33
+	idArgMax        accum.ID = 34
+	idHLL           accum.ID = 35
+	idHistogram     accum.ID = 36
 
-	idApproxPercentile  ID = 37
-	idPercentileTDigest ID = 38
-	idPercentileKLL     ID = 39
-	idPercentileEst     ID = 40
-	idTheta             ID = 41
-	idCPC               ID = 42
+	idApproxPercentile  accum.ID = 37
+	idPercentileTDigest accum.ID = 38
+	idPercentileKLL     accum.ID = 39
+	idPercentileEst     accum.ID = 40
+	idTheta             accum.ID = 41
+	idCPC               accum.ID = 42
 
-	idBitAnd ID = 43
-	idBitOr  ID = 44
-	idBitXor ID = 45
+	idBitAnd accum.ID = 43
+	idBitOr  accum.ID = 44
+	idBitXor accum.ID = 45
 
-	idCountMV             ID = 46
-	idSumMV               ID = 47
-	idMinMV               ID = 48
-	idMaxMV               ID = 49
-	idAvgMV               ID = 50
-	idDistinctCountMV     ID = 51
-	idDistinctSumMV       ID = 52
-	idDistinctAvgMV       ID = 53
-	idHLLMV               ID = 54
-	idThetaMV             ID = 55
-	idPercentileMV        ID = 56
-	idPercentileEstMV     ID = 57
-	idPercentileTDigestMV ID = 58
-	idPercentileKLLMV     ID = 59
-	idArrayAggMV          ID = 60
-	idDistinctArrayAggMV  ID = 61
-	idMinExact            ID = 62
-	idMaxExact            ID = 63
-	idSumExact            ID = 64
-	idSkewness            ID = 65
-	idKurtosis            ID = 66
-	idSumArrayLong        ID = 67
-	idSumArrayDouble      ID = 68
-	idExprMin             ID = 69
-	idExprMax             ID = 70
-	idRawHLL              ID = 71
-	idRawTheta            ID = 72
-	idStoredHLL           ID = 73
-	idStoredTheta         ID = 74
-	idRawHLLMV            ID = 75
-	idRawThetaMV          ID = 76
+	idCountMV             accum.ID = 46
+	idSumMV               accum.ID = 47
+	idMinMV               accum.ID = 48
+	idMaxMV               accum.ID = 49
+	idAvgMV               accum.ID = 50
+	idDistinctCountMV     accum.ID = 51
+	idDistinctSumMV       accum.ID = 52
+	idDistinctAvgMV       accum.ID = 53
+	idHLLMV               accum.ID = 54
+	idThetaMV             accum.ID = 55
+	idPercentileMV        accum.ID = 56
+	idPercentileEstMV     accum.ID = 57
+	idPercentileTDigestMV accum.ID = 58
+	idPercentileKLLMV     accum.ID = 59
+	idArrayAggMV          accum.ID = 60
+	idDistinctArrayAggMV  accum.ID = 61
+	idMinExact            accum.ID = 62
+	idMaxExact            accum.ID = 63
+	idSumExact            accum.ID = 64
+	idSkewness            accum.ID = 65
+	idKurtosis            accum.ID = 66
+	idSumArrayLong        accum.ID = 67
+	idSumArrayDouble      accum.ID = 68
+	idExprMin             accum.ID = 69
+	idExprMax             accum.ID = 70
+	idRawHLL              accum.ID = 71
+	idRawTheta            accum.ID = 72
+	idStoredHLL           accum.ID = 73
+	idStoredTheta         accum.ID = 74
+	idRawHLLMV            accum.ID = 75
+	idRawThetaMV          accum.ID = 76
 
-	idRawPlus           ID = 77
-	idRawULL            ID = 78
-	idRawCPC            ID = 79
-	idRawKLL            ID = 80
-	idRawTDigest        ID = 81
-	idRawEst            ID = 82
-	idFrequentLongs     ID = 83
-	idFrequentStrings   ID = 84
-	idStoredPlus        ID = 85
-	idStoredULL         ID = 86
-	idStoredCPC         ID = 87
-	idStoredKLL         ID = 88
-	idStoredTDigest     ID = 89
-	idStoredEst         ID = 90
-	idRawTuple          ID = 91
-	idTupleCount        ID = 92
-	idTupleSum          ID = 93
-	idTupleAvg          ID = 94
-	idRawPlusMV         ID = 95
-	idRawULLMV          ID = 96
-	idRawCPCMV          ID = 97
-	idRawKLLMV          ID = 98
-	idRawTDigestMV      ID = 99
-	idRawEstMV          ID = 100
-	idFrequentLongsMV   ID = 101
-	idFrequentStringsMV ID = 102
+	idRawPlus           accum.ID = 77
+	idRawULL            accum.ID = 78
+	idRawCPC            accum.ID = 79
+	idRawKLL            accum.ID = 80
+	idRawTDigest        accum.ID = 81
+	idRawEst            accum.ID = 82
+	idFrequentLongs     accum.ID = 83
+	idFrequentStrings   accum.ID = 84
+	idStoredPlus        accum.ID = 85
+	idStoredULL         accum.ID = 86
+	idStoredCPC         accum.ID = 87
+	idStoredKLL         accum.ID = 88
+	idStoredTDigest     accum.ID = 89
+	idStoredEst         accum.ID = 90
+	idRawTuple          accum.ID = 91
+	idTupleCount        accum.ID = 92
+	idTupleSum          accum.ID = 93
+	idTupleAvg          accum.ID = 94
+	idRawPlusMV         accum.ID = 95
+	idRawULLMV          accum.ID = 96
+	idRawCPCMV          accum.ID = 97
+	idRawKLLMV          accum.ID = 98
+	idRawTDigestMV      accum.ID = 99
+	idRawEstMV          accum.ID = 100
+	idFrequentLongsMV   accum.ID = 101
+	idFrequentStringsMV accum.ID = 102
 )
 
 // definition is one aggregation: how it is called, its types and its
 // accumulator. A new aggregation is a file with a definition and a line in
 // definitions.
 type definition struct {
-	id    ID
+	id    accum.ID
 	names []string // the first is canonical
 	// bind returns the types to which the arguments must be cast; ok is false
 	// when the aggregation does not take them.
@@ -138,7 +139,7 @@ type definition struct {
 	ignoresDistinct bool
 	result          func(s *Spec) schema.Type
 	states          func(s *Spec) []schema.Type
-	open            func(s *Spec) Accumulator
+	open            func(s *Spec) accum.Accumulator
 	// orderedSet marks an aggregation that is called WITHIN GROUP.
 	orderedSet bool
 	// withinGroup marks one that may be called WITHIN GROUP.
@@ -193,7 +194,7 @@ func byName(name string) *definition {
 	return nil
 }
 
-func byID(id ID) *definition {
+func byID(id accum.ID) *definition {
 	for _, d := range definitions {
 		if d.id == id {
 			return d
@@ -305,7 +306,7 @@ func (s *Spec) NewStates() []*column.Vector {
 }
 
 // New returns an empty accumulator.
-func (s *Spec) New() Accumulator {
+func (s *Spec) New() accum.Accumulator {
 	if s.Distinct {
 		return newDistinct(s)
 	}

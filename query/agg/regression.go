@@ -6,6 +6,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
@@ -28,14 +29,14 @@ var (
 )
 
 // pairDef defines a two-argument aggregate that is NULL for fewer than least rows.
-func pairDef(id ID, name string, least int64, measure func(pairSums) (float64, bool)) definition {
+func pairDef(id accum.ID, name string, least int64, measure func(pairSums) (float64, bool)) definition {
 	return definition{
 		id:     id,
 		names:  []string{name},
 		bind:   bindPair,
 		result: fixed(schema.Float64),
 		states: fixedStates(schema.Int64, schema.Float64, schema.Float64, schema.Float64, schema.Float64, schema.Float64),
-		open: func(s *Spec) Accumulator {
+		open: func(s *Spec) accum.Accumulator {
 			return &regression{spec: s, append: func(dst *column.Vector, p pairSums) {
 				x, ok := 0.0, p.x.n >= least
 				if ok {
@@ -55,7 +56,7 @@ func pairDef(id ID, name string, least int64, measure func(pairSums) (float64, b
 func regrCount() definition {
 	d := pairDef(idRegrCount, "regr_count", 0, nil)
 	d.result = fixed(schema.Int64)
-	d.open = func(s *Spec) Accumulator {
+	d.open = func(s *Spec) accum.Accumulator {
 		return &regression{spec: s, append: func(dst *column.Vector, p pairSums) {
 			dst.Append(column.IntValue(schema.Int64, p.x.n))
 		}}
@@ -129,7 +130,7 @@ type regression struct {
 	st     []pairSums
 }
 
-func (a *regression) Grow(n int)   { a.st = extend(a.st, n) }
+func (a *regression) Grow(n int)   { a.st = accum.Extend(a.st, n) }
 func (a *regression) Bytes() int64 { return int64(cap(a.st)) * 56 }
 
 func (a *regression) Update(groups []uint32, n int, args []*column.Vector) error {
@@ -137,7 +138,7 @@ func (a *regression) Update(groups []uint32, n int, args []*column.Vector) error
 	nulls := x.HasNulls() || y.HasNulls()
 	for i := range n {
 		if !nulls || !x.IsNull(i) && !y.IsNull(i) {
-			a.st[group(groups, i)].add(y.Float64s[i], x.Float64s[i])
+			a.st[accum.Group(groups, i)].add(y.Float64s[i], x.Float64s[i])
 		}
 	}
 	return nil
@@ -154,9 +155,9 @@ func (a *regression) Merge(groups []uint32, n int, states []*column.Vector) erro
 	}
 	for i := range n {
 		if count[i] < 0 {
-			return fmt.Errorf("%w: invalid count %d", ErrCorruptState, count[i])
+			return fmt.Errorf("%w: invalid count %d", accum.ErrCorruptState, count[i])
 		}
-		a.st[group(groups, i)].merge(pairSums{
+		a.st[accum.Group(groups, i)].merge(pairSums{
 			x:   moments{n: count[i], sx: f[0][i], sxx: f[2][i]},
 			y:   moments{n: count[i], sx: f[1][i], sxx: f[3][i]},
 			sxy: f[4][i],

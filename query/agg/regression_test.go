@@ -7,6 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
@@ -51,7 +52,7 @@ func TestRegressionRejectsNegativeCount(t *testing.T) {
 	for range 5 {
 		states = append(states, vec(schema.Float64, 0))
 	}
-	if err := acc.Merge(nil, 1, states); !errors.Is(err, ErrCorruptState) {
+	if err := acc.Merge(nil, 1, states); !errors.Is(err, accum.ErrCorruptState) {
 		t.Error(err)
 	}
 }

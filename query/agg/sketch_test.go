@@ -1,7 +1,6 @@
 package agg
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
@@ -9,59 +8,13 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/cespare/xxhash/v2"
-
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
-	"github.com/alluviumdb/alluvium/query/agg/internal/aggtest"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
-
-func TestHashKeyWord(t *testing.T) {
-	f := func(w uint64) {
-		t.Helper()
-		key := binary.LittleEndian.AppendUint64([]byte{1}, w)
-		if got, want := hashKeyWord(w), xxhash.Sum64(key); got != want {
-			t.Errorf("%x: %x, want %x", w, got, want)
-		}
-	}
-	r := rand.New(rand.NewPCG(1, 1))
-	for range 1000 {
-		f(r.Uint64())
-	}
-	f(0)
-	f(math.MaxUint64)
-}
-
-// TestHasherKinds compares the hashes of every kind, with and without NULLs,
-// with those of the key bytes.
-func TestHasherKinds(t *testing.T) {
-	r := rand.New(rand.NewPCG(1, 2))
-	for _, typ := range slices.Repeat(aggtest.Types, 4) {
-		v := aggtest.RandomVector(r, typ, 100)
-		groups := make([]uint32, 100)
-		for i := range groups {
-			groups[i] = uint32(i)
-		}
-		var a, b hasher
-		hashes, rows := a.hash(groups, 100, v)
-		k := 0
-		for i := range 100 {
-			if v.IsNull(i) {
-				continue
-			}
-			if hashes[k] != b.hashRow(v, i) || rows[k] != uint32(i) {
-				t.Fatalf("%s: row %d", typ, i)
-			}
-			k++
-		}
-		if k != len(hashes) {
-			t.Fatalf("%s: %d hashes, want %d", typ, len(hashes), k)
-		}
-	}
-}
 
 // distinctOf returns a sketch's estimate for values 0..n-1, in parts that are
 // merged by state.
@@ -117,21 +70,6 @@ func TestThetaIsExactForFew(t *testing.T) {
 	for _, n := range []int{0, 1, 100, 4096} {
 		if got := distinctOf(t, s, n, 3); got != int64(n) {
 			t.Errorf("%d values: %d", n, got)
-		}
-	}
-}
-
-// TestCPCEstimate inverts the expected number of bits.
-func TestCPCEstimate(t *testing.T) {
-	for _, lgK := range []int{4, 11, 16} {
-		for n := 1.0; n < 1e12; n *= 3 {
-			want, _ := expectedCoupons(n, lgK)
-			if got, _ := expectedCoupons(cpcEstimate(int(want), lgK), lgK); math.Abs(got-math.Trunc(want)) > 1e-3 && want >= 1 {
-				t.Errorf("lgK %d, %v values: %v bits, want %v", lgK, n, got, math.Trunc(want))
-			}
-		}
-		if full := cpcEstimate(cpcColumns(lgK)<<lgK, lgK); math.IsInf(full, 0) || full != full {
-			t.Errorf("lgK %d, all bits: %v", lgK, full)
 		}
 	}
 }
@@ -332,11 +270,11 @@ func TestSketchCorruptStates(t *testing.T) {
 		s := resolve(t, name, false, fn.Pinot, schema.Float64)
 		for _, b := range sketchStates(t, s) {
 			for cut := 0; cut < len(b); cut += 1 + len(b)/100 {
-				if err := mergeBytes(s, b[:cut]); !errors.Is(err, ErrCorruptState) {
+				if err := mergeBytes(s, b[:cut]); !errors.Is(err, accum.ErrCorruptState) {
 					t.Fatalf("%s cut to %d of %d bytes: %v", name, cut, len(b), err)
 				}
 			}
-			if err := mergeBytes(s, append(b, 0)); !errors.Is(err, ErrCorruptState) {
+			if err := mergeBytes(s, append(b, 0)); !errors.Is(err, accum.ErrCorruptState) {
 				t.Fatalf("%s with a byte more: %v", name, err)
 			}
 		}

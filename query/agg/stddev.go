@@ -7,6 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
@@ -24,7 +25,7 @@ var (
 // varianceKind selects variance or standard deviation (root), of a sample or a population.
 type varianceKind struct{ root, sample bool }
 
-func varianceDef(id ID, sp varianceKind, names ...string) definition {
+func varianceDef(id accum.ID, sp varianceKind, names ...string) definition {
 	return definition{
 		id:    id,
 		names: names,
@@ -41,7 +42,7 @@ func varianceDef(id ID, sp varianceKind, names ...string) definition {
 			}
 			return []schema.Type{schema.Int64, schema.Numeric, schema.Numeric}
 		},
-		open: func(s *Spec) Accumulator {
+		open: func(s *Spec) accum.Accumulator {
 			if isFloat(s.Args[0]) {
 				return &floatVariance{spec: s, varianceKind: sp}
 			}
@@ -91,7 +92,7 @@ func addMoments[T float32 | float64](st []moments, groups []uint32, v *column.Ve
 	nulls := v.HasNulls()
 	for i, x := range vals {
 		if !nulls || !v.IsNull(i) {
-			st[group(groups, i)].add(float64(x))
+			st[accum.Group(groups, i)].add(float64(x))
 		}
 	}
 }
@@ -102,7 +103,7 @@ type floatVariance struct {
 	st   []moments
 }
 
-func (a *floatVariance) Grow(n int)   { a.st = extend(a.st, n) }
+func (a *floatVariance) Grow(n int)   { a.st = accum.Extend(a.st, n) }
 func (a *floatVariance) Bytes() int64 { return int64(cap(a.st)) * 24 }
 
 func (a *floatVariance) Update(groups []uint32, n int, args []*column.Vector) error {
@@ -122,9 +123,9 @@ func (a *floatVariance) Merge(groups []uint32, n int, states []*column.Vector) e
 	count, sx, sxx := flat(states[0]), flat(states[1]), flat(states[2])
 	for i := range n {
 		if count.Int64s[i] < 0 {
-			return fmt.Errorf("%w: invalid count %d", ErrCorruptState, count.Int64s[i])
+			return fmt.Errorf("%w: invalid count %d", accum.ErrCorruptState, count.Int64s[i])
 		}
-		a.st[group(groups, i)].merge(moments{n: count.Int64s[i], sx: sx.Float64s[i], sxx: sxx.Float64s[i]})
+		a.st[accum.Group(groups, i)].merge(moments{n: count.Int64s[i], sx: sx.Float64s[i], sxx: sxx.Float64s[i]})
 	}
 	return nil
 }
@@ -178,7 +179,7 @@ type exactVariance struct {
 	wide int64 // bytes of the wide sums
 }
 
-func (a *exactVariance) Grow(n int)   { a.st = extend(a.st, n) }
+func (a *exactVariance) Grow(n int)   { a.st = accum.Extend(a.st, n) }
 func (a *exactVariance) Bytes() int64 { return int64(cap(a.st))*72 + a.wide }
 
 func (a *exactVariance) Update(groups []uint32, n int, args []*column.Vector) error {
@@ -187,7 +188,7 @@ func (a *exactVariance) Update(groups []uint32, n int, args []*column.Vector) er
 		if v.IsNull(i) {
 			continue
 		}
-		a.add(group(groups, i), sumsOf(v.Value(i)))
+		a.add(accum.Group(groups, i), sumsOf(v.Value(i)))
 	}
 	return nil
 }
@@ -243,13 +244,13 @@ func (a *exactVariance) Merge(groups []uint32, n int, states []*column.Vector) e
 	count, sum, sq := flat(states[0]), flat(states[1]), flat(states[2])
 	for i := range n {
 		if count.Int64s[i] < 0 {
-			return fmt.Errorf("%w: invalid count %d", ErrCorruptState, count.Int64s[i])
+			return fmt.Errorf("%w: invalid count %d", accum.ErrCorruptState, count.Int64s[i])
 		}
 		o := exactSums{n: count.Int64s[i], sum: sum.Decimals[i], sq: sq.Decimals[i]}
 		if o.sum.IsWide() || o.sq.IsWide() {
 			o.sum, o.sq, o.wide = column.Decimal{}, column.Decimal{}, sumsFrom(sum.Numeric(i), sq.Numeric(i))
 		}
-		a.add(group(groups, i), o)
+		a.add(accum.Group(groups, i), o)
 	}
 	return nil
 }

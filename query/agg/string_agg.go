@@ -5,6 +5,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
@@ -17,7 +18,7 @@ var stringAggDef = definition{
 	bind:   bindStringAgg,
 	result: fixedByArg,
 	states: func(s *Spec) []schema.Type { return []schema.Type{fixedByArg(s), schema.Int64} },
-	open:   func(s *Spec) Accumulator { return &stringAgg{spec: s} },
+	open:   func(s *Spec) accum.Accumulator { return &stringAgg{spec: s} },
 }
 
 func bindStringAgg(args []schema.Type, _ fn.Dialect) ([]schema.Type, bool) {
@@ -43,8 +44,8 @@ type stringAgg struct {
 }
 
 func (a *stringAgg) Grow(n int) {
-	a.text = extend(a.text, n)
-	a.sep = extend(a.sep, n)
+	a.text = accum.Extend(a.text, n)
+	a.sep = accum.Extend(a.sep, n)
 }
 
 func (a *stringAgg) Bytes() int64 { return int64(cap(a.text))*32 + a.bytes }
@@ -59,7 +60,7 @@ func (a *stringAgg) Update(groups []uint32, n int, args []*column.Vector) error 
 		if !sep.IsNull(i) {
 			s = sep.Bytes(i)
 		}
-		a.add(group(groups, i), s, v.Bytes(i))
+		a.add(accum.Group(groups, i), s, v.Bytes(i))
 	}
 	return nil
 }
@@ -88,9 +89,9 @@ func (a *stringAgg) Merge(groups []uint32, n int, states []*column.Vector) error
 		}
 		b, k := text.Bytes(i), sep.Int64s[i]
 		if k < 0 || k > int64(len(b)) {
-			return fmt.Errorf("%w: invalid separator length %d", ErrCorruptState, k)
+			return fmt.Errorf("%w: invalid separator length %d", accum.ErrCorruptState, k)
 		}
-		a.add(group(groups, i), b[:k], b[k:])
+		a.add(accum.Group(groups, i), b[:k], b[k:])
 	}
 	return nil
 }

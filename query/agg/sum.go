@@ -2,6 +2,7 @@ package agg
 
 import (
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
@@ -13,7 +14,7 @@ var sumDef = definition{
 	bind:   one(func(t schema.Type) bool { return t.IsNumeric() || t == schema.Interval }),
 	result: sumResult,
 	states: func(s *Spec) []schema.Type { return []schema.Type{sumStateType(s.Args[0])} },
-	open:   func(s *Spec) Accumulator { return openSum(s, false) },
+	open:   func(s *Spec) accum.Accumulator { return openSum(s, false) },
 }
 
 // avgDef is avg(x). States: the sum as for sum, and the int64 count of its
@@ -26,7 +27,7 @@ var avgDef = definition{
 	states: func(s *Spec) []schema.Type {
 		return []schema.Type{sumStateType(s.Args[0]), schema.Int64}
 	},
-	open: func(s *Spec) Accumulator { return openSum(s, true) },
+	open: func(s *Spec) accum.Accumulator { return openSum(s, true) },
 }
 
 // sumStateType returns the type in which t is summed: int64 if 2^32 rows cannot overflow it,
@@ -63,12 +64,12 @@ func avgResult(s *Spec) schema.Type {
 	return schema.Numeric
 }
 
-func openSum(s *Spec, avg bool) Accumulator {
+func openSum(s *Spec, avg bool) accum.Accumulator {
 	switch s.Args[0].Kind() {
 	case schema.KindInt32, schema.KindInt64:
 		return newIntSum(s, avg)
 	case schema.KindDecimal:
-		return newNumerics(s, func(s *Spec) Accumulator { return &decimalSum{spec: s, avg: avg} })
+		return newNumerics(s, func(s *Spec) accum.Accumulator { return &decimalSum{spec: s, avg: avg} })
 	case schema.KindInterval:
 		return &intervalSum{spec: s}
 	}

@@ -5,12 +5,13 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
 // sumArrayDef is SUMARRAYLONG(x) or SUMARRAYDOUBLE(x): the sums of the elements at each
 // position. State: the result so far, NULL for no rows.
-func sumArrayDef[T int64 | float64](id ID, name string, elem schema.Type, of func(*column.Vector) *[]T) *definition {
+func sumArrayDef[T int64 | float64](id accum.ID, name string, elem schema.Type, of func(*column.Vector) *[]T) *definition {
 	t := elem.AsList()
 	return &definition{
 		id: id, names: []string{name}, pinotOnly: true,
@@ -19,7 +20,7 @@ func sumArrayDef[T int64 | float64](id ID, name string, elem schema.Type, of fun
 		},
 		result: fixed(t),
 		states: fixedStates(t),
-		open:   func(s *Spec) Accumulator { return &arraySum[T]{spec: s, of: of} },
+		open:   func(s *Spec) accum.Accumulator { return &arraySum[T]{spec: s, of: of} },
 	}
 }
 
@@ -30,7 +31,7 @@ type arraySum[T int64 | float64] struct {
 	total int64 // total capacity of sums
 }
 
-func (a *arraySum[T]) Grow(n int)   { a.sums = extend(a.sums, n) }
+func (a *arraySum[T]) Grow(n int)   { a.sums = accum.Extend(a.sums, n) }
 func (a *arraySum[T]) Bytes() int64 { return int64(cap(a.sums))*24 + a.total*8 }
 
 func (a *arraySum[T]) Update(groups []uint32, n int, args []*column.Vector) error {
@@ -39,12 +40,12 @@ func (a *arraySum[T]) Update(groups []uint32, n int, args []*column.Vector) erro
 		if v.IsNull(i) {
 			continue
 		}
-		g, from, to := group(groups, i), int(v.Offsets[i]), int(v.Offsets[i+1])
+		g, from, to := accum.Group(groups, i), int(v.Offsets[i]), int(v.Offsets[i+1])
 		if a.sums[g] == nil {
 			a.sums[g] = []T{}
 		}
 		had := cap(a.sums[g])
-		a.sums[g] = extend(a.sums[g], to-from)
+		a.sums[g] = accum.Extend(a.sums[g], to-from)
 		a.total += int64(cap(a.sums[g]) - had)
 		for k, x := range (*a.of(v.Elems))[from:to] {
 			if !v.Elems.IsNull(from + k) {
@@ -60,7 +61,7 @@ func (a *arraySum[T]) Merge(groups []uint32, n int, states []*column.Vector) err
 		return err
 	}
 	if states[0].Type != a.spec.Args[0] {
-		return fmt.Errorf("%w: the state of %s has unexpected type %s", ErrCorruptState, a.spec.Name, states[0].Type)
+		return fmt.Errorf("%w: the state of %s has unexpected type %s", accum.ErrCorruptState, a.spec.Name, states[0].Type)
 	}
 	return a.Update(groups, n, states)
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
@@ -44,8 +45,8 @@ func (w *wideNumbers) drop(g uint32) {
 }
 
 func (a *decimalSum) Grow(n int) {
-	a.sum = extend(a.sum, n)
-	a.n = extend(a.n, n)
+	a.sum = accum.Extend(a.sum, n)
+	a.n = accum.Extend(a.n, n)
 }
 
 func (a *decimalSum) Bytes() int64 { return int64(cap(a.sum))*32 + int64(cap(a.n))*8 + a.wide.bytes }
@@ -61,7 +62,7 @@ func (a *decimalSum) Update(groups []uint32, n int, args []*column.Vector) error
 		if hasNulls && v.Nulls.Get(i) {
 			continue
 		}
-		if err := a.add(group(groups, i), v, i, 1); err != nil {
+		if err := a.add(accum.Group(groups, i), v, i, 1); err != nil {
 			return err
 		}
 	}
@@ -117,10 +118,10 @@ func (a *decimalSum) Merge(groups []uint32, n int, states []*column.Vector) erro
 		count := int64(1)
 		if a.avg {
 			if count = flat(states[1]).Int64s[i]; count <= 0 {
-				return fmt.Errorf("%w: invalid value count %d", ErrCorruptState, count)
+				return fmt.Errorf("%w: invalid value count %d", accum.ErrCorruptState, count)
 			}
 		}
-		if err := a.add(group(groups, i), v, i, count); err != nil {
+		if err := a.add(accum.Group(groups, i), v, i, count); err != nil {
 			return err
 		}
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
@@ -16,7 +17,7 @@ type floatSum struct {
 	wide column.Vector // float32 arguments as float64
 }
 
-func (a *floatSum) Grow(n int)   { a.st = extend(a.st, n) }
+func (a *floatSum) Grow(n int)   { a.st = accum.Extend(a.st, n) }
 func (a *floatSum) Bytes() int64 { return int64(cap(a.st)) * 16 }
 
 func (a *floatSum) Update(groups []uint32, n int, args []*column.Vector) error {
@@ -52,7 +53,7 @@ func (a *floatSum) update(groups []uint32, vals []float64, nulls column.Bitmap) 
 	default:
 		for i, x := range vals {
 			if !nulls.Get(i) {
-				s := &a.st[group(groups, i)]
+				s := &a.st[accum.Group(groups, i)]
 				s.Sum += x
 				s.Count++
 			}
@@ -72,10 +73,10 @@ func (a *floatSum) Merge(groups []uint32, n int, states []*column.Vector) error 
 		count := int64(1)
 		if a.avg {
 			if count = flat(states[1]).Int64s[i]; count <= 0 {
-				return fmt.Errorf("%w: invalid value count %d", ErrCorruptState, count)
+				return fmt.Errorf("%w: invalid value count %d", accum.ErrCorruptState, count)
 			}
 		}
-		s := &a.st[group(groups, i)]
+		s := &a.st[accum.Group(groups, i)]
 		s.Sum += v.Float64s[i]
 		s.Count += count
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
@@ -33,7 +34,7 @@ func newIntSum(s *Spec, avg bool) *intSum {
 	return a
 }
 
-func (a *intSum) Grow(n int)   { a.st = extend(a.st, n) }
+func (a *intSum) Grow(n int)   { a.st = accum.Extend(a.st, n) }
 func (a *intSum) Bytes() int64 { return int64(cap(a.st))*16 + int64(len(a.spill))*48 }
 
 func (a *intSum) Update(groups []uint32, n int, args []*column.Vector) error {
@@ -159,14 +160,14 @@ func (a *intSum) Merge(groups []uint32, n int, states []*column.Vector) error {
 		count := 1
 		if a.avg {
 			if count = int(flat(states[1]).Int64s[i]); count <= 0 {
-				return fmt.Errorf("%w: invalid value count %d", ErrCorruptState, count)
+				return fmt.Errorf("%w: invalid value count %d", accum.ErrCorruptState, count)
 			}
 		}
 		x, err := a.stateSum(v, i)
 		if err != nil {
 			return err
 		}
-		a.add(group(groups, i), x, count)
+		a.add(accum.Group(groups, i), x, count)
 	}
 	return nil
 }
@@ -177,7 +178,7 @@ func (a *intSum) stateSum(v *column.Vector, i int) (column.Int128, error) {
 	}
 	d := v.Decimals[i]
 	if d.Scale != a.scale {
-		return column.Int128{}, fmt.Errorf("%w: a sum has scale %d, expected %d", ErrCorruptState, d.Scale, a.scale)
+		return column.Int128{}, fmt.Errorf("%w: a sum has scale %d, expected %d", accum.ErrCorruptState, d.Scale, a.scale)
 	}
 	return d.Coef, nil
 }

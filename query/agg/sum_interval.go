@@ -2,6 +2,7 @@ package agg
 
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/pgtime"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
@@ -14,8 +15,8 @@ type intervalSum struct {
 }
 
 func (a *intervalSum) Grow(n int) {
-	a.sum = extend(a.sum, n)
-	a.seen = extend(a.seen, n)
+	a.sum = accum.Extend(a.sum, n)
+	a.seen = accum.Extend(a.seen, n)
 }
 
 func (a *intervalSum) Bytes() int64 { return int64(cap(a.sum)) * 17 }
@@ -26,7 +27,7 @@ func (a *intervalSum) Update(groups []uint32, n int, args []*column.Vector) erro
 		if v.IsNull(i) {
 			continue
 		}
-		g := group(groups, i)
+		g := accum.Group(groups, i)
 		s, x := &a.sum[g], v.Intervals[i]
 		months, days := int64(s.Months)+int64(x.Months), int64(s.Days)+int64(x.Days)
 		if months != int64(int32(months)) || days != int64(int32(days)) || pgtype.AddOverflows(s.Micros, x.Micros) {

@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/agg"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
@@ -18,7 +19,7 @@ import (
 type Merger struct {
 	types []schema.Type
 	specs []*agg.Spec
-	accs  []agg.Accumulator
+	accs  []accum.Accumulator
 	table *kernel.RowTable // group keys
 	n     int              // number of groups
 	grown int
@@ -63,7 +64,7 @@ func (m *Merger) Growth(rows int) int64 {
 		groups = max(m.n+rows, 2*m.grown)
 	}
 	for _, a := range m.accs {
-		n += agg.Growth(a, m.grown, groups, rows)
+		n += accum.Growth(a, m.grown, groups, rows)
 	}
 	return n
 }

@@ -4,6 +4,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/agg"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/reduce"
 )
@@ -14,7 +15,7 @@ type grouping struct {
 	set   []int
 	table *kernel.RowTable // group keys; unused for the empty set
 	parts *spillPartitions // spilled rows, or nil
-	accs  []agg.Accumulator
+	accs  []accum.Accumulator
 	kept  []*buffer // per aggregation with ORDER BY: group, arguments, keys
 	n     int
 	grown int
@@ -69,7 +70,7 @@ func (g *grouping) growth(rows int) int64 {
 		}
 	}
 	for _, a := range g.accs {
-		n += agg.Growth(a, g.grown, groups, rows)
+		n += accum.Growth(a, g.grown, groups, rows)
 	}
 	return n
 }

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/query/agg"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/order"
 	"github.com/alluviumdb/alluvium/query/window"
@@ -32,7 +32,7 @@ type windowStream struct {
 type streamedCall struct {
 	*windowCall
 	how streamed
-	acc agg.Accumulator
+	acc accum.Accumulator
 	// in and passes are the arguments and FILTER bitmap (nil means all rows) of the current batch.
 	in     []*column.Vector
 	passes column.Bitmap

@@ -2,7 +2,7 @@ package window
 
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/query/agg"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
@@ -70,7 +70,7 @@ func (p *picked) take(from []*column.Vector) []*column.Vector {
 }
 
 // checkLimits checks cancellation and memory.
-func (m *merger) checkLimits(acc agg.Accumulator) error {
+func (m *merger) checkLimits(acc accum.Accumulator) error {
 	if err := m.limits.Check(); err != nil {
 		return err
 	}
@@ -112,7 +112,7 @@ func (m *merger) all() error {
 // growing aggregates incrementally, restarting whenever the frame start moves.
 func (m *merger) growing() error {
 	s := m.f.spans[0]
-	var acc agg.Accumulator
+	var acc accum.Accumulator
 	at, since := uint32(0), 0
 	vecs := make([]*column.Vector, len(m.args))
 	for i := range m.f.n {

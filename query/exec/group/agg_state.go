@@ -4,6 +4,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/agg"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/exec/domain"
 	"github.com/alluviumdb/alluvium/query/exec/pool"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
@@ -17,7 +18,7 @@ type aggState struct {
 	call *Call
 	// reserve reserves memory before an allocation.
 	reserve func(bytes int64) error
-	acc     agg.Accumulator
+	acc     accum.Accumulator
 	vecs    []*column.Vector
 	// distinct, if not nil, collects the current segment's dictionary IDs instead of values.
 	distinct *idCollector
@@ -155,7 +156,7 @@ func (a *aggState) final(n int, dst *column.Vector) error {
 	if err := a.drainCodes(); err != nil {
 		return err
 	}
-	if slow, ok := a.acc.(agg.SlowFinal); ok && n > 1 && a.q.Helpers.Workers(float64(slow.FinalWork())) > 1 {
+	if slow, ok := a.acc.(accum.SlowFinal); ok && n > 1 && a.q.Helpers.Workers(float64(slow.FinalWork())) > 1 {
 		return a.finalParallel(n, dst)
 	}
 	return a.acc.Final(0, n, dst)
@@ -375,7 +376,7 @@ func (f *idFolder) flush() error {
 // foldValues aggregates collected values. fresh declares that the (group, value) pairs are
 // distinct.
 func (a *aggState) foldValues(groups []uint32, v *column.Vector, fresh bool) error {
-	if err := a.reserve(agg.Growth(a.acc, 0, 0, v.N)); err != nil {
+	if err := a.reserve(accum.Growth(a.acc, 0, 0, v.N)); err != nil {
 		return err
 	}
 	if acc, ok := a.acc.(agg.Fresh); ok && fresh {

@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/query/agg"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/exec/domain"
 	"github.com/alluviumdb/alluvium/query/exec/filter"
 	"github.com/alluviumdb/alluvium/query/exec/pool"
@@ -46,7 +47,7 @@ type Operator struct {
 	// counts is the count(DISTINCT) that countGroups rewrote, or nil.
 	counts *Call
 	// known holds the states derived from segment metadata, or nil.
-	known []agg.Accumulator
+	known []accum.Accumulator
 }
 
 // input is the operator's segments and execution context.

@@ -1,7 +1,7 @@
 package group
 
 import (
-	"github.com/alluviumdb/alluvium/query/agg"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/exec/pool"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 	"github.com/alluviumdb/alluvium/query/kernel"
@@ -43,7 +43,7 @@ func (s *Sink) growth(rows int) int64 {
 func (s *Sink) groupGrowth(groups int) int64 {
 	n := int64(0)
 	for _, a := range s.aggs {
-		n += agg.Growth(a.acc, s.grown, groups, 0)
+		n += accum.Growth(a.acc, s.grown, groups, 0)
 	}
 	return n
 }
@@ -55,12 +55,12 @@ func (a *aggState) growth(had, rows int) int64 {
 	case a.distinct != nil:
 		return a.distinct.growth(rows)
 	}
-	return agg.Growth(a.acc, had, 0, rows)
+	return accum.Growth(a.acc, had, 0, rows)
 }
 
 // mergeGrowth bounds what folding another worker's groups allocates.
 func (a *aggState) mergeGrowth(o *aggState) int64 {
-	n := agg.MergeGrowth(a.acc, o.acc)
+	n := accum.MergeGrowth(a.acc, o.acc)
 	if a.codes != nil && a.codes.mode == collectPairs {
 		n += min(a.codes.pairs.Growth(o.codes.pairs.Len()), 3*o.codes.pairs.Bytes())
 	}

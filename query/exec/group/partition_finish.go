@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/query/agg"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/exec/pool"
 )
 
@@ -122,12 +122,12 @@ func (w *partitionWorker) empty() *Sink {
 // reset resets the accumulators if all of them support it.
 func (s *Sink) reset() bool {
 	for _, a := range s.aggs {
-		if _, ok := a.acc.(agg.Resetter); !ok {
+		if _, ok := a.acc.(accum.Resetter); !ok {
 			return false
 		}
 	}
 	for _, a := range s.aggs {
-		a.acc.(agg.Resetter).Reset()
+		a.acc.(accum.Resetter).Reset()
 	}
 	return len(s.aggs) == len(s.op.Calls)
 }

@@ -3,7 +3,7 @@ package group
 import (
 	"slices"
 
-	"github.com/alluviumdb/alluvium/query/agg"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 )
 
@@ -75,7 +75,7 @@ func (s *Sink) EndSpan() error {
 	s.table.clear()
 	s.grown = 0
 	for _, a := range s.aggs {
-		if r, ok := a.acc.(agg.Resetter); ok {
+		if r, ok := a.acc.(accum.Resetter); ok {
 			r.Reset()
 		} else {
 			a.acc = a.call.Call.Spec.New()

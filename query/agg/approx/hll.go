@@ -1,4 +1,4 @@
-package agg
+package approx
 
 import (
 	"encoding/binary"
@@ -8,29 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/sqlerr"
-)
-
-// hllDef is approx_count_distinct(x [, precision]) and Pinot's
-// DISTINCTCOUNTHLL(x [, log2m]): HyperLogLog with 2^precision registers, 4 to
-// 16, by default 12 (a standard error of 1.6 %, 4 KB per group at most).
-var hllDef = definition{
-	id:              idHLL,
-	names:           []string{"approx_count_distinct", "distinctcounthll"},
-	bind:            one(func(t schema.Type) bool { return t.Kind() != schema.KindInvalid }),
-	ignoresDistinct: true,
-	rowArgs:         1,
-	paramTypes:      []schema.Type{schema.Int32},
-	params:          hllParams,
-	result:          fixed(schema.Int64),
-	states:          fixedStates(schema.Bytea),
-	open:            func(s *Spec) Accumulator { return NewHLL(s.sketchConfig(0, hllPrecision)) },
-}
-
-const (
-	hllPrecision = 12
-	hllMin       = 4
-	hllMax       = 16
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 )
 
 const (
@@ -38,24 +16,13 @@ const (
 	hllDense  = 1
 )
 
-func hllParams(s *Spec, params []column.Value) ([]column.Value, error) {
-	if len(params) == 0 {
-		return nil, nil
-	}
-	f, ok := floatOf(params[0])
-	if !ok || len(params) > 1 || f != math.Trunc(f) || f < hllMin || f > hllMax {
-		return nil, sqlerr.New(sqlerr.InvalidParameter, "the precision of %s must be an integer between %d and %d", s.Name, hllMin, hllMax)
-	}
-	return []column.Value{column.IntValue(schema.Int32, int64(f))}, nil
-}
-
 // NewHLL returns a distinct-count accumulator with HyperLogLog sketches of 2^cfg.Size registers.
 //
 // The state is one bytes column: the header, the precision (u8), the form (u8),
 // and for form 0, sparse, the uvarint number of registers that are not zero
 // and of each the uvarint distance to the register before it (the first: to -1)
 // and its value (u8); for form 1, dense, all registers (u8 each).
-func NewHLL(cfg Config) Accumulator { return &hll{cfg: cfg, p: uint8(cfg.Size)} }
+func NewHLL(cfg Config) accum.Accumulator { return &hll{cfg: cfg, p: uint8(cfg.Size)} }
 
 // hll is a sketch per group.
 type hll struct {
@@ -73,13 +40,13 @@ type hllSketch struct {
 	dense  []uint8
 }
 
-func (a *hll) Grow(n int)   { a.st = extend(a.st, n) }
+func (a *hll) Grow(n int)   { a.st = accum.Extend(a.st, n) }
 func (a *hll) Bytes() int64 { return int64(cap(a.st))*48 + a.bytes }
 
 func (a *hll) Update(groups []uint32, n int, args []*column.Vector) error {
 	hashes, groups := a.hasher.hash(groups, n, args[0])
 	for i, h := range hashes {
-		a.addHash(group(groups, i), h)
+		a.addHash(accum.Group(groups, i), h)
 	}
 	return nil
 }
@@ -122,7 +89,7 @@ func (a *hll) State(from, to int, dst []*column.Vector) error {
 	var buf []byte
 	for i := range a.st[from:to] {
 		s := &a.st[from+i]
-		buf = append(appendHeader(buf[:0], a.cfg.ID), a.p)
+		buf = append(accum.AppendHeader(buf[:0], a.cfg.ID), a.p)
 		if s.dense != nil {
 			dst[0].AppendBytes(append(append(buf, hllDense), s.dense...))
 			continue
@@ -144,29 +111,29 @@ func (a *hll) Merge(groups []uint32, n int, states []*column.Vector) error {
 	}
 	for i := range n {
 		if states[0].IsNull(i) {
-			return ErrCorruptState
+			return accum.ErrCorruptState
 		}
-		b, err := readHeader(states[0].Bytes(i), a.cfg.ID)
+		b, err := accum.ReadHeader(states[0].Bytes(i), a.cfg.ID)
 		if err != nil {
 			return err
 		}
-		d := decoder{rest: b}
-		a.mergeOne(&a.st[group(groups, i)], &d)
-		if err := d.err("HyperLogLog sketch"); err != nil {
+		d := accum.Decoder{Rest: b}
+		a.mergeOne(&a.st[accum.Group(groups, i)], &d)
+		if err := d.Err("HyperLogLog sketch"); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (a *hll) mergeOne(s *hllSketch, d *decoder) {
-	head := d.take(2)
-	if d.failed = d.failed || head[0] != a.p || head[1] > hllDense; d.failed {
+func (a *hll) mergeOne(s *hllSketch, d *accum.Decoder) {
+	head := d.Take(2)
+	if d.Failed = d.Failed || head[0] != a.p || head[1] > hllDense; d.Failed {
 		return
 	}
 	if head[1] == hllDense {
-		for r, rank := range d.take(1 << a.p) {
-			if d.failed = d.failed || rank > 65-a.p; d.failed {
+		for r, rank := range d.Take(1 << a.p) {
+			if d.Failed = d.Failed || rank > 65-a.p; d.Failed {
 				return
 			}
 			if rank > 0 {
@@ -176,18 +143,18 @@ func (a *hll) mergeOne(s *hllSketch, d *decoder) {
 	} else {
 		a.mergeSparse(s, d)
 	}
-	d.failed = d.failed || len(d.rest) > 0
+	d.Failed = d.Failed || len(d.Rest) > 0
 }
 
-func (a *hll) mergeSparse(s *hllSketch, d *decoder) {
+func (a *hll) mergeSparse(s *hllSketch, d *accum.Decoder) {
 	next := uint64(0) // the register after the last one
-	for range d.length() {
-		step, rank := d.uvarint(), d.take(1)[0]
+	for range d.Length() {
+		step, rank := d.Uvarint(), d.Take(1)[0]
 		if step > 1<<a.p {
 			step = 0
 		}
 		next += step
-		if d.failed = d.failed || step == 0 || next > 1<<a.p || rank == 0 || rank > 65-a.p; d.failed {
+		if d.Failed = d.Failed || step == 0 || next > 1<<a.p || rank == 0 || rank > 65-a.p; d.Failed {
 			return
 		}
 		a.raise(s, uint32(next-1), rank)
@@ -238,3 +205,9 @@ func hllAlpha(registers int) float64 {
 	}
 	return 0.7213 / (1 + 1.079/float64(registers))
 }
+
+// Growth implements Grower.
+func (a *hll) Growth(groups, _ int) int64 { return accum.ExtendGrowth(cap(a.st), groups, 48) }
+
+// Entries implements Grower.
+func (a *hll) Entries() int { return 0 }

@@ -1,4 +1,4 @@
-package agg
+package approx
 
 import (
 	"fmt"
@@ -6,40 +6,11 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	raw "github.com/alluviumdb/alluvium/query/sketch"
 )
 
-// Percentile sketches in Pinot's serialized formats. The formats cannot represent NaN, so it is
-// skipped. The first parameter is the percentile.
-var (
-	kllKind = rawKind{inputType: countedAs(schema.Float64, schema.Type.IsNumeric), duplicateSensitive: true, paramTypes: percentileKLLDef.paramTypes, params: kllParams,
-		open: func(p []column.Value) raw.Sketch { return NewRawKLL(int(p[1].I)) }}
-	digestKind = rawKind{inputType: kllKind.inputType, duplicateSensitive: true, paramTypes: percentileTDigestDef.paramTypes, params: percentileTDigestDef.params,
-		open: func(p []column.Value) raw.Sketch { return NewRawTDigest(int(p[1].I)) }}
-	qdigestKind = rawKind{inputType: intOrFloat, duplicateSensitive: true, paramTypes: percentileEstDef.paramTypes, params: kllParams,
-		open: func([]column.Value) raw.Sketch { return raw.NewQDigest() }}
-)
-
-var errTooMany = fmt.Errorf("%w: the combined count exceeds %d values", raw.ErrMalformed, maxCount)
-
-func intOrFloat(t schema.Type) (schema.Type, bool) {
-	if t.IsInteger() {
-		return schema.Int64, !t.List
-	}
-	return schema.Float64, t.IsNumeric() && !t.List
-}
-
-var (
-	floatQuantile = rawResult{schema.Float64, func(s raw.Sketch, params []column.Value) column.Value {
-		x, ok := s.(RawQuantiles).At(params[0].F / 100)
-		return column.Value{Type: schema.Float64, F: x, Null: !ok}
-	}}
-	intQuantile = rawResult{schema.Int64, func(s raw.Sketch, params []column.Value) column.Value {
-		x, ok := s.(*raw.QDigest).Quantile(params[0].F / 100)
-		return column.Value{Type: schema.Int64, I: x, Null: !ok}
-	}}
-)
+var errTooMany = fmt.Errorf("%w: the combined count exceeds %d values", raw.ErrMalformed, accum.MaxCount)
 
 // RawQuantiles is a quantile sketch in one of Pinot's serialized formats.
 type RawQuantiles interface {
@@ -61,8 +32,8 @@ type rawKLL struct {
 }
 
 func (s *rawKLL) Add(v *column.Vector, i int) {
-	if x := v.Value(i).F; !math.IsNaN(x) && !s.add(orderFloat(x)) {
-		s.addSlow(orderFloat(x), s.k)
+	if x := v.Value(i).F; !math.IsNaN(x) && !s.add(accum.OrderFloat(x)) {
+		s.addSlow(accum.OrderFloat(x), s.k)
 	}
 }
 
@@ -71,13 +42,13 @@ func (s *rawKLL) Merge(encoded []byte) error {
 	if err != nil {
 		return err
 	}
-	if s.n+in.N > maxCount {
+	if s.n+in.N > accum.MaxCount {
 		return errTooMany
 	}
 	if len(in.Levels) > 1 { // a single-level sketch is exact
 		s.minK = min(s.minK, in.MinK)
 	}
-	s.absorb(&kllSketch{n: in.N, least: orderFloat(in.Least), greatest: orderFloat(in.Greatest), levels: mapLevels(in.Levels, orderFloat)}, s.k)
+	s.absorb(&kllSketch{n: in.N, least: accum.OrderFloat(in.Least), greatest: accum.OrderFloat(in.Greatest), levels: mapLevels(in.Levels, accum.OrderFloat)}, s.k)
 	return nil
 }
 
@@ -100,13 +71,13 @@ func (s *rawKLL) Append(dst []byte) []byte {
 	if s.n > 0 {
 		slices.Sort(s.levels[0])
 	}
-	out := raw.KLL{K: s.k, MinK: s.minK, N: s.n, Least: floatOfOrder(s.least), Greatest: floatOfOrder(s.greatest), Levels: mapLevels(s.levels, floatOfOrder)}
+	out := raw.KLL{K: s.k, MinK: s.minK, N: s.n, Least: accum.FloatOfOrder(s.least), Greatest: accum.FloatOfOrder(s.greatest), Levels: mapLevels(s.levels, accum.FloatOfOrder)}
 	return out.Append(dst)
 }
 
 func (s *rawKLL) Bytes() int64 { return 72 + s.heldBytes() }
 
-func (s *rawKLL) At(p float64) (float64, bool) { return floatOfOrder(s.quantile(p)), s.n > 0 }
+func (s *rawKLL) At(p float64) (float64, bool) { return accum.FloatOfOrder(s.quantile(p)), s.n > 0 }
 
 // rawDigest is a t-digest in the format of Dunning's library, which stores each infinity as a
 // centroid. An empty digest adopts the compression of the digest merged into it.
@@ -127,7 +98,7 @@ func (s *rawDigest) Merge(encoded []byte) error {
 		return err
 	}
 	if s.count() == 0 {
-		s.size = int(max(minCompression, min(in.Compression, maxCompression)))
+		s.size = int(max(MinCompression, min(in.Compression, MaxCompression)))
 	}
 	o := digest{least: in.Least, greatest: in.Greatest}
 	for _, c := range in.Centroids {
@@ -146,7 +117,7 @@ func (s *rawDigest) Merge(encoded []byte) error {
 	if o.n > 0 && math.IsInf(o.greatest, 0) {
 		o.greatest = o.centroids[len(o.centroids)-1].mean
 	}
-	if s.count()+o.count() > maxCount {
+	if s.count()+o.count() > accum.MaxCount {
 		return errTooMany
 	}
 	s.absorb(&o, s.size)
@@ -172,5 +143,5 @@ func (s *rawDigest) Bytes() int64 { return 104 + s.heldBytes() }
 
 func (s *rawDigest) At(p float64) (float64, bool) {
 	s.fold(s.size)
-	return s.quantile(p), s.count() > 0
+	return s.Quantile(p), s.count() > 0
 }

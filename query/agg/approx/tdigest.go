@@ -1,4 +1,4 @@
-package agg
+package approx
 
 import (
 	"encoding/binary"
@@ -6,6 +6,9 @@ import (
 	"slices"
 	"sync"
 	"unsafe"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 )
 
 // digest is one group's t-digest: sorted centroids and a buffer of unmerged values. A centroid
@@ -149,8 +152,8 @@ func between(x, y, fraction float64) float64 {
 	return max(x, min(x+way*fraction, y))
 }
 
-// quantile estimates the p-quantile for p in [0, 1].
-func (s *digest) quantile(p float64) float64 {
+// Quantile estimates the p-quantile for p in [0, 1].
+func (s *digest) Quantile(p float64) float64 {
 	at := p*float64(s.count()-1) - float64(s.low)
 	switch {
 	case at < 0 && s.low > 0:
@@ -207,33 +210,24 @@ func appendFloat64(dst []byte, f float64) []byte {
 	return binary.LittleEndian.AppendUint64(dst, math.Float64bits(f))
 }
 
-// rowCount reads a count that may be added to others without overflow.
-func (d *decoder) rowCount() int64 {
-	n := d.uvarint()
-	d.failed = d.failed || n > maxCount
-	return int64(n)
-}
-
-func (d *decoder) float() float64 { return math.Float64frombits(binary.LittleEndian.Uint64(d.take(8))) }
-
-func (s *digest) decode(d *decoder, size int) {
-	o := digest{low: d.rowCount(), high: d.rowCount(), nan: d.rowCount()}
-	k := d.length()
+func (s *digest) decode(d *accum.Decoder, size int) {
+	o := digest{low: d.RowCount(), high: d.RowCount(), nan: d.RowCount()}
+	k := d.Length()
 	if k > 0 {
-		o.least, o.greatest = d.float(), d.float()
+		o.least, o.greatest = d.Float(), d.Float()
 	}
 	prev := o.least
 	for range k {
-		c := centroid{d.float(), d.rowCount()}
+		c := centroid{d.Float(), d.RowCount()}
 		o.n += c.n
-		if d.failed = d.failed || c.n == 0 || o.n > maxCount || !(c.mean >= prev && c.mean <= o.greatest); d.failed {
+		if d.Failed = d.Failed || c.n == 0 || o.n > accum.MaxCount || !(c.mean >= prev && c.mean <= o.greatest); d.Failed {
 			return
 		}
 		prev = c.mean
 		o.centroids = append(o.centroids, c)
 	}
-	d.failed = d.failed || math.IsInf(o.least, 0) || math.IsInf(o.greatest, 0)
-	if !d.failed {
+	d.Failed = d.Failed || math.IsInf(o.least, 0) || math.IsInf(o.greatest, 0)
+	if !d.Failed {
 		s.absorb(&o, size)
 	}
 }
@@ -258,4 +252,64 @@ func (s *digest) absorb(o *digest, size int) {
 	in = append(in, s.centroids[i:]...)
 	s.n += o.n
 	s.compress(in, size)
+}
+
+// Bounds of the compression of a t-digest.
+const (
+	MinCompression = 20
+	MaxCompression = 10_000
+)
+
+// Quantiler is the non-empty sketch of one group.
+type Quantiler interface {
+	// Quantile estimates the p-quantile for p in [0, 1].
+	Quantile(p float64) float64
+}
+
+// NewTDigest returns an accumulator of float64 values that uses t-digests with compression
+// cfg.Size. Final calls result for each non-empty group.
+//
+// The state is one bytes column: the header, the uvarint compression, the
+// uvarint numbers of -Infinity, Infinity and NaN, the uvarint number of
+// centroids, and if there are any the least and the greatest value (f64) and
+// per centroid in ascending order its mean (f64) and uvarint number of values.
+func NewTDigest(cfg Config, result func(Quantiler) column.Value) accum.Accumulator {
+	return &tdigest{newSketches[digest](cfg), result}
+}
+
+// tdigest is a digest per group.
+type tdigest struct {
+	sketches[digest, *digest]
+	result func(Quantiler) column.Value
+}
+
+func (a *tdigest) Update(groups []uint32, n int, args []*column.Vector) error {
+	v := args[0]
+	if v.Const {
+		v = v.Flatten()
+	}
+	nulls := v.HasNulls()
+	for i, x := range v.Float64s[:n] {
+		if nulls && v.IsNull(i) {
+			continue
+		}
+		if g := accum.Group(groups, i); !a.st[g].add(x) {
+			a.change(g, func(s *digest) { s.addSlow(x, a.cfg.Size) })
+		}
+	}
+	return nil
+}
+
+func (a *tdigest) Final(from, to int, dst *column.Vector) error {
+	for g := from; g < to; g++ {
+		a.change(uint32(g), func(s *digest) {
+			if s.count() == 0 {
+				dst.AppendNull()
+				return
+			}
+			s.fold(a.cfg.Size)
+			dst.Append(a.result(s))
+		})
+	}
+	return nil
 }

@@ -1,4 +1,4 @@
-package agg
+package approx
 
 import (
 	"math/bits"
@@ -7,6 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
@@ -26,7 +27,7 @@ func (h *hasher) hash(groups []uint32, n int, v *column.Vector) ([]uint64, []uin
 	if v.HasNulls() {
 		return h.hashPresent(groups, n, v)
 	}
-	h.hashes = extend(h.hashes, n)[:n]
+	h.hashes = accum.Extend(h.hashes, n)[:n]
 	if v.Const && n > 0 {
 		x := h.hashRow(v, 0)
 		for i := range h.hashes {

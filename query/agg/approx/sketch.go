@@ -1,4 +1,4 @@
-package agg
+package approx
 
 import (
 	"encoding/binary"
@@ -6,25 +6,20 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 )
 
 // Config identifies an aggregate and sizes its sketches.
 type Config struct {
 	// ID is written to state headers, and Name appears in errors.
-	ID   ID
+	ID   accum.ID
 	Name string
 	// Size is the accuracy parameter, as described by each constructor. The caller validates it.
 	Size int
 }
 
 func (c *Config) checkStates(groups []uint32, n int, states []*column.Vector) error {
-	return CheckStates(c.Name, []schema.Type{schema.Bytea}, groups, n, states)
-}
-
-// sketchConfig takes the sketch size from parameter i, if there is one.
-func (s *Spec) sketchConfig(i, defaultSize int) Config {
-	return Config{ID: s.ID, Name: s.Name, Size: intParam(s.Params, i, defaultSize)}
+	return accum.CheckStates(c.Name, []schema.Type{schema.Bytea}, groups, n, states)
 }
 
 // summary is a sketch of one group's values, empty as a zero value. size is the
@@ -36,7 +31,7 @@ type summary[S any] interface {
 	// encode appends the payload of the state, without header and size.
 	encode(dst []byte, size int) []byte
 	// decode merges an encoded sketch, and sets d.failed if it is invalid.
-	decode(d *decoder, size int)
+	decode(d *accum.Decoder, size int)
 	// absorb folds other in, which is not used afterwards.
 	absorb(other *S, size int)
 }
@@ -55,7 +50,7 @@ func newSketches[S any, P summary[S]](cfg Config) sketches[S, P] {
 	return sketches[S, P]{cfg: cfg, width: int64(unsafe.Sizeof(*new(S)))}
 }
 
-func (a *sketches[S, P]) Grow(n int) { a.st = extend(a.st, n) }
+func (a *sketches[S, P]) Grow(n int) { a.st = accum.Extend(a.st, n) }
 
 func (a *sketches[S, P]) Bytes() int64 { return int64(cap(a.st))*a.width + a.held }
 
@@ -71,7 +66,7 @@ func (a *sketches[S, P]) State(from, to int, dst []*column.Vector) error {
 	var buf []byte
 	for g := from; g < to; g++ {
 		a.change(uint32(g), func(s P) {
-			buf = binary.AppendUvarint(appendHeader(buf[:0], a.cfg.ID), uint64(a.cfg.Size))
+			buf = binary.AppendUvarint(accum.AppendHeader(buf[:0], a.cfg.ID), uint64(a.cfg.Size))
 			buf = s.encode(buf, a.cfg.Size)
 		})
 		dst[0].AppendBytes(buf)
@@ -85,17 +80,17 @@ func (a *sketches[S, P]) Merge(groups []uint32, n int, states []*column.Vector) 
 	}
 	for i := range n {
 		if states[0].IsNull(i) {
-			return ErrCorruptState
+			return accum.ErrCorruptState
 		}
-		b, err := readHeader(states[0].Bytes(i), a.cfg.ID)
+		b, err := accum.ReadHeader(states[0].Bytes(i), a.cfg.ID)
 		if err != nil {
 			return err
 		}
-		d := decoder{rest: b}
-		d.failed = d.uvarint() != uint64(a.cfg.Size) || d.failed
-		a.change(group(groups, i), func(s P) { s.decode(&d, a.cfg.Size) })
-		d.failed = d.failed || len(d.rest) > 0
-		if err := d.err("sketch of " + a.cfg.Name); err != nil {
+		d := accum.Decoder{Rest: b}
+		d.Failed = d.Uvarint() != uint64(a.cfg.Size) || d.Failed
+		a.change(accum.Group(groups, i), func(s P) { s.decode(&d, a.cfg.Size) })
+		d.Failed = d.Failed || len(d.Rest) > 0
+		if err := d.Err("sketch of " + a.cfg.Name); err != nil {
 			return err
 		}
 	}
@@ -103,7 +98,7 @@ func (a *sketches[S, P]) Merge(groups []uint32, n int, states []*column.Vector) 
 }
 
 // Absorb implements Absorber.
-func (a *sketches[S, P]) Absorb(groups []uint32, other Accumulator) error {
+func (a *sketches[S, P]) Absorb(groups []uint32, other accum.Accumulator) error {
 	o := other.(interface{ at(g int) *S })
 	for i, g := range groups {
 		a.change(g, func(s P) { s.absorb(o.at(i), a.cfg.Size) })
@@ -113,11 +108,10 @@ func (a *sketches[S, P]) Absorb(groups []uint32, other Accumulator) error {
 
 func (a *sketches[S, P]) at(g int) *S { return &a.st[g] }
 
-// sizeParam validates a sketch size as an integer in [lo, hi].
-func sizeParam(s *Spec, v column.Value, what string, lo, hi int) (column.Value, error) {
-	f, ok := floatOf(v)
-	if !ok || f != float64(int(f)) || f < float64(lo) || f > float64(hi) {
-		return v, sqlerr.New(sqlerr.InvalidParameter, "the %s of %s must be an integer between %d and %d", what, s.Name, lo, hi)
-	}
-	return column.IntValue(schema.Int32, int64(f)), nil
+// Growth implements Grower.
+func (a *sketches[S, P]) Growth(groups, _ int) int64 {
+	return accum.ExtendGrowth(cap(a.st), groups, a.width)
 }
+
+// Entries implements Grower.
+func (a *sketches[S, P]) Entries() int { return 0 }

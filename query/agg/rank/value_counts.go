@@ -1,4 +1,4 @@
-package agg
+package rank
 
 import (
 	"math"
@@ -6,6 +6,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
@@ -14,12 +15,12 @@ import (
 //
 // The state is one bytes column: the header, the uvarint number of values, and the values in
 // ascending order, each with its uvarint count. Values of up to 64 bits are encoded as
-// order-preserving uint64 words and written as uvarint deltas. Other values use appendValue.
+// order-preserving uint64 words and written as uvarint deltas. Other values use AppendValue.
 type valueCounts struct {
-	cfg countsConfig
+	cfg Config
 	// finish appends a group's result; the values are in ascending order, or
 	// descending if cfg.Descending is set.
-	finish func(dst *column.Vector, vals ranking) error
+	finish func(dst *column.Vector, vals Ranking) error
 	// selects is true if finish only reads values by rank, so selection can replace sorting.
 	selects bool
 	st      []tally
@@ -40,29 +41,12 @@ type tally struct {
 	uncounted bool
 }
 
-// ranking gives access to a group's values by rank. If unsorted is not nil, it holds the values and
-// ranks are found by selection.
-type ranking struct {
-	value    func(word uint64) column.Value
-	words    []uint64
-	counts   []int64
-	n        int64 // number of values, including duplicates
-	unsorted [][]uint64
-	desc     bool // applies to unsorted
-}
-
 // internTable numbers values by their key bytes.
 type internTable struct {
 	ids  *kernel.KeyTable
 	vals *column.Vector
 	key  []byte
 }
-
-// signBit is flipped by orderInt, so that negative numbers sort first.
-const signBit = 1 << 63
-
-// maxCount bounds the counts that a state may hold, so that sums of them do not overflow.
-const maxCount = math.MaxInt64 >> 16
 
 const (
 	// minPending is the minimum number of words counted at a time. Counting stops if the fraction
@@ -73,10 +57,10 @@ const (
 	fullWords = 1 << 14
 )
 
-// countsConfig describes an aggregate that is computed from a frequency table.
-type countsConfig struct {
+// Config describes an aggregate that is computed from a frequency table.
+type Config struct {
 	// ID is written to state headers, and Name appears in errors.
-	ID   ID
+	ID   accum.ID
 	Name string
 	// Type is the type of the argument.
 	Type schema.Type
@@ -86,13 +70,9 @@ type countsConfig struct {
 	RanksOnly bool
 }
 
-func (s *Spec) rankConfig(ranksOnly bool) countsConfig {
-	return countsConfig{ID: s.ID, Name: s.Name, Type: s.Args[0], Descending: s.descending(), RanksOnly: ranksOnly}
-}
-
-// newValueCounts returns an accumulator whose Final calls finish to append the result of each non-empty group.
+// New returns an accumulator whose Final calls finish to append the result of each non-empty group.
 // Calls for different groups may be concurrent.
-func newValueCounts(cfg countsConfig, finish func(*column.Vector, ranking) error) Accumulator {
+func New(cfg Config, finish func(*column.Vector, Ranking) error) accum.Accumulator {
 	a := &valueCounts{cfg: cfg, finish: finish}
 	switch cfg.Type.Kind() {
 	case schema.KindBool, schema.KindInt32, schema.KindInt64, schema.KindFloat32, schema.KindFloat64:
@@ -112,7 +92,7 @@ func (t *internTable) id(v *column.Vector, i int) uint64 {
 	return uint64(id)
 }
 
-func (a *valueCounts) Grow(n int) { a.st = extend(a.st, n) }
+func (a *valueCounts) Grow(n int) { a.st = accum.Extend(a.st, n) }
 
 func (a *valueCounts) Bytes() int64 {
 	b := a.bytes + int64(cap(a.st))*72
@@ -129,19 +109,19 @@ func (a *valueCounts) Update(groups []uint32, n int, args []*column.Vector) erro
 	}
 	switch v.Kind() {
 	case schema.KindInt32:
-		countWords(a, groups, v, v.Int32s[:n], func(x int32) uint64 { return orderInt(int64(x)) })
+		countWords(a, groups, v, v.Int32s[:n], func(x int32) uint64 { return accum.OrderInt(int64(x)) })
 	case schema.KindInt64:
-		countWords(a, groups, v, v.Int64s[:n], orderInt)
+		countWords(a, groups, v, v.Int64s[:n], accum.OrderInt)
 	case schema.KindFloat32:
-		countWords(a, groups, v, v.Float32s[:n], func(x float32) uint64 { return orderFloat(float64(x)) })
+		countWords(a, groups, v, v.Float32s[:n], func(x float32) uint64 { return accum.OrderFloat(float64(x)) })
 	case schema.KindFloat64:
-		countWords(a, groups, v, v.Float64s[:n], orderFloat)
+		countWords(a, groups, v, v.Float64s[:n], accum.OrderFloat)
 	case schema.KindBool:
-		countWords(a, groups, v, v.Bools[:n], orderBool)
+		countWords(a, groups, v, v.Bools[:n], accum.OrderBool)
 	default:
 		for i := range n {
 			if !v.IsNull(i) {
-				a.add(group(groups, i), a.wide.id(v, i))
+				a.add(accum.Group(groups, i), a.wide.id(v, i))
 			}
 		}
 	}
@@ -162,7 +142,7 @@ func countWords[T any](a *valueCounts, groups []uint32, v *column.Vector, vals [
 	}
 	for i, w := range words {
 		if !v.IsNull(i) {
-			a.add(group(groups, i), w)
+			a.add(accum.Group(groups, i), w)
 		}
 	}
 }
@@ -195,24 +175,6 @@ func (a *valueCounts) addAll(groups []uint32, words []uint64) {
 	}
 }
 
-func orderInt(x int64) uint64 { return uint64(x) ^ signBit }
-
-func orderBool(b bool) uint64 {
-	if b {
-		return orderInt(1)
-	}
-	return orderInt(0)
-}
-
-// orderFloat orders floats as PostgreSQL does: one zero, and one NaN above all.
-func orderFloat(f float64) uint64 {
-	bits := uint64(kernel.FloatKey(f))
-	if bits&signBit != 0 {
-		return ^bits
-	}
-	return bits | signBit
-}
-
 // orderedValue is the value of a word.
 func (a *valueCounts) orderedValue(w uint64) column.Value {
 	t := a.cfg.Type
@@ -220,9 +182,9 @@ func (a *valueCounts) orderedValue(w uint64) column.Value {
 	case a.wide != nil:
 		return a.wide.vals.Value(int(w))
 	case t.Kind() != schema.KindFloat32 && t.Kind() != schema.KindFloat64:
-		return column.IntValue(t, int64(w^signBit))
-	case w&signBit != 0:
-		return column.FloatValue(t, math.Float64frombits(w&^signBit))
+		return column.IntValue(t, int64(w^accum.SignBit))
+	case w&accum.SignBit != 0:
+		return column.FloatValue(t, math.Float64frombits(w&^accum.SignBit))
 	}
 	return column.FloatValue(t, math.Float64frombits(^w))
 }
@@ -307,7 +269,7 @@ func (t *tally) mergeRuns(words []uint64, counts []int64) {
 }
 
 // selection returns the values of a group in any order.
-func (a *valueCounts) selection(g int) ranking {
+func (a *valueCounts) selection(g int) Ranking {
 	t := &a.st[g]
 	for i, w := range t.words {
 		for range t.counts[i] {
@@ -315,15 +277,15 @@ func (a *valueCounts) selection(g int) ranking {
 		}
 	}
 	t.words, t.counts = nil, nil
-	r := ranking{value: a.orderedValue, unsorted: append(slices.Clip(t.full), t.pending)}
+	r := Ranking{value: a.orderedValue, unsorted: append(slices.Clip(t.full), t.pending)}
 	for _, part := range r.unsorted {
-		r.n += int64(len(part))
+		r.N += int64(len(part))
 	}
 	return r
 }
 
 // rank returns the values of a group in ascending order.
-func (a *valueCounts) rank(g int) ranking {
+func (a *valueCounts) rank(g int) Ranking {
 	t := &a.st[g]
 	if t.uncounted {
 		var rows int64
@@ -338,17 +300,17 @@ func (a *valueCounts) rank(g int) ranking {
 }
 
 // counts returns the values of a group, counted, in ascending order.
-func (a *valueCounts) counts(g int) ranking {
+func (a *valueCounts) counts(g int) Ranking {
 	t := &a.st[g]
 	t.fold()
-	r := ranking{value: a.orderedValue, words: t.words, counts: t.counts}
+	r := Ranking{value: a.orderedValue, words: t.words, counts: t.counts}
 	if a.wide != nil {
 		r.words, r.counts = sortRuns(t.words, t.counts, func(x, y uint64) int {
 			return kernel.CompareRows(a.wide.vals, int(x), a.wide.vals, int(y))
 		})
 	}
 	for _, c := range r.counts {
-		r.n += c
+		r.N += c
 	}
 	return r
 }
@@ -367,78 +329,10 @@ func sortRuns(words []uint64, counts []int64, compare func(x, y uint64) int) ([]
 	return outW, outC
 }
 
-// reversed is the ranking in descending order.
-func (r ranking) reversed() ranking {
-	if r.unsorted != nil {
-		r.desc = !r.desc
-		return r
-	}
-	r.words, r.counts = slices.Clone(r.words), slices.Clone(r.counts)
-	slices.Reverse(r.words)
-	slices.Reverse(r.counts)
-	return r
-}
-
-// at returns the value with the given zero-based rank.
-func (r ranking) at(row int64) column.Value {
-	if r.unsorted != nil {
-		if r.desc {
-			row = r.n - 1 - row
-		}
-		return r.value(kernel.SelectUint64(r.unsorted, int(row)))
-	}
-	for i, c := range r.counts {
-		if row < c {
-			return r.value(r.words[i])
-		}
-		row -= c
-	}
-	return r.value(r.words[len(r.words)-1])
-}
-
-// mode returns the most frequent value. The lowest rank wins a tie.
-func (r ranking) mode() column.Value {
-	best := 0
-	for i, c := range r.counts {
-		if c > r.counts[best] {
-			best = i
-		}
-	}
-	return r.value(r.words[best])
-}
-
-// number returns At(row) as a float64.
-func (r ranking) number(row int64) float64 { return numberOf(r.at(row)) }
-
-// around returns the values at ranks lo and hi. hi must be lo or lo+1.
-func (r ranking) around(lo, hi int64) (float64, float64) {
-	switch {
-	case lo == hi:
-		x := r.number(lo)
-		return x, x
-	case r.unsorted == nil:
-		return r.number(lo), r.number(hi)
-	case r.desc:
-		r.desc = false
-		y, x := r.around(r.n-1-hi, r.n-1-lo)
-		return x, y
-	}
-	x := kernel.SelectUint64(r.unsorted, int(lo))
-	y := kernel.NextUint64(r.unsorted, x, int(hi))
-	return numberOf(r.value(x)), numberOf(r.value(y))
-}
-
-func numberOf(v column.Value) float64 {
-	if v.Type.IsInteger() {
-		return float64(v.I)
-	}
-	return v.F
-}
-
 func (a *valueCounts) Final(from, to int, dst *column.Vector) error {
 	for g := from; g < to; g++ {
 		r := a.rank(g)
-		if r.n == 0 {
+		if r.N == 0 {
 			dst.AppendNull()
 			continue
 		}
@@ -455,9 +349,19 @@ func (a *valueCounts) Final(from, to int, dst *column.Vector) error {
 // FinalWork implements SlowFinal: Final touches one group only.
 func (a *valueCounts) FinalWork() int64 { return a.bytes }
 
-// descending reports whether the call is WITHIN GROUP (ORDER BY … DESC), which is encoded as a
-// trailing boolean parameter.
-func (s *Spec) descending() bool {
-	n := len(s.Params)
-	return n > 0 && s.Params[n-1].Type == schema.Bool
+// Growth implements Grower.
+func (a *valueCounts) Growth(groups, rows int) int64 {
+	n := accum.ExtendGrowth(cap(a.st), groups, 72)
+	if a.wide != nil {
+		n += a.wide.ids.Growth(rows) + kernel.VectorGrowth(a.wide.vals, rows)
+	}
+	return n
+}
+
+// Entries implements Grower.
+func (a *valueCounts) Entries() int {
+	if a.wide != nil {
+		return a.wide.vals.N
+	}
+	return 0
 }

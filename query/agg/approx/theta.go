@@ -1,4 +1,4 @@
-package agg
+package approx
 
 import (
 	"encoding/binary"
@@ -7,46 +7,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 )
-
-// thetaDef is Pinot's DISTINCTCOUNTTHETASKETCH(x [, 'nominalEntries=k']): the
-// theta sketch of Dasgupta, Lang, Rhodes and Thaler (2016) with the threshold
-// of a k minimum values sketch, k from 16 to 65536 and by default 4096 (a
-// standard error of 1/√k, 1.6 %). Up to k distinct values are counted exactly.
-//
-// The sketch is the k least hashes and theta, the one after them: it depends on
-// the set of values only, not on their order or how the rows are split.
-var thetaDef = definition{
-	id:              idTheta,
-	names:           []string{"distinctcountthetasketch"},
-	bind:            one(func(t schema.Type) bool { return t.Kind() != schema.KindInvalid }),
-	ignoresDistinct: true,
-	rowArgs:         1,
-	paramTypes:      []schema.Type{schema.Text},
-	params:          thetaParams,
-	result:          fixed(schema.Int64),
-	states:          fixedStates(schema.Bytea),
-	open:            func(s *Spec) Accumulator { return NewTheta(s.sketchConfig(0, thetaEntries)) },
-}
-
-const (
-	thetaEntries    = 4096
-	thetaMinEntries = 16
-	thetaMaxEntries = 65536
-)
-
-// thetaParams takes a number, or Pinot's 'nominalEntries=…'.
-func thetaParams(s *Spec, params []column.Value) ([]column.Value, error) {
-	if len(params) > 1 {
-		return nil, sqlerr.Unsupported("using predicates in " + s.Name)
-	}
-	params, err := withSettings(s, params, func(entries int) int { return entries })
-	if err != nil {
-		return nil, err
-	}
-	return sizeParams("nominalEntries", thetaMinEntries, thetaMaxEntries)(s, params)
-}
 
 // NewTheta returns a distinct-count accumulator with theta sketches of k = cfg.Size hashes.
 //
@@ -54,7 +16,7 @@ func thetaParams(s *Spec, params []column.Value) ([]column.Value, error) {
 // little-endian, all ones for none), the uvarint number of hashes, and these in
 // ascending order, each as the uvarint distance to the one before (the first:
 // to 0).
-func NewTheta(cfg Config) Accumulator { return &theta{sketches: newSketches[thetaSketch](cfg)} }
+func NewTheta(cfg Config) accum.Accumulator { return &theta{sketches: newSketches[thetaSketch](cfg)} }
 
 // theta is a theta sketch per group.
 type theta struct {
@@ -193,16 +155,16 @@ func (s *thetaSketch) encode(dst []byte, k int) []byte {
 	return dst
 }
 
-func (s *thetaSketch) decode(d *decoder, k int) {
-	limit, n := binary.LittleEndian.Uint64(d.take(8)), d.length()
-	if d.failed = d.failed || n > k || limit == 0 || limit < math.MaxUint64 && n < k; d.failed {
+func (s *thetaSketch) decode(d *accum.Decoder, k int) {
+	limit, n := binary.LittleEndian.Uint64(d.Take(8)), d.Length()
+	if d.Failed = d.Failed || n > k || limit == 0 || limit < math.MaxUint64 && n < k; d.Failed {
 		return
 	}
 	s.lower(limit)
 	prev := uint64(0)
 	for range n {
-		h := prev + d.uvarint()
-		if d.failed = d.failed || h <= prev || h >= limit; d.failed {
+		h := prev + d.Uvarint()
+		if d.Failed = d.Failed || h <= prev || h >= limit; d.Failed {
 			return
 		}
 		if h < s.limit() && !s.insert(h) {

@@ -1,4 +1,4 @@
-package agg
+package accum
 
 import (
 	"encoding/binary"
@@ -14,14 +14,9 @@ import (
 // have the aggregation's types or whose bytes do not decode.
 var ErrCorruptState = errors.New("corrupt aggregation state")
 
-// stateVersion is the version that appendHeader writes. DISTINCT states may use distinctVersion
+// stateVersion is the version that AppendHeader writes. DISTINCT states may use distinctVersion
 // instead.
 const stateVersion = 1
-
-// checkStates verifies number, kinds and lengths of state columns.
-func (s *Spec) checkStates(groups []uint32, n int, states []*column.Vector) error {
-	return CheckStates(s.Name, s.StateTypes(), groups, n, states)
-}
 
 // CheckStates verifies the arguments of Merge against the state types of the named aggregate.
 func CheckStates(name string, types []schema.Type, groups []uint32, n int, states []*column.Vector) error {
@@ -39,14 +34,14 @@ func CheckStates(name string, types []schema.Type, groups []uint32, n int, state
 	return nil
 }
 
-// appendHeader begins an encoded state: aggregation id (u16 little-endian) and
+// AppendHeader begins an encoded state: aggregation id (u16 little-endian) and
 // version (u8).
-func appendHeader(dst []byte, id ID) []byte {
+func AppendHeader(dst []byte, id ID) []byte {
 	return append(binary.LittleEndian.AppendUint16(dst, uint16(id)), stateVersion)
 }
 
-// readHeader checks the header of an encoded state and returns the payload.
-func readHeader(b []byte, id ID) ([]byte, error) {
+// ReadHeader checks the header of an encoded state and returns the payload.
+func ReadHeader(b []byte, id ID) ([]byte, error) {
 	if len(b) < 3 {
 		return nil, fmt.Errorf("%w: the header is truncated to %d bytes", ErrCorruptState, len(b))
 	}
@@ -59,11 +54,11 @@ func readHeader(b []byte, id ID) ([]byte, error) {
 	return b[3:], nil
 }
 
-// appendValue encodes row i of v, which is not NULL: fixed-width kinds in
+// AppendValue encodes row i of v, which is not NULL: fixed-width kinds in
 // little-endian (bool 1, int32 and float32 4, int64 and float64 8, decimal
 // scale + 16 or, if it is longer, 254 + column.AppendValueOf, interval 4+4+8 bytes), bytes after their uvarint length, lists as
 // a uvarint length and per element a NULL byte (1 for NULL) and the value.
-func appendValue(dst []byte, v *column.Vector, i int) []byte {
+func AppendValue(dst []byte, v *column.Vector, i int) []byte {
 	le := binary.LittleEndian
 	switch v.Kind() {
 	case schema.KindBool:
@@ -107,139 +102,127 @@ func appendList(dst []byte, v *column.Vector, i int) []byte {
 			dst = append(dst, 1)
 			continue
 		}
-		dst = appendValue(append(dst, 0), v.Elems, j)
+		dst = AppendValue(append(dst, 0), v.Elems, j)
 	}
 	return dst
 }
 
-// decoder reads encoded states. Failure is sticky.
-type decoder struct {
-	rest   []byte
-	failed bool
+// Decoder reads encoded states. Failure is sticky.
+type Decoder struct {
+	Rest   []byte
+	Failed bool
 }
 
-func (d *decoder) take(n int) []byte {
-	if d.failed || n < 0 || n > len(d.rest) {
-		d.failed = true
+func (d *Decoder) Take(n int) []byte {
+	if d.Failed || n < 0 || n > len(d.Rest) {
+		d.Failed = true
 		return make([]byte, min(max(n, 0), 16))
 	}
-	out := d.rest[:n:n]
-	d.rest = d.rest[n:]
+	out := d.Rest[:n:n]
+	d.Rest = d.Rest[n:]
 	return out
 }
 
-func (d *decoder) uvarint() uint64 {
-	x, n := binary.Uvarint(d.rest)
-	if d.failed || n <= 0 {
-		d.failed = true
+func (d *Decoder) Uvarint() uint64 {
+	x, n := binary.Uvarint(d.Rest)
+	if d.Failed || n <= 0 {
+		d.Failed = true
 		return 0
 	}
-	d.rest = d.rest[n:]
+	d.Rest = d.Rest[n:]
 	return x
 }
 
-// length reads an element count and checks it against the remaining bytes.
-func (d *decoder) length() int {
-	n := d.uvarint()
-	if n > uint64(len(d.rest)) {
-		d.failed = true
+// Length reads an element count and checks it against the remaining bytes.
+func (d *Decoder) Length() int {
+	n := d.Uvarint()
+	if n > uint64(len(d.Rest)) {
+		d.Failed = true
 		return 0
 	}
 	return int(n)
 }
 
-func (d *decoder) err(what string) error {
-	if d.failed {
+func (d *Decoder) Err(what string) error {
+	if d.Failed {
 		return fmt.Errorf("%w: %s", ErrCorruptState, what)
 	}
 	return nil
 }
 
-// value appends one encoded value to v. After a failure it appends nothing.
-func (d *decoder) value(v *column.Vector) {
+// Value appends one encoded value to v. After a failure it appends nothing.
+func (d *Decoder) Value(v *column.Vector) {
 	le := binary.LittleEndian
 	x := column.Value{Type: v.Type}
 	switch v.Kind() {
 	case schema.KindBool:
-		x.I = int64(d.take(1)[0] & 1)
+		x.I = int64(d.Take(1)[0] & 1)
 	case schema.KindInt32:
-		x.I = int64(int32(le.Uint32(d.take(4))))
+		x.I = int64(int32(le.Uint32(d.Take(4))))
 	case schema.KindInt64:
-		x.I = int64(le.Uint64(d.take(8)))
+		x.I = int64(le.Uint64(d.Take(8)))
 	case schema.KindFloat32:
-		x.F = float64(math.Float32frombits(le.Uint32(d.take(4))))
+		x.F = float64(math.Float32frombits(le.Uint32(d.Take(4))))
 	case schema.KindFloat64:
-		x.F = math.Float64frombits(le.Uint64(d.take(8)))
+		x.F = math.Float64frombits(le.Uint64(d.Take(8)))
 	case schema.KindDecimal:
-		if x.D.Scale = d.take(1)[0]; x.D.IsWide() {
+		if x.D.Scale = d.Take(1)[0]; x.D.IsWide() {
 			d.wide(v)
 			return
 		}
-		x.D.Coef.Lo = le.Uint64(d.take(8))
-		x.D.Coef.Hi = int64(le.Uint64(d.take(8)))
+		x.D.Coef.Lo = le.Uint64(d.Take(8))
+		x.D.Coef.Hi = int64(le.Uint64(d.Take(8)))
 	case schema.KindInterval:
-		x.Iv.Months = int32(le.Uint32(d.take(4)))
-		x.Iv.Days = int32(le.Uint32(d.take(4)))
-		x.Iv.Micros = int64(le.Uint64(d.take(8)))
+		x.Iv.Months = int32(le.Uint32(d.Take(4)))
+		x.Iv.Days = int32(le.Uint32(d.Take(4)))
+		x.Iv.Micros = int64(le.Uint64(d.Take(8)))
 	case schema.KindBytes:
-		x.B = d.take(d.length())
+		x.B = d.Take(d.Length())
 	case schema.KindList:
 		x.List = d.list(v.Type.Elem())
 	}
-	if !d.failed {
+	if !d.Failed {
 		v.Append(x)
 	}
 }
 
 // wide appends a numeric of more than 38 digits to v.
-func (d *decoder) wide(v *column.Vector) {
-	x, n, err := column.DecodeValueOf(d.rest, v.Type)
-	if d.take(n); err != nil || d.failed || x.Null {
-		d.failed = true
+func (d *Decoder) wide(v *column.Vector) {
+	x, n, err := column.DecodeValueOf(d.Rest, v.Type)
+	if d.Take(n); err != nil || d.Failed || x.Null {
+		d.Failed = true
 		return
 	}
 	v.Append(x)
 }
 
-func (d *decoder) list(elem schema.Type) *column.Vector {
-	n := d.length()
+func (d *Decoder) list(elem schema.Type) *column.Vector {
+	n := d.Length()
 	out := column.New(elem, 0)
 	for range n {
-		if d.failed {
+		if d.Failed {
 			break
 		}
-		if d.take(1)[0] != 0 {
+		if d.Take(1)[0] != 0 {
 			out.AppendNull()
 			continue
 		}
-		d.value(out)
+		d.Value(out)
 	}
 	return out
 }
 
-// flat returns v with one value per row.
-func flat(v *column.Vector) *column.Vector { return v.Flatten() }
+// ID names an aggregation in encoded states. Numbers are never reused.
+type ID uint16
 
-// group returns the group of row i.
-func group(groups []uint32, i int) uint32 {
-	if groups == nil {
-		return 0
-	}
-	return groups[i]
+// RowCount reads a count that may be added to others without overflow.
+func (d *Decoder) RowCount() int64 {
+	n := d.Uvarint()
+	d.Failed = d.Failed || n > MaxCount
+	return int64(n)
 }
 
-// extend returns s with at least n elements; new ones are zero.
-func extend[T any](s []T, n int) []T {
-	if n <= len(s) {
-		return s
-	}
-	if n <= cap(s) {
-		old := len(s)
-		s = s[:n]
-		clear(s[old:])
-		return s
-	}
-	out := make([]T, n, max(n, 2*cap(s)))
-	copy(out, s)
-	return out
-}
+func (d *Decoder) Float() float64 { return math.Float64frombits(binary.LittleEndian.Uint64(d.Take(8))) }
+
+// MaxCount bounds the counts that a state may hold, so that sums of them do not overflow.
+const MaxCount = math.MaxInt64 >> 16

@@ -1,4 +1,4 @@
-package agg
+package rank
 
 import (
 	"cmp"
@@ -6,6 +6,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 )
 
 // This file encodes, decodes and merges valueCounts states.
@@ -14,12 +15,12 @@ func (a *valueCounts) State(from, to int, dst []*column.Vector) error {
 	var buf []byte
 	for g := from; g < to; g++ {
 		r := a.counts(g)
-		buf = appendHeader(buf[:0], a.cfg.ID)
+		buf = accum.AppendHeader(buf[:0], a.cfg.ID)
 		buf = binary.AppendUvarint(buf, uint64(len(r.words)))
 		prev := uint64(0)
 		for i, w := range r.words {
 			if a.wide != nil {
-				buf = appendValue(buf, a.wide.vals, int(w))
+				buf = accum.AppendValue(buf, a.wide.vals, int(w))
 			} else {
 				buf = binary.AppendUvarint(buf, w-prev)
 			}
@@ -32,7 +33,7 @@ func (a *valueCounts) State(from, to int, dst []*column.Vector) error {
 }
 
 // Absorb implements Absorber.
-func (a *valueCounts) Absorb(groups []uint32, other Accumulator) error {
+func (a *valueCounts) Absorb(groups []uint32, other accum.Accumulator) error {
 	o := other.(*valueCounts)
 	for g := range groups {
 		a.absorb(&a.st[groups[g]], &o.st[g], o)
@@ -78,12 +79,12 @@ func (t *tally) takePending(words []uint64) {
 }
 
 func (a *valueCounts) Merge(groups []uint32, n int, states []*column.Vector) error {
-	if err := CheckStates(a.cfg.Name, []schema.Type{schema.Bytea}, groups, n, states); err != nil {
+	if err := accum.CheckStates(a.cfg.Name, []schema.Type{schema.Bytea}, groups, n, states); err != nil {
 		return err
 	}
 	for i := range n {
 		if states[0].IsNull(i) {
-			return ErrCorruptState
+			return accum.ErrCorruptState
 		}
 		words, counts, err := a.decode(states[0].Bytes(i))
 		if err != nil {
@@ -92,7 +93,7 @@ func (a *valueCounts) Merge(groups []uint32, n int, states []*column.Vector) err
 		if len(words) == 0 {
 			continue
 		}
-		t := &a.st[group(groups, i)]
+		t := &a.st[accum.Group(groups, i)]
 		before := t.size()
 		t.fold()
 		t.mergeRuns(words, counts)
@@ -103,47 +104,47 @@ func (a *valueCounts) Merge(groups []uint32, n int, states []*column.Vector) err
 
 // decode reads counted words, in the order of the words.
 func (a *valueCounts) decode(b []byte) (words []uint64, counts []int64, err error) {
-	b, err = readHeader(b, a.cfg.ID)
+	b, err = accum.ReadHeader(b, a.cfg.ID)
 	if err != nil {
 		return nil, nil, err
 	}
-	d := decoder{rest: b}
+	d := accum.Decoder{Rest: b}
 	total := uint64(0)
-	for k := range d.length() {
+	for k := range d.Length() {
 		w := a.decodeWord(&d, words, k)
-		c := d.uvarint()
+		c := d.Uvarint()
 		total += c
-		if d.failed = d.failed || c == 0 || c > maxCount || total > maxCount; d.failed {
+		if d.Failed = d.Failed || c == 0 || c > accum.MaxCount || total > accum.MaxCount; d.Failed {
 			break
 		}
 		words, counts = append(words, w), append(counts, int64(c))
 	}
-	d.failed = d.failed || len(d.rest) > 0
-	if d.failed || a.wide == nil {
-		return words, counts, d.err("counted values")
+	d.Failed = d.Failed || len(d.Rest) > 0
+	if d.Failed || a.wide == nil {
+		return words, counts, d.Err("counted values")
 	}
 	words, counts = sortRuns(words, counts, cmp.Compare[uint64])
 	for i := 1; i < len(words); i++ {
-		d.failed = d.failed || words[i] == words[i-1]
+		d.Failed = d.Failed || words[i] == words[i-1]
 	}
-	return words, counts, d.err("counted values")
+	return words, counts, d.Err("counted values")
 }
 
-func (a *valueCounts) decodeWord(d *decoder, words []uint64, k int) uint64 {
+func (a *valueCounts) decodeWord(d *accum.Decoder, words []uint64, k int) uint64 {
 	if a.wide != nil {
 		v := column.New(a.cfg.Type, 1)
-		if d.value(v); d.failed {
+		if d.Value(v); d.Failed {
 			return 0
 		}
 		return a.wide.id(v, 0)
 	}
-	w := d.uvarint()
+	w := d.Uvarint()
 	if k > 0 {
 		prev := words[k-1]
 		w += prev
-		d.failed = d.failed || w <= prev
+		d.Failed = d.Failed || w <= prev
 	}
-	d.failed = d.failed || !a.isWord(w)
+	d.Failed = d.Failed || !a.isWord(w)
 	return w
 }
 
@@ -156,9 +157,9 @@ func (a *valueCounts) isWord(w uint64) bool {
 	case schema.KindInt32:
 		return x.I == int64(int32(x.I))
 	case schema.KindFloat32:
-		return orderFloat(float64(float32(x.F))) == w
+		return accum.OrderFloat(float64(float32(x.F))) == w
 	case schema.KindFloat64:
-		return orderFloat(x.F) == w
+		return accum.OrderFloat(x.F) == w
 	}
 	return true
 }

@@ -1,4 +1,4 @@
-package agg
+package approx
 
 import (
 	"cmp"
@@ -7,7 +7,11 @@ import (
 	"math/bits"
 	"slices"
 
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/kernel"
+	raw "github.com/alluviumdb/alluvium/query/sketch"
 )
 
 // kllSketch is one group's KLL sketch. When it is full, the lowest level at capacity is compacted:
@@ -176,49 +180,49 @@ func (s *kllSketch) encode(dst []byte, _ int) []byte {
 	return dst
 }
 
-func (s *kllSketch) decode(d *decoder, k int) {
-	o := kllSketch{n: d.rowCount()}
-	if o.n == 0 || d.failed {
+func (s *kllSketch) decode(d *accum.Decoder, k int) {
+	o := kllSketch{n: d.RowCount()}
+	if o.n == 0 || d.Failed {
 		return
 	}
 	o.least, o.greatest = readWord(d), readWord(d)
-	levels := d.length()
-	if d.failed = d.failed || levels == 0 || levels > kllMaxLevels; d.failed {
+	levels := d.Length()
+	if d.Failed = d.Failed || levels == 0 || levels > kllMaxLevels; d.Failed {
 		return
 	}
 	total := int64(0)
 	for h := range levels {
 		l := readWords(d, o.least, o.greatest)
-		if int64(len(l)) > maxCount>>h {
-			d.failed = true
+		if int64(len(l)) > accum.MaxCount>>h {
+			d.Failed = true
 			return
 		}
 		o.levels = append(o.levels, l)
 		total += int64(len(l)) << h
 	}
-	if d.failed = d.failed || total != o.n; !d.failed {
+	if d.Failed = d.Failed || total != o.n; !d.Failed {
 		s.absorb(&o, k)
 	}
 }
 
-// readWord reads and validates a float encoded by orderFloat.
-func readWord(d *decoder) uint64 {
-	w := binary.LittleEndian.Uint64(d.take(8))
-	d.failed = d.failed || orderFloat(floatOfOrder(w)) != w
+// readWord reads and validates a float encoded by OrderFloat.
+func readWord(d *accum.Decoder) uint64 {
+	w := binary.LittleEndian.Uint64(d.Take(8))
+	d.Failed = d.Failed || accum.OrderFloat(accum.FloatOfOrder(w)) != w
 	return w
 }
 
 // readWords reads ascending words within bounds.
-func readWords(d *decoder, least, greatest uint64) []uint64 {
-	n := d.length()
-	if d.failed = d.failed || n > len(d.rest)/8; d.failed {
+func readWords(d *accum.Decoder, least, greatest uint64) []uint64 {
+	n := d.Length()
+	if d.Failed = d.Failed || n > len(d.Rest)/8; d.Failed {
 		return nil
 	}
 	out := make([]uint64, n)
 	prev := least
 	for i := range out {
 		out[i] = readWord(d)
-		d.failed = d.failed || out[i] < prev || out[i] > greatest
+		d.Failed = d.Failed || out[i] < prev || out[i] > greatest
 		prev = out[i]
 	}
 	return out
@@ -241,4 +245,54 @@ func (s *kllSketch) absorb(o *kllSketch, k int) {
 		s.levels[h+1] = mergeWords(s.levels[h+1], l)
 	}
 	s.compact(k)
+}
+
+// NewKLL returns an accumulator for the quantile of float64 values at a fraction in [0, 1]. It uses
+// KLL sketches with K = cfg.Size.
+//
+// The state is one bytes column: the header, uvarint K and the uvarint value count. A non-empty
+// sketch adds the minimum and maximum, the uvarint number of levels, and per level a uvarint count
+// and the sorted items. Values are u64, encoded by OrderFloat. An item at level h has weight 2^h.
+func NewKLL(cfg Config, fraction float64) accum.Accumulator {
+	return &kll{newSketches[kllSketch](cfg), fraction}
+}
+
+// kll is a sketch per group.
+type kll struct {
+	sketches[kllSketch, *kllSketch]
+	fraction float64
+}
+
+func (a *kll) Update(groups []uint32, n int, args []*column.Vector) error {
+	v := args[0]
+	if v.Const {
+		v = v.Flatten()
+	}
+	nulls := v.HasNulls()
+	for i, x := range v.Float64s[:n] {
+		if nulls && v.IsNull(i) {
+			continue
+		}
+		if g, w := accum.Group(groups, i), accum.OrderFloat(x); !a.st[g].add(w) {
+			a.change(g, func(s *kllSketch) { s.addSlow(w, a.cfg.Size) })
+		}
+	}
+	return nil
+}
+
+func (a *kll) Final(from, to int, dst *column.Vector) error {
+	for g := from; g < to; g++ {
+		s := &a.st[g]
+		if s.n == 0 {
+			dst.AppendNull()
+			continue
+		}
+		f := accum.FloatOfOrder(s.quantile(a.fraction))
+		if dst.Kind() == schema.KindFloat64 {
+			dst.Append(column.FloatValue(schema.Float64, f))
+			continue
+		}
+		dst.Append(column.IntValue(schema.Int64, raw.JavaLong(f)))
+	}
+	return nil
 }

@@ -1,4 +1,4 @@
-package agg
+package approx
 
 import (
 	"encoding/binary"
@@ -8,31 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-)
-
-// cpcDef is Pinot's DISTINCTCOUNTCPCSKETCH(x [, lgK]): the compressed
-// probabilistic counting of Lang (2017), with lgK from 4 to 16 and by default
-// 12 (a standard error of 0.69/√K: 1.1 %). It is a matrix of K rows of bits, in
-// which a value sets one: the row by the first bits of its hash, the column by
-// the zeros that follow them. Merging is OR. The estimate inverts the expected
-// number of bits set, so that it depends on the set of values only.
-var cpcDef = definition{
-	id:              idCPC,
-	names:           []string{"distinctcountcpcsketch"},
-	bind:            one(func(t schema.Type) bool { return t.Kind() != schema.KindInvalid }),
-	ignoresDistinct: true,
-	rowArgs:         1,
-	paramTypes:      []schema.Type{schema.Int32},
-	params:          cpcParams,
-	result:          fixed(schema.Int64),
-	states:          fixedStates(schema.Bytea),
-	open:            func(s *Spec) Accumulator { return NewCPC(s.sketchConfig(0, cpcLgK)) },
-}
-
-const (
-	cpcLgK    = 12
-	cpcMinLgK = 4
-	cpcMaxLgK = 16
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 )
 
 const (
@@ -40,15 +16,6 @@ const (
 	cpcWindowed = 1
 	cpcWindow   = 8 // columns
 )
-
-// cpcParams takes lgK, or Pinot's 'nominalEntries=K'.
-func cpcParams(s *Spec, params []column.Value) ([]column.Value, error) {
-	params, err := withSettings(s, params, func(entries int) int { return bits.Len(uint(entries - 1)) })
-	if err != nil {
-		return nil, err
-	}
-	return sizeParams("lgK", cpcMinLgK, cpcMaxLgK)(s, params)
-}
 
 // NewCPC returns a distinct-count accumulator with CPC sketches with lgK = cfg.Size.
 //
@@ -59,7 +26,7 @@ func cpcParams(s *Spec, params []column.Value) ([]column.Value, error) {
 //   - form 1, a window of 8 columns: the first column of the window (u8), a byte
 //     of bits per row, and the exceptions as in form 0: the bits that are not
 //     set below the window, and those that are set above it.
-func NewCPC(cfg Config) Accumulator { return &cpc{sketches: newSketches[cpcSketch](cfg)} }
+func NewCPC(cfg Config) accum.Accumulator { return &cpc{sketches: newSketches[cpcSketch](cfg)} }
 
 // cpc is a sketch per group.
 type cpc struct {
@@ -79,7 +46,7 @@ func (s *cpcSketch) heldBytes() int64 { return int64(cap(s.coupons))*4 + int64(c
 func (a *cpc) Update(groups []uint32, n int, args []*column.Vector) error {
 	hashes, groups := a.hasher.hash(groups, n, args[0])
 	for i, h := range hashes {
-		g, c := group(groups, i), couponOf(h, a.cfg.Size)
+		g, c := accum.Group(groups, i), couponOf(h, a.cfg.Size)
 		if s := &a.st[g]; s.rows != nil {
 			s.rows[c>>6] |= 1 << (c & 63)
 		} else if at, ok := slices.BinarySearch(s.coupons, c); !ok {
@@ -188,21 +155,21 @@ func appendCoupons(dst []byte, coupons []uint32) []byte {
 	return dst
 }
 
-func (s *cpcSketch) decode(d *decoder, lgK int) {
-	switch d.take(1)[0] {
+func (s *cpcSketch) decode(d *accum.Decoder, lgK int) {
+	switch d.Take(1)[0] {
 	case cpcSparse:
 		eachCoupon(d, lgK, func(c uint32) { s.add(c, lgK) })
 	case cpcWindowed:
 		s.decodeWindow(d, lgK)
 	default:
-		d.failed = true
+		d.Failed = true
 	}
 }
 
-func (s *cpcSketch) decodeWindow(d *decoder, lgK int) {
-	at := int(d.take(1)[0])
-	window := d.take(1 << lgK)
-	if d.failed = d.failed || at > 64-cpcWindow; d.failed {
+func (s *cpcSketch) decodeWindow(d *accum.Decoder, lgK int) {
+	at := int(d.Take(1)[0])
+	window := d.Take(1 << lgK)
+	if d.Failed = d.Failed || at > 64-cpcWindow; d.Failed {
 		return
 	}
 	in := make([]uint64, 1<<lgK)
@@ -210,28 +177,28 @@ func (s *cpcSketch) decodeWindow(d *decoder, lgK int) {
 		in[i] = uint64(w)<<at | (1<<at - 1)
 	}
 	eachCoupon(d, lgK, func(c uint32) {
-		d.failed = d.failed || int(c&63) >= at && int(c&63) < at+cpcWindow
+		d.Failed = d.Failed || int(c&63) >= at && int(c&63) < at+cpcWindow
 		in[c>>6] ^= 1 << (c & 63)
 	})
 	for _, r := range in {
-		d.failed = d.failed || r>>cpcColumns(lgK) != 0
+		d.Failed = d.Failed || r>>cpcColumns(lgK) != 0
 	}
-	if !d.failed {
+	if !d.Failed {
 		s.absorb(&cpcSketch{rows: in}, lgK)
 	}
 }
 
 // eachCoupon reads ascending coupons.
-func eachCoupon(d *decoder, lgK int, f func(uint32)) {
+func eachCoupon(d *accum.Decoder, lgK int, f func(uint32)) {
 	next := uint64(0)
-	for range d.length() {
-		step := d.uvarint()
-		if d.failed = d.failed || step == 0 || step > 64<<lgK; d.failed {
+	for range d.Length() {
+		step := d.Uvarint()
+		if d.Failed = d.Failed || step == 0 || step > 64<<lgK; d.Failed {
 			return
 		}
 		next += step
 		c := next - 1
-		if d.failed = c >= 64<<lgK || int(c&63) >= cpcColumns(lgK); d.failed {
+		if d.Failed = c >= 64<<lgK || int(c&63) >= cpcColumns(lgK); d.Failed {
 			return
 		}
 		f(uint32(c))

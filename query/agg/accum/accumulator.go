@@ -1,0 +1,106 @@
+package accum
+
+import "github.com/alluviumdb/alluvium/internal/column"
+
+// Resetter is an Accumulator that can drop its groups and reuse their memory.
+type Resetter interface{ Reset() }
+
+// Accumulator holds the states of one aggregation for groups 0..n-1. It is
+// used by one goroutine.
+type Accumulator interface {
+	// Grow ensures that groups 0..n-1 exist. New groups are empty.
+	Grow(n int)
+	// Update folds rows into groups: row i goes to groups[i]; a nil groups
+	// means that all rows go to group 0. args are the argument vectors (none
+	// for count(*)) of n rows. Rows of args that are NULL are skipped as SQL
+	// says; FILTER was applied before.
+	Update(groups []uint32, n int, args []*column.Vector) error
+	// Merge merges n states written by State into groups (nil means group 0). It returns
+	// ErrCorruptState for invalid states, after which the accumulator must be discarded.
+	Merge(groups []uint32, n int, states []*column.Vector) error
+	// State appends the states of groups from..to-1 to dst, one vector per
+	// Spec.StateTypes.
+	State(from, to int, dst []*column.Vector) error
+	// Final appends the results of groups from..to-1 to dst.
+	Final(from, to int, dst *column.Vector) error
+	// Bytes is the memory that the states hold.
+	Bytes() int64
+}
+
+// SlowFinal is an Accumulator whose Final may take long and may be called for
+// different groups at the same time.
+type SlowFinal interface {
+	// FinalWork estimates the nanoseconds that Final takes for all groups.
+	FinalWork() int64
+}
+
+// Absorber is an Accumulator that folds another one of the same Spec without
+// encoding its states.
+type Absorber interface {
+	// Absorb folds group i of other into groups[i]. other must not be used
+	// afterwards.
+	Absorb(groups []uint32, other Accumulator) error
+}
+
+// Grower is an Accumulator that predicts its allocations, so that the memory limit can be enforced
+// before a table is resized.
+type Grower interface {
+	// Growth bounds the bytes of new large allocations caused by Grow(groups) followed by adding
+	// that many rows or states. Variable-length values are assumed to resemble the existing ones.
+	Growth(groups, rows int) int64
+	// Entries returns the rows argument to Growth for merging this accumulator into another.
+	Entries() int
+}
+
+// Growth is Grower.Growth for any accumulator. had is its current number of groups. Accumulators
+// that are not Growers are assumed to have fixed-size states.
+func Growth(a Accumulator, had, groups, rows int) int64 {
+	switch g, ok := a.(Grower); {
+	case ok:
+		return g.Growth(groups, rows)
+	case groups <= had || had == 0:
+		return 0
+	}
+	return a.Bytes() / int64(had) * int64(groups)
+}
+
+// MergeGrowth bounds the bytes allocated by merging other into a, assuming no new groups.
+func MergeGrowth(a, other Accumulator) int64 {
+	g, ok := a.(Grower)
+	if !ok {
+		return 0
+	}
+	return min(g.Growth(0, other.(Grower).Entries()), 3*other.Bytes())
+}
+
+// ExtendGrowth bounds what extend allocates.
+func ExtendGrowth(capacity, n int, size int64) int64 {
+	if n <= capacity {
+		return 0
+	}
+	return int64(max(n, 2*capacity)) * size
+}
+
+// Group returns the group of row i.
+func Group(groups []uint32, i int) uint32 {
+	if groups == nil {
+		return 0
+	}
+	return groups[i]
+}
+
+// Extend returns s with at least n elements; new ones are zero.
+func Extend[T any](s []T, n int) []T {
+	if n <= len(s) {
+		return s
+	}
+	if n <= cap(s) {
+		old := len(s)
+		s = s[:n]
+		clear(s[old:])
+		return s
+	}
+	out := make([]T, n, max(n, 2*cap(s)))
+	copy(out, s)
+	return out
+}

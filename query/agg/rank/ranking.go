@@ -1,0 +1,87 @@
+package rank
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/query/kernel"
+)
+
+// Ranking gives access to a group's values by rank. If unsorted is not nil, it holds the values and
+// ranks are found by selection.
+type Ranking struct {
+	value    func(word uint64) column.Value
+	words    []uint64
+	counts   []int64
+	N        int64 // number of values, including duplicates
+	unsorted [][]uint64
+	desc     bool // applies to unsorted
+}
+
+// reversed is the ranking in descending order.
+func (r Ranking) reversed() Ranking {
+	if r.unsorted != nil {
+		r.desc = !r.desc
+		return r
+	}
+	r.words, r.counts = slices.Clone(r.words), slices.Clone(r.counts)
+	slices.Reverse(r.words)
+	slices.Reverse(r.counts)
+	return r
+}
+
+// At returns the value with the given zero-based rank.
+func (r Ranking) At(row int64) column.Value {
+	if r.unsorted != nil {
+		if r.desc {
+			row = r.N - 1 - row
+		}
+		return r.value(kernel.SelectUint64(r.unsorted, int(row)))
+	}
+	for i, c := range r.counts {
+		if row < c {
+			return r.value(r.words[i])
+		}
+		row -= c
+	}
+	return r.value(r.words[len(r.words)-1])
+}
+
+// Mode returns the most frequent value. The lowest rank wins a tie.
+func (r Ranking) Mode() column.Value {
+	best := 0
+	for i, c := range r.counts {
+		if c > r.counts[best] {
+			best = i
+		}
+	}
+	return r.value(r.words[best])
+}
+
+// Number returns At(row) as a float64.
+func (r Ranking) Number(row int64) float64 { return numberOf(r.At(row)) }
+
+// Around returns the values at ranks lo and hi. hi must be lo or lo+1.
+func (r Ranking) Around(lo, hi int64) (float64, float64) {
+	switch {
+	case lo == hi:
+		x := r.Number(lo)
+		return x, x
+	case r.unsorted == nil:
+		return r.Number(lo), r.Number(hi)
+	case r.desc:
+		r.desc = false
+		y, x := r.Around(r.N-1-hi, r.N-1-lo)
+		return x, y
+	}
+	x := kernel.SelectUint64(r.unsorted, int(lo))
+	y := kernel.NextUint64(r.unsorted, x, int(hi))
+	return numberOf(r.value(x)), numberOf(r.value(y))
+}
+
+func numberOf(v column.Value) float64 {
+	if v.Type.IsInteger() {
+		return float64(v.I)
+	}
+	return v.F
+}

@@ -25,6 +25,7 @@ var layers = map[string][]string{
 		"placement", "status", "tables", "recovery", "loads", "gc", "subtasks auditlog",
 		"httpapi", "httpapi/*", ".",
 	},
+	"query/agg":  {"accum", "approx rank internal/aggtest", "."},
 	"query/exec": {"cache", "pool", "scan", "probe", "filter", "domain", "group", ". internal/testseg"},
 	"query/fn": {
 		". geofn/h3", "textio", "castfn", "cmpfn mathfn", "textfn", "timefn", "arrayfn formatfn",

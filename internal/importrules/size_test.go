@@ -22,7 +22,6 @@ var oversizedPackages = map[string]int{
 	"ingest/decode":      6700,
 	"ingest/file":        8200,
 	"internal/schema":    7800,
-	"query/agg":          8100,
 	"query/plan/sqlbind": 6800,
 	"query/rel":          8500,
 }

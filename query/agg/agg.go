@@ -1,6 +1,9 @@
 // Package agg implements aggregate functions. All support two-phase aggregation: servers update
 // accumulators and send state columns, which the broker merges and finalizes.
 //
+// This package has the registry and most accumulators. Package accum defines their interface,
+// approx has the sketches, and rank has the frequency tables of exact percentiles.
+//
 // The package works on vectors and dense group IDs. It does not depend on plans, segments or how
 // rows are assigned to groups.
 package agg

@@ -1,9 +1,8 @@
+// Package accum defines the Accumulator interface that operators use to compute aggregates, and the
+// state encoding that its implementations share. agg.Spec.New creates accumulators.
 package accum
 
 import "github.com/alluviumdb/alluvium/internal/column"
-
-// Resetter is an Accumulator that can drop its groups and reuse their memory.
-type Resetter interface{ Reset() }
 
 // Accumulator holds the states of one aggregation for groups 0..n-1. It is
 // used by one goroutine.
@@ -19,7 +18,7 @@ type Accumulator interface {
 	// ErrCorruptState for invalid states, after which the accumulator must be discarded.
 	Merge(groups []uint32, n int, states []*column.Vector) error
 	// State appends the states of groups from..to-1 to dst, one vector per
-	// Spec.StateTypes.
+	// agg.Spec.StateTypes.
 	State(from, to int, dst []*column.Vector) error
 	// Final appends the results of groups from..to-1 to dst.
 	Final(from, to int, dst *column.Vector) error
@@ -41,6 +40,9 @@ type Absorber interface {
 	// afterwards.
 	Absorb(groups []uint32, other Accumulator) error
 }
+
+// Resetter is an Accumulator that can drop its groups and reuse their memory.
+type Resetter interface{ Reset() }
 
 // Grower is an Accumulator that predicts its allocations, so that the memory limit can be enforced
 // before a table is resized.

@@ -109,10 +109,12 @@ func appendList(dst []byte, v *column.Vector, i int) []byte {
 
 // Decoder reads encoded states. Failure is sticky.
 type Decoder struct {
-	Rest   []byte
-	Failed bool
+	Rest   []byte // unread input
+	Failed bool   // callers also set it when a decoded value is invalid
 }
 
+// Take returns the next n bytes without copying. After a failure it returns up to 16 zeros, so
+// fixed-width reads need no check.
 func (d *Decoder) Take(n int) []byte {
 	if d.Failed || n < 0 || n > len(d.Rest) {
 		d.Failed = true
@@ -123,6 +125,7 @@ func (d *Decoder) Take(n int) []byte {
 	return out
 }
 
+// Uvarint reads an unsigned varint. After a failure it returns 0.
 func (d *Decoder) Uvarint() uint64 {
 	x, n := binary.Uvarint(d.Rest)
 	if d.Failed || n <= 0 {
@@ -143,6 +146,7 @@ func (d *Decoder) Length() int {
 	return int(n)
 }
 
+// Err returns nil, or after a failure an ErrCorruptState that names what was being decoded.
 func (d *Decoder) Err(what string) error {
 	if d.Failed {
 		return fmt.Errorf("%w: %s", ErrCorruptState, what)
@@ -222,6 +226,7 @@ func (d *Decoder) RowCount() int64 {
 	return int64(n)
 }
 
+// Float reads a little-endian float64.
 func (d *Decoder) Float() float64 { return math.Float64frombits(binary.LittleEndian.Uint64(d.Take(8))) }
 
 // MaxCount bounds the counts that a state may hold, so that sums of them do not overflow.

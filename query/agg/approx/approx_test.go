@@ -9,6 +9,9 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/agg/internal/aggtest"
 )
 
@@ -68,5 +71,33 @@ func TestCPCEstimate(t *testing.T) {
 		if full := cpcEstimate(cpcColumns(lgK)<<lgK, lgK); math.IsInf(full, 0) || full != full {
 			t.Errorf("lgK %d, all bits: %v", lgK, full)
 		}
+	}
+}
+
+func TestEstimates(t *testing.T) {
+	for _, n := range []int{100, 30_000} {
+		v := aggtest.Shuffled(schema.Float64, n)
+		count := func(open func(Config) accum.Accumulator, cfg Config) {
+			aggtest.CheckPhases(t, func() accum.Accumulator { return open(cfg) }, v, schema.Int64, func(out *column.Vector) {
+				if math.Abs(float64(out.Int64s[0])/float64(n)-1) > 0.05 || out.Int64s[1] != 0 {
+					t.Errorf("%s of %d values: %v", cfg.Name, n, out.Int64s)
+				}
+			})
+		}
+		count(NewHLL, Config{Name: "hll", Size: 12})
+		count(NewTheta, Config{Name: "theta", Size: 4096})
+		count(NewCPC, Config{Name: "cpc", Size: 12})
+
+		quartile := func(name string, open func() accum.Accumulator) {
+			aggtest.CheckPhases(t, open, v, schema.Float64, func(out *column.Vector) {
+				if math.Abs(out.Float64s[0]/float64(n)-0.25) > 0.02 || !out.IsNull(1) {
+					t.Errorf("%s of %d values: %v", name, n, out.Float64s)
+				}
+			})
+		}
+		quartile("kll", func() accum.Accumulator { return NewKLL(Config{Size: 200}, 0.25) })
+		quartile("t-digest", func() accum.Accumulator {
+			return NewTDigest(Config{Size: 100}, func(q Quantiler) column.Value { return column.FloatValue(schema.Float64, q.Quantile(0.25)) })
+		})
 	}
 }

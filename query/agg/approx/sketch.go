@@ -1,3 +1,6 @@
+// Package approx implements the accumulators of approximate aggregates: HyperLogLog, theta and CPC
+// sketches for distinct counts, and KLL and t-digest for quantiles. Package agg defines their SQL
+// names and parameters, and query/sketch has Pinot's serialized formats.
 package approx
 
 import (

@@ -1,3 +1,5 @@
+// Package rank implements the accumulator of exact percentiles and mode. It keeps a frequency table
+// per group and presents it as a Ranking, from which package agg computes the SQL result.
 package rank
 
 import (

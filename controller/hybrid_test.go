@@ -7,11 +7,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -230,7 +231,7 @@ func testRetentionLeavesNoHole(t *testing.T) {
 	if b := l.State().Table(offline.Id).Boundary; b.GetTime() < now-3*day {
 		t.Errorf("the boundary is at %v", time.UnixMicro(b.GetTime()).UTC())
 	}
-	if !slices.Contains(api.Serving(l.State().Segment("a")), loadServer) {
+	if !slices.Contains(clusterstate.Serving(l.State().Segment("a")), loadServer) {
 		t.Error("the files are not served")
 	}
 }
@@ -331,7 +332,7 @@ func testWrongTimesHideNoStream(t *testing.T) {
 
 // If the config kept the old name, the metric would default to SUM.
 func TestRenamedMetricsKeepTheirAggregation(t *testing.T) {
-	got, err := schema.RenameInConfig([]byte(`{"task":{"taskTypeConfigsMap":{"MergeRollupTask":{"max.aggregationType":"max","1day.mergeType":"rollup"}}}}`), "max", "top", nil)
+	got, err := pinotconf.RenameInConfig([]byte(`{"task":{"taskTypeConfigsMap":{"MergeRollupTask":{"max.aggregationType":"max","1day.mergeType":"rollup"}}}}`), "max", "top", nil)
 	if want := `{"task":{"taskTypeConfigsMap":{"MergeRollupTask":{"1day.mergeType":"rollup","top.aggregationType":"max"}}}}`; err != nil || string(got) != want {
 		t.Errorf("%s, %v, want %s", got, err, want)
 	}

@@ -7,8 +7,10 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/server/instance"
 )
@@ -35,7 +37,7 @@ type servingReporter struct {
 	// The fields below are owned by the request in flight, or else by the reconcile loop.
 	unavailable map[string]time.Time // when each replica listed as serving became unqueryable
 	retryAt     time.Time
-	wait        instance.Backoff
+	wait        retry.Backoff
 	began       time.Time
 }
 
@@ -169,7 +171,7 @@ func (s *Server) pendingAtStartup(st *clusterview.State) (sealed, consuming int)
 		}
 		for _, seg := range t.Segments {
 			_, good := s.canServe(seg)
-			if good || !slices.Contains(api.Serving(seg), s.env.Instance.Id) || s.env.Tasks.Failed(seg.Name) {
+			if good || !slices.Contains(clusterstate.Serving(seg), s.env.Instance.Id) || s.env.Tasks.Failed(seg.Name) {
 				continue
 			}
 			if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {

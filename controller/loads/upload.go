@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"io/fs"
 	"net/http"
@@ -16,8 +15,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
@@ -75,7 +76,7 @@ func (mgr *Manager) stageFile(ctx context.Context, tab *pb.Table, l *pb.Load, na
 	if err := mgr.Usage.CheckQuota(tab, f.Size); err != nil {
 		return nil, err
 	}
-	def, err := api.DecodeTable(tab)
+	def, err := clusterstate.DecodeTable(tab)
 	if err != nil {
 		return nil, err
 	}
@@ -164,7 +165,7 @@ func (mgr *Manager) spool(body io.Reader) (*Upload, error) {
 		return nil, err
 	}
 	u := &Upload{file: f, Path: path}
-	h := crc32.New(crc32.MakeTable(crc32.Castagnoli))
+	h := crc32c.New()
 	u.Size, err = io.Copy(io.MultiWriter(f, h), body)
 	u.CRC = h.Sum32()
 	if err == nil {
@@ -237,7 +238,7 @@ func readFooter(r io.ReaderAt, size int64) (*format.Footer, error) {
 	if err != nil {
 		return nil, err
 	}
-	if format.CRC(footer) != t.FooterCRC {
+	if crc32c.Sum(footer) != t.FooterCRC {
 		return nil, segment.Corruptf("footer checksum mismatch")
 	}
 	return format.ReadFooter(footer, t.FooterOffset)
@@ -253,7 +254,7 @@ func checkMetadata(m *segment.Metadata, tab *pb.Table, name string) error {
 	case m.Streamed || m.Consuming:
 		return apierr.Invalid("segment %s: the file was built from a stream and cannot be used in a batch load", name)
 	}
-	def, err := api.DecodeTableAt(tab, m.SchemaVersion)
+	def, err := clusterstate.DecodeTableAt(tab, m.SchemaVersion)
 	if err != nil {
 		return apierr.Invalid("segment %s: %v", name, err)
 	}

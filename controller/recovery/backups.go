@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"log/slog"
 	"net/http"
@@ -18,14 +17,18 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/tables"
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
+	"github.com/alluviumdb/alluvium/internal/security/redact"
 )
 
 // Backups creates and restores manifests.
@@ -46,8 +49,6 @@ const (
 	// pollInterval is how often AwaitState checks the state.
 	pollInterval = 50 * time.Millisecond
 )
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // CreateManifest seals a table, waits up to limit for its segments to reach the deep store, and returns
 // their manifest.
@@ -115,7 +116,7 @@ func ManifestFiles(m *pb.Manifest) (files []*pb.Segment, rows, size uint64) {
 func (mgr *Backups) Create(ctx context.Context, name string, m *pb.Manifest) (*pb.Backup, error) {
 	var e schema.Encryption
 	for _, half := range state.Halves(m) {
-		def, err := api.DecodeTable(half.Table)
+		def, err := clusterstate.DecodeTable(half.Table)
 		if err != nil {
 			return nil, err
 		}
@@ -131,7 +132,7 @@ func (mgr *Backups) Create(ctx context.Context, name string, m *pb.Manifest) (*p
 	}
 	files, rows, size := ManifestFiles(m)
 	b := &pb.Backup{Name: name, Table: lookup.TypedName(m.Table), Lineage: m.Table.Lineage, Uri: mgr.DeepStore.URI(key),
-		Crc: crc32.Checksum(raw, castagnoli), Rows: rows, Bytes: size}
+		Crc: crc32c.Sum(raw), Rows: rows, Bytes: size}
 	if m.Offline != nil {
 		b.Table, b.OfflineLineage = m.Table.Name, m.Offline.Table.Lineage
 	}
@@ -163,7 +164,7 @@ func (mgr *Backups) ReadManifest(ctx context.Context, b *pb.Backup) (*pb.Manifes
 	if err != nil {
 		return nil, err
 	}
-	if crc := crc32.Checksum(raw, castagnoli); crc != b.Crc {
+	if crc := crc32c.Sum(raw); crc != b.Crc {
 		return nil, fmt.Errorf("%w: %s has checksum %08x, expected %08x", ErrManifestLost, b.Uri, crc, b.Crc)
 	}
 	m := &pb.Manifest{}
@@ -210,27 +211,27 @@ func configsByType(m *pb.Manifest, configs []byte) (map[string][]byte, error) {
 // definitionOf returns the definition of a manifest's table under a new name. A non-nil config
 // replaces the original. Stream secrets come from a table of the same lineage.
 func (mgr *Backups) definitionOf(ctx context.Context, m *pb.Manifest, name string, config []byte) (*tables.Definition, error) {
-	was, err := api.DecodeTable(m.Table)
+	was, err := clusterstate.DecodeTable(m.Table)
 	if err != nil {
 		return nil, err
 	}
 	if config == nil {
 		config = m.Table.ConfigJson
 	}
-	if config, err = schema.RenameTable(config, name); err != nil {
+	if config, err = pinotconf.RenameTable(config, name); err != nil {
 		return nil, apierr.Invalid("table config: %v", err)
 	}
-	schemaJSON, err := schema.RenameSchema(m.Table.SchemaJson, name)
+	schemaJSON, err := pinotconf.RenameSchema(m.Table.SchemaJson, name)
 	if err != nil {
 		return nil, err
 	}
-	var secrets schema.Secrets
+	var secrets redact.Secrets
 	for tab := range mgr.Cluster.State().Tables() {
-		if api.Lineage(tab) == m.Table.Lineage && (secrets == nil || tab.Name == m.Table.Name) {
-			secrets = api.TableSecrets(tab)
+		if clusterstate.Lineage(tab) == m.Table.Lineage && (secrets == nil || tab.Name == m.Table.Name) {
+			secrets = clusterstate.TableSecrets(tab)
 		}
 	}
-	if _, err := schema.RestoreSecrets(config, secrets); err != nil {
+	if _, err := redact.RestoreSecrets(config, secrets); err != nil {
 		return nil, apierr.Invalid("the stream credentials must be supplied in tableConfig (--table-config) because backups do not contain stream secrets: %v", apierr.OneLine(err))
 	}
 	d, err := mgr.Tables.ParseWithSecrets(secrets, config, schemaJSON)
@@ -240,7 +241,7 @@ func (mgr *Backups) definitionOf(ctx context.Context, m *pb.Manifest, name strin
 	if d.Type != was.Type {
 		return nil, apierr.Invalid("table config: table type %s does not match the source table's type %s", d.Type, was.Type)
 	}
-	if (d.Config.Temporal != nil) != m.Table.Temporal {
+	if (d.Config.Model() == schema.ModelTemporal) != m.Table.Temporal {
 		return nil, apierr.Invalid("table config: temporalConfig must be set if and only if the source table is temporal")
 	}
 	return d, errors.Join(mgr.Tables.CheckConfig(ctx, was, d.Config), mgr.Tables.CheckPlacement(ctx, d.Type, d.Config), mgr.Tables.CheckNewFeatures(ctx, &schema.TableConfig{}, d.Config))
@@ -257,7 +258,7 @@ func (mgr *Backups) Restore(ctx context.Context, list []*tables.Definition, m *p
 		return err
 	}
 	adopt, all := &pb.AdoptManifest{Table: list[0].Name, Manifest: m, Change: words}, &pb.Batch{}
-	if list[0].Config.Stream != nil && !consume {
+	if list[0].Config.Source().HasStream() && !consume {
 		adopt.Pause = words
 	}
 	for _, d := range list {
@@ -275,7 +276,7 @@ func (mgr *Backups) Restore(ctx context.Context, list []*tables.Definition, m *p
 func IsServed(st *state.State, name string) bool {
 	for _, tab := range st.TablesNamed(name) {
 		for seg := range st.TableSegments(tab.Id) {
-			if api.Visible(seg) && len(seg.Serving) == 0 {
+			if clusterstate.Visible(seg) && len(seg.Serving) == 0 {
 				return false
 			}
 		}
@@ -285,14 +286,14 @@ func IsServed(st *state.State, name string) bool {
 
 // Relatives names the backups and other tables that may hold rows of a table.
 func Relatives(st *state.State, tab *pb.Table) (out []string) {
-	lineage := api.Lineage(tab)
+	lineage := clusterstate.Lineage(tab)
 	for b := range st.Backups() {
 		if b.Lineage == lineage || b.OfflineLineage == lineage {
 			out = append(out, "backup "+b.Name)
 		}
 	}
 	for other := range st.Tables() {
-		if other.Id != tab.Id && api.Lineage(other) == lineage {
+		if other.Id != tab.Id && clusterstate.Lineage(other) == lineage {
 			out = append(out, "table "+other.Name)
 		}
 	}
@@ -304,7 +305,7 @@ func Relatives(st *state.State, tab *pb.Table) (out []string) {
 func Unreferenced(st *state.State) func(key string) bool {
 	lineages, manifests := map[string]bool{}, []string{}
 	for tab := range st.Tables() {
-		lineages[api.Lineage(tab)] = true
+		lineages[clusterstate.Lineage(tab)] = true
 	}
 	for b := range st.Backups() {
 		lineages[b.Lineage], manifests = true, append(manifests, b.Uri)
@@ -313,7 +314,7 @@ func Unreferenced(st *state.State) func(key string) bool {
 		}
 	}
 	return func(key string) bool {
-		if rest, ok := strings.CutPrefix(key, api.LedgerPrefix); ok {
+		if rest, ok := strings.CutPrefix(key, clusterstate.LedgerPrefix); ok {
 			lineage, _, below := strings.Cut(rest, "/")
 			return below && !lineages[lineage]
 		}

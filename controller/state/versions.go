@@ -9,7 +9,7 @@ import (
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/security/audit"
 )
@@ -72,6 +72,9 @@ const withLoadAborts = 8
 // withIdempotentExpiry is the version in which retention leaves a retired segment to snapshots.
 const withIdempotentExpiry = 8
 
+// withUnnestedRereads is the version in which a reread allows for several rows per record.
+const withUnnestedRereads = 8
+
 // commands maps each command to the version that introduced it, followed by the versions that
 // changed its semantics. All changes within one release share a version.
 //
@@ -90,7 +93,7 @@ var commands = map[protoreflect.Name][]uint32{
 	"batch":              {withReplicas},
 	"delete_table":       {1},
 	"propose_partitions": {1, withReplicas},
-	"end_segment":        {1, withStreams, withReplicas, withHorizons},
+	"end_segment":        {1, withStreams, withReplicas, withHorizons, withUnnestedRereads},
 	"stop_partition":     {withStreams, withReplicas},
 	"resume_partitions":  {withStreams},
 	"pause_table":        {withReplicas},
@@ -117,7 +120,7 @@ var commands = map[protoreflect.Name][]uint32{
 	"put_setting":        {1},
 	"begin_load":         {1},
 	"stage_segment":      {1},
-	"commit_load":        {1, WithErasure},
+	"commit_load":        {1, WithErasure, withUnnestedRereads},
 	"abort_load":         {1},
 	"revert_load":        {withReplicas},
 	"commit_writes":      {withReplicas, withHorizons, withLateRows},
@@ -391,13 +394,13 @@ func versionForValues(cmd *pb.Command) uint32 {
 	if strings.HasPrefix(cmd.GetPutSetting().GetKey(), audit.SettingPrefix) { // causes record_audit commands
 		return withAudit
 	}
-	if cmd.GetBeginJob().GetJob().GetKind() == api.JobWipe {
+	if cmd.GetBeginJob().GetJob().GetKind() == clusterstate.JobWipe {
 		return WithErasure
 	}
 	if isAccessObject(cmd.GetPutObject().GetObject()) {
 		return WithPrivileges
 	}
-	if slices.Contains(cmd.GetResumePartitions().GetPartitions(), api.WritePartition) { // abandons rows written by SQL
+	if slices.Contains(cmd.GetResumePartitions().GetPartitions(), clusterstate.WritePartition) { // abandons rows written by SQL
 		return withHorizons
 	}
 	for _, w := range cmd.GetCommitWrites().GetTables() {

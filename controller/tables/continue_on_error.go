@@ -7,17 +7,20 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 // An earlier release accepted continueOnError but ignored it. All replicas must derive the same
 // rows from a segment's records, so the option takes effect with a new schema version
 // (Table.lenient_from), which is created once all servers support it.
 
-func continuesOnError(cfg *schema.TableConfig) bool { return cfg.Consumes() && cfg.Ingestion.Lenient }
+func continuesOnError(cfg *schema.TableConfig) bool {
+	return cfg.Source() == schema.SourceStream && cfg.Ingestion.Lenient
+}
 
 func addsContinueOnError(def *schema.Table, next *schema.TableConfig) bool {
 	return continuesOnError(next) && !continuesOnError(def.Config)
@@ -32,7 +35,7 @@ func EnablesContinueOnError(cmd *pb.Command) bool {
 // because they would return to their segments.
 func (mgr *Manager) RequireContinueOnError() error {
 	for in := range mgr.Cluster.State().Instances() {
-		if !api.SupportsContinueOnError(in) {
+		if !clusterstate.SupportsContinueOnError(in) {
 			return fmt.Errorf("%s %s does not support continueOnError and would diverge from its replicas: upgrade or remove it and retry", in.Id, in.Build)
 		}
 	}
@@ -47,13 +50,13 @@ func (mgr *Manager) ActivateContinueOnError(ctx context.Context) (err error) {
 		if tab.LenientFrom > 0 || tab.Type != string(schema.Realtime) || !bytes.Contains(tab.ConfigJson, []byte("continueOnError")) {
 			continue
 		}
-		if cfg, _, _, _, err := schema.ParsePinotTable(tab.ConfigJson); err != nil || !continuesOnError(cfg) {
+		if cfg, _, _, _, err := pinotconf.ParsePinotTable(tab.ConfigJson); err != nil || !continuesOnError(cfg) {
 			continue
 		}
 		if level, _ := mgr.Cluster.VotersVersion(st); level < state.CommandVersion || mgr.RequireContinueOnError() != nil {
 			return nil
 		}
-		d, failed := mgr.ParseWithSecrets(api.TableSecrets(tab), api.WithoutSecrets(tab).ConfigJson, tab.SchemaJson)
+		d, failed := mgr.ParseWithSecrets(clusterstate.TableSecrets(tab), clusterstate.WithoutSecrets(tab).ConfigJson, tab.SchemaJson)
 		if failed == nil {
 			_, failed = mgr.Change(ctx, tab, d, ChangeOptions{Description: "enabled continueOnError"})
 		}

@@ -1,14 +1,14 @@
 package consume
 
 import (
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/streams"
 )
 
-// IngestionFields returns this server's rows of api.SystemIngestionFields.
+// IngestionFields returns this server's rows of clusterstate.SystemIngestionFields.
 func (s *Service) IngestionFields() *column.Batch {
 	b := instance.NewRows(schema.Text, schema.Text, schema.Text, schema.Int64, schema.Int64)
 	for _, rt := range s.runtimes() {
@@ -24,7 +24,7 @@ func (s *Service) IngestionErrors() *column.Batch {
 	st := s.env.View.State()
 	for _, h := range s.segments.All() {
 		info := h.Info()
-		if info.Meta == nil || !api.Visible(st.Segment(h.TableID, h.Name)) {
+		if info.Meta == nil || !clusterstate.Visible(st.Segment(h.TableID, h.Name)) {
 			continue
 		}
 		for _, e := range info.Meta.Errors {
@@ -39,7 +39,7 @@ func (s *Service) IngestionErrors() *column.Batch {
 	return b
 }
 
-// ConsumerRows returns this server's rows of api.SystemConsumers.
+// ConsumerRows returns this server's rows of clusterstate.SystemConsumers.
 func (s *Service) ConsumerRows() *column.Batch {
 	b := instance.NewRows(schema.Text, schema.Int64, schema.Text, schema.Text, schema.Text, schema.Text, schema.Int64, schema.Int64, schema.Int64, schema.Text, schema.Int64, schema.Int64)
 	for _, rt := range s.runtimes() {

@@ -4,16 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"io/fs"
 	"path/filepath"
 	"syscall"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/immutable"
@@ -23,10 +23,8 @@ import (
 	"github.com/alluviumdb/alluvium/server/segstore"
 )
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
 func crcOf(r io.Reader) (uint32, error) {
-	h := crc32.New(castagnoli)
+	h := crc32c.New()
 	_, err := io.Copy(h, r)
 	return h.Sum32(), err
 }
@@ -44,11 +42,11 @@ func (s *Service) load(ctx context.Context, t *clusterview.Table, seg *pb.Segmen
 	}
 	file, err := s.openOrFetch(ctx, t, seg)
 	release()
-	streamed := t.Def.Config.Stream != nil && seg.Partition != api.LoadPartition
+	streamed := t.Def.Source().HasStream() && seg.Partition != clusterstate.LoadPartition
 	// A shared file contains another segment's name, so a rebuild cannot reproduce it. The staged
 	// output of a task is not rebuilt either: serving it would let the controller replace intact
 	// segments by one that has no good copy in the deep store. The task is retried instead.
-	rebuildable := (streamed || seg.Partition == api.WritePartition) && seg.FileOf == "" && (!seg.Staged || seg.Rereads != "")
+	rebuildable := (streamed || seg.Partition == clusterstate.WritePartition) && seg.FileOf == "" && (!seg.Staged || seg.Rereads != "")
 	if rebuildable && isLost(err) {
 		s.env.Log.Warn("no intact copy of segment found locally, in the deep store or on peers; re-ingesting it from the stream", "segment", seg.Name, "err", err)
 		return s.rebuild(ctx, t, seg)
@@ -202,7 +200,7 @@ func (s *Service) store(path string, r io.Reader, seg *pb.Segment) error {
 	if err != nil {
 		return err
 	}
-	h := crc32.New(castagnoli)
+	h := crc32c.New()
 	_, err = io.Copy(io.MultiWriter(f, h), r)
 	if err == nil && h.Sum32() != seg.Crc {
 		err = segment.Corruptf("the copy has checksum %08x, expected %08x", h.Sum32(), seg.Crc)

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"maps"
 	"os"
@@ -15,9 +14,12 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/startree"
@@ -73,7 +75,7 @@ func (w *Work) run() {
 	defer cancel()
 	var beats sync.WaitGroup
 	safego.Daemon(&beats, func() {
-		for sleep(ctx, time.Duration(w.Unit.LeaseMillis)*time.Millisecond/6) {
+		for retry.Sleep(ctx, time.Duration(w.Unit.LeaseMillis)*time.Millisecond/6) {
 			if res, err := w.report(ctx, pb.UnitStatus_UNIT_RUNNING, ""); err == nil && res.Lost {
 				cancel()
 			}
@@ -168,8 +170,6 @@ func (w *Work) file() string {
 	return filepath.Join(w.dir, strconv.Itoa(w.tmp))
 }
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
 // Open reads a segment from the deep store and checks that it is the committed one.
 // The caller releases it.
 func (w *Work) Open(ctx context.Context, seg *pb.Segment) (*immutable.Segment, error) {
@@ -187,7 +187,7 @@ func (w *Work) Open(ctx context.Context, seg *pb.Segment) (*immutable.Segment, e
 	if err != nil {
 		return nil, err
 	}
-	h := crc32.New(castagnoli)
+	h := crc32c.New()
 	n, err := io.Copy(io.MultiWriter(f, h), r)
 	if err = errors.Join(err, f.Close()); err != nil {
 		return nil, fmt.Errorf("segment %s: %w", seg.Name, err)
@@ -209,12 +209,12 @@ func (w *Work) Config(version uint32, meta *segment.Metadata) (build.Config, err
 	if version == 0 {
 		version = w.Unit.Table.SchemaVersion
 	}
-	def, err := api.DecodeTableAt(w.Unit.Table, version)
+	def, err := clusterstate.DecodeTableAt(w.Unit.Table, version)
 	if err != nil {
 		return build.Config{}, err
 	}
 	meta.Table, meta.TableID = def.Name, def.ID
-	format := api.SegmentFormat(maps.Values(w.m.view.State().Instances))
+	format := clusterstate.SegmentFormat(maps.Values(w.m.view.State().Instances))
 	return build.Config{Table: def, Meta: meta, StarTrees: startree.Compiler{}, Format: format}, nil
 }
 

@@ -13,9 +13,12 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/crc32c"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/server/blocks"
 	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/peer"
@@ -61,7 +64,7 @@ func (s *Store) StageBlock(_ context.Context, b *pb.WriteBlock, data []byte) err
 	if s.env.Draining.Load() {
 		return api.Errorf(http.StatusServiceUnavailable, "server %s is shutting down and does not accept writes", s.env.Instance.Id)
 	}
-	if got := blocks.Sum(data); got != b.GetCrc() {
+	if got := crc32c.Sum(data); got != b.GetCrc() {
 		return api.Errorf(http.StatusBadRequest, "block %s arrived with checksum %08x, expected %08x", b.GetId(), got, b.GetCrc())
 	}
 	return s.Blocks.Put(blocks.Block{ID: b.Id, Staged: time.UnixMicro(b.StagedMicros), Data: data, Sum: b.Crc})
@@ -70,7 +73,7 @@ func (s *Store) StageBlock(_ context.Context, b *pb.WriteBlock, data []byte) err
 // RunSweepLoop deletes unneeded blocks until the server closes: those whose segments are durable,
 // and those that expired uncommitted.
 func (s *Store) RunSweepLoop() {
-	for instance.Sleep(s.env.Ctx, sweepBlocksInterval) {
+	for retry.Sleep(s.env.Ctx, sweepBlocksInterval) {
 		s.sweepBlocks()
 	}
 }
@@ -78,7 +81,7 @@ func (s *Store) RunSweepLoop() {
 func (s *Store) sweepBlocks() {
 	if s.Blocks.Len() > 0 {
 		// The extra hour allows for clock skew.
-		s.Blocks.Sweep(s.wantedBlocks, time.Now().Add(-api.StagedFor-time.Hour))
+		s.Blocks.Sweep(s.wantedBlocks, time.Now().Add(-clusterstate.StagedFor-time.Hour))
 	}
 }
 
@@ -131,9 +134,9 @@ func neverCommitted(st *clusterview.State) func(id string, staged time.Time) boo
 		newest = max(newest, id)
 	}
 	return func(id string, staged time.Time) bool {
-		table := api.TableOfBlock(id)
+		table := clusterstate.TableOfBlock(id)
 		if t := st.Tables[table]; t != nil {
-			return staged.UnixMicro() < t.Partitions[api.WritePartition].GetStagedFromMicros()
+			return staged.UnixMicro() < t.Partitions[clusterstate.WritePartition].GetStagedFromMicros()
 		}
 		return table != 0 && table < newest
 	}

@@ -4,9 +4,11 @@ import (
 	"net/http"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/dashboard"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/auth"
 )
 
@@ -44,11 +46,11 @@ func (h *Handlers) previewRecord(r *http.Request) (any, error) {
 		return nil, apierr.Invalid("%v", err)
 	}
 	for _, tab := range tables {
-		def, err := api.DecodeTable(tab)
+		def, err := clusterstate.DecodeTable(tab)
 		if err != nil {
 			return nil, err
 		}
-		if !def.Config.Consumes() || h.PreviewRecord == nil {
+		if def.Source() != schema.SourceStream || h.PreviewRecord == nil {
 			continue
 		}
 		rows, rejection, err := h.PreviewRecord(def, []byte(req.Record))

@@ -7,6 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
 	"github.com/alluviumdb/alluvium/query/plan/desugar"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
@@ -38,7 +39,7 @@ func (b *binder) historyOf(f *pg.FuncCall) (*logical.Relation, error) {
 		return nil, typecheck.ErrorAt(err, loc)
 	case found == nil:
 		return nil, sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", strings.Join(table, ".")).At(loc)
-	case found.Table.Temporal() == nil:
+	case found.Table.Model() != schema.ModelTemporal:
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "%q is not a temporal table", found.Qualifier()).At(loc)
 	}
 	if space, _ = schema.SplitSchema(found.Table.Name); space == "" {
@@ -83,7 +84,7 @@ func (b *binder) diffQuery(t *schema.Table, space, name string, f *pg.FuncCall) 
 			return nil, err
 		}
 	}
-	list, err := sql.Parse(desugar.DiffText(t, sqltree.QuoteIdentifier(space)+"."+sqltree.QuoteIdentifier(name), d, b.hasExpiredHistory(t)), false)
+	list, err := sql.Parse(desugar.DiffText(t, sqlquote.Ident(space)+"."+sqlquote.Ident(name), d, b.hasExpiredHistory(t)), false)
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,126 @@
+package clusterstate
+
+import (
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// SegmentTimes returns a segment's time range in Unix microseconds. ok is false if it has none, for
+// example because the time column is a string.
+func SegmentTimes(def *schema.Table, seg *pb.Segment) (oldest, newest int64, ok bool) {
+	i := def.Schema.Index(def.Config.TimeColumn)
+	if i < 0 || !seg.HasTime {
+		return 0, 0, false
+	}
+	f := &def.Schema.Fields[i]
+	switch {
+	case f.Type.IsTime():
+		return seg.MinTime, seg.MaxTime, true
+	case f.Format.Kind == schema.FormatEpoch:
+		return epochMicros(seg.MinTime, f.Format), epochMicros(seg.MaxTime, f.Format), true
+	}
+	return 0, 0, false
+}
+
+// epochMicros converts an epoch value to microseconds, saturating on overflow.
+func epochMicros(n int64, f schema.TimeFormat) int64 {
+	tick := f.Unit.Duration()
+	size := max(f.Size, 1)
+	if f.Unit == schema.UnitNanos {
+		return n / 1000 * size
+	}
+	perTick := int64(tick/time.Microsecond) * size
+	switch {
+	case n > math.MaxInt64/perTick:
+		return math.MaxInt64
+	case n < math.MinInt64/perTick:
+		return math.MinInt64
+	}
+	return n * perTick
+}
+
+// Row times outside this range are assumed to be in the wrong unit.
+var (
+	earliestTime = time.Date(1971, 1, 1, 0, 0, 0, 0, time.UTC).UnixMicro()
+	latestTime   = time.Date(2072, 1, 1, 0, 0, 0, 0, time.UTC).UnixMicro() - 1
+)
+
+// strayTime is how far beyond the retention newly ingested rows may plausibly be. Slightly older
+// rows are a backfill. Much older rows indicate a wrong unit: days read as hours fall in 1972.
+const strayTime = 10 * 365 * 24 * time.Hour
+
+// ArrivalTime returns when seg ended, or else when it was created, in Unix microseconds.
+func ArrivalTime(seg *pb.Segment) int64 {
+	if seg.EndedMicros > 0 {
+		return seg.EndedMicros
+	}
+	return seg.CreatedMicros
+}
+
+// PlausibleTime reports whether micros falls in the years 1971 to 2071.
+func PlausibleTime(micros int64) bool { return micros >= earliestTime && micros <= latestTime }
+
+// ImplausibleTimes returns why a segment's time range looks wrong, or "". Retention ignores such
+// times, which could make it delete fresh rows.
+func ImplausibleTimes(def *schema.Table, seg *pb.Segment) string {
+	oldest, newest, ok := SegmentTimes(def, seg)
+	if !ok {
+		return ""
+	}
+	for _, t := range []int64{newest, oldest} {
+		if !PlausibleTime(t) {
+			return fmt.Sprintf("rows ingested on %s have implausible timestamps such as %s: check the time unit of column %q", day(ArrivalTime(seg)), day(t), def.Config.TimeColumn)
+		}
+	}
+	if newest < ArrivalTime(seg)-(def.Config.Retention+strayTime).Microseconds() {
+		return fmt.Sprintf("rows ingested on %s are all older than %s: check the time unit of column %q", day(ArrivalTime(seg)), day(newest), def.Config.TimeColumn)
+	}
+	return ""
+}
+
+// Rows count as dated in the future beyond clockSlack, and as far in the future beyond farFuture.
+const (
+	clockSlack = 24 * time.Hour
+	farFuture  = 365 * 24 * time.Hour
+)
+
+// RetentionObstacle returns why retention cannot expire a sealed segment in due time although its
+// times are plausible, or "" if nothing prevents that. now is in µs. Unlike ImplausibleTimes, the
+// result is only reported and never decides whether a segment is deleted.
+func RetentionObstacle(def *schema.Table, seg *pb.Segment, now int64) string {
+	if def.Config.Retention == 0 || !Visible(seg) || seg.Status != pb.SegmentStatus_SEGMENT_COMMITTED && seg.Status != pb.SegmentStatus_SEGMENT_DURABLE {
+		return ""
+	}
+	if def.Schema.Index(def.Config.TimeColumn) < 0 {
+		return "retention cannot expire the segment because the table has no time column"
+	}
+	oldest, newest, ok := SegmentTimes(def, seg)
+	overdue := oldest < now-def.Config.Retention.Microseconds()
+	if ok && (overdue && newest > now+clockSlack.Microseconds() || newest > now+farFuture.Microseconds()) {
+		return fmt.Sprintf("retention cannot expire the segment: its oldest row is dated %s, but its newest row has the future date %s", day(oldest), day(newest))
+	}
+	return ""
+}
+
+// day formats a date for messages, or only its year if that has more than four digits.
+func day(micros int64) string {
+	t := time.UnixMicro(micros).UTC()
+	if t.Year() < 0 || t.Year() > 9999 {
+		return fmt.Sprintf("the year %d", t.Year())
+	}
+	return t.Format(time.DateOnly)
+}
+
+// BoundaryText prints the time boundary that an OFFLINE table holds as a value of its
+// time column.
+func BoundaryText(def *schema.Table, b *pb.TimeBoundary) string {
+	i := def.Schema.Index(def.Config.TimeColumn)
+	if i < 0 {
+		return ""
+	}
+	return def.Schema.Fields[i].TimeText(b.GetTime())
+}

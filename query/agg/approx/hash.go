@@ -1,4 +1,4 @@
-package agg
+package approx
 
 import (
 	"math/bits"
@@ -7,6 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
@@ -26,9 +27,9 @@ func (h *hasher) hash(groups []uint32, n int, v *column.Vector) ([]uint64, []uin
 	if v.HasNulls() {
 		return h.hashPresent(groups, n, v)
 	}
-	h.hashes = extend(h.hashes, n)[:n]
+	h.hashes = accum.Extend(h.hashes, n)[:n]
 	if v.Const && n > 0 {
-		x := h.one(v, 0)
+		x := h.hashRow(v, 0)
 		for i := range h.hashes {
 			h.hashes[i] = x
 		}
@@ -53,7 +54,7 @@ func (h *hasher) hash(groups []uint32, n int, v *column.Vector) ([]uint64, []uin
 		}
 	default:
 		for i := range h.hashes {
-			h.hashes[i] = h.one(v, i)
+			h.hashes[i] = h.hashRow(v, i)
 		}
 	}
 	return h.hashes, groups
@@ -69,7 +70,7 @@ func (h *hasher) hashPresent(groups []uint32, n int, v *column.Vector) ([]uint64
 		if w, ok := wordKey(v, i); ok {
 			h.hashes = append(h.hashes, hashKeyWord(w))
 		} else {
-			h.hashes = append(h.hashes, h.one(v, i))
+			h.hashes = append(h.hashes, h.hashRow(v, i))
 		}
 		if groups != nil {
 			h.rows = append(h.rows, groups[i])
@@ -89,7 +90,7 @@ func wordKey(v *column.Vector, i int) (uint64, bool) {
 	return uint64(w), ok
 }
 
-func (h *hasher) one(v *column.Vector, i int) uint64 {
+func (h *hasher) hashRow(v *column.Vector, i int) uint64 {
 	if kernel.IsStructured(v.Type) { // Existing sketches hold hashes of the stored bytes.
 		stored := *v
 		stored.Type = schema.Bytea

@@ -1,64 +1,22 @@
-package agg
+package approx
 
 import (
 	"encoding/binary"
 	"math"
 	"slices"
-	"unsafe"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 )
 
-// thetaDef is Pinot's DISTINCTCOUNTTHETASKETCH(x [, 'nominalEntries=k']): the
-// theta sketch of Dasgupta, Lang, Rhodes and Thaler (2016) with the threshold
-// of a k minimum values sketch, k from 16 to 65536 and by default 4096 (a
-// standard error of 1/√k, 1.6 %). Up to k distinct values are counted exactly.
-//
-// The sketch is the k least hashes and theta, the one after them: it depends on
-// the set of values only, not on their order or how the rows are split.
+// NewTheta returns a distinct-count accumulator with theta sketches of k = cfg.Size hashes.
 //
 // The state is one bytes column: the header, uvarint k, theta (u64
 // little-endian, all ones for none), the uvarint number of hashes, and these in
 // ascending order, each as the uvarint distance to the one before (the first:
 // to 0).
-var thetaDef = definition{
-	id:              idTheta,
-	names:           []string{"distinctcountthetasketch"},
-	bind:            one(func(t schema.Type) bool { return t.Kind() != schema.KindInvalid }),
-	ignoresDistinct: true,
-	rowArgs:         1,
-	paramTypes:      []schema.Type{schema.Text},
-	params:          thetaParams,
-	result:          fixed(schema.Int64),
-	states:          fixedStates(schema.Bytea),
-	open: func(s *Spec) Accumulator {
-		a := &theta{sketches: sketches[thetaSketch, *thetaSketch]{spec: s, size: thetaEntries, width: int64(unsafe.Sizeof(thetaSketch{}))}}
-		if len(s.Params) > 0 {
-			a.size = int(s.Params[0].I)
-		}
-		return a
-	},
-}
-
-const (
-	thetaEntries    = 4096
-	thetaMinEntries = 16
-	thetaMaxEntries = 65536
-)
-
-// thetaParams takes a number, or Pinot's 'nominalEntries=…'.
-func thetaParams(s *Spec, params []column.Value) ([]column.Value, error) {
-	if len(params) > 1 {
-		return nil, sqlerr.Unsupported("using predicates in " + s.Name)
-	}
-	params, err := withSettings(s, params, func(entries int) int { return entries })
-	if err != nil {
-		return nil, err
-	}
-	return sizeParams("nominalEntries", thetaMinEntries, thetaMaxEntries)(s, params)
-}
+func NewTheta(cfg Config) accum.Accumulator { return &theta{sketches: newSketches[thetaSketch](cfg)} }
 
 // theta is a theta sketch per group.
 type theta struct {
@@ -81,13 +39,13 @@ func (s *thetaSketch) heldBytes() int64 { return int64(cap(s.slots)) * 8 }
 func (a *theta) Update(groups []uint32, n int, args []*column.Vector) error {
 	hashes, groups := a.hasher.hash(groups, n, args[0])
 	if groups == nil {
-		a.change(0, func(s *thetaSketch) { s.addAll(hashes, a.size) })
+		a.change(0, func(s *thetaSketch) { s.addAll(hashes, a.cfg.Size) })
 		return nil
 	}
 	for i, g := range groups[:len(hashes)] {
 		s, h := &a.st[g], hashes[i]
 		if h < s.limit() && !s.insert(h) {
-			a.change(g, func(s *thetaSketch) { s.add(h, a.size) })
+			a.change(g, func(s *thetaSketch) { s.add(h, a.cfg.Size) })
 		}
 	}
 	return nil
@@ -197,16 +155,16 @@ func (s *thetaSketch) encode(dst []byte, k int) []byte {
 	return dst
 }
 
-func (s *thetaSketch) decode(d *decoder, k int) {
-	limit, n := binary.LittleEndian.Uint64(d.take(8)), d.count()
-	if d.failed = d.failed || n > k || limit == 0 || limit < math.MaxUint64 && n < k; d.failed {
+func (s *thetaSketch) decode(d *accum.Decoder, k int) {
+	limit, n := binary.LittleEndian.Uint64(d.Take(8)), d.Length()
+	if d.Failed = d.Failed || n > k || limit == 0 || limit < math.MaxUint64 && n < k; d.Failed {
 		return
 	}
 	s.lower(limit)
 	prev := uint64(0)
 	for range n {
-		h := prev + d.uvarint()
-		if d.failed = d.failed || h <= prev || h >= limit; d.failed {
+		h := prev + d.Uvarint()
+		if d.Failed = d.Failed || h <= prev || h >= limit; d.Failed {
 			return
 		}
 		if h < s.limit() && !s.insert(h) {
@@ -251,7 +209,7 @@ func (s *thetaSketch) absorb(other *thetaSketch, k int) {
 func (a *theta) Final(from, to int, dst *column.Vector) error {
 	for g := from; g < to; g++ {
 		a.change(uint32(g), func(s *thetaSketch) {
-			dst.Append(column.IntValue(schema.Int64, int64(math.Round(s.estimate(a.size)))))
+			dst.Append(column.IntValue(schema.Int64, int64(math.Round(s.estimate(a.cfg.Size)))))
 		})
 	}
 	return nil

@@ -25,15 +25,6 @@ const (
 // CodeHistoryExpired is the Error.Code for a commit before a temporal table's horizon.
 const CodeHistoryExpired = http.StatusGone
 
-// horizonFragment is the version of fragments (query/plan) that came with horizons and with runs of old commits.
-const horizonFragment = 8
-
-// SupportsHorizons reports whether an instance understands horizons and archived commits. An older
-// broker or server would return wrong results from incomplete history.
-func SupportsHorizons(in *pb.Instance) bool {
-	return in.Role != pb.Role_ROLE_SERVER && in.Role != pb.Role_ROLE_BROKER || in.FragmentVersion >= horizonFragment
-}
-
 // Tag is the definition of an object of KindTag: a name for a state of temporal tables.
 type Tag struct {
 	Commit uint64 `json:"commit"`

@@ -64,12 +64,6 @@ func decodeTable(t *pb.Table, version uint32, then bool) (*schema.Table, error) 
 	return schema.NewTable(t.GetId(), t.GetVersion(), name, typ, sch, cfg), nil
 }
 
-// SupportsContinueOnError reports whether an instance honors continueOnError, which was released
-// together with horizons.
-func SupportsContinueOnError(in *pb.Instance) bool {
-	return in.Role != pb.Role_ROLE_SERVER || in.FragmentVersion >= horizonFragment
-}
-
 // ingestionAt sets cfg.Ingestion to the rules of a schema version, with current column names.
 func ingestionAt(t *pb.Table, version uint32, cfg *schema.TableConfig) error {
 	for _, h := range t.GetSchemaHistory() {

@@ -382,13 +382,7 @@ func (s *source) Consumers(ctx context.Context) ([]catalog.Consumer, error) {
 	var out []catalog.Consumer
 	failed := s.queryServers(ctx, api.SystemConsumers, func(inst string, b *column.Batch, i int) {
 		n := func(col int) int64 { return b.Cols[col].Int64s[i] }
-		var since, heard time.Time
-		if len(b.Cols) > 10 { // older servers lack this column
-			since = micros(n(10))
-		}
-		if len(b.Cols) > 11 {
-			heard = micros(n(11))
-		}
+		since, heard := micros(n(10)), micros(n(11))
 		out = append(out, catalog.Consumer{
 			Since: since,
 			Table: text(b, 0, i), Partition: int32(n(1)), Instance: inst, Segment: text(b, 2, i), State: text(b, 3, i),

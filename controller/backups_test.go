@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -14,18 +13,16 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/testutil"
-	"github.com/alluviumdb/alluvium/segment"
 )
 
-// withFiles returns a controller with one server of a given version and an OFFLINE table.
-func withFiles(t *testing.T, format, commands uint32) (*testNode, *pb.Table) {
+// withFiles returns a controller with one server and an OFFLINE table.
+func withFiles(t *testing.T) (*testNode, *pb.Table) {
 	deep, err := objstore.Open(t.Context(), "file://"+t.TempDir(), objstore.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	n := one(t, func(c *Config) { c.DeepStore = deep })
 	in := serverInstance("Server_a_1", 1)
-	in.SegmentFormat, in.CommandVersion = format, commands
 	register(t, n, in)
 	if _, err := n.EnsureTable(t.Context(), []byte(testSchema), []byte(`{"tableName":"events","tableType":"OFFLINE"}`)); err != nil {
 		t.Fatal(err)
@@ -40,7 +37,7 @@ func TestLargeManifest(t *testing.T) {
 }
 
 func testLargeManifest(t *testing.T) {
-	n, tab := withFiles(t, segment.FormatVersion, state.CommandVersion)
+	n, tab := withFiles(t)
 	must := func(cmd *pb.Command) uint64 {
 		t.Helper()
 		res, err := n.cluster.Propose(t.Context(), cmd)
@@ -83,34 +80,4 @@ func testLargeManifest(t *testing.T) {
 	if err != enough {
 		t.Error(err)
 	}
-}
-
-// Features that an older server would mishandle are rejected until it is upgraded.
-func TestSharingWaitsForUpgrades(t *testing.T) { testutil.VirtualTime(t, testSharingWaitsForUpgrades) }
-
-func testSharingWaitsForUpgrades(t *testing.T) {
-	n, tab := withFiles(t, segment.FormatStripes-1, 0)
-	refused := func(err error, what string) {
-		t.Helper()
-		if err == nil || !strings.Contains(err.Error(), "Server_a_1 does not support "+what) {
-			t.Errorf("%s: %v", what, err)
-		}
-	}
-	for _, c := range []struct{ method, path, body, what string }{
-		{"POST", "/v1/tables/events/clone", `{"name":"twin"}`, "tables that share files"},
-		{"PUT", "/tables/events", `{"tableName":"events","tableType":"OFFLINE","tierConfigs":[{"name":"c","segmentSelectorType":"time","segmentAge":"7d","tierBackend":"s3"}]}`, "tierBackend"},
-	} {
-		if status, body := n.call(t, c.method, c.path, c.body); status != http.StatusServiceUnavailable || !strings.Contains(body, "Server_a_1 does not support "+c.what) {
-			t.Errorf("%s: %d %s", c.path, status, body)
-		}
-	}
-	def, err := api.DecodeTable(tab)
-	if err != nil {
-		t.Fatal(err)
-	}
-	encrypted := *def.Config
-	encrypted.Encryption.SSE = objstore.SSES3
-	refused(n.tables.CheckConfig(t.Context(), def, &encrypted), "encryptionConfig")
-	_, err = n.backups.CreateManifest(t.Context(), &pb.Table{Temporal: true}, false, testutil.Timeout)
-	refused(err, "backups, clones and branches of temporal and hybrid tables")
 }

@@ -41,12 +41,6 @@ func testOldCommitsInTheDeepStore(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := n.gc.ArchiveCommits(t.Context(), 4); !errors.Is(err, api.ErrUnavailable) {
-		t.Errorf("beside a server that does not know runs: %v", err)
-	}
-	today := serverInstance("s1", 1)
-	today.FragmentVersion = 8
-	register(t, n, today)
 	if err := n.gc.ArchiveCommits(stopped, 4); err == nil {
 		t.Error("a leader that was stopped has gone on")
 	}

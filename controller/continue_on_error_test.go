@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"net/http"
 	"strings"
 	"testing"
 
@@ -11,33 +10,28 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// A table from an earlier release gets continueOnError only after all servers are upgraded.
-func TestContinueOnErrorWaitsForUpgrade(t *testing.T) {
-	testutil.VirtualTime(t, testContinueOnErrorWaitsForUpgrade)
+// A table from an earlier release gets continueOnError with a new schema version.
+func TestContinueOnErrorIsActivated(t *testing.T) {
+	testutil.VirtualTime(t, testContinueOnErrorIsActivated)
 }
 
-func testContinueOnErrorWaitsForUpgrade(t *testing.T) {
+func testContinueOnErrorIsActivated(t *testing.T) {
 	n := one(t, nil)
 	server := serverInstance("Server_a_1", 1)
-	server.FragmentVersion = 7
 	register(t, n, server)
 	d, err := n.tables.Parse([]byte(strings.Replace(testTable, "{", `{"ingestionConfig":{"continueOnError":true},`, 1)), []byte(testSchema))
 	if err != nil {
 		t.Fatal(err)
 	}
 	cmd := tables.CreateCommand(d, true)
-	if res, err := n.cluster.ApplyAsLeader(t.Context(), cmd); err != nil || res.Code != http.StatusServiceUnavailable || !strings.Contains(res.Error, "Server_a_1") {
-		t.Fatalf("a new table beside an old server: %v, %v", res, err)
-	}
-	cmd = tables.CreateCommand(d, true)
 	cmd.GetCreateTable().Lenient = false
 	if _, err := n.cluster.Propose(t.Context(), cmd); err != nil {
 		t.Fatal(err)
 	}
 	expect := func(want ...bool) {
 		t.Helper()
-		if err := n.tables.ActivateContinueOnError(t.Context()); err != nil && len(want) == 1 { // otherwise the leader loop may have won the race
-			t.Fatal(err)
+		if err := n.tables.ActivateContinueOnError(t.Context()); err != nil {
+			t.Log(err) // the leader loop may have won the race
 		}
 		var tab *pb.Table
 		eventually(t, "the versions of the schema", func() bool {
@@ -50,9 +44,6 @@ func testContinueOnErrorWaitsForUpgrade(t *testing.T) {
 			}
 		}
 	}
-	expect(false)
-	server.FragmentVersion++
-	register(t, n, server)
 	expect(false, true)
 	expect(false, true)
 }

@@ -1,13 +1,13 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 	"sync"
 	"time"
 
@@ -20,7 +20,6 @@ import (
 	"github.com/alluviumdb/alluvium/controller/loads"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/internal/security/auth"
 )
 
@@ -276,34 +275,20 @@ func (c *Controller) wakeReconciler() {
 	}
 }
 
-// admit rejects commands that enable a feature before all brokers and servers support it. An old
-// broker would, for example, ignore privileges or read partly expired history.
+// admit runs the checks that the leader makes before it appends a command to the log.
 func (c *Controller) admit(cmd *pb.Command) *pb.ApplyResponse {
-	if tables.EnablesContinueOnError(cmd) {
-		if err := c.tables.RequireContinueOnError(); err != nil {
-			return &pb.ApplyResponse{Code: http.StatusServiceUnavailable, Error: err.Error()}
-		}
-	}
-	if err := c.auditLog.CheckEnable(cmd); err != nil {
+	if err := cmp.Or(proposer.CheckRelease(cmd.GetPutInstance().GetInstance()), c.auditLog.CheckEnable(cmd)); err != nil {
 		return &pb.ApplyResponse{Code: http.StatusConflict, Error: err.Error()}
 	}
 	if state.Restricts(cmd) {
-		if err := c.cluster.RequireSupport("privileges and would expose all data to every user", supportsPrivileges); err != nil {
-			return &pb.ApplyResponse{Code: http.StatusServiceUnavailable, Error: err.Error()}
+		// An unsupported broker is cut off from the controllers, but clients may still reach it.
+		for in := range c.State().Instances() {
+			if err := proposer.CheckRelease(in); err != nil && in.Role == pb.Role_ROLE_BROKER && !in.Removed {
+				return &pb.ApplyResponse{Code: http.StatusServiceUnavailable, Error: err.Error()}
+			}
 		}
 	}
-	forgets := slices.ContainsFunc(cmd.GetCommitWrites().GetTables(), func(w *pb.TableWrites) bool { return w.Horizon != nil })
-	if !forgets && cmd.GetArchiveCommits() == nil {
-		return nil
-	}
-	if err := c.liveness.RequireHorizons(); err != nil {
-		return &pb.ApplyResponse{Code: http.StatusServiceUnavailable, Error: err.Error()}
-	}
 	return nil
-}
-
-func supportsPrivileges(in *pb.Instance) bool {
-	return in.Role != pb.Role_ROLE_BROKER || in.CommandVersion >= state.WithPrivileges
 }
 
 // reconcileLoads moves stalled consumers, finishes or aborts open loads, and deletes what loads leave

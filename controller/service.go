@@ -10,6 +10,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/tables"
 )
@@ -42,6 +43,9 @@ func (c *Controller) Watch(ctx context.Context, r *pb.WatchRequest, f func(*pb.W
 		if err := c.liveness.AwaitCurrent(ctx); err != nil {
 			return err
 		}
+	}
+	if err := proposer.CheckRelease(c.State().Instance(r.GetInstanceId())); err != nil {
+		return err // an upgraded instance retries until its new registration is applied
 	}
 	c.metrics.watchers.Inc()
 	defer c.metrics.watchers.Dec()

@@ -8,7 +8,6 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/gc"
-	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
@@ -24,8 +23,6 @@ func testWipeIgnoresUnstartedInstances(t *testing.T) {
 		{"POST", "/instances", `{"host":"later","port":1,"type":"SERVER"}`, 200, ""},
 		{"POST", "/v1/wipe", "", 200, `"wipe"`},
 	})
-	register(t, n, &pb.Instance{Id: "Broker_b_1", Role: pb.Role_ROLE_BROKER, Host: "b", Port: 1, CommandVersion: state.WithPrivileges})
-	n.ask(t, []requestCase{{"POST", "/v1/wipe", "", 503, "Broker_b_1 does not support wipes"}})
 }
 
 // A restored cluster keeps the files of the original, so an erasure must not report success.

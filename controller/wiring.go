@@ -112,7 +112,7 @@ func (c *Controller) wireServices() {
 	})
 	c.subtasks.Planner.Sealed = c.boundaries.SealedBefore
 	c.auditLog = &auditlog.Manager{
-		Cluster: c.cluster, Liveness: c.liveness, Log: c.log, Recorder: c.recorder, Lease: cfg.Lease,
+		Cluster: c.cluster, Log: c.log, Recorder: c.recorder, Lease: cfg.Lease,
 		DeepStore: cfg.DeepStore, AuditSinks: cfg.AuditSinks, Now: cfg.Now,
 	}
 }

@@ -161,9 +161,7 @@ func (s *Server) mayDrop(t *clusterview.Table, seg *pb.Segment, h *segstore.Hand
 	case committed:
 		s.env.StartSegmentTask(seg, func(ctx context.Context) error { return s.sealed.Upload(ctx, t, seg) })
 	default:
-		// No replica serves the segment yet, so this may be the only copy. Under an older
-		// controller Serving stays empty forever, and the copy would never be dropped.
-		return !recordsServing(s.env.View.State())
+		// No replica serves the segment yet, so this may be the only copy.
 	}
 	return false
 }

@@ -54,19 +54,6 @@ func (s *Server) isOnDisk(seg *pb.Segment) bool {
 	return h != nil && (h.HasFile() || h.RemoteForm() != nil || h.Saved.Load() && s.diskError() == nil)
 }
 
-// servingCommandVersion is the first command version in which controllers record Segment.Serving.
-const servingCommandVersion = 3
-
-// recordsServing reports whether every controller records which servers serve a segment.
-func recordsServing(st *clusterview.State) bool {
-	for _, in := range st.Instances {
-		if in.Role == pb.Role_ROLE_CONTROLLER && !in.Removed && in.CommandVersion < servingCommandVersion {
-			return false
-		}
-	}
-	return true
-}
-
 // reconcileServing reports changes in serving status asynchronously. Only the reconcile loop calls
 // it.
 func (s *Server) reconcileServing(st *clusterview.State) {

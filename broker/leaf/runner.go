@@ -58,8 +58,6 @@ type Runner interface {
 	Rows(leaf *plan.Leaf) int64
 	// Explain describes how the time boundary of a hybrid table divides a leaf.
 	Explain(leaf *plan.Leaf) []string
-	// FragmentVersion returns the newest fragment version that all servers of the tables support.
-	FragmentVersion(tables []uint32) uint32
 }
 
 // Stats are the execution statistics of a query, summed over all servers.

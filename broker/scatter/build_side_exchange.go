@@ -7,7 +7,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/plan/fragcodec"
 	"github.com/alluviumdb/alluvium/query/rel"
 )
 
@@ -32,7 +31,7 @@ func (r *runner) ExchangesBuildSide(leaf, build *plan.Leaf) bool {
 			return false
 		}
 	}
-	return fragcodec.SupportsBuildSideExchange(r.FragmentVersion(tables))
+	return true
 }
 
 // OnBuildSideStats implements rel.Leaves.

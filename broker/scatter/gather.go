@@ -15,7 +15,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/plan/fragcodec"
 	"github.com/alluviumdb/alluvium/query/rel"
 )
 
@@ -23,9 +22,6 @@ var _ leaf.Exchanger = (*runner)(nil)
 
 // Exchanging implements leaf.Exchanger.
 func (r *runner) Exchanging(tables []uint32) int {
-	if !fragcodec.SupportsExchanges(r.FragmentVersion(tables)) {
-		return 0
-	}
 	return len(r.s.router.Servers(r.pinned(), tables))
 }
 

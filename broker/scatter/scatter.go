@@ -33,7 +33,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/plan/fragcodec"
 	"github.com/alluviumdb/alluvium/query/rel"
 	"github.com/alluviumdb/alluvium/query/stats"
 )
@@ -217,18 +216,6 @@ func (r *runner) Rows(leaf *plan.Leaf) (rows int64) {
 		rows += r.s.router.Rows(r.pinned(), half)
 	}
 	return rows
-}
-
-// FragmentVersion implements leaf.Runner.
-func (r *runner) FragmentVersion(tables []uint32) uint32 {
-	version := fragcodec.FragmentVersion
-	for _, instance := range r.s.router.Servers(r.pinned(), tables) {
-		srv, err := r.s.servers.Server(r.pinned(), instance)
-		if old, ok := srv.(*remote); ok && err == nil {
-			version = min(version, fragcodec.CommonFragment(old.inst.FragmentVersion))
-		}
-	}
-	return version
 }
 
 // Statistics implements plan.StatisticsOf from segment metadata.

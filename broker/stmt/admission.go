@@ -7,7 +7,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/distribute"
-	"github.com/alluviumdb/alluvium/query/plan/fragcodec"
 )
 
 // BindPlan binds the parameters of a query and adds exchanges, without admission control.
@@ -32,7 +31,7 @@ func (env *Env) bindParams(r *Execution, p *Prepared, params []column.Value) (pl
 	if err != nil || len(p.Query.JoinsInLeaves()) == 0 {
 		return root, err
 	}
-	if env.Settings.Parsed().LeafJoins && fragcodec.SupportsLeafJoins(r.Runner.FragmentVersion(p.Query.JoinsInLeaves())) {
+	if env.Settings.Parsed().LeafJoins {
 		return root, nil
 	}
 	return distribute.WithoutLeafJoins(root), nil

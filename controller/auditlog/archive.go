@@ -22,7 +22,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/jobs"
-	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/objstore"
@@ -33,8 +32,7 @@ import (
 // Manager archives, reads and forwards the audit log.
 // Set its exported fields before use; options are documented in controller.Config.
 type Manager struct {
-	Cluster  *proposer.Proposer
-	Liveness *members.Tracker
+	Cluster *proposer.Proposer
 
 	Log        *slog.Logger
 	Recorder   *audit.Recorder
@@ -57,8 +55,7 @@ const (
 // Policy returns the audit policy, or nil if auditing is off.
 func Policy(st *state.State) *audit.Policy { return audit.PolicyOf(st.Setting) }
 
-// CheckEnable rejects a command that enables auditing if there is no deep store or a live broker does
-// not support it.
+// CheckEnable rejects a command that enables auditing if there is no deep store.
 func (mgr *Manager) CheckEnable(cmd *pb.Command) error {
 	for _, part := range cmd.GetBatch().GetCommands() {
 		if err := mgr.CheckEnable(part); err != nil {
@@ -70,11 +67,6 @@ func (mgr *Manager) CheckEnable(cmd *pb.Command) error {
 	}
 	if mgr.DeepStore == nil {
 		return errors.New("the audit log requires a deep store: start the controllers with --deep-store")
-	}
-	for in := range mgr.Cluster.State().Instances() {
-		if in.Role == pb.Role_ROLE_BROKER && !in.Audits && mgr.Liveness.Leases.SinceHeartbeat(in.Id) <= mgr.Lease {
-			return fmt.Errorf("%s %s does not support the audit log: upgrade it and retry", in.Id, in.Build)
-		}
 	}
 	return nil
 }

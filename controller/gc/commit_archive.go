@@ -38,9 +38,6 @@ func (c *Collector) ArchiveCommits(ctx context.Context, keep int) error {
 		if len(list) == 0 {
 			return nil
 		}
-		if err := c.Liveness.RequireHorizons(); err != nil {
-			return err
-		}
 		run, records, err := api.PackCommits(before, list)
 		if err != nil {
 			return err

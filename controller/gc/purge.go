@@ -51,7 +51,7 @@ func (c *Collector) CheckUpsertPurge(tab *pb.Table, def *schema.Table, keptOut b
 		}
 		return apierr.Conflict("cannot purge table %q while it is ingesting: it uses %s, which could copy purged values into new rows; pause it until the purge is done", tab.Name, feature)
 	}
-	return c.Cluster.RequireErasure("purges of upsert and dedup tables")
+	return nil
 }
 
 // Erase begins the job of an ERASE that a broker has checked.

@@ -130,23 +130,14 @@ func (t *Tracker) Heartbeat(ctx context.Context, r *pb.HeartbeatRequest) (*pb.He
 }
 
 func (t *Tracker) recordHeartbeat(r *pb.HeartbeatRequest) *pb.HeartbeatResponse {
-	known := t.Cluster.State().Instance(r.InstanceId) != nil
+	// An unsupported instance gets no lease. It registers again, and the rejection explains why.
+	in := t.Cluster.State().Instance(r.InstanceId)
+	known := in != nil && proposer.CheckRelease(in) == nil
 	res := &pb.HeartbeatResponse{LeaseMillis: t.Lease.Milliseconds(), UnknownInstance: !known, Brokers: t.CountPeerBrokers(r.InstanceId)}
 	if known {
 		res.Heard = t.Leases.record(r)
 	}
 	return res
-}
-
-// RequireHorizons returns an error that names a live broker or server without support for history
-// retention.
-func (t *Tracker) RequireHorizons() error {
-	for in := range t.Cluster.State().Instances() {
-		if !api.SupportsHorizons(in) && t.Leases.SinceHeartbeat(in.Id) <= t.Lease {
-			return api.Errorf(http.StatusServiceUnavailable, "%s %s does not support history retention for temporal tables: upgrade it and retry", in.Id, in.Build)
-		}
-	}
-	return nil
 }
 
 // StreamTimeout limits a request about a stream, across all servers tried.

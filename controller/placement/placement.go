@@ -110,7 +110,7 @@ func (mgr *Manager) execute(ctx context.Context, cmds []*pb.Command) error {
 	for _, cmd := range cmds {
 		moves := cmd.GetAssignSegments().GetAssignments()
 		if moves != nil {
-			mgr.setReadWatermarks(cmd, moves)
+			mgr.setReadWatermarks(moves)
 		}
 		_, err := mgr.Cluster.Propose(ctx, cmd)
 		var refused *api.Error

@@ -5,23 +5,14 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/members"
-	"github.com/alluviumdb/alluvium/controller/state"
 )
 
 // setReadWatermarks records how many rows the previous replicas exposed to queries. The new replicas
-// re-ingest the segment, and use the watermark to keep reads monotonic. It is omitted if a voter
-// does not support it.
-func (mgr *Manager) setReadWatermarks(cmd *pb.Command, moves []*pb.Assignment) {
+// re-ingest the segment, and use the watermark to keep reads monotonic.
+func (mgr *Manager) setReadWatermarks(moves []*pb.Assignment) {
 	reports := mgr.Liveness.Leases.All()
 	for _, a := range moves {
 		a.ShownRows = readWatermark(reports, a)
-	}
-	level, _ := mgr.Cluster.VotersVersion(mgr.Cluster.State())
-	if state.SetVersion(cmd, level) {
-		return
-	}
-	for _, a := range moves {
-		a.ShownRows = 0
 	}
 }
 

@@ -72,7 +72,7 @@ func (mgr *Manager) MoveStuck(ctx context.Context) error {
 		return nil
 	}
 	cmd := &pb.Command{Body: &pb.Command_AssignSegments{AssignSegments: &pb.AssignSegments{Assignments: moves, Reason: "stuck consumer"}}}
-	mgr.setReadWatermarks(cmd, moves)
+	mgr.setReadWatermarks(moves)
 	_, err := mgr.Cluster.Propose(ctx, cmd)
 	return err
 }

@@ -142,7 +142,7 @@ func (p *Proposer) proposeOnce(ctx context.Context, cmd *pb.Command) (*pb.ApplyR
 	}
 	if !p.Node.IsLeader() && cmd.GetPutInstance() == nil && p.hasUnregisteredVoter() {
 		// The registration may be committed but not applied here yet. Without it the voter would
-		// count as a controller of the first release.
+		// count as a controller of the previous release.
 		if err := p.CatchUp(ctx); err != nil {
 			return nil, err
 		}

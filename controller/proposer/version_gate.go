@@ -8,7 +8,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -49,7 +48,7 @@ func (p *Proposer) hasUnregisteredVoter() bool {
 }
 
 // commandLevel returns the highest command version that all voters support, and the voters at that
-// version. An unregistered voter counts as version 1.
+// version. An unregistered voter counts as the previous release.
 func commandLevel(voters map[string]string, self string, st *state.State) (level uint32, behind []string) {
 	level = state.CommandVersion
 	for id := range voters {
@@ -57,6 +56,8 @@ func commandLevel(voters map[string]string, self string, st *state.State) (level
 		knows := max(in.GetCommandVersion(), 1)
 		if id == self {
 			knows = state.CommandVersion
+		} else if in == nil {
+			knows = state.OldestPeer
 		}
 		if knows > level {
 			continue
@@ -70,31 +71,16 @@ func commandLevel(voters map[string]string, self string, st *state.State) (level
 	return level, behind
 }
 
-// RequireSupport returns a 503 error unless knows is true for every broker, server and minion. Offline
-// instances count, because they would return with the same version; instances that never started do
-// not. Controllers are covered by command versions.
-func (p *Proposer) RequireSupport(what string, knows func(*pb.Instance) bool) error {
-	for in := range p.State().Instances() {
-		if !in.Removed && in.Role != pb.Role_ROLE_CONTROLLER && !lookup.NeverStarted(in) && !knows(in) {
-			return api.Errorf(http.StatusServiceUnavailable, "%s does not support %s: upgrade or remove it and retry", strings.TrimSpace(in.Id+" "+in.Build), what)
-		}
-	}
-	return nil
-}
-
-// SupportsSharedFiles reports whether an instance supports clones, S3 tiers and per-table encryption,
-// which shipped with one segment format.
-func SupportsSharedFiles(in *pb.Instance) bool { return in.SegmentFormat >= segment.FormatStripes }
-
 // VotersVersion returns the highest command version that all voters support, and the voters at it.
 func (p *Proposer) VotersVersion(st *state.State) (uint32, []string) {
 	return commandLevel(p.Node.Voters(), p.ID, st)
 }
 
-// RequireErasure returns a 503 error unless all instances support state.WithErasure.
-func (p *Proposer) RequireErasure(what string) error {
-	if level, behind := p.VotersVersion(p.State()); level < state.WithErasure {
-		return api.Errorf(http.StatusServiceUnavailable, "some controllers do not support %s: upgrade %s and retry", what, strings.Join(behind, ", "))
+// CheckRelease returns a 503 error if an instance runs a build older than the previous release. It
+// accepts nil, and an instance that an operator registered but that has not reported a build yet.
+func CheckRelease(in *pb.Instance) error {
+	if in.GetBuild() == "" || in.CommandVersion >= state.OldestPeer && (in.Role == pb.Role_ROLE_CONTROLLER || in.SegmentFormat >= segment.FormatPages) {
+		return nil
 	}
-	return p.RequireSupport(what, func(in *pb.Instance) bool { return in.CommandVersion >= state.WithErasure })
+	return api.Errorf(http.StatusServiceUnavailable, "%s runs release %s, which is too old for this cluster: upgrade or remove it", in.Id, in.Build)
 }

@@ -21,7 +21,7 @@ func TestCommandLevel(t *testing.T) {
 			t.Errorf("level %d, behind %q; want %d, %q", level, who, want, behind)
 		}
 	}
-	f(1)
+	f(state.OldestPeer)
 	put("b", state.CommandVersion+1, "new")
 	put("c", 0, "old")
 	f(1)

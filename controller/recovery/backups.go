@@ -52,11 +52,6 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // CreateManifest seals a table, waits up to limit for its segments to reach the deep store, and returns
 // their manifest.
 func (mgr *Backups) CreateManifest(ctx context.Context, tab *pb.Table, sealedOnly bool, limit time.Duration) (*pb.Manifest, error) {
-	if tab.Temporal || mgr.Cluster.State().OtherHalf(tab) != nil {
-		if err := mgr.Cluster.RequireSupport("backups, clones and branches of temporal and hybrid tables", supportsAncestors); err != nil {
-			return nil, err
-		}
-	}
 	res, err := mgr.Cluster.Propose(ctx, &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_SealTable{SealTable: &pb.SealTable{TableId: tab.Id, LeaveStream: sealedOnly}}})
 	if err != nil {
 		return nil, err
@@ -243,19 +238,12 @@ func (mgr *Backups) definitionOf(ctx context.Context, m *pb.Manifest, name strin
 	if (d.Config.Temporal != nil) != m.Table.Temporal {
 		return nil, apierr.Invalid("table config: temporalConfig must be set if and only if the source table is temporal")
 	}
-	return d, errors.Join(mgr.Tables.CheckConfig(ctx, was, d.Config), mgr.Tables.CheckPlacement(ctx, d.Type, d.Config), mgr.Tables.CheckNewFeatures(ctx, &schema.TableConfig{}, d.Config))
+	return d, errors.Join(mgr.Tables.CheckConfig(ctx, was, d.Config), mgr.Tables.CheckPlacement(ctx, d.Type, d.Config), tables.CheckViewAuthor(ctx, &schema.TableConfig{}, d.Config))
 }
 
 // Restore atomically creates the tables in list with the segments of a manifest. words describes the
 // change in the version history.
 func (mgr *Backups) Restore(ctx context.Context, list []*tables.Definition, m *pb.Manifest, words string, consume bool) error {
-	err := mgr.Cluster.RequireSupport("tables that share files", proposer.SupportsSharedFiles)
-	if err == nil && m.Table.Temporal {
-		err = mgr.Cluster.RequireSupport("temporal tables that share history", supportsAncestors)
-	}
-	if err != nil {
-		return err
-	}
 	adopt, all := &pb.AdoptManifest{Table: list[0].Name, Manifest: m, Change: words}, &pb.Batch{}
 	if list[0].Config.Stream != nil && !consume {
 		adopt.Pause = words
@@ -321,5 +309,3 @@ func Unreferenced(st *state.State) func(key string) bool {
 			!slices.ContainsFunc(manifests, func(uri string) bool { return strings.HasSuffix(uri, "/"+key) })
 	}
 }
-
-func supportsAncestors(in *pb.Instance) bool { return in.CommandVersion >= state.WithAncestors }

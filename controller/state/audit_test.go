@@ -70,10 +70,6 @@ func TestOldVotersAndAudit(t *testing.T) {
 	if SetVersion(&pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: audit.SettingEvents, Value: "all"}}}, withAudit-1) {
 		t.Error("the audit is turned on before all voters can keep its entries")
 	}
-	row := &pb.UsageRow{Table: "t", User: "ann", Roles: []string{"r"}, Counts: &pb.UsageCounts{Queries: 1, AnswerBytes: 1, MemoryByteSeconds: 1}}
-	if !SetVersion(&pb.Command{Body: &pb.Command_RecordUsage{RecordUsage: &pb.RecordUsage{Rows: []*pb.UsageRow{row}}}}, withAudit-1) || row.Counts.Queries != 1 {
-		t.Errorf("usage waits for an upgrade: %v", row)
-	}
 }
 
 func TestUsageOfManyUsers(t *testing.T) {

@@ -107,17 +107,6 @@ func (t *tx) usageCrowded(span pb.UsageSpan, start int64) bool {
 	return false
 }
 
-// stripUserUsage removes fields unknown to older voters, so that reports are accepted during an
-// upgrade.
-func stripUserUsage(report *pb.RecordUsage) {
-	for _, r := range report.GetRows() {
-		r.User, r.Roles = "", nil
-		if r.Counts != nil {
-			r.Counts.AnswerBytes, r.Counts.MemoryByteSeconds = 0, 0
-		}
-	}
-}
-
 // rollUpUsage merges the oldest whole periods into the next granularity until the rest fits
 // usageBounds.
 func (t *tx) rollUpUsage(span pb.UsageSpan, now time.Time) {

@@ -52,10 +52,6 @@ const withBackfill = 6
 // WithPrivileges is the version in which users are roles, and objects have owners, grants and policies.
 const WithPrivileges = 6
 
-// WithPrivacy is the version that supports privacyConfigs. Older releases would store the values
-// unprotected.
-const WithPrivacy = 6
-
 // WithErasure is the version that adds purges of upsert tables, wiping of shared files and logical
 // tables, and requires the last administrator to keep a password.
 const WithErasure = 7
@@ -310,8 +306,12 @@ var fields = map[protoreflect.FullName]uint32{
 	"alluvium.v1.CommitWrites.lock_owner":   withLocks,
 }
 
+// OldestPeer is the command version of the previous release, the oldest that may run in the same
+// cluster. Log entries and snapshots of all earlier versions remain readable.
+const OldestPeer = 7
+
 // knownCap lowers CommandVersion, so that tests can build an older release:
-// -ldflags "-X github.com/alluviumdb/alluvium/controller/state.knownCap=1".
+// -ldflags "-X github.com/alluviumdb/alluvium/controller/state.knownCap=7".
 var knownCap string
 
 // CommandVersion is the newest version of commands that this program knows.
@@ -343,12 +343,6 @@ func Kind(cmd *pb.Command) string {
 // SetVersion sets cmd.Version, given that all voters support versions up to level. It returns
 // false, with cmd.Version set to the required version, if level is too low.
 func SetVersion(cmd *pb.Command, level uint32) bool {
-	if level < withReplicas {
-		stripKeys(cmd)
-	}
-	if level < withAudit {
-		stripUserUsage(cmd.GetRecordUsage())
-	}
 	cmd.Version = 1
 	for i, v := range commands[protoreflect.Name(Kind(cmd))] {
 		if i == 0 || v <= level {
@@ -361,26 +355,6 @@ func SetVersion(cmd *pb.Command, level uint32) bool {
 		cmd.Version = max(cmd.Version, part.Version)
 	}
 	return cmd.Version <= level
-}
-
-// stripKeys omits the keys of a table without foreign keys, so that DDL works during an upgrade.
-// checkForeignKeys treats missing key metadata as unknown and accepts it.
-func stripKeys(cmd *pb.Command) {
-	spare := func(k **pb.TableKeys) {
-		if len((*k).GetReferences()) == 0 {
-			*k = nil
-		}
-	}
-	switch c := cmd.Body.(type) {
-	case *pb.Command_CreateTable:
-		if t := c.CreateTable.Table; t != nil {
-			spare(&t.Keys)
-		}
-	case *pb.Command_PutSchema:
-		spare(&c.PutSchema.Keys)
-	case *pb.Command_UpdateTable:
-		spare(&c.UpdateTable.Keys)
-	}
 }
 
 // versionForValues returns the version required by specific field values in cmd.

@@ -145,32 +145,6 @@ func TestUnknownCommand(t *testing.T) {
 	}
 }
 
-// DDL that needs no new feature works during a rolling upgrade.
-func TestOldVotersTakeTables(t *testing.T) {
-	for name, cmd := range map[string]func(*pb.TableKeys) *pb.Command{
-		"create": func(k *pb.TableKeys) *pb.Command {
-			return &pb.Command{Body: &pb.Command_CreateTable{CreateTable: &pb.CreateTable{Table: &pb.Table{Name: "t", Keys: k}}}}
-		},
-		"schema": func(k *pb.TableKeys) *pb.Command {
-			return &pb.Command{Body: &pb.Command_PutSchema{PutSchema: &pb.PutSchema{Keys: k}}}
-		},
-		"config": func(k *pb.TableKeys) *pb.Command {
-			return &pb.Command{Body: &pb.Command_UpdateTable{UpdateTable: &pb.UpdateTable{Keys: k}}}
-		},
-	} {
-		unique := &pb.TableKeys{Unique: []*pb.KeyColumns{{Columns: []string{"id"}}}}
-		if c := cmd(unique); !SetVersion(c, withStreams) {
-			t.Errorf("%s needs version %d", name, c.Version)
-		}
-		if c := cmd(unique); !SetVersion(c, CommandVersion) || c.Version != withReplicas {
-			t.Errorf("%s without old voters has version %d", name, c.Version)
-		}
-		if SetVersion(cmd(&pb.TableKeys{References: []*pb.KeyReference{{Table: "p"}}}), withStreams) {
-			t.Errorf("%s: old voters do not know foreign keys", name)
-		}
-	}
-}
-
 // Field values that old voters would misinterpret require a newer version.
 func TestValuesNeedVersions(t *testing.T) {
 	f := func(want uint32, cmd *pb.Command) {

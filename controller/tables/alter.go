@@ -45,15 +45,10 @@ func (mgr *Manager) CheckConfig(ctx context.Context, def *schema.Table, next *sc
 	if err := checkKeyPrivacy(def, next); err != nil {
 		return err
 	}
-	if next.Encryption != def.Config.Encryption {
-		if err := mgr.checkEncryption(next); err != nil {
-			return err
-		}
-	}
 	if err := mgr.checkKeyChange(ctx, def.Config.Encryption, next.Encryption); err != nil {
 		return err
 	}
-	if err := mgr.CheckNewFeatures(ctx, def.Config, next); err != nil {
+	if err := CheckViewAuthor(ctx, def.Config, next); err != nil {
 		return err
 	}
 	if changesPlacement(def.Config, next) {

@@ -14,10 +14,8 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/assign"
 	"github.com/alluviumdb/alluvium/controller/lookup"
-	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/auth"
-	"github.com/alluviumdb/alluvium/segment"
 )
 
 // checkBrokers rejects a table that no broker would serve.
@@ -29,46 +27,21 @@ func (mgr *Manager) checkBrokers(cfg *schema.TableConfig) error {
 	return nil
 }
 
-func supportsVectors(in *pb.Instance) bool { return in.SegmentFormat >= segment.FormatVectors }
-
 // CheckPlacement rejects a table that the available instances cannot host.
 func (mgr *Manager) CheckPlacement(ctx context.Context, typ schema.TableType, cfg *schema.TableConfig) error {
 	if why := assign.RulesFor(typ, cfg).Check(mgr.Placement.Survey(ctx, mgr.Cluster.State())); why != "" {
 		return api.Errorf(http.StatusUnprocessableEntity, "table config: %s", why)
 	}
-	return cmp.Or(mgr.checkTiers(cfg), mgr.checkEncryption(cfg), mgr.checkBrokers(cfg))
+	return cmp.Or(checkTiers(cfg), mgr.checkBrokers(cfg))
 }
 
-// CheckNewFeatures rejects newly configured features that an instance does not support, or that the
-// caller may not use.
-func (mgr *Manager) CheckNewFeatures(ctx context.Context, was, next *schema.TableConfig) error {
-	if len(next.Indexing.Vector) > len(was.Indexing.Vector) || lookup.ViewQuery(was) == "" && lookup.ViewQuery(next) != "" {
-		if err := mgr.Cluster.RequireSupport("vector indexes and Pinot materialized views", supportsVectors); err != nil {
-			return err
-		}
-	}
-	return checkViewAuthor(ctx, was, next)
-}
-
-// checkTiers rejects remote tiers and storage classes until all instances support them. Tiers on
-// temporal tables are rejected here and not in the parser, because earlier releases ignored them
-// and those configs must stay readable.
-func (mgr *Manager) checkTiers(cfg *schema.TableConfig) error {
+// checkTiers rejects tiers on temporal tables. The parser accepts them, because earlier releases
+// ignored them and those configs must stay readable.
+func checkTiers(cfg *schema.TableConfig) error {
 	if cfg.Temporal != nil && len(cfg.Placement.Tiers) > 0 {
 		return api.Errorf(http.StatusUnprocessableEntity, "table config: tierConfigs: temporal tables do not support tiers")
 	}
-	if !slices.ContainsFunc(cfg.Placement.Tiers, func(t schema.TierConfig) bool { return t.Remote || t.StorageClass != "" }) {
-		return nil
-	}
-	return mgr.Cluster.RequireSupport("tierBackend and storageClass", proposer.SupportsSharedFiles)
-}
-
-// checkEncryption rejects server-side encryption until all instances support it.
-func (mgr *Manager) checkEncryption(cfg *schema.TableConfig) error {
-	if cfg.Encryption.SSE == "" {
-		return nil
-	}
-	return mgr.Cluster.RequireSupport("encryptionConfig", proposer.SupportsSharedFiles)
+	return nil
 }
 
 // changesPlacement reports whether a config change affects placement. Other changes are allowed even
@@ -96,9 +69,9 @@ func (mgr *Manager) checkViewQuery(t *schema.Table) error {
 	return fmt.Errorf("task.taskTypeConfigsMap.%s.%s: %w", schema.TaskMaterializedView, schema.ViewQuery, err)
 }
 
-// checkViewAuthor allows only administrators to set a view's query, because it runs with the
+// CheckViewAuthor allows only administrators to set a view's query, because it runs with the
 // cluster's privileges.
-func checkViewAuthor(ctx context.Context, was, next *schema.TableConfig) error {
+func CheckViewAuthor(ctx context.Context, was, next *schema.TableConfig) error {
 	if text := lookup.ViewQuery(next); text == "" || text == lookup.ViewQuery(was) || auth.IsAdmin(ctx) {
 		return nil
 	}

@@ -11,11 +11,11 @@ func TestOnlyAdministratorsDefineViews(t *testing.T) {
 	view := func(query string) *schema.TableConfig {
 		return &schema.TableConfig{Tasks: map[string]schema.TaskConfig{schema.TaskMaterializedView: {schema.ViewQuery: query}}}
 	}
-	if err := checkViewAuthor(t.Context(), view("SELECT a FROM t"), view("SELECT a FROM t")); err != nil {
+	if err := CheckViewAuthor(t.Context(), view("SELECT a FROM t"), view("SELECT a FROM t")); err != nil {
 		t.Errorf("the same query: %v", err)
 	}
 	for _, was := range []*schema.TableConfig{{}, view("SELECT a FROM t")} {
-		if checkViewAuthor(t.Context(), was, view("SELECT a FROM secret")) == nil {
+		if CheckViewAuthor(t.Context(), was, view("SELECT a FROM secret")) == nil {
 			t.Error("another query is taken")
 		}
 	}

@@ -4,39 +4,20 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
-	"slices"
 
 	"github.com/alluviumdb/alluvium/api"
-	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // An earlier release accepted continueOnError but ignored it. All replicas must derive the same
 // rows from a segment's records, so the option takes effect with a new schema version
-// (Table.lenient_from), which is created once all servers support it.
+// (Table.lenient_from).
 
 func continuesOnError(cfg *schema.TableConfig) bool { return cfg.Consumes() && cfg.Ingestion.Lenient }
 
 func addsContinueOnError(def *schema.Table, next *schema.TableConfig) bool {
 	return continuesOnError(next) && !continuesOnError(def.Config)
-}
-
-// EnablesContinueOnError reports whether a command activates continueOnError.
-func EnablesContinueOnError(cmd *pb.Command) bool {
-	return cmd.GetCreateTable().GetLenient() || cmd.GetChangeTable().GetLenient() || slices.ContainsFunc(cmd.GetBatch().GetCommands(), EnablesContinueOnError)
-}
-
-// RequireContinueOnError returns an error that names a server without support. Offline servers count,
-// because they would return to their segments.
-func (mgr *Manager) RequireContinueOnError() error {
-	for in := range mgr.Cluster.State().Instances() {
-		if !api.SupportsContinueOnError(in) {
-			return fmt.Errorf("%s %s does not support continueOnError and would diverge from its replicas: upgrade or remove it and retry", in.Id, in.Build)
-		}
-	}
-	return nil
 }
 
 // ActivateContinueOnError enables the option on tables that had it before an upgrade, once the upgrade is
@@ -50,7 +31,7 @@ func (mgr *Manager) ActivateContinueOnError(ctx context.Context) (err error) {
 		if cfg, _, _, _, err := schema.ParsePinotTable(tab.ConfigJson); err != nil || !continuesOnError(cfg) {
 			continue
 		}
-		if level, _ := mgr.Cluster.VotersVersion(st); level < state.CommandVersion || mgr.RequireContinueOnError() != nil {
+		if level, _ := mgr.Cluster.VotersVersion(st); level < state.CommandVersion {
 			return nil
 		}
 		d, failed := mgr.ParseWithSecrets(api.TableSecrets(tab), api.WithoutSecrets(tab).ConfigJson, tab.SchemaJson)

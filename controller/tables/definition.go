@@ -110,14 +110,8 @@ func (mgr *Manager) ParseWithSecrets(kept schema.Secrets, configJSON, schemaJSON
 	return d, nil
 }
 
-// checkExpressions validates a table's SQL expressions and checks that all instances support its
-// privacy rules.
+// checkExpressions validates a table's SQL expressions.
 func (mgr *Manager) checkExpressions(t *schema.Table) error {
-	if len(t.Config.Ingestion.Privacy) > 0 {
-		if err := mgr.Cluster.RequireSupport("privacyConfigs", func(in *pb.Instance) bool { return in.CommandVersion >= state.WithPrivacy }); err != nil {
-			return err
-		}
-	}
 	if mgr.CheckTable == nil {
 		return nil
 	}
@@ -231,7 +225,7 @@ func (mgr *Manager) CheckNew(ctx context.Context, d *Definition) error {
 	if err := mgr.checkKeyChange(ctx, schema.Encryption{}, d.Config.Encryption); err != nil {
 		return err
 	}
-	return cmp.Or(mgr.CheckPlacement(ctx, d.Type, d.Config), mgr.CheckNewFeatures(ctx, &schema.TableConfig{}, d.Config))
+	return cmp.Or(mgr.CheckPlacement(ctx, d.Type, d.Config), CheckViewAuthor(ctx, &schema.TableConfig{}, d.Config))
 }
 
 // Create validates and creates a table.
@@ -281,9 +275,6 @@ func (mgr *Manager) CreateAll(ctx context.Context, list []*Definition) error {
 func (mgr *Manager) DeleteTable(ctx context.Context, name, typ string) error {
 	if err := checkNotInLogical(mgr.Cluster.State(), name, typ); err != nil {
 		return err
-	}
-	if typ != "" && len(mgr.Cluster.State().TablesNamed(name)) == 1 {
-		typ = "" // older controllers do not support the field
 	}
 	_, err := mgr.Cluster.Propose(ctx, &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_DeleteTable{DeleteTable: &pb.DeleteTable{Name: name, Type: typ}}})
 	if err == nil {

@@ -99,12 +99,6 @@ func (mgr *Manager) CheckLogicalOwner(ctx context.Context, t *LogicalTable) erro
 // DefineLogical returns the command that creates a logical table with the columns of s, or replaces
 // old.
 func (mgr *Manager) DefineLogical(ctx context.Context, config *schema.LogicalTable, s *schema.Schema, old *LogicalTable) (*pb.Command, error) {
-	knows := func(in *pb.Instance) bool { // older brokers ignore type suffixes in views
-		return in.Role != pb.Role_ROLE_BROKER || in.CommandVersion >= state.WithErasure
-	}
-	if err := mgr.Cluster.RequireSupport("logical tables", knows); err != nil {
-		return nil, err
-	}
 	next := &pb.SQLObject{Kind: kindView, Name: config.Name, Owner: auth.User(ctx)}
 	put := &pb.PutObject{Object: next}
 	cmd := &pb.Command{Body: &pb.Command_PutObject{PutObject: put}}

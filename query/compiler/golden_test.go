@@ -98,7 +98,7 @@ func roundTripLeaves(t *testing.T, text string, root plan.Node, d fn.Dialect) {
 	t.Helper()
 	plantest.EachNode(root, func(n plan.Node) {
 		l, ok := n.(*plan.Leaf)
-		if !ok || hasUnboundValues(l) || len(l.Joins) > 0 && !fragcodec.SupportsLeafJoins(fragcodec.FragmentVersion) {
+		if !ok || hasUnboundValues(l) {
 			return
 		}
 		f := &plan.Fragment{Leaf: l, Segments: []string{"a", "b"}, NowMicros: 5, Zone: "UTC", Dialect: d, Settings: map[string]string{"float_sum": "exact"}}

@@ -10,7 +10,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/exec"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/plan/fragcodec"
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
@@ -43,9 +42,6 @@ func (r *runner) Rows(leaf *plan.Leaf) (rows int64) {
 
 // SetRepeatedTables implements leaf.Runner. It does nothing, because the runner takes no snapshots.
 func (r *runner) SetRepeatedTables([]uint32) {}
-
-// FragmentVersion implements leaf.Runner.
-func (r *runner) FragmentVersion([]uint32) uint32 { return fragcodec.FragmentVersion }
 
 // RunLeaf implements rel.Leaves.
 func (r *runner) RunLeaf(ctx *fn.Context, leaf *plan.Leaf, emit func(*column.Batch) error) error {

@@ -258,8 +258,8 @@ func (h *Handlers) storeUser(r *http.Request, doc *userDoc, old, u *pb.User, sta
 		}
 	case u.Limited:
 		_, err = h.Cluster.Propose(r.Context(), access.PutRole(old, u))
-	default: // the form that all controller versions support
-		if level, _ := h.Cluster.VotersVersion(h.Cluster.State()); old == nil && level >= state.WithPrivileges {
+	default:
+		if old == nil {
 			access.AssignID(u)
 		}
 		_, err = h.Cluster.Propose(r.Context(), &pb.Command{Body: &pb.Command_PutUser{PutUser: &pb.PutUser{User: u}}})

@@ -21,9 +21,6 @@ import (
 )
 
 func (h *Handlers) postWipe(r *http.Request) (any, error) {
-	if err := h.Cluster.RequireErasure("wipes"); err != nil {
-		return nil, err
-	}
 	job, err := h.Jobs.Begin(r.Context(), &pb.Job{Kind: api.JobWipe, Subject: "cluster", Owner: httpapi.Requester(r)})
 	if err != nil {
 		return nil, err

@@ -9,12 +9,6 @@ import (
 )
 
 func (w *encoder) exchange(f *plan.Fragment, version uint32) {
-	if version < exchangeFragment {
-		if f.Stage != nil || f.Send != nil {
-			w.err = olderThan(exchangeFragment, "exchanges")
-		}
-		return
-	}
 	w.bool(f.Stage != nil)
 	if s := f.Stage; s != nil {
 		w.string(s.ID)
@@ -118,17 +112,11 @@ func inputCols(of ...plan.Node) []plan.LeafCol {
 	return out
 }
 
-// inputs appends the exchange fields that version 7 added.
-func (w *encoder) inputs(f *plan.Fragment, version uint32) {
+// inputs appends the build sides that other servers send, and the range filters of the sender.
+func (w *encoder) inputs(f *plan.Fragment) {
 	var near []*plan.RangeFilter
 	if f.Send != nil {
 		near = f.Send.Filters
-	}
-	if version < sidesFragment {
-		if f.Inputs != nil || near != nil {
-			w.err = olderThan(sidesFragment, "build sides exchanged between servers")
-		}
-		return
 	}
 	w.bool(f.Inputs != nil)
 	if in := f.Inputs; in != nil {

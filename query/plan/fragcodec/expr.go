@@ -173,7 +173,6 @@ func (w *encoder) aggs(list []plan.AggCall) {
 // decoder consumes src and records the first error. After an error it returns zero values.
 type decoder struct {
 	src     []byte
-	version uint32
 	err     error
 	dialect fn.Dialect
 	cols    []plan.LeafCol

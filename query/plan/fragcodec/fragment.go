@@ -38,12 +38,8 @@ func Encode(f *plan.Fragment) ([]byte, error) {
 	w.uvarint(uint64(len(leaf)))
 	w.dst = append(w.dst, leaf...)
 	w.strings(f.Segments)
-	if version >= 3 {
-		w.strings(f.Consuming)
-	}
-	if version >= 4 {
-		w.marks(f.Seen)
-	}
+	w.strings(f.Consuming)
+	w.marks(f.Seen)
 	w.varint(f.NowMicros)
 	w.string(f.Zone)
 	w.string(f.User)
@@ -57,7 +53,7 @@ func Encode(f *plan.Fragment) ([]byte, error) {
 		w.pushdown(f.Pushdown)
 	}
 	w.exchange(f, version)
-	w.inputs(f, version)
+	w.inputs(f)
 	return w.dst, w.err
 }
 
@@ -73,18 +69,14 @@ func Decode(src []byte) (*plan.Fragment, error) {
 		d.fail("unknown dialect %d", d.dialect)
 	}
 	f := &plan.Fragment{Version: version, Dialect: d.dialect}
-	if raw := d.take(d.length(1)); len(raw) > 0 || version < exchangeFragment {
-		leaf := decoder{src: raw, dialect: d.dialect, version: version}
+	if raw := d.take(d.length(1)); len(raw) > 0 {
+		leaf := decoder{src: raw, dialect: d.dialect}
 		f.Leaf = leaf.leaf()
 		d.finishPart(&leaf)
 	}
 	f.Segments = d.strings()
-	if version >= 3 {
-		f.Consuming = d.strings()
-	}
-	if version >= 4 {
-		f.Seen = d.marks()
-	}
+	f.Consuming = d.strings()
+	f.Seen = d.marks()
 	f.NowMicros = d.varint()
 	f.Zone, f.User = d.string(), d.string()
 	f.Settings = d.settings()
@@ -98,10 +90,8 @@ func Decode(src []byte) (*plan.Fragment, error) {
 		}
 		f.Pushdown = d.pushdown(f.Leaf)
 	}
-	if version >= exchangeFragment {
-		d.exchange(f)
-	}
-	if version >= sidesFragment && d.err == nil {
+	d.exchange(f)
+	if d.err == nil {
 		d.inputs(f)
 	}
 	if len(d.src) != 0 {

@@ -232,9 +232,6 @@ func TestTemporalLeaf(t *testing.T) {
 			t.Errorf("%v: %+v, %+v", err, f.Leaf.Temporal, f.Leaf.Sample)
 		}
 	}
-	if _, err := Encode(&plan.Fragment{Leaf: leaf, Version: temporalFragment - 1}); err == nil {
-		t.Error("a server that does not know of temporal tables is sent a leaf of one")
-	}
 	if got := plan.ExprString(leaf.ForPruning().Filter); !strings.Contains(got, "3") || strings.Contains(got, "5") {
 		t.Errorf("segments are left out by %s", got)
 	}

@@ -1,24 +1,16 @@
 package fragcodec
 
 import (
-	"fmt"
 	"math"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
 // joins appends the joins of a leaf and the origin of each column. Build rows are sent separately.
 func (w *encoder) joins(l *plan.Leaf) {
 	if len(l.Joins) == 0 && l.After == nil {
-		if w.version >= joinFragment {
-			w.uvarint(0)
-		}
-		return
-	}
-	if w.version < joinFragment {
-		w.err = fmt.Errorf("%w: joins require version %d or later", ErrFragment, joinFragment)
+		w.uvarint(0)
 		return
 	}
 	w.uvarint(uint64(len(l.Joins)) + 1)
@@ -40,9 +32,6 @@ func (w *encoder) joins(l *plan.Leaf) {
 }
 
 func (d *decoder) joins(l *plan.Leaf) {
-	if d.version < joinFragment {
-		return
-	}
 	n := d.length(1)
 	if n == 0 {
 		return
@@ -79,14 +68,9 @@ func (d *decoder) condition() plan.Expr {
 	return e
 }
 
-// sample appends the optional last field of a leaf. It fails for older servers, which would read
-// all rows.
+// sample appends the optional last field of a leaf.
 func (w *encoder) sample(s *plan.Sample) {
-	switch {
-	case s == nil:
-	case w.version < sampleFragment:
-		w.err = sqlerr.New(sqlerr.FeatureNotSupported, "TABLESAMPLE is not supported until all servers have been upgraded")
-	default:
+	if s != nil {
 		w.uvarint(math.Float64bits(s.Share))
 		w.bool(s.Blocks)
 		w.uvarint(s.Seed)
@@ -94,7 +78,7 @@ func (w *encoder) sample(s *plan.Sample) {
 }
 
 func (d *decoder) sample() *plan.Sample {
-	if d.version < sampleFragment || len(d.src) == 0 {
+	if len(d.src) == 0 {
 		return nil
 	}
 	s := &plan.Sample{Share: math.Float64frombits(d.uvarint()), Blocks: d.bool(), Seed: d.uvarint()}
@@ -123,11 +107,8 @@ func (d *decoder) pushdown(l *plan.Leaf) *plan.GroupPushdown {
 	return &plan.GroupPushdown{Having: d.optional(), OrderBy: d.keys(), Limit: d.varint()}
 }
 
-// first appends the per-partition top-N. Older versions omit it, and those servers return all rows.
+// first appends the per-partition top-N.
 func (w *encoder) first(f *plan.PartitionTopN) {
-	if w.version < joinFragment {
-		return
-	}
 	if w.bool(f != nil); f == nil {
 		return
 	}
@@ -138,7 +119,7 @@ func (w *encoder) first(f *plan.PartitionTopN) {
 }
 
 func (d *decoder) first() *plan.PartitionTopN {
-	if d.version < joinFragment || !d.bool() {
+	if !d.bool() {
 		return nil
 	}
 	f := &plan.PartitionTopN{PartitionBy: d.exprs(), OrderBy: d.keys(), Rows: d.varint(), Ties: d.bool()}

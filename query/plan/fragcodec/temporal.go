@@ -19,11 +19,7 @@ const (
 
 // temporal appends the temporal section of a leaf, if it has one.
 func (w *encoder) temporal(t *plan.Temporal) {
-	switch {
-	case t == nil:
-		return
-	case w.version < temporalFragment:
-		w.err = errOldTemporal
+	if t == nil {
 		return
 	}
 	mark, known := uint64(temporalMark), t.Base > 0 || t.Known != (plan.TimeSpan{})
@@ -43,10 +39,6 @@ func (w *encoder) temporal(t *plan.Temporal) {
 	if known {
 		mark |= knownMark
 	}
-	if (known || t.System.Expired) && w.version < horizonFragment {
-		w.err = errOldHorizon
-		return
-	}
 	w.uvarint(mark)
 	for _, r := range []plan.TimeSpan{t.System, t.Valid} {
 		w.bool(r.AsOf)
@@ -61,7 +53,7 @@ func (w *encoder) temporal(t *plan.Temporal) {
 }
 
 func (d *decoder) temporal() *plan.Temporal {
-	if d.version < temporalFragment || len(d.src) == 0 || d.src[0]&^knownMark < temporalMark || d.src[0]&^knownMark > perCommitMark {
+	if len(d.src) == 0 || d.src[0]&^knownMark < temporalMark || d.src[0]&^knownMark > perCommitMark {
 		return nil
 	}
 	mark, t := d.uvarint(), &plan.Temporal{}
@@ -77,8 +69,4 @@ func (d *decoder) temporal() *plan.Temporal {
 	return t
 }
 
-var errOldHorizon = sqlerr.New(sqlerr.FeatureNotSupported, "all servers must be upgraded before this query can read a temporal table whose history has partly expired")
-
 var errOldPerCommit = sqlerr.New(sqlerr.FeatureNotSupported, "a column reference in FOR SYSTEM_TIME AS OF is not supported until all servers have been upgraded")
-
-var errOldTemporal = sqlerr.New(sqlerr.FeatureNotSupported, "reading temporal tables is not supported until all servers have been upgraded")

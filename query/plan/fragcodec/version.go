@@ -13,24 +13,9 @@ import (
 // changed aggregate state gets a new ID, so that older servers reject them. Raise oldestFragment
 // once no supported release writes it.
 const (
-	oldestFragment = 2
+	oldestFragment = 8
 	newestFragment = 9
 )
-
-// joinFragment is the first version with leaf joins and per-partition top-N.
-const joinFragment = 5
-
-// exchangeFragment is the first version in which servers send rows to each other.
-const exchangeFragment = 6
-
-// sampleFragment is the first version in which leaves read a sample of a table.
-const sampleFragment = 6
-
-// sidesFragment is the first version in which servers send each other build sides.
-const sidesFragment = 7
-
-// horizonFragment is the first version with the history horizon of temporal tables.
-const horizonFragment = 8
 
 // perCommitFragment is the first version that supports TimeSpan.PerCommit.
 const perCommitFragment = 9
@@ -38,15 +23,6 @@ const perCommitFragment = 9
 // structuredKeyFragment is the first version in which servers hash jsonb values and records by their
 // contents. An older server would send such a key to a different receiver.
 const structuredKeyFragment = 9
-
-// SupportsBuildSideExchange reports whether a version supports sending build sides between servers.
-func SupportsBuildSideExchange(version uint32) bool { return version >= sidesFragment }
-
-// SupportsExchanges reports whether a version supports exchanges.
-func SupportsExchanges(version uint32) bool { return version >= exchangeFragment }
-
-// SupportsLeafJoins reports whether a version supports leaf joins.
-func SupportsLeafJoins(version uint32) bool { return version >= joinFragment }
 
 // knownCap lowers FragmentVersion, so that tests can build an older release:
 // -ldflags "-X github.com/alluviumdb/alluvium/query/plan/fragcodec.knownCap=1".
@@ -62,13 +38,10 @@ func knownFragment() uint32 {
 	return newestFragment
 }
 
-// CommonFragment returns the version to use for a server, given the version that it registered, or
-// 0 if it registered none.
+// CommonFragment returns the version to use for a server, given the version that it registered.
+// Encode rejects the result if the server is older than the previous release.
 func CommonFragment(server uint32) uint32 {
-	if server == 0 {
-		server = 2 // the last version before servers registered one
-	}
-	return min(server, FragmentVersion)
+	return min(max(server, 1), FragmentVersion) // to Encode, 0 means the newest version
 }
 
 func checkVersion(v uint32) error {
@@ -77,6 +50,3 @@ func checkVersion(v uint32) error {
 	}
 	return nil
 }
-
-// temporalFragment is the first version in which leaves read temporal tables.
-const temporalFragment = 6

@@ -92,7 +92,7 @@ func TestFragmentVersions(t *testing.T) {
 			t.Errorf("reading version %d: %v", v, err)
 		}
 	}
-	for server, want := range map[uint32]uint32{0: 2, 1: 1, newestFragment: newestFragment, newestFragment + 1: newestFragment} {
+	for server, want := range map[uint32]uint32{0: 1, 1: 1, newestFragment: newestFragment, newestFragment + 1: newestFragment} {
 		if got := CommonFragment(server); got != want {
 			t.Errorf("a server of version %d is written to in %d, want %d", server, got, want)
 		}

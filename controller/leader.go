@@ -10,9 +10,7 @@ import (
 	"net/http"
 	"sync"
 	"time"
-
 	"google.golang.org/protobuf/proto"
-
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/gc"
@@ -21,6 +19,9 @@ import (
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/security/auth"
+	"slices"
+	"github.com/alluviumdb/alluvium/controller/tables"
+	"github.com/alluviumdb/alluvium/internal/retry"
 )
 
 // Periods of the leader's work.
@@ -68,7 +69,8 @@ func (c *Controller) startLeading() (stop func()) {
 
 // lead takes over as leader and runs the leader's loops until ctx is done.
 func (c *Controller) lead(ctx context.Context) {
-	for backoff := proposer.MinBackoff; ; backoff = min(2*backoff, proposer.MaxBackoff) {
+	backoff := retry.Backoff{Min: proposer.MinBackoff, Max: proposer.MaxBackoff}
+	for {
 		err := c.takeOver(ctx)
 		if err == nil {
 			break
@@ -77,7 +79,7 @@ func (c *Controller) lead(ctx context.Context) {
 			return
 		}
 		c.log.Warn("could not take over as leader; retrying", "err", err)
-		if !c.cluster.Sleep(ctx, backoff) {
+		if !c.cluster.Sleep(ctx, backoff.Next()) {
 			return
 		}
 	}

@@ -1,6 +1,6 @@
-// Package api defines the protocol between controllers, brokers, servers and minions. It has the
-// controller's interfaces, their gRPC client, and helpers that interpret the messages in api/pb, so
-// that all roles agree on their meaning. In a single process, roles call the interfaces directly.
+// Package api defines the protocol between controllers, brokers, servers and minions: the
+// controller's interfaces, their errors and their gRPC client. In a single process, roles call the
+// interfaces directly. Package clusterstate interprets the state that the protocol carries.
 package api
 
 import (
@@ -60,3 +60,10 @@ type Tasks interface {
 	// ReportUnit renews the lease of a subtask or reports its outcome.
 	ReportUnit(ctx context.Context, r *pb.ReportUnitRequest) (*pb.ReportUnitResponse, error)
 }
+
+// ForwardedHeader marks a forwarded HTTP request, which must not be forwarded again.
+const ForwardedHeader = "Alluvium-Passed"
+
+// ReadsOnlyHeader marks a query that must run read-only because another user wrote it. The value is
+// 1 or the author's auth.Principal as JSON.
+const ReadsOnlyHeader = "Alluvium-Reads-Only"

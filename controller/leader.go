@@ -10,7 +10,9 @@ import (
 	"net/http"
 	"sync"
 	"time"
+
 	"google.golang.org/protobuf/proto"
+
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/gc"
@@ -18,10 +20,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/loads"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/internal/security/auth"
-	"slices"
-	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/internal/retry"
+	"github.com/alluviumdb/alluvium/internal/security/auth"
 )
 
 // Periods of the leader's work.

@@ -10,12 +10,15 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/jsondoc"
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
+	"github.com/alluviumdb/alluvium/internal/security/redact"
 )
 
 // ChangeOptions controls how the definition of an existing table changes.
@@ -39,7 +42,7 @@ type ChangeOptions struct {
 
 // CheckConfig rejects config changes that an existing table does not support.
 func (mgr *Manager) CheckConfig(ctx context.Context, def *schema.Table, next *schema.TableConfig) error {
-	if err := schema.CheckChange(def.Config, next); err != nil {
+	if err := pinotconf.CheckChange(def.Config, next); err != nil {
 		return api.Errorf(http.StatusUnprocessableEntity, "table config: %v", apierr.OneLine(err))
 	}
 	if err := checkKeyPrivacy(def, next); err != nil {
@@ -86,7 +89,7 @@ func checkKeyPrivacy(def *schema.Table, next *schema.TableConfig) error {
 
 // checkSchema rejects schema changes that would require rewriting rows.
 func (l *ChangeOptions) checkSchema(tab *pb.Table, next *schema.Schema, cfg *schema.TableConfig) error {
-	old, _, err := schema.ParsePinotSchema(tab.SchemaJson)
+	old, _, err := pinotconf.ParsePinotSchema(tab.SchemaJson)
 	if err != nil {
 		return err
 	}
@@ -111,7 +114,7 @@ func (l *ChangeOptions) checkSchema(tab *pb.Table, next *schema.Schema, cfg *sch
 		if l.proved {
 			f.NotNull = next.Fields[at].NotNull
 		}
-		if err := schema.CheckField(f, &next.Fields[at]); err != nil {
+		if err := pinotconf.CheckField(f, &next.Fields[at]); err != nil {
 			return apierr.Conflict("schema %q: %v", next.Name, err)
 		}
 		if err := cfg.CheckComparisonType(name, f.Type, next.Fields[at].Type); err != nil {
@@ -137,7 +140,7 @@ func (l *ChangeOptions) checkSchema(tab *pb.Table, next *schema.Schema, cfg *sch
 			return apierr.Conflict("schema %q: %v", next.Name, err)
 		}
 	}
-	if err := schema.Validate(cfg, next); err != nil {
+	if err := pinotconf.Validate(cfg, next); err != nil {
 		return apierr.Invalid("schema: %v", apierr.OneLine(err))
 	}
 	return nil
@@ -156,7 +159,7 @@ func (mgr *Manager) PutSchema(ctx context.Context, d *Definition, create, drop b
 		if tab.Name != d.Name || old == nil {
 			continue
 		}
-		def, err := api.DecodeTable(tab)
+		def, err := clusterstate.DecodeTable(tab)
 		if err != nil {
 			return err
 		}
@@ -189,7 +192,7 @@ func (mgr *Manager) UpdateTable(ctx context.Context, tab *pb.Table, d *Definitio
 	if err := sameTable(tab, d); err != nil {
 		return err
 	}
-	def, err := api.DecodeTable(tab)
+	def, err := clusterstate.DecodeTable(tab)
 	if err != nil {
 		return err
 	}
@@ -244,7 +247,7 @@ func (mgr *Manager) PlanChange(ctx context.Context, tab *pb.Table, d *Definition
 	if err := sameTable(l.withNewName(tab), d); err != nil {
 		return nil, err
 	}
-	def, err := api.DecodeTable(tab)
+	def, err := clusterstate.DecodeTable(tab)
 	if err != nil {
 		return nil, err
 	}
@@ -257,7 +260,7 @@ func (mgr *Manager) PlanChange(ctx context.Context, tab *pb.Table, d *Definition
 	cmd := &pb.ChangeTable{TableId: tab.Id, ExpectedVersion: tab.Version, Change: l.Description, Name: l.name, Proved: l.proved}
 	cmd.NewIngestion, cmd.Lenient = changesIngestion(l.withNewColumns(def), d.Config), addsContinueOnError(def, d.Config)
 	if other := mgr.Cluster.State().OtherHalf(tab); other != nil && l.Other != nil {
-		half, err := api.DecodeTable(other)
+		half, err := clusterstate.DecodeTable(other)
 		if err != nil {
 			return nil, err
 		}
@@ -269,7 +272,7 @@ func (mgr *Manager) PlanChange(ctx context.Context, tab *pb.Table, d *Definition
 	} else if !jsondoc.Equal(tab.SchemaJson, d.SchemaJSON) || len(l.Renamed) > 0 || repartitions(def, d) || cmd.NewIngestion {
 		cmd.SchemaJson, cmd.Columns, cmd.Renamed, cmd.LikeSchema = d.SchemaJSON, lookup.ColumnNames(d.Schema), l.Renamed, l.LikeSchema
 	}
-	if shown := api.WithoutSecrets(tab); !jsondoc.Equal(shown.ConfigJson, d.ConfigJSON) || !sameSecrets(api.TableSecrets(tab), d.secrets) {
+	if shown := clusterstate.WithoutSecrets(tab); !jsondoc.Equal(shown.ConfigJson, d.ConfigJSON) || !sameSecrets(clusterstate.TableSecrets(tab), d.secrets) {
 		cmd.ConfigJson, cmd.Secrets = d.ConfigJSON, d.secrets
 	}
 	if err := mgr.planOtherTable(ctx, cmd, tab, d, l); err != nil {
@@ -300,7 +303,7 @@ func (l *ChangeOptions) withNewColumns(def *schema.Table) *schema.Table {
 	return &t
 }
 
-func sameSecrets(a, b schema.Secrets) bool {
+func sameSecrets(a, b redact.Secrets) bool {
 	if len(a) != len(b) {
 		return false
 	}

@@ -16,13 +16,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/controller/httpapi/tableapi"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/file"
 	"github.com/alluviumdb/alluvium/ingest/stream"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
@@ -145,7 +146,7 @@ const (
 
 // sampleStream writes the first records of a stream to a temporary JSON file.
 func sampleStream(ctx context.Context, stderr io.Writer, table string, settings map[string]string) (path string, err error) {
-	cfg, _, _, _, err := schema.ParsePinotTable(api.StreamTable(table, settings))
+	cfg, _, _, _, err := pinotconf.ParsePinotTable(clusterstate.StreamTable(table, settings))
 	if err != nil {
 		return "", err
 	}
@@ -208,7 +209,7 @@ func printSQL(w io.Writer, inf *file.Inferred) error {
 	if err != nil {
 		return err
 	}
-	cfg, name, typ, _, err := schema.ParsePinotTable(config)
+	cfg, name, typ, _, err := pinotconf.ParsePinotTable(config)
 	if err != nil {
 		return err
 	}

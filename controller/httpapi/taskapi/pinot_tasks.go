@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
@@ -22,6 +23,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/tasks"
 	"github.com/alluviumdb/alluvium/internal/json/jsontext"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 // Pinot's clients see a job as the task Task_<type>_<number>, and its subtasks as
@@ -475,7 +477,7 @@ func (h *Handlers) taskSummary(r *http.Request) (any, error) {
 	err := h.eachOpenSubtask(func(job *pb.Job, _ int, u *tasks.UnitState) {
 		tenant := schema.DefaultTenant
 		if tab := h.Cluster.State().Table(job.TableId); tab != nil {
-			if def, err := api.DecodeTable(tab); err == nil && def.Config.ServerTenant != "" {
+			if def, err := clusterstate.DecodeTable(tab); err == nil && def.Config.ServerTenant != "" {
 				tenant = def.Config.ServerTenant
 			}
 		}
@@ -604,13 +606,13 @@ type schedulerInfo struct {
 func (h *Handlers) schedules() []scheduledJob {
 	out := []scheduledJob{}
 	for tab := range h.Cluster.State().Tables() {
-		def, err := api.DecodeTable(tab)
+		def, err := clusterstate.DecodeTable(tab)
 		if err != nil {
 			continue
 		}
 		for _, kind := range slices.Sorted(maps.Keys(def.Config.Tasks)) {
 			when := def.Config.Tasks[kind][schema.TaskSchedule]
-			if s, err := schema.ParseTaskSchedule(when); err == nil {
+			if s, err := pinotconf.ParseTaskSchedule(when); err == nil {
 				out = append(out, scheduledJob{Key: jobKey{lookup.TypedName(tab), kind},
 					Triggers: []cronTrigger{{"CronTrigger", when, "UTC", s.Next(h.Now()).UnixMilli()}}})
 			}

@@ -1,0 +1,57 @@
+package clusterstate
+
+import (
+	"encoding/binary"
+	"strconv"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// WritePartition is the partition that rows written by SQL go to. No batch load uses it.
+const WritePartition = schema.WritePartition
+
+// StagedFor is how long after its first write a transaction can be committed. Servers keep
+// staged blocks somewhat longer, so that no commit names one that is gone.
+const StagedFor = 6 * time.Hour
+
+// BlockCopies is how many servers must persist a block, if the table has that many replicas.
+const BlockCopies = 2
+
+// Small blocks are inlined in their commit (WriteBlock.data) instead of being staged on servers.
+const (
+	// MaxInlineBlockBytes is the maximum size of an inline block.
+	MaxInlineBlockBytes = 16 << 10
+	// Brokers stop inlining when the state holds MaxInlineTableBytes for the table or
+	// MaxInlineTotalBytes overall.
+	MaxInlineTableBytes = 4 << 20
+	MaxInlineTotalBytes = 64 << 20
+)
+
+// UncommittedSegment returns the segment name under which a transaction reads its own rows, given
+// their first block.
+func UncommittedSegment(block string) string { return "transaction " + block }
+
+// WriteOffset returns the offset of a row in the write partition: its number.
+func WriteOffset(seq uint64) []byte { return binary.BigEndian.AppendUint64(nil, seq) }
+
+// ParseWriteOffset reads what WriteOffset wrote; anything else is 0.
+func ParseWriteOffset(offset string) uint64 {
+	if len(offset) != 8 {
+		return 0
+	}
+	return binary.BigEndian.Uint64([]byte(offset))
+}
+
+// WriteOffsetText prints the offset of a row in the write partition.
+func WriteOffsetText(seq uint64) string { return strconv.FormatUint(seq, 10) }
+
+// LoadPartition is where batch loads put the segments of a table with a stream, apart from the stream's own.
+const LoadPartition = WritePartition + 1
+
+// InPlace reports whether seg covers an offset range of a stream partition or the write partition.
+// Batch segments do not.
+func InPlace(tableType string, seg *pb.Segment) bool {
+	return tableType == "REALTIME" && seg.GetPartition() != LoadPartition || seg.GetPartition() == WritePartition
+}

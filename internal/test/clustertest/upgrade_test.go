@@ -12,12 +12,18 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
 )
 
 // The settings that build this tree as an older release: one that knows only the
-// first commands, and one that reads no fragment of today's brokers.
+// commands of the previous release, and one that reads no fragment of today's brokers.
 const (
-	oldCommands  = "-X github.com/alluviumdb/alluvium/controller/state.knownCap=1"
+	oldCommands  = "-X github.com/alluviumdb/alluvium/controller/state.knownCap=7"
 	oldFragments = "-X github.com/alluviumdb/alluvium/query/plan/fragcodec.knownCap=1"
 )
 
@@ -66,15 +72,12 @@ func TestUpgrade(t *testing.T) {
 	must(t, c.Call(t.Context(), "POST", "/schemas", []byte(ordersSchema), nil))
 	must(t, c.Call(t.Context(), "POST", "/tables", []byte(strings.Replace(ordersTable, "%s", "", 1)), nil))
 
-	newer := func() error { // a command of version 2
-		return c.Call(t.Context(), "POST", "/v1/tables/orders/loads",
-			[]byte(`{"key":"k","mode":"append","files":["0123456789abcdef0123456789abcdef"]}`), nil)
-	}
+	newer := func() error { return c.proposeNewCommand(t) }
 	waits := func(behind ...string) {
 		t.Helper()
-		var refused *RefusedError
+		var refused *api.Error
 		err := newer()
-		if !errors.As(err, &refused) || refused.Status != http.StatusServiceUnavailable {
+		if !errors.As(err, &refused) || refused.Code != http.StatusServiceUnavailable {
 			t.Errorf("a command that %v do not know: %v", behind, err)
 			return
 		}
@@ -83,8 +86,8 @@ func TestUpgrade(t *testing.T) {
 			for _, name := range behind {
 				want = want || p.Name == name
 			}
-			if strings.Contains(refused.Body, p.Instance) != want {
-				t.Errorf("the refusal should name %v: %s", behind, refused.Body)
+			if strings.Contains(refused.Message, p.Instance) != want {
+				t.Errorf("the refusal should name %v: %s", behind, refused.Message)
 			}
 		}
 	}
@@ -92,10 +95,10 @@ func TestUpgrade(t *testing.T) {
 	c.install(t, "controller-0", today, true)
 	c.install(t, "controller-1", today, true)
 	untilWithin(t, time.Minute, "the upgraded controllers are registered", func() error {
-		var refused *RefusedError
+		var refused *api.Error
 		err := newer()
-		if errors.As(err, &refused) && !strings.Contains(refused.Body, c.process(t, "controller-1").Instance) &&
-			!strings.Contains(refused.Body, c.process(t, "controller-0").Instance) {
+		if errors.As(err, &refused) && !strings.Contains(refused.Message, c.process(t, "controller-1").Instance) &&
+			!strings.Contains(refused.Message, c.process(t, "controller-0").Instance) {
 			return nil
 		}
 		return fmt.Errorf("the new command returns %v", err)
@@ -116,6 +119,24 @@ func TestUpgrade(t *testing.T) {
 	must(t, c.Call(t.Context(), "POST", "/cluster/configs", []byte(`{"alluvium.load.expiry":"1h"}`), nil)) // the others go on
 	c.install(t, "controller-2", today, true)
 	c.queriesOldServers(t, oldest)
+}
+
+// proposeNewCommand sends the first controller a command that the previous release does not have.
+// It bypasses api.Client, which would retry the rejection.
+func (c *Cluster) proposeNewCommand(t *testing.T) error {
+	t.Helper()
+	secret, err := os.ReadFile(filepath.Join(c.Dir, "cluster-secret"))
+	must(t, err)
+	conn, err := grpc.NewClient(c.process(t, "controller-0").Addresses["grpc"], api.DialOptions(string(secret))...)
+	must(t, err)
+	defer conn.Close()
+	raw, err := proto.Marshal(&pb.Command{Body: &pb.Command_UpdateLocks{UpdateLocks: &pb.UpdateLocks{Lease: "test", Create: true}}})
+	must(t, err)
+	res, err := pb.NewControllerClient(conn).Propose(t.Context(), &pb.ApplyRequest{Command: raw})
+	if res.GetCode() != 0 {
+		return &api.Error{Code: int(res.Code), Message: res.Error}
+	}
+	return api.FromStatus(err)
 }
 
 // queriesOldServers puts all servers back to a release that does not understand
